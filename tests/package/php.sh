@@ -21,7 +21,13 @@ every_source() {
     (cd "$root/php-ext" && find . -name '*.[ch]' -not -path './libjobqueue/*' -not -path './build/*' -not -name config.h &&
         cd "$root" && find ./libjobqueue -name '*.[ch]') | sed 's,^\./,,' | sort | diff "$folder/packed" - >&2
 }
-says_nothing_wrong() { pecl package-validate "$package" | grep -qx 'Validation: 0 error(s), 0 warning(s)'; }
+# The package has the date of its last commit, so that it can be made again; on any later day PEAR warns of that.
+says_nothing_wrong() {
+    local said
+    said=$(pecl package-validate "$package")
+    echo "$said"
+    grep -qx "Validation: 0 error(s), $(grep -c 'Release Date ".*" is not today' <<<"$said") warning(s)" <<<"$said"
+}
 
 # ---- installed ----------------------------------------------------------------------------------------------
 
