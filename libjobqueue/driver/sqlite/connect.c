@@ -106,17 +106,30 @@ static int wait_for_lock(void *payload, int count)
     return 1;
 }
 
-static bool is_wal(sqlite_store *store)
+/* 1: the pragma's answer is that word, 0: another one, -1: none, and the connection knows why. */
+static int answers(sqlite_store *store, const char *pragma, const char *word)
 {
     sqlite3_stmt *stmt = NULL;
-    bool wal = false;
+    int same = -1;
 
-    if (sqlite3_prepare_v2(store->db, "PRAGMA journal_mode=WAL", -1, &stmt, NULL) == SQLITE_OK &&
+    if (sqlite3_prepare_v2(store->db, pragma, -1, &stmt, NULL) == SQLITE_OK &&
         sqlite3_step(stmt) == SQLITE_ROW)
-        wal = sqlite3_column_type(stmt, 0) == SQLITE_TEXT &&
-              strcmp((const char *)sqlite3_column_text(stmt, 0), "wal") == 0;
+        same = sqlite3_stricmp((const char *)sqlite3_column_text(stmt, 0), word) == 0;
     sqlite3_finalize(stmt);
-    return wal;
+    return same;
+}
+
+/* The file may be an application's own. Ids and names are read as the bytes that they are there. */
+static int check_encoding(sqlite_store *store)
+{
+    const int same = answers(store, "PRAGMA encoding", "UTF-8");
+
+    if (same < 0)
+        return jobq__sqlite_fail(store, "opening");
+    return same ? 0
+                : jobq__sqlite_refuse(JOBQ_ECONF, JOBQ__FATAL, 0, store,
+                                      "the file's text is UTF-16 (allowed: UTF-8); "
+                                      "give the queue a file of its own");
 }
 
 /* Changing the journal mode needs the file alone, and does not always ask the busy handler. */
@@ -124,7 +137,7 @@ static int set_wal(sqlite_store *store)
 {
     int count = 0;
 
-    while (!is_wal(store)) {
+    while (answers(store, "PRAGMA journal_mode=WAL", "wal") != 1) {
         int code = sqlite3_errcode(store->db) & 0xff;
 
         if (code == SQLITE_OK || code == SQLITE_ROW || code == SQLITE_DONE)
@@ -156,7 +169,8 @@ static int set_up(sqlite_store *store, bool for_schema)
     sqlite3_busy_handler(store->db, wait_for_lock, store);
     if (sqlite3_exec(store->db, pragmas, NULL, NULL, NULL) != SQLITE_OK)
         return jobq__sqlite_fail(store, "opening");
-    rc = set_wal(store);
+    rc = check_encoding(store);
+    rc = rc < 0 ? rc : set_wal(store);
     if (rc < 0)
         return rc;
     sqlite3_wal_hook(store->db, checkpoint, store);
