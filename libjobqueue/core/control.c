@@ -13,6 +13,7 @@
 #include "core/pauses.h"
 #include "core/queue.h"
 #include "core/retry.h"
+#include "driver/promises.h"
 #include "util/clock.h"
 #include "util/error.h"
 #include "util/str.h"
@@ -104,18 +105,17 @@ static void write_entry(jobq__buf *out)
  * F6), in the batch's arena. JOBQ_ENOTFOUND: there is no such job, or it is a hook itself. */
 static int make_follow(jobq_queue *queue, jobq_cancelling *c)
 {
-    const jobq_record *record;
-    jobq__death death = {.id = c->id, .reason = c->reason};
+    const jobq_record *record = NULL;
+    jobq__death death = {.reason = c->reason};
     int rc;
 
     jobq__batch_reset(&queue->batch);
-    rc = jobq__queue_note(queue,
-                          jobq__store_find(queue->store, (jobq_slice){0}, c->id, &queue->batch));
-    record = queue->batch.first;
+    rc = jobq__store_resolve(queue->store, (jobq_slice){0}, c->id, &queue->batch, &record);
     if (rc < 0)
-        return rc;
-    if (!record || jobq__queue_is_hidden(record->queue))
+        return jobq__queue_note(queue, rc);
+    if (jobq__queue_is_hidden(record->queue))
         return JOBQ_ENOTFOUND;
+    death.id = c->id = record->id; /* it may have been named by an alias */
     death.queue = record->queue;
     death.name = record->name;
     death.header = record->header;

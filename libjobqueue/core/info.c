@@ -10,6 +10,7 @@
 #include "core/inspect.h"
 #include "core/outcome.h"
 #include "core/retry.h"
+#include "driver/promises.h"
 #include "util/error.h"
 
 enum { OPTIONS_MAX = 12, OPTION_TEXT = 512 };
@@ -128,6 +129,10 @@ int jobq_info_check(const jobq_info *info)
     jobq__error_clear();
     if (info->gone)
         return jobq__error_set(JOBQ_EPAYLOAD, "the job is gone, and its payload with it");
+    if (jobq__record_is_alias(r))
+        return jobq__error_set(JOBQ_EPAYLOAD,
+                               "this push replaced job \"%.*s\", and only its id was kept",
+                               (int)r->body.n, (const char *)r->body.p);
     if (jobq_info_number(info, JOBQ_INFO_STATE) == JOBQ_DONE && r->body.n == 0)
         return jobq__error_set(JOBQ_EPAYLOAD, "the job is done, and only its id was kept");
     rc = jobq__envelope_read(r->header, &arena,

@@ -8,6 +8,7 @@
 
 #include "core/fault.h"
 #include "core/follow.h"
+#include "driver/promises.h"
 #include "util/alloc.h"
 #include "util/error.h"
 
@@ -86,6 +87,7 @@ static int not_found(const char *id, size_t n)
 int jobq__info_find(jobq_queue *queue, jobq_slice where, const char *id, size_t n,
                     jobq_info **info_out)
 {
+    const jobq_record *record = NULL;
     jobq_info *info = NULL;
     jobq__page *p;
     int rc;
@@ -95,12 +97,11 @@ int jobq__info_find(jobq_queue *queue, jobq_slice where, const char *id, size_t 
     p = new_page();
     if (!p)
         return JOBQ_ENOMEM;
-    rc = jobq__queue_note(queue,
-                          jobq__store_find(queue->store, where, jobq__slice(id, n), &p->batch));
-    if (rc == JOBQ_ENOTFOUND ||
-        (rc == 0 && (!p->batch.first || jobq__queue_is_hidden(p->batch.first->queue))))
+    rc = jobq__store_resolve(queue->store, where, jobq__slice(id, n), &p->batch, &record);
+    rc = jobq__queue_note(queue, rc);
+    if (rc == JOBQ_ENOTFOUND || (rc == 0 && jobq__queue_is_hidden(record->queue)))
         rc = not_found(id, n);
-    if (rc == 0 && !(info = new_info(p, p->batch.first)))
+    if (rc == 0 && !(info = new_info(p, record)))
         rc = JOBQ_ENOMEM;
     release_page(p);
     if (rc == 0)

@@ -266,6 +266,7 @@ static void fill_header(const jobq_message *m, int format, jobq__header *h)
     h->expires_ms = o->s.expires.ms;
     h->drop_expired = o->s.on_expire == 1;
     h->track = o->s.track;
+    h->replaceable = o->s.unique != NULL;
     h->until_started = o->s.unique_scope == 1;
     h->idempotent_for_ms = o->s.idempotent ? o->s.idempotent_for_ms : 0;
 }

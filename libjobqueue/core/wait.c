@@ -21,26 +21,33 @@ typedef struct {
     size_t n;
     int64_t until_mono_ms;
     char where[JOBQ__QUEUE_SIZE]; /* the job's queue once it was seen: it stays there */
+    char own_id[129];             /* from then on `id`, which may have been an alias */
     jobq_info **info_out;
 } waiting;
+
+static void keep_text(char *to, size_t size, jobq_slice text)
+{
+    const size_t n = text.n < size ? text.n : size - 1;
+
+    memcpy(to, text.p, n);
+    to[n] = '\0';
+}
 
 /* 0 done, JOBQ_EDEAD, JOBQ_EPENDING, or an error. */
 static int look(waiting *w)
 {
     jobq_info *info;
     int64_t state;
-    size_t n;
     int rc = jobq__info_find(w->queue, jobq__slice_text(w->where[0] ? w->where : NULL), w->id, w->n,
                              &info);
 
     if (rc < 0)
         return rc;
     state = jobq_info_number(info, JOBQ_INFO_STATE);
-    n = info->record->queue.n;
-    if (n < sizeof(w->where)) {
-        memcpy(w->where, info->record->queue.p, n);
-        w->where[n] = '\0';
-    }
+    keep_text(w->where, sizeof(w->where), info->record->queue);
+    keep_text(w->own_id, sizeof(w->own_id), info->record->id);
+    w->id = w->own_id;
+    w->n = strlen(w->own_id);
     if (state != JOBQ_DONE && state != JOBQ_DEAD) {
         jobq_info_free(info);
         return JOBQ_EPENDING;

@@ -8,6 +8,9 @@
  *     d true: drop when expired       c context, {string: string}
  *     k true: its result is kept      s true: its unique key is free when it first starts
  *     i its id is remembered, ms after its end
+ *
+ * Of a job with a unique key i and k come first and have a fixed width: its promises, which stores
+ * carry over to the header of a push that replaces it (driver/promises.h).
  */
 #include "payload/envelope.h"
 
@@ -35,6 +38,7 @@ typedef enum {
     F_CONTEXT,
     F_COUNT
 } field;
+_Static_assert(F_COUNT < 16, "stores find the promises behind a map's head of one byte");
 
 /* ---- writing --------------------------------------------------------------------------------- */
 
@@ -89,10 +93,14 @@ static size_t backoff_entries(const jobq__header *h)
 
 static const char letters[F_COUNT + 1] = "toberRxXdksic";
 
+static void put_key(msgpack_packer *packer, field f)
+{
+    put_text(packer, (jobq_slice){&letters[f], 1});
+}
+
 static void put_field(msgpack_packer *packer, const jobq__header *h, field f)
 {
-    msgpack_pack_str(packer, 1);
-    msgpack_pack_str_body(packer, &letters[f], 1);
+    put_key(packer, f);
     switch (f) {
     case F_TRIES:
         msgpack_pack_int64(packer, h->tries);
@@ -127,10 +135,22 @@ static void put_field(msgpack_packer *packer, const jobq__header *h, field f)
     }
 }
 
+static void put_promises(msgpack_packer *packer, const jobq__header *h)
+{
+    put_key(packer, F_IDEMPOTENT);
+    msgpack_pack_fix_int64(packer, h->idempotent_for_ms);
+    put_key(packer, F_TRACK);
+    if (h->track)
+        msgpack_pack_true(packer);
+    else
+        msgpack_pack_false(packer);
+}
+
 int jobq__envelope_write(jobq__buf *out, const jobq__header *h)
 {
     const char fixed[FIXED] = {JOBQ__ENVELOPE_VERSION, h->format == JOBQ_FORMAT_JSON ? 'j' : 'm'};
-    const unsigned given = given_fields(h);
+    const unsigned promises = h->replaceable ? 1u << F_IDEMPOTENT | 1u << F_TRACK : 0;
+    const unsigned given = given_fields(h) | promises;
     const size_t start = out->n;
     msgpack_packer packer;
     size_t count = 0;
@@ -143,8 +163,10 @@ int jobq__envelope_write(jobq__buf *out, const jobq__header *h)
         for (int f = 0; f < F_COUNT; f++)
             count += given >> f & 1;
         msgpack_pack_map(&packer, count);
+        if (promises)
+            put_promises(&packer, h);
         for (int f = 0; f < F_COUNT; f++)
-            if (given >> f & 1)
+            if ((given & ~promises) >> f & 1)
                 put_field(&packer, h, (field)f);
     }
     if (!out->failed)

@@ -30,6 +30,7 @@ typedef struct {
     bool has_tries, has_timeout, has_backoff, has_retry_until, has_expires;
     bool backoff_exponential, retry_until_relative, expires_relative, drop_expired;
     bool track, until_started; /* what becomes of it concerns others, too */
+    bool replaceable;          /* for writing: it has a unique key */
     uint8_t backoff_count;
     int64_t tries, timeout_ms, retry_until_ms, expires_ms;
     int64_t idempotent_for_ms; /* 0 = its id is not remembered */

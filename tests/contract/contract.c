@@ -1441,6 +1441,8 @@ static const struct CMUnitTest shared[] = {
     ROW(test_n7_outcome),
     ROW(test_n7_token_stays),
     ROW(test_b5_kept_bare),
+    ROW(test_b5_free_in_time),
+    ROW(test_b6_promises_are_kept),
     ROW(test_n1_minutes),
     ROW(test_b7_guard),
     ROW(test_o1_effect),

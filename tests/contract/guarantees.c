@@ -183,6 +183,74 @@ void test_b6_replaced_is_not_taken_back(void **state)
     assert_int_equal(settle_op("w2", got.first, JOBQ_OP_DONE), 0);
 }
 
+/* Headers as doc/payload.md has them: remembered 30 s and tracked; 20 s, not tracked, five tries. */
+#define REMEMBERED(ms) "\xa1i\xd3\0\0\0\0\0\0" ms "\xa1k"
+static const char tracked[] = "\1m\x82" REMEMBERED("\x75\x30") "\xc3";
+static const char tried[] = "\1j\x83" REMEMBERED("\x4e\x20") "\xc2\xa1t\5";
+
+static int push_promised(const char *id, const char *header, size_t size)
+{
+    jobq_push item = job_item(id, "q");
+
+    item.unique = TEXT("key");
+    item.on_duplicate = JOBQ_DUPLICATE_REPLACE;
+    item.header = (jobq_slice){header, size - 1};
+    return push_item(&item);
+}
+
+void test_b6_promises_are_kept(void **state)
+{
+    static const char both[] = "\1j\x83" REMEMBERED("\x75\x30") "\xc3\xa1t\5";
+    const jobq_record *found;
+    int64_t enqueued_at_ms;
+
+    (void)state;
+    assert_int_equal(push_promised("first", tracked, sizeof(tracked)), 0);
+    pass_time(1000, 1000);
+    assert_int_equal(push_promised("second", tried, sizeof(tried)), 2);
+    found = find_job("first");
+    enqueued_at_ms = found->enqueued_at_ms;
+    assert_int_equal(found->header.n, sizeof(both) - 1);
+    assert_memory_equal(found->header.p, both, sizeof(both) - 1);
+    assert_body("second", "first");
+    found = find_job("second");
+    assert_int_equal(found->state, 3);
+    assert_int_equal(found->fence, 0);
+    assert_int_equal(found->enqueued_at_ms, enqueued_at_ms);
+    assert_int_equal(found->keep_until_ms, found->available_at_ms + 20000);
+    assert_int_equal(push_promised("second", tried, sizeof(tried)), JOBQ_EEXISTS);
+    assert_int_equal(count_jobs("q").ready, 1);
+    assert_string_equal(contract_strays("q"), "");
+    pass_time(21000, 21000);
+    maintain_all();
+    assert_null(find_job("second"));
+}
+
+/* Without maintenance, and for any queue. A dead job has its id until it is collected. */
+void test_b5_free_in_time(void **state)
+{
+    jobq_push again[] = {job_item("done", "other"), job_item("dead", "other")};
+
+    (void)state;
+    begin_worker("w", 30000);
+    for (int i = 0; i < 2; i++) {
+        jobq_settlement s;
+
+        push_job(again[i].id.p, "q");
+        s = settlement(reserve_one("w", "q", NULL), i ? JOBQ_OP_DEAD : JOBQ_OP_DONE);
+        s.reason = (uint8_t)i;
+        s.keep_ms = 20000;
+        assert_int_equal(settle_with("w", &s), 0);
+        assert_int_equal(push_item(&again[i]), JOBQ_EEXISTS);
+    }
+    pass_time(21000, 21000);
+    assert_int_equal(push_item(&again[0]), 0);
+    assert_int_equal(push_item(&again[1]), JOBQ_EEXISTS);
+    maintain_all();
+    assert_string_equal(contract_strays("q"), "");
+    reserve_one("w", "other", "done");
+}
+
 void test_b6_max_wait(void **state)
 {
     (void)state;

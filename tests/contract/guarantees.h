@@ -22,6 +22,8 @@ void test_f4_retention(void **state);
 void test_n7_outcome(void **state);
 void test_n7_token_stays(void **state);
 void test_b5_kept_bare(void **state);
+void test_b5_free_in_time(void **state);
+void test_b6_promises_are_kept(void **state);
 void test_n1_minutes(void **state);
 void test_b7_guard(void **state);
 void test_o1_effect(void **state);

@@ -462,7 +462,7 @@ static void test_older_schema(void **state)
             mysql_close(client);
         }
         assert_int_equal(count_jobs("q").ready, 1);
-        assert_int_equal(ask("SELECT version FROM jobqueue_schema"), 3);
+        assert_int_equal(ask("SELECT version FROM jobqueue_schema"), 4);
     }
     assert_int_equal(cancel_one("held"), JOBQ_EEXISTS);
     assert_int_equal(cancel_one("waiting"), 0);
@@ -1392,7 +1392,7 @@ static void test_f4_old_tables(void **state)
     store = mine;
     jobq__store_free(strict);
     assert_ok(jobq__store_schema(store));
-    assert_int_equal(ask("SELECT version FROM jobqueue_schema"), 3);
+    assert_int_equal(ask("SELECT version FROM jobqueue_schema"), 4);
     assert_int_equal(find_job("held")->state, 2);
     assert_int_equal(find_job("delayed")->state, 1);
     assert_int_equal(find_job("done")->state, 3);

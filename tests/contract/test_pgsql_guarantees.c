@@ -901,7 +901,7 @@ static void test_b8_sql_options(void **state)
     assert_true(find_job("a")->available_at_ms <= store_now() + 5000);
     assert_int_equal(jobq__envelope_read(find_job("a")->header, &arena, &h), 0);
     assert_true(h.track && h.until_started);
-    assert_int_equal(h.idempotent_for_ms, 3600000);
+    assert_int_equal(h.idempotent_for_ms, 90000); /* as "a" asked, not "b" */
     jobq__arena_free(&arena);
 }
 

@@ -175,6 +175,16 @@ static void test_newer_schema(void **state)
     assert_true(jobq_error_is_fatal(jobq_error_last()));
 }
 
+static void test_a_file_of_utf_16_is_refused(void **state)
+{
+    jobq_push item = job_item("a", "q");
+
+    (void)state;
+    execute("PRAGMA encoding='UTF-16'; CREATE TABLE orders(id)");
+    assert_code(jobq__store_push(store, &item, 1), JOBQ_ECONF);
+    assert_said("UTF-16 (allowed: UTF-8)");
+}
+
 /* The tables live beside an application's own. */
 static void test_in_an_application_database(void **state)
 {
@@ -1265,10 +1275,10 @@ static void test_old_schema(void **state)
     snprintf(text, sizeof(text), "sqlite://%s?migrate=off", path);
     store = contract_open(text);
     assert_code(jobq__store_push(store, &item, 1), JOBQ_ECONF);
-    assert_said("schema version 2, this library needs 3");
+    assert_said("schema version 2, this library needs 4");
     assert_said("jobqueue migrate");
     assert_ok(jobq__store_schema(store));
-    assert_int_equal(ask("SELECT version FROM jobqueue_schema"), 3);
+    assert_int_equal(ask("SELECT version FROM jobqueue_schema"), 4);
     assert_string_equal(contract_remarks(JOBQ_REMARK_PROBLEM), "");
     assert_string_equal(contract_strays("q"), "");
     assert_int_equal(count_jobs("q").ready, 2); /* one of them lost with an earlier boot */
@@ -1612,6 +1622,7 @@ int main(void)
         cmocka_unit_test(test_migrate_false),
         cmocka_unit_test(test_newer_schema),
         cmocka_unit_test(test_in_an_application_database),
+        cmocka_unit_test(test_a_file_of_utf_16_is_refused),
         cmocka_unit_test(test_n6_view),
         cmocka_unit_test(test_n6_no_hooks_in_the_view),
         cmocka_unit_test(test_n6_reasons_in_the_view),

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * What a careful owner relies on, with many processes at it and kills among them; a ledger outside
- * of the store is the judge (rules B4, B6, N1, N5). On SQLite and on each server store.
+ * of the store is the judge (rules B4 to B6, N1, N5). On SQLite and on each server store.
  */
 #include "harness/stores.h"
 #include "process/crowd.h"
@@ -339,6 +339,58 @@ static void test_b6_debounce(void **state)
     check_keys_are_free(p, (const char *const[]){"unique=d", NULL});
 }
 
+/* ---- idempotent pushes (rule B5) ------------------------------------------------------------- */
+
+enum { REPEATED = 200 };
+
+/* All make the same pushes at the same time, every other one as a debounce. */
+static void push_the_same(pool *p, int number)
+{
+    char options[160], line[64];
+
+    (void)number;
+    for (int i = 0; i < REPEATED; i++) {
+        snprintf(options, sizeof(options), "id=r%d idempotent=1 track=%d %s", i, i % 4 == 1,
+                 i % 2 ? DEBOUNCED : "backoff=0 tries=0");
+        snprintf(line, sizeof(line), "accepted %d r%d by one", i, i);
+        if (crowd_must(crowd_push(p, "value", i, options, NULL)) != 1)
+            pool_write(p, line);
+        usleep(3000);
+    }
+}
+
+/* Each push takes effect once, before its job's end and after it, and runs in one job at most. Who
+ * asked for a result gets one, whatever has replaced his payload (rule N7). */
+static void test_b5_repeated_under_kills(void **state)
+{
+    pool *p = *state;
+    char text[32];
+    jobq_info *info;
+    crowd c;
+
+    start(p, "processes=2 max_crashes=0");
+    crowd_start(&c, p, PUSHERS, push_the_same);
+    crowd_kill_children(p, 5, 1000, 100, true);
+    crowd_wait(&c, 60);
+    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 30);
+    end_worker(p);
+    push_the_same(p, 0);
+    assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
+    assert_int_equal(pool_ledger(p, "accepted"), REPEATED);
+    assert_int_equal(crowd_count_ids(p, "accepted"), REPEATED);
+    for (int i = 0; i < REPEATED; i++) {
+        snprintf(text, sizeof(text), "done %d ", i);
+        assert_in_range(crowd_count_ids(p, text), i % 2 == 0 || i == REPEATED - 1, 1);
+    }
+    for (int i = 1; i < REPEATED; i += 4) {
+        snprintf(text, sizeof(text), "r%d", i);
+        assert_ok(jobq_queue_wait(p->queue, text, strlen(text), 0, &info));
+        assert_ok(jobq_info_check(info)); /* more than its id was kept */
+        jobq_info_free(info);
+    }
+    assert_int_equal(crowd_audit(p), 0);
+}
+
 /* ---- until_started (rule B6) ----------------------------------------------------------------- */
 
 enum { AGAIN = 60 };
@@ -562,7 +614,7 @@ int main(void)
         STORE_TEST(test_b6_debounce),        STORE_TEST(test_b6_until_started),
         STORE_TEST(test_n1_minutes),         STORE_TEST(test_f4_stamped),
         STORE_TEST(test_f4_collected),       STORE_TEST(test_f4_collected_while_paused),
-        STORE_TEST(test_f4_of_a_connection),
+        STORE_TEST(test_f4_of_a_connection), STORE_TEST(test_b5_repeated_under_kills),
     };
 
     return stores_run_all("process/guarantees", tests, sizeof(tests) / sizeof(tests[0]), set_up,

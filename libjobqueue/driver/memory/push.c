@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "driver/memory/memory.h"
+#include "driver/promises.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
@@ -183,13 +184,45 @@ static bool copy_over(jobq_slice *to, jobq_slice from)
     return true;
 }
 
+static bool replace_header(mem_job *job, jobq_slice header)
+{
+    jobq_slice copy;
+
+    if (!jobq__memory_copy(&copy, header))
+        return false;
+    jobq__promises_carry_over(job->header, (void *)copy.p, copy.n);
+    jobq__memory_drop(&job->header);
+    job->header = copy;
+    return true;
+}
+
+static int add_alias(mem_store *store, const mem_job *job, const jobq_push *item)
+{
+    const int64_t remember_ms = jobq__promises_remember_ms(item->header);
+    jobq_push bare = *item;
+    mem_job *alias;
+
+    if (remember_ms <= 0)
+        return 0;
+    bare.header = bare.unique = (jobq_slice){0};
+    bare.body = job->id;
+    alias = make_job(&bare, job->enqueued_at_ms);
+    if (!alias)
+        return jobq__error_nomem();
+    alias->state = MEM_DONE;
+    alias->available_at_ms = job->available_at_ms;
+    alias->keep_until_ms = job->available_at_ms + remember_ms;
+    link_job(store, alias);
+    return 0;
+}
+
 /* Without memory it may be half replaced; a test's oracle does not run out of it. */
-static int replace(mem_job *job, jobq_push *item, int64_t now_ms)
+static int replace(mem_store *store, mem_job *job, jobq_push *item, int64_t now_ms)
 {
     const int64_t latest_ms = job->enqueued_at_ms + item->max_wait_ms;
     int64_t due_ms = due_of(item, now_ms);
 
-    if (!copy_over(&job->name, item->name) || !copy_over(&job->header, item->header) ||
+    if (!copy_over(&job->name, item->name) || !replace_header(job, item->header) ||
         !copy_over(&job->body, item->body))
         return jobq__error_nomem();
     if (item->max_wait_ms > 0 && due_ms > latest_ms)
@@ -202,7 +235,7 @@ static int replace(mem_job *job, jobq_push *item, int64_t now_ms)
     job->state = job->follower || due_ms > now_ms ? MEM_DELAYED : MEM_READY;
     memcpy(item->holder, job->id.p, job->id.n + 1);
     item->result = 2;
-    return 0;
+    return add_alias(store, job, item);
 }
 
 /* Rule B6: the key is held. */
@@ -217,7 +250,7 @@ static int push_held(mem_store *store, mem_job *holder, jobq_push *item, int64_t
         return 0;
     }
     if (follower || holder->state != MEM_RESERVED)
-        return replace(follower ? follower : holder, item, now_ms);
+        return replace(store, follower ? follower : holder, item, now_ms);
     rc = store_new(store, item, now_ms, true);
     if (rc == 0 && item->result == 2) {
         memcpy(item->holder, item->id.p, item->id.n);
@@ -238,12 +271,25 @@ static int push_one(mem_store *store, jobq_push *item, int64_t now_ms)
     return holder ? push_held(store, holder, item, now_ms) : store_new(store, item, now_ms, false);
 }
 
+/* An id is free when its time is over, whether or not maintenance has come by (rule B5). */
+static void free_lapsed_id(mem_store *store, jobq_slice id, int64_t now_ms)
+{
+    mem_job *job = jobq__memory_by_id(store, id);
+
+    if (job && job->state == MEM_DONE && job->keep_until_ms <= now_ms)
+        jobq__memory_remove(store, job);
+}
+
 int jobq__memory_push(void *handle, jobq_push *items, size_t n)
 {
     mem_store *store = handle;
-    mem_job *before = store->last;
+    const mem_job *before;
     int64_t now_ms = jobq__clock_wall_ms();
 
+    for (size_t i = 0; i < n; i++)
+        if (!items[i].fresh_id)
+            free_lapsed_id(store, items[i].id, now_ms);
+    before = store->last;
     for (size_t i = 0; i < n; i++) {
         int rc = push_one(store, &items[i], now_ms);
 

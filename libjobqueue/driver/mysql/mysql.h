@@ -41,6 +41,19 @@ enum { MYSQL_MAX_BATCH = 1024 };
     "-" DUE_DEAD ", keep_until=IF(" keep ">0, " NOW_MS "+" keep ", NULL)"
 /* The server's clock in milliseconds, whatever the session's time zone is. */
 #define NOW_MS "(TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(3)) DIV 1000)"
+/* A done job whose time is over: its id is free, whether or not maintenance has come by. */
+#define IS_LAPSED "(place=3 AND due<=" NOW_MS "+" DUE_DONE ")"
+/* The header `pushed` with the promises of the row's own (driver/promises.h). */
+#define PROMISED(pushed)                                                               \
+    "IF(SUBSTRING(header, 4, 3)=X'a169d3' AND SUBSTRING(" pushed ", 4, 3)=X'a169d3', " \
+    "INSERT(" pushed ", 4, 14, CONCAT(SUBSTRING(header, 4, 13), "                      \
+    "GREATEST(SUBSTRING(header, 17, 1), SUBSTRING(" pushed ", 17, 1)))), " pushed ")"
+/* `what`: id, queue, name, version and ranking of a push, then id, enqueue time and due time of the
+ * job that it replaces. */
+#define ALIAS(what, remember)                                                         \
+    "INSERT INTO jobqueue_job(id, queue, name, version, ranking, body, enqueued_at, " \
+    "available_at, base_at, place, due) "                                             \
+    "VALUES(" what ", enqueued_at, 3, available_at+" remember "+" DUE_DONE ")"
 /* When what worker w holds may be taken: not before one lease after the server's own start, which
  * is argument 1 (rule C5). */
 #define LAPSE_OF_W "GREATEST(w.alive_until, ?1+w.lease)"
@@ -326,6 +339,8 @@ void jobq__mysql_item_args(mysql_arg args[MYSQL_ITEM_ARGS], const jobq_push *ite
  * learns them, and all is begun anew. What has failed. */
 int64_t jobq__mysql_learn_anew(mysql_store *store, int64_t failed);
 int64_t jobq__mysql_row_limit(const mysql_store *store); /* bytes of a job */
+/* Does its id exist? Then that is its result. */
+int jobq__mysql_judge_id(mysql_store *store, jobq_push *item, bool *found_out);
 /* In a transaction that ends a job; NULL: nothing follows it. */
 int jobq__mysql_push_follow(mysql_store *store, const jobq_push *follow);
 /* unique.c. A push that replaces what has its key: *judged_out false when nobody has it. `room`:

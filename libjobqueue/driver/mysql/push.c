@@ -41,7 +41,8 @@ enum {
 /* The column takes no NULL: MYSQL_NULL_REFUSED. */
 #define CHECKED(place) \
     "IF((SELECT capacity FROM jobqueue_limit WHERE queue='') = ?, " place ", NULL)"
-#define ID_EXISTS "SELECT 1 FROM jobqueue_job WHERE id=?1"
+#define ID_EXISTS "SELECT IF(" IS_LAPSED ", seq, 0) FROM jobqueue_job WHERE id=?1"
+#define ID_FREE "DELETE FROM jobqueue_job WHERE seq=?1"
 #define HOLDER "SELECT id FROM jobqueue_job WHERE queue=?1 AND unique_key=?2 AND holds=1"
 
 /* [timed][checked] */
@@ -226,21 +227,26 @@ static int find_holder(mysql_store *store, jobq_push *item, bool *found_out)
     return 0;
 }
 
-static int judge_id(mysql_store *store, jobq_push *item, bool *found_out)
+int jobq__mysql_judge_id(mysql_store *store, jobq_push *item, bool *found_out)
 {
     const mysql_arg id = bytes_arg(item->id);
-    int64_t ignored;
-    int rc = jobq__mysql_ask(store, ID_EXISTS, &id, found_out, &ignored);
+    mysql_arg lapsed = number_arg(0);
+    int64_t rc = jobq__mysql_ask(store, ID_EXISTS, &id, found_out, &lapsed.number);
 
-    if (rc == 0 && *found_out)
+    if (rc < 0 || !*found_out)
+        return (int)rc;
+    *found_out = lapsed.number == 0;
+    if (*found_out)
         item->result = JOBQ_EEXISTS;
-    return rc;
+    else
+        rc = jobq__mysql_run(store, ID_FREE, &lapsed);
+    return rc < 0 ? (int)rc : 0;
 }
 
 /* Why was the row refused? Not found: whoever was in the way has just gone. */
 static int judge(mysql_store *store, jobq_push *item, bool *found_out)
 {
-    int rc = judge_id(store, item, found_out);
+    int rc = jobq__mysql_judge_id(store, item, found_out);
 
     if (rc == 0 && !*found_out && item->unique.p)
         rc = find_holder(store, item, found_out);
@@ -320,7 +326,7 @@ static int push_replacing(mysql_store *store, jobq_push *item, bool fits)
     bool judged = false;
 
     for (int i = 0; i < JUDGE_TRIES && rc == JOBQ_EEXISTS && !judged; i++) {
-        int failed = i == 0 && item->fresh_id ? 0 : judge_id(store, item, &judged);
+        int failed = i == 0 && item->fresh_id ? 0 : jobq__mysql_judge_id(store, item, &judged);
 
         if (failed == 0 && !judged)
             failed = jobq__mysql_replace(store, item, fits, &judged);
@@ -423,7 +429,7 @@ static int prepare(mysql_store *store, pushing *p, bool *together, bool *guarded
         item->result = 0;
         *guarded |= item->guard != NULL;
         if (item->guard && !item->fresh_id)
-            rc = judge_id(store, item, &found);
+            rc = jobq__mysql_judge_id(store, item, &found);
         if (rc == 0 && jobq__mysql_is_limited(store, item->queue))
             rc = add_room(store, p, item->queue);
     }

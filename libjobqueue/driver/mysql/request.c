@@ -30,7 +30,8 @@
 /* Sets v_holder, and when it may be replaced v_seq and v_place. */
 #define FIND_HOLDER(isolation)                                                          \
     " IF p_key IS NOT NULL AND p_replace=1 THEN"                                        \
-    "  SELECT seq, place, id INTO v_seq, v_place, v_holder FROM jobqueue_job"           \
+    "  SELECT seq, place, id, enqueued_at INTO v_seq, v_place, v_holder, v_enqueued"    \
+    "   FROM jobqueue_job"                                                              \
     "   WHERE queue=p_queue AND unique_key=p_key AND holds IN (1, 2)"                   \
     "   ORDER BY holds DESC LIMIT 1 FOR UPDATE;"                                        \
     " ELSEIF p_key IS NOT NULL THEN"                                                    \
@@ -39,14 +40,23 @@
     "   SET v_holder=NULL; " HOLDER " LOCK IN SHARE MODE; END IF;"                      \
     "  IF v_holder IS NOT NULL THEN RETURN CONCAT('held ', v_holder); END IF;"          \
     " END IF;"
-#define REPLACE_HOLDER                                                                            \
-    " IF v_seq IS NOT NULL AND v_place<16 THEN"                                                   \
-    "  UPDATE jobqueue_job SET name=p_name, version=p_version, ranking=p_ranking,"                \
-    "   header=p_header, body=p_body, available_at=GREATEST(" NOW_MS ", LEAST("                   \
-    "    IF(p_at>0, p_at, " NOW_MS "+p_delay), IF(p_most>0, enqueued_at+p_most, " DUE_DONE ")))," \
-    "   deliveries=0, failures=0, crashes=0, releases=0, losses=0, exceptions=0, parks=0,"        \
-    "   parked_since=0, taken=0, place=IF(v_place=5, 5, IF(available_at>" NOW_MS ", 2, 0)),"      \
-    "   due=IF(place=2, available_at, NULL) WHERE seq=v_seq;"                                     \
+#define ID_EXISTS "RETURN CONCAT(IF(p_same=1, 'held ', 'duplicate '), p_id);"
+#define HEADER PROMISED("p_header")
+#define REMEMBER "CAST(CONV(HEX(SUBSTRING(p_header, 7, 8)), 16, 10) AS SIGNED)"
+#define ALIAS_ADD \
+    ALIAS("p_id, p_queue, p_name, p_version, p_ranking, v_holder, v_enqueued, v_due", REMEMBER)
+/* The alias first: it is refused when the same push was quicker. */
+#define REPLACE_HOLDER                                                                          \
+    " IF v_seq IS NOT NULL AND v_place<16 THEN"                                                 \
+    "  SET v_due=GREATEST(" NOW_MS ", LEAST("                                                   \
+    "   IF(p_at>0, p_at, " NOW_MS "+p_delay), IF(p_most>0, v_enqueued+p_most, " DUE_DONE ")));" \
+    "  IF SUBSTRING(p_header, 4, 3)=X'a169d3' AND " REMEMBER ">0 THEN " ALIAS_ADD "; END IF;"   \
+    "  IF v_refused THEN " ID_EXISTS " END IF;"                                                 \
+    "  UPDATE jobqueue_job SET name=p_name, version=p_version, ranking=p_ranking,"              \
+    "   header=" HEADER ", body=p_body, available_at=v_due,"                                    \
+    "   deliveries=0, failures=0, crashes=0, releases=0, losses=0, exceptions=0, parks=0,"      \
+    "   parked_since=0, taken=0, place=IF(v_place=5, 5, IF(available_at>" NOW_MS ", 2, 0)),"    \
+    "   due=IF(place=2, available_at, NULL) WHERE seq=v_seq;"                                   \
     "  RETURN CONCAT('replaced ', v_holder); END IF;"
 #define LEAVE_IF_FULL                                                                         \
     " SET v_capacity=0;"                                                                      \
@@ -72,7 +82,7 @@
     "  RETURN CONCAT(IF(v_seq IS NULL, 'stored ', 'replaced '), p_id);"                       \
     " END IF;"                                                                                \
     " IF EXISTS(SELECT 1 FROM jobqueue_job WHERE id=p_id LOCK IN SHARE MODE) THEN"            \
-    "  RETURN CONCAT(IF(p_same=1, 'held ', 'duplicate '), p_id); END IF;"
+    "  " ID_EXISTS " END IF;"
 /* The answer: a word, a blank, and an id. */
 #define PUSH(isolation)                                                                          \
     "CREATE FUNCTION jobqueue_push(p_id VARBINARY(128), p_queue VARBINARY(129),"                 \
@@ -80,12 +90,13 @@
     " p_key VARBINARY(1024), p_replace INT, p_most BIGINT, p_same INT, p_header LONGBLOB,"       \
     " p_body LONGBLOB) RETURNS VARBINARY(160) " MAY_RUN "BEGIN"                                  \
     " DECLARE v_holder VARBINARY(128);"                                                          \
-    " DECLARE v_seq, v_place BIGINT;"                                                            \
-    " DECLARE v_capacity, v_room, v_tries, v_refused, v_there BIGINT DEFAULT 0;"                 \
+    " DECLARE v_seq, v_place, v_enqueued, v_due BIGINT;"                                         \
+    " DECLARE v_capacity, v_room, v_tries, v_refused, v_lapsed BIGINT DEFAULT 0;"                \
     " DECLARE CONTINUE HANDLER FOR NOT FOUND BEGIN END;"                                         \
     " DECLARE CONTINUE HANDLER FOR 1062 SET v_refused=1;"                                        \
-    " SELECT 1 INTO v_there FROM jobqueue_job WHERE id=p_id;"                                    \
-    " IF v_there THEN RETURN CONCAT(IF(p_same=1, 'held ', 'duplicate '), p_id); END IF;"         \
+    " SELECT seq, " IS_LAPSED " INTO v_seq, v_lapsed FROM jobqueue_job WHERE id=p_id;"           \
+    " IF v_lapsed THEN DELETE FROM jobqueue_job WHERE seq=v_seq;"                                \
+    " ELSEIF v_seq IS NOT NULL THEN " ID_EXISTS " END IF;"                                       \
     " WHILE v_tries<5 DO"                                                                        \
     " SET v_tries=v_tries+1, v_refused=0, v_seq=NULL, v_place=NULL, v_holder=NULL;" FIND_HOLDER( \
         isolation) REPLACE_HOLDER LEAVE_IF_FULL STORE                                            \

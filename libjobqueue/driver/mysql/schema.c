@@ -184,7 +184,8 @@ static const struct {
     size_t count;
 } migrations[] = {{version_1, sizeof(version_1) / sizeof(version_1[0])},
                   {version_2, sizeof(version_2) / sizeof(version_2[0])},
-                  {version_3, sizeof(version_3) / sizeof(version_3[0])}};
+                  {version_3, sizeof(version_3) / sizeof(version_3[0])},
+                  {NULL, 0} /* the functions alone: pushes keep promises */};
 enum { SCHEMA_VERSION = sizeof(migrations) / sizeof(migrations[0]) };
 
 /* What must be there, and what of it can be had from the jobs when it was lost: the times and queues

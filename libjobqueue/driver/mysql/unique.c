@@ -7,26 +7,28 @@
 #include <time.h>
 
 #include "driver/mysql/mysql.h"
+#include "driver/promises.h"
 #include "util/error.h"
 #include "util/rng.h"
 
 /* Last: for how long it could have been taken. */
-#define KEEPERS                                                                            \
-    "SELECT seq, holds, place, id, IF(place<>5 AND place<16, " NOW_MS "-available_at, 0) " \
-    "FROM jobqueue_job FORCE INDEX (jobqueue_job_unique) "                                 \
+#define KEEPERS                                              \
+    "SELECT seq, holds, place, id, enqueued_at, "            \
+    "IF(place<>5 AND place<16, " NOW_MS "-available_at, 0) " \
+    "FROM jobqueue_job FORCE INDEX (jobqueue_job_unique) "   \
     "WHERE queue=?1 AND unique_key=?2 AND holds IN (1, 2) ORDER BY holds"
 #define LOCK "SELECT place FROM jobqueue_job WHERE seq=?1 AND holds=1 FOR UPDATE"
-/* at, delay, longest after the enqueue */
-#define DUE(now, at, delay, enqueued, most)                             \
-    "GREATEST(" now ", LEAST(IF(" at ">0, " at ", " now "+" delay "), " \
-    "IF(" most ">0, " enqueued "+" most ", " DUE_DONE ")))"
-#define REPLACE                                                 \
-    "UPDATE jobqueue_job FORCE INDEX (PRIMARY) "                \
-    "SET name=?2, version=?3, ranking=?4, header=?5, body=?6, " \
-    "available_at=" DUE(                                        \
-        NOW_MS, "?7", "?8", "enqueued_at",                      \
-        "?9") ", deliveries=0, failures=0, "                    \
-              "crashes=0, releases=0, losses=0, exceptions=0, parks=0, parked_since=0, taken=0"
+/* ?7 at, ?8 delay, ?9 longest after the enqueue */
+#define DUE                                                    \
+    "GREATEST(" NOW_MS ", LEAST(IF(?7>0, ?7, " NOW_MS "+?8), " \
+    "IF(?9>0, enqueued_at+?9, " DUE_DONE ")))"
+#define HEADER PROMISED("CAST(?5 AS BINARY)")
+#define REPLACE                                                         \
+    "UPDATE jobqueue_job FORCE INDEX (PRIMARY) "                        \
+    "SET name=?2, version=?3, ranking=?4, header=" HEADER ", body=?6, " \
+    "available_at=" DUE ", deliveries=0, failures=0, "                  \
+    "crashes=0, releases=0, losses=0, exceptions=0, parks=0, parked_since=0, taken=0"
+#define ALIAS_ADD ALIAS("?1, ?2, ?3, ?4, ?5, ?6, ?a, " DUE, "?b")
 /* Of a waiting one the due time decides where it stands. */
 #define STAND                                   \
     "place=IF(available_at>" NOW_MS ", 2, 0), " \
@@ -41,7 +43,6 @@
     "?8, 2, " NOW_MS ", enqueued_at, "                                                       \
     "GREATEST(enqueued_at, IF(?9>0, ?9, enqueued_at+?a)), "                                  \
     "IF((SELECT capacity FROM jobqueue_limit WHERE queue='')=?b, 5, NULL))"
-#define ID_EXISTS "SELECT 1 FROM jobqueue_job WHERE id=?1"
 #define MARK "UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET followed=1 WHERE seq=?1"
 #define FOLLOWER                                                                    \
     "SELECT seq, available_at FROM jobqueue_job FORCE INDEX (jobqueue_job_unique) " \
@@ -56,7 +57,7 @@
 enum { LOOKS = 8, ORPHANS_MAX = 32, WAY_MS = 20 };
 
 typedef struct {
-    int64_t seq, place, overdue_ms; /* seq 0: nobody */
+    int64_t seq, place, enqueued_at_ms, overdue_ms; /* seq 0: nobody */
     char id[129];
 } keeper;
 
@@ -77,10 +78,18 @@ static int find_keepers(mysql_store *store, const jobq_push *item, keeper *holde
         k->id[n] = '\0';
         k->seq = jobq__mysql_number(rows, 0);
         k->place = jobq__mysql_number(rows, 2);
-        k->overdue_ms = jobq__mysql_number(rows, 4);
+        k->enqueued_at_ms = jobq__mysql_number(rows, 4);
+        k->overdue_ms = jobq__mysql_number(rows, 5);
     }
     jobq__mysql_end(rows);
     return rc;
+}
+
+static int begin_anew(mysql_store *store)
+{
+    store->transient = true;
+    return jobq__error_set_driver(JOBQ_EBUSY, JOBQ__RETRYABLE, "mysql", 0,
+                                  "mysql: the unique key changes hands all the time");
 }
 
 /* Claims pass by what is locked: who replaces the same job again and again leaves gaps, the wider
@@ -94,6 +103,26 @@ static void give_way(const mysql_store *store, const keeper *k)
         nanosleep(&span, NULL);
 }
 
+/* Refused when the same push was quicker: all is taken back and begun anew, and finds its id. */
+static int64_t add_alias(mysql_store *store, const jobq_push *item, const keeper *k,
+                         int64_t remember_ms)
+{
+    const mysql_arg args[] = {bytes_arg(item->id),
+                              bytes_arg(item->queue),
+                              bytes_arg(item->name),
+                              number_arg(item->version),
+                              number_arg(JOBQ__TOP_PRIORITY - item->priority),
+                              bytes_arg(jobq__slice_text(k->id)),
+                              number_arg(item->at_ms),
+                              number_arg(item->delay_ms > 0 ? item->delay_ms : 0),
+                              number_arg(item->max_wait_ms),
+                              number_arg(k->enqueued_at_ms),
+                              number_arg(remember_ms)};
+    const int64_t rc = jobq__mysql_run(store, ALIAS_ADD, args);
+
+    return rc == JOBQ_EEXISTS ? begin_anew(store) : rc;
+}
+
 /* 1 replaced, 0 it is no longer what it was. */
 static int rewrite(mysql_store *store, jobq_push *item, const keeper *k, const char *sql)
 {
@@ -103,12 +132,17 @@ static int rewrite(mysql_store *store, jobq_push *item, const keeper *k, const c
         bytes_arg(item->header),      bytes_arg(item->body),
         number_arg(item->at_ms),      number_arg(item->delay_ms > 0 ? item->delay_ms : 0),
         number_arg(item->max_wait_ms)};
+    const int64_t remember_ms = jobq__promises_remember_ms(item->header);
     int64_t rc;
 
     give_way(store, k);
+    if (remember_ms > 0 && !store->in_transaction && (rc = jobq__mysql_begin(store)) < 0)
+        return (int)rc;
     store->in_doubt = !store->in_transaction;
     rc = jobq__mysql_run(store, sql, args);
     store->in_doubt = false;
+    if (rc > 0 && remember_ms > 0)
+        rc = add_alias(store, item, k, remember_ms);
     if (rc <= 0)
         return (int)rc;
     memcpy(item->holder, k->id, sizeof(item->holder));
@@ -132,12 +166,9 @@ static int lock_holder(mysql_store *store, const keeper *k)
 /* The id was looked for before; who pushes it at the same time, or another follower? */
 static int id_exists(mysql_store *store, jobq_push *item)
 {
-    const mysql_arg id = bytes_arg(item->id);
     bool found = false;
-    int64_t ignored;
-    int rc = jobq__mysql_ask(store, ID_EXISTS, &id, &found, &ignored);
+    const int rc = jobq__mysql_judge_id(store, item, &found);
 
-    item->result = JOBQ_EEXISTS;
     return rc ? rc : found;
 }
 
@@ -190,11 +221,9 @@ int jobq__mysql_replace(mysql_store *store, jobq_push *item, bool room, bool *ju
             rc = rewrite(store, item, &holder, REPLACE_WAITING);
     }
     *judged_out = rc > 0;
-    store->transient |= rc == 0; /* it goes from hand to hand: from the start */
-    return rc > 0   ? 0
-           : rc < 0 ? rc
-                    : jobq__error_set_driver(JOBQ_EBUSY, JOBQ__RETRYABLE, "mysql", 0,
-                                             "mysql: the unique key changes hands all the time");
+    if (rc == 0)
+        return begin_anew(store);
+    return rc < 0 ? rc : 0;
 }
 
 int jobq__mysql_pass_key(mysql_store *store, jobq_slice queue, jobq_slice key, int64_t *due)

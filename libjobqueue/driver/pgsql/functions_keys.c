@@ -11,17 +11,39 @@
 #include "driver/pgsql/pgsql.h"
 
 const char jobq__pgsql_key_functions[] =
-    /* A waiting job, or a follower, becomes what is pushed now; its id, enqueue time and history
-     * stay. */
+    "CREATE OR REPLACE FUNCTION @.has_promises(header bytea) RETURNS boolean LANGUAGE sql\n"
+    " IMMUTABLE AS $f$ SELECT substr(header, 4, 3) = decode('a169d3', 'hex') $f$;\n"
+
+    /* A waiting job, or a follower, becomes what is pushed now; its id, enqueue time, history and
+     * promises (driver/promises.h) stay. */
     "CREATE OR REPLACE FUNCTION @.rewrite(job_seq bigint, job_name text, job_version int,\n"
     " job_rank smallint, due bigint, job_header bytea, job_body bytea) RETURNS void LANGUAGE sql\n"
     "AS $f$\n"
     " UPDATE @.job x SET name = job_name, version = job_version, rank = job_rank,\n"
-    "  available_at = due, header = job_header, body = job_body, taken = false,\n"
+    "  header = CASE WHEN @.has_promises(x.header) AND @.has_promises(job_header)\n"
+    "   THEN overlay(job_header PLACING substr(x.header, 4, 13) ||\n"
+    "    greatest(substr(x.header, 17, 1), substr(job_header, 17, 1)) FROM 4)\n"
+    "   ELSE job_header END,\n"
+    "  available_at = due, body = job_body, taken = false,\n"
     "  deliveries = NULL, failures = NULL, crashes = NULL, releases = NULL, losses = NULL,\n"
     "  exceptions = NULL, parks = NULL, parked_since = NULL\n"
     " WHERE x.seq = job_seq\n"
     "$f$;\n"
+
+    /* Of the job that a push has just replaced, if its header wants its id remembered. */
+    "CREATE OR REPLACE FUNCTION @.add_alias(job_seq bigint, push_id text, push_header bytea)\n"
+    " RETURNS void LANGUAGE plpgsql\n"
+    "AS $f$\n"
+    "DECLARE remember bigint := ('x' || encode(substr(push_header, 7, 8), 'hex'))::bit(64)::int8;\n"
+    "BEGIN\n"
+    " IF @.has_promises(push_header) AND remember > 0 THEN\n"
+    "  INSERT INTO @.job(queue, state, rank, version, available_at, enqueued_at, keep_until, id,\n"
+    "   name, body)\n"
+    "  SELECT j.queue, 3, j.rank, j.version, j.available_at, j.enqueued_at,\n"
+    "   j.available_at + remember, push_id, j.name, convert_to(j.id, 'UTF8')\n"
+    "  FROM @.job j WHERE j.seq = job_seq ON CONFLICT DO NOTHING;\n"
+    " END IF;\n"
+    "END $f$;\n"
 
     /* The follower of a job that is locked by us: replaced, when it is there. */
     "CREATE OR REPLACE FUNCTION @.push_over_follower(holder_seq bigint, follower_seq bigint,\n"
@@ -67,11 +89,17 @@ const char jobq__pgsql_key_functions[] =
     " IF NOT FOUND THEN\n"
     "  RETURN;\n"
     " END IF;\n"
+    /* Whom we have waited for may have been the same push. */
+    " IF EXISTS (SELECT 1 FROM @.job j WHERE j.id = job_id) THEN\n"
+    "  result := 2;\n"
+    "  RETURN;\n"
+    " END IF;\n"
     " result := 4;\n"
     " IF h.follower IS NOT NULL THEN\n"
     "  holder := @.push_over_follower(h.seq, h.follower, job_name, job_version, job_rank, due,\n"
     "   now_ms, job_header, job_body, max_wait);\n"
     "  IF holder IS NOT NULL THEN\n"
+    "   PERFORM @.add_alias(h.follower, job_id, job_header);\n"
     "   RETURN;\n"
     "  END IF;\n"
     " END IF;\n"
@@ -81,6 +109,7 @@ const char jobq__pgsql_key_functions[] =
     "  END IF;\n"
     "  PERFORM @.rewrite(h.seq, job_name, job_version, job_rank, at, job_header, job_body);\n"
     "  PERFORM @.line_up(h.seq, job_queue, job_rank, at, now_ms, bytes);\n"
+    "  PERFORM @.add_alias(h.seq, job_id, job_header);\n"
     "  holder := h.id;\n"
     " ELSIF NOT EXISTS (SELECT 1 FROM @.worker w JOIN @.held x ON x.worker = w.key\n"
     "   AND x.seq = h.seq) THEN\n"

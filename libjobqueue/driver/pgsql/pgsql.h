@@ -259,8 +259,8 @@ int jobq__pgsql_make_schema(pgsql_store *store);
 /* What of them is not there, a row each: kind, name, how many of a function's forms are missing. */
 int jobq__pgsql_missing(pgsql_store *store, PGresult **res_out);
 extern const char jobq__pgsql_tables_1[], jobq__pgsql_tables_2[], jobq__pgsql_tables_3[],
-    jobq__pgsql_tables_4[], jobq__pgsql_functions[], jobq__pgsql_key_functions[],
-    jobq__pgsql_number_functions[], jobq__pgsql_exchange_functions[],
+    jobq__pgsql_tables_4[], jobq__pgsql_tables_5[], jobq__pgsql_functions[],
+    jobq__pgsql_key_functions[], jobq__pgsql_number_functions[], jobq__pgsql_exchange_functions[],
     jobq__pgsql_upkeep_functions[], jobq__pgsql_control_functions[], jobq__pgsql_header_functions[],
     jobq__pgsql_sql_functions[], jobq__pgsql_view[];
 

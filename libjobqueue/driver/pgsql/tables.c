@@ -188,3 +188,6 @@ const char jobq__pgsql_tables_4[] =
     "LOCK TABLE @.job IN EXCLUSIVE MODE;\n"
     "DROP VIEW IF EXISTS @.jobqueue_jobs;\n"
     "UPDATE @.job x SET traced = true WHERE x.follower IS NOT NULL AND NOT x.traced;\n";
+
+/* Functions alone: pushes keep promises, and free ids whose time is over. */
+const char jobq__pgsql_tables_5[] = "DROP VIEW IF EXISTS @.jobqueue_jobs;\n";

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "driver/answers.h"
+#include "driver/promises.h"
 #include "driver/sqlite/sqlite.h"
 #include "util/clock.h"
 #include "util/error.h"
@@ -19,17 +20,17 @@
 #define WHAT TEXT(1) ", " TEXT(2) ", " TEXT(3) ", " NUMBER(4) ", " NUMBER(5)
 #define WHEN NUMBER(6) ", " NUMBER(7)
 #define BODY TEXT(8) ", " BYTES(9) ", " BYTES(10)
-#define HOW NUMBER(11) ", " NUMBER(12)
-/* ?14: this push's own id if a key that another one has is to be an error. */
+#define HOW NUMBER(11) ", " NUMBER(12) ", " NUMBER(13)
+#define IDEMPOTENT NUMBER(14)
+#define OWN_ID TEXT(15) /* given if a key that another one has is to be an error */
 #define SHOWN                                                      \
-    "CASE WHEN " NUMBER(13) " AND result='duplicate' THEN 'held' " \
-                            "WHEN result='held' AND id<>" TEXT(    \
-                                14) " THEN 'duplicate' ELSE result END"
-#define PUSH                                                                   \
-    "INSERT INTO jobqueue_push(id, queue, name, version, priority, delay_ms, " \
-    "at_ms, unique_key, header, body, on_duplicate, max_wait_ms) "             \
-    "VALUES(" WHAT ", " WHEN ", " BODY ", " HOW ") "                           \
-    "RETURNING (SELECT id FROM jobqueue_answer) AS id, "                       \
+    "CASE WHEN " IDEMPOTENT " AND result='duplicate' THEN 'held' " \
+    "WHEN result='held' AND id<>" OWN_ID " THEN 'duplicate' ELSE result END"
+#define PUSH                                                                    \
+    "INSERT INTO jobqueue_push(id, queue, name, version, priority, delay_ms, "  \
+    "at_ms, unique_key, header, body, on_duplicate, max_wait_ms, remember_ms) " \
+    "VALUES(" WHAT ", " WHEN ", " BODY ", " HOW ") "                            \
+    "RETURNING (SELECT id FROM jobqueue_answer) AS id, "                        \
     "(SELECT " SHOWN " FROM jobqueue_answer) AS result"
 #define DONE                                                                                 \
     "INSERT INTO jobqueue_done(seq, nonce, keep_ms, outcome, history, bare) VALUES(" NUMBER( \
@@ -347,6 +348,7 @@ static int request_push(jobq_request *r)
         bytes(JOBQ_PARAM_BYTES, item->body),
         number(item->on_duplicate == JOBQ_DUPLICATE_REPLACE),
         number(item->max_wait_ms),
+        number(jobq__promises_remember_ms(item->header)),
         number(item->idempotent),
         jobq__request_own_id(item),
     };

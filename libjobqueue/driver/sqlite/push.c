@@ -25,31 +25,41 @@
 #define DELAYED_ADD_RUN                                    \
     "INSERT INTO jobqueue_delayed(due, seq, queue, rank) " \
     "SELECT ?3, seq, ?1, ?2 FROM jobqueue_job WHERE seq BETWEEN ?4 AND ?5"
-#define ID_EXISTS "SELECT 1 FROM jobqueue_job WHERE id=?1"
+#define ID_EXISTS "SELECT seq, state=3 AND keep_until<=?2 FROM jobqueue_job WHERE id=?1"
 
-static int id_exists(sqlite_store *store, jobq_slice id)
+enum { ID_FREE, ID_TAKEN, ID_FREED };
+
+/* An id is free when its time is over, whether or not maintenance has come by (rule B5). */
+static int judge_id(sqlite_store *store, jobq_slice id, int64_t now_ms)
 {
     sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_ID_EXISTS, ID_EXISTS);
+    int64_t lapsed = 0;
     int rc;
 
     if (!stmt)
         return jobq__error_code();
     jobq__sqlite_bind(stmt, 1, id);
+    sqlite3_bind_int64(stmt, 2, now_ms);
     rc = jobq__sqlite_row(store, stmt);
+    if (rc > 0 && sqlite3_column_int(stmt, 1))
+        lapsed = sqlite3_column_int64(stmt, 0);
     sqlite3_reset(stmt);
-    return rc;
+    if (!lapsed)
+        return rc > 0 ? ID_TAKEN : rc;
+    rc = jobq__sqlite_drop_job(store, lapsed);
+    return rc < 0 ? rc : ID_FREED;
 }
 
-/* Why was the row refused? */
+/* Why was the row refused? ID_FREED: for a reason that is gone now. */
 static int judge_conflict(sqlite_store *store, jobq_push *item, int64_t queue, int64_t due_ms,
                           int64_t now_ms)
 {
     sqlite3_stmt *by_key = jobq__sqlite_use(store, ST_HOLDER, SQL_HOLDER);
-    int rc = by_key ? id_exists(store, item->id) : jobq__error_code();
+    int rc = by_key ? judge_id(store, item->id, now_ms) : jobq__error_code();
 
-    if (rc != 0) {
+    if (rc != ID_FREE) {
         item->result = JOBQ_EEXISTS;
-        return rc < 0 ? rc : 0;
+        return rc == ID_TAKEN ? 0 : rc;
     }
     if (item->on_duplicate == JOBQ_DUPLICATE_REPLACE)
         return jobq__sqlite_replace(store, item, queue, due_ms, now_ms);
@@ -175,30 +185,25 @@ static int admit(sqlite_store *store, jobq_push *item, int64_t queue, int64_t du
 
 /* A known id is a duplicate whatever the guard says. The guard may look at the jobs before this
  * one, whose states are those of their lines. */
-static int judge_guard(sqlite_store *store, jobq_push *item, newcomers *new)
+static int judge_guard(sqlite_store *store, jobq_push *item, int64_t now_ms, newcomers *new)
 {
     int rc = place(store, new);
 
-    rc = rc < 0 ? rc : id_exists(store, item->id);
-    if (rc == 0)
-        rc = jobq__sqlite_judge_guard(store, item->guard);
-    else if (rc > 0)
+    rc = rc < 0 ? rc : judge_id(store, item->id, now_ms);
+    if (rc == ID_TAKEN)
         return 1; /* the insert will find it, too */
+    rc = rc < 0 ? rc : jobq__sqlite_judge_guard(store, item->guard);
     if (rc == 0)
         item->result = JOBQ_EGUARD;
     return rc;
 }
 
-static int push_one(sqlite_store *store, jobq_push *item, int64_t now_ms, newcomers *new)
+static int insert(sqlite_store *store, jobq_push *item, int64_t queue, int64_t now_ms,
+                  newcomers *new)
 {
-    int64_t queue, due_ms = due_at(item, now_ms);
-    int rc = item->guard ? judge_guard(store, item, new) : 1;
+    const int64_t due_ms = due_at(item, now_ms);
+    int rc = jobq__sqlite_add_job(store, item, queue, due_ms, now_ms, false);
 
-    if (rc <= 0)
-        return rc;
-    rc = jobq__sqlite_queue_key(store, item->queue, true, &queue);
-    if (rc == 0)
-        rc = jobq__sqlite_add_job(store, item, queue, due_ms, now_ms, false);
     if (rc < 0)
         return rc;
     item->result = 0;
@@ -206,6 +211,18 @@ static int push_one(sqlite_store *store, jobq_push *item, int64_t now_ms, newcom
         return admit(store, item, queue, due_ms, now_ms, new);
     rc = place(store, new);
     return rc < 0 ? rc : judge_conflict(store, item, queue, due_ms, now_ms);
+}
+
+static int push_one(sqlite_store *store, jobq_push *item, int64_t now_ms, newcomers *new)
+{
+    int64_t queue;
+    int rc = item->guard ? judge_guard(store, item, now_ms, new) : 1;
+
+    if (rc <= 0)
+        return rc;
+    rc = jobq__sqlite_queue_key(store, item->queue, true, &queue);
+    rc = rc < 0 ? rc : insert(store, item, queue, now_ms, new);
+    return rc == ID_FREED ? insert(store, item, queue, now_ms, new) : rc;
 }
 
 int jobq__sqlite_add_follow(sqlite_store *store, const jobq_push *follow, int64_t now_ms)

@@ -171,6 +171,13 @@ static const char version_2[] =
     "(SELECT count(*) FROM jobqueue_held WHERE queue=q.id) + "            \
     "(SELECT count(*) FROM jobqueue_job WHERE state=4 AND queue=q.id) + " \
     "(SELECT count(*) FROM jobqueue_job WHERE " SQL_FOLLOWS " AND queue=q.id)"
+/* An id is free when its time is over. */
+#define LAPSED                                                             \
+    " WHERE seq=(SELECT seq FROM jobqueue_job WHERE id=new.id AND state=3" \
+    "  AND keep_until<=" NOW_MS ");"
+#define PUSH_FREED                                                              \
+    " DELETE FROM jobqueue_error" LAPSED " DELETE FROM jobqueue_history" LAPSED \
+    " DELETE FROM jobqueue_outcome" LAPSED " DELETE FROM jobqueue_job" LAPSED
 /* What becomes of the push, with the job that has its key (k), that one's follower (f) and whether
  * it is with a worker (h). seq: what is replaced. */
 #define PUSH_JUDGED                                                                       \
@@ -202,16 +209,19 @@ static const char version_2[] =
 #define PUSH_OUT_OF(table)                                             \
     " DELETE FROM " table " WHERE (queue, rank, available_at, seq) IN" \
     "  (SELECT j.queue, j.rank, j.available_at, j.seq " REPLACED ");"
+#define HEADER SQL_PROMISED("new.header")
+#define ALIAS SQL_ALIAS("new.id", "new.remember_ms")
 #define PUSH_REPLACED                                                                     \
     PUSH_OUT_OF("jobqueue_ready")                                                         \
     PUSH_OUT_OF("jobqueue_taken")                                                         \
     " DELETE FROM jobqueue_delayed WHERE (due, seq) IN"                                   \
     "  (SELECT j.available_at, j.seq " REPLACED ");"                                      \
     " UPDATE jobqueue_job SET name=new.name, version=new.version, rank=9 - new.priority," \
-    "  header=new.header, body=new.body, taken=0, deliveries=0, failures=0, crashes=0,"   \
+    "  header=" HEADER ", body=new.body, taken=0, deliveries=0, failures=0, crashes=0,"   \
     "  releases=0, losses=0, exceptions=0, parks=0, parked_since=0,"                      \
     "  available_at=(SELECT due FROM jobqueue_answer)"                                    \
-    "  WHERE seq=(SELECT seq FROM jobqueue_answer WHERE result='replaced');"
+    "  WHERE seq=(SELECT seq FROM jobqueue_answer WHERE result='replaced');"              \
+    " " ALIAS REPLACED " AND new.remember_ms > 0;"
 #define PUSH_STORED                                                                           \
     " INSERT INTO jobqueue_job(queue, rank, version, available_at, enqueued_at, base_at, id," \
     "  name, unique_key, header, body, key_state)"                                            \
@@ -226,19 +236,17 @@ static const char version_2[] =
 #define PUSH_PLACED                                                               \
     "FROM jobqueue_answer a JOIN jobqueue_job j ON j.seq=a.seq AND j.key_state=0" \
     " WHERE a.result IN ('stored', 'replaced') AND j.available_at"
-#define VIEW_PUSH                                                                         \
-    "CREATE TABLE jobqueue_answer(one INTEGER PRIMARY KEY, queue INTEGER, seq INTEGER,"   \
-    " id TEXT, result TEXT, due INTEGER);"                                                \
-    "CREATE VIEW jobqueue_push AS SELECT id, '' AS queue, name, version, 0 AS priority, " \
-    "0 AS delay_ms, 0 AS at_ms, unique_key, header, body, 0 AS on_duplicate, "            \
-    "0 AS max_wait_ms FROM jobqueue_job;"                                                 \
-    "CREATE TRIGGER jobqueue_push_insert INSTEAD OF INSERT ON jobqueue_push BEGIN"        \
-    " INSERT INTO jobqueue_queue(name) SELECT new.queue"                                  \
-    "  WHERE NOT EXISTS(SELECT 1 FROM jobqueue_queue WHERE name=new.queue);" PUSH_JUDGED  \
-        PUSH_REPLACED PUSH_STORED " INSERT INTO jobqueue_delayed(due, seq, queue, rank)"  \
-    "  SELECT j.available_at, j.seq, j.queue, j.rank " PUSH_PLACED " > " NOW_MS ";"       \
-    " INSERT INTO jobqueue_ready(queue, rank, available_at, seq)"                         \
-    "  SELECT j.queue, j.rank, j.available_at, j.seq " PUSH_PLACED " <= " NOW_MS ";"      \
+#define VIEW_PUSH                                                                             \
+    "CREATE VIEW jobqueue_push AS SELECT id, '' AS queue, name, version, 0 AS priority, "     \
+    "0 AS delay_ms, 0 AS at_ms, unique_key, header, body, 0 AS on_duplicate, "                \
+    "0 AS max_wait_ms, 0 AS remember_ms FROM jobqueue_job;"                                   \
+    "CREATE TRIGGER jobqueue_push_insert INSTEAD OF INSERT ON jobqueue_push BEGIN" PUSH_FREED \
+    " INSERT INTO jobqueue_queue(name) SELECT new.queue"                                      \
+    "  WHERE NOT EXISTS(SELECT 1 FROM jobqueue_queue WHERE name=new.queue);" PUSH_JUDGED      \
+        PUSH_REPLACED PUSH_STORED " INSERT INTO jobqueue_delayed(due, seq, queue, rank)"      \
+    "  SELECT j.available_at, j.seq, j.queue, j.rank " PUSH_PLACED " > " NOW_MS ";"           \
+    " INSERT INTO jobqueue_ready(queue, rank, available_at, seq)"                             \
+    "  SELECT j.queue, j.rank, j.available_at, j.seq " PUSH_PLACED " <= " NOW_MS ";"          \
     " UPDATE jobqueue_answer SET result='replaced' WHERE result='follows'; END;"
 #define KEPT "new.keep_ms > 0"
 #define VIEW_DONE                                                                           \
@@ -298,12 +306,19 @@ static const char version_3[] =
     " n INTEGER NOT NULL,"
     " PRIMARY KEY(minute, queue, slot)) WITHOUT ROWID;"
 
-    VIEW_PUSH VIEW_DONE "DROP VIEW IF EXISTS jobqueue_jobs;" JOBS_VIEW;
+    "CREATE TABLE jobqueue_answer(one INTEGER PRIMARY KEY, queue INTEGER, seq INTEGER,"
+    " id TEXT, result TEXT, due INTEGER);"
+
+    VIEW_DONE "DROP VIEW IF EXISTS jobqueue_jobs;" JOBS_VIEW;
+
+/* ---- version 4: a push in the caller's transaction keeps promises ---------------------------- */
+
+static const char version_4[] = "DROP VIEW IF EXISTS jobqueue_push;" VIEW_PUSH;
 
 #define FIND_SCHEMA "SELECT 1 FROM sqlite_master WHERE type='table' AND name='jobqueue_schema'"
 
 /* migrations[i] leads from version i to i + 1. */
-static const char *const migrations[] = {version_1, version_2, version_3};
+static const char *const migrations[] = {version_1, version_2, version_3, version_4};
 enum { SCHEMA_VERSION = sizeof(migrations) / sizeof(migrations[0]) };
 
 /* 0: the file has no tables of ours. */

@@ -31,6 +31,18 @@ enum { SQL_QUEUES_CACHED = 32 };
 #define SQL_HOLDER                 \
     "SELECT id FROM jobqueue_job " \
     "WHERE queue=?1 AND unique_key=?2 AND " SQL_KEYED " AND key_state=0"
+/* The header `pushed` with the promises of the row's own (driver/promises.h). */
+#define SQL_PROMISED(pushed)                                                                \
+    "CASE WHEN substr(header, 4, 3)=x'a169d3' AND substr(" pushed ", 4, 3)=x'a169d3' THEN " \
+    "CAST(substr(" pushed ", 1, 3) || substr(header, 4, 13) || "                            \
+    "max(substr(header, 17, 1), substr(" pushed ", 17, 1)) || "                             \
+    "substr(" pushed ", 18) AS BLOB) ELSE " pushed " END"
+/* An alias of the job j, whose FROM is to follow. */
+#define SQL_ALIAS(id, remember)                                                                  \
+    "INSERT INTO jobqueue_job(queue, state, rank, version, available_at, enqueued_at, base_at, " \
+    "keep_until, id, name, body) SELECT j.queue, 3, j.rank, j.version, j.available_at, "         \
+    "j.enqueued_at, j.enqueued_at, j.available_at + " remember ", " id ", j.name, "              \
+    "CAST(j.id AS BLOB) "
 #define SQL_QUEUES "SELECT name FROM jobqueue_queue ORDER BY name"
 
 /* Prepared statements, kept per connection. The text stands where it is used, or above when two
@@ -126,6 +138,7 @@ typedef enum {
     ST_FOLLOWER,
     ST_FOLLOWER_ADD,
     ST_REPLACE,
+    ST_ALIAS_ADD,
     ST_BARE,
     ST_LIMIT_GET,
     ST_LIMIT_SET,

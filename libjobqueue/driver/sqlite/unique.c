@@ -5,6 +5,7 @@
  */
 #include <string.h>
 
+#include "driver/promises.h"
 #include "driver/sqlite/sqlite.h"
 #include "util/error.h"
 
@@ -15,8 +16,10 @@
     "WHERE j.queue=?1 AND j.unique_key=?2 AND j.state=0 AND "            \
     "j.key_state<>1 AND j.key_state IN (0, 2) "                          \
     "ORDER BY j.key_state DESC LIMIT 1"
+#define HEADER SQL_PROMISED("?5")
+#define ALIAS_ADD SQL_ALIAS("?2", "?3") "FROM jobqueue_job j WHERE j.seq=?1"
 #define REPLACE                                                                             \
-    "UPDATE jobqueue_job SET name=?2, version=?3, rank=?4, header=?5, body=?6, "            \
+    "UPDATE jobqueue_job SET name=?2, version=?3, rank=?4, header=" HEADER ", body=?6, "    \
     "available_at=?7, taken=0, deliveries=0, failures=0, crashes=0, releases=0, losses=0, " \
     "exceptions=0, parks=0, parked_since=0 WHERE seq=?1"
 
@@ -65,6 +68,22 @@ static int rewrite(sqlite_store *store, const jobq_push *item, int64_t seq, int6
     return jobq__sqlite_run(store, stmt);
 }
 
+static int add_alias(sqlite_store *store, const jobq_push *item, const key_holder *holder)
+{
+    const int64_t remember_ms = jobq__promises_remember_ms(item->header);
+    sqlite3_stmt *stmt;
+
+    if (remember_ms <= 0)
+        return 0;
+    stmt = jobq__sqlite_use(store, ST_ALIAS_ADD, ALIAS_ADD);
+    if (!stmt)
+        return jobq__error_code();
+    sqlite3_bind_int64(stmt, 1, holder->seq);
+    jobq__sqlite_bind(stmt, 2, item->id);
+    sqlite3_bind_int64(stmt, 3, remember_ms);
+    return jobq__sqlite_run(store, stmt);
+}
+
 /* At most so long after the first of them. */
 static int64_t cap_due(const jobq_push *item, const key_holder *holder, int64_t due_ms,
                        int64_t now_ms)
@@ -83,6 +102,7 @@ static int replace_waiting(sqlite_store *store, jobq_push *item, const key_holde
 
     due_ms = cap_due(item, holder, due_ms, now_ms);
     rc = rc ? rc : rewrite(store, item, holder->seq, due_ms);
+    rc = rc ? rc : add_alias(store, item, holder);
     if (rc == 0 && !holder->follower)
         rc = due_ms > now_ms ? jobq__sqlite_put_off(store, holder->seq)
                              : jobq__sqlite_line_up(store, holder->seq, false);

@@ -86,7 +86,8 @@ JOBQ_API const void *jobq_info_result(const jobq_info *info, size_t *n_out, int 
 JOBQ_API int jobq_info_check(const jobq_info *info);
 JOBQ_API void jobq_info_free(jobq_info *info);
 
-/* 0, or JOBQ_ENOTFOUND. Searches every queue of the store. @since 0.1 */
+/* 0, or JOBQ_ENOTFOUND. Searches every queue of the store. The id of an idempotent push that
+ * replaced another job leads to that job, here and in wait and cancel. @since 0.1 */
 JOBQ_API int jobq_queue_find(jobq_queue *queue, const char *id, size_t n, jobq_info **info_out);
 
 /* Waits until that job has ended, woken by the store where it can (rule N7). 0: it is done,

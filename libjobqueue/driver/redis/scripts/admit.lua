@@ -12,7 +12,9 @@ local answer, verdicts, lists, at = {}, {}, {}, 4 + 7 * n
 while ARGV[at] do
     local i, count = tonumber(ARGV[at]), tonumber(ARGV[at + 2])
     local q, _, id, _, _, _, j = unpack(ARGV, 4 + 7 * i, 10 + 7 * i)
-    if j:byte(2) % 2 == 0 or not is_known(g, q, id) then
+    if j:byte(2) % 2 == 1 and is_known(g, q, id) then
+        verdicts[i] = 3 -- also if its time ends meanwhile: the guard was not asked
+    else
         local good, value = run('guard', ARGV[at + 1], q, {unpack(ARGV, at + 3, at + 2 + count)}, strict)
         if not good then
             return value
@@ -28,6 +30,36 @@ local function recast(j, id)
     local _, flags, id_n, name_n, unique_n, version, header_n = struct.unpack('<BBBBI2I4I4', j)
     return struct.pack('<BBBBI2I4I4', 1, flags - flags % 2 + 1, #id, name_n, unique_n, version, header_n) .. id ..
         j:sub(15 + id_n)
+end
+
+-- Where the promises in a job's header begin (driver/promises.h); nil: it has none.
+local function promises(j)
+    if #j >= 14 then
+        local _, _, id_n, name_n, unique_n, _, header_n = struct.unpack('<BBBBI2I4I4', j)
+        local from = 18 + id_n + name_n + unique_n
+        return header_n >= 17 and j:sub(from, from + 2) == '\161i\211' and from or nil
+    end
+end
+
+local function carry_over(old, j)
+    local from, to = promises(old), promises(j)
+    if not from or not to then
+        return j
+    end
+    local tracked = string.char(math.max(old:byte(from + 13), j:byte(to + 13)))
+    return j:sub(1, to - 1) .. old:sub(from, from + 12) .. tracked .. j:sub(to + 14)
+end
+
+-- Of the job `of`, which the push j replaces, if that wants its id remembered.
+local function add_alias(q, p, id, j, of, enqueued, due)
+    local from = promises(j)
+    local remember = from and struct.unpack('>i8', j, from + 3) or 0
+    if remember > 0 then
+        local _, _, id_n, name_n, _, version = struct.unpack('<BBBBI2I4', j)
+        local alias = struct.pack('<BBBBI2I4I4', 1, 9, id_n, name_n, 0, version, 0) .. j:sub(15, 14 + id_n + name_n) .. of
+        local s = standing_pack(0, 0, 0, enqueued, enqueued, due, ZEROS)
+        lay_down(q, id, true, 3, due + remember, rest_pack(s, p, 3, 0, due + remember, alias))
+    end
 end
 
 local function time_of(id)
@@ -84,7 +116,8 @@ local function replace(q, p, most, id, at_ms, delay, unique, j, holder)
     local _, fence, enqueued, from = standing(s, entry or '', count)
     local due = due_at(at_ms, delay, now, enqueued, most)
     s = standing_pack(traced + 2 * asked, 0, fence, enqueued, from, due, ZEROS)
-    j = recast(j, of)
+    add_alias(q, p, id, j, of, enqueued, due)
+    j = recast(carry_over(old, j), of)
     if follower then
         call('HSET', q .. ':rest', of, rest_pack(s, p, 1, 0, 1, j))
         return 2, of

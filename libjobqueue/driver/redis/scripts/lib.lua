@@ -300,6 +300,25 @@ local function forget_job(q, id, unique)
     call('HDEL', q .. ':trace', 'e' .. id, 'h' .. id, 'o' .. id)
 end
 
+-- A done or dead job whose time is over.
+local function collect(q, id)
+    call('ZREM', q .. ':done', id)
+    call('ZREM', q .. ':dead', id)
+    call('HDEL', q .. ':rest', id)
+    forget_job(q, id, nil)
+end
+
+-- The id of a done job is free when its time is over, whether or not maintenance has come by. Was it so?
+local function free_lapsed_id(q, id)
+    local keep = call('ZSCORE', q .. ':done', id)
+    if not keep or tonumber(keep) > clock() or call('ZSCORE', q .. ':dead', id) then
+        return false
+    end
+    call('SETRANGE', q .. ':nothing', 0, '') -- removing must not let a push in when the server is out of memory
+    collect(q, id)
+    return true
+end
+
 -- A job that is new in this store.
 local function store_item(q, p, id, at, delay, unique, j)
     local given, now = j:byte(2) % 2 == 1, nil
@@ -333,22 +352,26 @@ local function store_follow(from)
     store_item(q, p, id, tonumber(at), tonumber(delay), unique, j)
 end
 
+local function has_id(q, id)
+    return call('HEXISTS', q .. ':ids', id) == 1 and not free_lapsed_id(q, id)
+end
+
 -- Has a queue a job of that id, as far as the indexes know? g: base of the prefix, '' = only this queue.
-local all_ids
+local all_queues
 local function is_known(g, q, id)
-    if call('HEXISTS', q .. ':ids', id) == 1 then
+    if has_id(q, id) then
         return true
     end
-    if not all_ids then
-        all_ids = {}
+    if not all_queues then
+        all_queues = {}
         for _, name in ipairs(g ~= '' and call('SMEMBERS', g .. ':queues') or {}) do
             local safe = name:gsub('[%%{}:]', function(c) return string.format('%%%02X', c:byte()) end)
-            all_ids[#all_ids + 1] = g:sub(1, -2) .. ':' .. safe .. '}:ids'
-            all_ids[#all_ids + 1] = g:sub(1, -2) .. ':' .. safe .. '}:hidden:ids'
+            all_queues[#all_queues + 1] = g:sub(1, -2) .. ':' .. safe .. '}'
+            all_queues[#all_queues + 1] = g:sub(1, -2) .. ':' .. safe .. '}:hidden'
         end
     end
-    for _, ids in ipairs(all_ids) do
-        if call('HEXISTS', ids, id) == 1 then
+    for _, other in ipairs(all_queues) do
+        if has_id(other, id) then
             return true
         end
     end

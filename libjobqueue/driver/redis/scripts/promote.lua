@@ -30,9 +30,6 @@ if #placed > 0 then
     call('HSET', q .. ':ids', unpack(placed))
 end
 for i = 1, #over do
-    call('ZREM', q .. ':done', over[i])
-    call('ZREM', q .. ':dead', over[i])
-    call('HDEL', q .. ':rest', over[i])
-    forget_job(q, over[i], nil)
+    collect(q, over[i])
 end
 return #due + #over

@@ -2,7 +2,7 @@
  *
  * The contract between the library and a store, for people who write drivers.
  * doc/driver-contract.md says in prose what each operation must guarantee; tests/contract/ shows
- * it. A driver holds no policy: it never decodes a header or body, never counts tries and never
+ * it. A driver holds no policy: it never decodes a header (but for its promises) or body, never counts tries and never
  * retries on its own account beyond the store's own transient refusals. The front (driver/driver.c)
  * checks arguments and sizes before a driver sees them.
  *
@@ -73,7 +73,7 @@ enum {
      * its counters begin anew; its id, enqueue time and history stay. Is it with a worker, one
      * follower is kept for it, in the same way: it stands among the delayed ones, nobody gets
      * it, and in the step in which the holder gives the key up it takes the key and waits for
-     * its own due time. */
+     * its own due time. What was promised to either push is kept: doc/driver-contract.md. */
     JOBQ_DUPLICATE_REPLACE,
     JOBQ_DUPLICATE_ERROR /* as KEEP; a request's statement answers "duplicate", not "held" */
 };
