@@ -21,22 +21,37 @@ static void leave_cmocka(void)
     setenv("CMOCKA_TEST_ABORT", "1", 1);
 }
 
+static void start_one(crowd *c, int number)
+{
+    jobq_queue_disconnect(c->pool->queue);
+    fflush(NULL);
+    c->pids[number] = fork();
+    assert_true(c->pids[number] >= 0);
+    if (c->pids[number] > 0)
+        return;
+    leave_cmocka();
+    prctl(PR_SET_PDEATHSIG, SIGKILL); /* a failed test stops nobody */
+    c->run(c->pool, number);
+    fflush(NULL);
+    _exit(0);
+}
+
 void crowd_start(crowd *c, pool *p, int n, void (*run)(pool *p, int number))
 {
-    *c = (crowd){.pool = p};
-    jobq_queue_disconnect(p->queue);
-    fflush(NULL);
-    for (int i = 0; i < n; i++) {
-        c->pids[c->count] = fork();
-        assert_true(c->pids[c->count] >= 0);
-        if (c->pids[c->count++] > 0)
-            continue;
-        leave_cmocka();
-        prctl(PR_SET_PDEATHSIG, SIGKILL); /* a failed test stops nobody */
-        run(p, i);
-        fflush(NULL);
-        _exit(0);
-    }
+    *c = (crowd){.pool = p, .count = n, .run = run};
+    for (int i = 0; i < n; i++)
+        start_one(c, i);
+}
+
+void crowd_kill_one(crowd *c, unsigned *seed)
+{
+    const int number = rand_r(seed) % c->count;
+    int status = 0;
+
+    kill(c->pids[number], SIGKILL);
+    assert_int_equal(waitpid(c->pids[number], &status, 0), c->pids[number]);
+    assert_true(WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL); /* it had not failed before */
+    start_one(c, number);
 }
 
 static bool has_ended(pid_t pid, int *status)

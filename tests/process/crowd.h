@@ -13,12 +13,15 @@ typedef struct {
     pool *pool;
     pid_t pids[CROWD_MAX];
     int count;
+    void (*run)(pool *p, int number);
 } crowd;
 
 /* Starts n processes that run it with their number and end; a failed assertion there fails
  * crowd_wait. `queue` of the pool is the process's own. */
 void crowd_start(crowd *c, pool *p, int n, void (*run)(pool *p, int number));
 void crowd_wait(crowd *c, int seconds);
+/* Kills one of them at random, and starts another with its number. */
+void crowd_kill_one(crowd *c, unsigned *seed);
 
 /* The pool's ledger gets "said stop"; is it there? For those that go on until then. */
 void crowd_stop(pool *p);

@@ -20,6 +20,7 @@
 /* ---- handlers -------------------------------------------------------------------------------- */
 
 static const char *ledger_path, *pool_dsn = "";
+static const pool *running_pool;
 static jobq_worker *running_worker;
 
 /* One write per line, on a descriptor of its own: nothing a handler does to descriptors loses
@@ -99,6 +100,16 @@ static int do_nap(jobq_job *job, int arg)
         pause_ms(5);
         ending = interrupted(job);
     }
+    return ending;
+}
+
+static int do_waits(jobq_job *job, int arg)
+{
+    int ending = JOBQ_ENDED_DONE;
+
+    (void)arg;
+    while (ending == JOBQ_ENDED_DONE && pool_ledger(running_pool, "said go") == 0)
+        ending = do_nap(job, 5);
     return ending;
 }
 
@@ -516,18 +527,18 @@ static const struct {
     const char *name;
     int (*run)(jobq_job *job, int arg);
 } handlers[] = {
-    {"note", do_note},         {"nap", do_nap},           {"sleepy", do_sleepy},
-    {"deaf", do_deaf},         {"stubborn", do_stubborn}, {"exit", do_exit},
-    {"crash", do_crash},       {"fail", do_fail},         {"forks", do_forks},
-    {"closes", do_closes},     {"program", do_program},   {"stops", do_stops},
-    {"spoil", do_spoil},       {"grow", do_grow},         {"body", do_body},
-    {"mutes", do_mutes},       {"prints", do_prints},     {"says", do_says},
-    {"halts", do_halts},       {"floods", do_floods},     {"long", do_long},
-    {"leaves", do_leaves},     {"replaces", do_replaces}, {"orphans", do_orphans},
-    {"lets_go", do_lets_go},   {"later", do_later},       {"hopeless", do_hopeless},
-    {"gives_up", do_gives_up}, {"soils", do_soils},       {"varies", do_varies},
-    {"told", do_told},         {"heeds", do_heeds},       {"frees", do_frees},
-    {"shows", do_shows},
+    {"note", do_note},         {"nap", do_nap},           {"waits", do_waits},
+    {"sleepy", do_sleepy},     {"deaf", do_deaf},         {"stubborn", do_stubborn},
+    {"exit", do_exit},         {"crash", do_crash},       {"fail", do_fail},
+    {"forks", do_forks},       {"closes", do_closes},     {"program", do_program},
+    {"stops", do_stops},       {"spoil", do_spoil},       {"grow", do_grow},
+    {"body", do_body},         {"mutes", do_mutes},       {"prints", do_prints},
+    {"says", do_says},         {"halts", do_halts},       {"floods", do_floods},
+    {"long", do_long},         {"leaves", do_leaves},     {"replaces", do_replaces},
+    {"orphans", do_orphans},   {"lets_go", do_lets_go},   {"later", do_later},
+    {"hopeless", do_hopeless}, {"gives_up", do_gives_up}, {"soils", do_soils},
+    {"varies", do_varies},     {"told", do_told},         {"heeds", do_heeds},
+    {"frees", do_frees},       {"shows", do_shows},
 };
 enum { HANDLERS = sizeof(handlers) / sizeof(handlers[0]) };
 
@@ -744,6 +755,7 @@ static int be_worker(const pool *p, const char *options)
             ;
     set_options(conf, "output=jobs");
     set_options(conf, options);
+    running_pool = p;
     ledger_path = p->ledger;
     pool_dsn = p->dsn;
     jobq__clock_shift(p->clock_wrong_ms, 0);

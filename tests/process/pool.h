@@ -54,6 +54,7 @@ int pool_tear_down(void **state);
  * Names:
  *   note            does nothing
  *   nap MS          sleeps politely: gives in to an interrupt (ends timed_out or stopped)
+ *   waits           naps until the ledger has "said go"
  *   sleepy S        one sleep(S); an interrupt ends it
  *   deaf MS         burns time and hears nothing
  *   stubborn MS     takes the interrupt and goes on

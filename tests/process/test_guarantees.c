@@ -607,14 +607,74 @@ static void test_f4_collected_while_paused(void **state)
     end_worker(p);
 }
 
+/* Puts it back so long after the end of its retention, or before; was that taken? */
+static bool replay_at(pool *p, const char *id, int64_t after_ms)
+{
+    char line[160];
+    jobq_info *info;
+    int64_t until_ms, asked_ms;
+    int runs, rc = jobq_queue_wait(p->queue, id, strlen(id), 30000, &info);
+
+    if (rc == JOBQ_ENOTFOUND) /* collected already */
+        return false;
+    assert_int_equal(rc, JOBQ_EDEAD);
+    until_ms = jobq_info_number(info, JOBQ_INFO_KEPT_UNTIL_MS);
+    jobq_info_free(info);
+    snprintf(line, sizeof(line), "begin gives_up %s", id);
+    runs = pool_ledger(p, line);
+    while ((asked_ms = jobq__clock_wall_ms()) < until_ms + after_ms)
+        usleep(500);
+    if (crowd_must(jobq_queue_mend_ids(p->queue, JOBQ_DEAD_RETRY, &id, 1, false, NULL)) == 0) {
+        assert_true(jobq__clock_wall_ms() >= until_ms);
+        return false;
+    }
+    assert_true(asked_ms <= until_ms);
+    wait_until(pool_ledger(p, line) > runs, 30);
+    return true;
+}
+
+static void replay_until_stopped(pool *p, int number)
+{
+    static const int64_t after_ms[] = {-300, -10, -3, -1, 2};
+    char id[129];
+
+    for (int i = number; !crowd_is_stopped(p); i++) {
+        crowd_must(crowd_push(p, "gives_up", 0, "backoff=0 tries=0", id));
+        pool_write(p, replay_at(p, id, after_ms[i % 5]) ? "replayed" : "too late");
+    }
+}
+
+/* Replays race with collection: one that was taken runs, none is taken late or refused early. */
+static void test_f4_replays_under_kills(void **state)
+{
+    pool *p = *state;
+    crowd c;
+
+    pool_start(p, "processes=2 dead_retention=0.3 max_crashes=0 sleep=0.05");
+    crowd_start(&c, p, 6, replay_until_stopped);
+    crowd_kill_children(p, 4, 1500, 150, true);
+    wait_until(pool_ledger(p, "replayed") >= 5 && pool_ledger(p, "too late") >= 5, 60);
+    crowd_stop(p);
+    crowd_wait(&c, 60);
+    wait_until(count_all(p) == 0, 30);
+    end_worker(p);
+    assert_int_equal(crowd_audit(p), 0);
+}
+
 int main(void)
 {
     static const store_test tests[] = {
-        STORE_TEST(test_b4_capacity),        STORE_TEST(test_b6_unique_under_kills),
-        STORE_TEST(test_b6_debounce),        STORE_TEST(test_b6_until_started),
-        STORE_TEST(test_n1_minutes),         STORE_TEST(test_f4_stamped),
-        STORE_TEST(test_f4_collected),       STORE_TEST(test_f4_collected_while_paused),
-        STORE_TEST(test_f4_of_a_connection), STORE_TEST(test_b5_repeated_under_kills),
+        STORE_TEST(test_b4_capacity),
+        STORE_TEST(test_b6_unique_under_kills),
+        STORE_TEST(test_b6_debounce),
+        STORE_TEST(test_b6_until_started),
+        STORE_TEST(test_n1_minutes),
+        STORE_TEST(test_f4_stamped),
+        STORE_TEST(test_f4_collected),
+        STORE_TEST(test_f4_collected_while_paused),
+        STORE_TEST(test_f4_of_a_connection),
+        STORE_TEST(test_b5_repeated_under_kills),
+        STORE_TEST(test_f4_replays_under_kills),
     };
 
     return stores_run_all("process/guarantees", tests, sizeof(tests) / sizeof(tests[0]), set_up,

@@ -29,15 +29,16 @@ static void test_results_survive_an_outage(void **state)
     pool *p = *state;
     sqlite3 *db;
 
-    pool_push_many(p, "nap", 300, NULL, 2);
+    pool_push_many(p, "waits", 0, NULL, 2);
     pool_start(p, "processes=2 stop_when_empty=1 max_reserve_failures=0");
-    wait_until(pool_ledger(p, "begin nap") == 2, 10);
+    wait_until(pool_ledger(p, "begin waits") == 2, 10);
     db = lock_store(p);
-    wait_until(pool_ledger(p, "end nap") == 2, 10);
+    pool_write(p, "said go");
+    wait_until(pool_ledger(p, "end waits") == 2, 10);
     wait_until(pool_said(p, "error: could not reserve a job: "), 30);
     unlock_store(db);
     assert_int_equal(pool_wait(p, 60), 0);
-    assert_int_equal(pool_ledger(p, "begin nap"), 2);
+    assert_int_equal(pool_ledger(p, "begin waits"), 2);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
 }
 
@@ -72,13 +73,14 @@ static void test_gives_up(void **state)
     pool *p = *state;
     sqlite3 *db;
 
-    pool_push(p, "nap", 300, NULL);
+    pool_push(p, "waits", 0, NULL);
     pool_start(p, "processes=1 max_reserve_failures=1 lease=3");
-    wait_until(pool_ledger(p, "begin nap") == 1, 10);
+    wait_until(pool_ledger(p, "begin waits") == 1, 10);
     db = lock_store(p);
+    pool_write(p, "said go");
     assert_int_equal(pool_wait(p, 60), 1);
     assert_true(pool_said(p, "Stopping: the queue has been unreadable 1 time running"));
-    assert_true(pool_said(p, "Result lost: nap"));
+    assert_true(pool_said(p, "Result lost: waits"));
     unlock_store(db);
     assert_int_equal(pool_stat(p, JOBQ_STAT_RESERVED) + pool_stat(p, JOBQ_STAT_READY), 1);
 }
@@ -93,9 +95,10 @@ static void test_term_while_away(void **state)
     pool_start(p, "processes=1 max_reserve_failures=0");
     wait_until(pool_ledger(p, "end note") == 5, 10);
     wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 10);
-    pool_push(p, "nap", 100, NULL);
-    wait_until(pool_ledger(p, "begin nap") == 1, 10);
+    pool_push(p, "waits", 0, NULL);
+    wait_until(pool_ledger(p, "begin waits") == 1, 10);
     db = lock_store(p);
+    pool_write(p, "said go");
     wait_until(pool_said(p, "error: could not reserve a job: "), 30);
     pool_signal(p, SIGTERM);
     unlock_store(db);

@@ -103,16 +103,17 @@ static void test_d6_results_survive(void **state)
     site *s = *state;
     pool *p = &s->pool;
 
-    pool_push_many(p, "nap", 1200, NULL, 2);
+    pool_push_many(p, "waits", 0, NULL, 2);
     pool_start(p, "processes=2 stop_when_empty=1 max_reserve_failures=0");
-    wait_until(pool_ledger(p, "begin nap") == 2, 20);
+    wait_until(pool_ledger(p, "begin waits") == 2, 20);
     server_stop(s->server);
-    wait_until(pool_ledger(p, "end nap") == 2, 20);
+    pool_write(p, "said go");
+    wait_until(pool_ledger(p, "end waits") == 2, 20);
     wait_until(pool_said(p, "error: could not reserve a job: "), 30);
     server_restart(s->server);
     assert_int_equal(pool_wait(p, 60), 0);
-    assert_int_equal(pool_ledger(p, "begin nap"), 2);
-    check_ledger(p, "nap", 2);
+    assert_int_equal(pool_ledger(p, "begin waits"), 2);
+    check_ledger(p, "waits", 2);
 }
 
 /* Leaves a result larger than a ring when the test lets it go. */
@@ -187,15 +188,16 @@ static void test_k1_gives_up(void **state)
     site *s = *state;
     pool *p = &s->pool;
 
-    pool_push(p, "nap", 1500, NULL);
+    pool_push(p, "waits", 0, NULL);
     pool_start(p, "processes=1 max_reserve_failures=2 lease=2");
-    wait_until(pool_ledger(p, "begin nap") == 1, 20);
+    wait_until(pool_ledger(p, "begin waits") == 1, 20);
     server_stop(s->server);
+    pool_write(p, "said go");
     assert_int_equal(pool_wait(p, 60), 1);
     assert_true(count_said(p, "error: could not reserve a job: ") >= 2);
     assert_true(pool_said(p, "Stopping: the queue has been unreadable 2 times running"));
     /* on a connection that broke under the exchange nobody can know */
-    assert_true(pool_said(p, "Result lost: nap") || pool_said(p, "Outcome unknown: nap"));
+    assert_true(pool_said(p, "Result lost: waits") || pool_said(p, "Outcome unknown: waits"));
     server_restart(s->server);
     assert_int_equal(pool_stat(p, JOBQ_STAT_RESERVED) + pool_stat(p, JOBQ_STAT_READY), 1);
 }
