@@ -207,8 +207,8 @@ static int check_lease(doctor *d)
 
 /* ---- workers --------------------------------------------------------------------------------- */
 
-/* Does a live worker watch the queue? Somebody who reserves by hand may watch any: it is this one if
- * jobs of it are held. */
+/* Does a live worker watch the queue? Somebody who reserves by hand may watch any: it is this one
+ * if jobs of it are held. */
 static bool is_served(const jobq_workers *workers, const char *queue, bool holds)
 {
     const char *watched;

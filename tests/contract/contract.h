@@ -82,8 +82,8 @@ void expect_ids(const char *ids);    /* of `got`, in order: "a b c" */
 jobq_maintenance maintain_all(void); /* limit 1000, take back, loss cap 10 */
 /* The same, but what nobody holds any more is left where it is. */
 jobq_maintenance maintain_without_workers(void);
-/* Rule C5, case B054: a hand-out whose worker's record was deleted by hand comes back. delete_records
- * does it, pass_look makes the store look for such ones again. */
+/* Rule C5, case B054: a hand-out whose worker's record was deleted by hand comes back.
+ * delete_records does it, pass_look makes the store look for such ones again. */
 void expect_ownerless_come_back(void (*delete_records)(void), void (*pass_look)(void));
 const jobq_record *find_job(const char *id); /* NULL: not found */
 jobq_counts count_jobs(const char *queue);

@@ -188,8 +188,8 @@ static const struct {
                   {NULL, 0} /* the functions alone: pushes keep promises */};
 enum { SCHEMA_VERSION = sizeof(migrations) / sizeof(migrations[0]) };
 
-/* What must be there, and what of it can be had from the jobs when it was lost: the times and queues
- * of those that are there, and records, long lapsed, of workers that hold some. */
+/* What must be there, and what of it can be had from the jobs when it was lost: the times and
+ * queues of those that are there, and records, long lapsed, of workers that hold some. */
 static const struct {
     const char *name, *refill;
 } objects[] = {

@@ -43,26 +43,26 @@
     "FROM (SELECT * FROM @.job x WHERE x.seq > $5 AND $3 + $4 IS NOT NULL "                   \
     "ORDER BY x.seq LIMIT $2) j LEFT JOIN h ON h.seq = j.seq "                                \
     "ORDER BY j.seq"
+#define IN_A_LINE IN_LINE("ready") " OR " IN_LINE("taken")
 /* Is the place its job's own? If not: where that stands (bits of the states). */
-#define OWN(fits)                                                                           \
-    "j.state = 0 AND j.queue = l.queue AND " fits ", CASE WHEN j.state = 0 AND NOT (" fits  \
-    ") THEN (" IN_LINE("ready") " OR " IN_LINE(                                             \
-        "taken") ")::int + 2 * (" IN_DELAYED " OR " FOLLOWS                                 \
-                 ")::int + 4 * (EXISTS (SELECT 1 FROM @.held x WHERE x.seq = j.seq))::int " \
-                 "ELSE 0 END "
-#define LINE(table)                                                                                                                     \
-    "SELECT l.rank::bigint, l.available_at, l.seq, true, j.id, j.state, " OWN(                                                          \
-        "j.rank = l.rank AND j.available_at = l.available_at") "FROM (SELECT * FROM @." table                                           \
-                                                               " x "                                                                    \
-                                                               "WHERE x.queue = $1 AND (x.rank, x.available_at, x.seq) > ($3, $4, $5) " \
-                                                               "ORDER BY x.rank, x.available_at, x.seq LIMIT $2) l " JOB_BEHIND         \
-                                                               "ORDER BY l.rank, l.available_at, l.seq"
-#define DELAYED                                                                                       \
-    "SELECT 0::bigint, l.due, l.seq, l.queue = $1, j.id, j.state, " OWN(                              \
-        "j.rank = l.rank AND l.due = j.available_at + "                                               \
-        "CASE WHEN j.follows > 0 THEN " PG_FAR_TEXT                                                   \
-        " ELSE 0 END") "FROM (SELECT * FROM @.delayed x WHERE (x.due, x.seq) > ($4, $5) AND $3 = $3 " \
-                       "ORDER BY x.due, x.seq LIMIT $2) l " JOB_BEHIND "ORDER BY l.due, l.seq"
+#define OWN(fits)                                                                               \
+    "j.state = 0 AND j.queue = l.queue AND " fits ", CASE WHEN j.state = 0 AND NOT (" fits ") " \
+    "THEN (" IN_A_LINE ")::int + 2 * (" IN_DELAYED " OR " FOLLOWS ")::int + "                   \
+    "4 * (EXISTS (SELECT 1 FROM @.held x WHERE x.seq = j.seq))::int ELSE 0 END "
+#define OWN_IN_LINE OWN("j.rank = l.rank AND j.available_at = l.available_at")
+#define OWN_DELAYED                                     \
+    OWN("j.rank = l.rank AND l.due = j.available_at + " \
+        "CASE WHEN j.follows > 0 THEN " PG_FAR_TEXT " ELSE 0 END")
+#define LINE(table)                                                                   \
+    "SELECT l.rank::bigint, l.available_at, l.seq, true, j.id, j.state, " OWN_IN_LINE \
+    "FROM (SELECT * FROM @." table " x "                                              \
+    "WHERE x.queue = $1 AND (x.rank, x.available_at, x.seq) > ($3, $4, $5) "          \
+    "ORDER BY x.rank, x.available_at, x.seq LIMIT $2) l " JOB_BEHIND                  \
+    "ORDER BY l.rank, l.available_at, l.seq"
+#define DELAYED                                                                    \
+    "SELECT 0::bigint, l.due, l.seq, l.queue = $1, j.id, j.state, " OWN_DELAYED    \
+    "FROM (SELECT * FROM @.delayed x WHERE (x.due, x.seq) > ($4, $5) AND $3 = $3 " \
+    "ORDER BY x.due, x.seq LIMIT $2) l " JOB_BEHIND "ORDER BY l.due, l.seq"
 #define HELD                                                                       \
     "SELECT 0::bigint, l.worker::bigint, l.seq, l.queue = $1, j.id, j.state, "     \
     "j.state = 0 AND j.queue = l.queue, 0 "                                        \

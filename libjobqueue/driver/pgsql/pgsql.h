@@ -232,7 +232,7 @@ int jobq__pgsql_ask(pgsql_store *store, const char *sql, const pgsql_foreign *pa
 
 /* ---- fail.c ---------------------------------------------------------------------------------- */
 
-/* lines.c: entries of these queues' lines that are not their job's own go (rule C6). How many did. */
+/* lines.c: entries of these queues' lines that are not their job's own go (rule C6); how many. */
 int jobq__pgsql_mend_lines(pgsql_store *store, const jobq_slice *queues, size_t n);
 /* Was the last error the server's refusal with that SQLSTATE? */
 bool jobq__pgsql_last_was(const char *state);

@@ -220,6 +220,16 @@ static int read_news(rds_store *store, awaited *a, rds_ends *ends)
     return rc;
 }
 
+/* Whose time is over: the read's, which calls for a look, or the caller's? */
+static int after_silence(rds_ends *ends, int64_t end_ms)
+{
+    const int64_t now_ms = jobq__clock_mono_ms();
+
+    if (now_ms >= ends->until_ms)
+        drop(ends);
+    return now_ms < end_ms ? JOBQ_WAIT_JOBS : JOBQ_WAIT_TIMEOUT;
+}
+
 /* Reads until something calls for a look: JOBQ_WAIT_JOBS. */
 static int listen(rds_store *store, awaited *a, rds_ends *ends, int64_t end_ms)
 {
@@ -228,11 +238,8 @@ static int listen(rds_store *store, awaited *a, rds_ends *ends, int64_t end_ms)
 
         if (rc == 0)
             rc = sleep_on(a, &ends->link, until(a, ends, end_ms));
-        if (rc == JOBQ_WAIT_TIMEOUT) {
-            if (jobq__clock_mono_ms() >= ends->until_ms)
-                drop(ends);
-            return jobq__clock_mono_ms() < end_ms ? JOBQ_WAIT_JOBS : rc;
-        }
+        if (rc == JOBQ_WAIT_TIMEOUT)
+            return after_silence(ends, end_ms);
         if (rc == JOBQ_WAIT_WOKEN || rc == JOBQ_EINTR)
             return rc;
         if (rc == JOBQ_WAIT_JOBS)

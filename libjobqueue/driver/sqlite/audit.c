@@ -39,22 +39,22 @@
     "LEFT JOIN jobqueue_worker w ON w.key=h.worker "              \
     "WHERE j.seq>?5 "                                             \
     "ORDER BY j.seq LIMIT ?2"
+#define IN_A_LINE IN_LINE("jobqueue_ready") " OR " IN_LINE("jobqueue_taken")
 /* Is the place its job's own? If not: where that stands (bits of the states). */
-#define OWN(fits)                                                                    \
-    "j.state=0 AND j.queue=l.queue AND " fits ", CASE WHEN j.state=0 AND NOT (" fits \
-    ") THEN (" IN_LINE("jobqueue_ready") " OR " IN_LINE(                             \
-        "jobqueue_taken") ") + 2*" IN_DELAYED                                        \
-                          " + 4*EXISTS(SELECT 1 FROM jobqueue_held x WHERE x.seq=j.seq) ELSE 0 END "
-#define LINE(table)                                                                                                               \
-    "SELECT l.rank, l.available_at, l.seq, 1, j.id, j.state, " OWN(                                                               \
-        "j.rank=l.rank AND j.available_at=l.available_at") "FROM " table " l " JOB_BEHIND                                         \
-                                                           "WHERE l.queue=?1 AND (l.rank, l.available_at, l.seq) > (?3, ?4, ?5) " \
-                                                           "ORDER BY l.rank, l.available_at, l.seq LIMIT ?2"
-#define DELAYED                                                                         \
-    "SELECT 0, l.due, l.seq, l.queue=?1, j.id, j.state, " OWN(                          \
-        "j.rank=l.rank AND j.available_at=l.due") "FROM jobqueue_delayed l " JOB_BEHIND \
-                                                  "WHERE (l.due, l.seq) > (?4, ?5) "    \
-                                                  "ORDER BY l.due, l.seq LIMIT ?2"
+#define OWN(fits)                                                                         \
+    "j.state=0 AND j.queue=l.queue AND " fits ", CASE WHEN j.state=0 AND NOT (" fits ") " \
+    "THEN (" IN_A_LINE ") + 2*" IN_DELAYED " + "                                          \
+    "4*EXISTS(SELECT 1 FROM jobqueue_held x WHERE x.seq=j.seq) ELSE 0 END "
+#define OWN_IN_LINE OWN("j.rank=l.rank AND j.available_at=l.available_at")
+#define OWN_DELAYED OWN("j.rank=l.rank AND j.available_at=l.due")
+#define LINE(table)                                                                         \
+    "SELECT l.rank, l.available_at, l.seq, 1, j.id, j.state, " OWN_IN_LINE "FROM " table    \
+    " l " JOB_BEHIND "WHERE l.queue=?1 AND (l.rank, l.available_at, l.seq) > (?3, ?4, ?5) " \
+    "ORDER BY l.rank, l.available_at, l.seq LIMIT ?2"
+#define DELAYED                                                              \
+    "SELECT 0, l.due, l.seq, l.queue=?1, j.id, j.state, " OWN_DELAYED        \
+    "FROM jobqueue_delayed l " JOB_BEHIND "WHERE (l.due, l.seq) > (?4, ?5) " \
+    "ORDER BY l.due, l.seq LIMIT ?2"
 #define HELD                                             \
     "SELECT 0, 0, l.seq, l.queue=?1, j.id, j.state, "    \
     "j.state=0 AND j.queue=l.queue, 0 "                  \
