@@ -301,7 +301,8 @@ char *jobq__job_result(jobq__cli *cli, const jobq_info *info, size_t *n_out,
 
 /* Member "context", and one member for each option that was given at push. */
 void jobq__job_context_json(jobq__json *j, const jobq_info *info);
-void jobq__job_options_json(jobq__json *j, const jobq_info *info);
+/* Without the id, the options that are about it are left out, too. */
+void jobq__job_options_json(jobq__json *j, const jobq_info *info, bool with_id);
 /* One line of JSON from which "push -" makes the job again, body byte for byte (rule A5). */
 void jobq__job_export(jobq__cli *cli, FILE *out, const jobq_info *info);
 

@@ -109,12 +109,14 @@ void jobq__job_context_json(jobq__json *j, const jobq_info *info)
 }
 
 /* Options come as text; those that are numbers are written as numbers. */
-void jobq__job_options_json(jobq__json *j, const jobq_info *info)
+void jobq__job_options_json(jobq__json *j, const jobq_info *info, bool with_id)
 {
     const char *name, *value;
     double number;
 
     for (size_t i = 0; jobq_info_option(info, i, &name, &value); i++) {
+        if (!with_id && strncmp(name, "idempotent", strlen("idempotent")) == 0)
+            continue;
         if (jobq__str_double(value, strlen(value), &number))
             jobq__json_real(j, name, number);
         else
@@ -224,7 +226,7 @@ void jobq__job_json(jobq__cli *cli, jobq__json *j, const char *key, const jobq_i
     put_payload(cli, j, info);
     jobq__job_context_json(j, info);
     jobq__json_open(j, "options", '{');
-    jobq__job_options_json(j, info);
+    jobq__job_options_json(j, info, true);
     jobq__json_close(j, '}');
     for (size_t i = 0; i < sizeof(times) / sizeof(times[0]); i++)
         jobq__json_time(j, times[i].key, jobq_info_number(info, times[i].field));

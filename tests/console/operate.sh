@@ -168,6 +168,10 @@ if command -v sqlite3 >/dev/null; then
 else
     skip 'an undecodable body' 'no sqlite3'
 fi
+"$bin" push once 1 --queue=exported --id=once --idempotent --idempotent-for=60 --track >/dev/null
+"$bin" show once --raw --json >export
+run push --raw --json <export
+expect 'push --raw: an idempotent job is made again under a new id' 0 out '"stored":true'
 run push --raw </dev/null
 expect 'push --raw: nothing on standard input is nothing to do' 0 is ''
 usage 'push without anything' 'push needs NAME' push
