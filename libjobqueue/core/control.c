@@ -101,9 +101,18 @@ static void write_entry(jobq__buf *out)
     jobq__entry_write(out, &entry);
 }
 
+static int64_t keep_ms_of(jobq_queue *queue, const jobq_record *record)
+{
+    jobq__header header = {0};
+
+    if (jobq__envelope_read(record->header, &queue->batch.arena, &header) < 0)
+        jobq__error_clear(); /* one that cannot be read asks for nothing */
+    return jobq__retry_keep_cancelled_ms(&header, queue->conf->s.dead_retention_ms);
+}
+
 /* Who it is does not change, so it may be asked before: the hook that its death would owe (rule
  * F6), in the batch's arena. JOBQ_ENOTFOUND: there is no such job, or it is a hook itself. */
-static int make_follow(jobq_queue *queue, jobq_cancelling *c)
+static int prepare_death(jobq_queue *queue, jobq_cancelling *c)
 {
     const jobq_record *record = NULL;
     jobq__death death = {.reason = c->reason};
@@ -121,6 +130,7 @@ static int make_follow(jobq_queue *queue, jobq_cancelling *c)
     death.header = record->header;
     death.version = record->version;
     death.died_at_ms = jobq__clock_wall_ms();
+    c->keep_ms = keep_ms_of(queue, record);
     c->follow = jobq__follow_make(&queue->batch.arena, &death);
     return c->follow ? 0 : jobq__error_nomem();
 }
@@ -134,17 +144,14 @@ static int no_job(const char *id, size_t n)
 
 int jobq_queue_cancel(jobq_queue *queue, const char *id, size_t n, bool hard)
 {
-    jobq_cancelling c = {.id = jobq__slice(id, n),
-                         .hard = hard,
-                         .reason = JOBQ__REASON_CANCELLED,
-                         .keep_ms = queue->conf->s.dead_retention_ms};
+    jobq_cancelling c = {.id = jobq__slice(id, n), .hard = hard, .reason = JOBQ__REASON_CANCELLED};
     jobq__buf entry = {0};
     int rc;
 
     jobq__error_clear();
     if (jobq__check_id(id, n) < 0) /* such an id no job can have */
         return no_job(id ? id : "", id ? n : 0);
-    rc = make_follow(queue, &c);
+    rc = prepare_death(queue, &c);
     if (rc < 0)
         return rc == JOBQ_ENOTFOUND ? no_job(id, n) : rc;
     write_entry(&entry);

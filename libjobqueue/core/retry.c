@@ -222,6 +222,16 @@ static void keep_dead(const jobq__policy *policy, int reason, jobq__verdict *out
             out->keep_ms, longer(policy->remember_ms, policy->tracked ? policy->keep_done_ms : 0));
 }
 
+int64_t jobq__retry_keep_cancelled_ms(const jobq__header *header, int64_t dead_retention_ms)
+{
+    jobq__policy policy = {.dead_retention_ms = dead_retention_ms};
+    jobq__verdict verdict;
+
+    from_push(&policy, header, 0);
+    keep_dead(&policy, JOBQ__REASON_CANCELLED, &verdict);
+    return verdict.keep_ms;
+}
+
 void jobq__retry_turn_away(const jobq__policy *policy, const jobq_counters *counters, int how,
                            int reason, jobq__verdict *out)
 {

@@ -72,6 +72,8 @@ int jobq__retry_may_start(const jobq__policy *policy, const jobq_counters *count
  * job whose id is remembered or that is tracked leaves its id behind. */
 void jobq__retry_turn_away(const jobq__policy *policy, const jobq_counters *counters, int how,
                            int reason, jobq__verdict *out);
+/* How long a job with that header is kept that is buried where no worker is: by a cancel. */
+int64_t jobq__retry_keep_cancelled_ms(const jobq__header *header, int64_t dead_retention_ms);
 /* Does it give its unique key up before this start (rule B6)? Told by what is known of earlier
  * starts: one that was ended by a stop is not among it, and frees a key that is free. */
 bool jobq__retry_frees_key(const jobq__policy *policy, const jobq_counters *counters);

@@ -6,6 +6,7 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Iterator
 from contextlib import closing
+from datetime import timedelta
 from pathlib import Path
 from typing import Any
 
@@ -28,6 +29,11 @@ every_way = pytest.mark.parametrize(("kind", "way"), WAYS)
 @pytest.fixture
 def dsn(kind: str, folder: Path) -> Iterator[str]:
     yield from ["memory:"] if kind == "memory" else fresh(kind, folder)
+
+
+@pytest.fixture
+def queue(dsn: str) -> Queue:
+    return Queue(dsn, dead_retention=0.05)
 
 
 @pytest.fixture
@@ -182,3 +188,92 @@ def test_an_id_is_free_when_its_time_is_over(
     assert info and (info.state, info.payload, info.attempt) == (State.READY, 2, 1)
     assert not info.history and info.last_error is None
     assert queue.jobs("default", State.DONE) == []
+
+
+@every_way
+@pytest.mark.parametrize("becomes", ["job", "alias"])
+def test_so_is_that_of_a_dead_job(queue: Queue, push: Push, becomes: str) -> None:
+    hourly = dict(id="hourly", idempotent=True, idempotent_for=0.05, **DEBOUNCED)
+    push(1, **hourly)
+    wait_for(queue.reserve, "the job").fail("no")
+    id = push(0, **DEBOUNCED) if becomes == "alias" else "hourly"
+    wait_for(lambda: push(2, **hourly) and not queue.dead(), "the id to be free")
+    info = queue.find("hourly")
+    assert info and (info.id, info.reason, info.died_at) == (id, None, None)
+    queue.prune()
+    assert drain(queue) == [2]
+
+
+@pytest.mark.parametrize(("kind", "way"), [("sqlite", "statement"), ("mariadb", "statement")])
+def test_deadlines_count_from_the_push_that_gave_them(dsn: str, queue: Queue, push: Push) -> None:
+    """Rule E3, where statements have SQL of their own; the drivers' contract has the rest."""
+    push(1, **DEBOUNCED)
+    with closing(open_database(dsn)) as db:
+        db.one("UPDATE jobqueue_job SET base_at = base_at - 3600000")
+        db.connection.commit()
+    push(2, expires=600, **DEBOUNCED)
+    assert drain(queue) == [2]
+
+
+@every_way
+def test_cancel_and_progress_were_about_the_old_payload(queue: Queue, push: Push) -> None:
+    id = push(1, track=True, **DEBOUNCED)
+    job = queue.reserve()
+    assert job
+    job.progress(50)
+    assert queue.cancel(id)
+    job.release(60)
+    info = queue.find(push(2, **DEBOUNCED))
+    assert info and info.progress is None
+    assert drain(queue) == [2]
+
+
+@pytest.mark.parametrize("kind", ["memory", *KINDS])
+def test_a_cancelled_job_is_kept_as_long_as_promised(queue: Queue) -> None:
+    asked: dict[float, dict[str, Any]] = {
+        0.05: {},
+        3600: dict(track=True),
+        90: dict(id="once", idempotent=True, idempotent_for=90),
+    }
+    for seconds, options in asked.items():
+        id = queue.push("a", **options)
+        assert queue.cancel(id)
+        info = queue.find(id)
+        assert info and info.died_at
+        assert info.kept_until == info.died_at + timedelta(seconds=seconds)
+
+
+@pytest.mark.parametrize("kind", ["postgres", "mariadb"])
+def test_an_open_transaction_holds_up_no_other_push(dsn: str, queue: Queue) -> None:
+    """Rule B8: neither by a key that is new, nor by one it replaces, nor by an id it uses again."""
+    hourly: dict[str, Any] = dict(id="hourly", idempotent=True, idempotent_for=0.05)
+    queue.push("a", **hourly)
+    drain(queue)
+    queue.push("a", **DEBOUNCED)
+    with closing(open_database(dsn)) as db:
+
+        def answer(**options: Any) -> Any:
+            return db.one(*queue.push_statement("a", **options))[1]
+
+        wait_for(lambda: answer(**hourly) == "stored", "the id to be free")
+        assert answer(**DEBOUNCED) == "replaced"
+        assert answer(unique="new", on_duplicate="replace") == "stored"
+        queue.push("a")
+        for near in "ajlz":
+            queue.push("a", id=near, unique=near)
+        db.connection.commit()
+    assert queue.stats("default").ready == 8
+
+
+@pytest.mark.parametrize("kind", ["mariadb"])
+def test_functions_of_an_older_version_are_not_used(dsn: str, queue: Queue) -> None:
+    """They stay behind when the tables are migrated by somebody who may not make functions."""
+    queue.migrate()
+    with closing(open_database(dsn)) as db:
+        db.one("ALTER FUNCTION jobqueue_push COMMENT 'of libjobqueue'")
+    careful = Queue(dsn, migrate=False)
+    with pytest.raises(Exception, match="out of date"):
+        careful.push_statement("a")
+    assert "out of date" in str(careful.doctor())
+    careful.migrate()
+    assert careful.push_statement("a")

@@ -183,7 +183,7 @@ void test_b6_replaced_is_not_taken_back(void **state)
     assert_int_equal(settle_op("w2", got.first, JOBQ_OP_DONE), 0);
 }
 
-/* Headers as doc/payload.md has them: remembered 30 s and tracked; 20 s, not tracked, five tries. */
+/* Headers of doc/payload.md: remembered 30 s and tracked; 20 s, not tracked, five tries. */
 #define REMEMBERED(ms) "\xa1i\xd3\0\0\0\0\0\0" ms "\xa1k"
 static const char tracked[] = "\1m\x82" REMEMBERED("\x75\x30") "\xc3";
 static const char tried[] = "\1j\x83" REMEMBERED("\x4e\x20") "\xc2\xa1t\5";
@@ -210,6 +210,7 @@ void test_b6_promises_are_kept(void **state)
     assert_int_equal(push_promised("second", tried, sizeof(tried)), 2);
     found = find_job("first");
     enqueued_at_ms = found->enqueued_at_ms;
+    assert_true(found->base_at_ms >= enqueued_at_ms + 1000);
     assert_int_equal(found->header.n, sizeof(both) - 1);
     assert_memory_equal(found->header.p, both, sizeof(both) - 1);
     assert_body("second", "first");
@@ -226,7 +227,7 @@ void test_b6_promises_are_kept(void **state)
     assert_null(find_job("second"));
 }
 
-/* Without maintenance, and for any queue. A dead job has its id until it is collected. */
+/* Without maintenance, and for any queue. */
 void test_b5_free_in_time(void **state)
 {
     jobq_push again[] = {job_item("done", "other"), job_item("dead", "other")};
@@ -245,10 +246,11 @@ void test_b5_free_in_time(void **state)
     }
     pass_time(21000, 21000);
     assert_int_equal(push_item(&again[0]), 0);
-    assert_int_equal(push_item(&again[1]), JOBQ_EEXISTS);
+    assert_int_equal(push_item(&again[1]), 0);
+    assert_int_equal(count_jobs("q").dead, 0);
     maintain_all();
     assert_string_equal(contract_strays("q"), "");
-    reserve_one("w", "other", "done");
+    assert_int_equal(reserve_jobs("w", "other", 3), 2);
 }
 
 void test_b6_max_wait(void **state)

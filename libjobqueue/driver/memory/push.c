@@ -66,13 +66,13 @@ static void free_job(mem_job *job)
 
 void jobq__memory_remove(mem_store *store, mem_job *job)
 {
-    mem_job **link = &store->buckets[bucket_of(job->id)];
-
     if (job->state <= MEM_RESERVED)
         jobq__memory_give_up_key(store, job);
-    while (*link != job)
-        link = &(*link)->same_bucket;
-    *link = job->same_bucket;
+    for (mem_job **link = &store->buckets[bucket_of(job->id)]; *link; link = &(*link)->same_bucket)
+        if (*link == job) {
+            *link = job->same_bucket;
+            break;
+        }
     if (job->prev)
         job->prev->next = job->next;
     else
@@ -231,6 +231,9 @@ static int replace(mem_store *store, mem_job *job, jobq_push *item, int64_t now_
     job->version = item->version;
     job->priority = item->priority;
     job->taken_back = false;
+    job->cancel = JOBQ_CANCEL_NONE;
+    jobq__memory_drop(&job->outcome);
+    job->base_at_ms = now_ms;
     job->available_at_ms = due_ms;
     job->state = job->follower || due_ms > now_ms ? MEM_DELAYED : MEM_READY;
     memcpy(item->holder, job->id.p, job->id.n + 1);
@@ -276,7 +279,7 @@ static void free_lapsed_id(mem_store *store, jobq_slice id, int64_t now_ms)
 {
     mem_job *job = jobq__memory_by_id(store, id);
 
-    if (job && job->state == MEM_DONE && job->keep_until_ms <= now_ms)
+    if (job && job->state >= MEM_DONE && job->keep_until_ms > 0 && job->keep_until_ms <= now_ms)
         jobq__memory_remove(store, job);
 }
 

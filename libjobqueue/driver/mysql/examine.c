@@ -304,7 +304,8 @@ static int examine_rights(mysql_store *store, jobq_examination *e)
     rc = rc < 0 ? rc : jobq__mysql_count_routines(store, &routines);
     if (rc == 0 && routines < MYSQL_ROUTINES)
         rc = jobq__remark(e, JOBQ_REMARK_NOTE, "routines", ROUTINES_ADVICE,
-                          "the functions jobqueue_push and jobqueue_done are missing: there are no "
+                          "the functions jobqueue_push and jobqueue_done are missing or out of "
+                          "date: there are no "
                           "statements for the application's own transactions, all else works");
     return (int)rc;
 }

@@ -41,19 +41,21 @@ enum { MYSQL_MAX_BATCH = 1024 };
     "-" DUE_DEAD ", keep_until=IF(" keep ">0, " NOW_MS "+" keep ", NULL)"
 /* The server's clock in milliseconds, whatever the session's time zone is. */
 #define NOW_MS "(TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(3)) DIV 1000)"
-/* A done job whose time is over: its id is free, whether or not maintenance has come by. */
-#define IS_LAPSED "(place=3 AND due<=" NOW_MS "+" DUE_DONE ")"
+/* Of a done or dead job: its time is over and its id free, whether or not maintenance came by. */
+#define IS_LAPSED "(IF(place=3, due-" DUE_DONE ", keep_until)<=" NOW_MS " IS TRUE)"
+/* What begins anew when a row gets another payload. */
+#define ANEW                                                                          \
+    "base_at=" NOW_MS ", deliveries=0, failures=0, crashes=0, releases=0, losses=0, " \
+    "exceptions=0, parks=0, parked_since=0, taken=0, cancel=0, outcome=NULL"
 /* The header `pushed` with the promises of the row's own (driver/promises.h). */
 #define PROMISED(pushed)                                                               \
     "IF(SUBSTRING(header, 4, 3)=X'a169d3' AND SUBSTRING(" pushed ", 4, 3)=X'a169d3', " \
     "INSERT(" pushed ", 4, 14, CONCAT(SUBSTRING(header, 4, 13), "                      \
     "GREATEST(SUBSTRING(header, 17, 1), SUBSTRING(" pushed ", 17, 1)))), " pushed ")"
-/* `what`: id, queue, name, version and ranking of a push, then id, enqueue time and due time of the
- * job that it replaces. */
-#define ALIAS(what, remember)                                                         \
-    "INSERT INTO jobqueue_job(id, queue, name, version, ranking, body, enqueued_at, " \
-    "available_at, base_at, place, due) "                                             \
-    "VALUES(" what ", enqueued_at, 3, available_at+" remember "+" DUE_DONE ")"
+/* What is set of an alias of the job that has that id, enqueue time and due time. */
+#define ALIAS(id, enqueued, due, remember)                                                   \
+    "unique_key=NULL, header=NULL, body=" id ", enqueued_at=" enqueued ", available_at=" due \
+    ", place=3, due=available_at+" remember "+" DUE_DONE
 /* When what worker w holds may be taken: not before one lease after the server's own start, which
  * is argument 1 (rule C5). */
 #define LAPSE_OF_W "GREATEST(w.alive_until, ?1+w.lease)"

@@ -42,7 +42,7 @@ enum {
 #define CHECKED(place) \
     "IF((SELECT capacity FROM jobqueue_limit WHERE queue='') = ?, " place ", NULL)"
 #define ID_EXISTS "SELECT IF(" IS_LAPSED ", seq, 0) FROM jobqueue_job WHERE id=?1"
-#define ID_FREE "DELETE FROM jobqueue_job WHERE seq=?1"
+#define ID_FREE "DELETE FROM jobqueue_job WHERE seq=?1 AND " IS_LAPSED
 #define HOLDER "SELECT id FROM jobqueue_job WHERE queue=?1 AND unique_key=?2 AND holds=1"
 
 /* [timed][checked] */

@@ -6,17 +6,22 @@
  *
  * A function's plain look is made by the transaction's own snapshot, which may be old; a key that
  * is seen as held is looked for once more with a lock unless each statement has a snapshot of its
- * own. What comes in between shows when the row is refused.
+ * own. What comes in between shows when the row is refused. Rows are locked by their primary key
+ * where that will do: in another index a lock takes the gap beside it along, and the pushes of
+ * others would wait for the caller's transaction.
  */
 #include "driver/answers.h"
 #include "driver/mysql/mysql.h"
 #include "util/buf.h"
 #include "util/error.h"
 
-#define ROUTINES                                        \
-    "SELECT COUNT(*) FROM information_schema.routines " \
-    "WHERE routine_schema=DATABASE() AND routine_name IN ('jobqueue_push', 'jobqueue_done')"
-#define MAY_RUN "SQL SECURITY INVOKER MODIFIES SQL DATA COMMENT 'of libjobqueue' "
+/* With the schema version that changed them last. Older ones, which who migrated was not allowed to
+ * make anew, count as missing. */
+#define COMMENT "'of libjobqueue, version 4'"
+#define ROUTINES                                                                        \
+    "SELECT COUNT(*) FROM information_schema.routines WHERE routine_schema=DATABASE() " \
+    "AND routine_name IN ('jobqueue_push', 'jobqueue_done') AND routine_comment=" COMMENT
+#define MAY_RUN "SQL SECURITY INVOKER MODIFIES SQL DATA COMMENT " COMMENT " "
 
 /* ---- the functions --------------------------------------------------------------------------- */
 
@@ -27,35 +32,52 @@
 #define COUNT                                                                               \
     "(SELECT COUNT(*) FROM jobqueue_job WHERE queue=p_queue AND place IN (0, 1, 2, 4, 5))+" \
     "(SELECT COUNT(*) FROM jobqueue_job WHERE queue=p_queue AND place>=16)"
+#define KEEPERS " WHERE queue=p_queue AND unique_key=p_key AND holds IN (1, 2)"
+#define KEEPER                                                  \
+    " SELECT seq, place, id, enqueued_at, followed AND holds=1" \
+    "  INTO v_seq, v_place, v_holder, v_enqueued, v_doubt FROM jobqueue_job"
+/* The follower, else the holder. v_doubt: what the snapshot shows is not, or may not be, so. */
+#define FIND_KEEPER                                                                     \
+    " SET v_seen=NULL, v_doubt=v_tries>1;"                                              \
+    " SELECT seq INTO v_seen FROM jobqueue_job" KEEPERS " ORDER BY holds DESC LIMIT 1;" \
+    " IF v_seen IS NOT NULL AND NOT v_doubt THEN SET v_doubt=1;" KEEPER                 \
+    "  FORCE INDEX (PRIMARY)" KEEPERS " AND seq=v_seen FOR UPDATE; END IF;"             \
+    " IF v_doubt THEN" KEEPER KEEPERS " ORDER BY holds DESC LIMIT 1 FOR UPDATE; END IF;"
 /* Sets v_holder, and when it may be replaced v_seq and v_place. */
-#define FIND_HOLDER(isolation)                                                          \
-    " IF p_key IS NOT NULL AND p_replace=1 THEN"                                        \
-    "  SELECT seq, place, id, enqueued_at INTO v_seq, v_place, v_holder, v_enqueued"    \
-    "   FROM jobqueue_job"                                                              \
-    "   WHERE queue=p_queue AND unique_key=p_key AND holds IN (1, 2)"                   \
-    "   ORDER BY holds DESC LIMIT 1 FOR UPDATE;"                                        \
-    " ELSEIF p_key IS NOT NULL THEN"                                                    \
-    "  " HOLDER ";"                                                                     \
-    "  IF v_tries>1 OR (v_holder IS NOT NULL AND " isolation " NOT LIKE 'READ-%') THEN" \
-    "   SET v_holder=NULL; " HOLDER " LOCK IN SHARE MODE; END IF;"                      \
-    "  IF v_holder IS NOT NULL THEN RETURN CONCAT('held ', v_holder); END IF;"          \
+#define FIND_HOLDER(isolation)                                                                \
+    " IF p_key IS NOT NULL AND p_replace=1 THEN" FIND_KEEPER " ELSEIF p_key IS NOT NULL THEN" \
+    "  " HOLDER ";"                                                                           \
+    "  IF v_tries>1 OR (v_holder IS NOT NULL AND " isolation " NOT LIKE 'READ-%') THEN"       \
+    "   SET v_holder=NULL; " HOLDER " LOCK IN SHARE MODE; END IF;"                            \
+    "  IF v_holder IS NOT NULL THEN RETURN CONCAT('held ', v_holder); END IF;"                \
     " END IF;"
 #define ID_EXISTS "RETURN CONCAT(IF(p_same=1, 'held ', 'duplicate '), p_id);"
 #define HEADER PROMISED("p_header")
 #define REMEMBER "CAST(CONV(HEX(SUBSTRING(p_header, 7, 8)), 16, 10) AS SIGNED)"
-#define ALIAS_ADD \
-    ALIAS("p_id, p_queue, p_name, p_version, p_ranking, v_holder, v_enqueued, v_due", REMEMBER)
+/* Leaves in v_row the row that has the id, locked, when its time is over. */
+#define JUDGE_ID                                                                       \
+    " SELECT seq, " IS_LAPSED " INTO v_row, v_lapsed FROM jobqueue_job WHERE id=p_id;" \
+    " IF v_lapsed THEN SET v_seen=v_row, v_row=NULL;"                                  \
+    "  SELECT seq, " IS_LAPSED " INTO v_row, v_lapsed FROM jobqueue_job"               \
+    "   WHERE seq=v_seen FOR UPDATE; END IF;"                                          \
+    " IF v_row IS NOT NULL AND NOT v_lapsed THEN " ID_EXISTS " END IF;"
+#define PUSHED "queue=p_queue, name=p_name, version=p_version, ranking=p_ranking, " ANEW
+/* v_row is used again: inserting an id that was just deleted would lock the gaps around it. */
+#define WRITE(columns)                                                                       \
+    " IF v_row IS NULL THEN INSERT INTO jobqueue_job SET id=p_id, " PUSHED ", " columns ";"  \
+    " ELSE UPDATE jobqueue_job SET " PUSHED ", " columns ", fence=0, nonce=0, reason=0,"     \
+    "  followed=0, died_at=NULL, keep_until=NULL, error=NULL, history=NULL WHERE seq=v_row;" \
+    " END IF;"
+#define ALIAS_ADD WRITE(ALIAS("v_holder", "v_enqueued", "v_due", REMEMBER))
 /* The alias first: it is refused when the same push was quicker. */
 #define REPLACE_HOLDER                                                                          \
     " IF v_seq IS NOT NULL AND v_place<16 THEN"                                                 \
     "  SET v_due=GREATEST(" NOW_MS ", LEAST("                                                   \
     "   IF(p_at>0, p_at, " NOW_MS "+p_delay), IF(p_most>0, v_enqueued+p_most, " DUE_DONE ")));" \
-    "  IF SUBSTRING(p_header, 4, 3)=X'a169d3' AND " REMEMBER ">0 THEN " ALIAS_ADD "; END IF;"   \
+    "  IF SUBSTRING(p_header, 4, 3)=X'a169d3' AND " REMEMBER ">0 THEN" ALIAS_ADD " END IF;"     \
     "  IF v_refused THEN " ID_EXISTS " END IF;"                                                 \
-    "  UPDATE jobqueue_job SET name=p_name, version=p_version, ranking=p_ranking,"              \
-    "   header=" HEADER ", body=p_body, available_at=v_due,"                                    \
-    "   deliveries=0, failures=0, crashes=0, releases=0, losses=0, exceptions=0, parks=0,"      \
-    "   parked_since=0, taken=0, place=IF(v_place=5, 5, IF(available_at>" NOW_MS ", 2, 0)),"    \
+    "  UPDATE jobqueue_job SET " PUSHED ", header=" HEADER ", body=p_body,"                     \
+    "   available_at=v_due, place=IF(v_place=5, 5, IF(available_at>" NOW_MS ", 2, 0)),"         \
     "   due=IF(place=2, available_at, NULL) WHERE seq=v_seq;"                                   \
     "  RETURN CONCAT('replaced ', v_holder); END IF;"
 #define LEAVE_IF_FULL                                                                         \
@@ -67,21 +89,22 @@
     "  IF v_room<=0 THEN SELECT v_capacity-(" COUNT ") INTO v_room; END IF;"                  \
     "  IF v_room<=0 THEN RETURN CONCAT('full ', p_id); END IF;"                               \
     " END IF;"
+#define JOB                                                                         \
+    "unique_key=p_key, header=p_header, body=p_body,"                               \
+    " holds=IF(p_key IS NULL, NULL, IF(v_seq IS NULL, 1, 2)), enqueued_at=base_at," \
+    " available_at=GREATEST(enqueued_at, IF(p_at>0, p_at, enqueued_at+p_delay)),"   \
+    " place=IF(v_seq IS NOT NULL, 5, IF(available_at>enqueued_at, 2, 0)),"          \
+    " due=IF(place=2, available_at, NULL)"
 #define STORE                                                                                 \
-    " INSERT INTO jobqueue_job(id, queue, name, version, ranking, unique_key, header, body,"  \
-    "  holds, enqueued_at, base_at, available_at, place, due)"                                \
-    "  VALUES(p_id, p_queue, p_name, p_version, p_ranking, p_key, p_header, p_body,"          \
-    "  IF(p_key IS NULL, NULL, IF(v_seq IS NULL, 1, 2)), " NOW_MS ", enqueued_at,"            \
-    "  GREATEST(enqueued_at, IF(p_at>0, p_at, enqueued_at+p_delay)),"                         \
-    "  IF(v_seq IS NOT NULL, 5, IF(available_at>enqueued_at, 2, 0)),"                         \
-    "  IF(place=2, available_at, NULL));"                                                     \
+    WRITE(JOB)                                                                                \
     " IF v_refused=0 THEN"                                                                    \
     "  IF v_capacity>0 THEN INSERT INTO jobqueue_room(queue, taken) VALUES(p_queue, 1);"      \
     "  END IF;"                                                                               \
     "  IF v_seq IS NOT NULL THEN UPDATE jobqueue_job SET followed=1 WHERE seq=v_seq; END IF;" \
     "  RETURN CONCAT(IF(v_seq IS NULL, 'stored ', 'replaced '), p_id);"                       \
     " END IF;"                                                                                \
-    " IF EXISTS(SELECT 1 FROM jobqueue_job WHERE id=p_id LOCK IN SHARE MODE) THEN"            \
+    " IF v_row IS NULL AND"                                                                   \
+    "  EXISTS(SELECT 1 FROM jobqueue_job WHERE id=p_id LOCK IN SHARE MODE) THEN"              \
     "  " ID_EXISTS " END IF;"
 /* The answer: a word, a blank, and an id. */
 #define PUSH(isolation)                                                                          \
@@ -90,14 +113,10 @@
     " p_key VARBINARY(1024), p_replace INT, p_most BIGINT, p_same INT, p_header LONGBLOB,"       \
     " p_body LONGBLOB) RETURNS VARBINARY(160) " MAY_RUN "BEGIN"                                  \
     " DECLARE v_holder VARBINARY(128);"                                                          \
-    " DECLARE v_seq, v_place, v_enqueued, v_due BIGINT;"                                         \
+    " DECLARE v_seq, v_place, v_enqueued, v_due, v_seen, v_row, v_doubt BIGINT;"                 \
     " DECLARE v_capacity, v_room, v_tries, v_refused, v_lapsed BIGINT DEFAULT 0;"                \
     " DECLARE CONTINUE HANDLER FOR NOT FOUND BEGIN END;"                                         \
-    " DECLARE CONTINUE HANDLER FOR 1062 SET v_refused=1;"                                        \
-    " SELECT seq, " IS_LAPSED " INTO v_seq, v_lapsed FROM jobqueue_job WHERE id=p_id;"           \
-    " IF v_lapsed THEN DELETE FROM jobqueue_job WHERE seq=v_seq;"                                \
-    " ELSEIF v_seq IS NOT NULL THEN " ID_EXISTS " END IF;"                                       \
-    " WHILE v_tries<5 DO"                                                                        \
+    " DECLARE CONTINUE HANDLER FOR 1062 SET v_refused=1;" JUDGE_ID " WHILE v_tries<5 DO"         \
     " SET v_tries=v_tries+1, v_refused=0, v_seq=NULL, v_place=NULL, v_holder=NULL;" FIND_HOLDER( \
         isolation) REPLACE_HOLDER LEAVE_IF_FULL STORE                                            \
         " END WHILE;"                                                                            \
@@ -194,7 +213,8 @@ static int find_routines(mysql_store *store, void *payload)
     if (rc == 0 && count < MYSQL_ROUTINES)
         return jobq__error_set_driver(
             JOBQ_ECONF, JOBQ__FATAL, "mysql", 0,
-            "mysql: the functions jobqueue_push and jobqueue_done are missing: " ROUTINES_ADVICE);
+            "mysql: the functions jobqueue_push and jobqueue_done are missing "
+            "or out of date: " ROUTINES_ADVICE);
     store->has_routines = rc == 0;
     return rc;
 }

@@ -26,9 +26,10 @@
 #define REPLACE                                                         \
     "UPDATE jobqueue_job FORCE INDEX (PRIMARY) "                        \
     "SET name=?2, version=?3, ranking=?4, header=" HEADER ", body=?6, " \
-    "available_at=" DUE ", deliveries=0, failures=0, "                  \
-    "crashes=0, releases=0, losses=0, exceptions=0, parks=0, parked_since=0, taken=0"
-#define ALIAS_ADD ALIAS("?1, ?2, ?3, ?4, ?5, ?6, ?a, " DUE, "?b")
+    "available_at=" DUE ", " ANEW
+#define ALIAS_ADD                                                                          \
+    "INSERT INTO jobqueue_job SET id=?1, queue=?2, name=?3, version=?4, ranking=?5, " ANEW \
+    ", " ALIAS("?6", "?a", DUE, "?b")
 /* Of a waiting one the due time decides where it stands. */
 #define STAND                                   \
     "place=IF(available_at>" NOW_MS ", 2, 0), " \

@@ -49,6 +49,20 @@ const char jobq__pgsql_functions[] =
     " END IF;\n"
     "END $f$;\n"
 
+    /* A done or dead job whose time is over, unless it was put back in the last moment. */
+    "CREATE OR REPLACE FUNCTION @.collect(job_seq bigint, now_ms bigint) RETURNS void\n"
+    " LANGUAGE plpgsql\n"
+    "AS $f$\n"
+    "DECLARE gone record;\n"
+    "BEGIN\n"
+    " DELETE FROM @.job j WHERE j.seq = job_seq AND j.keep_until <= now_ms\n"
+    " RETURNING j.queue, j.state INTO gone;\n"
+    " IF FOUND THEN\n"
+    "  DELETE FROM @.trace t WHERE t.seq = job_seq;\n"
+    "  PERFORM @.note_gone(gone.queue, (gone.state = 4)::int);\n"
+    " END IF;\n"
+    "END $f$;\n"
+
     /* result: 0 stored, 1 the unique key is held by the job `holder`, 2 the id exists, 3 no room, 4
      * `holder` was replaced. room: so many more may be stored, absent = any number. max_wait:
      * absent = replace nothing, 0 = without a limit. */
@@ -76,11 +90,10 @@ const char jobq__pgsql_functions[] =
     "   END IF;\n"
     "  END IF;\n"
     /* An id is free when its time is over, whether or not maintenance has come by (rule B5). */
-    "  SELECT CASE WHEN j.state = 3 AND j.keep_until <= now_ms THEN j.seq END INTO lapsed\n"
+    "  SELECT CASE WHEN j.keep_until <= now_ms THEN j.seq END INTO lapsed\n"
     "  FROM @.job j WHERE j.id = job_id;\n"
     "  IF lapsed IS NOT NULL THEN\n"
-    "   DELETE FROM @.job j WHERE j.seq = lapsed;\n"
-    "   DELETE FROM @.trace t WHERE t.seq = lapsed;\n"
+    "   PERFORM @.collect(lapsed, now_ms);\n"
     "   CONTINUE;\n"
     "  ELSIF FOUND THEN\n"
     "   result := 2;\n"

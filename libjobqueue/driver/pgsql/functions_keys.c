@@ -24,10 +24,11 @@ const char jobq__pgsql_key_functions[] =
     "   THEN overlay(job_header PLACING substr(x.header, 4, 13) ||\n"
     "    greatest(substr(x.header, 17, 1), substr(job_header, 17, 1)) FROM 4)\n"
     "   ELSE job_header END,\n"
-    "  available_at = due, body = job_body, taken = false,\n"
+    "  available_at = due, base_at = @.now_ms(), body = job_body, taken = false, cancel = NULL,\n"
     "  deliveries = NULL, failures = NULL, crashes = NULL, releases = NULL, losses = NULL,\n"
     "  exceptions = NULL, parks = NULL, parked_since = NULL\n"
-    " WHERE x.seq = job_seq\n"
+    " WHERE x.seq = job_seq;\n"
+    " UPDATE @.trace t SET outcome = NULL WHERE t.seq = job_seq AND t.outcome IS NOT NULL\n"
     "$f$;\n"
 
     /* Of the job that a push has just replaced, if its header wants its id remembered. */

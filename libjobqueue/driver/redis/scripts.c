@@ -7,7 +7,7 @@
 /* clang-format off */
 const rds_script jobq__redis_scripts[RDS_SCRIPTS] = {
     [RDS_SCRIPT_ADMIT] =
-    {"admit", "ef62af4334a6eec660935a03b06f8fd86d30fd20", 15057,
+    {"admit", "cdb0ca3f65a5e22b2f123bb5e7d7cc5633e81d61", 14766,
      "local call = redis.call\n"
      "local GROUP, BACK, TAKEN = 'workers', 'back', 'taken'\n"
      "local ZEROS = string.rep('\\0', 56)\n"
@@ -58,10 +58,6 @@ const rds_script jobq__redis_scripts[RDS_SCRIPTS] = {
      "end\n"
      "local function is_traced(s)\n"
      "return (s:byte(1) or 0) % 2\n"
-     "end\n"
-     "local function wish(q, p, entry, s)\n"
-     "local noted = tonumber(call('HGET', q .. ':cancel', p .. ':' .. entry) or 0)\n"
-     "return math.max(noted, math.floor((s:byte(1) or 0) / 2))\n"
      "end\n"
      "local function standing_pack(traced, deliveries, fence, enqueued, from, available, counters)\n"
      "return struct.pack('<Bi8i8i8i8i8', traced, deliveries, fence, enqueued, from, available) .. counters\n"
@@ -201,7 +197,7 @@ const rds_script jobq__redis_scripts[RDS_SCRIPTS] = {
      "end\n"
      "local function free_lapsed_id(q, id)\n"
      "local keep = call('ZSCORE', q .. ':done', id)\n"
-     "if not keep or tonumber(keep) > clock() or call('ZSCORE', q .. ':dead', id) then\n"
+     "if not keep or tonumber(keep) > clock() then\n"
      "return false\n"
      "end\n"
      "call('SETRANGE', q .. ':nothing', 0, '')\n"
@@ -413,10 +409,10 @@ const rds_script jobq__redis_scripts[RDS_SCRIPTS] = {
      "return follow(q, p, most, id, at_ms, delay, unique, j)\n"
      "end\n"
      "local entry = place ~= 'r' and place:sub(3)\n"
-     "local traced, asked = is_traced(s), entry and wish(q, old_p, entry, s) or math.floor((s:byte(1) or 0) / 2)\n"
-     "local _, fence, enqueued, from = standing(s, entry or '', count)\n"
+     "local _, fence, enqueued = standing(s, entry or '', count)\n"
      "local due = due_at(at_ms, delay, now, enqueued, most)\n"
-     "s = standing_pack(traced + 2 * asked, 0, fence, enqueued, from, due, ZEROS)\n"
+     "s = standing_pack(is_traced(s), 0, fence, enqueued, now, due, ZEROS)\n"
+     "call('HDEL', q .. ':trace', 'o' .. of)\n"
      "add_alias(q, p, id, j, of, enqueued, due)\n"
      "j = recast(carry_over(old, j), of)\n"
      "if follower then\n"
@@ -2097,7 +2093,7 @@ const rds_script jobq__redis_scripts[RDS_SCRIPTS] = {
      "end\n"
      "return answer\n"},
     [RDS_SCRIPT_KNOWN] =
-    {"known", "0ae0cf65f6df2dc07425c948b5e64284e646794e", 6546,
+    {"known", "96df8e02f00b4a883bcae1e6ccfe11071bd4c5e1", 6510,
      "local call = redis.call\n"
      "local GROUP, BACK, TAKEN = 'workers', 'back', 'taken'\n"
      "local ZEROS = string.rep('\\0', 56)\n"
@@ -2270,7 +2266,7 @@ const rds_script jobq__redis_scripts[RDS_SCRIPTS] = {
      "end\n"
      "local function free_lapsed_id(q, id)\n"
      "local keep = call('ZSCORE', q .. ':done', id)\n"
-     "if not keep or tonumber(keep) > clock() or call('ZSCORE', q .. ':dead', id) then\n"
+     "if not keep or tonumber(keep) > clock() then\n"
      "return false\n"
      "end\n"
      "call('SETRANGE', q .. ':nothing', 0, '')\n"
@@ -3157,7 +3153,7 @@ const rds_script jobq__redis_scripts[RDS_SCRIPTS] = {
      "end\n"
      "return #due + #over\n"},
     [RDS_SCRIPT_PUSH] =
-    {"push", "89dc422c8d23ad23cc531a4bd974a191d797db0c", 7132,
+    {"push", "c2b154a8cdd53d8e8289ef4be8708b5be6a0a336", 7096,
      "local call = redis.call\n"
      "local answer, lists, i = {}, {}, 2\n"
      "local function refuse(result, holder)\n"
@@ -3333,7 +3329,7 @@ const rds_script jobq__redis_scripts[RDS_SCRIPTS] = {
      "end\n"
      "local function free_lapsed_id(q, id)\n"
      "local keep = call('ZSCORE', q .. ':done', id)\n"
-     "if not keep or tonumber(keep) > clock() or call('ZSCORE', q .. ':dead', id) then\n"
+     "if not keep or tonumber(keep) > clock() then\n"
      "return false\n"
      "end\n"
      "call('SETRANGE', q .. ':nothing', 0, '')\n"

@@ -25,7 +25,7 @@
 #define DELAYED_ADD_RUN                                    \
     "INSERT INTO jobqueue_delayed(due, seq, queue, rank) " \
     "SELECT ?3, seq, ?1, ?2 FROM jobqueue_job WHERE seq BETWEEN ?4 AND ?5"
-#define ID_EXISTS "SELECT seq, state=3 AND keep_until<=?2 FROM jobqueue_job WHERE id=?1"
+#define ID_EXISTS "SELECT seq, keep_until<=?2 FROM jobqueue_job WHERE id=?1"
 
 enum { ID_FREE, ID_TAKEN, ID_FREED };
 

@@ -172,9 +172,8 @@ static const char version_2[] =
     "(SELECT count(*) FROM jobqueue_job WHERE state=4 AND queue=q.id) + " \
     "(SELECT count(*) FROM jobqueue_job WHERE " SQL_FOLLOWS " AND queue=q.id)"
 /* An id is free when its time is over. */
-#define LAPSED                                                             \
-    " WHERE seq=(SELECT seq FROM jobqueue_job WHERE id=new.id AND state=3" \
-    "  AND keep_until<=" NOW_MS ");"
+#define LAPSED \
+    " WHERE seq=(SELECT seq FROM jobqueue_job WHERE id=new.id AND keep_until<=" NOW_MS ");"
 #define PUSH_FREED                                                              \
     " DELETE FROM jobqueue_error" LAPSED " DELETE FROM jobqueue_history" LAPSED \
     " DELETE FROM jobqueue_outcome" LAPSED " DELETE FROM jobqueue_job" LAPSED
@@ -218,9 +217,10 @@ static const char version_2[] =
     "  (SELECT j.available_at, j.seq " REPLACED ");"                                      \
     " UPDATE jobqueue_job SET name=new.name, version=new.version, rank=9 - new.priority," \
     "  header=" HEADER ", body=new.body, taken=0, deliveries=0, failures=0, crashes=0,"   \
-    "  releases=0, losses=0, exceptions=0, parks=0, parked_since=0,"                      \
-    "  available_at=(SELECT due FROM jobqueue_answer)"                                    \
+    "  releases=0, losses=0, exceptions=0, parks=0, parked_since=0, cancel=0,"            \
+    "  base_at=" NOW_MS ", available_at=(SELECT due FROM jobqueue_answer)"                \
     "  WHERE seq=(SELECT seq FROM jobqueue_answer WHERE result='replaced');"              \
+    " DELETE FROM jobqueue_outcome WHERE seq=(SELECT j.seq " REPLACED ");"                \
     " " ALIAS REPLACED " AND new.remember_ms > 0;"
 #define PUSH_STORED                                                                           \
     " INSERT INTO jobqueue_job(queue, rank, version, available_at, enqueued_at, base_at, id," \

@@ -12,7 +12,6 @@
 #define JOB_DROP_ANY "DELETE FROM jobqueue_job WHERE seq=?1"
 #define ERROR_DROP "DELETE FROM jobqueue_error WHERE seq=?1"
 #define HISTORY_DROP "DELETE FROM jobqueue_history WHERE seq=?1"
-#define OUTCOME_DROP "DELETE FROM jobqueue_outcome WHERE seq=?1"
 #define HOLDS "SELECT 1 FROM jobqueue_held WHERE seq=?1 AND nonce=?2 AND worker=?3"
 #define KEY_FREE "UPDATE jobqueue_job SET key_state=1 WHERE seq=?1 AND " SQL_KEYED
 #define OUTCOME_SET "INSERT OR REPLACE INTO jobqueue_outcome(seq, outcome) VALUES(?1, ?2)"
@@ -66,7 +65,7 @@ static int drop_with_all(sqlite_store *store, int64_t seq)
     } steps[] = {{ST_KEY_FREE, KEY_FREE},
                  {ST_ERROR_DROP, ERROR_DROP},
                  {ST_HISTORY_DROP, HISTORY_DROP},
-                 {ST_OUTCOME_DROP, OUTCOME_DROP},
+                 {ST_OUTCOME_DROP, SQL_OUTCOME_DROP},
                  {ST_JOB_DROP_ANY, JOB_DROP_ANY}};
     int rc = 0;
 

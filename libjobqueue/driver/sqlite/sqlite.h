@@ -43,6 +43,7 @@ enum { SQL_QUEUES_CACHED = 32 };
     "keep_until, id, name, body) SELECT j.queue, 3, j.rank, j.version, j.available_at, "         \
     "j.enqueued_at, j.enqueued_at, j.available_at + " remember ", " id ", j.name, "              \
     "CAST(j.id AS BLOB) "
+#define SQL_OUTCOME_DROP "DELETE FROM jobqueue_outcome WHERE seq=?1"
 #define SQL_QUEUES "SELECT name FROM jobqueue_queue ORDER BY name"
 
 /* Prepared statements, kept per connection. The text stands where it is used, or above when two

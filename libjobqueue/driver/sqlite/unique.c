@@ -21,7 +21,7 @@
 #define REPLACE                                                                             \
     "UPDATE jobqueue_job SET name=?2, version=?3, rank=?4, header=" HEADER ", body=?6, "    \
     "available_at=?7, taken=0, deliveries=0, failures=0, crashes=0, releases=0, losses=0, " \
-    "exceptions=0, parks=0, parked_since=0 WHERE seq=?1"
+    "exceptions=0, parks=0, parked_since=0, cancel=0, base_at=?8 WHERE seq=?1"
 
 typedef struct {
     int64_t seq, enqueued_at_ms;
@@ -52,7 +52,8 @@ static int find_holder(sqlite_store *store, const jobq_push *item, int64_t queue
     return rc < 0 ? rc : 0;
 }
 
-static int rewrite(sqlite_store *store, const jobq_push *item, int64_t seq, int64_t due_ms)
+static int rewrite(sqlite_store *store, const jobq_push *item, int64_t seq, int64_t due_ms,
+                   int64_t now_ms)
 {
     sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_REPLACE, REPLACE);
 
@@ -65,6 +66,7 @@ static int rewrite(sqlite_store *store, const jobq_push *item, int64_t seq, int6
     jobq__sqlite_bind_blob(stmt, 5, item->header);
     jobq__sqlite_bind_blob(stmt, 6, item->body);
     sqlite3_bind_int64(stmt, 7, due_ms);
+    sqlite3_bind_int64(stmt, 8, now_ms);
     return jobq__sqlite_run(store, stmt);
 }
 
@@ -101,7 +103,8 @@ static int replace_waiting(sqlite_store *store, jobq_push *item, const key_holde
     int rc = holder->follower ? 0 : jobq__sqlite_leave_lines(store, holder->seq);
 
     due_ms = cap_due(item, holder, due_ms, now_ms);
-    rc = rc ? rc : rewrite(store, item, holder->seq, due_ms);
+    rc = rc ? rc : rewrite(store, item, holder->seq, due_ms, now_ms);
+    rc = rc ? rc : jobq__sqlite_run_on(store, ST_OUTCOME_DROP, SQL_OUTCOME_DROP, holder->seq);
     rc = rc ? rc : add_alias(store, item, holder);
     if (rc == 0 && !holder->follower)
         rc = due_ms > now_ms ? jobq__sqlite_put_off(store, holder->seq)

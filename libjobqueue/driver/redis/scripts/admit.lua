@@ -112,10 +112,10 @@ local function replace(q, p, most, id, at_ms, delay, unique, j, holder)
         return follow(q, p, most, id, at_ms, delay, unique, j)
     end
     local entry = place ~= 'r' and place:sub(3)
-    local traced, asked = is_traced(s), entry and wish(q, old_p, entry, s) or math.floor((s:byte(1) or 0) / 2)
-    local _, fence, enqueued, from = standing(s, entry or '', count)
+    local _, fence, enqueued = standing(s, entry or '', count)
     local due = due_at(at_ms, delay, now, enqueued, most)
-    s = standing_pack(traced + 2 * asked, 0, fence, enqueued, from, due, ZEROS)
+    s = standing_pack(is_traced(s), 0, fence, enqueued, now, due, ZEROS)
+    call('HDEL', q .. ':trace', 'o' .. of)
     add_alias(q, p, id, j, of, enqueued, due)
     j = recast(carry_over(old, j), of)
     if follower then

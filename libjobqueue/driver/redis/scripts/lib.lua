@@ -308,10 +308,10 @@ local function collect(q, id)
     forget_job(q, id, nil)
 end
 
--- The id of a done job is free when its time is over, whether or not maintenance has come by. Was it so?
+-- An id is free when its time is over, whether or not maintenance has come by. Was it so?
 local function free_lapsed_id(q, id)
     local keep = call('ZSCORE', q .. ':done', id)
-    if not keep or tonumber(keep) > clock() or call('ZSCORE', q .. ':dead', id) then
+    if not keep or tonumber(keep) > clock() then
         return false
     end
     call('SETRANGE', q .. ':nothing', 0, '') -- removing must not let a push in when the server is out of memory

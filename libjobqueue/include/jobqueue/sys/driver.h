@@ -2,9 +2,9 @@
  *
  * The contract between the library and a store, for people who write drivers.
  * doc/driver-contract.md says in prose what each operation must guarantee; tests/contract/ shows
- * it. A driver holds no policy: it never decodes a header (but for its promises) or body, never counts tries and never
- * retries on its own account beyond the store's own transient refusals. The front (driver/driver.c)
- * checks arguments and sizes before a driver sees them.
+ * it. A driver holds no policy: it never decodes a header (but for its promises) or body, never
+ * counts tries and never retries on its own account beyond the store's own transient refusals. The
+ * front (driver/driver.c) checks arguments and sizes before a driver sees them.
  *
  * Memory: every slice handed in is borrowed for the call; everything handed out lies in the batch's
  * arena.
@@ -41,7 +41,7 @@ typedef struct jobq_record {
     jobq_lease_token token; /* reserve and held only */
     jobq_counters counters;
     int64_t fence; /* grows with every hand-out, for life */
-    /* base: what relative deadlines count from (enqueue or replay) */
+    /* base: what relative deadlines count from (enqueue, replay or replacement) */
     int64_t enqueued_at_ms, base_at_ms;
     int64_t available_at_ms, reserved_until_ms, died_at_ms;
     int32_t version;
