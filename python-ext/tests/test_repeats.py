@@ -244,11 +244,12 @@ def test_a_cancelled_job_is_kept_as_long_as_promised(queue: Queue) -> None:
 
 
 @pytest.mark.parametrize("kind", ["postgres", "mariadb"])
-def test_an_open_transaction_holds_up_no_other_push(dsn: str, queue: Queue) -> None:
+@pytest.mark.parametrize("end", ["done", "fail"])
+def test_an_open_transaction_holds_up_nobody(dsn: str, queue: Queue, end: str) -> None:
     """Rule B8: neither by a key that is new, nor by one it replaces, nor by an id it uses again."""
     hourly: dict[str, Any] = dict(id="hourly", idempotent=True, idempotent_for=0.05)
     queue.push("a", **hourly)
-    drain(queue)
+    getattr(queue.reserve(), end)("so it ended")
     queue.push("a", **DEBOUNCED)
     with closing(open_database(dsn)) as db:
 
@@ -261,6 +262,8 @@ def test_an_open_transaction_holds_up_no_other_push(dsn: str, queue: Queue) -> N
         queue.push("a")
         for near in "ajlz":
             queue.push("a", id=near, unique=near)
+        queue.push("a", queue="other")
+        wait_for(lambda: Queue(dsn, dead_retention=60).reserve("other"), "a job").fail("no")
         db.connection.commit()
     assert queue.stats("default").ready == 8
 

@@ -54,12 +54,16 @@
 #define ID_EXISTS "RETURN CONCAT(IF(p_same=1, 'held ', 'duplicate '), p_id);"
 #define HEADER PROMISED("p_header")
 #define REMEMBER "CAST(CONV(HEX(SUBSTRING(p_header, 7, 8)), 16, 10) AS SIGNED)"
-/* Leaves in v_row the row that has the id, locked, when its time is over. */
-#define JUDGE_ID                                                                       \
-    " SELECT seq, " IS_LAPSED " INTO v_row, v_lapsed FROM jobqueue_job WHERE id=p_id;" \
-    " IF v_lapsed THEN SET v_seen=v_row, v_row=NULL;"                                  \
-    "  SELECT seq, " IS_LAPSED " INTO v_row, v_lapsed FROM jobqueue_job"               \
-    "   WHERE seq=v_seen FOR UPDATE; END IF;"                                          \
+/* Leaves in v_row the row that has the id, locked, when its time is over. Maintenance passes a dead
+ * one by when its entry of jobqueue_keep is locked. */
+#define JUDGE_ID                                                                    \
+    " SELECT seq, keep_until, " IS_LAPSED " INTO v_row, v_kept, v_lapsed"           \
+    "  FROM jobqueue_job WHERE id=p_id;"                                            \
+    " IF v_lapsed THEN SET v_seen=v_row, v_row=NULL;"                               \
+    "  IF v_kept IS NOT NULL THEN SELECT keep_until INTO v_kept FROM jobqueue_keep" \
+    "   WHERE keep_until=v_kept AND seq=v_seen FOR UPDATE; END IF;"                 \
+    "  SELECT seq, " IS_LAPSED " INTO v_row, v_lapsed FROM jobqueue_job"            \
+    "   WHERE seq=v_seen FOR UPDATE; END IF;"                                       \
     " IF v_row IS NOT NULL AND NOT v_lapsed THEN " ID_EXISTS " END IF;"
 #define PUSHED "queue=p_queue, name=p_name, version=p_version, ranking=p_ranking, " ANEW
 /* v_row is used again: inserting an id that was just deleted would lock the gaps around it. */
@@ -113,7 +117,7 @@
     " p_key VARBINARY(1024), p_replace INT, p_most BIGINT, p_same INT, p_header LONGBLOB,"       \
     " p_body LONGBLOB) RETURNS VARBINARY(160) " MAY_RUN "BEGIN"                                  \
     " DECLARE v_holder VARBINARY(128);"                                                          \
-    " DECLARE v_seq, v_place, v_enqueued, v_due, v_seen, v_row, v_doubt BIGINT;"                 \
+    " DECLARE v_seq, v_place, v_enqueued, v_due, v_seen, v_row, v_kept, v_doubt BIGINT;"         \
     " DECLARE v_capacity, v_room, v_tries, v_refused, v_lapsed BIGINT DEFAULT 0;"                \
     " DECLARE CONTINUE HANDLER FOR NOT FOUND BEGIN END;"                                         \
     " DECLARE CONTINUE HANDLER FOR 1062 SET v_refused=1;" JUDGE_ID " WHILE v_tries<5 DO"         \
