@@ -227,6 +227,10 @@ sqlite_wrong() {
         setpriv --reuid=65534 --clear-groups "$bin" doctor --dsn="sqlite:$folder/readonly/q.db" >"$folder/.out" 2>"$folder/.err"
         code=$? out=$(cat .out) err=$(cat .err) called='doctor as another user'
         expect 'sqlite: a read-only file (rule N5)' 1 out 'problem  access' out 'cannot be written by this user' out 'give it to the user' err 'error: '
+        chmod 1777 readonly
+        setpriv --reuid=65534 --clear-groups "$bin" doctor --dsn="sqlite:$folder/readonly/q.db" >"$folder/.out" 2>"$folder/.err"
+        report "$(grep -q 'problem  access' .out && [ -z "$(find readonly -uid 65534)" ] && echo 1)" \
+            'sqlite: who may only read leaves no files that lock the owner out' "$(cat .out && ls -l readonly)"
     else
         skip 'sqlite: a read-only file' 'needs root and setpriv'
     fi

@@ -2,6 +2,7 @@
  *
  * The contract on Redis, and what only a server of its kind can show.
  */
+#include "contract/guarantees.h"
 #include "contract/on_redis.h"
 #include "contract/traffic.h"
 
@@ -1101,6 +1102,17 @@ static void test_b6_lost_key(void **state)
     assert_int_equal(atoi(tell("exists '{%s:q}:unique' '{%s:q}:next'", prefix, prefix)), 0);
 }
 
+static void test_n5_stranded_follower(void **state)
+{
+    (void)state;
+    push_replacing("holder");
+    reserve_one("w", "q", "holder");
+    assert_int_equal(push_replacing("follower"), 2);
+    assert_string_equal(contract_strays("q"), "");
+    tell("del '{%s:q}:next'", prefix);
+    assert_string_equal(contract_strays("q"), "follower/0 ");
+}
+
 /* Nothing stays of jobs that had a key, a follower, progress, a result, an end of their time. */
 static void test_guarantees_leave_no_trace(void **state)
 {
@@ -1455,6 +1467,7 @@ int main(void)
         cmocka_unit_test(test_b4_closed_streams_outlive_a_restart),
         cmocka_unit_test(test_b4_lost_records),
         cmocka_unit_test(test_b6_lost_key),
+        cmocka_unit_test(test_n5_stranded_follower),
         cmocka_unit_test(test_guarantees_leave_no_trace),
         cmocka_unit_test(test_traffic_leaves_no_trace),
         cmocka_unit_test(test_n1_minutes_go_by_themselves),

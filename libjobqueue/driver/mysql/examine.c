@@ -8,7 +8,15 @@
 #include <strings.h>
 
 #include "driver/mysql/mysql.h"
+#include "util/clock.h"
 #include "util/error.h"
+
+/* An examination is dozens of looks: each has read_timeout, or a slow line would be a fault. */
+static mysql_store *with_time(mysql_store *store)
+{
+    store->deadline_us = jobq__clock_mono_us() + store->config->read_timeout_ms * 1000;
+    return store;
+}
 
 enum { BODY_LIMIT = 1 << 20, LOCK_WAIT_LEAST_S = 5 };
 
@@ -31,7 +39,7 @@ static int read_setting(mysql_store *store, setting *s, const char *name, const 
 {
     const mysql_arg arg = bytes_arg(jobq__slice_text(name));
     mysql_statement *rows = NULL;
-    int rc = jobq__mysql_select(store, VARIABLE, &arg, &rows);
+    int rc = jobq__mysql_select(with_time(store), VARIABLE, &arg, &rows);
 
     *value_out = "";
     if (rc == 0 && jobq__mysql_next(rows)) {
@@ -196,7 +204,7 @@ static int examine_objects(mysql_store *store, jobq_examination *e, bool *whole_
         const bool view = jobq__mysql_object(i + 1) == NULL;
         bool there = true;
 
-        rc = jobq__mysql_has(store, name, &there);
+        rc = jobq__mysql_has(with_time(store), name, &there);
         if (rc < 0 || there)
             continue;
         *whole_out = *whole_out && view;
@@ -223,9 +231,9 @@ static int examine_indexes(mysql_store *store, jobq_examination *e)
         int64_t there = 0;
         bool found = false;
 
-        rc = jobq__mysql_ask(store, INDEX, args, &found, &there);
+        rc = jobq__mysql_ask(with_time(store), INDEX, args, &found, &there);
         if (rc == 0 && !there)
-            rc = jobq__mysql_has(store, indexes[i].table, &found);
+            rc = jobq__mysql_has(with_time(store), indexes[i].table, &found);
         if (rc < 0 || there || !found)
             continue;
         missing++;
@@ -241,7 +249,7 @@ static int examine_tables(mysql_store *store, jobq_examination *e)
     jobq_batch texts = {0};
     mysql_statement *rows = NULL;
     jobq_slice name = {"", 0}, engine = {"", 0}, collation = {"", 0};
-    int rc = jobq__mysql_select(store, ODD_TABLES, NULL, &rows);
+    int rc = jobq__mysql_select(with_time(store), ODD_TABLES, NULL, &rows);
     size_t odd = 0;
 
     for (; rc == 0 && jobq__mysql_next(rows); odd++) {
@@ -282,7 +290,7 @@ static int examine_rights(mysql_store *store, jobq_examination *e)
     size_t lacking = 0;
 
     for (size_t i = 0; i < sizeof(rights) / sizeof(rights[0]); i++) {
-        rc = jobq__mysql_run(store, rights[i].sql, NULL);
+        rc = jobq__mysql_run(with_time(store), rights[i].sql, NULL);
         if (rc >= 0)
             continue;
         if (store->suspect)
@@ -301,7 +309,7 @@ static int examine_rights(mysql_store *store, jobq_examination *e)
             return (int)rc;
     }
     rc = lacking ? 0 : ok(e, "rights", "this user may push, work and mend");
-    rc = rc < 0 ? rc : jobq__mysql_count_routines(store, &routines);
+    rc = rc < 0 ? rc : jobq__mysql_count_routines(with_time(store), &routines);
     if (rc == 0 && routines < MYSQL_ROUTINES)
         rc = jobq__remark(e, JOBQ_REMARK_NOTE, "routines", ROUTINES_ADVICE,
                           "the functions jobqueue_push and jobqueue_done are missing or out of "

@@ -36,6 +36,7 @@ static const jobq__sqlite_disk disks[] = {
     {"Lustre", elsewhere, 0x0bd00bd0, JOBQ_REMARK_PROBLEM},
     {"Ceph", elsewhere, 0x00c36400, JOBQ_REMARK_PROBLEM},
     {"GFS2", elsewhere, 0x01161970, JOBQ_REMARK_PROBLEM},
+    {"GPFS", elsewhere, 0x47504653, JOBQ_REMARK_PROBLEM},
     {"FUSE", "make sure that it is a local disk with real locks and shared memory", 0x65735546,
      JOBQ_REMARK_NOTE},
     {"tmpfs", in_memory, 0x01021994, JOBQ_REMARK_NOTE},
@@ -93,6 +94,21 @@ static int create_file(const sqlite_store *store)
     return 0;
 }
 
+static bool may(const char *path, int what)
+{
+    return faccessat(AT_FDCWD, path, what, AT_EACCESS) == 0;
+}
+
+/* Who may only read would make the -wal and -shm as his own and leave them behind, and the file's
+ * owner could write no more. */
+static int check_reader(const sqlite_store *store)
+{
+    if (may(store->path, W_OK) || !may(store->path, R_OK) || may(store->wal_path, F_OK) ||
+        !may(store->folder, W_OK))
+        return 0;
+    return jobq__sqlite_refuse(JOBQ_EIO, 0, EACCES, store, "the file is read-only for this user");
+}
+
 int jobq__sqlite_check_file(sqlite_store *store, bool create)
 {
     struct stat st;
@@ -114,7 +130,7 @@ int jobq__sqlite_check_file(sqlite_store *store, bool create)
         return jobq__sqlite_refuse(JOBQ_ECONF, JOBQ__FATAL, 0, store,
                                    S_ISDIR(st.st_mode) ? "is a folder, not a file"
                                                        : "is not a file");
-    return 0;
+    return check_reader(store);
 }
 
 bool jobq__sqlite_is_same_file(const sqlite_store *store)

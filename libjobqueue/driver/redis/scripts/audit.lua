@@ -112,11 +112,20 @@ end
 
 local looks = {}
 
+-- A follower that no holder would hand its key to.
+local function is_stranded(id, r)
+    local _, _, _, _, follows, j = rest_parts(r)
+    local _, _, unique = identity(j, '')
+    return follows == 1 and call('HGET', q .. ':next', unique or '') ~= id
+end
+
 function looks.r(id, r)
     local states = states_at_rest(id, r)
     local state = #r >= 108 and r:byte(99) or 9
     bytes = bytes + #r
-    if states == 2 ^ state then
+    if state == 1 and is_stranded(id, r) then
+        stray(id, 0, false)
+    elseif states == 2 ^ state then
         count(state)
     else
         stray(id, states, false)
