@@ -15,7 +15,7 @@ final class Running
     public function __construct(array $command, bool $talks)
     {
         $null = ['file', '/dev/null', 'r+'];
-        $this->process = proc_open($command, $talks ? [['pipe', 'r'], ['pipe', 'w'], STDERR] : [$null, $null, STDERR], $this->pipes);
+        $this->process = proc_open($command, $talks ? [['pipe', 'r'], ['pipe', 'w']] : [$null, $null], $this->pipes);
         $this->pid = proc_get_status($this->process)['pid'];
     }
 
@@ -228,7 +228,7 @@ abstract class Lab
 
     private function finish(string $part, array $command): array
     {
-        $process = proc_open($command, [['file', '/dev/null', 'r'], ['pipe', 'w'], STDERR], $pipes);
+        $process = proc_open($command, [['file', '/dev/null', 'r'], ['pipe', 'w']], $pipes);
         $out = stream_get_contents($pipes[1]);
         $status = proc_close($process);
         $result = json_decode(trim((string) strrchr("\n" . trim($out), "\n")), true);

@@ -221,7 +221,7 @@ final class PostgresStore extends Server
     /* A transaction of somebody else's that stays open and sees what was there: end it by fclose of the pipe. */
     public function openTransaction(): array
     {
-        $process = proc_open([$this->psql(), '-qXAt', $this->address], [['pipe', 'r'], ['pipe', 'w'], STDERR], $pipes);
+        $process = proc_open([$this->psql(), '-qXAt', $this->address], [['pipe', 'r'], ['pipe', 'w']], $pipes);
         fwrite($pipes[0], "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT pg_current_xact_id();\n");
         fgets($pipes[1]);
         return [$process, $pipes];
