@@ -2,7 +2,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Two builds of the product on one store, in turns: what does a change cost? Each turn measures both, the one that goes
- * first changes, and the median of the turns' quotients counts. Single pushes, which wait for the disk and for whatever
+ * first changes, and the median of the turns' quotients counts. Pushes, which wait for the disk and for whatever
  * else moves there, are taken in several short slices a turn, each build's beside the other's. The jobs are plain ones, so
  * what a new feature costs those who do not use it stands here.
  */
@@ -24,7 +24,8 @@ final class Against extends Lab
     {
         for ($i = 1; $i <= ($this->quick ? 2 : self::TURNS); $i++) {
             $this->say("turn $i");
-            $this->pushes($builds);
+            $this->pushes($builds, 'push', $this->store->name === 'redis' ? 20_000 : 2000);
+            $this->pushes($builds, 'push_many', $this->scaled(20_000));
             foreach ($i % 2 ? $builds : array_reverse($builds) as $name => $copies) {
                 $this->useCopies($copies);
                 $this->turn($name);
@@ -34,7 +35,7 @@ final class Against extends Lab
     }
 
     /* Into tables that are there, one build's slice beside the other's. */
-    private function pushes(array $builds): void
+    private function pushes(array $builds, string $part, int $n): void
     {
         $dsns = [];
         foreach ($builds as $name => $copies) {
@@ -45,7 +46,7 @@ final class Against extends Lab
         for ($i = 0; $i < self::SLICES; $i++)
             foreach ($i % 2 ? $builds : array_reverse($builds) as $name => $copies) {
                 $this->useCopies($copies);
-                $this->note("$name push", $this->part('push', $dsns[$name], $this->store->name === 'redis' ? 20_000 : 2000)['rate']);
+                $this->note("$name $part", $this->part($part, $dsns[$name], $n)['rate']);
             }
     }
 
@@ -53,7 +54,7 @@ final class Against extends Lab
     {
         $n = $this->scaled(100_000);
         $dsn = $this->fresh();
-        $this->note("$name push_many", $this->part('push_many', $dsn, $n)['rate']);
+        $this->part('push_many', $dsn, $n);
         $before = $this->store->cpu();
         [$rate, $cpu] = $this->drained($dsn, 1, 0, $n + 1);
         $this->note("$name drain", $rate);
