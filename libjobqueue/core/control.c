@@ -110,8 +110,9 @@ static int64_t keep_ms_of(jobq_queue *queue, const jobq_record *record)
     return jobq__retry_keep_cancelled_ms(&header, queue->conf->s.dead_retention_ms);
 }
 
-/* Who it is does not change, so it may be asked before: the hook that its death would owe (rule
- * F6), in the batch's arena. JOBQ_ENOTFOUND: there is no such job, or it is a hook itself. */
+/* By a look before the cancel: how long it is kept, and the hook that its death would owe (rule
+ * F6), in the batch's arena. A push that replaces it in between changes neither. JOBQ_ENOTFOUND:
+ * there is no such job, or it is a hook itself. */
 static int prepare_death(jobq_queue *queue, jobq_cancelling *c)
 {
     const jobq_record *record = NULL;

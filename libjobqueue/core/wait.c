@@ -9,6 +9,7 @@
 #include "core/inspect.h"
 #include "util/clock.h"
 #include "util/error.h"
+#include "util/str.h"
 
 enum {
     POLL_MS = 1000,       /* where the store cannot wake us: the longest time between looks */
@@ -25,14 +26,6 @@ typedef struct {
     jobq_info **info_out;
 } waiting;
 
-static void keep_text(char *to, size_t size, jobq_slice text)
-{
-    const size_t n = text.n < size ? text.n : size - 1;
-
-    memcpy(to, text.p, n);
-    to[n] = '\0';
-}
-
 /* 0 done, JOBQ_EDEAD, JOBQ_EPENDING, or an error. */
 static int look(waiting *w)
 {
@@ -44,8 +37,8 @@ static int look(waiting *w)
     if (rc < 0)
         return rc;
     state = jobq_info_number(info, JOBQ_INFO_STATE);
-    keep_text(w->where, sizeof(w->where), info->record->queue);
-    keep_text(w->own_id, sizeof(w->own_id), info->record->id);
+    jobq__format(w->where, sizeof(w->where), "%s", jobq_info_text(info, JOBQ_INFO_QUEUE, NULL));
+    jobq__format(w->own_id, sizeof(w->own_id), "%s", jobq_info_text(info, JOBQ_INFO_ID, NULL));
     w->id = w->own_id;
     w->n = strlen(w->own_id);
     if (state != JOBQ_DONE && state != JOBQ_DEAD) {
