@@ -4,7 +4,7 @@
  * One measurement in a process of its own: part.php NAME DSN ARGUMENT…; prints its figures as JSON. run.php
  * starts these, repeats them and sets them beside the floor.
  */
-use JobQueue\{Job, Queue, Worker};
+use JobQueue\{Bytes, Event, Job, Queue, Worker};
 
 $up = hrtime(true); /* the interpreter is up */
 const QUEUE = 'bench';
@@ -205,6 +205,53 @@ function ping(string $dsn, string $n, string $pause_ms): array
     }
     sort($took);
     return ['pushed' => (int) $n, 'p50' => $took[intdiv((int) $n, 2)], 'p99' => $took[max(0, (int) ($n * 0.99) - 1)]];
+}
+
+/* Pushes a scheduling workload; see scheduling.php. Payloads are random so that no store can compress them. */
+function push_phases(string $dsn, string $json): array
+{
+    $phases = json_decode($json);
+    (new Queue($dsn))->pushMany((function () use ($phases) {
+        foreach ($phases as [$count, $seconds, $bytes]) {
+            $payload = ['sleep' => (int) round($seconds * 1e6), 'data' => $bytes ? new Bytes(random_bytes($bytes)) : null];
+            for ($i = 0; $i < $count; $i++)
+                yield ['noop', $payload, 'queue' => QUEUE];
+        }
+    })(), fn (array $ids) => null);
+    return ['pushed' => array_sum(array_column($phases, 0))];
+}
+
+/* Drains a scheduling workload and appends this worker's report to the notes. */
+function drain_phases(string $dsn, string $processes, string $options, string $notes): array
+{
+    $start = hrtime(true);
+    $worker = new Worker(new Queue($dsn), processes: (int) $processes, output: 'quiet', stopWhenEmpty: true);
+    $worker->handle('noop', fn (Job $job, array $payload) => $payload['sleep'] ? usleep($payload['sleep']) : null);
+    $worker->on('worker.stopping', function (Event $event) use ($start, $notes): void {
+        $report = ['start' => $start, 'end' => hrtime(true), 'jobs' => $event->data['jobs'],
+            'peak_kb' => getrusage(1)['ru_maxrss']];
+        file_put_contents($notes, json_encode($report) . "\n", FILE_APPEND | LOCK_EX);
+    });
+    return ['code' => $worker->run([QUEUE], ...json_decode($options, true))];
+}
+
+/* The first slow job pushes a job to a higher queue. That job writes its wait in nanoseconds to the notes. */
+function await_urgent(string $dsn, string $notes): array
+{
+    $queue = new Queue($dsn);
+    $worker = new Worker($queue, processes: 1, output: 'quiet');
+    $urgentId = null;
+    $worker->handle('noop', function (Job $job, array $payload) use ($queue, &$urgentId): void {
+        if ($payload['sleep']) {
+            $urgentId ??= $queue->push('urgent', hrtime(true), queue: 'urgent');
+            usleep($payload['sleep']);
+        }
+    });
+    $worker->handle('urgent', function (Job $job, int $pushedAt) use ($worker, $notes): void {
+        file_put_contents($notes, hrtime(true) - $pushedAt . "\n");
+        $worker->stop();
+    });
+    return ['code' => $worker->run(['urgent', QUEUE])];
 }
 
 [, $part, $dsn] = $argv;

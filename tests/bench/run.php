@@ -5,17 +5,21 @@
  * stand in TARGETS. `--json` prints everything as JSON, `--write` puts the tables into doc/performance.md with the
  * reasons of reasons.php below what is not met, `--quick` takes a tenth of the jobs (for trying, not for figures).
  * `--against=TREE` compares with the build of another tree instead (./dev build was run there).
+ * `./dev bench scheduling [STORE...]` runs only the scheduling workloads.
  */
 require __DIR__ . '/lab.php';
 require __DIR__ . '/stores.php';
 require __DIR__ . '/measures.php';
+require __DIR__ . '/scheduling.php';
 require __DIR__ . '/against.php';
 
 const OPTIONS = ['--json', '--write', '--quick', '--against'];
+/* Groups of measurements that can be selected by name. All of them run by default. */
+const GROUPS = ['throughput' => Measures::class, 'scheduling' => Scheduling::class];
 /* name => [class, floor program's name] */
 const STORES = ['sqlite' => [SqliteStore::class, 'sqlite'], 'redis' => [RedisStore::class, 'redis'],
     'postgres' => [PostgresStore::class, 'pgsql'], 'mariadb' => [MariadbStore::class, 'mysql']];
-/* name => [meaning, unit, what it is compared with, relation, target or one for each of STORES]. With ">= ratio" the
+/* name => [meaning, unit, what it is compared with, relation, target or one for each of STORES]. With a "ratio" the
  * quotient is judged, else the figure itself; null: there for orientation. Rows without a figure are left out. */
 const TARGETS = [
     'push' => ['push one by one, each confirmed', '/s', 'floor_push', '>= ratio', 0.70],
@@ -61,6 +65,16 @@ const TARGETS = [
     'killed_child' => ['child killed to its next job elsewhere', 'ms', null, '<=', 50.0],
     'idle_cpu' => ['CPU of an idle worker', '% of a core', null, '<', 1.0],
     'idle_store' => ['store commands of an idle worker, heartbeat included', '/s', null, '<=', [0.3, 0.5, 0.5, 2.3]],
+    'schedule_uniform' => ['10 ms jobs, 64 children: share of ideal', '', null, '>=', 0.9],
+    'schedule_mixed' => ['2% slow jobs, 4 workers of 8: share of ideal', '', null, '>=', 0.85],
+    'schedule_short_then_long' => ['trivial then 1 s, 4 workers of 4: share of ideal', '', null, '>=', 0.7],
+    'urgent_latency' => ['urgent job after jobs turn from trivial to 0.2 s', 'ms', null, '<=', 450],
+    'mixed_time' => ['2% slow jobs against prefetch=0: time', 's', 'no_prefetch_mixed_time', '<= ratio', 1.15],
+    'mixed_memory' => ['2% slow jobs against prefetch=0: peak memory', 'MB', 'no_prefetch_mixed_memory', '<= ratio', 2],
+    'large_time' => ['small then 500 KB against prefetch=0: time', 's', 'no_prefetch_large_time', '<= ratio', 1.15],
+    'large_memory' => ['small then 500 KB against prefetch=0: peak memory', 'MB', 'no_prefetch_large_memory', '<= ratio', 2],
+    'final_attempts' => ['drain with tries=1, one child', '/s', null, null, null],
+    'final_attempts8' => ['drain with tries=1, eight children', '/s', null, null, null],
 ];
 
 function median(array $values): float
@@ -89,6 +103,7 @@ function judge(array $figures, string $store): array
         $ratio = $base === null ? null : ratio($figures, $name, $base);
         $met = match ($relation) {
             '>= ratio' => $ratio >= $target,
+            '<= ratio' => $ratio <= $target,
             '>=' => $value >= $target,
             '<=' => $value <= $target,
             '<' => $value < $target,
@@ -172,11 +187,12 @@ function refuse(string $message): never
     exit(2);
 }
 
-/* [options with their values, names of the stores to measure] */
+/* [options with their values, names of the stores to measure, classes of the groups to run] */
 function arguments(string $build, array $given): array
 {
     $words = array_values(array_filter($given, fn ($word) => str_starts_with($word, '-')));
-    $names = array_values(array_diff($given, $words));
+    $groups = array_intersect_key(GROUPS, array_flip($given));
+    $names = array_values(array_diff($given, $words, array_keys(GROUPS)));
     $options = [];
     foreach ($words as $word) {
         [$option, $value] = explode('=', $word, 2) + [1 => null];
@@ -185,7 +201,9 @@ function arguments(string $build, array $given): array
         $options[$option] = $value;
     }
     foreach (array_diff($names, array_keys(STORES)) as $name)
-        refuse("unknown store \"$name\", known are " . implode(', ', array_keys(STORES)));
+        refuse("unknown store or group \"$name\", expected one of " . implode(', ', array_keys(STORES + GROUPS)));
+    if ($groups && (array_key_exists('--write', $options) || array_key_exists('--against', $options)))
+        refuse('--write and --against cannot be limited to the group "' . array_key_first($groups) . '"');
     if (array_key_exists('--quick', $options) && array_key_exists('--write', $options))
         refuse('--quick gives no figures to keep, so not together with --write');
     if (array_key_exists('--against', $options) && !is_file("{$options['--against']}/build/php-ext/modules/jobqueue.so"))
@@ -193,7 +211,7 @@ function arguments(string $build, array $given): array
     $built = array_keys(array_filter(STORES, fn ($store) => is_executable("$build/tests/bench/floor_$store[1]")));
     foreach (array_diff($names, $built) as $name)
         refuse("$name is not built: its client library was missing when the tree was configured");
-    return [$options, $names ?: $built];
+    return [$options, $names ?: $built, array_values($groups ?: GROUPS)];
 }
 
 /* The tree may be built again while it is measured: all parts use copies. */
@@ -238,10 +256,11 @@ function compare(string $build, string $name, bool $quick): void
     printf("%s\n\n%s\n", about($result), changes($result['raw']));
 }
 
-function report(string $build, string $name, array $options): array
+function report(string $build, string $name, array $options, array $groups): array
 {
     $quick = array_key_exists('--quick', $options);
-    $result = on_store($build, $name, $quick, fn ($store) => (new Measures($build, $store, $quick))->run());
+    $result = on_store($build, $name, $quick, fn ($store) =>
+        array_merge(...array_map(fn ($group) => (new $group($build, $store, $quick))->run(), $groups)));
     $result['figures'] = judge($result['raw'], $name);
     if (!array_key_exists('--json', $options))
         printf("%s%s\n\n%s\n", about($result), $quick ? '; --quick: a tenth of the jobs, no figures to keep' : '', table($result['figures']));
@@ -252,7 +271,7 @@ function report(string $build, string $name, array $options): array
 }
 
 $build = $argv[1];
-[$options, $names] = arguments($build, array_slice($argv, 2));
+[$options, $names, $groups] = arguments($build, array_slice($argv, 2));
 keep_copies($build, "$build/bench/lib");
 if (isset($options['--against'])) {
     keep_copies("{$options['--against']}/build", "$build/bench/other");
@@ -261,6 +280,6 @@ if (isset($options['--against'])) {
     exit;
 }
 keep_python($build);
-$results = array_map(fn ($name) => report($build, $name, $options), $names);
+$results = array_map(fn ($name) => report($build, $name, $options, $groups), $names);
 if (array_key_exists('--json', $options))
     echo json_encode(['machine' => machine(), 'stores' => $results], JSON_PRETTY_PRINT | JSON_UNESCAPED_SLASHES), "\n";
