@@ -237,6 +237,7 @@ int jobq__desk_new(jobq_worker *worker, jobq__handout *handouts, size_t n, jobq_
     desk->id = jobq__slice_text(desk->words->worker_id);
     desk->average_us = -1;
     desk->failure_exit = 1;
+    desk->ever_connected = atomic_load(&desk->words->up) != 0; /* by an earlier dispatcher */
     desk->now_ms = jobq__clock_mono_ms();
     set_limits(desk);
     rc = make_queues(desk);
@@ -376,6 +377,7 @@ void jobq__desk_situation(jobq__desk *desk)
     s->now_ms = desk->now_ms;
     jobq__hooks_situation(desk);
     s->stop = atomic_load(&desk->words->stop);
+    s->stop_requested = atomic_load(&desk->words->stop_requested) != 0;
     s->paused = atomic_load(&desk->words->paused) != 0;
     s->jobs_run = atomic_load(&desk->words->jobs_run) + desk->ran;
     s->jobs_out = (int64_t)desk->out;

@@ -192,7 +192,8 @@ typedef struct jobq__desk {
     bool renewals_only;    /* in this row of failures: a renewal that succeeds ends it */
     bool ask_held;         /* an outcome is unknown: compare with what the store holds */
     bool ever_connected;
-    int failure_exit; /* 1, or 2 when the failure is one of configuration */
+    bool outage_logged; /* the current run of failures has been logged */
+    int failure_exit;   /* 1, or 2 when the failure is one of configuration */
     bool master_died;
     jobq__post *posts, *last_post;
     size_t post_count;

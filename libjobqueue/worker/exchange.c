@@ -30,7 +30,8 @@ static bool is_outcome_known(int rc)
            rc == JOBQ_ENOMEM;
 }
 
-/* A wrong file, a newer schema: waiting will not help, the exit code says so (rule J1). */
+/* A permanent error before the first successful call is a configuration error: exit with 2. Later
+ * the same errors (authentication, missing database) also occur during a failover and are retried. */
 static void note_configuration(jobq__desk *desk)
 {
     if (desk->ever_connected || !jobq_error_is_fatal(jobq_error_last()))
@@ -52,6 +53,18 @@ static void tell_failure(jobq__desk *desk)
     jobq__posts_say(desk, "store.error", jobq__slice(NULL, 0), data, 3);
 }
 
+/* Logs each distinct error once a minute, and every outage that outlasts one retry. */
+static void log_failure(jobq__desk *desk)
+{
+    const char *message = jobq_error_message(jobq_error_last());
+
+    if (jobq__desk_say(desk, "store", jobq__slice_text(message)) ||
+        (desk->s.reserve_failures > 1 && !desk->outage_logged) || desk->failure_exit == 2) {
+        jobq__observer_error(desk->observer, "could not reserve a job: %s", message);
+        desk->outage_logged = true;
+    }
+}
+
 static void tell_recovery(jobq__desk *desk)
 {
     const jobq__datum data[] = {
@@ -60,6 +73,10 @@ static void tell_recovery(jobq__desk *desk)
 
     if (desk->s.reserve_failures > 0)
         jobq__posts_say(desk, "store.recovered", jobq__slice(NULL, 0), data, 2);
+    if (desk->outage_logged)
+        jobq__observer_note(desk->observer, "The store is available again after %.1f s",
+                            data[1].number);
+    desk->outage_logged = false;
 }
 
 int jobq__desk_fail(jobq__desk *desk, int rc)
@@ -75,8 +92,7 @@ int jobq__desk_fail(jobq__desk *desk, int rc)
     note_configuration(desk);
     jobq__desk_count(desk, JOBQ__COUNT_STORE_FAILURES, 1);
     tell_failure(desk);
-    jobq__observer_error(desk->observer, "could not reserve a job: %s",
-                         jobq_error_message(jobq_error_last()));
+    log_failure(desk);
     return rc;
 }
 

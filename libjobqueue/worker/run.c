@@ -11,6 +11,9 @@
 #include "util/once.h"
 #include "worker/worker.h"
 
+/* run_next is one call in the application's own loop, so it does not wait out an outage. */
+enum { RUN_NEXT_MAX_FAILURES = 5 };
+
 /* What runs in this process, for a handler that calls exit. */
 static struct {
     jobq_worker *worker;
@@ -115,6 +118,8 @@ int jobq_worker_start_one(jobq_worker *worker, const char *const *queues, size_t
         return rc;
     worker->run_conf->s.processes = 0;
     worker->run_conf->s.once = true;
+    if (!jobq__conf_given(worker->run_conf, max_reserve_failures))
+        worker->run_conf->s.max_reserve_failures = RUN_NEXT_MAX_FAILURES;
     if ((rc = jobq__signals_install(false)) < 0)
         return rc;
     if ((rc = jobq__inline_begin(worker, true)) < 0) {

@@ -222,11 +222,12 @@ enum { JOBQ__STOP_LIST(JOBQ__STOP_ENUM) JOBQ__STOPS };
 
 typedef struct {
     /* master, signals, handlers (jobq_worker_stop): compare-and-swap upwards only */
-    jobq__word stop;        /* JOBQ__GO ... */
-    jobq__word stop_reason; /* JOBQ__STOP_* */
-    jobq__long stop_number; /* the %lld of the reason */
-    jobq__word paused;      /* master: USR2 1, CONT 0 */
-    jobq__long generation;  /* restarts that were asked for before we began, -1 = not known yet */
+    jobq__word stop;           /* JOBQ__GO ... */
+    jobq__word stop_requested; /* by a signal or by stop(), even if a limit was reached first */
+    jobq__word stop_reason;    /* JOBQ__STOP_* */
+    jobq__long stop_number;    /* the %lld of the reason */
+    jobq__word paused;         /* master: USR2 1, CONT 0 */
+    jobq__long generation; /* restarts that were asked for before we began, -1 = not known yet */
     /* dispatcher */
     jobq__word ready;          /* serving: connected, not draining, not paused */
     jobq__word up;             /* it has reached the store and holds a record there */

@@ -212,6 +212,8 @@ bool jobq__words_stop(jobq__words *words, uint32_t level, uint32_t reason, int64
 {
     uint32_t none = JOBQ__STOP_NONE, now = atomic_load(&words->stop);
 
+    if (reason == JOBQ__STOP_SIGNAL)
+        atomic_store(&words->stop_requested, 1);
     if (reason != JOBQ__STOP_NONE &&
         atomic_compare_exchange_strong(&words->stop_reason, &none, reason))
         atomic_store(&words->stop_number, number);

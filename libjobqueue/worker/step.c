@@ -11,6 +11,8 @@
 enum {
     LOOK_MS = 50 /* while jobs are out */,
     LONGEST_WAIT_MS = 10000,
+    BACKOFF_FIRST_MS = 1000,
+    BACKOFF_MAX_MS = 2000,
     PATIENCE_MS = 5000 /* with a store that is away when there is nothing to lose */,
     HOOKS_AT_ONCE = 16
 };
@@ -186,11 +188,14 @@ static void judge_exchange(const jobq__situation *s, jobq__step *out)
     int64_t want = wanted(s), hooks = wanted_hooks(s);
     bool look = want > 0 && (!s->store_empty || s->woken);
     bool settle = s->unsettled > 0 && s->now_ms >= s->linger_until_ms;
+    /* Only an exchange ends an outage, so a busy or paused worker sends an empty one. */
+    bool probe = s->reserve_failures > 0 && s->stop == JOBQ__GO;
 
     if (is_retrying(s))
         return;
     out->hooks = hooks > 0 && !(look && s->hooked); /* by turns */
-    out->exchange = look || settle || out->hooks || s->keys > 0 || is_due(s, s->said_at_ms);
+    out->exchange =
+        look || settle || probe || out->hooks || s->keys > 0 || is_due(s, s->said_at_ms);
     out->want = out->hooks ? hooks : out->exchange ? want : 0;
 }
 
@@ -236,7 +241,13 @@ static bool has_something_to_return(const jobq__situation *s)
     return s->held > 0 || s->unsettled > 0 || s->in_doubt;
 }
 
-/* In an outage results are worth one more lease of waiting. */
+/* A worker that has merely reached a limit keeps its results until the store is back. */
+static bool may_abandon_results(const jobq__situation *s)
+{
+    return s->stop_requested || s->max_reserve_failures > 0;
+}
+
+/* Decides whether a stopping worker can exit. Results are retried for at least one more lease. */
 static void judge_end(const jobq__situation *s, jobq__step *out)
 {
     bool away = s->reserve_failures > 0;
@@ -245,7 +256,7 @@ static void judge_end(const jobq__situation *s, jobq__step *out)
     if (s->stop == JOBQ__GO || s->jobs_out > 0)
         return;
     if (away && s->results > 0)
-        out->give_up = idle_ms >= s->lease_ms;
+        out->give_up = may_abandon_results(s) && idle_ms >= s->lease_ms;
     else if (away)
         out->finished = is_unreadable(s) || idle_ms >= PATIENCE_MS || !has_something_to_return(s);
     else
@@ -294,6 +305,8 @@ static void wait_for_calls(const jobq__situation *s, int64_t *wait)
 /* When a stop in an outage no longer waits for the store. */
 static void wait_for_end(const jobq__situation *s, int64_t *wait)
 {
+    if (s->results > 0 && !may_abandon_results(s))
+        return;
     if (s->stop != JOBQ__GO && s->reserve_failures > 0 && s->idle_since_ms > 0)
         sooner(wait, s, s->idle_since_ms + (s->results > 0 ? s->lease_ms : PATIENCE_MS));
 }
@@ -341,7 +354,7 @@ void jobq__step_decide(const jobq__situation *s, jobq__step *out)
 
 int64_t jobq__step_backoff_ms(int64_t failures, double unit)
 {
-    int64_t wait = failures >= 6 ? 30000 : failures < 1 ? 1000 : (int64_t)1000 << (failures - 1);
+    const int64_t longest_ms = failures <= 1 ? BACKOFF_FIRST_MS : BACKOFF_MAX_MS;
 
-    return wait + (int64_t)((double)wait / 4 * unit);
+    return longest_ms - (int64_t)((double)longest_ms / 2 * unit);
 }

@@ -14,7 +14,8 @@
 /* What the loop knows. Times are monotonic milliseconds. */
 typedef struct {
     int64_t now_ms, started_ms;
-    uint32_t stop; /* JOBQ__GO, JOBQ__DRAIN, JOBQ__HARD as asked so far */
+    uint32_t stop;       /* JOBQ__GO, JOBQ__DRAIN, JOBQ__HARD as asked so far */
+    bool stop_requested; /* by a signal or by stop(), as opposed to a limit such as max_time */
     bool paused, once, stop_when_empty;
     bool all_paused; /* every queue is, by its own pause or by "all" (rule L1) */
     bool restart;    /* the store's generation is newer than ours (rule L2) */
@@ -74,8 +75,8 @@ typedef struct {
 } jobq__step;
 
 void jobq__step_decide(const jobq__situation *s, jobq__step *out);
-/* Waiting time after the n-th failed reserve in a row: 1, 2, 4 ... 30 s, up to a quarter more by
- * chance. */
+/* Delay after the given number of consecutive store failures: 1 s after the first, then 2 s. `unit`
+ * (random, 0 to 1) takes off up to half, so that workers do not reconnect at the same moment. */
 int64_t jobq__step_backoff_ms(int64_t failures, double unit);
 
 #endif

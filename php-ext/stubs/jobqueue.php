@@ -710,7 +710,7 @@ final class Worker
      * @param int|float|null $stopWhenEmptyFor stop when it has been empty for so long, with stop_when_empty or alone; with more than the longest backoff retries are run, too (default 0)
      * @param ?bool $once run at most one job and wait for none (default false)
      * @param int|float|null $drain how long running jobs may go on after a stop request (default 0)
-     * @param ?int $maxReserveFailures failed looks at the store in a row after which the worker stops (default 5)
+     * @param ?int $maxReserveFailures consecutive failed store calls after which the worker stops (default 0)
      * @param int|float|null $unknownFor how long a job waits for a worker that knows its name before it is dead (default 3600)
      * @param ?string $errors what is kept of a handler's error: all of it, or its class name only (default full)
      * @phpstan-param 'full'|'class'|null $errors
@@ -819,7 +819,7 @@ final class Worker
      * @param int|float|null $stopWhenEmptyFor stop when it has been empty for so long, with stop_when_empty or alone; with more than the longest backoff retries are run, too (default 0)
      * @param ?bool $once run at most one job and wait for none (default false)
      * @param int|float|null $drain how long running jobs may go on after a stop request (default 0)
-     * @param ?int $maxReserveFailures failed looks at the store in a row after which the worker stops (default 5)
+     * @param ?int $maxReserveFailures consecutive failed store calls after which the worker stops (default 0)
      * @param int|float|null $unknownFor how long a job waits for a worker that knows its name before it is dead (default 3600)
      * @param ?string $errors what is kept of a handler's error: all of it, or its class name only (default full)
      * @phpstan-param 'full'|'class'|null $errors

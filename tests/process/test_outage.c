@@ -30,7 +30,7 @@ static void test_results_survive_an_outage(void **state)
     sqlite3 *db;
 
     pool_push_many(p, "waits", 0, NULL, 2);
-    pool_start(p, "processes=2 stop_when_empty=1 max_reserve_failures=0");
+    pool_start(p, "processes=2 stop_when_empty=1");
     wait_until(pool_ledger(p, "begin waits") == 2, 10);
     db = lock_store(p);
     pool_write(p, "said go");
@@ -38,6 +38,7 @@ static void test_results_survive_an_outage(void **state)
     wait_until(pool_said(p, "error: could not reserve a job: "), 30);
     unlock_store(db);
     assert_int_equal(pool_wait(p, 60), 0);
+    assert_true(pool_said(p, "The store is available again"));
     assert_int_equal(pool_ledger(p, "begin waits"), 2);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
 }

@@ -194,7 +194,7 @@ static void test_k1_gives_up(void **state)
     server_stop(s->server);
     pool_write(p, "said go");
     assert_int_equal(pool_wait(p, 60), 1);
-    assert_true(count_said(p, "error: could not reserve a job: ") >= 2);
+    assert_true(count_said(p, "error: could not reserve a job: ") >= 1);
     assert_true(pool_said(p, "Stopping: the queue has been unreadable 2 times running"));
     /* on a connection that broke under the exchange nobody can know */
     assert_true(pool_said(p, "Result lost: waits") || pool_said(p, "Outcome unknown: waits"));

@@ -499,24 +499,22 @@ static void test_c9_interrupted_wait(void **state)
     assert_int_equal(counted(f, JOBQ__COUNT_STORE_FAILURES), 0);
 }
 
-/* Rule K1: each failure in a row waits longer, and is counted. */
+/* Rule K1: by default the worker keeps retrying, and counts every failure. */
 static void test_k1_backoff(void **state)
 {
     fixture *f = *state;
-    int64_t before_ms = 0;
+    jobq__step step;
 
     scripted_away(JOBQ_ECONNECT);
-    for (int i = 1; i <= 4; i++) {
-        int64_t wait_ms;
-
+    for (int i = 1; i <= 40; i++) {
         jobq__desk_exchange(f->desk, 1, 0);
-        wait_ms = f->desk->s.retry_at_ms - f->desk->now_ms;
-        assert_true(wait_ms > before_ms);
+        assert_in_range(f->desk->s.retry_at_ms - f->desk->now_ms, 500, 2000);
         assert_true(jobq__desk_is_waiting_out(f->desk));
-        before_ms = wait_ms;
     }
-    assert_int_equal(f->desk->s.reserve_failures, 4);
-    assert_int_equal(counted(f, JOBQ__COUNT_STORE_FAILURES), 4);
+    jobq__desk_situation(f->desk);
+    jobq__step_decide(&f->desk->s, &step);
+    assert_int_equal(step.stop_reason, JOBQ__STOP_NONE);
+    assert_int_equal(counted(f, JOBQ__COUNT_STORE_FAILURES), 40);
 }
 
 /* Rule K1: given up after one lease; what was tried may have been stored all the same. */

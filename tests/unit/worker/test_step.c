@@ -134,6 +134,8 @@ CHANGE(stopped_results, s->stop = JOBQ__DRAIN; s->reserve_failures = 5; s->retry
        s->unsettled = s->results = 2; s->idle_since_ms = 1)
 CHANGE(stopped_lost, s->stop = JOBQ__DRAIN; s->reserve_failures = 9; s->retry_at_ms = NOW + 700;
        s->unsettled = s->results = 2; s->idle_since_ms = 1000; s->lease_ms = 9000)
+CHANGE(limit_in_outage, stopped_lost(s); s->max_reserve_failures = 0)
+CHANGE(signal_in_outage, limit_in_outage(s); s->stop_requested = true)
 
 CHANGE(hooks_to_look_for, s->hooks_look = true)
 CHANGE(hooks_by_turns, s->hooks_look = s->hooked = true; s->store_empty = false)
@@ -296,9 +298,7 @@ static const step_case cases[] = {
      away_renewable,
      {.renew = true}},
     {"rule C2: wakes up for it", away_renewable_soon, {.wait_ms = 300}},
-    {"a row of failures that is over waits for the next call, awake for nothing",
-     away_over,
-     {.wait_ms = 50}},
+    {"rule K1: a busy worker notices the end of an outage", away_over, {.exchange = true}},
     {"rule K1: five failures in a row",
      away_five,
      {.stop_reason = JOBQ__STOP_UNREADABLE, .stop_number = 5, .exit_code = 1}},
@@ -310,6 +310,8 @@ static const step_case cases[] = {
      stopped_long_wait,
      {.wait_ms = 4000}},
     {"rule K1: with results in hand it goes on trying", stopped_results, {.wait_ms = 700}},
+    {"rule K1: reaching a limit does not discard results", limit_in_outage, {.wait_ms = 700}},
+    {"rule K1: a stop request does", signal_in_outage, {.give_up = true, .exit_code = 1}},
     {"rule K1, J1: after one more lease they are lost",
      stopped_lost,
      {.give_up = true, .exit_code = 1}},
@@ -358,17 +360,15 @@ static void table_of_steps(void **state)
     assert_int_equal(bad, 0);
 }
 
-/* Rule K1: 1, 2, 4 ... 30 s, never less, at most a quarter more. */
+/* Rule K1: the delay never exceeds 2 s, and jitter takes off up to half. */
 static void waits_between_failures(void **state)
 {
-    static const int64_t want[] = {1000, 2000, 4000, 8000, 16000, 30000, 30000};
-
     (void)state;
-    for (int64_t i = 0; i < 7; i++) {
-        assert_int_equal(jobq__step_backoff_ms(i + 1, 0), want[i]);
-        assert_in_range(jobq__step_backoff_ms(i + 1, 0.999), want[i], want[i] * 5 / 4);
-    }
-    assert_int_equal(jobq__step_backoff_ms(INT64_MAX, 0), 30000);
+    assert_int_equal(jobq__step_backoff_ms(1, 0), 1000);
+    assert_int_equal(jobq__step_backoff_ms(1, 1), 500);
+    assert_int_equal(jobq__step_backoff_ms(2, 0), 2000);
+    assert_int_equal(jobq__step_backoff_ms(INT64_MAX, 0), 2000);
+    assert_int_equal(jobq__step_backoff_ms(INT64_MAX, 1), 1000);
 }
 
 int main(void)
