@@ -34,4 +34,18 @@ int jobq__poll_us(struct pollfd *fds, nfds_t n, int64_t left_us);
  * `most_ms`. *gap_ms keeps the state, 0 = begin anew. */
 int64_t jobq__poll_gap(int64_t *gap_ms, int64_t most_ms);
 
+/* Settlements and recorded starts must survive a power failure. A reservation alone need not wait
+ * for the disk, because losing it only leaves the jobs ready. */
+static inline bool jobq__exchange_must_persist(const jobq_exchange *x)
+{
+    return x->settle_count > 0 || x->running_count > 0;
+}
+
+/* The running list of an exchange as a blob; absent if the exchange has none. */
+static inline jobq_slice jobq__running_bytes(const jobq_exchange *x)
+{
+    return (jobq_slice){x->running_count ? x->running : NULL,
+                        x->running_count * sizeof(*x->running)};
+}
+
 #endif

@@ -191,10 +191,12 @@ int jobq__store_push(jobq__store *store, jobq_push *items, size_t n)
 
 /* ---- exchange -------------------------------------------------------------------------------- */
 
-/* A part of an exchange: some of its settlements, and the reservation when `want` is not 0. */
+/* Executes some of the settlements and reserves up to `want` jobs. The running list goes only with
+ * the part that contains the last settlement, so that no unsettled job is dropped from it. */
 static int exchange_part(jobq__store *store, jobq_exchange *x, jobq_settlement *settle, size_t n,
                          size_t want)
 {
+    const bool is_last = n == 0 || settle + n == x->settle + x->settle_count;
     jobq_exchange part = *x;
     int rc;
 
@@ -202,8 +204,10 @@ static int exchange_part(jobq__store *store, jobq_exchange *x, jobq_settlement *
     part.settle_count = n;
     part.want = want;
     part.queue_count = want ? x->queue_count : 0;
-    part.exhausted = part.passed_by = false;
+    part.running_count = is_last ? x->running_count : 0;
+    part.exhausted = part.passed_by = part.running_stored = false;
     rc = store->driver->exchange(store->handle, &part);
+    x->running_stored = rc == 0 && part.running_stored;
     x->now_ms = part.now_ms;
     x->next_due_ms = part.next_due_ms;
     x->control = part.control;
@@ -250,7 +254,7 @@ static int settle_part(jobq__store *store, jobq_exchange *x, jobq_settlement *se
     if (rc != JOBQ_EINVAL || n == 0)
         return rc;
     rc = settle_one_by_one(store, x, settle, n);
-    if (rc == 0 && want)
+    if (rc == 0 && (want || x->running_count) && settle + n == x->settle + x->settle_count)
         rc = exchange_part(store, x, NULL, 0, want);
     return rc;
 }

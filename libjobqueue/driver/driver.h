@@ -109,4 +109,11 @@ static inline bool jobq__token_equal(jobq_lease_token a, jobq_lease_token b)
     return a.word[0] == b.word[0] && a.word[1] == b.word[1] && a.word[2] == b.word[2];
 }
 
+/* Whether the exchange reports maintenance that is at least 100 ms late. A delayed job that should
+ * be ready by now may then outrank the jobs that the exchange reserved. */
+static inline bool jobq__exchange_is_overdue(const jobq_exchange *x)
+{
+    return x->next_due_ms > 0 && x->now_ms - x->next_due_ms >= 100;
+}
+
 #endif

@@ -1396,6 +1396,7 @@ static const struct CMUnitTest shared[] = {
     ROW(test_answers_per_settlement),
     ROW(test_c3_stale_amid_neighbours),
     ROW(test_c3_twice_amid_neighbours),
+    ROW(test_c5_exchange_stores_running_list),
     ROW(test_b048_late_failure),
     ROW(test_f1_dead_keeps_everything),
     ROW(test_done_is_kept),

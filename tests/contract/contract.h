@@ -61,6 +61,7 @@ void test_c1_due_after_a_large_call(void **state);
 void test_b6_replaced_in_a_large_call(void **state);
 void test_c3_stale_amid_neighbours(void **state);
 void test_c3_twice_amid_neighbours(void **state);
+void test_c5_exchange_stores_running_list(void **state);
 
 #define TEXT(s) jobq__slice((s), strlen(s))
 

@@ -406,3 +406,42 @@ void test_c3_twice_amid_neighbours(void **state)
     jobq__batch_free(&all);
     free(s);
 }
+
+/* Settles `finished` (may be NULL) and lists `next` as running. Returns whether it was listed. */
+static bool start_next(jobq_settlement *finished, const jobq_settlement *next)
+{
+    jobq_exchange x = {.worker = TEXT("w"),
+                       .lease_ms = 1000,
+                       .settle = finished,
+                       .settle_count = finished != NULL,
+                       .running = &next->token,
+                       .running_count = 1};
+
+    assert_ok(jobq__store_exchange(store, &x));
+    return x.running_stored;
+}
+
+void test_c5_exchange_stores_running_list(void **state)
+{
+    static const char *const ids[] = {"done", "kept", "running", "prefetched"};
+    jobq_settlement jobs[4];
+    size_t n = 0;
+
+    (void)state;
+    for (size_t i = 0; i < 4; i++)
+        push_job(ids[i], "q");
+    begin_worker("w", 1000);
+    assert_int_equal(reserve_jobs("w", "q", 4), 4);
+    for (const jobq_record *record = got.first; record; record = record->next)
+        jobs[n++] = settlement(record, JOBQ_OP_DONE);
+    jobs[1].keep_ms = 3600000;
+    assert_true(start_next(NULL, &jobs[0]));
+    assert_true(start_next(&jobs[0], &jobs[1]));
+    assert_true(start_next(&jobs[1], &jobs[2]));
+    pass_time(60000, 60000);
+    assert_int_equal(maintain_all().handled, 2);
+    assert_false(start_next(NULL, &jobs[3]));
+    assert_null(find_job("done"));
+    assert_int_equal(find_job("running")->counters.crashes, 1);
+    assert_int_equal(find_job("prefetched")->counters.crashes, 0);
+}

@@ -242,6 +242,9 @@ int jobq__memory_exchange(void *handle, jobq_exchange *x)
     if (rc < 0)
         return rc;
     x->settled = true;
+    x->running_stored = x->running_count > 0 && worker && !worker->taken;
+    if (x->running_stored && !jobq__memory_set_running(worker, x->running, x->running_count))
+        return jobq__error_nomem();
     if (x->want > 0 && x->queue_count > 0)
         rc = reserve(store, x);
     x->now_ms = now_ms;

@@ -97,16 +97,16 @@ static bool describe(mem_worker *worker, const jobq_renewal *r)
            jobq__memory_copy(&worker->names, r->names);
 }
 
-static bool note_running(mem_worker *worker, const jobq_renewal *r)
+bool jobq__memory_set_running(mem_worker *worker, const jobq_lease_token *running, size_t count)
 {
-    size_t size = r->running_count * sizeof(r->running[0]);
-    jobq_lease_token *copy = size ? jobq__memdup(r->running, size) : NULL;
+    size_t size = count * sizeof(*running);
+    jobq_lease_token *copy = size ? jobq__memdup(running, size) : NULL;
 
     if (size && !copy)
         return false;
     jobq__free(worker->running);
     worker->running = copy;
-    worker->running_count = r->running_count;
+    worker->running_count = count;
     return true;
 }
 
@@ -118,7 +118,8 @@ int jobq__memory_renew(void *handle, jobq_renewal *r)
 
     if (!worker)
         worker = make_worker(store, r->worker);
-    if (!worker || !describe(worker, r) || !note_running(worker, r))
+    if (!worker || !describe(worker, r) ||
+        !jobq__memory_set_running(worker, r->running, r->running_count))
         return jobq__error_nomem();
     taken = worker->taken;
     worker->taken = false;

@@ -101,6 +101,8 @@ mem_worker *jobq__memory_worker(const mem_store *store, jobq_slice id);
 /* The record a reservation stands on: made or revived when there is none that lives.
  * NULL: no memory. */
 mem_worker *jobq__memory_keep_worker(mem_store *store, jobq_slice id, int64_t lease_ms);
+/* Replaces the worker's running list. Returns false if out of memory. */
+bool jobq__memory_set_running(mem_worker *worker, const jobq_lease_token *running, size_t count);
 /* admin.c */
 int jobq__memory_find(void *handle, jobq_slice queue, jobq_slice id, jobq_batch *out);
 int jobq__memory_list(void *handle, jobq_listing *l);

@@ -18,7 +18,7 @@ enum { CODE_DONE, CODE_MISMATCH, CODE_DECLINED };
     "v_now, v_worker, v_alive, v_taken, v_delayed, v_done, v_dead, v_lapse, v_control, v_ready"
 enum { CODE = 10 };
 /* ?3 so many are wanted, ?4 so many bytes of bodies, ?5 + seq = the nonce of a hand-out, ?6 so many
- * are to be settled. */
+ * are to be settled, ?7 the running list or NULL. */
 #define ASK                                                                        \
     "BEGIN NOT ATOMIC DECLARE " VARIABLES                                          \
     " BIGINT; DECLARE v_code, v_open, v_room INT DEFAULT 0; " STATE ", " ANY_READY \
@@ -53,8 +53,13 @@ enum { TAKEN = SIZE + 1, QUEUE };
     "END IF; SELECT " VARIABLES ", v_code; " \
     "IF v_open AND v_code=0 THEN COMMIT; ELSEIF v_open THEN ROLLBACK; END IF; END"
 #define BEGIN "START TRANSACTION; SET v_open=1; "
-#define ONLY_RESERVE ASK "ELSEIF v_room>0 AND v_ready THEN " BEGIN RESERVE ANSWER
-#define SETTLE_AND_RESERVE ASK "ELSE " BEGIN SETTLE RESERVE ANSWER
+#define SET_RUNNING                                                             \
+    "IF ?7 IS NOT NULL THEN "                                                   \
+    "UPDATE jobqueue_worker SET running=?7 WHERE worker=v_worker AND taken=0; " \
+    "IF ROW_COUNT()<>1 THEN SET v_code=2; END IF; END IF; "
+#define ONLY_RESERVE \
+    ASK "ELSEIF ?7 IS NOT NULL OR v_room>0 AND v_ready THEN " BEGIN SET_RUNNING RESERVE ANSWER
+#define SETTLE_AND_RESERVE ASK "ELSE " BEGIN SET_RUNNING SETTLE RESERVE ANSWER
 
 /* ---- can it be done so? ---------------------------------------------------------------------- */
 
@@ -118,7 +123,8 @@ static int say(mysql_store *store, compact *c, mysql_statement **rows_out)
                         number_arg((int64_t)c->room),
                         number_arg(x->want_bytes ? (int64_t)x->want_bytes : INT64_MAX),
                         number_arg(c->r.nonce),
-                        number_arg((int64_t)x->settle_count)};
+                        number_arg((int64_t)x->settle_count),
+                        bytes_arg(jobq__running_bytes(x))};
     mysql_call call = {.sql = x->settle_count ? SETTLE_AND_RESERVE : ONLY_RESERVE, .args = args};
     int rc = jobq__mysql_started_at(store, &args[0].number);
 
@@ -216,6 +222,7 @@ int jobq__mysql_compact(mysql_store *store, jobq_exchange *x, mysql_state *state
         x->settle[i].result = 0;
     store->claimed = c.r.count;
     x->settled = true;
+    x->running_stored = x->running_count > 0;
     x->exhausted = c.room > 0 && c.r.count < c.room && !c.r.left &&
                    (x->want_bytes == 0 || c.r.bytes < x->want_bytes);
     return 0;

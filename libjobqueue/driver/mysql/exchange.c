@@ -6,6 +6,8 @@
 #include "driver/mysql/reserve.h"
 #include "util/error.h"
 
+#define SET_RUNNING "UPDATE jobqueue_worker SET running=?2 WHERE worker=?1 AND taken=0"
+
 typedef struct {
     jobq_exchange *x;
     bool careful;
@@ -52,6 +54,17 @@ static void answer_due(jobq_exchange *x, const mysql_state *state)
     }
 }
 
+/* Runs before the settlements, so that the worker's row is locked before its jobs, in the same
+ * order as maintenance locks them. */
+static int store_running(mysql_store *store, jobq_exchange *x, const mysql_state *state)
+{
+    const mysql_arg args[] = {number_arg(state->worker), bytes_arg(jobq__running_bytes(x))};
+    const int64_t rows = x->running_count ? jobq__mysql_run(store, SET_RUNNING, args) : 0;
+
+    x->running_stored = rows > 0;
+    return rows < 0 ? (int)rows : 0;
+}
+
 static int settle_and_reserve(mysql_store *store, exchanging *e, mysql_state *state)
 {
     jobq_exchange *x = e->x;
@@ -62,6 +75,7 @@ static int settle_and_reserve(mysql_store *store, exchanging *e, mysql_state *st
             state->any_taken = true; /* it may be one of them */
             jobq__mysql_reset_hints(store);
         }
+    rc = rc ? rc : store_running(store, x, state);
     rc = rc ? rc : jobq__mysql_settle(store, x, state, e->careful);
     if (rc == 0 && x->want > 0 && x->queue_count > 0)
         rc = jobq__mysql_reserve(store, x, state);
@@ -74,11 +88,11 @@ static int exchange_at_length(mysql_store *store, exchanging *e, mysql_state *st
     jobq_exchange *x = e->x;
     bool wants = x->want > 0 && x->queue_count > 0;
     /* Nothing to settle: whether anything is ready is asked first, without a transaction. */
-    size_t look_at = x->settle_count == 0 && wants ? x->queue_count : 0;
+    size_t look_at = !jobq__exchange_must_persist(x) && wants ? x->queue_count : 0;
     int rc = jobq__mysql_read_state(store, x->worker, x->queues, look_at, state);
 
     store->claimed = 0;
-    if (rc == 0 && (x->settle_count || (look_at && state->any_ready)))
+    if (rc == 0 && (jobq__exchange_must_persist(x) || (look_at && state->any_ready)))
         rc = settle_and_reserve(store, e, state);
     if (rc == MYSQL_MISMATCH) {
         jobq__mysql_roll_back(store);

@@ -12,7 +12,7 @@
 #define EXCHANGE                                                                              \
     "SELECT * FROM "                                                                          \
     "@.exchange($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, " \
-    "$18)"
+    "$18, $19, $20)"
 
 enum { IDLE_LINGER_US = 1000000 };
 enum { FLAG_TAKEN = 1, FLAG_CANCEL_SHIFT = 1 };
@@ -191,6 +191,7 @@ static int read_answer(pgsql_store *store, const PGresult *res, jobq_exchange *x
     x->next_due_ms = jobq__pgsql_array_int(&meta);
     delayed_ms = jobq__pgsql_array_int(&meta);
     x->control = store->control = jobq__pgsql_array_int(&meta);
+    x->running_stored = jobq__pgsql_get(res, 0, C_FLAGS) != 0;
     rc = read_queues(store, res, &meta, queues, x, nonce);
     x->exhausted = queues > 0 && has_all(res, x);
     if (rc == 0)
@@ -230,6 +231,7 @@ static int exchange(pgsql_store *store, jobq_exchange *x)
     put_idle(store, &p, &gone);
     jobq__pgsql_put_follows(&p, x->settle, x->settle_count);
     jobq__pgsql_put_outcomes(&p, x->settle, x->settle_count);
+    jobq__pgsql_put_running(&p, x->running, x->running_count);
     rc = jobq__pgsql_run(store, ST_EXCHANGE, EXCHANGE, &p, x->settle_count > 0, &res);
     if (rc < 0)
         return rc;

@@ -211,12 +211,13 @@ const char jobq__pgsql_exchange_functions[] =
      * due, the next delayed job's time, the control value, then per queue {rewinds, us spent
      * from the start or -1}, then the settled ones' seqs and nonces. The others are the jobs,
      * best first, as they stand in the table: absent counters and, without this hand-out,
-     * deliveries and fence. flags: 1 taken back, 2 x cancel; absent = 0. */
+     * deliveries and fence. flags: 1 taken back, 2 x cancel; absent = 0. In the first row, flags is
+     * 1 if the running list (run_seq, run_nonce) was stored. */
     "CREATE OR REPLACE FUNCTION @.exchange(worker_id text, lease_ms bigint, done_seq bigint[],\n"
     " done_nonce bigint[], others bigint[], errors bytea[], histories bytea[], queues text[],\n"
     " floors bigint[], want bigint, want_back bigint, want_bytes bigint, new_nonce bigint,\n"
     " due_floor bigint, idle_key bigint, follow_numbers bigint[], follow_parts bytea[],\n"
-    " outcomes bytea[])\n"
+    " outcomes bytea[], run_seq bigint[], run_nonce bigint[])\n"
     "RETURNS TABLE(meta bigint[], queue_at int, rank smallint, available_at bigint, seq bigint,\n"
     " id text, name text, version int, unique_key bytea, deliveries bigint, failures bigint,\n"
     " crashes bigint, releases bigint, losses bigint, exceptions bigint, parks bigint,\n"
@@ -249,8 +250,13 @@ const char jobq__pgsql_exchange_functions[] =
     " bytes bigint := 0;\n"
     " back bigint := 0;\n"
     " us bigint;\n"
+    " running_stored boolean := false;\n"
     "BEGIN\n"
-    " IF done_seq IS NULL AND others IS NULL THEN\n"
+    " IF cardinality(run_seq) > 0 THEN\n"
+    "  UPDATE @.worker x SET running_seq = run_seq, running_nonce = run_nonce\n"
+    "  WHERE x.id = worker_id AND NOT x.taken;\n"
+    "  running_stored := FOUND;\n"
+    " ELSIF done_seq IS NULL AND others IS NULL THEN\n"
     "  PERFORM set_config('synchronous_commit', 'off', true);\n"
     " END IF;\n"
     " IF idle_key IS NOT NULL THEN\n"
@@ -351,8 +357,8 @@ const char jobq__pgsql_exchange_functions[] =
     "  NULL::int, NULL::smallint, NULL::bigint, NULL::bigint, NULL::text, NULL::text, NULL::int,\n"
     "  NULL::bytea, NULL::bigint, NULL::bigint, NULL::bigint, NULL::bigint, NULL::bigint, "
     "NULL::bigint,\n"
-    "  NULL::bigint, NULL::bigint, NULL::bigint, NULL::bigint, NULL::bigint, NULL::int,\n"
-    "  NULL::bytea, NULL::bytea;\n"
+    "  NULL::bigint, NULL::bigint, NULL::bigint, NULL::bigint, NULL::bigint,\n"
+    "  running_stored::int, NULL::bytea, NULL::bytea;\n"
     " IF picked <> '{}' THEN\n"
     "  RETURN QUERY SELECT NULL::bigint[], u.queue_at, j.rank, j.available_at, j.seq, j.id, "
     "j.name,\n"

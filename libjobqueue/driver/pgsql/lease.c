@@ -27,12 +27,20 @@
     "WHERE w.alive_until > t.now_ms "                                            \
     "ORDER BY w.key"
 
-static void put_running(pgsql_params *p, const jobq_renewal *r, int word)
+static void put_token_words(pgsql_params *p, const jobq_lease_token *tokens, size_t count, int word)
 {
-    jobq__pgsql_array(p, PG_INT8, r->running_count);
-    for (size_t i = 0; i < r->running_count; i++)
-        jobq__pgsql_put_int8(p, (int64_t)(word ? r->running[i].word[2] : r->running[i].word[0]));
+    jobq__pgsql_array(p, PG_INT8, count);
+    for (size_t i = 0; i < count; i++)
+        jobq__pgsql_put_int8(p, (int64_t)tokens[i].word[word]);
     jobq__pgsql_end(p);
+}
+
+void jobq__pgsql_put_running(pgsql_params *p, const jobq_lease_token *running, size_t count)
+{
+    enum { SEQ = 0, NONCE = 2 };
+
+    put_token_words(p, running, count, SEQ);
+    put_token_words(p, running, count, NONCE);
 }
 
 static int renew(pgsql_store *store, jobq_renewal *r)
@@ -44,8 +52,7 @@ static int renew(pgsql_store *store, jobq_renewal *r)
 
     jobq__pgsql_text(&p, r->worker);
     jobq__pgsql_int(&p, r->lease_ms);
-    put_running(&p, r, 0);
-    put_running(&p, r, 2);
+    jobq__pgsql_put_running(&p, r->running, r->running_count);
     jobq__pgsql_text(&p, r->host);
     jobq__pgsql_int(&p, r->pid);
     jobq__pgsql_text(&p, r->queues);

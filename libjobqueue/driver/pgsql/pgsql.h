@@ -294,6 +294,8 @@ void jobq__pgsql_put_follows(pgsql_params *p, const jobq_settlement *s, size_t n
 void jobq__pgsql_put_follow(pgsql_params *p, const jobq_push *follow); /* one, or NULL */
 int64_t jobq__pgsql_due_of(const jobq_push *item); /* 0 at once, above a moment, below a delay */
 int jobq__pgsql_read_settled(pgsql_array *meta, jobq_exchange *x);
+/* Adds a running list as two parameters: the sequence numbers and the nonces. */
+void jobq__pgsql_put_running(pgsql_params *p, const jobq_lease_token *running, size_t count);
 
 /* ---- the operations -------------------------------------------------------------------------- */
 

@@ -90,8 +90,9 @@ static bool use_native(const rds_reservation *r)
 {
     const rds_current *c = &r->store->current;
 
-    return r->x->want >= NATIVE_FROM && c->known && c->queue_count == r->x->queue_count &&
-           c->queues_hash == r->queues_hash && c->queue >= r->from && c->queue < r->from + r->span;
+    return !c->script_only && r->x->want >= NATIVE_FROM && c->known &&
+           c->queue_count == r->x->queue_count && c->queues_hash == r->queues_hash &&
+           c->queue >= r->from && c->queue < r->from + r->span;
 }
 
 /* Is there a stream behind the one that was read natively? */
@@ -119,6 +120,7 @@ static void choose_current(rds_reservation *r)
         c->body_bytes = (int64_t)(r->bytes / r->count);
     else if (!c->known)
         c->body_bytes = UNKNOWN_SIZE;
+    c->script_only = r->script_only;
     c->known = false;
     c->queue_count = r->x->queue_count;
     c->queues_hash = r->queues_hash;
@@ -257,9 +259,21 @@ static int read_first(rds_reservation *r, rds_value **values, bool native)
     return 0;
 }
 
-static int exchange(rds_reservation *r, size_t scripts, rds_settling *settling)
+static int read_running_stored(rds_reservation *r, rds_value **values, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (values[i]->type == RDS_ERROR)
+            return jobq__redis_refused(r->store, values[i]);
+        r->x->running_stored &= values[i]->integer == 1;
+    }
+    return 0;
+}
+
+static int exchange(rds_reservation *r, size_t settle_scripts, rds_settling *settling)
 {
     jobq_exchange *x = r->x;
+    const size_t scripts =
+        settle_scripts + jobq__redis_set_running(r->store, x, &x->running_stored);
     bool native = use_native(r);
     rds_value **values = jobq__arena_alloc(&r->store->arena, (scripts + 3) * sizeof(rds_value *));
     struct jobq_error cause;
@@ -276,6 +290,8 @@ static int exchange(rds_reservation *r, size_t scripts, rds_settling *settling)
     rc = jobq__redis_settle_answers(r, settling, values);
     x->settled = rc == 0;
     if (rc == 0)
+        rc = read_running_stored(r, values + settle_scripts, scripts - settle_scripts);
+    if (rc == 0)
         return read_first(r, values + scripts, native);
     jobq__error_save(&cause);
     read_first(r, values + scripts, native); /* to know what to give back */
@@ -289,7 +305,6 @@ static int prepare(rds_reservation *r)
 
     r->queues_hash = hash_queues(x);
     r->span = store->cluster && x->queue_count > 1 ? 1 : x->queue_count;
-    r->due_ms = -1;
     r->exhausted = true;
     if (x->out) {
         r->first = x->out->first;
@@ -351,7 +366,7 @@ int jobq__redis_exchange(void *handle, jobq_exchange *x)
     }
     x->now_ms = r.now_ms;
     x->control = store->control;
-    x->next_due_ms = r.due_ms < 0 ? 0 : r.now_ms + r.due_ms;
+    x->next_due_ms = r.due_ms;
     if (x->queue_count > 0)
         store->next_due_ms = x->next_due_ms;
     else if (store->next_due_ms > 0 && (x->next_due_ms == 0 || store->next_due_ms < x->next_due_ms))

@@ -5,19 +5,19 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "driver/redis/redis.h"
+#include "driver/redis/reserve.h"
 #include "util/error.h"
 
-/* ---- renewing -------------------------------------------------------------------------------- */
+/* ---- the running list ------------------------------------------------------------------------ */
 
-/* "priority:entry:count " of each in this queue, as take_back.lua looks for it. */
-static void add_running(rds_store *store, const jobq_renewal *r, jobq_slice queue)
+/* Appends the tokens that belong to `queue` to the scratch buffer, as take_back.lua reads them. */
+static void format_tokens(rds_store *store, const jobq_lease_token *tokens, size_t count,
+                          jobq_slice queue)
 {
     const uint32_t hash = jobq__redis_hash(queue);
 
-    jobq__buf_reset(&store->scratch);
-    for (size_t i = 0; i < r->running_count; i++) {
-        rds_token t = jobq__redis_token_parts(r->running[i]);
+    for (size_t i = 0; i < count; i++) {
+        rds_token t = jobq__redis_token_parts(tokens[i]);
 
         if (t.queue == hash)
             jobq__buf_addf(&store->scratch, "%d:%llu-%llu:%u ", t.priority,
@@ -26,8 +26,44 @@ static void add_running(rds_store *store, const jobq_renewal *r, jobq_slice queu
     }
     if (store->scratch.failed)
         store->link.out.failed = true;
+}
+
+static void add_scratch(rds_store *store)
+{
     jobq__redis_word(&store->link, store->scratch.n ? store->scratch.p : "", store->scratch.n);
 }
+
+size_t jobq__redis_set_running(rds_store *store, const jobq_exchange *x, bool *complete_out)
+{
+    rds_names queues = {0};
+    size_t scripts = 0, covered = 0;
+
+    jobq__redis_known_queues(store, &queues);
+    for (size_t q = 0; q < queues.count && covered < x->running_count; q++) {
+        const jobq_slice queue = queues.names[q];
+        const uint32_t hash = jobq__redis_hash(queue);
+        const size_t before = covered;
+
+        for (size_t i = 0; i < x->running_count; i++)
+            covered += jobq__redis_token_parts(x->running[i]).queue == hash;
+        if (covered == before)
+            continue;
+        jobq__redis_script(store, RDS_SCRIPT_SET_RUNNING, &queue, 1, 2);
+        jobq__redis_word(&store->link, x->worker.p, x->worker.n);
+        jobq__buf_reset(&store->scratch);
+        format_tokens(store, x->running, x->running_count, queue);
+        /* A pipeline is not a transaction: finished jobs stay listed in case settling them fails. */
+        for (size_t i = 0; i < x->settle_count; i++)
+            if (x->settle[i].op != JOBQ_OP_GIVE_BACK)
+                format_tokens(store, &x->settle[i].token, 1, queue);
+        add_scratch(store);
+        scripts++;
+    }
+    *complete_out = scripts > 0 && covered >= x->running_count;
+    return scripts;
+}
+
+/* ---- renewing -------------------------------------------------------------------------------- */
 
 static void ask_description(rds_store *store, const jobq_renewal *r)
 {
@@ -59,7 +95,9 @@ static void ask_queue(rds_store *store, const jobq_slice *queues, size_t n, void
     jobq__redis_script(store, RDS_SCRIPT_RENEW, queues, n, 3);
     jobq__redis_word(&store->link, r->worker.p, r->worker.n);
     jobq__redis_number(&store->link, r->lease_ms);
-    add_running(store, r, queues[0]);
+    jobq__buf_reset(&store->scratch);
+    format_tokens(store, r->running, r->running_count, queues[0]);
+    add_scratch(store);
 }
 
 static int read_description(rds_store *store, rds_value **values, void *with)

@@ -9,6 +9,9 @@
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
+/* Larger jobs are pushed by a script, which flags their queue. Same value as in lib.lua. */
+enum { LARGE_JOB = 16384 };
+
 /* ---- ids that a caller gave ------------------------------------------------------------------ */
 
 static bool is_uuid7(jobq_slice id)
@@ -287,7 +290,8 @@ static bool is_plain(const rds_store *store, const jobq_push *items, size_t n)
         return false;
     for (size_t i = 0; i < n; i++)
         if (!items[i].fresh_id || items[i].unique.p || items[i].guard || items[i].at_ms > 0 ||
-            items[i].delay_ms > 0 || items[i].priority != items[0].priority ||
+            items[i].delay_ms > 0 || items[i].body.n > LARGE_JOB ||
+            items[i].priority != items[0].priority ||
             !jobq__slice_equal(items[i].queue, items[0].queue))
             return false;
     return true;

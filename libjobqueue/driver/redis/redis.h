@@ -131,6 +131,7 @@ typedef enum {
     RDS_SCRIPT_RESERVE,
     RDS_SCRIPT_REVIVE,
     RDS_SCRIPT_SCHEMA,
+    RDS_SCRIPT_SET_RUNNING,
     RDS_SCRIPT_SETTLE,
     RDS_SCRIPT_STANDS,
     RDS_SCRIPT_SWEEP,
@@ -154,6 +155,9 @@ typedef struct {
     size_t queue_count;
     uint32_t queues_hash;
     int64_t body_bytes; /* of its jobs, a moving mean */
+    /* A plain XREADGROUP cannot limit bytes or skip its turn. It is not used while a queue has large
+     * jobs, or returned jobs that go first. */
+    bool script_only;
 } rds_current;
 
 /* A connection that reads which jobs end. */

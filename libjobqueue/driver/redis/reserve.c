@@ -62,12 +62,13 @@ static int take(rds_reservation *r, size_t queue, const rds_stored *stored)
 
 void jobq__redis_note_due(rds_reservation *r, int64_t now_ms, int64_t due_ms)
 {
-    int64_t left = due_ms > now_ms ? due_ms - now_ms : 0;
-
     if (r->now_ms == 0)
         r->now_ms = now_ms;
-    if (due_ms > 0 && (r->due_ms < 0 || left < r->due_ms))
-        r->due_ms = left;
+    if (due_ms <= 0)
+        return;
+    due_ms += r->now_ms - now_ms; /* the nodes of a Cluster have different clocks */
+    if (r->due_ms == 0 || due_ms < r->due_ms)
+        r->due_ms = due_ms;
 }
 
 int jobq__redis_read_reserved(rds_reservation *r, const rds_value *value)
@@ -99,6 +100,7 @@ int jobq__redis_read_reserved(rds_reservation *r, const rds_value *value)
         rc = queue < r->span ? take(r, r->from + queue, &stored) : jobq__redis_nonsense(r->store);
     }
     r->recorded = flags & 1;
+    r->script_only = r->script_only || flags & 8;
     r->begun = r->begun || flags & 4;
     return rc;
 }

@@ -22,10 +22,11 @@ typedef struct {
     size_t last_queue;
     size_t from, span; /* the queues that are asked now */
     int64_t now_ms;    /* of the first server that answered */
-    int64_t due_ms;    /* from its now until something is due; -1 = nothing known */
+    int64_t due_ms;    /* when maintenance is next due, by that server's clock; 0 = unknown */
     bool recorded;     /* the worker's record stands where the native read took */
     bool begun;        /* a record was made, or one revived that had lapsed */
     bool exhausted;    /* nothing ready was left behind */
+    bool script_only;  /* see rds_current */
 } rds_reservation;
 
 /* settle.c: adds the scripts of a batch (how many: *scripts_out), and reads their answers. */
@@ -33,6 +34,10 @@ typedef struct rds_settling rds_settling;
 int jobq__redis_settle_begin(rds_store *store, jobq_exchange *x, rds_settling **settling_out,
                              size_t *scripts_out);
 int jobq__redis_settle_answers(rds_reservation *r, rds_settling *settling, rds_value **values);
+
+/* lease.c: pipelines one script per queue to store the exchange's running list, and returns their
+ * number. *complete_out says whether the queue of every listed job is known to this handle. */
+size_t jobq__redis_set_running(rds_store *store, const jobq_exchange *x, bool *complete_out);
 
 /* As many as wanted, or bodies enough. */
 bool jobq__redis_is_full(const rds_reservation *r);

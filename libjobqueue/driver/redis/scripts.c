@@ -7,9 +7,10 @@
 /* clang-format off */
 const rds_script jobq__redis_scripts[RDS_SCRIPTS] = {
     [RDS_SCRIPT_ADMIT] =
-    {"admit", "cdb0ca3f65a5e22b2f123bb5e7d7cc5633e81d61", 14766,
+    {"admit", "4d2a3dc1903543523214fefe6ee91682670e40ea", 14860,
      "local call = redis.call\n"
      "local GROUP, BACK, TAKEN = 'workers', 'back', 'taken'\n"
+     "local LARGE_JOB = 16384\n"
      "local ZEROS = string.rep('\\0', 56)\n"
      "local FAR, LAST = 9007199254740991, '18446744073709551615-18446744073709551615'\n"
      "local function try(...)\n"
@@ -89,6 +90,9 @@ const rds_script jobq__redis_scripts[RDS_SCRIPTS] = {
      "end\n"
      "local function append(q, p, ...)\n"
      "local stream = q .. ':p' .. p\n"
+     "if #select(2, ...) > LARGE_JOB then\n"
+     "call('SET', q .. ':large', 1)\n"
+     "end\n"
      "local entry = redis.pcall('XADD', stream, '*', ...)\n"
      "if not entry.err then\n"
      "return entry\n"
@@ -695,9 +699,10 @@ const rds_script jobq__redis_scripts[RDS_SCRIPTS] = {
      "end\n"
      "call('PEXPIREAT', key, (ARGV[1] + 1441) * 60000)\n"},
     [RDS_SCRIPT_CANCEL] =
-    {"cancel", "40638b20046b77f7e1d0bd760cd62e4704890ba3", 9898,
+    {"cancel", "8f85a3ef68e2e6ffcdefab57e49f357fb9352257", 9992,
      "local call = redis.call\n"
      "local GROUP, BACK, TAKEN = 'workers', 'back', 'taken'\n"
+     "local LARGE_JOB = 16384\n"
      "local ZEROS = string.rep('\\0', 56)\n"
      "local FAR, LAST = 9007199254740991, '18446744073709551615-18446744073709551615'\n"
      "local function try(...)\n"
@@ -784,6 +789,9 @@ const rds_script jobq__redis_scripts[RDS_SCRIPTS] = {
      "end\n"
      "local function append(q, p, ...)\n"
      "local stream = q .. ':p' .. p\n"
+     "if #select(2, ...) > LARGE_JOB then\n"
+     "call('SET', q .. ':large', 1)\n"
+     "end\n"
      "local entry = redis.pcall('XADD', stream, '*', ...)\n"
      "if not entry.err then\n"
      "return entry\n"
@@ -1065,9 +1073,10 @@ const rds_script jobq__redis_scripts[RDS_SCRIPTS] = {
      "end\n"
      "return ARGV[1]\n"},
     [RDS_SCRIPT_CLEAR] =
-    {"clear", "73d5edef0d5d778131d73d16e33c11f875b5c9fc", 7451,
+    {"clear", "96f1da086addf9bc06ebb3c91ec2af1de1800d68", 7545,
      "local call = redis.call\n"
      "local GROUP, BACK, TAKEN = 'workers', 'back', 'taken'\n"
+     "local LARGE_JOB = 16384\n"
      "local ZEROS = string.rep('\\0', 56)\n"
      "local FAR, LAST = 9007199254740991, '18446744073709551615-18446744073709551615'\n"
      "local function try(...)\n"
@@ -1144,6 +1153,9 @@ const rds_script jobq__redis_scripts[RDS_SCRIPTS] = {
      "end\n"
      "local function append(q, p, ...)\n"
      "local stream = q .. ':p' .. p\n"
+     "if #select(2, ...) > LARGE_JOB then\n"
+     "call('SET', q .. ':large', 1)\n"
+     "end\n"
      "local entry = redis.pcall('XADD', stream, '*', ...)\n"
      "if not entry.err then\n"
      "return entry\n"
@@ -2104,9 +2116,10 @@ const rds_script jobq__redis_scripts[RDS_SCRIPTS] = {
      "end\n"
      "return answer\n"},
     [RDS_SCRIPT_KNOWN] =
-    {"known", "96df8e02f00b4a883bcae1e6ccfe11071bd4c5e1", 6510,
+    {"known", "b81cdbb290743d504d898a14139030b3a0e20f55", 6604,
      "local call = redis.call\n"
      "local GROUP, BACK, TAKEN = 'workers', 'back', 'taken'\n"
+     "local LARGE_JOB = 16384\n"
      "local ZEROS = string.rep('\\0', 56)\n"
      "local FAR, LAST = 9007199254740991, '18446744073709551615-18446744073709551615'\n"
      "local function try(...)\n"
@@ -2176,6 +2189,9 @@ const rds_script jobq__redis_scripts[RDS_SCRIPTS] = {
      "end\n"
      "local function append(q, p, ...)\n"
      "local stream = q .. ':p' .. p\n"
+     "if #select(2, ...) > LARGE_JOB then\n"
+     "call('SET', q .. ':large', 1)\n"
+     "end\n"
      "local entry = redis.pcall('XADD', stream, '*', ...)\n"
      "if not entry.err then\n"
      "return entry\n"
@@ -2761,9 +2777,10 @@ const rds_script jobq__redis_scripts[RDS_SCRIPTS] = {
      "answer[1] = ready\n"
      "return answer\n"},
     [RDS_SCRIPT_MEND] =
-    {"mend", "d79b880a6567105549e294c6ea8dd23b0e2a2586", 5627,
+    {"mend", "42d2d9908698dc8d283552430642f22ff46ce8da", 5721,
      "local call = redis.call\n"
      "local GROUP, BACK, TAKEN = 'workers', 'back', 'taken'\n"
+     "local LARGE_JOB = 16384\n"
      "local ZEROS = string.rep('\\0', 56)\n"
      "local FAR, LAST = 9007199254740991, '18446744073709551615-18446744073709551615'\n"
      "local function try(...)\n"
@@ -2817,6 +2834,9 @@ const rds_script jobq__redis_scripts[RDS_SCRIPTS] = {
      "end\n"
      "local function append(q, p, ...)\n"
      "local stream = q .. ':p' .. p\n"
+     "if #select(2, ...) > LARGE_JOB then\n"
+     "call('SET', q .. ':large', 1)\n"
+     "end\n"
      "local entry = redis.pcall('XADD', stream, '*', ...)\n"
      "if not entry.err then\n"
      "return entry\n"
@@ -2991,9 +3011,10 @@ const rds_script jobq__redis_scripts[RDS_SCRIPTS] = {
      "redis.pcall('DEL', key)\n"
      "return refused\n"},
     [RDS_SCRIPT_PROMOTE] =
-    {"promote", "cb9a13908430ff09ea288b182e4e7c80d678c8ea", 5096,
+    {"promote", "eb970ef8960de84b7ebf13d67156be2236a2c540", 5190,
      "local call = redis.call\n"
      "local GROUP, BACK, TAKEN = 'workers', 'back', 'taken'\n"
+     "local LARGE_JOB = 16384\n"
      "local ZEROS = string.rep('\\0', 56)\n"
      "local FAR, LAST = 9007199254740991, '18446744073709551615-18446744073709551615'\n"
      "local function try(...)\n"
@@ -3034,6 +3055,9 @@ const rds_script jobq__redis_scripts[RDS_SCRIPTS] = {
      "end\n"
      "local function append(q, p, ...)\n"
      "local stream = q .. ':p' .. p\n"
+     "if #select(2, ...) > LARGE_JOB then\n"
+     "call('SET', q .. ':large', 1)\n"
+     "end\n"
      "local entry = redis.pcall('XADD', stream, '*', ...)\n"
      "if not entry.err then\n"
      "return entry\n"
@@ -3164,8 +3188,9 @@ const rds_script jobq__redis_scripts[RDS_SCRIPTS] = {
      "end\n"
      "return #due + #over\n"},
     [RDS_SCRIPT_PUSH] =
-    {"push", "c2b154a8cdd53d8e8289ef4be8708b5be6a0a336", 7096,
+    {"push", "08caec7971f30226937bb2f7a3f902f829a6b157", 7208,
      "local call = redis.call\n"
+     "local LARGE_JOB = 16384\n"
      "local answer, lists, i = {}, {}, 2\n"
      "local function refuse(result, holder)\n"
      "for _, v in ipairs({(i - 2) / 7, result, holder}) do\n"
@@ -3175,7 +3200,8 @@ const rds_script jobq__redis_scripts[RDS_SCRIPTS] = {
      "while ARGV[i] do\n"
      "local q, p, id, at, delay, unique, j = unpack(ARGV, i, i + 6)\n"
      "local list = lists[q] or call('GET', q .. ':prios') or ''\n"
-     "if j:byte(2) % 2 == 1 or at ~= '0' or delay ~= '0' or not list:find(p, 1, true) or list:find('c', 1, true) then\n"
+     "if j:byte(2) % 2 == 1 or at ~= '0' or delay ~= '0' or #j > LARGE_JOB or\n"
+     "not list:find(p, 1, true) or list:find('c', 1, true) then\n"
      "break\n"
      "end\n"
      "local holder = unique ~= '' and call('HGET', q .. ':unique', unique)\n"
@@ -3232,6 +3258,9 @@ const rds_script jobq__redis_scripts[RDS_SCRIPTS] = {
      "end\n"
      "local function append(q, p, ...)\n"
      "local stream = q .. ':p' .. p\n"
+     "if #select(2, ...) > LARGE_JOB then\n"
+     "call('SET', q .. ':large', 1)\n"
+     "end\n"
      "local entry = redis.pcall('XADD', stream, '*', ...)\n"
      "if not entry.err then\n"
      "return entry\n"
@@ -3455,7 +3484,7 @@ const rds_script jobq__redis_scripts[RDS_SCRIPTS] = {
      "call('PERSIST', key)\n"
      "return {now, held, taken and 1 or 0, 1}\n"},
     [RDS_SCRIPT_RESERVE] =
-    {"reserve", "b65a1a9376bbd2c947ecc74aab99c97ac0d835f1", 7450,
+    {"reserve", "7fa5201054f7ad1880bb35221a2bbbbcb1bb5616", 7723,
      "local call = redis.call\n"
      "local GROUP, BACK, TAKEN = 'workers', 'back', 'taken'\n"
      "local ZEROS = string.rep('\\0', 56)\n"
@@ -3550,6 +3579,7 @@ const rds_script jobq__redis_scripts[RDS_SCRIPTS] = {
      "local consumer, living, answer, jobs = 'w' .. worker, {}, {}, {}\n"
      "local left, room, now = want, want_bytes > 0 and want_bytes or math.huge, clock()\n"
      "local idle, cut, begun = {}, false, false\n"
+     "local large, script_only = {}, false\n"
      "local function full()\n"
      "return left <= 0 or room <= 0\n"
      "end\n"
@@ -3616,6 +3646,7 @@ const rds_script jobq__redis_scripts[RDS_SCRIPTS] = {
      "end\n"
      "local claimed = call('XCLAIM', stream, GROUP, consumer, 0, one[1])[1]\n"
      "if claimed then\n"
+     "script_only = true\n"
      "local mark = marked and (call('HGET', KEYS[k] .. ':taken', p .. ':' .. one[1]) or string.rep('\\0', 16))\n"
      "want_taken = want_taken - (marked and 1 or 0)\n"
      "hand_out(k, p, one[1], one[4] + 1, claimed[2], mark or '',\n"
@@ -3629,7 +3660,7 @@ const rds_script jobq__redis_scripts[RDS_SCRIPTS] = {
      "local function read(k, p)\n"
      "local stream = KEYS[k] .. ':p' .. p\n"
      "while not full() and call('XLEN', stream) > 0 do\n"
-     "local n = want_bytes == 1 and 1 or want_bytes > 0 and math.min(left, 16) or left\n"
+     "local n = want_bytes == 1 and 1 or want_bytes > 0 and math.min(left, large[k] and 2 or 16) or left\n"
      "local got = call('XREADGROUP', 'GROUP', GROUP, consumer, 'COUNT', n, 'STREAMS', stream, '>')\n"
      "if not got then\n"
      "idle[#idle + 1] = {k, stream}\n"
@@ -3655,7 +3686,9 @@ const rds_script jobq__redis_scripts[RDS_SCRIPTS] = {
      "end\n"
      "end\n"
      "for k = 1, queues do\n"
-     "answer[3 + k] = call('GET', KEYS[k] .. ':prios') or ''\n"
+     "local state = call('MGET', KEYS[k] .. ':prios', KEYS[k] .. ':large')\n"
+     "answer[3 + k], large[k] = state[1] or '', state[2]\n"
+     "script_only = script_only or large[k]\n"
      "end\n"
      "if native > 0 and (is_living(native) or has_new(KEYS[native] .. ':p' .. native_p)) then\n"
      "keep_record(native)\n"
@@ -3675,6 +3708,9 @@ const rds_script jobq__redis_scripts[RDS_SCRIPTS] = {
      "if k == native then\n"
      "return\n"
      "end\n"
+     "if large[k] and not full() then\n"
+     "call('DEL', KEYS[k] .. ':large')\n"
+     "end\n"
      "end\n"
      "end\n"
      "serve()\n"
@@ -3685,7 +3721,8 @@ const rds_script jobq__redis_scripts[RDS_SCRIPTS] = {
      "end\n"
      "end\n"
      "answer[1], answer[2] = now, next_due(queues, start, worker)\n"
-     "answer[3] = (native > 0 and is_living(native) and 1 or 0) + ((full() or cut) and 0 or 2) + (begun and 4 or 0)\n"
+     "answer[3] = (native > 0 and is_living(native) and 1 or 0) + ((full() or cut) and 0 or 2) + (begun and 4 or 0) +\n"
+     "(script_only and 8 or 0)\n"
      "for i = 1, #jobs do\n"
      "answer[#answer + 1] = jobs[i]\n"
      "end\n"
@@ -3722,8 +3759,22 @@ const rds_script jobq__redis_scripts[RDS_SCRIPTS] = {
      "return tonumber(ARGV[1])\n"
      "end\n"
      "return tonumber(there)\n"},
+    [RDS_SCRIPT_SET_RUNNING] =
+    {"set_running", "111d1b483b3789c361541641f0d11c9ebcbdc479", 307,
+     "local call = redis.call\n"
+     "local function begin_writes(q)\n"
+     "call('DEL', q .. ':nothing')\n"
+     "end\n"
+     "local key = KEYS[1] .. ':w:' .. ARGV[1]\n"
+     "local lease, rescued = unpack(call('HMGET', key, 'lease', 'taken'))\n"
+     "if not lease or rescued then\n"
+     "return 0\n"
+     "end\n"
+     "begin_writes(KEYS[1])\n"
+     "call('HSET', key, 'running', ARGV[2])\n"
+     "return 1\n"},
     [RDS_SCRIPT_SETTLE] =
-    {"settle", "dc6e66d3168f27e544a46704490a11f61d4a6cce", 13352,
+    {"settle", "339c5a3e36ea25a91c59d5e71bf2c0099080914a", 13446,
      "local call = redis.call\n"
      "local GROUP, BACK, TAKEN = 'workers', 'back', 'taken'\n"
      "local function try(...)\n"
@@ -3866,6 +3917,7 @@ const rds_script jobq__redis_scripts[RDS_SCRIPTS] = {
      "if #left == 0 and noted == 0 and at > #ARGV and ARGV[2] == '0' then\n"
      "return answer\n"
      "end\n"
+     "local LARGE_JOB = 16384\n"
      "local ZEROS = string.rep('\\0', 56)\n"
      "local FAR, LAST = 9007199254740991, '18446744073709551615-18446744073709551615'\n"
      "local function millis(id)\n"
@@ -3897,6 +3949,9 @@ const rds_script jobq__redis_scripts[RDS_SCRIPTS] = {
      "end\n"
      "local function append(q, p, ...)\n"
      "local stream = q .. ':p' .. p\n"
+     "if #select(2, ...) > LARGE_JOB then\n"
+     "call('SET', q .. ':large', 1)\n"
+     "end\n"
      "local entry = redis.pcall('XADD', stream, '*', ...)\n"
      "if not entry.err then\n"
      "return entry\n"
@@ -4256,9 +4311,10 @@ const rds_script jobq__redis_scripts[RDS_SCRIPTS] = {
      "call('SET', q .. ':awaited', 1, 'PX', ARGV[4])\n"
      "return {(not place or (place == 'r' and (not r or r:byte(99) ~= 1))) and 1 or 0, place or '', last and last[1] or '0-0'}\n"},
     [RDS_SCRIPT_SWEEP] =
-    {"sweep", "a98fafb5f0a6c0848ad2d92e4742e1e1263b9838", 6765,
+    {"sweep", "f7312fab3adf2142e2ad2d34c0755bdfd9d34d2f", 6859,
      "local call = redis.call\n"
      "local GROUP, BACK, TAKEN = 'workers', 'back', 'taken'\n"
+     "local LARGE_JOB = 16384\n"
      "local ZEROS = string.rep('\\0', 56)\n"
      "local FAR, LAST = 9007199254740991, '18446744073709551615-18446744073709551615'\n"
      "local function try(...)\n"
@@ -4299,6 +4355,9 @@ const rds_script jobq__redis_scripts[RDS_SCRIPTS] = {
      "end\n"
      "local function append(q, p, ...)\n"
      "local stream = q .. ':p' .. p\n"
+     "if #select(2, ...) > LARGE_JOB then\n"
+     "call('SET', q .. ':large', 1)\n"
+     "end\n"
      "local entry = redis.pcall('XADD', stream, '*', ...)\n"
      "if not entry.err then\n"
      "return entry\n"

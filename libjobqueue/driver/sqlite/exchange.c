@@ -28,6 +28,7 @@
     "DELETE FROM " table " " \
     "WHERE queue=?1 AND (rank, available_at, seq) <= (?2, ?3, ?4)"
 
+#define SET_RUNNING "UPDATE jobqueue_worker SET running=?2 WHERE key=?1"
 #define NEXT_DUE                                                       \
     "SELECT (SELECT due FROM jobqueue_delayed ORDER BY due LIMIT 1), " \
     "(SELECT keep_until FROM jobqueue_job WHERE keep_until IS NOT NULL ORDER BY keep_until LIMIT 1)"
@@ -259,6 +260,21 @@ int jobq__sqlite_next_due(sqlite_store *store, bool with_workers, int64_t but_wo
     return rc;
 }
 
+static int store_running(sqlite_store *store, const sqlite_worker *worker, jobq_exchange *x)
+{
+    sqlite3_stmt *stmt;
+
+    x->running_stored = x->running_count > 0 && worker->key && !worker->taken;
+    if (!x->running_stored)
+        return 0;
+    stmt = jobq__sqlite_use(store, ST_WORKER_SET_RUNNING, SET_RUNNING);
+    if (!stmt)
+        return jobq__error_code();
+    sqlite3_bind_int64(stmt, 1, worker->key);
+    jobq__sqlite_bind_blob(stmt, 2, jobq__running_bytes(x));
+    return jobq__sqlite_run(store, stmt);
+}
+
 static int run_exchange(sqlite_store *store, jobq_exchange *x, bool *ring)
 {
     sqlite_worker worker;
@@ -266,6 +282,8 @@ static int run_exchange(sqlite_store *store, jobq_exchange *x, bool *ring)
 
     for (size_t i = 0; i < x->settle_count && rc == 0; i++)
         rc = jobq__sqlite_settle(store, worker.key, &x->settle[i], x->now_ms, ring);
+    if (rc == 0)
+        rc = store_running(store, &worker, x);
     if (rc == 0 && x->want > 0 && x->queue_count > 0)
         rc = reserve(store, x, &worker);
     if (rc == 0)
@@ -277,7 +295,7 @@ static int run_exchange(sqlite_store *store, jobq_exchange *x, bool *ring)
 static int look_first(sqlite_store *store, jobq_exchange *x)
 {
     int64_t due;
-    int rc = x->settle_count
+    int rc = jobq__exchange_must_persist(x)
                  ? 1
                  : jobq__sqlite_look(store, x->queues, x->queue_count, &due, &x->control);
     sqlite_worker worker;
@@ -297,9 +315,8 @@ static int exchange(sqlite_store *store, jobq_exchange *x, bool *ring)
 
     if (rc <= 0)
         return rc;
-    /* A reservation lost with the machine is a job that runs again, as it would anyway: no job
-     * waits for the disk before it starts. A settlement must not be lost. */
-    rc = x->settle_count ? jobq__sqlite_begin(store) : jobq__sqlite_begin_hurried(store, false);
+    rc = jobq__exchange_must_persist(x) ? jobq__sqlite_begin(store)
+                                        : jobq__sqlite_begin_hurried(store, false);
     if (rc == 0)
         rc = jobq__sqlite_finish(store, run_exchange(store, x, ring));
     if (rc < 0 && x->out) {

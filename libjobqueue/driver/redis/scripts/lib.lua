@@ -15,6 +15,7 @@
 -- 1 = a follower, which waits for the end of another job and stands at FAR), j.
 local call = redis.call
 local GROUP, BACK, TAKEN = 'workers', 'back', 'taken'
+local LARGE_JOB = 16384
 local ZEROS = string.rep('\0', 56)
 local FAR, LAST = 9007199254740991, '18446744073709551615-18446744073709551615'
 
@@ -172,6 +173,9 @@ end
 -- found out.
 local function append(q, p, ...)
     local stream = q .. ':p' .. p
+    if #select(2, ...) > LARGE_JOB then
+        call('SET', q .. ':large', 1)
+    end
     local entry = redis.pcall('XADD', stream, '*', ...)
     if not entry.err then
         return entry

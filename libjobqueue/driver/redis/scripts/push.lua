@@ -15,7 +15,8 @@ end
 while ARGV[i] do
     local q, p, id, at, delay, unique, j = unpack(ARGV, i, i + 6)
     local list = lists[q] or call('GET', q .. ':prios') or ''
-    if j:byte(2) % 2 == 1 or at ~= '0' or delay ~= '0' or not list:find(p, 1, true) or list:find('c', 1, true) then
+    if j:byte(2) % 2 == 1 or at ~= '0' or delay ~= '0' or #j > LARGE_JOB or
+        not list:find(p, 1, true) or list:find('c', 1, true) then
         break
     end
     local holder = unique ~= '' and call('HGET', q .. ':unique', unique)

@@ -5,7 +5,7 @@
 -- queues and the end of that (0: none known), wanted, wanted taken back, wanted bytes, start of the server, place of
 -- the queue read natively (0: none), the priority there, how many queues.
 -- Answers: time, next due, 1 = a record stands for what the native read takes + 2 = nothing was left behind + 4 = a
--- record was begun,
+-- record was begun + 8 = the next reservation must not use the native read,
 -- per queue its priorities, then per job: place of the queue, priority, entry, delivery count, j, s, counters
 -- since it was taken back, what was noted since it was handed out.
 local worker, over, want = ARGV[1], tonumber(ARGV[4]), tonumber(ARGV[5])
@@ -14,6 +14,7 @@ local native, native_p, queues = tonumber(ARGV[9]), tonumber(ARGV[10]), tonumber
 local consumer, living, answer, jobs = 'w' .. worker, {}, {}, {}
 local left, room, now = want, want_bytes > 0 and want_bytes or math.huge, clock()
 local idle, cut, begun = {}, false, false
+local large, script_only = {}, false
 
 local function full()
     return left <= 0 or room <= 0
@@ -88,6 +89,7 @@ local function claim(k, p)
         end
         local claimed = call('XCLAIM', stream, GROUP, consumer, 0, one[1])[1]
         if claimed then
+            script_only = true
             local mark = marked and (call('HGET', KEYS[k] .. ':taken', p .. ':' .. one[1]) or string.rep('\0', 16))
             want_taken = want_taken - (marked and 1 or 0)
             hand_out(k, p, one[1], one[4] + 1, claimed[2], mark or '',
@@ -102,7 +104,7 @@ end
 local function read(k, p)
     local stream = KEYS[k] .. ':p' .. p
     while not full() and call('XLEN', stream) > 0 do
-        local n = want_bytes == 1 and 1 or want_bytes > 0 and math.min(left, 16) or left
+        local n = want_bytes == 1 and 1 or want_bytes > 0 and math.min(left, large[k] and 2 or 16) or left
         local got = call('XREADGROUP', 'GROUP', GROUP, consumer, 'COUNT', n, 'STREAMS', stream, '>')
         if not got then
             idle[#idle + 1] = {k, stream}
@@ -129,7 +131,9 @@ local function read(k, p)
 end
 
 for k = 1, queues do
-    answer[3 + k] = call('GET', KEYS[k] .. ':prios') or ''
+    local state = call('MGET', KEYS[k] .. ':prios', KEYS[k] .. ':large')
+    answer[3 + k], large[k] = state[1] or '', state[2]
+    script_only = script_only or large[k]
 end
 -- A worker that takes nothing has no record.
 if native > 0 and (is_living(native) or has_new(KEYS[native] .. ':p' .. native_p)) then
@@ -151,6 +155,9 @@ local function serve()
         if k == native then
             return
         end
+        if large[k] and not full() then -- every entry of the queue has been read
+            call('DEL', KEYS[k] .. ':large')
+        end
     end
 end
 serve()
@@ -163,7 +170,8 @@ for i = 1, #idle do
     end
 end
 answer[1], answer[2] = now, next_due(queues, start, worker)
-answer[3] = (native > 0 and is_living(native) and 1 or 0) + ((full() or cut) and 0 or 2) + (begun and 4 or 0)
+answer[3] = (native > 0 and is_living(native) and 1 or 0) + ((full() or cut) and 0 or 2) + (begun and 4 or 0) +
+    (script_only and 8 or 0)
 for i = 1, #jobs do
     answer[#answer + 1] = jobs[i]
 end

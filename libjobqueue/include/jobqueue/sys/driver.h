@@ -183,7 +183,15 @@ typedef struct {
     size_t want_bytes;      /* stop reserving after so many body bytes (at least one job) */
     jobq_batch *out;        /* reserved jobs are added here, best first */
     bool ask_passed_by;     /* `passed_by` is wanted even if it takes one more look */
+    /* If running_count > 0, replaces the worker's running list (see jobq_renewal) as durably as the
+     * settlements. A job that this exchange settles must not leave the stored list before its
+     * settlement is stored. The lease is not extended. */
+    const jobq_lease_token *running;
+    size_t running_count;
     /* answers */
+    /* The running list was stored. False if the worker has no record, or if any of its jobs were
+     * rescued since its last renewal: the caller must then not start the listed jobs. */
+    bool running_stored;
     int64_t now_ms;      /* store clock */
     int64_t next_due_ms; /* store clock: when maintain has something to do, 0 = nothing known */
     int64_t control;     /* changes with every change of control and with every noted cancel */
