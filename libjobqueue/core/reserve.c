@@ -121,6 +121,7 @@ typedef struct {
     jobq_slice *open; /* ... and are not paused */
     size_t open_count;
     int64_t lease_ms, next_due_ms, now_ms, control;
+    bool maintained, overdue; /* maintenance ran in this call; it did not and is late */
 } taking;
 
 /* One job into the loan: 1, 0 none, or an error. */
@@ -142,6 +143,7 @@ static int take_next(taking *t)
     t->next_due_ms = x.next_due_ms;
     t->now_ms = x.now_ms;
     t->control = x.control;
+    t->overdue = !t->maintained && jobq__exchange_is_overdue(&x);
     if (rc < 0) { /* after trouble everybody renews before anybody takes back (rule C5) */
         queue->take_back_from_mono_ms = jobq__clock_mono_ms() + t->lease_ms;
         if (jobq__queue_is_doubtful(rc))
@@ -355,6 +357,10 @@ static int take(taking *t)
         }
         if (rc <= 0)
             return rc;
+        if (t->overdue) /* the caller promotes the due jobs and tries again */
+            return turn_away(
+                t, &(jobq__verdict){.op = JOBQ_OP_GIVE_BACK, .counters = t->l->job.counters},
+                ending);
         paused = is_paused_now(t, &verdict);
         if (paused < 0)
             return paused;
@@ -367,14 +373,15 @@ static int take(taking *t)
 
 static int reserve(taking *t)
 {
-    bool maintained = jobq__clock_mono_ms() >= t->queue->maintain_at_mono_ms;
     int rc = clear_doubt(t->queue, t->lease_ms);
 
     jobq__queue_book(t->queue);
-    rc = rc == 0 && maintained ? maintain(t->queue) : rc;
+    t->maintained = jobq__clock_mono_ms() >= t->queue->maintain_at_mono_ms;
+    rc = rc == 0 && t->maintained ? maintain(t->queue) : rc;
     rc = rc < 0 ? rc : take(t);
-    if (rc != 0 || maintained || t->next_due_ms == 0 || t->next_due_ms > t->now_ms)
+    if (rc != 0 || t->maintained || t->next_due_ms == 0 || t->next_due_ms > t->now_ms)
         return rc;
+    t->maintained = true;
     rc = maintain(t->queue); /* something has come due meanwhile */
     return rc < 0 ? rc : take(t);
 }

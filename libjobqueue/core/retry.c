@@ -252,7 +252,7 @@ bool jobq__retry_frees_key(const jobq__policy *policy, const jobq_counters *coun
            !(counters->failures || counters->crashes || counters->releases);
 }
 
-bool jobq__retry_is_delicate(const jobq__policy *policy, const jobq_counters *counters)
+bool jobq__retry_must_record_start(const jobq__policy *policy, const jobq_counters *counters)
 {
     return counters->losses > 0 ||
            reached(policy->tries, counters->failures + counters->crashes + 1) ||

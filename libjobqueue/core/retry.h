@@ -77,9 +77,9 @@ int64_t jobq__retry_keep_cancelled_ms(const jobq__header *header, int64_t dead_r
 /* Does it give its unique key up before this start (rule B6)? Told by what is known of earlier
  * starts: one that was ended by a stop is not among it, and frees a key that is free. */
 bool jobq__retry_frees_key(const jobq__policy *policy, const jobq_counters *counters);
-/* Is this its last try, or was it lost before: then the store has to know before it starts
- * (mechanisms: blame). */
-bool jobq__retry_is_delicate(const jobq__policy *policy, const jobq_counters *counters);
+/* Whether the start must be stored before the handler runs: this is the final attempt, or a worker
+ * has already died while holding the job. */
+bool jobq__retry_must_record_start(const jobq__policy *policy, const jobq_counters *counters);
 
 /* Did its handler start? The other endings are known before. */
 bool jobq__ending_began(jobq_ending ending);

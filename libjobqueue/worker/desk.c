@@ -154,6 +154,31 @@ void jobq__desk_return_parcel(jobq__desk *desk, jobq__parcel *parcel)
     desk->parcels = parcel;
 }
 
+void jobq__desk_detach_record(jobq__desk *desk, jobq__ticket *ticket)
+{
+    const jobq_record *record = ticket->record;
+    jobq__parcel *own = record && ticket->parcel->batch.count > 1 ? jobq__desk_parcel(desk) : NULL;
+    jobq_record *copy;
+
+    if (!own)
+        return;
+    /* After the start, only the header and the body are read from the record. */
+    copy = jobq_batch_add(&own->batch);
+    if (copy) {
+        copy->header = jobq_batch_copy(&own->batch, record->header.p, record->header.n);
+        copy->body = jobq_batch_copy(&own->batch, record->body.p, record->body.n);
+    }
+    if (!copy || !copy->header.p || !copy->body.p) {
+        jobq__desk_return_parcel(desk, own);
+        return;
+    }
+    if (--ticket->parcel->jobs == 0)
+        jobq__desk_return_parcel(desk, ticket->parcel);
+    own->jobs = 1;
+    ticket->parcel = own;
+    ticket->record = copy;
+}
+
 /* ---- making and freeing ---------------------------------------------------------------------- */
 
 static int make_queues(jobq__desk *desk)
@@ -235,7 +260,8 @@ int jobq__desk_new(jobq_worker *worker, jobq__handout *handouts, size_t n, jobq_
     desk->tally = &worker->queue->tally;
     desk->settings = &worker->run_conf->s;
     desk->id = jobq__slice_text(desk->words->worker_id);
-    desk->average_us = -1;
+    desk->prefetch.fixed_count =
+        desk->settings->rest_ms > 0 || desk->settings->once ? 0 : desk->settings->prefetch;
     desk->failure_exit = 1;
     desk->ever_connected = atomic_load(&desk->words->up) != 0; /* by an earlier dispatcher */
     desk->now_ms = jobq__clock_mono_ms();

@@ -14,6 +14,7 @@
 
 #include "core/minutes.h"
 #include "util/alloc.h"
+#include "worker/prefetch.h"
 #include "worker/step.h"
 #include "worker/worker.h"
 
@@ -24,10 +25,8 @@ typedef struct jobq__parcel {
     size_t jobs;
 } jobq__parcel;
 
-/* A running job that takes so long gets nothing more behind it. */
+/* A child whose job has been running for this long receives no events. */
 enum { JOBQ__LONG_MS = 100 };
-/* Work a child is to have in hand. */
-enum { JOBQ__WORK_US = 30000 };
 /* So long a job runs before it is listed in the worker's record. */
 enum { JOBQ__RUNNING_MS = 1000 };
 
@@ -39,7 +38,6 @@ typedef struct jobq__ticket {
     /* NULL: the body is not here (taken over from an earlier dispatcher) */
     const jobq_record *record;
     jobq__parcel *parcel;
-    int64_t held_since_ms;
     /* how it ended */
     jobq_ending ending;
     int64_t delay_ms, ran_us, ended_mono_ms;
@@ -66,6 +64,7 @@ typedef struct jobq__ticket {
     bool ran;        /* its handler ran: counts for max_jobs */
     bool seated;     /* counted in its seat's unsettled */
     bool asked_done; /* it has its done statement: a refusal means done (rule O1) */
+    bool has_slot;   /* a concurrency slot is kept for the job until its write-ahead is stored */
     bool key_wanted; /* it would begin now: its unique key is to be freed first (rule B6) ... */
     bool key_freed;  /* ... and is */
 } jobq__ticket;
@@ -92,28 +91,16 @@ typedef struct {
     int64_t running_ms;
     uint64_t unread_from;    /* where the child has read to in its ring ... */
     int64_t unread_since_ms; /* ... and since when it has done nothing else there */
-    bool stuck;           /* with something before it that it does not begin: gets nothing more */
-    bool vetoed;          /* its listeners want no job to begin there */
-    bool open;            /* LIVE, going to stay and not stuck: may be given jobs */
-    bool standby;         /* would be open, but the one it is to replace still works */
-    bool clearing;        /* kept free for a delicate job ... */
-    bool clear_for_plain; /* ... or one that runs alone */
-    size_t planned, planned_width; /* delicate ones that go to it now; so many may run in it */
-    bool planned_alone;            /* ... and one of them is to have nothing announced behind it */
-    uint64_t planned_head;         /* ... and so far they will fill its ring ... */
-    bool planned_big;              /* ... and one of them its area */
-    bool full;                     /* its ring or area had no room this round */
-    bool news;                     /* something was put into its ring this round */
+    int64_t last_stuck_ms;   /* how long the child was last stuck; 0 once it has finished a job */
+    bool stuck;   /* with something before it that it does not begin: gets nothing more */
+    bool vetoed;  /* its listeners want no job to begin there */
+    bool open;    /* LIVE, going to stay and not stuck: may be given jobs */
+    bool standby; /* would be open, but the one it is to replace still works */
+    /* Slots kept in this round for jobs that await a write-ahead, and their concurrency. */
+    size_t planned, planned_width;
+    bool full; /* its ring or area had no room this round */
+    bool news; /* something was put into its ring this round */
 } jobq__seat;
-
-/* Delicate jobs (delicate.c): the part that they are of those that come, how many begin in a while,
- * and what that is measured with. */
-typedef struct {
-    double part;
-    bool known; /* some came: part means something */
-    size_t pace, given;
-    int64_t since_ms, given_ms; /* given_ms: the last one */
-} jobq__delicate;
 
 /* What people ask of the worker (control.c). */
 typedef struct {
@@ -161,7 +148,7 @@ typedef struct jobq__desk {
     int64_t ran;           /* ended ones whose handler ran, not yet answered for */
     size_t said_count;     /* running ones with something the store has not been told ... */
     int64_t said_ms;       /* ... and when it was told last */
-    size_t keys_wanted;    /* held ones whose unique key is to be freed */
+    size_t pending_starts; /* jobs that have a slot and await a write-ahead */
     jobq__tally *tally;    /* what happened, minute by minute (rule N1) */
     jobq__parcel *parcels; /* unused ones */
     jobq__seat *seats;
@@ -179,15 +166,24 @@ typedef struct jobq__desk {
     /* clocks */
     int64_t now_ms;                  /* monotonic, read once per round */
     int64_t store_ms, store_mono_ms; /* store clock at a monotonic moment */
-    double average_us;               /* of a handler; < 0 = unknown */
-    jobq__delicate delicate;
+    /* prefetch */
+    jobq__prefetch prefetch;
+    int64_t prefetch_count; /* the allowance in this round */
+    size_t prefetched_bytes;
+    /* After a prefetch timeout the worker fetches only for empty children until this time, so that
+     * other workers can take the returned jobs. */
+    int64_t yield_until_ms;
+    const jobq__seat *draining; /* the child that is being emptied for an exclusive job */
+    int64_t draining_until_ms;
     /* state */
     jobq__situation s;
     int64_t last_renew_ms, last_failure_ms, maintain_not_before_ms;
     int differs;  /* renewals in a row whose count was not ours */
     bool renewed; /* the record exists */
     bool list_changed;
-    bool acquit; /* somebody stands in the list who has not begun: to be written at once */
+    /* The stored running list contains an unstarted job. Renew now, or a worker crash would be
+     * charged to it. */
+    bool lists_unstarted_job;
     int64_t away_since_ms; /* the row's first failure */
     bool renewals_only;    /* in this row of failures: a renewal that succeeds ends it */
     bool ask_held;         /* an outcome is unknown: compare with what the store holds */
@@ -217,6 +213,8 @@ jobq__ticket *jobq__desk_take(jobq__desk *desk); /* an unused ticket, NULL: none
 void jobq__desk_drop(jobq__desk *desk, jobq__ticket *ticket);
 jobq__parcel *jobq__desk_parcel(jobq__desk *desk);
 void jobq__desk_return_parcel(jobq__desk *desk, jobq__parcel *parcel);
+/* Copies the job out of its fetch batch, so that a long job does not keep the batch in memory. */
+void jobq__desk_detach_record(jobq__desk *desk, jobq__ticket *ticket);
 int64_t jobq__desk_store_now(const jobq__desk *desk);
 void jobq__desk_set_clock(jobq__desk *desk, int64_t store_ms);
 /* before a call that may block so long */
@@ -273,7 +271,6 @@ void jobq__told_drop(jobq__desk *desk, jobq__ticket *ticket);
 void jobq__told_read(jobq__desk *desk, jobq__seat *seat); /* what running jobs said of themselves */
 void jobq__told_note(jobq__desk *desk, jobq__ticket *ticket, const void *p, size_t n);
 void jobq__told_forget(jobq__desk *desk, jobq__ticket *ticket); /* it has ended */
-void jobq__told_unwant_keys(jobq__desk *desk);                  /* who begins is decided anew */
 /* The held one's key is freed with an exchange of its own; false: it may not start now. */
 bool jobq__told_free_key(jobq__desk *desk, jobq__ticket *ticket);
 /* Tells the store at once what that one said; 0 or JOBQ_ELEASE: a store that is away is the loop's
@@ -293,7 +290,7 @@ void jobq__told_book(jobq__desk *desk); /* what happened, to the store */
 /* exchange.c */
 int jobq__desk_exchange(jobq__desk *desk, int64_t want, int64_t want_taken_back);
 int jobq__desk_renew(jobq__desk *desk, int64_t lease_ms, jobq__ticket *const *soon, size_t soon_n);
-void jobq__desk_maintain(jobq__desk *desk);
+size_t jobq__desk_maintain(jobq__desk *desk); /* returns the number of jobs handled */
 /* all that step wants of the store */
 void jobq__desk_call(jobq__desk *desk, const jobq__step *step, int64_t want_taken_back);
 bool jobq__desk_is_waiting_out(const jobq__desk *desk); /* an outage: not yet time to try again */
@@ -327,49 +324,50 @@ void jobq__desk_reconcile(jobq__desk *desk); /* asks `held` and sorts out the di
 void jobq__desk_give_up(jobq__desk *desk);   /* unsettled results are lost */
 
 /* room.c */
-int64_t jobq__room_depth(const jobq__desk *desk); /* how many jobs behind the running ones */
-/* How many jobs of the sort that it has may run in that child at once. */
+/* The child's concurrency: 1, or the async_concurrency of the jobs it currently has. */
 size_t jobq__room_width(const jobq__seat *seat);
-bool jobq__room_may_take(const jobq__desk *desk, const jobq__seat *seat); /* open, not resting */
+size_t jobq__room_load(const jobq__seat *seat);   /* assigned jobs and slots kept for jobs */
+size_t jobq__room_queued(const jobq__seat *seat); /* assigned jobs beyond the child's concurrency */
+/* Whether all of the child's slots have been busy for a whole prefetch window. */
+bool jobq__room_is_slow(const jobq__desk *desk, const jobq__seat *seat);
+bool jobq__room_is_draining(const jobq__desk *desk, const jobq__seat *seat);
 void jobq__room_look(jobq__desk *desk);          /* fills seats' state, room, idle, live */
 bool jobq__seat_is_open(const jobq__seat *seat); /* LIVE and going to stay */
-/* Has it room for that one? Jobs that run alone and others are never in a child together. */
-bool jobq__room_for(const jobq__desk *desk, const jobq__seat *seat, const jobq__ticket *ticket,
-                    int64_t depth);
+bool jobq__room_accepts(const jobq__desk *desk, const jobq__seat *seat, const jobq__ticket *ticket);
 
 /* give.c */
 void jobq__give(jobq__desk *desk);
-bool jobq__give_one(jobq__desk *desk, jobq__seat *seat, jobq__ticket *ticket); /* false: no room */
-/* Nothing happens when the child has begun it. */
-void jobq__give_take_back_one(jobq__desk *desk, jobq__seat *seat, jobq__ticket *ticket);
 void jobq__give_take_back(jobq__desk *desk); /* unstarted ones of all children become held */
 /* held ones go back to the store */
-void jobq__give_return_held(jobq__desk *desk, int64_t older_than_ms);
+void jobq__give_return_held(jobq__desk *desk);
 /* unstarted ones of paused queues go back to the store */
 void jobq__give_back_paused(jobq__desk *desk);
 void jobq__give_revoke_all(jobq__desk *desk, jobq__seat *seat);
 void jobq__give_clear_strays(jobq__desk *desk, jobq__seat *seat);
 
-/* delicate.c: jobs of which the store has to know before they start */
-void jobq__delicate_give(jobq__desk *desk);
-void jobq__delicate_relieve(jobq__desk *desk); /* takes back what stands behind a long one */
-void jobq__delicate_keep_clear(jobq__desk *desk);
-void jobq__delicate_situation(jobq__desk *desk);
-void jobq__delicate_arrived(jobq__desk *desk, size_t delicate, size_t all); /* by one reserve */
-/* That room, or less: no more of them than begin soon. */
-int64_t jobq__delicate_room(const jobq__desk *desk, int64_t room);
-/* So many times as long as others they may be held. */
-int64_t jobq__delicate_patience(const jobq__desk *desk);
-int64_t jobq__delicate_want_taken_back(const jobq__desk *desk);
+/* write_ahead.c */
+/* Returns the job's JOBQ__WRITE_AHEAD_* flags. `rescued`: its previous worker died. */
+uint8_t jobq__write_ahead_needs(const jobq__desk *desk, const jobq__handout *handout, bool rescued);
+/* Whether the job must be reserved again before it starts: the store has failed since the fetch, so
+ * the reservation may have been lost and a final attempt could run twice. */
+bool jobq__write_ahead_is_unsafe(const jobq__desk *desk, const jobq__ticket *ticket);
+/* Called for a job that a child accepts. Returns true if the job must wait for the next exchange. */
+bool jobq__write_ahead_request(jobq__desk *desk, jobq__ticket *ticket);
+void jobq__write_ahead_clear_requests(jobq__desk *desk);
+/* Removes a job that will not start after all from the running list. */
+void jobq__write_ahead_unlist(jobq__desk *desk, jobq__ticket *ticket);
+/* Fills desk->running for a renewal and returns the number of entries. */
+size_t jobq__write_ahead_list_running(jobq__desk *desk);
+/* Adds the requested starts to an exchange, which must settle all finished jobs. */
+void jobq__write_ahead_attach(jobq__desk *desk, jobq_exchange *x);
+/* Applies the result of that exchange, whether or not it succeeded. */
+void jobq__write_ahead_complete(jobq__desk *desk, const jobq_exchange *x);
 
 /* message.c */
 void jobq__message_fill(jobq__job_message *message, const jobq__ticket *ticket);
 char *jobq__message_put_texts(char *p, const jobq__job_message *message,
                               const jobq__ticket *ticket);
 bool jobq__message_is_big(const jobq__ticket *ticket); /* its body goes by the big area */
-/* Has the child's ring, its area room for it behind those that are planned? *head moves then. */
-bool jobq__message_fits(const jobq__desk *desk, const jobq__seat *seat, const jobq__ticket *ticket,
-                        uint64_t *head);
 /* false: no room now */
 bool jobq__message_write(jobq__desk *desk, jobq__seat *seat, const jobq__ticket *ticket);
 

@@ -14,9 +14,6 @@
 #include "worker/desk.h"
 
 enum {
-    LINGER_MS = 5,           /* results wait at most so long for company ... */
-    LINGER_WORK_US = 4000,   /* ... while every child has so much to do */
-    LINGER_MOST = 64,        /* ... and there are fewer than these */
     PARENT_MS = 200,         /* how often we look for our parent at most ... */
     PARENT_ASLEEP_MS = 1000, /* ... and at least, where nobody tells us of its death */
     ORPHAN_MS = 5000,        /* how long we outlive it */
@@ -26,7 +23,7 @@ enum {
 typedef struct {
     jobq__desk *desk;
     pid_t parent;
-    int64_t parent_seen_ms, orphaned_ms, unsettled_since_ms;
+    int64_t parent_seen_ms, orphaned_ms;
     uint32_t stop_seen, paused_seen;
     /* readable when the bell rings or the master dies; -1 = there is no such thing here */
     int alarm_fd;
@@ -102,6 +99,7 @@ static jobq__desk *begin(jobq_worker *worker, bool again, const int relay[4])
         _exit(1); /* no memory: the master starts another */
     jobq__observer_relay(desk->observer, relay);
     desk->control.silent = again;
+    desk->s.maintain_at_ms = desk->now_ms; /* promote due jobs before the first fetch */
     if (again)
         jobq__results_take_over(desk);
     return desk;
@@ -174,38 +172,6 @@ static bool is_giving(const jobq__desk *desk)
            (s->stop == JOBQ__GO && !s->restart && !s->paused && s->hooks_open > 0);
 }
 
-/* How much work the child with the least has in hand. */
-static double least_work_us(const jobq__desk *desk)
-{
-    double least = -1;
-
-    for (size_t i = 0; i < desk->seat_count; i++) {
-        const jobq__seat *seat = &desk->seats[i];
-        double work = (double)seat->out.count * (desk->average_us > 0 ? desk->average_us : 0);
-
-        if (seat->open && (least < 0 || work < least))
-            least = work;
-    }
-    return least;
-}
-
-/* A single result need not cost a commit of its own while every child has plenty to do. */
-static void set_linger(dispatcher *d)
-{
-    jobq__desk *desk = d->desk;
-
-    desk->s.linger_until_ms = 0;
-    if (desk->ended.count == 0) {
-        d->unsettled_since_ms = 0;
-        return;
-    }
-    if (d->unsettled_since_ms == 0)
-        d->unsettled_since_ms = desk->now_ms;
-    if (is_serving(desk) && desk->ended.count < LINGER_MOST &&
-        least_work_us(desk) >= LINGER_WORK_US)
-        desk->s.linger_until_ms = d->unsettled_since_ms + LINGER_MS;
-}
-
 static void look(dispatcher *d)
 {
     jobq__desk *desk = d->desk;
@@ -219,16 +185,15 @@ static void look(dispatcher *d)
     jobq__desk_situation(desk);
     jobq__room_look(desk);
     jobq__posts_deliver(desk); /* before jobs: one of them may take its process with it */
-    if (desk->keys_wanted > 0)
-        jobq__told_unwant_keys(desk);
+    jobq__write_ahead_clear_requests(desk);
+    desk->s.look_at_ms = 0;
     if (is_giving(desk) && !jobq__desk_is_waiting_out(desk)) {
         jobq__give(desk);
         jobq__room_look(desk);
     }
-    set_linger(d);
     jobq__desk_situation(desk);
-    jobq__delicate_situation(desk);
-    if (desk->acquit || (desk->list_changed && desk->now_ms - desk->last_renew_ms >= 1000))
+    if (desk->lists_unstarted_job ||
+        (desk->list_changed && desk->now_ms - desk->last_renew_ms >= 1000))
         desk->s.renew_at_ms = desk->now_ms;
 }
 
@@ -244,14 +209,15 @@ static void publish(const jobq__desk *desk)
     atomic_store_explicit(&desk->words->out, (uint32_t)desk->out, memory_order_relaxed);
 }
 
-static void call_store(dispatcher *d, const jobq__step *step)
+/* A job rescued from a dead worker may kill this worker too. Fetching one per idle child keeps the
+ * other rescued jobs from being lost along with it again. */
+static int64_t max_rescued_jobs(const jobq__desk *desk)
 {
-    jobq__desk *desk = d->desk;
+    int64_t count = desk->s.idle_children > 1 ? desk->s.idle_children : 1;
 
-    jobq__desk_call(desk, step, jobq__delicate_want_taken_back(desk));
-    jobq__results_release(desk); /* also what `held` has answered for */
-    if (step->exchange)
-        d->unsettled_since_ms = 0;
+    for (const jobq__ticket *ticket = desk->held.first; ticket; ticket = ticket->next)
+        count -= ticket->record && ticket->record->taken_back;
+    return count > 0 ? count : 0;
 }
 
 static void carry_out(dispatcher *d, const jobq__step *step)
@@ -264,9 +230,10 @@ static void carry_out(dispatcher *d, const jobq__step *step)
     }
     if (step->give_back) {
         jobq__give_take_back(desk);
-        jobq__give_return_held(desk, 0);
+        jobq__give_return_held(desk);
     }
-    call_store(d, step);
+    jobq__desk_call(desk, step, max_rescued_jobs(desk));
+    jobq__results_release(desk);
     if (step->give_up) {
         jobq__desk_limits(desk, step);
         jobq__desk_give_up(desk);
@@ -329,13 +296,12 @@ static void sleep_until(dispatcher *d, const jobq__step *step)
 static void wait_for_news(dispatcher *d, const jobq__step *step)
 {
     jobq__desk *desk = d->desk;
-    bool linger = desk->s.linger_until_ms > desk->now_ms;
 
     jobq__observer_tick(desk->observer, desk->now_ms);
     if (step->wait_ms == 0)
         return;
-    atomic_store(&desk->words->dispatcher_sleeping, !linger);
-    if (linger || !has_news(d))
+    atomic_store(&desk->words->dispatcher_sleeping, 1);
+    if (!has_news(d))
         sleep_until(d, step);
     atomic_store(&desk->words->dispatcher_sleeping, 0);
 }

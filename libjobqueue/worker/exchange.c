@@ -13,7 +13,6 @@
 #include "worker/desk.h"
 
 enum {
-    WANT_BYTES = 4 << 20,   /* bodies of one reserve */
     SETTLE_BYTES = 4 << 20, /* outcomes of one exchange, at least one */
     MAINTAIN_LIMIT = 1000,
     MAINTAIN_AGAIN_MS = 200, /* when nothing could be done about what is due */
@@ -144,7 +143,7 @@ static size_t build_settlements(jobq__desk *desk)
         jobq__handout_settlement(desk, ticket, &desk->settlements[n]);
         desk->settling[n++] = ticket;
     }
-    return jobq__told_settlements(desk, n);
+    return n;
 }
 
 /* Is something back on the queue that could be reserved at once? What has no answer waits for the
@@ -172,19 +171,19 @@ static bool answer_all(jobq__desk *desk, size_t n)
 
 static size_t accept_all(jobq__desk *desk, jobq__parcel *parcel)
 {
-    size_t n = 0, delicate = 0;
+    size_t n = 0;
 
     parcel->jobs++; /* ours, so that it outlives tickets that end at once */
     for (const jobq_record *record = parcel->batch.first; record; record = record->next, n++) {
         const jobq__ticket *ticket = jobq__handout_accept(desk, record, parcel);
 
         desk->ask_held |= !ticket;
-        delicate += ticket && ticket->handout->delicate;
+        /* More rescued jobs may follow, and prefetched ones would overtake them. */
+        if (record->taken_back)
+            jobq__prefetch_reset(&desk->prefetch);
     }
     if (--parcel->jobs == 0)
         jobq__desk_return_parcel(desk, parcel);
-    if (!desk->s.hooked)
-        jobq__delicate_arrived(desk, delicate, n);
     return n;
 }
 
@@ -195,24 +194,30 @@ static void prepare(jobq__desk *desk, jobq_exchange *x, int64_t want, int64_t wa
     *x = (jobq_exchange){
         .worker = desk->id, .lease_ms = desk->settings->lease_ms, .settle = desk->settlements};
     x->settle_count = build_settlements(desk);
+    if (x->settle_count == desk->ended.count)
+        jobq__write_ahead_attach(desk, x);
+    x->settle_count = jobq__told_settlements(desk, x->settle_count);
     if (want <= 0 || (!desk->s.hooked && desk->control.serve_count == 0))
         return;
     x->queues = desk->s.hooked ? desk->hidden : desk->control.serve;
     x->queue_count = desk->s.hooked ? desk->worker->queue_count : desk->control.serve_count;
     x->want = (size_t)want < most ? (size_t)want : most;
     x->want_taken_back = want_taken_back > 0 ? (size_t)want_taken_back : 0;
-    x->want_bytes = WANT_BYTES;
+    x->want_bytes = JOBQ__PREFETCH_BYTES;
     x->ask_passed_by = desk->s.stop_when_empty || desk->s.stop_when_empty_for_ms > 0 ||
                        (desk->s.hooked && desk->s.hooks_owed);
 }
 
 static int run_exchange(jobq__desk *desk, jobq_exchange *x)
 {
+    const int64_t start_ms = jobq__clock_mono_ms();
     int rc;
 
     jobq__desk_beat(desk, jobq__desk_call_budget(desk));
     rc = jobq__store_exchange(desk->store, x);
     desk->now_ms = jobq__clock_mono_ms();
+    if (rc == 0)
+        jobq__prefetch_record_round_trip(&desk->prefetch, desk->now_ms - start_ms);
     return rc;
 }
 
@@ -228,7 +233,24 @@ static int fail_exchange(jobq__desk *desk, jobq_exchange *x, jobq__parcel *parce
             !jobq__told_is_one(&desk->settlements[i]))
             desk->settling[i]->tried = true;
     answer_all(desk, x->settle_count);
+    jobq__write_ahead_complete(desk, x);
     return rc;
+}
+
+/* Delayed jobs can come due unnoticed, for example while every child is busy. */
+static bool reveals_overdue_jobs(const jobq__desk *desk, const jobq_exchange *x)
+{
+    const bool expected = desk->s.maintain_at_ms > 0 && desk->s.maintain_at_ms <= desk->now_ms;
+
+    return !desk->s.hooked && !expected && desk->now_ms >= desk->maintain_not_before_ms &&
+           jobq__exchange_is_overdue(x);
+}
+
+/* The promoted jobs may outrank the fetched ones, so the fetched ones go back. */
+static void promote_before_starting(jobq__desk *desk)
+{
+    if (jobq__desk_maintain(desk) > 0)
+        jobq__give_return_held(desk);
 }
 
 int jobq__desk_exchange(jobq__desk *desk, int64_t want, int64_t want_taken_back)
@@ -250,6 +272,10 @@ int jobq__desk_exchange(jobq__desk *desk, int64_t want, int64_t want_taken_back)
     jobq__control_told(desk, x.control);
     back = answer_all(desk, x.settle_count);
     got = accept_all(desk, parcel);
+    jobq__write_ahead_complete(desk, &x);
+    /* Jobs may have been pushed while the settled ones ran. Only a fetch can rule that out. */
+    if (x.settle_count > 0)
+        desk->s.store_empty = false;
     if (x.want > 0 && desk->s.hooked) {
         jobq__hooks_looked(desk, &x, got);
     } else if (x.want > 0) {
@@ -261,7 +287,10 @@ int jobq__desk_exchange(jobq__desk *desk, int64_t want, int64_t want_taken_back)
     }
     if (back) /* also when nothing was asked for: what went back is ready again */
         desk->s.store_empty = false;
-    hear_due(desk, &x);
+    if (got > 0 && reveals_overdue_jobs(desk, &x))
+        promote_before_starting(desk);
+    else
+        hear_due(desk, &x);
     return 0;
 }
 
@@ -294,25 +323,10 @@ static void lose_all(jobq__desk *desk)
             jobq__desk_lose(desk, &desk->tickets[i]);
 }
 
-/* It ran, and the store has not heard the end: if we vanish now it must not run again. */
-static bool is_to_blame_yet(const jobq__ticket *ticket)
-{
-    return ticket->listed && !ticket->lost && jobq__ending_began(ticket->ending) &&
-           ticket->handout->delicate & JOBQ__DELICATE_BLAME;
-}
-
 static size_t list_running(jobq__desk *desk, jobq__ticket *const *soon, size_t soon_n)
 {
-    const jobq__ticket *ticket;
-    size_t n = 0;
+    size_t n = jobq__write_ahead_list_running(desk);
 
-    for (size_t i = 0; i < desk->seat_count; i++)
-        for (ticket = desk->seats[i].out.first; ticket; ticket = ticket->next)
-            if (ticket->listed && !ticket->lost)
-                desk->running[n++] = ticket->handout->token;
-    for (ticket = desk->ended.first; ticket; ticket = ticket->next)
-        if (is_to_blame_yet(ticket))
-            desk->running[n++] = ticket->handout->token;
     for (size_t i = 0; i < soon_n && n < desk->ticket_count; i++)
         desk->running[n++] = soon[i]->handout->token;
     return n;
@@ -369,7 +383,7 @@ int jobq__desk_renew(jobq__desk *desk, int64_t lease_ms, jobq__ticket *const *so
     if (rc == 0)
         jobq__control_told(desk, r.control);
     desk->renewed = true;
-    desk->list_changed = desk->acquit = false;
+    desk->list_changed = desk->lists_unstarted_job = false;
     desk->last_renew_ms = desk->now_ms;
     if (soon_n == 0)
         desk->s.renew_at_ms = desk->now_ms + (desk->s.lease_ms / 3 > 0 ? desk->s.lease_ms / 3 : 1);
@@ -382,7 +396,7 @@ int jobq__desk_renew(jobq__desk *desk, int64_t lease_ms, jobq__ticket *const *so
 
 /* ---- maintain -------------------------------------------------------------------------------- */
 
-void jobq__desk_maintain(jobq__desk *desk)
+size_t jobq__desk_maintain(jobq__desk *desk)
 {
     jobq__lost_entry lost = {0};
     jobq_maintenance m = {.limit = MAINTAIN_LIMIT, .loss_cap = JOBQ__LOSSES_PER_CRASH};
@@ -397,7 +411,7 @@ void jobq__desk_maintain(jobq__desk *desk)
     rc = jobq__store_maintain(desk->store, &m);
     if (rc < 0) {
         jobq__desk_fail(desk, rc);
-        return;
+        return 0;
     }
     jobq__desk_set_clock(desk, m.now_ms);
     if (m.handled > 0) {
@@ -406,6 +420,7 @@ void jobq__desk_maintain(jobq__desk *desk)
     }
     desk->maintain_not_before_ms = m.handled > 0 ? 0 : desk->now_ms + MAINTAIN_AGAIN_MS;
     set_due(desk, m.more ? m.now_ms : m.next_due_ms);
+    return m.handled;
 }
 
 /* ---- wait ------------------------------------------------------------------------------------ */

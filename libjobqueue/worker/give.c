@@ -1,14 +1,20 @@
 /* SPDX-License-Identifier: MIT
  *
- * Giving held jobs to children and taking unstarted ones back. A free child never sits beside one
- * that has unstarted jobs behind a long one. Those that the store has to know of before they start
- * have a file of their own (delicate.c).
+ * Assigns reserved jobs to children in the order in which they were fetched, revokes jobs that are
+ * waiting in the wrong child, and enforces the prefetch timeout (see prefetch.h).
  */
 #include "worker/desk.h"
 
-enum { STEAL_US = 1000 /* less work than this is not worth moving */ };
+/* How long a child keeps draining for an exclusive job that has gone back to the store. */
+enum { DRAIN_MS = 1000 };
 
-/* ---- giving ---------------------------------------------------------------------------------- */
+static void wake_at(jobq__desk *desk, int64_t at_ms)
+{
+    if (desk->s.look_at_ms == 0 || at_ms < desk->s.look_at_ms)
+        desk->s.look_at_ms = at_ms;
+}
+
+/* ---- assigning ------------------------------------------------------------------------------- */
 
 /* The next number whose cell in this slot belongs to nobody. */
 static uint64_t next_number(jobq__desk *desk, const jobq__seat *seat)
@@ -21,7 +27,8 @@ static uint64_t next_number(jobq__desk *desk, const jobq__seat *seat)
     return number;
 }
 
-bool jobq__give_one(jobq__desk *desk, jobq__seat *seat, jobq__ticket *ticket)
+/* Returns false if the child's ring or overflow buffer is full. */
+static bool send_to_child(jobq__desk *desk, jobq__seat *seat, jobq__ticket *ticket)
 {
     jobq__handout *handout = ticket->handout;
 
@@ -47,16 +54,16 @@ bool jobq__give_one(jobq__desk *desk, jobq__seat *seat, jobq__ticket *ticket)
     return true;
 }
 
-/* The emptiest child with room; NULL: none. */
-static jobq__seat *choose(jobq__desk *desk, const jobq__ticket *ticket, int64_t depth)
+/* The least loaded child that accepts the job, or NULL. */
+static jobq__seat *choose_child(jobq__desk *desk, const jobq__ticket *ticket)
 {
     jobq__seat *best = NULL;
 
     for (size_t i = 0; i < desk->seat_count; i++) {
         jobq__seat *seat = &desk->seats[i];
 
-        if (seat->open && !seat->full && jobq__room_for(desk, seat, ticket, depth) &&
-            (!best || seat->out.count < best->out.count))
+        if (seat->open && !seat->full && (!best || jobq__room_load(seat) < jobq__room_load(best)) &&
+            jobq__room_accepts(desk, seat, ticket))
             best = seat;
     }
     return best;
@@ -77,29 +84,81 @@ static bool cannot_be_given(jobq__desk *desk, jobq__ticket *ticket)
     return true;
 }
 
-/* In order. Only behind one that runs alone, for which a child is being cleared, others go on. */
-static void give_plain(jobq__desk *desk)
+/* Sends the job to a child, or keeps a slot for it until the write-ahead of this job and of the
+ * jobs before it is stored. Returns false if no child accepts the job. */
+static bool assign(jobq__desk *desk, jobq__ticket *ticket)
 {
-    int64_t depth = jobq__room_depth(desk);
-    bool blocked = false;
+    jobq__seat *seat;
+
+    while ((seat = choose_child(desk, ticket)) != NULL) {
+        if (jobq__write_ahead_request(desk, ticket) || seat->planned > 0) {
+            if (seat->planned++ == 0)
+                seat->planned_width = ticket->handout->seats;
+            return true;
+        }
+        ticket->has_slot = false;
+        if (send_to_child(desk, seat, ticket))
+            return true;
+        seat->full = true;
+        /* A child frees its buffers just after it reports a result, without another wakeup. */
+        if (seat->out.count < jobq__room_width(seat))
+            wake_at(desk, desk->now_ms + 1);
+    }
+    return false;
+}
+
+/* An exclusive job needs an empty child. A child with async jobs might never become empty, so the
+ * least loaded one receives no further jobs. */
+static void drain_one_child(jobq__desk *desk)
+{
+    jobq__seat *best = NULL;
+
+    for (size_t i = 0; i < desk->seat_count; i++) {
+        jobq__seat *seat = &desk->seats[i];
+
+        if (!seat->open || jobq__room_width(seat) <= 1)
+            continue;
+        if (jobq__room_is_draining(desk, seat)) {
+            best = seat;
+            break;
+        }
+        if (!best || seat->out.count < best->out.count)
+            best = seat;
+    }
+    desk->draining = best;
+    desk->draining_until_ms = desk->now_ms + DRAIN_MS;
+}
+
+/* Jobs start in order. The only exception is that async jobs continue in the other children while
+ * one child drains for an exclusive job. */
+static void assign_held(jobq__desk *desk)
+{
+    bool exclusive_waits = false;
     jobq__ticket *next;
 
     for (jobq__ticket *ticket = desk->held.first; ticket; ticket = next) {
-        jobq__seat *seat;
+        const bool exclusive = ticket->handout->seats <= 1;
 
         next = ticket->next;
-        if (cannot_be_given(desk, ticket) || ticket->handout->delicate ||
-            (blocked && ticket->handout->seats <= 1))
+        if (cannot_be_given(desk, ticket) || (exclusive && exclusive_waits))
             continue;
-        while ((seat = choose(desk, ticket, depth)) != NULL && !jobq__give_one(desk, seat, ticket))
-            seat->full = true;
-        if (!seat && (desk->worker->shared.seats <= 1 || ticket->handout->seats > 1))
+        if (jobq__write_ahead_is_unsafe(desk, ticket)) {
+            jobq__give_return_held(desk);
             return;
-        blocked |= !seat;
+        }
+        if (assign(desk, ticket)) {
+            if (exclusive)
+                desk->draining = NULL;
+            continue;
+        }
+        if (!exclusive || desk->worker->shared.seats <= 1)
+            return;
+        exclusive_waits = true;
+        drain_one_child(desk);
     }
 }
 
-/* ---- taking back ----------------------------------------------------------------------------- */
+/* ---- revoking -------------------------------------------------------------------------------- */
 
 /* From its seat to the front of the held ones. */
 static void unseat(jobq__desk *desk, jobq__seat *seat, jobq__ticket *ticket)
@@ -110,15 +169,14 @@ static void unseat(jobq__desk *desk, jobq__seat *seat, jobq__ticket *ticket)
     if (seat->cells[handout->number % JOBQ__RECORDS] == ticket)
         seat->cells[handout->number % JOBQ__RECORDS] = NULL;
     desk->out--;
-    desk->acquit |= ticket->listed; /* it has not begun */
-    ticket->listed = false;
+    jobq__write_ahead_unlist(desk, ticket);
     ticket->phase = JOBQ__TICKET_HELD;
-    ticket->held_since_ms = desk->now_ms;
     jobq__tickets_prepend(&desk->held, ticket);
     atomic_store(&handout->state, JOBQ__HANDOUT_HELD);
 }
 
-void jobq__give_take_back_one(jobq__desk *desk, jobq__seat *seat, jobq__ticket *ticket)
+/* Does nothing if the child has already started the job. */
+static void revoke_job(jobq__desk *desk, jobq__seat *seat, jobq__ticket *ticket)
 {
     if (jobq__slot_revoke(seat->slot, ticket->handout->number))
         unseat(desk, seat, ticket);
@@ -146,7 +204,7 @@ static void take_back_last(jobq__desk *desk, jobq__seat *seat, size_t most)
 
     for (jobq__ticket *ticket = seat->out.last; ticket && most > 0; ticket = prev, most--) {
         prev = ticket->prev;
-        jobq__give_take_back_one(desk, seat, ticket);
+        revoke_job(desk, seat, ticket);
     }
 }
 
@@ -162,25 +220,10 @@ void jobq__give_take_back(jobq__desk *desk)
             jobq__give_revoke_all(desk, &desk->seats[i]);
 }
 
-enum { PLAIN_PATIENCE = 20 };
-
-/* A child is being cleared for it, or its turn comes. */
-static int64_t patience_ms(const jobq__desk *desk, const jobq__ticket *ticket, int64_t ms)
+void jobq__give_return_held(jobq__desk *desk)
 {
-    if (desk->worker->shared.seats > 1 && ticket->handout->seats <= 1)
-        return ms * PLAIN_PATIENCE;
-    return ticket->handout->delicate ? ms * jobq__delicate_patience(desk) : ms;
-}
-
-void jobq__give_return_held(jobq__desk *desk, int64_t older_than_ms)
-{
-    jobq__ticket *next;
-
-    for (jobq__ticket *ticket = desk->held.first; ticket; ticket = next) {
-        next = ticket->next;
-        if (desk->now_ms - ticket->held_since_ms >= patience_ms(desk, ticket, older_than_ms))
-            jobq__handout_end(desk, ticket, JOBQ_ENDED_UNSTARTED);
-    }
+    while (desk->held.first)
+        jobq__handout_end(desk, desk->held.first, JOBQ_ENDED_UNSTARTED);
 }
 
 static bool is_paused(const jobq__desk *desk, const jobq__ticket *ticket)
@@ -198,7 +241,7 @@ void jobq__give_back_paused(jobq__desk *desk)
         for (ticket = desk->seats[i].out.last; ticket; ticket = other) {
             other = ticket->prev;
             if (is_paused(desk, ticket))
-                jobq__give_take_back_one(desk, &desk->seats[i], ticket);
+                revoke_job(desk, &desk->seats[i], ticket);
         }
     for (ticket = desk->held.first; ticket; ticket = other) {
         other = ticket->next;
@@ -207,69 +250,108 @@ void jobq__give_back_paused(jobq__desk *desk)
     }
 }
 
-/* ---- a free child takes from a busy one ------------------------------------------------------ */
+/* ---- balancing and the prefetch timeout ------------------------------------------------------ */
 
-/* How many unstarted jobs may go elsewhere: all behind a long one, else half. */
-static size_t surplus(const jobq__desk *desk, const jobq__seat *seat)
-{
-    const size_t width = jobq__room_width(seat);
-    size_t waiting = seat->out.count > width ? seat->out.count - width : 0;
-
-    if (seat->running_ms >= JOBQ__WORK_US / 1000 || !seat->open)
-        return seat->out.count > 0 ? waiting : 0;
-    return (double)waiting * desk->average_us >= STEAL_US ? (waiting + 1) / 2 : 0;
-}
-
-static void steal(jobq__desk *desk)
-{
-    jobq__seat *from = NULL;
-    size_t most = 0;
-
-    for (size_t i = 0; i < desk->seat_count; i++) {
-        size_t n = surplus(desk, &desk->seats[i]);
-
-        if (n > most) {
-            most = n;
-            from = &desk->seats[i];
-        }
-    }
-    if (from)
-        take_back_last(desk, from, most);
-}
-
-/* Children that leave, and those stuck with a long job, get rid of what they have not begun. */
-static void relieve(jobq__desk *desk)
+static void revoke_from_blocked_children(jobq__desk *desk)
 {
     for (size_t i = 0; i < desk->seat_count; i++) {
         jobq__seat *seat = &desk->seats[i];
 
-        if (seat->out.count > 0 && (!seat->open || (seat->out.count > jobq__room_width(seat) &&
-                                                    seat->running_ms >= JOBQ__RUNNING_MS)))
+        if (!seat->open)
             jobq__give_revoke_all(desk, seat);
+        else if (jobq__room_is_slow(desk, seat))
+            take_back_last(desk, seat, jobq__room_queued(seat));
     }
 }
 
-static void ring_children(jobq__desk *desk)
+/* Takes half of the longest backlog for an idle child. Jobs that finish within a clock tick are not
+ * worth moving. */
+static void steal(jobq__desk *desk)
 {
-    for (size_t i = 0; i < desk->seat_count; i++)
-        if (desk->seats[i].news)
-            jobq__slot_wake(desk->seats[i].slot);
+    jobq__seat *from = NULL;
+
+    for (size_t i = 0; i < desk->seat_count; i++) {
+        jobq__seat *seat = &desk->seats[i];
+
+        if (seat->running_ms > 0 && (!from || jobq__room_queued(seat) > jobq__room_queued(from)))
+            from = seat;
+    }
+    if (from)
+        take_back_last(desk, from, (jobq__room_queued(from) + 1) / 2);
 }
 
-enum { HELD_MS = 250 /* what no child could take so long is for other workers */ };
+typedef struct {
+    int64_t oldest_ms; /* when the oldest job was fetched; 0 if there are no jobs */
+    size_t bytes;
+} prefetched_jobs;
+
+static void add_prefetched(prefetched_jobs *jobs, const jobq__ticket *ticket)
+{
+    if (jobs->oldest_ms == 0 || ticket->handout->taken_mono_ms < jobs->oldest_ms)
+        jobs->oldest_ms = ticket->handout->taken_mono_ms;
+    if (ticket->record)
+        jobs->bytes += ticket->record->header.n + ticket->record->body.n;
+}
+
+/* Covers the jobs that have no concurrency slot, whether they wait here or in a child. */
+static prefetched_jobs measure_prefetched(const jobq__desk *desk)
+{
+    prefetched_jobs jobs = {0};
+    const jobq__ticket *ticket;
+
+    for (ticket = desk->held.first; ticket; ticket = ticket->next)
+        if (!ticket->has_slot)
+            add_prefetched(&jobs, ticket);
+    for (size_t i = 0; i < desk->seat_count; i++) {
+        ticket = desk->seats[i].out.last;
+        for (size_t n = jobq__room_queued(&desk->seats[i]); n > 0; n--, ticket = ticket->prev)
+            add_prefetched(&jobs, ticket);
+    }
+    return jobs;
+}
+
+/* Returns all prefetched jobs, because a younger job that stayed would overtake the older ones. */
+static void return_prefetched(jobq__desk *desk)
+{
+    jobq__ticket *next;
+
+    for (size_t i = 0; i < desk->seat_count; i++)
+        take_back_last(desk, &desk->seats[i], jobq__room_queued(&desk->seats[i]));
+    for (jobq__ticket *ticket = desk->held.first; ticket; ticket = next) {
+        next = ticket->next;
+        if (!ticket->has_slot)
+            jobq__handout_end(desk, ticket, JOBQ_ENDED_UNSTARTED);
+    }
+    desk->prefetched_bytes = 0;
+    desk->yield_until_ms = desk->now_ms + jobq__prefetch_window_ms(&desk->prefetch);
+    jobq__prefetch_reset(&desk->prefetch);
+}
+
+static void enforce_prefetch_timeout(jobq__desk *desk)
+{
+    const prefetched_jobs jobs = measure_prefetched(desk);
+    const int64_t deadline_ms = jobs.oldest_ms + jobq__prefetch_timeout_ms(&desk->prefetch);
+
+    desk->prefetched_bytes = jobs.bytes;
+    if (jobs.oldest_ms == 0)
+        return;
+    if (desk->now_ms >= deadline_ms)
+        return_prefetched(desk);
+    else
+        wake_at(desk, deadline_ms);
+}
 
 void jobq__give(jobq__desk *desk)
 {
-    relieve(desk);
-    jobq__delicate_relieve(desk);
+    revoke_from_blocked_children(desk);
     if (desk->held.count == 0 && desk->s.idle_children > 0)
         steal(desk);
-    jobq__delicate_give(desk);
-    jobq__delicate_keep_clear(desk);
-    if (desk->held.count > 0) {
-        give_plain(desk);
-        jobq__give_return_held(desk, HELD_MS);
-        jobq__delicate_keep_clear(desk);
-    }
-    ring_children(desk);
+    assign_held(desk);
+    for (size_t i = 0; i < desk->seat_count; i++)
+        if (desk->seats[i].news)
+            jobq__slot_wake(desk->seats[i].slot);
+    for (jobq__ticket *ticket = desk->held.first; ticket; ticket = ticket->next)
+        if (!ticket->has_slot)
+            jobq__write_ahead_unlist(desk, ticket);
+    enforce_prefetch_timeout(desk);
 }

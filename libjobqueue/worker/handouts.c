@@ -123,7 +123,6 @@ static void judge_start(jobq__desk *desk, jobq__ticket *ticket, int header_probl
 static void hold(jobq__desk *desk, jobq__ticket *ticket)
 {
     ticket->phase = JOBQ__TICKET_HELD;
-    ticket->held_since_ms = desk->now_ms;
     desk->hooks += ticket->handout->hook;
     desk->s.hooks_open += ticket->handout->hook;
     if (ticket->handout->hook) /* few, and asked for one by one */
@@ -143,19 +142,6 @@ static void count_received(jobq__desk *desk, const jobq__handout *handout)
     if (handout->fence == 1) /* a replayed one was counted long ago */
         jobq__tally_pushed(desk->tally, jobq__slice(handout->queue, handout->queue_n),
                            handout->enqueued_at_ms, handout->taken_at_ms);
-}
-
-static uint8_t how_delicate(const jobq__handout *handout, bool taken_back)
-{
-    uint8_t delicate = 0;
-
-    if (taken_back || jobq__retry_is_delicate(&handout->policy, &handout->counters))
-        delicate = JOBQ__DELICATE_BLAME;
-    if (delicate && (taken_back || handout->counters.losses || handout->counters.crashes))
-        delicate |= JOBQ__DELICATE_ALONE;
-    if (jobq__retry_frees_key(&handout->policy, &handout->counters))
-        delicate |= JOBQ__DELICATE_KEY;
-    return delicate;
 }
 
 /* NULL: no ticket left (the desk never asks for more than it has). */
@@ -185,7 +171,7 @@ jobq__ticket *jobq__handout_accept(jobq__desk *desk, const jobq_record *record,
     handout->seats = handout->hook ? 1 : jobq__handler_seats(conf);
     if (handout->hook)
         jobq__hooks_limit(&handout->policy);
-    handout->delicate = how_delicate(handout, record->taken_back);
+    handout->write_ahead = jobq__write_ahead_needs(desk, handout, record->taken_back);
     hold(desk, ticket);
     count_received(desk, handout);
     judge_start(desk, ticket, problem);

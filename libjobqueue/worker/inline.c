@@ -29,6 +29,10 @@ static int start_held(jobq_worker *worker, jobq_job **job_out)
     const jobq_conf *conf = jobq__worker_handler_conf(worker, ticket->handout->handler);
     int rc;
 
+    if (jobq__write_ahead_is_unsafe(desk, ticket)) {
+        jobq__give_return_held(desk);
+        return 0;
+    }
     if (!jobq__told_free_key(desk, ticket))
         return 0;
     rc = jobq__desk_renew(desk, jobq__inline_lease(desk, &ticket->handout->policy), &ticket, 1);
@@ -131,7 +135,7 @@ static void carry_out(struct jobq__inline *inl, const jobq__step *step)
     if (step->stop_reason)
         jobq__desk_limits(desk, step);
     if (step->give_back)
-        jobq__give_return_held(desk, 0);
+        jobq__give_return_held(desk);
     jobq__desk_call(desk, step, 1);
     if (step->give_up) {
         jobq__desk_limits(desk, step);
@@ -237,7 +241,7 @@ int jobq__inline_next(jobq_worker *worker, jobq_job **job_out, jobq_event **even
         if ((rc = take_question(worker, event_out)) != 0)
             return rc;
         if (worker->loop.vetoed)
-            jobq__give_return_held(inl->desk, 0);
+            jobq__give_return_held(inl->desk);
         if (may_start(inl) && (rc = start_held(worker, job_out)) != 0)
             return rc;
         if (run_round(inl))
@@ -283,8 +287,10 @@ static int make_desk(jobq_worker *worker, bool silent)
 
     if (rc == 0)
         inl->desk->control.for_one = silent;
-    if (rc == 0 && !silent)
+    if (rc == 0 && !silent) {
+        inl->desk->s.maintain_at_ms = inl->desk->now_ms; /* promote before the first fetch */
         rc = jobq__observer_new(worker, &inl->desk->observer);
+    }
     return rc;
 }
 

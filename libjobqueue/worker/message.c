@@ -78,15 +78,6 @@ static size_t size_of(const jobq__ticket *ticket)
            record->header.n + (jobq__message_is_big(ticket) ? 0 : record->body.n);
 }
 
-bool jobq__message_fits(const jobq__desk *desk, const jobq__seat *seat, const jobq__ticket *ticket,
-                        uint64_t *head)
-{
-    if (jobq__message_is_big(ticket) && (seat->planned_big || !area_is_free(seat) ||
-                                         ticket->record->body.n > desk->worker->shared.area_size))
-        return false;
-    return jobq__ring_fits(&seat->slot->jobs, head, size_of(ticket));
-}
-
 bool jobq__message_write(jobq__desk *desk, jobq__seat *seat, const jobq__ticket *ticket)
 {
     const jobq_record *record = ticket->record;

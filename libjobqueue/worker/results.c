@@ -17,18 +17,6 @@
 
 /* ---- results --------------------------------------------------------------------------------- */
 
-/* Handler times, smoothed: quick to learn that jobs got long, slower to believe that they got
- * short. */
-static void learn(jobq__desk *desk, int64_t ran_us)
-{
-    double us = ran_us < 1 ? 1 : (double)ran_us;
-
-    if (desk->average_us < 0)
-        desk->average_us = us;
-    else
-        desk->average_us += (us - desk->average_us) * (us > desk->average_us * 8 ? 0.125 : 0.0625);
-}
-
 /* The moment the result's store counts from; a handler gone wild may have written anything. */
 static int64_t sane_end(const jobq__desk *desk, const jobq__ticket *ticket, int64_t ended_mono_ms)
 {
@@ -50,6 +38,7 @@ static void end_by_result(jobq__desk *desk, jobq__seat *seat, jobq__ticket *tick
     const char *behind = (const char *)(message + 1);
     bool ran = message->ran_us >= 0;
 
+    seat->last_stuck_ms = 0;
     ticket->delay_ms = message->delay_ms;
     ticket->ran_us = message->ran_us;
     ticket->ended_mono_ms = sane_end(desk, ticket, message->ended_mono_ms);
@@ -61,7 +50,7 @@ static void end_by_result(jobq__desk *desk, jobq__seat *seat, jobq__ticket *tick
                            message->fault_n <= n ? n - message->fault_n : 0);
     if (ran && !ticket->handout->hook) {
         jobq__handout_ran(desk, ticket);
-        learn(desk, message->ran_us);
+        jobq__prefetch_record_job(&desk->prefetch, desk->now_ms, message->ran_us / 1000);
     }
     if (desk->settings->verbose && ticket->ran && !ticket->shown)
         jobq__observer_processing(desk->observer, ticket->handout);
@@ -345,7 +334,7 @@ void jobq__results_take_over(jobq__desk *desk)
     jobq__give_take_back(desk);
     for (size_t i = 0; i < desk->seat_count; i++)
         jobq__give_clear_strays(desk, &desk->seats[i]);
-    jobq__give_return_held(desk, 0);
+    jobq__give_return_held(desk);
     jobq__hooks_take_over(desk);
     desk->ask_held = true;
 }

@@ -1,93 +1,79 @@
 /* SPDX-License-Identifier: MIT
  *
- * What children can take: which of them are open and what they run. How far ahead each is filled
- * follows the observed handler time.
+ * Reads the state of the children and computes how many jobs each of them, and the worker as a
+ * whole, can accept.
  */
 #include "worker/desk.h"
 
-enum {
-    DEPTH_MAX = 224, /* jobs behind the running ones: below JOBQ__RECORDS with room to spare */
-    DEPTH_UNKNOWN = 1,
-    HOARD_FROM = 32, /* from this depth on as many again are held here, ready for refilling */
-    STUCK_MS = 100   /* so long a child may take from one message to the next */
-};
+/* A child that leaves a message unread for this long, with a free slot, counts as stuck. */
+enum { STUCK_MS = 100 };
 
-int64_t jobq__room_depth(const jobq__desk *desk)
-{
-    const jobq__settings *settings = desk->settings;
-    int64_t depth;
-
-    if (settings->rest_ms > 0 || settings->once)
-        return 0;
-    if (settings->prefetch >= 0)
-        depth = (settings->prefetch + settings->processes - 1) /
-                (settings->processes ? settings->processes : 1);
-    else if (desk->average_us < 0)
-        depth = DEPTH_UNKNOWN;
-    else
-        depth = (int64_t)(JOBQ__WORK_US / (desk->average_us + 1));
-    return depth > DEPTH_MAX ? DEPTH_MAX : depth;
-}
-
-/* How many jobs of the sort that it has may run in that child at once. */
 size_t jobq__room_width(const jobq__seat *seat)
 {
-    return seat->out.first ? seat->out.first->handout->seats : 1;
+    if (seat->out.first)
+        return seat->out.first->handout->seats;
+    return seat->planned > 0 ? seat->planned_width : 1;
 }
 
-static bool has_places(const jobq__seat *seat)
+size_t jobq__room_load(const jobq__seat *seat)
 {
-    return seat->out.count > 0 && seat->out.count < jobq__room_width(seat);
+    return seat->out.count + seat->planned;
 }
 
-bool jobq__room_may_take(const jobq__desk *desk, const jobq__seat *seat)
+size_t jobq__room_queued(const jobq__seat *seat)
 {
-    return seat->open && seat->rest_until_ms <= desk->now_ms;
+    const size_t width = jobq__room_width(seat);
+
+    return seat->out.count > width ? seat->out.count - width : 0;
 }
 
-/* What its next jobs are nobody knows before they are here: first as many as for any child, then,
- * while they are of the sort of which several run, each time as many again. */
-static int64_t room_beside(const jobq__seat *seat, int64_t depth)
+bool jobq__room_is_slow(const jobq__desk *desk, const jobq__seat *seat)
 {
-    const int64_t out = (int64_t)seat->out.count, width = (int64_t)jobq__room_width(seat);
-
-    if (has_places(seat))
-        return (width - out < out + 1 ? width - out : out + 1) + depth;
-    if (out > 0 && seat->running_ms >= JOBQ__LONG_MS)
-        return 0;
-    return out < width + depth ? width + depth - out : 0;
+    return seat->running_ms >= jobq__prefetch_window_ms(&desk->prefetch);
 }
 
-static int64_t room_of(const jobq__desk *desk, const jobq__seat *seat, int64_t depth)
+bool jobq__room_is_draining(const jobq__desk *desk, const jobq__seat *seat)
 {
-    return seat->clearing || !jobq__room_may_take(desk, seat) ? 0 : room_beside(seat, depth);
+    return desk->draining == seat && desk->now_ms < desk->draining_until_ms &&
+           jobq__room_width(seat) > 1;
 }
 
-/* Has it room for that one? Jobs that run alone and others are never in a child together. */
-bool jobq__room_for(const jobq__desk *desk, const jobq__seat *seat, const jobq__ticket *ticket,
-                    int64_t depth)
+static bool is_available(const jobq__desk *desk, const jobq__seat *seat)
 {
-    const size_t seats = ticket->handout->seats, out = seat->out.count;
+    return seat->open && seat->rest_until_ms <= desk->now_ms && !jobq__room_is_draining(desk, seat);
+}
 
-    if (!jobq__room_may_take(desk, seat) ||
-        (seat->clearing && (seats > 1 || !seat->clear_for_plain)))
+/* Half of the prefetched jobs wait in the children, to keep them busy during a store call. The rest
+ * stays here for whichever child needs it first. */
+static size_t max_queued(const jobq__desk *desk)
+{
+    const int64_t shares = 2 * desk->settings->processes;
+
+    return (size_t)((desk->prefetch_count + shares - 1) / shares);
+}
+
+bool jobq__room_accepts(const jobq__desk *desk, const jobq__seat *seat, const jobq__ticket *ticket)
+{
+    const size_t concurrency = ticket->handout->seats, width = jobq__room_width(seat);
+    const size_t load = jobq__room_load(seat);
+
+    if (!is_available(desk, seat))
         return false;
-    if (out > 0 && (seats > 1) != (jobq__room_width(seat) > 1))
+    if (load < width)
+        return load < concurrency;
+    /* The job would have to wait in the child. Exclusive and async jobs never share a child. */
+    if (ticket->handout->write_ahead || seat->planned > 0 || (concurrency > 1) != (width > 1))
         return false;
-    if (out == 0 || (seats > 1 && has_places(seat)))
-        return out < seats;
-    return seats >= jobq__room_width(seat) && room_beside(seat, depth) > 0;
-}
-
-static bool is_idle(const jobq__desk *desk, const jobq__seat *seat)
-{
-    return jobq__room_may_take(desk, seat) && (seat->out.count == 0 || has_places(seat));
+    return concurrency >= width && !jobq__room_is_slow(desk, seat) &&
+           load < width + max_queued(desk);
 }
 
 static void look_at_run(jobq__desk *desk, jobq__ticket *ticket, int64_t ran_ms)
 {
     if (ran_ms >= JOBQ__RUNNING_MS && !ticket->listed)
         ticket->listed = desk->list_changed = true;
+    if (ran_ms >= JOBQ__RUNNING_MS)
+        jobq__desk_detach_record(desk, ticket);
     if (desk->settings->verbose && !ticket->shown && !ticket->handout->hook) {
         ticket->shown = true;
         jobq__observer_processing(desk->observer, ticket->handout);
@@ -124,7 +110,8 @@ bool jobq__seat_is_open(const jobq__seat *seat)
            !atomic_load(&slot->leave);
 }
 
-/* In a listener, stopped from outside: whatever keeps it from beginning what it was given. */
+/* Whether the child does not start its job, for example because a listener blocks. The next job may
+ * wait twice as long, so that a listener that is always slow cannot starve the jobs. */
 static bool is_stuck(const jobq__desk *desk, jobq__seat *seat)
 {
     const jobq__slot *slot = seat->slot;
@@ -132,10 +119,12 @@ static bool is_stuck(const jobq__desk *desk, jobq__seat *seat)
 
     if (tail != seat->unread_from || jobq__slot_running(slot) >= jobq__room_width(seat) ||
         jobq__ring_is_empty(&slot->jobs)) {
+        if (seat->stuck)
+            seat->last_stuck_ms = desk->now_ms - seat->unread_since_ms;
         seat->unread_from = tail;
         seat->unread_since_ms = desk->now_ms;
     }
-    return desk->now_ms - seat->unread_since_ms >= STUCK_MS;
+    return desk->now_ms - seat->unread_since_ms >= STUCK_MS + 2 * seat->last_stuck_ms;
 }
 
 static void look_at_seat(jobq__desk *desk, jobq__seat *seat)
@@ -143,6 +132,7 @@ static void look_at_seat(jobq__desk *desk, jobq__seat *seat)
     const bool open = jobq__seat_is_open(seat);
 
     seat->full = seat->news = false;
+    seat->planned = 0;
     seat->running_ms = 0;
     seat->stuck = open && is_stuck(desk, seat);
     seat->vetoed = open && atomic_load(&seat->slot->vetoed);
@@ -184,23 +174,41 @@ static void note_rest(jobq__desk *desk, const jobq__seat *seat)
         s->rest_until_ms = seat->rest_until_ms;
 }
 
-/* Rest holds the whole loop up only while every child rests. */
-static void settle_room(jobq__desk *desk, int64_t depth)
+/* How many jobs to fetch for the child's free slots. The next jobs in the store may be exclusive,
+ * so the number of async jobs in a child at most doubles with each fetch. */
+static size_t slots_to_fill(const jobq__seat *seat)
 {
-    jobq__situation *s = &desk->s;
+    const size_t count = seat->out.count, width = jobq__room_width(seat);
 
-    if (s->room > 0 || s->idle_children > 0)
-        s->rest_until_ms = 0;
-    s->prefetch = depth > 0 || desk->worker->shared.seats > 1;
-    s->room = jobq__delicate_room(desk, s->room);
+    if (count >= width)
+        return 0;
+    return width - count < count + 1 ? width - count : count + 1;
 }
 
-/* Short jobs: as many again lie here, so that a child can be filled while the store is busy. */
-static int64_t hoard_of(const jobq__desk *desk, const jobq__seat *seat, int64_t depth)
+/* Sets `room`, the number of jobs that the dispatcher should hold, and `idle_children`. */
+static void compute_demand(jobq__desk *desk)
 {
-    bool quick = seat->open && !seat->clearing && seat->running_ms < JOBQ__LONG_MS;
+    jobq__situation *s = &desk->s;
+    int64_t credit = desk->prefetch_count;
+    bool any_fast = false;
 
-    return quick && depth >= HOARD_FROM && desk->settings->prefetch < 0 ? depth : 0;
+    s->room = s->idle_children = 0;
+    for (size_t i = 0; i < desk->seat_count; i++) {
+        const jobq__seat *seat = &desk->seats[i];
+
+        credit -= (int64_t)jobq__room_queued(seat);
+        if (!is_available(desk, seat) ||
+            (seat->out.count > 0 && desk->now_ms < desk->yield_until_ms))
+            continue;
+        s->room += (int64_t)slots_to_fill(seat);
+        s->idle_children += slots_to_fill(seat) > 0;
+        any_fast |= !jobq__room_is_slow(desk, seat);
+    }
+    /* Recorded starts take one exchange each: fetch in batches instead of with every exchange. */
+    if (desk->pending_starts > 0 && (int64_t)desk->held.count > s->room + credit / 2)
+        return;
+    if (any_fast && credit > 0 && desk->prefetched_bytes < JOBQ__PREFETCH_BYTES)
+        s->room += credit;
 }
 
 /* Every child that is there and going to stay wants no job to begin. */
@@ -218,19 +226,15 @@ static bool is_vetoed(const jobq__desk *desk)
 void jobq__room_look(jobq__desk *desk)
 {
     jobq__situation *s = &desk->s;
-    int64_t depth = jobq__room_depth(desk);
 
-    s->room = s->idle_children = s->rest_until_ms = 0;
+    desk->prefetch_count =
+        jobq__prefetch_count(&desk->prefetch, desk->now_ms, desk->settings->processes);
     for (size_t i = 0; i < desk->seat_count; i++)
         look_at_seat(desk, &desk->seats[i]);
     set_standbys(desk);
-    for (size_t i = 0; i < desk->seat_count; i++) {
-        jobq__seat *seat = &desk->seats[i];
-
-        s->idle_children += is_idle(desk, seat);
-        s->room += room_of(desk, seat, depth) + hoard_of(desk, seat, depth);
-        note_rest(desk, seat);
-    }
+    compute_demand(desk);
     s->vetoed = is_vetoed(desk);
-    settle_room(desk, depth);
+    s->rest_until_ms = 0;
+    for (size_t i = 0; s->room == 0 && i < desk->seat_count; i++)
+        note_rest(desk, &desk->seats[i]);
 }

@@ -43,11 +43,6 @@ typedef struct {
 /* Room for n bytes in one piece, NULL when there is none now; then publish exactly that many. */
 void *jobq__ring_reserve(jobq__ring *ring, char *base, size_t n);
 void jobq__ring_publish(jobq__ring *ring, size_t n);
-/* Producer: would n bytes more have room behind what is planned? *head starts as jobq__ring_head
- * and moves behind them. What fitted fits later, too, and when some of those before it are left
- * out. */
-bool jobq__ring_fits(const jobq__ring *ring, uint64_t *head, size_t n);
-uint64_t jobq__ring_head(const jobq__ring *ring);
 /* The message at *cursor (start: tail), NULL at the end; moves the cursor behind it. */
 const void *jobq__ring_look(const jobq__ring *ring, const char *base, uint64_t *cursor,
                             size_t *n_out);
@@ -257,9 +252,8 @@ enum {
     JOBQ__HANDOUT_OUT /* in a slot */
 };
 
-/* Its loss would count as a crash; its unique key is freed before it starts (rule B6); it was lost
- * before or took its process with it: none is announced behind it. */
-enum { JOBQ__DELICATE_BLAME = 1, JOBQ__DELICATE_KEY = 2, JOBQ__DELICATE_ALONE = 4 };
+/* What must be stored before a job starts: the start itself, the release of its unique key. */
+enum { JOBQ__WRITE_AHEAD_START = 1, JOBQ__WRITE_AHEAD_KEY = 2 };
 
 typedef struct {
     jobq__word state; /* stored last when filled */
@@ -271,7 +265,7 @@ typedef struct {
     int64_t fence, enqueued_at_ms, base_at_ms, taken_at_ms, taken_mono_ms;
     int32_t version, handler; /* index of the announced handler, -1 = none */
     uint8_t priority, hook;   /* hook: a failed hook, from a hidden queue */
-    uint8_t delicate;         /* JOBQ__DELICATE_*: only for a child that begins it soon */
+    uint8_t write_ahead;      /* JOBQ__WRITE_AHEAD_* */
     uint16_t seats;           /* so many of its sort may run in a child */
     uint16_t queue_n, name_n;
     char id[JOBQ__ID_SIZE], queue[131], name[256];

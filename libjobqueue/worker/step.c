@@ -149,9 +149,7 @@ static int64_t allowed(const jobq__situation *s)
 
 static int64_t room_for_more(const jobq__situation *s)
 {
-    int64_t room = s->prefetch || s->room < s->idle_children ? s->room : s->idle_children;
-
-    return room > s->held ? room - s->held : 0;
+    return s->room > s->held ? s->room - s->held : 0;
 }
 
 static int64_t wanted(const jobq__situation *s)
@@ -187,7 +185,7 @@ static void judge_exchange(const jobq__situation *s, jobq__step *out)
 {
     int64_t want = wanted(s), hooks = wanted_hooks(s);
     bool look = want > 0 && (!s->store_empty || s->woken);
-    bool settle = s->unsettled > 0 && s->now_ms >= s->linger_until_ms;
+    bool settle = s->unsettled > 0;
     /* Only an exchange ends an outage, so a busy or paused worker sends an empty one. */
     bool probe = s->reserve_failures > 0 && s->stop == JOBQ__GO;
 
@@ -195,7 +193,7 @@ static void judge_exchange(const jobq__situation *s, jobq__step *out)
         return;
     out->hooks = hooks > 0 && !(look && s->hooked); /* by turns */
     out->exchange =
-        look || settle || probe || out->hooks || s->keys > 0 || is_due(s, s->said_at_ms);
+        look || settle || probe || out->hooks || s->pending_starts > 0 || is_due(s, s->said_at_ms);
     out->want = out->hooks ? hooks : out->exchange ? want : 0;
 }
 
@@ -298,8 +296,6 @@ static void wait_for_calls(const jobq__situation *s, int64_t *wait)
         sooner(wait, s, s->control_at_ms);
     sooner(wait, s, s->said_at_ms);
     sooner(wait, s, s->book_at_ms);
-    if (s->unsettled > 0)
-        sooner(wait, s, s->linger_until_ms);
 }
 
 /* When a stop in an outage no longer waits for the store. */

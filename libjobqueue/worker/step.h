@@ -30,7 +30,6 @@ typedef struct {
     int64_t held;    /* reserved, in no child */
     int64_t room;    /* hand-outs that children could take now */
     int64_t idle_children;
-    bool prefetch;          /* may hold more than the running ones */
     bool store_empty;       /* the last reserve of all queues came back with nothing */
     bool passed_by;         /* ... though some are ready: somebody has them locked */
     int64_t empty_since_ms; /* since when nothing was ready and nothing ran; 0 = not */
@@ -39,17 +38,16 @@ typedef struct {
     bool renewable; /* in that row: leases are renewed all the same, on time */
     int64_t renew_at_ms, maintain_at_ms; /* maintain_at 0 = nothing known */
     bool woken;                          /* the store said: look */
-    int64_t linger_until_ms; /* results may wait until then for company; 0 = not at all */
-    int64_t idle_since_ms;   /* since when nothing is out after a stop request; 0 = not */
-    bool vetoed;             /* no child begins anything: its listeners do not want it to */
+    int64_t idle_since_ms; /* since when nothing is out after a stop request; 0 = not */
+    bool vetoed;           /* no child begins anything: its listeners do not want it to */
     /* failed hooks (rule F6): jobs in hidden queues that count nowhere */
-    bool hooks_look;     /* there may be some */
-    bool hooks_owed;     /* of a death made here: worth waiting for */
-    bool hooks_coming;   /* of one that is not settled yet */
-    bool hooked;         /* the last exchange asked for them */
-    int64_t hooks_open;  /* of jobs_out and held */
-    int64_t hooks_at_ms; /* when one that was put back is to be looked for; 0 = none */
-    int64_t keys;        /* held jobs that begin as soon as the store has freed their unique keys */
+    bool hooks_look;        /* there may be some */
+    bool hooks_owed;        /* of a death made here: worth waiting for */
+    bool hooks_coming;      /* of one that is not settled yet */
+    bool hooked;            /* the last exchange asked for them */
+    int64_t hooks_open;     /* of jobs_out and held */
+    int64_t hooks_at_ms;    /* when one that was put back is to be looked for; 0 = none */
+    int64_t pending_starts; /* jobs that start as soon as their write-ahead is stored */
     /* when the store is to hear what running jobs say of themselves, and what happened minute by
      * minute; 0 = there is nothing */
     int64_t said_at_ms, book_at_ms;

@@ -150,18 +150,11 @@ static size_t add_said(jobq__desk *desk, size_t n)
 
 size_t jobq__told_settlements(jobq__desk *desk, size_t n)
 {
-    if (desk->keys_wanted > 0)
+    if (desk->pending_starts > 0)
         n = add_keys(desk, n);
     if (desk->said_count > 0 && desk->now_ms - desk->said_ms >= SAY_MS)
         n = add_said(desk, n);
     return n;
-}
-
-void jobq__told_unwant_keys(jobq__desk *desk)
-{
-    for (jobq__ticket *ticket = desk->held.first; ticket; ticket = ticket->next)
-        ticket->key_wanted = false;
-    desk->keys_wanted = 0;
 }
 
 bool jobq__told_is_one(const jobq_settlement *settlement)
@@ -194,12 +187,12 @@ void jobq__told_answered(jobq__desk *desk, jobq__ticket *ticket, const jobq_sett
 /* Without success it stays held, or is gone with its lease. */
 bool jobq__told_free_key(jobq__desk *desk, jobq__ticket *ticket)
 {
-    if (!(ticket->handout->delicate & JOBQ__DELICATE_KEY) || ticket->key_freed)
+    if (!(ticket->handout->write_ahead & JOBQ__WRITE_AHEAD_KEY) || ticket->key_freed)
         return true;
     ticket->key_wanted = true;
-    desk->keys_wanted = 1;
+    desk->pending_starts = 1;
     jobq__desk_exchange(desk, 0, 0);
-    jobq__told_unwant_keys(desk);
+    jobq__write_ahead_clear_requests(desk);
     return ticket->phase == JOBQ__TICKET_HELD && ticket->key_freed;
 }
 
@@ -232,7 +225,7 @@ void jobq__told_situation(jobq__desk *desk)
     jobq__situation *s = &desk->s;
     const int64_t next_ms = desk->said_ms + SAY_MS;
 
-    s->keys = (int64_t)desk->keys_wanted;
+    s->pending_starts = (int64_t)desk->pending_starts;
     s->said_at_ms = desk->said_count == 0 ? 0 : next_ms > 0 ? next_ms : 1;
     s->book_at_ms = jobq__tally_at(desk->tally, desk->now_ms);
 }

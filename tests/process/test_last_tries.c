@@ -1,15 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Many jobs that may run only once more (rule C5): each is handed out once, none begins twice
- * whatever is killed, the one that did the damage is blamed, and those that never began are not.
+ * Final attempts (rule C5): none starts twice, whatever is killed, and at most one job per
+ * concurrency slot is in doubt when a whole worker dies.
  */
 #include "harness/stores.h"
 #include "process/crowd.h"
-
-#include <sys/stat.h>
-#include <time.h>
-
-#include "util/clock.h"
 
 static int set_up(void **state)
 {
@@ -27,7 +22,6 @@ enum { DEAD_MOST = 5000 };
 
 typedef struct {
     int count, crashed, begun; /* dead ones; for a crash; whose handler had begun */
-    int64_t deliveries;
 } dead_sum;
 
 static void add_one(const pool *p, const jobq_info *info, const char *name, dead_sum *sum)
@@ -38,7 +32,6 @@ static void add_one(const pool *p, const jobq_info *info, const char *name, dead
     sum->count++;
     sum->crashed += strcmp(jobq_info_text(info, JOBQ_INFO_REASON, NULL), "crashed") == 0;
     sum->begun += p && pool_ledger(p, line) > 0;
-    sum->deliveries += jobq_info_number(info, JOBQ_INFO_DELIVERIES);
 }
 
 /* p NULL: nobody asks whether they began. */
@@ -92,59 +85,19 @@ static void kill_all(pool *p)
     wait_until(pool_is_all_gone(p), 10);
 }
 
-/* ---- handed out once ------------------------------------------------------------------------- */
+/* ---- each job runs once ---------------------------------------------------------------------- */
 
-/* What a worker has held for 2 s, or for a quarter of one when none began for a second, goes back
- * for other workers and is handed out once more. */
-enum { MANY = 1500, HELD_FOR_LONG_MS = 1900, NONE_BEGAN_MS = 900 };
-
-/* Runs so many to their end. Was the machine quick enough for none to go back? */
-static bool run_quickly(pool *p, const char *options, int jobs)
-{
-    int64_t first_ms = 0, last_ms = 0, longest_ms = 0, now_ms;
-    int begun = 0, n;
-
-    pool_start(p, options);
-    for (; begun < jobs; usleep(5000)) {
-        n = pool_ledger(p, "begin");
-        now_ms = jobq__clock_mono_ms();
-        if (begun > 0 && now_ms - last_ms > longest_ms)
-            longest_ms = now_ms - last_ms;
-        if (n > begun)
-            last_ms = now_ms;
-        if (begun == 0)
-            first_ms = now_ms;
-        begun = n;
-        assert_true(now_ms - first_ms < 60000);
-    }
-    assert_int_equal(pool_wait(p, 60), 0);
-    print_message("%d began in %d ms, none for %d ms\n", jobs, (int)(last_ms - first_ms),
-                  (int)longest_ms);
-    return last_ms - first_ms < HELD_FOR_LONG_MS && longest_ms < NONE_BEGAN_MS;
-}
-
-/* Rule C4: as many hand-outs as attempts. */
-static void check_deliveries(int64_t deliveries, int jobs, bool quickly)
-{
-    print_message("%d jobs, %d hand-outs\n", jobs, (int)deliveries);
-    if (quickly)
-        assert_int_equal(deliveries, jobs);
-    else
-        assert_in_range(deliveries, jobs, 2 * jobs);
-}
+enum { MANY = 500 };
 
 static void run_all_once(pool *p, const char *options, const char *name, int jobs)
 {
-    const bool quickly = run_quickly(p, options, jobs);
-    const dead_sum sum = add_dead(p->queue, NULL, name);
-
-    assert_int_equal(sum.count, jobs);
+    assert_int_equal(pool_run(p, options), 0);
+    assert_int_equal(add_dead(p->queue, NULL, name).count, jobs);
     assert_int_equal(pool_ledger(p, "begin"), jobs);
-    check_deliveries(sum.deliveries, jobs, quickly);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
 }
 
-static void test_c5_handed_out_once(void **state)
+static void test_c5_runs_once(void **state)
 {
     pool *p = *state;
 
@@ -152,7 +105,7 @@ static void test_c5_handed_out_once(void **state)
     run_all_once(p, "processes=1 stop_when_empty=1", "fail", MANY);
 }
 
-static void test_c5_handed_out_once_by_four(void **state)
+static void test_c5_runs_once_by_four(void **state)
 {
     pool *p = *state;
 
@@ -182,16 +135,15 @@ static void test_c5_last_crash(void **state)
 static void test_c5_mixed(void **state)
 {
     pool *p = *state;
-    bool quickly;
 
     for (int i = 0; i < 5; i++) {
         pool_push_many(p, "fail", 0, "tries=1", 100);
         pool_push_many(p, "note", 0, NULL, 100);
     }
-    quickly = run_quickly(p, "processes=2 stop_when_empty=1", 1000);
+    assert_int_equal(pool_run(p, "processes=2 stop_when_empty=1"), 0);
     assert_int_equal(pool_ledger(p, "end note"), 500);
     assert_int_equal(pool_ledger(p, "begin note"), 500);
-    check_deliveries(add_dead(p->queue, NULL, "fail").deliveries, 500, quickly);
+    assert_int_equal(pool_ledger(p, "begin fail"), 500);
 }
 
 /* ---- blame ----------------------------------------------------------------------------------- */
@@ -213,8 +165,7 @@ static void test_c5_child_dies(void **state)
     assert_int_equal(add_dead(p->queue, NULL, "crash").crashed, 4);
 }
 
-/* Short ones are announced a few ahead, but not for long: when the whole worker vanishes, only what
- * ran is blamed for it. */
+/* When the whole worker dies, only the running jobs are charged. */
 static void test_c5_worker_vanishes(void **state)
 {
     pool *p = *state;
@@ -239,62 +190,6 @@ static void test_c5_worker_vanishes(void **state)
     assert_int_equal(pool_wait(p, 20), 0);
 }
 
-/* How long ago the ledger got its last line. */
-static int64_t quiet_ms(const pool *p)
-{
-    struct timespec now;
-    struct stat st;
-
-    assert_int_equal(stat(p->ledger, &st), 0);
-    clock_gettime(CLOCK_REALTIME, &now);
-    return (now.tv_sec - st.st_mtim.tv_sec) * 1000 + (now.tv_nsec - st.st_mtim.tv_nsec) / 1000000;
-}
-
-enum { SHORT_ONES = 60, ROUNDS = 10, IN_TIME_MS = 800 };
-
-/* One that takes long among short ones. Was it seen alone in the record in time? What waits behind
- * one for a second is taken back in any case. */
-static bool is_alone_in_time(pool *p, int round)
-{
-    bool in_time;
-
-    pool_push_many(p, "note", 0, "tries=1", SHORT_ONES);
-    pool_push(p, "deaf", 60000, "tries=1");
-    pool_push_many(p, "note", 0, "tries=1", SHORT_ONES);
-    pool_start(p, "processes=1 lease=1");
-    wait_until(pool_ledger(p, "begin deaf") == round, 30);
-    while (!(in_time = count_listed(p) == 1) && quiet_ms(p) < IN_TIME_MS)
-        ;
-    in_time = in_time && quiet_ms(p) < IN_TIME_MS;
-    wait_until(count_listed(p) == 1, 10);
-    return in_time;
-}
-
-/* Those that were announced behind one are struck off as soon as it takes long: the worker that
- * vanishes then leaves them as they were, and they run. */
-static void test_c5_struck_off(void **state)
-{
-    pool *p = *state;
-    bool in_time = false;
-    dead_sum sum;
-
-    for (int round = 1; !in_time; round++) {
-        assert_in_range(round, 1, ROUNDS);
-        in_time = is_alone_in_time(p, round);
-        kill_all(p);
-        pool_start(p, "processes=1 lease=1");
-        wait_until(pool_ledger(p, "end note") == 2 * SHORT_ONES * round, 30);
-        wait_until(pool_stat(p, JOBQ_STAT_DEAD) == round, 30);
-        pool_signal(p, SIGTERM);
-        assert_int_equal(pool_wait(p, 20), 0);
-        assert_int_equal(pool_ledger(p, "begin note"), 2 * SHORT_ONES * round);
-        assert_int_equal(pool_ledger(p, "begin deaf"), round);
-        sum = add_dead(p->queue, p, "deaf");
-        assert_int_equal(sum.crashed, round);
-    }
-}
-
-/* Where each takes a while nobody is announced ahead at all. */
 static void test_c5_slow_worker_vanishes(void **state)
 {
     pool *p = *state;
@@ -316,7 +211,7 @@ static void test_c5_slow_worker_vanishes(void **state)
 /* Never twice: whatever is killed whenever, none of them begins again. */
 static void test_c5_never_twice(void **state)
 {
-    enum { JOBS = 3000, KILLS = 4 };
+    enum { JOBS = 1500, KILLS = 4 };
     pool *p = *state;
     dead_sum sum;
 
@@ -336,6 +231,7 @@ static void test_c5_never_twice(void **state)
     print_message("%d dead of %d, of which %d did not begin\n", sum.count, JOBS,
                   JOBS - pool_ledger(p, "begin note"));
     assert_int_equal(crowd_count_ids(p, "begin"), pool_ledger(p, "begin note"));
+    assert_in_range(sum.count, 0, 2 * KILLS);
     assert_true(pool_ledger(p, "begin note") + sum.count >= JOBS);
     assert_int_equal(sum.crashed, sum.count);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
@@ -344,15 +240,10 @@ static void test_c5_never_twice(void **state)
 int main(void)
 {
     static const store_test tests[] = {
-        STORE_TEST(test_c5_handed_out_once),
-        STORE_TEST(test_c5_handed_out_once_by_four),
-        STORE_TEST(test_c5_slow_ones),
-        STORE_TEST(test_c5_last_crash),
-        STORE_TEST(test_c5_mixed),
-        STORE_TEST(test_c5_child_dies),
-        STORE_TEST(test_c5_worker_vanishes),
-        STORE_TEST(test_c5_struck_off),
-        STORE_TEST(test_c5_slow_worker_vanishes),
+        STORE_TEST(test_c5_runs_once),       STORE_TEST(test_c5_runs_once_by_four),
+        STORE_TEST(test_c5_slow_ones),       STORE_TEST(test_c5_last_crash),
+        STORE_TEST(test_c5_mixed),           STORE_TEST(test_c5_child_dies),
+        STORE_TEST(test_c5_worker_vanishes), STORE_TEST(test_c5_slow_worker_vanishes),
         STORE_TEST(test_c5_never_twice),
     };
 

@@ -733,17 +733,17 @@ static void judges_before_the_start(void **state)
     }
 }
 
-static void knows_delicate_jobs(void **state)
+static void records_start_of_final_attempts(void **state)
 {
     jobq__policy p = policy_of(&(limits)DEFAULTS);
 
     (void)state;
-    assert_false(jobq__retry_is_delicate(&p, &(jobq_counters){.failures = 1}));
-    assert_true(jobq__retry_is_delicate(&p, &(jobq_counters){.failures = 1, .crashes = 1}));
-    assert_true(jobq__retry_is_delicate(&p, &(jobq_counters){.losses = 1}));
+    assert_false(jobq__retry_must_record_start(&p, &(jobq_counters){.failures = 1}));
+    assert_true(jobq__retry_must_record_start(&p, &(jobq_counters){.failures = 1, .crashes = 1}));
+    assert_true(jobq__retry_must_record_start(&p, &(jobq_counters){.losses = 1}));
     p.tries = 0;
-    assert_false(jobq__retry_is_delicate(&p, &(jobq_counters){.failures = 100}));
-    assert_true(jobq__retry_is_delicate(&p, &(jobq_counters){.crashes = 2}));
+    assert_false(jobq__retry_must_record_start(&p, &(jobq_counters){.failures = 100}));
+    assert_true(jobq__retry_must_record_start(&p, &(jobq_counters){.crashes = 2}));
 }
 
 /* ---- what is in force ------------------------------------------------------------------------ */
@@ -940,7 +940,7 @@ int main(void)
         cmocka_unit_test(adds_jitter_upward),
         cmocka_unit_test(doubles_up_to_the_cap),
         cmocka_unit_test(judges_before_the_start),
-        cmocka_unit_test(knows_delicate_jobs),
+        cmocka_unit_test(records_start_of_final_attempts),
         cmocka_unit_test(push_wins_over_handler_over_worker),
         cmocka_unit_test(buries_cancelled_jobs),
         cmocka_unit_test(keeps_what_has_ended),

@@ -577,7 +577,7 @@ static void test_b6_key_in_an_outage(void **state)
         pass_backoff(f);
     }
     assert_true(jobq__told_free_key(f->desk, ticket));
-    assert_int_equal(f->desk->keys_wanted, 0);
+    assert_int_equal(f->desk->pending_starts, 0);
     assert_true(jobq__told_free_key(f->desk, ticket)); /* asks no more */
     assert_int_equal(scripted_count(SCRIPTED_EXCHANGE), 4);
     finish_held(f, 1);

@@ -38,26 +38,24 @@ typedef struct {
 CHANGE(nothing, (void)s)
 CHANGE(woken, s->woken = true)
 CHANGE(more_there, s->store_empty = false)
-CHANGE(no_prefetch, s->store_empty = false; s->room = 200)
-CHANGE(prefetch, s->store_empty = false; s->room = 200; s->prefetch = true; s->held = 50)
+CHANGE(prefetch, s->store_empty = false; s->room = 200; s->held = 50)
 CHANGE(full, s->store_empty = false; s->room = 0; s->idle_children = 0; s->jobs_out = 2)
-CHANGE(room_behind, s->room = 5; s->idle_children = 0; s->jobs_out = 2; s->prefetch = true)
+CHANGE(room_behind, s->room = 5; s->idle_children = 0; s->jobs_out = 2)
 CHANGE(results, s->unsettled = 3; s->jobs_out = 1)
-CHANGE(lingering, s->unsettled = 3; s->jobs_out = 90; s->room = 0; s->linger_until_ms = NOW + 4)
 CHANGE(lease_due, s->renew_at_ms = NOW)
 CHANGE(due_soon, s->maintain_at_ms = NOW + 120)
 CHANGE(due_now, s->maintain_at_ms = NOW - 1)
 CHANGE(resting, s->store_empty = false; s->rest_until_ms = NOW + 70)
 
-CHANGE(once_fresh, s->once = true; s->store_empty = false; s->prefetch = true)
+CHANGE(once_fresh, s->once = true; s->store_empty = false)
 CHANGE(once_running, s->once = true; s->store_empty = false; s->jobs_out = 1; s->idle_children = 1;
        s->room = 1)
 CHANGE(once_ran, s->once = true; s->jobs_run = 1)
 CHANGE(once_none, s->once = true)
 CHANGE(max_near, s->max_jobs = 10; s->jobs_run = 7; s->jobs_out = 2; s->store_empty = false;
-       s->prefetch = true; s->room = 100)
+       s->room = 100)
 CHANGE(max_held, s->max_jobs = 10; s->jobs_run = 7; s->jobs_out = 2; s->held = 1;
-       s->store_empty = false; s->prefetch = true; s->room = 100)
+       s->store_empty = false; s->room = 100)
 CHANGE(max_reached, s->max_jobs = 10; s->jobs_run = 10)
 CHANGE(time_up, s->max_time_ms = 9000)
 CHANGE(time_near, s->max_time_ms = 9040)
@@ -157,8 +155,9 @@ CHANGE(vetoed, s->vetoed = true; s->room = s->idle_children = 0; s->store_empty 
 CHANGE(vetoed_empty, s->vetoed = s->stop_when_empty = true; s->room = s->idle_children = 0;
        s->store_empty = false)
 
-CHANGE(keys, s->keys = 1; s->held = 1; s->room = s->idle_children = 1)
-CHANGE(keys_away, s->keys = 1; s->held = 1; s->reserve_failures = 1; s->retry_at_ms = NOW + 30)
+CHANGE(keys, s->pending_starts = 1; s->held = 1; s->room = s->idle_children = 1)
+CHANGE(keys_away, s->pending_starts = 1; s->held = 1; s->reserve_failures = 1;
+       s->retry_at_ms = NOW + 30)
 CHANGE(said, s->said_at_ms = NOW - 5; s->jobs_out = 2; s->room = s->idle_children = 0)
 CHANGE(said_soon, s->said_at_ms = NOW + 20; s->jobs_out = 2; s->room = s->idle_children = 0)
 CHANGE(look_soon, s->look_at_ms = NOW + 7; s->jobs_out = 2; s->room = s->idle_children = 0)
@@ -207,14 +206,12 @@ static const step_case cases[] = {
     {"an idle worker waits on the store (rule C9)", nothing, {.wait_store = true, .wait_ms = 8000}},
     {"the store says look", woken, {.exchange = true, .want = 2}},
     {"there was more last time", more_there, {.exchange = true, .want = 2}},
-    {"without prefetch one per idle child", no_prefetch, {.exchange = true, .want = 2}},
     {"with prefetch what there is room for", prefetch, {.exchange = true, .want = 150}},
     {"no room: the doorbell alone", full, {.wait_ms = 50}},
     {"nobody idle: no wait on the store", room_behind, {.wait_ms = 50}},
     {"results are settled and the next reserved in one exchange",
      results,
      {.exchange = true, .want = 2}},
-    {"few results beside much work wait a little", lingering, {.wait_ms = 4}},
     {"the lease is renewed in time (rule C2)", lease_due, {.renew = true, .wait_store = true}},
     {"waits until a delayed job is due", due_soon, {.wait_store = true, .wait_ms = 120}},
     {"maintenance when due", due_now, {.maintain = true, .wait_store = true}},

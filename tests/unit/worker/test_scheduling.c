@@ -1,0 +1,489 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Prefetch bounds (rule C13) and write-ahead starts (rules C5, B6). The tests play the children
+ * through real slots, use the memory store, and control the clock.
+ */
+#include "harness/harness.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include <jobqueue/jobqueue.h>
+
+#include "harness/scripted.h"
+#include "util/alloc.h"
+#include "util/clock.h"
+#include "worker/desk.h"
+
+enum { LEASE_MS = 30000, CHILDREN = 2, BIG = 200 * 1024 };
+
+typedef struct {
+    jobq_queue *queue;
+    jobq_worker *worker;
+    jobq__desk *desk;
+} fixture;
+
+static fixture the_fixture;
+
+static void add_handler(fixture *f, const char *name, const char *option, const char *value)
+{
+    jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_HANDLER, JOBQ_STYLE_SNAKE);
+
+    assert_ok(jobq_conf_set(conf, option, value, strlen(value)));
+    assert_ok(jobq_worker_handle(f->worker, name, strlen(name), 1, conf));
+    jobq_conf_free(conf);
+}
+
+/* As the dispatcher's: all children are there and idle. */
+static void make_seats(fixture *f)
+{
+    jobq__desk *desk = f->desk;
+
+    desk->seat_count = f->worker->shared.words->slot_count;
+    desk->seats = jobq__zalloc(desk->seat_count * sizeof(*desk->seats));
+    for (size_t i = 0; i < desk->seat_count; i++)
+        desk->seats[i].slot = jobq__slot_at(&f->worker->shared, (uint32_t)i);
+    for (size_t i = 0; i < CHILDREN; i++)
+        atomic_store(&desk->seats[i].slot->state, JOBQ__SLOT_LIVE);
+}
+
+/* several: of the name "wide" so many may run in a child at once. */
+static void open_desk(fixture *f, const char *several)
+{
+    const char *queues[] = {"default"};
+
+    memset(f, 0, sizeof(*f));
+    jobq__clock_hold(true);
+    assert_ok(jobq_queue_new("memory:", NULL, &f->queue));
+    scripted_make(f->queue);
+    assert_ok(jobq_worker_new(f->queue, NULL, &f->worker));
+    add_handler(f, "last", "tries", "1");
+    add_handler(f, "plain", "tries", "5");
+    add_handler(f, "wide", "async_concurrency", several);
+    assert_ok(jobq__worker_prepare(f->worker, queues, 1, NULL));
+    f->worker->run_conf->s.processes = CHILDREN; /* processes may not share this store */
+    assert_ok(jobq__shared_new(&f->worker->shared, CHILDREN, jobq__worker_seats(f->worker),
+                               (size_t)1 << 20, 0));
+    strcpy(f->worker->shared.words->worker_id, jobq_worker_id(f->worker));
+    assert_ok(jobq__desk_new(f->worker, f->worker->shared.handouts, f->worker->shared.handout_count,
+                             &f->desk));
+    make_seats(f);
+    assert_ok(jobq__desk_renew(f->desk, LEASE_MS, NULL, 0));
+}
+
+static int set_up(void **state)
+{
+    open_desk(&the_fixture, "1");
+    *state = &the_fixture;
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    fixture *f = *state;
+
+    jobq__desk_free(f->desk);
+    jobq_worker_free(f->worker);
+    jobq_queue_free(f->queue);
+    jobq__clock_hold(false);
+    return 0;
+}
+
+/* ---- steps ----------------------------------------------------------------------------------- */
+
+static void push(fixture *f, const char *name, int n, size_t bytes, const char *unique)
+{
+    for (int i = 0; i < n; i++) {
+        jobq_message *m = jobq_message_new();
+        char *body = malloc(bytes + 2);
+
+        memset(body, 'x', bytes + 2);
+        body[0] = body[bytes + 1] = '"';
+        assert_ok(jobq_message_set_name(m, name, strlen(name)));
+        assert_ok(jobq_message_set_body(m, JOBQ_FORMAT_JSON, body, bytes + 2));
+        if (unique) {
+            assert_ok(jobq_conf_set(jobq_message_options(m), "unique", unique, strlen(unique)));
+            assert_ok(jobq_conf_set(jobq_message_options(m), "unique_scope", "until_started", 13));
+        }
+        assert_ok(jobq_queue_push(f->queue, m));
+        jobq_message_free(m);
+        free(body);
+    }
+}
+
+static void take(fixture *f, int n)
+{
+    const size_t before = f->desk->held.count;
+
+    assert_ok(jobq__desk_exchange(f->desk, n, n));
+    assert_int_equal(f->desk->held.count, before + (size_t)n);
+}
+
+/* The assignment step of the dispatcher's loop. */
+static void assign(fixture *f)
+{
+    jobq__desk *desk = f->desk;
+
+    desk->now_ms = jobq__clock_mono_ms();
+    jobq__room_look(desk);
+    jobq__write_ahead_clear_requests(desk);
+    jobq__give(desk);
+    jobq__room_look(desk);
+    if (desk->lists_unstarted_job)
+        assert_ok(jobq__desk_renew(desk, LEASE_MS, NULL, 0));
+}
+
+static void record_short_jobs(fixture *f, int count)
+{
+    while (count-- > 0)
+        jobq__prefetch_record_job(&f->desk->prefetch, jobq__clock_mono_ms(), 0);
+}
+
+static void pass(int64_t ms)
+{
+    jobq__clock_shift(ms, ms);
+}
+
+static size_t out_of(const fixture *f, int child)
+{
+    return f->desk->seats[child].out.count;
+}
+
+/* That child begins what lies first in its ring. */
+static jobq__ticket *begin(fixture *f, int child)
+{
+    jobq__seat *seat = &f->desk->seats[child];
+    jobq__ticket *ticket = seat->out.first;
+
+    assert_non_null(ticket);
+    assert_true(jobq__slot_begin(seat->slot, ticket->handout->number));
+    atomic_store(&seat->slot->used, 1);
+    atomic_store(&seat->slot->run.since_ms, jobq__clock_mono_ms());
+    atomic_store(&seat->slot->run.number, ticket->handout->number);
+    return ticket;
+}
+
+/* ... and is through with it; the store has not heard of it. */
+static void end(fixture *f, jobq__ticket *ticket)
+{
+    jobq__slot *slot = f->desk->seats[ticket->handout->slot].slot;
+
+    atomic_store(&slot->run.number, 0);
+    jobq__slot_end(slot, ticket->handout->number);
+    jobq__handout_ran(f->desk, ticket);
+    jobq__handout_end(f->desk, ticket, JOBQ_ENDED_DONE);
+}
+
+static void settle(fixture *f)
+{
+    assert_ok(jobq__desk_exchange(f->desk, 0, 0));
+}
+
+/* ---- what became of them --------------------------------------------------------------------- */
+
+typedef struct {
+    int blamed, others;
+} fates;
+
+/* The host is gone, its lease runs out, another worker gets what it had. */
+static fates vanish(fixture *f)
+{
+    jobq_maintenance m = {.limit = 1000, .take_back = true, .loss_cap = 10};
+    jobq_renewal r = {.worker = jobq__slice_text("next"), .lease_ms = LEASE_MS};
+    jobq_exchange x = {.worker = jobq__slice_text("next"),
+                       .lease_ms = LEASE_MS,
+                       .queues = f->desk->queues,
+                       .queue_count = 1,
+                       .want = 1000,
+                       .want_taken_back = 1000};
+    jobq__lost_entry lost = {0};
+    jobq_batch got = {0};
+    fates sum = {0};
+
+    pass(2 * LEASE_MS);
+    jobq__lost_entry_make(&lost, jobq__clock_wall_ms());
+    m.lost_head = jobq__slice(lost.head, sizeof(lost.head));
+    m.lost_tail = jobq__slice(lost.tail, lost.tail_n);
+    assert_ok(jobq__store_maintain(f->queue->store, &m));
+    assert_ok(jobq__store_renew(f->queue->store, &r));
+    x.out = &got;
+    assert_ok(jobq__store_exchange(f->queue->store, &x));
+    for (const jobq_record *record = got.first; record; record = record->next)
+        ++*(record->counters.crashes > 0 ? &sum.blamed : &sum.others);
+    jobq__batch_free(&got);
+    return sum;
+}
+
+static void check_fates(fixture *f, int blamed, int others)
+{
+    const fates sum = vanish(f);
+
+    assert_int_equal(sum.blamed, blamed);
+    assert_int_equal(sum.others, others);
+}
+
+/* ---- write-ahead starts ---------------------------------------------------------------------- */
+
+static void start_final_attempts(fixture *f, int count)
+{
+    record_short_jobs(f, 100);
+    push(f, "last", count, 0, NULL);
+    take(f, count);
+    assign(f);
+    assert_int_equal(f->desk->out, 0);
+    settle(f);
+    assign(f);
+}
+
+static void test_c5_lists_one_job_per_slot(void **state)
+{
+    fixture *f = *state;
+
+    start_final_attempts(f, 20);
+    assert_int_equal(f->desk->out, CHILDREN);
+    check_fates(f, CHILDREN, 18);
+}
+
+static void test_c5_one_exchange_settles_and_starts(void **state)
+{
+    fixture *f = *state;
+    int exchanges, renewals;
+
+    start_final_attempts(f, 20);
+    exchanges = scripted_count(SCRIPTED_EXCHANGE);
+    renewals = scripted_count(SCRIPTED_RENEW);
+    end(f, begin(f, 0));
+    end(f, begin(f, 1));
+    assign(f);
+    settle(f);
+    assign(f);
+    assert_int_equal(f->desk->out, CHILDREN);
+    assert_int_equal(scripted_count(SCRIPTED_EXCHANGE), exchanges + 1);
+    assert_int_equal(scripted_count(SCRIPTED_RENEW), renewals);
+    check_fates(f, CHILDREN, 16);
+}
+
+static void test_c5_finished_job_stays_listed_until_settled(void **state)
+{
+    fixture *f = *state;
+
+    start_final_attempts(f, 20);
+    end(f, begin(f, 0));
+    assign(f);
+    assert_ok(jobq__desk_renew(f->desk, LEASE_MS, NULL, 0));
+    check_fates(f, CHILDREN, 18);
+}
+
+static void test_c5_revoked_job_is_unlisted(void **state)
+{
+    fixture *f = *state;
+
+    start_final_attempts(f, 2);
+    begin(f, 0);
+    atomic_store(&f->desk->seats[1].slot->vetoed, 1);
+    assign(f);
+    check_fates(f, 1, 1);
+}
+
+static void test_c5_no_start_after_a_lost_reply(void **state)
+{
+    fixture *f = *state;
+
+    push(f, "last", 2, 0, NULL);
+    take(f, 2);
+    assign(f);
+    scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
+    assert_int_equal(jobq__desk_exchange(f->desk, 0, 0), JOBQ_EUNKNOWN);
+    assign(f);
+    assert_int_equal(f->desk->out, 0);
+    check_fates(f, 0, 2);
+}
+
+static void test_c5_no_start_after_a_rescue(void **state)
+{
+    fixture *f = *state;
+
+    push(f, "last", 2, 0, NULL);
+    take(f, 2);
+    assign(f);
+    check_fates(f, 0, 2);
+    settle(f);
+    assert_int_equal(f->desk->held.count, 0);
+    assert_int_equal(f->desk->out, 0);
+}
+
+static void test_c5_record_starts_covers_every_attempt(void **state)
+{
+    fixture *f = *state;
+
+    f->worker->run_conf->s.record_starts = true;
+    push(f, "plain", 5, 0, NULL);
+    take(f, 5);
+    assign(f);
+    settle(f);
+    check_fates(f, CHILDREN, 3);
+}
+
+static void test_c5_lists_one_job_per_async_slot(void **state)
+{
+    fixture *f = *state;
+
+    tear_down(state);
+    open_desk(f, "4");
+    f->worker->run_conf->s.record_starts = true;
+    record_short_jobs(f, 100);
+    push(f, "wide", 20, 0, NULL);
+    take(f, 20);
+    assign(f);
+    settle(f);
+    assign(f);
+    assert_int_equal(f->desk->out, 8);
+    check_fates(f, 8, 12);
+}
+
+static void test_b6_key_is_freed_only_for_a_free_slot(void **state)
+{
+    fixture *f = *state;
+
+    record_short_jobs(f, 100);
+    push(f, "plain", 2, 0, NULL);
+    push(f, "plain", 1, 0, "k");
+    take(f, 3);
+    assign(f);
+    assert_int_equal(f->desk->pending_starts, 0);
+    end(f, begin(f, 0));
+    assign(f);
+    assert_int_equal(f->desk->pending_starts, 1);
+    assert_int_equal(out_of(f, 0), 0);
+    settle(f);
+    assign(f);
+    assert_int_equal(out_of(f, 0), 1);
+    check_fates(f, 0, 2);
+}
+
+/* ---- order ----------------------------------------------------------------------------------- */
+
+static void test_c1_nothing_overtakes_a_final_attempt(void **state)
+{
+    fixture *f = *state;
+
+    record_short_jobs(f, 100);
+    push(f, "plain", 2, 0, NULL);
+    push(f, "last", 1, 0, NULL);
+    push(f, "plain", 5, 0, NULL);
+    take(f, 8);
+    assign(f);
+    assert_int_equal(f->desk->out, 2);
+    end(f, begin(f, 0));
+    assign(f);
+    settle(f);
+    assign(f);
+    assert_string_equal(begin(f, 0)->handout->name, "last");
+}
+
+static void test_g1_one_child_drains_for_an_exclusive_job(void **state)
+{
+    fixture *f = *state;
+
+    tear_down(state);
+    open_desk(f, "4");
+    push(f, "wide", 2, 0, NULL);
+    push(f, "plain", 1, 0, NULL);
+    push(f, "wide", 3, 0, NULL);
+    take(f, 6);
+    assign(f);
+    assert_int_equal(out_of(f, 0), 1);
+    assert_int_equal(out_of(f, 1), 4);
+    end(f, begin(f, 0));
+    assign(f);
+    assert_string_equal(begin(f, 0)->handout->name, "plain");
+}
+
+/* ---- prefetch -------------------------------------------------------------------------------- */
+
+static void test_c13_allowance_follows_recent_jobs(void **state)
+{
+    fixture *f = *state;
+
+    jobq__prefetch_record_job(&f->desk->prefetch, jobq__clock_mono_ms(), 200);
+    assign(f);
+    assert_int_equal(f->desk->s.room, CHILDREN);
+    record_short_jobs(f, 20);
+    assign(f);
+    assert_int_equal(f->desk->s.room, CHILDREN + 20);
+    pass(100);
+    assign(f);
+    assert_int_equal(f->desk->s.room, CHILDREN);
+}
+
+static void test_c13_timeout_returns_all_unstarted_jobs(void **state)
+{
+    fixture *f = *state;
+
+    record_short_jobs(f, 20);
+    push(f, "plain", 30, 0, NULL);
+    take(f, 20);
+    assign(f);
+    begin(f, 0);
+    begin(f, 1);
+    pass(119);
+    take(f, 10);
+    assign(f);
+    assert_int_equal(f->desk->ended.count, 0);
+    pass(1);
+    assign(f);
+    assert_int_equal(f->desk->ended.count, 28);
+    assert_int_equal(f->desk->s.room, 0);
+}
+
+static void test_c13_large_payloads_stop_prefetching(void **state)
+{
+    fixture *f = *state;
+
+    record_short_jobs(f, 400);
+    push(f, "plain", 60, BIG, NULL);
+    for (assign(f); f->desk->s.room > (int64_t)f->desk->held.count; assign(f)) {
+        assert_ok(jobq__desk_exchange(f->desk, f->desk->s.room, 0));
+        assert_in_range(f->desk->held.count * BIG, 1, 2 * JOBQ__PREFETCH_BYTES + BIG);
+    }
+}
+
+static void test_c13_long_job_releases_its_fetch_batch(void **state)
+{
+    fixture *f = *state;
+    const jobq__ticket *ticket;
+
+    push(f, "plain", 10, BIG, NULL);
+    take(f, 10);
+    assign(f);
+    ticket = begin(f, 0);
+    pass(1000);
+    assign(f);
+    assert_int_equal(ticket->parcel->batch.count, 1);
+    assert_int_equal(ticket->record->body.n, BIG + 2);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_c5_lists_one_job_per_slot),
+        TEST(test_c5_one_exchange_settles_and_starts),
+        TEST(test_c5_finished_job_stays_listed_until_settled),
+        TEST(test_c5_revoked_job_is_unlisted),
+        TEST(test_c5_no_start_after_a_lost_reply),
+        TEST(test_c5_no_start_after_a_rescue),
+        TEST(test_c5_record_starts_covers_every_attempt),
+        TEST(test_c5_lists_one_job_per_async_slot),
+        TEST(test_b6_key_is_freed_only_for_a_free_slot),
+        TEST(test_c1_nothing_overtakes_a_final_attempt),
+        TEST(test_g1_one_child_drains_for_an_exclusive_job),
+        TEST(test_c13_allowance_follows_recent_jobs),
+        TEST(test_c13_timeout_returns_all_unstarted_jobs),
+        TEST(test_c13_large_payloads_stop_prefetching),
+        TEST(test_c13_long_job_releases_its_fetch_batch),
+    };
+
+    return cmocka_run_group_tests_name("worker/scheduling", tests, NULL, NULL);
+}
