@@ -250,6 +250,17 @@ static int check_end(const jobq_job *job, jobq_ending ending, int64_t delay_ms)
     return 0;
 }
 
+int jobq_job_record_outcome(jobq_job *job, jobq_ending ending, int64_t delay_ms)
+{
+    int rc;
+
+    jobq__error_clear();
+    rc = check_end(job, ending, delay_ms);
+    if (rc == 0 && job->ops->record_outcome)
+        job->ops->record_outcome(job, ending, delay_ms);
+    return rc;
+}
+
 int jobq_job_settle(jobq_job *job, jobq_ending ending, int64_t delay_ms)
 {
     int rc;

@@ -23,6 +23,7 @@ typedef struct {
 
 typedef struct {
     int (*settle)(jobq_job *job, jobq_ending ending, int64_t delay_ms);
+    void (*record_outcome)(jobq_job *job, jobq_ending ending, int64_t delay_ms); /* may be NULL */
     int (*extend)(jobq_job *job);
     bool (*is_lost)(const jobq_job *job);      /* its lease */
     bool (*is_cancelled)(const jobq_job *job); /* people want it to end */

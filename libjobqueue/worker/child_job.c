@@ -166,6 +166,17 @@ static int settle_job(jobq_job *job, jobq_ending ending, int64_t delay_ms)
     return 0;
 }
 
+static void record_outcome(jobq_job *job, jobq_ending ending, int64_t delay_ms)
+{
+    jobq__run *run = run_of(job);
+
+    if (!is_own_process(job))
+        return;
+    atomic_store(&run->recorded_ending, ending);
+    atomic_store(&run->recorded_delay_ms, delay_ms);
+    atomic_store(&run->recorded, number_of(job));
+}
+
 static bool is_job_lost(const jobq_job *job)
 {
     const jobq_worker *worker = job->giver;
@@ -239,6 +250,7 @@ static int take_interrupt(jobq_job *job)
 
 static const jobq__job_ops job_ops = {
     .settle = settle_job,
+    .record_outcome = record_outcome,
     .extend = extend_job,
     .is_lost = is_job_lost,
     .is_cancelled = is_job_cancelled,

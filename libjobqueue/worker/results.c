@@ -175,6 +175,24 @@ static jobq_ending judge_death(const jobq__slot *slot, uint64_t number, bool sha
     return JOBQ_ENDED_CRASHED;
 }
 
+/* Replaces `ending` by the outcome that the child recorded before it died, if there is one. An
+ * unexpected death is still logged, because the job's own line will not mention it. */
+static jobq_ending apply_recorded_outcome(jobq__desk *desk, jobq__ticket *ticket,
+                                          const jobq__run *run, jobq_ending ending,
+                                          const char *cause)
+{
+    const uint64_t number = ticket->handout->number;
+
+    if (!run || atomic_load(&run->recorded) != number ||
+        atomic_load(&run->recorded_ending) >= JOBQ_ENDINGS)
+        return ending;
+    if (atomic_load(&run->delivered) != number)
+        jobq__observer_error(desk->observer, "a child died after settling job %s: %s",
+                             ticket->handout->id, cause);
+    ticket->delay_ms = atomic_load(&run->recorded_delay_ms);
+    return (jobq_ending)atomic_load(&run->recorded_ending);
+}
+
 static void blame(jobq__desk *desk, jobq__seat *seat, jobq__ticket *ticket, bool shared)
 {
     const jobq__slot *slot = seat->slot;
@@ -190,7 +208,8 @@ static void blame(jobq__desk *desk, jobq__seat *seat, jobq__ticket *ticket, bool
                      (double)ticket->handout->policy.timeout_ms / 1000);
     else
         word_death(slot, text, sizeof(text));
-    if (ending != JOBQ_ENDED_STOPPED)
+    ending = apply_recorded_outcome(desk, ticket, run, ending, text);
+    if (ending != JOBQ_ENDED_STOPPED && ending != JOBQ_ENDED_DONE && ending != JOBQ_ENDED_RELEASED)
         jobq__handout_fault(ticket, text);
     ticket->asked_done = jobq__told_asked_done(desk, ticket);
     ticket->shared = shared && ending == JOBQ_ENDED_CRASHED;

@@ -128,6 +128,10 @@ typedef struct {
     jobq__number soft_stop;
     jobq__long soft_at_ms;
     jobq__number asked_done; /* child: the hand-out that has its done statement */
+    /* jobq_job_record_outcome: the child writes ending and delay, then the job's number */
+    jobq__word recorded_ending;
+    jobq__long recorded_delay_ms;
+    jobq__number recorded;
 } jobq__run;
 
 /* The newest that a running job said of itself (rule N7): child writes, dispatcher reads. The child

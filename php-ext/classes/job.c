@@ -160,6 +160,9 @@ static void decide(php_jobq_job *job, jobq_ending ending, int64_t delay_ms)
         php_jobq_throw_last();
         return;
     }
+    if (job->kind == PHP_JOBQ_HANDLER) {
+        jobq_job_record_outcome(job->job, ending, delay_ms);
+    }
     job->decided = true;
     job->decision = ending;
     job->delay_ms = delay_ms;

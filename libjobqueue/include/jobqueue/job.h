@@ -74,6 +74,13 @@ JOBQ_API void jobq_job_set_error(jobq_job *job, const char *class_name, size_t c
  * backoff says. After jobq_queue_reserve: at once in the store; JOBQ_ELEASE when the token is no
  * longer current. In a worker: handed to the dispatcher, 0. A second call is JOBQ_EINVAL. */
 JOBQ_API int jobq_job_settle(jobq_job *job, jobq_ending ending, int64_t delay_ms);
+
+/* Records the outcome to use if this process dies before it calls jobq_job_settle, which would
+ * otherwise count as a crash. The arguments are those of jobq_job_settle, and a later call replaces
+ * an earlier one. The record is kept in the worker's memory, so it has no effect outside a pool's
+ * child or when the whole worker is killed. Returns 0, or the error that jobq_job_settle gives for
+ * invalid arguments or a settled job. */
+JOBQ_API int jobq_job_record_outcome(jobq_job *job, jobq_ending ending, int64_t delay_ms);
 JOBQ_API int jobq_job_done(jobq_job *job);
 JOBQ_API int jobq_job_retry(jobq_job *job, int64_t delay_ms);
 JOBQ_API int jobq_job_release(jobq_job *job, int64_t delay_ms);

@@ -56,6 +56,8 @@ static PyObject *decide(core_job *self, jobq_ending ending, int64_t delay_ms)
     if (self->kind == CORE_RESERVED) {
         rc = JOBQ_ENOMEM;
         CORE_JOB_CALL(self, true, rc, jobq_job_settle(self->job, ending, delay_ms));
+    } else {
+        jobq_job_record_outcome(self->job, ending, delay_ms);
     }
     if (PyErr_Occurred()) {
         return NULL;

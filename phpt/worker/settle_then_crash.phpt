@@ -1,0 +1,32 @@
+--TEST--
+delete(), release() and fail() stand when the child dies afterwards
+--EXTENSIONS--
+jobqueue
+posix
+--INI--
+error_log=/dev/null
+--FILE--
+<?php
+require __DIR__ . '/../_util/util.inc';
+use JobQueue\{Job, Queue, Worker};
+
+$dsn = store();
+$queue = new Queue($dsn);
+$worker = new Worker($queue, tries: 1);
+$worker->handle('settle', function (Job $job, array $call) {
+    $job->{$call[0]}(...$call[1]);
+    posix_kill(getmypid(), 9);
+});
+$deleted = $queue->push('settle', ['delete', []]);
+$released = $queue->push('settle', ['release', [600]]);
+$failed = $queue->push('settle', ['fail', ['no']]);
+work($worker);
+var_dump($queue->find($deleted), $queue->find($released)->state, $queue->find($failed)->reason);
+?>
+--EXPECTF--
+error: a child died after settling job %s: killed by signal 9 (SIGKILL)
+error: a child died after settling job %s: killed by signal 9 (SIGKILL)
+error: a child died after settling job %s: killed by signal 9 (SIGKILL)
+NULL
+enum(JobQueue\State::Delayed)
+string(17) "failed_by_handler"
