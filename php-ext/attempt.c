@@ -437,11 +437,33 @@ php_jobq_outcome php_jobq_attempt_run(php_jobq_worker *worker, jobq_job *job)
     return php_jobq_attempt_finish(&a);
 }
 
+/* Runs the callback of Job::onInterrupt(). The outcome is recorded first because the callback may
+ * kill the process. */
+static void call_on_interrupt(php_jobq_attempt *a, bool timed_out)
+{
+    php_jobq_job *job = job_of(a);
+    zval callback, argument;
+    if (!job || Z_ISUNDEF(job->on_interrupt)) {
+        return;
+    }
+    if (!job->decided) {
+        jobq_job_record_outcome(a->job, timed_out ? JOBQ_ENDED_TIMED_OUT : JOBQ_ENDED_STOPPED, -1);
+    }
+    ZVAL_COPY_VALUE(&callback, &job->on_interrupt);
+    ZVAL_UNDEF(&job->on_interrupt);
+    ZVAL_BOOL(&argument, timed_out);
+    php_jobq_call(&callback, 1, &argument, NULL);
+    zval_ptr_dtor(&callback);
+}
+
 void php_jobq_attempt_interrupt(php_jobq_attempt *a)
 {
     int kind = a->settled ? JOBQ_INTERRUPT_NONE : jobq_job_interrupted(a->job);
     if (kind != JOBQ_INTERRUPT_NONE) {
         a->interrupt = kind;
-        php_jobq_throw_interrupt(kind, a->job);
+        call_on_interrupt(a, kind == JOBQ_INTERRUPT_TIMEOUT);
+        if (!EG(exception)) {
+            php_jobq_throw_interrupt(kind, a->job);
+        }
     }
 }

@@ -100,8 +100,9 @@ typedef struct {
     bool lost;    /* RESERVED: the store has refused its token */
     jobq_ending decision;
     int64_t delay_ms;
-    zval defers; /* list of callables, or undefined */
-    zval queue;  /* RESERVED: the Queue object it came from */
+    zval on_interrupt; /* the callback of Job::onInterrupt(), or undefined */
+    zval defers;       /* list of callables, or undefined */
+    zval queue;        /* RESERVED: the Queue object it came from */
     zend_object std;
 } php_jobq_job;
 

@@ -54,6 +54,7 @@ static void free_job(zend_object *object)
 {
     php_jobq_job *job = php_jobq_job_from(object);
     php_jobq_job_detach(job);
+    zval_ptr_dtor(&job->on_interrupt);
     zval_ptr_dtor(&job->defers);
     zval_ptr_dtor(&job->queue);
     zend_object_std_dtor(object);
@@ -63,6 +64,7 @@ static HashTable *get_gc(zend_object *object, zval **table, int *n)
 {
     php_jobq_job *job = php_jobq_job_from(object);
     zend_get_gc_buffer *buffer = zend_get_gc_buffer_create();
+    zend_get_gc_buffer_add_zval(buffer, &job->on_interrupt);
     zend_get_gc_buffer_add_zval(buffer, &job->defers);
     zend_get_gc_buffer_add_zval(buffer, &job->queue);
     for (int i = 0; i < object->ce->default_properties_count; i++) {
@@ -284,6 +286,27 @@ ZEND_METHOD(JobQueue_Job, defer)
     }
     Z_TRY_ADDREF(fci.function_name);
     add_next_index_zval(&job->defers, &fci.function_name);
+}
+
+ZEND_METHOD(JobQueue_Job, onInterrupt)
+{
+    zend_fcall_info fci;
+    zend_fcall_info_cache fcc;
+    zval previous;
+    ZEND_PARSE_PARAMETERS_START(1, 1)
+        Z_PARAM_FUNC(fci, fcc)
+    ZEND_PARSE_PARAMETERS_END();
+    php_jobq_job *job = this_job(ZEND_THIS);
+    if (!job) {
+        RETURN_THROWS();
+    }
+    if (job->kind != PHP_JOBQ_HANDLER) {
+        php_jobq_throw_logic("onInterrupt() can only be called in a handler");
+        RETURN_THROWS();
+    }
+    ZVAL_COPY_VALUE(&previous, &job->on_interrupt);
+    ZVAL_COPY(&job->on_interrupt, &fci.function_name);
+    zval_ptr_dtor(&previous);
 }
 
 ZEND_METHOD(JobQueue_Job, extend)

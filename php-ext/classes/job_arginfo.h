@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 381a6102308d79e54341ba5673f1d6b8c33341bd */
+ * Stub hash: 9848b9f99d9354b08eb839e3e9e8053b03d50a8c */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Job___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()
@@ -17,6 +17,10 @@ ZEND_END_ARG_INFO()
 
 ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Job_defer, 0, 1, IS_VOID, 0)
 	ZEND_ARG_TYPE_INFO(0, cleanup, IS_CALLABLE, 0)
+ZEND_END_ARG_INFO()
+
+ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Job_onInterrupt, 0, 1, IS_VOID, 0)
+	ZEND_ARG_TYPE_INFO(0, callback, IS_CALLABLE, 0)
 ZEND_END_ARG_INFO()
 
 #define arginfo_class_JobQueue_Job_extend arginfo_class_JobQueue_Job_delete
@@ -66,6 +70,7 @@ ZEND_METHOD(JobQueue_Job, release);
 ZEND_METHOD(JobQueue_Job, fail);
 ZEND_METHOD(JobQueue_Job, delete);
 ZEND_METHOD(JobQueue_Job, defer);
+ZEND_METHOD(JobQueue_Job, onInterrupt);
 ZEND_METHOD(JobQueue_Job, extend);
 ZEND_METHOD(JobQueue_Job, isCancelled);
 ZEND_METHOD(JobQueue_Job, isStopping);
@@ -86,6 +91,7 @@ static const zend_function_entry class_JobQueue_Job_methods[] = {
 	ZEND_ME(JobQueue_Job, fail, arginfo_class_JobQueue_Job_fail, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Job, delete, arginfo_class_JobQueue_Job_delete, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Job, defer, arginfo_class_JobQueue_Job_defer, ZEND_ACC_PUBLIC)
+	ZEND_ME(JobQueue_Job, onInterrupt, arginfo_class_JobQueue_Job_onInterrupt, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Job, extend, arginfo_class_JobQueue_Job_extend, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Job, isCancelled, arginfo_class_JobQueue_Job_isCancelled, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Job, isStopping, arginfo_class_JobQueue_Job_isStopping, ZEND_ACC_PUBLIC)

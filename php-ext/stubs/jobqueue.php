@@ -237,6 +237,17 @@ final class Job
     public function defer(callable $cleanup): void {}
 
     /**
+     * Sets a callback that runs when the handler is interrupted, before the exception is thrown and so before any catch or
+     * finally block. Its argument is true for a timeout and false for a hard cancel or the end of a drain. It has
+     * timeoutGrace seconds and may settle the job. In a pool it may also kill its own process to prevent unwinding; an
+     * unsettled job then counts as timed out or stopped, not as crashed.
+     *
+     * @phpstan-param callable(bool): mixed $callback
+     * @throws \LogicException outside a handler
+     */
+    public function onInterrupt(callable $callback): void {}
+
+    /**
      * Inline and after Queue::reserve: the lease begins anew. In a pool, where the worker renews it: only a check.
      *
      * @throws LeaseLost

@@ -1,0 +1,39 @@
+--TEST--
+Job::onInterrupt() runs before the stack unwinds and may kill the child
+--EXTENSIONS--
+jobqueue
+posix
+--INI--
+error_log=/dev/null
+--FILE--
+<?php
+require __DIR__ . '/../_util/util.inc';
+use JobQueue\{Job, Queue, Worker};
+
+$dsn = store();
+$queue = new Queue($dsn);
+$worker = new Worker($queue, tries: 1, timeout: 0.5);
+$worker->handle('slow', function (Job $job, bool $kill) use ($dsn) {
+    $job->onInterrupt(function (bool $timedOut) use ($dsn, $kill) {
+        note($dsn, 'callback ' . json_encode($timedOut));
+        if ($kill) posix_kill(getmypid(), 9);
+    });
+    try {
+        sleep(60);
+    } finally {
+        note($dsn, 'finally');
+    }
+});
+foreach ([false, true] as $kill) {
+    $id = $queue->push('slow', $kill);
+    work($worker);
+    note($dsn, $queue->find($id)->reason);
+}
+echo implode("\n", noted($dsn));
+?>
+--EXPECTF--
+callback true
+finally
+timed_out
+callback true
+timed_out
