@@ -157,6 +157,7 @@ static int take_next(taking *t)
         jobq__tally_pushed(&queue->tally, queue->batch.first->queue,
                            queue->batch.first->enqueued_at_ms, x.now_ms);
     rc = jobq__job_fill(&t->l->job, queue->batch.first, NULL, NULL, x.now_ms);
+    t->l->job.policy.max_crashes = queue->conf->s.max_crashes;
     t->l->job.policy.dead_retention_ms = queue->conf->s.dead_retention_ms;
     if (rc < 0)
         doubt_spare(queue);

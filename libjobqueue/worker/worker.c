@@ -241,6 +241,8 @@ static int set_run_conf(jobq_worker *worker, const jobq_conf *over)
         return jobq__error_nomem();
     if (over && jobq_conf_merge(worker->run_conf, over) < 0)
         return jobq__error_code();
+    if (!jobq__conf_given(worker->run_conf, max_crashes))
+        worker->run_conf->s.max_crashes = connection->s.max_crashes;
     if (!jobq__conf_given(worker->run_conf, dead_retention_ms))
         worker->run_conf->s.dead_retention_ms = connection->s.dead_retention_ms;
     return 0;
