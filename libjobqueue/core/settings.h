@@ -53,7 +53,7 @@ typedef struct {
         memory_mb, recycle_jobs, recycle_time_ms, stop_when_empty_for_ms, drain_ms,
         max_reserve_failures, unknown_for_ms;
     int64_t prefetch; /* -1 = auto */
-    bool stop_when_empty, once, verbose, force, record_starts;
+    bool stop_when_empty, once, verbose, force, record_starts, forward_signals;
     int errors; /* 0 full, 1 class */
     char *name, *output, *ready_file;
     /* push */

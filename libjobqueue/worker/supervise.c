@@ -108,6 +108,16 @@ static void dump(const jobq__master *m)
             note_child(m, i);
 }
 
+static void forward_signal(const jobq__master *m, int number)
+{
+    if (number != SIGTERM && number != SIGINT && number != SIGQUIT && number != SIGUSR2 &&
+        number != SIGCONT)
+        return;
+    for (uint32_t i = 0; i < m->words->slot_count; i++)
+        if (m->places[i].pid)
+            kill(m->places[i].pid, number);
+}
+
 void jobq__master_take_signals(jobq__master *m)
 {
     int number;
@@ -130,6 +140,8 @@ void jobq__master_take_signals(jobq__master *m)
         default: /* SIGCHLD: it has woken us */
             break;
         }
+        if (m->worker->run_conf->s.forward_signals)
+            forward_signal(m, number);
     }
 }
 

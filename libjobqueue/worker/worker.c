@@ -424,6 +424,15 @@ void jobq_worker_stop(jobq_worker *worker)
     ring_if_ours(shared->master_bell, &shared->master_bell_id);
 }
 
+void jobq_worker_stop_with_code(jobq_worker *worker, uint8_t exit_code)
+{
+    int32_t none = 0;
+
+    if (worker->shared.words)
+        atomic_compare_exchange_strong(&worker->shared.words->exit_code, &none, exit_code);
+    jobq_worker_stop(worker);
+}
+
 void jobq_worker_wake(jobq_worker *worker)
 {
     if (worker->role == JOBQ_ROLE_INLINE && worker->stamp == jobq__process_stamp())

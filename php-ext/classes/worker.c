@@ -445,10 +445,18 @@ ZEND_METHOD(JobQueue_Worker, runNext)
 
 ZEND_METHOD(JobQueue_Worker, stop)
 {
-    ZEND_PARSE_PARAMETERS_NONE();
+    zend_long code = 0;
+    ZEND_PARSE_PARAMETERS_START(0, 1)
+        Z_PARAM_OPTIONAL
+        Z_PARAM_LONG(code)
+    ZEND_PARSE_PARAMETERS_END();
+    if (code < 0 || code > UINT8_MAX) {
+        php_jobq_throw_usage("exitCode must be between 0 and 255, " ZEND_LONG_FMT " given", code);
+        RETURN_THROWS();
+    }
     php_jobq_worker *worker = php_jobq_worker_get(ZEND_THIS);
     if (worker) {
-        jobq_worker_stop(worker->worker);
+        jobq_worker_stop_with_code(worker->worker, (uint8_t)code);
     }
 }
 

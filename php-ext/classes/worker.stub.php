@@ -80,8 +80,12 @@ final class Worker
      */
     public function runNext(array|string $queues = []): bool {}
 
-    /** Asks the worker to stop, from inside a handler or listener, too. */
-    public function stop(): void {}
+    /**
+     * Stops the worker after the running jobs. Handlers and listeners may call it.
+     *
+     * @param int $exitCode 0 to 255, returned by run(); the first non-zero code is kept
+     */
+    public function stop(int $exitCode = 0): void {}
 
     /** Does it take jobs just now? */
     public function ready(): bool {}

@@ -143,6 +143,8 @@ JOBQ_API void jobq_worker_fatal(jobq_worker *worker, const char *text, size_t n)
  * once start has returned (a pool's, which does not: once it is ready) and before finish is
  * called. */
 JOBQ_API void jobq_worker_stop(jobq_worker *worker);
+/* Like jobq_worker_stop, and sets the worker's exit code. The first non-zero code is kept. */
+JOBQ_API void jobq_worker_stop_with_code(jobq_worker *worker, uint8_t exit_code);
 /* Inline: ends the wait it may be in, so that it looks at the store again. For another thread that
  * has used the handle of the memory store between idle_enter and idle_leave. @since 0.1 */
 JOBQ_API void jobq_worker_wake(jobq_worker *worker);

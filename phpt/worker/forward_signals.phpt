@@ -1,0 +1,31 @@
+--TEST--
+forwardSignals reaches a child's signal handler, and stop() sets the exit code
+--EXTENSIONS--
+jobqueue
+posix
+pcntl
+--INI--
+error_log=/dev/null
+--FILE--
+<?php
+require __DIR__ . '/../_util/util.inc';
+use JobQueue\{Job, Queue, Worker};
+
+$dsn = store();
+$queue = new Queue($dsn);
+$worker = new Worker($queue, forwardSignals: true);
+$worker->handle('wait', function () use ($worker) {
+    $received = new ArrayObject();
+    pcntl_async_signals(true);
+    pcntl_signal(SIGTERM, fn (int $signal) => $received->append($signal));
+    posix_kill(posix_getppid(), SIGTERM);
+    wait_until(fn () => count($received) > 0, 'the forwarded signal');
+    $worker->stop(42);
+});
+$queue->push('wait');
+var_dump(work($worker));
+refused(fn () => $worker->stop(256));
+?>
+--EXPECTF--
+int(42)
+%sexitCode must be between 0 and 255, 256 given
