@@ -278,16 +278,10 @@ run_phpt() {
     return 1
 }
 
-# The framework comes from Packagist, once; without it there is nothing to run.
+# The scenarios spend most of their time waiting for timeouts and leases, so several run in parallel.
 suite_laravel() {
-    local folder=$BUILD/laravel
-    if [ ! -f "$folder/vendor/autoload.php" ]; then
-        mkdir -p "$folder"
-        cp "$ROOT/integrations/laravel/tests/composer.json" "$folder/"
-        COMPOSER_ALLOW_SUPERUSER=1 timeout 240 composer --working-dir="$folder" --no-interaction --no-progress --quiet install ||
-            { echo "ok - the suite of integrations/laravel # SKIP Composer cannot install the framework"; return; }
-    fi
-    LARAVEL_VENDOR=$folder/vendor tap_script "$ROOT/integrations/laravel/tests/run"
+    TEST_PHP_EXECUTABLE=$PHP "$ROOT/integrations/laravel/tests/install-app" "$BUILD" || return
+    JOBQUEUE_BUILD=$BUILD PYTEST_ADDOPTS="-n 4 ${PYTEST_ADDOPTS:-}" run_pytest "$ROOT/integrations/laravel/tests"
 }
 
 suite_python() { side_by_side 3 run_pytest "$ROOT"/python-ext/tests/test_*.py; }

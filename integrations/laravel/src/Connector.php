@@ -5,22 +5,15 @@ declare(strict_types=1);
 namespace JobQueue\Laravel;
 
 use Illuminate\Queue\Connectors\ConnectorInterface;
+use Illuminate\Support\Str;
 
-/**
- * A connection of config/queue.php:
- *
- *     'jobqueue' => [
- *         'driver' => 'jobqueue',
- *         'dsn' => env('JOBQUEUE_DSN'),   // none: what the extension takes by itself
- *         'queue' => 'default',
- *         'retry_after' => 90,            // seconds: the lease of a job that queue:work has taken
- *         'after_commit' => false,
- *         'options' => [],                // more connection options: prefix, schema, ca, …
- *     ],
- */
+/** Creates the driver from a connection in config/queue.php. The README describes the keys. */
 final class Connector implements ConnectorInterface
 {
     private const KNOWN = ['driver', 'dsn', 'queue', 'retry_after', 'after_commit', 'options'];
+
+    /** The largest payload that the library supports. */
+    private const MAX_PAYLOAD_BYTES = 64 << 20;
 
     /** @param array<string, mixed> $config */
     public function connect(array $config): Queue
@@ -28,10 +21,10 @@ final class Connector implements ConnectorInterface
         if (! extension_loaded('jobqueue')) {
             throw new \RuntimeException('the extension jobqueue is not loaded in this PHP (php --ri jobqueue)');
         }
-        $odd = array_diff(array_keys($config), self::KNOWN);
-        if ($odd) {
+        $unknown = array_diff(array_keys($config), self::KNOWN);
+        if ($unknown) {
             throw new \InvalidArgumentException(sprintf(
-                'queue connection: unknown key "%s" (allowed: %s)', reset($odd), implode(', ', self::KNOWN)));
+                'queue connection: unknown key "%s" (allowed: %s)', reset($unknown), implode(', ', self::KNOWN)));
         }
         $lease = $config['retry_after'] ?? 90;
         if (! is_numeric($lease) || $lease < 1) {
@@ -40,10 +33,24 @@ final class Connector implements ConnectorInterface
         }
 
         return new Queue(
-            new \JobQueue\Queue($config['dsn'] ?? null, $config['options'] ?? []),
+            new \JobQueue\Queue($config['dsn'] ?? null, $this->nativeOptions($config)),
             $config['queue'] ?? 'default',
             (float) $lease,
             (bool) ($config['after_commit'] ?? false),
         );
+    }
+
+    /** Lifts the limits that stock drivers do not have, unless the DSN or the options set them. */
+    private function nativeOptions(array $config): array
+    {
+        $options = $config['options'] ?? [];
+        $dsn = $config['dsn'] ?? (string) getenv('JOBQUEUE_DSN');
+        foreach (['max_crashes' => 0, 'max_payload' => self::MAX_PAYLOAD_BYTES] as $name => $value) {
+            if (! isset($options[$name]) && ! preg_match("/[?&]$name=/", $dsn)) {
+                $options[Str::camel($name)] ??= $value;
+            }
+        }
+
+        return $options;
     }
 }

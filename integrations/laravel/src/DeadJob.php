@@ -9,7 +9,7 @@ use Illuminate\Contracts\Queue\Job as JobContract;
 use Illuminate\Queue\Jobs\Job as Base;
 use JobQueue\JobInfo;
 
-/** A job that the worker buried by itself (crash, time limit, lost with its host), for Laravel's failed-job handling. */
+/** A job that is dead in the store, such as a cancelled one, adapted for Laravel's failed-job handling. */
 final class DeadJob extends Base implements JobContract
 {
     public function __construct(Container $container, private readonly JobInfo $info, string $connection)
@@ -21,7 +21,7 @@ final class DeadJob extends Base implements JobContract
 
     public function attempts(): int
     {
-        return $this->info->attempt;
+        return $this->info->attempt + $this->info->releases;
     }
 
     public function getJobId(): string

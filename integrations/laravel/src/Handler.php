@@ -7,7 +7,7 @@ namespace JobQueue\Laravel;
 use JobQueue\Job as Native;
 use JobQueue\JobInfo;
 
-/** The one handler of jobqueue:work: Laravel finds out by itself whose job it is. */
+/** Gives the pool one handler object, with a failed hook, for all Laravel jobs. */
 final class Handler
 {
     /**

@@ -8,75 +8,71 @@ use Illuminate\Container\Container;
 use Illuminate\Contracts\Queue\Job as JobContract;
 use Illuminate\Queue\Jobs\Job as Base;
 use JobQueue\Job as Native;
+use JobQueue\LeaseLost;
 
-/**
- * A reserved or running job as Laravel sees it. One that queue:work has reserved is settled as soon as Laravel says so; of
- * one that the native worker runs the decision is only noted, and told by WorkCommand when the handler has ended.
- */
+/** A reserved job. The first call of release(), delete() or fail() decides what happens to it in the store. */
 final class Job extends Base implements JobContract
 {
-    private ?float $releasedFor = null;
-    private ?\Throwable $failedWith = null;
+    private readonly int $reservedAtNs;
+    private bool $settled = false;
+    private ?\Throwable $failure = null;
+    private ?array $decoded = null;
 
+    /** @param bool $previousAttempt represent the attempt before this delivery, to report its timeout */
     public function __construct(
         Container $container,
+        private readonly Queue $driver,
         private readonly Native $native,
-        ?string $connection,
-        private readonly bool $inWorker = false,
+        private readonly bool $previousAttempt = false,
     ) {
         $this->container = $container;
-        $this->connectionName = $connection;
+        $this->connectionName = $driver->getConnectionName();
         $this->queue = $native->queue;
+        $this->reservedAtNs = hrtime(true);
     }
 
+    /** The extension's job, for progress(), isCancelled() and the like. Do not settle it directly. */
     public function native(): Native
     {
         return $this->native;
     }
 
-    /** Seconds Laravel wants it back in, null when it did not release it. */
-    public function releasedFor(): ?float
+    public function release($delay = 0)
     {
-        return $this->releasedFor;
-    }
-
-    /** Why Laravel has failed it, null when there is no exception. */
-    public function failedWith(): ?\Throwable
-    {
-        return $this->failedWith;
+        parent::release($delay);
+        $this->settle(fn () => $this->native->release(max(0, $this->secondsUntil($delay))));
     }
 
     public function fail($e = null)
     {
-        $this->failedWith = $e instanceof \Throwable ? $e : null;
+        $this->failure = $e instanceof \Throwable ? $e : null;
         parent::fail($e);
     }
 
-    public function release($delay = 0)
-    {
-        parent::release($delay);
-        $seconds = (float) max(0, $this->secondsUntil($delay));
-        $this->releasedFor = $seconds;
-        if (! $this->inWorker) {
-            $this->native->release($seconds);
-        }
-    }
-
+    /** A failed job is kept in exactly one place: in failed_jobs if that is enabled, otherwise in the store. */
     public function delete()
     {
-        if ($this->isDeleted()) {
-            return;
-        }
         parent::delete();
-        if (! $this->inWorker) {
-            $this->native->delete();
-        }
+        $this->settle(fn () => $this->hasFailed() && ! $this->driver->logsFailedJobs()
+            ? $this->native->fail($this->failure ?? 'The job was failed manually.')
+            : $this->native->delete());
     }
 
-    /** Laravel counts every hand-out that did something, releases included. */
+    /**
+     * Makes an unsettled job available retry_after seconds after its start, when a stock driver's reservation would expire.
+     *
+     * @internal
+     */
+    public function abandon(): void
+    {
+        $elapsed = (hrtime(true) - $this->reservedAtNs) / 1e9;
+        $this->settle(fn () => $this->native->release(max(0, $this->driver->retryAfter - $elapsed)));
+    }
+
+    /** Unlike the store, Laravel counts a release as an attempt. */
     public function attempts(): int
     {
-        return $this->native->attempt + $this->native->releases;
+        return $this->native->attempt + $this->native->releases - (int) $this->previousAttempt;
     }
 
     public function getJobId(): string
@@ -87,5 +83,25 @@ final class Job extends Base implements JobContract
     public function getRawBody(): string
     {
         return (string) $this->native->payload;
+    }
+
+    /** Decoded once, because Laravel reads it many times for each job. */
+    public function payload()
+    {
+        return $this->decoded ??= parent::payload();
+    }
+
+    private function settle(\Closure $operation): void
+    {
+        if ($this->settled) {
+            return;
+        }
+        try {
+            $operation();
+        } catch (LeaseLost $e) {
+            // Another worker has the job now. Throwing would make Laravel treat finished work as a failed attempt.
+            report($e);
+        }
+        $this->settled = true;
     }
 }

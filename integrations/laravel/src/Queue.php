@@ -6,68 +6,45 @@ namespace JobQueue\Laravel;
 
 use Illuminate\Contracts\Queue\ClearableQueue;
 use Illuminate\Contracts\Queue\Queue as QueueContract;
+use Illuminate\Queue\Attributes\Delay;
+use Illuminate\Queue\Failed\NullFailedJobProvider;
 use Illuminate\Queue\Queue as Base;
 use JobQueue\Queue as Native;
 
-/**
- * Laravel's queue over a jobqueue store. What Laravel makes of a job (a JSON text) is the payload of a job that is named
- * after it; its own tries, backoff and time limit go with it, so that a native worker keeps to them.
- */
+/** Laravel's queue driver for a jobqueue store. Laravel's JSON payload is stored unchanged, as a string. */
 final class Queue extends Base implements QueueContract, ClearableQueue
 {
-    /** What a job's name begins with, before what Laravel shows of it: laravel:App\Jobs\SendInvoice. Others may share the store. */
+    use InspectsJobs;
+
+    /** Job names are this prefix and Laravel's display name, such as laravel:App\Jobs\SendInvoice. */
     public const PREFIX = 'laravel:';
 
-    /** The name of a payload that does not say what it is. */
-    public const NAME = 'laravel.job';
+    /** The longest timeout that the store accepts: one year. */
+    private const MAX_TIMEOUT_SECONDS = 31_536_000;
 
+    /** @param float $retryAfter seconds from the start of a job until it is delivered again, unless it was settled */
     public function __construct(
         private readonly Native $native,
         private readonly string $default,
-        private readonly float $lease,
+        public readonly float $retryAfter,
         bool $afterCommit,
     ) {
         $this->dispatchAfterCommit = $afterCommit;
     }
 
+    /** The extension's connection to the store. */
     public function native(): Native
     {
         return $this->native;
     }
 
-    /** @param string|null $queue */
+    /** @param \UnitEnum|string|null $queue null for the connection's default queue */
     public function getQueue($queue = null): string
     {
-        return $queue ?: $this->default;
-    }
+        $name = (string) ($queue instanceof \UnitEnum ? $queue->value ?? $queue->name : $queue);
+        $name = trim($name) ?: $this->default;
 
-    public function size($queue = null): int
-    {
-        $stats = $this->native->stats($this->getQueue($queue));
-
-        return $stats->ready + $stats->delayed + $stats->reserved;
-    }
-
-    public function pendingSize($queue = null): int
-    {
-        return $this->native->stats($this->getQueue($queue))->ready;
-    }
-
-    public function delayedSize($queue = null): int
-    {
-        return $this->native->stats($this->getQueue($queue))->delayed;
-    }
-
-    public function reservedSize($queue = null): int
-    {
-        return $this->native->stats($this->getQueue($queue))->reserved;
-    }
-
-    public function creationTimeOfOldestPendingJob($queue = null): ?int
-    {
-        $age = $this->native->stats($this->getQueue($queue))->oldestReadyAge;
-
-        return $age === null ? null : $this->currentTime() - (int) $age;
+        return method_exists($this, 'resolveQueue') ? $this->resolveQueue($name) : $name;
     }
 
     public function push($job, $data = '', $queue = null)
@@ -87,82 +64,101 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             fn ($payload, $queue, $delay) => $this->native->push(...$this->message($payload, $queue, $this->secondsUntil($delay))));
     }
 
-    /** The jobs that may go at once go together; one that waits for a commit or has a delay goes by itself. */
+    /** Pushes the jobs in chunks. A job that is delayed or waits for a commit is pushed separately. */
     public function bulk($jobs, $data = '', $queue = null)
     {
-        $together = [];
+        $immediate = [];
         foreach ((array) $jobs as $job) {
-            if (isset($job->delay)) {
-                $this->later($job->delay, $job, $data, $queue);
+            if (($delay = $this->delayOf($job)) !== null) {
+                $this->later($delay, $job, $data, $queue);
             } elseif ($this->shouldDispatchAfterCommit($job)) {
                 $this->push($job, $data, $queue);
             } else {
                 $payload = $this->createPayload($job, $this->getQueue($queue), $data);
                 $this->raiseJobQueueingEvent($queue, $job, $payload, null);
-                $together[] = [$job, $payload];
+                $immediate[] = [$job, $payload];
             }
         }
-        foreach ($this->native->pushMany($this->items($together, $queue)) as $i => $id) {
+        foreach ($this->native->pushMany($this->items($immediate, $queue)) as $i => $id) {
             if ($id instanceof \Throwable) {
                 throw $id;
             }
-            $this->raiseJobQueuedEvent($queue, $id, $together[$i][0], $together[$i][1], null);
+            $this->raiseJobQueuedEvent($queue, $id, $immediate[$i][0], $immediate[$i][1], null);
         }
     }
 
     public function pop($queue = null)
     {
-        $job = $this->native->reserve($this->getQueue($queue), $this->lease);
+        $job = $this->native->reserve($this->getQueue($queue), $this->retryAfter);
 
-        return $job ? new Job($this->container, $job, $this->connectionName) : null;
+        return $job ? new Job($this->container, $this, $job) : null;
     }
 
-    public function clear($queue): int
+    public function clear($queue = null): int
     {
         return $this->native->clear($this->getQueue($queue));
     }
 
-    /** @param list<array{mixed, string}> $together */
-    private function items(array $together, ?string $queue): \Generator
+    /** Whether Laravel keeps failed jobs itself. */
+    public function logsFailedJobs(): bool
     {
-        foreach ($together as [, $payload]) {
+        return $this->container->bound('queue.failer') && ! $this->container['queue.failer'] instanceof NullFailedJobProvider;
+    }
+
+    /** @param \DateTimeInterface|\DateInterval|int|null $ttl null pauses indefinitely; a time in the past ends the pause */
+    public function pauseInStore(string $queue, $ttl): void
+    {
+        $seconds = $ttl === null ? null : $this->secondsUntil($ttl);
+        if ($seconds === null || $seconds > 0) {
+            $this->native->pause($queue, $seconds ?? 0);
+        } else {
+            $this->resumeInStore($queue);
+        }
+    }
+
+    public function resumeInStore(string $queue): void
+    {
+        $this->native->resume($queue);
+    }
+
+    private function delayOf(mixed $job): mixed
+    {
+        return is_object($job) && method_exists($this, 'getAttributeValue')
+            ? $this->getAttributeValue($job, Delay::class, 'delay')
+            : $job->delay ?? null;
+    }
+
+    /** @param list<array{mixed, string}> $immediate */
+    private function items(array $immediate, mixed $queue): \Generator
+    {
+        foreach ($immediate as [, $payload]) {
             ['job' => $name, 'payload' => $payload] = $message = $this->message($payload, $queue, 0);
             unset($message['job'], $message['payload']);
             yield [$name, $payload] + array_filter($message, static fn ($value) => $value !== null);
         }
     }
 
-    /**
-     * The arguments of Native::push for a payload of Laravel.
-     *
-     * @return array{job: string, payload: string, queue: string, delay: int|float|null, tries: int|null, timeout: int|null,
-     *               backoff: string|null}
-     */
-    private function message(string $payload, ?string $queue, int|float $delay): array
+    /** @return array<string, mixed> the named arguments of Native::push() */
+    private function message(string $payload, mixed $queue, int|float $delay): array
     {
-        $said = json_decode($payload, true);
+        $fields = json_decode($payload, true);
+        $timeout = $fields['timeout'] ?? null;
 
         return [
-            'job' => self::name($said['displayName'] ?? null),
+            'job' => self::name($fields['displayName'] ?? null),
             'payload' => $payload,
             'queue' => $this->getQueue($queue),
             'delay' => $delay > 0 ? $delay : null,
-            'tries' => self::number($said['maxTries'] ?? null),
-            'timeout' => self::number($said['timeout'] ?? null),
-            'backoff' => isset($said['backoff']) && $said['backoff'] !== '' ? (string) $said['backoff'] : null,
+            'tries' => 0, // Unlimited: only Laravel may give up on a job.
+            'timeout' => is_numeric($timeout) ? min(max((int) $timeout, 0), self::MAX_TIMEOUT_SECONDS) : null,
         ];
     }
 
-    /** A name ends before what no name may hold: that of an anonymous class goes on with NUL and a path. */
-    private static function name(mixed $shown): string
+    /** Cuts the name at the first control character, because the name of an anonymous class contains a NUL byte. */
+    private static function name(mixed $displayName): string
     {
-        $shown = is_string($shown) ? trim(preg_split('/[[:cntrl:]]/', $shown, 2)[0]) : '';
+        $name = is_string($displayName) ? trim(preg_split('/[[:cntrl:]]/', $displayName, 2)[0]) : '';
 
-        return $shown === '' ? self::NAME : mb_strcut(self::PREFIX.$shown, 0, 255, 'UTF-8');
-    }
-
-    private static function number(mixed $value): ?int
-    {
-        return is_numeric($value) && $value >= 0 ? (int) $value : null;
+        return mb_strcut(self::PREFIX.($name ?: 'job'), 0, 255, 'UTF-8');
     }
 }

@@ -1,0 +1,77 @@
+<?php
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Laravel;
+
+use Illuminate\Cache\MemcachedStore;
+use Illuminate\Contracts\Foundation\Application;
+use Illuminate\Database\Connection;
+use Illuminate\Mail\Mailer;
+use Illuminate\Redis\Connections\PhpRedisConnection;
+use Symfony\Component\Mailer\Transport\Smtp\SmtpTransport;
+
+/**
+ * Closes the connections that the application opened while booting, so that forked children do not share them.
+ *
+ * The connection objects are kept. Cache stores and other singletons hold references to them, and a purged database connection
+ * that reconnects resets its replacement, even in the middle of a transaction.
+ *
+ * @internal
+ */
+final class ApplicationConnections
+{
+    public function __construct(private readonly Application $app)
+    {
+    }
+
+    /** @throws \ValueError if closing would discard a transaction */
+    public function closeBeforeFork(): void
+    {
+        foreach ($this->databases() as $name => $connection) {
+            if ($connection->transactionLevel() > 0) {
+                throw new \ValueError("jobqueue:work cannot fork during a transaction on [$name]. Commit it, or use --processes=0.");
+            }
+        }
+        foreach ([...array_values($this->databases()), ...array_values($this->resolved('redis', 'connections'))] as $connection) {
+            $connection->disconnect();
+        }
+        foreach ($this->resolved('cache', 'stores') as $cache) {
+            if ($cache->getStore() instanceof MemcachedStore) {
+                $cache->getStore()->getMemcached()->quit();
+            }
+        }
+        foreach ($this->resolved('mail.manager', 'mailers') as $mailer) {
+            if ($mailer instanceof Mailer && $mailer->getSymfonyTransport() instanceof SmtpTransport) {
+                $mailer->getSymfonyTransport()->stop();
+            }
+        }
+        gc_collect_cycles(); // An unreachable PDOStatement keeps its connection open.
+    }
+
+    /** Makes the closed connections usable in this process. Predis, Memcached and SMTP reconnect without help. */
+    public function restore(): void
+    {
+        foreach (array_keys($this->databases()) as $name) {
+            $this->app['db']->reconnect($name);
+        }
+        foreach ($this->resolved('redis', 'connections') as $connection) {
+            if ($connection instanceof PhpRedisConnection) {
+                // The automatic reconnect of phpredis does not always select the configured database again.
+                (fn () => $this->client = $this->connector ? ($this->connector)() : $this->client)->call($connection);
+            }
+        }
+    }
+
+    /** @return array<string, Connection> without in-memory databases, which closing would erase */
+    private function databases(): array
+    {
+        return array_filter($this->resolved('db', 'connections'), static fn (Connection $db) => $db->getDatabaseName() !== ':memory:');
+    }
+
+    /** The instances that a manager has created so far. Most managers have no public accessor for them. */
+    private function resolved(string $manager, string $property): array
+    {
+        return $this->app->resolved($manager) ? (fn () => $this->$property ?? [])->call($this->app[$manager]) : [];
+    }
+}

@@ -1,0 +1,41 @@
+<?php
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Laravel;
+
+use Illuminate\Cache\Events\KeyWritten;
+use Illuminate\Contracts\Events\Dispatcher;
+
+/**
+ * Briefly remembers the restart and pause flags, because reading them from the cache costs more than a trivial job.
+ * A flag that this process sets takes effect at once.
+ *
+ * @internal
+ */
+final class ControlFlags
+{
+    private const MAX_AGE_NS = 10_000_000;
+
+    private array $values = [];
+    private int $expiresAtNs = 0;
+
+    public function __construct(Dispatcher $events)
+    {
+        $events->listen(KeyWritten::class, function (KeyWritten $event): void {
+            if (str_starts_with((string) $event->key, 'illuminate:queue')) {
+                $this->values = [];
+            }
+        });
+    }
+
+    public function remember(string $name, \Closure $read): mixed
+    {
+        if (($now = hrtime(true)) >= $this->expiresAtNs) {
+            $this->values = [];
+            $this->expiresAtNs = $now + self::MAX_AGE_NS;
+        }
+
+        return $this->values[$name] ??= $read();
+    }
+}

@@ -1,0 +1,113 @@
+<?php
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Laravel;
+
+use Illuminate\Queue\Jobs\InspectedJob;
+use Illuminate\Support\Collection;
+use JobQueue\State;
+
+/** The counting and listing methods of Laravel's queue drivers. The lists need Laravel 13. */
+trait InspectsJobs
+{
+    public function size($queue = null): int
+    {
+        $stats = $this->native->stats($this->getQueue($queue), minutes: 0);
+
+        return $stats->ready + $stats->delayed + $stats->reserved;
+    }
+
+    public function pendingSize($queue = null): int
+    {
+        return $this->native->stats($this->getQueue($queue), minutes: 0)->ready;
+    }
+
+    public function delayedSize($queue = null): int
+    {
+        return $this->native->stats($this->getQueue($queue), minutes: 0)->delayed;
+    }
+
+    public function reservedSize($queue = null): int
+    {
+        return $this->native->stats($this->getQueue($queue), minutes: 0)->reserved;
+    }
+
+    public function creationTimeOfOldestPendingJob($queue = null): ?int
+    {
+        $age = $this->native->stats($this->getQueue($queue), minutes: 0)->oldestReadyAge;
+
+        return $age === null ? null : $this->currentTime() - (int) $age;
+    }
+
+    public function totalSize(): int
+    {
+        return collect($this->native->allStats())->sum(static fn ($stats) => $stats->ready + $stats->delayed + $stats->reserved);
+    }
+
+    public function totalPendingSize(): int
+    {
+        return collect($this->native->allStats())->sum('ready');
+    }
+
+    public function totalDelayedSize(): int
+    {
+        return collect($this->native->allStats())->sum('delayed');
+    }
+
+    public function totalReservedSize(): int
+    {
+        return collect($this->native->allStats())->sum('reserved');
+    }
+
+    public function pendingJobs($queue = null): Collection
+    {
+        return $this->inspect([$this->getQueue($queue)], State::Ready);
+    }
+
+    public function delayedJobs($queue = null): Collection
+    {
+        return $this->inspect([$this->getQueue($queue)], State::Delayed);
+    }
+
+    public function reservedJobs($queue = null): Collection
+    {
+        return $this->inspect([$this->getQueue($queue)], State::Reserved);
+    }
+
+    public function allPendingJobs(): Collection
+    {
+        return $this->inspect($this->native->queues(), State::Ready);
+    }
+
+    public function allDelayedJobs(): Collection
+    {
+        return $this->inspect($this->native->queues(), State::Delayed);
+    }
+
+    public function allReservedJobs(): Collection
+    {
+        return $this->inspect($this->native->queues(), State::Reserved);
+    }
+
+    /**
+     * @param list<string> $queues
+     * @return Collection<int, InspectedJob>
+     */
+    private function inspect(array $queues, State $state): Collection
+    {
+        $jobs = new Collection();
+        foreach ($queues as $queue) {
+            for ($after = null; $page = $this->native->jobs($queue, $state, 1000, $after); $after = last($page)->id) {
+                foreach ($page as $info) {
+                    if (str_starts_with($info->name, self::PREFIX)) {
+                        $attempts = $info->failures + $info->crashes + $info->releases + (int) ($state === State::Reserved);
+                        $jobs->push(InspectedJob::fromPayload($info->payload, $attempts, $queue));
+                    }
+                }
+            }
+        }
+
+        return $jobs;
+    }
+}

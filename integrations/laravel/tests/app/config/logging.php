@@ -1,3 +1,0 @@
-<?php
-
-return ['default' => 'single', 'channels' => ['single' => ['driver' => 'single', 'path' => getenv('APP_FOLDER') . '/storage/laravel.log']]];

@@ -1,0 +1,35 @@
+# SPDX-License-Identifier: MIT
+"""Fixtures of the Laravel suite. The README of the bridge lists the environment variables."""
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+HERE = Path(__file__).resolve().parent
+sys.path.append(str(HERE.parents[2] / "python-ext" / "tests"))
+pytest.register_assert_rewrite("application")
+
+from application import POOL, Application  # noqa: E402
+
+if "PYTEST_XDIST_WORKER" not in os.environ:
+    from tap import pytest_configure, pytest_runtest_logreport  # noqa: F401
+
+
+@pytest.fixture(scope="session")
+def skeleton():
+    build = os.environ.get("JOBQUEUE_BUILD", HERE.parents[2] / "build")
+    return Path(subprocess.check_output([HERE / "install-app", build], text=True).strip())
+
+
+@pytest.fixture
+def make_app(skeleton, tmp_path):
+    return lambda worker: Application(skeleton, tmp_path / worker, worker)
+
+
+@pytest.fixture
+def pool(make_app):
+    """An application whose worker is jobqueue:work."""
+    with make_app(POOL) as app:
+        yield app

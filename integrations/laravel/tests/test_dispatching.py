@@ -1,0 +1,148 @@
+# SPDX-License-Identifier: MIT
+"""Dispatching, Laravel's features on top of the queue, and isolation between jobs."""
+import os
+
+import pytest
+from application import VERSION, differential
+
+
+@differential
+def test_jobs_run_in_order(app):
+    app.php(
+        r"""
+        dispatch(job('single', tries: 21, backoff: range(1, 20)));
+        Queue::bulk([job('bulk'), job('large', data: str_repeat('x', 3 << 20))]);
+        dispatch(fn () => dispatch(job('from closure')));
+        """
+    )
+    app.work()
+    assert app.notes() == ["single 1", "bulk 1", "large 1", "from closure 1"]
+
+
+@differential
+def test_queue_priority(app):
+    app.php(f"dispatch(job('low')); dispatch(job('high'))->onQueue('{app.queue}-high');")
+    app.work(f"--queue={app.queue}-high,{app.queue}")
+    assert app.notes() == ["high 1", "low 1"]
+
+
+@differential
+def test_delay_after_commit_and_clear(app):
+    app.php(
+        r"""
+        dispatch(job('delayed'))->delay(now()->addHour());
+        Queue::bulk([job('delayed in bulk', delay: 3600)]);
+        DB::beginTransaction();
+        dispatch(job('rolled back'))->afterCommit();
+        DB::rollBack();
+        DB::transaction(fn () => Queue::push(job('committed', afterCommit: true)));
+        """
+    )
+    app.work()
+    assert app.notes() == ["committed 1"]
+    assert "Cleared 2 jobs" in app.artisan("queue:clear")
+
+
+@pytest.mark.skipif(VERSION < 12, reason="added in Laravel 12")
+@differential
+def test_sizes_and_lists(app):
+    app.php(
+        r"""
+        Queue::bulk([job('a'), job('b'), job('c'), job('d', delay: 3600)]);
+        $reserved = Queue::pop();
+        record([Queue::size(), Queue::pendingSize(), Queue::delayedSize(), Queue::reservedSize()]);
+        if (class_exists(Illuminate\Queue\Jobs\InspectedJob::class)) {
+            foreach ([Queue::pendingJobs(), Queue::delayedJobs(), Queue::reservedJobs()] as $jobs) {
+                record($jobs->map(fn ($job) => [$job->name, $job->attempts]));
+            }
+        }
+        """
+    )
+    assert app.notes()[0] == [4, 2, 1, 1]
+
+
+@differential
+def test_chain_stops_at_a_failure(app):
+    app.php(
+        r"""
+        Bus::chain([job('a'), job('b', fn () => throw new DomainException), job('c')])
+            ->catch(fn () => record('catch'))
+            ->dispatch();
+        """
+    )
+    app.work()
+    assert app.notes() == ["a 1", "b 1", "catch", "b failed: DomainException"]
+
+
+@differential
+def test_batch_callbacks(app):
+    app.php(
+        r"""
+        Bus::batch([job('a', fn ($job) => $job->batch()->add([job('added')])), job('b')])
+            ->then(fn ($batch) => record("completed $batch->totalJobs"))
+            ->dispatch();
+        """
+    )
+    app.work()
+    assert app.notes() == ["a 1", "b 1", "added 1", "completed 3"]
+
+
+@differential
+def test_state_is_reset_between_jobs(app):
+    app.on_boot("app()->scoped('tenant', fn () => collect());")
+    app.php(
+        r"""
+        dispatch(job('writer', function () {
+            app('tenant')->push('acme');
+            Log::shareContext(['tenant' => 'acme']);
+            Context::add('tenant', 'acme');
+        }));
+        dispatch(job('reader', fn () => record([app('tenant'), Log::sharedContext(), Context::all()])));
+        """
+    )
+    app.work()
+    assert app.notes()[-1] == [[], [], []]
+
+
+@differential
+def test_database_used_during_boot_keeps_transactions_atomic(app):
+    app.on_boot("Cache::get('settings'); app()->instance('held', DB::connection());")
+    app.php(
+        r"""
+        dispatch(job('transfer', function () {
+            app('held')->getPdo()->query('SELECT 1');
+            DB::transaction(function () {
+                insert('debit');
+                Cache::get('rate');
+                insert('credit');
+            });
+        }));
+        """
+    )
+    app.work()
+    assert app.entries() == ["debit", "credit"]
+
+
+@pytest.mark.skipif("JOBQUEUE_TEST_REDIS" not in os.environ, reason="needs a Redis server")
+@differential
+def test_redis_used_during_boot_keeps_its_database(app):
+    app.configure({"database.redis.default": {"url": os.environ["JOBQUEUE_TEST_REDIS"] + "/5"}})
+    app.on_boot(
+        f"app()->instance('held', app('redis')->connection())->setex('{app.queue}', 600, 'found');"
+    )
+    app.php(f"dispatch(job('read', fn () => record(app('held')->get('{app.queue}'))));")
+    app.work()
+    assert app.notes() == ["read 1", "found"]
+
+
+@differential
+def test_looping_listener_can_roll_back_a_leaked_transaction(app):
+    app.on_boot("Queue::looping(function () { DB::rollBack(0); });")
+    app.php(
+        r"""
+        dispatch(job('leaks', function () { DB::beginTransaction(); insert('leaked'); }));
+        dispatch(job('next', fn () => insert('kept')));
+        """
+    )
+    app.work()
+    assert app.entries() == ["kept"]

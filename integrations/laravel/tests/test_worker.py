@@ -1,0 +1,151 @@
+# SPDX-License-Identifier: MIT
+"""Options, output, events, signals and the commands that control a worker."""
+import json
+import re
+import signal
+
+import pytest
+from application import VERSION, differential, wait_until
+
+RECORD_STOP = "Queue::stopping(fn ($event) => record([$event->status, $event->reason ?? null]));"
+
+
+@differential
+def test_limits_and_stop_reasons(app):
+    app.on_boot(RECORD_STOP)
+    app.php("Queue::bulk(array_map('job', range('a', 'e')));")
+    limits = "--once", "--max-jobs=2", "--memory=1", "--stop-when-empty", "--max-time=1"
+    assert [app.start_worker(limit).status() for limit in limits] == [0, 0, 12, 0, 0]
+
+
+@differential
+def test_output(app):
+    app.php("Queue::bulk(array_map('job', range('a', 'c')));")
+    assert app.work("--max-jobs=1", "--quiet", "--daemon", "--delay=1", "--rest=0.1") == ""
+    assert re.findall(r"TestJob .* ([A-Z]+)\n", app.work("--max-jobs=1")) == ["RUNNING", "DONE"]
+    lines = [json.loads(line) for line in app.work("--json").splitlines()]
+    assert lines[1]["status"] == "success"
+    return [sorted(line) for line in lines]
+
+
+@differential
+def test_lifecycle_events_and_shutdown_hooks(app):
+    app.php(
+        r"""
+        dispatch(job('a', function () {
+            app()->terminating(fn () => record('terminating'));
+            register_shutdown_function('record', 'shutdown');
+        }));
+        """
+    )
+    app.work()
+    assert app.notes() == ["a 1", "terminating", "shutdown"]
+    return set(app.events()), app.events().count("WorkerStarting"), app.events()[-1]
+
+
+@differential
+def test_lost_connection_stops_the_worker(app):
+    app.on_boot(RECORD_STOP)
+    app.php(
+        "dispatch(job('a', fn () => throw new PDOException('Lost connection'))); dispatch(job('b'));"
+    )
+    assert app.start_worker().status() == 0
+    assert "b 1" not in app.notes()
+
+
+@differential
+def test_exception_between_jobs_stops_the_worker(app):
+    app.on_boot("Queue::looping(fn () => throw new DomainException);")
+    app.php("dispatch(job('a'));")
+    assert app.start_worker().status() == 1
+    assert app.notes() == []
+
+
+@differential
+def test_restart_of_an_idle_worker(app):
+    app.on_boot(RECORD_STOP)
+    worker = app.start_worker()
+    app.wait_for_loops(1)
+    app.artisan("queue:restart")
+    assert worker.status() == 0
+
+
+@differential
+def test_restart_leaves_the_next_job_untouched(app):
+    app.php("dispatch(job('a', fn () => Artisan::call('queue:restart'))); dispatch(job('b'));")
+    assert app.start_worker().status() == 0
+    assert app.notes() == ["a 1"]
+    app.work()
+    assert app.notes() == ["a 1", "b 1"]
+
+
+@pytest.mark.skipif(VERSION < 12, reason="added in Laravel 12")
+@differential
+def test_pause_of_one_queue_among_several(app):
+    app.php(f"dispatch(job('paused')); dispatch(job('other'))->onQueue('{app.queue}-2');")
+    app.artisan("queue:pause", f"tested:{app.queue}")
+    worker = app.start_worker(f"--queue={app.queue},{app.queue}-2", "--max-jobs=2")
+    app.wait_for("other 1")
+    app.wait_for_loops(3)
+    assert app.notes() == ["other 1"]
+    app.artisan("queue:resume", f"tested:{app.queue}")
+    assert worker.status() == 0
+    assert app.notes() == ["other 1", "paused 1"]
+
+
+@differential
+def test_maintenance_mode(app):
+    app.php("dispatch(job('a', fn () => Artisan::call('down'))); dispatch(job('b'));")
+    app.work()
+    assert app.notes() == ["a 1"]
+    app.work("--force")
+    assert app.notes() == ["a 1", "b 1"]
+
+
+@differential
+def test_sigterm_lets_the_job_finish(app):
+    app.on_boot(RECORD_STOP)
+    app.php(
+        r"""
+        dispatch(job('a', function () {
+            while (! app('queue.worker')->shouldQuit) {
+                usleep(20_000);
+            }
+            insert('finished');
+        }));
+        dispatch(job('b'));
+        """
+    )
+    worker = app.start_worker()
+    app.wait_for("a 1")
+    worker.terminate()
+    assert worker.status() == 0
+    assert app.entries() == ["finished"]
+    app.work()
+    assert "b 1" in app.notes()
+
+
+@pytest.mark.skipif(VERSION < 13, reason="added in Laravel 13")
+@differential
+def test_signals_reach_listeners_and_interruptible_jobs(app):
+    app.on_boot(
+        r"""
+        class Aware extends Fixtures\TestJob implements Illuminate\Contracts\Queue\Interruptible
+        {
+            public function interrupted(int $signal): void { record($signal); }
+        }
+        """
+    )
+    app.php("dispatch(job('a', fn () => wait_for_gate(), 'Aware'));")
+    worker = app.start_worker()
+    app.wait_for("a 1")
+    for number, event in [
+        (signal.SIGUSR2, "WorkerPausing"),
+        (signal.SIGCONT, "WorkerResuming"),
+        (signal.SIGTERM, "JobInterrupted"),
+    ]:
+        worker.send_signal(number)
+        wait_until(lambda: event in app.events(), event)
+    app.open_gate()
+    assert worker.status() == 0
+    assert app.notes() == ["a 1", signal.SIGTERM]
