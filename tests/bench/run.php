@@ -11,11 +11,12 @@ require __DIR__ . '/lab.php';
 require __DIR__ . '/stores.php';
 require __DIR__ . '/measures.php';
 require __DIR__ . '/scheduling.php';
+require __DIR__ . '/laravel.php';
 require __DIR__ . '/against.php';
 
 const OPTIONS = ['--json', '--write', '--quick', '--against'];
 /* Groups of measurements that can be selected by name. All of them run by default. */
-const GROUPS = ['throughput' => Measures::class, 'scheduling' => Scheduling::class];
+const GROUPS = ['throughput' => Measures::class, 'scheduling' => Scheduling::class, 'laravel' => Laravel::class];
 /* name => [class, floor program's name] */
 const STORES = ['sqlite' => [SqliteStore::class, 'sqlite'], 'redis' => [RedisStore::class, 'redis'],
     'postgres' => [PostgresStore::class, 'pgsql'], 'mariadb' => [MariadbStore::class, 'mysql']];
@@ -75,6 +76,9 @@ const TARGETS = [
     'large_memory' => ['small then 500 KB against prefetch=0: peak memory', 'MB', 'no_prefetch_large_memory', '<= ratio', 2],
     'final_attempts' => ['drain with tries=1, one child', '/s', null, null, null],
     'final_attempts8' => ['drain with tries=1, eight children', '/s', null, null, null],
+    'laravel_bridge_rate' => ['Laravel, tries=1, against queue:work: drain', '/s', 'laravel_stock_rate', '>= ratio', 2],
+    'laravel_bridge_cpu' => ['Laravel against queue:work: CPU per empty job', 'ms', 'laravel_stock_cpu', '<= ratio', 0.6],
+    'laravel_bridge_memory' => ['Laravel against queue:work: memory of 16 processes', 'MB', 'laravel_stock_memory', '<= ratio', 0.35],
 ];
 
 function median(array $values): float

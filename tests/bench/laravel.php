@@ -1,0 +1,104 @@
+<?php
+/* SPDX-License-Identifier: MIT
+ *
+ * jobqueue:work against queue:work with Laravel's own driver, on the same server and in the same skeleton application.
+ * doc/performance.md describes the rows.
+ */
+final class Laravel extends Lab
+{
+    private const PROCESSES = 16;
+    private string $app;
+    private string $storage;
+
+    public function run(): array
+    {
+        $this->say('laravel');
+        $this->app = $this->execute([dirname(__DIR__, 2) . '/integrations/laravel/tests/install-app', $this->build]);
+        $this->storage = "$this->build/bench/laravel";
+        @mkdir("$this->storage/logs", recursive: true);
+        copy("$this->app/database/database.sqlite", "$this->storage/app.db");
+        for ($i = 0; $i < ($this->quick ? 1 : 3); $i++) {
+            $this->configure();
+            $this->drain('stock', 'queue:work');
+            $this->drain('bridge', 'jobqueue:work');
+        }
+        $this->memory('stock', array_fill(0, self::PROCESSES, ['queue:work']));
+        $this->memory('bridge', [['jobqueue:work', '--processes=' . self::PROCESSES]]);
+        return $this->figures();
+    }
+
+    /* Creates the empty queue connections "stock" and "bridge". Laravel's cache uses the measured store, too. */
+    private function configure(): void
+    {
+        $dsn = $this->fresh('stock');
+        $driver = $this->store->name === 'redis' ? 'redis' : 'database';
+        if ($this->store->name === 'sqlite')
+            touch($file = substr($dsn, strlen('sqlite:')));
+        $config = match ($this->store->name) {
+            'redis' => ['database.redis.default.url' => $dsn, 'database.redis.cache.url' => $dsn],
+            'sqlite' => ['database.default' => 'bench', 'database.connections.bench' => ['driver' => 'sqlite', 'database' => $file,
+                'journal_mode' => 'wal', 'synchronous' => 'full']],
+            default => ['database.default' => 'bench', 'database.connections.bench' => ['url' => strtok($dsn, '?')]],
+        };
+        file_put_contents("$this->storage/config.json", json_encode($config + [
+            'cache.default' => $driver,
+            'queue.connections.stock' => ['driver' => $driver, 'table' => 'jobs', 'queue' => 'default'],
+            'queue.connections.bridge' => ['driver' => 'jobqueue', 'dsn' => $this->fresh()],
+        ]));
+        $this->execute($this->artisan('migrate:fresh'));
+    }
+
+    private function drain(string $connection, string $command): void
+    {
+        $jobs = $this->scaled(5_000);
+        $this->evaluate("for (\$i = 0; \$i < $jobs; \$i += 100)
+            Queue::connection('$connection')->bulk(array_fill(0, 100, new Fixtures\\EmptyJob));");
+        [$start, $cpu] = [hrtime(true), Proc::endedCpu()];
+        $this->execute($this->artisan($command, $connection, "--max-jobs=$jobs", '--quiet'));
+        $this->note("laravel_{$connection}_rate", $jobs / ((hrtime(true) - $start) / 1e9));
+        $this->note("laravel_{$connection}_cpu", (Proc::endedCpu() - $cpu) * 1000 / $jobs);
+        if ($this->evaluate("echo Queue::connection('$connection')->size();") !== '0')
+            throw new RuntimeException("$command left jobs in the queue");
+    }
+
+    /* Measures while every process is inside a job. Workers start one by one because stock workers contend for SQLite's lock. */
+    private function memory(string $connection, array $commands): void
+    {
+        @unlink($this->notes = "$this->storage/journal");
+        @unlink("$this->storage/gate");
+        $this->evaluate("Queue::connection('$connection')->bulk(array_fill(0, " . self::PROCESSES . ", job('a', fn () => wait_for_gate())));");
+        $workers = [];
+        try {
+            foreach ($commands as $command) {
+                $workers[] = new Running($this->artisan(...[...$command, $connection]), talks: false);
+                $this->awaitNotes(count($workers), 60);
+            }
+            $this->awaitNotes(self::PROCESSES, 60);
+            $pids = array_merge(...array_map(fn (Running $worker) => $worker->family(), $workers));
+            $this->note("laravel_{$connection}_memory", array_sum(array_map(fn (int $pid) => Proc::memory($pid)['share'], $pids)));
+        } finally {
+            touch("$this->storage/gate");
+            array_walk($workers, fn (Running $worker) => $worker->stop());
+        }
+    }
+
+    private function artisan(string ...$arguments): array
+    {
+        return ['env', "LARAVEL_STORAGE_PATH=$this->storage", "DB_DATABASE=$this->storage/app.db",
+            PHP_BINARY, "-dextension=$this->build/bench/lib/jobqueue.so", "$this->app/artisan", ...$arguments];
+    }
+
+    private function evaluate(string $code): string
+    {
+        file_put_contents("$this->storage/script.php", "<?php $code");
+        return $this->execute($this->artisan('script', "$this->storage/script.php"));
+    }
+
+    private function execute(array $command): string
+    {
+        exec($line = implode(' ', array_map(escapeshellarg(...), $command)), $output, $status);
+        if ($status !== 0)
+            throw new RuntimeException("$line exited with status $status:\n" . implode("\n", $output));
+        return implode("\n", $output);
+    }
+}
