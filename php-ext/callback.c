@@ -8,6 +8,7 @@
 
 #include <SAPI.h>
 #include <main/php_output.h>
+#include <zend_generators.h>
 #include <zend_smart_str.h>
 
 #include <pthread.h>
@@ -91,6 +92,42 @@ php_jobq_outcome php_jobq_guard(void (*body)(void *), void *argument, int *statu
                : PHP_JOBQ_THREW;
 }
 
+zend_result php_jobq_reject_generator(const zend_function *function)
+{
+    if (!function || !(function->common.fn_flags & ZEND_ACC_GENERATOR)) {
+        return SUCCESS;
+    }
+    php_jobq_throw_type("%s() at %s:%u is a generator, so calling it does not run its body; use "
+                        "return instead of yield",
+                        ZSTR_VAL(function->common.function_name),
+                        ZSTR_VAL(function->op_array.filename), function->op_array.line_start);
+    return FAILURE;
+}
+
+zend_result php_jobq_reject_generator_callable(zval *callable)
+{
+    zend_fcall_info_cache fcc;
+    if (!zend_is_callable_ex(callable, NULL, 0, NULL, &fcc, NULL)) {
+        return SUCCESS;
+    }
+    zend_result result = php_jobq_reject_generator(fcc.function_handler);
+    zend_release_fcall_info_cache(&fcc);
+    return result;
+}
+
+/* Wrappers and resolvers hide a generator function from the checks at registration. */
+static void reject_unfinished_generator(zval *result)
+{
+    ZVAL_DEREF(result);
+    if (Z_TYPE_P(result) != IS_OBJECT || Z_OBJCE_P(result) != zend_ce_generator) {
+        return;
+    }
+    const zend_execute_data *frame = ((zend_generator *)Z_OBJ_P(result))->execute_data;
+    if (frame) {
+        php_jobq_reject_generator(frame->func);
+    }
+}
+
 zend_result php_jobq_call(zval *callable, uint32_t n, zval *arguments, zval *result)
 {
     zend_fcall_info fci;
@@ -114,8 +151,10 @@ zend_result php_jobq_call(zval *callable, uint32_t n, zval *arguments, zval *res
     fci.params = arguments;
     fci.retval = result ? result : &unused;
     zend_result rc = zend_call_function(&fci, &fcc);
-    if (!result) {
-        zval_ptr_dtor(&unused);
+    reject_unfinished_generator(fci.retval);
+    if (!result || EG(exception)) {
+        zval_ptr_dtor(fci.retval);
+        ZVAL_UNDEF(fci.retval);
     }
     return rc == FAILURE || EG(exception) ? FAILURE : SUCCESS;
 }

@@ -57,6 +57,9 @@ zend_result php_jobq_listen(zval *listeners, zend_string *name, zval *callable, 
         refuse_event(ZSTR_VAL(name), producer);
         return FAILURE;
     }
+    if (php_jobq_reject_generator_callable(callable) == FAILURE) {
+        return FAILURE;
+    }
     if (Z_TYPE_P(listeners) != IS_ARRAY) {
         array_init(listeners);
     }

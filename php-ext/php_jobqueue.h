@@ -223,6 +223,9 @@ void php_jobq_guard_startup(void);
 php_jobq_outcome php_jobq_guard(void (*body)(void *argument), void *argument, int *status_out);
 /* Calls it with at most as many arguments as an internal function declares. FAILURE: thrown. */
 zend_result php_jobq_call(zval *callable, uint32_t n, zval *arguments, zval *result);
+/* Throw a TypeError and return FAILURE if the function (may be NULL) or callable contains yield. */
+zend_result php_jobq_reject_generator(const zend_function *function);
+zend_result php_jobq_reject_generator_callable(zval *callable);
 /* The last PHP error's text into a buffer, without allocating. */
 size_t php_jobq_last_error(char *out, size_t size);
 /* One line to PHP's error log about an exception nobody can catch; the exception is gone after. */

@@ -144,10 +144,21 @@ static bool has_method(zend_class_entry *ce, const char *name, size_t n)
     return zend_hash_str_exists(&ce->function_table, name, n);
 }
 
+/* Throws and returns false if a method that the worker calls is a generator. */
+static bool check_methods(const zend_class_entry *ce)
+{
+    const HashTable *methods = &ce->function_table;
+    const zend_function *handle = zend_hash_str_find_ptr(methods, ZEND_STRL("handle"));
+    const zend_function *invoke = zend_hash_str_find_ptr(methods, ZEND_STRL("__invoke"));
+    const zend_function *failed = zend_hash_str_find_ptr(methods, ZEND_STRL("failed"));
+    return php_jobq_reject_generator(handle ? handle : invoke) == SUCCESS &&
+           php_jobq_reject_generator(failed) == SUCCESS;
+}
+
 static bool check_handler(php_jobq_worker *worker, zval *handler)
 {
     if (zend_is_callable(handler, 0, NULL)) {
-        return true;
+        return php_jobq_reject_generator_callable(handler) == SUCCESS;
     }
     if (Z_TYPE_P(handler) != IS_STRING) {
         zend_argument_type_error(2, "must be of type callable|string, %s given",
@@ -169,7 +180,7 @@ static bool check_handler(php_jobq_worker *worker, zval *handler)
                              ZSTR_VAL(ce->name));
         return false;
     }
-    return true;
+    return !ce || check_methods(ce);
 }
 
 /* Tells the library and remembers it under the same index. Frees the conf. */
@@ -217,7 +228,7 @@ static zend_result take_failed(HashTable *options, zval *failed)
         return FAILURE;
     }
     ZVAL_COPY_VALUE(failed, given);
-    return SUCCESS;
+    return php_jobq_reject_generator_callable(given);
 }
 
 /* The others. NULL: thrown. */
@@ -277,7 +288,7 @@ static zend_result register_class(php_jobq_worker *worker, zend_string *class_na
         return FAILURE;
     }
     const php_jobq_as_job *entry = php_jobq_as_job_of(ce);
-    if (!entry) {
+    if (!entry || !check_methods(ce)) {
         return FAILURE;
     }
     if (!has_method(ce, ZEND_STRL("handle"))) {
@@ -365,6 +376,9 @@ ZEND_METHOD(JobQueue_Worker, middleware)
         if (!zend_is_callable(&list[i], 0, NULL)) {
             zend_argument_type_error(i + 1, "must be of type callable, %s given",
                                      zend_zval_type_name(&list[i]));
+            RETURN_THROWS();
+        }
+        if (php_jobq_reject_generator_callable(&list[i]) == FAILURE) {
             RETURN_THROWS();
         }
     }

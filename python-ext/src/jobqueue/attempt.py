@@ -17,11 +17,11 @@ import signal
 import warnings
 import weakref
 from collections.abc import Awaitable, Callable, Coroutine, Generator, Sequence
-from types import AsyncGeneratorType, GeneratorType
 from typing import TYPE_CHECKING, Any
 
 from . import _core
 from ._core import Job
+from .callbacks import await_result, check_result, generator_error
 from .errors import JobStop, JobTimeout, NotRetryable, PayloadError, RecordedError, RetryAfter
 from .faults import chain, class_name, exit_status, flush_output, log, report
 from .records import Event, JobInfo
@@ -32,10 +32,6 @@ if TYPE_CHECKING:
 Call = Callable[..., Any]
 _MISSING: Any = object()
 _EVENT_OF_END = {_core.ENDED_RELEASED: "job.released", _core.ENDED_DONE: "job.processed"}
-
-
-async def _await(value: Awaitable[Any]) -> Any:
-    return await value
 
 
 def _is_awaitable(value: Any) -> bool:
@@ -101,17 +97,23 @@ class Runner:
         """(True, result) or (False, exception); a coroutine's end is what counts."""
         pair = self._core.call(function, args)
         try:
-            return self.wait(pair[1]) if pair[0] and _is_awaitable(pair[1]) else pair
+            return self.complete(pair[1]) if pair[0] else pair
         finally:
             del pair  # this frame is below the exception's: it would hold it, and be held by it
+
+    def complete(self, result: Any, context: contextvars.Context | None = None) -> tuple[bool, Any]:
+        """Awaits a callback's result if it is awaitable. A generator counts as a failure."""
+        if _is_awaitable(result):
+            return self.wait(result, context)
+        error = generator_error(result)
+        return (True, result) if error is None else (False, error)
 
     def wait(
         self, value: Awaitable[Any], context: contextvars.Context | None = None
     ) -> tuple[bool, Any]:
         """Runs it to its end. An interrupt cancels it through the loop: a raise would hit that."""
-        coroutine: Coroutine[Any, Any, Any] = value if inspect.iscoroutine(value) else _await(value)
         loop = self._own_loop()
-        task = loop.create_task(coroutine, context=context)
+        task = loop.create_task(await_result(value), context=context)
         self._core.cancel_by(lambda: loop.call_soon_threadsafe(task.cancel))
         try:
             return self._core.call(loop.run_until_complete, (task,))
@@ -187,6 +189,7 @@ class Attempt:
         self.decided = False
         self.exited: int | None = None  # the status user code left with
         self.over = False
+        self.continuations: tuple[Coroutine[Any, Any, Any], ...] = ()  # returned by call_next()
 
     def run(self) -> None:
         """All of it."""
@@ -345,10 +348,9 @@ class Attempt:
         done, value = self.core.call(context.run, self._entry())
         try:
             if value is not None and done:
-                if isinstance(value, (GeneratorType, AsyncGeneratorType)):
-                    done, value = False, self._generator()
-                elif inspect.isawaitable(value):
-                    done, value = self.runner.wait(value, context)
+                done, value = self.runner.complete(value, context)
+            if done and self.continuations:
+                done, value = self._check_awaited(value)
             if self._conclude(done, value) and not self._take_decision():
                 self._keep(value)
         finally:
@@ -360,17 +362,20 @@ class Attempt:
             return (self._chain, 0, self.job.payload)
         return (self.handler, self.job, self.job.payload)
 
-    def _generator(self) -> TypeError:
-        return TypeError(
-            f'the handler of "{self.job.name}" returned a generator, which nobody runs: return '
-            "instead of yielding"
+    def _check_awaited(self, result: Any) -> tuple[bool, Any]:
+        """Fails the job if an async middleware returned while its handler had not finished."""
+        if all(inspect.getcoroutinestate(c) == inspect.CORO_CLOSED for c in self.continuations):
+            return True, result
+        return False, TypeError(
+            f'a middleware did not await call_next(), so the handler of "{self.job.name}" '
+            "did not finish"
         )
 
     def _chain(self, position: int, payload: Any) -> Any:
         """The middleware from that position on, the handler behind the last."""
         if position == len(self.worker._middleware):
             assert self.handler is not None
-            return self._checked(self.handler(self.job, payload))
+            return self.handler(self.job, payload)
 
         def call_next(job: Job | None = None, other: Any = _MISSING) -> Any:
             if self.over:
@@ -381,17 +386,14 @@ class Attempt:
 
         return self.worker._middleware[position](self.job, payload, call_next)
 
-    def _checked(self, result: Any) -> Any:
-        if isinstance(result, (GeneratorType, AsyncGeneratorType)):
-            raise self._generator()
-        return result
-
     def _await_here(self, result: Any) -> Any:
-        """For a plain middleware the coroutine's result; for an async one something to await."""
-        if _is_running_loop():
-            return result if _is_awaitable(result) else _ready(result)
+        """Returns the final result to a plain middleware and an awaitable to an async one."""
         if not _is_awaitable(result):
-            return result
+            check_result(result)
+            return _ready(result) if _is_running_loop() else result
+        if _is_running_loop():
+            self.continuations += (await_result(result),)
+            return self.continuations[-1]
         done, value = self.runner.wait(result, contextvars.copy_context())
         try:
             if not done:

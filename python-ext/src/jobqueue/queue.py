@@ -15,6 +15,7 @@ from typing import Any, Union
 
 from . import _core
 from ._core import Job
+from .callbacks import synchronous
 from .errors import WaitTimeout
 from .faults import report
 from .records import Event, JobInfo, State, Stats
@@ -114,7 +115,7 @@ class Queue(_core.Queue):
         if not hasattr(self, "_listeners"):
             self._listeners = []
             self._on_pushed(self._tell)
-        self._listeners.append(listener)
+        self._listeners.append(synchronous(listener, "a listener of job.pushed"))
         return self
 
     def _tell(self, id: str, name: str, queue: str) -> None:
@@ -200,7 +201,7 @@ class Queue(_core.Queue):
         """
         results: list[Pushed] = []
         chunk: list[Message] = []
-        take = results.extend if on_chunk is None else on_chunk
+        take = results.extend if on_chunk is None else synchronous(on_chunk, "on_chunk")
 
         def send() -> None:
             sent, chunk[:] = list(chunk), []

@@ -11,6 +11,7 @@ from typing import Any, Concatenate, Generic, ParamSpec, TypeVar, overload
 
 from . import _core
 from ._core import Job
+from .callbacks import is_async, refuse_generator
 from .errors import PayloadError
 from .queue import Message, Queue, Value
 
@@ -61,23 +62,6 @@ def _wants_job(function: Callable[..., Any], first: inspect.Parameter) -> bool:
     return annotation is Job
 
 
-def refuse_generator(function: Callable[..., Any], what: str) -> None:
-    """A generator function would return at once without having done anything."""
-    bare = function.func if isinstance(function, functools.partial) else function
-    if inspect.isgeneratorfunction(bare) or inspect.isasyncgenfunction(bare):
-        raise TypeError(
-            f"{what} is a generator function: it would do nothing when called; "
-            "return instead of yielding"
-        )
-
-
-def is_async(function: Any) -> bool:
-    """Will calling it give something to await?"""
-    return inspect.iscoroutinefunction(function) or inspect.iscoroutinefunction(
-        getattr(function, "__call__", None)
-    )
-
-
 def split_options(
     name: str, function: Any, options: dict[str, Any]
 ) -> tuple[Callable[..., Any] | None, bool, dict[str, Any]]:
@@ -86,6 +70,8 @@ def split_options(
     failed = known.pop("failed", None)
     if failed is not None and not callable(failed):
         raise TypeError("failed must be callable as failed(info, error)")
+    if failed is not None:
+        refuse_generator(failed, f'the failure hook of "{name}"')
     if "maps" in known:
         raise ValueError('unknown option "maps": PHP alone has two kinds of maps')
     together = type(known.get("async_concurrency")) is int and known["async_concurrency"] != 1

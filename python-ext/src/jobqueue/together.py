@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING, Any
 
 from . import _core
 from .attempt import Attempt, Call, Hook, _is_awaitable, firing
+from .callbacks import await_result, check_result
 from .faults import flush_output, leave_fork, report
 from .records import Event
 
@@ -76,6 +77,8 @@ class Companion(Attempt):
                 return
         done, value = await self._call(self._chain, 0, self.job.payload)
         try:
+            if done and self.continuations:
+                done, value = self._check_awaited(value)
             if self._conclude(done, value) and not self._take_decision():
                 self._keep(value)
         finally:
@@ -113,7 +116,9 @@ async def call(worker: Worker, function: Call, *args: Any) -> tuple[bool, Any]:
     pair: tuple[bool, Any] = worker._core.call(function, args)
     try:
         if pair[0] and _is_awaitable(pair[1]):
-            pair = (True, await pair[1])
+            pair = (True, await await_result(pair[1]))
+        elif pair[0]:
+            check_result(pair[1])
     except BaseException as error:  # whatever it is, it ends this job alone
         pair = (False, error)
     try:

@@ -13,10 +13,11 @@ from typing import Any, NamedTuple, NoReturn
 
 from . import _core
 from .attempt import Attempt, Hook, Runner
+from .callbacks import is_async, refuse_generator, synchronous
 from .faults import exit_status, flush_output, report
 from .queue import Listener, Queue
 from .records import Event
-from .tasks import Task, is_async, refuse_generator, split_options
+from .tasks import Task, split_options
 from .together import Together
 
 Handler = Callable[..., Any]
@@ -90,6 +91,7 @@ class Worker:
         """Asked for the handler of a name that is not registered; None: it knows none."""
         if not callable(resolver):
             raise TypeError("a resolver must be callable as resolver(name)")
+        refuse_generator(resolver, "the resolver")
         self._resolver = resolver
         self._core.set_resolver(True)
         return self
@@ -99,6 +101,7 @@ class Worker:
         for one in middleware:
             if not callable(one):
                 raise TypeError("a middleware must be callable as fn(job, payload, call_next)")
+            refuse_generator(one, "a middleware")
             if self._middleware and is_async(self._middleware[-1]) and not is_async(one):
                 raise TypeError(
                     "a plain middleware cannot stand inside of an async one: it could "
@@ -122,6 +125,7 @@ class Worker:
             raise ValueError(f'unknown event "{event}"{hint}')
         if not callable(listener):
             raise TypeError("on(): the listener must be callable")
+        refuse_generator(listener, f"a listener of {event}")
         self._core.listen(event)
         self._listeners.setdefault(event, []).append(listener)
         return self
@@ -227,7 +231,7 @@ class Worker:
         if output is None:
             return
         if callable(output):
-            self._core.output(_line_function(output))
+            self._core.output(_line_function(synchronous(output, "the output callable")))
             return
         output.flush()
         self._core.output(output.fileno())

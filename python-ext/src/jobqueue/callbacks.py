@@ -1,0 +1,81 @@
+# SPDX-License-Identifier: MIT
+"""Checks that the body of an application callback really runs.
+
+Calling a generator function or a coroutine function returns an object without running any code.
+Such functions are rejected at registration where possible. Wrappers and resolvers can hide them,
+so the result of every call is checked as well.
+"""
+from __future__ import annotations
+
+import inspect
+from collections.abc import Awaitable, Callable
+from contextlib import AsyncContextDecorator, ContextDecorator
+from types import AsyncGeneratorType, GeneratorType
+from typing import Any
+
+# The last two are what @contextmanager and @asynccontextmanager make of a generator.
+_GENERATORS = (GeneratorType, AsyncGeneratorType, ContextDecorator, AsyncContextDecorator)
+
+
+def is_async(function: Any) -> bool:
+    """Returns whether this is a coroutine function or an object whose __call__ is one."""
+    return inspect.iscoroutinefunction(function) or inspect.iscoroutinefunction(
+        getattr(function, "__call__", None)
+    )
+
+
+def refuse_generator(function: Callable[..., Any], role: str) -> None:
+    """Raises TypeError for a generator function. `role` names the callback in the message."""
+    for candidate in (function, getattr(function, "__call__", None)):
+        if inspect.isgeneratorfunction(candidate) or inspect.isasyncgenfunction(candidate):
+            raise TypeError(
+                f"{role} is a generator function, so calling it would not run its body; "
+                "use return instead of yield"
+            )
+
+
+def generator_error(result: Any) -> TypeError | None:
+    """Returns the error to raise if a callback returned a generator, otherwise None."""
+    if not isinstance(result, _GENERATORS):
+        return None
+    name = getattr(getattr(result, "gen", result), "__qualname__", type(result).__qualname__)
+    return TypeError(
+        f"a callback returned the generator {name}(), which jobqueue does not iterate; "
+        "use return instead of yield"
+    )
+
+
+def check_result(result: Any) -> Any:
+    """Returns a callback's result, or raises TypeError if it is a generator."""
+    error = generator_error(result)
+    if error is not None:
+        raise error
+    return result
+
+
+async def await_result(awaitable: Awaitable[Any]) -> Any:
+    """Awaits a callback's result, including a coroutine that an async wrapper only returned."""
+    result = await awaitable
+    while inspect.iscoroutine(result):
+        result = await result
+    return check_result(result)
+
+
+def synchronous(function: Callable[[Any], Any], role: str) -> Callable[[Any], None]:
+    """Wraps a callback that is called without an event loop, so that it cannot be async.
+
+    Raises TypeError for a generator or coroutine function. The wrapper raises TypeError if a call
+    returns a generator or coroutine.
+    """
+    message = f"{role} cannot be async because it is never awaited; use a plain function"
+    refuse_generator(function, role)
+    if is_async(function):
+        raise TypeError(message)
+
+    def call(argument: Any) -> None:
+        result = check_result(function(argument))
+        if inspect.iscoroutine(result):
+            result.close()
+            raise TypeError(message)
+
+    return call
