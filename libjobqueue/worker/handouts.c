@@ -395,8 +395,8 @@ static void say_parked(jobq__desk *desk, const jobq__ticket *ticket)
         return;
     jobq__observer_error(
         desk->observer,
-        "no handler here for \"%s\" version %d (job %s); put aside, next look in %lld s",
-        handout->name, (int)handout->version, handout->id,
+        "no handler here for \"%s\" version %d on queue \"%s\" (job %s); postponed for %lld s",
+        handout->name, (int)handout->version, handout->queue, handout->id,
         (long long)((ticket->verdict.delay_ms + 999) / 1000));
 }
 

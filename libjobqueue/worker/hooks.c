@@ -259,18 +259,19 @@ static const char *dead_id(jobq__desk *desk, const jobq__ticket *ticket)
     return "of an unknown id";
 }
 
-static const char *message_of(jobq__desk *desk, const jobq__ticket *ticket)
+/* Returns the hook's recorded error, or the name of its outcome if it has none. */
+static jobq__fault hook_error(jobq__desk *desk, const jobq__ticket *ticket)
 {
     jobq__fault fault;
 
-    if (ticket->fault.n > 0 && jobq__fault_read(ticket->fault, &desk->arena, &fault) &&
-        fault.message.p)
-        return fault.message.p;
-    return jobq_outcome_word(ticket->ending);
+    if (ticket->fault.n > 0 && jobq__fault_read(ticket->fault, &desk->arena, &fault))
+        return fault;
+    return (jobq__fault){.message = jobq__slice_text(jobq_outcome_word(ticket->ending))};
 }
 
 static void say_given_up(jobq__desk *desk, const jobq__ticket *ticket)
 {
+    const jobq__fault error = hook_error(desk, ticket);
     const jobq__handout *handout = ticket->handout;
 
     if (ticket->verdict.reason == JOBQ__REASON_UNKNOWN_NAME ||
@@ -280,21 +281,22 @@ static void say_given_up(jobq__desk *desk, const jobq__ticket *ticket)
                              "queue knows the name in version %d",
                              dead_id(desk, ticket), handout->name, (int)handout->version);
     else
-        jobq__observer_error(desk->observer,
-                             "the failed hook of job %s (\"%s\") is given up after %d tries: %s",
-                             dead_id(desk, ticket), handout->name, TRIES, message_of(desk, ticket));
+        jobq__observer_exception(desk->observer, &error,
+                                 "the failed hook of job %s (\"%s\") is given up after %d tries",
+                                 dead_id(desk, ticket), handout->name, TRIES);
 }
 
 static void say_retried(jobq__desk *desk, const jobq__ticket *ticket)
 {
+    const jobq__fault error = hook_error(desk, ticket);
     const jobq__handout *handout = ticket->handout;
 
-    jobq__observer_error(
-        desk->observer,
-        "the failed hook of job %s (\"%s\") failed, attempt %lld/%d, retrying in %lld s: %s",
+    jobq__observer_exception(
+        desk->observer, &error,
+        "the failed hook of job %s (\"%s\") failed, attempt %lld/%d, retrying in %lld s",
         dead_id(desk, ticket), handout->name,
         (long long)(handout->counters.failures + handout->counters.crashes + 1), TRIES,
-        (long long)((ticket->verdict.delay_ms + 999) / 1000), message_of(desk, ticket));
+        (long long)((ticket->verdict.delay_ms + 999) / 1000));
 }
 
 static void note_back(jobq__desk *desk, const jobq__ticket *ticket)

@@ -230,10 +230,13 @@ void jobq__observer_ended(jobq__observer *o, const jobq__handout *h, jobq_ending
                           int status)
 {
     const row *as = row_of(ending, verdict, status);
-    const jobq__end_seen end = {as->verb, as->word, h, ending, verdict, took_ms, fault, status};
+    jobq__end_seen end = {as->verb, as->word, h, ending, verdict, took_ms, fault, status, false};
 
     if (!o || o->mode == JOBQ__OBSERVE_QUIET || is_summed(o, as))
         return;
+    /* In a burst of failures, stack traces must not crowd out the lines of later jobs. */
+    end.with_trace =
+        fault && as->failure && ending != JOBQ_ENDED_STOPPED && !jobq__output_is_congested(&o->out);
     jobq__buf_reset(&o->line);
     o->form->ended(o, &end);
     end_line(o);
@@ -306,19 +309,35 @@ static void format(jobq__buf *b, const char *fmt, va_list ap)
     jobq__text_shown(b, text, strlen(text), JOBQ__MESSAGE_SHOWN);
 }
 
-void jobq__observer_error(jobq__observer *o, const char *fmt, ...)
+static void log_error(jobq__observer *o, const jobq__fault *fault, const char *fmt, va_list ap)
 {
-    va_list ap;
-
     if (!o)
         return;
     jobq__buf_reset(&o->line);
     jobq__buf_adds(&o->line, "error: ");
-    va_start(ap, fmt);
     format(&o->line, fmt, ap);
-    va_end(ap);
+    jobq__text_error(&o->line, fault);
+    jobq__text_trace(&o->line, fault);
     jobq__output_line(o->err_to, jobq__buf_text(&o->line), o->line.n);
     jobq__output_flush(o->err_to, jobq__clock_mono_ms());
+}
+
+void jobq__observer_error(jobq__observer *o, const char *fmt, ...)
+{
+    va_list ap;
+
+    va_start(ap, fmt);
+    log_error(o, NULL, fmt, ap);
+    va_end(ap);
+}
+
+void jobq__observer_exception(jobq__observer *o, const jobq__fault *fault, const char *fmt, ...)
+{
+    va_list ap;
+
+    va_start(ap, fmt);
+    log_error(o, fault, fmt, ap);
+    va_end(ap);
 }
 
 void jobq__observer_note(jobq__observer *o, const char *fmt, ...)

@@ -26,6 +26,7 @@ typedef struct {
     int64_t took_ms; /* -1 = never ran */
     const jobq__fault *fault;
     int status;
+    bool with_trace; /* include the location and stack trace of `fault` */
 } jobq__end_seen;
 
 /* A way to word things; each function fills o->line, without the line's end. */
@@ -64,6 +65,10 @@ struct jobq__observer {
 void jobq__text_stamp(jobq__observer *o); /* adds it to the line */
 /* At most that many bytes, control characters blanked. */
 void jobq__text_shown(jobq__buf *line, const char *p, size_t n, size_t most);
+/* Append ": CLASS: MESSAGE", and the location and stack trace as further lines. Missing parts are
+ * omitted; `fault` may be NULL. */
+void jobq__text_error(jobq__buf *line, const jobq__fault *fault);
+void jobq__text_trace(jobq__buf *line, const jobq__fault *fault);
 enum { JOBQ__NAME_SHOWN = 128, JOBQ__MESSAGE_SHOWN = 1000 };
 
 /* observe_json.c: a child's line as an object; "so many lines were dropped" with its end. */

@@ -12,12 +12,19 @@
 
 enum { TEXT_MAX = 32 * 1024 /* of one object; it may grow to six times that */ };
 
+/* The master splits lines longer than 64 KiB, so the texts of an error are truncated to this many
+ * bytes each, after escaping. */
+enum { ERROR_TEXT_MAX = 24 * 1024 };
+
 /* ---- pieces ---------------------------------------------------------------------------------- */
 
-static void add_text(jobq__buf *b, const char *p, size_t n)
+/* Appends a JSON string, truncated once it is `limit` bytes long. */
+static void add_text(jobq__buf *b, const char *p, size_t n, size_t limit)
 {
+    const size_t start = b->n;
+
     jobq__buf_addc(b, '"');
-    for (const char *end = p + n; p < end;) {
+    for (const char *end = p + n; p < end && b->n - start < limit;) {
         size_t step = jobq__utf8_step(p, (size_t)(end - p));
         unsigned c = (unsigned char)*p;
 
@@ -41,7 +48,15 @@ static void add_field(jobq__buf *b, const char *key, const char *p, size_t n)
     if (!p)
         return;
     jobq__buf_addf(b, ",\"%s\":", key);
-    add_text(b, p, n);
+    add_text(b, p, n, SIZE_MAX);
+}
+
+static void add_error_field(jobq__buf *b, const char *key, jobq_slice text)
+{
+    if (!text.p)
+        return;
+    jobq__buf_addf(b, ",\"%s\":", key);
+    add_text(b, text.p, text.n, ERROR_TEXT_MAX);
 }
 
 static void add_field_text(jobq__buf *b, const char *key, const char *text)
@@ -89,7 +104,7 @@ static void word_start(jobq__observer *o)
     jobq__buf_adds(&o->line, ",\"queues\":[");
     for (size_t i = 0; i < worker->queue_count; i++) {
         jobq__buf_adds(&o->line, i ? "," : "");
-        add_text(&o->line, worker->queues[i], strlen(worker->queues[i]));
+        add_text(&o->line, worker->queues[i], strlen(worker->queues[i]), SIZE_MAX);
     }
     jobq__buf_addf(&o->line, "],\"processes\":%lld", (long long)worker->run_conf->s.processes);
     end(o);
@@ -124,8 +139,11 @@ static void word_end(jobq__observer *o, const jobq__end_seen *seen)
     if (verdict->op == JOBQ_OP_DEAD)
         add_field_text(b, "reason", jobq__reason_word(verdict->reason));
     if (seen->fault) {
-        add_field(b, "class", seen->fault->class_name.p, seen->fault->class_name.n);
-        add_field(b, "message", seen->fault->message.p, seen->fault->message.n);
+        add_error_field(b, "class", seen->fault->class_name);
+        add_error_field(b, "message", seen->fault->message);
+        add_error_field(b, "where", seen->fault->where);
+        if (seen->with_trace)
+            add_error_field(b, "trace", seen->fault->trace);
     }
     end(o);
 }

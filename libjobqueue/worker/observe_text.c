@@ -78,12 +78,36 @@ static void add_status(jobq__buf *line, jobq_ending ending, int status)
     jobq__buf_addf(line, " its result (%s) %s", jobq_ending_word(ending), what);
 }
 
-static void add_fault(jobq__buf *line, const jobq__fault *fault)
+void jobq__text_error(jobq__buf *line, const jobq__fault *fault)
 {
-    if (!fault || fault->message.n == 0)
+    if (fault && fault->class_name.n > 0) {
+        jobq__buf_adds(line, ": ");
+        jobq__text_shown(line, fault->class_name.p, fault->class_name.n, JOBQ__FAULT_CLASS);
+    }
+    if (fault && fault->message.n > 0) {
+        jobq__buf_adds(line, ": ");
+        jobq__text_shown(line, fault->message.p, fault->message.n, JOBQ__MESSAGE_SHOWN);
+    }
+}
+
+/* Every line is indented, so that text from a payload cannot pass for a line of the worker. */
+void jobq__text_trace(jobq__buf *line, const jobq__fault *fault)
+{
+    if (!fault)
         return;
-    jobq__buf_adds(line, ": ");
-    jobq__text_shown(line, fault->message.p, fault->message.n, JOBQ__MESSAGE_SHOWN);
+    if (fault->where.n > 0) {
+        jobq__buf_adds(line, "\n    at ");
+        jobq__text_shown(line, fault->where.p, fault->where.n, JOBQ__MESSAGE_SHOWN);
+    }
+    for (size_t offset = 0; offset < fault->trace.n;) {
+        const char *start = (const char *)fault->trace.p + offset;
+        const char *newline = memchr(start, '\n', fault->trace.n - offset);
+        const size_t length = newline ? (size_t)(newline - start) : fault->trace.n - offset;
+
+        jobq__buf_adds(line, "\n    ");
+        jobq__text_shown(line, start, length, JOBQ__MESSAGE_SHOWN);
+        offset += length + 1;
+    }
 }
 
 static void add_outcome(jobq__buf *line, const jobq__end_seen *end)
@@ -97,10 +121,10 @@ static void add_outcome(jobq__buf *line, const jobq__end_seen *end)
     } else if (verdict->reason == JOBQ__REASON_CANCELLED) {
         jobq__buf_adds(line, " after ");
         add_seconds(line, end->took_ms);
-        add_fault(line, end->fault);
+        jobq__text_error(line, end->fault);
     } else if (verdict->op == JOBQ_OP_DEAD) {
         jobq__buf_addf(line, " for good (%s)", jobq__reason_word(verdict->reason));
-        add_fault(line, end->fault);
+        jobq__text_error(line, end->fault);
     } else if (verdict->op == JOBQ_OP_GIVE_BACK) {
         jobq__buf_adds(line, " uncounted: it was stopped");
     } else if (end->ending == JOBQ_ENDED_RELEASED) {
@@ -110,17 +134,21 @@ static void add_outcome(jobq__buf *line, const jobq__end_seen *end)
         add_attempt(line, end->handout);
         jobq__buf_adds(line, ", retrying in ");
         add_seconds(line, verdict->delay_ms);
-        add_fault(line, end->fault);
+        jobq__text_error(line, end->fault);
     }
 }
 
 static void word_end(jobq__observer *o, const jobq__end_seen *end)
 {
     begin_line(o, end->verb, end->handout);
-    if (end->status != 0)
+    if (end->status != 0) {
         add_status(&o->line, end->ending, end->status);
-    else
+        jobq__text_error(&o->line, end->fault);
+    } else {
         add_outcome(&o->line, end);
+    }
+    if (end->with_trace)
+        jobq__text_trace(&o->line, end->fault);
 }
 
 /* ---- the rest -------------------------------------------------------------------------------- */

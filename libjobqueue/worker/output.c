@@ -287,6 +287,13 @@ bool jobq__output_is_pending(const jobq__output *out)
     return left(out) > 0;
 }
 
+bool jobq__output_is_congested(jobq__output *out)
+{
+    if (left(out) > PASS_MAX && !out->line)
+        write_pending(out, 0);
+    return left(out) > PASS_MAX;
+}
+
 void jobq__output_flush(jobq__output *out, int64_t mono_ms)
 {
     if (left(out) == 0)

@@ -47,6 +47,8 @@ void jobq__output_pass(jobq__output *out, const char *lines, size_t n);
  * taken something, or it is dropped. */
 int64_t jobq__output_wait_ms(const jobq__output *out, int64_t mono_ms);
 bool jobq__output_is_pending(const jobq__output *out);
+/* Returns true if more than half of the buffer is in use and the reader accepts no more now. */
+bool jobq__output_is_congested(jobq__output *out);
 /* Writes what can be written at once. */
 void jobq__output_flush(jobq__output *out, int64_t mono_ms);
 /* The last try: waits a moment for a slow reader. */

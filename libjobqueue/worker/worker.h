@@ -180,6 +180,9 @@ void jobq__observer_unrelay(jobq__observer *o, const int relay[4]);
 void jobq__observer_paused(jobq__observer *o, bool paused, jobq_slice queue);
 /* stderr: "error: ..." */
 void jobq__observer_error(jobq__observer *o, const char *fmt, ...) JOBQ_PRINTF(2, 3);
+/* Like jobq__observer_error, followed by the class, message and stack trace of `fault`. */
+void jobq__observer_exception(jobq__observer *o, const jobq__fault *fault, const char *fmt, ...)
+    JOBQ_PRINTF(3, 4);
 void jobq__observer_note(jobq__observer *o, const char *fmt, ...) JOBQ_PRINTF(2, 3);
 void jobq__observer_stopping(jobq__observer *o, const char *reason, int64_t jobs_run, int code);
 

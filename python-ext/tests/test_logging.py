@@ -1,0 +1,37 @@
+# SPDX-License-Identifier: MIT
+"""What a worker logs about failures and child replacement (rule G4)."""
+from __future__ import annotations
+
+import json
+
+import pytest
+
+from conftest import Program
+
+FAILING = """
+@on("a", failed=lambda info, error: worker.stop() or 1 / 0)
+def send(job, payload):
+    return payload["email"]
+"""
+
+
+@pytest.mark.parametrize("processes", [0, 1])
+def test_failure_has_class_and_traceback(program: Program, processes: int) -> None:
+    program.queue.push("a", {})
+    ended = program.run(FAILING, processes=processes, output="auto")
+    assert "(attempts_exhausted): KeyError: 'email'\n" in ended.out
+    assert "\n    Traceback" in ended.out and ", in send\n" in ended.out
+    assert "retrying in 1 s: ZeroDivisionError: " in ended.err and "\n    Traceback" in ended.err
+
+
+def test_json_failure_stays_one_object_however_large(program: Program) -> None:
+    program.queue.push("a")
+    ended = program.run("""worker.handle("a", lambda job, p: {}['"' * 40000])""", output="json")
+    (failure,) = (o for o in map(json.loads, ended.out.splitlines()) if o["event"] == "failed")
+    assert failure["class"] == "KeyError" and "program.py:" in failure["where"]
+    assert failure["trace"].startswith("Traceback")
+
+
+def test_missing_handler_line_names_the_queue(program: Program) -> None:
+    program.queue.push("other", queue="mail")
+    assert 'version 1 on queue "mail"' in program.run("", queues="mail").err
