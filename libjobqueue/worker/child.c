@@ -8,6 +8,7 @@
 
 #include <fcntl.h>
 #include <signal.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdio_ext.h>
 #include <string.h>
@@ -21,7 +22,7 @@
 #include "util/str.h"
 #include "worker/memory.h"
 
-enum { IDLE_LOOK_MS = 1000, MEASURE_EVERY_MS = 250, OOM_SCORE_MORE = 200 };
+enum { IDLE_LOOK_MS = 1000, OOM_SCORE_MORE = 200 };
 
 /* ---- telling the others ---------------------------------------------------------------------- */
 
@@ -47,10 +48,18 @@ void jobq__child_tell_master(const jobq_worker *worker)
         ring_bell(worker->shared.master_bell[1], &worker->shared.master_bell_id);
 }
 
-static void set_retiring(const jobq_worker *worker)
+/* Asks for this child to be replaced after its running jobs. The first reason is logged. */
+JOBQ_PRINTF(2, 3) static void set_retiring(const jobq_worker *worker, const char *reason, ...)
 {
-    if (atomic_exchange(&worker->child->slot->retiring, 1))
+    jobq__slot *slot = worker->child->slot;
+    va_list args;
+
+    if (atomic_load(&slot->retiring))
         return;
+    va_start(args, reason);
+    jobq__vformat(slot->retire_reason, sizeof(slot->retire_reason), reason, args);
+    va_end(args);
+    atomic_store(&slot->retiring, 1);
     jobq__child_tell_dispatcher(worker);
     jobq__child_tell_master(worker);
 }
@@ -67,7 +76,10 @@ static void write_fatal(jobq__slot *slot, const char *text, size_t n)
 void jobq__child_retire(jobq_worker *worker, const char *text, size_t n)
 {
     write_fatal(worker->child->slot, text, n);
-    set_retiring(worker);
+    if (text && n > 0)
+        set_retiring(worker, "%.*s", (int)n, text);
+    else
+        set_retiring(worker, "application code left the process in an unknown state");
 }
 
 /* ---- when to be replaced (rule G1: memory, recycle_jobs, recycle_time) ----------------------- */
@@ -79,36 +91,30 @@ static void set_worn(const jobq_worker *worker)
         jobq__child_tell_master(worker);
 }
 
-/* Private memory in MB when it is over the limit, else 0. Looked at no oftener than four times a
- * second. */
-static int64_t measure_memory(const jobq_worker *worker, int64_t now_ms)
+/* Returns the private memory in MB if it exceeds the limit, otherwise 0. */
+static int64_t measure_memory(const jobq_worker *worker)
 {
     struct jobq__child *child = worker->child;
     const int64_t limit_mb = worker->run_conf->s.memory_mb;
     int64_t kb;
 
-    if (!limit_mb || (child->measured_ms && now_ms - child->measured_ms < MEASURE_EVERY_MS))
+    if (!limit_mb)
         return 0;
-    child->measured_ms = now_ms;
-    kb = jobq__memory_private_kb();
+    kb = jobq__memory_check(&child->memory, limit_mb * 1024);
     if (kb > limit_mb * 1024 / 20 * 19)
         set_worn(worker);
     return kb > limit_mb * 1024 ? (kb + 1023) / 1024 : 0;
 }
 
-static bool is_old(const jobq_worker *worker, int64_t now_ms)
+/* Retires the child and returns true once it has reached recycle_time. */
+static bool retire_if_old(const jobq_worker *worker, int64_t now_ms)
 {
-    const int64_t most_ms = worker->run_conf->s.recycle_time_ms;
+    const int64_t limit_ms = worker->run_conf->s.recycle_time_ms;
 
-    return most_ms && now_ms - worker->child->began_ms >= most_ms;
-}
-
-static bool is_worn(const jobq_worker *worker, int64_t now_ms)
-{
-    const int64_t most = worker->run_conf->s.recycle_jobs;
-
-    return (most && atomic_load(&worker->child->slot->jobs_run) >= most) ||
-           is_old(worker, now_ms) || measure_memory(worker, now_ms) > 0;
+    if (!limit_ms || now_ms - worker->child->began_ms < limit_ms)
+        return false;
+    set_retiring(worker, "it reached the recycle_time limit of %g s", (double)limit_ms / 1000);
+    return true;
 }
 
 /* Before a job: is it among the last quarter of those the child may run, or its last one? */
@@ -122,8 +128,18 @@ void jobq__child_foresee(const jobq_worker *worker)
 
 void jobq__child_check_wear(jobq_worker *worker, int64_t now_ms)
 {
-    if (is_worn(worker, now_ms))
-        set_retiring(worker);
+    const jobq__settings *limits = &worker->run_conf->s;
+    const int64_t used_mb = measure_memory(worker);
+
+    if (used_mb > 0)
+        set_retiring(worker, "it uses %lld MB, above the memory limit of %lld MB",
+                     (long long)used_mb, (long long)limits->memory_mb);
+    else if (limits->recycle_jobs &&
+             atomic_load(&worker->child->slot->jobs_run) >= limits->recycle_jobs)
+        set_retiring(worker, "it reached the recycle_jobs limit of %lld",
+                     (long long)limits->recycle_jobs);
+    else
+        retire_if_old(worker, now_ms);
 }
 
 /* The first call of next: everything that child.started listeners do is done. */
@@ -131,7 +147,7 @@ static bool survive_start(jobq_worker *worker)
 {
     struct jobq__child *child = worker->child;
     uint32_t starting = JOBQ__SLOT_STARTING;
-    const int64_t mb = measure_memory(worker, jobq__clock_mono_ms());
+    const int64_t mb = measure_memory(worker);
     char text[160];
 
     if (mb > 0) {
@@ -331,9 +347,9 @@ int jobq__child_next(jobq_worker *worker, bool wait, jobq_job **job_out, jobq_ev
             return JOBQ_STEP_STOP;
         if (child->running == 0 && (rc = take_question(worker, true, event_out)) != 0)
             return rc;
-        if (is_old(worker, jobq__clock_mono_ms()))
-            set_retiring(worker);
-        else if (wait)
+        if (retire_if_old(worker, jobq__clock_mono_ms()))
+            return JOBQ_STEP_STOP;
+        if (wait)
             sleep_idle(worker, seen);
         else if (!wait_by_fd(worker, seen))
             return JOBQ_STEP_WAIT;

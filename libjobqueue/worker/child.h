@@ -6,6 +6,7 @@
 #ifndef JOBQ_WORKER_CHILD_H
 #define JOBQ_WORKER_CHILD_H
 
+#include "worker/memory.h"
 #include "worker/worker.h"
 
 /* A running hand-out. The first seat's job is worker->job; those of others own their texts, so that
@@ -41,7 +42,8 @@ struct jobq__child {
     jobq__fd_identity bell_id;
     bool has_message, message_has_area, message_is_event;
     bool polled; /* the last step was JOBQ_STEP_WAIT */
-    int64_t began_ms, armed_us, measured_ms;
+    int64_t began_ms, armed_us;
+    jobq__memory_gauge memory;
     jobq__buf fault, outcome;
     jobq__child_link link;
     jobq_event event;

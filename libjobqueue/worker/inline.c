@@ -102,7 +102,7 @@ static void check_memory(struct jobq__inline *inl)
 
     if (limit_mb == 0 || desk->ended.count == 0)
         return;
-    kb = jobq__memory_private_kb();
+    kb = jobq__memory_check(&inl->memory, limit_mb * 1024);
     if (kb <= limit_mb * 1024 ||
         !jobq__words_stop(desk->words, JOBQ__DRAIN, JOBQ__STOP_MEMORY, (kb + 1023) / 1024))
         return;

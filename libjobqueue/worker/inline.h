@@ -10,6 +10,7 @@
 #include <time.h>
 
 #include "worker/desk.h"
+#include "worker/memory.h"
 #include "worker/notify.h"
 
 enum { JOBQ__INLINE_TICKETS = 4 };
@@ -27,6 +28,7 @@ struct jobq__inline {
     bool has_timer;
     timer_t timer;
     jobq__buf outcome;
+    jobq__memory_gauge memory;
     jobq_event event;
     jobq_job event_job;
 };

@@ -127,6 +127,9 @@ static void reap_child(jobq__master *m, uint32_t i)
         return;
     } /* else somebody else has waited for it: gone, nobody knows how */
     jobq__collect_part(m->collector, place->pid);
+    if (atomic_load(&slot->started) && slot->retire_reason[0])
+        jobq__observer_note(m->observer, "Recycling child %d: %.*s", (int)place->pid,
+                            (int)sizeof(slot->retire_reason), slot->retire_reason);
     judge_start(m, place, slot, status);
     *place = (jobq__place){0};
     atomic_store(&slot->wait_status, status);

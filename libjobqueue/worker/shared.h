@@ -172,6 +172,7 @@ typedef struct {
     jobq__number killed;
     jobq__word fatal_n; /* child: length of the text below, stored last */
     char fatal[JOBQ__FATAL_TEXT];
+    char retire_reason[160]; /* the child writes it before `retiring`; the master logs it */
     jobq__number records[JOBQ__RECORDS];
     jobq__number marks[JOBQ__RECORDS]; /* dispatcher */
     /* dispatcher: bytes of the big area in use; 0 when the child is done with it */

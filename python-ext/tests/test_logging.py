@@ -35,3 +35,19 @@ def test_json_failure_stays_one_object_however_large(program: Program) -> None:
 def test_missing_handler_line_names_the_queue(program: Program) -> None:
     program.queue.push("other", queue="mail")
     assert 'version 1 on queue "mail"' in program.run("", queues="mail").err
+
+
+def test_memory_limit_is_checked_after_every_job_and_logged(program: Program) -> None:
+    program.queue.push_many([("a",)] * 30)
+    ended = program.run(
+        """
+        kept = []
+        @on("a", tries=3)
+        def leak(job, payload):
+            note(5 * len(kept))
+            kept.append(b"x" * (5 << 20))
+        """,
+        memory=32,
+    )
+    assert len(ended.ledger()) == 30 and max(ended.ledger()) < 32
+    assert ended.out.count("above the memory limit of 32 MB") >= ended.ledger().count(0) - 1 > 0

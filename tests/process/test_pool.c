@@ -78,6 +78,7 @@ static void test_recycle(void **state)
     assert_int_equal(pool_ledger(p, "begin nap"), 60);
     assert_int_equal(pool_ledger(p, "end nap"), 60);
     assert_true(pool_runners(p, "begin nap") >= 20);
+    assert_true(pool_said(p, "it reached the recycle_jobs limit of 3"));
     assert_int_equal(pool_stat(p, JOBQ_STAT_DEAD), 0);
 }
 
@@ -89,6 +90,7 @@ static void test_recycle_time(void **state)
     assert_int_equal(pool_run(p, "recycle_time=0.1 stop_when_empty=1"), 0);
     assert_int_equal(pool_ledger(p, "end nap"), 10);
     assert_true(pool_runners(p, "begin nap") >= 4);
+    assert_true(pool_said(p, "it reached the recycle_time limit of 0.1 s"));
 }
 
 /* What the ledger's lines say, in their order: "begin note", "born child", ... */
@@ -169,7 +171,7 @@ static void test_g1_recycle_idle(void **state)
     assert_false(pool_said(p, "error: "));
 }
 
-/* Rule G1: too much private memory after a job; looked at four times a second. */
+/* Rule G1: a child that exceeds the memory limit is replaced after its job. */
 static void test_recycle_memory(void **state)
 {
     pool *p = *state;
