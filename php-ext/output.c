@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The worker's option `output` as a stream or, inline, a callable (rule G4); its words and paths
+ * The worker's option `output` as a stream or a callable (rule G4); its words and paths
  * are the library's.
  */
 #include "php_jobqueue.h"
@@ -15,7 +15,7 @@ static php_stream *stream_of(zval *value)
 static void refuse(const char *given)
 {
     php_jobq_throw_type("output: auto, jobs, summary, json, quiet, a path with a slash, an open "
-                        "stream with a file descriptor, or inline a callable is expected, %s given",
+                        "stream with a file descriptor, or a callable is expected, %s given",
                         given);
 }
 

@@ -358,6 +358,9 @@ static int run_role(php_jobq_worker *worker, int role, int code)
     case JOBQ_ROLE_INLINE:
         return run_inline(worker, false, &jobs);
     case JOBQ_ROLE_MASTER:
+        if (worker->broken) { /* fatal error in the output callable */
+            php_jobq_fatal(worker);
+        }
         return code;
     default:
         php_jobq_throw_last();

@@ -127,6 +127,9 @@ static void relay_one(jobq__output *out, jobq__output *direct, int fd)
 
 void jobq__observer_relay(jobq__observer *o, const int relay[4])
 {
+    /* The dispatcher cannot run application code: only the master calls an output function. */
+    if (o && o->out.line)
+        jobq__output_init(&o->out, STDOUT_FILENO);
     if (!o || relay[1] < 0)
         return;
     relay_one(&o->out, &o->direct_out, relay[1]);

@@ -85,17 +85,3 @@ int jobq_worker_set_output_line(jobq_worker *worker, jobq_line_function line, vo
     worker->sink = (jobq__sink){JOBQ__SINK_LINE, -1, line, payload, destroy};
     return 0;
 }
-
-/* The lines are made in other processes than the one that has the function. */
-int jobq__sink_check_pool(const jobq_worker *worker)
-{
-    char option[64];
-
-    if (!jobq__sink_in_force(worker) || worker->sink.kind != JOBQ__SINK_LINE)
-        return 0;
-    return jobq__error_set_subject(
-        JOBQ_ECONF, "output", 6,
-        "output: a function gets the lines of an inline worker only (%s = 0); with processes they "
-        "go to auto, jobs, summary, json, quiet, a path with a slash, or a stream",
-        jobq__conf_spell(worker->run_conf, "processes", option, sizeof(option)));
-}

@@ -328,8 +328,7 @@ int jobq_worker_start(jobq_worker *worker, const char *const *queues, size_t cou
     if ((rc = jobq__worker_prepare(worker, queues, count, over)) < 0)
         return rc;
     pool = worker->run_conf->s.processes > 0;
-    if ((pool && (rc = jobq__sink_check_pool(worker)) < 0) ||
-        (rc = jobq__signals_install(pool)) < 0)
+    if ((rc = jobq__signals_install(pool)) < 0)
         return rc;
     rc = pool ? jobq__master_run(worker, code_out) : run_inline(worker);
     if (rc == JOBQ_ROLE_MASTER)

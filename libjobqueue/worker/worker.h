@@ -113,7 +113,6 @@ void jobq__hook_close(jobq_worker *worker); /* the step is over */
 /* sink.c: outputs that are no option's text */
 void jobq__sink_clear(jobq_worker *worker);
 bool jobq__sink_in_force(const jobq_worker *worker);
-int jobq__sink_check_pool(const jobq_worker *worker); /* JOBQ_ECONF: a function */
 
 /* ready.c */
 /* before a run; JOBQ_EINVAL: no such file can be made */

@@ -1,5 +1,5 @@
 --TEST--
-output: a stream for pool and inline, a callable inline; what it does changes nothing (rule G4)
+output: a stream or a callable, in a pool and inline (rule G4)
 --EXTENSIONS--
 jobqueue
 --INI--
@@ -68,7 +68,8 @@ refused(fn () => new Worker($queue, output: fopen('php://memory', 'w')));
 refused(fn () => $worker->run(output: $file));
 refused(fn () => $worker->run(output: fopen('/dev/null', 'r')));
 refused(fn () => new Worker($queue, output: 'loud'));
-refused(fn () => $worker->run(processes: 2));
+$lines = [];
+echo $worker->run(processes: 2), ' ', $last(implode("\n", $lines)), "\n";
 $memory = (new Worker($other = new Queue('memory:'), output: $hear, stopWhenEmpty: true))->handle('ok', fn () => null);
 $lines = [];
 $other->push('ok');
@@ -87,7 +88,7 @@ unlink($log);
 --EXPECTF--
 0 before | Worker ID watching default (1 process) | Processed: ok ID 0 ms | Stopping: Nothing left to do | Ran 1 job
 0 before | Worker ID watching default (inline) | Processed: ok ID 0 ms | Stopping: Nothing left to do | Ran 1 job
-TypeError: output: auto, jobs, summary, json, quiet, a path with a slash, an open stream with a file descriptor, or inline a callable is expected, a closed resource, or one that is no stream, given
+TypeError: output: auto, jobs, summary, json, quiet, a path with a slash, an open stream with a file descriptor, or a callable is expected, a closed resource, or one that is no stream, given
 int(0)
 Worker ID watching default (inline) | Processed: ok ID 0 ms | Stopping: Nothing left to do | Ran 1 job
 int(0)
@@ -103,14 +104,14 @@ jobqueue: the output callable called exit(3), which ends nothing here
 4
 int(0)
 255 ok ready - no history failures=0 crashes=0 releases=0
-TypeError: output: auto, jobs, summary, json, quiet, a path with a slash, an open stream with a file descriptor, or inline a callable is expected, int given
-TypeError: output: auto, jobs, summary, json, quiet, a path with a slash, an open stream with a file descriptor, or inline a callable is expected, array given
-TypeError: output: auto, jobs, summary, json, quiet, a path with a slash, an open stream with a file descriptor, or inline a callable is expected, stdClass given
-TypeError: output: auto, jobs, summary, json, quiet, a path with a slash, an open stream with a file descriptor, or inline a callable is expected, a stream of kind MEMORY without one given
-TypeError: output: auto, jobs, summary, json, quiet, a path with a slash, an open stream with a file descriptor, or inline a callable is expected, a closed resource, or one that is no stream, given
+TypeError: output: auto, jobs, summary, json, quiet, a path with a slash, an open stream with a file descriptor, or a callable is expected, int given
+TypeError: output: auto, jobs, summary, json, quiet, a path with a slash, an open stream with a file descriptor, or a callable is expected, array given
+TypeError: output: auto, jobs, summary, json, quiet, a path with a slash, an open stream with a file descriptor, or a callable is expected, stdClass given
+TypeError: output: auto, jobs, summary, json, quiet, a path with a slash, an open stream with a file descriptor, or a callable is expected, a stream of kind MEMORY without one given
+TypeError: output: auto, jobs, summary, json, quiet, a path with a slash, an open stream with a file descriptor, or a callable is expected, a closed resource, or one that is no stream, given
 ValueError: output: descriptor %d is not open for writing
 ValueError: option "output" must be auto, jobs, summary, json, quiet, or a path with a slash, got "loud"
-ValueError: output: a function gets the lines of an inline worker only (processes = 0); with processes they go to auto, jobs, summary, json, quiet, a path with a slash, or a stream
+0 Worker ID watching default (2 processes) | Processed: ok ID 0 ms | Stopping: Nothing left to do | Ran 1 job
 int(0)
 int(4)
 NULL

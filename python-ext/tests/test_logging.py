@@ -51,3 +51,15 @@ def test_memory_limit_is_checked_after_every_job_and_logged(program: Program) ->
     )
     assert len(ended.ledger()) == 30 and max(ended.ledger()) < 32
     assert ended.out.count("above the memory limit of 32 MB") >= ended.ledger().count(0) - 1 > 0
+
+
+def test_pool_passes_each_line_to_a_callable_once(program: Program) -> None:
+    program.queue.push_many([("a",)] * 3)
+    ended = program.run(
+        """
+        worker = Worker(queue, recycle_jobs=1, output=lambda line: print(">", line))
+        worker.handle("a", lambda job, payload: None)
+        """
+    )
+    assert all(line.startswith("> ") for line in ended.out.splitlines())
+    assert ended.out.count("watching") == 1 and ended.out.count("Processed") == 3

@@ -347,21 +347,17 @@ static void count_destroy(void *payload)
     ++*(int *)payload;
 }
 
-/* Rule G4: a function as output is for inline workers; its payload is given back once. */
-static void test_output_function_refused(void **state)
+/* Rule G4: the payload of an output function is destroyed exactly once. */
+static void test_output_function_payload(void **state)
 {
     pool *p = *state;
     jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_WORKER, JOBQ_STYLE_SNAKE);
     jobq_worker *worker = NULL;
-    int code = 0, destroyed = 0, fds[2];
+    int destroyed = 0, fds[2];
 
     assert_ok(jobq_conf_set(conf, "processes", "1", 1));
     assert_ok(jobq_worker_new(p->queue, conf, &worker));
     assert_ok(jobq_worker_set_output_line(worker, take_line, &destroyed, count_destroy));
-    assert_code(jobq_worker_start(worker, NULL, 0, NULL, &code), JOBQ_ECONF);
-    assert_said("output");
-    assert_said("processes = 0");
-    assert_string_equal(jobq_error_subject(jobq_error_last()), "output");
     assert_int_equal(destroyed, 0);
     assert_code(jobq_worker_set_output_line(worker, NULL, &destroyed, count_destroy), JOBQ_EINVAL);
     assert_int_equal(destroyed, 1); /* the refused one's */
@@ -403,7 +399,7 @@ int main(void)
     const struct CMUnitTest others[] = {
         cmocka_unit_test_setup_teardown(test_open_file_refused, pool_set_up, pool_tear_down),
         cmocka_unit_test_setup_teardown(test_output_descriptor, pool_set_up, pool_tear_down),
-        cmocka_unit_test_setup_teardown(test_output_function_refused, pool_set_up, pool_tear_down),
+        cmocka_unit_test_setup_teardown(test_output_function_payload, pool_set_up, pool_tear_down),
         cmocka_unit_test_setup_teardown(test_no_child_survives, pool_set_up, pool_tear_down),
         cmocka_unit_test_setup_teardown(test_retired_at_start, pool_set_up, pool_tear_down),
         cmocka_unit_test_setup_teardown(test_memory_at_start, pool_set_up, pool_tear_down),

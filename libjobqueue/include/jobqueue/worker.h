@@ -83,9 +83,10 @@ JOBQ_API int jobq_worker_set_output_fd(jobq_worker *worker, int fd);
 /* One line without its end, not NUL-terminated, borrowed; inside of jobq_worker_start, next,
  * finish, fatal and free. It may stop the worker, and must not jump out. */
 typedef void (*jobq_line_function)(void *payload, const char *text, size_t n);
-/* The same with a function, inline only: a start with processes > 0 is JOBQ_ECONF. `destroy` (may
- * be NULL) is called once with the payload: when another output is set, when the worker is freed,
- * or at once when this fails. @since 0.1 */
+/* Sends the worker's lines to a function. In a pool the master calls it, so it must return quickly
+ * (timeouts are not enforced meanwhile) and must not leave connections open for children to inherit.
+ * `destroy` (may be NULL) is called once with the payload: when another output is set, when the
+ * worker is freed, or immediately if this call fails. @since 0.1 */
 JOBQ_API int jobq_worker_set_output_line(jobq_worker *worker, jobq_line_function line,
                                          void *payload, void (*destroy)(void *payload));
 

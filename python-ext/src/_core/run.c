@@ -115,7 +115,7 @@ static void deliver_line(void *payload, const char *text, size_t n)
     PyGILState_Release(held);
 }
 
-/* A descriptor, a callable that gets each line (inline only), or None: as the options say. */
+/* A descriptor, a callable that gets each line, or None: as the options say. */
 PyObject *core_worker_output(core_worker *self, PyObject *value)
 {
     int rc;

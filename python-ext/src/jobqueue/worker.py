@@ -379,7 +379,7 @@ def _take_output(options: dict[str, Any]) -> tuple[Any, dict[str, Any]]:
         except (AttributeError, OSError, ValueError):
             raise TypeError(
                 "output: auto, jobs, summary, json, quiet, a path with a slash, an open "
-                "stream with a file descriptor, or inline a callable is expected"
+                "stream with a file descriptor, or a callable is expected"
             ) from None
     return output, {key: value for key, value in options.items() if key != "output"}
 
@@ -390,5 +390,6 @@ def _line_function(output: Callable[[str], Any]) -> Callable[[str], None]:
             output(text)
         except BaseException as error:  # whatever it does, the worker goes on
             report("the output callable", error)
+        flush_output()  # otherwise each child forked later would print the buffered text again
 
     return line
