@@ -2,6 +2,7 @@
  *
  * The store as such, and the worker: work, migrate, ping.
  */
+#include <jobqueue/control.h>
 #include <string.h>
 
 #include "console/console.h"
@@ -20,11 +21,13 @@ static int work_dsn(jobq__cli *cli, const char **dsn_out)
         return jobq__cli_usage(cli, "work takes either --dsn or \"%s\", not both",
                                g->args.items[0]);
     if (g->args.count && cli->front.ready_worker) {
-        if (strcmp(g->args.items[0], jobq_queue_connection(cli->front.ready_worker->queue)) == 0)
-            return 0; /* its very name */
-        return jobq__cli_usage(
-            cli, "work takes no \"%s\": the program has made its worker with its own connection",
-            g->args.items[0]);
+        jobq_worker *worker = cli->front.ready_worker;
+
+        if (strcmp(g->args.items[0], jobq_queue_connection(worker->queue)) == 0)
+            return 0;
+        if (jobq_queue_select(worker->queue, g->args.items[0]) < 0)
+            return jobq__cli_fail(cli);
+        jobq_worker_set_generation(worker, jobq_queue_generation(worker->queue));
     }
     *dsn_out = g->args.count ? g->args.items[0] : g->dsn;
     return 0;

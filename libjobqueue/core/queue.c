@@ -23,6 +23,8 @@ static int set_up(jobq_queue *queue, const char *dsn, const jobq_conf *conf)
         conf ? jobq__conf_copy(conf) : jobq_conf_new(JOBQ_SCOPE_CONNECTION, JOBQ_STYLE_SNAKE);
     if (!queue->conf)
         return jobq__error_nomem();
+    if (!dsn && !(queue->base_conf = jobq__conf_copy(queue->conf)))
+        return jobq__error_nomem();
     return jobq__store_new(dsn, queue->conf, &queue->store);
 }
 
@@ -57,11 +59,38 @@ int jobq_queue_twin(const jobq_queue *queue, jobq_queue **twin_out)
         twin->conf = jobq__conf_copy(queue->conf);
     rc = twin && twin->conf ? jobq__store_twin(queue->store, twin->conf, &twin->store)
                             : jobq__error_nomem();
+    if (rc == 0 && queue->base_conf && !(twin->base_conf = jobq__conf_copy(queue->base_conf)))
+        rc = jobq__error_nomem();
     if (rc < 0) {
         jobq_queue_free(twin);
         return rc;
     }
     *twin_out = twin;
+    return 0;
+}
+
+int jobq_queue_select(jobq_queue *queue, const char *connection)
+{
+    jobq_queue *other = NULL, previous;
+    int rc;
+
+    jobq__error_clear();
+    if (!queue || !connection)
+        return jobq__error_set(JOBQ_EINVAL,
+                               "selecting a connection needs a queue and a name or DSN");
+    if (!queue->base_conf)
+        return jobq__error_set(
+            JOBQ_EINVAL,
+            "cannot select another connection: the application created its queue with its own connection, %s; create it without a DSN",
+            jobq_queue_dsn(queue));
+    if ((rc = jobq_queue_new(connection, queue->base_conf, &other)) < 0)
+        return rc;
+    other->base_conf = queue->base_conf;
+    queue->base_conf = NULL;
+    previous = *queue;
+    *queue = *other;
+    *other = previous;
+    jobq_queue_free(other);
     return 0;
 }
 
@@ -77,6 +106,7 @@ void jobq_queue_free(jobq_queue *queue)
     jobq__tally_free(&queue->tally);
     jobq__free(queue->limited.names);
     jobq_conf_free(queue->conf);
+    jobq_conf_free(queue->base_conf);
     jobq__batch_free(&queue->batch);
     jobq__batch_free(&queue->pauses.batch);
     jobq__free(queue->items);

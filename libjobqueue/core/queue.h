@@ -63,6 +63,8 @@ typedef struct {
 struct jobq_queue {
     jobq__store *store;
     jobq_conf *conf; /* scope connection */
+    /* The options before those in the DSN were merged in; NULL if the caller gave a DSN. */
+    jobq_conf *base_conf;
     int64_t counters[JOBQ__COUNTERS];
     jobq_batch batch;
     jobq_push *items; /* scratch of push_many */

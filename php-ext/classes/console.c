@@ -158,6 +158,9 @@ static int work(void *payload, const char *source, const char *dsn, const char *
     zval *ready = payload, made;
     store_before before;
     if (ready) {
+        if (dsn) { /* for queues that handlers create */
+            setenv("JOBQUEUE_DSN", dsn, 1);
+        }
         php_jobq_reload_report();
         int code = run_worker(ready, queues, count, over, NULL);
         return code < 0 ? JOBQ_ECALLBACK : code;

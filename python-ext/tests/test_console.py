@@ -176,3 +176,19 @@ def test_signals_of_the_command_line(folder: Path, dsn: str) -> None:
     process.send_signal(signal.SIGINT)
     out, err = process.communicate(timeout=60)
     assert process.returncode == 0 and "asked to shut down" in out and "Traceback" not in err
+
+
+def test_work_selects_a_connection_for_the_applications_worker(program: Any) -> None:
+    program.queue.push("a")
+    ended = program.run(
+        """
+        from jobqueue import console
+        os.environ["JOBQUEUE_DSN_OTHER"] = queue.dsn
+        os.environ["JOBQUEUE_DSN"] = "sqlite:first.db?queue=first"
+        assert console.run(["app", "work", "other"], worker) == 2  # it has an explicit DSN
+        queue = Queue()
+        worker = Worker(queue).handle("a", lambda *_: note(queue.connection, Queue().connection))
+        sys.exit(console.run(["app", "work", "other", "--once"], worker))
+        """
+    )
+    assert ended.ledger() == [["other", "other"]], ended.err

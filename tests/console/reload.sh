@@ -199,6 +199,13 @@ END_OF_FILE
     echo '<?php return new JobQueue\Worker(new JobQueue\Queue("memory:"));' >app/other.php
     named work shop --bootstrap=app/other.php
     expect 'PHP: a bootstrap with a connection of its own' 2 err 'has a connection of its own, memory:'
+    cat >app/artisan.php <<'END_OF_FILE'
+<?php exit(JobQueue\Console::run($argv, require __DIR__ . '/named.php'));
+END_OF_FILE
+    run push greet --dsn=shop
+    out=$(php app/artisan.php queue:work shop --stop-when-empty 2>&1)
+    code=$? err='' called='artisan.php queue:work shop'
+    expect 'PHP: work CONNECTION switches a worker whose queue has no DSN' 0 out 'processed on shop'
     # the number of restarts is read before the application is loaded (rule L2)
     export JOBQUEUE_DSN=$JOBQUEUE_DSN_SHOP
     cat >app/asked.php <<'END_OF_FILE'

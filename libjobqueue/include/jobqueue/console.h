@@ -17,7 +17,8 @@ typedef struct {
     void *payload;
     /* How `work` gets a worker: the value of `source_option` ("bootstrap", "exec") as given, or
      * NULL. The meaning may begin with the value's name: "FILE: a PHP file ...". A ready worker
-     * (PHP: Console::run($argv, $worker)) makes --dsn a usage error. */
+     * (PHP: Console::run($argv, $worker)) makes --dsn a usage error; `work CONNECTION` calls
+     * jobq_queue_select on its queue. */
     const char *source_option, *source_meaning;
     jobq_worker *ready_worker;
     /* Runs `work`: applies over (scope worker), runs the pool and returns the exit code. `dsn` may

@@ -26,6 +26,11 @@ JOBQ_API int jobq_queue_new(const char *dsn, const jobq_conf *conf, jobq_queue *
  * as they were resolved for `queue`, and a connection of its own, opened on first use.
  * JOBQ_EUNSUPPORTED: memory, whose jobs lie in the one handle. @since 0.1 */
 JOBQ_API int jobq_queue_twin(const jobq_queue *queue, jobq_queue **twin_out);
+/* Points a handle that was created without a DSN at another connection (a name or a DSN), keeping
+ * its options. The handle must not be in use by a thread, a running worker or a reserved job.
+ * Returns JOBQ_EINVAL if it was created with a DSN, or an error of jobq_queue_new; the handle is
+ * then unchanged. @since 0.1 */
+JOBQ_API int jobq_queue_select(jobq_queue *queue, const char *connection);
 JOBQ_API void jobq_queue_free(jobq_queue *queue);
 JOBQ_API const char *jobq_queue_driver(const jobq_queue *queue); /* "sqlite" */
 /* Its name, "default" when it has none. */

@@ -8,7 +8,8 @@
 #include <jobqueue/console.h>
 
 typedef struct {
-    PyObject *work; /* work(source, dsn, queues, over) -> exit code */
+    PyObject *work;    /* work(source, dsn, queues, over) -> exit code */
+    core_queue *queue; /* the Queue of a worker that the application passed in, or NULL */
     PyThreadState *parted;
 } console_call;
 
@@ -49,7 +50,14 @@ static int work(void *payload, const char *source, const char *dsn, const char *
 {
     console_call *call = payload;
     PyEval_RestoreThread(call->parted);
-    const int code = call_work(call, source, dsn, queues, count, over);
+    int rc = 0;
+    if (dsn && call->queue) { /* the library has only switched the worker's private handle */
+        CORE_CALL(call->queue, rc, jobq_queue_select(call->queue->queue, dsn));
+    }
+    if (rc < 0) {
+        core_raise_last(call->queue->state);
+    }
+    const int code = PyErr_Occurred() ? -1 : call_work(call, source, dsn, queues, count, over);
     call->parted = PyEval_SaveThread();
     return code < 0 ? JOBQ_ECALLBACK : code;
 }
@@ -98,6 +106,7 @@ PyObject *core_console(PyObject *module, PyObject *args)
         !set_ready(state, worker, &console)) {
         return NULL;
     }
+    call.queue = worker == Py_None ? NULL : ((core_worker *)worker)->given;
     char **argv = read_argv(list, &argc);
     if (!argv) {
         return PyErr_Occurred() ? NULL : PyErr_NoMemory();

@@ -144,6 +144,9 @@ def run(argv: list[str] | None = None, worker: Worker | None = None) -> int:
         _heed_signals()
         if worker is None:
             return _work(source, dsn, queues, over)
+        if dsn is not None:
+            os.environ["JOBQUEUE_DSN"] = dsn  # for queues that handlers create
+            worker.queue.close()  # drops spare connections to the previous store
         tell_loaded()
         return worker._run(queues, over, worker._output)
 
