@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "console/console.h"
+#include "core/queue.h"
 #include "util/str.h"
 
 /* ---- pause, resume --------------------------------------------------------------------------- */
@@ -32,6 +33,21 @@ static int split_words(jobq__cli *cli, jobq__words_given *out)
                 break;
         }
     return 0;
+}
+
+static void print_note(void *cli, const char *message)
+{
+    jobq__cli_note(cli, "%s", message);
+}
+
+/* Opens the store and warns about queue names that look like typing errors. */
+static int open_for_queues(jobq__cli *cli, const jobq__words_given *queues)
+{
+    const int code = jobq__cli_open(cli);
+
+    if (code == 0 && !cli->given.all && !cli->missing)
+        jobq__queue_warn_unknown(cli->queue, queues->items, queues->count, print_note, cli);
+    return code;
 }
 
 /* NULL in `queues` is all of them. */
@@ -114,7 +130,7 @@ static int change_pauses(jobq__cli *cli, bool pause)
     int code = read_queues(cli, &queues);
 
     if (code == 0)
-        code = jobq__cli_open(cli);
+        code = open_for_queues(cli, &queues);
     for (size_t i = 0; i < queues.count && code == 0; i++)
         code = change_pause(cli, queues.items[i], pause);
     if (code == 0 && cli->given.json && !cli->given.quiet)
@@ -275,7 +291,7 @@ int jobq__cmd_clear(jobq__cli *cli)
         code = jobq__cli_usage(cli, "clear removes jobs for good: without a terminal to ask on, it "
                                     "needs --force");
     if (code == 0)
-        code = jobq__cli_open(cli);
+        code = open_for_queues(cli, &queues);
     for (size_t i = 0; i < queues.count && code == 0; i++)
         code = clear_one(cli, queues.items[i], &cleared);
     if (code == 0 && cli->given.json && !cli->given.quiet) {

@@ -84,6 +84,7 @@ int jobq__cmd_work(jobq__cli *cli)
         jobq__cli_note(cli, "--daemon changes nothing: the worker goes on until it is stopped");
     if (g->reload && !jobq__reload_is_child())
         return jobq__reload_run(cli);
+    cli->conf->check_queue_names = g->queues.count > 0;
     fflush(stdout);
     code = front->work(front->payload, g->source, dsn, g->queues.items, g->queues.count, cli->conf);
     if (code == JOBQ_ECALLBACK)

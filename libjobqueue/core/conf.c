@@ -460,6 +460,7 @@ int jobq_conf_merge(jobq_conf *conf, const jobq_conf *over)
                                "options of %s can only go over others of the same kind",
                                over ? scope_word(over->scope) : "nothing");
     conf->words = over->words;
+    conf->check_queue_names |= over->check_queue_names;
     for (size_t i = 0; i < over->given_count; i++) {
         const jobq__option *o = &jobq__options[over->given_rows[i]];
 

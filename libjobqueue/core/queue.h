@@ -87,6 +87,11 @@ void jobq__queue_leave_spare(jobq_queue *queue);
 void jobq__queue_book(jobq_queue *queue);
 void jobq__queue_book_all(jobq_queue *queue);
 
+/* Calls `warn` for each name that is neither the default queue nor listed by the store. Invalid
+ * names and store errors are ignored, because the caller's own operation reports them. */
+void jobq__queue_warn_unknown(jobq_queue *queue, const char *const *names, size_t count,
+                              void (*warn)(void *payload, const char *message), void *payload);
+
 /* After that code the store may have done what it was asked: its answer is lost. */
 bool jobq__queue_is_doubtful(int rc);
 

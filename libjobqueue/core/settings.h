@@ -79,6 +79,7 @@ struct jobq_conf {
     const struct jobq__option
         *found; /* the option asked for last, by the name below; NULL = none */
     char found_name[32];
+    bool check_queue_names; /* set by the console, where queue names are typed by hand */
     jobq__arena texts;
     jobq__settings s; /* defaults where not given */
 };

@@ -331,6 +331,7 @@ int jobq__inline_begin(jobq_worker *worker, bool silent)
         jobq__notify_begin(&worker->inl->notifier, worker->inl->desk->now_ms);
     make_timer(worker->inl, worker);
     jobq__observer_starting(worker->inl->desk->observer);
+    jobq__observer_check_queues(worker->inl->desk->observer);
     return 0;
 }
 

@@ -297,6 +297,7 @@ static int prepare(jobq__master *m)
         return jobq__error_nomem();
     if ((rc = jobq__observer_new(worker, &m->observer)) < 0)
         return rc;
+    jobq__observer_check_queues(m->observer);
     if ((rc = jobq__collect_new(m->shared, m->observer, &m->collector)) < 0)
         return rc;
     jobq_queue_disconnect(worker->queue);

@@ -294,6 +294,26 @@ void jobq__observer_free(jobq__observer *o)
 
 /* ---- lines about the worker ------------------------------------------------------------------ */
 
+static void print_queue_note(void *observer, const char *message)
+{
+    jobq__observer *o = observer;
+
+    jobq__buf_reset(&o->line);
+    jobq__buf_adds(&o->line, "note: ");
+    jobq__text_shown(&o->line, message, strlen(message), JOBQ__MESSAGE_SHOWN);
+    jobq__output_line(o->err_to, jobq__buf_text(&o->line), o->line.n);
+}
+
+void jobq__observer_check_queues(jobq__observer *o)
+{
+    if (!o || o->mode == JOBQ__OBSERVE_QUIET || !o->worker->run_conf->check_queue_names)
+        return;
+    if (o->worker->generation < 0) /* the store was unreachable: do not wait for it again */
+        return;
+    jobq__queue_warn_unknown(o->worker->queue, (const char *const *)o->worker->queues,
+                             o->worker->queue_count, print_queue_note, o);
+}
+
 void jobq__observer_starting(jobq__observer *o)
 {
     if (!o || o->mode == JOBQ__OBSERVE_QUIET)

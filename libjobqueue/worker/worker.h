@@ -166,6 +166,8 @@ void jobq__observer_free(jobq__observer *o);
 void jobq__observer_tick(jobq__observer *o, int64_t mono_ms); /* summary lines, buffered output */
 void jobq__observer_starting(jobq__observer *o);              /* "Worker ID watching ..." */
 void jobq__observer_processing(jobq__observer *o, const jobq__handout *h);
+/* Warns about queues from the command line that the store does not list. Connects to the store. */
+void jobq__observer_check_queues(jobq__observer *o);
 /* After the store has answered. took_ms -1 = never ran. `fault` may be NULL; status: 0 or
  * JOBQ_ELEASE ... */
 void jobq__observer_ended(jobq__observer *o, const jobq__handout *h, jobq_ending ending,

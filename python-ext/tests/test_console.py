@@ -192,3 +192,20 @@ def test_work_selects_a_connection_for_the_applications_worker(program: Any) -> 
         """
     )
     assert ended.ledger() == [["other", "other"]], ended.err
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        "pause {}",
+        "resume {}",
+        "clear --force {}",
+        "work --app=shop.jobs:worker --once --queue={}",
+        "work --app=shop.jobs:worker --once --processes=0 --queue={}",
+    ],
+)
+def test_a_misspelled_queue_gets_a_note(folder: Path, dsn: str, command: str) -> None:
+    Queue(dsn).push("greet", {"to": "you"}, queue="invoices")
+    wrong = console(folder, dsn, *command.format("invoises").split())
+    assert wrong.returncode == 0 and 'did you mean "invoices"?' in wrong.stderr
+    assert console(folder, dsn, *command.format("invoices").split()).stderr == ""
