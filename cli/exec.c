@@ -50,8 +50,7 @@ static int fail_with_status(jobq_job *job, const program_end *end, jobq_ending e
     return fail_with(job, ending, class_name, message, (size_t)n);
 }
 
-/* Finished work is never thrown away: status 0 is done, whatever was asked of the program
- * meanwhile. */
+/* An interrupted program has not completed its job, even if it handles SIGTERM and exits with 0. */
 static int judge(jobq_job *job, const exec_program *program, const program_end *end)
 {
     char message[PATH_MAX + 128];
@@ -62,12 +61,12 @@ static int judge(jobq_job *job, const exec_program *program, const program_end *
                      strerror(end->start_errno));
         return fail_with(job, JOBQ_ENDED_FAILED, "StartError", message, (size_t)n);
     }
-    if (WIFEXITED(end->status) && WEXITSTATUS(end->status) == 0)
-        return JOBQ_ENDED_DONE;
     if (end->interrupt == JOBQ_INTERRUPT_STOP)
         return JOBQ_ENDED_STOPPED;
     if (end->interrupt == JOBQ_INTERRUPT_TIMEOUT)
         return fail_with_status(job, end, JOBQ_ENDED_TIMED_OUT);
+    if (WIFEXITED(end->status) && WEXITSTATUS(end->status) == 0)
+        return JOBQ_ENDED_DONE;
     if (WIFEXITED(end->status) && WEXITSTATUS(end->status) == STATUS_RELEASE)
         return JOBQ_ENDED_RELEASED;
     return fail_with_status(job, end, JOBQ_ENDED_FAILED);

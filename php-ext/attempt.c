@@ -144,6 +144,13 @@ static bool conclude(php_jobq_attempt *a, php_jobq_outcome outcome, int status)
     return false;
 }
 
+void php_jobq_attempt_resolve(php_jobq_attempt *a)
+{
+    if (a->interrupt != JOBQ_INTERRUPT_NONE && !a->decided) {
+        a->ending = jobq_job_resolve_ending(a->job, a->ending);
+    }
+}
+
 bool php_jobq_attempt_conclude(php_jobq_attempt *a, php_jobq_outcome outcome, int status)
 {
     return conclude(a, outcome, status);
@@ -238,7 +245,7 @@ static void run_handler(php_jobq_attempt *a)
     php_jobq_job_make(&a->object, a->job, PHP_JOBQ_HANDLER, &a->payload);
     Z_TRY_ADDREF(a->payload); /* one for the object, one for the call */
     php_jobq_outcome outcome = fire(a, "job.processing", NULL, true, &status);
-    if (!conclude(a, outcome, status)) {
+    if (!conclude(a, outcome, status) || a->interrupt != JOBQ_INTERRUPT_NONE) {
         return;
     }
     outcome = php_jobq_guard(handler_body, a, &status);
@@ -430,6 +437,7 @@ php_jobq_outcome php_jobq_attempt_run(php_jobq_worker *worker, jobq_job *job)
     php_jobq_attempt_begin(&a, worker, job);
     if (decode(&a) && find(&a)) {
         run_handler(&a);
+        php_jobq_attempt_resolve(&a);
         seal(&a);
         fire_end(&a);
         run_cleanups(&a);

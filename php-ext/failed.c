@@ -203,16 +203,6 @@ static bool is_news(const jobq_job *job)
     return jobq_job_get(job, JOBQ_JOB_FAILURES) == 0;
 }
 
-/* An interrupt that a listener has swallowed ends it all the same. */
-static bool is_interrupted(php_jobq_attempt *a)
-{
-    if (a->interrupt == JOBQ_INTERRUPT_NONE) {
-        return false;
-    }
-    a->ending = a->interrupt == JOBQ_INTERRUPT_STOP ? JOBQ_ENDED_STOPPED : JOBQ_ENDED_TIMED_OUT;
-    return true;
-}
-
 static void run(hook *h)
 {
     php_jobq_attempt *a = &h->attempt;
@@ -226,7 +216,8 @@ static void run(hook *h)
     if (is_news(a->job)) {
         log_death(h->dead);
     }
-    if (!guarded(h, make_values) || (is_news(a->job) && !fire(h)) || is_interrupted(a)) {
+    if (!guarded(h, make_values) || (is_news(a->job) && !fire(h)) ||
+        a->interrupt != JOBQ_INTERRUPT_NONE) {
         return;
     }
     guarded(h, run_body);
@@ -238,6 +229,7 @@ php_jobq_outcome php_jobq_failed_run(php_jobq_worker *worker, jobq_job *job)
     int status = 0;
     php_jobq_attempt_begin(&h.attempt, worker, job);
     run(&h);
+    php_jobq_attempt_resolve(&h.attempt);
     php_jobq_outcome outcome = php_jobq_guard(release_values, &h, &status);
     if (outcome != PHP_JOBQ_RETURNED) {
         php_jobq_attempt_conclude(&h.attempt, outcome, status);

@@ -362,6 +362,8 @@ void php_jobq_next_make(zval *out, php_jobq_attempt *a, uint32_t position, zval 
 php_jobq_outcome php_jobq_attempt_run(php_jobq_worker *worker, jobq_job *job);
 /* How a step of user code went: true: go on with the next one. */
 bool php_jobq_attempt_conclude(php_jobq_attempt *a, php_jobq_outcome outcome, int status);
+/* Call after the handler: corrects the ending if the handler swallowed an interruption. */
+void php_jobq_attempt_resolve(php_jobq_attempt *a);
 /* Sets an attempt up, and after its last step frees what it made and settles it. */
 void php_jobq_attempt_begin(php_jobq_attempt *a, php_jobq_worker *worker, jobq_job *job);
 php_jobq_outcome php_jobq_attempt_finish(php_jobq_attempt *a);

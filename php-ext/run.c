@@ -89,6 +89,14 @@ static bool fire(php_jobq_worker *worker, const char *name, zval *data)
     return outcome == PHP_JOBQ_EXITED;
 }
 
+/* After an interruption a listener could commit the transaction that the job left open. */
+static void fire_child_stopping(php_jobq_worker *worker)
+{
+    if (!jobq_worker_is_interrupted(worker->worker)) {
+        fire(worker, "child.stopping", NULL);
+    }
+}
+
 static void fire_stopping(php_jobq_worker *worker, int code)
 {
     zval data;
@@ -226,7 +234,7 @@ static void live(php_jobq_worker *worker)
     }
     php_jobq_reload_report();
     loop(worker, &exited, &jobs);
-    fire(worker, "child.stopping", NULL);
+    fire_child_stopping(worker);
 }
 
 /* exit() in PHP comes back to us. Whoever ends the process past that, as Zend does when the system
@@ -298,7 +306,7 @@ static int run_inline(php_jobq_worker *worker, bool silent, int64_t *jobs_out)
     if (!silent) {
         zend_object *pending = EG(exception);
         EG(exception) = NULL;
-        fire(worker, "child.stopping", NULL);
+        fire_child_stopping(worker);
         EG(exception) = pending;
     }
     int code = jobq_worker_finish(worker->worker);
@@ -312,7 +320,7 @@ static int run_inline(php_jobq_worker *worker, bool silent, int64_t *jobs_out)
         php_jobq_throw_last();
         return -1;
     }
-    return exited ? rethrow_exit(status) : code;
+    return exited ? rethrow_exit(status ? status : JOBQ_EXIT_INTERRUPTED) : code;
 }
 
 /* PHP would end a handler in the middle because nobody reads its output (case B149). */

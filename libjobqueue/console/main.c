@@ -25,7 +25,8 @@ static const jobq__command commands[] = {
         .options = JOBQ__ON_WORK,
         .scope = JOBQ_SCOPE_WORKER,
         .max_args = 1,
-        .exits = "0 ended as asked, 1 store given up, 12 inline over its memory limit",
+        .exits = "0 ended as asked, 1 store given up, 12 inline over its memory limit, "
+                 "13 a job was interrupted",
         .run = jobq__cmd_work,
     },
     {

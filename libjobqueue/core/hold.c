@@ -134,6 +134,10 @@ static int reach(jobq_job *job, jobq__reach *r, bool for_done)
 
     if (rc < 0)
         return rc;
+    if (jobq__job_interruption(job) != JOBQ_INTERRUPT_NONE)
+        return jobq__error_set_subject(
+            JOBQ_ELEASE, job->id, strlen(job->id),
+            "job \"%s\" has timed out or was stopped and cannot start a statement", job->id);
     if (!job->ops->reach)
         return jobq__error_set(JOBQ_EUNSUPPORTED, "this job cannot reach its store");
     jobq__batch_reset(&job->scratch);

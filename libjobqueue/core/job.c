@@ -10,6 +10,7 @@
 #include "core/follow.h"
 #include "util/clock.h"
 #include "util/error.h"
+#include "util/str.h"
 
 /* ---- filling --------------------------------------------------------------------------------- */
 
@@ -329,6 +330,37 @@ int jobq_job_interrupted(jobq_job *job)
 {
     return job && job->ops && job->ops->interrupted ? job->ops->interrupted(job)
                                                     : JOBQ_INTERRUPT_NONE;
+}
+
+int jobq__job_interruption(const jobq_job *job)
+{
+    return job && job->ops && job->ops->interruption ? job->ops->interruption(job)
+                                                     : JOBQ_INTERRUPT_NONE;
+}
+
+jobq_ending jobq_job_resolve_ending(jobq_job *job, jobq_ending ending)
+{
+    const int interruption = jobq__job_interruption(job);
+    char text[128];
+
+    if (interruption == JOBQ_INTERRUPT_NONE ||
+        (ending != JOBQ_ENDED_DONE && ending != JOBQ_ENDED_FAILED && ending != JOBQ_ENDED_EXITED))
+        return ending;
+    if (interruption == JOBQ_INTERRUPT_STOP)
+        return JOBQ_ENDED_STOPPED;
+    if (jobq__fault_is_empty(&job->fault)) {
+        jobq__format(text, sizeof(text),
+                     "over its time limit of %.6g s; the handler ignored the timeout and returned",
+                     (double)job->policy.timeout_ms / 1000);
+        jobq_job_set_error(job, NULL, 0, text, strlen(text), NULL, 0, NULL, 0);
+    }
+    return JOBQ_ENDED_TIMED_OUT;
+}
+
+void jobq_job_set_cooperative(jobq_job *job)
+{
+    if (job)
+        job->cooperative = true;
 }
 
 void jobq_job_free(jobq_job *job)

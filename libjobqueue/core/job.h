@@ -29,8 +29,10 @@ typedef struct {
     bool (*is_cancelled)(const jobq_job *job); /* people want it to end */
     bool (*is_stopping)(const jobq_job *job);
     int (*interrupted)(jobq_job *job); /* JOBQ_INTERRUPT_* */
-    void (*free)(jobq_job *job);       /* NULL = belongs to its giver */
-    int (*progress)(jobq_job *job);    /* the newest stands in the job: pass it on */
+    /* JOBQ_INTERRUPT_* that the handler was sent, whether or not it has noticed; may be NULL. */
+    int (*interruption)(const jobq_job *job);
+    void (*free)(jobq_job *job);    /* NULL = belongs to its giver */
+    int (*progress)(jobq_job *job); /* the newest stands in the job: pass it on */
     /* Before and after effect and done_statement (for_done); 0 or an error. The second may be
      * NULL. */
     int (*reach)(jobq_job *job, jobq__reach *r, bool for_done);
@@ -65,6 +67,7 @@ struct jobq_job {
     jobq__buf note, result; /* result: the body, or why there is none */
     jobq_batch scratch;     /* what the last call of it lent the caller */
     char fingerprint[65];   /* "" until somebody asks */
+    bool cooperative;       /* see jobq_job_set_cooperative */
     bool settled;           /* over: as `ending` says ... */
     bool refused;           /* ... or because its lease was lost, and nothing was changed */
     jobq_ending ending;
@@ -77,6 +80,8 @@ int jobq__job_fill(jobq_job *job, const jobq_record *record, const jobq_conf *wo
                    const jobq_conf *handler, int64_t now_ms);
 /* 0, or what became of the job before: `code` is for one that was settled. */
 int jobq__job_check_open(const jobq_job *job, int code);
+/* JOBQ_INTERRUPT_*. Unlike jobq_job_interrupted, this does not consume the interruption. */
+int jobq__job_interruption(const jobq_job *job);
 /* The newest progress, and the result when the job is done, as the store keeps them; out->n = 0:
  * there is nothing (or no memory). Only to be called when has_outcome. */
 void jobq__job_outcome(const jobq_job *job, bool with_result, jobq__buf *out);

@@ -14,6 +14,7 @@
 typedef struct {
     uint64_t number; /* 0 = none */
     int64_t started_us;
+    uint64_t tag; /* see subprocess.h */
     jobq_job *job;
     jobq__buf kept;
     bool reached; /* it has used the connection below */
@@ -39,6 +40,7 @@ struct jobq__child {
     jobq__child_seat *seats; /* slot->seats of them */
     uint32_t running;        /* how many are taken */
     bool alone;              /* by one that runs alone */
+    uint64_t last_tag;       /* of the job that started last */
     jobq__fd_identity bell_id;
     bool has_message, message_has_area, message_is_event;
     bool polled; /* the last step was JOBQ_STEP_WAIT */

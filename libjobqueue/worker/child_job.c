@@ -13,6 +13,7 @@
 #include "util/clock.h"
 #include "util/error.h"
 #include "util/once.h"
+#include "worker/subprocess.h"
 
 enum { FULL_LOOK_MS = 20, KEPT_MAX = 65536 };
 
@@ -125,6 +126,24 @@ static void encode_fault(struct jobq__child *child, const jobq_job *job,
     result->fault_n = (uint32_t)child->fault.n;
 }
 
+/* Retires the child if the job may have left it in an unknown state. Returns whether it did. */
+static bool retire_if_unsafe(jobq_worker *worker, const jobq_job *job, jobq_ending ending)
+{
+    static const char reason[] = "a job was interrupted";
+    const struct jobq__child *child = worker->child;
+
+    if (jobq__worker_needs_restart(job, seat_of(job)->tag, child->last_tag)) {
+        worker->interrupted = true;
+        atomic_store(&child->slot->interrupted, 1);
+        /* With other jobs still running, the text would be taken for the cause of a later crash. */
+        jobq__child_retire(worker, child->running == 1 ? reason : NULL, sizeof(reason) - 1);
+        return true;
+    }
+    if (ending == JOBQ_ENDED_CLEANUP_FAILED)
+        jobq__child_retire(worker, NULL, 0);
+    return ending == JOBQ_ENDED_CLEANUP_FAILED;
+}
+
 /* `running` goes first: from here on no time limit can hit finished work (rule I2). The record ends
  * after the result is in the ring; whoever finds both knows that the result counts. */
 static int settle_job(jobq_job *job, jobq_ending ending, int64_t delay_ms)
@@ -153,8 +172,7 @@ static int settle_job(jobq_job *job, jobq_ending ending, int64_t delay_ms)
         if (!is_hook(job))
             atomic_fetch_add(&slot->jobs_run, 1);
     }
-    if (ending == JOBQ_ENDED_CLEANUP_FAILED) /* its child must be gone before it may run again */
-        jobq__child_retire(worker, NULL, 0);
+    result.after_exit = retire_if_unsafe(worker, job, ending);
     jobq__child_check_wear(worker, result.ended_mono_ms);
     encode_fault(child, job, &result);
     if (job->has_outcome && ending == JOBQ_ENDED_DONE && jobq_job_is_kept(job))
@@ -248,6 +266,15 @@ static int take_interrupt(jobq_job *job)
     return (int)atomic_load(&run->soft_kind);
 }
 
+static int get_interruption(const jobq_job *job)
+{
+    const jobq__run *run = run_of(job);
+    const uint64_t number = number_of(job);
+
+    return number && atomic_load(&run->soft_stop) == number ? (int)atomic_load(&run->soft_kind)
+                                                            : JOBQ_INTERRUPT_NONE;
+}
+
 static const jobq__job_ops job_ops = {
     .settle = settle_job,
     .record_outcome = record_outcome,
@@ -256,6 +283,7 @@ static const jobq__job_ops job_ops = {
     .is_cancelled = is_job_cancelled,
     .is_stopping = is_job_stopping,
     .interrupted = take_interrupt,
+    .interruption = get_interruption,
     .progress = tell_progress,
     .reach = reach_store,
     .unreach = unreach_store,
@@ -376,6 +404,14 @@ static bool fill_seat(jobq_worker *worker, const jobq__job_message *m, uint32_t 
     return true;
 }
 
+static void tag_subprocesses(struct jobq__child *child, jobq__child_seat *seat)
+{
+    seat->tag = child->last_tag = jobq__subprocess_tag(child->last_tag);
+    if (child->running == 1)
+        atomic_store(&child->slot->first_tag, seat->tag);
+    atomic_store(&child->slot->last_tag, seat->tag);
+}
+
 int jobq__child_open_job(jobq_worker *worker, const jobq__job_message *m, jobq_job **job_out)
 {
     struct jobq__child *child = worker->child;
@@ -392,6 +428,7 @@ int jobq__child_open_job(jobq_worker *worker, const jobq__job_message *m, jobq_j
     atomic_store(&run->deadline_ms, timeout_ms ? now_ms + timeout_ms : 0);
     atomic_store(&run->grace_ms, m->policy.timeout_grace_ms);
     rearm(child, now_us);
+    tag_subprocesses(child, &child->seats[i]);
     jobq__child_foresee(worker);
     if (!fill_seat(worker, m, i, now_ms)) /* m may be the dispatcher's again from here on */
         return fail_memory(worker);

@@ -14,6 +14,7 @@
 
 #include "core/minutes.h"
 #include "util/alloc.h"
+#include "util/error.h"
 #include "worker/prefetch.h"
 #include "worker/step.h"
 #include "worker/worker.h"
@@ -191,6 +192,7 @@ typedef struct jobq__desk {
     bool outage_logged; /* the current run of failures has been logged */
     int failure_exit;   /* 1, or 2 when the failure is one of configuration */
     bool master_died;
+    struct jobq_error last_error; /* of the last failed store call */
     jobq__post *posts, *last_post;
     size_t post_count;
     jobq__seat *listener; /* who got the last one, and where it ends in its ring */

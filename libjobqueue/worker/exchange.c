@@ -88,6 +88,7 @@ int jobq__desk_fail(jobq__desk *desk, int rc)
     desk->last_failure_ms = desk->now_ms;
     desk->renewals_only = false;
     s->woken = true; /* whatever was known of the store before */
+    jobq__error_save(&desk->last_error);
     note_configuration(desk);
     jobq__desk_count(desk, JOBQ__COUNT_STORE_FAILURES, 1);
     tell_failure(desk);

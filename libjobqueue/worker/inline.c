@@ -346,6 +346,25 @@ static void settle_the_rest(struct jobq__inline *inl)
             jobq__posts_drop(inl->desk);
 }
 
+int jobq__inline_restart_error(const jobq_worker *worker)
+{
+    return jobq__error_set(
+        JOBQ_ERESTART,
+        "job %s timed out or was stopped in this process and may have left a transaction or lock open; restart the process before running another job",
+        worker->job.id);
+}
+
+/* run_next prints nothing and has no exit code, so it reports an abnormal stop as an error. */
+static int run_next_result(const jobq__desk *desk, int code)
+{
+    if (desk->worker->interrupted)
+        return jobq__inline_restart_error(desk->worker);
+    if (code == 0 || desk->s.reserve_failures == 0)
+        return code;
+    jobq__error_restore(&desk->last_error);
+    return desk->last_error.code;
+}
+
 int jobq__inline_finish(jobq_worker *worker)
 {
     struct jobq__inline *inl = worker->inl;
@@ -367,6 +386,8 @@ int jobq__inline_finish(jobq_worker *worker)
     jobq__worker_stop_text(words, reason, sizeof(reason));
     jobq__observer_tick(desk->observer, jobq__clock_mono_ms());
     jobq__observer_stopping(desk->observer, reason, atomic_load(&words->jobs_run), code);
+    if (desk->control.for_one)
+        code = run_next_result(desk, code);
     free_inline(worker);
     return code;
 }

@@ -21,6 +21,7 @@ struct jobq__inline {
     jobq__handout handouts[JOBQ__INLINE_TICKETS];
     jobq__ticket *current; /* given to the caller, not yet settled */
     int64_t started_us, deadline_ms, drain_at_ms;
+    uint64_t tag; /* of the current job, see subprocess.h */
     int stop_signals;
     bool told_timeout, told_stop;
     int64_t notify_at_ms;

@@ -10,7 +10,9 @@
 
 #include "util/clock.h"
 #include "util/error.h"
+#include "util/once.h"
 #include "util/str.h"
+#include "worker/subprocess.h"
 
 enum { REMIND_MS = 500 };
 
@@ -59,6 +61,8 @@ static void ask_to_stop(struct jobq__inline *inl, int number)
     bool again = inl->stop_signals++ > 0 && (number == SIGTERM || number == SIGINT);
 
     jobq__words_stop(inl->desk->words, again ? JOBQ__HARD : JOBQ__DRAIN, JOBQ__STOP_SIGNAL, 0);
+    if (inl->stop_signals == 1)
+        jobq__observer_draining(inl->desk->observer, inl->current != NULL);
 }
 
 static void dump(const struct jobq__inline *inl)
@@ -121,13 +125,43 @@ static void keep_fault(jobq__ticket *ticket, const jobq_job *job)
         jobq__handout_keep_fault(ticket, &job->fault);
 }
 
+/* Counts as a stop request, so that the worker does not wait forever for a store that the job's own
+ * open transaction has locked. */
+static void stop_interrupted(const struct jobq__inline *inl, uint32_t reason)
+{
+    jobq__words *words = inl->desk->words;
+    int32_t none = 0;
+
+    jobq__words_stop(words, JOBQ__DRAIN, reason, 0);
+    atomic_store(&words->stop_requested, 1);
+    atomic_compare_exchange_strong(&words->exit_code, &none, JOBQ_EXIT_INTERRUPTED);
+}
+
+/* An inline worker cannot replace its process, so it stops and leaves that to its supervisor. */
+static void stop_if_unsafe(const struct jobq__inline *inl, jobq_ending ending)
+{
+    jobq_worker *worker = inl->desk->worker;
+
+    if (worker->stamp != jobq__process_stamp())
+        return; /* forked by the handler: the tagged processes include the worker itself */
+    worker->interrupted = jobq__worker_needs_restart(&worker->job, inl->tag, inl->tag);
+    jobq__subprocess_untag();
+    if (worker->interrupted || ending == JOBQ_ENDED_CRASHED)
+        jobq__subprocess_kill(inl->tag, inl->tag);
+    if (worker->interrupted)
+        stop_interrupted(inl, JOBQ__STOP_INTERRUPTED);
+    else if (ending == JOBQ_ENDED_EXITED)
+        stop_interrupted(inl, JOBQ__STOP_EXITED);
+}
+
 void jobq__inline_end_current(struct jobq__inline *inl, jobq_ending ending, int64_t delay_ms)
 {
     jobq__desk *desk = inl->desk;
     jobq__ticket *ticket = inl->current;
 
-    inl->current = NULL;
     set_timer(inl, 0);
+    stop_if_unsafe(inl, ending);
+    inl->current = NULL;
     desk->now_ms = jobq__clock_mono_ms();
     ticket->delay_ms = delay_ms;
     if (jobq__ending_began(ending)) {
@@ -281,6 +315,8 @@ static int take_interrupt(jobq_job *job)
         if (inl->current->cancel != JOBQ_CANCEL_HARD &&
             atomic_load(&inl->desk->words->stop) != JOBQ__HARD)
             jobq__desk_count(inl->desk, JOBQ__COUNT_DRAIN_EXPIRED, 1);
+        if (inl->current->cancel != JOBQ_CANCEL_HARD)
+            stop_interrupted(inl, JOBQ__STOP_NONE);
         kind = JOBQ_INTERRUPT_STOP;
     } else if (!inl->told_timeout && inl->deadline_ms > 0 && now_ms >= inl->deadline_ms) {
         inl->told_timeout = true;
@@ -291,6 +327,23 @@ static int take_interrupt(jobq_job *job)
     return kind;
 }
 
+static int get_interruption(const jobq_job *job)
+{
+    const jobq_worker *worker = job->giver;
+    const struct jobq__inline *inl = worker->inl;
+
+    if (!inl || !inl->current)
+        return JOBQ_INTERRUPT_NONE;
+    if (inl->told_timeout)
+        return JOBQ_INTERRUPT_TIMEOUT;
+    if (inl->told_stop)
+        return JOBQ_INTERRUPT_STOP;
+    /* The timer's signal may have aborted a system call without the handler asking why. */
+    return inl->has_timer && inl->deadline_ms > 0 && jobq__clock_mono_ms() >= inl->deadline_ms
+               ? JOBQ_INTERRUPT_TIMEOUT
+               : JOBQ_INTERRUPT_NONE;
+}
+
 static const jobq__job_ops job_ops = {
     .settle = settle_job,
     .extend = extend_job,
@@ -298,6 +351,7 @@ static const jobq__job_ops job_ops = {
     .is_cancelled = is_job_cancelled,
     .is_stopping = is_job_stopping,
     .interrupted = take_interrupt,
+    .interruption = get_interruption,
     .progress = tell_progress,
     .reach = reach_store,
     .unreach = unreach_store,
@@ -312,6 +366,7 @@ void jobq__inline_hand_out(jobq_worker *worker, jobq__ticket *ticket)
     ticket->phase = JOBQ__TICKET_OUT;
     desk->out++;
     inl->current = ticket;
+    inl->tag = jobq__subprocess_tag(inl->tag);
     inl->started_us = jobq__clock_mono_us();
     inl->told_timeout = inl->told_stop = false;
     inl->deadline_ms = ticket->handout->policy.timeout_ms > 0

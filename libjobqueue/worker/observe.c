@@ -380,6 +380,14 @@ void jobq__observer_note(jobq__observer *o, const char *fmt, ...)
     jobq__output_flush(&o->out, jobq__clock_mono_ms());
 }
 
+void jobq__observer_draining(jobq__observer *o, uint32_t running)
+{
+    if (running > 0)
+        jobq__observer_note(
+            o, "Waiting for %u running job%s; a second Ctrl-C or SIGTERM stops at once", running,
+            running == 1 ? "" : "s");
+}
+
 void jobq__observer_paused(jobq__observer *o, bool paused, jobq_slice queue)
 {
     if (!o || o->mode == JOBQ__OBSERVE_QUIET)

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "util/str.h"
+#include "worker/subprocess.h"
 
 enum { BACKOFF_FIRST_MS = 50, BACKOFF_MAX_MS = 5000, DEATHS_ALLOWED = 5, YOUNG_MS = 1000 };
 
@@ -68,13 +69,18 @@ void jobq__master_note_bad_start(jobq__master *m)
     jobq__master_stop(m, JOBQ__DRAIN, JOBQ__STOP_NO_CHILD);
 }
 
-/* Died in the middle of its work, its own processes go with it: the job may run again at any moment
- * (case B050). One that leaves by itself keeps what it started. The zombie still holds the group's
- * number. */
-static void bury_group(const siginfo_t *info)
+/* Kills the subprocesses of a child that crashed or was interrupted, because its job may be retried
+ * at any moment. After an orderly exit they keep running. The child has not been reaped yet, so its
+ * process group id cannot have been reused. */
+static void kill_subprocesses(const jobq__slot *slot, const siginfo_t *info)
 {
-    if (info->si_code != CLD_EXITED || info->si_status != 0)
-        kill(-info->si_pid, SIGKILL);
+    const bool interrupted = atomic_load(&slot->interrupted);
+
+    if (!interrupted && info->si_code == CLD_EXITED && info->si_status == 0)
+        return;
+    kill(-info->si_pid, SIGKILL);
+    if (interrupted || jobq__slot_running(slot))
+        jobq__subprocess_kill(atomic_load(&slot->first_tag), atomic_load(&slot->last_tag));
 }
 
 /* Nobody asked it to, and no job is to blame: one after the other would only burn the machine. */
@@ -121,7 +127,7 @@ static void reap_child(jobq__master *m, uint32_t i)
     if (waitid(P_PID, (id_t)place->pid, &info, WEXITED | WNOHANG | WNOWAIT) == 0) {
         if (info.si_pid != place->pid)
             return;
-        bury_group(&info);
+        kill_subprocesses(slot, &info);
         waitpid(place->pid, &status, 0);
     } else if (errno == EINTR) {
         return;

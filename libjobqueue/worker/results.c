@@ -14,6 +14,7 @@
 #include "util/clock.h"
 #include "util/str.h"
 #include "worker/desk.h"
+#include "worker/subprocess.h"
 
 /* ---- results --------------------------------------------------------------------------------- */
 
@@ -56,9 +57,8 @@ static void end_by_result(jobq__desk *desk, jobq__seat *seat, jobq__ticket *tick
         jobq__observer_processing(desk->observer, ticket->handout);
     ticket->ending =
         message->ending < JOBQ_ENDINGS ? (jobq_ending)message->ending : JOBQ_ENDED_FAILED;
-    /* Rule D1: what a failed cleanup left behind goes with its process before the job may run
-     * again. */
-    ticket->known = ticket->ending == JOBQ_ENDED_CLEANUP_FAILED;
+    /* A retry must not meet the locks, transactions or subprocesses of this attempt. */
+    ticket->known = message->after_exit;
     if (!ticket->known)
         jobq__handout_end(desk, ticket, ticket->ending);
     ticket->seated = true;
@@ -278,25 +278,6 @@ void jobq__results_deaths(jobq__desk *desk)
 
 /* ---- after the master's death, after a dispatcher's ------------------------------------------ */
 
-/* Nobody reaps them any more for us: a process that is gone or a zombie is dead. */
-static bool is_process_dead(int32_t pid)
-{
-    char path[64], text[256];
-    const char *state;
-    size_t n;
-    FILE *f;
-
-    snprintf(path, sizeof(path), "/proc/%d/stat", (int)pid);
-    f = fopen(path, "r");
-    if (!f)
-        return true;
-    n = fread(text, 1, sizeof(text) - 1, f);
-    fclose(f);
-    text[n] = '\0';
-    state = strrchr(text, ')');
-    return state && state[1] && (state[2] == 'Z' || state[2] == 'X');
-}
-
 void jobq__results_orphans(jobq__desk *desk)
 {
     for (size_t i = 0; i < desk->seat_count; i++) {
@@ -304,7 +285,7 @@ void jobq__results_orphans(jobq__desk *desk)
         uint32_t state = atomic_load(&slot->state);
 
         if ((state == JOBQ__SLOT_LIVE || state == JOBQ__SLOT_STARTING) &&
-            is_process_dead(atomic_load(&slot->pid))) {
+            !jobq__process_is_running(atomic_load(&slot->pid))) {
             atomic_store(&slot->wait_status, SIGKILL);
             atomic_store(&slot->state, JOBQ__SLOT_DEAD);
         }

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "util/error.h"
 #include "util/once.h"
@@ -36,8 +37,13 @@ static void leave_by_exit(int status, void *payload)
     in_hand.job = NULL;
     jobq_job_set_error(job, "exit", 4, text, (size_t)n, NULL, 0, NULL, 0);
     jobq_worker_retire(in_hand.worker, NULL, 0);
-    if (jobq_job_settle(job, JOBQ_ENDED_EXITED, -1) >= 0)
-        jobq_worker_finish(in_hand.worker);
+    if (jobq_job_settle(job, jobq_job_resolve_ending(job, JOBQ_ENDED_EXITED), -1) < 0)
+        return;
+    jobq_worker_finish(in_hand.worker);
+    if (status == 0) { /* inline: a supervisor would take 0 for an orderly stop */
+        fflush(NULL);
+        _exit(JOBQ_EXIT_INTERRUPTED);
+    }
 }
 
 static void expect_exit(jobq_worker *worker)
@@ -85,7 +91,7 @@ static void run_job(jobq_job *job, jobq_handler handler, void *payload)
 
     jobq__error_clear();
     in_hand.job = job;
-    ending = judge_return(job, handler(job, payload));
+    ending = jobq_job_resolve_ending(job, judge_return(job, handler(job, payload)));
     in_hand.job = NULL;
     flush_output();
     if (!job->settled)

@@ -93,6 +93,7 @@ typedef struct {
     uint32_t outcome_n;
     uint8_t outcome_in_area;
     uint8_t asked_done; /* it has its done statement (rule O1) */
+    uint8_t after_exit; /* store the result only when the child and its subprocesses are gone */
 } jobq__result_message;
 
 /* ---- slots (slot.c) -----------------------------------------------------------------------------
@@ -164,8 +165,11 @@ typedef struct {
     jobq__word retiring;         /* child: gives up after the running job; give it nothing more */
     /* child, master: it will do so soon; its successor is started and waits until it has (G7) */
     jobq__word worn;
-    jobq__run run;   /* the first seat's; see jobq__slot_run */
-    jobq__word used; /* child: seats that have ever been taken */
+    jobq__run run;          /* the first seat's; see jobq__slot_run */
+    jobq__word used;        /* child: seats that have ever been taken */
+    jobq__word interrupted; /* child: it exits because a job was interrupted */
+    /* child: subprocess tags of the jobs that it has started since it was last idle */
+    jobq__number first_tag, last_tag;
     /* kill: master writes before kill() */
     jobq__word kill_kind;
     /* the hand-out that was over its own deadline (TIMEOUT) or running (STOP) */
@@ -205,17 +209,19 @@ enum {
 
 /* Why; the first one stands (compare-and-swap from 0). Order = precedence of the last line (rule
  * G4). */
-#define JOBQ__STOP_LIST(X)                                             \
-    X(NONE, "")                                                        \
-    X(SIGNAL, "asked to shut down")                                    \
-    X(RESTART, "restart requested")                                    \
-    X(MAX_JOBS, "ran %lld job%s")                                      \
-    X(MAX_TIME, "been going for %llds")                                \
-    X(MEMORY, "using %lldMB")                                          \
-    X(EMPTY, "Nothing left to do")                                     \
-    X(ONCE, "ran one job")                                             \
-    X(UNREADABLE, "the queue has been unreadable %lld time%s running") \
-    X(UNUSABLE, "the store cannot be used")                            \
+#define JOBQ__STOP_LIST(X)                                                     \
+    X(NONE, "")                                                                \
+    X(SIGNAL, "asked to shut down")                                            \
+    X(RESTART, "restart requested")                                            \
+    X(MAX_JOBS, "ran %lld job%s")                                              \
+    X(MAX_TIME, "been going for %llds")                                        \
+    X(MEMORY, "using %lldMB")                                                  \
+    X(EMPTY, "Nothing left to do")                                             \
+    X(ONCE, "ran one job")                                                     \
+    X(UNREADABLE, "the queue has been unreadable %lld time%s running")         \
+    X(UNUSABLE, "the store cannot be used")                                    \
+    X(INTERRUPTED, "a job was interrupted, so this process must be restarted") \
+    X(EXITED, "a handler called exit")                                         \
     X(NO_CHILD, "no child survives its start")
 #define JOBQ__STOP_ENUM(name, text) JOBQ__STOP_##name,
 enum { JOBQ__STOP_LIST(JOBQ__STOP_ENUM) JOBQ__STOPS };

@@ -17,12 +17,23 @@ enum { PART_MIN_MS = 1000, PART_DISPATCHER_MS = 5000, AGE_LEAD_MS = 1000 };
 
 /* ---- signals --------------------------------------------------------------------------------- */
 
+static uint32_t count_running(const jobq__master *m)
+{
+    uint32_t n = 0;
+
+    for (uint32_t i = 0; i < m->words->slot_count; i++)
+        n += m->places[i].pid ? jobq__slot_running(jobq__master_slot(m, i)) : 0;
+    return n;
+}
+
 /* The first stop request drains; a second TERM or INT ends running handlers. */
 static void ask_to_stop(jobq__master *m, int number)
 {
     const bool again = m->stop_signals++ > 0 && (number == SIGTERM || number == SIGINT);
 
     jobq__master_stop(m, again ? JOBQ__HARD : JOBQ__DRAIN, JOBQ__STOP_SIGNAL);
+    if (m->stop_signals == 1)
+        jobq__observer_draining(m->observer, count_running(m));
 }
 
 static void set_paused(jobq__master *m, bool paused)
@@ -195,6 +206,8 @@ static void watch_run(jobq__master *m, uint32_t i, jobq__run *run, bool hard)
     jobq__master_wake_by(m, step.next_ms);
     switch (step.action) {
     case JOBQ__WATCH_SOFT:
+        if (hard && step.kind == JOBQ_INTERRUPT_STOP)
+            jobq__master_fail(m, JOBQ_EXIT_INTERRUPTED);
         ask_child(m, i, run, &w, step.kind);
         break;
     case JOBQ__WATCH_AGAIN:
@@ -230,15 +243,6 @@ static void watch_age(jobq__master *m, uint32_t i)
     jobq__master_wake_by(m, at_ms);
     if (m->now_ms >= at_ms)
         atomic_store(&jobq__master_slot(m, i)->worn, 1);
-}
-
-static uint32_t count_running(const jobq__master *m)
-{
-    uint32_t n = 0;
-
-    for (uint32_t i = 0; i < m->words->slot_count; i++)
-        n += m->places[i].pid ? jobq__slot_running(jobq__master_slot(m, i)) : 0;
-    return n;
 }
 
 /* `drain` seconds after taking jobs ended, whatever ended it, patience ends too (rule H1). */

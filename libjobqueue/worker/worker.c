@@ -13,6 +13,7 @@
 #include "util/clock.h"
 #include "util/error.h"
 #include "util/once.h"
+#include "worker/subprocess.h"
 
 /* ---- making one ------------------------------------------------------------------------------ */
 
@@ -294,6 +295,8 @@ int jobq__worker_prepare(jobq_worker *worker, const char *const *queues, size_t 
 
     if (worker->role == JOBQ_ROLE_CHILD || worker->inl)
         return jobq__error_set(JOBQ_EINVAL, "this worker is running already");
+    if (worker->interrupted)
+        return jobq__inline_restart_error(worker);
     if ((rc = check_scope(over, JOBQ_SCOPE_WORKER, "run")) < 0 ||
         (rc = set_run_conf(worker, over)) < 0 || (rc = set_queues(worker, queues, count)) < 0 ||
         (rc = choose_mode(worker)) < 0)
@@ -384,6 +387,17 @@ int jobq_worker_finish(jobq_worker *worker)
         jobq__worker_stop_text(worker->shared.words, worker->stop_text, sizeof(worker->stop_text));
     jobq__signals_restore();
     return code;
+}
+
+bool jobq__worker_needs_restart(const jobq_job *job, uint64_t first_tag, uint64_t last_tag)
+{
+    return jobq__job_interruption(job) != JOBQ_INTERRUPT_NONE &&
+           (!job->cooperative || jobq__subprocess_exists(first_tag, last_tag));
+}
+
+bool jobq_worker_is_interrupted(const jobq_worker *worker)
+{
+    return worker->interrupted;
 }
 
 void jobq_worker_retire(jobq_worker *worker, const char *text, size_t n)

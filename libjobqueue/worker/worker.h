@@ -47,6 +47,7 @@ struct jobq_worker {
     size_t handler_count;
     bool has_resolver, runs_hooks; /* runs_hooks: the binding takes JOBQ_STEP_HOOK */
     uint32_t listened;             /* bit i: jobq_event_list(i) has a listener */
+    bool interrupted;              /* see jobq_worker_is_interrupted */
     jobq__loop loop;
     jobq_info *dead; /* child and inline: the dead job of the hook in hand */
     jobq_worker_hooks hooks;
@@ -83,6 +84,9 @@ uint16_t jobq__handler_seats(const jobq_conf *conf);
 uint32_t jobq__worker_seats(const jobq_worker *worker);
 /* A failure whose class dont_retry names is the job's end. */
 jobq_ending jobq__worker_ending(const jobq_worker *worker, const jobq_job *job, jobq_ending ending);
+/* Whether the job's interruption makes this process unfit for further jobs. The tags are those of
+ * the processes that the job may have started. */
+bool jobq__worker_needs_restart(const jobq_job *job, uint64_t first_tag, uint64_t last_tag);
 /* "NAME@VERSION\n" of every handler, and "QUEUE\n" of every queue, for the worker's record (rule
  * N4). */
 void jobq__worker_names(const jobq_worker *worker, jobq__buf *out);
@@ -140,6 +144,7 @@ void jobq__child_retire(jobq_worker *worker, const char *text, size_t n);
 int jobq__inline_begin(jobq_worker *worker, bool silent);
 int jobq__inline_next(jobq_worker *worker, jobq_job **job_out, jobq_event **event_out);
 int jobq__inline_finish(jobq_worker *worker);
+int jobq__inline_restart_error(const jobq_worker *worker); /* sets and returns JOBQ_ERESTART */
 void jobq__inline_fatal(jobq_worker *worker, const char *text, size_t n);
 void jobq__inline_stop(jobq_worker *worker); /* the words say so already */
 
@@ -185,6 +190,8 @@ void jobq__observer_error(jobq__observer *o, const char *fmt, ...) JOBQ_PRINTF(2
 void jobq__observer_exception(jobq__observer *o, const jobq__fault *fault, const char *fmt, ...)
     JOBQ_PRINTF(3, 4);
 void jobq__observer_note(jobq__observer *o, const char *fmt, ...) JOBQ_PRINTF(2, 3);
+/* Acknowledges the first stop signal, unless no job is running. */
+void jobq__observer_draining(jobq__observer *o, uint32_t running);
 void jobq__observer_stopping(jobq__observer *o, const char *reason, int64_t jobs_run, int code);
 
 /* events that travel to children (observe.c): encodes name and data behind a job message */

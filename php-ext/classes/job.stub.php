@@ -102,7 +102,8 @@ final class Job
     public function progress(int|float $percent, ?string $note = null): void {}
 
     /**
-     * Carries a statement out in the store if the lease still holds, with nobody between check and statement (PostgreSQL, MariaDB,
+     * Executes a statement in the store, atomically with a check that this attempt still owns the job. An expired lease is accepted
+     * until the job has been rescued. Throws LeaseLost after that, or after a timeout (PostgreSQL, MariaDB,
      * SQLite: in a transaction of its own; Redis: a script, which is not rolled back when it fails).
      *
      * @param array $statement [text, [parameter, ...]] with the store's own placeholders; a script finds them in ARGV

@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 9848b9f99d9354b08eb839e3e9e8053b03d50a8c */
+ * Stub hash: a65820e9842b9c61caad038f3d2e88f44d8ed59b */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Job___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()

@@ -74,7 +74,10 @@ final class Worker
     public function run(array|string $queues = [], mixed ...$options): int {}
 
     /**
-     * At most one job, inline and silent. Was there one?
+     * Runs at most one job in this process, without output, and returns whether there was one.
+     *
+     * If the job times out or is stopped, its outcome is stored and a QueueException (errorCode "restart_required") is thrown, now
+     * and on every later call. The store's error is thrown when the store stays unavailable.
      *
      * @phpstan-param list<string>|string $queues
      */

@@ -287,7 +287,8 @@ final class Job
     public function progress(int|float $percent, ?string $note = null): void {}
 
     /**
-     * Carries a statement out in the store if the lease still holds, with nobody between check and statement (PostgreSQL, MariaDB,
+     * Executes a statement in the store, atomically with a check that this attempt still owns the job. An expired lease is accepted
+     * until the job has been rescued. Throws LeaseLost after that, or after a timeout (PostgreSQL, MariaDB,
      * SQLite: in a transaction of its own; Redis: a script, which is not rolled back when it fails).
      *
      * @param array $statement [text, [parameter, ...]] with the store's own placeholders; a script finds them in ARGV
@@ -848,7 +849,10 @@ final class Worker
     public function run(array|string $queues = [], ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?int $maxCrashes = null, ?int $maxExceptions = null, ?int $maxReleases = null, array|string|null $dontRetry = null, ?bool $failOnTimeout = null, int|float|null $keepDone = null, int|float|null $deadRetention = null, int|float|null $jitter = null, ?int $processes = null, int|float|null $timeoutGrace = null, int|float|null $lease = null, int|float|null $sleep = null, int|float|null $rest = null, ?int $maxJobs = null, int|float|null $maxTime = null, ?int $memory = null, ?int $recycleJobs = null, int|float|null $recycleTime = null, ?bool $stopWhenEmpty = null, int|float|null $stopWhenEmptyFor = null, ?bool $once = null, int|float|null $drain = null, ?int $maxReserveFailures = null, int|float|null $unknownFor = null, ?string $errors = null, ?string $name = null, ?bool $force = null, int|string|null $prefetch = null, ?bool $recordStarts = null, mixed $output = null, ?bool $verbose = null, ?string $readyFile = null): int {}
 
     /**
-     * At most one job, inline and silent. Was there one?
+     * Runs at most one job in this process, without output, and returns whether there was one.
+     *
+     * If the job times out or is stopped, its outcome is stored and a QueueException (errorCode "restart_required") is thrown, now
+     * and on every later call. The store's error is thrown when the store stays unavailable.
      *
      * @phpstan-param list<string>|string $queues
      */

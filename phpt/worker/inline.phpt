@@ -24,17 +24,18 @@ $make = function () use ($queue, $dsn): Worker {
         ->handle('stops', fn () => $worker->stop(), timeout: 20)
         ->handle('extends', fn (Job $job) => $job->extend() ?? note($dsn, 'extended ' . var_export($job->isStopping(), true)), timeout: 0);
 };
-foreach (['dirty', 'throws', 'slow', 'extends', 'stops', 'ok'] as $i => $name) {
+foreach (['dirty', 'throws', 'extends', 'stops', 'ok', 'slow'] as $i => $name) {
     $queue->push($name, null, id: "$name$i");
 }
 var_dump($make()->run());
 echo implode(' | ', noted($dsn)), "\n";
-foreach (['throws1', 'slow2', 'ok5'] as $id) {
+foreach (['throws1', 'ok4'] as $id) {
     echo line($queue->find($id)), "\n";
 }
 echo line($queue->find('dirty0')), "\n";
 unlink(notes($dsn));
 var_dump($make()->run(stopWhenEmpty: true), $queue->stats('default')->ready);
+echo line($queue->find('slow5')), "\n";
 
 // exit and a fatal error end the process; the jobs are recorded
 foreach (['exits', 'fatal'] as $name) {
@@ -54,10 +55,10 @@ foreach (['exits', 'fatal'] as $name) {
 int(0)
 worker.starting  | child.started  | extended false | child.stopping  | worker.stopping 0
 throws delayed - failed failures=1 crashes=0 releases=0
-slow delayed - timed_out failures=1 crashes=0 releases=0
 ok ready - no history failures=0 crashes=0 releases=0
 dirty delayed - cleanup_failed failures=1 crashes=0 releases=0
+int(13)
 int(0)
-int(0)
+slow delayed - timed_out failures=1 crashes=0 releases=0
 4 exits delayed - exited failures=1 crashes=0 releases=0 the handler called exit(4)
 255 fatal delayed - crashed failures=0 crashes=1 releases=0 fatal

@@ -15,7 +15,6 @@ $queue = new Queue($dsn);
 $worker = new Worker($queue, timeout: 0.3);
 $worker->handle('ok', fn (Job $job) => print("ok $job->id " . var_export($job->remaining() <= 0.3, true) . "\n"));
 $worker->handle('throws', fn () => throw new DomainException('no'));
-$worker->handle('slow', fn () => sleep(10));
 $worker->handle('nested', function () use ($worker, $queue) {
     refused(fn () => $worker->runNext());
     refused(fn () => $worker->run());
@@ -29,8 +28,6 @@ $queue->push('ok', id: 'first');
 var_dump($worker->runNext(), $queue->find('first'));
 $queue->push('throws', id: 'second');
 var_dump($worker->runNext('default'), $queue->find('second')->failures);
-$queue->push('slow', id: 'third', queue: 'slow');
-var_dump($worker->runNext(['slow']), line($queue->find('third')));
 $queue->push('inner', queue: 'inner');
 $queue->push('nested', queue: 'nested');
 $worker->runNext('nested');
@@ -50,8 +47,6 @@ bool(true)
 NULL
 bool(true)
 int(1)
-bool(true)
-string(56) "slow delayed - timed_out failures=1 crashes=0 releases=0"
 LogicException: a worker is running in this process already
 LogicException: a worker is running in this process already
 LogicException: a worker is running in this process already

@@ -53,5 +53,5 @@ foreach (['polite' => 1, 'stubborn' => 2, 'thrower' => 2] as $name => $terms) {
 ?>
 --EXPECT--
 0 begin seen gone
-0 begin finally stubborn ready - stopped failures=0 crashes=0 releases=0
-0 begin thrower delayed - failed failures=1 crashes=0 releases=0
+13 begin finally stubborn ready - stopped failures=0 crashes=0 releases=0
+13 begin thrower ready - stopped failures=0 crashes=0 releases=0

@@ -41,7 +41,7 @@ sleeps      sleeps delayed - timed_out failures=1 crashes=0 releases=0
 loops       loops delayed - timed_out failures=1 crashes=0 releases=0
 wraps       wraps delayed - timed_out failures=1 crashes=0 releases=0
 swallows    swallows delayed - timed_out failures=1 crashes=0 releases=0
-finishes    gone
+finishes    finishes delayed - timed_out failures=1 crashes=0 releases=0
 fiber       fiber delayed - timed_out failures=1 crashes=0 releases=0
 own limit   gone
 dies of it  dies of it dead timed_out timed_out failures=1 crashes=0 releases=0

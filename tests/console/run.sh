@@ -286,13 +286,13 @@ run show evil-1 --json
 expect 'nor in JSON' 0 nout $'\033' out '\\x1b[31mred'
 
 program slow <<'END'
-trap 'echo stopped >&2; exit 9' TERM
+trap 'echo stopped >&2; exit 0' TERM
 touch "$OUT.began"; i=0; while [ $i -lt 600 ]; do sleep 0.05; i=$((i + 1)); done
 END
 run push slow --id=slow-1
 work ./slow --tries=1 --timeout=0.5
 run show slow-1 --json
-expect 'exec: TERM at the time limit (rules I1, I2)' 0 out '"reason":"timed_out"' out 'over its time limit of 0.5 s: exit status 9: stopped'
+expect 'exec: TERM at the time limit (rules I1, I2)' 0 out '"reason":"timed_out"' out 'over its time limit of 0.5 s: exit status 0: stopped'
 program stubborn <<'END'
 trap '' TERM
 echo $$ >"$OUT.pid"; i=0; while [ $i -lt 600 ]; do sleep 0.05; i=$((i + 1)); done
@@ -315,7 +315,7 @@ sleep 0.3
 kill -TERM $worker
 wait $worker
 code=$? out=$(cat .work) err=''
-expect 'exec: a second TERM ends the program (rule H1)' 0 out 'Stopping: '
+expect 'exec: a second TERM ends the program (rule H1)' 13 out 'Stopping: '
 run show slow-2 --json
 expect 'exec: and the job is given back uncounted' 0 out '"state":"ready"' out '"failures":0'
 

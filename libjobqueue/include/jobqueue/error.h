@@ -39,6 +39,8 @@ JOBQ_BEGIN_DECLS
     X(JOBQ_EFORKED, -20, "forked", "the object belongs to the process that made it")               \
     X(JOBQ_EPENDING, -23, "pending", "the job had not ended when the wait for it was over")        \
     X(JOBQ_EDEAD, -24, "job_dead", "the job that was waited for is dead")                          \
+    X(JOBQ_ERESTART, -25, "restart_required",                                                      \
+      "an inline job was interrupted; restart the process")                                        \
     X(JOBQ_EBUG, -22, "bug", "an internal rule was broken; please report it")
 
 #define JOBQ__ERROR_ENUM(name, value, word, meaning) name = (value),

@@ -115,29 +115,43 @@ JOBQ_API int jobq_job_set_result(jobq_job *job, int format, const void *body, si
  * @since 0.1 */
 JOBQ_API void jobq_job_refuse_result(jobq_job *job, const char *text, size_t n);
 
-/* Carries the statement out in the store if the job's lease still holds, with nobody between
- * check and statement (rule O1): on SQL in a transaction of its own, which rolls back when it
- * fails; Redis does not roll a script back. *value_out (may be NULL): the first column of the
- * first row, else the number of rows changed; its bytes are borrowed until the job's next call.
- * A child opens a connection of its own for the first one. JOBQ_ELEASE: nothing was done;
+/* Executes the statement in the store, atomically with a check that the job is still reserved under
+ * this lease. An expired lease passes the check until the job has been rescued for another worker.
+ * SQL stores use a transaction of their own and roll it back on failure; Redis does not roll a
+ * script back. *value_out (may be NULL) is the first column of the first row, or else the number of
+ * rows changed; its bytes are borrowed until the job's next call. A child opens its own connection.
+ * JOBQ_ELEASE: the lease is lost or the handler was interrupted, and nothing was executed.
  * JOBQ_EUNSUPPORTED on the memory store. @since 0.1 */
 JOBQ_API int jobq_job_effect(jobq_job *job, const jobq_statement *statement, jobq_param *value_out);
 /* The statement that ends the job as done, for the caller's own transaction (PostgreSQL,
  * MariaDB, SQLite): it fails when the lease is lost. The job is settled all the same when its
  * handler returns; that the store then refuses means done. A result set before goes along and is
  * the statement's alone: when the caller rolls back, what is set afterwards is the result, or there
- * is none. Borrowed until the job's next call. @since 0.1 */
+ * is none. Borrowed until the job's next call. JOBQ_ELEASE after an interruption. @since 0.1 */
 JOBQ_API int jobq_job_done_statement(jobq_job *job, int placeholders,
                                      const jobq_statement **statement_out);
 /* SHA-256 of name, version and body as 64 hexadecimal digits: equal for equal work, whatever the
  * id. Over the bytes: name, a NUL, the version in decimal, a NUL, the body. @since 0.1 */
 JOBQ_API const char *jobq_job_fingerprint(jobq_job *job);
 
-/* Soft stops. When the supervisor wants the running handler out it interrupts the process and
- * jobq_job_interrupted answers what for, once; the binding throws that. Safe to call at any
- * time. */
+/* Interruptions. The worker interrupts a handler with a signal after a timeout (TIMEOUT), or after a
+ * forced cancellation or a hard stop (STOP). jobq_job_interrupted returns the reason once, and NONE
+ * otherwise; a binding turns it into an exception. It is safe to call at any time.
+ *
+ * An interrupted handler may leave a transaction or a lock behind. Once its job is settled, the
+ * worker therefore kills the job's subprocesses and jobq_worker_next hands out no further job in
+ * this process. */
 enum { JOBQ_INTERRUPT_NONE = 0, JOBQ_INTERRUPT_TIMEOUT = 1, JOBQ_INTERRUPT_STOP = 2 };
 JOBQ_API int jobq_job_interrupted(jobq_job *job);
+/* Returns the ending to settle with when a handler has ended as `ending` without settling the job
+ * explicitly. After an interruption DONE, FAILED and EXITED become TIMED_OUT or STOPPED, because a
+ * handler that swallows the interruption has not completed its work. jobq_worker_run calls this
+ * itself. */
+JOBQ_API jobq_ending jobq_job_resolve_ending(jobq_job *job, jobq_ending ending);
+/* Declares that the handler can only have been interrupted at a point where it expects cancellation
+ * (such as an `await`) and has left no thread running. The process is then reused, unless one of
+ * the job's subprocesses is still running. Call it before jobq_job_settle. */
+JOBQ_API void jobq_job_set_cooperative(jobq_job *job);
 
 /* Frees a job of jobq_queue_reserve; one that was not settled stays reserved until its lease ends.
  * Jobs of a worker belong to the worker: no-op. NULL is fine. */

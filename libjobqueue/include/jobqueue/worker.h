@@ -125,8 +125,14 @@ JOBQ_API int jobq_worker_fd(const jobq_worker *worker);
  * limit are the dead job's, it is settled like any other, its failures are the hook's (three tries)
  * and it counts nowhere. Borrowed until the next step; NULL otherwise. @since 0.1 */
 JOBQ_API const jobq_info *jobq_worker_dead(const jobq_worker *worker);
-/* Inline: settles what is left, prints the last lines, returns the exit code. Child: _exit, never
- * returns. */
+/* The exit code of a worker that stopped a running job, and of an inline worker after a timeout. */
+enum { JOBQ_EXIT_INTERRUPTED = 13 };
+/* Whether a job was interrupted in this process, which must then run no more application code than
+ * necessary. Starting such a worker again fails with JOBQ_ERESTART. */
+JOBQ_API bool jobq_worker_is_interrupted(const jobq_worker *worker);
+/* Inline: settles the remaining jobs, prints the last lines and returns the exit code. After
+ * jobq_worker_start_one it returns JOBQ_ERESTART if the job was interrupted, and the store's error
+ * if the worker gave up on the store. In a child it exits the process. */
 JOBQ_API int jobq_worker_finish(jobq_worker *worker);
 /* At most one job, inline and silent: like start(INLINE) with `once`; then jobq_worker_next /
  * finish. */

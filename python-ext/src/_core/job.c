@@ -210,6 +210,23 @@ static PyObject *job_remaining(core_job *self, PyObject *unused)
 
 /* ---- for worker.py --------------------------------------------------------------------------- */
 
+/* _resolve_ending(ending) -> ending: see jobq_job_resolve_ending */
+static PyObject *job_resolve_ending(core_job *self, PyObject *value)
+{
+    const long ending = PyLong_AsLong(value);
+    if (PyErr_Occurred() || !core_job_living(self)) {
+        return NULL;
+    }
+    return PyLong_FromLong(jobq_job_resolve_ending(self->job, (jobq_ending)ending));
+}
+
+static PyObject *job_set_cooperative(core_job *self, PyObject *unused)
+{
+    (void)unused;
+    jobq_job_set_cooperative(self->job);
+    Py_RETURN_NONE;
+}
+
 static PyObject *job_decision(core_job *self, void *unused)
 {
     (void)unused;
@@ -304,7 +321,7 @@ static PyMethodDef methods[] = {
      "worker the newest one goes to the store about once a second. LeaseLost after reserve()."},
     {"effect", (PyCFunction)core_job_effect, METH_O,
      "effect($self, statement, /)\n--\n\n"
-     "Runs [SQL or script, parameters] in the store if the lease still holds, with nobody between\n"
+     "Runs [SQL or script, parameters] if this attempt still owns the job, with nothing between\n"
      "check and statement; else LeaseLost and nothing is done. Returns the first column of the\n"
      "first row, else the number of rows changed. Parameters: None, bool, int, float, str, bytes."},
     {"done_statement", (PyCFunction)(void (*)(void))core_job_done_statement, NAMED,
@@ -319,6 +336,8 @@ static PyMethodDef methods[] = {
      "whatever the id."},
     {"_take_result", (PyCFunction)core_job_take_result, METH_O, NULL},
     {"_set_error", (PyCFunction)core_job_set_error, METH_O, NULL},
+    {"_resolve_ending", (PyCFunction)job_resolve_ending, METH_O, NULL},
+    {"_set_cooperative", (PyCFunction)job_set_cooperative, METH_NOARGS, NULL},
     {"_seal", (PyCFunction)job_seal, METH_O, NULL},
     {"_next_defer", (PyCFunction)job_next_defer, METH_NOARGS, NULL},
     {NULL, NULL, 0, NULL},

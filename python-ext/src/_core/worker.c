@@ -294,6 +294,12 @@ static PyObject *worker_ended(core_worker *self, PyObject *unused)
                          (long long)jobq_worker_jobs_run(self->worker));
 }
 
+static PyObject *worker_needs_restart(core_worker *self, PyObject *unused)
+{
+    (void)unused;
+    return is_made(self) ? PyBool_FromLong(jobq_worker_is_interrupted(self->worker)) : NULL;
+}
+
 /* What was thrown into the job in hand: 0 nothing, else INTERRUPT_... */
 static PyObject *worker_interrupted(core_worker *self, PyObject *unused)
 {
@@ -339,6 +345,7 @@ static PyMethodDef methods[] = {
     {"veto", F(worker_veto), METH_NOARGS, NULL},
     {"interrupted", F(worker_interrupted), METH_NOARGS, NULL},
     {"interrupt_error", F(worker_interrupt_error), METH_NOARGS, NULL},
+    {"needs_restart", F(worker_needs_restart), METH_NOARGS, NULL},
     {"ended", F(worker_ended), METH_NOARGS, NULL},
     {"stop", F(worker_stop), METH_NOARGS, NULL},
     {"ready", F(worker_ready), METH_NOARGS, NULL},

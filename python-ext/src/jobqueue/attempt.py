@@ -85,12 +85,27 @@ def firing(
     return None
 
 
+class _EventLoop(asyncio.SelectorEventLoop):
+    """Notices when a task is cancelled while it waits for a thread, which then keeps running."""
+
+    abandoned_thread = False
+
+    def run_in_executor(self, executor: Any, func: Call, *args: Any) -> asyncio.Future[Any]:
+        future = super().run_in_executor(executor, func, *args)
+        future.add_done_callback(self._executor_call_done)
+        return future
+
+    def _executor_call_done(self, future: asyncio.Future[Any]) -> None:
+        self.abandoned_thread |= future.cancelled()
+
+
 class Runner:
     """Calls the application's code in this process; coroutines run on one loop of its own."""
 
     def __init__(self, core: _core.Worker) -> None:
         self._core = core
-        self._loop: asyncio.AbstractEventLoop | None = None
+        self.cancelled = False  # the current job was interrupted by cancelling its task
+        self._loop: _EventLoop | None = None
         self._selector: selectors.EpollSelector | None = None
 
     def call(self, function: Call, *args: Any) -> tuple[bool, Any]:
@@ -114,16 +129,25 @@ class Runner:
         """Runs it to its end. An interrupt cancels it through the loop: a raise would hit that."""
         loop = self._own_loop()
         task = loop.create_task(await_result(value), context=context)
-        self._core.cancel_by(lambda: loop.call_soon_threadsafe(task.cancel))
+        self._core.cancel_by(lambda: self._cancel(task))
         try:
             return self._core.call(loop.run_until_complete, (task,))
         finally:
             self._core.cancel_by(None)
 
+    def _cancel(self, task: asyncio.Task[Any]) -> None:
+        self.cancelled = True
+        task.get_loop().call_soon_threadsafe(task.cancel)
+
+    def allow_reuse(self, job: Job) -> None:
+        """Cancelling a task leaves the process usable, unless a thread goes on with its work."""
+        if self._loop is not None and not self._loop.abandoned_thread:
+            job._set_cooperative()
+
     def _own_loop(self) -> asyncio.AbstractEventLoop:
         if self._loop is None or self._loop.is_closed() or not self._is_whole():
             self._selector = selectors.EpollSelector()
-            self._loop = asyncio.SelectorEventLoop(self._selector)
+            self._loop = _EventLoop(self._selector)
             asyncio.set_event_loop(self._loop)
             weakref.finalize(self, _close_quietly, self._loop, os.getpid())
         return self._loop
@@ -198,10 +222,13 @@ class Attempt:
             signal.signal(signal.SIGURG, _core.interrupt)
         if self._check() and self._find():
             self._run_handler()
-            self.job._seal(self.ending)
+            self._seal()
             if worker._listeners:
                 self._fire_end()
             self._run_cleanups()
+        if self.runner.cancelled:
+            self.runner.cancelled = False
+            self.runner.allow_reuse(self.job)
         self.over = True
         self.error = self.handler = None  # freed before the job is settled (rule D1)
         self._go_back(worker._folder)
@@ -213,6 +240,12 @@ class Attempt:
     def _end(self, ending: int, delay_ms: int = -1) -> None:
         self.ending = ending
         self.delay_ms = delay_ms
+
+    def _seal(self) -> None:
+        """Fixes the outcome. A handler that swallowed an interruption has not completed its job."""
+        if self._interrupt()[0] and not self.decided:
+            self.ending = self.job._resolve_ending(self.ending)
+        self.job._seal(self.ending)
 
     def _take_decision(self) -> bool:
         """release(), fail() and delete() stand, whatever comes after them (rule D3)."""
@@ -343,6 +376,8 @@ class Attempt:
         )
         if error is not None:
             self._conclude(False, error)
+            return
+        if listeners and self.core.interrupted():  # a listener swallowed the interruption
             return
         context = contextvars.copy_context()
         done, value = self.core.call(context.run, self._entry())
@@ -486,7 +521,7 @@ class Hook(Attempt):
         if self.job.failures == 0 and not self._tell(self.info, error):
             return
         hook = self.worker._handlers[self.index].failed if self.index >= 0 else None
-        if hook is not None:
+        if hook is not None and not self.core.interrupted():
             self._conclude(*self.runner.call(hook, self.info, error))
 
     def _tell(self, info: JobInfo, error: RecordedError | None) -> bool:

@@ -39,7 +39,7 @@ class Companion(Attempt):
     async def run_beside(self) -> None:
         if self._check() and self._find():
             await self._handle()
-            self.job._seal(self.ending)
+            self._seal()
             self._let_cancel_pass()
             listeners, event = self._end_event()
             if event is not None:
@@ -48,6 +48,7 @@ class Companion(Attempt):
                 done, error = await self._call(cleanup)
                 if not done:
                     self._conclude_cleanup(error)
+        self.runner.allow_reuse(self.job)
         self.over = True
         self.error = self.handler = None
         flush_output()

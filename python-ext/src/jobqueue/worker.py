@@ -165,6 +165,9 @@ class Worker:
         """Runs at most one job here, silently; says whether there was one.
 
         A signal that asks the process to end waits for the job, then raises KeyboardInterrupt.
+        If the job times out or is stopped, its outcome is stored and QueueError (error_code
+        "restart_required") is raised, now and on every later call. StoreError is raised when the
+        store stays unavailable.
         """
         self._claim()
         self._stopped = False
@@ -176,7 +179,7 @@ class Worker:
             signal.signal(signal.SIGURG, previous or signal.SIG_DFL)
             _core.unclaim()
         if status is not None:
-            sys.exit(status)
+            sys.exit(status or _core.EXIT_INTERRUPTED)
         if self._core.ended()[0] == "asked to shut down" and not self._stopped:
             raise KeyboardInterrupt
         return jobs > 0
@@ -214,7 +217,7 @@ class Worker:
         reason, jobs = self._core.ended()
         self._fire_or_leave("worker.stopping", {"reason": reason, "code": code, "jobs": jobs})
         if status is not None:
-            sys.exit(status)
+            sys.exit(status or _core.EXIT_INTERRUPTED)
         return code
 
     def _runs_together(self) -> bool:
@@ -243,6 +246,11 @@ class Worker:
         return self._runner.fire(
             listeners, Event(name, connection=self.queue.connection, data=data or {})
         )
+
+    def _fire_child_stopping(self) -> None:
+        # After an interruption a listener could commit the transaction that the job left open.
+        if not self._core.needs_restart():
+            self._fire("child.stopping")
 
     def _fire_or_leave(self, name: str, data: dict[str, Any] | None = None) -> None:
         error = self._fire(name, data)
@@ -308,7 +316,7 @@ class Worker:
             else:
                 jobs, status = self._loop(child=False)
             if not silent:
-                self._fire("child.stopping")
+                self._fire_child_stopping()
         finally:
             if not silent:
                 self._runner.close()
@@ -329,7 +337,7 @@ class Worker:
                 Together(self).run()
             else:
                 self._loop(child=True)
-            self._fire("child.stopping")
+            self._fire_child_stopping()
             self._runner.close()
         except BaseException as error:
             report("the worker itself", error)

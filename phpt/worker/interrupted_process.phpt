@@ -1,0 +1,42 @@
+--TEST--
+A process is not reused after a timeout, even a swallowed one (rules I2, I4, I5)
+--EXTENSIONS--
+jobqueue
+--INI--
+error_log=/dev/null
+--FILE--
+<?php
+require __DIR__ . '/../_util/util.inc';
+use JobQueue\{Job, LeaseLost, Queue, QueueException, Worker};
+
+$dsn = store();
+$queue = new Queue($dsn);
+$state = 'clean';
+$worker = new Worker($queue, processes: 1, tries: 1);
+$worker->handle('slow', function (Job $job) use ($dsn, &$state) {
+    $state = 'dirty';
+    try { sleep(60); } catch (Exception) { }
+    try { $job->effect(['SELECT 1', []]); } catch (LeaseLost) { note($dsn, 'effect refused'); }
+}, timeout: 0.3);
+$worker->handle('next', function () use ($dsn, &$state) { note($dsn, "next job: $state"); });
+$worker->on('child.stopping', function () use ($dsn, &$state) { note($dsn, "stopping: $state"); });
+$id = $queue->push('slow');
+$queue->push('next');
+var_dump(work($worker), $queue->find($id)->reason);
+
+$queue->push('slow');
+$queue->push('next');
+foreach ([1, 2] as $call) {
+    try { $worker->runNext(); } catch (QueueException $e) { note($dsn, $e->errorCode); }
+}
+echo implode("\n", noted($dsn));
+?>
+--EXPECT--
+int(0)
+string(9) "timed_out"
+effect refused
+next job: clean
+stopping: clean
+effect refused
+restart_required
+restart_required
