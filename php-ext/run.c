@@ -68,6 +68,10 @@ ZEND_COLD void php_jobq_fatal(php_jobq_worker *worker)
     if (!worker->child) {
         zend_bailout();
     }
+#ifdef ZEND_HAS_OOM
+    /* After exhausting its memory limit, PHP calls no function until this state is reset. */
+    EG(delayed_oom).state = ZEND_OOM_STATE_NONE;
+#endif
     php_call_shutdown_functions();
     php_jobq_leave(255);
 }
