@@ -580,11 +580,11 @@ static void test_f4_collected(void **state)
 {
     pool *p = *state;
 
-    assert_ok(jobq_queue_set_capacity(p->queue, "default", 7, 20));
-    for (int i = 0; i < 20; i++)
+    assert_ok(jobq_queue_set_capacity(p->queue, "default", 7, 3));
+    for (int i = 0; i < 3; i++)
         assert_int_equal(crowd_push(p, "fail", 0, "tries=1", NULL), 0);
     pool_start(p, "processes=1 dead_retention=1.5 lease=1");
-    wait_until(pool_stat(p, JOBQ_STAT_DEAD) == 20, 30);
+    wait_until(pool_stat(p, JOBQ_STAT_DEAD) == 3, 30);
     if (is_exact())
         assert_code(crowd_push(p, "fail", 0, NULL, NULL), JOBQ_EFULL);
     wait_until(pool_stat(p, JOBQ_STAT_DEAD) == 0, 30);

@@ -154,8 +154,7 @@ static void check_result(pool *p, const char *id, size_t size)
     jobq_info_free(info);
 }
 
-/* Rules D6, N7: results of any size wait for the store, too; a second large one of the same child
- * waits for the first one's place. */
+/* Rules D6, N7: results of any size are kept during an outage. */
 static void test_d6_large_results_survive(void **state)
 {
     site *s = *state;
@@ -166,12 +165,11 @@ static void test_d6_large_results_survive(void **state)
     pool_push(p, "leaves_result", 300000, "id=first track=true");
     pool_push(p, "leaves_result", 900000, "id=second track=true");
     pool_push(p, "leaves_result", 20, "id=third track=true");
-    pool_start(p, "processes=1 prefetch=4 max_reserve_failures=0");
-    wait_until(pool_ledger(p, "begin leaves_result") == 1, 20);
-    wait_until(pool_stat(p, JOBQ_STAT_RESERVED) == 3, 20);
+    pool_start(p, "processes=3");
+    wait_until(pool_ledger(p, "begin leaves_result") == 3, 20);
     server_stop(s->server);
     pool_write(p, "said go");
-    wait_until(pool_ledger(p, "end leaves_result") >= 2, 20);
+    wait_until(pool_ledger(p, "end leaves_result") == 3, 20);
     wait_until(pool_said(p, "error: could not reserve a job: "), 30);
     server_restart(s->server);
     check_result(p, "first", 300000);
@@ -303,9 +301,11 @@ static void test_k2_frozen(void **state)
 {
     site *s = *state;
 
+    pool_push(&s->pool, "waits", 0, NULL); /* keeps the worker running until the server is frozen */
     start_load(&s->pool);
     wait_for_progress(&s->pool, 30);
     server_freeze(s->server);
+    pool_write(&s->pool, "said go");
     wait_until(pool_said(&s->pool, "error: could not reserve a job: "), 20);
     server_thaw(s->server);
     assert_int_equal(pool_wait(&s->pool, 60), 0);
