@@ -401,6 +401,10 @@ void jobq__desk_situation(jobq__desk *desk)
     jobq__situation *s = &desk->s;
 
     s->now_ms = desk->now_ms;
+    if (s->confirm_empty_at_ms > 0 && s->now_ms >= s->confirm_empty_at_ms) {
+        s->confirm_empty_at_ms = 0;
+        s->woken = true;
+    }
     jobq__hooks_situation(desk);
     s->stop = atomic_load(&desk->words->stop);
     s->stop_requested = atomic_load(&desk->words->stop_requested) != 0;

@@ -171,6 +171,7 @@ typedef struct jobq__desk {
     jobq__prefetch prefetch;
     int64_t prefetch_count; /* the allowance in this round */
     size_t prefetched_bytes;
+    bool checked_peers; /* for prefetched jobs, since this worker last fetched a job */
     /* After a prefetch timeout the worker fetches only for empty children until this time, so that
      * other workers can take the returned jobs. */
     int64_t yield_until_ms;

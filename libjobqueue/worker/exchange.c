@@ -129,6 +129,64 @@ static void hear_due(jobq__desk *desk, const jobq_exchange *x)
         desk->s.maintain_at_ms = before_ms;
 }
 
+/* ---- other workers --------------------------------------------------------------------------- */
+
+static bool has_line(jobq_slice lines, const char *line, size_t n)
+{
+    const char *p = lines.p, *end = p ? p + lines.n : p;
+
+    while (p && p < end) {
+        const char *stop = memchr(p, '\n', (size_t)(end - p));
+        size_t length = (size_t)((stop ? stop : end) - p);
+
+        if (length == n && memcmp(p, line, n) == 0)
+            return true;
+        p += length + 1;
+    }
+    return false;
+}
+
+static void refresh_announced(jobq__desk *desk)
+{
+    if (desk->announced_at_ms && desk->now_ms - desk->announced_at_ms < ANNOUNCED_MS)
+        return;
+    jobq__batch_reset(&desk->announced);
+    jobq__desk_beat(desk, jobq__desk_call_budget(desk));
+    if (jobq__store_workers(desk->store, &desk->announced) < 0)
+        jobq__batch_reset(&desk->announced);
+    desk->announced_at_ms = desk->now_ms;
+}
+
+/* Whether another worker on one of our queues may hold jobs that it has not started. */
+static bool peer_may_return_jobs(jobq__desk *desk)
+{
+    desk->announced_at_ms = 0;
+    refresh_announced(desk);
+    for (const jobq_worker_record *w = desk->announced.first_worker; w; w = w->next)
+        for (size_t i = 0; w->held > w->running && i < desk->worker->queue_count; i++)
+            if (has_line(w->queues, desk->queues[i].p, desk->queues[i].n))
+                return true;
+    return false;
+}
+
+/* The queues may look empty only because another worker has prefetched the remaining jobs. Before
+ * stop_when_empty ends this worker, it waits once for that worker's prefetch timeout. */
+static void wait_for_peers(jobq__desk *desk, size_t fetched)
+{
+    jobq__situation *s = &desk->s;
+
+    if (fetched > 0) {
+        desk->checked_peers = false;
+        s->confirm_empty_at_ms = 0;
+    }
+    if (!s->stop_when_empty || s->once || desk->checked_peers ||
+        desk->out + desk->held.count + desk->ended.count > 0)
+        return;
+    desk->checked_peers = true;
+    if (peer_may_return_jobs(desk))
+        s->confirm_empty_at_ms = desk->now_ms + 2 * jobq__prefetch_timeout_ms(&desk->prefetch);
+}
+
 /* ---- exchange -------------------------------------------------------------------------------- */
 
 static size_t build_settlements(jobq__desk *desk)
@@ -285,6 +343,7 @@ int jobq__desk_exchange(jobq__desk *desk, int64_t want, int64_t want_taken_back)
         desk->s.store_empty = got == 0 || x.exhausted;
         desk->s.passed_by = x.passed_by;
         desk->s.woken = false;
+        wait_for_peers(desk, got);
     }
     if (back) /* also when nothing was asked for: what went back is ready again */
         desk->s.store_empty = false;
@@ -492,32 +551,6 @@ void jobq__desk_call(jobq__desk *desk, const jobq__step *step, int64_t want_take
 }
 
 /* ---- who announces a name (rule F3)? --------------------------------------------------------- */
-
-static bool has_line(jobq_slice lines, const char *line, size_t n)
-{
-    const char *p = lines.p, *end = p ? p + lines.n : p;
-
-    while (p && p < end) {
-        const char *stop = memchr(p, '\n', (size_t)(end - p));
-        size_t length = (size_t)((stop ? stop : end) - p);
-
-        if (length == n && memcmp(p, line, n) == 0)
-            return true;
-        p += length + 1;
-    }
-    return false;
-}
-
-static void refresh_announced(jobq__desk *desk)
-{
-    if (desk->announced_at_ms && desk->now_ms - desk->announced_at_ms < ANNOUNCED_MS)
-        return;
-    jobq__batch_reset(&desk->announced);
-    jobq__desk_beat(desk, jobq__desk_call_budget(desk));
-    if (jobq__store_workers(desk->store, &desk->announced) < 0)
-        jobq__batch_reset(&desk->announced);
-    desk->announced_at_ms = desk->now_ms;
-}
 
 bool jobq__desk_is_announced(jobq__desk *desk, const jobq__handout *handout)
 {

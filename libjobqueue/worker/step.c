@@ -79,7 +79,7 @@ static bool has_nothing_left(const jobq__situation *s)
     if (s->once && s->jobs_run == 0 && is_empty(s))
         return true;                    /* waits for none */
     if (s->stop_when_empty_for_ms == 0) /* else it is what was asked for, with the other or alone */
-        return s->stop_when_empty && is_empty(s) && !s->passed_by;
+        return s->stop_when_empty && is_empty(s) && !s->passed_by && s->confirm_empty_at_ms == 0;
     return s->empty_since_ms > 0 && is_empty(s) &&
            s->now_ms - s->empty_since_ms >= s->stop_when_empty_for_ms;
 }
@@ -313,6 +313,7 @@ static void wait_for_limits(const jobq__situation *s, int64_t *wait)
     if (s->stop != JOBQ__GO)
         return;
     sooner(wait, s, s->pause_end_ms);
+    sooner(wait, s, s->confirm_empty_at_ms);
     if (s->max_time_ms > 0)
         sooner(wait, s, s->started_ms + s->max_time_ms);
     if (s->stop_when_empty_for_ms > 0 && s->empty_since_ms > 0)

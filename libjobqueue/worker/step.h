@@ -30,9 +30,10 @@ typedef struct {
     int64_t held;    /* reserved, in no child */
     int64_t room;    /* hand-outs that children could take now */
     int64_t idle_children;
-    bool store_empty;       /* the last reserve of all queues came back with nothing */
-    bool passed_by;         /* ... though some are ready: somebody has them locked */
-    int64_t empty_since_ms; /* since when nothing was ready and nothing ran; 0 = not */
+    bool store_empty;            /* the last reserve of all queues came back with nothing */
+    bool passed_by;              /* ... though some are ready: somebody has them locked */
+    int64_t confirm_empty_at_ms; /* stop_when_empty fetches once more at this time; 0 = no */
+    int64_t empty_since_ms;      /* since when nothing was ready and nothing ran; 0 = not */
     int64_t reserve_failures, retry_at_ms; /* in a row; when to try again */
     bool in_doubt;  /* the store may hold something of ours that we do not know */
     bool renewable; /* in that row: leases are renewed all the same, on time */

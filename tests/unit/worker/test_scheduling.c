@@ -463,6 +463,36 @@ static void test_c13_long_job_releases_its_fetch_batch(void **state)
     assert_int_equal(ticket->record->body.n, BIG + 2);
 }
 
+static void test_g3_waits_once_for_jobs_prefetched_by_a_peer(void **state)
+{
+    fixture *f = *state;
+    jobq_batch batch = {0};
+    jobq_renewal peer = {.worker = jobq__slice_text("peer"),
+                         .lease_ms = LEASE_MS,
+                         .host = jobq__slice_text("host"),
+                         .queues = jobq__slice_text("default\n")};
+    jobq_exchange fetch = {.worker = peer.worker,
+                           .lease_ms = LEASE_MS,
+                           .queues = f->desk->queues,
+                           .queue_count = 1,
+                           .want = 5,
+                           .out = &batch};
+
+    push(f, "plain", 5, 0, NULL);
+    assert_ok(jobq__store_renew(f->queue->store, &peer));
+    assert_ok(jobq__store_exchange(f->queue->store, &fetch));
+    jobq__batch_free(&batch);
+    f->desk->s.stop_when_empty = true;
+    assert_ok(jobq__desk_exchange(f->desk, 1, 1));
+    assert_int_equal(f->desk->s.confirm_empty_at_ms, f->desk->now_ms + 240);
+    pass(240);
+    assign(f);
+    jobq__desk_situation(f->desk);
+    assert_true(f->desk->s.woken);
+    assert_ok(jobq__desk_exchange(f->desk, 1, 1));
+    assert_int_equal(f->desk->s.confirm_empty_at_ms, 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -483,6 +513,7 @@ int main(void)
         TEST(test_c13_timeout_returns_all_unstarted_jobs),
         TEST(test_c13_large_payloads_stop_prefetching),
         TEST(test_c13_long_job_releases_its_fetch_batch),
+        TEST(test_g3_waits_once_for_jobs_prefetched_by_a_peer),
     };
 
     return cmocka_run_group_tests_name("worker/scheduling", tests, NULL, NULL);
