@@ -14,6 +14,7 @@
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
+#include "util/fork.h"
 #include "util/rng.h"
 
 enum { MIN_LIBRARY = 3035000, MAX_BATCH = 4096, CHECKPOINT_FRAMES = 2000 };
@@ -29,13 +30,16 @@ static const char pragmas[] = "PRAGMA cache_size=-4000;"
 static pthread_mutex_t stores_lock = PTHREAD_MUTEX_INITIALIZER;
 static sqlite_store *stores;
 static pthread_once_t fork_once = PTHREAD_ONCE_INIT;
+static bool forking; /* atomic; gives a fork priority over threads that start new calls */
 
-static bool claim(sqlite_store *store)
+/* Takes exclusive use of the store. Only a call and a fork in another thread compete for it. */
+static void claim(sqlite_store *store, bool for_fork)
 {
-    int idle = 0;
+    const struct timespec pause = {0, 100000};
 
-    return __atomic_compare_exchange_n(&store->busy, &idle, 1, false, __ATOMIC_ACQUIRE,
-                                       __ATOMIC_RELAXED);
+    while ((!for_fork && __atomic_load_n(&forking, __ATOMIC_RELAXED)) ||
+           __atomic_exchange_n(&store->busy, 1, __ATOMIC_ACQUIRE))
+        nanosleep(&pause, NULL);
 }
 
 static void release(sqlite_store *store)
@@ -43,27 +47,46 @@ static void release(sqlite_store *store)
     __atomic_store_n(&store->busy, 0, __ATOMIC_RELEASE);
 }
 
-/* Closes what is open; it opens again on its next use, on both sides of the fork. */
+static void close_database(sqlite_store *store)
+{
+    for (size_t i = 0; i < ST_COUNT; i++) {
+        sqlite3_finalize(store->statements[i]);
+        store->statements[i] = NULL;
+    }
+    sqlite3_close(store->db);
+    store->db = NULL;
+    store->suspect = false;
+    store->queue_count = 0;
+}
+
+/* SQLite records its file locks in process memory, so a child that inherited an open connection
+ * would see locks that are never released. This waits for calls in other threads (each is bounded
+ * by read_timeout) and closes every connection. Both processes reconnect on their next call. */
 static void before_fork(void)
 {
     pthread_mutex_lock(&stores_lock);
-    for (sqlite_store *store = stores; store; store = store->next)
-        if (claim(store)) { /* else another thread is inside: its child forgets the handle */
-            if (store->db)
-                sqlite3_db_config(store->db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
-            jobq__sqlite_disconnect(store);
-            release(store);
-        }
+    __atomic_store_n(&forking, true, __ATOMIC_RELAXED);
+    for (sqlite_store *store = stores; store; store = store->next) {
+        claim(store, true);
+        if (store->db)
+            sqlite3_db_config(store->db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
+        close_database(store);
+        if (!store->sleeping)
+            jobq__sqlite_wait_close(store);
+    }
 }
 
 static void after_fork(void)
 {
+    for (sqlite_store *store = stores; store; store = store->next)
+        release(store);
+    __atomic_store_n(&forking, false, __ATOMIC_RELAXED);
     pthread_mutex_unlock(&stores_lock);
 }
 
 static void install_fork_handlers(void)
 {
-    pthread_atfork(before_fork, after_fork, after_fork);
+    jobq__fork_register(before_fork, after_fork);
 }
 
 static void list_store(sqlite_store *store)
@@ -219,14 +242,7 @@ static int connect_store(sqlite_store *store, bool for_schema)
 
 void jobq__sqlite_disconnect(sqlite_store *store)
 {
-    for (size_t i = 0; i < ST_COUNT; i++) {
-        sqlite3_finalize(store->statements[i]);
-        store->statements[i] = NULL;
-    }
-    sqlite3_close(store->db);
-    store->db = NULL;
-    store->suspect = false;
-    store->queue_count = 0;
+    close_database(store);
     jobq__sqlite_wait_close(store);
 }
 
@@ -244,11 +260,7 @@ int jobq__sqlite_enter(sqlite_store *store, bool for_schema)
 {
     int rc;
 
-    while (!claim(store)) { /* only while another thread forks */
-        struct timespec nap = {0, 100000};
-
-        nanosleep(&nap, NULL);
-    }
+    claim(store, false);
     store->deadline_us = jobq__clock_mono_us() + store->timeout_ms * 1000;
     rc = check_still_there(store);
     if (rc == 0 && !store->db)
@@ -269,6 +281,22 @@ int jobq__sqlite_leave(sqlite_store *store, int rc)
     }
     release(store);
     return rc;
+}
+
+void jobq__sqlite_sleep_begin(sqlite_store *store)
+{
+    store->sleeping = true;
+    release(store);
+}
+
+int jobq__sqlite_sleep_end(sqlite_store *store)
+{
+    claim(store, false);
+    store->sleeping = false;
+    if (store->db)
+        return 0;
+    store->deadline_us = jobq__clock_mono_us() + store->timeout_ms * 1000;
+    return connect_store(store, false);
 }
 
 /* Rings by touching the -shm file. Not the -wal: touching that makes its next sync write the inode
@@ -360,22 +388,10 @@ static void close_store(void *handle)
 
     if (!store)
         return;
-    unlist_store(store);
+    claim(store, false);
     jobq__sqlite_disconnect(store);
-    free_store(store);
-}
-
-/* In a forked child. Usually the connection was closed before the fork; if not (a thread was
- * inside), its memory is left alone for ever: closing it would act on the parent's locks and
- * files. */
-static void forget_store(void *handle)
-{
-    sqlite_store *store = handle;
-
+    release(store);
     unlist_store(store);
-    if (store->db)
-        return;
-    jobq__sqlite_wait_close(store);
     free_store(store);
 }
 
@@ -421,7 +437,7 @@ const jobq_driver jobq__sqlite_driver = {
     .options = "synchronous",
     .open = open_store,
     .close = close_store,
-    .forget = forget_store,
+    .forget = close_store, /* before_fork has closed the connection */
     .schema = make_schema,
     .push = jobq__sqlite_push,
     .exchange = jobq__sqlite_exchange,

@@ -181,6 +181,7 @@ typedef struct sqlite_store {
     int64_t unlimited; /* a queue that has no capacity, for the transaction under way; 0 = none */
     sqlite3 *db;       /* NULL: not connected */
     int busy;          /* atomic: a call is under way */
+    bool sleeping;     /* a call is polling ring_fd and change_fd, so a fork must not close them */
     bool suspect;      /* drop the connection when the call ends */
     dev_t device;
     ino_t inode;
@@ -203,6 +204,10 @@ extern const jobq_driver jobq__sqlite_driver;
 /* Connects when needed, starts the deadline. */
 int jobq__sqlite_enter(sqlite_store *store, bool for_schema);
 int jobq__sqlite_leave(sqlite_store *store, int rc); /* returns rc */
+/* Enclose a sleep within a call, so that another thread can fork meanwhile. A fork closes the
+ * connection; sleep_end reopens it and returns 0 or an error. */
+void jobq__sqlite_sleep_begin(sqlite_store *store);
+int jobq__sqlite_sleep_end(sqlite_store *store);
 void jobq__sqlite_disconnect(sqlite_store *store);
 /* Tells waiting workers that something may be ready; after the commit. */
 void jobq__sqlite_ring(const sqlite_store *store);

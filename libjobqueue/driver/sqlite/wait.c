@@ -290,10 +290,14 @@ static int wait_round(sqlite_store *store, waiting *v)
     struct pollfd fds[3];
     bool look_now = false;
     int64_t now_us;
-    int n = poll_once(store, v, fds), rc;
+    int polled, rc;
 
-    if (n < 0)
-        return jobq__refuse_wait("sqlite");
+    jobq__sqlite_sleep_begin(store);
+    polled = poll_once(store, v, fds) < 0 ? jobq__refuse_wait("sqlite") : 0;
+    if ((rc = jobq__sqlite_sleep_end(store)) < 0)
+        return rc;
+    if (polled < 0)
+        return polled;
     if (fds[0].revents)
         return ROUND_WOKEN;
     rc = read_signs(store, v, fds, &look_now);

@@ -85,13 +85,15 @@ void core_queue_rejoin(core_queue *self)
     self->sleeper = NULL;
 }
 
+/* Skips a Queue that another thread is using, which may be waiting for a job indefinitely. A child
+ * never uses the connection of an inherited Queue. */
 void core_queues_disconnect(core_state *state)
 {
     for (core_queue *queue = state->queues; queue; queue = queue->next) {
         if (queue->queue && strcmp(jobq_queue_driver(queue->queue), "memory") != 0 &&
-            core_queue_enter(queue)) {
+            PyThread_acquire_lock(queue->lock, NOWAIT_LOCK)) {
             jobq_queue_disconnect(queue->queue);
-            core_queue_leave(queue);
+            PyThread_release_lock(queue->lock);
         }
     }
 }

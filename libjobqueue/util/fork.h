@@ -1,0 +1,13 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Suspends a client library whose connections must not be open during a fork (SQLite).
+ */
+#ifndef JOBQ_UTIL_FORK_H
+#define JOBQ_UTIL_FORK_H
+
+/* Registers the functions that run before and after every fork. Call at most once. */
+void jobq__fork_register(void (*suspend)(void), void (*resume)(void));
+/* Calls `inspect` while the library is suspended, as it would be in a fork. Returns its result. */
+int jobq__fork_inspect(int (*inspect)(const void *payload), const void *payload);
+
+#endif
