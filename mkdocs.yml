@@ -27,6 +27,7 @@ nav:
   - Use:
       - PHP: php.md
       - Python: python.md
+      - Forking: forking.md
       - Command line: console.md
       - Job states: job-states.md
       - Doing work once: exactly-once.md

@@ -427,6 +427,7 @@ php_jobq_outcome php_jobq_attempt_finish(php_jobq_attempt *a)
     php_jobq_output_reopen();
     JQG(attempt) = a->outer;
     settle(a);
+    php_jobq_process_reopen_stdio();
     fflush(stdout);
     return a->exited ? PHP_JOBQ_EXITED : PHP_JOBQ_RETURNED;
 }

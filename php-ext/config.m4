@@ -81,7 +81,7 @@ if test "$PHP_JOBQUEUE" != "no"; then
   fi
   command -v "${MAKE:-make}" >/dev/null 2>&1 || AC_MSG_ERROR([jobqueue: make is missing (Debian: apt-get install make)])
   jobqueue_sources="jobqueue.c conf.c error.c value_write.c value_read.c callback.c events.c handler.c \
-    attempt.c failed.c run.c output.c fault.c folder.c result.c lists.c reload.c \
+    attempt.c failed.c run.c output.c fault.c folder.c result.c lists.c reload.c process.c \
     classes/queue.c classes/statement.c classes/push.c classes/push_many.c classes/dead.c classes/control.c classes/health.c classes/worker.c classes/next.c classes/job.c \
     classes/job_info.c classes/stats.c classes/event.c classes/console.c classes/numbers.c \
     classes/as_job.c classes/as_job_build.c classes/state.c classes/exceptions.c"

@@ -420,4 +420,19 @@ ZEND_COLD void php_jobq_fatal(php_jobq_worker *worker);
 void php_jobq_reload_report(void);
 void php_jobq_reload_report_exception(void);
 
+/* ---- process.c ------------------------------------------------------------------------------- */
+
+/* The library's prepare_pool hook: names an open PDO, mysqli or pgsql connection. */
+void php_jobq_process_find_connection(void *payload, char *client, size_t size);
+/* In a forked child: leaves the master's shutdown functions, destructors and logs to the master. */
+void php_jobq_process_disown_inherited(void);
+/* Rolls back the transaction of every SQLite connection. */
+void php_jobq_process_roll_back(void);
+/* Before a child exits: runs its shutdown functions and destructors, and flushes its logs. */
+void php_jobq_process_shut_down(bool interrupted);
+/* Runs inherited shutdown functions as well, because frameworks report fatal errors there. */
+void php_jobq_process_shut_down_after_fatal(void);
+/* Gives the constants STDOUT and STDERR a new stream if a job has closed theirs. */
+void php_jobq_process_reopen_stdio(void);
+
 #endif

@@ -14,13 +14,6 @@
 
 /* ---- round the fork -------------------------------------------------------------------------- */
 
-/* Text in output buffers would come out once per process. */
-static void before_fork(void *payload)
-{
-    (void)payload;
-    fflush(NULL);
-}
-
 static void after_fork_child(void *payload)
 {
     uint32_t seed;
@@ -44,7 +37,7 @@ zend_result php_jobq_run_hooks(jobq_worker *worker)
     const jobq_worker_hooks hooks = {
         .size = sizeof(hooks),
         .payload = &EG(vm_interrupt),
-        .before_fork = before_fork,
+        .prepare_pool = php_jobq_process_find_connection,
         .after_fork_child = after_fork_child,
         .interrupt = interrupt,
     };
@@ -72,7 +65,7 @@ ZEND_COLD void php_jobq_fatal(php_jobq_worker *worker)
     /* After exhausting its memory limit, PHP calls no function until this state is reset. */
     EG(delayed_oom).state = ZEND_OOM_STATE_NONE;
 #endif
-    php_call_shutdown_functions();
+    php_jobq_process_shut_down_after_fatal();
     php_jobq_leave(255);
 }
 
@@ -233,12 +226,20 @@ static void live(php_jobq_worker *worker)
 {
     bool exited = false;
     int64_t jobs = 0;
+    if (!jobq_worker_is_spawned()) {
+        php_jobq_process_disown_inherited();
+    }
     if (fire(worker, "child.started", NULL)) {
         jobq_worker_retire(worker->worker, ZEND_STRL("a listener of child.started called exit()"));
     }
     php_jobq_reload_report();
     loop(worker, &exited, &jobs);
+    const bool interrupted = jobq_worker_begin_exit(worker->worker);
+    if (interrupted) {
+        php_jobq_process_roll_back();
+    }
     fire_child_stopping(worker);
+    php_jobq_process_shut_down(interrupted);
 }
 
 /* exit() in PHP comes back to us. Whoever ends the process past that, as Zend does when the system
@@ -386,10 +387,11 @@ static int run_with_output(php_jobq_worker *worker, const char *const *queues, s
 {
     int code = 0, status = EG(exit_status);
     JQG(running) = true;
-    if (fire(worker, "worker.starting", NULL)) {
+    if (!jobq_worker_is_spawned() && fire(worker, "worker.starting", NULL)) {
         JQG(running) = false;
         return rethrow_exit(EG(exit_status));
     }
+    gc_collect_cycles(); /* closes connections that are no longer reachable */
     php_jobq_queues_disconnect();
     int role = jobq_worker_start(worker->worker, queues, count, over, &code);
     code = run_role(worker, role, code);

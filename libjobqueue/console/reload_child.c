@@ -19,6 +19,7 @@
 #include "console/reload.h"
 #include "util/alloc.h"
 #include "util/fd.h"
+#include "util/process.h"
 
 static const char mark[] = "JOBQUEUE_RELOAD"; /* its value: DESCRIPTOR:PARENT */
 
@@ -42,7 +43,7 @@ bool jobq__reload_is_child(void)
     char *end;
 
     if (!value)
-        return way >= 0;
+        return way >= 0 || jobq_worker_is_spawned();
     fd = strtol(value, &end, 10);
     parent = *end == ':' ? strtol(end + 1, &end, 10) : 0;
     unsetenv(mark);
@@ -88,45 +89,6 @@ void jobq_console_loaded(const char *path, size_t n)
 
 /* ---- the parent's end ------------------------------------------------------------------------ */
 
-/* The whole of /proc/self/cmdline, NUL behind each word; freed with jobq__free. */
-static char *read_command_line(size_t *n_out)
-{
-    int fd = open("/proc/self/cmdline", O_RDONLY | O_CLOEXEC);
-    size_t room = 0, n = 0;
-    char *text = NULL;
-    ssize_t got = 1;
-
-    while (fd >= 0 && got > 0) {
-        char *grown = n + 1 < room ? text : jobq__realloc(text, room = room ? room * 2 : 4096);
-
-        if (!grown)
-            break;
-        text = grown;
-        got = read(fd, text + n, room - n - 1);
-        n += got > 0 ? (size_t)got : 0;
-    }
-    if (fd >= 0)
-        close(fd);
-    if (text)
-        text[n] = '\0';
-    *n_out = n;
-    return text;
-}
-
-/* Pointers into the text, NULL behind the last; freed with jobq__free. */
-static char **split_words(char *text, size_t n)
-{
-    size_t count = 0;
-    char **words;
-
-    for (size_t i = 0; i < n; i++)
-        count += text[i] == '\0';
-    words = jobq__zalloc((count + 2) * sizeof(*words));
-    for (size_t i = 0, k = 0; words && i < n; i += strlen(text + i) + 1)
-        words[k++] = text + i;
-    return words;
-}
-
 /* What it reads would be taken from a terminal that is the parent's. */
 static int set_files(posix_spawn_file_actions_t *actions, int channel)
 {
@@ -148,18 +110,6 @@ static int set_attributes(posix_spawnattr_t *attr)
     return posix_spawnattr_setflags(attr, POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGMASK);
 }
 
-/* Its own name, so that lists of processes show it; one that was replaced has none any more. */
-static const char *own_program(char *path, size_t size)
-{
-    static const char link[] = "/proc/self/exe";
-    const ssize_t n = readlink(link, path, size - 1);
-
-    if (n <= 0)
-        return link;
-    path[n] = '\0';
-    return access(path, X_OK) == 0 ? path : link;
-}
-
 static int spawn(char *const *words, int channel, pid_t *pid_out)
 {
     posix_spawn_file_actions_t actions;
@@ -174,8 +124,8 @@ static int spawn(char *const *words, int channel, pid_t *pid_out)
         rc = set_files(&actions, channel);
         rc = rc ? rc : set_attributes(&attr);
         rc = rc ? rc
-                : posix_spawn(pid_out, own_program(path, sizeof(path)), &actions, &attr, words,
-                              environ);
+                : posix_spawn(pid_out, jobq__process_executable(path, sizeof(path)), &actions,
+                              &attr, words, environ);
         posix_spawnattr_destroy(&attr);
     }
     posix_spawn_file_actions_destroy(&actions);
@@ -186,8 +136,7 @@ pid_t jobq__reload_spawn(int channel)
 {
     char value[64];
     pid_t pid = -1;
-    size_t n = 0;
-    char *text = read_command_line(&n), **words = text && n ? split_words(text, n) : NULL;
+    char **words = jobq__process_arguments();
     int rc = ENOENT; /* no /proc here */
 
     snprintf(value, sizeof(value), "%d:%ld", channel, (long)getpid());
@@ -195,7 +144,6 @@ pid_t jobq__reload_spawn(int channel)
         rc = setenv(mark, value, 1) == 0 ? spawn(words, channel, &pid) : errno;
     unsetenv(mark);
     jobq__free(words);
-    jobq__free(text);
     errno = rc;
     return rc == 0 ? pid : -1;
 }

@@ -156,6 +156,13 @@ const jobq__option jobq__options[] = {
      jobq__check_output, "what the worker prints about its jobs"},
     {"verbose", JOBQ__TYPE_BOOL, W, AT(verbose), FORM("true or false"), "false", NULL, NULL,
      "also print when a job starts"},
+    {"preload", JOBQ__TYPE_BOOL, W, AT(preload), FORM("true or false"), "true", NULL, NULL,
+     "fork children from the loaded application; if false, each child loads it itself"},
+    {"check_connections", JOBQ__TYPE_BOOL, W, AT(check_connections), FORM("true or false"), "true",
+     NULL, NULL, "refuse to fork while the application has a database connection open"},
+    {"shared_sockets", JOBQ__TYPE_TEXT, W, AT(shared_sockets),
+     FORM("IP:PORT addresses or socket paths, separated by commas"), NULL, NULL, jobq__check_path,
+     "write-only connections that stay open in forked children"},
     {"ready_file", JOBQ__TYPE_TEXT, W, AT(ready_file), FORM("a path of at most 4096 bytes"), NULL,
      NULL, jobq__check_path, "a file that exists exactly while the worker takes jobs"},
 

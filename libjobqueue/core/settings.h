@@ -54,6 +54,8 @@ typedef struct {
         max_reserve_failures, unknown_for_ms;
     int64_t prefetch; /* -1 = auto */
     bool stop_when_empty, once, verbose, force, record_starts, forward_signals;
+    bool preload, check_connections;
+    char *shared_sockets;
     int errors; /* 0 full, 1 class */
     char *name, *output, *ready_file;
     /* push */

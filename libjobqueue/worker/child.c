@@ -6,6 +6,7 @@
  */
 #include "worker/child.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <stdarg.h>
@@ -20,7 +21,9 @@
 #include "util/error.h"
 #include "util/once.h"
 #include "util/str.h"
+#include "worker/connections.h"
 #include "worker/memory.h"
+#include "worker/spawn.h"
 
 enum { IDLE_LOOK_MS = 1000, OOM_SCORE_MORE = 200 };
 
@@ -126,6 +129,14 @@ void jobq__child_foresee(const jobq_worker *worker)
         set_worn(worker);
 }
 
+void jobq__child_check_stdio(jobq_worker *worker)
+{
+    static const char reason[] = "a job closed or redirected standard output or standard error";
+
+    if (!jobq__stdio_guard_restore(&worker->stdio) && !atomic_load(&worker->child->slot->retiring))
+        jobq__child_retire(worker, reason, sizeof(reason) - 1);
+}
+
 void jobq__child_check_wear(jobq_worker *worker, int64_t now_ms)
 {
     const jobq__settings *limits = &worker->run_conf->s;
@@ -159,6 +170,7 @@ static bool survive_start(jobq_worker *worker)
         jobq__child_retire(worker, text, (size_t)n);
         return false;
     }
+    jobq__stdio_guard_init(&worker->stdio);
     atomic_store(&child->slot->started, 1);
     atomic_compare_exchange_strong(&child->slot->state, &starting, JOBQ__SLOT_LIVE);
     jobq__child_tell_dispatcher(worker);
@@ -366,14 +378,33 @@ int jobq__child_fd(const jobq_worker *worker)
     return shared->slot_bells[worker->slot][0];
 }
 
+bool jobq_worker_begin_exit(jobq_worker *worker)
+{
+    const struct jobq__child *child = worker->child;
+    int64_t not_exiting = 0;
+
+    if (worker->role != JOBQ_ROLE_CHILD || worker->stamp != jobq__process_stamp())
+        return false;
+    if (!atomic_compare_exchange_strong(&child->slot->exiting_since_ms, &not_exiting,
+                                        jobq__clock_mono_ms()))
+        return worker->interrupted;
+    jobq__child_tell_master(worker);
+    if (worker->interrupted)
+        jobq__connections_detach(worker);
+    return worker->interrupted;
+}
+
 _Noreturn void jobq__child_finish(jobq_worker *worker)
 {
     const jobq__slot *slot = worker->child->slot;
 
     if (worker->stamp != jobq__process_stamp())
         _exit(0);
+    jobq_worker_begin_exit(worker);
     fflush(stdout);
     fflush(stderr);
+    if (worker->stdio_flushed || !worker->run_conf->s.preload)
+        fflush(NULL);
     if (worker->child->running)
         _exit(255); /* ends in the middle of a job: the master records a crash */
     _exit(atomic_load(&slot->started) ? 0 : 1);
@@ -430,15 +461,14 @@ static void part_from_parent(jobq_worker *worker, uint32_t slot)
     close(worker->shared.dispatcher_bell[0]);
     jobq__shared_narrow(&worker->shared, slot);
     replace_stdin();
-    set_line_buffering();
     raise_oom_score();
 }
 
-void jobq__child_begin(jobq_worker *worker, uint32_t slot)
+static void initialize(jobq_worker *worker, uint32_t slot)
 {
     struct jobq__child *child;
 
-    part_from_parent(worker, slot);
+    set_line_buffering();
     worker->role = JOBQ_ROLE_CHILD;
     worker->slot = slot;
     worker->stamp = jobq__process_stamp();
@@ -459,6 +489,33 @@ void jobq__child_begin(jobq_worker *worker, uint32_t slot)
     if (worker->shared.slot_bells)
         jobq__fd_identify(worker->shared.slot_bells[slot][0], &child->bell_id);
     jobq__signals_child(worker->hooks.interrupt, worker->hooks.payload);
+}
+
+int jobq__child_join(jobq_worker *worker)
+{
+    const int slot = jobq__spawn_attach(worker);
+
+    if (slot < 0)
+        return slot;
+    jobq_queue_disconnect(worker->queue);
+    fflush(stdout);
+    initialize(worker, (uint32_t)slot);
+    return JOBQ_ROLE_CHILD;
+}
+
+void jobq__child_begin(jobq_worker *worker, uint32_t slot, int spawn_fd)
+{
+    part_from_parent(worker, slot);
+    initialize(worker, slot);
+    if (spawn_fd >= 0) {
+        char text[160];
+
+        jobq__spawn_exec(worker, spawn_fd, slot);
+        snprintf(text, sizeof(text), "cannot execute the worker's command line: %s",
+                 strerror(errno));
+        write_fatal(worker->child->slot, text, strlen(text));
+        _exit(1);
+    }
     if (worker->hooks.after_fork_child)
         worker->hooks.after_fork_child(worker->hooks.payload);
 }

@@ -58,6 +58,8 @@ void jobq__child_tell_master(const jobq_worker *worker);
 /* Leaves after the running job when one of its limits says so (rule G1). */
 void jobq__child_check_wear(jobq_worker *worker, int64_t now_ms);
 void jobq__child_foresee(const jobq_worker *worker); /* that it will soon */
+/* After a job: retires the child if the job closed or redirected descriptor 1 or 2. */
+void jobq__child_check_stdio(jobq_worker *worker);
 
 /* child_told.c: what running jobs say of themselves and do in the store (rules N7, O1) */
 int jobq__child_progress(jobq_job *job);

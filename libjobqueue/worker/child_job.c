@@ -173,6 +173,7 @@ static int settle_job(jobq_job *job, jobq_ending ending, int64_t delay_ms)
             atomic_fetch_add(&slot->jobs_run, 1);
     }
     result.after_exit = retire_if_unsafe(worker, job, ending);
+    jobq__child_check_stdio(worker);
     jobq__child_check_wear(worker, result.ended_mono_ms);
     encode_fault(child, job, &result);
     if (job->has_outcome && ending == JOBQ_ENDED_DONE && jobq_job_is_kept(job))

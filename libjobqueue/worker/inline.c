@@ -329,6 +329,7 @@ int jobq__inline_begin(jobq_worker *worker, bool silent)
     }
     if (!silent)
         jobq__notify_begin(&worker->inl->notifier, worker->inl->desk->now_ms);
+    jobq__stdio_guard_init(&worker->stdio);
     make_timer(worker->inl, worker);
     jobq__observer_starting(worker->inl->desk->observer);
     jobq__observer_check_queues(worker->inl->desk->observer);
@@ -388,6 +389,7 @@ int jobq__inline_finish(jobq_worker *worker)
     jobq__observer_stopping(desk->observer, reason, atomic_load(&words->jobs_run), code);
     if (desk->control.for_one)
         code = run_next_result(desk, code);
+    jobq__stdio_guard_free(&worker->stdio);
     free_inline(worker);
     return code;
 }

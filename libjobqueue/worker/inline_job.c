@@ -190,6 +190,7 @@ static int settle_job(jobq_job *job, jobq_ending ending, int64_t delay_ms)
 
     if (rc < 0)
         return rc;
+    jobq__stdio_guard_restore(&worker->stdio);
     ending = jobq__worker_ending(worker, job, ending);
     keep_fault(worker->inl->current, job);
     if (job->has_outcome && ending == JOBQ_ENDED_DONE && jobq_job_is_kept(job)) {

@@ -14,13 +14,17 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
 #include "util/once.h"
+#include "util/process.h"
+#include "worker/connections.h"
 #include "worker/preflight.h"
+#include "worker/spawn.h"
 
 enum {
     FIRST_BEAT_MS = 10000,
@@ -63,17 +67,21 @@ bool jobq__master_has_children(const jobq__master *m)
 
 /* Signals are blocked across it: none can find a handler of the master's in a process that is not
  * it. The new process lets them in when it has its own (signals.c). */
-static pid_t fork_blocked(const jobq_worker *worker)
+static pid_t fork_blocked(jobq_worker *worker)
 {
     const jobq_worker_hooks *hooks = &worker->hooks;
     sigset_t all, before;
     pid_t pid;
     int saved;
 
-    if (hooks->before_fork)
+    if (hooks->before_fork) {
         hooks->before_fork(hooks->payload);
+        jobq__preflight_wait_for_threads();
+    }
     fflush(stdout);
     fflush(stderr);
+    /* Flushing every stream would block while another thread reads from one, such as stdin. */
+    worker->stdio_flushed = jobq__process_thread_count() <= 1 && fflush(NULL) == 0;
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
     pid = fork();
@@ -138,8 +146,12 @@ static int fork_child(jobq__master *m, uint32_t i)
     jobq__collect_open(m->collector, &pipes);
     pid = fork_blocked(m->worker);
     if (pid == 0) {
+        if (m->worker->run_conf->s.preload)
+            jobq__connections_detach(m->worker);
+        else
+            jobq__connections_close_on_exec(m->worker);
         jobq__collect_enter(m->collector, &pipes);
-        jobq__child_begin(m->worker, i);
+        jobq__child_begin(m->worker, i, m->spawn_fd);
         return JOBQ_ROLE_CHILD;
     }
     saved = errno;
@@ -251,27 +263,24 @@ static int loop(jobq__master *m)
 
 /* ---- beginning and end ----------------------------------------------------------------------- */
 
-static void warn_about_process(const jobq__master *m)
-{
-    const int64_t threads = jobq__preflight_threads(), sockets = jobq__preflight_sockets();
-
-    if (threads)
-        jobq__observer_note(m->observer,
-                            "this process has %lld more thread%s, which its children will not have",
-                            (long long)threads, threads == 1 ? "" : "s");
-    if (sockets)
-        jobq__observer_note(
-            m->observer,
-            "this process has %lld open socket%s, which its children share: open connections "
-            "in child.started",
-            (long long)sockets, sockets == 1 ? "" : "s");
-}
-
+/* The size of each slot's buffer for large bodies. Producers may use a higher max_payload than this
+ * worker, so the buffer fits the store's largest body. It only occupies address space; where that
+ * is limited (ulimit -v), the buffers together get an eighth, but each at least max_payload. */
 static size_t max_body(const jobq_worker *worker)
 {
-    const size_t n = jobq__store_driver(worker->queue->store)->max_body;
+    const size_t store_max = jobq__store_driver(worker->queue->store)->max_body;
+    const size_t wanted = store_max && store_max < BODY_MAX ? store_max : BODY_MAX;
+    const size_t minimum = (size_t)worker->queue->conf->s.max_payload;
+    const size_t slots = 2 * (size_t)worker->run_conf->s.processes;
+    struct rlimit limit;
+    rlim_t share;
 
-    return n && n < BODY_MAX ? n : BODY_MAX;
+    if (getrlimit(RLIMIT_AS, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY)
+        return wanted;
+    share = limit.rlim_cur / 8 / slots;
+    if (share < minimum)
+        share = minimum;
+    return share < wanted ? (size_t)share : wanted;
 }
 
 /* A result of the largest size, and what an outcome holds beside it. */
@@ -301,9 +310,11 @@ static int prepare(jobq__master *m)
     if ((rc = jobq__collect_new(m->shared, m->observer, &m->collector)) < 0)
         return rc;
     jobq_queue_disconnect(worker->queue);
-    if ((rc = jobq__preflight_file(jobq__store_file(worker->queue->store))) < 0)
+    if ((rc = jobq__preflight_check(worker)) < 0)
         return rc;
     worker->master_pid = getpid();
+    if (!worker->run_conf->s.preload && (m->spawn_fd = jobq__spawn_prepare(worker)) < 0)
+        return m->spawn_fd;
     take_time(m);
     jobq__notify_begin(&m->notifier, m->now_ms);
     jobq__observer_starting(m->observer);
@@ -327,19 +338,21 @@ static void clean_up(jobq__master *m)
     jobq__collect_free(m->collector);
     jobq__observer_free(m->observer);
     jobq__free(m->places);
+    if (m->spawn_fd >= 0)
+        close(m->spawn_fd);
 }
 
 /* A child keeps what the master has allocated: freeing it would only copy pages. */
 int jobq__master_run(jobq_worker *worker, int *code_out)
 {
-    jobq__master m = {.worker = worker};
+    jobq__master m = {.worker = worker, .spawn_fd = -1};
     int rc = prepare(&m);
 
     if (rc < 0) {
         clean_up(&m);
         return rc;
     }
-    warn_about_process(&m);
+    jobq__preflight_warn(worker, m.observer);
     if (loop(&m) == JOBQ_ROLE_CHILD)
         return JOBQ_ROLE_CHILD;
     print_end(&m, code_out);

@@ -29,6 +29,7 @@ typedef struct {
     jobq__place *places; /* one per slot */
     int64_t now_ms;      /* of this round */
     int64_t wake_ms;     /* look again by then */
+    int spawn_fd;        /* the shared memory file with preload=false, otherwise negative */
     int stop_signals;
     int64_t stopping_since_ms, leaving_since_ms; /* 0 = not */
     /* children that died before they were ready, in a row */

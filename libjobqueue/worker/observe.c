@@ -332,12 +332,13 @@ static void format(jobq__buf *b, const char *fmt, va_list ap)
     jobq__text_shown(b, text, strlen(text), JOBQ__MESSAGE_SHOWN);
 }
 
-static void log_error(jobq__observer *o, const jobq__fault *fault, const char *fmt, va_list ap)
+static void log_to_stderr(jobq__observer *o, const char *prefix, const jobq__fault *fault,
+                          const char *fmt, va_list ap)
 {
     if (!o)
         return;
     jobq__buf_reset(&o->line);
-    jobq__buf_adds(&o->line, "error: ");
+    jobq__buf_adds(&o->line, prefix);
     format(&o->line, fmt, ap);
     jobq__text_error(&o->line, fault);
     jobq__text_trace(&o->line, fault);
@@ -350,7 +351,7 @@ void jobq__observer_error(jobq__observer *o, const char *fmt, ...)
     va_list ap;
 
     va_start(ap, fmt);
-    log_error(o, NULL, fmt, ap);
+    log_to_stderr(o, "error: ", NULL, fmt, ap);
     va_end(ap);
 }
 
@@ -359,7 +360,16 @@ void jobq__observer_exception(jobq__observer *o, const jobq__fault *fault, const
     va_list ap;
 
     va_start(ap, fmt);
-    log_error(o, fault, fmt, ap);
+    log_to_stderr(o, "error: ", fault, fmt, ap);
+    va_end(ap);
+}
+
+void jobq__observer_warning(jobq__observer *o, const char *fmt, ...)
+{
+    va_list ap;
+
+    va_start(ap, fmt);
+    log_to_stderr(o, "warning: ", NULL, fmt, ap);
     va_end(ap);
 }
 

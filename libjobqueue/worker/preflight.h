@@ -1,19 +1,20 @@
 /* SPDX-License-Identifier: MIT
  *
- * Looking at the process before its first fork.
+ * Checks whether the application's process can be forked safely.
  */
 #ifndef JOBQ_WORKER_PREFLIGHT_H
 #define JOBQ_WORKER_PREFLIGHT_H
 
-#include <stdint.h>
+#include "worker/worker.h"
 
-/* JOBQ_EUNSUPPORTED while a descriptor of this process points to that SQLite file, its -wal or its
- * -shm: a transaction that is open at a fork blocks the store for ever (case B099). file NULL:
- * 0. */
-int jobq__preflight_file(const char *file);
-/* Threads of this process besides the calling one: forked children will not have them. */
-int64_t jobq__preflight_threads(void);
-/* Open sockets but standard input, output and error: children share them. */
-int64_t jobq__preflight_sockets(void);
+/* Before the first fork. Returns JOBQ_EUNSUPPORTED if the application has a database connection
+ * open that children could neither share nor reopen. */
+int jobq__preflight_check(const jobq_worker *worker);
+/* Warns about the threads and connections that children will not have. */
+void jobq__preflight_warn(const jobq_worker *worker, jobq__observer *observer);
+/* Waits until every other thread is blocked, for at most 250 ms. A running thread may hold a lock
+ * of the C library (the resolver's, for example), which would stay locked in the child. This is
+ * effective while the caller holds an interpreter lock, because the threads then stop there. */
+void jobq__preflight_wait_for_threads(void);
 
 #endif

@@ -20,6 +20,7 @@ static struct {
     jobq_worker *worker;
     jobq_job *job; /* NULL between jobs */
     bool registered;
+    bool finishing; /* a child is running the exit handlers that its jobs registered */
 } in_hand;
 
 /* Rule D4. Registered after everything inherited, so it runs first, and a child ends right here:
@@ -32,6 +33,8 @@ static void leave_by_exit(int status, void *payload)
     int n = snprintf(text, sizeof(text), "the handler called exit(%d)", status);
 
     (void)payload;
+    if (in_hand.finishing)
+        jobq_worker_finish(in_hand.worker);
     if (!job || job->settled)
         return;
     in_hand.job = NULL;
@@ -50,7 +53,7 @@ static void expect_exit(jobq_worker *worker)
 {
     in_hand.worker = worker;
     in_hand.job = NULL;
-    if (!in_hand.registered)
+    if (!in_hand.registered || worker->role == JOBQ_ROLE_CHILD)
         in_hand.registered = on_exit(leave_by_exit, NULL) == 0;
 }
 
@@ -98,6 +101,17 @@ static void run_job(jobq_job *job, jobq_handler handler, void *payload)
         jobq_job_settle(job, ending, ending == JOBQ_ENDED_RELEASED ? 0 : -1);
 }
 
+/* exit() runs the newest handlers first. In a forked child, leave_by_exit ends the process before
+ * it reaches the master's. After an interruption none run: they could commit a SQLite transaction. */
+static void run_exit_handlers(jobq_worker *worker)
+{
+    if (worker->role != JOBQ_ROLE_CHILD || worker->stamp != jobq__process_stamp() ||
+        !in_hand.registered || jobq_worker_begin_exit(worker))
+        return;
+    in_hand.finishing = worker->run_conf->s.preload;
+    exit(0);
+}
+
 int jobq_worker_run(jobq_worker *worker, const char *const *queues, size_t count,
                     jobq_handler handler, void *payload)
 {
@@ -111,6 +125,7 @@ int jobq_worker_run(jobq_worker *worker, const char *const *queues, size_t count
     while ((rc = jobq_worker_next(worker, &job, &event)) > 0)
         if (rc == JOBQ_STEP_JOB)
             run_job(job, handler, payload);
+    run_exit_handlers(worker);
     code = jobq_worker_finish(worker);
     return rc < 0 && code == 0 ? 1 : code;
 }

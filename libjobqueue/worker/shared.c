@@ -180,7 +180,8 @@ static void unmap_others(char *base, size_t size, uint32_t count, uint32_t i)
 void jobq__shared_narrow(jobq__shared *shared, uint32_t slot)
 {
     close_slot_bells(shared, slot);
-    munmap(shared->handouts, whole_pages(shared->handout_count * sizeof(jobq__handout)));
+    if (shared->handouts)
+        munmap(shared->handouts, whole_pages(shared->handout_count * sizeof(jobq__handout)));
     shared->handouts = NULL;
     unmap_others(shared->slots, shared->slot_size, shared->words->slot_count, slot);
     if (shared->areas)

@@ -163,6 +163,7 @@ typedef struct {
     jobq__word leave;            /* dispatcher or master: go after the running job */
     jobq__word vetoed;           /* child: a listener of `looping` wants no job to begin */
     jobq__word retiring;         /* child: gives up after the running job; give it nothing more */
+    jobq__long exiting_since_ms; /* child: when it began to run its exit handlers, or 0 */
     /* child, master: it will do so soon; its successor is started and waits until it has (G7) */
     jobq__word worn;
     jobq__run run;          /* the first seat's; see jobq__slot_run */

@@ -191,7 +191,7 @@ static void settle_fork(void (*handler)(int))
 
 void jobq__signals_child(void (*interrupt)(void *payload), void *payload)
 {
-    sigset_t mask = installed.old_mask;
+    sigset_t mask;
 
     installed.owner = getpid();
     settle_fork(take_no_notice);
@@ -199,7 +199,8 @@ void jobq__signals_child(void (*interrupt)(void *payload), void *payload)
     interrupt_payload = payload;
     /* Without SA_RESTART: it is there to end a sleep or a read. */
     set_handler(SIGURG, on_interrupt, 0, NULL);
-    sigdelset(&mask, SIGURG);
+    /* A signal blocked by the worker's parent would stay blocked in every subprocess of a job. */
+    sigemptyset(&mask);
     pthread_sigmask(SIG_SETMASK, &mask, NULL);
 }
 

@@ -298,8 +298,31 @@ static void tell_to_leave(const jobq__master *m)
     }
 }
 
+/* Exit handlers and threads of the application can block, and the child occupies a slot. */
+static void limit_exit_time(jobq__master *m, uint32_t i)
+{
+    int64_t since_ms = atomic_load(&jobq__master_slot(m, i)->exiting_since_ms);
+    const bool exiting = since_ms != 0;
+
+    if (!exiting || (m->leaving_since_ms && m->leaving_since_ms < since_ms))
+        since_ms = m->leaving_since_ms;
+    if (!since_ms || !m->places[i].pid || m->places[i].killed)
+        return;
+    jobq__master_wake_by(m, since_ms + patience_ms(m));
+    if (m->now_ms < since_ms + patience_ms(m))
+        return;
+    if (exiting)
+        jobq__observer_warning(m->observer,
+                               "killing child %d: its threads or exit handlers did not finish "
+                               "within %lld ms (timeout_grace)",
+                               (int)m->places[i].pid, (long long)patience_ms(m));
+    jobq__master_kill_place(m, i);
+}
+
 void jobq__master_part(jobq__master *m)
 {
+    for (uint32_t i = 0; i < m->words->slot_count; i++)
+        limit_exit_time(m, i);
     if (!atomic_load(&m->words->settled))
         return;
     if (!m->leaving_since_ms) {
@@ -307,10 +330,6 @@ void jobq__master_part(jobq__master *m)
         tell_to_leave(m);
     }
     jobq__master_wake_by(m, m->now_ms + JOBQ__TICK_MS);
-    if (m->now_ms >= m->leaving_since_ms + patience_ms(m))
-        for (uint32_t i = 0; i < m->words->slot_count; i++)
-            if (m->places[i].pid && !m->places[i].killed)
-                jobq__master_kill_place(m, i);
     if (m->dispatcher && !m->dispatcher_killed &&
         m->now_ms >= m->leaving_since_ms + PART_DISPATCHER_MS) {
         m->dispatcher_killed = true;

@@ -308,7 +308,7 @@ int jobq__worker_prepare(jobq_worker *worker, const char *const *queues, size_t 
     worker->stop_text[0] = '\0';
     worker->loop = (jobq__loop){.asks = worker->loop.asks, .tells = worker->loop.tells};
     worker->started_mono_ms = jobq__clock_mono_ms();
-    return jobq__ready_begin(worker);
+    return jobq_worker_is_spawned() ? 0 : jobq__ready_begin(worker); /* the master owns the file */
 }
 
 static int run_inline(jobq_worker *worker)
@@ -333,7 +333,10 @@ int jobq_worker_start(jobq_worker *worker, const char *const *queues, size_t cou
     pool = worker->run_conf->s.processes > 0;
     if ((rc = jobq__signals_install(pool)) < 0)
         return rc;
-    rc = pool ? jobq__master_run(worker, code_out) : run_inline(worker);
+    if (pool && jobq_worker_is_spawned())
+        rc = jobq__child_join(worker);
+    else
+        rc = pool ? jobq__master_run(worker, code_out) : run_inline(worker);
     if (rc == JOBQ_ROLE_MASTER)
         worker->role = JOBQ_ROLE_MASTER;
     if (rc < 0 || rc == JOBQ_ROLE_MASTER)

@@ -13,6 +13,7 @@
 #include "core/job.h"
 #include "core/queue.h"
 #include "worker/shared.h"
+#include "worker/stdio_guard.h"
 
 typedef struct {
     char *name; /* NUL-terminated */
@@ -66,6 +67,8 @@ struct jobq_worker {
     struct jobq__inline *inl;  /* inline.c */
     struct jobq__child *child; /* child.c */
     char *ready_file;          /* absolute, NULL = none */
+    jobq__stdio_guard stdio;   /* child and inline */
+    bool stdio_flushed;        /* no C stream held unwritten data of the master at the last fork */
     char stop_text[512];
     int64_t counted[JOBQ__COUNTERS]; /* by the runs before */
     char id[JOBQ__WORKER_ID_SIZE];   /* known before the start; copied into the words */
@@ -133,7 +136,10 @@ int jobq__master_run(jobq_worker *worker, int *code_out);
 _Noreturn void jobq__dispatcher_main(jobq_worker *worker, bool again, const int relay[4]);
 
 /* child.c */
-void jobq__child_begin(jobq_worker *worker, uint32_t slot); /* right after the fork, in the child */
+/* Right after the fork. With a spawn_fd >= 0 (preload=false) it executes the command line. */
+void jobq__child_begin(jobq_worker *worker, uint32_t slot, int spawn_fd);
+/* In the program executed that way. Returns JOBQ_ROLE_CHILD or an error code. */
+int jobq__child_join(jobq_worker *worker);
 /* wait false: JOBQ_STEP_WAIT instead of sleeping */
 int jobq__child_next(jobq_worker *worker, bool wait, jobq_job **job_out, jobq_event **event_out);
 int jobq__child_fd(const jobq_worker *worker);
@@ -189,6 +195,8 @@ void jobq__observer_error(jobq__observer *o, const char *fmt, ...) JOBQ_PRINTF(2
 /* Like jobq__observer_error, followed by the class, message and stack trace of `fault`. */
 void jobq__observer_exception(jobq__observer *o, const jobq__fault *fault, const char *fmt, ...)
     JOBQ_PRINTF(3, 4);
+/* stderr: "warning: ..." */
+void jobq__observer_warning(jobq__observer *o, const char *fmt, ...) JOBQ_PRINTF(2, 3);
 void jobq__observer_note(jobq__observer *o, const char *fmt, ...) JOBQ_PRINTF(2, 3);
 /* Acknowledges the first stop signal, unless no job is running. */
 void jobq__observer_draining(jobq__observer *o, uint32_t running);

@@ -16,7 +16,7 @@ $worker->handle('breaks', function () use ($dsn) {
     note($dsn, 'went on after the write failed');
 });
 $worker->handle('prints', function () use ($dsn) {
-    print "nor this\n";
+    print "the next job has its output back\n";
     note($dsn, 'the next one, too');
 });
 $queue->push('breaks');
@@ -26,6 +26,7 @@ echo implode("\n", noted($dsn)), "\n";
 var_dump(count($queue->dead()), ini_get('ignore_user_abort'));
 ?>
 --EXPECT--
+the next job has its output back
 0
 went on after the write failed
 the next one, too

@@ -72,6 +72,10 @@ typedef struct {
      * memory store those are all of an idle inline worker's. */
     void (*idle_enter)(void *payload);
     void (*idle_leave)(void *payload);
+    /* Called once in the master before the first fork. If the application has a database connection
+     * open whose client does not reconnect, write the client's name ("PDO pgsql") to `client`, a
+     * buffer of `size` bytes. The start then fails, unless preload or check_connections is false. */
+    void (*prepare_pool)(void *payload, char *client, size_t size);
 } jobq_worker_hooks;
 JOBQ_API int jobq_worker_set_hooks(jobq_worker *worker, const jobq_worker_hooks *hooks);
 
@@ -102,8 +106,8 @@ enum {
 /* Starts the worker on the queues (count 0: the connection's default). `over` (scope worker, may be
  * NULL) goes over the constructor's options. MASTER: the whole pool has come and gone, *code_out is
  * the exit code. CHILD: this is a freshly forked child. INLINE: processes = 0. Negative: nothing
- * was started; with processes > 0 JOBQ_EUNSUPPORTED while the process still has the SQLite file
- * open elsewhere. */
+ * was started; JOBQ_EUNSUPPORTED means that the process has a database connection open that
+ * children cannot share (doc/forking.md). */
 JOBQ_API int jobq_worker_start(jobq_worker *worker, const char *const *queues, size_t count,
                                const jobq_conf *over, int *code_out);
 /* The next thing to do; waits. STOP: leave the loop. */
@@ -134,6 +138,16 @@ JOBQ_API bool jobq_worker_is_interrupted(const jobq_worker *worker);
  * jobq_worker_start_one it returns JOBQ_ERESTART if the job was interrupted, and the store's error
  * if the worker gave up on the store. In a child it exits the process. */
 JOBQ_API int jobq_worker_finish(jobq_worker *worker);
+/* Call this in a child after its last job, before running exit handlers and jobq_worker_finish. The
+ * master kills the child if it is still running timeout_grace later (at least one second).
+ *
+ * Returns true if a job was interrupted in this child. The child's network connections have then
+ * been closed, so that an exit handler cannot commit that job's transaction; the caller must roll
+ * back SQLite transactions. Outside a child it does nothing and returns false. @since 0.1 */
+JOBQ_API bool jobq_worker_begin_exit(jobq_worker *worker);
+/* Returns true if a worker with preload=false started this process as its child. jobq_worker_start
+ * then joins that worker and returns JOBQ_ROLE_CHILD without calling the fork hooks. @since 0.1 */
+JOBQ_API bool jobq_worker_is_spawned(void);
 /* At most one job, inline and silent: like start(INLINE) with `once`; then jobq_worker_next /
  * finish. */
 JOBQ_API int jobq_worker_start_one(jobq_worker *worker, const char *const *queues, size_t count);

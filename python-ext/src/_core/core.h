@@ -350,6 +350,8 @@ PyObject *core_worker_let_go(core_worker *self, PyObject *unused);
 PyObject *core_worker_settle_job(core_worker *self, PyObject *args);
 PyObject *core_worker_interrupted_job(core_worker *self, PyObject *job);
 PyObject *core_worker_settle(core_worker *self, PyObject *args);
+PyObject *core_worker_begin_exit(core_worker *self, PyObject *unused);
+PyObject *core_worker_is_spawned(core_worker *self, PyObject *unused);
 PyObject *core_worker_finish(core_worker *self, PyObject *unused);
 PyObject *core_worker_output(core_worker *self, PyObject *value);
 

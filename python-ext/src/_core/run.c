@@ -21,6 +21,23 @@ static void begun(core_worker *self)
     }
 }
 
+static void prepare_pool(void *payload, char *client, size_t size)
+{
+    core_worker *self = payload;
+    PyEval_RestoreThread(self->parted);
+    PyObject *module = PyImport_ImportModule("jobqueue._process");
+    PyObject *result = module ? PyObject_CallMethod(module, "prepare_pool", NULL) : NULL;
+    const char *name = result ? PyUnicode_AsUTF8AndSize(result, NULL) : NULL;
+    if (name) {
+        PyOS_snprintf(client, size, "%s", name);
+    } else {
+        PyErr_WriteUnraisable(module);
+    }
+    Py_XDECREF(result);
+    Py_XDECREF(module);
+    self->parted = PyEval_SaveThread();
+}
+
 /* A pool's start takes as long as the pool: it has begun when the first process is to be made. */
 static void before_fork(void *payload)
 {
@@ -84,6 +101,7 @@ bool core_run_hooks(core_worker *self)
     const jobq_worker_hooks hooks = {
         .size = sizeof(hooks),
         .payload = self,
+        .prepare_pool = prepare_pool,
         .before_fork = before_fork,
         .after_fork_parent = after_fork_parent,
         .after_fork_child = after_fork_child,
@@ -458,6 +476,21 @@ PyObject *core_worker_settle(core_worker *self, PyObject *args)
     rc = settle(self, (core_job *)self->job, job, ending, delay_ms);
     forget_step(self);
     return settled(self, rc);
+}
+
+/* begin_exit() -> whether a job was interrupted in this child */
+PyObject *core_worker_begin_exit(core_worker *self, PyObject *unused)
+{
+    (void)unused;
+    return PyBool_FromLong(jobq_worker_begin_exit(self->worker));
+}
+
+/* is_spawned() -> whether this process is a child of a worker with preload=False */
+PyObject *core_worker_is_spawned(core_worker *self, PyObject *unused)
+{
+    (void)self;
+    (void)unused;
+    return PyBool_FromLong(jobq_worker_is_spawned());
 }
 
 /* The exit code; a child does not return. */

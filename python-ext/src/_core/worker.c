@@ -339,6 +339,8 @@ static PyMethodDef methods[] = {
     {"call", F(core_guard_call), METH_VARARGS, NULL},
     {"cancel_by", F(core_guard_cancel), METH_O, NULL},
     {"settle", F(core_worker_settle), METH_VARARGS, NULL},
+    {"begin_exit", F(core_worker_begin_exit), METH_NOARGS, NULL},
+    {"is_spawned", F(core_worker_is_spawned), METH_NOARGS, NULL},
     {"finish", F(core_worker_finish), METH_NOARGS, NULL},
     {"output", F(core_worker_output), METH_O, NULL},
     {"retire", F(worker_retire), METH_O, NULL},

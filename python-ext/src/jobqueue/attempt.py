@@ -19,7 +19,7 @@ import weakref
 from collections.abc import Awaitable, Callable, Coroutine, Generator, Sequence
 from typing import TYPE_CHECKING, Any
 
-from . import _core
+from . import _core, _process
 from ._core import Job
 from .callbacks import await_result, check_result, generator_error
 from .errors import JobStop, JobTimeout, NotRetryable, PayloadError, RecordedError, RetryAfter
@@ -500,6 +500,7 @@ class Attempt:
             self.core.settle(self.ending, self.delay_ms)
         except Exception as error:
             report(f"settling job {self.job.id}", error)
+        _process.reopen_standard_streams()
 
 
 class Hook(Attempt):

@@ -17,7 +17,7 @@ import signal
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
-from . import _core
+from . import _core, _process
 from .attempt import Attempt, Call, Hook, _is_awaitable, firing
 from .callbacks import await_result, check_result
 from .faults import flush_output, leave_fork, report
@@ -109,6 +109,7 @@ class Companion(Attempt):
             self.core.settle_job(self.job, self.ending, self.delay_ms)
         except Exception as error:
             report(f"settling job {self.job.id}", error)
+        _process.reopen_standard_streams()
 
 
 async def call(worker: Worker, function: Call, *args: Any) -> tuple[bool, Any]:

@@ -11,7 +11,7 @@ import threading
 from collections.abc import Callable, Iterable
 from typing import Any, NamedTuple, NoReturn
 
-from . import _core
+from . import _core, _process
 from .attempt import Attempt, Hook, Runner
 from .callbacks import is_async, refuse_generator, synchronous
 from .faults import exit_status, flush_output, report
@@ -203,7 +203,8 @@ class Worker:
         status: int | None = None
         try:
             self._apply_output(output)
-            self._fire_or_leave("worker.starting")
+            if not self._core.is_spawned():
+                self._fire_or_leave("worker.starting")
             flush_output()
             role, code = self._core.start(queues, over, False)
             if role == _core.ROLE_CHILD:
@@ -326,7 +327,9 @@ class Worker:
     def _live_as_child(self) -> NoReturn:
         """From the fork to _exit: nothing of the parent's stack is ever returned to."""
         try:
-            gc.freeze()  # what the parent made is left alone, and its pages stay shared
+            if not self._core.is_spawned():
+                gc.freeze()  # the collector would copy the memory pages shared with the master
+                _process.disown_inherited(self._core.finish)
             os.register_at_fork(after_in_child=_as_any_process)
             _line_buffered()
             self._note_folder()
@@ -337,13 +340,15 @@ class Worker:
                 Together(self).run()
             else:
                 self._loop(child=True)
+            if self._core.begin_exit():
+                _process.roll_back_sqlite()
             self._fire_child_stopping()
             self._runner.close()
         except BaseException as error:
             report("the worker itself", error)
         flush_output()
         try:
-            self._core.finish()
+            _process.exit_child(self._core.finish, interrupted=self._core.begin_exit())
         finally:
             os._exit(1)
 

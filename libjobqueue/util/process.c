@@ -1,0 +1,100 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * See process.h.
+ */
+#include "util/process.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "util/alloc.h"
+
+static int each_entry(const char *path, jobq__process_visitor visit, void *payload)
+{
+    DIR *directory = opendir(path);
+    const struct dirent *entry;
+    int rc = 0;
+
+    if (!directory)
+        return 0;
+    while (rc == 0 && (entry = readdir(directory)))
+        if (entry->d_name[0] != '.')
+            rc = visit(payload, (int)strtol(entry->d_name, NULL, 10));
+    closedir(directory);
+    return rc;
+}
+
+int jobq__process_each_fd(jobq__process_visitor visit, void *payload)
+{
+    return each_entry("/proc/self/fd", visit, payload);
+}
+
+int jobq__process_each_thread(jobq__process_visitor visit, void *payload)
+{
+    return each_entry("/proc/self/task", visit, payload);
+}
+
+static int count_entry(void *payload, int number)
+{
+    (void)number;
+    ++*(int *)payload;
+    return 0;
+}
+
+int jobq__process_thread_count(void)
+{
+    int count = 0;
+
+    jobq__process_each_thread(count_entry, &count);
+    return count;
+}
+
+static char command_line[128 * 1024]; /* each argument is followed by a NUL */
+static size_t command_line_size;
+static char initial_directory[PATH_MAX];
+
+__attribute__((constructor)) static void record_invocation(void)
+{
+    const int fd = open("/proc/self/cmdline", O_RDONLY | O_CLOEXEC);
+    const ssize_t n = fd < 0 ? -1 : read(fd, command_line, sizeof(command_line));
+
+    if (fd >= 0)
+        close(fd);
+    if (n > 0 && (size_t)n < sizeof(command_line))
+        command_line_size = (size_t)n;
+    if (!getcwd(initial_directory, sizeof(initial_directory)))
+        memcpy(initial_directory, ".", 2);
+}
+
+char **jobq__process_arguments(void)
+{
+    size_t count = 0;
+    char **arguments;
+
+    for (size_t i = 0; i < command_line_size; i += strlen(command_line + i) + 1)
+        count++;
+    arguments = count ? jobq__zalloc((count + 1) * sizeof(*arguments)) : NULL;
+    for (size_t i = 0, k = 0; arguments && k < count; i += strlen(command_line + i) + 1)
+        arguments[k++] = command_line + i;
+    return arguments;
+}
+
+const char *jobq__process_initial_directory(void)
+{
+    return initial_directory;
+}
+
+const char *jobq__process_executable(char *path, size_t size)
+{
+    static const char link[] = "/proc/self/exe";
+    const ssize_t n = readlink(link, path, size - 1);
+
+    if (n <= 0)
+        return link;
+    path[n] = '\0';
+    return access(path, X_OK) == 0 ? path : link;
+}

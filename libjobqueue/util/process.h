@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Facts about the current process, read from /proc/self.
+ */
+#ifndef JOBQ_UTIL_PROCESS_H
+#define JOBQ_UTIL_PROCESS_H
+
+#include <stddef.h>
+
+/* Called with a descriptor or a thread id. A result other than 0 ends the iteration. */
+typedef int (*jobq__process_visitor)(void *payload, int number);
+/* Both return the visitor's last result, and visit nothing if /proc is not mounted. */
+int jobq__process_each_fd(jobq__process_visitor visit, void *payload);
+int jobq__process_each_thread(jobq__process_visitor visit, void *payload);
+int jobq__process_thread_count(void);
+
+/* The command line and the working directory at the time the library was loaded; applications
+ * change both later. Free the NULL-terminated array with jobq__free. NULL if it is not known. */
+char **jobq__process_arguments(void);
+const char *jobq__process_initial_directory(void);
+/* The executable's path (stored in `path`), or "/proc/self/exe" if the file has been replaced. */
+const char *jobq__process_executable(char *path, size_t size);
+
+#endif

@@ -1,0 +1,223 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The application's state in a child process: what the child inherits, and what runs when it exits.
+ * See doc/forking.md.
+ */
+#include "php_jobqueue.h"
+
+#include <ext/standard/basic_functions.h>
+#include <zend_interfaces.h>
+
+#include <unistd.h>
+
+enum { PDO_ATTRIBUTE_DRIVER_NAME = 16 }; /* PDO::ATTR_DRIVER_NAME; PDO is not a dependency */
+
+static HashTable *inherited_shutdown_functions;
+
+/* ---- finding objects ------------------------------------------------------------------------- */
+
+/* `name` is in lower case. Returns NULL if the class is not loaded. */
+static zend_class_entry *loaded_class(const char *name)
+{
+    return zend_hash_str_find_ptr(EG(class_table), name, strlen(name));
+}
+
+/* Iterates over the instances of `ce`, which may be NULL. *handle starts at 0. */
+static zend_object *next_instance(const zend_class_entry *ce, uint32_t *handle)
+{
+    while (ce && ++*handle < EG(objects_store).top) {
+        zend_object *object = EG(objects_store).object_buckets[*handle];
+        if (IS_OBJ_VALID(object) && instanceof_function(object->ce, ce)) {
+            return object;
+        }
+    }
+    return NULL;
+}
+
+/* Calls a function or method of an extension, never an override, and ignores its errors. */
+static void call_quietly(HashTable *functions, const char *name, zend_object *object,
+                         zval *argument, zval *result)
+{
+    zend_function *function = zend_hash_str_find_ptr(functions, name, strlen(name));
+    zend_error_handling previous;
+    ZVAL_UNDEF(result);
+    if (!function) {
+        return;
+    }
+    zend_replace_error_handling(EH_THROW, NULL, &previous);
+    zend_call_known_function(function, object, object ? object->ce : NULL, result, 1, argument,
+                             NULL);
+    zend_restore_error_handling(&previous);
+    zend_clear_exception();
+}
+
+static void call_on_instances(const char *class_name, const char *method)
+{
+    const zend_class_entry *ce = loaded_class(class_name);
+    zend_object *object;
+    if (!ce || !zend_hash_str_exists(&ce->function_table, method, strlen(method))) {
+        return;
+    }
+    for (uint32_t handle = 0; (object = next_instance(ce, &handle));) {
+        GC_ADDREF(object);
+        zend_call_method(object, object->ce, NULL, method, strlen(method), NULL, 0, NULL, NULL);
+        if (EG(exception) && !zend_is_unwind_exit(EG(exception))) {
+            php_jobq_report_exception(ZSTR_VAL(object->ce->name));
+        }
+        zend_clear_exception();
+        OBJ_RELEASE(object);
+    }
+}
+
+/* ---- database connections -------------------------------------------------------------------- */
+
+/* Stores "" if the object is not connected. */
+static void get_pdo_driver(zend_object *pdo, char *driver, size_t size)
+{
+    zval attribute, name;
+    ZVAL_LONG(&attribute, PDO_ATTRIBUTE_DRIVER_NAME);
+    call_quietly(&loaded_class("pdo")->function_table, "getattribute", pdo, &attribute, &name);
+    snprintf(driver, size, "%s", Z_TYPE(name) == IS_STRING ? Z_STRVAL(name) : "");
+    zval_ptr_dtor(&name);
+}
+
+/* `probe` is a function that returns an integer for an open connection and throws otherwise. */
+static bool has_open_instance(const char *class_name, const char *probe)
+{
+    zend_object *object;
+    for (uint32_t handle = 0; (object = next_instance(loaded_class(class_name), &handle));) {
+        zval connection, result;
+        ZVAL_OBJ(&connection, object);
+        call_quietly(EG(function_table), probe, NULL, &connection, &result);
+        if (Z_TYPE(result) == IS_LONG) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void php_jobq_process_find_connection(void *payload, char *client, size_t size)
+{
+    zend_object *object;
+    char driver[32];
+    (void)payload;
+    for (uint32_t handle = 0; (object = next_instance(loaded_class("pdo"), &handle));) {
+        get_pdo_driver(object, driver, sizeof(driver));
+        if (driver[0] && strcmp(driver, "sqlite") != 0) { /* the library finds SQLite files */
+            snprintf(client, size, "PDO %s", driver);
+            return;
+        }
+    }
+    if (has_open_instance("mysqli", "mysqli_thread_id")) {
+        snprintf(client, size, "mysqli");
+    } else if (has_open_instance("pgsql\\connection", "pg_connection_status")) {
+        snprintf(client, size, "pgsql");
+    }
+}
+
+void php_jobq_process_roll_back(void)
+{
+    zend_class_entry *pdo = loaded_class("pdo"), *sqlite3 = loaded_class("sqlite3");
+    zend_object *object;
+    zval statement, result;
+    char driver[32];
+    ZVAL_STRING(&statement, "ROLLBACK");
+    for (uint32_t handle = 0; (object = next_instance(pdo, &handle));) {
+        get_pdo_driver(object, driver, sizeof(driver));
+        if (strcmp(driver, "sqlite") == 0) {
+            call_quietly(&pdo->function_table, "exec", object, &statement, &result);
+        }
+    }
+    for (uint32_t handle = 0; (object = next_instance(sqlite3, &handle));) {
+        call_quietly(&sqlite3->function_table, "exec", object, &statement, &result);
+    }
+    zval_ptr_dtor(&statement);
+}
+
+/* ---- start and exit of a child --------------------------------------------------------------- */
+
+void php_jobq_process_disown_inherited(void)
+{
+    inherited_shutdown_functions = BG(user_shutdown_function_names);
+    BG(user_shutdown_function_names) = NULL;
+    for (uint32_t handle = 1; handle < EG(objects_store).top; handle++) {
+        zend_object *object = EG(objects_store).object_buckets[handle];
+        /* Other objects are not written to, so that their memory pages stay shared. */
+        if (IS_OBJ_VALID(object) &&
+            (object->ce->destructor || object->handlers->dtor_obj != zend_objects_destroy_object)) {
+            GC_ADD_FLAGS(object, IS_OBJ_DESTRUCTOR_CALLED);
+        }
+    }
+    /* Predis would fail one command before it reconnects. */
+    call_on_instances("predis\\connection\\nodeconnectioninterface", "disconnect");
+    /* In this order, because clearing a FingersCrossedHandler flushes the handler that it wraps. */
+    call_on_instances("monolog\\handler\\bufferhandler", "clear");
+    call_on_instances("monolog\\handler\\fingerscrossedhandler", "clear");
+}
+
+static void flush_logs(void *unused)
+{
+    (void)unused;
+    call_on_instances("monolog\\handler\\fingerscrossedhandler", "close");
+    call_on_instances("monolog\\handler\\bufferhandler", "flush");
+}
+
+static void call_destructors(void *unused)
+{
+    (void)unused;
+    zend_objects_store_call_destructors(&EG(objects_store));
+}
+
+static void call_shutdown_functions(void *unused)
+{
+    (void)unused;
+    php_call_shutdown_functions();
+}
+
+/* An exception, exit() or a fatal error ends only this step of the shutdown. */
+static void run_step(void (*step)(void *), const char *description)
+{
+    if (php_jobq_guard(step, NULL, NULL) == PHP_JOBQ_THREW) {
+        php_jobq_report_exception(description);
+    }
+}
+
+void php_jobq_process_shut_down(bool interrupted)
+{
+    run_step(call_shutdown_functions, "a shutdown function");
+    if (!interrupted) { /* an interrupted job may have left objects half updated */
+        run_step(call_destructors, "a destructor");
+    }
+    run_step(flush_logs, "a log handler");
+}
+
+void php_jobq_process_shut_down_after_fatal(void)
+{
+    HashTable *own = BG(user_shutdown_function_names);
+    BG(user_shutdown_function_names) = inherited_shutdown_functions;
+    php_call_shutdown_functions();
+    BG(user_shutdown_function_names) = own;
+    php_call_shutdown_functions();
+}
+
+/* ---- standard streams ------------------------------------------------------------------------ */
+
+static void reopen_constant(const char *name, int fd)
+{
+    zval *constant = zend_get_constant_str(name, strlen(name));
+    if (!constant || Z_TYPE_P(constant) != IS_RESOURCE || Z_RES_TYPE_P(constant) >= 0) {
+        return;
+    }
+    const int copy = dup(fd);
+    php_stream *stream = copy < 0 ? NULL : php_stream_fopen_from_fd(copy, "wb", NULL);
+    if (stream) {
+        zval_ptr_dtor(constant);
+        php_stream_to_zval(stream, constant);
+    }
+}
+
+void php_jobq_process_reopen_stdio(void)
+{
+    reopen_constant("STDOUT", STDOUT_FILENO);
+    reopen_constant("STDERR", STDERR_FILENO);
+}

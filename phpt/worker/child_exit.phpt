@@ -1,0 +1,67 @@
+--TEST--
+Child exit: flushes Monolog and runs the child's shutdown functions and destructors, but not the master's (rule K7)
+--EXTENSIONS--
+jobqueue
+pdo_sqlite
+--INI--
+error_log=/dev/null
+--SKIPIF--
+<?php if (!stream_resolve_include_path('Monolog/autoload.php')) die('skip Monolog is not installed');
+--FILE--
+<?php
+require __DIR__ . '/../_util/util.inc';
+require 'Monolog/autoload.php';
+use JobQueue\{Queue, Worker};
+use Monolog\Handler\{BufferHandler, StreamHandler};
+
+class Cleanup
+{
+    public function __construct(private string $owner) {}
+    public function __destruct() { note($GLOBALS['dsn'], "destructor of the $this->owner"); }
+}
+
+$queue = new Queue($dsn = store());
+$file = new StreamHandler(notes($dsn));
+$file->setFormatter(new Monolog\Formatter\LineFormatter("%message%\n"));
+$log = new Monolog\Logger('app', [new BufferHandler($file)]);
+$log->info('record of the master');
+$cleanup = new Cleanup('master');
+register_shutdown_function(fn () => print "shutdown function of the master\n");
+$connect = fn () => in_array(kind(), ['sqlite', 'redis']) ? new PDO('sqlite:' . folder($dsn) . '/app.db') : pdo($dsn);
+$connect()->exec('CREATE TABLE app (n integer)');
+
+$worker = new Worker($queue, tries: 1, recycleJobs: 1);
+$worker->handle('plain', function () use ($log, $dsn) {
+    $log->info('record of the job');
+    $GLOBALS['cleanup'] = new Cleanup('job');
+    register_shutdown_function('note', $dsn, 'shutdown function of the job');
+});
+$worker->handle('slow', function () use ($log, $connect) {
+    $log->info('record before the timeout');
+    $pdo = $connect();
+    $pdo->beginTransaction();
+    register_shutdown_function(fn () => refused_as(fn () => @$pdo->commit()));
+    $pdo->exec('INSERT INTO app VALUES (1)');
+    sleep(30);
+}, timeout: 0.5);
+foreach (['plain', 'slow', 'plain'] as $name) {
+    $queue->push($name);
+}
+work($worker);
+$log->close();
+$cleanup = null;
+$counts = array_count_values(noted($dsn));
+ksort($counts);
+foreach ($counts as $line => $count) {
+    echo "$count $line\n";
+}
+echo $connect()->query('SELECT count(*) FROM app')->fetchColumn(), " rows\n";
+--EXPECT--
+2 destructor of the job
+1 destructor of the master
+1 record before the timeout
+2 record of the job
+1 record of the master
+2 shutdown function of the job
+0 rows
+shutdown function of the master

@@ -1,0 +1,35 @@
+--TEST--
+Fork: an open PDO connection prevents the start, unless each child loads the application (rule K5)
+--EXTENSIONS--
+jobqueue
+pdo_sqlite
+--SKIPIF--
+<?php if (getenv('JOBQUEUE_TEST_STORE') === 'redis') die('skip not an SQL store');
+--FILE--
+<?php
+require __DIR__ . '/../_util/util.inc';
+use JobQueue\{Console, Job, Queue, Worker};
+
+// With preload=false the children execute this file too.
+$isChild = (bool) getenv('TEST_DSN');
+$dsn = getenv('TEST_DSN') ?: store();
+$directory = getenv('TEST_DIRECTORY') ?: folder($dsn);
+putenv("TEST_DSN=$dsn");
+putenv("TEST_DIRECTORY=$directory");
+
+$pdo = kind() === 'sqlite' ? new PDO("sqlite:$directory/app.db") : pdo($dsn);
+$pdo->exec('CREATE TABLE IF NOT EXISTS app (n integer)');
+$loadedBy = getmypid();
+$queue = new Queue($dsn);
+$worker = new Worker($queue, processes: 2, tries: 1, output: 'quiet');
+$worker->handle('echo', fn (Job $job, int $n) => $loadedBy === getmypid() ? $pdo->query("SELECT $n")->fetchColumn() : -1);
+if (!$isChild) {
+    $ids = array_map(fn (int $n) => $queue->push('echo', $n, track: true), range(1, 9));
+    refused(fn () => work($worker));
+}
+var_dump(Console::run(['app', 'work', '--preload=false', '--stop-when-empty'], $worker));
+echo implode(' ', array_map(fn (string $id) => $queue->wait($id, timeout: 5), $ids)), "\n";
+--EXPECTF--
+JobQueue\%s: cannot start the worker: a %s connection is open (%s), and forked children cannot share it. %s
+int(0)
+1 2 3 4 5 6 7 8 9

@@ -1,0 +1,27 @@
+--TEST--
+Fork: phpredis reconnects in each child, and the master keeps its connection (rule K5)
+--EXTENSIONS--
+jobqueue
+redis
+--SKIPIF--
+<?php if (!getenv('JOBQUEUE_TEST_REDIS')) die('skip no Redis server');
+--FILE--
+<?php
+require __DIR__ . '/../_util/util.inc';
+use JobQueue\{Queue, Worker};
+
+['host' => $host, 'port' => $port] = parse_url(getenv('JOBQUEUE_TEST_REDIS'));
+$redis = new Redis();
+$redis->connect($host, $port);
+$master = $redis->rawCommand('CLIENT', 'ID');
+$queue = new Queue($dsn = store());
+$worker = new Worker($queue, tries: 1, recycleJobs: 1);
+$worker->handle('id', fn () => note($dsn, $redis->rawCommand('CLIENT', 'ID')));
+$queue->push('id');
+$queue->push('id');
+work($worker);
+var_dump(count(array_unique([$master, ...noted($dsn)])), $redis->rawCommand('CLIENT', 'ID') === $master);
+--EXPECTF--
+warning: connections opened before the fork are closed in each child: %s
+int(3)
+bool(true)

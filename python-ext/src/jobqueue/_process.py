@@ -1,0 +1,255 @@
+# SPDX-License-Identifier: MIT
+"""The application's state in a child process: what the child inherits, and what runs at its exit.
+
+See doc/forking.md. Optional libraries are looked up in sys.modules and never imported.
+"""
+from __future__ import annotations
+
+import atexit
+import gc
+import io
+import logging
+import os
+import queue
+import sys
+import threading
+import weakref
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from typing import Any
+
+from .faults import flush_output, report
+
+# Clients that do not reconnect: (module, connection class, test for an open connection).
+_DATABASE_CLIENTS: list[tuple[str, str, Callable[[Any], Any]]] = [
+    ("psycopg", "BaseConnection", lambda connection: not connection.closed),
+    ("psycopg2.extensions", "connection", lambda connection: not connection.closed),
+    ("pymysql.connections", "Connection", lambda connection: connection.open),
+    ("MySQLdb.connections", "Connection", lambda connection: connection.open),
+    ("asyncpg", "Connection", lambda connection: not connection.is_closed()),
+]
+_FILE_TYPES = (io.TextIOWrapper, io.BufferedWriter)
+
+# Collected once in the master. A search in each child would copy every shared memory page.
+_files: weakref.WeakSet[Any] = weakref.WeakSet()
+_log_listeners: weakref.WeakSet[Any] = weakref.WeakSet()
+
+
+def _loaded(module: str, name: str) -> Any:
+    return getattr(sys.modules.get(module), name, None)
+
+
+def _instances(kind: Any) -> list[Any]:
+    """Live instances of `kind`, which may be None. In a child, inherited ones are excluded."""
+    # isinstance() would evaluate lazy proxies through their __class__ attribute.
+    return [item for item in gc.get_objects() if issubclass(type(item), kind)] if kind else []
+
+
+def _log_handlers() -> list[Any]:
+    """All handlers, newest first, so that a buffering handler precedes its target."""
+    handlers = [reference() for reference in reversed(_loaded("logging", "_handlerList"))]
+    return [handler for handler in handlers if handler is not None]
+
+
+def _sentry_client() -> Any:
+    if get_client := _loaded("sentry_sdk", "get_client"):
+        return get_client()
+    hub = _loaded("sentry_sdk", "Hub")  # before version 2
+    return hub.current.client if hub else None
+
+
+@contextmanager
+def _reporting(operation: str) -> Iterator[None]:
+    try:
+        yield
+    except Exception as error:
+        report(operation, error)
+
+
+# ---- in the master ---------------------------------------------------------------------------
+
+
+def prepare_pool() -> str:
+    """Called before the first fork. Returns a database client that is still connected, or ""."""
+    with _reporting("closing Django's database connections"):
+        _close_django_connections()
+    _files.update(_instances(_FILE_TYPES))
+    _log_listeners.update(_instances(_loaded("logging.handlers", "QueueListener")))
+    _flush_files()
+    gc.collect()  # closes connections that are no longer reachable
+    for module, name, is_open in _DATABASE_CLIENTS:
+        for connection in _instances(_loaded(module, name)):
+            with suppress(AttributeError):  # its constructor failed
+                if is_open(connection):
+                    return module.partition(".")[0]
+    return ""
+
+
+def _close_django_connections() -> None:
+    """Django reconnects on the next query."""
+    connections = _loaded("django.db", "connections")
+    if connections is None or not _loaded("django.conf", "settings").configured:
+        return
+    for connection in connections.all():
+        if not connection.in_atomic_block:
+            connection.close()
+            if getattr(connection, "pool", None):
+                connection.close_pool()
+
+
+# ---- at the start of a forked child ----------------------------------------------------------
+
+
+def disown_inherited(finish: Callable[[], Any]) -> None:
+    """Leaves the master's exit handlers and buffered records to the master.
+
+    `finish` ends the process.
+    """
+    # atexit runs the newest function first, so the master's functions are never reached.
+    atexit.register(_flush_and_finish, finish)
+    finalize: Any = weakref.finalize  # removes a TemporaryDirectory, for example
+    for finalizer in list(finalize._registry):
+        finalizer.atexit = False
+    finalize._registered_with_atexit = False
+
+    _files.update(filter(_writer_of, (getattr(one, "stream", None) for one in _log_handlers())))
+    for file in list(_files):
+        with suppress(OSError, ValueError):
+            _discard_buffer(file)
+    with _reporting("resetting log handlers after the fork"):
+        _reset_logging()
+    with _reporting("resetting Sentry after the fork"):
+        _reset_sentry()
+    if seed := _loaded("numpy.random", "seed"):
+        seed()
+
+
+def _writer_of(file: Any) -> Any:
+    """The buffer of a plain file that is open for writing only, otherwise None."""
+    writer = file.buffer if type(file) is io.TextIOWrapper else file
+    return writer if type(writer) is io.BufferedWriter and type(writer.raw) is io.FileIO else None
+
+
+def _discard_buffer(file: Any) -> None:
+    """Drops the master's unwritten data, and the lock that one of its threads may have held."""
+    writer = _writer_of(file)
+    if writer is None or writer.closed:
+        return
+    raw = writer.raw
+    writer.__init__(io.BytesIO())
+    try:
+        file.flush()
+    finally:
+        writer.__init__(raw)
+
+
+def _reset_logging() -> None:
+    handlers = sys.modules.get("logging.handlers")
+    if handlers is None:
+        return
+    for handler in _log_handlers():
+        if isinstance(handler, handlers.BufferingHandler):
+            handler.buffer.clear()
+        elif isinstance(handler, handlers.SocketHandler) and handler.sock:
+            handler.sock.close()  # it would lose one record before it reconnects
+            handler.sock = None
+    running = [listener for listener in _log_listeners if listener._thread]
+    _log_listeners.clear()
+    for listener in running:
+        # The master's listener serves other kinds of queue, such as multiprocessing's.
+        if isinstance(listener.queue, (queue.Queue, queue.SimpleQueue)):
+            _restart_log_listener(listener)
+
+
+def _restart_log_listener(listener: Any) -> None:
+    inherited = listener.queue
+    listener.queue = queue.Queue(getattr(inherited, "maxsize", 0))
+    for handler in _log_handlers():
+        if getattr(handler, "queue", None) is inherited:
+            handler.queue = listener.queue
+    listener._thread = None
+    listener.start()
+    _log_listeners.add(listener)
+
+
+def _reset_sentry() -> None:
+    """Sentry restarts its thread after a fork, but would also send the master's pending events."""
+    client = _sentry_client()
+    sender: Any = getattr(getattr(client, "transport", None), "_worker", None)
+    if type(sender).__name__ == "BackgroundWorker":
+        sender.__init__(client.options["transport_queue_size"])
+
+
+# ---- after a job -----------------------------------------------------------------------------
+
+
+def reopen_standard_streams() -> None:
+    """Reopens a closed stdout or stderr in place, because log handlers refer to these objects."""
+    stream: Any
+    for name, stream, fd in (("stdout", sys.__stdout__, 1), ("stderr", sys.__stderr__, 2)):
+        try:
+            if stream is not None and stream.closed:
+                raw = getattr(stream.buffer, "raw", stream.buffer)
+                raw.__init__(fd, "w", closefd=False)
+                if raw is not stream.buffer:
+                    stream.buffer.__init__(raw)
+            if getattr(getattr(sys, name), "closed", False):
+                setattr(sys, name, stream)
+        except (OSError, ValueError):  # the application has detached the stream
+            pass
+
+
+# ---- at the exit of a child ------------------------------------------------------------------
+
+
+def roll_back_sqlite() -> None:
+    """Keeps exit handlers from committing the transaction of an interrupted job."""
+    for connection in _instances(_loaded("sqlite3", "Connection")):
+        with suppress(Exception):  # closed, not in a transaction, or owned by another thread
+            connection.execute("ROLLBACK")
+
+
+def exit_child(finish: Callable[[], Any], interrupted: bool) -> None:
+    """Follows the interpreter's exit sequence, then calls `finish`, which ends the process."""
+    try:
+        # The threads of an interrupted job must not continue its work.
+        if not interrupted:
+            if threading.active_count() > 1:
+                _flush_logs()  # a thread may block until the master kills this process
+            threading._shutdown()  # type: ignore[attr-defined]
+        atexit._run_exitfuncs()
+    finally:
+        _flush_and_finish(finish)
+
+
+def _flush_files() -> None:
+    for file in filter(_writer_of, list(_files)):
+        with suppress(OSError, ValueError):
+            file.flush()
+
+
+def _flush_logs() -> None:
+    for handler in _log_handlers():
+        with _reporting("flushing a log handler"), suppress(OSError, ValueError):
+            if getattr(handler, "flushOnClose", True):
+                handler.flush()
+    _files.update(_instances(_FILE_TYPES))
+    _flush_files()
+    with _reporting("flushing Sentry"):
+        if client := _sentry_client():
+            client.flush()
+
+
+def _flush_and_finish(finish: Callable[[], Any]) -> None:
+    try:
+        for listener in _log_listeners:
+            with _reporting("stopping a QueueListener"):
+                if listener._thread:
+                    listener.stop()
+        _flush_logs()
+        with _reporting("closing log handlers"):
+            logging.shutdown()
+        flush_output()
+        finish()
+    finally:
+        os._exit(1)

@@ -1,0 +1,312 @@
+# SPDX-License-Identifier: MIT
+"""What a child inherits from the application, and what runs when it exits (doc/forking.md)."""
+from __future__ import annotations
+
+import os
+import resource
+import socket
+import socketserver
+import subprocess
+import sys
+import threading
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
+from http.server import BaseHTTPRequestHandler
+from pathlib import Path
+from typing import Any
+from urllib.parse import urlsplit
+
+import pytest
+
+from clients import open_database
+from conftest import Ended, Program
+from stores import fresh
+
+HERE = str(Path(__file__).parent)
+
+
+def run_jobs(program: Program, count: int, text: str, **options: Any) -> Ended:
+    """Runs jobs named "a" with the payloads 0 to count - 1. All must succeed."""
+    program.queue.push_many([("a", n) for n in range(count)])
+    ended = program.run(text, **options)
+    stats = program.queue.stats("default")
+    assert (ended.code, stats.dead, stats.backlog) == (0, 0, 0), ended.out + ended.err
+    assert "Traceback" not in ended.err, ended.err
+    return ended
+
+
+@contextmanager
+def tcp_server(handler: Any) -> Iterator[int]:
+    with socketserver.ThreadingTCPServer(("127.0.0.1", 0), handler) as server:
+        threading.Thread(target=server.serve_forever, args=(0.01,)).start()
+        try:
+            yield server.server_address[1]
+        finally:
+            server.shutdown()
+
+
+@pytest.fixture(params=["sqlite", "postgres", "mariadb"])
+def database(request: pytest.FixtureRequest, folder: Path) -> Iterator[str]:
+    """The DSN of the application's own database."""
+    (folder / "app").mkdir()
+    yield from fresh(request.param, folder / "app")
+
+
+def test_open_database_requires_loading_after_the_fork(program: Program, database: str) -> None:
+    application = f"""
+        sys.path.append({HERE!r})
+        from clients import open_database
+        db = open_database({database!r})
+        @on("a")
+        def echo(job, n):
+            assert db.one(f"SELECT {{n}}")[0] == n
+        """
+    refused, url = program.run(application), urlsplit(database)
+    assert refused.code == 1 and "child.started" in refused.err
+    assert str(url.port or url.path) in refused.err
+    assert program.run(application, check_connections=False).code == 0
+    run_jobs(program, 30, application, processes=2, preload=False)
+
+
+def test_django_reconnects(program: Program) -> None:
+    pytest.importorskip("django")
+    application = """
+        from django.conf import settings
+        from django.db import connection
+        settings.configure(
+            DATABASES={"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": "app.db"}})
+        connection.cursor().execute("CREATE TABLE t (n)")
+        inherited = connection.connection
+        @on("a")
+        def insert(job, n):
+            connection.cursor().execute("INSERT INTO t VALUES (1)")
+            assert connection.connection is not inherited
+        """
+    run_jobs(program, 2, application)
+
+
+@pytest.mark.parametrize("shared", [False, True])
+def test_unix_connection_is_shared_only_on_request(program: Program, shared: bool) -> None:
+    path = str(program.folder / "service.sock")
+    application = f"""
+        import contextlib, socket
+        client = socket.socket(socket.AF_UNIX)
+        client.connect({path!r})
+        @on("a")
+        def send(job, n):
+            with contextlib.suppress(BrokenPipeError):
+                client.send(b"child ")
+        worker.on("worker.stopping", lambda event: (client.send(b"master"), client.close()))
+        """
+    with socket.socket(socket.AF_UNIX) as server:
+        server.bind(path)
+        server.listen()
+        ended = run_jobs(program, 1, application, **({"shared_sockets": path} if shared else {}))
+        with server.accept()[0] as peer:
+            assert peer.recv(100) == (b"child master" if shared else b"master")
+    assert (path in ended.err) != shared
+
+
+def test_log_sockets_keep_working(program: Program) -> None:
+    received: list[bytes] = []
+
+    class Collector(socketserver.StreamRequestHandler):
+        def handle(self) -> None:
+            received.append(self.rfile.read())
+
+    with tcp_server(Collector) as port, socket.socket(type=socket.SOCK_DGRAM) as statsd:
+        statsd.bind(("127.0.0.1", 0))
+        application = f"""
+            import logging.handlers, socket
+            logging.root.addHandler(logging.handlers.SocketHandler("127.0.0.1", {port}))
+            logging.error("master")
+            tcp = socket.create_connection(("127.0.0.1", {port}))
+            udp = socket.socket(type=socket.SOCK_DGRAM)
+            udp.connect({statsd.getsockname()})
+            @on("a")
+            def send(job, n):
+                logging.error("<record>"), tcp.send(b"<line>"), udp.send(b"metric")
+            """
+        assert run_jobs(program, 3, application, recycle_jobs=1).err == ""
+        assert statsd.recv(100, socket.MSG_DONTWAIT) == b"metric"
+    assert received.count(b"<line>") == 3
+    assert sum(b"<record>" in data for data in received) == 3
+
+
+def test_each_child_loads_the_application(program: Program) -> None:
+    application = """
+        os.mkdir(f"{os.getpid()}"), os.chdir(f"{os.getpid()}")
+        import atexit
+        thread = threading.Thread(target=threading.Event().wait, daemon=True)
+        thread.start()
+        buffered = []
+        atexit.register(lambda: [note(item) for item in buffered])
+        worker.on("worker.starting", lambda event: note("starting"))
+        @on("a", tries=2, backoff=0, async_concurrency=2)
+        async def check(job, n):
+            assert thread.is_alive() and os.path.exists("../ready")
+            buffered.append("attempt")
+            if job.attempt == 1:
+                raise RetryAfter(0)
+        @on("large")
+        def echo(job, text):
+            return text
+        """
+    large = program.queue.push("large", "x" * 900_000, track=True)
+    ready = str(program.folder / "ready")
+    ended = run_jobs(program, 2, application, preload=False, recycle_jobs=3, ready_file=ready)
+    assert ended.ledger() == ["starting"] + ["attempt"] * 4
+    assert program.queue.wait(large, timeout=5) == "x" * 900_000
+
+
+@pytest.mark.parametrize(
+    "action",
+    ["socket.getaddrinfo('localhost', 80)", "print(flush=True)", "queue.push('b', queue='other')"],
+)
+def test_fork_while_threads_are_busy(program: Program, action: str) -> None:
+    application = f"""
+        import socket
+        @on("a")
+        def act(*_):
+            {action}
+        def repeat():
+            while True:
+                act()
+        act()
+        pending = queue.push("b", queue="other", track=True)
+        threading.Thread(target=Queue(queue.dsn).wait, args=(pending, 60), daemon=True).start()
+        threading.Thread(target=repeat, daemon=True).start()
+        worker.on("worker.stopping", lambda event: os._exit(event.data["code"]))
+        """
+    assert "2 threads" in run_jobs(program, 40, application, recycle_jobs=1).err
+
+
+def test_exit_flushes_the_child_and_spares_the_master(program: Program) -> None:
+    application = """
+        import atexit, tempfile
+        from logging.handlers import MemoryHandler, QueueHandler, QueueListener
+        from queue import SimpleQueue
+        records = SimpleQueue()
+        listener = QueueListener(records, logging.FileHandler("queued"))
+        listener.start()
+        atexit.register(listener.stop)
+        logging.root.addHandler(QueueHandler(records))
+        logging.root.addHandler(MemoryHandler(100, target=logging.FileHandler("memory")))
+        plain = open("plain", "a")
+        directory = tempfile.TemporaryDirectory()
+        logging.warning("master"), print("master", file=plain)
+        atexit.register(lambda: (note("master"), plain.close()))
+        kept = []
+        @on("a")
+        def work(job, n):
+            kept.append(tempfile.TemporaryDirectory(dir=directory.name))
+            logging.warning("job"), print("job", file=plain)
+            atexit.register(note, "atexit")
+            threading.Timer(0.1, note, ["thread"]).start()
+        worker.on("worker.stopping", lambda event: note(f"left {os.listdir(directory.name)}"))
+        """
+    ended = run_jobs(program, 3, application, recycle_jobs=1)
+    assert sorted(ended.ledger()) == ["atexit"] * 3 + ["left []", "master"] + ["thread"] * 3
+    for name in "queued", "memory", "plain":
+        assert sorted((program.folder / name).read_text().split()) == ["job"] * 3 + ["master"], name
+
+
+def test_sentry_receives_each_event_once(program: Program) -> None:
+    pytest.importorskip("sentry_sdk")
+    events = []
+
+    class Sentry(BaseHTTPRequestHandler):
+        protocol_version = "HTTP/1.1"
+
+        def do_POST(self) -> None:
+            events.append(self.rfile.read(int(self.headers["Content-Length"])))
+            threading.Event().wait(0.02)  # events queue up in the client
+            self.send_response(200)
+            self.send_header("Content-Length", "0")
+            self.end_headers()
+
+    with tcp_server(Sentry) as port:
+        application = f"""
+            import sentry_sdk
+            sentry_sdk.init("http://key@127.0.0.1:{port}/1", http_proxy="", shutdown_timeout=20,
+                            auto_enabling_integrations=False)
+            sentry_sdk.capture_message("connects"), sentry_sdk.flush()
+            for _ in range(9):
+                sentry_sdk.capture_message("master")
+            worker.handle("a", lambda job, n: sentry_sdk.capture_message("job"))
+            """
+        run_jobs(program, 10, application, recycle_jobs=4, timeout_grace=30)
+    assert len(events) == 20
+
+
+def test_blocked_exit_is_bounded(program: Program) -> None:
+    application = """
+        worker.handle("a", lambda job, n: threading.Thread(target=threading.Event().wait).start())
+        """
+    ended = run_jobs(program, 3, application, recycle_jobs=1, timeout_grace=1)
+    assert "did not finish" in ended.err
+
+
+def test_exit_after_a_timeout_flushes_but_cannot_commit(program: Program, database: str) -> None:
+    program.queue.push("a")
+    ended = program.run(
+        f"""
+        import atexit, logging.handlers
+        sys.path.append({HERE!r})
+        from clients import open_database
+        log = logging.getLogger("audit")
+        log.addHandler(logging.handlers.MemoryHandler(100, target=logging.FileHandler("log")))
+        opened = []
+        worker.on("child.started", lambda event: opened.append(open_database({database!r})))
+        @on("a", timeout=0.5)
+        def work(job, payload):
+            atexit.register(opened[0].connection.commit)
+            log.warning("started")
+            opened[0].add(1)
+            time.sleep(30)
+        """
+    )
+    assert (program.folder / "log").read_text() == "started\n", ended.err
+    with closing(open_database(database)) as db:
+        assert db.numbers() == []
+
+
+def test_numpy_is_reseeded(program: Program) -> None:
+    pytest.importorskip("numpy")
+    application = """
+        import numpy.random
+        worker.handle("a", lambda job, n: note(numpy.random.random()))
+        """
+    assert len(set(run_jobs(program, 3, application, recycle_jobs=1).ledger())) == 3
+
+
+def test_signal_mask_is_reset(program: Program) -> None:
+    application = """
+        signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM, signal.SIGALRM])
+        worker.handle("a", lambda job, n: note(len(signal.pthread_sigmask(signal.SIG_BLOCK, []))))
+        """
+    assert run_jobs(program, 1, application).ledger() == [0]
+
+
+@pytest.mark.parametrize("processes", [0, 1])
+@pytest.mark.parametrize("close", ["sys.stdout.close(), sys.stderr.close()", "os.closerange(1, 3)"])
+def test_job_closes_standard_streams(program: Program, close: str, processes: int) -> None:
+    application = f"""
+        logging.basicConfig()
+        @on("a")
+        def work(job, n):
+            print("printed", flush=True), logging.error("logged")
+            {close}
+        """
+    ended = run_jobs(program, 3, application, processes=processes)
+    assert (ended.out.count("printed"), ended.err.count("logged")) == (3, 3)
+
+
+@pytest.mark.skipif("san" in os.environ.get("LD_PRELOAD", ""), reason="sanitizers map terabytes")
+def test_address_space_limit(program: Program) -> None:
+    subprocess.run(
+        [sys.executable, program.write("worker.handle('a', print)", processes=8)],
+        preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_AS, (10**9, 10**9)),
+        check=True,
+        timeout=60,
+    )
