@@ -192,30 +192,12 @@ static void find_body(void *argument)
     php_jobq_handler_find(argument);
 }
 
-static bool knows_name(php_jobq_worker *worker, jobq_job *job)
-{
-    size_t n;
-    const char *name = jobq_job_name(job, &n);
-    for (uint32_t i = 0; i < worker->handler_count; i++) {
-        if (zend_string_equals_cstr(worker->handlers[i].name, name, n)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static bool find(php_jobq_attempt *a)
 {
     int status = 0;
     php_jobq_outcome outcome = php_jobq_guard(find_body, a, &status);
     if (!conclude(a, outcome, status)) {
         return false;
-    }
-    if (!a->has_handler) {
-        end(a,
-            knows_name(a->worker, a->job) ? JOBQ_ENDED_UNSUPPORTED_VERSION
-                                          : JOBQ_ENDED_UNKNOWN_NAME,
-            -1);
     }
     return a->has_handler;
 }

@@ -210,7 +210,6 @@ static void run(hook *h)
         return;
     }
     if (!a->has_handler) {
-        a->ending = JOBQ_ENDED_UNKNOWN_NAME;
         return;
     }
     if (is_news(a->job)) {

@@ -43,6 +43,59 @@ static zend_result ask_resolver(php_jobq_worker *worker, zend_string *id, zval *
 
 /* ---- finding --------------------------------------------------------------------------------- */
 
+static bool knows_name(php_jobq_worker *worker, jobq_job *job)
+{
+    size_t n;
+    const char *name = jobq_job_name(job, &n);
+    for (uint32_t i = 0; i < worker->handler_count; i++) {
+        if (zend_string_equals_cstr(worker->handlers[i].name, name, n)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns the class of an object, a class name or an [object, method] pair; otherwise NULL. */
+static zend_class_entry *class_of(zval *handler)
+{
+    if (Z_TYPE_P(handler) == IS_STRING) {
+        return zend_is_callable(handler, 0, NULL) ? NULL : zend_lookup_class(Z_STR_P(handler));
+    }
+    if (Z_TYPE_P(handler) == IS_ARRAY) {
+        handler = zend_hash_index_find(Z_ARRVAL_P(handler), 0);
+    }
+    return handler && Z_TYPE_P(handler) == IS_OBJECT ? Z_OBJCE_P(handler) : NULL;
+}
+
+/* Reports the #[AsJob] options of the resolver's handler, and decides whether it may run now. */
+static zend_result use_resolved(php_jobq_attempt *a)
+{
+    jobq_worker *worker = a->worker->worker;
+    zend_class_entry *ce = class_of(&a->spec);
+    const php_jobq_as_job *entry = php_jobq_is_job_class(ce) ? php_jobq_as_job_of(ce) : NULL;
+    const bool is_failure_hook = jobq_worker_dead(worker) != NULL;
+    if (entry && !is_failure_hook &&
+        php_jobq_as_job_version(entry) != jobq_job_get(a->job, JOBQ_JOB_VERSION)) {
+        a->ending = JOBQ_ENDED_UNSUPPORTED_VERSION;
+        return SUCCESS;
+    }
+    jobq_conf *conf = entry ? php_jobq_as_job_options(entry) : NULL;
+    if (EG(exception)) {
+        jobq_conf_free(conf);
+        return FAILURE;
+    }
+    int rc = jobq_worker_set_resolved_options(worker, a->job, conf);
+    if (rc < 0) {
+        php_jobq_throw_last();
+    } else if (rc > 0) {
+        a->ending = JOBQ_ENDED_UNSTARTED;
+    }
+    jobq_conf_free(conf);
+    a->has_handler = rc == 0;
+    a->as_job = entry && Z_TYPE(a->spec) == IS_STRING ? ce : NULL;
+    return rc < 0 ? FAILURE : SUCCESS;
+}
+
 zend_result php_jobq_handler_find(php_jobq_attempt *a)
 {
     php_jobq_worker *worker = a->worker;
@@ -58,8 +111,15 @@ zend_result php_jobq_handler_find(php_jobq_attempt *a)
     zend_string *id = zend_string_init(name, n, 0);
     zend_result result = ask_resolver(worker, id, &a->spec);
     zend_string_release(id);
-    a->has_handler = result == SUCCESS && Z_TYPE(a->spec) != IS_NULL;
-    return result;
+    if (result == FAILURE) {
+        return FAILURE;
+    }
+    if (Z_TYPE(a->spec) != IS_NULL) {
+        return use_resolved(a);
+    }
+    a->ending =
+        knows_name(worker, a->job) ? JOBQ_ENDED_UNSUPPORTED_VERSION : JOBQ_ENDED_UNKNOWN_NAME;
+    return SUCCESS;
 }
 
 /* ---- building -------------------------------------------------------------------------------- */

@@ -318,6 +318,11 @@ typedef struct {
 /* What the class's attribute says (kept for the request); throws when it has none. */
 const php_jobq_as_job *php_jobq_as_job_of(zend_class_entry *ce);
 zend_result php_jobq_as_job_fill(jobq_message *m, zend_object *object);
+/* Returns whether the class (may be NULL) has the attribute #[AsJob]. */
+bool php_jobq_is_job_class(const zend_class_entry *ce);
+zend_long php_jobq_as_job_version(const php_jobq_as_job *entry);
+/* Returns the attribute's handler options, which the caller frees, or NULL after throwing. */
+jobq_conf *php_jobq_as_job_options(const php_jobq_as_job *entry);
 /* A new object from the payload. FAILURE with *misfit_out: the value fits no parameter (text as
  * exception); FAILURE without: the constructor threw. */
 zend_result php_jobq_as_job_build(zend_class_entry *ce, zval *payload, zval *out, bool *misfit_out);
@@ -346,7 +351,8 @@ struct php_jobq_attempt {
     php_jobq_attempt *outer;
 };
 
-/* What is to run: a->has_handler says whether anything is known for the name. FAILURE: thrown. */
+/* Finds the handler. If none may run now, a->has_handler is false and a->ending gives the reason.
+ * Returns FAILURE after throwing. */
 zend_result php_jobq_handler_find(php_jobq_attempt *a);
 /* Makes the callable of it: a class's new object, a job object from its payload. FAILURE: thrown.
  */

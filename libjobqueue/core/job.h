@@ -54,11 +54,12 @@ struct jobq_job {
     int32_t version;
     uint8_t priority;
     jobq__policy policy;
-    int64_t taken_at_ms;     /* store clock when it was handed out */
-    int64_t taken_mono_ms;   /* the same moment by our clock */
-    int64_t started_mono_ms; /* the handler's start, 0 = not yet */
-    uint32_t seat;           /* child: which of those that run in it */
-    jobq__fault fault;       /* set_error: points into fault_arena */
+    bool has_resolved_options; /* the worker's resolved_conf belongs to this job */
+    int64_t taken_at_ms;       /* store clock when it was handed out */
+    int64_t taken_mono_ms;     /* the same moment by our clock */
+    int64_t started_mono_ms;   /* the handler's start, 0 = not yet */
+    uint32_t seat;             /* child: which of those that run in it */
+    jobq__fault fault;         /* set_error: points into fault_arena */
     jobq__arena fault_arena;
     /* what it says of itself (core/hold.c) */
     bool has_outcome, has_percent, has_note, has_result, has_refusal;

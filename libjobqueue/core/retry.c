@@ -141,6 +141,11 @@ void jobq__policy_make(jobq__policy *policy, const jobq_conf *worker, const jobq
         jobq__settings_default(&defaults.s);
         from_registrations(policy, &defaults, handler);
     }
+    jobq__policy_apply_header(policy, header, base_at_ms);
+}
+
+void jobq__policy_apply_header(jobq__policy *policy, const jobq__header *header, int64_t base_at_ms)
+{
     if (header)
         from_push(policy, header, base_at_ms);
     if (policy->retry_until_at_ms && !policy->tries_given)

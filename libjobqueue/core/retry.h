@@ -42,6 +42,7 @@ typedef struct {
     int64_t retry_until_at_ms, expires_at_ms; /* store clock, 0 = none */
     bool fail_on_timeout, drop_expired, tries_given;
     bool tracked, until_started; /* rules N7, B6 */
+    bool unresolved; /* provisional: the resolver has yet to report the handler's options */
     jobq__backoff backoff;
     double jitter;
 } jobq__policy;
@@ -50,6 +51,9 @@ typedef struct {
  * lifts the default of tries (rule E2). */
 void jobq__policy_make(jobq__policy *policy, const jobq_conf *worker, const jobq_conf *handler,
                        const jobq__header *header, int64_t base_at_ms);
+/* Applies a job's own options (header may be NULL) to a policy that was made without a header. */
+void jobq__policy_apply_header(jobq__policy *policy, const jobq__header *header,
+                               int64_t base_at_ms);
 
 typedef struct {
     uint8_t op, reason; /* JOBQ_OP_*, JOBQ__REASON_* */

@@ -252,7 +252,7 @@ static int take_message(jobq_worker *worker, jobq_job **job_out, jobq_event **ev
             return 0;
         if (m->kind == JOBQ__MSG_JOB && jobq__slot_record(slot, m->handout) == JOBQ__GIVEN &&
             (!may_begin(worker) || !jobq__child_has_seat(child, m) ||
-             (rc = may_loop(worker, event_out)) != 0))
+             (!m->policy.unresolved && (rc = may_loop(worker, event_out)) != 0)))
             return rc > 0 ? rc : 0;
         hold_message(child, m, cursor);
         if (m->kind == JOBQ__MSG_EVENT) {

@@ -422,7 +422,8 @@ int jobq__child_open_job(jobq_worker *worker, const jobq__job_message *m, jobq_j
     const int64_t timeout_ms = m->policy.timeout_ms;
     const uint64_t number = m->handout;
 
-    jobq__loop_begun(worker);
+    if (!m->policy.unresolved)
+        jobq__loop_begun(worker);
     child->seats[i].number = number;
     child->seats[i].started_us = now_us;
     atomic_store(&run->since_ms, now_ms);

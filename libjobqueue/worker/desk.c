@@ -302,6 +302,7 @@ void jobq__desk_free(jobq__desk *desk)
         jobq__buf_free(&desk->tickets[i].said);
     }
     free_parcels(desk);
+    jobq__free(desk->resolved);
     while (desk->posts)
         jobq__posts_drop(desk);
     jobq__control_free(desk);

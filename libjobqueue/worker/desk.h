@@ -154,6 +154,8 @@ typedef struct jobq__desk {
     jobq__parcel *parcels; /* unused ones */
     jobq__seat *seats;
     size_t seat_count;
+    struct jobq__resolved_handler *resolved; /* cache of resolve.c */
+    size_t resolved_count;
     /* exchange */
     jobq_settlement *settlements;
     jobq__ticket **settling;
@@ -208,6 +210,15 @@ typedef struct jobq__desk {
     int64_t announced_at_ms;
 } jobq__desk;
 
+/* resolve.c */
+/* Returns the cached policy of the resolver's handler for a job name, or NULL. */
+const jobq__policy *jobq__resolve_lookup(const jobq__desk *desk, const char *name);
+/* Returns whether the job only had its handler resolved and should now be scheduled again. */
+bool jobq__resolve_can_requeue(const jobq__ticket *ticket, jobq_ending ending);
+/* Caches the policy under the job's name and applies it to the prefetched jobs of that name. */
+void jobq__resolve_apply(jobq__desk *desk, const jobq__handout *handout,
+                         const jobq__policy *policy);
+
 /* desk.c */
 int jobq__desk_new(jobq_worker *worker, jobq__handout *handouts, size_t n, jobq__desk **desk_out);
 void jobq__desk_free(jobq__desk *desk);
@@ -233,6 +244,8 @@ int64_t jobq__desk_call_budget(const jobq__desk *desk);
 /* handouts.c */
 jobq__ticket *jobq__handout_accept(jobq__desk *desk, const jobq_record *record,
                                    jobq__parcel *parcel);
+/* Combines the handler's policy with a prefetched job's own options, and ends the job if it may not start. */
+void jobq__handout_apply_policy(jobq__desk *desk, jobq__ticket *ticket, const jobq__policy *policy);
 void jobq__handout_end(jobq__desk *desk, jobq__ticket *ticket, jobq_ending ending); /* to ENDED */
 void jobq__handout_ran(jobq__desk *desk, jobq__ticket *ticket); /* its handler ran */
 /* A copy of the fault, or one of our own wording. */
@@ -346,6 +359,8 @@ void jobq__give_return_held(jobq__desk *desk);
 /* unstarted ones of paused queues go back to the store */
 void jobq__give_back_paused(jobq__desk *desk);
 void jobq__give_revoke_all(jobq__desk *desk, jobq__seat *seat);
+/* Moves a job that its child will not start to the front of the prefetched jobs. */
+void jobq__give_unassign(jobq__desk *desk, jobq__seat *seat, jobq__ticket *ticket);
 void jobq__give_clear_strays(jobq__desk *desk, jobq__seat *seat);
 
 /* write_ahead.c */

@@ -160,8 +160,7 @@ static void assign_held(jobq__desk *desk)
 
 /* ---- revoking -------------------------------------------------------------------------------- */
 
-/* From its seat to the front of the held ones. */
-static void unseat(jobq__desk *desk, jobq__seat *seat, jobq__ticket *ticket)
+void jobq__give_unassign(jobq__desk *desk, jobq__seat *seat, jobq__ticket *ticket)
 {
     jobq__handout *handout = ticket->handout;
 
@@ -179,7 +178,7 @@ static void unseat(jobq__desk *desk, jobq__seat *seat, jobq__ticket *ticket)
 static void revoke_job(jobq__desk *desk, jobq__seat *seat, jobq__ticket *ticket)
 {
     if (jobq__slot_revoke(seat->slot, ticket->handout->number))
-        unseat(desk, seat, ticket);
+        jobq__give_unassign(desk, seat, ticket);
 }
 
 /* After a dispatcher's death: what was revoked but not noted, or noted but never put into the
@@ -194,7 +193,7 @@ void jobq__give_clear_strays(jobq__desk *desk, jobq__seat *seat)
 
         next = ticket->next;
         if (value >> 2 != number || (value & 3) == JOBQ__REVOKED)
-            unseat(desk, seat, ticket);
+            jobq__give_unassign(desk, seat, ticket);
     }
 }
 

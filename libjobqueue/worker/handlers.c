@@ -67,7 +67,11 @@ int jobq_worker_find(const jobq_worker *worker, const jobq_job *job)
 
 static const jobq_conf *conf_for(const jobq_worker *worker, const jobq_job *job)
 {
-    return jobq__worker_handler_conf(worker, jobq_worker_find(worker, job));
+    const int index = jobq_worker_find(worker, job);
+
+    if (index >= 0)
+        return worker->handlers[index].conf;
+    return job->has_resolved_options ? worker->resolved_conf : NULL;
 }
 
 const char *jobq_worker_dont_retry(const jobq_worker *worker, const jobq_job *job, size_t i)

@@ -97,6 +97,17 @@ static void bury_at_start(jobq__desk *desk, jobq__ticket *ticket, int how, int r
     jobq__handout_end(desk, ticket, JOBQ_ENDED_UNSTARTED);
 }
 
+/* The resolver's handler may allow more attempts than the worker does. The worker's crash limit
+ * still applies to a rescued job, because the resolver itself may be what kills the worker. */
+static bool awaits_handler_limits(const jobq__ticket *ticket, int reason)
+{
+    const jobq__policy *policy = &ticket->handout->policy;
+    const bool crash_loop = ticket->record->taken_back && policy->max_crashes > 0 &&
+                            ticket->handout->counters.crashes >= policy->max_crashes;
+
+    return policy->unresolved && reason != JOBQ__REASON_EXPIRED && !crash_loop;
+}
+
 /* Does it come to a handler at all? Ends the ticket where not. */
 static void judge_start(jobq__desk *desk, jobq__ticket *ticket, int header_problem)
 {
@@ -111,7 +122,7 @@ static void judge_start(jobq__desk *desk, jobq__ticket *ticket, int header_probl
     } else if (header_problem != 0) {
         jobq__handout_fault(ticket, jobq_error_message(jobq_error_last()));
         jobq__handout_end(desk, ticket, JOBQ_ENDED_UNDECODABLE);
-    } else if (how != JOBQ__START_RUN) {
+    } else if (how != JOBQ__START_RUN && !awaits_handler_limits(ticket, reason)) {
         bury_at_start(desk, ticket, how, reason);
     } else if (handout->handler < 0 && !desk->worker->has_resolver) {
         jobq__handout_end(desk, ticket, what_is_missing(desk, handout));
@@ -144,15 +155,31 @@ static void count_received(jobq__desk *desk, const jobq__handout *handout)
                            handout->enqueued_at_ms, handout->taken_at_ms);
 }
 
+void jobq__handout_apply_policy(jobq__desk *desk, jobq__ticket *ticket, const jobq__policy *policy)
+{
+    const jobq_record *record = ticket->record;
+    jobq__handout *handout = ticket->handout;
+    jobq__header header = {0};
+    const int problem = jobq__envelope_read(record->header, &ticket->parcel->batch.arena, &header);
+
+    handout->policy = *policy;
+    jobq__policy_apply_header(&handout->policy, problem ? NULL : &header, record->base_at_ms);
+    if (handout->hook)
+        jobq__hooks_limit(&handout->policy);
+    handout->write_ahead =
+        policy->unresolved ? 0 : jobq__write_ahead_needs(desk, handout, record->taken_back);
+    judge_start(desk, ticket, problem);
+}
+
 /* NULL: no ticket left (the desk never asks for more than it has). */
 jobq__ticket *jobq__handout_accept(jobq__desk *desk, const jobq_record *record,
                                    jobq__parcel *parcel)
 {
     jobq__ticket *ticket = jobq__desk_take(desk);
-    jobq__header header = {0};
     jobq__handout *handout;
     const jobq_conf *conf;
-    int problem;
+    const jobq__policy *resolved;
+    jobq__policy policy;
 
     if (!ticket)
         return NULL;
@@ -162,19 +189,17 @@ jobq__ticket *jobq__handout_accept(jobq__desk *desk, const jobq_record *record,
     parcel->jobs++;
     copy_texts(handout, record);
     copy_numbers(desk, handout, record);
-    problem = jobq__envelope_read(record->header, &parcel->batch.arena, &header);
     handout->handler =
         jobq__worker_find_for(desk->worker, record->queue, record->name, record->version);
     conf = jobq__worker_handler_conf(desk->worker, handout->handler);
-    jobq__policy_make(&handout->policy, desk->worker->run_conf, conf, problem ? NULL : &header,
-                      record->base_at_ms);
     handout->seats = handout->hook ? 1 : jobq__handler_seats(conf);
-    if (handout->hook)
-        jobq__hooks_limit(&handout->policy);
-    handout->write_ahead = jobq__write_ahead_needs(desk, handout, record->taken_back);
+    resolved = conf ? NULL : jobq__resolve_lookup(desk, handout->name);
+    jobq__policy_make(&policy, desk->worker->run_conf, conf, NULL, 0);
+    policy.unresolved =
+        !conf && desk->worker->has_resolver && desk->worker->expects_resolved_options;
     hold(desk, ticket);
     count_received(desk, handout);
-    judge_start(desk, ticket, problem);
+    jobq__handout_apply_policy(desk, ticket, resolved ? resolved : &policy);
     return ticket;
 }
 

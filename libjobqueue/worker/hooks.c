@@ -126,6 +126,7 @@ void jobq__hooks_limit(jobq__policy *policy)
 {
     const jobq__policy hook = {.tries = TRIES,
                                .tries_given = true,
+                               .unresolved = policy->unresolved,
                                .timeout_ms = policy->timeout_ms,
                                .timeout_grace_ms = policy->timeout_grace_ms,
                                .unknown_for_ms = policy->unknown_for_ms,

@@ -44,7 +44,8 @@ static int start_held(jobq_worker *worker, jobq_job **job_out)
         return rc;
     worker->job.policy = ticket->handout->policy; /* a hook's is its own */
     worker->job.max_result = worker->queue->conf->s.max_payload;
-    jobq__loop_begun(worker);
+    if (!worker->job.policy.unresolved)
+        jobq__loop_begun(worker);
     jobq__inline_hand_out(worker, ticket);
     *job_out = &worker->job;
     return ticket->handout->hook ? jobq__hook_open(worker) : JOBQ_STEP_JOB;

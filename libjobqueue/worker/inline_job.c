@@ -154,6 +154,18 @@ static void stop_if_unsafe(const struct jobq__inline *inl, jobq_ending ending)
         stop_interrupted(inl, JOBQ__STOP_EXITED);
 }
 
+/* Schedules the job again, now with the options that its resolver reported. */
+static void requeue_resolved(jobq__desk *desk, jobq__ticket *ticket)
+{
+    jobq__policy policy;
+
+    desk->out--;
+    ticket->phase = JOBQ__TICKET_HELD;
+    jobq__tickets_prepend(&desk->held, ticket);
+    jobq__policy_make(&policy, desk->worker->run_conf, desk->worker->resolved_conf, NULL, 0);
+    jobq__resolve_apply(desk, ticket->handout, &policy);
+}
+
 void jobq__inline_end_current(struct jobq__inline *inl, jobq_ending ending, int64_t delay_ms)
 {
     jobq__desk *desk = inl->desk;
@@ -163,6 +175,10 @@ void jobq__inline_end_current(struct jobq__inline *inl, jobq_ending ending, int6
     stop_if_unsafe(inl, ending);
     inl->current = NULL;
     desk->now_ms = jobq__clock_mono_ms();
+    if (jobq__resolve_can_requeue(ticket, ending)) {
+        requeue_resolved(desk, ticket);
+        return;
+    }
     ticket->delay_ms = delay_ms;
     if (jobq__ending_began(ending)) {
         ticket->ran_us = jobq__clock_mono_us() - inl->started_us;
@@ -378,7 +394,7 @@ void jobq__inline_hand_out(jobq_worker *worker, jobq__ticket *ticket)
     atomic_store(&desk->words->up, 1);
     jobq__ready_set(desk->worker, true); /* rule G5: handlers ask, too */
     jobq__notify_tick(&inl->notifier, desk->words, inl->started_us / 1000);
-    if (desk->settings->verbose && !ticket->handout->hook)
+    if (desk->settings->verbose && !ticket->handout->hook && !ticket->handout->policy.unresolved)
         jobq__observer_processing(desk->observer, ticket->handout);
     worker->job.ops = &job_ops;
     worker->job.giver = worker;

@@ -90,8 +90,14 @@ static void read_one(jobq__desk *desk, jobq__seat *seat, const void *bytes, size
         return;
     ticket = find_ticket(seat, message->handout);
     hear(desk, seat); /* before it ends */
-    if (ticket && !ticket->known)
+    if (!ticket || ticket->known)
+        return;
+    if (jobq__resolve_can_requeue(ticket, (jobq_ending)message->ending)) {
+        jobq__give_unassign(desk, seat, ticket);
+        jobq__resolve_apply(desk, ticket->handout, &seat->slot->resolved_policy);
+    } else {
         end_by_result(desk, seat, ticket, message, n);
+    }
 }
 
 static void read_seat(jobq__desk *desk, jobq__seat *seat)

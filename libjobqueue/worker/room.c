@@ -61,6 +61,10 @@ bool jobq__room_accepts(const jobq__desk *desk, const jobq__seat *seat, const jo
         return false;
     if (load < width)
         return load < concurrency;
+    /* An unresolved job comes back unstarted, so a job queued behind it would overtake it. */
+    if (ticket->handout->policy.unresolved ||
+        (seat->out.last && seat->out.last->handout->policy.unresolved))
+        return false;
     /* The job would have to wait in the child. Exclusive and async jobs never share a child. */
     if (ticket->handout->write_ahead || seat->planned > 0 || (concurrency > 1) != (width > 1))
         return false;
@@ -70,6 +74,8 @@ bool jobq__room_accepts(const jobq__desk *desk, const jobq__seat *seat, const jo
 
 static void look_at_run(jobq__desk *desk, jobq__ticket *ticket, int64_t ran_ms)
 {
+    if (ticket->handout->policy.unresolved) /* only the resolver is running */
+        return;
     if (ran_ms >= JOBQ__RUNNING_MS && !ticket->listed)
         ticket->listed = desk->list_changed = true;
     if (ran_ms >= JOBQ__RUNNING_MS)

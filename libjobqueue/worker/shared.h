@@ -186,8 +186,9 @@ typedef struct {
      * when the store has answered: 0 = free. */
     jobq__long out_n;
     jobq__number out_of;
-    jobq__word told;     /* child: raised when a job said how far it is */
-    jobq__long jobs_run; /* child: handlers it ran */
+    jobq__word told;              /* child: raised when a job said how far it is */
+    jobq__long jobs_run;          /* child: handlers it ran */
+    jobq__policy resolved_policy; /* the child writes it before it returns an unresolved job */
     jobq__ring jobs, results;
 } jobq__slot;
 

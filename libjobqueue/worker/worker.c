@@ -96,6 +96,7 @@ void jobq_worker_free(jobq_worker *worker)
     jobq__free(worker->handlers);
     free_queues(worker);
     jobq_conf_free(worker->conf);
+    jobq_conf_free(worker->resolved_conf);
     jobq_conf_free(worker->run_conf);
     jobq__free(worker->ready_file);
     jobq__sink_clear(worker);

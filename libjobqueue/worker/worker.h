@@ -46,6 +46,8 @@ struct jobq_worker {
     jobq_conf *run_conf; /* with run()'s over them; what everybody reads */
     jobq__handler *handlers;
     size_t handler_count;
+    bool expects_resolved_options;
+    jobq_conf *resolved_conf; /* options of the handler that the resolver found last, or NULL */
     bool has_resolver, runs_hooks; /* runs_hooks: the binding takes JOBQ_STEP_HOOK */
     uint32_t listened;             /* bit i: jobq_event_list(i) has a listener */
     bool interrupted;              /* see jobq_worker_is_interrupted */

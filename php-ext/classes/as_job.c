@@ -96,16 +96,23 @@ static zend_result read_attribute(zend_class_entry *ce, zend_attribute *attribut
     return SUCCESS;
 }
 
+static zend_attribute *find_attribute(const zend_class_entry *ce)
+{
+    return zend_get_attribute_str(ce->attributes, ZEND_STRL("jobqueue\\asjob"));
+}
+
+bool php_jobq_is_job_class(const zend_class_entry *ce)
+{
+    return ce && find_attribute(ce);
+}
+
 const php_jobq_as_job *php_jobq_as_job_of(zend_class_entry *ce)
 {
     php_jobq_as_job *entry = JQG(as_jobs) ? zend_hash_find_ptr(JQG(as_jobs), ce->name) : NULL;
     if (entry) {
         return entry;
     }
-    zend_attribute *attribute = ce->attributes
-                                    ? zend_get_attribute_str(ce->attributes, "jobqueue\\asjob",
-                                                             sizeof("jobqueue\\asjob") - 1)
-                                    : NULL;
+    zend_attribute *attribute = find_attribute(ce);
     if (!attribute) {
         php_jobq_throw_usage("class %s is no job: it has no attribute #[JobQueue\\AsJob]",
                              ZSTR_VAL(ce->name));
@@ -124,6 +131,32 @@ const php_jobq_as_job *php_jobq_as_job_of(zend_class_entry *ce)
     }
     zend_hash_update(JQG(as_jobs), ce->name, &holder);
     return entry;
+}
+
+zend_long php_jobq_as_job_version(const php_jobq_as_job *entry)
+{
+    const zval *version = &entry->fields[PHP_JOBQ_AS_VERSION];
+    return Z_TYPE_P(version) == IS_LONG ? Z_LVAL_P(version) : 1;
+}
+
+jobq_conf *php_jobq_as_job_options(const php_jobq_as_job *entry)
+{
+    static const int fields[] = {PHP_JOBQ_AS_TRIES, PHP_JOBQ_AS_TIMEOUT, PHP_JOBQ_AS_BACKOFF};
+    jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_HANDLER, JOBQ_STYLE_CAMEL);
+    if (!conf) {
+        php_jobq_throw_last();
+        return NULL;
+    }
+    for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
+        zval value;
+        ZVAL_COPY_VALUE(&value, &entry->fields[fields[i]]);
+        if (Z_TYPE(value) > IS_NULL &&
+            php_jobq_conf_set(conf, php_jobq_as_words[fields[i]], &value) == FAILURE) {
+            jobq_conf_free(conf);
+            return NULL;
+        }
+    }
+    return conf;
 }
 
 /* ---- from the object to a message ------------------------------------------------------------ */

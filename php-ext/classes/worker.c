@@ -275,9 +275,6 @@ ZEND_METHOD(JobQueue_Worker, handle)
     RETURN_OBJ_COPY(Z_OBJ_P(ZEND_THIS));
 }
 
-/* Read when the job runs, not when it is pushed (rule B2). */
-static const int handler_fields[] = {PHP_JOBQ_AS_TRIES, PHP_JOBQ_AS_TIMEOUT, PHP_JOBQ_AS_BACKOFF};
-
 static zend_result register_class(php_jobq_worker *worker, zend_string *class_name)
 {
     zend_class_entry *ce = zend_lookup_class(class_name);
@@ -295,23 +292,14 @@ static zend_result register_class(php_jobq_worker *worker, zend_string *class_na
         php_jobq_throw_usage("job class %s has no method handle()", ZSTR_VAL(ce->name));
         return FAILURE;
     }
-    jobq_conf *conf = conf_of(JOBQ_SCOPE_HANDLER, NULL);
-    for (size_t i = 0; conf && i < sizeof(handler_fields) / sizeof(handler_fields[0]); i++) {
-        zval value;
-        ZVAL_COPY_VALUE(&value, &entry->fields[handler_fields[i]]);
-        if (Z_TYPE(value) > IS_NULL &&
-            php_jobq_conf_set(conf, php_jobq_as_words[handler_fields[i]], &value) == FAILURE) {
-            jobq_conf_free(conf);
-            return FAILURE;
-        }
+    jobq_conf *conf = php_jobq_as_job_options(entry);
+    if (!conf) {
+        return FAILURE;
     }
     zval name;
-    const zval *version = &entry->fields[PHP_JOBQ_AS_VERSION];
     ZVAL_STR(&name, ce->name);
-    return !conf
-               ? FAILURE
-               : add_handler(worker, Z_STR(entry->fields[PHP_JOBQ_AS_NAME]),
-                             Z_TYPE_P(version) == IS_LONG ? Z_LVAL_P(version) : 1, &name, ce, conf);
+    return add_handler(worker, Z_STR(entry->fields[PHP_JOBQ_AS_NAME]),
+                       php_jobq_as_job_version(entry), &name, ce, conf);
 }
 
 ZEND_METHOD(JobQueue_Worker, register)
@@ -358,6 +346,7 @@ ZEND_METHOD(JobQueue_Worker, resolver)
     zval_ptr_dtor(&worker->resolver);
     ZVAL_COPY(&worker->resolver, resolver);
     jobq_worker_set_resolver(worker->worker, true);
+    jobq_worker_expect_resolved_options(worker->worker);
     RETURN_OBJ_COPY(Z_OBJ_P(ZEND_THIS));
 }
 

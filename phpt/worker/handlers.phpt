@@ -68,9 +68,11 @@ invoke 5
 version 2
 int(0)
 asked for one
+asked for one
 closure one
 asked for two
 %Ainvoke two
+asked for three
 asked for three
 handle 1 three
 asked for four

@@ -40,6 +40,19 @@ JOBQ_API int jobq_worker_handle(jobq_worker *worker, const char *name, size_t n,
                                 const jobq_conf *conf);
 /* Names that were not announced go to the binding too (which asks its resolver). */
 JOBQ_API void jobq_worker_set_resolver(jobq_worker *worker, bool has_resolver);
+/* Declares that handlers from the resolver have options of their own. The caller must then call
+ * jobq_worker_set_resolved_options each time the resolver finds a handler. Call this before the
+ * worker starts. @since 0.1 */
+JOBQ_API void jobq_worker_expect_resolved_options(jobq_worker *worker);
+/* Reports the options of the handler that the resolver found for the current job or failure hook.
+ * conf has handler scope, may be NULL and is copied. It must be the same for every job of a name;
+ * async_concurrency has no effect.
+ *
+ * Returns 0 if the handler may run. Returns 1 if the worker did not know the options yet: settle the
+ * job as JOBQ_ENDED_UNSTARTED without running it, and it is delivered again in its original order.
+ * Errors: JOBQ_EINVAL, JOBQ_ENOMEM. @since 0.1 */
+JOBQ_API int jobq_worker_set_resolved_options(jobq_worker *worker, const jobq_job *job,
+                                              const jobq_conf *conf);
 /* Index of the announced handler for a job, -1 when there is none; in the order of
  * jobq_worker_handle. For a failed hook (JOBQ_STEP_HOOK) another version of the name will do. */
 JOBQ_API int jobq_worker_find(const jobq_worker *worker, const jobq_job *job);

@@ -156,7 +156,23 @@ static PyObject *worker_set_resolver(core_worker *self, PyObject *has)
         return NULL;
     }
     jobq_worker_set_resolver(self->worker, PyObject_IsTrue(has) == 1);
+    jobq_worker_expect_resolved_options(self->worker);
     Py_RETURN_NONE;
+}
+
+/* set_resolved_options({option: value}) -> whether the current job may run now */
+static PyObject *worker_set_resolved_options(core_worker *self, PyObject *options)
+{
+    int rc = -1;
+    jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_HANDLER, JOBQ_STYLE_SNAKE);
+    if (conf && is_made(self) && core_conf_all(self->state, conf, options)) {
+        rc = jobq_worker_set_resolved_options(self->worker, self->state->job, conf);
+    }
+    if (rc < 0 && !PyErr_Occurred()) {
+        core_raise_last(self->state);
+    }
+    jobq_conf_free(conf);
+    return rc < 0 ? NULL : PyBool_FromLong(rc == 0);
 }
 
 /* What Queue._generation() said before the application was loaded. */
@@ -325,6 +341,7 @@ static PyObject *worker_interrupt_error(core_worker *self, PyObject *unused)
 #define F(function) ((PyCFunction)(void (*)(void))(function))
 static PyMethodDef methods[] = {
     {"handle", F(worker_handle), METH_VARARGS, NULL},
+    {"set_resolved_options", F(worker_set_resolved_options), METH_O, NULL},
     {"set_resolver", F(worker_set_resolver), METH_O, NULL},
     {"set_generation", F(worker_set_generation), METH_O, NULL},
     {"listen", F(worker_listen), METH_O, NULL},

@@ -25,6 +25,7 @@ from .callbacks import await_result, check_result, generator_error
 from .errors import JobStop, JobTimeout, NotRetryable, PayloadError, RecordedError, RetryAfter
 from .faults import chain, class_name, exit_status, flush_output, log, report
 from .records import Event, JobInfo
+from .tasks import Task, split_options
 
 if TYPE_CHECKING:
     from .worker import Worker
@@ -207,6 +208,7 @@ class Attempt:
         self.index = index
         self.problem = problem
         self.handler: Call | None = None
+        self.failure_hook: Call | None = None
         self.ending = _core.ENDED_DONE
         self.delay_ms = -1
         self.error: BaseException | None = None
@@ -354,16 +356,40 @@ class Attempt:
         worker = self.worker
         if self.index >= 0:
             self.handler = worker._handlers[self.index].call
+            self.failure_hook = worker._handlers[self.index].failed
             return True
         if worker._resolver is not None:
             done, found = self.runner.call(worker._resolver, self.job.name)
             if not self._conclude(done, found):
                 return False
             if found is not None:
-                self.handler = worker._callable(found)
-                return True
+                done, may_run = self.runner.call(self._use_resolved, found)
+                return self._conclude(done, may_run) and bool(may_run)
         known = any(handler.name == self.job.name for handler in worker._handlers)
         self._end(_core.ENDED_UNSUPPORTED_VERSION if known else _core.ENDED_UNKNOWN_NAME)
+        return False
+
+    def _use_resolved(self, handler: Any) -> bool:
+        """Reports the options of the resolver's handler. Returns whether it may run now."""
+        self.handler = self.worker._callable(handler)
+        concurrent = False
+        options: dict[str, Any] = {}
+        if isinstance(handler, Task):
+            if handler.version != self.job.version and not isinstance(self, Hook):
+                self._end(_core.ENDED_UNSUPPORTED_VERSION)
+                return False
+            self.failure_hook, concurrent, options = split_options(
+                handler.name, handler.function, handler.options
+            )
+        if self.core.set_resolved_options(options):
+            return True
+        if concurrent:
+            log.warning(
+                'task "%s" comes from a resolver, so each child runs one such job at a time; '
+                "register the task to use async_concurrency",
+                self.job.name,
+            )
+        self._end(_core.ENDED_UNSTARTED)
         return False
 
     def _event(self, name: str, data: dict[str, Any] | None = None) -> Event:
@@ -521,9 +547,8 @@ class Hook(Attempt):
         # The first try, or the one before took its process with it: nobody may have heard of it.
         if self.job.failures == 0 and not self._tell(self.info, error):
             return
-        hook = self.worker._handlers[self.index].failed if self.index >= 0 else None
-        if hook is not None and not self.core.interrupted():
-            self._conclude(*self.runner.call(hook, self.info, error))
+        if self.failure_hook is not None and not self.core.interrupted():
+            self._conclude(*self.runner.call(self.failure_hook, self.info, error))
 
     def _tell(self, info: JobInfo, error: RecordedError | None) -> bool:
         said = " ".join((str(error or "") or info.reason or "").split("\n"))  # one line

@@ -65,7 +65,9 @@ class Worker:
         """
         call = self._callable(handler)
         refuse_generator(handler, f'the handler of "{name}"')
-        function = handler.function if isinstance(handler, Task) else handler
+        function = handler
+        if isinstance(handler, Task):
+            function, options = handler.function, {**handler.options, **options}
         failed, together, options = split_options(name, function, options)
         self._core.handle(name, version, options)
         self._handlers.append(_Handler(name, call, failed, together))
@@ -76,7 +78,7 @@ class Worker:
         for one in tasks:
             if not isinstance(one, Task):
                 raise TypeError("a task is what @task makes of a function; use handle() for others")
-            self.handle(one.name, one, one.version, **one.options)
+            self.handle(one.name, one, one.version)
         return self
 
     def _callable(self, handler: Any) -> Handler:
@@ -88,7 +90,11 @@ class Worker:
         return found
 
     def resolver(self, resolver: Callable[[str], Any]) -> Worker:
-        """Asked for the handler of a name that is not registered; None: it knows none."""
+        """Sets resolver(name), which returns a callable, a task or None for an unregistered name.
+
+        It is called for every such job, and once more for the first job of a name. A task keeps
+        its options except async_concurrency; the options of a name must not change during a run.
+        """
         if not callable(resolver):
             raise TypeError("a resolver must be callable as resolver(name)")
         refuse_generator(resolver, "the resolver")

@@ -1,0 +1,92 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Options of handlers that come from the application's resolver.
+ *
+ * The scheduler needs a handler's options before a job starts, for example to record a final
+ * attempt, but only a child can call the resolver. So the first job of a name is delivered as
+ * "unresolved" to an empty child. The child reports the options and returns the job unstarted. The
+ * scheduler caches them and puts the job back at the front. An inline worker takes the same steps.
+ */
+#include <string.h>
+
+#include "util/error.h"
+#include "worker/child.h"
+#include "worker/desk.h"
+
+/* Producers choose the names, so the cache is bounded. It is emptied when it is full. */
+enum { CACHE_SIZE = 1024 };
+
+struct jobq__resolved_handler {
+    char name[sizeof(((jobq__handout *)NULL)->name)];
+    jobq__policy policy;
+};
+
+/* ---- in the process that runs handlers ------------------------------------------------------- */
+
+void jobq_worker_expect_resolved_options(jobq_worker *worker)
+{
+    worker->expects_resolved_options = true;
+}
+
+int jobq_worker_set_resolved_options(jobq_worker *worker, const jobq_job *job,
+                                     const jobq_conf *conf)
+{
+    jobq__error_clear();
+    if (!job || job != &worker->job || (conf && conf->scope != JOBQ_SCOPE_HANDLER))
+        return jobq__error_set(
+            JOBQ_EINVAL, "resolved options must be handler options for the worker's current job");
+    jobq_conf_free(worker->resolved_conf);
+    worker->resolved_conf = conf ? jobq__conf_copy(conf) : NULL;
+    if (conf && !worker->resolved_conf)
+        return jobq__error_nomem();
+    worker->job.has_resolved_options = true;
+    if (!job->policy.unresolved)
+        return 0;
+    if (worker->child)
+        jobq__policy_make(&worker->child->slot->resolved_policy, worker->run_conf, conf, NULL, 0);
+    return 1;
+}
+
+/* ---- in the scheduler ------------------------------------------------------------------------ */
+
+const jobq__policy *jobq__resolve_lookup(const jobq__desk *desk, const char *name)
+{
+    for (size_t i = 0; i < desk->resolved_count; i++)
+        if (strcmp(desk->resolved[i].name, name) == 0)
+            return &desk->resolved[i].policy;
+    return NULL;
+}
+
+static void cache_policy(jobq__desk *desk, const jobq__handout *handout, const jobq__policy *policy)
+{
+    struct jobq__resolved_handler *entry;
+
+    if (!desk->resolved)
+        desk->resolved = jobq__alloc(CACHE_SIZE * sizeof(*entry));
+    if (!desk->resolved || jobq__resolve_lookup(desk, handout->name))
+        return;
+    if (desk->resolved_count == CACHE_SIZE)
+        desk->resolved_count = 0;
+    entry = &desk->resolved[desk->resolved_count++];
+    memcpy(entry->name, handout->name, sizeof(entry->name));
+    entry->policy = *policy;
+}
+
+bool jobq__resolve_can_requeue(const jobq__ticket *ticket, jobq_ending ending)
+{
+    return ticket->handout->policy.unresolved && ending == JOBQ_ENDED_UNSTARTED && ticket->record &&
+           !ticket->lost && ticket->cancel == JOBQ_CANCEL_NONE;
+}
+
+void jobq__resolve_apply(jobq__desk *desk, const jobq__handout *handout, const jobq__policy *policy)
+{
+    jobq__ticket *next;
+
+    cache_policy(desk, handout, policy);
+    for (jobq__ticket *ticket = desk->held.first; ticket; ticket = next) {
+        next = ticket->next;
+        if (ticket->record && ticket->handout->policy.unresolved &&
+            strcmp(ticket->handout->name, handout->name) == 0)
+            jobq__handout_apply_policy(desk, ticket, policy);
+    }
+}
