@@ -49,7 +49,8 @@ def test_numbers_follow_no_locale(folder: Path) -> None:
     )
     assert ended.returncode == 0, ended.stderr
     for said in (
-        "retrying in 1.5 s: the job is over its time limit of 0.25 s",
+        "retrying in 1.5 s: ",
+        "JobTimeout: the job is over its time limit of 0.25 s",
         "\nthe job is over its time limit of 0.25 s\n",
         "had not ended after 0.25 s",
         "round trips 0.",

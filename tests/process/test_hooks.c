@@ -185,9 +185,10 @@ static void test_hook_that_fails(void **state)
     char line[300];
     const char *id = pool_push(p, "fail", POOL_HOOK_FAILS, "tries=1");
 
-    snprintf(line, sizeof(line),
-             "error: the failed hook of job %s (\"fail\") is given up after 3 tries: it went wrong",
-             id);
+    snprintf(
+        line, sizeof(line),
+        "error: the failed hook of job %s (\"fail\") is given up after 3 tries: Trouble: it went wrong",
+        id);
     assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1"), 0);
     assert_int_equal(hooks_of(p, "attempts_exhausted", id), 3);
     assert_true(pool_said(p, line));

@@ -367,7 +367,7 @@ static void test_f3_live_worker(void **state)
     assert_int_equal(pool_stat(old, JOBQ_STAT_DEAD), 0);
     assert_int_equal(pool_ledger(old, "begin"), 0);
     assert_true(pool_said(old, "no handler here for \"note\" version 1"));
-    assert_true(pool_said(old, "next look in 1 s"));
+    assert_true(pool_said(old, "postponed for 1 s"));
     pool_signal(old, SIGTERM);
     pool_signal(&knows, SIGTERM);
     assert_int_equal(pool_wait(old, 20), 0);
