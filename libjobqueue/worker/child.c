@@ -76,6 +76,11 @@ static void write_fatal(jobq__slot *slot, const char *text, size_t n)
     atomic_store(&slot->fatal_n, (uint32_t)n);
 }
 
+void jobq__child_recycle(const jobq_worker *worker, const char *reason)
+{
+    set_retiring(worker, "%s", reason);
+}
+
 void jobq__child_retire(jobq_worker *worker, const char *text, size_t n)
 {
     write_fatal(worker->child->slot, text, n);

@@ -55,6 +55,9 @@ struct jobq__child {
 /* child.c: rings them when they sleep. */
 void jobq__child_tell_dispatcher(const jobq_worker *worker);
 void jobq__child_tell_master(const jobq_worker *worker);
+/* Asks for this child to be replaced. Unlike jobq__child_retire, this only logs the reason and never
+ * records it as the cause of a crash. */
+void jobq__child_recycle(const jobq_worker *worker, const char *reason);
 /* Leaves after the running job when one of its limits says so (rule G1). */
 void jobq__child_check_wear(jobq_worker *worker, int64_t now_ms);
 void jobq__child_foresee(const jobq_worker *worker); /* that it will soon */

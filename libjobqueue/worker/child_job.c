@@ -129,18 +129,16 @@ static void encode_fault(struct jobq__child *child, const jobq_job *job,
 /* Retires the child if the job may have left it in an unknown state. Returns whether it did. */
 static bool retire_if_unsafe(jobq_worker *worker, const jobq_job *job, jobq_ending ending)
 {
-    static const char reason[] = "a job was interrupted";
     const struct jobq__child *child = worker->child;
 
     if (jobq__worker_needs_restart(job, seat_of(job)->tag, child->last_tag)) {
         worker->interrupted = true;
         atomic_store(&child->slot->interrupted, 1);
-        /* With other jobs still running, the text would be taken for the cause of a later crash. */
-        jobq__child_retire(worker, child->running == 1 ? reason : NULL, sizeof(reason) - 1);
+        jobq__child_recycle(worker, "a job was interrupted");
         return true;
     }
     if (ending == JOBQ_ENDED_CLEANUP_FAILED)
-        jobq__child_retire(worker, NULL, 0);
+        jobq__child_recycle(worker, "a deferred cleanup failed");
     return ending == JOBQ_ENDED_CLEANUP_FAILED;
 }
 

@@ -165,7 +165,7 @@ static void abandon(jobq_worker *worker)
     if (!(jobq__store_driver(store)->features & JOBQ_FEATURE_FILE))
         return;
     worker->child->link.spoiled = true;
-    jobq__child_retire(worker, NULL, 0);
+    jobq__child_recycle(worker, "a handler closed the connection to the store");
 }
 
 static bool is_open(const jobq_worker *worker)
