@@ -10,6 +10,7 @@
 #include <time.h>
 
 #include "worker/desk.h"
+#include "worker/heartbeat.h"
 #include "worker/memory.h"
 #include "worker/notify.h"
 
@@ -21,7 +22,8 @@ struct jobq__inline {
     jobq__handout handouts[JOBQ__INLINE_TICKETS];
     jobq__ticket *current; /* given to the caller, not yet settled */
     int64_t started_us, deadline_ms, drain_at_ms;
-    uint64_t tag; /* of the current job, see subprocess.h */
+    uint64_t tag;               /* of the current job, see subprocess.h */
+    jobq__heartbeat *heartbeat; /* while a job without a timeout runs, otherwise NULL */
     int stop_signals;
     bool told_timeout, told_stop;
     int64_t notify_at_ms;
@@ -36,7 +38,7 @@ struct jobq__inline {
 
 /* inline_job.c */
 void jobq__inline_take_signals(struct jobq__inline *inl);
-/* Long enough for the handler's time limit; without one the handler calls extend. */
+/* A lease that outlasts the job's timeout. Without a timeout the heartbeat renews it. */
 int64_t jobq__inline_lease(const jobq__desk *desk, const jobq__policy *policy);
 /* The held ticket becomes the job in hand: worker->job is filled already. */
 void jobq__inline_hand_out(jobq_worker *worker, jobq__ticket *ticket);

@@ -173,6 +173,8 @@ void jobq__inline_end_current(struct jobq__inline *inl, jobq_ending ending, int6
 
     set_timer(inl, 0);
     stop_if_unsafe(inl, ending);
+    jobq__heartbeat_stop(inl->heartbeat);
+    inl->heartbeat = NULL;
     inl->current = NULL;
     desk->now_ms = jobq__clock_mono_ms();
     if (jobq__resolve_can_requeue(ticket, ending)) {
@@ -223,6 +225,15 @@ static int refuse_lost(const jobq_job *job)
                                    "the lease of job %s is lost", job->id);
 }
 
+static bool is_job_lost(const jobq_job *job)
+{
+    const jobq_worker *worker = job->giver;
+    const struct jobq__inline *inl = worker->inl;
+
+    return inl && inl->current &&
+           (inl->current->lost || jobq__heartbeat_lost_lease(inl->heartbeat));
+}
+
 static int extend_job(jobq_job *job)
 {
     const jobq_worker *worker = job->giver;
@@ -232,21 +243,14 @@ static int extend_job(jobq_job *job)
     if (rc < 0)
         return rc;
     ticket = worker->inl->current;
-    if (!ticket->lost)
+    if (!is_job_lost(job))
         rc = jobq__desk_renew(worker->inl->desk,
                               jobq__inline_lease(worker->inl->desk, &job->policy), &ticket, 1);
-    if (ticket->lost)
+    if (is_job_lost(job))
         return refuse_lost(job);
     if (rc == 0)
         jobq__control_peek(worker->inl->desk);
     return rc;
-}
-
-static bool is_job_lost(const jobq_job *job)
-{
-    const jobq_worker *worker = job->giver;
-
-    return worker->inl && worker->inl->current && worker->inl->current->lost;
 }
 
 /* Rule L3: nobody else could tell us while the handler runs. */
@@ -268,7 +272,7 @@ static int tell_progress(jobq_job *job)
 
     if (rc < 0)
         return rc;
-    if (inl->current->lost)
+    if (is_job_lost(job))
         return refuse_lost(job);
     jobq__job_outcome(job, false, &inl->outcome);
     if (inl->outcome.n > 0)
@@ -374,6 +378,22 @@ static const jobq__job_ops job_ops = {
     .unreach = unreach_store,
 };
 
+static void start_heartbeat(struct jobq__inline *inl, const jobq__handout *handout)
+{
+    const jobq__desk *desk = inl->desk;
+
+    if (handout->policy.timeout_ms > 0 ||
+        !(jobq__store_driver(desk->store)->features & JOBQ_FEATURE_SHARED))
+        return;
+    inl->heartbeat = jobq__heartbeat_start(desk->worker->queue, desk->id, handout->token,
+                                           desk->settings->lease_ms);
+    if (!inl->heartbeat)
+        jobq__observer_error(
+            desk->observer,
+            "could not start a thread to renew the lease of job %s; it may run twice unless its handler calls extend()",
+            handout->id);
+}
+
 void jobq__inline_hand_out(jobq_worker *worker, jobq__ticket *ticket)
 {
     struct jobq__inline *inl = worker->inl;
@@ -389,6 +409,7 @@ void jobq__inline_hand_out(jobq_worker *worker, jobq__ticket *ticket)
     inl->deadline_ms = ticket->handout->policy.timeout_ms > 0
                            ? inl->started_us / 1000 + ticket->handout->policy.timeout_ms
                            : 0;
+    start_heartbeat(inl, ticket->handout);
     jobq__signals_rearm();
     set_timer(inl, next_interrupt(inl));
     atomic_store(&desk->words->up, 1);

@@ -198,3 +198,17 @@ def test_run_next_reports_an_unusable_store(folder: Path) -> None:
     (folder / "text").write_text("not a database" * 100)
     with pytest.raises(StoreError):
         Worker(Queue(f"sqlite://{folder}/text")).run_next()
+
+
+def test_inline_job_without_timeout_keeps_its_lease(queue: Queue, dsn: str) -> None:
+    """Rule G8."""
+    stolen = []
+
+    def outlast_lease(job: object, payload: object) -> None:
+        time.sleep(3)
+        stolen.append(Queue(dsn).reserve())
+
+    worker = Worker(queue, timeout=0, lease=2, backoff=0)
+    worker.handle("long", outlast_lease)
+    queue.push("long")
+    assert worker.run_next() and stolen == [None]

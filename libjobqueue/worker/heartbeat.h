@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Renews an inline worker's lease from a thread while a job without a timeout runs. The thread
+ * blocks all signals and runs no application code. It opens its own connection at the first
+ * renewal, so a job shorter than a third of the lease causes no extra store traffic.
+ */
+#ifndef JOBQ_WORKER_HEARTBEAT_H
+#define JOBQ_WORKER_HEARTBEAT_H
+
+#include <jobqueue/queue.h>
+#include <jobqueue/sys/driver.h>
+
+typedef struct jobq__heartbeat jobq__heartbeat;
+
+/* Starts renewing the lease of `worker_id`, listing `token` as running. `queue` and the bytes of
+ * `worker_id` must outlive the heartbeat. Returns NULL if the thread cannot be started. */
+jobq__heartbeat *jobq__heartbeat_start(const jobq_queue *queue, jobq_slice worker_id,
+                                       jobq_lease_token token, int64_t lease_ms);
+/* Whether a renewal found that the job had been rescued. False for NULL. */
+bool jobq__heartbeat_lost_lease(const jobq__heartbeat *heartbeat);
+/* Waits for a renewal in progress and frees the heartbeat. No-op for NULL or after a fork. */
+void jobq__heartbeat_stop(jobq__heartbeat *heartbeat);
+
+#endif
