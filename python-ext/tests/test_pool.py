@@ -70,8 +70,7 @@ except JobTimeout as error:
 
 
 def test_soft_time_limits(program: Program) -> None:
-    """Rule I1: JobTimeout comes out of sleeps, locks, reads, loops; nobody is
-    killed, and the next job is none the worse."""
+    """Rules I1, I4: JobTimeout ends sleeps, locks, reads and loops; the child is then replaced."""
     text = ""
     for name, body in SOFT.items():
         text += (
@@ -88,7 +87,7 @@ def test_soft_time_limits(program: Program) -> None:
         reason, how, message = outcome(ended, name)
         assert (reason, how) == ("timed_out", "timed_out"), f"{name}: {reason} {how} {message}"
         assert "killed" not in message, name
-    assert len(ended.ledger()) == len(SOFT) and len(set(ended.ledger())) == 1
+    assert len(ended.ledger()) == len(set(ended.ledger())) == len(SOFT)
 
 
 def test_async_handlers_are_cancelled(program: Program) -> None:
@@ -152,21 +151,6 @@ def test_hard_time_limits(program: Program) -> None:
         reason, how, message = outcome(ended, name)
         assert (reason, how) == ("timed_out", "timed_out") and "killed" in message, name
     assert ended.ledger() == ["swallowed", "next"]
-
-
-def test_a_handler_that_returns_in_time_after_the_limit_is_done(program: Program) -> None:
-    """Rule I2: finished work is never thrown away."""
-    program.queue.push("late")
-    ended = program.run(
-        """
-        @on("late")
-        def late(job, payload):
-            try: time.sleep(60)
-            except JobTimeout: note("finished")
-        """,
-        timeout=0.3,
-    )
-    assert ended.code == 0 and ended.ledger() == ["finished"] and ended.queue.dead() == []
 
 
 def test_exits_and_crashes(program: Program) -> None:
@@ -471,7 +455,7 @@ def test_a_second_stop_raises_job_stop(program: Program) -> None:
     process.send_signal(signal.SIGTERM)
     process.send_signal(signal.SIGINT)
     ended = program.end(process)
-    assert ended.code == 0, ended.err
+    assert ended.code == 13, ended.err
     assert len(ended.ledger()) == 3 and "stops" in ended.ledger()[2]
     for name in ("plain", "later"):
         job = next(j for j in ended.queue.jobs("default", "ready") if j.name == name)

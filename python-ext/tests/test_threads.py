@@ -172,7 +172,7 @@ def test_a_thread_that_stops_the_worker_begins_the_drain(queue: Queue) -> None:
     id = queue.push("sleeps")
     threads = in_threads(1, stop)
     begun = time.monotonic()
-    assert worker.run(max_time=60) == 0
+    assert worker.run(max_time=60) == 13
     join(threads)
     assert time.monotonic() - begun < 30
     info = queue.find(id)

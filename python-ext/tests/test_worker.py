@@ -143,7 +143,7 @@ def test_system_exit_inline(queue: Queue, code: Any, status: int) -> None:
     id = queue.push("a")
     with pytest.raises(SystemExit) as caught:
         worker.run_next()
-    assert caught.value.code == status
+    assert caught.value.code == (status or 13)
     info = queue.find(id)
     said = f"the handler called sys.exit({status})" + (f": {code}" if code == "bye" else "")
     assert outcome(info) == "exited" and info is not None and info.last_error

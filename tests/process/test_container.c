@@ -98,7 +98,7 @@ static void test_h1_process_one(void **state)
     master = master_of(p);
     kill(master, SIGTERM);
     kill(master, SIGINT);
-    assert_int_equal(pool_wait(p, 20), 0);
+    assert_int_equal(pool_wait(p, 20), JOBQ_EXIT_INTERRUPTED);
     assert_int_equal(strncmp(pool_job(p, id), "ready 0 0", 9), 0);
 }
 
@@ -149,7 +149,7 @@ static void test_b056_who_is_taken(void **state)
     }
     pool_signal(p, SIGTERM);
     pool_signal(p, SIGINT); /* two of the same kind might arrive as one */
-    assert_int_equal(pool_wait(p, 20), 0);
+    assert_int_equal(pool_wait(p, 20), JOBQ_EXIT_INTERRUPTED);
 }
 
 /* ... and a job that is ended so each time is buried, however many tries it has, while healthy ones

@@ -72,12 +72,13 @@ static void end_worker(pool *p)
     assert_int_equal(pool_wait(p, 30), 0);
 }
 
-/* Whatever runs is not waited for. */
+/* Interrupts the job that is running. */
 static void end_worker_at_once(pool *p)
 {
     pool_signal(p, SIGTERM);
     usleep(300000); /* two of one instant count once */
-    end_worker(p);
+    pool_signal(p, SIGTERM);
+    assert_int_equal(pool_wait(p, 30), JOBQ_EXIT_INTERRUPTED);
 }
 
 static bool is_idle(pool *p)
@@ -190,8 +191,8 @@ static void test_l1_prefetched_are_given_back(void **state)
     assert_true(pool_ledger(p, "end nap") <= 1);
     wait_until(pool_ledger(p, "end nap") >= 1, 20);
     assert_false(begins_within(p, "begin nap", begun + 1, 500));
+    end_worker(p);
     resume_queue(p, NULL);
-    end_worker_at_once(p);
 }
 
 /* Rule H2: the same for USR2. */

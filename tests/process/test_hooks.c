@@ -337,7 +337,7 @@ static void test_stopped(void **state)
         pool_start(p, "processes=1 drain=0.1");
         wait_until(hooks_of(p, "attempts_exhausted", id) == i, 20);
         pool_signal(p, SIGTERM);
-        assert_int_equal(pool_wait(p, 20), 0);
+        assert_int_equal(pool_wait(p, 20), JOBQ_EXIT_INTERRUPTED);
     }
     assert_false(pool_said(p, "given up"));
 }

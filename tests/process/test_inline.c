@@ -200,7 +200,7 @@ static void drain_ends_patience(void **state)
     assert_int_equal(jobq_job_interrupted(job), JOBQ_INTERRUPT_STOP);
     assert_ok(jobq_job_settle(job, JOBQ_ENDED_STOPPED, -1));
     assert_int_equal(next_step(f), JOBQ_STEP_STOP);
-    assert_int_equal(jobq_worker_finish(f->worker), 0);
+    assert_int_equal(jobq_worker_finish(f->worker), JOBQ_EXIT_INTERRUPTED);
     assert_int_equal(counter_of(f, "drain_expired"), 1);
     assert_int_equal(stat_of(f, JOBQ_STAT_READY), 1);
 }
@@ -223,7 +223,7 @@ static void drain_after_own_stop(void **state)
     assert_int_equal(jobq_job_interrupted(job), JOBQ_INTERRUPT_STOP);
     assert_ok(jobq_job_settle(job, JOBQ_ENDED_STOPPED, -1));
     assert_int_equal(next_step(f), JOBQ_STEP_STOP);
-    assert_int_equal(jobq_worker_finish(f->worker), 0);
+    assert_int_equal(jobq_worker_finish(f->worker), JOBQ_EXIT_INTERRUPTED);
     assert_int_equal(counter_of(f, "drain_expired"), 1);
     assert_int_equal(stat_of(f, JOBQ_STAT_READY), 1);
 }
@@ -255,7 +255,7 @@ static void own_stop_starts_the_timer(void **state)
     assert_int_equal(jobq_job_interrupted(job), JOBQ_INTERRUPT_STOP);
     assert_ok(jobq_job_settle(job, JOBQ_ENDED_STOPPED, -1));
     assert_int_equal(next_step(f), JOBQ_STEP_STOP);
-    assert_int_equal(jobq_worker_finish(f->worker), 0);
+    assert_int_equal(jobq_worker_finish(f->worker), JOBQ_EXIT_INTERRUPTED);
 }
 
 /* Rules E1, F2: failures wait, the last one kills. */
@@ -373,7 +373,7 @@ static void left_without_a_word(void **state)
     make_worker(f, "a");
     start(f);
     next_job(f);
-    assert_int_equal(jobq_worker_finish(f->worker), 0);
+    assert_int_equal(jobq_worker_finish(f->worker), JOBQ_EXIT_INTERRUPTED);
     assert_string_equal(reason_of(f, f->id), "attempts_exhausted");
 }
 
@@ -411,7 +411,7 @@ static void time_limit_interrupts(void **state)
     assert_int_equal(jobq_job_interrupted(job), JOBQ_INTERRUPT_NONE);
     assert_ok(jobq_job_settle(job, JOBQ_ENDED_TIMED_OUT, -1));
     assert_int_equal(next_step(f), JOBQ_STEP_STOP);
-    assert_int_equal(jobq_worker_finish(f->worker), 0);
+    assert_int_equal(jobq_worker_finish(f->worker), JOBQ_EXIT_INTERRUPTED);
     assert_string_equal(reason_of(f, f->id), "timed_out");
 }
 
@@ -435,7 +435,7 @@ static void second_term_stops(void **state)
     assert_int_equal(jobq_job_interrupted(job), JOBQ_INTERRUPT_STOP);
     assert_ok(jobq_job_settle(job, JOBQ_ENDED_STOPPED, -1));
     assert_int_equal(next_step(f), JOBQ_STEP_STOP);
-    assert_int_equal(jobq_worker_finish(f->worker), 0);
+    assert_int_equal(jobq_worker_finish(f->worker), JOBQ_EXIT_INTERRUPTED);
     assert_int_equal(stat_of(f, JOBQ_STAT_READY), 1);
     assert_int_equal(number_of(f, f->id, JOBQ_INFO_FAILURES), 0);
     assert_string_equal(jobq_worker_stop_reason(f->worker), "asked to shut down");
@@ -565,7 +565,7 @@ static void cancel_is_noticed(void **state)
     assert_ok(jobq_queue_cancel(f->queue, waits, strlen(waits), false));
     jobq_worker_stop(f->worker);
     assert_int_equal(next_step(f), JOBQ_STEP_STOP);
-    assert_int_equal(jobq_worker_finish(f->worker), 0);
+    assert_int_equal(jobq_worker_finish(f->worker), JOBQ_EXIT_INTERRUPTED);
     assert_string_equal(reason_of(f, hard), "cancelled");
     assert_string_equal(reason_of(f, waits), "cancelled");
 }

@@ -55,15 +55,17 @@ static void test_swallowed(void **state)
     assert_string_equal(pool_job(p, id), "delayed 1 0 1");
 }
 
-/* Rule I2: it returned normally within the grace: done. */
-static void test_finished_within_grace(void **state)
+/* Rules I2, I4: a handler that ignores the timeout has timed out, and its child is replaced. */
+static void test_ignored_timeout(void **state)
 {
     pool *p = *state;
     char id[129];
 
     strcpy(id, pool_push(p, "stubborn", 600, "timeout=0.2"));
-    assert_int_equal(pool_run(p, "stop_when_empty=1 timeout_grace=30"), 0);
-    assert_string_equal(pool_job(p, id), "gone");
+    pool_push(p, "note", 0, NULL);
+    assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1 timeout_grace=30"), 0);
+    assert_string_equal(pool_job(p, id), "delayed 1 0 1");
+    assert_int_equal(pool_runners(p, "begin "), 2);
     assert_int_equal(pool_ledger(p, "end stubborn"), 1);
 }
 
@@ -108,7 +110,7 @@ int main(void)
         STORE_TEST(test_soft),
         STORE_TEST(test_hard),
         STORE_TEST(test_swallowed),
-        STORE_TEST(test_finished_within_grace),
+        STORE_TEST(test_ignored_timeout),
         STORE_TEST(test_group_is_killed),
         STORE_TEST(test_fail_on_timeout),
     };

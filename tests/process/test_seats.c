@@ -351,7 +351,8 @@ static void test_h1_hard_stop(void **state)
     pool_push_many(p, "nap", 60000, NULL, 10);
     pool_start(p, "processes=1 drain=1");
     wait_until(pool_ledger(p, "begin nap") == 10, 20);
-    end_worker(p);
+    pool_signal(p, SIGTERM);
+    assert_int_equal(pool_wait(p, 30), JOBQ_EXIT_INTERRUPTED);
     assert_int_equal(pool_stat(p, JOBQ_STAT_READY), 10);
     assert_int_equal(pool_ledger(p, "end nap"), 0);
 }

@@ -90,7 +90,7 @@ static void test_twice(void **state)
     pool_signal(p, SIGTERM);
     wait_until(pool_stat(p, JOBQ_STAT_RESERVED) == 2, 10);
     pool_signal(p, SIGINT);
-    assert_int_equal(pool_wait(p, 20), 0);
+    assert_int_equal(pool_wait(p, 20), JOBQ_EXIT_INTERRUPTED);
     assert_int_equal(strncmp(pool_job(p, nap), "ready 0 0", 9), 0);
     assert_int_equal(strncmp(pool_job(p, deaf), "ready 0 0", 9), 0);
 }
@@ -106,7 +106,7 @@ static void test_drain(void **state)
     pool_start(p, "processes=1 drain=0.5 timeout_grace=0.3");
     wait_until(pool_ledger(p, "begin") == 1, 20);
     pool_signal(p, SIGTERM);
-    assert_int_equal(pool_wait(p, 20), 0);
+    assert_int_equal(pool_wait(p, 20), JOBQ_EXIT_INTERRUPTED);
     assert_true(jobq__clock_mono_ms() - start_ms >= 800);
     assert_int_equal(strncmp(pool_job(p, deaf), "ready 0 0", 9), 0);
 }
