@@ -211,6 +211,21 @@ def test_exit_flushes_the_child_and_spares_the_master(program: Program) -> None:
         assert sorted((program.folder / name).read_text().split()) == ["job"] * 3 + ["master"], name
 
 
+def test_logging_through_a_multiprocessing_queue(program: Program) -> None:
+    application = """
+        import logging.handlers, multiprocessing
+        records = multiprocessing.Queue()
+        listener = logging.handlers.QueueListener(records, logging.FileHandler("log"))
+        listener.start()
+        logging.root.addHandler(logging.handlers.QueueHandler(records))
+        logging.warning("master")
+        worker.handle("a", lambda job, n: logging.warning("job"))
+        worker.on("worker.stopping", lambda event: listener.stop())
+        """
+    run_jobs(program, 3, application, recycle_jobs=1)
+    assert sorted((program.folder / "log").read_text().split()) == ["job"] * 3 + ["master"]
+
+
 def test_sentry_receives_each_event_once(program: Program) -> None:
     pytest.importorskip("sentry_sdk")
     events = []
@@ -300,6 +315,13 @@ def test_job_closes_standard_streams(program: Program, close: str, processes: in
         """
     ended = run_jobs(program, 3, application, processes=processes)
     assert (ended.out.count("printed"), ended.err.count("logged")) == (3, 3)
+
+
+def test_job_closes_unbuffered_stdout(program: Program) -> None:
+    program.queue.push_many([("a", None)] * 3)
+    path = program.write("worker.handle('a', lambda *_: print('printed') or sys.stdout.close())")
+    assert subprocess.check_output([sys.executable, "-u", path], timeout=60).count(b"printed") == 3
+    assert not program.queue.dead()
 
 
 @pytest.mark.skipif("san" in os.environ.get("LD_PRELOAD", ""), reason="sanitizers map terabytes")

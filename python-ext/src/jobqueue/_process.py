@@ -51,6 +51,13 @@ def _log_handlers() -> list[Any]:
     return [handler for handler in handlers if handler is not None]
 
 
+def _multiprocessing_log_queues() -> set[Any]:
+    """Each has a thread that sends the records of a QueueHandler to another process."""
+    kind = _loaded("multiprocessing.queues", "Queue") or ()
+    queues = (getattr(handler, "queue", None) for handler in _log_handlers())
+    return {records for records in queues if isinstance(records, kind)}
+
+
 def _sentry_client() -> Any:
     if get_client := _loaded("sentry_sdk", "get_client"):
         return get_client()
@@ -153,6 +160,8 @@ def _reset_logging() -> None:
         elif isinstance(handler, handlers.SocketHandler) and handler.sock:
             handler.sock.close()  # it would lose one record before it reconnects
             handler.sock = None
+    for records in _multiprocessing_log_queues():
+        records._after_fork()  # multiprocessing does this only in its own processes
     running = [listener for listener in _log_listeners if listener._thread]
     _log_listeners.clear()
     for listener in running:
@@ -191,6 +200,7 @@ def reopen_standard_streams() -> None:
             if stream is not None and stream.closed:
                 raw = getattr(stream.buffer, "raw", stream.buffer)
                 raw.__init__(fd, "w", closefd=False)
+                vars(raw).pop("__IOBase_closed", None)  # set by close(), checked by flush()
                 if raw is not stream.buffer:
                     stream.buffer.__init__(raw)
             if getattr(getattr(sys, name), "closed", False):
@@ -249,6 +259,9 @@ def _flush_and_finish(finish: Callable[[], Any]) -> None:
         _flush_logs()
         with _reporting("closing log handlers"):
             logging.shutdown()
+            for records in _multiprocessing_log_queues():
+                records.close()
+                records.join_thread()
         flush_output()
         finish()
     finally:
