@@ -292,6 +292,8 @@ void jobq__results_orphans(jobq__desk *desk)
 
         if ((state == JOBQ__SLOT_LIVE || state == JOBQ__SLOT_STARTING) &&
             !jobq__process_is_running(atomic_load(&slot->pid))) {
+            if (atomic_load(&slot->interrupted) || jobq__slot_running(slot))
+                jobq__subprocess_kill(atomic_load(&slot->first_tag), atomic_load(&slot->last_tag));
             atomic_store(&slot->wait_status, SIGKILL);
             atomic_store(&slot->state, JOBQ__SLOT_DEAD);
         }
