@@ -413,6 +413,7 @@ void jobq__desk_situation(jobq__desk *desk)
     s->jobs_run = atomic_load(&desk->words->jobs_run) + desk->ran;
     s->jobs_out = (int64_t)desk->out;
     s->held = (int64_t)desk->held.count;
+    s->events_pending = jobq__posts_pending(desk);
     s->in_doubt = desk->ask_held;
     jobq__control_situation(desk);
     jobq__told_situation(desk);

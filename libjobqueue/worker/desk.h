@@ -391,6 +391,8 @@ bool jobq__message_write(jobq__desk *desk, jobq__seat *seat, const jobq__ticket 
 
 /* post.c: events */
 void jobq__posts_deliver(jobq__desk *desk);
+/* Whether an event is waiting for a child, or may follow from a job whose child is exiting. */
+bool jobq__posts_pending(const jobq__desk *desk);
 void jobq__posts_drop(jobq__desk *desk); /* the first one */
 void jobq__posts_add(jobq__desk *desk, const char *event, const jobq__ticket *ticket,
                      int64_t took_ms, const jobq__fault *fault);

@@ -111,6 +111,24 @@ static jobq__seat *choose_listener(jobq__desk *desk)
     return best;
 }
 
+static bool any_retired_its_child(const jobq__tickets *list)
+{
+    for (const jobq__ticket *ticket = list->first; ticket; ticket = ticket->next)
+        if (ticket->known)
+            return true;
+    return false;
+}
+
+bool jobq__posts_pending(const jobq__desk *desk)
+{
+    if (!desk->seats || !desk->worker->listened)
+        return false;
+    for (size_t i = 0; i < desk->seat_count; i++)
+        if (desk->seats[i].unsettled > 0 && any_retired_its_child(&desk->seats[i].out))
+            return true;
+    return desk->posts || any_retired_its_child(&desk->ended);
+}
+
 void jobq__posts_drop(jobq__desk *desk)
 {
     jobq__post *post = desk->posts;

@@ -49,10 +49,10 @@ static bool is_empty(const jobq__situation *s)
            is_at_rest(s) && !is_maintenance_due(s);
 }
 
-/* Limits by jobs wait for the failed hooks of those that died here (rule F6); not in an outage. */
+/* Job limits wait for the failure hooks and events of this worker's jobs, except in an outage. */
 static bool waits_for_hooks(const jobq__situation *s)
 {
-    return s->reserve_failures == 0 && (s->hooks_owed || s->hooks_coming);
+    return s->reserve_failures == 0 && (s->hooks_owed || s->hooks_coming || s->events_pending);
 }
 
 /* ---- limits: why a worker ends by itself ----------------------------------------------------- */
@@ -74,7 +74,7 @@ static bool over_max_time(const jobq__situation *s)
 
 static bool has_nothing_left(const jobq__situation *s)
 {
-    if (s->hooks_owed && !s->vetoed)
+    if (s->events_pending || (s->hooks_owed && !s->vetoed))
         return false;
     if (s->once && s->jobs_run == 0 && is_empty(s))
         return true;                    /* waits for none */

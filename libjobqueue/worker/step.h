@@ -41,6 +41,7 @@ typedef struct {
     bool woken;                          /* the store said: look */
     int64_t idle_since_ms; /* since when nothing is out after a stop request; 0 = not */
     bool vetoed;           /* no child begins anything: its listeners do not want it to */
+    bool events_pending;   /* listeners have yet to be sent an event */
     /* failed hooks (rule F6): jobs in hidden queues that count nowhere */
     bool hooks_look;        /* there may be some */
     bool hooks_owed;        /* of a death made here: worth waiting for */

@@ -178,6 +178,34 @@ def test_job_cut_short_by_drain(program: Program, processes: int) -> None:
     assert ended.code == 13 and "Waiting for 1 running job" in ended.out
 
 
+def test_subprocesses_do_not_outlive_a_killed_master(program: Program) -> None:
+    program.queue.push("slow")
+    ended = program.run(
+        """
+        @on("slow")
+        def slow(job, _):
+            note(int(subprocess.check_output("sleep 60 >/dev/null 2>&1 & echo $!", shell=True)))
+            os.kill(os.getppid(), signal.SIGKILL)
+            time.sleep(60)
+        """
+    )
+    assert [kill_if_running(pid) for pid in ended.ledger()] == [False]
+
+
+@pytest.mark.parametrize("limit", ["stop_when_empty", "once"])
+def test_timeout_event_reaches_the_next_child(program: Program, limit: str) -> None:
+    program.queue.push("slow", timeout=0.3, tries=2, backoff=60)
+    ended = program.run(
+        """
+        worker.handle("slow", lambda job, _: time.sleep(60))
+        worker.on("child.started", lambda event: time.sleep(0.3))
+        worker.on("job.timed_out", lambda event: note("timed out"))
+        """,
+        **{limit: True},
+    )
+    assert ended.ledger() == ["timed out"]
+
+
 def test_inline_exit_is_not_a_success(program: Program) -> None:
     program.queue.push("exits")
     assert program.run('worker.handle("exits", lambda job, _: sys.exit())', processes=0).code == 13
