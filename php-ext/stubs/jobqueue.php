@@ -727,6 +727,7 @@ final class Worker
      * @param ?string $errors what is kept of a handler's error: all of it, or its class name only (default full)
      * @phpstan-param 'full'|'class'|null $errors
      * @param ?string $name a name for this worker, shown beside its id
+     * @param ?bool $forwardSignals pass TERM, INT, QUIT, USR2 and CONT on to the children, for their own signal handlers (default false)
      * @param ?bool $force go on while all queues are paused; a queue's own pause still holds (default false)
      * @param int|string|null $prefetch jobs reserved ahead of time; auto holds about 30 ms of work (default auto)
      * @phpstan-param int|'auto'|null $prefetch
@@ -734,10 +735,13 @@ final class Worker
      * @param mixed $output what the worker prints about its jobs (default auto)
      * @phpstan-param string|resource|(callable(string): mixed)|null $output
      * @param ?bool $verbose also print when a job starts (default false)
+     * @param ?bool $preload fork children from the loaded application; if false, each child loads it itself (default true)
+     * @param ?bool $checkConnections refuse to fork while the application has a database connection open (default true)
+     * @param ?string $sharedSockets write-only connections that stay open in forked children
      * @param ?string $readyFile a file that exists exactly while the worker takes jobs
      * @throws \ValueError an option that is unknown, misplaced or out of its range
      */
-    public function __construct(Queue $queue, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?int $maxCrashes = null, ?int $maxExceptions = null, ?int $maxReleases = null, array|string|null $dontRetry = null, ?bool $failOnTimeout = null, int|float|null $keepDone = null, int|float|null $deadRetention = null, int|float|null $jitter = null, ?int $processes = null, int|float|null $timeoutGrace = null, int|float|null $lease = null, int|float|null $sleep = null, int|float|null $rest = null, ?int $maxJobs = null, int|float|null $maxTime = null, ?int $memory = null, ?int $recycleJobs = null, int|float|null $recycleTime = null, ?bool $stopWhenEmpty = null, int|float|null $stopWhenEmptyFor = null, ?bool $once = null, int|float|null $drain = null, ?int $maxReserveFailures = null, int|float|null $unknownFor = null, ?string $errors = null, ?string $name = null, ?bool $force = null, int|string|null $prefetch = null, ?bool $recordStarts = null, mixed $output = null, ?bool $verbose = null, ?string $readyFile = null) {}
+    public function __construct(Queue $queue, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?int $maxCrashes = null, ?int $maxExceptions = null, ?int $maxReleases = null, array|string|null $dontRetry = null, ?bool $failOnTimeout = null, int|float|null $keepDone = null, int|float|null $deadRetention = null, int|float|null $jitter = null, ?int $processes = null, int|float|null $timeoutGrace = null, int|float|null $lease = null, int|float|null $sleep = null, int|float|null $rest = null, ?int $maxJobs = null, int|float|null $maxTime = null, ?int $memory = null, ?int $recycleJobs = null, int|float|null $recycleTime = null, ?bool $stopWhenEmpty = null, int|float|null $stopWhenEmptyFor = null, ?bool $once = null, int|float|null $drain = null, ?int $maxReserveFailures = null, int|float|null $unknownFor = null, ?string $errors = null, ?string $name = null, ?bool $forwardSignals = null, ?bool $force = null, int|string|null $prefetch = null, ?bool $recordStarts = null, mixed $output = null, ?bool $verbose = null, ?bool $preload = null, ?bool $checkConnections = null, ?string $sharedSockets = null, ?string $readyFile = null) {}
 
     /**
      * Announces a handler.
@@ -837,6 +841,7 @@ final class Worker
      * @param ?string $errors what is kept of a handler's error: all of it, or its class name only (default full)
      * @phpstan-param 'full'|'class'|null $errors
      * @param ?string $name a name for this worker, shown beside its id
+     * @param ?bool $forwardSignals pass TERM, INT, QUIT, USR2 and CONT on to the children, for their own signal handlers (default false)
      * @param ?bool $force go on while all queues are paused; a queue's own pause still holds (default false)
      * @param int|string|null $prefetch jobs reserved ahead of time; auto holds about 30 ms of work (default auto)
      * @phpstan-param int|'auto'|null $prefetch
@@ -844,9 +849,12 @@ final class Worker
      * @param mixed $output what the worker prints about its jobs (default auto)
      * @phpstan-param string|resource|(callable(string): mixed)|null $output
      * @param ?bool $verbose also print when a job starts (default false)
+     * @param ?bool $preload fork children from the loaded application; if false, each child loads it itself (default true)
+     * @param ?bool $checkConnections refuse to fork while the application has a database connection open (default true)
+     * @param ?string $sharedSockets write-only connections that stay open in forked children
      * @param ?string $readyFile a file that exists exactly while the worker takes jobs
      */
-    public function run(array|string $queues = [], ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?int $maxCrashes = null, ?int $maxExceptions = null, ?int $maxReleases = null, array|string|null $dontRetry = null, ?bool $failOnTimeout = null, int|float|null $keepDone = null, int|float|null $deadRetention = null, int|float|null $jitter = null, ?int $processes = null, int|float|null $timeoutGrace = null, int|float|null $lease = null, int|float|null $sleep = null, int|float|null $rest = null, ?int $maxJobs = null, int|float|null $maxTime = null, ?int $memory = null, ?int $recycleJobs = null, int|float|null $recycleTime = null, ?bool $stopWhenEmpty = null, int|float|null $stopWhenEmptyFor = null, ?bool $once = null, int|float|null $drain = null, ?int $maxReserveFailures = null, int|float|null $unknownFor = null, ?string $errors = null, ?string $name = null, ?bool $force = null, int|string|null $prefetch = null, ?bool $recordStarts = null, mixed $output = null, ?bool $verbose = null, ?string $readyFile = null): int {}
+    public function run(array|string $queues = [], ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?int $maxCrashes = null, ?int $maxExceptions = null, ?int $maxReleases = null, array|string|null $dontRetry = null, ?bool $failOnTimeout = null, int|float|null $keepDone = null, int|float|null $deadRetention = null, int|float|null $jitter = null, ?int $processes = null, int|float|null $timeoutGrace = null, int|float|null $lease = null, int|float|null $sleep = null, int|float|null $rest = null, ?int $maxJobs = null, int|float|null $maxTime = null, ?int $memory = null, ?int $recycleJobs = null, int|float|null $recycleTime = null, ?bool $stopWhenEmpty = null, int|float|null $stopWhenEmptyFor = null, ?bool $once = null, int|float|null $drain = null, ?int $maxReserveFailures = null, int|float|null $unknownFor = null, ?string $errors = null, ?string $name = null, ?bool $forwardSignals = null, ?bool $force = null, int|string|null $prefetch = null, ?bool $recordStarts = null, mixed $output = null, ?bool $verbose = null, ?bool $preload = null, ?bool $checkConnections = null, ?string $sharedSockets = null, ?string $readyFile = null): int {}
 
     /**
      * Runs at most one job in this process, without output, and returns whether there was one.
