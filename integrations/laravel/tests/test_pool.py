@@ -89,7 +89,7 @@ def test_end_of_drain_returns_the_job_without_unwinding(pool):
     worker = pool.start_worker("--drain=0.2")
     pool.wait_for("a 1")
     worker.terminate()
-    assert worker.status() == 0
+    assert worker.status() == 13
     pool.open_gate()
     pool.work()
     assert pool.notes() == ["a 1", "a 1", "end"]
