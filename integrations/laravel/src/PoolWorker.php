@@ -66,7 +66,7 @@ final class PoolWorker extends Worker
     /**
      * Runs the pool until it stops and returns the exit status. Only the master process returns.
      *
-     * @param array<string, mixed> $poolOptions options of JobQueue\Worker, including `processes`; null values are ignored
+     * @param array<string, mixed> $poolOptions options of JobQueue\Worker, including `processes` and `preload`; null values are ignored
      * @throws \ValueError if an option or the environment is unsuitable
      */
     public function runPool(array $poolOptions): int
@@ -82,7 +82,7 @@ final class PoolWorker extends Worker
         // Read before forking: a replacement child runs code that is as old as the master's.
         $this->lastRestart = $this->getTimestampOfLastQueueRestart();
 
-        $connections = new ApplicationConnections($this->app);
+        $connections = $poolOptions['preload'] ? new ApplicationConnections($this->app) : null;
         $handler = new Handler($this->handleJob(...), $this->handleDeadJob(...));
         $this->pool = (new NativeWorker($this->driver->native(), ...$this->nativeOptions($poolOptions)))
             ->resolver(static fn (string $name) => str_starts_with($name, Queue::PREFIX) ? $handler : null)
@@ -91,12 +91,12 @@ final class PoolWorker extends Worker
             ->on('looping', fn () => $this->stopOnError($this->prepareForJob(...)))
             ->on('job.crashed', $this->reportCrash(...))
             ->on('child.stopping', fn () => $this->stopOnError($this->stopChild(...)));
-        $connections->closeBeforeFork();
+        $connections?->closeBeforeFork();
 
         try {
             return $this->pool->run(array_map($this->driver->getQueue(...), explode(',', $this->queueNames)));
         } finally {
-            $connections->restore();
+            $connections?->restore();
         }
     }
 
@@ -151,9 +151,9 @@ final class PoolWorker extends Worker
         ], static fn ($value) => $value !== null);
     }
 
-    private function startChild(ApplicationConnections $connections): void
+    private function startChild(?ApplicationConnections $connections): void
     {
-        $connections->restore();
+        $connections?->restore();
         $this->app->instance('queue.worker', $this);
         $this->callInherited('listenForSignals');
         if (class_exists(WorkerStarting::class)) {

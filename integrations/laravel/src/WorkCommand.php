@@ -16,6 +16,7 @@ final class WorkCommand extends Base
 {
     private const POOL_OPTIONS = '
         {--processes=1 : The number of child processes (0 runs jobs in this process, exactly like queue:work)}
+        {--preload=true : Boot the application once and fork it (false boots it in each child)}
         {--grace=30 : The number of seconds that failed() and listeners may take after a timeout}
         {--drain=0 : The number of seconds that running jobs may continue after a stop request (0 is unlimited)}
         {--ready-file= : A file that exists while the worker accepts jobs}';
@@ -45,6 +46,8 @@ final class WorkCommand extends Base
 
             return $worker->setName($this->option('name'))->setCache($this->cache)->runPool([
                 'processes' => $this->option('processes'),
+                'preload' => filter_var($this->option('preload') ?? true, FILTER_VALIDATE_BOOL, FILTER_NULL_ON_FAILURE)
+                    ?? throw new \ValueError("--preload must be true or false, [{$this->option('preload')}] given."),
                 'timeoutGrace' => $this->option('grace'),
                 'drain' => $this->option('drain'),
                 'readyFile' => $this->option('ready-file'),

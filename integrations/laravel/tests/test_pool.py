@@ -56,6 +56,14 @@ def test_children_have_their_own_database_connections(pool, server, function, pe
     assert len({note for note in pool.notes() if isinstance(note, int)}) == 2
 
 
+def test_raw_connection_opened_during_boot_needs_preload_false(pool):
+    pool.on_boot("app()->instance('raw', DB::getPdo());")
+    pool.php("dispatch(job('a', fn () => record(app('raw') === DB::getPdo())));")
+    assert "preload" in pool.start_worker().output(status=1)
+    pool.work("--preload=false", "--processes=2")
+    assert pool.notes() == ["a 1", True]
+
+
 def test_memory_limit_replaces_one_child_of_several(pool):
     pool.php("Queue::bulk(array_fill(0, 6, job('a', fn () => insert(getmypid()))));")
     pool.work("--processes=2", "--memory=1")
