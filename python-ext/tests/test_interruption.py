@@ -240,3 +240,18 @@ def test_inline_job_without_timeout_keeps_its_lease(queue: Queue, dsn: str) -> N
     worker.handle("long", outlast_lease)
     queue.push("long")
     assert worker.run_next() and stolen == [None]
+
+
+def test_deleted_job_stays_deleted_when_its_child_dies(program: Program) -> None:
+    job_id = program.queue.push("deletes")
+    ended = program.run(
+        """
+        @on("deletes")
+        def deletes(job, _):
+            job.delete()
+            os.kill(os.getpid(), signal.SIGKILL)
+        """,
+        processes=1,
+    )
+    assert program.queue.find(job_id) is None
+    assert "a child died after settling" in ended.err
