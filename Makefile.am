@@ -20,7 +20,7 @@ AM_LDFLAGS = $(JOBQ_LDFLAGS)
 # it, the tests link the whole and so reach what is inside.
 noinst_LTLIBRARIES = libjobqueue-core.la
 libjobqueue_core_la_SOURCES = $(LIBRARY_C) $(LIBRARY_H)
-libjobqueue_core_la_CPPFLAGS = $(AM_CPPFLAGS) -DJOBQ_BUILDING
+libjobqueue_core_la_CPPFLAGS = $(AM_CPPFLAGS) -DJOBQ_BUILDING -Iembedded
 libjobqueue_core_la_CFLAGS = $(AM_CFLAGS) -fvisibility=hidden
 libjobqueue_core_la_LIBADD = $(MSGPACK_LIBS) $(CLIENT_LIBS)
 # It knows which drivers there are, which configure decides. By a variable: automake leaves out its own rule for a name.
@@ -38,6 +38,12 @@ endif
 if WITH_MYSQL
 libjobqueue_core_la_SOURCES += $(MYSQL_C)
 endif
+
+# The drivers include their SQL files as string literals.
+EMBEDDED_SQL = $(LIBRARY_SQL:libjobqueue/%=embedded/%.inc)
+$(libjobqueue_core_la_OBJECTS): | $(EMBEDDED_SQL)
+embedded/%.sql.inc: $(srcdir)/libjobqueue/%.sql $(srcdir)/libjobqueue/embed-sql.sh
+	$(AM_V_GEN)$(SHELL) $(srcdir)/libjobqueue/embed-sql.sh embedded $*.sql
 
 # The numbers are libtool's current:revision:age; current - age is the soname's number.
 lib_LTLIBRARIES = libjobqueue.la
@@ -124,10 +130,10 @@ endif
 AM_TESTS_ENVIRONMENT = JOBQ_SRCDIR='$(abs_srcdir)' JOBQUEUE_BIN='$(abs_builddir)/jobqueue'; \
     export JOBQ_SRCDIR JOBQUEUE_BIN;
 
-CLEANFILES = $(EXTRA_PROGRAMS)
+CLEANFILES = $(EXTRA_PROGRAMS) $(EMBEDDED_SQL)
 DISTCLEANFILES = .srcdir
 EXTRA_DIST = autogen.sh dev .ci README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md LICENSE composer.json mkdocs.yml sources.am \
-    libjobqueue/libjobqueue.sym
+    libjobqueue/libjobqueue.sym libjobqueue/embed-sql.sh $(LIBRARY_SQL)
 
 # Whole folders, from the source tree alone: EXTRA_DIST would take the build's folder of the same name along.
 dist-hook:

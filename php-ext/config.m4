@@ -154,6 +154,9 @@ if test "$PHP_JOBQUEUE" != "no"; then
     for jobqueue_folder in `cd "$jobqueue_core/" && find . -name '*.c' | sed 's,^\./,,; s,/*[[^/]]*$,,' | sort -u`; do
       PHP_ADD_BUILD_DIR([$ext_builddir/libjobqueue/$jobqueue_folder])
     done
+    jobqueue_embedded=$abs_builddir/PHP_EXT_BUILDDIR([jobqueue])/embedded
+    $SHELL "$jobqueue_core/embed-sql.sh" "$jobqueue_embedded" || AC_MSG_ERROR([jobqueue: cannot embed the SQL files])
+    PHP_ADD_INCLUDE([$jobqueue_embedded])
     PHP_ADD_INCLUDE([$jobqueue_core])
     PHP_ADD_INCLUDE([$jobqueue_core/include])
     jobqueue_cflags="$jobqueue_cflags -D_GNU_SOURCE -DJOBQ_WITH_SQLITE=1"

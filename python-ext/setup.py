@@ -162,7 +162,10 @@ class BuildExtension(build_ext):
                     f"(Debian: apt-get install {packages})"
                 )
             ext.define_macros.append((f"JOBQ_WITH_{driver.upper()}", str(int(taken))))
-        ext.include_dirs += [str(CORE), str(CORE / "include")]
+        embedded = Path(self.build_temp, "embedded")
+        subprocess.run(["sh", CORE / "embed-sql.sh", embedded], check=True)
+        ext.depends += sorted(str(path) for path in CORE.rglob("*.sql"))
+        ext.include_dirs += [str(CORE), str(CORE / "include"), str(embedded)]
         ext.extra_compile_args += pkg_config("--cflags", *modules.split())
         ext.extra_link_args += [*pkg_config("--libs", *modules.split()), "-lm"]
         ext.sources += sorted(

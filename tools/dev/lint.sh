@@ -30,7 +30,7 @@ too_wide() { ! c_files | LC_ALL=C.UTF-8 xargs grep -nE '^.{101,}'; }
 
 lint_flags() {
     echo "-std=c11 -D_GNU_SOURCE -DJOBQ_BUILDING -DJOBQ_WITH_REDIS=1 -DJOBQ_WITH_PGSQL=1 -DJOBQ_WITH_MYSQL=1" \
-        "-I$ROOT/libjobqueue -I$ROOT/libjobqueue/include" \
+        "-I$ROOT/libjobqueue -I$ROOT/libjobqueue/include -I$BUILD/embedded" \
         "$(pkg-config --cflags msgpack sqlite3 hiredis openssl libpq libmariadb)"
 }
 
@@ -59,6 +59,7 @@ lint() {
     local tool
     LINT_FAILED=0
     mkdir -p "$BUILD/logs"
+    sh "$ROOT/libjobqueue/embed-sql.sh" "$BUILD/embedded"
     for tool in check-lists check-includes check-budgets; do lint_step "$tool" "$ROOT/tools/$tool"; done
     lint_step check-rules "$ROOT/tools/check-rules" --strict
     lint_step clang-format unformatted
@@ -67,7 +68,7 @@ lint() {
     lint_step mypy python_types
     lint_step shellcheck shellcheck -x -S warning $(shell_files)
     lint_step cppcheck cppcheck -q --enable=warning,portability --inline-suppr --error-exitcode=1 --std=c11 \
-        --suppress=missingIncludeSystem -I"$ROOT/libjobqueue" -I"$ROOT/libjobqueue/include" \
+        --suppress=missingIncludeSystem -I"$ROOT/libjobqueue" -I"$ROOT/libjobqueue/include" -I"$BUILD/embedded" \
         "$ROOT/libjobqueue" "$ROOT/cli"
     lint_step clang-tidy tidy
     [ "$LINT_FAILED" = 0 ]
