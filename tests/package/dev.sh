@@ -27,7 +27,7 @@ makes_no_release() {
 check './dev package outside a clone says so, and dist/ stays' says 1 'is no git clone, .* run this in a clone' package
 check './dev matrix too' says 1 'is no git clone' matrix zts
 check 'tools/package-source too' makes_no_release
-check './dev matrix nope names the parts' says 2 'unknown part of the matrix "nope" (allowed: bookworm trixie zts blanks)' matrix nope
+check './dev matrix nope names the parts' says 2 'unknown part of the matrix "nope" (allowed: bookworm trixie zts blanks servers mysql-8.4' matrix nope
 check './dev test nope names the suites' says 2 'unknown suite "nope" (allowed: tools docs unit .* list)' test nope
 check './dev up nope names the servers' says 2 'unknown server "nope" (allowed: redis postgres mariadb)' up nope
 check './dev down nope too' says 2 'unknown server "nope" (allowed: redis postgres mariadb)' down nope

@@ -3,9 +3,12 @@
 # Python 3.11; trixie: PHP 8.4 and Python 3.13) the Debian packages are built, installed by apt and used; PHP's and Python's
 # suites run on what apt, pecl and pip have installed; then everything is built from the source release by hand. "zts" is a
 # thread-safe PHP (tools/dev/zts.sh), "blanks" a clone in a folder with blanks in its name. Slow (tens of minutes), so not part of `./dev test`.
+# "servers" is described in tools/dev/matrix_servers.sh.
 # shellcheck shell=bash disable=SC2034,SC1091
 
-MATRIX=(bookworm trixie zts blanks)
+. "$ROOT/tools/dev/matrix_servers.sh"
+
+MATRIX=(bookworm trixie zts blanks servers)
 
 # "WHAT | FUNCTION of tools/dev/matrix_steps.sh [ARGUMENT]"; a step that fails ends its release
 MATRIX_STEPS='
@@ -117,14 +120,15 @@ matrix_blanks() {
 
 matrix() {
     local part failed=0 prepared=
-    [ "$(id -u)" = 0 ] || die "matrix needs root (debootstrap, chroot)"
     . "$ROOT/tools/dev/zts.sh"
     . "$ROOT/tools/dev/servers.sh"
     mkdir -p "$BUILD/logs"
     [ $# -gt 0 ] || set -- "${MATRIX[@]}"
     for part; do
+        [[ $part = servers || $part = *-* || $(id -u) = 0 ]] || die "matrix $part needs root"
         case $part in
-            zts | blanks) ("matrix_$part") || failed=1 ;;
+            zts | blanks | servers) ("matrix_$part") || failed=1 ;;
+            *-*) (matrix_server "$part") || failed=1 ;;
             *)
                 # Once for all releases: what they get, and the servers of the host.
                 [ -n "$prepared" ] || { command_package && build_library && servers_for_tests && prepared=1; }

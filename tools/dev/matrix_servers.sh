@@ -1,0 +1,54 @@
+# SPDX-License-Identifier: MIT
+# ./dev matrix servers: the contract suite on the oldest and newest supported version of each server.
+# ./dev matrix mysql-8.4 runs one of them. micromamba installs the servers from conda-forge into
+# JOBQUEUE_MATRIX_DIR (default: /var/tmp/jobqueue-servers-UID), where they are kept for later runs. When the tests
+# run as root, the user postgres must be able to read that directory.
+# shellcheck shell=bash disable=SC1091
+
+SERVER_VERSIONS=(mysql-8.4 mysql-9.6 postgresql-12 postgresql-18 redis-6.2 redis-8.8 valkey-9.1)
+
+# install_server PREFIX PACKAGE=VERSION
+install_server() {
+    [ ! -d "$1/bin" ] || return 0
+    command -v micromamba >/dev/null ||
+        die "cannot install $2: micromamba is not in PATH (see https://mamba.readthedocs.io)"
+    note "installing $2 into $1"
+    micromamba create --quiet --yes --prefix "$1" --override-channels --channel conda-forge "$2" >&2 ||
+        die "micromamba could not install $2"
+}
+
+# matrix_server NAME-VERSION: call it in a subshell; the server is removed when that exits.
+matrix_server() {
+    local base=${JOBQUEUE_MATRIX_DIR:-/var/tmp/jobqueue-servers-$UID} name=${1%-*} log=$BUILD/logs/matrix-$1.log
+    local prefix=$base/$1 package=$name-server owner=$BASHPID driver kind dsn passed failed skipped
+    mkdir -p "$base"
+    [ -O "$base" ] || die "$base belongs to another user: set JOBQUEUE_MATRIX_DIR to a directory of your own"
+    case $name in
+        mysql) driver=mysql; export MYSQLD=$prefix/bin/mysqld ;;
+        postgresql) driver=pgsql package=postgresql; export PG_BIN=$prefix/bin ;;
+        redis | valkey) driver=redis; export REDIS_SERVER=$prefix/bin/$name-server ;;
+    esac
+    install_server "$prefix" "$package=${1##*-}"
+
+    . "$ROOT/tools/dev/suites.sh"
+    # shellcheck disable=SC2046 # a list of words
+    build_target all $(words "${driver^^}_TESTS") || return
+    kind=${SERVER_OF[$driver]}
+    dsn=$("$ROOT/tools/server" start "$kind" "$(mktemp -d)" --owner "$owner") || die "cannot start $1"
+    export "JOBQUEUE_TEST_${kind^^}=$dsn" JOBQ_SRCDIR=$ROOT JOBQUEUE_BIN=$BUILD/.libs/jobqueue
+    LD_LIBRARY_PATH=$(library_path) programs "${driver^^}_TESTS" >"$log"
+
+    read -r passed failed skipped < <(count "$log")
+    if [ "$failed" != 0 ] || [ "$passed" = 0 ]; then
+        echo "not ok - $1: $passed passed, $failed failed"
+        show_failure "$log" >&2
+        return 1
+    fi
+    echo "ok - $1: $passed passed, $skipped skipped"
+}
+
+matrix_servers() {
+    local version failed=0
+    for version in "${SERVER_VERSIONS[@]}"; do (matrix_server "$version") || failed=1; done
+    return $failed
+}
