@@ -403,7 +403,11 @@ void php_jobq_attempt_begin(php_jobq_attempt *a, php_jobq_worker *worker, jobq_j
 
 php_jobq_outcome php_jobq_attempt_finish(php_jobq_attempt *a)
 {
+    const bool threw = Z_TYPE(a->exception) == IS_OBJECT && a->interrupt == JOBQ_INTERRUPT_NONE;
     release(a);
+    if (threw && a->worker->child && php_jobq_process_in_transaction()) {
+        jobq_worker_abandon_transaction(a->worker->worker);
+    }
     restore_time_limit(a->time_limit);
     php_jobq_folder_restore(a);
     php_jobq_output_reopen();

@@ -432,6 +432,8 @@ void php_jobq_reload_report_exception(void);
 void php_jobq_process_find_connection(void *payload, char *client, size_t size);
 /* In a forked child: leaves the master's shutdown functions, destructors and logs to the master. */
 void php_jobq_process_disown_inherited(void);
+/* Whether a PDO or pgsql connection is in a transaction. mysqli and SQLite3 do not expose this. */
+bool php_jobq_process_in_transaction(void);
 /* Rolls back the transaction of every SQLite connection. */
 void php_jobq_process_roll_back(void);
 /* Before a child exits: runs its shutdown functions and destructors, and flushes its logs. */

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 enum { PDO_ATTRIBUTE_DRIVER_NAME = 16 }; /* PDO::ATTR_DRIVER_NAME; PDO is not a dependency */
+enum { PGSQL_TRANSACTION_IDLE = 0 };
 
 static HashTable *inherited_shutdown_functions;
 
@@ -45,8 +46,8 @@ static void call_quietly(HashTable *functions, const char *name, zend_object *ob
         return;
     }
     zend_replace_error_handling(EH_THROW, NULL, &previous);
-    zend_call_known_function(function, object, object ? object->ce : NULL, result, 1, argument,
-                             NULL);
+    zend_call_known_function(function, object, object ? object->ce : NULL, result, argument ? 1 : 0,
+                             argument, NULL);
     zend_restore_error_handling(&previous);
     zend_clear_exception();
 }
@@ -113,6 +114,27 @@ void php_jobq_process_find_connection(void *payload, char *client, size_t size)
     } else if (has_open_instance("pgsql\\connection", "pg_connection_status")) {
         snprintf(client, size, "pgsql");
     }
+}
+
+bool php_jobq_process_in_transaction(void)
+{
+    zend_class_entry *pdo = loaded_class("pdo"), *pgsql = loaded_class("pgsql\\connection");
+    zend_object *object;
+    zval connection, result;
+    for (uint32_t handle = 0; (object = next_instance(pdo, &handle));) {
+        call_quietly(&pdo->function_table, "intransaction", object, NULL, &result);
+        if (Z_TYPE(result) == IS_TRUE) {
+            return true;
+        }
+    }
+    for (uint32_t handle = 0; (object = next_instance(pgsql, &handle));) {
+        ZVAL_OBJ(&connection, object);
+        call_quietly(EG(function_table), "pg_transaction_status", NULL, &connection, &result);
+        if (Z_TYPE(result) == IS_LONG && Z_LVAL(result) != PGSQL_TRANSACTION_IDLE) {
+            return true;
+        }
+    }
+    return false;
 }
 
 void php_jobq_process_roll_back(void)

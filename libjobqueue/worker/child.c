@@ -383,8 +383,17 @@ int jobq__child_fd(const jobq_worker *worker)
     return shared->slot_bells[worker->slot][0];
 }
 
+void jobq_worker_abandon_transaction(jobq_worker *worker)
+{
+    if (worker->role != JOBQ_ROLE_CHILD || worker->stamp != jobq__process_stamp())
+        return;
+    worker->abandoned_transaction = true;
+    set_retiring(worker, "a failed job left a database transaction open");
+}
+
 bool jobq_worker_begin_exit(jobq_worker *worker)
 {
+    const bool roll_back = worker->interrupted || worker->abandoned_transaction;
     const struct jobq__child *child = worker->child;
     int64_t not_exiting = 0;
 
@@ -392,11 +401,11 @@ bool jobq_worker_begin_exit(jobq_worker *worker)
         return false;
     if (!atomic_compare_exchange_strong(&child->slot->exiting_since_ms, &not_exiting,
                                         jobq__clock_mono_ms()))
-        return worker->interrupted;
+        return roll_back;
     jobq__child_tell_master(worker);
-    if (worker->interrupted)
+    if (roll_back)
         jobq__connections_detach(worker);
-    return worker->interrupted;
+    return roll_back;
 }
 
 _Noreturn void jobq__child_finish(jobq_worker *worker)

@@ -50,6 +50,7 @@ struct jobq_worker {
     jobq_conf *resolved_conf; /* options of the handler that the resolver found last, or NULL */
     bool has_resolver, runs_hooks; /* runs_hooks: the binding takes JOBQ_STEP_HOOK */
     uint32_t listened;             /* bit i: jobq_event_list(i) has a listener */
+    bool abandoned_transaction;    /* see jobq_worker_abandon_transaction */
     bool interrupted;              /* see jobq_worker_is_interrupted */
     jobq__loop loop;
     jobq_info *dead; /* child and inline: the dead job of the hook in hand */

@@ -332,3 +332,27 @@ def test_address_space_limit(program: Program) -> None:
         check=True,
         timeout=60,
     )
+
+
+@pytest.mark.parametrize("failure", ["raise KeyError", "await asyncio.sleep(60)"])
+def test_transaction_of_a_failed_job_is_not_committed(
+    program: Program, database: str, failure: str
+) -> None:
+    application = f"""
+        sys.path.append({HERE!r})
+        from clients import open_database
+        db = functools.cache(lambda: open_database({database!r}))
+        worker.on("child.started", lambda event: db())
+        worker.on("child.stopping", lambda event: db().connection.commit())
+        @on("a")
+        async def insert(job, n):
+            db().add(n)
+            if n == 0:
+                {failure}
+            db().connection.commit()
+        """
+    with closing(open_database(database)) as db:
+        program.queue.push("a", 0, timeout=0.5)
+        program.queue.push("a", 1)
+        program.run(application)
+        assert db.numbers() == [1]

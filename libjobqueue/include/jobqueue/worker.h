@@ -154,7 +154,7 @@ JOBQ_API int jobq_worker_finish(jobq_worker *worker);
 /* Call this in a child after its last job, before running exit handlers and jobq_worker_finish. The
  * master kills the child if it is still running timeout_grace later (at least one second).
  *
- * Returns true if a job was interrupted in this child. The child's network connections have then
+ * Returns true if a job was interrupted or a transaction was abandoned in this child. The child's network connections have then
  * been closed, so that an exit handler cannot commit that job's transaction; the caller must roll
  * back SQLite transactions. Outside a child it does nothing and returns false. @since 0.1 */
 JOBQ_API bool jobq_worker_begin_exit(jobq_worker *worker);
@@ -169,6 +169,10 @@ JOBQ_API int jobq_worker_start_one(jobq_worker *worker, const char *const *queue
  * settle it is replaced. `text` (may be NULL) is what is known; copied into the slot without
  * allocating. */
 JOBQ_API void jobq_worker_retire(jobq_worker *worker, const char *text, size_t n);
+/* Call this before settling a failed job that has left a database transaction open. The child is
+ * replaced, so that later jobs neither commit that transaction nor lose their writes in it. Outside
+ * a child it does nothing. @since 0.1 */
+JOBQ_API void jobq_worker_abandon_transaction(jobq_worker *worker);
 /* A fatal error ends this process: the text goes into the record of the crash of the running job.
  * Inline jobs are settled as crashed at once. */
 JOBQ_API void jobq_worker_fatal(jobq_worker *worker, const char *text, size_t n);

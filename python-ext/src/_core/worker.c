@@ -236,6 +236,15 @@ static PyObject *worker_retire(core_worker *self, PyObject *text)
     Py_RETURN_NONE;
 }
 
+static PyObject *worker_abandon_transaction(core_worker *self, PyObject *Py_UNUSED(ignored))
+{
+    if (!is_made(self)) {
+        return NULL;
+    }
+    jobq_worker_abandon_transaction(self->worker);
+    Py_RETURN_NONE;
+}
+
 /* In answer to the event `looping`: no job begins in this process until it is asked again. */
 static PyObject *worker_veto(core_worker *self, PyObject *unused)
 {
@@ -360,6 +369,7 @@ static PyMethodDef methods[] = {
     {"is_spawned", F(core_worker_is_spawned), METH_NOARGS, NULL},
     {"finish", F(core_worker_finish), METH_NOARGS, NULL},
     {"output", F(core_worker_output), METH_O, NULL},
+    {"abandon_transaction", F(worker_abandon_transaction), METH_NOARGS, NULL},
     {"retire", F(worker_retire), METH_O, NULL},
     {"veto", F(worker_veto), METH_NOARGS, NULL},
     {"interrupted", F(worker_interrupted), METH_NOARGS, NULL},

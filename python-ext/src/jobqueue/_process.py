@@ -28,6 +28,15 @@ _DATABASE_CLIENTS: list[tuple[str, str, Callable[[Any], Any]]] = [
     ("MySQLdb.connections", "Connection", lambda connection: connection.open),
     ("asyncpg", "Connection", lambda connection: not connection.is_closed()),
 ]
+# (module, connection class, test for an unfinished transaction or query).
+_TRANSACTION_TESTS: list[tuple[str, str, Callable[[Any], Any]]] = [
+    ("sqlite3", "Connection", lambda db: db.in_transaction),
+    ("psycopg", "BaseConnection", lambda db: not db.closed and db.info.transaction_status),
+    ("psycopg2.extensions", "connection", lambda db: not db.closed and db.info.transaction_status),
+    ("pymysql.connections", "Connection", lambda db: db.open and db.server_status & _IN_TRANS),
+    ("asyncpg", "Connection", lambda db: not db.is_closed() and db.is_in_transaction()),
+]
+_IN_TRANS = 1  # SERVER_STATUS_IN_TRANS in the MySQL protocol
 _FILE_TYPES = (io.TextIOWrapper, io.BufferedWriter)
 
 # Collected once in the master. A search in each child would copy every shared memory page.
@@ -190,6 +199,16 @@ def _reset_sentry() -> None:
 
 
 # ---- after a job -----------------------------------------------------------------------------
+
+
+def in_transaction() -> bool:
+    """Whether a database connection is in a transaction. Too slow to call after every job."""
+    for module, name, test in _TRANSACTION_TESTS:
+        for connection in _instances(_loaded(module, name)):
+            with suppress(Exception):  # closed, or its constructor failed
+                if test(connection):
+                    return True
+    return False
 
 
 def reopen_standard_streams() -> None:

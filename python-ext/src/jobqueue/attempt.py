@@ -228,11 +228,14 @@ class Attempt:
             if worker._listeners:
                 self._fire_end()
             self._run_cleanups()
+        failed = self.error is not None or self.runner.cancelled
         if self.runner.cancelled:
             self.runner.cancelled = False
             self.runner.allow_reuse(self.job)
         self.over = True
         self.error = self.handler = None  # freed before the job is settled (rule D1)
+        if failed and worker._is_child and _process.in_transaction():
+            self.core.abandon_transaction()
         self._go_back(worker._folder)
         flush_output()
         self._settle()

@@ -50,6 +50,7 @@ class Worker:
         self._folder: str | None = None
         self._stopped = False  # by stop() in this process, not by a signal
         self._reloads = _core.console_reloads()
+        self._is_child = False
         self._started = False  # child.started was fired in this process, inline
         if isinstance(tasks, str) or not hasattr(tasks, "__iter__"):
             _core.refuse_type("tasks", tasks, "an iterable of tasks is expected")
@@ -332,6 +333,7 @@ class Worker:
 
     def _live_as_child(self) -> NoReturn:
         """From the fork to _exit: nothing of the parent's stack is ever returned to."""
+        self._is_child = True
         try:
             if not self._core.is_spawned():
                 gc.freeze()  # the collector would copy the memory pages shared with the master
