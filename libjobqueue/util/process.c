@@ -7,8 +7,10 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "util/alloc.h"
@@ -51,6 +53,30 @@ int jobq__process_thread_count(void)
 
     jobq__process_each_thread(count_entry, &count);
     return count;
+}
+
+static int reopen_if_read_only(void *payload, int fd)
+{
+    struct stat st;
+    char path[64];
+    int copy;
+
+    (void)payload;
+    if (fstat(fd, &st) != 0 || !S_ISREG(st.st_mode) || (fcntl(fd, F_GETFL) & O_ACCMODE) != O_RDONLY)
+        return 0;
+    snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
+    copy = open(path, O_RDONLY | O_CLOEXEC);
+    if (copy < 0)
+        return 0;
+    if (lseek(copy, lseek(fd, 0, SEEK_CUR), SEEK_SET) >= 0)
+        dup3(copy, fd, (fcntl(fd, F_GETFD) & FD_CLOEXEC) ? O_CLOEXEC : 0);
+    close(copy);
+    return 0;
+}
+
+void jobq__process_unshare_file_positions(void)
+{
+    jobq__process_each_fd(reopen_if_read_only, NULL);
 }
 
 static char command_line[128 * 1024]; /* each argument is followed by a NUL */

@@ -14,6 +14,10 @@ int jobq__process_each_fd(jobq__process_visitor visit, void *payload);
 int jobq__process_each_thread(jobq__process_visitor visit, void *payload);
 int jobq__process_thread_count(void);
 
+/* After a fork: reopens the regular files that are open for reading only, at the same position.
+ * Inherited descriptors share one position, so a read in one process would move it for all. */
+void jobq__process_unshare_file_positions(void);
+
 /* The command line and the working directory at the time the library was loaded; applications
  * change both later. Free the NULL-terminated array with jobq__free. NULL if it is not known. */
 char **jobq__process_arguments(void);

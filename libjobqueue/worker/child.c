@@ -20,6 +20,7 @@
 #include "util/clock.h"
 #include "util/error.h"
 #include "util/once.h"
+#include "util/process.h"
 #include "util/str.h"
 #include "worker/connections.h"
 #include "worker/memory.h"
@@ -475,6 +476,7 @@ static void part_from_parent(jobq_worker *worker, uint32_t slot)
     close(worker->shared.dispatcher_bell[0]);
     jobq__shared_narrow(&worker->shared, slot);
     replace_stdin();
+    jobq__process_unshare_file_positions();
     raise_oom_score();
 }
 

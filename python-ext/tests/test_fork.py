@@ -356,3 +356,15 @@ def test_transaction_of_a_failed_job_is_not_committed(
         program.queue.push("a", 1)
         program.run(application)
         assert db.numbers() == [1]
+
+
+def test_children_do_not_share_a_read_position(program: Program) -> None:
+    (program.folder / "data").write_text("abcdef")
+    application = """
+        data = open("data", "rb", buffering=0)
+        data.read(1)
+        @on("a")
+        def read(job, n):
+            assert data.read(1) == b"b"
+        """
+    run_jobs(program, 2, application, recycle_jobs=1)
