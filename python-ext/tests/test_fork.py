@@ -368,3 +368,16 @@ def test_children_do_not_share_a_read_position(program: Program) -> None:
             assert data.read(1) == b"b"
         """
     run_jobs(program, 2, application, recycle_jobs=1)
+
+
+@pytest.mark.parametrize("kind", ["ThreadPoolExecutor", "ProcessPoolExecutor"])
+def test_executor_created_before_the_fork_works(program: Program, kind: str) -> None:
+    application = f"""
+        import concurrent.futures
+        pool = concurrent.futures.{kind}(1)
+        pool.submit(int).result()
+        @on("a")
+        def echo(job, n):
+            assert pool.submit(int, n).result(10) == n
+        """
+    run_jobs(program, 2, application, processes=2)

@@ -42,6 +42,7 @@ _FILE_TYPES = (io.TextIOWrapper, io.BufferedWriter)
 # Collected once in the master. A search in each child would copy every shared memory page.
 _files: weakref.WeakSet[Any] = weakref.WeakSet()
 _log_listeners: weakref.WeakSet[Any] = weakref.WeakSet()
+_executors: weakref.WeakSet[Any] = weakref.WeakSet()
 
 
 def _loaded(module: str, name: str) -> Any:
@@ -91,6 +92,7 @@ def prepare_pool() -> str:
         _close_django_connections()
     _files.update(_instances(_FILE_TYPES))
     _log_listeners.update(_instances(_loaded("logging.handlers", "QueueListener")))
+    _executors.update(_instances(_loaded("concurrent.futures", "Executor")))
     _flush_files()
     gc.collect()  # closes connections that are no longer reachable
     for module, name, is_open in _DATABASE_CLIENTS:
@@ -136,6 +138,8 @@ def disown_inherited(finish: Callable[[], Any]) -> None:
         _reset_logging()
     with _reporting("resetting Sentry after the fork"):
         _reset_sentry()
+    with _reporting("resetting executors after the fork"):
+        _reset_executors()
     if seed := _loaded("numpy.random", "seed"):
         seed()
 
@@ -188,6 +192,19 @@ def _restart_log_listener(listener: Any) -> None:
     listener._thread = None
     listener.start()
     _log_listeners.add(listener)
+
+
+def _reset_executors() -> None:
+    """An inherited executor would wait for the master's threads or share its result pipe."""
+    threads: Any = _loaded("concurrent.futures.thread", "ThreadPoolExecutor")
+    processes: Any = _loaded("concurrent.futures.process", "ProcessPoolExecutor")
+    for pool in list(_executors):
+        if threads and isinstance(pool, threads):
+            pool._work_queue, pool._threads = queue.SimpleQueue(), set()
+            pool._idle_semaphore = threading.Semaphore(0)
+        elif processes and isinstance(pool, processes) and not pool._shutdown_thread:
+            arguments = pool._max_workers, pool._mp_context, pool._initializer, pool._initargs
+            processes.__init__(pool, *arguments, max_tasks_per_child=pool._max_tasks_per_child)
 
 
 def _reset_sentry() -> None:
