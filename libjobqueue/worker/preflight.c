@@ -97,6 +97,35 @@ static int check_sqlite_files(const void *payload)
                              readlink(link, path, sizeof(path) - 1) > 0 ? path : link);
 }
 
+/* Whether descriptor `fd` of a subprocess is a pipe to this process, and not an inherited one. */
+static bool is_piped_to_us(const char *pid, int fd)
+{
+    char path[64];
+    struct stat st;
+
+    snprintf(path, sizeof(path), "/proc/%s/fd/%d", pid, fd);
+    return stat(path, &st) == 0 && S_ISFIFO(st.st_mode) && !is_same_file(&st, fd) &&
+           !is_same_file(&st, STDERR_FILENO) && jobq__process_each_fd(is_same_file, &st);
+}
+
+/* A subprocess that answers requests over its standard input and output is a connection too. */
+static int check_subprocesses(const jobq_worker *worker)
+{
+    FILE *children = fopen("/proc/thread-self/children", "re");
+    char pid[16], description[64];
+    bool found = false;
+
+    if (!children)
+        return 0;
+    while (!found && fscanf(children, "%15s", pid) == 1)
+        found = is_piped_to_us(pid, STDIN_FILENO) && is_piped_to_us(pid, STDOUT_FILENO);
+    fclose(children);
+    if (!found)
+        return 0;
+    snprintf(description, sizeof(description), "pipes to and from process %s", pid);
+    return refuse_connection(worker, "subprocess", description);
+}
+
 int jobq__preflight_check(const jobq_worker *worker)
 {
     const jobq__settings *settings = &worker->run_conf->s;
@@ -106,6 +135,8 @@ int jobq__preflight_check(const jobq_worker *worker)
 
     if (worker->hooks.prepare_pool)
         worker->hooks.prepare_pool(worker->hooks.payload, client, sizeof(client));
+    if (settings->preload && settings->check_connections && (rc = check_subprocesses(worker)) < 0)
+        return rc;
     if (!client[0] || !settings->preload || !settings->check_connections)
         return jobq__fork_inspect(check_sqlite_files, worker);
     jobq__connections_list(worker, &addresses);

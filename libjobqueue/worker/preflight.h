@@ -7,7 +7,7 @@
 
 #include "worker/worker.h"
 
-/* Before the first fork. Returns JOBQ_EUNSUPPORTED if the application has a database connection
+/* Before the first fork. Returns JOBQ_EUNSUPPORTED if the application has a database or subprocess connection
  * open that children could neither share nor reopen. */
 int jobq__preflight_check(const jobq_worker *worker);
 /* Warns about the threads and connections that children will not have. */

@@ -381,3 +381,13 @@ def test_executor_created_before_the_fork_works(program: Program, kind: str) -> 
             assert pool.submit(int, n).result(10) == n
         """
     run_jobs(program, 2, application, processes=2)
+
+
+def test_subprocess_that_answers_requests_is_not_shared(program: Program) -> None:
+    application = """
+        helper = subprocess.Popen("cat", stdin=subprocess.PIPE, stdout={})
+        worker.handle("a", print)
+        """
+    refused = program.run(application.format("subprocess.PIPE"))
+    assert refused.code == 1 and "pipes to and from process" in refused.err
+    run_jobs(program, 1, application.format("None"))
