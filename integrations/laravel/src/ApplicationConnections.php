@@ -7,6 +7,7 @@ namespace JobQueue\Laravel;
 use Illuminate\Cache\MemcachedStore;
 use Illuminate\Contracts\Foundation\Application;
 use Illuminate\Database\Connection;
+use Illuminate\Database\Events\ConnectionEstablished;
 use Illuminate\Mail\Mailer;
 use Illuminate\Redis\Connections\PhpRedisConnection;
 use Symfony\Component\Mailer\Transport\Smtp\SmtpTransport;
@@ -52,8 +53,14 @@ final class ApplicationConnections
     /** Makes the closed connections usable in this process. Predis, Memcached and SMTP reconnect without help. */
     public function restore(): void
     {
-        foreach (array_keys($this->databases()) as $name) {
-            $this->app['db']->reconnect($name);
+        foreach ($this->databases() as $name => $connection) {
+            try {
+                $this->app['db']->reconnect($name);
+            } catch (\InvalidArgumentException) {
+                // Laravel cannot reconnect a connection that DB::connectUsing() created, because it is not in the configuration.
+                $connection->setPdo($this->app['db.factory']->make($connection->getConfig(), $name)->getRawPdo());
+                $this->app['events']->dispatch(new ConnectionEstablished($connection));
+            }
         }
         foreach ($this->resolved('redis', 'connections') as $connection) {
             if ($connection instanceof PhpRedisConnection) {

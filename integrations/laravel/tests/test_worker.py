@@ -149,3 +149,11 @@ def test_signals_reach_listeners_and_interruptible_jobs(app):
     app.open_gate()
     assert worker.status() == 0
     assert app.notes() == ["a 1", signal.SIGTERM]
+
+
+@differential
+def test_connection_created_during_boot_without_configuration(app):
+    app.on_boot("DB::connectUsing('tenant', config('database.connections.sqlite'))->getPdo();")
+    app.php("dispatch(job('read', fn () => record(DB::connection('tenant')->scalar('SELECT 7'))));")
+    app.work()
+    assert app.notes() == ["read 1", 7]
