@@ -391,3 +391,11 @@ def test_subprocess_that_answers_requests_is_not_shared(program: Program) -> Non
     refused = program.run(application.format("subprocess.PIPE"))
     assert refused.code == 1 and "pipes to and from process" in refused.err
     run_jobs(program, 1, application.format("None"))
+
+
+def test_job_changes_the_encoding_of_redirected_output(program: Program) -> None:
+    program.queue.push("a")
+    path = program.write("worker.handle('a', lambda *_: sys.stdout.reconfigure(encoding='utf-8'))")
+    with open(program.folder / "log", "w") as log:
+        subprocess.run([sys.executable, path], stdout=log, check=True, timeout=60)
+    assert not program.queue.dead()

@@ -134,6 +134,9 @@ def disown_inherited(finish: Callable[[], Any]) -> None:
     for file in list(_files):
         with suppress(OSError, ValueError):
             _discard_buffer(file)
+    for stream in (sys.__stdout__, sys.__stderr__):
+        with suppress(OSError, ValueError):
+            _refresh_seekable(stream)
     with _reporting("resetting log handlers after the fork"):
         _reset_logging()
     with _reporting("resetting Sentry after the fork"):
@@ -161,6 +164,16 @@ def _discard_buffer(file: Any) -> None:
         file.flush()
     finally:
         writer.__init__(raw)
+
+
+def _refresh_seekable(stream: Any) -> None:
+    """Python remembers that the master's output is a file, but a child writes to a pipe."""
+    if stream is None or not stream.seekable() or os.path.isfile(stream.fileno()):
+        return
+    getattr(stream.buffer, "raw", stream.buffer).seekable = lambda: False
+    stream.__init__(
+        stream.buffer, stream.encoding, stream.errors, write_through=stream.write_through
+    )
 
 
 def _reset_logging() -> None:
