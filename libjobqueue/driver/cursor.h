@@ -57,4 +57,13 @@ static inline int jobq__cursor_write(const int64_t part[3], jobq_batch *out, job
     return text_out->p ? 0 : jobq__error_nomem();
 }
 
+/* Sets the cursor of the job that was just added to the listing. */
+static inline int jobq__cursor_set(const int64_t part[3], jobq_listing *l)
+{
+    const int rc = jobq__cursor_write(part, l->out, &l->last);
+
+    l->out->last->cursor = l->last;
+    return rc;
+}
+
 #endif

@@ -1086,6 +1086,10 @@ static size_t walk(jobq_listing l, char *text, size_t size)
                                      (int)r->id.n, (const char *)r->id.p);
         pages++;
         assert_true(!page.first == !l.last.p);
+        for (const jobq_record *listed = page.first; listed; listed = listed->next) {
+            assert_non_null(listed->cursor.p);
+            assert_int_equal(jobq__slice_equal(listed->cursor, l.last), listed == page.last);
+        }
         if (l.next.p) {
             assert_true(l.next.n == l.last.n && memcmp(l.next.p, l.last.p, l.last.n) == 0);
             memcpy(cursor, l.next.p, l.next.n);

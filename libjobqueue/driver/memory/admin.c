@@ -158,9 +158,8 @@ int jobq__memory_list(void *handle, jobq_listing *l)
         if (!job)
             break;
         rc = copy_job(job, l->out, l->keys_only, now_ms);
+        rc = rc ? rc : jobq__cursor_set(cursor.part, l);
     }
-    if (rc == 0 && shown > 0)
-        rc = jobq__cursor_write(cursor.part, l->out, &l->last);
     if (rc == 0 && shown == l->limit && next_job(handle, l, &cursor, now_ms))
         l->next = l->last;
     return rc;

@@ -236,16 +236,16 @@ static int read_page(mysql_statement *rows, jobq_listing *l)
 
     while (rc == 0 && jobq__mysql_next(rows)) {
         if (count == l->limit) { /* there is one more */
-            rc = jobq__cursor_write(place, l->out, &l->last);
             l->next = l->last;
-            return rc;
+            return 0;
         }
         count++;
         for (unsigned int i = 0; i < 3; i++)
             place[i] = jobq__mysql_number(rows, PLACES + i);
         rc = read_shown(rows, l->out);
+        rc = rc ? rc : jobq__cursor_set(place, l);
     }
-    return rc < 0 || count == 0 ? rc : jobq__cursor_write(place, l->out, &l->last);
+    return rc;
 }
 
 static int list(mysql_store *store, void *payload)

@@ -260,13 +260,12 @@ static int read_page(const PGresult *res, jobq_listing *l)
     int64_t place[3];
     int rc = 0;
 
-    for (size_t row = 0; row < shown && rc == 0; row++)
+    for (size_t row = 0; row < shown && rc == 0; row++) {
+        for (int i = 0; i < 3; i++)
+            place[i] = jobq__pgsql_get(res, (int)row, S_PLACE + i);
         rc = read_shown(res, (int)row, l->out);
-    if (rc < 0 || shown == 0)
-        return rc;
-    for (int i = 0; i < 3; i++)
-        place[i] = jobq__pgsql_get(res, (int)shown - 1, S_PLACE + i);
-    rc = jobq__cursor_write(place, l->out, &l->last);
+        rc = rc ? rc : jobq__cursor_set(place, l);
+    }
     if (rows > shown)
         l->next = l->last;
     return rc;

@@ -304,7 +304,9 @@ static int read_pages(rds_store *store, page_state *s)
             rc = rc ? rc : keep(store, &s->after, cursor);
             if (rc < 0)
                 return rc;
-            s->l->last = s->after;
+            s->l->last = s->l->out->last->cursor = jobq_batch_copy(s->l->out, cursor.p, cursor.n);
+            if (!s->l->last.p)
+                return jobq__error_nomem();
             s->shown++;
         }
     }
@@ -327,10 +329,6 @@ static int list(rds_store *store, jobq_listing *l, const rds_names *queues)
         s.limit = l->limit - s.shown + 1;
         rc = jobq__redis_visit(store, &visit, queues, &s);
         rc = rc ? rc : read_pages(store, &s);
-    }
-    if (rc == 0 && l->last.p) {
-        l->last = jobq_batch_copy(l->out, l->last.p, l->last.n);
-        rc = l->last.p ? 0 : jobq__error_nomem();
     }
     if (rc == 0 && s.more)
         l->next = l->last;

@@ -265,19 +265,19 @@ static int read_page(sqlite_store *store, sqlite3_stmt *stmt, jobq_listing *l)
     while ((rc = jobq__sqlite_row(store, stmt)) > 0) {
         if (count == l->limit) { /* there is one more */
             sqlite3_reset(stmt);
-            rc = jobq__cursor_write(place, l->out, &l->last);
             l->next = l->last;
-            return rc;
+            return 0;
         }
         count++;
         for (int i = 0; i < 3; i++)
             place[i] = sqlite3_column_int64(stmt, PLACE_COLUMN + i);
         rc = read_shown(store, stmt, l->keys_only, l->out);
+        rc = rc ? rc : jobq__cursor_set(place, l);
         if (rc < 0)
             break;
     }
     sqlite3_reset(stmt);
-    return rc < 0 || count == 0 ? rc : jobq__cursor_write(place, l->out, &l->last);
+    return rc;
 }
 
 static int list(sqlite_store *store, jobq_listing *l)

@@ -55,6 +55,7 @@ typedef struct jobq_record {
     int64_t keep_until_ms;  /* done and dead: when it is collected, 0 = never */
     jobq_slice *history;    /* entries, oldest first */
     size_t history_count;
+    jobq_slice cursor; /* list only: the value of `after` that continues after this job */
 } jobq_record;
 
 /* Where records are put. Owned by the caller; drivers use the functions below. */
