@@ -95,3 +95,13 @@ void jobq__ident_worker(char out[JOBQ__WORKER_ID_SIZE])
     put_hex(hex, chance, sizeof(chance));
     snprintf(out, JOBQ__WORKER_ID_SIZE, "%.36s:%ld:%s", host, (long)getpid(), hex);
 }
+
+bool jobq__ident_is_this_process(const char *id, size_t n)
+{
+    char own[JOBQ__WORKER_ID_SIZE];
+    size_t prefix_n;
+
+    jobq__ident_worker(own);
+    prefix_n = (size_t)(strrchr(own, ':') - own) + 1;
+    return n > prefix_n && memcmp(id, own, prefix_n) == 0;
+}

@@ -9,6 +9,7 @@
 
 #include "core/ident.h"
 #include "core/minutes.h"
+#include "core/rescue.h"
 #include "driver/driver.h"
 
 /* Local counters (rule N2). The last one is none: how long the job that was received last had been
@@ -75,8 +76,8 @@ struct jobq_queue {
     jobq__limited limited;
     /* reserve: a record whose last exchange may have taken a job that never arrived; "" = none */
     char doubtful[JOBQ__WORKER_ID_SIZE];
-    int64_t maintain_at_mono_ms;    /* reserve: when maintenance is due next */
-    int64_t take_back_from_mono_ms; /* reserve: leave expired workers alone until then */
+    int64_t maintain_at_mono_ms; /* reserve: when maintenance is due next */
+    jobq__rescue rescue;
 };
 
 /* Gives up the spare record, if there is one of this process. Never fails in a way that matters. */

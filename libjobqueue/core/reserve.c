@@ -14,6 +14,7 @@
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
+#include "util/fd.h"
 #include "util/once.h"
 #include "util/rng.h"
 
@@ -21,8 +22,20 @@ enum {
     LEASE_LONGEST_MS = 86400000,
     MAINTAIN_LIMIT = 1000,
     MAINTAIN_EVERY_MS = 1000,
+    MAX_CONTACT_GAP_MS = 2000, /* outages between calls go unnoticed */
     QUEUES_MAX = 100000
 };
+
+typedef struct {
+    jobq_queue *queue;
+    jobq__loan *l;
+    const jobq_slice *queues; /* that were asked for ... */
+    size_t count;
+    jobq_slice *open; /* ... and are not paused */
+    size_t open_count;
+    int64_t lease_ms, next_due_ms, now_ms, control;
+    bool maintained, overdue; /* maintenance ran in this call; it did not and is late */
+} taking;
 
 /* A record that holds nothing and lives for at least half a lease more. */
 static int have_spare(jobq_queue *queue, int64_t lease_ms)
@@ -88,18 +101,46 @@ static int clear_doubt(jobq_queue *queue, int64_t lease_ms)
 
 /* ---- maintenance ----------------------------------------------------------------------------- */
 
-static int maintain(jobq_queue *queue)
+/* Waits for the grace period of expired leases, because the caller may never call again. It does
+ * not wait if that would endanger the lease of a job that this process holds, or after a signal. */
+static int await_rescue(taking *t, int64_t *store_now_ms, bool *allowed)
 {
-    int64_t now = jobq__clock_mono_ms(), store_now, wait = MAINTAIN_EVERY_MS;
+    jobq_queue *queue = t->queue;
+    jobq__rescue_decision decision;
+
+    for (int64_t max_gap_ms = MAX_CONTACT_GAP_MS;; max_gap_ms = INT64_MAX) {
+        int rc = jobq__store_now(queue->store, store_now_ms);
+
+        if (rc == 0) {
+            jobq__rescue_record_contact(&queue->rescue, max_gap_ms);
+            rc = jobq__rescue_check(&queue->rescue, queue->store, *store_now_ms, t->queues,
+                                    t->count, &decision);
+        }
+        if (rc != 0)
+            return jobq__queue_note(queue, rc);
+        *allowed = decision.allowed;
+        if (decision.wait_ms == 0 || decision.wait_ms > decision.own_lease_left_ms / 2)
+            return 0;
+        /* This write fails on a read-only store, where the other worker cannot renew either. */
+        rc = have_spare(queue, t->lease_ms);
+        if (rc < 0 || jobq__fd_wait(-1, JOBQ__RESCUE_POLL_MS) < 0)
+            return rc;
+    }
+}
+
+static int maintain(taking *t)
+{
+    jobq_queue *queue = t->queue;
+    int64_t now, store_now, wait = MAINTAIN_EVERY_MS;
     jobq__lost_entry lost = {0};
     jobq_maintenance m = {.limit = MAINTAIN_LIMIT,
                           .loss_cap = JOBQ__LOSSES_PER_CRASH,
-                          .take_back = now >= queue->take_back_from_mono_ms,
                           .lost_head = jobq__slice(lost.head, sizeof(lost.head))};
-    int rc = jobq__queue_note(queue, jobq__store_now(queue->store, &store_now));
+    int rc = await_rescue(t, &store_now, &m.take_back);
 
     if (rc < 0)
         return rc;
+    now = jobq__clock_mono_ms();
     jobq__lost_entry_make(&lost, store_now);
     m.lost_tail = jobq__slice(lost.tail, lost.tail_n);
     rc = jobq__queue_note(queue, jobq__store_maintain(queue->store, &m));
@@ -112,17 +153,6 @@ static int maintain(jobq_queue *queue)
 }
 
 /* ---- taking ---------------------------------------------------------------------------------- */
-
-typedef struct {
-    jobq_queue *queue;
-    jobq__loan *l;
-    const jobq_slice *queues; /* that were asked for ... */
-    size_t count;
-    jobq_slice *open; /* ... and are not paused */
-    size_t open_count;
-    int64_t lease_ms, next_due_ms, now_ms, control;
-    bool maintained, overdue; /* maintenance ran in this call; it did not and is late */
-} taking;
 
 /* One job into the loan: 1, 0 none, or an error. */
 static int take_next(taking *t)
@@ -144,8 +174,7 @@ static int take_next(taking *t)
     t->now_ms = x.now_ms;
     t->control = x.control;
     t->overdue = !t->maintained && jobq__exchange_is_overdue(&x);
-    if (rc < 0) { /* after trouble everybody renews before anybody takes back (rule C5) */
-        queue->take_back_from_mono_ms = jobq__clock_mono_ms() + t->lease_ms;
+    if (rc < 0) {
         if (jobq__queue_is_doubtful(rc))
             doubt_spare(queue);
         return rc;
@@ -378,13 +407,16 @@ static int reserve(taking *t)
 
     jobq__queue_book(t->queue);
     t->maintained = jobq__clock_mono_ms() >= t->queue->maintain_at_mono_ms;
-    rc = rc == 0 && t->maintained ? maintain(t->queue) : rc;
+    rc = rc == 0 && t->maintained ? maintain(t) : rc;
     rc = rc < 0 ? rc : take(t);
-    if (rc != 0 || t->maintained || t->next_due_ms == 0 || t->next_due_ms > t->now_ms)
-        return rc;
-    t->maintained = true;
-    rc = maintain(t->queue); /* something has come due meanwhile */
-    return rc < 0 ? rc : take(t);
+    if (rc == 0 && !t->maintained && t->next_due_ms != 0 && t->next_due_ms <= t->now_ms) {
+        t->maintained = true;
+        rc = maintain(t); /* a job has become due, or a lease has expired */
+        rc = rc < 0 ? rc : take(t);
+    }
+    if (rc < 0)
+        jobq__rescue_record_failure(&t->queue->rescue, t->lease_ms);
+    return rc;
 }
 
 /* ---- the public call ------------------------------------------------------------------------- */

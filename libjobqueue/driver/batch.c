@@ -68,6 +68,21 @@ jobq_slice jobq__slice_text(const char *s)
     return jobq__slice(s, s ? strlen(s) : 0);
 }
 
+bool jobq__lines_contain(jobq_slice lines, const char *line, size_t n)
+{
+    const char *p = lines.p, *end = p ? p + lines.n : p;
+
+    while (p && p < end) {
+        const char *stop = memchr(p, '\n', (size_t)(end - p));
+        size_t length = (size_t)((stop ? stop : end) - p);
+
+        if (length == n && memcmp(p, line, n) == 0)
+            return true;
+        p += length + 1;
+    }
+    return false;
+}
+
 bool jobq__slice_equal(jobq_slice a, jobq_slice b)
 {
     return a.n == b.n && (a.n == 0 || memcmp(a.p, b.p, a.n) == 0);

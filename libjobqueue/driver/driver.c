@@ -325,11 +325,33 @@ int jobq__store_held(jobq__store *store, jobq_slice worker, jobq_batch *out)
     return rc ? rc : store->driver->held(store->handle, worker, out);
 }
 
-int jobq__store_workers(jobq__store *store, jobq_batch *out)
+int jobq__store_leases(jobq__store *store, jobq_batch *out)
 {
     int rc = ready(store);
 
     return rc ? rc : store->driver->workers(store->handle, out);
+}
+
+int jobq__store_workers(jobq__store *store, jobq_batch *out)
+{
+    jobq_worker_record **link = &out->first_worker;
+    int64_t now_ms = 0;
+    int rc = jobq__store_now(store, &now_ms);
+
+    rc = rc ? rc : jobq__store_leases(store, out);
+    if (rc < 0)
+        return rc;
+    out->last_worker = NULL;
+    for (jobq_worker_record *worker = *link; worker; worker = worker->next) {
+        if (worker->alive_until_ms <= now_ms) {
+            out->count--;
+            continue;
+        }
+        *link = out->last_worker = worker;
+        link = &worker->next;
+    }
+    *link = NULL;
+    return 0;
 }
 
 int jobq__store_wait(jobq__store *store, const jobq_wait *w)

@@ -55,7 +55,9 @@ int jobq__store_exchange(jobq__store *store, jobq_exchange *x);
 int jobq__store_renew(jobq__store *store, jobq_renewal *r);
 int jobq__store_leave(jobq__store *store, jobq_slice worker);
 int jobq__store_held(jobq__store *store, jobq_slice worker, jobq_batch *out);
-int jobq__store_workers(jobq__store *store, jobq_batch *out);
+int jobq__store_workers(jobq__store *store, jobq_batch *out); /* live workers */
+/* Live workers, and workers whose lease has expired but which still hold jobs. */
+int jobq__store_leases(jobq__store *store, jobq_batch *out);
 int jobq__store_wait(jobq__store *store, const jobq_wait *w);
 int jobq__store_maintain(jobq__store *store, jobq_maintenance *m);
 /* queue absent = any */
@@ -100,6 +102,8 @@ static inline jobq_slice jobq__slice(const void *p, size_t n)
 }
 jobq_slice jobq__slice_text(const char *s); /* NULL: absent */
 bool jobq__slice_equal(jobq_slice a, jobq_slice b);
+/* Searches a newline-separated list, such as a worker record's queues. */
+bool jobq__lines_contain(jobq_slice lines, const char *line, size_t n);
 static inline bool jobq__queue_is_hidden(jobq_slice queue)
 {
     return queue.n > 0 && *(const char *)queue.p == JOBQ__FOLLOW_MARK;

@@ -16,6 +16,9 @@ enum {
     SETTLE_BYTES = 4 << 20, /* outcomes of one exchange, at least one */
     MAINTAIN_LIMIT = 1000,
     MAINTAIN_AGAIN_MS = 200, /* when nothing could be done about what is due */
+    MIN_RETRY_MS = 50,
+    MIN_CONTACT_GAP_MS = 1000,
+    MAX_CONTACT_GAP_MS = 15000,
     ANNOUNCED_MS = 1000
 };
 
@@ -78,13 +81,27 @@ static void tell_recovery(jobq__desk *desk)
     desk->outage_logged = false;
 }
 
+/* The time spent in the failed call counts towards the backoff. The cap lets a worker with a short
+ * lease renew it within the grace period that other workers allow after an outage. */
+static int64_t retry_delay_ms(const jobq__situation *s, int64_t call_ms)
+{
+    int64_t delay_ms = jobq__step_backoff_ms(s->reserve_failures, jobq__rng_unit());
+
+    if (delay_ms > s->lease_ms / 3)
+        delay_ms = s->lease_ms / 3;
+    return delay_ms - call_ms > MIN_RETRY_MS ? delay_ms - call_ms : MIN_RETRY_MS;
+}
+
 int jobq__desk_fail(jobq__desk *desk, int rc)
 {
+    const int64_t call_started_ms = desk->now_ms;
     jobq__situation *s = &desk->s;
 
     desk->now_ms = jobq__clock_mono_ms();
     s->reserve_failures++;
-    s->retry_at_ms = desk->now_ms + jobq__step_backoff_ms(s->reserve_failures, jobq__rng_unit());
+    s->retry_at_ms = desk->now_ms + retry_delay_ms(s, desk->now_ms - call_started_ms);
+    jobq__rescue_record_failure(&desk->worker->queue->rescue, s->lease_ms);
+    s->rescue_deferred = s->awaits_rescue = false;
     desk->last_failure_ms = desk->now_ms;
     desk->renewals_only = false;
     s->woken = true; /* whatever was known of the store before */
@@ -96,9 +113,23 @@ int jobq__desk_fail(jobq__desk *desk, int rc)
     return rc;
 }
 
+/* A worker renews three times per lease, so half a lease without contact is an interruption. The
+ * upper bound protects workers with the default lease from a worker with a much longer one. */
+static void record_contact(jobq__desk *desk, int64_t store_ms)
+{
+    int64_t max_gap_ms = desk->s.lease_ms / 2;
+
+    if (max_gap_ms < MIN_CONTACT_GAP_MS)
+        max_gap_ms = MIN_CONTACT_GAP_MS;
+    if (max_gap_ms > MAX_CONTACT_GAP_MS)
+        max_gap_ms = MAX_CONTACT_GAP_MS;
+    jobq__desk_set_clock(desk, store_ms);
+    jobq__rescue_record_contact(&desk->worker->queue->rescue, max_gap_ms);
+}
+
 static void succeed(jobq__desk *desk, int64_t store_ms)
 {
-    jobq__desk_set_clock(desk, store_ms);
+    record_contact(desk, store_ms);
     tell_recovery(desk);
     desk->s.reserve_failures = 0;
     desk->s.renewable = false;
@@ -119,32 +150,19 @@ static void set_due(jobq__desk *desk, int64_t next_due_ms)
     desk->s.maintain_at_ms = at > latest ? latest : at < 1 ? 1 : at;
 }
 
-/* Asked for hidden queues, or for none, a store may know of nothing else: what was known stands. */
+/* An exchange may report only on the queues it was asked for, and knows nothing of a deferred
+ * rescue. In those cases it cannot postpone maintenance. */
 static void hear_due(jobq__desk *desk, const jobq_exchange *x)
 {
     const int64_t before_ms = desk->s.maintain_at_ms;
 
     set_due(desk, x->next_due_ms);
-    if ((desk->s.hooked || x->queue_count == 0) && before_ms && before_ms < desk->s.maintain_at_ms)
+    if ((desk->s.hooked || x->queue_count == 0 || desk->s.rescue_deferred) && before_ms &&
+        before_ms < desk->s.maintain_at_ms)
         desk->s.maintain_at_ms = before_ms;
 }
 
 /* ---- other workers --------------------------------------------------------------------------- */
-
-static bool has_line(jobq_slice lines, const char *line, size_t n)
-{
-    const char *p = lines.p, *end = p ? p + lines.n : p;
-
-    while (p && p < end) {
-        const char *stop = memchr(p, '\n', (size_t)(end - p));
-        size_t length = (size_t)((stop ? stop : end) - p);
-
-        if (length == n && memcmp(p, line, n) == 0)
-            return true;
-        p += length + 1;
-    }
-    return false;
-}
 
 static void refresh_announced(jobq__desk *desk)
 {
@@ -164,7 +182,7 @@ static bool peer_may_return_jobs(jobq__desk *desk)
     refresh_announced(desk);
     for (const jobq_worker_record *w = desk->announced.first_worker; w; w = w->next)
         for (size_t i = 0; w->held > w->running && i < desk->worker->queue_count; i++)
-            if (has_line(w->queues, desk->queues[i].p, desk->queues[i].n))
+            if (jobq__lines_contain(w->queues, desk->queues[i].p, desk->queues[i].n))
                 return true;
     return false;
 }
@@ -274,9 +292,8 @@ static int run_exchange(jobq__desk *desk, jobq_exchange *x)
 
     jobq__desk_beat(desk, jobq__desk_call_budget(desk));
     rc = jobq__store_exchange(desk->store, x);
-    desk->now_ms = jobq__clock_mono_ms();
     if (rc == 0)
-        jobq__prefetch_record_round_trip(&desk->prefetch, desk->now_ms - start_ms);
+        jobq__prefetch_record_round_trip(&desk->prefetch, jobq__clock_mono_ms() - start_ms);
     return rc;
 }
 
@@ -456,19 +473,38 @@ int jobq__desk_renew(jobq__desk *desk, int64_t lease_ms, jobq__ticket *const *so
 
 /* ---- maintain -------------------------------------------------------------------------------- */
 
+/* Reading the clock first confirms that the store responds. A frozen server would otherwise receive
+ * the request to rescue jobs, and execute it on resuming, when every lease has expired. */
+static int check_rescue(jobq__desk *desk, bool *allowed)
+{
+    jobq__rescue_decision decision;
+    int64_t store_ms;
+    int rc;
+
+    jobq__desk_beat(desk, jobq__desk_call_budget(desk));
+    rc = jobq__store_now(desk->store, &store_ms);
+    if (rc < 0)
+        return rc;
+    record_contact(desk, store_ms);
+    rc = jobq__rescue_check(&desk->worker->queue->rescue, desk->store, store_ms, desk->queues,
+                            desk->worker->queue_count, &decision);
+    desk->s.rescue_deferred = decision.deferred;
+    desk->s.awaits_rescue = decision.wait_ms > 0;
+    *allowed = decision.allowed;
+    return rc;
+}
+
 size_t jobq__desk_maintain(jobq__desk *desk)
 {
     jobq__lost_entry lost = {0};
     jobq_maintenance m = {.limit = MAINTAIN_LIMIT, .loss_cap = JOBQ__LOSSES_PER_CRASH};
-    int rc;
+    int rc = check_rescue(desk, &m.take_back);
 
     jobq__lost_entry_make(&lost, jobq__desk_store_now(desk));
     m.lost_head = jobq__slice(lost.head, sizeof(lost.head));
     m.lost_tail = jobq__slice(lost.tail, lost.tail_n);
-    m.take_back =
-        desk->last_failure_ms == 0 || desk->now_ms - desk->last_failure_ms >= desk->s.lease_ms;
     jobq__desk_beat(desk, jobq__desk_call_budget(desk));
-    rc = jobq__store_maintain(desk->store, &m);
+    rc = rc ? rc : jobq__store_maintain(desk->store, &m);
     if (rc < 0) {
         jobq__desk_fail(desk, rc);
         return 0;
@@ -480,6 +516,8 @@ size_t jobq__desk_maintain(jobq__desk *desk)
     }
     desk->maintain_not_before_ms = m.handled > 0 ? 0 : desk->now_ms + MAINTAIN_AGAIN_MS;
     set_due(desk, m.more ? m.now_ms : m.next_due_ms);
+    if (desk->s.rescue_deferred && desk->s.maintain_at_ms > desk->now_ms + JOBQ__RESCUE_POLL_MS)
+        desk->s.maintain_at_ms = desk->now_ms + JOBQ__RESCUE_POLL_MS;
     return m.handled;
 }
 
@@ -561,7 +599,7 @@ bool jobq__desk_is_announced(jobq__desk *desk, const jobq__handout *handout)
     jobq__buf_reset(&desk->buf);
     jobq__buf_addf(&desk->buf, "%s@%d", handout->name, (int)handout->version);
     for (const jobq_worker_record *w = desk->announced.first_worker; w && !found; w = w->next)
-        found =
-            has_line(w->queues, queue.p, queue.n) && has_line(w->names, desk->buf.p, desk->buf.n);
+        found = jobq__lines_contain(w->queues, queue.p, queue.n) &&
+                jobq__lines_contain(w->names, desk->buf.p, desk->buf.n);
     return found;
 }

@@ -128,6 +128,9 @@ static void judge_limits(const jobq__situation *s, jobq__step *out)
     for (size_t i = 0; s->stop == JOBQ__GO && i < sizeof(limits) / sizeof(limits[0]); i++) {
         if (!limits[i].reached(s))
             continue;
+        /* Otherwise a series of short-lived workers would never rescue a dead worker's jobs. */
+        if (s->awaits_rescue && limits[i].reason != JOBQ__STOP_RESTART)
+            return;
         out->stop_reason = limits[i].reason;
         out->stop_number = limits[i].number ? limits[i].number(s) : 0;
         out->exit_code = limits[i].exit_code;
@@ -314,6 +317,8 @@ static void wait_for_limits(const jobq__situation *s, int64_t *wait)
         return;
     sooner(wait, s, s->pause_end_ms);
     sooner(wait, s, s->confirm_empty_at_ms);
+    if (s->awaits_rescue)
+        return;
     if (s->max_time_ms > 0)
         sooner(wait, s, s->started_ms + s->max_time_ms);
     if (s->stop_when_empty_for_ms > 0 && s->empty_since_ms > 0)

@@ -42,6 +42,8 @@ typedef struct {
     int64_t idle_since_ms; /* since when nothing is out after a stop request; 0 = not */
     bool vetoed;           /* no child begins anything: its listeners do not want it to */
     bool events_pending;   /* listeners have yet to be sent an event */
+    bool rescue_deferred;  /* another worker's lease is in its grace period (core/rescue.h) */
+    bool awaits_rescue;    /* that worker may hold jobs of our queues */
     /* failed hooks (rule F6): jobs in hidden queues that count nowhere */
     bool hooks_look;        /* there may be some */
     bool hooks_owed;        /* of a death made here: worth waiting for */

@@ -488,8 +488,9 @@ final class Queue
     public function pushMany(iterable $jobs, ?callable $onChunk = null): array {}
 
     /**
-     * One job for a loop of the caller's own, which ends it with done, retry, release or fail and keeps it with extend. Does
-     * the maintenance that is due (delayed jobs, lapsed leases).
+     * Reserves one job, or returns null if none is ready. Finish the job with done(), retry(), release() or fail(), and renew
+     * its lease with extend(). The call also promotes due jobs and rescues the jobs of dead workers. Before a rescue it can
+     * block for up to ten seconds, so that a healthy worker can renew its lease after an outage.
      *
      * @param array|string $queues in the order to serve, "high,default" or a list; none: the connection's
      * @phpstan-param list<string>|string $queues

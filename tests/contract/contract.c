@@ -1014,6 +1014,29 @@ static void test_held_and_leave(void **state)
     jobq__batch_free(&held);
 }
 
+/* Rule C5: the grace period needs the length of an expired lease. */
+static void test_c5_expired_leases_are_listed(void **state)
+{
+    jobq_batch out = {0};
+
+    (void)state;
+    push_job("a", "q");
+    begin_worker("idle", 10000);
+    reserve_one("busy", "q", "a");
+    begin_worker("busy", 10000);
+    pass_time(0, 20000);
+    assert_ok(jobq__store_leases(store, &out));
+    assert_int_equal(out.count, 1);
+    assert_true(jobq__slice_equal(out.first_worker->id, TEXT("busy")));
+    assert_int_equal(out.first_worker->held, 1);
+    assert_int_equal(out.first_worker->lease_ms, 10000);
+    assert_true(out.first_worker->alive_until_ms < store_now());
+    jobq__batch_reset(&out);
+    assert_ok(jobq__store_workers(store, &out));
+    assert_int_equal(out.count, 0);
+    jobq__batch_free(&out);
+}
+
 /* rule N4. */
 static void test_n4_worker_record(void **state)
 {
@@ -1415,6 +1438,7 @@ static const struct CMUnitTest shared[] = {
     ROW(test_want_taken_back),
     ROW(test_held_and_leave),
     ROW(test_n4_worker_record),
+    ROW(test_c5_expired_leases_are_listed),
     ROW(test_b138_counts),
     ROW(test_lists_with_cursors),
     ROW(test_list_of_the_dead),

@@ -182,7 +182,7 @@ int jobq__memory_workers(void *handle, jobq_batch *out)
     for (const mem_worker *worker = store->workers; worker; worker = worker->next) {
         jobq_worker_record *r;
 
-        if (jobq__memory_expired(worker))
+        if (jobq__memory_expired(worker) && count_held(store, worker) == 0)
             continue;
         r = jobq_batch_add_worker(out);
         if (!r)

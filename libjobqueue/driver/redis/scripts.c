@@ -4695,7 +4695,7 @@ const rds_script jobq__redis_scripts[RDS_SCRIPTS] = {
      "end\n"
      "return handled\n"},
     [RDS_SCRIPT_WORKERS] =
-    {"workers", "6b12dffa4978e72c9932e817c765c343d00e8507", 1102,
+    {"workers", "6fc751e69c88eadaec70870b7f88d2f15c6986b9", 1190,
      "local call = redis.call\n"
      "local GROUP, BACK, TAKEN = 'workers', 'back', 'taken'\n"
      "local function try(...)\n"
@@ -4726,10 +4726,13 @@ const rds_script jobq__redis_scripts[RDS_SCRIPTS] = {
      "held[one[1]] = (held[one[1]] or 0) + one[2]\n"
      "end\n"
      "end\n"
-     "local live = call('ZRANGEBYSCORE', q .. ':workers', '(' .. clock(), '+inf', 'WITHSCORES')\n"
-     "for i = 1, #live, 2 do\n"
-     "local record = call('HMGET', q .. ':w:' .. live[i], 'started', 'lease')\n"
-     "answer[#answer + 1] = {live[i], live[i + 1], held['w' .. live[i]] or 0, record[1] or 0, record[2] or 0}\n"
+     "local now, workers = clock(), call('ZRANGE', q .. ':workers', 0, -1, 'WITHSCORES')\n"
+     "for i = 1, #workers, 2 do\n"
+     "local id, expires_at = workers[i], workers[i + 1]\n"
+     "if tonumber(expires_at) > now or held['w' .. id] then\n"
+     "local record = call('HMGET', q .. ':w:' .. id, 'started', 'lease')\n"
+     "answer[#answer + 1] = {id, expires_at, held['w' .. id] or 0, record[1] or 0, record[2] or 0}\n"
+     "end\n"
      "end\n"
      "return answer\n"},
 };

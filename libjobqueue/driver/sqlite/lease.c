@@ -38,7 +38,8 @@
     "w.lease, ifnull(length(w.running), 0), "                                                   \
     "(SELECT count(*) FROM jobqueue_held h WHERE h.worker=w.key) "                              \
     "FROM jobqueue_worker w "                                                                   \
-    "WHERE w.boot=?1 AND w.alive_until>?2 "                                                     \
+    "WHERE w.boot=?1 AND (w.alive_until>?2 OR "                                                 \
+    "EXISTS(SELECT 1 FROM jobqueue_held h WHERE h.worker=w.key)) "                              \
     "ORDER BY w.key"
 
 int jobq__sqlite_worker(sqlite_store *store, jobq_slice id, sqlite_worker *out)

@@ -107,7 +107,9 @@ JOBQ_API int jobq_queue_push_statement(jobq_queue *queue, jobq_message *m, int p
 
 /* Reserves at most one job from the queues (in order; count 0: the default queue) for lease_ms
  * (1000 to 86400000) and does the maintenance that is due. 1: *job_out is the caller's, ended by
- * jobq_job_settle and freed by jobq_job_free; 0: none ready. */
+ * jobq_job_settle and freed by jobq_job_free; 0: none ready.
+ * If another worker's lease has expired, the call can block for up to ten seconds before it rescues
+ * that worker's jobs, so that a healthy worker can renew its lease after an outage. */
 JOBQ_API int jobq_queue_reserve(jobq_queue *queue, const char *const *queues, size_t count,
                                 int64_t lease_ms, jobq_job **job_out);
 

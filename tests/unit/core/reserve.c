@@ -273,7 +273,7 @@ static void settles_when_the_store_is_back(void **state)
     assert_code(jobq_job_done(job), JOBQ_EIO);
     assert_true(jobq_error_is_retryable(jobq_error_last()));
     assert_code(jobq_queue_reserve(queue, NULL, 0, 1000, &none), JOBQ_EIO);
-    assert_true(queue->take_back_from_mono_ms > jobq__clock_mono_ms()); /* rule C5 */
+    assert_true(queue->rescue.suspended_until_ms > jobq__clock_mono_ms()); /* rule C5 */
     queue->store->driver = real;
     assert_ok(jobq_job_done(job));
     jobq_job_free(job);

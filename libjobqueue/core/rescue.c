@@ -1,0 +1,83 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The grace period before jobs are rescued. See rescue.h.
+ */
+#include "core/rescue.h"
+
+#include "core/ident.h"
+#include "util/clock.h"
+
+/* Covers a connection attempt that times out (5 s by default), the backoff and the next attempt. */
+enum { MAX_GRACE_MS = 10000 };
+
+void jobq__rescue_record_contact(jobq__rescue *rescue, int64_t max_gap_ms)
+{
+    const int64_t now_ms = jobq__clock_mono_ms();
+
+    if (rescue->last_contact_ms == 0 || now_ms - rescue->last_contact_ms > max_gap_ms)
+        rescue->contact_since_ms = now_ms;
+    rescue->last_contact_ms = now_ms;
+}
+
+void jobq__rescue_record_failure(jobq__rescue *rescue, int64_t lease_ms)
+{
+    rescue->last_contact_ms = 0;
+    rescue->suspended_until_ms = jobq__clock_mono_ms() + lease_ms;
+}
+
+/* The record of a manual reservation lists no queues, so its job may belong to any of them. */
+static bool may_serve(const jobq_worker_record *worker, const jobq_slice *queues, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (jobq__lines_contain(worker->queues, queues[i].p, queues[i].n))
+            return true;
+    return worker->queues.n == 0;
+}
+
+static int64_t own_lease_left_ms(const jobq_batch *workers, int64_t store_now_ms)
+{
+    int64_t shortest_ms = INT64_MAX;
+
+    for (const jobq_worker_record *w = workers->first_worker; w; w = w->next) {
+        const int64_t left_ms = w->alive_until_ms - store_now_ms;
+
+        if (w->held > 0 && left_ms > 0 && left_ms < shortest_ms &&
+            jobq__ident_is_this_process(w->id.p, w->id.n))
+            shortest_ms = left_ms;
+    }
+    return shortest_ms;
+}
+
+int jobq__rescue_check(const jobq__rescue *rescue, jobq__store *store, int64_t store_now_ms,
+                       const jobq_slice *queues, size_t queue_count,
+                       jobq__rescue_decision *decision)
+{
+    const int64_t contact_ms = rescue->last_contact_ms - rescue->contact_since_ms;
+    const bool can_have_outages = jobq__store_driver(store)->features & JOBQ_FEATURE_SHARED;
+    jobq_batch workers = {0};
+    int rc = 0;
+
+    *decision = (jobq__rescue_decision){.own_lease_left_ms = INT64_MAX};
+    if (jobq__clock_mono_ms() < rescue->suspended_until_ms)
+        return 0;
+    if (can_have_outages && contact_ms < MAX_GRACE_MS)
+        rc = jobq__store_leases(store, &workers);
+    for (const jobq_worker_record *w = workers.first_worker; rc == 0 && w; w = w->next) {
+        const int64_t grace_ms = w->lease_ms < MAX_GRACE_MS ? w->lease_ms : MAX_GRACE_MS;
+        const int64_t grace_left_ms = grace_ms - contact_ms;
+        const int64_t lease_left_ms = w->alive_until_ms - store_now_ms;
+
+        if (w->held == 0)
+            continue;
+        /* The margin covers a lease that expires between this check and the maintenance call. */
+        if (grace_left_ms > 0 && lease_left_ms <= grace_ms / 10)
+            decision->deferred = true;
+        if (lease_left_ms <= 0 && grace_left_ms > decision->wait_ms &&
+            may_serve(w, queues, queue_count))
+            decision->wait_ms = grace_left_ms;
+    }
+    decision->own_lease_left_ms = own_lease_left_ms(&workers, store_now_ms);
+    decision->allowed = rc == 0 && !decision->deferred;
+    jobq__batch_free(&workers);
+    return rc;
+}

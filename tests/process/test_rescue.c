@@ -1,0 +1,142 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Rule C5: the grace period before jobs are rescued, on every store. To a process that starts
+ * afterwards, an outage looks exactly like a worker that was suspended for longer than its lease,
+ * so these tests suspend the worker and leave the server alone.
+ */
+#include "harness/stores.h"
+#include "process/pool.h"
+
+#include <pthread.h>
+
+typedef enum { NEW_POOL, NEW_INLINE, NEW_RESERVE } newcomer_mode;
+
+static size_t live_workers(jobq_queue *queue)
+{
+    jobq_workers *workers;
+    size_t count;
+
+    assert_ok(jobq_queue_workers(queue, &workers));
+    count = jobq_workers_count(workers);
+    jobq_workers_free(workers);
+    return count;
+}
+
+/* Starts a worker with one running job, signals all its processes and lets its lease expire. */
+static void expire_lease(pool *owner, const char *options, int signal_number)
+{
+    pool_push(owner, "waits", 0, "backoff=0");
+    pool_start(owner, options);
+    wait_until(pool_ledger(owner, "begin waits") == 1, 20);
+    /* On SQLite, a dispatcher that is suspended in a write would keep the database locked. */
+    usleep(300000);
+    if (pool_dispatcher(owner) > 0)
+        kill(pool_dispatcher(owner), signal_number);
+    kill(-owner->pid, signal_number);
+    wait_until(live_workers(owner->queue) == 0, 20);
+}
+
+static void *reserve_and_finish(void *queue)
+{
+    jobq_job *job = NULL;
+
+    if (jobq_queue_reserve(queue, NULL, 0, 30000, &job) == 1)
+        jobq_job_done(job);
+    jobq_job_free(job);
+    return NULL;
+}
+
+static void assert_owner_keeps_its_job(pool *owner, const char *options, newcomer_mode mode)
+{
+    pool newcomer;
+    pthread_t thread;
+
+    expire_lease(owner, options, SIGSTOP);
+    pool_open_at(&newcomer, owner->dsn, NULL);
+    if (mode == NEW_RESERVE) {
+        assert_int_equal(pthread_create(&thread, NULL, reserve_and_finish, newcomer.queue), 0);
+        wait_until(live_workers(owner->queue) == 1, 20);
+    } else {
+        /* The grace period does not delay other jobs. */
+        pool_push(owner, "note", 0, NULL);
+        pool_write(&newcomer, "said go");
+        pool_start(&newcomer, mode == NEW_POOL ? "processes=1 stop_when_empty=1"
+                                               : "processes=0 stop_when_empty=1");
+        wait_until(pool_ledger(&newcomer, "end note") == 1, 20);
+    }
+    if (pool_dispatcher(owner) > 0)
+        kill(pool_dispatcher(owner), SIGCONT);
+    kill(-owner->pid, SIGCONT);
+    if (mode == NEW_RESERVE)
+        pthread_join(thread, NULL);
+    else
+        assert_int_equal(pool_wait(&newcomer, 20), 0);
+    pool_close(&newcomer);
+
+    assert_int_equal(pool_stat(owner, JOBQ_STAT_RESERVED), 1);
+    pool_write(owner, "said go");
+    wait_until(pool_stat(owner, JOBQ_STAT_BACKLOG) == 0, 20);
+    assert_int_equal(pool_ledger(owner, "begin waits"), 1);
+    assert_false(pool_said(owner, "Lease lost"));
+}
+
+static void test_new_pool_spares_a_live_worker(void **state)
+{
+    assert_owner_keeps_its_job(*state, "processes=0 timeout=0 lease=3", NEW_POOL);
+}
+
+static void test_new_inline_worker_spares_a_live_worker(void **state)
+{
+    assert_owner_keeps_its_job(*state, "processes=1 lease=3", NEW_INLINE);
+}
+
+static void test_reserve_spares_a_live_worker(void **state)
+{
+    assert_owner_keeps_its_job(*state, "processes=1 lease=3", NEW_RESERVE);
+}
+
+static void test_one_reserve_call_rescues(void **state)
+{
+    pool *p = *state;
+
+    expire_lease(p, "processes=1 lease=1", SIGKILL);
+    reserve_and_finish(p->queue);
+    assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
+}
+
+static void assert_rescued_by(pool *p, const char *options, int other_jobs)
+{
+    expire_lease(p, "processes=1 lease=1", SIGKILL);
+    pool_wait(p, 20);
+    pool_write(p, "said go");
+    for (int i = 0; i < other_jobs; i++)
+        pool_push(p, "note", 0, NULL);
+    assert_int_equal(pool_run(p, options), 0);
+    assert_int_equal(pool_stat(p, JOBQ_STAT_RESERVED), 0);
+    assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), other_jobs);
+}
+
+static void test_stop_when_empty_rescues(void **state)
+{
+    assert_rescued_by(*state, "processes=0 stop_when_empty=1", 0);
+}
+
+static void test_once_rescues_on_a_busy_queue(void **state)
+{
+    assert_rescued_by(*state, "processes=1 once=1", 2);
+}
+
+int main(void)
+{
+    const store_test tests[] = {
+        STORE_TEST(test_new_pool_spares_a_live_worker),
+        STORE_TEST(test_new_inline_worker_spares_a_live_worker),
+        STORE_TEST(test_reserve_spares_a_live_worker),
+        STORE_TEST(test_one_reserve_call_rescues),
+        STORE_TEST(test_stop_when_empty_rescues),
+        STORE_TEST(test_once_rescues_on_a_busy_queue),
+    };
+
+    return stores_run_all("process/rescue", tests, sizeof(tests) / sizeof(tests[0]), pool_set_up,
+                          pool_tear_down);
+}
