@@ -19,7 +19,7 @@ nav:
       - Python in two minutes: start/python.md
       - C in two minutes: start/c.md
       - The words: concepts.md
-      - What is promised: guarantees.md
+      - Guarantees: guarantees.md
       - Coming from another queue: coming-from.md
       - Laravel: laravel.md
       - Composer: composer.md
@@ -30,10 +30,11 @@ nav:
       - Forking: forking.md
       - Command line: console.md
       - Job states: job-states.md
-      - Doing work once: exactly-once.md
+      - Making a job take effect once: exactly-once.md
       - Payloads: payload.md
   - Operate:
       - Deploying: deploy.md
+      - Failover and outages: failover.md
       - Trouble: trouble.md
       - Output: output.md
       - SQLite: stores/sqlite.md

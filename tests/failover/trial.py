@@ -1,0 +1,137 @@
+# SPDX-License-Identifier: MIT
+"""trial.py SCENARIO DIRECTORY: runs one scenario under traffic and prints the result as JSON.
+
+Losses and duplicates come from comparing the producer's record with the handlers' ledger, and do
+not depend on what the store reports.
+"""
+
+import contextlib
+import itertools
+import json
+import sys
+import threading
+import time
+from collections import Counter
+from pathlib import Path
+
+from jobqueue import OutcomeUnknown, Queue, QueueError
+
+import worker
+from scenarios import SCENARIOS
+from servers import start_process, wait_for
+
+PUSHES_PER_SECOND = 20
+LONG_JOBS = 2
+# Every second job is delayed. A job that runs at once would hide the loss of its push.
+DELAY_SECONDS = 15
+WARM_UP_SECONDS = 4
+OBSERVATION_SECONDS = 20  # twice the grace period, so that a wrongful rescue has time to happen
+MAX_RECOVERY_SECONDS = 5
+MAX_ASYNCHRONOUS_LOSS = 2 * PUSHES_PER_SECOND
+
+
+class Producer(threading.Thread):
+    """Pushes numbered jobs at a steady rate and never retries."""
+
+    def __init__(self, dsn):
+        super().__init__(daemon=True)
+        self.queue = Queue(dsn, queue=worker.QUEUE)
+        self.stopping = threading.Event()
+        self.acknowledged_at = {}
+        self.rejected = set()
+
+    def run(self):
+        for number in itertools.count(LONG_JOBS):
+            if self.stopping.wait(1 / PUSHES_PER_SECOND):
+                return
+            try:
+                self.queue.push("short", number, delay=DELAY_SECONDS if number % 2 else 0)
+                self.acknowledged_at[number] = time.monotonic()
+            except QueueError as error:
+                print(time.strftime("%T"), f"push {number}: {error!r}", file=sys.stderr)
+                if not isinstance(error, OutcomeUnknown):
+                    self.rejected.add(number)
+
+
+class Trial:
+    def __init__(self, scenario, directory):
+        self.scenario = scenario
+        self.directory = directory
+        self.dsn, self.cause_fault = scenario.set_up()
+        self.producer = Producer(self.dsn)
+        (directory / "ledger").touch()
+
+    def start_worker(self, role):
+        command = (sys.executable, worker.__file__, self.dsn, self.directory, role)
+        return start_process(*command, log=self.directory / f"{role}.log")
+
+    def ledger(self):
+        return [json.loads(line) for line in (self.directory / "ledger").read_text().splitlines()]
+
+    def run(self):
+        for number in range(LONG_JOBS):
+            self.producer.queue.push("long", number)
+        self.resident = self.start_worker("resident")
+        wait_for("the long jobs to start", lambda: len(self.ledger()) == LONG_JOBS)
+        self.producer.start()
+        time.sleep(WARM_UP_SECONDS)
+
+        self.failed_at = time.monotonic()
+        self.cause_fault()
+        self.available_at = time.monotonic()
+        print(time.strftime("%T"), "the store is available", file=sys.stderr)
+        self.newcomer = self.start_worker("newcomer")
+        time.sleep(OBSERVATION_SECONDS)
+        self.stopped_at = time.monotonic()
+
+        self.producer.stopping.set()
+        self.producer.join()
+        (self.directory / "finish").touch()
+        queue = Queue(self.dsn)
+        with contextlib.suppress(TimeoutError):
+            wait_for("the queue to drain", lambda: queue.stats(worker.QUEUE).backlog == 0, 45)
+        return self.evaluate(queue.stats(worker.QUEUE))
+
+    def recovery_seconds(self, ledger):
+        """The longest time after the outage in which the resident worker started no new job."""
+        starts = sorted(
+            entry["time"]
+            for entry in ledger
+            if entry["worker"] == "resident"
+            and entry["time"] < self.stopped_at
+            and self.producer.acknowledged_at.get(entry["number"], 0) > self.available_at
+        )
+        times = [self.available_at, *starts, self.stopped_at]
+        return max(later - earlier for earlier, later in itertools.pairwise(times))
+
+    def evaluate(self, stats):
+        ledger = self.ledger()
+        runs = Counter(entry["number"] for entry in ledger)
+        lost = len(self.producer.acknowledged_at.keys() - runs.keys())
+        duplicated = sum(count > 1 for count in runs.values())
+        recovery = self.recovery_seconds(ledger)
+        allowed = 0 if self.scenario.lossless else MAX_ASYNCHRONOUS_LOSS
+        checks = {
+            "the resident worker exited": self.resident.poll() is not None,
+            "the new worker failed": self.newcomer.poll() not in (None, 0),
+            "a live worker lost a running job": any(runs[n] != 1 for n in range(LONG_JOBS)),
+            "a rejected push was executed": self.producer.rejected & runs.keys(),
+            f"{lost} jobs were lost": lost > allowed,
+            f"{duplicated} jobs ran twice": duplicated > allowed,
+            f"{stats.backlog} jobs are stuck": stats.backlog,
+            f"{stats.dead} jobs are dead": stats.dead,
+            f"recovery took {recovery:.1f} s": recovery > MAX_RECOVERY_SECONDS,
+        }
+        return {
+            "outage": self.available_at - self.failed_at,
+            "pushed": len(self.producer.acknowledged_at),
+            "lost": lost,
+            "duplicated": duplicated,
+            "recovery": recovery,
+            "problems": [problem for problem, occurred in checks.items() if occurred],
+        }
+
+
+if __name__ == "__main__":
+    [chosen] = [scenario for scenario in SCENARIOS if scenario.name == sys.argv[1]]
+    print(json.dumps(Trial(chosen, Path(sys.argv[2])).run()))
