@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: a65820e9842b9c61caad038f3d2e88f44d8ed59b */
+ * Stub hash: 4a0084714e31657c4c7042ab5cd7264b721c9dcf */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Job___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()

@@ -210,7 +210,7 @@ final class Job
     public readonly int $releases;
     public readonly int $deliveries;
     public readonly int $losses;
-    /** Grows with every hand-out of the job, for life. */
+    /** Increases with each delivery of this job. Not comparable between jobs. */
     public readonly int $fence;
     public readonly mixed $payload;
     /** @var array<string, string> */

@@ -1,18 +1,17 @@
 <?php
 // SPDX-License-Identifier: MIT
-// A service that knows versions.
-use JobQueue\{AsJob, Bytes, DuplicateJob, Event, Job, JobInfo, NotRetryable, Queue, RetryAfter, State, Worker};
+// Updates of one record that are redelivered, repeated and out of order.
+use JobQueue\Worker;
 
 require getenv('JOBQ_DOCS') . '/start.php';
-$search = new class {
-    public array $calls = [];
-    public function put(string $path, array $document, int $version, string $versionType): void
-    {
-        $this->calls[] = [$path, $version];
-    }
-};
+require getenv('JOBQ_DOCS') . '/versioned-service.php';
+$search = new VersionedService();
 $worker = new Worker($queue, processes: 0, tries: 1, output: "quiet");
 // SAMPLE
-$queue->push("profile.publish", ["id" => 3]);
+$queue->push("profile.publish", ["id" => 3, "version" => 1]);
+$queue->reserve()->release(0); // the oldest update now has the highest fence
+foreach ([3, 3, 2] as $version) {
+    $queue->push("profile.publish", ["id" => 3, "version" => $version]);
+}
 run_all($worker, $queue);
-claim($search->calls === [["profiles/3", 1]], "the service has the fence");
+claim($search->documents["profiles/3"]["version"] === 3, "the service has the newest update");

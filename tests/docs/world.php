@@ -14,7 +14,7 @@ function tables(PDO $pdo): PDO
         'ledger' => 'invoice int, amount int',
         'payments' => 'id int',
         'accounts' => 'id int, balance int',
-        'stock' => "item varchar(20), on_hand int, last_job varchar(128) NOT NULL DEFAULT ''",
+        'stock' => "item varchar(20), on_hand int",
         'job_done' => 'id varchar(128) PRIMARY KEY, done_at timestamp NOT NULL',
     ] as $name => $columns) {
         $pdo->exec("DROP TABLE IF EXISTS $name");
