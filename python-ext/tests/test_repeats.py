@@ -266,17 +266,3 @@ def test_an_open_transaction_holds_up_nobody(dsn: str, queue: Queue, end: str) -
         wait_for(lambda: Queue(dsn, dead_retention=60).reserve("other"), "a job").fail("no")
         db.connection.commit()
     assert queue.stats("default").ready == 8
-
-
-@pytest.mark.parametrize("kind", ["mariadb"])
-def test_functions_of_an_older_version_are_not_used(dsn: str, queue: Queue) -> None:
-    """They stay behind when the tables are migrated by somebody who may not make functions."""
-    queue.migrate()
-    with closing(open_database(dsn)) as db:
-        db.one("ALTER FUNCTION jobqueue_push COMMENT 'of libjobqueue'")
-    careful = Queue(dsn, migrate=False)
-    with pytest.raises(Exception, match="out of date"):
-        careful.push_statement("a")
-    assert "out of date" in str(careful.doctor())
-    careful.migrate()
-    assert careful.push_statement("a")

@@ -87,10 +87,51 @@ static void execute(const char *sql)
     mysql_close(client);
 }
 
-#define KILL_OTHERS                                                  \
-    "BEGIN NOT ATOMIC DECLARE CONTINUE HANDLER FOR 1094 BEGIN END; " \
-    "FOR r IN (SELECT id FROM information_schema.processlist "       \
-    "WHERE id<>CONNECTION_ID() AND user='jobqueue') DO KILL r.id; END FOR; END"
+static void kill_other_sessions(void)
+{
+    MYSQL *client = connect_client(NULL);
+    char sql[64];
+    int64_t id;
+
+    while ((id = ask_client(client, "SELECT id FROM information_schema.processlist "
+                                    "WHERE id<>CONNECTION_ID() AND user IN ('jobqueue', 'poor') "
+                                    "ORDER BY RAND()")) > 0) {
+        snprintf(sql, sizeof(sql), "KILL %lld", (long long)id);
+        mysql_query(client, sql); /* fails if the session has just ended */
+    }
+    mysql_close(client);
+}
+
+static bool is_mariadb(void)
+{
+    return ask("SELECT VERSION() LIKE '%MariaDB%'") == 1;
+}
+
+/* The sum of the global status variables that match a LIKE pattern. */
+static int64_t status_of(MYSQL *client, const char *pattern)
+{
+    char sql[128];
+    MYSQL_RES *rows;
+    MYSQL_ROW row;
+    int64_t sum = 0;
+
+    snprintf(sql, sizeof(sql), "SHOW GLOBAL STATUS LIKE '%s'", pattern);
+    assert_int_equal(mysql_query(client, sql), 0);
+    rows = mysql_store_result(client);
+    while ((row = mysql_fetch_row(rows)) != NULL)
+        sum += strtoll(row[1], NULL, 10);
+    mysql_free_result(rows);
+    return sum;
+}
+
+static int64_t global_status(const char *pattern)
+{
+    MYSQL *client = connect_client(NULL);
+    const int64_t value = status_of(client, pattern);
+
+    mysql_close(client);
+    return value;
+}
 
 static const char *fresh_dsn(void)
 {
@@ -103,9 +144,10 @@ static const char *fresh_dsn(void)
         server_shift(mariadb, -shifted_ms);
     shifted_ms = 0;
     if (databases) {
-        execute(KILL_OTHERS); /* a failed test may have left locks */
+        kill_other_sessions(); /* a failed test may have left locks */
         snprintf(sql, sizeof(sql), "DROP DATABASE IF EXISTS %s", database);
         execute(sql);
+        execute("DROP USER IF EXISTS poor@'%'");
     }
     snprintf(database, sizeof(database), "jobs_%d", ++databases);
     snprintf(sql, sizeof(sql), "CREATE DATABASE %s", database);
@@ -131,22 +173,23 @@ static jobq__store *open_other(const char *user, const char *db, const char *opt
     return contract_open(text);
 }
 
+/* Replaces the test's store by one whose user has only these privileges on the database. */
+static void connect_with_privileges(const char *privileges)
+{
+    char sql[300];
+
+    execute("CREATE USER poor@'%'");
+    snprintf(sql, sizeof(sql), "GRANT %s ON %s.* TO poor@'%%'", privileges, database);
+    execute(sql);
+    jobq__store_free(store);
+    store = open_other("poor", database, "");
+}
+
 /* Every row's columns agree on where the job stands. */
 static void check_places(void)
 {
     static const char sql[] =
-        "SELECT COUNT(*) FROM jobqueue_job j LEFT JOIN jobqueue_worker w ON w.worker=j.place "
-        "WHERE (place BETWEEN 6 AND 15) OR (place>=16 AND w.worker IS NULL) OR "
-        "(place>=16)<>(nonce<>0) OR (place=2)<>(IFNULL(due, -1) BETWEEN 0 AND 1<<60) OR "
-        "(place=3)<>(IFNULL(due, -1)>=1<<61) OR (place=4)<>(IFNULL(due, 0)<0) OR "
-        "(place=4)<>(died_at IS NOT NULL) OR (place=1 AND j.taken=0) OR "
-        "(holds IS NOT NULL AND (unique_key IS NULL OR place IN (3, 4))) OR "
-        "(IFNULL(holds, 0)=2)<>(place=5) OR "
-        "(place=5 AND NOT EXISTS(SELECT 1 FROM jobqueue_job h WHERE h.queue=j.queue AND "
-        "h.unique_key=j.unique_key AND h.holds=1 AND h.followed=1)) OR "
-        "(place=4 AND keep_until IS NOT NULL)<>EXISTS(SELECT 1 FROM jobqueue_keep k "
-        "WHERE k.seq=j.seq AND k.keep_until=j.keep_until) OR "
-        "ranking NOT BETWEEN 0 AND 9";
+        "SELECT COUNT(*) FROM jobqueue_job j LEFT JOIN jobqueue_worker w ON w.worker=j.state_or_worker WHERE (state_or_worker BETWEEN 6 AND 15) OR (state_or_worker>=16 AND w.worker IS NULL) OR (state_or_worker>=16)<>(nonce<>0) OR (state_or_worker=2)<>(IFNULL(due, -1) BETWEEN 0 AND 1<<60) OR (state_or_worker=3)<>(IFNULL(due, -1)>=1<<61) OR (state_or_worker=4)<>(IFNULL(due, 0)<0) OR (state_or_worker=4)<>(died_at<>0) OR (state_or_worker=1 AND j.rescued=0) OR (key_state IS NOT NULL AND (unique_key IS NULL OR state_or_worker IN (3, 4))) OR (IFNULL(key_state, 0)=2)<>(state_or_worker=5) OR (state_or_worker=5 AND NOT EXISTS(SELECT 1 FROM jobqueue_job h WHERE h.queue=j.queue AND h.unique_key=j.unique_key AND h.key_state=1 AND h.has_successor=1)) OR (state_or_worker=4 AND keep_until IS NOT NULL)<>EXISTS(SELECT 1 FROM jobqueue_expiry k WHERE k.seq=j.seq AND k.keep_until=j.keep_until) OR ranking NOT BETWEEN 0 AND 9";
 
     if (ask("SELECT COUNT(*) FROM information_schema.tables WHERE table_schema=DATABASE() "
             "AND table_name='jobqueue_job'"))
@@ -211,7 +254,7 @@ static void test_bad_dsns(void **state)
     int64_t now_ms;
 
     (void)state;
-    execute("CREATE OR REPLACE USER poor@'%' IDENTIFIED BY 'sesame'");
+    execute("CREATE USER poor@'%' IDENTIFIED BY 'sesame'");
     expect_refusal("poor:open-sesame", database, "", JOBQ_ECONF, "Access denied");
     expect_refusal("poor:sesame", database, "", JOBQ_ECONF, "Access denied");
     expect_refusal("jobqueue", "no_such_database", "", JOBQ_ECONF, "no_such_database");
@@ -310,7 +353,7 @@ static void test_rights(void **state)
 
     (void)state;
     push_job("a", "q");
-    execute("CREATE OR REPLACE USER poor@'%' IDENTIFIED BY 'sesame'");
+    execute("CREATE USER poor@'%' IDENTIFIED BY 'sesame'");
     snprintf(sql, sizeof(sql), "GRANT SELECT, INSERT, UPDATE, DELETE ON %s.* TO poor@'%%'",
              database);
     execute(sql);
@@ -322,7 +365,7 @@ static void test_rights(void **state)
         jobq__store_free(other);
     }
     jobq__store_disconnect(store);
-    snprintf(sql, sizeof(sql), "DROP TABLE %s.jobqueue_schema", database);
+    snprintf(sql, sizeof(sql), "DROP TABLE %s.jobqueue_control", database);
     execute(sql);
     expect_refusal("poor:sesame", database, "", JOBQ_ECONF, "denied");
 }
@@ -335,7 +378,7 @@ static void test_too_many_connections(void **state)
 
     (void)state;
     push_job("a", "q");
-    snprintf(sql, sizeof(sql), "CREATE OR REPLACE USER poor@'%%' WITH MAX_USER_CONNECTIONS 1");
+    snprintf(sql, sizeof(sql), "CREATE USER poor@'%%' WITH MAX_USER_CONNECTIONS 1");
     execute(sql);
     snprintf(sql, sizeof(sql), "GRANT ALL ON %s.* TO poor@'%%'", database);
     execute(sql);
@@ -354,7 +397,7 @@ static void test_k3_read_only(void **state)
 
     (void)state;
     push_job("a", "q");
-    execute("CREATE OR REPLACE USER poor@'%'");
+    execute("CREATE USER poor@'%'");
     snprintf(sql, sizeof(sql), "GRANT ALL ON %s.* TO poor@'%%'", database);
     execute(sql);
     other = open_other("poor", database, "");
@@ -392,7 +435,8 @@ static void test_newer_schema(void **state)
     (void)state;
     push_job("a", "q");
     jobq__store_disconnect(store);
-    snprintf(sql, sizeof(sql), "UPDATE %s.jobqueue_schema SET version=999", database);
+    snprintf(sql, sizeof(sql),
+             "ALTER TABLE %s.jobqueue_control COMMENT='jobqueue schema version 999'", database);
     execute(sql);
     assert_code(jobq__store_push(store, &item, 1), JOBQ_ECONF);
     assert_said("schema version 999 is newer than this library's");
@@ -407,7 +451,7 @@ static void test_migration_again(void **state)
     (void)state;
     push_job("a", "q");
     jobq__store_disconnect(store);
-    snprintf(sql, sizeof(sql), "DELETE FROM %s.jobqueue_schema", database);
+    snprintf(sql, sizeof(sql), "ALTER TABLE %s.jobqueue_control COMMENT=''", database);
     execute(sql);
     snprintf(sql, sizeof(sql), "DROP TABLE %s.jobqueue_worker", database);
     execute(sql);
@@ -423,52 +467,50 @@ static int cancel_one(const char *id)
     return c.result;
 }
 
-/* Makes of the tables what version 1 had: what is in them stays. */
-static void go_back_to_version_1(void)
+static void test_prerelease_schema_is_rejected(void **state)
 {
-    static const char *const steps[] = {
-        "DROP VIEW jobqueue_jobs",
-        "DROP TABLE jobqueue_control, jobqueue_pause, jobqueue_keep, jobqueue_limit, "
-        "jobqueue_room, jobqueue_minute",
-        "ALTER TABLE jobqueue_job DROP COLUMN cancel, DROP COLUMN outcome, "
-        "DROP COLUMN keep_until, DROP COLUMN followed, MODIFY queue VARBINARY(128) NOT NULL",
-        "UPDATE jobqueue_schema SET version=1",
-    };
-    MYSQL *client = connect_client(database);
-
-    for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++)
-        say(client, steps[i]);
-    mysql_close(client);
+    (void)state;
+    ask("CREATE TABLE jobqueue_schema(version INT PRIMARY KEY)");
+    expect_refusal("jobqueue", database, "", JOBQ_ECONF, "pre-release");
+    expect_refusal("jobqueue", database, "migrate=false", JOBQ_ECONF, "pre-release");
 }
 
-/* rules L1, L3: a database of an older library is brought up to date, with all that stands in it,
- * also when the first attempt broke off half-way. */
-static void test_older_schema(void **state)
+/* TRUNCATE removes all rows and resets AUTO_INCREMENT, as a schema-only restore does. */
+static void test_truncated_tables(void **state)
 {
-    jobq_push item = job_item("hook", "\x01q");
+    jobq_control restart = {.what = JOBQ_CONTROL_RESTART, .out = &got};
+    char sql[100];
 
     (void)state;
-    push_job("held", "q");
-    begin_worker("w", 30000);
-    reserve_one("w", "q", "held");
-    push_job("waiting", "q");
-    for (int i = 0; i < 2; i++) {
-        go_back_to_version_1();
-        jobq__store_disconnect(store);
-        if (i == 1) {
-            MYSQL *client = connect_client(database);
-
-            say(client, "ALTER TABLE jobqueue_job ADD COLUMN cancel TINYINT NOT NULL DEFAULT 0");
-            mysql_close(client);
-        }
-        assert_int_equal(count_jobs("q").ready, 1);
-        assert_int_equal(ask("SELECT version FROM jobqueue_schema"), 4);
+    push_job("before", "q");
+    for (size_t i = 0; jobq__mysql_table(i); i++) {
+        snprintf(sql, sizeof(sql), "TRUNCATE TABLE %s", jobq__mysql_table(i));
+        ask(sql);
     }
-    assert_int_equal(cancel_one("held"), JOBQ_EEXISTS);
-    assert_int_equal(cancel_one("waiting"), 0);
-    assert_int_equal(push_item(&item), 0);
+    jobq__store_free(store);
+    store = open_other("jobqueue", database, "migrate=false");
+    push_job("a", "q");
+    reserve_one("w", "q", "a");
+    assert_int_equal(count_jobs("q").reserved, 1);
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
-    assert_int_equal(ask("SELECT COUNT(*) FROM jobqueue_jobs"), 1);
+    assert_ok(jobq__store_control(store, &restart));
+    assert_int_equal(restart.generation, 1);
+}
+
+/* mysqldump fails on a view if the user lacks SHOW VIEW. */
+static void test_view_needs_show_view(void **state)
+{
+    static const char views[] =
+        "SELECT COUNT(*) FROM information_schema.views WHERE table_schema=DATABASE()";
+
+    (void)state;
+    connect_with_privileges("SELECT, INSERT, UPDATE, DELETE, CREATE, ALTER, DROP, CREATE VIEW");
+    push_job("a", "q");
+    assert_int_equal(ask(views), 0);
+    ask("GRANT SHOW VIEW ON * TO poor@'%'");
+    jobq__store_disconnect(store);
+    assert_ok(jobq__store_schema(store));
+    assert_int_equal(ask(views), 1);
 }
 
 /* Two databases of one server know nothing of each other. */
@@ -479,7 +521,7 @@ static void test_side_by_side(void **state)
 
     (void)state;
     push_job("a", "q");
-    execute("CREATE OR REPLACE DATABASE beside");
+    execute("CREATE DATABASE beside");
     other = open_other("jobqueue", "beside", "");
     assert_ok(jobq__store_push(other, &item, 1));
     assert_int_equal(item.result, 0);
@@ -549,7 +591,6 @@ static void test_n6_hidden_queues(void **state)
     reserve_one("w", name, "hook");
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
     reserve_one("w", name + 1, "a");
-    assert_int_equal(ask("SELECT COUNT(*) FROM jobqueue_queue"), 1);
 }
 
 /* ---- texts ----------------------------------------------------------------------------------- */
@@ -687,18 +728,19 @@ static void test_b9_odd_sessions(void **state)
         "time_zone='-11:00'",
         "sql_mode=''",
         "sql_mode='ANSI,PIPES_AS_CONCAT,NO_BACKSLASH_ESCAPES,IGNORE_SPACE'",
-        "sql_mode='ORACLE'",
+        "sql_mode='ANSI' /*M! ',ORACLE' */",
         "autocommit=0",
         "completion_type=2",
-        "tx_isolation='SERIALIZABLE'",
-        "tx_isolation='REPEATABLE-READ'",
+        "TRANSACTION ISOLATION LEVEL SERIALIZABLE",
+        "TRANSACTION ISOLATION LEVEL REPEATABLE READ",
         "sql_select_limit=1",
         "character_set_client=latin1",
         "init_connect='SET NAMES latin1'",
     };
-    static const char *const names[] = {
-        "time_zone",    "sql_mode",         "autocommit",           "completion_type",
-        "tx_isolation", "sql_select_limit", "character_set_client", "init_connect"};
+    static const char *const names[] = {"time_zone",        "sql_mode",
+                                        "autocommit",       "completion_type",
+                                        "sql_select_limit", "character_set_client",
+                                        "init_connect"};
     char sql[200], id[16];
 
     (void)state;
@@ -737,7 +779,7 @@ static void test_b096_idle_connection_ended(void **state)
     (void)state;
     push_job("a", "q");
     reserve_one("w", "q", "a");
-    execute(KILL_OTHERS);
+    kill_other_sessions();
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
     assert_null(find_job("a"));
 }
@@ -805,8 +847,8 @@ static void test_b5_frozen_server(void **state)
 
 /* ---- locks ----------------------------------------------------------------------------------- */
 
-#define FOREIGN_PUSH                                                                       \
-    "INSERT INTO jobqueue_job(id, queue, name, body, available_at, enqueued_at, base_at) " \
+#define FOREIGN_PUSH                                                                             \
+    "INSERT INTO jobqueue_job(id, queue, name, body, available_at, enqueued_at, deadline_base) " \
     "VALUES('foreign', 'q', 'test', 'body', 1, 1, 1)"
 
 /* One of everything that writes, beside a transaction of somebody else's. */
@@ -879,11 +921,12 @@ static void test_foreign_reserve_open(void **state)
     push_job("x", "q");
     push_job("y", "q");
     client = connect_client(database);
-    say(client, "SET SESSION tx_isolation='READ-COMMITTED'");
+    say(client, "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED");
     say(client, "START TRANSACTION");
-    assert_int_equal(ask_client(client, "SELECT id='x' FROM jobqueue_job WHERE place=0 AND "
-                                        "queue='q' ORDER BY ranking, available_at, seq LIMIT 1 "
-                                        "FOR UPDATE SKIP LOCKED"),
+    assert_int_equal(ask_client(client,
+                                "SELECT id='x' FROM jobqueue_job WHERE state_or_worker=0 AND "
+                                "queue='q' ORDER BY ranking, available_at, seq LIMIT 1 "
+                                "FOR UPDATE SKIP LOCKED"),
                      1);
     settle_op("w", reserve_one("w", "q", "y"), JOBQ_OP_DONE);
     do_everything();
@@ -930,8 +973,7 @@ static void test_c6_locked_is_not_empty(void **state)
 /* Does somebody wait for a row's lock? */
 static bool is_waited_for(void)
 {
-    return ask("SELECT variable_value FROM information_schema.global_status "
-               "WHERE variable_name='Innodb_row_lock_current_waits'") > 0;
+    return global_status("Innodb_row_lock_current_waits") > 0;
 }
 
 /* A lock that does not go away: said after a while, and for now. */
@@ -990,8 +1032,8 @@ static void cross_locks(int ready_fd)
 /* rule K2: a deadlock is the driver's own affair. */
 static void test_k2_deadlock(void **state)
 {
-    static const char count[] = "SELECT variable_value FROM information_schema.global_status "
-                                "WHERE variable_name='Innodb_deadlocks'";
+    static const char count[] =
+        "SELECT count FROM information_schema.innodb_metrics WHERE name='lock_deadlocks'";
     int64_t before = ask(count);
     jobq_settlement s[2];
     jobq_exchange x = {.worker = TEXT("w"), .lease_ms = 30000, .settle = s, .settle_count = 2};
@@ -1051,7 +1093,8 @@ static void test_killed_in_the_middle(void **state)
         execute(sql);
         _exit(0);
     }
-    assert_int_equal(jobq__store_exchange(store, &x), JOBQ_EUNKNOWN);
+    /* On MySQL the driver sends COMMIT separately, so it knows that nothing was committed. */
+    assert_int_equal(jobq__store_exchange(store, &x), is_mariadb() ? JOBQ_EUNKNOWN : JOBQ_EIO);
     assert_false(x.settled);
     waitpid(pid, &status, 0);
     assert_int_equal(status, 0);
@@ -1068,6 +1111,7 @@ static void test_k2_given_up_exchange(void **state)
     jobq_batch held = {0};
     jobq_settlement s;
     jobq_exchange x = {.worker = TEXT("w"), .lease_ms = 30000, .settle = &s, .settle_count = 1};
+    const int expected = is_mariadb() ? JOBQ_EUNKNOWN : JOBQ_ETIMEOUT;
     MYSQL *client;
 
     (void)state;
@@ -1077,7 +1121,7 @@ static void test_k2_given_up_exchange(void **state)
     client = connect_client(database);
     say(client, "START TRANSACTION");
     say(client, "SELECT * FROM jobqueue_job FOR UPDATE");
-    assert_code(jobq__store_exchange(hasty, &x), JOBQ_EUNKNOWN);
+    assert_code(jobq__store_exchange(hasty, &x), expected);
     assert_true(is_waited_for()); /* the server goes on with it */
     assert_ok(jobq__store_held(hasty, TEXT("w"), &held));
     assert_int_equal(held.count, 1);
@@ -1094,14 +1138,15 @@ static void test_k2_given_up_exchange(void **state)
 /* Statements that clients have said so far. */
 static int64_t count_statements(MYSQL *client)
 {
-    return ask_client(client, "SELECT variable_value FROM information_schema.global_status "
-                              "WHERE variable_name='Questions'");
+    return status_of(client, "Questions");
 }
 
 /* One job at a time is two statements: one that takes it, one that settles it; also of one that
  * has a unique key. */
 static void test_one_trip_each(void **state)
 {
+    /* MySQL has no compound statements outside stored programs. */
+    const int expected[2] = {is_mariadb() ? 1 : 5, is_mariadb() ? 1 : 4};
     MYSQL *client = connect_client(database);
 
     (void)state;
@@ -1117,7 +1162,7 @@ static void test_one_trip_each(void **state)
         assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
         counts[2] = count_statements(client);
         for (int k = 0; k < 2 && i; k++)
-            assert_int_equal(counts[k + 1] - counts[k] - 1, 1); /* our own question */
+            assert_int_equal(counts[k + 1] - counts[k] - 1, expected[k]); /* our own question */
     }
     mysql_close(client);
 }
@@ -1208,7 +1253,7 @@ static void test_swept_meanwhile(void **state)
     assert_memory_equal(held.first->id.p, "b", 1);
     jobq__batch_free(&out);
     jobq__batch_free(&held);
-    ask("DELETE FROM jobqueue_job WHERE id='a' RETURNING 1"); /* nobody's: the test's own doing */
+    ask("DELETE FROM jobqueue_job WHERE id='a'"); /* nobody's: the test's own doing */
 }
 
 /* Where a job of the following test stands in the order to serve. */
@@ -1330,8 +1375,12 @@ static const char *carry_out(MYSQL *client, const jobq_statement *s)
         out[i].buffer_length = sizeof(columns[i]);
         out[i].length = &lengths[i];
     }
-    bad = bad || mysql_stmt_bind_result(stmt, out) || mysql_stmt_store_result(stmt) ||
-          mysql_stmt_fetch(stmt) != 0;
+    if (!bad && mysql_stmt_field_count(stmt) > 0)
+        bad = mysql_stmt_bind_result(stmt, out) || mysql_stmt_store_result(stmt) ||
+              mysql_stmt_fetch(stmt) != 0;
+    mysql_stmt_free_result(stmt);
+    if (!bad && mysql_stmt_more_results(stmt))
+        bad = mysql_stmt_next_result(stmt) > 0;
     snprintf(answered, sizeof(answered), "%.*s %.*s", (int)lengths[0], columns[0], (int)lengths[1],
              columns[1]);
     snprintf(failed, sizeof(failed), "%s", mysql_stmt_error(stmt));
@@ -1345,75 +1394,6 @@ static void expect_remark(int grade, const char *text)
 
     if (!strstr(said, text))
         fail_msg("no remark \"%s\" in: %s", text, said);
-}
-
-/* ---- an older library's tables --------------------------------------------------------------- */
-
-/* What the library of that schema version left behind, in the test's database. */
-static void make_old_tables(int version)
-{
-    const char *root = getenv("JOBQ_SRCDIR");
-    MYSQL *client = connect_client(database);
-    char name[300], *sql = calloc(1, 65536);
-    FILE *f;
-
-    snprintf(name, sizeof(name), "%s/tests/contract/old/mysql-%d.sql", root ? root : "..", version);
-    f = fopen(name, "r");
-    assert_non_null(f);
-    assert_non_null(sql);
-    assert_true(fread(sql, 1, 65535, f) > 0);
-    fclose(f);
-    for (char *p = sql, *end; *p; p = end + (*end != '\0')) { /* one on each line */
-        end = strchr(p, '\n');
-        end = end ? end : p + strlen(p);
-        if (p == end || (p[0] == '-' && p[1] == '-'))
-            continue;
-        if (mysql_real_query(client, p, (unsigned long)(end - p - 1)))
-            fail_msg("%s", mysql_error(client));
-    }
-    mysql_close(client);
-    free(sql);
-}
-
-/* Everything of version 2 stands where it stood, and has all that is new. */
-static void test_f4_old_tables(void **state)
-{
-    jobq_push item = job_item("next", "q");
-    jobq_control pauses = {.out = &statements};
-    jobq__store *strict, *mine = store;
-
-    (void)state;
-    make_old_tables(2);
-    strict = open_other("jobqueue", database, "migrate=false");
-    assert_code(jobq__store_push(strict, &item, 1), JOBQ_ECONF);
-    assert_said("jobqueue migrate");
-    store = strict;
-    expect_remark(JOBQ_REMARK_PROBLEM, "schema: "); /* rule N5 */
-    store = mine;
-    jobq__store_free(strict);
-    assert_ok(jobq__store_schema(store));
-    assert_int_equal(ask("SELECT version FROM jobqueue_schema"), 4);
-    assert_int_equal(find_job("held")->state, 2);
-    assert_int_equal(find_job("delayed")->state, 1);
-    assert_int_equal(find_job("done")->state, 3);
-    assert_int_equal(find_job("dead")->state, 4);
-    assert_int_equal(find_job("dead")->keep_until_ms, 0);
-    assert_int_equal(find_job("dead")->history_count, 1);
-    item.unique = TEXT("key-ready");
-    assert_int_equal(push_item(&item), 1);
-    item.unique = TEXT("key-held");
-    item.on_duplicate = JOBQ_DUPLICATE_REPLACE;
-    assert_int_equal(push_item(&item), 2);
-    assert_int_equal(mend_job(store, JOBQ_MEND_RETRY, "dead", false), 0);
-    jobq__batch_reset(&statements);
-    assert_ok(jobq__store_control(store, &pauses));
-    assert_non_null(pauses.pauses);
-    jobq__batch_reset(&got);
-    assert_ok(jobq__store_held(store, TEXT("w"), &got));
-    assert_int_equal(got.count, 1);
-    assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
-    assert_int_equal(reserve_jobs("w", "q", 9), 3); /* ready, the one replayed, the follower */
-    assert_string_equal(contract_strays("q"), "");
 }
 
 /* ---- capacity -------------------------------------------------------------------------------- */
@@ -1569,7 +1549,7 @@ static void test_b4_many_pushers(void **state)
             assert_int_equal(settle_op("w", r, JOBQ_OP_DONE), 0);
         }
     }
-    assert_true(ask("SELECT COUNT(*) FROM jobqueue_room") < 400); /* they are folded */
+    assert_true(ask("SELECT COUNT(*) FROM jobqueue_size_delta") < 400); /* they are folded */
 }
 
 /* ---- unique keys that replace ---------------------------------------------------------------- */
@@ -1681,7 +1661,7 @@ static void test_b6_every_end(void **state)
         assert_int_equal(push_replacing("third", "3"), 2);
         ends[i](got.first);
         check_places();
-        assert_int_equal(ask("SELECT COUNT(*) FROM jobqueue_job WHERE place=5"), 0);
+        assert_int_equal(ask("SELECT COUNT(*) FROM jobqueue_job WHERE state_or_worker=5"), 0);
         assert_int_equal(push_replacing("fourth", "4"), 2);
         maintain_all();
         assert_memory_equal(reserve_one("w", "q", second)->body.p, "4", 1);
@@ -1747,7 +1727,7 @@ static void test_b6_debounce_race(void **state)
     }
     assert_true(ran > 1);
     assert_string_equal(last + 2, "119");
-    assert_int_equal(ask("SELECT COUNT(*) FROM jobqueue_job WHERE place<>4"), 0);
+    assert_int_equal(ask("SELECT COUNT(*) FROM jobqueue_job WHERE state_or_worker<>4"), 0);
 }
 
 /* In a process of its own, until it is killed. */
@@ -1860,8 +1840,8 @@ static void test_traffic_leaves_no_rows(void **state)
     pass_time(100000, 100000);
     maintain_all();
     assert_int_equal(ask("SELECT COUNT(*) FROM jobqueue_job"), 0);
-    assert_int_equal(ask("SELECT COUNT(*) FROM jobqueue_keep"), 0);
-    assert_true(ask("SELECT COUNT(*) FROM jobqueue_room") <= 200);
+    assert_int_equal(ask("SELECT COUNT(*) FROM jobqueue_expiry"), 0);
+    assert_true(ask("SELECT COUNT(*) FROM jobqueue_size_delta") <= 200);
 }
 
 /* rule N1: kept for a day, whoever books. */
@@ -1880,7 +1860,7 @@ static void test_n1_day(void **state)
     assert_int_equal(m.minutes->counts[0], 2);
     assert_int_equal(m.minutes->next->counts[0], 3);
     assert_null(m.minutes->next->next);
-    assert_int_equal(ask("SELECT COUNT(*) FROM jobqueue_minute"), 2);
+    assert_int_equal(ask("SELECT COUNT(*) FROM jobqueue_metric"), 2);
 }
 
 /* rule F4: collected in bounded steps, as soon as it is due, and nothing else with it. */
@@ -1919,13 +1899,14 @@ static void test_f4_collected(void **state)
     assert_true(m.more);
     while (m.more)
         assert_ok(jobq__store_maintain(store, &m));
-    assert_int_equal(ask("SELECT COUNT(*) FROM jobqueue_job WHERE place=4"), DEAD / 2 + 1);
+    assert_int_equal(ask("SELECT COUNT(*) FROM jobqueue_job WHERE state_or_worker=4"),
+                     DEAD / 2 + 1);
     assert_non_null(find_job("dead-01"));
     assert_true(m.next_due_ms > m.now_ms && m.next_due_ms <= m.now_ms + 10000);
     shift(10000);
     assert_int_equal(maintain_all().handled, 1);
     assert_null(find_job("waits"));
-    assert_int_equal(ask("SELECT COUNT(*) FROM jobqueue_keep"), 0);
+    assert_int_equal(ask("SELECT COUNT(*) FROM jobqueue_expiry"), 0);
 }
 
 /* ---- guards ---------------------------------------------------------------------------------- */
@@ -2197,7 +2178,7 @@ static void push_in_a_transaction(const char *isolation)
     MYSQL *client = connect_client(NULL); /* of no database, or another one */
     char sql[100];
 
-    snprintf(sql, sizeof(sql), "SET SESSION tx_isolation='%s'", isolation);
+    snprintf(sql, sizeof(sql), "SET SESSION TRANSACTION ISOLATION LEVEL %s", isolation);
     say(client, sql);
     item.unique = TEXT("key");
     item.delay_ms = 60000;
@@ -2237,8 +2218,8 @@ static void push_in_a_transaction(const char *isolation)
 
 static void test_b8_push_in_a_transaction(void **state)
 {
-    static const char *const isolations[] = {"READ-COMMITTED", "REPEATABLE-READ", "SERIALIZABLE",
-                                             "READ-UNCOMMITTED"};
+    static const char *const isolations[] = {"READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE",
+                                             "READ UNCOMMITTED"};
 
     (void)state;
     push_job("first", "full");
@@ -2307,8 +2288,7 @@ static void test_b8_replace_in_a_transaction(void **state)
  * for which the application begins its transaction anew. */
 static bool isolate_snapshots(MYSQL *client, bool on)
 {
-    if (ask_client(client, "SELECT COUNT(*) FROM information_schema.system_variables WHERE "
-                           "variable_name='innodb_snapshot_isolation'") == 0)
+    if (ask_client(client, "SHOW VARIABLES LIKE 'innodb_snapshot_isolation'") < 0)
         return !on;
     say(client,
         on ? "SET SESSION innodb_snapshot_isolation=1" : "SET SESSION innodb_snapshot_isolation=0");
@@ -2366,7 +2346,7 @@ static void test_b8_holds_nobody_up(void **state)
     item.unique = TEXT("key");
     assert_int_equal(push_item(&item), 0);
     client = connect_client(NULL);
-    say(client, "SET SESSION tx_isolation='READ-COMMITTED'");
+    say(client, "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED");
     say(client, "START TRANSACTION");
     item.id = TEXT("other");
     assert_string_equal(push_by_statement(client, &item), "mine held");
@@ -2441,8 +2421,8 @@ static void test_b8_no_routines(void **state)
     jobq__store *poor;
 
     (void)state;
-    execute("CREATE OR REPLACE USER poor@'%'");
-    execute("CREATE OR REPLACE DATABASE plain");
+    execute("CREATE USER poor@'%'");
+    execute("CREATE DATABASE plain");
     execute("GRANT SELECT, INSERT, UPDATE, DELETE, CREATE, ALTER, INDEX, DROP, CREATE VIEW "
             "ON plain.* TO poor@'%'");
     poor = open_other("poor", "plain", "");
@@ -2462,7 +2442,7 @@ static void test_b8_no_routines(void **state)
     jobq__store_disconnect(poor);
     assert_ok(jobq__store_request(poor, &r)); /* made now that it may be */
     jobq__store_free(poor);
-    execute("DROP FUNCTION plain.jobqueue_push");
+    execute("DROP PROCEDURE plain.jobqueue_push");
     poor = open_other("poor", "plain", "migrate=false");
     assert_code(jobq__store_request(poor, &r), JOBQ_ECONF);
     assert_ok(jobq__store_schema(poor)); /* `jobqueue migrate` */
@@ -2528,11 +2508,11 @@ static void test_c5_ownerless_come_back(void **state)
 static void test_n5_audit_amid_traffic(void **state)
 {
     static const char *const breaks[] = {
-        "UPDATE jobqueue_job SET place=7 WHERE id='none'",
-        "UPDATE jobqueue_job SET place=999999999, nonce=1 WHERE id='nobody'",
+        "UPDATE jobqueue_job SET state_or_worker=7 WHERE id='none'",
+        "UPDATE jobqueue_job SET state_or_worker=999999999, nonce=1 WHERE id='nobody'",
         "UPDATE jobqueue_job SET due=NULL WHERE id='never'",
         "UPDATE jobqueue_job SET due=-5 WHERE id='both'",
-        "UPDATE jobqueue_job SET place=5 WHERE id='follows'",
+        "UPDATE jobqueue_job SET state_or_worker=5 WHERE id='follows'",
     };
     static const char *const wrong[] = {"none/0 ", "nobody/4! ", "never/0 ", "both/17 ",
                                         "follows/0 "};
@@ -2584,9 +2564,9 @@ static void test_n5_misconfigured(void **state)
         "SET GLOBAL innodb_flush_log_at_trx_commit=0",
         "SET GLOBAL lock_wait_timeout=1",
         "SET GLOBAL max_allowed_packet=1048576",
-        "ALTER TABLE jobqueue_job DROP KEY jobqueue_job_line, ADD KEY jobqueue_job_line(place)",
+        "ALTER TABLE jobqueue_job DROP KEY jobqueue_job_state, ADD KEY jobqueue_job_state(state_or_worker)",
         "ALTER TABLE jobqueue_worker DROP KEY jobqueue_worker_id",
-        "ALTER TABLE jobqueue_minute ENGINE=Aria",
+        "ALTER TABLE jobqueue_metric ENGINE=MyISAM",
         "ALTER TABLE jobqueue_pause DEFAULT CHARSET=latin1"};
     MYSQL *client;
 
@@ -2599,20 +2579,21 @@ static void test_n5_misconfigured(void **state)
         say(client, careless[i]);
     expect_remark(JOBQ_REMARK_PROBLEM, "durability: innodb_flush_log_at_trx_commit is 0");
     expect_remark(JOBQ_REMARK_PROBLEM, "max_allowed_packet: ");
-    expect_remark(JOBQ_REMARK_PROBLEM, "index: the index jobqueue_job_line of jobqueue_job");
+    expect_remark(JOBQ_REMARK_PROBLEM, "index: the index jobqueue_job_state of jobqueue_job");
     expect_remark(JOBQ_REMARK_PROBLEM, "index: the index jobqueue_worker_id of jobqueue_worker");
-    expect_remark(JOBQ_REMARK_PROBLEM, "engine: the table jobqueue_minute");
+    expect_remark(JOBQ_REMARK_PROBLEM, "engine: the table jobqueue_metric");
     expect_remark(JOBQ_REMARK_NOTE, "charset: the table jobqueue_pause");
     expect_remark(JOBQ_REMARK_NOTE, "lock_wait_timeout: ");
     expect_remark(JOBQ_REMARK_NOTE, "doublewrite: ");
     say(client, "SET GLOBAL lock_wait_timeout=DEFAULT");
     say(client, "SET GLOBAL max_allowed_packet=16777216");
     /* What it advises mends it. */
-    say(client, "ALTER TABLE jobqueue_job DROP KEY jobqueue_job_line");
-    say(client, "ALTER TABLE jobqueue_job ADD KEY jobqueue_job_line(place, queue, ranking, "
-                "available_at, seq)");
+    say(client, "ALTER TABLE jobqueue_job DROP KEY jobqueue_job_state");
+    say(client,
+        "ALTER TABLE jobqueue_job ADD KEY jobqueue_job_state(state_or_worker, queue, ranking, "
+        "available_at, seq)");
     say(client, "ALTER TABLE jobqueue_worker ADD UNIQUE KEY jobqueue_worker_id(id)");
-    say(client, "ALTER TABLE jobqueue_minute ENGINE=InnoDB");
+    say(client, "ALTER TABLE jobqueue_metric ENGINE=InnoDB");
     say(client, "SET GLOBAL innodb_flush_log_at_trx_commit=1");
     assert_string_equal(contract_remarks(JOBQ_REMARK_PROBLEM), "");
     say(client, "SET GLOBAL innodb_flush_log_at_trx_commit=0");
@@ -2623,7 +2604,7 @@ static void test_n5_misconfigured(void **state)
  * is advised makes them again, and what the jobs tell of them is in them. */
 static void test_n5_lost_tables(void **state)
 {
-    static const char *const lost[] = {"keep", "minute", "pause", "worker", "queue", "room"};
+    static const char *const lost[] = {"expiry", "metric", "pause", "worker", "size_delta"};
     char text[120];
     jobq_settlement s;
     MYSQL *client;
@@ -2648,12 +2629,11 @@ static void test_n5_lost_tables(void **state)
         snprintf(text, sizeof(text), "schema: the table jobqueue_%s is missing; ", lost[i]);
         expect_remark(JOBQ_REMARK_PROBLEM, text);
     }
-    expect_remark(JOBQ_REMARK_PROBLEM, "schema: the view jobqueue_jobs is missing; ");
+    expect_remark(JOBQ_REMARK_NOTE, "schema: the view jobqueue_jobs is missing; ");
     assert_null(strstr(contract_remarks(JOBQ_REMARK_PROBLEM), "index: "));
     assert_ok(jobq__store_schema(store)); /* `jobqueue migrate` */
     assert_null(strstr(contract_remarks(JOBQ_REMARK_PROBLEM), "schema: "));
     assert_int_equal(ask("SELECT COUNT(*) FROM jobqueue_jobs"), 2);
-    assert_int_equal(ask("SELECT COUNT(*) FROM jobqueue_queue WHERE name='q'"), 1);
     shift(60000);
     assert_int_equal(maintain_all().handled, 2); /* the dead one goes, the held one comes back */
     assert_null(find_job("dead"));
@@ -2681,15 +2661,16 @@ static void test_n5_lost_index(void **state)
     (void)state;
     later.delay_ms = 600000;
     push_item(&later);
-    say(client, "ALTER TABLE jobqueue_job DROP KEY jobqueue_job_line");
+    say(client, "ALTER TABLE jobqueue_job DROP KEY jobqueue_job_state");
     assert_ok(jobq_queue_new(dsn, NULL, &queue));
     assert_true(jobq_queue_doctor(queue, collect, found) > 0);
-    assert_non_null(strstr(found, "index: the index jobqueue_job_line of jobqueue_job"));
+    assert_non_null(strstr(found, "index: the index jobqueue_job_state of jobqueue_job"));
     assert_non_null(strstr(found, ": this could not be looked at: "));
     assert_null(strstr(found, "no job waits longer"));
     jobq_queue_free(queue);
-    say(client, "ALTER TABLE jobqueue_job ADD KEY jobqueue_job_line(place, queue, ranking, "
-                "available_at, seq)");
+    say(client,
+        "ALTER TABLE jobqueue_job ADD KEY jobqueue_job_state(state_or_worker, queue, ranking, "
+        "available_at, seq)");
     mysql_close(client);
 }
 
@@ -2702,7 +2683,7 @@ static void test_n5_newer_tables(void **state)
 
     (void)state;
     push_job("a", "q");
-    say(client, "UPDATE jobqueue_schema SET version=version+1");
+    say(client, "ALTER TABLE jobqueue_control COMMENT='jobqueue schema version 2'");
     jobq__store_free(store);
     store = contract_open(dsn);
     jobq__batch_reset(&statements);
@@ -2713,7 +2694,7 @@ static void test_n5_newer_tables(void **state)
             said = true;
         }
     assert_true(said);
-    say(client, "UPDATE jobqueue_schema SET version=version-1");
+    say(client, "ALTER TABLE jobqueue_control COMMENT='jobqueue schema version 1'");
     mysql_close(client);
 }
 
@@ -2725,7 +2706,7 @@ static void test_n5_rights(void **state)
 
     (void)state;
     push_job("a", "q");
-    execute("CREATE OR REPLACE USER poor@'%'");
+    execute("CREATE USER poor@'%'");
     snprintf(sql, sizeof(sql), "GRANT SELECT ON %s.* TO poor@'%%'", database);
     execute(sql);
     poor = open_other("poor", database, "");
@@ -2742,10 +2723,11 @@ static void test_n5_binary_log(void **state)
 {
     server *logging =
         server_start_with("mariadb", false, "--log-bin=log --server-id=1 --sync-binlog=0");
-    jobq_push item = job_item("a", "q");
-    jobq_request r = {.push = &item, .out = &statements};
+    jobq_push item = job_item("b", "q");
+    jobq_settlement done;
+    jobq_request r = {.worker = TEXT("w"), .done = &done, .out = &statements};
     jobq__store *mine = store;
-    MYSQL *client = mysql_init(NULL);
+    MYSQL *client = mysql_init(NULL), *application;
     char text[200];
 
     (void)state;
@@ -2758,11 +2740,18 @@ static void test_n5_binary_log(void **state)
     store = contract_open(text);
     push_job("a", "q");
     jobq__batch_reset(&statements);
-    assert_code(jobq__store_request(store, &r), JOBQ_ECONF);
-    assert_said("log_bin_trust_function_creators");
-    expect_remark(JOBQ_REMARK_NOTE, "routines: ");
-    say(client, "SET GLOBAL log_bin_trust_function_creators=1");
+    application = mysql_init(NULL);
+    assert_non_null(
+        mysql_real_connect(application, NULL, "poor", NULL, NULL, 0, server_socket(logging), 0));
+    done = settlement(reserve_one("w", "q", "a"), JOBQ_OP_DONE);
     assert_ok(jobq__store_request(store, &r));
+    say(application, "START TRANSACTION");
+    assert_null(carry_out(application, &r.statement));
+    assert_string_equal(push_by_statement(application, &item), "b stored");
+    say(application, "COMMIT");
+    mysql_close(application);
+    assert_null(find_job("a"));
+    assert_non_null(find_job("b"));
     say(client, "SET GLOBAL innodb_flush_log_at_trx_commit=1");
     expect_remark(JOBQ_REMARK_NOTE, "durability: sync_binlog is 0");
     say(client, "SET GLOBAL binlog_format=STATEMENT");
@@ -2795,7 +2784,9 @@ int main(void)
         cmocka_unit_test(test_migrate_false),
         cmocka_unit_test(test_newer_schema),
         cmocka_unit_test(test_migration_again),
-        cmocka_unit_test(test_older_schema),
+        cmocka_unit_test(test_prerelease_schema_is_rejected),
+        cmocka_unit_test(test_truncated_tables),
+        cmocka_unit_test(test_view_needs_show_view),
         cmocka_unit_test(test_side_by_side),
         cmocka_unit_test(test_n6_view),
         cmocka_unit_test(test_n6_reasons_in_the_view),
@@ -2821,7 +2812,6 @@ int main(void)
         cmocka_unit_test(test_old_records),
         cmocka_unit_test(test_swept_meanwhile),
         cmocka_unit_test(test_hints_lose_nothing),
-        cmocka_unit_test(test_f4_old_tables),
         cmocka_unit_test(test_b4_set_elsewhere),
         cmocka_unit_test(test_b4_follower_set_elsewhere),
         cmocka_unit_test(test_b4_no_limit_no_cost),

@@ -5,21 +5,23 @@
 #include "driver/mysql/mysql.h"
 #include "util/error.h"
 
-#define JOBS "(SELECT COUNT(*) FROM jobqueue_job WHERE queue=?2 AND "
-#define READY JOBS "place IN (0, 1))"
-#define DUE JOBS "place=2 AND available_at<=" NOW_MS ")"
-#define DELAYED JOBS "(place=5 OR (place=2 AND available_at>" NOW_MS ")))"
-#define HELD JOBS "place>=16)"
-#define DEAD JOBS "place=4)"
-#define HELD_BY "FROM jobqueue_worker w JOIN jobqueue_job j ON j.place=w.worker AND j.queue=?2 "
+#define JOBS "(SELECT COUNT(*) FROM jobqueue_job " BY_STATE "WHERE queue=?2 AND "
+#define READY JOBS "state_or_worker IN (0, 1))"
+#define DUE JOBS "state_or_worker=2 AND available_at<=" NOW_MS ")"
+#define DELAYED JOBS "(state_or_worker=5 OR (state_or_worker=2 AND available_at>" NOW_MS ")))"
+#define HELD JOBS "state_or_worker>=16)"
+#define DEAD JOBS "state_or_worker=4)"
+#define HELD_BY                                                     \
+    "FROM jobqueue_worker w STRAIGHT_JOIN jobqueue_job j " BY_STATE \
+    "ON j.state_or_worker=w.worker AND j.queue=?2 "
 #define RESERVED "(SELECT COUNT(*) " HELD_BY "WHERE " LAPSE_OF_W ">" NOW_MS ")"
-#define CAPACITY "(SELECT capacity FROM jobqueue_limit WHERE queue=?2)"
+#define CAPACITY "(SELECT capacity FROM jobqueue_capacity WHERE queue=?2)"
 #define COUNTS                                                                          \
     "SELECT " NOW_MS ", " READY ", " DUE ", " DELAYED ", " RESERVED ", " HELD ", " DEAD \
     ", " CAPACITY
 /* The line is sorted by ranking first: its oldest is the first of one of the ten. */
-#define FIRST_OF(place, ranking, more)                                    \
-    "SELECT MIN(available_at) AS at FROM jobqueue_job WHERE place=" place \
+#define FIRST_OF(place, ranking, more)                                                          \
+    "SELECT MIN(available_at) AS at FROM jobqueue_job " BY_STATE "WHERE state_or_worker=" place \
     " AND queue=?2 AND ranking=" ranking more " UNION ALL "
 #define FIRST_IN(place, more)  \
     FIRST_OF(place, "0", more) \
@@ -37,21 +39,26 @@
 #define OLDEST                                                                        \
     "SELECT MIN(at) FROM (" FIRST_IN("0", "") FIRST_IN("1", "") FIRST_IN("2", IF_DUE) \
         FIRST_EXPIRED ") o"
-#define QUEUES                               \
-    "SELECT name FROM jobqueue_queue UNION " \
-    "SELECT DISTINCT queue FROM jobqueue_job ORDER BY name"
+/* The first queue after ?1 that has jobs, recent metrics or a capacity. SELECT DISTINCT would read
+ * every job unless the table statistics happen to be current. */
+#define NEXT_QUEUE                                                                                \
+    "(SELECT queue FROM jobqueue_job FORCE INDEX (jobqueue_job_queue) "                           \
+    "WHERE queue>?1 ORDER BY queue LIMIT 1) UNION ALL "                                           \
+    "(SELECT queue FROM jobqueue_metric FORCE INDEX (PRIMARY) "                                   \
+    "WHERE queue>?1 ORDER BY queue LIMIT 1) UNION ALL "                                           \
+    "(SELECT queue FROM jobqueue_capacity WHERE queue>?1 AND capacity>0 ORDER BY queue LIMIT 1) " \
+    "ORDER BY queue LIMIT 1"
 #define FIND_DEAD                                                \
     "SELECT seq, IFNULL(keep_until<=" NOW_MS ", 0), keep_until " \
-    "FROM jobqueue_job WHERE id=?1 AND place=4"
-#define UNKEEP "DELETE FROM jobqueue_keep WHERE keep_until=?2 AND seq=?1"
+    "FROM jobqueue_job WHERE id=?1 AND state_or_worker=4"
+#define UNKEEP "DELETE FROM jobqueue_expiry WHERE keep_until=?2 AND seq=?1"
 #define KEY_HELD                                        \
     "SELECT 1 FROM jobqueue_job d JOIN jobqueue_job h " \
-    "ON h.queue=d.queue AND h.unique_key=d.unique_key AND h.holds=1 WHERE d.seq=?1"
-#define RETRY                                                                                      \
-    "UPDATE jobqueue_job SET place=0, due=NULL, holds=IF(unique_key IS NULL, NULL, 1), "           \
-    "reason=0, died_at=NULL, taken=0, cancel=0, deliveries=0, failures=0, crashes=0, releases=0, " \
-    "losses=0, exceptions=0, parks=0, parked_since=0, base_at=" NOW_MS ", "                        \
-    "available_at=base_at, keep_until=NULL WHERE seq=?1"
+    "ON h.queue=d.queue AND h.unique_key=d.unique_key AND h.key_state=1 WHERE d.seq=?1"
+#define RETRY                                                                                                                                                                                                                                                           \
+    "UPDATE jobqueue_job SET state_or_worker=0, due=NULL, key_state=IF(unique_key IS NULL, NULL, 1), reason=0, died_at=0, rescued=0, cancel=0, deliveries=0, failures=0, crashes=0, releases=0, losses=0, exceptions=0, parks=0, parked_since=0, deadline_base=" NOW_MS \
+    ", "                                                                                                                                                                                                                                                                \
+    "available_at=deadline_base, keep_until=NULL WHERE seq=?1"
 #define FORGET "DELETE FROM jobqueue_job WHERE seq=?1"
 
 /* ---- counts ---------------------------------------------------------------------------------- */
@@ -101,17 +108,28 @@ int jobq__mysql_counts(void *handle, jobq_slice queue, jobq_counts *counts_out)
     return rc;
 }
 
-static int list_queues(mysql_store *store, void *payload)
+typedef struct {
+    jobq_batch *out;
+    jobq_slice previous;
+} queue_scan;
+
+/* Returns 1 if it added a queue, 0 after the last queue, or an error. */
+static int add_next_queue(mysql_store *store, void *payload)
 {
-    jobq_batch *out = payload;
+    queue_scan *scan = payload;
+    const mysql_arg previous = bytes_arg(scan->previous);
     mysql_statement *rows = NULL;
-    int rc = jobq__mysql_select(store, QUEUES, NULL, &rows);
+    int rc = jobq__mysql_select(store, NEXT_QUEUE, &previous, &rows);
 
-    while (rc == 0 && jobq__mysql_next(rows)) {
-        jobq_record *r = jobq_batch_add(out);
+    if (rc == 0 && jobq__mysql_next(rows)) {
+        jobq_record *r = jobq_batch_add(scan->out);
 
-        if (!r || !jobq__mysql_copy(rows, 0, out, &r->queue))
+        if (r && jobq__mysql_copy(rows, 0, scan->out, &r->queue)) {
+            scan->previous = r->queue;
+            rc = 1;
+        } else {
             rc = jobq__error_nomem();
+        }
     }
     jobq__mysql_end(rows);
     return rc;
@@ -119,7 +137,12 @@ static int list_queues(mysql_store *store, void *payload)
 
 int jobq__mysql_queues(void *handle, jobq_batch *out)
 {
-    return jobq__mysql_do(handle, 0, list_queues, out);
+    queue_scan scan = {.out = out, .previous = jobq__slice("", 0)};
+    int rc = 1;
+
+    while (rc > 0)
+        rc = jobq__mysql_do(handle, 0, add_next_queue, &scan);
+    return rc;
 }
 
 /* ---- mending --------------------------------------------------------------------------------- */

@@ -1,23 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * Does every job stand in exactly one state (rule F1)? Its place says where it is taken from, its
- * due time which line of time it stands in: the two must agree. A page is one statement, which has
- * one snapshot, so that traffic does not show. Pages go by seq, over the jobs of all queues.
+ * Verifies that every job of a queue is in exactly one state: its columns state_or_worker and due
+ * must agree. Each page is read from one snapshot, so concurrent changes cause no false reports.
  */
 #include "driver/answers.h"
 #include "driver/cursor.h"
 #include "driver/mysql/mysql.h"
 #include "util/error.h"
 
-/* ?1 the queue, ?2 behind it, ?3 so many. Of a follower: is there a holder? */
-#define PAGE                                                                                     \
-    "SELECT j.seq, j.queue=?1, j.place, j.due, w.worker IS NOT NULL, "                           \
-    "j.place<>5 OR (j.holds=2 AND EXISTS(SELECT 1 FROM jobqueue_job h WHERE "                    \
-    "h.queue=j.queue AND h.unique_key=j.unique_key AND h.holds=1)), IF(j.queue=?1, j.id, NULL) " \
-    "FROM (SELECT seq FROM jobqueue_job FORCE INDEX (PRIMARY) WHERE seq>?2 "                     \
-    "ORDER BY seq LIMIT ?3) p STRAIGHT_JOIN jobqueue_job j ON j.seq=p.seq "                      \
-    "LEFT JOIN jobqueue_worker w ON w.worker=j.place ORDER BY j.seq"
-enum { SEQ, OURS, PLACE, DUE, OWNED, LED, ID };
+/* Reads ?3 jobs of queue ?1 after the cursor (died_at ?4, seq ?2). */
+#define PAGE \
+    "SELECT j.seq, j.died_at, j.state_or_worker, j.due, w.worker IS NOT NULL, j.state_or_worker<>5 OR (j.key_state=2 AND (SELECT 1 FROM jobqueue_job h FORCE INDEX (jobqueue_job_unique) WHERE h.queue=j.queue AND h.unique_key=j.unique_key AND h.key_state=1) IS NOT NULL), j.id FROM (SELECT seq FROM jobqueue_job FORCE INDEX (jobqueue_job_queue) WHERE queue=?1 AND (died_at>?4 OR (died_at=?4 AND seq>?2)) ORDER BY died_at, seq LIMIT ?3) p STRAIGHT_JOIN jobqueue_job j FORCE INDEX (PRIMARY) ON j.seq=p.seq LEFT JOIN jobqueue_worker w ON w.worker=j.state_or_worker ORDER BY j.died_at, j.seq"
+enum { SEQ, DIED_AT, PLACE, DUE, OWNED, LED, ID };
 enum { READY = 1 << 0, DELAYED = 1 << 1, RESERVED = 1 << 2, DONE = 1 << 3, DEAD = 1 << 4 };
 
 static unsigned state_of_place(int64_t place)
@@ -72,7 +66,8 @@ static int look(mysql_store *store, void *payload)
     jobq__cursor cursor;
     int64_t place[3] = {0, 0, 0};
     mysql_statement *rows = NULL;
-    mysql_arg args[3] = {bytes_arg(a->queue), number_arg(0), number_arg((int64_t)a->limit)};
+    mysql_arg args[] = {bytes_arg(a->queue), number_arg(0), number_arg((int64_t)a->limit),
+                        number_arg(0)};
     size_t count = 0;
     int rc = jobq__cursor_read(a->after, &cursor);
 
@@ -80,11 +75,12 @@ static int look(mysql_store *store, void *payload)
     a->strays = NULL;
     a->next = jobq__slice(NULL, 0);
     args[1].number = rc == 0 && cursor.set ? cursor.part[0] : 0;
+    args[3].number = rc == 0 && cursor.set ? cursor.part[1] : 0;
     rc = rc ? rc : jobq__mysql_select(store, PAGE, args, &rows);
     for (; rc == 0 && jobq__mysql_next(rows); count++) {
         place[0] = jobq__mysql_number(rows, SEQ);
-        if (jobq__mysql_number(rows, OURS))
-            rc = judge(rows, a, &link);
+        place[1] = jobq__mysql_number(rows, DIED_AT);
+        rc = judge(rows, a, &link);
     }
     jobq__mysql_end(rows);
     return rc || count < a->limit ? rc : jobq__cursor_write(place, a->out, &a->next);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Capacities (rule B4). No push locks what another one needs: `room` of jobqueue_limit less the
- * sum of jobqueue_room, to which each push adds a row, never says too much, since nothing that
+ * Capacities (rule B4). No push locks what another one needs: `remaining` of jobqueue_capacity less the
+ * sum of jobqueue_size_delta, to which each push adds a row, never says too much, since nothing that
  * leaves the queue is added to it. Only when that is used up the queue is counted; whoever does so
  * folds the rows into a new number. The count and the list of the rows that are in it come from one
  * look: a push that is under way stands in neither.
@@ -15,32 +15,33 @@
 #include "util/alloc.h"
 #include "util/error.h"
 
-#define LIMITS                                    \
-    "SELECT queue, capacity FROM jobqueue_limit " \
+#define LIMITS                                       \
+    "SELECT queue, capacity FROM jobqueue_capacity " \
     "WHERE queue='' OR capacity>0 ORDER BY queue"
-#define LIMIT "SELECT capacity FROM jobqueue_limit WHERE queue=?1"
-#define RAISE                                                    \
-    "INSERT INTO jobqueue_limit(queue, capacity) VALUES('', 1) " \
+#define LIMIT "SELECT capacity FROM jobqueue_capacity WHERE queue=?1"
+/* The version starts at the current time, so that it does not repeat after TRUNCATE. */
+#define RAISE                                                                \
+    "INSERT INTO jobqueue_capacity(queue, capacity) VALUES('', " NOW_MS ") " \
     "ON DUPLICATE KEY UPDATE capacity=capacity+1"
-#define SET_LIMIT                                                 \
-    "INSERT INTO jobqueue_limit(queue, capacity) VALUES(?1, ?2) " \
-    "ON DUPLICATE KEY UPDATE capacity=?2, room=0"
-#define ROOM                                                                                   \
-    "SELECT capacity, room-(SELECT IFNULL(SUM(taken), 0) FROM jobqueue_room WHERE queue=?1), " \
-    "(SELECT COUNT(*) FROM jobqueue_room WHERE queue=?1) FROM jobqueue_limit WHERE queue=?1"
-#define BY_LINE "(SELECT COUNT(*) FROM jobqueue_job FORCE INDEX (jobqueue_job_line) "
-#define ALL_JOBS                                                        \
-    "(" BY_LINE "WHERE queue=?1 AND place IN (0, 1, 2, 4, 5))+" BY_LINE \
-    "WHERE queue=?1 AND place>=16))"
+#define SET_LIMIT                                                    \
+    "INSERT INTO jobqueue_capacity(queue, capacity) VALUES(?1, ?2) " \
+    "ON DUPLICATE KEY UPDATE capacity=?2, remaining=0"
+#define ROOM \
+    "SELECT capacity, remaining-(SELECT IFNULL(SUM(added), 0) FROM jobqueue_size_delta WHERE queue=?1), (SELECT COUNT(*) FROM jobqueue_size_delta WHERE queue=?1) FROM jobqueue_capacity WHERE queue=?1"
+#define BY_LINE "(SELECT COUNT(*) FROM jobqueue_job FORCE INDEX (jobqueue_job_state) "
+#define ALL_JOBS                                                                  \
+    "(" BY_LINE "WHERE queue=?1 AND state_or_worker IN (0, 1, 2, 4, 5))+" BY_LINE \
+    "WHERE queue=?1 AND state_or_worker>=16))"
 #define COUNT "SELECT " ALL_JOBS
-#define TAKE "INSERT INTO jobqueue_room(queue, taken) VALUES(?1, ?2)"
-#define LOCK "SELECT capacity FROM jobqueue_limit WHERE queue=?1 FOR UPDATE SKIP LOCKED"
+#define TAKE "INSERT INTO jobqueue_size_delta(queue, added) VALUES(?1, ?2)"
+#define LOCK "SELECT capacity FROM jobqueue_capacity WHERE queue=?1 FOR UPDATE SKIP LOCKED"
 #define TAKEN                                            \
     "SELECT r.n, " ALL_JOBS " FROM (SELECT 1 AS one) o " \
-    "LEFT JOIN jobqueue_room r ON r.queue=?1"
-#define SET_ROOM "UPDATE jobqueue_limit SET room=?2 WHERE queue=?1"
-#define DROP "DELETE FROM jobqueue_room WHERE n IN ({?})"
-#define CROWDED "SELECT r.queue FROM jobqueue_room r GROUP BY r.queue HAVING COUNT(*)>64 LIMIT 32"
+    "LEFT JOIN jobqueue_size_delta r ON r.queue=?1"
+#define SET_ROOM "UPDATE jobqueue_capacity SET remaining=?2 WHERE queue=?1"
+#define DROP "DELETE FROM jobqueue_size_delta WHERE n IN ({?})"
+#define CROWDED \
+    "SELECT r.queue FROM jobqueue_size_delta r GROUP BY r.queue HAVING COUNT(*)>64 LIMIT 32"
 
 enum { FOLD_ROWS = 64, FOLD_ROOM = 16 };
 

@@ -25,10 +25,8 @@ enum { CODE = 10 };
     " INTO " VARIABLES RECORD "; "                                                 \
     "SET v_room=?3, @jobqueue_list='', @jobqueue_bytes=0; "                        \
     "IF v_room>0 AND (v_taken OR v_alive=0) THEN SET v_code=2; "
-#define SETTLE                                                                                \
-    "DELETE j FROM jobqueue_job j FORCE INDEX (PRIMARY) "                                     \
-    "WHERE seq IN ({?}) AND nonce IN ({?}) AND place=v_worker AND place>=16 AND followed=0; " \
-    "IF ROW_COUNT()<>?6 THEN SET v_code=1; END IF; "
+#define SETTLE \
+    "DELETE j FROM jobqueue_job j FORCE INDEX (PRIMARY) WHERE seq IN ({?}) AND nonce IN ({?}) AND state_or_worker=v_worker AND state_or_worker>=16 AND has_successor=0; IF ROW_COUNT()<>?6 THEN SET v_code=1; END IF; "
 #define WITH_BODY "IF(@jobqueue_bytes<?4, body, NULL), OCTET_LENGTH(body)"
 /* Is it one of those that are taken? Then it goes on the list. */
 #define NOTE                                                                                     \
@@ -36,26 +34,26 @@ enum { CODE = 10 };
     "(@jobqueue_bytes:=@jobqueue_bytes+IFNULL(OCTET_LENGTH(body), 0))>=0)"
 enum { TAKEN = SIZE + 1, QUEUE };
 /* One per queue: its place in the order to serve, its name. */
-#define CLAIM                                                                      \
-    "`IF v_room>0 THEN SELECT " JOB_COLUMNS ", " WITH_BODY ", " NOTE ", ? "        \
-    "FROM jobqueue_job FORCE INDEX (jobqueue_job_line) WHERE place=0 AND queue=? " \
-    "ORDER BY ranking, available_at, seq LIMIT v_room FOR UPDATE SKIP LOCKED; "    \
+#define CLAIM                                                                                 \
+    "`IF v_room>0 THEN SELECT " JOB_COLUMNS ", " WITH_BODY ", " NOTE ", ? "                   \
+    "FROM jobqueue_job FORCE INDEX (jobqueue_job_state) WHERE state_or_worker=0 AND queue=? " \
+    "ORDER BY ranking, available_at, seq LIMIT v_room FOR UPDATE SKIP LOCKED; "               \
     "SET v_room=IF(@jobqueue_bytes<?4, v_room-FOUND_ROWS(), 0); END IF; `"
 #define LIST "JSON_TABLE(CONCAT('[', SUBSTRING(@jobqueue_list, 2), ']'), '$[*]' "
-#define HOLD                                                             \
-    "IF @jobqueue_list<>'' THEN "                                        \
-    "UPDATE " LIST "COLUMNS(seq BIGINT PATH '$')) t "                    \
-    "STRAIGHT_JOIN jobqueue_job j FORCE INDEX (PRIMARY) ON j.seq=t.seq " \
-    "SET j.place=v_worker, j.nonce=?5+j.seq, j.fence=j.fence+1, "        \
+#define HOLD                                                                \
+    "IF @jobqueue_list<>'' THEN "                                           \
+    "UPDATE " LIST "COLUMNS(seq BIGINT PATH '$')) t "                       \
+    "STRAIGHT_JOIN jobqueue_job j FORCE INDEX (PRIMARY) ON j.seq=t.seq "    \
+    "SET j.state_or_worker=v_worker, j.nonce=?5+j.seq, j.fence=j.fence+1, " \
     "j.deliveries=j.deliveries+1; END IF; "
 #define RESERVE "IF v_code=0 AND v_ready THEN " CLAIM HOLD "END IF; "
 #define ANSWER                               \
     "END IF; SELECT " VARIABLES ", v_code; " \
     "IF v_open AND v_code=0 THEN COMMIT; ELSEIF v_open THEN ROLLBACK; END IF; END"
 #define BEGIN "START TRANSACTION; SET v_open=1; "
-#define SET_RUNNING                                                             \
-    "IF ?7 IS NOT NULL THEN "                                                   \
-    "UPDATE jobqueue_worker SET running=?7 WHERE worker=v_worker AND taken=0; " \
+#define SET_RUNNING                                                               \
+    "IF ?7 IS NOT NULL THEN "                                                     \
+    "UPDATE jobqueue_worker SET running=?7 WHERE worker=v_worker AND rescued=0; " \
     "IF ROW_COUNT()<>1 THEN SET v_code=2; END IF; END IF; "
 #define ONLY_RESERVE \
     ASK "ELSEIF ?7 IS NOT NULL OR v_room>0 AND v_ready THEN " BEGIN SET_RUNNING RESERVE ANSWER
@@ -75,9 +73,6 @@ bool jobq__mysql_is_compact(const mysql_store *store, const jobq_exchange *x)
         return false;
     for (size_t i = 0; i < x->settle_count; i++)
         if (!is_plain(&x->settle[i]))
-            return false;
-    for (size_t i = 0; i < x->queue_count; i++)
-        if (!jobq__mysql_is_known(store, x->queues[i]))
             return false;
     return true;
 }

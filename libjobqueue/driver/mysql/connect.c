@@ -25,7 +25,6 @@ void jobq__mysql_disconnect(mysql_store *store)
     MYSQL *db = store->db;
 
     store->db = NULL;
-    store->queue_count = 0;
     jobq__mysql_reset_hints(store);
     jobq__mysql_forget_limits(store);
     store->claimed = 0;
@@ -42,6 +41,11 @@ void jobq__mysql_disconnect(mysql_store *store)
     store->suspect = false;
     mysql_close(db);
     jobq__mysql_forget_statements(store); /* after it: they say nothing to the server then */
+}
+
+void jobq__mysql_restart_deadline(mysql_store *store)
+{
+    store->deadline_us = jobq__clock_mono_us() + store->config->read_timeout_ms * 1000;
 }
 
 static int64_t lock_wait_s(const mysql_store *store)

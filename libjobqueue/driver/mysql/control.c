@@ -10,29 +10,28 @@
 
 #define SHOW                                                                                 \
     "SELECT " NOW_MS ", IFNULL(c.control, 0), IFNULL(c.generation, 0), p.queue, p.until_at " \
-    "FROM (SELECT 1 AS one) o LEFT JOIN jobqueue_control c ON c.one=1 "                      \
+    "FROM (SELECT 1 AS one) o LEFT JOIN jobqueue_control c ON c.id=1 "                       \
     "LEFT JOIN jobqueue_pause p ON p.until_at=0 OR p.until_at>" NOW_MS " ORDER BY p.queue"
 enum { NOW, CONTROL, GENERATION, QUEUE, UNTIL };
 #define PAUSE                                                                             \
     "INSERT INTO jobqueue_pause(queue, until_at) VALUES(?1, IF(?2>0, " NOW_MS "+?2, 0)) " \
     "ON DUPLICATE KEY UPDATE until_at=IF(?2>0, " NOW_MS "+?2, 0)"
 #define RESUME "DELETE FROM jobqueue_pause WHERE queue=?1"
-#define RAISE(more)                                                                  \
-    "INSERT INTO jobqueue_control(one, control, generation) VALUES(1, 1, " more ") " \
+#define RAISE(more)                                                                 \
+    "INSERT INTO jobqueue_control(id, control, generation) VALUES(1, 1, " more ") " \
     "ON DUPLICATE KEY UPDATE control=control+1, generation=generation+" more
 #define CHANGED RAISE("0")
 #define RESTART RAISE("1")
-#define FIND                                                                                 \
-    "SELECT seq, place, history, IF(followed, queue, NULL), IF(followed, unique_key, NULL) " \
-    "FROM jobqueue_job WHERE id=?1 AND (place<=2 OR place=5 OR place>=16) FOR UPDATE"
+#define FIND \
+    "SELECT seq, state_or_worker, history, IF(has_successor, queue, NULL), IF(has_successor, unique_key, NULL) FROM jobqueue_job WHERE id=?1 AND (state_or_worker<=2 OR state_or_worker=5 OR state_or_worker>=16) FOR UPDATE"
 #define BURY \
     "UPDATE jobqueue_job SET " DIES("?2", "?5") ", history=IF(?3, ?4, history) WHERE seq=?1"
 #define NOTE "UPDATE jobqueue_job SET cancel=GREATEST(cancel, ?2) WHERE seq=?1"
 /* What somebody has locked is being taken, or changed by him. */
-#define WAITING(place)                                                                 \
-    "SELECT seq, IF(followed, unique_key, NULL) "                                      \
-    "FROM jobqueue_job FORCE INDEX (jobqueue_job_line) "                               \
-    "WHERE place=" place " AND queue=?1 ORDER BY ranking, available_at, seq LIMIT ?2 " \
+#define WAITING(place)                                                                           \
+    "SELECT seq, IF(has_successor, unique_key, NULL) "                                           \
+    "FROM jobqueue_job FORCE INDEX (jobqueue_job_state) "                                        \
+    "WHERE state_or_worker=" place " AND queue=?1 ORDER BY ranking, available_at, seq LIMIT ?2 " \
     "FOR UPDATE SKIP LOCKED"
 #define DROP "DELETE j FROM jobqueue_job j FORCE INDEX (PRIMARY) WHERE seq IN ({?})"
 

@@ -8,13 +8,12 @@
 #include <strings.h>
 
 #include "driver/mysql/mysql.h"
-#include "util/clock.h"
 #include "util/error.h"
 
 /* An examination is dozens of looks: each has read_timeout, or a slow line would be a fault. */
 static mysql_store *with_time(mysql_store *store)
 {
-    store->deadline_us = jobq__clock_mono_us() + store->config->read_timeout_ms * 1000;
+    jobq__mysql_restart_deadline(store);
     return store;
 }
 
@@ -163,59 +162,60 @@ static const struct {
     {"jobqueue_job", "PRIMARY", "seq", "ALTER TABLE jobqueue_job ADD PRIMARY KEY(seq)"},
     {"jobqueue_job", "jobqueue_job_id", "id",
      "ALTER TABLE jobqueue_job ADD UNIQUE KEY jobqueue_job_id(id)"},
-    {"jobqueue_job", "jobqueue_job_unique", "queue,unique_key,holds",
-     "ALTER TABLE jobqueue_job ADD UNIQUE KEY jobqueue_job_unique(queue, unique_key, holds)"},
-    {"jobqueue_job", "jobqueue_job_line", "place,queue,ranking,available_at,seq",
-     "ALTER TABLE jobqueue_job ADD KEY jobqueue_job_line(place, queue, ranking, available_at, "
-     "seq)"},
+    {"jobqueue_job", "jobqueue_job_unique", "queue,unique_key,key_state",
+     "ALTER TABLE jobqueue_job ADD UNIQUE KEY jobqueue_job_unique(queue, unique_key, key_state)"},
+    {"jobqueue_job", "jobqueue_job_state", "state_or_worker,queue,ranking,available_at,seq",
+     "ALTER TABLE jobqueue_job ADD KEY jobqueue_job_state(state_or_worker, queue, ranking, available_at, seq)"},
     {"jobqueue_job", "jobqueue_job_due", "due,seq",
      "ALTER TABLE jobqueue_job ADD KEY jobqueue_job_due(due, seq)"},
+    {"jobqueue_job", "jobqueue_job_queue", "queue,died_at,seq",
+     "ALTER TABLE jobqueue_job ADD KEY jobqueue_job_queue(queue, died_at, seq)"},
     {"jobqueue_worker", "PRIMARY", "worker", "ALTER TABLE jobqueue_worker ADD PRIMARY KEY(worker)"},
     {"jobqueue_worker", "jobqueue_worker_id", "id",
      "ALTER TABLE jobqueue_worker ADD UNIQUE KEY jobqueue_worker_id(id)"},
-    {"jobqueue_keep", "PRIMARY", "keep_until,seq",
-     "ALTER TABLE jobqueue_keep ADD PRIMARY KEY(keep_until, seq)"},
-    {"jobqueue_limit", "PRIMARY", "queue", "ALTER TABLE jobqueue_limit ADD PRIMARY KEY(queue)"},
-    {"jobqueue_room", "jobqueue_room_queue", "queue,taken",
-     "ALTER TABLE jobqueue_room ADD KEY jobqueue_room_queue(queue, taken)"},
-    {"jobqueue_minute", "PRIMARY", "queue,minute,slot",
-     "ALTER TABLE jobqueue_minute ADD PRIMARY KEY(queue, minute, slot)"},
+    {"jobqueue_expiry", "PRIMARY", "keep_until,seq",
+     "ALTER TABLE jobqueue_expiry ADD PRIMARY KEY(keep_until, seq)"},
+    {"jobqueue_capacity", "PRIMARY", "queue",
+     "ALTER TABLE jobqueue_capacity ADD PRIMARY KEY(queue)"},
+    {"jobqueue_size_delta", "jobqueue_size_delta_queue", "queue,added",
+     "ALTER TABLE jobqueue_size_delta ADD KEY jobqueue_size_delta_queue(queue, added)"},
+    {"jobqueue_metric", "PRIMARY", "queue,minute,slot",
+     "ALTER TABLE jobqueue_metric ADD PRIMARY KEY(queue, minute, slot)"},
 };
 #define INDEX                                                                             \
     "SELECT COUNT(*) FROM (SELECT GROUP_CONCAT(column_name ORDER BY seq_in_index) AS c "  \
     "FROM information_schema.statistics WHERE table_schema=DATABASE() AND table_name=?1 " \
     "AND index_name=?2) i WHERE LOWER(i.c)=?3"
-#define ODD_TABLES                                                                   \
-    "SELECT table_name, IFNULL(engine, ''), IFNULL(table_collation, '') "            \
-    "FROM information_schema.tables WHERE table_schema=DATABASE() AND "              \
-    "table_type='BASE TABLE' AND table_name IN ('jobqueue_job', 'jobqueue_worker', " \
-    "'jobqueue_queue', 'jobqueue_control', 'jobqueue_pause', 'jobqueue_schema', "    \
-    "'jobqueue_keep', 'jobqueue_limit', 'jobqueue_room', 'jobqueue_minute') AND "    \
+#define ODD_TABLES                                                                           \
+    "SELECT table_name, IFNULL(engine, ''), IFNULL(table_collation, '') "                    \
+    "FROM information_schema.tables WHERE table_schema=DATABASE() AND "                      \
+    "table_type='BASE TABLE' AND table_name IN ('jobqueue_job', 'jobqueue_worker', "         \
+    "'jobqueue_control', 'jobqueue_pause', "                                                 \
+    "'jobqueue_expiry', 'jobqueue_capacity', 'jobqueue_size_delta', 'jobqueue_metric') AND " \
     "(engine<>'InnoDB' OR table_collation NOT LIKE 'utf8mb4%')"
 
-/* Whether tables are missing; the view is for people alone (rule N6). */
-static int examine_objects(mysql_store *store, jobq_examination *e, bool *whole_out)
+static int examine_objects(mysql_store *store, jobq_examination *e, bool *complete_out)
 {
     const char *name;
+    bool exists = true;
     int rc = 0;
 
-    *whole_out = true;
-    for (size_t i = 0; rc == 0 && (name = jobq__mysql_object(i)) != NULL; i++) {
-        const bool view = jobq__mysql_object(i + 1) == NULL;
-        bool there = true;
-
-        rc = jobq__mysql_has(with_time(store), name, &there);
-        if (rc < 0 || there)
+    *complete_out = true;
+    for (size_t i = 0; rc == 0 && (name = jobq__mysql_table(i)) != NULL; i++) {
+        rc = jobq__mysql_has(with_time(store), name, &exists);
+        if (rc < 0 || exists)
             continue;
-        *whole_out = *whole_out && view;
+        *complete_out = false;
         rc = jobq__remark(e, JOBQ_REMARK_PROBLEM, "schema",
-                          view ? "run `jobqueue migrate`, with a user who may: it makes it again"
-                               : "restore it from a backup, or run `jobqueue migrate`, with a user "
-                                 "who may: it makes it again, without what is not known from "
-                                 "elsewhere",
-                          "the %s %s is missing", view ? "view" : "table", name);
+                          "restore it from a backup, or run `jobqueue migrate` to recreate it",
+                          "the table %s is missing", name);
     }
-    return rc;
+    rc = rc ? rc : jobq__mysql_has(with_time(store), "jobqueue_jobs", &exists);
+    if (rc < 0 || exists)
+        return rc;
+    return jobq__remark(e, JOBQ_REMARK_NOTE, "schema",
+                        "grant CREATE VIEW, SHOW VIEW and DROP, and run `jobqueue migrate`",
+                        "the view jobqueue_jobs is missing");
 }
 
 static int examine_indexes(mysql_store *store, jobq_examination *e)
@@ -279,9 +279,9 @@ static int examine_tables(mysql_store *store, jobq_examination *e)
 static const struct {
     const char *right, *sql;
 } rights[] = {
-    {"INSERT", "INSERT INTO jobqueue_queue(name) SELECT name FROM jobqueue_queue WHERE 1=0"},
-    {"UPDATE", "UPDATE jobqueue_queue SET name=name WHERE 1=0"},
-    {"DELETE", "DELETE FROM jobqueue_queue WHERE 1=0"},
+    {"INSERT", "INSERT INTO jobqueue_pause SELECT * FROM jobqueue_pause WHERE 1=0"},
+    {"UPDATE", "UPDATE jobqueue_pause SET queue=queue WHERE 1=0"},
+    {"DELETE", "DELETE FROM jobqueue_pause WHERE 1=0"},
 };
 
 static int examine_rights(mysql_store *store, jobq_examination *e)
@@ -311,10 +311,7 @@ static int examine_rights(mysql_store *store, jobq_examination *e)
     rc = lacking ? 0 : ok(e, "rights", "this user may push, work and mend");
     rc = rc < 0 ? rc : jobq__mysql_count_routines(with_time(store), &routines);
     if (rc == 0 && routines < MYSQL_ROUTINES)
-        rc = jobq__remark(e, JOBQ_REMARK_NOTE, "routines", ROUTINES_ADVICE,
-                          "the functions jobqueue_push and jobqueue_done are missing or out of "
-                          "date: there are no "
-                          "statements for the application's own transactions, all else works");
+        rc = jobq__remark(e, JOBQ_REMARK_NOTE, "routines", ROUTINES_ADVICE, ROUTINES_MISSING);
     return (int)rc;
 }
 
@@ -324,11 +321,6 @@ static int examine_version(mysql_store *store, jobq_examination *e)
 {
     const char *version = mysql_get_server_info(store->db);
 
-    if (!store->compound)
-        return jobq__remark(e, JOBQ_REMARK_NOTE, "version", "take MariaDB 10.6 or newer",
-                            "the server is version %s, which is not tested: an exchange takes five "
-                            "or six trips instead of one",
-                            version);
     return jobq__remark(e, JOBQ_REMARK_OK, "version", NULL, "the server is version %s", version);
 }
 

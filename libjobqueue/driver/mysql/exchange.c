@@ -6,7 +6,7 @@
 #include "driver/mysql/reserve.h"
 #include "util/error.h"
 
-#define SET_RUNNING "UPDATE jobqueue_worker SET running=?2 WHERE worker=?1 AND taken=0"
+#define SET_RUNNING "UPDATE jobqueue_worker SET running=?2 WHERE worker=?1 AND rescued=0"
 
 typedef struct {
     jobq_exchange *x;

@@ -14,9 +14,9 @@
 #include "util/error.h"
 #include "util/str.h"
 
-#define HOLDS                                                                \
-    "SELECT j.place=(SELECT w.worker FROM jobqueue_worker w WHERE w.id=?3) " \
-    "FROM jobqueue_job j WHERE j.seq=?1 AND j.nonce=?2 AND j.place>=16 FOR UPDATE"
+#define HOLDS                                                                          \
+    "SELECT j.state_or_worker=(SELECT w.worker FROM jobqueue_worker w WHERE w.id=?3) " \
+    "FROM jobqueue_job j WHERE j.seq=?1 AND j.nonce=?2 AND j.state_or_worker>=16 FOR UPDATE"
 
 /* ---- what may be said ------------------------------------------------------------------------ */
 

@@ -5,35 +5,41 @@
 #include "driver/mysql/mysql.h"
 #include "util/error.h"
 
+/* A worker's key is the time in microseconds, followed by ten bits of the connection id.
+ * AUTO_INCREMENT would restart at 1 after TRUNCATE and collide with the job states. */
+#define NEW_KEY                                                                      \
+    "LAST_INSERT_ID(TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(6))*1024" \
+    "+CONNECTION_ID()%1024)"
 /* ?4: is there a description (?5 ... ?9)? */
-#define RENEW                                                                               \
-    "UPDATE jobqueue_worker SET alive_until=" NOW_MS "+?2, lease=?2, running=?3, taken=0, " \
-    "host=IF(?4, ?5, host), pid=IF(?4, ?6, pid), queues=IF(?4, ?7, queues), "               \
-    "names=IF(?4, ?8, names), processes=IF(?4, ?9, processes) WHERE id=?1"
-#define RENEW_UNTAKEN RENEW " AND taken=0"
-#define ADD                                                                                   \
-    "INSERT INTO jobqueue_worker(id, alive_until, lease, running, host, pid, queues, names, " \
-    "processes, started_at) VALUES(?1, " NOW_MS "+?2, ?2, ?3, ?5, ?6, ?7, ?8, ?9, " NOW_MS ")"
-#define GET "SELECT taken FROM jobqueue_worker WHERE id=?1 FOR UPDATE"
-#define COUNT_HELD                                                      \
-    "SELECT " NOW_MS ", (SELECT COUNT(*) FROM jobqueue_job j "          \
-    "WHERE j.place=(SELECT worker FROM jobqueue_worker WHERE id=?1)), " \
-    "(SELECT control FROM jobqueue_control WHERE one=1)"
-#define REVIVE "UPDATE jobqueue_worker SET alive_until=" NOW_MS "+?2, lease=?2 WHERE worker=?1"
-#define ADD_BARE                                                       \
-    "INSERT INTO jobqueue_worker(id, alive_until, lease, started_at) " \
-    "VALUES(?1, " NOW_MS "+?2, ?2, " NOW_MS ")"
+#define RENEW                                                                                      \
+    "UPDATE jobqueue_worker SET lease_expires_at=" NOW_MS "+?2, lease=?2, running=?3, rescued=0, " \
+    "host=IF(?4, ?5, host), pid=IF(?4, ?6, pid), queues=IF(?4, ?7, queues), "                      \
+    "handlers=IF(?4, ?8, handlers), processes=IF(?4, ?9, processes) WHERE id=?1"
+#define RENEW_UNTAKEN RENEW " AND rescued=0"
+#define ADD                                                                                                                                         \
+    "INSERT INTO jobqueue_worker(worker, id, lease_expires_at, lease, running, host, pid, queues, handlers, processes, started_at) VALUES(" NEW_KEY \
+    ", ?1, " NOW_MS "+?2, ?2, ?3, ?5, ?6, ?7, ?8, ?9, " NOW_MS ")"
+#define GET "SELECT rescued FROM jobqueue_worker WHERE id=?1 FOR UPDATE"
+#define COUNT_HELD                                                                \
+    "SELECT " NOW_MS ", (SELECT COUNT(*) FROM jobqueue_job j " BY_STATE           \
+    "WHERE j.state_or_worker=(SELECT worker FROM jobqueue_worker WHERE id=?1)), " \
+    "(SELECT control FROM jobqueue_control WHERE id=1)"
+#define REVIVE "UPDATE jobqueue_worker SET lease_expires_at=" NOW_MS "+?2, lease=?2 WHERE worker=?1"
+#define ADD_BARE                                                                    \
+    "INSERT INTO jobqueue_worker(worker, id, lease_expires_at, lease, started_at) " \
+    "VALUES(" NEW_KEY ", ?1, " NOW_MS "+?2, ?2, " NOW_MS ")"
 #define LEAVE                                      \
     "DELETE FROM jobqueue_worker WHERE id=?1 AND " \
-    "NOT EXISTS(SELECT 1 FROM jobqueue_job j WHERE j.place=jobqueue_worker.worker)"
+    "NOT " HAS_JOBS("jobqueue_worker.worker")
 #define HELD                                                                          \
     "SELECT j.id, j.queue, j.seq, j.fence, j.nonce, j.cancel FROM jobqueue_worker w " \
-    "JOIN jobqueue_job j ON j.place=w.worker WHERE w.id=?1 ORDER BY j.seq"
-#define WORKERS                                                                                 \
-    "SELECT w.id, w.host, w.queues, w.names, w.pid, w.processes, w.started_at, w.alive_until, " \
-    "w.lease, OCTET_LENGTH(w.running), "                                                        \
-    "(SELECT COUNT(*) FROM jobqueue_job j WHERE j.place=w.worker) "                             \
-    "FROM jobqueue_worker w WHERE w.alive_until>" NOW_MS " ORDER BY w.worker"
+    "STRAIGHT_JOIN jobqueue_job j " BY_STATE                                          \
+    "ON j.state_or_worker=w.worker WHERE w.id=?1 ORDER BY j.seq"
+#define WORKERS                                                                                                                                                                         \
+    "SELECT w.id, w.host, w.queues, w.handlers, w.pid, w.processes, w.started_at, w.lease_expires_at, w.lease, OCTET_LENGTH(w.running), (SELECT COUNT(*) FROM jobqueue_job j " BY_STATE \
+    "WHERE j.state_or_worker=w.worker) "                                                                                                                                                \
+    "FROM jobqueue_worker w WHERE w.lease_expires_at>" NOW_MS                                                                                                                           \
+    " OR " HAS_JOBS("w.worker") " ORDER BY w.worker"
 
 /* In a transaction of an exchange. */
 int jobq__mysql_keep_worker(mysql_store *store, jobq_slice id, int64_t lease_ms, mysql_state *state)

@@ -8,17 +8,19 @@
 #include "util/error.h"
 
 /* Columns of a shown job, in the order read_shown reads them. ?1 is the server's start. */
-#define SEEN_AS \
-    "CASE WHEN j.place<>2 THEN j.place WHEN j.available_at<=" NOW_MS " THEN 0 ELSE 2 END"
-#define KEPT_UNTIL "CASE j.place WHEN 3 THEN j.due-" DUE_DONE " WHEN 4 THEN j.keep_until END"
+#define SEEN_AS                                                                          \
+    "CASE WHEN j.state_or_worker<>2 THEN j.state_or_worker WHEN j.available_at<=" NOW_MS \
+    " THEN 0 ELSE 2 END"
+#define KEPT_UNTIL \
+    "CASE j.state_or_worker WHEN 3 THEN j.due-" DUE_DONE " WHEN 4 THEN j.keep_until END"
 #define SHOWN                                                                                \
     "j.seq, j.queue, j.id, j.name, j.unique_key, j.version, j.ranking, j.available_at, "     \
-    "j.died_at, j.reason, j.taken, " SEEN_AS ", "                                            \
+    "j.died_at, j.reason, j.rescued, " SEEN_AS ", "                                          \
     "IFNULL(" LAPSE_OF_W ">" NOW_MS ", 0), " LAPSE_OF_W ", w.id, j.cancel, " COUNTER_COLUMNS \
     ", " KEPT_UNTIL
-#define TEXTS ", j.header, j.body, j.error, j.history, j.outcome "
+#define TEXTS ", j.header, j.body, j.error, j.history, j.result "
 #define NO_TEXTS ", NULL, NULL, NULL, NULL, NULL "
-#define JOINED "LEFT JOIN jobqueue_worker w ON w.worker=j.place "
+#define JOINED "LEFT JOIN jobqueue_worker w ON w.worker=j.state_or_worker "
 #define FIND                                            \
     "SELECT " SHOWN TEXTS "FROM jobqueue_job j " JOINED \
     "WHERE j.id=?2 AND (?3 IS NULL OR j.queue=?3)"
@@ -51,33 +53,36 @@ enum {
 
 /* A page: `places` gives the places p0, p1, p2 behind the cursor (?4, ?5, ?6) of jobs s of the
  * queue ?2; ?3 = one more than the limit. */
-#define PAGE(texts, places)                                        \
-    "SELECT " SHOWN texts ", l.p0, l.p1, l.p2 "                    \
-    "FROM (" places ") l JOIN jobqueue_job j ON j.seq=l.s " JOINED \
+#define PAGE(texts, places)                                                                       \
+    "SELECT " SHOWN texts ", l.p0, l.p1, l.p2 "                                                   \
+    "FROM (" places ") l STRAIGHT_JOIN jobqueue_job j FORCE INDEX (PRIMARY) ON j.seq=l.s " JOINED \
     "ORDER BY l.p0, l.p1, l.p2 LIMIT ?3"
 #define BEHIND                                                                            \
     "(ranking>?4 OR (ranking=?4 AND (available_at>?5 OR (available_at=?5 AND seq>?6)))) " \
     "ORDER BY ranking, available_at, seq LIMIT ?3)"
 #define STANDS "(SELECT ranking AS p0, available_at AS p1, seq AS p2, seq AS s FROM "
-#define BY_LINE "jobqueue_job FORCE INDEX (jobqueue_job_line) "
-#define BY_DUE "jobqueue_job FORCE INDEX (jobqueue_job_due) "
-#define READY STANDS BY_LINE "WHERE place=0 AND queue=?2 AND " BEHIND
-#define TAKEN_BACK STANDS BY_LINE "WHERE place=1 AND queue=?2 AND " BEHIND
-#define DUE STANDS BY_DUE "WHERE due>=0 AND due<=" NOW_MS " AND queue=?2 AND " BEHIND
-#define HELD "jobqueue_worker w JOIN " BY_LINE "ON place=w.worker WHERE " LAPSE_OF_W
+#define BY_LINE "jobqueue_job FORCE INDEX (jobqueue_job_state) "
+#define READY STANDS BY_LINE "WHERE state_or_worker=0 AND queue=?2 AND " BEHIND
+#define TAKEN_BACK STANDS BY_LINE "WHERE state_or_worker=1 AND queue=?2 AND " BEHIND
+#define DUE                                                                                  \
+    STANDS BY_LINE "WHERE state_or_worker=2 AND queue=?2 "                                   \
+                   "AND ranking IN (0, 1, 2, 3, 4, 5, 6, 7, 8, 9) AND available_at<=" NOW_MS \
+                   " AND " BEHIND
+#define HELD \
+    "jobqueue_worker w STRAIGHT_JOIN " BY_LINE "ON state_or_worker=w.worker WHERE " LAPSE_OF_W
 #define EXPIRED STANDS HELD "<=" NOW_MS " AND queue=?2 AND " BEHIND
 #define READY_PLACES READY " UNION ALL " TAKEN_BACK " UNION ALL " DUE " UNION ALL " EXPIRED
 /* The line is sorted by ranking first: each of the ten gives its first ones. */
 #define DELAYED_OF(ranking)                                                          \
     "(SELECT 0 AS p0, available_at AS p1, seq AS p2, seq AS s FROM " BY_LINE         \
-    "WHERE place=2 AND queue=?2 AND ranking=" ranking " AND "                        \
+    "WHERE state_or_worker=2 AND queue=?2 AND ranking=" ranking " AND "              \
     "available_at>" NOW_MS " AND (available_at>?5 OR (available_at=?5 AND seq>?6)) " \
     "ORDER BY available_at, seq LIMIT ?3)"
 #define MORE_OF(ranking) " UNION ALL " DELAYED_OF(ranking)
 /* Those that wait for a unique key, each queue's few. */
-#define FOLLOWERS                                                                       \
-    " UNION ALL (SELECT 0 AS p0, available_at AS p1, seq AS p2, seq AS s FROM " BY_LINE \
-    "WHERE place=5 AND queue=?2 AND (available_at>?5 OR (available_at=?5 AND seq>?6)) " \
+#define FOLLOWERS                                                                                 \
+    " UNION ALL (SELECT 0 AS p0, available_at AS p1, seq AS p2, seq AS s FROM " BY_LINE           \
+    "WHERE state_or_worker=5 AND queue=?2 AND (available_at>?5 OR (available_at=?5 AND seq>?6)) " \
     "ORDER BY available_at, seq LIMIT ?3)"
 #define DELAYED_PLACES \
     DELAYED_OF("0")    \
@@ -94,17 +99,23 @@ enum {
 #define RESERVED_PLACES                                                  \
     "SELECT 0 AS p0, 0 AS p1, seq AS p2, seq AS s FROM " HELD ">" NOW_MS \
     " AND queue=?2 AND seq>?6 ORDER BY seq LIMIT ?3"
-#define DONE_PLACES                                                                     \
-    "SELECT 0 AS p0, 0 AS p1, seq AS p2, seq AS s "                                     \
-    "FROM jobqueue_job FORCE INDEX (jobqueue_job_line) WHERE place=3 AND queue=?2 AND " \
+#define DONE_PLACES                                                                                \
+    "SELECT 0 AS p0, 0 AS p1, seq AS p2, seq AS s "                                                \
+    "FROM jobqueue_job FORCE INDEX (jobqueue_job_state) WHERE state_or_worker=3 AND queue=?2 AND " \
     "seq>?6 ORDER BY seq LIMIT ?3"
 /* Cursor and order go backwards: newest first. ?7 name, ?8 reason, ?9 died at the latest. */
-#define DEAD_PLACES                                                                     \
-    "SELECT 0 AS p0, -died_at AS p1, -seq AS p2, seq AS s "                             \
-    "FROM jobqueue_job FORCE INDEX (jobqueue_job_due) WHERE due<0 AND "                 \
-    "(due<-?5-" DUE_DEAD " OR (due=-?5-" DUE_DEAD " AND seq<-?6)) AND "                 \
-    "(?2 IS NULL OR queue=?2) AND (?7 IS NULL OR name=?7) AND (?8=0 OR reason=?8) AND " \
+#define DEAD_PLACES                                                     \
+    "SELECT 0 AS p0, -died_at AS p1, -seq AS p2, seq AS s "             \
+    "FROM jobqueue_job FORCE INDEX (jobqueue_job_due) WHERE due<0 AND " \
+    "(due<-?5-" DUE_DEAD " OR (due=-?5-" DUE_DEAD " AND seq<-?6)) AND " \
+    "(?7 IS NULL OR name=?7) AND (?8=0 OR reason=?8) AND "              \
     "(?9=0 OR due<=" NOW_MS "-?9-" DUE_DEAD ") ORDER BY due DESC, seq DESC LIMIT ?3"
+#define DEAD_IN_QUEUE                                                                       \
+    "SELECT 0 AS p0, -died_at AS p1, -seq AS p2, seq AS s "                                 \
+    "FROM jobqueue_job FORCE INDEX (jobqueue_job_queue) WHERE queue=?2 AND died_at>0 AND "  \
+    "(died_at<-?5 OR (died_at=-?5 AND seq<-?6)) AND "                                       \
+    "(?7 IS NULL OR name=?7) AND (?8=0 OR reason=?8) AND (?9=0 OR died_at<=" NOW_MS "-?9) " \
+    "ORDER BY died_at DESC, seq DESC LIMIT ?3"
 
 /* ---- showing --------------------------------------------------------------------------------- */
 
@@ -214,8 +225,10 @@ static const char *const pages[][2] = {
     {PAGE(TEXTS, DELAYED_PLACES), PAGE(NO_TEXTS, DELAYED_PLACES)},
     {PAGE(TEXTS, RESERVED_PLACES), PAGE(NO_TEXTS, RESERVED_PLACES)},
     {PAGE(TEXTS, DONE_PLACES), PAGE(NO_TEXTS, DONE_PLACES)},
-    {PAGE(TEXTS, DEAD_PLACES), PAGE(NO_TEXTS, DEAD_PLACES)},
+    {PAGE(TEXTS, DEAD_IN_QUEUE), PAGE(NO_TEXTS, DEAD_IN_QUEUE)},
 };
+static const char *const dead_in_all_queues[2] = {PAGE(TEXTS, DEAD_PLACES),
+                                                  PAGE(NO_TEXTS, DEAD_PLACES)};
 
 static void fill_args(const jobq_listing *l, const jobq__cursor *cursor, mysql_arg args[9])
 {
@@ -251,6 +264,8 @@ static int read_page(mysql_statement *rows, jobq_listing *l)
 static int list(mysql_store *store, void *payload)
 {
     jobq_listing *l = payload;
+    const char *const *queries =
+        l->state == PLACE_DEAD && !l->queue.p ? dead_in_all_queues : pages[l->state];
     mysql_statement *rows = NULL;
     mysql_arg args[9];
     jobq__cursor cursor;
@@ -260,7 +275,7 @@ static int list(mysql_store *store, void *payload)
     args[0] = number_arg(0);
     fill_args(l, &cursor, args);
     rc = rc ? rc : jobq__mysql_started_at(store, &args[0].number);
-    rc = rc ? rc : jobq__mysql_select(store, pages[l->state][l->keys_only], args, &rows);
+    rc = rc ? rc : jobq__mysql_select(store, queries[l->keys_only], args, &rows);
     rc = rc ? rc : read_page(rows, l);
     jobq__mysql_end(rows);
     return rc;

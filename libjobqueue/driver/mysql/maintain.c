@@ -18,53 +18,55 @@ enum { HEAL_US = 5000000 };
 #define DUE                                                        \
     "SELECT seq FROM jobqueue_job FORCE INDEX (jobqueue_job_due) " \
     "WHERE due>=0 AND due<=?1 ORDER BY due, seq LIMIT ?2 FOR UPDATE SKIP LOCKED"
-#define PROMOTE "UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET place=0, due=NULL WHERE seq IN ({?})"
+#define PROMOTE \
+    "UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET state_or_worker=0, due=NULL WHERE seq IN ({?})"
 #define OVER                                                                       \
     "SELECT seq FROM jobqueue_job FORCE INDEX (jobqueue_job_due) "                 \
     "WHERE due>=" DUE_DONE " AND due<=?1+" DUE_DONE " ORDER BY due, seq LIMIT ?2 " \
     "FOR UPDATE SKIP LOCKED"
 #define DROP "DELETE j FROM jobqueue_job j FORCE INDEX (PRIMARY) WHERE seq IN ({?})"
 /* The dead whose time is over: first the list, then those of it that are still dead. */
-#define UNKEPT                                            \
-    "SELECT seq FROM jobqueue_keep WHERE keep_until<=?1 " \
+#define UNKEPT                                              \
+    "SELECT seq FROM jobqueue_expiry WHERE keep_until<=?1 " \
     "ORDER BY keep_until, seq LIMIT ?2 FOR UPDATE SKIP LOCKED"
 #define DROP_DEAD                                                            \
     "DELETE j FROM jobqueue_job j FORCE INDEX (PRIMARY) WHERE seq IN ({?}) " \
-    "AND place=4 AND keep_until<=" NOW_MS
-#define UNLIST "DELETE FROM jobqueue_keep WHERE keep_until<=?1 AND seq IN ({?})"
-#define EXPIRED                                                    \
-    "SELECT w.worker FROM jobqueue_worker w "                      \
-    "WHERE w.worker>?2 AND " LAPSE_OF_W "<=" NOW_MS " AND "        \
-    "EXISTS(SELECT 1 FROM jobqueue_job j WHERE j.place=w.worker) " \
-    "ORDER BY w.worker LIMIT 1"
+    "AND state_or_worker=4 AND keep_until<=" NOW_MS
+#define UNLIST                                                           \
+    "DELETE FROM jobqueue_expiry WHERE keep_until<=?1 AND seq IN ({?}) " \
+    "ORDER BY keep_until, seq LIMIT ?2"
+#define EXPIRED                                     \
+    "SELECT w.worker FROM jobqueue_worker w "       \
+    "WHERE w.worker>?2 AND " LAPSE_OF_W "<=" NOW_MS \
+    " AND " HAS_JOBS("w.worker") " ORDER BY w.worker LIMIT 1"
 #define LOCK_EXPIRED                                 \
     "SELECT w.running, w.id FROM jobqueue_worker w " \
     "WHERE w.worker=?2 AND " LAPSE_OF_W "<=" NOW_MS " FOR UPDATE SKIP LOCKED"
-#define HELD                                                                                \
-    "SELECT seq, nonce, losses, history FROM jobqueue_job FORCE INDEX (jobqueue_job_line) " \
-    "WHERE place=?1 ORDER BY seq LIMIT ?2 FOR UPDATE SKIP LOCKED"
+#define HELD                                                                                 \
+    "SELECT seq, nonce, losses, history FROM jobqueue_job FORCE INDEX (jobqueue_job_state) " \
+    "WHERE state_or_worker=?1 ORDER BY seq LIMIT ?2 FOR UPDATE SKIP LOCKED"
 #define LOSE                                     \
     "UPDATE jobqueue_job FORCE INDEX (PRIMARY) " \
-    "SET place=1, taken=1, nonce=0, losses=losses+1 WHERE seq IN ({?})"
-#define CRASH                                                                          \
-    "UPDATE jobqueue_job SET place=1, taken=1, nonce=0, losses=0, crashes=crashes+1, " \
+    "SET state_or_worker=1, rescued=1, nonce=0, losses=losses+1 WHERE seq IN ({?})"
+#define CRASH                                                                                      \
+    "UPDATE jobqueue_job SET state_or_worker=1, rescued=1, nonce=0, losses=0, crashes=crashes+1, " \
     "history=IF(?2, ?3, history) WHERE seq=?1"
 /* The worker's record was deleted by hand: no lease of it will ever run out. */
 #define WITHOUT_OWNER \
-    "place>=16 AND NOT EXISTS(SELECT 1 FROM jobqueue_worker w WHERE w.worker=jobqueue_job.place)"
-#define OWNERLESS                                                   \
-    "SELECT seq FROM jobqueue_job FORCE INDEX (jobqueue_job_line) " \
+    "state_or_worker>=16 AND NOT EXISTS(SELECT 1 FROM jobqueue_worker w WHERE w.worker=jobqueue_job.state_or_worker)"
+#define OWNERLESS                                                    \
+    "SELECT seq FROM jobqueue_job FORCE INDEX (jobqueue_job_state) " \
     "WHERE " WITHOUT_OWNER " LIMIT ?1"
 #define LOSE_OWNERLESS LOSE " AND " WITHOUT_OWNER
-#define MARK_TAKEN "UPDATE jobqueue_worker SET taken=1 WHERE worker=?1"
+#define MARK_TAKEN "UPDATE jobqueue_worker SET rescued=1 WHERE worker=?1"
 /* Locked first, looked at by a statement of its own: an exchange that stood still for long in its
  * middle keeps its record, and what it holds by then is seen. */
-#define OLD "FROM jobqueue_worker WHERE alive_until+" FORGET_MS "<?1 "
+#define OLD "FROM jobqueue_worker WHERE lease_expires_at+" FORGET_MS "<?1 "
 #define ANY_OLD "SELECT worker " OLD "LIMIT 1"
 #define SWEEP_OLD "SELECT worker " OLD "LIMIT ?2 FOR UPDATE SKIP LOCKED"
 #define SWEEP                                                \
     "DELETE FROM jobqueue_worker WHERE worker IN ({?}) AND " \
-    "NOT EXISTS(SELECT 1 FROM jobqueue_job j WHERE j.place=jobqueue_worker.worker)"
+    "NOT " HAS_JOBS("jobqueue_worker.worker")
 
 typedef struct {
     jobq_maintenance *m;
@@ -324,7 +326,7 @@ static int read_due(mysql_store *store, jobq_maintenance *m)
 /* The same seqs twice: what was found on the list, and what is behind it. */
 static int forget_dead(mysql_store *store, const maintaining *work)
 {
-    const mysql_arg now = number_arg(work->m->now_ms);
+    mysql_arg args[] = {number_arg(work->m->now_ms), number_arg(0)};
     const size_t before = work->m->handled;
     int64_t rc = room_of(work->m) > 0 ? jobq__mysql_begin(store) : 0;
     size_t n;
@@ -333,8 +335,9 @@ static int forget_dead(mysql_store *store, const maintaining *work)
         return (int)rc;
     rc = step(store, work, UNKEPT, DROP_DEAD);
     n = work->m->handled - before;
+    args[1].number = (int64_t)n;
     if (rc == 0 && n)
-        rc = jobq__mysql_run_list(store, UNLIST, &now, (mysql_list){work->seqs, n},
+        rc = jobq__mysql_run_list(store, UNLIST, args, (mysql_list){work->seqs, n},
                                   (mysql_list){NULL, 0});
     rc = rc < 0 ? rc : jobq__mysql_commit(store);
     if (rc < 0)

@@ -1,17 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Inside of the driver for MariaDB and MySQL. A job is one row of jobqueue_job for all its life,
- * and one row takes one INSERT, so that a push can stand in the application's own transaction.
- * Where it stands says the column `place`, which leads the index that serves filter and order:
+ * Internal interface of the driver for MariaDB and MySQL. A job is one row of jobqueue_job from its
+ * push to its deletion; sql/schema.sql describes the columns. Queries on that table name their
+ * index, so that their plans do not depend on table statistics.
  *
- *     0 ready, 1 ready and taken back, 2 delayed, 3 done, 4 dead, 5 delayed until the holder of its
- *     unique key gives that up, 16 and above: with the worker of that key (jobqueue_worker)
- *
- * The column `holds` is 1 while the job has its unique key, 2 while it waits for it (place 5).
- * The column `due` says what time will do to it, in ranges that do not overlap: dead jobs below 0
- * (by time of death), delayed ones by due time, done ones from DUE_DONE on; NULL = nothing.
- *
- * A hand-out's token: word[0] = seq, word[1] = fence, word[2] = nonce, which no other hand-out has.
+ * A lease token consists of the job's seq (word[0]), fence (word[1]) and nonce (word[2]).
  */
 #ifndef JOBQ_DRIVER_MYSQL_H
 #define JOBQ_DRIVER_MYSQL_H
@@ -35,18 +28,18 @@ enum { MYSQL_MAX_BATCH = 1024 };
 #define DUE_DONE "2305843009213693952" /* 2^61 */
 #define DUE_DEAD "4611686018427387904" /* 2^62: due = died_at - that */
 /* What is set of a job that dies; `reason`, and how long it is kept (0: for ever), are arguments.
- * One that is kept for a time goes on jobqueue_keep then. */
+ * One that is kept for a time goes on jobqueue_expiry then. */
 #define DIES(reason, keep)                                                                       \
-    "place=4, holds=NULL, taken=0, cancel=0, reason=" reason ", died_at=" NOW_MS ", due=" NOW_MS \
-    "-" DUE_DEAD ", keep_until=IF(" keep ">0, " NOW_MS "+" keep ", NULL)"
+    "state_or_worker=4, key_state=NULL, rescued=0, cancel=0, reason=" reason ", died_at=" NOW_MS \
+    ", due=" NOW_MS "-" DUE_DEAD ", keep_until=IF(" keep ">0, " NOW_MS "+" keep ", NULL)"
 /* The server's clock in milliseconds, whatever the session's time zone is. */
 #define NOW_MS "(TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(3)) DIV 1000)"
 /* Of a done or dead job: its time is over and its id free, whether or not maintenance came by. */
-#define IS_LAPSED "(IF(place=3, due-" DUE_DONE ", keep_until)<=" NOW_MS " IS TRUE)"
+#define IS_LAPSED "(IF(state_or_worker=3, due-" DUE_DONE ", keep_until)<=" NOW_MS " IS TRUE)"
 /* What begins anew when a row gets another payload. */
-#define ANEW                                                                          \
-    "base_at=" NOW_MS ", deliveries=0, failures=0, crashes=0, releases=0, losses=0, " \
-    "exceptions=0, parks=0, parked_since=0, taken=0, cancel=0, outcome=NULL"
+#define ANEW                                                                                \
+    "deadline_base=" NOW_MS ", deliveries=0, failures=0, crashes=0, releases=0, losses=0, " \
+    "exceptions=0, parks=0, parked_since=0, rescued=0, cancel=0, result=NULL"
 /* The header `pushed` with the promises of the row's own (driver/promises.h). */
 #define PROMISED(pushed)                                                               \
     "IF(SUBSTRING(header, 4, 3)=X'a169d3' AND SUBSTRING(" pushed ", 4, 3)=X'a169d3', " \
@@ -55,10 +48,17 @@ enum { MYSQL_MAX_BATCH = 1024 };
 /* What is set of an alias of the job that has that id, enqueue time and due time. */
 #define ALIAS(id, enqueued, due, remember)                                                   \
     "unique_key=NULL, header=NULL, body=" id ", enqueued_at=" enqueued ", available_at=" due \
-    ", place=3, due=available_at+" remember "+" DUE_DONE
+    ", state_or_worker=3, due=available_at+" remember "+" DUE_DONE
 /* When what worker w holds may be taken: not before one lease after the server's own start, which
  * is argument 1 (rule C5). */
-#define LAPSE_OF_W "GREATEST(w.alive_until, ?1+w.lease)"
+#define LAPSE_OF_W "GREATEST(w.lease_expires_at, ?1+w.lease)"
+#define BY_STATE "FORCE INDEX (jobqueue_job_state) "
+/* Whether a worker has reserved jobs. The optimizer may turn EXISTS into a scan of all jobs. */
+#define HAS_JOBS(worker)                                                         \
+    "((SELECT 1 FROM jobqueue_job r " BY_STATE "WHERE r.state_or_worker=" worker \
+    " LIMIT 1) IS NOT NULL)"
+/* Changes whenever the capacity of any queue changes. */
+#define CAPACITY_VERSION "IFNULL((SELECT capacity FROM jobqueue_capacity WHERE queue=''), 0)"
 
 /* An argument of a statement. */
 typedef struct {
@@ -90,7 +90,6 @@ typedef struct {
 
 typedef struct mysql_statement mysql_statement;
 
-enum { QUEUES_CACHED = 32 };
 typedef struct {
     size_t n;
     char name[129]; /* with the mark of a hidden one */
@@ -127,8 +126,10 @@ typedef struct {
     } found_empty;      /* the last exchange found nothing ready */
     int schema_version; /* -1: not read yet */
     int64_t session;    /* the server's number of the connection, 0 = not known */
+    int64_t server_id;  /* distinguishes servers behind the same address */
     struct {
-        int64_t session, server_at_ms; /* 0 = none; when the server had started */
+        int64_t session; /* 0 = none */
+        int64_t server_id, server_at_ms;
     } lost;         /* a connection that was given up: what was said on it may still be done */
     bool timed_out; /* the deadline passed in the middle of a conversation */
     bool suspect;   /* drop the connection when the call ends */
@@ -137,8 +138,6 @@ typedef struct {
     bool in_doubt;  /* if the connection breaks now, the write may have happened */
     bool doubtful;  /* the operation says JOBQ_EUNKNOWN then */
     bool fruitless; /* the last claim got nothing although there is something: locked by others */
-    mysql_queue queues[QUEUES_CACHED]; /* names that stand in jobqueue_queue */
-    size_t queue_count;
     mysql_hint hints[HINTS];
     size_t next_hint;
     struct {
@@ -160,6 +159,8 @@ extern const jobq_driver jobq__mysql_driver;
 /* ---- connect.c ------------------------------------------------------------------------------- */
 
 void jobq__mysql_disconnect(mysql_store *store);
+/* Allows another read_timeout, for operations that execute many statements. */
+void jobq__mysql_restart_deadline(mysql_store *store);
 
 /* How an operation is done. */
 enum {
@@ -218,14 +219,16 @@ int jobq__mysql_refuse_foreign(mysql_store *store, const char *what, unsigned in
 /* The last failure struck where nobody can know whether what was to be written was. */
 int jobq__mysql_say_lost(mysql_store *store);
 enum {
+    MYSQL_DATABASE_DENIED = 1044,
     MYSQL_NULL_REFUSED = 1048,
-    MYSQL_DUPLICATE_COLUMN = 1060,
     MYSQL_DUPLICATE = 1062,
     MYSQL_PARSE_ERROR = 1064,
     MYSQL_TABLE_DENIED = 1142,
     MYSQL_NO_TABLE = 1146,
     MYSQL_LOCK_WAIT = 1205,
-    MYSQL_NOT_PREPARED = 1295 /* a statement that cannot be */
+    MYSQL_READ_ONLY = 1290,
+    MYSQL_NOT_PREPARED = 1295, /* the statement cannot be prepared */
+    MYSQL_ROUTINE_EXISTS = 1304
 };
 
 /* ---- statement.c, rows.c --------------------------------------------------------------------- */
@@ -284,7 +287,7 @@ int jobq__mysql_ask(mysql_store *store, const char *sql, const mysql_arg *args, 
  * parked_since, fence, enqueued_at, base_at. */
 #define COUNTER_COLUMNS                                                                  \
     "deliveries, failures, crashes, releases, losses, exceptions, parks, parked_since, " \
-    "fence, enqueued_at, base_at"
+    "fence, enqueued_at, deadline_base"
 void jobq__mysql_read_counters(const mysql_statement *rows, unsigned int at, jobq_record *r);
 void jobq__mysql_forget_statements(mysql_store *store);
 /* Closes one that was made for once, when the connection allows it. */
@@ -302,9 +305,9 @@ int jobq__mysql_read_facts(mysql_store *store);
 int jobq__mysql_check_schema(mysql_store *store); /* refuses a version that is not ours */
 /* Reads the version that is there; how it stands to ours, as strcmp. */
 int jobq__mysql_compare_version(mysql_store *store, int *order_out);
-/* The n-th of our tables, the view last; NULL behind it. */
-const char *jobq__mysql_object(size_t n);
-int jobq__mysql_has(mysql_store *store, const char *object, bool *there_out);
+/* Returns the name of the n-th table, or NULL after the last one. */
+const char *jobq__mysql_table(size_t n);
+int jobq__mysql_has(mysql_store *store, const char *object, bool *exists_out);
 
 /* ---- state.c: what every exchange and maintenance asks first --------------------------------- */
 
@@ -325,11 +328,6 @@ int jobq__mysql_read_state(mysql_store *store, jobq_slice worker, const jobq_sli
  * none. */
 int jobq__mysql_look(mysql_store *store, const jobq_slice *queues, size_t queue_count,
                      int64_t *due_in_out, int64_t *control_out);
-/* Makes sure that the name stands in jobqueue_queue (a hidden one's need not). It is said by who
- * takes a job: until then the job itself is there to show its queue, and a push stays one
- * statement. */
-bool jobq__mysql_is_known(const mysql_store *store, jobq_slice name);
-int jobq__mysql_know_queue(mysql_store *store, jobq_slice name);
 
 /* ---- the operations -------------------------------------------------------------------------- */
 
@@ -370,11 +368,12 @@ int jobq__mysql_read_room(mysql_store *store, int64_t need, mysql_room *room);
 int jobq__mysql_take_room(mysql_store *store, const mysql_room *room); /* with the jobs */
 void jobq__mysql_fold_room(mysql_store *store, jobq_slice queue); /* a transaction of its own */
 void jobq__mysql_fold_crowded(mysql_store *store);
-/* request.c: the functions in the store, where they may be made. */
-enum { MYSQL_ROUTINES = 2 };
-#define ROUTINES_ADVICE                                                                      \
-    "grant CREATE ROUTINE, ALTER ROUTINE and EXECUTE on the database (and, with the binary " \
-    "log on, set log_bin_trust_function_creators=1), and run `jobqueue migrate`"
+/* schema.c: the stored procedures. Without the privilege to create them, none are created. */
+enum { MYSQL_ROUTINES = 4 };
+#define ROUTINES_MISSING \
+    "the stored procedures for transactional statements (jobqueue_push, jobqueue_done) are missing"
+#define ROUTINES_ADVICE \
+    "grant CREATE ROUTINE, ALTER ROUTINE and EXECUTE on the database, and run `jobqueue migrate`"
 int jobq__mysql_make_routines(mysql_store *store);
 int jobq__mysql_count_routines(mysql_store *store, int64_t *count_out);
 /* foreign.c: 1 true, 0 not, or an error. In the transaction under way. */

@@ -11,12 +11,12 @@
 #include "util/error.h"
 
 #define ADD                                                                      \
-    "INSERT INTO jobqueue_minute(queue, minute, slot, n) VALUES {(?, ?, ?, ?)} " \
+    "INSERT INTO jobqueue_metric(queue, minute, slot, n) VALUES {(?, ?, ?, ?)} " \
     "ON DUPLICATE KEY UPDATE n=n+VALUES(n)"
 #define SHOW                                       \
-    "SELECT minute, slot, n FROM jobqueue_minute " \
+    "SELECT minute, slot, n FROM jobqueue_metric " \
     "WHERE queue=?1 AND minute>=GREATEST(?2, ?3) ORDER BY minute, slot"
-#define CUT "DELETE FROM jobqueue_minute WHERE minute<?1 LIMIT 10000"
+#define CUT "DELETE FROM jobqueue_metric WHERE minute<?1 LIMIT 10000"
 #define NOW "SELECT " NOW_MS
 
 enum { COLUMNS = 4, ROWS = 256, DAY = 24 * 60 };

@@ -28,26 +28,25 @@ enum {
 /* An assigned column can be used by those behind it. */
 #define INSERT                                                                               \
     "INSERT INTO jobqueue_job(id, queue, name, version, ranking, unique_key, header, body, " \
-    "holds, enqueued_at, base_at, available_at"
+    "key_state, enqueued_at, deadline_base, available_at"
 #define ROW                                         \
     ") VALUES {(?, ?, ?, ?, ?, ?, ?, ?, "           \
     "IF(unique_key IS NULL, NULL, 1), " NOW_MS ", " \
     "enqueued_at, "
-#define TIMES ", place, due"
+#define TIMES ", state_or_worker, due"
 /* at, at, delay */
 #define DUE "GREATEST(enqueued_at, IF(? > 0, ?, enqueued_at + ?)), "
 #define NOW_OR_LATER "IF(available_at > enqueued_at, 2, 0)"
 #define WHEN_LATER ", IF(available_at > enqueued_at, available_at, NULL))}"
 /* The column takes no NULL: MYSQL_NULL_REFUSED. */
-#define CHECKED(place) \
-    "IF((SELECT capacity FROM jobqueue_limit WHERE queue='') = ?, " place ", NULL)"
+#define CHECKED(place) "IF(" CAPACITY_VERSION "=?, " place ", NULL)"
 #define ID_EXISTS "SELECT IF(" IS_LAPSED ", seq, 0) FROM jobqueue_job WHERE id=?1"
 #define ID_FREE "DELETE FROM jobqueue_job WHERE seq=?1 AND " IS_LAPSED
-#define HOLDER "SELECT id FROM jobqueue_job WHERE queue=?1 AND unique_key=?2 AND holds=1"
+#define HOLDER "SELECT id FROM jobqueue_job WHERE queue=?1 AND unique_key=?2 AND key_state=1"
 
 /* [timed][checked] */
 static const char *const inserts[2][2] = {
-    {INSERT ROW "enqueued_at)}", INSERT ", place" ROW "enqueued_at, " CHECKED("0") ")}"},
+    {INSERT ROW "enqueued_at)}", INSERT ", state_or_worker" ROW "enqueued_at, " CHECKED("0") ")}"},
     {INSERT TIMES ROW DUE NOW_OR_LATER WHEN_LATER,
      INSERT TIMES ROW DUE CHECKED(NOW_OR_LATER) WHEN_LATER}};
 

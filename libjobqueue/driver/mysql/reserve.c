@@ -15,14 +15,15 @@ enum { HINT_WORTH = 64 }; /* jobs of one claim from which on a hint is worth its
 #define LINE(place, more)                                           \
     "SELECT " JOB_COLUMNS ", "                                      \
     "IF(OCTET_LENGTH(body)<=8192, body, NULL), OCTET_LENGTH(body) " \
-    "FROM jobqueue_job FORCE INDEX (jobqueue_job_line) "            \
-    "WHERE place=" place " AND queue=?1 " more                      \
+    "FROM jobqueue_job FORCE INDEX (jobqueue_job_state) "           \
+    "WHERE state_or_worker=" place " AND queue=?1 " more            \
     "ORDER BY ranking, available_at, seq LIMIT ?2 FOR UPDATE SKIP LOCKED"
 /* Behind what was taken before, as long as nothing stands in the rankings before it (those are
  * looked up one by one: a range would be searched to its next live entry, wherever that is). */
-#define PAST_HINT                                                                          \
-    "AND ranking=?3 AND (available_at>?4 OR (available_at=?4 AND seq>?5)) AND NOT EXISTS(" \
-    "SELECT 1 FROM jobqueue_job b WHERE b.place=0 AND b.queue=?1 AND b.ranking IN ({?})) "
+#define PAST_HINT                                                           \
+    "AND ranking=?3 AND (available_at>?4 OR (available_at=?4 AND seq>?5)) " \
+    "AND (SELECT 1 FROM jobqueue_job b " BY_STATE                           \
+    "WHERE b.state_or_worker=0 AND b.queue=?1 AND b.ranking IN ({?}) LIMIT 1) IS NULL "
 #define READY LINE("0", "")
 #define READY_PAST LINE("0", PAST_HINT)
 #define TAKEN LINE("1", "")
@@ -30,13 +31,13 @@ enum { HINT_WORTH = 64 }; /* jobs of one claim from which on a hint is worth its
  * stood still since (maintain.c sweeps old ones). */
 #define MARK                                     \
     "UPDATE jobqueue_job FORCE INDEX (PRIMARY) " \
-    "SET place=?1, nonce=?2+seq, fence=fence+1, deliveries=deliveries+1 WHERE "
+    "SET state_or_worker=?1, nonce=?2+seq, fence=fence+1, deliveries=deliveries+1 WHERE "
 #define ALIVE " AND EXISTS(SELECT 1 FROM jobqueue_worker w WHERE w.worker=?1 LOCK IN SHARE MODE)"
 #define HOLD MARK "seq IN ({?})" ALIVE
 /* Of jobs that stand side by side. The limit is how many there are: without it the row behind the
  * last one would be read and locked, too. */
 #define HOLD_RUN MARK "seq BETWEEN ?3 AND ?4" ALIVE " ORDER BY seq LIMIT ?5"
-#define BODIES "SELECT seq, body FROM jobqueue_job WHERE seq IN ({?})"
+#define BODIES "SELECT seq, body FROM jobqueue_job FORCE INDEX (PRIMARY) WHERE seq IN ({?})"
 
 /* ---- reserve --------------------------------------------------------------------------------- */
 
@@ -210,7 +211,7 @@ static int reserve_from(mysql_store *store, jobq_slice name, reservation *r)
         rc = take_in_order(queue, &ready, &taken, hint, r);
     jobq__mysql_end(ready.rows);
     jobq__mysql_end(taken.rows);
-    return rc == 0 && ready.taken + taken.taken ? jobq__mysql_know_queue(store, name) : rc;
+    return rc;
 }
 
 static int fetch_bodies(mysql_store *store, const reservation *r)

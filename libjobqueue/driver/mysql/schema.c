@@ -1,247 +1,106 @@
 /* SPDX-License-Identifier: MIT
  *
- * The tables, and bringing older ones up to date. DDL commits by itself here, so each step can be
- * done twice, and the version is written when all are done. One at a time: a named lock of the
- * server, one per database.
+ * Creates, migrates and repairs the schema, under a named lock per database. DDL is not
+ * transactional, so every step is repeatable and the version is written last. The version is a
+ * table comment, because a row would not survive TRUNCATE or a schema-only dump.
  */
+#include <stdio.h>
+
 #include "driver/mysql/mysql.h"
-#include "driver/sql/view.h"
-#include "util/clock.h"
+#include "util/buf.h"
 #include "util/error.h"
 
-/* ---- version 1 ------------------------------------------------------------------------------- */
+static const char schema_sql[] =
+#include "driver/mysql/sql/schema.sql.inc"
+    ;
+static const char view_sql[] =
+#include "driver/mysql/sql/view.sql.inc"
+    ;
+static const char begin_sql[] =
+#include "driver/mysql/sql/begin.sql.inc"
+    ;
+static const char end_sql[] =
+#include "driver/mysql/sql/end.sql.inc"
+    ;
+static const char push_sql[] =
+#include "driver/mysql/sql/push.sql.inc"
+    ;
+static const char done_sql[] =
+#include "driver/mysql/sql/done.sql.inc"
+    ;
 
-#define TABLE ") ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin"
-#define TEXT " USING utf8mb4) COLLATE utf8mb4_bin "
-#define TIME "CAST('1970-01-01' AS DATETIME(3)) + INTERVAL "
-#define MS " * 1000 MICROSECOND "
-
-/* For people (rule N6). Times are UTC. A JSON body is shown as text, a msgpack body in hex;
- * `jobqueue show` decodes both. */
-#define VIEW                                                                                   \
-    "CREATE OR REPLACE SQL SECURITY INVOKER VIEW jobqueue_jobs AS"                             \
-    " SELECT CONVERT(j.id" TEXT "AS id,"                                                       \
-    " CONVERT(j.queue" TEXT "AS queue,"                                                        \
-    " CONVERT(j.name" TEXT "AS name,"                                                          \
-    " CASE WHEN j.place >= 16 THEN 'reserved'"                                                 \
-    "  WHEN j.place = 4 THEN 'dead'"                                                           \
-    "  WHEN j.place = 3 THEN 'done'"                                                           \
-    "  WHEN j.place = 5 OR (j.place = 2 AND j.available_at > " NOW_MS ") THEN 'delayed'"       \
-    "  ELSE 'ready' END AS state,"                                                             \
-    " CONVERT(w.id" TEXT "AS reserved_by, 9 - j.ranking AS priority, j.version,"               \
-    " j.failures + j.crashes + 1 AS attempt, j.deliveries, j.failures, j.crashes, j.releases," \
-    " j.losses, j.fence,"                                                                      \
-    " " TIME "j.enqueued_at" MS "AS enqueued_at,"                                              \
-    " " TIME "j.available_at" MS "AS available_at,"                                            \
-    " " TIME "j.died_at" MS "AS died_at,"                                                      \
-    " CASE" JOBQ__SQL_REASONS "  ELSE CAST(j.reason AS CHAR) END AS reason,"                   \
-    " CONVERT(j.unique_key" TEXT "AS unique_key,"                                              \
-    " CASE WHEN HEX(SUBSTRING(j.header, 2, 1)) = '6A' THEN CONVERT(j.body" TEXT                \
-    "  ELSE HEX(j.body) END AS payload"                                                        \
-    " FROM jobqueue_job j LEFT JOIN jobqueue_worker w ON w.worker = j.place"
-
-static const char *const version_1[] = {
-    "CREATE TABLE IF NOT EXISTS jobqueue_schema("
-    " one TINYINT NOT NULL PRIMARY KEY,"
-    " version INT NOT NULL" TABLE,
-
-    /* Every name ever used. */
-    "CREATE TABLE IF NOT EXISTS jobqueue_queue("
-    " name VARBINARY(128) NOT NULL PRIMARY KEY" TABLE,
-
-    /* place, due: mysql.h. ranking = 9 - priority. holds: 1 while the unique key is held.
-     * taken: the job was taken back from an expired worker. history: entries, each behind its
-     * length in four bytes. Times: ms since 1970. */
-    "CREATE TABLE IF NOT EXISTS jobqueue_job("
-    " seq BIGINT NOT NULL AUTO_INCREMENT PRIMARY KEY,"
-    " place BIGINT NOT NULL DEFAULT 0,"
-    " ranking TINYINT NOT NULL DEFAULT 9,"
-    " taken TINYINT NOT NULL DEFAULT 0,"
-    " holds TINYINT DEFAULT NULL,"
-    " reason TINYINT NOT NULL DEFAULT 0,"
-    " version INT NOT NULL DEFAULT 1,"
-    " nonce BIGINT NOT NULL DEFAULT 0,"
-    " fence BIGINT NOT NULL DEFAULT 0,"
-    " deliveries BIGINT NOT NULL DEFAULT 0,"
-    " failures BIGINT NOT NULL DEFAULT 0,"
-    " crashes BIGINT NOT NULL DEFAULT 0,"
-    " releases BIGINT NOT NULL DEFAULT 0,"
-    " losses BIGINT NOT NULL DEFAULT 0,"
-    " exceptions BIGINT NOT NULL DEFAULT 0,"
-    " parks BIGINT NOT NULL DEFAULT 0,"
-    " parked_since BIGINT NOT NULL DEFAULT 0,"
-    " available_at BIGINT NOT NULL,"
-    " enqueued_at BIGINT NOT NULL,"
-    " base_at BIGINT NOT NULL,"
-    " due BIGINT DEFAULT NULL,"
-    " died_at BIGINT DEFAULT NULL,"
-    " id VARBINARY(128) NOT NULL,"
-    " queue VARBINARY(128) NOT NULL,"
-    " name VARBINARY(255) NOT NULL,"
-    " unique_key VARBINARY(1024) DEFAULT NULL,"
-    " header LONGBLOB DEFAULT NULL,"
-    " body LONGBLOB DEFAULT NULL,"
-    " error LONGBLOB DEFAULT NULL,"
-    " history LONGBLOB DEFAULT NULL,"
-    " UNIQUE KEY jobqueue_job_id(id),"
-    " UNIQUE KEY jobqueue_job_unique(queue, unique_key, holds),"
-    " KEY jobqueue_job_line(place, queue, ranking, available_at, seq),"
-    " KEY jobqueue_job_due(due, seq)" TABLE,
-
-    /* running: tokens of 24 bytes. Keys begin where a job's other places end. */
-    "CREATE TABLE IF NOT EXISTS jobqueue_worker("
-    " worker BIGINT NOT NULL AUTO_INCREMENT PRIMARY KEY,"
-    " id VARBINARY(128) NOT NULL,"
-    " alive_until BIGINT NOT NULL,"
-    " lease BIGINT NOT NULL,"
-    " taken TINYINT NOT NULL DEFAULT 0,"
-    " running LONGBLOB DEFAULT NULL,"
-    " host VARBINARY(255) DEFAULT NULL,"
-    " pid BIGINT NOT NULL DEFAULT 0,"
-    " queues LONGBLOB DEFAULT NULL,"
-    " names LONGBLOB DEFAULT NULL,"
-    " processes BIGINT NOT NULL DEFAULT 0,"
-    " started_at BIGINT NOT NULL,"
-    " UNIQUE KEY jobqueue_worker_id(id)"
-    ") ENGINE=InnoDB ROW_FORMAT=DYNAMIC AUTO_INCREMENT=16 DEFAULT CHARSET=utf8mb4"
-    " COLLATE=utf8mb4_bin",
-
-    VIEW,
-};
-
-/* ---- version 2: what people ask of workers, jobs that follow others -------------------------- */
-
-static const char *const version_2[] = {
-    /* JOBQ_CANCEL_*. At once, which together with the following it would not be. */
-    "ALTER TABLE jobqueue_job ADD COLUMN cancel TINYINT NOT NULL DEFAULT 0",
-
-    /* A hidden queue's name is one byte longer. */
-    "ALTER TABLE jobqueue_job MODIFY queue VARBINARY(129) NOT NULL",
-
-    "CREATE TABLE IF NOT EXISTS jobqueue_control("
-    " one TINYINT NOT NULL PRIMARY KEY,"
-    " control BIGINT NOT NULL DEFAULT 0,"
-    " generation BIGINT NOT NULL DEFAULT 0" TABLE,
-
-    "INSERT IGNORE INTO jobqueue_control(one) VALUES(1)",
-
-    /* An empty name stands for all queues. until_at: 0 = until resumed. */
-    "CREATE TABLE IF NOT EXISTS jobqueue_pause("
-    " queue VARBINARY(128) NOT NULL PRIMARY KEY,"
-    " until_at BIGINT NOT NULL" TABLE,
-
-    VIEW " WHERE LEFT(j.queue, 1) <> X'01'",
-};
-
-/* ---- version 3: capacities, followers of unique keys, results, retention, numbers ------------ */
-
-static const char *const version_3[] = {
-    /* What a job ended with, or how far it is. Each at once. */
-    "ALTER TABLE jobqueue_job ADD COLUMN outcome LONGBLOB DEFAULT NULL",
-
-    /* Of a dead job: until then it can be put back. */
-    "ALTER TABLE jobqueue_job ADD COLUMN keep_until BIGINT DEFAULT NULL",
-
-    /* Has a unique key that another one waits for: holds=2, place=5 of that one. */
-    "ALTER TABLE jobqueue_job ADD COLUMN followed TINYINT NOT NULL DEFAULT 0",
-
-    /* The dead that go by themselves. */
-    "CREATE TABLE IF NOT EXISTS jobqueue_keep("
-    " keep_until BIGINT NOT NULL,"
-    " seq BIGINT NOT NULL,"
-    " PRIMARY KEY(keep_until, seq)" TABLE,
-
-    /* capacity.c. capacity 0: no limit, but one was set. The row without a name counts the changes
-     * in `capacity`. */
-    "CREATE TABLE IF NOT EXISTS jobqueue_limit("
-    " queue VARBINARY(129) NOT NULL PRIMARY KEY,"
-    " capacity BIGINT NOT NULL,"
-    " room BIGINT NOT NULL DEFAULT 0" TABLE,
-
-    "INSERT IGNORE INTO jobqueue_limit(queue, capacity) VALUES('', 0)",
-
-    "CREATE TABLE IF NOT EXISTS jobqueue_room("
-    " n BIGINT NOT NULL AUTO_INCREMENT PRIMARY KEY,"
-    " queue VARBINARY(129) NOT NULL,"
-    " taken BIGINT NOT NULL,"
-    " KEY jobqueue_room_queue(queue, taken)" TABLE,
-
-    /* slot: numbers.c. */
-    "CREATE TABLE IF NOT EXISTS jobqueue_minute("
-    " queue VARBINARY(129) NOT NULL,"
-    " minute BIGINT NOT NULL,"
-    " slot TINYINT NOT NULL,"
-    " n BIGINT NOT NULL,"
-    " PRIMARY KEY(queue, minute, slot),"
-    " KEY jobqueue_minute_age(minute)" TABLE,
-
-    VIEW " WHERE LEFT(j.queue, 1) <> X'01'",
-};
-
-/* migrations[i] leads from version i to i + 1. */
-static const struct {
-    const char *const *steps;
-    size_t count;
-} migrations[] = {{version_1, sizeof(version_1) / sizeof(version_1[0])},
-                  {version_2, sizeof(version_2) / sizeof(version_2[0])},
-                  {version_3, sizeof(version_3) / sizeof(version_3[0])},
-                  {NULL, 0} /* the functions alone: pushes keep promises */};
+/* migrations[i] upgrades version i to i + 1. A migration that changes a procedure or the view only
+ * needs to drop it: missing ones are created afterwards. */
+static const char *const migrations[] = {schema_sql};
 enum { SCHEMA_VERSION = sizeof(migrations) / sizeof(migrations[0]) };
 
-/* What must be there, and what of it can be had from the jobs when it was lost: the times and
- * queues of those that are there, and records, long lapsed, of workers that hold some. */
+/* `refill` rebuilds the contents of a dropped table from the jobs. */
 static const struct {
     const char *name, *refill;
-} objects[] = {
-    {"jobqueue_schema", NULL},
+} tables[] = {
     {"jobqueue_job", NULL},
-    {"jobqueue_queue", "INSERT IGNORE INTO jobqueue_queue(name) SELECT DISTINCT queue "
-                       "FROM jobqueue_job WHERE LEFT(queue, 1)<>X'01'"},
     {"jobqueue_worker",
-     "INSERT IGNORE INTO jobqueue_worker(worker, id, alive_until, lease, started_at) "
-     "SELECT DISTINCT place, CONCAT('lost-', place), 0, 0, 0 FROM jobqueue_job WHERE place>=16"},
+     "INSERT IGNORE INTO jobqueue_worker(worker, id, lease_expires_at, lease, started_at) "
+     "SELECT DISTINCT state_or_worker, CONCAT('lost-', state_or_worker), 0, 0, 0 "
+     "FROM jobqueue_job WHERE state_or_worker>=16"},
     {"jobqueue_control", NULL},
     {"jobqueue_pause", NULL},
-    {"jobqueue_keep", "INSERT IGNORE INTO jobqueue_keep(keep_until, seq) SELECT keep_until, seq "
-                      "FROM jobqueue_job WHERE keep_until IS NOT NULL"},
-    {"jobqueue_limit", NULL},
-    {"jobqueue_room", NULL},
-    {"jobqueue_minute", NULL},
-    {"jobqueue_jobs", NULL},
+    {"jobqueue_expiry", "INSERT IGNORE INTO jobqueue_expiry(keep_until, seq) "
+                        "SELECT keep_until, seq FROM jobqueue_job WHERE keep_until IS NOT NULL"},
+    {"jobqueue_capacity", NULL},
+    {"jobqueue_size_delta", NULL},
+    {"jobqueue_metric", NULL},
 };
-enum { OBJECTS = sizeof(objects) / sizeof(objects[0]) };
+enum { TABLE_COUNT = sizeof(tables) / sizeof(tables[0]) };
 
-/* Columns that came at once make every row dearer to write (2 % of a push that waits for the disk).
- * New tables are empty, it costs nothing to be rid of that; full ones are left to who owns them. */
-#define REBUILD "ALTER TABLE jobqueue_job FORCE"
-#define LOCK_NAME "CONCAT('jobqueue.', MD5(DATABASE()))"
+/* MySQL limits lock names to 64 characters. */
+#define LOCK_NAME "CONCAT('jobqueue.', CRC32(DATABASE()))"
 #define LOCK "SELECT GET_LOCK(" LOCK_NAME ", ?1)"
 #define UNLOCK "SELECT RELEASE_LOCK(" LOCK_NAME ")"
-#define FACTS(version) "SELECT @@max_allowed_packet, CONNECTION_ID(), " version
-#define VERSION "(SELECT MAX(version) FROM jobqueue_schema)"
-#define HAS                                                                             \
-    "SELECT COUNT(*) FROM information_schema.tables WHERE table_schema=DATABASE() AND " \
-    "table_name=?1"
-#define WRITE_VERSION                                          \
-    "INSERT INTO jobqueue_schema(one, version) VALUES(1, ?1) " \
-    "ON DUPLICATE KEY UPDATE version=?1"
+#define OUR_TABLES "FROM information_schema.tables WHERE table_schema=DATABASE() "
+#define TABLE_EXISTS "SELECT COUNT(*) " OUR_TABLES "AND table_name=?1"
+#define SERVER_INFO                                               \
+    "SELECT @@max_allowed_packet, CONNECTION_ID(), "              \
+    "CRC32(CONCAT_WS(':', @@hostname, @@port, @@server_id)), "    \
+    "(SELECT SUBSTRING_INDEX(table_comment, ' ', -1) " OUR_TABLES \
+    "AND table_name='jobqueue_control')"
+#define WRITE_VERSION "ALTER TABLE jobqueue_control COMMENT='jobqueue schema version %d'"
+#define COUNT_ROUTINES                                                                  \
+    "SELECT COUNT(*) FROM information_schema.routines WHERE routine_schema=DATABASE() " \
+    "AND routine_type='PROCEDURE' "                                                     \
+    "AND routine_name IN ('jobqueue_begin', 'jobqueue_end', 'jobqueue_push', 'jobqueue_done')"
 
-/* Version 0: no tables of ours. */
+/* ---- inspection ------------------------------------------------------------------------------ */
+
+/* Only pre-release versions had the table jobqueue_schema. */
+static int reject_prerelease(mysql_store *store)
+{
+    bool exists = false;
+    int rc = jobq__mysql_has(store, "jobqueue_schema", &exists);
+
+    if (rc < 0 || !exists)
+        return rc;
+    return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, "mysql", 0,
+                                  "mysql: database %s has tables of a pre-release version, which "
+                                  "cannot be migrated: drain the queues with that version, then "
+                                  "drop all jobqueue_* tables, views and functions",
+                                  store->database);
+}
+
 int jobq__mysql_read_facts(mysql_store *store)
 {
-    int64_t facts[3] = {0, 0, 0};
-    int rc = jobq__mysql_query_numbers(store, FACTS(VERSION), facts, 3);
+    enum { MAX_PACKET, SESSION, SERVER_ID, SCHEMA, COLUMNS };
+    int64_t info[COLUMNS] = {0};
+    int rc = jobq__mysql_query_numbers(store, SERVER_INFO, info, COLUMNS);
 
-    if (rc < 0 && jobq_error_native(jobq_error_last()) == MYSQL_NO_TABLE) {
-        store->suspect = false;
-        jobq__error_clear();
-        rc = jobq__mysql_query_numbers(store, FACTS("0"), facts, 3);
-    }
+    if (rc == 0 && info[SCHEMA] <= 0)
+        rc = reject_prerelease(store);
     if (rc < 0)
         return rc;
-    store->max_packet = facts[0];
-    store->session = facts[1];
-    store->schema_version = (int)facts[2];
+    store->max_packet = info[MAX_PACKET];
+    store->session = info[SESSION];
+    store->server_id = info[SERVER_ID];
+    store->schema_version = info[SCHEMA] > 0 && info[SCHEMA] <= INT32_MAX ? (int)info[SCHEMA] : 0;
     return 0;
 }
 
@@ -252,7 +111,7 @@ int jobq__mysql_check_schema(mysql_store *store)
 
     if (rc < 0 || version == SCHEMA_VERSION)
         return rc;
-    store->schema_version = -1; /* looked at again next time */
+    store->schema_version = -1; /* another process may migrate before the next call */
     return jobq__refuse_schema("mysql", NULL, version, SCHEMA_VERSION);
 }
 
@@ -265,138 +124,165 @@ int jobq__mysql_compare_version(mysql_store *store, int *order_out)
     return rc;
 }
 
-const char *jobq__mysql_object(size_t n)
+const char *jobq__mysql_table(size_t n)
 {
-    return n < OBJECTS ? objects[n].name : NULL;
+    return n < TABLE_COUNT ? tables[n].name : NULL;
 }
 
-int jobq__mysql_has(mysql_store *store, const char *object, bool *there_out)
+int jobq__mysql_has(mysql_store *store, const char *object, bool *exists_out)
 {
     const mysql_arg name = bytes_arg(jobq__slice_text(object));
     int64_t count = 0;
     bool found = false;
-    int rc = jobq__mysql_ask(store, HAS, &name, &found, &count);
+    int rc = jobq__mysql_ask(store, TABLE_EXISTS, &name, &found, &count);
 
-    *there_out = count > 0;
+    *exists_out = count > 0;
     return rc;
 }
 
-/* A column that is there already: the step was done before. */
-static int apply_step(mysql_store *store, const char *step)
+int jobq__mysql_count_routines(mysql_store *store, int64_t *count_out)
 {
-    int rc = jobq__mysql_query(store, step);
+    return jobq__mysql_query_numbers(store, COUNT_ROUTINES, count_out, 1);
+}
 
-    if (rc < 0 && jobq_error_native(jobq_error_last()) == MYSQL_DUPLICATE_COLUMN) {
+/* ---- optional objects ------------------------------------------------------------------------ */
+
+static bool failed_with(int rc, int number)
+{
+    return rc < 0 && jobq_error_native(jobq_error_last()) == number;
+}
+
+/* The store works without the view and the procedures, so a missing privilege is not an error. */
+static int execute_if_permitted(mysql_store *store, const char *sql)
+{
+    int rc = jobq__mysql_query(store, sql);
+
+    if (failed_with(rc, MYSQL_DATABASE_DENIED) || failed_with(rc, MYSQL_TABLE_DENIED) ||
+        failed_with(rc, MYSQL_ROUTINE_EXISTS)) {
         jobq__error_clear();
-        rc = 0;
+        return 0;
     }
     return rc;
 }
 
-static int apply_from(mysql_store *store, int version)
+int jobq__mysql_make_routines(mysql_store *store)
 {
-    int rc = 0;
+    static const char *const routines[MYSQL_ROUTINES] = {begin_sql, end_sql, push_sql, done_sql};
+    int64_t count = 0;
+    int rc = jobq__mysql_count_routines(store, &count);
 
-    for (int i = version; rc == 0 && i < SCHEMA_VERSION; i++)
-        for (size_t step = 0; step < migrations[i].count && rc == 0; step++)
-            rc = apply_step(store, migrations[i].steps[step]);
+    for (size_t i = 0; i < MYSQL_ROUTINES && count < MYSQL_ROUTINES && rc == 0; i++)
+        rc = execute_if_permitted(store, routines[i]);
     return rc;
 }
 
-static int apply(mysql_store *store)
+/* A view that the user cannot inspect would make that user's dumps of the database fail, so the
+ * view is only kept if the user has the SHOW VIEW privilege. */
+static int create_view(mysql_store *store)
 {
-    const mysql_arg version = number_arg(SCHEMA_VERSION);
+    bool exists = false;
+    int rc = jobq__mysql_has(store, "jobqueue_jobs", &exists);
+
+    if (rc < 0 || exists)
+        return rc;
+    rc = execute_if_permitted(store, view_sql);
+    rc = rc ? rc : jobq__mysql_has(store, "jobqueue_jobs", &exists);
+    if (rc < 0 || !exists)
+        return rc;
+    rc = jobq__mysql_query_numbers(store, "SHOW CREATE VIEW jobqueue_jobs", NULL, 0);
+    if (!failed_with(rc, MYSQL_TABLE_DENIED))
+        return rc;
+    jobq__error_clear();
+    return execute_if_permitted(store, "DROP VIEW jobqueue_jobs");
+}
+
+/* ---- migration ------------------------------------------------------------------------------- */
+
+/* Each statement ends with a semicolon at the end of a line. */
+static int execute_script(mysql_store *store, const char *script)
+{
+    const char *end;
+    int rc = 0;
+
+    while (rc == 0 && (end = strstr(script, ";\n")) != NULL) {
+        jobq__buf sql = {0};
+
+        jobq__buf_add(&sql, script, (size_t)(end - script));
+        jobq__buf_addc(&sql, '\0');
+        jobq__mysql_restart_deadline(store);
+        rc = sql.failed ? jobq__error_nomem() : jobq__mysql_query(store, sql.p);
+        jobq__buf_free(&sql);
+        script = end + 2;
+    }
+    return rc;
+}
+
+/* Runs the pending migrations, or all of them if a table is missing. */
+static int migrate_tables(mysql_store *store)
+{
+    bool exists[TABLE_COUNT];
+    int from = store->schema_version, rc = 0;
+
+    for (size_t i = 0; i < TABLE_COUNT && rc == 0; i++) {
+        rc = jobq__mysql_has(store, tables[i].name, &exists[i]);
+        if (!exists[i])
+            from = 0;
+    }
+    for (int version = from; version < SCHEMA_VERSION && rc == 0; version++)
+        rc = execute_script(store, migrations[version]);
+    for (size_t i = 0; i < TABLE_COUNT && rc == 0; i++)
+        if (!exists[i] && tables[i].refill)
+            rc = jobq__mysql_query(store, tables[i].refill);
+    return rc;
+}
+
+static int migrate_locked(mysql_store *store)
+{
+    char sql[sizeof(WRITE_VERSION) + 16];
     int rc = jobq__mysql_read_facts(store);
 
-    rc = rc ? rc : apply_from(store, store->schema_version);
-    if (rc == 0 && store->schema_version == 0)
-        rc = jobq__mysql_query(store, REBUILD);
-    if (rc == 0 && store->schema_version < SCHEMA_VERSION)
-        rc = jobq__mysql_make_routines(store);
-    if (rc == 0 && store->schema_version < SCHEMA_VERSION)
-        rc = (int)jobq__mysql_run(store, WRITE_VERSION, &version);
-    if (rc >= 0 && store->schema_version < SCHEMA_VERSION)
-        store->schema_version = SCHEMA_VERSION;
-    return rc < 0 ? rc : 0;
-}
-
-static int look(mysql_store *store, bool there[OBJECTS], bool *whole_out)
-{
-    int rc = 0;
-
-    *whole_out = true;
-    for (size_t i = 0; i < OBJECTS && rc == 0; i++) {
-        rc = jobq__mysql_has(store, objects[i].name, &there[i]);
-        *whole_out = *whole_out && there[i];
-    }
-    return rc;
-}
-
-/* What was lost of tables that are of our version; every step can be done twice. */
-static int restore(mysql_store *store)
-{
-    bool there[OBJECTS], whole;
-    int rc = look(store, there, &whole);
-
-    if (rc < 0 || whole) /* somebody was quicker */
+    if (rc == 0 && store->schema_version > SCHEMA_VERSION)
+        return jobq__mysql_check_schema(store);
+    rc = rc ? rc : migrate_tables(store);
+    rc = rc ? rc : create_view(store);
+    rc = rc ? rc : jobq__mysql_make_routines(store);
+    if (rc < 0 || store->schema_version == SCHEMA_VERSION)
         return rc;
-    rc = apply_from(store, 0);
-    for (size_t i = 0; i < OBJECTS && rc == 0; i++)
-        if (!there[i] && objects[i].refill)
-            rc = jobq__mysql_query(store, objects[i].refill);
+    snprintf(sql, sizeof(sql), WRITE_VERSION, SCHEMA_VERSION);
+    rc = jobq__mysql_query(store, sql);
+    if (rc == 0)
+        store->schema_version = SCHEMA_VERSION;
     return rc;
 }
 
-static int do_alone(mysql_store *store, int (*work)(mysql_store *))
+static int migrate(mysql_store *store, void *payload)
 {
     const mysql_arg wait_s = number_arg(store->config->read_timeout_ms / 2000 + 1);
     struct jobq_error saved;
-    int64_t got = 0, ignored;
+    int64_t locked = 0, ignored;
     bool found = false;
-    int rc = jobq__mysql_ask(store, LOCK, &wait_s, &found, &got);
+    int rc = store->schema_version < 0 ? jobq__mysql_read_facts(store) : 0;
 
-    if (rc == 0 && got != 1)
-        rc = jobq__error_set_driver(JOBQ_EBUSY, JOBQ__RETRYABLE, "mysql", 0,
-                                    "mysql: somebody else has been migrating for long");
+    (void)payload;
+    /* config->migrate is false during an explicit migration, which also repairs the schema. */
+    if (rc < 0 || (store->schema_version == SCHEMA_VERSION && store->config->migrate))
+        return rc;
+    rc = jobq__mysql_ask(store, LOCK, &wait_s, &found, &locked);
     if (rc < 0)
         return rc;
-    rc = work(store);
+    if (locked != 1)
+        return jobq__error_set_driver(JOBQ_EBUSY, JOBQ__RETRYABLE, "mysql", 0,
+                                      "mysql: timed out waiting for another process's migration");
+    rc = migrate_locked(store);
     jobq__error_save(&saved);
     if (!store->suspect && jobq__mysql_ask(store, UNLOCK, NULL, &found, &ignored) < 0)
-        store->suspect = true; /* the lock goes with the connection */
+        store->suspect = true; /* closing the connection releases the lock */
     if (rc < 0)
         jobq__error_restore(&saved);
     return rc;
 }
 
-static int make_missing(mysql_store *store)
-{
-    bool there[OBJECTS], whole;
-    int64_t count = 0;
-    int rc = look(store, there, &whole);
-
-    if (rc == 0 && !whole)
-        rc = do_alone(store, restore);
-    rc = rc ? rc : jobq__mysql_count_routines(store, &count);
-    return rc == 0 && count < MYSQL_ROUTINES ? jobq__mysql_make_routines(store) : rc;
-}
-
-static int make_schema(mysql_store *store, void *payload)
-{
-    int rc = store->schema_version < 0 ? jobq__mysql_read_facts(store) : 0;
-
-    (void)payload;
-    /* Asked for by name: something may have been lost, the right to make it granted since. */
-    if (rc == 0 && store->schema_version == SCHEMA_VERSION && !store->config->migrate)
-        return make_missing(store);
-    if (rc < 0 || store->schema_version == SCHEMA_VERSION)
-        return rc;
-    if (store->schema_version > SCHEMA_VERSION)
-        return jobq__refuse_schema("mysql", NULL, store->schema_version, SCHEMA_VERSION);
-    return do_alone(store, apply);
-}
-
 int jobq__mysql_schema(void *handle)
 {
-    return jobq__mysql_do(handle, MYSQL_FOR_SCHEMA, make_schema, NULL);
+    return jobq__mysql_do(handle, MYSQL_FOR_SCHEMA, migrate, NULL);
 }

@@ -88,6 +88,7 @@ void jobq__mysql_note_lost(mysql_store *store)
     /* Not where nothing was asked that an exchange begins with. */
     if (store->suspect && store->session && store->started_at_ms && !store->lost.session) {
         store->lost.session = store->session;
+        store->lost.server_id = store->server_id;
         store->lost.server_at_ms = store->started_at_ms;
     }
     store->session = 0;
@@ -121,8 +122,9 @@ int jobq__mysql_end_lost(mysql_store *store)
     int64_t at_ms = 0;
     int rc = store->lost.session ? jobq__mysql_started_at(store, &at_ms) : 0;
 
-    /* A server that was started since has forgotten it, and gives its number to others. */
-    if (rc == 0 && store->lost.session && llabs(at_ms - store->lost.server_at_ms) < SAME_START_MS)
+    /* After a restart or a failover, the same session id may belong to another client. */
+    if (rc == 0 && store->lost.session && store->lost.server_id == store->server_id &&
+        llabs(at_ms - store->lost.server_at_ms) < SAME_START_MS)
         rc = kill_session(store, store->lost.session);
     if (rc == 0)
         store->lost.session = 0;

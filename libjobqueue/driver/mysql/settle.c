@@ -14,44 +14,45 @@
 #include "util/buf.h"
 #include "util/error.h"
 
-#define OURS "seq IN ({?}) AND nonce IN ({?}) AND place=?1"
+#define OURS "seq IN ({?}) AND nonce IN ({?}) AND state_or_worker=?1"
 /* Not where somebody waits for the unique key. */
-#define DROP_OURS "DELETE j FROM jobqueue_job j FORCE INDEX (PRIMARY) WHERE " OURS " AND followed=0"
+#define DROP_OURS \
+    "DELETE j FROM jobqueue_job j FORCE INDEX (PRIMARY) WHERE " OURS " AND has_successor=0"
 /* A nonce is the reservation's number and the job's seq. The limit is how many there are: without
  * it the row behind the last one would be read and locked, whoever's it is. */
-#define DROP_RUN                                                                         \
-    "DELETE FROM jobqueue_job WHERE seq BETWEEN ?2 AND ?3 AND nonce=seq+?4 AND place=?1" \
-    " AND followed=0 ORDER BY seq LIMIT ?5"
+#define DROP_RUN                                                                                   \
+    "DELETE FROM jobqueue_job WHERE seq BETWEEN ?2 AND ?3 AND nonce=seq+?4 AND state_or_worker=?1" \
+    " AND has_successor=0 ORDER BY seq LIMIT ?5"
 #define GIVE_BACK_OURS \
-    "UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET place=taken, nonce=0 WHERE " OURS
-#define CHECK                                                                 \
-    "SELECT seq, place, nonce, history, IF(followed, queue, NULL), "          \
-    "IF(followed, unique_key, NULL) FROM jobqueue_job FORCE INDEX (PRIMARY) " \
+    "UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET state_or_worker=rescued, nonce=0 WHERE " OURS
+#define CHECK                                                                       \
+    "SELECT seq, state_or_worker, nonce, history, IF(has_successor, queue, NULL), " \
+    "IF(has_successor, unique_key, NULL) FROM jobqueue_job FORCE INDEX (PRIMARY) "  \
     "WHERE seq IN ({?}) ORDER BY seq FOR UPDATE"
 #define DROP "DELETE FROM jobqueue_job WHERE seq=?1"
 /* The texts: ?2 and ?4 say whether error ?3 and history ?5 replace what is there. */
 #define TEXTS "error=IF(?2, ?3, error), history=IF(?4, ?5, history), nonce=0"
-#define GIVE_BACK "UPDATE jobqueue_job SET place=taken, " TEXTS " WHERE seq=?1"
+#define GIVE_BACK "UPDATE jobqueue_job SET state_or_worker=rescued, " TEXTS " WHERE seq=?1"
 #define KEEP                                                                                      \
-    "UPDATE jobqueue_job SET place=3, holds=NULL, taken=0, cancel=0, due=" NOW_MS "+?6+" DUE_DONE \
-    ", outcome=IF(?7, ?8, outcome), body=IF(?9, '', body), " TEXTS " WHERE seq=?1"
+    "UPDATE jobqueue_job SET state_or_worker=3, key_state=NULL, rescued=0, cancel=0, due=" NOW_MS \
+    "+?6+" DUE_DONE ", result=IF(?7, ?8, result), body=IF(?9, '', body), " TEXTS " WHERE seq=?1"
 /* It stays where it is. */
-#define FREE_KEY "UPDATE jobqueue_job SET holds=NULL, followed=0 WHERE seq=?1"
-#define PROGRESS "UPDATE jobqueue_job SET outcome=?2 WHERE seq=?1"
+#define FREE_KEY "UPDATE jobqueue_job SET key_state=NULL, has_successor=0 WHERE seq=?1"
+#define PROGRESS "UPDATE jobqueue_job SET result=?2 WHERE seq=?1"
 #define COUNTERS                                                                 \
     "failures=?6, crashes=?7, releases=?8, losses=?9, exceptions=?a, parks=?b, " \
     "parked_since=?c, " TEXTS
 /* One that is to be cancelled is judged without delay. */
 #define LATER "?d>0 AND cancel=0"
-#define PUT_BACK                                                                            \
-    "UPDATE jobqueue_job SET " COUNTERS ", taken=0, place=IF(" LATER ", 2, 0), "            \
-    "available_at=" NOW_MS "+IF(" LATER ", ?d, 0), due=IF(" LATER ", " NOW_MS "+?d, NULL) " \
+#define PUT_BACK                                                                             \
+    "UPDATE jobqueue_job SET " COUNTERS ", rescued=0, state_or_worker=IF(" LATER ", 2, 0), " \
+    "available_at=" NOW_MS "+IF(" LATER ", ?d, 0), due=IF(" LATER ", " NOW_MS "+?d, NULL) "  \
     "WHERE seq=?1"
-#define BURY                                                                                   \
-    "UPDATE jobqueue_job SET " COUNTERS ", " DIES("?d", "?e") ", outcome=IFNULL(?f, outcome) " \
+#define BURY                                                                                 \
+    "UPDATE jobqueue_job SET " COUNTERS ", " DIES("?d", "?e") ", result=IFNULL(?f, result) " \
                                                               "WHERE seq=?1"
-#define NOTE_KEEP                                        \
-    "INSERT IGNORE INTO jobqueue_keep(keep_until, seq) " \
+#define NOTE_KEEP                                          \
+    "INSERT IGNORE INTO jobqueue_expiry(keep_until, seq) " \
     "SELECT keep_until, seq FROM jobqueue_job WHERE seq=?1 AND keep_until IS NOT NULL"
 enum { ARGS = 15, RUN_WORTH = 64 /* jobs: a run is one trip more */ };
 

@@ -8,7 +8,6 @@
 #include "util/error.h"
 
 #define LOOK "SELECT " ANY_READY ", " FIRST_DELAYED "-" NOW_MS ", " CONTROL
-#define QUEUE_ADD "INSERT IGNORE INTO jobqueue_queue(name) VALUES(?1)"
 
 static void earlier(int64_t *due, int64_t candidate)
 {
@@ -91,35 +90,4 @@ int jobq__mysql_look(mysql_store *store, const jobq_slice *queues, size_t queue_
     }
     jobq__mysql_end(rows);
     return rc;
-}
-
-/* ---- names of queues ------------------------------------------------------------------------- */
-
-bool jobq__mysql_is_known(const mysql_store *store, jobq_slice name)
-{
-    size_t n = store->queue_count < QUEUES_CACHED ? store->queue_count : QUEUES_CACHED;
-
-    if (jobq__queue_is_hidden(name))
-        return true;
-    for (size_t i = 0; i < n; i++)
-        if (store->queues[i].n == name.n && memcmp(store->queues[i].name, name.p, name.n) == 0)
-            return true;
-    return false;
-}
-
-int jobq__mysql_know_queue(mysql_store *store, jobq_slice name)
-{
-    const mysql_arg arg = bytes_arg(name);
-    mysql_queue *entry;
-    int64_t rc;
-
-    if (jobq__mysql_is_known(store, name))
-        return 0;
-    rc = jobq__mysql_run(store, QUEUE_ADD, &arg);
-    if (rc < 0)
-        return (int)rc;
-    entry = &store->queues[store->queue_count++ % QUEUES_CACHED];
-    entry->n = name.n < sizeof(entry->name) ? name.n : sizeof(entry->name);
-    memcpy(entry->name, name.p, entry->n);
-    return 0;
 }

@@ -388,7 +388,6 @@ void jobq__mysql_roll_back(mysql_store *store)
     if (!store->in_transaction)
         return;
     store->in_transaction = false;
-    store->queue_count = 0; /* a name may be gone with it */
     jobq__mysql_reset_hints(store);
     if (store->suspect)
         return;

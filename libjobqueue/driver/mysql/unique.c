@@ -12,12 +12,12 @@
 #include "util/rng.h"
 
 /* Last: for how long it could have been taken. */
-#define KEEPERS                                              \
-    "SELECT seq, holds, place, id, enqueued_at, "            \
-    "IF(place<>5 AND place<16, " NOW_MS "-available_at, 0) " \
-    "FROM jobqueue_job FORCE INDEX (jobqueue_job_unique) "   \
-    "WHERE queue=?1 AND unique_key=?2 AND holds IN (1, 2) ORDER BY holds"
-#define LOCK "SELECT place FROM jobqueue_job WHERE seq=?1 AND holds=1 FOR UPDATE"
+#define KEEPERS                                                                  \
+    "SELECT seq, key_state, state_or_worker, id, enqueued_at, "                  \
+    "IF(state_or_worker<>5 AND state_or_worker<16, " NOW_MS "-available_at, 0) " \
+    "FROM jobqueue_job FORCE INDEX (jobqueue_job_unique) "                       \
+    "WHERE queue=?1 AND unique_key=?2 AND key_state IN (1, 2) ORDER BY key_state"
+#define LOCK "SELECT state_or_worker FROM jobqueue_job WHERE seq=?1 AND key_state=1 FOR UPDATE"
 /* ?7 at, ?8 delay, ?9 longest after the enqueue */
 #define DUE                                                    \
     "GREATEST(" NOW_MS ", LEAST(IF(?7>0, ?7, " NOW_MS "+?8), " \
@@ -31,29 +31,27 @@
     "INSERT INTO jobqueue_job SET id=?1, queue=?2, name=?3, version=?4, ranking=?5, " ANEW \
     ", " ALIAS("?6", "?a", DUE, "?b")
 /* Of a waiting one the due time decides where it stands. */
-#define STAND                                   \
-    "place=IF(available_at>" NOW_MS ", 2, 0), " \
+#define STAND                                             \
+    "state_or_worker=IF(available_at>" NOW_MS ", 2, 0), " \
     "due=IF(available_at>" NOW_MS ", available_at, NULL) "
 /* Only what it still is. */
-#define REPLACE_FOLLOWER REPLACE " WHERE seq=?1 AND holds=2"
-#define REPLACE_WAITING REPLACE ", " STAND "WHERE seq=?1 AND holds=1 AND place<3"
+#define REPLACE_FOLLOWER REPLACE " WHERE seq=?1 AND key_state=2"
+#define REPLACE_WAITING REPLACE ", " STAND "WHERE seq=?1 AND key_state=1 AND state_or_worker<3"
 /* Refused like any other push when the limits are not those that are known. */
-#define FOLLOW                                                                               \
-    "INSERT INTO jobqueue_job(id, queue, name, version, ranking, unique_key, header, body, " \
-    "holds, enqueued_at, base_at, available_at, place) VALUES(?1, ?2, ?3, ?4, ?5, ?6, ?7, "  \
-    "?8, 2, " NOW_MS ", enqueued_at, "                                                       \
-    "GREATEST(enqueued_at, IF(?9>0, ?9, enqueued_at+?a)), "                                  \
-    "IF((SELECT capacity FROM jobqueue_limit WHERE queue='')=?b, 5, NULL))"
-#define MARK "UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET followed=1 WHERE seq=?1"
+#define FOLLOW                                                                                                                                                                                                      \
+    "INSERT INTO jobqueue_job(id, queue, name, version, ranking, unique_key, header, body, key_state, enqueued_at, deadline_base, available_at, state_or_worker) VALUES(?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, 2, " NOW_MS \
+    ", enqueued_at, "                                                                                                                                                                                               \
+    "GREATEST(enqueued_at, IF(?9>0, ?9, enqueued_at+?a)), "                                                                                                                                                         \
+    "IF(" CAPACITY_VERSION "=?b, 5, NULL))"
+#define MARK "UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET has_successor=1 WHERE seq=?1"
 #define FOLLOWER                                                                    \
     "SELECT seq, available_at FROM jobqueue_job FORCE INDEX (jobqueue_job_unique) " \
-    "WHERE queue=?1 AND unique_key=?2 AND holds=2"
-#define PASS \
-    "UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET holds=1, " STAND "WHERE seq=?1 AND holds=2"
-#define ORPHANS                                                                              \
-    "SELECT f.queue, f.unique_key FROM jobqueue_job f FORCE INDEX (jobqueue_job_line) "      \
-    "WHERE f.place=5 AND NOT EXISTS(SELECT 1 FROM jobqueue_job h WHERE h.queue=f.queue AND " \
-    "h.unique_key=f.unique_key AND h.holds=1) LIMIT 32"
+    "WHERE queue=?1 AND unique_key=?2 AND key_state=2"
+#define PASS                                                            \
+    "UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET key_state=1, " STAND \
+    "WHERE seq=?1 AND key_state=2"
+#define ORPHANS \
+    "SELECT f.queue, f.unique_key FROM jobqueue_job f FORCE INDEX (jobqueue_job_state) WHERE f.state_or_worker=5 AND (SELECT 1 FROM jobqueue_job h FORCE INDEX (jobqueue_job_unique) WHERE h.queue=f.queue AND h.unique_key=f.unique_key AND h.key_state=1) IS NULL LIMIT 32"
 
 enum { LOOKS = 8, ORPHANS_MAX = 32, WAY_MS = 20 };
 

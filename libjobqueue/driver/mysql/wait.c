@@ -21,7 +21,7 @@ typedef struct {
     int answer;        /* JOBQ_WAIT_JOBS, JOBQ_WAIT_CONTROL, 0 = nothing */
 } look;
 
-#define HAS_NOT_ENDED "SELECT 1 FROM jobqueue_job WHERE id=?1 AND place NOT IN (3, 4)"
+#define HAS_NOT_ENDED "SELECT 1 FROM jobqueue_job WHERE id=?1 AND state_or_worker NOT IN (3, 4)"
 
 static int look_once(mysql_store *store, void *payload)
 {

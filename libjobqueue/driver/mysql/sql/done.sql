@@ -1,0 +1,79 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Completes a reserved job in the caller's transaction. Returns no result set. Fails with
+-- SQLSTATE 45000 if the delivery identified by p_seq and p_nonce is no longer current.
+CREATE PROCEDURE jobqueue_done(
+    p_seq BIGINT,
+    p_nonce BIGINT,
+    -- How long the done job is retained; 0 deletes it.
+    p_keep_ms BIGINT,
+    p_result LONGBLOB,
+    p_history_entry LONGBLOB,
+    p_drop_body BOOLEAN
+)
+SQL SECURITY INVOKER MODIFIES SQL DATA
+BEGIN
+    DECLARE STATE_READY INT DEFAULT 0;
+    DECLARE STATE_DELAYED INT DEFAULT 2;
+    DECLARE STATE_DONE INT DEFAULT 3;
+    DECLARE FIRST_WORKER INT DEFAULT 16;
+    DECLARE KEY_OWNER INT DEFAULT 1;
+    DECLARE KEY_SUCCESSOR INT DEFAULT 2;
+    DECLARE DUE_DONE BIGINT DEFAULT 1 << 61;
+    DECLARE HISTORY_MAX INT DEFAULT 10;
+
+    DECLARE v_now BIGINT DEFAULT TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(3)) DIV 1000;
+    DECLARE v_own_transaction, v_has_successor BOOLEAN;
+    DECLARE v_queue, v_key VARBINARY(1024);
+    DECLARE v_history LONGBLOB;
+    DECLARE v_entries INT DEFAULT 0;
+    DECLARE v_offset, v_second_entry BIGINT DEFAULT 1;
+
+    DECLARE CONTINUE HANDLER FOR NOT FOUND BEGIN END;
+    DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN
+        CALL jobqueue_end(v_own_transaction, FALSE);
+        RESIGNAL;
+    END;
+
+    CALL jobqueue_begin(v_own_transaction);
+
+    SELECT has_successor, queue, unique_key, history INTO v_has_successor, v_queue, v_key, v_history
+    FROM jobqueue_job
+    WHERE seq = p_seq AND nonce = p_nonce AND state_or_worker >= FIRST_WORKER
+    FOR UPDATE;
+    IF v_queue IS NULL THEN
+        SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'jobqueue: the lease of the job is lost';
+    END IF;
+
+    IF p_keep_ms > 0 AND p_history_entry IS NOT NULL THEN
+        WHILE v_offset <= LENGTH(v_history) DO
+            SET v_offset = v_offset + 4 + CONV(HEX(SUBSTRING(v_history, v_offset, 4)), 16, 10),
+                v_entries = v_entries + 1,
+                v_second_entry = IF(v_entries = 1, v_offset, v_second_entry);
+        END WHILE;
+        SET v_history = CONCAT(
+            SUBSTRING(IFNULL(v_history, ''), IF(v_entries >= HISTORY_MAX, v_second_entry, 1)),
+            UNHEX(LPAD(HEX(LENGTH(p_history_entry)), 8, '0')),
+            p_history_entry);
+    END IF;
+
+    IF p_keep_ms > 0 THEN
+        UPDATE jobqueue_job
+        SET state_or_worker = STATE_DONE, key_state = NULL, rescued = 0, cancel = 0, nonce = 0,
+            due = v_now + p_keep_ms + DUE_DONE, result = IFNULL(p_result, result),
+            history = v_history, body = IF(p_drop_body, '', body)
+        WHERE seq = p_seq;
+    ELSE
+        DELETE FROM jobqueue_job WHERE seq = p_seq;
+    END IF;
+
+    IF v_has_successor THEN
+        UPDATE jobqueue_job FORCE INDEX (jobqueue_job_unique)
+        SET key_state = KEY_OWNER,
+            state_or_worker = IF(available_at > v_now, STATE_DELAYED, STATE_READY),
+            due = IF(available_at > v_now, available_at, NULL)
+        WHERE queue = v_queue AND unique_key = v_key AND key_state = KEY_SUCCESSOR;
+    END IF;
+
+    CALL jobqueue_end(v_own_transaction, TRUE);
+END

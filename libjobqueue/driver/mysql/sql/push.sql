@@ -1,0 +1,242 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Pushes a job in the caller's transaction. Returns one row: an id and a result, which is
+-- 'stored', 'held', 'replaced', 'full' or 'duplicate'.
+--
+-- Plain reads use the caller's snapshot, which may be old. The procedure confirms what they find
+-- with a locking read, and detects what they miss as a duplicate-key error. It locks by primary key
+-- where possible: a lock on a secondary index also covers the adjacent gap, which would block
+-- unrelated pushes until the caller commits.
+CREATE PROCEDURE jobqueue_push(
+    p_id VARBINARY(128),
+    p_queue VARBINARY(129),
+    p_name VARBINARY(255),
+    p_version INT,
+    p_ranking INT,
+    p_delay_ms BIGINT,
+    -- An absolute time that overrides p_delay_ms, or 0.
+    p_at BIGINT,
+    p_key VARBINARY(1024),
+    -- on_duplicate=replace and on_duplicate=error, respectively.
+    p_replace BOOLEAN,
+    p_reject BOOLEAN,
+    -- How long replacements may postpone a job after its first push, or 0 for no limit.
+    p_max_wait_ms BIGINT,
+    p_idempotent BOOLEAN,
+    p_header LONGBLOB,
+    p_body LONGBLOB
+)
+SQL SECURITY INVOKER MODIFIES SQL DATA
+BEGIN
+    DECLARE STATE_READY INT DEFAULT 0;
+    DECLARE STATE_RESCUED INT DEFAULT 1;
+    DECLARE STATE_DELAYED INT DEFAULT 2;
+    DECLARE STATE_DONE INT DEFAULT 3;
+    DECLARE STATE_DEAD INT DEFAULT 4;
+    DECLARE STATE_SUCCESSOR INT DEFAULT 5;
+    DECLARE FIRST_WORKER INT DEFAULT 16;
+    DECLARE KEY_OWNER INT DEFAULT 1;
+    DECLARE KEY_SUCCESSOR INT DEFAULT 2;
+    DECLARE DUE_DONE BIGINT DEFAULT 1 << 61;
+    DECLARE MAX_ATTEMPTS INT DEFAULT 5;
+    -- Bytes 4 to 6 of a header that has retention flags (driver/promises.h). Bytes 7 to 14 are then
+    -- the deduplication window, and byte 17 is the tracking flag.
+    DECLARE RETENTION_TAG BINARY(3) DEFAULT X'a169d3';
+
+    DECLARE v_now BIGINT DEFAULT TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(3)) DIV 1000;
+    DECLARE v_has_retention BOOLEAN DEFAULT SUBSTRING(p_header, 4, 3) <=> RETENTION_TAG;
+    DECLARE v_window_ms BIGINT DEFAULT
+        IF(v_has_retention, CAST(CONV(HEX(SUBSTRING(p_header, 7, 8)), 16, 10) AS SIGNED), 0);
+    -- The returned row. The defaults apply if the id already exists.
+    DECLARE v_id VARBINARY(128) DEFAULT p_id;
+    DECLARE v_result VARBINARY(16) DEFAULT IF(p_idempotent, 'held', 'duplicate');
+    -- The row that has the same id.
+    DECLARE v_old_seq, v_old_keep_until, v_old_expires_at BIGINT;
+    -- The job that has the same unique key.
+    DECLARE v_other_id VARBINARY(128);
+    DECLARE v_other_seq, v_other_state, v_other_enqueued_at BIGINT;
+    -- The row to write.
+    DECLARE v_state, v_key_state, v_enqueued_at, v_available_at, v_due BIGINT;
+    DECLARE v_snapshot_seq, v_capacity, v_remaining BIGINT;
+    DECLARE v_own_transaction, v_stale, v_overwrite, v_conflict BOOLEAN;
+    DECLARE v_attempt INT DEFAULT 0;
+
+    DECLARE duplicate_key CONDITION FOR 1062;
+    DECLARE CONTINUE HANDLER FOR duplicate_key SET v_conflict = TRUE;
+    DECLARE CONTINUE HANDLER FOR NOT FOUND BEGIN END;
+    DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN
+        CALL jobqueue_end(v_own_transaction, FALSE);
+        RESIGNAL;
+    END;
+
+    CALL jobqueue_begin(v_own_transaction);
+
+    -- The id of an expired job is free. Lock that job's row in order to reuse it, because deleting
+    -- and inserting the same id would take gap locks. Maintenance skips a locked expiry entry.
+    SELECT seq, keep_until, IF(state_or_worker = STATE_DONE, due - DUE_DONE, keep_until)
+    INTO v_old_seq, v_old_keep_until, v_old_expires_at
+    FROM jobqueue_job WHERE id = p_id;
+    IF v_old_expires_at <= v_now THEN
+        SET v_snapshot_seq = v_old_seq, v_old_seq = NULL;
+        IF v_old_keep_until IS NOT NULL THEN
+            SELECT keep_until INTO v_old_keep_until
+            FROM jobqueue_expiry WHERE keep_until = v_old_keep_until AND seq = v_snapshot_seq
+            FOR UPDATE;
+        END IF;
+        SELECT seq, IF(state_or_worker = STATE_DONE, due - DUE_DONE, keep_until)
+        INTO v_old_seq, v_old_expires_at
+        FROM jobqueue_job WHERE seq = v_snapshot_seq
+        FOR UPDATE;
+    END IF;
+
+    attempts: WHILE v_old_seq IS NULL OR v_old_expires_at <= v_now DO
+        SET v_attempt = v_attempt + 1, v_stale = v_attempt > 1, v_conflict = FALSE, v_capacity = 0,
+            v_snapshot_seq = NULL, v_other_id = NULL, v_other_seq = NULL, v_other_state = NULL;
+        IF v_attempt > MAX_ATTEMPTS THEN
+            SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT =
+                'jobqueue: too many concurrent changes to the unique key; retry the transaction';
+        END IF;
+
+        -- Step 1: find the job with the same unique key. A replacement prefers the successor.
+        IF p_key IS NOT NULL AND p_replace THEN
+            SELECT seq INTO v_snapshot_seq
+            FROM jobqueue_job FORCE INDEX (jobqueue_job_unique)
+            WHERE queue = p_queue AND unique_key = p_key AND key_state IN (KEY_OWNER, KEY_SUCCESSOR)
+            ORDER BY key_state DESC LIMIT 1;
+            IF v_snapshot_seq IS NOT NULL AND NOT v_stale THEN
+                SET v_stale = TRUE;
+                SELECT seq, state_or_worker, id, enqueued_at, has_successor AND key_state = KEY_OWNER
+                INTO v_other_seq, v_other_state, v_other_id, v_other_enqueued_at, v_stale
+                FROM jobqueue_job FORCE INDEX (PRIMARY)
+                WHERE seq = v_snapshot_seq
+                    AND queue = p_queue AND unique_key = p_key AND key_state IS NOT NULL
+                FOR UPDATE;
+            END IF;
+            IF v_stale THEN
+                SELECT seq, state_or_worker, id, enqueued_at
+                INTO v_other_seq, v_other_state, v_other_id, v_other_enqueued_at
+                FROM jobqueue_job FORCE INDEX (jobqueue_job_unique)
+                WHERE queue = p_queue AND unique_key = p_key AND key_state IN (KEY_OWNER, KEY_SUCCESSOR)
+                ORDER BY key_state DESC LIMIT 1
+                FOR UPDATE;
+            END IF;
+        ELSEIF p_key IS NOT NULL THEN
+            SELECT id INTO v_other_id
+            FROM jobqueue_job WHERE queue = p_queue AND unique_key = p_key AND key_state = KEY_OWNER;
+            -- MariaDB executes only the first versioned comment, and MySQL only the second.
+            IF v_stale OR (v_other_id IS NOT NULL AND
+                /*M!100600 @@tx_isolation */ /*!80000 @@transaction_isolation */ NOT LIKE 'READ-%')
+            THEN
+                SET v_other_id = NULL;
+                SELECT id INTO v_other_id
+                FROM jobqueue_job WHERE queue = p_queue AND unique_key = p_key AND key_state = KEY_OWNER
+                LOCK IN SHARE MODE;
+            END IF;
+            IF v_other_id IS NOT NULL THEN
+                SET v_id = v_other_id, v_result = IF(p_reject AND v_id <> p_id, 'duplicate', 'held');
+                LEAVE attempts;
+            END IF;
+        END IF;
+
+        -- Step 2: decide what to store under p_id. If the push overwrites a waiting job, that is a
+        -- tombstone, which points to that job for the duration of the deduplication window.
+        SET v_overwrite = (v_other_state < FIRST_WORKER) IS TRUE,
+            v_available_at = GREATEST(v_now, IF(p_at > 0, p_at, v_now + p_delay_ms));
+        IF v_overwrite THEN
+            IF p_max_wait_ms > 0 THEN
+                SET v_available_at =
+                    GREATEST(v_now, LEAST(v_available_at, v_other_enqueued_at + p_max_wait_ms));
+            END IF;
+            SET v_state = STATE_DONE, v_key_state = NULL, v_enqueued_at = v_other_enqueued_at,
+                v_due = v_available_at + v_window_ms + DUE_DONE;
+        ELSE
+            SET v_state = CASE WHEN v_other_seq IS NOT NULL THEN STATE_SUCCESSOR
+                               WHEN v_available_at > v_now THEN STATE_DELAYED
+                               ELSE STATE_READY END,
+                v_key_state = CASE WHEN v_other_seq IS NOT NULL THEN KEY_SUCCESSOR
+                                   WHEN p_key IS NOT NULL THEN KEY_OWNER END,
+                v_enqueued_at = v_now,
+                v_due = IF(v_state = STATE_DELAYED, v_available_at, NULL);
+            SELECT capacity, remaining INTO v_capacity, v_remaining
+            FROM jobqueue_capacity WHERE queue = p_queue;
+        END IF;
+
+        -- Step 3: check the capacity. Count the queue only if the estimate is used up.
+        IF v_capacity > 0 THEN
+            SELECT v_remaining - IFNULL(SUM(added), 0) INTO v_remaining
+            FROM jobqueue_size_delta WHERE queue = p_queue;
+            IF v_remaining <= 0 THEN
+                SELECT v_capacity - COUNT(*) INTO v_remaining
+                FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
+                WHERE queue = p_queue AND (state_or_worker >= FIRST_WORKER OR state_or_worker IN
+                    (STATE_READY, STATE_RESCUED, STATE_DELAYED, STATE_DEAD, STATE_SUCCESSOR));
+            END IF;
+            IF v_remaining <= 0 THEN
+                SET v_result = 'full';
+                LEAVE attempts;
+            END IF;
+        END IF;
+
+        -- Step 4: write the job or the tombstone.
+        IF NOT v_overwrite OR v_window_ms > 0 THEN
+            IF v_old_seq IS NULL THEN
+                INSERT INTO jobqueue_job
+                SET id = p_id, queue = p_queue, name = p_name, version = p_version, ranking = p_ranking,
+                    state_or_worker = v_state, key_state = v_key_state, due = v_due,
+                    enqueued_at = v_enqueued_at, available_at = v_available_at, deadline_base = v_now,
+                    unique_key = IF(v_overwrite, NULL, p_key), header = IF(v_overwrite, NULL, p_header),
+                    body = IF(v_overwrite, v_other_id, p_body);
+            ELSE
+                UPDATE jobqueue_job
+                SET queue = p_queue, name = p_name, version = p_version, ranking = p_ranking,
+                    state_or_worker = v_state, key_state = v_key_state, due = v_due,
+                    enqueued_at = v_enqueued_at, available_at = v_available_at, deadline_base = v_now,
+                    unique_key = IF(v_overwrite, NULL, p_key), header = IF(v_overwrite, NULL, p_header),
+                    body = IF(v_overwrite, v_other_id, p_body),
+                    deliveries = 0, failures = 0, crashes = 0, releases = 0, losses = 0, exceptions = 0,
+                    parks = 0, parked_since = 0, rescued = 0, cancel = 0, result = NULL,
+                    fence = 0, nonce = 0, reason = 0, has_successor = 0, died_at = 0,
+                    keep_until = NULL, error = NULL, history = NULL
+                WHERE seq = v_old_seq;
+            END IF;
+        END IF;
+        IF v_conflict THEN
+            IF v_overwrite OR (v_old_seq IS NULL AND
+                EXISTS (SELECT 1 FROM jobqueue_job WHERE id = p_id LOCK IN SHARE MODE))
+            THEN
+                LEAVE attempts;
+            END IF;
+            -- A concurrent push has taken the unique key.
+            ITERATE attempts;
+        END IF;
+
+        -- Step 5: update the other job. An overwritten job keeps its retention flags.
+        IF v_overwrite THEN
+            UPDATE jobqueue_job
+            SET name = p_name, version = p_version, ranking = p_ranking, body = p_body,
+                header = IF(v_has_retention AND SUBSTRING(header, 4, 3) = RETENTION_TAG,
+                    INSERT(p_header, 4, 14, CONCAT(SUBSTRING(header, 4, 13),
+                        GREATEST(SUBSTRING(header, 17, 1), SUBSTRING(p_header, 17, 1)))),
+                    p_header),
+                state_or_worker = CASE WHEN v_other_state = STATE_SUCCESSOR THEN STATE_SUCCESSOR
+                                       WHEN v_available_at > v_now THEN STATE_DELAYED
+                                       ELSE STATE_READY END,
+                due = IF(state_or_worker = STATE_DELAYED, v_available_at, NULL),
+                available_at = v_available_at, deadline_base = v_now,
+                deliveries = 0, failures = 0, crashes = 0, releases = 0, losses = 0, exceptions = 0,
+                parks = 0, parked_since = 0, rescued = 0, cancel = 0, result = NULL
+            WHERE seq = v_other_seq;
+            SET v_id = v_other_id;
+        ELSEIF v_other_seq IS NOT NULL THEN
+            UPDATE jobqueue_job SET has_successor = 1 WHERE seq = v_other_seq;
+        END IF;
+        IF v_capacity > 0 THEN
+            INSERT INTO jobqueue_size_delta (queue, added) VALUES (p_queue, 1);
+        END IF;
+        SET v_result = IF(v_other_seq IS NULL, 'stored', 'replaced');
+        LEAVE attempts;
+    END WHILE;
+
+    CALL jobqueue_end(v_own_transaction, TRUE);
+    SELECT CONVERT(v_id USING utf8mb4) AS id, CONVERT(v_result USING utf8mb4) AS result;
+END

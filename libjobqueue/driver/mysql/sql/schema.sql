@@ -1,0 +1,133 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Schema version 1. Times are milliseconds since the Unix epoch, by the server's clock.
+--
+-- DDL is not transactional, so every statement must be repeatable. No table needs an initial row or
+-- a particular AUTO_INCREMENT value, so the store works after TRUNCATE or a schema-only restore.
+
+CREATE TABLE IF NOT EXISTS jobqueue_job (
+    seq             BIGINT NOT NULL AUTO_INCREMENT PRIMARY KEY,
+    -- 0 ready, 1 ready after a rescue, 2 delayed, 3 done, 4 dead, 5 waiting for its unique key.
+    -- From 16 up: reserved, and the value is jobqueue_worker.worker.
+    state_or_worker BIGINT NOT NULL DEFAULT 0,
+    -- 9 - priority, so that ascending index order is delivery order.
+    ranking         TINYINT NOT NULL DEFAULT 9,
+    -- 1 if the job was rescued from a worker whose lease had expired.
+    rescued         TINYINT NOT NULL DEFAULT 0,
+    -- 1 if the job owns its unique key, 2 if it is the successor that waits for the key.
+    key_state       TINYINT,
+    has_successor   TINYINT NOT NULL DEFAULT 0,
+    -- A pending cancel request (JOBQ_CANCEL_*).
+    cancel          TINYINT NOT NULL DEFAULT 0,
+    -- Why the job is dead. view.sql lists the values.
+    reason          TINYINT NOT NULL DEFAULT 0,
+    version         INT NOT NULL DEFAULT 1,
+    -- Identifies the current delivery; 0 unless the job is reserved.
+    nonce           BIGINT NOT NULL DEFAULT 0,
+    fence           BIGINT NOT NULL DEFAULT 0,
+    deliveries      BIGINT NOT NULL DEFAULT 0,
+    failures        BIGINT NOT NULL DEFAULT 0,
+    crashes         BIGINT NOT NULL DEFAULT 0,
+    releases        BIGINT NOT NULL DEFAULT 0,
+    losses          BIGINT NOT NULL DEFAULT 0,
+    exceptions      BIGINT NOT NULL DEFAULT 0,
+    parks           BIGINT NOT NULL DEFAULT 0,
+    parked_since    BIGINT NOT NULL DEFAULT 0,
+    available_at    BIGINT NOT NULL,
+    enqueued_at     BIGINT NOT NULL,
+    -- The time that relative deadlines are measured from.
+    deadline_base   BIGINT NOT NULL,
+    -- Three disjoint ranges share one index: died_at - 2^62 for dead jobs, available_at for
+    -- delayed jobs, and the expiry time + 2^61 for done jobs. NULL in all other states.
+    due             BIGINT,
+    -- 0 unless the job is dead.
+    died_at         BIGINT NOT NULL DEFAULT 0,
+    -- When a dead job expires; NULL keeps it indefinitely.
+    keep_until      BIGINT,
+    id              VARBINARY(128) NOT NULL,
+    -- The name of an internal queue has the additional prefix 0x01.
+    queue           VARBINARY(129) NOT NULL,
+    name            VARBINARY(255) NOT NULL,
+    unique_key      VARBINARY(1024),
+    header          LONGBLOB,
+    body            LONGBLOB,
+    error           LONGBLOB,
+    -- Up to ten entries, each prefixed with its length (32 bits, big-endian).
+    history         LONGBLOB,
+    -- The job's progress or return value.
+    result          LONGBLOB,
+    UNIQUE KEY jobqueue_job_id (id),
+    UNIQUE KEY jobqueue_job_unique (queue, unique_key, key_state),
+    KEY jobqueue_job_state (state_or_worker, queue, ranking, available_at, seq),
+    KEY jobqueue_job_due (due, seq),
+    KEY jobqueue_job_queue (queue, died_at, seq)
+) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;
+
+CREATE TABLE IF NOT EXISTS jobqueue_worker (
+    -- Derived from the time of registration (lease.c).
+    worker           BIGINT NOT NULL PRIMARY KEY,
+    id               VARBINARY(128) NOT NULL,
+    lease_expires_at BIGINT NOT NULL,
+    lease            BIGINT NOT NULL,
+    -- 1 if jobs were rescued from this worker since its last renewal.
+    rescued          TINYINT NOT NULL DEFAULT 0,
+    -- The lease tokens of the running jobs, 24 bytes each.
+    running          LONGBLOB,
+    host             VARBINARY(255),
+    pid              BIGINT NOT NULL DEFAULT 0,
+    queues           LONGBLOB,
+    handlers         LONGBLOB,
+    processes        BIGINT NOT NULL DEFAULT 0,
+    started_at       BIGINT NOT NULL,
+    UNIQUE KEY jobqueue_worker_id (id)
+) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;
+
+-- At most one row, with id 1. The comment of this table records the schema version (schema.c).
+CREATE TABLE IF NOT EXISTS jobqueue_control (
+    id         TINYINT NOT NULL PRIMARY KEY,
+    -- Incremented by every pause, resume, restart and cancel request.
+    control    BIGINT NOT NULL DEFAULT 0,
+    -- Incremented by every restart request.
+    generation BIGINT NOT NULL DEFAULT 0
+) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;
+
+CREATE TABLE IF NOT EXISTS jobqueue_pause (
+    -- The empty name pauses all queues.
+    queue    VARBINARY(128) NOT NULL PRIMARY KEY,
+    -- 0 means until resumed.
+    until_at BIGINT NOT NULL
+) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;
+
+-- The dead jobs that have a retention period.
+CREATE TABLE IF NOT EXISTS jobqueue_expiry (
+    keep_until BIGINT NOT NULL,
+    seq        BIGINT NOT NULL,
+    PRIMARY KEY (keep_until, seq)
+) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;
+
+-- In the row with the empty name, capacity is a version number that changes with any other row.
+CREATE TABLE IF NOT EXISTS jobqueue_capacity (
+    queue     VARBINARY(129) NOT NULL PRIMARY KEY,
+    -- 0 means that the limit was removed.
+    capacity  BIGINT NOT NULL,
+    -- The unused capacity when the queue was last counted.
+    remaining BIGINT NOT NULL DEFAULT 0
+) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;
+
+-- One row for each push to a limited queue since the queue was last counted.
+CREATE TABLE IF NOT EXISTS jobqueue_size_delta (
+    n     BIGINT NOT NULL AUTO_INCREMENT PRIMARY KEY,
+    queue VARBINARY(129) NOT NULL,
+    added BIGINT NOT NULL,
+    KEY jobqueue_size_delta_queue (queue, added)
+) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;
+
+-- Per-minute metrics of the last day. Slots 0 to 6 are counters; run-time buckets start at 16.
+CREATE TABLE IF NOT EXISTS jobqueue_metric (
+    queue  VARBINARY(129) NOT NULL,
+    minute BIGINT NOT NULL,
+    slot   TINYINT NOT NULL,
+    n      BIGINT NOT NULL,
+    PRIMARY KEY (queue, minute, slot),
+    KEY jobqueue_metric_age (minute)
+) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;

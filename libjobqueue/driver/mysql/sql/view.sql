@@ -1,0 +1,50 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Jobs in readable form, for ad hoc queries. The driver does not use this view. Times are UTC.
+CREATE OR REPLACE SQL SECURITY INVOKER VIEW jobqueue_jobs AS
+SELECT
+    CONVERT(j.id USING utf8mb4) COLLATE utf8mb4_bin AS id,
+    CONVERT(j.queue USING utf8mb4) COLLATE utf8mb4_bin AS queue,
+    CONVERT(j.name USING utf8mb4) COLLATE utf8mb4_bin AS name,
+    CASE
+        WHEN j.state_or_worker >= 16 THEN 'reserved'
+        WHEN j.state_or_worker = 3 THEN 'done'
+        WHEN j.state_or_worker = 4 THEN 'dead'
+        WHEN j.state_or_worker = 5 THEN 'delayed'
+        WHEN j.state_or_worker = 2 AND j.available_at >
+            TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(3)) DIV 1000 THEN 'delayed'
+        ELSE 'ready'
+    END AS state,
+    CONVERT(w.id USING utf8mb4) COLLATE utf8mb4_bin AS reserved_by,
+    9 - j.ranking AS priority,
+    j.version,
+    j.failures + j.crashes + 1 AS attempt,
+    j.deliveries, j.failures, j.crashes, j.releases, j.losses, j.fence,
+    CAST('1970-01-01' AS DATETIME(3)) + INTERVAL j.enqueued_at * 1000 MICROSECOND AS enqueued_at,
+    CAST('1970-01-01' AS DATETIME(3)) + INTERVAL j.available_at * 1000 MICROSECOND AS available_at,
+    CAST('1970-01-01' AS DATETIME(3)) + INTERVAL NULLIF(j.died_at, 0) * 1000 MICROSECOND AS died_at,
+    CASE j.reason
+        WHEN 0 THEN NULL
+        WHEN 1 THEN 'attempts_exhausted'
+        WHEN 2 THEN 'timed_out'
+        WHEN 3 THEN 'crashed'
+        WHEN 4 THEN 'deadline_passed'
+        WHEN 5 THEN 'expired'
+        WHEN 6 THEN 'undecodable'
+        WHEN 7 THEN 'unknown_name'
+        WHEN 8 THEN 'unsupported_version'
+        WHEN 9 THEN 'failed_by_handler'
+        WHEN 10 THEN 'not_retryable'
+        WHEN 11 THEN 'cancelled'
+        WHEN 12 THEN 'released_too_often'
+        ELSE CAST(j.reason AS CHAR)
+    END AS reason,
+    CONVERT(j.unique_key USING utf8mb4) COLLATE utf8mb4_bin AS unique_key,
+    -- The second byte of the header is "j" for JSON. MessagePack is shown in hexadecimal.
+    CASE
+        WHEN SUBSTRING(j.header, 2, 1) = X'6A' THEN CONVERT(j.body USING utf8mb4) COLLATE utf8mb4_bin
+        ELSE HEX(j.body)
+    END AS payload
+FROM jobqueue_job j
+LEFT JOIN jobqueue_worker w ON w.worker = j.state_or_worker
+WHERE LEFT(j.queue, 1) <> X'01'
