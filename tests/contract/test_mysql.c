@@ -24,6 +24,7 @@
 #include <unistd.h>
 
 #include "driver/mysql/mysql.h"
+#include "harness/proxy.h"
 #include "harness/server.h"
 #include "util/alloc.h"
 #include "util/clock.h"
@@ -408,6 +409,79 @@ static void test_k3_read_only(void **state)
     assert_ok(jobq__store_push(other, &item, 1));
     jobq__store_free(other);
     assert_int_equal(count_jobs("q").ready, 2);
+}
+
+/* After a failover the same address leads to the new primary, so each rejected call must reconnect,
+ * and exactly once. */
+static void expect_reconnects_when_read_only(const char *user)
+{
+    const jobq_slice queue = TEXT("empty");
+    const jobq_wait w = {.queues = &queue, .queue_count = 1, .timeout_ms = 1, .wake_fd = -1};
+    jobq_exchange x = {.worker = TEXT("w"),
+                       .lease_ms = 30000,
+                       .queues = &queue,
+                       .queue_count = 1,
+                       .want = 1,
+                       .out = &got};
+    jobq_push item = job_item("a", "q");
+    proxy *address = proxy_start(server_port(mariadb), NULL);
+    char text[200];
+
+    snprintf(text, sizeof(text), "mysql://%s@127.0.0.1:%d/%s", user, proxy_port(address), database);
+    jobq__store_free(store);
+    store = contract_open(text);
+    for (int call = 0; call < 3; call++) {
+        int connections, rc;
+
+        begin_worker("w", 30000);
+        connections = proxy_connections(address);
+        execute("SET GLOBAL read_only=1");
+        rc = call == 0   ? jobq__store_push(store, &item, 1)
+             : call == 1 ? jobq__store_wait(store, &w)
+                         : jobq__store_exchange(store, &x);
+        execute("SET GLOBAL read_only=0");
+        assert_code(rc, JOBQ_EIO);
+        assert_said("read-only");
+        assert_int_equal(proxy_connections(address), connections + 1);
+    }
+    assert_null(find_job("a"));
+    jobq__store_free(store);
+    store = contract_open(dsn);
+    proxy_stop(address);
+}
+
+static void test_demoted_primary(void **state)
+{
+    (void)state;
+    connect_with_privileges("ALL");
+    expect_reconnects_when_read_only("poor");
+    expect_reconnects_when_read_only("jobqueue"); /* exempt from read_only */
+}
+
+/* If the server offers no TLS, the client must not send a single byte. */
+static void test_tls_fails_closed(void **state)
+{
+    static const char *const options[] = {"tls=on", "tls=on&verify=false"};
+    server *plain =
+        server_start_with("mariadb", false, is_mariadb() ? "--skip-ssl" : "--tls-version=");
+    proxy *tap = proxy_start(server_port(plain), NULL);
+    char text[200];
+    int64_t now_ms;
+
+    (void)state;
+    for (size_t i = 0; i < sizeof(options) / sizeof(options[0]); i++) {
+        jobq__store *other;
+
+        snprintf(text, sizeof(text), "mysql://jobqueue@127.0.0.1:%d/jobqueue?%s", proxy_port(tap),
+                 options[i]);
+        other = contract_open(text);
+        assert_code(jobq__store_now(other, &now_ms), JOBQ_ECONF);
+        assert_said("requires TLS");
+        jobq__store_free(other);
+    }
+    assert_int_equal(proxy_carried(tap, TO_SERVER), 0);
+    proxy_stop(tap);
+    server_remove(plain);
 }
 
 /* ---- the schema ------------------------------------------------------------------------------ */
@@ -1378,9 +1452,8 @@ static const char *carry_out(MYSQL *client, const jobq_statement *s)
     if (!bad && mysql_stmt_field_count(stmt) > 0)
         bad = mysql_stmt_bind_result(stmt, out) || mysql_stmt_store_result(stmt) ||
               mysql_stmt_fetch(stmt) != 0;
-    mysql_stmt_free_result(stmt);
     if (!bad && mysql_stmt_more_results(stmt))
-        bad = mysql_stmt_next_result(stmt) > 0;
+        bad = mysql_stmt_free_result(stmt) || mysql_stmt_next_result(stmt) > 0;
     snprintf(answered, sizeof(answered), "%.*s %.*s", (int)lengths[0], columns[0], (int)lengths[1],
              columns[1]);
     snprintf(failed, sizeof(failed), "%s", mysql_stmt_error(stmt));
@@ -2316,7 +2389,10 @@ static void push_under_old_snapshot(bool isolated)
     assert_int_equal(push_item(&item), 0);
     item.id = TEXT("later");
     if (isolated) {
-        assert_non_null(strstr(push_by_statement(client, &item), "Record has changed"));
+        const char *answer = push_by_statement(client, &item);
+
+        if (!strstr(answer, "Record has changed"))
+            fail_msg("expected a snapshot conflict, got: %s", answer);
         say(client, "ROLLBACK");
         say(client, "START TRANSACTION WITH CONSISTENT SNAPSHOT");
     }
@@ -2762,6 +2838,131 @@ static void test_n5_binary_log(void **state)
     server_remove(logging);
 }
 
+/* A failed call leaves nothing behind, and does not end the caller's transaction. */
+static void test_b8_call_is_atomic(void **state)
+{
+    MYSQL *client = connect_client(database);
+    jobq_push good = job_item("good", "q"), bad = job_item("bad", "limited");
+
+    (void)state;
+    limit_queue("limited", 5);
+    ask("ALTER TABLE jobqueue_size_delta ADD CONSTRAINT last_write_fails CHECK (added=0)");
+    assert_non_null(strstr(push_by_statement(client, &bad), "last_write_fails"));
+    say(client, "SET autocommit=0");
+    assert_string_equal(push_by_statement(client, &good), "good stored");
+    assert_non_null(strstr(push_by_statement(client, &bad), "last_write_fails"));
+    assert_null(find_job("good"));
+    say(client, "COMMIT");
+    mysql_close(client);
+    assert_non_null(find_job("good"));
+    assert_null(find_job("bad"));
+}
+
+static void test_corrupt_counters_do_not_block_the_queue(void **state)
+{
+    (void)state;
+    push_job("corrupt", "q");
+    push_job("healthy", "q");
+    ask("UPDATE jobqueue_job SET fence=9223372036854775807, deliveries=fence, crashes=fence, "
+        "losses=fence WHERE id='corrupt'");
+    begin_worker("w", 10000);
+    assert_int_equal(reserve_jobs("w", "q", 2), 2);
+    shift(60000);
+    assert_int_equal(maintain_all().handled, 2);
+    assert_int_equal(reserve_jobs("v", "q", 2), 2);
+}
+
+/* ---- an aged store --------------------------------------------------------------------------- */
+
+enum { OLD_QUEUES = 20, MAX_ROWS_READ = 400 };
+
+/* Adds 10,000 ready, delayed, done and dead jobs to other queues. */
+static void add_unrelated_jobs(void)
+{
+    char sql[1000];
+
+    snprintf(
+        sql, sizeof(sql),
+        "INSERT INTO jobqueue_job(id, queue, name, enqueued_at, deadline_base, state_or_worker, "
+        "available_at, died_at, due) "
+        "WITH RECURSIVE d(n) AS (SELECT 0 UNION ALL SELECT n+1 FROM d WHERE n<49), "
+        "s(state) AS (SELECT 0 UNION SELECT 2 UNION SELECT 3 UNION SELECT 4) "
+        "SELECT CONCAT_WS('-', state, a.n, b.n), CONCAT('old-', a.n MOD %d), 'old', 1, 1, state, "
+        "IF(state=2, 1<<50, 1), state=4, "
+        "CASE state WHEN 2 THEN 1<<50 WHEN 3 THEN (1<<50)+" DUE_DONE " WHEN 4 THEN 1-" DUE_DEAD
+        " END "
+        "FROM s, d a, d b",
+        OLD_QUEUES);
+    ask(sql);
+}
+
+/* Includes the index entries that a pushed-down condition rejects. */
+static int64_t rows_read(void)
+{
+    return global_status("Handler_read%") + global_status("Handler_icp_attempts");
+}
+
+#define assert_reads_few_rows(operation)                                                   \
+    do {                                                                                   \
+        const int64_t first = rows_read(), second = rows_read();                           \
+        operation;                                                                         \
+        assert_in_range(llabs(rows_read() - second - (second - first)), 0, MAX_ROWS_READ); \
+    } while (0)
+
+static void expect_cheap_worker_operations(void)
+{
+    const jobq_slice queue = TEXT("q");
+    const jobq_wait w = {.queues = &queue, .queue_count = 1, .timeout_ms = 1, .wake_fd = -1};
+
+    assert_reads_few_rows(assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_TIMEOUT));
+    assert_reads_few_rows(begin_worker("w", 10000));
+    assert_reads_few_rows(push_replacing("a", "1"));
+    assert_reads_few_rows(reserve_one("w", "q", "a"));
+    assert_reads_few_rows(push_replacing("b", "2"));
+    assert_reads_few_rows(assert_ok(jobq__store_held(store, TEXT("w"), &got)));
+    assert_reads_few_rows(assert_ok(jobq__store_workers(store, &got)));
+    shift(60000);
+    assert_reads_few_rows(assert_int_equal(maintain_all().handled, 1));
+    assert_reads_few_rows(assert_ok(jobq__store_leave(store, TEXT("w"))));
+    assert_reads_few_rows(settle_op("v", reserve_one("v", "q", "a"), JOBQ_OP_DONE));
+    assert_reads_few_rows(settle_op("v", reserve_one("v", "q", "b"), JOBQ_OP_DONE));
+}
+
+static void expect_cheap_admin_operations(void)
+{
+    jobq_clearing clear = {.queue = TEXT("q"), .limit = 100};
+
+    push_job("a", "q");
+    assert_reads_few_rows(assert_non_null(find_job("a")));
+    assert_reads_few_rows(count_jobs("q"));
+    assert_reads_few_rows(cancel_one("a"));
+    for (int state = PLACE_READY; state <= PLACE_DEAD; state++) {
+        jobq_listing l = {.queue = TEXT("q"), .state = (uint8_t)state, .limit = 10, .out = &got};
+
+        assert_reads_few_rows(assert_ok(jobq__store_list(store, &l)));
+    }
+    assert_reads_few_rows(contract_strays("q"));
+    assert_reads_few_rows(mend_job(store, JOBQ_MEND_RETRY, "a", false));
+    assert_reads_few_rows(assert_ok(jobq__store_clear(store, &clear)));
+    jobq__batch_reset(&got);
+    assert_reads_few_rows(assert_ok(jobq__store_queues(store, &got)));
+    assert_int_equal(got.count, OLD_QUEUES); /* "q" is unused now */
+}
+
+/* Runs with the statistics of an empty table, then with fresh ones. */
+static void test_cost_is_independent_of_other_queues(void **state)
+{
+    (void)state;
+    count_jobs("q");
+    ask("ALTER TABLE jobqueue_job STATS_AUTO_RECALC=0");
+    add_unrelated_jobs();
+    for (int round = 0; round < 2; round++) {
+        expect_cheap_worker_operations();
+        expect_cheap_admin_operations();
+        ask("ANALYZE TABLE jobqueue_job, jobqueue_worker");
+    }
+}
+
 int main(void)
 {
     static const contract_driver driver = {
@@ -2845,6 +3046,11 @@ int main(void)
         cmocka_unit_test(test_n5_newer_tables),
         cmocka_unit_test(test_n5_rights),
         cmocka_unit_test(test_n5_binary_log),
+        cmocka_unit_test(test_demoted_primary),
+        cmocka_unit_test(test_tls_fails_closed),
+        cmocka_unit_test(test_b8_call_is_atomic),
+        cmocka_unit_test(test_corrupt_counters_do_not_block_the_queue),
+        cmocka_unit_test(test_cost_is_independent_of_other_queues),
     };
 
     return contract_main(&driver, own, sizeof(own) / sizeof(own[0]));

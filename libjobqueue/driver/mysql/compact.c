@@ -24,7 +24,7 @@ enum { CODE = 10 };
     " BIGINT; DECLARE v_code, v_open, v_room INT DEFAULT 0; " STATE ", " ANY_READY \
     " INTO " VARIABLES RECORD "; "                                                 \
     "SET v_room=?3, @jobqueue_list='', @jobqueue_bytes=0; "                        \
-    "IF v_room>0 AND (v_taken OR v_alive=0) THEN SET v_code=2; "
+    "IF v_control=-1 OR v_room>0 AND (v_taken OR v_alive=0) THEN SET v_code=2; "
 #define SETTLE \
     "DELETE j FROM jobqueue_job j FORCE INDEX (PRIMARY) WHERE seq IN ({?}) AND nonce IN ({?}) AND state_or_worker=v_worker AND state_or_worker>=16 AND has_successor=0; IF ROW_COUNT()<>?6 THEN SET v_code=1; END IF; "
 #define WITH_BODY "IF(@jobqueue_bytes<?4, body, NULL), OCTET_LENGTH(body)"
@@ -40,12 +40,12 @@ enum { TAKEN = SIZE + 1, QUEUE };
     "ORDER BY ranking, available_at, seq LIMIT v_room FOR UPDATE SKIP LOCKED; "               \
     "SET v_room=IF(@jobqueue_bytes<?4, v_room-FOUND_ROWS(), 0); END IF; `"
 #define LIST "JSON_TABLE(CONCAT('[', SUBSTRING(@jobqueue_list, 2), ']'), '$[*]' "
-#define HOLD                                                                \
-    "IF @jobqueue_list<>'' THEN "                                           \
-    "UPDATE " LIST "COLUMNS(seq BIGINT PATH '$')) t "                       \
-    "STRAIGHT_JOIN jobqueue_job j FORCE INDEX (PRIMARY) ON j.seq=t.seq "    \
-    "SET j.state_or_worker=v_worker, j.nonce=?5+j.seq, j.fence=j.fence+1, " \
-    "j.deliveries=j.deliveries+1; END IF; "
+#define HOLD                                                                                  \
+    "IF @jobqueue_list<>'' THEN "                                                             \
+    "UPDATE " LIST "COLUMNS(seq BIGINT PATH '$')) t "                                         \
+    "STRAIGHT_JOIN jobqueue_job j FORCE INDEX (PRIMARY) ON j.seq=t.seq "                      \
+    "SET j.state_or_worker=v_worker, j.nonce=?5+j.seq, " INCREMENT("j.fence") ", " INCREMENT( \
+        "j.deliveries") "; END IF; "
 #define RESERVE "IF v_code=0 AND v_ready THEN " CLAIM HOLD "END IF; "
 #define ANSWER                               \
     "END IF; SELECT " VARIABLES ", v_code; " \

@@ -16,6 +16,10 @@
 /* A connection in use a moment ago is not looked at before it is used again: that would be a system
  * call for each push. */
 enum { DEFAULT_PORT = 3306, TRIES = 12, FRESH_US = 2000 };
+/* The server closes a silent session after SERVER_IDLE_S, which releases the row locks of a client
+ * that vanished in a transaction. The client stops reusing an idle connection earlier, before the
+ * server or a NAT gateway drops it. */
+enum { SERVER_IDLE_S = 300, CLIENT_IDLE_S = 200 };
 #define MAX_BODY ((size_t)64 << 20)
 
 /* ---- the connection -------------------------------------------------------------------------- */
@@ -66,8 +70,9 @@ static int set_session(mysql_store *store)
              "SET SESSION %s='READ-COMMITTED', "
              "sql_mode='STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION', time_zone='+00:00', "
              "autocommit=1, completion_type=0, sql_safe_updates=0, sql_select_limit=DEFAULT, "
-             "innodb_lock_wait_timeout=%d",
-             store->compound ? "tx_isolation" : "transaction_isolation", (int)lock_wait_s(store));
+             "innodb_lock_wait_timeout=%d, wait_timeout=%d",
+             store->compound ? "tx_isolation" : "transaction_isolation", (int)lock_wait_s(store),
+             SERVER_IDLE_S);
     return jobq__mysql_query(store, sql);
 }
 
@@ -129,11 +134,14 @@ static int enter(mysql_store *store, int64_t now_us)
 {
     int rc = 0;
 
+    if (store->db && now_us - store->used_us > CLIENT_IDLE_S * INT64_C(1000000))
+        jobq__mysql_disconnect(store);
     if (store->db && now_us - store->used_us > FRESH_US && !jobq__mysql_is_quiet(store)) {
         store->suspect = true;
         jobq__mysql_disconnect(store);
     }
     store->used_us = now_us;
+    store->reused = store->db != NULL;
     if (!store->db)
         rc = make_connection(store);
     return rc;

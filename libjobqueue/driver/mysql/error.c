@@ -12,7 +12,8 @@ enum {
     KEEP = 0,
     AGAIN = 1,  /* rolled back; the same once more may well go through */
     BROKEN = 2, /* the connection is of no more use */
-    LOST = 4    /* the answer was lost on the way: what was sent may have been done */
+    LOST = 4,   /* the answer was lost on the way: what was sent may have been done */
+    DEMOTED = 8 /* the server accepts no writes; its address may lead to a new primary by now */
 };
 
 typedef struct {
@@ -55,8 +56,8 @@ static const meaning meanings[] = {
     {2003, JOBQ_ECONNECT, JOBQ__RETRYABLE, BROKEN, NULL},
     {2005, JOBQ_ECONNECT, JOBQ__RETRYABLE, BROKEN, NULL}, /* unknown host */
     {2012, JOBQ_ECONNECT, JOBQ__RETRYABLE, BROKEN, NULL},
-    {2026, JOBQ_ECONNECT, JOBQ__RETRYABLE, BROKEN, NULL}, /* TLS */
-    {1461, JOBQ_EBUSY, JOBQ__RETRYABLE, BROKEN, NULL},    /* max_prepared_stmt_count */
+    {2026, JOBQ_ECONNECT, JOBQ__RETRYABLE, BROKEN | LOST, NULL}, /* TLS */
+    {1461, JOBQ_EBUSY, JOBQ__RETRYABLE, BROKEN, NULL},           /* max_prepared_stmt_count */
     {1020, JOBQ_EBUSY, JOBQ__RETRYABLE, AGAIN, NULL},
     {MYSQL_LOCK_WAIT, JOBQ_EBUSY, JOBQ__RETRYABLE, AGAIN, NULL}, /* lock wait timeout */
     {1213, JOBQ_EBUSY, JOBQ__RETRYABLE, AGAIN, NULL}, /* deadlock; Galera: certification failed */
@@ -64,17 +65,17 @@ static const meaning meanings[] = {
     {1637, JOBQ_EBUSY, JOBQ__RETRYABLE, KEEP, NULL},
     {1243, JOBQ_EIO, JOBQ__RETRYABLE, BROKEN | AGAIN, NULL}, /* unknown statement */
     /* broken */
-    {1053, JOBQ_EIO, JOBQ__RETRYABLE, BROKEN, NULL}, /* shutdown */
-    {1080, JOBQ_EIO, JOBQ__RETRYABLE, BROKEN, NULL},
+    {1053, JOBQ_EIO, JOBQ__RETRYABLE, BROKEN | LOST, NULL}, /* shutdown */
+    {1080, JOBQ_EIO, JOBQ__RETRYABLE, BROKEN | LOST, NULL},
     {1152, JOBQ_EIO, JOBQ__RETRYABLE, BROKEN, NULL},
     {1158, JOBQ_EIO, JOBQ__RETRYABLE, BROKEN, NULL},
     {1159, JOBQ_EIO, JOBQ__RETRYABLE, BROKEN, NULL},
-    {1160, JOBQ_EIO, JOBQ__RETRYABLE, BROKEN, NULL},
-    {1161, JOBQ_EIO, JOBQ__RETRYABLE, BROKEN, NULL},
+    {1160, JOBQ_EIO, JOBQ__RETRYABLE, BROKEN | LOST, NULL},
+    {1161, JOBQ_EIO, JOBQ__RETRYABLE, BROKEN | LOST, NULL},
     {1184, JOBQ_EIO, JOBQ__RETRYABLE, BROKEN, NULL},
-    {1927, JOBQ_EIO, JOBQ__RETRYABLE, BROKEN, NULL}, /* killed */
-    {4031, JOBQ_EIO, JOBQ__RETRYABLE, BROKEN, NULL}, /* idle too long */
-    {2006, JOBQ_EIO, JOBQ__RETRYABLE, BROKEN, NULL}, /* could not be sent */
+    {1927, JOBQ_EIO, JOBQ__RETRYABLE, BROKEN | LOST, NULL}, /* killed */
+    {4031, JOBQ_EIO, JOBQ__RETRYABLE, BROKEN, NULL},        /* idle too long */
+    {2006, JOBQ_EIO, JOBQ__RETRYABLE, BROKEN, NULL},        /* could not be sent */
     {2013, JOBQ_EIO, JOBQ__RETRYABLE, BROKEN | LOST, NULL},
     {2014, JOBQ_EIO, JOBQ__RETRYABLE, BROKEN | LOST, NULL},
     {2027, JOBQ_EIO, JOBQ__RETRYABLE, BROKEN | LOST, NULL}, /* malformed packet */
@@ -82,13 +83,14 @@ static const meaning meanings[] = {
     /* full, read-only, not in the cluster: nothing was changed */
     {1021, JOBQ_EIO, JOBQ__RETRYABLE, KEEP, NULL}, /* disk full */
     {1030, JOBQ_EIO, JOBQ__RETRYABLE, KEEP, NULL},
-    {1047, JOBQ_EIO, JOBQ__RETRYABLE, KEEP, NULL},
-    {1114, JOBQ_EIO, JOBQ__RETRYABLE, KEEP, NULL}, /* table full */
-    {1290, JOBQ_EIO, JOBQ__RETRYABLE, KEEP, NULL}, /* read_only */
-    {1317, JOBQ_EIO, JOBQ__RETRYABLE, KEEP, NULL}, /* KILL QUERY */
-    {1792, JOBQ_EIO, JOBQ__RETRYABLE, KEEP, NULL},
-    {1836, JOBQ_EIO, JOBQ__RETRYABLE, KEEP, NULL},
-    {1969, JOBQ_EIO, JOBQ__RETRYABLE, KEEP, NULL}, /* max_statement_time */
+    {1047, JOBQ_EIO, JOBQ__RETRYABLE, DEMOTED, NULL},
+    {1114, JOBQ_EIO, JOBQ__RETRYABLE, KEEP, NULL},    /* table full */
+    {1290, JOBQ_EIO, JOBQ__RETRYABLE, DEMOTED, NULL}, /* read_only */
+    {1317, JOBQ_EIO, JOBQ__RETRYABLE, KEEP, NULL},    /* KILL QUERY */
+    {1792, JOBQ_EIO, JOBQ__RETRYABLE, DEMOTED, NULL},
+    {1836, JOBQ_EIO, JOBQ__RETRYABLE, DEMOTED, NULL},
+    {1874, JOBQ_EIO, JOBQ__RETRYABLE, DEMOTED, NULL}, /* innodb_read_only */
+    {1969, JOBQ_EIO, JOBQ__RETRYABLE, KEEP, NULL},    /* max_statement_time */
     /* a value */
     {MYSQL_DUPLICATE, JOBQ_EEXISTS, 0, KEEP, NULL},
     {1118, JOBQ_EINVAL, 0, KEEP, NULL},
@@ -174,14 +176,22 @@ int jobq__mysql_fail(mysql_store *store, unsigned int number, const char *text)
 {
     meaning m = look_up(number, text);
 
+    /* Retry a demotion only once: if a new connection is read-only too, there is no primary yet. */
+    if ((m.effect & DEMOTED) && store->reused)
+        m.effect |= AGAIN;
     store->transient = (m.effect & AGAIN) && !store->timed_out;
-    store->suspect |= (m.effect & BROKEN) || store->timed_out;
+    store->suspect |= (m.effect & (BROKEN | DEMOTED)) || store->timed_out;
     if (store->timed_out)
         return say_timeout(store);
     if ((m.effect & LOST) && store->in_doubt && store->doubtful)
         return say_lost(number, text);
     return jobq__error_set_driver(m.code, m.flags, "mysql", number, "mysql: %s%s%s (%u)", text,
                                   m.hint ? ": " : "", m.hint ? m.hint : "", number);
+}
+
+int jobq__mysql_fail_read_only(mysql_store *store)
+{
+    return jobq__mysql_fail(store, MYSQL_READ_ONLY, "the server is read-only");
 }
 
 /* Known, and not about what was said: any statement could have met it. */

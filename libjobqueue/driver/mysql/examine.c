@@ -293,6 +293,10 @@ static int examine_rights(mysql_store *store, jobq_examination *e)
         rc = jobq__mysql_run(with_time(store), rights[i].sql, NULL);
         if (rc >= 0)
             continue;
+        if (jobq_error_native(jobq_error_last()) == MYSQL_READ_ONLY) {
+            jobq__error_clear(); /* already reported by examine_read_only() */
+            return 0;
+        }
         if (store->suspect)
             return (int)rc;
         lacking++;

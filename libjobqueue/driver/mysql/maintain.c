@@ -47,10 +47,11 @@ enum { HEAL_US = 5000000 };
     "WHERE state_or_worker=?1 ORDER BY seq LIMIT ?2 FOR UPDATE SKIP LOCKED"
 #define LOSE                                     \
     "UPDATE jobqueue_job FORCE INDEX (PRIMARY) " \
-    "SET state_or_worker=1, rescued=1, nonce=0, losses=losses+1 WHERE seq IN ({?})"
-#define CRASH                                                                                      \
-    "UPDATE jobqueue_job SET state_or_worker=1, rescued=1, nonce=0, losses=0, crashes=crashes+1, " \
-    "history=IF(?2, ?3, history) WHERE seq=?1"
+    "SET state_or_worker=1, rescued=1, nonce=0, " INCREMENT("losses") " WHERE seq IN ({?})"
+#define CRASH                                                                              \
+    "UPDATE jobqueue_job SET state_or_worker=1, rescued=1, nonce=0, losses=0, " INCREMENT( \
+        "crashes") ", "                                                                    \
+                   "history=IF(?2, ?3, history) WHERE seq=?1"
 /* The worker's record was deleted by hand: no lease of it will ever run out. */
 #define WITHOUT_OWNER \
     "state_or_worker>=16 AND NOT EXISTS(SELECT 1 FROM jobqueue_worker w WHERE w.worker=jobqueue_job.state_or_worker)"
@@ -189,7 +190,8 @@ static int judge_rows(mysql_statement *rows, const jobq_maintenance *m, expired_
                       verdicts *v)
 {
     while (jobq__mysql_next(rows)) {
-        int64_t seq = jobq__mysql_number(rows, 0), losses = jobq__mysql_number(rows, 2) + 1;
+        int64_t seq = jobq__mysql_number(rows, 0),
+                losses = saturating_increment(jobq__mysql_number(rows, 2));
 
         if (!was_running(w, seq, jobq__mysql_number(rows, 1)) &&
             (m->loss_cap <= 0 || losses < m->loss_cap)) {

@@ -57,6 +57,11 @@ enum { MYSQL_MAX_BATCH = 1024 };
 #define HAS_JOBS(worker)                                                         \
     "((SELECT 1 FROM jobqueue_job r " BY_STATE "WHERE r.state_or_worker=" worker \
     " LIMIT 1) IS NOT NULL)"
+/* The server's own check is not enough to notice a demotion: idle workers rarely write, and
+ * administrators are exempt from read_only. Newer MariaDB versions make the variable an enum. */
+#define IS_READ_ONLY "(CONCAT(@@global.read_only) NOT IN ('0', 'OFF') OR @@global.innodb_read_only)"
+/* Saturates, because an overflow in one corrupt row would fail the statement for the whole batch. */
+#define INCREMENT(column) column "=LEAST(" column ", 9223372036854775806)+1"
 /* Changes whenever the capacity of any queue changes. */
 #define CAPACITY_VERSION "IFNULL((SELECT capacity FROM jobqueue_capacity WHERE queue=''), 0)"
 
@@ -80,6 +85,12 @@ static inline mysql_arg bytes_arg(jobq_slice s)
     mysql_arg arg = {s.p, s.n, 0, false};
 
     return arg;
+}
+
+/* The equivalent of INCREMENT in C. */
+static inline int64_t saturating_increment(int64_t value)
+{
+    return value < INT64_MAX ? value + 1 : value;
 }
 
 /* The arguments of a part in braces (statement.c). */
@@ -134,6 +145,7 @@ typedef struct {
     bool timed_out; /* the deadline passed in the middle of a conversation */
     bool suspect;   /* drop the connection when the call ends */
     bool transient; /* the last failure goes away by doing it again: deadlock, lock wait */
+    bool reused;    /* the connection was already open when this attempt began */
     bool in_transaction;
     bool in_doubt;  /* if the connection breaks now, the write may have happened */
     bool doubtful;  /* the operation says JOBQ_EUNKNOWN then */
@@ -212,6 +224,8 @@ bool jobq__mysql_is_quiet(const mysql_store *store);
 
 /* Words a failure by the library's number and text, and notes what it means for the connection. */
 int jobq__mysql_fail(mysql_store *store, unsigned int number, const char *text);
+/* Fails like a write that a read-only server has rejected. */
+int jobq__mysql_fail_read_only(mysql_store *store);
 /* The last failure was of a statement of the caller's: said as JOBQ_EINVAL when it is about that
  * (`what`: "guard"), left as it is when any statement could have met it. */
 int jobq__mysql_refuse_foreign(mysql_store *store, const char *what, unsigned int number,

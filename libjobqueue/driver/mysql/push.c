@@ -38,8 +38,8 @@ enum {
 #define DUE "GREATEST(enqueued_at, IF(? > 0, ?, enqueued_at + ?)), "
 #define NOW_OR_LATER "IF(available_at > enqueued_at, 2, 0)"
 #define WHEN_LATER ", IF(available_at > enqueued_at, available_at, NULL))}"
-/* The column takes no NULL: MYSQL_NULL_REFUSED. */
-#define CHECKED(place) "IF(" CAPACITY_VERSION "=?, " place ", NULL)"
+/* Fails the INSERT with MYSQL_NULL_REFUSED if a capacity has changed or the server is read-only. */
+#define CHECKED(place) "IF(" CAPACITY_VERSION "=? AND NOT " IS_READ_ONLY ", " place ", NULL)"
 #define ID_EXISTS "SELECT IF(" IS_LAPSED ", seq, 0) FROM jobqueue_job WHERE id=?1"
 #define ID_FREE "DELETE FROM jobqueue_job WHERE seq=?1 AND " IS_LAPSED
 #define HOLDER "SELECT id FROM jobqueue_job WHERE queue=?1 AND unique_key=?2 AND key_state=1"
@@ -160,12 +160,16 @@ static size_t fill_row(mysql_arg *args, const jobq_push *item, bool timed,
 int64_t jobq__mysql_learn_anew(mysql_store *store, int64_t failed)
 {
     struct jobq_error saved;
+    int64_t read_only = 0;
     int rc;
 
     if (jobq_error_native(jobq_error_last()) != MYSQL_NULL_REFUSED)
         return failed;
     jobq__error_save(&saved);
-    rc = jobq__mysql_learn_limits(store);
+    store->in_doubt = false; /* the INSERT is known to have failed */
+    rc = jobq__mysql_query_numbers(store, "SELECT " IS_READ_ONLY, &read_only, 1);
+    if (rc == 0)
+        rc = read_only ? jobq__mysql_fail_read_only(store) : jobq__mysql_learn_limits(store);
     if (rc < 0)
         return rc;
     jobq__error_restore(&saved);

@@ -29,9 +29,10 @@ enum { HINT_WORTH = 64 }; /* jobs of one claim from which on a hint is worth its
 #define TAKEN LINE("1", "")
 /* The record stays until this is committed: it was alive when it was looked at, but we may have
  * stood still since (maintain.c sweeps old ones). */
-#define MARK                                     \
-    "UPDATE jobqueue_job FORCE INDEX (PRIMARY) " \
-    "SET state_or_worker=?1, nonce=?2+seq, fence=fence+1, deliveries=deliveries+1 WHERE "
+#define MARK                                                                    \
+    "UPDATE jobqueue_job FORCE INDEX (PRIMARY) "                                \
+    "SET state_or_worker=?1, nonce=?2+seq, " INCREMENT("fence") ", " INCREMENT( \
+        "deliveries") " WHERE "
 #define ALIVE " AND EXISTS(SELECT 1 FROM jobqueue_worker w WHERE w.worker=?1 LOCK IN SHARE MODE)"
 #define HOLD MARK "seq IN ({?})" ALIVE
 /* Of jobs that stand side by side. The limit is how many there are: without it the row behind the
@@ -95,7 +96,7 @@ static int open_ready(mysql_store *store, line *l, mysql_hint *hint, jobq_slice 
 /* Moves the hint onto the last one taken, if there were enough. */
 static void move_hint(mysql_hint *hint, const line *ready, const jobq_record *last)
 {
-    hint->set = ready->taken >= HINT_WORTH && last;
+    hint->set = ready->taken >= HINT_WORTH && last && last->priority <= JOBQ__TOP_PRIORITY;
     if (!hint->set)
         return;
     hint->ranking = JOBQ__TOP_PRIORITY - last->priority;
@@ -127,8 +128,8 @@ static bool read_job(const mysql_statement *rows, reservation *r, jobq_record *j
     job->state = 2;
     job->cancel = (uint8_t)jobq__mysql_number(rows, CANCEL);
     jobq__mysql_read_counters(rows, COUNTERS, job);
-    job->counters.deliveries++;
-    job->fence++;
+    job->counters.deliveries = saturating_increment(job->counters.deliveries);
+    job->fence = saturating_increment(job->fence);
     job->token.word[0] = (uint64_t)jobq__mysql_number(rows, SEQ);
     job->token.word[1] = (uint64_t)job->fence;
     job->token.word[2] = (uint64_t)r->nonce + job->token.word[0];

@@ -66,7 +66,7 @@ int jobq__mysql_read_state(mysql_store *store, jobq_slice worker, const jobq_sli
     else
         rc = jobq__error_set_driver(JOBQ_EPROTO, 0, "mysql", 0, "mysql: a state without a row");
     jobq__mysql_end(rows);
-    return rc;
+    return rc == 0 && out->control == CONTROL_READ_ONLY ? jobq__mysql_fail_read_only(store) : rc;
 }
 
 int jobq__mysql_look(mysql_store *store, const jobq_slice *queues, size_t queue_count,
@@ -82,6 +82,7 @@ int jobq__mysql_look(mysql_store *store, const jobq_slice *queues, size_t queue_
     if (rc < 0)
         return rc;
     *due_in_out = -1;
+    *control_out = 0;
     if (jobq__mysql_next(rows)) {
         rc = jobq__mysql_number(rows, 0) != 0;
         if (!jobq__mysql_is_null(rows, 1))
@@ -89,5 +90,5 @@ int jobq__mysql_look(mysql_store *store, const jobq_slice *queues, size_t queue_
         *control_out = jobq__mysql_number(rows, 2);
     }
     jobq__mysql_end(rows);
-    return rc;
+    return *control_out == CONTROL_READ_ONLY ? jobq__mysql_fail_read_only(store) : rc;
 }

@@ -20,8 +20,10 @@
     "WHERE w.id<>?2 AND "                                 \
     "(w.lease_expires_at>" NOW_MS " OR " HAS_JOBS("w.worker") "))"
 #define ANY_READY "EXISTS(SELECT 1 " BY_LINE "WHERE state_or_worker IN (0, 1) AND queue IN ({?}))"
-/* See jobq_exchange.control. */
-#define CONTROL "(SELECT control FROM jobqueue_control WHERE id=1)"
+/* jobq_exchange.control, or CONTROL_READ_ONLY. */
+#define CONTROL \
+    "IF(" IS_READ_ONLY ", -1, IFNULL((SELECT control FROM jobqueue_control WHERE id=1), 0))"
+enum { CONTROL_READ_ONLY = -1 };
 #define ANY_TAKEN "EXISTS(SELECT 1 " BY_LINE "WHERE state_or_worker=1)"
 #define STATE                                                                                      \
     "SELECT " NOW_MS ", IFNULL(v.worker, 0), IFNULL(v.lease_expires_at>" NOW_MS ", 0), " ANY_TAKEN \

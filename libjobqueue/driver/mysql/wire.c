@@ -8,9 +8,11 @@
 #include <errno.h>
 #include <poll.h>
 #include <stdlib.h>
+#include <sys/socket.h>
 
 #include "driver/mysql/mysql.h"
 #include "util/clock.h"
+#include "util/error.h"
 
 static int events_of(int status)
 {
@@ -48,16 +50,49 @@ bool jobq__mysql_is_quiet(const mysql_store *store)
     return poll(&fd, 1, 0) == 0;
 }
 
+/* Waits for the server's greeting and inspects it without consuming it. Returns false if there is
+ * no valid greeting; the client library then reports the error. */
+static bool greeting_lacks_tls(mysql_store *store, MYSQL *db)
+{
+    /* Layout: packet header, protocol, version string, session id, salt, filler, capabilities. */
+    enum { HEADER = 4, PROTOCOL_10 = 10, AFTER_VERSION = 1 + 4 + 8 + 1 };
+    struct pollfd fd = {.fd = mysql_get_socket(db), .events = POLLIN};
+    unsigned char greeting[256] = {0};
+    size_t at;
+    ssize_t n;
+
+    await(store, db, MYSQL_WAIT_READ);
+    if (poll(&fd, 1, 0) != 1 || fd.revents != POLLIN)
+        return false; /* recv() would clear the socket's pending error */
+    n = recv(fd.fd, greeting, sizeof(greeting) - 1, MSG_PEEK | MSG_DONTWAIT);
+    at = HEADER + 1 + strlen((const char *)greeting + HEADER + 1) + AFTER_VERSION;
+    return n >= (ssize_t)at + 2 && greeting[HEADER] == PROTOCOL_10 &&
+           !((greeting[at] | greeting[at + 1] << 8) & CLIENT_SSL);
+}
+
+/* Unless it verifies certificates, libmariadb falls back to clear text when the server offers no
+ * TLS, and may then send the password unencrypted. The driver therefore checks the greeting before
+ * the library answers it, and checks the established connection again. */
 int jobq__mysql_connect_wire(mysql_store *store, MYSQL *db, const char *host, unsigned int port)
 {
     const jobq_driver_config *config = store->config;
     MYSQL *made = NULL;
+    bool lacks_tls = false;
     int status = mysql_real_connect_start(&made, db, host, config->user.p, config->password.p,
                                           store->database, port, store->socket,
                                           CLIENT_FOUND_ROWS | CLIENT_REMEMBER_OPTIONS);
 
-    while (status)
+    while (status) {
+        if (store->tls && !db->server_version && greeting_lacks_tls(store, db)) {
+            lacks_tls = true;
+            shutdown(mysql_get_socket(db), SHUT_RDWR);
+        }
         status = mysql_real_connect_cont(&made, db, await(store, db, status));
+    }
+    if (store->tls && (made ? !mysql_get_ssl_cipher(db) : lacks_tls))
+        return jobq__error_set_driver(
+            JOBQ_ECONF, JOBQ__FATAL, "mysql", 0,
+            "mysql: the dsn requires TLS, but the server does not support it");
     return made ? 0 : jobq__mysql_fail(store, mysql_errno(db), mysql_error(db));
 }
 

@@ -6,7 +6,10 @@ SQL SECURITY INVOKER
 BEGIN
     -- A deadlock rolls back the whole transaction, including the savepoint.
     DECLARE no_such_savepoint CONDITION FOR 1305;
-    DECLARE CONTINUE HANDLER FOR no_such_savepoint BEGIN END;
+    DECLARE CONTINUE HANDLER FOR no_such_savepoint
+        IF p_succeeded THEN
+            RESIGNAL;
+        END IF;
 
     IF p_own_transaction AND p_succeeded THEN
         COMMIT AND NO CHAIN NO RELEASE;
