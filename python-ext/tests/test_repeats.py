@@ -209,7 +209,7 @@ def test_deadlines_count_from_the_push_that_gave_them(dsn: str, queue: Queue, pu
     """Rule E3, where statements have SQL of their own; the drivers' contract has the rest."""
     push(1, **DEBOUNCED)
     with closing(open_database(dsn)) as db:
-        db.one("UPDATE jobqueue_job SET base_at = base_at - 3600000")
+        db.one("UPDATE jobqueue_job SET deadline_base = deadline_base - 3600000")
         db.connection.commit()
     push(2, expires=600, **DEBOUNCED)
     assert drain(queue) == [2]

@@ -1884,6 +1884,7 @@ static void test_n7_large_outcome(void **state)
     jobq_exchange x = {.worker = TEXT("w"), .lease_ms = 30000, .settle = s, .settle_count = 2};
 
     (void)state;
+    execute("SET GLOBAL max_allowed_packet=16777216");
     push_job("a", "q");
     push_job("b", "q");
     begin_worker("w", 60000);

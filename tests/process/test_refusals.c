@@ -115,10 +115,11 @@ static void check_retryable(int rc)
 
 static const char *const make_read_only[STORE_KINDS] = {
     "REPLICAOF 127.0.0.1 1", "ALTER DATABASE jobqueue SET default_transaction_read_only = on",
-    NULL};
+    "SET GLOBAL read_only = 1"};
 static const char *const make_writable[STORE_KINDS] = {
     "REPLICAOF NO ONE",
-    "BEGIN READ WRITE; ALTER DATABASE jobqueue RESET default_transaction_read_only; COMMIT", NULL};
+    "BEGIN READ WRITE; ALTER DATABASE jobqueue RESET default_transaction_read_only; COMMIT",
+    "SET GLOBAL read_only = 0"};
 
 /* Rules K2, K3: what has become a replica is an outage: nothing is lost, and it goes on. */
 static void test_k2_read_only(void **state)
@@ -597,7 +598,7 @@ static void test_j1_bad_dsns(void **state)
 int main(void)
 {
     static const store_test tests[] = {
-        STORE_TEST_WITHOUT(test_k2_read_only, 1u << STORE_MARIADB),
+        STORE_TEST(test_k2_read_only),
         STORE_TEST_WITHOUT(test_k3_out_of_memory, ONLY(STORE_REDIS)),
         STORE_TEST_WITHOUT(test_k2_locks_of_others, 1u << STORE_REDIS),
         STORE_TEST_WITHOUT(test_k2_redis_says_no, ONLY(STORE_REDIS)),
