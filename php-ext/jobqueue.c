@@ -86,6 +86,12 @@ static PHP_GINIT_FUNCTION(jobqueue)
     ZEND_TSRMLS_CACHE_UPDATE();
 #endif
     memset(jobqueue_globals, 0, sizeof(*jobqueue_globals));
+    jobqueue_globals->connections = jobq_connection_cache_new();
+}
+
+static PHP_GSHUTDOWN_FUNCTION(jobqueue)
+{
+    jobq_connection_cache_free(jobqueue_globals->connections);
 }
 
 static PHP_RINIT_FUNCTION(jobqueue)
@@ -144,7 +150,7 @@ zend_module_entry jobqueue_module_entry = {STANDARD_MODULE_HEADER_EX,
                                            JOBQ_VERSION,
                                            PHP_MODULE_GLOBALS(jobqueue),
                                            PHP_GINIT(jobqueue),
-                                           NULL,
+                                           PHP_GSHUTDOWN(jobqueue),
                                            NULL,
                                            STANDARD_MODULE_PROPERTIES_EX};
 

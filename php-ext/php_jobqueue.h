@@ -25,9 +25,10 @@ ZEND_BEGIN_MODULE_GLOBALS(jobqueue)
 php_jobq_attempt *attempt; /* being run now, NULL outside */
 jobq_reader *reader;       /* for decoding; runs no user code, so one is enough */
 struct php_jobq_queue *queues;
-bool running;        /* a worker runs: one at a time in a process */
-HashTable *as_jobs;  /* class name -> what its #[AsJob] says */
-uint32_t files_told; /* of the included files, to `work --reload` */
+jobq_connection_cache *connections; /* persistent connections; outlives the request */
+bool running;                       /* a worker runs: one at a time in a process */
+HashTable *as_jobs;                 /* class name -> what its #[AsJob] says */
+uint32_t files_told;                /* of the included files, to `work --reload` */
 ZEND_END_MODULE_GLOBALS(jobqueue)
 ZEND_EXTERN_MODULE_GLOBALS(jobqueue)
 #define JQG(v) ZEND_MODULE_GLOBALS_ACCESSOR(jobqueue, v)

@@ -46,6 +46,8 @@ const jobq__option jobq__options[] = {
      NULL, "how many jobs a queue may hold; set for each queue pushed to that never had one"},
     {"migrate", JOBQ__TYPE_BOOL, C, AT(migrate), FORM("true or false"), "true", NULL, NULL,
      "create the schema and bring it up to date on first use"},
+    {"persistent", JOBQ__TYPE_BOOL, C, AT(persistent), FORM("true or false"), "true", NULL, NULL,
+     "PHP: keep the connection open for later requests and Queue objects of the same process"},
     {"connect_timeout", JOBQ__TYPE_SECONDS, C, AT(connect_timeout_ms), RANGE(0.001, 3600), "5",
      NULL, NULL, "Redis, PostgreSQL, MariaDB: longest wait for a connection"},
     {"read_timeout", JOBQ__TYPE_SECONDS, C, AT(read_timeout_ms), RANGE(0.001, 3600), "5", NULL,

@@ -38,7 +38,7 @@ typedef struct {
     /* connection */
     char *queue, *synchronous, *prefix, *schema, *ca, *cert, *key;
     int64_t max_payload, read_timeout_ms, connect_timeout_ms, capacity;
-    bool migrate, verify, listen;
+    bool migrate, persistent, verify, listen;
     /* worker, handler, push */
     int64_t tries, timeout_ms, max_crashes, max_exceptions, max_releases, keep_done_ms,
         dead_retention_ms;

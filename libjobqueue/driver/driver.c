@@ -12,6 +12,7 @@
 
 #include "driver/store.h"
 #include "util/alloc.h"
+#include "util/clock.h"
 #include "util/error.h"
 #include "util/once.h"
 #include "util/str.h"
@@ -25,6 +26,9 @@ enum {
     AUDIT_MAX = 1000,
     PRIORITY_MAX = 9
 };
+
+/* A push does not validate a cached connection that has been idle for less than this. */
+enum { WARM_MS = 10000 };
 
 /* ---- the handle ------------------------------------------------------------------------------ */
 
@@ -74,10 +78,25 @@ static int check_files(const jobq__store *store)
     return 0;
 }
 
+/* While a connection was cached, its server, tables or file may have disappeared. A cheap read
+ * finds that out, so that the caller's operation runs on a new connection instead of failing. */
+static void validate_cached(jobq__store *store)
+{
+    jobq_limit probe = {.queue = jobq__slice_text("default"), .read = true};
+
+    store->cache.idle_since_ms = 0;
+    if (jobq__store_is_open(store) && store->driver->capacity(store->handle, &probe) < 0) {
+        jobq__store_disconnect(store);
+        jobq__error_clear();
+    }
+}
+
 static int open_handle(jobq__store *store)
 {
     int rc;
 
+    if (store->cache.idle_since_ms)
+        validate_cached(store);
     if (store->handle && store->stamp == jobq__process_stamp())
         return 0;
     jobq__store_disconnect(store);
@@ -169,7 +188,7 @@ static int check_push(const jobq_driver *driver, const jobq_push *item)
     return 0;
 }
 
-int jobq__store_push(jobq__store *store, jobq_push *items, size_t n)
+static int push_batches(jobq__store *store, jobq_push *items, size_t n)
 {
     size_t max = store->driver->max_batch, done = 0;
     int rc = 0;
@@ -187,6 +206,26 @@ int jobq__store_push(jobq__store *store, jobq_push *items, size_t n)
     for (; done < n; done++)
         items[done].result = rc;
     return rc;
+}
+
+/* A single push on a warm cached connection skips the validation to save a round trip. Instead it
+ * is repeated on a new connection after errors that guarantee that nothing was stored. */
+int jobq__store_push(jobq__store *store, jobq_push *items, size_t n)
+{
+    const int64_t idle_since_ms = store->cache.idle_since_ms;
+
+    if (n == 1 && idle_since_ms && jobq__clock_mono_ms() - idle_since_ms < WARM_MS) {
+        int rc;
+
+        store->cache.idle_since_ms = 0;
+        rc = push_batches(store, items, n);
+        if (rc != JOBQ_EIO && rc != JOBQ_ECONF)
+            return rc;
+        jobq__store_disconnect(store);
+        jobq__error_clear();
+        items->result = 0;
+    }
+    return push_batches(store, items, n);
 }
 
 /* ---- exchange -------------------------------------------------------------------------------- */
@@ -358,6 +397,8 @@ int jobq__store_wait(jobq__store *store, const jobq_wait *w)
 {
     int rc = ready(store);
 
+    /* Waiting subscribes to notifications, which would pile up behind a cached connection. */
+    store->cache.key = jobq__slice(NULL, 0);
     return rc ? rc : store->driver->wait(store->handle, w);
 }
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Inside of the front: shared by store.c (making one) and driver.c (the operations). Nobody else
- * includes it.
+ * The fields of a store, shared by store.c (creation), driver.c (operations) and the cache of
+ * persistent connections.
  */
 #ifndef JOBQ_DRIVER_STORE_H
 #define JOBQ_DRIVER_STORE_H
@@ -19,6 +19,11 @@ struct jobq__store {
     void *handle;           /* the driver's, NULL: not open */
     int64_t stamp;          /* process that opened it */
     bool schema_done;       /* made sure of by this handle */
+    struct {
+        jobq_slice key;        /* absent: the store must not be cached */
+        int64_t expires_ms;    /* monotonic; 0 until the store is first cached */
+        int64_t idle_since_ms; /* monotonic; set from caching until the next operation, else 0 */
+    } cache;
 };
 
 #endif

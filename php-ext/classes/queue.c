@@ -36,7 +36,8 @@ static void free_queue(zend_object *object)
     }
     jobq_message_free(queue->message);
     jobq_conf_free(queue->extras);
-    jobq_queue_free(queue->queue);
+    /* Nothing is cached while a worker runs, because it forks and its jobs may close descriptors. */
+    jobq_connection_cache_release(JQG(running) ? NULL : JQG(connections), queue->queue);
     zval_ptr_dtor(&queue->listeners);
     zval_ptr_dtor(&queue->places);
     zend_object_std_dtor(object);
@@ -51,6 +52,7 @@ static HashTable *get_gc(zend_object *object, zval **table, int *n)
 
 void php_jobq_queues_disconnect(void)
 {
+    jobq_connection_cache_clear(JQG(connections));
     for (php_jobq_queue *queue = JQG(queues); queue; queue = queue->next) {
         if (queue->queue && strcmp(jobq_queue_driver(queue->queue), "memory") != 0) {
             jobq_queue_disconnect(queue->queue);
@@ -91,6 +93,7 @@ ZEND_METHOD(JobQueue_Queue, __construct)
         php_jobq_throw_last();
     }
     jobq_conf_free(conf);
+    jobq_connection_cache_acquire(JQG(connections), queue->queue);
 }
 
 /* ---- taking ---------------------------------------------------------------------------------- */

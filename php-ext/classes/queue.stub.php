@@ -9,6 +9,9 @@ namespace JobQueue;
  * migrate is false. After a fork the child may go on using it; it opens a connection of its own. Every method that asks the
  * store may throw ConnectionException; values of the wrong form are a \ValueError or \TypeError and nothing is sent.
  *
+ * The connection outlives the object and the request: the next Queue with the same DSN and options in this process (under ZTS,
+ * this thread) reuses it. The option persistent: false turns this off.
+ *
  * @strict-properties
  * @not-serializable
  * @since 0.1

@@ -40,13 +40,13 @@ function push(string $dsn, string $n): array
     return ['rate' => $n / (hrtime(true) - $start) * 1e9];
 }
 
-/* The same, each through a handle of its own: as requests do it that push one job. */
+/* Opens a new connection for each push. */
 function push_fresh(string $dsn, string $n): array
 {
-    (new Queue($dsn))->push('noop', payload(0), queue: QUEUE);
+    (new Queue($dsn, ['persistent' => false]))->push('noop', payload(0), queue: QUEUE);
     $start = hrtime(true);
     for ($i = 0; $i < $n; $i++)
-        (new Queue($dsn))->push('noop', payload($i), queue: QUEUE);
+        (new Queue($dsn, ['persistent' => false]))->push('noop', payload($i), queue: QUEUE);
     return ['rate' => $n / (hrtime(true) - $start) * 1e9];
 }
 

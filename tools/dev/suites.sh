@@ -2,7 +2,7 @@
 # The suites of ./dev test. A suite is a function that prints TAP; its log stands in build/logs/SUITE.log.
 # shellcheck shell=bash
 
-SUITES=(tools docs unit contract process console fuzz install package phpt python interop laravel examples)
+SUITES=(tools docs unit contract process console fuzz install package phpt python interop fpm laravel examples)
 
 # So many suites run at a time: most of their time they wait, for a signal, a lease, a server. Those that compile or judge what
 # tools say give way to those that watch a clock.
@@ -285,6 +285,7 @@ suite_laravel() {
 }
 
 suite_python() { side_by_side 3 run_pytest "$ROOT"/python-ext/tests/test_*.py; }
+suite_fpm() { run_pytest "$ROOT/tests/fpm/test_persistent.py"; }
 suite_interop() { run_pytest "$ROOT/tests/interop/test_interop.py"; }
 
 # run_pytest FILE: it ends with 1 when tests failed, and they say so themselves

@@ -13,6 +13,7 @@
 #include <jobqueue/inspect.h>
 #include <jobqueue/job.h>
 #include <jobqueue/payload.h>
+#include <jobqueue/persistent.h>
 #include <jobqueue/queue.h>
 #include <jobqueue/statement.h>
 #include <jobqueue/worker.h>

@@ -162,7 +162,7 @@ static void test_stores_refused(void **state)
     expect_refusal("u:hunter2@host", "");
     expect_refusal("sqlite:q.db?nope=1",
                    "unknown option \"nope\" (allowed: queue, max_payload, capacity, migrate, "
-                   "read_timeout, synchronous, max_crashes, dead_retention)");
+                   "persistent, read_timeout, synchronous, max_crashes, dead_retention)");
     expect_refusal("sqlite:q.db?Track=1", "option \"track\" belongs to push");
     expect_refusal("sqlite:q.db?BUSY_TIMEOUT=-1", "unknown option \"BUSY_TIMEOUT\" (allowed: ");
     expect_refusal("sqlite:q.db?READ_TIMOUT=-1", "did you mean \"read_timeout\"?");

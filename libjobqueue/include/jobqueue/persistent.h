@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Persistent connections, for hosts that create a new queue handle in every request.
+ *
+ * A cache holds up to 8 idle connections, keyed by DSN and options. A connection belongs either to
+ * the cache or to one handle. It is not reused after 60 seconds in the cache, 5 minutes after it
+ * was first cached, or in a forked child. A cache is not thread-safe: use one per thread.
+ */
+#ifndef JOBQUEUE_PERSISTENT_H
+#define JOBQUEUE_PERSISTENT_H
+
+#include <jobqueue/queue.h>
+
+JOBQ_BEGIN_DECLS
+
+typedef struct jobq_connection_cache jobq_connection_cache;
+
+/* Returns an empty cache, or NULL if out of memory. All other functions accept NULL as a cache that
+ * keeps nothing. @since 0.1 */
+JOBQ_API jobq_connection_cache *jobq_connection_cache_new(void);
+/* Closes the idle connections and frees the cache. Handles are not affected. @since 0.1 */
+JOBQ_API void jobq_connection_cache_free(jobq_connection_cache *cache);
+/* Closes the idle connections. Call this before starting a worker. @since 0.1 */
+JOBQ_API void jobq_connection_cache_clear(jobq_connection_cache *cache);
+
+/* Gives a matching idle connection, if there is one, to a handle that has not been used yet. Does
+ * nothing for the memory store or if the option `persistent` is false. The handle replaces a broken
+ * connection on first use. @since 0.1 */
+JOBQ_API void jobq_connection_cache_acquire(jobq_connection_cache *cache, jobq_queue *queue);
+/* Frees the handle like jobq_queue_free, but keeps its connection if the handle was passed to
+ * jobq_connection_cache_acquire. A full cache closes its least recently used one. @since 0.1 */
+JOBQ_API void jobq_connection_cache_release(jobq_connection_cache *cache, jobq_queue *queue);
+
+JOBQ_END_DECLS
+#endif
