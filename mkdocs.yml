@@ -46,6 +46,7 @@ nav:
   - Look up:
       - Commands: commands.md
       - Options: configuration.md
+      - DSNs: dsn.md
       - Errors: errors.md
       - Rules: behaviour.md
       - PHP: reference/php.md

@@ -3,6 +3,8 @@
  * The program `jobqueue`: the library's console, and a worker that runs a program per job (--exec).
  */
 #include <jobqueue/console.h>
+#include <stdio.h>
+#include <string.h>
 
 #include "exec.h"
 
@@ -18,5 +20,13 @@ int main(int argc, char **argv)
     };
     int code = program_child(argc, argv);
 
-    return code >= 0 ? code : jobq_console_main(&console, argc, argv);
+    if (code >= 0)
+        return code;
+    for (int i = 1; i < argc; i++) /* masking overwrites the original strings */
+        if (!(argv[i] = strdup(argv[i]))) {
+            perror("jobqueue");
+            return 1;
+        }
+    jobq_mask_process_title();
+    return jobq_console_main(&console, argc, argv);
 }

@@ -52,6 +52,9 @@ static PHP_MINIT_FUNCTION(jobqueue)
     if (library_is_old()) {
         return FAILURE;
     }
+    if (jobq_worker_is_spawned()) { /* do not wait until the application has loaded */
+        jobq_mask_process_title();
+    }
     php_jobq_register_exceptions();
     php_jobq_register_numbers();
     php_jobq_register_state();

@@ -93,7 +93,8 @@ static void print_stores(void)
          "a connection by name: `my-redis` is `JOBQUEUE_DSN_MY_REDIS`. Options stand behind a "
          "`?`, separated by `&`. PostgreSQL also takes\n"
          "libpq's own keywords there (`sslmode`, `target_session_attrs`, …). Messages, "
-         "statistics and lists show a DSN without its password.");
+         "statistics and lists show a DSN without its password.\n"
+         "The [DSNs of frameworks and hosting providers](dsn.md) are accepted, too.");
 }
 
 static void print_configuration(void)

@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "console/console.h"
+#include "driver/dsn.h"
 #include "util/str.h"
 
 enum { LINE_SIZE = 2048 };
@@ -20,6 +21,8 @@ static void say(const char *mark, const char *style, const char *off, const char
     fflush(stdout); /* the order in which things were said */
     if (n < 0)
         return;
+    if (strchr(raw, '"')) /* a quoted argument may be a misplaced DSN */
+        jobq__dsn_mask_within(strchr(raw, '"'));
     jobq__str_one_line(line, sizeof(line), raw, strlen(raw));
     fprintf(stderr, "%s%s%s %s\n", style, mark, off, line);
 }

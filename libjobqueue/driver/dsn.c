@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reading a DSN, and showing one without its password. Pure: no environment, no files, no network.
+ * The DSN parser. It does not access the environment, files or the network.
  *
  *     scheme:path?options                                sqlite:queue.db
  *     scheme://[user[:password]@]host[:port][/path]?...  redis://:secret@10.0.0.1:6379/0
@@ -11,22 +11,21 @@
  * hold a password.
  */
 #include <string.h>
-#include <strings.h>
 
-#include "driver/driver.h"
+#include "driver/dsn.h"
 #include "util/error.h"
 #include "util/str.h"
 
-enum { SCHEME_MAX = 32, PORT_MAX = 65535 };
+enum { SCHEME_MAX = 48, PORT_MAX = 65535 };
 
 static int refuse(const char *scheme, const char *what)
 {
     return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, NULL, 0, "the %s dsn %s", scheme, what);
 }
 
-static size_t scheme_length(const char *dsn)
+size_t jobq__dsn_scheme_length(const char *dsn)
 {
-    size_t n = strspn(dsn, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789+-.");
+    size_t n = strspn(dsn, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789+-._");
 
     return n > 0 && n <= SCHEME_MAX && dsn[n] == ':' ? n : 0;
 }
@@ -182,49 +181,51 @@ static int decode_parts(const dsn_parts *parts, const char *scheme, jobq__arena 
 typedef int (*option_fn)(void *payload, const char *name, const char *value, size_t n);
 
 static int read_option(const char *p, size_t n, const char *scheme, jobq__arena *arena,
-                       option_fn option, void *payload)
+                       jobq__dsn_options *options)
 {
     const char *equals = memchr(p, '=', n);
     jobq_slice name, value;
 
-    if (n == 0)
-        return 0;
     if (!equals || equals == p)
         return refuse(scheme, "has an option that is not of the form name=value");
     if (!decode(arena, p, (size_t)(equals - p), &name) ||
         !decode(arena, equals + 1, n - (size_t)(equals - p) - 1, &value))
         return refuse(scheme, "has a malformed %XX in an option");
-    return option ? option(payload, name.p, value.p, value.n) : 0;
-}
-
-/* Does an option of that name stand before it? Which of the two was meant nobody knows. */
-static bool stands_before(const char *query, const char *option)
-{
-    const size_t name_n = strcspn(option, "=&");
-
-    for (const char *p = query; p < option; p += strcspn(p, "&") + 1)
-        if (strcspn(p, "=&") == name_n && memcmp(p, option, name_n) == 0)
-            return true;
-    return false;
-}
-
-static int read_query(const char *query, const char *scheme, jobq__arena *arena, option_fn option,
-                      void *payload)
-{
-    const char *const first = query;
-
-    while (query && *query) {
-        size_t n = strcspn(query, "&");
-        int rc = n && stands_before(first, query)
-                     ? refuse(scheme, "has an option twice")
-                     : read_option(query, n, scheme, arena, option, payload);
-
-        if (rc < 0)
-            return rc;
-        query += n;
-        query += *query == '&';
-    }
+    for (size_t i = 0; i < options->count; i++)
+        if (strcmp(options->items[i].name, name.p) == 0)
+            return refuse(scheme, "has an option twice");
+    if (options->count == JOBQ__DSN_MAX_OPTIONS)
+        return refuse(scheme, "has more than 64 options");
+    options->items[options->count++] = (jobq_driver_option){name.p, value.p};
     return 0;
+}
+
+static int read_query(const char *query, jobq_driver_config *config, jobq__arena *arena,
+                      option_fn option, void *payload)
+{
+    jobq__dsn_options options = {.count = 0};
+    int rc = 0;
+
+    while (rc == 0 && query && *query) {
+        const size_t n = strcspn(query, "&");
+
+        if (n > 0)
+            rc = read_option(query, n, config->scheme, arena, &options);
+        query += n + (query[n] == '&');
+    }
+    rc = rc ? rc : jobq__dsn_translate(config, &options);
+    for (size_t i = 0; rc == 0 && option && i < options.count; i++)
+        rc = option(payload, options.items[i].name, options.items[i].value,
+                    strlen(options.items[i].value));
+    return rc;
+}
+
+/* An unencoded '/' or '?' in a password moves the rest of it into the path or the query, which
+ * other messages would quote. */
+static int refuse_stray_at(const char *scheme)
+{
+    return refuse(scheme, "is invalid and has an \"@\" after the host: percent-encode the password "
+                          "and other values (/ is %2F, ? is %3F, @ is %40)");
 }
 
 /* Its case says nothing (RFC 3986, 3.1): drivers see small letters. */
@@ -242,7 +243,7 @@ int jobq__dsn_parse(const char *dsn, jobq__arena *arena, jobq_driver_config *con
                     int (*option)(void *payload, const char *name, const char *value, size_t n),
                     void *payload)
 {
-    size_t scheme_n = scheme_length(dsn);
+    size_t scheme_n = jobq__dsn_scheme_length(dsn);
     jobq_driver_config made;
     dsn_parts parts;
     int rc;
@@ -256,78 +257,15 @@ int jobq__dsn_parse(const char *dsn, jobq__arena *arena, jobq_driver_config *con
     made.scheme = copy_scheme(dsn, scheme_n, arena);
     if (!made.scheme)
         return jobq__error_nomem();
-    if (!split_port(&parts, &made.port))
-        return refuse(made.scheme, strchr(parts.host + parts.host_n, '@')
-                                       ? "has a bad port, or a password that is not "
-                                         "percent-encoded (/ is written %2F, ? is %3F)"
-                                       : "has a bad port (allowed: 1 to 65535)");
-    rc = decode_parts(&parts, made.scheme, arena, &made);
-    if (rc == 0)
-        rc = read_query(parts.query, made.scheme, arena, option, payload);
+    if (parts.host_n > 0 && memchr(parts.path, '@', parts.path_n))
+        return refuse_stray_at(made.scheme);
+    rc = split_port(&parts, &made.port)
+             ? decode_parts(&parts, made.scheme, arena, &made)
+             : refuse(made.scheme, "has a bad port (allowed: 1 to 65535)");
+    rc = rc ? rc : read_query(parts.query, &made, arena, option, payload);
+    if (rc < 0 && parts.host && parts.query && strchr(parts.query, '@'))
+        return refuse_stray_at(made.scheme);
     if (rc == 0)
         *config = made;
     return rc;
-}
-
-static bool is_secret(const char *p, size_t n)
-{
-    static const char *const words[] = {"password", "passwd", "pass",        "pwd",
-                                        "secret",   "auth",   "sslpassword", "token"};
-
-    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
-        if (strlen(words[i]) == n && strncasecmp(p, words[i], n) == 0)
-            return true;
-    return false;
-}
-
-static void mask_query(jobq__buf *out, const char *query)
-{
-    while (*query) {
-        size_t n = strcspn(query, "&"), name_n = strcspn(query, "=&");
-
-        if (name_n < n && is_secret(query, name_n)) {
-            jobq__buf_add(out, query, name_n);
-            jobq__buf_adds(out, "=***");
-        } else {
-            jobq__buf_add(out, query, n);
-        }
-        query += n;
-        if (*query == '&')
-            jobq__buf_addc(out, *query++);
-    }
-}
-
-/* Masks generously: from the first colon behind the scheme to the last '@' before the query, so
- * that a password with a stray '/' or '@' does not leak. */
-static void mask_into(jobq__buf *out, const char *dsn)
-{
-    size_t scheme_n = scheme_length(dsn), n = strcspn(dsn, "?");
-    const char *rest = scheme_n ? dsn + scheme_n + 1 : dsn, *at, *colon;
-
-    at = last_at(dsn, n);
-    if (!at && last_at(dsn, strlen(dsn)))
-        at = memchr(rest, ':', n - (size_t)(rest - dsn)) ? last_at(dsn, strlen(dsn)) : NULL;
-    colon = at && at > rest ? memchr(rest, ':', (size_t)(at - rest)) : NULL;
-    if (colon) {
-        jobq__buf_add(out, dsn, (size_t)(colon + 1 - dsn));
-        jobq__buf_adds(out, "***");
-        dsn = at;
-    }
-    n = strcspn(dsn, "?");
-    jobq__buf_add(out, dsn, n);
-    if (dsn[n] == '?') {
-        jobq__buf_addc(out, '?');
-        mask_query(out, dsn + n + 1);
-    }
-}
-
-const char *jobq__dsn_mask(const char *dsn, jobq__arena *arena)
-{
-    jobq__buf text = {0};
-    const char *shown;
-
-    mask_into(&text, dsn);
-    shown = text.failed ? NULL : jobq__arena_copy(arena, text.p, text.n);
-    jobq__buf_free(&text);
-    return shown ? shown : "***";
 }

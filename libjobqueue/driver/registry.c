@@ -96,23 +96,6 @@ static const char *next_scheme(void *payload, size_t i)
     return i < sizeof(all) / sizeof(all[0]) ? all[i] : NULL;
 }
 
-/* What other libraries call them: too far off, or nearer to a wrong one. */
-static const struct {
-    const char *word, *scheme;
-} foreign[] = {
-    {"pgsql", "postgresql"}, {"pdo-pgsql", "postgresql"}, {"psql", "postgresql"},
-    {"pg", "postgresql"},    {"pdo-mysql", "mysql"},      {"valkey", "redis"},
-    {"valkeys", "rediss"},   {"unix", "redis+unix"},
-};
-
-static const char *find_near(const char *word)
-{
-    for (size_t i = 0; i < sizeof(foreign) / sizeof(foreign[0]); i++)
-        if (strcmp(foreign[i].word, word) == 0)
-            return foreign[i].scheme;
-    return jobq__str_nearest(word, next_scheme, NULL);
-}
-
 static void list_built(char *out, size_t size)
 {
     size_t used = 0;
@@ -134,7 +117,8 @@ static int refuse_scheme(const char *scheme, size_t n)
                 "the %s driver is not part of this build: %s%s (built in: %s)", known[i].name,
                 reasons[known[i].why], known[i].needs, built);
     snprintf(word, sizeof(word), "%.*s", (int)(n < 60 ? n : 60), scheme);
-    near = find_near(word);
+    near = strcmp(word, "sentinel") == 0 ? "redis-sentinel"
+                                         : jobq__str_nearest(word, next_scheme, NULL);
     if (near)
         return jobq__error_set_driver(
             JOBQ_ECONF, JOBQ__FATAL, NULL, 0,

@@ -214,7 +214,9 @@ static int read_conf(jobq__store *store, const jobq_conf *conf)
     const jobq__settings *s = &conf->s;
 
     config->migrate = s->migrate;
-    config->verify = s->verify;
+    /* An alias such as ssl-mode=REQUIRED waives verification only if nothing else asks for it. */
+    if (s->ca || jobq__conf_given(conf, verify))
+        config->verify = s->verify;
     config->listen = s->listen;
     config->read_timeout_ms = s->read_timeout_ms;
     config->connect_timeout_ms = s->connect_timeout_ms;

@@ -7,6 +7,7 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -107,6 +108,26 @@ char **jobq__process_arguments(void)
     for (size_t i = 0, k = 0; arguments && k < count; i += strlen(command_line + i) + 1)
         arguments[k++] = command_line + i;
     return arguments;
+}
+
+char *jobq__process_title(size_t *size_out)
+{
+    enum { FIELD_COMM = 2, FIELD_ARG_START = 48 }; /* see proc(5); arg_end follows arg_start */
+    char line[2048] = "", *p;
+    const int fd = open("/proc/self/stat", O_RDONLY | O_CLOEXEC);
+    uintptr_t start;
+
+    *size_out = 0;
+    if (fd < 0)
+        return NULL;
+    p = read(fd, line, sizeof(line) - 1) > 0 ? strrchr(line, ')') : NULL;
+    close(fd);
+    for (int field = FIELD_COMM; p && field < FIELD_ARG_START; field++)
+        p = strchr(p + 1, ' ');
+    start = p ? strtoul(p, &p, 10) : 0;
+    if (start)
+        *size_out = strtoul(p, NULL, 10) - start;
+    return (char *)start; /* NOLINT(performance-no-int-to-ptr) */
 }
 
 const char *jobq__process_initial_directory(void)

@@ -4,7 +4,9 @@
  */
 #include "php_jobqueue.h"
 
+#include <SAPI.h>
 #include <jobqueue/console.h>
+#include <zend_attributes.h>
 
 #include <unistd.h>
 
@@ -241,6 +243,9 @@ ZEND_METHOD(JobQueue_Console, run)
         .work = work,
         .runtime = "php " PHP_VERSION,
     };
+    if (strcmp(sapi_module.name, "cli") == 0) { /* a web server may still need its argv */
+        jobq_mask_process_title();
+    }
     RETVAL_LONG(jobq_console_main(&console, argc, argv));
     efree(argv);
 }

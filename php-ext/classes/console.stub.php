@@ -15,5 +15,5 @@ final class Console
      * @phpstan-param list<string> $argv
      * @param Worker|null $worker what `work` runs; without one it needs --bootstrap
      */
-    public static function run(array $argv, ?Worker $worker = null): int {}
+    public static function run(#[\SensitiveParameter] array $argv, ?Worker $worker = null): int {}
 }

@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 7630abb4bd5e6a9f4e9d14103e8968f6e4be8c1f */
+ * Stub hash: c8896a5fb1fb3ab2196a6e2b3864a88ac464dbd1 */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Console___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()
@@ -27,6 +27,9 @@ static zend_class_entry *register_class_JobQueue_Console(void)
 	INIT_NS_CLASS_ENTRY(ce, "JobQueue", "Console", class_JobQueue_Console_methods);
 	class_entry = zend_register_internal_class_ex(&ce, NULL);
 	class_entry->ce_flags |= ZEND_ACC_FINAL;
+
+
+	zend_add_parameter_attribute(zend_hash_str_find_ptr(&class_entry->function_table, "run", sizeof("run") - 1), 0, ZSTR_KNOWN(ZEND_STR_SENSITIVEPARAMETER), 0);
 
 	return class_entry;
 }

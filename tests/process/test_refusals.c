@@ -524,7 +524,7 @@ static const struct {
     {STORE_REDIS, "redis://joe:" SECRET "@127.0.0.1:99999", 2, "port"},
     {STORE_REDIS, "redis://joe:" SECRET "@127.0.0.1:PORT?colour=red", 2, "colour"},
     {STORE_REDIS, "rediss://joe:" SECRET "@127.0.0.1:1?ca=/no/ca.pem", 2, "/no/ca.pem"},
-    {STORE_REDIS, "redis://joe@127.0.0.1:PORT", 2, "joe"}, /* never as somebody else */
+    {STORE_REDIS, "redis://joe:@127.0.0.1:PORT", 2, "joe"}, /* never as somebody else */
     {STORE_POSTGRES, "postgresql://joe:" SECRET "@127.0.0.1:1/jobqueue", 1, "127.0.0.1"},
     {STORE_POSTGRES, "postgresql://joe:" SECRET "@127.0.0.1:1/d?ca=/no/ca.pem", 2, "/no/ca.pem"},
     {STORE_POSTGRES, "postgresql://joe:" SECRET "@127.0.0.1:1/d?sslmode=odd", 2, "odd"},

@@ -286,7 +286,7 @@ suite_laravel() {
 
 suite_python() { side_by_side 3 run_pytest "$ROOT"/python-ext/tests/test_*.py; }
 suite_fpm() { run_pytest "$ROOT/tests/fpm/test_persistent.py"; }
-suite_interop() { run_pytest "$ROOT/tests/interop/test_interop.py"; }
+suite_interop() { side_by_side 1 run_pytest "$ROOT"/tests/interop/test_*.py; }
 
 # run_pytest FILE: it ends with 1 when tests failed, and they say so themselves
 run_pytest() {

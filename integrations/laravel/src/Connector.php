@@ -16,7 +16,7 @@ final class Connector implements ConnectorInterface
     private const MAX_PAYLOAD_BYTES = 64 << 20;
 
     /** @param array<string, mixed> $config */
-    public function connect(array $config): Queue
+    public function connect(#[\SensitiveParameter] array $config): Queue
     {
         if (! extension_loaded('jobqueue')) {
             throw new \RuntimeException('the extension jobqueue is not loaded in this PHP (php --ri jobqueue)');

@@ -205,5 +205,10 @@ typedef int (*jobq_handler)(jobq_job *job, void *payload);
 JOBQ_API int jobq_worker_run(jobq_worker *worker, const char *const *queues, size_t count,
                              jobq_handler handler, void *payload);
 
+/* Masks the passwords of DSNs in the command line that `ps` shows. This overwrites the strings of
+ * main's argv, so copy them first. preload=false and --reload still execute the original command
+ * line. Does nothing without /proc. Not thread-safe. @since 0.1 */
+JOBQ_API void jobq_mask_process_title(void);
+
 JOBQ_END_DECLS
 #endif

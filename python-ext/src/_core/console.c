@@ -111,6 +111,7 @@ PyObject *core_console(PyObject *module, PyObject *args)
     if (!argv) {
         return PyErr_Occurred() ? NULL : PyErr_NoMemory();
     }
+    jobq_mask_process_title();
     console.program = argc > 0 && *argv[0] ? argv[0] : "jobqueue";
     call.parted = PyEval_SaveThread();
     code = jobq_console_main(&console, argc, argv);

@@ -310,5 +310,8 @@ static struct PyModuleDef definition = {
 PyMODINIT_FUNC PyInit__core(void);
 PyMODINIT_FUNC PyInit__core(void)
 {
+    if (jobq_worker_is_spawned()) { /* do not wait until the application has loaded */
+        jobq_mask_process_title();
+    }
     return PyModuleDef_Init(&definition);
 }

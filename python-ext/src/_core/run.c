@@ -180,6 +180,7 @@ static int start(core_worker *self, const core_names *names, const jobq_conf *ov
     int role;
     if (!one) { /* none may be open across a fork */
         core_queues_disconnect(self->state);
+        jobq_mask_process_title();
     }
     self->in_pool = self->finishing = self->stop_wanted = false;
     self->starting = true;

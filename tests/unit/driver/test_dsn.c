@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "driver/driver.h"
+#include "driver/store.h"
 
 static jobq__arena arena;
 static char options[512];
@@ -63,6 +63,17 @@ static void test_parts(void **state)
         {"REDIS+UNIX:///run/Redis.sock", "redis+unix", "", "", "", "/run/Redis.sock", 0, ""},
         {"Rediss-Cluster://h1,h2:7000", "rediss-cluster", "", "", "h1,h2:7000", "", 0, ""},
         {"PostgreSQL://u@/Db", "postgresql", "u", "", "", "Db", 0, ""},
+        {"pdo_pgsql://u:p@h/d?serverVersion=16&charset=utf8", "postgresql", "u", "p", "h", "d", 0,
+         ""},
+        {"db+postgresql+asyncpg://h/d?ssl=verify-full&pgbouncer=true", "postgresql", "", "", "h",
+         "d", 0, "sslmode=verify-full;listen=false;"},
+        {"mysql+pymysql://h/d?ssl_ca=/ca&user=u&password=p", "mysql", "u", "p", "h", "d", 0,
+         "ca=/ca;tls=on;"},
+        {"mysql2://h/d?ssl-mode=REQUIRED", "mysql", "", "", "h", "d", 0, "tls=on;"},
+        {"valkey://p@h?ssl_cert_reqs=CERT_REQUIRED", "rediss", "", "p", "h", "", 0, "verify=true;"},
+        {"redis+socket:///s?virtual_host=2", "redis+unix", "", "", "", "/s", 0, "db=2;"},
+        {"sqlite+pysqlite:///q.db", "sqlite", "", "", "", "q.db", 0, ""},
+        {"pdo-sqlite:////q.db", "sqlite", "", "", "", "/q.db", 0, ""},
         {"MariaDB://u@h/Db", "mariadb", "u", "", "h", "Db", 0, ""},
     };
 
@@ -130,6 +141,14 @@ static void test_p2_mask(void **state)
         {"redis://u:h@nter2@host/0", "redis://u:***@host/0"},
         {"postgresql://host/db?user=u&password=hunter2&sslmode=require",
          "postgresql://host/db?user=u&password=***&sslmode=require"},
+        {"redis://hunter2@host:1", "redis://***@host:1"},
+        {"mysql://u@h:1/d", "mysql://u@h:1/d"},
+        {"mysql://u:hun@t?er2@h/d", "mysql://u:***@h/d"},
+        {"postgres://h:1/d?user=me@corp&password=a@hunter2",
+         "postgres://h:1/d?user=me@corp&password=***"},
+        {"postgres://h/d?p%61ssword=hunter2", "postgres://h/d?p%61ssword=***"},
+        {"pgsql:host=h;password=hunter2", "pgsql:host=h;password=***"},
+        {"host=h password = 'hun ter2'", "host=h password =***"},
         {"redis:u:hunter2@host", "redis:u:***@host"},
     };
 
@@ -186,9 +205,16 @@ static void test_p2_servers_refused(void **state)
     static const struct {
         const char *driver, *dsn, *said;
     } rows[] = {
-        {"memory", "pgsql://u:hunter2@h/d", "\"postgresql\""},
-        {"memory", "valkey://:hunter2@h", "\"redis\""},
-        {"memory", "sqlite3:q.db", "\"sqlite\""},
+        {"memory", "sentinel://:hunter2@h", "\"redis-sentinel\""},
+        {"memory", "mysql+ssl://h/d", "unknown store"},
+        {"memory", "postgresql://u:12/hunter2@h/d", "%2F"},
+        {"memory", "rediss://h?ssl=false", "contradictory"},
+        {"memory", "unix:///s?ssl=true", "cannot use TLS"},
+        {"memory", "mysql://h/d?ssl-mode=REQUIRED&tls=off", "contradictory"},
+        {"memory", "mysql://h/d?ssl-mode=VERIFY_CA&verify=false", "contradictory"},
+        {"memory", "mysql://h/d?ssl-mode=REQIRED", "verify_identity"},
+        {"memory", "postgres://h/d?ssl=true&sslmode=prefer", "contradictory"},
+        {"mysql", "mysql://u:12?hunter2=x@h/d", "%3F"},
         {"redis", "redis:u:hunter2@h", "lacks \"//\""},
         {"redis", "redis://u:hunter2/x@h", "%2F"},
         {"redis", "redis://u:hunter2?x@h", "%3F"},
@@ -207,6 +233,29 @@ static void test_p2_servers_refused(void **state)
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
         if (has_driver(rows[i].driver))
             expect_refusal(rows[i].dsn, rows[i].said);
+}
+
+static void test_alias_waives_verification_only_by_itself(void **state)
+{
+    static const struct {
+        const char *dsn;
+        bool verify;
+    } rows[] = {
+        {"mysql://h/d?ssl=true", true},
+        {"mysql://h/d?ssl-mode=REQUIRED", false},
+        {"mysql://h/d?ssl-mode=REQUIRED&ssl-ca=/ca", true},
+        {"mysql://h/d?verify=true&ssl-mode=REQUIRED", true},
+        {"mysql://h/d?sslaccept=strict&ssl-mode=REQUIRED", true},
+    };
+
+    (void)state;
+    for (size_t i = 0; has_driver("mysql") && i < sizeof(rows) / sizeof(rows[0]); i++) {
+        jobq__store *store = NULL;
+
+        assert_ok(jobq__store_new(rows[i].dsn, NULL, &store));
+        assert_int_equal(store->config.verify, rows[i].verify);
+        jobq__store_free(store);
+    }
 }
 
 static void test_which_store(void **state)
@@ -254,6 +303,7 @@ int main(void)
         cmocka_unit_test(test_refused),
         cmocka_unit_test(test_p2_mask),
         cmocka_unit_test(test_stores_refused),
+        cmocka_unit_test(test_alias_waives_verification_only_by_itself),
         cmocka_unit_test(test_which_store),
         cmocka_unit_test(test_given_options_win),
         cmocka_unit_test(test_p2_servers_refused),

@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * DSN handling: parsing (dsn.c), aliases (dsn_alias.c) and masking (dsn_mask.c).
+ */
+#ifndef JOBQ_DRIVER_DSN_H
+#define JOBQ_DRIVER_DSN_H
+
+#include "driver/driver.h"
+
+enum { JOBQ__DSN_MAX_OPTIONS = 64 };
+
+/* The decoded query string. Translation may add the options `tls` and `verify`. */
+typedef struct {
+    jobq_driver_option items[JOBQ__DSN_MAX_OPTIONS + 2];
+    size_t count;
+} jobq__dsn_options;
+
+/* The length of the scheme before the first colon, or 0 if the string has no scheme. */
+size_t jobq__dsn_scheme_length(const char *dsn);
+
+/* Rewrites the scheme and the options of other libraries to ours, in place. Sets config->verify to
+ * false if an alias asks for TLS without verification. Returns 0 or JOBQ_ECONF. */
+int jobq__dsn_translate(jobq_driver_config *config, jobq__dsn_options *options);
+
+/* Masks a URL that starts anywhere in the string, in place. The string never grows, and the bytes
+ * that become unused are zeroed. */
+void jobq__dsn_mask_within(char *text);
+
+#endif

@@ -1,0 +1,240 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Translates the DSNs of frameworks and hosting providers, so that DATABASE_URL and REDIS_URL work
+ * unchanged. doc/dsn.md lists the aliases.
+ *
+ * TLS parameters fail closed: a mode without an equivalent becomes the next stricter one, and
+ * unknown values and contradictions are errors.
+ */
+#include <string.h>
+#include <strings.h>
+
+#include "driver/dsn.h"
+#include "util/error.h"
+#include "util/str.h"
+
+#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
+#define YES "true on yes 1"
+#define NO "false off no 0"
+
+enum { SQLITE = 1, REDIS = 2, PGSQL = 4, MYSQL = 8, SERVER = REDIS | PGSQL | MYSQL };
+
+typedef struct {
+    int store;
+    const char *names; /* separated by spaces */
+    const char *scheme;
+    const char *tls_scheme; /* Redis selects TLS by its scheme; NULL: not possible */
+} scheme_alias;
+
+static const scheme_alias schemes[] = {
+    {SQLITE, "sqlite sqlite3 pdo-sqlite pdo_sqlite", "sqlite", NULL},
+    {PGSQL, "postgresql postgres pgsql psql postgis pdo-pgsql pdo_pgsql", "postgresql", NULL},
+    {MYSQL, "mysql mysql2 mysqli pdo-mysql pdo_mysql", "mysql", NULL},
+    {MYSQL, "mariadb", "mariadb", NULL},
+    {REDIS, "redis valkey tcp", "redis", "rediss"},
+    {REDIS, "rediss valkeys tls", "rediss", "rediss"},
+    {REDIS, "redis+unix redis+socket unix", "redis+unix", NULL},
+    {REDIS, "redis-cluster redis+cluster", "redis-cluster", "rediss-cluster"},
+    {REDIS, "rediss-cluster rediss+cluster", "rediss-cluster", "rediss-cluster"},
+    {REDIS, "redis-sentinel redis+sentinel", "redis-sentinel", "rediss-sentinel"},
+    {REDIS, "rediss-sentinel rediss+sentinel", "rediss-sentinel", "rediss-sentinel"},
+};
+
+enum { TLS_OFF = 1, TLS_ON = 2, TLS_VERIFY = 4, TLS_NO_VERIFY = 8 };
+
+typedef struct {
+    int stores;
+    int tls;            /* TLS_* that the parameter asks for */
+    const char *names;  /* separated by spaces */
+    const char *values; /* separated by spaces; NULL: any */
+    const char *option; /* the option that it sets; NULL: none */
+    const char *value;  /* NULL: the parameter's own */
+} option_alias;
+
+#define MYSQL_MODE "ssl-mode ssl_mode sslmode"
+#define VERIFY_FLAG \
+    "ssl_verify_cert ssl-verify-server-cert verifyServerCertificate ssl[verify_peer]"
+#define HOST_FLAG "ssl_verify_identity ssl_check_hostname ssl[verify_peer_name]"
+
+/* The first row that matches the store, the name and the value applies. */
+static const option_alias aliases[] = {
+    /* These configure the application's own client or pool. */
+    {SQLITE | PGSQL | MYSQL, 0, "serverVersion charset collation encoding", NULL, NULL, NULL},
+    {SQLITE, 0, "check_same_thread foreign_key_constraints", NULL, NULL, NULL},
+    {PGSQL | MYSQL, 0, "pool pool_timeout connection_limit reconnect", NULL, NULL, NULL},
+    {PGSQL, 0, "supa client_encoding statement_cache_size prepared_statement_cache_size", NULL,
+     NULL, NULL},
+    {MYSQL, 0, "use_unicode binary_prefix parseTime serverTimezone", NULL, NULL, NULL},
+    {REDIS, 0,
+     "decode_responses health_check_interval retry_on_timeout retry_interval socket_keepalive "
+     "tcp_keepalive max_connections persistent_id protocol family lazy",
+     NULL, NULL, NULL},
+
+    {SERVER, 0, "socket_timeout", NULL, "read_timeout", NULL},
+    {PGSQL, 0, "pgbouncer", YES, "listen", "false"},
+    {PGSQL, 0, "pgbouncer", NO, NULL, NULL},
+    {MYSQL, 0, "unix_socket socketPath", NULL, "socket", NULL},
+    {REDIS, 0, "timeout socket_connect_timeout", NULL, "connect_timeout", NULL},
+    {REDIS, 0, "database dbindex virtual_host", NULL, "db", NULL},
+    {REDIS, 0, "auth", NULL, "password", NULL},
+    {SERVER, 0, "username", NULL, "user", NULL},
+
+    {PGSQL, 0, "ssl", YES, "sslmode", "require"},
+    {PGSQL, 0, "ssl", NO, "sslmode", "disable"},
+    {PGSQL, 0, "ssl sslmode", "no-verify", "sslmode", "require"},
+    {PGSQL, 0, "ssl sslmode", NULL, "sslmode", NULL}, /* libpq validates the value */
+
+    {MYSQL | REDIS, TLS_ON, "tls ssl useSSL requireSSL", YES, NULL, NULL},
+    {MYSQL | REDIS, TLS_OFF, "tls ssl useSSL", NO, NULL, NULL},
+    {MYSQL, TLS_ON | TLS_NO_VERIFY, "tls", "skip-verify preferred", NULL, NULL},
+    {MYSQL, TLS_OFF, MYSQL_MODE, "disabled disable", NULL, NULL},
+    {MYSQL, TLS_ON | TLS_NO_VERIFY, MYSQL_MODE, "preferred prefer required require", NULL, NULL},
+    {MYSQL, TLS_ON | TLS_VERIFY, MYSQL_MODE, "verify_ca verify-ca verify_identity verify-full",
+     NULL, NULL},
+    {MYSQL, TLS_ON | TLS_VERIFY, "sslaccept", "strict", NULL, NULL},
+    {MYSQL, TLS_ON | TLS_NO_VERIFY, "sslaccept", "accept_invalid_certs", NULL, NULL},
+    {MYSQL, TLS_ON | TLS_VERIFY, "ssl", "{\"rejectUnauthorized\":true}", NULL, NULL},
+    {MYSQL, TLS_ON | TLS_NO_VERIFY, "ssl", "{\"rejectUnauthorized\":false}", NULL, NULL},
+    {REDIS, TLS_ON | TLS_NO_VERIFY, "ssl_cert_reqs", "none cert_none", NULL, NULL},
+    {REDIS, TLS_ON | TLS_VERIFY, "ssl_cert_reqs", "optional cert_optional required cert_required",
+     NULL, NULL},
+    {MYSQL | REDIS, TLS_ON | TLS_VERIFY, VERIFY_FLAG " " HOST_FLAG, YES, NULL, NULL},
+    {MYSQL | REDIS, TLS_ON | TLS_NO_VERIFY, VERIFY_FLAG, NO, NULL, NULL},
+    {MYSQL | REDIS, TLS_ON, HOST_FLAG, NO, NULL, NULL},
+    {MYSQL | REDIS, TLS_ON, "ssl-ca ssl_ca sslca ssl_ca_certs ssl[cafile]", NULL, "ca", NULL},
+    {MYSQL | REDIS, TLS_ON, "ssl-cert ssl_cert ssl_certfile ssl[local_cert]", NULL, "cert", NULL},
+    {MYSQL | REDIS, TLS_ON, "ssl-key ssl_key ssl_keyfile ssl[local_pk]", NULL, "key", NULL},
+};
+
+typedef struct {
+    const scheme_alias *scheme;
+    jobq_driver_config *config;
+    jobq__dsn_options options;
+    int tls; /* TLS_* of all parameters */
+} translation;
+
+/* Ignores case. */
+static bool list_contains(const char *list, const char *word)
+{
+    while (*list) {
+        const size_t n = strcspn(list, " ");
+
+        if (strncasecmp(list, word, n) == 0 && word[n] == '\0')
+            return true;
+        list += n + (list[n] == ' ');
+    }
+    return false;
+}
+
+/* SQLAlchemy appends its client library (postgresql+psycopg); Celery prepends db+ or sqla+. */
+static const scheme_alias *find_scheme(const char *name)
+{
+    const bool has_prefix = strncmp(name, "db+", 3) == 0 || strncmp(name, "sqla+", 5) == 0;
+    const char *dialect = has_prefix ? strchr(name, '+') + 1 : name;
+
+    if (strstr(name, "+ssl") || strstr(name, "+tls") || strstr(name, "cipher"))
+        return NULL; /* a suffix that asks for encryption must not be ignored */
+    for (size_t i = 0; i < COUNT(schemes); i++)
+        if (schemes[i].store == REDIS
+                ? list_contains(schemes[i].names, name)
+                : jobq__word_listed(schemes[i].names, dialect, strcspn(dialect, "+")))
+            return &schemes[i];
+    return NULL;
+}
+
+static int refuse_conflict(const translation *t, const char *option)
+{
+    return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, NULL, 0,
+                                  "the %s dsn has contradictory settings for \"%s\"; remove one",
+                                  t->config->scheme, option);
+}
+
+static int add_option(translation *t, const char *name, const char *value)
+{
+    jobq__dsn_options *options = &t->options;
+    jobq_slice *credential = strcmp(name, "user") == 0       ? &t->config->user
+                             : strcmp(name, "password") == 0 ? &t->config->password
+                                                             : NULL;
+
+    if (credential && (t->scheme->store & SERVER)) {
+        *credential = jobq__slice_text(value);
+        return 0;
+    }
+    for (size_t i = 0; i < options->count; i++)
+        if (strcmp(options->items[i].name, name) == 0)
+            return strcmp(options->items[i].value, value) == 0 ? 0 : refuse_conflict(t, name);
+    options->items[options->count++] = (jobq_driver_option){name, value};
+    return 0;
+}
+
+static int translate_option(translation *t, const char *name, const char *value)
+{
+    char allowed[256] = "";
+
+    for (const option_alias *alias = aliases; alias < aliases + COUNT(aliases); alias++) {
+        const size_t used = strlen(allowed);
+
+        if (!(alias->stores & t->scheme->store) || !list_contains(alias->names, name))
+            continue;
+        if (!alias->values || list_contains(alias->values, value)) {
+            t->tls |= alias->tls;
+            return alias->option ? add_option(t, alias->option, alias->value ? alias->value : value)
+                                 : 0;
+        }
+        jobq__format(allowed + used, sizeof(allowed) - used, " %s", alias->values);
+    }
+    if (!allowed[0])
+        return add_option(t, name, value);
+    return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, NULL, 0,
+                                  "invalid value \"%.64s\" for option \"%s\" (allowed:%s)", value,
+                                  name, allowed);
+}
+
+static int apply_tls(translation *t)
+{
+    const scheme_alias *scheme = t->scheme;
+    const bool required = (t->tls & TLS_ON) || strncmp(scheme->scheme, "rediss", 6) == 0;
+    int rc = 0;
+
+    if (required && (t->tls & TLS_OFF))
+        return refuse_conflict(t, "tls");
+    if (scheme->store == MYSQL)
+        rc = add_option(t, "tls", required ? "on" : "off");
+    else if (required && scheme->tls_scheme)
+        t->config->scheme = scheme->tls_scheme;
+    else if (required)
+        rc = jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, NULL, 0,
+                                    "the %s dsn cannot use TLS; use rediss://", scheme->scheme);
+    if (t->tls & TLS_VERIFY)
+        return rc ? rc : add_option(t, "verify", "true");
+    t->config->verify = !(t->tls & TLS_NO_VERIFY);
+    return rc;
+}
+
+int jobq__dsn_translate(jobq_driver_config *config, jobq__dsn_options *options)
+{
+    translation t = {.scheme = find_scheme(config->scheme), .config = config};
+    const jobq_slice url_user = config->user;
+    int rc = 0;
+
+    config->verify = true;
+    if (!t.scheme)
+        return 0;
+    /* In Doctrine and SQLAlchemy, three slashes start a relative path and four an absolute one. */
+    if (t.scheme->store == SQLITE && strcmp(config->scheme, "sqlite") != 0 && config->host.p &&
+        config->path.n > 0)
+        config->path = jobq__slice((const char *)config->path.p + 1, config->path.n - 1);
+    config->scheme = t.scheme->scheme;
+    for (size_t i = 0; i < options->count && rc == 0; i++)
+        rc = translate_option(&t, options->items[i].name, options->items[i].value);
+    /* redis://SECRET@host, as in Symfony and redis-cli */
+    if (t.scheme->store == REDIS && url_user.n && !config->password.p) {
+        config->password = url_user;
+        if (config->user.p == url_user.p)
+            config->user = jobq__slice("", 0);
+    }
+    if (rc == 0 && t.tls)
+        rc = apply_tls(&t);
+    *options = t.options;
+    return rc;
+}

@@ -1,0 +1,129 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Masks the passwords in a DSN. The input may be malformed, typically because a password is not
+ * percent-encoded, so this does not use the parser and masks too much when in doubt.
+ */
+#include <jobqueue/worker.h>
+#include <string.h>
+#include <strings.h>
+
+#include "driver/dsn.h"
+#include "util/process.h"
+
+static bool contains(const char *p, size_t n, const char *word)
+{
+    for (size_t i = 0; i + strlen(word) <= n; i++)
+        if (strncasecmp(p + i, word, strlen(word)) == 0)
+            return true;
+    return false;
+}
+
+/* A percent-encoded name could be any of the others. */
+static bool is_secret_name(const char *p, size_t n)
+{
+    static const char *const words[] = {"pass", "pwd", "secret", "auth", "token", "%"};
+
+    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
+        if (contains(p, n, words[i]))
+            return true;
+    return false;
+}
+
+/* Marks the values of secret parameters. Outside a query string (PDO's and libpq's key=value forms)
+ * a value can be quoted, so it extends to the end. */
+static void mark_parameters(const char *dsn, bool *hidden)
+{
+    for (size_t i = 0, name = 0; dsn[i]; i++) {
+        if (dsn[i] == '=' && is_secret_name(dsn + name, i - name)) {
+            const bool in_query = name > 0 && strchr("?&", dsn[name - 1]);
+
+            if (in_query || !strstr(dsn, "://") || (name > 0 && dsn[name - 1] == ';'))
+                memset(hidden + i + 1, true, strcspn(dsn + i + 1, in_query ? "&" : ""));
+        }
+        if (strchr("?&;=", dsn[i]))
+            name = i + 1;
+    }
+}
+
+/* Returns the '@' that ends the credentials, or NULL. That is the last one, unless it is the value
+ * of a user or password parameter that follows a path. */
+static const char *find_credentials_end(const char *start)
+{
+    const size_t before_query = strcspn(start, "?");
+    const bool has_path = memchr(start, '/', before_query) != NULL;
+    const char *end = memrchr(start, '@', before_query);
+
+    for (const char *p = start + before_query; *p; p += strcspn(p, "&")) {
+        const char *name = ++p, *at = memrchr(p, '@', strcspn(p, "&"));
+        const bool is_value = strncmp(name, "user=", 5) == 0 || strncmp(name, "password=", 9) == 0;
+
+        if (at && !(has_path && is_value))
+            end = at;
+    }
+    return end;
+}
+
+static void mark_credentials(const char *dsn, bool *hidden)
+{
+    const size_t scheme_n = jobq__dsn_scheme_length(dsn);
+    const bool is_sql = contains(dsn, scheme_n, "sql") || contains(dsn, scheme_n, "postg") ||
+                        contains(dsn, scheme_n, "mariadb");
+    const char *start = dsn + scheme_n + (scheme_n > 0), *end, *colon;
+
+    if (strncmp(start, "//", 2) == 0)
+        start += 2;
+    end = find_credentials_end(start);
+    if (!end)
+        return;
+    /* Credentials without a colon are a user name for SQL stores and a password for Redis. */
+    colon = memchr(start, ':', is_sql ? (size_t)(end - start) : strcspn(start, "@"));
+    if (colon)
+        start = colon + 1;
+    if (colon || !is_sql)
+        memset(hidden + (start - dsn), true, (size_t)(end - start));
+}
+
+const char *jobq__dsn_mask(const char *dsn, jobq__arena *arena)
+{
+    const size_t n = strlen(dsn);
+    bool *hidden = jobq__arena_alloc(arena, n + 1);
+    char *masked = jobq__arena_alloc(arena, 3 * n + 1), *out = masked;
+
+    if (!hidden || !masked)
+        return "***";
+    mark_parameters(dsn, hidden);
+    mark_credentials(dsn, hidden);
+    for (size_t i = 0; i < n; i++)
+        if (!hidden[i])
+            *out++ = dsn[i];
+        else if (i == 0 || !hidden[i - 1])
+            out = stpcpy(out, "***");
+    return masked;
+}
+
+void jobq__dsn_mask_within(char *text)
+{
+    char *dsn = strstr(text, "://");
+    jobq__arena arena = {0};
+    const char *masked;
+    size_t room;
+
+    if (!dsn)
+        return;
+    while (dsn > text && jobq__dsn_scheme_length(dsn - 1) > 0)
+        dsn--;
+    room = strlen(dsn);
+    masked = jobq__dsn_mask(dsn, &arena);
+    memset(dsn, 0, room);
+    memcpy(dsn, masked, strnlen(masked, room));
+    jobq__arena_free(&arena);
+}
+
+void jobq_mask_process_title(void)
+{
+    size_t size;
+    char *title = jobq__process_title(&size);
+
+    for (size_t i = 0; i < size && memchr(title + i, '\0', size - i); i += strlen(title + i) + 1)
+        jobq__dsn_mask_within(title + i);
+}
