@@ -226,6 +226,15 @@ abstract class Lab
         return $strace;
     }
 
+    /* Runs a command and returns its output. */
+    protected function execute(array $command): string
+    {
+        exec($line = implode(' ', array_map(escapeshellarg(...), $command)), $output, $status);
+        if ($status !== 0)
+            throw new RuntimeException("$line exited with status $status:\n" . implode("\n", $output));
+        return implode("\n", $output);
+    }
+
     private function finish(string $part, array $command): array
     {
         $process = proc_open($command, [['file', '/dev/null', 'r'], ['pipe', 'w']], $pipes);

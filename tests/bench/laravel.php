@@ -13,10 +13,7 @@ final class Laravel extends Lab
     public function run(): array
     {
         $this->say('laravel');
-        $this->app = $this->execute([dirname(__DIR__, 2) . '/integrations/laravel/tests/install-app', $this->build]);
-        $this->storage = "$this->build/bench/laravel";
-        @mkdir("$this->storage/logs", recursive: true);
-        copy("$this->app/database/database.sqlite", "$this->storage/app.db");
+        $this->install();
         for ($i = 0; $i < ($this->quick ? 1 : 3); $i++) {
             $this->configure();
             $this->drain('stock', 'queue:work');
@@ -25,6 +22,32 @@ final class Laravel extends Lab
         $this->memory('stock', array_fill(0, self::PROCESSES, ['queue:work']));
         $this->memory('bridge', [['jobqueue:work', '--processes=' . self::PROCESSES]]);
         return $this->figures();
+    }
+
+    /* One of the store workloads: the time of a dispatch in a web request. */
+    public function dispatchUnderFpm(): array
+    {
+        $this->install();
+        for ($i = 0; $i < ($this->quick ? 1 : 3); $i++) {
+            $this->configure();
+            foreach (['stock', 'bridge'] as $connection) {
+                $output = $this->execute(['env', "LARAVEL_STORAGE_PATH=$this->storage", "BENCH_APP=$this->app",
+                    "BENCH_CONNECTION=$connection", 'TEST_PHP_EXECUTABLE=' . PHP_BINARY, "JOBQUEUE_EXTENSION=$this->build/bench/lib/jobqueue.so",
+                    getenv('PYTHON') ?: 'python3', dirname(__DIR__) . '/fpm/fpm.py', __DIR__ . '/laravel_request.php', (string) $this->scaled(200)]);
+                if (!preg_match('/^[\d.\n]+$/', $output))
+                    throw new RuntimeException("a dispatch on the $connection connection failed: " . substr($output, 0, 1000));
+                $this->note("fpm_$connection", median(array_map(floatval(...), explode("\n", $output))));
+            }
+        }
+        return $this->figures();
+    }
+
+    private function install(): void
+    {
+        $this->app = $this->execute([dirname(__DIR__, 2) . '/integrations/laravel/tests/install-app', $this->build]);
+        $this->storage = "$this->build/bench/laravel";
+        @mkdir("$this->storage/logs", recursive: true);
+        copy("$this->app/database/database.sqlite", "$this->storage/app.db");
     }
 
     /* Creates the empty queue connections "stock" and "bridge". Laravel's cache uses the measured store, too. */
@@ -92,13 +115,5 @@ final class Laravel extends Lab
     {
         file_put_contents("$this->storage/script.php", "<?php $code");
         return $this->execute($this->artisan('script', "$this->storage/script.php"));
-    }
-
-    private function execute(array $command): string
-    {
-        exec($line = implode(' ', array_map(escapeshellarg(...), $command)), $output, $status);
-        if ($status !== 0)
-            throw new RuntimeException("$line exited with status $status:\n" . implode("\n", $output));
-        return implode("\n", $output);
     }
 }

@@ -6,6 +6,8 @@
  */
 use JobQueue\{Bytes, Event, Job, Queue, Worker};
 
+require __DIR__ . '/aged.php';
+
 $up = hrtime(true); /* the interpreter is up */
 const QUEUE = 'bench';
 
@@ -78,7 +80,7 @@ function delayed(string $dsn, string $n, string $at): array
 }
 
 /* Each child notes when its first and its last handler started; run.php adds them up. */
-function drain(string $dsn, string $processes, string $max, string $notes): array
+function drain(string $dsn, string $processes, string $max, string $notes, array $options = []): array
 {
     $first = $last = 0;
     $count = 0;
@@ -89,7 +91,27 @@ function drain(string $dsn, string $processes, string $max, string $notes): arra
     }, function () use (&$first, &$last, &$count, $notes): void {
         if ($count)
             file_put_contents($notes, "$first $last $count\n", FILE_APPEND | LOCK_EX);
-    }, ['maxJobs' => (int) $max, 'stopWhenEmpty' => true]);
+    }, ['maxJobs' => (int) $max, 'stopWhenEmpty' => true] + $options);
+}
+
+function drain_and_keep(string $dsn, string $processes, string $max, string $notes): array
+{
+    return drain($dsn, $processes, $max, $notes, ['keepDone' => 3600]);
+}
+
+function push_backlog(string $dsn, string $n, string $options): array
+{
+    (new Queue($dsn))->pushMany(jobs((int) $n, json_decode($options, true)), fn (array $ids) => null);
+    return ['pushed' => (int) $n];
+}
+
+function await_workers(string $dsn, string $count): array
+{
+    $queue = new Queue($dsn);
+    for ($deadline = time() + 60; count($queue->workers()) < $count; usleep(50_000))
+        if (time() > $deadline)
+            throw new RuntimeException("fewer than $count workers registered within a minute");
+    return [];
 }
 
 /* All that waits becomes dead. */

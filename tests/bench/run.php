@@ -5,18 +5,20 @@
  * stand in TARGETS. `--json` prints everything as JSON, `--write` puts the tables into doc/performance.md with the
  * reasons of reasons.php below what is not met, `--quick` takes a tenth of the jobs (for trying, not for figures).
  * `--against=TREE` compares with the build of another tree instead (./dev build was run there).
- * `./dev bench scheduling [STORE...]` runs only the scheduling workloads.
+ * `./dev bench GROUP [STORE...]` runs only one of GROUPS.
  */
 require __DIR__ . '/lab.php';
 require __DIR__ . '/stores.php';
 require __DIR__ . '/measures.php';
 require __DIR__ . '/scheduling.php';
 require __DIR__ . '/laravel.php';
+require __DIR__ . '/store_workloads.php';
 require __DIR__ . '/against.php';
 
 const OPTIONS = ['--json', '--write', '--quick', '--against'];
 /* Groups of measurements that can be selected by name. All of them run by default. */
-const GROUPS = ['throughput' => Measures::class, 'scheduling' => Scheduling::class, 'laravel' => Laravel::class];
+const GROUPS = ['throughput' => Measures::class, 'scheduling' => Scheduling::class, 'laravel' => Laravel::class,
+    'stores' => StoreWorkloads::class];
 /* name => [class, floor program's name] */
 const STORES = ['sqlite' => [SqliteStore::class, 'sqlite'], 'redis' => [RedisStore::class, 'redis'],
     'postgres' => [PostgresStore::class, 'pgsql'], 'mariadb' => [MariadbStore::class, 'mysql']];
@@ -79,6 +81,24 @@ const TARGETS = [
     'laravel_bridge_rate' => ['Laravel, tries=1, against queue:work: drain', '/s', 'laravel_stock_rate', '>= ratio', 2],
     'laravel_bridge_cpu' => ['Laravel against queue:work: CPU per empty job', 'ms', 'laravel_stock_cpu', '<= ratio', 0.6],
     'laravel_bridge_memory' => ['Laravel against queue:work: memory of 16 processes', 'MB', 'laravel_stock_memory', '<= ratio', 0.35],
+    'analyzed_drain' => ['drain after ANALYZE, against without', '/s', 'unanalyzed_drain', '>= ratio', 0.9],
+    'against_graphile' => ['drain after ANALYZE, against graphile-worker', '/s', 'graphile_drain', '>= ratio', 1.5],
+    'plain_drain' => ['drain against BullMQ', '/s', 'bullmq_drain', '>= ratio', 5],
+    'tracked_drain' => ['drain of tracked jobs, against plain', '/s', 'plain_drain', '>= ratio', 0.33],
+    'kept_drain' => ['drain of kept jobs, against plain', '/s', 'plain_drain', '>= ratio', 0.33],
+    'fpm_bridge' => ['Laravel dispatch in php-fpm, against persistent PDO', 'ms', 'fpm_stock', '<= ratio', 1],
+    'commands_with_30' => ['commands per job, 30 idle workers against one', '', 'commands_with_1', '<= ratio', 3],
+    'aged_push' => ['aged store against small: push', 'ms', 'small_push', '<= ratio', 2],
+    'aged_push_id' => ['aged store against small: push with an id', 'ms', 'small_push_id', '<= ratio', 2],
+    'aged_push_unique' => ['aged store against small: push with a unique key', 'ms', 'small_push_unique', '<= ratio', 2],
+    'aged_find' => ['aged store against small: find two jobs', 'ms', 'small_find', '<= ratio', 2],
+    'aged_find_missing' => ['aged store against small: find an unknown id', 'ms', 'small_find_missing', '<= ratio', 2],
+    'aged_wait' => ['aged store against small: wait for a finished job', 'ms', 'small_wait', '<= ratio', 2],
+    'aged_cancel' => ['aged store against small: cancel two jobs', 'ms', 'small_cancel', '<= ratio', 2],
+    'aged_reserve' => ['aged store against small: reserve', 'ms', 'small_reserve', '<= ratio', 2],
+    'aged_settle' => ['aged store against small: acknowledge', 'ms', 'small_settle', '<= ratio', 2],
+    'aged_retry' => ['aged store against small: retry a dead job', 'ms', 'small_retry', '<= ratio', 2],
+    'aged_forget' => ['aged store against small: forget a dead job', 'ms', 'small_forget', '<= ratio', 2],
 ];
 
 function median(array $values): float

@@ -95,6 +95,13 @@ abstract class Server extends Store
         $this->pid = (int) strtok((string) file_get_contents("$this->folder/pid"), ' ');
     }
 
+    /* The number of commands or statements that the server has executed. Call trackCommands(true) before clients connect. */
+    abstract public function commands(): float;
+
+    public function trackCommands(bool $on): void
+    {
+    }
+
     protected function tool(string ...$arguments): string
     {
         return $this->command(dirname(__DIR__, 2) . '/tools/server', ...$arguments);
@@ -167,6 +174,11 @@ final class RedisStore extends Server
             usleep(20_000);
     }
 
+    public function commands(): float
+    {
+        return $this->figure('stats', 'total_commands_processed');
+    }
+
     public function figure(string $section, string $name): float
     {
         return preg_match("/^$name:(\S+)/m", $this->ask('INFO', $section), $m) ? (float) $m[1] : 0;
@@ -189,7 +201,8 @@ final class RedisStore extends Server
 final class PostgresStore extends Server
 {
     protected const KIND = 'postgres';
-    protected const ARGUMENTS = ['--durable', '--', '-c', 'shared_buffers=256MB', '-c', 'max_wal_size=2GB'];
+    protected const ARGUMENTS = ['--durable', '--', '-c', 'shared_buffers=256MB', '-c', 'max_wal_size=2GB',
+        '-c', 'shared_preload_libraries=pg_stat_statements', '-c', 'pg_stat_statements.track=none'];
 
     public function title(): string
     {
@@ -210,6 +223,28 @@ final class PostgresStore extends Server
     public function floorAddress(): string
     {
         return $this->address;
+    }
+
+    public function trackCommands(bool $on): void
+    {
+        $this->ask($on ? "CREATE EXTENSION pg_stat_statements; ALTER ROLE CURRENT_USER SET pg_stat_statements.track = 'top'"
+            : 'DROP EXTENSION pg_stat_statements; ALTER ROLE CURRENT_USER RESET pg_stat_statements.track');
+    }
+
+    public function commands(): float
+    {
+        return (float) $this->ask('SELECT sum(calls) FROM pg_stat_statements');
+    }
+
+    public function analyze(): void
+    {
+        $this->ask('ANALYZE');
+    }
+
+    public function setAutovacuum(bool $on): void
+    {
+        $this->ask('ALTER SYSTEM SET autovacuum = ' . ($on ? 'on' : 'off'));
+        $this->ask('SELECT pg_reload_conf()');
     }
 
     /* Does not count itself. */
@@ -263,6 +298,11 @@ final class MariadbStore extends Server
     public function floorAddress(): string
     {
         return "127.0.0.1:$this->port:jobqueue:jobqueue";
+    }
+
+    public function commands(): float
+    {
+        return (float) explode("\t", $this->ask("SHOW GLOBAL STATUS LIKE 'Questions'"))[1];
     }
 
     private function ask(string $sql): string

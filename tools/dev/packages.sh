@@ -17,6 +17,7 @@ declare -A PACKAGES=(
     [lint]='black python3-mypy clang-format clang-tidy cppcheck shellcheck'
     [valgrind]='valgrind'
     [bench]='strace sqlite3'
+    [node]='nodejs npm'
     [fuzz]='clang libclang-rt-dev'
 )
 
