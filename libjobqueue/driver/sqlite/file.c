@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <sys/vfs.h>
 #include <unistd.h>
@@ -109,6 +110,30 @@ static int check_reader(const sqlite_store *store)
     return jobq__sqlite_refuse(JOBQ_EIO, 0, EACCES, store, "the file is read-only for this user");
 }
 
+static bool has_orphaned_log(const sqlite_store *store)
+{
+    struct stat st;
+
+    return may(store->shm_path, F_OK) &&
+           (stat(store->path, &st) == 0 ? st.st_size == 0 : errno == ENOENT);
+}
+
+/* Idle connections to a deleted database keep its -shm file locked, so SQLite would apply that
+ * index to the new database. The directory lock keeps a second process from removing the new
+ * database's files. */
+static void remove_orphaned_log(const sqlite_store *store)
+{
+    const int fd = has_orphaned_log(store) ? open(store->folder, O_RDONLY | O_CLOEXEC) : -1;
+
+    if (fd < 0)
+        return;
+    if (flock(fd, LOCK_EX) == 0 && has_orphaned_log(store)) {
+        unlink(store->wal_path);
+        unlink(store->shm_path);
+    }
+    close(fd);
+}
+
 int jobq__sqlite_check_file(sqlite_store *store, bool create)
 {
     struct stat st;
@@ -116,6 +141,8 @@ int jobq__sqlite_check_file(sqlite_store *store, bool create)
 
     if (rc < 0)
         return rc;
+    if (create)
+        remove_orphaned_log(store);
     if (stat(store->path, &st) != 0) {
         if (errno != ENOENT)
             return jobq__sqlite_refuse(JOBQ_ECONNECT, JOBQ__RETRYABLE, errno, store,
