@@ -45,7 +45,7 @@ def test_process_title(tmp_path, monkeypatch, front_end, preload):
     subprocess.run([*command, "--stop-when-empty", f"--preload={preload}"], check=True, timeout=60)
     titles = Path("titles.txt").read_text()
     assert titles.count("user:***@host.db") == 2 and "hunter2" not in titles
-    assert len(list(tmp_path.glob("*.db"))) == 1
+    assert len(list(tmp_path.glob("user:*.db"))) == 1
 
 
 def test_misplaced_dsn_in_a_usage_error():
