@@ -154,8 +154,8 @@ static void test_l3_cancelled_is_not_ready(void **state)
 /* Of what was cleared nothing stays: no index, no unique key, no texts, no due time. */
 static void test_clear_leaves_no_trace(void **state)
 {
-    static const char *const gone[] = {":q}:ids'",  ":q}:unique'", ":q}:trace'",
-                                       ":q}:rest'", ":q}:taken'",  ":q}:delayed'"};
+    static const char *const gone[] = {":q}:ids'",  ":q}:unique'",  ":q}:detail'",
+                                       ":q}:jobs'", ":q}:rescued'", ":q}:delayed'"};
     jobq_push item = job_item("later", "q");
     jobq_clearing c = {.queue = TEXT("q"), .limit = 100};
     jobq_settlement s;
@@ -655,8 +655,8 @@ static void test_only_its_own_keys(void **state)
         assert_int_equal(settle_op("w2", r, JOBQ_OP_DONE), 0);
     assert_int_equal(mend_job(store, JOBQ_MEND_FORGET, "a", false), 0);
     for (int i = 0; i < 7; i++) {
-        static const char *const parts[] = {"rest",  "dead",  "delayed", "unique",
-                                            "taken", "trace", "ids"};
+        static const char *const parts[] = {"jobs",    "dead",   "delayed", "unique",
+                                            "rescued", "detail", "ids"};
 
         assert_string_equal(tell("exists '{%s:q%%3A%%7D%%7B}:%s'", prefix, parts[i]), "0\n");
     }
@@ -711,7 +711,7 @@ static void test_b054_lost_lists(void **state)
     assert_int_equal(settle_op("w", reserve_one("w", "q2", "d"), JOBQ_OP_DEAD), 0);
     tell("del '{%s:q}:prios' '{%s:q}:delayed' '{%s:q2}:dead' '{%s:q2}:workers'", prefix, prefix,
          prefix, prefix);
-    tell("hset '{%s:q}:rest' foreign bytes", prefix);
+    tell("hset '{%s:q}:jobs' foreign bytes", prefix);
     assert_int_equal(count_jobs("q").ready + count_jobs("q").delayed + count_jobs("q2").dead, 0);
     maintain_all();
     assert_int_equal(count_jobs("q").ready, 1);
@@ -1056,13 +1056,13 @@ static void test_b4_lost_records(void **state)
     push_job("b", "q");
     reserve_one("w", "q", "a");
     limit_queue(2);
-    tell("hdel '{%s:q}:limit' 0", prefix);
+    tell("hdel '{%s:q}:capacity' 0", prefix);
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_BACK), 0);
     assert_int_equal(reserve_jobs("w", "q", 9), 2);
     expect_ids("b a");
     for (const jobq_record *r = got.first; r; r = r->next)
         assert_int_equal(settle_op("w", r, JOBQ_OP_DONE), 0);
-    tell("hdel '{%s:q}:limit' 0", prefix);
+    tell("hdel '{%s:q}:capacity' 0", prefix);
     push_job("a", "q");
     push_job("b", "q");
     tell("del '{%s:q}:prios'", prefix);
@@ -1099,7 +1099,7 @@ static void test_b6_lost_key(void **state)
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
     maintain_all();
     assert_int_equal(settle_op("w", reserve_one("w", "q", "follower"), JOBQ_OP_DONE), 0);
-    assert_int_equal(atoi(tell("exists '{%s:q}:unique' '{%s:q}:next'", prefix, prefix)), 0);
+    assert_int_equal(atoi(tell("exists '{%s:q}:unique' '{%s:q}:successor'", prefix, prefix)), 0);
 }
 
 static void test_n5_stranded_follower(void **state)
@@ -1109,15 +1109,15 @@ static void test_n5_stranded_follower(void **state)
     reserve_one("w", "q", "holder");
     assert_int_equal(push_replacing("follower"), 2);
     assert_string_equal(contract_strays("q"), "");
-    tell("del '{%s:q}:next'", prefix);
+    tell("del '{%s:q}:successor'", prefix);
     assert_string_equal(contract_strays("q"), "follower/0 ");
 }
 
 /* Nothing stays of jobs that had a key, a follower, progress, a result, an end of their time. */
 static void test_guarantees_leave_no_trace(void **state)
 {
-    static const char *const parts[] = {"rest",  "dead",   "delayed", "unique", "taken",
-                                        "trace", "cancel", "ids",     "next",   "done"};
+    static const char *const parts[] = {"jobs",   "dead",   "delayed", "unique",    "rescued",
+                                        "detail", "cancel", "ids",     "successor", "expiry"};
     jobq_settlement s;
 
     (void)state;
@@ -1151,8 +1151,8 @@ static void test_guarantees_leave_no_trace(void **state)
 /* The same after everything that can happen to jobs, in any order. */
 static void test_traffic_leaves_no_trace(void **state)
 {
-    static const char *const parts[] = {"rest",  "dead",   "delayed", "unique", "taken",
-                                        "trace", "cancel", "ids",     "next",   "done"};
+    static const char *const parts[] = {"jobs",   "dead",   "delayed", "unique",    "rescued",
+                                        "detail", "cancel", "ids",     "successor", "expiry"};
     const char *seed = getenv("JOBQUEUE_TEST_SEED");
 
     (void)state;
@@ -1178,7 +1178,7 @@ static void test_n1_minutes_go_by_themselves(void **state)
     pass_time(3600000 + 120000, 3600000 + 120000);
     assert_ok(jobq__store_minutes(store, &m));
     assert_null(m.minutes);
-    wait_until(strcmp(tell("keys '{%s:q}:m:*'", prefix), "\n") == 0, 20);
+    wait_until(strcmp(tell("keys '{%s:q}:metrics:*'", prefix), "\n") == 0, 20);
 }
 
 /* Given its queue, a job is found by one script, however many queues there are. */
@@ -1252,39 +1252,19 @@ static void test_plain_jobs_cost_what_they_did(void **state)
     assert_int_equal(calls_of("hget"), 0);
 }
 
-/* ---- the layout of before -------------------------------------------------------------------- */
-
-/* Version 2 had less and nothing else: it becomes 3 by `migrate`, its jobs stay. */
-static void test_layout_2_becomes_3(void **state)
+static void test_other_layouts_are_rejected(void **state)
 {
-    jobq_push item = job_item("c", "q");
-    char text[500];
+    static const char *const rows[][2] = {{"3", "pre-release"}, {"layout-2", "update the library"}};
+    jobq_push item = job_item("a", "q");
 
     (void)state;
-    push_job("a", "q");
-    push_job("b", "q");
-    reserve_one("w", "q", "a");
-    tell("set '{%s}:schema' 2", prefix);
-    jobq__store_free(store);
-    snprintf(text, sizeof(text), "%s&migrate=false", dsn);
-    store = contract_open(text);
-    assert_code(jobq__store_push(store, &item, 1), JOBQ_ECONF);
-    assert_said("version 2");
-    assert_said("migrate");
-    assert_int_equal(grade_of("schema", "version 2"), JOBQ_REMARK_PROBLEM); /* rule N5 */
-    assert_ok(jobq__store_schema(store));
-    assert_string_equal(tell("get '{%s}:schema'", prefix), "3\n");
-    assert_int_equal(settle_op("w", got.first, JOBQ_OP_BACK), 0);
-    assert_int_equal(reserve_jobs("w", "q", 9), 2);
-    tell("set '{%s}:schema' 4", prefix);
-    jobq__store_free(store);
-    store = contract_open(dsn);
-    assert_code(jobq__store_push(store, &item, 1), JOBQ_ECONF);
-    assert_said("update the library");
-    tell("set '{%s}:schema' 2", prefix);
-    jobq__store_free(store);
-    store = contract_open(dsn); /* by itself where it may */
-    assert_int_equal(push_item(&item), 0);
+    for (size_t i = 0; i < 2; i++) {
+        tell("set '{%s}:schema' %s", prefix, rows[i][0]);
+        jobq__store_free(store);
+        store = contract_open(dsn);
+        assert_code(jobq__store_push(store, &item, 1), JOBQ_ECONF);
+        assert_said(rows[i][1]);
+    }
 }
 
 /* Rule N5: a server that is set up as it should be, and what is wrong with others. */
@@ -1304,7 +1284,7 @@ static void test_n5_examined(void **state)
         grade_of("version", strstr(tell("info server"), "valkey_") ? "Valkey " : "Redis "),
         JOBQ_REMARK_OK);
     assert_int_equal(grade_of("rights", ""), JOBQ_REMARK_OK);
-    assert_int_equal(grade_of("schema", "3"), JOBQ_REMARK_OK);
+    assert_int_equal(grade_of("schema", "1"), JOBQ_REMARK_OK);
     assert_int_equal(grade_of("replicas", "no replica"), JOBQ_REMARK_OK);
     assert_int_equal(grade_of("sentinel", ""), -1);
     store_admin(own, STORE_REDIS, "config set maxmemory-policy allkeys-lru");
@@ -1387,10 +1367,10 @@ static void test_n5_audit_finds(void **state)
          "a 1"},
         {"c('ZADD', q .. 'dead', 1, 'later')", "later 12"},
         {"c('ZADD', q .. 'delayed', 1, 'b')", "b 3"},
-        {"c('XADD', q .. 'p0', '*', 'j', c('HGET', q .. 'rest', 'dead'):sub(109))", "dead 11"},
+        {"c('XADD', q .. 'p0', '*', 'j', c('HGET', q .. 'jobs', 'dead'):sub(109))", "dead 11"},
         /* lists without jobs, jobs without lists */
         {"c('ZREM', q .. 'delayed', 'later')", "later 0"},
-        {"c('HDEL', q .. 'rest', 'dead')", "dead 10, dead 0"},
+        {"c('HDEL', q .. 'jobs', 'dead')", "dead 10, dead 0"},
         {"c('XDEL', q .. 'p0', c('HGET', q .. 'ids', 'b'):sub(3))", "b 0"},
         /* a follower of nobody; a hand-out of nobody */
         {"c('HDEL', q .. 'unique', 'key')", "follower 0"},
@@ -1474,7 +1454,7 @@ int main(void)
         cmocka_unit_test(test_find_asks_one_queue),
         cmocka_unit_test(test_n7_waiting_asks_nothing),
         cmocka_unit_test(test_plain_jobs_cost_what_they_did),
-        cmocka_unit_test(test_layout_2_becomes_3),
+        cmocka_unit_test(test_other_layouts_are_rejected),
         cmocka_unit_test(test_n5_examined),
         cmocka_unit_test(test_n5_audit_finds),
         cmocka_unit_test(test_n5_audit_is_bounded),

@@ -338,12 +338,12 @@ static void check_keys(field *f)
 {
     static const char script[] =
         "eval \"local q = '{jobqueue:default}:' "
-        "local n = redis.call('EXISTS', '{jobqueue:default}:taken', "
-        "'{jobqueue:default}:cancel', '{jobqueue:default}:unique', '{jobqueue:default}:next') "
-        "for _, name in ipairs({'trace', 'ids'}) do "
+        "local n = redis.call('EXISTS', '{jobqueue:default}:rescued', "
+        "'{jobqueue:default}:cancel', '{jobqueue:default}:unique', '{jobqueue:default}:successor') "
+        "for _, name in ipairs({'detail', 'ids'}) do "
         "for _, field in ipairs(redis.call('HKEYS', q .. name)) do "
         "local id = name == 'ids' and field or field:sub(2) "
-        "n = n + 1 - redis.call('HEXISTS', q .. 'rest', id) end end return n\" 0";
+        "n = n + 1 - redis.call('HEXISTS', q .. 'jobs', id) end end return n\" 0";
 
     if (f->lua)
         assert_string_equal(store_admin(f->server, STORE_REDIS, script), "0\n");

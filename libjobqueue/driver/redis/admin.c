@@ -68,7 +68,7 @@ static void ask_mend(rds_store *store, const jobq_slice *queues, size_t n, void 
 {
     const jobq_mending *m = with;
 
-    jobq__redis_script(store, RDS_SCRIPT_MEND, queues, n, 2 + m->count);
+    jobq__redis_script(store, RDS_SCRIPT_RETRY_DEAD, queues, n, 2 + m->count);
     jobq__redis_words(&store->link, m->what == JOBQ_MEND_RETRY ? "0" : "1");
     jobq__redis_words(&store->link, m->dry_run ? "1" : "0");
     for (size_t i = 0; i < m->count; i++)

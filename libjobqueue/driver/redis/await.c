@@ -47,7 +47,7 @@ static int look(rds_store *store, awaited *a)
     if (rc < 0)
         return rc;
     jobq__redis_ask(store, "GET", ":control");
-    jobq__redis_script(store, RDS_SCRIPT_STANDS, &a->queue, 1, 4);
+    jobq__redis_script(store, RDS_SCRIPT_JOB_STATUS, &a->queue, 1, 4);
     jobq__redis_word(&store->link, a->w->job.p, a->w->job.n);
     jobq__redis_number(&store->link, jobq__redis_id_time(a->w->job));
     jobq__redis_number(&store->link, LOOKED_AT);

@@ -52,7 +52,7 @@ void jobq__redis_ask_admit(rds_store *store, jobq_push *const *items, size_t n)
 
     for (size_t i = 0; i < n; i++)
         words += items[i]->guard ? 3 + items[i]->guard->param_count : 0;
-    jobq__redis_script(store, RDS_SCRIPT_ADMIT, &items[0]->queue, 1, words);
+    jobq__redis_script(store, RDS_SCRIPT_PUSH_CHECKED, &items[0]->queue, 1, words);
     if (store->cluster)
         jobq__redis_words(link, "");
     else

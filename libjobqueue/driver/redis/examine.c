@@ -240,6 +240,9 @@ static int check_layout(server_view *v)
     version = jobq__redis_read_version(value);
     if (version == RDS_SCHEMA)
         return jobq__remark(v->e, OK, "schema", NULL, "layout version %d", RDS_SCHEMA);
+    if (version == RDS_SCHEMA_UNKNOWN)
+        return jobq__remark(v->e, PROBLEM, "schema", "delete the keys or use another prefix",
+                            "the keys were created by a pre-release version of jobqueue");
     if (version > RDS_SCHEMA)
         return jobq__remark(v->e, PROBLEM, "schema", "update the library",
                             "the layout is version %" PRId64 ", this library knows up to %d",

@@ -3,7 +3,7 @@
  * Names of keys. All keys of a queue begin with "{prefix:queue}", those of the prefix with
  * "{prefix}"; '%', braces and colons in the names are percent-encoded, so nothing collides and the
  * braces are a cluster's hash tag. A hidden queue shares that of the queue it belongs to:
- * "{prefix:queue}:hidden".
+ * "{prefix:queue}:hooks".
  */
 #include <string.h>
 
@@ -40,7 +40,7 @@ void jobq__redis_add_base(const rds_store *store, jobq__buf *out, jobq_slice que
     add_encoded(out, jobq__slice((const char *)queue.p + hidden, queue.n - hidden));
     jobq__buf_addc(out, '}');
     if (hidden)
-        jobq__buf_adds(out, ":hidden");
+        jobq__buf_adds(out, ":hooks");
 }
 
 uint32_t jobq__redis_hash(jobq_slice queue)

@@ -10,7 +10,7 @@
 
 /* ---- the running list ------------------------------------------------------------------------ */
 
-/* Appends the tokens that belong to `queue` to the scratch buffer, as take_back.lua reads them. */
+/* Appends the tokens that belong to `queue` to the scratch buffer, as rescue.lua reads them. */
 static void format_tokens(rds_store *store, const jobq_lease_token *tokens, size_t count,
                           jobq_slice queue)
 {

@@ -162,7 +162,7 @@ static int take_back(rds_store *store, jobq_maintenance *m, jobq_slice queue, jo
 
     while (rc == 0 && done >= asked && m->handled < m->limit) {
         asked = room(m);
-        jobq__redis_script(store, RDS_SCRIPT_TAKE_BACK, &queue, 1, 5);
+        jobq__redis_script(store, RDS_SCRIPT_RESCUE, &queue, 1, 5);
         jobq__redis_word(&store->link, worker.p, worker.n);
         jobq__redis_number(&store->link, (int64_t)asked);
         jobq__redis_number(&store->link, m->loss_cap);

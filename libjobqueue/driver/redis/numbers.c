@@ -61,7 +61,7 @@ static void add_count(rds_link *link, int place, int64_t count)
 
 static void ask_book(rds_store *store, const jobq_minute *m)
 {
-    jobq__redis_script(store, RDS_SCRIPT_BOOK, &m->queue, 1, count_words(m));
+    jobq__redis_script(store, RDS_SCRIPT_ADD_METRICS, &m->queue, 1, count_words(m));
     jobq__redis_number(&store->link, m->minute);
     for (int i = 0; i < JOBQ_MINUTE_COUNTS; i++)
         add_count(&store->link, i, m->counts[i]);
@@ -115,7 +115,7 @@ int jobq__redis_minutes(void *handle, jobq_minutes *m)
     m->minutes = NULL;
     if (rc < 0)
         return rc;
-    jobq__redis_script(store, RDS_SCRIPT_MINUTES, &m->queue, 1, 1);
+    jobq__redis_script(store, RDS_SCRIPT_METRICS, &m->queue, 1, 1);
     jobq__redis_number(&store->link, m->from_minute);
     rc = jobq__redis_call(store, &value, RDS_READS);
     if (rc < 0)

@@ -18,8 +18,9 @@ enum {
     RDS_DELAYED,
     RDS_RESERVED,
     RDS_DONE,
-    RDS_DEAD,       /* as jobq_record.state */
-    RDS_SCHEMA = 3, /* version of the layout */
+    RDS_DEAD,                /* as jobq_record.state */
+    RDS_SCHEMA = 1,          /* version of the layout */
+    RDS_SCHEMA_UNKNOWN = -1, /* the schema key was not written by a released version */
     RDS_BATCH = 1000,
     RDS_PRIORITIES = 10,
 };
@@ -103,9 +104,8 @@ bool jobq__redis_tls_pending(rds_tls *tls);
 /* ---- the store (connect.c, call.c) ----------------------------------------------------------- */
 
 typedef enum {
-    RDS_SCRIPT_ADMIT,
+    RDS_SCRIPT_ADD_METRICS,
     RDS_SCRIPT_AUDIT,
-    RDS_SCRIPT_BOOK,
     RDS_SCRIPT_CANCEL,
     RDS_SCRIPT_CAPACITY,
     RDS_SCRIPT_CLEAR,
@@ -118,24 +118,25 @@ typedef enum {
     RDS_SCRIPT_ENLISTED,
     RDS_SCRIPT_FIND,
     RDS_SCRIPT_HELD,
+    RDS_SCRIPT_JOB_STATUS,
     RDS_SCRIPT_KNOWN,
     RDS_SCRIPT_LEAVE,
     RDS_SCRIPT_LIST,
-    RDS_SCRIPT_LOOK,
-    RDS_SCRIPT_MEND,
-    RDS_SCRIPT_MINUTES,
+    RDS_SCRIPT_METRICS,
+    RDS_SCRIPT_POLL,
     RDS_SCRIPT_PROBE,
     RDS_SCRIPT_PROMOTE,
     RDS_SCRIPT_PUSH,
+    RDS_SCRIPT_PUSH_CHECKED,
     RDS_SCRIPT_RENEW,
+    RDS_SCRIPT_RESCUE,
     RDS_SCRIPT_RESERVE,
+    RDS_SCRIPT_RETRY_DEAD,
     RDS_SCRIPT_REVIVE,
     RDS_SCRIPT_SCHEMA,
     RDS_SCRIPT_SET_RUNNING,
     RDS_SCRIPT_SETTLE,
-    RDS_SCRIPT_STANDS,
     RDS_SCRIPT_SWEEP,
-    RDS_SCRIPT_TAKE_BACK,
     RDS_SCRIPT_WORKERS,
     RDS_SCRIPTS
 } rds_script_id;
@@ -359,7 +360,7 @@ void jobq__redis_write_job(jobq__buf *out, const jobq_push *item);
 /* The seven words of an item as scripts take them. */
 enum { RDS_ITEM_WORDS = 7 };
 void jobq__redis_add_item(rds_store *store, const jobq_push *item);
-/* The words of an item that may replace what holds its key (admit.lua). */
+/* The words of an item that may replace what holds its key (push_checked.lua). */
 void jobq__redis_add_replacing(rds_store *store, const jobq_push *item);
 /* One with a guard, or one that replaces: its batch is a script's of its own. */
 bool jobq__redis_is_special(const jobq_push *item);

@@ -3,15 +3,20 @@
  * The version of the layout, one key; layouts are made as jobs come.
  */
 #include <stdlib.h>
+#include <string.h>
 
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
-enum { OLDEST_SCHEMA = 2 };
-
 int64_t jobq__redis_read_version(const rds_value *value)
 {
-    return value->p ? strtoll(value->p, NULL, 10) : 0;
+    static const char marker[] = "layout-";
+
+    if (!value->p)
+        return 0;
+    if (strncmp(value->p, marker, strlen(marker)) != 0)
+        return RDS_SCHEMA_UNKNOWN;
+    return strtoll(value->p + strlen(marker), NULL, 10);
 }
 
 static int make_version(rds_store *store)
@@ -23,22 +28,20 @@ static int make_version(rds_store *store)
     jobq__redis_number(&store->link, RDS_SCHEMA);
     rc = jobq__redis_call(store, &value, RDS_READS);
     if (rc == 0)
-        store->version = value->integer;
+        store->version = jobq__redis_read_version(value);
     return rc;
 }
 
-/* Version 2 becomes 3 by its number alone; what was before that, no release made. */
 static int check_version(int64_t version)
 {
     if (version == 0)
         return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, "redis", 0,
                                       "redis: there is no jobqueue under this prefix yet: run "
                                       "\"jobqueue migrate\", or leave out migrate=false");
-    if (version > 0 && version < OLDEST_SCHEMA)
-        return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, "redis", version,
-                                      "redis: the layout is version %lld, which this library no "
-                                      "longer knows (needed: %d): use another prefix",
-                                      (long long)version, RDS_SCHEMA);
+    if (version == RDS_SCHEMA_UNKNOWN)
+        return jobq__error_set_driver(
+            JOBQ_ECONF, JOBQ__FATAL, "redis", 0,
+            "redis: the keys under this prefix were created by a pre-release version of jobqueue: delete them or use another prefix");
     return version == RDS_SCHEMA ? 0 : jobq__refuse_schema("redis", NULL, (int)version, RDS_SCHEMA);
 }
 
@@ -62,7 +65,7 @@ static int see_version(rds_store *store, bool make)
 
     if (rc == 0 && store->cluster)
         rc = ask_cluster(store);
-    if (rc == 0 && make && (store->version == 0 || store->version == OLDEST_SCHEMA))
+    if (rc == 0 && make && store->version == 0)
         rc = make_version(store);
     rc = rc ? rc : check_version(store->version);
     store->checked = rc == 0;

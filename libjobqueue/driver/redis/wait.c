@@ -19,7 +19,7 @@
 #include "util/error.h"
 
 enum { BLOCK_MS = 30000, ENTRY = 44, READERS = 32, MOVING_MS = 50 };
-enum { NEWS = -1, CONTROL_NEWS = -2 }; /* instead of a priority; the first is look.lua's */
+enum { NEWS = -1, CONTROL_NEWS = -2 }; /* instead of a priority; the first is poll.lua's */
 
 /* A stream that is read, and the last entry seen there. */
 typedef struct {
@@ -123,7 +123,7 @@ typedef struct {
 static void ask_look(rds_store *store, const jobq_slice *queues, size_t n, void *with)
 {
     (void)with;
-    jobq__redis_script(store, RDS_SCRIPT_LOOK, queues, n, 1);
+    jobq__redis_script(store, RDS_SCRIPT_POLL, queues, n, 1);
     jobq__redis_number(&store->link, (int64_t)n);
 }
 

@@ -8,7 +8,7 @@ local q, left, bytes = KEYS[1], tonumber(ARGV[1]), 0
 local MOST_BYTES, STEP = 16777216, 50
 local part, place = ARGV[2]:match('^(.)%.(.*)$')
 local seen, strays, workers = {0, 0, 0, 0, 0}, {}, {}
-local SETS = {[1] = ':delayed', [3] = ':done', [4] = ':dead'}
+local SETS = {[1] = ':delayed', [3] = ':expiry', [4] = ':dead'}
 
 local function stray(id, states, ownerless)
     for _, v in ipairs({id, states, ownerless and 1 or 0}) do
@@ -69,7 +69,7 @@ local function look_at_entry(stream, p, entry, fields, consumer, last)
     local j, _ = parts(fields)
     local id, state = identity(j, p .. '-' .. entry), state_of(consumer)
     local states, listed = 2 ^ state, call('HGET', q .. ':ids', id)
-    local r = call('HEXISTS', q .. ':rest', id) == 1 and call('HGET', q .. ':rest', id)
+    local r = call('HEXISTS', q .. ':jobs', id) == 1 and call('HGET', q .. ':jobs', id)
     left, bytes = left - 1, bytes + #j
     if r then
         stray(id, states + states_at_rest(id, r), false)
@@ -116,7 +116,7 @@ local looks = {}
 local function is_stranded(id, r)
     local _, _, _, _, follows, j = rest_parts(r)
     local _, _, unique = identity(j, '')
-    return follows == 1 and call('HGET', q .. ':next', unique or '') ~= id
+    return follows == 1 and call('HGET', q .. ':successor', unique or '') ~= id
 end
 
 function looks.r(id, r)
@@ -135,7 +135,7 @@ end
 -- Its record may be gone because the job stands in a stream.
 local function look_at_member(state)
     return function(id)
-        if call('HEXISTS', q .. ':rest', id) == 0 then
+        if call('HEXISTS', q .. ':jobs', id) == 0 then
             local at = call('HGET', q .. ':ids', id)
             local j = at and at ~= 'r' and entry_at(q .. ':p' .. at:sub(1, 1), at:sub(3))
             stray(id, 2 ^ state + (j and 2 ^ entry_state(q .. ':p' .. at:sub(1, 1), at:sub(3)) or 0), false)
@@ -145,7 +145,7 @@ end
 looks.d, looks.o, looks.x = look_at_member(1), look_at_member(3), look_at_member(4)
 
 function looks.i(id, at)
-    local there = id:find('^malformed%-') or (at == 'r' and call('HEXISTS', q .. ':rest', id) == 1)
+    local there = id:find('^malformed%-') or (at == 'r' and call('HEXISTS', q .. ':jobs', id) == 1)
     if not there and at ~= 'r' then
         local j = entry_at(q .. ':p' .. at:sub(1, 1), at:sub(3))
         there = j and identity(j, '') == id
@@ -156,7 +156,7 @@ function looks.i(id, at)
 end
 
 function looks.n(key, id)
-    if call('HEXISTS', q .. ':unique', key) == 0 or call('HEXISTS', q .. ':rest', id) == 0 then
+    if call('HEXISTS', q .. ':unique', key) == 0 or call('HEXISTS', q .. ':jobs', id) == 0 then
         stray(id, 0, false)
     end
 end
@@ -175,8 +175,8 @@ local function look_at_all(which, command, key)
 end
 
 local ORDER = '9876543210rdoxin'
-local SCANS = {r = {'HSCAN', ':rest'}, d = {'ZSCAN', ':delayed'}, o = {'ZSCAN', ':done'}, x = {'ZSCAN', ':dead'},
-    i = {'HSCAN', ':ids'}, n = {'HSCAN', ':next'}}
+local SCANS = {r = {'HSCAN', ':jobs'}, d = {'ZSCAN', ':delayed'}, o = {'ZSCAN', ':expiry'}, x = {'ZSCAN', ':dead'},
+    i = {'HSCAN', ':ids'}, n = {'HSCAN', ':successor'}}
 part, place = part or '9', place or ''
 local at = ORDER:find(part, 1, true) or #ORDER + 1
 while at <= #ORDER and left > 0 and bytes < MOST_BYTES do

@@ -18,7 +18,7 @@ local function bury(given, unique, traced, p, j, deliveries, fence, enqueued, fr
     local s = standing_pack(traced, deliveries, fence, enqueued, from, available, counters)
     lay_down(q, id, given, 4, now, rest_pack(s, p, 4, tonumber(ARGV[5]), now, j))
     if ARGV[7] ~= '0' then
-        call('ZADD', q .. ':done', now + ARGV[7], id)
+        call('ZADD', q .. ':expiry', now + ARGV[7], id)
     end
     if call('EXISTS', q .. ':awaited') == 1 then
         call('XADD', q .. ':ended', 'MAXLEN', '~', 1000, '*', place, id)
@@ -31,7 +31,7 @@ local function bury(given, unique, traced, p, j, deliveries, fence, enqueued, fr
 end
 
 if place == 'r' then
-    local r = call('HGET', q .. ':rest', id)
+    local r = call('HGET', q .. ':jobs', id)
     if not r or r:byte(99) ~= 1 then
         return 2
     end
@@ -56,13 +56,13 @@ if consumer:sub(1, 1) == 'w' then
 end
 local _, flags, unique = identity(j, p .. '-' .. entry)
 local deliveries, fence, enqueued, from, available, counters = standing(s, entry, count)
-local mark, traced = call('HGET', q .. ':taken', field), is_traced(s)
+local mark, traced = call('HGET', q .. ':rescued', field), is_traced(s)
 call('XACK', stream, GROUP, entry)
 call('XDEL', stream, entry)
-call('HDEL', q .. ':taken', field)
+call('HDEL', q .. ':rescued', field)
 local progress = call('HGET', q .. ':cancel', 'o' .. field)
 if progress then
-    call('HSET', q .. ':trace', 'o' .. id, progress)
+    call('HSET', q .. ':detail', 'o' .. id, progress)
 end
 call('HDEL', q .. ':cancel', field, 'o' .. field)
 if mark then

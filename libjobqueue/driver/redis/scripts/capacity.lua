@@ -3,7 +3,7 @@
 -- How many jobs the queue may have. ARGV: number (0: no limit), r = only read, n = only if none was ever set, s = set.
 -- With a limit the streams are closed (lib.lua). Answers the one that holds now.
 local q = KEYS[1]
-local there = call('HGET', q .. ':limit', 'capacity')
+local there = call('HGET', q .. ':capacity', 'capacity')
 if ARGV[2] == 'r' or (there and ARGV[2] == 'n') then
     return there or '0'
 end
@@ -20,7 +20,7 @@ local function last_of(stream)
 end
 
 begin_writes(q)
-call('HSET', q .. ':limit', 'capacity', ARGV[1])
+call('HSET', q .. ':capacity', 'capacity', ARGV[1])
 if closed == (ARGV[1] ~= '0') then
     return ARGV[1]
 end
@@ -28,10 +28,10 @@ for p in used:gmatch('%d') do
     local stream = q .. ':p' .. p
     last = last_of(stream)
     if last and not closed and last ~= LAST then
-        call('HSET', q .. ':limit', p, last)
+        call('HSET', q .. ':capacity', p, last)
         call('XSETID', stream, LAST)
     elseif last == LAST and closed then
-        call('XSETID', stream, call('HGET', q .. ':limit', p) or '0-1')
+        call('XSETID', stream, call('HGET', q .. ':capacity', p) or '0-1')
     end
 end
 if closed then

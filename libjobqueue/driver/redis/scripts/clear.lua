@@ -24,7 +24,7 @@ local function forget_entry(stream, p, entry, j)
     call('XDEL', stream, entry)
     forget_job(q, id, unique)
     tell_end(p .. ':' .. entry, id)
-    call('HDEL', q .. ':taken', p .. ':' .. entry)
+    call('HDEL', q .. ':rescued', p .. ':' .. entry)
     call('HDEL', q .. ':cancel', p .. ':' .. entry, 'o' .. p .. ':' .. entry)
     left, bytes = left - 1, bytes + #j
 end
@@ -76,9 +76,9 @@ local function clear_delayed()
             if over() then
                 return
             end
-            local r = call('HGET', q .. ':rest', page[i])
+            local r = call('HGET', q .. ':jobs', page[i])
             call('ZREM', q .. ':delayed', page[i])
-            call('HDEL', q .. ':rest', page[i])
+            call('HDEL', q .. ':jobs', page[i])
             if r then -- else a follower that has just become ready, or nothing
                 local _, _, _, _, _, j = rest_parts(r)
                 local _, _, unique = identity(j, '')
@@ -95,7 +95,7 @@ end
 
 -- A follower may become ready behind the place that is being cleared.
 begin_writes(q)
-local followed, before_it = call('EXISTS', q .. ':next') == 1, nil
+local followed, before_it = call('EXISTS', q .. ':successor') == 1, nil
 repeat
     before_it = left
     for _, p in ipairs(priorities(q)) do

@@ -65,7 +65,7 @@ for _ = 1, 2000 do
     end
     local one = heads[best][2]
     heads[best][2] = heads[best][1]()
-    local r = call('HGET', one.q .. ':rest', one.id)
+    local r = call('HGET', one.q .. ':jobs', one.id)
     if r and matches(r) then
         show_rest(one.died .. '.' .. one.id, one.name, one.q, one.id, r)
     end

@@ -6,7 +6,7 @@ local n, take_back, now, start = tonumber(ARGV[1]), ARGV[2] == '1', clock(), ton
 local answer = {now, next_due(n, take_back and start or nil)}
 for k = 1, n do
     local q, expired = KEYS[k], {}
-    local due = call('ZCOUNT', q .. ':delayed', '-inf', now) + call('ZCOUNT', q .. ':done', '-inf', now)
+    local due = call('ZCOUNT', q .. ':delayed', '-inf', now) + call('ZCOUNT', q .. ':expiry', '-inf', now)
     for _, worker in ipairs(take_back and call('ZRANGEBYSCORE', q .. ':workers', '-inf', now, 'LIMIT', 0, 100) or {}) do
         if lease_end(q, worker, start) <= now then
             expired[#expired + 1] = worker

@@ -11,7 +11,7 @@
 --    version, length of the header; then these texts and the body.
 -- s: 1 = has a trace + what was asked of it (2 soft, 4 hard cancel), deliveries, fence, enqueued, base, available
 --    (8 bytes each), seven counters.
--- A job at rest (delayed, done, dead) is one field of Q:rest: s, priority, state, reason, died or kept until (delayed:
+-- A job at rest (delayed, done, dead) is one field of Q:jobs: s, priority, state, reason, died or kept until (delayed:
 -- 1 = a follower, which waits for the end of another job and stands at FAR), j.
 local call = redis.call
 local GROUP, BACK, TAKEN = 'workers', 'back', 'taken'
@@ -37,7 +37,7 @@ end
 
 -- A removing command that removes nothing: what follows is allowed at maxmemory.
 local function begin_writes(q)
-    call('DEL', q .. ':nothing')
+    call('DEL', q .. ':noop')
 end
 
 local function millis(id)
@@ -129,7 +129,7 @@ end
 local function told_standing(q, p, entry, j, s)
     if s == '' then
         local id = identity(j, p .. '-' .. entry)
-        local texts, ms = call('HMGET', q .. ':trace', 'h' .. id, 'e' .. id), millis(entry)
+        local texts, ms = call('HMGET', q .. ':detail', 'h' .. id, 'e' .. id), millis(entry)
         s = (texts[1] or texts[2]) and standing_pack(1, 0, 0, ms, ms, ms, ZEROS) or s
     end
     return s
@@ -169,7 +169,7 @@ local function wake(q, what)
 end
 
 -- To the end of a stream. The streams of a queue with a capacity are closed: their last id is the largest there is, so
--- that a push without a script is refused. Which it was before stands in Q:limit; what somebody has deleted there is
+-- that a push without a script is refused. Which it was before stands in Q:capacity; what somebody has deleted there is
 -- found out.
 local function append(q, p, ...)
     local stream = q .. ':p' .. p
@@ -182,7 +182,7 @@ local function append(q, p, ...)
     elseif not entry.err:find('last possible ID', 1, true) then
         return call('XADD', stream, '*', ...)
     end
-    local last = call('HGET', q .. ':limit', p)
+    local last = call('HGET', q .. ':capacity', p)
     if not last or redis.pcall('XSETID', stream, last).err then
         local top, gone = call('XREVRANGE', stream, '+', '-', 'COUNT', 1)[1], call('XINFO', 'STREAM', stream)
         if redis.pcall('XSETID', stream, top and top[1] or '0-1').err then
@@ -194,7 +194,7 @@ local function append(q, p, ...)
         end
     end
     entry = call('XADD', stream, '*', ...)
-    call('HSET', q .. ':limit', p, entry)
+    call('HSET', q .. ':capacity', p, entry)
     call('XSETID', stream, LAST)
     return entry
 end
@@ -205,7 +205,7 @@ local function ensure_stream(q, p)
     if used:find(p, 1, true) then
         return used
     end
-    if used == '' and (call('HGET', q .. ':limit', 'capacity') or '0') ~= '0' then
+    if used == '' and (call('HGET', q .. ':capacity', 'capacity') or '0') ~= '0' then
         used = 'c' -- somebody has deleted the list
     end
     try('XGROUP', 'CREATE', q .. ':p' .. p, GROUP, '0', 'MKSTREAM')
@@ -223,7 +223,7 @@ local function is_full(q, used)
     for p in used:gmatch('%d') do
         count = count + call('XLEN', q .. ':p' .. p)
     end
-    return count >= tonumber(call('HGET', q .. ':limit', 'capacity') or FAR)
+    return count >= tonumber(call('HGET', q .. ':capacity', 'capacity') or FAR)
 end
 
 -- Where a job stands that cannot be found by the time in its id; nil: it can.
@@ -237,7 +237,7 @@ end
 
 -- Appends to the history, the last ten are kept.
 local function add_history(q, id, entry)
-    local packed = call('HGET', q .. ':trace', 'h' .. id) or ''
+    local packed = call('HGET', q .. ':detail', 'h' .. id) or ''
     local starts, at = {}, 1
     while at + 3 <= #packed do
         starts[#starts + 1] = at
@@ -246,7 +246,7 @@ local function add_history(q, id, entry)
     if #starts >= 10 then
         packed = packed:sub(starts[#starts - 8])
     end
-    call('HSET', q .. ':trace', 'h' .. id, packed .. struct.pack('<I4', #entry) .. entry)
+    call('HSET', q .. ':detail', 'h' .. id, packed .. struct.pack('<I4', #entry) .. entry)
 end
 
 -- A ready job gets a new place at the end of its stream.
@@ -256,7 +256,7 @@ local function line_up(q, p, id, j, s)
 end
 
 local function lay_down(q, id, given, state, at, r)
-    call('HSET', q .. ':rest', id, r)
+    call('HSET', q .. ':jobs', id, r)
     if state == 1 then
         local first = call('ZRANGE', q .. ':delayed', 0, 0, 'WITHSCORES')[2]
         call('ZADD', q .. ':delayed', at, id)
@@ -264,7 +264,7 @@ local function lay_down(q, id, given, state, at, r)
             wake(q, 'd')
         end
     else
-        call('ZADD', q .. (state == 3 and ':done' or ':dead'), at, id)
+        call('ZADD', q .. (state == 3 and ':expiry' or ':dead'), at, id)
     end
     index(q, id, (given or state ~= 1) and 'r' or nil)
 end
@@ -272,17 +272,17 @@ end
 -- A job gives its unique key up; a follower has none to give. The holder's follower takes it and waits for its own due
 -- time.
 local function free_unique(q, unique, id)
-    local follower = unique and call('HGET', q .. ':next', unique)
+    local follower = unique and call('HGET', q .. ':successor', unique)
     if not unique or call('HGET', q .. ':unique', unique) ~= id then
         if follower == id then
-            call('HDEL', q .. ':next', unique)
+            call('HDEL', q .. ':successor', unique)
         end
         return
     end
     call('HDEL', q .. ':unique', unique)
-    local r = follower and call('HGET', q .. ':rest', follower)
+    local r = follower and call('HGET', q .. ':jobs', follower)
     if follower then
-        call('HDEL', q .. ':next', unique)
+        call('HDEL', q .. ':successor', unique)
     end
     if r then
         local s, p, j = r:sub(1, 97), r:byte(98), r:sub(109)
@@ -292,7 +292,7 @@ local function free_unique(q, unique, id)
             lay_down(q, follower, true, 1, due, rest_pack(s, p, 1, 0, 0, j))
         else
             call('ZREM', q .. ':delayed', follower)
-            call('HDEL', q .. ':rest', follower)
+            call('HDEL', q .. ':jobs', follower)
             line_up(q, p, follower, j, s)
         end
     end
@@ -301,24 +301,24 @@ end
 local function forget_job(q, id, unique)
     free_unique(q, unique, id)
     call('HDEL', q .. ':ids', id)
-    call('HDEL', q .. ':trace', 'e' .. id, 'h' .. id, 'o' .. id)
+    call('HDEL', q .. ':detail', 'e' .. id, 'h' .. id, 'o' .. id)
 end
 
 -- A done or dead job whose time is over.
 local function collect(q, id)
-    call('ZREM', q .. ':done', id)
+    call('ZREM', q .. ':expiry', id)
     call('ZREM', q .. ':dead', id)
-    call('HDEL', q .. ':rest', id)
+    call('HDEL', q .. ':jobs', id)
     forget_job(q, id, nil)
 end
 
 -- An id is free when its time is over, whether or not maintenance has come by. Was it so?
 local function free_lapsed_id(q, id)
-    local keep = call('ZSCORE', q .. ':done', id)
+    local keep = call('ZSCORE', q .. ':expiry', id)
     if not keep or tonumber(keep) > clock() then
         return false
     end
-    call('SETRANGE', q .. ':nothing', 0, '') -- removing must not let a push in when the server is out of memory
+    call('SETRANGE', q .. ':noop', 0, '') -- removing must not let a push in when the server is out of memory
     collect(q, id)
     return true
 end
@@ -371,7 +371,7 @@ local function is_known(g, q, id)
         for _, name in ipairs(g ~= '' and call('SMEMBERS', g .. ':queues') or {}) do
             local safe = name:gsub('[%%{}:]', function(c) return string.format('%%%02X', c:byte()) end)
             all_queues[#all_queues + 1] = g:sub(1, -2) .. ':' .. safe .. '}'
-            all_queues[#all_queues + 1] = g:sub(1, -2) .. ':' .. safe .. '}:hidden'
+            all_queues[#all_queues + 1] = g:sub(1, -2) .. ':' .. safe .. '}:hooks'
         end
     end
     for _, other in ipairs(all_queues) do
@@ -405,7 +405,7 @@ end
 local function locate(q, id, ms, most)
     local DAY, EARLIER = 86400000, 5
     local place = call('HGET', q .. ':ids', id)
-    if place or call('HEXISTS', q .. ':rest', id) == 1 then
+    if place or call('HEXISTS', q .. ':jobs', id) == 1 then
         return place or 'r'
     end
     local malformed = id:match('^malformed%-(%d%-%d+%-%d+)$')
@@ -438,7 +438,7 @@ local function next_due(n, start, but)
     local due = math.huge
     for k = 1, n do
         local delayed = call('ZRANGE', KEYS[k] .. ':delayed', 0, 0, 'WITHSCORES')[2]
-        local done = call('ZRANGE', KEYS[k] .. ':done', 0, 0, 'WITHSCORES')[2]
+        local done = call('ZRANGE', KEYS[k] .. ':expiry', 0, 0, 'WITHSCORES')[2]
         if delayed or done then
             due = math.min(due, tonumber(delayed or done), tonumber(done or delayed))
         end

@@ -64,7 +64,7 @@ local function resting(set, rank, section, keep, from, to, after)
     while #shown < limit and place < over do
         local page = call('ZRANGE', key, place, math.min(place + 500, over) - 1, 'WITHSCORES')
         for i = 1, #page, 2 do
-            local r = #shown < limit and call('HGET', q .. ':rest', page[i])
+            local r = #shown < limit and call('HGET', q .. ':jobs', page[i])
             if r and keep(r) then
                 show_rest(rank .. '.' .. section .. '.' .. page[i + 1] .. '.' .. page[i], name, q, page[i], r)
             end
@@ -161,6 +161,6 @@ elseif wanted == 1 then
 elseif wanted == 2 then
     reserved()
 else
-    resting(':done', 0, 0, done, nil, '+inf', last)
+    resting(':expiry', 0, 0, done, nil, '+inf', last)
 end
 return shown

@@ -2,7 +2,7 @@
 --
 -- What may the account do? Each command is tried on a key that never stays. Answers the first refusal of each that is not
 -- allowed.
-local key, refused = KEYS[1] .. ':nothing', {}
+local key, refused = KEYS[1] .. ':noop', {}
 local tries = {
     {'DEL', key}, {'TIME'}, {'EXISTS', key}, {'GET', key}, {'SET', key, '1', 'PX', '1000'}, {'INCR', key},
     {'PERSIST', key}, {'PEXPIRE', key, '1000'}, {'PEXPIREAT', key, '1'}, {'DEL', key},

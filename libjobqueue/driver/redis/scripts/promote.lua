@@ -6,13 +6,13 @@
 local q, limit = KEYS[1], tonumber(ARGV[1])
 local now = clock()
 local due = call('ZRANGEBYSCORE', q .. ':delayed', '-inf', now, 'LIMIT', 0, limit)
-local over = call('ZRANGEBYSCORE', q .. ':done', '-inf', now, 'LIMIT', 0, limit - #due)
-local rest = #due > 0 and call('HMGET', q .. ':rest', unpack(due)) or {}
+local over = call('ZRANGEBYSCORE', q .. ':expiry', '-inf', now, 'LIMIT', 0, limit - #due)
+local rest = #due > 0 and call('HMGET', q .. ':jobs', unpack(due)) or {}
 local placed, ensured = {}, {}
 begin_writes(q)
 if #due > 0 then
     call('ZREMRANGEBYRANK', q .. ':delayed', 0, #due - 1)
-    call('HDEL', q .. ':rest', unpack(due))
+    call('HDEL', q .. ':jobs', unpack(due))
 end
 for i = 1, #due do
     if rest[i] then

@@ -90,7 +90,7 @@ local function claim(k, p)
         local claimed = call('XCLAIM', stream, GROUP, consumer, 0, one[1])[1]
         if claimed then
             script_only = true
-            local mark = marked and (call('HGET', KEYS[k] .. ':taken', p .. ':' .. one[1]) or string.rep('\0', 16))
+            local mark = marked and (call('HGET', KEYS[k] .. ':rescued', p .. ':' .. one[1]) or string.rep('\0', 16))
             want_taken = want_taken - (marked and 1 or 0)
             hand_out(k, p, one[1], one[4] + 1, claimed[2], mark or '',
                 call('HGET', KEYS[k] .. ':cancel', p .. ':' .. one[1]))

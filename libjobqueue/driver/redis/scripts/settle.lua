@@ -89,7 +89,7 @@ for i = 1, #gone do
 end
 if #ids > 0 then
     call('HDEL', q .. ':ids', unpack(ids))
-    call('HDEL', q .. ':trace', unpack(traces))
+    call('HDEL', q .. ':detail', unpack(traces))
 end
 
 -- Most jobs that had a unique key have nothing else.
@@ -100,13 +100,13 @@ for i = 1, #plans do
     if kind == 'E' then
         id, _, unique = identity(j, p .. '-' .. entry)
     end
-    if id and not (unique and call('HGET', q .. ':next', unique)) then
+    if id and not (unique and call('HGET', q .. ':successor', unique)) then
         if unique and call('HGET', q .. ':unique', unique) == id then
             call('HDEL', q .. ':unique', unique)
         end
         call('HDEL', q .. ':ids', id)
-        call('HDEL', q .. ':trace', 'e' .. id, 'h' .. id, 'o' .. id)
-        call('HDEL', q .. ':taken', p .. ':' .. entry)
+        call('HDEL', q .. ':detail', 'e' .. id, 'h' .. id, 'o' .. id)
+        call('HDEL', q .. ':rescued', p .. ':' .. entry)
     else
         left[#left + 1] = plans[i]
     end
@@ -129,7 +129,7 @@ local function note_texts(id, op, place)
     local progress = place and noted > 0 and call('HGET', q .. ':cancel', 'o' .. place)
     if progress then
         traced = 1
-        call('HSET', q .. ':trace', 'o' .. id, progress)
+        call('HSET', q .. ':detail', 'o' .. id, progress)
     end
     for _, what in ipairs({'e', 'h', 'o'}) do
         if at_text > #op then
@@ -143,7 +143,7 @@ local function note_texts(id, op, place)
             if what == 'h' then
                 add_history(q, id, text)
             else
-                call('HSET', q .. ':trace', what .. id, text)
+                call('HSET', q .. ':detail', what .. id, text)
             end
         end
     end
@@ -161,15 +161,15 @@ for i = 1, #left do
         local id, _, unique = identity(j, p .. '-' .. entry)
         free_unique(q, unique, id)
     elseif kind == 'P' then
-        call('DEL', q .. ':nothing') -- it may be the first to write
+        call('DEL', q .. ':noop') -- it may be the first to write
         call('HSET', q .. ':cancel', 'o' .. p .. ':' .. entry, op:sub(2))
     else
         local id, flags, unique = identity(j, p .. '-' .. entry)
         local deliveries, fence, enqueued, from, available, counters = standing(s, entry, count)
         local traced, asked = is_traced(s), kind == 'B' and wish(q, p, entry, s) or 0
-        local mark = call('HGET', q .. ':taken', p .. ':' .. entry)
+        local mark = call('HGET', q .. ':rescued', p .. ':' .. entry)
         if mark then
-            call('HDEL', q .. ':taken', p .. ':' .. entry)
+            call('HDEL', q .. ':rescued', p .. ':' .. entry)
             traced = 1
             counters = counters:sub(1, 8) .. mark:sub(1, 8) .. counters:sub(17, 24) .. mark:sub(9) .. counters:sub(33)
         end
@@ -203,7 +203,7 @@ for i = 1, #left do
                 s = standing_pack(traced, deliveries, fence, enqueued, from, available, counters)
                 lay_down(q, id, true, 4, now, rest_pack(s, p, 4, number % 256, now, j))
                 if number >= 256 then
-                    call('ZADD', q .. ':done', now + math.floor(number / 256), id)
+                    call('ZADD', q .. ':expiry', now + math.floor(number / 256), id)
                 end
             end
         end

@@ -19,7 +19,7 @@ local function trace(q, id)
     if keys_only then
         return '', '', ''
     end
-    local all = call('HMGET', q .. ':trace', 'e' .. id, 'h' .. id, 'o' .. id)
+    local all = call('HMGET', q .. ':detail', 'e' .. id, 'h' .. id, 'o' .. id)
     return all[1] and 'e' .. all[1] or '', all[2] or '', all[3] and 'o' .. all[3] or ''
 end
 
@@ -35,7 +35,7 @@ local function show_entry(cursor, name, q, p, entry, count, consumer, j, s)
         end
     end
     shown[#shown + 1] = {cursor, state, name, id, p, entry, count, worker, alive, s, 0, 0, text(j),
-        call('HGET', q .. ':taken', p .. ':' .. entry) or '', err, history,
+        call('HGET', q .. ':rescued', p .. ':' .. entry) or '', err, history,
         call('HGET', q .. ':cancel', p .. ':' .. entry) or '', 0, progress and 'o' .. progress or outcome}
 end
 
@@ -43,7 +43,7 @@ local function show_rest(cursor, name, q, id, r)
     local s, p, state, reason, at, j = rest_parts(r)
     local err, history, outcome = trace(q, id)
     local _, _, _, _, available = standing(s, '', 0)
-    local keep = state >= 3 and call('ZSCORE', q .. ':done', id) or 0
+    local keep = state >= 3 and call('ZSCORE', q .. ':expiry', id) or 0
     if state == 1 and available <= now and at == 0 then
         state = 0
     end
@@ -53,7 +53,7 @@ end
 
 local function show_place(name, q, id, place)
     if place == 'r' then
-        local r = call('HGET', q .. ':rest', id)
+        local r = call('HGET', q .. ':jobs', id)
         if r then
             show_rest('', name, q, id, r)
         end

@@ -6,7 +6,7 @@
 -- many.
 local STEPS, STEP = 10, 100 -- jobs looked at in one go, bodies included
 local q, lost, unlisted, astray, now = KEYS[1], {}, {}, {}, clock()
-local sets = {':delayed', nil, ':done', ':dead'}
+local sets = {':delayed', nil, ':expiry', ':dead'}
 
 local function find_in(stream)
     local pending = try('XPENDING', stream, GROUP)
@@ -44,14 +44,14 @@ end
 
 -- Answers from where to go on.
 local function find_astray()
-    local dead, done = call('ZCARD', q .. ':dead'), call('ZCARD', q .. ':done')
+    local dead, done = call('ZCARD', q .. ':dead'), call('ZCARD', q .. ':expiry')
     local known = call('ZCARD', q .. ':delayed') + math.max(dead, done) -- dead ones may be in both
-    if call('HLEN', q .. ':rest') <= known then
+    if call('HLEN', q .. ':jobs') <= known then
         return '0'
     end
     local from = call('GET', q .. ':swept') or '0'
     for _ = 1, STEPS do
-        local got = call('HSCAN', q .. ':rest', from, 'COUNT', STEP)
+        local got = call('HSCAN', q .. ':jobs', from, 'COUNT', STEP)
         for i = 1, #got[2], 2 do
             look_at(got[2][i], got[2][i + 1])
         end
@@ -75,20 +75,20 @@ local function close_streams()
             last = about[i] == 'last-generated-id' and about[i + 1] or last
         end
         if last ~= LAST then
-            call('HSET', q .. ':limit', p, last)
+            call('HSET', q .. ':capacity', p, last)
             call('XSETID', q .. ':p' .. p, LAST)
         end
     end
 end
 
-local followers = call('HRANDFIELD', q .. ':next', STEP, 'WITHVALUES')
+local followers = call('HRANDFIELD', q .. ':successor', STEP, 'WITHVALUES')
 find_in_streams()
 local place = find_astray()
 begin_writes(q)
 for _, p in ipairs(unlisted) do
     ensure_stream(q, p)
 end
-if (call('HGET', q .. ':limit', 'capacity') or '0') ~= '0' then
+if (call('HGET', q .. ':capacity', 'capacity') or '0') ~= '0' then
     close_streams()
 end
 for i = 1, #followers, 2 do

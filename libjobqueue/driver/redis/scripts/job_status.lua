@@ -5,7 +5,7 @@
 -- the last end told so far.
 local q, id = KEYS[1], ARGV[1]
 local place = locate(q, id, tonumber(ARGV[2]), tonumber(ARGV[3]))
-local r = place == 'r' and call('HGET', q .. ':rest', id)
+local r = place == 'r' and call('HGET', q .. ':jobs', id)
 local last = call('XREVRANGE', q .. ':ended', '+', '-', 'COUNT', 1)[1]
 begin_writes(q)
 call('SET', q .. ':awaited', 1, 'PX', ARGV[4])

@@ -81,18 +81,18 @@ local function follow(q, p, most, id, at_ms, delay, unique, j)
     end
     local s = standing_pack(0, 0, 0, now, now, due_at(at_ms, delay, now, now, most), ZEROS)
     lay_down(q, id, true, 1, FAR, rest_pack(s, p, 1, 0, 1, recast(j, id)))
-    call('HSET', q .. ':next', unique, id)
+    call('HSET', q .. ':successor', unique, id)
     return 2, id
 end
 
 -- What stands at rest or in its stream is put anew: with another body, and when it is due now.
 local function replace(q, p, most, id, at_ms, delay, unique, j, holder)
-    local next_id, now = call('HGET', q .. ':next', unique), clock()
-    local follower = next_id and call('HGET', q .. ':rest', next_id)
+    local next_id, now = call('HGET', q .. ':successor', unique), clock()
+    local follower = next_id and call('HGET', q .. ':jobs', next_id)
     local place = follower and 'r' or locate(q, holder, time_of(holder), 40000)
     local of, old_p, old, s, count = follower and next_id or holder, nil, nil, nil, 0
     if place == 'r' then
-        local r = follower or call('HGET', q .. ':rest', of)
+        local r = follower or call('HGET', q .. ':jobs', of)
         local rest_s, rest_p, state, _, _, rest_j = rest_parts(r)
         if state ~= 1 then
             return nil
@@ -115,17 +115,17 @@ local function replace(q, p, most, id, at_ms, delay, unique, j, holder)
     local _, fence, enqueued = standing(s, entry or '', count)
     local due = due_at(at_ms, delay, now, enqueued, most)
     s = standing_pack(is_traced(s), 0, fence, enqueued, now, due, ZEROS)
-    call('HDEL', q .. ':trace', 'o' .. of)
+    call('HDEL', q .. ':detail', 'o' .. of)
     add_alias(q, p, id, j, of, enqueued, due)
     j = recast(carry_over(old, j), of)
     if follower then
-        call('HSET', q .. ':rest', of, rest_pack(s, p, 1, 0, 1, j))
+        call('HSET', q .. ':jobs', of, rest_pack(s, p, 1, 0, 1, j))
         return 2, of
     end
     if entry then
         call('XACK', q .. ':p' .. old_p, GROUP, entry)
         call('XDEL', q .. ':p' .. old_p, entry)
-        call('HDEL', q .. ':taken', place)
+        call('HDEL', q .. ':rescued', place)
         call('HDEL', q .. ':cancel', place, 'o' .. place)
     else
         call('ZREM', q .. ':delayed', of)
@@ -133,7 +133,7 @@ local function replace(q, p, most, id, at_ms, delay, unique, j, holder)
     if due > now then
         lay_down(q, of, true, 1, due, rest_pack(s, p, 1, 0, 0, j))
     else
-        call('HDEL', q .. ':rest', of)
+        call('HDEL', q .. ':jobs', of)
         line_up(q, p, of, j, s)
     end
     return 2, of
@@ -149,7 +149,7 @@ local function store(q, p, most, id, at_ms, delay, unique, j)
 end
 
 if n > 0 then -- a push is refused when the server is out of memory
-    call('SETRANGE', ARGV[4] .. ':nothing', 0, '')
+    call('SETRANGE', ARGV[4] .. ':noop', 0, '')
 end
 for i = 0, n - 1 do
     local q, p, id, at_ms, delay, unique, j = unpack(ARGV, 4 + 7 * i, 10 + 7 * i)

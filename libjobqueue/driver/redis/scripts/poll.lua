@@ -31,7 +31,7 @@ for k = 1, n do
             local last, length = info(about, 'last-generated-id'), info(about, 'length')
             if last == LAST then -- closed
                 local top = try('XREVRANGE', stream, '+', '-', 'COUNT', 1)[1]
-                last = call('HGET', q .. ':limit', p) or (top and top[1]) or '0-0'
+                last = call('HGET', q .. ':capacity', p) or (top and top[1]) or '0-0'
             end
             local group = length > 0 and try('XINFO', 'GROUPS', stream)[1]
             if group and (has_behind(stream, info(group, 'last-delivered-id'), last) or

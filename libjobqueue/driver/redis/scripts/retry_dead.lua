@@ -6,19 +6,19 @@ local q, answer, now = KEYS[1], {}, clock()
 local claimed = {}
 for i = 3, #ARGV do
     local id = ARGV[i]
-    local r = call('ZSCORE', q .. ':dead', id) and call('HGET', q .. ':rest', id)
+    local r = call('ZSCORE', q .. ':dead', id) and call('HGET', q .. ':jobs', id)
     local result = r and 0 or 1
     if r then
         local s, p, _, _, _, j = rest_parts(r)
         local _, _, unique = identity(j, id)
-        if ARGV[1] == '0' and tonumber(call('ZSCORE', q .. ':done', id) or now + 1) <= now then
+        if ARGV[1] == '0' and tonumber(call('ZSCORE', q .. ':expiry', id) or now + 1) <= now then
             result = 3
         elseif ARGV[1] == '0' and unique and (claimed[unique] or call('HEXISTS', q .. ':unique', unique) == 1) then
             result = 2
         elseif ARGV[2] == '0' then
             call('ZREM', q .. ':dead', id)
-            call('ZREM', q .. ':done', id)
-            call('HDEL', q .. ':rest', id)
+            call('ZREM', q .. ':expiry', id)
+            call('HDEL', q .. ':jobs', id)
             if ARGV[1] == '1' then
                 forget_job(q, id, nil)
             else

@@ -23,7 +23,7 @@ local function judge(p, entry, count)
         return
     end
     local crashes, losses = 0, 0
-    local before = call('HGET', q .. ':taken', field)
+    local before = call('HGET', q .. ':rescued', field)
     if before then
         crashes, losses = struct.unpack('<i8i8', before)
     elseif s ~= '' then
@@ -39,7 +39,7 @@ local function judge(p, entry, count)
         losses = losses + 1
     end
     call('XCLAIM', stream, GROUP, TAKEN, 0, entry, 'JUSTID')
-    call('HSET', q .. ':taken', field, struct.pack('<i8i8', crashes, losses))
+    call('HSET', q .. ':rescued', field, struct.pack('<i8i8', crashes, losses))
 end
 
 for _, p in ipairs(priorities(q)) do
