@@ -6,6 +6,7 @@
 #include "contract/on_redis.h"
 #include "contract/traffic.h"
 
+#include <netinet/in.h>
 #include <poll.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -224,6 +225,8 @@ static void test_refusals_are_fatal(void **state)
     } rows[] = {
         {"redis://user:secret@", "/0", "WRONGPASS"},
         {"redis://:secret@", "/0", "AUTH"},
+        {"redis://", "?ca=ca.pem", "use rediss://"},
+        {"redis-cluster://", "?cert=client.pem", "use rediss://"},
         {"redis://", "/99", "DB index"},
         {"redis://", "/none", "not a number"},
         {"redis-sentinel://", "", "no sentinels and master"},
@@ -518,6 +521,28 @@ static int try_tls(const char *options, const char *ca, const char *host, int po
     rc = jobq__store_now(other, &now_ms);
     jobq__store_free(other);
     return rc;
+}
+
+static void test_p2_sni_without_verification(void **state)
+{
+    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    socklen_t size = sizeof(address);
+    int listener = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0), peer;
+    char hello[4096];
+    ssize_t n;
+
+    (void)state;
+    assert_int_equal(bind(listener, (void *)&address, size), 0);
+    assert_int_equal(listen(listener, 4), 0);
+    assert_int_equal(getsockname(listener, (void *)&address, &size), 0);
+    assert_int_equal(
+        try_tls("&verify=false&connect_timeout=0.2", NULL, "localhost", ntohs(address.sin_port)),
+        JOBQ_ECONNECT);
+    peer = accept(listener, NULL, NULL);
+    n = read(peer, hello, sizeof(hello));
+    assert_true(n > 0 && memmem(hello, (size_t)n, "localhost", 9));
+    close(peer);
+    close(listener);
 }
 
 /* rule P2: chain and name are verified by default. */
@@ -1430,6 +1455,7 @@ int main(void)
         cmocka_unit_test(test_unix_socket),
         cmocka_unit_test(test_k2_sentinel),
         cmocka_unit_test(test_p2_tls),
+        cmocka_unit_test(test_p2_sni_without_verification),
         cmocka_unit_test(test_c5_grace_after_a_restart),
         cmocka_unit_test(test_b141_prefixes),
         cmocka_unit_test(test_only_its_own_keys),

@@ -71,6 +71,9 @@ static int check_scheme(const jobq_driver_config *config)
 {
     if (config->prefix && !config->prefix[0])
         return refuse("the prefix is empty (allowed: 1 byte and more)");
+    if ((config->ca || config->cert || config->key) && strncmp(config->scheme, "rediss", 6) != 0)
+        return refuse(
+            "TLS options were given, but the scheme of the dsn is unencrypted: use rediss:// or rediss-cluster://");
     if (is_sentinel(config))
         return jobq__redis_check_sentinels(config);
     if (!is_cluster(config) && config->host.p && memchr(config->host.p, ',', config->host.n))

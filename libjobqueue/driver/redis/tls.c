@@ -143,7 +143,9 @@ static int load_files(const jobq_driver_config *config, SSL_CTX *context)
     return 0;
 }
 
-static bool expect_name(SSL *ssl, const char *host)
+/* Sets the name that verification expects. A host name is also sent as SNI, with or without
+ * verification, because proxies route by it. */
+static bool set_server_name(SSL *ssl, const char *host)
 {
     unsigned char address[16];
 
@@ -172,16 +174,16 @@ static int set_up(const jobq_driver_config *config, const char *host, rds_tls *t
     if (!bio)
         return jobq__error_nomem();
     SSL_set_bio(tls->ssl, bio, bio);
-    return !config->verify || expect_name(tls->ssl, host)
+    return set_server_name(tls->ssl, host)
                ? 0
-               : refuse(JOBQ_ECONF, JOBQ__FATAL, "cannot verify the name", host);
+               : refuse(JOBQ_ECONF, JOBQ__FATAL, "cannot set the TLS server name", host);
 }
 
 static int refuse_handshake(rds_tls *tls)
 {
     long verdict = SSL_get_verify_result(tls->ssl);
 
-    if (verdict != X509_V_OK)
+    if (verdict != X509_V_OK && SSL_get_verify_mode(tls->ssl) != SSL_VERIFY_NONE)
         return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, "redis", verdict,
                                       "redis: the certificate of the server is not trusted: %s "
                                       "(options: ca, verify)",
