@@ -9,6 +9,7 @@
 #include "core/ident.h"
 #include "core/retry.h"
 #include "driver/driver.h"
+#include "driver/queue_tag.h"
 #include "util/str.h"
 
 enum { BODY_MAX = 4096 };
@@ -101,8 +102,10 @@ const jobq_push *jobq__follow_make(jobq__arena *arena, const jobq__death *death)
     if (!push)
         return NULL;
     jobq__ident_job(id);
-    push->id = copy(arena, id, sizeof(id) - 1);
     push->queue = make_queue(arena, death->queue);
+    if (push->queue.p)
+        jobq__queue_tag(push->queue, id + JOBQ__TAG_OFFSET);
+    push->id = copy(arena, id, sizeof(id) - 1);
     push->name = copy(arena, death->name.p, death->name.n);
     push->header = make_header(arena, death->header);
     push->body = make_body(arena, death);

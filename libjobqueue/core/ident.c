@@ -3,7 +3,8 @@
  * Ids. A job's id is UUIDv7 text: 48 bits of time, then a counter of 26 bits (rand_a and the top of
  * rand_b, RFC 9562 section 6.2, method 1) that starts anew at a random place each millisecond, then
  * 48 random bits. So the ids of one thread ascend even when the clock steps back, and a forked
- * child shares none of them.
+ * child shares none of them. A push replaces 16 of the random bits with its queue's tag
+ * (driver/queue_tag.h).
  */
 #include "core/ident.h"
 

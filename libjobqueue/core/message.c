@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "core/statement.h"
+#include "driver/queue_tag.h"
 #include "payload/writer.h"
 #include "util/alloc.h"
 #include "util/str.h"
@@ -390,5 +391,7 @@ int jobq__message_prepare(jobq_message *m, const char *queue, int64_t max_payloa
     name_it(m);
     item->id = jobq__slice_text(m->id);
     item->fresh_id = m->options->s.id == NULL;
+    if (item->fresh_id)
+        jobq__queue_tag(item->queue, m->id + JOBQ__TAG_OFFSET);
     return 0;
 }

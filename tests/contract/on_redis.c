@@ -14,6 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "driver/queue_tag.h"
 #include "util/clock.h"
 
 enum { PUSHERS = 6, CHUNK = 7 };
@@ -79,8 +80,9 @@ static void name_job(char *id, size_t room, int who, int n)
 {
     const int64_t now = jobq__clock_wall_ms();
 
-    snprintf(id, room, "%08llx-%04llx-7000-8000-%04x%08x", (unsigned long long)(now >> 16),
+    snprintf(id, room, "%08llx-%04llx-7000-8000-0000%02x%06x", (unsigned long long)(now >> 16),
              (unsigned long long)(now & 0xffff), who, n);
+    jobq__queue_tag(TEXT("q"), id + JOBQ__TAG_OFFSET);
 }
 
 /* Every kind of push in turn, one alone or some together; how many were stored. */
@@ -327,7 +329,7 @@ void test_b6_follower_at_every_end(void **state)
     }
 }
 
-/* Rule B6: the holder was pushed in the ordinary way, with an id that is in no index. */
+/* Rule B6: the holder was pushed in the ordinary way, with a generated id. */
 void test_b6_replace_of_a_kept_fresh_id(void **state)
 {
     char id[40], next[40];
@@ -940,4 +942,68 @@ void test_b6_keys_under_fire(void **state)
         assert_int_equal(settle_op("last", reserve_one("last", "q", "free"), JOBQ_OP_DONE), 0);
     }
     munmap(ledger, sizeof(*ledger));
+}
+
+/* ---- many queues ----------------------------------------------------------------------------- */
+
+void use_queues_once(int count)
+{
+    for (int i = 0; i < count; i++) {
+        char name[24];
+        jobq_clearing c = {.limit = 10};
+
+        snprintf(name, sizeof(name), "old:{%d}", i);
+        push_job(name, name);
+        c.queue = TEXT(name);
+        assert_ok(jobq__store_clear(store, &c));
+    }
+}
+
+void test_every_id_is_found(void **state)
+{
+    enum { JOBS = 500 };
+    static char ids[JOBS][40];
+    static jobq_push items[JOBS];
+    jobq_cancelling c = {.reason = 11};
+
+    (void)state;
+    use_queues_once(100);
+    for (int i = 0; i < JOBS; i++) {
+        name_job(ids[i], sizeof(ids[i]), 1, i);
+        items[i] = job_item(ids[i], "q");
+        items[i].fresh_id = true;
+    }
+    assert_ok(jobq__store_push(store, items, JOBS));
+    for (int i = 0; i < JOBS; i++)
+        assert_non_null(find_job(ids[i]));
+    items[0] = job_item(ids[JOBS - 1], "other");
+    assert_int_equal(push_item(&items[0]), JOBQ_EEXISTS);
+    c.id = items[0].id;
+    assert_ok(jobq__store_cancel(store, &c));
+    assert_int_equal(c.result, 0);
+}
+
+void test_unused_queues_are_deleted(void **state)
+{
+    char id[40];
+    jobq_push item;
+
+    (void)state;
+    name_job(id, sizeof(id), 1, 1);
+    item = job_item(id, "q");
+    item.fresh_id = true;
+    assert_int_equal(push_item(&item), 0);
+    assert_ok(jobq__store_clear(store, &(jobq_clearing){.queue = TEXT("q"), .limit = 10}));
+    use_queues_once(150);
+    push_job("waiting", "used");
+    pass_time(660000, 660000);
+    while (maintain_all().more)
+        continue;
+    jobq__batch_reset(&shown);
+    assert_ok(jobq__store_queues(store, &shown));
+    assert_int_equal(shown.count, 1);
+    assert_non_null(find_job("waiting"));
+    assert_int_equal(push_item(&item), 0); /* creates the queue again */
+    assert_non_null(find_job(id));
+    reserve_one("w", "q", id);
 }

@@ -23,6 +23,11 @@ void test_f4_collected_in_steps(void **state);
 void test_f4_due_of_paused_queues(void **state);
 void test_n5_audit_while_traffic_flows(void **state);
 void test_b6_keys_under_fire(void **state);
+void test_every_id_is_found(void **state);
+void test_unused_queues_are_deleted(void **state);
+
+/* Pushes a job to each of `count` queues and clears them. */
+void use_queues_once(int count);
 
 #define ON_REDIS_TESTS                                                                            \
     cmocka_unit_test(test_b4_exact_among_many), cmocka_unit_test(test_b4_set_while_others_push),  \
@@ -36,6 +41,7 @@ void test_b6_keys_under_fire(void **state);
         cmocka_unit_test(test_f4_collected_in_steps),                                             \
         cmocka_unit_test(test_f4_due_of_paused_queues),                                           \
         cmocka_unit_test(test_n5_audit_while_traffic_flows),                                      \
-        cmocka_unit_test(test_b6_keys_under_fire)
+        cmocka_unit_test(test_b6_keys_under_fire), cmocka_unit_test(test_every_id_is_found),      \
+        cmocka_unit_test(test_unused_queues_are_deleted)
 
 #endif

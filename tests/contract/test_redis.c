@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "driver/redis/redis.h"
+#include "harness/proxy.h"
 #include "harness/server.h"
 #include "harness/stores.h"
 #include "util/clock.h"
@@ -225,8 +226,8 @@ static void test_refusals_are_fatal(void **state)
     } rows[] = {
         {"redis://user:secret@", "/0", "WRONGPASS"},
         {"redis://:secret@", "/0", "AUTH"},
-        {"redis://", "?ca=ca.pem", "use rediss://"},
-        {"redis-cluster://", "?cert=client.pem", "use rediss://"},
+        {"redis://", "?ca=/etc/hosts", "use rediss://"},
+        {"redis-cluster://", "?cert=/etc/hosts", "use rediss://"},
         {"redis://", "/99", "DB index"},
         {"redis://", "/none", "not a number"},
         {"redis-sentinel://", "", "no sentinels and master"},
@@ -409,7 +410,7 @@ static void start_sentinel(const char *folder, int port, int master)
              "cd '%s' && printf 'port %d\\nbind 127.0.0.1\\ndir .\\npidfile %s/pid\\n"
              "sentinel monitor jobs 127.0.0.1 %d 1\\nsentinel down-after-milliseconds jobs 500\\n"
              "sentinel failover-timeout jobs 3000\\n' >conf && "
-             "(timeout -s KILL 120 redis-server conf --sentinel >log 2>&1 &)",
+             "(timeout -s KILL 120 ${REDIS_SERVER:-redis-server} conf --sentinel >log 2>&1 &)",
              folder, port, folder, master);
     assert_int_equal(system(text), 0);
 }
@@ -738,6 +739,7 @@ static void test_b054_lost_lists(void **state)
          prefix, prefix);
     tell("hset '{%s:q}:jobs' foreign bytes", prefix);
     assert_int_equal(count_jobs("q").ready + count_jobs("q").delayed + count_jobs("q2").dead, 0);
+    assert_int_equal(reserve_jobs("v", "q", 1), 0); /* a handle repairs the queues that it serves */
     maintain_all();
     assert_int_equal(count_jobs("q").ready, 1);
     assert_int_equal(count_jobs("q").delayed, 1);
@@ -764,6 +766,7 @@ static void test_b054_lost_list_of_many(void **state)
     }
     tell("del '{%s:q}:delayed'", prefix);
     for (int i = 0; i < 5 && count_jobs("q").delayed < 2500; i++) {
+        reserve_jobs("w", "q", 1);
         maintain_all();
         jobq__store_free(store);
         store = contract_open(dsn); /* looks at once, not after a minute */
@@ -872,28 +875,9 @@ static void test_pages_of_one_instant(void **state)
     check_pages(l, JOBS);
 }
 
-/* rule B5: a push with a UUIDv7 that its caller made looks for it among a bounded number of jobs,
- * however many wait. */
-static void test_b5_searches_are_bounded(void **state)
-{
-    char id[40] = "";
-    int64_t now = store_now();
-    jobq_push item = job_item(id, "q");
-
-    (void)state;
-    push_many(10000, true, 0);
-    snprintf(id, sizeof(id), "%08llx-%04llx-7000-8000-ffffffffffff",
-             (unsigned long long)(now >> 16), (unsigned long long)(now & 0xffff));
-    item.id = TEXT(id);
-    tell("config resetstat");
-    assert_int_equal(push_item(&item), 0);
-    assert_true(calls_of("xrange") <= 4);
-    assert_int_equal(push_item(&item), JOBQ_EEXISTS);
-}
-
 /* ---- ids made by the library ----------------------------------------------------------------- */
 
-/* Jobs whose id was made for the push are in no index: found by the time in it (rule B5). */
+/* Rule B5: a generated id is found, and cannot be used again in another queue. */
 static void test_b5_fresh_ids_are_found(void **state)
 {
     char id[40] = "", old[] = "00000000-0000-7000-8000-000000000001";
@@ -903,6 +887,7 @@ static void test_b5_fresh_ids_are_found(void **state)
     (void)state;
     snprintf(id, sizeof(id), "%08llx-%04llx-7000-8000-000000000001",
              (unsigned long long)(now >> 16), (unsigned long long)(now & 0xffff));
+    jobq__queue_tag(TEXT("q"), id + JOBQ__TAG_OFFSET);
     item.id = TEXT(id);
     item.fresh_id = true;
     push_job("other", "another");
@@ -932,7 +917,7 @@ static long long used_memory(void)
     return memory_of(redis);
 }
 
-/* At most 200 bytes beside a body of 120. */
+/* At most 250 bytes beyond a body of 120, including the index entry. */
 static void test_memory_of_a_waiting_job(void **state)
 {
     enum { JOBS = 100000, CHUNK = 500 };
@@ -944,6 +929,7 @@ static void test_memory_of_a_waiting_job(void **state)
     for (int done = 0; done < JOBS; done += CHUNK) {
         for (int i = 0; i < CHUNK; i++) {
             snprintf(ids[i], sizeof(ids[i]), "0190e0a1-0000-7000-8000-%012x", done + i);
+            jobq__queue_tag(TEXT("q"), ids[i] + JOBQ__TAG_OFFSET);
             items[i] = job_item(ids[i], "q");
             items[i].fresh_id = true;
             items[i].body = jobq__slice(body, sizeof(body));
@@ -952,7 +938,7 @@ static void test_memory_of_a_waiting_job(void **state)
     }
     each = (used_memory() - before) / JOBS - (long long)sizeof(body);
     print_message("%lld bytes for a waiting job beside its body of 120\n", each);
-    assert_true(each > 0 && each <= 200);
+    assert_true(each > 0 && each <= 250);
     tell("del '{%s:q}:p0'", prefix);
 }
 
@@ -997,8 +983,7 @@ static void test_k3_maxmemory_with_guarantees(void **state)
     s = settlement(got.first, JOBQ_OP_PROGRESS);
     s.outcome = TEXT("half");
     assert_int_equal(settle_with("w", &s), 0);
-    assert_int_equal(settle_op("w", got.first, JOBQ_OP_BACK),
-                     0); /* to the end of a closed stream */
+    assert_int_equal(settle_op("w", got.first, JOBQ_OP_BACK), 0);
     s = settlement(reserve_one("w", "q", "b"), JOBQ_OP_DEAD);
     s.keep_ms = 1000;
     assert_int_equal(settle_with("w", &s), 0);
@@ -1012,105 +997,6 @@ static void test_k3_maxmemory_with_guarantees(void **state)
     reserve_one("w", "q", "follower");
     assert_memory_equal(find_job("a")->outcome.p, "half", 4);
     tell("config set maxmemory 0");
-}
-
-/* What was there before a capacity came keeps its place and its tokens; a plain push fails at the
- * stream itself, whoever sends it. */
-static void test_b4_closed_streams(void **state)
-{
-    (void)state;
-    push_job("a", "q");
-    push_job("b", "q");
-    reserve_one("w", "q", "a");
-    limit_queue(3);
-    tell("xadd '{%s:q}:p0' nomkstream '*' j foreign", prefix);
-    assert_int_equal(total("q"), 2);
-    assert_int_equal(settle_op("w", got.first, JOBQ_OP_BACK), 0);
-    assert_int_equal(reserve_jobs("w", "q", 9), 2);
-    expect_ids("b a");
-    limit_queue(0);
-    tell("xadd '{%s:q}:p0' nomkstream '*' j foreign", prefix);
-    assert_int_equal(total("q"), 3);
-}
-
-/* A closed stream outlives a restart, from a rewritten append-only file as from a snapshot. */
-static void test_b4_closed_streams_outlive_a_restart(void **state)
-{
-    server *own = server_start_with("redis", false,
-                                    "--appendonly yes --appendfsync always "
-                                    "--aof-use-rdb-preamble no");
-    jobq_push item = job_item("e", "q");
-
-    (void)state;
-    jobq__store_free(store);
-    store = contract_open(server_dsn(own));
-    for (const char *id = "abc"; *id; id++)
-        push_job((char[]){*id, '\0'}, "q");
-    reserve_one("w", "q", "a");
-    limit_queue(4);
-    for (int pass = 0; pass < 2; pass++) {
-        store_admin(own, STORE_REDIS,
-                    pass ? "config set aof-use-rdb-preamble yes"
-                         : "config set aof-use-rdb-preamble no");
-        store_admin(own, STORE_REDIS, "bgrewriteaof");
-        wait_until(strstr(store_admin(own, STORE_REDIS, "info persistence"),
-                          "aof_rewrite_in_progress:0") != NULL,
-                   30);
-        server_restart(own);
-        item.fresh_id = false;
-        item.id = TEXT(pass ? "f" : "e");
-        wait_until(jobq__store_push(store, &item, 1) == 0, 30);
-        assert_int_equal(item.result, pass ? JOBQ_EFULL : 0);
-        item.fresh_id = true;
-        assert_int_equal(push_item(&item), JOBQ_EFULL);
-        assert_int_equal(total("q"), 4);
-    }
-    assert_int_equal(settle_op("w", got.first, JOBQ_OP_BACK), 0);
-    assert_int_equal(reserve_jobs("w", "q", 9), 4);
-    expect_ids("b c e a");
-    server_remove(own);
-}
-
-/* case B054: what makes a queue limited was deleted; the limit itself is in the store. */
-static void test_b4_lost_records(void **state)
-{
-    jobq_push item = job_item("c", "q");
-
-    (void)state;
-    push_job("a", "q");
-    push_job("b", "q");
-    reserve_one("w", "q", "a");
-    limit_queue(2);
-    tell("hdel '{%s:q}:capacity' 0", prefix);
-    assert_int_equal(settle_op("w", got.first, JOBQ_OP_BACK), 0);
-    assert_int_equal(reserve_jobs("w", "q", 9), 2);
-    expect_ids("b a");
-    for (const jobq_record *r = got.first; r; r = r->next)
-        assert_int_equal(settle_op("w", r, JOBQ_OP_DONE), 0);
-    tell("hdel '{%s:q}:capacity' 0", prefix);
-    push_job("a", "q");
-    push_job("b", "q");
-    tell("del '{%s:q}:prios'", prefix);
-    assert_int_equal(push_item(&item), JOBQ_EFULL); /* the push itself sees to it */
-    tell("del '{%s:q}:prios'", prefix);
-    maintain_all();
-    assert_int_equal(push_item(&item), JOBQ_EFULL);
-    tell("set '{%s:q}:prios' 0", prefix);
-    item.fresh_id = true;
-    item.unique = TEXT("key");
-    assert_int_equal(push_item(&item), 0); /* not seen until maintenance has been by */
-    assert_int_equal(settle_op("w", reserve_one("w", "q", "a"), JOBQ_OP_DONE), 0);
-    jobq__store_free(store);
-    store = contract_open(dsn); /* looks at once, not after a minute */
-    maintain_all();
-    item = job_item("c", "q");
-    tell("del '{%s:q}:p0'", prefix); /* made again by whoever looks for jobs */
-    assert_int_equal(reserve_jobs("w", "q", 9), 0);
-    push_job("d", "q");
-    push_job("e", "q");
-    assert_int_equal(push_item(&item), JOBQ_EFULL);
-    item.fresh_id = true;
-    assert_int_equal(push_item(&item), JOBQ_EFULL);
 }
 
 /* case B054: a follower whose key was deleted is found and put back in. */
@@ -1186,6 +1072,7 @@ static void test_traffic_leaves_no_trace(void **state)
         for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++)
             if (atoi(tell("exists '{%s:%s}:%s'", prefix, q ? "qb" : "qa", parts[i])))
                 fail_msg("%s is left", parts[i]);
+    assert_string_equal(tell("exists '{%s}:routes'", prefix), "0\n");
 }
 
 /* Rule N1: the minutes of a day, and no longer. */
@@ -1261,19 +1148,22 @@ static void test_plain_jobs_cost_what_they_did(void **state)
     tell("config resetstat");
     for (int i = 0; i < JOBS; i++) {
         snprintf(id, sizeof(id), "0190e0a1-0000-7000-8000-%012x", i);
+        jobq__queue_tag(TEXT("q"), id + JOBQ__TAG_OFFSET);
         item = job_item(id, "q");
         item.fresh_id = true;
         assert_int_equal(push_item(&item), 0);
     }
     assert_int_equal(calls_of("xadd"), JOBS);
-    assert_int_equal(calls_of("evalsha"), 0);
+    assert_int_equal(calls_of("evalsha"), JOBS);
+    assert_int_equal(calls_of("hset"), JOBS);
+    tell("config resetstat");
     assert_int_equal(reserve_jobs("w", "q", JOBS), JOBS);
     for (const jobq_record *r = got.first; r; r = r->next)
         assert_int_equal(settle_op("w", r, JOBQ_OP_DONE), 0);
     assert_true(calls_of("evalsha") <= JOBS + 2);
     assert_true(calls_of("exists") <= JOBS + 2);
     assert_int_equal(calls_of("xack"), JOBS);
-    assert_int_equal(calls_of("hdel"), 0);
+    assert_int_equal(calls_of("hdel"), JOBS);
     assert_int_equal(calls_of("hget"), 0);
 }
 
@@ -1327,11 +1217,11 @@ static void test_n5_examined(void **state)
     store_admin(own, STORE_REDIS, "config set maxmemory 0");
     store_admin(own, STORE_REDIS,
                 "acl setuser app reset on nopass '~{*' +@read +@write +@scripting +@connection "
-                "+@transaction +info +time -xsetid -hscan");
+                "+@transaction +info +time -zpopmax -hscan");
     snprintf(text, sizeof(text), "redis://app:x@127.0.0.1:%d", server_port(own));
     jobq__store_free(store);
     store = contract_open(text);
-    assert_int_equal(grade_of("rights", "XSETID"), JOBQ_REMARK_PROBLEM);
+    assert_int_equal(grade_of("rights", "ZPOPMAX"), JOBQ_REMARK_PROBLEM);
     assert_int_equal(grade_of("rights", "HSCAN"), JOBQ_REMARK_PROBLEM);
     store_admin(own, STORE_REDIS, "replicaof 127.0.0.1 1");
     assert_int_equal(grade_of("replicas", "replica"), JOBQ_REMARK_PROBLEM);
@@ -1395,7 +1285,7 @@ static void test_n5_audit_finds(void **state)
         {"c('XADD', q .. 'p0', '*', 'j', c('HGET', q .. 'jobs', 'dead'):sub(109))", "dead 11"},
         /* lists without jobs, jobs without lists */
         {"c('ZREM', q .. 'delayed', 'later')", "later 0"},
-        {"c('HDEL', q .. 'jobs', 'dead')", "dead 10, dead 0"},
+        {"c('HDEL', q .. 'jobs', 'dead')", "dead 10"},
         {"c('XDEL', q .. 'p0', c('HGET', q .. 'ids', 'b'):sub(3))", "b 0"},
         /* a follower of nobody; a hand-out of nobody */
         {"c('HDEL', q .. 'unique', 'key')", "follower 0"},
@@ -1433,6 +1323,101 @@ static void test_n5_audit_is_bounded(void **state)
     assert_code(jobq__store_audit(store, &a), JOBQ_EINVAL);
 }
 
+/* ---- cost beside other queues and workers ---------------------------------------------------- */
+
+static long commands_for_every_operation(const char *name)
+{
+    static const char field[] = "total_commands_processed:";
+    jobq_cancelling c = {.id = TEXT(name), .reason = 11};
+
+    jobq__store_free(store);
+    store = contract_open(dsn);
+    tell("config resetstat");
+    push_job(name, name);
+    assert_non_null(find_job(name));
+    assert_null(find_job("missing"));
+    assert_ok(jobq__store_cancel(store, &c));
+    assert_int_equal(mend_job(store, JOBQ_MEND_RETRY, name, false), 0);
+    begin_worker(name, 3600000);
+    assert_int_equal(settle_op(name, reserve_one(name, name, name), JOBQ_OP_DONE), 0);
+    assert_ok(jobq__store_held(store, TEXT(name), &got));
+    assert_ok(jobq__store_workers(store, &got));
+    maintain_all();
+    assert_ok(jobq__store_leave(store, TEXT(name)));
+    return atol(strstr(tell("info stats"), field) + strlen(field));
+}
+
+static void test_cost_is_independent_of_other_queues(void **state)
+{
+    const long alone = commands_for_every_operation("a");
+
+    (void)state;
+    use_queues_once(200);
+    assert_in_range(commands_for_every_operation("b"), 1, alone + 20);
+}
+
+static void test_corrupt_delayed_record_loses_no_other_job(void **state)
+{
+    jobq_push items[] = {job_item("a", "q"), job_item("b", "q")};
+
+    (void)state;
+    items[0].delay_ms = items[1].delay_ms = 60000;
+    assert_ok(jobq__store_push(store, items, 2));
+    tell("hset '{%s:q}:jobs' a garbage", prefix);
+    pass_time(61000, 61000);
+    maintain_all();
+    assert_int_equal(reserve_jobs("w", "q", 9), 2);
+    assert_string_equal(got.first->name.p, "malformed");
+    assert_string_equal(got.last->id.p, "b");
+}
+
+static int wait_for_jobs(jobq__store *handle, int64_t timeout_ms)
+{
+    const jobq_slice q = TEXT("q");
+    const jobq_wait w = {
+        .queues = &q, .queue_count = 1, .timeout_ms = timeout_ms, .poll_ms = 1000, .wake_fd = -1};
+
+    return jobq__store_wait(handle, &w);
+}
+
+static void test_a_job_wakes_one_worker(void **state)
+{
+    enum { WORKERS = 5 };
+    jobq__store *workers[WORKERS];
+    jobq_exchange takes_nothing = {.worker = TEXT("w"), .lease_ms = 30000};
+
+    (void)state;
+    for (int i = 0; i < WORKERS; i++) {
+        workers[i] = contract_open(dsn);
+        assert_int_equal(wait_for_jobs(workers[i], 2), JOBQ_WAIT_TIMEOUT);
+    }
+    jobq__store_free(workers[4]);
+    tell("config resetstat");
+    push_job("a", "q");
+    assert_int_equal(calls_of("publish"), 2); /* worker 4 has disconnected, so worker 3 is woken */
+    assert_ok(jobq__store_exchange(workers[3], &takes_nothing));
+    assert_int_equal(calls_of("publish"), 3); /* passed on to worker 2, which never reacts */
+    assert_int_equal(wait_for_jobs(workers[0], 20000), JOBQ_WAIT_JOBS);
+    for (int i = 0; i < WORKERS - 1; i++)
+        jobq__store_free(workers[i]);
+}
+
+static void test_a_lost_wakeup_only_delays_the_job(void **state)
+{
+    proxy *network = proxy_start(server_port(redis), NULL);
+    jobq__store *worker = contract_open(proxy_dsn(network, dsn, server_port(redis)));
+
+    (void)state;
+    assert_int_equal(wait_for_jobs(worker, 1), JOBQ_WAIT_TIMEOUT);
+    proxy_swallow(network, TO_CLIENT);
+    push_job("a", "q");
+    poll(NULL, 0, 200);
+    proxy_pass(network);
+    assert_int_equal(wait_for_jobs(worker, 20000), JOBQ_WAIT_JOBS);
+    jobq__store_free(worker);
+    proxy_stop(network);
+}
+
 int main(void)
 {
     static const contract_driver driver = {
@@ -1465,13 +1450,9 @@ int main(void)
         cmocka_unit_test(test_b054_lost_list_of_many),
         cmocka_unit_test(test_c5_deleted_entries_hide_none),
         cmocka_unit_test(test_pages_of_one_instant),
-        cmocka_unit_test(test_b5_searches_are_bounded),
         cmocka_unit_test(test_b5_fresh_ids_are_found),
         cmocka_unit_test(test_memory_of_a_waiting_job),
         cmocka_unit_test(test_k3_maxmemory_with_guarantees),
-        cmocka_unit_test(test_b4_closed_streams),
-        cmocka_unit_test(test_b4_closed_streams_outlive_a_restart),
-        cmocka_unit_test(test_b4_lost_records),
         cmocka_unit_test(test_b6_lost_key),
         cmocka_unit_test(test_n5_stranded_follower),
         cmocka_unit_test(test_guarantees_leave_no_trace),
@@ -1484,6 +1465,10 @@ int main(void)
         cmocka_unit_test(test_n5_examined),
         cmocka_unit_test(test_n5_audit_finds),
         cmocka_unit_test(test_n5_audit_is_bounded),
+        cmocka_unit_test(test_cost_is_independent_of_other_queues),
+        cmocka_unit_test(test_corrupt_delayed_record_loses_no_other_job),
+        cmocka_unit_test(test_a_job_wakes_one_worker),
+        cmocka_unit_test(test_a_lost_wakeup_only_delays_the_job),
         ON_REDIS_TESTS,
     };
 

@@ -536,6 +536,44 @@ static void test_n5_examined(void **state)
     assert_int_equal(bad, 1);
 }
 
+static void test_k2_unrelated_master_is_not_needed(void **state)
+{
+    static cluster own;
+    char text[300], other[16];
+    jobq__store *first = store;
+    jobq_push item;
+    size_t owner, i = 0;
+
+    (void)state;
+    cluster_start(&own, false, NEVER_MS, "");
+    do {
+        snprintf(other, sizeof(other), "s%zu", i++);
+        snprintf(text, sizeof(text), "{jobqueue:%s}", other);
+        owner = cluster_owner(&own, cluster_slot(&own, text));
+    } while (owner == cluster_owner(&own, cluster_slot(&own, "{jobqueue}")) ||
+             owner == cluster_owner(&own, cluster_slot(&own, "{jobqueue:q}")));
+    store = contract_open(own.dsn);
+    item = job_item("due", other);
+    item.delay_ms = 1;
+    assert_int_equal(push_item(&item), 0);
+    begin_worker("v", 30000);
+    push_job("running", other);
+    reserve_one("v", other, "running");
+    jobq__store_free(store);
+    server_kill(own.nodes[owner]);
+    store = contract_open(own.dsn);
+    begin_worker("w", 30000);
+    push_job("a", "q");
+    assert_non_null(find_job("a"));
+    maintain_all();
+    assert_int_equal(settle_op("w", reserve_one("w", "q", "a"), JOBQ_OP_DONE), 0);
+    assert_ok(jobq__store_held(store, TEXT("w"), &got));
+    assert_ok(jobq__store_workers(store, &got));
+    jobq__store_free(store);
+    store = first;
+    cluster_remove(&own);
+}
+
 int main(void)
 {
     static const contract_driver driver = {
@@ -546,12 +584,19 @@ int main(void)
         .shift = shift,
     };
     static const struct CMUnitTest own[] = {
-        cmocka_unit_test(test_slots),           cmocka_unit_test(test_b143_names),
-        cmocka_unit_test(test_c1_over_servers), cmocka_unit_test(test_c9_wait_over_servers),
-        cmocka_unit_test(test_k2_moving_slot),  cmocka_unit_test(test_k2_moving_slot_wakes),
-        cmocka_unit_test(test_k2_lost_master),  cmocka_unit_test(test_refusals),
-        cmocka_unit_test(test_p2_tls),          cmocka_unit_test(test_b7_keys_of_the_slot),
-        cmocka_unit_test(test_n5_examined),     ON_REDIS_TESTS,
+        cmocka_unit_test(test_slots),
+        cmocka_unit_test(test_b143_names),
+        cmocka_unit_test(test_c1_over_servers),
+        cmocka_unit_test(test_c9_wait_over_servers),
+        cmocka_unit_test(test_k2_moving_slot),
+        cmocka_unit_test(test_k2_moving_slot_wakes),
+        cmocka_unit_test(test_k2_lost_master),
+        cmocka_unit_test(test_refusals),
+        cmocka_unit_test(test_p2_tls),
+        cmocka_unit_test(test_b7_keys_of_the_slot),
+        cmocka_unit_test(test_n5_examined),
+        cmocka_unit_test(test_k2_unrelated_master_is_not_needed),
+        ON_REDIS_TESTS,
     };
 
     return contract_main(&driver, own, sizeof(own) / sizeof(own[0]));

@@ -25,7 +25,6 @@ static void try_text(jobq_slice text)
     rds_entry entry;
 
     jobq__redis_entry(text, &entry);
-    jobq__redis_id_time(text);
     must(jobq__redis_slot(text.p, text.n) < RDS_SLOTS);
     while (*list)
         if (jobq__redis_next_address(&list, 6379, &address))

@@ -34,7 +34,7 @@ int jobq__redis_counts(void *handle, jobq_slice queue, jobq_counts *counts_out)
 
 static int compare_names(const void *a, const void *b)
 {
-    const rds_value *first = *(rds_value *const *)a, *second = *(rds_value *const *)b;
+    const jobq_slice *first = a, *second = b;
     int order = memcmp(first->p, second->p, first->n < second->n ? first->n : second->n);
 
     return order ? order : first->n < second->n ? -1 : first->n > second->n;
@@ -43,71 +43,77 @@ static int compare_names(const void *a, const void *b)
 int jobq__redis_queues(void *handle, jobq_batch *out)
 {
     rds_store *store = handle;
-    rds_value *names;
+    rds_names queues = {0};
     int rc = jobq__redis_enter(store);
 
-    if (rc < 0)
+    rc = rc ? rc : jobq__redis_read_queue_set(store, ":queues", &queues);
+    if (rc != 0 || queues.count == 0)
         return rc;
-    jobq__redis_ask(store, "SMEMBERS", ":queues");
-    rc = jobq__redis_call(store, &names, RDS_READS);
-    if (rc != 0 || names->count == 0)
-        return rc;
-    qsort(names->item, names->count, sizeof(rds_value *), compare_names);
-    for (size_t i = 0; i < names->count; i++) {
+    qsort(queues.names, queues.count, sizeof(jobq_slice), compare_names);
+    for (size_t i = 0; i < queues.count; i++) {
         jobq_record *r = jobq_batch_add(out);
 
         if (r)
-            r->queue = jobq_batch_copy(out, names->item[i]->p, names->item[i]->n);
+            r->queue = jobq_batch_copy(out, queues.names[i].p, queues.names[i].n);
         if (!r || !r->queue.p)
             return jobq__error_nomem();
     }
     return 0;
 }
 
-static void ask_mend(rds_store *store, const jobq_slice *queues, size_t n, void *with)
+/* Pipelines one script per queue. `order` receives the positions of the ids as they are sent. */
+static void add_retry_scripts(rds_store *store, const jobq_mending *m, rds_routes *routes,
+                              size_t *order)
 {
-    const jobq_mending *m = with;
+    jobq_slice *queues = routes->queues.names;
 
-    jobq__redis_script(store, RDS_SCRIPT_RETRY_DEAD, queues, n, 2 + m->count);
-    jobq__redis_words(&store->link, m->what == JOBQ_MEND_RETRY ? "0" : "1");
-    jobq__redis_words(&store->link, m->dry_run ? "1" : "0");
-    for (size_t i = 0; i < m->count; i++)
-        jobq__redis_word(&store->link, m->ids[i].p, m->ids[i].n);
-}
+    for (size_t i = 0; i < routes->queues.count; i++) {
+        const jobq_slice queue = queues[i];
+        size_t count = 0;
 
-/* One queue has the job, the others do not know it. */
-static int read_mend(rds_store *store, const jobq_slice *queues, size_t n, const rds_value *answer,
-                     void *with)
-{
-    static const int answers[] = {0, JOBQ_ENOTFOUND, JOBQ_EEXISTS, JOBQ_ELIMIT};
-    const jobq_mending *m = with;
-    rds_walk walk = {answer, 0};
-
-    (void)queues;
-    (void)n;
-    if (answer->count != m->count)
-        return jobq__redis_nonsense(store);
-    for (size_t i = 0; i < m->count; i++) {
-        int result = answers[jobq__redis_int(&walk) & 3];
-
-        if (result != JOBQ_ENOTFOUND)
-            m->results[i] = result;
+        if (!queue.p)
+            continue; /* already sent */
+        for (size_t k = i; k < routes->queues.count; k++)
+            if (queues[k].p && jobq__slice_equal(queues[k], queue)) {
+                order[count++] = routes->id_index[k];
+                queues[k].p = NULL;
+            }
+        jobq__redis_script(store, RDS_SCRIPT_RETRY_DEAD, &queue, 1, 2 + count);
+        jobq__redis_number(&store->link, m->what == JOBQ_MEND_FORGET);
+        jobq__redis_number(&store->link, m->dry_run);
+        for (; count > 0; count--, order++)
+            jobq__redis_word(&store->link, m->ids[*order].p, m->ids[*order].n);
     }
-    return 0;
 }
 
 int jobq__redis_mend(void *handle, jobq_mending *m)
 {
+    static const int results[] = {0, JOBQ_ENOTFOUND, JOBQ_EEXISTS, JOBQ_ELIMIT};
     rds_store *store = handle;
-    const rds_visit visit = {
-        .ask = ask_mend, .read = read_mend, .kind = m->dry_run ? RDS_READS : RDS_WRITES};
-    rds_names queues = {0};
+    rds_routes routes = {0};
+    rds_value **replies;
+    size_t *order, scripts, seen = 0;
     int rc = jobq__redis_enter(store);
 
     for (size_t i = 0; i < m->count; i++)
         m->results[i] = JOBQ_ENOTFOUND;
-    rc = rc ? rc : jobq__redis_all_queues(store, &queues);
-    return rc ? rc : jobq__redis_visit(store, &visit, &queues, m);
+    rc = rc ? rc : jobq__redis_route(store, m->ids, m->count, &routes);
+    if (rc < 0)
+        return rc;
+    order = jobq__arena_alloc(&store->arena, (routes.queues.count + 1) * sizeof(*order));
+    if (!order)
+        return jobq__error_nomem();
+    add_retry_scripts(store, m, &routes, order);
+    scripts = store->link.commands;
+    rc = jobq__redis_flush(store, &replies, m->dry_run ? RDS_READS : RDS_WRITES);
+    for (size_t i = 0; i < scripts && rc == 0; i++)
+        for (size_t k = 0; k < replies[i]->count && seen < routes.queues.count; k++, seen++) {
+            const int result = results[replies[i]->item[k]->integer & 3];
+
+            if (result != JOBQ_ENOTFOUND)
+                m->results[order[seen]] = result;
+        }
+    return rc;
 }
 
 int jobq__redis_read_clock(rds_store *store, int64_t *now_ms_out)

@@ -15,8 +15,7 @@
 #include "util/error.h"
 
 enum {
-    LOOKED_AT = 40000,
-    BLOCK_MS = 30000,
+    BLOCK_MS = 10000,
     LATE_MS = 1000, /* so late the answer may be; then the server has gone silently */
     AWAITED_MS = 3 * BLOCK_MS,
     CONTROL_MS = 800,
@@ -47,10 +46,8 @@ static int look(rds_store *store, awaited *a)
     if (rc < 0)
         return rc;
     jobq__redis_ask(store, "GET", ":control");
-    jobq__redis_script(store, RDS_SCRIPT_JOB_STATUS, &a->queue, 1, 4);
+    jobq__redis_script(store, RDS_SCRIPT_JOB_STATUS, &a->queue, 1, 2);
     jobq__redis_word(&store->link, a->w->job.p, a->w->job.n);
-    jobq__redis_number(&store->link, jobq__redis_id_time(a->w->job));
-    jobq__redis_number(&store->link, LOOKED_AT);
     jobq__redis_number(&store->link, AWAITED_MS);
     rc = jobq__redis_round(store, values, 2, RDS_READS);
     for (size_t i = 0; i < 2 && rc == 0; i++)
@@ -202,7 +199,7 @@ static int judge(rds_store *store, awaited *a, const rds_value *value)
         return wants_look(a, value);
     if (!jobq__redis_cluster_note(store, value))
         return jobq__redis_refused(store, value);
-    drop(jobq__redis_ends(store));
+    drop(&store->ends);
     poll(NULL, 0, NO_QUEUE_MS); /* as long as the slot has no place nothing is told */
     return 1;
 }
@@ -266,7 +263,7 @@ int jobq__redis_await(rds_store *store, const jobq_wait *w)
 {
     const int64_t start = jobq__clock_mono_ms();
     const int64_t end = w->timeout_ms < 0 ? start + ((int64_t)1 << 40) : start + w->timeout_ms;
-    rds_ends *ends = jobq__redis_ends(store);
+    rds_ends *ends = &store->ends;
     awaited a = {.w = w};
     int rc = JOBQ_WAIT_JOBS;
 

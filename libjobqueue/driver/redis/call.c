@@ -15,9 +15,9 @@
 /* NOPERM inside a script: up to Redis 7.0, which does not say which command or key, and since. */
 #define NOT_ALLOWED "ERR The user executing the script can't"
 #define ACL_FAILURE "ERR ACL failure in script"
-#define NEEDED                                                                                    \
-    " (an account needs +@read +@write +@scripting +@connection +@transaction +info +time, on a " \
-    "Cluster +cluster, and its keys ~{PREFIX*)"
+#define NEEDED                                                                               \
+    " (an account needs +@read +@write +@scripting +@connection +@pubsub +info +time, on a " \
+    "Cluster +cluster, the keys ~{PREFIX* and the channels &{PREFIX*)"
 
 /* What run.lua begins such an answer with. */
 #define REFUSED "REFUSED"
@@ -166,6 +166,16 @@ void jobq__redis_base_word(rds_store *store, const char *key)
     jobq__redis_word(&store->link, out->p, out->n);
 }
 
+void jobq__redis_queue_word(rds_store *store, jobq_slice queue, const char *suffix)
+{
+    jobq__buf_reset(&store->scratch);
+    jobq__redis_add_base(store, &store->scratch, queue);
+    jobq__buf_adds(&store->scratch, suffix);
+    if (store->scratch.failed)
+        store->link.out.failed = true;
+    jobq__redis_word(&store->link, store->scratch.p, store->scratch.n);
+}
+
 void jobq__redis_ask(rds_store *store, const char *command, const char *key)
 {
     jobq__redis_begin(&store->link, 2);
@@ -264,6 +274,23 @@ int jobq__redis_round(rds_store *store, rds_value **values, size_t n, int kind)
         return broke(store, rc, kind);
     jobq__redis_clear(&store->link);
     return 0;
+}
+
+int jobq__redis_flush(rds_store *store, rds_value ***values_out, int kind)
+{
+    const size_t n = store->link.commands;
+    rds_value **values = jobq__arena_alloc(&store->arena, (n + 1) * sizeof(rds_value *));
+    int rc;
+
+    if (!values || store->link.out.failed)
+        return jobq__error_nomem();
+    if (values_out)
+        *values_out = values;
+    rc = n ? jobq__redis_round(store, values, n, kind) : 0;
+    for (size_t i = 0; i < n && rc == 0; i++)
+        if (values[i]->type == RDS_ERROR)
+            rc = jobq__redis_refused(store, values[i]);
+    return rc;
 }
 
 int jobq__redis_call(rds_store *store, rds_value **value_out, int kind)

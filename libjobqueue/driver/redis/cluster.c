@@ -52,8 +52,7 @@ static node *find_node(rds_cluster *c, const rds_address *address)
     node **nodes, *one;
 
     for (size_t i = 0; i < c->count; i++)
-        if (c->nodes[i]->address.port == address->port &&
-            strcmp(c->nodes[i]->address.host, address->host) == 0)
+        if (jobq__redis_same_address(&c->nodes[i]->address, address))
             return c->nodes[i];
     one = c->count < NOBODY ? jobq__zalloc(sizeof(*one)) : NULL;
     nodes = one ? jobq__realloc(c->nodes, (c->count + 1) * sizeof(node *)) : NULL;
@@ -237,18 +236,9 @@ static int load_table(rds_store *store)
     return rc;
 }
 
-int jobq__redis_cluster_ready(rds_store *store, bool all)
+int jobq__redis_cluster_ready(rds_store *store)
 {
-    rds_cluster *c = store->cluster;
-    int64_t deadline = jobq__redis_connect_deadline(store);
-    int rc = c->known ? 0 : load_table(store);
-
-    for (size_t i = 0; i < c->count && all && rc == 0; i++)
-        if (c->nodes[i]->master)
-            rc = connect_node(store, c->nodes[i], deadline);
-    if (rc < 0)
-        c->known = false; /* another one may have its slots by now */
-    return rc;
+    return store->cluster->known ? 0 : load_table(store);
 }
 
 size_t jobq__redis_cluster_masters(const rds_store *store, rds_address *out, size_t most)

@@ -95,7 +95,7 @@ int jobq__redis_open(const jobq_driver_config *config, void **store_out)
     store->config = config;
     store->database = database;
     store->sentinel = is_sentinel(config);
-    store->link.fd = -1;
+    store->link.fd = store->ends.link.fd = -1;
     jobq__redis_add_base(store, &store->base,
                          jobq__slice_text(config->prefix ? config->prefix : "jobqueue"));
     rc = store->base.failed ? jobq__error_nomem() : 0;
@@ -124,7 +124,8 @@ void jobq__redis_close(void *handle)
     if (!store)
         return;
     jobq__redis_free_link(&store->link);
-    jobq__redis_news_free(store->news);
+    jobq__redis_free_link(&store->ends.link);
+    jobq__redis_waiter_free(store->waiter);
     jobq__redis_known_free(store->known);
     jobq__redis_cluster_free(store->cluster);
     jobq__buf_free(&store->base);
@@ -249,7 +250,7 @@ static int read_greeting(rds_store *store, rds_value **values, size_t n, bool fi
     return jobq__redis_check_server(store, values[n - 3], values[n - 2]);
 }
 
-static int find_address(rds_store *store, jobq_slice key, rds_address *out, int64_t deadline_ms)
+int jobq__redis_address_of(rds_store *store, jobq_slice key, rds_address *out, int64_t deadline_ms)
 {
     const jobq_driver_config *config = store->config;
     const char *path = config->path.p, *host = config->host.n ? config->host.p : "127.0.0.1";
@@ -308,7 +309,7 @@ int jobq__redis_greet(rds_store *store, rds_link *link, bool first, jobq_slice k
                       int64_t deadline_ms)
 {
     rds_address address;
-    int rc = find_address(store, key, &address, deadline_ms);
+    int rc = jobq__redis_address_of(store, key, &address, deadline_ms);
 
     return rc ? rc : jobq__redis_greet_at(store, link, first, &address, deadline_ms);
 }
@@ -327,7 +328,7 @@ int jobq__redis_ready(rds_store *store)
     jobq__arena_reset(&store->arena);
     if (store->cluster) {
         jobq__redis_clear(&store->link);
-        return jobq__redis_cluster_ready(store, false);
+        return jobq__redis_cluster_ready(store);
     }
     if (store->link.fd >= 0 && jobq__redis_is_stale(&store->link))
         jobq__redis_drop(store);

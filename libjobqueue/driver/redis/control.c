@@ -6,8 +6,6 @@
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
-enum { LOOKED_AT = 40000 };
-
 /* ---- pauses and the generation --------------------------------------------------------------- */
 
 static jobq_pause *read_pause(rds_walk *walk, jobq_batch *out)
@@ -52,7 +50,7 @@ int jobq__redis_control(void *handle, jobq_control *c)
         return rc;
     walk = (rds_walk){value, 0};
     c->now_ms = jobq__redis_int(&walk);
-    c->control = jobq__redis_int(&walk);
+    c->control = store->control = jobq__redis_int(&walk);
     c->generation = jobq__redis_int(&walk);
     c->pauses = NULL;
     while (jobq__redis_more(&walk)) {
@@ -71,11 +69,6 @@ int jobq__redis_control(void *handle, jobq_control *c)
 
 /* ---- cancel ---------------------------------------------------------------------------------- */
 
-typedef struct {
-    jobq_cancelling *c;
-    size_t share;
-} cancel_call;
-
 static bool follows_here(const jobq_cancelling *c, jobq_slice queue)
 {
     const jobq_slice to = c->follow ? c->follow->queue : queue;
@@ -87,15 +80,12 @@ static bool follows_here(const jobq_cancelling *c, jobq_slice queue)
 
 static void ask_cancel(rds_store *store, const jobq_slice *queues, size_t n, void *with)
 {
-    const cancel_call *call = with;
-    const jobq_cancelling *c = call->c;
+    const jobq_cancelling *c = with;
     const bool follow = c->follow && (!store->cluster || follows_here(c, queues[0]));
     rds_link *link = &store->link;
 
-    jobq__redis_script(store, RDS_SCRIPT_CANCEL, queues, n, 7 + (follow ? RDS_ITEM_WORDS : 0));
+    jobq__redis_script(store, RDS_SCRIPT_CANCEL, queues, n, 5 + (follow ? RDS_ITEM_WORDS : 0));
     jobq__redis_word(link, c->id.p, c->id.n);
-    jobq__redis_number(link, jobq__redis_id_time(c->id));
-    jobq__redis_number(link, (int64_t)call->share);
     jobq__redis_number(link, c->hard ? JOBQ_CANCEL_HARD : JOBQ_CANCEL_SOFT);
     jobq__redis_number(link, c->reason);
     jobq__redis_word(link, c->history.p ? c->history.p : "", c->history.n);
@@ -109,13 +99,13 @@ static int read_cancel(rds_store *store, const jobq_slice *queues, size_t n,
                        const rds_value *answer, void *with)
 {
     static const int answers[] = {0, JOBQ_EEXISTS, JOBQ_ENOTFOUND};
-    const cancel_call *call = with;
+    jobq_cancelling *c = with;
 
     (void)store;
     (void)queues;
     (void)n;
     if (answer->integer < 2)
-        call->c->result = answers[answer->integer & 1];
+        c->result = answers[answer->integer & 1];
     return 0;
 }
 
@@ -129,20 +119,31 @@ static int tell_holder(rds_store *store)
     return jobq__redis_call(store, &value, RDS_WRITES);
 }
 
+/* On a Cluster cancel.lua can neither register the failure hook nor schedule the job's expiry. */
+static int prepare_cluster_cancel(rds_store *store, const jobq_cancelling *c,
+                                  const rds_names *queues)
+{
+    if (c->follow) {
+        jobq__redis_begin_register(store, 1);
+        jobq__redis_add_registration(store, c->follow->queue, c->follow->id);
+    }
+    for (size_t i = 0; i < queues->count; i++)
+        jobq__redis_schedule(store, queues->names[i]);
+    return jobq__redis_flush(store, NULL, RDS_READS);
+}
+
 int jobq__redis_cancel(void *handle, jobq_cancelling *c)
 {
     static const rds_visit visit = {.ask = ask_cancel, .read = read_cancel, .kind = RDS_WRITES};
     rds_store *store = handle;
-    cancel_call call = {.c = c};
-    rds_names queues = {0};
+    rds_routes routes = {0};
     int rc = jobq__redis_enter(store);
 
     c->result = JOBQ_ENOTFOUND;
-    rc = rc ? rc : jobq__redis_all_queues(store, &queues);
-    if (rc < 0)
-        return rc;
-    call.share = jobq__redis_share(LOOKED_AT, queues.count);
-    rc = jobq__redis_visit(store, &visit, &queues, &call);
+    rc = rc ? rc : jobq__redis_route(store, &c->id, 1, &routes);
+    if (rc == 0 && store->cluster)
+        rc = prepare_cluster_cancel(store, c, &routes.queues);
+    rc = rc ? rc : jobq__redis_visit(store, &visit, &routes.queues, c);
     return rc == 0 && c->result == JOBQ_EEXISTS ? tell_holder(store) : rc;
 }
 

@@ -40,24 +40,16 @@ void jobq__redis_add_params(rds_store *store, const jobq_statement *statement)
 
 /* ---- guards ---------------------------------------------------------------------------------- */
 
-bool jobq__redis_is_special(const jobq_push *item)
-{
-    return item->guard || (item->unique.p && item->on_duplicate == JOBQ_DUPLICATE_REPLACE);
-}
-
-void jobq__redis_ask_admit(rds_store *store, jobq_push *const *items, size_t n)
+void jobq__redis_add_checked_push(rds_store *store, jobq_push *const *items, size_t n,
+                                  bool registered)
 {
     rds_link *link = &store->link;
-    size_t words = 3 + RDS_ITEM_WORDS * n;
+    size_t words = 2 + RDS_ITEM_WORDS * n;
 
     for (size_t i = 0; i < n; i++)
         words += items[i]->guard ? 3 + items[i]->guard->param_count : 0;
     jobq__redis_script(store, RDS_SCRIPT_PUSH_CHECKED, &items[0]->queue, 1, words);
-    if (store->cluster)
-        jobq__redis_words(link, "");
-    else
-        jobq__redis_base_word(store, "");
-    jobq__redis_words(link, store->cluster ? "1" : "0");
+    jobq__redis_number(link, registered);
     jobq__redis_number(link, (int64_t)n);
     for (size_t i = 0; i < n; i++)
         jobq__redis_add_replacing(store, items[i]);

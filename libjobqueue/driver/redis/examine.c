@@ -280,8 +280,8 @@ static int check_rights(server_view *v)
     if (store->scratch.failed)
         return jobq__error_nomem();
     return jobq__remark(v->e, PROBLEM, "rights",
-                        "allow the account +@read +@write +@scripting +@connection +@transaction "
-                        "+info +time and ~{PREFIX*",
+                        "allow the account +@read +@write +@scripting +@connection +@pubsub "
+                        "+info +time ~{PREFIX* &{PREFIX*",
                         "the account may not do: %s", store->scratch.p);
 }
 

@@ -275,16 +275,18 @@ static int exchange(rds_reservation *r, size_t settle_scripts, rds_settling *set
     const size_t scripts =
         settle_scripts + jobq__redis_set_running(r->store, x, &x->running_stored);
     bool native = use_native(r);
-    rds_value **values = jobq__arena_alloc(&r->store->arena, (scripts + 3) * sizeof(rds_value *));
+    rds_value **values;
+    size_t commands;
     struct jobq_error cause;
     int rc;
 
     r->used = jobq__arena_alloc(&r->store->arena, (x->queue_count + 1) * sizeof(*r->used));
+    ask_first(r, native);
+    commands = scripts + 2 + native + jobq__redis_end_idle(r->store);
+    values = jobq__arena_alloc(&r->store->arena, commands * sizeof(rds_value *));
     if (!values || !r->used)
         return jobq__error_nomem();
-    ask_first(r, native);
-    rc = jobq__redis_round(r->store, values, scripts + 2 + native,
-                           x->settle_count ? RDS_WRITES : RDS_READS);
+    rc = jobq__redis_round(r->store, values, commands, x->settle_count ? RDS_WRITES : RDS_READS);
     if (rc < 0)
         return rc;
     rc = jobq__redis_settle_answers(r, settling, values);
@@ -318,32 +320,48 @@ static int prepare(rds_reservation *r)
 
 /* ---- the worker's other records -------------------------------------------------------------- */
 
-static void ask_revival(rds_store *store, const jobq_slice *queues, size_t n, void *with)
-{
-    const jobq_exchange *x = with;
-
-    jobq__redis_script(store, RDS_SCRIPT_REVIVE, queues, n, 2);
-    jobq__redis_word(&store->link, x->worker.p, x->worker.n);
-    jobq__redis_number(&store->link, x->lease_ms);
-}
-
-/* A worker lives in all its queues or in none. */
+/* Records a new lease or a new queue of the worker. A worker whose lease had expired is revived in
+ * all its queues, so that it is alive in all of them or in none. */
 static int keep_lease(rds_reservation *r)
 {
-    static const rds_visit visit = {
-        .ask = ask_revival, .read = jobq__redis_read_nothing, .kind = RDS_READS};
-    rds_worker *worker = jobq__redis_worker(r->store, r->x->worker, true);
+    rds_store *store = r->store;
+    const jobq_exchange *x = r->x;
+    rds_worker *worker = jobq__redis_worker(store, x->worker, true);
     rds_names queues = {0};
-    int rc = 0;
+    int rc;
 
     if (!worker)
         return jobq__error_nomem();
-    jobq__redis_known_queues(r->store, &queues);
-    if (worker->until_ms > 0)
-        rc = jobq__redis_visit(r->store, &visit, &queues, r->x);
-    worker->lease_ms = r->x->lease_ms;
-    worker->until_ms = r->now_ms + r->x->lease_ms;
+    jobq__redis_known_queues(store, &queues);
+    if (!r->begun && worker->tracked == queues.count)
+        return 0;
+    for (size_t i = 0; r->begun && worker->until_ms > 0 && i < queues.count; i++) {
+        jobq__redis_script(store, RDS_SCRIPT_REVIVE, &queues.names[i], 1, 2);
+        jobq__redis_word(&store->link, x->worker.p, x->worker.n);
+        jobq__redis_number(&store->link, x->lease_ms);
+    }
+    if (r->begun) {
+        worker->lease_ms = x->lease_ms;
+        worker->until_ms = r->now_ms + x->lease_ms;
+    }
+    jobq__redis_track_worker(store, x->worker,
+                             worker->until_ms > r->now_ms ? worker->until_ms - r->now_ms
+                                                          : x->lease_ms);
+    rc = jobq__redis_flush(store, NULL, RDS_READS);
+    worker->tracked = rc == 0 ? queues.count : 0;
     return rc;
+}
+
+/* When the caller should run maintenance. An exchange without queues, as while they are paused,
+ * keeps the last known time. */
+static int64_t next_due(const rds_reservation *r)
+{
+    rds_store *store = r->store;
+
+    if (r->x->queue_count > 0)
+        store->next_due_ms = r->due_ms;
+    return jobq__redis_earliest(jobq__redis_earliest(r->due_ms, store->next_due_ms),
+                                store->tasks_overdue ? r->now_ms : 0);
 }
 
 int jobq__redis_exchange(void *handle, jobq_exchange *x)
@@ -352,13 +370,14 @@ int jobq__redis_exchange(void *handle, jobq_exchange *x)
     rds_settling *settling = NULL;
     size_t scripts = 0;
     rds_reservation r = {.store = store, .x = x};
-    int rc = jobq__redis_enter_all(store);
+    int rc = jobq__redis_enter(store);
 
     x->settled = false;
     rc = rc ? rc : prepare(&r);
+    rc = rc ? rc : jobq__redis_settle_register(store, x);
     rc = rc ? rc : jobq__redis_settle_begin(store, x, &settling, &scripts);
     rc = rc ? rc : exchange(&r, scripts, settling);
-    if (rc == 0 && r.begun)
+    if (rc == 0 && (r.begun || r.count > 0))
         rc = keep_lease(&r);
     if (rc < 0) {
         jobq__redis_unread_all(&r);
@@ -366,13 +385,7 @@ int jobq__redis_exchange(void *handle, jobq_exchange *x)
     }
     x->now_ms = r.now_ms;
     x->control = store->control;
-    x->next_due_ms = r.due_ms;
-    if (x->queue_count > 0)
-        store->next_due_ms = x->next_due_ms;
-    else if (store->next_due_ms > 0 && (x->next_due_ms == 0 || store->next_due_ms < x->next_due_ms))
-        x->next_due_ms =
-            store->next_due_ms; /* of paused queues nobody asks: what was known stands */
+    x->next_due_ms = next_due(&r);
     x->exhausted = r.exhausted && x->want > 0 && x->queue_count > 0;
-    store->found_empty = x->exhausted;
     return 0;
 }

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * What a handle remembers of the workers it speaks for: their leases, and the queues that have
- * given them something. A renewal is one write in each of these; a worker that the handle meets for
- * the first time may hold jobs in others too (its dispatcher was replaced), so all are asked once.
+ * The workers that use this handle, with their leases, and the queues they have reserved from.
+ * Renewals and maintenance visit these queues.
  */
 #include <string.h>
 

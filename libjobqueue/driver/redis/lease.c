@@ -63,6 +63,46 @@ size_t jobq__redis_set_running(rds_store *store, const jobq_exchange *x, bool *c
     return scripts;
 }
 
+/* ---- the queues of a worker ------------------------------------------------------------------ */
+
+void jobq__redis_track_worker(rds_store *store, jobq_slice worker, int64_t lease_ms)
+{
+    rds_names queues = {0};
+
+    jobq__redis_known_queues(store, &queues);
+    jobq__redis_script(store, RDS_SCRIPT_TRACK_WORKER, NULL, 0, 2 + queues.count);
+    jobq__redis_word(&store->link, worker.p, worker.n);
+    jobq__redis_number(&store->link, lease_ms);
+    for (size_t i = 0; i < queues.count; i++)
+        jobq__redis_word(&store->link, queues.names[i].p, queues.names[i].n);
+}
+
+static void add_worker_command(rds_store *store, const char *command, const char *key,
+                               jobq_slice worker)
+{
+    jobq__buf *name = &store->scratch;
+
+    jobq__buf_reset(name);
+    jobq__buf_adds(name, key);
+    jobq__buf_add(name, worker.p, worker.n);
+    jobq__redis_ask(store, command,
+                    name->failed ? NULL : jobq__arena_copy(&store->arena, name->p, name->n));
+}
+
+/* Adds the queues in which another handle reserved for this worker, such as a dispatcher that has
+ * been replaced, to the known ones. */
+static int load_worker_queues(rds_store *store, jobq_slice worker)
+{
+    rds_value *reply;
+    rds_names queues = {0};
+    int rc;
+
+    add_worker_command(store, "SMEMBERS", ":worker_queues:", worker);
+    rc = jobq__redis_call(store, &reply, RDS_READS);
+    rc = rc ? rc : jobq__redis_copy_names(store, reply, &queues);
+    return rc ? rc : jobq__redis_know(store, queues.names, queues.count);
+}
+
 /* ---- renewing -------------------------------------------------------------------------------- */
 
 static void ask_description(rds_store *store, const jobq_renewal *r)
@@ -108,6 +148,7 @@ static int read_description(rds_store *store, rds_value **values, void *with)
     state->r->now_ms = jobq__redis_int(&walk);
     state->r->control = store->control = jobq__redis_int(&walk);
     state->r->held = 0;
+    store->tasks_overdue = values[1]->integer != 0;
     return 0;
 }
 
@@ -122,12 +163,11 @@ static int read_queue(rds_store *store, const jobq_slice *queues, size_t n, cons
     return jobq__redis_int(&walk) ? jobq__redis_know(store, queues, n) : 0;
 }
 
-/* A worker that this handle has not renewed yet may hold jobs wherever there are queues. */
 int jobq__redis_renew(void *handle, jobq_renewal *r)
 {
     static const rds_visit visit = {.ask = ask_queue,
                                     .read = read_queue,
-                                    .before = 1,
+                                    .before = 2,
                                     .read_before = read_description,
                                     .kind = RDS_READS};
     rds_store *store = handle;
@@ -138,17 +178,18 @@ int jobq__redis_renew(void *handle, jobq_renewal *r)
 
     if (!worker)
         return jobq__error_nomem();
-    if (rc == 0 && worker->complete)
-        jobq__redis_known_queues(store, &queues);
-    else if (rc == 0)
-        rc = jobq__redis_all_queues(store, &queues);
+    if (rc == 0 && !worker->complete)
+        rc = load_worker_queues(store, r->worker);
     if (rc < 0)
         return rc;
+    jobq__redis_known_queues(store, &queues);
     ask_description(store, r);
+    jobq__redis_track_worker(store, r->worker, r->lease_ms);
     rc = jobq__redis_visit(store, &visit, &queues, &state);
     if (rc < 0)
         return rc;
     worker->complete = true;
+    worker->tracked = queues.count;
     worker->lease_ms = r->lease_ms;
     worker->until_ms = r->now_ms + r->lease_ms;
     return state.lapsed ? jobq__refuse_lapsed("redis", r->worker) : 0;
@@ -183,25 +224,16 @@ static int read_leave(rds_store *store, const jobq_slice *queues, size_t n, cons
     return 0;
 }
 
-static int strike_out(rds_store *store, jobq_slice worker)
+static int deregister(rds_store *store, jobq_slice worker)
 {
-    rds_value *values[2];
-    int rc;
-
     jobq__redis_begin(&store->link, 3);
     jobq__redis_words(&store->link, "ZREM");
     jobq__redis_base_word(store, ":workers");
     jobq__redis_word(&store->link, worker.p, worker.n);
-    jobq__buf_reset(&store->scratch);
-    jobq__buf_adds(&store->scratch, ":w:");
-    jobq__buf_add(&store->scratch, worker.p, worker.n);
-    jobq__redis_ask(store, "DEL",
-                    jobq__arena_copy(&store->arena, store->scratch.p, store->scratch.n));
-    rc = jobq__redis_round(store, values, 2, RDS_READS);
-    for (size_t i = 0; i < 2 && rc == 0; i++)
-        if (values[i]->type == RDS_ERROR)
-            rc = jobq__redis_refused(store, values[i]);
-    return rc;
+    add_worker_command(store, "DEL", ":w:", worker);
+    add_worker_command(store, "DEL", ":worker_queues:", worker);
+    jobq__redis_end_idle(store);
+    return jobq__redis_flush(store, NULL, RDS_READS);
 }
 
 /* It holds something in one queue: its records in the others stay, too. Where this handle has never
@@ -215,9 +247,9 @@ int jobq__redis_leave(void *handle, jobq_slice worker)
     rds_names queues = {0};
     int rc = jobq__redis_enter(store);
 
-    jobq__redis_known_queues(store, &queues);
     if (rc == 0 && !known)
-        rc = jobq__redis_all_queues(store, &queues);
+        rc = load_worker_queues(store, worker);
+    jobq__redis_known_queues(store, &queues);
     rc = rc ? rc : jobq__redis_visit(store, &visit, &queues, &about);
     about.only_look = false;
     if (rc == 0 && !about.holds)
@@ -226,7 +258,7 @@ int jobq__redis_leave(void *handle, jobq_slice worker)
         return rc;
     if (known) /* should it come back, it begins anew */
         known->lease_ms = known->until_ms = 0;
-    return strike_out(store, worker);
+    return deregister(store, worker);
 }
 
 /* ---- looking --------------------------------------------------------------------------------- */
@@ -285,6 +317,7 @@ int jobq__redis_held(void *handle, jobq_slice worker, jobq_batch *out)
     rds_names queues = {0};
     int rc = jobq__redis_enter(store);
 
-    rc = rc ? rc : jobq__redis_all_queues(store, &queues);
+    rc = rc ? rc : load_worker_queues(store, worker);
+    jobq__redis_known_queues(store, &queues);
     return rc ? rc : jobq__redis_visit(store, &visit, &queues, &about);
 }

@@ -104,12 +104,8 @@ static int read_shown(const rds_value *value, bool keys_only, jobq_batch *out, j
 
 /* ---- find ------------------------------------------------------------------------------------ */
 
-/* One search looks at so many entries: some 30 ms of the server when there is no such job. */
-enum { LOOKED_AT = 40000 };
-
 typedef struct {
     jobq_slice id;
-    size_t share;
     jobq_batch *out;
     bool found;
 } search;
@@ -118,11 +114,9 @@ static void ask_find(rds_store *store, const jobq_slice *queues, size_t n, void 
 {
     const search *s = with;
 
-    jobq__redis_script(store, RDS_SCRIPT_FIND, queues, n, 4);
+    jobq__redis_script(store, RDS_SCRIPT_FIND, queues, n, 2);
     jobq__redis_word(&store->link, queues[0].p, queues[0].n);
     jobq__redis_word(&store->link, s->id.p, s->id.n);
-    jobq__redis_number(&store->link, jobq__redis_id_time(s->id));
-    jobq__redis_number(&store->link, (int64_t)s->share);
 }
 
 static int read_find(rds_store *store, const jobq_slice *queues, size_t n, const rds_value *answer,
@@ -145,17 +139,12 @@ int jobq__redis_find(void *handle, jobq_slice queue, jobq_slice id, jobq_batch *
     static const rds_visit visit = {.ask = ask_find, .read = read_find, .kind = RDS_READS};
     rds_store *store = handle;
     search s = {.id = id, .out = out};
-    rds_names queues = {0};
+    rds_routes routes = {.queues = {&queue, 1}};
     int rc = jobq__redis_enter(store);
 
-    if (queue.p)
-        queues = (rds_names){&queue, 1};
-    else
-        rc = rc ? rc : jobq__redis_all_queues(store, &queues);
-    if (rc < 0)
-        return rc;
-    s.share = jobq__redis_share(LOOKED_AT, queues.count);
-    rc = jobq__redis_visit(store, &visit, &queues, &s);
+    if (rc == 0 && !queue.p)
+        rc = jobq__redis_route(store, &id, 1, &routes);
+    rc = rc ? rc : jobq__redis_visit(store, &visit, &routes.queues, &s);
     return rc || s.found ? rc : jobq__refuse_id(id);
 }
 
@@ -346,6 +335,6 @@ int jobq__redis_list(void *handle, jobq_listing *l)
         return jobq__refuse_cursor();
     rc = jobq__redis_enter(store);
     if (rc == 0 && !l->queue.p)
-        rc = jobq__redis_all_queues(store, &queues);
+        rc = jobq__redis_read_queue_set(store, ":queues", &queues);
     return rc ? rc : list(store, l, &queues);
 }

@@ -1,7 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Maintenance in bounded steps. One read says what there is to do; each queue, and each worker that
- * has expired there, is one script then.
+ * Maintenance in bounded steps. A handle maintains the queues that it serves. Other queues are
+ * visited only when one of the prefix's schedules says that they are due:
+ *
+ *   :due           delayed jobs to promote, retained jobs to delete, leases that may have expired
+ *   :queues        periodic inspection, which repairs a queue and deletes it if it is unused
+ *   :served        queues that may have no workers any more
+ *   :route_checks  on a Cluster, routes whose job may be gone
  */
 #include <string.h>
 
@@ -24,6 +29,8 @@ typedef struct {
     size_t count;
     int64_t due_ms; /* from now; -1 = nothing known */
     bool clock_read;
+    int64_t *next_ms; /* for each visited queue: when it is due next, 0 = never */
+    size_t visited;
 } due_things;
 
 static void ask_due(rds_store *store, const jobq_slice *queues, size_t n, void *with)
@@ -34,23 +41,6 @@ static void ask_due(rds_store *store, const jobq_slice *queues, size_t n, void *
     jobq__redis_number(&store->link, (int64_t)n);
     jobq__redis_words(&store->link, due->m->take_back ? "1" : "0");
     jobq__redis_number(&store->link, store->started_at_ms);
-}
-
-/* Replies live until the next round trip: these lists have to outlive some. */
-static int keep_workers(rds_store *store, const rds_value *from, rds_names *to)
-{
-    to->names = jobq__arena_alloc(&store->arena, (from->count + 1) * sizeof(jobq_slice));
-    if (!to->names)
-        return jobq__error_nomem();
-    for (size_t i = 0; i < from->count; i++) {
-        const rds_value *one = from->item[i];
-
-        to->names[i] = jobq__slice(jobq__arena_copy(&store->arena, one->p, one->n), one->n);
-        if (!to->names[i].p)
-            return jobq__error_nomem();
-    }
-    to->count = from->count;
-    return 0;
 }
 
 static void note_clock(due_things *due, int64_t now_ms, int64_t next_ms)
@@ -72,17 +62,18 @@ static int read_due(rds_store *store, const jobq_slice *queues, size_t n, const 
     int64_t now_ms;
     int rc = 0;
 
-    if (answer->count != 2 + 2 * n)
+    if (answer->count != 2 + 3 * n)
         return jobq__redis_nonsense(store);
     now_ms = jobq__redis_int(&walk);
     note_clock(due, now_ms, jobq__redis_int(&walk));
     for (size_t i = 0; i < n && rc == 0; i++) {
-        const rds_value *expired = answer->item[3 + 2 * i];
+        const rds_value *expired = answer->item[3 + 3 * i];
         due_queue *one = &due->queues[due->count];
 
-        one->due = answer->item[2 + 2 * i]->integer != 0;
+        one->due = answer->item[2 + 3 * i]->integer != 0;
         one->queue = queues[i];
-        rc = keep_workers(store, expired, &one->expired);
+        due->next_ms[due->visited++] = answer->item[4 + 3 * i]->integer;
+        rc = jobq__redis_copy_names(store, expired, &one->expired);
         due->count += one->due || expired->count > 0;
     }
     return rc;
@@ -92,17 +83,15 @@ static int see_due(rds_store *store, const rds_names *queues, due_things *due)
 {
     static const rds_visit visit = {
         .ask = ask_due, .read = read_due, .together = true, .kind = RDS_READS};
-    int rc;
 
-    due->count = 0;
+    due->count = due->visited = 0;
     due->due_ms = -1;
     due->clock_read = false;
     due->queues = jobq__arena_alloc(&store->arena, (queues->count + 1) * sizeof(*due->queues));
-    if (!due->queues)
+    due->next_ms = jobq__arena_alloc(&store->arena, (queues->count + 1) * sizeof(int64_t));
+    if (!due->queues || !due->next_ms)
         return jobq__error_nomem();
-    rc = jobq__redis_visit(store, &visit, queues, due);
-    due->m->next_due_ms = due->due_ms < 0 ? 0 : due->m->now_ms + due->due_ms;
-    return rc;
+    return jobq__redis_visit(store, &visit, queues, due);
 }
 
 static size_t room(const jobq_maintenance *m)
@@ -186,82 +175,181 @@ static int run(rds_store *store, jobq_maintenance *m, const due_things *due)
     return rc;
 }
 
-/* ---- what somebody has deleted --------------------------------------------------------------- */
-
-static void ask_sweep(rds_store *store, const jobq_slice *queues, size_t n, void *with)
+static int maintain_queues(rds_store *store, const rds_names *queues, due_things *due)
 {
-    (void)with;
-    jobq__redis_script(store, RDS_SCRIPT_SWEEP, queues, n, 1);
-    jobq__redis_number(&store->link, SWEEP_LEASE_MS);
-}
+    jobq_maintenance *m = due->m;
+    int rc = see_due(store, queues, due);
 
-/* Queues that gave jobs are in the list. A server without memory refuses it. */
-static int list_known(rds_store *store)
-{
-    rds_value *value;
-    rds_names known = {0};
-
-    jobq__redis_known_queues(store, &known);
-    if (known.count == 0)
-        return 0;
-    jobq__redis_begin(&store->link, 2 + known.count);
-    jobq__redis_words(&store->link, "SADD");
-    jobq__redis_base_word(store, ":queues");
-    for (size_t i = 0; i < known.count; i++) {
-        const bool hidden = jobq__queue_is_hidden(known.names[i]);
-
-        jobq__redis_word(&store->link, (const char *)known.names[i].p + hidden,
-                         known.names[i].n - hidden);
+    if (rc == 0 && due->count > 0) {
+        rc = run(store, m, due);
+        rc = rc ? rc : see_due(store, queues, due);
     }
-    return jobq__redis_round(store, &value, 1, RDS_READS);
+    if (rc == 0 && due->due_ms >= 0)
+        m->next_due_ms = jobq__redis_earliest(m->next_due_ms, m->now_ms + due->due_ms);
+    return rc;
 }
 
-/* Hand-outs that no record names would stay out for ever (case B054). */
-static int sweep(rds_store *store, const rds_names *queues)
+/* ---- queues that this handle serves ---------------------------------------------------------- */
+
+/* Restores bookkeeping keys that were deleted by hand or lost in a failover. */
+static int repair(rds_store *store, const rds_names *queues)
 {
-    static const rds_visit visit = {
-        .ask = ask_sweep, .read = jobq__redis_read_nothing, .kind = RDS_READS};
-    int64_t now_ms = jobq__clock_mono_ms();
+    for (size_t i = 0; i < queues->count; i++) {
+        jobq__redis_script(store, RDS_SCRIPT_SWEEP, &queues->names[i], 1, 1);
+        jobq__redis_number(&store->link, SWEEP_LEASE_MS);
+    }
+    return jobq__redis_flush(store, NULL, RDS_READS);
+}
+
+static int maintain_served(rds_store *store, jobq_maintenance *m)
+{
+    const int64_t now_ms = jobq__clock_mono_ms();
+    due_things due = {.m = m};
+    rds_names queues = {0};
+
+    jobq__redis_known_queues(store, &queues);
+    if (m->take_back && queues.count > 0 &&
+        (!store->swept_ms || now_ms - store->swept_ms >= SWEEP_EVERY_MS)) {
+        int rc;
+
+        jobq__redis_begin_register(store, queues.count);
+        for (size_t i = 0; i < queues.count; i++)
+            jobq__redis_add_registration(store, queues.names[i], jobq__slice(NULL, 0));
+        rc = repair(store, &queues);
+        if (rc < 0)
+            return rc;
+        store->swept_ms = now_ms;
+    }
+    return maintain_queues(store, &queues, &due);
+}
+
+/* ---- scheduled tasks ------------------------------------------------------------------------- */
+
+enum { QUEUES, DUE, SERVED, ROUTES, SCHEDULES }; /* in the order of claim_tasks.lua */
+enum { TASKS_PER_CALL = 100, MINUTE_MS = 60000, HOUR_MS = 60 * MINUTE_MS };
+
+typedef struct {
+    int64_t now_ms, claim;
+    rds_names members[SCHEDULES];
+} claimed_tasks;
+
+static void check_queue(rds_store *store, jobq_slice queue)
+{
+    jobq__redis_script(store, RDS_SCRIPT_REMOVE_UNUSED, &queue, 1, 0);
+}
+
+static void check_workers(rds_store *store, jobq_slice queue)
+{
+    jobq__redis_begin(&store->link, 2);
+    jobq__redis_words(&store->link, "EXISTS");
+    jobq__redis_queue_word(store, queue, ":workers");
+}
+
+/* `route` is the queue name, a newline and the job id. */
+static void check_route(rds_store *store, jobq_slice route)
+{
+    const jobq_slice queue = jobq__slice(route.p, strcspn(route.p, "\n"));
+    const size_t id_at = queue.n < route.n ? queue.n + 1 : route.n;
+
+    jobq__redis_script(store, RDS_SCRIPT_HAS_JOB, &queue, 1, 1);
+    jobq__redis_word(&store->link, (const char *)route.p + id_at, route.n - id_at);
+}
+
+static const struct {
+    const char *key;
+    /* Pipelines a command that returns 0 if the member can be removed. */
+    void (*check)(rds_store *store, jobq_slice member);
+    int interval_ms;
+} schedules[SCHEDULES] = {
+    [QUEUES] = {":queues", check_queue, HOUR_MS},
+    [DUE] = {":due", NULL, 0},
+    [SERVED] = {":served", check_workers, MINUTE_MS},
+    [ROUTES] = {":route_checks", check_route, 6 * HOUR_MS},
+};
+
+static int claim_tasks(rds_store *store, jobq_maintenance *m, claimed_tasks *tasks)
+{
+    rds_value *reply;
+    rds_walk walk;
     int rc;
 
-    if (store->swept_ms && now_ms - store->swept_ms < SWEEP_EVERY_MS)
-        return 0;
-    rc = list_known(store);
-    rc = rc ? rc : jobq__redis_visit(store, &visit, queues, NULL);
-    if (rc == 0)
-        store->swept_ms = now_ms;
+    jobq__redis_script(store, RDS_SCRIPT_CLAIM_TASKS, NULL, 0, 1);
+    jobq__redis_number(&store->link, TASKS_PER_CALL);
+    rc = jobq__redis_call(store, &reply, RDS_READS);
+    if (rc < 0)
+        return rc;
+    if (reply->count != 3 + SCHEDULES)
+        return jobq__redis_nonsense(store);
+    walk = (rds_walk){reply, 0};
+    m->now_ms = tasks->now_ms = jobq__redis_int(&walk);
+    tasks->claim = jobq__redis_int(&walk);
+    m->next_due_ms = jobq__redis_earliest(m->next_due_ms, jobq__redis_int(&walk));
+    for (size_t i = 0; i < SCHEDULES && rc == 0; i++) {
+        rc = jobq__redis_copy_names(store, reply->item[3 + i], &tasks->members[i]);
+        m->more |= tasks->members[i].count == TASKS_PER_CALL;
+    }
     return rc;
 }
 
-static int maintain(rds_store *store, jobq_maintenance *m, const rds_names *queues)
+static int run_tasks(rds_store *store, jobq_maintenance *m, const claimed_tasks *tasks,
+                     int schedule)
 {
+    const rds_names *members = &tasks->members[schedule];
     due_things due = {.m = m};
-    int rc = m->take_back ? sweep(store, queues) : 0;
+    rds_value **in_use = NULL;
+    int rc = schedule == QUEUES ? repair(store, members) : 0;
 
-    rc = rc ? rc : see_due(store, queues, &due);
-    if (rc != 0 || due.count == 0)
+    if (rc < 0 || members->count == 0)
         return rc;
-    rc = run(store, m, &due);
-    rc = rc ? rc : see_due(store, queues, &due); /* when next */
-    m->more = m->handled >= m->limit;
-    return rc;
+    if (schedule == DUE) {
+        rc = maintain_queues(store, members, &due);
+    } else {
+        for (size_t i = 0; i < members->count; i++)
+            schedules[schedule].check(store, members->names[i]);
+        rc = jobq__redis_flush(store, &in_use, RDS_READS);
+    }
+    if (rc < 0)
+        return rc;
+    jobq__redis_script(store, RDS_SCRIPT_FINISH_TASKS, NULL, 0, 2 + 2 * members->count);
+    jobq__redis_words(&store->link, schedules[schedule].key);
+    jobq__redis_number(&store->link, tasks->claim);
+    for (size_t i = 0; i < members->count; i++) {
+        int64_t next_ms = 0;
+
+        if (schedule == DUE)
+            next_ms = due.next_ms[i];
+        else if (in_use[i]->integer)
+            next_ms = tasks->now_ms + schedules[schedule].interval_ms;
+        jobq__redis_word(&store->link, members->names[i].p, members->names[i].n);
+        jobq__redis_number(&store->link, next_ms);
+    }
+    return jobq__redis_flush(store, NULL, RDS_READS);
 }
 
 int jobq__redis_maintain(void *handle, jobq_maintenance *m)
 {
     rds_store *store = handle;
-    rds_names queues = {0};
-    int rc = jobq__redis_enter_all(store);
+    claimed_tasks tasks = {0};
+    int rc = jobq__redis_enter(store);
 
     m->handled = 0;
     m->more = false;
-    rc = rc ? rc : jobq__redis_all_queues(store, &queues);
-    if (rc == 0 && queues.count == 0) {
-        m->next_due_ms = store->next_due_ms = 0;
-        return jobq__redis_read_clock(store, &m->now_ms);
+    m->next_due_ms = 0;
+    rc = rc ? rc : maintain_served(store, m);
+    rc = rc ? rc : claim_tasks(store, m, &tasks);
+    if (rc < 0)
+        return rc;
+    for (int i = 0; i < SCHEDULES && rc == 0; i++)
+        rc = run_tasks(store, m, &tasks, i);
+    /* The master of another queue may be down. That must not stop this worker; the tasks are claimed
+     * again in a minute. */
+    if (rc < 0 && store->cluster && jobq_error_is_retryable(jobq_error_last())) {
+        jobq__error_clear();
+        m->more = false;
+        rc = 0;
     }
-    rc = rc ? rc : maintain(store, m, &queues);
-    if (rc == 0)
-        store->next_due_ms = m->next_due_ms;
+    store->tasks_overdue = m->more;
+    m->more |= m->handled >= m->limit;
+    store->next_due_ms = m->next_due_ms;
     return rc;
 }

@@ -20,10 +20,8 @@ int jobq__redis_capacity(void *handle, jobq_limit *l)
     if (rc < 0)
         return rc;
     if (!l->read) {
-        jobq__redis_begin(&store->link, 3);
-        jobq__redis_words(&store->link, "SADD");
-        jobq__redis_base_word(store, ":queues");
-        jobq__redis_word(&store->link, l->queue.p, l->queue.n);
+        jobq__redis_begin_register(store, 1);
+        jobq__redis_add_registration(store, l->queue, jobq__slice(NULL, 0));
     }
     jobq__redis_script(store, RDS_SCRIPT_CAPACITY, &l->queue, 1, 2);
     jobq__redis_number(&store->link, l->value);
@@ -34,7 +32,6 @@ int jobq__redis_capacity(void *handle, jobq_limit *l)
             rc = jobq__redis_refused(store, values[i]);
     if (rc == 0)
         l->capacity = jobq__redis_number_of(values[n - 1]);
-    store->closed = 0;
     return rc;
 }
 

@@ -9,104 +9,68 @@
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
-/* Larger jobs are pushed by a script, which flags their queue. Same value as in lib.lua. */
+/* Larger jobs go through push_checked.lua, which flags their queue. Same value as in lib.lua. */
 enum { LARGE_JOB = 16384 };
 
-/* ---- ids that a caller gave ------------------------------------------------------------------ */
+/* A script stored nothing and the push must be sent in another way. */
+enum { NOT_STORED = 1 };
 
-static bool is_uuid7(jobq_slice id)
+/* ---- ids on a Cluster ------------------------------------------------------------------------ */
+
+static bool has_generated_id(const jobq_push *item)
 {
-    const char *p = id.p;
-
-    return id.n == 36 && p[8] == '-' && p[13] == '-' && p[14] == '7' && p[18] == '-';
+    return item->fresh_id && jobq__id_has_queue_tag(item->id, item->queue);
 }
 
-/* The time in it, -1 = none. */
-int64_t jobq__redis_id_time(jobq_slice id)
+static bool is_elsewhere(const rds_routes *routes, size_t i, const jobq_push *items)
 {
-    const char *p = id.p;
-    int64_t ms = 0;
+    const jobq_push *item = &items[routes->id_index[i]];
 
-    if (!is_uuid7(id))
-        return -1;
-    for (int i = 0; i < 13; i++) {
-        int c = p[i] | 0x20, digit = c >= 'a' && c <= 'f' ? c - 'a' + 10 : c - '0';
-
-        if (i == 8)
-            continue;
-        if (digit < 0 || digit > 15 || (digit > 9 && c < 'a'))
-            return -1;
-        ms = ms * 16 + digit;
-    }
-    return ms;
+    return !item->fresh_id && !jobq__slice_equal(item->queue, routes->queues.names[i]);
 }
 
-/* A search looks at so many entries of the streams: it stands before every such push, so that what
- * waits must not make it long. */
-enum { LOOKED_AT = 2000 };
-
-typedef struct {
-    jobq_push *items;
-    size_t n, asked, share;
-    bool cluster;
-} look_up;
-
-/* Scripts see every queue's index on one server, on a Cluster only that of their own. */
-static bool needs_search(const jobq_push *item, bool cluster)
+/* Registers the items' queues and routes, and rejects ids that exist in other queues. */
+static int register_items(rds_store *store, jobq_push *items, size_t n)
 {
-    return !item->fresh_id && (cluster || is_uuid7(item->id));
-}
-
-static void ask_known(rds_store *store, const jobq_slice *queues, size_t n, void *with)
-{
-    const look_up *l = with;
-
-    jobq__redis_script(store, RDS_SCRIPT_KNOWN, queues, n, 1 + 2 * l->asked);
-    jobq__redis_number(&store->link, (int64_t)l->share);
-    for (size_t i = 0; i < l->n; i++)
-        if (needs_search(&l->items[i], l->cluster)) {
-            jobq__redis_word(&store->link, l->items[i].id.p, l->items[i].id.n);
-            jobq__redis_number(&store->link, jobq__redis_id_time(l->items[i].id));
-        }
-}
-
-static int read_known(rds_store *store, const jobq_slice *queues, size_t n, const rds_value *answer,
-                      void *with)
-{
-    const look_up *l = with;
-    rds_walk walk = {answer, 0};
-
-    (void)store;
-    (void)queues;
-    (void)n;
-    while (jobq__redis_more(&walk)) {
-        int64_t place = jobq__redis_int(&walk);
-
-        for (size_t i = 0; i < l->n; i++)
-            if (needs_search(&l->items[i], l->cluster) && place-- == 0)
-                l->items[i].result = JOBQ_EEXISTS;
-    }
-    return 0;
-}
-
-/* A repeated push with the id of one whose answer was lost (rule B5). */
-static int search(rds_store *store, jobq_push *items, size_t n)
-{
-    static const rds_visit visit = {.ask = ask_known, .read = read_known, .kind = RDS_READS};
-    look_up l = {.items = items, .n = n, .cluster = store->cluster != NULL};
-    rds_names queues = {0};
+    jobq_slice *ids = jobq__arena_alloc(&store->arena, n * sizeof(*ids));
+    rds_routes routes = {0};
+    rds_value **replies;
     int rc;
 
-    for (size_t i = 0; i < n; i++)
-        l.asked += needs_search(&items[i], l.cluster);
-    if (l.asked == 0)
-        return 0;
-    rc = jobq__redis_all_queues(store, &queues);
-    l.share = jobq__redis_share(LOOKED_AT, queues.count);
-    return rc ? rc : jobq__redis_visit(store, &visit, &queues, &l);
+    if (!ids)
+        return jobq__error_nomem();
+    jobq__redis_begin_register(store, n);
+    for (size_t i = 0; i < n; i++) {
+        ids[i] = items[i].id;
+        jobq__redis_add_registration(store, items[i].queue, ids[i]);
+    }
+    rc = jobq__redis_route(store, ids, n, &routes);
+    if (rc < 0)
+        return rc;
+    for (size_t i = 0; i < routes.queues.count; i++)
+        if (is_elsewhere(&routes, i, items)) {
+            const jobq_slice id = ids[routes.id_index[i]];
+
+            jobq__redis_script(store, RDS_SCRIPT_HAS_JOB, &routes.queues.names[i], 1, 1);
+            jobq__redis_word(&store->link, id.p, id.n);
+        }
+    rc = jobq__redis_flush(store, &replies, RDS_READS);
+    for (size_t i = 0; i < routes.queues.count && rc == 0; i++)
+        if (is_elsewhere(&routes, i, items) && (*replies++)->integer)
+            items[routes.id_index[i]].result = JOBQ_EEXISTS;
+    return rc;
 }
 
-/* ---- the push -------------------------------------------------------------------------------- */
+/* ---- pushes with checks ---------------------------------------------------------------------- */
+
+static void add_job(rds_store *store, const jobq_push *item)
+{
+    jobq__buf_reset(&store->scratch);
+    jobq__redis_write_job(&store->scratch, item);
+    jobq__redis_word(&store->link, store->scratch.p, store->scratch.n);
+    if (store->scratch.failed)
+        store->link.out.failed = true;
+}
 
 static void add_words(rds_store *store, const jobq_push *item, bool replacing)
 {
@@ -116,19 +80,13 @@ static void add_words(rds_store *store, const jobq_push *item, bool replacing)
     if (replacing)
         snprintf(priority + 1, sizeof(priority) - 1, "r%lld",
                  (long long)(item->max_wait_ms > 0 ? item->max_wait_ms : 0));
-    jobq__buf_reset(&store->scratch);
-    jobq__redis_add_base(store, &store->scratch, item->queue);
-    jobq__redis_word(link, store->scratch.p, store->scratch.n);
+    jobq__redis_queue_word(store, item->queue, "");
     jobq__redis_words(link, priority);
     jobq__redis_word(link, item->id.p, item->id.n);
     jobq__redis_number(link, item->at_ms > 0 ? item->at_ms : 0);
     jobq__redis_number(link, item->at_ms > 0 || item->delay_ms < 0 ? 0 : item->delay_ms);
     jobq__redis_word(link, item->unique.p ? item->unique.p : "", item->unique.n);
-    jobq__buf_reset(&store->scratch);
-    jobq__redis_write_job(&store->scratch, item);
-    jobq__redis_word(link, store->scratch.p, store->scratch.n);
-    if (store->scratch.failed)
-        link->out.failed = true;
+    add_job(store, item);
 }
 
 void jobq__redis_add_item(rds_store *store, const jobq_push *item)
@@ -154,6 +112,8 @@ static int read_answer(rds_store *store, const rds_value *answer, const push_gro
 
     if (answer->type == RDS_ERROR)
         return jobq__redis_refused(store, answer);
+    if (answer->type == RDS_NIL)
+        return NOT_STORED;
     for (size_t i = 0; i + 2 < answer->count; i += 3) {
         rds_walk walk = {answer, i};
         size_t place = (size_t)jobq__redis_int(&walk);
@@ -203,40 +163,22 @@ static size_t sort_in(const rds_store *store, push_group *groups, jobq_push *ite
     return count;
 }
 
-/* The names come into the list of queues before anything is in them. */
-static void ask_listing(rds_store *store, const push_group *groups, size_t count)
+static bool is_delayed(const jobq_push *item)
 {
-    size_t words = 0;
-
-    for (size_t g = 0; g < count; g++)
-        words += groups[g].count;
-    jobq__redis_begin(&store->link, 2 + words);
-    jobq__redis_words(&store->link, "SADD");
-    jobq__redis_base_word(store, ":queues");
-    for (size_t g = 0; g < count; g++)
-        for (size_t i = 0; i < groups[g].count; i++) {
-            const jobq_slice queue = groups[g].items[i]->queue;
-            const bool hidden = jobq__queue_is_hidden(queue);
-
-            jobq__redis_word(&store->link, (const char *)queue.p + hidden, queue.n - hidden);
-        }
+    return item->at_ms > 0 || item->delay_ms > 0;
 }
 
-static void ask_group(rds_store *store, const push_group *group)
+static void add_groups(rds_store *store, const push_group *groups, size_t count, bool registered)
 {
-    for (size_t i = 0; i < group->count; i++)
-        if (jobq__redis_is_special(group->items[i])) {
-            jobq__redis_ask_admit(store, group->items, group->count);
-            return;
-        }
-    jobq__redis_script(store, RDS_SCRIPT_PUSH, &group->items[0]->queue, 1,
-                       1 + RDS_ITEM_WORDS * group->count);
-    if (store->cluster)
-        jobq__redis_words(&store->link, "");
-    else
-        jobq__redis_base_word(store, "");
-    for (size_t i = 0; i < group->count; i++)
-        jobq__redis_add_item(store, group->items[i]);
+    for (size_t g = 0; g < count; g++)
+        jobq__redis_add_checked_push(store, groups[g].items, groups[g].count, registered);
+    for (size_t g = 0; g < count && store->cluster; g++)
+        for (size_t i = 0; i < groups[g].count; i++)
+            if (is_delayed(groups[g].items[i]) ||
+                groups[g].items[i]->on_duplicate == JOBQ_DUPLICATE_REPLACE) {
+                jobq__redis_schedule(store, groups[g].items[i]->queue);
+                break;
+            }
 }
 
 /* Some servers of a Cluster have stored theirs, another one has refused its own. */
@@ -249,10 +191,10 @@ static int stored_in_part(void)
                                   "%s (other queues of the batch were stored)", cause.message);
 }
 
-static int send_items(rds_store *store, jobq_push *items, size_t n)
+static int push_checked(rds_store *store, jobq_push *items, size_t n, bool registered)
 {
     push_group *groups = jobq__arena_alloc(&store->arena, n * sizeof(*groups));
-    rds_value **values = jobq__arena_alloc(&store->arena, (n + 1) * sizeof(rds_value *));
+    rds_value **values = jobq__arena_alloc(&store->arena, 2 * n * sizeof(rds_value *));
     size_t count, good = 0;
     int rc, refused = 0;
 
@@ -264,12 +206,10 @@ static int send_items(rds_store *store, jobq_push *items, size_t n)
     count = sort_in(store, groups, items, n);
     if (count == 0)
         return 0;
-    ask_listing(store, groups, count);
-    for (size_t g = 0; g < count; g++)
-        ask_group(store, &groups[g]);
-    rc = jobq__redis_round(store, values, 1 + count, RDS_WRITES);
+    add_groups(store, groups, count, registered);
+    rc = jobq__redis_round(store, values, store->link.commands, RDS_WRITES);
     for (size_t g = 0; g < count && rc == 0; g++) {
-        int one = read_answer(store, values[1 + g], &groups[g]);
+        int one = read_answer(store, values[g], &groups[g]);
 
         good += one == 0;
         refused = refused ? refused : one;
@@ -281,95 +221,43 @@ static int send_items(rds_store *store, jobq_push *items, size_t n)
 
 /* ---- ordinary jobs --------------------------------------------------------------------------- */
 
-/* Nothing has to be checked, and all go into one stream. */
-static bool is_plain(const rds_store *store, const jobq_push *items, size_t n)
+/* All items have generated ids and go to one queue. */
+static bool need_no_routes(const jobq_push *items, size_t n)
 {
-    if (store->cluster && n > 1) /* a transaction would not survive a slot that moves */
-        return false;
-    if (store->closed == jobq__redis_hash(items[0].queue))
-        return false;
     for (size_t i = 0; i < n; i++)
-        if (!items[i].fresh_id || items[i].unique.p || items[i].guard || items[i].at_ms > 0 ||
-            items[i].delay_ms > 0 || items[i].body.n > LARGE_JOB ||
-            items[i].priority != items[0].priority ||
-            !jobq__slice_equal(items[i].queue, items[0].queue))
+        if (!has_generated_id(&items[i]) || !jobq__slice_equal(items[i].queue, items[0].queue))
             return false;
     return true;
 }
 
-static void add_plain(rds_store *store, const jobq_slice key, const jobq_push *item)
+static bool need_no_checks(const jobq_push *items, size_t n)
 {
-    rds_link *link = &store->link;
-
-    jobq__redis_begin(link, 6);
-    jobq__redis_word(link, "XADD", 4);
-    jobq__redis_word(link, key.p, key.n);
-    jobq__redis_word(link, "NOMKSTREAM", 10);
-    jobq__redis_word(link, "*", 1);
-    jobq__redis_word(link, "j", 1);
-    jobq__buf_reset(&store->scratch);
-    jobq__redis_write_job(&store->scratch, item);
-    jobq__redis_word(link, store->scratch.p, store->scratch.n);
-    if (store->scratch.failed)
-        link->out.failed = true;
-}
-
-static void add_all(rds_store *store, const jobq_slice key, const jobq_push *items, size_t n)
-{
-    if (n > 1) {
-        jobq__redis_begin(&store->link, 1);
-        jobq__redis_words(&store->link, "MULTI");
-    }
     for (size_t i = 0; i < n; i++)
-        add_plain(store, key, &items[i]);
-    if (n > 1) {
-        jobq__redis_begin(&store->link, 1);
-        jobq__redis_words(&store->link, "EXEC");
-    }
+        if (items[i].unique.p || items[i].guard || is_delayed(&items[i]) ||
+            items[i].body.n > LARGE_JOB || items[i].priority != items[0].priority)
+            return false;
+    return true;
 }
 
-/* What a stream says that is closed: its queue has a capacity, and a script counts (append in
- * scripts/lib.lua). */
-static bool is_closed(const rds_value *value)
+static int push_plain(rds_store *store, jobq_push *items, size_t n)
 {
-    if (value->type == RDS_LIST && value->count > 0)
-        value = value->item[0];
-    return value->type == RDS_ERROR && strstr(value->p, "last possible ID");
-}
-
-/* Without a script, stored as one. 1 stored; 0 there is no such stream, or it is closed: nothing
- * was stored; or an error. A refused command (OOM) makes EXEC refuse all; its own words are
- * better. */
-static int push_plain(rds_store *store, const jobq_push *items, size_t n)
-{
-    size_t commands = n > 1 ? n + 2 : 1;
-    rds_value **values = jobq__arena_alloc(&store->arena, commands * sizeof(rds_value *));
-    const rds_value *last;
-    jobq_slice key;
+    rds_value *reply;
     int rc;
 
-    jobq__buf_reset(&store->scratch);
-    jobq__redis_add_base(store, &store->scratch, items[0].queue);
-    jobq__buf_addf(&store->scratch, ":p%d", items[0].priority);
-    key.n = store->scratch.n;
-    key.p = jobq__arena_copy(&store->arena, store->scratch.p, key.n);
-    if (!values || !key.p || store->scratch.failed)
-        return jobq__error_nomem();
-    add_all(store, key, items, n);
-    rc = jobq__redis_round(store, values, commands, RDS_WRITES);
+    jobq__redis_script(store, RDS_SCRIPT_PUSH, &items[0].queue, 1, 1 + 2 * n);
+    jobq__redis_number(&store->link, items[0].priority);
+    for (size_t i = 0; i < n; i++) {
+        jobq__redis_word(&store->link, items[i].id.p, items[i].id.n);
+        add_job(store, &items[i]);
+    }
+    rc = jobq__redis_call(store, &reply, RDS_WRITES);
     if (rc < 0)
         return rc;
-    last = values[commands - 1];
-    if (is_closed(last)) {
-        store->closed = jobq__redis_hash(items[0].queue);
-        return 0;
-    }
-    for (size_t i = 0; i < commands; i++)
-        if (values[i]->type == RDS_ERROR)
-            return jobq__redis_refused(store, values[i]);
-    if (n > 1 && last->count != n)
-        return jobq__redis_nonsense(store);
-    return (n > 1 ? last->item[0] : last)->type == RDS_TEXT;
+    if (reply->type != RDS_INTEGER)
+        return NOT_STORED;
+    for (size_t i = (size_t)reply->integer; i < n; i++)
+        items[i].result = JOBQ_EFULL;
+    return 0;
 }
 
 /* The same id twice, which different servers would not notice. */
@@ -382,13 +270,14 @@ static bool has_twins(const jobq_push *items, size_t n)
     return false;
 }
 
-static int push_singly(rds_store *store, jobq_push *items, size_t n)
+static int push_on_cluster(rds_store *store, jobq_push *items, size_t n)
 {
+    const size_t step = has_twins(items, n) ? 1 : n;
     int rc = 0;
 
-    for (size_t i = 0; i < n && rc == 0; i++) {
-        rc = search(store, &items[i], 1);
-        rc = rc ? rc : send_items(store, &items[i], 1);
+    for (size_t i = 0; i < n && rc == 0; i += step) {
+        rc = register_items(store, &items[i], step);
+        rc = rc ? rc : push_checked(store, &items[i], step, true);
         if (rc < 0 && i > 0)
             rc = stored_in_part();
     }
@@ -402,13 +291,14 @@ int jobq__redis_push(void *handle, jobq_push *items, size_t n)
 
     for (size_t i = 0; i < n; i++)
         items[i].result = 0;
-    if (rc == 0 && is_plain(store, items, n)) {
-        rc = push_plain(store, items, n);
-        if (rc != 0)
-            return rc < 0 ? rc : 0;
-    }
-    if (rc == 0 && store->cluster && has_twins(items, n))
-        return push_singly(store, items, n);
-    rc = rc ? rc : search(store, items, n);
-    return rc ? rc : send_items(store, items, n);
+    if (rc < 0)
+        return rc;
+    rc = NOT_STORED;
+    if (need_no_routes(items, n))
+        rc = need_no_checks(items, n) ? push_plain(store, items, n)
+                                      : push_checked(store, items, n, false);
+    if (rc == NOT_STORED)
+        rc =
+            store->cluster ? push_on_cluster(store, items, n) : push_checked(store, items, n, true);
+    return rc == NOT_STORED ? jobq__redis_nonsense(store) : rc;
 }

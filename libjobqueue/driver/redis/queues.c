@@ -10,41 +10,34 @@
 
 enum { TOGETHER = 200 };
 
-static bool hidden_name(rds_store *store, jobq_slice name, jobq_slice *out)
+int jobq__redis_copy_names(rds_store *store, const rds_value *list, rds_names *out)
 {
-    char *p = jobq__arena_alloc(&store->arena, name.n + 2);
+    out->names = jobq__arena_alloc(&store->arena, (list->count + 1) * sizeof(jobq_slice));
+    if (!out->names)
+        return jobq__error_nomem();
+    for (size_t i = 0; i < list->count; i++) {
+        const rds_value *name = list->item[i];
 
-    if (!p)
-        return false;
-    p[0] = '\x01';
-    memcpy(p + 1, name.p, name.n);
-    *out = jobq__slice(p, name.n + 1);
-    return true;
+        out->names[i] = jobq__slice(jobq__arena_copy(&store->arena, name->p, name->n), name->n);
+        if (!out->names[i].p)
+            return jobq__error_nomem();
+    }
+    out->count = list->count;
+    return 0;
 }
 
-int jobq__redis_all_queues(rds_store *store, rds_names *out)
+int jobq__redis_read_queue_set(rds_store *store, const char *key, rds_names *out)
 {
     rds_value *value;
     int rc;
 
-    jobq__redis_ask(store, "SMEMBERS", ":queues");
+    jobq__redis_begin(&store->link, 4);
+    jobq__redis_words(&store->link, "ZRANGE");
+    jobq__redis_base_word(store, key);
+    jobq__redis_words(&store->link, "0");
+    jobq__redis_words(&store->link, "-1");
     rc = jobq__redis_call(store, &value, RDS_READS);
-    if (rc < 0)
-        return rc;
-    out->count = 0;
-    out->names = jobq__arena_alloc(&store->arena, (2 * value->count + 1) * sizeof(jobq_slice));
-    if (!out->names)
-        return jobq__error_nomem();
-    for (size_t i = 0; i < value->count; i++) {
-        const rds_value *name = value->item[i];
-        jobq_slice *to = &out->names[out->count];
-
-        to[0] = jobq__slice(jobq__arena_copy(&store->arena, name->p, name->n), name->n);
-        if (!to[0].p || !hidden_name(store, to[0], &to[1]))
-            return jobq__error_nomem();
-        out->count += 2;
-    }
-    return 0;
+    return rc ? rc : jobq__redis_copy_names(store, value, out);
 }
 
 static int read_before(rds_store *store, const rds_visit *visit, rds_value **values, void *with)
@@ -89,12 +82,4 @@ int jobq__redis_visit(rds_store *store, const rds_visit *visit, const rds_names 
                  : visit->read(store, queues->names + i,
                                queues->count - i < step ? queues->count - i : step, *values, with);
     return rc;
-}
-
-/* Every other name is a hidden queue, where hardly anything waits. */
-size_t jobq__redis_share(size_t most, size_t queues)
-{
-    size_t share = most / (queues / 2 + 1);
-
-    return share > 100 ? share : 100;
 }

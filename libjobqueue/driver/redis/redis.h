@@ -3,8 +3,8 @@
  * The Redis driver: jobs in streams, one per queue and used priority, each with one consumer group.
  * doc/stores/redis.md shows the keys. Reserving is the native XREADGROUP; everything that has to
  * be one step is a Lua script (scripts/), which sees one queue: on a Cluster a queue is one slot.
- * One connection for calls (on a Cluster one to each master), one that waits for news (one for
- * each queue there).
+ * A handle has one connection for commands and, once it waits, one subscription for wake-ups. On a
+ * Cluster it has these for each master in use.
  */
 #ifndef JOBQ_DRIVER_REDIS_H
 #define JOBQ_DRIVER_REDIS_H
@@ -12,6 +12,7 @@
 #include <sys/types.h>
 
 #include "driver/common.h"
+#include "driver/queue_tag.h"
 
 enum {
     RDS_READY,
@@ -24,6 +25,12 @@ enum {
     RDS_BATCH = 1000,
     RDS_PRIORITIES = 10,
 };
+
+/* The earlier of two times, where 0 means never. */
+static inline int64_t jobq__redis_earliest(int64_t a, int64_t b)
+{
+    return a == 0 || (b != 0 && b < a) ? b : a;
+}
 
 /* ---- replies and the connection (reply.c, transport.c, tls.c) -------------------------------- */
 
@@ -62,6 +69,11 @@ typedef struct {
     char host[256]; /* or the path of a Unix socket, with port 0 */
     int port;
 } rds_address;
+
+static inline bool jobq__redis_same_address(const rds_address *a, const rds_address *b)
+{
+    return a->port == b->port && strcmp(a->host, b->host) == 0;
+}
 
 /* Connects until the deadline (monotonic clock) and says nothing yet; with a TLS handshake. */
 int jobq__redis_dial(const jobq_driver_config *config, const rds_address *address, rds_link *link,
@@ -108,18 +120,21 @@ typedef enum {
     RDS_SCRIPT_AUDIT,
     RDS_SCRIPT_CANCEL,
     RDS_SCRIPT_CAPACITY,
+    RDS_SCRIPT_CLAIM_TASKS,
     RDS_SCRIPT_CLEAR,
     RDS_SCRIPT_CONTROL,
     RDS_SCRIPT_COUNTS,
     RDS_SCRIPT_DEAD,
     RDS_SCRIPT_DUE,
     RDS_SCRIPT_EFFECT,
+    RDS_SCRIPT_END_IDLE,
     RDS_SCRIPT_ENLIST,
     RDS_SCRIPT_ENLISTED,
     RDS_SCRIPT_FIND,
+    RDS_SCRIPT_FINISH_TASKS,
+    RDS_SCRIPT_HAS_JOB,
     RDS_SCRIPT_HELD,
     RDS_SCRIPT_JOB_STATUS,
-    RDS_SCRIPT_KNOWN,
     RDS_SCRIPT_LEAVE,
     RDS_SCRIPT_LIST,
     RDS_SCRIPT_METRICS,
@@ -128,15 +143,20 @@ typedef enum {
     RDS_SCRIPT_PROMOTE,
     RDS_SCRIPT_PUSH,
     RDS_SCRIPT_PUSH_CHECKED,
+    RDS_SCRIPT_REGISTER,
+    RDS_SCRIPT_REMOVE_UNUSED,
     RDS_SCRIPT_RENEW,
     RDS_SCRIPT_RESCUE,
     RDS_SCRIPT_RESERVE,
     RDS_SCRIPT_RETRY_DEAD,
     RDS_SCRIPT_REVIVE,
+    RDS_SCRIPT_ROUTE,
+    RDS_SCRIPT_SCHEDULE,
     RDS_SCRIPT_SCHEMA,
     RDS_SCRIPT_SET_RUNNING,
     RDS_SCRIPT_SETTLE,
     RDS_SCRIPT_SWEEP,
+    RDS_SCRIPT_TRACK_WORKER,
     RDS_SCRIPT_WORKERS,
     RDS_SCRIPTS
 } rds_script_id;
@@ -170,7 +190,7 @@ typedef struct {
     int64_t until_ms;   /* monotonic clock: then it has been answered, or the server is gone */
 } rds_ends;
 
-typedef struct rds_news rds_news;
+typedef struct rds_waiter rds_waiter;
 typedef struct rds_cluster rds_cluster;
 typedef struct rds_known rds_known;
 
@@ -178,10 +198,9 @@ typedef struct {
     const jobq_driver_config *config;
     jobq__buf base;       /* "{prefix}" */
     rds_link link;        /* calls; on a Cluster only where they are gathered */
-    rds_news *news;       /* what waits; wait.c */
+    rds_waiter *waiter;   /* wait.c */
     rds_cluster *cluster; /* NULL = one server */
     rds_known *known;     /* workers and queues that this handle serves; known.c */
-    bool found_empty;     /* the last exchange left nothing ready behind */
     bool sentinel;        /* the master is to be asked for */
     int database;
     int64_t version; /* of the layout, at the last greeting; 0 = none */
@@ -191,8 +210,9 @@ typedef struct {
     int64_t control;       /* as last told */
     int64_t next_due_ms;   /* as last told by what looks at queues; 0 = nothing */
     rds_current current;
-    uint32_t closed;  /* hash of the queue that refused a push without a script; 0 = none */
-    int64_t swept_ms; /* monotonic clock: last look for hand-outs without a worker, 0 = none */
+    bool tasks_overdue; /* the last renewal found a maintenance schedule behind */
+    rds_ends ends;      /* await.c */
+    int64_t swept_ms;   /* monotonic clock: last look for hand-outs without a worker, 0 = none */
     jobq__buf scratch;
     jobq__arena arena; /* of one call */
 } rds_store;
@@ -204,11 +224,10 @@ void jobq__redis_close(void *handle);
 int jobq__redis_ready(rds_store *store);
 /* The same, and the schema is there. */
 int jobq__redis_enter(rds_store *store);
-/* The same before work that asks since when servers run. */
-int jobq__redis_enter_all(rds_store *store);
 void jobq__redis_free_link(rds_link *link);
-/* Greets the server that has the key (on a Cluster; NULL: any): with what the store wants to know
- * of it, or only as somebody who waits. */
+/* The address of the server that has `key`. The key matters only on a Cluster. */
+int jobq__redis_address_of(rds_store *store, jobq_slice key, rds_address *out, int64_t deadline_ms);
+/* Connects and authenticates. `first` marks a command connection, which also checks the server. */
 int jobq__redis_greet(rds_store *store, rds_link *link, bool first, jobq_slice key,
                       int64_t deadline_ms);
 int jobq__redis_greet_at(rds_store *store, rds_link *link, bool first, const rds_address *address,
@@ -235,6 +254,8 @@ enum { RDS_READS = 0, RDS_WRITES = 1 };
  * Scripts the server does not know are loaded and run then. RDS_WRITES: an answer that is lost is
  * JOBQ_EUNKNOWN. */
 int jobq__redis_round(rds_store *store, rds_value **values, size_t n, int kind);
+/* Sends all pipelined commands. Any error reply is an error. values_out may be NULL. */
+int jobq__redis_flush(rds_store *store, rds_value ***values_out, int kind);
 /* One command; an error reply becomes an error. */
 int jobq__redis_call(rds_store *store, rds_value **value_out, int kind);
 /* A script over these queues: their bases are its keys, `words` words follow. No queue: the base of
@@ -244,6 +265,8 @@ void jobq__redis_script(rds_store *store, rds_script_id id, const jobq_slice *qu
 /* A command with one key of the prefix, "{prefix}" and what is given; or that key alone. */
 void jobq__redis_ask(rds_store *store, const char *command, const char *key);
 void jobq__redis_base_word(rds_store *store, const char *key);
+/* Adds the key of a queue with the given suffix as a word. */
+void jobq__redis_queue_word(rds_store *store, jobq_slice queue, const char *suffix);
 /* An error reply in the words of this library; the connection is dropped where that helps. */
 int jobq__redis_refused(rds_store *store, const rds_value *value);
 int jobq__redis_nonsense(rds_store *store); /* an answer that is none: JOBQ_EPROTO, dropped */
@@ -254,11 +277,10 @@ typedef struct {
     jobq_slice *names; /* in the store's arena */
     size_t count;
 } rds_names;
-/* Every queue, each with the hidden one beside it. */
-int jobq__redis_all_queues(rds_store *store, rds_names *out);
-
-/* How much of a bounded search falls to each queue. */
-size_t jobq__redis_share(size_t most, size_t queues);
+/* Copies a list reply into the store's arena, where it outlives the next round trip. */
+int jobq__redis_copy_names(rds_store *store, const rds_value *list, rds_names *out);
+/* Reads the queue names in a sorted set of the prefix, such as ":queues". */
+int jobq__redis_read_queue_set(rds_store *store, const char *key, rds_names *out);
 
 /* One trip over queues, a script each. */
 typedef struct {
@@ -277,6 +299,21 @@ int jobq__redis_visit(rds_store *store, const rds_visit *visit, const rds_names 
 int jobq__redis_read_nothing(rds_store *store, const jobq_slice *queues, size_t n,
                              const rds_value *answer, void *with);
 
+/* ---- from a job id to its queue (routes.c) --------------------------------------------------- */
+
+typedef struct {
+    rds_names queues;
+    size_t *id_index; /* for each entry of `queues`, the id that it may hold */
+} rds_routes;
+/* Finds the queues that may hold each id, normally one. The result is in the store's arena.
+ * Commands that are already pipelined are sent in the same round trip. */
+int jobq__redis_route(rds_store *store, const jobq_slice *ids, size_t n, rds_routes *out);
+/* Pipelines register.lua. The caller then adds `count` entries; an entry's id may be absent. */
+void jobq__redis_begin_register(rds_store *store, size_t count);
+void jobq__redis_add_registration(rds_store *store, jobq_slice queue, jobq_slice id);
+/* Pipelines a command that makes a queue due for maintenance. */
+void jobq__redis_schedule(rds_store *store, jobq_slice queue);
+
 /* ---- what this handle serves (known.c) ------------------------------------------------------- */
 
 typedef struct {
@@ -284,6 +321,7 @@ typedef struct {
     size_t n;
     int64_t lease_ms, until_ms; /* as last renewed, by the store's clock; 0 = never */
     bool complete;              /* all queues where it may hold something are known */
+    size_t tracked;             /* how many of the known queues track_worker.lua has recorded */
 } rds_worker;
 rds_worker *jobq__redis_worker(rds_store *store, jobq_slice id, bool make); /* NULL: none */
 int jobq__redis_know(rds_store *store, const jobq_slice *queues, size_t n);
@@ -298,8 +336,8 @@ uint32_t jobq__redis_hash(jobq_slice queue);
 
 int jobq__redis_cluster_open(rds_store *store);
 void jobq__redis_cluster_free(rds_cluster *cluster);
-/* The table of slots is there; `all`: and every master has been greeted. */
-int jobq__redis_cluster_ready(rds_store *store, bool all);
+/* Loads the slot table if necessary. Masters are connected only when a command needs them. */
+int jobq__redis_cluster_ready(rds_store *store);
 void jobq__redis_cluster_drop(rds_store *store); /* closes all, and asks anew who has what */
 bool jobq__redis_cluster_is_up(const rds_store *store);
 /* What stands in the store's link goes to whoever has the keys. As converse in call.c. */
@@ -362,13 +400,10 @@ enum { RDS_ITEM_WORDS = 7 };
 void jobq__redis_add_item(rds_store *store, const jobq_push *item);
 /* The words of an item that may replace what holds its key (push_checked.lua). */
 void jobq__redis_add_replacing(rds_store *store, const jobq_push *item);
-/* One with a guard, or one that replaces: its batch is a script's of its own. */
-bool jobq__redis_is_special(const jobq_push *item);
-void jobq__redis_ask_admit(rds_store *store, jobq_push *const *items, size_t n);
+void jobq__redis_add_checked_push(rds_store *store, jobq_push *const *items, size_t n,
+                                  bool registered);
 /* Values of a statement as words. */
 void jobq__redis_add_params(rds_store *store, const jobq_statement *statement);
-/* The time in a UUIDv7, -1 = it is none. */
-int64_t jobq__redis_id_time(jobq_slice id);
 
 /* ---- operations ------------------------------------------------------------------------------ */
 
@@ -383,8 +418,9 @@ int jobq__redis_leave(void *handle, jobq_slice worker);
 int jobq__redis_held(void *handle, jobq_slice worker, jobq_batch *out);
 int jobq__redis_workers(void *handle, jobq_batch *out);
 int jobq__redis_wait(void *handle, const jobq_wait *w);
-void jobq__redis_news_free(rds_news *news);
-rds_ends *jobq__redis_ends(rds_store *store);
+void jobq__redis_waiter_free(rds_waiter *waiter);
+/* Pipelines the scripts that take this handle off the idle lists, and returns their number. */
+size_t jobq__redis_end_idle(rds_store *store);
 int jobq__redis_maintain(void *handle, jobq_maintenance *m);
 int jobq__redis_find(void *handle, jobq_slice queue, jobq_slice id, jobq_batch *out);
 int jobq__redis_list(void *handle, jobq_listing *l);

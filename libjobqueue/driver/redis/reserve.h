@@ -31,6 +31,7 @@ typedef struct {
 
 /* settle.c: adds the scripts of a batch (how many: *scripts_out), and reads their answers. */
 typedef struct rds_settling rds_settling;
+int jobq__redis_settle_register(rds_store *store, const jobq_exchange *x);
 int jobq__redis_settle_begin(rds_store *store, jobq_exchange *x, rds_settling **settling_out,
                              size_t *scripts_out);
 int jobq__redis_settle_answers(rds_reservation *r, rds_settling *settling, rds_value **values);
@@ -38,6 +39,9 @@ int jobq__redis_settle_answers(rds_reservation *r, rds_settling *settling, rds_v
 /* lease.c: pipelines one script per queue to store the exchange's running list, and returns their
  * number. *complete_out says whether the queue of every listed job is known to this handle. */
 size_t jobq__redis_set_running(rds_store *store, const jobq_exchange *x, bool *complete_out);
+
+/* lease.c: pipelines track_worker.lua for the queues that this handle knows. */
+void jobq__redis_track_worker(rds_store *store, jobq_slice worker, int64_t lease_ms);
 
 /* As many as wanted, or bodies enough. */
 bool jobq__redis_is_full(const rds_reservation *r);

@@ -85,10 +85,3 @@ int jobq__redis_enter(rds_store *store)
 
     return rc ? rc : jobq__redis_ready(store);
 }
-
-int jobq__redis_enter_all(rds_store *store)
-{
-    int rc = jobq__redis_enter(store);
-
-    return rc || !store->cluster ? rc : jobq__redis_cluster_ready(store, true);
-}

@@ -100,17 +100,17 @@ static void add_changes(jobq__buf *out, const jobq_settlement *one, int64_t numb
     add_text(out, one->history);
 }
 
-/* Most have nothing but their entry, some an index or a trace, which the id finds. */
+/* Selects the cheapest operation that removes everything stored for the job. */
 static void add_done(jobq__buf *out, const jobq_settlement *one, uint8_t flags)
 {
-    if (!(flags & ~(RDS_HEADER | RDS_BODY))) {
-        jobq__buf_addc(out, 'D');
-    } else if (flags & (RDS_UNIQUE | RDS_MARKED)) {
+    const bool plain = !(flags & RDS_MORE) && jobq__id_has_queue_tag(one->id, one->queue);
+
+    if (flags & (RDS_UNIQUE | RDS_MARKED)) {
         jobq__buf_addc(out, 'E');
-    } else {
-        jobq__buf_addc(out, 'F');
-        jobq__buf_add(out, one->id.p, one->id.n);
+        return;
     }
+    jobq__buf_addc(out, plain ? 'D' : 'F');
+    jobq__buf_add(out, one->id.p, one->id.n);
 }
 
 /* So that it fits into one number with the reason; 0 = for ever. */
@@ -249,6 +249,25 @@ static void add_script(rds_store *store, const jobq_exchange *x, rds_settling *s
         if (same_queue(&s->groups[i], &s->groups[first]))
             add_group(store, x, s, i);
     add_follows(store, x, s, s->starts[s->scripts - 1]);
+}
+
+/* On a Cluster, failure hooks need a route before they are stored. So do dead jobs that another
+ * program wrote to the stream. */
+int jobq__redis_settle_register(rds_store *store, const jobq_exchange *x)
+{
+    for (size_t i = 0; i < x->settle_count && store->cluster; i++) {
+        const jobq_settlement *one = &x->settle[i];
+
+        if (one->follow) {
+            jobq__redis_begin_register(store, 1);
+            jobq__redis_add_registration(store, one->follow->queue, one->follow->id);
+        }
+        if (one->op == JOBQ_OP_DEAD && !jobq__id_has_queue_tag(one->id, one->queue)) {
+            jobq__redis_begin_register(store, 1);
+            jobq__redis_add_registration(store, one->queue, one->id);
+        }
+    }
+    return jobq__redis_flush(store, NULL, RDS_READS);
 }
 
 int jobq__redis_settle_begin(rds_store *store, jobq_exchange *x, rds_settling **settling_out,

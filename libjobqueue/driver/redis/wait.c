@@ -1,497 +1,351 @@
 /* SPDX-License-Identifier: MIT
  *
- * Waiting for news on a connection of its own: a plain blocking XREAD (it takes nothing) over the
- * streams of the queues and the streams of news, where scripts say what adds no entry: jobs given
- * and taken back, an earlier delayed job, a new priority, a change of control. The read stays under
- * way when the wait ends for another reason, and the next wait goes on with it. While it stood
- * before an exchange that found nothing more, not even a look is needed.
+ * Waiting for jobs. An idle handle subscribes to a channel of its own and lists that channel in each
+ * of its queues (poll.lua). A script that makes a job ready publishes to one listed channel, so a job
+ * wakes one worker. The handle's next exchange takes it off the lists (end_idle.lua).
  *
- * On a Cluster no read spans two slots: each queue has a reader, and the prefix one for control.
- * Of very many queues the last ones are looked at now and then instead.
+ * Messages are only hints. A waiting handle also polls every POLL_MS, which bounds the delay when
+ * the chosen worker is frozen or a subscription is half-open.
+ *
+ * PUBLISH counts only the subscribers of its own server, so on a Cluster the handle subscribes on
+ * each master that has one of its queues.
  */
-#include <errno.h>
+#include <inttypes.h>
 #include <poll.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "driver/redis/redis.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
+#include "util/rng.h"
 
-enum { BLOCK_MS = 30000, ENTRY = 44, READERS = 32, MOVING_MS = 50 };
-enum { NEWS = -1, CONTROL_NEWS = -2 }; /* instead of a priority; the first is poll.lua's */
-
-/* A stream that is read, and the last entry seen there. */
-typedef struct {
-    size_t queue; /* place in the caller's list */
-    int64_t priority;
-    char last[ENTRY];
-} watched;
-
-/* A connection with a read under way. */
-typedef struct {
-    rds_link link;
-    bool asked;
-    size_t first, count;     /* of the streams */
-    uint32_t set, asked_set; /* hashes of the streams: of the last look, of the read */
-} reader;
-
-struct rds_news {
-    reader readers[READERS];
-    rds_ends ends;       /* await.c */
-    size_t reader_count; /* in use; the others are closed */
-    bool all_read;       /* no stream is without a reader */
-    bool moved;          /* a slot is on its way to another server */
-    watched *streams;
-    size_t count, room;
-    uint32_t of;    /* hash of the queues */
-    int64_t due_ms; /* monotonic clock: when the next delayed job is due; 0 = none */
+enum {
+    POLL_MS = 2000,
+    UNSUBSCRIBED_POLL_MS = 100, /* for an account that may not subscribe */
+    MAX_SUBSCRIPTIONS = 32,     /* further masters reach the handle over the Cluster bus */
 };
 
-static uint32_t hash_queues(const jobq_wait *w)
-{
-    uint32_t hash = (uint32_t)w->queue_count;
-
-    for (size_t i = 0; i < w->queue_count; i++)
-        hash = hash * 31 + jobq__redis_hash(w->queues[i]);
-    return hash;
-}
-
-static rds_news *news_of(rds_store *store)
-{
-    if (!store->news) {
-        store->news = jobq__zalloc(sizeof(*store->news));
-        for (size_t i = 0; store->news && i < READERS; i++)
-            store->news->readers[i].link.fd = -1;
-        if (store->news)
-            store->news->ends.link.fd = -1;
-    }
-    return store->news;
-}
-
-void jobq__redis_news_free(rds_news *news)
-{
-    if (!news)
-        return;
-    for (size_t i = 0; i < READERS; i++)
-        jobq__redis_free_link(&news->readers[i].link);
-    jobq__redis_free_link(&news->ends.link);
-    jobq__free(news->streams);
-    jobq__free(news);
-}
-
-rds_ends *jobq__redis_ends(rds_store *store)
-{
-    return &store->news->ends;
-}
-
-static void drop(reader *r)
-{
-    jobq__redis_hang_up(&r->link);
-    r->asked = false;
-}
-
-/* ---- the look -------------------------------------------------------------------------------- */
-
-static int watch(rds_news *news, size_t queue, int64_t priority, jobq_slice last)
-{
-    watched *row;
-
-    if (news->count == news->room) {
-        size_t room = news->room ? news->room * 2 : 16;
-        watched *streams = jobq__realloc(news->streams, room * sizeof(*streams));
-
-        if (!streams)
-            return jobq__error_nomem();
-        news->streams = streams;
-        news->room = room;
-    }
-    row = &news->streams[news->count++];
-    row->queue = queue;
-    row->priority = priority;
-    memset(row->last, 0, sizeof(row->last));
-    memcpy(row->last, last.p, last.n < ENTRY ? last.n : ENTRY - 1);
-    return 0;
-}
-
 typedef struct {
-    const jobq_wait *w;
-    size_t asked; /* queues looked at so far */
-    bool ready;
-} look_state;
+    rds_link link;
+    rds_address address;
+    int64_t ping_sent_ms; /* monotonic clock */
+    bool awaiting_pong;
+} subscription;
 
-static void ask_look(rds_store *store, const jobq_slice *queues, size_t n, void *with)
+struct rds_waiter {
+    subscription subscriptions[MAX_SUBSCRIPTIONS];
+    size_t count;
+    bool denied;        /* the server rejected SUBSCRIBE */
+    uint32_t greetings; /* rds_store.greetings when the subscriptions were made */
+    jobq__buf channel, control_channel;
+    jobq__arena arena;          /* holds `queues` */
+    rds_names queues;           /* of the last wait */
+    bool idle;                  /* the channel may be listed in those queues */
+    int64_t poll_at_ms, due_ms; /* monotonic clock; due_ms 0 = no timer */
+};
+
+void jobq__redis_waiter_free(rds_waiter *waiter)
 {
-    (void)with;
-    jobq__redis_script(store, RDS_SCRIPT_POLL, queues, n, 1);
-    jobq__redis_number(&store->link, (int64_t)n);
+    if (!waiter)
+        return;
+    for (size_t i = 0; i < MAX_SUBSCRIPTIONS; i++)
+        jobq__redis_free_link(&waiter->subscriptions[i].link);
+    jobq__buf_free(&waiter->channel);
+    jobq__buf_free(&waiter->control_channel);
+    jobq__arena_free(&waiter->arena);
+    jobq__free(waiter);
 }
 
-static int read_look(rds_store *store, const jobq_slice *queues, size_t n, const rds_value *answer,
-                     void *with)
+static int create_waiter(rds_store *store)
 {
-    look_state *state = with;
-    rds_news *news = store->news;
-    rds_walk walk = {answer, 0};
-    bool ready = jobq__redis_int(&walk) != 0;
-    int64_t now = jobq__redis_int(&walk), due = jobq__redis_int(&walk);
-    int64_t at = due > 0 ? jobq__clock_mono_ms() + due - now : 0;
-    int rc = 0;
+    rds_waiter *waiter = jobq__zalloc(sizeof(*waiter));
+    const int n = (int)store->base.n;
 
-    (void)queues;
-    if (at > 0 && (news->due_ms == 0 || at < news->due_ms))
-        news->due_ms = at;
-    state->ready = state->ready || ready || (due > 0 && due <= now);
-    while (jobq__redis_more(&walk) && rc == 0) {
-        size_t queue = state->asked + (size_t)jobq__redis_int(&walk);
-        int64_t priority = jobq__redis_int(&walk);
-
-        rc = watch(news, queue, priority, jobq__redis_text(&walk));
+    if (!waiter)
+        return jobq__error_nomem();
+    for (size_t i = 0; i < MAX_SUBSCRIPTIONS; i++)
+        waiter->subscriptions[i].link.fd = -1;
+    jobq__buf_addf(&waiter->channel, "%.*s:wake:%016" PRIx64, n, store->base.p, jobq__rng_u64());
+    jobq__buf_addf(&waiter->control_channel, "%.*s:control", n, store->base.p);
+    if (waiter->channel.failed || waiter->control_channel.failed) {
+        jobq__redis_waiter_free(waiter);
+        return jobq__error_nomem();
     }
-    state->asked += n;
-    return rc;
-}
-
-/* The streams a reader has: on one server all, on a Cluster those of one queue, or the prefix's. */
-static void share_out(rds_store *store)
-{
-    rds_news *news = store->news;
-    size_t before = news->reader_count;
-    reader *r = NULL;
-
-    news->reader_count = 0;
-    news->all_read = true;
-    for (size_t i = 0; i < news->count; i++) {
-        const watched *row = &news->streams[i];
-        bool begins = !r || (store->cluster && (row->priority == NEWS));
-
-        if (begins && news->reader_count == READERS) {
-            news->all_read = false;
-            break;
-        }
-        if (begins) {
-            r = &news->readers[news->reader_count++];
-            r->first = i;
-            r->count = r->set = 0;
-        }
-        r->count++;
-        r->set = r->set * 31 + (uint32_t)row->queue * 16 + (uint32_t)row->priority + 2;
-    }
-    for (size_t i = news->reader_count; i < before; i++)
-        drop(&news->readers[i]);
-}
-
-/* The number and the last news of it. */
-static void ask_control(rds_store *store)
-{
-    jobq__redis_ask(store, "GET", ":control");
-    jobq__redis_begin(&store->link, 6);
-    jobq__redis_words(&store->link, "XREVRANGE");
-    jobq__redis_base_word(store, ":wake");
-    jobq__redis_words(&store->link, "+");
-    jobq__redis_words(&store->link, "-");
-    jobq__redis_words(&store->link, "COUNT");
-    jobq__redis_words(&store->link, "1");
-}
-
-static int read_control(rds_store *store, rds_value **values, void *with)
-{
-    const bool told = values[1]->count > 0;
-    rds_walk walk = {told ? values[1]->item[0] : NULL, 0};
-
-    (void)with;
-    store->control = jobq__redis_number_of(values[0]);
-    return watch(store->news, 0, CONTROL_NEWS,
-                 told ? jobq__redis_text(&walk) : jobq__slice_text("0-0"));
-}
-
-static int look(rds_store *store, const jobq_wait *w, bool *ready_out)
-{
-    static const rds_visit visit = {.ask = ask_look,
-                                    .read = read_look,
-                                    .together = true,
-                                    .before = 2,
-                                    .read_before = read_control,
-                                    .kind = RDS_READS};
-    look_state state = {.w = w};
-    rds_names queues = {(jobq_slice *)w->queues, w->queue_count};
-    rds_news *news = store->news;
-    int rc = jobq__redis_enter(store);
-
-    news->count = 0;
-    news->due_ms = 0;
-    if (rc < 0)
-        return rc;
-    ask_control(store);
-    rc = jobq__redis_visit(store, &visit, &queues, &state);
-    if (rc < 0)
-        return rc;
-    share_out(store);
-    *ready_out = state.ready;
+    store->waiter = waiter;
     return 0;
 }
 
-/* ---- the blocking reads ---------------------------------------------------------------------- */
+/* ---- subscriptions --------------------------------------------------------------------------- */
 
-static void write_key(rds_store *store, const jobq_wait *w, const watched *row)
+static void close_subscriptions(rds_waiter *waiter)
 {
-    jobq__buf_reset(&store->scratch);
-    if (row->priority == CONTROL_NEWS)
-        jobq__buf_add(&store->scratch, store->base.p, store->base.n);
-    else
-        jobq__redis_add_base(store, &store->scratch, w->queues[row->queue]);
-    if (row->priority < 0)
-        jobq__buf_adds(&store->scratch, ":wake");
-    else
-        jobq__buf_addf(&store->scratch, ":p%d", (int)row->priority);
+    while (waiter->count > 0)
+        jobq__redis_hang_up(&waiter->subscriptions[--waiter->count].link);
+    waiter->denied = false;
+    waiter->poll_at_ms = 0;
 }
 
-static int send_read(rds_store *store, const jobq_wait *w, reader *r, int64_t deadline_ms)
+static int open_subscription(rds_store *store, subscription *s, int64_t deadline_ms)
 {
-    const watched *streams = store->news->streams + r->first;
-    rds_link *link = &r->link;
+    rds_waiter *waiter = store->waiter;
+    const jobq__buf *channels[] = {&waiter->channel, &waiter->control_channel};
+    rds_value *replies[2];
+    int rc = jobq__redis_greet_at(store, &s->link, false, &s->address, deadline_ms);
+
+    if (rc < 0)
+        return rc;
+    for (size_t i = 0; i < 2; i++) {
+        jobq__redis_begin(&s->link, 2);
+        jobq__redis_words(&s->link, "SUBSCRIBE");
+        jobq__redis_word(&s->link, channels[i]->p, channels[i]->n);
+    }
+    rc = jobq__redis_send(&s->link, deadline_ms);
+    rc = rc ? rc : jobq__redis_receive(&s->link, 2, replies, deadline_ms);
+    if (rc != 0)
+        return rc;
+    waiter->denied = replies[0]->type == RDS_ERROR || replies[1]->type == RDS_ERROR;
+    s->awaiting_pong = false;
+    s->ping_sent_ms = jobq__clock_mono_ms();
+    return 0;
+}
+
+/* Subscribes on the server that has `key`, unless that is done already. */
+static int subscribe(rds_store *store, const jobq__buf *key)
+{
+    rds_waiter *waiter = store->waiter;
+    const int64_t deadline_ms = jobq__redis_connect_deadline(store);
+    rds_address address;
     int rc;
 
-    jobq__redis_clear(link);
-    jobq__redis_begin(link, 6 + 2 * r->count);
-    jobq__redis_words(link, "XREAD");
-    jobq__redis_words(link, "COUNT");
-    jobq__redis_words(link, "1");
-    jobq__redis_words(link, "BLOCK");
-    jobq__redis_number(link, BLOCK_MS);
-    jobq__redis_words(link, "STREAMS");
-    for (size_t i = 0; i < r->count; i++) {
-        write_key(store, w, &streams[i]);
-        if (store->scratch.failed)
-            return jobq__error_nomem();
-        jobq__redis_word(link, store->scratch.p, store->scratch.n);
-    }
-    for (size_t i = 0; i < r->count; i++)
-        jobq__redis_words(link, streams[i].last);
-    rc = jobq__redis_send(link, deadline_ms);
-    r->asked = rc == 0;
-    r->asked_set = r->set;
-    return rc;
+    if (key->failed)
+        return jobq__error_nomem();
+    rc = jobq__redis_address_of(store, jobq__slice(key->p, key->n), &address, deadline_ms);
+    if (rc < 0 || waiter->count == MAX_SUBSCRIPTIONS)
+        return rc;
+    for (size_t i = 0; i < waiter->count; i++)
+        if (jobq__redis_same_address(&waiter->subscriptions[i].address, &address))
+            return 0;
+    waiter->subscriptions[waiter->count].address = address;
+    return open_subscription(store, &waiter->subscriptions[waiter->count++], deadline_ms);
 }
 
-/* A read that is under way over the same streams is as good as a new one: it began earlier. */
-static int begin_read(rds_store *store, const jobq_wait *w, reader *r, bool same)
+/* Sends a PING every POLL_MS. Returns false if the previous one was not answered. */
+static bool keep_alive(subscription *s)
 {
-    int64_t deadline = jobq__redis_connect_deadline(store);
-    int rc = 0;
+    const int64_t now_ms = jobq__clock_mono_ms();
 
-    if (r->asked && same && r->asked_set == r->set)
-        return 0;
-    if (r->asked || (store->cluster && !same) || /* another server may have the first stream now */
-        (r->link.fd >= 0 && jobq__redis_is_stale(&r->link)))
-        drop(r);
-    if (r->link.fd < 0) {
-        write_key(store, w, &store->news->streams[r->first]);
-        rc = jobq__redis_greet(store, &r->link, false,
-                               jobq__slice(store->scratch.p, store->scratch.n), deadline);
-    }
-    rc = rc ? rc : send_read(store, w, r, deadline);
-    if (rc < 0)
-        drop(r);
-    return rc;
-}
-
-static int begin_reads(rds_store *store, const jobq_wait *w)
-{
-    rds_news *news = store->news;
-    const bool same = news->of == hash_queues(w);
-    int rc = 0;
-
-    for (size_t i = 0; i < news->reader_count && rc == 0; i++)
-        rc = begin_read(store, w, &news->readers[i], same);
-    news->of = hash_queues(w);
-    return rc;
-}
-
-static watched *find_stream(rds_store *store, const jobq_wait *w, const reader *r,
-                            const rds_value *key)
-{
-    for (size_t i = r->first; i < r->first + r->count; i++) {
-        write_key(store, w, &store->news->streams[i]);
-        if (store->scratch.n == key->n && memcmp(store->scratch.p, key->p, key->n) == 0)
-            return &store->news->streams[i];
-    }
-    return NULL;
-}
-
-/* New entries: the read goes on behind them. False: something else has happened. */
-static bool note_entries(rds_store *store, const jobq_wait *w, const reader *r,
-                         const rds_value *value)
-{
-    if (value->count == 0)
+    if (now_ms - s->ping_sent_ms < POLL_MS)
+        return true;
+    if (s->awaiting_pong)
         return false;
-    for (size_t i = 0; i < value->count; i++) {
-        const rds_value *one = value->item[i];
-        watched *row = one->count == 2 ? find_stream(store, w, r, one->item[0]) : NULL;
-        const rds_value *entries = one->count == 2 ? one->item[1] : NULL;
+    s->awaiting_pong = true;
+    s->ping_sent_ms = now_ms;
+    jobq__redis_clear(&s->link);
+    jobq__redis_begin(&s->link, 1);
+    jobq__redis_words(&s->link, "PING");
+    return jobq__redis_send(&s->link, now_ms + POLL_MS) == 0;
+}
 
-        if (!row || row->priority < 0 || entries->count == 0 || entries->item[0]->count != 2 ||
-            entries->item[0]->item[0]->type != RDS_TEXT || entries->item[0]->item[0]->n >= ENTRY)
-            return false;
-        memcpy(row->last, entries->item[0]->item[0]->p, entries->item[0]->item[0]->n + 1);
+static int ensure_subscriptions(rds_store *store)
+{
+    rds_waiter *waiter = store->waiter;
+    /* Whatever broke the command connection has probably broken the subscriptions too. */
+    bool healthy = waiter->greetings == store->greetings;
+    int rc = 0;
+
+    for (size_t i = 0; i < waiter->count && healthy; i++)
+        healthy = keep_alive(&waiter->subscriptions[i]);
+    if (!healthy) {
+        close_subscriptions(waiter);
+        jobq__error_clear();
     }
+    waiter->greetings = store->greetings;
+    for (size_t i = 0; store->cluster && i < waiter->queues.count && rc == 0; i++) {
+        jobq__buf_reset(&store->scratch);
+        jobq__redis_add_base(store, &store->scratch, waiter->queues.names[i]);
+        rc = subscribe(store, &store->scratch);
+    }
+    if (rc == 0 && waiter->count == 0)
+        rc = subscribe(store, &store->base);
+    if (rc < 0) {
+        close_subscriptions(waiter);
+        jobq__redis_drop(store); /* the master may have changed */
+    }
+    return rc;
+}
+
+/* Reads the messages that have arrived. Returns true if one says that a job is ready. */
+static bool read_messages(rds_waiter *waiter)
+{
+    bool ready = false;
+
+    for (size_t i = 0; i < waiter->count; i++) {
+        subscription *s = &waiter->subscriptions[i];
+        rds_value *reply;
+        int rc;
+
+        while ((rc = jobq__redis_peek(&s->link, &reply)) > 0) {
+            rds_walk payload = {reply, 2}; /* "message", channel, payload */
+
+            s->awaiting_pong = false;
+            if (jobq__redis_more(&payload))
+                waiter->poll_at_ms = 0;
+            ready |= jobq__slice_equal(jobq__redis_text(&payload), jobq__slice_text("ready"));
+            jobq__arena_reset(&s->link.arena);
+        }
+        if (rc < 0) {
+            close_subscriptions(waiter);
+            jobq__error_clear();
+        }
+    }
+    return ready;
+}
+
+/* ---- the idle lists -------------------------------------------------------------------------- */
+
+/* Pipelines a script for the waiter's queues: one for all, or on a Cluster one for each. */
+static size_t add_scripts(rds_store *store, rds_script_id script)
+{
+    const rds_waiter *waiter = store->waiter;
+    const size_t step = store->cluster ? 1 : waiter->queues.count;
+    size_t scripts = 0;
+
+    for (size_t i = 0; i < waiter->queues.count; i += step, scripts++) {
+        jobq__redis_script(store, script, &waiter->queues.names[i], step, 2);
+        jobq__redis_number(&store->link, (int64_t)step);
+        jobq__redis_word(&store->link, waiter->channel.p, waiter->channel.n);
+    }
+    return scripts;
+}
+
+size_t jobq__redis_end_idle(rds_store *store)
+{
+    if (!store->waiter || !store->waiter->idle)
+        return 0;
+    store->waiter->idle = false;
+    store->waiter->poll_at_ms = 0;
+    return add_scripts(store, RDS_SCRIPT_END_IDLE);
+}
+
+static bool has_queues(const rds_waiter *waiter, const jobq_wait *w)
+{
+    if (waiter->queues.count != w->queue_count)
+        return false;
+    for (size_t i = 0; i < w->queue_count; i++)
+        if (!jobq__slice_equal(waiter->queues.names[i], w->queues[i]))
+            return false;
     return true;
 }
 
-/* Has the read ended? JOBQ_WAIT_JOBS: yes; 0: it goes on. `on` = read on behind new entries. */
-static int read_news(rds_store *store, const jobq_wait *w, reader *r, bool on)
+static int change_queues(rds_store *store, const jobq_wait *w)
 {
-    rds_value *value;
-    int rc = jobq__redis_peek(&r->link, &value);
+    rds_waiter *waiter = store->waiter;
+    jobq_slice *names;
+    int rc = jobq__redis_enter(store);
 
-    if (rc > 0) {
-        r->asked = false;
-        if (value->type == RDS_ERROR && jobq__redis_cluster_note(store, value)) {
-            store->news->moved = true;
-            drop(r);
-            return JOBQ_WAIT_JOBS;
-        }
-        if (value->type == RDS_ERROR) /* UNBLOCKED at a failover: all is asked anew */
-            rc = jobq__redis_refused(store, value);
-        else if (on && note_entries(store, w, r, value))
-            rc = send_read(store, w, r, jobq__clock_mono_ms() + store->config->read_timeout_ms);
-        jobq__arena_reset(&r->link.arena);
-        rc = rc < 0 ? rc : JOBQ_WAIT_JOBS;
-    }
+    if (rc == 0 && jobq__redis_end_idle(store) > 0)
+        rc = jobq__redis_flush(store, NULL, RDS_READS);
     if (rc < 0)
-        drop(r);
-    return rc;
-}
-
-/* ---- the wait -------------------------------------------------------------------------------- */
-
-static bool all_asked(const rds_news *news)
-{
-    for (size_t i = 0; i < news->reader_count; i++)
-        if (!news->readers[i].asked)
-            return false;
-    return news->reader_count > 0;
-}
-
-/* What those have to say whose connections are readable. */
-static int read_all(rds_store *store, const jobq_wait *w, const struct pollfd *fds)
-{
-    rds_news *news = store->news;
-    int rc = 0;
-
-    for (size_t i = 0; i < news->reader_count && rc == 0; i++)
-        if (fds[i].revents)
-            rc = read_news(store, w, &news->readers[i], true);
-    return rc;
-}
-
-/* JOBQ_WAIT_TIMEOUT at the deadline, JOBQ_WAIT_JOBS when there is news. */
-static int sleep_until(rds_store *store, const jobq_wait *w, int64_t deadline_ms)
-{
-    const rds_news *news = store->news;
-    struct pollfd fds[READERS + 1];
-
-    for (;;) {
-        int64_t left = deadline_ms - jobq__clock_mono_ms();
-        int n, rc;
-
-        fds[0] = (struct pollfd){.fd = w->wake_fd, .events = POLLIN};
-        for (size_t i = 0; i < news->reader_count; i++)
-            fds[1 + i] = (struct pollfd){.fd = news->readers[i].link.fd, .events = POLLIN};
-        n = poll(fds, 1 + news->reader_count, left < 0 ? 0 : left > 3600000 ? 3600000 : (int)left);
-        if (n < 0)
-            return jobq__refuse_wait("redis");
-        if (n > 0 && fds[0].revents)
-            return JOBQ_WAIT_WOKEN;
-        rc = n > 0 ? read_all(store, w, fds + 1) : 0;
-        if (rc != 0)
-            return rc;
-        if (n == 0 && left <= 0)
-            return JOBQ_WAIT_TIMEOUT;
-    }
-}
-
-/* The reads stood before an exchange that left nothing behind, and have not ended. */
-static bool need_no_look(rds_store *store, const jobq_wait *w)
-{
-    rds_news *news = store->news;
-
-    for (size_t i = 0; i < news->reader_count; i++) {
-        reader *r = &news->readers[i];
-        struct pollfd p = {.fd = r->link.fd, .events = POLLIN};
-
-        if (r->asked && poll(&p, 1, 0) != 0 && read_news(store, w, r, false) < 0)
-            jobq__error_clear(); /* it is asked anew */
-    }
-    return store->found_empty && all_asked(news) && news->all_read && news->of == hash_queues(w) &&
-           (news->due_ms == 0 || news->due_ms > jobq__clock_mono_ms());
-}
-
-static int look_first(rds_store *store, const jobq_wait *w, bool *ready_out)
-{
-    const bool looks = !need_no_look(store, w);
-    int rc = looks ? look(store, w, ready_out) : 0;
-
-    if (rc == 0 && w->control && *w->control != store->control)
-        return JOBQ_WAIT_CONTROL;
-    if (rc == 0 && *ready_out)
-        return JOBQ_WAIT_JOBS;
-    return rc || !looks ? rc : begin_reads(store, w);
-}
-
-/* When the sleep ends without news: at the end of the wait, when a delayed job is due, or for
- * another look at what nobody reads. */
-static int64_t sleep_end(const rds_news *news, const jobq_wait *w, int64_t end_ms)
-{
-    int64_t now = jobq__clock_mono_ms(), end = end_ms;
-
-    if (news->due_ms > 0 && news->due_ms < end)
-        end = news->due_ms;
-    if (!news->all_read && now + w->poll_ms < end)
-        end = now + w->poll_ms;
-    return end;
-}
-
-/* One look and one sleep. JOBQ_WAIT_TIMEOUT only at the end of the wait. */
-static int wait_once(rds_store *store, const jobq_wait *w, int64_t end_ms, bool *again_out)
-{
-    rds_news *news = store->news;
-    bool ready = false;
-    int64_t end;
-    int rc = look_first(store, w, &ready);
-
-    *again_out = false;
-    if (rc != 0)
         return rc;
-    end = sleep_end(news, w, end_ms);
-    rc = sleep_until(store, w, end);
-    if (rc == JOBQ_WAIT_TIMEOUT && news->due_ms > 0 && news->due_ms <= end)
-        return JOBQ_WAIT_JOBS;
-    *again_out = rc == JOBQ_WAIT_TIMEOUT ? end < end_ms
-                 : rc == JOBQ_WAIT_JOBS  ? !all_asked(news) /* no entry: a look says what it is */
-                                         : false;
-    if (news->moved) { /* there is nothing to be told as long as the slot has no place */
-        poll(NULL, 0, MOVING_MS);
-        news->moved = false;
+    waiter->queues.count = 0;
+    jobq__arena_reset(&waiter->arena);
+    names = jobq__arena_alloc(&waiter->arena, (w->queue_count + 1) * sizeof(*names));
+    if (!names)
+        return jobq__error_nomem();
+    for (size_t i = 0; i < w->queue_count; i++) {
+        names[i].n = w->queues[i].n;
+        names[i].p = jobq__arena_copy(&waiter->arena, w->queues[i].p, names[i].n);
+        if (!names[i].p)
+            return jobq__error_nomem();
     }
-    return rc;
+    waiter->queues = (rds_names){names, w->queue_count};
+    return 0;
+}
+
+/* Reads the control version, joins the idle lists and sets the timer. */
+static int poll_queues(rds_store *store)
+{
+    rds_waiter *waiter = store->waiter;
+    rds_value **replies;
+    int64_t now_ms;
+    size_t scripts;
+    int rc = jobq__redis_enter(store);
+
+    rc = rc ? rc : ensure_subscriptions(store);
+    if (rc < 0)
+        return rc;
+    waiter->idle = true;
+    scripts = add_scripts(store, RDS_SCRIPT_POLL);
+    jobq__redis_ask(store, "GET", ":control");
+    rc = jobq__redis_flush(store, &replies, RDS_READS);
+    if (rc < 0)
+        return rc;
+    now_ms = jobq__clock_mono_ms();
+    store->control = jobq__redis_number_of(replies[scripts]);
+    waiter->poll_at_ms = now_ms + (waiter->denied ? UNSUBSCRIBED_POLL_MS : POLL_MS);
+    waiter->due_ms = 0;
+    for (size_t i = 0; i < scripts; i++)
+        if (replies[i]->integer >= 0 && replies[i]->integer <= POLL_MS)
+            waiter->due_ms = jobq__redis_earliest(waiter->due_ms, now_ms + replies[i]->integer);
+    return 0;
+}
+
+/* ---- waiting --------------------------------------------------------------------------------- */
+
+/* Sleeps until a message, the timer, the next poll or end_ms. Returns JOBQ_WAIT_TIMEOUT if there is
+ * nothing to report yet. */
+static int sleep_once(rds_waiter *waiter, int wake_fd, int64_t end_ms)
+{
+    struct pollfd fds[1 + MAX_SUBSCRIPTIONS] = {{.fd = wake_fd, .events = POLLIN}};
+    const int64_t until_ms = jobq__redis_earliest(
+        waiter->due_ms, waiter->poll_at_ms < end_ms ? waiter->poll_at_ms : end_ms);
+    const int64_t left_ms = until_ms - jobq__clock_mono_ms();
+    int n;
+
+    for (size_t i = 0; i < waiter->count; i++)
+        fds[1 + i] = (struct pollfd){.fd = waiter->subscriptions[i].link.fd, .events = POLLIN};
+    n = poll(fds, 1 + waiter->count, left_ms < 0 ? 0 : (int)left_ms);
+    if (n < 0)
+        return jobq__refuse_wait("redis");
+    if (fds[0].revents)
+        return JOBQ_WAIT_WOKEN;
+    return n > 0 && read_messages(waiter) ? JOBQ_WAIT_JOBS : JOBQ_WAIT_TIMEOUT;
+}
+
+static int wait_once(rds_store *store, const jobq_wait *w, int64_t end_ms)
+{
+    rds_waiter *waiter = store->waiter;
+    int rc = jobq__clock_mono_ms() >= waiter->poll_at_ms ? poll_queues(store) : 0;
+
+    if (rc < 0)
+        return rc;
+    if (w->control && *w->control != store->control)
+        return JOBQ_WAIT_CONTROL;
+    if (waiter->due_ms > 0 && waiter->due_ms <= jobq__clock_mono_ms()) {
+        waiter->poll_at_ms = 0;
+        return JOBQ_WAIT_JOBS;
+    }
+    return sleep_once(waiter, w->wake_fd, end_ms);
 }
 
 int jobq__redis_wait(void *handle, const jobq_wait *w)
 {
     rds_store *store = handle;
-    int64_t start = jobq__clock_mono_ms();
-    int64_t end = w->timeout_ms < 0 ? start + ((int64_t)1 << 40) : start + w->timeout_ms;
-    bool again;
+    const int64_t end_ms = w->timeout_ms < 0 ? INT64_MAX : jobq__clock_mono_ms() + w->timeout_ms;
     int rc;
 
-    if (!news_of(store))
-        return jobq__error_nomem();
     if (w->job.p && w->queue_count == 0)
         return jobq__redis_await(store, w);
-    do {
-        rc = wait_once(store, w, end, &again);
-        store->found_empty = store->found_empty && !again && rc != JOBQ_WAIT_JOBS;
-    } while (again);
+    rc = store->waiter ? 0 : create_waiter(store);
+    if (rc == 0 && !has_queues(store->waiter, w))
+        rc = change_queues(store, w);
+    if (rc < 0)
+        return rc;
+    read_messages(store->waiter); /* older messages may be stale, so they only trigger a poll */
+    do
+        rc = wait_once(store, w, end_ms);
+    while (rc == JOBQ_WAIT_TIMEOUT && jobq__clock_mono_ms() < end_ms);
     return rc;
 }

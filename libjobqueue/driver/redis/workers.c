@@ -127,21 +127,38 @@ static int put_out(worker_list *list)
     return 0;
 }
 
-int jobq__redis_workers(void *handle, jobq_batch *out)
+/* Workers call this before they rescue jobs, so on a Cluster the unreachable master of another queue
+ * must not make it fail. It then reads only the queues that this handle serves. */
+static int read_queue_workers(rds_store *store, worker_list *list)
 {
     static const rds_visit visit = {.ask = ask_workers, .read = read_workers, .kind = RDS_READS};
+    rds_names queues = {0};
+    int rc = jobq__redis_read_queue_set(store, ":served", &queues);
+
+    if (rc < 0)
+        return rc;
+    rc = jobq__redis_visit(store, &visit, &queues, list);
+    if (rc == 0 || !store->cluster || !jobq_error_is_retryable(jobq_error_last()))
+        return rc;
+    jobq__error_clear();
+    for (size_t i = 0; i < list->count; i++)
+        list->rows[i]->held = 0;
+    jobq__redis_known_queues(store, &queues);
+    return jobq__redis_visit(store, &visit, &queues, list);
+}
+
+int jobq__redis_workers(void *handle, jobq_batch *out)
+{
     rds_store *store = handle;
     worker_list list = {.out = out};
     rds_value *value;
-    rds_names queues = {0};
     int rc = jobq__redis_enter(store);
 
-    rc = rc ? rc : jobq__redis_all_queues(store, &queues);
     if (rc < 0)
         return rc;
     ask_workers(store, NULL, 0, NULL);
     rc = jobq__redis_call(store, &value, RDS_READS);
     rc = rc ? rc : read_workers(store, NULL, 0, value, &list);
-    rc = rc ? rc : jobq__redis_visit(store, &visit, &queues, &list);
+    rc = rc ? rc : read_queue_workers(store, &list);
     return rc ? rc : put_out(&list);
 }

@@ -8,3 +8,4 @@ for i = 2, #ARGV, 2 do
     call('HINCRBY', key, ARGV[i], ARGV[i + 1])
 end
 call('PEXPIREAT', key, (ARGV[1] + 1441) * 60000)
+call('SET', KEYS[1] .. ':has_metrics', 1, 'PX', 1441 * 60000)

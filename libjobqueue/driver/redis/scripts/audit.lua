@@ -49,21 +49,7 @@ local function count(state)
     seen[state + 1] = seen[state + 1] + 1
 end
 
--- The group's place in a stream: what stands before it and is with nobody, nobody will ever get.
-local function last_delivered(stream)
-    for _, group in ipairs(try('XINFO', 'GROUPS', stream)) do
-        local fields = {}
-        for i = 1, #group, 2 do
-            fields[group[i]] = group[i + 1]
-        end
-        if fields.name == GROUP then
-            return fields['last-delivered-id']
-        end
-    end
-    return '0-0'
-end
-
-local here = {} -- ids of this page: those that the library made are in no index
+local here = {} -- ids seen on this page
 
 local function look_at_entry(stream, p, entry, fields, consumer, last)
     local j, _ = parts(fields)
@@ -73,7 +59,7 @@ local function look_at_entry(stream, p, entry, fields, consumer, last)
     left, bytes = left - 1, bytes + #j
     if r then
         stray(id, states + states_at_rest(id, r), false)
-    elseif listed and listed ~= 'r' and listed ~= p .. ':' .. entry and
+    elseif listed and listed ~= p .. ':' .. entry and
         entry_at(q .. ':p' .. listed:sub(1, 1), listed:sub(3)) then
         local other = 2 ^ entry_state(q .. ':p' .. listed:sub(1, 1), listed:sub(3))
         stray(id, other == states and states or states + other, false)
@@ -137,7 +123,7 @@ local function look_at_member(state)
     return function(id)
         if call('HEXISTS', q .. ':jobs', id) == 0 then
             local at = call('HGET', q .. ':ids', id)
-            local j = at and at ~= 'r' and entry_at(q .. ':p' .. at:sub(1, 1), at:sub(3))
+            local j = at and entry_at(q .. ':p' .. at:sub(1, 1), at:sub(3))
             stray(id, 2 ^ state + (j and 2 ^ entry_state(q .. ':p' .. at:sub(1, 1), at:sub(3)) or 0), false)
         end
     end
@@ -145,8 +131,8 @@ end
 looks.d, looks.o, looks.x = look_at_member(1), look_at_member(3), look_at_member(4)
 
 function looks.i(id, at)
-    local there = id:find('^malformed%-') or (at == 'r' and call('HEXISTS', q .. ':jobs', id) == 1)
-    if not there and at ~= 'r' then
+    local there = id:find('^malformed%-')
+    if not there then
         local j = entry_at(q .. ':p' .. at:sub(1, 1), at:sub(3))
         there = j and identity(j, '') == id
     end

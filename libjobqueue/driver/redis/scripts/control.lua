@@ -14,7 +14,7 @@ if what ~= '0' then
         call('INCR', g .. ':generation')
     end
     call('INCR', g .. ':control')
-    wake(g, 'c')
+    redis.pcall('PUBLISH', g .. ':control', 'poll')
 end
 local answer = {now, call('GET', g .. ':control') or 0, call('GET', g .. ':generation') or 0}
 local pauses = call('HGETALL', g .. ':pauses')

@@ -57,4 +57,4 @@ for _, p in ipairs(priorities(q)) do
     end
 end
 return {now, ready, delayed, reserved, call('ZCARD', q .. ':dead'), oldest or 0,
-    call('HGET', q .. ':capacity', 'capacity') or 0}
+    call('GET', q .. ':capacity') or 0}

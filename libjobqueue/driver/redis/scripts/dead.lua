@@ -39,8 +39,8 @@ local function matches(r)
     if ARGV[1] == '' then
         return true
     end
-    local _, _, id_n, name_n = struct.unpack('<BBBB', j)
-    return j:byte(1) == 1 and j:sub(15 + id_n, 14 + id_n + name_n) == ARGV[1]
+    local format, _, id_n, name_n = j:byte(1, 4)
+    return format == 1 and name_n and j:sub(15 + id_n, 14 + id_n + name_n) == ARGV[1]
 end
 
 local heads, went_to = {}, nil

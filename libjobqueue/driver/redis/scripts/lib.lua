@@ -17,7 +17,11 @@ local call = redis.call
 local GROUP, BACK, TAKEN = 'workers', 'back', 'taken'
 local LARGE_JOB = 16384
 local ZEROS = string.rep('\0', 56)
-local FAR, LAST = 9007199254740991, '18446744073709551615-18446744073709551615'
+local FAR = 9007199254740991
+local CLUSTER = KEYS[#KEYS]:sub(-1) == '!'
+local PREFIX = KEYS[1]:match('^{[^:}]*') .. '}'
+-- A new queue or route is not inspected for this long, so that the push that registered it can finish.
+local REGISTRATION_GRACE_MS = 600000
 
 -- For a stream or group that may be missing, or a group that may exist: then the error is answered. Any other
 -- one, of an account's rights above all, ends the script: it must not look like an empty stream.
@@ -139,8 +143,12 @@ local function rest_pack(s, priority, state, reason, at, j)
     return s .. struct.pack('<BBBi8', priority, state, reason, at) .. j
 end
 
--- s, priority, state, reason, at, j
+-- Returns s, priority, state, reason, time and j of a record. A corrupt record is read as a delayed job whose j is
+-- the whole record, so that it is delivered as malformed and cannot abort a script.
 local function rest_parts(r)
+    if #r < 108 or r:byte(98) > 9 then
+        return standing_pack(0, 0, 0, 0, 0, 0, ZEROS), 0, 1, 0, 0, r
+    end
     local priority, state, reason, at = struct.unpack('<BBBi8', r, 98)
     return r:sub(1, 97), priority, state, reason, at, r:sub(109)
 end
@@ -163,76 +171,153 @@ local function priorities(q)
     return list
 end
 
--- Those who wait hear of what adds no entry: q given or taken back, a new priority; d an earlier delayed job.
-local function wake(q, what)
-    call('XADD', q .. ':wake', 'MAXLEN', '~', 100, '*', what, '')
-end
-
--- To the end of a stream. The streams of a queue with a capacity are closed: their last id is the largest there is, so
--- that a push without a script is refused. Which it was before stands in Q:capacity; what somebody has deleted there is
--- found out.
-local function append(q, p, ...)
-    local stream = q .. ':p' .. p
-    if #select(2, ...) > LARGE_JOB then
-        call('SET', q .. ':large', 1)
-    end
-    local entry = redis.pcall('XADD', stream, '*', ...)
-    if not entry.err then
-        return entry
-    elseif not entry.err:find('last possible ID', 1, true) then
-        return call('XADD', stream, '*', ...)
-    end
-    local last = call('HGET', q .. ':capacity', p)
-    if not last or redis.pcall('XSETID', stream, last).err then
-        local top, gone = call('XREVRANGE', stream, '+', '-', 'COUNT', 1)[1], call('XINFO', 'STREAM', stream)
-        if redis.pcall('XSETID', stream, top and top[1] or '0-1').err then
-            for i = 1, #gone, 2 do
-                if gone[i] == 'max-deleted-entry-id' then
-                    call('XSETID', stream, gone[i + 1])
-                end
-            end
-        end
-    end
-    entry = call('XADD', stream, '*', ...)
-    call('HSET', q .. ':capacity', p, entry)
-    call('XSETID', stream, LAST)
-    return entry
-end
-
--- The stream of a priority is there, with its group, and listed. Answers the list; 'c' in it: the streams are closed.
-local function ensure_stream(q, p)
-    local used = call('GET', q .. ':prios') or ''
-    if used:find(p, 1, true) then
-        return used
-    end
-    if used == '' and (call('HGET', q .. ':capacity', 'capacity') or '0') ~= '0' then
-        used = 'c' -- somebody has deleted the list
-    end
-    try('XGROUP', 'CREATE', q .. ':p' .. p, GROUP, '0', 'MKSTREAM')
-    call('SET', q .. ':prios', used .. p)
-    if used:find('c', 1, true) then
-        call('XSETID', q .. ':p' .. p, LAST)
-    end
-    wake(q, 'q')
-    return used .. p
-end
-
--- May the queue, whose streams are closed and listed, have no further job?
-local function is_full(q, used)
+-- The number of jobs that count towards the queue's capacity.
+local function queue_size(q)
     local count = call('ZCARD', q .. ':delayed') + call('ZCARD', q .. ':dead')
-    for p in used:gmatch('%d') do
+    for _, p in ipairs(priorities(q)) do
         count = count + call('XLEN', q .. ':p' .. p)
     end
-    return count >= tonumber(call('HGET', q .. ':capacity', 'capacity') or FAR)
+    return count
 end
 
--- Where a job stands that cannot be found by the time in its id; nil: it can.
-local function index(q, id, place)
-    if place then
-        call('HSET', q .. ':ids', id, place)
-    else
-        call('HDEL', q .. ':ids', id)
+-- Wakes the most recently idle worker of a queue, skipping those that have disconnected. The message is 'ready'
+-- (reserve now) or 'poll' (run poll.lua again).
+local none_idle = {}
+local function wake(q, message)
+    while not none_idle[q] do
+        local channel = call('ZPOPMAX', q .. ':idle')[1]
+        if not channel then
+            none_idle[q] = true
+        elseif redis.pcall('PUBLISH', channel, message) ~= 0 then
+            return
+        end
     end
+end
+
+-- Makes one idle worker set its timer to the queue's next due time.
+local function reset_timer(q)
+    call('DEL', q .. ':timer')
+    wake(q, 'poll')
+end
+
+-- The id of the last stream entry that any worker has read.
+local function last_delivered(stream)
+    local group = try('XINFO', 'GROUPS', stream)[1] or {}
+    for i = 1, #group, 2 do
+        if group[i] == 'last-delivered-id' then
+            return group[i + 1]
+        end
+    end
+    return '0-0'
+end
+
+local function has_ready_jobs(q)
+    for _, p in ipairs(priorities(q)) do
+        local stream = q .. ':p' .. p
+        if call('XLEN', stream) > 0 and (call('XRANGE', stream, '(' .. last_delivered(stream), '+', 'COUNT', 1)[1] or
+            try('XPENDING', stream, GROUP, '-', '+', 1, BACK)[1] or
+            try('XPENDING', stream, GROUP, '-', '+', 1, TAKEN)[1]) then
+            return true
+        end
+    end
+    return false
+end
+
+-- Converts between a queue's name and its base key, as keys.c does.
+local function queue_key(name)
+    local hooks, plain = name:match('^(\1?)(.*)$')
+    plain = plain:gsub('[%%{}:]', function(c) return string.format('%%%02X', c:byte()) end)
+    return PREFIX:sub(1, -2) .. ':' .. plain .. (hooks == '' and '}' or '}:hooks')
+end
+
+local function queue_name(q)
+    local name = q:match(':(.-)}'):gsub('%%(%x%x)', function(hex) return string.char(tonumber(hex, 16)) end)
+    return q:sub(-1) == '}' and name or '\1' .. name
+end
+
+-- The four hexadecimal digits that generated job ids carry. Must match jobq__queue_tag().
+local function queue_tag(name)
+    local hash = 0
+    for i = 1, #name do
+        hash = (hash * 257 + name:byte(i)) % 65521
+    end
+    return string.format('%04x', hash)
+end
+
+local function id_tag(id)
+    return #id == 36 and id:sub(25, 28)
+end
+
+-- Adds a queue name to, or removes it from, a field of :tags or :routes. A field holds one name per line.
+local function set_listed(key, field, name, listed)
+    local names = {listed and name or nil}
+    for other in (call('HGET', key, field) or ''):gmatch('[^\n]+') do
+        names[#names + 1] = other ~= name and other or nil
+    end
+    if names[1] then
+        call('HSET', key, field, table.concat(names, '\n'))
+    else
+        call('HDEL', key, field)
+    end
+end
+
+-- Iterates over the names of the queues that may hold a job id.
+local function candidate_queues(id)
+    local tagged = id_tag(id) and call('HGET', PREFIX .. ':tags', id_tag(id)) or ''
+    return ((call('HGET', PREFIX .. ':routes', id) or '') .. '\n' .. tagged):gmatch('[^\n]+')
+end
+
+local function register_queue(name)
+    call('ZADD', PREFIX .. ':queues', clock() + REGISTRATION_GRACE_MS, name)
+    set_listed(PREFIX .. ':tags', queue_tag(name), name, true)
+end
+
+-- The next three functions update keys of the prefix from a queue's script. On a Cluster those keys are in another
+-- slot, and the client updates them instead (routes.c).
+local function add_route(q, id)
+    local name = not CLUSTER and queue_name(q)
+    if name and id_tag(id) ~= queue_tag(name) then
+        call('HSET', PREFIX .. ':routes', id, name)
+    end
+end
+
+local function remove_routes(...)
+    if not CLUSTER then
+        call('HDEL', PREFIX .. ':routes', ...)
+    end
+end
+
+local function schedule_maintenance(q, at)
+    if not CLUSTER then
+        call('ZADD', PREFIX .. ':due', 'LT', at, queue_name(q))
+    end
+end
+
+-- Appends a job to the stream of priority p and returns its location, "priority:entry".
+local function append(q, p, j, ...)
+    local entry = call('XADD', q .. ':p' .. p, '*', 'j', j, ...)
+    if #j > LARGE_JOB then
+        call('SET', q .. ':large', 1)
+    end
+    wake(q, 'ready')
+    return p .. ':' .. entry
+end
+
+-- Creates the stream of a priority, with its consumer group, on first use.
+local function ensure_stream(q, p)
+    local used = call('GET', q .. ':prios') or ''
+    if not used:find(p, 1, true) then
+        try('XGROUP', 'CREATE', q .. ':p' .. p, GROUP, '0', 'MKSTREAM')
+        call('SET', q .. ':prios', used .. p)
+        if not CLUSTER then
+            register_queue(queue_name(q))
+        end
+    end
+end
+
+local function expire_job(q, id, at)
+    call('ZADD', q .. ':expiry', at, id)
+    schedule_maintenance(q, at)
 end
 
 -- Appends to the history, the last ten are kept.
@@ -249,24 +334,29 @@ local function add_history(q, id, entry)
     call('HSET', q .. ':detail', 'h' .. id, packed .. struct.pack('<I4', #entry) .. entry)
 end
 
--- A ready job gets a new place at the end of its stream.
+-- Makes an existing job ready at the end of its stream.
 local function line_up(q, p, id, j, s)
     ensure_stream(q, p)
-    index(q, id, p .. ':' .. append(q, p, 'j', j, 's', s))
+    call('HSET', q .. ':ids', id, append(q, p, j, 's', s))
 end
 
-local function lay_down(q, id, given, state, at, r)
+-- Stores the record r of a delayed (1), done (3) or dead (4) job; `at` is its due, expiry or death time.
+local function store_record(q, id, state, at, r)
     call('HSET', q .. ':jobs', id, r)
+    call('HDEL', q .. ':ids', id)
     if state == 1 then
         local first = call('ZRANGE', q .. ':delayed', 0, 0, 'WITHSCORES')[2]
         call('ZADD', q .. ':delayed', at, id)
-        if not first or at < tonumber(first) then
-            wake(q, 'd')
+        if at < tonumber(first or FAR) then
+            schedule_maintenance(q, at)
+            reset_timer(q)
         end
+    elseif state == 3 then
+        expire_job(q, id, at)
     else
-        call('ZADD', q .. (state == 3 and ':expiry' or ':dead'), at, id)
+        call('ZADD', q .. ':dead', at, id)
+        add_route(q, id) -- a stream entry written by another program has no route yet
     end
-    index(q, id, (given or state ~= 1) and 'r' or nil)
 end
 
 -- A job gives its unique key up; a follower has none to give. The holder's follower takes it and waits for its own due
@@ -285,11 +375,11 @@ local function free_unique(q, unique, id)
         call('HDEL', q .. ':successor', unique)
     end
     if r then
-        local s, p, j = r:sub(1, 97), r:byte(98), r:sub(109)
+        local s, p, _, _, _, j = rest_parts(r)
         local _, _, _, _, due = standing(s, '', 0)
         call('HSET', q .. ':unique', unique, follower)
         if due > clock() then
-            lay_down(q, follower, true, 1, due, rest_pack(s, p, 1, 0, 0, j))
+            store_record(q, follower, 1, due, rest_pack(s, p, 1, 0, 0, j))
         else
             call('ZREM', q .. ':delayed', follower)
             call('HDEL', q .. ':jobs', follower)
@@ -300,6 +390,7 @@ end
 
 local function forget_job(q, id, unique)
     free_unique(q, unique, id)
+    remove_routes(id)
     call('HDEL', q .. ':ids', id)
     call('HDEL', q .. ':detail', 'e' .. id, 'h' .. id, 'o' .. id)
 end
@@ -323,22 +414,30 @@ local function free_lapsed_id(q, id)
     return true
 end
 
--- A job that is new in this store.
+-- Returns the location of a job in a queue: "priority:entry", 'r' for a record in :jobs, or nil.
+local function locate(q, id)
+    local location = call('HGET', q .. ':ids', id) or (call('HEXISTS', q .. ':jobs', id) == 1 and 'r')
+    if location then
+        return location
+    end
+    local p, entry = id:match('^malformed%-(%d)%-(%d+%-%d+)$')
+    return p and entry_at(q .. ':p' .. p, entry) and p .. ':' .. entry
+end
+
+-- Stores a new job.
 local function store_item(q, p, id, at, delay, unique, j)
-    local given, now = j:byte(2) % 2 == 1, nil
+    local now
     if at > 0 or delay > 0 then
         now = clock()
         at = at > 0 and at or now + delay
     end
     if at > (now or 0) then
         local s = standing_pack(0, 0, 0, now, now, at, ZEROS)
-        lay_down(q, id, given, 1, at, rest_pack(s, p, 1, 0, 0, j))
+        store_record(q, id, 1, at, rest_pack(s, p, 1, 0, 0, j))
     else
-        local entry = append(q, p, 'j', j)
-        if given then
-            index(q, id, p .. ':' .. entry)
-        end
+        call('HSET', q .. ':ids', id, append(q, p, j))
     end
+    add_route(q, id)
     if unique ~= '' then
         call('HSET', q .. ':unique', unique, id)
     end
@@ -348,7 +447,7 @@ end
 -- unique key, j. One whose id exists, or whose unique key is held, is not stored.
 local function store_follow(from)
     local q, p, id, at, delay, unique, j = unpack(ARGV, from, from + 6)
-    if (j:byte(2) % 2 == 1 and call('HEXISTS', q .. ':ids', id) == 1) or
+    if (j:byte(2) % 2 == 1 and locate(q, id)) or
         (unique ~= '' and call('HEXISTS', q .. ':unique', unique) == 1) then
         return
     end
@@ -357,72 +456,7 @@ local function store_follow(from)
 end
 
 local function has_id(q, id)
-    return call('HEXISTS', q .. ':ids', id) == 1 and not free_lapsed_id(q, id)
-end
-
--- Has a queue a job of that id, as far as the indexes know? g: base of the prefix, '' = only this queue.
-local all_queues
-local function is_known(g, q, id)
-    if has_id(q, id) then
-        return true
-    end
-    if not all_queues then
-        all_queues = {}
-        for _, name in ipairs(g ~= '' and call('SMEMBERS', g .. ':queues') or {}) do
-            local safe = name:gsub('[%%{}:]', function(c) return string.format('%%%02X', c:byte()) end)
-            all_queues[#all_queues + 1] = g:sub(1, -2) .. ':' .. safe .. '}'
-            all_queues[#all_queues + 1] = g:sub(1, -2) .. ':' .. safe .. '}:hooks'
-        end
-    end
-    for _, other in ipairs(all_queues) do
-        if has_id(other, id) then
-            return true
-        end
-    end
-    return false
-end
-
--- Where in the queue a job stands: 'r' (at rest) or "priority:entry"; nil: it is not here. ms: the time in its id
--- (-1: none), most: about how many entries may be looked at. Fresh entries have been added soon after their id was
--- made; by a clock that may differ, and later when the server stood still. So from the time in the id forwards, then
--- backwards, for a day.
-local function search(stream, command, from, to, left, id)
-    while left > 0 do
-        local count = math.min(left, 500)
-        local page = try(command, stream, from, to, 'COUNT', count)
-        for i = 1, #page do
-            if identity(parts(page[i][2]), '') == id then
-                return page[i][1]
-            end
-        end
-        if #page < count then
-            return nil
-        end
-        left, from = left - count, '(' .. page[count][1]
-    end
-end
-
-local function locate(q, id, ms, most)
-    local DAY, EARLIER = 86400000, 5
-    local place = call('HGET', q .. ':ids', id)
-    if place or call('HEXISTS', q .. ':jobs', id) == 1 then
-        return place or 'r'
-    end
-    local malformed = id:match('^malformed%-(%d%-%d+%-%d+)$')
-    if malformed then
-        malformed = malformed:gsub('-', ':', 1)
-        return entry_at(q .. ':p' .. malformed:sub(1, 1), malformed:sub(3)) and malformed
-    end
-    local used = ms >= 0 and priorities(q) or {}
-    local start, share = math.max(ms - EARLIER, 0), math.ceil(most / 2 / math.max(#used, 1))
-    for _, way in ipairs({{'XRANGE', start, ms + DAY}, {'XREVRANGE', '(' .. start, math.max(ms - DAY, 0)}}) do
-        for _, p in ipairs(used) do
-            local entry = search(q .. ':p' .. p, way[1], way[2], way[3], share, id)
-            if entry then
-                return p .. ':' .. entry
-            end
-        end
-    end
+    return locate(q, id) and not free_lapsed_id(q, id)
 end
 
 -- When the lease of a worker is over, not before one lease after the server's start; 0: unknown worker.
@@ -432,11 +466,11 @@ local function lease_end(q, worker, start)
     return math.max(until_ms, start + lease)
 end
 
--- The earliest of delayed jobs and kept results in the first n queues and, start given, the leases of others than
--- `but`; 0: none.
-local function next_due(n, start, but)
+-- Returns the earliest due or expiry time in the queues KEYS[from..to], or 0. If the server's start time is given,
+-- the leases of all workers except `but` count too.
+local function next_due(from, to, start, but)
     local due = math.huge
-    for k = 1, n do
+    for k = from, to do
         local delayed = call('ZRANGE', KEYS[k] .. ':delayed', 0, 0, 'WITHSCORES')[2]
         local done = call('ZRANGE', KEYS[k] .. ':expiry', 0, 0, 'WITHSCORES')[2]
         if delayed or done then

@@ -21,9 +21,8 @@ for i = 1, #due do
             ensure_stream(q, p)
             ensured[p] = true
         end
-        local entry = append(q, p, 'j', j, 's', s)
         placed[#placed + 1] = due[i]
-        placed[#placed + 1] = p .. ':' .. entry
+        placed[#placed + 1] = append(q, p, j, 's', s)
     end
 end
 if #placed > 0 then

@@ -6,16 +6,40 @@
 -- other queues; 1 = of a Cluster; how many items, the items; per guard: place of its item, text, number of values,
 -- values. All guards are judged before anything is stored. Answers also 2 = replaced (the id of what was, or of the new
 -- follower), 5 = the guard says no.
-local g, strict, n = ARGV[1], ARGV[2] == '1', tonumber(ARGV[3])
-local answer, verdicts, lists, at = {}, {}, {}, 4 + 7 * n
+local registered, n = ARGV[1] == '1', tonumber(ARGV[2])
+local answer, verdicts, at = {}, {}, 3 + 7 * n
+if CLUSTER and not registered and call('EXISTS', KEYS[1] .. ':prios') == 0 then
+    return nil
+end
+
+-- On a Cluster the client has checked the other queues.
+local function id_exists(q, id)
+    if not CLUSTER then
+        for name in candidate_queues(id) do
+            if has_id(queue_key(name), id) then
+                return true
+            end
+        end
+    end
+    return has_id(q, id)
+end
+
+local capacities, streams = {}, {}
+local function has_capacity(q, p)
+    if not streams[q .. p] then
+        ensure_stream(q, p)
+        streams[q .. p], capacities[q] = true, tonumber(call('GET', q .. ':capacity') or 0)
+    end
+    return capacities[q] == 0 or queue_size(q) < capacities[q]
+end
 
 while ARGV[at] do
     local i, count = tonumber(ARGV[at]), tonumber(ARGV[at + 2])
-    local q, _, id, _, _, _, j = unpack(ARGV, 4 + 7 * i, 10 + 7 * i)
-    if j:byte(2) % 2 == 1 and is_known(g, q, id) then
+    local q, _, id, _, _, _, j = unpack(ARGV, 3 + 7 * i, 9 + 7 * i)
+    if j:byte(2) % 2 == 1 and id_exists(q, id) then
         verdicts[i] = 3 -- also if its time ends meanwhile: the guard was not asked
     else
-        local good, value = run('guard', ARGV[at + 1], q, {unpack(ARGV, at + 3, at + 2 + count)}, strict)
+        local good, value = run('guard', ARGV[at + 1], q, {unpack(ARGV, at + 3, at + 2 + count)}, CLUSTER)
         if not good then
             return value
         elseif not value or value == 0 then
@@ -25,7 +49,7 @@ while ARGV[at] do
     at = at + 3 + count
 end
 
--- The new job under the id of the one it replaces; that id is in the index.
+-- Gives the new job the id of the job that it replaces.
 local function recast(j, id)
     local _, flags, id_n, name_n, unique_n, version, header_n = struct.unpack('<BBBBI2I4I4', j)
     return struct.pack('<BBBBI2I4I4', 1, flags - flags % 2 + 1, #id, name_n, unique_n, version, header_n) .. id ..
@@ -58,13 +82,9 @@ local function add_alias(q, p, id, j, of, enqueued, due)
         local _, _, id_n, name_n, _, version = struct.unpack('<BBBBI2I4', j)
         local alias = struct.pack('<BBBBI2I4I4', 1, 9, id_n, name_n, 0, version, 0) .. j:sub(15, 14 + id_n + name_n) .. of
         local s = standing_pack(0, 0, 0, enqueued, enqueued, due, ZEROS)
-        lay_down(q, id, true, 3, due + remember, rest_pack(s, p, 3, 0, due + remember, alias))
+        store_record(q, id, 3, due + remember, rest_pack(s, p, 3, 0, due + remember, alias))
+        add_route(q, id)
     end
-end
-
-local function time_of(id)
-    local high, low = id:match('^(%x%x%x%x%x%x%x%x)%-(%x%x%x%x)%-7...%-....%-............$')
-    return high and tonumber(high .. low, 16) or -1
 end
 
 local function due_at(at_ms, delay, now, from, most)
@@ -75,12 +95,12 @@ end
 -- The follower is kept for the end of the holder.
 local function follow(q, p, most, id, at_ms, delay, unique, j)
     local now = clock()
-    local list = ensure_stream(q, p)
-    if list:find('c', 1, true) and is_full(q, list) then
+    if not has_capacity(q, p) then
         return 4, ''
     end
     local s = standing_pack(0, 0, 0, now, now, due_at(at_ms, delay, now, now, most), ZEROS)
-    lay_down(q, id, true, 1, FAR, rest_pack(s, p, 1, 0, 1, recast(j, id)))
+    store_record(q, id, 1, FAR, rest_pack(s, p, 1, 0, 1, j))
+    add_route(q, id)
     call('HSET', q .. ':successor', unique, id)
     return 2, id
 end
@@ -89,7 +109,7 @@ end
 local function replace(q, p, most, id, at_ms, delay, unique, j, holder)
     local next_id, now = call('HGET', q .. ':successor', unique), clock()
     local follower = next_id and call('HGET', q .. ':jobs', next_id)
-    local place = follower and 'r' or locate(q, holder, time_of(holder), 40000)
+    local place = follower and 'r' or locate(q, holder)
     local of, old_p, old, s, count = follower and next_id or holder, nil, nil, nil, 0
     if place == 'r' then
         local r = follower or call('HGET', q .. ':jobs', of)
@@ -108,7 +128,7 @@ local function replace(q, p, most, id, at_ms, delay, unique, j, holder)
         old, s = entry_at(stream, entry)
         count = pending and pending[4] or 0
     end
-    if not old then -- nobody knows where: it waits behind many or runs
+    if not old then -- the key's owner was deleted by hand
         return follow(q, p, most, id, at_ms, delay, unique, j)
     end
     local entry = place ~= 'r' and place:sub(3)
@@ -131,7 +151,7 @@ local function replace(q, p, most, id, at_ms, delay, unique, j, holder)
         call('ZREM', q .. ':delayed', of)
     end
     if due > now then
-        lay_down(q, of, true, 1, due, rest_pack(s, p, 1, 0, 0, j))
+        store_record(q, of, 1, due, rest_pack(s, p, 1, 0, 0, j))
     else
         call('HDEL', q .. ':jobs', of)
         line_up(q, p, of, j, s)
@@ -139,24 +159,23 @@ local function replace(q, p, most, id, at_ms, delay, unique, j, holder)
     return 2, of
 end
 
-local function store(q, p, most, id, at_ms, delay, unique, j)
-    local list = ensure_stream(q, p)
-    if list:find('c', 1, true) and is_full(q, list) then
+local function store(q, p, id, at_ms, delay, unique, j)
+    if not has_capacity(q, p) then
         return 4
     end
-    store_item(q, p, id, at_ms, delay, unique, most and recast(j, id) or j)
+    store_item(q, p, id, at_ms, delay, unique, j)
     return 0
 end
 
 if n > 0 then -- a push is refused when the server is out of memory
-    call('SETRANGE', ARGV[4] .. ':noop', 0, '')
+    call('SETRANGE', KEYS[1] .. ':noop', 0, '')
 end
 for i = 0, n - 1 do
-    local q, p, id, at_ms, delay, unique, j = unpack(ARGV, 4 + 7 * i, 10 + 7 * i)
+    local q, p, id, at_ms, delay, unique, j = unpack(ARGV, 3 + 7 * i, 9 + 7 * i)
     local most = tonumber(p:match('r(%d+)$'))
     local result, holder = verdicts[i], ''
     p, at_ms, delay = p:sub(1, 1), tonumber(at_ms), tonumber(delay)
-    if j:byte(2) % 2 == 1 and is_known(g, q, id) then
+    if j:byte(2) % 2 == 1 and id_exists(q, id) then
         result = 3
     elseif not result then
         holder = unique ~= '' and call('HGET', q .. ':unique', unique)
@@ -165,7 +184,7 @@ for i = 0, n - 1 do
         elseif holder then
             result = 1
         end
-        result = result or store(q, p, most, id, at_ms, delay, unique, j)
+        result = result or store(q, p, id, at_ms, delay, unique, j)
     end
     if result > 0 then
         for _, v in ipairs({i, result, holder or ''}) do

@@ -55,7 +55,7 @@ for _, p in ipairs(priorities(q)) do
     end
 end
 if handled > 0 then
-    wake(q, 'q')
+    wake(q, 'ready')
     call('HSET', key, 'taken', 1)
 end
 if not more then

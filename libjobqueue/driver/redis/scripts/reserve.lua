@@ -71,9 +71,6 @@ local function claim(k, p)
     if back.err then -- somebody has removed the stream
         begin_writes(KEYS[k])
         try('XGROUP', 'CREATE', stream, GROUP, '0', 'MKSTREAM')
-        if answer[3 + k]:find('c', 1, true) then
-            call('XSETID', stream, LAST)
-        end
         return
     end
     local taken = want_taken > 0 and call('XPENDING', stream, GROUP, '-', '+', math.min(left, want_taken), TAKEN)
@@ -169,7 +166,7 @@ for i = 1, #idle do
         call('XGROUP', 'DELCONSUMER', stream, GROUP, consumer)
     end
 end
-answer[1], answer[2] = now, next_due(queues, start, worker)
+answer[1], answer[2] = now, next_due(1, queues, start, worker)
 answer[3] = (native > 0 and is_living(native) and 1 or 0) + ((full() or cut) and 0 or 2) + (begun and 4 or 0) +
     (script_only and 8 or 0)
 for i = 1, #jobs do

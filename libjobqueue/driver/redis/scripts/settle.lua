@@ -9,7 +9,7 @@
 -- Answers the time, what is due next, and the places of those that are not current.
 local consumer, q = ARGV[1], KEYS[1]
 local answer, at, place = {0, 0}, 4, 0
-local gone, plans, traces, ids, refused = {}, {}, {}, {}, {}
+local gone, plans, traces, ids, routed, refused = {}, {}, {}, {}, {}, {}
 local noted, wishes, awaited, ends = call('EXISTS', q .. ':cancel', q .. ':awaited'), {}, false, {}
 if noted > 0 then
     awaited = call('EXISTS', q .. ':awaited') == 1
@@ -41,12 +41,15 @@ for _ = 1, tonumber(ARGV[3]) do
     for _ = 1, n do
         local entry, op = ARGV[at], ARGV[at + 2]
         local kind, ok = op:sub(1, 1), mine[entry] == tonumber(ARGV[at + 1])
-        if ok and kind == 'F' then
+        if ok and kind == 'D' then
             ids[#ids + 1] = op:sub(2)
+        elseif ok and kind == 'F' then
+            ids[#ids + 1] = op:sub(2)
+            routed[#routed + 1] = op:sub(2)
             traces[#traces + 1] = 'e' .. op:sub(2)
             traces[#traces + 1] = 'h' .. op:sub(2)
             traces[#traces + 1] = 'o' .. op:sub(2)
-        elseif ok and kind ~= 'D' then
+        elseif ok then
             local plan = {kind, p, entry, op, mine[entry]}
             if #op > 1 or kind == 'E' or kind == 'U' then
                 plan[6], plan[7] = entry_at(stream, entry)
@@ -89,6 +92,9 @@ for i = 1, #gone do
 end
 if #ids > 0 then
     call('HDEL', q .. ':ids', unpack(ids))
+end
+if #routed > 0 then
+    remove_routes(unpack(routed))
     call('HDEL', q .. ':detail', unpack(traces))
 end
 
@@ -104,6 +110,7 @@ for i = 1, #plans do
         if unique and call('HGET', q .. ':unique', unique) == id then
             call('HDEL', q .. ':unique', unique)
         end
+        remove_routes(id)
         call('HDEL', q .. ':ids', id)
         call('HDEL', q .. ':detail', 'e' .. id, 'h' .. id, 'o' .. id)
         call('HDEL', q .. ':rescued', p .. ':' .. entry)
@@ -116,7 +123,9 @@ if #left == 0 and noted == 0 and at > #ARGV and ARGV[2] == '0' then
 end
 
 -- the rest of lib.lua
-local given_back = false
+local given_back, any_rescued = false, #left > 0 and call('EXISTS', q .. ':rescued') == 1
+-- Completed jobs that are retained are written with one command per key.
+local kept_ids, kept_records, kept_expiry, first_expiry = {}, {}, {}, FAR
 
 local function give_back(p, entry, to)
     call('XCLAIM', q .. ':p' .. p, GROUP, to, 0, entry, 'JUSTID')
@@ -167,7 +176,7 @@ for i = 1, #left do
         local id, flags, unique = identity(j, p .. '-' .. entry)
         local deliveries, fence, enqueued, from, available, counters = standing(s, entry, count)
         local traced, asked = is_traced(s), kind == 'B' and wish(q, p, entry, s) or 0
-        local mark = call('HGET', q .. ':rescued', p .. ':' .. entry)
+        local mark = any_rescued and call('HGET', q .. ':rescued', p .. ':' .. entry)
         if mark then
             call('HDEL', q .. ':rescued', p .. ':' .. entry)
             traced = 1
@@ -184,7 +193,10 @@ for i = 1, #left do
             end
             free_unique(q, unique, id)
             s = standing_pack(traced, deliveries, fence, enqueued, from, available, counters)
-            lay_down(q, id, true, 3, keep, rest_pack(s, p, 3, 0, keep, j))
+            local n = #kept_ids + 1
+            kept_ids[n], first_expiry = id, math.min(first_expiry, keep)
+            kept_records[2 * n - 1], kept_records[2 * n] = id, rest_pack(s, p, 3, 0, keep, j)
+            kept_expiry[2 * n - 1], kept_expiry[2 * n] = string.format('%d', keep), id
         else
             local number = struct.unpack('<i8', op, 2)
             traced = math.max(traced, note_texts(id, op, p .. ':' .. entry))
@@ -194,26 +206,32 @@ for i = 1, #left do
                 local due = now + math.max(number, 0)
                 s = standing_pack(traced + 2 * asked, deliveries, fence, enqueued, from, due, counters)
                 if number > 0 then
-                    lay_down(q, id, flags % 2 == 1, 1, due, rest_pack(s, p, 1, 0, 0, j))
+                    store_record(q, id, 1, due, rest_pack(s, p, 1, 0, 0, j))
                 else
                     line_up(q, p, id, j, s)
                 end
             else
                 free_unique(q, unique, id)
                 s = standing_pack(traced, deliveries, fence, enqueued, from, available, counters)
-                lay_down(q, id, true, 4, now, rest_pack(s, p, 4, number % 256, now, j))
+                store_record(q, id, 4, now, rest_pack(s, p, 4, number % 256, now, j))
                 if number >= 256 then
-                    call('ZADD', q .. ':expiry', now + math.floor(number / 256), id)
+                    expire_job(q, id, now + math.floor(number / 256))
                 end
             end
         end
     end
 end
+if #kept_ids > 0 then
+    call('HDEL', q .. ':ids', unpack(kept_ids))
+    call('HSET', q .. ':jobs', unpack(kept_records))
+    call('ZADD', q .. ':expiry', unpack(kept_expiry))
+    schedule_maintenance(q, first_expiry)
+end
 if #wishes > 0 then
     call('HDEL', q .. ':cancel', unpack(wishes))
 end
 if given_back then
-    wake(q, 'q')
+    wake(q, 'ready')
 end
 for i = 1, #ends do -- those who wait hear where it stood and its id ('' = unknown)
     local p, entry, op, j = unpack(ends[i], 1, 4)
@@ -227,6 +245,6 @@ for i = at, #ARGV, 8 do
     end
 end
 if ARGV[2] == '1' then
-    answer[2] = next_due(1)
+    answer[2] = next_due(1, 1)
 end
 return answer

@@ -63,33 +63,12 @@ local function find_astray()
     return from
 end
 
--- They were made again without it, or their list was.
-local function close_streams()
-    local used = call('GET', q .. ':prios') or ''
-    if not used:find('c', 1, true) then
-        call('SET', q .. ':prios', used .. 'c')
-    end
-    for p in used:gmatch('%d') do
-        local about, last = try('XINFO', 'STREAM', q .. ':p' .. p), LAST
-        for i = 1, #about, 2 do
-            last = about[i] == 'last-generated-id' and about[i + 1] or last
-        end
-        if last ~= LAST then
-            call('HSET', q .. ':capacity', p, last)
-            call('XSETID', q .. ':p' .. p, LAST)
-        end
-    end
-end
-
 local followers = call('HRANDFIELD', q .. ':successor', STEP, 'WITHVALUES')
 find_in_streams()
 local place = find_astray()
 begin_writes(q)
 for _, p in ipairs(unlisted) do
     ensure_stream(q, p)
-end
-if (call('HGET', q .. ':capacity', 'capacity') or '0') ~= '0' then
-    close_streams()
 end
 for i = 1, #followers, 2 do
     if call('HEXISTS', q .. ':unique', followers[i]) == 0 then

@@ -1,20 +1,21 @@
 -- SPDX-License-Identifier: MIT
 --
--- Workers of this queue that are live or still hold jobs. Returns per worker: id, lease expiry, jobs held here,
--- started, lease.
-local q, answer, held = KEYS[1], {}, {}
+-- Lists the workers of a queue that have a valid lease or still hold jobs.
+--   KEYS[1]  base key of the queue
+-- Returns one list per worker: id, end of the lease, number of jobs held here, start time, lease length.
+local q, result, held, now = KEYS[1], {}, {}, clock()
 for _, p in ipairs(priorities(q)) do
     local pending = try('XPENDING', q .. ':p' .. p, GROUP)
-    for _, one in ipairs(pending[4] or {}) do
-        held[one[1]] = (held[one[1]] or 0) + one[2]
+    for _, consumer in ipairs(pending[4] or {}) do
+        held[consumer[1]] = (held[consumer[1]] or 0) + consumer[2]
     end
 end
-local now, workers = clock(), call('ZRANGE', q .. ':workers', 0, -1, 'WITHSCORES')
-for i = 1, #workers, 2 do
-    local id, expires_at = workers[i], workers[i + 1]
+local leases = call('ZRANGE', q .. ':workers', 0, -1, 'WITHSCORES')
+for i = 1, #leases, 2 do
+    local id, expires_at = leases[i], leases[i + 1]
     if tonumber(expires_at) > now or held['w' .. id] then
         local record = call('HMGET', q .. ':w:' .. id, 'started', 'lease')
-        answer[#answer + 1] = {id, expires_at, held['w' .. id] or 0, record[1] or 0, record[2] or 0}
+        result[#result + 1] = {id, expires_at, held['w' .. id] or 0, record[1] or 0, record[2] or 0}
     end
 end
-return answer
+return result

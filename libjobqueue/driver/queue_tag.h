@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * A generated job id carries a 16-bit hash of its queue's name in place of four random hexadecimal
+ * digits. A store that partitions its data by queue can then find the job without a global index.
+ * The hash is part of the stored format: redis/scripts/lib.lua computes it too.
+ */
+#ifndef JOBQ_DRIVER_QUEUE_TAG_H
+#define JOBQ_DRIVER_QUEUE_TAG_H
+
+#include <string.h>
+
+#include "driver/driver.h"
+
+enum { JOBQ__TAGGED_ID_LENGTH = 36, JOBQ__TAG_OFFSET = 24, JOBQ__TAG_LENGTH = 4 };
+
+/* Writes the tag of `queue` without a terminating NUL. */
+static inline void jobq__queue_tag(jobq_slice queue, char out[JOBQ__TAG_LENGTH])
+{
+    uint32_t hash = 0;
+
+    for (size_t i = 0; i < queue.n; i++)
+        hash = (hash * 257 + ((const unsigned char *)queue.p)[i]) % 65521;
+    for (int i = JOBQ__TAG_LENGTH; i-- > 0; hash >>= 4)
+        out[i] = "0123456789abcdef"[hash & 15];
+}
+
+static inline bool jobq__id_has_queue_tag(jobq_slice id, jobq_slice queue)
+{
+    char tag[JOBQ__TAG_LENGTH];
+
+    jobq__queue_tag(queue, tag);
+    return id.n == JOBQ__TAGGED_ID_LENGTH &&
+           memcmp((const char *)id.p + JOBQ__TAG_OFFSET, tag, sizeof(tag)) == 0;
+}
+
+#endif
