@@ -74,7 +74,7 @@ static const struct {
     int why;
 } known[] = {
     {"sqlite", "sqlite", "SQLite (Debian: libsqlite3-dev)", WHY(1)},
-    {"redis", "redis rediss redis+unix redis-sentinel redis-cluster rediss-cluster",
+    {"redis", "redis rediss redis+unix redis-sentinel rediss-sentinel redis-cluster rediss-cluster",
      "hiredis and OpenSSL (Debian: libhiredis-dev libssl-dev)", WHY(2)},
     {"postgresql", "postgresql postgres", "libpq (Debian: libpq-dev)", WHY(4)},
     {"mysql", "mysql mariadb", "libmariadb (Debian: libmariadb-dev)", WHY(8)},
@@ -89,8 +89,9 @@ const char *jobq_driver_name(size_t i)
 static const char *next_scheme(void *payload, size_t i)
 {
     static const char *const all[] = {
-        "sqlite",        "memory",         "redis",      "rediss",   "redis+unix", "redis-sentinel",
-        "redis-cluster", "rediss-cluster", "postgresql", "postgres", "mysql",      "mariadb"};
+        "sqlite",         "memory",          "redis",         "rediss",         "redis+unix",
+        "redis-sentinel", "rediss-sentinel", "redis-cluster", "rediss-cluster", "postgresql",
+        "postgres",       "mysql",           "mariadb"};
 
     (void)payload;
     return i < sizeof(all) / sizeof(all[0]) ? all[i] : NULL;

@@ -228,6 +228,7 @@ static void test_refusals_are_fatal(void **state)
         {"redis://:secret@", "/0", "AUTH"},
         {"redis://", "?ca=/etc/hosts", "use rediss://"},
         {"redis-cluster://", "?cert=/etc/hosts", "use rediss://"},
+        {"redis://", "?wait_replicas=all", "allowed: 0 to 100"},
         {"redis://", "/99", "DB index"},
         {"redis://", "/none", "not a number"},
         {"redis-sentinel://", "", "no sentinels and master"},
@@ -1418,6 +1419,69 @@ static void test_a_lost_wakeup_only_delays_the_job(void **state)
     proxy_stop(network);
 }
 
+/* ---- replication ----------------------------------------------------------------------------- */
+
+static server *start_replica(const server *master)
+{
+    char arguments[64];
+    server *replica;
+
+    store_admin(master, STORE_REDIS, "config set repl-diskless-sync-delay 0");
+    snprintf(arguments, sizeof(arguments), "--replicaof 127.0.0.1 %d", server_port(master));
+    replica = server_start_with("redis", false, arguments);
+    wait_until(strstr(store_admin(replica, STORE_REDIS, "info replication"), "link_status:up") !=
+                   NULL,
+               30);
+    return replica;
+}
+
+/* The old master stays writable during a planned failover, but must receive no further push. */
+static void test_k2_planned_sentinel_failover(void **state)
+{
+    const char *folder = jobq_test_folder();
+    server *master = server_start("redis", false), *replica = start_replica(master);
+    const int port = server_free_port();
+    char text[200];
+
+    (void)state;
+    start_sentinel(folder, port, server_port(master));
+    snprintf(text, sizeof(text), "redis-sentinel://127.0.0.1:%d/jobs/2", port);
+    jobq__store_free(store);
+    store = contract_open(text);
+    wait_until(push_works("a"), 20);
+    wait_until(is_replicated(replica, port), 30);
+    snprintf(text, sizeof(text), "redis-cli -p %d sentinel failover jobs | grep -qx OK", port);
+    wait_until(system(text) == 0, 30);
+    wait_until(strstr(store_admin(replica, STORE_REDIS, "role"), "master") != NULL, 30);
+    push_job("b", "q");
+    assert_string_equal(store_admin(replica, STORE_REDIS, "-n 2 xlen '{jobqueue:q}:p0'"), "2\n");
+    end_sentinel(folder);
+    push_job("c", "q"); /* a working connection does not need the sentinels */
+    server_remove(master);
+    server_remove(replica);
+}
+
+static void test_wait_replicas(void **state)
+{
+    server *master = server_start("redis", false), *replica;
+    jobq_push item = job_item("a", "q");
+    char text[200];
+
+    (void)state;
+    snprintf(text, sizeof(text), "%s?wait_replicas=1&read_timeout=2", server_dsn(master));
+    jobq__store_free(store);
+    store = contract_open(text);
+    for (int attempt = 0; attempt < 2; attempt++) { /* a retry that finds the id must wait too */
+        assert_code(jobq__store_push(store, &item, 1), JOBQ_EUNKNOWN);
+        assert_said("0 of 1 replicas");
+    }
+    replica = start_replica(master);
+    wait_until(push_works("b"), 30);
+    assert_string_equal(store_admin(replica, STORE_REDIS, "xlen '{jobqueue:q}:p0'"), "2\n");
+    server_remove(master);
+    server_remove(replica);
+}
+
 int main(void)
 {
     static const contract_driver driver = {
@@ -1469,6 +1533,8 @@ int main(void)
         cmocka_unit_test(test_corrupt_delayed_record_loses_no_other_job),
         cmocka_unit_test(test_a_job_wakes_one_worker),
         cmocka_unit_test(test_a_lost_wakeup_only_delays_the_job),
+        cmocka_unit_test(test_k2_planned_sentinel_failover),
+        cmocka_unit_test(test_wait_replicas),
         ON_REDIS_TESTS,
     };
 

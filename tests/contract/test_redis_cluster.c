@@ -574,6 +574,26 @@ static void test_k2_unrelated_master_is_not_needed(void **state)
     cluster_remove(&own);
 }
 
+static void test_wait_replicas_asks_the_master_of_the_queue(void **state)
+{
+    char text[500];
+    jobq__store *other;
+    jobq_push item;
+
+    (void)state;
+    snprintf(text, sizeof(text), "%s?prefix=test%d&wait_replicas=1&read_timeout=1", redis.dsn,
+             prefixes);
+    other = contract_open(text);
+    for (size_t node = 0; node < CLUSTER_MASTERS; node++) {
+        const char *queue = queue_elsewhere(~(1u << node));
+
+        item = job_item(queue, queue);
+        assert_code(jobq__store_push(other, &item, 1), JOBQ_EUNKNOWN);
+        assert_non_null(strstr(cluster_tell(&redis, node, "client list"), "cmd=wait"));
+    }
+    jobq__store_free(other);
+}
+
 int main(void)
 {
     static const contract_driver driver = {
@@ -596,6 +616,7 @@ int main(void)
         cmocka_unit_test(test_b7_keys_of_the_slot),
         cmocka_unit_test(test_n5_examined),
         cmocka_unit_test(test_k2_unrelated_master_is_not_needed),
+        cmocka_unit_test(test_wait_replicas_asks_the_master_of_the_queue),
         ON_REDIS_TESTS,
     };
 

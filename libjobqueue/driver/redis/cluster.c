@@ -28,6 +28,7 @@ typedef struct {
 struct rds_cluster {
     node **nodes;
     size_t count;
+    size_t preferred;          /* the node that is asked for the slot table first */
     uint16_t owner[RDS_SLOTS]; /* place of the node, NOBODY */
     bool known;                /* the table is there, and nothing says that it is out of date */
 };
@@ -229,7 +230,9 @@ static int load_table(rds_store *store)
     for (size_t i = 0; i < c->count && rc != 0; i++) {
         int64_t patience = jobq__clock_mono_ms() + PATIENCE_MS;
 
-        rc = ask_table(store, c->nodes[i], patience < deadline ? patience : deadline);
+        rc = ask_table(store, c->nodes[c->preferred], patience < deadline ? patience : deadline);
+        if (rc < 0)
+            c->preferred = (c->preferred + 1) % c->count;
         if (rc == JOBQ_ECONF || rc == JOBQ_ENOMEM)
             return rc;
     }
@@ -359,6 +362,14 @@ static jobq_slice command_text(const rds_link *link, size_t i)
     return jobq__slice(link->out.p + link->starts[i], end - link->starts[i]);
 }
 
+/* WAIT has no key. It belongs on the connection of the command before it. */
+static bool is_wait(jobq_slice command)
+{
+    static const char head[] = "*3\r\n$4\r\nWAIT\r\n";
+
+    return command.n > strlen(head) && memcmp(command.p, head, strlen(head)) == 0;
+}
+
 /* Nothing is sent before everybody who is needed is there. */
 static int find_servers(rds_store *store, errand *errands, size_t n)
 {
@@ -372,6 +383,8 @@ static int find_servers(rds_store *store, errand *errands, size_t n)
         jobq_slice key = jobq__redis_key_of(text.p, text.n);
         node *to = errands[i].asked ? errands[i].asked : owner_of(store, key);
 
+        if (i > 0 && is_wait(text))
+            to = errands[i - 1].sent_to;
         errands[i].sent_to = to;
         if (!to)
             return refuse_slot(store, key);

@@ -39,7 +39,7 @@ static bool is_cluster(const jobq_driver_config *config)
 
 static bool is_sentinel(const jobq_driver_config *config)
 {
-    return strcmp(config->scheme, "redis-sentinel") == 0;
+    return strstr(config->scheme, "-sentinel") != NULL;
 }
 
 /* The path is the number of the database; that stands behind the name of a master, and in ?db=
@@ -67,13 +67,24 @@ static int read_database(const jobq_driver_config *config, int *database_out)
     return 0;
 }
 
+static int read_wait_replicas(rds_store *store)
+{
+    const char *text = extra(store->config, "wait_replicas");
+    int64_t *count = &store->wait_replicas;
+
+    if (!text || (jobq__str_int(text, strlen(text), count) && *count >= 0 && *count <= 100))
+        return 0;
+    return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, NULL, 0,
+                                  "redis: wait_replicas is \"%.20s\" (allowed: 0 to 100)", text);
+}
+
 static int check_scheme(const jobq_driver_config *config)
 {
     if (config->prefix && !config->prefix[0])
         return refuse("the prefix is empty (allowed: 1 byte and more)");
     if ((config->ca || config->cert || config->key) && strncmp(config->scheme, "rediss", 6) != 0)
         return refuse(
-            "TLS options were given, but the scheme of the dsn is unencrypted: use rediss:// or rediss-cluster://");
+            "TLS options were given, but the scheme of the dsn is unencrypted: use rediss://, rediss-sentinel:// or rediss-cluster://");
     if (is_sentinel(config))
         return jobq__redis_check_sentinels(config);
     if (!is_cluster(config) && config->host.p && memchr(config->host.p, ',', config->host.n))
@@ -94,11 +105,12 @@ int jobq__redis_open(const jobq_driver_config *config, void **store_out)
         return jobq__error_nomem();
     store->config = config;
     store->database = database;
-    store->sentinel = is_sentinel(config);
+    store->sentinel = is_sentinel(config) ? jobq__redis_sentinels_new(config) : NULL;
     store->link.fd = store->ends.link.fd = -1;
     jobq__redis_add_base(store, &store->base,
                          jobq__slice_text(config->prefix ? config->prefix : "jobqueue"));
-    rc = store->base.failed ? jobq__error_nomem() : 0;
+    rc = store->base.failed || (is_sentinel(config) && !store->sentinel) ? jobq__error_nomem() : 0;
+    rc = rc ? rc : read_wait_replicas(store);
     if (rc == 0 && is_cluster(config))
         rc = jobq__redis_cluster_open(store);
     if (rc < 0)
@@ -126,6 +138,7 @@ void jobq__redis_close(void *handle)
     jobq__redis_free_link(&store->link);
     jobq__redis_free_link(&store->ends.link);
     jobq__redis_waiter_free(store->waiter);
+    jobq__redis_sentinels_free(store->sentinel);
     jobq__redis_known_free(store->known);
     jobq__redis_cluster_free(store->cluster);
     jobq__buf_free(&store->base);
@@ -250,15 +263,17 @@ static int read_greeting(rds_store *store, rds_value **values, size_t n, bool fi
     return jobq__redis_check_server(store, values[n - 3], values[n - 2]);
 }
 
-int jobq__redis_address_of(rds_store *store, jobq_slice key, rds_address *out, int64_t deadline_ms)
+int jobq__redis_address_of(rds_store *store, jobq_slice key, rds_address *out)
 {
     const jobq_driver_config *config = store->config;
     const char *path = config->path.p, *host = config->host.n ? config->host.p : "127.0.0.1";
 
     if (store->cluster)
         return jobq__redis_cluster_address(store, key, out);
-    if (store->sentinel)
-        return jobq__redis_find_master(config, out, deadline_ms);
+    if (store->sentinel) {
+        *out = store->master;
+        return 0;
+    }
     out->port = config->port ? config->port : DEFAULT_PORT;
     if (strcmp(config->scheme, "redis+unix") == 0) {
         out->port = 0;
@@ -309,7 +324,7 @@ int jobq__redis_greet(rds_store *store, rds_link *link, bool first, jobq_slice k
                       int64_t deadline_ms)
 {
     rds_address address;
-    int rc = jobq__redis_address_of(store, key, &address, deadline_ms);
+    int rc = jobq__redis_address_of(store, key, &address);
 
     return rc ? rc : jobq__redis_greet_at(store, link, first, &address, deadline_ms);
 }
@@ -321,9 +336,30 @@ int64_t jobq__redis_connect_deadline(const rds_store *store)
     return jobq__clock_mono_ms() + (limit > 0 ? limit : CONNECT_TIMEOUT_MS);
 }
 
+/* Drops the connection if the sentinels name another master. A working connection is kept while no
+ * sentinel answers. */
+static int follow_sentinels(rds_store *store, int64_t deadline_ms)
+{
+    const rds_address previous = store->master;
+    const bool connected = store->link.fd >= 0;
+    int rc;
+
+    if (connected && !jobq__redis_master_needs_check(store->sentinel))
+        return 0;
+    rc = jobq__redis_find_master(store->sentinel, &store->master, deadline_ms);
+    if (!connected)
+        return not_reached(rc);
+    jobq__error_clear();
+    if (!jobq__redis_same_address(&previous, &store->master))
+        jobq__redis_drop(store);
+    return 0;
+}
+
 int jobq__redis_ready(rds_store *store)
 {
     const jobq_slice none = {0};
+    const int64_t deadline_ms = jobq__redis_connect_deadline(store);
+    int rc;
 
     jobq__arena_reset(&store->arena);
     if (store->cluster) {
@@ -333,7 +369,8 @@ int jobq__redis_ready(rds_store *store)
     if (store->link.fd >= 0 && jobq__redis_is_stale(&store->link))
         jobq__redis_drop(store);
     jobq__redis_clear(&store->link);
-    if (store->link.fd >= 0)
-        return 0;
-    return jobq__redis_greet(store, &store->link, true, none, jobq__redis_connect_deadline(store));
+    rc = store->sentinel ? follow_sentinels(store, deadline_ms) : 0;
+    if (rc < 0 || store->link.fd >= 0)
+        return rc;
+    return jobq__redis_greet(store, &store->link, true, none, deadline_ms);
 }

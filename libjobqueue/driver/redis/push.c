@@ -284,6 +284,44 @@ static int push_on_cluster(rds_store *store, jobq_push *items, size_t n)
     return rc;
 }
 
+/* WAIT covers the replication stream only up to the connection's last write. A push that found its
+ * id already stored has written nothing, so a dummy write precedes each WAIT. */
+static int wait_for_replicas(rds_store *store, const jobq_push *items, size_t n)
+{
+    const uint32_t greetings = store->greetings;
+    rds_link *link = &store->link;
+    rds_value **replies;
+    struct jobq_error cause;
+    int rc = 0;
+
+    for (size_t i = 0; i < n && rc == 0; i++) {
+        if (i > 0 && (!store->cluster || jobq__slice_equal(items[i].queue, items[i - 1].queue)))
+            continue;
+        jobq__redis_begin(link, 4);
+        jobq__redis_words(link, "PSETEX");
+        jobq__redis_queue_word(store, items[i].queue, ":noop");
+        jobq__redis_words(link, "1000");
+        jobq__redis_words(link, "");
+        jobq__redis_begin(link, 3);
+        jobq__redis_words(link, "WAIT");
+        jobq__redis_number(link, store->wait_replicas);
+        jobq__redis_number(link, store->config->read_timeout_ms / 2 + 1);
+        rc = jobq__redis_flush(store, &replies, RDS_READS);
+        if (rc == 0 && store->greetings != greetings)
+            rc = jobq__error_set(
+                JOBQ_EIO, "redis: the connection changed before replicas acknowledged the push");
+        if (rc == 0 && replies[1]->integer < store->wait_replicas)
+            rc = jobq__error_set(JOBQ_ETIMEOUT,
+                                 "redis: %lld of %lld replicas acknowledged the push in time",
+                                 (long long)replies[1]->integer, (long long)store->wait_replicas);
+    }
+    if (rc == 0)
+        return 0;
+    jobq__error_save(&cause);
+    return jobq__error_set_driver(JOBQ_EUNKNOWN, 0, "redis", cause.native,
+                                  "%s (wait_replicas: a failover may lose the job)", cause.message);
+}
+
 int jobq__redis_push(void *handle, jobq_push *items, size_t n)
 {
     rds_store *store = handle;
@@ -300,5 +338,7 @@ int jobq__redis_push(void *handle, jobq_push *items, size_t n)
     if (rc == NOT_STORED)
         rc =
             store->cluster ? push_on_cluster(store, items, n) : push_checked(store, items, n, true);
+    if (rc == 0 && store->wait_replicas > 0)
+        return wait_for_replicas(store, items, n);
     return rc == NOT_STORED ? jobq__redis_nonsense(store) : rc;
 }

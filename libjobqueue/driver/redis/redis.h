@@ -98,8 +98,13 @@ void jobq__redis_clear(rds_link *link);
 
 /* sentinel.c */
 int jobq__redis_check_sentinels(const jobq_driver_config *config);
-int jobq__redis_find_master(const jobq_driver_config *config, rds_address *out,
-                            int64_t deadline_ms);
+typedef struct rds_sentinels rds_sentinels;
+rds_sentinels *jobq__redis_sentinels_new(const jobq_driver_config *config); /* NULL: no memory */
+void jobq__redis_sentinels_free(rds_sentinels *sentinels);
+/* Asks the sentinels for the master, waiting briefly for a failover that is in progress. */
+int jobq__redis_find_master(rds_sentinels *sentinels, rds_address *out, int64_t deadline_ms);
+/* Whether the master may have changed since the last jobq__redis_find_master(). Does not block. */
+bool jobq__redis_master_needs_check(rds_sentinels *sentinels);
 /* Could the sentinels agree on another master? 0, or JOBQ_ECONNECT; in both cases what was said. */
 int jobq__redis_ask_quorum(const jobq_driver_config *config, size_t *asked_out, size_t *silent_out,
                            char *said, size_t room, int64_t deadline_ms);
@@ -196,12 +201,14 @@ typedef struct rds_known rds_known;
 
 typedef struct {
     const jobq_driver_config *config;
-    jobq__buf base;       /* "{prefix}" */
-    rds_link link;        /* calls; on a Cluster only where they are gathered */
-    rds_waiter *waiter;   /* wait.c */
-    rds_cluster *cluster; /* NULL = one server */
-    rds_known *known;     /* workers and queues that this handle serves; known.c */
-    bool sentinel;        /* the master is to be asked for */
+    jobq__buf base;          /* "{prefix}" */
+    rds_link link;           /* calls; on a Cluster only where they are gathered */
+    rds_waiter *waiter;      /* wait.c */
+    rds_cluster *cluster;    /* NULL = one server */
+    rds_known *known;        /* workers and queues that this handle serves; known.c */
+    rds_sentinels *sentinel; /* NULL without Sentinel */
+    rds_address master;      /* as the sentinels last named it */
+    int64_t wait_replicas;   /* replicas that must acknowledge a push */
     int database;
     int64_t version; /* of the layout, at the last greeting; 0 = none */
     bool checked;
@@ -226,7 +233,7 @@ int jobq__redis_ready(rds_store *store);
 int jobq__redis_enter(rds_store *store);
 void jobq__redis_free_link(rds_link *link);
 /* The address of the server that has `key`. The key matters only on a Cluster. */
-int jobq__redis_address_of(rds_store *store, jobq_slice key, rds_address *out, int64_t deadline_ms);
+int jobq__redis_address_of(rds_store *store, jobq_slice key, rds_address *out);
 /* Connects and authenticates. `first` marks a command connection, which also checks the server. */
 int jobq__redis_greet(rds_store *store, rds_link *link, bool first, jobq_slice key,
                       int64_t deadline_ms);

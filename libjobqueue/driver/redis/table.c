@@ -7,11 +7,11 @@
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
-static const char *const own[] = {"db", NULL};
+static const char *const own[] = {"db", "wait_replicas", NULL};
 
 static bool takes(const char *name)
 {
-    return strcmp(name, "db") == 0;
+    return strcmp(name, "db") == 0 || strcmp(name, "wait_replicas") == 0;
 }
 
 /* Never called: without JOBQ_FEATURE_REQUEST the front refuses. */
@@ -45,7 +45,7 @@ static int refuse_request(void *handle, jobq_request *r)
         .clear = jobq__redis_clear_queue, .now = jobq__redis_now,                                 \
     }
 
-const jobq_driver jobq__redis_driver =
-    TABLE("redis", "redis rediss redis+unix redis-sentinel", JOBQ_FEATURE_ATOMIC_BATCH);
+const jobq_driver jobq__redis_driver = TABLE(
+    "redis", "redis rediss redis+unix redis-sentinel rediss-sentinel", JOBQ_FEATURE_ATOMIC_BATCH);
 const jobq_driver jobq__redis_cluster_driver =
     TABLE("redis-cluster", "redis-cluster rediss-cluster", 0);

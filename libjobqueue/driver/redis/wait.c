@@ -121,7 +121,7 @@ static int subscribe(rds_store *store, const jobq__buf *key)
 
     if (key->failed)
         return jobq__error_nomem();
-    rc = jobq__redis_address_of(store, jobq__slice(key->p, key->n), &address, deadline_ms);
+    rc = jobq__redis_address_of(store, jobq__slice(key->p, key->n), &address);
     if (rc < 0 || waiter->count == MAX_SUBSCRIPTIONS)
         return rc;
     for (size_t i = 0; i < waiter->count; i++)
