@@ -1,7 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- What happened on the queue in one minute is added to what is there of it; after 24 hours it goes by itself. ARGV: the
--- minute, then place and number of each count that is not 0.
+-- Adds to one minute of a queue's metrics, which expire after 24 hours.
+--   KEYS[1]    base key of the queue
+--   ARGV[1]    minutes since 1970
+--   ARGV[2..]  pairs: counter number, increment
+-- Returns nothing.
 local key = KEYS[1] .. ':metrics:' .. ARGV[1]
 begin_writes(KEYS[1])
 for i = 2, #ARGV, 2 do

@@ -1,9 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- Does every job of the queue stand in exactly one state? One page. ARGV: about how many jobs, cursor "part.place" ('' =
--- from the start). Parts: 9 to 0 the streams (place: the last entry), r the records at rest, d, o and x the sets of
--- delayed, done and dead ones, i the index, n the followers (place: the scan's). Answers the next cursor ('' = this was the
--- last page), five numbers (jobs that stand in one state, by state), a list: per stray id, states (bits), 1 = nobody's.
+-- Checks, one page at a time, that every job of a queue is in exactly one state.
+--   KEYS[1]  base key of the queue
+--   ARGV[1]  approximate number of jobs to check
+--   ARGV[2]  cursor "part.position", or '' to start. The parts are 9 to 0 (streams), r (:jobs), d (:delayed), o
+--            (:expiry), x (:dead), i (:ids) and n (:successor).
+-- Returns the next cursor ('' after the last page), five counts of consistent jobs by state, and a flat list with three
+-- values per inconsistent job: id, bit set of its states, 1 if its worker has no record.
 local q, left, bytes = KEYS[1], tonumber(ARGV[1]), 0
 local MOST_BYTES, STEP = 16777216, 50
 local part, place = ARGV[2]:match('^(.)%.(.*)$')

@@ -1,8 +1,14 @@
 -- SPDX-License-Identifier: MIT
 --
--- A job of this queue is to end. ARGV: id, the time in it (-1: none), about how many entries may be looked at, 1 soft
--- or 2 hard, reason, history entry, how long it is kept (0: for ever); if any, a job that follows its death (lib.lua). Answers 0 it waited and is dead,
--- 1 it is held and the wish is noted, 2 neither.
+-- Cancels a job.
+--   KEYS[1]    base key of the queue
+--   ARGV[1]    job id
+--   ARGV[2]    1 soft, 2 hard
+--   ARGV[3]    reason code
+--   ARGV[4]    history entry, or ''
+--   ARGV[5]    retention of the dead job in milliseconds (0: unlimited)
+--   ARGV[6..]  optional push item (lib.lua) of the failure-hook job
+-- Returns 0 if the job was waiting and is now dead, 1 if it is reserved and the request was recorded, otherwise 2.
 local q, id, now = KEYS[1], ARGV[1], clock()
 local place = locate(q, id)
 if not place then

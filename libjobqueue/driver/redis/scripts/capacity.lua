@@ -1,7 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- How many jobs the queue may have. ARGV: number (0: no limit), r = only read, n = only if none was ever set, s = set.
--- With a limit the streams are closed (lib.lua). Answers the one that holds now.
+-- Reads or sets a queue's capacity.
+--   KEYS[1]  base key of the queue
+--   ARGV[1]  capacity (0: unlimited)
+--   ARGV[2]  'r' read, 's' set, 'n' set unless one was set before
+-- Returns the capacity now in effect.
 local q, capacity, mode = KEYS[1], ARGV[1], ARGV[2]
 local stored = call('GET', q .. ':capacity')
 if mode == 'r' or (stored and mode == 'n') then

@@ -1,7 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- Removes what waits in a queue: given and taken back, new, delayed. ARGV: at most so many. Answers how many, 1 = there
--- may be more.
+-- Deletes ready and delayed jobs, at most 16 MiB per call.
+--   KEYS[1]  base key of the queue
+--   ARGV[1]  maximum number of jobs
+-- Returns the number deleted, and 1 if more may remain.
 local q, limit = KEYS[1], tonumber(ARGV[1])
 local MOST_BYTES, STEP = 16777216, 50
 local left, bytes, awaited = limit, 0, call('EXISTS', q .. ':awaited') == 1

@@ -1,8 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- What people ask of workers. KEYS[1]: the base of the prefix. ARGV: 0 read, 1 pause, 2 resume, 3 restart, 4 a
--- cancel was noted; queue ('' = all), for how long (0: until resumed). Answers: time, control, generation, then per
--- pause queue and end (0: none).
+-- Reads or changes pauses and the restart generation. Every change increments the control version.
+--   KEYS[1]  base key of the prefix
+--   ARGV[1]  0 read, 1 pause, 2 resume, 3 restart, 4 announce a cancel request
+--   ARGV[2]  queue name ('': all queues)
+--   ARGV[3]  length of a pause in milliseconds (0: until resumed)
+-- Returns the time, the control version, the generation, and for each pause its queue and end time (0: none).
 local g, what, name, ttl, now = KEYS[1], ARGV[1], ARGV[2], tonumber(ARGV[3]), clock()
 if what ~= '0' then
     begin_writes(g)

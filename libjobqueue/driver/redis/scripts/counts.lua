@@ -1,6 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- Answers: time, ready, delayed, reserved, dead, since when the oldest ready job is ready, capacity (0: no limit).
+-- Counts the jobs of a queue.
+--   KEYS[1]  base key of the queue
+-- Returns the time; the numbers of ready, delayed, reserved and dead jobs; when the oldest ready job became ready; and
+-- the capacity (0: unlimited).
 local q, now = KEYS[1], clock()
 local due = call('ZCOUNT', q .. ':delayed', '-inf', now)
 local ready, delayed, reserved, oldest = due, call('ZCARD', q .. ':delayed') - due, 0, nil

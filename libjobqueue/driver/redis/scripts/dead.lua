@@ -1,9 +1,16 @@
 -- SPDX-License-Identifier: MIT
 -- with show.lua
 --
--- A page of dead jobs of some queues, newest first. ARGV: name ('' = any), reason (0 = any), older than (0 = any), at
--- most so many, 1 = keys only, cursor "time.id" ('' = from the start), the queues. Answers the jobs; when it had
--- looked at enough and found too few, the last element is the cursor to go on from.
+-- Lists a page of dead jobs, newest first.
+--   KEYS[1..n]  base keys of the queues
+--   ARGV[1]     job name ('': any)
+--   ARGV[2]     reason code (0: any)
+--   ARGV[3]     minimum age in milliseconds
+--   ARGV[4]     page size
+--   ARGV[5]     1 to omit bodies and details
+--   ARGV[6]     cursor "time.id", or '' to start
+--   ARGV[7..]   the n queue names
+-- Returns job infos (show.lua). If the scan limit was reached first, the last element is the cursor to continue from.
 local limit, reason = tonumber(ARGV[4]), tonumber(ARGV[2])
 keys_only = ARGV[5] == '1'
 local last_at, last_id = ARGV[6]:match('^(%d+)%.(.*)$')

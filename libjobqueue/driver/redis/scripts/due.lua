@@ -1,7 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- What maintenance has to do; reads only. ARGV: how many queues, 1 = take back from expired workers, start of the
--- server. Answers: time, next due, then per queue 1 = something is due, expired workers (list).
+-- Finds the maintenance work of some queues without writing.
+--   KEYS[1..n]  base keys of the queues
+--   ARGV[1]     n
+--   ARGV[2]     1 to include expired workers
+--   ARGV[3]     start time of the server
+-- Returns the time, the next due time (0: none), and three values per queue: 1 if jobs are due or expired, the list of
+-- expired workers, and its next due time including leases.
 local n, take_back, now, start = tonumber(ARGV[1]), ARGV[2] == '1', clock(), tonumber(ARGV[3])
 local answer = {now, next_due(1, n, take_back and start or nil)}
 for k = 1, n do

@@ -1,9 +1,17 @@
 -- SPDX-License-Identifier: MIT
 -- with run.lua
 --
--- A text of the caller's, run only while the hand-out is current. ARGV: consumer, priority, entry, its delivery count, 1 =
--- of a Cluster, text, values. Answers: 1 = it is not current; or 0, what the text returned: kind (n nothing, i integer, d
--- other number, t text), value.
+-- Executes the application's script if the worker still holds the delivery.
+--   KEYS[1]    base key of the queue
+--   ARGV[1]    consumer name
+--   ARGV[2]    priority
+--   ARGV[3]    stream entry
+--   ARGV[4]    delivery count
+--   ARGV[5]    1 on a Cluster
+--   ARGV[6]    Lua source
+--   ARGV[7..]  its arguments
+-- Returns {1} if the lease is lost. Otherwise returns {0, type, value}, where the type is 'n' (nil), 'i' (integer), 'd'
+-- (other number) or 't' (string).
 local q, stream = KEYS[1], KEYS[1] .. ':p' .. ARGV[2]
 local one = try('XPENDING', stream, GROUP, ARGV[3], ARGV[3], 1, ARGV[1])[1]
 if not one or one[4] ~= tonumber(ARGV[4]) or not entry_at(stream, ARGV[3]) then

@@ -1,7 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- Who a worker is, for people: this record decides nothing. KEYS[1]: the base of the prefix. ARGV: worker, lease, how
--- many hand-outs are running, host ('' = keep the description), queues, names, pid, processes. Answers: time, control.
+-- Stores a worker's description for monitoring. Leases are kept per queue (renew.lua).
+--   KEYS[1]     base key of the prefix
+--   ARGV[1]     worker id
+--   ARGV[2]     lease in milliseconds
+--   ARGV[3]     number of running jobs
+--   ARGV[4..8]  optional: host, queues, handlers, pid, number of processes
+-- Returns the time and the control version.
 local g, worker, lease, now = KEYS[1], ARGV[1], tonumber(ARGV[2]), clock()
 local key = g .. ':w:' .. worker
 call('ZREMRANGEBYSCORE', g .. ':workers', '-inf', now)

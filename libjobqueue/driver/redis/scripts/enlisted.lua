@@ -1,7 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- Live workers as they have enlisted. KEYS[1]: the base of the prefix. Answers per worker: id, end of the lease,
--- hand-outs held (unknown here: 0), started, lease, running, host, queues, names, pid, processes.
+-- Lists the descriptions of live workers.
+--   KEYS[1]  base key of the prefix
+-- Returns one list per worker: id, end of the lease, 0 (workers.lua counts the jobs held), start time, lease length,
+-- running jobs, host, queues, handlers, pid, number of processes.
 local g, answer = KEYS[1], {}
 local live = call('ZRANGEBYSCORE', g .. ':workers', '(' .. clock(), '+inf', 'WITHSCORES')
 for i = 1, #live, 2 do

@@ -1,7 +1,11 @@
 -- SPDX-License-Identifier: MIT
 -- with show.lua
 --
--- A job of this queue by its id. ARGV: queue, id, the time in it (-1: none), about how many entries may be looked at.
+-- Reads one job.
+--   KEYS[1]  base key of the queue
+--   ARGV[1]  queue name
+--   ARGV[2]  job id
+-- Returns a list with one job info (show.lua), or an empty list.
 local place = locate(KEYS[1], ARGV[2])
 if place then
     show_place(ARGV[1], KEYS[1], ARGV[2], place)

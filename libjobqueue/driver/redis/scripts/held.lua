@@ -1,7 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- What a worker holds in this queue. ARGV: worker. Answers per hand-out: priority, entry, delivery count, id, flags,
--- 1 = it has stood elsewhere, 1 = marked as taken back, fence, 1 or 2 = it is to end (soft, hard).
+-- Lists the deliveries that a worker holds in a queue.
+--   KEYS[1]  base key of the queue
+--   ARGV[1]  worker id
+-- Returns nine values per delivery: priority, stream entry, delivery count, job id, flags of j, 1 if it has metadata, 1
+-- if it was rescued, fence, cancel request (0 none, 1 soft, 2 hard).
 local q, answer = KEYS[1], {}
 for _, p in ipairs(priorities(q)) do
     local stream = q .. ':p' .. p

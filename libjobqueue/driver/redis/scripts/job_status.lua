@@ -1,8 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- For somebody who waits for the end of a job: has it ended? From now on ends are told. ARGV: id, the time in it (-1:
--- none), about how many entries may be looked at, for how long. Answers 1 = it has, or is not here; where it stands;
--- the last end told so far.
+-- Checks whether a job has ended, and asks the other scripts to report ended jobs in :ended.
+--   KEYS[1]  base key of the queue
+--   ARGV[1]  job id
+--   ARGV[2]  for how many milliseconds to report them
+-- Returns 1 if the job has ended or does not exist (otherwise 0), its location, and the last entry of :ended.
 local q, id = KEYS[1], ARGV[1]
 local place = locate(q, id)
 local r = place == 'r' and call('HGET', q .. ':jobs', id)

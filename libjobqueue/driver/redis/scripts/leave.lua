@@ -1,7 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- A worker ends: its record in this queue goes if it holds nothing here. ARGV: worker, 1 = only look. Answers 1 = it
--- holds something.
+-- Deletes a worker's record in a queue unless the worker holds jobs there.
+--   KEYS[1]  base key of the queue
+--   ARGV[1]  worker id
+--   ARGV[2]  1 to check only
+-- Returns 1 if the worker holds jobs, otherwise 0.
 local q, consumer, streams = KEYS[1], 'w' .. ARGV[1], {}
 for _, p in ipairs(priorities(q)) do
     local stream = q .. ':p' .. p

@@ -1,18 +1,21 @@
 -- SPDX-License-Identifier: MIT
 --
--- What the scripts share; tools/gen-lua puts it before each of them. KEYS[1] is the base of a queue,
--- "{prefix:queue}", and every key that is touched begins with it: on a Cluster a script sees one slot. Scripts that
--- may have several queues get their bases as KEYS[1], KEYS[2], ... and how many in ARGV. Bodies are opaque bytes
--- here. Each script reads and checks first and begins its writes with a removing command, so that nothing but a
--- push is refused when the server is out of memory.
+-- Shared functions; tools/gen-lua prepends to each script those that it uses. `q` is the base key of a queue,
+-- "{prefix:queue}". On a Cluster a script touches one slot, and the client appends a key that ends in "!" (call.c).
+-- Times are milliseconds on the server's clock.
 --
--- Stream entry: j = what the job is, s = where it stands (absent: fresh).
--- j: format 1, flags (1 id given by the caller, 2 unique, 4 header, 8 body), lengths of id, name, unique key,
---    version, length of the header; then these texts and the body.
--- s: 1 = has a trace + what was asked of it (2 soft, 4 hard cancel), deliveries, fence, enqueued, base, available
---    (8 bytes each), seven counters.
--- A job at rest (delayed, done, dead) is one field of Q:jobs: s, priority, state, reason, died or kept until (delayed:
--- 1 = a follower, which waits for the end of another job and stands at FAR), j.
+-- At maxmemory Redis rejects a script only at its first write, and only if that command can allocate. Every script
+-- except a push therefore starts its writes with a deleting command.
+--
+-- Formats (integers are little-endian):
+--   j          the job: format (1), flags (1 id chosen by the caller, 2 unique key, 4 header, 8 body), lengths of id,
+--              name and unique key, version, length of the header; then those strings and the body
+--   s          its metadata: flags (1 has details, 2 soft cancel, 4 hard cancel), then 8 bytes each for deliveries,
+--              fence, enqueue time, deadline base, available time and seven counters
+--   entry      a ready or reserved job in a stream: the field j and, unless the job is new, the field s
+--   record     a delayed, done or dead job in :jobs: s, priority, state, reason, time of death or expiry, j. For a
+--              delayed job that time is 1 if it is a successor, which waits for a unique key and is due at FAR.
+--   push item  seven arguments: base key of the queue, priority, id, due time, delay, unique key, j
 local call = redis.call
 local GROUP, BACK, TAKEN = 'workers', 'back', 'taken'
 local LARGE_JOB = 16384

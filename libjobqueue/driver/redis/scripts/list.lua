@@ -1,8 +1,14 @@
 -- SPDX-License-Identifier: MIT
 -- with show.lua
 --
--- A page of one queue's jobs. ARGV: queue, state, at most so many, 1 = keys only, cursor of the last one shown
--- ('' = from the start): "A.B.KEY" as each part below says.
+-- Lists a page of a queue's jobs in one state.
+--   KEYS[1]  base key of the queue
+--   ARGV[1]  queue name
+--   ARGV[2]  0 ready, 1 delayed, 2 reserved, 3 done
+--   ARGV[3]  page size
+--   ARGV[4]  1 to omit bodies and details
+--   ARGV[5]  cursor "rank.section.KEY" of the previous job, or '' to start
+-- Returns job infos (show.lua).
 local name, wanted, limit = ARGV[1], tonumber(ARGV[2]), tonumber(ARGV[3])
 keys_only = ARGV[4] == '1'
 local a, b, last = ARGV[5]:match('^(%d+)%.(%d+)%.(.*)$')

@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- What may the account do? Each command is tried on a key that never stays. Answers the first refusal of each that is not
--- allowed.
+-- Tests the account's privileges by executing each required command on a temporary key.
+--   KEYS[1]  base key of the prefix
+-- Returns "COMMAND: error" for each command that was denied.
 local key, refused = KEYS[1] .. ':noop', {}
 local tries = {
     {'DEL', key}, {'TIME'}, {'EXISTS', key}, {'GET', key}, {'SET', key, '1', 'PX', '1000'}, {'INCR', key},

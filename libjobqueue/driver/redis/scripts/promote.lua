@@ -1,8 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- Delayed jobs of a queue whose time has come become ready in due order; kept results and dead jobs whose time is over go.
--- Many may be due at once, so that all but XADD is one command for all of them.
--- ARGV: at most so many. Answers how many.
+-- Makes due jobs ready in order of due time, and deletes jobs whose retention has ended.
+--   KEYS[1]  base key of the queue
+--   ARGV[1]  maximum number of jobs
+-- Returns the number of jobs handled.
 local q, limit = KEYS[1], tonumber(ARGV[1])
 local now = clock()
 local due = call('ZRANGEBYSCORE', q .. ':delayed', '-inf', now, 'LIMIT', 0, limit)

@@ -1,11 +1,17 @@
 -- SPDX-License-Identifier: MIT
 -- with run.lua
 --
--- As push.lua, for batches with guards and with items that replace what holds their key: behind the priority of such
--- an item stands "r" and its longest wait (0: none). ARGV: base of the prefix, '' = an id need not be looked for in
--- other queues; 1 = of a Cluster; how many items, the items; per guard: place of its item, text, number of values,
--- values. All guards are judged before anything is stored. Answers also 2 = replaced (the id of what was, or of the new
--- follower), 5 = the guard says no.
+-- Stores a batch, checking for each job its id, guard, unique key and the capacity, in this order. All guards are
+-- evaluated before anything is stored.
+--   KEYS[1]    base key of the first item's queue; on a Cluster all items are in that queue
+--   ARGV[1]    1 if the client has registered the queue (routes.c); ignored on a single server
+--   ARGV[2]    number of items
+--   ARGV[3..]  the push items (lib.lua). If an item replaces the owner of its unique key, "r" and its maximum wait (0:
+--              none) follow its priority.
+--   then       for each guard: position of its item, Lua source, number of arguments, the arguments
+-- Returns nil if the queue must be registered first. Otherwise returns three values for each item that was not simply
+-- stored: position, result (1 key conflict, 2 replaced, 3 id exists, 4 queue full, 5 guard false) and the id of the
+-- conflicting or replaced job.
 local registered, n = ARGV[1] == '1', tonumber(ARGV[2])
 local answer, verdicts, at = {}, {}, 3 + 7 * n
 if CLUSTER and not registered and call('EXISTS', KEYS[1] .. ':prios') == 0 then

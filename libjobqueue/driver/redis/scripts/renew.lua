@@ -1,7 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- Keeps what a worker holds in this queue; one that has no record and holds nothing gets none. ARGV: worker, lease,
--- running hand-outs (text). Answers: time, hand-outs held, 1 = jobs were taken from it, 1 = it has a record.
+-- Extends a worker's lease in a queue. A worker that has no record and holds no jobs gets no record.
+--   KEYS[1]  base key of the queue
+--   ARGV[1]  worker id
+--   ARGV[2]  lease in milliseconds
+--   ARGV[3]  running deliveries, each as "priority:entry:count "
+-- Returns the time, the number of jobs held, 1 if jobs were rescued since the last renewal, and 1 if the worker has a
+-- record.
 local q, worker, lease = KEYS[1], ARGV[1], tonumber(ARGV[2])
 local key, consumer, now = q .. ':w:' .. worker, 'w' .. worker, clock()
 local held = 0

@@ -1,8 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
--- What an expired worker held in this queue goes back to its place with a mark: what its record lists as running as a
--- crash, the rest as losses. ARGV: worker, at most so many, losses in a row that are a crash (0: none), start of the
--- server, history entry of a crash ('' = none). Answers how many.
+-- Requeues the jobs of an expired worker. Jobs in its running list are charged a crash, the others a stall.
+--   KEYS[1]  base key of the queue
+--   ARGV[1]  worker id
+--   ARGV[2]  maximum number of jobs
+--   ARGV[3]  consecutive stalls that count as a crash (0: never)
+--   ARGV[4]  start time of the server
+--   ARGV[5]  history entry for a crash, or ''
+-- Returns the number of jobs handled.
 local q, worker, limit, cap, lost = KEYS[1], ARGV[1], tonumber(ARGV[2]), tonumber(ARGV[3]), ARGV[5]
 local key, consumer, now = q .. ':w:' .. worker, 'w' .. worker, clock()
 if call('ZSCORE', q .. ':workers', worker) == false or lease_end(q, worker, tonumber(ARGV[4])) > now then

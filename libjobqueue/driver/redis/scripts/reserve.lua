@@ -1,13 +1,22 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reserves what the native read that follows in the pipeline cannot: what was given or taken back, and the
--- streams before the one that it reads. ARGV: worker, its lease, the lease it has in other
--- queues and the end of that (0: none known), wanted, wanted taken back, wanted bytes, start of the server, place of
--- the queue read natively (0: none), the priority there, how many queues.
--- Answers: time, next due, 1 = a record stands for what the native read takes + 2 = nothing was left behind + 4 = a
--- record was begun + 8 = the next reservation must not use the native read,
--- per queue its priorities, then per job: place of the queue, priority, entry, delivery count, j, s, counters
--- since it was taken back, what was noted since it was handed out.
+-- Reserves the jobs that go before the native XREADGROUP, which follows in the same pipeline: requeued and rescued
+-- jobs, and jobs in streams of higher precedence.
+--   KEYS[1..n]  base keys of the queues, in order of precedence
+--   ARGV[1]     worker id
+--   ARGV[2]     lease in milliseconds
+--   ARGV[3]     length of the worker's lease in its other queues
+--   ARGV[4]     end of that lease (0: none)
+--   ARGV[5]     maximum number of jobs
+--   ARGV[6]     maximum number of rescued jobs among them
+--   ARGV[7]     maximum body bytes (0: unlimited)
+--   ARGV[8]     start time of the server
+--   ARGV[9]     position of the natively read queue (0: no native read)
+--   ARGV[10]    priority that is read natively
+--   ARGV[11]    n
+-- Returns the time; the next due time; flags (1 the lease covers the native read, 2 no ready job remains, 4 a lease was
+-- started, 8 do not read natively next time); the priorities of each queue; and eight values per job: position of its
+-- queue, priority, stream entry, delivery count, j, s, rescue counters, cancel request.
 local worker, over, want = ARGV[1], tonumber(ARGV[4]), tonumber(ARGV[5])
 local want_taken, want_bytes, start = tonumber(ARGV[6]), tonumber(ARGV[7]), tonumber(ARGV[8])
 local native, native_p, queues = tonumber(ARGV[9]), tonumber(ARGV[10]), tonumber(ARGV[11])

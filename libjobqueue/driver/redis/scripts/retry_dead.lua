@@ -1,7 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- Puts dead jobs of this queue back or forgets them. ARGV: 0 retry, 1 forget; 1 = only say; ids. Answers per id: 0,
--- 1 = no dead job here, 2 = somebody holds its unique key, 3 = to be put back, but the time it is kept for is over.
+-- Retries or deletes dead jobs.
+--   KEYS[1]    base key of the queue
+--   ARGV[1]    0 retry, 1 delete
+--   ARGV[2]    1 for a dry run
+--   ARGV[3..]  job ids
+-- Returns one result per id: 0 success, 1 no such dead job, 2 its unique key is in use, 3 its retention has ended.
 local q, answer, now = KEYS[1], {}, clock()
 local claimed = {}
 for i = 3, #ARGV do

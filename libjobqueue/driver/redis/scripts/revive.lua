@@ -1,7 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- A worker that had lapsed has taken something in another queue: what it still holds here is kept, too. ARGV: worker,
--- lease. Answers 1 = it has a record that had lapsed.
+-- Restarts an expired lease, because the worker has just reserved a job in another queue.
+--   KEYS[1]  base key of the queue
+--   ARGV[1]  worker id
+--   ARGV[2]  lease in milliseconds
+-- Returns 1 if the lease had expired, otherwise 0.
 local q, worker, now = KEYS[1], ARGV[1], clock()
 local over = tonumber(call('ZSCORE', q .. ':workers', worker) or now + 1)
 if over > now then

@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Texts of the caller's (guards, effects), put before the scripts that run some. A text is a chunk of its own with
--- KEYS[1] = the base of the queue and its values as ARGV. strict: on a Cluster it may use keys of the queue's slot
--- only; others are refused. Answers true and what it returned, or false and an error to answer with.
+-- Included by the scripts that execute the application's Lua (guards and fenced statements). The code gets the queue's
+-- base key as KEYS[1] and `values` as ARGV. With `strict` (on a Cluster) it may use only keys in the queue's slot.
+-- Returns true and the code's result, or false and an error reply.
 local function run(what, text, q, values, strict)
     local mine = redis
     local function in_slot(...)

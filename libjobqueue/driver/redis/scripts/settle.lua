@@ -1,12 +1,25 @@
 -- SPDX-License-Identifier: MIT
 --
--- Settles hand-outs of one queue. ARGV: consumer, 1 = say what is due next, number of streams; per
--- stream: priority, lowest and highest entry, count; per hand-out: entry, its delivery count, what becomes of
--- it: D done, F done and its id (index and trace go too), E done and there is still more, K done and kept
--- (time), L the same without its body, B back (delay), X dead (reason + 256 x how long it is kept), G given back, T given
--- back with its mark; behind a number counters, error, history and outcome. It stays where it is: U its unique key is
--- free, P it has come so far (outcome). Then, for jobs that follow such an end: the place of the hand-out, and the job (lib.lua).
--- Answers the time, what is due next, and the places of those that are not current.
+-- Settles deliveries of one queue.
+--   KEYS[1]    base key of the queue
+--   ARGV[1]    consumer name
+--   ARGV[2]    1 to return the next due time
+--   ARGV[3]    number of streams
+--   ARGV[4..]  for each stream: priority, lowest entry, highest entry, number of deliveries; then for each delivery:
+--              entry, delivery count, operation
+--   then       for each failure-hook job: position of its delivery, push item (lib.lua)
+-- Returns the time, the next due time, and the positions of the deliveries whose lease is lost.
+--
+-- An operation is a letter followed by its data. "Changes" are a number, seven counters, error, history and result.
+--   D id       done; the job has only a stream entry and an index entry
+--   F id       done; it may also have a route and details
+--   E          done; it may also have a unique key or rescue counters
+--   K changes  done and retained for `number` milliseconds; L is the same without the body
+--   B changes  released with a delay of `number` milliseconds
+--   X changes  dead; `number` is the reason + 256 * retention
+--   G          requeued uncharged, with optional changes; T is the same for a rescued job
+--   U          still reserved; frees the unique key
+--   P bytes    still reserved; stores the progress
 local consumer, q = ARGV[1], KEYS[1]
 local answer, at, place = {0, 0}, 4, 0
 local gone, plans, traces, ids, routed, refused = {}, {}, {}, {}, {}, {}

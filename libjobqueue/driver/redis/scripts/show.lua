@@ -1,9 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- How jobs are shown; put before the scripts that show some (after lib.lua). A shown job: cursor, state,
--- queue, id, priority, entry ('' = at rest), delivery count, worker, end of its lease, s, reason, died at, j,
--- counters since it was taken back, error, history, what was noted since it was handed out (1 soft, 2 hard cancel), until
--- when it is kept (0: for ever), outcome.
+-- Included by the scripts that return job infos. A job info is a list: cursor, state, queue name, id, priority, stream
+-- entry ('' for a record), delivery count, worker, end of its lease, s, reason, time of death, j, rescue counters,
+-- error, history, cancel request (1 soft, 2 hard), end of the retention (0: unlimited), progress or result.
 local now, shown = clock(), {}
 local keys_only = false
 

@@ -1,9 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- Records that somebody has deleted are made again. Hand-outs whose worker has none (or lost it just before the
--- worker read) get one that lapses unless the worker renews it; streams and jobs at rest that nothing lists are
--- listed, streams of a queue with a capacity are closed, followers of nobody take their key. ARGV: its lease. Answers how
--- many.
+-- Restores bookkeeping that was deleted by hand: worker records, the list of priorities, the sorted sets of the records
+-- in :jobs, and unique keys that have a successor.
+--   KEYS[1]  base key of the queue
+--   ARGV[1]  lease in milliseconds for restored worker records
+-- Returns the number of repairs.
 local STEPS, STEP = 10, 100 -- jobs looked at in one go, bodies included
 local q, lost, unlisted, astray, now = KEYS[1], {}, {}, {}, clock()
 local sets = {':delayed', nil, ':expiry', ':dead'}
