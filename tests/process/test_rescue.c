@@ -8,6 +8,7 @@
 #include "process/pool.h"
 
 #include <pthread.h>
+#include <sqlite3.h>
 
 typedef enum { NEW_POOL, NEW_INLINE, NEW_RESERVE } newcomer_mode;
 
@@ -25,14 +26,21 @@ static size_t live_workers(jobq_queue *queue)
 /* Starts a worker with one running job, signals all its processes and lets its lease expire. */
 static void expire_lease(pool *owner, const char *options, int signal_number)
 {
+    sqlite3 *db = NULL;
+
     pool_push(owner, "waits", 0, "backoff=0");
     pool_start(owner, options);
     wait_until(pool_ledger(owner, "begin waits") == 1, 20);
     /* On SQLite, a dispatcher that is suspended in a write would keep the database locked. */
-    usleep(300000);
+    if (owner->db[0]) {
+        assert_int_equal(sqlite3_open(owner->db, &db), SQLITE_OK);
+        sqlite3_busy_timeout(db, 20000);
+        assert_int_equal(sqlite3_exec(db, "BEGIN IMMEDIATE", NULL, NULL, NULL), SQLITE_OK);
+    }
     if (pool_dispatcher(owner) > 0)
         kill(pool_dispatcher(owner), signal_number);
     kill(-owner->pid, signal_number);
+    sqlite3_close(db);
     wait_until(live_workers(owner->queue) == 0, 20);
 }
 

@@ -437,24 +437,6 @@ static void test_c2_heartbeat_through_a_freeze(void **state)
     pool_close(&other);
 }
 
-/* A worker whose lease is over by the store's clock, and another that looks for work. With
- * `restart` the store has just started. */
-static void lapse(site *s, pool *other, bool restart)
-{
-    pool *p = &s->pool;
-
-    pool_open_at(other, p->dsn, NULL);
-    pool_push(p, "nap", 4000, "backoff=0");
-    pool_start(p, "processes=1 lease=60 max_reserve_failures=0");
-    wait_until(pool_ledger(p, "begin nap") == 1, 20);
-    if (restart)
-        server_stop(s->server);
-    server_shift(s->server, 90000);
-    if (restart)
-        server_restart(s->server);
-    pool_start(other, "processes=1 lease=60");
-}
-
 static void end_other(pool *other)
 {
     pool_signal(other, SIGTERM);
@@ -462,32 +444,47 @@ static void end_other(pool *other)
     pool_close(other);
 }
 
-/* Rule C5: nobody takes back before one lease after the store's own start. */
+/* Rule C5: no jobs are rescued for one lease after the store has started. */
 static void test_c5_grace_after_start(void **state)
 {
     site *s = *state;
+    jobq_job *job = NULL;
     pool other;
 
-    lapse(s, &other, true);
-    wait_until(pool_ledger(&s->pool, "end nap") == 1, 20);
-    wait_until(pool_stat(&s->pool, JOBQ_STAT_BACKLOG) == 0, 20);
-    assert_int_equal(pool_ledger(&other, "begin nap"), 0);
-    assert_false(pool_said(&s->pool, "Lease lost"));
-    end_other(&other);
+    pool_open_at(&other, s->pool.dsn, NULL);
+    pool_push(&s->pool, "note", 0, "backoff=0");
+    assert_int_equal(jobq_queue_reserve(s->pool.queue, NULL, 0, 60000, &job), 1);
+    server_stop(s->server);
+    server_shift(s->server, 90000);
+    server_restart(s->server);
+    /* This worker outlasts its own grace period of ten seconds. */
+    pool_start(&other, "processes=1 stop_when_empty=1");
+    assert_int_equal(pool_wait(&other, 40), 0);
+    assert_int_equal(pool_ledger(&other, "begin note"), 0);
+    wait_until(jobq_job_extend(job) == 0, 20);
+    jobq_job_free(job);
+    pool_close(&other);
 }
 
-/* Rules C3, C5: without a restart it is taken back at once, and the first one's result refused. */
-static void test_c5_taken_back_at_once(void **state)
+/* Rules C3, C5: a worker that alone is disconnected loses its job, and its result is rejected. */
+static void test_c5_disconnected_worker(void **state)
 {
     site *s = *state;
-    pool other;
+    pool *p = &s->pool, other;
 
-    lapse(s, &other, false);
-    wait_until(pool_ledger(&other, "begin nap") == 1, 3);
-    assert_int_equal(pool_ledger(&s->pool, "end nap"), 0);
-    wait_until(pool_said(&s->pool, "Lease lost: nap"), 20);
-    wait_until(pool_ledger(&other, "end nap") == 1, 20);
-    wait_until(pool_stat(&s->pool, JOBQ_STAT_BACKLOG) == 0, 20);
+    pool_open_at(&other, p->dsn, NULL);
+    pool_push(p, "waits", 0, "backoff=0");
+    pool_start(p, "processes=1 lease=1");
+    wait_until(pool_ledger(p, "begin waits") == 1, 20);
+    proxy_refuse(s->proxy);
+    pool_start(&other, "processes=1");
+    wait_until(pool_ledger(&other, "begin waits") == 1, 20);
+    proxy_pass(s->proxy);
+    pool_write(p, "said go");
+    wait_until(pool_said(p, "Lease lost: waits"), 20);
+    assert_int_equal(pool_stat(p, JOBQ_STAT_RESERVED), 1);
+    pool_write(&other, "said go");
+    wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 20);
     end_other(&other);
 }
 
@@ -507,7 +504,7 @@ int main(void)
         STORE_TEST(test_k2_thrown_out_idle),
         STORE_TEST(test_c2_heartbeat_through_a_freeze),
         STORE_TEST(test_c5_grace_after_start),
-        STORE_TEST(test_c5_taken_back_at_once),
+        STORE_TEST(test_c5_disconnected_worker),
     };
 
     return stores_run("process/stores", tests, sizeof(tests) / sizeof(tests[0]), set_up, tear_down);

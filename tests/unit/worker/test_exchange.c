@@ -14,6 +14,7 @@
 #include "harness/scripted.h"
 #include "util/alloc.h"
 #include "util/clock.h"
+#include "util/error.h"
 #include "worker/desk.h"
 
 enum { HANDOUTS = 16, LEASE_MS = 30000 };
@@ -364,7 +365,20 @@ static void test_c5_grace(void **state)
     assert_true(scripted_took_back());
 }
 
-/* ... whatever call it was that failed. */
+/* Rule K1: the backoff includes the failed call and is at most a third of the lease. */
+static void test_k1_retry_delay(void **state)
+{
+    jobq__desk *desk = ((fixture *)*state)->desk;
+
+    jobq__clock_shift(5000, 5000);
+    jobq__desk_fail(desk, jobq__error_set(JOBQ_ETIMEOUT, "timed out"));
+    assert_in_range(desk->s.retry_at_ms - desk->now_ms, 1, 50);
+    desk->s.lease_ms = 900;
+    jobq__desk_fail(desk, jobq__error_set(JOBQ_ECONNECT, "refused"));
+    assert_in_range(desk->s.retry_at_ms - desk->now_ms, 1, 300);
+}
+
+/* Rule C5: a failure of any call suspends rescues. */
 static void test_c5_any_trouble(void **state)
 {
     fixture *f = *state;
@@ -677,6 +691,7 @@ int main(void)
         TEST(test_d6_settled_before),
         TEST(test_c3_refused_then_busy),
         TEST(test_c5_grace),
+        TEST(test_k1_retry_delay),
         TEST(test_c5_any_trouble),
         TEST(test_c5_renewed_late),
         TEST(test_c5_taken_meanwhile),

@@ -1,0 +1,114 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Rule C5: the grace period before jobs are rescued, with a simulated clock.
+ */
+#include <jobqueue/jobqueue.h>
+
+#include "core/loan.h"
+#include "store.h"
+#include "util/clock.h"
+
+enum { MAX_GAP_MS = 15000 };
+
+/* Leaves a job of queue "q" with a worker that never renews its lease. */
+static void abandon_job(jobq_queue *queue, int64_t lease_ms)
+{
+    jobq_renewal renewal = {.lease_ms = lease_ms,
+                            .host = jobq__slice_text("host"),
+                            .queues = jobq__slice_text("q\n"),
+                            .names = jobq__slice_text("")};
+    jobq_job *job;
+
+    push(queue, "n", NULL, NULL, NULL);
+    job = reserve(queue);
+    renewal.worker = jobq__slice_text(((jobq__loan *)(void *)job)->worker);
+    assert_ok(jobq__store_renew(queue->store, &renewal));
+    jobq_job_free(job);
+}
+
+static jobq__rescue_decision check_after(jobq_queue *queue, int64_t ms, const char *served)
+{
+    const jobq_slice name = jobq__slice_text(served);
+    jobq__rescue_decision decision;
+
+    jobq__clock_shift(ms, ms);
+    jobq__rescue_record_contact(&queue->rescue, MAX_GAP_MS);
+    assert_ok(jobq__rescue_check(&queue->rescue, queue->store, jobq__clock_wall_ms(), &name, 1,
+                                 &decision));
+    return decision;
+}
+
+static void grace_restarts_after_a_gap(void **state)
+{
+    abandon_job(*state, 30000);
+    assert_int_equal(check_after(*state, 86400000, "q").wait_ms, 10000);
+    assert_false(check_after(*state, 9999, "q").allowed);
+    assert_true(check_after(*state, 1, "q").allowed);
+    assert_int_equal(check_after(*state, MAX_GAP_MS + 1, "q").wait_ms, 10000);
+}
+
+static void short_lease_has_short_grace(void **state)
+{
+    abandon_job(*state, 2000);
+    assert_int_equal(check_after(*state, 60000, "q").wait_ms, 2000);
+}
+
+static void continuous_contact_needs_no_grace(void **state)
+{
+    abandon_job(*state, 30000);
+    for (int i = 0; i < 4; i++)
+        assert_true(check_after(*state, 10000, "q").allowed);
+}
+
+static void lease_about_to_expire_is_protected(void **state)
+{
+    abandon_job(*state, 30000);
+    assert_false(check_after(*state, 29900, "q").allowed);
+    assert_int_equal(check_after(*state, 0, "q").wait_ms, 0);
+}
+
+static void other_queues_are_protected_without_waiting(void **state)
+{
+    abandon_job(*state, 30000);
+    assert_false(check_after(*state, 60000, "other").allowed);
+    assert_int_equal(check_after(*state, 0, "other").wait_ms, 0);
+}
+
+static void reserve_does_not_endanger_its_own_lease(void **state)
+{
+    abandon_job(*state, 30000);
+    abandon_job(*state, 50000);
+    jobq__clock_shift(35000, 35000);
+    jobq__clock_hold(false);
+    assert_null(reserve(*state));
+}
+
+static int set_up(void **state)
+{
+    const int rc = open_sqlite(state);
+
+    jobq__clock_hold(true);
+    return rc;
+}
+
+static int tear_down(void **state)
+{
+    jobq__clock_hold(false);
+    return close_store(state);
+}
+
+#define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(grace_restarts_after_a_gap),
+        TEST(short_lease_has_short_grace),
+        TEST(continuous_contact_needs_no_grace),
+        TEST(lease_about_to_expire_is_protected),
+        TEST(other_queues_are_protected_without_waiting),
+        TEST(reserve_does_not_endanger_its_own_lease),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
