@@ -16,6 +16,7 @@
 #include "util/clock.h"
 #include "util/error.h"
 #include "util/fork.h"
+#include "util/lock_fd.h"
 #include "util/process.h"
 #include "util/str.h"
 #include "worker/connections.h"
@@ -41,7 +42,8 @@ static int is_same_file(void *payload, int fd)
     const struct stat *wanted = payload;
     struct stat st;
 
-    return fstat(fd, &st) == 0 && st.st_dev == wanted->st_dev && st.st_ino == wanted->st_ino;
+    return fstat(fd, &st) == 0 && st.st_dev == wanted->st_dev && st.st_ino == wanted->st_ino &&
+           !jobq__lock_fd_is_idle(fd);
 }
 
 /* No option disables this check: the dispatcher is always forked, and it would inherit the lock
@@ -76,7 +78,7 @@ static int match_sqlite_file(void *payload, int fd)
     if (fstat(fd, &st) != 0 || !S_ISREG(st.st_mode) || (fcntl(fd, F_GETFL) & O_ACCMODE) != O_RDWR ||
         pread(fd, header, sizeof(header), 0) != (ssize_t)sizeof(header))
         return 0;
-    return memcmp(header, magic, sizeof(magic)) == 0 ? fd : 0;
+    return memcmp(header, magic, sizeof(magic)) == 0 && !jobq__lock_fd_is_idle(fd) ? fd : 0;
 }
 
 static int check_sqlite_files(const void *payload)

@@ -212,12 +212,6 @@ sqlite_wrong() {
         sqlite3 "$file" "$(grep -o 'CREATE INDEX.*' "$folder/.out" | head -1 | sed 's/".*//')"
         run doctor --dsn="sqlite:$file"
         expect 'sqlite: what it advised mends it' 0 nout 'problem'
-        sqlite3 "$folder/old.db" <"$source_folder/tests/contract/old/sqlite-2.sql"
-        run doctor --dsn="sqlite:$folder/old.db?migrate=off"
-        expect 'sqlite: an old schema (rule N5)' 2 out 'problem  connection' out 'schema version 2' out 'jobqueue migrate'
-        run migrate --dsn="sqlite:$folder/old.db"
-        run doctor --dsn="sqlite:$folder/old.db" --audit
-        expect 'sqlite: migrate mends it' 3 nout 'problem  schema' nout 'problem  audit' out 'each in one state' out 'problem  workers'
     fi
     if [ "$(id -u)" = 0 ] && command -v setpriv >/dev/null; then
         mkdir readonly

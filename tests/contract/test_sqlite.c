@@ -60,9 +60,9 @@ static void check_places(void)
     static const char sql[] =
         "WITH live(seq) AS (SELECT seq FROM jobqueue_job WHERE state=0), "
         "place(seq) AS (SELECT seq FROM jobqueue_ready "
-        "UNION ALL SELECT seq FROM jobqueue_taken "
+        "UNION ALL SELECT seq FROM jobqueue_rescued "
         "UNION ALL SELECT seq FROM jobqueue_delayed "
-        "UNION ALL SELECT seq FROM jobqueue_held "
+        "UNION ALL SELECT seq FROM jobqueue_reserved "
         "UNION ALL SELECT seq FROM jobqueue_job WHERE state=0 AND key_state=2) "
         "SELECT abs((SELECT count(*) FROM place) - (SELECT count(*) FROM live)) + "
         "(SELECT count(*) FROM place WHERE seq NOT IN (SELECT seq FROM live)) + "
@@ -169,7 +169,7 @@ static void test_newer_schema(void **state)
     (void)state;
     push_job("a", "q");
     jobq__store_disconnect(store);
-    execute("UPDATE jobqueue_schema SET version=999");
+    execute("DROP VIEW jobqueue_version; CREATE VIEW jobqueue_version AS SELECT 999 AS version");
     assert_code(jobq__store_push(store, &item, 1), JOBQ_ECONF);
     assert_said("schema version 999 is newer than this library's");
     assert_true(jobq_error_is_fatal(jobq_error_last()));
@@ -305,9 +305,9 @@ static void lock_is_free(pid_t pid)
     assert_true(WIFEXITED(status) && WEXITSTATUS(status) == 0);
 }
 
-static int64_t alive_until(void)
+static int64_t lease_expires_at(void)
 {
-    return ask("SELECT alive_until FROM jobqueue_worker WHERE id='w'");
+    return ask("SELECT lease_expires_at FROM jobqueue_worker WHERE id='w'");
 }
 
 static void begin_stall(void)
@@ -349,12 +349,12 @@ static void test_c5_others_waited_for_the_lock(void **state)
 
     (void)state;
     begin_stall();
-    before = alive_until();
+    before = lease_expires_at();
     pid = hold_lock(STALL_LEASE_MS + 500);
     assert_ok(jobq__store_push(store, &item, 1));
     lock_is_free(pid);
-    assert_true(alive_until() > before);
-    assert_true(alive_until() <= jobq__clock_boot_ms() + STALL_LEASE_MS / 3);
+    assert_true(lease_expires_at() > before);
+    assert_true(lease_expires_at() <= jobq__clock_boot_ms() + STALL_LEASE_MS / 3);
 }
 
 /* Maintenance that has to wait for the lock, which another program has for so long. */
@@ -424,12 +424,12 @@ static void test_c5_holder_was_slow(void **state)
              2 * rows_per_second());
     execute(sql);
     begin_worker("w", STALL_LEASE_MS);
-    before = alive_until();
+    before = lease_expires_at();
     began_ms = jobq__clock_mono_ms();
     assert_ok(jobq__store_push(store, &item, 1));
     if (jobq__clock_mono_ms() - began_ms < 2 * STALL_LEASE_MS / 3 + 100)
         skip_because("the trigger was too quick");
-    assert_true(alive_until() > before);
+    assert_true(lease_expires_at() > before);
 }
 
 /* A file that was deleted or replaced is an outage, not a place where pushes vanish. */
@@ -667,7 +667,7 @@ static int64_t wall_us(void)
 
 /* A push of another program, which rings nobody. */
 static const char foreign_push[] =
-    "INSERT INTO jobqueue_job(queue, rank, version, available_at, enqueued_at, base_at, id, name) "
+    "INSERT INTO jobqueue_job(queue, rank, version, available_at, enqueued_at, deadline_base, id, name) "
     "SELECT id, 9, 1, 1, 1, 1, hex(randomblob(8)), 'n' FROM jobqueue_queue WHERE name='q';"
     "INSERT INTO jobqueue_ready "
     "SELECT queue, rank, available_at, seq FROM jobqueue_job WHERE seq=last_insert_rowid()";
@@ -1021,7 +1021,7 @@ static void test_o1_done_with_all(void **state)
     assert_non_null(carry_out(db, &r.statement));
     sqlite3_close(db);
     assert_null(find_job("a"));
-    assert_int_equal(ask("SELECT count(*) FROM jobqueue_outcome"), 0);
+    assert_int_equal(ask("SELECT count(*) FROM jobqueue_result"), 0);
     maintain_all();
     reserve_one("w", "q", "b");
     assert_string_equal(contract_strays("q"), "");
@@ -1239,90 +1239,211 @@ static void test_o1_effect_without_room(void **state)
     assert_int_equal(ask("SELECT count(*) FROM own"), 1);
 }
 
-/* ---- files of before ------------------------------------------------------------------------- */
+/* ---- the schema ------------------------------------------------------------------------------ */
 
-/* Makes the file by what an earlier version of the library left (tests/contract/old). */
-static void make_old_file(int version)
-{
-    char name[400], *sql;
-    const char *root = getenv("JOBQ_SRCDIR");
-    FILE *f;
-    size_t n;
-
-    snprintf(name, sizeof(name), "%s/tests/contract/old/sqlite-%d.sql", root ? root : "..",
-             version);
-    f = fopen(name, "r");
-    assert_non_null(f);
-    sql = calloc(1, 65536);
-    assert_non_null(sql);
-    n = fread(sql, 1, 65535, f);
-    assert_true(n > 0 && n < 65535);
-    fclose(f);
-    execute(sql);
-    free(sql);
-}
-
-static void test_old_schema(void **state)
-{
-    char text[400];
-    jobq_push item = job_item("next", "q");
-    jobq_control pauses = {.out = &statements};
-
-    (void)state;
-    jobq__store_free(store);
-    snprintf(path, sizeof(path), "%s/old.db", jobq_test_folder());
-    make_old_file(2);
-    snprintf(text, sizeof(text), "sqlite://%s?migrate=off", path);
-    store = contract_open(text);
-    assert_code(jobq__store_push(store, &item, 1), JOBQ_ECONF);
-    assert_said("schema version 2, this library needs 4");
-    assert_said("jobqueue migrate");
-    assert_ok(jobq__store_schema(store));
-    assert_int_equal(ask("SELECT version FROM jobqueue_schema"), 4);
-    assert_string_equal(contract_remarks(JOBQ_REMARK_PROBLEM), "");
-    assert_string_equal(contract_strays("q"), "");
-    assert_int_equal(count_jobs("q").ready, 2); /* one of them lost with an earlier boot */
-    assert_int_equal(count_jobs("q").delayed, 1);
-    assert_int_equal(count_jobs("q").dead, 1);
-    assert_int_equal(find_job("done")->state, 3);
-    assert_memory_equal(find_job("dead")->error.p, "error", 5);
-    assert_int_equal(find_job("dead")->history_count, 1);
-    item.unique = TEXT("key-ready");
-    assert_int_equal(push_item(&item), 1);
-    assert_string_equal(item.holder, "ready");
-    assert_int_equal(mend_job(store, JOBQ_MEND_RETRY, "dead", false), 0);
-    maintain_all();
-    reserve_one("v", "q", "held");
-    assert_int_equal(settle_op("v", got.first, JOBQ_OP_DONE), 0);
-    jobq__batch_reset(&statements);
-    assert_ok(jobq__store_control(store, &pauses));
-    assert_memory_equal(pauses.pauses->queue.p, "p", 1);
-    assert_string_equal(contract_strays("q"), "");
-}
-
-/* A program with the library of version 2 that is still connected ends the holder of a key: whoever
- * follows it gets the key from the next maintenance. */
-static void test_b6_holder_ended_by_an_old_library(void **state)
+static void test_prerelease_schema_is_rejected(void **state)
 {
     jobq_push item = job_item("a", "q");
 
     (void)state;
-    item.unique = TEXT("key");
-    item.on_duplicate = JOBQ_DUPLICATE_REPLACE;
-    push_item(&item);
-    begin_worker("w", 3600000);
-    reserve_one("w", "q", "a");
-    item.id = TEXT("b");
-    assert_int_equal(push_item(&item), 2);
-    execute("DELETE FROM jobqueue_held; DELETE FROM jobqueue_job WHERE id='a'");
-    assert_string_equal(contract_strays("q"), "b/0 ");
-    maintain_all();
-    assert_string_equal(contract_strays("q"), "");
-    maintain_all();
-    reserve_one("w", "q", "b");
-    item.id = TEXT("c");
-    assert_int_equal(push_item(&item), 2);
+    execute("CREATE TABLE jobqueue_schema(version)");
+    assert_code(jobq__store_push(store, &item, 1), JOBQ_ECONF);
+    assert_said("pre-release");
 }
+
+/* Runs `command` on every table, like a test suite that resets its database. */
+static void for_each_table(const char *command)
+{
+    sqlite3 *db = NULL;
+    char **names, sql[100];
+    int count;
+
+    assert_int_equal(sqlite3_open(path, &db), SQLITE_OK);
+    sqlite3_get_table(db,
+                      "SELECT name FROM sqlite_master WHERE type='table' AND name LIKE 'jobqueue%'",
+                      &names, &count, NULL, NULL);
+    for (int i = 1; i <= count; i++) {
+        snprintf(sql, sizeof(sql), "%s %s", command, names[i]);
+        execute(sql);
+    }
+    sqlite3_free_table(names);
+    sqlite3_close(db);
+}
+
+static void test_truncated_and_dropped_tables(void **state)
+{
+    jobq_control restart = {.what = JOBQ_CONTROL_RESTART, .out = &statements};
+
+    (void)state;
+    push_job("a", "q");
+    for_each_table("DELETE FROM");
+    push_job("b", "q");
+    jobq__store_disconnect(store);
+    reserve_one("w", "q", "b");
+    assert_ok(jobq__store_control(store, &restart));
+    assert_int_equal(restart.generation, 1);
+
+    jobq__store_disconnect(store);
+    for_each_table("DROP TABLE");
+    push_job("c", "q");
+    reserve_one("w", "q", "c");
+}
+
+static void test_unused_queues_are_deleted(void **state)
+{
+    jobq_limit limit = {.queue = TEXT("limited"), .value = 5};
+
+    (void)state;
+    push_job("a", "unused");
+    push_job("b", "used");
+    assert_ok(jobq__store_capacity(store, &limit));
+    assert_ok(settle_op("w", reserve_one("w", "unused", "a"), JOBQ_OP_DONE));
+    maintain_all();
+    assert_int_equal(ask("SELECT count(*) FROM jobqueue_queue"), 2);
+    push_job("c", "unused");
+    assert_string_equal(find_job("c")->queue.p, "unused");
+}
+
+/* ---- cost on an aged store ------------------------------------------------------------------- */
+
+/* Scanning any table that add_unrelated_data fills takes more steps than this. */
+enum { MAX_VM_STEPS = 1500 };
+static int costly_statements;
+
+static int check_cost(unsigned event, void *context, void *stmt, void *elapsed)
+{
+    const int steps = sqlite3_stmt_status(stmt, SQLITE_STMTSTATUS_VM_STEP, true);
+
+    (void)event, (void)context, (void)elapsed;
+    if (steps > MAX_VM_STEPS) {
+        print_message("%d steps: %s\n", steps, sqlite3_sql(stmt));
+        costly_statements++;
+    }
+    return 0;
+}
+
+static int trace_connection(sqlite3 *db, char **error, const sqlite3_api_routines *api)
+{
+    (void)error, (void)api;
+    return sqlite3_trace_v2(db, SQLITE_TRACE_PROFILE, check_cost, NULL);
+}
+
+/* Adds jobs in every state, evenly spread over the queues. seq % 6 selects the state. */
+static void add_unrelated_data(int jobs, int queues)
+{
+    char *sql = sqlite3_mprintf(
+        "BEGIN; CREATE TEMP TABLE n AS WITH RECURSIVE s(i) AS "
+        " (SELECT 1 UNION ALL SELECT i+1 FROM s LIMIT %d) "
+        " SELECT i + ifnull((SELECT max(seq) FROM jobqueue_job), 0) AS seq, 1000 + i %% %d AS queue,"
+        " i %% 6 AS kind, (SELECT now + 3600000 FROM jobqueue_clock) AS later FROM s;"
+        "INSERT OR IGNORE INTO jobqueue_queue(id, name, check_at) "
+        " SELECT queue, 'old' || queue, later FROM n;"
+        "INSERT INTO jobqueue_job(seq, queue, state, rank, version, available_at, enqueued_at,"
+        " deadline_base, died_at, keep_until, id, name, unique_key) "
+        " SELECT seq, queue, iif(kind IN (3, 4), kind, 0), 9, 1, later, 1, 1, iif(kind=4, 1, NULL),"
+        " iif(kind=3, later, NULL), 'old' || seq, 'test', seq FROM n;"
+        "INSERT INTO jobqueue_ready SELECT queue, 9, later, seq FROM n WHERE kind=0;"
+        "INSERT INTO jobqueue_delayed SELECT later, seq, queue, 9 FROM n WHERE kind=1;"
+        "INSERT INTO jobqueue_reserved SELECT seq, 1, queue, 1 FROM n WHERE kind=2;"
+        "INSERT INTO jobqueue_result SELECT seq, x'00' FROM n WHERE kind=3;"
+        "INSERT INTO jobqueue_error SELECT seq, x'00' FROM n WHERE kind=4;"
+        "INSERT INTO jobqueue_history SELECT seq, 1, x'00' FROM n WHERE kind=4;"
+        "INSERT INTO jobqueue_rescued SELECT queue, 9, later, seq FROM n WHERE kind=5;"
+        "INSERT OR IGNORE INTO jobqueue_metric SELECT later / 60000, queue, 0, 1 FROM n; COMMIT",
+        jobs, queues);
+
+    execute(sql);
+    sqlite3_free(sql);
+}
+
+static void run_every_operation(void)
+{
+    jobq_push item = job_item("owner", "q");
+    jobq_limit limit = {.queue = item.queue, .value = 100};
+    jobq_cancelling cancel = {.id = TEXT("b"), .history = TEXT("entry")};
+    jobq_clearing clear = {.queue = item.queue, .limit = 10};
+    jobq_minutes metrics = {.queue = item.queue, .out = &statements};
+    jobq_listing dead = {.state = 4, .limit = 2, .out = &statements};
+
+    assert_ok(jobq__store_capacity(store, &limit));
+    push_job("a", "q");
+    push_job("b", "q");
+    item.unique = TEXT("key");
+    item.delay_ms = 7200000;
+    assert_ok(push_item(&item));
+    item.id = TEXT("conflict");
+    assert_int_equal(push_item(&item), 1);
+    item.on_duplicate = JOBQ_DUPLICATE_REPLACE;
+    assert_int_equal(push_item(&item), 2);
+    execute(
+        "INSERT INTO jobqueue_push VALUES('c', 'q', 'test', 1, 0, 900, 0, 'k', '', '', 1, 0, 0);"
+        "INSERT INTO jobqueue_push VALUES('d', 'q', 'test', 1, 0, 900, 0, 'k', '', '', 1, 0, 1)");
+    begin_worker("w", 60000);
+    reserve_one("w", "q", "a");
+    assert_ok(jobq__store_held(store, TEXT("w"), &statements));
+    assert_ok(jobq__store_cancel(store, &cancel));
+    assert_non_null(find_job("b"));
+    for (int state = 0; state <= 4; state++) {
+        jobq_listing page = {
+            .queue = item.queue, .state = (uint8_t)state, .limit = 5, .out = &statements};
+
+        assert_ok(jobq__store_list(store, &page));
+    }
+    assert_ok(jobq__store_list(store, &dead));
+    assert_string_equal(contract_strays("q"), "");
+    assert_ok(mend_job(store, JOBQ_MEND_RETRY, "b", false));
+    assert_int_equal(count_jobs("q").reserved, 1);
+    assert_ok(jobq__store_minutes(store, &metrics));
+    pass_time(120000, 120000);
+    maintain_all();
+    assert_ok(settle_op("w", reserve_one("w", "q", "a"), JOBQ_OP_DONE));
+    assert_ok(jobq__store_leave(store, TEXT("w")));
+    assert_ok(jobq__store_clear(store, &clear));
+    assert_int_equal(clear.cleared, 3);
+}
+
+static void check_costs(bool analyze_before, bool analyze_after, int queues)
+{
+    begin_worker("unrelated", 3600000);
+    add_unrelated_data(6, 1);
+    if (analyze_before)
+        execute("ANALYZE");
+    add_unrelated_data(6000, queues);
+    if (analyze_after)
+        execute("ANALYZE");
+    jobq__store_disconnect(store);
+    costly_statements = 0;
+    sqlite3_auto_extension((void (*)(void))trace_connection);
+    run_every_operation();
+    sqlite3_reset_auto_extension();
+    assert_int_equal(costly_statements, 0);
+}
+
+static void test_cost_without_statistics(void **state)
+{
+    (void)state;
+    check_costs(false, false, 1000);
+}
+
+static void test_cost_with_stale_statistics(void **state)
+{
+    (void)state;
+    check_costs(true, false, 1000);
+}
+
+static void test_cost_with_fresh_statistics(void **state)
+{
+    (void)state;
+    check_costs(false, true, 1000);
+}
+
+static void test_cost_beside_one_large_queue(void **state)
+{
+    (void)state;
+    check_costs(false, true, 1);
+}
+
+/* ---- inconsistent rows ----------------------------------------------------------------------- */
 
 /* Rule C6: an entry that hands have made of a job that stands elsewhere blocks nobody. */
 static void test_c6_twice_in_line(void **state)
@@ -1330,11 +1451,11 @@ static void test_c6_twice_in_line(void **state)
     static const char *const twice[] = {
         "INSERT INTO jobqueue_ready SELECT queue, rank, available_at+1, seq FROM jobqueue_job "
         "WHERE id='a'",
-        "INSERT INTO jobqueue_taken SELECT queue, rank, available_at, seq FROM jobqueue_job "
+        "INSERT INTO jobqueue_rescued SELECT queue, rank, available_at, seq FROM jobqueue_job "
         "WHERE id='a'",
-        "INSERT INTO jobqueue_held SELECT seq, 4711, queue, 1 FROM jobqueue_job WHERE id='a'; "
-        "INSERT INTO jobqueue_worker(key, id, alive_until, lease, boot, started_at) "
-        "SELECT 4711, 'other', alive_until, lease, boot, started_at FROM jobqueue_worker LIMIT 1"};
+        "INSERT INTO jobqueue_reserved SELECT seq, 4711, queue, 1 FROM jobqueue_job WHERE id='a'; "
+        "INSERT INTO jobqueue_worker(key, id, lease_expires_at, lease, boot, started_at) "
+        "SELECT 4711, 'other', lease_expires_at, lease, boot, started_at FROM jobqueue_worker LIMIT 1"};
 
     (void)state;
     begin_worker("w", 3600000);
@@ -1347,7 +1468,7 @@ static void test_c6_twice_in_line(void **state)
             assert_int_equal(settle_op("w", r, JOBQ_OP_DONE), 0);
         assert_null(find_job("b"));
         if (i == 2)
-            execute("DELETE FROM jobqueue_held");
+            execute("DELETE FROM jobqueue_reserved");
         execute("DELETE FROM jobqueue_job");
         assert_string_equal(contract_strays("q"), "");
     }
@@ -1384,23 +1505,24 @@ static void test_n5_audit_finds(void **state)
     push_job("follower", "q");
     push_job("also later", "q");
     assert_string_equal(contract_strays("q"), "");
-    execute("CREATE TEMP TABLE s AS SELECT seq, id FROM jobqueue_job;"
-            "DELETE FROM jobqueue_ready WHERE seq=(SELECT seq FROM s WHERE id='nowhere');"
-            "INSERT INTO jobqueue_held SELECT seq, (SELECT key FROM jobqueue_worker), 1, 1 FROM s "
-            "WHERE id='twice';"
-            "DELETE FROM jobqueue_ready WHERE seq=(SELECT seq FROM s WHERE id='ownerless');"
-            "INSERT INTO jobqueue_held SELECT seq, 77, 1, 1 FROM s WHERE id='ownerless';"
-            "UPDATE jobqueue_job SET state=4, died_at=1 WHERE id='dead and ready';"
-            "DELETE FROM jobqueue_ready WHERE seq=(SELECT seq FROM s WHERE id='follower');"
-            "UPDATE jobqueue_job SET key_state=2, unique_key='k' WHERE id='follower';"
-            "INSERT INTO jobqueue_ready VALUES(1, 9, 1, 4711);"
-            "INSERT INTO jobqueue_delayed VALUES(1, 4712, 1, 9);"
-            "INSERT INTO jobqueue_delayed SELECT 2, seq, 1, 9 FROM s WHERE id='also later';");
+    execute(
+        "CREATE TEMP TABLE s AS SELECT seq, id FROM jobqueue_job;"
+        "DELETE FROM jobqueue_ready WHERE seq=(SELECT seq FROM s WHERE id='nowhere');"
+        "INSERT INTO jobqueue_reserved SELECT seq, (SELECT key FROM jobqueue_worker), 1, 1 FROM s "
+        "WHERE id='twice';"
+        "DELETE FROM jobqueue_ready WHERE seq=(SELECT seq FROM s WHERE id='ownerless');"
+        "INSERT INTO jobqueue_reserved SELECT seq, 77, 1, 1 FROM s WHERE id='ownerless';"
+        "UPDATE jobqueue_job SET state=4, died_at=1 WHERE id='dead and ready';"
+        "DELETE FROM jobqueue_ready WHERE seq=(SELECT seq FROM s WHERE id='follower');"
+        "UPDATE jobqueue_job SET key_state=2, unique_key='k' WHERE id='follower';"
+        "INSERT INTO jobqueue_ready VALUES(1, 9, 1, 4711);"
+        "INSERT INTO jobqueue_delayed VALUES(1, 4712, 1, 9);"
+        "INSERT INTO jobqueue_delayed SELECT 2, seq, 1, 9 FROM s WHERE id='also later';");
     assert_string_equal(contract_strays("q"),
                         "nowhere/0 twice/5 ownerless/4! dead and ready/17 follower/0 "
                         "#4711/1 dead and ready/17 #4712/2 also later/3 ");
     execute("DELETE FROM jobqueue_job; DELETE FROM jobqueue_ready; DELETE FROM jobqueue_delayed; "
-            "DELETE FROM jobqueue_held");
+            "DELETE FROM jobqueue_reserved");
 }
 
 static void assert_holds(const char *text, const char *part)
@@ -1470,22 +1592,23 @@ static void test_n5_schema_is_compared(void **state)
     (void)state;
     push_job("a", "q");
     assert_string_equal(contract_remarks(JOBQ_REMARK_PROBLEM), "");
-    execute("DROP INDEX jobqueue_job_dead; DROP TRIGGER jobqueue_key_left; "
-            "DROP INDEX jobqueue_job_keep; CREATE INDEX jobqueue_job_keep ON jobqueue_job(seq)");
+    execute(
+        "DROP INDEX jobqueue_job_dead; DROP TRIGGER jobqueue_key_released; "
+        "DROP INDEX jobqueue_job_expiry; CREATE INDEX jobqueue_job_expiry ON jobqueue_job(seq)");
     jobq__batch_reset(&statements);
     assert_ok(jobq__store_examine(store, &e));
     for (const jobq_remark *r = e.remarks; r; r = r->next)
         if (r->grade == JOBQ_REMARK_PROBLEM && strstr(r->text, "index")) {
             print_message("%s: %s\n", r->text, r->advice);
-            execute(strstr(r->text, "keep") ? "DROP INDEX jobqueue_job_keep" : "");
+            execute(strstr(r->text, "expiry") ? "DROP INDEX jobqueue_job_expiry" : "");
             execute(strstr(r->advice, "CREATE"));
             seen++;
         }
     assert_int_equal(seen, 2);
     assert_string_equal(contract_remarks(JOBQ_REMARK_PROBLEM),
-                        "schema: the trigger jobqueue_key_left is missing; ");
+                        "schema: the trigger jobqueue_key_released is missing; ");
     make_beside();
-    follow_advice(advice_on("jobqueue_key_left"));
+    follow_advice(advice_on("jobqueue_key_released"));
     execute("DROP TRIGGER jobqueue_push_insert");
     follow_advice(advice_on("jobqueue_push_insert"));
     assert_string_equal(contract_remarks(JOBQ_REMARK_PROBLEM), "");
@@ -1653,8 +1776,13 @@ int main(void)
         cmocka_unit_test(test_b8_locked_new_file),
         cmocka_unit_test(test_o1_effect_without_room),
         cmocka_unit_test(test_o1_slow_statements),
-        cmocka_unit_test(test_old_schema),
-        cmocka_unit_test(test_b6_holder_ended_by_an_old_library),
+        cmocka_unit_test(test_prerelease_schema_is_rejected),
+        cmocka_unit_test(test_truncated_and_dropped_tables),
+        cmocka_unit_test(test_unused_queues_are_deleted),
+        cmocka_unit_test(test_cost_without_statistics),
+        cmocka_unit_test(test_cost_with_stale_statistics),
+        cmocka_unit_test(test_cost_with_fresh_statistics),
+        cmocka_unit_test(test_cost_beside_one_large_queue),
         cmocka_unit_test(test_c6_twice_in_line),
         cmocka_unit_test(test_c5_ownerless_come_back),
         cmocka_unit_test(test_n5_audit_finds),

@@ -8,16 +8,15 @@
 #include "util/clock.h"
 #include "util/error.h"
 
-#define COUNTS                                                                        \
-    "SELECT (SELECT count(*) FROM jobqueue_ready WHERE queue=?1) + "                  \
-    "(SELECT count(*) FROM jobqueue_taken WHERE queue=?1), "                          \
-    "(SELECT count(*) FROM jobqueue_delayed WHERE queue=?1 AND due<=?2), "            \
-    "(SELECT count(*) FROM jobqueue_delayed WHERE queue=?1 AND due>?2), "             \
-    "(SELECT count(*) FROM jobqueue_held h JOIN jobqueue_worker w ON w.key=h.worker " \
-    "WHERE h.queue=?1 AND w.boot=?3 AND w.alive_until>?4), "                          \
-    "(SELECT count(*) FROM jobqueue_held WHERE queue=?1), "                           \
-    "(SELECT count(*) FROM jobqueue_job WHERE state=4 AND queue=?1), "                \
-    "(SELECT count(*) FROM jobqueue_job WHERE " SQL_FOLLOWS " AND queue=?1), "        \
+#define COUNTS                                                                                     \
+    "SELECT (SELECT count(*) FROM jobqueue_ready WHERE queue=?1) + "                               \
+    "(SELECT count(*) FROM jobqueue_rescued WHERE queue=?1), "                                     \
+    "(SELECT count(*) FROM jobqueue_delayed WHERE queue=?1 AND due<=?2), "                         \
+    "(SELECT count(*) FROM jobqueue_delayed WHERE queue=?1 AND due>?2), "                          \
+    "(SELECT count(*) FROM " SQL_QUEUE_RESERVATIONS "WHERE w.boot=?3 AND w.lease_expires_at>?4), " \
+    "(SELECT count(*) FROM " SQL_QUEUE_RESERVATIONS "), "                                          \
+    "(SELECT count(*) FROM jobqueue_job WHERE state=4 AND queue=?1), "                             \
+    "(SELECT count(*) FROM jobqueue_job WHERE " SQL_FOLLOWS " AND queue=?1), "                     \
     "(SELECT ifnull(capacity, 0) FROM jobqueue_queue WHERE id=?1)"
 /* The line is sorted by rank first: its oldest is the first of one of the ten ranks. */
 #define OLDEST_IN_RANK                         \
@@ -29,25 +28,23 @@
     "SELECT due FROM jobqueue_delayed " \
     "WHERE queue=?1 AND due<=?2 "       \
     "ORDER BY due LIMIT 1"
-#define OLDEST_EXPIRED                            \
-    "SELECT j.available_at FROM jobqueue_held h " \
-    "JOIN jobqueue_worker w ON w.key=h.worker "   \
-    "JOIN jobqueue_job j ON j.seq=h.seq "         \
-    "WHERE h.queue=?1 AND (w.boot<>?3 OR w.alive_until<=?4)"
-#define OLDEST                                                          \
-    "SELECT min(at) FROM ("                                             \
-    "SELECT (" OLDEST_IN_RANK ") AS at FROM " RANKS " r "               \
-    "UNION ALL SELECT available_at FROM jobqueue_taken WHERE queue=?1 " \
-    "UNION ALL SELECT * FROM (" OLDEST_DUE ") "                         \
+#define OLDEST_EXPIRED                                   \
+    "SELECT j.available_at FROM " SQL_QUEUE_RESERVATIONS \
+    "CROSS JOIN jobqueue_job j ON j.seq=h.seq WHERE w.boot<>?3 OR w.lease_expires_at<=?4"
+#define OLDEST                                                            \
+    "SELECT min(at) FROM ("                                               \
+    "SELECT (" OLDEST_IN_RANK ") AS at FROM " RANKS " r "                 \
+    "UNION ALL SELECT available_at FROM jobqueue_rescued WHERE queue=?1 " \
+    "UNION ALL SELECT * FROM (" OLDEST_DUE ") "                           \
     "UNION ALL " OLDEST_EXPIRED ")"
 #define MEND_GET                                            \
     "SELECT seq, queue, unique_key, ifnull(keep_until, 0) " \
     "FROM jobqueue_job WHERE id=?1 AND state=4"
-#define MEND_RETRY                                                         \
-    "UPDATE jobqueue_job "                                                 \
-    "SET state=0, key_state=0, reason=0, died_at=NULL, keep_until=NULL, "  \
-    "taken=0, deliveries=0, failures=0, crashes=0, releases=0, losses=0, " \
-    "exceptions=0, parks=0, parked_since=0, base_at=?2, available_at=?2 "  \
+#define MEND_RETRY                                                              \
+    "UPDATE jobqueue_job "                                                      \
+    "SET state=0, key_state=0, reason=0, died_at=NULL, keep_until=NULL, "       \
+    "rescued=0, deliveries=0, failures=0, crashes=0, releases=0, losses=0, "    \
+    "exceptions=0, parks=0, parked_since=0, deadline_base=?2, available_at=?2 " \
     "WHERE seq=?1"
 
 /* ---- counts ---------------------------------------------------------------------------------- */

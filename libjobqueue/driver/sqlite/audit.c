@@ -13,8 +13,8 @@
 #include "driver/sqlite/sqlite.h"
 #include "util/error.h"
 
-/* The first columns of each: the place, for the cursor (?3, ?4, ?5 hold the one before); is it of
- * the queue; the job's id. */
+/* Each query starts with three cursor columns, the job's id and its state. ?3, ?4 and ?5 are the
+ * previous cursor. */
 #define JOB_BEHIND "LEFT JOIN jobqueue_job j ON j.seq=l.seq "
 #define IN_LINE(table)            \
     "EXISTS(SELECT 1 FROM " table \
@@ -26,42 +26,40 @@
     "(j.state=0 AND j.key_state=2 AND EXISTS(SELECT 1 FROM jobqueue_job k "        \
     "WHERE k.queue=j.queue AND k.unique_key=j.unique_key AND k.unique_key IS NOT " \
     "NULL AND k.state=0 AND k.key_state<>1 AND k.key_state=0))"
-/* Jobs of other queues are passed over: nothing is asked about them. */
-#define OF_MINE(value) "CASE WHEN j.queue=?1 THEN " value " END"
-#define IN_READY OF_MINE(IN_LINE("jobqueue_ready"))
-#define IN_TAKEN OF_MINE(IN_LINE("jobqueue_taken"))
-#define PLACES IN_READY ", " IN_TAKEN ", " OF_MINE(IN_DELAYED) ", " OF_MINE(FOLLOWS)
-#define JOBS                                                      \
-    "SELECT 0, 0, j.seq, j.queue=?1, j.id, j.state, " PLACES ", " \
-    "h.seq IS NOT NULL, w.key IS NOT NULL "                       \
-    "FROM jobqueue_job j "                                        \
-    "LEFT JOIN jobqueue_held h ON h.seq=j.seq AND j.queue=?1 "    \
-    "LEFT JOIN jobqueue_worker w ON w.key=h.worker "              \
-    "WHERE j.seq>?5 "                                             \
+#define PLACES \
+    IN_LINE("jobqueue_ready") ", " IN_LINE("jobqueue_rescued") ", " IN_DELAYED ", " FOLLOWS
+#define JOBS                                          \
+    "SELECT 0, 0, j.seq, j.id, j.state, " PLACES ", " \
+    "h.seq IS NOT NULL, w.key IS NOT NULL "           \
+    "FROM jobqueue_job j "                            \
+    "LEFT JOIN jobqueue_reserved h ON h.seq=j.seq "   \
+    "LEFT JOIN jobqueue_worker w ON w.key=h.worker "  \
+    "WHERE j.queue=?1 AND j.seq>?5 "                  \
     "ORDER BY j.seq LIMIT ?2"
-#define IN_A_LINE IN_LINE("jobqueue_ready") " OR " IN_LINE("jobqueue_taken")
+#define IN_A_LINE IN_LINE("jobqueue_ready") " OR " IN_LINE("jobqueue_rescued")
 /* Is the place its job's own? If not: where that stands (bits of the states). */
 #define OWN(fits)                                                                         \
     "j.state=0 AND j.queue=l.queue AND " fits ", CASE WHEN j.state=0 AND NOT (" fits ") " \
     "THEN (" IN_A_LINE ") + 2*" IN_DELAYED " + "                                          \
-    "4*EXISTS(SELECT 1 FROM jobqueue_held x WHERE x.seq=j.seq) ELSE 0 END "
+    "4*EXISTS(SELECT 1 FROM jobqueue_reserved x WHERE x.seq=j.seq) ELSE 0 END "
 #define OWN_IN_LINE OWN("j.rank=l.rank AND j.available_at=l.available_at")
 #define OWN_DELAYED OWN("j.rank=l.rank AND j.available_at=l.due")
 #define LINE(table)                                                                         \
-    "SELECT l.rank, l.available_at, l.seq, 1, j.id, j.state, " OWN_IN_LINE "FROM " table    \
+    "SELECT l.rank, l.available_at, l.seq, j.id, j.state, " OWN_IN_LINE "FROM " table       \
     " l " JOB_BEHIND "WHERE l.queue=?1 AND (l.rank, l.available_at, l.seq) > (?3, ?4, ?5) " \
     "ORDER BY l.rank, l.available_at, l.seq LIMIT ?2"
-#define DELAYED                                                              \
-    "SELECT 0, l.due, l.seq, l.queue=?1, j.id, j.state, " OWN_DELAYED        \
-    "FROM jobqueue_delayed l " JOB_BEHIND "WHERE (l.due, l.seq) > (?4, ?5) " \
+#define DELAYED                                                                                 \
+    "SELECT 0, l.due, l.seq, j.id, j.state, " OWN_DELAYED "FROM jobqueue_delayed l " JOB_BEHIND \
+    "WHERE l.queue=?1 AND (l.due, l.seq) > (?4, ?5) "                                           \
     "ORDER BY l.due, l.seq LIMIT ?2"
-#define HELD                                             \
-    "SELECT 0, 0, l.seq, l.queue=?1, j.id, j.state, "    \
-    "j.state=0 AND j.queue=l.queue, 0 "                  \
-    "FROM jobqueue_held l " JOB_BEHIND "WHERE l.seq>?5 " \
+#define HELD                                                                       \
+    "SELECT 0, 0, l.seq, j.id, j.state, "                                          \
+    "j.state=0 AND j.queue=l.queue, 0 "                                            \
+    "FROM jobqueue_reserved l " JOB_BEHIND                                         \
+    "WHERE l.seq IN (SELECT h.seq FROM " SQL_QUEUE_RESERVATIONS "WHERE h.seq>?5) " \
     "ORDER BY l.seq LIMIT ?2"
 
-enum { COLUMN_MINE = 3, COLUMN_ID, COLUMN_STATE, COLUMN_FIRST, COLUMN_ELSEWHERE };
+enum { COLUMN_ID = 3, COLUMN_STATE, COLUMN_FIRST, COLUMN_ELSEWHERE };
 /* Of the jobs: the places, from COLUMN_FIRST on. */
 enum { READY = COLUMN_FIRST, TAKEN, IN_TIME, FOLLOWER, WITH_WORKER, HAS_WORKER };
 
@@ -77,7 +75,7 @@ static const struct {
     unsigned state; /* that the place stands for */
 } phases[] = {{JOBS, ST_AUDIT_JOBS, 0},
               {LINE("jobqueue_ready"), ST_AUDIT_READY, SQL_READY},
-              {LINE("jobqueue_taken"), ST_AUDIT_TAKEN, SQL_READY},
+              {LINE("jobqueue_rescued"), ST_AUDIT_TAKEN, SQL_READY},
               {DELAYED, ST_AUDIT_DELAYED, SQL_DELAYED},
               {HELD, ST_AUDIT_HELD, SQL_RESERVED}};
 enum { PHASES = sizeof(phases) / sizeof(phases[0]) };
@@ -125,13 +123,6 @@ static int judge_place(audit *v, sqlite3_stmt *stmt, unsigned state)
     return add_stray(v, stmt, states, false);
 }
 
-static int judge(audit *v, sqlite3_stmt *stmt, int phase)
-{
-    if (!sqlite3_column_int(stmt, COLUMN_MINE))
-        return 0;
-    return phase == 0 ? judge_job(v, stmt) : judge_place(v, stmt, phases[phase].state);
-}
-
 /* ---- pages ----------------------------------------------------------------------------------- */
 
 /* The cursor's first number holds the phase, too. */
@@ -161,7 +152,7 @@ static int look(sqlite_store *store, audit *v, int64_t queue, jobq__cursor *curs
         cursor->part[0] = phase * PHASE + sqlite3_column_int64(stmt, 0) + 1;
         cursor->part[1] = sqlite3_column_int64(stmt, 1);
         cursor->part[2] = sqlite3_column_int64(stmt, 2);
-        rc = judge(v, stmt, (int)phase);
+        rc = phase == 0 ? judge_job(v, stmt) : judge_place(v, stmt, phases[phase].state);
         if (rc < 0)
             break;
     }

@@ -15,6 +15,7 @@
 #include "util/clock.h"
 #include "util/error.h"
 #include "util/fork.h"
+#include "util/lock_fd.h"
 #include "util/rng.h"
 
 enum { MIN_LIBRARY = 3035000, MAX_BATCH = 4096, CHECKPOINT_FRAMES = 2000 };
@@ -47,13 +48,19 @@ static void release(sqlite_store *store)
     __atomic_store_n(&store->busy, 0, __ATOMIC_RELEASE);
 }
 
-static void close_database(sqlite_store *store)
+void jobq__sqlite_finalize_statements(sqlite_store *store)
 {
     for (size_t i = 0; i < ST_COUNT; i++) {
         sqlite3_finalize(store->statements[i]);
         store->statements[i] = NULL;
     }
+}
+
+static void close_database(sqlite_store *store)
+{
+    jobq__sqlite_finalize_statements(store);
     sqlite3_close(store->db);
+    store->schema_cookie = 0;
     store->db = NULL;
     store->suspect = false;
     store->queue_count = 0;
@@ -86,6 +93,7 @@ static void after_fork(void)
 
 static void install_fork_handlers(void)
 {
+    jobq__lock_fd_init();
     jobq__fork_register(before_fork, after_fork);
 }
 
@@ -229,7 +237,7 @@ static int connect_store(sqlite_store *store, bool for_schema)
         return rc;
     if (sqlite3_open_v2(store->path, &store->db,
                         SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_PRIVATECACHE,
-                        NULL))
+                        jobq__sqlite_vfs()))
         rc = jobq__sqlite_fail(store, "opening");
     else
         rc = set_up(store, for_schema);
@@ -267,6 +275,8 @@ int jobq__sqlite_enter(sqlite_store *store, bool for_schema)
         rc = connect_store(store, for_schema);
     if (rc < 0)
         release(store);
+    else
+        jobq__sqlite_discard_statistics(store);
     return rc;
 }
 

@@ -10,18 +10,21 @@
 #define CONTROL_GET                                                      \
     "SELECT (SELECT value FROM jobqueue_control WHERE name='control'), " \
     "(SELECT value FROM jobqueue_control WHERE name='generation')"
-#define CONTROL_BUMP "UPDATE jobqueue_control SET value=value+1 WHERE name='control'"
-#define GENERATION_BUMP "UPDATE jobqueue_control SET value=value+1 WHERE name='generation'"
+#define INCREMENT(name)                                                \
+    "INSERT INTO jobqueue_control(name, value) VALUES('" name "', 1) " \
+    "ON CONFLICT DO UPDATE SET value=value+1"
+#define CONTROL_BUMP INCREMENT("control")
+#define GENERATION_BUMP INCREMENT("generation")
 #define PAUSES "SELECT queue, until FROM jobqueue_pause WHERE until=0 OR until>?1 ORDER BY queue"
 #define PAUSE_SET "INSERT OR REPLACE INTO jobqueue_pause(queue, until) VALUES(?1, ?2)"
 #define PAUSE_END "DELETE FROM jobqueue_pause WHERE queue=?1"
 #define CANCEL_GET                                         \
     "SELECT j.seq, h.seq IS NOT NULL FROM jobqueue_job j " \
-    "LEFT JOIN jobqueue_held h ON h.seq=j.seq WHERE j.id=?1 AND j.state=0"
+    "LEFT JOIN jobqueue_reserved h ON h.seq=j.seq WHERE j.id=?1 AND j.state=0"
 #define CANCEL_NOTE "UPDATE jobqueue_job SET cancel=max(cancel, ?2) WHERE seq=?1"
-#define CANCEL_BURY                                                               \
-    "UPDATE jobqueue_job SET state=4, cancel=0, taken=0, died_at=?2, reason=?3, " \
-    "traced=max(traced, ?4), keep_until=?5 WHERE seq=?1"
+#define CANCEL_BURY                                                                 \
+    "UPDATE jobqueue_job SET state=4, cancel=0, rescued=0, died_at=?2, reason=?3, " \
+    "has_detail=max(has_detail, ?4), keep_until=?5 WHERE seq=?1"
 #define PLACE "(SELECT queue, rank, available_at, seq FROM jobqueue_job WHERE seq=?1)"
 #define CUT_PLACE(table) "DELETE FROM " table " WHERE (queue, rank, available_at, seq) = " PLACE
 #define CUT_DELAYED                                    \
@@ -30,7 +33,7 @@
 #define CLEAR_NEXT                                               \
     "SELECT j.seq FROM ("                                        \
     "SELECT seq FROM jobqueue_ready WHERE queue=?1 "             \
-    "UNION ALL SELECT seq FROM jobqueue_taken WHERE queue=?1 "   \
+    "UNION ALL SELECT seq FROM jobqueue_rescued WHERE queue=?1 " \
     "UNION ALL SELECT seq FROM jobqueue_delayed WHERE queue=?1 " \
     "UNION ALL SELECT seq FROM jobqueue_job "                    \
     "WHERE " SQL_FOLLOWS " AND queue=?1) l "                     \
@@ -163,7 +166,8 @@ int jobq__sqlite_leave_lines(sqlite_store *store, int64_t seq)
 {
     int rc = jobq__sqlite_run_on(store, ST_CUT_PLACE_READY, CUT_PLACE("jobqueue_ready"), seq);
 
-    rc = rc ? rc : jobq__sqlite_run_on(store, ST_CUT_PLACE_TAKEN, CUT_PLACE("jobqueue_taken"), seq);
+    rc = rc ? rc
+            : jobq__sqlite_run_on(store, ST_CUT_PLACE_TAKEN, CUT_PLACE("jobqueue_rescued"), seq);
     return rc ? rc : jobq__sqlite_run_on(store, ST_CUT_PLACE_DELAYED, CUT_DELAYED, seq);
 }
 

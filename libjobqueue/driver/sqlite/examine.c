@@ -263,7 +263,7 @@ static int examine_schema(sqlite_store *store, jobq_examination *e)
     int rc;
 
     if (sqlite3_open(":memory:", &model) != SQLITE_OK ||
-        jobq__sqlite_make_model(model) != SQLITE_OK)
+        jobq__sqlite_run_migrations(model, 0) != SQLITE_OK)
         rc = jobq__error_nomem();
     else
         rc = compare_all(store, model, e);
@@ -308,9 +308,9 @@ static int check_table(sqlite_store *store, const char *table, char text_out[200
 
 static int examine_damage(sqlite_store *store, jobq_examination *e)
 {
-    static const char *const tables[] = {"jobqueue_job",     "jobqueue_ready", "jobqueue_taken",
-                                         "jobqueue_delayed", "jobqueue_held",  "jobqueue_error",
-                                         "jobqueue_history"};
+    static const char *const tables[] = {
+        "jobqueue_job",      "jobqueue_ready", "jobqueue_rescued", "jobqueue_delayed",
+        "jobqueue_reserved", "jobqueue_error", "jobqueue_history"};
     check_time t = {jobq__clock_mono_us() + CHECK_US, false};
     char text[200] = "";
     bool sound = true;

@@ -11,18 +11,18 @@
 #include "util/error.h"
 #include "util/rng.h"
 
-#define LINE(table)                                                                  \
-    "SELECT l.rank, l.available_at, l.seq, j.id, j.name, j.version, j.unique_key, "  \
-    "j.deliveries, j.failures, j.crashes, j.releases, j.losses, j.exceptions, "      \
-    "j.parks, j.parked_since, j.fence, j.enqueued_at, j.base_at, j.header, j.body, " \
-    "j.cancel "                                                                      \
-    "FROM " table " l "                                                              \
-    "CROSS JOIN jobqueue_job j ON j.seq=l.seq "                                      \
-    "WHERE l.queue=?1 "                                                              \
+#define LINE(table)                                                                        \
+    "SELECT l.rank, l.available_at, l.seq, j.id, j.name, j.version, j.unique_key, "        \
+    "j.deliveries, j.failures, j.crashes, j.releases, j.losses, j.exceptions, "            \
+    "j.parks, j.parked_since, j.fence, j.enqueued_at, j.deadline_base, j.header, j.body, " \
+    "j.cancel "                                                                            \
+    "FROM " table " l "                                                                    \
+    "CROSS JOIN jobqueue_job j ON j.seq=l.seq "                                            \
+    "WHERE l.queue=?1 "                                                                    \
     "ORDER BY l.rank, l.available_at, l.seq LIMIT ?2"
-#define HOLD(table)                                         \
-    "INSERT INTO jobqueue_held(seq, worker, queue, nonce) " \
-    "SELECT seq, ?5, queue, ?6 FROM " table " "             \
+#define HOLD(table)                                             \
+    "INSERT INTO jobqueue_reserved(seq, worker, queue, nonce) " \
+    "SELECT seq, ?5, queue, ?6 FROM " table " "                 \
     "WHERE queue=?1 AND (rank, available_at, seq) <= (?2, ?3, ?4)"
 #define CUT(table)           \
     "DELETE FROM " table " " \
@@ -32,11 +32,11 @@
 #define NEXT_DUE                                                       \
     "SELECT (SELECT due FROM jobqueue_delayed ORDER BY due LIMIT 1), " \
     "(SELECT keep_until FROM jobqueue_job WHERE keep_until IS NOT NULL ORDER BY keep_until LIMIT 1)"
-#define NEXT_EXPIRY                                              \
-    "SELECT min(CASE WHEN boot=?1 THEN alive_until ELSE 0 END) " \
-    "FROM jobqueue_worker "                                      \
-    "WHERE key<>?2 AND "                                         \
-    "(taken=0 OR EXISTS(SELECT 1 FROM jobqueue_held h WHERE h.worker=key))"
+#define NEXT_EXPIRY                                                   \
+    "SELECT min(CASE WHEN boot=?1 THEN lease_expires_at ELSE 0 END) " \
+    "FROM jobqueue_worker "                                           \
+    "WHERE key<>?2 AND "                                              \
+    "(rescued=0 OR EXISTS(SELECT 1 FROM jobqueue_reserved h WHERE h.worker=key))"
 
 /* ---- reserve --------------------------------------------------------------------------------- */
 
@@ -172,8 +172,8 @@ static int move_fronts(sqlite_store *store, const jobq_exchange *x, const line *
                         jobq__sqlite_use(store, ST_CUT_READY, CUT("jobqueue_ready")));
     if (rc == 0 && taken->taken)
         rc = move_front(store, taken, queue, r,
-                        jobq__sqlite_use(store, ST_HOLD_TAKEN, HOLD("jobqueue_taken")),
-                        jobq__sqlite_use(store, ST_CUT_TAKEN, CUT("jobqueue_taken")));
+                        jobq__sqlite_use(store, ST_HOLD_TAKEN, HOLD("jobqueue_rescued")),
+                        jobq__sqlite_use(store, ST_CUT_TAKEN, CUT("jobqueue_rescued")));
     r->taken_back += taken->taken;
     return rc;
 }
@@ -193,7 +193,7 @@ static int reserve_from(sqlite_store *store, const jobq_exchange *x, jobq_slice 
     queue = jobq_batch_copy(x->out, name.p, name.n);
     if (!queue.p)
         return jobq__error_nomem();
-    rc = open_line(store, &taken, ST_RESERVE_TAKEN, LINE("jobqueue_taken"), key,
+    rc = open_line(store, &taken, ST_RESERVE_TAKEN, LINE("jobqueue_rescued"), key,
                    back < room ? back : room);
     if (rc == 0)
         rc = open_line(store, &ready, ST_RESERVE_READY, LINE("jobqueue_ready"), key, room);

@@ -25,18 +25,18 @@
 #define OWN_ID TEXT(15) /* given if a key that another one has is to be an error */
 #define SHOWN                                                      \
     "CASE WHEN " IDEMPOTENT " AND result='duplicate' THEN 'held' " \
-    "WHEN result='held' AND id<>" OWN_ID " THEN 'duplicate' ELSE result END"
+    "WHEN result='held' AND job_id<>" OWN_ID " THEN 'duplicate' ELSE result END"
 #define PUSH                                                                    \
     "INSERT INTO jobqueue_push(id, queue, name, version, priority, delay_ms, "  \
     "at_ms, unique_key, header, body, on_duplicate, max_wait_ms, remember_ms) " \
     "VALUES(" WHAT ", " WHEN ", " BODY ", " HOW ") "                            \
-    "RETURNING (SELECT id FROM jobqueue_answer) AS id, "                        \
-    "(SELECT " SHOWN " FROM jobqueue_answer) AS result"
-#define DONE                                                                                 \
-    "INSERT INTO jobqueue_done(seq, nonce, keep_ms, outcome, history, bare) VALUES(" NUMBER( \
+    "RETURNING (SELECT job_id FROM jobqueue_push_result) AS id, "               \
+    "(SELECT " SHOWN " FROM jobqueue_push_result) AS result"
+#define DONE                                                                                     \
+    "INSERT INTO jobqueue_done(seq, nonce, keep_ms, result, history, tombstone) VALUES(" NUMBER( \
         1) ", " NUMBER(2) ", " NUMBER(3) ", " BYTES(4) ", " BYTES(5) ", " NUMBER(6) ")"
-#define HOLDS                                                                 \
-    "SELECT 1 FROM jobqueue_held h JOIN jobqueue_worker w ON w.key=h.worker " \
+#define HOLDS                                                                     \
+    "SELECT 1 FROM jobqueue_reserved h JOIN jobqueue_worker w ON w.key=h.worker " \
     "WHERE h.seq=?1 AND h.nonce=?2 AND w.id=?3"
 
 /* ---- carrying out the caller's --------------------------------------------------------------- */

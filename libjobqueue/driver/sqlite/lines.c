@@ -11,11 +11,11 @@
     "DELETE FROM " table " WHERE queue=?1 AND NOT EXISTS(SELECT 1 FROM jobqueue_job j "     \
     "WHERE j.seq=" table ".seq AND j.state=0 AND j.queue=" table ".queue AND j.rank=" table \
     ".rank AND j.available_at=" table ".available_at AND NOT EXISTS(SELECT 1 FROM "         \
-    "jobqueue_held h WHERE h.seq=j.seq))"
+    "jobqueue_reserved h WHERE h.seq=j.seq))"
 /* Marked as taken back, it goes before: there it stays. */
-#define ALSO_TAKEN                                                                       \
-    "DELETE FROM jobqueue_ready WHERE queue=?1 AND EXISTS(SELECT 1 FROM jobqueue_taken " \
-    "t WHERE t.queue=?1 AND t.rank=jobqueue_ready.rank AND "                             \
+#define ALSO_TAKEN                                                                         \
+    "DELETE FROM jobqueue_ready WHERE queue=?1 AND EXISTS(SELECT 1 FROM jobqueue_rescued " \
+    "t WHERE t.queue=?1 AND t.rank=jobqueue_ready.rank AND "                               \
     "t.available_at=jobqueue_ready.available_at AND t.seq=jobqueue_ready.seq)"
 
 /* How many went. */
@@ -34,7 +34,7 @@ static int mend_queue(sqlite_store *store, jobq_slice name)
     if (rc < 0 || queue == 0)
         return rc;
     ready = drop(store, ST_STRANGE_READY, STRANGE("jobqueue_ready"), queue);
-    taken = ready < 0 ? ready : drop(store, ST_STRANGE_TAKEN, STRANGE("jobqueue_taken"), queue);
+    taken = ready < 0 ? ready : drop(store, ST_STRANGE_TAKEN, STRANGE("jobqueue_rescued"), queue);
     twice = taken < 0 ? taken : drop(store, ST_ALSO_TAKEN, ALSO_TAKEN, queue);
     return twice < 0 ? twice : ready + taken + twice;
 }

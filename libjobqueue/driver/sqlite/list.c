@@ -18,15 +18,15 @@
     "WHEN j.state=0 AND " IN_DELAYED " THEN 1 " \
     "WHEN j.key_state=2 THEN 3 "                \
     "ELSE 0 END"
-#define SHOWN                                                                                 \
-    "j.seq, q.name, j.state, j.rank, j.available_at, j.id, j.name, j.version, j.unique_key, " \
-    "j.deliveries, j.failures, j.crashes, j.releases, j.losses, j.exceptions, j.parks, "      \
-    "j.parked_since, j.fence, j.enqueued_at, j.base_at, ifnull(j.died_at, 0), j.reason, "     \
-    "j.taken, j.traced, " PLACE ", w.id, w.alive_until, w.boot, j.header, j.body, "           \
+#define SHOWN                                                                                   \
+    "j.seq, q.name, j.state, j.rank, j.available_at, j.id, j.name, j.version, j.unique_key, "   \
+    "j.deliveries, j.failures, j.crashes, j.releases, j.losses, j.exceptions, j.parks, "        \
+    "j.parked_since, j.fence, j.enqueued_at, j.deadline_base, ifnull(j.died_at, 0), j.reason, " \
+    "j.rescued, j.has_detail, " PLACE ", w.id, w.lease_expires_at, w.boot, j.header, j.body, "  \
     "j.cancel, ifnull(j.keep_until, 0)"
-#define JOINED                                                \
-    "JOIN jobqueue_queue q ON q.id=j.queue "                  \
-    "LEFT JOIN jobqueue_held h ON h.seq=j.seq AND j.state=0 " \
+#define JOINED                                                    \
+    "CROSS JOIN jobqueue_queue q ON q.id=j.queue "                \
+    "LEFT JOIN jobqueue_reserved h ON h.seq=j.seq AND j.state=0 " \
     "LEFT JOIN jobqueue_worker w ON w.key=h.worker "
 #define FIND            \
     "SELECT " SHOWN " " \
@@ -44,48 +44,44 @@
     "WHERE queue=?1 AND (rank, " at ", seq) > (?3, ?4, ?5)" more " " \
     "ORDER BY rank, " at ", seq LIMIT ?2)"
 #define READY_LINE LINE_PLACES("jobqueue_ready", "available_at", "")
-#define TAKEN_LINE LINE_PLACES("jobqueue_taken", "available_at", "")
+#define TAKEN_LINE LINE_PLACES("jobqueue_rescued", "available_at", "")
 #define DUE_LINE LINE_PLACES("jobqueue_delayed", "due", " AND due<=?6")
-#define EXPIRED_PLACES                                            \
-    "SELECT * FROM ("                                             \
-    "SELECT j.rank, j.available_at, j.seq, j.seq "                \
-    "FROM jobqueue_held h "                                       \
-    "JOIN jobqueue_worker w ON w.key=h.worker "                   \
-    "JOIN jobqueue_job j ON j.seq=h.seq "                         \
-    "WHERE h.queue=?1 AND (w.boot<>?7 OR w.alive_until<=?8) AND " \
-    "(j.rank, j.available_at, j.seq) > (?3, ?4, ?5) "             \
+#define EXPIRED_PLACES                                                         \
+    "SELECT * FROM ("                                                          \
+    "SELECT j.rank, j.available_at, j.seq, j.seq "                             \
+    "FROM " SQL_QUEUE_RESERVATIONS "CROSS JOIN jobqueue_job j ON j.seq=h.seq " \
+    "WHERE (w.boot<>?7 OR w.lease_expires_at<=?8) AND "                        \
+    "(j.rank, j.available_at, j.seq) > (?3, ?4, ?5) "                          \
     "ORDER BY 1, 2, 3 LIMIT ?2)"
 #define READY_LINES READY_LINE " UNION ALL " TAKEN_LINE " UNION ALL " DUE_LINE
 #define READY_PLACES READY_LINES " UNION ALL " EXPIRED_PLACES " ORDER BY 1, 2, 3 LIMIT ?2"
 #define FOLLOWER_PLACES                                   \
     "SELECT 0, available_at, seq, seq FROM jobqueue_job " \
     "WHERE " SQL_FOLLOWS " AND queue=?1 AND (available_at, seq) > (?4, ?5)"
-#define DELAYED_PLACES                                     \
-    "SELECT 0 AS p0, due AS p1, seq AS p2, seq AS s "      \
-    "FROM jobqueue_delayed "                               \
-    "WHERE queue=?1 AND due>?6 AND (due, seq) > (?4, ?5) " \
+/* The unary plus makes the index scan start at the cursor rather than at the current time. */
+#define DELAYED_PLACES                                      \
+    "SELECT 0 AS p0, due AS p1, seq AS p2, seq AS s "       \
+    "FROM jobqueue_delayed "                                \
+    "WHERE queue=?1 AND +due>?6 AND (due, seq) > (?4, ?5) " \
     "UNION ALL " FOLLOWER_PLACES " ORDER BY 2, 3 LIMIT ?2"
-#define RESERVED_PLACES                                                 \
-    "SELECT 0 AS p0, 0 AS p1, h.seq AS p2, h.seq AS s "                 \
-    "FROM jobqueue_held h "                                             \
-    "JOIN jobqueue_worker w ON w.key=h.worker "                         \
-    "WHERE h.queue=?1 AND w.boot=?7 AND w.alive_until>?8 AND h.seq>?5 " \
+#define RESERVED_PLACES                                                                      \
+    "SELECT 0 AS p0, 0 AS p1, h.seq AS p2, h.seq AS s "                                      \
+    "FROM " SQL_QUEUE_RESERVATIONS "WHERE w.boot=?7 AND w.lease_expires_at>?8 AND h.seq>?5 " \
     "ORDER BY h.seq LIMIT ?2"
 #define DONE_PLACES                                 \
     "SELECT 0 AS p0, 0 AS p1, seq AS p2, seq AS s " \
     "FROM jobqueue_job "                            \
     "WHERE state=3 AND queue=?1 AND seq>?5 "        \
     "ORDER BY seq LIMIT ?2"
-#define DEAD_PLACES                                             \
-    "SELECT 0 AS p0, -died_at AS p1, -seq AS p2, seq AS s "     \
-    "FROM jobqueue_job "                                        \
-    "WHERE state=4 AND (died_at, seq) < (-?4, -?5) "            \
-    "AND (?1 IS NULL OR queue=?1) AND (?9 IS NULL OR name=?9) " \
-    "AND (?10=0 OR reason=?10) AND (?11=0 OR died_at<=?11) "    \
+#define DEAD_PLACES(in_queue)                                                                \
+    "SELECT 0 AS p0, -died_at AS p1, -seq AS p2, seq AS s "                                  \
+    "FROM jobqueue_job "                                                                     \
+    "WHERE state=4 AND (died_at, seq) < (-?4, -?5) " in_queue "AND (?9 IS NULL OR name=?9) " \
+    "AND (?10=0 OR reason=?10) AND (?11=0 OR died_at<=?11) "                                 \
     "ORDER BY died_at DESC, seq DESC LIMIT ?2"
 #define SHOW_ERROR "SELECT error FROM jobqueue_error WHERE seq=?1"
 #define SHOW_HISTORY "SELECT entry FROM jobqueue_history WHERE seq=?1 ORDER BY n"
-#define SHOW_OUTCOME "SELECT outcome FROM jobqueue_outcome WHERE seq=?1"
+#define SHOW_OUTCOME "SELECT result FROM jobqueue_result WHERE seq=?1"
 enum { PLACE_COLUMN = 32, FOLLOWS = 3 /* nobody gets it before its key is free */ };
 
 /* ---- showing --------------------------------------------------------------------------------- */
@@ -219,9 +215,9 @@ int jobq__sqlite_find(void *handle, jobq_slice queue, jobq_slice id, jobq_batch 
 
 /* ---- lists ----------------------------------------------------------------------------------- */
 
-static sqlite3_stmt *list_statement(sqlite_store *store, int state)
+static sqlite3_stmt *list_statement(sqlite_store *store, const jobq_listing *l)
 {
-    switch (state) {
+    switch (l->state) {
     case SQL_READY:
         return jobq__sqlite_use(store, ST_LIST_READY, PAGE(READY_PLACES));
     case SQL_DELAYED:
@@ -231,7 +227,9 @@ static sqlite3_stmt *list_statement(sqlite_store *store, int state)
     case SQL_DONE:
         return jobq__sqlite_use(store, ST_LIST_DONE, PAGE(DONE_PLACES));
     default:
-        return jobq__sqlite_use(store, ST_LIST_DEAD, PAGE(DEAD_PLACES));
+        if (l->queue.p)
+            return jobq__sqlite_use(store, ST_LIST_QUEUE_DEAD, PAGE(DEAD_PLACES("AND queue=?1 ")));
+        return jobq__sqlite_use(store, ST_LIST_DEAD, PAGE(DEAD_PLACES("")));
     }
 }
 
@@ -292,7 +290,7 @@ static int list(sqlite_store *store, jobq_listing *l)
         rc = jobq__sqlite_queue_key(store, l->queue, false, &queue);
     if (rc < 0 || (l->queue.p && queue == 0))
         return rc;
-    stmt = list_statement(store, l->state);
+    stmt = list_statement(store, l);
     if (!stmt)
         return jobq__error_code();
     bind_list(store, stmt, l, queue, &cursor);

@@ -17,35 +17,35 @@ enum { FORGET_WORKER_MS = 3600000 }; /* how long a record remembers that jobs we
     "SELECT due, seq FROM jobqueue_delayed " \
     "WHERE due<=?1 "                         \
     "ORDER BY due, seq LIMIT ?2"
-#define PROMOTE                                                   \
-    "INSERT INTO jobqueue_ready(queue, rank, available_at, seq) " \
-    "SELECT queue, rank, due, seq FROM jobqueue_delayed "         \
-    "WHERE due<=?1 "                                              \
+#define PROMOTE                                                             \
+    "INSERT OR IGNORE INTO jobqueue_ready(queue, rank, available_at, seq) " \
+    "SELECT queue, rank, due, seq FROM jobqueue_delayed "                   \
+    "WHERE due<=?1 "                                                        \
     "ORDER BY due, seq LIMIT ?2"
 #define PROMOTED_CUT "DELETE FROM jobqueue_delayed WHERE (due, seq) IN (" DUE ")"
-#define HOLDS_ANY "EXISTS(SELECT 1 FROM jobqueue_held h WHERE h.worker=key)"
-#define EXPIRED_NEXT                                                                 \
-    "SELECT key, running, id FROM jobqueue_worker "                                  \
-    "WHERE key>?3 AND (boot<>?1 OR alive_until<=?2) AND (taken=0 OR " HOLDS_ANY ") " \
+#define HOLDS_ANY "EXISTS(SELECT 1 FROM jobqueue_reserved h WHERE h.worker=key)"
+#define EXPIRED_NEXT                                                                        \
+    "SELECT key, running, id FROM jobqueue_worker "                                         \
+    "WHERE key>?3 AND (boot<>?1 OR lease_expires_at<=?2) AND (rescued=0 OR " HOLDS_ANY ") " \
     "ORDER BY key LIMIT 1"
-#define EXPIRED_HELD                        \
-    "SELECT seq, nonce FROM jobqueue_held " \
-    "WHERE worker=?1 "                      \
-    "ORDER BY seq LIMIT 1"
+#define EXPIRED_HELD                            \
+    "SELECT seq, nonce FROM jobqueue_reserved " \
+    "WHERE worker=?1 "                          \
+    "ORDER BY queue, seq LIMIT 1"
 #define IS_CRASH "(?2 OR (?3>0 AND losses+1>=?3))"
-#define TAKE_BACK                                                                         \
-    "UPDATE jobqueue_job "                                                                \
-    "SET fence=fence+1, deliveries=deliveries+1, taken=1, crashes=crashes+" IS_CRASH ", " \
-    "losses=CASE WHEN " IS_CRASH " THEN 0 ELSE losses+1 END, "                            \
-    "traced=traced OR (?4 AND " IS_CRASH ") "                                             \
-    "WHERE seq=?1 "                                                                       \
+#define TAKE_BACK                                                                           \
+    "UPDATE jobqueue_job "                                                                  \
+    "SET fence=fence+1, deliveries=deliveries+1, rescued=1, crashes=crashes+" IS_CRASH ", " \
+    "losses=CASE WHEN " IS_CRASH " THEN 0 ELSE losses+1 END, "                              \
+    "has_detail=has_detail OR (?4 AND " IS_CRASH ") "                                       \
+    "WHERE seq=?1 "                                                                         \
     "RETURNING losses=0"
-#define UNHOLD_ANY "DELETE FROM jobqueue_held WHERE seq=?1"
-#define WORKER_TAKEN "UPDATE jobqueue_worker SET taken=1 WHERE key=?1"
-#define WORKER_DROP "DELETE FROM jobqueue_worker WHERE key=?1 AND taken=0"
+#define UNHOLD_ANY "DELETE FROM jobqueue_reserved WHERE seq=?1"
+#define WORKER_TAKEN "UPDATE jobqueue_worker SET rescued=1 WHERE key=?1"
+#define WORKER_DROP "DELETE FROM jobqueue_worker WHERE key=?1 AND rescued=0"
 #define WORKER_SWEEP               \
     "DELETE FROM jobqueue_worker " \
-    "WHERE taken=1 AND (boot<>?1 OR alive_until<=?2) AND NOT " HOLDS_ANY
+    "WHERE rescued=1 AND (boot<>?1 OR lease_expires_at<=?2) AND NOT " HOLDS_ANY
 #define KEPT_NEXT                   \
     "SELECT seq FROM jobqueue_job " \
     "WHERE keep_until<=?1 "         \
@@ -221,55 +221,17 @@ static int judge_workers(sqlite_store *store, jobq_maintenance *m)
     return rc < 0 ? rc : sweep_workers(store);
 }
 
-/* ---- followers of unique keys ---------------------------------------------------------------- */
-
-/* A program with an older library, connected since before the migration, ends a job and knows
- * nothing of who follows it. */
-#define STRANDED                                                                  \
-    "SELECT f.seq FROM jobqueue_queue q "                                         \
-    "CROSS JOIN jobqueue_job f ON f.queue=q.id AND f.unique_key IS NOT NULL AND " \
-    "f.state=0 AND f.key_state<>1 AND f.key_state=2 "                             \
-    "WHERE NOT EXISTS(SELECT 1 FROM jobqueue_job k WHERE k.queue=f.queue AND "    \
-    "k.unique_key=f.unique_key AND k.unique_key IS NOT NULL AND k.state=0 AND "   \
-    "k.key_state<>1 AND k.key_state=0) LIMIT 1"
-#define KEY_TAKE "UPDATE jobqueue_job SET key_state=0 WHERE seq=?1"
-
-/* 1 there is one. */
-static int find_stranded(sqlite_store *store, int64_t *seq_out)
-{
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_STRANDED, STRANDED);
-    int rc = stmt ? jobq__sqlite_row(store, stmt) : jobq__error_code();
-
-    if (rc > 0) {
-        *seq_out = sqlite3_column_int64(stmt, 0);
-        sqlite3_reset(stmt);
-    }
-    return rc;
-}
-
-static int hand_over_keys(sqlite_store *store, jobq_maintenance *m)
-{
-    int64_t seq;
-    int rc = 0;
-
-    while (rc == 0 && m->handled < m->limit) {
-        rc = find_stranded(store, &seq);
-        if (rc <= 0)
-            return rc;
-        rc = jobq__sqlite_put_off(store, seq);
-        rc = rc ? rc : jobq__sqlite_run_on(store, ST_KEY_TAKE, KEY_TAKE, seq);
-        m->handled++;
-    }
-    return rc;
-}
-
 /* ---- hand-outs of nobody --------------------------------------------------------------------- */
 
-/* The worker's record was deleted by hand, or comes from another copy of the file: no lease of it
- * will ever run out. */
-#define OWNERLESS                                                       \
-    "SELECT h.seq FROM jobqueue_held h WHERE NOT EXISTS(SELECT 1 FROM " \
-    "jobqueue_worker w WHERE w.key=h.worker) LIMIT 1"
+/* A reservation whose worker row was deleted has no lease that could expire. The recursion visits
+ * each distinct worker once instead of every reservation. */
+#define OWNERLESS                                                          \
+    "WITH RECURSIVE owner(key) AS ("                                       \
+    "SELECT min(worker) FROM jobqueue_reserved UNION ALL "                 \
+    "SELECT (SELECT min(worker) FROM jobqueue_reserved WHERE worker>key) " \
+    "FROM owner WHERE key IS NOT NULL) "                                   \
+    "SELECT seq FROM jobqueue_reserved WHERE worker="                      \
+    "(SELECT key FROM owner WHERE key NOT IN (SELECT key FROM jobqueue_worker)) LIMIT 1"
 
 /* 1 there is one. */
 static int find_ownerless(sqlite_store *store, int64_t *seq_out)
@@ -300,22 +262,68 @@ static int take_ownerless(sqlite_store *store, jobq_maintenance *m)
     return rc;
 }
 
-/* ---- now and then ---------------------------------------------------------------------------- */
+/* ---- old metrics and unused queues ----------------------------------------------------------- */
 
-enum { LOOK_FOR_STRANDED_US = 5000000 };
+enum { CLEANUP_INTERVAL_US = 5000000, CLEANUP_ROWS = 500, METRIC_RETENTION_MINUTES = 24 * 60 };
 
-/* What no time tells of; a read, 1 there is something to do. */
-static int look_for_stranded(sqlite_store *store)
+#define CLEANUP_DUE                                                  \
+    "SELECT 1 WHERE (SELECT min(check_at) FROM jobqueue_queue)<=?1 " \
+    "OR (SELECT min(minute) FROM jobqueue_metric)<?2"
+#define METRICS_DELETE                                            \
+    "DELETE FROM jobqueue_metric WHERE (minute, queue, slot) IN " \
+    "(SELECT minute, queue, slot FROM jobqueue_metric WHERE minute<?1 ORDER BY minute LIMIT ?2)"
+#define QUEUES_TO_CHECK \
+    "(SELECT id FROM jobqueue_queue WHERE check_at<=?1 ORDER BY check_at LIMIT ?2)"
+/* A queue that is in use is checked again after an hour. An unused one is marked for deletion. */
+#define QUEUES_POSTPONE                                                       \
+    "UPDATE jobqueue_queue AS q SET check_at=CASE WHEN capacity IS NOT NULL " \
+    "OR EXISTS(SELECT 1 FROM jobqueue_job WHERE queue=q.id) "                 \
+    "OR EXISTS(SELECT 1 FROM jobqueue_metric WHERE queue=q.id) "              \
+    "THEN ?1 + 3600000 ELSE -1 END WHERE id IN " QUEUES_TO_CHECK
+#define QUEUES_DELETE_UNUSED "DELETE FROM jobqueue_queue WHERE check_at=?1"
+
+static int64_t first_retained_minute(int64_t now_ms)
+{
+    return now_ms / 60000 - METRIC_RETENTION_MINUTES;
+}
+
+/* Returns 1 if clean_up has work to do. Takes no lock, and checks once per interval. */
+static int is_cleanup_due(sqlite_store *store, int64_t now_ms)
 {
     const int64_t now_us = jobq__clock_mono_us();
+    sqlite3_stmt *stmt;
     int64_t seq;
     int rc;
 
-    if (store->stranded_us && now_us - store->stranded_us < LOOK_FOR_STRANDED_US)
+    if (store->cleanup_checked_us && now_us - store->cleanup_checked_us < CLEANUP_INTERVAL_US)
         return 0;
-    store->stranded_us = now_us;
-    rc = find_stranded(store, &seq);
+    store->cleanup_checked_us = now_us;
+    stmt = jobq__sqlite_use(store, ST_CLEANUP_DUE, CLEANUP_DUE);
+    if (!stmt)
+        return jobq__error_code();
+    sqlite3_bind_int64(stmt, 1, now_ms);
+    sqlite3_bind_int64(stmt, 2, first_retained_minute(now_ms));
+    rc = jobq__sqlite_row(store, stmt);
+    sqlite3_reset(stmt);
     return rc ? rc : find_ownerless(store, &seq);
+}
+
+static int clean_up(sqlite_store *store, jobq_maintenance *m)
+{
+    int rc = jobq__sqlite_run_with(store, ST_MINUTES_CUT, METRICS_DELETE,
+                                   first_retained_minute(m->now_ms), CLEANUP_ROWS);
+
+    if (rc < 0)
+        return rc;
+    m->more = sqlite3_changes(store->db) == CLEANUP_ROWS;
+    rc = jobq__sqlite_run_with(store, ST_QUEUES_POSTPONE, QUEUES_POSTPONE, m->now_ms, CLEANUP_ROWS);
+    if (rc < 0)
+        return rc;
+    m->more |= sqlite3_changes(store->db) == CLEANUP_ROWS;
+    if (m->more)
+        store->cleanup_checked_us = 0;
+    rc = jobq__sqlite_run_on(store, ST_QUEUES_DELETE_UNUSED, QUEUES_DELETE_UNUSED, -1);
+    return rc == 0 && m->take_back ? take_ownerless(store, m) : rc;
 }
 
 /* ---- kept results, dead jobs whose retention is over ----------------------------------------- */
@@ -353,37 +361,34 @@ static int next_due(sqlite_store *store, jobq_maintenance *m)
     return rc;
 }
 
-static int run_maintenance(sqlite_store *store, jobq_maintenance *m, bool stranded)
+static int run_maintenance(sqlite_store *store, jobq_maintenance *m, bool cleanup)
 {
     int rc = promote(store, m);
 
-    if (rc == 0 && stranded)
-        rc = hand_over_keys(store, m);
-    if (rc == 0 && stranded && m->take_back)
-        rc = take_ownerless(store, m);
+    if (rc == 0 && cleanup)
+        rc = clean_up(store, m);
     if (rc == 0 && m->take_back && jobq__sqlite_settles_ms(store) == 0)
         rc = judge_workers(store, m);
     if (rc == 0)
         rc = collect(store, m);
-    m->more = m->handled >= m->limit;
-    rc = rc ? rc : jobq__sqlite_drop_minutes(store, m->now_ms / 60000 - INT64_C(24) * 60);
+    m->more |= m->handled >= m->limit;
     return rc ? rc : next_due(store, m);
 }
 
 static int maintain(sqlite_store *store, jobq_maintenance *m)
 {
-    int rc, stranded;
+    int rc, cleanup;
 
     m->now_ms = jobq__clock_wall_ms();
     m->handled = 0;
     m->more = false;
-    stranded = look_for_stranded(store);
-    rc = stranded < 0 ? stranded : next_due(store, m);
-    if (rc < 0 || (!stranded && (m->next_due_ms == 0 || m->next_due_ms > m->now_ms)))
+    cleanup = is_cleanup_due(store, m->now_ms);
+    rc = cleanup < 0 ? cleanup : next_due(store, m);
+    if (rc < 0 || (!cleanup && (m->next_due_ms == 0 || m->next_due_ms > m->now_ms)))
         return rc;
     /* All of it would be found due again if it were lost: nobody waits for the disk. */
     rc = jobq__sqlite_begin_hurried(store, false);
-    return rc < 0 ? rc : jobq__sqlite_finish(store, run_maintenance(store, m, stranded));
+    return rc < 0 ? rc : jobq__sqlite_finish(store, run_maintenance(store, m, cleanup));
 }
 
 int jobq__sqlite_maintain(void *handle, jobq_maintenance *m)

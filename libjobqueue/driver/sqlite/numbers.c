@@ -7,23 +7,16 @@
 #include "util/clock.h"
 #include "util/error.h"
 
-#define LIMIT_GET "SELECT capacity, room FROM jobqueue_queue WHERE id=?1"
-#define LIMIT_SET "UPDATE jobqueue_queue SET capacity=?2, room=0 WHERE id=?1"
-#define ROOM_SET "UPDATE jobqueue_queue SET room=?2 WHERE id=?1"
-#define ROOM_COUNT                                                      \
-    "SELECT (SELECT count(*) FROM jobqueue_ready WHERE queue=?1) + "    \
-    "(SELECT count(*) FROM jobqueue_taken WHERE queue=?1) + "           \
-    "(SELECT count(*) FROM jobqueue_delayed WHERE queue=?1) + "         \
-    "(SELECT count(*) FROM jobqueue_held WHERE queue=?1) + "            \
-    "(SELECT count(*) FROM jobqueue_job WHERE state=4 AND queue=?1) + " \
-    "(SELECT count(*) FROM jobqueue_job WHERE " SQL_FOLLOWS " AND queue=?1)"
+#define LIMIT_GET "SELECT capacity, remaining FROM jobqueue_queue WHERE id=?1"
+#define LIMIT_SET "UPDATE jobqueue_queue SET capacity=?2, remaining=0 WHERE id=?1"
+#define ROOM_SET "UPDATE jobqueue_queue SET remaining=?2 WHERE id=?1"
+#define ROOM_COUNT "SELECT size FROM jobqueue_size WHERE queue=?1"
 #define MINUTE_ADD                                                                \
-    "INSERT INTO jobqueue_minute(minute, queue, slot, n) VALUES(?1, ?2, ?3, ?4) " \
+    "INSERT INTO jobqueue_metric(minute, queue, slot, n) VALUES(?1, ?2, ?3, ?4) " \
     "ON CONFLICT DO UPDATE SET n=n+excluded.n"
 #define MINUTES                                                                  \
-    "SELECT minute, slot, n FROM jobqueue_minute WHERE minute>=?1 AND queue=?2 " \
+    "SELECT minute, slot, n FROM jobqueue_metric WHERE minute>=?1 AND queue=?2 " \
     "ORDER BY minute"
-#define MINUTES_CUT "DELETE FROM jobqueue_minute WHERE minute<?1"
 
 /* ---- capacity (rule B4) ---------------------------------------------------------------------- */
 
@@ -100,8 +93,8 @@ static int count_all(sqlite_store *store, int64_t queue, int64_t *count_out)
     return rc < 0 ? rc : 0;
 }
 
-/* `room` never says too much, since nobody but a push takes of it: only when it is used up is the
- * queue counted. The new job stands in no line yet. */
+/* jobqueue_queue.remaining is a lower bound, so the jobs are counted only when it reaches 0. The
+ * count excludes the new job, which is not scheduled yet. */
 int jobq__sqlite_has_room(sqlite_store *store, int64_t queue)
 {
     int64_t capacity, room, count = 0;
@@ -213,14 +206,4 @@ int jobq__sqlite_minutes(void *handle, jobq_minutes *m)
     m->minutes = NULL;
     m->now_ms = jobq__clock_wall_ms();
     return rc < 0 ? rc : jobq__sqlite_leave(store, read_minutes(store, m));
-}
-
-int jobq__sqlite_drop_minutes(sqlite_store *store, int64_t before_minute)
-{
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_MINUTES_CUT, MINUTES_CUT);
-
-    if (!stmt)
-        return jobq__error_code();
-    sqlite3_bind_int64(stmt, 1, before_minute);
-    return jobq__sqlite_run(store, stmt);
 }

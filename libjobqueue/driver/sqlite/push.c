@@ -9,9 +9,9 @@
 #include "util/clock.h"
 #include "util/error.h"
 
-#define JOB_ADD                                                                           \
-    "INSERT INTO jobqueue_job(queue, rank, version, available_at, enqueued_at, base_at, " \
-    "id, name, unique_key, header, body, key_state) "                                     \
+#define JOB_ADD                                                                                 \
+    "INSERT INTO jobqueue_job(queue, rank, version, available_at, enqueued_at, deadline_base, " \
+    "id, name, unique_key, header, body, key_state) "                                           \
     "VALUES(?1, ?2, ?3, ?4, ?5, ?5, ?6, ?7, ?8, ?9, ?10, ?11)"
 #define READY_ADD                                                 \
     "INSERT INTO jobqueue_ready(queue, rank, available_at, seq) " \

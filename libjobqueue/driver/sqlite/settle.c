@@ -6,25 +6,25 @@
 #include "driver/sqlite/sqlite.h"
 #include "util/error.h"
 
-#define UNHOLD "DELETE FROM jobqueue_held WHERE seq=?1 AND nonce=?2 AND worker=?3"
+#define UNHOLD "DELETE FROM jobqueue_reserved WHERE seq=?1 AND nonce=?2 AND worker=?3"
 /* One that nothing hangs on; any other one. */
-#define JOB_DROP "DELETE FROM jobqueue_job WHERE seq=?1 AND NOT traced AND unique_key IS NULL"
+#define JOB_DROP "DELETE FROM jobqueue_job WHERE seq=?1 AND NOT has_detail AND unique_key IS NULL"
 #define JOB_DROP_ANY "DELETE FROM jobqueue_job WHERE seq=?1"
 #define ERROR_DROP "DELETE FROM jobqueue_error WHERE seq=?1"
 #define HISTORY_DROP "DELETE FROM jobqueue_history WHERE seq=?1"
-#define HOLDS "SELECT 1 FROM jobqueue_held WHERE seq=?1 AND nonce=?2 AND worker=?3"
+#define HOLDS "SELECT 1 FROM jobqueue_reserved WHERE seq=?1 AND nonce=?2 AND worker=?3"
 #define KEY_FREE "UPDATE jobqueue_job SET key_state=1 WHERE seq=?1 AND " SQL_KEYED
-#define OUTCOME_SET "INSERT OR REPLACE INTO jobqueue_outcome(seq, outcome) VALUES(?1, ?2)"
-#define TRACE "UPDATE jobqueue_job SET traced=1 WHERE seq=?1 AND NOT traced"
+#define OUTCOME_SET "INSERT OR REPLACE INTO jobqueue_result(seq, result) VALUES(?1, ?2)"
+#define TRACE "UPDATE jobqueue_job SET has_detail=1 WHERE seq=?1 AND NOT has_detail"
 #define BARE "UPDATE jobqueue_job SET body=x'' WHERE seq=?1"
-#define JOB_KEEP                                                                              \
-    "UPDATE jobqueue_job "                                                                    \
-    "SET state=3, cancel=0, keep_until=?2, fence=fence+1, deliveries=deliveries+1, taken=0, " \
-    "traced=max(traced, ?3) "                                                                 \
+#define JOB_KEEP                                                                                \
+    "UPDATE jobqueue_job "                                                                      \
+    "SET state=3, cancel=0, keep_until=?2, fence=fence+1, deliveries=deliveries+1, rescued=0, " \
+    "has_detail=max(has_detail, ?3) "                                                           \
     "WHERE seq=?1"
 #define COUNTERS                                                                                  \
     "failures=?2, crashes=?3, releases=?4, losses=?5, exceptions=?6, parks=?7, parked_since=?8, " \
-    "taken=0, traced=max(traced, ?9), fence=fence+1, deliveries=deliveries+1"
+    "rescued=0, has_detail=max(has_detail, ?9), fence=fence+1, deliveries=deliveries+1"
 #define JOB_BACK                                                                 \
     "UPDATE jobqueue_job "                                                       \
     "SET " COUNTERS ", available_at=CASE WHEN cancel THEN ?10 ELSE ?10+?11 END " \
@@ -34,16 +34,16 @@
     "UPDATE jobqueue_job "                                                          \
     "SET " COUNTERS ", died_at=?10, state=4, cancel=0, reason=?11, keep_until=?12 " \
     "WHERE seq=?1"
-#define JOB_GIVE_BACK                                                     \
-    "UPDATE jobqueue_job "                                                \
-    "SET fence=fence+1, deliveries=deliveries+1, traced=max(traced, ?2) " \
-    "WHERE seq=?1 "                                                       \
-    "RETURNING taken"
+#define JOB_GIVE_BACK                                                             \
+    "UPDATE jobqueue_job "                                                        \
+    "SET fence=fence+1, deliveries=deliveries+1, has_detail=max(has_detail, ?2) " \
+    "WHERE seq=?1 "                                                               \
+    "RETURNING rescued"
 #define LINE_UP                                                   \
     "INSERT INTO jobqueue_ready(queue, rank, available_at, seq) " \
     "SELECT queue, rank, available_at, seq FROM jobqueue_job WHERE seq=?1"
-#define LINE_UP_TAKEN                                             \
-    "INSERT INTO jobqueue_taken(queue, rank, available_at, seq) " \
+#define LINE_UP_TAKEN                                               \
+    "INSERT INTO jobqueue_rescued(queue, rank, available_at, seq) " \
     "SELECT queue, rank, available_at, seq FROM jobqueue_job WHERE seq=?1"
 #define PUT_OFF                                            \
     "INSERT INTO jobqueue_delayed(due, seq, queue, rank) " \

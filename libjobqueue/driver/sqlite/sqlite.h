@@ -1,16 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Inside of the SQLite driver. The tables (schema.c) keep what a job is apart from where it stands,
- * so that handing out and finishing never rewrites a job's row:
+ * Internals of the SQLite driver. sql/tables.sql describes the tables.
  *
- *     jobqueue_job       what it is: one row per job, state live, done or dead
- *     jobqueue_ready     stands in line: (queue, rank, available_at, seq)
- *     jobqueue_taken     the same for jobs taken back from expired workers
- *     jobqueue_delayed   waits for its time: (due, seq)
- *     jobqueue_held      is with a worker: seq, worker, nonce of the hand-out
- *
- * A live job stands in exactly one of the four; every change of place is one transaction.
- * A hand-out's token: word[0] = seq, word[1] = fence, word[2] = nonce.
+ * A lease token holds the job's seq in word[0], the fence in word[1] and the nonce in word[2].
  */
 #ifndef JOBQ_DRIVER_SQLITE_H
 #define JOBQ_DRIVER_SQLITE_H
@@ -31,19 +23,11 @@ enum { SQL_QUEUES_CACHED = 32 };
 #define SQL_HOLDER                 \
     "SELECT id FROM jobqueue_job " \
     "WHERE queue=?1 AND unique_key=?2 AND " SQL_KEYED " AND key_state=0"
-/* The header `pushed` with the promises of the row's own (driver/promises.h). */
-#define SQL_PROMISED(pushed)                                                                \
-    "CASE WHEN substr(header, 4, 3)=x'a169d3' AND substr(" pushed ", 4, 3)=x'a169d3' THEN " \
-    "CAST(substr(" pushed ", 1, 3) || substr(header, 4, 13) || "                            \
-    "max(substr(header, 17, 1), substr(" pushed ", 17, 1)) || "                             \
-    "substr(" pushed ", 18) AS BLOB) ELSE " pushed " END"
-/* An alias of the job j, whose FROM is to follow. */
-#define SQL_ALIAS(id, remember)                                                                  \
-    "INSERT INTO jobqueue_job(queue, state, rank, version, available_at, enqueued_at, base_at, " \
-    "keep_until, id, name, body) SELECT j.queue, 3, j.rank, j.version, j.available_at, "         \
-    "j.enqueued_at, j.enqueued_at, j.available_at + " remember ", " id ", j.name, "              \
-    "CAST(j.id AS BLOB) "
-#define SQL_OUTCOME_DROP "DELETE FROM jobqueue_outcome WHERE seq=?1"
+/* The reservations `h` of queue ?1 and their workers `w`. One index lookup per worker is cheaper
+ * than maintaining a second index on every reservation. */
+#define SQL_QUEUE_RESERVATIONS \
+    "jobqueue_worker w CROSS JOIN jobqueue_reserved h ON h.worker=w.key AND h.queue=?1 "
+#define SQL_OUTCOME_DROP "DELETE FROM jobqueue_result WHERE seq=?1"
 #define SQL_QUEUES "SELECT name FROM jobqueue_queue ORDER BY name"
 
 /* Prepared statements, kept per connection. The text stands where it is used, or above when two
@@ -113,6 +97,7 @@ typedef enum {
     ST_LIST_RESERVED,
     ST_LIST_DONE,
     ST_LIST_DEAD,
+    ST_LIST_QUEUE_DEAD,
     ST_SHOW_ERROR,
     ST_SHOW_HISTORY,
     ST_COUNTS,
@@ -151,12 +136,13 @@ typedef enum {
     ST_MINUTES,
     ST_MINUTES_CUT,
     ST_JOB_STATE,
-    ST_STRANDED,
+    ST_CLEANUP_DUE,
+    ST_QUEUES_DELETE_UNUSED,
+    ST_QUEUES_POSTPONE,
     ST_OWNERLESS,
     ST_STRANGE_READY,
     ST_STRANGE_TAKEN,
     ST_ALSO_TAKEN,
-    ST_KEY_TAKE,
     ST_AUDIT_JOBS,
     ST_AUDIT_READY,
     ST_AUDIT_TAKEN,
@@ -166,7 +152,7 @@ typedef enum {
 } sqlite_statement;
 
 typedef struct {
-    int64_t key; /* 0 = free */
+    int64_t key;
     size_t n;
     char name[129];
 } sqlite_queue;
@@ -189,9 +175,12 @@ typedef struct sqlite_store {
     /* stall.c, monotonic, 0 = never: since when the lock is waited for (beyond failed calls), when
      * the transaction under way got it, when it was last got after a long wait. */
     int64_t waiting_us, begun_us, stalled_us;
-    int64_t stranded_us; /* when that was last looked for which no time tells, 0 = never */
+    int64_t cleanup_checked_us;  /* when maintenance last checked for cleanup, 0 = never */
+    int64_t statistics_check_us; /* when to check for planner statistics again */
+    int schema_cookie; /* PRAGMA schema_version at the last such check; 0 = never, -1 = it failed */
     char boot[37];
     sqlite3_stmt *statements[ST_COUNT];
+    /* Valid in the current transaction only, because maintenance deletes unused queues. */
     sqlite_queue queues[SQL_QUEUES_CACHED];
     size_t queue_count;
     int ring_fd, change_fd; /* inotify, -1 = none */
@@ -208,9 +197,15 @@ int jobq__sqlite_leave(sqlite_store *store, int rc); /* returns rc */
  * connection; sleep_end reopens it and returns 0 or an error. */
 void jobq__sqlite_sleep_begin(sqlite_store *store);
 int jobq__sqlite_sleep_end(sqlite_store *store);
+void jobq__sqlite_finalize_statements(sqlite_store *store);
 void jobq__sqlite_disconnect(sqlite_store *store);
 /* Tells waiting workers that something may be ready; after the commit. */
 void jobq__sqlite_ring(const sqlite_store *store);
+
+/* ---- vfs.c ----------------------------------------------------------------------------------- */
+
+/* Registers the VFS on first use and returns its name. */
+const char *jobq__sqlite_vfs(void);
 
 /* ---- file.c ---------------------------------------------------------------------------------- */
 
@@ -273,8 +268,10 @@ int64_t jobq__sqlite_settles_ms(const sqlite_store *store);
 
 int jobq__sqlite_migrate(sqlite_store *store);
 int jobq__sqlite_check_schema(sqlite_store *store);
-/* What the schema of this library is made of, into an empty database of nobody else's. */
-int jobq__sqlite_make_model(sqlite3 *db);
+/* Deletes planner statistics of the queue's tables. After a failure a later call tries again. */
+void jobq__sqlite_discard_statistics(sqlite_store *store);
+/* Migrates `db` to the current version. Returns an SQLite result code. */
+int jobq__sqlite_run_migrations(sqlite3 *db, int from_version);
 
 /* ---- the operations -------------------------------------------------------------------------- */
 
@@ -326,7 +323,6 @@ int jobq__sqlite_capacity(void *handle, jobq_limit *l);
 int jobq__sqlite_has_room(sqlite_store *store, int64_t queue);
 int jobq__sqlite_book(void *handle, const jobq_minute *minutes, size_t n);
 int jobq__sqlite_minutes(void *handle, jobq_minutes *m);
-int jobq__sqlite_drop_minutes(sqlite_store *store, int64_t before_minute);
 int jobq__sqlite_audit(void *handle, jobq_audit *a);
 int jobq__sqlite_examine(void *handle, jobq_examination *e);
 int jobq__sqlite_effect(void *handle, jobq_effect *e);

@@ -19,11 +19,11 @@ enum {
     SETTLE_AGAIN_US = 1000000
 };
 
-#define SPARE                                     \
-    "UPDATE jobqueue_worker "                     \
-    "SET alive_until=?2+lease/?4 "                \
-    "WHERE boot=?1 AND taken=0 AND lease<=?3*?4 " \
-    "AND alive_until>?2-?3 AND alive_until<?2+lease/?4"
+#define SPARE                                       \
+    "UPDATE jobqueue_worker "                       \
+    "SET lease_expires_at=?2+lease/?4 "             \
+    "WHERE boot=?1 AND rescued=0 AND lease<=?3*?4 " \
+    "AND lease_expires_at>?2-?3 AND lease_expires_at<?2+lease/?4"
 
 static int spare_workers(sqlite_store *store, int64_t stall_us)
 {

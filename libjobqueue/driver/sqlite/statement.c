@@ -179,21 +179,29 @@ bool jobq__sqlite_copy(sqlite3_stmt *stmt, int column, jobq_batch *out, jobq_sli
     return to->p != NULL;
 }
 
+/* Limits a corrupt value, so that arithmetic on it cannot overflow. */
+static int64_t read_counter(sqlite3_stmt *stmt, int column)
+{
+    const int64_t value = sqlite3_column_int64(stmt, column), max = INT64_MAX / 4;
+
+    return value < 0 ? 0 : value > max ? max : value;
+}
+
 void jobq__sqlite_read_counters(sqlite3_stmt *stmt, int at, bool held, jobq_record *r)
 {
     r->counters = (jobq_counters){
-        .deliveries = sqlite3_column_int64(stmt, at) + held,
-        .failures = sqlite3_column_int64(stmt, at + 1),
-        .crashes = sqlite3_column_int64(stmt, at + 2),
-        .releases = sqlite3_column_int64(stmt, at + 3),
-        .losses = sqlite3_column_int64(stmt, at + 4),
-        .exceptions = sqlite3_column_int64(stmt, at + 5),
-        .parks = sqlite3_column_int64(stmt, at + 6),
-        .parked_since_ms = sqlite3_column_int64(stmt, at + 7),
+        .deliveries = read_counter(stmt, at) + held,
+        .failures = read_counter(stmt, at + 1),
+        .crashes = read_counter(stmt, at + 2),
+        .releases = read_counter(stmt, at + 3),
+        .losses = read_counter(stmt, at + 4),
+        .exceptions = read_counter(stmt, at + 5),
+        .parks = read_counter(stmt, at + 6),
+        .parked_since_ms = read_counter(stmt, at + 7),
     };
-    r->fence = sqlite3_column_int64(stmt, at + 8) + held;
-    r->enqueued_at_ms = sqlite3_column_int64(stmt, at + 9);
-    r->base_at_ms = sqlite3_column_int64(stmt, at + 10);
+    r->fence = read_counter(stmt, at + 8) + held;
+    r->enqueued_at_ms = read_counter(stmt, at + 9);
+    r->base_at_ms = read_counter(stmt, at + 10);
 }
 
 /* ---- transactions ---------------------------------------------------------------------------- */
@@ -214,7 +222,6 @@ static void roll_back(sqlite_store *store)
     struct jobq_error saved;
     sqlite3_stmt *stmt;
 
-    store->queue_count = 0; /* a queue's row may be gone with the transaction */
     if (sqlite3_get_autocommit(store->db))
         return;
     jobq__error_save(&saved);
@@ -232,6 +239,7 @@ static int take_lock(sqlite_store *store, bool full, bool hurried)
     store->hurried = hurried;
     store->begun_us = 0;
     store->unlimited = 0;
+    store->queue_count = 0;
     return stmt ? jobq__sqlite_run(store, stmt) : jobq__error_code();
 }
 
@@ -341,7 +349,7 @@ int jobq__sqlite_queue_key(sqlite_store *store, jobq_slice name, bool add, int64
 {
     int rc;
 
-    *key_out = cached_queue(store, name);
+    *key_out = sqlite3_get_autocommit(store->db) ? 0 : cached_queue(store, name);
     if (*key_out)
         return 0;
     rc = find_queue(store, name, key_out);

@@ -12,16 +12,24 @@
 /* The follower before its holder: key_state 2 comes first. */
 #define FOLLOWER                                                         \
     "SELECT j.seq, j.id, j.enqueued_at, j.key_state, h.seq IS NOT NULL " \
-    "FROM jobqueue_job j LEFT JOIN jobqueue_held h ON h.seq=j.seq "      \
+    "FROM jobqueue_job j LEFT JOIN jobqueue_reserved h ON h.seq=j.seq "  \
     "WHERE j.queue=?1 AND j.unique_key=?2 AND j.state=0 AND "            \
     "j.key_state<>1 AND j.key_state IN (0, 2) "                          \
     "ORDER BY j.key_state DESC LIMIT 1"
-#define HEADER SQL_PROMISED("?5")
-#define ALIAS_ADD SQL_ALIAS("?2", "?3") "FROM jobqueue_job j WHERE j.seq=?1"
-#define REPLACE                                                                             \
-    "UPDATE jobqueue_job SET name=?2, version=?3, rank=?4, header=" HEADER ", body=?6, "    \
-    "available_at=?7, taken=0, deliveries=0, failures=0, crashes=0, releases=0, losses=0, " \
-    "exceptions=0, parks=0, parked_since=0, cancel=0, base_at=?8 WHERE seq=?1"
+/* The new header ?5 with the retention flags of the old one (see driver/promises.h). */
+#define HEADER                                                                      \
+    "CASE WHEN substr(header, 4, 3)=x'a169d3' AND substr(?5, 4, 3)=x'a169d3' THEN " \
+    "CAST(substr(?5, 1, 3) || substr(header, 4, 13) || "                            \
+    "max(substr(header, 17, 1), substr(?5, 17, 1)) || substr(?5, 18) AS BLOB) ELSE ?5 END"
+#define ALIAS_ADD                                                                       \
+    "INSERT INTO jobqueue_job(queue, state, rank, version, available_at, enqueued_at, " \
+    "deadline_base, keep_until, id, name, body) "                                       \
+    "SELECT queue, 3, rank, version, available_at, enqueued_at, enqueued_at, "          \
+    "available_at + ?3, ?2, name, CAST(id AS BLOB) FROM jobqueue_job WHERE seq=?1"
+#define REPLACE                                                                               \
+    "UPDATE jobqueue_job SET name=?2, version=?3, rank=?4, header=" HEADER ", body=?6, "      \
+    "available_at=?7, rescued=0, deliveries=0, failures=0, crashes=0, releases=0, losses=0, " \
+    "exceptions=0, parks=0, parked_since=0, cancel=0, deadline_base=?8 WHERE seq=?1"
 
 typedef struct {
     int64_t seq, enqueued_at_ms;

@@ -22,10 +22,11 @@
 #include "util/clock.h"
 #include "util/error.h"
 
-#define LOOK                                                      \
-    "SELECT EXISTS(SELECT 1 FROM jobqueue_ready WHERE queue=?1) " \
-    "OR EXISTS(SELECT 1 FROM jobqueue_taken WHERE queue=?1), "    \
-    "(SELECT due FROM jobqueue_delayed ORDER BY due LIMIT 1), "   \
+#define LOOK                                                                \
+    "SELECT (SELECT EXISTS(SELECT 1 FROM jobqueue_ready WHERE queue=q.id) " \
+    "OR EXISTS(SELECT 1 FROM jobqueue_rescued WHERE queue=q.id) "           \
+    "FROM jobqueue_queue q WHERE q.name=?1), "                              \
+    "(SELECT due FROM jobqueue_delayed ORDER BY due LIMIT 1), "             \
     "(SELECT value FROM jobqueue_control WHERE name='control')"
 
 #define JOB_STATE "SELECT state FROM jobqueue_job WHERE id=?1"
@@ -41,14 +42,14 @@ enum { LATE_GAP_US = 1000000, LATE_US = 10000000 };
 /* ---- a look ---------------------------------------------------------------------------------- */
 
 /* One statement, so one read transaction: a look must be cheap. 1: a job is ready. */
-static int look_at(sqlite_store *store, int64_t queue, int64_t *due_out, int64_t *control_out)
+static int look_at(sqlite_store *store, jobq_slice queue, int64_t *due_out, int64_t *control_out)
 {
     sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_LOOK, LOOK);
     int rc;
 
     if (!stmt)
         return jobq__error_code();
-    sqlite3_bind_int64(stmt, 1, queue);
+    jobq__sqlite_bind(stmt, 1, queue);
     rc = jobq__sqlite_row(store, stmt);
     if (rc > 0) {
         rc = sqlite3_column_int(stmt, 0);
@@ -62,15 +63,10 @@ static int look_at(sqlite_store *store, int64_t queue, int64_t *due_out, int64_t
 int jobq__sqlite_look(sqlite_store *store, const jobq_slice *queues, size_t count, int64_t *due_out,
                       int64_t *control_out)
 {
-    int rc = count ? 0 : look_at(store, 0, due_out, control_out);
+    int rc = count ? 0 : look_at(store, jobq__slice(NULL, 0), due_out, control_out);
 
-    for (size_t i = 0; i < count && rc == 0; i++) {
-        int64_t key;
-
-        rc = jobq__sqlite_queue_key(store, queues[i], false, &key);
-        if (rc == 0)
-            rc = look_at(store, key, due_out, control_out);
-    }
+    for (size_t i = 0; i < count && rc == 0; i++)
+        rc = look_at(store, queues[i], due_out, control_out);
     return rc;
 }
 

@@ -232,8 +232,11 @@ static void knows_a_schema_refusal(void **state)
     push(queue, "n", NULL, NULL, NULL);
     jobq_queue_disconnect(queue);
     assert_int_equal(sqlite3_open(strchr(dsn, ':') + 1, &db), SQLITE_OK);
-    assert_int_equal(sqlite3_exec(db, "UPDATE jobqueue_schema SET version=999", NULL, NULL, NULL),
-                     SQLITE_OK);
+    assert_int_equal(
+        sqlite3_exec(
+            db, "DROP VIEW jobqueue_version; CREATE VIEW jobqueue_version AS SELECT 999 AS version",
+            NULL, NULL, NULL),
+        SQLITE_OK);
     sqlite3_close(db);
     assert_ok(jobq_queue_new(dsn, NULL, &other));
     assert_code(jobq_queue_stats(other, "q", 1, values), JOBQ_ECONF);

@@ -1,0 +1,188 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Tables and indexes of schema version 1. Times are milliseconds since 1970 unless stated
+-- otherwise. No table needs initial rows, so a schema-only restore is a valid empty store.
+
+CREATE TABLE jobqueue_queue(
+    -- Never reused: readers resolve a name and use its id in separate statements.
+    id INTEGER PRIMARY KEY AUTOINCREMENT,
+    name TEXT NOT NULL UNIQUE,
+    -- NULL: never set. 0: unlimited.
+    capacity INTEGER,
+    -- A lower bound of the free capacity. The jobs are counted again when it reaches 0.
+    remaining INTEGER NOT NULL DEFAULT 0,
+    -- When maintenance next checks whether the queue is unused.
+    check_at INTEGER NOT NULL DEFAULT 0
+);
+CREATE INDEX jobqueue_queue_check ON jobqueue_queue(check_at);
+
+CREATE TABLE jobqueue_job(
+    seq INTEGER PRIMARY KEY,
+    queue INTEGER NOT NULL,
+    -- 0: ready, delayed or reserved. 3: done. 4: dead.
+    state INTEGER NOT NULL DEFAULT 0,
+    -- 0: owns its unique key. 1: has released it. 2: is the successor, waiting for the key.
+    key_state INTEGER NOT NULL DEFAULT 0,
+    -- 9 minus the priority, so that ascending order is execution order.
+    rank INTEGER NOT NULL,
+    rescued INTEGER NOT NULL DEFAULT 0,
+    -- The job may have rows in jobqueue_error, jobqueue_history or jobqueue_result.
+    has_detail INTEGER NOT NULL DEFAULT 0,
+    -- A pending cancel request. 1: cooperative. 2: forced.
+    cancel INTEGER NOT NULL DEFAULT 0,
+    version INTEGER NOT NULL,
+    -- deliveries and fence do not include the current reservation.
+    deliveries INTEGER NOT NULL DEFAULT 0,
+    fence INTEGER NOT NULL DEFAULT 0,
+    failures INTEGER NOT NULL DEFAULT 0,
+    crashes INTEGER NOT NULL DEFAULT 0,
+    releases INTEGER NOT NULL DEFAULT 0,
+    losses INTEGER NOT NULL DEFAULT 0,
+    exceptions INTEGER NOT NULL DEFAULT 0,
+    parks INTEGER NOT NULL DEFAULT 0,
+    parked_since INTEGER NOT NULL DEFAULT 0,
+    reason INTEGER NOT NULL DEFAULT 0,
+    available_at INTEGER NOT NULL,
+    enqueued_at INTEGER NOT NULL,
+    deadline_base INTEGER NOT NULL,
+    died_at INTEGER,
+    keep_until INTEGER,
+    id TEXT NOT NULL,
+    name TEXT NOT NULL,
+    unique_key TEXT,
+    header BLOB,
+    body BLOB
+);
+CREATE UNIQUE INDEX jobqueue_job_id ON jobqueue_job(id);
+CREATE UNIQUE INDEX jobqueue_job_unique ON jobqueue_job(queue, key_state, unique_key)
+    WHERE unique_key IS NOT NULL AND state = 0 AND key_state <> 1;
+CREATE INDEX jobqueue_job_queue ON jobqueue_job(queue);
+CREATE INDEX jobqueue_job_queue_done ON jobqueue_job(queue) WHERE state = 3;
+CREATE INDEX jobqueue_job_queue_dead ON jobqueue_job(queue, died_at, seq, state) WHERE state = 4;
+CREATE INDEX jobqueue_job_dead ON jobqueue_job(died_at, seq, state) WHERE state = 4;
+CREATE INDEX jobqueue_job_expiry ON jobqueue_job(keep_until) WHERE keep_until IS NOT NULL;
+
+-- A job in state 0 that is not a successor has a row in exactly one of the next four tables.
+-- Reserving a job therefore never rewrites the row that contains its payload.
+
+CREATE TABLE jobqueue_ready(
+    queue INTEGER NOT NULL,
+    rank INTEGER NOT NULL,
+    available_at INTEGER NOT NULL,
+    seq INTEGER NOT NULL,
+    PRIMARY KEY(queue, rank, available_at, seq)
+) WITHOUT ROWID;
+
+-- Ready jobs that were rescued from an expired worker. Workers limit how many they reserve at once.
+CREATE TABLE jobqueue_rescued(
+    queue INTEGER NOT NULL,
+    rank INTEGER NOT NULL,
+    available_at INTEGER NOT NULL,
+    seq INTEGER NOT NULL,
+    PRIMARY KEY(queue, rank, available_at, seq)
+) WITHOUT ROWID;
+
+CREATE TABLE jobqueue_delayed(
+    due INTEGER NOT NULL,
+    seq INTEGER NOT NULL,
+    queue INTEGER NOT NULL,
+    rank INTEGER NOT NULL,
+    PRIMARY KEY(due, seq)
+) WITHOUT ROWID;
+CREATE INDEX jobqueue_delayed_queue ON jobqueue_delayed(queue, due, seq, rank);
+
+CREATE TABLE jobqueue_reserved(
+    seq INTEGER PRIMARY KEY,
+    worker INTEGER NOT NULL,
+    queue INTEGER NOT NULL,
+    -- Random for each reservation. A settlement must present it.
+    nonce INTEGER NOT NULL
+);
+CREATE INDEX jobqueue_reserved_worker ON jobqueue_reserved(worker, queue);
+
+CREATE TABLE jobqueue_error(
+    seq INTEGER PRIMARY KEY,
+    error BLOB NOT NULL
+);
+
+CREATE TABLE jobqueue_history(
+    seq INTEGER NOT NULL,
+    n INTEGER NOT NULL,
+    entry BLOB NOT NULL,
+    PRIMARY KEY(seq, n)
+) WITHOUT ROWID;
+
+-- The progress of a running job, or the result of a finished one.
+CREATE TABLE jobqueue_result(
+    seq INTEGER PRIMARY KEY,
+    result BLOB NOT NULL
+);
+
+CREATE TABLE jobqueue_worker(
+    key INTEGER PRIMARY KEY,
+    id TEXT NOT NULL UNIQUE,
+    -- The kernel's boot id. Leases from an earlier boot have expired.
+    boot TEXT NOT NULL,
+    -- Milliseconds since boot, so that changing the wall clock does not affect leases.
+    lease_expires_at INTEGER NOT NULL,
+    lease INTEGER NOT NULL,
+    -- Jobs were rescued from this worker since its last heartbeat.
+    rescued INTEGER NOT NULL DEFAULT 0,
+    -- The lease tokens of the running jobs, 24 bytes each.
+    running BLOB,
+    host TEXT,
+    pid INTEGER,
+    queues TEXT,
+    handlers TEXT,
+    processes INTEGER,
+    started_at INTEGER NOT NULL
+);
+
+-- 'control' counts pauses, restarts and cancel requests; 'generation' counts restarts.
+-- A missing row means 0.
+CREATE TABLE jobqueue_control(
+    name TEXT PRIMARY KEY,
+    value INTEGER NOT NULL
+) WITHOUT ROWID;
+
+CREATE TABLE jobqueue_pause(
+    -- The empty string means all queues.
+    queue TEXT PRIMARY KEY,
+    -- 0: until resumed.
+    until INTEGER NOT NULL
+) WITHOUT ROWID;
+
+CREATE TABLE jobqueue_metric(
+    minute INTEGER NOT NULL,
+    queue INTEGER NOT NULL,
+    -- 0 to 6: the counters of jobq_minute. 16 and above: its histogram buckets.
+    slot INTEGER NOT NULL,
+    n INTEGER NOT NULL,
+    PRIMARY KEY(minute, queue, slot)
+) WITHOUT ROWID;
+CREATE INDEX jobqueue_metric_queue ON jobqueue_metric(queue, minute);
+
+-- One row with the variables of the trigger jobqueue_push_insert. The caller reads job_id and result.
+CREATE TABLE jobqueue_push_result(
+    id INTEGER PRIMARY KEY,
+    queue INTEGER,
+    seq INTEGER,
+    job_id TEXT,
+    result TEXT,
+    due INTEGER
+);
+
+-- When a job releases its unique key, its successor acquires the key and is scheduled.
+CREATE TRIGGER jobqueue_key_released AFTER UPDATE OF state, key_state ON jobqueue_job
+WHEN old.unique_key IS NOT NULL AND old.state = 0 AND old.key_state = 0
+    AND (new.state <> 0 OR new.key_state = 1)
+BEGIN
+    INSERT INTO jobqueue_delayed(due, seq, queue, rank)
+    SELECT available_at, seq, queue, rank FROM jobqueue_job
+    WHERE queue = old.queue AND unique_key = old.unique_key
+        AND state = 0 AND key_state <> 1 AND key_state = 2;
+
+    UPDATE jobqueue_job SET key_state = 0
+    WHERE queue = old.queue AND unique_key = old.unique_key
+        AND state = 0 AND key_state <> 1 AND key_state = 2;
+END;

@@ -1,0 +1,234 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Views of schema version 1. Each is dropped first because tools that drop all tables, such as
+-- Laravel's migrate:fresh, can leave views behind.
+
+-- A view rather than a row, so that it survives truncation and schema-only dumps.
+DROP VIEW IF EXISTS jobqueue_version;
+CREATE VIEW jobqueue_version AS SELECT 1 AS version;
+
+-- The current time. It does not change during a statement.
+DROP VIEW IF EXISTS jobqueue_clock;
+CREATE VIEW jobqueue_clock AS
+SELECT CAST(strftime('%s', 'now') AS INTEGER) * 1000
+    + CAST(substr(strftime('%f', 'now'), 4) AS INTEGER) AS now;
+
+-- Jobs in readable form, for ad hoc queries. Failure-hook jobs are left out.
+DROP VIEW IF EXISTS jobqueue_jobs;
+CREATE VIEW jobqueue_jobs AS
+SELECT j.id, q.name AS queue, j.name,
+    CASE
+        WHEN j.state = 3 THEN 'done'
+        WHEN j.state = 4 THEN 'dead'
+        WHEN r.seq IS NOT NULL THEN 'reserved'
+        WHEN j.key_state = 2 THEN 'delayed'
+        WHEN j.available_at > (SELECT now FROM jobqueue_clock) AND EXISTS(
+            SELECT 1 FROM jobqueue_delayed d WHERE d.due = j.available_at AND d.seq = j.seq
+        ) THEN 'delayed'
+        ELSE 'ready'
+    END AS state,
+    w.id AS reserved_by, 9 - j.rank AS priority, j.version,
+    j.failures + j.crashes + 1 AS attempt,
+    j.deliveries + (r.seq IS NOT NULL) AS deliveries,
+    j.failures, j.crashes, j.releases, j.losses,
+    j.fence + (r.seq IS NOT NULL) AS fence,
+    strftime('%Y-%m-%d %H:%M:%f', j.enqueued_at / 1000.0, 'unixepoch') AS enqueued_at,
+    strftime('%Y-%m-%d %H:%M:%f', j.available_at / 1000.0, 'unixepoch') AS available_at,
+    strftime('%Y-%m-%d %H:%M:%f', j.died_at / 1000.0, 'unixepoch') AS died_at,
+    CASE j.reason
+        WHEN 0 THEN NULL
+        WHEN 1 THEN 'attempts_exhausted'
+        WHEN 2 THEN 'timed_out'
+        WHEN 3 THEN 'crashed'
+        WHEN 4 THEN 'deadline_passed'
+        WHEN 5 THEN 'expired'
+        WHEN 6 THEN 'undecodable'
+        WHEN 7 THEN 'unknown_name'
+        WHEN 8 THEN 'unsupported_version'
+        WHEN 9 THEN 'failed_by_handler'
+        WHEN 10 THEN 'not_retryable'
+        WHEN 11 THEN 'cancelled'
+        WHEN 12 THEN 'released_too_often'
+        ELSE CAST(j.reason AS TEXT)
+    END AS reason,
+    j.unique_key,
+    -- The header's second byte is 'j' for JSON. MessagePack is shown in hexadecimal.
+    CASE WHEN substr(j.header, 2, 1) = x'6a' THEN CAST(j.body AS TEXT) ELSE hex(j.body) END AS payload
+FROM jobqueue_job j
+JOIN jobqueue_queue q ON q.id = j.queue
+LEFT JOIN jobqueue_reserved r ON r.seq = j.seq AND j.state = 0
+LEFT JOIN jobqueue_worker w ON w.key = r.worker
+WHERE substr(q.name, 1, 1) <> char(1);
+
+-- The number of jobs that count against each queue's capacity.
+DROP VIEW IF EXISTS jobqueue_size;
+CREATE VIEW jobqueue_size AS
+SELECT q.id AS queue,
+    (SELECT count(*) FROM jobqueue_ready WHERE queue = q.id)
+    + (SELECT count(*) FROM jobqueue_rescued WHERE queue = q.id)
+    + (SELECT count(*) FROM jobqueue_delayed WHERE queue = q.id)
+    + (SELECT count(*) FROM jobqueue_worker w
+       CROSS JOIN jobqueue_reserved r ON r.worker = w.key AND r.queue = q.id)
+    + (SELECT count(*) FROM jobqueue_job WHERE queue = q.id AND state = 4)
+    + (SELECT count(*) FROM jobqueue_job WHERE queue = q.id AND unique_key IS NOT NULL
+       AND state = 0 AND key_state <> 1 AND key_state = 2) AS size
+FROM jobqueue_queue q;
+
+-- SQLite has no stored procedures. To push a job in its own transaction, the application inserts
+-- into this view, whose columns are the arguments.
+DROP VIEW IF EXISTS jobqueue_push;
+CREATE VIEW jobqueue_push AS
+SELECT id, '' AS queue, name, version, 0 AS priority, 0 AS delay_ms, 0 AS at_ms, unique_key,
+    header, body, 0 AS on_duplicate, 0 AS max_wait_ms, 0 AS remember_ms
+FROM jobqueue_job WHERE 0;
+
+CREATE TRIGGER jobqueue_push_insert INSTEAD OF INSERT ON jobqueue_push
+BEGIN
+    -- Delete a job with the same id if its retention has expired.
+    INSERT OR REPLACE INTO jobqueue_push_result(id, seq) VALUES(1, (
+        SELECT seq FROM jobqueue_job
+        WHERE id = new.id AND keep_until <= (SELECT now FROM jobqueue_clock)));
+    DELETE FROM jobqueue_error WHERE seq = (SELECT seq FROM jobqueue_push_result);
+    DELETE FROM jobqueue_history WHERE seq = (SELECT seq FROM jobqueue_push_result);
+    DELETE FROM jobqueue_result WHERE seq = (SELECT seq FROM jobqueue_push_result);
+    DELETE FROM jobqueue_job WHERE seq = (SELECT seq FROM jobqueue_push_result);
+
+    INSERT INTO jobqueue_queue(name)
+    SELECT new.queue WHERE NOT EXISTS(SELECT 1 FROM jobqueue_queue WHERE name = new.queue);
+
+    -- Decide the result. seq is the job to replace: the key's successor, or else its owner.
+    INSERT OR REPLACE INTO jobqueue_push_result(id, queue, seq, job_id, result, due)
+    SELECT 1, q.id, ifnull(successor.seq, owner.seq),
+        CASE
+            WHEN EXISTS(SELECT 1 FROM jobqueue_job WHERE id = new.id) THEN new.id
+            WHEN new.on_duplicate = 0 THEN ifnull(owner.id, new.id)
+            WHEN successor.seq IS NOT NULL THEN successor.id
+            WHEN reserved.seq IS NULL THEN ifnull(owner.id, new.id)
+            ELSE new.id
+        END,
+        CASE
+            WHEN EXISTS(SELECT 1 FROM jobqueue_job WHERE id = new.id) THEN 'duplicate'
+            WHEN owner.seq IS NOT NULL AND new.on_duplicate = 0 THEN 'held'
+            WHEN successor.seq IS NOT NULL THEN 'replaced'
+            WHEN owner.seq IS NOT NULL AND reserved.seq IS NULL THEN 'replaced'
+            WHEN q.capacity > 0
+                AND (SELECT size FROM jobqueue_size WHERE queue = q.id) >= q.capacity THEN 'full'
+            WHEN owner.seq IS NOT NULL THEN 'successor'
+            ELSE 'stored'
+        END,
+        max(now, min(
+            CASE WHEN new.at_ms > 0 THEN new.at_ms ELSE now + new.delay_ms END,
+            CASE
+                WHEN new.max_wait_ms > 0 AND owner.seq IS NOT NULL
+                    AND (successor.seq IS NOT NULL OR reserved.seq IS NULL)
+                THEN ifnull(successor.enqueued_at, owner.enqueued_at) + new.max_wait_ms
+                ELSE 9223372036854775807
+            END))
+    FROM jobqueue_clock
+    CROSS JOIN jobqueue_queue q
+    LEFT JOIN jobqueue_job owner ON owner.seq = (
+        SELECT seq FROM jobqueue_job WHERE queue = q.id AND unique_key = new.unique_key
+            AND state = 0 AND key_state <> 1 AND key_state = 0)
+    LEFT JOIN jobqueue_job successor ON successor.seq = (
+        SELECT seq FROM jobqueue_job WHERE queue = q.id AND unique_key = new.unique_key
+            AND state = 0 AND key_state <> 1 AND key_state = 2)
+    LEFT JOIN jobqueue_reserved reserved ON reserved.seq = owner.seq
+    WHERE q.name = new.queue;
+
+    -- Replace a waiting job.
+    DELETE FROM jobqueue_ready WHERE (queue, rank, available_at, seq) = (
+        SELECT queue, rank, available_at, seq FROM jobqueue_job
+        WHERE seq = (SELECT seq FROM jobqueue_push_result WHERE result = 'replaced'));
+    DELETE FROM jobqueue_rescued WHERE (queue, rank, available_at, seq) = (
+        SELECT queue, rank, available_at, seq FROM jobqueue_job
+        WHERE seq = (SELECT seq FROM jobqueue_push_result WHERE result = 'replaced'));
+    DELETE FROM jobqueue_delayed WHERE (due, seq) = (
+        SELECT available_at, seq FROM jobqueue_job
+        WHERE seq = (SELECT seq FROM jobqueue_push_result WHERE result = 'replaced'));
+    DELETE FROM jobqueue_result
+    WHERE seq = (SELECT seq FROM jobqueue_push_result WHERE result = 'replaced');
+    UPDATE jobqueue_job SET
+        name = new.name, version = new.version, rank = 9 - new.priority, body = new.body,
+        -- Keep the retention flags in bytes 4 to 17 of the old header (see driver/promises.h).
+        header = CASE
+            WHEN substr(header, 4, 3) = x'a169d3' AND substr(new.header, 4, 3) = x'a169d3'
+            THEN CAST(substr(new.header, 1, 3) || substr(header, 4, 13)
+                || max(substr(header, 17, 1), substr(new.header, 17, 1))
+                || substr(new.header, 18) AS BLOB)
+            ELSE new.header
+        END,
+        rescued = 0, deliveries = 0, failures = 0, crashes = 0, releases = 0, losses = 0,
+        exceptions = 0, parks = 0, parked_since = 0, cancel = 0,
+        deadline_base = (SELECT now FROM jobqueue_clock),
+        available_at = (SELECT due FROM jobqueue_push_result)
+    WHERE seq = (SELECT seq FROM jobqueue_push_result WHERE result = 'replaced');
+
+    -- An idempotent push that replaced a job leaves a tombstone whose body is that job's id.
+    INSERT INTO jobqueue_job(queue, state, rank, version, available_at, enqueued_at, deadline_base,
+        keep_until, id, name, body)
+    SELECT queue, 3, rank, version, available_at, enqueued_at, enqueued_at,
+        available_at + new.remember_ms, new.id, name, CAST(id AS BLOB)
+    FROM jobqueue_job
+    WHERE seq = (SELECT seq FROM jobqueue_push_result WHERE result = 'replaced')
+        AND new.remember_ms > 0;
+
+    -- Store a new job.
+    INSERT INTO jobqueue_job(queue, rank, version, available_at, enqueued_at, deadline_base,
+        id, name, unique_key, header, body, key_state)
+    SELECT queue, 9 - new.priority, new.version, due, now, now, new.id, new.name, new.unique_key,
+        new.header, new.body, CASE result WHEN 'successor' THEN 2 ELSE 0 END
+    FROM jobqueue_push_result, jobqueue_clock WHERE result IN ('stored', 'successor');
+    UPDATE jobqueue_queue SET remaining = max(remaining - 1, 0)
+    WHERE id = (SELECT queue FROM jobqueue_push_result WHERE result IN ('stored', 'successor'))
+        AND capacity > 0;
+    UPDATE jobqueue_push_result SET seq = (SELECT seq FROM jobqueue_job WHERE id = new.id)
+    WHERE result = 'stored';
+
+    -- Schedule the job unless it waits for its unique key.
+    INSERT INTO jobqueue_delayed(due, seq, queue, rank)
+    SELECT available_at, seq, queue, rank FROM jobqueue_job
+    WHERE seq = (SELECT seq FROM jobqueue_push_result WHERE result IN ('stored', 'replaced'))
+        AND key_state = 0 AND available_at > (SELECT now FROM jobqueue_clock);
+    INSERT INTO jobqueue_ready(queue, rank, available_at, seq)
+    SELECT queue, rank, available_at, seq FROM jobqueue_job
+    WHERE seq = (SELECT seq FROM jobqueue_push_result WHERE result IN ('stored', 'replaced'))
+        AND key_state = 0 AND available_at <= (SELECT now FROM jobqueue_clock);
+
+    UPDATE jobqueue_push_result SET result = 'replaced' WHERE result = 'successor';
+END;
+
+-- Inserting into this view completes a reserved job in the application's transaction.
+DROP VIEW IF EXISTS jobqueue_done;
+CREATE VIEW jobqueue_done AS
+SELECT seq, nonce, 0 AS keep_ms, NULL AS result, NULL AS history, 0 AS tombstone
+FROM jobqueue_reserved WHERE 0;
+
+CREATE TRIGGER jobqueue_done_insert INSTEAD OF INSERT ON jobqueue_done
+BEGIN
+    SELECT RAISE(ABORT, 'jobqueue: the lease of the job is lost')
+    WHERE NOT EXISTS(SELECT 1 FROM jobqueue_reserved WHERE seq = new.seq AND nonce = new.nonce);
+    DELETE FROM jobqueue_reserved WHERE seq = new.seq;
+
+    -- Keep the job as done if keep_ms is positive.
+    INSERT OR REPLACE INTO jobqueue_result(seq, result)
+    SELECT new.seq, new.result WHERE new.keep_ms > 0 AND new.result IS NOT NULL;
+    INSERT INTO jobqueue_history(seq, n, entry)
+    SELECT new.seq, (SELECT ifnull(max(n), 0) + 1 FROM jobqueue_history WHERE seq = new.seq), new.history
+    WHERE new.keep_ms > 0 AND new.history IS NOT NULL;
+    DELETE FROM jobqueue_history
+    WHERE seq = new.seq AND n <= (SELECT max(n) FROM jobqueue_history WHERE seq = new.seq) - 10;
+    UPDATE jobqueue_job SET
+        state = 3, cancel = 0, rescued = 0, fence = fence + 1, deliveries = deliveries + 1,
+        keep_until = (SELECT now FROM jobqueue_clock) + new.keep_ms,
+        has_detail = max(has_detail, new.result IS NOT NULL OR new.history IS NOT NULL),
+        body = CASE WHEN new.tombstone THEN x'' ELSE body END
+    WHERE seq = new.seq AND new.keep_ms > 0;
+
+    -- Otherwise release its unique key and delete it.
+    UPDATE jobqueue_job SET key_state = 1
+    WHERE seq = new.seq AND unique_key IS NOT NULL AND state = 0 AND key_state <> 1;
+    DELETE FROM jobqueue_error WHERE seq = new.seq AND new.keep_ms <= 0;
+    DELETE FROM jobqueue_history WHERE seq = new.seq AND new.keep_ms <= 0;
+    DELETE FROM jobqueue_result WHERE seq = new.seq AND new.keep_ms <= 0;
+    DELETE FROM jobqueue_job WHERE seq = new.seq AND state = 0;
+END;

@@ -1,0 +1,410 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * A VFS that is safe beside another copy of SQLite in the same process, such as the one in a
+ * statically linked interpreter.
+ *
+ * The default VFS uses POSIX locks, so two copies ignore and release each other's locks and corrupt
+ * the database (https://sqlite.org/howtocorrupt.html, section 2.2). This VFS locks the same bytes
+ * with util/lock_fd.h, so every other connection sees ours as if it were in another process. It
+ * handles the two files that are locked: the database and its -shm file. The default VFS handles
+ * the others. The protocol is in https://sqlite.org/lockingv3.html and walformat.html.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "driver/sqlite/sqlite.h"
+#include "util/fd.h"
+#include "util/lock_fd.h"
+
+enum {
+    /* Lock offsets in the database file. */
+    PENDING_BYTE = 0x40000000,
+    RESERVED_BYTE = PENDING_BYTE + 1,
+    SHARED_START = PENDING_BYTE + 2,
+    SHARED_LENGTH = 510,
+    /* Lock offsets in the -shm file. Every connection keeps a read lock on SHM_IN_USE_BYTE. */
+    SHM_LOCKS_START = 120,
+    SHM_IN_USE_BYTE = SHM_LOCKS_START + SQLITE_SHM_NLOCK,
+    BLOCK_BYTES = 4096
+};
+
+typedef struct {
+    sqlite3_file base;
+    const char *path; /* owned by SQLite */
+    int fd, lock_level;
+    int shm_fd; /* -1 if not open */
+    bool shm_read_only, shm_attached;
+    char **chunks; /* consecutive mappings of the -shm file */
+    size_t chunk_count, chunk_size;
+} database_file;
+
+static sqlite3_vfs vfs, *default_vfs;
+
+static database_file *file_of(sqlite3_file *base)
+{
+    return (database_file *)base;
+}
+
+/* ---- input and output ------------------------------------------------------------------------ */
+
+static int file_read(sqlite3_file *base, void *buffer, int size, sqlite3_int64 offset)
+{
+    for (ssize_t done = 0; done < size;) {
+        char *rest = (char *)buffer + done;
+        const ssize_t n = pread(file_of(base)->fd, rest, (size_t)(size - done), offset + done);
+
+        if (n > 0) {
+            done += n;
+        } else if (n == 0) {
+            memset(rest, 0, (size_t)(size - done)); /* SQLite relies on this */
+            return SQLITE_IOERR_SHORT_READ;
+        } else if (errno != EINTR) {
+            return SQLITE_IOERR_READ;
+        }
+    }
+    return SQLITE_OK;
+}
+
+static int write_all(int fd, const char *buffer, int size, off_t offset)
+{
+    for (ssize_t done = 0; done < size;) {
+        const ssize_t n = pwrite(fd, buffer + done, (size_t)(size - done), offset + done);
+
+        if (n > 0)
+            done += n;
+        else if (n == 0 || errno == ENOSPC)
+            return SQLITE_FULL;
+        else if (errno != EINTR)
+            return SQLITE_IOERR_WRITE;
+    }
+    return SQLITE_OK;
+}
+
+static int file_write(sqlite3_file *base, const void *buffer, int size, sqlite3_int64 offset)
+{
+    return write_all(file_of(base)->fd, buffer, size, offset);
+}
+
+static int file_truncate(sqlite3_file *base, sqlite3_int64 size)
+{
+    return ftruncate(file_of(base)->fd, size) == 0 ? SQLITE_OK : SQLITE_IOERR_TRUNCATE;
+}
+
+static int file_sync(sqlite3_file *base, int flags)
+{
+    (void)flags;
+    return fdatasync(file_of(base)->fd) == 0 ? SQLITE_OK : SQLITE_IOERR_FSYNC;
+}
+
+static int file_size(sqlite3_file *base, sqlite3_int64 *size_out)
+{
+    struct stat st;
+
+    if (fstat(file_of(base)->fd, &st) != 0)
+        return SQLITE_IOERR_FSTAT;
+    *size_out = st.st_size;
+    return SQLITE_OK;
+}
+
+/* SQLite asks whether the file was replaced, so that it does not delete the new file's WAL. */
+static int file_control(sqlite3_file *base, int operation, void *argument)
+{
+    const database_file *file = file_of(base);
+    struct stat st;
+
+    if (operation != SQLITE_FCNTL_HAS_MOVED)
+        return SQLITE_NOTFOUND;
+    *(int *)argument = stat(file->path, &st) != 0 ||
+                       !jobq__fd_is(file->fd, &(jobq__fd_identity){st.st_dev, st.st_ino});
+    return SQLITE_OK;
+}
+
+static int file_sector_size(sqlite3_file *base)
+{
+    (void)base;
+    return BLOCK_BYTES;
+}
+
+static int file_characteristics(sqlite3_file *base)
+{
+    (void)base;
+    return SQLITE_IOCAP_POWERSAFE_OVERWRITE; /* as the default VFS */
+}
+
+/* ---- database locks -------------------------------------------------------------------------- */
+
+static int set_lock(int fd, int type, off_t start, off_t length)
+{
+    if (jobq__lock_fd_set(fd, type, start, length) == 0)
+        return SQLITE_OK;
+    return errno == EAGAIN || errno == EACCES || errno == EINTR ? SQLITE_BUSY : SQLITE_IOERR_LOCK;
+}
+
+static int file_lock(sqlite3_file *base, int level)
+{
+    database_file *file = file_of(base);
+    const int type = level == SQLITE_LOCK_SHARED ? F_RDLCK : F_WRLCK;
+    int code;
+
+    if (level <= file->lock_level)
+        return SQLITE_OK;
+    if (level == SQLITE_LOCK_RESERVED) {
+        code = set_lock(file->fd, type, RESERVED_BYTE, 1);
+    } else {
+        /* A writer keeps the pending byte while it waits, which keeps new readers out. */
+        code = set_lock(file->fd, type, PENDING_BYTE, 1);
+        if (code != SQLITE_OK)
+            return code;
+        code = set_lock(file->fd, type, SHARED_START, SHARED_LENGTH);
+        if (level == SQLITE_LOCK_SHARED)
+            set_lock(file->fd, F_UNLCK, PENDING_BYTE, 1);
+        else
+            file->lock_level = SQLITE_LOCK_PENDING;
+    }
+    if (code == SQLITE_OK)
+        file->lock_level = level;
+    return code;
+}
+
+static int file_unlock(sqlite3_file *base, int level)
+{
+    database_file *file = file_of(base);
+    const int type = level == SQLITE_LOCK_SHARED ? F_RDLCK : F_UNLCK;
+
+    if (level >= file->lock_level)
+        return SQLITE_OK;
+    if (set_lock(file->fd, type, SHARED_START, SHARED_LENGTH) != SQLITE_OK ||
+        set_lock(file->fd, F_UNLCK, PENDING_BYTE, SHARED_START - PENDING_BYTE) != SQLITE_OK)
+        return SQLITE_IOERR_UNLOCK;
+    file->lock_level = level;
+    return SQLITE_OK;
+}
+
+static int file_check_reserved(sqlite3_file *base, int *reserved_out)
+{
+    const database_file *file = file_of(base);
+    const int other = jobq__lock_fd_test(file->fd, RESERVED_BYTE, 1);
+
+    *reserved_out = file->lock_level >= SQLITE_LOCK_RESERVED || other != F_UNLCK;
+    return other < 0 ? SQLITE_IOERR_CHECKRESERVEDLOCK : SQLITE_OK;
+}
+
+/* ---- the -shm file --------------------------------------------------------------------------- */
+
+static int shm_close(sqlite3_file *base, int delete_file)
+{
+    database_file *file = file_of(base);
+    char path[PATH_MAX];
+
+    if (file->shm_fd < 0)
+        return SQLITE_OK;
+    while (file->chunk_count > 0)
+        munmap(file->chunks[--file->chunk_count], file->chunk_size);
+    sqlite3_free(file->chunks);
+    file->chunks = NULL;
+    snprintf(path, sizeof(path), "%s-shm", file->path);
+    if (delete_file)
+        unlink(path);
+    jobq__lock_fd_release(file->shm_fd);
+    file->shm_fd = -1;
+    file->shm_attached = false;
+    return SQLITE_OK;
+}
+
+/* Opens the -shm file. A new one gets the permissions and the owner of the database. */
+static int shm_open_file(database_file *file)
+{
+    struct stat database, shm;
+    char path[PATH_MAX];
+
+    if (fstat(file->fd, &database) != 0)
+        return SQLITE_IOERR_FSTAT;
+    snprintf(path, sizeof(path), "%s-shm", file->path);
+    file->shm_fd = jobq__lock_fd_open(path, O_RDWR | O_CREAT | O_NOFOLLOW, database.st_mode & 0777);
+    file->shm_read_only = file->shm_fd < 0;
+    if (file->shm_read_only)
+        file->shm_fd = jobq__lock_fd_open(path, O_RDONLY | O_NOFOLLOW, 0);
+    if (file->shm_fd < 0)
+        return SQLITE_CANTOPEN;
+    if (fstat(file->shm_fd, &shm) == 0 && shm.st_size == 0) {
+        fchmod(file->shm_fd, database.st_mode & 0777);
+        if (geteuid() == 0)
+            (void)!fchown(file->shm_fd, database.st_uid, database.st_gid);
+    }
+    return SQLITE_OK;
+}
+
+/* Marks the -shm file as in use. The first user empties it, because its content may be stale. */
+static int shm_attach(const database_file *file)
+{
+    const int other = jobq__lock_fd_test(file->shm_fd, SHM_IN_USE_BYTE, 1);
+
+    if (other < 0)
+        return SQLITE_IOERR_LOCK;
+    if (other == F_WRLCK)
+        return SQLITE_BUSY; /* another connection is emptying it; SQLite retries */
+    if (other == F_UNLCK) {
+        const int code = file->shm_read_only ? SQLITE_READONLY_CANTINIT
+                                             : set_lock(file->shm_fd, F_WRLCK, SHM_IN_USE_BYTE, 1);
+
+        if (code != SQLITE_OK)
+            return code;
+        if (ftruncate(file->shm_fd, 0) != 0)
+            return SQLITE_IOERR_SHMOPEN;
+    }
+    return set_lock(file->shm_fd, F_RDLCK, SHM_IN_USE_BYTE, 1);
+}
+
+/* Maps one more chunk. Returns SQLITE_DONE if the file is too short and `extend` is false. */
+static int shm_map_chunk(database_file *file, bool extend)
+{
+    const off_t start = (off_t)(file->chunk_count * file->chunk_size);
+    const off_t end = start + (off_t)file->chunk_size;
+    const int protection = file->shm_read_only ? PROT_READ : PROT_READ | PROT_WRITE;
+    char **chunks, *chunk;
+    struct stat st;
+
+    if (fstat(file->shm_fd, &st) != 0)
+        return SQLITE_IOERR_SHMSIZE;
+    if (st.st_size < end && !extend)
+        return SQLITE_DONE;
+    /* Allocate every block now: on a full disk, writing to a mapped hole raises SIGBUS. */
+    for (off_t last = st.st_size | (BLOCK_BYTES - 1); last < end; last += BLOCK_BYTES)
+        if (write_all(file->shm_fd, "", 1, last) != SQLITE_OK)
+            return SQLITE_IOERR_SHMSIZE;
+    chunks = sqlite3_realloc64(file->chunks, (file->chunk_count + 1) * sizeof(*chunks));
+    if (!chunks)
+        return SQLITE_NOMEM;
+    file->chunks = chunks;
+    chunk = mmap(NULL, file->chunk_size, protection, MAP_SHARED, file->shm_fd, start);
+    if (chunk == MAP_FAILED)
+        return SQLITE_IOERR_SHMMAP;
+    chunks[file->chunk_count++] = chunk;
+    return SQLITE_OK;
+}
+
+static int shm_map(sqlite3_file *base, int region, int size, int extend, void volatile **out)
+{
+    database_file *file = file_of(base);
+    const size_t offset = (size_t)region * (size_t)size;
+    const long page_size = sysconf(_SC_PAGESIZE);
+    int code = file->shm_fd < 0 ? shm_open_file(file) : SQLITE_OK;
+
+    *out = NULL;
+    if (code == SQLITE_OK && !file->shm_attached)
+        code = shm_attach(file);
+    if (code != SQLITE_OK)
+        return code;
+    file->shm_attached = true;
+    file->chunk_size = (size_t)(page_size > size ? page_size : size);
+    while (code == SQLITE_OK && file->chunk_count <= offset / file->chunk_size)
+        code = shm_map_chunk(file, extend);
+    if (code == SQLITE_OK)
+        *out = file->chunks[offset / file->chunk_size] + offset % file->chunk_size;
+    else if (code != SQLITE_DONE)
+        return code;
+    return file->shm_read_only ? SQLITE_READONLY : SQLITE_OK;
+}
+
+static int shm_lock(sqlite3_file *base, int first, int count, int flags)
+{
+    int type = (flags & SQLITE_SHM_EXCLUSIVE) ? F_WRLCK : F_RDLCK;
+
+    if (flags & SQLITE_SHM_UNLOCK)
+        type = F_UNLCK;
+    return set_lock(file_of(base)->shm_fd, type, SHM_LOCKS_START + first, count);
+}
+
+static void shm_barrier(sqlite3_file *base)
+{
+    (void)base;
+    __sync_synchronize();
+}
+
+/* ---- opening and registration ---------------------------------------------------------------- */
+
+static int file_close(sqlite3_file *base)
+{
+    shm_close(base, false);
+    jobq__lock_fd_release(file_of(base)->fd);
+    return SQLITE_OK;
+}
+
+static const sqlite3_io_methods methods = {
+    .iVersion = 2,
+    .xClose = file_close,
+    .xRead = file_read,
+    .xWrite = file_write,
+    .xTruncate = file_truncate,
+    .xSync = file_sync,
+    .xFileSize = file_size,
+    .xLock = file_lock,
+    .xUnlock = file_unlock,
+    .xCheckReservedLock = file_check_reserved,
+    .xFileControl = file_control,
+    .xSectorSize = file_sector_size,
+    .xDeviceCharacteristics = file_characteristics,
+    .xShmMap = shm_map,
+    .xShmLock = shm_lock,
+    .xShmBarrier = shm_barrier,
+    .xShmUnmap = shm_close,
+};
+
+/* The database must exist: file.c creates it. */
+static int vfs_open(sqlite3_vfs *self, const char *path, sqlite3_file *base, int flags,
+                    int *flags_out)
+{
+    database_file *file = file_of(base);
+
+    (void)self;
+    if (!path || !(flags & SQLITE_OPEN_MAIN_DB))
+        return default_vfs->xOpen(default_vfs, path, base, flags, flags_out);
+    *file = (database_file){.path = path, .fd = jobq__lock_fd_open(path, O_RDWR, 0), .shm_fd = -1};
+    if (file->fd < 0) {
+        file->fd = jobq__lock_fd_open(path, O_RDONLY, 0);
+        flags = (flags & ~SQLITE_OPEN_READWRITE) | SQLITE_OPEN_READONLY;
+    }
+    if (file->fd < 0)
+        return SQLITE_CANTOPEN;
+    if (flags_out)
+        *flags_out = flags;
+    base->pMethods = &methods;
+    return SQLITE_OK;
+}
+
+static const char vfs_name[] = "jobqueue";
+
+static void register_vfs(void)
+{
+    default_vfs = sqlite3_vfs_find("unix");
+    if (!default_vfs)
+        return;
+    vfs = *default_vfs;
+    vfs.zName = vfs_name;
+    vfs.xOpen = vfs_open;
+    if (vfs.szOsFile < (int)sizeof(database_file))
+        vfs.szOsFile = sizeof(database_file);
+    sqlite3_vfs_register(&vfs, false);
+}
+
+/* libsqlite3 may stay loaded after this library is unloaded. */
+__attribute__((destructor)) static void unregister_vfs(void)
+{
+    if (default_vfs)
+        sqlite3_vfs_unregister(&vfs);
+}
+
+const char *jobq__sqlite_vfs(void)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+
+    pthread_once(&once, register_vfs);
+    return vfs_name;
+}
