@@ -176,9 +176,13 @@ void php_jobq_report(const char *fmt, ...)
     va_start(args, fmt);
     zend_string *text = zend_vstrpprintf(0, fmt, args);
     va_end(args);
+    /* Stored text must not control a terminal: replace C0 and C1 control characters. */
     for (size_t i = 0; i < ZSTR_LEN(text); i++) {
-        if ((unsigned char)ZSTR_VAL(text)[i] < ' ' || ZSTR_VAL(text)[i] == 127) {
-            ZSTR_VAL(text)[i] = ' ';
+        unsigned char *c = (unsigned char *)ZSTR_VAL(text) + i;
+        if (c[0] < ' ' || c[0] == 0x7f) {
+            c[0] = ' ';
+        } else if (c[0] == 0xc2 && c[1] >= 0x80 && c[1] < 0xa0) {
+            c[0] = c[1] = ' ';
         }
     }
     php_log_err(ZSTR_VAL(text));

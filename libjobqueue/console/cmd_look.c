@@ -3,6 +3,7 @@
  * Looking at jobs without taking them: jobs, failed, show.
  */
 #include <string.h>
+#include <unistd.h>
 
 #include "console/console.h"
 
@@ -175,6 +176,8 @@ int jobq__cmd_show(jobq__cli *cli)
         return jobq__cli_fail(cli);
     if (cli->given.raw && cli->given.json) {
         jobq__job_export(cli, stdout, info);
+    } else if (cli->given.raw && isatty(STDOUT_FILENO)) {
+        code = jobq__cli_usage(cli, "--raw writes binary data: redirect it to a file or a pipe");
     } else if (cli->given.raw) {
         print_raw(info);
     } else if (!cli->given.quiet && cli->given.json) {
@@ -184,5 +187,5 @@ int jobq__cmd_show(jobq__cli *cli)
         jobq__job_print(cli, info);
     }
     jobq_info_free(info);
-    return JOBQ__EXIT_OK;
+    return code;
 }

@@ -90,7 +90,7 @@ static void answer(jobq__cli *cli, const jobq_message *m, int result)
         jobq__json_close(&j, '}');
         return;
     }
-    puts(jobq_message_id(m));
+    puts(jobq__cli_clean(cli, jobq_message_id(m), strlen(jobq_message_id(m))));
     if (result)
         jobq__cli_note(cli, "%s", note_of(cli, result));
 }

@@ -63,7 +63,7 @@ static void begin_line(jobq__observer *o, const char *verb, const jobq__handout 
     jobq__buf_adds(&o->line, ": ");
     jobq__text_shown(&o->line, h->name, h->name_n, JOBQ__NAME_SHOWN);
     jobq__buf_addc(&o->line, ' ');
-    jobq__buf_adds(&o->line, h->id);
+    jobq__text_shown(&o->line, h->id, strlen(h->id), sizeof(h->id));
 }
 
 /* ---- how an attempt ended, in words ---------------------------------------------------------- */

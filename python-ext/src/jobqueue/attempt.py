@@ -554,8 +554,8 @@ class Hook(Attempt):
             self._conclude(*self.runner.call(self.failure_hook, self.info, error))
 
     def _tell(self, info: JobInfo, error: RecordedError | None) -> bool:
-        said = " ".join((str(error or "") or info.reason or "").split("\n"))  # one line
-        log.error("Queue job %s %s failed permanently: %.2000s", info.name, info.id, said)
+        message = str(error or "") or info.reason or ""
+        log.error("Queue job %s %s failed permanently: %.2000s", info.name, info.id, message)
         listeners = self.worker._listeners.get("job.failed", ())
         data = {"id": info.id, "reason": info.reason, "info": info, "exception": error}
         event = Event("job.failed", None, info.queue, self.worker.queue.connection, data)

@@ -10,7 +10,20 @@ import traceback
 from types import TracebackType
 from typing import NoReturn
 
+_CONTROL_TO_SPACE = dict.fromkeys([*range(0x20), *range(0x7F, 0xA0)], " ")
+
+
+def _replace_control_characters(record: logging.LogRecord) -> bool:
+    """Keeps stored names, ids and error messages from controlling a terminal or forging lines."""
+    if isinstance(record.args, tuple):
+        record.args = tuple(
+            arg.translate(_CONTROL_TO_SPACE) if isinstance(arg, str) else arg for arg in record.args
+        )
+    return True
+
+
 log = logging.getLogger("jobqueue")
+log.addFilter(_replace_control_characters)
 _HERE = os.path.dirname(os.path.abspath(__file__)) + os.sep
 _TRACE_MAX = 60 * 1024
 # Traces quote lines of source text, and some of those hold an address with a password (rule P2).
