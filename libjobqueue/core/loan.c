@@ -9,6 +9,7 @@
 
 #include "core/follow.h"
 #include "core/outcome.h"
+#include "core/prune.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
@@ -31,26 +32,23 @@ int jobq__loan_renew(jobq_queue *queue, const char *id, int64_t lease_ms,
     return jobq__queue_note(queue, jobq__store_renew(queue->store, &r));
 }
 
-/* Which ends stand in the history, and count locally. */
-static const struct {
-    bool entry;
-    int8_t counter;
-} traces[JOBQ_ENDINGS] = {
-    [JOBQ_ENDED_DONE] = {false, JOBQ__COUNT_DONE},
-    [JOBQ_ENDED_FAILED] = {true, JOBQ__COUNT_FAILED},
-    [JOBQ_ENDED_EXITED] = {true, JOBQ__COUNT_FAILED},
-    [JOBQ_ENDED_TIMED_OUT] = {true, JOBQ__COUNT_TIMED_OUT},
-    [JOBQ_ENDED_CRASHED] = {true, JOBQ__COUNT_CRASHED},
-    [JOBQ_ENDED_LEASE_LOST] = {true, JOBQ__COUNT_LEASE_REJECTED},
-    [JOBQ_ENDED_RELEASED] = {true, JOBQ__COUNT_RELEASED},
-    [JOBQ_ENDED_CLEANUP_FAILED] = {true, JOBQ__COUNT_CLEANUP_FAILED},
-    [JOBQ_ENDED_STOPPED] = {true, JOBQ__COUNT_GIVEN_BACK},
-    [JOBQ_ENDED_FAILED_BY_HANDLER] = {true, JOBQ__COUNT_FAILED},
-    [JOBQ_ENDED_NOT_RETRYABLE] = {true, JOBQ__COUNT_FAILED},
-    [JOBQ_ENDED_UNDECODABLE] = {true, JOBQ__COUNT_FAILED},
-    [JOBQ_ENDED_UNKNOWN_NAME] = {false, JOBQ__COUNT_GIVEN_BACK},
-    [JOBQ_ENDED_UNSUPPORTED_VERSION] = {false, JOBQ__COUNT_GIVEN_BACK},
-    [JOBQ_ENDED_UNSTARTED] = {false, JOBQ__COUNT_GIVEN_BACK},
+/* The handle's counter for each outcome. */
+static const int8_t counter_of[JOBQ_ENDINGS] = {
+    [JOBQ_ENDED_DONE] = JOBQ__COUNT_DONE,
+    [JOBQ_ENDED_FAILED] = JOBQ__COUNT_FAILED,
+    [JOBQ_ENDED_EXITED] = JOBQ__COUNT_FAILED,
+    [JOBQ_ENDED_TIMED_OUT] = JOBQ__COUNT_TIMED_OUT,
+    [JOBQ_ENDED_CRASHED] = JOBQ__COUNT_CRASHED,
+    [JOBQ_ENDED_LEASE_LOST] = JOBQ__COUNT_LEASE_REJECTED,
+    [JOBQ_ENDED_RELEASED] = JOBQ__COUNT_RELEASED,
+    [JOBQ_ENDED_CLEANUP_FAILED] = JOBQ__COUNT_CLEANUP_FAILED,
+    [JOBQ_ENDED_STOPPED] = JOBQ__COUNT_GIVEN_BACK,
+    [JOBQ_ENDED_FAILED_BY_HANDLER] = JOBQ__COUNT_FAILED,
+    [JOBQ_ENDED_NOT_RETRYABLE] = JOBQ__COUNT_FAILED,
+    [JOBQ_ENDED_UNDECODABLE] = JOBQ__COUNT_FAILED,
+    [JOBQ_ENDED_UNKNOWN_NAME] = JOBQ__COUNT_GIVEN_BACK,
+    [JOBQ_ENDED_UNSUPPORTED_VERSION] = JOBQ__COUNT_GIVEN_BACK,
+    [JOBQ_ENDED_UNSTARTED] = JOBQ__COUNT_GIVEN_BACK,
 };
 
 static void count_end(jobq__loan *l, jobq_ending ending, const jobq__verdict *verdict)
@@ -61,10 +59,11 @@ static void count_end(jobq__loan *l, jobq_ending ending, const jobq__verdict *ve
     jobq__tally_ended(&queue->tally, l->job.queue, now_ms, ending, verdict,
                       jobq__ending_began(ending) ? (now_ms - l->job.taken_at_ms) * 1000 : -1);
     jobq__queue_book(queue);
-    queue->counters[traces[ending].counter]++;
+    queue->counters[counter_of[ending]]++;
     if (verdict->op == JOBQ_OP_DEAD)
         queue->counters[JOBQ__COUNT_DEAD]++;
-    else if (verdict->op == JOBQ_OP_BACK && traces[ending].entry && ending != JOBQ_ENDED_RELEASED)
+    else if (verdict->op == JOBQ_OP_BACK && jobq__ending_began(ending) &&
+             ending != JOBQ_ENDED_RELEASED)
         queue->counters[JOBQ__COUNT_RETRIED]++;
 }
 
@@ -99,10 +98,10 @@ void jobq__loan_record(jobq__loan *l, const char *worker, jobq_ending ending, jo
     };
 
     add_follow(job, s);
-    if (traces[ending].entry)
+    if (jobq__history_is_recorded(ending, s)) {
         jobq__entry_write(&l->entry, &entry);
-    if (traces[ending].entry && l->entry.n)
-        s->history = jobq__slice(l->entry.p, l->entry.n);
+        s->history = jobq__slice(l->entry.n ? l->entry.p : NULL, l->entry.n);
+    }
     if (ending == JOBQ_ENDED_RELEASED ||
         jobq__fault_is_empty(&job->fault)) /* keeps the last error */
         return;
@@ -223,6 +222,8 @@ static int settle_loan(jobq_job *job, jobq_ending ending, int64_t delay_ms)
             settled_elsewhere(&ending, &verdict);
         count_end(l, ending, &verdict);
         return_record(l);
+        if (s.follow)
+            jobq__prune_expired_hooks(l->queue, job->queue, x.now_ms);
     } else if (rc == JOBQ_ELEASE) {
         l->lost = true;
     }

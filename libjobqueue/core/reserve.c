@@ -11,6 +11,7 @@
 #include "core/conf_table.h"
 #include "core/loan.h"
 #include "core/pauses.h"
+#include "core/prune.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
@@ -311,8 +312,10 @@ static int turn_away(taking *t, const jobq__verdict *verdict, jobq_ending ending
     if (verdict->reason == JOBQ__REASON_CANCELLED) /* nothing went wrong */
         s.error = jobq__slice(NULL, 0);
     rc = settle_spare(t, &s);
-    if (rc == 0 && s.result == 0 && verdict->op == JOBQ_OP_DEAD)
+    if (rc == 0 && s.result == 0 && verdict->op == JOBQ_OP_DEAD) {
         t->queue->counters[JOBQ__COUNT_DEAD]++;
+        jobq__prune_expired_hooks(t->queue, l->job.queue, t->now_ms);
+    }
     return rc;
 }
 

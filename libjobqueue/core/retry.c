@@ -52,6 +52,15 @@ bool jobq__ending_began(jobq_ending ending)
            ending != JOBQ_ENDED_UNKNOWN_NAME && ending != JOBQ_ENDED_UNSUPPORTED_VERSION;
 }
 
+bool jobq__history_is_recorded(jobq_ending ending, const jobq_settlement *settlement)
+{
+    if (ending == JOBQ_ENDED_DONE)
+        return settlement->keep_ms > 0 && !settlement->keep_bare;
+    if (ending == JOBQ_ENDED_UNKNOWN_NAME || ending == JOBQ_ENDED_UNSUPPORTED_VERSION)
+        return settlement->op == JOBQ_OP_DEAD;
+    return ending != JOBQ_ENDED_UNSTARTED;
+}
+
 const char *jobq_outcome_word(jobq_ending ending)
 {
     const bool final = ending == JOBQ_ENDED_FAILED_BY_HANDLER ||

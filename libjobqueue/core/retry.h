@@ -87,6 +87,8 @@ bool jobq__retry_must_record_start(const jobq__policy *policy, const jobq_counte
 
 /* Did its handler start? The other endings are known before. */
 bool jobq__ending_began(jobq_ending ending);
+/* Whether a delivery with this outcome and settlement adds an entry to the job's history. */
+bool jobq__history_is_recorded(jobq_ending ending, const jobq_settlement *settlement);
 
 /* So many losses in a row are a crash (rule C5). */
 enum { JOBQ__LOSSES_PER_CRASH = 10 };

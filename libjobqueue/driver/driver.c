@@ -438,12 +438,18 @@ int jobq__store_counts(jobq__store *store, jobq_slice queue, jobq_counts *counts
     return rc ? rc : store->driver->counts(store->handle, queue, counts_out);
 }
 
+int jobq__store_all_queues(jobq__store *store, jobq_batch *out)
+{
+    int rc = ready(store);
+
+    return rc ? rc : store->driver->queues(store->handle, out);
+}
+
 int jobq__store_queues(jobq__store *store, jobq_batch *out)
 {
     jobq_record *before = out->last, **link;
-    int rc = ready(store);
+    const int rc = jobq__store_all_queues(store, out);
 
-    rc = rc ? rc : store->driver->queues(store->handle, out);
     if (rc < 0)
         return rc;
     for (link = before ? &before->next : &out->first; *link;)

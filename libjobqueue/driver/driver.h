@@ -65,7 +65,8 @@ int jobq__store_find(jobq__store *store, jobq_slice queue, jobq_slice id, jobq_b
 int jobq__store_list(jobq__store *store, jobq_listing *l);
 int jobq__store_counts(jobq__store *store, jobq_slice queue, jobq_counts *counts_out);
 int jobq__store_queues(jobq__store *store, jobq_batch *out);
-int jobq__store_mend(jobq__store *store, jobq_mending *m); /* any count */
+int jobq__store_all_queues(jobq__store *store, jobq_batch *out); /* including internal queues */
+int jobq__store_mend(jobq__store *store, jobq_mending *m);       /* any count */
 int jobq__store_control(jobq__store *store, jobq_control *c);
 int jobq__store_cancel(jobq__store *store, jobq_cancelling *c);
 int jobq__store_clear(jobq__store *store, jobq_clearing *c);

@@ -248,17 +248,6 @@ static jobq_slice keep(jobq__desk *desk)
     return jobq__slice(p, p ? desk->buf.n : 0);
 }
 
-/* Endings that leave no trace: what is gone, and what never began. */
-static bool leaves_trace(const jobq__ticket *ticket)
-{
-    if (ticket->ending == JOBQ_ENDED_DONE)
-        return ticket->verdict.keep_ms > 0 && !ticket->verdict.keep_bare;
-    if (ticket->verdict.op == JOBQ_OP_DEAD)
-        return ticket->ending != JOBQ_ENDED_UNSTARTED;
-    return ticket->ending != JOBQ_ENDED_UNSTARTED && ticket->ending != JOBQ_ENDED_UNKNOWN_NAME &&
-           ticket->ending != JOBQ_ENDED_UNSUPPORTED_VERSION;
-}
-
 static jobq_slice write_entry(jobq__desk *desk, const jobq__ticket *ticket,
                               const jobq__fault *fault)
 {
@@ -343,7 +332,7 @@ void jobq__handout_settlement(jobq__desk *desk, jobq__ticket *ticket, jobq_settl
     out->follow = jobq__hooks_follow(desk, ticket, &fault);
     if (ticket->bare || (handout->hook && out->op == JOBQ_OP_DONE))
         return;
-    if (leaves_trace(ticket))
+    if (jobq__history_is_recorded(ticket->ending, out))
         out->history = write_entry(desk, ticket, &fault);
     else if (ticket->verdict.op != JOBQ_OP_DEAD)
         return;

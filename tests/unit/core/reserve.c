@@ -335,6 +335,27 @@ static void hooks_are_out_of_reach(void **state)
     jobq__batch_free(&hooks);
 }
 
+static void expired_hooks_are_deleted(void **state)
+{
+    jobq_queue *queue = *state;
+    jobq_counts hooks;
+    char id[129];
+
+    for (int i = 0; i < 4; i++) {
+        jobq_job *job = NULL;
+
+        if (i == 2)
+            jobq__clock_shift(25 * 3600000, 0);
+        push(queue, "n", NULL, NULL, id);
+        assert_int_equal(jobq_queue_reserve(queue, NULL, 0, 60000, &job), 1);
+        assert_ok(jobq_job_fail(job));
+        jobq_job_free(job);
+    }
+    assert_ok(jobq__store_counts(queue->store, jobq__slice("\1q", 2), &hooks));
+    assert_int_equal(hooks.ready, 2);
+    assert_int_equal(hooks.dead, 0);
+}
+
 /* Rule L1: a loop of one's own obeys pauses, too. */
 static void takes_nothing_from_paused_queues(void **state)
 {
@@ -408,6 +429,7 @@ int main(void)
         on_both(settles_when_the_store_is_back),
         on_both(cancelled_loans_end),
         on_both(hooks_are_out_of_reach),
+        on_both(expired_hooks_are_deleted),
         on_both(takes_nothing_from_paused_queues),
         on_both(takes_from_a_resumed_queue_beside_an_open_one),
         on_both(refuses_arguments),
