@@ -64,7 +64,6 @@ typedef struct php_jobq_queue {
     jobq_message *message;               /* reused by every push */
     jobq_conf *extras; /* push options in PHP's spelling, NULL until some are given */
     zval listeners;    /* event name -> list of callables, or undefined */
-    zval places;       /* last ids of pages given out -> the store's cursors */
     zend_object std;
 } php_jobq_queue;
 

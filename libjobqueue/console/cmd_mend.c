@@ -73,34 +73,16 @@ static int mend_filter(jobq__cli *cli, const mend_kind *kind, mend_sums *sums)
     return 0;
 }
 
-static void say_holder(jobq__cli *cli, const char *id)
-{
-    char holder[129];
-
-    if (jobq_queue_key_holder(cli->queue, id, strlen(id), holder) < 0 || !*holder)
-        jobq__cli_error(cli, "job \"%s\" skipped: its unique key is held by another job", id);
-    else
-        jobq__cli_error(cli, "job \"%s\" skipped: its unique key is held by job \"%s\"", id,
-                        holder);
-}
-
 static void judge_ids(jobq__cli *cli, const int *results, mend_sums *sums)
 {
     const jobq__words_given *args = &cli->given.args;
 
     for (size_t i = 0; i < args->count; i++) {
-        if (results[i] == JOBQ_ENOTFOUND) {
-            sums->unknown++;
-            jobq__cli_error(cli, "no dead job with id \"%s\"", args->items[i]);
-        } else if (results[i] == JOBQ_EEXISTS) {
-            sums->skipped++;
-            say_holder(cli, args->items[i]);
-        } else if (results[i] == JOBQ_ELIMIT) {
-            sums->skipped++;
-            sums->over++;
-            jobq__cli_error(cli, "job \"%s\" skipped: its retention (dead_retention) is over",
-                            args->items[i]);
-        }
+        sums->unknown += results[i] == JOBQ_ENOTFOUND;
+        sums->skipped += results[i] == JOBQ_EEXISTS || results[i] == JOBQ_ELIMIT;
+        sums->over += results[i] == JOBQ_ELIMIT;
+        if (jobq_queue_left_over(cli->queue, &args->items[i], 1, &results[i]) < 0)
+            jobq__cli_fail(cli);
     }
 }
 
@@ -175,13 +157,8 @@ static int mend(jobq__cli *cli, const mend_kind *kind)
     if (kind == &retrying)
         read_all_word(g);
     filtered = jobq__filter_make(g, &filter) || g->all || kind == &flushing;
-    if (filtered && g->args.count)
-        return jobq__cli_usage(cli, "%s takes either ids or a filter, not both",
-                               cli->command->name);
-    if (!filtered && !g->args.count)
-        return jobq__cli_usage(
-            cli, "%s needs ids, a filter (--queue, --name, --reason, --older-than) or --all",
-            cli->command->name);
+    if (jobq_selection_check(g->args.count > 0, g->args.count, filtered) < 0)
+        return jobq__cli_fail(cli);
     code = jobq__cli_open(cli);
     if (code == 0)
         code = g->args.count ? mend_ids(cli, kind, &sums) : mend_filter(cli, kind, &sums);

@@ -119,6 +119,8 @@ void jobq__job_options_json(jobq__json *j, const jobq_info *info, bool with_id)
             continue;
         if (jobq__str_double(value, strlen(value), &number))
             jobq__json_real(j, name, number);
+        else if (strcmp(value, "true") == 0)
+            jobq__json_bool(j, name, true);
         else
             jobq__json_string(j, name, value);
     }
@@ -238,6 +240,7 @@ void jobq__job_json(jobq__cli *cli, jobq__json *j, const char *key, const jobq_i
     put_result(cli, j, info);
     put_error(j, info);
     put_history(j, info);
+    put_text(j, "cursor", info, JOBQ_INFO_CURSOR);
     jobq__json_close(j, '}');
 }
 

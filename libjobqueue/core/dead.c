@@ -87,7 +87,22 @@ typedef struct {
     int what;
     bool dry_run;
     int64_t done, skipped;
+    char conflict[JOBQ__ID_SIZE]; /* the first job whose unique key was held */
 } mending;
+
+int jobq_selection_check(bool has_ids, size_t id_count, bool has_filter)
+{
+    jobq__error_clear();
+    if (has_ids && id_count == 0)
+        return jobq__error_set(JOBQ_EINVAL,
+                               "ids: the list is empty; omit it to select by a filter");
+    if (has_ids && has_filter)
+        return jobq__error_set(JOBQ_EINVAL, "give either ids or a filter, not both");
+    if (!has_ids && !has_filter)
+        return jobq__error_set(
+            JOBQ_EINVAL, "give ids, a filter (queue, name, reason or age), or the option \"all\"");
+    return 0;
+}
 
 static int check_what(int what)
 {
@@ -206,6 +221,8 @@ static int mend_page(mending *m, const jobq_batch *batch)
         m->done += results[i] == 0;
         /* not found: somebody else was faster */
         m->skipped += results[i] == JOBQ_EEXISTS || results[i] == JOBQ_ELIMIT;
+        if (results[i] == JOBQ_EEXISTS && !m->conflict[0] && ids[i].n < sizeof(m->conflict))
+            memcpy(m->conflict, ids[i].p, ids[i].n);
     }
     return rc;
 }
@@ -256,6 +273,8 @@ int64_t jobq_queue_mend(jobq_queue *queue, int what, const jobq_filter *filter, 
         return rc;
     if (skipped_out)
         *skipped_out = m.skipped;
+    else if (m.conflict[0])
+        return jobq_queue_left_over(queue, &(const char *){m.conflict}, 1, &(int){JOBQ_EEXISTS});
     jobq__error_clear();
     return m.done;
 }

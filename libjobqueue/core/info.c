@@ -37,6 +37,8 @@ static jobq_slice text_field(const jobq_record *r, jobq_info_text_field which)
         return r->reason ? jobq__slice_text(jobq__reason_word(r->reason)) : (jobq_slice){0};
     case JOBQ_INFO_UNIQUE:
         return r->unique;
+    case JOBQ_INFO_CURSOR:
+        return r->cursor;
     }
     return (jobq_slice){0};
 }

@@ -16,7 +16,7 @@ struct jobq_list {
     jobq__page *page;
     jobq_info **infos;
     size_t count;
-    const char *next, *last;
+    const char *next;
 };
 
 /* ---- making and freeing ---------------------------------------------------------------------- */
@@ -229,9 +229,6 @@ int jobq__list_load(jobq_queue *queue, const jobq_listing *wanted, jobq_list **l
     }
     if (rc == 0)
         rc = fill_list(list);
-    if (rc == 0 && l.last.p &&
-        !(list->last = jobq__arena_copy(&list->page->batch.arena, l.last.p, l.last.n)))
-        rc = jobq__error_nomem();
     if (rc == 0 && l.next.p &&
         !(list->next = jobq__arena_copy(&list->page->batch.arena, l.next.p, l.next.n)))
         rc = jobq__error_nomem();
@@ -247,8 +244,8 @@ int jobq__list_check(size_t limit)
 {
     if (limit >= 1 && limit <= 1000)
         return 0;
-    return jobq__error_set_subject(JOBQ_EINVAL, "limit", 5, "limit must be 1 to 1000, got %zu",
-                                   limit);
+    return jobq__error_set_subject(JOBQ_EINVAL, "limit", 5, "limit must be 1 to 1000, got %lld",
+                                   (long long)limit);
 }
 
 int jobq_queue_jobs(jobq_queue *queue, const char *name, size_t n, jobq_state state, size_t limit,
@@ -292,9 +289,4 @@ jobq_info *jobq_list_take(jobq_list *list, size_t i)
 const char *jobq_list_next(const jobq_list *list)
 {
     return list ? list->next : NULL;
-}
-
-const char *jobq_list_last(const jobq_list *list)
-{
-    return list ? list->last : NULL;
 }

@@ -23,7 +23,8 @@ int jobq__refuse_id(jobq_slice id)
 
 int jobq__refuse_cursor(void)
 {
-    return jobq__error_set(JOBQ_EINVAL, "the cursor is none that an earlier page gave");
+    return jobq__error_set(JOBQ_EINVAL,
+                           "after: invalid cursor (use the cursor of a listed job, not its id)");
 }
 
 int jobq__refuse_lapsed(const char *driver, jobq_slice worker)

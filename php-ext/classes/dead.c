@@ -15,148 +15,24 @@ typedef struct {
     jobq_filter filter;
 } source;
 
-static zend_result fetch(const source *s, size_t limit, const char *after, jobq_list **out)
-{
-    int rc = s->name
-                 ? jobq_queue_jobs(s->queue->queue, s->name, s->name_n, s->state, limit, after, out)
-                 : jobq_queue_dead(s->queue->queue, &s->filter, limit, after, out);
-    if (rc < 0) {
-        php_jobq_throw_last();
-        return FAILURE;
-    }
-    return SUCCESS;
-}
-
-static zend_string *place_key(const source *s, const char *id)
-{
-    return strpprintf(0, "%d %s", s->name ? (int)s->state : JOBQ_STATES, id);
-}
-
-static void forget_oldest(HashTable *places)
-{
-    zend_string *oldest;
-    ZEND_HASH_FOREACH_STR_KEY(places, oldest)
-    {
-        zend_hash_del(places, oldest);
-        break;
-    }
-    ZEND_HASH_FOREACH_END();
-}
-
-/* The store pages by cursors, PHP by the last id seen: what the two have to do with each other is
- * kept for the pages given out lately, for a job may have left the list by the next call. */
-static void remember(const source *s, const jobq_list *list)
-{
-    enum { PLACES = 256 };
-    const char *last = jobq_list_last(list), *id;
-    zval *places = &s->queue->places, value;
-    if (!last) {
-        return;
-    }
-    if (Z_TYPE_P(places) != IS_ARRAY) {
-        array_init(places);
-    }
-    id = jobq_info_text(jobq_list_get(list, jobq_list_count(list) - 1), JOBQ_INFO_ID, NULL);
-    zend_string *key = place_key(s, id ? id : "");
-    ZVAL_STRING(&value, last);
-    zend_hash_del(Z_ARRVAL_P(places), key); /* it is the newest again */
-    if (zend_hash_num_elements(Z_ARRVAL_P(places)) >= PLACES) {
-        forget_oldest(Z_ARRVAL_P(places));
-    }
-    zend_hash_add_new(Z_ARRVAL_P(places), key, &value);
-    zend_string_release(key);
-}
-
-/* Where that id stands in the page; -1: nowhere. */
-static zend_long position(const jobq_list *list, const char *id)
-{
-    for (size_t i = 0; i < jobq_list_count(list); i++) {
-        const char *other = jobq_info_text(jobq_list_get(list, i), JOBQ_INFO_ID, NULL);
-        if (other && strcmp(other, id) == 0) {
-            return (zend_long)i;
-        }
-    }
-    return -1;
-}
-
-static zend_string *text_of(const char *cursor)
-{
-    return cursor ? zend_string_init(cursor, strlen(cursor), 0) : ZSTR_EMPTY_ALLOC();
-}
-
-/* An id that no page of ours ended with: walk there. The cursor behind it, or NULL: thrown. */
-static zend_string *walk_to(const source *s, const char *id)
-{
-    enum { PAGE = 1000 };
-    zend_string *cursor = NULL, *found = NULL;
-    do {
-        jobq_list *list = NULL;
-        if (fetch(s, PAGE, cursor ? ZSTR_VAL(cursor) : NULL, &list) == FAILURE) {
-            break;
-        }
-        zend_long at = position(list, id);
-        zend_string *next = text_of(jobq_list_next(list));
-        jobq_list_free(list);
-        if (at >= 0 &&
-            fetch(s, (size_t)at + 1, cursor ? ZSTR_VAL(cursor) : NULL, &list) == SUCCESS) {
-            found = text_of(jobq_list_last(list));
-            jobq_list_free(list);
-        }
-        if (cursor) {
-            zend_string_release(cursor);
-        }
-        cursor = next;
-    } while (!found && !EG(exception) && ZSTR_LEN(cursor) > 0);
-    if (cursor) {
-        zend_string_release(cursor);
-    }
-    if (!found && !EG(exception)) {
-        php_jobq_throw_usage("after: the list has no job with the id \"%s\"", id);
-    }
-    return found;
-}
-
-static zend_string *cursor_of(const source *s, const char *id)
-{
-    zval *places = &s->queue->places;
-    zend_string *key = place_key(s, id);
-    zval *known = Z_TYPE_P(places) == IS_ARRAY ? zend_hash_find(Z_ARRVAL_P(places), key) : NULL;
-    zend_string_release(key);
-    return known ? zend_string_copy(Z_STR_P(known)) : walk_to(s, id);
-}
-
 static void return_page(const source *s, zend_long limit, const char *after, zval *return_value)
 {
+    jobq_queue *queue = s->queue->queue;
     jobq_list *list = NULL;
-    zend_string *cursor = after ? cursor_of(s, after) : NULL;
-    if (EG(exception)) {
+    int rc = s->name
+                 ? jobq_queue_jobs(queue, s->name, s->name_n, s->state, (size_t)limit, after, &list)
+                 : jobq_queue_dead(queue, &s->filter, (size_t)limit, after, &list);
+    if (rc < 0) {
+        php_jobq_throw_last();
         return;
     }
     array_init(return_value);
-    if (cursor && ZSTR_LEN(cursor) == 0) {
-        return; /* all of them have left meanwhile */
+    for (size_t i = 0; i < jobq_list_count(list); i++) {
+        zval info;
+        php_jobq_job_info_make(&info, jobq_list_get(list, i));
+        add_next_index_zval(return_value, &info);
     }
-    if (fetch(s, (size_t)limit, cursor ? ZSTR_VAL(cursor) : NULL, &list) == SUCCESS) {
-        for (size_t i = 0; i < jobq_list_count(list); i++) {
-            zval info;
-            php_jobq_job_info_make(&info, jobq_list_get(list, i));
-            add_next_index_zval(return_value, &info);
-        }
-        remember(s, list);
-        jobq_list_free(list);
-    }
-    if (cursor) {
-        zend_string_release(cursor);
-    }
-}
-
-static bool check_limit(zend_long limit)
-{
-    if (limit < 1 || limit > 1000) {
-        php_jobq_throw_usage("limit must be between 1 and 1000, " ZEND_LONG_FMT " given", limit);
-        return false;
-    }
-    return true;
+    jobq_list_free(list);
 }
 
 ZEND_METHOD(JobQueue_Queue, jobs)
@@ -175,7 +51,7 @@ ZEND_METHOD(JobQueue_Queue, jobs)
         Z_PARAM_PATH_OR_NULL(after, after_n)
     ZEND_PARSE_PARAMETERS_END();
     php_jobq_queue *queue = php_jobq_queue_get(ZEND_THIS);
-    if (!queue || !check_limit(limit)) {
+    if (!queue) {
         RETURN_THROWS();
     }
     s.queue = queue;
@@ -223,7 +99,7 @@ ZEND_METHOD(JobQueue_Queue, dead)
         Z_PARAM_PATH_OR_NULL(after, after_n)
     ZEND_PARSE_PARAMETERS_END();
     php_jobq_queue *queue = php_jobq_queue_get(ZEND_THIS);
-    if (!queue || !check_limit(limit) || make_filter(&a, &s.filter) == FAILURE) {
+    if (!queue || make_filter(&a, &s.filter) == FAILURE) {
         RETURN_THROWS();
     }
     s.queue = queue;
@@ -241,6 +117,10 @@ static zend_result read_ids(HashTable *list, const char **ids)
         if (Z_TYPE_P(id) != IS_STRING) {
             php_jobq_throw_type("ids: a list of strings is expected, %s in it",
                                 zend_zval_type_name(id));
+            return FAILURE;
+        }
+        if (strlen(Z_STRVAL_P(id)) != Z_STRLEN_P(id)) {
+            php_jobq_throw_usage("ids: an id must not contain a NUL byte");
             return FAILURE;
         }
         ids[i++] = Z_STRVAL_P(id);
@@ -291,15 +171,11 @@ static void mend_ids(php_jobq_queue *queue, int what, HashTable *list, bool dry_
     efree(results);
 }
 
-static void mend_filtered(php_jobq_queue *queue, int what, const filter_arguments *a, bool all,
-                          bool dry_run, zval *return_value)
+static void mend_filtered(php_jobq_queue *queue, int what, const filter_arguments *a, bool dry_run,
+                          zval *return_value)
 {
     jobq_filter filter;
     if (make_filter(a, &filter) == FAILURE) {
-        return;
-    }
-    if (!all && !a->queue && !a->name && !a->reason && a->no_age) {
-        php_jobq_throw_usage("give ids, a filter (queue, name, reason, olderThan), or all: true");
         return;
     }
     int64_t done = jobq_queue_mend(queue->queue, what, &filter, dry_run, NULL, NULL, NULL);
@@ -339,14 +215,13 @@ static void mend(INTERNAL_FUNCTION_PARAMETERS, int what, bool all)
         list = Z_ARRVAL(single);
     }
     bool by_id = list != NULL;
-    if (by_id && zend_hash_num_elements(list) == 0) {
-        php_jobq_throw_usage("ids: the list is empty; leave it out to go by a filter or all: true");
-    } else if (by_id && (given_all || a.queue || a.name || a.reason || !a.no_age)) {
-        php_jobq_throw_usage("give either ids or a filter, not both");
+    bool filtered = given_all || a.queue || a.name || a.reason || !a.no_age || (all && !by_id);
+    if (jobq_selection_check(by_id, by_id ? zend_hash_num_elements(list) : 0, filtered) < 0) {
+        php_jobq_throw_last();
     } else if (by_id) {
         mend_ids(queue, what, list, dry_run, return_value);
     } else {
-        mend_filtered(queue, what, &a, all || given_all, dry_run, return_value);
+        mend_filtered(queue, what, &a, dry_run, return_value);
     }
     zval_ptr_dtor(&single);
 }

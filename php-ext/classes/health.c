@@ -121,7 +121,7 @@ static void take_finding(void *payload, const jobq_finding *finding)
     zend_end_try();
 }
 
-/* A store that cannot be used is one of the findings. */
+/* An unusable store is reported as a finding. An audit that cannot finish throws. */
 ZEND_METHOD(JobQueue_Queue, doctor)
 {
     findings f = {.list = return_value};
@@ -136,13 +136,14 @@ ZEND_METHOD(JobQueue_Queue, doctor)
     }
     array_init(return_value);
     int64_t problems = jobq_queue_doctor(queue->queue, take_finding, &f);
-    if (problems >= 0 && audit && !f.broken) {
+    audit = audit && problems >= 0 && !f.broken;
+    if (audit) {
         problems = jobq_queue_audit(queue->queue, take_finding, NULL, &f);
     }
     if (f.broken) {
         zend_bailout();
     }
-    if (problems < 0 && zend_hash_num_elements(Z_ARRVAL_P(return_value)) == 0) {
+    if (problems < 0 && (audit || zend_hash_num_elements(Z_ARRVAL_P(return_value)) == 0)) {
         php_jobq_throw_last();
         RETURN_THROWS();
     }

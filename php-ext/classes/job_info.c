@@ -38,7 +38,8 @@ enum {
     P_PROGRESS,
     P_RESULT,
     P_RESULT_ERROR,
-    P_KEPT_UNTIL
+    P_KEPT_UNTIL,
+    P_CURSOR
 };
 
 static const struct {
@@ -48,6 +49,7 @@ static const struct {
     {P_ID, JOBQ_INFO_ID},         {P_NAME, JOBQ_INFO_NAME},
     {P_QUEUE, JOBQ_INFO_QUEUE},   {P_RESERVED_BY, JOBQ_INFO_RESERVED_BY},
     {P_REASON, JOBQ_INFO_REASON}, {P_UNIQUE, JOBQ_INFO_UNIQUE},
+    {P_CURSOR, JOBQ_INFO_CURSOR},
 };
 static const struct {
     uint32_t property;
@@ -151,10 +153,10 @@ static void init_options(zend_object *object, const jobq_info *info)
         zend_long whole;
         double number;
         zval one;
-        zend_uchar type = strcmp(name, "unique") == 0
-                              ? 0
-                              : is_numeric_string(value, strlen(value), &whole, &number, false);
-        if (type == IS_LONG) {
+        zend_uchar type = is_numeric_string(value, strlen(value), &whole, &number, false);
+        if (strcmp(value, "true") == 0) {
+            ZVAL_TRUE(&one);
+        } else if (type == IS_LONG) {
             ZVAL_LONG(&one, whole);
         } else if (type == IS_DOUBLE) {
             ZVAL_DOUBLE(&one, number);

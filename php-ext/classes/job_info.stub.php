@@ -29,7 +29,7 @@ final class JobInfo
     public readonly ?string $payloadError;
     /** @var array<string, string> */
     public readonly array $context;
-    /** @var array<string, int|float|string> what the push said */
+    /** @var array<string, int|float|string|bool> the options given to push() */
     public readonly array $options;
     public readonly \DateTimeImmutable $enqueuedAt;
     public readonly ?\DateTimeImmutable $availableAt;
@@ -48,6 +48,8 @@ final class JobInfo
     public readonly ?string $resultError;
     /** Done and dead jobs: when it is collected. */
     public readonly ?\DateTimeImmutable $keptUntil;
+    /** Set by Queue::jobs() and dead(). Pass it as $after to get the following jobs, also in a later request. */
+    public readonly ?string $cursor;
 
     private function __construct() {}
 }

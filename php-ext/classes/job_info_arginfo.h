@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 24c56a3a0cfffae07c94835ef26a9017402ea798 */
+ * Stub hash: 8f332bba9ce641d4ad79aa3ed87f47b660e890a6 */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_JobInfo___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()
@@ -200,6 +200,12 @@ static zend_class_entry *register_class_JobQueue_JobInfo(void)
 	zend_string *property_keptUntil_name = zend_string_init("keptUntil", sizeof("keptUntil") - 1, 1);
 	zend_declare_typed_property(class_entry, property_keptUntil_name, &property_keptUntil_default_value, ZEND_ACC_PUBLIC|ZEND_ACC_READONLY, NULL, (zend_type) ZEND_TYPE_INIT_CLASS(property_keptUntil_class_DateTimeImmutable, 0, MAY_BE_NULL));
 	zend_string_release(property_keptUntil_name);
+
+	zval property_cursor_default_value;
+	ZVAL_UNDEF(&property_cursor_default_value);
+	zend_string *property_cursor_name = zend_string_init("cursor", sizeof("cursor") - 1, 1);
+	zend_declare_typed_property(class_entry, property_cursor_name, &property_cursor_default_value, ZEND_ACC_PUBLIC|ZEND_ACC_READONLY, NULL, (zend_type) ZEND_TYPE_INIT_MASK(MAY_BE_STRING|MAY_BE_NULL));
+	zend_string_release(property_cursor_name);
 
 	return class_entry;
 }

@@ -39,7 +39,6 @@ static void free_queue(zend_object *object)
     /* Nothing is cached while a worker runs, because it forks and its jobs may close descriptors. */
     jobq_connection_cache_release(JQG(running) ? NULL : JQG(connections), queue->queue);
     zval_ptr_dtor(&queue->listeners);
-    zval_ptr_dtor(&queue->places);
     zend_object_std_dtor(object);
 }
 

@@ -133,7 +133,7 @@ final class Queue
      * A page of the jobs of one queue in one state, in the order in which they will run.
      *
      * @param int $limit 1 to 1000
-     * @param string|null $after the last id of the page before
+     * @param string|null $after the cursor of the last job on the previous page
      * @return array
      * @phpstan-return list<JobInfo>
      */
@@ -157,7 +157,7 @@ final class Queue
      * @param bool $all needed when neither ids nor a filter are given
      * @return int how many
      * @throws NotFound ids that no dead job has (or whose retention is over), after the others are done
-     * @throws DuplicateJob the unique key of one of them is held
+     * @throws DuplicateJob if another job holds the unique key of a selected job, after the others were retried
      */
     public function retry(array|string|null $ids = null, ?string $queue = null, ?string $name = null, ?string $reason = null, int|float|null $olderThan = null, bool $all = false, bool $dryRun = false): int {}
 

@@ -49,7 +49,8 @@ try {
     var_dump($e->ids === [$ids[4], 'unknown'], $e->getMessage()
         === "no dead job has the id \"unknown\"; job \"$ids[4]\" skipped: its unique key is held by job \"$holder\"");
 }
-var_dump($queue->retry(all: true), $queue->forget(all: true), count($queue->jobs('two', State::Ready)));
+echo refused_as(fn () => $queue->retry(all: true)), "\n";
+var_dump($queue->forget(all: true), count($queue->jobs('two', State::Ready)));
 // kept for a time that is over: it cannot be put back, collected already or not (rule F4)
 $brief = new Queue($dsn, ['deadRetention' => 0.001]);
 $over = $brief->push('brief', null, queue: 'brief');
@@ -62,10 +63,10 @@ wait_until(function () use ($queue, $over) {
         return $e->ids === [$over] && preg_match('/retention .* is over|no dead job/', $e->getMessage());
     }
 }, 'the end of its retention');
-// pages by the last id seen, on this handle and on another
+// pages by cursor, on this handle and on another
 $queue->pushMany(array_map(fn ($i) => ["p$i", null, 'queue' => 'pages'], range(1, 7)));
 $pages = [];
-for ($after = null; $page = $queue->jobs('pages', State::Ready, 3, $after); $after = end($page)->id) {
+for ($after = null; $page = $queue->jobs('pages', State::Ready, 3, $after); $after = end($page)->cursor) {
     $pages[] = $names($page);
 }
 echo implode(' | ', $pages), "\n";
@@ -74,8 +75,8 @@ while ($job = $queue->reserve('pages')) {
 }
 $first = $queue->dead('pages', limit: 2);
 $other = new Queue($dsn);
-echo $names($first), ' | ', $names($queue->dead('pages', limit: 4, after: $first[1]->id)), ' | ', $names($other->dead('pages', limit: 4, after: $first[1]->id)), ' | ',
-    $names($other->dead('pages', after: $first[0]->id)), "\n";
+echo $names($first), ' | ', $names($queue->dead('pages', limit: 4, after: $first[1]->cursor)), ' | ', $names($other->dead('pages', limit: 4, after: $first[1]->cursor)), ' | ',
+    $names($other->dead('pages', after: $first[0]->cursor)), "\n";
 refused(fn () => $queue->dead(after: 'unknown'));
 refused(fn () => $queue->dead(limit: 0));
 refused(fn () => $queue->dead(olderThan: -1));
@@ -84,10 +85,10 @@ echo refused_as(fn () => $queue->dead(reason: 'whatever')), "\n";
 --EXPECT--
 u c b a a | b a a | a a | u c | 
 3 2
-ValueError: give ids, a filter (queue, name, reason, olderThan), or all: true
-ValueError: ids: the list is empty; leave it out to go by a filter or all: true
-ValueError: ids: the list is empty; leave it out to go by a filter or all: true
-ValueError: ids: the list is empty; leave it out to go by a filter or all: true
+ValueError: give ids, a filter (queue, name, reason or age), or the option "all"
+ValueError: ids: the list is empty; omit it to select by a filter
+ValueError: ids: the list is empty; omit it to select by a filter
+ValueError: ids: the list is empty; omit it to select by a filter
 ValueError: give either ids or a filter, not both
 int(2)
 int(0)
@@ -106,12 +107,12 @@ bool(true)
 bool(true)
 bool(true)
 bool(true)
-int(1)
+JobQueue\DuplicateJob
 int(1)
 int(2)
 p1 p2 p3 | p4 p5 p6 | p7
 p7 p6 | p5 p4 p3 p2 | p5 p4 p3 p2 | p6 p5 p4 p3 p2 p1
-ValueError: after: the list has no job with the id "unknown"
-ValueError: limit must be between 1 and 1000, 0 given
+ValueError: after: invalid cursor (use the cursor of a listed job, not its id)
+ValueError: limit must be 1 to 1000, got 0
 ValueError: olderThan must be a number of seconds, 0 or more
 ValueError

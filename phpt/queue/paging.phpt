@@ -21,7 +21,7 @@ foreach ([store(), 'memory:'] as $dsn) {
     $push = fn (int $from, int $to, string $name) => $queue->pushMany(array_map(fn ($i) => ['n', null, 'queue' => $name, 'id' => sprintf('%s%02d', $name, $i)], range($from, $to)));
     $push(1, 50, 'ready');
     $seen = [];
-    for ($after = null; $page = $queue->jobs('ready', State::Ready, 10, $after); $after = end($page)->id) {
+    for ($after = null; $page = $queue->jobs('ready', State::Ready, 10, $after); $after = end($page)->cursor) {
         $seen[] = $page[0]->id . '-' . end($page)->id . ' ' . count($page);
         leave($queue, 'ready', end($page)->id);
     }
@@ -35,7 +35,7 @@ foreach ([store(), 'memory:'] as $dsn) {
         $job->fail('x');
     }
     $seen = [];
-    for ($after = null; $page = $queue->dead('dead', limit: 10, after: $after); $after = end($page)->id) {
+    for ($after = null; $page = $queue->dead('dead', limit: 10, after: $after); $after = end($page)->cursor) {
         $seen[] = $page[0]->id . '-' . end($page)->id . ' ' . count($page);
         echo $queue->forget([end($page)->id, end($page)->id]); // an id given twice is one
     }
@@ -51,14 +51,14 @@ ready51 ready52
 11111
 dead50-dead41 10, dead40-dead31 10, dead30-dead21 10, dead20-dead11 10, dead10-dead01 10
 45
-ValueError: after: the list has no job with the id "dead01"
-ValueError: after: the list has no job with the id "never"
+ValueError: after: invalid cursor (use the cursor of a listed job, not its id)
+ValueError: after: invalid cursor (use the cursor of a listed job, not its id)
 JobQueue\NotFound: no dead job has the id "never"
 ready01-ready10 10, ready11-ready20 10, ready21-ready30 10, ready31-ready40 10, ready41-ready50 10
 ready51 ready52
 11111
 dead50-dead41 10, dead40-dead31 10, dead30-dead21 10, dead20-dead11 10, dead10-dead01 10
 45
-ValueError: after: the list has no job with the id "dead01"
-ValueError: after: the list has no job with the id "never"
+ValueError: after: invalid cursor (use the cursor of a listed job, not its id)
+ValueError: after: invalid cursor (use the cursor of a listed job, not its id)
 JobQueue\NotFound: no dead job has the id "never"

@@ -333,16 +333,17 @@ def test_stats(queue: Queue) -> None:
     assert queue.counters()["pushed"] == 2
 
 
-def test_lists_page_by_the_last_id(queue: Queue) -> None:
+def test_lists_page_by_cursor(queue: Queue) -> None:
     ids = [str(id) for id in queue.push_many([("a", i) for i in range(25)])]
     seen: list[str] = []
     after = None
     while page := queue.jobs("default", State.READY, 10, after):
         seen += [info.id for info in page]
-        after = seen[-1]
+        after = page[-1].cursor
     assert seen == ids
     other = Queue(queue.dsn.split("?")[0])
-    assert [info.id for info in other.jobs("default", "ready", 3, ids[4])] == ids[5:8]
+    cursor = queue.jobs("default", "ready")[4].cursor
+    assert [info.id for info in other.jobs("default", "ready", 3, cursor)] == ids[5:8]
     with pytest.raises(ValueError, match="after"):
         queue.jobs("default", State.READY, after="nothing")
     with pytest.raises(ValueError, match="limit"):

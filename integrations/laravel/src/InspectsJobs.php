@@ -98,7 +98,7 @@ trait InspectsJobs
     {
         $jobs = new Collection();
         foreach ($queues as $queue) {
-            for ($after = null; $page = $this->native->jobs($queue, $state, 1000, $after); $after = last($page)->id) {
+            for ($after = null; $page = $this->native->jobs($queue, $state, 1000, $after); $after = last($page)->cursor) {
                 foreach ($page as $info) {
                     if (str_starts_with($info->name, self::PREFIX)) {
                         $attempts = $info->failures + $info->crashes + $info->releases + (int) ($state === State::Reserved);

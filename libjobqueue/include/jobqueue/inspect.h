@@ -32,7 +32,10 @@ typedef enum {
     JOBQ_INFO_QUEUE,
     JOBQ_INFO_RESERVED_BY,
     JOBQ_INFO_REASON,
-    JOBQ_INFO_UNIQUE
+    JOBQ_INFO_UNIQUE,
+    /* Listed jobs only. Pass it as `after` to continue the same listing, on any handle. It stays
+     * valid when the job leaves the list. */
+    JOBQ_INFO_CURSOR
 } jobq_info_text_field;
 typedef enum {
     JOBQ_INFO_STATE,
@@ -106,9 +109,6 @@ JOBQ_API const jobq_info *jobq_list_get(const jobq_list *list, size_t i); /* bor
 JOBQ_API jobq_info *jobq_list_take(jobq_list *list, size_t i); /* the caller's from now on */
 /* Give this as `after` for the next page; NULL on the last one. */
 JOBQ_API const char *jobq_list_next(const jobq_list *list);
-/* The place behind the page's last job, to be given as `after` even when that job has left the list
- * or jobs came behind it meanwhile; NULL: the page is empty. @since 0.1 */
-JOBQ_API const char *jobq_list_last(const jobq_list *list);
 JOBQ_API void jobq_list_free(jobq_list *list);
 
 /* Jobs of one queue in one state, in the order they will run (dead: newest first); limit 1-1000. */
@@ -129,6 +129,9 @@ JOBQ_API int jobq_queue_dead(jobq_queue *queue, const jobq_filter *filter, size_
 /* What to do with dead jobs. Each job is one atomic step; waiting and running ones are never
  * touched. */
 enum { JOBQ_DEAD_RETRY, JOBQ_DEAD_FORGET };
+/* Validates a user's selection of dead jobs: either at least one id, or a filter (which may be
+ * "all"). Returns 0 or JOBQ_EINVAL. An empty list of ids never means all jobs. @since 0.1 */
+JOBQ_API int jobq_selection_check(bool has_ids, size_t id_count, bool has_filter);
 /* By ids: results[i] = 0 done, JOBQ_ENOTFOUND (no dead job of that id), JOBQ_EEXISTS (its unique
  * key is held), JOBQ_ELIMIT (retry: its dead_retention is over); may be NULL. An id given twice
  * is one job: its answer stands at its first place, 0 at the others. Returns the number done.
@@ -141,9 +144,10 @@ JOBQ_API int64_t jobq_queue_mend_ids(jobq_queue *queue, int what, const char *co
  * more there are. May ask the store for the holder. @since 0.1 */
 JOBQ_API int jobq_queue_left_over(jobq_queue *queue, const char *const *ids, size_t n,
                                   const int *results);
-/* By filter, in bounded pages. `skipped_out` (may be NULL) counts those whose unique key is held
- * or whose retention is over. progress (may be NULL) is called after each page; returning
- * non-zero stops (JOBQ_ECALLBACK). Returns the number done. filter NULL = any. */
+/* Retries or deletes the dead jobs that match `filter` (NULL: all), page by page, and returns their
+ * number. `skipped_out` receives the number of jobs whose unique key is held or whose retention has
+ * expired. If it is NULL, a held key results in JOBQ_EEXISTS after the other jobs were retried.
+ * `progress` (may be NULL) is called after each page; a non-zero result stops with JOBQ_ECALLBACK. */
 JOBQ_API int64_t jobq_queue_mend(jobq_queue *queue, int what, const jobq_filter *filter,
                                  bool dry_run, int64_t *skipped_out,
                                  int (*progress)(void *payload, int64_t done), void *payload);
@@ -153,10 +157,9 @@ JOBQ_API int64_t jobq_queue_mend(jobq_queue *queue, int what, const jobq_filter 
  * messages: a moment later it may be another. @since 0.1 */
 JOBQ_API int jobq_queue_key_holder(jobq_queue *queue, const char *id, size_t n, char *holder_out);
 
-/* Removes what was only kept: finished jobs whose time (keep_done) is over, and the dead jobs that
- * the filter fits (NULL: none of them), in bounded pages. Workers collect the finished ones, too;
- * here it is done at once. A dry run changes nothing. progress as in jobq_queue_mend. Returns the
- * number of dead jobs. @since 0.1 */
+/* Deletes finished jobs whose retention (keep_done) has expired, the dead jobs that match `filter`
+ * (NULL: none), and pending failure hooks of deleted jobs. A dry run changes nothing. `progress` is
+ * as in jobq_queue_mend. Returns the number of dead jobs. @since 0.1 */
 JOBQ_API int64_t jobq_queue_prune(jobq_queue *queue, const jobq_filter *filter, bool dry_run,
                                   int (*progress)(void *payload, int64_t done), void *payload);
 

@@ -84,7 +84,6 @@ struct core_queue {
     unsigned depth;       /* ... and how often: lines come to `output` from inside of a call */
     jobq_worker *sleeper; /* an inline worker that waits parted from it, to be woken after use */
     PyObject *on_pushed;  /* callable (id, name), or NULL */
-    PyObject *places;     /* last ids of pages given out -> the store's cursors, or NULL */
 };
 
 typedef struct {

@@ -33,118 +33,6 @@ static jobq_list *fetch(const source *s, size_t limit, const char *after)
     return PyErr_Occurred() ? NULL : list;
 }
 
-/* The store pages by cursors, people by the last id seen: what the two have to do with each other
- * is kept for the pages given out lately, for a job may have left the list by the next call. */
-static PyObject *place_key(const source *s, const char *id)
-{
-    return PyUnicode_FromFormat("%d %s", s->name ? (int)s->state : JOBQ_STATES, id);
-}
-
-static bool forget_oldest(PyObject *places)
-{
-    Py_ssize_t at = 0;
-    PyObject *key, *value;
-    return !PyDict_Next(places, &at, &key, &value) || PyDict_DelItem(places, key) == 0;
-}
-
-static bool remember(const source *s, const jobq_list *list)
-{
-    enum { PLACES = 256 };
-    core_queue *queue = s->queue;
-    const char *last = jobq_list_last(list);
-    if (!last) {
-        return true;
-    }
-    const char *id =
-        jobq_info_text(jobq_list_get(list, jobq_list_count(list) - 1), JOBQ_INFO_ID, NULL);
-    PyObject *key = place_key(s, id ? id : ""), *value = PyUnicode_FromString(last);
-    bool done = key && value && (queue->places || (queue->places = PyDict_New()));
-    if (done && PyDict_Contains(queue->places, key) == 1) {
-        done = PyDict_DelItem(queue->places, key) == 0; /* it is the newest again */
-    }
-    done = done && (PyDict_Size(queue->places) < PLACES || forget_oldest(queue->places)) &&
-           PyDict_SetItem(queue->places, key, value) == 0;
-    Py_XDECREF(key);
-    Py_XDECREF(value);
-    return done;
-}
-
-/* Where that id stands in the page; -1: nowhere. */
-static Py_ssize_t position(const jobq_list *list, const char *id)
-{
-    for (size_t i = 0; i < jobq_list_count(list); i++) {
-        const char *other = jobq_info_text(jobq_list_get(list, i), JOBQ_INFO_ID, NULL);
-        if (other && strcmp(other, id) == 0) {
-            return (Py_ssize_t)i;
-        }
-    }
-    return -1;
-}
-
-static PyObject *cursor_text(const char *cursor)
-{
-    return PyUnicode_FromString(cursor ? cursor : "");
-}
-
-/* One page of the walk. *next_out is where the next begins, "" at the end; the answer is the cursor
- * behind the id, None when it is not in this page, NULL with an exception. */
-static PyObject *look_in_page(const source *s, const char *id, const char *from,
-                              PyObject **next_out)
-{
-    enum { PAGE = 1000 };
-    jobq_list *list = fetch(s, PAGE, from);
-    if (!list) {
-        return NULL;
-    }
-    const Py_ssize_t at = position(list, id);
-    *next_out = cursor_text(jobq_list_next(list));
-    jobq_list_free(list);
-    if (at < 0) {
-        return *next_out ? Py_NewRef(Py_None) : NULL;
-    }
-    list = fetch(s, (size_t)at + 1, from);
-    PyObject *found = list ? cursor_text(jobq_list_last(list)) : NULL;
-    jobq_list_free(list);
-    return found;
-}
-
-/* An id that no page of ours ended with: walk there. */
-static PyObject *walk_to(const source *s, const char *id)
-{
-    PyObject *from = cursor_text(NULL), *found = NULL;
-    for (bool first = true; from; first = false) {
-        PyObject *next = NULL;
-        const char *text = PyUnicode_AsUTF8AndSize(from, NULL);
-        if (!text || (!first && !*text)) {
-            break;
-        }
-        found = look_in_page(s, id, first ? NULL : text, &next);
-        Py_DECREF(from);
-        from = next;
-        if (found != Py_None) {
-            break;
-        }
-        Py_CLEAR(found);
-    }
-    Py_XDECREF(from);
-    if (!found && !PyErr_Occurred()) {
-        core_raise_usage("after: the list has no job with the id \"%s\"", id);
-    }
-    return found;
-}
-
-static PyObject *cursor_of(const source *s, const char *id)
-{
-    PyObject *key = place_key(s, id);
-    PyObject *known =
-        key && s->queue->places ? PyDict_GetItemWithError(s->queue->places, key) : NULL;
-    Py_XDECREF(key);
-    if (known || PyErr_Occurred()) {
-        return known ? Py_NewRef(known) : NULL;
-    }
-    return walk_to(s, id);
-}
-
 static PyObject *make_page(const source *s, size_t limit, const char *cursor)
 {
     jobq_list *list = fetch(s, limit, cursor);
@@ -156,27 +44,7 @@ static PyObject *make_page(const source *s, size_t limit, const char *cursor)
         }
         Py_XDECREF(info);
     }
-    if (page && !remember(s, list)) {
-        Py_CLEAR(page);
-    }
     jobq_list_free(list);
-    return page;
-}
-
-static PyObject *page_of(const source *s, long long limit, const char *after)
-{
-    if (limit < 1 || limit > 1000) {
-        return core_raise_usage("limit must be between 1 and 1000, %lld given", limit);
-    }
-    if (!after) {
-        return make_page(s, (size_t)limit, NULL);
-    }
-    PyObject *cursor = cursor_of(s, after), *page = NULL;
-    const char *text = cursor ? PyUnicode_AsUTF8AndSize(cursor, NULL) : NULL;
-    if (text) { /* empty: all of them have left meanwhile */
-        page = *text ? make_page(s, (size_t)limit, text) : PyList_New(0);
-    }
-    Py_XDECREF(cursor);
     return page;
 }
 
@@ -198,7 +66,7 @@ PyObject *core_queue_jobs(core_queue *self, PyObject *args, PyObject *named)
     if (jobq_state_parse(state.p, &s.state) < 0) {
         return core_raise_last(self->state);
     }
-    return page_of(&s, limit.is, after.p);
+    return make_page(&s, (size_t)limit.is, after.p);
 }
 
 /* ---- filters --------------------------------------------------------------------------------- */
@@ -248,7 +116,7 @@ PyObject *core_queue_dead(core_queue *self, PyObject *args, PyObject *named)
         !read_filter(&words, older_than, &s.filter)) {
         return NULL;
     }
-    return page_of(&s, limit.is, after.p);
+    return make_page(&s, (size_t)limit.is, after.p);
 }
 
 /* ---- retry, forget --------------------------------------------------------------------------- */
@@ -326,10 +194,6 @@ static bool has_filter(const mend *m)
 static PyObject *mend_filtered(mend *m)
 {
     int64_t done = 0;
-    if (!m->all.is && !m->flush && !has_filter(m)) {
-        return core_raise_usage(
-            "give ids, a filter (queue, name, reason, older_than), or all=True");
-    }
     if (!read_age(m->older_than, &m->filter)) {
         return NULL;
     }
@@ -380,14 +244,11 @@ static PyObject *mend_any(mend *m, PyObject *args, PyObject *named)
         return NULL;
     }
     take_words(&words, &m->filter);
-    if (!m->by_ids) {
-        done = mend_filtered(m);
-    } else if (m->ids.count == 0) {
-        core_raise_usage("ids: the list is empty; leave it out to go by a filter or all=True");
-    } else if (m->all.is || has_filter(m)) {
-        core_raise_usage("give either ids or a filter, not both");
+    const bool filtered = m->all.is || has_filter(m) || (m->flush && !m->by_ids);
+    if (jobq_selection_check(m->by_ids, m->ids.count, filtered) < 0) {
+        core_raise_last(m->queue->state);
     } else {
-        done = mend_ids(m);
+        done = m->by_ids ? mend_ids(m) : mend_filtered(m);
     }
     core_names_free(&m->ids);
     return done;

@@ -52,6 +52,7 @@ static PyObject *make_worker(core_state *state, const jobq_workers *workers, siz
     const int64_t lease = jobq_workers_number(workers, i, JOBQ_WORKERS_LEASE_MS);
     if (!one || !core_add_text(one, "id", jobq_workers_text(workers, i, JOBQ_WORKERS_ID)) ||
         !core_add_text(one, "host", jobq_workers_text(workers, i, JOBQ_WORKERS_HOST)) ||
+        !core_add_text(one, "name", jobq_workers_text(workers, i, JOBQ_WORKERS_LABEL)) ||
         !core_add(one, "queues", make_texts(workers, i, jobq_workers_queue)) ||
         !core_add(one, "names", make_texts(workers, i, jobq_workers_name)) ||
         !add_numbers(one, workers, i) || !core_add(one, "started_at", make_time(state, started)) ||

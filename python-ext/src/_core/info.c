@@ -12,7 +12,8 @@ static const struct {
 } texts[] = {
     {"id", JOBQ_INFO_ID, true},          {"name", JOBQ_INFO_NAME, true},
     {"queue", JOBQ_INFO_QUEUE, true},    {"reserved_by", JOBQ_INFO_RESERVED_BY, false},
-    {"reason", JOBQ_INFO_REASON, false},
+    {"reason", JOBQ_INFO_REASON, false}, {"unique", JOBQ_INFO_UNIQUE, false},
+    {"cursor", JOBQ_INFO_CURSOR, false},
 };
 static const struct {
     const char *field;

@@ -150,14 +150,12 @@ static int queue_traverse(core_queue *self, visitproc visit, void *arg)
 {
     Py_VISIT(Py_TYPE((PyObject *)self));
     Py_VISIT(self->on_pushed);
-    Py_VISIT(self->places);
     return 0;
 }
 
 static int queue_clear(core_queue *self)
 {
     Py_CLEAR(self->on_pushed);
-    Py_CLEAR(self->places);
     return 0;
 }
 

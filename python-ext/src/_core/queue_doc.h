@@ -70,11 +70,11 @@
 #define DOC_JOBS                                                                                  \
     "jobs($self, /, queue, state, limit=50, after=None)\n--\n\n"                                  \
     "At most limit (1 to 1000) JobInfos of a queue's jobs in one state, in the order they will\n" \
-    "run; after: the last id of the page before."
+    "run; after: the cursor of the last job on the previous page."
 #define DOC_DEAD                                                                                 \
     "dead($self, /, " FILTER ", limit=50, after=None)\n--\n\n"                                   \
     "At most limit (1 to 1000) JobInfos of dead jobs, newest first; older_than: seconds since\n" \
-    "death; after: the last id of the page before."
+    "death; after: the cursor of the last job on the previous page."
 #define DOC_RETRY                                                                \
     "retry($self, /, ids=None, *, " FILTER ", all=False, dry_run=False)\n--\n\n" \
     "Puts dead jobs back in place, counters fresh, and returns how many.\n\n" BY_IDS_OR_FILTER

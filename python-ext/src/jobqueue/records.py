@@ -56,6 +56,9 @@ class JobInfo:
     result: Any = None
     result_error: str | None = None  # there was one, but it could not be kept, or be read
     kept_until: datetime | None = None
+    unique: str | None = None
+    # Set by Queue.jobs() and dead(). Pass it as `after`, on any handle, to get the following jobs.
+    cursor: str | None = field(default=None, compare=False)
 
 
 def _json_minute(minute: dict[str, Any]) -> dict[str, Any]:

@@ -1,0 +1,168 @@
+# SPDX-License-Identifier: MIT
+"""PHP, Python and the CLI report the same fields and errors, and reserve() matches a worker."""
+from __future__ import annotations
+
+import json
+import os
+import re
+import sqlite3
+import subprocess
+from collections.abc import Iterator
+from contextlib import closing
+from dataclasses import asdict
+from datetime import datetime
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from jobqueue import Queue, Worker
+from stores import KINDS, fresh
+
+sqlite_only = pytest.mark.parametrize("dsn", ["sqlite"], indirect=True)
+
+
+@pytest.fixture(params=KINDS)
+def dsn(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[str]:
+    yield from fresh(request.param, tmp_path)
+
+
+@pytest.fixture
+def queue(dsn: str) -> Iterator[Queue]:
+    """Has the dead jobs a, b and c. The ready job "owner" holds the unique key of a."""
+    with closing(Queue(dsn)) as queue:
+        for id in "abc":
+            queue.push("mail", {"to": 1}, id=id, unique=id, track=True, tries=2, context={"k": "v"})
+            queue.reserve().fail("rejected")
+        queue.push("mail", id="owner", unique="a")
+        yield queue
+
+
+def python(dsn: str, method: str, **arguments: Any) -> Any:
+    def encode(value: Any) -> Any:
+        if isinstance(value, datetime):
+            return value.isoformat(timespec="milliseconds").replace("+00:00", "Z")
+        return asdict(value)
+
+    with closing(Queue(dsn)) as queue:
+        try:
+            result = getattr(queue, method)(**arguments)
+        except Exception as error:
+            return {"error": type(error).__name__, "message": str(error)}
+    return json.loads(json.dumps(result, default=encode))
+
+
+def php(dsn: str, method: str, **arguments: Any) -> Any:
+    program, extension = os.environ["TEST_PHP_EXECUTABLE"], os.environ["JOBQUEUE_EXTENSION"]
+    command = [program, f"-dextension={extension}", Path(__file__).with_name("call.php")]
+    return json.loads(subprocess.check_output([*command, dsn, method, json.dumps(arguments)]))
+
+
+def cli(dsn: str, *arguments: str) -> subprocess.CompletedProcess[str]:
+    command = [os.environ["JOBQUEUE_BIN"], *arguments, f"--dsn={dsn}"]
+    return subprocess.run(command, capture_output=True, text=True, timeout=60)
+
+
+def execute(dsn: str, sql: str, *parameters: Any) -> None:
+    with closing(sqlite3.connect(dsn.partition("?")[0].removeprefix("sqlite://"))) as db, db:
+        db.execute(sql, parameters)
+
+
+def test_job_fields(dsn: str, queue: Queue) -> None:
+    listed = json.loads(cli(dsn, "failed", "--json").stdout)["jobs"]
+    for job in listed:  # diagnostics that only the CLI shows
+        del job["put_aside"], job["cancel"]
+    assert len(listed) == 3
+    assert python(dsn, "dead") == php(dsn, "dead") == listed
+
+
+@sqlite_only
+def test_worker_fields(dsn: str, queue: Queue) -> None:
+    listed = json.loads(cli(dsn, "workers", "--json").stdout)["workers"][0].keys() - {"paused"}
+    assert python(dsn, "workers")[0].keys() == php(dsn, "workers")[0].keys() == listed
+
+
+def test_a_cursor_outlives_its_job_and_its_handle(dsn: str, queue: Queue) -> None:
+    first, *rest = queue.dead()
+    queue.retry(first.id)
+    for page in (
+        python(dsn, "dead", after=first.cursor),
+        php(dsn, "dead", after=first.cursor),
+        json.loads(cli(dsn, "failed", "--json", f"--after={first.cursor}").stdout)["jobs"],
+    ):
+        assert [job["id"] for job in page] == [job.id for job in rest]
+
+
+@sqlite_only
+@pytest.mark.parametrize(
+    ("method", "arguments", "command", "error"),
+    [
+        ("retry", {}, "retry", "ValueError"),
+        ("forget", {}, "forget", "ValueError"),
+        ("forget", {"ids": "a", "name": "mail"}, "forget a --name=mail", "ValueError"),
+        ("forget", {"ids": "missing"}, "forget missing", "NotFound"),
+        ("retry", {"ids": "a"}, "retry a", "DuplicateJob"),
+        ("flush", {"reason": "typo"}, "flush --reason=typo", "ValueError"),
+        ("dead", {"after": "a"}, "failed --after=a", "ValueError"),
+    ],
+)
+def test_errors(
+    dsn: str, queue: Queue, method: str, arguments: dict[str, str], command: str, error: str
+) -> None:
+    result = cli(dsn, *command.split())
+    assert result.returncode == (2 if error == "ValueError" else 1)
+    expected = {"error": error, "message": result.stderr.strip().removeprefix("error: ")}
+    assert python(dsn, method, **arguments) == php(dsn, method, **arguments) == expected
+    assert len(queue.dead()) == 3
+
+
+@sqlite_only
+@pytest.mark.parametrize("call", [python, php])
+def test_bulk_operations(dsn: str, queue: Queue, call: Any) -> None:
+    assert call(dsn, "forget", ids="a\0b")["error"] == "ValueError"
+    assert call(dsn, "retry", all=True)["error"] == "DuplicateJob"
+    assert [job.id for job in queue.dead()] == ["a"]
+    assert cli(dsn, "retry", "--all").returncode == 1
+    assert cli(dsn, "flush", "--dry-run").stdout == "1 would be forgotten\n"
+    assert call(dsn, "flush") == 1
+
+
+@sqlite_only
+def test_a_failed_audit_is_an_error(dsn: str, queue: Queue) -> None:
+    execute(dsn, "ALTER TABLE jobqueue_delayed RENAME COLUMN rank TO broken")
+    message = python(dsn, "doctor", audit=True)["message"]
+    assert "rank" in message and php(dsn, "doctor", audit=True)["message"] == message
+    assert cli(dsn, "doctor", "--audit").returncode == 1
+
+
+def test_reserve_records_history(queue: Queue) -> None:
+    id = queue.push("a", queue="other", track=True)
+    queue.reserve("other").done()
+    assert [entry["outcome"] for entry in queue.find(id).history] == ["done"]
+
+
+def run_failure_hooks(queue: Queue) -> list[str]:
+    failed: list[str] = []
+    worker = Worker(queue, processes=0, output="quiet")
+    worker.handle("mail", lambda job, payload: None)
+    worker.on("job.failed", lambda event: failed.append(event.data["id"]))
+    worker.run(stop_when_empty=True)
+    return failed
+
+
+def test_prune_deletes_only_the_hooks_of_deleted_jobs(queue: Queue) -> None:
+    queue.forget(["a", "c"])
+    queue.prune()
+    assert run_failure_hooks(queue) == ["b"]
+
+
+@sqlite_only
+def test_stored_control_characters_are_not_printed(
+    dsn: str, queue: Queue, caplog: pytest.LogCaptureFixture
+) -> None:
+    hostile = "x\x1b[2J\x9b31m"
+    queue.reserve().fail(hostile)
+    run_failure_hooks(queue)
+    execute(dsn, "UPDATE jobqueue_job SET id = ? WHERE id = ?", hostile, queue.push("mail"))
+    for text in ("".join(caplog.messages), cli(dsn, "work", "--exec=true", "--once").stdout):
+        assert "31m" in text and not re.search("[\x1b\x9b]", text)
