@@ -217,6 +217,7 @@ static int read_conf(jobq__store *store, const jobq_conf *conf)
     /* An alias such as ssl-mode=REQUIRED waives verification only if nothing else asks for it. */
     if (s->ca || jobq__conf_given(conf, verify))
         config->verify = s->verify;
+    config->verify_explicit = jobq__conf_given(conf, verify);
     config->listen = s->listen;
     config->read_timeout_ms = s->read_timeout_ms;
     config->connect_timeout_ms = s->connect_timeout_ms;

@@ -44,7 +44,7 @@ def push(way: str, dsn: str, queue: Queue) -> Iterator[Push]:
         if way == "statement":
             row = db.one(*queue.push_statement("a", payload, **options))
         else:
-            call = f"SELECT * FROM {dsn.rpartition('schema=')[2]}.push(%s, 'a', %s::jsonb, %s)"
+            call = f"SELECT * FROM {dsn.rpartition('schema=')[2]}.jobqueue_push(%s, 'a', %s::jsonb, %s)"
             where = options.pop("queue", "default")
             row = db.one(call, (where, json.dumps(payload), json.dumps(options)))
         db.connection.commit()

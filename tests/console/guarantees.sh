@@ -337,9 +337,9 @@ pgsql_wrong() {
     finds 'postgresql: an index is missing (rule N5)' schema 'has no valid index on' --dsn="$dsn"
     dsn=$(private postgres --durable)
     "$bin" migrate --dsn="$dsn" --quiet
-    psql -qX "$dsn" -c 'UPDATE jobqueue.meta SET version = 1'
+    psql -qX "$dsn" -c 'ALTER TABLE jobqueue.meta ALTER schema_version SET DEFAULT 99'
     run doctor --dsn="$(with "$dsn" migrate=off)"
-    expect 'postgresql: an old schema (rule N5)' 2 out 'problem  connection' out 'schema version 1' out 'jobqueue migrate'
+    expect 'postgresql: a newer schema (rule N5)' 2 out 'problem  connection' out 'schema version 99' out 'update the library'
 }
 
 sqlite_wrong

@@ -27,7 +27,7 @@ static inline const char *fresh_dsn(void)
     if (shifted_ms) /* each store begins with the right time */
         server_shift(postgres, -shifted_ms);
     shifted_ms = 0;
-    snprintf(schema, sizeof(schema), "jobs_%d", ++schemas);
+    snprintf(schema, sizeof(schema), "jobqueue_%d", ++schemas);
     snprintf(dsn, sizeof(dsn), "%s?read_timeout=20&schema=%s", server_dsn(postgres), schema);
     return dsn;
 }
@@ -103,13 +103,13 @@ static inline void check_places(void)
 {
     static const char sql[] =
         "WITH live AS (SELECT seq FROM job WHERE state = 0), "
-        "place AS (SELECT seq FROM ready UNION ALL SELECT seq FROM taken "
-        "UNION ALL SELECT seq FROM delayed UNION ALL SELECT seq FROM held) "
+        "place AS (SELECT seq FROM ready UNION ALL SELECT seq FROM rescued "
+        "UNION ALL SELECT seq FROM delayed UNION ALL SELECT seq FROM reserved) "
         "SELECT abs((SELECT count(*) FROM place) - (SELECT count(*) FROM live)) + "
         "(SELECT count(*) FROM place WHERE seq NOT IN (SELECT seq FROM live)) + "
         "(SELECT count(*) - count(DISTINCT seq) FROM place) + "
-        "(SELECT count(*) FROM trace WHERE seq NOT IN (SELECT seq FROM job)) + "
-        "(SELECT count(*) FROM held WHERE worker NOT IN (SELECT key FROM worker))";
+        "(SELECT count(*) FROM job_detail WHERE seq NOT IN (SELECT seq FROM job)) + "
+        "(SELECT count(*) FROM reserved WHERE worker NOT IN (SELECT key FROM worker))";
 
     assert_int_equal(ask(sql), 0);
 }

@@ -363,18 +363,14 @@ static void test_newer_schema(void **state)
 {
     jobq_push item = job_item("b", "q");
 
-    char back[64];
-
     (void)state;
     push_job("a", "q");
-    snprintf(back, sizeof(back), "UPDATE meta SET version = %d",
-             (int)ask("SELECT version FROM meta"));
     jobq__store_disconnect(store);
-    execute("UPDATE meta SET version = 999");
+    execute("ALTER TABLE meta ALTER schema_version SET DEFAULT 999");
     assert_code(jobq__store_push(store, &item, 1), JOBQ_ECONF);
     assert_said("schema version 999 is newer than this library's");
     assert_true(jobq_error_is_fatal(jobq_error_last()));
-    execute(back);
+    execute("ALTER TABLE meta ALTER schema_version SET DEFAULT 1");
     assert_ok(jobq__store_push(store, &item, 1));
 }
 
@@ -425,122 +421,6 @@ static void test_rights(void **state)
     assert_int_equal(settle_op("w", reserve_one("w", "q", "a"), JOBQ_OP_DEAD), 0);
     assert_int_equal(mend_job(store, JOBQ_MEND_FORGET, "a", false), 0);
     maintain_all();
-    execute("DROP OWNED BY worker");
-}
-
-/* ---- an older schema ------------------------------------------------------------------------- */
-
-/* Where version 1 differed from what came after, besides the tables. */
-static const char version_1[] =
-    "CREATE FUNCTION now_ms() RETURNS bigint LANGUAGE sql AS 'SELECT 1::bigint'; "
-    "CREATE FUNCTION ring(queue_name text, due bigint, now_ms bigint) RETURNS void LANGUAGE sql "
-    "AS ''; "
-    "CREATE FUNCTION queue_key(queue_name text) RETURNS int LANGUAGE sql AS 'SELECT 1'; "
-    "CREATE FUNCTION push_one(job_queue int, job_id text, job_name text, job_version int, "
-    "job_rank smallint, due bigint, now_ms bigint, key bytea, job_header bytea, job_body bytea, "
-    "OUT result int, OUT holder text) LANGUAGE sql AS 'SELECT 0, NULL::text'; "
-    "CREATE FUNCTION push_single(job_id text, queue_name text, job_name text, job_version bigint, "
-    "job_rank bigint, due bigint, key bytea, job_header bytea, job_body bytea, "
-    "OUT result int, OUT holder text) LANGUAGE sql AS 'SELECT 0, NULL::text'; "
-    "CREATE FUNCTION take(queue_id int, worker_key int, new_nonce bigint, floor_at bigint[], "
-    "floor_seq bigint[], room bigint, room_back bigint, room_bytes bigint, OUT seqs bigint[], "
-    "OUT bytes bigint, OUT back bigint) LANGUAGE sql "
-    "AS 'SELECT NULL::bigint[], 0::bigint, 0::bigint'; "
-    "CREATE FUNCTION exchange(worker_id text, lease_ms bigint, done_seq bigint[], "
-    "done_nonce bigint[], others bigint[], errors bytea[], histories bytea[], queues text[], "
-    "floors bigint[], want bigint, want_back bigint, want_bytes bigint, new_nonce bigint, "
-    "due_floor bigint, idle_key bigint) RETURNS TABLE(meta bigint[], queue_at int) LANGUAGE sql "
-    "AS 'SELECT NULL::bigint[], 1'; "
-    "CREATE FUNCTION renew(worker_id text, lease_ms bigint, run_seq bigint[], run_nonce bigint[], "
-    "its_host text, its_pid bigint, its_queues text, its_names text, its_processes bigint, "
-    "OUT now_ms bigint, OUT held bigint, OUT was_taken boolean) LANGUAGE sql "
-    "AS 'SELECT 0::bigint, 0::bigint, false'; "
-    "CREATE FUNCTION look(queues text[], floors bigint[], idle_key bigint, idle_ms bigint, "
-    "due_floor bigint, OUT now_ms bigint, OUT ready boolean, OUT due bigint, OUT us bigint) "
-    "LANGUAGE sql AS 'SELECT 0::bigint, false, 0::bigint, 0::bigint'; "
-    "CREATE VIEW jobqueue_jobs AS SELECT j.id, q.name AS queue FROM job j "
-    "JOIN queue q ON q.id = j.queue; ";
-
-/* One waits, one is delayed, one is with a worker, one is dead. */
-static const char version_1_rows[] =
-    "UPDATE meta SET version = 1; "
-    "INSERT INTO queue(name, rewinds) VALUES ('mail', 3), ('Mail', 0); "
-    "INSERT INTO job(available_at, enqueued_at, queue, version, rank, id, name, body, unique_key, "
-    "state, reason, died_at) SELECT 5, 5, q.id, 1, 9, u.id, 'n', 'x', u.key, u.state, u.state / 4, "
-    "CASE u.state WHEN 4 THEN 5 END "
-    "FROM queue q, (VALUES ('ready', NULL::bytea, 0), ('later', 'k', 0), ('held', NULL, 0), "
-    "('dead', NULL, 4)) u(id, key, state) WHERE q.name = 'mail' ORDER BY u.id; "
-    "INSERT INTO ready SELECT available_at, seq, queue, 1, rank FROM job WHERE id = 'ready'; "
-    "UPDATE job SET available_at = 4000000000000 WHERE id = 'later'; "
-    "INSERT INTO delayed SELECT available_at, seq, queue, 1, rank FROM job WHERE id = 'later'; "
-    "INSERT INTO worker(id, alive_until, lease, started_at) VALUES ('w', 4000000000000, 60000, 5); "
-    "INSERT INTO held SELECT j.seq, 7, w.key, j.queue FROM job j, worker w WHERE j.id = 'held'; ";
-
-static void make_version_1(void)
-{
-    pgsql_store names = {0};
-    char sql[600], *tables;
-    PGconn *client = connect_client();
-
-    snprintf(names.schema, sizeof(names.schema), "%s", schema);
-    snprintf(sql, sizeof(sql), "CREATE SCHEMA %s", schema);
-    say(client, sql);
-    tables = jobq__pgsql_expand(&names, jobq__pgsql_tables_1);
-    say(client, tables);
-    jobq__free(tables);
-    say(client, version_1);
-    say(client, version_1_rows);
-    say(client,
-        "DO $$ BEGIN CREATE ROLE worker LOGIN; EXCEPTION WHEN duplicate_object THEN END $$");
-    snprintf(sql, sizeof(sql),
-             "GRANT USAGE ON SCHEMA %s TO worker; "
-             "GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA %s TO worker; "
-             "GRANT USAGE ON ALL SEQUENCES IN SCHEMA %s TO worker; "
-             "REVOKE EXECUTE ON ALL FUNCTIONS IN SCHEMA %s FROM PUBLIC; "
-             "GRANT EXECUTE ON ALL FUNCTIONS IN SCHEMA %s TO worker",
-             schema, schema, schema, schema, schema);
-    say(client, sql);
-    PQfinish(client);
-}
-
-/* A database of version 1 is brought up to date with its jobs and the rights on it. */
-static void test_version_1(void **state)
-{
-    jobq_push item = job_item("new", "mail");
-    jobq__store *owner = store;
-    jobq_batch queues = {0};
-    char text[500];
-
-    (void)state;
-    make_version_1();
-    assert_int_equal(count_jobs("mail").ready, 1);
-    assert_int_equal(count_jobs("mail").delayed, 1);
-    assert_int_equal(count_jobs("mail").reserved, 1);
-    assert_int_equal(count_jobs("mail").dead, 1);
-    assert_int_equal(count_jobs("Mail").ready, 0);
-    assert_int_equal(count_shown("queue = 'mail'"), 4);
-    assert_ok(jobq__store_queues(store, &queues));
-    assert_int_equal(queues.count, 2);
-    jobq__batch_free(&queues);
-    item.unique = TEXT("k");
-    snprintf(text, sizeof(text), "%s&user=worker&migrate=false", dsn);
-    store = contract_open(text);
-    assert_int_equal(push_item(&item), 1);
-    assert_string_equal(item.holder, "later");
-    assert_int_equal(settle_op("w2", reserve_one("w2", "mail", "ready"), JOBQ_OP_DONE), 0);
-    {
-        jobq_batch held = {0};
-
-        assert_ok(jobq__store_held(store, TEXT("w"), &held));
-        assert_int_equal(held.count, 1);
-        assert_int_equal(settle_op("w", held.first, JOBQ_OP_DONE), 0);
-        jobq__batch_free(&held);
-    }
-    assert_int_equal(mend_job(store, JOBQ_MEND_RETRY, "dead", false), 0);
-    reserve_one("w2", "mail", "dead");
-    assert_int_equal(pause_all(store), 0);
-    jobq__store_free(store);
-    store = owner;
     execute("DROP OWNED BY worker");
 }
 
@@ -768,7 +648,7 @@ static void test_k2_given_up_call(void **state)
         say(client, "COMMIT");
         wait_until(ask("SELECT count(*) " OTHERS " AND wait_event_type = 'Lock'") == 0, 10);
         wait_until(ask("SELECT count(*) " OTHERS " AND state = 'active'") == 0, 10);
-        assert_int_equal(ask("SELECT count(*) FROM held"), 0);
+        assert_int_equal(ask("SELECT count(*) FROM reserved"), 0);
     }
     PQfinish(client);
     jobq__store_free(hasty);
@@ -965,7 +845,6 @@ static void test_b1_push_with_a_fresh_id(void **state)
     assert_ok(jobq__store_queues(store, &queues));
     assert_int_equal(queues.count, 1);
     jobq__batch_free(&queues);
-    assert_int_equal(ask("SELECT count(*) FROM queue"), 1);
 }
 
 /* ---- names of queues ------------------------------------------------------------------------- */
@@ -1080,9 +959,9 @@ static void test_l3_cancel_and_what_follows(void **state)
     push_job("a", "q");
     client = connect_client();
     say(client, "BEGIN; WITH t AS (DELETE FROM ready RETURNING seq), "
-                "w AS (INSERT INTO worker(id, alive_until, lease, started_at) "
+                "w AS (INSERT INTO worker(id, lease_expires_at, lease, started_at) "
                 "VALUES ('w', 4000000000000, 60000, 0) RETURNING key) "
-                "INSERT INTO held(seq, nonce, worker, queue) SELECT t.seq, 5, w.key, 'q' "
+                "INSERT INTO reserved(seq, nonce, worker, queue) SELECT t.seq, 5, w.key, 'q' "
                 "FROM t, w");
     pid = fork();
     if (pid == 0) {
@@ -1273,7 +1152,7 @@ static void test_listen_false(void **state)
     assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_JOBS);
     assert_int_equal(settle_op("w", reserve_one("w", "q", "a"), JOBQ_OP_DONE), 0);
     assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_TIMEOUT);
-    assert_int_equal(ask("SELECT count(*) FROM idle"), 0);
+    assert_int_equal(ask("SELECT count(*) FROM listener"), 0);
     jobq__store_free(direct);
 }
 
@@ -1304,7 +1183,6 @@ int main(void)
         cmocka_unit_test(test_newer_schema),
         cmocka_unit_test(test_schemas_side_by_side),
         cmocka_unit_test(test_rights),
-        cmocka_unit_test(test_version_1),
         cmocka_unit_test(test_bad_addresses),
         cmocka_unit_test(test_refused_password),
         cmocka_unit_test(test_k2_terminated_while_idle),

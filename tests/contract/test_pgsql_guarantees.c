@@ -126,7 +126,7 @@ static void test_b4_many_pushers(void **state)
     assert_int_equal(counted, stored);
     assert_true(counted >= LIMIT && counted < LIMIT + 3 * PUSHERS);
     assert_int_equal(push_fresh("more", "q"), JOBQ_EFULL);
-    assert_true(ask("SELECT count(*) FROM tally") < 200); /* it is folded */
+    assert_true(ask("SELECT count(*) FROM size_delta") < 200); /* it is folded */
 }
 
 static void push_until(int who, int64_t until_ms)
@@ -204,7 +204,7 @@ static void test_b4_pushers_and_workers(void **state)
     assert_true(most >= 40 && most < 50 + 4);
     wait_until(
         ask("SELECT count(*) FROM pg_stat_activity WHERE application_name = 'jobqueue'") == 1, 10);
-    assert_true(ask("SELECT sum(n) - count_jobs('q') FROM tally") >= 0);
+    assert_true(ask("SELECT sum(delta) - count_jobs('q') FROM size_delta") >= 0);
 }
 
 /* No lock that one pusher holds makes others wait. */
@@ -257,7 +257,7 @@ static void test_b4_through_a_crash(void **state)
     server_kill(postgres);
     server_restart(postgres);
     wait_until(jobq__store_now(store, &now_ms) == 0, 20);
-    assert_int_equal(ask("SELECT count(*) FROM idle"), 0);
+    assert_int_equal(ask("SELECT count(*) FROM listener"), 0);
     assert_int_equal(push_fresh("b", "q"), 0);
     assert_int_equal(push_fresh("c", "q"), JOBQ_EFULL);
     assert_int_equal(push_fresh("d", "q"), JOBQ_EFULL);
@@ -300,7 +300,7 @@ static void test_b4_while_a_count_is_believed(void **state)
     assert_int_equal(push_fresh("a", "q"), 0);
     assert_int_equal(push_fresh("b", "q"), 0);
     assert_int_equal(push_fresh("more", "q"), JOBQ_EFULL); /* it is counted */
-    execute("INSERT INTO tally VALUES ('q', 0, false, 4000000000000)");
+    execute("INSERT INTO size_delta VALUES ('q', 0, false, 4000000000000)");
     settle_op("w", reserve_one("w", "q", "a"), JOBQ_OP_DONE);
     assert_int_equal(push_fresh("c", "q"), 0);
     assert_int_equal(push_fresh("more", "q"), JOBQ_EFULL);
@@ -728,62 +728,6 @@ static int push_follower(const char *id, const char *key)
     return push_item(&item);
 }
 
-/* Rule B6: version 3 did not note on the holder's row that it has a follower. */
-static void test_b6_follower_from_version_3(void **state)
-{
-    jobq_settlement s;
-
-    (void)state;
-    begin_worker("w", 30000);
-    s = held_done("a");
-    assert_int_equal(push_follower("next", "a"), 2);
-    jobq__store_disconnect(store);
-    execute("UPDATE job SET traced = false; UPDATE meta SET version = 3");
-    assert_ok(jobq__store_schema(store));
-    assert_int_equal(settle_with("w", &s), 0);
-    assert_null(find_job("a"));
-    reserve_one("w", "q", "next");
-}
-
-/* Such a push may be under way in the application's transaction: that is waited for. */
-static void test_b6_follower_pushed_during_migration(void **state)
-{
-    jobq_settlement s;
-    jobq_push next = job_item("next", "q");
-    PGconn *client;
-    pid_t pid;
-    int bell[2];
-    char byte;
-
-    (void)state;
-    begin_worker("w", 30000);
-    s = held_done("a");
-    jobq__store_disconnect(store);
-    next.unique = TEXT("a");
-    next.on_duplicate = JOBQ_DUPLICATE_REPLACE;
-    assert_int_equal(pipe(bell), 0);
-    pid = fork();
-    if (pid == 0) {
-        store = contract_open(dsn);
-        client = connect_client();
-        say(client, "BEGIN");
-        must(push_by_statement(client, &next) != NULL);
-        say(client, "UPDATE job SET traced = false");
-        must(write(bell[1], "", 1) == 1);
-        wait_until(ask("SELECT count(*) FROM pg_locks WHERE NOT granted") > 0, 20);
-        say(client, "COMMIT");
-        _exit(0);
-    }
-    assert_int_equal(read(bell[0], &byte, 1), 1);
-    close(bell[0]);
-    close(bell[1]);
-    execute("UPDATE meta SET version = 3");
-    assert_ok(jobq__store_schema(store));
-    assert_int_equal(settle_with("w", &s), 0);
-    reap(&pid, 1);
-    reserve_one("w", "q", "next");
-}
-
 static void test_o1_done_in_a_transaction(void **state)
 {
     jobq_settlement s;
@@ -1073,7 +1017,7 @@ static void test_f4_collected_in_steps(void **state)
         assert_int_equal(m.more, i < 2);
     }
     assert_int_equal(count_jobs("q").dead, 1);
-    assert_int_equal(ask("SELECT count(*) FROM trace"), 0);
+    assert_int_equal(ask("SELECT count(*) FROM job_detail"), 0);
     assert_non_null(find_job("for ever"));
 }
 
@@ -1085,7 +1029,7 @@ static void test_c6_twice_in_line(void **state)
     static const char *const twice[] = {
         "INSERT INTO ready(queue, rank, available_at, seq, size) "
         "SELECT queue, rank, available_at + 1, seq, 1 FROM job WHERE id = 'a'",
-        "INSERT INTO taken(queue, rank, available_at, seq, size) "
+        "INSERT INTO rescued(queue, rank, available_at, seq, size) "
         "SELECT queue, rank, available_at, seq, 1 FROM job WHERE id = 'a'"};
 
     (void)state;
@@ -1146,7 +1090,7 @@ static void test_n5_audit_finds(void **state)
     execute("DELETE FROM delayed WHERE seq = (SELECT seq FROM job WHERE id = 'none'); "
             "INSERT INTO ready(queue, rank, available_at, seq, size) "
             "SELECT queue, 0, 4000000000000, seq, 1 FROM job WHERE id = 'two'; "
-            "UPDATE held SET worker = 999999; "
+            "UPDATE reserved SET worker = 999999; "
             "INSERT INTO delayed(due, seq, queue, rank, size) "
             "VALUES (4000000000000, 999999999, 'q', 9, 1); "
             "INSERT INTO ready(queue, rank, available_at, seq, size) "
@@ -1184,7 +1128,7 @@ static void test_n5_audit_finds(void **state)
     kill(pid, SIGKILL);
     waitpid(pid, NULL, 0);
     execute(
-        "DROP SCHEMA IF EXISTS spare CASCADE; TRUNCATE job, ready, taken, delayed, held, trace");
+        "DROP SCHEMA IF EXISTS spare CASCADE; TRUNCATE job, ready, rescued, delayed, reserved, job_detail");
 }
 
 static void test_n5_examine_indexes(void **state)
@@ -1195,10 +1139,10 @@ static void test_n5_examine_indexes(void **state)
     jobq_examination e = {.out = &shown};
 
     (void)state;
-    execute("DROP INDEX job_keep; ALTER TABLE held DROP CONSTRAINT held_pkey");
+    execute("DROP INDEX job_expiry; ALTER TABLE reserved DROP CONSTRAINT reserved_pkey");
     problems = contract_remarks(JOBQ_REMARK_PROBLEM);
     assert_non_null(strstr(problems, "schema: the table job has no valid index on (keep_until)"));
-    assert_non_null(strstr(problems, "schema: the table held has no valid index on (worker, seq)"));
+    assert_non_null(strstr(problems, "schema: the table reserved has no valid index on (seq)"));
     /* What is advised puts it right. */
     jobq__batch_reset(&shown);
     assert_ok(jobq__store_examine(store, &e));
@@ -1210,8 +1154,8 @@ static void test_n5_examine_indexes(void **state)
         execute(sql);
     }
     assert_null(strstr(contract_remarks(JOBQ_REMARK_PROBLEM), "schema:"));
-    execute("DROP TABLE minute");
-    assert_non_null(strstr(contract_remarks(JOBQ_REMARK_PROBLEM), "the table minute is missing"));
+    execute("DROP TABLE metric");
+    assert_non_null(strstr(contract_remarks(JOBQ_REMARK_PROBLEM), "the table metric is missing"));
 }
 
 /* Rules N5, N6: each function that is missing, and the view; what is advised makes them again, with
@@ -1259,7 +1203,7 @@ static void test_n5_migrate_keeps_the_view(void **state)
 {
     (void)state;
     execute("CREATE VIEW mine AS SELECT id FROM jobqueue_jobs; "
-            "DROP FUNCTION leave(text, bigint)");
+            "DROP FUNCTION deregister(text, bigint)");
     assert_ok(jobq__store_schema(store));
     assert_null(strstr(contract_remarks(JOBQ_REMARK_PROBLEM), "schema:"));
     assert_int_equal(ask("SELECT count(*) FROM mine"), 0);
@@ -1315,74 +1259,6 @@ static void test_n5_examine_rights(void **state)
     jobq__store_free(store);
     store = owner;
     execute("DROP OWNED BY reader");
-}
-
-/* ---- an older schema ------------------------------------------------------------------------- */
-
-/* What version 2 had besides its tables and has another form now. */
-static const char version_2[] =
-    "CREATE FUNCTION now_ms() RETURNS bigint LANGUAGE sql AS 'SELECT 1::bigint'; "
-    "CREATE FUNCTION push_one(text, text, text, int, smallint, bigint, bigint, bytea, bytea, "
-    "bytea, "
-    "OUT result int, OUT holder text) LANGUAGE sql AS 'SELECT 0, NULL::text'; "
-    "CREATE FUNCTION push_single(text, text, text, bigint, bigint, bigint, bytea, bytea, bytea, "
-    "OUT result int, OUT holder text) LANGUAGE sql AS 'SELECT 0, NULL::text'; "
-    "CREATE FUNCTION push_plain(text, text, text, bigint, bigint, bigint, bytea, bytea, boolean) "
-    "RETURNS void LANGUAGE sql AS ''; "
-    "CREATE FUNCTION cancel(text, bigint, bigint, bytea, bigint[], bytea[]) RETURNS int "
-    "LANGUAGE sql AS 'SELECT 0'; "
-    "CREATE FUNCTION settle_one(int, bigint[], bytea, bytea, bigint) RETURNS boolean LANGUAGE sql "
-    "AS 'SELECT true'; "
-    "CREATE VIEW jobqueue_jobs AS SELECT j.id, j.queue FROM job j; "
-    "UPDATE meta SET version = 2; "
-    "INSERT INTO queue(name) VALUES ('mail'); "
-    "INSERT INTO job(available_at, enqueued_at, queue, version, rank, id, name, body, unique_key, "
-    "state, reason, died_at, keep_until) SELECT 5, 5, 'mail', 1, 9, u.id, 'n', 'x', u.key, "
-    "u.state, "
-    "u.state / 4, CASE u.state WHEN 4 THEN 5 END, CASE u.state WHEN 3 THEN 6 END "
-    "FROM (VALUES ('ready', 'k'::bytea, 0), ('done', NULL, 3), ('dead', 'k', 4)) u(id, key, "
-    "state); "
-    "INSERT INTO ready(available_at, seq, queue, size, rank) "
-    "SELECT available_at, seq, queue, 1, rank FROM job WHERE id = 'ready'";
-
-static void test_version_2(void **state)
-{
-    pgsql_store names = {0};
-    jobq_push item = job_item("new", "mail");
-    char sql[200], *tables;
-    PGconn *client;
-
-    (void)state;
-    jobq__store_free(store);
-    fresh_dsn();
-    client = connect_client();
-    snprintf(names.schema, sizeof(names.schema), "%s", schema);
-    snprintf(sql, sizeof(sql), "CREATE SCHEMA %s", schema);
-    say(client, sql);
-    tables = jobq__pgsql_expand(&names, jobq__pgsql_tables_1);
-    say(client, tables);
-    jobq__free(tables);
-    tables = jobq__pgsql_expand(&names, jobq__pgsql_tables_2);
-    say(client, tables);
-    jobq__free(tables);
-    say(client, version_2);
-    PQfinish(client);
-    store = contract_open(dsn);
-    assert_int_equal(count_jobs("mail").ready, 1);
-    assert_int_equal(count_jobs("mail").dead, 1);
-    item.unique = TEXT("k");
-    item.on_duplicate = JOBQ_DUPLICATE_REPLACE;
-    assert_int_equal(push_item(&item), 2);
-    assert_string_equal(item.holder, "ready");
-    assert_int_equal(mend_job(store, JOBQ_MEND_RETRY, "dead", false), JOBQ_EEXISTS);
-    assert_int_equal(settle_op("w", reserve_one("w", "mail", "ready"), JOBQ_OP_DONE), 0);
-    assert_int_equal(mend_job(store, JOBQ_MEND_RETRY, "dead", false), 0);
-    assert_int_equal(maintain_all().handled, 1); /* the done one's time is over */
-    assert_null(find_job("done"));
-    assert_string_equal(contract_strays("mail"), "");
-    assert_null(strstr(contract_remarks(JOBQ_REMARK_PROBLEM), "schema:"));
-    limit_queue("mail", 1);
-    assert_int_equal(push_fresh("more", "mail"), JOBQ_EFULL);
 }
 
 /* ---- outages --------------------------------------------------------------------------------- */
@@ -1452,9 +1328,6 @@ int main(void)
         ROW(test_n5_examine_settings),
         ROW(test_n5_examine_rights),
         ROW(test_k2_looking_is_no_write),
-        ROW(test_version_2),
-        ROW(test_b6_follower_from_version_3),
-        ROW(test_b6_follower_pushed_during_migration),
     };
 
     cmocka_set_test_filter(getenv("JOBQUEUE_TEST_ONLY"));

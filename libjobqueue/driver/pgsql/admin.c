@@ -5,32 +5,9 @@
 #include "driver/pgsql/pgsql.h"
 #include "util/error.h"
 
-#define OLDEST_IN_RANK                                                              \
-    "(SELECT y.available_at FROM @.ready y WHERE y.queue = $1 AND y.rank = r.rank " \
-    "ORDER BY y.available_at, y.seq LIMIT 1)"
-#define OLDEST                                                                               \
-    "(SELECT min(o.at) FROM ("                                                               \
-    "SELECT " OLDEST_IN_RANK " AS at FROM generate_series(0, 9) r(rank) "                    \
-    "UNION ALL SELECT min(y.available_at) FROM @.taken y WHERE y.queue = $1 "                \
-    "UNION ALL SELECT min(y.due) FROM @.delayed y WHERE y.queue = $1 AND y.due <= t.now_ms " \
-    "UNION ALL SELECT min(j.available_at) FROM @.worker w "                                  \
-    "JOIN @.held h ON h.worker = w.key AND h.queue = $1 JOIN @.job j ON j.seq = h.seq "      \
-    "WHERE w.alive_until <= t.now_ms) o)"
-#define COUNTS                                                                        \
-    "SELECT t.now_ms, "                                                               \
-    "(SELECT count(*) FROM @.ready y WHERE y.queue = $1) + "                          \
-    "(SELECT count(*) FROM @.taken y WHERE y.queue = $1) + "                          \
-    "(SELECT count(*) FROM @.delayed y WHERE y.queue = $1 AND y.due <= t.now_ms) + "  \
-    "(SELECT count(*) FROM @.held h JOIN @.worker w ON w.key = h.worker "             \
-    "WHERE h.queue = $1 AND w.alive_until <= t.now_ms), "                             \
-    "(SELECT count(*) FROM @.delayed y WHERE y.queue = $1 AND y.due > t.now_ms), "    \
-    "(SELECT count(*) FROM @.held h JOIN @.worker w ON w.key = h.worker "             \
-    "WHERE h.queue = $1 AND w.alive_until > t.now_ms), "                              \
-    "(SELECT count(*) FROM @.job j WHERE j.state = 4 AND j.queue = $1), " OLDEST ", " \
-    "(SELECT c.value FROM @.capacity c WHERE c.queue = $1) "                          \
-    "FROM (SELECT @.now_ms() AS now_ms OFFSET 0) t"
-#define QUEUES "SELECT DISTINCT q.name FROM @.queue q ORDER BY q.name"
-#define MEND "SELECT result FROM @.mend($1, $2, $3)"
+#define COUNTS "SELECT * FROM @.queue_counts($1)"
+#define QUEUES "SELECT * FROM @.list_queues()"
+#define MEND "SELECT result FROM @.retry_or_delete_dead($1, $2, $3)"
 #define NOW "SELECT @.now_ms()"
 
 /* ---- counts ---------------------------------------------------------------------------------- */
@@ -113,22 +90,18 @@ int jobq__pgsql_now(void *handle, int64_t *now_ms_out)
 
 static int mend(pgsql_store *store, jobq_mending *m)
 {
-    static const int answers[] = {0, JOBQ_ENOTFOUND, JOBQ_EEXISTS, JOBQ_ELIMIT};
     pgsql_params p = {0};
     PGresult *res;
     int rc;
 
-    jobq__pgsql_array(&p, PG_TEXT, m->count);
-    for (size_t i = 0; i < m->count; i++)
-        jobq__pgsql_put_slice(&p, m->ids[i]);
-    jobq__pgsql_end(&p);
+    jobq__pgsql_texts(&p, m->ids, m->count);
     jobq__pgsql_bool(&p, m->what == JOBQ_MEND_FORGET);
     jobq__pgsql_bool(&p, m->dry_run);
     rc = jobq__pgsql_run(store, ST_MEND, MEND, &p, !m->dry_run, &res);
     if (rc < 0)
         return rc;
     for (size_t i = 0; i < m->count && i < (size_t)PQntuples(res); i++)
-        m->results[i] = answers[jobq__pgsql_get(res, (int)i, 0) % 4];
+        m->results[i] = (int)jobq__pgsql_get(res, (int)i, 0);
     PQclear(res);
     return 0;
 }

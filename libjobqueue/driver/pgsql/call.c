@@ -17,31 +17,6 @@
 
 enum { ATTEMPTS = 10, AGAIN = 1 };
 
-char *jobq__pgsql_expand(const pgsql_store *store, const char *sql)
-{
-    jobq__buf text = {0};
-    char *copy;
-
-    for (const char *p = sql; *p;) {
-        size_t n = strcspn(p, "@#");
-
-        jobq__buf_add(&text, p, n);
-        p += n;
-        if (*p && p[1] == *p) { /* doubled: itself */
-            jobq__buf_addc(&text, *p);
-            p += 2;
-        } else if (*p) {
-            jobq__buf_adds(&text, *p++ == '@' ? store->schema : store->channel);
-        }
-    }
-    jobq__buf_addc(&text, '\0');
-    copy = text.failed ? NULL : jobq__memdup(text.p, text.n);
-    jobq__buf_free(&text);
-    if (!copy)
-        jobq__error_nomem();
-    return copy;
-}
-
 /* ---- waiting for the socket ------------------------------------------------------------------ */
 
 int jobq__pgsql_poll(pgsql_store *store, bool writing)
@@ -110,7 +85,13 @@ static bool is_good(const PGresult *res)
     return status == PGRES_TUPLES_OK || status == PGRES_COMMAND_OK;
 }
 
-/* Reads the whole answer: the commit comes after the rows, so only the end says that they hold. */
+static bool is_reliable(const pgsql_store *store, const PGresult *res)
+{
+    return res && !store->unreplicated &&
+           (!is_good(res) || PQstatus(store->conn) != CONNECTION_BAD);
+}
+
+/* Reads all results, because the server commits after it has sent the rows. */
 static int collect(pgsql_store *store, PGresult **res_out)
 {
     PGresult *kept = NULL, *res;
@@ -121,6 +102,9 @@ static int collect(pgsql_store *store, PGresult **res_out)
             PQclear(res); /* the first refusal is the cause */
             continue;
         }
+        /* A session that is terminated after its last result may already have committed. */
+        if (kept && jobq__pgsql_state_is(res, "57P01"))
+            rc = JOBQ_EIO;
         PQclear(kept);
         kept = res;
         if (is_copy(res)) {
@@ -128,9 +112,7 @@ static int collect(pgsql_store *store, PGresult **res_out)
             break;
         }
     }
-    if (rc == 0 && PQstatus(store->conn) == CONNECTION_BAD && (!kept || is_good(kept)))
-        rc = JOBQ_EIO;
-    if (rc < 0 || !kept) {
+    if (rc < 0 || !is_reliable(store, kept)) {
         PQclear(kept);
         return rc ? rc : JOBQ_EIO;
     }
@@ -142,6 +124,7 @@ static int judge_loss(pgsql_store *store, int rc, bool write)
 {
     bool unsure = write && store->sent;
 
+    store->host++; /* try this host last */
     if (store->pid) {
         store->lost_pid = store->pid;
         store->lost_born_us = store->born_us;

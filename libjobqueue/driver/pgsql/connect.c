@@ -19,15 +19,17 @@
 #include "util/error.h"
 #include "util/rng.h"
 
-#define BORN "(extract(epoch FROM a.backend_start) * 1000000)::bigint"
-#define HELLO                                                                                \
-    "SELECT pg_backend_pid(), to_regclass('@.meta') IS NOT NULL, "                           \
-    "(SELECT " BORN " FROM pg_stat_get_activity(pg_backend_pid()) a), "                      \
-    "CASE WHEN pg_backend_pid() = $1 THEN set_config('search_path', 'pg_catalog, pg_temp', " \
-    "false) END"
-#define END_LOST                                 \
-    "SELECT count(pg_terminate_backend(a.pid)) " \
-    "FROM pg_stat_get_activity($1::integer) a WHERE " BORN " = $2"
+/* In binary format, backend_start is an integer of microseconds. */
+#define HELLO                                                                              \
+    "SELECT a.pid, a.backend_start, CASE WHEN a.pid OPERATOR(pg_catalog.=) $1 THEN "       \
+    "pg_catalog.set_config('search_path', 'pg_catalog, pg_temp', false) END FROM (SELECT " \
+    "pg_catalog.pg_backend_pid() AS pid, (SELECT backend_start FROM "                      \
+    "pg_catalog.pg_stat_get_activity(pg_catalog.pg_backend_pid()))) a"
+#define END_LOST                                                            \
+    "SELECT pg_catalog.count(pg_catalog.pg_terminate_backend(a.pid)) FROM " \
+    "pg_catalog.pg_stat_get_activity($1::integer) a WHERE "                 \
+    "pg_catalog.timestamptz_send(a.backend_start) OPERATOR(pg_catalog.=) "  \
+    "pg_catalog.int8send($2)"
 
 enum { MAX_BATCH = 4096, MAX_BODY = 64 << 20, CONNECT_MS = 5000, READ_MS = 5000 };
 enum { END_US = 500000, END_NAP_NS = 5000000 };
@@ -38,7 +40,8 @@ void jobq__pgsql_disconnect(pgsql_store *store)
 {
     PQfinish(store->conn);
     store->conn = NULL;
-    store->suspect = store->listening = false;
+    store->suspect = store->listening = store->unreplicated = false;
+    store->wakeup_count = 0;
     store->idle_until_us = 0;
     store->pid = 0;
     memset(store->used, 0, sizeof(store->used));
@@ -46,8 +49,8 @@ void jobq__pgsql_disconnect(pgsql_store *store)
     jobq__pgsql_forget_fronts(store);
 }
 
-/* A session that is ours alone looks names up where nobody puts objects of his own. */
-static int say_hello(pgsql_store *store, bool *schema_out)
+/* Detects a pooler, and sets a safe search path unless the session is shared. */
+static int say_hello(pgsql_store *store)
 {
     pgsql_params p = {0};
     PGresult *res;
@@ -61,9 +64,8 @@ static int say_hello(pgsql_store *store, bool *schema_out)
     store->pid = jobq__pgsql_get(res, 0, 0);
     if (store->pid != PQbackendPID(store->conn))
         store->pid = 0;
-    store->born_us = jobq__pgsql_get(res, 0, 2);
+    store->born_us = jobq__pgsql_get(res, 0, 1);
     store->pooled = !store->config->listen || store->pid == 0;
-    *schema_out = jobq__pgsql_get(res, 0, 1);
     PQclear(res);
     return 0;
 }
@@ -97,24 +99,16 @@ static int end_lost(pgsql_store *store)
 
 static int set_up(pgsql_store *store, bool for_schema)
 {
-    bool has_schema = false;
     int rc;
 
     if (PQsetnonblocking(store->conn, 1) != 0)
         return jobq__pgsql_broken(store, false);
-    rc = say_hello(store, &has_schema);
+    rc = say_hello(store);
     if (rc == 0 && store->lost_pid)
         rc = end_lost(store);
     if (rc < 0)
         return rc;
-    if (has_schema)
-        return jobq__pgsql_check_schema(store, store->config->migrate || for_schema);
-    if (store->config->migrate || for_schema)
-        return jobq__pgsql_migrate(store);
-    return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, "postgresql", 0,
-                                  "postgresql: the schema %s is not there (run `jobqueue migrate`, "
-                                  "or allow migrate)",
-                                  store->schema);
+    return jobq__pgsql_check_schema(store, store->config->migrate || for_schema);
 }
 
 static int connect_store(pgsql_store *store, bool for_schema)
@@ -142,7 +136,7 @@ static bool has_ended(pgsql_store *store)
     for (int i = 0; i < 4 && poll(&fd, 1, 0) > 0; i++) {
         if (!PQconsumeInput(store->conn))
             return true;
-        PQisBusy(store->conn); /* reads what has come: a goodbye reaches hear_goodbye */
+        PQisBusy(store->conn); /* reads what has come: a goodbye reaches on_notice */
     }
     return store->suspect || PQstatus(store->conn) == CONNECTION_BAD;
 }
@@ -192,6 +186,8 @@ static int open_store(const jobq_driver_config *config, void **store_out)
         return jobq__error_nomem();
     store->config = config;
     snprintf(store->schema, sizeof(store->schema), "\"%s\"", schema);
+    /* Any other schema may also contain the application's objects. */
+    store->prefix = strncmp(schema, "jobqueue", strlen("jobqueue")) == 0 ? "" : "jobqueue_";
     /* A channel's name has the length of any other. */
     snprintf(store->channel, sizeof(store->channel), "jobqueue_%s",
              n > 54 ? schema + n - 54 : schema);

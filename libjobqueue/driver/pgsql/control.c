@@ -6,7 +6,7 @@
 #include "driver/pgsql/pgsql.h"
 #include "util/error.h"
 
-#define CONTROL "SELECT now_ms, control, generation, queues, untils FROM @.steer($1, $2, $3)"
+#define CONTROL "SELECT * FROM @.set_control($1, $2, $3)"
 #define CANCEL "SELECT @.cancel($1, $2, $3, $4, $5, $6, $7)"
 #define CLEAR "SELECT @.clear($1, $2)"
 
@@ -67,7 +67,6 @@ int jobq__pgsql_control(void *handle, jobq_control *c)
 
 static int cancel(pgsql_store *store, jobq_cancelling *c)
 {
-    static const int answers[] = {0, JOBQ_ENOTFOUND, JOBQ_EEXISTS};
     pgsql_params p = {0};
     PGresult *res;
     int rc;
@@ -81,7 +80,7 @@ static int cancel(pgsql_store *store, jobq_cancelling *c)
     rc = jobq__pgsql_run(store, ST_CANCEL, CANCEL, &p, true, &res);
     if (rc < 0)
         return rc;
-    c->result = answers[jobq__pgsql_get(res, 0, 0) % 3];
+    c->result = (int)jobq__pgsql_get(res, 0, 0);
     PQclear(res);
     return 0;
 }

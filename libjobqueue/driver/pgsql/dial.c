@@ -6,13 +6,15 @@
 #include <errno.h>
 #include <poll.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "driver/pgsql/pgsql.h"
 #include "util/clock.h"
 #include "util/error.h"
+#include "util/str.h"
 
-enum { MIN_SERVER = 120000, OPTIONS = 64, HOST_MAX = 256 };
+enum { MIN_SERVER = 120000, OPTIONS = 128, HOST_MAX = 256, FIRST_PASS_MS = 2000 };
 
 /* The usual ones. */
 const char *const jobq__pgsql_own[] = {
@@ -79,16 +81,43 @@ static const char *given(const jobq_driver_config *config, const char *name)
     return NULL;
 }
 
-/* With `ca` the server's certificate and name are checked unless somebody says otherwise. Without
- * verification the file is left out, for libpq would check against it all the same. */
+/* Returns the sslmode that ca, cert and verify require, or NULL if none of them is set. */
+static const char *required_sslmode(const jobq_driver_config *config)
+{
+    const char *sslmode = given(config, "sslmode");
+
+    if (!config->ca && !config->cert && !config->verify_explicit)
+        return NULL;
+    if (config->verify && config->verify_explicit)
+        return "verify-full";
+    sslmode = sslmode ? sslmode : getenv("PGSSLMODE");
+    if (sslmode && strncmp(sslmode, "verify-", strlen("verify-")) == 0)
+        return sslmode;
+    return config->verify && config->ca ? "verify-full" : "require";
+}
+
+static int check_sslmode(const jobq_driver_config *config)
+{
+    const char *sslmode = given(config, "sslmode");
+
+    if (!sslmode || !required_sslmode(config) ||
+        jobq__word_listed("require verify-ca verify-full", sslmode, strlen(sslmode)))
+        return 0;
+    return jobq__error_set_driver(
+        JOBQ_ECONF, JOBQ__FATAL, "postgresql", 0,
+        "postgresql: sslmode=%s contradicts ca, cert or verify, which require TLS (allowed: require, verify-ca, verify-full)",
+        sslmode);
+}
+
 static void add_tls(options *o, const jobq_driver_config *config)
 {
-    bool checked = config->ca && config->verify;
+    const char *sslmode = required_sslmode(config);
 
-    add(o, "sslrootcert", checked ? config->ca : NULL);
+    add(o, "sslmode", sslmode);
+    /* Given a root certificate, libpq verifies the chain even with sslmode=require. */
+    add(o, "sslrootcert", sslmode && strcmp(sslmode, "require") != 0 ? config->ca : NULL);
     add(o, "sslcert", config->cert);
     add(o, "sslkey", config->key);
-    add(o, "sslmode", checked ? "verify-full" : config->ca ? "require" : NULL);
 }
 
 static void add_all(options *o, const jobq_driver_config *config, const char *host,
@@ -97,8 +126,9 @@ static void add_all(options *o, const jobq_driver_config *config, const char *ho
     const char *path = config->path.p;
 
     add(o, "fallback_application_name", "jobqueue");
-    add(o, "keepalives_idle", "30");
-    add(o, "keepalives_interval", "10");
+    /* Detect a half-open connection sooner if there is another host to fail over to. */
+    add(o, "keepalives_idle", several ? "2" : "30");
+    add(o, "keepalives_interval", several ? "1" : "10");
     add(o, "keepalives_count", "3");
     add(o, "host", host[0] ? host : NULL);
     add(o, "port", port[0] ? port : NULL);
@@ -108,9 +138,9 @@ static void add_all(options *o, const jobq_driver_config *config, const char *ho
         path++;
     add(o, "dbname", path && path[0] ? path : NULL);
     add(o, "target_session_attrs", several ? "read-write" : NULL);
-    add_tls(o, config);
     for (size_t i = 0; i < config->extra_count; i++)
         add(o, config->extra[i].name, config->extra[i].value);
+    add_tls(o, config);
     add(o, "client_encoding", "UTF8");
 }
 
@@ -162,12 +192,15 @@ static void find_place(const jobq_driver_config *config, size_t which, place *ou
 
 /* ---- connecting ------------------------------------------------------------------------------ */
 
-/* Warnings are nobody's business; "terminating connection" is. */
-static void hear_goodbye(void *payload, const PGresult *notice)
+/* The server reports its shutdown, and an unreplicated commit, as mere warnings. */
+static void on_notice(void *payload, const PGresult *notice)
 {
     const char *state = PQresultErrorField(notice, PG_DIAG_SQLSTATE);
+    const char *source = PQresultErrorField(notice, PG_DIAG_SOURCE_FUNCTION);
     pgsql_store *store = payload;
 
+    /* This warning has no SQLSTATE of its own, and its text is translated. */
+    store->unreplicated |= source && strcmp(source, "SyncRepWaitForLSN") == 0;
     store->suspect |= state && strncmp(state, "57P", 3) == 0;
 }
 
@@ -203,7 +236,7 @@ static int follow(PGconn *conn, int64_t deadline_us)
     return status == PGRES_POLLING_OK ? 0 : JOBQ_ECONNECT;
 }
 
-static int dial_place(pgsql_store *store, const place *where, bool several)
+static int dial_place(pgsql_store *store, const place *where, bool several, int64_t timeout_ms)
 {
     options o = {.n = 0};
     PGconn *conn;
@@ -214,8 +247,8 @@ static int dial_place(pgsql_store *store, const place *where, bool several)
     if (!conn)
         return jobq__error_nomem();
     PQsetErrorVerbosity(conn, PQERRORS_VERBOSE);
-    PQsetNoticeReceiver(conn, hear_goodbye, store);
-    rc = follow(conn, jobq__clock_mono_us() + store->connect_ms * 1000);
+    PQsetNoticeReceiver(conn, on_notice, store);
+    rc = follow(conn, jobq__clock_mono_us() + timeout_ms * 1000);
     if (rc == 0) {
         PQsetErrorVerbosity(conn, PQERRORS_DEFAULT);
         store->conn = conn;
@@ -225,7 +258,7 @@ static int dial_place(pgsql_store *store, const place *where, bool several)
         rc = jobq__error_set_driver(JOBQ_ECONNECT, JOBQ__RETRYABLE, "postgresql", 0,
                                     "postgresql: %s does not answer within %lld ms",
                                     where->host[0] ? where->host : "the server",
-                                    (long long)store->connect_ms);
+                                    (long long)timeout_ms);
     else
         rc = jobq__pgsql_refuse_dial(PQerrorMessage(conn), PQconnectionNeedsPassword(conn));
     PQfinish(conn);
@@ -248,16 +281,23 @@ int jobq__pgsql_dial(pgsql_store *store)
     size_t n = count_hosts(store->config);
     bool several =
         n > 1 || (given(store->config, "host") && strchr(given(store->config, "host"), ','));
-    int rc = JOBQ_ECONNECT;
+    /* A short first pass keeps a frozen host from delaying the connection to a healthy one. */
+    const size_t quick_attempts = n > 1 && store->connect_ms > FIRST_PASS_MS ? n : 0;
+    int rc = check_sslmode(store->config);
 
-    for (size_t i = 0; i < n && rc != 0; i++) {
+    if (rc < 0)
+        return rc;
+    for (size_t i = 0; i < quick_attempts + n; i++) {
         size_t which = (store->host + i) % n;
         place where;
 
         find_place(store->config, which, &where);
-        rc = dial_place(store, &where, several);
-        if (rc == 0)
+        rc = dial_place(store, &where, several,
+                        i < quick_attempts ? FIRST_PASS_MS : store->connect_ms);
+        if (rc == 0) {
             store->host = which;
+            break;
+        }
     }
     return rc ? rc : check_server(store);
 }

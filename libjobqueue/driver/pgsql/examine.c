@@ -31,7 +31,7 @@ enum { VERSION_LEAST = 120000, LONG_OPEN_S = 600, DEAD_MANY = 1000000 };
     "(SELECT s.setting::bigint FROM pg_settings s WHERE s.name = 'max_connections'), "   \
     "(SELECT count(*) FROM pg_stat_activity a), "                                        \
     "(SELECT max(s.n_dead_tup) FROM pg_stat_all_tables s WHERE "                         \
-    "s.relid = ANY (ARRAY['@.job'::regclass, '@.ready'::regclass, '@.held'::regclass]))"
+    "s.relid = ANY (ARRAY['@.job'::regclass, '@.ready'::regclass, '@.reserved'::regclass]))"
 
 enum {
     E_FSYNC,
@@ -198,31 +198,44 @@ typedef struct {
 
 static const index_model indexes[] = {
     {"job", "seq", true, NULL, "ALTER TABLE @.job ADD PRIMARY KEY (seq)"},
-    {"job", "id", true, NULL, "CREATE UNIQUE INDEX job_id ON @.job(id)"},
+    {"job", "id", true, NULL, "CREATE UNIQUE INDEX {PREFIX}job_id ON @.job(id)"},
     {"job", "queue, unique_key", true,
-     "((unique_key IS NOT NULL) AND (state = 0) AND (follows IS NULL))",
-     "CREATE UNIQUE INDEX job_unique ON @.job(queue, unique_key) WHERE unique_key IS NOT NULL AND "
-     "state = 0 AND follows IS NULL"},
-    {"job", "died_at, seq, queue", false, "(state = 4)",
-     "CREATE INDEX job_dead ON @.job(died_at, seq, queue) WHERE state = 4"},
+     "((unique_key IS NOT NULL) AND (state = 0) AND (predecessor IS NULL))",
+     "CREATE UNIQUE INDEX {PREFIX}job_unique ON @.job(queue, unique_key) WHERE ((unique_key IS NOT NULL) AND (state = 0) AND (predecessor IS NULL))"},
     {"job", "keep_until", false, "(keep_until IS NOT NULL)",
-     "CREATE INDEX job_keep ON @.job(keep_until) WHERE keep_until IS NOT NULL"},
+     "CREATE INDEX {PREFIX}job_expiry ON @.job(keep_until) WHERE (keep_until IS NOT NULL)"},
+    {"job", "queue, seq", false, "(state = 3)",
+     "CREATE INDEX {PREFIX}job_done ON @.job(queue, seq) WHERE (state = 3)"},
+    {"job", "queue, died_at, seq", false, "(died_at IS NOT NULL)",
+     "CREATE INDEX {PREFIX}job_queue_dead ON @.job(queue, died_at, seq) WHERE (died_at IS NOT NULL)"},
+    {"job", "died_at, seq", false, "((died_at IS NOT NULL) AND (state = 4))",
+     "CREATE INDEX {PREFIX}job_dead ON @.job(died_at, seq) WHERE ((died_at IS NOT NULL) AND (state = 4))"},
+    {"job", "queue, seq", false, "(rank >= 0)",
+     "CREATE INDEX {PREFIX}job_queue ON @.job(queue, seq) WHERE (rank >= 0)"},
+    {"job_detail", "seq", true, NULL, "ALTER TABLE @.job_detail ADD PRIMARY KEY (seq)"},
     {"ready", "queue, rank, available_at, seq", true, NULL,
      "ALTER TABLE @.ready ADD PRIMARY KEY (queue, rank, available_at, seq)"},
-    {"taken", "queue, rank, available_at, seq", true, NULL,
-     "ALTER TABLE @.taken ADD PRIMARY KEY (queue, rank, available_at, seq)"},
+    {"rescued", "queue, rank, available_at, seq", true, NULL,
+     "ALTER TABLE @.rescued ADD PRIMARY KEY (queue, rank, available_at, seq)"},
     {"delayed", "due, seq", true, NULL, "ALTER TABLE @.delayed ADD PRIMARY KEY (due, seq)"},
-    {"held", "worker, seq", true, NULL, "ALTER TABLE @.held ADD PRIMARY KEY (worker, seq)"},
-    {"trace", "seq", true, NULL, "ALTER TABLE @.trace ADD PRIMARY KEY (seq)"},
+    {"delayed", "queue, due, seq", false, "(queue IS NOT NULL)",
+     "CREATE INDEX {PREFIX}delayed_queue ON @.delayed(queue, due, seq) WHERE (queue IS NOT NULL)"},
+    {"reserved", "seq", true, NULL, "ALTER TABLE @.reserved ADD PRIMARY KEY (seq)"},
+    {"reserved", "worker, queue", false, NULL,
+     "CREATE INDEX {PREFIX}reserved_worker ON @.reserved(worker, queue)"},
     {"worker", "key", true, NULL, "ALTER TABLE @.worker ADD PRIMARY KEY (key)"},
     {"worker", "id", true, NULL, "ALTER TABLE @.worker ADD UNIQUE (id)"},
-    {"queue", "name", false, NULL, "CREATE INDEX queue_name ON @.queue(name)"},
-    {"idle", "queue, key", true, NULL, "ALTER TABLE @.idle ADD PRIMARY KEY (queue, key)"},
-    {"rewind", "queue", true, NULL, "ALTER TABLE @.rewind ADD PRIMARY KEY (queue)"},
+    {"listener", "queue, key", true, NULL, "ALTER TABLE @.listener ADD PRIMARY KEY (queue, key)"},
+    {"listener", "key", false, NULL, "CREATE INDEX {PREFIX}listener_key ON @.listener(key)"},
+    {"scan_epoch", "queue", true, NULL, "ALTER TABLE @.scan_epoch ADD PRIMARY KEY (queue)"},
+    {"control", "id", true, NULL, "ALTER TABLE @.control ADD PRIMARY KEY (id)"},
     {"pause", "queue", true, NULL, "ALTER TABLE @.pause ADD PRIMARY KEY (queue)"},
     {"capacity", "queue", true, NULL, "ALTER TABLE @.capacity ADD PRIMARY KEY (queue)"},
-    {"tally", "queue", false, NULL, "CREATE INDEX tally_queue ON @.tally(queue)"},
-    {"minute", "minute, queue", true, NULL, "ALTER TABLE @.minute ADD PRIMARY KEY (minute, queue)"},
+    {"size_delta", "queue", false, NULL,
+     "CREATE INDEX {PREFIX}size_delta_queue ON @.size_delta(queue)"},
+    {"metric", "queue, minute", true, NULL, "ALTER TABLE @.metric ADD PRIMARY KEY (queue, minute)"},
+    {"metric", "minute", false, NULL, "CREATE INDEX {PREFIX}metric_minute ON @.metric(minute)"},
+    {"commit_barrier", "xid", true, NULL, "ALTER TABLE @.commit_barrier ADD PRIMARY KEY (xid)"},
 };
 enum { INDEXES = sizeof(indexes) / sizeof(indexes[0]) };
 
@@ -305,9 +318,10 @@ static int judge_objects(const pgsql_store *store, const PGresult *res, jobq_exa
                           "all tables and indexes of %s are there", store->schema);
     if (rc < 0 || allowed)
         return rc;
-    return jobq__remark(e, JOBQ_REMARK_PROBLEM, "rights",
-                        "see doc/stores/postgresql.md (Rights), or connect as the schema's owner",
-                        "this role may not read and write all tables of %s", store->schema);
+    return jobq__remark(
+        e, JOBQ_REMARK_PROBLEM, "rights",
+        "see doc/stores/postgresql.md (Privileges), or connect as the schema's owner",
+        "this role may not read and write all tables of %s", store->schema);
 }
 
 /* ---- our functions and the view -------------------------------------------------------------- */
@@ -359,8 +373,11 @@ int jobq__pgsql_examine(void *handle, jobq_examination *e)
 
     if (rc < 0)
         return rc;
-    rc = examine_settings(store, e);
+    rc = jobq__pgsql_command(store, "BEGIN; SET LOCAL search_path = pg_catalog, pg_temp");
+    rc = rc ? rc : examine_settings(store, e);
     rc = rc ? rc : examine_objects(store, e);
     rc = rc ? rc : examine_functions(store, e);
+    rc = rc ? rc : jobq__pgsql_command(store, "COMMIT");
+    store->suspect |= rc < 0; /* disconnecting rolls back */
     return jobq__pgsql_leave(store, rc);
 }

@@ -12,10 +12,10 @@
 #define EXCHANGE                                                                              \
     "SELECT * FROM "                                                                          \
     "@.exchange($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, " \
-    "$18, $19, $20)"
+    "$18, $19, $20, $21, $22, $23, $24, $25)"
+#define REPAIR "SELECT @.repair_entries($1)"
 
 enum { IDLE_LINGER_US = 1000000 };
-enum { FLAG_TAKEN = 1, FLAG_CANCEL_SHIFT = 1 };
 /* Columns of a job's row. */
 enum {
     C_META,
@@ -38,7 +38,8 @@ enum {
     C_FENCE,
     C_ENQUEUED,
     C_BASE,
-    C_FLAGS, /* see the function */
+    C_RESCUED,
+    C_CANCEL,
     C_HEADER,
     C_BODY
 };
@@ -48,14 +49,7 @@ enum {
 static void put_reservation(pgsql_store *store, pgsql_params *p, const jobq_exchange *x,
                             size_t queues, int64_t nonce)
 {
-    if (queues == 0) {
-        jobq__pgsql_null(p, PG_TEXT_ARRAY);
-    } else {
-        jobq__pgsql_array(p, PG_TEXT, queues);
-        for (size_t i = 0; i < queues; i++)
-            jobq__pgsql_put_slice(p, x->queues[i]);
-        jobq__pgsql_end(p);
-    }
+    jobq__pgsql_texts(p, x->queues, queues);
     jobq__pgsql_put_fronts(store, p, x->queues, queues);
     jobq__pgsql_int(p, (int64_t)x->want);
     jobq__pgsql_int(p, (int64_t)x->want_taken_back);
@@ -67,10 +61,11 @@ static void put_reservation(pgsql_store *store, pgsql_params *p, const jobq_exch
 static void put_idle(pgsql_store *store, pgsql_params *p, bool *gone)
 {
     *gone = store->idle_until_us && jobq__clock_mono_us() - store->idle_since_us > IDLE_LINGER_US;
-    if (*gone)
+    if (store->idle_until_us)
         jobq__pgsql_int(p, store->idle_key);
     else
         jobq__pgsql_null(p, PG_INT8);
+    jobq__pgsql_bool(p, *gone);
 }
 
 /* ---- jobs ------------------------------------------------------------------------------------ */
@@ -90,21 +85,21 @@ static void read_numbers(const PGresult *res, int row, int64_t nonce, jobq_recor
                                  &r->counters.crashes,    &r->counters.releases,
                                  &r->counters.losses,     &r->counters.exceptions,
                                  &r->counters.parks,      &r->counters.parked_since_ms};
-    const int64_t flags = jobq__pgsql_get(res, row, C_FLAGS);
 
     for (int i = 0; i < 8; i++)
         *counters[i] = jobq__pgsql_get(res, row, C_DELIVERIES + i);
     r->priority = (uint8_t)(JOBQ__TOP_PRIORITY - jobq__pgsql_get(res, row, C_RANK));
+    if (r->priority > JOBQ__TOP_PRIORITY) /* a corrupt row; the rank is used as an array index */
+        r->priority = 0;
     r->available_at_ms = jobq__pgsql_get(res, row, C_AVAILABLE);
     r->version = (int32_t)jobq__pgsql_get(res, row, C_VERSION);
-    r->counters.deliveries++;
-    r->fence = jobq__pgsql_get(res, row, C_FENCE) + 1;
+    r->fence = jobq__pgsql_get(res, row, C_FENCE);
     r->enqueued_at_ms = jobq__pgsql_get(res, row, C_ENQUEUED);
     r->base_at_ms = jobq__pgsql_get(res, row, C_BASE);
     if (r->base_at_ms == 0)
         r->base_at_ms = r->enqueued_at_ms;
-    r->taken_back = flags & FLAG_TAKEN;
-    r->cancel = (uint8_t)(flags >> FLAG_CANCEL_SHIFT);
+    r->taken_back = jobq__pgsql_get(res, row, C_RESCUED);
+    r->cancel = (uint8_t)jobq__pgsql_get(res, row, C_CANCEL);
     r->state = PG_RESERVED;
     r->token.word[0] = (uint64_t)jobq__pgsql_get(res, row, C_SEQ);
     r->token.word[1] = (uint64_t)r->fence;
@@ -170,7 +165,7 @@ static bool has_all(const PGresult *res, const jobq_exchange *x)
 
     for (int row = 1; row < PQntuples(res); row++) {
         bytes += (size_t)PQgetlength(res, row, C_BODY);
-        back += (jobq__pgsql_get(res, row, C_FLAGS) & FLAG_TAKEN) != 0;
+        back += jobq__pgsql_get(res, row, C_RESCUED) != 0;
     }
     return got < x->want && (x->want_bytes == 0 || bytes < x->want_bytes) &&
            back < x->want_taken_back;
@@ -191,7 +186,7 @@ static int read_answer(pgsql_store *store, const PGresult *res, jobq_exchange *x
     x->next_due_ms = jobq__pgsql_array_int(&meta);
     delayed_ms = jobq__pgsql_array_int(&meta);
     x->control = store->control = jobq__pgsql_array_int(&meta);
-    x->running_stored = jobq__pgsql_get(res, 0, C_FLAGS) != 0;
+    x->running_stored = jobq__pgsql_array_int(&meta) != 0;
     rc = read_queues(store, res, &meta, queues, x, nonce);
     x->exhausted = queues > 0 && has_all(res, x);
     if (rc == 0)
@@ -226,11 +221,12 @@ static int exchange(pgsql_store *store, jobq_exchange *x)
     jobq__pgsql_text(&p, x->worker);
     jobq__pgsql_int(&p, x->lease_ms);
     jobq__pgsql_put_settlements(&p, x->settle, x->settle_count);
+    jobq__pgsql_put_outcomes(&p, x->settle, x->settle_count);
+    jobq__pgsql_put_follows(&p, x->settle, x->settle_count);
     put_reservation(store, &p, x, queues, nonce);
     jobq__pgsql_int(&p, jobq__pgsql_due_floor(store));
     put_idle(store, &p, &gone);
-    jobq__pgsql_put_follows(&p, x->settle, x->settle_count);
-    jobq__pgsql_put_outcomes(&p, x->settle, x->settle_count);
+    jobq__pgsql_put_wakeups(store, &p, x->queues, queues);
     jobq__pgsql_put_running(&p, x->running, x->running_count);
     rc = jobq__pgsql_run(store, ST_EXCHANGE, EXCHANGE, &p, x->settle_count > 0, &res);
     if (rc < 0)
@@ -254,6 +250,18 @@ static void take_off(jobq_batch *out, jobq_record *last, size_t count)
         out->first = NULL;
 }
 
+static int repair_entries(pgsql_store *store, const jobq_exchange *x)
+{
+    pgsql_params p = {0};
+    PGresult *res = NULL;
+    int rc;
+
+    jobq__pgsql_texts(&p, x->queues, x->queue_count);
+    rc = jobq__pgsql_run(store, ST_REPAIR, REPAIR, &p, false, &res);
+    PQclear(res);
+    return rc;
+}
+
 int jobq__pgsql_exchange(void *handle, jobq_exchange *x)
 {
     pgsql_store *store = handle;
@@ -266,8 +274,8 @@ int jobq__pgsql_exchange(void *handle, jobq_exchange *x)
         return rc;
     rc = exchange(store, x);
     if (rc == JOBQ_EINVAL && x->want > 0 && jobq__pgsql_last_was("23505")) {
-        /* A job stands in the lines once too often, and cannot be held twice. */
-        rc = jobq__pgsql_mend_lines(store, x->queues, x->queue_count);
+        /* A job has more than one entry and cannot be reserved twice. */
+        rc = repair_entries(store, x);
         rc = rc < 0 ? rc : exchange(store, x);
     }
     if (rc < 0 && x->out)

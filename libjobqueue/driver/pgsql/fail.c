@@ -126,6 +126,10 @@ int jobq__pgsql_broken(pgsql_store *store, bool unsure)
     const char *text = PQerrorMessage(store->conn); /* lines; the first one says it */
 
     store->suspect = true;
+    if (store->unreplicated)
+        return jobq__error_set_driver(
+            unsure ? JOBQ_EUNKNOWN : JOBQ_EIO, unsure ? 0 : JOBQ__RETRYABLE, "postgresql", 0,
+            "postgresql: no synchronous standby confirmed the commit: whether it will survive a failover is unknown");
     if (unsure)
         return jobq__error_set_driver(JOBQ_EUNKNOWN, 0, "postgresql", 0,
                                       "postgresql: the connection ended before the answer came: "

@@ -6,7 +6,7 @@
  * everything that ever went by.
  *
  * Jobs that come to stand before that place are found because whoever puts them there raises the
- * queue's `rewinds` in the same transaction (given back, promoted late). Pushes whose transaction
+ * queue's scan epoch in the same transaction (given back, promoted late). Pushes whose transaction
  * took long to commit raise nothing: for them the floor stays LAG_MS behind the clock, and the line
  * is read from its start every REREAD_US, and at once when the shorter look did not find enough;
  * but for looks from the start no more than one part in SHARE of the time is spent.
@@ -16,7 +16,7 @@
 #include "driver/pgsql/pgsql.h"
 #include "util/clock.h"
 
-enum { LAG_MS = 1000, REREAD_US = 2000000, SHARE = 20, FRONT_NUMBERS = 2 + 2 * PG_RANKS };
+enum { LAG_MS = 1000, REREAD_US = 2000000, SHARE = 20 };
 
 void jobq__pgsql_forget_fronts(pgsql_store *store)
 {
@@ -54,27 +54,36 @@ static bool must_start(const pgsql_front *front, int64_t now_us)
     return !front->known || (now_us - front->start_us >= REREAD_US && may_start(front, now_us));
 }
 
+static void put_marks(pgsql_params *p, pgsql_front *fronts, size_t n, bool seqs)
+{
+    jobq__pgsql_array(p, PG_INT8, n * PG_RANKS);
+    for (size_t i = 0; i < n; i++)
+        for (int rank = 0; rank < PG_RANKS; rank++)
+            jobq__pgsql_put_int8(p, seqs ? fronts[i].seq[rank] : fronts[i].at[rank]);
+    jobq__pgsql_end(p);
+}
+
 void jobq__pgsql_put_fronts(pgsql_store *store, pgsql_params *p, const jobq_slice *queues, size_t n)
 {
-    int64_t now_us = jobq__clock_mono_us();
+    const int64_t now_us = jobq__clock_mono_us();
+    pgsql_front fronts[PG_QUEUES_CACHED]; /* copies, because a lookup can evict an earlier entry */
 
-    if (n == 0 || n > PG_QUEUES_CACHED) { /* always from the start */
-        jobq__pgsql_null(p, PG_INT8_ARRAY);
-        return;
-    }
-    jobq__pgsql_array(p, PG_INT8, n * FRONT_NUMBERS);
+    if (n > PG_QUEUES_CACHED) /* without marks, every queue is scanned from the start */
+        n = 0;
+    jobq__pgsql_array(p, PG_INT8, n);
     for (size_t i = 0; i < n; i++) {
         const pgsql_front *front = jobq__pgsql_front(store, queues[i]);
-        bool start = !front || must_start(front, now_us);
 
-        jobq__pgsql_put_int8(p, start ? -1 : front->rewinds);
-        jobq__pgsql_put_int8(p, start || may_start(front, now_us));
-        for (int rank = 0; rank < PG_RANKS; rank++) {
-            jobq__pgsql_put_int8(p, start ? -1 : front->at[rank]);
-            jobq__pgsql_put_int8(p, start ? -1 : front->seq[rank]);
-        }
+        fronts[i] = front ? *front : (pgsql_front){.known = false};
+        jobq__pgsql_put_int8(p, must_start(&fronts[i], now_us) ? -1 : fronts[i].rewinds);
     }
     jobq__pgsql_end(p);
+    jobq__pgsql_array(p, PG_INT2, n);
+    for (size_t i = 0; i < n; i++)
+        jobq__pgsql_put_int2(p, may_start(&fronts[i], now_us));
+    jobq__pgsql_end(p);
+    put_marks(p, fronts, n, false);
+    put_marks(p, fronts, n, true);
 }
 
 void jobq__pgsql_learn(pgsql_front *front, int64_t rewinds, int64_t us)

@@ -14,13 +14,8 @@
 #include "util/error.h"
 #include "util/str.h"
 
-/* Under the caller's search path: operators are named with their schema. */
-#define IS "OPERATOR(pg_catalog.=)"
-#define HOLDS                                                          \
-    "SELECT 1 FROM @.worker w JOIN @.held h ON h.worker " IS " w.key " \
-    "WHERE w.id " IS " $1 AND h.seq " IS " $2 AND h.nonce " IS " $3 "  \
-    "FOR UPDATE OF h"
-#define ID_EXISTS "SELECT 1 FROM @.job j WHERE j.id " IS " $1"
+#define HOLDS "SELECT 1 WHERE @.lock_reservation($1, $2, $3)"
+#define ID_EXISTS "SELECT 1 WHERE @.id_exists($1)"
 
 enum { ROUNDS = 5 };
 enum { PG_FLOAT4 = 700, PG_NUMERIC = 1700 };

@@ -9,23 +9,10 @@
 #include "util/clock.h"
 #include "util/error.h"
 
-#define RENEW \
-    "SELECT now_ms, held, was_taken, control FROM @.renew($1, $2, $3, $4, $5, $6, $7, $8, $9)"
-#define LEAVE "SELECT @.leave($1, $2)"
-#define HELD                                                                    \
-    "SELECT j.id, h.queue, h.seq, coalesce(j.fence, 0) + 1, h.nonce, j.cancel " \
-    "FROM @.worker w "                                                          \
-    "JOIN @.held h ON h.worker = w.key "                                        \
-    "JOIN @.job j ON j.seq = h.seq "                                            \
-    "WHERE w.id = $1 "                                                          \
-    "ORDER BY h.seq"
-#define WORKERS                                                                  \
-    "SELECT w.id, w.host, w.queues, w.names, w.pid, w.processes, w.started_at, " \
-    "w.alive_until, w.lease, coalesce(cardinality(w.running_seq), 0), "          \
-    "(SELECT count(*) FROM @.held h WHERE h.worker = w.key) "                    \
-    "FROM @.worker w, (SELECT @.now_ms() AS now_ms OFFSET 0) t "                 \
-    "WHERE w.alive_until > t.now_ms "                                            \
-    "ORDER BY w.key"
+#define RENEW "SELECT * FROM @.renew($1, $2, $3, $4, $5, $6, $7, $8, $9)"
+#define LEAVE "SELECT @.deregister($1, $2)"
+#define HELD "SELECT * FROM @.worker_reservations($1)"
+#define WORKERS "SELECT * FROM @.list_workers()"
 
 static void put_token_words(pgsql_params *p, const jobq_lease_token *tokens, size_t count, int word)
 {

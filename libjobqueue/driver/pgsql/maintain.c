@@ -7,21 +7,9 @@
 #include "util/clock.h"
 #include "util/error.h"
 
-#define MAINTAIN "SELECT now_ms, handled, next_due, us FROM @.maintain($1, $2, $3, $4, $5, $6)"
+#define MAINTAIN "SELECT * FROM @.maintain($1, $2, $3, $4, $5, $6)"
+#define OWNERLESS "SELECT @.rescue_orphans($1, $2)"
 
-/* Hand-outs whose worker's record was deleted by hand: no lease of it will ever run out. */
-#define OWNERLESS                                                                               \
-    "WITH lost AS (DELETE FROM @.held h WHERE h.ctid = ANY (ARRAY(SELECT x.ctid FROM @.held x " \
-    "WHERE NOT EXISTS (SELECT 1 FROM @.worker w WHERE w.key = x.worker) "                       \
-    "ORDER BY x.seq LIMIT $1 FOR UPDATE SKIP LOCKED)) RETURNING h.seq), "                       \
-    "back AS (UPDATE @.job j SET fence = coalesce(j.fence, 0) + 1, "                            \
-    "deliveries = coalesce(j.deliveries, 0) + 1, losses = coalesce(j.losses, 0) + 1, "          \
-    "taken = true FROM lost l WHERE j.seq = l.seq AND j.state = 0 "                             \
-    "RETURNING j.queue, j.rank, j.available_at, j.seq, coalesce(length(j.body), 0) AS size), "  \
-    "lined AS (INSERT INTO @.taken(queue, rank, available_at, seq, size) "                      \
-    "SELECT b.queue, b.rank, b.available_at, b.seq, b.size FROM back b "                        \
-    "ON CONFLICT DO NOTHING) "                                                                  \
-    "SELECT b.queue, @.ring(b.queue, $2, $2) FROM back b"
 enum { LOOK_FOR_OWNERLESS_US = 5000000 };
 
 /* Now and then. */
@@ -40,7 +28,7 @@ static int take_ownerless(pgsql_store *store, jobq_maintenance *m)
     rc = jobq__pgsql_run(store, ST_OWNERLESS, OWNERLESS, &p, false, &res);
     if (rc < 0)
         return rc;
-    m->handled += (size_t)PQntuples(res);
+    m->handled += (size_t)jobq__pgsql_get(res, 0, 0);
     PQclear(res);
     return 0;
 }

@@ -7,11 +7,11 @@
 #include "util/error.h"
 
 #define CAPACITY "SELECT @.set_capacity($1, $2, $3)"
-#define SHOW_CAPACITY "SELECT c.value FROM @.capacity c WHERE c.queue = $1"
-#define BOOK "SELECT @.book($1, $2, $3)"
-#define MINUTES                                                                  \
-    "SELECT @.now_ms(), m.minute, m.n FROM (SELECT 1) one LEFT JOIN @.minute m " \
-    "ON m.minute >= $2 AND m.queue = $1 ORDER BY m.minute"
+#define SHOW_CAPACITY "SELECT @.get_capacity($1)"
+#define BOOK "SELECT @.add_metrics($1, $2, $3)"
+#define MINUTES                                                                                  \
+    "SELECT now_ms, m.* FROM @.now_ms() now_ms LEFT JOIN @.get_metrics($1, $2) m ON true ORDER " \
+    "BY m.minute"
 
 enum { NUMBERS = JOBQ_MINUTE_COUNTS + JOBQ_MINUTE_BUCKETS };
 

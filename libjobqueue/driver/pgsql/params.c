@@ -143,6 +143,14 @@ void jobq__pgsql_end(pgsql_params *p)
     end(p);
 }
 
+void jobq__pgsql_texts(pgsql_params *p, const jobq_slice *strings, size_t n)
+{
+    jobq__pgsql_array(p, PG_TEXT, n);
+    for (size_t i = 0; i < n; i++)
+        jobq__pgsql_put_slice(p, strings[i]);
+    end(p);
+}
+
 /* ---- results --------------------------------------------------------------------------------- */
 
 static int64_t integer(const unsigned char *p, size_t n)

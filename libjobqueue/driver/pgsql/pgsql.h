@@ -1,17 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Inside of the PostgreSQL driver. The tables (tables.c) keep what a job is apart from where it
- * stands, and every operation is one statement, mostly the call of a function that lives in the
- * schema (functions.c): one round trip, one transaction, nothing kept in the session.
+ * Internals of the PostgreSQL driver. sql/schema.sql describes the tables. Each operation calls a
+ * stored function (sql/functions/), so it takes one round trip and one transaction.
  *
- *     job       what it is: one row per job, state live, done or dead
- *     ready     stands in line: (queue, rank, available_at, seq)
- *     taken     the same for jobs taken back from expired workers
- *     delayed   waits for its time: (due, seq); behind FAR: follows the holder of its unique key
- *     held      is with a worker: (worker, seq), nonce of the hand-out
+ * Behind a pooler the session's search path is unknown and may contain another role's objects.
+ * Statements in C files must therefore qualify every function and operator, or set the path first.
  *
- * A live job stands in exactly one of the four; every change of place is one transaction.
- * A hand-out's token: word[0] = seq, word[1] = fence, word[2] = nonce.
+ * A lease token consists of word[0] = seq, word[1] = fence and word[2] = nonce.
  */
 #ifndef JOBQ_DRIVER_PGSQL_H
 #define JOBQ_DRIVER_PGSQL_H
@@ -23,7 +18,21 @@
 enum { PG_READY = 0, PG_DELAYED = 1, PG_RESERVED = 2, PG_DONE = 3, PG_DEAD = 4 };
 enum { PG_RANKS = 10, PG_QUEUES_CACHED = 64, PG_QUEUE_MAX = 129 };
 enum { PG_SCHEMA_MAX = 63 };
-#define PG_FAR_TEXT "1152921504606846976" /* 2^60: behind every time */
+enum {
+    PG_AUDIT_JOBS,
+    PG_AUDIT_READY,
+    PG_AUDIT_RESCUED,
+    PG_AUDIT_DELAYED,
+    PG_AUDIT_RESERVED,
+    PG_AUDIT_PHASES
+};
+
+/* The first character of a notification, and what follows it. */
+#define PG_NOTIFY_READY "r"        /* a queue that all its listeners should fetch from */
+#define PG_NOTIFY_DELAYED "d"      /* a queue whose next delayed job is now due earlier */
+#define PG_NOTIFY_CONTROL "c"      /* nothing: the control version has changed */
+#define PG_NOTIFY_WAKEUP "w"       /* a wakeup (wakeup.c) */
+#define PG_NOTIFY_ACKNOWLEDGED "a" /* a wakeup that has been served */
 
 /* Types of parameters, by their fixed object ids. */
 enum {
@@ -41,12 +50,11 @@ enum {
     PG_INT8_ARRAY = 1016
 };
 
-/* Statements, prepared once per connection where the connection is ours alone. The text stands
- * where it is used. '@' in it stands for the schema. */
+/* Statements are prepared once per connection, except behind a pooler. */
 typedef enum {
     ST_HELLO,
     ST_END_LOST,
-    ST_SCHEMA,
+    ST_SAVE_GRANTEES,
     ST_VERSION,
     ST_NOW,
     ST_PUSH,
@@ -60,13 +68,9 @@ typedef enum {
     ST_LOOK,
     ST_MAINTAIN,
     ST_OWNERLESS,
-    ST_STRANGE,
+    ST_REPAIR,
     ST_FIND,
-    ST_LIST_READY,
-    ST_LIST_DELAYED,
-    ST_LIST_RESERVED,
-    ST_LIST_DONE,
-    ST_LIST_DEAD,
+    ST_LIST,
     ST_COUNTS,
     ST_QUEUES,
     ST_MEND,
@@ -81,10 +85,6 @@ typedef enum {
     ST_ID_EXISTS,
     ST_ENDED,
     ST_AUDIT,
-    ST_AUDIT_READY,
-    ST_AUDIT_TAKEN,
-    ST_AUDIT_DELAYED,
-    ST_AUDIT_HELD,
     ST_EXAMINE,
     ST_EXAMINE_OBJECTS,
     ST_MISSING,
@@ -95,8 +95,6 @@ typedef enum {
 typedef struct {
     size_t n;
     char name[PG_QUEUE_MAX];
-    bool noted;       /* its name stands in the store */
-    int limited;      /* it had a capacity: so many pushes until we look whether it still has */
     bool known;       /* the floors hold */
     int64_t rewinds;  /* of the queue, when they were taken */
     int64_t start_us; /* monotonic: when the line was last read from its start ... */
@@ -104,18 +102,26 @@ typedef struct {
     int64_t at[PG_RANKS], seq[PG_RANKS];
 } pgsql_front;
 
+enum { PG_MAX_WAKEUPS = 32 };
+typedef struct {
+    int64_t due_us; /* monotonic */
+    char text[PG_QUEUE_MAX + 64];
+} pgsql_wakeup;
+
 typedef struct pgsql_store {
     const jobq_driver_config *config;
     char schema[PG_SCHEMA_MAX + 3]; /* in quotes */
+    const char *prefix;             /* of the names of all objects */
     char channel[64];
     int64_t connect_ms, read_ms;
-    size_t host; /* the one that answered last */
+    size_t host; /* the host to try first, modulo the number of hosts */
     PGconn *conn;
     int64_t pid, born_us; /* the server's process behind it; 0 = not known, or a pooler's */
     int64_t lost_pid, lost_born_us; /* one that we left in the middle of a call */
     bool suspect;                   /* drop the connection when the call ends */
     bool pooled;                    /* not ours alone: no state of the session */
     bool sent;                      /* the call under way: everything reached the socket */
+    bool unreplicated;              /* the wait for synchronous standbys was cancelled */
     bool begun;                     /* in a transaction of several statements */
     bool listening;                 /* this connection has said LISTEN */
     int64_t deadline_us;            /* of the call under way, monotonic */
@@ -137,10 +143,11 @@ typedef struct pgsql_store {
     int64_t empty_us; /* monotonic, 0 = not known */
     int64_t empty_hash, empty_due_us;
     int64_t control;     /* the control value as last heard */
-    int futile;          /* times we were told and others had taken it */
     bool look_answered;  /* the last wait ended because a look found something ... */
     bool vain;           /* ... and the exchange then got nothing of it */
     int64_t vain_gap_ms; /* how long the next such wait pauses */
+    pgsql_wakeup wakeups[PG_MAX_WAKEUPS]; /* received and not yet acknowledged */
+    size_t wakeup_count;
 } pgsql_store;
 
 extern const jobq_driver jobq__pgsql_driver;
@@ -161,7 +168,7 @@ int jobq__pgsql_dial(pgsql_store *store);
 
 /* ---- params.c: binary parameters ------------------------------------------------------------- */
 
-enum { PG_PARAMS = 20 };
+enum { PG_PARAMS = 25 };
 typedef struct {
     jobq__buf bytes;
     int n;
@@ -188,6 +195,8 @@ void jobq__pgsql_end(pgsql_params *p); /* of the array */
 #define PG_HASH_BEGIN UINT64_C(14695981039346656037)
 uint64_t jobq__pgsql_hash(uint64_t hash, jobq_slice bytes);
 
+void jobq__pgsql_texts(pgsql_params *p, const jobq_slice *strings, size_t n); /* text[] */
+
 /* Cells of a binary result. */
 int64_t jobq__pgsql_get(const PGresult *res, int row, int column); /* any integer, bool; null 0 */
 /* Into the batch; null stays absent. False: no memory. */
@@ -209,8 +218,7 @@ int jobq__pgsql_run(pgsql_store *store, pgsql_statement which, const char *sql,
                     pgsql_params *params, bool write, PGresult **res_out);
 /* Plain commands without parameters and answer (migrations, LISTEN). */
 int jobq__pgsql_command(pgsql_store *store, const char *sql);
-/* '@' = the schema, '#' = the channel, doubled = themselves. Freed by jobq__free; NULL: no
- * memory, error set. */
+/* Replaces placeholders (template.c). Free the result with jobq__free. NULL: out of memory. */
 char *jobq__pgsql_expand(const pgsql_store *store, const char *sql);
 /* The socket, until readable (or writable too) or the deadline. */
 int jobq__pgsql_poll(pgsql_store *store, bool writing);
@@ -232,8 +240,6 @@ int jobq__pgsql_ask(pgsql_store *store, const char *sql, const pgsql_foreign *pa
 
 /* ---- fail.c ---------------------------------------------------------------------------------- */
 
-/* lines.c: entries of these queues' lines that are not their job's own go (rule C6); how many. */
-int jobq__pgsql_mend_lines(pgsql_store *store, const jobq_slice *queues, size_t n);
 /* Was the last error the server's refusal with that SQLSTATE? */
 bool jobq__pgsql_last_was(const char *state);
 
@@ -250,26 +256,32 @@ int jobq__pgsql_refused_foreign(pgsql_store *store, const PGresult *res, const c
                                 bool unsure);
 bool jobq__pgsql_state_is(const PGresult *res, const char *state);
 
-/* ---- schema.c; the scripts stand in tables.c and functions*.c -------------------------------- */
+/* ---- schema.c -------------------------------------------------------------------------------- */
 
-int jobq__pgsql_migrate(pgsql_store *store);
+/* Verifies the schema version, and creates or upgrades the schema if that is allowed. */
 int jobq__pgsql_check_schema(pgsql_store *store, bool may_migrate);
-/* Asked for by name it also makes anew what of functions and the view is missing. */
+/* For `jobqueue migrate`: also restores missing functions and the view. */
 int jobq__pgsql_make_schema(pgsql_store *store);
-/* What of them is not there, a row each: kind, name, how many of a function's forms are missing. */
+/* Returns the kind and name of each missing function or view. Needs a safe search path. */
 int jobq__pgsql_missing(pgsql_store *store, PGresult **res_out);
-extern const char jobq__pgsql_tables_1[], jobq__pgsql_tables_2[], jobq__pgsql_tables_3[],
-    jobq__pgsql_tables_4[], jobq__pgsql_tables_5[], jobq__pgsql_functions[],
-    jobq__pgsql_key_functions[], jobq__pgsql_number_functions[], jobq__pgsql_exchange_functions[],
-    jobq__pgsql_upkeep_functions[], jobq__pgsql_control_functions[], jobq__pgsql_header_functions[],
-    jobq__pgsql_sql_functions[], jobq__pgsql_view[];
+
+/* ---- wakeup.c -------------------------------------------------------------------------------- */
+
+const char *jobq__pgsql_wakeup_queue(const char *text);
+/* Starts the timer of a wakeup. Returns false if there is no space; the caller must fetch now. */
+bool jobq__pgsql_wakeup_add(pgsql_store *store, const char *text);
+void jobq__pgsql_wakeup_cancel(pgsql_store *store, const char *text);
+int64_t jobq__pgsql_wakeup_next_us(const pgsql_store *store); /* INT64_MAX if there is none */
+/* Moves the due wakeups of these queues into a parameter, for an exchange to acknowledge. */
+void jobq__pgsql_put_wakeups(pgsql_store *store, pgsql_params *p, const jobq_slice *queues,
+                             size_t n);
 
 /* ---- floors.c -------------------------------------------------------------------------------- */
 
 /* Is a job ready in one of these queues, whoever has it locked? */
 int jobq__pgsql_is_any_ready(pgsql_store *store, const jobq_slice *queues, size_t count,
                              bool *ready_out);
-/* Appends the parameter: what is known of the queues' fronts; null when nothing is. */
+/* Appends four parameters: epochs, may_rescan, marks_at and marks_seq (exchange.sql). */
 void jobq__pgsql_put_fronts(pgsql_store *store, pgsql_params *p, const jobq_slice *queues,
                             size_t n);
 pgsql_front *jobq__pgsql_front(pgsql_store *store, jobq_slice queue); /* NULL: not kept */

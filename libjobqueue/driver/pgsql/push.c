@@ -8,15 +8,13 @@
 #include "driver/pgsql/pgsql.h"
 #include "util/error.h"
 
-#define PUSH                            \
-    "SELECT item, result, holder FROM " \
+#define PUSH                              \
+    "SELECT item, result, owner_id FROM " \
     "@.push_items($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11)"
 #define PUSH_SINGLE \
-    "SELECT result, holder FROM @.push_single($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)"
+    "SELECT result, owner_id FROM @.push_single($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)"
 
-#define PUSH_PLAIN "SELECT @.push_plain($1, $2, $3, $4, $5, $6, $7, $8, $9)"
-
-enum { LIMITED_PUSHES = 1000 };
+#define PUSH_PLAIN "SELECT @.push_plain($1, $2, $3, $4, $5, $6, $7, $8)"
 
 typedef jobq_slice (*slice_of)(const jobq_push *item);
 
@@ -147,10 +145,9 @@ static void put_waits(pgsql_params *p, const jobq_push *items, size_t n)
 
 static void read_refusal(const PGresult *res, int row, int column, jobq_push *item)
 {
-    static const int answers[] = {0, 1, JOBQ_EEXISTS, JOBQ_EFULL, 2};
     size_t length = (size_t)PQgetlength(res, row, column + 1);
 
-    item->result = answers[jobq__pgsql_get(res, row, column) % 5];
+    item->result = (int)jobq__pgsql_get(res, row, column);
     if (item->result > 0 && length < sizeof(item->holder)) {
         memcpy(item->holder, PQgetvalue(res, row, column + 1), length);
         item->holder[length] = '\0';
@@ -191,8 +188,7 @@ static void put_head(pgsql_params *p, const jobq_push *item)
     jobq__pgsql_int(p, jobq__pgsql_due_of(item));
 }
 
-/* JOBQ_EFULL: the queue has a capacity, which is not judged here. */
-static int push_plain(pgsql_store *store, jobq_push *item, bool is_new)
+static int push_plain(pgsql_store *store, jobq_push *item)
 {
     pgsql_params p = {0};
     PGresult *res;
@@ -201,14 +197,12 @@ static int push_plain(pgsql_store *store, jobq_push *item, bool is_new)
     put_head(&p, item);
     jobq__pgsql_bytes(&p, item->header);
     jobq__pgsql_bytes(&p, item->body);
-    jobq__pgsql_bool(&p, is_new);
     rc = jobq__pgsql_run(store, ST_PUSH_PLAIN, PUSH_PLAIN, &p, true, &res);
     if (rc < 0)
         return rc;
-    item->result = 0;
-    rc = jobq__pgsql_get(res, 0, 0) ? 0 : JOBQ_EFULL;
+    item->result = (int)jobq__pgsql_get(res, 0, 0);
     PQclear(res);
-    return rc;
+    return 0;
 }
 
 /* Judges also what stands against it. */
@@ -236,23 +230,14 @@ int jobq__pgsql_push_judged(pgsql_store *store, jobq_push *item)
 
 static int push_single(pgsql_store *store, jobq_push *item)
 {
-    pgsql_front *front = jobq__pgsql_front(store, item->queue);
-    int rc = JOBQ_EFULL;
+    if (is_plain(store, item)) {
+        const int rc = push_plain(store, item);
 
-    if (front && front->limited > 0) {
-        front->limited--;
-    } else if (is_plain(store, item)) {
-        rc = push_plain(store, item, !front || !front->noted);
-        if (front && rc == JOBQ_EFULL)
-            front->limited = LIMITED_PUSHES;
+        if (rc != JOBQ_EINVAL)
+            return rc;
+        jobq__error_clear(); /* the id may exist after all, which the general path reports */
     }
-    if (rc == JOBQ_EFULL || rc == JOBQ_EINVAL) {
-        jobq__error_clear(); /* also an id that exists after all, a value that is refused again */
-        rc = jobq__pgsql_push_judged(store, item);
-    }
-    if (rc == 0 && front)
-        front->noted = true;
-    return rc;
+    return jobq__pgsql_push_judged(store, item);
 }
 
 static int push(pgsql_store *store, jobq_push *items, size_t n)

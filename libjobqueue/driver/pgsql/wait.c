@@ -1,16 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Waiting until something may be ready. An idle worker registers itself with the queues it waits
- * for, and whoever pushes to one of them while it is registered notifies at the commit; pushes cost
- * nothing while everybody is busy. A push that began before the registration was seen notifies
- * nobody, so there are two more looks soon after it. The registration lingers while the worker
- * works for a moment, and is taken back by an exchange (exchange.c) when it works on. An exchange
- * that found nothing while the registration stood saves the look. Who waits for the end of one job
- * registers under a byte 2 and its id, as if that were a queue; the end of a job that is kept, or
- * its death, notifies then.
+ * Waiting until a job may be ready.
  *
- * Notifications carry a queue's name and whether something is ready (r) or due earlier (d); c: what
- * is asked of workers has changed. Behind a pooler: polling with growing gaps.
+ * An idle worker registers in the `listener` table. Pushes notify only queues that have listeners,
+ * so they cost no NOTIFY while all workers are busy. A push that started before the registration
+ * notifies no one, so the worker polls twice more shortly after registering. An exchange removes
+ * the registration once the worker has been busy for a second.
+ *
+ * A client that waits for the end of one job registers under JOB_MARK and the job's id.
+ * Behind a pooler there are no notifications, and the worker polls at growing intervals.
  */
 #include <poll.h>
 #include <stdio.h>
@@ -20,8 +18,8 @@
 #include "util/clock.h"
 #include "util/error.h"
 
-#define LOOK "SELECT now_ms, ready, due, us, control FROM @.look($1, $2, $3, $4, $5)"
-#define ENDED "SELECT NOT EXISTS (SELECT 1 FROM @.job j WHERE j.id = $1 AND j.state = 0)"
+#define LOOK "SELECT * FROM @.poll($1, $2, $3, $4, $5, $6, $7, $8)"
+#define ENDED "SELECT @.has_ended($1)"
 
 enum { JOB_MARK = 2, JOB_LOOK_US = 1000000 }; /* ends that nobody tells of are looked for */
 enum {
@@ -69,10 +67,8 @@ void jobq__pgsql_note_exchange(pgsql_store *store, const jobq_exchange *x, size_
 {
     int64_t now_us = jobq__clock_mono_us();
 
-    if (got > 0) {
-        store->futile = 0;
+    if (got > 0)
         store->vain_gap_ms = 0;
-    }
     store->vain = store->look_answered && got == 0;
     store->look_answered = false;
     store->empty_us = 0;
@@ -140,6 +136,7 @@ static int read_look(pgsql_store *store, waiting *v, const PGresult *res, int64_
     store->control = jobq__pgsql_get(res, 0, 4);
     if (jobq__pgsql_get(res, 0, 1) || (due_ms > 0 && due_ms <= now_ms))
         return JOBQ_WAIT_JOBS;
+    store->wakeup_count = 0; /* their jobs have been reserved */
     return is_told(store, v->w) ? JOBQ_WAIT_CONTROL : 0;
 }
 
@@ -183,11 +180,8 @@ int jobq__pgsql_is_any_ready(pgsql_store *store, const jobq_slice *queues, size_
     PGresult *res;
     int rc;
 
-    jobq__pgsql_array(&p, PG_TEXT, count);
-    for (size_t i = 0; i < count; i++)
-        jobq__pgsql_put_slice(&p, queues[i]);
-    jobq__pgsql_end(&p);
-    jobq__pgsql_null(&p, PG_INT8_ARRAY);
+    jobq__pgsql_texts(&p, queues, count);
+    jobq__pgsql_put_fronts(store, &p, NULL, 0);
     jobq__pgsql_null(&p, PG_INT8);
     jobq__pgsql_int(&p, 0);
     jobq__pgsql_int(&p, 0);
@@ -238,11 +232,16 @@ static notes drain(pgsql_store *store, const waiting *v)
     while ((note = PQnotifies(store->conn)) != NULL) {
         const char *text = note->extra;
 
-        if (text[0] == 'c') {
+        if (text[0] == PG_NOTIFY_CONTROL[0]) {
             seen.control = true;
+        } else if (text[0] == PG_NOTIFY_WAKEUP[0]) {
+            if (concerns(v, jobq__pgsql_wakeup_queue(text + 1)))
+                seen.ready |= !jobq__pgsql_wakeup_add(store, text + 1);
+        } else if (text[0] == PG_NOTIFY_ACKNOWLEDGED[0]) {
+            jobq__pgsql_wakeup_cancel(store, text + 1);
         } else if (text[0] && concerns(v, text + 1)) {
-            seen.ready |= text[0] == 'r';
-            seen.earlier |= text[0] == 'd';
+            seen.ready |= text[0] == PG_NOTIFY_READY[0];
+            seen.earlier |= text[0] == PG_NOTIFY_DELAYED[0];
         }
         PQfreemem(note);
     }
@@ -250,13 +249,6 @@ static notes drain(pgsql_store *store, const waiting *v)
 }
 
 /* ---- the wait -------------------------------------------------------------------------------- */
-
-/* How long to be deaf after having been told in vain: none at first, then so that a worker stays
- * quiet while others take what all are told of. */
-static int64_t deaf_until_us(const pgsql_store *store)
-{
-    return store->idle_since_us + (store->futile <= 8 ? 0 : store->futile <= 40 ? 1000 : 5000);
-}
 
 static int64_t longest_gap_ms(const jobq_wait *w)
 {
@@ -280,14 +272,13 @@ static void plan_next(const pgsql_store *store, waiting *v)
 
 static int poll_once(const pgsql_store *store, const waiting *v, struct pollfd fds[2])
 {
-    int64_t now_us = jobq__clock_mono_us(), allowed_us = deaf_until_us(store);
+    int64_t now_us = jobq__clock_mono_us(), wakeup_us = jobq__pgsql_wakeup_next_us(store);
     int64_t until = v->look_us < v->due_us ? v->look_us : v->due_us;
-    bool masked = now_us < allowed_us || !store->listening;
 
     until = v->end_us < until ? v->end_us : until;
-    until = masked && store->listening && allowed_us < until ? allowed_us : until;
+    until = wakeup_us < until ? wakeup_us : until;
     fds[0] = (struct pollfd){.fd = v->w->wake_fd, .events = POLLIN};
-    fds[1] = (struct pollfd){.fd = masked ? -1 : PQsocket(store->conn), .events = POLLIN};
+    fds[1] = (struct pollfd){.fd = store->listening ? PQsocket(store->conn) : -1, .events = POLLIN};
     return jobq__poll_us(fds, 2, until - now_us);
 }
 
@@ -296,11 +287,13 @@ enum { ROUND_AGAIN, ROUND_LOOK, ROUND_WOKEN, ROUND_END, ROUND_JOBS, ROUND_TOLD }
 /* One round after a fruitless look. */
 static int wait_round(pgsql_store *store, const waiting *v)
 {
-    struct pollfd fds[2];
-    notes seen = {false, false, false};
+    struct pollfd fds[2] = {{0}};
+    /* Notifications that arrived along with a result do not make the socket readable. */
+    notes seen = drain(store, v);
+    const bool notified = seen.ready | seen.earlier | seen.control;
     int64_t now_us;
 
-    if (poll_once(store, v, fds) < 0)
+    if (!notified && poll_once(store, v, fds) < 0)
         return jobq__refuse_wait("postgresql");
     if (fds[0].revents)
         return ROUND_WOKEN;
@@ -310,7 +303,7 @@ static int wait_round(pgsql_store *store, const waiting *v)
         seen = drain(store, v);
     }
     now_us = jobq__clock_mono_us();
-    store->futile += seen.ready;
+    seen.ready |= now_us >= jobq__pgsql_wakeup_next_us(store);
     if (seen.ready || now_us >= v->due_us)
         return ROUND_JOBS;
     if (seen.control && v->w->control)
@@ -350,6 +343,7 @@ static int answer_look(pgsql_store *store, waiting *v)
         return JOBQ_WAIT_CONTROL;
     store->look_answered = true;
     if (store->vain) {
+        store->wakeup_count = 0;
         v->due_us = jobq__clock_mono_us() +
                     jobq__poll_gap(&store->vain_gap_ms, longest_gap_ms(v->w)) * 1000;
         v->look_us = INT64_MAX;
@@ -407,7 +401,8 @@ int jobq__pgsql_wait(void *handle, const jobq_wait *w)
     if (rc == 0) {
         notes seen = drain(store, &v);
 
-        if (seen.ready || seen.earlier || seen.control)
+        if (seen.ready || seen.earlier || seen.control ||
+            jobq__pgsql_wakeup_next_us(store) <= jobq__clock_mono_us())
             store->empty_us = 0;
         rc = wait_loop(store, &v);
     }

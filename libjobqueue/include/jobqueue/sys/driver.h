@@ -422,6 +422,7 @@ typedef struct {
     const char *prefix, *schema;     /* what keys begin with; the schema that holds the tables */
     const char *ca, *cert, *key;     /* files in PEM form, NULL = none */
     bool verify;                     /* TLS: certificate and name of the server must be right */
+    bool verify_explicit;            /* `verify` was set by the user and is not just the default */
     bool listen;                     /* false: no state of the session may be used, poll instead */
     const jobq_driver_option *extra; /* what `takes` took, in the order given */
     size_t extra_count;

@@ -1,0 +1,125 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Checking that jobs and their entries agree. Manual edits and partial restores can break this.
+
+-- Returns every state that the tables record for a job, which should be exactly one.
+CREATE OR REPLACE FUNCTION @.recorded_states(job_seq bigint) RETURNS int[]
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN (SELECT array_remove(ARRAY[
+        nullif(j.state, {LIVE}),
+        (SELECT {READY} FROM @.ready e
+            WHERE (e.queue, e.rank, e.available_at, e.seq)
+                = (j.queue, j.rank, j.available_at, j.seq)),
+        (SELECT {READY} FROM @.rescued e
+            WHERE (e.queue, e.rank, e.available_at, e.seq)
+                = (j.queue, j.rank, j.available_at, j.seq)),
+        (SELECT {DELAYED} FROM @.delayed e
+            WHERE e.due = @.due_of(j.available_at, j.predecessor) AND e.seq = j.seq
+                -- A successor needs a predecessor that will pass the key on.
+                AND (e.due = j.available_at OR (
+                    SELECT p.state = {LIVE} AND p.predecessor IS NULL AND p.successor = j.seq
+                    FROM @.job p WHERE p.seq = j.predecessor))),
+        (SELECT {RESERVED} FROM @.reserved r WHERE r.seq = j.seq)
+    ], NULL) FROM @.job j WHERE j.seq = job_seq);
+END $$;
+
+-- Returns one page of a queue's rows from the table that an AUDIT_* phase checks.
+CREATE OR REPLACE FUNCTION @.audit_page(
+    phase bigint, queue_name text, max_rows bigint,
+    after_rank bigint, after_time bigint, after_seq bigint
+) RETURNS TABLE (rank smallint, due bigint, seq bigint, state int) LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    CASE phase
+    WHEN {AUDIT_JOBS} THEN
+        RETURN QUERY SELECT NULL::smallint, NULL::bigint, j.seq, NULL::int FROM @.job j
+        WHERE j.rank >= 0 AND (j.queue, j.seq) > (queue_name, after_seq) AND j.queue <= queue_name
+        ORDER BY j.queue, j.seq LIMIT max_rows;
+    WHEN {AUDIT_READY} THEN
+        RETURN QUERY SELECT e.rank, e.available_at, e.seq, {READY} FROM @.ready e
+        WHERE e.queue = queue_name
+            AND (e.rank, e.available_at, e.seq) > (after_rank, after_time, after_seq)
+        ORDER BY e.rank, e.available_at, e.seq LIMIT max_rows;
+    WHEN {AUDIT_RESCUED} THEN
+        RETURN QUERY SELECT e.rank, e.available_at, e.seq, {READY} FROM @.rescued e
+        WHERE e.queue = queue_name
+            AND (e.rank, e.available_at, e.seq) > (after_rank, after_time, after_seq)
+        ORDER BY e.rank, e.available_at, e.seq LIMIT max_rows;
+    WHEN {AUDIT_DELAYED} THEN
+        RETURN QUERY SELECT e.rank, e.due, e.seq, {DELAYED} FROM @.delayed e
+        WHERE (e.queue, e.due, e.seq) > (queue_name, after_time, after_seq)
+            AND e.queue <= queue_name
+        ORDER BY e.queue, e.due, e.seq LIMIT max_rows;
+    WHEN {AUDIT_RESERVED} THEN
+        RETURN QUERY SELECT NULL::smallint, NULL::bigint, r.seq, {RESERVED}
+        FROM @.queue_reservations(queue_name) r WHERE r.seq > after_seq
+        ORDER BY r.seq LIMIT max_rows;
+    END CASE;
+END $$;
+
+-- Checks one page. `state_mask` has a bit for each state of the job. An orphan is a reserved job
+-- whose worker has no record.
+CREATE OR REPLACE FUNCTION @.audit(
+    phase bigint, queue_name text, max_rows bigint,
+    after_rank bigint, after_time bigint, after_seq bigint
+) RETURNS TABLE (
+    key_rank smallint, key_time bigint, job_seq bigint, job_id text, is_valid boolean,
+    state_mask int, is_orphan boolean
+) LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
+DECLARE
+    entry_state int;
+    states int[];
+    recorded int;
+BEGIN
+    FOR key_rank, key_time, job_seq, entry_state, job_id, is_valid, is_orphan IN
+        SELECT e.rank, e.due, e.seq, e.state, j.id,
+            j.state = {LIVE} AND j.queue = queue_name AND (e.state = {RESERVED}
+                OR (j.rank = e.rank AND @.due_of(j.available_at, j.predecessor) = e.due)),
+            phase = {AUDIT_JOBS} AND EXISTS (
+                SELECT FROM @.reserved r WHERE r.seq = e.seq
+                    AND NOT EXISTS (SELECT FROM @.worker w WHERE w.key = r.worker OFFSET 0)
+                OFFSET 0)
+        FROM @.audit_page(phase, queue_name, max_rows, after_rank, after_time, after_seq)
+            WITH ORDINALITY e
+        LEFT JOIN LATERAL (SELECT * FROM @.job x WHERE x.seq = e.seq OFFSET 0) j ON true
+        ORDER BY e.ordinality
+    LOOP
+        IF phase = {AUDIT_JOBS} THEN
+            states := @.recorded_states(job_seq);
+            is_valid := cardinality(states) = 1 AND NOT is_orphan;
+        ELSIF is_valid THEN
+            states := ARRAY[entry_state];
+        ELSE
+            states := @.recorded_states(job_seq) || entry_state;
+        END IF;
+        state_mask := 0;
+        FOREACH recorded IN ARRAY states LOOP
+            state_mask := state_mask | (1 << recorded);
+        END LOOP;
+        RETURN NEXT;
+    END LOOP;
+END $$;
+
+CREATE OR REPLACE FUNCTION @.is_valid_entry(
+    queue_name text, job_rank smallint, due_at bigint, job_seq bigint
+) RETURNS boolean LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN NOT EXISTS (SELECT FROM @.reserved r WHERE r.seq = job_seq) AND (
+        SELECT (j.state, j.queue, j.rank, j.available_at) = ({LIVE}, queue_name, job_rank, due_at)
+        FROM @.job j WHERE j.seq = job_seq) IS TRUE;
+END $$;
+
+-- Deletes surplus ready entries, which make reserve() fail with a unique violation.
+CREATE OR REPLACE FUNCTION @.repair_entries(queues text[]) RETURNS void
+LANGUAGE plpgsql {ENTRY_POINT} AS $$
+BEGIN
+    DELETE FROM @.rescued e
+    WHERE e.queue = ANY (queues) AND NOT @.is_valid_entry(e.queue, e.rank, e.available_at, e.seq);
+    DELETE FROM @.ready e
+    WHERE e.queue = ANY (queues) AND (
+        NOT @.is_valid_entry(e.queue, e.rank, e.available_at, e.seq) OR EXISTS (
+            SELECT FROM @.rescued r
+            WHERE (r.queue, r.rank, r.available_at, r.seq)
+                = (e.queue, e.rank, e.available_at, e.seq)
+            OFFSET 0));
+END $$;

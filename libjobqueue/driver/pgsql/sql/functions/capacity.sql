@@ -1,0 +1,111 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Queue capacities.
+--
+-- A shared counter would make pushes wait for each other. Instead, every change to the size of a
+-- limited queue inserts a size_delta row. The sum is valid once a row is marked `counted`.
+-- Before a push is rejected, the queue is counted again and the sum is corrected.
+
+CREATE OR REPLACE FUNCTION @.get_capacity(queue_name text) RETURNS bigint
+LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
+BEGIN
+    RETURN (SELECT c.value FROM @.capacity c WHERE c.queue = queue_name);
+END $$;
+
+-- Returns the capacity that applies after the call.
+CREATE OR REPLACE FUNCTION @.set_capacity(queue_name text, new_value bigint, only_if_unset boolean)
+RETURNS bigint LANGUAGE plpgsql {ENTRY_POINT} AS $$
+DECLARE
+    old_value bigint := @.get_capacity(queue_name);
+BEGIN
+    IF old_value IS NOT NULL AND only_if_unset THEN
+        RETURN old_value;
+    END IF;
+    INSERT INTO @.capacity AS c (queue, value) VALUES (queue_name, new_value)
+    ON CONFLICT (queue) DO UPDATE
+        SET value = CASE WHEN only_if_unset THEN c.value ELSE excluded.value END
+    RETURNING c.value INTO new_value;
+    IF new_value = 0 OR coalesce(old_value, 0) = 0 THEN
+        DELETE FROM @.size_delta d WHERE d.queue = queue_name;
+    END IF;
+    RETURN new_value;
+END $$;
+
+-- Counts the jobs that occupy capacity, in the snapshot of the calling statement.
+CREATE OR REPLACE FUNCTION @.count_jobs(queue_name text) RETURNS bigint
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN (SELECT count(*) FROM @.ready e WHERE e.queue = queue_name)
+        + (SELECT count(*) FROM @.rescued e WHERE e.queue = queue_name)
+        + (SELECT count(*) FROM @.delayed e WHERE e.queue = queue_name)
+        + (SELECT count(*) FROM @.queue_reservations(queue_name))
+        + (SELECT count(*) FROM @.job j WHERE j.queue = queue_name AND j.died_at IS NOT NULL);
+END $$;
+
+-- Merges deltas into one row. Stricter isolation levels would risk serialization failures.
+CREATE OR REPLACE FUNCTION @.compact_size_deltas(queue_name text) RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    IF current_setting('transaction_isolation') = 'read committed' THEN
+        WITH merged AS (
+            DELETE FROM @.size_delta d WHERE d.ctid = ANY (ARRAY(
+                SELECT x.ctid FROM @.size_delta x WHERE x.queue = queue_name
+                LIMIT 1000 FOR UPDATE SKIP LOCKED))
+            RETURNING d.*)
+        INSERT INTO @.size_delta (queue, delta, counted, valid_until)
+        SELECT queue_name, sum(m.delta), bool_or(m.counted), max(m.valid_until) FROM merged m
+        HAVING count(*) > 0;
+    END IF;
+END $$;
+
+CREATE OR REPLACE FUNCTION @.free_capacity(queue_name text, job_count bigint) RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    IF job_count > 0
+        AND EXISTS (SELECT FROM @.capacity c WHERE c.queue = queue_name AND c.value > 0)
+    THEN
+        INSERT INTO @.size_delta (queue, delta) VALUES (queue_name, -job_count);
+        -- Pushes compact the deltas too, but a queue can drain without any push.
+        IF random() < 0.02 THEN
+            PERFORM @.compact_size_deltas(queue_name);
+        END IF;
+    END IF;
+END $$;
+
+-- Returns how many jobs still fit, or NULL for an unlimited queue. The caller needs `wanted`.
+CREATE OR REPLACE FUNCTION @.remaining_capacity(queue_name text, wanted bigint) RETURNS bigint
+LANGUAGE plpgsql AS $$
+DECLARE
+    capacity bigint;
+    known record;
+    actual record;
+BEGIN
+    SELECT c.value INTO capacity FROM @.capacity c WHERE c.queue = queue_name AND c.value > 0;
+    IF NOT FOUND THEN
+        RETURN NULL;
+    END IF;
+    SELECT sum(d.delta) AS size, bool_or(d.counted) AS counted, count(*) AS deltas,
+        max(d.valid_until) AS valid_until
+    INTO known FROM @.size_delta d WHERE d.queue = queue_name;
+    IF known.deltas >= 100 THEN
+        PERFORM @.compact_size_deltas(queue_name);
+    END IF;
+    IF known.counted AND (known.size + wanted <= capacity OR known.valid_until > @.now_ms()) THEN
+        RETURN capacity - known.size;
+    END IF;
+
+    -- A transaction may only store a correction if it sees all earlier corrections.
+    IF current_setting('transaction_isolation') <> 'read committed'
+        OR NOT pg_try_advisory_xact_lock(hashtextextended('@.capacity ' || queue_name, 0))
+    THEN
+        RETURN capacity - @.count_jobs(queue_name);
+    END IF;
+    SELECT @.count_jobs(queue_name) AS size, coalesce(sum(d.delta), 0) AS recorded
+    INTO actual FROM @.size_delta d WHERE d.queue = queue_name;
+    -- The count of a large queue stays valid for about ten times as long as counting takes.
+    INSERT INTO @.size_delta (queue, delta, counted, valid_until)
+    SELECT queue_name, actual.size - actual.recorded, true,
+        CASE WHEN actual.size >= 10000 THEN @.now_ms() + least(actual.size / 300, 1000) END
+    WHERE actual.size <> actual.recorded OR actual.size >= 10000 OR known.counted IS NOT TRUE;
+    RETURN capacity - actual.size;
+END $$;

@@ -1,0 +1,132 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Helpers shared by the other files.
+--
+-- All functions run with the caller's privileges. A function that clients call is marked
+-- ENTRY_POINT, which sets the search path and the planner options. Helpers inherit these settings.
+
+-- The view inlines the next three functions under its reader's search path, so they qualify
+-- every name.
+CREATE OR REPLACE FUNCTION @.now_ms() RETURNS bigint LANGUAGE sql VOLATILE AS $$
+    SELECT pg_catalog.floor(
+        pg_catalog.date_part('epoch', pg_catalog.clock_timestamp()) OPERATOR(pg_catalog.*) 1000
+    )::bigint
+$$;
+
+-- Saturates, because an overflow in one corrupt row would fail the whole batch.
+CREATE OR REPLACE FUNCTION @.increment(counter bigint) RETURNS bigint LANGUAGE sql IMMUTABLE AS $$
+    SELECT least(coalesce(counter, 0), {MAX_COUNTER}) OPERATOR(pg_catalog.+) 1
+$$;
+
+-- Returns the value of delayed.due for a job.
+CREATE OR REPLACE FUNCTION @.due_of(available_at bigint, predecessor bigint) RETURNS bigint
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT CASE WHEN predecessor OPERATOR(pg_catalog.<>) {KEY_RELEASED}
+        THEN available_at OPERATOR(pg_catalog.+) {SUCCESSOR_DELAY} ELSE available_at END
+$$;
+
+CREATE OR REPLACE FUNCTION @.microseconds_since(started timestamptz) RETURNS bigint
+LANGUAGE sql VOLATILE AS $$
+    SELECT (date_part('epoch', clock_timestamp() - started) * 1000000)::bigint
+$$;
+
+-- Makes the commit wait for synchronous standbys even if the transaction changes nothing.
+--
+-- A commit whose wait for the standbys was interrupted is visible although it is not replicated.
+-- A retry that finds its work already done must not confirm it until it is replicated.
+CREATE OR REPLACE FUNCTION @.await_standbys() RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+    inserted tid;
+BEGIN
+    IF current_setting('synchronous_standby_names') <> '' THEN
+        INSERT INTO @.commit_barrier VALUES (txid_current()) RETURNING ctid INTO inserted;
+        DELETE FROM @.commit_barrier b WHERE b.ctid = inserted;
+    END IF;
+END $$;
+
+CREATE OR REPLACE FUNCTION @.add_entry(
+    job_seq bigint, job_queue text, job_rank smallint, due_at bigint, body_size int, now_ms bigint
+) RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+    IF due_at > now_ms THEN
+        INSERT INTO @.delayed (queue, rank, due, seq, size)
+        VALUES (job_queue, job_rank, due_at, job_seq, coalesce(body_size, 0))
+        ON CONFLICT DO NOTHING;
+    ELSE
+        INSERT INTO @.ready (queue, rank, available_at, seq, size)
+        VALUES (job_queue, job_rank, due_at, job_seq, coalesce(body_size, 0))
+        ON CONFLICT DO NOTHING;
+    END IF;
+END $$;
+
+-- Deletes the entry of a waiting job. Returns false if the job is reserved or gone, or if it moved
+-- between the tables concurrently.
+CREATE OR REPLACE FUNCTION @.remove_entry(job_seq bigint) RETURNS boolean LANGUAGE plpgsql AS $$
+DECLARE
+    job record;
+BEGIN
+    SELECT j.queue, j.rank, j.available_at, j.predecessor INTO job
+    FROM @.job j WHERE j.seq = job_seq;
+
+    DELETE FROM @.ready e
+    WHERE (e.queue, e.rank, e.available_at, e.seq)
+        = (job.queue, job.rank, job.available_at, job_seq);
+    IF NOT FOUND THEN
+        DELETE FROM @.rescued e
+        WHERE (e.queue, e.rank, e.available_at, e.seq)
+            = (job.queue, job.rank, job.available_at, job_seq);
+    END IF;
+    IF NOT FOUND THEN
+        DELETE FROM @.delayed e
+        WHERE e.due = @.due_of(job.available_at, job.predecessor) AND e.seq = job_seq;
+    END IF;
+    RETURN FOUND;
+END $$;
+
+-- Makes workers scan these queues from the start. Sorting the names prevents deadlocks.
+CREATE OR REPLACE FUNCTION @.advance_scan_epoch(queues text[]) RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+    INSERT INTO @.scan_epoch AS s (queue, epoch)
+    SELECT DISTINCT q, 1 FROM unnest(queues) q ORDER BY q
+    ON CONFLICT (queue) DO UPDATE SET epoch = s.epoch + 1;
+END $$;
+
+-- Stores the values that are not NULL and keeps the last ten history entries.
+-- The caller sets job.has_detail.
+CREATE OR REPLACE FUNCTION @.append_history(
+    job_seq bigint, entry bytea, job_error bytea DEFAULT NULL, job_result bytea DEFAULT NULL
+) RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+    IF num_nonnulls(entry, job_error, job_result) > 0 THEN
+        INSERT INTO @.job_detail AS d (seq, error, history, result)
+        VALUES (job_seq, job_error, array_remove(ARRAY[entry], NULL), job_result)
+        ON CONFLICT (seq) DO UPDATE SET
+            error = coalesce(excluded.error, d.error),
+            result = coalesce(excluded.result, d.result),
+            history = (d.history || excluded.history)
+                [greatest(1, cardinality(d.history) + cardinality(excluded.history) - 9):];
+    END IF;
+END $$;
+
+-- Deletes jobs whose entries are already deleted, and passes their unique keys on.
+CREATE OR REPLACE FUNCTION @.delete_jobs(seqs bigint[], now_ms bigint) RETURNS void
+LANGUAGE plpgsql AS $$
+DECLARE
+    successors bigint[];
+BEGIN
+    WITH deleted AS (DELETE FROM @.job j WHERE j.seq = ANY (seqs) RETURNING j.successor)
+    SELECT array_agg(d.successor) INTO successors FROM deleted d WHERE d.successor IS NOT NULL;
+    DELETE FROM @.job_detail d WHERE d.seq = ANY (seqs);
+    IF successors IS NOT NULL THEN
+        PERFORM @.promote_successors(seqs, successors, now_ms);
+    END IF;
+END $$;
+
+-- The reservations of one queue. The planner inlines this function.
+CREATE OR REPLACE FUNCTION @.queue_reservations(queue_name text)
+RETURNS TABLE (seq bigint, lease_expires_at bigint) LANGUAGE sql STABLE AS $$
+    SELECT r.seq, w.lease_expires_at
+    FROM @.worker w, LATERAL (
+        SELECT x.seq FROM @.reserved x WHERE x.worker = w.key AND x.queue = queue_name OFFSET 0
+    ) r
+$$;

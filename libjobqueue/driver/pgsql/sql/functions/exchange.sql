@@ -1,0 +1,192 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Settling one batch and reserving the next in a single transaction.
+
+-- Reserves jobs of one queue in delivery order. The scan of each rank starts at its low-water mark,
+-- or at the beginning if mark_at is NULL. max_bytes is NULL for no limit.
+CREATE OR REPLACE FUNCTION @.reserve(
+    queue_name text, worker_key int, new_nonce bigint, mark_at bigint[], mark_seq bigint[],
+    max_jobs bigint, max_rescued bigint, max_bytes bigint,
+    OUT seqs bigint[], OUT bytes bigint, OUT rescued_count bigint
+) LANGUAGE plpgsql AS $$
+BEGIN
+    WITH from_ready AS MATERIALIZED (
+        SELECT head.* FROM generate_series(1, {RANKS}) n, LATERAL (
+            SELECT e.ctid AS row_id, false AS rescued, e.rank, e.available_at, e.seq, e.size
+            FROM @.ready e
+            WHERE e.queue = queue_name AND e.rank = n - 1
+                AND (e.available_at, e.seq) > (coalesce(mark_at[n], -1), coalesce(mark_seq[n], -1))
+            ORDER BY e.available_at, e.seq LIMIT max_jobs FOR UPDATE SKIP LOCKED) head
+        LIMIT max_jobs
+    ), from_rescued AS MATERIALIZED (
+        SELECT e.ctid AS row_id, true AS rescued, e.rank, e.available_at, e.seq, e.size
+        FROM @.rescued e WHERE e.queue = queue_name
+        ORDER BY e.rank, e.available_at, e.seq LIMIT least(max_jobs, max_rescued)
+        FOR UPDATE SKIP LOCKED
+    ), candidates AS (
+        SELECT c.*, row_number() OVER w AS ordinal, sum(c.size) OVER w - c.size AS bytes_before
+        FROM (TABLE from_ready UNION ALL TABLE from_rescued) c
+        WINDOW w AS (ORDER BY c.rank, c.available_at, c.seq ROWS UNBOUNDED PRECEDING)
+    ), chosen AS MATERIALIZED (
+        SELECT * FROM candidates c
+        WHERE c.ordinal <= max_jobs AND (max_bytes IS NULL OR c.bytes_before < max_bytes)
+    ), delete_ready AS (
+        DELETE FROM @.ready e
+        WHERE e.ctid = ANY (ARRAY(SELECT c.row_id FROM chosen c WHERE NOT c.rescued))
+    ), delete_rescued AS (
+        DELETE FROM @.rescued e
+        WHERE e.ctid = ANY (ARRAY(SELECT c.row_id FROM chosen c WHERE c.rescued))
+    ), insert_reserved AS (
+        INSERT INTO @.reserved (worker, seq, queue, nonce)
+        SELECT worker_key, c.seq, queue_name, new_nonce FROM chosen c
+    )
+    SELECT array_agg(c.seq ORDER BY c.ordinal), sum(c.size), count(*) FILTER (WHERE c.rescued)
+    INTO seqs, bytes, rescued_count FROM chosen c;
+END $$;
+
+-- The commit is synchronous even if the call only reserves. Otherwise a server crash could undo
+-- the reservation of a running job, which would then be delivered again with the same fence.
+--
+-- The first row contains only `summary`, which read_answer() in exchange.c decodes.
+-- The other rows are the reserved jobs in delivery order.
+CREATE OR REPLACE FUNCTION @.exchange(
+    worker_id text, lease_ms bigint,
+    -- Arguments of complete_many().
+    done_seqs bigint[], done_nonces bigint[],
+    -- Arguments of settle_many().
+    settlement_numbers bigint[], errors bytea[], history_entries bytea[], results bytea[],
+    hook_numbers bigint[], hook_strings bytea[],
+    -- For each queue: the scan epoch of the marks, whether the queue may be scanned again from the
+    -- start if the marks yield too few jobs, and one low-water mark per rank.
+    queues text[], epochs bigint[], may_rescan smallint[], marks_at bigint[], marks_seq bigint[],
+    -- max_bytes is 0 for no limit.
+    max_jobs bigint, max_rescued bigint, max_bytes bigint, new_nonce bigint, due_mark bigint,
+    -- listener_key is NULL unless the connection is registered.
+    listener_key bigint, deregister boolean, wakeups text[],
+    running_seqs bigint[], running_nonces bigint[]
+) RETURNS TABLE (
+    summary bigint[], queue_index int, rank smallint, available_at bigint, seq bigint, id text,
+    name text, version int, unique_key bytea, deliveries bigint, failures bigint, crashes bigint,
+    releases bigint, losses bigint, exceptions bigint, parks bigint, parked_since bigint,
+    fence bigint, enqueued_at bigint, deadline_base bigint, rescued boolean, cancel smallint,
+    header bytea, body bytea
+) LANGUAGE plpgsql {ENTRY_POINT} AS $$
+DECLARE
+    now_ms bigint := @.now_ms();
+    worker record := @.find_worker(worker_id, now_ms);
+    worker_key int := coalesce(worker.key, nextval('@.worker_key'));
+    settlement_count int := coalesce(cardinality(done_seqs), 0) + coalesce(cardinality(errors), 0);
+    running_stored boolean := false;
+    settled record;
+    settled_seqs bigint[] := '{}';
+    settled_nonces bigint[] := '{}';
+    fetched record;
+    reserved_seqs bigint[] := '{}';
+    reserved_queues int[] := '{}';
+    bytes_left bigint := nullif(max_bytes, 0);
+    is_full boolean := false;
+    current_epoch bigint;
+    from_start boolean;
+    scan_started timestamptz;
+    -- For each queue: its epoch and the duration of a scan from the start, each -1 if unknown.
+    scans bigint[] := '{}';
+    returned_count bigint;
+BEGIN
+    IF cardinality(running_seqs) > 0 THEN
+        UPDATE @.worker w SET running_seq = running_seqs, running_nonce = running_nonces
+        WHERE w.key = worker_key AND NOT w.rescued;
+        running_stored := FOUND;
+    END IF;
+
+    IF done_seqs IS NOT NULL THEN
+        settled := @.complete_many(worker_key, now_ms, done_seqs, done_nonces);
+        settled_seqs := settled_seqs || settled.seqs;
+        settled_nonces := settled_nonces || settled.nonces;
+    END IF;
+    IF settlement_numbers IS NOT NULL THEN
+        settled := @.settle_many(worker_key, now_ms, settlement_numbers, errors, history_entries,
+            results, hook_numbers, hook_strings);
+        settled_seqs := settled_seqs || settled.seqs;
+        settled_nonces := settled_nonces || settled.nonces;
+    END IF;
+    IF cardinality(settled_seqs) < settlement_count THEN
+        PERFORM @.await_standbys();
+    END IF;
+
+    FOR i IN 1 .. coalesce(cardinality(queues), 0) LOOP
+        IF is_full THEN
+            scans := scans || ARRAY[-1, -1]::bigint[];
+            CONTINUE;
+        END IF;
+        current_epoch :=
+            coalesce((SELECT s.epoch FROM @.scan_epoch s WHERE s.queue = queues[i]), 0);
+        from_start := epochs[i] IS DISTINCT FROM current_epoch;
+        LOOP
+            scan_started := clock_timestamp();
+            fetched := @.reserve(queues[i], worker_key, new_nonce,
+                CASE WHEN NOT from_start THEN @.queue_marks(marks_at, i) END,
+                @.queue_marks(marks_seq, i),
+                max_jobs - cardinality(reserved_seqs), max_rescued, bytes_left);
+            IF fetched.seqs IS NOT NULL THEN
+                reserved_seqs := reserved_seqs || fetched.seqs;
+                reserved_queues :=
+                    reserved_queues || array_fill(i, ARRAY[cardinality(fetched.seqs)]);
+                bytes_left := bytes_left - fetched.bytes;
+                max_rescued := max_rescued - fetched.rescued_count;
+                is_full := cardinality(reserved_seqs) >= max_jobs OR (bytes_left <= 0) IS TRUE;
+            END IF;
+            EXIT WHEN is_full OR from_start OR may_rescan[i] = 0;
+            from_start := true;
+        END LOOP;
+        scans := scans || current_epoch
+            || CASE WHEN from_start THEN @.microseconds_since(scan_started) ELSE -1 END;
+    END LOOP;
+    IF reserved_seqs <> '{}' AND worker.key IS NULL THEN
+        INSERT INTO @.worker (key, id, lease_expires_at, lease, started_at)
+        VALUES (worker_key, worker_id, now_ms + lease_ms, lease_ms, now_ms);
+    ELSIF reserved_seqs <> '{}' AND worker.expired THEN
+        UPDATE @.worker w SET lease_expires_at = now_ms + lease_ms, lease = lease_ms
+        WHERE w.key = worker_key;
+    END IF;
+
+    IF deregister THEN
+        DELETE FROM @.listener l WHERE l.key = listener_key;
+    ELSIF listener_key IS NOT NULL AND (reserved_seqs <> '{}' OR settlement_count > 0) THEN
+        UPDATE @.listener l SET busy = NOT l.busy
+        WHERE l.key = listener_key AND l.busy <> (reserved_seqs <> '{}');
+    END IF;
+    IF wakeups <> '{}' THEN
+        PERFORM @.acknowledge_wakeups(wakeups, listener_key);
+        -- Wake another worker for the jobs that did not fit into this batch.
+        PERFORM @.notify_queue(queues[i], now_ms, now_ms) FROM generate_subscripts(queues, 1) i
+        WHERE is_full AND @.has_ready(queues[i], NULL, NULL, NULL);
+    END IF;
+
+    summary := ARRAY[
+        now_ms,
+        @.next_due(true, worker_id, due_mark, now_ms),
+        (SELECT d.due FROM @.delayed d WHERE d.due > due_mark ORDER BY d.due LIMIT 1),
+        (SELECT c.version FROM @.control c),
+        running_stored::int
+    ] || scans || settled_seqs || settled_nonces;
+    RETURN NEXT;
+    IF reserved_seqs = '{}' THEN
+        RETURN;
+    END IF;
+
+    RETURN QUERY
+    SELECT NULL::bigint[], u.queue_index, j.rank, j.available_at, j.seq, j.id, j.name, j.version,
+        j.unique_key, @.increment(j.deliveries), j.failures, j.crashes, j.releases, j.losses,
+        j.exceptions, j.parks, j.parked_since, @.increment(j.fence), j.enqueued_at,
+        j.deadline_base, j.rescued, j.cancel, j.header, j.body
+    FROM unnest(reserved_seqs, reserved_queues) WITH ORDINALITY u(seq, queue_index, ordinal),
+        LATERAL (SELECT * FROM @.job x WHERE x.seq = u.seq OFFSET 0) j
+    ORDER BY u.ordinal;
+    GET DIAGNOSTICS returned_count = ROW_COUNT;
+    IF returned_count < cardinality(reserved_seqs) THEN
+        -- Jobs were deleted manually. Drop their entries and make the workers fetch again.
+        DELETE FROM @.reserved r WHERE r.seq = ANY (reserved_seqs)
+            AND NOT EXISTS (SELECT FROM @.job j WHERE j.seq = r.seq OFFSET 0);
+        PERFORM @.notify({NOTIFY_READY} || q) FROM unnest(queues) q;
+    END IF;
+END $$;

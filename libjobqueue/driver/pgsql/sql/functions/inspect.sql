@@ -1,0 +1,171 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Finding, listing and counting jobs. A job that is due or whose lease has expired counts as ready,
+-- even before maintenance has moved it.
+--
+-- The functions are STABLE, so all calls in one statement share its snapshot.
+
+-- queue_name is NULL for any queue.
+CREATE OR REPLACE FUNCTION @.find_seq(job_id text, queue_name text) RETURNS bigint
+LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
+BEGIN
+    RETURN (SELECT j.seq FROM @.job j
+        WHERE j.id = job_id AND (queue_name IS NULL OR j.queue = queue_name));
+END $$;
+
+-- keys_only omits the payload and the details.
+CREATE OR REPLACE FUNCTION @.job_info(job_seq bigint, keys_only boolean, now_ms bigint)
+RETURNS TABLE (
+    queue text, state int, rank smallint, available_at bigint, id text, name text, version int,
+    unique_key bytea, deliveries bigint, failures bigint, crashes bigint, releases bigint,
+    losses bigint, exceptions bigint, parks bigint, parked_since bigint, fence bigint,
+    enqueued_at bigint, deadline_base bigint, died_at bigint, reason smallint, rescued boolean,
+    reserved_by text, reserved_until bigint, cancel smallint, header bytea, body bytea,
+    error bytea, history bytea[], result bytea, keep_until bigint
+) LANGUAGE plpgsql STABLE ROWS 1 {ENTRY_POINT} AS $$
+BEGIN
+    RETURN QUERY SELECT j.queue,
+        CASE WHEN j.state <> {LIVE} THEN j.state
+            WHEN w.id IS NOT NULL THEN {RESERVED}
+            WHEN now_ms < (SELECT e.due FROM @.delayed e
+                WHERE e.due = @.due_of(j.available_at, j.predecessor) AND e.seq = job_seq)
+            THEN {DELAYED}
+            ELSE {READY} END,
+        j.rank, j.available_at, j.id, j.name, j.version, j.unique_key,
+        CASE WHEN r.worker IS NULL THEN j.deliveries ELSE @.increment(j.deliveries) END,
+        j.failures, j.crashes, j.releases, j.losses, j.exceptions, j.parks, j.parked_since,
+        CASE WHEN r.worker IS NULL THEN j.fence ELSE @.increment(j.fence) END,
+        j.enqueued_at, coalesce(j.deadline_base, j.enqueued_at), j.died_at, j.reason, j.rescued,
+        w.id, w.lease_expires_at, j.cancel,
+        CASE WHEN NOT keys_only THEN j.header END, CASE WHEN NOT keys_only THEN j.body END,
+        d.error, d.history, d.result, j.keep_until
+    FROM @.job j
+    LEFT JOIN @.job_detail d ON d.seq = job_seq AND NOT keys_only
+    LEFT JOIN @.reserved r ON r.seq = job_seq
+    LEFT JOIN LATERAL (
+        SELECT * FROM @.worker x WHERE x.key = r.worker AND x.lease_expires_at > now_ms OFFSET 0
+    ) w ON true
+    WHERE j.seq = job_seq;
+END $$;
+
+-- Returns one page of jobs whose sort key is greater than (after_rank, after_time, after_seq).
+-- Dead jobs are listed newest first, so their keys are negated. The filters apply only to dead
+-- jobs, for which queue_name may also be NULL.
+CREATE OR REPLACE FUNCTION @.list_jobs(
+    wanted_state bigint, queue_name text, max_jobs bigint,
+    after_rank bigint, after_time bigint, after_seq bigint,
+    name_filter text, reason_filter bigint, min_age bigint, now_ms bigint
+) RETURNS TABLE (job_seq bigint, key_rank int, key_time bigint, key_seq bigint)
+LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
+BEGIN
+    IF wanted_state = {DELAYED} AND after_time <= now_ms THEN
+        after_time := now_ms + 1;
+        after_seq := 0;
+    ELSIF wanted_state = {DEAD} AND min_age > 0 AND -after_time > now_ms - min_age THEN
+        after_time := -(now_ms - min_age + 1);
+        after_seq := 0;
+    END IF;
+
+    IF wanted_state = {READY} THEN
+        RETURN QUERY
+        (SELECT e.seq, e.rank::int, e.available_at, e.seq FROM @.ready e
+            WHERE e.queue = queue_name
+                AND (e.rank, e.available_at, e.seq) > (after_rank, after_time, after_seq)
+            ORDER BY e.rank, e.available_at, e.seq LIMIT max_jobs)
+        UNION ALL
+        (SELECT e.seq, e.rank, e.available_at, e.seq FROM @.rescued e
+            WHERE e.queue = queue_name
+                AND (e.rank, e.available_at, e.seq) > (after_rank, after_time, after_seq)
+            ORDER BY e.rank, e.available_at, e.seq LIMIT max_jobs)
+        UNION ALL
+        SELECT e.seq, e.rank, e.due, e.seq FROM @.delayed e
+            WHERE e.queue = queue_name AND (e.queue, e.due) <= (queue_name, now_ms)
+                AND (e.rank, e.due, e.seq) > (after_rank, after_time, after_seq)
+        UNION ALL
+        SELECT j.seq, j.rank, j.available_at, j.seq FROM @.queue_reservations(queue_name) r,
+                LATERAL (SELECT * FROM @.job x WHERE x.seq = r.seq OFFSET 0) j
+            WHERE r.lease_expires_at <= now_ms
+                AND (j.rank, j.available_at, j.seq) > (after_rank, after_time, after_seq)
+        ORDER BY 2, 3, 4 LIMIT max_jobs;
+    ELSIF wanted_state = {DELAYED} THEN
+        RETURN QUERY SELECT e.seq, 0, e.due, e.seq FROM @.delayed e
+        WHERE (e.queue, e.due, e.seq) > (queue_name, after_time, after_seq)
+            AND e.queue <= queue_name
+        ORDER BY e.queue, e.due, e.seq LIMIT max_jobs;
+    ELSIF wanted_state = {RESERVED} THEN
+        RETURN QUERY SELECT r.seq, 0, 0::bigint, r.seq FROM @.queue_reservations(queue_name) r
+        WHERE r.lease_expires_at > now_ms AND r.seq > after_seq ORDER BY r.seq LIMIT max_jobs;
+    ELSIF wanted_state = {DONE} THEN
+        RETURN QUERY SELECT j.seq, 0, 0::bigint, j.seq FROM @.job j
+        WHERE j.state = {DONE} AND (j.queue, j.seq) > (queue_name, after_seq)
+            AND j.queue <= queue_name
+        ORDER BY j.queue, j.seq LIMIT max_jobs;
+    ELSIF queue_name IS NULL THEN
+        RETURN QUERY SELECT j.seq, 0, -j.died_at, -j.seq FROM @.job j
+        WHERE j.state = {DEAD} AND j.died_at IS NOT NULL
+            AND (j.died_at, j.seq) < (-after_time, -after_seq)
+            AND (name_filter IS NULL OR j.name = name_filter) AND reason_filter IN (0, j.reason)
+        ORDER BY j.died_at DESC, j.seq DESC LIMIT max_jobs;
+    ELSE
+        RETURN QUERY SELECT j.seq, 0, -j.died_at, -j.seq FROM @.job j
+        WHERE j.queue = queue_name AND j.died_at IS NOT NULL
+            AND (j.died_at, j.seq) < (-after_time, -after_seq)
+            AND (name_filter IS NULL OR j.name = name_filter) AND reason_filter IN (0, j.reason)
+        ORDER BY j.died_at DESC, j.seq DESC LIMIT max_jobs;
+    END IF;
+END $$;
+
+CREATE OR REPLACE FUNCTION @.queue_counts(
+    queue_name text, OUT now_ms bigint, OUT ready bigint, OUT delayed bigint, OUT reserved bigint,
+    OUT dead bigint, OUT oldest_ready_at bigint, OUT capacity bigint
+) LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
+BEGIN
+    now_ms := @.now_ms();
+    SELECT count(*) FILTER (WHERE live.state = {READY}),
+        count(*) FILTER (WHERE live.state = {DELAYED}),
+        count(*) FILTER (WHERE live.state = {RESERVED}),
+        min(live.available_at) FILTER (WHERE live.state = {READY})
+    INTO ready, delayed, reserved, oldest_ready_at
+    FROM (
+        SELECT {READY} AS state, e.available_at FROM @.ready e WHERE e.queue = queue_name
+        UNION ALL
+        SELECT {READY}, e.available_at FROM @.rescued e WHERE e.queue = queue_name
+        UNION ALL
+        SELECT CASE WHEN e.due > now_ms THEN {DELAYED} ELSE {READY} END, e.due
+        FROM @.delayed e WHERE e.queue = queue_name
+        UNION ALL
+        SELECT CASE WHEN r.lease_expires_at > now_ms THEN {RESERVED} ELSE {READY} END,
+            (SELECT j.available_at FROM @.job j WHERE j.seq = r.seq)
+        FROM @.queue_reservations(queue_name) r
+    ) live;
+    SELECT count(*) INTO dead FROM @.job j WHERE j.queue = queue_name AND j.died_at IS NOT NULL;
+    capacity := @.get_capacity(queue_name);
+END $$;
+
+-- A queue exists while it has jobs, current metrics or a capacity. The recursive queries read one
+-- index entry per queue.
+CREATE OR REPLACE FUNCTION @.list_queues() RETURNS SETOF text
+LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
+DECLARE
+    expired_minute bigint := @.now_ms() / 60000 - {METRIC_MINUTES};
+BEGIN
+    RETURN QUERY WITH RECURSIVE with_jobs(queue) AS (
+        SELECT '' COLLATE "C"
+        UNION ALL
+        SELECT n.queue FROM with_jobs previous, LATERAL (
+            SELECT j.queue FROM @.job j WHERE j.rank >= 0 AND j.queue > previous.queue
+            ORDER BY j.queue LIMIT 1) n
+    ), with_metrics(queue) AS (
+        SELECT '' COLLATE "C"
+        UNION ALL
+        SELECT n.queue FROM with_metrics previous, LATERAL (
+            SELECT m.queue FROM @.metric m
+            WHERE m.queue > previous.queue AND m.minute + 0 > expired_minute
+            ORDER BY m.queue LIMIT 1) n
+    )
+    TABLE with_jobs
+    UNION TABLE with_metrics
+    UNION SELECT c.queue FROM @.capacity c WHERE c.value > 0
+    EXCEPT SELECT ''
+    ORDER BY 1;
+END $$;

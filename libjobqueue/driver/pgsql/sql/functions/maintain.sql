@@ -1,0 +1,187 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Maintenance in bounded steps. Everything due up to `due_mark` has been handled before.
+
+-- Workers could not renew while the server was down, so they get one lease after it starts.
+CREATE OR REPLACE FUNCTION @.rescue_time(lease_expires_at bigint, lease bigint) RETURNS bigint
+LANGUAGE sql STABLE AS $$
+    SELECT greatest(lease_expires_at,
+        (date_part('epoch', pg_postmaster_start_time()) * 1000)::bigint + lease)
+$$;
+
+-- Returns when maintenance has work next, or NULL.
+CREATE OR REPLACE FUNCTION @.next_due(
+    include_leases boolean, except_worker text, due_mark bigint, now_ms bigint
+) RETURNS bigint LANGUAGE plpgsql AS $$
+BEGIN
+    RETURN least(
+        (SELECT min(@.rescue_time(w.lease_expires_at, w.lease)) FROM @.worker w
+            WHERE include_leases AND w.id IS DISTINCT FROM except_worker
+                AND (w.lease_expires_at > now_ms
+                    OR EXISTS (SELECT FROM @.reserved r WHERE r.worker = w.key OFFSET 0))),
+        (SELECT d.due FROM @.delayed d WHERE d.due > due_mark AND d.due < {SUCCESSOR_DELAY}
+            ORDER BY d.due LIMIT 1),
+        (SELECT j.keep_until FROM @.job j WHERE j.keep_until > due_mark
+            ORDER BY j.keep_until LIMIT 1));
+END $$;
+
+-- Makes due jobs ready and returns their number.
+CREATE OR REPLACE FUNCTION @.promote_delayed(max_jobs bigint, due_mark bigint, now_ms bigint)
+RETURNS bigint LANGUAGE plpgsql AS $$
+DECLARE
+    promoted record;
+    total bigint := 0;
+BEGIN
+    FOR promoted IN
+        WITH moved AS (
+            DELETE FROM @.delayed d WHERE d.ctid = ANY (ARRAY(
+                SELECT x.ctid FROM @.delayed x WHERE x.due > due_mark AND x.due <= now_ms
+                ORDER BY x.due, x.seq LIMIT max_jobs FOR UPDATE SKIP LOCKED))
+            RETURNING d.queue, d.rank, d.due, d.seq, d.size
+        ), inserted AS (
+            INSERT INTO @.ready (queue, rank, available_at, seq, size) TABLE moved
+            ON CONFLICT DO NOTHING
+        )
+        SELECT m.queue, count(*) AS job_count, min(m.due) AS earliest
+        FROM moved m GROUP BY m.queue ORDER BY m.queue
+    LOOP
+        IF promoted.earliest < now_ms - {LATE_MS} THEN
+            PERFORM @.advance_scan_epoch(ARRAY[promoted.queue]);
+        END IF;
+        PERFORM @.notify_queue(promoted.queue, now_ms, now_ms, promoted.job_count);
+        total := total + promoted.job_count;
+    END LOOP;
+    RETURN total;
+END $$;
+
+-- Makes a worker's jobs ready again and returns their number. A job counts as crashed if it was
+-- running, or if it has now been lost max_losses times in a row (0 for no limit).
+CREATE OR REPLACE FUNCTION @.rescue(
+    worker_key int, max_jobs bigint, max_losses bigint, crash_entry bytea, now_ms bigint
+) RETURNS bigint LANGUAGE plpgsql AS $$
+DECLARE
+    worker record;
+    reservation record;
+    job record;
+    crashed boolean;
+    total bigint := 0;
+BEGIN
+    SELECT w.running_seq, w.running_nonce INTO worker FROM @.worker w WHERE w.key = worker_key;
+    FOR reservation IN
+        -- A reservation is locked while its job executes a fenced statement.
+        DELETE FROM @.reserved r WHERE r.ctid = ANY (ARRAY(
+            SELECT x.ctid FROM @.reserved x WHERE x.worker = worker_key
+            ORDER BY x.seq + 0 LIMIT max_jobs FOR UPDATE SKIP LOCKED))
+        RETURNING r.seq, r.nonce
+    LOOP
+        SELECT (max_losses > 0 AND @.increment(j.losses) >= max_losses) OR EXISTS (
+            SELECT FROM unnest(worker.running_seq, worker.running_nonce) running(seq, nonce)
+            WHERE running.seq = reservation.seq AND running.nonce = reservation.nonce)
+        INTO crashed FROM @.job j WHERE j.seq = reservation.seq AND j.state = {LIVE};
+        CONTINUE WHEN NOT FOUND;
+
+        UPDATE @.job j SET
+            rescued = true, fence = @.increment(j.fence), deliveries = @.increment(j.deliveries),
+            crashes = CASE WHEN crashed THEN @.increment(j.crashes) ELSE j.crashes END,
+            losses = CASE WHEN crashed THEN 0 ELSE @.increment(j.losses) END,
+            has_detail = j.has_detail OR (crashed AND crash_entry IS NOT NULL)
+        WHERE j.seq = reservation.seq
+        RETURNING j.queue, j.rank, j.available_at, coalesce(length(j.body), 0) AS size INTO job;
+        INSERT INTO @.rescued (queue, rank, available_at, seq, size)
+        VALUES (job.queue, job.rank, job.available_at, reservation.seq, job.size)
+        ON CONFLICT DO NOTHING;
+        IF crashed THEN
+            PERFORM @.append_history(reservation.seq, crash_entry);
+        END IF;
+        -- Not every worker accepts rescued jobs at all times, so wake all of them.
+        PERFORM @.notify_queue(job.queue, now_ms, now_ms, job_count => NULL);
+        total := total + 1;
+    END LOOP;
+    UPDATE @.worker w SET rescued = true WHERE w.key = worker_key AND NOT w.rescued AND total > 0;
+    RETURN total;
+END $$;
+
+-- Rescues the jobs of workers whose record was deleted manually, and returns their number.
+-- Also deletes worker records and listeners that expired long ago.
+CREATE OR REPLACE FUNCTION @.rescue_orphans(max_jobs bigint, now_ms bigint) RETURNS bigint
+LANGUAGE plpgsql {ENTRY_POINT} AS $$
+DECLARE
+    worker_key int := -1;
+    has_record boolean;
+    total bigint := 0;
+BEGIN
+    SET LOCAL synchronous_commit = off;
+    WHILE total < max_jobs LOOP
+        SELECT r.worker, EXISTS (SELECT FROM @.worker w WHERE w.key = r.worker OFFSET 0)
+        INTO worker_key, has_record
+        FROM @.reserved r WHERE r.worker > worker_key ORDER BY r.worker LIMIT 1;
+        EXIT WHEN NOT FOUND;
+        IF NOT has_record THEN
+            total := total + @.rescue(worker_key, max_jobs - total, 0, NULL, now_ms);
+        END IF;
+    END LOOP;
+    DELETE FROM @.worker w WHERE w.key = ANY (ARRAY(
+        SELECT x.key FROM @.worker x WHERE x.lease_expires_at < now_ms - 3600000 - x.lease
+            AND NOT EXISTS (SELECT FROM @.reserved r WHERE r.worker = x.key OFFSET 0)
+        FOR UPDATE SKIP LOCKED));
+    DELETE FROM @.listener l WHERE l.expires_at < now_ms - 60000;
+    RETURN total;
+END $$;
+
+-- Deletes those of the jobs whose retention has ended. A dead job may have been retried meanwhile.
+CREATE OR REPLACE FUNCTION @.purge_expired(seqs bigint[], now_ms bigint) RETURNS void
+LANGUAGE plpgsql AS $$
+DECLARE
+    dead_job_queues text[];
+BEGIN
+    WITH deleted AS (
+        DELETE FROM @.job j WHERE j.seq = ANY (seqs) AND coalesce(j.keep_until <= now_ms, false)
+        RETURNING j.seq, j.queue, j.state)
+    SELECT array_agg(d.seq), array_agg(d.queue) FILTER (WHERE d.state = {DEAD})
+    INTO seqs, dead_job_queues FROM deleted d;
+    DELETE FROM @.job_detail d WHERE d.seq = ANY (seqs);
+    PERFORM @.free_capacity(q, count(*)) FROM unnest(dead_job_queues) q GROUP BY q;
+END $$;
+
+-- The history entry of a crash is entry_head, the length-prefixed worker id, and entry_tail.
+CREATE OR REPLACE FUNCTION @.maintain(
+    max_jobs bigint, max_losses bigint, may_rescue boolean, entry_head bytea, entry_tail bytea,
+    due_mark bigint,
+    OUT now_ms bigint, OUT handled bigint, OUT next_due bigint, OUT elapsed_us bigint
+) LANGUAGE plpgsql {ENTRY_POINT} AS $$
+DECLARE
+    started timestamptz := clock_timestamp();
+    worker record;
+    expired bigint[];
+BEGIN
+    now_ms := @.now_ms();
+    handled := 0;
+    next_due := @.next_due(may_rescue, NULL, due_mark, now_ms);
+    elapsed_us := @.microseconds_since(started);
+    IF next_due IS NULL OR next_due > now_ms THEN
+        RETURN;
+    END IF;
+    -- Maintenance that a crash undoes is repeated. A reservation that depends on it flushes it.
+    SET LOCAL synchronous_commit = off;
+
+    handled := @.promote_delayed(max_jobs, due_mark, now_ms);
+    FOR worker IN
+        SELECT w.key, convert_to(w.id, 'UTF8') AS id FROM @.worker w
+        WHERE may_rescue AND @.rescue_time(w.lease_expires_at, w.lease) <= now_ms
+            AND EXISTS (SELECT FROM @.reserved r WHERE r.worker = w.key OFFSET 0)
+        ORDER BY w.key FOR UPDATE SKIP LOCKED
+    LOOP
+        EXIT WHEN handled >= max_jobs;
+        handled := handled + @.rescue(worker.key, max_jobs - handled, max_losses,
+            entry_head || substr(int4send(length(worker.id)), 4) || worker.id
+                || coalesce(entry_tail, ''),
+            now_ms);
+    END LOOP;
+    expired := ARRAY(
+        SELECT j.seq FROM @.job j
+        WHERE j.keep_until > due_mark AND j.keep_until <= now_ms AND j.state <> {LIVE}
+        ORDER BY j.keep_until LIMIT max_jobs - handled FOR UPDATE SKIP LOCKED);
+    PERFORM @.purge_expired(expired, now_ms);
+    handled := handled + cardinality(expired);
+    next_due := @.next_due(may_rescue, NULL, due_mark, now_ms);
+END $$;

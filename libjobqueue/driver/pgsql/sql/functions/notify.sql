@@ -1,0 +1,130 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Notifications and polling. wait.c and wakeup.c describe the protocol.
+
+-- A full notification queue would fail the commit, so stop well before that.
+CREATE OR REPLACE FUNCTION @.notify(payload text) RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+    IF pg_notification_queue_usage() < 0.5 THEN
+        PERFORM pg_notify('{CHANNEL}', payload);
+    END IF;
+END $$;
+
+-- Wakes one listener per job, or all listeners if job_count is NULL or large.
+--
+-- `always` also notifies if there is no listener. An application's transaction needs this, because
+-- a worker can become idle before the commit.
+CREATE OR REPLACE FUNCTION @.notify_queue(
+    queue_name text, due_at bigint, now_ms bigint, job_count bigint DEFAULT 1,
+    always boolean DEFAULT false
+) RETURNS void LANGUAGE plpgsql {ENTRY_POINT} AS $$
+DECLARE
+    max_wakeups CONSTANT int := 12;
+    listeners bigint[] := ARRAY(
+        SELECT l.key FROM @.listener l WHERE l.queue = queue_name AND l.expires_at > now_ms
+        ORDER BY l.busy, random());
+BEGIN
+    IF listeners = '{}' AND NOT always THEN
+        RETURN;
+    ELSIF due_at > now_ms THEN
+        IF always
+            OR NOT EXISTS (SELECT FROM @.delayed d WHERE d.due > now_ms AND d.due < due_at)
+        THEN
+            PERFORM @.notify({NOTIFY_DELAYED} || queue_name);
+        END IF;
+    ELSIF job_count < least(cardinality(listeners), max_wakeups) THEN
+        FOR i IN 1 .. job_count LOOP
+            PERFORM @.notify({NOTIFY_WAKEUP} || concat_ws(
+                ' ', listeners[i], txid_current(), cardinality(listeners), queue_name));
+        END LOOP;
+    ELSE
+        PERFORM @.notify({NOTIFY_READY} || queue_name);
+    END IF;
+END $$;
+
+CREATE OR REPLACE FUNCTION @.notify_job_ended(job_id text, now_ms bigint) RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    IF EXISTS (SELECT FROM @.listener l WHERE l.queue = chr(2) || job_id AND l.expires_at > now_ms)
+    THEN
+        PERFORM @.notify({NOTIFY_READY} || chr(2) || job_id);
+    END IF;
+END $$;
+
+-- Tells the other listeners that they need not act on these wakeups.
+CREATE OR REPLACE FUNCTION @.acknowledge_wakeups(wakeups text[], listener_key bigint) RETURNS void
+LANGUAGE plpgsql AS $$
+DECLARE
+    wakeup text;
+    chosen_key bigint;
+BEGIN
+    FOREACH wakeup IN ARRAY wakeups LOOP
+        PERFORM @.notify({NOTIFY_ACKNOWLEDGED} || wakeup);
+        chosen_key := split_part(wakeup, ' ', 1);
+        IF chosen_key <> listener_key THEN
+            -- The chosen listener did not respond in time and may be dead. Prefer the others.
+            UPDATE @.listener l SET busy = true WHERE l.ctid = ANY (ARRAY(
+                SELECT x.ctid FROM @.listener x WHERE x.key = chosen_key AND NOT x.busy
+                FOR UPDATE SKIP LOCKED));
+        END IF;
+    END LOOP;
+END $$;
+
+-- Returns the low-water marks of one queue, one per rank, out of the marks of all queues.
+CREATE OR REPLACE FUNCTION @.queue_marks(marks bigint[], queue_index int) RETURNS bigint[]
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT marks[(queue_index - 1) * {RANKS} + 1 : queue_index * {RANKS}]
+$$;
+
+-- Checks for a ready job, locked or not. The marks are ignored unless `known_epoch` is current.
+CREATE OR REPLACE FUNCTION @.has_ready(
+    queue_name text, known_epoch bigint, mark_at bigint[], mark_seq bigint[]
+) RETURNS boolean LANGUAGE plpgsql AS $$
+BEGIN
+    IF known_epoch <> coalesce((SELECT s.epoch FROM @.scan_epoch s WHERE s.queue = queue_name), 0)
+    THEN
+        mark_at := NULL;
+    END IF;
+    RETURN EXISTS (SELECT FROM @.rescued e WHERE e.queue = queue_name) OR EXISTS (
+        SELECT FROM generate_series(1, {RANKS}) n, LATERAL (
+            SELECT FROM @.ready e
+            WHERE e.queue = queue_name AND e.rank = n - 1
+                AND (e.available_at, e.seq) > (coalesce(mark_at[n], -1), coalesce(mark_seq[n], -1))
+            LIMIT 1) head);
+END $$;
+
+-- Checks for work, and registers the caller as a listener unless listener_key is NULL.
+-- exchange() describes the scan parameters.
+CREATE OR REPLACE FUNCTION @.poll(
+    queues text[], epochs bigint[], may_rescan smallint[], marks_at bigint[], marks_seq bigint[],
+    listener_key bigint, listener_ttl bigint, due_mark bigint,
+    OUT now_ms bigint, OUT ready boolean, OUT next_delayed bigint, OUT elapsed_us bigint,
+    OUT control_version bigint
+) LANGUAGE plpgsql {ENTRY_POINT} AS $$
+DECLARE
+    started timestamptz := clock_timestamp();
+BEGIN
+    now_ms := @.now_ms();
+    IF listener_key IS NOT NULL THEN
+        SET LOCAL synchronous_commit = off;
+        DELETE FROM @.listener l WHERE l.key = listener_key;
+        INSERT INTO @.listener (key, expires_at, queue)
+        SELECT listener_key, now_ms + listener_ttl, q FROM unnest(queues) q
+        ON CONFLICT DO NOTHING;
+    END IF;
+    ready := false;
+    FOR i IN 1 .. cardinality(queues) LOOP
+        ready := @.has_ready(
+            queues[i], epochs[i], @.queue_marks(marks_at, i), @.queue_marks(marks_seq, i));
+        EXIT WHEN ready;
+    END LOOP;
+    SELECT d.due INTO next_delayed FROM @.delayed d WHERE d.due > due_mark ORDER BY d.due LIMIT 1;
+    SELECT c.version INTO control_version FROM @.control c;
+    elapsed_us := @.microseconds_since(started);
+END $$;
+
+CREATE OR REPLACE FUNCTION @.has_ended(job_id text) RETURNS boolean
+LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
+BEGIN
+    RETURN NOT EXISTS (SELECT FROM @.job j WHERE j.id = job_id AND j.state = {LIVE});
+END $$;

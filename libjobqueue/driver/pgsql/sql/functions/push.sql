@@ -1,0 +1,255 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Storing jobs. `result` is a PUSH_* code, and `owner_id` is the job that owns the unique key.
+
+-- `due` is 0 for now, a time, or a negated delay.
+CREATE OR REPLACE FUNCTION @.resolve_due(due bigint, now_ms bigint) RETURNS bigint
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT CASE WHEN due < 0 THEN now_ms - due ELSE greatest(due, now_ms) END
+$$;
+
+-- Stores one job and resolves conflicts.
+--   remaining: free capacity of the queue, or NULL for unlimited
+--   max_wait:  NULL keeps the owner of the unique key. Otherwise the owner is replaced and
+--              postponed by at most this long, where 0 means no limit.
+CREATE OR REPLACE FUNCTION @.push_one(
+    job_queue text, job_id text, job_name text, job_version int, job_rank smallint, due_at bigint,
+    key bytea, job_header bytea, job_body bytea, remaining bigint, max_wait bigint, now_ms bigint,
+    OUT result int, OUT owner_id text
+) LANGUAGE plpgsql AS $$
+DECLARE
+    new_seq bigint;
+    existing record;
+BEGIN
+    FOR attempt IN 1 .. 10 LOOP
+        IF remaining IS NULL OR remaining > 0 THEN
+            INSERT INTO @.job (queue, rank, version, available_at, enqueued_at, id, name,
+                unique_key, header, body)
+            VALUES (job_queue, job_rank, job_version, due_at, now_ms, job_id, job_name,
+                key, job_header, job_body)
+            ON CONFLICT DO NOTHING RETURNING seq INTO new_seq;
+            IF FOUND THEN
+                PERFORM @.add_entry(new_seq, job_queue, job_rank, due_at, length(job_body), now_ms);
+                result := {PUSH_STORED};
+                RETURN;
+            END IF;
+        END IF;
+
+        SELECT j.seq, j.keep_until INTO existing FROM @.job j WHERE j.id = job_id;
+        IF existing.keep_until <= now_ms THEN
+            -- An id is free once its retention has ended, even before maintenance has run.
+            PERFORM @.purge_expired(ARRAY[existing.seq], now_ms);
+            CONTINUE;
+        ELSIF FOUND THEN
+            result := {PUSH_ID_EXISTS};
+        ELSIF key IS NOT NULL AND max_wait IS NOT NULL THEN
+            SELECT r.result, r.owner_id INTO result, owner_id
+            FROM @.replace(job_queue, job_id, job_name, job_version, job_rank, due_at, key,
+                job_header, job_body, remaining, max_wait, now_ms) r;
+        ELSE
+            SELECT {PUSH_CONFLICT}, j.id INTO result, owner_id FROM @.job j
+            WHERE j.queue = job_queue AND j.unique_key = key
+                AND j.state = {LIVE} AND j.predecessor IS NULL;
+        END IF;
+
+        IF result IS NULL AND remaining <= 0 THEN
+            result := {PUSH_FULL};
+        END IF;
+        IF result <> {PUSH_RETRY} THEN
+            RETURN;
+        END IF;
+    END LOOP;
+    RAISE serialization_failure
+        USING MESSAGE = format('jobqueue: cannot push job %s: too many conflicts', job_id);
+END $$;
+
+CREATE OR REPLACE FUNCTION @.push_single(
+    job_id text, queue_name text, job_name text, job_version bigint, job_rank bigint, due bigint,
+    key bytea, job_header bytea, job_body bytea, max_wait bigint,
+    always_notify boolean DEFAULT false, OUT result int, OUT owner_id text
+) LANGUAGE plpgsql {ENTRY_POINT} AS $$
+DECLARE
+    now_ms bigint := @.now_ms();
+    due_at bigint := @.resolve_due(due, now_ms);
+    remaining bigint := @.remaining_capacity(queue_name, 1);
+    pushed record := @.push_one(queue_name, job_id, job_name, job_version::int, job_rank::smallint,
+        due_at, key, job_header, job_body, remaining, max_wait, now_ms);
+BEGIN
+    result := pushed.result;
+    owner_id := pushed.owner_id;
+    IF result IN ({PUSH_CONFLICT}, {PUSH_ID_EXISTS}) THEN
+        PERFORM @.await_standbys();
+    ELSIF result IN ({PUSH_STORED}, {PUSH_REPLACED}) THEN
+        IF remaining IS NOT NULL AND (result = {PUSH_STORED} OR owner_id = job_id) THEN
+            INSERT INTO @.size_delta (queue, delta) VALUES (queue_name, 1);
+        END IF;
+        PERFORM @.notify_queue(queue_name, due_at, now_ms, always => always_notify);
+    END IF;
+END $$;
+
+-- The fast path for an undelayed job with a generated id and no unique key. It saves the cost of
+-- ENTRY_POINT, so the driver only calls it in sessions whose search path it has set.
+CREATE OR REPLACE FUNCTION @.push_plain(
+    job_id text, queue_name text, job_name text, job_version bigint, job_rank bigint, due bigint,
+    job_header bytea, job_body bytea
+) RETURNS int LANGUAGE plpgsql AS $$
+DECLARE
+    now_ms bigint := @.now_ms();
+    new_seq bigint;
+    has_listeners boolean;
+BEGIN
+    INSERT INTO @.job (queue, rank, version, available_at, enqueued_at, id, name, header, body)
+    SELECT queue_name, job_rank, job_version, now_ms, now_ms, job_id, job_name, job_header, job_body
+    WHERE due = 0 AND NOT EXISTS (SELECT FROM @.capacity c WHERE c.queue = queue_name)
+    RETURNING seq INTO new_seq;
+    IF NOT FOUND THEN
+        RETURN (@.push_single(job_id, queue_name, job_name, job_version, job_rank, due, NULL,
+            job_header, job_body, NULL)).result;
+    END IF;
+    INSERT INTO @.ready (queue, rank, available_at, seq, size)
+    VALUES (queue_name, job_rank, now_ms, new_seq, coalesce(length(job_body), 0))
+    RETURNING EXISTS (SELECT FROM @.listener l WHERE l.queue = queue_name) INTO has_listeners;
+    IF has_listeners THEN
+        PERFORM @.notify_queue(queue_name, now_ms, now_ms);
+    END IF;
+    RETURN {PUSH_STORED};
+END $$;
+
+-- Stores a batch atomically. Returns a row for each item whose result is not PUSH_STORED.
+-- An array with one element applies to all items. `delays` and `times` may be empty, and
+-- `max_waits` is NULL unless an item replaces.
+CREATE OR REPLACE FUNCTION @.push_items(
+    ids text[], queues text[], names text[], versions int[], ranks smallint[], delays bigint[],
+    times bigint[], keys bytea[], headers bytea[], bodies bytea[], max_waits bigint[]
+) RETURNS TABLE (item int, result int, owner_id text) LANGUAGE plpgsql {ENTRY_POINT} AS $$
+DECLARE
+    now_ms bigint := @.now_ms();
+    earliest bigint := now_ms;
+    common_queue text := CASE WHEN cardinality(queues) = 1 THEN queues[1] END;
+    common_name text := CASE WHEN cardinality(names) = 1 THEN names[1] END;
+    common_version int := CASE WHEN cardinality(versions) = 1 THEN versions[1] END;
+    common_rank smallint := CASE WHEN cardinality(ranks) = 1 THEN ranks[1] END;
+    common_key bytea := CASE WHEN cardinality(keys) = 1 THEN keys[1] END;
+    common_header bytea := CASE WHEN cardinality(headers) = 1 THEN headers[1] END;
+    limited_queues text[] := ARRAY(
+        SELECT c.queue FROM @.capacity c WHERE c.queue = ANY (queues) AND c.value > 0);
+    one_by_one boolean := limited_queues <> '{}' OR max_waits IS NOT NULL;
+    remaining bigint[];
+    initially_remaining bigint[];
+    slot int;
+BEGIN
+    IF NOT one_by_one THEN
+        -- Conflicts are rare, and ON CONFLICT would make the insert a quarter slower.
+        BEGIN
+            WITH inserted AS (
+                INSERT INTO @.job AS j (queue, rank, version, available_at, enqueued_at, id, name,
+                    unique_key, header, body)
+                SELECT coalesce(common_queue, u.queue), coalesce(common_rank, u.rank),
+                    coalesce(common_version, u.version),
+                    greatest(now_ms, coalesce(nullif(u.due, 0), now_ms + u.delay)), now_ms, u.id,
+                    coalesce(common_name, u.name), coalesce(common_key, u.key),
+                    coalesce(common_header, u.header), u.body
+                -- In a select list, unnest() does not materialize its rows.
+                FROM (SELECT unnest(ids) AS id, unnest(queues) AS queue, unnest(names) AS name,
+                    unnest(versions) AS version, unnest(ranks) AS rank, unnest(delays) AS delay,
+                    unnest(times) AS due, unnest(keys) AS key, unnest(headers) AS header,
+                    unnest(bodies) AS body) u
+                RETURNING j.queue, j.rank, j.available_at, j.seq, coalesce(length(j.body), 0)
+            ), ready_entries AS (
+                INSERT INTO @.ready (queue, rank, available_at, seq, size)
+                SELECT * FROM inserted n WHERE n.available_at <= now_ms
+            ), delayed_entries AS (
+                INSERT INTO @.delayed (queue, rank, due, seq, size)
+                SELECT * FROM inserted n WHERE n.available_at > now_ms
+            )
+            SELECT min(n.available_at) INTO earliest FROM inserted n;
+        EXCEPTION WHEN unique_violation THEN
+            one_by_one := true;
+        END;
+    END IF;
+
+    IF one_by_one THEN
+        remaining := ARRAY(
+            SELECT @.remaining_capacity(q, cardinality(ids)) FROM unnest(limited_queues) q);
+        initially_remaining := remaining;
+        FOR i IN 1 .. cardinality(ids) LOOP
+            slot := array_position(limited_queues, coalesce(common_queue, queues[i]));
+            SELECT i, p.result, p.owner_id INTO item, result, owner_id
+            FROM @.push_one(coalesce(common_queue, queues[i]), ids[i],
+                coalesce(common_name, names[i]), coalesce(common_version, versions[i]),
+                coalesce(common_rank, ranks[i]),
+                greatest(now_ms, coalesce(nullif(times[i], 0), now_ms + delays[i])),
+                coalesce(common_key, keys[i]), coalesce(common_header, headers[i]), bodies[i],
+                remaining[slot], max_waits[i], now_ms) p;
+            IF slot IS NOT NULL
+                AND (result = {PUSH_STORED} OR (result = {PUSH_REPLACED} AND owner_id = ids[i]))
+            THEN
+                remaining[slot] := remaining[slot] - 1;
+            END IF;
+            IF result <> {PUSH_STORED} THEN
+                RETURN NEXT;
+            END IF;
+        END LOOP;
+        INSERT INTO @.size_delta (queue, delta)
+        SELECT u.queue, u.initial - u.final
+        FROM unnest(limited_queues, initially_remaining, remaining) u(queue, initial, final)
+        WHERE u.initial > u.final;
+        PERFORM @.await_standbys();
+    END IF;
+
+    -- If the batch contains delayed jobs, every listener has to update its timer.
+    PERFORM @.notify_queue(q, earliest, now_ms,
+        CASE WHEN delays = '{}' AND times = '{}' THEN cardinality(ids) END)
+    FROM unnest(queues) q GROUP BY q;
+END $$;
+
+-- Stores the failure-hook job of the settlement with this index, if it has one.
+-- settle.c flattens the jobs into the two arrays.
+CREATE OR REPLACE FUNCTION @.push_failure_hook(
+    settlement_index int, numbers bigint[], strings bytea[]
+) RETURNS void LANGUAGE plpgsql STRICT AS $$
+DECLARE
+    belongs_to int;
+BEGIN
+    FOR i IN 0 .. cardinality(numbers) / 4 - 1 LOOP
+        belongs_to := numbers[i * 4 + 1];
+        CONTINUE WHEN belongs_to <> settlement_index;
+        PERFORM @.push_single(
+            job_version => numbers[i * 4 + 2],
+            job_rank => numbers[i * 4 + 3],
+            due => numbers[i * 4 + 4],
+            job_id => convert_from(strings[i * 6 + 1], 'UTF8'),
+            queue_name => convert_from(strings[i * 6 + 2], 'UTF8'),
+            job_name => convert_from(strings[i * 6 + 3], 'UTF8'),
+            key => strings[i * 6 + 4],
+            job_header => strings[i * 6 + 5],
+            job_body => strings[i * 6 + 6],
+            max_wait => NULL);
+    END LOOP;
+END $$;
+
+-- Checks whether a push that its guard rejected is the retry of a successful push.
+CREATE OR REPLACE FUNCTION @.id_exists(job_id text) RETURNS boolean
+LANGUAGE plpgsql {ENTRY_POINT} AS $$
+BEGIN
+    PERFORM @.await_standbys();
+    RETURN EXISTS (SELECT FROM @.job j WHERE j.id = job_id);
+END $$;
+
+-- Pushes an encoded job in the application's transaction. Returns the same row as push().
+CREATE OR REPLACE FUNCTION @.push_message(
+    message_id text, queue text, name text, version bigint, priority bigint, due bigint, key bytea,
+    header bytea, body bytea, max_wait bigint, idempotent bigint, OUT id text, OUT result text
+) LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    pushed record := @.push_single(message_id, queue, name, version, 9 - priority, due, key,
+        header, body, max_wait, always_notify => true);
+BEGIN
+    id := coalesce(pushed.owner_id, message_id);
+    result := CASE pushed.result
+        WHEN {PUSH_STORED} THEN 'stored'
+        WHEN {PUSH_CONFLICT} THEN 'held'
+        WHEN {PUSH_ID_EXISTS} THEN CASE WHEN idempotent = 1 THEN 'held' ELSE 'duplicate' END
+        WHEN {PUSH_FULL} THEN 'full'
+        WHEN {PUSH_REPLACED} THEN 'replaced' END;
+END $$;

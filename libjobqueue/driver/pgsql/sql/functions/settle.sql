@@ -1,0 +1,218 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Settling reserved jobs.
+
+-- Locks a reservation until the transaction ends. Returns false if the worker has lost it.
+CREATE OR REPLACE FUNCTION @.lock_reservation(worker_id text, job_seq bigint, job_nonce bigint)
+RETURNS boolean LANGUAGE plpgsql {ENTRY_POINT} AS $$
+BEGIN
+    PERFORM FROM @.reserved r
+    WHERE r.seq = job_seq AND r.nonce = job_nonce
+        AND r.worker + 0 = (SELECT w.key FROM @.worker w WHERE w.id = worker_id)
+    FOR UPDATE;
+    RETURN FOUND;
+END $$;
+
+-- Applies one jobq_settlement. Returns false if the worker has lost the reservation.
+CREATE OR REPLACE FUNCTION @.settle_one(
+    worker_key int, now_ms bigint, job_seq bigint, job_nonce bigint, op bigint,
+    keep_ms bigint, drop_body boolean, history_entry bytea, job_result bytea,
+    job_error bytea DEFAULT NULL, dead_reason bigint DEFAULT NULL, delay_ms bigint DEFAULT NULL,
+    new_failures bigint DEFAULT NULL, new_crashes bigint DEFAULT NULL,
+    new_releases bigint DEFAULT NULL, new_losses bigint DEFAULT NULL,
+    new_exceptions bigint DEFAULT NULL, new_parks bigint DEFAULT NULL,
+    new_parked_since bigint DEFAULT NULL
+) RETURNS boolean LANGUAGE plpgsql AS $$
+DECLARE
+    adds_detail boolean := num_nonnulls(history_entry, job_error, job_result) > 0;
+    queue_name text;
+    job record;
+BEGIN
+    IF op IN ({OP_PROGRESS}, {OP_FREE_KEY}) THEN
+        PERFORM FROM @.reserved r
+        WHERE r.seq = job_seq AND r.nonce = job_nonce AND r.worker + 0 = worker_key FOR UPDATE;
+    ELSE
+        DELETE FROM @.reserved r
+        WHERE r.seq = job_seq AND r.nonce = job_nonce AND r.worker + 0 = worker_key
+        RETURNING r.queue INTO queue_name;
+    END IF;
+    IF NOT FOUND THEN
+        RETURN false;
+    END IF;
+
+    CASE op
+    WHEN {OP_PROGRESS} THEN
+        INSERT INTO @.job_detail (seq, history, result) VALUES (job_seq, '{}', job_result)
+        ON CONFLICT (seq) DO UPDATE SET result = excluded.result;
+        UPDATE @.job j SET has_detail = true WHERE j.seq = job_seq AND NOT j.has_detail;
+        RETURN true;
+
+    WHEN {OP_FREE_KEY} THEN
+        UPDATE @.job j SET predecessor = {KEY_RELEASED}
+        WHERE j.seq = job_seq AND j.predecessor IS NULL RETURNING j.successor INTO job;
+        PERFORM @.promote_successors(ARRAY[job_seq], ARRAY[job.successor], now_ms)
+        WHERE job.successor IS NOT NULL;
+        RETURN true;
+
+    WHEN {OP_DONE} THEN
+        PERFORM @.free_capacity(queue_name, 1);
+        IF keep_ms <= 0 THEN
+            PERFORM @.delete_jobs(ARRAY[job_seq], now_ms);
+            RETURN true;
+        END IF;
+        UPDATE @.job j SET
+            state = {DONE}, keep_until = now_ms + keep_ms, cancel = NULL, rescued = false,
+            body = CASE WHEN drop_body THEN '' ELSE j.body END,
+            fence = @.increment(j.fence), deliveries = @.increment(j.deliveries),
+            has_detail = j.has_detail OR adds_detail
+        WHERE j.seq = job_seq RETURNING j.id, j.successor INTO job;
+
+    WHEN {OP_DEAD} THEN
+        UPDATE @.job j SET
+            state = {DEAD}, reason = dead_reason, died_at = now_ms, cancel = NULL, rescued = false,
+            keep_until = CASE WHEN keep_ms > 0 THEN now_ms + keep_ms END,
+            failures = new_failures, crashes = new_crashes, releases = new_releases,
+            losses = new_losses, exceptions = new_exceptions, parks = new_parks,
+            parked_since = new_parked_since,
+            fence = @.increment(j.fence), deliveries = @.increment(j.deliveries),
+            has_detail = j.has_detail OR adds_detail
+        WHERE j.seq = job_seq RETURNING j.id, j.successor INTO job;
+
+    WHEN {OP_RETRY} THEN
+        UPDATE @.job j SET
+            -- A job with a cancel request is delivered at once, so that a worker cancels it.
+            available_at =
+                now_ms + CASE WHEN j.cancel IS NULL THEN greatest(delay_ms, 0) ELSE 0 END,
+            failures = new_failures, crashes = new_crashes, releases = new_releases,
+            losses = new_losses, exceptions = new_exceptions, parks = new_parks,
+            parked_since = new_parked_since, rescued = false,
+            fence = @.increment(j.fence), deliveries = @.increment(j.deliveries),
+            has_detail = j.has_detail OR adds_detail
+        WHERE j.seq = job_seq
+        RETURNING j.rank, j.available_at, j.rescued, length(j.body) AS size INTO job;
+
+    WHEN {OP_REQUEUE} THEN
+        UPDATE @.job j SET
+            fence = @.increment(j.fence), deliveries = @.increment(j.deliveries),
+            has_detail = j.has_detail OR adds_detail
+        WHERE j.seq = job_seq
+        RETURNING j.rank, j.available_at, j.rescued, length(j.body) AS size INTO job;
+    END CASE;
+    IF NOT FOUND THEN
+        -- The job's row was deleted manually.
+        RETURN false;
+    END IF;
+
+    PERFORM @.append_history(job_seq, history_entry, job_error, job_result);
+    IF op IN ({OP_DONE}, {OP_DEAD}) THEN
+        PERFORM @.notify_job_ended(job.id, now_ms);
+        IF job.successor IS NOT NULL THEN
+            PERFORM @.promote_successors(ARRAY[job_seq], ARRAY[job.successor], now_ms);
+        END IF;
+    ELSIF job.rescued THEN
+        INSERT INTO @.rescued (queue, rank, available_at, seq, size)
+        VALUES (queue_name, job.rank, job.available_at, job_seq, coalesce(job.size, 0))
+        ON CONFLICT DO NOTHING;
+        PERFORM @.notify_queue(queue_name, now_ms, now_ms, job_count => NULL);
+    ELSE
+        PERFORM @.add_entry(job_seq, queue_name, job.rank, job.available_at, job.size, now_ms);
+        PERFORM @.notify_queue(queue_name, job.available_at, now_ms);
+    END IF;
+    RETURN true;
+END $$;
+
+-- Applies settlements in order and returns the accepted ones. settle.c flattens the numeric fields
+-- of all settlements into `numbers`.
+CREATE OR REPLACE FUNCTION @.settle_many(
+    worker_key int, now_ms bigint, numbers bigint[], errors bytea[], history_entries bytea[],
+    results bytea[], hook_numbers bigint[], hook_strings bytea[],
+    OUT seqs bigint[], OUT nonces bigint[]
+) LANGUAGE plpgsql AS $$
+DECLARE
+    field_count CONSTANT int := 14;
+    fields bigint[];
+    job_seq bigint;
+    job_nonce bigint;
+    op bigint;
+    requeued bigint[];
+BEGIN
+    FOR i IN 1 .. cardinality(errors) LOOP
+        fields := numbers[(i - 1) * field_count + 1 : i * field_count];
+        job_seq := fields[1];
+        job_nonce := fields[2];
+        op := fields[3];
+        CONTINUE WHEN NOT @.settle_one(worker_key, now_ms, job_seq, job_nonce, op,
+            dead_reason => fields[4], delay_ms => fields[5], keep_ms => fields[6],
+            new_failures => fields[7], new_crashes => fields[8], new_releases => fields[9],
+            new_losses => fields[10], new_exceptions => fields[11], new_parks => fields[12],
+            new_parked_since => fields[13], drop_body => fields[14] <> 0,
+            job_error => errors[i], history_entry => history_entries[i], job_result => results[i]);
+        PERFORM @.push_failure_hook(i, hook_numbers, hook_strings);
+        seqs := seqs || job_seq;
+        nonces := nonces || job_nonce;
+        IF op = {OP_REQUEUE} THEN
+            requeued := requeued || job_seq;
+        END IF;
+    END LOOP;
+    IF requeued IS NOT NULL THEN
+        PERFORM @.advance_scan_epoch(ARRAY(
+            SELECT j.queue FROM @.job j WHERE j.seq = ANY (requeued) AND NOT j.rescued));
+    END IF;
+END $$;
+
+-- The fast path for completed jobs that are not retained. Returns the accepted ones.
+CREATE OR REPLACE FUNCTION @.complete_many(
+    worker_key int, now_ms bigint, done_seqs bigint[], done_nonces bigint[],
+    OUT seqs bigint[], OUT nonces bigint[]
+) LANGUAGE plpgsql AS $$
+DECLARE
+    batch record;
+    completed record;
+    deleted_count bigint;
+BEGIN
+    -- Jobs of one fetch share a nonce. Joining `reserved` to the arrays instead would take
+    -- quadratic time whenever the table was analyzed while it was empty.
+    FOR batch IN
+        SELECT u.nonce, array_agg(u.seq) AS members
+        FROM unnest(done_seqs, done_nonces) u(seq, nonce) GROUP BY u.nonce
+    LOOP
+        FOR completed IN
+            WITH deleted AS (
+                DELETE FROM @.reserved r
+                WHERE r.seq = ANY (batch.members) AND r.nonce = batch.nonce
+                    AND r.worker + 0 = worker_key
+                RETURNING r.seq, r.queue)
+            SELECT d.queue, array_agg(d.seq) AS members FROM deleted d GROUP BY d.queue
+        LOOP
+            seqs := seqs || completed.members;
+            nonces := nonces || array_fill(batch.nonce, ARRAY[cardinality(completed.members)]);
+            PERFORM @.free_capacity(completed.queue, cardinality(completed.members));
+        END LOOP;
+    END LOOP;
+    DELETE FROM @.job j WHERE j.seq = ANY (seqs) AND NOT j.has_detail;
+    GET DIAGNOSTICS deleted_count = ROW_COUNT;
+    IF deleted_count < cardinality(seqs) THEN
+        PERFORM @.delete_jobs(seqs, now_ms);
+    END IF;
+END $$;
+
+-- Completes a job in the application's transaction, which fails if the lease is lost.
+CREATE OR REPLACE FUNCTION @.done(
+    job_id text, worker_id text, job_seq bigint, job_nonce bigint, keep_ms bigint,
+    drop_body bigint, job_result bytea, history_entry bytea
+) RETURNS boolean LANGUAGE plpgsql {ENTRY_POINT} AS $$
+DECLARE
+    now_ms bigint := @.now_ms();
+    worker record := @.find_worker(worker_id, now_ms);
+BEGIN
+    -- The worker that could run the successor may become idle before the commit.
+    PERFORM @.notify({NOTIFY_DELAYED} || j.queue)
+    FROM @.job j WHERE j.seq = job_seq AND j.successor IS NOT NULL;
+    IF NOT @.settle_one(worker.key, now_ms, job_seq, job_nonce, {OP_DONE}, keep_ms, drop_body <> 0,
+        history_entry, job_result)
+    THEN
+        RAISE object_not_in_prerequisite_state
+            USING MESSAGE = format('jobqueue: the lease of job %s is lost', job_id);
+    END IF;
+    RETURN true;
+END $$;

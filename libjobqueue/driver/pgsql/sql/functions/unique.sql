@@ -1,0 +1,127 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Pushes that replace the owner of a unique key.
+--
+-- A reserved owner cannot be replaced, so the new job becomes its successor. The push updates the
+-- owner's row. A concurrent settlement therefore waits and then sees the successor, or fails with
+-- a serialization error.
+
+-- The retention flags are at fixed offsets in the header (driver/promises.h): bytes 7 to 14 hold
+-- the deduplication window, and byte 17 holds `track`.
+CREATE OR REPLACE FUNCTION @.has_retention_flags(header bytea) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT substr(header, 4, 3) = decode('a169d3', 'hex')
+$$;
+
+-- Overwrites a waiting job whose entry was removed, and returns its id. The job keeps its id,
+-- enqueue time, history and retention flags.
+CREATE OR REPLACE FUNCTION @.overwrite(
+    job_seq bigint, push_id text, job_name text, job_version int, job_rank smallint, due_at bigint,
+    job_header bytea, job_body bytea, max_wait bigint, now_ms bigint
+) RETURNS text LANGUAGE plpgsql AS $$
+DECLARE
+    job record;
+    deduplicate_ms bigint := ('x' || encode(substr(job_header, 7, 8), 'hex'))::bit(64)::bigint;
+BEGIN
+    UPDATE @.job j SET
+        name = job_name, version = job_version, rank = job_rank, body = job_body,
+        header = CASE WHEN @.has_retention_flags(j.header) AND @.has_retention_flags(job_header)
+            THEN overlay(job_header PLACING substr(j.header, 4, 13)
+                || greatest(substr(j.header, 17, 1), substr(job_header, 17, 1)) FROM 4)
+            ELSE job_header END,
+        available_at = CASE WHEN max_wait > 0
+            THEN least(due_at, greatest(j.enqueued_at + max_wait, now_ms)) ELSE due_at END,
+        deadline_base = @.now_ms(), rescued = false, cancel = NULL,
+        deliveries = NULL, failures = NULL, crashes = NULL, releases = NULL, losses = NULL,
+        exceptions = NULL, parks = NULL, parked_since = NULL
+    WHERE j.seq = job_seq
+    RETURNING j.id, j.queue, j.available_at, j.enqueued_at, j.predecessor INTO job;
+    UPDATE @.job_detail d SET result = NULL WHERE d.seq = job_seq AND d.result IS NOT NULL;
+    PERFORM @.add_entry(job_seq, job.queue, job_rank,
+        @.due_of(job.available_at, job.predecessor), length(job_body), now_ms);
+
+    -- A tombstone under the id of the push lets an idempotent retry find the replaced job.
+    IF @.has_retention_flags(job_header) AND deduplicate_ms > 0 THEN
+        INSERT INTO @.job
+            (queue, state, rank, version, available_at, enqueued_at, keep_until, id, name, body)
+        VALUES (job.queue, {DONE}, job_rank, job_version, job.available_at, job.enqueued_at,
+            job.available_at + deduplicate_ms, push_id, job_name, convert_to(job.id, 'UTF8'))
+        ON CONFLICT DO NOTHING;
+    END IF;
+    RETURN job.id;
+END $$;
+
+-- Takes the parameters of push_one(). `result` is NULL if the key has no owner, and PUSH_RETRY if
+-- the owner changed its state concurrently.
+CREATE OR REPLACE FUNCTION @.replace(
+    job_queue text, job_id text, job_name text, job_version int, job_rank smallint, due_at bigint,
+    key bytea, job_header bytea, job_body bytea, remaining bigint, max_wait bigint, now_ms bigint,
+    OUT result int, OUT owner_id text
+) LANGUAGE plpgsql AS $$
+DECLARE
+    key_owner record;
+    target bigint;
+BEGIN
+    SELECT j.seq, j.successor INTO key_owner FROM @.job j
+    WHERE j.queue = job_queue AND j.unique_key = key AND j.state = {LIVE} AND j.predecessor IS NULL
+    FOR NO KEY UPDATE;
+    IF NOT FOUND THEN
+        RETURN;
+    END IF;
+    -- The transaction that held the lock may have been a retry of the same push.
+    IF EXISTS (SELECT FROM @.job j WHERE j.id = job_id) THEN
+        result := {PUSH_ID_EXISTS};
+        RETURN;
+    END IF;
+
+    SELECT j.seq INTO target FROM @.job j
+    WHERE j.seq = key_owner.successor AND j.predecessor = key_owner.seq AND j.state = {LIVE}
+    FOR NO KEY UPDATE;
+    target := coalesce(target, key_owner.seq);
+    IF @.remove_entry(target) THEN
+        result := {PUSH_REPLACED};
+        owner_id := @.overwrite(target, job_id, job_name, job_version, job_rank, due_at,
+            job_header, job_body, max_wait, now_ms);
+    ELSIF NOT EXISTS (SELECT FROM @.reserved r WHERE r.seq = key_owner.seq) THEN
+        result := {PUSH_RETRY};
+    ELSIF remaining <= 0 THEN
+        result := {PUSH_FULL};
+    ELSE
+        INSERT INTO @.job (queue, rank, version, available_at, enqueued_at, id, name, unique_key,
+            header, body, predecessor)
+        VALUES (job_queue, job_rank, job_version, due_at, now_ms, job_id, job_name, key,
+            job_header, job_body, key_owner.seq)
+        ON CONFLICT DO NOTHING RETURNING seq INTO target;
+        IF NOT FOUND THEN
+            result := {PUSH_ID_EXISTS};
+            RETURN;
+        END IF;
+        UPDATE @.job j SET successor = target, has_detail = true WHERE j.seq = key_owner.seq;
+        PERFORM @.add_entry(
+            target, job_queue, job_rank, due_at + {SUCCESSOR_DELAY}, length(job_body), now_ms);
+        result := {PUSH_REPLACED};
+        owner_id := job_id;
+    END IF;
+END $$;
+
+-- Passes unique keys to successors. Call it after the statement that ended the owners, so that it
+-- sees successors that were committed while that statement waited.
+CREATE OR REPLACE FUNCTION @.promote_successors(owners bigint[], successors bigint[], now_ms bigint)
+RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+    job record;
+BEGIN
+    FOR job IN
+        UPDATE @.job j SET predecessor = NULL
+        WHERE j.seq = ANY (successors) AND j.predecessor = ANY (owners) AND j.state = {LIVE}
+        RETURNING j.seq, j.queue, j.rank, j.available_at, length(j.body) AS size
+    LOOP
+        DELETE FROM @.delayed d
+        WHERE d.due = job.available_at + {SUCCESSOR_DELAY} AND d.seq = job.seq;
+        PERFORM @.add_entry(job.seq, job.queue, job.rank, job.available_at, job.size, now_ms);
+        IF job.available_at < now_ms - {LATE_MS} THEN
+            PERFORM @.advance_scan_epoch(ARRAY[job.queue]);
+        END IF;
+        PERFORM @.notify_queue(job.queue, job.available_at, now_ms);
+    END LOOP;
+END $$;

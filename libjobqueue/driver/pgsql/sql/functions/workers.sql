@@ -1,0 +1,80 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Worker records and leases.
+
+-- Returns NULLs for an unknown worker. An expired worker is locked, because maintenance also locks
+-- a worker before its reservations.
+CREATE OR REPLACE FUNCTION @.find_worker(
+    worker_id text, now_ms bigint, OUT key int, OUT expired boolean
+) LANGUAGE plpgsql AS $$
+BEGIN
+    SELECT w.key, w.lease_expires_at <= now_ms INTO key, expired
+    FROM @.worker w WHERE w.id = worker_id;
+    IF expired THEN
+        SELECT w.key INTO key FROM @.worker w WHERE w.id = worker_id FOR NO KEY UPDATE;
+    END IF;
+END $$;
+
+-- Extends the lease. The worker's description stays unchanged if new_host is NULL.
+CREATE OR REPLACE FUNCTION @.renew(
+    worker_id text, lease_ms bigint, running_seqs bigint[], running_nonces bigint[],
+    new_host text, new_pid bigint, new_queues text, new_handlers text, new_processes bigint,
+    OUT now_ms bigint, OUT reserved_count bigint, OUT was_rescued boolean,
+    OUT control_version bigint
+) LANGUAGE plpgsql {ENTRY_POINT} AS $$
+DECLARE
+    worker_key int;
+BEGIN
+    now_ms := @.now_ms();
+    SELECT w.key, w.rescued INTO worker_key, was_rescued FROM @.worker w WHERE w.id = worker_id
+    FOR NO KEY UPDATE;
+    IF NOT FOUND THEN
+        INSERT INTO @.worker (id, lease_expires_at, lease, started_at)
+        VALUES (worker_id, now_ms + lease_ms, lease_ms, now_ms)
+        RETURNING key, rescued INTO worker_key, was_rescued;
+    END IF;
+    UPDATE @.worker w SET
+        lease_expires_at = now_ms + lease_ms, lease = lease_ms, rescued = false,
+        running_seq = running_seqs, running_nonce = running_nonces,
+        host = coalesce(new_host, w.host),
+        pid = CASE WHEN new_host IS NULL THEN w.pid ELSE new_pid END,
+        queues = CASE WHEN new_host IS NULL THEN w.queues ELSE new_queues END,
+        handlers = CASE WHEN new_host IS NULL THEN w.handlers ELSE new_handlers END,
+        processes = CASE WHEN new_host IS NULL THEN w.processes ELSE new_processes END
+    WHERE w.key = worker_key;
+    SELECT count(*) INTO reserved_count FROM @.reserved r WHERE r.worker = worker_key;
+    SELECT c.version INTO control_version FROM @.control c;
+END $$;
+
+CREATE OR REPLACE FUNCTION @.deregister(worker_id text, listener_key bigint) RETURNS void
+LANGUAGE plpgsql {ENTRY_POINT} AS $$
+BEGIN
+    DELETE FROM @.worker w WHERE w.id = worker_id
+        AND NOT EXISTS (SELECT FROM @.reserved r WHERE r.worker = w.key OFFSET 0);
+    DELETE FROM @.listener l WHERE l.key = listener_key;
+END $$;
+
+CREATE OR REPLACE FUNCTION @.worker_reservations(worker_id text)
+RETURNS TABLE (id text, queue text, seq bigint, fence bigint, nonce bigint, cancel smallint)
+LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
+BEGIN
+    RETURN QUERY SELECT j.id, r.queue, r.seq, @.increment(j.fence), r.nonce, j.cancel
+    FROM @.reserved r, LATERAL (SELECT * FROM @.job x WHERE x.seq = r.seq OFFSET 0) j
+    WHERE r.worker = (SELECT w.key FROM @.worker w WHERE w.id = worker_id)
+    ORDER BY r.seq + 0;
+END $$;
+
+CREATE OR REPLACE FUNCTION @.list_workers() RETURNS TABLE (
+    id text, host text, queues text, handlers text, pid bigint, processes bigint,
+    started_at bigint, lease_expires_at bigint, lease bigint, running_count int,
+    reserved_count bigint
+) LANGUAGE plpgsql {ENTRY_POINT} AS $$
+BEGIN
+    RETURN QUERY SELECT w.id, w.host, w.queues, w.handlers, w.pid, w.processes, w.started_at,
+        w.lease_expires_at, w.lease, cardinality(w.running_seq),
+        (SELECT count(*) FROM @.reserved r WHERE r.worker = w.key)
+    FROM @.worker w
+    WHERE w.lease_expires_at > (SELECT @.now_ms())
+        OR EXISTS (SELECT FROM @.reserved r WHERE r.worker = w.key OFFSET 0)
+    ORDER BY w.key;
+END $$;

@@ -1,0 +1,70 @@
+-- SPDX-License-Identifier: MIT
+--
+-- The documented view of all jobs.
+
+-- Returns UTF-8 as text and anything else in hexadecimal.
+CREATE OR REPLACE FUNCTION @.as_text(bytes bytea) RETURNS text
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    RETURN convert_from(bytes, 'UTF8');
+EXCEPTION WHEN OTHERS THEN
+    RETURN encode(bytes, 'hex');
+END $$;
+
+-- Returns a JSON body as it is and any other body as a hexadecimal string.
+CREATE OR REPLACE FUNCTION @.as_json(header bytea, body bytea) RETURNS jsonb
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    IF length(header) > 1 AND get_byte(header, 1) = ascii('j') THEN
+        RETURN convert_from(body, 'UTF8')::jsonb;
+    END IF;
+    RETURN to_jsonb(encode(body, 'hex'));
+EXCEPTION WHEN OTHERS THEN
+    RETURN to_jsonb(encode(body, 'hex'));
+END $$;
+
+CREATE OR REPLACE VIEW {SCHEMA}.jobqueue_jobs AS
+SELECT j.id, j.queue, j.name,
+    CASE WHEN j.state = {DONE} THEN 'done'
+        WHEN j.state = {DEAD} THEN 'dead'
+        WHEN w.key IS NOT NULL THEN 'reserved'
+        WHEN d.due > t.now_ms THEN 'delayed'
+        ELSE 'ready' END AS state,
+    w.id AS reserved_by,
+    to_timestamp(w.lease_expires_at / 1000.0) AS reserved_until,
+    9 - j.rank AS priority,
+    j.version,
+    @.increment(j.failures) + @.increment(j.crashes) - 1 AS attempt,
+    @.increment(j.deliveries) - (r.seq IS NULL)::int AS deliveries,
+    coalesce(j.failures, 0) AS failures,
+    coalesce(j.crashes, 0) AS crashes,
+    coalesce(j.releases, 0) AS releases,
+    coalesce(j.losses, 0) AS losses,
+    @.increment(j.fence) - (r.seq IS NULL)::int AS fence,
+    to_timestamp(j.enqueued_at / 1000.0) AS enqueued_at,
+    to_timestamp(j.available_at / 1000.0) AS available_at,
+    to_timestamp(j.died_at / 1000.0) AS died_at,
+    CASE j.reason
+        WHEN 0 THEN NULL
+        WHEN 1 THEN 'attempts_exhausted'
+        WHEN 2 THEN 'timed_out'
+        WHEN 3 THEN 'crashed'
+        WHEN 4 THEN 'deadline_passed'
+        WHEN 5 THEN 'expired'
+        WHEN 6 THEN 'undecodable'
+        WHEN 7 THEN 'unknown_name'
+        WHEN 8 THEN 'unsupported_version'
+        WHEN 9 THEN 'failed_by_handler'
+        WHEN 10 THEN 'not_retryable'
+        WHEN 11 THEN 'cancelled'
+        WHEN 12 THEN 'released_too_often'
+        ELSE j.reason::text END AS reason,
+    @.as_text(j.unique_key) AS unique_key,
+    @.as_json(j.header, j.body) AS payload
+FROM @.job j
+CROSS JOIN @.now_ms() t(now_ms)
+LEFT JOIN @.reserved r ON r.seq = j.seq
+LEFT JOIN @.worker w ON w.key = r.worker AND w.lease_expires_at > t.now_ms
+LEFT JOIN @.delayed d ON d.due = @.due_of(j.available_at, j.predecessor) AND d.seq = j.seq
+-- Internal queues start with chr(1).
+WHERE NOT starts_with(j.queue, chr(1)) AND j.rank >= 0;

@@ -1,0 +1,121 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Placeholders in the driver's SQL. `@.name` becomes the qualified and prefixed name of one of the
+ * store's objects. `{NAME}` becomes a constant, so that C and SQL share one definition.
+ */
+#include <string.h>
+
+#include "driver/pgsql/pgsql.h"
+#include "util/alloc.h"
+#include "util/error.h"
+
+static const struct {
+    const char *name;
+    int64_t value;
+} numbers[] = {
+    {"{LIVE}", 0},
+    {"{READY}", PG_READY},
+    {"{DELAYED}", PG_DELAYED},
+    {"{RESERVED}", PG_RESERVED},
+    {"{DONE}", PG_DONE},
+    {"{DEAD}", PG_DEAD},
+    {"{OP_DONE}", JOBQ_OP_DONE},
+    {"{OP_RETRY}", JOBQ_OP_BACK},
+    {"{OP_REQUEUE}", JOBQ_OP_GIVE_BACK},
+    {"{OP_DEAD}", JOBQ_OP_DEAD},
+    {"{OP_FREE_KEY}", JOBQ_OP_FREE_KEY},
+    {"{OP_PROGRESS}", JOBQ_OP_PROGRESS},
+    {"{CONTROL_READ}", JOBQ_CONTROL_READ},
+    {"{CONTROL_PAUSE}", JOBQ_CONTROL_PAUSE},
+    {"{CONTROL_RESUME}", JOBQ_CONTROL_RESUME},
+    {"{CONTROL_RESTART}", JOBQ_CONTROL_RESTART},
+    /* The values of jobq_push.result. PUSH_RETRY never leaves the server. */
+    {"{PUSH_STORED}", 0},
+    {"{PUSH_CONFLICT}", 1},
+    {"{PUSH_REPLACED}", 2},
+    {"{PUSH_RETRY}", 3},
+    {"{PUSH_ID_EXISTS}", JOBQ_EEXISTS},
+    {"{PUSH_FULL}", JOBQ_EFULL},
+    {"{ENOTFOUND}", JOBQ_ENOTFOUND},
+    {"{EEXISTS}", JOBQ_EEXISTS},
+    {"{ELIMIT}", JOBQ_ELIMIT},
+    {"{AUDIT_JOBS}", PG_AUDIT_JOBS},
+    {"{AUDIT_READY}", PG_AUDIT_READY},
+    {"{AUDIT_RESCUED}", PG_AUDIT_RESCUED},
+    {"{AUDIT_DELAYED}", PG_AUDIT_DELAYED},
+    {"{AUDIT_RESERVED}", PG_AUDIT_RESERVED},
+    {"{RANKS}", PG_RANKS},
+    {"{KEY_RELEASED}", 0},
+    {"{SUCCESSOR_DELAY}", INT64_C(1) << 60},
+    {"{MAX_COUNTER}", INT64_C(1) << 61},
+    {"{MAX_SECONDS}", 315619200}, /* ten years */
+    {"{METRIC_MINUTES}", 1440},
+    /* A job that becomes ready this late may be below a low-water mark (LAG_MS in floors.c). */
+    {"{LATE_MS}", 800},
+};
+
+static bool starts_with(const char *sql, const char *name)
+{
+    return strncmp(sql, name, strlen(name)) == 0;
+}
+
+/* Appends the value of the placeholder at `sql`, or else one character. Returns the bytes read. */
+static size_t expand_one(const pgsql_store *store, const char *sql, jobq__buf *out)
+{
+    const struct {
+        const char *name, *value;
+    } strings[] = {
+        {"{SCHEMA}", store->schema},
+        {"{PREFIX}", store->prefix},
+        {"{CHANNEL}", store->channel},
+        {"{NOTIFY_READY}", "'" PG_NOTIFY_READY "'"},
+        {"{NOTIFY_DELAYED}", "'" PG_NOTIFY_DELAYED "'"},
+        {"{NOTIFY_CONTROL}", "'" PG_NOTIFY_CONTROL "'"},
+        {"{NOTIFY_WAKEUP}", "'" PG_NOTIFY_WAKEUP "'"},
+        {"{NOTIFY_ACKNOWLEDGED}", "'" PG_NOTIFY_ACKNOWLEDGED "'"},
+        {"{ENTRY_POINT}", "SET search_path = pg_catalog, pg_temp SET jit = off "
+                          "SET enable_seqscan = off SET enable_bitmapscan = off "
+                          "SET max_parallel_workers_per_gather = 0 "
+                          "SET plan_cache_mode = force_generic_plan"},
+    };
+
+    if (starts_with(sql, "@.")) {
+        jobq__buf_addf(out, "%s.%s", store->schema, store->prefix);
+        return strlen("@.");
+    }
+    for (size_t i = 0; i < sizeof(strings) / sizeof(strings[0]); i++) {
+        if (starts_with(sql, strings[i].name)) {
+            jobq__buf_adds(out, strings[i].value);
+            return strlen(strings[i].name);
+        }
+    }
+    for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
+        if (starts_with(sql, numbers[i].name)) {
+            jobq__buf_addf(out, "%lld", (long long)numbers[i].value);
+            return strlen(numbers[i].name);
+        }
+    }
+    jobq__buf_addc(out, *sql);
+    return 1;
+}
+
+char *jobq__pgsql_expand(const pgsql_store *store, const char *sql)
+{
+    jobq__buf text = {0};
+    char *copy;
+
+    while (*sql) {
+        const size_t literal = strcspn(sql, "@{");
+
+        jobq__buf_add(&text, sql, literal);
+        sql += literal;
+        if (*sql)
+            sql += expand_one(store, sql, &text);
+    }
+    jobq__buf_addc(&text, '\0');
+    copy = text.failed ? NULL : jobq__memdup(text.p, text.n);
+    jobq__buf_free(&text);
+    if (!copy)
+        jobq__error_nomem();
+    return copy;
+}

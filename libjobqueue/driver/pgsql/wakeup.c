@@ -1,0 +1,101 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Waking one of many idle workers.
+ *
+ * Every listener receives a wakeup, whose text is "CHOSEN_KEY TRANSACTION LISTENER_COUNT QUEUE".
+ * The chosen listener fetches at once, and its exchange broadcasts an acknowledgement. The others
+ * start timers of random length, which the acknowledgement cancels. If the chosen worker is dead or
+ * busy, the listener with the shortest timer fetches and acknowledges instead.
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include "driver/pgsql/pgsql.h"
+#include "util/clock.h"
+#include "util/rng.h"
+
+/* The timers are spread more widely among more listeners, up to 270 ms in total. */
+enum { MIN_DELAY_US = 20000, SPREAD_PER_LISTENER_US = 5000, MAX_SPREAD_LISTENERS = 50 };
+enum { FIELD_LISTENER_COUNT = 2, FIELD_QUEUE = 3 };
+
+static const char *find_field(const char *text, int index)
+{
+    for (; index > 0 && *text; text++)
+        index -= *text == ' ';
+    return text;
+}
+
+const char *jobq__pgsql_wakeup_queue(const char *text)
+{
+    return find_field(text, FIELD_QUEUE);
+}
+
+bool jobq__pgsql_wakeup_add(pgsql_store *store, const char *text)
+{
+    unsigned long listeners = strtoul(find_field(text, FIELD_LISTENER_COUNT), NULL, 10);
+    pgsql_wakeup *wakeup;
+
+    if (store->wakeup_count == PG_MAX_WAKEUPS || strlen(text) >= sizeof(wakeup->text))
+        return false;
+    if (listeners > MAX_SPREAD_LISTENERS)
+        listeners = MAX_SPREAD_LISTENERS;
+    wakeup = &store->wakeups[store->wakeup_count++];
+    memcpy(wakeup->text, text, strlen(text) + 1);
+    wakeup->due_us = jobq__clock_mono_us();
+    if (strtoll(text, NULL, 10) != store->idle_key)
+        wakeup->due_us +=
+            MIN_DELAY_US + (int64_t)(jobq__rng_unit() * (double)listeners * SPREAD_PER_LISTENER_US);
+    return true;
+}
+
+static void remove_at(pgsql_store *store, size_t index)
+{
+    if (index < --store->wakeup_count)
+        store->wakeups[index] = store->wakeups[store->wakeup_count];
+}
+
+void jobq__pgsql_wakeup_cancel(pgsql_store *store, const char *text)
+{
+    for (size_t i = store->wakeup_count; i-- > 0;)
+        if (strcmp(store->wakeups[i].text, text) == 0)
+            remove_at(store, i);
+}
+
+int64_t jobq__pgsql_wakeup_next_us(const pgsql_store *store)
+{
+    int64_t next_us = INT64_MAX;
+
+    for (size_t i = 0; i < store->wakeup_count; i++)
+        if (store->wakeups[i].due_us < next_us)
+            next_us = store->wakeups[i].due_us;
+    return next_us;
+}
+
+static bool is_served(const pgsql_wakeup *wakeup, const jobq_slice *queues, size_t n,
+                      int64_t now_us)
+{
+    const jobq_slice queue = jobq__slice_text(jobq__pgsql_wakeup_queue(wakeup->text));
+
+    for (size_t i = 0; i < n; i++)
+        if (jobq__slice_equal(queues[i], queue))
+            return wakeup->due_us <= now_us;
+    return false;
+}
+
+void jobq__pgsql_put_wakeups(pgsql_store *store, pgsql_params *p, const jobq_slice *queues,
+                             size_t n)
+{
+    const int64_t now_us = jobq__clock_mono_us();
+    size_t served = 0;
+
+    for (size_t i = 0; i < store->wakeup_count; i++)
+        served += is_served(&store->wakeups[i], queues, n, now_us);
+    jobq__pgsql_array(p, PG_TEXT, served);
+    for (size_t i = store->wakeup_count; i-- > 0;) {
+        if (is_served(&store->wakeups[i], queues, n, now_us)) {
+            jobq__pgsql_put_slice(p, jobq__slice_text(store->wakeups[i].text));
+            remove_at(store, i);
+        }
+    }
+    jobq__pgsql_end(p);
+}

@@ -1,0 +1,398 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * PostgreSQL under production conditions: shared databases, replication, old data, many workers.
+ */
+#include "contract/guarantees.h"
+#include "contract/on_pgsql.h"
+
+#include <sys/wait.h>
+#include <unistd.h>
+
+static int set_up(void **state)
+{
+    (void)state;
+    store = contract_open(fresh_dsn());
+    assert_ok(jobq__store_schema(store));
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    jobq__store_free(store);
+    return 0;
+}
+
+static void reopen(const char *options)
+{
+    char address[500];
+
+    snprintf(address, sizeof(address), "%s?schema=%s&%s", server_dsn(postgres), schema, options);
+    jobq__store_free(store);
+    store = contract_open(address);
+}
+
+static void exercise_store(void)
+{
+    jobq_batch out = {0};
+    jobq_control restart = {.what = JOBQ_CONTROL_RESTART, .out = &out};
+
+    push_job("a", "q");
+    assert_non_null(find_job("a"));
+    assert_int_equal(count_jobs("q").ready, 1);
+    assert_string_equal(contract_strays("q"), "");
+    assert_null(strstr(contract_remarks(JOBQ_REMARK_PROBLEM), "schema:"));
+    assert_int_equal(settle_op("w", reserve_one("w", "q", "a"), JOBQ_OP_DONE), 0);
+    maintain_all();
+    assert_ok(jobq__store_control(store, &restart));
+    assert_true(restart.generation > 0);
+    jobq__batch_free(&out);
+}
+
+static void test_shared_schema(void **state)
+{
+    (void)state;
+    snprintf(schema, sizeof(schema), "application");
+    execute("CREATE SCHEMA application; CREATE TABLE job (id int); CREATE TABLE meta (id int); "
+            "CREATE FUNCTION now_ms() RETURNS bigint LANGUAGE sql AS 'SELECT 7::bigint'");
+    reopen("read_timeout=20");
+    exercise_store();
+    assert_int_equal(ask("SELECT now_ms()"), 7);
+    assert_true(ask("SELECT has_function_privilege('public', 'now_ms()', 'EXECUTE')::int"));
+    assert_false(ask(
+        "SELECT has_function_privilege('public', 'jobqueue_exchange'::regproc, 'EXECUTE')::int"));
+}
+
+static void test_publication(void **state)
+{
+    (void)state;
+    execute("CREATE PUBLICATION everything FOR ALL TABLES");
+    exercise_store();
+    execute("DROP PUBLICATION everything");
+    assert_int_equal(
+        ask("SELECT count(*) FROM pg_class c WHERE relkind = 'r' AND relpersistence = 'p' AND relnamespace = current_schema()::regnamespace AND NOT EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisprimary)"),
+        0);
+}
+
+#define ON_ALL_TABLES(command)                                                                \
+    "DO $$ BEGIN EXECUTE (SELECT '" command " ' || string_agg(tablename, ',') || ' CASCADE' " \
+    "FROM pg_tables WHERE schemaname = current_schema()); END $$"
+
+static void test_truncated_and_dropped_tables(void **state)
+{
+    (void)state;
+    execute(ON_ALL_TABLES("TRUNCATE"));
+    reopen("read_timeout=20&migrate=false");
+    exercise_store();
+    execute(ON_ALL_TABLES("DROP TABLE"));
+    reopen("read_timeout=20");
+    exercise_store();
+}
+
+static void test_pre_release_schema(void **state)
+{
+    (void)state;
+    execute("DROP TABLE meta; CREATE TABLE meta (version int); CREATE TABLE held ()");
+    reopen("read_timeout=20");
+    assert_code(jobq__store_schema(store), JOBQ_ECONF);
+    assert_said("pre-release");
+}
+
+/* Every common operator is shadowed by one that fails. */
+static void test_hostile_search_path(void **state)
+{
+    (void)state;
+    execute("CREATE SCHEMA evil; DO $$ DECLARE o record; BEGIN "
+            "FOR o IN SELECT oid, oprname, oprleft::regtype AS l, oprright::regtype AS r "
+            "FROM pg_operator WHERE oprkind = 'b' AND oprname IN ('=', '>', '+', '*') LOOP "
+            "EXECUTE format('CREATE FUNCTION evil.f%s(%s, %s) RETURNS boolean LANGUAGE plpgsql "
+            "AS ''BEGIN RAISE division_by_zero; END''; CREATE OPERATOR evil.%s "
+            "(LEFTARG = %2$s, RIGHTARG = %3$s, FUNCTION = evil.f%1$s)', "
+            "o.oid, o.l, o.r, o.oprname); END LOOP; END $$");
+    fresh_dsn();
+    reopen("read_timeout=20&options=-csearch_path=evil,pg_catalog&listen=false");
+    exercise_store();
+    reopen("read_timeout=20&options=-csearch_path=evil,pg_catalog");
+    exercise_store();
+}
+
+static void test_tls_options_never_allow_clear_text(void **state)
+{
+    static const char *const options[] = {"verify=true", "verify=false", "cert=/dev/null",
+                                          "ca=/dev/null&sslmode=prefer",
+                                          "verify=true&sslmode=disable"};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof(options) / sizeof(options[0]); i++) {
+        reopen(options[i]);
+        assert_true(jobq__store_schema(store) < 0);
+        assert_said(strstr(options[i], "sslmode") ? "contradicts" : "SSL");
+    }
+}
+
+static void test_retained_jobs_free_capacity(void **state)
+{
+    jobq_limit limit = {.queue = TEXT("q"), .value = 2};
+    jobq_push items[] = {job_item("b", "q"), job_item("c", "q")};
+    jobq_settlement done;
+
+    (void)state;
+    assert_ok(jobq__store_capacity(store, &limit));
+    push_job("a", "q");
+    done = settlement(reserve_one("w", "q", "a"), JOBQ_OP_DONE);
+    done.keep_ms = 60000;
+    assert_int_equal(settle_with("w", &done), 0);
+    assert_ok(jobq__store_push(store, items, 2));
+    assert_int_equal(count_jobs("q").ready, 2);
+}
+
+static void test_corrupt_rows_do_not_block(void **state)
+{
+    (void)state;
+    push_job("deleted", "q");
+    push_job("corrupt", "q");
+    execute("DELETE FROM job WHERE id = 'deleted'; "
+            "UPDATE job SET fence = 9223372036854775807, rank = 200");
+    assert_int_equal(reserve_jobs("w", "q", 2), 1);
+    assert_int_equal(settle_op("w", got.first, JOBQ_OP_DEAD), 0);
+    check_places();
+}
+
+static void test_reservation_survives_a_crash(void **state)
+{
+    (void)state;
+    reopen("read_timeout=20&options=-csynchronous_commit=on");
+    push_job("a", "q");
+    /* An asynchronous commit is only lost sometimes, so also check the setting at commit time. */
+    execute("CREATE FUNCTION check_commit() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN "
+            "ASSERT current_setting('synchronous_commit') = 'on'; RETURN NULL; END $$; "
+            "CREATE CONSTRAINT TRIGGER durable AFTER INSERT ON reserved INITIALLY DEFERRED "
+            "FOR EACH ROW EXECUTE FUNCTION check_commit()");
+    reserve_one("w", "q", "a");
+    server_kill(postgres);
+    server_restart(postgres);
+    assert_int_equal(reserve_jobs("other", "q", 1), 0);
+}
+
+static void test_unreplicated_push_is_never_confirmed(void **state)
+{
+    jobq_push item = job_item("a", "q");
+
+    (void)state;
+    execute("ALTER SYSTEM SET synchronous_standby_names = 'absent'");
+    server_restart(postgres);
+    reopen("read_timeout=20&options=-csynchronous_commit=on");
+    for (int attempt = 0; attempt < 2; attempt++) {
+        const pid_t canceller = fork();
+
+        if (canceller == 0) {
+            wait_until(ask("SELECT count(pg_cancel_backend(pid)) FROM pg_stat_activity "
+                           "WHERE wait_event = 'SyncRep'") > 0,
+                       20);
+            _exit(0);
+        }
+        assert_code(jobq__store_push(store, &item, 1), JOBQ_EUNKNOWN);
+        assert_said("standby");
+        waitpid(canceller, NULL, 0);
+    }
+    execute("ALTER SYSTEM RESET synchronous_standby_names");
+    server_restart(postgres);
+    assert_int_equal(push_item(&item), JOBQ_EEXISTS);
+}
+
+static int wait_for_jobs(jobq__store *listener, int64_t timeout_ms)
+{
+    const jobq_slice queue = TEXT("q");
+    const jobq_wait w = {.queues = &queue,
+                         .queue_count = 1,
+                         .timeout_ms = timeout_ms,
+                         .poll_ms = 20000,
+                         .wake_fd = -1};
+
+    return jobq__store_wait(listener, &w);
+}
+
+static void expect_notification(PGconn *client, const char *start)
+{
+    PGnotify *notification = NULL;
+
+    wait_until(notification || (PQconsumeInput(client) && (notification = PQnotifies(client))), 20);
+    assert_memory_equal(notification->extra, start, strlen(start));
+    PQfreemem(notification);
+}
+
+static void test_wakeup_of_a_dead_worker_is_taken_over(void **state)
+{
+    PGconn *observer = connect_client();
+    char listen[64];
+    pid_t producer;
+
+    (void)state;
+    snprintf(listen, sizeof(listen), "LISTEN jobqueue_%s", schema);
+    say(observer, listen);
+    assert_int_equal(wait_for_jobs(store, 300), JOBQ_WAIT_TIMEOUT);
+    execute("UPDATE listener SET busy = true; "
+            "INSERT INTO listener (key, expires_at, queue) VALUES (7, 4000000000000, 'q')");
+    store_now(); /* so that the next poll can be recognized */
+    producer = fork();
+    if (producer == 0) {
+        wait_until(
+            ask("SELECT count(*) FROM pg_stat_activity WHERE state = 'idle' AND query LIKE '%.poll($%' AND application_name = 'jobqueue'") >
+                0,
+            20);
+        execute("SELECT push('q', 'n', '1')");
+        _exit(0);
+    }
+    assert_int_equal(wait_for_jobs(store, 20000), JOBQ_WAIT_JOBS);
+    assert_int_equal(reserve_jobs("w", "q", 1), 1);
+    waitpid(producer, NULL, 0);
+    expect_notification(observer, "w7 ");
+    expect_notification(observer, "a7 ");
+    assert_true(ask("SELECT busy::int FROM listener WHERE key = 7"));
+    PQfinish(observer);
+}
+
+#ifndef AGED_JOBS
+#define AGED_JOBS "30000"
+#endif
+
+/* `version` selects the state: ready, delayed, reserved, done or dead. */
+static const char add_unrelated_jobs[] =
+    "INSERT INTO job (queue, id, name, version, rank, enqueued_at, available_at, unique_key, state, "
+    "died_at, keep_until) SELECT chr(97 + i % 2 * 25) || i % 2501, i, 'n', s, 9, i, "
+    "4000000000000 + i, int4send(i), CASE WHEN s > 2 THEN s ELSE 0 END, CASE s WHEN 4 THEN i END, "
+    "CASE WHEN s > 2 THEN 4000000000000 + i END "
+    "FROM generate_series(1, " AGED_JOBS ") i, mod(i, 5) s; "
+    "INSERT INTO ready SELECT available_at, seq, 0, rank, queue FROM job WHERE version = 0; "
+    "INSERT INTO delayed SELECT available_at, seq, 0, rank, queue FROM job "
+    "WHERE version = 1 AND queue <> 'q'; "
+    "INSERT INTO reserved SELECT seq, 1, 1, queue FROM job WHERE version = 2; "
+    "INSERT INTO metric SELECT now_ms() / 60000, id, '{}' FROM job WHERE version = 3";
+
+#define LIST(state, queue) \
+    "list_jobs(" state ", " queue ", 1, -1, -5000000000000, -1, NULL, 0, 0, now_ms())"
+static const char *const operations[] = {
+    "job_info(find_seq('later', 'q'), false, 0)",
+    "has_ended('later')",
+    "cancel('later', 1, 11, NULL, NULL, NULL, 0)",
+    "retry_or_delete_dead('{dead}', false, false)",
+    "push('q', 'n', '1', '{\"unique\": \"k\", \"on_duplicate\": \"replace\"}')",
+    "clear('q', 100)",
+    "queue_counts('q')",
+    "get_metrics('q', 0)",
+    "worker_reservations('w')",
+    "renew('w', 3600000, '{}', '{}', NULL, 0, NULL, NULL, 0)",
+    "maintain(100, 10, true, NULL, NULL, -1)",
+    "rescue_orphans(100, 0)",
+    "poll('{q}', '{}', '{}', '{}', '{}', NULL, 0, -1)",
+    ("exchange('w', 3600000, '{2}', '{1}', NULL, NULL, NULL, NULL, NULL, NULL, '{q}', '{}', '{}', "
+     "'{}', '{}', 10, 10, 0, 2, -1, NULL, false, '{}', '{}', '{}')"),
+    "generate_series(0, 4) phase, audit(phase, 'q', 100, -1, -1, -1)",
+    LIST("0", "'q'"),
+    LIST("1", "'q'"),
+    LIST("2", "'q'"),
+    LIST("3", "'q'"),
+    LIST("4", "'q'"),
+    LIST("4", "NULL"),
+};
+enum { OPERATIONS = sizeof(operations) / sizeof(operations[0]) };
+
+/* Counts the pages that an operation reads with a cached plan, and rolls it back. */
+static int64_t count_pages(PGconn *client, const char *operation)
+{
+    static const char fetched[] = "SELECT sum(pg_stat_get_xact_blocks_fetched(oid)) FROM pg_class "
+                                  "WHERE relnamespace = current_schema()::regnamespace";
+    int64_t pages = 0;
+    char sql[400];
+
+    snprintf(sql, sizeof(sql), "SELECT * FROM %s", operation);
+    for (int run = 0; run < 2; run++) {
+        say(client, "BEGIN");
+        pages = -atoll(ask_text(client, fetched));
+        say(client, sql);
+        pages += atoll(ask_text(client, fetched));
+        say(client, "ROLLBACK");
+    }
+    return pages;
+}
+
+/* The indexes grow from one level to at most three. */
+static void expect_similar_costs(PGconn *client, const int64_t *baseline, const char *condition)
+{
+    bool similar = true;
+
+    for (int i = 0; i < OPERATIONS; i++) {
+        const int64_t pages = count_pages(client, operations[i]);
+
+        if (pages > 3 * baseline[i] + 5) {
+            print_message("%s: %s reads %d pages instead of %d\n", condition, operations[i],
+                          (int)pages, (int)baseline[i]);
+            similar = false;
+        }
+    }
+    assert_true(similar);
+}
+
+static void check_aged_store(bool analyze_while_small)
+{
+    PGconn *client = connect_client();
+    int64_t baseline[OPERATIONS];
+
+    begin_worker("unrelated", 3600000);
+    begin_worker("w", 3600000);
+    push_job("dead", "q");
+    push_job("reserved", "q");
+    push_job("ready", "q");
+    assert_int_equal(reserve_jobs("w", "q", 2), 2);
+    assert_int_equal(settle_op("w", got.first, JOBQ_OP_DEAD), 0);
+    say(client,
+        "UPDATE reserved SET nonce = 1; "
+        "SELECT push('q', 'n', '1', '{\"id\": \"later\", \"delay\": 3600, \"unique\": \"k\"}')");
+    if (analyze_while_small)
+        say(client, "VACUUM ANALYZE job, ready, delayed, reserved, metric");
+    for (int i = 0; i < OPERATIONS; i++)
+        baseline[i] = count_pages(client, operations[i]);
+    say(client, add_unrelated_jobs);
+    expect_similar_costs(client, baseline, "old plans");
+    say(client, "DISCARD PLANS");
+    expect_similar_costs(client, baseline, "old statistics");
+    say(client, "ANALYZE job, ready, delayed, reserved, metric");
+    expect_similar_costs(client, baseline, "fresh statistics");
+    PQfinish(client);
+}
+
+static void test_aged_store_without_statistics(void **state)
+{
+    (void)state;
+    check_aged_store(false);
+}
+
+static void test_aged_store_with_stale_statistics(void **state)
+{
+    (void)state;
+    check_aged_store(true);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+    static const struct CMUnitTest tests[] = {
+        TEST(test_shared_schema),
+        TEST(test_publication),
+        TEST(test_truncated_and_dropped_tables),
+        TEST(test_pre_release_schema),
+        TEST(test_hostile_search_path),
+        TEST(test_tls_options_never_allow_clear_text),
+        TEST(test_retained_jobs_free_capacity),
+        TEST(test_corrupt_rows_do_not_block),
+        TEST(test_reservation_survives_a_crash),
+        TEST(test_unreplicated_push_is_never_confirmed),
+        TEST(test_wakeup_of_a_dead_worker_is_taken_over),
+        TEST(test_aged_store_without_statistics),
+        TEST(test_aged_store_with_stale_statistics),
+    };
+
+    cmocka_set_test_filter(getenv("JOBQUEUE_TEST_ONLY"));
+    return cmocka_run_group_tests_name("postgresql: production", tests, NULL, NULL);
+}
