@@ -135,7 +135,6 @@ final class RedisStore extends Server
 {
     protected const KIND = 'redis';
     private array $numbers = [];
-    private $socket = null;
 
     public function title(): string
     {
@@ -157,8 +156,7 @@ final class RedisStore extends Server
 
     public function drop(string $name): void
     {
-        $this->ask('SELECT', (string) $this->number($name));
-        $this->ask('FLUSHDB', 'SYNC');
+        $this->ask('-n', (string) $this->number($name), 'FLUSHDB', 'SYNC');
     }
 
     public function floorAddress(): string
@@ -186,15 +184,7 @@ final class RedisStore extends Server
 
     private function ask(string ...$words): string
     {
-        $this->socket ??= stream_socket_client("tcp://127.0.0.1:$this->port");
-        $line = '*' . count($words) . "\r\n";
-        foreach ($words as $word)
-            $line .= '$' . strlen($word) . "\r\n$word\r\n";
-        fwrite($this->socket, $line);
-        $answer = rtrim((string) fgets($this->socket));
-        if ($answer === '' || $answer[0] === '-')
-            throw new RuntimeException("redis: $words[0]: $answer");
-        return $answer[0] === '$' ? stream_get_contents($this->socket, (int) substr($answer, 1) + 2) : $answer;
+        return $this->command('redis-cli', '-e', '-p', "$this->port", ...$words);
     }
 }
 
