@@ -18,10 +18,12 @@ final class AgedStore
     {
         $this->queue = new Queue($dsn, ['readTimeout' => 60]);
         $tenth = intdiv($jobs, 10);
-        $this->fill('done', $tenth, fn () => ['track' => true]);
-        $this->fill('dead', $tenth, fn () => []);
+        $dead = max(self::ROUNDS, intdiv($jobs, 50));
+        $this->fill('done', 2 * $tenth - $dead, fn () => ['track' => true]);
+        $this->fill('dead', $dead, fn () => []);
         ini_set('error_log', '/dev/null'); /* the worker logs every dead job */
         (new Worker($this->queue, output: 'quiet', stopWhenEmpty: true, keepDone: self::DAY))
+            ->on('child.started', fn () => $this->queue->ping()) /* or the child connects for each dead job */
             ->handle('done', fn () => null)
             ->handle('dead', fn (Job $job) => $job->fail('aged'))
             ->run([QUEUE]);
