@@ -453,9 +453,9 @@ final class Queue
     public function push(string|object $job, mixed $payload = null, ?string $queue = null, int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?string $id = null, ?int $version = null, ?string $unique = null, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, array $context = [], ?string $uniqueScope = null, ?string $onDuplicate = null, int|float|null $maxWait = null, ?bool $idempotent = null, int|float|null $idempotentFor = null, ?bool $track = null, \DateTimeInterface|int|float|string|null $retryUntil = null, \DateTimeInterface|int|float|string|null $expires = null, ?string $onExpire = null, array|string|null $guard = null): string {}
 
     /**
-     * The store's statement for this push, for a transaction of the caller's own (PostgreSQL, MariaDB, SQLite). Its answer is
-     * one row: id, and result: stored, held (the unique key or the idempotent id, by the job of that id), replaced, full,
-     * duplicate. Rolled back, it has never been.
+     * Returns the SQL and parameters that push this job inside your own transaction (PostgreSQL, MariaDB, MySQL, SQLite).
+     * The statement returns one row: id, and result (stored, held, replaced, full or duplicate). For held, id names the job
+     * that has the unique key or idempotent id. With PDO, call closeCursor() after fetching the row.
      *
      * @phpstan-param array<string, string> $context
      * @phpstan-param int|float|non-empty-list<int|float>|string|null $backoff

@@ -260,7 +260,9 @@ static void test_bad_dsns(void **state)
     expect_refusal("poor:sesame", database, "", JOBQ_ECONF, "Access denied");
     expect_refusal("jobqueue", "no_such_database", "", JOBQ_ECONF, "no_such_database");
     expect_refusal("jobqueue", "", "", JOBQ_ECONF, "names no database");
-    expect_refusal("jobqueue", database, "tls=perhaps", JOBQ_ECONF, "tls");
+    assert_code(jobq__store_new("mysql://h/d?tls=perhaps", NULL, &other), JOBQ_ECONF);
+    assert_said("tls");
+    expect_refusal("jobqueue", database, "tls=off&verify=true", JOBQ_ECONF, "tls=off");
     other = contract_open(nobody);
     assert_code(jobq__store_now(other, &now_ms), JOBQ_ECONNECT);
     assert_true(jobq_error_is_retryable(jobq_error_last()));
@@ -461,7 +463,7 @@ static void test_demoted_primary(void **state)
 /* If the server offers no TLS, the client must not send a single byte. */
 static void test_tls_fails_closed(void **state)
 {
-    static const char *const options[] = {"tls=on", "tls=on&verify=false"};
+    static const char *const options[] = {"tls=on", "tls=on&verify=false", "verify=true"};
     server *plain =
         server_start_with("mariadb", false, is_mariadb() ? "--skip-ssl" : "--tls-version=");
     proxy *tap = proxy_start(server_port(plain), NULL);

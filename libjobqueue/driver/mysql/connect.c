@@ -32,6 +32,7 @@ void jobq__mysql_disconnect(mysql_store *store)
     jobq__mysql_reset_hints(store);
     jobq__mysql_forget_limits(store);
     store->claimed = 0;
+    store->has_routines = false;
     store->schema_version = -1;
     store->in_transaction = false;
     jobq__mysql_note_lost(store);

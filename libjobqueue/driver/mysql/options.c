@@ -39,18 +39,24 @@ static int read_switch(const char *value, bool *to)
     return refuse("the option tls takes on or off");
 }
 
-/* A certificate given asks for TLS; an explicit tls wins. */
+static bool implies_tls(const jobq_driver_config *config)
+{
+    return config->ca || config->cert || config->key || (config->verify && config->verify_explicit);
+}
+
 int jobq__mysql_read_options(mysql_store *store)
 {
     const jobq_driver_config *config = store->config;
     int rc = 0;
 
-    store->tls = config->ca || config->cert || config->key;
+    store->tls = implies_tls(config);
     for (size_t i = 0; i < config->extra_count && rc == 0; i++)
         if (strcmp(config->extra[i].name, "socket") == 0)
             store->socket = config->extra[i].value;
         else
             rc = read_switch(config->extra[i].value, &store->tls);
+    if (rc == 0 && !store->tls && implies_tls(config))
+        rc = refuse("tls=off cannot be combined with ca, cert, key or verify=true");
     store->database = config->path.n ? config->path.p : "";
     store->database += store->database[0] == '/'; /* mysql:///name?socket=... */
     if (rc == 0 && !store->database[0])
@@ -77,7 +83,9 @@ int jobq__mysql_apply_options(const mysql_store *store, MYSQL *db)
         strcmp(config->host.p, "localhost") != 0)
         failed |= mysql_options(db, MYSQL_OPT_PROTOCOL, &protocol);
     if (store->tls) {
-        failed |= mysql_ssl_set(db, config->key, config->cert, config->ca, NULL, NULL);
+        /* Given a CA, libmariadb verifies the certificate regardless of the option below. */
+        failed |=
+            mysql_ssl_set(db, config->key, config->cert, verify ? config->ca : NULL, NULL, NULL);
         failed |= mysql_options(db, MYSQL_OPT_SSL_ENFORCE, &on);
         failed |= mysql_options(db, MYSQL_OPT_SSL_VERIFY_SERVER_CERT, &verify);
     }
