@@ -347,7 +347,7 @@ static void expired_hooks_are_deleted(void **state)
         if (i == 2)
             jobq__clock_shift(25 * 3600000, 0);
         push(queue, "n", NULL, NULL, id);
-        assert_int_equal(jobq_queue_reserve(queue, NULL, 0, 60000, &job), 1);
+        assert_int_equal(jobq_queue_reserve(queue, &(const char *){"q"}, 1, 60000, &job), 1);
         assert_ok(jobq_job_fail(job));
         jobq_job_free(job);
     }
