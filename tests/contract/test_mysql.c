@@ -267,7 +267,7 @@ static void test_bad_dsns(void **state)
     assert_code(jobq__store_now(other, &now_ms), JOBQ_ECONNECT);
     assert_true(jobq_error_is_retryable(jobq_error_last()));
     jobq__store_free(other);
-    assert_int_equal(jobq__store_new("mysql://h/d?charset=latin1", NULL, &other), JOBQ_ECONF);
+    assert_int_equal(jobq__store_new("mysql://h/d?colour=red", NULL, &other), JOBQ_ECONF);
 }
 
 static void test_by_socket(void **state)
