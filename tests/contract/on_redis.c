@@ -480,9 +480,12 @@ void test_b7_guard_script(void **state)
                                  {.type = JOBQ_PARAM_INT, .integer = -5},
                                  {.type = JOBQ_PARAM_DOUBLE, .real = 0.5},
                                  {.type = JOBQ_PARAM_NULL}};
-    static const char *const broken[] = {"retrun 1",    "end return 1 (",
-                                         "error('no')", "return redis.call('INCR')",
-                                         "global = 1",  "return redis.pcall('NONSENSE')"};
+    static const char *const broken[] = {"retrun 1",
+                                         "end return 1 (",
+                                         "error('no')",
+                                         "return redis.call('INCR')",
+                                         "(function() global = 1 end)()",
+                                         "return redis.pcall('NONSENSE')"};
     jobq_push item;
 
     (void)state;

@@ -274,7 +274,7 @@ static void test_missing_rights_are_named(void **state)
         if (!rows[i].push)
             push_job("b", "q");
         tell("acl setuser app reset on nopass '~{%s*' +@read +@write +@scripting +@connection "
-             "+@transaction +info +time '%s'",
+             "+@pubsub +select +info +time '%s'",
              prefix, rows[i].right);
         snprintf(text, sizeof(text), "redis://app:x@127.0.0.1:%d?prefix=%s", server_port(redis),
                  prefix);
@@ -309,6 +309,8 @@ static void test_refused_in_all_versions(void **state)
         {"ERR ACL failure in script: User app has no permissions to run the 'xpending' "
          "command" PLACE,
          "run the 'xpending' command ("},
+        {"ERR Error running script (call to f_4a35): @user_script:1: The user executing the script can't run this command or subcommand",
+         "can't run this command"},
         {"ERR ACL failure in script: No permissions to access a key" PLACE, "access a key ("},
     };
     rds_store fake = {.link = {.fd = -1}};
@@ -1120,7 +1122,7 @@ static void test_n7_waiting_asks_nothing(void **state)
 {
     const jobq_slice q = TEXT("q");
     const jobq_wait w = {
-        .queues = &q, .timeout_ms = 2500, .poll_ms = 1000, .wake_fd = -1, .job = TEXT("later")};
+        .queues = &q, .timeout_ms = 1200, .poll_ms = 1000, .wake_fd = -1, .job = TEXT("later")};
     jobq_push item = job_item("later", "q");
 
     (void)state;
@@ -1130,8 +1132,10 @@ static void test_n7_waiting_asks_nothing(void **state)
     for (int i = 1; i <= 3; i++) {
         assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_TIMEOUT);
         assert_int_equal(calls_of("evalsha"), i);
-        assert_int_equal(calls_of("xread"), 1);
-        assert_int_equal(calls_of("client|setname"), 1);
+        /* Since Redis 7.2 a blocked command is counted only when it returns. */
+        assert_in_range(calls_of("xread"), 0, 1);
+        assert_non_null(strstr(tell("client list"), "cmd=xread "));
+        assert_int_equal(calls_of("select"), 1); /* one new connection */
     }
 }
 
@@ -1218,7 +1222,7 @@ static void test_n5_examined(void **state)
     store_admin(own, STORE_REDIS, "config set maxmemory 0");
     store_admin(own, STORE_REDIS,
                 "acl setuser app reset on nopass '~{*' +@read +@write +@scripting +@connection "
-                "+@transaction +info +time -zpopmax -hscan");
+                "+@pubsub +select +info +time -zpopmax -hscan");
     snprintf(text, sizeof(text), "redis://app:x@127.0.0.1:%d", server_port(own));
     jobq__store_free(store);
     store = contract_open(text);

@@ -459,7 +459,7 @@ static void test_p2_tls(void **state)
              "--tls-key-file %s/key.pem --tls-ca-cert-file %s/cert.pem --tls-auth-clients no",
              port, folder, folder, folder);
     own = server_start_with("redis", false, text);
-    store_admin(own, STORE_REDIS, "cluster addslotsrange 0 16383");
+    store_admin(own, STORE_REDIS, "cluster addslots $(seq 0 16383)");
     while (!strstr(store_admin(own, STORE_REDIS, "cluster info"), "cluster_state:ok") &&
            tries++ < 200)
         poll(NULL, 0, 50);

@@ -50,7 +50,7 @@ void cluster_await(const cluster *c)
 static void introduce(const cluster *c)
 {
     for (int i = 0; i < CLUSTER_MASTERS; i++) {
-        cluster_tell(c, (size_t)i, "cluster addslotsrange %d %d", i * SLOTS / CLUSTER_MASTERS,
+        cluster_tell(c, (size_t)i, "cluster addslots $(seq %d %d)", i * SLOTS / CLUSTER_MASTERS,
                      (i + 1) * SLOTS / CLUSTER_MASTERS - 1);
         cluster_tell(c, (size_t)i, "cluster set-config-epoch %d", i + 1);
     }

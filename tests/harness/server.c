@@ -215,6 +215,7 @@ void server_shift(server *s, int64_t ms)
         fail_msg("%s was started without a clock of its own", s->kind);
     close(fd);
     s->shifted_ms += ms;
+    usleep(2000); /* Valkey 9 can use a cached wall clock for a millisecond */
 }
 
 int server_free_port(void)

@@ -13,10 +13,10 @@
 /* ---- what error replies mean ----------------------------------------------------------------- */
 
 /* NOPERM inside a script: up to Redis 7.0, which does not say which command or key, and since. */
-#define NOT_ALLOWED "ERR The user executing the script can't"
+#define NOT_ALLOWED "The user executing the script can't"
 #define ACL_FAILURE "ERR ACL failure in script"
-#define NEEDED                                                                               \
-    " (an account needs +@read +@write +@scripting +@connection +@pubsub +info +time, on a " \
+#define NEEDED                                                                                       \
+    " (an account needs +@read +@write +@scripting +@connection +@pubsub +select +info +time, on a " \
     "Cluster +cluster, the keys ~{PREFIX* and the channels &{PREFIX*)"
 
 /* What run.lua begins such an answer with. */
@@ -64,6 +64,8 @@ static bool fits(const char *text, const char *word)
     const char *inner;
 
     if (strncmp(text, word, n) == 0 && (n == 0 || !isupper((unsigned char)text[n])))
+        return true;
+    if (strchr(word, ' ') && strncmp(text, "ERR ", 4) == 0 && strstr(text, word))
         return true;
     inner = strstr(text, ": -");
     return inner && n > 0 && strncmp(inner + 3, word, n) == 0;

@@ -120,7 +120,8 @@ static int check_replicas(server_view *v)
         return SAY(v, OK, "replicas", NULL, "%ld connected, min-replicas-to-write %s", replicas,
                    v->config[1] ? v->config[1] : "unknown");
     return SAY(
-        v, NOTE, "replicas", "min-replicas-to-write 1 makes a master that is cut off refuse jobs",
+        v, NOTE, "replicas",
+        "add wait_replicas=1 to the dsn, or set min-replicas-to-write 1 to limit the loss",
         "%ld connected, min-replicas-to-write 0: a failover loses what the new master had not "
         "received, and a master that is cut off goes on taking jobs that will be lost",
         replicas);
@@ -281,7 +282,7 @@ static int check_rights(server_view *v)
         return jobq__error_nomem();
     return jobq__remark(v->e, PROBLEM, "rights",
                         "allow the account +@read +@write +@scripting +@connection +@pubsub "
-                        "+info +time ~{PREFIX* &{PREFIX*",
+                        "+select +info +time ~{PREFIX* &{PREFIX*",
                         "the account may not do: %s", store->scratch.p);
 }
 
