@@ -229,6 +229,7 @@ static void test_refusals_are_fatal(void **state)
         {"redis://", "?ca=/etc/hosts", "use rediss://"},
         {"redis-cluster://", "?cert=/etc/hosts", "use rediss://"},
         {"redis://", "?wait_replicas=all", "allowed: 0 to 100"},
+        {"redis://", "?verify=true", "use rediss://"},
         {"redis://", "/99", "DB index"},
         {"redis://", "/none", "not a number"},
         {"redis-sentinel://", "", "no sentinels and master"},

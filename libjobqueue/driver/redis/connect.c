@@ -78,11 +78,16 @@ static int read_wait_replicas(rds_store *store)
                                   "redis: wait_replicas is \"%.20s\" (allowed: 0 to 100)", text);
 }
 
+static bool has_tls_options(const jobq_driver_config *config)
+{
+    return config->ca || config->cert || config->key || (config->verify_explicit && config->verify);
+}
+
 static int check_scheme(const jobq_driver_config *config)
 {
     if (config->prefix && !config->prefix[0])
         return refuse("the prefix is empty (allowed: 1 byte and more)");
-    if ((config->ca || config->cert || config->key) && strncmp(config->scheme, "rediss", 6) != 0)
+    if (has_tls_options(config) && strncmp(config->scheme, "rediss", 6) != 0)
         return refuse(
             "TLS options were given, but the scheme of the dsn is unencrypted: use rediss://, rediss-sentinel:// or rediss-cluster://");
     if (is_sentinel(config))
