@@ -7,6 +7,7 @@ $busy = 'absolute times follow the load of the machine, see above the table; the
 $lone_client = 'a PHP process builds a chunk and then waits for the store, so the two do not overlap; building a '
     . 'message (PHP values, payload, options, header) takes about 1 µs of CPU that the C loop does not need.';
 
+$indexed = 'a script adds each job to the id index, which takes more than twice the server time of the bare XADD.';
 $python = 'a child needs about 3 µs of CPU for a job in Python, which shows when it shares few cores with dispatcher and store; ' . $busy;
 
 return [
@@ -23,15 +24,14 @@ return [
         'python_push' => 'as PHP\'s push.',
         'python_drain' => $python,
         'push' => 'one round trip like the floor; on a busy machine single turns differ by a factor of two.',
-        'push_many' => $lone_client,
+        'push_many' => $indexed,
         'aof_push' => 'one round trip like the floor; on a busy machine single turns differ by a factor of two.',
-        'aof_push_many' => $lone_client,
+        'aof_push_many' => $indexed,
         'latency_p50' => $busy,
         'latency_p99' => $busy,
         'beside_long_p50' => $busy,
         'beside_long_p99' => $busy,
-        'trips_single' => 'reserving and settling are one trip each; the third is the blocking read that wakes the worker, which '
-            . 'takes no job, so that jobs are reserved in one way only.',
+        'trips_single' => 'reserving and settling are one trip each; the third lists the worker as idle again.',
         'due_rate' => 'each delayed job leaves the sorted set and its hash, enters the stream and gets an index entry before it can '
             . 'be reserved: about 10 µs of the server, which has one thread, beside 3 µs for reserving and settling it. All but XADD is one '
             . 'command for 1,000 jobs already.',

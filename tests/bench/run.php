@@ -56,7 +56,7 @@ const TARGETS = [
     'memory_dispatcher' => ['private memory of the dispatcher', 'MB', null, '<=', 8.0],
     'memory_child' => ['memory of a child over a bare interpreter', 'MB', null, '<=', 2.0],
     'memory_worker' => ['proportional memory of the whole worker', 'MB', null, null, null],
-    'memory_job' => ['bytes per waiting job beyond its body of 120', '', null, '<=', 200],
+    'memory_job' => ['bytes per waiting job beyond its body of 120', '', null, '<=', 250],
     'first_job' => ['interpreter up to first job', 'ms', null, '<=', 30.0],
     'due_first' => ['100,000 due at once: due to first start', 'ms', null, '<', 100.0],
     'due_rate' => ['100,000 due at once: drain', '/s', 'due_drain', '>= ratio', 0.50],

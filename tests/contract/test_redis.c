@@ -1140,9 +1140,8 @@ static void test_n7_waiting_asks_nothing(void **state)
     }
 }
 
-/* A job that uses nothing of it costs the commands it did before: one to push, and no more than
- * these to be reserved and settled. */
-static void test_plain_jobs_cost_what_they_did(void **state)
+/* A plain job costs a stream entry and an index entry, and no other lookups. */
+static void test_commands_per_plain_job(void **state)
 {
     enum { JOBS = 50 };
     char id[40];
@@ -1529,7 +1528,7 @@ int main(void)
         cmocka_unit_test(test_n1_minutes_go_by_themselves),
         cmocka_unit_test(test_find_asks_one_queue),
         cmocka_unit_test(test_n7_waiting_asks_nothing),
-        cmocka_unit_test(test_plain_jobs_cost_what_they_did),
+        cmocka_unit_test(test_commands_per_plain_job),
         cmocka_unit_test(test_other_layouts_are_rejected),
         cmocka_unit_test(test_n5_examined),
         cmocka_unit_test(test_n5_audit_finds),
