@@ -4,6 +4,7 @@
 import argparse
 import json
 import shutil
+import signal
 import subprocess
 import sys
 import time
@@ -11,6 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from scenarios import SCENARIOS
+from servers import OWN_SESSION
 
 HERE = Path(__file__).resolve().parent
 LOGS = HERE.parents[1] / "build/logs/failover"
@@ -26,7 +28,7 @@ def run_trial(position, scenario):
     directory = LOGS / scenario.name
     shutil.rmtree(directory, ignore_errors=True)
     directory.mkdir(parents=True)
-    command = [sys.executable, "-B", HERE / "trial.py", scenario.name, directory]
+    command = [*OWN_SESSION, sys.executable, "-B", HERE / "trial.py", scenario.name, directory]
     try:
         with open(directory / "trial.log", "w") as log:
             output = subprocess.check_output(command, stderr=log, timeout=TIMEOUT_SECONDS)
@@ -70,6 +72,7 @@ def parse_arguments():
 
 
 def main():
+    signal.signal(signal.SIGINT, signal.SIG_DFL)  # exit without waiting for the trials
     arguments = parse_arguments()
     scenarios = [s for s in SCENARIOS if not arguments.names or s.name in arguments.names]
     with ThreadPoolExecutor(len(scenarios)) as executor:

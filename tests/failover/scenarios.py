@@ -158,7 +158,7 @@ SCENARIOS = [
         "sentinel-planned-wait",
         "`SENTINEL FAILOVER`; the DSN has `wait_replicas=1`",
         partial(sentinel, "failover", "?wait_replicas=1"),
-        lossless=True,
+        lossless=False,  # the replica that was not promoted still acknowledges for a moment
     ),
     Scenario(
         "cluster-crash",

@@ -19,6 +19,9 @@ import pymysql
 
 SERVER_TOOL = Path(__file__).resolve().parents[2] / "tools/server"
 HOST = "127.0.0.1"
+# Command prefix: the process dies with its parent and gets its own session. Linux divides the CPU
+# between sessions, so the many servers would otherwise starve the processes being measured.
+OWN_SESSION = ["setsid", "setpriv", "--pdeathsig", "KILL"]
 
 
 def wait_for(description, condition, timeout=90):
@@ -37,9 +40,7 @@ def run(*command):
 def start_process(*command, log):
     """Starts a process that the kernel kills when this one ends."""
     with open(log, "a") as output:
-        return subprocess.Popen(
-            ["setpriv", "--pdeathsig", "KILL", *map(str, command)], stdout=output, stderr=output
-        )
+        return subprocess.Popen([*OWN_SESSION, *map(str, command)], stdout=output, stderr=output)
 
 
 def unused_port():
