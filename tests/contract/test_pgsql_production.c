@@ -200,6 +200,21 @@ static void test_unreplicated_push_is_never_confirmed(void **state)
     assert_int_equal(push_item(&item), JOBQ_EEXISTS);
 }
 
+static void test_frozen_host_in_the_host_option(void **state)
+{
+    server *frozen = server_start("postgres", false);
+    char options[128];
+
+    (void)state;
+    server_freeze(frozen);
+    snprintf(options, sizeof(options), "host=127.0.0.1,127.0.0.1&port=%d,%d", server_port(frozen),
+             server_port(postgres));
+    reopen(options);
+    push_job("a", "q");
+    server_thaw(frozen);
+    server_remove(frozen);
+}
+
 static int wait_for_jobs(jobq__store *listener, int64_t timeout_ms)
 {
     const jobq_slice queue = TEXT("q");
@@ -388,6 +403,7 @@ int main(void)
         TEST(test_corrupt_rows_do_not_block),
         TEST(test_reservation_survives_a_crash),
         TEST(test_unreplicated_push_is_never_confirmed),
+        TEST(test_frozen_host_in_the_host_option),
         TEST(test_wakeup_of_a_dead_worker_is_taken_over),
         TEST(test_aged_store_without_statistics),
         TEST(test_aged_store_with_stale_statistics),

@@ -130,8 +130,6 @@ static void add_all(options *o, const jobq_driver_config *config, const char *ho
     add(o, "keepalives_idle", several ? "2" : "30");
     add(o, "keepalives_interval", several ? "1" : "10");
     add(o, "keepalives_count", "3");
-    add(o, "host", host[0] ? host : NULL);
-    add(o, "port", port[0] ? port : NULL);
     add(o, "user", config->user.n ? config->user.p : NULL);
     add(o, "password", config->password.p);
     if (path && path[0] == '/') /* postgresql:///name */
@@ -140,6 +138,8 @@ static void add_all(options *o, const jobq_driver_config *config, const char *ho
     add(o, "target_session_attrs", several ? "read-write" : NULL);
     for (size_t i = 0; i < config->extra_count; i++)
         add(o, config->extra[i].name, config->extra[i].value);
+    add(o, "host", host[0] ? host : NULL);
+    add(o, "port", port[0] ? port : NULL);
     add_tls(o, config);
     add(o, "client_encoding", "UTF8");
 }
@@ -150,13 +150,31 @@ typedef struct {
     char host[HOST_MAX], port[8];
 } place;
 
+/* The `host` option overrides the hosts in the URL. */
+static const char *host_list(const jobq_driver_config *config)
+{
+    const char *option = given(config, "host");
+
+    return option ? option : config->host.n ? config->host.p : "";
+}
+
 static size_t count_hosts(const jobq_driver_config *config)
 {
     size_t n = 1;
 
-    for (size_t i = 0; i < config->host.n; i++)
-        n += ((const char *)config->host.p)[i] == ',';
+    if (given(config, "hostaddr")) /* libpq pairs this list with the hosts itself */
+        return 1;
+    for (const char *p = host_list(config); *p; p++)
+        n += *p == ',';
     return n;
+}
+
+/* Returns an item of a comma-separated list, or the last one if the list is too short. */
+static jobq_slice list_item(const char *list, size_t index)
+{
+    for (; index > 0 && strchr(list, ','); index--)
+        list = strchr(list, ',') + 1;
+    return jobq__slice(list, strcspn(list, ","));
 }
 
 /* "h", "h:1", "[::1]:1" of a list. */
@@ -174,20 +192,25 @@ static void split_place(const char *p, size_t n, place *out)
 
 static void find_place(const jobq_driver_config *config, size_t which, place *out)
 {
-    const char *p = config->host.n ? config->host.p : "";
-    size_t n;
+    const char *ports = given(config, "port");
+    const jobq_slice host = list_item(host_list(config), which);
 
     memset(out, 0, sizeof(*out));
+    if (config->port && !ports)
+        snprintf(out->port, sizeof(out->port), "%d", config->port);
     if (count_hosts(config) == 1) {
-        snprintf(out->host, sizeof(out->host), "%.*s", (int)config->host.n, p);
-        if (config->port)
-            snprintf(out->port, sizeof(out->port), "%d", config->port);
+        snprintf(out->host, sizeof(out->host), "%s", host_list(config));
         return;
     }
-    for (; which > 0; which--)
-        p = strchr(p, ',') + 1;
-    n = strcspn(p, ",");
-    split_place(p, n, out);
+    if (given(config, "host"))
+        snprintf(out->host, sizeof(out->host), "%.*s", (int)host.n, (const char *)host.p);
+    else
+        split_place(host.p, host.n, out);
+    if (ports) {
+        const jobq_slice port = list_item(ports, which);
+
+        snprintf(out->port, sizeof(out->port), "%.*s", (int)port.n, (const char *)port.p);
+    }
 }
 
 /* ---- connecting ------------------------------------------------------------------------------ */
@@ -279,8 +302,7 @@ static int check_server(pgsql_store *store)
 int jobq__pgsql_dial(pgsql_store *store)
 {
     size_t n = count_hosts(store->config);
-    bool several =
-        n > 1 || (given(store->config, "host") && strchr(given(store->config, "host"), ','));
+    const bool several = strchr(host_list(store->config), ',') != NULL;
     /* A short first pass keeps a frozen host from delaying the connection to a healthy one. */
     const size_t quick_attempts = n > 1 && store->connect_ms > FIRST_PASS_MS ? n : 0;
     int rc = check_sslmode(store->config);
