@@ -124,6 +124,7 @@ CREATE OR REPLACE FUNCTION @.push_items(
 ) RETURNS TABLE (item int, result int, owner_id text) LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
     now_ms bigint := @.now_ms();
+    has_delays boolean := delays <> '{}' OR times <> '{}';
     earliest bigint := now_ms;
     common_queue text := CASE WHEN cardinality(queues) = 1 THEN queues[1] END;
     common_name text := CASE WHEN cardinality(names) = 1 THEN names[1] END;
@@ -160,9 +161,10 @@ BEGIN
                 SELECT * FROM inserted n WHERE n.available_at <= now_ms
             ), delayed_entries AS (
                 INSERT INTO @.delayed (queue, rank, due, seq, size)
-                SELECT * FROM inserted n WHERE n.available_at > now_ms
+                SELECT * FROM inserted n WHERE has_delays AND n.available_at > now_ms
             )
-            SELECT min(n.available_at) INTO earliest FROM inserted n;
+            SELECT coalesce(min(n.available_at), now_ms) INTO earliest
+            FROM inserted n WHERE has_delays;
         EXCEPTION WHEN unique_violation THEN
             one_by_one := true;
         END;
@@ -199,7 +201,7 @@ BEGIN
 
     -- If the batch contains delayed jobs, every listener has to update its timer.
     PERFORM @.notify_queue(q, earliest, now_ms,
-        CASE WHEN delays = '{}' AND times = '{}' THEN cardinality(ids) END)
+        CASE WHEN NOT has_delays THEN cardinality(ids) END)
     FROM unnest(queues) q GROUP BY q;
 END $$;
 
