@@ -13,7 +13,8 @@ install_server() {
     command -v micromamba >/dev/null ||
         die "cannot install $2: micromamba is not in PATH (see https://mamba.readthedocs.io)"
     note "installing $2 into $1"
-    micromamba create --quiet --yes --prefix "$1" --override-channels --channel conda-forge "$2" >&2 ||
+    # Old PostgreSQL packages need tzdata but do not depend on it.
+    micromamba create --quiet --yes --prefix "$1" --override-channels --channel conda-forge "$2" tzdata >&2 ||
         die "micromamba could not install $2"
 }
 
