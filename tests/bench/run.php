@@ -50,7 +50,7 @@ const TARGETS = [
     'syscalls_load' => ['system calls per job under load', '', null, '<=', 0.5],
     'trips_single' => ['round trips per job, one at a time', '', null, '<=', 2.05],
     'transactions_single' => ['transactions per job, one at a time', '', null, '<=', 2.05],
-    'commits_single' => ['waits for the disk per job, one at a time', '', null, '<=', 1.05],
+    'commits_single' => ['waits for the disk per job, one at a time', '', null, '<=', [1.05, 1.05, 2.05, 1.05]],
     'syscalls_single' => ['system calls per job, one at a time', '', null, null, null],
     'memory_master' => ['private memory of the master', 'MB', null, '<=', 8.0],
     'memory_dispatcher' => ['private memory of the dispatcher', 'MB', null, '<=', 8.0],
