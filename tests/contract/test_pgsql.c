@@ -732,6 +732,7 @@ static void test_silent_server(void **state)
     snprintf(text, sizeof(text), "%s?schema=%s&read_timeout=1&connect_timeout=1",
              server_dsn(postgres), schema);
     hasty = contract_open(text);
+    assert_ok(jobq__store_schema(store)); /* can take more than a second on a busy machine */
     assert_ok(jobq__store_push(hasty, &item, 1));
     item = job_item("b2", "q");
     assert_ok(jobq__store_push(hasty, &item, 1)); /* prepared from here on */
