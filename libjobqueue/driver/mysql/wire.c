@@ -6,6 +6,7 @@
  * the connection is useless then.
  */
 #include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <sys/socket.h>
@@ -89,6 +90,8 @@ int jobq__mysql_connect_wire(mysql_store *store, MYSQL *db, const char *host, un
         }
         status = mysql_real_connect_cont(&made, db, await(store, db, status));
     }
+    if (made) /* libmariadb would let programs that the application starts inherit the socket */
+        fcntl(mysql_get_socket(db), F_SETFD, FD_CLOEXEC);
     if (store->tls && (made ? !mysql_get_ssl_cipher(db) : lacks_tls))
         return jobq__error_set_driver(
             JOBQ_ECONF, JOBQ__FATAL, "mysql", 0,
