@@ -350,7 +350,7 @@ jobq_ending jobq_job_resolve_ending(jobq_job *job, jobq_ending ending)
         return JOBQ_ENDED_STOPPED;
     if (jobq__fault_is_empty(&job->fault)) {
         jobq__format(text, sizeof(text),
-                     "over its time limit of %.6g s; the handler ignored the timeout and returned",
+                     "over its time limit of %.6g s; the handler returned too late",
                      (double)job->policy.timeout_ms / 1000);
         jobq_job_set_error(job, NULL, 0, text, strlen(text), NULL, 0, NULL, 0);
     }
