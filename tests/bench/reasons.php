@@ -26,6 +26,7 @@ return [
         'push' => 'one round trip like the floor; on a busy machine single turns differ by a factor of two.',
         'push_many' => $indexed,
         'aof_push' => 'one round trip like the floor; on a busy machine single turns differ by a factor of two.',
+        'memory_job' => 'every job has an entry in the id index.',
         'aof_push_many' => $indexed,
         'latency_p50' => $busy,
         'latency_p99' => $busy,
@@ -46,6 +47,7 @@ return [
         'push' => 'one round trip and one commit like the floor, but rows in two tables (what a job is, where it stands) and a look for waiting '
             . 'workers: that work, 12 µs of the server, shows the more, the faster the disk confirms a commit.',
         'depth' => 'single drains of 20,000 jobs differ by more than the target allows.',
+        'commits_single' => 'a reservation waits for the disk too; otherwise a crash could issue the same fence twice.',
         'first_job' => 'the connection and the first planning of the functions used take most of it; ' . $busy,
         'beside_long_p50' => $busy,
         'beside_long_p99' => $busy,
