@@ -26,7 +26,10 @@ $payload = ['text' => 'Grüße', 'raw' => new JobQueue\Bytes("\0\xff\x80 bytes")
 foreach (['rollBack', 'commit'] as $i => $end) {
     $pdo->beginTransaction();
     $pdo->exec("INSERT INTO orders VALUES ($i)");
-    [$id, $result] = run_statement($pdo, $queue->pushStatement('order.placed', $payload, queue: 'mail', context: ['trace' => 'x y']));
+    [$sql, $params] = $queue->pushStatement('order.placed', $payload, queue: 'mail', context: ['trace' => 'x y']);
+    $statement = $pdo->prepare($sql);
+    $statement->execute($params);
+    [[$id, $result]] = $statement->fetchAll(PDO::FETCH_NUM); // deliberately without closeCursor()
     $pdo->$end();
     $info = $queue->find($id);
     echo "$end $result ", $info ? $info->state->value : 'never was', ' ', $queue->stats('mail')->ready, "\n";

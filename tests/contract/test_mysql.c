@@ -2292,6 +2292,16 @@ static void push_in_a_transaction(const char *isolation)
     assert_int_equal(mend_job(store, JOBQ_MEND_FORGET, "a", false), 0);
 }
 
+static void assert_push_verb(const char *verb)
+{
+    jobq_push item = job_item("unused", "q");
+    jobq_request r = {.push = &item, .out = &statements};
+
+    jobq__store_disconnect(store); /* the driver chooses the form once per connection */
+    assert_ok(jobq__store_request(store, &r));
+    assert_memory_equal(r.statement.text.p, verb, strlen(verb));
+}
+
 static void test_b8_push_in_a_transaction(void **state)
 {
     static const char *const isolations[] = {"READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE",
@@ -2805,7 +2815,7 @@ static void test_n5_binary_log(void **state)
     jobq_push item = job_item("b", "q");
     jobq_settlement done;
     jobq_request r = {.worker = TEXT("w"), .done = &done, .out = &statements};
-    jobq__store *mine = store;
+    jobq__store *mine = store, *administrator;
     MYSQL *client = mysql_init(NULL), *application;
     char text[200];
 
@@ -2831,6 +2841,16 @@ static void test_n5_binary_log(void **state)
     mysql_close(application);
     assert_null(find_job("a"));
     assert_non_null(find_job("b"));
+    say(client, "SET GLOBAL binlog_format='ROW'");
+    assert_push_verb("CALL");
+    snprintf(text, sizeof(text), "mysql://jobqueue@127.0.0.1:%d/q?migrate=false",
+             server_port(logging));
+    administrator = contract_open(text);
+    assert_ok(jobq__store_schema(administrator));
+    jobq__store_free(administrator);
+    assert_push_verb("SELECT");
+    say(client, "SET GLOBAL binlog_format=MIXED");
+    assert_push_verb("CALL");
     say(client, "SET GLOBAL innodb_flush_log_at_trx_commit=1");
     expect_remark(JOBQ_REMARK_NOTE, "durability: sync_binlog is 0");
     say(client, "SET GLOBAL binlog_format=STATEMENT");
@@ -2859,6 +2879,44 @@ static void test_b8_call_is_atomic(void **state)
     mysql_close(client);
     assert_non_null(find_job("good"));
     assert_null(find_job("bad"));
+}
+
+/* The tests above push through the function. These repeat them with the fallback procedure. */
+static void drop_push_function(void)
+{
+    assert_push_verb("SELECT");
+    ask("DROP FUNCTION jobqueue_push");
+    assert_push_verb("CALL");
+}
+
+static void test_b8_procedure_push_in_a_transaction(void **state)
+{
+    drop_push_function();
+    test_b8_push_in_a_transaction(state);
+}
+
+static void test_b8_procedure_replace_in_a_transaction(void **state)
+{
+    drop_push_function();
+    test_b8_replace_in_a_transaction(state);
+}
+
+static void test_b8_procedure_old_snapshot(void **state)
+{
+    drop_push_function();
+    test_b8_old_snapshot(state);
+}
+
+static void test_b8_procedure_does_not_block_others(void **state)
+{
+    drop_push_function();
+    test_b8_holds_nobody_up(state);
+}
+
+static void test_b8_procedure_call_is_atomic(void **state)
+{
+    drop_push_function();
+    test_b8_call_is_atomic(state);
 }
 
 static void test_corrupt_counters_do_not_block_the_queue(void **state)
@@ -3052,6 +3110,11 @@ int main(void)
         cmocka_unit_test(test_demoted_primary),
         cmocka_unit_test(test_tls_fails_closed),
         cmocka_unit_test(test_b8_call_is_atomic),
+        cmocka_unit_test(test_b8_procedure_push_in_a_transaction),
+        cmocka_unit_test(test_b8_procedure_replace_in_a_transaction),
+        cmocka_unit_test(test_b8_procedure_old_snapshot),
+        cmocka_unit_test(test_b8_procedure_does_not_block_others),
+        cmocka_unit_test(test_b8_procedure_call_is_atomic),
         cmocka_unit_test(test_corrupt_counters_do_not_block_the_queue),
         cmocka_unit_test(test_cost_is_independent_of_other_queues),
     };

@@ -161,7 +161,8 @@ typedef struct {
     int64_t healed_us;      /* when maintenance last looked for keys and hand-outs of nobody */
     int64_t cleaned_minute; /* up to which old numbers were removed */
     size_t claimed;         /* by the last reservation */
-    bool has_routines;      /* they were seen */
+    bool has_routines;      /* the stored procedures exist */
+    bool use_push_function; /* valid if has_routines is set: request.c */
     bool compound;          /* the server takes compound statements: MariaDB */
     bool arrays;            /* and many rows of arguments at once: array.c */
 } mysql_store;
@@ -242,7 +243,8 @@ enum {
     MYSQL_LOCK_WAIT = 1205,
     MYSQL_READ_ONLY = 1290,
     MYSQL_NOT_PREPARED = 1295, /* the statement cannot be prepared */
-    MYSQL_ROUTINE_EXISTS = 1304
+    MYSQL_ROUTINE_EXISTS = 1304,
+    MYSQL_FUNCTION_NEEDS_SUPER = 1419
 };
 
 /* ---- statement.c, rows.c --------------------------------------------------------------------- */
@@ -382,8 +384,9 @@ int jobq__mysql_read_room(mysql_store *store, int64_t need, mysql_room *room);
 int jobq__mysql_take_room(mysql_store *store, const mysql_room *room); /* with the jobs */
 void jobq__mysql_fold_room(mysql_store *store, jobq_slice queue); /* a transaction of its own */
 void jobq__mysql_fold_crowded(mysql_store *store);
-/* schema.c: the stored procedures. Without the privilege to create them, none are created. */
-enum { MYSQL_ROUTINES = 4 };
+/* schema.c: creates the stored routines that the user's privileges allow. The count covers the
+ * required procedures, but not the optional function. */
+enum { MYSQL_ROUTINES = 5 };
 #define ROUTINES_MISSING \
     "the stored procedures for transactional statements (jobqueue_push, jobqueue_done) are missing"
 #define ROUTINES_ADVICE \

@@ -1,19 +1,29 @@
 /* SPDX-License-Identifier: MIT
  *
  * Builds the statements that push or complete a job in the application's own transaction. They call
- * stored procedures (sql/push.sql, sql/done.sql), because creating a stored function requires the
- * SUPER privilege when binary logging is on. The calls are qualified with the database name, so
- * the application's connection may have another default database.
+ * stored routines, qualified with the database name so that the application's connection may have
+ * another default database.
+ *
+ * A push is a SELECT of a function where possible, because a CALL that returns a row has a second
+ * result, which blocks a PDO connection until closeCursor(). CALL is the fallback, because creating
+ * a function requires the SUPER privilege when binary logging is on.
  */
 #include "driver/answers.h"
 #include "driver/mysql/mysql.h"
 #include "util/buf.h"
 #include "util/error.h"
 
+/* Unless binary logging is off or row-based, every read inside a function takes shared locks, which
+ * would block other pushes until the application commits. */
+#define PUSH_FUNCTION_USABLE                                                            \
+    "SELECT COUNT(*) FROM information_schema.routines WHERE routine_schema=DATABASE() " \
+    "AND routine_type='FUNCTION' AND routine_name='jobqueue_push' "                     \
+    "AND (NOT @@log_bin OR @@global.binlog_format='ROW')"
+
 /* Creates missing procedures if allowed: the privilege may have been granted after the migration. */
 static int find_routines(mysql_store *store, void *payload)
 {
-    int64_t count = 0;
+    int64_t count = 0, usable = 0;
     int rc = jobq__mysql_count_routines(store, &count);
 
     (void)payload;
@@ -24,6 +34,8 @@ static int find_routines(mysql_store *store, void *payload)
     if (rc == 0 && count < MYSQL_ROUTINES)
         return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, "mysql", 0,
                                       "mysql: " ROUTINES_MISSING ": " ROUTINES_ADVICE);
+    rc = rc ? rc : jobq__mysql_query_numbers(store, PUSH_FUNCTION_USABLE, &usable, 1);
+    store->use_push_function = usable > 0;
     store->has_routines = rc == 0;
     return rc;
 }
@@ -67,7 +79,13 @@ static int answer(const mysql_store *store, jobq_request *r, const char *text,
     return rc;
 }
 
-#define CALL_PUSH "CALL ~.jobqueue_push(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"
+#define PUSH "~.jobqueue_push(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"
+/* LIMIT makes the server materialize the derived table, so the function runs only once. */
+#define SELECT_PUSH                                                                  \
+    "SELECT CONVERT(SUBSTRING(reply, LOCATE(' ', reply) + 1) USING utf8mb4) AS id, " \
+    "CONVERT(SUBSTRING_INDEX(reply, ' ', 1) USING utf8mb4) AS result "               \
+    "FROM (SELECT " PUSH " AS reply LIMIT 1) pushed"
+#define CALL_PUSH "CALL " PUSH
 #define CALL_DONE "CALL ~.jobqueue_done(?, ?, ?, ?, ?, ?)"
 
 static int request_push(const mysql_store *store, jobq_request *r)
@@ -93,7 +111,8 @@ static int request_push(const mysql_store *store, jobq_request *r)
     if (item->guard)
         return jobq__error_set_driver(JOBQ_EUNSUPPORTED, 0, "mysql", 0,
                                       "mysql: a push in the caller's transaction takes no guard");
-    return answer(store, r, CALL_PUSH, params, sizeof(params) / sizeof(params[0]));
+    return answer(store, r, store->use_push_function ? SELECT_PUSH : CALL_PUSH, params,
+                  sizeof(params) / sizeof(params[0]));
 }
 
 static int request_done(const mysql_store *store, jobq_request *r)

@@ -25,11 +25,17 @@ static const char end_sql[] =
 static const char push_sql[] =
 #include "driver/mysql/sql/push.sql.inc"
     ;
+static const char push_function_sql[] =
+#include "driver/mysql/sql/push_function.sql.inc"
+    ;
+static const char push_procedure_sql[] =
+#include "driver/mysql/sql/push_procedure.sql.inc"
+    ;
 static const char done_sql[] =
 #include "driver/mysql/sql/done.sql.inc"
     ;
 
-/* migrations[i] upgrades version i to i + 1. A migration that changes a procedure or the view only
+/* migrations[i] upgrades version i to i + 1. A migration that changes a routine or the view only
  * needs to drop it: missing ones are created afterwards. */
 static const char *const migrations[] = {schema_sql};
 enum { SCHEMA_VERSION = sizeof(migrations) / sizeof(migrations[0]) };
@@ -68,7 +74,8 @@ enum { TABLE_COUNT = sizeof(tables) / sizeof(tables[0]) };
 #define COUNT_ROUTINES                                                                  \
     "SELECT COUNT(*) FROM information_schema.routines WHERE routine_schema=DATABASE() " \
     "AND routine_type='PROCEDURE' "                                                     \
-    "AND routine_name IN ('jobqueue_begin', 'jobqueue_end', 'jobqueue_push', 'jobqueue_done')"
+    "AND routine_name IN ('jobqueue_begin', 'jobqueue_end', 'jobqueue_store_job', "     \
+    "'jobqueue_push', 'jobqueue_done')"
 
 /* ---- inspection ------------------------------------------------------------------------------ */
 
@@ -152,13 +159,13 @@ static bool failed_with(int rc, int number)
     return rc < 0 && jobq_error_native(jobq_error_last()) == number;
 }
 
-/* The store works without the view and the procedures, so a missing privilege is not an error. */
+/* The store works without the view and the routines, so a missing privilege is not an error. */
 static int execute_if_permitted(mysql_store *store, const char *sql)
 {
     int rc = jobq__mysql_query(store, sql);
 
     if (failed_with(rc, MYSQL_DATABASE_DENIED) || failed_with(rc, MYSQL_TABLE_DENIED) ||
-        failed_with(rc, MYSQL_ROUTINE_EXISTS)) {
+        failed_with(rc, MYSQL_FUNCTION_NEEDS_SUPER) || failed_with(rc, MYSQL_ROUTINE_EXISTS)) {
         jobq__error_clear();
         return 0;
     }
@@ -167,10 +174,13 @@ static int execute_if_permitted(mysql_store *store, const char *sql)
 
 int jobq__mysql_make_routines(mysql_store *store)
 {
-    static const char *const routines[MYSQL_ROUTINES] = {begin_sql, end_sql, push_sql, done_sql};
+    static const char *const routines[MYSQL_ROUTINES] = {begin_sql, end_sql, push_sql,
+                                                         push_procedure_sql, done_sql};
     int64_t count = 0;
     int rc = jobq__mysql_count_routines(store, &count);
 
+    /* The function comes first, so that a client that finds all procedures also finds it. */
+    rc = rc ? rc : execute_if_permitted(store, push_function_sql);
     for (size_t i = 0; i < MYSQL_ROUTINES && count < MYSQL_ROUTINES && rc == 0; i++)
         rc = execute_if_permitted(store, routines[i]);
     return rc;

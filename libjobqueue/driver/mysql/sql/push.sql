@@ -1,13 +1,14 @@
 -- SPDX-License-Identifier: MIT
 --
--- Pushes a job in the caller's transaction. Returns one row: an id and a result, which is
--- 'stored', 'held', 'replaced', 'full' or 'duplicate'.
+-- Pushes a job in the caller's transaction. Applications use the wrappers in push_function.sql and
+-- push_procedure.sql, which make the push atomic. Because a function calls this procedure, it must
+-- neither control transactions nor return a result set.
 --
 -- Plain reads use the caller's snapshot, which may be old. The procedure confirms what they find
 -- with a locking read, and detects what they miss as a duplicate-key error. It locks by primary key
 -- where possible: a lock on a secondary index also covers the adjacent gap, which would block
 -- unrelated pushes until the caller commits.
-CREATE PROCEDURE jobqueue_push(
+CREATE PROCEDURE jobqueue_store_job(
     p_id VARBINARY(128),
     p_queue VARBINARY(129),
     p_name VARBINARY(255),
@@ -24,7 +25,11 @@ CREATE PROCEDURE jobqueue_push(
     p_max_wait_ms BIGINT,
     p_idempotent BOOLEAN,
     p_header LONGBLOB,
-    p_body LONGBLOB
+    p_body LONGBLOB,
+    -- p_id, or the id of the job that has the same unique key.
+    OUT p_job_id VARBINARY(128),
+    -- 'stored', 'held', 'replaced', 'full' or 'duplicate'.
+    OUT p_result VARBINARY(16)
 )
 SQL SECURITY INVOKER MODIFIES SQL DATA
 BEGIN
@@ -47,7 +52,7 @@ BEGIN
     DECLARE v_has_retention BOOLEAN DEFAULT SUBSTRING(p_header, 4, 3) <=> RETENTION_TAG;
     DECLARE v_window_ms BIGINT DEFAULT
         IF(v_has_retention, CAST(CONV(HEX(SUBSTRING(p_header, 7, 8)), 16, 10) AS SIGNED), 0);
-    -- The returned row. The defaults apply if the id already exists.
+    -- The output. The defaults apply if the id already exists.
     DECLARE v_id VARBINARY(128) DEFAULT p_id;
     DECLARE v_result VARBINARY(16) DEFAULT IF(p_idempotent, 'held', 'duplicate');
     -- The row that has the same id.
@@ -58,18 +63,12 @@ BEGIN
     -- The row to write.
     DECLARE v_state, v_key_state, v_enqueued_at, v_available_at, v_due BIGINT;
     DECLARE v_snapshot_seq, v_capacity, v_remaining BIGINT;
-    DECLARE v_own_transaction, v_stale, v_overwrite, v_conflict BOOLEAN;
+    DECLARE v_stale, v_overwrite, v_conflict BOOLEAN;
     DECLARE v_attempt INT DEFAULT 0;
 
     DECLARE duplicate_key CONDITION FOR 1062;
     DECLARE CONTINUE HANDLER FOR duplicate_key SET v_conflict = TRUE;
     DECLARE CONTINUE HANDLER FOR NOT FOUND BEGIN END;
-    DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN
-        CALL jobqueue_end(v_own_transaction, FALSE);
-        RESIGNAL;
-    END;
-
-    CALL jobqueue_begin(v_own_transaction);
 
     -- The id of an expired job is free. Lock that job's row in order to reuse it, because deleting
     -- and inserting the same id would take gap locks. Maintenance skips a locked expiry entry.
@@ -237,6 +236,5 @@ BEGIN
         LEAVE attempts;
     END WHILE;
 
-    CALL jobqueue_end(v_own_transaction, TRUE);
-    SELECT CONVERT(v_id USING utf8mb4) AS id, CONVERT(v_result USING utf8mb4) AS result;
+    SET p_job_id = v_id, p_result = v_result;
 END

@@ -1,0 +1,23 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Calls jobqueue_store_job (push.sql) and returns the result and the id, separated by a space.
+-- The push is atomic because it is part of the calling statement.
+--
+-- The function writes, but is declared READS SQL DATA. A server with binary logging rejects
+-- MODIFIES SQL DATA (error 1418), which would also stop a replica or a restore. That check protects
+-- statement-based logging, with which the driver does not use the function (request.c).
+CREATE FUNCTION jobqueue_push(
+    p_id VARBINARY(128), p_queue VARBINARY(129), p_name VARBINARY(255), p_version INT, p_ranking INT,
+    p_delay_ms BIGINT, p_at BIGINT, p_key VARBINARY(1024), p_replace BOOLEAN, p_reject BOOLEAN,
+    p_max_wait_ms BIGINT, p_idempotent BOOLEAN, p_header LONGBLOB, p_body LONGBLOB
+)
+RETURNS VARBINARY(145)
+SQL SECURITY INVOKER NOT DETERMINISTIC READS SQL DATA
+BEGIN
+    DECLARE v_id VARBINARY(128);
+    DECLARE v_result VARBINARY(16);
+
+    CALL jobqueue_store_job(p_id, p_queue, p_name, p_version, p_ranking, p_delay_ms, p_at, p_key,
+        p_replace, p_reject, p_max_wait_ms, p_idempotent, p_header, p_body, v_id, v_result);
+    RETURN CONCAT(v_result, ' ', v_id);
+END
