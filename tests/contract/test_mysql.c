@@ -3024,6 +3024,26 @@ static void test_cost_is_independent_of_other_queues(void **state)
     }
 }
 
+static void test_many_queues_take_few_statements(void **state)
+{
+    MYSQL *client = connect_client(database);
+    int64_t before;
+
+    (void)state;
+    limit_queue("q-5-only-capacity", 1);
+    ask("INSERT INTO jobqueue_job(id, queue, name, enqueued_at, deadline_base, available_at) "
+        "WITH RECURSIVE d(n) AS (SELECT 1 UNION ALL SELECT n+1 FROM d WHERE n<600) "
+        "SELECT n, CONCAT('q-', n), 'test', 1, 1, 1 FROM d");
+    ask("INSERT INTO jobqueue_metric SELECT queue, 1, 0, 1 FROM jobqueue_job "
+        "UNION ALL SELECT CONCAT(queue, '-only-metrics'), 1, 0, 1 FROM jobqueue_job");
+    jobq__batch_reset(&got);
+    before = count_statements(client);
+    assert_ok(jobq__store_queues(store, &got));
+    assert_in_range(count_statements(client) - before, 1, 50);
+    assert_int_equal(got.count, 1201);
+    mysql_close(client);
+}
+
 int main(void)
 {
     static const contract_driver driver = {
@@ -3116,6 +3136,7 @@ int main(void)
         cmocka_unit_test(test_b8_procedure_does_not_block_others),
         cmocka_unit_test(test_b8_procedure_call_is_atomic),
         cmocka_unit_test(test_corrupt_counters_do_not_block_the_queue),
+        cmocka_unit_test(test_many_queues_take_few_statements),
         cmocka_unit_test(test_cost_is_independent_of_other_queues),
     };
 

@@ -48,6 +48,14 @@
     "WHERE queue>?1 ORDER BY queue LIMIT 1) UNION ALL "                                           \
     "(SELECT queue FROM jobqueue_capacity WHERE queue>?1 AND capacity>0 ORDER BY queue LIMIT 1) " \
     "ORDER BY queue LIMIT 1"
+/* The next ?2 queues. With stale statistics, this reads the index entries of all their jobs. */
+#define NEXT_QUEUES                                                                                \
+    "(SELECT DISTINCT queue FROM jobqueue_job FORCE INDEX (jobqueue_job_queue) "                   \
+    "WHERE queue>?1 ORDER BY queue LIMIT ?2) UNION "                                               \
+    "(SELECT DISTINCT queue FROM jobqueue_metric FORCE INDEX (PRIMARY) "                           \
+    "WHERE queue>?1 ORDER BY queue LIMIT ?2) UNION "                                               \
+    "(SELECT queue FROM jobqueue_capacity WHERE queue>?1 AND capacity>0 ORDER BY queue LIMIT ?2) " \
+    "ORDER BY queue LIMIT ?2"
 #define FIND_DEAD                                                \
     "SELECT seq, IFNULL(keep_until<=" NOW_MS ", 0), keep_until " \
     "FROM jobqueue_job WHERE id=?1 AND state_or_worker=4"
@@ -108,20 +116,25 @@ int jobq__mysql_counts(void *handle, jobq_slice queue, jobq_counts *counts_out)
     return rc;
 }
 
+/* The first queues are fetched one at a time, so that a store with a few large queues never depends
+ * on statistics. Further queues are fetched in pages to save round trips. */
+enum { QUEUES_FETCHED_SINGLY = 32, QUEUES_PER_PAGE = 500 };
+
 typedef struct {
     jobq_batch *out;
     jobq_slice previous;
 } queue_scan;
 
-/* Returns 1 if it added a queue, 0 after the last queue, or an error. */
-static int add_next_queue(mysql_store *store, void *payload)
+/* Returns 1 if it added queues, 0 after the last queue, or an error. */
+static int add_next_queues(mysql_store *store, void *payload)
 {
     queue_scan *scan = payload;
-    const mysql_arg previous = bytes_arg(scan->previous);
+    const mysql_arg args[] = {bytes_arg(scan->previous), number_arg(QUEUES_PER_PAGE)};
+    const char *sql = scan->out->count < QUEUES_FETCHED_SINGLY ? NEXT_QUEUE : NEXT_QUEUES;
     mysql_statement *rows = NULL;
-    int rc = jobq__mysql_select(store, NEXT_QUEUE, &previous, &rows);
+    int rc = jobq__mysql_select(store, sql, args, &rows);
 
-    if (rc == 0 && jobq__mysql_next(rows)) {
+    while (rc >= 0 && jobq__mysql_next(rows)) {
         jobq_record *r = jobq_batch_add(scan->out);
 
         if (r && jobq__mysql_copy(rows, 0, scan->out, &r->queue)) {
@@ -141,7 +154,7 @@ int jobq__mysql_queues(void *handle, jobq_batch *out)
     int rc = 1;
 
     while (rc > 0)
-        rc = jobq__mysql_do(handle, 0, add_next_queue, &scan);
+        rc = jobq__mysql_do(handle, 0, add_next_queues, &scan);
     return rc;
 }
 
