@@ -5,6 +5,7 @@
  */
 #include "worker/worker.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -29,12 +30,18 @@ static int check_scope(const jobq_conf *conf, int scope, const char *what)
     return 0;
 }
 
-/* Rule L2: workers made before a restart end by it. A store that cannot be asked now is asked when
- * the run begins. */
+/* Records the number of restart requests, so that any later request stops this worker. If the store
+ * is unreachable, the number is read when the run begins. */
 static void read_generation(jobq_worker *worker)
 {
     jobq_control c = {.what = JOBQ_CONTROL_READ, .out = &worker->queue->batch};
+    const char *file = jobq__store_file(worker->queue->store);
 
+    /* Do not create the default database: `work CONNECTION` may still select another store. */
+    if (worker->queue->base_conf && file && access(file, F_OK) != 0 && errno == ENOENT) {
+        worker->generation = 0;
+        return;
+    }
     jobq__batch_reset(c.out);
     worker->generation = jobq__store_control(worker->queue->store, &c) < 0 ? -1 : c.generation;
     jobq__error_clear();

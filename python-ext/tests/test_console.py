@@ -188,6 +188,7 @@ def test_work_selects_a_connection_for_the_applications_worker(program: Any) -> 
         assert console.run(["app", "work", "other"], worker) == 2  # it has an explicit DSN
         queue = Queue()
         worker = Worker(queue).handle("a", lambda *_: note(queue.connection, Queue().connection))
+        assert not os.path.exists("first.db")
         sys.exit(console.run(["app", "work", "other", "--once"], worker))
         """
     )
