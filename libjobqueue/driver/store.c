@@ -255,7 +255,7 @@ static int resolve_file(jobq__store *store)
         return refuse_file(driver, "the dsn names a host");
     if (config->path.n == 0)
         return refuse_file(driver, "the dsn names no file");
-    if (strcmp(config->path.p, ":memory:") == 0)
+    if (strcmp(config->path.p, ":memory:") == 0 || strcmp(config->path.p, "/:memory:") == 0)
         return refuse_file(driver, "a database in memory is not shared (the dsn memory: is meant "
                                    "for that)");
     if (((const char *)config->path.p)[0] == '/') {

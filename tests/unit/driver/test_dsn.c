@@ -177,6 +177,7 @@ static void test_stores_refused(void **state)
     expect_refusal("sqlite:", "names no file");
     expect_refusal("sqlite://relative.db", "names a host");
     expect_refusal("sqlite::memory:", "memory:");
+    expect_refusal("sqlite:///:memory:", "memory:");
     expect_refusal("sqlite:q.db?synchronus=full", "synchronous");
     expect_refusal("u:hunter2@host", "");
     expect_refusal("sqlite:q.db?nope=1",
