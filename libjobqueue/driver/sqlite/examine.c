@@ -210,7 +210,20 @@ static const char *repair_of(jobq_examination *e, const char *type, const char *
     return jobq_batch_copy(e->out, text, strlen(text) + 1).p;
 }
 
-/* Of tables only their presence: their text tells how often they were altered. */
+/* Ignores what the sqlite3 shell changes in a schema dump: whitespace and a trailing comment. */
+static bool is_same_definition(const char *actual, const char *expected)
+{
+    for (;;) {
+        actual += strspn(actual, " \r\n");
+        expected += strspn(expected, " \r\n");
+        if (!*expected)
+            return !*actual || strncmp(actual, "/*", 2) == 0;
+        if (*actual++ != *expected++)
+            return false;
+    }
+}
+
+/* Tables are only checked for existence, because ALTER TABLE changes their definition's text. */
 static int compare(sqlite_store *store, sqlite3_stmt *model, sqlite3_stmt *found,
                    jobq_examination *e, int *wrong)
 {
@@ -225,12 +238,12 @@ static int compare(sqlite_store *store, sqlite3_stmt *model, sqlite3_stmt *found
     rc = jobq__sqlite_row(store, found);
     if (rc > 0)
         has = (const char *)sqlite3_column_text(found, 0);
-    same = has && (strcmp(type, "table") == 0 || strcmp(has, sql) == 0);
+    same = has && (strcmp(type, "table") == 0 || is_same_definition(has, sql));
     if (rc >= 0 && !same) {
         *wrong += 1;
         advice = repair_of(e, type, name, sql, has == NULL);
         rc = advice ? jobq__remark(e, JOBQ_REMARK_PROBLEM, "schema", advice, "the %s %s is %s",
-                                   type, name, has ? "not the one that was made" : "missing")
+                                   type, name, has ? "modified" : "missing")
                     : jobq__error_nomem();
     }
     sqlite3_reset(found);
