@@ -115,6 +115,12 @@ static size_t find_entry(const jobq_connection_cache *cache, jobq_slice key)
     return i;
 }
 
+static bool can_persist(const jobq__store *store)
+{
+    return store->cache.key.p && jobq__store_is_open(store) &&
+           (!store->driver->can_persist || store->driver->can_persist(store->handle));
+}
+
 /* ---- public functions ------------------------------------------------------------------------ */
 
 jobq_connection_cache *jobq_connection_cache_new(void)
@@ -157,7 +163,7 @@ void jobq_connection_cache_release(jobq_connection_cache *cache, jobq_queue *que
 {
     jobq__store *store = queue ? queue->store : NULL;
 
-    if (cache && store && store->cache.key.p && jobq__store_is_open(store) &&
+    if (cache && store && can_persist(store) &&
         find_entry(cache, store->cache.key) == cache->count) {
         jobq__queue_book_all(queue);
         jobq__queue_leave_spare(queue);

@@ -5,6 +5,7 @@ import os
 import select
 import socket
 import socketserver
+import sqlite3
 import subprocess
 import tempfile
 import threading
@@ -168,6 +169,19 @@ def test_deleted_sqlite_file(fpm, tmp_path, deleted):
         assert other.evaluate(COUNT, DSN=dsn) == "1"
         push(other, dsn)
     assert fpm.evaluate(COUNT, DSN=dsn + "?persistent=false") == "2"
+
+
+def test_application_can_truncate_a_shared_sqlite_file(fpm, tmp_path):
+    path = tmp_path / "app.db"
+    for _ in range(2):
+        with contextlib.closing(sqlite3.connect(path)) as application:
+            application.execute("SELECT * FROM sqlite_master").fetchall()
+            path.write_bytes(b"")  # as Laravel's migrate:fresh does
+        with contextlib.closing(sqlite3.connect(path)) as application:
+            application.execute("CREATE TABLE users (name)")
+        push(fpm, f"sqlite:{path}", 2)
+        assert fpm.evaluate(COUNT, DSN=f"sqlite:{path}") == "2"
+        assert list(tmp_path.iterdir()) == [path]  # no connection keeps the WAL open
 
 
 def test_memory_store_is_not_shared(fpm):

@@ -433,6 +433,22 @@ static int read_now(void *handle, int64_t *now_ms_out)
     return jobq__sqlite_leave(store, rc < 0 ? rc : 0);
 }
 
+/* Frameworks reset their database by truncating the file (Laravel's migrate:fresh). That fails if
+ * an idle connection keeps the WAL open, so only a file without other tables stays open. */
+static bool can_persist(void *handle)
+{
+    static const char count_other_tables[] =
+        "SELECT count(*) FROM sqlite_master WHERE type = 'table' "
+        "AND name NOT GLOB 'jobqueue_*' AND name NOT GLOB 'sqlite_*'";
+    sqlite_store *store = handle;
+    bool dedicated;
+
+    claim(store, false);
+    dedicated = store->db && answers(store, count_other_tables, "0") == 1;
+    release(store);
+    return dedicated;
+}
+
 const jobq_driver jobq__sqlite_driver = {
     .abi = JOBQ_DRIVER_ABI,
     .size = sizeof(jobq_driver),
@@ -473,4 +489,5 @@ const jobq_driver jobq__sqlite_driver = {
     .effect = jobq__sqlite_effect,
     .request = jobq__sqlite_request,
     .now = read_now,
+    .can_persist = can_persist,
 };

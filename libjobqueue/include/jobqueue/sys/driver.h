@@ -495,6 +495,10 @@ typedef struct jobq_driver {
     int (*effect)(void *store, jobq_effect *e);   /* without EFFECT: never called */
     int (*request)(void *store, jobq_request *r); /* without REQUEST: never called */
     int (*now)(void *store, int64_t *now_ms_out);
+
+    /* --- optional --- */
+    /* Returns whether the connection may stay open between web requests. NULL means always. */
+    bool (*can_persist)(void *store);
 } jobq_driver;
 
 JOBQ_END_DECLS
