@@ -217,6 +217,7 @@ static void cancel_one(pool *p, jobq_state state)
 static void mend(pool *p, int number)
 {
     unsigned seed = 200u + (unsigned)number;
+    int64_t skipped;
 
     while (!crowd_is_stopped(p)) {
         switch (rand_r(&seed) % 6) {
@@ -233,7 +234,8 @@ static void mend(pool *p, int number)
             assert_ok(jobq_queue_mend(p->queue, JOBQ_DEAD_FORGET, NULL, false, NULL, NULL, NULL));
             break;
         default:
-            assert_ok(jobq_queue_mend(p->queue, JOBQ_DEAD_RETRY, NULL, false, NULL, NULL, NULL));
+            assert_ok(
+                jobq_queue_mend(p->queue, JOBQ_DEAD_RETRY, NULL, false, &skipped, NULL, NULL));
         }
         usleep(5000 + rand_r(&seed) % 10000);
     }
