@@ -191,6 +191,7 @@ typedef struct jobq__desk {
     int64_t away_since_ms; /* the row's first failure */
     bool renewals_only;    /* in this row of failures: a renewal that succeeds ends it */
     bool ask_held;         /* an outcome is unknown: compare with what the store holds */
+    bool reconcile_when_idle;
     bool ever_connected;
     bool outage_logged; /* the current run of failures has been logged */
     int failure_exit;   /* 1, or 2 when the failure is one of configuration */

@@ -303,7 +303,7 @@ static int fail_exchange(jobq__desk *desk, jobq_exchange *x, jobq__parcel *parce
     jobq__desk_fail(desk, rc);
     /* a reservation that timed out may have been carried out all the same */
     if (!is_outcome_known(rc) || (x->want > 0 && rc == JOBQ_ETIMEOUT))
-        desk->ask_held = true;
+        desk->ask_held = desk->reconcile_when_idle = true;
     for (size_t i = 0; !is_outcome_known(rc) && i < x->settle_count; i++)
         if (desk->settlements[i].result == JOBQ__UNANSWERED &&
             !jobq__told_is_one(&desk->settlements[i]))
@@ -327,6 +327,16 @@ static void promote_before_starting(jobq__desk *desk)
 {
     if (jobq__desk_maintain(desk) > 0)
         jobq__give_return_held(desk);
+}
+
+/* The store may execute an exchange after it has timed out here, and after the reconciliation that
+ * followed. The jobs it reserved must be found before the queues are considered empty. */
+static void reconcile_if_idle(jobq__desk *desk)
+{
+    if (!desk->reconcile_when_idle || desk->out + desk->held.count + desk->ended.count > 0)
+        return;
+    desk->reconcile_when_idle = false;
+    desk->ask_held = desk->s.woken = true;
 }
 
 int jobq__desk_exchange(jobq__desk *desk, int64_t want, int64_t want_taken_back)
@@ -361,6 +371,7 @@ int jobq__desk_exchange(jobq__desk *desk, int64_t want, int64_t want_taken_back)
         desk->s.passed_by = x.passed_by;
         desk->s.woken = false;
         wait_for_peers(desk, got);
+        reconcile_if_idle(desk);
     }
     if (back) /* also when nothing was asked for: what went back is ready again */
         desk->s.store_empty = false;

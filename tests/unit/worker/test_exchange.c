@@ -130,6 +130,28 @@ static void check(fixture *f, size_t held, size_t ended, int64_t ready, int64_t 
 
 /* ---- outcomes that are not known ------------------------------------------------------------- */
 
+static void test_k2_fetch_executed_after_reconciliation(void **state)
+{
+    fixture *f = *state;
+    jobq_exchange late = {.worker = f->desk->id,
+                          .lease_ms = 30000,
+                          .queues = f->desk->queues,
+                          .queue_count = 1,
+                          .want = 2,
+                          .out = &f->desk->scratch};
+
+    push(f, 2);
+    scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_BEFORE, JOBQ_EUNKNOWN);
+    call(f, 2);
+    pass_backoff(f);
+    call(f, 0);
+    assert_ok(jobq__store_exchange(f->queue->store, &late));
+    call(f, 2);
+    assert_true(f->desk->s.woken);
+    call(f, 2);
+    check(f, 2, 0, 0, 2);
+}
+
 /* Rule K2: it was done, but nobody heard. Two results are in doubt and said to be so, not lost
  * leases; the two jobs that never arrived go back at once, as if never taken. */
 static void test_k2_done_unheard(void **state)
@@ -684,6 +706,7 @@ int main(void)
         TEST(test_k2_not_done),
         TEST(test_k2_half_done),
         TEST(test_k2_late),
+        TEST(test_k2_fetch_executed_after_reconciliation),
         TEST(test_k2_timeout),
         TEST(test_k2_asking_fails),
         TEST(test_k2_many),
