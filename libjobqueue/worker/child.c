@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * A child of the pool: how it starts, the step API over its job ring, when it asks to be replaced,
- * how it leaves. No library frame lies below a handler, and a process that a handler forked (rule
- * D7, case B052) touches nothing here.
+ * Life cycle of a child process: startup, the step API, recycling and exit. The step API returns
+ * each job to the caller, so no library frame is on the stack while a handler runs. Processes
+ * forked by a handler must not touch the child's slot.
  */
 #include "worker/child.h"
 
@@ -26,13 +26,13 @@
 #include "worker/memory.h"
 #include "worker/spawn.h"
 
-enum { IDLE_LOOK_MS = 1000, OOM_SCORE_MORE = 200 };
+enum { IDLE_POLL_MS = 1000, OOM_SCORE_MORE = 200 };
 
-/* ---- telling the others ---------------------------------------------------------------------- */
+/* ---- waking other processes ------------------------------------------------------------------ */
 
-/* A handler may have closed the pipe and opened something else under its number: the dispatcher
- * looks every 50 ms then (rule D7). */
-static void ring_bell(int fd, const jobq__fd_identity *identity)
+/* A handler may have closed the pipe and reused its descriptor. Skipping the wakeup is safe,
+ * because the dispatcher also polls every 50 ms. */
+static void wake_process(int fd, const jobq__fd_identity *identity)
 {
     if (jobq__fd_is(fd, identity))
         jobq__fd_ring(fd);
@@ -40,16 +40,17 @@ static void ring_bell(int fd, const jobq__fd_identity *identity)
 
 void jobq__child_tell_dispatcher(const jobq_worker *worker)
 {
-    if (atomic_load(&worker->shared.words->dispatcher_sleeping))
-        ring_bell(worker->shared.dispatcher_bell[1], &worker->shared.dispatcher_bell_id);
+    if (atomic_load(&worker->shared.control_block->dispatcher_sleeping))
+        wake_process(worker->shared.dispatcher_wakeup[1], &worker->shared.dispatcher_wakeup_id);
 }
 
 void jobq__child_tell_master(const jobq_worker *worker)
 {
-    jobq__words *words = worker->shared.words;
+    jobq__words *control_block = worker->shared.control_block;
 
-    if (atomic_load(&words->master_sleeping) && atomic_exchange(&words->master_sleeping, 0))
-        ring_bell(worker->shared.master_bell[1], &worker->shared.master_bell_id);
+    if (atomic_load(&control_block->master_sleeping) &&
+        atomic_exchange(&control_block->master_sleeping, 0))
+        wake_process(worker->shared.master_wakeup[1], &worker->shared.master_wakeup_id);
 }
 
 /* Asks for this child to be replaced after its running jobs. The first reason is logged. */
@@ -91,12 +92,12 @@ void jobq__child_retire(jobq_worker *worker, const char *text, size_t n)
         set_retiring(worker, "application code left the process in an unknown state");
 }
 
-/* ---- when to be replaced (rule G1: memory, recycle_jobs, recycle_time) ----------------------- */
+/* ---- recycling ------------------------------------------------------------------------------- */
 
-/* Its successor is to be there when it goes, so the master hears of it before. */
-static void set_worn(const jobq_worker *worker)
+/* Lets the master fork the replacement before this child exits. */
+static void set_recycle_due(const jobq_worker *worker)
 {
-    if (!atomic_exchange(&worker->child->slot->worn, 1))
+    if (!atomic_exchange(&worker->child->slot->recycle_due, 1))
         jobq__child_tell_master(worker);
 }
 
@@ -111,7 +112,7 @@ static int64_t measure_memory(const jobq_worker *worker)
         return 0;
     kb = jobq__memory_check(&child->memory, limit_mb * 1024);
     if (kb > limit_mb * 1024 / 20 * 19)
-        set_worn(worker);
+        set_recycle_due(worker);
     return kb > limit_mb * 1024 ? (kb + 1023) / 1024 : 0;
 }
 
@@ -126,13 +127,13 @@ static bool retire_if_old(const jobq_worker *worker, int64_t now_ms)
     return true;
 }
 
-/* Before a job: is it among the last quarter of those the child may run, or its last one? */
+/* Requests a replacement when the child enters the last quarter of recycle_jobs. */
 void jobq__child_foresee(const jobq_worker *worker)
 {
-    const int64_t most = worker->run_conf->s.recycle_jobs;
+    const int64_t max = worker->run_conf->s.recycle_jobs;
 
-    if (most && most - atomic_load(&worker->child->slot->jobs_run) <= (most < 8 ? 1 : most / 4))
-        set_worn(worker);
+    if (max && max - atomic_load(&worker->child->slot->jobs_run) <= (max < 8 ? 1 : max / 4))
+        set_recycle_due(worker);
 }
 
 void jobq__child_check_stdio(jobq_worker *worker)
@@ -159,8 +160,9 @@ void jobq__child_check_wear(jobq_worker *worker, int64_t now_ms)
         retire_if_old(worker, now_ms);
 }
 
-/* The first call of next: everything that child.started listeners do is done. */
-static bool survive_start(jobq_worker *worker)
+/* Runs on the first step, after the child.started listeners. Returns false if the child already
+ * exceeds the memory limit. */
+static bool complete_startup(jobq_worker *worker)
 {
     struct jobq__child *child = worker->child;
     uint32_t starting = JOBQ__SLOT_STARTING;
@@ -185,13 +187,12 @@ static bool survive_start(jobq_worker *worker)
 
 /* ---- the step API ---------------------------------------------------------------------------- */
 
-/* Unstarted jobs stay where they are while the worker stops or pauses: the dispatcher takes them
- * back. */
+/* During a shutdown or pause, unstarted jobs stay in the ring until the dispatcher revokes them. */
 static bool may_begin(const jobq_worker *worker)
 {
-    const jobq__words *words = worker->shared.words;
+    const jobq__words *control_block = worker->shared.control_block;
 
-    return atomic_load(&words->stop) == JOBQ__GO && !atomic_load(&words->paused) &&
+    return atomic_load(&control_block->stop) == JOBQ__GO && !atomic_load(&control_block->paused) &&
            !atomic_load(&worker->child->slot->leave);
 }
 
@@ -205,43 +206,42 @@ static void skip_message(const jobq_worker *worker)
 static void hold_message(struct jobq__child *child, const jobq__job_message *m, uint64_t cursor)
 {
     child->has_message = true;
-    child->message_has_area = m->body_in_area;
+    child->message_has_overflow = m->body_in_overflow;
     child->message_is_event = m->kind == JOBQ__MSG_EVENT;
     child->cursor = cursor;
 }
 
-/* 0, JOBQ_STEP_EVENT: listeners are asked first, or -1: they do not want it. */
+/* Returns 0 if a job may start, JOBQ_STEP_EVENT to emit `looping` first, or -1 after a veto. */
 static int may_loop(jobq_worker *worker, jobq_event **event_out)
 {
-    if (!worker->loop.asks)
+    if (!worker->loop.wants_looping)
         return 0;
     if (jobq__loop_before_job(worker, &worker->child->event, jobq__clock_mono_ms(), event_out))
         return JOBQ_STEP_EVENT;
     return worker->loop.vetoed ? -1 : 0;
 }
 
-/* What listeners said of `looping` since the last look. */
-static void note_veto(const jobq_worker *worker)
+static void publish_veto(const jobq_worker *worker)
 {
     jobq__slot *slot = worker->child->slot;
 
-    if (worker->loop.asks &&
+    if (worker->loop.wants_looping &&
         atomic_exchange(&slot->vetoed, worker->loop.vetoed) != (uint32_t)worker->loop.vetoed)
         jobq__child_tell_dispatcher(worker);
 }
 
-/* JOBQ_STEP_EVENT: looping by time; or, when there is nothing to do, idle. */
-static int take_question(jobq_worker *worker, bool idle, jobq_event **event_out)
+/* Returns JOBQ_STEP_EVENT if the `idle` or the periodic `looping` event is due, otherwise 0. */
+static int next_loop_event(jobq_worker *worker, bool idle, jobq_event **event_out)
 {
     jobq_event *event = &worker->child->event;
 
-    if (!worker->loop.asks && !worker->loop.tells)
+    if (!worker->loop.wants_looping && !worker->loop.wants_idle)
         return 0;
     return idle ? jobq__loop_idle(worker, event, event_out)
                 : jobq__loop_by_time(worker, event, jobq__clock_mono_ms(), event_out);
 }
 
-/* JOBQ_STEP_JOB, JOBQ_STEP_EVENT, an error, or 0: nothing to do now. */
+/* Returns a JOBQ_STEP_* value, an error code, or 0 if there is nothing to do. */
 static int take_message(jobq_worker *worker, jobq_job **job_out, jobq_event **event_out)
 {
     struct jobq__child *child = worker->child;
@@ -256,7 +256,7 @@ static int take_message(jobq_worker *worker, jobq_job **job_out, jobq_event **ev
         m = jobq__ring_look(&slot->jobs, jobq__slot_base(slot), &cursor, &n);
         if (!m)
             return 0;
-        if (m->kind == JOBQ__MSG_JOB && jobq__slot_record(slot, m->handout) == JOBQ__GIVEN &&
+        if (m->kind == JOBQ__MSG_JOB && jobq__slot_record(slot, m->delivery) == JOBQ__GIVEN &&
             (!may_begin(worker) || !jobq__child_has_seat(child, m) ||
              (!m->policy.unresolved && (rc = may_loop(worker, event_out)) != 0)))
             return rc > 0 ? rc : 0;
@@ -264,7 +264,7 @@ static int take_message(jobq_worker *worker, jobq_job **job_out, jobq_event **ev
         if (m->kind == JOBQ__MSG_EVENT) {
             if ((rc = jobq__child_open_event(worker, m, event_out)) != 0)
                 return rc;
-        } else if (jobq__slot_begin(slot, m->handout) &&
+        } else if (jobq__slot_begin(slot, m->delivery) &&
                    (rc = jobq__child_open_job(worker, m, job_out)) != 0) {
             return rc;
         }
@@ -272,7 +272,7 @@ static int take_message(jobq_worker *worker, jobq_job **job_out, jobq_event **ev
     }
 }
 
-/* Nothing to do now: the descriptor becomes readable when there may be. True: there is already. */
+/* Requests a wakeup through the pipe. Returns true if one has arrived in the meantime. */
 static bool wait_by_fd(jobq_worker *worker, uint32_t seen)
 {
     jobq__slot *slot = worker->child->slot;
@@ -282,13 +282,13 @@ static bool wait_by_fd(jobq_worker *worker, uint32_t seen)
         _exit(1); /* see sleep_idle */
     atomic_store(&slot->sleeping, JOBQ__BY_FD);
     worker->child->polled = true;
-    if (atomic_load(&slot->bell) == seen)
+    if (atomic_load(&slot->wakeup) == seen)
         return false;
     atomic_store(&slot->sleeping, JOBQ__AWAKE);
     return true;
 }
 
-/* Always empties the pipe: who wakes us may write behind our back. */
+/* Always drains the pipe, because a wakeup can be written after the state has changed. */
 static void end_poll(const jobq_worker *worker)
 {
     const int fd = worker->child->polled ? jobq__child_fd(worker) : -1;
@@ -300,30 +300,32 @@ static void end_poll(const jobq_worker *worker)
         jobq__fd_drain(fd);
 }
 
-static bool may_leave(const jobq_worker *worker)
+static bool should_exit(const jobq_worker *worker)
 {
-    return atomic_load(&worker->child->slot->leave) || atomic_load(&worker->shared.words->settled);
+    return atomic_load(&worker->child->slot->leave) ||
+           atomic_load(&worker->shared.control_block->settled);
 }
 
 static void sleep_idle(jobq_worker *worker, uint32_t seen)
 {
     const jobq_worker_hooks *hooks = &worker->hooks;
 
-    worker->loop.fresh = false; /* an answer does not keep over a sleep */
+    worker->loop.fresh = false; /* emit `looping` again after the sleep */
     if (hooks->idle_enter)
         hooks->idle_enter(hooks->payload);
-    jobq__slot_sleep(
-        worker->child->slot, seen,
-        jobq__loop_wait_ms(worker, worker->loop.asks ? jobq__clock_mono_ms() : 0, IDLE_LOOK_MS));
-    /* The death signal is lost when a handler changes its user. Who rang us shows that all is
-     * well. */
-    if (atomic_load(&worker->child->slot->bell) == seen && getppid() != worker->master_pid)
+    jobq__slot_sleep(worker->child->slot, seen,
+                     jobq__loop_wait_ms(worker,
+                                        worker->loop.wants_looping ? jobq__clock_mono_ms() : 0,
+                                        IDLE_POLL_MS));
+    /* The kernel clears PR_SET_PDEATHSIG when a handler changes the user id, so check the parent
+     * after each sleep that timed out. */
+    if (atomic_load(&worker->child->slot->wakeup) == seen && getppid() != worker->master_pid)
         _exit(1);
     if (hooks->idle_leave)
         hooks->idle_leave(hooks->payload);
 }
 
-/* What must be over before the next step, and what the last one left. */
+/* Checks that the previous step is complete and releases its resources. */
 static int end_step(jobq_worker *worker)
 {
     struct jobq__child *child = worker->child;
@@ -331,11 +333,11 @@ static int end_step(jobq_worker *worker)
     if (worker->stamp != jobq__process_stamp())
         return jobq__error_set(
             JOBQ_EFORKED, "this process was forked by a handler and is no child of the worker");
-    if (child->running && child->alone)
+    if (child->running && child->exclusive)
         return jobq__error_set(JOBQ_EINVAL, "job %s is not settled yet", worker->job.id);
     jobq__hook_close(worker);
     if (child->has_message && child->message_is_event)
-        skip_message(worker); /* nothing else tells of its end */
+        skip_message(worker); /* an event has no result to wake the dispatcher */
     else
         jobq__child_release_message(child);
     return 0;
@@ -351,19 +353,19 @@ int jobq__child_next(jobq_worker *worker, bool wait, jobq_job **job_out, jobq_ev
     if ((rc = end_step(worker)) < 0)
         return rc;
     end_poll(worker);
-    if (!atomic_load(&slot->started) && (atomic_load(&slot->retiring) || !survive_start(worker)))
+    if (!atomic_load(&slot->started) && (atomic_load(&slot->retiring) || !complete_startup(worker)))
         return JOBQ_STEP_STOP;
-    note_veto(worker);
+    publish_veto(worker);
     for (;;) {
-        seen = atomic_load(&slot->bell);
+        seen = atomic_load(&slot->wakeup);
         if (atomic_load(&slot->retiring))
             return JOBQ_STEP_STOP;
-        if ((rc = take_question(worker, false, event_out)) != 0 ||
+        if ((rc = next_loop_event(worker, false, event_out)) != 0 ||
             (rc = take_message(worker, job_out, event_out)) != 0)
             return rc;
-        if (may_leave(worker))
+        if (should_exit(worker))
             return JOBQ_STEP_STOP;
-        if (child->running == 0 && (rc = take_question(worker, true, event_out)) != 0)
+        if (child->running == 0 && (rc = next_loop_event(worker, true, event_out)) != 0)
             return rc;
         if (retire_if_old(worker, jobq__clock_mono_ms()))
             return JOBQ_STEP_STOP;
@@ -378,10 +380,10 @@ int jobq__child_fd(const jobq_worker *worker)
 {
     const jobq__shared *shared = &worker->shared;
 
-    if (worker->stamp != jobq__process_stamp() || !shared->slot_bells ||
-        !jobq__fd_is(shared->slot_bells[worker->slot][0], &worker->child->bell_id))
+    if (worker->stamp != jobq__process_stamp() || !shared->slot_wakeups ||
+        !jobq__fd_is(shared->slot_wakeups[worker->slot][0], &worker->child->wakeup_id))
         return -1;
-    return shared->slot_bells[worker->slot][0];
+    return shared->slot_wakeups[worker->slot][0];
 }
 
 void jobq_worker_abandon_transaction(jobq_worker *worker)
@@ -437,7 +439,7 @@ static void raise_oom_score(void)
     if (n > 0 && jobq__str_int(text, strcspn(text, "\n"), &now)) {
         score = now + OOM_SCORE_MORE > 1000 ? 1000 : (int)now + OOM_SCORE_MORE;
         n = snprintf(text, sizeof(text), "%d", score);
-        (void)(pwrite(fd, text, (size_t)n, 0) < 0); /* a wish; it may be refused */
+        (void)(pwrite(fd, text, (size_t)n, 0) < 0); /* best effort */
     }
     if (fd >= 0)
         close(fd);
@@ -453,9 +455,9 @@ static void replace_stdin(void)
     }
 }
 
-/* Text that the handler leaves to stdio must not wait for a full buffer that a kill throws away.
- * What the application made unbuffered stays so. A buffer that has been written to goes on being
- * filled up, so it gets another one, which it has for the rest of this process' life. */
+/* Makes stdout line-buffered, unless it is unbuffered, so that a kill loses no complete lines. A
+ * stream that has already been used needs a new buffer for the change to take effect. That buffer
+ * is never freed. */
 static void set_line_buffering(void)
 {
     char *buffer;
@@ -466,14 +468,14 @@ static void set_line_buffering(void)
     setvbuf(stdout, buffer, _IOLBF, buffer ? BUFSIZ : 0);
 }
 
-static void part_from_parent(jobq_worker *worker, uint32_t slot)
+static void detach_from_master(jobq_worker *worker, uint32_t slot)
 {
     setpgid(0, 0);
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     if (getppid() != worker->master_pid)
         _exit(1);
-    close(worker->shared.master_bell[0]);
-    close(worker->shared.dispatcher_bell[0]);
+    close(worker->shared.master_wakeup[0]);
+    close(worker->shared.dispatcher_wakeup[0]);
     jobq__shared_narrow(&worker->shared, slot);
     replace_stdin();
     jobq__process_unshare_file_positions();
@@ -490,20 +492,21 @@ static void initialize(jobq_worker *worker, uint32_t slot)
     worker->stamp = jobq__process_stamp();
     worker->child = child = jobq__zalloc(sizeof(*child));
     if (child)
-        child->seats = jobq__zalloc(worker->shared.seats * sizeof(*child->seats));
-    if (!child || !child->seats) {
+        child->attempts = jobq__zalloc(worker->shared.concurrency * sizeof(*child->attempts));
+    if (!child || !child->attempts) {
         static const char text[] = "out of memory while starting a child";
 
         write_fatal(jobq__slot_at(&worker->shared, slot), text, sizeof(text) - 1);
         _exit(1);
     }
     child->slot = jobq__slot_at(&worker->shared, slot);
-    child->area =
-        worker->shared.areas ? worker->shared.areas + slot * worker->shared.area_size : NULL;
+    child->overflow = worker->shared.body_buffers
+                          ? worker->shared.body_buffers + slot * worker->shared.body_buffer_size
+                          : NULL;
     child->began_ms = jobq__clock_mono_ms();
     atomic_store(&child->slot->used, 1);
-    if (worker->shared.slot_bells)
-        jobq__fd_identify(worker->shared.slot_bells[slot][0], &child->bell_id);
+    if (worker->shared.slot_wakeups)
+        jobq__fd_identify(worker->shared.slot_wakeups[slot][0], &child->wakeup_id);
     jobq__signals_child(worker->hooks.interrupt, worker->hooks.payload);
 }
 
@@ -521,7 +524,7 @@ int jobq__child_join(jobq_worker *worker)
 
 void jobq__child_begin(jobq_worker *worker, uint32_t slot, int spawn_fd)
 {
-    part_from_parent(worker, slot);
+    detach_from_master(worker, slot);
     initialize(worker, slot);
     if (spawn_fd >= 0) {
         char text[160];

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Inside of a child: what child.c (the step API, starting and leaving) and child_job.c (one job or
- * event from the ring to its result) share.
+ * Private state of a child process, shared by the files in this directory.
  */
 #ifndef JOBQ_WORKER_CHILD_H
 #define JOBQ_WORKER_CHILD_H
@@ -9,81 +8,80 @@
 #include "worker/memory.h"
 #include "worker/worker.h"
 
-/* A running hand-out. The first seat's job is worker->job; those of others own their texts, so that
- * the ring goes on (`kept`). */
+/* One concurrency slot. The first uses worker->job. Async jobs copy their header and body into
+ * `kept`, so that the ring can advance while they run. */
 typedef struct {
-    uint64_t number; /* 0 = none */
+    uint64_t number; /* delivery number; 0 = free */
     int64_t started_us;
     uint64_t tag; /* see subprocess.h */
     jobq_job *job;
     jobq__buf kept;
-    bool reached; /* it has used the connection below */
+    bool uses_connection;
 } jobq__child_seat;
 
-/* The connection that was opened for statements of running jobs (child_told.c). */
+/* The store connection for the fenced statements of running jobs (store_access.c). */
 typedef struct {
-    bool own;       /* it was; else what is open is the application's */
-    bool spoiled;   /* its file's descriptors were closed by a handler: none in this process */
+    bool own;       /* opened by the library rather than the application */
+    bool broken;    /* a handler closed the store's file, so this process cannot reopen it */
     uint32_t users; /* running jobs that have used it */
     size_t count;
     struct {
         int fd;
         jobq__fd_identity identity;
     } fds[16];
-    uint64_t before[64]; /* descriptors open before the call under way */
+    uint64_t before[64]; /* bitmap of the descriptors open before the current call */
 } jobq__child_link;
 
 struct jobq__child {
     jobq__slot *slot;
-    char *area;
-    uint64_t cursor;         /* behind the message in hand */
-    jobq__child_seat *seats; /* slot->seats of them */
-    uint32_t running;        /* how many are taken */
-    bool alone;              /* by one that runs alone */
-    uint64_t last_tag;       /* of the job that started last */
-    jobq__fd_identity bell_id;
-    bool has_message, message_has_area, message_is_event;
+    char *overflow;
+    uint64_t cursor;            /* ring position after the current message */
+    jobq__child_seat *attempts; /* slot->concurrency entries */
+    uint32_t running;           /* entries in use */
+    bool exclusive;             /* the running job allows no concurrent jobs */
+    uint64_t last_tag;          /* of the job that started last */
+    jobq__fd_identity wakeup_id;
+    bool has_message, message_has_overflow, message_is_event;
     bool polled; /* the last step was JOBQ_STEP_WAIT */
     int64_t began_ms, armed_us;
     jobq__memory_gauge memory;
-    jobq__buf fault, outcome;
-    jobq__child_link link;
+    jobq__buf job_error, result_data;
+    jobq__child_link connection;
     jobq_event event;
     jobq_job event_job;
 };
 
-/* child.c: rings them when they sleep. */
+/* child.c */
 void jobq__child_tell_dispatcher(const jobq_worker *worker);
 void jobq__child_tell_master(const jobq_worker *worker);
 /* Asks for this child to be replaced. Unlike jobq__child_retire, this only logs the reason and never
  * records it as the cause of a crash. */
 void jobq__child_recycle(const jobq_worker *worker, const char *reason);
-/* Leaves after the running job when one of its limits says so (rule G1). */
+/* Retires the child if it has reached the memory, recycle_jobs or recycle_time limit. */
 void jobq__child_check_wear(jobq_worker *worker, int64_t now_ms);
-void jobq__child_foresee(const jobq_worker *worker); /* that it will soon */
+void jobq__child_foresee(const jobq_worker *worker);
 /* After a job: retires the child if the job closed or redirected descriptor 1 or 2. */
 void jobq__child_check_stdio(jobq_worker *worker);
 
-/* child_told.c: what running jobs say of themselves and do in the store (rules N7, O1) */
+/* store_access.c */
 int jobq__child_progress(jobq_job *job);
-/* The outcome of a job that is done and kept, behind its result; waits for the place of large
- * ones. */
+/* Encodes the job's result. A large result may have to wait for the overflow buffer. */
 void jobq__child_take_outcome(const jobq_worker *worker, const jobq_job *job,
                               jobq__result_message *result);
 int jobq__child_reach(jobq_job *job, jobq__reach *r);
 void jobq__child_unreach(const jobq_job *job);
-/* The job of a seat that has reached for it has ended. */
-void jobq__child_leave_link(jobq_worker *worker, jobq__child_seat *seat);
+/* Call when a job that used the connection ends. The last such job closes it. */
+void jobq__child_leave_link(jobq_worker *worker, jobq__child_seat *attempt);
 
-/* child_job.c */
-/* May that one begin beside those that run? */
+/* job.c */
+/* Whether the job may start alongside the running ones. */
 bool jobq__child_has_seat(const struct jobq__child *child, const jobq__job_message *m);
-/* JOBQ_STEP_JOB, JOBQ_STEP_HOOK or an error; the message was begun. 0: a hook that was
- * put back. */
+/* Call after jobq__slot_begin. Returns JOBQ_STEP_JOB, JOBQ_STEP_HOOK, an error code, or 0 if a
+ * failure hook was postponed. */
 int jobq__child_open_job(jobq_worker *worker, const jobq__job_message *m, jobq_job **job_out);
-/* JOBQ_STEP_EVENT, an error, or 0: unreadable, skip it. */
+/* Returns JOBQ_STEP_EVENT, an error code, or 0 if the event cannot be decoded. */
 int jobq__child_open_event(jobq_worker *worker, const jobq__job_message *m, jobq_event **event_out);
-/* Gives the room of the message in hand back to the dispatcher. */
+/* Frees the current message's space in the ring and the overflow buffer. */
 void jobq__child_release_message(struct jobq__child *child);
 
 #endif

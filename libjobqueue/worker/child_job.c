@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * One job in a child: from the message in its ring to the job the handler sees, and from the
- * handler's end to the result in the other ring. Also the events that come the same way.
+ * Decodes jobs and events from a child's job ring, implements the operations on a running job, and
+ * writes its result to the result ring.
  */
 #include "worker/child.h"
 
@@ -15,7 +15,7 @@
 #include "util/once.h"
 #include "worker/subprocess.h"
 
-enum { FULL_LOOK_MS = 20, KEPT_MAX = 65536 };
+enum { FULL_POLL_MS = 20, KEPT_MAX = 65536 };
 
 /* ---- one job --------------------------------------------------------------------------------- */
 
@@ -31,16 +31,16 @@ static bool is_hook(const jobq_job *job)
     return jobq__queue_is_hidden(job->queue);
 }
 
-static jobq__child_seat *seat_of(const jobq_job *job)
+static jobq__child_seat *attempt_of(const jobq_job *job)
 {
     const jobq_worker *worker = job->giver;
 
-    return &worker->child->seats[job->seat];
+    return &worker->child->attempts[job->seat];
 }
 
 static uint64_t number_of(const jobq_job *job)
 {
-    return seat_of(job)->number;
+    return attempt_of(job)->number;
 }
 
 static jobq__run *run_of(const jobq_job *job)
@@ -50,51 +50,50 @@ static jobq__run *run_of(const jobq_job *job)
     return jobq__slot_run(worker->child->slot, job->seat);
 }
 
-/* ---- seats ----------------------------------------------------------------------------------- */
+/* ---- running and settling -------------------------------------------------------------------- */
 
 bool jobq__child_has_seat(const struct jobq__child *child, const jobq__job_message *m)
 {
     return child->running == 0 ||
-           (!child->alone && m->seats > 1 && child->running < child->slot->seats &&
-            child->running < m->seats);
+           (!child->exclusive && m->concurrency > 1 && child->running < child->slot->concurrency &&
+            child->running < m->concurrency);
 }
 
-/* The first free one; one that runs alone always has the first. */
-static uint32_t take_seat(struct jobq__child *child, const jobq__job_message *m)
+/* Returns the first free entry, which is always 0 for an exclusive job. */
+static uint32_t allocate_attempt(struct jobq__child *child, const jobq__job_message *m)
 {
     uint32_t i = 0;
 
-    while (child->seats[i].number)
+    while (child->attempts[i].number)
         i++;
     if (i >= atomic_load_explicit(&child->slot->used, memory_order_relaxed))
         atomic_store(&child->slot->used, i + 1);
-    child->alone = m->seats <= 1;
+    child->exclusive = m->concurrency <= 1;
     child->running++;
     return i;
 }
 
-static void leave_seat(struct jobq__child *child, jobq__child_seat *seat)
+static void release_attempt(struct jobq__child *child, jobq__child_seat *attempt)
 {
-    seat->number = 0;
+    attempt->number = 0;
     child->running--;
-    if (seat->kept.n > KEPT_MAX) /* there may be a thousand of them */
-        jobq__buf_free(&seat->kept);
+    if (attempt->kept.n > KEPT_MAX) /* bounds memory use at high concurrency */
+        jobq__buf_free(&attempt->kept);
 }
 
-/* Room in the result ring; during an outage of the store that may take long. NULL: everything is
- * given up. */
-static void *wait_for_room(const jobq_worker *worker, size_t n)
+/* The ring can stay full throughout a store outage. Returns NULL if the worker has given up. */
+static void *wait_for_ring_space(const jobq_worker *worker, size_t n)
 {
     jobq__slot *slot = worker->child->slot;
 
     for (;;) {
-        uint32_t seen = atomic_load(&slot->bell);
-        void *room = jobq__ring_reserve(&slot->results, jobq__slot_base(slot), n);
+        uint32_t seen = atomic_load(&slot->wakeup);
+        void *buffer = jobq__ring_reserve(&slot->results, jobq__slot_base(slot), n);
 
-        if (room || atomic_load(&worker->shared.words->settled))
-            return room;
+        if (buffer || atomic_load(&worker->shared.control_block->settled))
+            return buffer;
         jobq__child_tell_dispatcher(worker);
-        jobq__slot_sleep(slot, seen, FULL_LOOK_MS);
+        jobq__slot_sleep(slot, seen, FULL_POLL_MS);
         if (getppid() != worker->master_pid)
             _exit(1);
     }
@@ -103,56 +102,56 @@ static void *wait_for_room(const jobq_worker *worker, size_t n)
 static void write_result(const jobq_worker *worker, jobq__result_message *result)
 {
     struct jobq__child *child = worker->child;
-    const size_t behind = result->outcome_in_area ? 0 : result->outcome_n;
-    const size_t n = sizeof(*result) + result->fault_n + behind;
-    char *room = wait_for_room(worker, n);
+    const size_t behind = result->result_in_overflow ? 0 : result->result_n;
+    const size_t n = sizeof(*result) + result->job_error_n + behind;
+    char *buffer = wait_for_ring_space(worker, n);
 
-    if (!room)
+    if (!buffer)
         return;
-    memcpy(room, result, sizeof(*result));
-    if (result->fault_n)
-        memcpy(room + sizeof(*result), child->fault.p, result->fault_n);
+    memcpy(buffer, result, sizeof(*result));
+    if (result->job_error_n)
+        memcpy(buffer + sizeof(*result), child->job_error.p, result->job_error_n);
     if (behind)
-        memcpy(room + sizeof(*result) + result->fault_n, child->outcome.p, behind);
+        memcpy(buffer + sizeof(*result) + result->job_error_n, child->result_data.p, behind);
     jobq__ring_publish(&child->slot->results, n);
 }
 
-static void encode_fault(struct jobq__child *child, const jobq_job *job,
-                         jobq__result_message *result)
+static void encode_job_error(struct jobq__child *child, const jobq_job *job,
+                             jobq__result_message *result)
 {
     if (jobq__fault_is_empty(&job->fault))
         return;
-    jobq__fault_write(&child->fault, &job->fault);
-    result->fault_n = (uint32_t)child->fault.n;
+    jobq__fault_write(&child->job_error, &job->fault);
+    result->job_error_n = (uint32_t)child->job_error.n;
 }
 
 /* Retires the child if the job may have left it in an unknown state. Returns whether it did. */
-static bool retire_if_unsafe(jobq_worker *worker, const jobq_job *job, jobq_ending ending)
+static bool retire_if_unsafe(jobq_worker *worker, const jobq_job *job, jobq_ending outcome)
 {
     const struct jobq__child *child = worker->child;
 
-    if (jobq__worker_needs_restart(job, seat_of(job)->tag, child->last_tag)) {
+    if (jobq__worker_needs_restart(job, attempt_of(job)->tag, child->last_tag)) {
         worker->interrupted = true;
         atomic_store(&child->slot->interrupted, 1);
         jobq__child_recycle(worker, "a job was interrupted");
         return true;
     }
-    if (ending == JOBQ_ENDED_CLEANUP_FAILED)
+    if (outcome == JOBQ_ENDED_CLEANUP_FAILED)
         jobq__child_recycle(worker, "a deferred cleanup failed");
-    return ending == JOBQ_ENDED_CLEANUP_FAILED;
+    return outcome == JOBQ_ENDED_CLEANUP_FAILED;
 }
 
-/* `running` goes first: from here on no time limit can hit finished work (rule I2). The record ends
- * after the result is in the ring; whoever finds both knows that the result counts. */
-static int settle_job(jobq_job *job, jobq_ending ending, int64_t delay_ms)
+/* The order matters. The run entry is cleared first, so that a timeout cannot kill a finished job.
+ * The delivery is marked ENDED only after its result has been published. */
+static int settle_job(jobq_job *job, jobq_ending outcome, int64_t delay_ms)
 {
     jobq_worker *worker = job->giver;
     struct jobq__child *child = worker->child;
     jobq__slot *slot = child->slot;
     const uint64_t number = number_of(job);
     const int64_t now_us = jobq__clock_mono_us();
-    jobq__result_message result = {.handout = number,
-                                   .ending = jobq__worker_ending(worker, job, ending),
+    jobq__result_message result = {.delivery = number,
+                                   .outcome = jobq__worker_ending(worker, job, outcome),
                                    .delay_ms = delay_ms,
                                    .ran_us = -1,
                                    .ended_mono_ms = now_us / 1000};
@@ -162,34 +161,34 @@ static int settle_job(jobq_job *job, jobq_ending ending, int64_t delay_ms)
     if (!number)
         return jobq__error_set(JOBQ_EINVAL, "job %s is settled already", job->id);
     atomic_store(&run_of(job)->number, 0);
-    if (seat_of(job)->reached)
-        jobq__child_leave_link(worker, seat_of(job));
-    result.asked_done = atomic_load(&run_of(job)->asked_done) == number;
-    if (jobq__ending_began(ending)) {
-        result.ran_us = now_us - seat_of(job)->started_us;
+    if (attempt_of(job)->uses_connection)
+        jobq__child_leave_link(worker, attempt_of(job));
+    result.has_done_statement = atomic_load(&run_of(job)->has_done_statement) == number;
+    if (jobq__ending_began(outcome)) {
+        result.ran_us = now_us - attempt_of(job)->started_us;
         if (!is_hook(job))
             atomic_fetch_add(&slot->jobs_run, 1);
     }
-    result.after_exit = retire_if_unsafe(worker, job, ending);
+    result.after_exit = retire_if_unsafe(worker, job, outcome);
     jobq__child_check_stdio(worker);
     jobq__child_check_wear(worker, result.ended_mono_ms);
-    encode_fault(child, job, &result);
-    if (job->has_outcome && ending == JOBQ_ENDED_DONE && jobq_job_is_kept(job))
+    encode_job_error(child, job, &result);
+    if (job->has_outcome && outcome == JOBQ_ENDED_DONE && jobq_job_is_kept(job))
         jobq__child_take_outcome(worker, job, &result);
     write_result(worker, &result);
     jobq__slot_end(slot, number);
-    leave_seat(child, seat_of(job));
+    release_attempt(child, attempt_of(job));
     jobq__child_tell_dispatcher(worker);
     return 0;
 }
 
-static void record_outcome(jobq_job *job, jobq_ending ending, int64_t delay_ms)
+static void record_outcome(jobq_job *job, jobq_ending outcome, int64_t delay_ms)
 {
     jobq__run *run = run_of(job);
 
     if (!is_own_process(job))
         return;
-    atomic_store(&run->recorded_ending, ending);
+    atomic_store(&run->recorded_outcome, outcome);
     atomic_store(&run->recorded_delay_ms, delay_ms);
     atomic_store(&run->recorded, number_of(job));
 }
@@ -210,7 +209,7 @@ static bool is_job_cancelled(const jobq_job *job)
     return number && jobq__slot_is_marked(worker->child->slot, number, JOBQ__MARK_CANCELLED);
 }
 
-/* In a pool the worker's lease is renewed for all: nothing to do but look (rule O1). */
+/* The dispatcher renews the lease, so this only checks that it has not been lost. */
 static int extend_job(jobq_job *job)
 {
     if (!is_own_process(job))
@@ -221,15 +220,15 @@ static int extend_job(jobq_job *job)
     return 0;
 }
 
-static int tell_progress(jobq_job *job)
+static int report_progress(jobq_job *job)
 {
     const int rc = extend_job(job);
 
     return rc < 0 ? rc : jobq__child_progress(job);
 }
 
-/* Whether the lease holds is the store's to say. */
-static int reach_store(jobq_job *job, jobq__reach *r, bool for_done)
+/* The lease is not checked here, because the store checks it with the statement. */
+static int acquire_store(jobq_job *job, jobq__reach *r, bool for_done)
 {
     (void)for_done;
     if (!is_own_process(job))
@@ -237,11 +236,11 @@ static int reach_store(jobq_job *job, jobq__reach *r, bool for_done)
     return jobq__child_reach(job, r);
 }
 
-/* Known to the dispatcher before the application can use it (rule O1). */
-static void unreach_store(jobq_job *job, jobq__reach *r, bool for_done)
+/* The dispatcher must know of a done statement before the application can execute it. */
+static void release_store(jobq_job *job, jobq__reach *r, bool for_done)
 {
     if (for_done && r->result == 0)
-        atomic_store(&run_of(job)->asked_done, number_of(job));
+        atomic_store(&run_of(job)->has_done_statement, number_of(job));
     jobq__child_unreach(job);
 }
 
@@ -249,7 +248,7 @@ static bool is_job_stopping(const jobq_job *job)
 {
     const jobq_worker *worker = job->giver;
 
-    return atomic_load(&worker->shared.words->stop) != JOBQ__GO;
+    return atomic_load(&worker->shared.control_block->stop) != JOBQ__GO;
 }
 
 static int take_interrupt(jobq_job *job)
@@ -283,9 +282,9 @@ static const jobq__job_ops job_ops = {
     .is_stopping = is_job_stopping,
     .interrupted = take_interrupt,
     .interruption = get_interruption,
-    .progress = tell_progress,
-    .reach = reach_store,
-    .unreach = unreach_store,
+    .progress = report_progress,
+    .reach = acquire_store,
+    .unreach = release_store,
 };
 
 /* ---- messages -------------------------------------------------------------------------------- */
@@ -298,7 +297,7 @@ static bool keep_text(jobq__arena *arena, jobq_slice from, jobq_slice *out)
     return out->p != NULL;
 }
 
-/* Header and body into memory of the seat's own: others begin and end while this one runs. */
+/* Copies the header and body out of the ring, which other jobs use while this one runs. */
 static bool keep_bytes(jobq__buf *kept, jobq_job *job)
 {
     const size_t header_n = job->header_bytes.n, body_n = job->body.n;
@@ -313,10 +312,10 @@ static bool keep_bytes(jobq__buf *kept, jobq_job *job)
     return true;
 }
 
-/* Body and header stay where they are, in the ring or the big area, until the next step; with
- * `kept` they are copied there. */
+/* Without `kept`, the header and body point into shared memory and are valid until the next
+ * step. */
 static bool fill_job(jobq_job *job, const jobq__job_message *m, const char **texts,
-                     const char *area, jobq__buf *kept)
+                     const char *overflow, jobq__buf *kept)
 {
     jobq_slice id = jobq__message_text(texts, m->id_n),
                queue = jobq__message_text(texts, m->queue_n),
@@ -324,7 +323,8 @@ static bool fill_job(jobq_job *job, const jobq__job_message *m, const char **tex
 
     jobq__job_reset(job);
     job->header_bytes = jobq__message_text(texts, m->header_n);
-    job->body = jobq__slice(m->body_in_area ? area : *texts + m->event_n + m->data_n, m->body_n);
+    job->body =
+        jobq__slice(m->body_in_overflow ? overflow : *texts + m->event_n + m->data_n, m->body_n);
     if (kept && !keep_bytes(kept, job))
         return false;
     if (id.n >= sizeof(job->id) || !keep_text(&job->arena, queue, &job->queue) ||
@@ -351,8 +351,8 @@ void jobq__child_release_message(struct jobq__child *child)
     if (!child->has_message)
         return;
     child->has_message = false;
-    if (child->message_has_area)
-        jobq__slot_return_area(child->slot, child->area);
+    if (child->message_has_overflow)
+        jobq__slot_return_area(child->slot, child->overflow);
     jobq__ring_release(&child->slot->jobs, child->cursor);
 }
 
@@ -364,78 +364,81 @@ static int fail_memory(jobq_worker *worker)
     return jobq__error_nomem();
 }
 
-enum { ARMED_US = 5000, PRESSED_BYTES = 1024 };
+enum { ARMED_US = 5000, BACKLOG_BYTES = 1024 };
 
-/* Two system calls, so not for each of many short jobs while more of them wait behind it. */
+/* Reinstalling the signal handler takes two system calls, so it is rate-limited while the ring has
+ * a backlog. */
 static void rearm(struct jobq__child *child, int64_t now_us)
 {
     if (now_us - child->armed_us < ARMED_US &&
-        atomic_load(&child->slot->jobs.head) - child->cursor > PRESSED_BYTES)
+        atomic_load(&child->slot->jobs.head) - child->cursor > BACKLOG_BYTES)
         return;
     child->armed_us = now_us;
     jobq__signals_rearm();
 }
 
-static jobq_job *job_of_seat(jobq_worker *worker, uint32_t i)
+static jobq_job *job_of_attempt(jobq_worker *worker, uint32_t i)
 {
-    jobq__child_seat *seat = &worker->child->seats[i];
+    jobq__child_seat *attempt = &worker->child->attempts[i];
 
-    if (!seat->job)
-        seat->job = i == 0 ? &worker->job : jobq__zalloc(sizeof(*seat->job));
-    return seat->job;
+    if (!attempt->job)
+        attempt->job = i == 0 ? &worker->job : jobq__zalloc(sizeof(*attempt->job));
+    return attempt->job;
 }
 
-static bool fill_seat(jobq_worker *worker, const jobq__job_message *m, uint32_t i, int64_t now_ms)
+static bool fill_attempt(jobq_worker *worker, const jobq__job_message *m, uint32_t i,
+                         int64_t now_ms)
 {
     struct jobq__child *child = worker->child;
     const char *texts = (const char *)(m + 1);
-    jobq_job *job = job_of_seat(worker, i);
+    jobq_job *job = job_of_attempt(worker, i);
 
-    if (!job || !fill_job(job, m, &texts, child->area, m->seats > 1 ? &child->seats[i].kept : NULL))
+    if (!job || !fill_job(job, m, &texts, child->overflow,
+                          m->concurrency > 1 ? &child->attempts[i].kept : NULL))
         return false;
     job->ops = &job_ops;
     job->giver = worker;
     job->seat = i;
     job->max_result = worker->queue->conf->s.max_payload;
     job->started_mono_ms = now_ms;
-    if (m->seats > 1)
+    if (m->concurrency > 1)
         jobq__child_release_message(child);
     return true;
 }
 
-static void tag_subprocesses(struct jobq__child *child, jobq__child_seat *seat)
+static void tag_subprocesses(struct jobq__child *child, jobq__child_seat *attempt)
 {
-    seat->tag = child->last_tag = jobq__subprocess_tag(child->last_tag);
+    attempt->tag = child->last_tag = jobq__subprocess_tag(child->last_tag);
     if (child->running == 1)
-        atomic_store(&child->slot->first_tag, seat->tag);
-    atomic_store(&child->slot->last_tag, seat->tag);
+        atomic_store(&child->slot->first_tag, attempt->tag);
+    atomic_store(&child->slot->last_tag, attempt->tag);
 }
 
 int jobq__child_open_job(jobq_worker *worker, const jobq__job_message *m, jobq_job **job_out)
 {
     struct jobq__child *child = worker->child;
-    const uint32_t i = take_seat(child, m);
+    const uint32_t i = allocate_attempt(child, m);
     jobq__run *run = jobq__slot_run(child->slot, i);
     const int64_t now_us = jobq__clock_mono_us(), now_ms = now_us / 1000;
     const int64_t timeout_ms = m->policy.timeout_ms;
-    const uint64_t number = m->handout;
+    const uint64_t number = m->delivery;
 
     if (!m->policy.unresolved)
         jobq__loop_begun(worker);
-    child->seats[i].number = number;
-    child->seats[i].started_us = now_us;
+    child->attempts[i].number = number;
+    child->attempts[i].started_us = now_us;
     atomic_store(&run->since_ms, now_ms);
     atomic_store(&run->deadline_ms, timeout_ms ? now_ms + timeout_ms : 0);
     atomic_store(&run->grace_ms, m->policy.timeout_grace_ms);
     rearm(child, now_us);
-    tag_subprocesses(child, &child->seats[i]);
+    tag_subprocesses(child, &child->attempts[i]);
     jobq__child_foresee(worker);
-    if (!fill_seat(worker, m, i, now_ms)) /* m may be the dispatcher's again from here on */
+    if (!fill_attempt(worker, m, i, now_ms)) /* may release `m` */
         return fail_memory(worker);
     atomic_store(&run->number, number);
     if (timeout_ms)
         jobq__child_tell_master(worker);
-    *job_out = child->seats[i].job;
+    *job_out = child->attempts[i].job;
     return is_hook(*job_out) ? jobq__hook_open(worker) : JOBQ_STEP_JOB;
 }
 
@@ -445,7 +448,7 @@ int jobq__child_open_event(jobq_worker *worker, const jobq__job_message *m, jobq
     const char *texts = (const char *)(m + 1);
 
     child->event.job = NULL;
-    if (!fill_job(&child->event_job, m, &texts, child->area, NULL))
+    if (!fill_job(&child->event_job, m, &texts, child->overflow, NULL))
         return fail_memory(worker);
     if (!jobq__event_read(&child->event, texts, m->event_n, texts + m->event_n, m->data_n))
         return 0;

@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * What a job in a child says of itself and does in the store (rules N7, O1): progress into the
- * slot, the outcome behind its result, and the connection for its own statements.
+ * Progress reports, results and fenced statements of jobs that run in a child.
  *
- * That connection is opened for the first of them and closed when the job ends: handlers close
- * descriptors as they like (rule D7), and what stood in it would hold a server's place for nothing.
- * Before each use and before it is closed its descriptors are compared with what they were.
+ * The connection for statements is opened on first use and closed when the job ends, so that idle
+ * children occupy no server connections. Handlers may close any descriptor, so the connection's
+ * descriptors are verified before each use and before closing them.
  */
 #include <dirent.h>
 #include <string.h>
@@ -17,55 +16,56 @@
 #include "util/str.h"
 #include "worker/child.h"
 
-enum { FULL_LOOK_MS = 20, OUTCOME_KEPT = 65536 };
+enum { FULL_POLL_MS = 20, RESULT_BUFFER_KEPT = 65536 };
 
 /* ---- progress -------------------------------------------------------------------------------- */
 
-/* No system call: the dispatcher looks by itself while jobs are out. */
+/* No wakeup is needed, because the dispatcher polls while jobs are running. */
 int jobq__child_progress(jobq_job *job)
 {
     const jobq_worker *worker = job->giver;
     struct jobq__child *child = worker->child;
 
-    jobq__job_outcome(job, false, &child->outcome);
-    if (child->outcome.n > 0 && child->outcome.n <= JOBQ__TELL_MAX)
-        jobq__slot_tell_write(child->slot, job->seat, child->seats[job->seat].number,
-                              child->outcome.p, child->outcome.n);
+    jobq__job_outcome(job, false, &child->result_data);
+    if (child->result_data.n > 0 && child->result_data.n <= JOBQ__TELL_MAX)
+        jobq__slot_tell_write(child->slot, job->seat, child->attempts[job->seat].number,
+                              child->result_data.p, child->result_data.n);
     return 0;
 }
 
-/* ---- the outcome ----------------------------------------------------------------------------- */
+/* ---- results --------------------------------------------------------------------------------- */
 
-/* The place may hold an earlier one that the store has not answered for, in an outage for long.
- * False: everything is given up. */
-static bool wait_for_place(const jobq_worker *worker)
+/* Waits until the previous large result is stored. Returns false if the worker has given up. */
+static bool wait_for_result_buffer(const jobq_worker *worker)
 {
     jobq__slot *slot = worker->child->slot;
 
     for (;;) {
-        const uint32_t seen = atomic_load(&slot->bell);
+        const uint32_t seen = atomic_load(&slot->wakeup);
 
-        if (!atomic_load(&slot->out_of))
+        if (!atomic_load(&slot->large_result_owner))
             return true;
-        if (atomic_load(&worker->shared.words->settled))
+        if (atomic_load(&worker->shared.control_block->settled))
             return false;
         jobq__child_tell_dispatcher(worker);
-        jobq__slot_sleep(slot, seen, FULL_LOOK_MS);
+        jobq__slot_sleep(slot, seen, FULL_POLL_MS);
         if (getppid() != worker->master_pid)
             _exit(1);
     }
 }
 
-static bool put_in_place(const jobq_worker *worker, uint64_t number, const jobq__buf *outcome)
+static bool write_large_result(const jobq_worker *worker, uint64_t number,
+                               const jobq__buf *result_data)
 {
     const jobq__shared *shared = &worker->shared;
     jobq__slot *slot = worker->child->slot;
 
-    if (outcome->n > shared->out_size || !wait_for_place(worker))
+    if (result_data->n > shared->result_buffer_size || !wait_for_result_buffer(worker))
         return false;
-    atomic_store(&slot->out_n, (int64_t)outcome->n);
-    memcpy(shared->outs + worker->slot * shared->out_size, outcome->p, outcome->n);
-    atomic_store(&slot->out_of, number);
+    atomic_store(&slot->large_result_n, (int64_t)result_data->n);
+    memcpy(shared->result_buffers + worker->slot * shared->result_buffer_size, result_data->p,
+           result_data->n);
+    atomic_store(&slot->large_result_owner, number);
     return true;
 }
 
@@ -74,18 +74,18 @@ void jobq__child_take_outcome(const jobq_worker *worker, const jobq_job *job,
 {
     struct jobq__child *child = worker->child;
 
-    jobq__job_outcome(job, true, &child->outcome);
-    result->outcome_n = (uint32_t)child->outcome.n;
-    if (child->outcome.n <= JOBQ__RESULT_RING / 4)
+    jobq__job_outcome(job, true, &child->result_data);
+    result->result_n = (uint32_t)child->result_data.n;
+    if (child->result_data.n <= JOBQ__RESULT_RING / 4)
         return;
-    result->outcome_in_area = put_in_place(worker, result->handout, &child->outcome);
-    if (!result->outcome_in_area)
-        result->outcome_n = 0;
-    if (child->outcome.cap > OUTCOME_KEPT)
-        jobq__buf_free(&child->outcome);
+    result->result_in_overflow = write_large_result(worker, result->delivery, &child->result_data);
+    if (!result->result_in_overflow)
+        result->result_n = 0;
+    if (child->result_data.cap > RESULT_BUFFER_KEPT)
+        jobq__buf_free(&child->result_data);
 }
 
-/* ---- a connection for the job's own statements ----------------------------------------------- */
+/* ---- the connection for fenced statements ---------------------------------------------------- */
 
 enum { FDS_MAX = 4096 };
 typedef struct {
@@ -94,19 +94,19 @@ typedef struct {
 
 static void list_fds(fd_list *list)
 {
-    DIR *folder = opendir("/proc/self/fd");
+    DIR *directory = opendir("/proc/self/fd");
     const struct dirent *entry;
 
     memset(list, 0, sizeof(*list));
-    while (folder && (entry = readdir(folder))) {
+    while (directory && (entry = readdir(directory))) {
         int64_t fd = -1;
 
         if (jobq__str_int(entry->d_name, strlen(entry->d_name), &fd) && fd > 2 && fd < FDS_MAX &&
-            fd != dirfd(folder))
+            fd != dirfd(directory))
             list->bits[fd / 64] |= (uint64_t)1 << fd % 64;
     }
-    if (folder)
-        closedir(folder);
+    if (directory)
+        closedir(directory);
 }
 
 static bool is_listed(const fd_list *list, int fd)
@@ -114,57 +114,57 @@ static bool is_listed(const fd_list *list, int fd)
     return list->bits[fd / 64] >> fd % 64 & 1;
 }
 
-static void note_fd(jobq__child_link *link, int fd)
+static void record_fd(jobq__child_link *connection, int fd)
 {
-    const size_t n = link->count;
+    const size_t n = connection->count;
 
-    if (n < sizeof(link->fds) / sizeof(link->fds[0]) &&
-        jobq__fd_identify(fd, &link->fds[n].identity))
-        link->fds[link->count++].fd = fd;
+    if (n < sizeof(connection->fds) / sizeof(connection->fds[0]) &&
+        jobq__fd_identify(fd, &connection->fds[n].identity))
+        connection->fds[connection->count++].fd = fd;
 }
 
-/* Those that the call has opened, and those of before as they are now: it may have connected
- * anew. */
-static void note_fds(jobq__child_link *link, const fd_list *before)
+/* Records the descriptors that the call opened. Known ones are identified again, because the driver
+ * may have reconnected. */
+static void record_fds(jobq__child_link *connection, const fd_list *before)
 {
-    const jobq__child_link old = *link;
+    const jobq__child_link old = *connection;
     fd_list now;
 
     list_fds(&now);
-    link->count = 0;
+    connection->count = 0;
     for (size_t i = 0; i < old.count; i++)
         if (is_listed(&now, old.fds[i].fd))
-            note_fd(link, old.fds[i].fd);
+            record_fd(connection, old.fds[i].fd);
     for (int fd = 3; fd < FDS_MAX; fd++)
         if (is_listed(&now, fd) && !is_listed(before, fd))
-            note_fd(link, fd);
+            record_fd(connection, fd);
 }
 
-static void forget_fds(jobq__child_link *link)
+static void forget_fds(jobq__child_link *connection)
 {
-    link->own = false;
-    link->count = 0;
+    connection->own = false;
+    connection->count = 0;
 }
 
-static bool is_intact(const jobq__child_link *link)
+static bool is_intact(const jobq__child_link *connection)
 {
-    for (size_t i = 0; i < link->count; i++)
-        if (!jobq__fd_is(link->fds[i].fd, &link->fds[i].identity))
+    for (size_t i = 0; i < connection->count; i++)
+        if (!jobq__fd_is(connection->fds[i].fd, &connection->fds[i].identity))
             return false;
     return true;
 }
 
-/* Somebody closed them, and their numbers may be somebody's. What a file's store keeps beside them
- * in this process is of no use any more: the child is replaced. */
+/* Drops the connection without closing its descriptors, which may have been reused. A file-based
+ * store keeps per-process state that is now invalid, so in that case the child is recycled. */
 static void abandon(jobq_worker *worker)
 {
     jobq__store *store = worker->queue->store;
 
     jobq__store_abandon(store);
-    forget_fds(&worker->child->link);
+    forget_fds(&worker->child->connection);
     if (!(jobq__store_driver(store)->features & JOBQ_FEATURE_FILE))
         return;
-    worker->child->link.spoiled = true;
+    worker->child->connection.broken = true;
     jobq__child_recycle(worker, "a handler closed the connection to the store");
 }
 
@@ -177,52 +177,52 @@ int jobq__child_reach(jobq_job *job, jobq__reach *r)
 {
     jobq_worker *worker = job->giver;
     struct jobq__child *child = worker->child;
-    jobq__child_link *link = &child->link;
+    jobq__child_link *connection = &child->connection;
     fd_list before;
 
-    if (link->own && !is_open(worker)) /* the application has closed its handle */
-        forget_fds(link);
-    if (link->own && !is_intact(link))
+    if (connection->own && !is_open(worker)) /* the application has closed its handle */
+        forget_fds(connection);
+    if (connection->own && !is_intact(connection))
         abandon(worker);
-    if (link->spoiled)
+    if (connection->broken)
         return jobq__error_set(JOBQ_EIO,
                                "job %s: the store's file was closed behind the library's back; its "
                                "process is replaced after this job",
                                job->id);
     r->store = worker->queue->store;
-    r->worker = jobq__slice_text(worker->shared.words->worker_id);
-    if (is_open(worker) && !link->own) /* the application's */
+    r->worker = jobq__slice_text(worker->shared.control_block->worker_id);
+    if (is_open(worker) && !connection->own) /* opened by the application */
         return 0;
     list_fds(&before);
-    link->own = true;
-    link->users += !child->seats[job->seat].reached;
-    child->seats[job->seat].reached = true;
-    memcpy(link->before, before.bits, sizeof(before.bits));
+    connection->own = true;
+    connection->users += !child->attempts[job->seat].uses_connection;
+    child->attempts[job->seat].uses_connection = true;
+    memcpy(connection->before, before.bits, sizeof(before.bits));
     return 0;
 }
 
 void jobq__child_unreach(const jobq_job *job)
 {
     const jobq_worker *worker = job->giver;
-    jobq__child_link *link = &worker->child->link;
+    jobq__child_link *connection = &worker->child->connection;
     fd_list before;
 
-    if (!link->own)
+    if (!connection->own)
         return;
-    memcpy(before.bits, link->before, sizeof(before.bits));
-    note_fds(link, &before);
+    memcpy(before.bits, connection->before, sizeof(before.bits));
+    record_fds(connection, &before);
 }
 
-void jobq__child_leave_link(jobq_worker *worker, jobq__child_seat *seat)
+void jobq__child_leave_link(jobq_worker *worker, jobq__child_seat *attempt)
 {
-    jobq__child_link *link = &worker->child->link;
+    jobq__child_link *connection = &worker->child->connection;
 
-    seat->reached = false;
-    if (--link->users > 0 || !link->own)
+    attempt->uses_connection = false;
+    if (--connection->users > 0 || !connection->own)
         return;
-    if (!is_open(worker) || is_intact(link))
+    if (!is_open(worker) || is_intact(connection))
         jobq__store_disconnect(worker->queue->store);
     else
         abandon(worker);
-    forget_fds(link);
+    forget_fds(connection);
 }

@@ -1,12 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The master collects what the others print (rules D7, G4): a pipe for the standard output and one
- * for the standard error of each child, and two for the dispatcher's lines. What arrives is cut
- * into whole lines and written by one process, so that no two of them share a line.
- *
- *     child 1 > pipes \
- *     child 2 > pipes  >  master: lines, order, room  >  stdout, stderr, the worker's output
- *     dispatcher's    /
+ * Output capture. Each child and the dispatcher send their output and errors to the master through
+ * two pipes. The master writes only complete lines, so that output from different processes is
+ * never mixed within a line.
  */
 #ifndef JOBQ_WORKER_COLLECT_H
 #define JOBQ_WORKER_COLLECT_H
@@ -15,30 +11,28 @@
 
 typedef struct jobq__collector jobq__collector;
 
-/* The ends of two pipes: output 0 (read), 1 (write), error 2, 3; all -1: there are none. */
+/* The read and write ends of the stdout pipe, then of the stderr pipe. All -1 if there are none. */
 typedef struct {
     int ends[4];
 } jobq__pipes;
 
-int jobq__collect_new(const jobq__shared *shared, jobq__observer *observer,
+int jobq__collect_new(const jobq__shared *shared, jobq__observer *logger,
                       jobq__collector **collector_out);
 void jobq__collect_free(jobq__collector *c);
 
-/* Before a fork: pipes for the new process. Without any it prints directly; that is said once. */
+/* Creates pipes before a fork. On failure, which is logged once, the process writes directly. */
 void jobq__collect_open(jobq__collector *c, jobq__pipes *pipes);
-/* After it, in the master: keeps the read ends. pid < 0: the fork failed. */
+/* In the master after the fork: registers the read ends. Pass pid < 0 if the fork failed. */
 void jobq__collect_keep(jobq__collector *c, const jobq__pipes *pipes, pid_t pid, int64_t slot);
-enum { JOBQ__COLLECT_DISPATCHER = -1 /* as slot */ };
-/* In a child: its 1 and 2 are the pipes; nothing else of the collector stays open. */
+enum { JOBQ__COLLECT_DISPATCHER = -1 /* used as a slot number */ };
+/* In a child: redirects stdout and stderr to the pipes and closes all other capture descriptors. */
 void jobq__collect_enter(jobq__collector *c, const jobq__pipes *pipes);
-/* The process is gone: what it left is still read, and what others hold open of it disturbs
- * nobody. */
+/* The pipes stay open, because they may hold unread data or be in use by subprocesses. */
 void jobq__collect_part(jobq__collector *c, pid_t pid);
 
-/* Passes on what comes until one of the two descriptors is readable or the time is there; at least
- * once what is there now. */
+/* Forwards output until one of `fds` is readable or until_ms is reached. Polls at least once. */
 void jobq__collect_wait(jobq__collector *c, const int fds[2], int64_t until_ms);
-/* Everybody is gone: the rest, as far as somebody takes it. */
+/* Forwards the remaining output at shutdown, with a timeout. */
 void jobq__collect_finish(jobq__collector *c);
 
 #endif

@@ -1,11 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * What people ask of this worker through the store (rules L1 to L3): queues that are paused, a
- * restart, jobs that are to end. Every answer of the store carries a number that changes with any
- * of it; only when that differs from the one we know, pauses and wishes are asked for:
- *
- *     exchange, renewal --number--> told --differs from `read`--> READ: pauses, generation
- *                                        --differs from `marked`--> held: jobs to be cancelled
+ * Applies pause, restart and cancel requests. Each request changes the store's control version,
+ * which comes back with every exchange and renewal. The worker reads the requests themselves only
+ * when that version changes.
  */
 #include <stdio.h>
 #include <string.h>
@@ -17,33 +14,33 @@
 #include "worker/desk.h"
 
 enum {
-    LOOK_MS = 500,  /* so often we ask when nothing else tells us the number */
-    AGAIN_MS = 100, /* so rarely when it keeps changing */
-    PEEK_MS = 800   /* so rarely for a handler that keeps asking */
+    POLL_MS = 500,  /* polling interval when no other call returns the version */
+    AGAIN_MS = 100, /* minimum interval between reads of changes */
+    PEEK_MS = 800   /* minimum polling interval inside an inline handler */
 };
 
-/* ---- making ---------------------------------------------------------------------------------- */
+/* ---- setup ----------------------------------------------------------------------------------- */
 
-static void serve_what_is_not_paused(jobq__desk *desk)
+static void update_served_queues(jobq__desk *scheduler)
 {
-    jobq__control *control = &desk->control;
-    const bool served = !desk->s.all_paused;
+    jobq__control *control = &scheduler->control;
+    const bool served = !scheduler->s.all_paused;
 
     control->serve_count = 0;
-    for (size_t i = 0; i < desk->worker->queue_count; i++)
+    for (size_t i = 0; i < scheduler->worker->queue_count; i++)
         if (!control->paused[i])
-            control->serve[control->serve_count++] = desk->queues[i];
-    desk->s.all_paused = control->serve_count == 0 && desk->worker->queue_count > 0;
-    if (desk->s.all_paused && served)
-        desk->s.maintain_at_ms = desk->now_ms; /* no exchange is going to say what is due */
+            control->serve[control->serve_count++] = scheduler->queues[i];
+    scheduler->s.all_paused = control->serve_count == 0 && scheduler->worker->queue_count > 0;
+    if (scheduler->s.all_paused && served)
+        scheduler->s.maintain_at_ms = scheduler->now_ms; /* no exchange will report the due time */
 }
 
-int jobq__control_new(jobq__desk *desk)
+int jobq__control_new(jobq__desk *scheduler)
 {
-    jobq__control *control = &desk->control;
-    const size_t n = desk->worker->queue_count + 1;
+    jobq__control *control = &scheduler->control;
+    const size_t n = scheduler->worker->queue_count + 1;
 
-    control->told = control->read = control->marked = -1;
+    control->seen_version = control->pauses_version = control->cancels_version = -1;
     control->until_ms = jobq__zalloc(n * sizeof(*control->until_ms));
     control->paused = jobq__zalloc(n * sizeof(*control->paused));
     control->serve = jobq__zalloc(n * sizeof(*control->serve));
@@ -51,147 +48,150 @@ int jobq__control_new(jobq__desk *desk)
         return jobq__error_nomem();
     for (size_t i = 0; i < n; i++)
         control->until_ms[i] = JOBQ__NOT_PAUSED;
-    serve_what_is_not_paused(desk);
+    update_served_queues(scheduler);
     return 0;
 }
 
-void jobq__control_free(jobq__desk *desk)
+void jobq__control_free(jobq__desk *scheduler)
 {
-    jobq__batch_free(&desk->control.batch);
-    jobq__free(desk->control.until_ms);
-    jobq__free(desk->control.paused);
-    jobq__free(desk->control.serve);
+    jobq__batch_free(&scheduler->control.batch);
+    jobq__free(scheduler->control.until_ms);
+    jobq__free(scheduler->control.paused);
+    jobq__free(scheduler->control.serve);
 }
 
-/* ---- the number ------------------------------------------------------------------------------ */
+/* ---- control version ------------------------------------------------------------------------- */
 
-void jobq__control_told(jobq__desk *desk, int64_t number)
+void jobq__control_told(jobq__desk *scheduler, int64_t number)
 {
-    desk->control.told = number;
-    desk->control.heard_ms = desk->now_ms;
+    scheduler->control.seen_version = number;
+    scheduler->control.seen_ms = scheduler->now_ms;
 }
 
-/* When to ask what has changed, 0 = nothing has; at most so often. */
-static int64_t ask_at(const jobq__desk *desk)
+/* Returns when to read the changes, or 0 if there are none. */
+static int64_t next_read_ms(const jobq__desk *scheduler)
 {
-    const jobq__control *control = &desk->control;
+    const jobq__control *control = &scheduler->control;
 
-    if (control->woken || control->read < 0)
+    if (control->woken || control->pauses_version < 0)
         return 1;
-    return control->told != control->read ? control->changed_ms + AGAIN_MS : 0;
+    return control->seen_version != control->pauses_version ? control->changed_ms + AGAIN_MS : 0;
 }
 
-bool jobq__control_is_due(const jobq__desk *desk)
+bool jobq__control_is_due(const jobq__desk *scheduler)
 {
-    const int64_t at_ms = ask_at(desk);
+    const int64_t at_ms = next_read_ms(scheduler);
 
-    return at_ms > 0 && desk->now_ms >= at_ms;
+    return at_ms > 0 && scheduler->now_ms >= at_ms;
 }
 
-void jobq__control_situation(jobq__desk *desk)
+void jobq__control_situation(jobq__desk *scheduler)
 {
-    desk->s.ask_control_ms = ask_at(desk);
-    desk->s.control_at_ms = desk->control.heard_ms ? desk->control.heard_ms + LOOK_MS : 0;
+    scheduler->s.control_changed_at_ms = next_read_ms(scheduler);
+    scheduler->s.control_at_ms =
+        scheduler->control.seen_ms ? scheduler->control.seen_ms + POLL_MS : 0;
 }
 
-/* ---- pauses (rule L1) ------------------------------------------------------------------------ */
+/* ---- pauses ---------------------------------------------------------------------------------- */
 
-bool jobq__control_is_paused(const jobq__desk *desk, jobq_slice queue)
+bool jobq__control_is_paused(const jobq__desk *scheduler, jobq_slice queue)
 {
-    for (size_t i = 0; i < desk->worker->queue_count; i++)
-        if (desk->control.paused[i] && jobq__slice_equal(desk->queues[i], queue))
+    for (size_t i = 0; i < scheduler->worker->queue_count; i++)
+        if (scheduler->control.paused[i] && jobq__slice_equal(scheduler->queues[i], queue))
             return true;
     return false;
 }
 
-static void note_pauses(jobq__desk *desk, const jobq_pause *pauses)
+static void record_pauses(jobq__desk *scheduler, const jobq_pause *pauses)
 {
-    for (size_t i = 0; i < desk->worker->queue_count; i++)
-        desk->control.until_ms[i] =
-            jobq__pause_until(pauses, desk->queues[i], desk->settings->force);
+    for (size_t i = 0; i < scheduler->worker->queue_count; i++)
+        scheduler->control.until_ms[i] =
+            jobq__pause_until(pauses, scheduler->queues[i], scheduler->settings->force);
 }
 
-/* One that is paused or resumed, as far as this worker is concerned. */
-static void tell(jobq__desk *desk, bool paused, jobq_slice queue)
+static void report_pause(jobq__desk *scheduler, bool paused, jobq_slice queue)
 {
-    jobq__observer_paused(desk->observer, paused, queue);
-    jobq__posts_say(desk, paused ? "queue.paused" : "queue.resumed", queue, NULL, 0);
+    jobq__observer_paused(scheduler->logger, paused, queue);
+    jobq__posts_say(scheduler, paused ? "queue.paused" : "queue.resumed", queue, NULL, 0);
 }
 
-/* Turns every queue whose pause has begun or ended; true: there was one. */
-static bool turn_queues(jobq__desk *desk, bool paused)
+/* Applies pauses that have begun (or ended, if `paused` is false). Returns true if there were
+ * any. */
+static bool update_paused_queues(jobq__desk *scheduler, bool paused)
 {
-    const int64_t store_now_ms = jobq__desk_store_now(desk);
+    const int64_t store_now_ms = jobq__desk_store_now(scheduler);
     bool turned = false;
 
-    for (size_t i = 0; i < desk->worker->queue_count; i++) {
-        if (jobq__pause_holds(desk->control.until_ms[i], store_now_ms) != paused ||
-            desk->control.paused[i] == paused)
+    for (size_t i = 0; i < scheduler->worker->queue_count; i++) {
+        if (jobq__pause_holds(scheduler->control.until_ms[i], store_now_ms) != paused ||
+            scheduler->control.paused[i] == paused)
             continue;
-        desk->control.paused[i] = paused;
+        scheduler->control.paused[i] = paused;
         turned = true;
-        if (!desk->control.silent)
-            tell(desk, paused, desk->queues[i]);
+        if (!scheduler->control.silent)
+            report_pause(scheduler, paused, scheduler->queues[i]);
     }
     return turned;
 }
 
-/* When the next pause runs out, by our clock; 0 = none does. */
-static int64_t next_end(const jobq__desk *desk)
+/* Returns the monotonic time at which the next pause expires, or 0. */
+static int64_t next_end(const jobq__desk *scheduler)
 {
     int64_t next = 0;
 
-    for (size_t i = 0; i < desk->worker->queue_count; i++) {
-        const int64_t until_ms = desk->control.paused[i] ? desk->control.until_ms[i] : 0;
+    for (size_t i = 0; i < scheduler->worker->queue_count; i++) {
+        const int64_t until_ms = scheduler->control.paused[i] ? scheduler->control.until_ms[i] : 0;
 
         if (until_ms > 0 && (next == 0 || until_ms < next))
             next = until_ms;
     }
-    return next ? desk->now_ms + (next - jobq__desk_store_now(desk)) : 0;
+    return next ? scheduler->now_ms + (next - jobq__desk_store_now(scheduler)) : 0;
 }
 
-static void apply_pauses(jobq__desk *desk)
+static void apply_pauses(jobq__desk *scheduler)
 {
-    const bool ended = turn_queues(desk, false), begun = turn_queues(desk, true);
+    const bool ended = update_paused_queues(scheduler, false),
+               begun = update_paused_queues(scheduler, true);
 
-    desk->control.silent = false;
-    desk->s.pause_end_ms = next_end(desk);
+    scheduler->control.silent = false;
+    scheduler->s.pause_end_ms = next_end(scheduler);
     if (!ended && !begun)
         return;
-    serve_what_is_not_paused(desk);
-    desk->s.woken = true; /* what is known of the store is known of other queues */
+    update_served_queues(scheduler);
+    scheduler->s.woken = true; /* store_empty referred to a different set of queues */
     if (begun)
-        jobq__give_back_paused(desk);
+        jobq__give_back_paused(scheduler);
 }
 
-void jobq__control_tick(jobq__desk *desk)
+void jobq__control_tick(jobq__desk *scheduler)
 {
-    if (desk->s.pause_end_ms && desk->now_ms >= desk->s.pause_end_ms)
-        apply_pauses(desk);
+    if (scheduler->s.pause_end_ms && scheduler->now_ms >= scheduler->s.pause_end_ms)
+        apply_pauses(scheduler);
 }
 
-/* " (paused: mail, sms)": what counts as empty though nobody looked (rule G3). Vetoed are those
- * that are not paused and that no child wanted. */
-static size_t list_queues(const jobq__desk *desk, jobq__buf *text, const char *head, bool paused)
+/* Appends `head` and the paused (or unpaused) queues, and returns their number. The stop message
+ * lists them because stop_when_empty treats paused and vetoed queues as empty. */
+static size_t list_queues(const jobq__desk *scheduler, jobq__buf *text, const char *head,
+                          bool paused)
 {
     size_t n = 0;
 
-    for (size_t i = 0; i < desk->worker->queue_count; i++) {
-        if (desk->control.paused[i] != paused)
+    for (size_t i = 0; i < scheduler->worker->queue_count; i++) {
+        if (scheduler->control.paused[i] != paused)
             continue;
         jobq__buf_adds(text, n++ ? ", " : head);
-        jobq__buf_add(text, desk->queues[i].p, desk->queues[i].n);
+        jobq__buf_add(text, scheduler->queues[i].p, scheduler->queues[i].n);
     }
     return n;
 }
 
-void jobq__control_stop_note(const jobq__desk *desk, char *out, size_t size)
+void jobq__control_stop_note(const jobq__desk *scheduler, char *out, size_t size)
 {
     jobq__buf text = {0};
-    size_t n = list_queues(desk, &text, " (paused: ", true);
+    size_t n = list_queues(scheduler, &text, " (paused: ", true);
 
-    if (desk->s.vetoed)
-        n += list_queues(desk, &text, n ? "; vetoed: " : " (vetoed: ", false);
+    if (scheduler->s.vetoed)
+        n += list_queues(scheduler, &text, n ? "; vetoed: " : " (vetoed: ", false);
     if (n && !text.failed && text.n + 2 > size) {
         text.n = jobq__utf8_cut(text.p, text.n, size - sizeof("...)"));
         jobq__buf_adds(&text, "...");
@@ -201,128 +201,130 @@ void jobq__control_stop_note(const jobq__desk *desk, char *out, size_t size)
     jobq__buf_free(&text);
 }
 
-/* ---- restart (rule L2) ----------------------------------------------------------------------- */
+/* ---- restart --------------------------------------------------------------------------------- */
 
-/* A smaller one than ours: another store, or an emptied one; its next restart concerns us. */
-static void compare_generation(jobq__desk *desk, int64_t generation)
+/* A lower counter means that the store was replaced or emptied. Adopt it, so that the next restart
+ * request is noticed. */
+static void compare_generation(jobq__desk *scheduler, int64_t generation)
 {
-    const int64_t ours = atomic_load(&desk->words->generation);
+    const int64_t ours = atomic_load(&scheduler->control_block->generation);
 
     if (ours < 0 || generation < ours)
-        atomic_store(&desk->words->generation, generation);
-    else if (generation > ours && !desk->control.for_one)
-        desk->s.restart = true;
+        atomic_store(&scheduler->control_block->generation, generation);
+    else if (generation > ours && !scheduler->control.single_job)
+        scheduler->s.restart = true;
 }
 
-/* ---- cancelled jobs (rule L3) ---------------------------------------------------------------- */
+/* ---- cancellation ---------------------------------------------------------------------------- */
 
-/* Not begun: it ends here, whoever held it. Running: its handler is told. */
-static void cancel_out(jobq__desk *desk, jobq__ticket *ticket)
+/* Ends the job if it can still be revoked. Otherwise marks it for its handler and the master. */
+static void cancel_assigned(jobq__desk *scheduler, jobq__ticket *inflight)
 {
-    const uint64_t number = ticket->handout->number;
-    jobq__slot *slot = desk->seats ? desk->seats[ticket->handout->slot].slot : NULL;
+    const uint64_t number = inflight->delivery->number;
+    jobq__slot *slot =
+        scheduler->children ? scheduler->children[inflight->delivery->slot].slot : NULL;
 
     if (!slot)
-        return; /* inline: the handler asks */
+        return; /* inline handlers read inflight->cancel */
     if (jobq__slot_revoke(slot, number)) {
-        jobq__handout_end(desk, ticket, JOBQ_ENDED_STOPPED);
+        jobq__handout_end(scheduler, inflight, JOBQ_ENDED_STOPPED);
         return;
     }
     jobq__slot_mark(slot, number, JOBQ__MARK_CANCELLED);
-    if (ticket->cancel != JOBQ_CANCEL_HARD)
+    if (inflight->cancel != JOBQ_CANCEL_HARD)
         return;
     jobq__slot_mark(slot, number, JOBQ__MARK_FORCED);
-    jobq__fd_ring(desk->worker->shared.master_bell[1]);
+    jobq__fd_ring(scheduler->worker->shared.master_wakeup[1]);
 }
 
-void jobq__control_cancel(jobq__desk *desk, jobq__ticket *ticket, uint8_t cancel)
+void jobq__control_cancel(jobq__desk *scheduler, jobq__ticket *inflight, uint8_t cancel)
 {
-    if (cancel <= ticket->cancel)
+    if (cancel <= inflight->cancel)
         return;
-    ticket->cancel = cancel;
-    if (ticket->phase == JOBQ__TICKET_HELD)
-        jobq__handout_end(desk, ticket, JOBQ_ENDED_STOPPED);
-    else if (ticket->phase == JOBQ__TICKET_OUT && !ticket->known)
-        cancel_out(desk, ticket);
+    inflight->cancel = cancel;
+    if (inflight->phase == JOBQ__TICKET_HELD)
+        jobq__handout_end(scheduler, inflight, JOBQ_ENDED_STOPPED);
+    else if (inflight->phase == JOBQ__TICKET_OUT && !inflight->awaits_exit)
+        cancel_assigned(scheduler, inflight);
 }
 
-void jobq__control_marks(jobq__desk *desk, const jobq_batch *held)
+void jobq__control_marks(jobq__desk *scheduler, const jobq_batch *held)
 {
     for (const jobq_record *record = held->first; record; record = record->next) {
-        jobq__ticket *ticket = record->cancel ? jobq__desk_find(desk, record->token) : NULL;
+        jobq__ticket *inflight = record->cancel ? jobq__desk_find(scheduler, record->token) : NULL;
 
-        if (ticket)
-            jobq__control_cancel(desk, ticket, record->cancel);
+        if (inflight)
+            jobq__control_cancel(scheduler, inflight, record->cancel);
     }
 }
 
-/* Which of those we hold are to end? */
-static int read_marks(jobq__desk *desk)
+static int read_cancellations(jobq__desk *scheduler)
 {
-    jobq__control *control = &desk->control;
-    const int64_t number = control->told;
+    jobq__control *control = &scheduler->control;
+    const int64_t number = control->seen_version;
     int rc = 0;
 
     jobq__batch_reset(&control->batch);
-    if (desk->out + desk->held.count + desk->ended.count > 0) {
-        jobq__desk_beat(desk, jobq__desk_call_budget(desk));
-        rc = jobq__store_held(desk->store, desk->id, &control->batch);
+    if (scheduler->assigned + scheduler->held.count + scheduler->ended.count > 0) {
+        jobq__desk_beat(scheduler, jobq__desk_call_budget(scheduler));
+        rc = jobq__store_held(scheduler->store, scheduler->id, &control->batch);
     }
     if (rc < 0)
         return rc;
-    jobq__control_marks(desk, &control->batch);
-    control->marked = number;
+    jobq__control_marks(scheduler, &control->batch);
+    control->cancels_version = number;
     return 0;
 }
 
-/* ---- asking ---------------------------------------------------------------------------------- */
+/* ---- reading from the store ------------------------------------------------------------------ */
 
-static int read_control(jobq__desk *desk, jobq_control *c)
+static int read_control(jobq__desk *scheduler, jobq_control *c)
 {
-    *c = (jobq_control){.what = JOBQ_CONTROL_READ, .out = &desk->control.batch};
+    *c = (jobq_control){.what = JOBQ_CONTROL_READ, .out = &scheduler->control.batch};
     jobq__batch_reset(c->out);
-    jobq__desk_beat(desk, jobq__desk_call_budget(desk));
-    return jobq__store_control(desk->store, c);
+    jobq__desk_beat(scheduler, jobq__desk_call_budget(scheduler));
+    return jobq__store_control(scheduler->store, c);
 }
 
-int jobq__control_read(jobq__desk *desk)
+int jobq__control_read(jobq__desk *scheduler)
 {
-    jobq__control *control = &desk->control;
+    jobq__control *control = &scheduler->control;
     jobq_control c;
-    int rc = read_control(desk, &c);
+    int rc = read_control(scheduler, &c);
 
     if (rc < 0)
-        return jobq__desk_fail(desk, rc);
+        return jobq__desk_fail(scheduler, rc);
     if (c.now_ms)
-        jobq__desk_set_clock(desk, c.now_ms);
-    jobq__control_told(desk, c.control);
-    if (control->read >= 0 && control->read != c.control)
-        control->changed_ms = desk->now_ms;
-    control->read = c.control;
+        jobq__desk_set_clock(scheduler, c.now_ms);
+    jobq__control_told(scheduler, c.control);
+    if (control->pauses_version >= 0 && control->pauses_version != c.control)
+        control->changed_ms = scheduler->now_ms;
+    control->pauses_version = c.control;
     control->woken = false;
-    compare_generation(desk, c.generation);
-    note_pauses(desk, c.pauses);
-    apply_pauses(desk);
-    rc = control->told == control->marked ? 0 : read_marks(desk);
-    return rc < 0 ? jobq__desk_fail(desk, rc) : 0;
+    compare_generation(scheduler, c.generation);
+    record_pauses(scheduler, c.pauses);
+    apply_pauses(scheduler);
+    rc = control->seen_version == control->cancels_version ? 0 : read_cancellations(scheduler);
+    return rc < 0 ? jobq__desk_fail(scheduler, rc) : 0;
 }
 
-/* Quiet: a store that is away is the loop's business. */
-void jobq__control_peek(jobq__desk *desk)
+/* Ignores store errors; the main loop handles outages. */
+void jobq__control_peek(jobq__desk *scheduler)
 {
-    jobq__control *control = &desk->control;
+    jobq__control *control = &scheduler->control;
     jobq_control c;
 
-    desk->now_ms = jobq__clock_mono_ms();
-    if (!desk->renewed || jobq__desk_is_waiting_out(desk) ||
-        (control->told == control->marked && desk->now_ms - control->heard_ms < PEEK_MS))
+    scheduler->now_ms = jobq__clock_mono_ms();
+    if (!scheduler->renewed || jobq__desk_is_waiting_out(scheduler) ||
+        (control->seen_version == control->cancels_version &&
+         scheduler->now_ms - control->seen_ms < PEEK_MS))
         return;
-    if (desk->now_ms - control->heard_ms >= PEEK_MS) {
-        control->heard_ms = desk->now_ms;
-        if (read_control(desk, &c) < 0)
+    if (scheduler->now_ms - control->seen_ms >= PEEK_MS) {
+        control->seen_ms = scheduler->now_ms;
+        if (read_control(scheduler, &c) < 0)
             return;
-        jobq__control_told(desk, c.control);
+        jobq__control_told(scheduler, c.control);
     }
-    if (control->told != control->marked)
-        read_marks(desk);
+    if (control->seen_version != control->cancels_version)
+        read_cancellations(scheduler);
 }

@@ -1,10 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Time limits (rule I1):
- *
- *     deadline, hard stop or cancel --> soft stop (number, SIGURG)
- *         not delivered within min(1 s, grace) ----------------> kill
- *         delivered --> still running a full grace later -------> kill
+ * A timeout, hard shutdown or forced cancellation first interrupts the job with SIGURG. The child
+ * is killed if the handler does not receive the interrupt within min(1 s, grace), or is still
+ * running a full grace period after receiving it.
  */
 #include "worker/deadline.h"
 
@@ -25,8 +23,7 @@ void jobq__watch_read(const jobq__slot *slot, const jobq__run *run, jobq__watch 
         .delivered_at_ms = atomic_load(&run->delivered_at_ms),
         .cancelled = number && jobq__slot_is_marked(slot, number, JOBQ__MARK_FORCED),
     };
-    /* The fields may be the next job's by now: only a hand-out that still runs is judged by
-     * them. */
+    /* If the job has ended meanwhile, the fields may belong to the next job. */
     if (jobq__slot_record(slot, number) != JOBQ__RUNNING || atomic_load(&run->number) != number)
         out->running = 0;
 }

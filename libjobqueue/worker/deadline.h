@@ -1,45 +1,43 @@
 /* SPDX-License-Identifier: MIT
  *
- * What the master does about a running hand-out, as a pure function of what its slot says (rules
- * I1, I2, H1). tests/unit/worker/test_deadline.c has the table of cases.
+ * Decides when the master interrupts or kills a running job. The decision is a pure function of a
+ * snapshot of the child's slot.
  */
 #ifndef JOBQ_WORKER_DEADLINE_H
 #define JOBQ_WORKER_DEADLINE_H
 
 #include "worker/shared.h"
 
-/* Not delivered so long after the soft stop: the handler is blocked where no exception reaches
- * it. */
+/* A handler that has not received its interrupt after this long is assumed to be blocked. */
 enum { JOBQ__DELIVERY_LIMIT_MS = 1000 };
 
 typedef struct {
-    uint64_t running; /* hand-out that runs, 0 = none */
+    uint64_t running; /* number of the running delivery; 0 = none */
     int64_t deadline_ms, grace_ms;
-    uint64_t soft_stop;      /* hand-out last asked to stop ... */
-    uint32_t soft_kind;      /* ... for what (JOBQ_INTERRUPT_*) */
-    int64_t soft_at_ms;      /* ... and when */
-    uint64_t delivered;      /* hand-out that got the exception ... */
-    int64_t delivered_at_ms; /* ... when */
-    bool cancelled;          /* it is to stop, whatever its deadline (rule L3) */
+    uint64_t soft_stop; /* the delivery that was last sent an interrupt */
+    uint32_t soft_kind; /* JOBQ_INTERRUPT_* */
+    int64_t soft_at_ms;
+    uint64_t delivered; /* the delivery that last received one */
+    int64_t delivered_at_ms;
+    bool cancelled; /* forced cancellation was requested */
 } jobq__watch;
 
 enum {
     JOBQ__WATCH_LEAVE, /* nothing to do */
-    JOBQ__WATCH_SOFT,  /* ask it to stop: kind JOBQ_INTERRUPT_* */
-    JOBQ__WATCH_AGAIN, /* asked already, no sign of it: interrupt once more */
+    JOBQ__WATCH_SOFT,  /* send an interrupt; kind is JOBQ_INTERRUPT_* */
+    JOBQ__WATCH_AGAIN, /* repeat the signal */
     JOBQ__WATCH_KILL   /* kind JOBQ__KILL_* */
 };
 
 typedef struct {
     int action; /* JOBQ__WATCH_* */
     uint32_t kind;
-    int64_t next_ms; /* when to look again, INT64_MAX = no need */
+    int64_t next_ms; /* next check; INT64_MAX = none */
 } jobq__watch_step;
 
-/* Copies what concerns the hand-out that runs on that seat of the slot; running = 0 when nothing is
- * begun there or it has ended. */
+/* Takes a snapshot of a run entry. `running` is 0 if the entry has no running job. */
 void jobq__watch_read(const jobq__slot *slot, const jobq__run *run, jobq__watch *out);
-/* hard: all running handlers are to stop now. */
+/* `hard` means that a hard shutdown is in progress. */
 void jobq__watch_decide(const jobq__watch *w, int64_t now_ms, bool hard, jobq__watch_step *out);
 
 #endif

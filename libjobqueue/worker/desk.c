@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The desk's memory and clocks: tickets, parcels, lists, counters, and what the loop knows about
- * itself.
+ * Scheduler state: in-flight jobs, fetch batches, clocks, counters and the policy input.
  */
 #include "worker/desk.h"
 
@@ -15,149 +14,151 @@
 
 /* ---- lists ----------------------------------------------------------------------------------- */
 
-void jobq__tickets_append(jobq__tickets *list, jobq__ticket *ticket)
+void jobq__tickets_append(jobq__tickets *list, jobq__ticket *inflight)
 {
-    ticket->next = NULL;
-    ticket->prev = list->last;
-    *(list->last ? &list->last->next : &list->first) = ticket;
-    list->last = ticket;
+    inflight->next = NULL;
+    inflight->prev = list->last;
+    *(list->last ? &list->last->next : &list->first) = inflight;
+    list->last = inflight;
     list->count++;
 }
 
-void jobq__tickets_prepend(jobq__tickets *list, jobq__ticket *ticket)
+void jobq__tickets_prepend(jobq__tickets *list, jobq__ticket *inflight)
 {
-    ticket->prev = NULL;
-    ticket->next = list->first;
-    *(list->first ? &list->first->prev : &list->last) = ticket;
-    list->first = ticket;
+    inflight->prev = NULL;
+    inflight->next = list->first;
+    *(list->first ? &list->first->prev : &list->last) = inflight;
+    list->first = inflight;
     list->count++;
 }
 
-void jobq__tickets_remove(jobq__tickets *list, jobq__ticket *ticket)
+void jobq__tickets_remove(jobq__tickets *list, jobq__ticket *inflight)
 {
-    *(ticket->prev ? &ticket->prev->next : &list->first) = ticket->next;
-    *(ticket->next ? &ticket->next->prev : &list->last) = ticket->prev;
-    ticket->next = ticket->prev = NULL;
+    *(inflight->prev ? &inflight->prev->next : &list->first) = inflight->next;
+    *(inflight->next ? &inflight->next->prev : &list->last) = inflight->prev;
+    inflight->next = inflight->prev = NULL;
     list->count--;
 }
 
-/* ---- tickets and parcels --------------------------------------------------------------------- */
+/* ---- in-flight jobs and fetch batches -------------------------------------------------------- */
 
-jobq__ticket *jobq__desk_take(jobq__desk *desk)
+jobq__ticket *jobq__desk_take(jobq__desk *scheduler)
 {
-    jobq__ticket *ticket = desk->unused.first;
-    jobq__handout *handout;
-    jobq__buf said;
+    jobq__ticket *inflight = scheduler->unused.first;
+    jobq__handout *delivery;
+    jobq__buf progress;
 
-    if (!ticket)
+    if (!inflight)
         return NULL;
-    jobq__tickets_remove(&desk->unused, ticket);
-    handout = ticket->handout;
-    said = ticket->said;
-    memset(ticket, 0, sizeof(*ticket));
-    ticket->handout = handout;
-    ticket->said = said;
-    jobq__buf_reset(&ticket->said);
-    ticket->delay_ms = ticket->ran_us = -1;
-    return ticket;
+    jobq__tickets_remove(&scheduler->unused, inflight);
+    delivery = inflight->delivery;
+    progress = inflight->progress;
+    memset(inflight, 0, sizeof(*inflight));
+    inflight->delivery = delivery;
+    inflight->progress = progress;
+    jobq__buf_reset(&inflight->progress);
+    inflight->delay_ms = inflight->ran_us = -1;
+    return inflight;
 }
 
-static void leave_seat(jobq__desk *desk, jobq__ticket *ticket)
+static void remove_from_child(jobq__desk *scheduler, jobq__ticket *inflight)
 {
-    jobq__seat *seat = desk->seats ? &desk->seats[ticket->handout->slot] : NULL;
+    jobq__seat *child = scheduler->children ? &scheduler->children[inflight->delivery->slot] : NULL;
 
-    desk->out--;
-    if (!seat)
+    scheduler->assigned--;
+    if (!child)
         return;
-    jobq__tickets_remove(&seat->out, ticket);
-    if (seat->cells[ticket->handout->number % JOBQ__RECORDS] == ticket)
-        seat->cells[ticket->handout->number % JOBQ__RECORDS] = NULL;
+    jobq__tickets_remove(&child->assigned, inflight);
+    if (child->cells[inflight->delivery->number % JOBQ__RECORDS] == inflight)
+        child->cells[inflight->delivery->number % JOBQ__RECORDS] = NULL;
 }
 
-/* Takes the ticket out of the list that its phase says it is in. */
-static void unlink_ticket(jobq__desk *desk, jobq__ticket *ticket)
+/* Removes the job from the list for its phase. */
+static void unlink_inflight(jobq__desk *scheduler, jobq__ticket *inflight)
 {
-    if (ticket->phase == JOBQ__TICKET_HELD)
-        jobq__tickets_remove(&desk->held, ticket);
-    else if (ticket->phase == JOBQ__TICKET_OUT)
-        leave_seat(desk, ticket);
-    if (ticket->has_said)
-        jobq__told_forget(desk, ticket);
-    else if (ticket->phase == JOBQ__TICKET_ENDED)
-        jobq__tickets_remove(&desk->ended, ticket);
-    if (ticket->handout->hook &&
-        (ticket->phase == JOBQ__TICKET_HELD || ticket->phase == JOBQ__TICKET_OUT))
-        desk->s.hooks_open--;
-    if (ticket->phase == JOBQ__TICKET_ENDED && ticket->seated)
-        desk->seats[ticket->handout->slot].unsettled--;
+    if (inflight->phase == JOBQ__TICKET_HELD)
+        jobq__tickets_remove(&scheduler->held, inflight);
+    else if (inflight->phase == JOBQ__TICKET_OUT)
+        remove_from_child(scheduler, inflight);
+    if (inflight->progress_dirty)
+        jobq__told_forget(scheduler, inflight);
+    else if (inflight->phase == JOBQ__TICKET_ENDED)
+        jobq__tickets_remove(&scheduler->ended, inflight);
+    if (inflight->delivery->hook &&
+        (inflight->phase == JOBQ__TICKET_HELD || inflight->phase == JOBQ__TICKET_OUT))
+        scheduler->s.hooks_open--;
+    if (inflight->phase == JOBQ__TICKET_ENDED && inflight->counted_in_child)
+        scheduler->children[inflight->delivery->slot].unsettled--;
 }
 
-void jobq__desk_drop(jobq__desk *desk, jobq__ticket *ticket)
+void jobq__desk_drop(jobq__desk *scheduler, jobq__ticket *inflight)
 {
-    unlink_ticket(desk, ticket);
-    desk->hooks -= ticket->handout->hook;
-    if (ticket->listed)
-        desk->list_changed = true;
-    if (ticket->ran)
-        desk->ran--;
-    if (ticket->ran)
-        atomic_fetch_add_explicit(&desk->words->jobs_run, 1, memory_order_relaxed);
-    if (ticket->parcel && --ticket->parcel->jobs == 0)
-        jobq__desk_return_parcel(desk, ticket->parcel);
-    jobq__told_drop(desk, ticket);
-    jobq__free(ticket->own_fault);
-    ticket->own_fault = NULL;
-    ticket->parcel = NULL;
-    ticket->record = NULL;
-    ticket->phase = JOBQ__TICKET_FREE;
-    atomic_store(&ticket->handout->state, JOBQ__HANDOUT_NONE);
-    jobq__tickets_prepend(&desk->unused, ticket);
+    unlink_inflight(scheduler, inflight);
+    scheduler->hooks -= inflight->delivery->hook;
+    if (inflight->listed)
+        scheduler->list_changed = true;
+    if (inflight->ran)
+        scheduler->ran--;
+    if (inflight->ran)
+        atomic_fetch_add_explicit(&scheduler->control_block->jobs_run, 1, memory_order_relaxed);
+    if (inflight->fetch && --inflight->fetch->jobs == 0)
+        jobq__desk_return_parcel(scheduler, inflight->fetch);
+    jobq__told_drop(scheduler, inflight);
+    jobq__free(inflight->own_job_error);
+    inflight->own_job_error = NULL;
+    inflight->fetch = NULL;
+    inflight->record = NULL;
+    inflight->phase = JOBQ__TICKET_FREE;
+    atomic_store(&inflight->delivery->state, JOBQ__HANDOUT_NONE);
+    jobq__tickets_prepend(&scheduler->unused, inflight);
 }
 
-/* The words count it when the ticket is dropped: a successor reads unanswered results again. */
-void jobq__handout_ran(jobq__desk *desk, jobq__ticket *ticket)
+/* The shared counter is incremented only when the entry is freed. A replacement dispatcher reads
+ * unsettled results again and would otherwise count them twice. */
+void jobq__handout_ran(jobq__desk *scheduler, jobq__ticket *inflight)
 {
-    if (ticket->handout->hook)
+    if (inflight->delivery->hook)
         return;
-    ticket->ran = true;
-    desk->ran++;
+    inflight->ran = true;
+    scheduler->ran++;
 }
 
-void jobq__handout_end(jobq__desk *desk, jobq__ticket *ticket, jobq_ending ending)
+void jobq__handout_end(jobq__desk *scheduler, jobq__ticket *inflight, jobq_ending outcome)
 {
-    unlink_ticket(desk, ticket);
-    ticket->phase = JOBQ__TICKET_ENDED;
-    ticket->ending = ending;
-    if (ticket->ended_mono_ms == 0)
-        ticket->ended_mono_ms = desk->now_ms;
-    jobq__tickets_append(&desk->ended, ticket);
+    unlink_inflight(scheduler, inflight);
+    inflight->phase = JOBQ__TICKET_ENDED;
+    inflight->outcome = outcome;
+    if (inflight->ended_mono_ms == 0)
+        inflight->ended_mono_ms = scheduler->now_ms;
+    jobq__tickets_append(&scheduler->ended, inflight);
 }
 
-jobq__parcel *jobq__desk_parcel(jobq__desk *desk)
+jobq__parcel *jobq__desk_parcel(jobq__desk *scheduler)
 {
-    jobq__parcel *parcel = desk->parcels;
+    jobq__parcel *fetch = scheduler->fetches;
 
-    if (parcel)
-        desk->parcels = parcel->next;
+    if (fetch)
+        scheduler->fetches = fetch->next;
     else
-        parcel = jobq__zalloc(sizeof(*parcel));
-    if (parcel)
-        parcel->next = NULL;
-    return parcel;
+        fetch = jobq__zalloc(sizeof(*fetch));
+    if (fetch)
+        fetch->next = NULL;
+    return fetch;
 }
 
-void jobq__desk_return_parcel(jobq__desk *desk, jobq__parcel *parcel)
+void jobq__desk_return_parcel(jobq__desk *scheduler, jobq__parcel *fetch)
 {
-    jobq__batch_reset(&parcel->batch);
-    parcel->jobs = 0;
-    parcel->next = desk->parcels;
-    desk->parcels = parcel;
+    jobq__batch_reset(&fetch->batch);
+    fetch->jobs = 0;
+    fetch->next = scheduler->fetches;
+    scheduler->fetches = fetch;
 }
 
-void jobq__desk_detach_record(jobq__desk *desk, jobq__ticket *ticket)
+void jobq__desk_detach_record(jobq__desk *scheduler, jobq__ticket *inflight)
 {
-    const jobq_record *record = ticket->record;
-    jobq__parcel *own = record && ticket->parcel->batch.count > 1 ? jobq__desk_parcel(desk) : NULL;
+    const jobq_record *record = inflight->record;
+    jobq__parcel *own =
+        record && inflight->fetch->batch.count > 1 ? jobq__desk_parcel(scheduler) : NULL;
     jobq_record *copy;
 
     if (!own)
@@ -169,73 +170,74 @@ void jobq__desk_detach_record(jobq__desk *desk, jobq__ticket *ticket)
         copy->body = jobq_batch_copy(&own->batch, record->body.p, record->body.n);
     }
     if (!copy || !copy->header.p || !copy->body.p) {
-        jobq__desk_return_parcel(desk, own);
+        jobq__desk_return_parcel(scheduler, own);
         return;
     }
-    if (--ticket->parcel->jobs == 0)
-        jobq__desk_return_parcel(desk, ticket->parcel);
+    if (--inflight->fetch->jobs == 0)
+        jobq__desk_return_parcel(scheduler, inflight->fetch);
     own->jobs = 1;
-    ticket->parcel = own;
-    ticket->record = copy;
+    inflight->fetch = own;
+    inflight->record = copy;
 }
 
-/* ---- making and freeing ---------------------------------------------------------------------- */
+/* ---- setup and teardown ---------------------------------------------------------------------- */
 
-static int make_queues(jobq__desk *desk)
+static int make_queues(jobq__desk *scheduler)
 {
-    jobq_worker *worker = desk->worker;
+    jobq_worker *worker = scheduler->worker;
 
-    desk->queues = jobq__zalloc((worker->queue_count + 1) * sizeof(*desk->queues));
-    if (!desk->queues)
+    scheduler->queues = jobq__zalloc((worker->queue_count + 1) * sizeof(*scheduler->queues));
+    if (!scheduler->queues)
         return jobq__error_nomem();
     for (size_t i = 0; i < worker->queue_count; i++)
-        desk->queues[i] = jobq__slice_text(worker->queues[i]);
-    return jobq__hooks_new(desk);
+        scheduler->queues[i] = jobq__slice_text(worker->queues[i]);
+    return jobq__hooks_new(scheduler);
 }
 
-static int make_tickets(jobq__desk *desk, jobq__handout *handouts, size_t n)
+static int make_inflights(jobq__desk *scheduler, jobq__handout *deliveries, size_t n)
 {
-    size_t most = jobq__store_driver(desk->store)->max_batch;
+    size_t max = jobq__store_driver(scheduler->store)->max_batch;
 
-    desk->tickets = jobq__zalloc(n * sizeof(*desk->tickets));
-    desk->settlements = jobq__zalloc(n * sizeof(*desk->settlements));
-    desk->settling = jobq__zalloc(n * sizeof(jobq__ticket *));
-    desk->running = jobq__zalloc(n * sizeof(*desk->running));
-    if (!desk->tickets || !desk->settlements || !desk->settling || !desk->running)
+    scheduler->inflights = jobq__zalloc(n * sizeof(*scheduler->inflights));
+    scheduler->settlements = jobq__zalloc(n * sizeof(*scheduler->settlements));
+    scheduler->settling = jobq__zalloc(n * sizeof(jobq__ticket *));
+    scheduler->running = jobq__zalloc(n * sizeof(*scheduler->running));
+    if (!scheduler->inflights || !scheduler->settlements || !scheduler->settling ||
+        !scheduler->running)
         return jobq__error_nomem();
-    desk->ticket_count = n;
-    /* More than one call's worth would be split, and a failure between the parts could not be told
-     * apart. */
-    desk->settle_max = most > 0 && most < n ? most : n;
+    scheduler->inflight_count = n;
+    /* A larger exchange would be split into several calls, making a partial failure ambiguous. */
+    scheduler->settle_max = max > 0 && max < n ? max : n;
     for (size_t i = 0; i < n; i++) {
-        desk->tickets[i].handout = &handouts[i];
-        jobq__tickets_append(&desk->unused, &desk->tickets[i]);
+        scheduler->inflights[i].delivery = &deliveries[i];
+        jobq__tickets_append(&scheduler->unused, &scheduler->inflights[i]);
     }
     return 0;
 }
 
 enum { HOST_MAX = 64 };
 
-/* "host (name)", as core/workers.c reads it; a name that is too long for the store's column is
- * cut. */
-static void describe(jobq__desk *desk)
+/* Prepares the strings for the worker's record. The host is stored as "host (name)", with the name
+ * truncated to fit the column. */
+static void describe(jobq__desk *scheduler)
 {
-    const char *name = desk->settings->name;
+    const char *name = scheduler->settings->name;
     char host[HOST_MAX + 1] = "";
 
     if (gethostname(host, HOST_MAX) != 0)
         memcpy(host, "localhost", sizeof("localhost"));
-    snprintf(desk->host, sizeof(desk->host), name ? "%s (%.*s)" : "%s", host,
-             name ? (int)jobq__utf8_cut(name, strlen(name), sizeof(desk->host) - HOST_MAX - 4) : 0,
+    snprintf(scheduler->host, sizeof(scheduler->host), name ? "%s (%.*s)" : "%s", host,
+             name ? (int)jobq__utf8_cut(name, strlen(name), sizeof(scheduler->host) - HOST_MAX - 4)
+                  : 0,
              name);
-    jobq__worker_names(desk->worker, &desk->names);
-    jobq__worker_queues(desk->worker, &desk->queue_names);
+    jobq__worker_names(scheduler->worker, &scheduler->names);
+    jobq__worker_queues(scheduler->worker, &scheduler->queue_names);
 }
 
-static void set_limits(jobq__desk *desk)
+static void set_limits(jobq__desk *scheduler)
 {
-    const jobq__settings *settings = desk->settings;
-    jobq__situation *s = &desk->s;
+    const jobq__settings *settings = scheduler->settings;
+    jobq__situation *s = &scheduler->s;
 
     s->once = settings->once;
     s->stop_when_empty = settings->stop_when_empty;
@@ -244,205 +246,210 @@ static void set_limits(jobq__desk *desk)
     s->max_time_ms = settings->max_time_ms;
     s->max_reserve_failures = settings->max_reserve_failures;
     s->lease_ms = settings->lease_ms;
-    s->started_ms = desk->worker->started_mono_ms;
+    s->started_ms = scheduler->worker->started_mono_ms;
 }
 
-int jobq__desk_new(jobq_worker *worker, jobq__handout *handouts, size_t n, jobq__desk **desk_out)
+int jobq__desk_new(jobq_worker *worker, jobq__handout *deliveries, size_t n,
+                   jobq__desk **scheduler_out)
 {
-    jobq__desk *desk = jobq__zalloc(sizeof(*desk));
+    jobq__desk *scheduler = jobq__zalloc(sizeof(*scheduler));
     int rc;
 
-    if (!desk)
+    if (!scheduler)
         return jobq__error_nomem();
-    desk->worker = worker;
-    desk->store = worker->queue->store;
-    desk->words = worker->shared.words;
-    desk->tally = &worker->queue->tally;
-    desk->settings = &worker->run_conf->s;
-    desk->id = jobq__slice_text(desk->words->worker_id);
-    desk->prefetch.fixed_count =
-        desk->settings->rest_ms > 0 || desk->settings->once ? 0 : desk->settings->prefetch;
-    desk->failure_exit = 1;
-    desk->ever_connected = atomic_load(&desk->words->up) != 0; /* by an earlier dispatcher */
-    desk->now_ms = jobq__clock_mono_ms();
-    set_limits(desk);
-    rc = make_queues(desk);
+    scheduler->worker = worker;
+    scheduler->store = worker->queue->store;
+    scheduler->control_block = worker->shared.control_block;
+    scheduler->tally = &worker->queue->tally;
+    scheduler->settings = &worker->run_conf->s;
+    scheduler->id = jobq__slice_text(scheduler->control_block->worker_id);
+    scheduler->prefetch.fixed_count = scheduler->settings->rest_ms > 0 || scheduler->settings->once
+                                          ? 0
+                                          : scheduler->settings->prefetch;
+    scheduler->failure_exit = 1;
+    scheduler->ever_connected =
+        atomic_load(&scheduler->control_block->up) != 0; /* by an earlier dispatcher */
+    scheduler->now_ms = jobq__clock_mono_ms();
+    set_limits(scheduler);
+    rc = make_queues(scheduler);
     if (rc == 0)
-        rc = jobq__control_new(desk);
+        rc = jobq__control_new(scheduler);
     if (rc == 0)
-        rc = make_tickets(desk, handouts, n);
+        rc = make_inflights(scheduler, deliveries, n);
     if (rc == 0)
-        describe(desk);
+        describe(scheduler);
     if (rc != 0) {
-        jobq__desk_free(desk);
+        jobq__desk_free(scheduler);
         return rc;
     }
-    *desk_out = desk;
+    *scheduler_out = scheduler;
     return 0;
 }
 
-static void free_parcels(jobq__desk *desk)
+static void free_fetches(jobq__desk *scheduler)
 {
-    while (desk->parcels) {
-        jobq__parcel *next = desk->parcels->next;
+    while (scheduler->fetches) {
+        jobq__parcel *next = scheduler->fetches->next;
 
-        jobq__batch_free(&desk->parcels->batch);
-        jobq__free(desk->parcels);
-        desk->parcels = next;
+        jobq__batch_free(&scheduler->fetches->batch);
+        jobq__free(scheduler->fetches);
+        scheduler->fetches = next;
     }
 }
 
-void jobq__desk_free(jobq__desk *desk)
+void jobq__desk_free(jobq__desk *scheduler)
 {
-    if (!desk)
+    if (!scheduler)
         return;
-    for (size_t i = 0; i < desk->ticket_count; i++) {
-        if (desk->tickets[i].phase != JOBQ__TICKET_FREE)
-            jobq__desk_drop(desk, &desk->tickets[i]);
-        jobq__buf_free(&desk->tickets[i].said);
+    for (size_t i = 0; i < scheduler->inflight_count; i++) {
+        if (scheduler->inflights[i].phase != JOBQ__TICKET_FREE)
+            jobq__desk_drop(scheduler, &scheduler->inflights[i]);
+        jobq__buf_free(&scheduler->inflights[i].progress);
     }
-    free_parcels(desk);
-    jobq__free(desk->resolved);
-    while (desk->posts)
-        jobq__posts_drop(desk);
-    jobq__control_free(desk);
-    jobq__batch_free(&desk->scratch);
-    jobq__batch_free(&desk->announced);
-    jobq__arena_free(&desk->arena);
-    jobq__buf_free(&desk->buf);
-    jobq__buf_free(&desk->names);
-    jobq__buf_free(&desk->queue_names);
-    jobq__hooks_free(desk);
-    jobq__free(desk->queues);
-    jobq__free(desk->tickets);
-    jobq__free(desk->settlements);
-    jobq__free(desk->settling);
-    jobq__free(desk->running);
-    jobq__free(desk->seats);
-    jobq__free(desk);
+    free_fetches(scheduler);
+    jobq__free(scheduler->resolved);
+    while (scheduler->events)
+        jobq__posts_drop(scheduler);
+    jobq__control_free(scheduler);
+    jobq__batch_free(&scheduler->scratch);
+    jobq__batch_free(&scheduler->peers);
+    jobq__arena_free(&scheduler->arena);
+    jobq__buf_free(&scheduler->buf);
+    jobq__buf_free(&scheduler->names);
+    jobq__buf_free(&scheduler->queue_names);
+    jobq__hooks_free(scheduler);
+    jobq__free(scheduler->queues);
+    jobq__free(scheduler->inflights);
+    jobq__free(scheduler->settlements);
+    jobq__free(scheduler->settling);
+    jobq__free(scheduler->running);
+    jobq__free(scheduler->children);
+    jobq__free(scheduler);
 }
 
 /* ---- clocks and counters --------------------------------------------------------------------- */
 
-int64_t jobq__desk_store_now(const jobq__desk *desk)
+int64_t jobq__desk_store_now(const jobq__desk *scheduler)
 {
-    return desk->store_ms + (desk->now_ms - desk->store_mono_ms);
+    return scheduler->store_ms + (scheduler->now_ms - scheduler->store_mono_ms);
 }
 
-void jobq__desk_set_clock(jobq__desk *desk, int64_t store_ms)
+void jobq__desk_set_clock(jobq__desk *scheduler, int64_t store_ms)
 {
-    desk->now_ms = jobq__clock_mono_ms();
-    desk->store_ms = store_ms;
-    desk->store_mono_ms = desk->now_ms;
+    scheduler->now_ms = jobq__clock_mono_ms();
+    scheduler->store_ms = store_ms;
+    scheduler->store_mono_ms = scheduler->now_ms;
 }
 
-int64_t jobq__desk_call_budget(const jobq__desk *desk)
+int64_t jobq__desk_call_budget(const jobq__desk *scheduler)
 {
-    const jobq__settings *connection = &desk->worker->queue->conf->s;
+    const jobq__settings *connection = &scheduler->worker->queue->conf->s;
 
     return 2 * (connection->read_timeout_ms + connection->connect_timeout_ms) + 20000;
 }
 
-void jobq__desk_beat(jobq__desk *desk, int64_t budget_ms)
+void jobq__desk_beat(jobq__desk *scheduler, int64_t budget_ms)
 {
-    atomic_store(&desk->words->beat_until_ms, jobq__clock_mono_ms() + budget_ms);
+    atomic_store(&scheduler->control_block->watchdog_deadline_ms,
+                 jobq__clock_mono_ms() + budget_ms);
 }
 
-void jobq__desk_count(jobq__desk *desk, int which, int64_t n)
+void jobq__desk_count(jobq__desk *scheduler, int which, int64_t n)
 {
-    atomic_fetch_add_explicit(&desk->words->counters[which], n, memory_order_relaxed);
+    atomic_fetch_add_explicit(&scheduler->control_block->counters[which], n, memory_order_relaxed);
 }
 
-enum { SAY_AGAIN_MS = 60000 };
+enum { LOG_INTERVAL_MS = 60000 };
 
-bool jobq__desk_say(jobq__desk *desk, const char *what, jobq_slice name)
+bool jobq__desk_say(jobq__desk *scheduler, const char *what, jobq_slice name)
 {
     size_t oldest = 0;
-    char text[sizeof(desk->lines[0].name)];
+    char text[sizeof(scheduler->lines[0].name)];
 
     snprintf(text, sizeof(text), "%s %.*s", what, (int)(name.n > 48 ? 48 : name.n),
              (const char *)name.p);
-    for (size_t i = 0; i < sizeof(desk->lines) / sizeof(desk->lines[0]); i++) {
-        if (desk->lines[i].at_ms && strcmp(desk->lines[i].name, text) == 0) {
-            if (desk->now_ms - desk->lines[i].at_ms < SAY_AGAIN_MS)
+    for (size_t i = 0; i < sizeof(scheduler->lines) / sizeof(scheduler->lines[0]); i++) {
+        if (scheduler->lines[i].at_ms && strcmp(scheduler->lines[i].name, text) == 0) {
+            if (scheduler->now_ms - scheduler->lines[i].at_ms < LOG_INTERVAL_MS)
                 return false;
             oldest = i;
             break;
         }
-        if (desk->lines[i].at_ms < desk->lines[oldest].at_ms)
+        if (scheduler->lines[i].at_ms < scheduler->lines[oldest].at_ms)
             oldest = i;
     }
-    memcpy(desk->lines[oldest].name, text, sizeof(text));
-    desk->lines[oldest].at_ms = desk->now_ms;
+    memcpy(scheduler->lines[oldest].name, text, sizeof(text));
+    scheduler->lines[oldest].at_ms = scheduler->now_ms;
     return true;
 }
 
-/* ---- what the loop knows --------------------------------------------------------------------- */
+/* ---- policy input ---------------------------------------------------------------------------- */
 
-/* What lies in paused queues, or what no child wants, is no work (rule G3). */
-static bool is_resting(const jobq__situation *s)
+/* Paused and vetoed queues count as empty. */
+static bool is_idle(const jobq__situation *s)
 {
     const bool none_ready =
         s->vetoed || s->all_paused || (s->store_empty && !s->passed_by && !s->woken);
 
-    return none_ready && s->jobs_out == 0 && s->held == 0 && s->unsettled == 0;
+    return none_ready && s->jobs_assigned == 0 && s->held == 0 && s->unsettled == 0;
 }
 
-static int64_t count_results(const jobq__desk *desk)
+static int64_t count_results(const jobq__desk *scheduler)
 {
     int64_t n = 0;
 
-    for (const jobq__ticket *ticket = desk->ended.first; ticket; ticket = ticket->next)
-        n += ticket->ending != JOBQ_ENDED_UNSTARTED;
+    for (const jobq__ticket *inflight = scheduler->ended.first; inflight; inflight = inflight->next)
+        n += inflight->outcome != JOBQ_ENDED_UNSTARTED;
     return n;
 }
 
-void jobq__desk_situation(jobq__desk *desk)
+void jobq__desk_situation(jobq__desk *scheduler)
 {
-    jobq__situation *s = &desk->s;
+    jobq__situation *s = &scheduler->s;
 
-    s->now_ms = desk->now_ms;
+    s->now_ms = scheduler->now_ms;
     if (s->confirm_empty_at_ms > 0 && s->now_ms >= s->confirm_empty_at_ms) {
         s->confirm_empty_at_ms = 0;
         s->woken = true;
     }
-    jobq__hooks_situation(desk);
-    s->stop = atomic_load(&desk->words->stop);
-    s->stop_requested = atomic_load(&desk->words->stop_requested) != 0;
-    s->paused = atomic_load(&desk->words->paused) != 0;
-    s->jobs_run = atomic_load(&desk->words->jobs_run) + desk->ran;
-    s->jobs_out = (int64_t)desk->out;
-    s->held = (int64_t)desk->held.count;
-    s->events_pending = jobq__posts_pending(desk);
-    s->in_doubt = desk->ask_held;
-    jobq__control_situation(desk);
-    jobq__told_situation(desk);
-    s->unsettled = (int64_t)desk->ended.count;
-    s->results = s->reserve_failures > 0 ? count_results(desk) : s->unsettled;
-    if (!is_resting(s))
+    jobq__hooks_situation(scheduler);
+    s->stop = atomic_load(&scheduler->control_block->stop);
+    s->stop_requested = atomic_load(&scheduler->control_block->stop_requested) != 0;
+    s->paused = atomic_load(&scheduler->control_block->paused) != 0;
+    s->jobs_run = atomic_load(&scheduler->control_block->jobs_run) + scheduler->ran;
+    s->jobs_assigned = (int64_t)scheduler->assigned;
+    s->held = (int64_t)scheduler->held.count;
+    s->events_pending = jobq__posts_pending(scheduler);
+    s->in_doubt = scheduler->needs_reconcile;
+    jobq__control_situation(scheduler);
+    jobq__told_situation(scheduler);
+    s->unsettled = (int64_t)scheduler->ended.count;
+    s->results = s->reserve_failures > 0 ? count_results(scheduler) : s->unsettled;
+    if (!is_idle(s))
         s->empty_since_ms = 0;
     else if (s->empty_since_ms == 0)
         s->empty_since_ms = s->now_ms;
-    if (s->stop == JOBQ__GO || s->jobs_out > 0)
+    if (s->stop == JOBQ__GO || s->jobs_assigned > 0)
         s->idle_since_ms = 0;
     else if (s->idle_since_ms == 0)
         s->idle_since_ms = s->now_ms;
 }
 
-void jobq__desk_limits(jobq__desk *desk, const jobq__step *step)
+void jobq__desk_limits(jobq__desk *scheduler, const jobq__step *actions)
 {
-    uint32_t reason = step->stop_reason;
+    uint32_t reason = actions->stop_reason;
     int32_t none = 0;
-    int code = step->exit_code;
+    int code = actions->exit_code;
 
     if (reason == JOBQ__STOP_UNREADABLE)
-        code = desk->failure_exit;
-    if (reason == JOBQ__STOP_UNREADABLE && code == 2) /* nobody waits for that to pass */
+        code = scheduler->failure_exit;
+    if (reason == JOBQ__STOP_UNREADABLE && code == 2) /* a configuration error */
         reason = JOBQ__STOP_UNUSABLE;
     if (code != 0)
-        atomic_compare_exchange_strong(&desk->words->exit_code, &none, code);
-    if (step->stop_reason == JOBQ__STOP_EMPTY)
-        jobq__control_stop_note(desk, desk->words->stop_note, sizeof(desk->words->stop_note));
-    if (step->stop_reason)
-        jobq__words_stop(desk->words, JOBQ__DRAIN, reason, step->stop_number);
+        atomic_compare_exchange_strong(&scheduler->control_block->exit_code, &none, code);
+    if (actions->stop_reason == JOBQ__STOP_EMPTY)
+        jobq__control_stop_note(scheduler, scheduler->control_block->stop_note,
+                                sizeof(scheduler->control_block->stop_note));
+    if (actions->stop_reason)
+        jobq__words_stop(scheduler->control_block, JOBQ__DRAIN, reason, actions->stop_number);
 }

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The dispatcher: the one process that talks to the store. Each round it looks at its children,
- * asks worker/step.c what to do, does that and sleeps until somebody rings. It runs no user code
- * and never forks.
+ * The dispatcher process makes the pool's store calls. In each round it reads the children's state,
+ * executes the actions that scheduler/policy.c selects, and sleeps until it is woken. It runs no
+ * application code and never forks.
  */
 #include <fcntl.h>
 #include <string.h>
@@ -14,23 +14,23 @@
 #include "worker/desk.h"
 
 enum {
-    PARENT_MS = 200,         /* how often we look for our parent at most ... */
-    PARENT_ASLEEP_MS = 1000, /* ... and at least, where nobody tells us of its death */
-    ORPHAN_MS = 5000,        /* how long we outlive it */
+    PARENT_MS = 200,         /* minimum interval between checks of the master */
+    PARENT_ASLEEP_MS = 1000, /* maximum interval when pidfd is unavailable */
+    ORPHAN_MS = 5000,        /* time allowed for settling after the master dies */
     OLD_KERNEL_FDS = 4096    /* closed one by one where close_range is missing */
 };
 
 typedef struct {
-    jobq__desk *desk;
+    jobq__desk *scheduler;
     pid_t parent;
     int64_t parent_seen_ms, orphaned_ms;
     uint32_t stop_seen, paused_seen;
-    /* readable when the bell rings or the master dies; -1 = there is no such thing here */
+    /* Readable on a wakeup or when the master dies. -1 if unsupported. */
     int alarm_fd;
     const int *relay; /* to the master, see jobq__dispatcher_main */
 } dispatcher;
 
-/* ---- beginning ------------------------------------------------------------------------------- */
+/* ---- startup --------------------------------------------------------------------------------- */
 
 static void close_range_of(unsigned first, unsigned last)
 {
@@ -45,23 +45,23 @@ static int lower(int fd, int from, int best)
     return fd >= from && (best < 0 || fd < best) ? fd : best;
 }
 
-/* The lowest from there on that a dispatcher needs, -1: none. */
+/* Returns the lowest descriptor >= `from` that the dispatcher needs, or -1. */
 static int next_kept(const jobq_worker *worker, const int relay[4], int from)
 {
     const jobq__shared *shared = &worker->shared;
-    int best = lower(shared->dispatcher_bell[0], from, -1);
+    int best = lower(shared->dispatcher_wakeup[0], from, -1);
 
-    best = lower(shared->dispatcher_bell[1], from, best);
-    best = lower(shared->master_bell[1], from, best);
+    best = lower(shared->dispatcher_wakeup[1], from, best);
+    best = lower(shared->master_wakeup[1], from, best);
     best = lower(worker->sink.kind == JOBQ__SINK_FD ? worker->sink.fd : -1, from, best);
     for (int i = 0; i < 4; i++)
         best = lower(relay[i], from, best);
-    for (uint32_t i = 0; shared->slot_bells && i < shared->words->slot_count; i++)
-        best = lower(shared->slot_bells[i][1], from, best);
+    for (uint32_t i = 0; shared->slot_wakeups && i < shared->control_block->slot_count; i++)
+        best = lower(shared->slot_wakeups[i][1], from, best);
     return best;
 }
 
-/* Everything the application had open: a dispatcher must not keep its sockets and files alive. */
+/* Closes inherited descriptors, so that the application's sockets and files are not kept open. */
 static void close_others(const jobq_worker *worker, const int relay[4])
 {
     unsigned from = 3;
@@ -74,35 +74,37 @@ static void close_others(const jobq_worker *worker, const int relay[4])
     close_range_of(from, ~0U);
 }
 
-static int make_seats(jobq__desk *desk)
+static int init_children(jobq__desk *scheduler)
 {
-    const jobq__shared *shared = &desk->worker->shared;
+    const jobq__shared *shared = &scheduler->worker->shared;
 
-    desk->seats = jobq__zalloc(shared->words->slot_count * sizeof(*desk->seats));
-    if (!desk->seats)
+    scheduler->children =
+        jobq__zalloc(shared->control_block->slot_count * sizeof(*scheduler->children));
+    if (!scheduler->children)
         return JOBQ_ENOMEM;
-    desk->seat_count = shared->words->slot_count;
-    for (size_t i = 0; i < desk->seat_count; i++) {
-        desk->seats[i].slot = jobq__slot_at(shared, (uint32_t)i);
-        desk->seats[i].cursor = atomic_load(&desk->seats[i].slot->results.tail);
+    scheduler->child_count = shared->control_block->slot_count;
+    for (size_t i = 0; i < scheduler->child_count; i++) {
+        scheduler->children[i].slot = jobq__slot_at(shared, (uint32_t)i);
+        scheduler->children[i].cursor = atomic_load(&scheduler->children[i].slot->results.tail);
     }
     return 0;
 }
 
 static jobq__desk *begin(jobq_worker *worker, bool again, const int relay[4])
 {
-    jobq__desk *desk = NULL;
+    jobq__desk *scheduler = NULL;
 
     close_others(worker, relay);
-    if (jobq__desk_new(worker, worker->shared.handouts, worker->shared.handout_count, &desk) < 0 ||
-        make_seats(desk) < 0 || jobq__observer_new(worker, &desk->observer) < 0)
-        _exit(1); /* no memory: the master starts another */
-    jobq__observer_relay(desk->observer, relay);
-    desk->control.silent = again;
-    desk->s.maintain_at_ms = desk->now_ms; /* promote due jobs before the first fetch */
+    if (jobq__desk_new(worker, worker->shared.deliveries, worker->shared.delivery_count,
+                       &scheduler) < 0 ||
+        init_children(scheduler) < 0 || jobq__observer_new(worker, &scheduler->logger) < 0)
+        _exit(1); /* out of memory; the master forks a new dispatcher */
+    jobq__observer_relay(scheduler->logger, relay);
+    scheduler->control.silent = again;
+    scheduler->s.maintain_at_ms = scheduler->now_ms; /* promote due jobs before the first fetch */
     if (again)
-        jobq__results_take_over(desk);
-    return desk;
+        jobq__results_take_over(scheduler);
+    return scheduler;
 }
 
 static bool add_to(int epoll, int fd)
@@ -112,248 +114,248 @@ static bool add_to(int epoll, int fd)
     return fd >= 0 && epoll_ctl(epoll, EPOLL_CTL_ADD, fd, &event) == 0;
 }
 
-/* Bell and master's death in one descriptor, so that an idle dispatcher need not wake up to
- * look. */
+/* Combines the wakeup pipe and the master's pidfd, so that an idle dispatcher need not poll. */
 static int make_alarm(const jobq__shared *shared, pid_t master)
 {
     int epoll = epoll_create1(EPOLL_CLOEXEC);
     int pidfd = (int)syscall(SYS_pidfd_open, master, 0);
 
-    if (epoll >= 0 && add_to(epoll, pidfd) && add_to(epoll, shared->dispatcher_bell[0]))
+    if (epoll >= 0 && add_to(epoll, pidfd) && add_to(epoll, shared->dispatcher_wakeup[0]))
         return epoll;
     if (epoll >= 0)
         close(epoll);
     return -1;
 }
 
-/* ---- the master's end ------------------------------------------------------------------------ */
+/* ---- death of the master --------------------------------------------------------------------- */
 
-static void look_for_parent(dispatcher *d)
+static void check_master(dispatcher *d)
 {
-    jobq__desk *desk = d->desk;
+    jobq__desk *scheduler = d->scheduler;
 
-    if (desk->master_died) {
-        jobq__results_orphans(desk);
+    if (scheduler->master_died) {
+        jobq__results_orphans(scheduler);
         return;
     }
-    if (desk->now_ms - d->parent_seen_ms < PARENT_MS)
+    if (scheduler->now_ms - d->parent_seen_ms < PARENT_MS)
         return;
-    d->parent_seen_ms = desk->now_ms;
+    d->parent_seen_ms = scheduler->now_ms;
     if (getppid() == d->parent)
         return;
-    desk->master_died = true;
-    d->orphaned_ms = desk->now_ms;
-    jobq__words_stop(desk->words, JOBQ__HARD, JOBQ__STOP_SIGNAL, 0);
-    jobq__observer_unrelay(desk->observer, d->relay);
-    jobq__observer_error(desk->observer,
+    scheduler->master_died = true;
+    d->orphaned_ms = scheduler->now_ms;
+    jobq__words_stop(scheduler->control_block, JOBQ__HARD, JOBQ__STOP_SIGNAL, 0);
+    jobq__observer_unrelay(scheduler->logger, d->relay);
+    jobq__observer_error(scheduler->logger,
                          "the worker's main process died; settling what is finished");
 }
 
 static bool is_overdue(const dispatcher *d)
 {
-    return d->desk->master_died && d->desk->now_ms - d->orphaned_ms >= ORPHAN_MS;
+    return d->scheduler->master_died && d->scheduler->now_ms - d->orphaned_ms >= ORPHAN_MS;
 }
 
 /* ---- one round ------------------------------------------------------------------------------- */
 
-static bool is_serving(const jobq__desk *desk)
+static bool is_serving(const jobq__desk *scheduler)
 {
-    const jobq__situation *s = &desk->s;
+    const jobq__situation *s = &scheduler->s;
 
     return s->stop == JOBQ__GO && !s->restart && !s->paused && !s->all_paused;
 }
 
-/* While all of its queues are paused only their failed hooks are given to children. */
-static bool is_giving(const jobq__desk *desk)
+/* Failure hooks still run while all queues are paused. */
+static bool is_assigning(const jobq__desk *scheduler)
 {
-    const jobq__situation *s = &desk->s;
+    const jobq__situation *s = &scheduler->s;
 
-    return is_serving(desk) ||
+    return is_serving(scheduler) ||
            (s->stop == JOBQ__GO && !s->restart && !s->paused && s->hooks_open > 0);
 }
 
-static void look(dispatcher *d)
+static void refresh_state(dispatcher *d)
 {
-    jobq__desk *desk = d->desk;
+    jobq__desk *scheduler = d->scheduler;
 
-    desk->now_ms = jobq__clock_mono_ms();
-    jobq__desk_beat(desk, jobq__desk_call_budget(desk));
-    look_for_parent(d);
-    jobq__results_read(desk);
-    jobq__results_deaths(desk);
-    jobq__control_tick(desk);
-    jobq__desk_situation(desk);
-    jobq__room_look(desk);
-    jobq__posts_deliver(desk); /* before jobs: one of them may take its process with it */
-    jobq__write_ahead_clear_requests(desk);
-    desk->s.look_at_ms = 0;
-    if (is_giving(desk) && !jobq__desk_is_waiting_out(desk)) {
-        jobq__give(desk);
-        jobq__room_look(desk);
+    scheduler->now_ms = jobq__clock_mono_ms();
+    jobq__desk_beat(scheduler, jobq__desk_call_budget(scheduler));
+    check_master(d);
+    jobq__results_read(scheduler);
+    jobq__results_deaths(scheduler);
+    jobq__control_tick(scheduler);
+    jobq__desk_situation(scheduler);
+    jobq__room_look(scheduler);
+    jobq__posts_deliver(scheduler); /* before jobs, which may crash the child */
+    jobq__write_ahead_clear_requests(scheduler);
+    scheduler->s.poll_at_ms = 0;
+    if (is_assigning(scheduler) && !jobq__desk_is_waiting_out(scheduler)) {
+        jobq__give(scheduler);
+        jobq__room_look(scheduler);
     }
-    jobq__desk_situation(desk);
-    if (desk->lists_unstarted_job ||
-        (desk->list_changed && desk->now_ms - desk->last_renew_ms >= 1000))
-        desk->s.renew_at_ms = desk->now_ms;
+    jobq__desk_situation(scheduler);
+    if (scheduler->lists_unstarted_job ||
+        (scheduler->list_changed && scheduler->now_ms - scheduler->last_renew_ms >= 1000))
+        scheduler->s.renew_at_ms = scheduler->now_ms;
 }
 
-static void publish(const jobq__desk *desk)
+static void publish(const jobq__desk *scheduler)
 {
-    const bool up = desk->renewed && desk->s.reserve_failures == 0, ready = is_serving(desk) && up;
-    const bool is_new = up && !atomic_load(&desk->words->up);
+    const bool up = scheduler->renewed && scheduler->s.reserve_failures == 0,
+               ready = is_serving(scheduler) && up;
+    const bool is_new = up && !atomic_load(&scheduler->control_block->up);
 
     if (is_new)
-        atomic_store(&desk->words->up, 1);
-    if ((jobq__ready_set(desk->worker, ready) && ready) || is_new)
-        jobq__fd_ring(desk->worker->shared.master_bell[1]); /* it may have to be passed on */
-    atomic_store_explicit(&desk->words->out, (uint32_t)desk->out, memory_order_relaxed);
+        atomic_store(&scheduler->control_block->up, 1);
+    if ((jobq__ready_set(scheduler->worker, ready) && ready) || is_new)
+        jobq__fd_ring(scheduler->worker->shared.master_wakeup[1]); /* the master notifies systemd */
+    atomic_store_explicit(&scheduler->control_block->assigned, (uint32_t)scheduler->assigned,
+                          memory_order_relaxed);
 }
 
 /* A job rescued from a dead worker may kill this worker too. Fetching one per idle child keeps the
  * other rescued jobs from being lost along with it again. */
-static int64_t max_rescued_jobs(const jobq__desk *desk)
+static int64_t max_rescued_jobs(const jobq__desk *scheduler)
 {
-    int64_t count = desk->s.idle_children > 1 ? desk->s.idle_children : 1;
+    int64_t count = scheduler->s.idle_children > 1 ? scheduler->s.idle_children : 1;
 
-    for (const jobq__ticket *ticket = desk->held.first; ticket; ticket = ticket->next)
-        count -= ticket->record && ticket->record->taken_back;
+    for (const jobq__ticket *inflight = scheduler->held.first; inflight; inflight = inflight->next)
+        count -= inflight->record && inflight->record->taken_back;
     return count > 0 ? count : 0;
 }
 
-static void carry_out(dispatcher *d, const jobq__step *step)
+static void execute_actions(dispatcher *d, const jobq__step *actions)
 {
-    jobq__desk *desk = d->desk;
+    jobq__desk *scheduler = d->scheduler;
 
-    if (step->stop_reason) {
-        jobq__desk_limits(desk, step);
-        jobq__fd_ring(desk->worker->shared.master_bell[1]);
+    if (actions->stop_reason) {
+        jobq__desk_limits(scheduler, actions);
+        jobq__fd_ring(scheduler->worker->shared.master_wakeup[1]);
     }
-    if (step->give_back) {
-        jobq__give_take_back(desk);
-        jobq__give_return_held(desk);
+    if (actions->requeue) {
+        jobq__give_take_back(scheduler);
+        jobq__give_return_held(scheduler);
     }
-    jobq__desk_call(desk, step, max_rescued_jobs(desk));
-    jobq__results_release(desk);
-    if (step->give_up) {
-        jobq__desk_limits(desk, step);
-        jobq__desk_give_up(desk);
-        jobq__results_release(desk);
+    jobq__desk_call(scheduler, actions, max_rescued_jobs(scheduler));
+    jobq__results_release(scheduler);
+    if (actions->give_up) {
+        jobq__desk_limits(scheduler, actions);
+        jobq__desk_give_up(scheduler);
+        jobq__results_release(scheduler);
     }
 }
 
 /* ---- waiting --------------------------------------------------------------------------------- */
 
-/* One that is judged stays DEAD until the store has answered for its results. */
-static bool is_freshly_dead(const jobq__seat *seat)
+/* Whether a dead child needs attention, rather than just waiting for its results to be stored. */
+static bool is_freshly_dead(const jobq__seat *child)
 {
-    return atomic_load(&seat->slot->state) == JOBQ__SLOT_DEAD &&
-           (seat->out.count > 0 || seat->unsettled == 0);
+    return atomic_load(&child->slot->state) == JOBQ__SLOT_DEAD &&
+           (child->assigned.count > 0 || child->unsettled == 0);
 }
 
-/* May it be given jobs, or could it then, otherwise than when we looked? */
-static bool is_otherwise(const jobq__seat *seat)
+static bool availability_changed(const jobq__seat *child)
 {
-    const bool open = jobq__seat_is_open(seat);
+    const bool open = jobq__seat_is_open(child);
 
-    return open != (seat->open || seat->stuck || seat->standby || seat->vetoed) ||
-           (open && (atomic_load(&seat->slot->vetoed) != 0) != seat->vetoed);
+    return open != (child->open || child->stuck || child->standby || child->vetoed) ||
+           (open && (atomic_load(&child->slot->vetoed) != 0) != child->vetoed);
 }
 
-/* What rang, or would have rung, before we said that we sleep. */
-static bool has_news(const dispatcher *d)
+/* Detects changes made before dispatcher_sleeping was set, which sent no wakeup. */
+static bool has_pending_work(const dispatcher *d)
 {
-    const jobq__desk *desk = d->desk;
+    const jobq__desk *scheduler = d->scheduler;
 
-    if (atomic_load(&desk->words->stop) != d->stop_seen ||
-        atomic_load(&desk->words->paused) != d->paused_seen)
+    if (atomic_load(&scheduler->control_block->stop) != d->stop_seen ||
+        atomic_load(&scheduler->control_block->paused) != d->paused_seen)
         return true;
-    for (size_t i = 0; i < desk->seat_count; i++) {
-        const jobq__seat *seat = &desk->seats[i];
+    for (size_t i = 0; i < scheduler->child_count; i++) {
+        const jobq__seat *child = &scheduler->children[i];
 
-        if (atomic_load(&seat->slot->results.head) != seat->cursor || is_otherwise(seat) ||
-            is_freshly_dead(seat))
+        if (atomic_load(&child->slot->results.head) != child->cursor ||
+            availability_changed(child) || is_freshly_dead(child))
             return true;
     }
     return false;
 }
 
-static void sleep_until(dispatcher *d, const jobq__step *step)
+static void sleep_until(dispatcher *d, const jobq__step *actions)
 {
-    jobq__desk *desk = d->desk;
-    int bell = desk->worker->shared.dispatcher_bell[0];
-    int fd = d->alarm_fd >= 0 && !desk->master_died ? d->alarm_fd : bell;
+    jobq__desk *scheduler = d->scheduler;
+    int wakeup = scheduler->worker->shared.dispatcher_wakeup[0];
+    int fd = d->alarm_fd >= 0 && !scheduler->master_died ? d->alarm_fd : wakeup;
     int64_t wait_ms =
-        fd == bell && step->wait_ms > PARENT_ASLEEP_MS ? PARENT_ASLEEP_MS : step->wait_ms;
+        fd == wakeup && actions->wait_ms > PARENT_ASLEEP_MS ? PARENT_ASLEEP_MS : actions->wait_ms;
 
-    jobq__desk_beat(desk, wait_ms + jobq__desk_call_budget(desk));
-    if (step->wait_store)
-        jobq__desk_wait_store(desk, wait_ms, fd);
+    jobq__desk_beat(scheduler, wait_ms + jobq__desk_call_budget(scheduler));
+    if (actions->wait_store)
+        jobq__desk_wait_store(scheduler, wait_ms, fd);
     else
         jobq__fd_wait(fd, wait_ms);
-    jobq__fd_drain(bell);
+    jobq__fd_drain(wakeup);
 }
 
-static void wait_for_news(dispatcher *d, const jobq__step *step)
+static void wait_for_events(dispatcher *d, const jobq__step *actions)
 {
-    jobq__desk *desk = d->desk;
+    jobq__desk *scheduler = d->scheduler;
 
-    jobq__observer_tick(desk->observer, desk->now_ms);
-    if (step->wait_ms == 0)
+    jobq__observer_tick(scheduler->logger, scheduler->now_ms);
+    if (actions->wait_ms == 0)
         return;
-    atomic_store(&desk->words->dispatcher_sleeping, 1);
-    if (!has_news(d))
-        sleep_until(d, step);
-    atomic_store(&desk->words->dispatcher_sleeping, 0);
+    atomic_store(&scheduler->control_block->dispatcher_sleeping, 1);
+    if (!has_pending_work(d))
+        sleep_until(d, actions);
+    atomic_store(&scheduler->control_block->dispatcher_sleeping, 0);
 }
 
-/* True: it is over. */
+/* Returns true when the dispatcher should exit. */
 static bool run_round(dispatcher *d)
 {
-    jobq__step step;
+    jobq__step actions;
 
-    d->stop_seen = atomic_load(&d->desk->words->stop);
-    d->paused_seen = atomic_load(&d->desk->words->paused);
-    look(d);
-    jobq__step_decide(&d->desk->s, &step);
-    carry_out(d, &step);
-    publish(d->desk);
-    if (step.finished || is_overdue(d))
+    d->stop_seen = atomic_load(&d->scheduler->control_block->stop);
+    d->paused_seen = atomic_load(&d->scheduler->control_block->paused);
+    refresh_state(d);
+    jobq__step_decide(&d->scheduler->s, &actions);
+    execute_actions(d, &actions);
+    publish(d->scheduler);
+    if (actions.finished || is_overdue(d))
         return true;
-    wait_for_news(d, &step);
+    wait_for_events(d, &actions);
     return false;
 }
 
-/* ---- the end --------------------------------------------------------------------------------- */
+/* ---- shutdown -------------------------------------------------------------------------------- */
 
-static void finish(jobq__desk *desk)
+static void finish(jobq__desk *scheduler)
 {
-    jobq__words *words = desk->words;
+    jobq__words *control_block = scheduler->control_block;
 
-    jobq__posts_deliver(desk);
-    if (desk->renewed && desk->s.reserve_failures == 0) {
-        jobq__told_book(desk);
-        jobq__store_leave(desk->store, desk->id);
+    jobq__posts_deliver(scheduler);
+    if (scheduler->renewed && scheduler->s.reserve_failures == 0) {
+        jobq__told_book(scheduler);
+        jobq__store_leave(scheduler->store, scheduler->id);
     }
-    jobq__store_disconnect(desk->store);
-    jobq__observer_free(desk->observer); /* writes what it has */
-    jobq__ready_set(desk->worker, false);
-    atomic_store(&words->settled, 1);
-    for (size_t i = 0; i < desk->seat_count; i++) {
-        atomic_store(&desk->seats[i].slot->leave, 1);
-        jobq__slot_wake(desk->seats[i].slot);
+    jobq__store_disconnect(scheduler->store);
+    jobq__observer_free(scheduler->logger); /* flushes the log */
+    jobq__ready_set(scheduler->worker, false);
+    atomic_store(&control_block->settled, 1);
+    for (size_t i = 0; i < scheduler->child_count; i++) {
+        atomic_store(&scheduler->children[i].slot->leave, 1);
+        jobq__slot_wake(scheduler->children[i].slot);
     }
-    jobq__fd_ring(desk->worker->shared.master_bell[1]);
+    jobq__fd_ring(scheduler->worker->shared.master_wakeup[1]);
 }
 
 _Noreturn void jobq__dispatcher_main(jobq_worker *worker, bool again, const int relay[4])
 {
     dispatcher d = {.parent = worker->master_pid, .relay = relay};
 
-    d.desk = begin(worker, again, relay);
-    d.parent_seen_ms = d.desk->now_ms;
+    d.scheduler = begin(worker, again, relay);
+    d.parent_seen_ms = d.scheduler->now_ms;
     d.alarm_fd = make_alarm(&worker->shared, d.parent);
     while (!run_round(&d))
         ;
-    finish(d.desk);
+    finish(d.scheduler);
     _exit(0);
 }

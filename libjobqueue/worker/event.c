@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Events that travel to children: a handful of data behind a job message. Both ends are one
- * program, so the form is plain: per datum a kind, key and text each ended by NUL, then the number.
+ * Event accessors, and the encoding of event fields for the job ring. Each field is a type byte, a
+ * NUL-terminated key, a NUL-terminated string and a native double.
  */
 #include <string.h>
 
 #include "util/str.h"
 #include "worker/worker.h"
 
-enum { DATUM_TEXT = 't', DATUM_NUMBER = 'n', MESSAGE_MAX = 1024 };
+enum { FIELD_TEXT = 't', FIELD_NUMBER = 'n', MESSAGE_MAX = 1024 };
 
 #define ROW(name, where) name,
 static const char *const names[] = {JOBQ_EVENT_LIST(ROW)};
@@ -67,7 +67,7 @@ bool jobq_event_data(const jobq_event *event, size_t i, const char **key, const 
 
 /* ---- writing --------------------------------------------------------------------------------- */
 
-static void add_datum(jobq__buf *out, char kind, const char *key, const char *text, double number)
+static void add_field(jobq__buf *out, char kind, const char *key, const char *text, double number)
 {
     jobq__buf_addc(out, kind);
     jobq__buf_add(out, key, strlen(key) + 1);
@@ -80,7 +80,7 @@ static void add_number(jobq__buf *out, const char *key, double number)
     char text[40];
 
     jobq__str_put_double(text, 15, number);
-    add_datum(out, DATUM_NUMBER, key, text, number);
+    add_field(out, FIELD_NUMBER, key, text, number);
 }
 
 static void add_text(jobq__buf *out, const char *key, jobq_slice value)
@@ -91,7 +91,7 @@ static void add_text(jobq__buf *out, const char *key, jobq_slice value)
     if (n == 0)
         return;
     jobq__str_one_line(text, sizeof(text), value.p, n);
-    add_datum(out, DATUM_TEXT, key, text, 0);
+    add_field(out, FIELD_TEXT, key, text, 0);
 }
 
 void jobq__event_write_data(jobq__buf *out, const jobq__datum *data, size_t n)
@@ -105,27 +105,28 @@ void jobq__event_write_data(jobq__buf *out, const jobq__datum *data, size_t n)
     }
 }
 
-void jobq__event_write(jobq__buf *out, const jobq__handout *h, jobq_ending ending,
-                       const jobq__verdict *verdict, int64_t took_ms, const jobq__fault *fault)
+void jobq__event_write(jobq__buf *out, const jobq__handout *h, jobq_ending outcome,
+                       const jobq__verdict *disposition, int64_t took_ms,
+                       const jobq__fault *job_error)
 {
     jobq__buf_reset(out);
     add_number(out, "attempt", (double)(h->counters.failures + h->counters.crashes + 1));
-    add_text(out, "outcome", jobq__slice_text(jobq_outcome_word(ending)));
-    if (verdict && verdict->op == JOBQ_OP_BACK)
-        add_number(out, "delay", (double)verdict->delay_ms / 1000);
-    if (verdict && verdict->op == JOBQ_OP_DEAD)
-        add_text(out, "reason", jobq__slice_text(jobq__reason_word(verdict->reason)));
+    add_text(out, "outcome", jobq__slice_text(jobq_outcome_word(outcome)));
+    if (disposition && disposition->op == JOBQ_OP_BACK)
+        add_number(out, "delay", (double)disposition->delay_ms / 1000);
+    if (disposition && disposition->op == JOBQ_OP_DEAD)
+        add_text(out, "reason", jobq__slice_text(jobq__reason_word(disposition->reason)));
     if (took_ms >= 0)
         add_number(out, "took", (double)took_ms / 1000);
-    if (fault) {
-        add_text(out, "class", fault->class_name);
-        add_text(out, "message", fault->message);
+    if (job_error) {
+        add_text(out, "class", job_error->class_name);
+        add_text(out, "message", job_error->message);
     }
 }
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
-/* The NUL-terminated text at *p, NULL when it does not end. */
+/* Consumes a NUL-terminated string. Returns NULL if the terminator is missing. */
 static const char *next_text(const char **p, const char *end)
 {
     const char *text = *p, *stop = memchr(text, '\0', (size_t)(end - text));
@@ -135,7 +136,7 @@ static const char *next_text(const char **p, const char *end)
     return stop ? text : NULL;
 }
 
-static bool read_datum(jobq_event *event, const char **p, const char *end)
+static bool read_field(jobq_event *event, const char **p, const char *end)
 {
     char kind = *(*p)++;
     const char *key = next_text(p, end), *text = key ? next_text(p, end) : NULL;
@@ -146,14 +147,14 @@ static bool read_datum(jobq_event *event, const char **p, const char *end)
         return false;
     event->data[i].key = key;
     event->data[i].text = text;
-    event->data[i].is_number = kind == DATUM_NUMBER;
+    event->data[i].is_number = kind == FIELD_NUMBER;
     memcpy(&event->data[i].number, *p, sizeof(double));
     *p += sizeof(double);
     event->data_count++;
     return true;
 }
 
-/* Takes a copy into the event's arena. */
+/* Copies the name and data into the event's arena. */
 bool jobq__event_read(jobq_event *event, const char *name, size_t name_n, const void *data,
                       size_t data_n)
 {
@@ -166,7 +167,7 @@ bool jobq__event_read(jobq_event *event, const char *name, size_t name_n, const 
     if (!event->name || !p)
         return false;
     for (end = p + data_n; p < end;)
-        if (!read_datum(event, &p, end))
+        if (!read_field(event, &p, end))
             return false;
     return true;
 }

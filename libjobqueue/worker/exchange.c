@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Everything the desk says to the store: exchange, renew, maintain, held; and the book-keeping of
- * outages (rules K1, K2): a failure is printed, counted and waited out, a good call ends the row.
+ * The scheduler's main store calls (exchange, renew, maintain and wait) and outage handling. A
+ * failed call is logged, counted and retried after a backoff.
  */
 #include <string.h>
 #include <unistd.h>
@@ -13,19 +13,18 @@
 #include "worker/desk.h"
 
 enum {
-    SETTLE_BYTES = 4 << 20, /* outcomes of one exchange, at least one */
+    SETTLE_BYTES = 4 << 20, /* result bytes per exchange; one job may exceed it */
     MAINTAIN_LIMIT = 1000,
-    MAINTAIN_AGAIN_MS = 200, /* when nothing could be done about what is due */
+    MAINTAIN_AGAIN_MS = 200, /* delay after a maintenance run that did nothing */
     MIN_RETRY_MS = 50,
     MIN_CONTACT_GAP_MS = 1000,
     MAX_CONTACT_GAP_MS = 15000,
-    ANNOUNCED_MS = 1000
+    PEERS_CACHE_MS = 1000
 };
 
 /* ---- outages --------------------------------------------------------------------------------- */
 
-/* These codes promise that nothing was changed; after any other of an exchange the worker asks what
- * it holds. */
+/* These errors guarantee that no settlement was applied. Other errors require reconciliation. */
 static bool is_outcome_known(int rc)
 {
     return rc == JOBQ_EBUSY || rc == JOBQ_ETIMEOUT || rc == JOBQ_ECONNECT || rc == JOBQ_ECONF ||
@@ -34,51 +33,52 @@ static bool is_outcome_known(int rc)
 
 /* A permanent error before the first successful call is a configuration error: exit with 2. Later
  * the same errors (authentication, missing database) also occur during a failover and are retried. */
-static void note_configuration(jobq__desk *desk)
+static void detect_configuration_error(jobq__desk *scheduler)
 {
-    if (desk->ever_connected || !jobq_error_is_fatal(jobq_error_last()))
+    if (scheduler->ever_connected || !jobq_error_is_fatal(jobq_error_last()))
         return;
-    desk->failure_exit = 2;
-    desk->s.max_reserve_failures = desk->s.reserve_failures;
+    scheduler->failure_exit = 2;
+    scheduler->s.max_reserve_failures = scheduler->s.reserve_failures;
 }
 
-static void tell_failure(jobq__desk *desk)
+static void emit_store_error(jobq__desk *scheduler)
 {
-    const jobq__situation *s = &desk->s;
+    const jobq__situation *s = &scheduler->s;
     const jobq__datum data[] = {
         {.key = "message", .text = jobq_error_message(jobq_error_last())},
         {.key = "failures", .number = (double)s->reserve_failures},
-        {.key = "retry", .number = (double)(s->retry_at_ms - desk->now_ms) / 1000}};
+        {.key = "retry", .number = (double)(s->retry_at_ms - scheduler->now_ms) / 1000}};
 
     if (s->reserve_failures == 1)
-        desk->away_since_ms = desk->now_ms;
-    jobq__posts_say(desk, "store.error", jobq__slice(NULL, 0), data, 3);
+        scheduler->outage_since_ms = scheduler->now_ms;
+    jobq__posts_say(scheduler, "store.error", jobq__slice(NULL, 0), data, 3);
 }
 
 /* Logs each distinct error once a minute, and every outage that outlasts one retry. */
-static void log_failure(jobq__desk *desk)
+static void log_failure(jobq__desk *scheduler)
 {
     const char *message = jobq_error_message(jobq_error_last());
 
-    if (jobq__desk_say(desk, "store", jobq__slice_text(message)) ||
-        (desk->s.reserve_failures > 1 && !desk->outage_logged) || desk->failure_exit == 2) {
-        jobq__observer_error(desk->observer, "could not reserve a job: %s", message);
-        desk->outage_logged = true;
+    if (jobq__desk_say(scheduler, "store", jobq__slice_text(message)) ||
+        (scheduler->s.reserve_failures > 1 && !scheduler->outage_logged) ||
+        scheduler->failure_exit == 2) {
+        jobq__observer_error(scheduler->logger, "could not reserve a job: %s", message);
+        scheduler->outage_logged = true;
     }
 }
 
-static void tell_recovery(jobq__desk *desk)
+static void report_recovery(jobq__desk *scheduler)
 {
     const jobq__datum data[] = {
-        {.key = "failures", .number = (double)desk->s.reserve_failures},
-        {.key = "away", .number = (double)(desk->now_ms - desk->away_since_ms) / 1000}};
+        {.key = "failures", .number = (double)scheduler->s.reserve_failures},
+        {.key = "away", .number = (double)(scheduler->now_ms - scheduler->outage_since_ms) / 1000}};
 
-    if (desk->s.reserve_failures > 0)
-        jobq__posts_say(desk, "store.recovered", jobq__slice(NULL, 0), data, 2);
-    if (desk->outage_logged)
-        jobq__observer_note(desk->observer, "The store is available again after %.1f s",
+    if (scheduler->s.reserve_failures > 0)
+        jobq__posts_say(scheduler, "store.recovered", jobq__slice(NULL, 0), data, 2);
+    if (scheduler->outage_logged)
+        jobq__observer_note(scheduler->logger, "The store is available again after %.1f s",
                             data[1].number);
-    desk->outage_logged = false;
+    scheduler->outage_logged = false;
 }
 
 /* The time spent in the failed call counts towards the backoff. The cap lets a worker with a short
@@ -92,393 +92,403 @@ static int64_t retry_delay_ms(const jobq__situation *s, int64_t call_ms)
     return delay_ms - call_ms > MIN_RETRY_MS ? delay_ms - call_ms : MIN_RETRY_MS;
 }
 
-int jobq__desk_fail(jobq__desk *desk, int rc)
+int jobq__desk_fail(jobq__desk *scheduler, int rc)
 {
-    const int64_t call_started_ms = desk->now_ms;
-    jobq__situation *s = &desk->s;
+    const int64_t call_started_ms = scheduler->now_ms;
+    jobq__situation *s = &scheduler->s;
 
-    desk->now_ms = jobq__clock_mono_ms();
+    scheduler->now_ms = jobq__clock_mono_ms();
     s->reserve_failures++;
-    s->retry_at_ms = desk->now_ms + retry_delay_ms(s, desk->now_ms - call_started_ms);
-    jobq__rescue_record_failure(&desk->worker->queue->rescue, s->lease_ms);
+    s->retry_at_ms = scheduler->now_ms + retry_delay_ms(s, scheduler->now_ms - call_started_ms);
+    jobq__rescue_record_failure(&scheduler->worker->queue->rescue, s->lease_ms);
     s->rescue_deferred = s->awaits_rescue = false;
-    desk->last_failure_ms = desk->now_ms;
-    desk->renewals_only = false;
-    s->woken = true; /* whatever was known of the store before */
-    jobq__error_save(&desk->last_error);
-    note_configuration(desk);
-    jobq__desk_count(desk, JOBQ__COUNT_STORE_FAILURES, 1);
-    tell_failure(desk);
-    log_failure(desk);
+    scheduler->last_failure_ms = scheduler->now_ms;
+    scheduler->renewals_only = false;
+    s->woken = true; /* store_empty is no longer reliable */
+    jobq__error_save(&scheduler->last_error);
+    detect_configuration_error(scheduler);
+    jobq__desk_count(scheduler, JOBQ__COUNT_STORE_FAILURES, 1);
+    emit_store_error(scheduler);
+    log_failure(scheduler);
     return rc;
 }
 
 /* A worker renews three times per lease, so half a lease without contact is an interruption. The
  * upper bound protects workers with the default lease from a worker with a much longer one. */
-static void record_contact(jobq__desk *desk, int64_t store_ms)
+static void record_contact(jobq__desk *scheduler, int64_t store_ms)
 {
-    int64_t max_gap_ms = desk->s.lease_ms / 2;
+    int64_t max_gap_ms = scheduler->s.lease_ms / 2;
 
     if (max_gap_ms < MIN_CONTACT_GAP_MS)
         max_gap_ms = MIN_CONTACT_GAP_MS;
     if (max_gap_ms > MAX_CONTACT_GAP_MS)
         max_gap_ms = MAX_CONTACT_GAP_MS;
-    jobq__desk_set_clock(desk, store_ms);
-    jobq__rescue_record_contact(&desk->worker->queue->rescue, max_gap_ms);
+    jobq__desk_set_clock(scheduler, store_ms);
+    jobq__rescue_record_contact(&scheduler->worker->queue->rescue, max_gap_ms);
 }
 
-static void succeed(jobq__desk *desk, int64_t store_ms)
+static void succeed(jobq__desk *scheduler, int64_t store_ms)
 {
-    record_contact(desk, store_ms);
-    tell_recovery(desk);
-    desk->s.reserve_failures = 0;
-    desk->s.renewable = false;
-    desk->ever_connected = true;
-    desk->failure_exit = 1;
-    desk->s.max_reserve_failures = desk->settings->max_reserve_failures;
+    record_contact(scheduler, store_ms);
+    report_recovery(scheduler);
+    scheduler->s.reserve_failures = 0;
+    scheduler->s.renewable = false;
+    scheduler->ever_connected = true;
+    scheduler->failure_exit = 1;
+    scheduler->s.max_reserve_failures = scheduler->settings->max_reserve_failures;
 }
 
-/* When maintenance is due by our clock. Nothing known: a lease from now, for workers that appear
- * and die while we sleep. */
-static void set_due(jobq__desk *desk, int64_t next_due_ms)
+/* Schedules maintenance. It runs at least once per lease, because another worker may start and die
+ * while this one sleeps. */
+static void set_due(jobq__desk *scheduler, int64_t next_due_ms)
 {
-    int64_t latest = desk->now_ms + desk->s.lease_ms;
-    int64_t at = next_due_ms ? desk->now_ms + (next_due_ms - jobq__desk_store_now(desk)) : latest;
+    int64_t latest = scheduler->now_ms + scheduler->s.lease_ms;
+    int64_t at =
+        next_due_ms ? scheduler->now_ms + (next_due_ms - jobq__desk_store_now(scheduler)) : latest;
 
-    if (at < desk->maintain_not_before_ms)
-        at = desk->maintain_not_before_ms;
-    desk->s.maintain_at_ms = at > latest ? latest : at < 1 ? 1 : at;
+    if (at < scheduler->maintain_not_before_ms)
+        at = scheduler->maintain_not_before_ms;
+    scheduler->s.maintain_at_ms = at > latest ? latest : at < 1 ? 1 : at;
 }
 
 /* An exchange may report only on the queues it was asked for, and knows nothing of a deferred
  * rescue. In those cases it cannot postpone maintenance. */
-static void hear_due(jobq__desk *desk, const jobq_exchange *x)
+static void update_maintenance_time(jobq__desk *scheduler, const jobq_exchange *x)
 {
-    const int64_t before_ms = desk->s.maintain_at_ms;
+    const int64_t before_ms = scheduler->s.maintain_at_ms;
 
-    set_due(desk, x->next_due_ms);
-    if ((desk->s.hooked || x->queue_count == 0 || desk->s.rescue_deferred) && before_ms &&
-        before_ms < desk->s.maintain_at_ms)
-        desk->s.maintain_at_ms = before_ms;
+    set_due(scheduler, x->next_due_ms);
+    if ((scheduler->s.fetched_hooks || x->queue_count == 0 || scheduler->s.rescue_deferred) &&
+        before_ms && before_ms < scheduler->s.maintain_at_ms)
+        scheduler->s.maintain_at_ms = before_ms;
 }
 
 /* ---- other workers --------------------------------------------------------------------------- */
 
-static void refresh_announced(jobq__desk *desk)
+static void refresh_peers(jobq__desk *scheduler)
 {
-    if (desk->announced_at_ms && desk->now_ms - desk->announced_at_ms < ANNOUNCED_MS)
+    if (scheduler->peers_read_at_ms &&
+        scheduler->now_ms - scheduler->peers_read_at_ms < PEERS_CACHE_MS)
         return;
-    jobq__batch_reset(&desk->announced);
-    jobq__desk_beat(desk, jobq__desk_call_budget(desk));
-    if (jobq__store_workers(desk->store, &desk->announced) < 0)
-        jobq__batch_reset(&desk->announced);
-    desk->announced_at_ms = desk->now_ms;
+    jobq__batch_reset(&scheduler->peers);
+    jobq__desk_beat(scheduler, jobq__desk_call_budget(scheduler));
+    if (jobq__store_workers(scheduler->store, &scheduler->peers) < 0)
+        jobq__batch_reset(&scheduler->peers);
+    scheduler->peers_read_at_ms = scheduler->now_ms;
 }
 
 /* Whether another worker on one of our queues may hold jobs that it has not started. */
-static bool peer_may_return_jobs(jobq__desk *desk)
+static bool peer_may_return_jobs(jobq__desk *scheduler)
 {
-    desk->announced_at_ms = 0;
-    refresh_announced(desk);
-    for (const jobq_worker_record *w = desk->announced.first_worker; w; w = w->next)
-        for (size_t i = 0; w->held > w->running && i < desk->worker->queue_count; i++)
-            if (jobq__lines_contain(w->queues, desk->queues[i].p, desk->queues[i].n))
+    scheduler->peers_read_at_ms = 0;
+    refresh_peers(scheduler);
+    for (const jobq_worker_record *w = scheduler->peers.first_worker; w; w = w->next)
+        for (size_t i = 0; w->held > w->running && i < scheduler->worker->queue_count; i++)
+            if (jobq__lines_contain(w->queues, scheduler->queues[i].p, scheduler->queues[i].n))
                 return true;
     return false;
 }
 
 /* The queues may look empty only because another worker has prefetched the remaining jobs. Before
  * stop_when_empty ends this worker, it waits once for that worker's prefetch timeout. */
-static void wait_for_peers(jobq__desk *desk, size_t fetched)
+static void wait_for_peers(jobq__desk *scheduler, size_t fetched)
 {
-    jobq__situation *s = &desk->s;
+    jobq__situation *s = &scheduler->s;
 
     if (fetched > 0) {
-        desk->checked_peers = false;
+        scheduler->checked_peers = false;
         s->confirm_empty_at_ms = 0;
     }
-    if (!s->stop_when_empty || s->once || desk->checked_peers ||
-        desk->out + desk->held.count + desk->ended.count > 0)
+    if (!s->stop_when_empty || s->once || scheduler->checked_peers ||
+        scheduler->assigned + scheduler->held.count + scheduler->ended.count > 0)
         return;
-    desk->checked_peers = true;
-    if (peer_may_return_jobs(desk))
-        s->confirm_empty_at_ms = desk->now_ms + 2 * jobq__prefetch_timeout_ms(&desk->prefetch);
+    scheduler->checked_peers = true;
+    if (peer_may_return_jobs(scheduler))
+        s->confirm_empty_at_ms =
+            scheduler->now_ms + 2 * jobq__prefetch_timeout_ms(&scheduler->prefetch);
 }
 
 /* ---- exchange -------------------------------------------------------------------------------- */
 
-static size_t build_settlements(jobq__desk *desk)
+static size_t build_settlements(jobq__desk *scheduler)
 {
     size_t n = 0, bytes = 0;
 
-    jobq__arena_reset(&desk->arena);
-    for (jobq__ticket *ticket = desk->ended.first; ticket && n < desk->settle_max;
-         ticket = ticket->next) {
-        bytes += ticket->outcome.n;
+    jobq__arena_reset(&scheduler->arena);
+    for (jobq__ticket *inflight = scheduler->ended.first; inflight && n < scheduler->settle_max;
+         inflight = inflight->next) {
+        bytes += inflight->result_data.n;
         if (n > 0 && bytes > SETTLE_BYTES)
             break;
-        jobq__handout_settlement(desk, ticket, &desk->settlements[n]);
-        desk->settling[n++] = ticket;
+        jobq__handout_settlement(scheduler, inflight, &scheduler->settlements[n]);
+        scheduler->settling[n++] = inflight;
     }
     return n;
 }
 
-/* Is something back on the queue that could be reserved at once? What has no answer waits for the
- * next exchange. */
-static bool answer_all(jobq__desk *desk, size_t n)
+/* Returns true if a job became ready again. Unanswered settlements wait for the next exchange. */
+static bool complete_settlements(jobq__desk *scheduler, size_t n)
 {
     bool back = false;
 
     for (size_t i = 0; i < n; i++) {
-        const jobq_settlement *settlement = &desk->settlements[i];
+        const jobq_settlement *settlement = &scheduler->settlements[i];
 
         if (settlement->result == JOBQ__UNANSWERED)
             continue;
         if (jobq__told_is_one(settlement)) {
-            jobq__told_answered(desk, desk->settling[i], settlement);
+            jobq__told_answered(scheduler, scheduler->settling[i], settlement);
             continue;
         }
-        desk->settling[i]->status = settlement->result;
+        scheduler->settling[i]->status = settlement->result;
         back = back || settlement->op == JOBQ_OP_GIVE_BACK ||
                (settlement->op == JOBQ_OP_BACK && settlement->delay_ms <= 0);
-        jobq__handout_answered(desk, desk->settling[i]);
+        jobq__handout_answered(scheduler, scheduler->settling[i]);
     }
     return back;
 }
 
-static size_t accept_all(jobq__desk *desk, jobq__parcel *parcel)
+static size_t accept_all(jobq__desk *scheduler, jobq__parcel *fetch)
 {
     size_t n = 0;
 
-    parcel->jobs++; /* ours, so that it outlives tickets that end at once */
-    for (const jobq_record *record = parcel->batch.first; record; record = record->next, n++) {
-        const jobq__ticket *ticket = jobq__handout_accept(desk, record, parcel);
+    fetch->jobs++; /* keeps the batch alive during the loop */
+    for (const jobq_record *record = fetch->batch.first; record; record = record->next, n++) {
+        const jobq__ticket *inflight = jobq__handout_accept(scheduler, record, fetch);
 
-        desk->ask_held |= !ticket;
+        scheduler->needs_reconcile |= !inflight;
         /* More rescued jobs may follow, and prefetched ones would overtake them. */
         if (record->taken_back)
-            jobq__prefetch_reset(&desk->prefetch);
+            jobq__prefetch_reset(&scheduler->prefetch);
     }
-    if (--parcel->jobs == 0)
-        jobq__desk_return_parcel(desk, parcel);
+    if (--fetch->jobs == 0)
+        jobq__desk_return_parcel(scheduler, fetch);
     return n;
 }
 
-static void prepare(jobq__desk *desk, jobq_exchange *x, int64_t want, int64_t want_taken_back)
+static void prepare(jobq__desk *scheduler, jobq_exchange *x, int64_t want, int64_t want_taken_back)
 {
-    size_t most = desk->unused.count;
+    size_t max = scheduler->unused.count;
 
-    *x = (jobq_exchange){
-        .worker = desk->id, .lease_ms = desk->settings->lease_ms, .settle = desk->settlements};
-    x->settle_count = build_settlements(desk);
-    if (x->settle_count == desk->ended.count)
-        jobq__write_ahead_attach(desk, x);
-    x->settle_count = jobq__told_settlements(desk, x->settle_count);
-    if (want <= 0 || (!desk->s.hooked && desk->control.serve_count == 0))
+    *x = (jobq_exchange){.worker = scheduler->id,
+                         .lease_ms = scheduler->settings->lease_ms,
+                         .settle = scheduler->settlements};
+    x->settle_count = build_settlements(scheduler);
+    if (x->settle_count == scheduler->ended.count)
+        jobq__write_ahead_attach(scheduler, x);
+    x->settle_count = jobq__told_settlements(scheduler, x->settle_count);
+    if (want <= 0 || (!scheduler->s.fetched_hooks && scheduler->control.serve_count == 0))
         return;
-    x->queues = desk->s.hooked ? desk->hidden : desk->control.serve;
-    x->queue_count = desk->s.hooked ? desk->worker->queue_count : desk->control.serve_count;
-    x->want = (size_t)want < most ? (size_t)want : most;
+    x->queues = scheduler->s.fetched_hooks ? scheduler->hook_queues : scheduler->control.serve;
+    x->queue_count = scheduler->s.fetched_hooks ? scheduler->worker->queue_count
+                                                : scheduler->control.serve_count;
+    x->want = (size_t)want < max ? (size_t)want : max;
     x->want_taken_back = want_taken_back > 0 ? (size_t)want_taken_back : 0;
     x->want_bytes = JOBQ__PREFETCH_BYTES;
-    x->ask_passed_by = desk->s.stop_when_empty || desk->s.stop_when_empty_for_ms > 0 ||
-                       (desk->s.hooked && desk->s.hooks_owed);
+    x->ask_passed_by = scheduler->s.stop_when_empty || scheduler->s.stop_when_empty_for_ms > 0 ||
+                       (scheduler->s.fetched_hooks && scheduler->s.hooks_pending);
 }
 
-static int run_exchange(jobq__desk *desk, jobq_exchange *x)
+static int run_exchange(jobq__desk *scheduler, jobq_exchange *x)
 {
     const int64_t start_ms = jobq__clock_mono_ms();
     int rc;
 
-    jobq__desk_beat(desk, jobq__desk_call_budget(desk));
-    rc = jobq__store_exchange(desk->store, x);
+    jobq__desk_beat(scheduler, jobq__desk_call_budget(scheduler));
+    rc = jobq__store_exchange(scheduler->store, x);
     if (rc == 0)
-        jobq__prefetch_record_round_trip(&desk->prefetch, jobq__clock_mono_ms() - start_ms);
+        jobq__prefetch_record_round_trip(&scheduler->prefetch, jobq__clock_mono_ms() - start_ms);
     return rc;
 }
 
-static int fail_exchange(jobq__desk *desk, jobq_exchange *x, jobq__parcel *parcel, int rc)
+static int fail_exchange(jobq__desk *scheduler, jobq_exchange *x, jobq__parcel *fetch, int rc)
 {
-    jobq__desk_return_parcel(desk, parcel);
-    jobq__desk_fail(desk, rc);
-    /* a reservation that timed out may have been carried out all the same */
+    jobq__desk_return_parcel(scheduler, fetch);
+    jobq__desk_fail(scheduler, rc);
+    /* A fetch that timed out may still have reserved jobs. */
     if (!is_outcome_known(rc) || (x->want > 0 && rc == JOBQ_ETIMEOUT))
-        desk->ask_held = desk->reconcile_when_idle = true;
+        scheduler->needs_reconcile = scheduler->reconcile_when_idle = true;
     for (size_t i = 0; !is_outcome_known(rc) && i < x->settle_count; i++)
-        if (desk->settlements[i].result == JOBQ__UNANSWERED &&
-            !jobq__told_is_one(&desk->settlements[i]))
-            desk->settling[i]->tried = true;
-    answer_all(desk, x->settle_count);
-    jobq__write_ahead_complete(desk, x);
+        if (scheduler->settlements[i].result == JOBQ__UNANSWERED &&
+            !jobq__told_is_one(&scheduler->settlements[i]))
+            scheduler->settling[i]->maybe_settled = true;
+    complete_settlements(scheduler, x->settle_count);
+    jobq__write_ahead_complete(scheduler, x);
     return rc;
 }
 
 /* Delayed jobs can come due unnoticed, for example while every child is busy. */
-static bool reveals_overdue_jobs(const jobq__desk *desk, const jobq_exchange *x)
+static bool reveals_overdue_jobs(const jobq__desk *scheduler, const jobq_exchange *x)
 {
-    const bool expected = desk->s.maintain_at_ms > 0 && desk->s.maintain_at_ms <= desk->now_ms;
+    const bool expected =
+        scheduler->s.maintain_at_ms > 0 && scheduler->s.maintain_at_ms <= scheduler->now_ms;
 
-    return !desk->s.hooked && !expected && desk->now_ms >= desk->maintain_not_before_ms &&
-           jobq__exchange_is_overdue(x);
+    return !scheduler->s.fetched_hooks && !expected &&
+           scheduler->now_ms >= scheduler->maintain_not_before_ms && jobq__exchange_is_overdue(x);
 }
 
 /* The promoted jobs may outrank the fetched ones, so the fetched ones go back. */
-static void promote_before_starting(jobq__desk *desk)
+static void promote_before_starting(jobq__desk *scheduler)
 {
-    if (jobq__desk_maintain(desk) > 0)
-        jobq__give_return_held(desk);
+    if (jobq__desk_maintain(scheduler) > 0)
+        jobq__give_return_held(scheduler);
 }
 
 /* The store may execute an exchange after it has timed out here, and after the reconciliation that
  * followed. The jobs it reserved must be found before the queues are considered empty. */
-static void reconcile_if_idle(jobq__desk *desk)
+static void reconcile_if_idle(jobq__desk *scheduler)
 {
-    if (!desk->reconcile_when_idle || desk->out + desk->held.count + desk->ended.count > 0)
+    if (!scheduler->reconcile_when_idle ||
+        scheduler->assigned + scheduler->held.count + scheduler->ended.count > 0)
         return;
-    desk->reconcile_when_idle = false;
-    desk->ask_held = desk->s.woken = true;
+    scheduler->reconcile_when_idle = false;
+    scheduler->needs_reconcile = scheduler->s.woken = true;
 }
 
-int jobq__desk_exchange(jobq__desk *desk, int64_t want, int64_t want_taken_back)
+int jobq__desk_exchange(jobq__desk *scheduler, int64_t want, int64_t want_taken_back)
 {
-    jobq__parcel *parcel = jobq__desk_parcel(desk);
+    jobq__parcel *fetch = jobq__desk_parcel(scheduler);
     jobq_exchange x;
     size_t got;
     bool back;
     int rc;
 
-    if (!parcel)
-        return jobq__desk_fail(desk, jobq__error_nomem());
-    prepare(desk, &x, want, want_taken_back);
-    x.out = &parcel->batch;
-    rc = run_exchange(desk, &x);
+    if (!fetch)
+        return jobq__desk_fail(scheduler, jobq__error_nomem());
+    prepare(scheduler, &x, want, want_taken_back);
+    x.out = &fetch->batch;
+    rc = run_exchange(scheduler, &x);
     if (rc < 0)
-        return fail_exchange(desk, &x, parcel, rc);
-    succeed(desk, x.now_ms);
-    jobq__control_told(desk, x.control);
-    back = answer_all(desk, x.settle_count);
-    got = accept_all(desk, parcel);
-    jobq__write_ahead_complete(desk, &x);
+        return fail_exchange(scheduler, &x, fetch, rc);
+    succeed(scheduler, x.now_ms);
+    jobq__control_told(scheduler, x.control);
+    back = complete_settlements(scheduler, x.settle_count);
+    got = accept_all(scheduler, fetch);
+    jobq__write_ahead_complete(scheduler, &x);
     /* Jobs may have been pushed while the settled ones ran. Only a fetch can rule that out. */
     if (x.settle_count > 0)
-        desk->s.store_empty = false;
-    if (x.want > 0 && desk->s.hooked) {
-        jobq__hooks_looked(desk, &x, got);
+        scheduler->s.store_empty = false;
+    if (x.want > 0 && scheduler->s.fetched_hooks) {
+        jobq__hooks_looked(scheduler, &x, got);
     } else if (x.want > 0) {
-        /* a wait that ended for nothing of these, and the first look of all */
-        desk->s.hooks_look |= got == 0 && (desk->s.woken || !desk->asked_hooks);
-        desk->s.store_empty = got == 0 || x.exhausted;
-        desk->s.passed_by = x.passed_by;
-        desk->s.woken = false;
-        wait_for_peers(desk, got);
-        reconcile_if_idle(desk);
+        /* Poll the hook queues after the first empty fetch, and after a wakeup that found no
+         * job. */
+        scheduler->s.poll_hooks |= got == 0 && (scheduler->s.woken || !scheduler->polled_hooks);
+        scheduler->s.store_empty = got == 0 || x.exhausted;
+        scheduler->s.passed_by = x.passed_by;
+        scheduler->s.woken = false;
+        wait_for_peers(scheduler, got);
+        reconcile_if_idle(scheduler);
     }
-    if (back) /* also when nothing was asked for: what went back is ready again */
-        desk->s.store_empty = false;
-    if (got > 0 && reveals_overdue_jobs(desk, &x))
-        promote_before_starting(desk);
+    if (back) /* requeued jobs are ready again */
+        scheduler->s.store_empty = false;
+    if (got > 0 && reveals_overdue_jobs(scheduler, &x))
+        promote_before_starting(scheduler);
     else
-        hear_due(desk, &x);
+        update_maintenance_time(scheduler, &x);
     return 0;
 }
 
 /* ---- renew ----------------------------------------------------------------------------------- */
 
-void jobq__desk_lose(jobq__desk *desk, jobq__ticket *ticket)
+void jobq__desk_lose(jobq__desk *scheduler, jobq__ticket *inflight)
 {
-    jobq__seat *seat = desk->seats ? &desk->seats[ticket->handout->slot] : NULL;
+    jobq__seat *child = scheduler->children ? &scheduler->children[inflight->delivery->slot] : NULL;
 
-    ticket->lost = true;
-    desk->s.hooks_look |= ticket->handout->hook; /* nobody has it, maybe */
-    if (ticket->phase == JOBQ__TICKET_HELD) {
-        jobq__desk_drop(desk, ticket);
-    } else if (ticket->phase == JOBQ__TICKET_OUT && seat) {
-        if (jobq__slot_revoke(seat->slot, ticket->handout->number))
-            jobq__desk_drop(desk, ticket);
+    inflight->lost = true;
+    scheduler->s.poll_hooks |= inflight->delivery->hook; /* it may be ready again */
+    if (inflight->phase == JOBQ__TICKET_HELD) {
+        jobq__desk_drop(scheduler, inflight);
+    } else if (inflight->phase == JOBQ__TICKET_OUT && child) {
+        if (jobq__slot_revoke(child->slot, inflight->delivery->number))
+            jobq__desk_drop(scheduler, inflight);
         else
-            jobq__slot_mark(seat->slot, ticket->handout->number, JOBQ__MARK_LOST);
+            jobq__slot_mark(child->slot, inflight->delivery->number, JOBQ__MARK_LOST);
     }
 }
 
-/* The record had lapsed and its jobs were taken: every older hand-out is somebody else's. */
-static void lose_all(jobq__desk *desk)
+/* The worker's lease expired and its jobs were rescued, so all of its tokens are invalid. */
+static void lose_all(jobq__desk *scheduler)
 {
-    jobq__observer_error(desk->observer,
+    jobq__observer_error(scheduler->logger,
                          "the lease of worker %s ran out; the jobs it held go to others",
-                         desk->words->worker_id);
-    for (size_t i = 0; i < desk->ticket_count; i++)
-        if (desk->tickets[i].phase != JOBQ__TICKET_FREE)
-            jobq__desk_lose(desk, &desk->tickets[i]);
+                         scheduler->control_block->worker_id);
+    for (size_t i = 0; i < scheduler->inflight_count; i++)
+        if (scheduler->inflights[i].phase != JOBQ__TICKET_FREE)
+            jobq__desk_lose(scheduler, &scheduler->inflights[i]);
 }
 
-static size_t list_running(jobq__desk *desk, jobq__ticket *const *soon, size_t soon_n)
+static size_t list_running(jobq__desk *scheduler, jobq__ticket *const *soon, size_t soon_n)
 {
-    size_t n = jobq__write_ahead_list_running(desk);
+    size_t n = jobq__write_ahead_list_running(scheduler);
 
-    for (size_t i = 0; i < soon_n && n < desk->ticket_count; i++)
-        desk->running[n++] = soon[i]->handout->token;
+    for (size_t i = 0; i < soon_n && n < scheduler->inflight_count; i++)
+        scheduler->running[n++] = soon[i]->delivery->token;
     return n;
 }
 
-/* Two renewals in a row that count differently: something got lost on the way. */
-static void compare_counts(jobq__desk *desk, int64_t held)
+/* Reconciles if the store's job count differs from the local one in two consecutive renewals. */
+static void compare_counts(jobq__desk *scheduler, int64_t held)
 {
-    size_t ours = desk->held.count + desk->ended.count + desk->out;
+    size_t ours = scheduler->held.count + scheduler->ended.count + scheduler->assigned;
 
-    desk->differs = held == (int64_t)ours ? 0 : desk->differs + 1;
-    if (desk->differs >= 2)
-        desk->ask_held = true;
+    scheduler->count_mismatches = held == (int64_t)ours ? 0 : scheduler->count_mismatches + 1;
+    if (scheduler->count_mismatches >= 2)
+        scheduler->needs_reconcile = true;
 }
 
-static int fail_renewal(jobq__desk *desk, int rc)
+static int fail_renewal(jobq__desk *scheduler, int rc)
 {
-    const bool only = desk->s.reserve_failures == 0 || desk->renewals_only;
+    const bool only = scheduler->s.reserve_failures == 0 || scheduler->renewals_only;
 
-    jobq__desk_fail(desk, rc);
-    desk->renewals_only = only;
-    desk->s.renewable = false;
+    jobq__desk_fail(scheduler, rc);
+    scheduler->renewals_only = only;
+    scheduler->s.renewable = false;
     return rc;
 }
 
-/* A store that renews but answers no exchange is unreadable all the same (rule K1). */
-static void succeed_renewal(jobq__desk *desk, int64_t store_ms)
+/* A successful renewal does not end an outage in which other calls have failed. */
+static void succeed_renewal(jobq__desk *scheduler, int64_t store_ms)
 {
-    if (desk->s.reserve_failures == 0 || desk->renewals_only) {
-        succeed(desk, store_ms);
+    if (scheduler->s.reserve_failures == 0 || scheduler->renewals_only) {
+        succeed(scheduler, store_ms);
         return;
     }
-    jobq__desk_set_clock(desk, store_ms);
-    desk->s.renewable = true;
+    jobq__desk_set_clock(scheduler, store_ms);
+    scheduler->s.renewable = true;
 }
 
-int jobq__desk_renew(jobq__desk *desk, int64_t lease_ms, jobq__ticket *const *soon, size_t soon_n)
+int jobq__desk_renew(jobq__desk *scheduler, int64_t lease_ms, jobq__ticket *const *soon,
+                     size_t soon_n)
 {
-    jobq_renewal r = {.worker = desk->id, .lease_ms = lease_ms, .running = desk->running};
-    bool first = !desk->renewed;
+    jobq_renewal r = {.worker = scheduler->id, .lease_ms = lease_ms, .running = scheduler->running};
+    bool first = !scheduler->renewed;
     int rc;
 
-    r.running_count = list_running(desk, soon, soon_n);
-    r.host = jobq__slice_text(desk->host);
-    r.queues = jobq__slice(desk->queue_names.p ? desk->queue_names.p : "", desk->queue_names.n);
-    r.names = jobq__slice(desk->names.p ? desk->names.p : "", desk->names.n);
-    r.pid = desk->seats ? desk->worker->master_pid : getpid();
-    r.processes = desk->settings->processes;
-    jobq__desk_beat(desk, jobq__desk_call_budget(desk));
-    rc = jobq__store_renew(desk->store, &r);
+    r.running_count = list_running(scheduler, soon, soon_n);
+    r.host = jobq__slice_text(scheduler->host);
+    r.queues = jobq__slice(scheduler->queue_names.p ? scheduler->queue_names.p : "",
+                           scheduler->queue_names.n);
+    r.names = jobq__slice(scheduler->names.p ? scheduler->names.p : "", scheduler->names.n);
+    r.pid = scheduler->children ? scheduler->worker->master_pid : getpid();
+    r.processes = scheduler->settings->processes;
+    jobq__desk_beat(scheduler, jobq__desk_call_budget(scheduler));
+    rc = jobq__store_renew(scheduler->store, &r);
     if (rc < 0 && rc != JOBQ_ELEASE)
-        return fail_renewal(desk, rc);
-    succeed_renewal(desk, r.now_ms);
+        return fail_renewal(scheduler, rc);
+    succeed_renewal(scheduler, r.now_ms);
     if (rc == 0)
-        jobq__control_told(desk, r.control);
-    desk->renewed = true;
-    desk->list_changed = desk->lists_unstarted_job = false;
-    desk->last_renew_ms = desk->now_ms;
+        jobq__control_told(scheduler, r.control);
+    scheduler->renewed = true;
+    scheduler->list_changed = scheduler->lists_unstarted_job = false;
+    scheduler->last_renew_ms = scheduler->now_ms;
     if (soon_n == 0)
-        desk->s.renew_at_ms = desk->now_ms + (desk->s.lease_ms / 3 > 0 ? desk->s.lease_ms / 3 : 1);
+        scheduler->s.renew_at_ms =
+            scheduler->now_ms + (scheduler->s.lease_ms / 3 > 0 ? scheduler->s.lease_ms / 3 : 1);
     if (rc == JOBQ_ELEASE && !first)
-        lose_all(desk);
+        lose_all(scheduler);
     else if (rc == 0)
-        compare_counts(desk, r.held);
+        compare_counts(scheduler, r.held);
     return rc;
 }
 
@@ -486,49 +496,50 @@ int jobq__desk_renew(jobq__desk *desk, int64_t lease_ms, jobq__ticket *const *so
 
 /* Reading the clock first confirms that the store responds. A frozen server would otherwise receive
  * the request to rescue jobs, and execute it on resuming, when every lease has expired. */
-static int check_rescue(jobq__desk *desk, bool *allowed)
+static int check_rescue(jobq__desk *scheduler, bool *allowed)
 {
     jobq__rescue_decision decision;
     int64_t store_ms;
     int rc;
 
-    jobq__desk_beat(desk, jobq__desk_call_budget(desk));
-    rc = jobq__store_now(desk->store, &store_ms);
+    jobq__desk_beat(scheduler, jobq__desk_call_budget(scheduler));
+    rc = jobq__store_now(scheduler->store, &store_ms);
     if (rc < 0)
         return rc;
-    record_contact(desk, store_ms);
-    rc = jobq__rescue_check(&desk->worker->queue->rescue, desk->store, store_ms, desk->queues,
-                            desk->worker->queue_count, &decision);
-    desk->s.rescue_deferred = decision.deferred;
-    desk->s.awaits_rescue = decision.wait_ms > 0;
+    record_contact(scheduler, store_ms);
+    rc = jobq__rescue_check(&scheduler->worker->queue->rescue, scheduler->store, store_ms,
+                            scheduler->queues, scheduler->worker->queue_count, &decision);
+    scheduler->s.rescue_deferred = decision.deferred;
+    scheduler->s.awaits_rescue = decision.wait_ms > 0;
     *allowed = decision.allowed;
     return rc;
 }
 
-size_t jobq__desk_maintain(jobq__desk *desk)
+size_t jobq__desk_maintain(jobq__desk *scheduler)
 {
     jobq__lost_entry lost = {0};
     jobq_maintenance m = {.limit = MAINTAIN_LIMIT, .loss_cap = JOBQ__LOSSES_PER_CRASH};
-    int rc = check_rescue(desk, &m.take_back);
+    int rc = check_rescue(scheduler, &m.take_back);
 
-    jobq__lost_entry_make(&lost, jobq__desk_store_now(desk));
+    jobq__lost_entry_make(&lost, jobq__desk_store_now(scheduler));
     m.lost_head = jobq__slice(lost.head, sizeof(lost.head));
     m.lost_tail = jobq__slice(lost.tail, lost.tail_n);
-    jobq__desk_beat(desk, jobq__desk_call_budget(desk));
-    rc = rc ? rc : jobq__store_maintain(desk->store, &m);
+    jobq__desk_beat(scheduler, jobq__desk_call_budget(scheduler));
+    rc = rc ? rc : jobq__store_maintain(scheduler->store, &m);
     if (rc < 0) {
-        jobq__desk_fail(desk, rc);
+        jobq__desk_fail(scheduler, rc);
         return 0;
     }
-    jobq__desk_set_clock(desk, m.now_ms);
+    jobq__desk_set_clock(scheduler, m.now_ms);
     if (m.handled > 0) {
-        desk->s.woken = true;
-        desk->s.hooks_look |= desk->hooks_away; /* one of them may be back */
+        scheduler->s.woken = true;
+        scheduler->s.poll_hooks |= scheduler->hooks_delayed; /* a hook may have been promoted */
     }
-    desk->maintain_not_before_ms = m.handled > 0 ? 0 : desk->now_ms + MAINTAIN_AGAIN_MS;
-    set_due(desk, m.more ? m.now_ms : m.next_due_ms);
-    if (desk->s.rescue_deferred && desk->s.maintain_at_ms > desk->now_ms + JOBQ__RESCUE_POLL_MS)
-        desk->s.maintain_at_ms = desk->now_ms + JOBQ__RESCUE_POLL_MS;
+    scheduler->maintain_not_before_ms = m.handled > 0 ? 0 : scheduler->now_ms + MAINTAIN_AGAIN_MS;
+    set_due(scheduler, m.more ? m.now_ms : m.next_due_ms);
+    if (scheduler->s.rescue_deferred &&
+        scheduler->s.maintain_at_ms > scheduler->now_ms + JOBQ__RESCUE_POLL_MS)
+        scheduler->s.maintain_at_ms = scheduler->now_ms + JOBQ__RESCUE_POLL_MS;
     return m.handled;
 }
 
@@ -536,81 +547,83 @@ size_t jobq__desk_maintain(jobq__desk *desk)
 
 enum { POLL_MIN_MS = 10 };
 
-void jobq__desk_wait_store(jobq__desk *desk, int64_t timeout_ms, int wake_fd)
+void jobq__desk_wait_store(jobq__desk *scheduler, int64_t timeout_ms, int wake_fd)
 {
-    jobq_wait w = {.queue_count = desk->control.serve_count,
-                   .timeout_ms = timeout_ms,
-                   .wake_fd = wake_fd,
-                   .control = desk->control.told < 0 ? NULL : &desk->control.told};
+    jobq_wait w = {
+        .queue_count = scheduler->control.serve_count,
+        .timeout_ms = timeout_ms,
+        .wake_fd = wake_fd,
+        .control = scheduler->control.seen_version < 0 ? NULL : &scheduler->control.seen_version};
     int rc;
 
-    w.queues = jobq__hooks_watch(desk, desk->control.serve, &w.queue_count);
-    w.poll_ms = desk->settings->sleep_ms > POLL_MIN_MS ? desk->settings->sleep_ms : POLL_MIN_MS;
-    jobq__desk_beat(desk, timeout_ms + jobq__desk_call_budget(desk));
-    rc = jobq__store_wait(desk->store, &w);
+    w.queues = jobq__hooks_watch(scheduler, scheduler->control.serve, &w.queue_count);
+    w.poll_ms =
+        scheduler->settings->sleep_ms > POLL_MIN_MS ? scheduler->settings->sleep_ms : POLL_MIN_MS;
+    jobq__desk_beat(scheduler, timeout_ms + jobq__desk_call_budget(scheduler));
+    rc = jobq__store_wait(scheduler->store, &w);
     if (rc == JOBQ_WAIT_JOBS)
-        desk->s.woken = true;
+        scheduler->s.woken = true;
     else if (rc == JOBQ_WAIT_CONTROL)
-        desk->control.woken = true;
+        scheduler->control.woken = true;
     else if (rc < 0 && rc != JOBQ_EINTR)
-        jobq__desk_fail(desk, rc);
+        jobq__desk_fail(scheduler, rc);
 }
 
-/* ---- all of it ------------------------------------------------------------------------------- */
+/* ---- executing the policy's actions ---------------------------------------------------------- */
 
-bool jobq__desk_is_waiting_out(const jobq__desk *desk)
+bool jobq__desk_is_waiting_out(const jobq__desk *scheduler)
 {
-    return desk->s.reserve_failures > 0 && desk->now_ms < desk->s.retry_at_ms;
+    return scheduler->s.reserve_failures > 0 && scheduler->now_ms < scheduler->s.retry_at_ms;
 }
 
-/* With each but the first a look for failed hooks is due, whatever else goes on. */
-static void renew(jobq__desk *desk)
+/* Every renewal but the first also triggers a poll of the failure-hook queues. */
+static void renew(jobq__desk *scheduler)
 {
-    const bool again = desk->renewed;
+    const bool again = scheduler->renewed;
 
-    if (jobq__desk_renew(desk, desk->settings->lease_ms, NULL, 0) == 0)
-        desk->s.hooks_look |= again;
+    if (jobq__desk_renew(scheduler, scheduler->settings->lease_ms, NULL, 0) == 0)
+        scheduler->s.poll_hooks |= again;
 }
 
-static void exchange(jobq__desk *desk, const jobq__step *step, int64_t want_taken_back)
+static void exchange(jobq__desk *scheduler, const jobq__step *actions, int64_t want_taken_back)
 {
-    desk->s.hooked = step->hooks;
-    jobq__desk_exchange(desk, step->want, want_taken_back);
-    /* before what has just come is given to anybody */
-    if (jobq__control_is_due(desk) && !jobq__desk_is_waiting_out(desk))
-        jobq__control_read(desk);
+    scheduler->s.fetched_hooks = actions->hooks;
+    jobq__desk_exchange(scheduler, actions->want, want_taken_back);
+    /* Apply new pauses and cancellations before the fetched jobs are assigned. */
+    if (jobq__control_is_due(scheduler) && !jobq__desk_is_waiting_out(scheduler))
+        jobq__control_read(scheduler);
 }
 
-void jobq__desk_call(jobq__desk *desk, const jobq__step *step, int64_t want_taken_back)
+void jobq__desk_call(jobq__desk *scheduler, const jobq__step *actions, int64_t want_taken_back)
 {
-    if (step->renew)
-        renew(desk);
-    if (!desk->renewed)
+    if (actions->renew)
+        renew(scheduler);
+    if (!scheduler->renewed)
         return;
-    if (desk->ask_held && !jobq__desk_is_waiting_out(desk))
-        jobq__desk_reconcile(desk);
-    if (step->control && !jobq__desk_is_waiting_out(desk))
-        jobq__control_read(desk);
-    if (step->maintain && !jobq__desk_is_waiting_out(desk))
-        jobq__desk_maintain(desk);
-    if (step->exchange && !jobq__desk_is_waiting_out(desk))
-        exchange(desk, step, want_taken_back);
-    if (step->book && !jobq__desk_is_waiting_out(desk))
-        jobq__told_book(desk);
+    if (scheduler->needs_reconcile && !jobq__desk_is_waiting_out(scheduler))
+        jobq__desk_reconcile(scheduler);
+    if (actions->control && !jobq__desk_is_waiting_out(scheduler))
+        jobq__control_read(scheduler);
+    if (actions->maintain && !jobq__desk_is_waiting_out(scheduler))
+        jobq__desk_maintain(scheduler);
+    if (actions->exchange && !jobq__desk_is_waiting_out(scheduler))
+        exchange(scheduler, actions, want_taken_back);
+    if (actions->flush_metrics && !jobq__desk_is_waiting_out(scheduler))
+        jobq__told_book(scheduler);
 }
 
-/* ---- who announces a name (rule F3)? --------------------------------------------------------- */
+/* ---- handlers of other workers --------------------------------------------------------------- */
 
-bool jobq__desk_is_announced(jobq__desk *desk, const jobq__handout *handout)
+bool jobq__desk_is_announced(jobq__desk *scheduler, const jobq__handout *delivery)
 {
-    const jobq_slice queue = jobq__follow_queue(jobq__slice(handout->queue, handout->queue_n));
+    const jobq_slice queue = jobq__follow_queue(jobq__slice(delivery->queue, delivery->queue_n));
     bool found = false;
 
-    refresh_announced(desk);
-    jobq__buf_reset(&desk->buf);
-    jobq__buf_addf(&desk->buf, "%s@%d", handout->name, (int)handout->version);
-    for (const jobq_worker_record *w = desk->announced.first_worker; w && !found; w = w->next)
+    refresh_peers(scheduler);
+    jobq__buf_reset(&scheduler->buf);
+    jobq__buf_addf(&scheduler->buf, "%s@%d", delivery->name, (int)delivery->version);
+    for (const jobq_worker_record *w = scheduler->peers.first_worker; w && !found; w = w->next)
         found = jobq__lines_contain(w->queues, queue.p, queue.n) &&
-                jobq__lines_contain(w->names, desk->buf.p, desk->buf.n);
+                jobq__lines_contain(w->names, scheduler->buf.p, scheduler->buf.n);
     return found;
 }

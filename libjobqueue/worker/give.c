@@ -8,275 +8,277 @@
 /* How long a child keeps draining for an exclusive job that has gone back to the store. */
 enum { DRAIN_MS = 1000 };
 
-static void wake_at(jobq__desk *desk, int64_t at_ms)
+static void wake_at(jobq__desk *scheduler, int64_t at_ms)
 {
-    if (desk->s.look_at_ms == 0 || at_ms < desk->s.look_at_ms)
-        desk->s.look_at_ms = at_ms;
+    if (scheduler->s.poll_at_ms == 0 || at_ms < scheduler->s.poll_at_ms)
+        scheduler->s.poll_at_ms = at_ms;
 }
 
 /* ---- assigning ------------------------------------------------------------------------------- */
 
-/* The next number whose cell in this slot belongs to nobody. */
-static uint64_t next_number(jobq__desk *desk, const jobq__seat *seat)
+/* Returns the next delivery number whose cell is free in this child. */
+static uint64_t next_number(jobq__desk *scheduler, const jobq__seat *child)
 {
     uint64_t number;
 
     do
-        number = (uint64_t)atomic_fetch_add(&desk->words->next_handout, 1);
-    while (seat->cells[number % JOBQ__RECORDS]);
+        number = (uint64_t)atomic_fetch_add(&scheduler->control_block->next_delivery, 1);
+    while (child->cells[number % JOBQ__RECORDS]);
     return number;
 }
 
 /* Returns false if the child's ring or overflow buffer is full. */
-static bool send_to_child(jobq__desk *desk, jobq__seat *seat, jobq__ticket *ticket)
+static bool send_to_child(jobq__desk *scheduler, jobq__seat *child, jobq__ticket *inflight)
 {
-    jobq__handout *handout = ticket->handout;
+    jobq__handout *delivery = inflight->delivery;
 
-    if (seat->out.count >= JOBQ__RECORDS)
+    if (child->assigned.count >= JOBQ__RECORDS)
         return false;
-    handout->number = next_number(desk, seat);
-    handout->slot = (uint32_t)(seat - desk->seats);
-    /* First the table, then the ring: a successor of ours must know of everything a child may
-     * have. */
-    atomic_store(&handout->state, JOBQ__HANDOUT_OUT);
-    if (!jobq__message_write(desk, seat, ticket)) {
-        atomic_store(&handout->state, JOBQ__HANDOUT_HELD);
+    delivery->number = next_number(scheduler, child);
+    delivery->slot = (uint32_t)(child - scheduler->children);
+    /* Update the table before the ring, so that a replacement dispatcher finds every assigned
+     * job. */
+    atomic_store(&delivery->state, JOBQ__HANDOUT_OUT);
+    if (!jobq__message_write(scheduler, child, inflight)) {
+        atomic_store(&delivery->state, JOBQ__HANDOUT_HELD);
         return false;
     }
-    jobq__tickets_remove(&desk->held, ticket);
-    ticket->phase = JOBQ__TICKET_OUT;
-    seat->cells[handout->number % JOBQ__RECORDS] = ticket;
-    jobq__tickets_append(&seat->out, ticket);
-    desk->out++;
-    if (!seat->news)
-        jobq__slot_wake(seat->slot);
-    seat->news = true;
+    jobq__tickets_remove(&scheduler->held, inflight);
+    inflight->phase = JOBQ__TICKET_OUT;
+    child->cells[delivery->number % JOBQ__RECORDS] = inflight;
+    jobq__tickets_append(&child->assigned, inflight);
+    scheduler->assigned++;
+    if (!child->needs_wakeup)
+        jobq__slot_wake(child->slot);
+    child->needs_wakeup = true;
     return true;
 }
 
 /* The least loaded child that accepts the job, or NULL. */
-static jobq__seat *choose_child(jobq__desk *desk, const jobq__ticket *ticket)
+static jobq__seat *choose_child(jobq__desk *scheduler, const jobq__ticket *inflight)
 {
     jobq__seat *best = NULL;
 
-    for (size_t i = 0; i < desk->seat_count; i++) {
-        jobq__seat *seat = &desk->seats[i];
+    for (size_t i = 0; i < scheduler->child_count; i++) {
+        jobq__seat *child = &scheduler->children[i];
 
-        if (seat->open && !seat->full && (!best || jobq__room_load(seat) < jobq__room_load(best)) &&
-            jobq__room_accepts(desk, seat, ticket))
-            best = seat;
+        if (child->open && !child->full &&
+            (!best || jobq__room_load(child) < jobq__room_load(best)) &&
+            jobq__room_accepts(scheduler, child, inflight))
+            best = child;
     }
     return best;
 }
 
-/* Bodies that an earlier dispatcher had in memory, or larger than this worker's area. True: it is
- * gone. */
-static bool cannot_be_given(jobq__desk *desk, jobq__ticket *ticket)
+/* Ends the job and returns true if its body was lost with a previous dispatcher or does not fit the
+ * overflow buffer. */
+static bool end_if_undeliverable(jobq__desk *scheduler, jobq__ticket *inflight)
 {
-    if (!ticket->record) {
-        jobq__handout_end(desk, ticket, JOBQ_ENDED_UNSTARTED);
+    if (!inflight->record) {
+        jobq__handout_end(scheduler, inflight, JOBQ_ENDED_UNSTARTED);
         return true;
     }
-    if (!jobq__message_is_big(ticket) || ticket->record->body.n <= desk->worker->shared.area_size)
+    if (!jobq__message_is_big(inflight) ||
+        inflight->record->body.n <= scheduler->worker->shared.body_buffer_size)
         return false;
-    jobq__handout_fault(ticket, "the body is larger than a worker can hand out");
-    jobq__handout_end(desk, ticket, JOBQ_ENDED_FAILED);
+    jobq__handout_fault(inflight, "the body is larger than a worker can hand out");
+    jobq__handout_end(scheduler, inflight, JOBQ_ENDED_FAILED);
     return true;
 }
 
 /* Sends the job to a child, or keeps a slot for it until the write-ahead of this job and of the
  * jobs before it is stored. Returns false if no child accepts the job. */
-static bool assign(jobq__desk *desk, jobq__ticket *ticket)
+static bool assign(jobq__desk *scheduler, jobq__ticket *inflight)
 {
-    jobq__seat *seat;
+    jobq__seat *child;
 
-    while ((seat = choose_child(desk, ticket)) != NULL) {
-        if (jobq__write_ahead_request(desk, ticket) || seat->planned > 0) {
-            if (seat->planned++ == 0)
-                seat->planned_width = ticket->handout->seats;
+    while ((child = choose_child(scheduler, inflight)) != NULL) {
+        if (jobq__write_ahead_request(scheduler, inflight) || child->planned > 0) {
+            if (child->planned++ == 0)
+                child->planned_concurrency = inflight->delivery->concurrency;
             return true;
         }
-        ticket->has_slot = false;
-        if (send_to_child(desk, seat, ticket))
+        inflight->has_slot = false;
+        if (send_to_child(scheduler, child, inflight))
             return true;
-        seat->full = true;
+        child->full = true;
         /* A child frees its buffers just after it reports a result, without another wakeup. */
-        if (seat->out.count < jobq__room_width(seat))
-            wake_at(desk, desk->now_ms + 1);
+        if (child->assigned.count < jobq__room_width(child))
+            wake_at(scheduler, scheduler->now_ms + 1);
     }
     return false;
 }
 
 /* An exclusive job needs an empty child. A child with async jobs might never become empty, so the
  * least loaded one receives no further jobs. */
-static void drain_one_child(jobq__desk *desk)
+static void drain_one_child(jobq__desk *scheduler)
 {
     jobq__seat *best = NULL;
 
-    for (size_t i = 0; i < desk->seat_count; i++) {
-        jobq__seat *seat = &desk->seats[i];
+    for (size_t i = 0; i < scheduler->child_count; i++) {
+        jobq__seat *child = &scheduler->children[i];
 
-        if (!seat->open || jobq__room_width(seat) <= 1)
+        if (!child->open || jobq__room_width(child) <= 1)
             continue;
-        if (jobq__room_is_draining(desk, seat)) {
-            best = seat;
+        if (jobq__room_is_draining(scheduler, child)) {
+            best = child;
             break;
         }
-        if (!best || seat->out.count < best->out.count)
-            best = seat;
+        if (!best || child->assigned.count < best->assigned.count)
+            best = child;
     }
-    desk->draining = best;
-    desk->draining_until_ms = desk->now_ms + DRAIN_MS;
+    scheduler->draining = best;
+    scheduler->draining_until_ms = scheduler->now_ms + DRAIN_MS;
 }
 
 /* Jobs start in order. The only exception is that async jobs continue in the other children while
  * one child drains for an exclusive job. */
-static void assign_held(jobq__desk *desk)
+static void assign_held(jobq__desk *scheduler)
 {
     bool exclusive_waits = false;
     jobq__ticket *next;
 
-    for (jobq__ticket *ticket = desk->held.first; ticket; ticket = next) {
-        const bool exclusive = ticket->handout->seats <= 1;
+    for (jobq__ticket *inflight = scheduler->held.first; inflight; inflight = next) {
+        const bool exclusive = inflight->delivery->concurrency <= 1;
 
-        next = ticket->next;
-        if (cannot_be_given(desk, ticket) || (exclusive && exclusive_waits))
+        next = inflight->next;
+        if (end_if_undeliverable(scheduler, inflight) || (exclusive && exclusive_waits))
             continue;
-        if (jobq__write_ahead_is_unsafe(desk, ticket)) {
-            jobq__give_return_held(desk);
+        if (jobq__write_ahead_is_unsafe(scheduler, inflight)) {
+            jobq__give_return_held(scheduler);
             return;
         }
-        if (assign(desk, ticket)) {
+        if (assign(scheduler, inflight)) {
             if (exclusive)
-                desk->draining = NULL;
+                scheduler->draining = NULL;
             continue;
         }
-        if (!exclusive || desk->worker->shared.seats <= 1)
+        if (!exclusive || scheduler->worker->shared.concurrency <= 1)
             return;
         exclusive_waits = true;
-        drain_one_child(desk);
+        drain_one_child(scheduler);
     }
 }
 
 /* ---- revoking -------------------------------------------------------------------------------- */
 
-void jobq__give_unassign(jobq__desk *desk, jobq__seat *seat, jobq__ticket *ticket)
+void jobq__give_unassign(jobq__desk *scheduler, jobq__seat *child, jobq__ticket *inflight)
 {
-    jobq__handout *handout = ticket->handout;
+    jobq__handout *delivery = inflight->delivery;
 
-    jobq__tickets_remove(&seat->out, ticket);
-    if (seat->cells[handout->number % JOBQ__RECORDS] == ticket)
-        seat->cells[handout->number % JOBQ__RECORDS] = NULL;
-    desk->out--;
-    jobq__write_ahead_unlist(desk, ticket);
-    ticket->phase = JOBQ__TICKET_HELD;
-    jobq__tickets_prepend(&desk->held, ticket);
-    atomic_store(&handout->state, JOBQ__HANDOUT_HELD);
+    jobq__tickets_remove(&child->assigned, inflight);
+    if (child->cells[delivery->number % JOBQ__RECORDS] == inflight)
+        child->cells[delivery->number % JOBQ__RECORDS] = NULL;
+    scheduler->assigned--;
+    jobq__write_ahead_unlist(scheduler, inflight);
+    inflight->phase = JOBQ__TICKET_HELD;
+    jobq__tickets_prepend(&scheduler->held, inflight);
+    atomic_store(&delivery->state, JOBQ__HANDOUT_HELD);
 }
 
 /* Does nothing if the child has already started the job. */
-static void revoke_job(jobq__desk *desk, jobq__seat *seat, jobq__ticket *ticket)
+static void revoke_job(jobq__desk *scheduler, jobq__seat *child, jobq__ticket *inflight)
 {
-    if (jobq__slot_revoke(seat->slot, ticket->handout->number))
-        jobq__give_unassign(desk, seat, ticket);
+    if (jobq__slot_revoke(child->slot, inflight->delivery->number))
+        jobq__give_unassign(scheduler, child, inflight);
 }
 
-/* After a dispatcher's death: what was revoked but not noted, or noted but never put into the
- * ring. */
-void jobq__give_clear_strays(jobq__desk *desk, jobq__seat *seat)
+/* Undoes assignments that a dead dispatcher had already revoked or had not yet published. */
+void jobq__give_clear_strays(jobq__desk *scheduler, jobq__seat *child)
 {
     jobq__ticket *next;
 
-    for (jobq__ticket *ticket = seat->out.first; ticket; ticket = next) {
-        uint64_t number = ticket->handout->number,
-                 value = atomic_load(&seat->slot->records[number % JOBQ__RECORDS]);
+    for (jobq__ticket *inflight = child->assigned.first; inflight; inflight = next) {
+        uint64_t number = inflight->delivery->number,
+                 value = atomic_load(&child->slot->records[number % JOBQ__RECORDS]);
 
-        next = ticket->next;
+        next = inflight->next;
         if (value >> 2 != number || (value & 3) == JOBQ__REVOKED)
-            jobq__give_unassign(desk, seat, ticket);
+            jobq__give_unassign(scheduler, child, inflight);
     }
 }
 
-static void take_back_last(jobq__desk *desk, jobq__seat *seat, size_t most)
+static void revoke_newest(jobq__desk *scheduler, jobq__seat *child, size_t max)
 {
     jobq__ticket *prev;
 
-    for (jobq__ticket *ticket = seat->out.last; ticket && most > 0; ticket = prev, most--) {
-        prev = ticket->prev;
-        revoke_job(desk, seat, ticket);
+    for (jobq__ticket *inflight = child->assigned.last; inflight && max > 0;
+         inflight = prev, max--) {
+        prev = inflight->prev;
+        revoke_job(scheduler, child, inflight);
     }
 }
 
-void jobq__give_revoke_all(jobq__desk *desk, jobq__seat *seat)
+void jobq__give_revoke_all(jobq__desk *scheduler, jobq__seat *child)
 {
-    take_back_last(desk, seat, seat->out.count);
+    revoke_newest(scheduler, child, child->assigned.count);
 }
 
-void jobq__give_take_back(jobq__desk *desk)
+void jobq__give_take_back(jobq__desk *scheduler)
 {
-    for (size_t i = 0; i < desk->seat_count; i++)
-        if (desk->seats[i].out.count > 0)
-            jobq__give_revoke_all(desk, &desk->seats[i]);
+    for (size_t i = 0; i < scheduler->child_count; i++)
+        if (scheduler->children[i].assigned.count > 0)
+            jobq__give_revoke_all(scheduler, &scheduler->children[i]);
 }
 
-void jobq__give_return_held(jobq__desk *desk)
+void jobq__give_return_held(jobq__desk *scheduler)
 {
-    while (desk->held.first)
-        jobq__handout_end(desk, desk->held.first, JOBQ_ENDED_UNSTARTED);
+    while (scheduler->held.first)
+        jobq__handout_end(scheduler, scheduler->held.first, JOBQ_ENDED_UNSTARTED);
 }
 
-static bool is_paused(const jobq__desk *desk, const jobq__ticket *ticket)
+static bool is_paused(const jobq__desk *scheduler, const jobq__ticket *inflight)
 {
-    const jobq__handout *handout = ticket->handout;
+    const jobq__handout *delivery = inflight->delivery;
 
-    return jobq__control_is_paused(desk, jobq__slice(handout->queue, handout->queue_n));
+    return jobq__control_is_paused(scheduler, jobq__slice(delivery->queue, delivery->queue_n));
 }
 
-void jobq__give_back_paused(jobq__desk *desk)
+void jobq__give_back_paused(jobq__desk *scheduler)
 {
-    jobq__ticket *ticket, *other;
+    jobq__ticket *inflight, *other;
 
-    for (size_t i = 0; i < desk->seat_count; i++)
-        for (ticket = desk->seats[i].out.last; ticket; ticket = other) {
-            other = ticket->prev;
-            if (is_paused(desk, ticket))
-                revoke_job(desk, &desk->seats[i], ticket);
+    for (size_t i = 0; i < scheduler->child_count; i++)
+        for (inflight = scheduler->children[i].assigned.last; inflight; inflight = other) {
+            other = inflight->prev;
+            if (is_paused(scheduler, inflight))
+                revoke_job(scheduler, &scheduler->children[i], inflight);
         }
-    for (ticket = desk->held.first; ticket; ticket = other) {
-        other = ticket->next;
-        if (is_paused(desk, ticket))
-            jobq__handout_end(desk, ticket, JOBQ_ENDED_UNSTARTED);
+    for (inflight = scheduler->held.first; inflight; inflight = other) {
+        other = inflight->next;
+        if (is_paused(scheduler, inflight))
+            jobq__handout_end(scheduler, inflight, JOBQ_ENDED_UNSTARTED);
     }
 }
 
 /* ---- balancing and the prefetch timeout ------------------------------------------------------ */
 
-static void revoke_from_blocked_children(jobq__desk *desk)
+static void revoke_from_blocked_children(jobq__desk *scheduler)
 {
-    for (size_t i = 0; i < desk->seat_count; i++) {
-        jobq__seat *seat = &desk->seats[i];
+    for (size_t i = 0; i < scheduler->child_count; i++) {
+        jobq__seat *child = &scheduler->children[i];
 
-        if (!seat->open)
-            jobq__give_revoke_all(desk, seat);
-        else if (jobq__room_is_slow(desk, seat))
-            take_back_last(desk, seat, jobq__room_queued(seat));
+        if (!child->open)
+            jobq__give_revoke_all(scheduler, child);
+        else if (jobq__room_is_slow(scheduler, child))
+            revoke_newest(scheduler, child, jobq__room_queued(child));
     }
 }
 
 /* Takes half of the longest backlog for an idle child. Jobs that finish within a clock tick are not
  * worth moving. */
-static void steal(jobq__desk *desk)
+static void steal(jobq__desk *scheduler)
 {
     jobq__seat *from = NULL;
 
-    for (size_t i = 0; i < desk->seat_count; i++) {
-        jobq__seat *seat = &desk->seats[i];
+    for (size_t i = 0; i < scheduler->child_count; i++) {
+        jobq__seat *child = &scheduler->children[i];
 
-        if (seat->running_ms > 0 && (!from || jobq__room_queued(seat) > jobq__room_queued(from)))
-            from = seat;
+        if (child->running_ms > 0 && (!from || jobq__room_queued(child) > jobq__room_queued(from)))
+            from = child;
     }
     if (from)
-        take_back_last(desk, from, (jobq__room_queued(from) + 1) / 2);
+        revoke_newest(scheduler, from, (jobq__room_queued(from) + 1) / 2);
 }
 
 typedef struct {
@@ -284,73 +286,75 @@ typedef struct {
     size_t bytes;
 } prefetched_jobs;
 
-static void add_prefetched(prefetched_jobs *jobs, const jobq__ticket *ticket)
+static void add_prefetched(prefetched_jobs *jobs, const jobq__ticket *inflight)
 {
-    if (jobs->oldest_ms == 0 || ticket->handout->taken_mono_ms < jobs->oldest_ms)
-        jobs->oldest_ms = ticket->handout->taken_mono_ms;
-    if (ticket->record)
-        jobs->bytes += ticket->record->header.n + ticket->record->body.n;
+    if (jobs->oldest_ms == 0 || inflight->delivery->taken_mono_ms < jobs->oldest_ms)
+        jobs->oldest_ms = inflight->delivery->taken_mono_ms;
+    if (inflight->record)
+        jobs->bytes += inflight->record->header.n + inflight->record->body.n;
 }
 
 /* Covers the jobs that have no concurrency slot, whether they wait here or in a child. */
-static prefetched_jobs measure_prefetched(const jobq__desk *desk)
+static prefetched_jobs measure_prefetched(const jobq__desk *scheduler)
 {
     prefetched_jobs jobs = {0};
-    const jobq__ticket *ticket;
+    const jobq__ticket *inflight;
 
-    for (ticket = desk->held.first; ticket; ticket = ticket->next)
-        if (!ticket->has_slot)
-            add_prefetched(&jobs, ticket);
-    for (size_t i = 0; i < desk->seat_count; i++) {
-        ticket = desk->seats[i].out.last;
-        for (size_t n = jobq__room_queued(&desk->seats[i]); n > 0; n--, ticket = ticket->prev)
-            add_prefetched(&jobs, ticket);
+    for (inflight = scheduler->held.first; inflight; inflight = inflight->next)
+        if (!inflight->has_slot)
+            add_prefetched(&jobs, inflight);
+    for (size_t i = 0; i < scheduler->child_count; i++) {
+        inflight = scheduler->children[i].assigned.last;
+        for (size_t n = jobq__room_queued(&scheduler->children[i]); n > 0;
+             n--, inflight = inflight->prev)
+            add_prefetched(&jobs, inflight);
     }
     return jobs;
 }
 
 /* Returns all prefetched jobs, because a younger job that stayed would overtake the older ones. */
-static void return_prefetched(jobq__desk *desk)
+static void return_prefetched(jobq__desk *scheduler)
 {
     jobq__ticket *next;
 
-    for (size_t i = 0; i < desk->seat_count; i++)
-        take_back_last(desk, &desk->seats[i], jobq__room_queued(&desk->seats[i]));
-    for (jobq__ticket *ticket = desk->held.first; ticket; ticket = next) {
-        next = ticket->next;
-        if (!ticket->has_slot)
-            jobq__handout_end(desk, ticket, JOBQ_ENDED_UNSTARTED);
+    for (size_t i = 0; i < scheduler->child_count; i++)
+        revoke_newest(scheduler, &scheduler->children[i],
+                      jobq__room_queued(&scheduler->children[i]));
+    for (jobq__ticket *inflight = scheduler->held.first; inflight; inflight = next) {
+        next = inflight->next;
+        if (!inflight->has_slot)
+            jobq__handout_end(scheduler, inflight, JOBQ_ENDED_UNSTARTED);
     }
-    desk->prefetched_bytes = 0;
-    desk->yield_until_ms = desk->now_ms + jobq__prefetch_window_ms(&desk->prefetch);
-    jobq__prefetch_reset(&desk->prefetch);
+    scheduler->prefetched_bytes = 0;
+    scheduler->yield_until_ms = scheduler->now_ms + jobq__prefetch_window_ms(&scheduler->prefetch);
+    jobq__prefetch_reset(&scheduler->prefetch);
 }
 
-static void enforce_prefetch_timeout(jobq__desk *desk)
+static void enforce_prefetch_timeout(jobq__desk *scheduler)
 {
-    const prefetched_jobs jobs = measure_prefetched(desk);
-    const int64_t deadline_ms = jobs.oldest_ms + jobq__prefetch_timeout_ms(&desk->prefetch);
+    const prefetched_jobs jobs = measure_prefetched(scheduler);
+    const int64_t deadline_ms = jobs.oldest_ms + jobq__prefetch_timeout_ms(&scheduler->prefetch);
 
-    desk->prefetched_bytes = jobs.bytes;
+    scheduler->prefetched_bytes = jobs.bytes;
     if (jobs.oldest_ms == 0)
         return;
-    if (desk->now_ms >= deadline_ms)
-        return_prefetched(desk);
+    if (scheduler->now_ms >= deadline_ms)
+        return_prefetched(scheduler);
     else
-        wake_at(desk, deadline_ms);
+        wake_at(scheduler, deadline_ms);
 }
 
-void jobq__give(jobq__desk *desk)
+void jobq__give(jobq__desk *scheduler)
 {
-    revoke_from_blocked_children(desk);
-    if (desk->held.count == 0 && desk->s.idle_children > 0)
-        steal(desk);
-    assign_held(desk);
-    for (size_t i = 0; i < desk->seat_count; i++)
-        if (desk->seats[i].news)
-            jobq__slot_wake(desk->seats[i].slot);
-    for (jobq__ticket *ticket = desk->held.first; ticket; ticket = ticket->next)
-        if (!ticket->has_slot)
-            jobq__write_ahead_unlist(desk, ticket);
-    enforce_prefetch_timeout(desk);
+    revoke_from_blocked_children(scheduler);
+    if (scheduler->held.count == 0 && scheduler->s.idle_children > 0)
+        steal(scheduler);
+    assign_held(scheduler);
+    for (size_t i = 0; i < scheduler->child_count; i++)
+        if (scheduler->children[i].needs_wakeup)
+            jobq__slot_wake(scheduler->children[i].slot);
+    for (jobq__ticket *inflight = scheduler->held.first; inflight; inflight = inflight->next)
+        if (!inflight->has_slot)
+            jobq__write_ahead_unlist(scheduler, inflight);
+    enforce_prefetch_timeout(scheduler);
 }

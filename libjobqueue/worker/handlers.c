@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Looking things up in a worker: announced handlers and what they say, names for its record, the
- * text of a stop reason.
+ * Handler lookup, handler options, and the strings for the worker's record and stop reason.
  */
 #include <stdio.h>
 #include <string.h>
@@ -25,8 +24,7 @@ int jobq__worker_find_handler(const jobq_worker *worker, jobq_slice name, int32_
     return -1;
 }
 
-/* A failed hook goes to whoever knows the name (rule F6): a job that died because nobody knew its
- * version is owed one, too. */
+/* Failure hooks match any version, because the job may have died of an unsupported version. */
 int jobq__worker_find_for(const jobq_worker *worker, jobq_slice queue, jobq_slice name,
                           int32_t version)
 {
@@ -50,14 +48,14 @@ uint16_t jobq__handler_seats(const jobq_conf *conf)
 
 uint32_t jobq__worker_seats(const jobq_worker *worker)
 {
-    uint32_t most = 1;
+    uint32_t max = 1;
 
     for (size_t i = 0; i < worker->handler_count; i++) {
-        const uint32_t seats = jobq__handler_seats(worker->handlers[i].conf);
+        const uint32_t concurrency = jobq__handler_seats(worker->handlers[i].conf);
 
-        most = seats > most ? seats : most;
+        max = concurrency > max ? concurrency : max;
     }
-    return most;
+    return max;
 }
 
 int jobq_worker_find(const jobq_worker *worker, const jobq_job *job)
@@ -83,17 +81,17 @@ const char *jobq_worker_dont_retry(const jobq_worker *worker, const jobq_job *jo
     return i < conf->s.dont_retry.count ? conf->s.dont_retry.names[i] : NULL;
 }
 
-jobq_ending jobq__worker_ending(const jobq_worker *worker, const jobq_job *job, jobq_ending ending)
+jobq_ending jobq__worker_ending(const jobq_worker *worker, const jobq_job *job, jobq_ending outcome)
 {
     const jobq_slice thrown = job->fault.class_name;
     const char *name;
 
-    for (size_t i = 0; ending == JOBQ_ENDED_FAILED && thrown.n > 0 &&
+    for (size_t i = 0; outcome == JOBQ_ENDED_FAILED && thrown.n > 0 &&
                        (name = jobq_worker_dont_retry(worker, job, i)) != NULL;
          i++)
         if (jobq__slice_equal(thrown, jobq__slice_text(name)))
             return JOBQ_ENDED_NOT_RETRYABLE;
-    return ending;
+    return outcome;
 }
 
 bool jobq_worker_maps_as_objects(const jobq_worker *worker, const jobq_job *job)
@@ -122,12 +120,12 @@ void jobq__worker_queues(const jobq_worker *worker, jobq__buf *out)
 #define STOP_TEXT(name, text) text,
 static const char *const stop_texts[] = {JOBQ__STOP_LIST(STOP_TEXT)};
 
-void jobq__worker_stop_text(const jobq__words *words, char *out, size_t size)
+void jobq__worker_stop_text(const jobq__words *control_block, char *out, size_t size)
 {
-    const uint32_t reason = atomic_load(&words->stop_reason);
+    const uint32_t reason = atomic_load(&control_block->stop_reason);
     const char *text = stop_texts[reason < JOBQ__STOPS ? reason : JOBQ__STOP_NONE];
-    const int64_t number = atomic_load(&words->stop_number);
-    const char *note = reason == JOBQ__STOP_EMPTY ? words->stop_note : "";
+    const int64_t number = atomic_load(&control_block->stop_number);
+    const char *note = reason == JOBQ__STOP_EMPTY ? control_block->stop_note : "";
     const char *gap = strstr(text, "%lld"), *end = gap ? strstr(gap + 4, "%s") : NULL;
 
     if (!gap)

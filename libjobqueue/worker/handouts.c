@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Hand-outs: from a record of the store to a ticket on the desk, and from how it ended to a
- * settlement and to what people see of it. What becomes of a job is core/retry.c's decision alone.
+ * Turns fetched records into in-flight jobs, builds their settlements, and reports the results in
+ * the log, metrics and events. The retry policy itself is in core/job/retry.c.
  */
 #include <string.h>
 
@@ -10,339 +10,348 @@
 
 /* ---- accept ---------------------------------------------------------------------------------- */
 
-static void copy_texts(jobq__handout *handout, const jobq_record *record)
+static void copy_texts(jobq__handout *delivery, const jobq_record *record)
 {
-    size_t id_n = record->id.n < sizeof(handout->id) ? record->id.n : sizeof(handout->id) - 1;
+    size_t id_n = record->id.n < sizeof(delivery->id) ? record->id.n : sizeof(delivery->id) - 1;
 
-    handout->queue_n =
-        (uint16_t)(record->queue.n < sizeof(handout->queue) ? record->queue.n
-                                                            : sizeof(handout->queue) - 1);
-    handout->name_n =
-        (uint16_t)(record->name.n < sizeof(handout->name) ? record->name.n
-                                                          : sizeof(handout->name) - 1);
-    memcpy(handout->id, record->id.p, id_n);
-    handout->id[id_n] = '\0';
-    memcpy(handout->queue, record->queue.p, handout->queue_n);
-    handout->queue[handout->queue_n] = '\0';
-    memcpy(handout->name, record->name.p, handout->name_n);
-    handout->name[handout->name_n] = '\0';
+    delivery->queue_n =
+        (uint16_t)(record->queue.n < sizeof(delivery->queue) ? record->queue.n
+                                                             : sizeof(delivery->queue) - 1);
+    delivery->name_n =
+        (uint16_t)(record->name.n < sizeof(delivery->name) ? record->name.n
+                                                           : sizeof(delivery->name) - 1);
+    memcpy(delivery->id, record->id.p, id_n);
+    delivery->id[id_n] = '\0';
+    memcpy(delivery->queue, record->queue.p, delivery->queue_n);
+    delivery->queue[delivery->queue_n] = '\0';
+    memcpy(delivery->name, record->name.p, delivery->name_n);
+    delivery->name[delivery->name_n] = '\0';
 }
 
-static void copy_numbers(jobq__desk *desk, jobq__handout *handout, const jobq_record *record)
+static void copy_numbers(jobq__desk *scheduler, jobq__handout *delivery, const jobq_record *record)
 {
-    handout->token = record->token;
-    handout->counters = record->counters;
-    handout->fence = record->fence;
-    handout->enqueued_at_ms = record->enqueued_at_ms;
-    handout->base_at_ms = record->base_at_ms;
-    handout->version = record->version;
-    handout->hook = jobq__queue_is_hidden(record->queue);
-    handout->priority = record->priority;
-    handout->taken_at_ms = jobq__desk_store_now(desk);
-    handout->taken_mono_ms = desk->now_ms;
-    handout->number = 0;
-    handout->slot = 0;
+    delivery->token = record->token;
+    delivery->counters = record->counters;
+    delivery->fence = record->fence;
+    delivery->enqueued_at_ms = record->enqueued_at_ms;
+    delivery->base_at_ms = record->base_at_ms;
+    delivery->version = record->version;
+    delivery->hook = jobq__queue_is_hidden(record->queue);
+    delivery->priority = record->priority;
+    delivery->taken_at_ms = jobq__desk_store_now(scheduler);
+    delivery->taken_mono_ms = scheduler->now_ms;
+    delivery->number = 0;
+    delivery->slot = 0;
 }
 
-static jobq_slice name_of(const jobq__handout *handout)
+static jobq_slice name_of(const jobq__handout *delivery)
 {
-    return jobq__slice(handout->name, handout->name_n);
+    return jobq__slice(delivery->name, delivery->name_n);
 }
 
-/* A handler of that name in another version: the version is what is missing. */
-static jobq_ending what_is_missing(const jobq__desk *desk, const jobq__handout *handout)
+static jobq_ending missing_handler_outcome(const jobq__desk *scheduler,
+                                           const jobq__handout *delivery)
 {
-    const jobq_worker *worker = desk->worker;
+    const jobq_worker *worker = scheduler->worker;
 
     for (size_t i = 0; i < worker->handler_count; i++)
         if (jobq__slice_equal(jobq__slice(worker->handlers[i].name, worker->handlers[i].name_n),
-                              name_of(handout)))
+                              name_of(delivery)))
             return JOBQ_ENDED_UNSUPPORTED_VERSION;
     return JOBQ_ENDED_UNKNOWN_NAME;
 }
 
-/* Rule A9: a job of a newer library waits for a newer worker, however long that takes. */
-static void park_newer(jobq__desk *desk, jobq__ticket *ticket)
+/* A job written by a newer library is snoozed without a time limit, until a newer worker takes
+ * it. */
+static void snooze_newer_format(jobq__desk *scheduler, jobq__ticket *inflight)
 {
-    const jobq__handout *handout = ticket->handout;
+    const jobq__handout *delivery = inflight->delivery;
 
-    ticket->handout->policy.unknown_for_ms = -1;
-    if (jobq__desk_say(desk, "newer", name_of(handout)))
-        jobq__observer_error(desk->observer,
+    inflight->delivery->policy.unknown_for_ms = -1;
+    if (jobq__desk_say(scheduler, "newer", name_of(delivery)))
+        jobq__observer_error(scheduler->logger,
                              "job %s (\"%s\") was written by a newer version of the library; it "
                              "waits for a newer worker",
-                             handout->id, handout->name);
-    jobq__handout_fault(ticket, "the job was written by a newer version of the library");
-    jobq__handout_end(desk, ticket, JOBQ_ENDED_UNSUPPORTED_VERSION);
+                             delivery->id, delivery->name);
+    jobq__handout_fault(inflight, "the job was written by a newer version of the library");
+    jobq__handout_end(scheduler, inflight, JOBQ_ENDED_UNSUPPORTED_VERSION);
 }
 
-/* Those who wait for a result are told why there is none. */
-static void refuse_outcome(jobq__desk *desk, jobq__ticket *ticket, const char *text)
+/* Lets clients that wait for the result see why there is none. */
+static void set_result_error(jobq__desk *scheduler, jobq__ticket *inflight, const char *text)
 {
-    const jobq__outcome outcome = {.refusal = jobq__slice_text(text)};
+    const jobq__outcome result_data = {.refusal = jobq__slice_text(text)};
 
-    jobq__outcome_write(&desk->buf, &outcome);
-    jobq__told_keep(desk, ticket, &desk->buf);
+    jobq__outcome_write(&scheduler->buf, &result_data);
+    jobq__told_keep(scheduler, inflight, &scheduler->buf);
 }
 
-static void bury_at_start(jobq__desk *desk, jobq__ticket *ticket, int how, int reason)
+static void bury_at_start(jobq__desk *scheduler, jobq__ticket *inflight, int how, int reason)
 {
-    jobq__retry_turn_away(&ticket->handout->policy, &ticket->handout->counters, how, reason,
-                          &ticket->verdict);
-    ticket->judged = true;
-    if (how == JOBQ__START_DROP && ticket->verdict.keep_ms > 0 && !ticket->verdict.keep_bare)
-        refuse_outcome(desk, ticket, JOBQ__DROPPED_TEXT);
+    jobq__retry_turn_away(&inflight->delivery->policy, &inflight->delivery->counters, how, reason,
+                          &inflight->disposition);
+    inflight->decided = true;
+    if (how == JOBQ__START_DROP && inflight->disposition.keep_ms > 0 &&
+        !inflight->disposition.keep_bare)
+        set_result_error(scheduler, inflight, JOBQ__DROPPED_TEXT);
     if (reason == JOBQ__REASON_CRASHED)
-        jobq__handout_fault(ticket, JOBQ__LOST_TEXT);
-    jobq__handout_end(desk, ticket, JOBQ_ENDED_UNSTARTED);
+        jobq__handout_fault(inflight, JOBQ__LOST_TEXT);
+    jobq__handout_end(scheduler, inflight, JOBQ_ENDED_UNSTARTED);
 }
 
 /* The resolver's handler may allow more attempts than the worker does. The worker's crash limit
  * still applies to a rescued job, because the resolver itself may be what kills the worker. */
-static bool awaits_handler_limits(const jobq__ticket *ticket, int reason)
+static bool awaits_handler_limits(const jobq__ticket *inflight, int reason)
 {
-    const jobq__policy *policy = &ticket->handout->policy;
-    const bool crash_loop = ticket->record->taken_back && policy->max_crashes > 0 &&
-                            ticket->handout->counters.crashes >= policy->max_crashes;
+    const jobq__policy *policy = &inflight->delivery->policy;
+    const bool crash_loop = inflight->record->taken_back && policy->max_crashes > 0 &&
+                            inflight->delivery->counters.crashes >= policy->max_crashes;
 
     return policy->unresolved && reason != JOBQ__REASON_EXPIRED && !crash_loop;
 }
 
-/* Does it come to a handler at all? Ends the ticket where not. */
-static void judge_start(jobq__desk *desk, jobq__ticket *ticket, int header_problem)
+/* Ends the job if it must not be passed to a handler. */
+static void decide_start(jobq__desk *scheduler, jobq__ticket *inflight, int header_problem)
 {
-    jobq__handout *handout = ticket->handout;
-    int reason = 0, how = jobq__retry_may_start(&handout->policy, &handout->counters,
-                                                handout->taken_at_ms, &reason);
+    jobq__handout *delivery = inflight->delivery;
+    int reason = 0, how = jobq__retry_may_start(&delivery->policy, &delivery->counters,
+                                                delivery->taken_at_ms, &reason);
 
-    if (ticket->record->cancel) {
-        jobq__control_cancel(desk, ticket, ticket->record->cancel);
+    if (inflight->record->cancel) {
+        jobq__control_cancel(scheduler, inflight, inflight->record->cancel);
     } else if (header_problem == JOBQ_EUNSUPPORTED) {
-        park_newer(desk, ticket);
+        snooze_newer_format(scheduler, inflight);
     } else if (header_problem != 0) {
-        jobq__handout_fault(ticket, jobq_error_message(jobq_error_last()));
-        jobq__handout_end(desk, ticket, JOBQ_ENDED_UNDECODABLE);
-    } else if (how != JOBQ__START_RUN && !awaits_handler_limits(ticket, reason)) {
-        bury_at_start(desk, ticket, how, reason);
-    } else if (handout->handler < 0 && !desk->worker->has_resolver) {
-        jobq__handout_end(desk, ticket, what_is_missing(desk, handout));
-    } else if (!jobq__hooks_are_run(desk, handout)) {
-        jobq__handout_end(desk, ticket, JOBQ_ENDED_DONE);
+        jobq__handout_fault(inflight, jobq_error_message(jobq_error_last()));
+        jobq__handout_end(scheduler, inflight, JOBQ_ENDED_UNDECODABLE);
+    } else if (how != JOBQ__START_RUN && !awaits_handler_limits(inflight, reason)) {
+        bury_at_start(scheduler, inflight, how, reason);
+    } else if (delivery->handler < 0 && !scheduler->worker->has_resolver) {
+        jobq__handout_end(scheduler, inflight, missing_handler_outcome(scheduler, delivery));
+    } else if (!jobq__hooks_are_run(scheduler, delivery)) {
+        jobq__handout_end(scheduler, inflight, JOBQ_ENDED_DONE);
     }
 }
 
-static void hold(jobq__desk *desk, jobq__ticket *ticket)
+static void hold(jobq__desk *scheduler, jobq__ticket *inflight)
 {
-    ticket->phase = JOBQ__TICKET_HELD;
-    desk->hooks += ticket->handout->hook;
-    desk->s.hooks_open += ticket->handout->hook;
-    if (ticket->handout->hook) /* few, and asked for one by one */
-        jobq__tickets_prepend(&desk->held, ticket);
+    inflight->phase = JOBQ__TICKET_HELD;
+    scheduler->hooks += inflight->delivery->hook;
+    scheduler->s.hooks_open += inflight->delivery->hook;
+    if (inflight->delivery->hook) /* hooks are rare and run first */
+        jobq__tickets_prepend(&scheduler->held, inflight);
     else
-        jobq__tickets_append(&desk->held, ticket);
-    atomic_store(&ticket->handout->state, JOBQ__HANDOUT_HELD);
+        jobq__tickets_append(&scheduler->held, inflight);
+    atomic_store(&inflight->delivery->state, JOBQ__HANDOUT_HELD);
 }
 
-static void count_received(jobq__desk *desk, const jobq__handout *handout)
+static void count_received(jobq__desk *scheduler, const jobq__handout *delivery)
 {
-    if (handout->hook)
+    if (delivery->hook)
         return;
-    jobq__desk_count(desk, JOBQ__COUNT_RECEIVED, 1);
-    atomic_store_explicit(&desk->words->counters[JOBQ__COUNT_LAST_AGE],
-                          handout->taken_at_ms - handout->enqueued_at_ms, memory_order_relaxed);
-    if (handout->fence == 1) /* a replayed one was counted long ago */
-        jobq__tally_pushed(desk->tally, jobq__slice(handout->queue, handout->queue_n),
-                           handout->enqueued_at_ms, handout->taken_at_ms);
+    jobq__desk_count(scheduler, JOBQ__COUNT_RECEIVED, 1);
+    atomic_store_explicit(&scheduler->control_block->counters[JOBQ__COUNT_LAST_AGE],
+                          delivery->taken_at_ms - delivery->enqueued_at_ms, memory_order_relaxed);
+    if (delivery->fence == 1) /* count only the first delivery */
+        jobq__tally_pushed(scheduler->tally, jobq__slice(delivery->queue, delivery->queue_n),
+                           delivery->enqueued_at_ms, delivery->taken_at_ms);
 }
 
-void jobq__handout_apply_policy(jobq__desk *desk, jobq__ticket *ticket, const jobq__policy *policy)
+void jobq__handout_apply_policy(jobq__desk *scheduler, jobq__ticket *inflight,
+                                const jobq__policy *policy)
 {
-    const jobq_record *record = ticket->record;
-    jobq__handout *handout = ticket->handout;
+    const jobq_record *record = inflight->record;
+    jobq__handout *delivery = inflight->delivery;
     jobq__header header = {0};
-    const int problem = jobq__envelope_read(record->header, &ticket->parcel->batch.arena, &header);
+    const int problem = jobq__envelope_read(record->header, &inflight->fetch->batch.arena, &header);
 
-    handout->policy = *policy;
-    jobq__policy_apply_header(&handout->policy, problem ? NULL : &header, record->base_at_ms);
-    if (handout->hook)
-        jobq__hooks_limit(&handout->policy);
-    handout->write_ahead =
-        policy->unresolved ? 0 : jobq__write_ahead_needs(desk, handout, record->taken_back);
-    judge_start(desk, ticket, problem);
+    delivery->policy = *policy;
+    jobq__policy_apply_header(&delivery->policy, problem ? NULL : &header, record->base_at_ms);
+    if (delivery->hook)
+        jobq__hooks_limit(&delivery->policy);
+    delivery->write_ahead =
+        policy->unresolved ? 0 : jobq__write_ahead_needs(scheduler, delivery, record->taken_back);
+    decide_start(scheduler, inflight, problem);
 }
 
-/* NULL: no ticket left (the desk never asks for more than it has). */
-jobq__ticket *jobq__handout_accept(jobq__desk *desk, const jobq_record *record,
-                                   jobq__parcel *parcel)
+/* Returns NULL if no entry is free, which the fetch size normally prevents. */
+jobq__ticket *jobq__handout_accept(jobq__desk *scheduler, const jobq_record *record,
+                                   jobq__parcel *fetch)
 {
-    jobq__ticket *ticket = jobq__desk_take(desk);
-    jobq__handout *handout;
+    jobq__ticket *inflight = jobq__desk_take(scheduler);
+    jobq__handout *delivery;
     const jobq_conf *conf;
     const jobq__policy *resolved;
     jobq__policy policy;
 
-    if (!ticket)
+    if (!inflight)
         return NULL;
-    handout = ticket->handout;
-    ticket->record = record;
-    ticket->parcel = parcel;
-    parcel->jobs++;
-    copy_texts(handout, record);
-    copy_numbers(desk, handout, record);
-    handout->handler =
-        jobq__worker_find_for(desk->worker, record->queue, record->name, record->version);
-    conf = jobq__worker_handler_conf(desk->worker, handout->handler);
-    handout->seats = handout->hook ? 1 : jobq__handler_seats(conf);
-    resolved = conf ? NULL : jobq__resolve_lookup(desk, handout->name);
-    jobq__policy_make(&policy, desk->worker->run_conf, conf, NULL, 0);
+    delivery = inflight->delivery;
+    inflight->record = record;
+    inflight->fetch = fetch;
+    fetch->jobs++;
+    copy_texts(delivery, record);
+    copy_numbers(scheduler, delivery, record);
+    delivery->handler =
+        jobq__worker_find_for(scheduler->worker, record->queue, record->name, record->version);
+    conf = jobq__worker_handler_conf(scheduler->worker, delivery->handler);
+    delivery->concurrency = delivery->hook ? 1 : jobq__handler_seats(conf);
+    resolved = conf ? NULL : jobq__resolve_lookup(scheduler, delivery->name);
+    jobq__policy_make(&policy, scheduler->worker->run_conf, conf, NULL, 0);
     policy.unresolved =
-        !conf && desk->worker->has_resolver && desk->worker->expects_resolved_options;
-    hold(desk, ticket);
-    count_received(desk, handout);
-    jobq__handout_apply_policy(desk, ticket, resolved ? resolved : &policy);
-    return ticket;
+        !conf && scheduler->worker->has_resolver && scheduler->worker->expects_resolved_options;
+    hold(scheduler, inflight);
+    count_received(scheduler, delivery);
+    jobq__handout_apply_policy(scheduler, inflight, resolved ? resolved : &policy);
+    return inflight;
 }
 
-/* ---- how it ended ---------------------------------------------------------------------------- */
+/* ---- building settlements -------------------------------------------------------------------- */
 
-/* Without memory there is none. */
-void jobq__handout_keep_fault(jobq__ticket *ticket, const jobq__fault *fault)
+/* The error is omitted if memory runs out. */
+void jobq__handout_keep_fault(jobq__ticket *inflight, const jobq__fault *job_error)
 {
     jobq__buf buf = {0};
 
-    jobq__fault_write(&buf, fault);
-    jobq__free(ticket->own_fault);
-    ticket->own_fault = buf.p;
-    ticket->fault = jobq__slice(buf.p, buf.p ? buf.n : 0);
+    jobq__fault_write(&buf, job_error);
+    jobq__free(inflight->own_job_error);
+    inflight->own_job_error = buf.p;
+    inflight->job_error = jobq__slice(buf.p, buf.p ? buf.n : 0);
 }
 
-void jobq__handout_fault(jobq__ticket *ticket, const char *message)
+void jobq__handout_fault(jobq__ticket *inflight, const char *message)
 {
-    const jobq__fault fault = {.message = jobq__slice_text(message)};
+    const jobq__fault job_error = {.message = jobq__slice_text(message)};
 
-    jobq__handout_keep_fault(ticket, &fault);
+    jobq__handout_keep_fault(inflight, &job_error);
 }
 
-void jobq__handout_judge(jobq__desk *desk, jobq__ticket *ticket)
+void jobq__handout_judge(jobq__desk *scheduler, jobq__ticket *inflight)
 {
-    const jobq__handout *handout = ticket->handout;
-    jobq__end end = {.ending = ticket->ending,
-                     .delay_ms = ticket->delay_ms,
-                     .cancelled = ticket->cancel != JOBQ_CANCEL_NONE};
+    const jobq__handout *delivery = inflight->delivery;
+    jobq__end end = {.ending = inflight->outcome,
+                     .delay_ms = inflight->delay_ms,
+                     .cancelled = inflight->cancel != JOBQ_CANCEL_NONE};
 
-    if (ticket->judged)
+    if (inflight->decided)
         return;
-    if (ticket->ending == JOBQ_ENDED_UNKNOWN_NAME ||
-        ticket->ending == JOBQ_ENDED_UNSUPPORTED_VERSION)
-        end.name_is_announced = jobq__desk_is_announced(desk, handout);
-    jobq__retry_judge(&handout->policy, &handout->counters, &end, jobq__desk_store_now(desk),
-                      ticket->ending == JOBQ_ENDED_DONE ? 0 : jobq__rng_unit(), &ticket->verdict);
-    ticket->judged = true;
+    if (inflight->outcome == JOBQ_ENDED_UNKNOWN_NAME ||
+        inflight->outcome == JOBQ_ENDED_UNSUPPORTED_VERSION)
+        end.name_is_announced = jobq__desk_is_announced(scheduler, delivery);
+    jobq__retry_judge(&delivery->policy, &delivery->counters, &end, jobq__desk_store_now(scheduler),
+                      inflight->outcome == JOBQ_ENDED_DONE ? 0 : jobq__rng_unit(),
+                      &inflight->disposition);
+    inflight->decided = true;
 }
 
-static jobq_slice keep(jobq__desk *desk)
+static jobq_slice copy_to_arena(jobq__desk *scheduler)
 {
-    const void *p =
-        desk->buf.failed ? NULL : jobq__arena_copy(&desk->arena, desk->buf.p, desk->buf.n);
+    const void *p = scheduler->buf.failed
+                        ? NULL
+                        : jobq__arena_copy(&scheduler->arena, scheduler->buf.p, scheduler->buf.n);
 
-    return jobq__slice(p, p ? desk->buf.n : 0);
+    return jobq__slice(p, p ? scheduler->buf.n : 0);
 }
 
-static jobq_slice write_entry(jobq__desk *desk, const jobq__ticket *ticket,
-                              const jobq__fault *fault)
+static jobq_slice write_entry(jobq__desk *scheduler, const jobq__ticket *inflight,
+                              const jobq__fault *job_error)
 {
-    const jobq__handout *handout = ticket->handout;
-    int64_t ended = handout->taken_at_ms + (ticket->ended_mono_ms - handout->taken_mono_ms);
-    jobq__entry entry = {.ended_at_ms = ended, .worker = desk->id};
+    const jobq__handout *delivery = inflight->delivery;
+    int64_t ended = delivery->taken_at_ms + (inflight->ended_mono_ms - delivery->taken_mono_ms);
+    jobq__entry entry = {.ended_at_ms = ended, .worker = scheduler->id};
 
-    entry.started_at_ms = ticket->ran_us < 0 ? ended : ended - ticket->ran_us / 1000;
-    entry.outcome = jobq__slice_text(jobq_outcome_word(ticket->ending));
-    entry.shared = ticket->shared;
-    entry.class_name = fault->class_name;
-    entry.message = desk->settings->errors == 1 ? jobq__slice(NULL, 0) : fault->message;
-    if (ticket->verdict.reason == JOBQ__REASON_CANCELLED && ticket->ran_us < 0)
+    entry.started_at_ms = inflight->ran_us < 0 ? ended : ended - inflight->ran_us / 1000;
+    entry.outcome = jobq__slice_text(jobq_outcome_word(inflight->outcome));
+    entry.shared = inflight->shared;
+    entry.class_name = job_error->class_name;
+    entry.message = scheduler->settings->errors == 1 ? jobq__slice(NULL, 0) : job_error->message;
+    if (inflight->disposition.reason == JOBQ__REASON_CANCELLED && inflight->ran_us < 0)
         entry.message = jobq__slice_text(JOBQ__CANCELLED_TEXT);
-    jobq__entry_write(&desk->buf, &entry);
-    return keep(desk);
+    jobq__entry_write(&scheduler->buf, &entry);
+    return copy_to_arena(scheduler);
 }
 
-static jobq_slice write_error(jobq__desk *desk, const jobq__ticket *ticket,
-                              const jobq__fault *fault)
+static jobq_slice write_error(jobq__desk *scheduler, const jobq__ticket *inflight,
+                              const jobq__fault *job_error)
 {
-    jobq__fault only = {.class_name = fault->class_name};
+    jobq__fault only = {.class_name = job_error->class_name};
 
-    if (desk->settings->errors != 1)
-        return ticket->fault;
-    jobq__fault_write(&desk->buf, &only);
-    return keep(desk);
+    if (scheduler->settings->errors != 1)
+        return inflight->job_error;
+    jobq__fault_write(&scheduler->buf, &only);
+    return copy_to_arena(scheduler);
 }
 
-/* The fault as texts, in the exchange's arena; empty when there is none. */
-static jobq__fault read_fault(jobq__desk *desk, const jobq__ticket *ticket)
+/* Decodes the job's error into the exchange's arena. The result is empty if there is no error. */
+static jobq__fault read_job_error(jobq__desk *scheduler, const jobq__ticket *inflight)
 {
-    jobq__fault fault = {0};
+    jobq__fault job_error = {0};
 
-    if (ticket->fault.n > 0 && !jobq__fault_read(ticket->fault, &desk->arena, &fault))
-        fault = (jobq__fault){0};
-    return fault;
+    if (inflight->job_error.n > 0 &&
+        !jobq__fault_read(inflight->job_error, &scheduler->arena, &job_error))
+        job_error = (jobq__fault){0};
+    return job_error;
 }
 
-/* A death needs words even where the handler had none. */
-static void word_unknown(jobq__ticket *ticket)
+/* A dead job needs an error message even if no handler ran. */
+static void set_missing_handler_error(jobq__ticket *inflight)
 {
-    if (ticket->fault.n > 0 || ticket->verdict.op != JOBQ_OP_DEAD)
+    if (inflight->job_error.n > 0 || inflight->disposition.op != JOBQ_OP_DEAD)
         return;
-    if (ticket->ending == JOBQ_ENDED_UNKNOWN_NAME)
-        jobq__handout_fault(ticket, "no handler of that name was found in time");
-    else if (ticket->ending == JOBQ_ENDED_UNSUPPORTED_VERSION)
-        jobq__handout_fault(ticket, "no handler of that version was found in time");
+    if (inflight->outcome == JOBQ_ENDED_UNKNOWN_NAME)
+        jobq__handout_fault(inflight, "no handler of that name was found in time");
+    else if (inflight->outcome == JOBQ_ENDED_UNSUPPORTED_VERSION)
+        jobq__handout_fault(inflight, "no handler of that version was found in time");
 }
 
-/* What stands in place of a result that the store did not take. */
-static jobq_slice refused_outcome(jobq__desk *desk)
+/* Returns the placeholder for a result that the store rejected. */
+static jobq_slice encode_rejected_result(jobq__desk *scheduler)
 {
-    const jobq__outcome outcome = {.refusal = jobq__slice_text(JOBQ__REFUSED_TEXT)};
+    const jobq__outcome result_data = {.refusal = jobq__slice_text(JOBQ__REFUSED_TEXT)};
 
-    jobq__outcome_write(&desk->buf, &outcome);
-    return keep(desk);
+    jobq__outcome_write(&scheduler->buf, &result_data);
+    return copy_to_arena(scheduler);
 }
 
-/* The texts of `out` lie in the desk's arena until the exchange is over. */
-void jobq__handout_settlement(jobq__desk *desk, jobq__ticket *ticket, jobq_settlement *out)
+/* The strings in `out` are valid until the exchange is complete. */
+void jobq__handout_settlement(jobq__desk *scheduler, jobq__ticket *inflight, jobq_settlement *out)
 {
-    const jobq__handout *handout = ticket->handout;
-    jobq__fault fault;
+    const jobq__handout *delivery = inflight->delivery;
+    jobq__fault job_error;
 
-    jobq__handout_judge(desk, ticket);
-    jobq__hooks_judged(ticket);
-    *out = (jobq_settlement){
-        .token = handout->token, .op = ticket->verdict.op, .reason = ticket->verdict.reason};
-    out->id = jobq__slice(handout->id, strlen(handout->id));
-    out->queue = jobq__slice(handout->queue, handout->queue_n);
-    out->delay_ms = ticket->verdict.delay_ms;
-    out->keep_ms = ticket->verdict.keep_ms;
-    out->keep_bare = ticket->verdict.keep_bare;
-    out->counters = ticket->verdict.counters;
-    if (out->op == JOBQ_OP_DONE && out->keep_ms > 0 && !out->keep_bare && ticket->outcome.n > 0)
-        out->outcome = ticket->bare ? refused_outcome(desk) : ticket->outcome;
-    if (out->op == JOBQ_OP_DEAD && ticket->unsaid && !ticket->bare)
-        out->outcome = jobq__slice(ticket->said.p, ticket->said.n);
-    word_unknown(ticket);
-    fault = read_fault(desk, ticket);
-    out->follow = jobq__hooks_follow(desk, ticket, &fault);
-    if (ticket->bare || (handout->hook && out->op == JOBQ_OP_DONE))
+    jobq__handout_judge(scheduler, inflight);
+    jobq__hooks_judged(inflight);
+    *out = (jobq_settlement){.token = delivery->token,
+                             .op = inflight->disposition.op,
+                             .reason = inflight->disposition.reason};
+    out->id = jobq__slice(delivery->id, strlen(delivery->id));
+    out->queue = jobq__slice(delivery->queue, delivery->queue_n);
+    out->delay_ms = inflight->disposition.delay_ms;
+    out->keep_ms = inflight->disposition.keep_ms;
+    out->keep_bare = inflight->disposition.keep_bare;
+    out->counters = inflight->disposition.counters;
+    if (out->op == JOBQ_OP_DONE && out->keep_ms > 0 && !out->keep_bare &&
+        inflight->result_data.n > 0)
+        out->outcome =
+            inflight->omit_details ? encode_rejected_result(scheduler) : inflight->result_data;
+    if (out->op == JOBQ_OP_DEAD && inflight->progress_unsaved && !inflight->omit_details)
+        out->outcome = jobq__slice(inflight->progress.p, inflight->progress.n);
+    set_missing_handler_error(inflight);
+    job_error = read_job_error(scheduler, inflight);
+    out->follow = jobq__hooks_follow(scheduler, inflight, &job_error);
+    if (inflight->omit_details || (delivery->hook && out->op == JOBQ_OP_DONE))
         return;
-    if (jobq__history_is_recorded(ticket->ending, out))
-        out->history = write_entry(desk, ticket, &fault);
-    else if (ticket->verdict.op != JOBQ_OP_DEAD)
+    if (jobq__history_is_recorded(inflight->outcome, out))
+        out->history = write_entry(scheduler, inflight, &job_error);
+    else if (inflight->disposition.op != JOBQ_OP_DEAD)
         return;
-    if (ticket->fault.n > 0)
-        out->error = write_error(desk, ticket, &fault);
+    if (inflight->job_error.n > 0)
+        out->error = write_error(scheduler, inflight, &job_error);
 }
 
-/* ---- after the store has answered ------------------------------------------------------------ */
+/* ---- completing settlements ------------------------------------------------------------------ */
 
-/* Which counters an ending raises (rule N2); -1 = none. */
+/* The counter that each outcome increments; -1 = none. */
 static const int counter_of[JOBQ_ENDINGS] = {
     [JOBQ_ENDED_DONE] = JOBQ__COUNT_DONE,
     [JOBQ_ENDED_FAILED] = JOBQ__COUNT_FAILED,
@@ -352,7 +361,7 @@ static const int counter_of[JOBQ_ENDINGS] = {
     [JOBQ_ENDED_LEASE_LOST] = -1,
     [JOBQ_ENDED_RELEASED] = JOBQ__COUNT_RELEASED,
     [JOBQ_ENDED_CLEANUP_FAILED] = JOBQ__COUNT_CLEANUP_FAILED,
-    [JOBQ_ENDED_STOPPED] = -1, /* the master counts what `drain` ended */
+    [JOBQ_ENDED_STOPPED] = -1, /* the master counts drain timeouts */
     [JOBQ_ENDED_FAILED_BY_HANDLER] = JOBQ__COUNT_FAILED,
     [JOBQ_ENDED_NOT_RETRYABLE] = JOBQ__COUNT_FAILED,
     [JOBQ_ENDED_UNDECODABLE] = JOBQ__COUNT_FAILED,
@@ -361,137 +370,139 @@ static const int counter_of[JOBQ_ENDINGS] = {
     [JOBQ_ENDED_UNSTARTED] = -1,
 };
 
-static bool is_failure(jobq_ending ending)
+static bool is_failure(jobq_ending outcome)
 {
-    return ending <= JOBQ_ENDED_CRASHED ? ending != JOBQ_ENDED_DONE
-                                        : ending == JOBQ_ENDED_CLEANUP_FAILED;
+    return outcome <= JOBQ_ENDED_CRASHED ? outcome != JOBQ_ENDED_DONE
+                                         : outcome == JOBQ_ENDED_CLEANUP_FAILED;
 }
 
-static void count(jobq__desk *desk, const jobq__ticket *ticket)
+static void count(jobq__desk *scheduler, const jobq__ticket *inflight)
 {
-    const jobq__handout *handout = ticket->handout;
-    int which = counter_of[ticket->ending];
+    const jobq__handout *delivery = inflight->delivery;
+    int which = counter_of[inflight->outcome];
 
-    jobq__tally_ended(desk->tally, jobq__slice(handout->queue, handout->queue_n),
-                      jobq__desk_store_now(desk), ticket->ending, &ticket->verdict, ticket->ran_us);
+    jobq__tally_ended(scheduler->tally, jobq__slice(delivery->queue, delivery->queue_n),
+                      jobq__desk_store_now(scheduler), inflight->outcome, &inflight->disposition,
+                      inflight->ran_us);
     if (which >= 0)
-        jobq__desk_count(desk, which, 1);
-    if (ticket->verdict.op == JOBQ_OP_DEAD)
-        jobq__desk_count(desk, JOBQ__COUNT_DEAD, 1);
-    else if (ticket->verdict.op == JOBQ_OP_GIVE_BACK)
-        jobq__desk_count(desk, JOBQ__COUNT_GIVEN_BACK, 1);
-    else if (ticket->verdict.op == JOBQ_OP_BACK && is_failure(ticket->ending))
-        jobq__desk_count(desk, JOBQ__COUNT_RETRIED, 1);
+        jobq__desk_count(scheduler, which, 1);
+    if (inflight->disposition.op == JOBQ_OP_DEAD)
+        jobq__desk_count(scheduler, JOBQ__COUNT_DEAD, 1);
+    else if (inflight->disposition.op == JOBQ_OP_GIVE_BACK)
+        jobq__desk_count(scheduler, JOBQ__COUNT_GIVEN_BACK, 1);
+    else if (inflight->disposition.op == JOBQ_OP_BACK && is_failure(inflight->outcome))
+        jobq__desk_count(scheduler, JOBQ__COUNT_RETRIED, 1);
 }
 
-static void post_events(jobq__desk *desk, const jobq__ticket *ticket, int64_t took_ms,
-                        const jobq__fault *fault)
+static void emit_events(jobq__desk *scheduler, const jobq__ticket *inflight, int64_t took_ms,
+                        const jobq__fault *job_error)
 {
-    if (ticket->status != 0) {
-        jobq__posts_add(desk, "job.lease_lost", ticket, took_ms, fault);
+    if (inflight->status != 0) {
+        jobq__posts_add(scheduler, "job.lease_lost", inflight, took_ms, job_error);
         return;
     }
-    if (ticket->ending == JOBQ_ENDED_TIMED_OUT)
-        jobq__posts_add(desk, "job.timed_out", ticket, took_ms, fault);
-    else if (ticket->ending == JOBQ_ENDED_CRASHED)
-        jobq__posts_add(desk, "job.crashed", ticket, took_ms, fault);
-    if (ticket->verdict.op == JOBQ_OP_BACK && is_failure(ticket->ending))
-        jobq__posts_add(desk, "job.retrying", ticket, took_ms, fault);
+    if (inflight->outcome == JOBQ_ENDED_TIMED_OUT)
+        jobq__posts_add(scheduler, "job.timed_out", inflight, took_ms, job_error);
+    else if (inflight->outcome == JOBQ_ENDED_CRASHED)
+        jobq__posts_add(scheduler, "job.crashed", inflight, took_ms, job_error);
+    if (inflight->disposition.op == JOBQ_OP_BACK && is_failure(inflight->outcome))
+        jobq__posts_add(scheduler, "job.retrying", inflight, took_ms, job_error);
 }
 
-static void say_parked(jobq__desk *desk, const jobq__ticket *ticket)
+static void log_snoozed(jobq__desk *scheduler, const jobq__ticket *inflight)
 {
-    const jobq__handout *handout = ticket->handout;
-    bool version = ticket->ending == JOBQ_ENDED_UNSUPPORTED_VERSION;
+    const jobq__handout *delivery = inflight->delivery;
+    bool version = inflight->outcome == JOBQ_ENDED_UNSUPPORTED_VERSION;
 
-    if (ticket->verdict.op != JOBQ_OP_BACK || ticket->fault.n > 0 ||
-        !jobq__desk_say(desk, version ? "version" : "unknown", name_of(handout)))
+    if (inflight->disposition.op != JOBQ_OP_BACK || inflight->job_error.n > 0 ||
+        !jobq__desk_say(scheduler, version ? "version" : "unknown", name_of(delivery)))
         return;
     jobq__observer_error(
-        desk->observer,
+        scheduler->logger,
         "no handler here for \"%s\" version %d on queue \"%s\" (job %s); postponed for %lld s",
-        handout->name, (int)handout->version, handout->queue, handout->id,
-        (long long)((ticket->verdict.delay_ms + 999) / 1000));
+        delivery->name, (int)delivery->version, delivery->queue, delivery->id,
+        (long long)((inflight->disposition.delay_ms + 999) / 1000));
 }
 
-static void show(jobq__desk *desk, const jobq__ticket *ticket)
+static void report_outcome(jobq__desk *scheduler, const jobq__ticket *inflight)
 {
-    int64_t took_ms = ticket->ran_us < 0 ? -1 : ticket->ran_us / 1000;
-    bool parked = ticket->ending == JOBQ_ENDED_UNKNOWN_NAME ||
-                  ticket->ending == JOBQ_ENDED_UNSUPPORTED_VERSION;
-    jobq__fault fault = read_fault(desk, ticket);
+    int64_t took_ms = inflight->ran_us < 0 ? -1 : inflight->ran_us / 1000;
+    bool snoozed = inflight->outcome == JOBQ_ENDED_UNKNOWN_NAME ||
+                   inflight->outcome == JOBQ_ENDED_UNSUPPORTED_VERSION;
+    jobq__fault job_error = read_job_error(scheduler, inflight);
 
-    if (parked && ticket->status == 0)
-        say_parked(desk, ticket);
-    if (!parked || ticket->verdict.op == JOBQ_OP_DEAD)
-        jobq__observer_ended(desk->observer, ticket->handout, ticket->ending, &ticket->verdict,
-                             took_ms, ticket->fault.n > 0 ? &fault : NULL, ticket->status);
-    post_events(desk, ticket, took_ms, &fault);
+    if (snoozed && inflight->status == 0)
+        log_snoozed(scheduler, inflight);
+    if (!snoozed || inflight->disposition.op == JOBQ_OP_DEAD)
+        jobq__observer_ended(scheduler->logger, inflight->delivery, inflight->outcome,
+                             &inflight->disposition, took_ms,
+                             inflight->job_error.n > 0 ? &job_error : NULL, inflight->status);
+    emit_events(scheduler, inflight, took_ms, &job_error);
 }
 
-/* The store has refused a value even without the error's text: nothing more can be done for the
- * ticket. */
-static bool try_bare(jobq__ticket *ticket)
+/* If the store rejected a value, the settlement is retried once without the error and result. */
+static bool retry_without_details(jobq__ticket *inflight)
 {
-    if (ticket->status != JOBQ_EINVAL || ticket->bare)
+    if (inflight->status != JOBQ_EINVAL || inflight->omit_details)
         return false;
-    ticket->bare = true;
+    inflight->omit_details = true;
     return true;
 }
 
-/* Given back before it began: nobody needs to hear of it, nor of a refusal. */
-static bool is_silent(const jobq__ticket *ticket)
+/* Jobs that never started are reported only if they died. */
+static bool is_silent(const jobq__ticket *inflight)
 {
-    return ticket->ending == JOBQ_ENDED_UNSTARTED && ticket->verdict.op != JOBQ_OP_DEAD;
+    return inflight->outcome == JOBQ_ENDED_UNSTARTED && inflight->disposition.op != JOBQ_OP_DEAD;
 }
 
-static void note_answer(jobq__desk *desk, const jobq__ticket *ticket)
+static void count_settlement(jobq__desk *scheduler, const jobq__ticket *inflight)
 {
-    if (ticket->status == 0)
-        count(desk, ticket);
-    else if (is_silent(ticket) || ticket->status == JOBQ_EUNKNOWN)
+    if (inflight->status == 0)
+        count(scheduler, inflight);
+    else if (is_silent(inflight) || inflight->status == JOBQ_EUNKNOWN)
         return;
-    else if (ticket->status == JOBQ_ELEASE)
-        jobq__desk_count(desk, JOBQ__COUNT_LEASE_REJECTED, 1);
+    else if (inflight->status == JOBQ_ELEASE)
+        jobq__desk_count(scheduler, JOBQ__COUNT_LEASE_REJECTED, 1);
     else
-        jobq__desk_count(desk, JOBQ__COUNT_RESULTS_LOST, 1);
+        jobq__desk_count(scheduler, JOBQ__COUNT_RESULTS_LOST, 1);
 }
 
-static void tell_end(jobq__desk *desk, const jobq__ticket *ticket)
+static void report_settlement(jobq__desk *scheduler, const jobq__ticket *inflight)
 {
-    note_answer(desk, ticket);
-    if (!is_silent(ticket))
-        show(desk, ticket);
-    jobq__hooks_died(desk, ticket);
+    count_settlement(scheduler, inflight);
+    if (!is_silent(inflight))
+        report_outcome(scheduler, inflight);
+    jobq__hooks_died(scheduler, inflight);
 }
 
-/* The application ended it in a transaction of its own (rule O1); whatever its handler did after
- * that. */
-static void turn_to_done(jobq__desk *desk, jobq__ticket *ticket)
+/* The application completed the job in its own transaction, which overrides the handler's
+ * outcome. */
+static void mark_done(jobq__desk *scheduler, jobq__ticket *inflight)
 {
-    if (ticket->ending != JOBQ_ENDED_DONE)
-        jobq__observer_error(desk->observer,
+    if (inflight->outcome != JOBQ_ENDED_DONE)
+        jobq__observer_error(scheduler->logger,
                              "job %s (\"%s\") was ended as done by its own statement; that its "
                              "attempt ended as %s changes nothing",
-                             ticket->handout->id, ticket->handout->name,
-                             jobq_outcome_word(ticket->ending));
-    ticket->status = 0;
-    ticket->ending = JOBQ_ENDED_DONE;
-    ticket->fault = jobq__slice(NULL, 0);
-    ticket->verdict = (jobq__verdict){.op = JOBQ_OP_DONE, .counters = ticket->handout->counters};
+                             inflight->delivery->id, inflight->delivery->name,
+                             jobq_outcome_word(inflight->outcome));
+    inflight->status = 0;
+    inflight->outcome = JOBQ_ENDED_DONE;
+    inflight->job_error = jobq__slice(NULL, 0);
+    inflight->disposition =
+        (jobq__verdict){.op = JOBQ_OP_DONE, .counters = inflight->delivery->counters};
 }
 
-void jobq__handout_answered(jobq__desk *desk, jobq__ticket *ticket)
+void jobq__handout_answered(jobq__desk *scheduler, jobq__ticket *inflight)
 {
-    if (try_bare(ticket))
+    if (retry_without_details(inflight))
         return;
-    if (jobq__told_is_done(ticket))
-        turn_to_done(desk, ticket);
-    if (ticket->status == JOBQ_ELEASE && ticket->tried)
-        ticket->status = JOBQ_EUNKNOWN;
-    if (ticket->handout->hook)
-        jobq__hooks_answered(desk, ticket);
+    if (jobq__told_is_done(inflight))
+        mark_done(scheduler, inflight);
+    if (inflight->status == JOBQ_ELEASE && inflight->maybe_settled)
+        inflight->status = JOBQ_EUNKNOWN;
+    if (inflight->delivery->hook)
+        jobq__hooks_answered(scheduler, inflight);
     else
-        tell_end(desk, ticket);
-    jobq__desk_drop(desk, ticket);
+        report_settlement(scheduler, inflight);
+    jobq__desk_drop(scheduler, inflight);
 }

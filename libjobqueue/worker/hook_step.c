@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * A failed hook in hand, in a child or inline: the dead job it is about is read from the store by
- * the worker's own queue handle, which a child opens for that (rules F6, K4).
+ * Loads the dead job for a failure hook that is about to run, in a child or inline.
  */
 #include <string.h>
 
@@ -10,9 +9,8 @@
 #include "util/error.h"
 #include "worker/worker.h"
 
-enum { LATER_MS = 1000, PATIENCE = 20 /* times it is put off because the store is away */ };
+enum { LATER_MS = 1000, MAX_POSTPONEMENTS = 20 /* while the store is unreachable */ };
 
-/* The hook's own hand-out as a record. */
 static jobq_record record_of(const jobq_job *job)
 {
     jobq_record hook = {
@@ -23,22 +21,22 @@ static jobq_record record_of(const jobq_job *job)
     return hook;
 }
 
-/* A store that a child cannot reach: put off, uncounted; not for ever. */
-static int put_off(jobq_job *job)
+/* Releases the hook without charging an attempt, up to MAX_POSTPONEMENTS times. */
+static int postpone(jobq_job *job)
 {
     const char *message = jobq_error_message(jobq_error_last());
-    const bool patient = job->counters.releases < PATIENCE;
+    const bool may_postpone = job->counters.releases < MAX_POSTPONEMENTS;
 
     jobq_job_set_error(job, NULL, 0, message, strlen(message), NULL, 0, NULL, 0);
-    if (patient)
+    if (may_postpone)
         jobq_job_settle(job, JOBQ_ENDED_RELEASED, LATER_MS);
     else
         jobq_job_settle(job, JOBQ_ENDED_FAILED, -1);
     return 0;
 }
 
-/* A child keeps no connection of ours beyond that: handlers close descriptors as they like (rule
- * D7). One that the application has opened in it stays. */
+/* A child disconnects afterwards, because handlers may close any descriptor. A connection that the
+ * application opened stays open. */
 static int load(jobq_worker *worker)
 {
     const jobq_record hook = record_of(&worker->job);
@@ -58,7 +56,7 @@ static int load(jobq_worker *worker)
 
 int jobq__hook_open(jobq_worker *worker)
 {
-    return load(worker) < 0 ? put_off(&worker->job) : JOBQ_STEP_HOOK;
+    return load(worker) < 0 ? postpone(&worker->job) : JOBQ_STEP_HOOK;
 }
 
 void jobq__hook_close(jobq_worker *worker)

@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Failed hooks of dead jobs (rule F6). A death stores its hook as a job of a hidden queue, in the
- * same step; from there on it is a job like others (reserved, leased, fenced, run in a child) that
- * counts nowhere and never dies: after three tries, or unknown_for without anybody who knows the
- * name, it is given up with a line.
+ * Schedules failure hooks. When a job dies, a hook job is inserted atomically into an internal
+ * queue. It is reserved and run like other jobs, but is excluded from statistics and never becomes
+ * a dead job. It is logged and discarded after three tries, or if no worker has a handler in time.
  *
- * The hidden queues are asked when there is a reason to: after a death of our own, when a wait ends
- * for nothing we serve, at each renewal, when one that was put back is due.
+ * The hook queues are polled after a job dies in this worker, after a wakeup that finds no job, at
+ * each renewal, and when a hook's retry is due.
  */
 #include <string.h>
 
@@ -18,109 +17,109 @@ enum {
     TRIES = 3,
     FIRST_MS = 1000,
     SECOND_MS = 2000,
-    LATE_MS = 500,       /* for its promotion */
-    VERY_LATE_MS = 5000, /* what is due by then and was not seen is something else */
+    LATE_MS = 500,       /* time allowed for promoting a retry */
+    VERY_LATE_MS = 5000, /* stop waiting for the promotion after this long */
     AGAIN_MS = 200
 };
 
 /* ---- the queues ------------------------------------------------------------------------------ */
 
-static bool set_hidden(jobq_slice *hidden, jobq_slice queue)
+static bool make_hook_queue_name(jobq_slice *hook_queues, jobq_slice queue)
 {
     char *p = jobq__alloc(queue.n + 1);
 
     if (!p)
         return false;
-    *hidden = jobq__follow_hide(p, queue);
+    *hook_queues = jobq__follow_hide(p, queue);
     return true;
 }
 
-int jobq__hooks_new(jobq__desk *desk)
+int jobq__hooks_new(jobq__desk *scheduler)
 {
-    const size_t n = desk->worker->queue_count;
+    const size_t n = scheduler->worker->queue_count;
 
-    desk->hidden = jobq__zalloc((n + 1) * sizeof(*desk->hidden));
-    desk->watched = jobq__zalloc(2 * (n + 1) * sizeof(*desk->watched));
-    if (!desk->hidden || !desk->watched)
+    scheduler->hook_queues = jobq__zalloc((n + 1) * sizeof(*scheduler->hook_queues));
+    scheduler->watched = jobq__zalloc(2 * (n + 1) * sizeof(*scheduler->watched));
+    if (!scheduler->hook_queues || !scheduler->watched)
         return jobq__error_nomem();
     for (size_t i = 0; i < n; i++)
-        if (!set_hidden(&desk->hidden[i], desk->queues[i]))
+        if (!make_hook_queue_name(&scheduler->hook_queues[i], scheduler->queues[i]))
             return jobq__error_nomem();
     return 0;
 }
 
-void jobq__hooks_free(jobq__desk *desk)
+void jobq__hooks_free(jobq__desk *scheduler)
 {
-    for (size_t i = 0; desk->hidden && i < desk->worker->queue_count; i++)
-        jobq__free((void *)desk->hidden[i].p);
-    jobq__free(desk->hidden);
-    jobq__free(desk->watched);
+    for (size_t i = 0; scheduler->hook_queues && i < scheduler->worker->queue_count; i++)
+        jobq__free((void *)scheduler->hook_queues[i].p);
+    jobq__free(scheduler->hook_queues);
+    jobq__free(scheduler->watched);
 }
 
-const jobq_slice *jobq__hooks_watch(jobq__desk *desk, const jobq_slice *served, size_t *count)
+const jobq_slice *jobq__hooks_watch(jobq__desk *scheduler, const jobq_slice *served, size_t *count)
 {
-    const size_t n = desk->worker->queue_count;
+    const size_t n = scheduler->worker->queue_count;
 
-    memcpy(desk->watched, served, *count * sizeof(*served));
-    memcpy(desk->watched + *count, desk->hidden, n * sizeof(*desk->hidden));
+    memcpy(scheduler->watched, served, *count * sizeof(*served));
+    memcpy(scheduler->watched + *count, scheduler->hook_queues,
+           n * sizeof(*scheduler->hook_queues));
     *count += n;
-    return desk->watched;
+    return scheduler->watched;
 }
 
-/* ---- owing one ------------------------------------------------------------------------------- */
+/* ---- inserting hooks ------------------------------------------------------------------------- */
 
-static bool has_handler(const jobq__desk *desk, const jobq__handout *handout)
+static bool has_handler(const jobq__desk *scheduler, const jobq__handout *delivery)
 {
-    return handout->handler >= 0 || desk->worker->has_resolver;
+    return delivery->handler >= 0 || scheduler->worker->has_resolver;
 }
 
-/* Where this worker knows the name and runs no hooks, nobody is owed one. */
-static bool owes(const jobq__desk *desk, const jobq__ticket *ticket)
+/* No hook is needed if this worker has the job's handler and runs no hooks. */
+static bool needs_hook(const jobq__desk *scheduler, const jobq__ticket *inflight)
 {
-    return !ticket->handout->hook && ticket->verdict.op == JOBQ_OP_DEAD &&
-           (desk->worker->runs_hooks || !has_handler(desk, ticket->handout));
+    return !inflight->delivery->hook && inflight->disposition.op == JOBQ_OP_DEAD &&
+           (scheduler->worker->runs_hooks || !has_handler(scheduler, inflight->delivery));
 }
 
-const jobq_push *jobq__hooks_follow(jobq__desk *desk, const jobq__ticket *ticket,
-                                    const jobq__fault *fault)
+const jobq_push *jobq__hooks_follow(jobq__desk *scheduler, const jobq__ticket *inflight,
+                                    const jobq__fault *job_error)
 {
-    const jobq__handout *handout = ticket->handout;
-    jobq__death death = {.id = jobq__slice_text(handout->id),
-                         .queue = jobq__slice(handout->queue, handout->queue_n),
-                         .name = jobq__slice(handout->name, handout->name_n)};
+    const jobq__handout *delivery = inflight->delivery;
+    jobq__death death = {.id = jobq__slice_text(delivery->id),
+                         .queue = jobq__slice(delivery->queue, delivery->queue_n),
+                         .name = jobq__slice(delivery->name, delivery->name_n)};
 
-    if (!owes(desk, ticket))
+    if (!needs_hook(scheduler, inflight))
         return NULL;
-    if (ticket->record)
-        death.header = ticket->record->header;
-    death.version = handout->version;
-    death.reason = ticket->verdict.reason;
-    death.died_at_ms = jobq__desk_store_now(desk);
-    death.class_name = fault->class_name;
-    if (desk->settings->errors != 1)
-        death.message = fault->message;
-    return jobq__follow_make(&desk->arena, &death);
+    if (inflight->record)
+        death.header = inflight->record->header;
+    death.version = delivery->version;
+    death.reason = inflight->disposition.reason;
+    death.died_at_ms = jobq__desk_store_now(scheduler);
+    death.class_name = job_error->class_name;
+    if (scheduler->settings->errors != 1)
+        death.message = job_error->message;
+    return jobq__follow_make(&scheduler->arena, &death);
 }
 
-/* Did the store do what the settlement asked for, or may it have? */
-static bool may_hold(const jobq__ticket *ticket)
+static bool may_be_stored(const jobq__ticket *inflight)
 {
-    return ticket->status == 0 || ticket->status == JOBQ_EUNKNOWN;
+    return inflight->status == 0 || inflight->status == JOBQ_EUNKNOWN;
 }
 
-void jobq__hooks_died(jobq__desk *desk, const jobq__ticket *ticket)
+void jobq__hooks_died(jobq__desk *scheduler, const jobq__ticket *inflight)
 {
-    if (may_hold(ticket) && owes(desk, ticket))
-        desk->s.hooks_look = desk->s.hooks_owed = true;
+    if (may_be_stored(inflight) && needs_hook(scheduler, inflight))
+        scheduler->s.poll_hooks = scheduler->s.hooks_pending = true;
 }
 
-static bool is_parked(const jobq__ticket *ticket)
+static bool is_snoozed(const jobq__ticket *inflight)
 {
-    return ticket->ending == JOBQ_ENDED_UNKNOWN_NAME ||
-           ticket->ending == JOBQ_ENDED_UNSUPPORTED_VERSION;
+    return inflight->outcome == JOBQ_ENDED_UNKNOWN_NAME ||
+           inflight->outcome == JOBQ_ENDED_UNSUPPORTED_VERSION;
 }
 
-/* ---- running one ----------------------------------------------------------------------------- */
+/* ---- running hooks --------------------------------------------------------------------------- */
 
 void jobq__hooks_limit(jobq__policy *policy)
 {
@@ -135,187 +134,189 @@ void jobq__hooks_limit(jobq__policy *policy)
     *policy = hook;
 }
 
-bool jobq__hooks_are_run(const jobq__desk *desk, const jobq__handout *handout)
+bool jobq__hooks_are_run(const jobq__desk *scheduler, const jobq__handout *delivery)
 {
-    return !handout->hook || desk->worker->runs_hooks;
+    return !delivery->hook || scheduler->worker->runs_hooks;
 }
 
-/* ---- looking for them ------------------------------------------------------------------------ */
+/* ---- polling --------------------------------------------------------------------------------- */
 
-/* Several may be away at once, each with a time of its own: it is the last one that counts. Those
- * that come sooner are found when the store promotes them. */
-static void expect(jobq__desk *desk, int64_t delay_ms)
+/* Tracks only the latest retry. Earlier ones are found when maintenance promotes them. */
+static void expect(jobq__desk *scheduler, int64_t delay_ms)
 {
-    const int64_t at_ms = desk->now_ms + delay_ms + LATE_MS;
+    const int64_t at_ms = scheduler->now_ms + delay_ms + LATE_MS;
 
-    if (at_ms > desk->hooks_until_ms)
-        desk->hooks_until_ms = at_ms;
-    desk->hooks_late_ms = 0;
-    desk->hooks_away = true;
+    if (at_ms > scheduler->hooks_until_ms)
+        scheduler->hooks_until_ms = at_ms;
+    scheduler->hooks_late_ms = 0;
+    scheduler->hooks_delayed = true;
 }
 
-/* Nobody remembers what the dispatcher before this one waited for. */
-void jobq__hooks_take_over(jobq__desk *desk)
+/* The previous dispatcher's timers are lost, so assume that a retry is pending. */
+void jobq__hooks_take_over(jobq__desk *scheduler)
 {
-    desk->s.hooks_look = desk->s.hooks_owed = true;
-    expect(desk, SECOND_MS);
+    scheduler->s.poll_hooks = scheduler->s.hooks_pending = true;
+    expect(scheduler, SECOND_MS);
 }
 
-/* Their time is over and the store had none: still to be promoted, or through. */
-static void miss(jobq__desk *desk, bool due)
+/* An expected retry was not found. Keep polling for a while if the store has jobs to promote. */
+static void handle_empty_poll(jobq__desk *scheduler, bool due)
 {
-    if (due && desk->hooks_late_ms == 0)
-        desk->hooks_late_ms = desk->now_ms + VERY_LATE_MS;
-    if (due && desk->now_ms < desk->hooks_late_ms)
-        desk->hooks_again_ms = desk->now_ms + AGAIN_MS;
+    if (due && scheduler->hooks_late_ms == 0)
+        scheduler->hooks_late_ms = scheduler->now_ms + VERY_LATE_MS;
+    if (due && scheduler->now_ms < scheduler->hooks_late_ms)
+        scheduler->hooks_again_ms = scheduler->now_ms + AGAIN_MS;
     else
-        desk->hooks_away = false;
+        scheduler->hooks_delayed = false;
 }
 
-void jobq__hooks_looked(jobq__desk *desk, const jobq_exchange *x, size_t got)
+void jobq__hooks_looked(jobq__desk *scheduler, const jobq_exchange *x, size_t got)
 {
     const bool due = x->next_due_ms && x->next_due_ms <= x->now_ms;
 
-    desk->asked_hooks = true;
-    desk->s.hooks_look = got >= x->want; /* more may be there */
+    scheduler->polled_hooks = true;
+    scheduler->s.poll_hooks = got >= x->want; /* there may be more */
     if (x->passed_by)
-        desk->hooks_again_ms = desk->now_ms + AGAIN_MS;
-    else if (desk->hooks_away && desk->hooks_until_ms == 0)
-        miss(desk, due);
+        scheduler->hooks_again_ms = scheduler->now_ms + AGAIN_MS;
+    else if (scheduler->hooks_delayed && scheduler->hooks_until_ms == 0)
+        handle_empty_poll(scheduler, due);
 }
 
-static bool will_owe(jobq__desk *desk, jobq__ticket *ticket)
+static bool will_need_hook(jobq__desk *scheduler, jobq__ticket *inflight)
 {
-    if (ticket->handout->hook || ticket->ending == JOBQ_ENDED_DONE || is_parked(ticket))
+    if (inflight->delivery->hook || inflight->outcome == JOBQ_ENDED_DONE || is_snoozed(inflight))
         return false;
-    jobq__handout_judge(desk, ticket);
-    return owes(desk, ticket);
+    jobq__handout_judge(scheduler, inflight);
+    return needs_hook(scheduler, inflight);
 }
 
-/* One that is counted already, while its child is still to go. */
-static bool is_known_to_come(jobq__desk *desk)
+/* Covers jobs that count as run but are not settled until their child exits. */
+static bool expects_hook_after_exit(jobq__desk *scheduler)
 {
-    for (size_t i = 0; desk->ran > 0 && i < desk->seat_count; i++)
-        for (jobq__ticket *ticket = desk->seats[i].out.first; ticket; ticket = ticket->next)
-            if (ticket->known && will_owe(desk, ticket))
+    for (size_t i = 0; scheduler->ran > 0 && i < scheduler->child_count; i++)
+        for (jobq__ticket *inflight = scheduler->children[i].assigned.first; inflight;
+             inflight = inflight->next)
+            if (inflight->awaits_exit && will_need_hook(scheduler, inflight))
                 return true;
     return false;
 }
 
-/* Is there an ended job, not yet settled, that will owe one? Asked where a limit waits for it. */
-static bool is_coming(jobq__desk *desk)
+/* Whether an unsettled job will insert a hook. Only `once` and max_jobs need to know. */
+static bool expects_hook(jobq__desk *scheduler)
 {
-    const jobq__situation *s = &desk->s;
+    const jobq__situation *s = &scheduler->s;
 
     if ((!s->once && !s->max_jobs) || s->reserve_failures > 0)
         return false;
-    for (jobq__ticket *ticket = desk->ended.first; ticket; ticket = ticket->next)
-        if (will_owe(desk, ticket))
+    for (jobq__ticket *inflight = scheduler->ended.first; inflight; inflight = inflight->next)
+        if (will_need_hook(scheduler, inflight))
             return true;
-    return is_known_to_come(desk);
+    return expects_hook_after_exit(scheduler);
 }
 
-static bool has_come(const jobq__desk *desk, int64_t *at_ms)
+static bool consume_timer(const jobq__desk *scheduler, int64_t *at_ms)
 {
-    const bool come = *at_ms && desk->now_ms >= *at_ms;
+    const bool come = *at_ms && scheduler->now_ms >= *at_ms;
 
     if (come)
         *at_ms = 0;
     return come;
 }
 
-/* When nothing more is to be looked for, those of our own deaths are through or with others. */
-void jobq__hooks_situation(jobq__desk *desk)
+/* With no hook in flight and no poll scheduled, the hooks have run or other workers have them. */
+void jobq__hooks_situation(jobq__desk *scheduler)
 {
-    jobq__situation *s = &desk->s;
+    jobq__situation *s = &scheduler->s;
 
-    s->hooks_coming = is_coming(desk);
-    if (has_come(desk, &desk->hooks_again_ms))
-        s->hooks_look = true;
-    if (has_come(desk, &desk->hooks_until_ms))
-        s->hooks_look = true;
-    s->hooks_at_ms = desk->hooks_again_ms ? desk->hooks_again_ms : desk->hooks_until_ms;
-    if (!s->hooks_look && desk->hooks == 0 && s->hooks_at_ms == 0)
-        s->hooks_owed = false;
+    s->hooks_coming = expects_hook(scheduler);
+    if (consume_timer(scheduler, &scheduler->hooks_again_ms))
+        s->poll_hooks = true;
+    if (consume_timer(scheduler, &scheduler->hooks_until_ms))
+        s->poll_hooks = true;
+    s->hooks_at_ms =
+        scheduler->hooks_again_ms ? scheduler->hooks_again_ms : scheduler->hooks_until_ms;
+    if (!s->poll_hooks && scheduler->hooks == 0 && s->hooks_at_ms == 0)
+        s->hooks_pending = false;
 }
 
-void jobq__hooks_judged(jobq__ticket *ticket)
+void jobq__hooks_judged(jobq__ticket *inflight)
 {
-    if (!ticket->handout->hook || ticket->verdict.op != JOBQ_OP_DEAD)
+    if (!inflight->delivery->hook || inflight->disposition.op != JOBQ_OP_DEAD)
         return;
-    ticket->verdict.op = JOBQ_OP_DONE; /* its reason stays and says that it was given up */
-    ticket->verdict.keep_ms = 0;
-    ticket->verdict.keep_bare = false;
+    inflight->disposition.op = JOBQ_OP_DONE; /* `reason` still marks it as abandoned */
+    inflight->disposition.keep_ms = 0;
+    inflight->disposition.keep_bare = false;
 }
 
-/* ---- what people see of it ------------------------------------------------------------------- */
+/* ---- logging --------------------------------------------------------------------------------- */
 
-/* Which job it is about, as far as that can be told. */
-static const char *dead_id(jobq__desk *desk, const jobq__ticket *ticket)
+/* Returns the dead job's id, or a placeholder for the log message. */
+static const char *dead_id(jobq__desk *scheduler, const jobq__ticket *inflight)
 {
     jobq__death death = {0};
 
-    if (ticket->record && jobq__follow_read(ticket->record->body, &desk->arena, &death))
+    if (inflight->record && jobq__follow_read(inflight->record->body, &scheduler->arena, &death))
         return death.id.p;
     return "of an unknown id";
 }
 
 /* Returns the hook's recorded error, or the name of its outcome if it has none. */
-static jobq__fault hook_error(jobq__desk *desk, const jobq__ticket *ticket)
+static jobq__fault hook_error(jobq__desk *scheduler, const jobq__ticket *inflight)
 {
-    jobq__fault fault;
+    jobq__fault job_error;
 
-    if (ticket->fault.n > 0 && jobq__fault_read(ticket->fault, &desk->arena, &fault))
-        return fault;
-    return (jobq__fault){.message = jobq__slice_text(jobq_outcome_word(ticket->ending))};
+    if (inflight->job_error.n > 0 &&
+        jobq__fault_read(inflight->job_error, &scheduler->arena, &job_error))
+        return job_error;
+    return (jobq__fault){.message = jobq__slice_text(jobq_outcome_word(inflight->outcome))};
 }
 
-static void say_given_up(jobq__desk *desk, const jobq__ticket *ticket)
+static void log_abandoned(jobq__desk *scheduler, const jobq__ticket *inflight)
 {
-    const jobq__fault error = hook_error(desk, ticket);
-    const jobq__handout *handout = ticket->handout;
+    const jobq__fault error = hook_error(scheduler, inflight);
+    const jobq__handout *delivery = inflight->delivery;
 
-    if (ticket->verdict.reason == JOBQ__REASON_UNKNOWN_NAME ||
-        ticket->verdict.reason == JOBQ__REASON_UNSUPPORTED_VERSION)
-        jobq__observer_error(desk->observer,
+    if (inflight->disposition.reason == JOBQ__REASON_UNKNOWN_NAME ||
+        inflight->disposition.reason == JOBQ__REASON_UNSUPPORTED_VERSION)
+        jobq__observer_error(scheduler->logger,
                              "the failed hook of job %s (\"%s\") is given up: no worker of its "
                              "queue knows the name in version %d",
-                             dead_id(desk, ticket), handout->name, (int)handout->version);
+                             dead_id(scheduler, inflight), delivery->name, (int)delivery->version);
     else
-        jobq__observer_exception(desk->observer, &error,
+        jobq__observer_exception(scheduler->logger, &error,
                                  "the failed hook of job %s (\"%s\") is given up after %d tries",
-                                 dead_id(desk, ticket), handout->name, TRIES);
+                                 dead_id(scheduler, inflight), delivery->name, TRIES);
 }
 
-static void say_retried(jobq__desk *desk, const jobq__ticket *ticket)
+static void log_retry(jobq__desk *scheduler, const jobq__ticket *inflight)
 {
-    const jobq__fault error = hook_error(desk, ticket);
-    const jobq__handout *handout = ticket->handout;
+    const jobq__fault error = hook_error(scheduler, inflight);
+    const jobq__handout *delivery = inflight->delivery;
 
     jobq__observer_exception(
-        desk->observer, &error,
+        scheduler->logger, &error,
         "the failed hook of job %s (\"%s\") failed, attempt %lld/%d, retrying in %lld s",
-        dead_id(desk, ticket), handout->name,
-        (long long)(handout->counters.failures + handout->counters.crashes + 1), TRIES,
-        (long long)((ticket->verdict.delay_ms + 999) / 1000));
+        dead_id(scheduler, inflight), delivery->name,
+        (long long)(delivery->counters.failures + delivery->counters.crashes + 1), TRIES,
+        (long long)((inflight->disposition.delay_ms + 999) / 1000));
 }
 
-static void note_back(jobq__desk *desk, const jobq__ticket *ticket)
+static void record_retry(jobq__desk *scheduler, const jobq__ticket *inflight)
 {
-    if (is_parked(ticket)) /* nothing to wait for */
+    if (is_snoozed(inflight)) /* this worker cannot run it */
         return;
-    expect(desk, ticket->verdict.delay_ms);
-    if (ticket->status == 0 && ticket->ending != JOBQ_ENDED_RELEASED)
-        say_retried(desk, ticket);
+    expect(scheduler, inflight->disposition.delay_ms);
+    if (inflight->status == 0 && inflight->outcome != JOBQ_ENDED_RELEASED)
+        log_retry(scheduler, inflight);
 }
 
-/* A refused token: somebody else has it, or it lies there for anybody. */
-void jobq__hooks_answered(jobq__desk *desk, const jobq__ticket *ticket)
+/* After a rejected settlement the hook may be ready again, so the queues are polled. */
+void jobq__hooks_answered(jobq__desk *scheduler, const jobq__ticket *inflight)
 {
-    if (!may_hold(ticket) || ticket->verdict.op == JOBQ_OP_GIVE_BACK)
-        desk->s.hooks_look = true;
-    else if (ticket->verdict.op == JOBQ_OP_BACK)
-        note_back(desk, ticket);
-    else if (ticket->status == 0 && ticket->verdict.reason != JOBQ__REASON_NONE)
-        say_given_up(desk, ticket);
+    if (!may_be_stored(inflight) || inflight->disposition.op == JOBQ_OP_GIVE_BACK)
+        scheduler->s.poll_hooks = true;
+    else if (inflight->disposition.op == JOBQ_OP_BACK)
+        record_retry(scheduler, inflight);
+    else if (inflight->status == 0 && inflight->disposition.reason != JOBQ__REASON_NONE)
+        log_abandoned(scheduler, inflight);
 }

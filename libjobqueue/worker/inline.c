@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Inline mode (processes = 0, run_next): the same steps and the same policy in the calling process,
- * one job at a time, for debuggers, tests and `memory:`. The lease covers the job's time limit
- * (rule G8); time limits and hard stops are exceptions only, asked for by a timer's signal.
+ * Inline mode (processes = 0, run_next) runs the scheduler and one job at a time in the calling
+ * process. The lease is extended to cover each job's timeout. With no master to kill the process,
+ * timeouts and hard stops can only interrupt the handler with a signal.
  */
 #include "worker/inline.h"
 
@@ -20,40 +20,41 @@ enum { EXIT_MEMORY = 12 };
 
 /* ---- the next job ---------------------------------------------------------------------------- */
 
-/* 1: *job_out is the caller's; 0: not now; or an error. */
+/* Returns JOBQ_STEP_JOB, JOBQ_STEP_HOOK, an error code, or 0 if the job cannot start now. */
 static int start_held(jobq_worker *worker, jobq_job **job_out)
 {
     struct jobq__inline *inl = worker->inl;
-    jobq__desk *desk = inl->desk;
-    jobq__ticket *ticket = desk->held.first;
-    const jobq_conf *conf = jobq__worker_handler_conf(worker, ticket->handout->handler);
+    jobq__desk *scheduler = inl->scheduler;
+    jobq__ticket *inflight = scheduler->held.first;
+    const jobq_conf *conf = jobq__worker_handler_conf(worker, inflight->delivery->handler);
     int rc;
 
-    if (jobq__write_ahead_is_unsafe(desk, ticket)) {
-        jobq__give_return_held(desk);
+    if (jobq__write_ahead_is_unsafe(scheduler, inflight)) {
+        jobq__give_return_held(scheduler);
         return 0;
     }
-    if (!jobq__told_free_key(desk, ticket))
+    if (!jobq__told_free_key(scheduler, inflight))
         return 0;
-    rc = jobq__desk_renew(desk, jobq__inline_lease(desk, &ticket->handout->policy), &ticket, 1);
+    rc = jobq__desk_renew(scheduler, jobq__inline_lease(scheduler, &inflight->delivery->policy),
+                          &inflight, 1);
     if (rc != 0)
-        return 0; /* an outage, or the job is lost with the lease */
-    rc = jobq__job_fill(&worker->job, ticket->record, worker->run_conf, conf,
-                        ticket->handout->taken_at_ms);
+        return 0; /* the store is unavailable or the lease was lost */
+    rc = jobq__job_fill(&worker->job, inflight->record, worker->run_conf, conf,
+                        inflight->delivery->taken_at_ms);
     if (rc < 0)
         return rc;
-    worker->job.policy = ticket->handout->policy; /* a hook's is its own */
+    worker->job.policy = inflight->delivery->policy; /* hooks have their own policy */
     worker->job.max_result = worker->queue->conf->s.max_payload;
     if (!worker->job.policy.unresolved)
         jobq__loop_begun(worker);
-    jobq__inline_hand_out(worker, ticket);
+    jobq__inline_hand_out(worker, inflight);
     *job_out = &worker->job;
-    return ticket->handout->hook ? jobq__hook_open(worker) : JOBQ_STEP_JOB;
+    return inflight->delivery->hook ? jobq__hook_open(worker) : JOBQ_STEP_JOB;
 }
 
 /* ---- events ---------------------------------------------------------------------------------- */
 
-/* Reads the message into the event; false: unreadable. */
+/* Returns false if the event cannot be decoded. */
 static bool read_event(jobq_worker *worker, const jobq__buf *bytes)
 {
     struct jobq__inline *inl = worker->inl;
@@ -78,17 +79,17 @@ static bool read_event(jobq_worker *worker, const jobq__buf *bytes)
            jobq__event_read(&inl->event, name.p, name.n, data.p, data.n);
 }
 
-/* What was cut for want of memory, when it was made or now, is dropped. */
+/* The event is dropped if memory ran out while encoding or decoding it. */
 static int deliver(jobq_worker *worker, jobq_event **event_out)
 {
     struct jobq__inline *inl = worker->inl;
-    const jobq__buf *bytes = &inl->desk->posts->bytes;
+    const jobq__buf *bytes = &inl->scheduler->events->bytes;
     const bool good = !bytes->failed && read_event(worker, bytes);
     const bool has_job = good && inl->event_job.id[0];
 
     inl->event.job = has_job ? &inl->event_job : NULL;
     inl->event.queue = jobq__follow_queue(inl->event_job.queue);
-    jobq__posts_drop(inl->desk);
+    jobq__posts_drop(inl->scheduler);
     *event_out = &inl->event;
     return good ? JOBQ_STEP_EVENT : 0;
 }
@@ -97,57 +98,58 @@ static int deliver(jobq_worker *worker, jobq_event **event_out)
 
 static void check_memory(struct jobq__inline *inl)
 {
-    jobq__desk *desk = inl->desk;
-    int64_t limit_mb = desk->settings->memory_mb, kb;
+    jobq__desk *scheduler = inl->scheduler;
+    int64_t limit_mb = scheduler->settings->memory_mb, kb;
     int32_t none = 0;
 
-    if (limit_mb == 0 || desk->ended.count == 0)
+    if (limit_mb == 0 || scheduler->ended.count == 0)
         return;
     kb = jobq__memory_check(&inl->memory, limit_mb * 1024);
-    if (kb <= limit_mb * 1024 ||
-        !jobq__words_stop(desk->words, JOBQ__DRAIN, JOBQ__STOP_MEMORY, (kb + 1023) / 1024))
+    if (kb <= limit_mb * 1024 || !jobq__words_stop(scheduler->control_block, JOBQ__DRAIN,
+                                                   JOBQ__STOP_MEMORY, (kb + 1023) / 1024))
         return;
-    atomic_compare_exchange_strong(&desk->words->exit_code, &none, EXIT_MEMORY);
+    atomic_compare_exchange_strong(&scheduler->control_block->exit_code, &none, EXIT_MEMORY);
 }
 
-static void look(struct jobq__inline *inl)
+static void refresh_state(struct jobq__inline *inl)
 {
-    jobq__desk *desk = inl->desk;
-    jobq__situation *s = &desk->s;
+    jobq__desk *scheduler = inl->scheduler;
+    jobq__situation *s = &scheduler->s;
 
     jobq__inline_take_signals(inl);
-    desk->now_ms = jobq__clock_mono_ms();
+    scheduler->now_ms = jobq__clock_mono_ms();
     check_memory(inl);
-    jobq__control_tick(desk);
-    jobq__desk_situation(desk);
-    s->vetoed = desk->worker->loop.vetoed;
-    s->room = s->idle_children = !s->vetoed;
-    if (desk->renewed && s->reserve_failures == 0)
-        atomic_store(&desk->words->up, 1);
-    jobq__ready_set(desk->worker, s->stop == JOBQ__GO && !s->paused && !s->all_paused &&
-                                      desk->renewed && s->reserve_failures == 0);
-    inl->notify_at_ms = jobq__notify_tick(&inl->notifier, desk->words, desk->now_ms);
+    jobq__control_tick(scheduler);
+    jobq__desk_situation(scheduler);
+    s->vetoed = scheduler->worker->loop.vetoed;
+    s->demand = s->idle_children = !s->vetoed;
+    if (scheduler->renewed && s->reserve_failures == 0)
+        atomic_store(&scheduler->control_block->up, 1);
+    jobq__ready_set(scheduler->worker, s->stop == JOBQ__GO && !s->paused && !s->all_paused &&
+                                           scheduler->renewed && s->reserve_failures == 0);
+    inl->notify_at_ms =
+        jobq__notify_tick(&inl->notifier, scheduler->control_block, scheduler->now_ms);
 }
 
-static void carry_out(struct jobq__inline *inl, const jobq__step *step)
+static void execute_actions(struct jobq__inline *inl, const jobq__step *actions)
 {
-    jobq__desk *desk = inl->desk;
+    jobq__desk *scheduler = inl->scheduler;
 
-    if (step->stop_reason)
-        jobq__desk_limits(desk, step);
-    if (step->give_back)
-        jobq__give_return_held(desk);
-    jobq__desk_call(desk, step, 1);
-    if (step->give_up) {
-        jobq__desk_limits(desk, step);
-        jobq__desk_give_up(desk);
+    if (actions->stop_reason)
+        jobq__desk_limits(scheduler, actions);
+    if (actions->requeue)
+        jobq__give_return_held(scheduler);
+    jobq__desk_call(scheduler, actions, 1);
+    if (actions->give_up) {
+        jobq__desk_limits(scheduler, actions);
+        jobq__desk_give_up(scheduler);
     }
 }
 
-/* Nothing of the handle is touched meanwhile: another thread may use it. */
-static void wait_parted(const struct jobq__inline *inl, int64_t wait_ms)
+/* Waits without touching the queue handle, so that other threads may use it. */
+static void wait_unlocked(const struct jobq__inline *inl, int64_t wait_ms)
 {
-    const jobq_worker_hooks *hooks = &inl->desk->worker->hooks;
+    const jobq_worker_hooks *hooks = &inl->scheduler->worker->hooks;
 
     if (hooks->idle_enter)
         hooks->idle_enter(hooks->payload);
@@ -156,74 +158,75 @@ static void wait_parted(const struct jobq__inline *inl, int64_t wait_ms)
         hooks->idle_leave(hooks->payload);
 }
 
-/* A store that lies in the handle gets jobs from this process only: by time (the step knows when)
- * and from threads that use the handle while we are parted from it, and then wake us. */
+/* An in-process store receives new jobs only from other threads. They need the handle while the
+ * worker waits, and wake the worker afterwards. */
 static void wait_for_threads(const struct jobq__inline *inl, int64_t wait_ms)
 {
-    jobq__desk *desk = inl->desk;
+    jobq__desk *scheduler = inl->scheduler;
 
-    jobq__desk_wait_store(desk, 0, -1);
-    if (desk->s.woken || desk->control.woken)
+    jobq__desk_wait_store(scheduler, 0, -1);
+    if (scheduler->s.woken || scheduler->control.woken)
         return;
-    wait_parted(inl, wait_ms);
-    jobq__desk_wait_store(desk, 0, -1);
+    wait_unlocked(inl, wait_ms);
+    jobq__desk_wait_store(scheduler, 0, -1);
 }
 
-static void wait_for_news(struct jobq__inline *inl, const jobq__step *step)
+static void wait_for_events(struct jobq__inline *inl, const jobq__step *actions)
 {
-    jobq__desk *desk = inl->desk;
-    const int64_t left_ms = inl->notify_at_ms - desk->now_ms;
+    jobq__desk *scheduler = inl->scheduler;
+    const int64_t left_ms = inl->notify_at_ms - scheduler->now_ms;
     const int64_t wait_ms =
-        jobq__loop_wait_ms(desk->worker, desk->now_ms,
-                           left_ms < step->wait_ms && left_ms >= 0 ? left_ms : step->wait_ms);
+        jobq__loop_wait_ms(scheduler->worker, scheduler->now_ms,
+                           left_ms < actions->wait_ms && left_ms >= 0 ? left_ms : actions->wait_ms);
 
-    jobq__observer_tick(desk->observer, desk->now_ms);
+    jobq__observer_tick(scheduler->logger, scheduler->now_ms);
     if (wait_ms == 0)
         return;
-    desk->worker->loop.fresh = false; /* an answer does not keep over a sleep */
-    if (!step->wait_store)
-        wait_parted(inl, wait_ms);
-    else if (jobq__store_driver(desk->store)->features & JOBQ_FEATURE_SHARED)
-        jobq__desk_wait_store(desk, wait_ms, jobq__signals_fd());
+    scheduler->worker->loop.fresh = false; /* emit `looping` again after the sleep */
+    if (!actions->wait_store)
+        wait_unlocked(inl, wait_ms);
+    else if (jobq__store_driver(scheduler->store)->features & JOBQ_FEATURE_SHARED)
+        jobq__desk_wait_store(scheduler, wait_ms, jobq__signals_fd());
     else
         wait_for_threads(inl, wait_ms);
 }
 
-/* One round; true: it is over. */
+/* Returns true when the worker should stop. */
 static bool run_round(struct jobq__inline *inl)
 {
-    jobq__step step;
+    jobq__step actions;
 
-    look(inl);
-    jobq__step_decide(&inl->desk->s, &step);
-    carry_out(inl, &step);
-    if (step.finished)
+    refresh_state(inl);
+    jobq__step_decide(&inl->scheduler->s, &actions);
+    execute_actions(inl, &actions);
+    if (actions.finished)
         return true;
-    if (inl->desk->held.count == 0 && !inl->desk->posts)
-        wait_for_news(inl, &step);
+    if (inl->scheduler->held.count == 0 && !inl->scheduler->events)
+        wait_for_events(inl, &actions);
     return false;
 }
 
 static bool may_start(const struct jobq__inline *inl)
 {
-    const jobq__desk *desk = inl->desk;
+    const jobq__desk *scheduler = inl->scheduler;
 
-    return desk->held.count > 0 && atomic_load(&desk->words->stop) == JOBQ__GO &&
-           !desk->s.restart && !atomic_load(&desk->words->paused) &&
-           !jobq__desk_is_waiting_out(desk);
+    return scheduler->held.count > 0 && atomic_load(&scheduler->control_block->stop) == JOBQ__GO &&
+           !scheduler->s.restart && !atomic_load(&scheduler->control_block->paused) &&
+           !jobq__desk_is_waiting_out(scheduler);
 }
 
-/* looping before a job and by time, idle when there is nothing to do. */
-static int take_question(jobq_worker *worker, jobq_event **event_out)
+/* Returns JOBQ_STEP_EVENT if a `looping` or `idle` event is due, otherwise 0. */
+static int next_loop_event(jobq_worker *worker, jobq_event **event_out)
 {
     struct jobq__inline *inl = worker->inl;
-    const jobq__situation *s = &inl->desk->s;
+    const jobq__situation *s = &inl->scheduler->s;
     const int64_t now_ms = jobq__clock_mono_ms();
     int rc = may_start(inl) ? jobq__loop_before_job(worker, &inl->event, now_ms, event_out) : 0;
 
     if (rc == 0)
         rc = jobq__loop_by_time(worker, &inl->event, now_ms, event_out);
-    if (rc == 0 && inl->desk->held.count == 0 && s->store_empty && !s->woken && s->stop == JOBQ__GO)
+    if (rc == 0 && inl->scheduler->held.count == 0 && s->store_empty && !s->woken &&
+        s->stop == JOBQ__GO)
         rc = jobq__loop_idle(worker, &inl->event, event_out);
     return rc;
 }
@@ -237,12 +240,12 @@ int jobq__inline_next(jobq_worker *worker, jobq_job **job_out, jobq_event **even
         return jobq__error_set(JOBQ_EINVAL, "job %s is not settled yet", worker->job.id);
     jobq__hook_close(worker);
     for (;;) {
-        if (inl->desk->posts && (rc = deliver(worker, event_out)) != 0)
+        if (inl->scheduler->events && (rc = deliver(worker, event_out)) != 0)
             return rc;
-        if ((rc = take_question(worker, event_out)) != 0)
+        if ((rc = next_loop_event(worker, event_out)) != 0)
             return rc;
         if (worker->loop.vetoed)
-            jobq__give_return_held(inl->desk);
+            jobq__give_return_held(inl->scheduler);
         if (may_start(inl) && (rc = start_held(worker, job_out)) != 0)
             return rc;
         if (run_round(inl))
@@ -253,23 +256,23 @@ int jobq__inline_next(jobq_worker *worker, jobq_job **job_out, jobq_event **even
 void jobq__inline_fatal(jobq_worker *worker, const char *text, size_t n)
 {
     struct jobq__inline *inl = worker->inl;
-    const jobq__fault fault = {.message = jobq__slice(text, text ? n : 0)};
+    const jobq__fault job_error = {.message = jobq__slice(text, text ? n : 0)};
 
     if (!inl->current)
         return;
-    jobq__handout_keep_fault(inl->current, &fault);
+    jobq__handout_keep_fault(inl->current, &job_error);
     jobq__inline_end_current(inl, JOBQ_ENDED_CRASHED, -1);
-    jobq__desk_exchange(inl->desk, 0, 0);
-    jobq__observer_tick(inl->desk->observer, inl->desk->now_ms);
+    jobq__desk_exchange(inl->scheduler, 0, 0);
+    jobq__observer_tick(inl->scheduler->logger, inl->scheduler->now_ms);
 }
 
-/* ---- beginning and end ----------------------------------------------------------------------- */
+/* ---- startup and shutdown -------------------------------------------------------------------- */
 
 #ifndef sigev_notify_thread_id
 #define sigev_notify_thread_id _sigev_un._tid /* older headers lack the name */
 #endif
 
-/* For this thread: others would have the signal, and the handler would sleep on. */
+/* The signal targets this thread. In another thread it would not interrupt a blocked handler. */
 static void make_timer(struct jobq__inline *inl, const jobq_worker *worker)
 {
     struct sigevent event = {.sigev_notify = SIGEV_THREAD_ID, .sigev_signo = SIGURG};
@@ -281,16 +284,17 @@ static void make_timer(struct jobq__inline *inl, const jobq_worker *worker)
     inl->has_timer = timer_create(CLOCK_MONOTONIC, &event, &inl->timer) == 0;
 }
 
-static int make_desk(jobq_worker *worker, bool silent)
+static int make_scheduler(jobq_worker *worker, bool silent)
 {
     struct jobq__inline *inl = worker->inl;
-    int rc = jobq__desk_new(worker, inl->handouts, JOBQ__INLINE_TICKETS, &inl->desk);
+    int rc = jobq__desk_new(worker, inl->deliveries, JOBQ__INLINE_TICKETS, &inl->scheduler);
 
     if (rc == 0)
-        inl->desk->control.for_one = silent;
+        inl->scheduler->control.single_job = silent;
     if (rc == 0 && !silent) {
-        inl->desk->s.maintain_at_ms = inl->desk->now_ms; /* promote before the first fetch */
-        rc = jobq__observer_new(worker, &inl->desk->observer);
+        inl->scheduler->s.maintain_at_ms =
+            inl->scheduler->now_ms; /* promote before the first fetch */
+        rc = jobq__observer_new(worker, &inl->scheduler->logger);
     }
     return rc;
 }
@@ -301,12 +305,12 @@ static void free_inline(jobq_worker *worker)
 
     if (inl->has_timer)
         timer_delete(inl->timer);
-    if (inl->desk)
-        jobq__observer_free(inl->desk->observer);
-    jobq__desk_free(inl->desk);
+    if (inl->scheduler)
+        jobq__observer_free(inl->scheduler->logger);
+    jobq__desk_free(inl->scheduler);
     jobq__job_release_memory(&inl->event_job);
     jobq__arena_free(&inl->event.arena);
-    jobq__buf_free(&inl->outcome);
+    jobq__buf_free(&inl->result_data);
     jobq__free(inl);
     worker->inl = NULL;
 }
@@ -317,35 +321,35 @@ int jobq__inline_begin(jobq_worker *worker, bool silent)
 
     if (rc < 0)
         return rc;
-    memcpy(worker->shared.words->worker_id, worker->id, sizeof(worker->id));
-    atomic_store(&worker->shared.words->generation, worker->generation);
+    memcpy(worker->shared.control_block->worker_id, worker->id, sizeof(worker->id));
+    atomic_store(&worker->shared.control_block->generation, worker->generation);
     worker->inl = jobq__zalloc(sizeof(*worker->inl));
     if (!worker->inl)
         return jobq__error_nomem();
     worker->inl->thread = pthread_self();
-    rc = make_desk(worker, silent);
+    rc = make_scheduler(worker, silent);
     if (rc < 0) {
         free_inline(worker);
         return rc;
     }
     if (!silent)
-        jobq__notify_begin(&worker->inl->notifier, worker->inl->desk->now_ms);
+        jobq__notify_begin(&worker->inl->notifier, worker->inl->scheduler->now_ms);
     jobq__stdio_guard_init(&worker->stdio);
     make_timer(worker->inl, worker);
-    jobq__observer_starting(worker->inl->desk->observer);
-    jobq__observer_check_queues(worker->inl->desk->observer);
+    jobq__observer_starting(worker->inl->scheduler->logger);
+    jobq__observer_check_queues(worker->inl->scheduler->logger);
     return 0;
 }
 
-/* A handler that never settled its job (the application left the loop): a failure, like an exit. */
+/* If the application left the loop without settling its job, the job fails as if by exit(). */
 static void settle_the_rest(struct jobq__inline *inl)
 {
     if (inl->current)
         jobq__inline_end_current(inl, JOBQ_ENDED_EXITED, -1);
-    jobq__words_stop(inl->desk->words, JOBQ__DRAIN, JOBQ__STOP_SIGNAL, 0);
+    jobq__words_stop(inl->scheduler->control_block, JOBQ__DRAIN, JOBQ__STOP_SIGNAL, 0);
     while (!run_round(inl))
-        while (inl->desk->posts)
-            jobq__posts_drop(inl->desk);
+        while (inl->scheduler->events)
+            jobq__posts_drop(inl->scheduler);
 }
 
 int jobq__inline_restart_error(const jobq_worker *worker)
@@ -357,39 +361,40 @@ int jobq__inline_restart_error(const jobq_worker *worker)
 }
 
 /* run_next prints nothing and has no exit code, so it reports an abnormal stop as an error. */
-static int run_next_result(const jobq__desk *desk, int code)
+static int run_next_result(const jobq__desk *scheduler, int code)
 {
-    if (desk->worker->interrupted)
-        return jobq__inline_restart_error(desk->worker);
-    if (code == 0 || desk->s.reserve_failures == 0)
+    if (scheduler->worker->interrupted)
+        return jobq__inline_restart_error(scheduler->worker);
+    if (code == 0 || scheduler->s.reserve_failures == 0)
         return code;
-    jobq__error_restore(&desk->last_error);
-    return desk->last_error.code;
+    jobq__error_restore(&scheduler->last_error);
+    return scheduler->last_error.code;
 }
 
 int jobq__inline_finish(jobq_worker *worker)
 {
     struct jobq__inline *inl = worker->inl;
-    jobq__desk *desk = inl->desk;
-    jobq__words *words = desk->words;
+    jobq__desk *scheduler = inl->scheduler;
+    jobq__words *control_block = scheduler->control_block;
     char reason[sizeof(worker->stop_text)];
     int code;
 
     settle_the_rest(inl);
-    if (desk->renewed && desk->s.reserve_failures == 0) {
-        /* with run_next the handle keeps them: never a write per job */
-        if (!desk->control.for_one || jobq__tally_is_due(desk->tally, jobq__clock_mono_ms()))
-            jobq__told_book(desk);
-        jobq__store_leave(desk->store, desk->id);
+    if (scheduler->renewed && scheduler->s.reserve_failures == 0) {
+        /* run_next leaves metrics buffered in the handle, to avoid one write per job. */
+        if (!scheduler->control.single_job ||
+            jobq__tally_is_due(scheduler->tally, jobq__clock_mono_ms()))
+            jobq__told_book(scheduler);
+        jobq__store_leave(scheduler->store, scheduler->id);
     }
-    jobq__ready_set(desk->worker, false);
-    atomic_store(&words->settled, 1);
-    code = atomic_load(&words->exit_code);
-    jobq__worker_stop_text(words, reason, sizeof(reason));
-    jobq__observer_tick(desk->observer, jobq__clock_mono_ms());
-    jobq__observer_stopping(desk->observer, reason, atomic_load(&words->jobs_run), code);
-    if (desk->control.for_one)
-        code = run_next_result(desk, code);
+    jobq__ready_set(scheduler->worker, false);
+    atomic_store(&control_block->settled, 1);
+    code = atomic_load(&control_block->exit_code);
+    jobq__worker_stop_text(control_block, reason, sizeof(reason));
+    jobq__observer_tick(scheduler->logger, jobq__clock_mono_ms());
+    jobq__observer_stopping(scheduler->logger, reason, atomic_load(&control_block->jobs_run), code);
+    if (scheduler->control.single_job)
+        code = run_next_result(scheduler, code);
     jobq__stdio_guard_free(&worker->stdio);
     free_inline(worker);
     return code;

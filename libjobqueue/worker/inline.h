@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Inside of inline mode: what inline.c (the loop, beginning and end) and inline_job.c (the job in
- * hand, signals, the timer) share.
+ * Private state of an inline worker, shared by inline.c and inline_job.c.
  */
 #ifndef JOBQ_WORKER_INLINE_H
 #define JOBQ_WORKER_INLINE_H
@@ -17,20 +16,20 @@
 enum { JOBQ__INLINE_TICKETS = 4 };
 
 struct jobq__inline {
-    pthread_t thread; /* which runs it */
-    jobq__desk *desk;
-    jobq__handout handouts[JOBQ__INLINE_TICKETS];
-    jobq__ticket *current; /* given to the caller, not yet settled */
+    pthread_t thread; /* the thread that runs the loop */
+    jobq__desk *scheduler;
+    jobq__handout deliveries[JOBQ__INLINE_TICKETS];
+    jobq__ticket *current; /* the running job, or NULL */
     int64_t started_us, deadline_ms, drain_at_ms;
     uint64_t tag;               /* of the current job, see subprocess.h */
     jobq__heartbeat *heartbeat; /* while a job without a timeout runs, otherwise NULL */
     int stop_signals;
-    bool told_timeout, told_stop;
+    bool timeout_delivered, stop_delivered;
     int64_t notify_at_ms;
-    jobq__notifier notifier; /* with run_next it has nobody to talk to */
+    jobq__notifier notifier; /* disabled for run_next */
     bool has_timer;
     timer_t timer;
-    jobq__buf outcome;
+    jobq__buf result_data;
     jobq__memory_gauge memory;
     jobq_event event;
     jobq_job event_job;
@@ -39,9 +38,9 @@ struct jobq__inline {
 /* inline_job.c */
 void jobq__inline_take_signals(struct jobq__inline *inl);
 /* A lease that outlasts the job's timeout. Without a timeout the heartbeat renews it. */
-int64_t jobq__inline_lease(const jobq__desk *desk, const jobq__policy *policy);
-/* The held ticket becomes the job in hand: worker->job is filled already. */
-void jobq__inline_hand_out(jobq_worker *worker, jobq__ticket *ticket);
-void jobq__inline_end_current(struct jobq__inline *inl, jobq_ending ending, int64_t delay_ms);
+int64_t jobq__inline_lease(const jobq__desk *scheduler, const jobq__policy *policy);
+/* Makes a held job the current one. worker->job must already be filled in. */
+void jobq__inline_hand_out(jobq_worker *worker, jobq__ticket *inflight);
+void jobq__inline_end_current(struct jobq__inline *inl, jobq_ending outcome, int64_t delay_ms);
 
 #endif

@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-/* Out of memory: better two lines than none. */
+/* When memory runs out, the line is split rather than lost. */
 static void give_up_keeping(jobq__lines *lines, const char *p, size_t n, jobq__lines_taker take,
                             void *payload)
 {
@@ -21,7 +21,7 @@ static void give_up_keeping(jobq__lines *lines, const char *p, size_t n, jobq__l
 
 static void keep(jobq__lines *lines, const char *p, size_t n, jobq__lines_taker take, void *payload)
 {
-    if (jobq__buf_reserve(&lines->partial, n + 1)) /* 1: for the end it may have to be given */
+    if (jobq__buf_reserve(&lines->partial, n + 1)) /* + 1 for the newline */
         jobq__buf_add(&lines->partial, p, n);
     else
         give_up_keeping(lines, p, n, take, payload);
@@ -36,16 +36,16 @@ void jobq__lines_end(jobq__lines *lines, jobq__lines_taker take, void *payload)
     jobq__buf_reset(&lines->partial);
 }
 
-/* Goes on with the line under way; how many bytes it took. */
-static size_t go_on(jobq__lines *lines, const char *p, size_t n, jobq__lines_taker take,
-                    void *payload)
+/* Extends the partial line. Returns the number of bytes consumed. */
+static size_t continue_line(jobq__lines *lines, const char *p, size_t n, jobq__lines_taker take,
+                            void *payload)
 {
-    const size_t room = JOBQ__LINE_MAX - lines->partial.n;
-    const char *end = memchr(p, '\n', n > room ? room + 1 : n);
-    size_t step = end ? (size_t)(end - p) : n > room ? room : n;
+    const size_t remaining = JOBQ__LINE_MAX - lines->partial.n;
+    const char *end = memchr(p, '\n', n > remaining ? remaining + 1 : n);
+    size_t step = end ? (size_t)(end - p) : n > remaining ? remaining : n;
 
     keep(lines, p, step, take, payload);
-    if (end || n > room)
+    if (end || n > remaining)
         jobq__lines_end(lines, take, payload);
     return end ? step + 1 : step;
 }
@@ -61,7 +61,7 @@ void jobq__lines_add(jobq__lines *lines, const char *p, size_t n, jobq__lines_ta
             step = (size_t)(last - p) + 1;
             take(payload, p, step);
         } else {
-            step = go_on(lines, p, n, take, payload);
+            step = continue_line(lines, p, n, take, payload);
         }
         p += step;
         n -= step;

@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * The events `looping` and `idle` of a process that runs handlers (rule M1), in a child and inline
- * alike. They are asked for only where somebody listens.
+ * Emits two events in the processes that run handlers, if they have listeners.
  *
- *     looping   before each job, and every `sleep` while there is none; a listener may veto: then
- *               no job begins until it is asked again
- *     idle      once whenever the process has run out of jobs
+ * `looping` is emitted before each job, and every `sleep` interval while idle. If a listener
+ * vetoes, no job starts until the next `looping` event. `idle` is emitted once each time the
+ * process runs out of jobs.
  */
 #include <string.h>
 
@@ -15,11 +14,11 @@ enum { SLEEP_MIN_MS = 10 };
 
 void jobq__loop_listen(jobq_worker *worker, const char *event)
 {
-    worker->loop.asks |= strcmp(event, "looping") == 0;
-    worker->loop.tells |= strcmp(event, "idle") == 0;
+    worker->loop.wants_looping |= strcmp(event, "looping") == 0;
+    worker->loop.wants_idle |= strcmp(event, "idle") == 0;
 }
 
-static int say(jobq_event *event, const char *name, jobq_event **event_out)
+static int emit_event(jobq_event *event, const char *name, jobq_event **event_out)
 {
     event->name = name;
     event->job = NULL;
@@ -36,49 +35,50 @@ static int64_t sleep_ms(const jobq_worker *worker)
     return ms < SLEEP_MIN_MS ? SLEEP_MIN_MS : ms;
 }
 
-static int ask(jobq_worker *worker, jobq_event *event, int64_t now_ms, jobq_event **event_out)
+static int emit_looping(jobq_worker *worker, jobq_event *event, int64_t now_ms,
+                        jobq_event **event_out)
 {
     worker->loop.fresh = true;
     worker->loop.vetoed = false;
     worker->loop.at_ms = now_ms + sleep_ms(worker);
-    return say(event, "looping", event_out);
+    return emit_event(event, "looping", event_out);
 }
 
 int jobq__loop_before_job(jobq_worker *worker, jobq_event *event, int64_t now_ms,
                           jobq_event **event_out)
 {
-    if (!worker->loop.asks || worker->loop.fresh)
+    if (!worker->loop.wants_looping || worker->loop.fresh)
         return 0;
-    return ask(worker, event, now_ms, event_out);
+    return emit_looping(worker, event, now_ms, event_out);
 }
 
 int jobq__loop_by_time(jobq_worker *worker, jobq_event *event, int64_t now_ms,
                        jobq_event **event_out)
 {
-    if (!worker->loop.asks || now_ms < worker->loop.at_ms)
+    if (!worker->loop.wants_looping || now_ms < worker->loop.at_ms)
         return 0;
-    return ask(worker, event, now_ms, event_out);
+    return emit_looping(worker, event, now_ms, event_out);
 }
 
 int jobq__loop_idle(jobq_worker *worker, jobq_event *event, jobq_event **event_out)
 {
-    if (!worker->loop.tells || worker->loop.told || worker->loop.vetoed)
+    if (!worker->loop.wants_idle || worker->loop.idle_emitted || worker->loop.vetoed)
         return 0;
-    worker->loop.told = true;
-    worker->loop.fresh = false; /* the answer was about a moment before this */
-    return say(event, "idle", event_out);
+    worker->loop.idle_emitted = true;
+    worker->loop.fresh = false; /* emit `looping` again before the next job */
+    return emit_event(event, "idle", event_out);
 }
 
 void jobq__loop_begun(jobq_worker *worker)
 {
-    worker->loop.fresh = worker->loop.told = false;
+    worker->loop.fresh = worker->loop.idle_emitted = false;
 }
 
 int64_t jobq__loop_wait_ms(const jobq_worker *worker, int64_t now_ms, int64_t wait_ms)
 {
     const int64_t left_ms = worker->loop.at_ms - now_ms;
 
-    if (!worker->loop.asks || left_ms >= wait_ms)
+    if (!worker->loop.wants_looping || left_ms >= wait_ms)
         return wait_ms;
     return left_ms < 0 ? 0 : left_ms;
 }

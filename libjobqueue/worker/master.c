@@ -1,11 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The master: the only file that forks. First the dispatcher, then the children, then a small loop
- * over signals, deaths, time limits and replacements until the last child is gone.
- *
- *     fork dispatcher --> loop { reap, signals, watch, fork what is missing, wait } --> settled
- *     --> children
- *     told to leave --> all reaped --> last lines
+ * The master's main loop. It forks the dispatcher and the children, then handles signals, enforces
+ * timeouts and replaces dead processes. It returns when all jobs are settled and every process has
+ * been reaped.
  */
 #include "worker/master.h"
 
@@ -27,46 +24,46 @@
 #include "worker/spawn.h"
 
 enum {
-    FIRST_BEAT_MS = 10000,
-    STOPPED_OURSELVES_MS = 3000,
-    MERCY_MS = 10000,
+    FIRST_WATCHDOG_MS = 10000,
+    SUSPENDED_MS = 3000,
+    RESUME_GRACE_MS = 10000,
     BODY_MAX = 64 << 20,
-    OUTCOME_MORE = 4096
+    RESULT_OVERHEAD = 4096
 };
 
-/* ---- small things the other files use -------------------------------------------------------- */
+/* ---- shared helpers -------------------------------------------------------------------------- */
 
 void jobq__master_ring_dispatcher(const jobq__master *m)
 {
-    jobq__fd_ring(m->shared->dispatcher_bell[1]);
+    jobq__fd_ring(m->shared->dispatcher_wakeup[1]);
 }
 
 void jobq__master_fail(jobq__master *m, int code)
 {
     int32_t none = 0;
 
-    atomic_compare_exchange_strong(&m->words->exit_code, &none, code);
+    atomic_compare_exchange_strong(&m->control_block->exit_code, &none, code);
 }
 
 void jobq__master_stop(jobq__master *m, uint32_t level, uint32_t reason)
 {
-    jobq__words_stop(m->words, level, reason, 0);
+    jobq__words_stop(m->control_block, level, reason, 0);
     jobq__master_ring_dispatcher(m);
     jobq__master_wake_by(m, m->now_ms);
 }
 
 bool jobq__master_has_children(const jobq__master *m)
 {
-    for (uint32_t i = 0; i < m->words->slot_count; i++)
-        if (m->places[i].pid)
+    for (uint32_t i = 0; i < m->control_block->slot_count; i++)
+        if (m->children[i].pid)
             return true;
     return false;
 }
 
 /* ---- forks ----------------------------------------------------------------------------------- */
 
-/* Signals are blocked across it: none can find a handler of the master's in a process that is not
- * it. The new process lets them in when it has its own (signals.c). */
+/* Blocks signals across the fork, so that the master's handlers never run in the new process. That
+ * process unblocks them after installing its own. */
 static pid_t fork_blocked(jobq_worker *worker)
 {
     const jobq_worker_hooks *hooks = &worker->hooks;
@@ -97,15 +94,15 @@ static pid_t fork_blocked(jobq_worker *worker)
 
 static int fork_dispatcher(jobq__master *m)
 {
-    const bool again = atomic_fetch_add(&m->words->dispatcher_starts, 1) > 0;
+    const bool again = atomic_fetch_add(&m->control_block->dispatcher_starts, 1) > 0;
     jobq__pipes pipes;
     pid_t pid;
     int saved;
 
     m->dispatcher_forked_ms = m->now_ms;
-    m->first_beat_ms = m->now_ms + FIRST_BEAT_MS;
+    m->first_watchdog_ms = m->now_ms + FIRST_WATCHDOG_MS;
     m->dispatcher_killed = false;
-    atomic_store(&m->words->beat_until_ms, m->first_beat_ms);
+    atomic_store(&m->control_block->watchdog_deadline_ms, m->first_watchdog_ms);
     jobq__collect_open(m->collector, &pipes);
     pid = fork_blocked(m->worker);
     if (pid == 0) {
@@ -123,18 +120,18 @@ static int fork_dispatcher(jobq__master *m)
 
 static void refork_dispatcher(jobq__master *m)
 {
-    if (m->dispatcher || atomic_load(&m->words->settled))
+    if (m->dispatcher || atomic_load(&m->control_block->settled))
         return;
     jobq__master_wake_by(m, m->dispatcher_at_ms);
     if (m->now_ms < m->dispatcher_at_ms)
         return;
     if (fork_dispatcher(m) < 0) {
-        jobq__observer_error(m->observer, "%s", jobq_error_message(jobq_error_last()));
+        jobq__observer_error(m->logger, "%s", jobq_error_message(jobq_error_last()));
         m->dispatcher_at_ms = m->now_ms + JOBQ__IDLE_TICK_MS;
     }
 }
 
-/* JOBQ_ROLE_CHILD in the child. */
+/* Returns JOBQ_ROLE_CHILD in the child and JOBQ_ROLE_MASTER in the parent. */
 static int fork_child(jobq__master *m, uint32_t i)
 {
     jobq__slot *slot = jobq__master_slot(m, i);
@@ -162,39 +159,38 @@ static int fork_child(jobq__master *m, uint32_t i)
         jobq__master_note_bad_start(m);
         return JOBQ_ROLE_MASTER;
     }
-    setpgid(pid, pid); /* both sides: whoever comes first */
-    m->places[i] = (jobq__place){.pid = pid, .forked_ms = m->now_ms};
+    setpgid(pid, pid); /* the child does this too, to avoid a race */
+    m->children[i] = (jobq__place){.pid = pid, .forked_ms = m->now_ms};
     atomic_store(&slot->pid, pid);
     return JOBQ_ROLE_MASTER;
 }
 
-/* Children that stay, as far as anybody knows. One that will be replaced does not, though it works
- * until its successor can. */
+/* Counts the children that are not killed, retiring or due for recycling. */
 static uint32_t count_staying(const jobq__master *m)
 {
     uint32_t n = 0;
 
-    for (uint32_t i = 0; i < m->words->slot_count; i++)
-        n += m->places[i].pid && !m->places[i].killed &&
+    for (uint32_t i = 0; i < m->control_block->slot_count; i++)
+        n += m->children[i].pid && !m->children[i].killed &&
              !atomic_load(&jobq__master_slot(m, i)->retiring) &&
-             !atomic_load(&jobq__master_slot(m, i)->worn);
+             !atomic_load(&jobq__master_slot(m, i)->recycle_due);
     return n;
 }
 
-/* Forks what is missing; spare slots let a new child start while the old one still works (rule
- * G7). */
-static int fill_places(jobq__master *m)
+/* Spare slots let a replacement start while the old child is still working. */
+static int fork_missing_children(jobq__master *m)
 {
     uint32_t staying = count_staying(m);
 
-    for (uint32_t i = 0; i < m->words->slot_count && staying < m->words->processes; i++) {
-        if (atomic_load(&m->words->stop) != JOBQ__GO)
+    for (uint32_t i = 0; i < m->control_block->slot_count && staying < m->control_block->processes;
+         i++) {
+        if (atomic_load(&m->control_block->stop) != JOBQ__GO)
             break;
         if (m->now_ms < m->fork_at_ms) {
             jobq__master_wake_by(m, m->fork_at_ms);
             break;
         }
-        if (m->places[i].pid || atomic_load(&jobq__master_slot(m, i)->state) != JOBQ__SLOT_FREE)
+        if (m->children[i].pid || atomic_load(&jobq__master_slot(m, i)->state) != JOBQ__SLOT_FREE)
             continue;
         if (fork_child(m, i) == JOBQ_ROLE_CHILD)
             return JOBQ_ROLE_CHILD;
@@ -207,37 +203,38 @@ static int fill_places(jobq__master *m)
 
 static bool is_busy(const jobq__master *m)
 {
-    if (atomic_load(&m->words->stop) != JOBQ__GO || atomic_load(&m->words->out))
+    if (atomic_load(&m->control_block->stop) != JOBQ__GO ||
+        atomic_load(&m->control_block->assigned))
         return true;
-    for (uint32_t i = 0; i < m->words->slot_count; i++)
-        if (m->places[i].pid && jobq__slot_running(jobq__master_slot(m, i)))
+    for (uint32_t i = 0; i < m->control_block->slot_count; i++)
+        if (m->children[i].pid && jobq__slot_running(jobq__master_slot(m, i)))
             return true;
     return false;
 }
 
-/* While something runs we look every 50 ms; otherwise whoever begins a job rings. */
-static void wait_for_news(jobq__master *m)
+/* Polls every 50 ms while jobs run. Otherwise a child wakes the master when a timeout begins. */
+static void wait_for_events(jobq__master *m)
 {
-    const int fds[] = {jobq__signals_fd(), m->shared->master_bell[0]};
+    const int fds[] = {jobq__signals_fd(), m->shared->master_wakeup[0]};
     const int64_t now_ms = jobq__clock_mono_ms();
     int64_t wait_ms = m->wake_ms - now_ms;
 
-    atomic_store(&m->words->master_sleeping, wait_ms > JOBQ__TICK_MS);
+    atomic_store(&m->control_block->master_sleeping, wait_ms > JOBQ__TICK_MS);
     if (wait_ms > JOBQ__TICK_MS && is_busy(m)) {
-        atomic_store(&m->words->master_sleeping, 0);
+        atomic_store(&m->control_block->master_sleeping, 0);
         wait_ms = JOBQ__TICK_MS;
     }
     jobq__collect_wait(m->collector, fds, now_ms + wait_ms);
-    atomic_store(&m->words->master_sleeping, 0);
-    jobq__fd_drain(m->shared->master_bell[0]);
+    atomic_store(&m->control_block->master_sleeping, 0);
+    jobq__fd_drain(m->shared->master_wakeup[0]);
 }
 
-static void take_time(jobq__master *m)
+static void update_clock(jobq__master *m)
 {
     const int64_t now_ms = jobq__clock_mono_ms();
 
-    if (m->now_ms && now_ms - m->now_ms > STOPPED_OURSELVES_MS)
-        m->trust_from_ms = now_ms + MERCY_MS;
+    if (m->now_ms && now_ms - m->now_ms > SUSPENDED_MS)
+        m->trust_from_ms = now_ms + RESUME_GRACE_MS;
     m->now_ms = now_ms;
     m->wake_ms = now_ms + JOBQ__IDLE_TICK_MS;
 }
@@ -245,23 +242,24 @@ static void take_time(jobq__master *m)
 static int loop(jobq__master *m)
 {
     for (;;) {
-        take_time(m);
+        update_clock(m);
         jobq__master_reap(m);
         jobq__master_take_signals(m);
         jobq__master_watch(m);
         jobq__master_check_dispatcher(m);
         jobq__master_part(m);
-        jobq__master_wake_by(m, jobq__notify_tick(&m->notifier, m->words, m->now_ms));
+        jobq__master_wake_by(m, jobq__notify_tick(&m->notifier, m->control_block, m->now_ms));
         refork_dispatcher(m);
-        if (!m->dispatcher && atomic_load(&m->words->settled) && !jobq__master_has_children(m))
+        if (!m->dispatcher && atomic_load(&m->control_block->settled) &&
+            !jobq__master_has_children(m))
             return JOBQ_ROLE_MASTER;
-        if (fill_places(m) == JOBQ_ROLE_CHILD)
+        if (fork_missing_children(m) == JOBQ_ROLE_CHILD)
             return JOBQ_ROLE_CHILD;
-        wait_for_news(m);
+        wait_for_events(m);
     }
 }
 
-/* ---- beginning and end ----------------------------------------------------------------------- */
+/* ---- startup and shutdown -------------------------------------------------------------------- */
 
 /* The size of each slot's buffer for large bodies. Producers may use a higher max_payload than this
  * worker, so the buffer fits the store's largest body. It only occupies address space; where that
@@ -283,31 +281,31 @@ static size_t max_body(const jobq_worker *worker)
     return share < wanted ? (size_t)share : wanted;
 }
 
-/* A result of the largest size, and what an outcome holds beside it. */
-static size_t max_outcome(const jobq_worker *worker)
+/* The largest result, plus its encoding overhead and progress fields. */
+static size_t max_result(const jobq_worker *worker)
 {
-    return (size_t)worker->queue->conf->s.max_payload + OUTCOME_MORE;
+    return (size_t)worker->queue->conf->s.max_payload + RESULT_OVERHEAD;
 }
 
 static int prepare(jobq__master *m)
 {
     jobq_worker *worker = m->worker;
     int rc = jobq__shared_new(&worker->shared, (uint32_t)worker->run_conf->s.processes,
-                              jobq__worker_seats(worker), max_body(worker), max_outcome(worker));
+                              jobq__worker_seats(worker), max_body(worker), max_result(worker));
 
     if (rc < 0)
         return rc;
     m->shared = &worker->shared;
-    m->words = worker->shared.words;
-    memcpy(m->words->worker_id, worker->id, sizeof(worker->id));
-    atomic_store(&m->words->generation, worker->generation);
-    m->places = jobq__zalloc(m->words->slot_count * sizeof(*m->places));
-    if (!m->places)
+    m->control_block = worker->shared.control_block;
+    memcpy(m->control_block->worker_id, worker->id, sizeof(worker->id));
+    atomic_store(&m->control_block->generation, worker->generation);
+    m->children = jobq__zalloc(m->control_block->slot_count * sizeof(*m->children));
+    if (!m->children)
         return jobq__error_nomem();
-    if ((rc = jobq__observer_new(worker, &m->observer)) < 0)
+    if ((rc = jobq__observer_new(worker, &m->logger)) < 0)
         return rc;
-    jobq__observer_check_queues(m->observer);
-    if ((rc = jobq__collect_new(m->shared, m->observer, &m->collector)) < 0)
+    jobq__observer_check_queues(m->logger);
+    if ((rc = jobq__collect_new(m->shared, m->logger, &m->collector)) < 0)
         return rc;
     jobq_queue_disconnect(worker->queue);
     if ((rc = jobq__preflight_check(worker)) < 0)
@@ -315,9 +313,9 @@ static int prepare(jobq__master *m)
     worker->master_pid = getpid();
     if (!worker->run_conf->s.preload && (m->spawn_fd = jobq__spawn_prepare(worker)) < 0)
         return m->spawn_fd;
-    take_time(m);
+    update_clock(m);
     jobq__notify_begin(&m->notifier, m->now_ms);
-    jobq__observer_starting(m->observer);
+    jobq__observer_starting(m->logger);
     return fork_dispatcher(m);
 }
 
@@ -326,23 +324,23 @@ static void print_end(jobq__master *m, int *code_out)
     jobq_worker *worker = m->worker;
 
     jobq__collect_finish(m->collector);
-    *code_out = atomic_load(&m->words->exit_code);
-    jobq__worker_stop_text(m->words, worker->stop_text, sizeof(worker->stop_text));
-    jobq__observer_stopping(m->observer, worker->stop_text, atomic_load(&m->words->jobs_run),
+    *code_out = atomic_load(&m->control_block->exit_code);
+    jobq__worker_stop_text(m->control_block, worker->stop_text, sizeof(worker->stop_text));
+    jobq__observer_stopping(m->logger, worker->stop_text, atomic_load(&m->control_block->jobs_run),
                             *code_out);
-    jobq__observer_tick(m->observer, jobq__clock_mono_ms());
+    jobq__observer_tick(m->logger, jobq__clock_mono_ms());
 }
 
 static void clean_up(jobq__master *m)
 {
     jobq__collect_free(m->collector);
-    jobq__observer_free(m->observer);
-    jobq__free(m->places);
+    jobq__observer_free(m->logger);
+    jobq__free(m->children);
     if (m->spawn_fd >= 0)
         close(m->spawn_fd);
 }
 
-/* A child keeps what the master has allocated: freeing it would only copy pages. */
+/* A child does not free the master's allocations, because that would only copy shared pages. */
 int jobq__master_run(jobq_worker *worker, int *code_out)
 {
     jobq__master m = {.worker = worker, .spawn_fd = -1};
@@ -352,7 +350,7 @@ int jobq__master_run(jobq_worker *worker, int *code_out)
         clean_up(&m);
         return rc;
     }
-    jobq__preflight_warn(worker, m.observer);
+    jobq__preflight_warn(worker, m.logger);
     if (loop(&m) == JOBQ_ROLE_CHILD)
         return JOBQ_ROLE_CHILD;
     print_end(&m, code_out);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Inside of the master: what master.c (forks, the loop), reap.c (deaths) and supervise.c (signals,
- * limits, kills) share. The master has no store and runs no user code.
+ * Private state of the master process. The master has no store connection and runs no handlers.
  */
 #ifndef JOBQ_WORKER_MASTER_H
 #define JOBQ_WORKER_MASTER_H
@@ -12,9 +11,9 @@
 
 enum { JOBQ__TICK_MS = 50, JOBQ__IDLE_TICK_MS = 1000 };
 
-/* A slot as the master sees it. */
+/* The master's record of the process in one slot. */
 typedef struct {
-    pid_t pid; /* 0 = nobody there */
+    pid_t pid; /* 0 = no process */
     int64_t forked_ms;
     bool seen_started, killed;
 } jobq__place;
@@ -22,28 +21,29 @@ typedef struct {
 typedef struct {
     jobq_worker *worker;
     jobq__shared *shared;
-    jobq__words *words;
-    jobq__observer *observer;
+    jobq__words *control_block;
+    jobq__observer *logger;
     jobq__collector *collector;
     jobq__notifier notifier;
-    jobq__place *places; /* one per slot */
-    int64_t now_ms;      /* of this round */
-    int64_t wake_ms;     /* look again by then */
-    int spawn_fd;        /* the shared memory file with preload=false, otherwise negative */
+    jobq__place *children; /* one per slot */
+    int64_t now_ms;        /* of this round */
+    int64_t wake_ms;       /* latest start of the next round */
+    int spawn_fd;          /* the shared memory file with preload=false, otherwise negative */
     int stop_signals;
-    int64_t stopping_since_ms, leaving_since_ms; /* 0 = not */
-    /* children that died before they were ready, in a row */
+    int64_t stopping_since_ms, leaving_since_ms; /* 0 = not yet */
+    /* Consecutive children that died during startup. */
     int start_deaths;
-    unsigned short_lives; /* died soon after it, before their first job, in a row */
+    unsigned short_lives; /* consecutive children that started but died before a job */
     int64_t fork_at_ms, fork_backoff_ms;
     char last_death[512];
     /* dispatcher */
     pid_t dispatcher;
     bool dispatcher_killed;
-    int64_t dispatcher_forked_ms, dispatcher_at_ms; /* fork another then */
-    int64_t first_beat_ms;                          /* what beat_until was set to at its fork */
-    int dispatcher_failures;                        /* in a row without a beat */
-    int64_t trust_from_ms; /* we were stopped ourselves: no judgement on others before that */
+    int64_t dispatcher_forked_ms, dispatcher_at_ms; /* dispatcher_at_ms: when to restart it */
+    int64_t first_watchdog_ms;                      /* the watchdog deadline set at the fork */
+    /* consecutive deaths before the first watchdog update */
+    int dispatcher_failures;
+    int64_t trust_from_ms; /* after the master was suspended, the watchdog is off until then */
 } jobq__master;
 
 static inline void jobq__master_wake_by(jobq__master *m, int64_t at_ms)
@@ -56,21 +56,22 @@ static inline jobq__slot *jobq__master_slot(const jobq__master *m, uint32_t i)
     return jobq__slot_at(m->shared, i);
 }
 void jobq__master_ring_dispatcher(const jobq__master *m);
-/* Raises the stop and tells everybody. */
+/* Raises the shutdown level and wakes the dispatcher. */
 void jobq__master_stop(jobq__master *m, uint32_t level, uint32_t reason);
-void jobq__master_fail(jobq__master *m, int code); /* the first code stands */
+void jobq__master_fail(jobq__master *m, int code); /* sets the exit code if unset */
 bool jobq__master_has_children(const jobq__master *m);
 
 /* reap.c */
 void jobq__master_reap(jobq__master *m);
-/* A child or a fork of one that failed before it was ready. */
+/* Records a failed fork or a child that died during startup. */
 void jobq__master_note_bad_start(jobq__master *m);
-void jobq__master_check_dispatcher(jobq__master *m); /* hung? */
+void jobq__master_check_dispatcher(jobq__master *m); /* kills it if it hangs */
 
 /* supervise.c */
 void jobq__master_take_signals(jobq__master *m);
 void jobq__master_watch(jobq__master *m); /* time limits, drain, hard stop */
-void jobq__master_part(jobq__master *m);  /* everything is settled: send the children home */
+/* Asks the children to exit once all jobs are settled, and kills those that take too long. */
+void jobq__master_part(jobq__master *m);
 void jobq__master_kill_place(jobq__master *m, uint32_t i);
 
 #endif

@@ -25,7 +25,7 @@ static void read_file(const char *path, char *text, size_t size)
     text[n > 0 ? n : 0] = '\0';
 }
 
-/* The number behind "KEY:" in the text, 0 when it is not there. */
+/* Returns the number that follows `key`, or 0 if the key is absent. */
 static int64_t find_number(const char *text, const char *key)
 {
     const char *p = strstr(text, key);

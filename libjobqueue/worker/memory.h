@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * How much memory this process has for itself.
+ * Measures the private memory of this process.
  */
 #ifndef JOBQ_WORKER_MEMORY_H
 #define JOBQ_WORKER_MEMORY_H

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * See notify.h. The protocol is a datagram with one word to a Unix socket: a path, or with "@" in
- * front a name of the kernel's. Nobody waits for it, and that nobody listens is no failure.
+ * See sd_notify.h. Each notification is one datagram to a Unix socket, which is abstract if its
+ * name starts with "@". Send errors are ignored.
  */
 #include "worker/notify.h"
 
@@ -14,7 +14,7 @@
 
 #include "util/str.h"
 
-static void say(const jobq__notifier *n, const char *word)
+static void send_state(const jobq__notifier *n, const char *state)
 {
     struct sockaddr_un to = {.sun_family = AF_UNIX};
     const size_t length = strlen(n->socket);
@@ -29,7 +29,7 @@ static void say(const jobq__notifier *n, const char *word)
     fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     if (fd < 0)
         return;
-    sendto(fd, word, strlen(word), MSG_NOSIGNAL | MSG_DONTWAIT, (struct sockaddr *)(void *)&to,
+    sendto(fd, state, strlen(state), MSG_NOSIGNAL | MSG_DONTWAIT, (struct sockaddr *)(void *)&to,
            size);
     close(fd);
 }
@@ -42,7 +42,7 @@ static int64_t number_of(const char *name)
     return text && jobq__str_int(text, strlen(text), &number) && number > 0 ? number : 0;
 }
 
-/* Half of what is allowed; the variables may be meant for another process. */
+/* Keep-alives are sent at half the watchdog interval, unless WATCHDOG_PID names another process. */
 void jobq__notify_begin(jobq__notifier *n, int64_t now_ms)
 {
     const int64_t pid = number_of("WATCHDOG_PID");
@@ -57,24 +57,23 @@ void jobq__notify_begin(jobq__notifier *n, int64_t now_ms)
     n->alive_at_ms = now_ms + n->watchdog_ms;
 }
 
-int64_t jobq__notify_tick(jobq__notifier *n, const jobq__words *words, int64_t now_ms)
+int64_t jobq__notify_tick(jobq__notifier *n, const jobq__words *control_block, int64_t now_ms)
 {
     if (!n->socket)
         return INT64_MAX;
-    if (!n->ready &&
-        atomic_load(&words->up)) { /* paused is up, too: there is nothing to wait for */
+    if (!n->ready && atomic_load(&control_block->up)) { /* a paused worker has started too */
         n->ready = true;
-        say(n, "READY=1");
+        send_state(n, "READY=1");
     }
-    if (!n->stopping && atomic_load(&words->stop) != JOBQ__GO) {
+    if (!n->stopping && atomic_load(&control_block->stop) != JOBQ__GO) {
         n->stopping = true;
-        say(n, "STOPPING=1");
+        send_state(n, "STOPPING=1");
     }
     if (!n->watchdog_ms)
         return INT64_MAX;
     if (now_ms >= n->alive_at_ms) {
         n->alive_at_ms = now_ms + n->watchdog_ms;
-        say(n, "WATCHDOG=1");
+        send_state(n, "WATCHDOG=1");
     }
     return n->alive_at_ms;
 }

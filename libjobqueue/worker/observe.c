@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * What people see of a worker (rule G4): lines about jobs, one summary line a second when they are
- * too many, or JSON (doc/output.md has its fields). Writing itself is output.c's business.
+ * The worker's log: a line per job, a summary per second at high rates, or JSON (see
+ * doc/output.md). output.c does the buffering and writing.
  */
 #include "worker/observe.h"
 
@@ -15,9 +15,9 @@
 #include "util/error.h"
 #include "util/str.h"
 
-enum { BUSY_LINES = 100 /* a second: more are summed up */, WINDOW_MS = 1000 };
+enum { BUSY_LINES = 100 /* per second, before summarizing */, WINDOW_MS = 1000 };
 
-/* ---- where it goes --------------------------------------------------------------------------- */
+/* ---- destinations ---------------------------------------------------------------------------- */
 
 static const char *const modes[] = {"auto", "jobs", "summary", "json", "quiet"};
 
@@ -60,7 +60,7 @@ static bool is_same(const jobq__output *a, const jobq__output *b)
            a->identity.device == b->identity.device && !a->path && !b->path && !a->line && !b->line;
 }
 
-/* One writer for what is one file: lines that do not fit into one write stay whole, too. */
+/* Outputs to the same file share a writer, so that long lines are not interleaved. */
 static void join_outputs(jobq__observer *o)
 {
     o->pass_to = is_same(&o->pass, &o->out) ? &o->out : &o->pass;
@@ -83,10 +83,10 @@ int jobq__observer_new(const jobq_worker *worker, jobq__observer **out)
         jobq__free(o);
         return rc;
     }
-    o->form = o->mode == JOBQ__OBSERVE_JSON ? &jobq__form_json : &jobq__form_text;
+    o->formatter = o->mode == JOBQ__OBSERVE_JSON ? &jobq__form_json : &jobq__form_text;
     if (o->mode == JOBQ__OBSERVE_JSON) {
-        o->out.word_dropped = jobq__json_dropped;
-        o->out.word_payload = o;
+        o->out.format_dropped = jobq__json_dropped;
+        o->out.format_payload = o;
     }
     join_outputs(o);
     *out = o;
@@ -115,14 +115,14 @@ void jobq__observer_flush(jobq__observer *o, int64_t mono_ms)
     jobq__output_flush(&o->pass, mono_ms);
 }
 
-/* ---- the dispatcher's way ------------------------------------------------------------------- */
+/* ---- relaying through the master ------------------------------------------------------------- */
 
 static void relay_one(jobq__output *out, jobq__output *direct, int fd)
 {
     *direct = *out;
     jobq__output_init(out, fd);
-    out->word_dropped = direct->word_dropped;
-    out->word_payload = direct->word_payload;
+    out->format_dropped = direct->format_dropped;
+    out->format_payload = direct->format_payload;
 }
 
 void jobq__observer_relay(jobq__observer *o, const int relay[4])
@@ -138,7 +138,7 @@ void jobq__observer_relay(jobq__observer *o, const int relay[4])
     o->relayed = true;
 }
 
-/* What the master has not read comes first. */
+/* Recovers the output that the master left unread in the pipe, ahead of the buffered output. */
 static void unrelay_one(jobq__output *out, const jobq__output *direct, int fd)
 {
     jobq__output relayed = *out;
@@ -166,11 +166,11 @@ void jobq__observer_unrelay(jobq__observer *o, const int relay[4])
 /* ---- lines about jobs ------------------------------------------------------------------------ */
 
 typedef struct {
-    const char *verb, *word; /* for people, for JSON */
-    bool failure;            /* never summed up */
+    const char *verb, *event; /* labels for text and JSON output */
+    bool failure;             /* never summarized */
 } row;
 
-static const row endings[JOBQ_ENDINGS] = {
+static const row outcomes[JOBQ_ENDINGS] = {
     [JOBQ_ENDED_DONE] = {"Processed", "processed", false},
     [JOBQ_ENDED_FAILED] = {"Failed", "failed", true},
     [JOBQ_ENDED_EXITED] = {"Failed", "failed", true},
@@ -193,10 +193,10 @@ static const row lease_lost = {"Lease lost", "lease_lost", true};
 static const row unknown = {"Outcome unknown", "outcome_unknown", true};
 static const row lost = {"Result lost", "result_lost", true};
 
-static const row *row_of(jobq_ending ending, const jobq__verdict *verdict, int status)
+static const row *row_of(jobq_ending outcome, const jobq__verdict *disposition, int status)
 {
     if (status == 0)
-        return verdict->reason == JOBQ__REASON_CANCELLED ? &cancelled : &endings[ending];
+        return disposition->reason == JOBQ__REASON_CANCELLED ? &cancelled : &outcomes[outcome];
     return status == JOBQ_ELEASE ? &lease_lost : status == JOBQ_EUNKNOWN ? &unknown : &lost;
 }
 
@@ -210,11 +210,11 @@ void jobq__observer_processing(jobq__observer *o, const jobq__handout *h)
     if (!o || o->mode == JOBQ__OBSERVE_QUIET || o->mode == JOBQ__OBSERVE_SUMMARY)
         return;
     jobq__buf_reset(&o->line);
-    o->form->processing(o, h);
+    o->formatter->processing(o, h);
     end_line(o);
 }
 
-/* Too many lines to be read: only counted. */
+/* Counts the job, and returns true if it goes into the summary instead of its own line. */
 static bool is_summed(jobq__observer *o, const row *as)
 {
     if (as->failure)
@@ -222,30 +222,31 @@ static bool is_summed(jobq__observer *o, const row *as)
     o->window_jobs++;
     if (o->mode == JOBQ__OBSERVE_SUMMARY ||
         (o->mode == JOBQ__OBSERVE_AUTO && (o->busy || o->window_jobs > BUSY_LINES))) {
-        *(as == &endings[JOBQ_ENDED_RELEASED] ? &o->summed_released : &o->summed) += 1;
+        *(as == &outcomes[JOBQ_ENDED_RELEASED] ? &o->summed_released : &o->summed) += 1;
         return true;
     }
     return false;
 }
 
-void jobq__observer_ended(jobq__observer *o, const jobq__handout *h, jobq_ending ending,
-                          const jobq__verdict *verdict, int64_t took_ms, const jobq__fault *fault,
-                          int status)
+void jobq__observer_ended(jobq__observer *o, const jobq__handout *h, jobq_ending outcome,
+                          const jobq__verdict *disposition, int64_t took_ms,
+                          const jobq__fault *job_error, int status)
 {
-    const row *as = row_of(ending, verdict, status);
-    jobq__end_seen end = {as->verb, as->word, h, ending, verdict, took_ms, fault, status, false};
+    const row *as = row_of(outcome, disposition, status);
+    jobq__end_seen end = {as->verb, as->event, h,      outcome, disposition,
+                          took_ms,  job_error, status, false};
 
     if (!o || o->mode == JOBQ__OBSERVE_QUIET || is_summed(o, as))
         return;
     /* In a burst of failures, stack traces must not crowd out the lines of later jobs. */
-    end.with_trace =
-        fault && as->failure && ending != JOBQ_ENDED_STOPPED && !jobq__output_is_congested(&o->out);
+    end.with_trace = job_error && as->failure && outcome != JOBQ_ENDED_STOPPED &&
+                     !jobq__output_is_congested(&o->out);
     jobq__buf_reset(&o->line);
-    o->form->ended(o, &end);
+    o->formatter->ended(o, &end);
     end_line(o);
 }
 
-/* A job that goes round releasing itself must not look like work done. */
+/* Released jobs get a separate summary, so that a release loop does not look like progress. */
 static void sum_up(jobq__observer *o, const row *as, int64_t n, int64_t span_ms)
 {
     if (n == 0)
@@ -262,8 +263,8 @@ static void end_window(jobq__observer *o, int64_t mono_ms)
 {
     const int64_t span_ms = mono_ms - o->window_ms;
 
-    sum_up(o, &endings[JOBQ_ENDED_DONE], o->summed, span_ms);
-    sum_up(o, &endings[JOBQ_ENDED_RELEASED], o->summed_released, span_ms);
+    sum_up(o, &outcomes[JOBQ_ENDED_DONE], o->summed, span_ms);
+    sum_up(o, &outcomes[JOBQ_ENDED_RELEASED], o->summed_released, span_ms);
     o->busy = o->window_jobs > BUSY_LINES;
     o->summed = o->summed_released = o->window_jobs = 0;
     o->window_ms = mono_ms;
@@ -294,9 +295,9 @@ void jobq__observer_free(jobq__observer *o)
 
 /* ---- lines about the worker ------------------------------------------------------------------ */
 
-static void print_queue_note(void *observer, const char *message)
+static void print_queue_note(void *logger, const char *message)
 {
-    jobq__observer *o = observer;
+    jobq__observer *o = logger;
 
     jobq__buf_reset(&o->line);
     jobq__buf_adds(&o->line, "note: ");
@@ -319,7 +320,7 @@ void jobq__observer_starting(jobq__observer *o)
     if (!o || o->mode == JOBQ__OBSERVE_QUIET)
         return;
     jobq__buf_reset(&o->line);
-    o->form->starting(o);
+    o->formatter->starting(o);
     end_line(o);
     jobq__output_flush(&o->out, jobq__clock_mono_ms());
 }
@@ -332,7 +333,7 @@ static void format(jobq__buf *b, const char *fmt, va_list ap)
     jobq__text_shown(b, text, strlen(text), JOBQ__MESSAGE_SHOWN);
 }
 
-static void log_to_stderr(jobq__observer *o, const char *prefix, const jobq__fault *fault,
+static void log_to_stderr(jobq__observer *o, const char *prefix, const jobq__fault *job_error,
                           const char *fmt, va_list ap)
 {
     if (!o)
@@ -340,8 +341,8 @@ static void log_to_stderr(jobq__observer *o, const char *prefix, const jobq__fau
     jobq__buf_reset(&o->line);
     jobq__buf_adds(&o->line, prefix);
     format(&o->line, fmt, ap);
-    jobq__text_error(&o->line, fault);
-    jobq__text_trace(&o->line, fault);
+    jobq__text_error(&o->line, job_error);
+    jobq__text_trace(&o->line, job_error);
     jobq__output_line(o->err_to, jobq__buf_text(&o->line), o->line.n);
     jobq__output_flush(o->err_to, jobq__clock_mono_ms());
 }
@@ -355,12 +356,12 @@ void jobq__observer_error(jobq__observer *o, const char *fmt, ...)
     va_end(ap);
 }
 
-void jobq__observer_exception(jobq__observer *o, const jobq__fault *fault, const char *fmt, ...)
+void jobq__observer_exception(jobq__observer *o, const jobq__fault *job_error, const char *fmt, ...)
 {
     va_list ap;
 
     va_start(ap, fmt);
-    log_to_stderr(o, "error: ", fault, fmt, ap);
+    log_to_stderr(o, "error: ", job_error, fmt, ap);
     va_end(ap);
 }
 
@@ -384,7 +385,7 @@ void jobq__observer_note(jobq__observer *o, const char *fmt, ...)
     format(&text, fmt, ap);
     va_end(ap);
     jobq__buf_reset(&o->line);
-    o->form->note(o, jobq__buf_text(&text));
+    o->formatter->note(o, jobq__buf_text(&text));
     end_line(o);
     jobq__buf_free(&text);
     jobq__output_flush(&o->out, jobq__clock_mono_ms());
@@ -403,7 +404,7 @@ void jobq__observer_paused(jobq__observer *o, bool paused, jobq_slice queue)
     if (!o || o->mode == JOBQ__OBSERVE_QUIET)
         return;
     jobq__buf_reset(&o->line);
-    o->form->paused(o, paused, queue);
+    o->formatter->paused(o, paused, queue);
     end_line(o);
     jobq__output_flush(&o->out, jobq__clock_mono_ms());
 }
@@ -413,7 +414,7 @@ void jobq__observer_stopping(jobq__observer *o, const char *reason, int64_t jobs
     if (!o || o->mode == JOBQ__OBSERVE_QUIET)
         return;
     jobq__buf_reset(&o->line);
-    o->form->stopping(o, reason, jobs_run, code);
+    o->formatter->stopping(o, reason, jobs_run, code);
     end_line(o);
     jobq__output_flush(&o->out, jobq__clock_mono_ms());
 }

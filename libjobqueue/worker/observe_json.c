@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The worker's lines for programs (rule G4): an object per line; doc/output.md has the fields.
+ * JSON log format, with one object per line. doc/output.md lists the fields.
  */
 #include <stdio.h>
 #include <string.h>
@@ -10,13 +10,13 @@
 #include "util/str.h"
 #include "worker/observe.h"
 
-enum { TEXT_MAX = 32 * 1024 /* of one object; it may grow to six times that */ };
+enum { TEXT_MAX = 32 * 1024 /* per object, before escaping (up to 6 times more) */ };
 
 /* The master splits lines longer than 64 KiB, so the texts of an error are truncated to this many
  * bytes each, after escaping. */
 enum { ERROR_TEXT_MAX = 24 * 1024 };
 
-/* ---- pieces ---------------------------------------------------------------------------------- */
+/* ---- helpers --------------------------------------------------------------------------------- */
 
 /* Appends a JSON string, truncated once it is `limit` bytes long. */
 static void add_text(jobq__buf *b, const char *p, size_t n, size_t limit)
@@ -34,7 +34,7 @@ static void add_text(jobq__buf *b, const char *p, size_t n, size_t limit)
             jobq__buf_addf(b, "\\%c", (int)c);
         else if (c < 0x20 || c == 0x7f)
             jobq__buf_addf(b, "\\u%04x", c);
-        else if (c == 0xc2 && (unsigned char)p[1] < 0xa0) /* C1 controls steer terminals, too */
+        else if (c == 0xc2 && (unsigned char)p[1] < 0xa0) /* terminals interpret C1 controls */
             jobq__buf_addf(b, "\\u%04x", (unsigned)(unsigned char)p[1]);
         else
             jobq__buf_add(b, p, step);
@@ -74,7 +74,7 @@ static void begin(const jobq__observer *o, jobq__buf *b, const char *event)
     gmtime_r(&t, &tm);
     strftime(stamp, sizeof(stamp), "%Y-%m-%dT%H:%M:%S", &tm);
     jobq__buf_addf(b, "{\"time\":\"%s.%03dZ\",\"event\":\"%s\"", stamp, (int)(ms % 1000), event);
-    add_field_text(b, "worker", o->worker->shared.words->worker_id);
+    add_field_text(b, "worker", o->worker->shared.control_block->worker_id);
 }
 
 static void end(jobq__observer *o)
@@ -92,9 +92,9 @@ static void add_job(jobq__buf *b, const jobq__handout *h)
                    (long long)h->policy.tries);
 }
 
-/* ---- the form -------------------------------------------------------------------------------- */
+/* ---- the formatter --------------------------------------------------------------------------- */
 
-static void word_start(jobq__observer *o)
+static void format_start(jobq__observer *o)
 {
     const jobq_worker *worker = o->worker;
 
@@ -110,59 +110,59 @@ static void word_start(jobq__observer *o)
     end(o);
 }
 
-static void word_processing(jobq__observer *o, const jobq__handout *h)
+static void format_processing(jobq__observer *o, const jobq__handout *h)
 {
     begin(o, &o->line, "processing");
     add_job(&o->line, h);
     end(o);
 }
 
-/* Of whole numbers: the decimal sign is no matter of the host program's locale. */
+/* Formats integers, so that the decimal point does not depend on the locale. */
 static void add_seconds(jobq__buf *b, const char *key, int64_t ms)
 {
     ms = ms > 0 ? ms : 0;
     jobq__buf_addf(b, ",\"%s\":%lld.%03d", key, (long long)(ms / 1000), (int)(ms % 1000));
 }
 
-static void word_end(jobq__observer *o, const jobq__end_seen *seen)
+static void format_end(jobq__observer *o, const jobq__end_seen *seen)
 {
-    const jobq__verdict *verdict = seen->verdict;
+    const jobq__verdict *disposition = seen->disposition;
     jobq__buf *b = &o->line;
 
-    begin(o, b, seen->word);
-    add_job(b, seen->handout);
-    add_field_text(b, "outcome", jobq_outcome_word(seen->ending));
+    begin(o, b, seen->event);
+    add_job(b, seen->delivery);
+    add_field_text(b, "outcome", jobq_outcome_word(seen->outcome));
     if (seen->took_ms >= 0)
         add_seconds(b, "took", seen->took_ms);
-    if (verdict->op == JOBQ_OP_BACK)
-        add_seconds(b, "delay", verdict->delay_ms);
-    if (verdict->op == JOBQ_OP_DEAD)
-        add_field_text(b, "reason", jobq__reason_word(verdict->reason));
-    if (seen->fault) {
-        add_error_field(b, "class", seen->fault->class_name);
-        add_error_field(b, "message", seen->fault->message);
-        add_error_field(b, "where", seen->fault->where);
+    if (disposition->op == JOBQ_OP_BACK)
+        add_seconds(b, "delay", disposition->delay_ms);
+    if (disposition->op == JOBQ_OP_DEAD)
+        add_field_text(b, "reason", jobq__reason_word(disposition->reason));
+    if (seen->job_error) {
+        add_error_field(b, "class", seen->job_error->class_name);
+        add_error_field(b, "message", seen->job_error->message);
+        add_error_field(b, "where", seen->job_error->where);
         if (seen->with_trace)
-            add_error_field(b, "trace", seen->fault->trace);
+            add_error_field(b, "trace", seen->job_error->trace);
     }
     end(o);
 }
 
-static void word_note(jobq__observer *o, const char *text)
+static void format_note(jobq__observer *o, const char *text)
 {
     begin(o, &o->line, "note");
     add_field_text(&o->line, "message", text);
     end(o);
 }
 
-static void word_pause(jobq__observer *o, bool paused, jobq_slice queue)
+static void format_pause(jobq__observer *o, bool paused, jobq_slice queue)
 {
     begin(o, &o->line, paused ? "paused" : "resumed");
     add_field(&o->line, "queue", queue.p, queue.n);
     end(o);
 }
 
-static void word_stop(jobq__observer *o, const char *reason, int64_t jobs_run, int code)
+static void format_stop(jobq__observer *o, const char *reason, int64_t jobs_run, int code)
 {
     begin(o, &o->line, "stopping");
     add_field_text(&o->line, "reason", reason);
@@ -170,10 +170,10 @@ static void word_stop(jobq__observer *o, const char *reason, int64_t jobs_run, i
     end(o);
 }
 
-const jobq__form jobq__form_json = {word_start, word_processing, word_end,
-                                    word_note,  word_pause,      word_stop};
+const jobq__form jobq__form_json = {format_start, format_processing, format_end,
+                                    format_note,  format_pause,      format_stop};
 
-/* ---- what is no line of ours ----------------------------------------------------------------- */
+/* ---- captured output and dropped lines ------------------------------------------------------- */
 
 void jobq__json_output(jobq__observer *o, pid_t child, const char *p, size_t n)
 {
@@ -193,8 +193,8 @@ void jobq__json_output(jobq__observer *o, pid_t child, const char *p, size_t n)
     } while (n > 0);
 }
 
-void jobq__json_dropped(void *observer, jobq__buf *line, int64_t dropped)
+void jobq__json_dropped(void *logger, jobq__buf *line, int64_t dropped)
 {
-    begin(observer, line, "dropped");
+    begin(logger, line, "dropped");
     jobq__buf_addf(line, ",\"lines\":%lld}\n", (long long)dropped);
 }

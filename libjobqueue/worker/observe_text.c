@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The worker's lines for people (rule G4).
+ * Human-readable log format.
  */
 #include <stdio.h>
 #include <string.h>
@@ -10,7 +10,7 @@
 #include "util/str.h"
 #include "worker/observe.h"
 
-/* ---- pieces of lines ------------------------------------------------------------------------- */
+/* ---- helpers --------------------------------------------------------------------------------- */
 
 void jobq__text_stamp(jobq__observer *o)
 {
@@ -27,10 +27,10 @@ void jobq__text_stamp(jobq__observer *o)
     jobq__buf_adds(&o->line, o->stamp);
 }
 
-void jobq__text_shown(jobq__buf *line, const char *p, size_t n, size_t most)
+void jobq__text_shown(jobq__buf *line, const char *p, size_t n, size_t max)
 {
     char text[JOBQ__MESSAGE_SHOWN + 8];
-    size_t cut = jobq__utf8_cut(p, n, most);
+    size_t cut = jobq__utf8_cut(p, n, max);
 
     jobq__str_one_line(text, sizeof(text), p, cut);
     jobq__buf_adds(line, text);
@@ -66,43 +66,43 @@ static void begin_line(jobq__observer *o, const char *verb, const jobq__handout 
     jobq__text_shown(&o->line, h->id, strlen(h->id), sizeof(h->id));
 }
 
-/* ---- how an attempt ended, in words ---------------------------------------------------------- */
+/* ---- outcomes -------------------------------------------------------------------------------- */
 
-/* After the store did not take the result as it was meant. */
-static void add_status(jobq__buf *line, jobq_ending ending, int status)
+/* Describes a settlement that the store did not confirm. */
+static void add_status(jobq__buf *line, jobq_ending outcome, int status)
 {
     const char *what = status == JOBQ_ELEASE     ? "was refused: the job is somebody else's by now"
                        : status == JOBQ_EUNKNOWN ? "may or may not have been stored"
                                                  : "could not be stored";
 
-    jobq__buf_addf(line, " its result (%s) %s", jobq_ending_word(ending), what);
+    jobq__buf_addf(line, " its result (%s) %s", jobq_ending_word(outcome), what);
 }
 
-void jobq__text_error(jobq__buf *line, const jobq__fault *fault)
+void jobq__text_error(jobq__buf *line, const jobq__fault *job_error)
 {
-    if (fault && fault->class_name.n > 0) {
+    if (job_error && job_error->class_name.n > 0) {
         jobq__buf_adds(line, ": ");
-        jobq__text_shown(line, fault->class_name.p, fault->class_name.n, JOBQ__FAULT_CLASS);
+        jobq__text_shown(line, job_error->class_name.p, job_error->class_name.n, JOBQ__FAULT_CLASS);
     }
-    if (fault && fault->message.n > 0) {
+    if (job_error && job_error->message.n > 0) {
         jobq__buf_adds(line, ": ");
-        jobq__text_shown(line, fault->message.p, fault->message.n, JOBQ__MESSAGE_SHOWN);
+        jobq__text_shown(line, job_error->message.p, job_error->message.n, JOBQ__MESSAGE_SHOWN);
     }
 }
 
 /* Every line is indented, so that text from a payload cannot pass for a line of the worker. */
-void jobq__text_trace(jobq__buf *line, const jobq__fault *fault)
+void jobq__text_trace(jobq__buf *line, const jobq__fault *job_error)
 {
-    if (!fault)
+    if (!job_error)
         return;
-    if (fault->where.n > 0) {
+    if (job_error->where.n > 0) {
         jobq__buf_adds(line, "\n    at ");
-        jobq__text_shown(line, fault->where.p, fault->where.n, JOBQ__MESSAGE_SHOWN);
+        jobq__text_shown(line, job_error->where.p, job_error->where.n, JOBQ__MESSAGE_SHOWN);
     }
-    for (size_t offset = 0; offset < fault->trace.n;) {
-        const char *start = (const char *)fault->trace.p + offset;
-        const char *newline = memchr(start, '\n', fault->trace.n - offset);
-        const size_t length = newline ? (size_t)(newline - start) : fault->trace.n - offset;
+    for (size_t offset = 0; offset < job_error->trace.n;) {
+        const char *start = (const char *)job_error->trace.p + offset;
+        const char *newline = memchr(start, '\n', job_error->trace.n - offset);
+        const size_t length = newline ? (size_t)(newline - start) : job_error->trace.n - offset;
 
         jobq__buf_adds(line, "\n    ");
         jobq__text_shown(line, start, length, JOBQ__MESSAGE_SHOWN);
@@ -112,53 +112,53 @@ void jobq__text_trace(jobq__buf *line, const jobq__fault *fault)
 
 static void add_outcome(jobq__buf *line, const jobq__end_seen *end)
 {
-    const jobq__verdict *verdict = end->verdict;
+    const jobq__verdict *disposition = end->disposition;
 
-    if (end->ending == JOBQ_ENDED_DONE) {
+    if (end->outcome == JOBQ_ENDED_DONE) {
         jobq__buf_addf(line, " %lld ms", (long long)(end->took_ms < 0 ? 0 : end->took_ms));
-    } else if (verdict->reason == JOBQ__REASON_CANCELLED && end->took_ms < 0) {
+    } else if (disposition->reason == JOBQ__REASON_CANCELLED && end->took_ms < 0) {
         jobq__buf_adds(line, " before it started");
-    } else if (verdict->reason == JOBQ__REASON_CANCELLED) {
+    } else if (disposition->reason == JOBQ__REASON_CANCELLED) {
         jobq__buf_adds(line, " after ");
         add_seconds(line, end->took_ms);
-        jobq__text_error(line, end->fault);
-    } else if (verdict->op == JOBQ_OP_DEAD) {
-        jobq__buf_addf(line, " for good (%s)", jobq__reason_word(verdict->reason));
-        jobq__text_error(line, end->fault);
-    } else if (verdict->op == JOBQ_OP_GIVE_BACK) {
+        jobq__text_error(line, end->job_error);
+    } else if (disposition->op == JOBQ_OP_DEAD) {
+        jobq__buf_addf(line, " for good (%s)", jobq__reason_word(disposition->reason));
+        jobq__text_error(line, end->job_error);
+    } else if (disposition->op == JOBQ_OP_GIVE_BACK) {
         jobq__buf_adds(line, " uncounted: it was stopped");
-    } else if (end->ending == JOBQ_ENDED_RELEASED) {
+    } else if (end->outcome == JOBQ_ENDED_RELEASED) {
         jobq__buf_adds(line, " back in ");
-        add_seconds(line, verdict->delay_ms);
+        add_seconds(line, disposition->delay_ms);
     } else {
-        add_attempt(line, end->handout);
+        add_attempt(line, end->delivery);
         jobq__buf_adds(line, ", retrying in ");
-        add_seconds(line, verdict->delay_ms);
-        jobq__text_error(line, end->fault);
+        add_seconds(line, disposition->delay_ms);
+        jobq__text_error(line, end->job_error);
     }
 }
 
-static void word_end(jobq__observer *o, const jobq__end_seen *end)
+static void format_end(jobq__observer *o, const jobq__end_seen *end)
 {
-    begin_line(o, end->verb, end->handout);
+    begin_line(o, end->verb, end->delivery);
     if (end->status != 0) {
-        add_status(&o->line, end->ending, end->status);
-        jobq__text_error(&o->line, end->fault);
+        add_status(&o->line, end->outcome, end->status);
+        jobq__text_error(&o->line, end->job_error);
     } else {
         add_outcome(&o->line, end);
     }
     if (end->with_trace)
-        jobq__text_trace(&o->line, end->fault);
+        jobq__text_trace(&o->line, end->job_error);
 }
 
-/* ---- the rest -------------------------------------------------------------------------------- */
+/* ---- other messages -------------------------------------------------------------------------- */
 
-static void word_start(jobq__observer *o)
+static void format_start(jobq__observer *o)
 {
     const jobq_worker *worker = o->worker;
     long long processes = worker->run_conf->s.processes;
 
-    jobq__buf_addf(&o->line, "Worker %s ", worker->shared.words->worker_id);
+    jobq__buf_addf(&o->line, "Worker %s ", worker->shared.control_block->worker_id);
     if (worker->run_conf->s.name)
         jobq__buf_addf(&o->line, "(%s) ", worker->run_conf->s.name);
     jobq__buf_adds(&o->line, "watching ");
@@ -172,31 +172,31 @@ static void word_start(jobq__observer *o)
         jobq__buf_addf(&o->line, " (%lld %s)", processes, processes == 1 ? "process" : "processes");
 }
 
-static void word_processing(jobq__observer *o, const jobq__handout *h)
+static void format_processing(jobq__observer *o, const jobq__handout *h)
 {
     begin_line(o, "Processing", h);
     add_attempt(&o->line, h);
 }
 
-static void word_note(jobq__observer *o, const char *text)
+static void format_note(jobq__observer *o, const char *text)
 {
     jobq__text_stamp(o);
     jobq__buf_adds(&o->line, text);
 }
 
-static void word_pause(jobq__observer *o, bool paused, jobq_slice queue)
+static void format_pause(jobq__observer *o, bool paused, jobq_slice queue)
 {
     jobq__text_stamp(o);
     jobq__buf_adds(&o->line, paused ? "Paused: " : "Resumed: ");
     jobq__text_shown(&o->line, queue.p, queue.n, JOBQ__NAME_SHOWN);
 }
 
-static void word_stop(jobq__observer *o, const char *reason, int64_t jobs_run, int code)
+static void format_stop(jobq__observer *o, const char *reason, int64_t jobs_run, int code)
 {
     (void)code;
     jobq__buf_addf(&o->line, "Stopping: %s\nRan %lld job%s", reason, (long long)jobs_run,
                    jobq__plural(jobs_run));
 }
 
-const jobq__form jobq__form_text = {word_start, word_processing, word_end,
-                                    word_note,  word_pause,      word_stop};
+const jobq__form jobq__form_text = {format_start, format_processing, format_end,
+                                    format_note,  format_pause,      format_stop};

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * See output.h. The descriptor's description is shared with the shell and with children, so
- * O_NONBLOCK is out of the question: poll says whether PIPE_BUF bytes can be written without
- * waiting.
+ * See output.h. O_NONBLOCK cannot be set, because the open file description is shared with other
+ * processes. Instead the writer polls and then writes at most PIPE_BUF bytes.
  */
 #include "worker/output.h"
 
@@ -23,13 +22,13 @@
 
 enum {
     PENDING_MAX = 256 * 1024,
-    PASS_MAX = PENDING_MAX / 2, /* others' lines leave room for our own */
-    PATIENCE_MS = 1000,         /* so long others may be kept waiting */
-    LOOK_MS = 1000,
+    PASS_MAX = PENDING_MAX / 2, /* leaves space for the worker's own lines */
+    MAX_STALL_MS = 1000,        /* how long a stalled reader may block children */
+    POLL_MS = 1000,
     LAST_WAIT_MS = 200
 };
 
-static void look_at(jobq__output *out)
+static void identify_file(jobq__output *out)
 {
     struct stat st;
 
@@ -45,7 +44,7 @@ void jobq__output_init(jobq__output *out, int fd)
 {
     memset(out, 0, sizeof(*out));
     out->fd = fd;
-    look_at(out);
+    identify_file(out);
 }
 
 void jobq__output_init_line(jobq__output *out, jobq_line_function line, void *payload)
@@ -72,15 +71,15 @@ int jobq__output_open(jobq__output *out, const char *path)
     return 0;
 }
 
-/* Log rotation renames the file: then a new one is begun under the old name. */
+/* Reopens the path after log rotation has renamed or removed the file. */
 static void reopen(jobq__output *out, int64_t mono_ms)
 {
     struct stat st;
     int fd;
 
-    if (!out->path || mono_ms - out->looked_ms < LOOK_MS)
+    if (!out->path || mono_ms - out->checked_ms < POLL_MS)
         return;
-    out->looked_ms = mono_ms;
+    out->checked_ms = mono_ms;
     if (stat(out->path, &st) == 0 && (uint64_t)st.st_ino == out->identity.inode &&
         (uint64_t)st.st_dev == out->identity.device)
         return;
@@ -89,10 +88,10 @@ static void reopen(jobq__output *out, int64_t mono_ms)
         return;
     close(out->fd);
     out->fd = fd;
-    look_at(out);
+    identify_file(out);
 }
 
-/* write, with the SIGPIPE it may raise taken away again: only if it was not pending before. */
+/* write() that consumes the SIGPIPE it raises. A SIGPIPE that was already pending is preserved. */
 static ssize_t write_quietly(int fd, const char *p, size_t n)
 {
     static const struct timespec now;
@@ -119,7 +118,7 @@ static size_t left(const jobq__output *out)
     return out->pending.n - out->done;
 }
 
-/* As many whole lines as fit into one write; a longer line goes in pieces. */
+/* Returns the size of the next write, ending at a line boundary if possible. */
 static size_t piece(const jobq__output *out)
 {
     const char *p = out->pending.p + out->done;
@@ -140,54 +139,53 @@ static int64_t count_lines(const char *p, size_t n)
     return lines;
 }
 
-/* The line that counts those dropped before is none of them. */
+/* A buffered drop report is replaced by its count and is not counted as a line itself. */
 static void drop_all(jobq__output *out)
 {
     out->dropped += count_lines(out->pending.p + out->done, left(out));
-    if (out->said > 0)
-        out->dropped += out->said - 1;
-    out->dropped -= out->mends;
-    out->is_torn = out->is_torn || out->is_midline;
-    out->said = 0;
-    out->mends = false;
+    if (out->reported_drops > 0)
+        out->dropped += out->reported_drops - 1;
+    out->dropped -= out->newline_queued;
+    out->is_truncated = out->is_truncated || out->is_midline;
+    out->reported_drops = 0;
+    out->newline_queued = false;
     out->done = 0;
     jobq__buf_reset(&out->pending);
 }
 
-static void note_written(jobq__output *out, size_t n)
+static void record_write(jobq__output *out, size_t n)
 {
     out->done += n;
     out->moved_ms = jobq__clock_mono_ms();
     out->is_midline = out->pending.p[out->done - 1] != '\n';
-    if (out->mends)
-        out->is_torn = out->mends = false;
-    if (out->said > 0 && out->done >= out->said_end)
-        out->said = 0;
+    if (out->newline_queued)
+        out->is_truncated = out->newline_queued = false;
+    if (out->reported_drops > 0 && out->done >= out->report_end)
+        out->reported_drops = 0;
     if (left(out) == 0) {
         out->done = 0;
         jobq__buf_reset(&out->pending);
     }
 }
 
-/* What is written makes room for what comes. */
-static void close_up(jobq__output *out)
+static void compact_buffer(jobq__output *out)
 {
     if (out->done == 0)
         return;
     out->pending.n -= out->done;
     memmove(out->pending.p, out->pending.p + out->done, out->pending.n);
-    out->said_end -= out->said > 0 ? out->done : 0;
+    out->report_end -= out->reported_drops > 0 ? out->done : 0;
     out->done = 0;
 }
 
-/* The function may lead to further lines: they wait for the next flush. */
-static void hand_over(jobq__output *out)
+/* Lines that are logged during the callback wait for the next flush. */
+static void flush_to_callback(jobq__output *out)
 {
     jobq__buf lines = out->pending;
     const char *p = lines.p, *end;
 
     memset(&out->pending, 0, sizeof(out->pending));
-    out->said = 0;
+    out->reported_drops = 0;
     for (size_t left = lines.n; left && (end = memchr(p, '\n', left)); p = end + 1) {
         out->line(out->payload, p, (size_t)(end - p));
         left -= (size_t)(end + 1 - p);
@@ -207,47 +205,47 @@ static void write_pending(jobq__output *out, int wait_ms)
         n = write_quietly(out->fd, out->pending.p + out->done, piece(out));
         if (n < 0 && (errno == EINTR || errno == EAGAIN))
             return;
-        /* nobody reads, or no space: what we hold is lost, later lines get their own try */
+        /* Broken pipe or full disk: drop the buffer, but try again with later lines. */
         if (n <= 0)
             drop_all(out);
         else
-            note_written(out, (size_t)n);
+            record_write(out, (size_t)n);
     }
 }
 
-/* What was written of a line whose rest is lost ends here, so that the next one is a line. */
-static void mend_torn(jobq__output *out)
+/* Adds the newline of a truncated line, so that the next line is not joined to it. */
+static void end_truncated_line(jobq__output *out)
 {
-    if (!out->is_torn || out->mends)
+    if (!out->is_truncated || out->newline_queued)
         return;
     jobq__buf_addc(&out->pending, '\n');
-    out->mends = !out->pending.failed;
+    out->newline_queued = !out->pending.failed;
 }
 
-static void say_dropped(jobq__output *out)
+static void report_drops(jobq__output *out)
 {
-    if (out->dropped == 0 || out->said > 0 || left(out) > PENDING_MAX / 2)
+    if (out->dropped == 0 || out->reported_drops > 0 || left(out) > PENDING_MAX / 2)
         return;
-    if (out->word_dropped)
-        out->word_dropped(out->word_payload, &out->pending, out->dropped);
+    if (out->format_dropped)
+        out->format_dropped(out->format_payload, &out->pending, out->dropped);
     else
         jobq__buf_addf(&out->pending, "%lld line%s dropped\n", (long long)out->dropped,
                        jobq__plural(out->dropped));
     if (out->pending.failed)
         return;
-    out->said = out->dropped;
-    out->said_end = out->pending.n;
+    out->reported_drops = out->dropped;
+    out->report_end = out->pending.n;
     out->dropped = 0;
 }
 
-/* Room for n more bytes of memory; false: there is none. */
-static bool make_room(jobq__output *out, size_t n)
+/* Returns false if memory runs out. */
+static bool reserve_space(jobq__output *out, size_t n)
 {
     if (left(out) == 0)
         out->moved_ms = jobq__clock_mono_ms();
-    mend_torn(out);
-    say_dropped(out);
-    close_up(out);
+    end_truncated_line(out);
+    report_drops(out);
+    compact_buffer(out);
     if (jobq__buf_reserve(&out->pending, n))
         return true;
     out->pending.failed = false;
@@ -258,7 +256,7 @@ void jobq__output_line(jobq__output *out, const char *text, size_t n)
 {
     if (left(out) + n + 1 > PENDING_MAX && !out->line)
         write_pending(out, 0);
-    if (left(out) + n + 1 > PENDING_MAX || !make_room(out, n + 1)) {
+    if (left(out) + n + 1 > PENDING_MAX || !reserve_space(out, n + 1)) {
         out->dropped++;
         return;
     }
@@ -268,7 +266,7 @@ void jobq__output_line(jobq__output *out, const char *text, size_t n)
 
 void jobq__output_pass(jobq__output *out, const char *lines, size_t n)
 {
-    if (left(out) > PASS_MAX || !make_room(out, n)) {
+    if (left(out) > PASS_MAX || !reserve_space(out, n)) {
         out->dropped += count_lines(lines, n);
         return;
     }
@@ -277,7 +275,7 @@ void jobq__output_pass(jobq__output *out, const char *lines, size_t n)
 
 int64_t jobq__output_wait_ms(const jobq__output *out, int64_t mono_ms)
 {
-    const int64_t wait_ms = out->moved_ms + PATIENCE_MS - mono_ms;
+    const int64_t wait_ms = out->moved_ms + MAX_STALL_MS - mono_ms;
 
     return left(out) <= PASS_MAX || wait_ms < 0 ? 0 : wait_ms;
 }
@@ -299,7 +297,7 @@ void jobq__output_flush(jobq__output *out, int64_t mono_ms)
     if (left(out) == 0)
         return;
     if (out->line) {
-        hand_over(out);
+        flush_to_callback(out);
         return;
     }
     reopen(out, mono_ms);
@@ -309,7 +307,7 @@ void jobq__output_flush(jobq__output *out, int64_t mono_ms)
 void jobq__output_close(jobq__output *out)
 {
     if (out->line)
-        hand_over(out);
+        flush_to_callback(out);
     else
         write_pending(out, LAST_WAIT_MS);
     jobq__buf_free(&out->pending);

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Events on their way to the next free child (rule M1): a bounded queue, in order, each at most
- * once.
+ * A bounded queue of events for listeners in the children. Events are delivered in order and at
+ * most once.
  */
 #include <string.h>
 
 #include "worker/desk.h"
 
-enum { POSTS_MAX = 256 };
+enum { EVENTS_MAX = 256 };
 
 static bool is_listened(const jobq_worker *worker, const char *event)
 {
@@ -19,152 +19,156 @@ static bool is_listened(const jobq_worker *worker, const char *event)
     return false;
 }
 
-static jobq__post *new_post(jobq__desk *desk)
+static jobq__post *append_event(jobq__desk *scheduler)
 {
-    jobq__post *post = desk->post_count < POSTS_MAX ? jobq__zalloc(sizeof(*post)) : NULL;
+    jobq__post *pending =
+        scheduler->event_count < EVENTS_MAX ? jobq__zalloc(sizeof(*pending)) : NULL;
 
-    if (!post)
+    if (!pending)
         return NULL;
-    if (desk->last_post)
-        desk->last_post->next = post;
+    if (scheduler->last_event)
+        scheduler->last_event->next = pending;
     else
-        desk->posts = post;
-    desk->last_post = post;
-    desk->post_count++;
-    return post;
+        scheduler->events = pending;
+    scheduler->last_event = pending;
+    scheduler->event_count++;
+    return pending;
 }
 
-/* At most once: an event that finds the queue full is dropped. */
-void jobq__posts_add(jobq__desk *desk, const char *event, const jobq__ticket *ticket,
-                     int64_t took_ms, const jobq__fault *fault)
+/* The event is dropped if the queue is full. */
+void jobq__posts_add(jobq__desk *scheduler, const char *event, const jobq__ticket *inflight,
+                     int64_t took_ms, const jobq__fault *job_error)
 {
     jobq__job_message message = {0};
     jobq__buf data = {0};
-    jobq__post *post;
+    jobq__post *pending;
 
-    if (!is_listened(desk->worker, event) || !(post = new_post(desk)))
+    if (!is_listened(scheduler->worker, event) || !(pending = append_event(scheduler)))
         return;
-    jobq__event_write(&data, ticket->handout, ticket->ending, &ticket->verdict, took_ms, fault);
-    jobq__message_fill(&message, ticket);
+    jobq__event_write(&data, inflight->delivery, inflight->outcome, &inflight->disposition, took_ms,
+                      job_error);
+    jobq__message_fill(&message, inflight);
     message.kind = JOBQ__MSG_EVENT;
-    message.handout = 0;
+    message.delivery = 0;
     message.event_n = (uint32_t)strlen(event);
     message.data_n = (uint32_t)data.n;
     if (message.body_n > JOBQ__JOB_RING / 4)
         message.body_n = 0;
-    jobq__buf_add(&post->bytes, &message, sizeof(message));
-    if (jobq__buf_reserve(&post->bytes,
+    jobq__buf_add(&pending->bytes, &message, sizeof(message));
+    if (jobq__buf_reserve(&pending->bytes,
                           message.id_n + message.queue_n + message.name_n + message.header_n))
-        post->bytes.n =
-            (size_t)(jobq__message_put_texts(post->bytes.p + post->bytes.n, &message, ticket) -
-                     post->bytes.p);
-    jobq__buf_add(&post->bytes, event, message.event_n);
-    jobq__buf_add(&post->bytes, data.p, data.n);
-    jobq__buf_add(&post->bytes, ticket->record ? ticket->record->body.p : NULL,
+        pending->bytes.n = (size_t)(jobq__message_put_texts(pending->bytes.p + pending->bytes.n,
+                                                            &message, inflight) -
+                                    pending->bytes.p);
+    jobq__buf_add(&pending->bytes, event, message.event_n);
+    jobq__buf_add(&pending->bytes, data.p, data.n);
+    jobq__buf_add(&pending->bytes, inflight->record ? inflight->record->body.p : NULL,
                   (size_t)message.body_n);
     jobq__buf_free(&data);
 }
 
-void jobq__posts_say(jobq__desk *desk, const char *event, jobq_slice queue, const jobq__datum *data,
-                     size_t n)
+void jobq__posts_say(jobq__desk *scheduler, const char *event, jobq_slice queue,
+                     const jobq__datum *data, size_t n)
 {
     jobq__job_message message = {.kind = JOBQ__MSG_EVENT};
     jobq__buf bytes = {0};
-    jobq__post *post;
+    jobq__post *pending;
 
-    if (!is_listened(desk->worker, event) || !(post = new_post(desk)))
+    if (!is_listened(scheduler->worker, event) || !(pending = append_event(scheduler)))
         return;
     jobq__event_write_data(&bytes, data, n);
     message.queue_n = (uint32_t)queue.n;
     message.event_n = (uint32_t)strlen(event);
     message.data_n = (uint32_t)bytes.n;
-    jobq__buf_add(&post->bytes, &message, sizeof(message));
-    jobq__buf_add(&post->bytes, queue.p, queue.n);
-    jobq__buf_add(&post->bytes, event, message.event_n);
-    jobq__buf_add(&post->bytes, bytes.p, bytes.n);
+    jobq__buf_add(&pending->bytes, &message, sizeof(message));
+    jobq__buf_add(&pending->bytes, queue.p, queue.n);
+    jobq__buf_add(&pending->bytes, event, message.event_n);
+    jobq__buf_add(&pending->bytes, bytes.p, bytes.n);
     jobq__buf_free(&bytes);
 }
 
-/* Events stay in order: while a child has some to read, the next ones go to the same. */
-static bool is_still_reading(const jobq__desk *desk)
+/* To preserve order, a child with unread events also receives the next ones. */
+static bool is_still_reading(const jobq__desk *scheduler)
 {
-    const jobq__seat *seat = desk->listener;
+    const jobq__seat *child = scheduler->listener;
 
-    return seat && (seat->open || seat->stuck || seat->vetoed) &&
-           (int64_t)(desk->listener_head - atomic_load(&seat->slot->jobs.tail)) > 0;
+    return child && (child->open || child->stuck || child->vetoed) &&
+           (int64_t)(scheduler->listener_head - atomic_load(&child->slot->jobs.tail)) > 0;
 }
 
-/* Else the child that gets to it first. */
-static jobq__seat *choose_listener(jobq__desk *desk)
+/* Prefers the child with unread events, then the least loaded child without a long-running job. */
+static jobq__seat *choose_listener(jobq__desk *scheduler)
 {
     jobq__seat *best = NULL;
 
-    if (is_still_reading(desk))
-        return desk->listener;
-    for (size_t i = 0; i < desk->seat_count; i++) {
-        jobq__seat *seat = &desk->seats[i];
+    if (is_still_reading(scheduler))
+        return scheduler->listener;
+    for (size_t i = 0; i < scheduler->child_count; i++) {
+        jobq__seat *child = &scheduler->children[i];
 
-        if ((seat->open || seat->vetoed) && seat->running_ms < JOBQ__LONG_MS &&
-            (!best || seat->out.count < best->out.count))
-            best = seat;
+        if ((child->open || child->vetoed) && child->running_ms < JOBQ__LONG_MS &&
+            (!best || child->assigned.count < best->assigned.count))
+            best = child;
     }
     return best;
 }
 
 static bool any_retired_its_child(const jobq__tickets *list)
 {
-    for (const jobq__ticket *ticket = list->first; ticket; ticket = ticket->next)
-        if (ticket->known)
+    for (const jobq__ticket *inflight = list->first; inflight; inflight = inflight->next)
+        if (inflight->awaits_exit)
             return true;
     return false;
 }
 
-bool jobq__posts_pending(const jobq__desk *desk)
+bool jobq__posts_pending(const jobq__desk *scheduler)
 {
-    if (!desk->seats || !desk->worker->listened)
+    if (!scheduler->children || !scheduler->worker->listened)
         return false;
-    for (size_t i = 0; i < desk->seat_count; i++)
-        if (desk->seats[i].unsettled > 0 && any_retired_its_child(&desk->seats[i].out))
+    for (size_t i = 0; i < scheduler->child_count; i++)
+        if (scheduler->children[i].unsettled > 0 &&
+            any_retired_its_child(&scheduler->children[i].assigned))
             return true;
-    return desk->posts || any_retired_its_child(&desk->ended);
+    return scheduler->events || any_retired_its_child(&scheduler->ended);
 }
 
-void jobq__posts_drop(jobq__desk *desk)
+void jobq__posts_drop(jobq__desk *scheduler)
 {
-    jobq__post *post = desk->posts;
+    jobq__post *pending = scheduler->events;
 
-    desk->posts = post->next;
-    if (!desk->posts)
-        desk->last_post = NULL;
-    desk->post_count--;
-    jobq__buf_free(&post->bytes);
-    jobq__free(post);
+    scheduler->events = pending->next;
+    if (!scheduler->events)
+        scheduler->last_event = NULL;
+    scheduler->event_count--;
+    jobq__buf_free(&pending->bytes);
+    jobq__free(pending);
 }
 
-static bool put_post(jobq__desk *desk, jobq__seat *seat, const jobq__buf *bytes)
+static bool send_event(jobq__desk *scheduler, jobq__seat *child, const jobq__buf *bytes)
 {
-    void *p = jobq__ring_reserve(&seat->slot->jobs, jobq__slot_base(seat->slot), bytes->n);
+    void *p = jobq__ring_reserve(&child->slot->jobs, jobq__slot_base(child->slot), bytes->n);
 
     if (!p)
         return false;
     memcpy(p, bytes->p, bytes->n);
-    jobq__ring_publish(&seat->slot->jobs, bytes->n);
-    desk->listener = seat;
-    desk->listener_head = atomic_load(&seat->slot->jobs.head);
-    jobq__slot_wake(seat->slot);
+    jobq__ring_publish(&child->slot->jobs, bytes->n);
+    scheduler->listener = child;
+    scheduler->listener_head = atomic_load(&child->slot->jobs.head);
+    jobq__slot_wake(child->slot);
     return true;
 }
 
-/* What has no room now waits; what was cut for want of memory is dropped. */
-void jobq__posts_deliver(jobq__desk *desk)
+/* Events wait while the ring is full. An event that could not be encoded is dropped. */
+void jobq__posts_deliver(jobq__desk *scheduler)
 {
-    while (desk->posts) {
-        jobq__seat *seat = choose_listener(desk);
+    while (scheduler->events) {
+        jobq__seat *child = choose_listener(scheduler);
 
-        if (!seat)
+        if (!child)
             return;
-        if (!desk->posts->bytes.failed && !put_post(desk, seat, &desk->posts->bytes))
+        if (!scheduler->events->bytes.failed &&
+            !send_event(scheduler, child, &scheduler->events->bytes))
             return;
-        jobq__posts_drop(desk);
+        jobq__posts_drop(scheduler);
     }
 }

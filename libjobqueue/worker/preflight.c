@@ -183,7 +183,7 @@ void jobq__preflight_wait_for_threads(void)
 
 /* ---- warnings -------------------------------------------------------------------------------- */
 
-void jobq__preflight_warn(const jobq_worker *worker, jobq__observer *observer)
+void jobq__preflight_warn(const jobq_worker *worker, jobq__observer *logger)
 {
     jobq__buf addresses = {0};
     char buffer[64];
@@ -194,7 +194,7 @@ void jobq__preflight_warn(const jobq_worker *worker, jobq__observer *observer)
         return;
     if (threads > 1)
         jobq__observer_warning(
-            observer,
+            logger,
             "the application has started %d thread%s, which forked children do not have. If jobs "
             "depend on them or use the same locks, set %s to false",
             threads - 1, jobq__plural(threads - 1), option);
@@ -202,7 +202,7 @@ void jobq__preflight_warn(const jobq_worker *worker, jobq__observer *observer)
         jobq__connections_list(worker, &addresses);
     if (addresses.n)
         jobq__observer_warning(
-            observer,
+            logger,
             "connections opened before the fork are closed in each child: %s. If a client does not "
             "reconnect by itself, connect in a child.started listener or set %s to false",
             jobq__buf_text(&addresses), option);

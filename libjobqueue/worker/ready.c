@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Alive is not ready (rule G5): the word that jobq_worker_ready reads, and the file of the option
- * ready_file, which exists exactly while the word is set. Written by the dispatcher (inline: by
- * the one process there is), and by the master when no dispatcher is left to do it.
+ * Readiness: the flag behind jobq_worker_ready, and the ready_file that exists while it is set. The
+ * dispatcher or the inline loop updates both. The master clears them if the dispatcher dies.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -14,19 +13,19 @@
 #include "util/error.h"
 #include "worker/worker.h"
 
-/* Absolute, because an inline handler may change the folder (rule D7). */
+/* An inline handler may change the working directory. */
 static char *absolute(const char *path)
 {
-    char folder[4096];
+    char directory[4096];
     size_t size;
     char *whole;
 
-    if (*path == '/' || !getcwd(folder, sizeof(folder)))
+    if (*path == '/' || !getcwd(directory, sizeof(directory)))
         return jobq__strdup(path);
-    size = strlen(folder) + strlen(path) + 2;
+    size = strlen(directory) + strlen(path) + 2;
     whole = jobq__alloc(size);
     if (whole)
-        snprintf(whole, size, "%s/%s", folder, path);
+        snprintf(whole, size, "%s/%s", directory, path);
     return whole;
 }
 
@@ -40,8 +39,8 @@ static int make_file(const char *path)
     return 0;
 }
 
-/* Can the file be made later? Tried under another name, since whoever sees the real one may rely on
- * it; one that a killed worker left goes. */
+/* Checks that the file can be created, under a temporary name so that no probe sees it early. Also
+ * removes a stale file left by a killed worker. */
 static int try_file(const char *path)
 {
     const size_t size = strlen(path) + 32;
@@ -82,7 +81,7 @@ int jobq__ready_begin(jobq_worker *worker)
 
 bool jobq__ready_set(jobq_worker *worker, bool ready)
 {
-    if (atomic_exchange(&worker->shared.words->ready, ready) == (uint32_t)ready)
+    if (atomic_exchange(&worker->shared.control_block->ready, ready) == (uint32_t)ready)
         return false;
     if (worker->ready_file && ready)
         make_file(worker->ready_file);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Deaths: of children (rules C5, D5, G7) and of the dispatcher. Only own processes are waited for,
- * so that the application's other children stay its own.
+ * Reaps children and the dispatcher, and delays restarts after repeated failures. It waits for
+ * specific pids, so that the application can still reap its own subprocesses.
  */
 #include "worker/master.h"
 
@@ -15,7 +15,7 @@
 #include "util/str.h"
 #include "worker/subprocess.h"
 
-enum { BACKOFF_FIRST_MS = 50, BACKOFF_MAX_MS = 5000, DEATHS_ALLOWED = 5, YOUNG_MS = 1000 };
+enum { BACKOFF_FIRST_MS = 50, BACKOFF_MAX_MS = 5000, DEATHS_ALLOWED = 5, EARLY_EXIT_MS = 1000 };
 
 static void describe_status(int status, char *out, size_t size)
 {
@@ -42,8 +42,8 @@ static void describe_death(jobq__master *m, const jobq__slot *slot, int status)
 
 static bool has_started_child(const jobq__master *m)
 {
-    for (uint32_t i = 0; i < m->words->slot_count; i++)
-        if (m->places[i].pid && atomic_load(&jobq__master_slot(m, i)->started))
+    for (uint32_t i = 0; i < m->control_block->slot_count; i++)
+        if (m->children[i].pid && atomic_load(&jobq__master_slot(m, i)->started))
             return true;
     return false;
 }
@@ -60,11 +60,11 @@ void jobq__master_note_bad_start(jobq__master *m)
 {
     back_off(m);
     if (m->start_deaths == 0)
-        jobq__observer_error(m->observer, "a child did not survive its start: %s", m->last_death);
+        jobq__observer_error(m->logger, "a child did not survive its start: %s", m->last_death);
     if (++m->start_deaths < DEATHS_ALLOWED || has_started_child(m) ||
-        atomic_load(&m->words->stop) != JOBQ__GO)
+        atomic_load(&m->control_block->stop) != JOBQ__GO)
         return;
-    jobq__observer_error(m->observer, "no child survives its start: %s", m->last_death);
+    jobq__observer_error(m->logger, "no child survives its start: %s", m->last_death);
     jobq__master_fail(m, 1);
     jobq__master_stop(m, JOBQ__DRAIN, JOBQ__STOP_NO_CHILD);
 }
@@ -83,102 +83,104 @@ static void kill_subprocesses(const jobq__slot *slot, const siginfo_t *info)
         jobq__subprocess_kill(atomic_load(&slot->first_tag), atomic_load(&slot->last_tag));
 }
 
-/* Nobody asked it to, and no job is to blame: one after the other would only burn the machine. */
-static bool died_for_nothing(const jobq__master *m, const jobq__place *place,
-                             const jobq__slot *slot)
+/* Such deaths are likely to repeat, and would cause a tight fork loop without a backoff. */
+static bool died_early_without_cause(const jobq__master *m, const jobq__place *process,
+                                     const jobq__slot *slot)
 {
-    return m->now_ms - place->forked_ms < YOUNG_MS && !place->killed &&
-           atomic_load(&m->words->stop) == JOBQ__GO && !atomic_load(&slot->retiring) &&
+    return m->now_ms - process->forked_ms < EARLY_EXIT_MS && !process->killed &&
+           atomic_load(&m->control_block->stop) == JOBQ__GO && !atomic_load(&slot->retiring) &&
            !atomic_load(&slot->leave) && !atomic_load(&slot->jobs_run) && !jobq__slot_running(slot);
 }
 
-/* Said at the first, second, fourth, ... of a row. */
-static void note_short_life(jobq__master *m)
+/* Backs off, and logs the 1st, 2nd, 4th, 8th ... consecutive occurrence. */
+static void record_early_exit(jobq__master *m)
 {
     const unsigned n = m->short_lives++;
     const int64_t wait_ms = n < 7 ? BACKOFF_FIRST_MS << n : BACKOFF_MAX_MS;
 
     m->fork_at_ms = m->now_ms + wait_ms;
     if ((m->short_lives & n) == 0)
-        jobq__observer_error(m->observer,
+        jobq__observer_error(m->logger,
                              "a child died before its first job: %s; the next one in %.2g s",
                              m->last_death, (double)wait_ms / 1000);
 }
 
-static void judge_start(jobq__master *m, const jobq__place *place, const jobq__slot *slot,
-                        int status)
+static void classify_exit(jobq__master *m, const jobq__place *process, const jobq__slot *slot,
+                          int status)
 {
     describe_death(m, slot, status);
-    if (!atomic_load(&slot->started) && !place->killed)
+    if (!atomic_load(&slot->started) && !process->killed)
         jobq__master_note_bad_start(m);
-    else if (died_for_nothing(m, place, slot))
-        note_short_life(m);
+    else if (died_early_without_cause(m, process, slot))
+        record_early_exit(m);
     else
         m->short_lives = 0;
 }
 
 static void reap_child(jobq__master *m, uint32_t i)
 {
-    jobq__place *place = &m->places[i];
+    jobq__place *process = &m->children[i];
     jobq__slot *slot = jobq__master_slot(m, i);
     siginfo_t info = {0};
     int status = 0;
 
-    if (waitid(P_PID, (id_t)place->pid, &info, WEXITED | WNOHANG | WNOWAIT) == 0) {
-        if (info.si_pid != place->pid)
+    if (waitid(P_PID, (id_t)process->pid, &info, WEXITED | WNOHANG | WNOWAIT) == 0) {
+        if (info.si_pid != process->pid)
             return;
         kill_subprocesses(slot, &info);
-        waitpid(place->pid, &status, 0);
+        waitpid(process->pid, &status, 0);
     } else if (errno == EINTR) {
         return;
-    } /* else somebody else has waited for it: gone, nobody knows how */
-    jobq__collect_part(m->collector, place->pid);
+    } /* otherwise it was reaped elsewhere and its status is unknown */
+    jobq__collect_part(m->collector, process->pid);
     if (atomic_load(&slot->started) && slot->retire_reason[0])
-        jobq__observer_note(m->observer, "Recycling child %d: %.*s", (int)place->pid,
+        jobq__observer_note(m->logger, "Recycling child %d: %.*s", (int)process->pid,
                             (int)sizeof(slot->retire_reason), slot->retire_reason);
-    judge_start(m, place, slot, status);
-    *place = (jobq__place){0};
+    classify_exit(m, process, slot, status);
+    *process = (jobq__place){0};
     atomic_store(&slot->wait_status, status);
     atomic_store(&slot->state, JOBQ__SLOT_DEAD);
     jobq__master_ring_dispatcher(m);
 }
 
-/* Somebody has come through its start: the row of bad ones ends. */
+/* A successful startup resets the failure count and the backoff. */
 static void see_started(jobq__master *m, uint32_t i)
 {
-    if (m->places[i].seen_started || !atomic_load(&jobq__master_slot(m, i)->started))
+    if (m->children[i].seen_started || !atomic_load(&jobq__master_slot(m, i)->started))
         return;
-    m->places[i].seen_started = true;
+    m->children[i].seen_started = true;
     m->start_deaths = 0;
     m->fork_backoff_ms = 0;
 }
 
 /* ---- the dispatcher -------------------------------------------------------------------------- */
 
-/* The store is unattended for good. What children hold comes back by lease. */
+/* Stops without a dispatcher. Other workers rescue the reserved jobs when the lease expires. */
 static void give_up(jobq__master *m, const char *how)
 {
-    jobq__observer_error(m->observer, "the dispatcher does not survive its start: %s", how);
+    jobq__observer_error(m->logger, "the dispatcher does not survive its start: %s", how);
     jobq__master_fail(m, 1);
     jobq__master_stop(m, JOBQ__HARD, JOBQ__STOP_NONE);
-    atomic_store(&m->words->settled, 1);
+    atomic_store(&m->control_block->settled, 1);
 }
 
 static void replace_dispatcher(jobq__master *m, int status)
 {
-    const bool beat = atomic_load(&m->words->beat_until_ms) != m->first_beat_ms;
-    const bool young = m->now_ms - m->dispatcher_forked_ms < YOUNG_MS;
+    const bool made_progress =
+        atomic_load(&m->control_block->watchdog_deadline_ms) != m->first_watchdog_ms;
+    const bool exited_early = m->now_ms - m->dispatcher_forked_ms < EARLY_EXIT_MS;
     char how[128];
 
     describe_status(status, how, sizeof(how));
-    m->dispatcher_failures = beat ? 0 : m->dispatcher_failures + 1;
+    m->dispatcher_failures = made_progress ? 0 : m->dispatcher_failures + 1;
     if (m->dispatcher_failures >= DEATHS_ALLOWED) {
         give_up(m, how);
         return;
     }
     if (!m->dispatcher_killed)
-        jobq__observer_error(m->observer, "the dispatcher died (%s): another takes over", how);
-    m->dispatcher_at_ms = m->now_ms + (young ? BACKOFF_FIRST_MS << m->dispatcher_failures : 0);
+        jobq__observer_error(m->logger, "the dispatcher died (%s): another takes over", how);
+    m->dispatcher_at_ms =
+        m->now_ms + (exited_early ? BACKOFF_FIRST_MS << m->dispatcher_failures : 0);
 }
 
 static void reap_dispatcher(jobq__master *m)
@@ -191,26 +193,26 @@ static void reap_dispatcher(jobq__master *m)
     jobq__collect_part(m->collector, m->dispatcher);
     m->dispatcher = 0;
     jobq__ready_set(m->worker, false);
-    atomic_store(&m->words->dispatcher_sleeping, 0);
-    if (!atomic_load(&m->words->settled))
+    atomic_store(&m->control_block->dispatcher_sleeping, 0);
+    if (!atomic_load(&m->control_block->settled))
         replace_dispatcher(m, status);
 }
 
-/* Hung: its own promise has run out. Not while it may be us who were stopped. */
+/* The watchdog is skipped after the master was suspended, as the dispatcher probably was too. */
 void jobq__master_check_dispatcher(jobq__master *m)
 {
     if (!m->dispatcher || m->dispatcher_killed || m->now_ms < m->trust_from_ms ||
-        m->now_ms <= atomic_load(&m->words->beat_until_ms))
+        m->now_ms <= atomic_load(&m->control_block->watchdog_deadline_ms))
         return;
-    if (!atomic_load(&m->words->settled))
-        jobq__observer_error(m->observer, "the dispatcher hangs: another takes over");
+    if (!atomic_load(&m->control_block->settled))
+        jobq__observer_error(m->logger, "the dispatcher hangs: another takes over");
     m->dispatcher_killed = true;
     kill(m->dispatcher, SIGKILL);
 }
 
-/* ---- all ------------------------------------------------------------------------------------- */
+/* ---- all processes --------------------------------------------------------------------------- */
 
-/* As process 1 we get everybody's orphans. */
+/* As PID 1, for example in a container, the master inherits all orphaned processes. */
 static void reap_orphans(const jobq__master *m)
 {
     siginfo_t info = {0};
@@ -219,10 +221,10 @@ static void reap_orphans(const jobq__master *m)
     while (getpid() == 1 && waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) == 0 &&
            info.si_pid) {
         ours = info.si_pid == m->dispatcher;
-        for (uint32_t i = 0; i < m->words->slot_count; i++)
-            ours = ours || info.si_pid == m->places[i].pid;
+        for (uint32_t i = 0; i < m->control_block->slot_count; i++)
+            ours = ours || info.si_pid == m->children[i].pid;
         if (ours)
-            return; /* died since we looked: next round */
+            return; /* reaped in the next round */
         waitpid(info.si_pid, NULL, WNOHANG);
         info.si_pid = 0;
     }
@@ -231,8 +233,8 @@ static void reap_orphans(const jobq__master *m)
 void jobq__master_reap(jobq__master *m)
 {
     reap_dispatcher(m);
-    for (uint32_t i = 0; i < m->words->slot_count; i++) {
-        if (!m->places[i].pid)
+    for (uint32_t i = 0; i < m->control_block->slot_count; i++) {
+        if (!m->children[i].pid)
             continue;
         see_started(m, i);
         reap_child(m, i);

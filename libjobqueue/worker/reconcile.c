@@ -1,16 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * After an outcome that is not known (rule K2): what does the store think we hold? Hand-outs that
- * never arrived go back, results that were settled after all are unknown, the rest goes on.
+ * Compares the in-flight jobs with the store's reservations after a call whose effect is unknown.
+ * Reservations that never arrived are requeued. Jobs that are no longer reserved are treated as
+ * lost, or as having an unknown outcome if their settlement may have been executed.
  */
 #include "worker/desk.h"
 
-jobq__ticket *jobq__desk_find(jobq__desk *desk, jobq_lease_token token)
+jobq__ticket *jobq__desk_find(jobq__desk *scheduler, jobq_lease_token token)
 {
-    for (size_t i = 0; i < desk->ticket_count; i++)
-        if (desk->tickets[i].phase != JOBQ__TICKET_FREE &&
-            jobq__token_equal(desk->tickets[i].handout->token, token))
-            return &desk->tickets[i];
+    for (size_t i = 0; i < scheduler->inflight_count; i++)
+        if (scheduler->inflights[i].phase != JOBQ__TICKET_FREE &&
+            jobq__token_equal(scheduler->inflights[i].delivery->token, token))
+            return &scheduler->inflights[i];
     return NULL;
 }
 
@@ -22,80 +23,81 @@ static bool is_listed(const jobq_batch *batch, jobq_lease_token token)
     return false;
 }
 
-/* Hand-outs that never arrived here: as if never taken. 1: there are more of them. */
-static int give_back_strangers(jobq__desk *desk)
+/* Requeues reservations that never arrived. Returns 1 if more may remain, 0, or an error code. */
+static int requeue_orphans(jobq__desk *scheduler)
 {
-    jobq_exchange x = {
-        .worker = desk->id, .lease_ms = desk->settings->lease_ms, .settle = desk->settlements};
+    jobq_exchange x = {.worker = scheduler->id,
+                       .lease_ms = scheduler->settings->lease_ms,
+                       .settle = scheduler->settlements};
     int rc;
 
-    for (const jobq_record *record = desk->scratch.first;
-         record && x.settle_count < desk->settle_max; record = record->next) {
-        if (jobq__desk_find(desk, record->token))
+    for (const jobq_record *record = scheduler->scratch.first;
+         record && x.settle_count < scheduler->settle_max; record = record->next) {
+        if (jobq__desk_find(scheduler, record->token))
             continue;
-        desk->settlements[x.settle_count++] = (jobq_settlement){.token = record->token,
-                                                                .id = record->id,
-                                                                .queue = record->queue,
-                                                                .op = JOBQ_OP_GIVE_BACK,
-                                                                .counters = record->counters};
+        scheduler->settlements[x.settle_count++] = (jobq_settlement){.token = record->token,
+                                                                     .id = record->id,
+                                                                     .queue = record->queue,
+                                                                     .op = JOBQ_OP_GIVE_BACK,
+                                                                     .counters = record->counters};
     }
     if (x.settle_count == 0)
         return 0;
-    jobq__desk_beat(desk, jobq__desk_call_budget(desk));
-    rc = jobq__store_exchange(desk->store, &x);
+    jobq__desk_beat(scheduler, jobq__desk_call_budget(scheduler));
+    rc = jobq__store_exchange(scheduler->store, &x);
     if (rc < 0)
-        return jobq__desk_fail(desk, rc);
-    desk->s.woken = desk->s.hooks_look = true;
-    jobq__desk_count(desk, JOBQ__COUNT_GIVEN_BACK, (int64_t)x.settle_count);
-    return x.settle_count == desk->settle_max;
+        return jobq__desk_fail(scheduler, rc);
+    scheduler->s.woken = scheduler->s.poll_hooks = true;
+    jobq__desk_count(scheduler, JOBQ__COUNT_GIVEN_BACK, (int64_t)x.settle_count);
+    return x.settle_count == scheduler->settle_max;
 }
 
-static void forget_missing(jobq__desk *desk)
+static void forget_missing(jobq__desk *scheduler)
 {
-    for (size_t i = 0; i < desk->ticket_count; i++) {
-        jobq__ticket *ticket = &desk->tickets[i];
+    for (size_t i = 0; i < scheduler->inflight_count; i++) {
+        jobq__ticket *inflight = &scheduler->inflights[i];
 
-        if (ticket->phase == JOBQ__TICKET_FREE || ticket->lost ||
-            is_listed(&desk->scratch, ticket->handout->token))
+        if (inflight->phase == JOBQ__TICKET_FREE || inflight->lost ||
+            is_listed(&scheduler->scratch, inflight->delivery->token))
             continue;
-        if (ticket->phase != JOBQ__TICKET_ENDED) {
-            if (!jobq__told_asked_done(desk, ticket)) /* else its own statement was carried out */
-                jobq__desk_lose(desk, ticket);
-        } else if (ticket->tried) {
-            jobq__arena_reset(&desk->arena);
-            ticket->status = JOBQ_EUNKNOWN;
-            jobq__handout_answered(desk, ticket);
+        if (inflight->phase != JOBQ__TICKET_ENDED) {
+            if (!jobq__told_asked_done(scheduler, inflight)) /* may be done rather than lost */
+                jobq__desk_lose(scheduler, inflight);
+        } else if (inflight->maybe_settled) {
+            jobq__arena_reset(&scheduler->arena);
+            inflight->status = JOBQ_EUNKNOWN;
+            jobq__handout_answered(scheduler, inflight);
         }
     }
 }
 
-void jobq__desk_reconcile(jobq__desk *desk)
+void jobq__desk_reconcile(jobq__desk *scheduler)
 {
     int rc;
 
-    jobq__batch_reset(&desk->scratch);
-    jobq__desk_beat(desk, jobq__desk_call_budget(desk));
-    rc = jobq__store_held(desk->store, desk->id, &desk->scratch);
+    jobq__batch_reset(&scheduler->scratch);
+    jobq__desk_beat(scheduler, jobq__desk_call_budget(scheduler));
+    rc = jobq__store_held(scheduler->store, scheduler->id, &scheduler->scratch);
     if (rc < 0) {
-        jobq__desk_fail(desk, rc);
+        jobq__desk_fail(scheduler, rc);
         return;
     }
-    rc = give_back_strangers(desk);
+    rc = requeue_orphans(scheduler);
     if (rc < 0)
         return;
-    forget_missing(desk);
-    jobq__control_marks(desk, &desk->scratch);
-    desk->ask_held = rc > 0;
-    desk->differs = 0;
+    forget_missing(scheduler);
+    jobq__control_marks(scheduler, &scheduler->scratch);
+    scheduler->needs_reconcile = rc > 0;
+    scheduler->count_mismatches = 0;
 }
 
-void jobq__desk_give_up(jobq__desk *desk)
+void jobq__desk_give_up(jobq__desk *scheduler)
 {
-    jobq__arena_reset(&desk->arena);
-    while (desk->ended.first) {
-        jobq__ticket *ticket = desk->ended.first;
+    jobq__arena_reset(&scheduler->arena);
+    while (scheduler->ended.first) {
+        jobq__ticket *inflight = scheduler->ended.first;
 
-        ticket->status = ticket->tried ? JOBQ_EUNKNOWN : JOBQ_ECONNECT;
-        jobq__handout_answered(desk, ticket);
+        inflight->status = inflight->maybe_settled ? JOBQ_EUNKNOWN : JOBQ_ECONNECT;
+        jobq__handout_answered(scheduler, inflight);
     }
 }

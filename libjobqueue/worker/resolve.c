@@ -49,44 +49,46 @@ int jobq_worker_set_resolved_options(jobq_worker *worker, const jobq_job *job,
 
 /* ---- in the scheduler ------------------------------------------------------------------------ */
 
-const jobq__policy *jobq__resolve_lookup(const jobq__desk *desk, const char *name)
+const jobq__policy *jobq__resolve_lookup(const jobq__desk *scheduler, const char *name)
 {
-    for (size_t i = 0; i < desk->resolved_count; i++)
-        if (strcmp(desk->resolved[i].name, name) == 0)
-            return &desk->resolved[i].policy;
+    for (size_t i = 0; i < scheduler->resolved_count; i++)
+        if (strcmp(scheduler->resolved[i].name, name) == 0)
+            return &scheduler->resolved[i].policy;
     return NULL;
 }
 
-static void cache_policy(jobq__desk *desk, const jobq__handout *handout, const jobq__policy *policy)
+static void cache_policy(jobq__desk *scheduler, const jobq__handout *delivery,
+                         const jobq__policy *policy)
 {
     struct jobq__resolved_handler *entry;
 
-    if (!desk->resolved)
-        desk->resolved = jobq__alloc(CACHE_SIZE * sizeof(*entry));
-    if (!desk->resolved || jobq__resolve_lookup(desk, handout->name))
+    if (!scheduler->resolved)
+        scheduler->resolved = jobq__alloc(CACHE_SIZE * sizeof(*entry));
+    if (!scheduler->resolved || jobq__resolve_lookup(scheduler, delivery->name))
         return;
-    if (desk->resolved_count == CACHE_SIZE)
-        desk->resolved_count = 0;
-    entry = &desk->resolved[desk->resolved_count++];
-    memcpy(entry->name, handout->name, sizeof(entry->name));
+    if (scheduler->resolved_count == CACHE_SIZE)
+        scheduler->resolved_count = 0;
+    entry = &scheduler->resolved[scheduler->resolved_count++];
+    memcpy(entry->name, delivery->name, sizeof(entry->name));
     entry->policy = *policy;
 }
 
-bool jobq__resolve_can_requeue(const jobq__ticket *ticket, jobq_ending ending)
+bool jobq__resolve_can_requeue(const jobq__ticket *inflight, jobq_ending outcome)
 {
-    return ticket->handout->policy.unresolved && ending == JOBQ_ENDED_UNSTARTED && ticket->record &&
-           !ticket->lost && ticket->cancel == JOBQ_CANCEL_NONE;
+    return inflight->delivery->policy.unresolved && outcome == JOBQ_ENDED_UNSTARTED &&
+           inflight->record && !inflight->lost && inflight->cancel == JOBQ_CANCEL_NONE;
 }
 
-void jobq__resolve_apply(jobq__desk *desk, const jobq__handout *handout, const jobq__policy *policy)
+void jobq__resolve_apply(jobq__desk *scheduler, const jobq__handout *delivery,
+                         const jobq__policy *policy)
 {
     jobq__ticket *next;
 
-    cache_policy(desk, handout, policy);
-    for (jobq__ticket *ticket = desk->held.first; ticket; ticket = next) {
-        next = ticket->next;
-        if (ticket->record && ticket->handout->policy.unresolved &&
-            strcmp(ticket->handout->name, handout->name) == 0)
-            jobq__handout_apply_policy(desk, ticket, policy);
+    cache_policy(scheduler, delivery, policy);
+    for (jobq__ticket *inflight = scheduler->held.first; inflight; inflight = next) {
+        next = inflight->next;
+        if (inflight->record && inflight->delivery->policy.unresolved &&
+            strcmp(inflight->delivery->name, delivery->name) == 0)
+            jobq__handout_apply_policy(scheduler, inflight, policy);
     }
 }

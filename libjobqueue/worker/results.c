@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * What comes back from children: results out of their rings, and deaths. A dead child's results are
- * drained first; then a record that still says RUNNING is the one to blame, and what was only GIVEN
- * goes elsewhere. A ring's room is given back when the store has answered for everything read from
- * it.
+ * Reads results from the children and handles their deaths. A dead child's results are read first.
+ * The crash is then attributed to the jobs that were running, and unstarted jobs are reassigned.
+ * Ring space is freed only after the results in it are stored.
  */
 #include <signal.h>
 #include <stdio.h>
@@ -18,115 +17,116 @@
 
 /* ---- results --------------------------------------------------------------------------------- */
 
-/* The moment the result's store counts from; a handler gone wild may have written anything. */
-static int64_t sane_end(const jobq__desk *desk, const jobq__ticket *ticket, int64_t ended_mono_ms)
+/* The value is untrusted, because a handler can corrupt shared memory. */
+static int64_t clamp_end_time(const jobq__desk *scheduler, const jobq__ticket *inflight,
+                              int64_t ended_mono_ms)
 {
-    if (ended_mono_ms < ticket->handout->taken_mono_ms || ended_mono_ms > desk->now_ms)
-        return desk->now_ms;
+    if (ended_mono_ms < inflight->delivery->taken_mono_ms || ended_mono_ms > scheduler->now_ms)
+        return scheduler->now_ms;
     return ended_mono_ms;
 }
 
-/* What running jobs of that child said of themselves, when there is anything new. */
-static void hear(jobq__desk *desk, jobq__seat *seat)
+static void poll_progress(jobq__desk *scheduler, jobq__seat *child)
 {
-    if (atomic_load_explicit(&seat->slot->told, memory_order_relaxed) != seat->told)
-        jobq__told_read(desk, seat);
+    if (atomic_load_explicit(&child->slot->progress_updates, memory_order_relaxed) !=
+        child->progress_updates)
+        jobq__told_read(scheduler, child);
 }
 
-static void end_by_result(jobq__desk *desk, jobq__seat *seat, jobq__ticket *ticket,
+static void end_by_result(jobq__desk *scheduler, jobq__seat *child, jobq__ticket *inflight,
                           const jobq__result_message *message, size_t n)
 {
-    const char *behind = (const char *)(message + 1);
+    const char *trailer = (const char *)(message + 1);
     bool ran = message->ran_us >= 0;
 
-    seat->last_stuck_ms = 0;
-    ticket->delay_ms = message->delay_ms;
-    ticket->ran_us = message->ran_us;
-    ticket->ended_mono_ms = sane_end(desk, ticket, message->ended_mono_ms);
+    child->last_stuck_ms = 0;
+    inflight->delay_ms = message->delay_ms;
+    inflight->ran_us = message->ran_us;
+    inflight->ended_mono_ms = clamp_end_time(scheduler, inflight, message->ended_mono_ms);
     n -= sizeof(*message);
-    if (message->fault_n > 0 && message->fault_n <= n)
-        ticket->fault = jobq__slice(message + 1, message->fault_n);
-    if (message->outcome_n > 0 || message->asked_done)
-        jobq__told_outcome(desk, seat, ticket, message, behind + message->fault_n,
-                           message->fault_n <= n ? n - message->fault_n : 0);
-    if (ran && !ticket->handout->hook) {
-        jobq__handout_ran(desk, ticket);
-        jobq__prefetch_record_job(&desk->prefetch, desk->now_ms, message->ran_us / 1000);
+    if (message->job_error_n > 0 && message->job_error_n <= n)
+        inflight->job_error = jobq__slice(message + 1, message->job_error_n);
+    if (message->result_n > 0 || message->has_done_statement)
+        jobq__told_outcome(scheduler, child, inflight, message, trailer + message->job_error_n,
+                           message->job_error_n <= n ? n - message->job_error_n : 0);
+    if (ran && !inflight->delivery->hook) {
+        jobq__handout_ran(scheduler, inflight);
+        jobq__prefetch_record_job(&scheduler->prefetch, scheduler->now_ms, message->ran_us / 1000);
     }
-    if (desk->settings->verbose && ticket->ran && !ticket->shown)
-        jobq__observer_processing(desk->observer, ticket->handout);
-    ticket->ending =
-        message->ending < JOBQ_ENDINGS ? (jobq_ending)message->ending : JOBQ_ENDED_FAILED;
+    if (scheduler->settings->verbose && inflight->ran && !inflight->start_logged)
+        jobq__observer_processing(scheduler->logger, inflight->delivery);
+    inflight->outcome =
+        message->outcome < JOBQ_ENDINGS ? (jobq_ending)message->outcome : JOBQ_ENDED_FAILED;
     /* A retry must not meet the locks, transactions or subprocesses of this attempt. */
-    ticket->known = message->after_exit;
-    if (!ticket->known)
-        jobq__handout_end(desk, ticket, ticket->ending);
-    ticket->seated = true;
-    seat->unsettled++;
-    if (desk->settings->rest_ms > 0 && ticket->ran)
-        seat->rest_until_ms = ticket->ended_mono_ms + desk->settings->rest_ms;
+    inflight->awaits_exit = message->after_exit;
+    if (!inflight->awaits_exit)
+        jobq__handout_end(scheduler, inflight, inflight->outcome);
+    inflight->counted_in_child = true;
+    child->unsettled++;
+    if (scheduler->settings->rest_ms > 0 && inflight->ran)
+        child->rest_until_ms = inflight->ended_mono_ms + scheduler->settings->rest_ms;
 }
 
-/* Cells are used again as soon as a result was read: after a dispatcher's death two tickets may
- * share one. */
-static jobq__ticket *find_ticket(const jobq__seat *seat, uint64_t number)
+/* Cells are reused as soon as a result is read, so two recovered jobs may map to the same cell
+ * after a dispatcher restart. */
+static jobq__ticket *find_inflight(const jobq__seat *child, uint64_t number)
 {
-    jobq__ticket *ticket = seat->cells[number % JOBQ__RECORDS];
+    jobq__ticket *inflight = child->cells[number % JOBQ__RECORDS];
 
-    if (ticket && ticket->handout->number == number)
-        return ticket;
-    for (ticket = seat->out.first; ticket && ticket->handout->number != number;
-         ticket = ticket->next)
+    if (inflight && inflight->delivery->number == number)
+        return inflight;
+    for (inflight = child->assigned.first; inflight && inflight->delivery->number != number;
+         inflight = inflight->next)
         ;
-    return ticket;
+    return inflight;
 }
 
-static void read_one(jobq__desk *desk, jobq__seat *seat, const void *bytes, size_t n)
+static void read_one(jobq__desk *scheduler, jobq__seat *child, const void *bytes, size_t n)
 {
     const jobq__result_message *message = bytes;
-    jobq__ticket *ticket;
+    jobq__ticket *inflight;
 
     if (n < sizeof(*message))
         return;
-    ticket = find_ticket(seat, message->handout);
-    hear(desk, seat); /* before it ends */
-    if (!ticket || ticket->known)
+    inflight = find_inflight(child, message->delivery);
+    poll_progress(scheduler, child); /* before the job ends */
+    if (!inflight || inflight->awaits_exit)
         return;
-    if (jobq__resolve_can_requeue(ticket, (jobq_ending)message->ending)) {
-        jobq__give_unassign(desk, seat, ticket);
-        jobq__resolve_apply(desk, ticket->handout, &seat->slot->resolved_policy);
+    if (jobq__resolve_can_requeue(inflight, (jobq_ending)message->outcome)) {
+        jobq__give_unassign(scheduler, child, inflight);
+        jobq__resolve_apply(scheduler, inflight->delivery, &child->slot->resolved_policy);
     } else {
-        end_by_result(desk, seat, ticket, message, n);
+        end_by_result(scheduler, child, inflight, message, n);
     }
 }
 
-static void read_seat(jobq__desk *desk, jobq__seat *seat)
+static void read_child(jobq__desk *scheduler, jobq__seat *child)
 {
     const void *bytes;
     size_t n;
 
-    while ((bytes = jobq__ring_look(&seat->slot->results, jobq__slot_base(seat->slot),
-                                    &seat->cursor, &n)) != NULL)
-        read_one(desk, seat, bytes, n);
-    hear(desk, seat);
+    while ((bytes = jobq__ring_look(&child->slot->results, jobq__slot_base(child->slot),
+                                    &child->cursor, &n)) != NULL)
+        read_one(scheduler, child, bytes, n);
+    poll_progress(scheduler, child);
 }
 
-void jobq__results_read(jobq__desk *desk)
+void jobq__results_read(jobq__desk *scheduler)
 {
-    for (size_t i = 0; i < desk->seat_count; i++)
-        read_seat(desk, &desk->seats[i]);
+    for (size_t i = 0; i < scheduler->child_count; i++)
+        read_child(scheduler, &scheduler->children[i]);
 }
 
-void jobq__results_release(jobq__desk *desk)
+void jobq__results_release(jobq__desk *scheduler)
 {
-    for (size_t i = 0; i < desk->seat_count; i++) {
-        jobq__seat *seat = &desk->seats[i];
+    for (size_t i = 0; i < scheduler->child_count; i++) {
+        jobq__seat *child = &scheduler->children[i];
 
-        if (seat->unsettled > 0 ||
-            seat->cursor == atomic_load_explicit(&seat->slot->results.tail, memory_order_relaxed))
+        if (child->unsettled > 0 ||
+            child->cursor == atomic_load_explicit(&child->slot->results.tail, memory_order_relaxed))
             continue;
-        jobq__ring_release(&seat->slot->results, seat->cursor);
-        jobq__slot_wake(seat->slot); /* it may be waiting for room */
+        jobq__ring_release(&child->slot->results, child->cursor);
+        jobq__slot_wake(child->slot); /* the child may be waiting for space */
     }
 }
 
@@ -148,7 +148,7 @@ static const char *signal_name(int number)
     return "signal";
 }
 
-static void word_death(const jobq__slot *slot, char *out, size_t size)
+static void describe_death(const jobq__slot *slot, char *out, size_t size)
 {
     int status = atomic_load(&slot->wait_status);
     uint32_t n = atomic_load(&slot->fatal_n);
@@ -165,8 +165,8 @@ static void word_death(const jobq__slot *slot, char *out, size_t size)
         snprintf(out, size, "the process died in the middle of the job");
 }
 
-/* What the kill was for; a child killed for one hand-out is not to blame for another. */
-static jobq_ending judge_death(const jobq__slot *slot, uint64_t number, bool shared)
+/* If the child was killed for one job's timeout, its other jobs count as stopped. */
+static jobq_ending classify_death(const jobq__slot *slot, uint64_t number, bool shared)
 {
     uint32_t kind = atomic_load(&slot->kill_kind);
 
@@ -174,120 +174,124 @@ static jobq_ending judge_death(const jobq__slot *slot, uint64_t number, bool sha
         return JOBQ_ENDED_STOPPED;
     if (kind == JOBQ__KILL_TIMEOUT)
         return atomic_load(&slot->killed) == number ? JOBQ_ENDED_TIMED_OUT : JOBQ_ENDED_STOPPED;
-    /* Rule D4: it left of its own will, and nobody wrote a fatal error down. Which of several jobs
-     * that was nobody knows. */
+    /* A normal exit without a fatal error means that the handler called exit(). With concurrent
+     * jobs the caller is unknown, so they all count as crashed. */
     if (!shared && WIFEXITED(atomic_load(&slot->wait_status)) && atomic_load(&slot->fatal_n) == 0)
         return JOBQ_ENDED_EXITED;
     return JOBQ_ENDED_CRASHED;
 }
 
-/* Replaces `ending` by the outcome that the child recorded before it died, if there is one. An
+/* Replaces `outcome` by the outcome that the child recorded before it died, if there is one. An
  * unexpected death is still logged, because the job's own line will not mention it. */
-static jobq_ending apply_recorded_outcome(jobq__desk *desk, jobq__ticket *ticket,
-                                          const jobq__run *run, jobq_ending ending,
+static jobq_ending apply_recorded_outcome(jobq__desk *scheduler, jobq__ticket *inflight,
+                                          const jobq__run *run, jobq_ending outcome,
                                           const char *cause)
 {
-    const uint64_t number = ticket->handout->number;
+    const uint64_t number = inflight->delivery->number;
 
     if (!run || atomic_load(&run->recorded) != number ||
-        atomic_load(&run->recorded_ending) >= JOBQ_ENDINGS)
-        return ending;
+        atomic_load(&run->recorded_outcome) >= JOBQ_ENDINGS)
+        return outcome;
     if (atomic_load(&run->delivered) != number)
-        jobq__observer_error(desk->observer, "a child died after settling job %s: %s",
-                             ticket->handout->id, cause);
-    ticket->delay_ms = atomic_load(&run->recorded_delay_ms);
-    return (jobq_ending)atomic_load(&run->recorded_ending);
+        jobq__observer_error(scheduler->logger, "a child died after settling job %s: %s",
+                             inflight->delivery->id, cause);
+    inflight->delay_ms = atomic_load(&run->recorded_delay_ms);
+    return (jobq_ending)atomic_load(&run->recorded_outcome);
 }
 
-static void blame(jobq__desk *desk, jobq__seat *seat, jobq__ticket *ticket, bool shared)
+static void attribute_crash(jobq__desk *scheduler, jobq__seat *child, jobq__ticket *inflight,
+                            bool shared)
 {
-    const jobq__slot *slot = seat->slot;
-    jobq_ending ending = judge_death(slot, ticket->handout->number, shared);
-    const jobq__run *run = jobq__slot_find(slot, ticket->handout->number);
+    const jobq__slot *slot = child->slot;
+    jobq_ending outcome = classify_death(slot, inflight->delivery->number, shared);
+    const jobq__run *run = jobq__slot_find(slot, inflight->delivery->number);
     int64_t since = run ? atomic_load(&run->since_ms) : 0;
     char text[JOBQ__FATAL_TEXT + 64];
 
-    ticket->ran_us = since > 0 && since <= desk->now_ms ? (desk->now_ms - since) * 1000 : 0;
-    if (ending == JOBQ_ENDED_TIMED_OUT)
+    inflight->ran_us =
+        since > 0 && since <= scheduler->now_ms ? (scheduler->now_ms - since) * 1000 : 0;
+    if (outcome == JOBQ_ENDED_TIMED_OUT)
         jobq__format(text, sizeof(text),
                      "over its time limit of %.6g s; it did not stop and was killed",
-                     (double)ticket->handout->policy.timeout_ms / 1000);
+                     (double)inflight->delivery->policy.timeout_ms / 1000);
     else
-        word_death(slot, text, sizeof(text));
-    ending = apply_recorded_outcome(desk, ticket, run, ending, text);
-    if (ending != JOBQ_ENDED_STOPPED && ending != JOBQ_ENDED_DONE && ending != JOBQ_ENDED_RELEASED)
-        jobq__handout_fault(ticket, text);
-    ticket->asked_done = jobq__told_asked_done(desk, ticket);
-    ticket->shared = shared && ending == JOBQ_ENDED_CRASHED;
-    jobq__handout_ran(desk, ticket);
-    jobq__handout_end(desk, ticket, ending);
-    ticket->seated = true;
-    seat->unsettled++;
+        describe_death(slot, text, sizeof(text));
+    outcome = apply_recorded_outcome(scheduler, inflight, run, outcome, text);
+    if (outcome != JOBQ_ENDED_STOPPED && outcome != JOBQ_ENDED_DONE &&
+        outcome != JOBQ_ENDED_RELEASED)
+        jobq__handout_fault(inflight, text);
+    inflight->has_done_statement = jobq__told_asked_done(scheduler, inflight);
+    inflight->shared = shared && outcome == JOBQ_ENDED_CRASHED;
+    jobq__handout_ran(scheduler, inflight);
+    jobq__handout_end(scheduler, inflight, outcome);
+    inflight->counted_in_child = true;
+    child->unsettled++;
 }
 
-/* Began or not? The one that began is to blame, the others are as they were. Of several that began
- * each is. */
-static void judge_seat(jobq__desk *desk, jobq__seat *seat)
+/* Revokes the unstarted jobs and attributes the death to every job that was running. */
+static void end_jobs_of_dead_child(jobq__desk *scheduler, jobq__seat *child)
 {
     size_t began = 0;
 
-    jobq__give_revoke_all(desk, seat);
-    for (const jobq__ticket *ticket = seat->out.first; ticket; ticket = ticket->next)
-        began += !ticket->known;
-    while (seat->out.first) {
-        if (seat->out.first->known)
-            jobq__handout_end(desk, seat->out.first, seat->out.first->ending);
+    jobq__give_revoke_all(scheduler, child);
+    for (const jobq__ticket *inflight = child->assigned.first; inflight; inflight = inflight->next)
+        began += !inflight->awaits_exit;
+    while (child->assigned.first) {
+        if (child->assigned.first->awaits_exit)
+            jobq__handout_end(scheduler, child->assigned.first, child->assigned.first->outcome);
         else
-            blame(desk, seat, seat->out.first, began > 1);
+            attribute_crash(scheduler, child, child->assigned.first, began > 1);
     }
 }
 
-static bool is_drained(const jobq__seat *seat)
+static bool is_drained(const jobq__seat *child)
 {
-    return seat->out.count == 0 && seat->unsettled == 0;
+    return child->assigned.count == 0 && child->unsettled == 0;
 }
 
-static void free_seat(jobq__desk *desk, jobq__seat *seat)
+static void free_child(jobq__desk *scheduler, jobq__seat *child)
 {
-    const jobq__shared *shared = &desk->worker->shared;
-    jobq__slot *slot = seat->slot;
+    const jobq__shared *shared = &scheduler->worker->shared;
+    jobq__slot *slot = child->slot;
 
-    if (desk->listener == seat)
-        desk->listener = NULL;
-    jobq__slot_return_area(slot, shared->areas + (size_t)(seat - desk->seats) * shared->area_size);
-    jobq__slot_return_out(slot, shared->outs + (size_t)(seat - desk->seats) * shared->out_size);
-    memset(seat, 0, sizeof(*seat));
-    seat->slot = slot;
+    if (scheduler->listener == child)
+        scheduler->listener = NULL;
+    jobq__slot_return_area(slot, shared->body_buffers + (size_t)(child - scheduler->children) *
+                                                            shared->body_buffer_size);
+    jobq__slot_return_out(slot, shared->result_buffers + (size_t)(child - scheduler->children) *
+                                                             shared->result_buffer_size);
+    memset(child, 0, sizeof(*child));
+    child->slot = slot;
     jobq__slot_clear(slot);
 }
 
-void jobq__results_deaths(jobq__desk *desk)
+void jobq__results_deaths(jobq__desk *scheduler)
 {
     bool freed = false;
 
-    for (size_t i = 0; i < desk->seat_count; i++) {
-        jobq__seat *seat = &desk->seats[i];
+    for (size_t i = 0; i < scheduler->child_count; i++) {
+        jobq__seat *child = &scheduler->children[i];
 
-        if (atomic_load(&seat->slot->state) != JOBQ__SLOT_DEAD)
+        if (atomic_load(&child->slot->state) != JOBQ__SLOT_DEAD)
             continue;
-        read_seat(desk, seat);
-        if (seat->out.count > 0)
-            judge_seat(desk, seat);
-        if (is_drained(seat)) {
-            free_seat(desk, seat);
+        read_child(scheduler, child);
+        if (child->assigned.count > 0)
+            end_jobs_of_dead_child(scheduler, child);
+        if (is_drained(child)) {
+            free_child(scheduler, child);
             freed = true;
         }
     }
     if (freed)
-        jobq__fd_ring(desk->worker->shared.master_bell[1]);
+        jobq__fd_ring(scheduler->worker->shared.master_wakeup[1]);
 }
 
-/* ---- after the master's death, after a dispatcher's ------------------------------------------ */
+/* ---- recovery after the master or dispatcher died -------------------------------------------- */
 
-void jobq__results_orphans(jobq__desk *desk)
+void jobq__results_orphans(jobq__desk *scheduler)
 {
-    for (size_t i = 0; i < desk->seat_count; i++) {
-        jobq__slot *slot = desk->seats[i].slot;
+    for (size_t i = 0; i < scheduler->child_count; i++) {
+        jobq__slot *slot = scheduler->children[i].slot;
         uint32_t state = atomic_load(&slot->state);
 
         if ((state == JOBQ__SLOT_LIVE || state == JOBQ__SLOT_STARTING) &&
@@ -300,49 +304,50 @@ void jobq__results_orphans(jobq__desk *desk)
     }
 }
 
-static void sit_down(jobq__desk *desk, jobq__ticket *ticket)
+static void restore_assignment(jobq__desk *scheduler, jobq__ticket *inflight)
 {
-    jobq__handout *handout = ticket->handout;
-    jobq__seat *seat = &desk->seats[handout->slot % desk->seat_count];
+    jobq__handout *delivery = inflight->delivery;
+    jobq__seat *child = &scheduler->children[delivery->slot % scheduler->child_count];
 
-    ticket->phase = JOBQ__TICKET_OUT;
-    ticket->listed = true; /* whatever the last list said, this one is running */
-    if (atomic_load(&seat->slot->records[handout->number % JOBQ__RECORDS]) >> 2 == handout->number)
-        seat->cells[handout->number % JOBQ__RECORDS] = ticket;
-    jobq__tickets_append(&seat->out, ticket);
-    desk->out++;
+    inflight->phase = JOBQ__TICKET_OUT;
+    inflight->listed = true; /* assume that the job is running */
+    if (atomic_load(&child->slot->records[delivery->number % JOBQ__RECORDS]) >> 2 ==
+        delivery->number)
+        child->cells[delivery->number % JOBQ__RECORDS] = inflight;
+    jobq__tickets_append(&child->assigned, inflight);
+    scheduler->assigned++;
 }
 
-/* Bodies lay in the dead dispatcher's memory: what no child holds goes back to the store, as does
- * what a child has not begun. */
-static void take_over_one(jobq__desk *desk, jobq__ticket *ticket)
+/* Rebuilds one job from the delivery table. Its body was lost with the previous dispatcher, so the
+ * caller requeues it unless it has started. */
+static void take_over_one(jobq__desk *scheduler, jobq__ticket *inflight)
 {
-    uint32_t state = atomic_load(&ticket->handout->state);
+    uint32_t state = atomic_load(&inflight->delivery->state);
 
     if (state == JOBQ__HANDOUT_NONE)
         return;
-    jobq__tickets_remove(&desk->unused, ticket);
-    desk->hooks += ticket->handout->hook;
-    desk->s.hooks_open += ticket->handout->hook;
-    ticket->delay_ms = ticket->ran_us = -1;
-    ticket->tried = true; /* it may have been in the exchange that was interrupted */
+    jobq__tickets_remove(&scheduler->unused, inflight);
+    scheduler->hooks += inflight->delivery->hook;
+    scheduler->s.hooks_open += inflight->delivery->hook;
+    inflight->delay_ms = inflight->ran_us = -1;
+    inflight->maybe_settled = true; /* it may have been in the exchange that was interrupted */
     if (state == JOBQ__HANDOUT_OUT) {
-        sit_down(desk, ticket);
+        restore_assignment(scheduler, inflight);
         return;
     }
-    ticket->phase = JOBQ__TICKET_HELD;
-    jobq__tickets_append(&desk->held, ticket);
+    inflight->phase = JOBQ__TICKET_HELD;
+    jobq__tickets_append(&scheduler->held, inflight);
 }
 
-void jobq__results_take_over(jobq__desk *desk)
+void jobq__results_take_over(jobq__desk *scheduler)
 {
-    for (size_t i = 0; i < desk->ticket_count; i++)
-        take_over_one(desk, &desk->tickets[i]);
-    jobq__results_read(desk);
-    jobq__give_take_back(desk);
-    for (size_t i = 0; i < desk->seat_count; i++)
-        jobq__give_clear_strays(desk, &desk->seats[i]);
-    jobq__give_return_held(desk);
-    jobq__hooks_take_over(desk);
-    desk->ask_held = true;
+    for (size_t i = 0; i < scheduler->inflight_count; i++)
+        take_over_one(scheduler, &scheduler->inflights[i]);
+    jobq__results_read(scheduler);
+    jobq__give_take_back(scheduler);
+    for (size_t i = 0; i < scheduler->child_count; i++)
+        jobq__give_clear_strays(scheduler, &scheduler->children[i]);
+    jobq__give_return_held(scheduler);
+    jobq__hooks_take_over(scheduler);
+    scheduler->needs_reconcile = true;
 }

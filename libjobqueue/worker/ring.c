@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * The rings of shared.h: one producer, one consumer, no lock. A message lies in one piece behind an
- * eight byte head; where the rest of the data is too short for it a mark sends the reader back to
- * the start.
+ * Lock-free ring buffer with one producer and one consumer (see shm.h). Each message has an
+ * eight-byte header. If a message does not fit before the end of the buffer, a WRAP marker sends
+ * the reader back to the start.
  */
 #include "worker/shared.h"
 
 enum { HEAD = 8 };
-#define WRAP UINT32_MAX /* the mark; an enum does not hold it */
+#define WRAP UINT32_MAX /* too large for an enum */
 
 static uint64_t padded(size_t n)
 {
@@ -65,7 +65,7 @@ const void *jobq__ring_look(const jobq__ring *ring, const char *base, uint64_t *
         position = 0;
         n = *(const uint32_t *)(const void *)data;
     }
-    /* A handler gone wild may have written over its ring: what cannot be a message is the end. */
+    /* A handler may have corrupted the ring. Treat an invalid length as the end. */
     if (head - at > ring->size || padded(n) > ring->size - position || padded(n) > head - at)
         return NULL;
     *cursor = at + padded(n);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The short ways to use the step API: the whole loop for C handlers, and the start of a single
- * inline job.
+ * Convenience functions on top of the step API: the complete loop for C handlers, and the start of
+ * a single inline job.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,34 +15,34 @@
 /* run_next is one call in the application's own loop, so it does not wait out an outage. */
 enum { RUN_NEXT_MAX_FAILURES = 5 };
 
-/* What runs in this process, for a handler that calls exit. */
+/* State for the exit handler, in case a job calls exit(). */
 static struct {
     jobq_worker *worker;
     jobq_job *job; /* NULL between jobs */
     bool registered;
     bool finishing; /* a child is running the exit handlers that its jobs registered */
-} in_hand;
+} current;
 
-/* Rule D4. Registered after everything inherited, so it runs first, and a child ends right here:
- * the destructors that wait behind it are its master's. A process that the handler forked is
- * refused by settle and exits as it likes. */
+/* Settles a job whose handler called exit(). This runs before the exit handlers inherited from the
+ * master, and ends a child without running them. In a process forked by the handler, settling fails
+ * and the exit continues normally. */
 static void leave_by_exit(int status, void *payload)
 {
-    jobq_job *job = in_hand.job;
+    jobq_job *job = current.job;
     char text[64];
     int n = snprintf(text, sizeof(text), "the handler called exit(%d)", status);
 
     (void)payload;
-    if (in_hand.finishing)
-        jobq_worker_finish(in_hand.worker);
+    if (current.finishing)
+        jobq_worker_finish(current.worker);
     if (!job || job->settled)
         return;
-    in_hand.job = NULL;
+    current.job = NULL;
     jobq_job_set_error(job, "exit", 4, text, (size_t)n, NULL, 0, NULL, 0);
-    jobq_worker_retire(in_hand.worker, NULL, 0);
+    jobq_worker_retire(current.worker, NULL, 0);
     if (jobq_job_settle(job, jobq_job_resolve_ending(job, JOBQ_ENDED_EXITED), -1) < 0)
         return;
-    jobq_worker_finish(in_hand.worker);
+    jobq_worker_finish(current.worker);
     if (status == 0) { /* inline: a supervisor would take 0 for an orderly stop */
         fflush(NULL);
         _exit(JOBQ_EXIT_INTERRUPTED);
@@ -51,54 +51,54 @@ static void leave_by_exit(int status, void *payload)
 
 static void expect_exit(jobq_worker *worker)
 {
-    in_hand.worker = worker;
-    in_hand.job = NULL;
-    if (!in_hand.registered || worker->role == JOBQ_ROLE_CHILD)
-        in_hand.registered = on_exit(leave_by_exit, NULL) == 0;
+    current.worker = worker;
+    current.job = NULL;
+    if (!current.registered || worker->role == JOBQ_ROLE_CHILD)
+        current.registered = on_exit(leave_by_exit, NULL) == 0;
 }
 
-/* What the handler left as the thread's error is the job's. */
-static jobq_ending note_failure(jobq_job *job, int rc)
+/* Uses the thread's last error as the job's error. */
+static jobq_ending record_failure(jobq_job *job, int rc)
 {
     struct jobq_error err;
-    const char *word = jobq_error_word(rc);
+    const char *name = jobq_error_word(rc);
 
     jobq__error_save(&err);
     if (err.code != rc)
-        snprintf(err.message, sizeof(err.message), "the handler returned %d (%s)", rc, word);
-    jobq_job_set_error(job, word, strlen(word), err.message, strlen(err.message), NULL, 0, NULL, 0);
+        snprintf(err.message, sizeof(err.message), "the handler returned %d (%s)", rc, name);
+    jobq_job_set_error(job, name, strlen(name), err.message, strlen(err.message), NULL, 0, NULL, 0);
     return JOBQ_ENDED_FAILED;
 }
 
-static jobq_ending judge_return(jobq_job *job, int rc)
+static jobq_ending outcome_of_return(jobq_job *job, int rc)
 {
     if (rc >= 0 && rc < JOBQ_ENDINGS)
         return (jobq_ending)rc;
     if (rc < 0)
-        return note_failure(job, rc);
+        return record_failure(job, rc);
     jobq__error_set(JOBQ_EINVAL, "the handler returned %d, which is no ending", rc);
-    return note_failure(job, JOBQ_EINVAL);
+    return record_failure(job, JOBQ_EINVAL);
 }
 
-/* Its output goes before the line about it, and survives a later kill. Not in a process the handler
- * forked, whose copy of the buffer is its own affair. */
+/* Flushes the job's output, so that it precedes the log line and survives a later kill. A process
+ * forked by the handler skips this, because it has a copy of the same buffer. */
 static void flush_output(void)
 {
-    if (in_hand.worker->stamp == jobq__process_stamp())
+    if (current.worker->stamp == jobq__process_stamp())
         fflush(stdout);
 }
 
 static void run_job(jobq_job *job, jobq_handler handler, void *payload)
 {
-    jobq_ending ending;
+    jobq_ending outcome;
 
     jobq__error_clear();
-    in_hand.job = job;
-    ending = jobq_job_resolve_ending(job, judge_return(job, handler(job, payload)));
-    in_hand.job = NULL;
+    current.job = job;
+    outcome = jobq_job_resolve_ending(job, outcome_of_return(job, handler(job, payload)));
+    current.job = NULL;
     flush_output();
     if (!job->settled)
-        jobq_job_settle(job, ending, ending == JOBQ_ENDED_RELEASED ? 0 : -1);
+        jobq_job_settle(job, outcome, outcome == JOBQ_ENDED_RELEASED ? 0 : -1);
 }
 
 /* exit() runs the newest handlers first. In a forked child, leave_by_exit ends the process before
@@ -106,9 +106,9 @@ static void run_job(jobq_job *job, jobq_handler handler, void *payload)
 static void run_exit_handlers(jobq_worker *worker)
 {
     if (worker->role != JOBQ_ROLE_CHILD || worker->stamp != jobq__process_stamp() ||
-        !in_hand.registered || jobq_worker_begin_exit(worker))
+        !current.registered || jobq_worker_begin_exit(worker))
         return;
-    in_hand.finishing = worker->run_conf->s.preload;
+    current.finishing = worker->run_conf->s.preload;
     exit(0);
 }
 

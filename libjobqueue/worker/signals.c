@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Signals: the only file that calls sigaction. What arrives between install and restore becomes a
- * byte in a pipe; worker/step.c and master.c decide what it means. The system keeps no order
- * between different signals that are pending at once.
- * Children get no-op handlers (a supervisor may signal the whole group, case B085), which an exec
- * in a handler resets; in a process that a handler forked they act as in any process (rule D7).
+ * Signal handling. Each signal is written as a byte to a self-pipe, which the master or the inline
+ * loop reads. Different signals that are pending together arrive in no particular order.
+ *
+ * Children install no-op handlers, because a supervisor may signal every process of the service.
+ * Unlike SIG_IGN, these handlers are reset by exec. In a process forked by a job they perform the
+ * default action.
  */
 #include <errno.h>
 #include <pthread.h>
@@ -19,10 +20,10 @@
 
 enum { INLINE = 1, POOL = 2 };
 
-/* What is watched while a worker runs, and in which modes. */
+/* The signals that a worker handles in each mode. */
 static const struct {
     int number, modes;
-    bool heed_ignored; /* ignored by whoever started us (nohup): stays so */
+    bool keep_ignored; /* preserve an inherited SIG_IGN, as set by nohup */
 } watched[] = {
     {SIGTERM, INLINE | POOL, false}, {SIGINT, INLINE | POOL, false},
     {SIGQUIT, INLINE | POOL, false}, {SIGHUP, INLINE | POOL, true},
@@ -41,13 +42,13 @@ static struct {
     sigset_t old_mask;
 } installed = {.pipe = {-1, -1}};
 
-/* A byte of a wake lies in the pipe: a second one would only take room from a signal's. */
+/* Set while a wakeup byte is in the pipe, so that repeated wakeups cannot fill it. */
 static atomic_bool woken;
 
 static void (*interrupt_hook)(void *payload);
 static void *interrupt_payload;
 
-/* In a process that a handler forked the signal does what it does to any process. */
+/* Performs the signal's default action, in a process forked by a job. */
 static void act_by_default(int number)
 {
     struct sigaction sa = {.sa_handler = SIG_DFL};
@@ -60,7 +61,7 @@ static void act_by_default(int number)
     pthread_sigmask(SIG_UNBLOCK, &one, NULL);
 }
 
-static void note_signal(int number)
+static void queue_signal(int number)
 {
     const int saved = errno;
     const char byte = (char)number;
@@ -70,14 +71,14 @@ static void note_signal(int number)
         act_by_default(number);
     else
         n = write(installed.pipe[1], &byte, 1);
-    (void)n; /* a pipe full of signals says enough */
+    (void)n; /* the signal is dropped if the pipe is full */
     if (interrupt_hook && installed.mode == INLINE)
-        /* the handler runs in this process: a hard stop must reach it */
+        /* a hard stop must interrupt the running job */
         interrupt_hook(interrupt_payload);
     errno = saved;
 }
 
-static void take_no_notice(int number)
+static void ignore_signal(int number)
 {
     const int saved = errno;
 
@@ -125,9 +126,9 @@ int jobq__signals_install(bool pool)
     for (size_t i = 0; i < WATCHED; i++) {
         if (!is_ours(i))
             continue;
-        set_handler(watched[i].number, watched[i].number == SIGPIPE ? SIG_IGN : note_signal,
+        set_handler(watched[i].number, watched[i].number == SIGPIPE ? SIG_IGN : queue_signal,
                     SA_RESTART, &installed.old[i]);
-        if (watched[i].heed_ignored && installed.old[i].sa_handler == SIG_IGN)
+        if (watched[i].keep_ignored && installed.old[i].sa_handler == SIG_IGN)
             sigaction(watched[i].number, &installed.old[i], NULL);
         sigaddset(&unblock, watched[i].number);
     }
@@ -169,14 +170,13 @@ void jobq__signals_restore(void)
     close_pipe();
 }
 
-/* Sets what a forked process does with each watched signal, then lets them through again: they were
- * blocked across the fork. */
-static void settle_fork(void (*handler)(int))
+/* Sets the signal handlers of a forked process. The caller unblocks the signals afterwards. */
+static void reset_after_fork(void (*handler)(int))
 {
     for (size_t i = 0; i < WATCHED; i++) {
         if (!is_ours(i))
             continue;
-        if (watched[i].heed_ignored && installed.old[i].sa_handler == SIG_IGN)
+        if (watched[i].keep_ignored && installed.old[i].sa_handler == SIG_IGN)
             continue;
         if (watched[i].number == SIGCHLD)
             sigaction(SIGCHLD, &installed.old[i], NULL);
@@ -194,17 +194,17 @@ void jobq__signals_child(void (*interrupt)(void *payload), void *payload)
     sigset_t mask;
 
     installed.owner = getpid();
-    settle_fork(take_no_notice);
+    reset_after_fork(ignore_signal);
     interrupt_hook = interrupt;
     interrupt_payload = payload;
-    /* Without SA_RESTART: it is there to end a sleep or a read. */
+    /* No SA_RESTART, because the signal must interrupt blocking calls. */
     set_handler(SIGURG, on_interrupt, 0, NULL);
     /* A signal blocked by the worker's parent would stay blocked in every subprocess of a job. */
     sigemptyset(&mask);
     pthread_sigmask(SIG_SETMASK, &mask, NULL);
 }
 
-/* A handler may have taken them away (rule D7). */
+/* The previous job may have replaced the signal handlers or blocked the signals. */
 void jobq__signals_rearm(void)
 {
     sigset_t mine;
@@ -217,9 +217,9 @@ void jobq__signals_rearm(void)
     for (size_t i = 0; i < WATCHED; i++) {
         if (installed.mode != INLINE || !is_ours(i) || watched[i].number == SIGPIPE)
             continue;
-        if (watched[i].heed_ignored && installed.old[i].sa_handler == SIG_IGN)
+        if (watched[i].keep_ignored && installed.old[i].sa_handler == SIG_IGN)
             continue;
-        set_handler(watched[i].number, note_signal, SA_RESTART, NULL);
+        set_handler(watched[i].number, queue_signal, SA_RESTART, NULL);
         sigaddset(&mine, watched[i].number);
     }
     pthread_sigmask(SIG_UNBLOCK, &mine, NULL);
@@ -227,7 +227,7 @@ void jobq__signals_rearm(void)
 
 void jobq__signals_dispatcher(void)
 {
-    settle_fork(SIG_IGN);
+    reset_after_fork(SIG_IGN);
     pthread_sigmask(SIG_SETMASK, &installed.old_mask, NULL);
 }
 
@@ -243,7 +243,7 @@ int jobq__signals_next(void)
     while (installed.pipe[0] >= 0 && read(installed.pipe[0], &byte, 1) == 1)
         if (byte)
             return byte;
-    atomic_store(&woken, false); /* who asked until now is served by the look that follows */
+    atomic_store(&woken, false); /* the caller checks its state next, so no wakeup is lost */
     return 0;
 }
 

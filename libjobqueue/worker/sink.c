@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Where a worker's lines go when the option `output` cannot say it (rule G4): a descriptor of the
- * application's, or a function of it.
+ * Log destinations that the `output` option cannot express: a descriptor or a callback.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -31,10 +30,11 @@ void jobq__sink_clear(jobq_worker *worker)
 
 bool jobq__sink_in_force(const jobq_worker *worker)
 {
-    return worker->sink.kind != JOBQ__SINK_OPTION && !worker->sink_outvoted;
+    return worker->sink.kind != JOBQ__SINK_OPTION && !worker->sink_overridden;
 }
 
-/* A copy of its own, not below 3: what the caller closes meanwhile is not ours. */
+/* Duplicates the descriptor above the standard streams, so that the caller may close the
+ * original. */
 static int copy_fd(int fd, int *copy_out)
 {
     const int flags = fcntl(fd, F_GETFL);

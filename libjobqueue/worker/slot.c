@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Slots: the records of hand-outs, which child and dispatcher take from each other by
- * compare-and-swap, and the bell a child sleeps on. Also the worker's one-way stop switch.
+ * Operations on shared memory: delivery states, wakeups, progress cells and the shutdown level.
  */
 #include "worker/shared.h"
 
@@ -29,7 +28,7 @@ void jobq__slot_clear(jobq__slot *slot)
     memset((char *)slot + kept, 0, sizeof(*slot) - kept);
     set_ring(&slot->jobs, JOBQ__JOB_RING, start);
     set_ring(&slot->results, JOBQ__RESULT_RING, start + JOBQ__JOB_RING);
-    for (uint32_t i = 1; i < slot->seats; i++)
+    for (uint32_t i = 1; i < slot->concurrency; i++)
         memset(jobq__slot_run(slot, i), 0, sizeof(jobq__run));
     atomic_store(&slot->state, JOBQ__SLOT_FREE);
 }
@@ -44,19 +43,19 @@ jobq__run *jobq__slot_run(const jobq__slot *slot, uint32_t i)
 
 jobq__tell *jobq__slot_tell(const jobq__slot *slot, uint32_t i)
 {
-    return (jobq__tell *)(void *)jobq__slot_run(slot, slot->seats) + i;
+    return (jobq__tell *)(void *)jobq__slot_run(slot, slot->concurrency) + i;
 }
 
-static uint32_t used_seats(const jobq__slot *slot)
+static uint32_t used_runs(const jobq__slot *slot)
 {
     const uint32_t used = atomic_load_explicit(&slot->used, memory_order_acquire);
 
-    return used < slot->seats ? used : slot->seats;
+    return used < slot->concurrency ? used : slot->concurrency;
 }
 
 jobq__run *jobq__slot_find(const jobq__slot *slot, uint64_t number)
 {
-    for (uint32_t i = 0; i < used_seats(slot); i++)
+    for (uint32_t i = 0; i < used_runs(slot); i++)
         if (atomic_load(&jobq__slot_run(slot, i)->number) == number)
             return jobq__slot_run(slot, i);
     return NULL;
@@ -66,7 +65,7 @@ uint32_t jobq__slot_running(const jobq__slot *slot)
 {
     uint32_t n = 0;
 
-    for (uint32_t i = 0; i < used_seats(slot); i++)
+    for (uint32_t i = 0; i < used_runs(slot); i++)
         n += atomic_load(&jobq__slot_run(slot, i)->number) != 0;
     return n;
 }
@@ -75,7 +74,7 @@ uint64_t jobq__slot_oldest(const jobq__slot *slot)
 {
     uint64_t oldest = 0;
 
-    for (uint32_t i = 0; i < used_seats(slot); i++) {
+    for (uint32_t i = 0; i < used_runs(slot); i++) {
         const uint64_t number = atomic_load(&jobq__slot_run(slot, i)->number);
 
         if (number && (!oldest || number < oldest))
@@ -88,12 +87,12 @@ void jobq__slot_wake(jobq__slot *slot)
 {
     uint32_t by_fd = JOBQ__BY_FD;
 
-    atomic_fetch_add(&slot->bell, 1);
+    atomic_fetch_add(&slot->wakeup, 1);
     if (atomic_load(&slot->sleeping) == JOBQ__BY_FD &&
         atomic_compare_exchange_strong(&slot->sleeping, &by_fd, JOBQ__AWAKE))
-        jobq__fd_ring(slot->bell_fd);
+        jobq__fd_ring(slot->wakeup_fd);
     else if (atomic_load(&slot->sleeping))
-        syscall(SYS_futex, &slot->bell, FUTEX_WAKE, 1, NULL, NULL, 0);
+        syscall(SYS_futex, &slot->wakeup, FUTEX_WAKE, 1, NULL, NULL, 0);
 }
 
 void jobq__slot_sleep(jobq__slot *slot, uint32_t seen, int64_t timeout_ms)
@@ -101,9 +100,10 @@ void jobq__slot_sleep(jobq__slot *slot, uint32_t seen, int64_t timeout_ms)
     struct timespec limit = {.tv_sec = timeout_ms / 1000, .tv_nsec = timeout_ms % 1000 * 1000000};
 
     atomic_store(&slot->sleeping, JOBQ__ASLEEP);
-    /* The kernel compares once more, so a bell raised before this line is not slept through. */
-    if (atomic_load(&slot->bell) == seen)
-        syscall(SYS_futex, &slot->bell, FUTEX_WAIT, seen, timeout_ms < 0 ? NULL : &limit, NULL, 0);
+    /* FUTEX_WAIT compares the value again atomically, so no wakeup is lost. */
+    if (atomic_load(&slot->wakeup) == seen)
+        syscall(SYS_futex, &slot->wakeup, FUTEX_WAIT, seen, timeout_ms < 0 ? NULL : &limit, NULL,
+                0);
     atomic_store(&slot->sleeping, JOBQ__AWAKE);
 }
 
@@ -125,14 +125,14 @@ bool jobq__slot_revoke(jobq__slot *slot, uint64_t number)
     return move_record(slot, number, JOBQ__GIVEN, JOBQ__REVOKED);
 }
 
-/* Once the result is in the ring the dispatcher may have given the cell to a later hand-out, whose
- * record must stand. */
+/* Uses compare-and-swap, because the dispatcher may already have read the result and reused the
+ * cell. */
 void jobq__slot_end(jobq__slot *slot, uint64_t number)
 {
     move_record(slot, number, JOBQ__RUNNING, JOBQ__ENDED);
 }
 
-/* A cell that holds another number by now: that hand-out is long over. */
+/* A delivery whose cell has been reused has ended. */
 unsigned jobq__slot_record(const jobq__slot *slot, uint64_t number)
 {
     uint64_t value = atomic_load(&slot->records[number % JOBQ__RECORDS]);
@@ -155,70 +155,67 @@ bool jobq__slot_is_marked(const jobq__slot *slot, uint64_t number, unsigned mark
     return value >> 3 == number && value & mark;
 }
 
-void jobq__slot_return_area(jobq__slot *slot, char *area)
+void jobq__slot_return_area(jobq__slot *slot, char *overflow)
 {
-    const int64_t used = atomic_load(&slot->area_used);
+    const int64_t used = atomic_load(&slot->overflow_used);
 
     if (used > 0)
-        madvise(area, (size_t)used, MADV_REMOVE);
-    atomic_store(&slot->area_used, 0);
+        madvise(overflow, (size_t)used, MADV_REMOVE);
+    atomic_store(&slot->overflow_used, 0);
 }
 
 void jobq__slot_return_out(jobq__slot *slot, char *out)
 {
-    const int64_t used = atomic_load(&slot->out_n);
+    const int64_t used = atomic_load(&slot->large_result_n);
 
     if (used > 0)
         madvise(out, (size_t)used, MADV_REMOVE);
-    atomic_store(&slot->out_n, 0);
-    atomic_store(&slot->out_of, 0);
+    atomic_store(&slot->large_result_n, 0);
+    atomic_store(&slot->large_result_owner, 0);
 }
 
-/* An odd turn that a dead child left behind is taken over.
- *
- * The first fence keeps the bytes behind the odd turn (a store's own order binds only what goes
- * before it), the last turn keeps them before itself. So a reader that copied any of the new bytes
- * finds, behind its own fence, at least the odd turn and throws the copy away; the copy may be torn
- * only when it is thrown away. */
+/* Seqlock write. `| 1` tolerates an odd sequence left by a dead child. The fence orders the odd
+ * sequence before the data, and the final store orders the data before the even sequence. A reader
+ * that copied partly written data therefore sees a changed sequence and discards the copy. */
 void jobq__slot_tell_write(jobq__slot *slot, uint32_t i, uint64_t number, const void *p, size_t n)
 {
-    jobq__tell *tell = jobq__slot_tell(slot, i);
-    const uint64_t turn = atomic_load(&tell->turn) | 1;
+    jobq__tell *progress = jobq__slot_tell(slot, i);
+    const uint64_t sequence = atomic_load(&progress->sequence) | 1;
 
-    atomic_store(&tell->turn, turn);
+    atomic_store(&progress->sequence, sequence);
     atomic_thread_fence(memory_order_release);
-    atomic_store(&tell->number, number);
-    atomic_store(&tell->n, (uint32_t)n);
-    memcpy(tell->bytes, p, n);
-    atomic_store(&tell->turn, turn + 1);
-    atomic_fetch_add(&slot->told, 1);
+    atomic_store(&progress->number, number);
+    atomic_store(&progress->n, (uint32_t)n);
+    memcpy(progress->bytes, p, n);
+    atomic_store(&progress->sequence, sequence + 1);
+    atomic_fetch_add(&slot->progress_updates, 1);
 }
 
 size_t jobq__slot_tell_read(const jobq__slot *slot, uint32_t i, uint64_t *number_out, void *out)
 {
-    const jobq__tell *tell = jobq__slot_tell(slot, i);
-    const uint64_t turn = atomic_load(&tell->turn);
-    const size_t n = atomic_load(&tell->n);
+    const jobq__tell *progress = jobq__slot_tell(slot, i);
+    const uint64_t sequence = atomic_load(&progress->sequence);
+    const size_t n = atomic_load(&progress->n);
 
-    if (turn % 2 || n > sizeof(tell->bytes))
+    if (sequence % 2 || n > sizeof(progress->bytes))
         return 0;
-    *number_out = atomic_load(&tell->number);
-    memcpy(out, tell->bytes, n);
+    *number_out = atomic_load(&progress->number);
+    memcpy(out, progress->bytes, n);
     atomic_thread_fence(memory_order_acquire);
-    return atomic_load(&tell->turn) == turn ? n : 0;
+    return atomic_load(&progress->sequence) == sequence ? n : 0;
 }
 
-bool jobq__words_stop(jobq__words *words, uint32_t level, uint32_t reason, int64_t number)
+bool jobq__words_stop(jobq__words *control_block, uint32_t level, uint32_t reason, int64_t number)
 {
-    uint32_t none = JOBQ__STOP_NONE, now = atomic_load(&words->stop);
+    uint32_t none = JOBQ__STOP_NONE, now = atomic_load(&control_block->stop);
 
     if (reason == JOBQ__STOP_SIGNAL)
-        atomic_store(&words->stop_requested, 1);
+        atomic_store(&control_block->stop_requested, 1);
     if (reason != JOBQ__STOP_NONE &&
-        atomic_compare_exchange_strong(&words->stop_reason, &none, reason))
-        atomic_store(&words->stop_number, number);
+        atomic_compare_exchange_strong(&control_block->stop_reason, &none, reason))
+        atomic_store(&control_block->stop_number, number);
     while (now < level)
-        if (atomic_compare_exchange_weak(&words->stop, &now, level))
+        if (atomic_compare_exchange_weak(&control_block->stop, &now, level))
             return true;
     return false;
 }

@@ -47,12 +47,14 @@ static off_t map_file(int fd, jobq__shared *shared, uint32_t slots)
 {
     off_t offset = sysconf(_SC_PAGESIZE);
 
-    shared->words = map_next(fd, &offset, shared->words, shared->size);
-    shared->areas = map_next(fd, &offset, shared->areas, shared->area_size * slots);
-    shared->outs = map_next(fd, &offset, shared->outs, shared->out_size * slots);
-    if (!shared->words || !shared->areas || !shared->outs)
+    shared->control_block = map_next(fd, &offset, shared->control_block, shared->size);
+    shared->body_buffers =
+        map_next(fd, &offset, shared->body_buffers, shared->body_buffer_size * slots);
+    shared->result_buffers =
+        map_next(fd, &offset, shared->result_buffers, shared->result_buffer_size * slots);
+    if (!shared->control_block || !shared->body_buffers || !shared->result_buffers)
         return -1;
-    shared->slots = (char *)shared->words + shared->size - shared->slot_size * slots;
+    shared->slots = (char *)shared->control_block + shared->size - shared->slot_size * slots;
     return offset;
 }
 
@@ -77,10 +79,11 @@ int jobq__spawn_prepare(const jobq_worker *worker)
     memset(&header, 0, sizeof(header));
     header.version = JOBQ_VERSION_NUMBER;
     header.master_pid = worker->master_pid;
-    header.slot_count = shared->words->slot_count;
+    header.slot_count = shared->control_block->slot_count;
     header.shared = *shared;
     if (fd >= 0 && pwrite(fd, &header, sizeof(header), 0) == (ssize_t)sizeof(header) &&
-        pwrite(fd, shared->words, shared->size, sysconf(_SC_PAGESIZE)) == (ssize_t)shared->size &&
+        pwrite(fd, shared->control_block, shared->size, sysconf(_SC_PAGESIZE)) ==
+            (ssize_t)shared->size &&
         (size = map_file(fd, &header.shared, header.slot_count)) > 0 && ftruncate(fd, size) == 0)
         return fd;
     jobq__error_set(JOBQ_EIO, "cannot create the worker's shared memory file: %s", strerror(errno));
@@ -91,16 +94,16 @@ int jobq__spawn_prepare(const jobq_worker *worker)
 
 static void set_pipe_flags(const jobq__shared *shared, uint32_t slot, int flags)
 {
-    fcntl(shared->master_bell[1], F_SETFD, flags);
-    fcntl(shared->dispatcher_bell[1], F_SETFD, flags);
-    for (int end = 0; shared->slot_bells && end < 2; end++)
-        fcntl(shared->slot_bells[slot][end], F_SETFD, flags);
+    fcntl(shared->master_wakeup[1], F_SETFD, flags);
+    fcntl(shared->dispatcher_wakeup[1], F_SETFD, flags);
+    for (int end = 0; shared->slot_wakeups && end < 2; end++)
+        fcntl(shared->slot_wakeups[slot][end], F_SETFD, flags);
 }
 
 void jobq__spawn_exec(const jobq_worker *worker, int memory_fd, uint32_t slot)
 {
     const jobq__shared *shared = &worker->shared;
-    const int *wake = shared->slot_bells ? shared->slot_bells[slot] : NULL;
+    const int *wake = shared->slot_wakeups ? shared->slot_wakeups[slot] : NULL;
     char **arguments = jobq__process_arguments();
     char value[80], path[PATH_MAX];
 
@@ -139,16 +142,16 @@ bool jobq_worker_is_spawned(void)
 static int adopt_pipes(jobq__shared *shared, const int fields[FIELDS])
 {
     const uint32_t slot = (uint32_t)fields[FIELD_SLOT];
-    const size_t size = shared->words->slot_count * sizeof(*shared->slot_bells);
+    const size_t size = shared->control_block->slot_count * sizeof(*shared->slot_wakeups);
 
-    shared->master_bell[0] = shared->dispatcher_bell[0] = -1;
-    shared->slot_bells = NULL;
+    shared->master_wakeup[0] = shared->dispatcher_wakeup[0] = -1;
+    shared->slot_wakeups = NULL;
     if (fields[FIELD_WAKE_READ_FD] >= 0) {
-        if (!(shared->slot_bells = jobq__alloc(size)))
+        if (!(shared->slot_wakeups = jobq__alloc(size)))
             return jobq__error_nomem();
-        memset(shared->slot_bells, -1, size);
-        shared->slot_bells[slot][0] = fields[FIELD_WAKE_READ_FD];
-        shared->slot_bells[slot][1] = fields[FIELD_WAKE_WRITE_FD];
+        memset(shared->slot_wakeups, -1, size);
+        shared->slot_wakeups[slot][0] = fields[FIELD_WAKE_READ_FD];
+        shared->slot_wakeups[slot][1] = fields[FIELD_WAKE_WRITE_FD];
     }
     set_pipe_flags(shared, slot, FD_CLOEXEC);
     return 0;
@@ -168,9 +171,9 @@ int jobq__spawn_attach(jobq_worker *worker)
         return jobq__error_set(JOBQ_EUNSUPPORTED,
                                "the child cannot join its worker, which runs another version of "
                                "libjobqueue: restart the worker");
-    shared->words = NULL;
-    shared->areas = shared->outs = NULL;
-    shared->handouts = NULL;
+    shared->control_block = NULL;
+    shared->body_buffers = shared->result_buffers = NULL;
+    shared->deliveries = NULL;
     if (map_file(fields[FIELD_MEMORY_FD], shared, header.slot_count) < 0)
         return jobq__error_set(JOBQ_ENOMEM, "cannot map the worker's shared memory: %s",
                                strerror(errno));
@@ -181,7 +184,7 @@ int jobq__spawn_attach(jobq_worker *worker)
     attached_pid = getpid();
     worker->shared = *shared;
     worker->master_pid = header.master_pid;
-    memcpy(worker->id, shared->words->worker_id, sizeof(worker->id));
+    memcpy(worker->id, shared->control_block->worker_id, sizeof(worker->id));
     jobq__shared_narrow(&worker->shared, (uint32_t)fields[FIELD_SLOT]);
     return fields[FIELD_SLOT];
 }

@@ -1,19 +1,18 @@
 /* SPDX-License-Identifier: MIT
  *
- * The loop's policy: what to do next. Pure: no clock, no store, no memory. The limits that end a
- * worker are one table in the order of rule G4, the things to do another in the order they are
- * carried out.
+ * See policy.h. This file reads no clock, makes no store calls and allocates no memory. `limits`
+ * lists the stop conditions by precedence, and `steps` lists the decisions in evaluation order.
  */
 #include "worker/step.h"
 
 #include "worker/shared.h"
 
 enum {
-    LOOK_MS = 50 /* while jobs are out */,
+    POLL_MS = 50 /* while jobs are in flight */,
     LONGEST_WAIT_MS = 10000,
     BACKOFF_FIRST_MS = 1000,
     BACKOFF_MAX_MS = 2000,
-    PATIENCE_MS = 5000 /* with a store that is away when there is nothing to lose */,
+    REQUEUE_TIMEOUT_MS = 5000 /* at shutdown in an outage, with no results to lose */,
     HOOKS_AT_ONCE = 16
 };
 
@@ -22,7 +21,7 @@ static bool is_retrying(const jobq__situation *s)
     return s->reserve_failures > 0 && s->now_ms < s->retry_at_ms;
 }
 
-/* at_ms 0: there is nothing to be due. */
+/* An at_ms of 0 means not scheduled. */
 static bool is_due(const jobq__situation *s, int64_t at_ms)
 {
     return at_ms > 0 && s->now_ms >= at_ms;
@@ -35,27 +34,26 @@ static bool is_maintenance_due(const jobq__situation *s)
 
 static bool is_at_rest(const jobq__situation *s)
 {
-    return s->jobs_out == 0 && s->held == 0 && s->unsettled == 0;
+    return s->jobs_assigned == 0 && s->held == 0 && s->unsettled == 0;
 }
 
-/* Nothing ready and nothing running here (rule G3); a promotion that is due counts as ready, what
- * lies in paused queues does not. */
+/* Whether no job is ready or in flight. Due delayed jobs count as ready; paused queues do not. */
 static bool is_empty(const jobq__situation *s)
 {
     const bool none_ready =
-        s->vetoed || (!s->hooks_look && (s->all_paused || (s->store_empty && !s->woken)));
+        s->vetoed || (!s->poll_hooks && (s->all_paused || (s->store_empty && !s->woken)));
 
-    return none_ready && s->ask_control_ms == 0 && !s->paused && s->reserve_failures == 0 &&
+    return none_ready && s->control_changed_at_ms == 0 && !s->paused && s->reserve_failures == 0 &&
            is_at_rest(s) && !is_maintenance_due(s);
 }
 
 /* Job limits wait for the failure hooks and events of this worker's jobs, except in an outage. */
 static bool waits_for_hooks(const jobq__situation *s)
 {
-    return s->reserve_failures == 0 && (s->hooks_owed || s->hooks_coming || s->events_pending);
+    return s->reserve_failures == 0 && (s->hooks_pending || s->hooks_coming || s->events_pending);
 }
 
-/* ---- limits: why a worker ends by itself ----------------------------------------------------- */
+/* ---- stop conditions ------------------------------------------------------------------------- */
 
 static bool is_to_restart(const jobq__situation *s)
 {
@@ -74,11 +72,11 @@ static bool over_max_time(const jobq__situation *s)
 
 static bool has_nothing_left(const jobq__situation *s)
 {
-    if (s->events_pending || (s->hooks_owed && !s->vetoed))
+    if (s->events_pending || (s->hooks_pending && !s->vetoed))
         return false;
     if (s->once && s->jobs_run == 0 && is_empty(s))
-        return true;                    /* waits for none */
-    if (s->stop_when_empty_for_ms == 0) /* else it is what was asked for, with the other or alone */
+        return true;                    /* `once` does not wait for a job */
+    if (s->stop_when_empty_for_ms == 0) /* if set, it overrides stop_when_empty */
         return s->stop_when_empty && is_empty(s) && !s->passed_by && s->confirm_empty_at_ms == 0;
     return s->empty_since_ms > 0 && is_empty(s) &&
            s->now_ms - s->empty_since_ms >= s->stop_when_empty_for_ms;
@@ -123,7 +121,7 @@ static const struct {
     {JOBQ__STOP_UNREADABLE, 1, is_unreadable, number_of_failures},
 };
 
-static void judge_limits(const jobq__situation *s, jobq__step *out)
+static void decide_limits(const jobq__situation *s, jobq__step *out)
 {
     for (size_t i = 0; s->stop == JOBQ__GO && i < sizeof(limits) / sizeof(limits[0]); i++) {
         if (!limits[i].reached(s))
@@ -138,105 +136,104 @@ static void judge_limits(const jobq__situation *s, jobq__step *out)
     }
 }
 
-/* ---- the steps ------------------------------------------------------------------------------- */
+/* ---- decisions ------------------------------------------------------------------------------- */
 
-/* How many more jobs the limits allow to be taken; never more than max_jobs in all, one with
- * `once`. */
+/* Returns how many more jobs max_jobs or `once` allows the worker to reserve. */
 static int64_t allowed(const jobq__situation *s)
 {
-    int64_t most = s->once ? 1 : s->max_jobs > 0 ? s->max_jobs : INT64_MAX;
-    int64_t taken = s->jobs_run + s->jobs_out + s->held - s->hooks_open;
+    int64_t max = s->once ? 1 : s->max_jobs > 0 ? s->max_jobs : INT64_MAX;
+    int64_t taken = s->jobs_run + s->jobs_assigned + s->held - s->hooks_open;
 
-    return most > taken ? most - taken : 0;
+    return max > taken ? max - taken : 0;
 }
 
-static int64_t room_for_more(const jobq__situation *s)
+static int64_t unmet_demand(const jobq__situation *s)
 {
-    return s->room > s->held ? s->room - s->held : 0;
+    return s->demand > s->held ? s->demand - s->held : 0;
 }
 
 static int64_t wanted(const jobq__situation *s)
 {
-    int64_t most = allowed(s);
-    int64_t want = room_for_more(s);
+    int64_t max = allowed(s);
+    int64_t want = unmet_demand(s);
 
     if (s->stop != JOBQ__GO || s->paused || s->all_paused || s->now_ms < s->rest_until_ms)
         return 0;
-    return want < most ? want : most;
+    return want < max ? want : max;
 }
 
 static int64_t wanted_hooks(const jobq__situation *s)
 {
-    int64_t want = room_for_more(s);
+    int64_t want = unmet_demand(s);
 
-    if (!s->hooks_look || s->stop != JOBQ__GO || s->paused)
+    if (!s->poll_hooks || s->stop != JOBQ__GO || s->paused)
         return 0;
     return want < HOOKS_AT_ONCE ? want : HOOKS_AT_ONCE;
 }
 
-static void judge_renewal(const jobq__situation *s, jobq__step *out)
+static void decide_renewal(const jobq__situation *s, jobq__step *out)
 {
     out->renew = s->now_ms >= s->renew_at_ms && (!is_retrying(s) || s->renewable);
 }
 
-static void judge_maintenance(const jobq__situation *s, jobq__step *out)
+static void decide_maintenance(const jobq__situation *s, jobq__step *out)
 {
     out->maintain = s->stop == JOBQ__GO && is_maintenance_due(s) && !is_retrying(s);
 }
 
-static void judge_exchange(const jobq__situation *s, jobq__step *out)
+static void decide_exchange(const jobq__situation *s, jobq__step *out)
 {
     int64_t want = wanted(s), hooks = wanted_hooks(s);
-    bool look = want > 0 && (!s->store_empty || s->woken);
+    bool fetch = want > 0 && (!s->store_empty || s->woken);
     bool settle = s->unsettled > 0;
     /* Only an exchange ends an outage, so a busy or paused worker sends an empty one. */
     bool probe = s->reserve_failures > 0 && s->stop == JOBQ__GO;
 
     if (is_retrying(s))
         return;
-    out->hooks = hooks > 0 && !(look && s->hooked); /* by turns */
-    out->exchange =
-        look || settle || probe || out->hooks || s->pending_starts > 0 || is_due(s, s->said_at_ms);
+    out->hooks = hooks > 0 && !(fetch && s->fetched_hooks); /* alternate with ordinary fetches */
+    out->exchange = fetch || settle || probe || out->hooks || s->pending_starts > 0 ||
+                    is_due(s, s->progress_at_ms);
     out->want = out->hooks ? hooks : out->exchange ? want : 0;
 }
 
-/* Nobody idle: the next result brings the next reserve. (Nor may a taken-back job, which only an
- * idle child can have, keep the store saying that there is something.) */
+/* Without an idle child, the next result triggers the next fetch. Waiting on the store could then
+ * spin, because a rescued job would be reported as ready but is fetched only for an idle child. */
 static bool waits_on_store(const jobq__situation *s)
 {
     return s->store_empty && !s->woken && s->reserve_failures == 0 && s->unsettled == 0 &&
            s->idle_children > 0 && wanted(s) > 0;
 }
 
-/* Neither a long wait on the store, which ends by itself, nor anything to stop any more. */
-static bool must_ask_for_control(const jobq__situation *s)
+/* Polling is unnecessary in an idle worker that is stopping or waiting on the store, since that
+ * wait reports control changes. */
+static bool must_poll_control(const jobq__situation *s)
 {
-    return s->jobs_out > 0 || (s->stop == JOBQ__GO && !waits_on_store(s));
+    return s->jobs_assigned > 0 || (s->stop == JOBQ__GO && !waits_on_store(s));
 }
 
-static void judge_control(const jobq__situation *s, jobq__step *out)
+static void decide_control(const jobq__situation *s, jobq__step *out)
 {
-    bool changed = s->ask_control_ms > 0 && s->now_ms >= s->ask_control_ms;
+    bool changed = s->control_changed_at_ms > 0 && s->now_ms >= s->control_changed_at_ms;
     bool due = s->control_at_ms > 0 && s->now_ms >= s->control_at_ms && !out->renew &&
-               !out->exchange && must_ask_for_control(s);
+               !out->exchange && must_poll_control(s);
 
-    if (is_retrying(s) || (s->stop != JOBQ__GO && s->jobs_out == 0))
+    if (is_retrying(s) || (s->stop != JOBQ__GO && s->jobs_assigned == 0))
         return;
     out->control = changed || due;
 }
 
-static void judge_book(const jobq__situation *s, jobq__step *out)
+static void decide_metrics(const jobq__situation *s, jobq__step *out)
 {
-    out->book = is_due(s, s->book_at_ms) && !is_retrying(s);
+    out->flush_metrics = is_due(s, s->metrics_at_ms) && !is_retrying(s);
 }
 
-static void judge_give_back(const jobq__situation *s, jobq__step *out)
+static void decide_requeue(const jobq__situation *s, jobq__step *out)
 {
-    out->give_back = (s->stop != JOBQ__GO || s->paused) && (s->held > 0 || s->jobs_out > 0);
+    out->requeue = (s->stop != JOBQ__GO || s->paused) && (s->held > 0 || s->jobs_assigned > 0);
 }
 
-/* Unstarted jobs, or those that may have been given to us, come back by themselves when our lease
- * has run out: worth a little patience. */
+/* Unstarted jobs are rescued when the lease expires, so they delay a shutdown only briefly. */
 static bool has_something_to_return(const jobq__situation *s)
 {
     return s->held > 0 || s->unsettled > 0 || s->in_doubt;
@@ -249,17 +246,18 @@ static bool may_abandon_results(const jobq__situation *s)
 }
 
 /* Decides whether a stopping worker can exit. Results are retried for at least one more lease. */
-static void judge_end(const jobq__situation *s, jobq__step *out)
+static void decide_end(const jobq__situation *s, jobq__step *out)
 {
-    bool away = s->reserve_failures > 0;
+    bool outage = s->reserve_failures > 0;
     int64_t idle_ms = s->idle_since_ms > 0 ? s->now_ms - s->idle_since_ms : 0;
 
-    if (s->stop == JOBQ__GO || s->jobs_out > 0)
+    if (s->stop == JOBQ__GO || s->jobs_assigned > 0)
         return;
-    if (away && s->results > 0)
+    if (outage && s->results > 0)
         out->give_up = may_abandon_results(s) && idle_ms >= s->lease_ms;
-    else if (away)
-        out->finished = is_unreadable(s) || idle_ms >= PATIENCE_MS || !has_something_to_return(s);
+    else if (outage)
+        out->finished =
+            is_unreadable(s) || idle_ms >= REQUEUE_TIMEOUT_MS || !has_something_to_return(s);
     else
         out->finished = s->unsettled == 0 && s->held == 0;
     if (out->give_up)
@@ -276,11 +274,11 @@ static void sooner(int64_t *wait_ms, const jobq__situation *s, int64_t at_ms)
 
 static bool is_pending(const jobq__step *out)
 {
-    return out->renew || out->control || out->maintain || out->exchange || out->book ||
+    return out->renew || out->control || out->maintain || out->exchange || out->flush_metrics ||
            out->give_up || out->finished || out->stop_reason;
 }
 
-/* When the store is to be called next. */
+/* Limits the wait to the next scheduled store call. */
 static void wait_for_calls(const jobq__situation *s, int64_t *wait)
 {
     if (is_retrying(s))
@@ -293,24 +291,24 @@ static void wait_for_calls(const jobq__situation *s, int64_t *wait)
         sooner(wait, s, s->maintain_at_ms);
         sooner(wait, s, s->hooks_at_ms);
     }
-    if (s->stop == JOBQ__GO || s->jobs_out > 0)
-        sooner(wait, s, s->ask_control_ms);
-    if (must_ask_for_control(s))
+    if (s->stop == JOBQ__GO || s->jobs_assigned > 0)
+        sooner(wait, s, s->control_changed_at_ms);
+    if (must_poll_control(s))
         sooner(wait, s, s->control_at_ms);
-    sooner(wait, s, s->said_at_ms);
-    sooner(wait, s, s->book_at_ms);
+    sooner(wait, s, s->progress_at_ms);
+    sooner(wait, s, s->metrics_at_ms);
 }
 
-/* When a stop in an outage no longer waits for the store. */
+/* Limits the wait to the time when a stopping worker gives up on the store. */
 static void wait_for_end(const jobq__situation *s, int64_t *wait)
 {
     if (s->results > 0 && !may_abandon_results(s))
         return;
     if (s->stop != JOBQ__GO && s->reserve_failures > 0 && s->idle_since_ms > 0)
-        sooner(wait, s, s->idle_since_ms + (s->results > 0 ? s->lease_ms : PATIENCE_MS));
+        sooner(wait, s, s->idle_since_ms + (s->results > 0 ? s->lease_ms : REQUEUE_TIMEOUT_MS));
 }
 
-/* When a limit is reached by time alone. */
+/* Limits the wait to the next time-based stop condition or the end of a pause. */
 static void wait_for_limits(const jobq__situation *s, int64_t *wait)
 {
     if (s->stop != JOBQ__GO)
@@ -325,15 +323,15 @@ static void wait_for_limits(const jobq__situation *s, int64_t *wait)
         sooner(wait, s, s->empty_since_ms + s->stop_when_empty_for_ms);
 }
 
-static void judge_wait(const jobq__situation *s, jobq__step *out)
+static void decide_wait(const jobq__situation *s, jobq__step *out)
 {
-    int64_t wait = s->jobs_out > 0 || s->held > 0 ? LOOK_MS : LONGEST_WAIT_MS;
-    bool giving_back = out->give_back && s->held > 0; /* settled in the next round */
+    int64_t wait = s->jobs_assigned > 0 || s->held > 0 ? POLL_MS : LONGEST_WAIT_MS;
+    bool giving_back = out->requeue && s->held > 0; /* settled in the next round */
 
     out->wait_store = waits_on_store(s);
     if (s->rest_until_ms > s->now_ms)
         sooner(&wait, s, s->rest_until_ms);
-    sooner(&wait, s, s->look_at_ms);
+    sooner(&wait, s, s->poll_at_ms);
     wait_for_calls(s, &wait);
     wait_for_limits(s, &wait);
     wait_for_end(s, &wait);
@@ -341,8 +339,8 @@ static void judge_wait(const jobq__situation *s, jobq__step *out)
 }
 
 static void (*const steps[])(const jobq__situation *s, jobq__step *out) = {
-    judge_limits, judge_renewal,   judge_maintenance, judge_exchange, judge_control,
-    judge_book,   judge_give_back, judge_end,         judge_wait,
+    decide_limits,  decide_renewal, decide_maintenance, decide_exchange, decide_control,
+    decide_metrics, decide_requeue, decide_end,         decide_wait,
 };
 
 void jobq__step_decide(const jobq__situation *s, jobq__step *out)

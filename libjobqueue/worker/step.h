@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The loop's whole policy as one pure function: what the dispatcher (and the inline loop) does
- * next, given what it knows. step.c has it as a table of steps; tests/unit/worker/test_step.c as a
- * table of cases.
+ * The scheduling policy: a pure function that selects the next actions of the dispatcher or the
+ * inline loop from a snapshot of its state.
  */
 #ifndef JOBQ_WORKER_STEP_H
 #define JOBQ_WORKER_STEP_H
@@ -11,69 +10,66 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* What the loop knows. Times are monotonic milliseconds. */
+/* Times are monotonic milliseconds. */
 typedef struct {
     int64_t now_ms, started_ms;
-    uint32_t stop;       /* JOBQ__GO, JOBQ__DRAIN, JOBQ__HARD as asked so far */
+    uint32_t stop;       /* JOBQ__GO, JOBQ__DRAIN or JOBQ__HARD */
     bool stop_requested; /* by a signal or by stop(), as opposed to a limit such as max_time */
     bool paused, once, stop_when_empty;
-    bool all_paused; /* every queue is, by its own pause or by "all" (rule L1) */
-    bool restart;    /* the store's generation is newer than ours (rule L2) */
-    /* what people ask of us: when to read what has changed, 0 = nothing has; when to ask whether
-     * something has, where nothing tells us, 0 = not yet; when the next pause runs out, 0 = none */
-    int64_t ask_control_ms, control_at_ms, pause_end_ms;
+    bool all_paused; /* every queue is paused */
+    bool restart;    /* a restart was requested */
+    /* When to read a known control change, when to poll for changes, and when the next pause
+     * expires. 0 = not scheduled. */
+    int64_t control_changed_at_ms, control_at_ms, pause_end_ms;
     int64_t max_jobs, max_time_ms, stop_when_empty_for_ms, max_reserve_failures, lease_ms,
         rest_until_ms;
-    int64_t jobs_run, jobs_out; /* handlers that ran; hand-outs in children (begun or not) */
-    int64_t unsettled;          /* results the store has not answered for */
-    int64_t results; /* of them what handlers did; the rest is unstarted jobs on their way back */
-    int64_t held;    /* reserved, in no child */
-    int64_t room;    /* hand-outs that children could take now */
+    int64_t jobs_run, jobs_assigned; /* jobs_assigned includes unstarted jobs in children */
+    int64_t unsettled;               /* ended jobs that the store has not confirmed */
+    int64_t results;                 /* `unsettled` without the unstarted jobs */
+    int64_t held;                    /* reserved, in no child */
+    int64_t demand;                  /* jobs that the children could accept now */
     int64_t idle_children;
-    bool store_empty;            /* the last reserve of all queues came back with nothing */
-    bool passed_by;              /* ... though some are ready: somebody has them locked */
+    bool store_empty;            /* the last fetch exhausted the queues */
+    bool passed_by;              /* the last fetch skipped locked jobs */
     int64_t confirm_empty_at_ms; /* stop_when_empty fetches once more at this time; 0 = no */
-    int64_t empty_since_ms;      /* since when nothing was ready and nothing ran; 0 = not */
-    int64_t reserve_failures, retry_at_ms; /* in a row; when to try again */
-    bool in_doubt;  /* the store may hold something of ours that we do not know */
-    bool renewable; /* in that row: leases are renewed all the same, on time */
-    int64_t renew_at_ms, maintain_at_ms; /* maintain_at 0 = nothing known */
-    bool woken;                          /* the store said: look */
-    int64_t idle_since_ms; /* since when nothing is out after a stop request; 0 = not */
-    bool vetoed;           /* no child begins anything: its listeners do not want it to */
-    bool events_pending;   /* listeners have yet to be sent an event */
-    bool rescue_deferred;  /* another worker's lease is in its grace period (core/rescue.h) */
-    bool awaits_rescue;    /* that worker may hold jobs of our queues */
-    /* failed hooks (rule F6): jobs in hidden queues that count nowhere */
-    bool hooks_look;        /* there may be some */
-    bool hooks_owed;        /* of a death made here: worth waiting for */
-    bool hooks_coming;      /* of one that is not settled yet */
-    bool hooked;            /* the last exchange asked for them */
-    int64_t hooks_open;     /* of jobs_out and held */
-    int64_t hooks_at_ms;    /* when one that was put back is to be looked for; 0 = none */
+    int64_t empty_since_ms;      /* start of the idle period, or 0 */
+    int64_t reserve_failures, retry_at_ms; /* consecutive failures; end of the backoff */
+    bool in_doubt;  /* the store may have reservations that this worker does not know */
+    bool renewable; /* renewals succeed despite the outage */
+    int64_t renew_at_ms, maintain_at_ms; /* maintain_at_ms is 0 if unknown */
+    bool woken;                          /* new jobs may be available */
+    int64_t idle_since_ms;               /* when the children became empty during shutdown, or 0 */
+    bool vetoed;                         /* listeners have vetoed new jobs in every child */
+    bool events_pending;                 /* listeners have yet to be sent an event */
+    bool rescue_deferred; /* another worker's lease is in its grace period (core/rescue.h) */
+    bool awaits_rescue;   /* that worker may hold jobs of our queues */
+    /* failure hooks, which do not count towards job limits */
+    bool poll_hooks;        /* the hook queues may contain jobs */
+    bool hooks_pending;     /* this worker inserted a hook that may not have run yet */
+    bool hooks_coming;      /* an unsettled job will insert a hook */
+    bool fetched_hooks;     /* the last exchange fetched from the hook queues */
+    int64_t hooks_open;     /* hooks included in jobs_assigned and held */
+    int64_t hooks_at_ms;    /* when to poll for a retried hook, or 0 */
     int64_t pending_starts; /* jobs that start as soon as their write-ahead is stored */
-    /* when the store is to hear what running jobs say of themselves, and what happened minute by
-     * minute; 0 = there is nothing */
-    int64_t said_at_ms, book_at_ms;
-    int64_t
-        look_at_ms; /* when children are to be looked at though nobody rings; 0 = LOOK_MS does */
+    /* When to write progress and metrics; 0 = nothing to write. */
+    int64_t progress_at_ms, metrics_at_ms;
+    int64_t poll_at_ms; /* an additional time to check the children, or 0 */
 } jobq__situation;
 
-/* What to do now. Several may be set at once; the loop carries them out in this order. */
+/* The actions to execute now. Several may be set. */
 typedef struct {
-    bool renew, control, maintain,
-        exchange; /* exchange: settle what is unsettled and reserve `want` */
-    bool book;    /* tell what happened, minute by minute */
+    bool renew, control, maintain, exchange; /* exchange: settle ended jobs and reserve `want` */
+    bool flush_metrics;
     int64_t want;
-    bool hooks;           /* the exchange reserves from the hidden queues instead */
-    bool give_back;       /* take unstarted jobs back from children and give held ones back */
-    uint32_t stop_reason; /* JOBQ__STOP_*, 0 = go on */
+    bool hooks;           /* reserve from the hook queues instead */
+    bool requeue;         /* return all unstarted jobs to the store */
+    uint32_t stop_reason; /* JOBQ__STOP_*; 0 = continue */
     int64_t stop_number;
-    bool give_up;    /* the store stayed away one lease too long: unsettled results are lost */
-    bool finished;   /* nothing runs and nothing is unsettled: end */
+    bool give_up;    /* the outage outlasted the lease: discard unsettled results */
+    bool finished;   /* exit the loop */
     int exit_code;   /* with finished or stop_reason */
-    bool wait_store; /* wait on the store as well as on the doorbell */
-    int64_t wait_ms; /* how long at most, -1 = until something happens; 0 = not at all */
+    bool wait_store; /* wait on the store as well as the wakeup pipe */
+    int64_t wait_ms; /* maximum wait; 0 = do not wait */
 } jobq__step;
 
 void jobq__step_decide(const jobq__situation *s, jobq__step *out);

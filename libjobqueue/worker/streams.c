@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The collector's pipes: made before a fork, kept or entered after it, closed when nobody can write
- * to them any more. See collect.h.
+ * Opens and closes the pipes for output capture. See capture.h.
  */
 #include "worker/streams.h"
 
@@ -14,13 +13,13 @@
 #include "util/error.h"
 
 enum {
-    CHUNK_WRAPPED = 4 * 1024, /* an empty line becomes an object of 150 bytes */
-    LEFT_BEHIND = 64          /* pipes of ended children that their programs keep open */
+    CHUNK_WRAPPED = 4 * 1024, /* smaller, because JSON adds about 150 bytes per line */
+    LEFT_BEHIND = 64          /* pipes that subprocesses of dead children keep open */
 };
 
-/* ---- making and freeing ---------------------------------------------------------------------- */
+/* ---- setup and teardown ---------------------------------------------------------------------- */
 
-int jobq__collect_new(const jobq__shared *shared, jobq__observer *observer,
+int jobq__collect_new(const jobq__shared *shared, jobq__observer *logger,
                       jobq__collector **collector_out)
 {
     jobq__collector *c = jobq__zalloc(sizeof(*c));
@@ -28,13 +27,13 @@ int jobq__collect_new(const jobq__shared *shared, jobq__observer *observer,
     if (!c)
         return jobq__error_nomem();
     c->shared = shared;
-    c->observer = observer;
-    c->chunk_size = jobq__observer_wraps(observer) ? CHUNK_WRAPPED : JOBQ__CHUNK;
-    c->count = 2 * (shared->words->slot_count + 1) + LEFT_BEHIND;
+    c->logger = logger;
+    c->chunk_size = jobq__observer_wraps(logger) ? CHUNK_WRAPPED : JOBQ__CHUNK;
+    c->count = 2 * (shared->control_block->slot_count + 1) + LEFT_BEHIND;
     c->streams = jobq__zalloc(c->count * sizeof(*c->streams));
     c->polls = jobq__zalloc((2 + c->count + JOBQ__OUTPUTS) * sizeof(*c->polls));
-    c->looks = jobq__zalloc(c->count * sizeof(*c->looks));
-    if (!c->streams || !c->polls || !c->looks) {
+    c->child_polls = jobq__zalloc(c->count * sizeof(*c->child_polls));
+    if (!c->streams || !c->polls || !c->child_polls) {
         jobq__collect_free(c);
         return jobq__error_nomem();
     }
@@ -48,7 +47,7 @@ void jobq__stream_close(jobq__stream *s)
 {
     close(s->fd);
     s->fd = -1;
-    s->owed = 0;
+    s->backlog = 0;
     jobq__lines_free(&s->lines);
     jobq__buf_free(&s->held);
 }
@@ -68,11 +67,11 @@ void jobq__collect_free(jobq__collector *c)
         jobq__streams_close_all(c);
     jobq__free(c->streams);
     jobq__free(c->polls);
-    jobq__free(c->looks);
+    jobq__free(c->child_polls);
     jobq__free(c);
 }
 
-/* ---- round forks ----------------------------------------------------------------------------- */
+/* ---- before and after a fork ----------------------------------------------------------------- */
 
 static void close_pipes(const jobq__pipes *pipes)
 {
@@ -81,7 +80,7 @@ static void close_pipes(const jobq__pipes *pipes)
             close(pipes->ends[i]);
 }
 
-/* Handlers write into it as into any file: only our end does not block. */
+/* Only the read end is non-blocking, because handlers expect a blocking stdout. */
 static int open_pipe(int ends[2])
 {
     int flags;
@@ -102,15 +101,15 @@ void jobq__collect_open(jobq__collector *c, jobq__pipes *pipes)
     problem = errno;
     close_pipes(pipes);
     *pipes = (jobq__pipes){{-1, -1, -1, -1}};
-    if (!c->said)
-        jobq__observer_error(c->observer,
+    if (!c->warned)
+        jobq__observer_error(c->logger,
                              "no pipes for what children print (%s): it goes out as it comes",
                              strerror(problem));
-    c->said = true;
+    c->warned = true;
 }
 
-/* A free place; there is always one, if need be that of the oldest pipe that was left behind. */
-static jobq__stream *find_place(jobq__collector *c)
+/* Returns a free entry, evicting the oldest pipe of a dead process if necessary. */
+static jobq__stream *allocate_stream(jobq__collector *c)
 {
     jobq__stream *oldest = NULL;
 
@@ -131,7 +130,7 @@ static jobq__stream *find_place(jobq__collector *c)
 
 static void keep_one(jobq__collector *c, int fd, pid_t pid, int64_t slot, bool err)
 {
-    jobq__stream *s = find_place(c);
+    jobq__stream *s = allocate_stream(c);
 
     if (!s) {
         close(fd);

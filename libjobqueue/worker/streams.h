@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Inside of the master's collector: the table of pipes that streams.c fills and empties around
- * forks and deaths, and collect.c reads.
+ * The table of captured pipes. streams.c opens and closes them, and capture.c reads them.
  */
 #ifndef JOBQ_WORKER_STREAMS_H
 #define JOBQ_WORKER_STREAMS_H
@@ -15,36 +14,36 @@
 enum { JOBQ__CHUNK = 64 * 1024, JOBQ__OUTPUTS = 3 };
 
 typedef struct {
-    int fd; /* -1 = this place is free */
+    int fd; /* -1 = unused entry */
     pid_t pid;
-    int64_t slot; /* JOBQ__COLLECT_DISPATCHER or a child's */
+    int64_t slot; /* a child's slot, or JOBQ__COLLECT_DISPATCHER */
     bool err, gone;
-    uint64_t age;     /* the smaller the older */
-    uint64_t running; /* the child's hand-out before the last poll of all */
-    uint64_t looked;  /* and before the last look at the children's alone */
-    uint64_t newest;  /* what the line under way may belong to: hand-outs up to this one */
-    size_t owed;      /* bytes that go before what is held of the dispatcher */
+    uint64_t age;                   /* creation order */
+    uint64_t running;               /* the child's oldest running delivery before the main poll */
+    uint64_t running_at_child_poll; /* the same, before poll_children() */
+    uint64_t newest;                /* the last delivery that may have written the partial line */
+    size_t backlog;                 /* bytes to forward before the dispatcher's held output */
     jobq__lines lines;
-    jobq__buf held; /* dispatcher's */
+    jobq__buf held; /* dispatcher output waiting for the children's backlog */
 } jobq__stream;
 
 struct jobq__collector {
     const jobq__shared *shared;
-    jobq__observer *observer;
+    jobq__observer *logger;
     jobq__stream *streams;
-    struct pollfd *polls; /* two of the caller's, one per stream, the outputs */
-    struct pollfd *looks; /* one per stream */
+    struct pollfd *polls;       /* the caller's two descriptors, the streams, the outputs */
+    struct pollfd *child_polls; /* one per stream */
     size_t count;
     uint64_t next_age;
-    bool holds; /* something of the dispatcher's */
-    bool said;  /* that there are no pipes */
+    bool holds;  /* some dispatcher output is held */
+    bool warned; /* a failure to create pipes has been logged */
     size_t chunk_size;
     char chunk[JOBQ__CHUNK];
 };
 
 void jobq__stream_close(jobq__stream *s);
 void jobq__streams_close_all(jobq__collector *c);
-/* collect.c: the line under way gets its end and is passed on. */
+/* capture.c: terminates and forwards the partial line. */
 void jobq__stream_end_line(jobq__collector *c, jobq__stream *s);
 
 #endif

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * What the master does to others: stop requests from signals (rules H1, H2), time limits and hard
- * stops by what deadline.c decides (rule I1), sending children home at the end.
+ * Supervision by the master: reacts to signals, enforces timeouts and hard stops (see deadline.c),
+ * and makes the children exit at shutdown.
  */
 #include "worker/master.h"
 
@@ -13,7 +13,7 @@
 #include "util/str.h"
 #include "worker/deadline.h"
 
-enum { PART_MIN_MS = 1000, PART_DISPATCHER_MS = 5000, AGE_LEAD_MS = 1000 };
+enum { EXIT_MIN_MS = 1000, DISPATCHER_EXIT_MS = 5000, AGE_LEAD_MS = 1000 };
 
 /* ---- signals --------------------------------------------------------------------------------- */
 
@@ -21,36 +21,36 @@ static uint32_t count_running(const jobq__master *m)
 {
     uint32_t n = 0;
 
-    for (uint32_t i = 0; i < m->words->slot_count; i++)
-        n += m->places[i].pid ? jobq__slot_running(jobq__master_slot(m, i)) : 0;
+    for (uint32_t i = 0; i < m->control_block->slot_count; i++)
+        n += m->children[i].pid ? jobq__slot_running(jobq__master_slot(m, i)) : 0;
     return n;
 }
 
 /* The first stop request drains; a second TERM or INT ends running handlers. */
-static void ask_to_stop(jobq__master *m, int number)
+static void request_stop(jobq__master *m, int number)
 {
     const bool again = m->stop_signals++ > 0 && (number == SIGTERM || number == SIGINT);
 
     jobq__master_stop(m, again ? JOBQ__HARD : JOBQ__DRAIN, JOBQ__STOP_SIGNAL);
     if (m->stop_signals == 1)
-        jobq__observer_draining(m->observer, count_running(m));
+        jobq__observer_draining(m->logger, count_running(m));
 }
 
 static void set_paused(jobq__master *m, bool paused)
 {
-    if (atomic_exchange(&m->words->paused, paused) == (uint32_t)paused)
+    if (atomic_exchange(&m->control_block->paused, paused) == (uint32_t)paused)
         return;
-    jobq__observer_note(m->observer, paused ? "Paused" : "Resumed");
-    for (uint32_t i = 0; i < m->words->slot_count; i++)
-        if (m->places[i].pid)
+    jobq__observer_note(m->logger, paused ? "Paused" : "Resumed");
+    for (uint32_t i = 0; i < m->control_block->slot_count; i++)
+        if (m->children[i].pid)
             jobq__slot_wake(jobq__master_slot(m, i));
     jobq__master_ring_dispatcher(m);
 }
 
-static const jobq__handout *find_handout(const jobq__master *m, uint32_t slot, uint64_t number)
+static const jobq__handout *find_delivery(const jobq__master *m, uint32_t slot, uint64_t number)
 {
-    for (size_t i = 0; i < m->shared->handout_count; i++) {
-        const jobq__handout *h = &m->shared->handouts[i];
+    for (size_t i = 0; i < m->shared->delivery_count; i++) {
+        const jobq__handout *h = &m->shared->deliveries[i];
 
         if (atomic_load(&h->state) == JOBQ__HANDOUT_OUT && h->slot == slot && h->number == number)
             return h;
@@ -58,65 +58,65 @@ static const jobq__handout *find_handout(const jobq__master *m, uint32_t slot, u
     return NULL;
 }
 
-static bool note_run(const jobq__master *m, uint32_t i, const jobq__run *run)
+static bool log_run(const jobq__master *m, uint32_t i, const jobq__run *run)
 {
     const uint64_t number = atomic_load(&run->number);
-    const jobq__handout *h = number ? find_handout(m, i, number) : NULL;
+    const jobq__handout *h = number ? find_delivery(m, i, number) : NULL;
     const long long ran = (long long)atomic_load(&jobq__master_slot(m, i)->jobs_run);
     char limit[48] = "no limit";
 
     if (h && h->policy.timeout_ms)
         jobq__format(limit, sizeof(limit), "limit %.1f s", (double)h->policy.timeout_ms / 1000);
     if (h)
-        jobq__observer_note(m->observer, "child %d: runs %.*s %s for %.1f s, %s; %lld job%s before",
-                            (int)m->places[i].pid, (int)h->name_n, h->name, h->id,
+        jobq__observer_note(m->logger, "child %d: runs %.*s %s for %.1f s, %s; %lld job%s before",
+                            (int)m->children[i].pid, (int)h->name_n, h->name, h->id,
                             (double)(m->now_ms - atomic_load(&run->since_ms)) / 1000, limit, ran,
                             jobq__plural(ran));
     return h != NULL;
 }
 
-static void note_child(const jobq__master *m, uint32_t i)
+static void log_child(const jobq__master *m, uint32_t i)
 {
     const jobq__slot *slot = jobq__master_slot(m, i);
     const long long ran = (long long)atomic_load(&slot->jobs_run);
-    const int pid = (int)m->places[i].pid;
+    const int pid = (int)m->children[i].pid;
     bool runs = false;
 
-    for (uint32_t k = 0; k < slot->seats; k++)
-        runs |= note_run(m, i, jobq__slot_run(slot, k));
+    for (uint32_t k = 0; k < slot->concurrency; k++)
+        runs |= log_run(m, i, jobq__slot_run(slot, k));
     if (!runs)
-        jobq__observer_note(m->observer, "child %d: %s; %lld job%s so far", pid,
-                            !atomic_load(&slot->started)   ? "starting"
-                            : atomic_load(&slot->retiring) ? "leaving"
-                            : atomic_load(&slot->worn)     ? "idle, to be replaced"
-                                                           : "idle",
+        jobq__observer_note(m->logger, "child %d: %s; %lld job%s so far", pid,
+                            !atomic_load(&slot->started)      ? "starting"
+                            : atomic_load(&slot->retiring)    ? "leaving"
+                            : atomic_load(&slot->recycle_due) ? "idle, to be replaced"
+                                                              : "idle",
                             ran, jobq__plural(ran));
 }
 
-/* Does it take jobs, and if not, why? */
-static const char *word_readiness(const jobq__words *words)
+static const char *describe_readiness(const jobq__words *control_block)
 {
-    if (atomic_load(&words->ready))
+    if (atomic_load(&control_block->ready))
         return "ready";
-    if (atomic_load(&words->stop) != JOBQ__GO)
+    if (atomic_load(&control_block->stop) != JOBQ__GO)
         return "stopping";
-    if (atomic_load(&words->paused))
+    if (atomic_load(&control_block->paused))
         return "paused by USR2";
-    return atomic_load(&words->up) ? "not ready: its queues are paused or the store does not answer"
-                                   : "not ready: it has not reached the store";
+    return atomic_load(&control_block->up)
+               ? "not ready: its queues are paused or the store does not answer"
+               : "not ready: it has not reached the store";
 }
 
 static void dump(const jobq__master *m)
 {
-    const uint32_t out = atomic_load(&m->words->out);
-    const long long ran = (long long)atomic_load(&m->words->jobs_run);
+    const uint32_t out = atomic_load(&m->control_block->assigned);
+    const long long ran = (long long)atomic_load(&m->control_block->jobs_run);
 
-    jobq__observer_note(m->observer, "dispatcher %d: %s, %u job%s in children, %lld job%s run",
-                        (int)m->dispatcher, word_readiness(m->words), out, jobq__plural(out), ran,
-                        jobq__plural(ran));
-    for (uint32_t i = 0; i < m->words->slot_count; i++)
-        if (m->places[i].pid)
-            note_child(m, i);
+    jobq__observer_note(m->logger, "dispatcher %d: %s, %u job%s in children, %lld job%s run",
+                        (int)m->dispatcher, describe_readiness(m->control_block), out,
+                        jobq__plural(out), ran, jobq__plural(ran));
+    for (uint32_t i = 0; i < m->control_block->slot_count; i++)
+        if (m->children[i].pid)
+            log_child(m, i);
 }
 
 static void forward_signal(const jobq__master *m, int number)
@@ -124,9 +124,9 @@ static void forward_signal(const jobq__master *m, int number)
     if (number != SIGTERM && number != SIGINT && number != SIGQUIT && number != SIGUSR2 &&
         number != SIGCONT)
         return;
-    for (uint32_t i = 0; i < m->words->slot_count; i++)
-        if (m->places[i].pid)
-            kill(m->places[i].pid, number);
+    for (uint32_t i = 0; i < m->control_block->slot_count; i++)
+        if (m->children[i].pid)
+            kill(m->children[i].pid, number);
 }
 
 void jobq__master_take_signals(jobq__master *m)
@@ -139,7 +139,7 @@ void jobq__master_take_signals(jobq__master *m)
         case SIGINT:
         case SIGQUIT:
         case SIGHUP:
-            ask_to_stop(m, number);
+            request_stop(m, number);
             break;
         case SIGUSR1:
             dump(m);
@@ -148,7 +148,7 @@ void jobq__master_take_signals(jobq__master *m)
         case SIGCONT:
             set_paused(m, number == SIGUSR2);
             break;
-        default: /* SIGCHLD: it has woken us */
+        default: /* SIGCHLD only wakes the loop */
             break;
         }
         if (m->worker->run_conf->s.forward_signals)
@@ -158,32 +158,32 @@ void jobq__master_take_signals(jobq__master *m)
 
 /* ---- time limits ----------------------------------------------------------------------------- */
 
-/* The group is the child's own; one that left it (setsid in a handler) is hit by its own number. */
+/* Kills the child's process group, and the child itself in case it has left the group. */
 void jobq__master_kill_place(jobq__master *m, uint32_t i)
 {
-    jobq__place *place = &m->places[i];
+    jobq__place *process = &m->children[i];
 
-    place->killed = true;
-    kill(-place->pid, SIGKILL);
-    kill(place->pid, SIGKILL);
+    process->killed = true;
+    kill(-process->pid, SIGKILL);
+    kill(process->pid, SIGKILL);
 }
 
-static void ask_child(const jobq__master *m, uint32_t i, jobq__run *run, const jobq__watch *w,
-                      uint32_t kind)
+static void interrupt_child(const jobq__master *m, uint32_t i, jobq__run *run, const jobq__watch *w,
+                            uint32_t kind)
 {
     atomic_store(&run->soft_kind, kind);
     atomic_store(&run->soft_at_ms, m->now_ms);
     atomic_store(&run->soft_stop, w->running);
-    kill(m->places[i].pid, SIGURG);
+    kill(m->children[i].pid, SIGURG);
 }
 
-/* Never a child whose hand-out has ended meanwhile: finished work is not thrown away (rule I2). */
+/* Checks again just before the kill, because the job may have finished in the meantime. */
 static void kill_overdue(jobq__master *m, uint32_t i, const jobq__run *run, const jobq__watch *w,
                          uint32_t kind)
 {
     jobq__slot *slot = jobq__master_slot(m, i);
 
-    if (m->places[i].killed)
+    if (m->children[i].killed)
         return;
     atomic_store(&slot->kill_kind, kind);
     atomic_store(&slot->killed, w->running);
@@ -208,10 +208,10 @@ static void watch_run(jobq__master *m, uint32_t i, jobq__run *run, bool hard)
     case JOBQ__WATCH_SOFT:
         if (hard && step.kind == JOBQ_INTERRUPT_STOP)
             jobq__master_fail(m, JOBQ_EXIT_INTERRUPTED);
-        ask_child(m, i, run, &w, step.kind);
+        interrupt_child(m, i, run, &w, step.kind);
         break;
     case JOBQ__WATCH_AGAIN:
-        kill(m->places[i].pid, SIGURG);
+        kill(m->children[i].pid, SIGURG);
         break;
     case JOBQ__WATCH_KILL:
         kill_overdue(m, i, run, &w, step.kind);
@@ -221,35 +221,35 @@ static void watch_run(jobq__master *m, uint32_t i, jobq__run *run, bool hard)
     }
 }
 
-/* One after the other; the first that is to be killed takes the others with it. */
+/* Killing the child for one job also ends its concurrent jobs. */
 static void watch_child(jobq__master *m, uint32_t i, bool hard)
 {
     jobq__slot *slot = jobq__master_slot(m, i);
     const uint32_t used = atomic_load(&slot->used);
 
-    for (uint32_t k = 0; k < used && k < slot->seats; k++)
+    for (uint32_t k = 0; k < used && k < slot->concurrency; k++)
         watch_run(m, i, jobq__slot_run(slot, k), hard);
 }
 
-/* Its time is nearly over: a successor is started before (rule G7). */
+/* Requests a replacement shortly before the child reaches recycle_time. */
 static void watch_age(jobq__master *m, uint32_t i)
 {
-    const int64_t most_ms = m->worker->run_conf->s.recycle_time_ms;
-    const int64_t lead_ms = most_ms / 4 < AGE_LEAD_MS ? most_ms / 4 : AGE_LEAD_MS;
-    const int64_t at_ms = m->places[i].forked_ms + most_ms - lead_ms;
+    const int64_t max_ms = m->worker->run_conf->s.recycle_time_ms;
+    const int64_t lead_ms = max_ms / 4 < AGE_LEAD_MS ? max_ms / 4 : AGE_LEAD_MS;
+    const int64_t at_ms = m->children[i].forked_ms + max_ms - lead_ms;
 
-    if (!most_ms || atomic_load(&jobq__master_slot(m, i)->worn))
+    if (!max_ms || atomic_load(&jobq__master_slot(m, i)->recycle_due))
         return;
     jobq__master_wake_by(m, at_ms);
     if (m->now_ms >= at_ms)
-        atomic_store(&jobq__master_slot(m, i)->worn, 1);
+        atomic_store(&jobq__master_slot(m, i)->recycle_due, 1);
 }
 
-/* `drain` seconds after taking jobs ended, whatever ended it, patience ends too (rule H1). */
+/* Escalates to a hard stop `drain` seconds after the shutdown began. */
 static void watch_drain(jobq__master *m)
 {
     const int64_t drain_ms = m->worker->run_conf->s.drain_ms;
-    const uint32_t stop = atomic_load(&m->words->stop);
+    const uint32_t stop = atomic_load(&m->control_block->stop);
 
     if (stop == JOBQ__GO)
         return;
@@ -260,7 +260,7 @@ static void watch_drain(jobq__master *m)
     jobq__master_wake_by(m, m->stopping_since_ms + drain_ms);
     if (m->now_ms < m->stopping_since_ms + drain_ms)
         return;
-    atomic_fetch_add(&m->words->counters[JOBQ__COUNT_DRAIN_EXPIRED], count_running(m));
+    atomic_fetch_add(&m->control_block->counters[JOBQ__COUNT_DRAIN_EXPIRED], count_running(m));
     jobq__master_stop(m, JOBQ__HARD, JOBQ__STOP_NONE);
 }
 
@@ -269,29 +269,29 @@ void jobq__master_watch(jobq__master *m)
     bool hard;
 
     watch_drain(m);
-    hard = atomic_load(&m->words->stop) == JOBQ__HARD;
-    for (uint32_t i = 0; i < m->words->slot_count; i++) {
-        if (!m->places[i].pid)
+    hard = atomic_load(&m->control_block->stop) == JOBQ__HARD;
+    for (uint32_t i = 0; i < m->control_block->slot_count; i++) {
+        if (!m->children[i].pid)
             continue;
         watch_child(m, i, hard);
         watch_age(m, i);
     }
 }
 
-/* ---- the end --------------------------------------------------------------------------------- */
+/* ---- shutdown -------------------------------------------------------------------------------- */
 
-static int64_t patience_ms(const jobq__master *m)
+static int64_t exit_timeout_ms(const jobq__master *m)
 {
     const int64_t grace_ms = m->worker->run_conf->s.timeout_grace_ms;
-    const bool hurry = atomic_load(&m->words->stop) == JOBQ__HARD;
+    const bool hurry = atomic_load(&m->control_block->stop) == JOBQ__HARD;
 
-    return grace_ms < PART_MIN_MS || hurry ? PART_MIN_MS : grace_ms;
+    return grace_ms < EXIT_MIN_MS || hurry ? EXIT_MIN_MS : grace_ms;
 }
 
-static void tell_to_leave(const jobq__master *m)
+static void request_exit(const jobq__master *m)
 {
-    for (uint32_t i = 0; i < m->words->slot_count; i++) {
-        if (!m->places[i].pid)
+    for (uint32_t i = 0; i < m->control_block->slot_count; i++) {
+        if (!m->children[i].pid)
             continue;
         atomic_store(&jobq__master_slot(m, i)->leave, 1);
         jobq__slot_wake(jobq__master_slot(m, i));
@@ -306,32 +306,32 @@ static void limit_exit_time(jobq__master *m, uint32_t i)
 
     if (!exiting || (m->leaving_since_ms && m->leaving_since_ms < since_ms))
         since_ms = m->leaving_since_ms;
-    if (!since_ms || !m->places[i].pid || m->places[i].killed)
+    if (!since_ms || !m->children[i].pid || m->children[i].killed)
         return;
-    jobq__master_wake_by(m, since_ms + patience_ms(m));
-    if (m->now_ms < since_ms + patience_ms(m))
+    jobq__master_wake_by(m, since_ms + exit_timeout_ms(m));
+    if (m->now_ms < since_ms + exit_timeout_ms(m))
         return;
     if (exiting)
-        jobq__observer_warning(m->observer,
+        jobq__observer_warning(m->logger,
                                "killing child %d: its threads or exit handlers did not finish "
                                "within %lld ms (timeout_grace)",
-                               (int)m->places[i].pid, (long long)patience_ms(m));
+                               (int)m->children[i].pid, (long long)exit_timeout_ms(m));
     jobq__master_kill_place(m, i);
 }
 
 void jobq__master_part(jobq__master *m)
 {
-    for (uint32_t i = 0; i < m->words->slot_count; i++)
+    for (uint32_t i = 0; i < m->control_block->slot_count; i++)
         limit_exit_time(m, i);
-    if (!atomic_load(&m->words->settled))
+    if (!atomic_load(&m->control_block->settled))
         return;
     if (!m->leaving_since_ms) {
         m->leaving_since_ms = m->now_ms;
-        tell_to_leave(m);
+        request_exit(m);
     }
     jobq__master_wake_by(m, m->now_ms + JOBQ__TICK_MS);
     if (m->dispatcher && !m->dispatcher_killed &&
-        m->now_ms >= m->leaving_since_ms + PART_DISPATCHER_MS) {
+        m->now_ms >= m->leaving_since_ms + DISPATCHER_EXIT_MS) {
         m->dispatcher_killed = true;
         kill(m->dispatcher, SIGKILL);
     }

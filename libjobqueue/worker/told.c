@@ -1,10 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * What held jobs want of the store beside their end: progress (rule N7), a unique key that is freed
- * before the start (B6), the outcome that goes with the end, and ends that the application carried
- * out itself (O1). Also the minutes (N1) on their way.
- *
- * A job that uses none of it is met by none of this, but for one look at its child's slot a round.
+ * Optional store writes for in-flight jobs: results, progress and the release of unique keys. Also
+ * flushes metrics and detects jobs that the application completed in its own transaction. Jobs that
+ * use none of these features cost only a check of the child's progress counter.
  */
 #include <string.h>
 
@@ -12,148 +10,152 @@
 #include "util/error.h"
 #include "worker/desk.h"
 
-enum { SAY_MS = 1000 /* the store hears of progress so often at most */ };
+enum { PROGRESS_INTERVAL_MS = 1000 /* minimum interval between writes */ };
 
-/* ---- outcomes -------------------------------------------------------------------------------- */
+/* ---- results --------------------------------------------------------------------------------- */
 
-static char *out_of(const jobq__desk *desk, const jobq__seat *seat)
+static char *result_buffer_of(const jobq__desk *scheduler, const jobq__seat *child)
 {
-    const jobq__shared *shared = &desk->worker->shared;
+    const jobq__shared *shared = &scheduler->worker->shared;
 
-    return shared->outs + (size_t)(seat - desk->seats) * shared->out_size;
+    return shared->result_buffers +
+           (size_t)(child - scheduler->children) * shared->result_buffer_size;
 }
 
-static void return_area(jobq__desk *desk, jobq__seat *seat)
+static void return_overflow(jobq__desk *scheduler, jobq__seat *child)
 {
-    jobq__slot_return_out(seat->slot, out_of(desk, seat));
-    jobq__slot_wake(seat->slot); /* it may be waiting for it */
+    jobq__slot_return_out(child->slot, result_buffer_of(scheduler, child));
+    jobq__slot_wake(child->slot); /* the child may be waiting for the buffer */
 }
 
-/* A place that belongs to another hand-out by now: this one's was answered for. */
-static void take_from_area(jobq__desk *desk, const jobq__seat *seat, jobq__ticket *ticket,
-                           const jobq__result_message *message)
+/* If the buffer no longer belongs to this delivery, its result has already been stored. */
+static void take_from_overflow(jobq__desk *scheduler, const jobq__seat *child,
+                               jobq__ticket *inflight, const jobq__result_message *message)
 {
-    if (atomic_load(&seat->slot->out_of) != message->handout ||
-        message->outcome_n > desk->worker->shared.out_size)
+    if (atomic_load(&child->slot->large_result_owner) != message->delivery ||
+        message->result_n > scheduler->worker->shared.result_buffer_size)
         return;
-    ticket->outcome = jobq__slice(out_of(desk, seat), message->outcome_n);
-    ticket->outcome_in_area = true;
+    inflight->result_data = jobq__slice(result_buffer_of(scheduler, child), message->result_n);
+    inflight->result_in_overflow = true;
 }
 
-void jobq__told_outcome(jobq__desk *desk, const jobq__seat *seat, jobq__ticket *ticket,
-                        const jobq__result_message *message, const char *behind, size_t n)
+void jobq__told_outcome(jobq__desk *scheduler, const jobq__seat *child, jobq__ticket *inflight,
+                        const jobq__result_message *message, const char *trailer, size_t n)
 {
-    ticket->asked_done = message->asked_done;
-    if (message->outcome_n == 0)
+    inflight->has_done_statement = message->has_done_statement;
+    if (message->result_n == 0)
         return;
-    if (message->outcome_in_area)
-        take_from_area(desk, seat, ticket, message);
-    else if (message->outcome_n <= n)
-        ticket->outcome = jobq__slice(behind, message->outcome_n);
+    if (message->result_in_overflow)
+        take_from_overflow(scheduler, child, inflight, message);
+    else if (message->result_n <= n)
+        inflight->result_data = jobq__slice(trailer, message->result_n);
 }
 
-void jobq__told_keep(jobq__desk *desk, jobq__ticket *ticket, const jobq__buf *outcome)
+void jobq__told_keep(jobq__desk *scheduler, jobq__ticket *inflight, const jobq__buf *result_data)
 {
-    jobq__told_drop(desk, ticket);
-    ticket->own_outcome = outcome->n ? jobq__memdup(outcome->p, outcome->n) : NULL;
-    ticket->outcome = jobq__slice(ticket->own_outcome, ticket->own_outcome ? outcome->n : 0);
+    jobq__told_drop(scheduler, inflight);
+    inflight->own_result = result_data->n ? jobq__memdup(result_data->p, result_data->n) : NULL;
+    inflight->result_data =
+        jobq__slice(inflight->own_result, inflight->own_result ? result_data->n : 0);
 }
 
-/* The place first, then the ticket: a successor must not find it taken for ever. */
-void jobq__told_drop(jobq__desk *desk, jobq__ticket *ticket)
+/* Call before freeing the delivery. Otherwise a dispatcher crash could leave the overflow buffer
+ * occupied forever. */
+void jobq__told_drop(jobq__desk *scheduler, jobq__ticket *inflight)
 {
-    if (ticket->outcome_in_area)
-        return_area(desk, &desk->seats[ticket->handout->slot]);
-    jobq__free(ticket->own_outcome);
-    ticket->own_outcome = NULL;
-    ticket->outcome = jobq__slice(NULL, 0);
-    ticket->outcome_in_area = false;
+    if (inflight->result_in_overflow)
+        return_overflow(scheduler, &scheduler->children[inflight->delivery->slot]);
+    jobq__free(inflight->own_result);
+    inflight->own_result = NULL;
+    inflight->result_data = jobq__slice(NULL, 0);
+    inflight->result_in_overflow = false;
 }
 
 /* ---- progress -------------------------------------------------------------------------------- */
 
-void jobq__told_note(jobq__desk *desk, jobq__ticket *ticket, const void *p, size_t n)
+void jobq__told_note(jobq__desk *scheduler, jobq__ticket *inflight, const void *p, size_t n)
 {
-    if (ticket->said.n == n && memcmp(ticket->said.p, p, n) == 0)
-        return; /* another one of that child said something */
-    jobq__buf_reset(&ticket->said);
-    jobq__buf_add(&ticket->said, p, n);
-    if (ticket->said.failed || ticket->has_said)
+    if (inflight->progress.n == n && memcmp(inflight->progress.p, p, n) == 0)
+        return; /* unchanged; another job in the child reported progress */
+    jobq__buf_reset(&inflight->progress);
+    jobq__buf_add(&inflight->progress, p, n);
+    if (inflight->progress.failed || inflight->progress_dirty)
         return;
-    ticket->has_said = true;
-    desk->said_count++;
+    inflight->progress_dirty = true;
+    scheduler->progress_dirty_count++;
 }
 
-static void told_sent(jobq__desk *desk, jobq__ticket *ticket)
+static void clear_dirty(jobq__desk *scheduler, jobq__ticket *inflight)
 {
-    desk->said_count -= ticket->has_said;
-    ticket->has_said = false;
+    scheduler->progress_dirty_count -= inflight->progress_dirty;
+    inflight->progress_dirty = false;
 }
 
-void jobq__told_forget(jobq__desk *desk, jobq__ticket *ticket)
+void jobq__told_forget(jobq__desk *scheduler, jobq__ticket *inflight)
 {
-    ticket->unsaid = ticket->has_said;
-    told_sent(desk, ticket);
+    inflight->progress_unsaved = inflight->progress_dirty;
+    clear_dirty(scheduler, inflight);
 }
 
-/* What is just being written comes with the next round. */
-void jobq__told_read(jobq__desk *desk, jobq__seat *seat)
+/* A report that is being written is picked up in the next round. */
+void jobq__told_read(jobq__desk *scheduler, jobq__seat *child)
 {
-    const uint32_t used = atomic_load_explicit(&seat->slot->used, memory_order_acquire);
+    const uint32_t used = atomic_load_explicit(&child->slot->used, memory_order_acquire);
     char bytes[JOBQ__TELL_MAX];
 
-    seat->told = atomic_load(&seat->slot->told);
-    for (uint32_t i = 0; i < used && i < desk->worker->shared.seats; i++) {
+    child->progress_updates = atomic_load(&child->slot->progress_updates);
+    for (uint32_t i = 0; i < used && i < scheduler->worker->shared.concurrency; i++) {
         uint64_t number = 0;
-        const size_t n = jobq__slot_tell_read(seat->slot, i, &number, bytes);
-        jobq__ticket *ticket = n ? seat->cells[number % JOBQ__RECORDS] : NULL;
+        const size_t n = jobq__slot_tell_read(child->slot, i, &number, bytes);
+        jobq__ticket *inflight = n ? child->cells[number % JOBQ__RECORDS] : NULL;
 
-        if (ticket && ticket->handout->number == number && ticket->phase == JOBQ__TICKET_OUT)
-            jobq__told_note(desk, ticket, bytes, n);
+        if (inflight && inflight->delivery->number == number && inflight->phase == JOBQ__TICKET_OUT)
+            jobq__told_note(scheduler, inflight, bytes, n);
     }
 }
 
-/* ---- settlements of jobs that go on ---------------------------------------------------------- */
+/* ---- interim settlements, which do not end the job ------------------------------------------- */
 
-static void add(jobq__desk *desk, size_t n, jobq__ticket *ticket, uint8_t op)
+static void add_settlement(jobq__desk *scheduler, size_t n, jobq__ticket *inflight, uint8_t op)
 {
-    const jobq__handout *handout = ticket->handout;
-    jobq_settlement *out = &desk->settlements[n];
+    const jobq__handout *delivery = inflight->delivery;
+    jobq_settlement *out = &scheduler->settlements[n];
 
-    *out = (jobq_settlement){.token = handout->token, .op = op, .counters = handout->counters};
-    out->id = jobq__slice(handout->id, strlen(handout->id));
-    out->queue = jobq__slice(handout->queue, handout->queue_n);
+    *out = (jobq_settlement){.token = delivery->token, .op = op, .counters = delivery->counters};
+    out->id = jobq__slice(delivery->id, strlen(delivery->id));
+    out->queue = jobq__slice(delivery->queue, delivery->queue_n);
     if (op == JOBQ_OP_PROGRESS)
-        out->outcome = jobq__slice(ticket->said.p, ticket->said.n);
-    desk->settling[n] = ticket;
+        out->outcome = jobq__slice(inflight->progress.p, inflight->progress.n);
+    scheduler->settling[n] = inflight;
 }
 
-static size_t add_keys(jobq__desk *desk, size_t n)
+static size_t add_keys(jobq__desk *scheduler, size_t n)
 {
-    for (jobq__ticket *ticket = desk->held.first; ticket && n < desk->settle_max;
-         ticket = ticket->next)
-        if (ticket->key_wanted)
-            add(desk, n++, ticket, JOBQ_OP_FREE_KEY);
+    for (jobq__ticket *inflight = scheduler->held.first; inflight && n < scheduler->settle_max;
+         inflight = inflight->next)
+        if (inflight->key_wanted)
+            add_settlement(scheduler, n++, inflight, JOBQ_OP_FREE_KEY);
     return n;
 }
 
-static size_t add_said(jobq__desk *desk, size_t n)
+static size_t add_progress(jobq__desk *scheduler, size_t n)
 {
-    desk->said_ms = desk->now_ms;
-    for (size_t i = 0; i < desk->seat_count; i++)
-        for (jobq__ticket *ticket = desk->seats[i].out.first; ticket && n < desk->settle_max;
-             ticket = ticket->next)
-            if (ticket->has_said)
-                add(desk, n++, ticket, JOBQ_OP_PROGRESS);
+    scheduler->progress_stored_ms = scheduler->now_ms;
+    for (size_t i = 0; i < scheduler->child_count; i++)
+        for (jobq__ticket *inflight = scheduler->children[i].assigned.first;
+             inflight && n < scheduler->settle_max; inflight = inflight->next)
+            if (inflight->progress_dirty)
+                add_settlement(scheduler, n++, inflight, JOBQ_OP_PROGRESS);
     return n;
 }
 
-size_t jobq__told_settlements(jobq__desk *desk, size_t n)
+size_t jobq__told_settlements(jobq__desk *scheduler, size_t n)
 {
-    if (desk->pending_starts > 0)
-        n = add_keys(desk, n);
-    if (desk->said_count > 0 && desk->now_ms - desk->said_ms >= SAY_MS)
-        n = add_said(desk, n);
+    if (scheduler->pending_starts > 0)
+        n = add_keys(scheduler, n);
+    if (scheduler->progress_dirty_count > 0 &&
+        scheduler->now_ms - scheduler->progress_stored_ms >= PROGRESS_INTERVAL_MS)
+        n = add_progress(scheduler, n);
     return n;
 }
 
@@ -162,105 +164,107 @@ bool jobq__told_is_one(const jobq_settlement *settlement)
     return settlement->op == JOBQ_OP_FREE_KEY || settlement->op == JOBQ_OP_PROGRESS;
 }
 
-/* A refused key: the job is somebody else's, and is not started here. */
-void jobq__told_answered(jobq__desk *desk, jobq__ticket *ticket, const jobq_settlement *settlement)
+/* A job whose key could not be freed must not start. */
+void jobq__told_answered(jobq__desk *scheduler, jobq__ticket *inflight,
+                         const jobq_settlement *settlement)
 {
     const bool is_key = settlement->op == JOBQ_OP_FREE_KEY;
 
     if (is_key)
-        ticket->key_wanted = false;
+        inflight->key_wanted = false;
     else
-        told_sent(desk, ticket);
+        clear_dirty(scheduler, inflight);
     if (settlement->result == 0) {
-        ticket->key_freed |= is_key;
+        inflight->key_freed |= is_key;
     } else if (settlement->result == JOBQ_ELEASE) {
-        jobq__desk_count(desk, JOBQ__COUNT_LEASE_REJECTED, 1);
-        if (is_key || !jobq__told_asked_done(desk, ticket))
-            jobq__desk_lose(desk, ticket);
+        jobq__desk_count(scheduler, JOBQ__COUNT_LEASE_REJECTED, 1);
+        if (is_key || !jobq__told_asked_done(scheduler, inflight))
+            jobq__desk_lose(scheduler, inflight);
     } else if (is_key) {
-        jobq__handout_end(desk, ticket, JOBQ_ENDED_UNSTARTED);
+        jobq__handout_end(scheduler, inflight, JOBQ_ENDED_UNSTARTED);
     }
 }
 
-/* ---- inline: at once ------------------------------------------------------------------------- */
+/* ---- immediate writes in inline mode --------------------------------------------------------- */
 
-/* Without success it stays held, or is gone with its lease. */
-bool jobq__told_free_key(jobq__desk *desk, jobq__ticket *ticket)
+/* On failure the job may already have been ended or freed. */
+bool jobq__told_free_key(jobq__desk *scheduler, jobq__ticket *inflight)
 {
-    if (!(ticket->handout->write_ahead & JOBQ__WRITE_AHEAD_KEY) || ticket->key_freed)
+    if (!(inflight->delivery->write_ahead & JOBQ__WRITE_AHEAD_KEY) || inflight->key_freed)
         return true;
-    ticket->key_wanted = true;
-    desk->pending_starts = 1;
-    jobq__desk_exchange(desk, 0, 0);
-    jobq__write_ahead_clear_requests(desk);
-    return ticket->phase == JOBQ__TICKET_HELD && ticket->key_freed;
+    inflight->key_wanted = true;
+    scheduler->pending_starts = 1;
+    jobq__desk_exchange(scheduler, 0, 0);
+    jobq__write_ahead_clear_requests(scheduler);
+    return inflight->phase == JOBQ__TICKET_HELD && inflight->key_freed;
 }
 
-int jobq__told_say(jobq__desk *desk, jobq__ticket *ticket)
+int jobq__told_say(jobq__desk *scheduler, jobq__ticket *inflight)
 {
-    jobq_exchange x = {.worker = desk->id,
-                       .lease_ms = desk->settings->lease_ms,
-                       .settle = desk->settlements,
+    jobq_exchange x = {.worker = scheduler->id,
+                       .lease_ms = scheduler->settings->lease_ms,
+                       .settle = scheduler->settlements,
                        .settle_count = 1,
-                       .out = &desk->scratch};
+                       .out = &scheduler->scratch};
 
-    desk->now_ms = jobq__clock_mono_ms();
-    if (!ticket->has_said || desk->now_ms - desk->said_ms < SAY_MS ||
-        jobq__desk_is_waiting_out(desk))
+    scheduler->now_ms = jobq__clock_mono_ms();
+    if (!inflight->progress_dirty ||
+        scheduler->now_ms - scheduler->progress_stored_ms < PROGRESS_INTERVAL_MS ||
+        jobq__desk_is_waiting_out(scheduler))
         return 0;
-    desk->said_ms = desk->now_ms;
-    add(desk, 0, ticket, JOBQ_OP_PROGRESS);
-    jobq__batch_reset(&desk->scratch);
-    if (jobq__store_exchange(desk->store, &x) < 0)
+    scheduler->progress_stored_ms = scheduler->now_ms;
+    add_settlement(scheduler, 0, inflight, JOBQ_OP_PROGRESS);
+    jobq__batch_reset(&scheduler->scratch);
+    if (jobq__store_exchange(scheduler->store, &x) < 0)
         return 0;
-    jobq__control_told(desk, x.control);
-    jobq__told_answered(desk, ticket, desk->settlements);
-    return desk->settlements[0].result == JOBQ_ELEASE ? JOBQ_ELEASE : 0;
+    jobq__control_told(scheduler, x.control);
+    jobq__told_answered(scheduler, inflight, scheduler->settlements);
+    return scheduler->settlements[0].result == JOBQ_ELEASE ? JOBQ_ELEASE : 0;
 }
 
-/* ---- what the loop knows --------------------------------------------------------------------- */
+/* ---- policy input ---------------------------------------------------------------------------- */
 
-void jobq__told_situation(jobq__desk *desk)
+void jobq__told_situation(jobq__desk *scheduler)
 {
-    jobq__situation *s = &desk->s;
-    const int64_t next_ms = desk->said_ms + SAY_MS;
+    jobq__situation *s = &scheduler->s;
+    const int64_t next_ms = scheduler->progress_stored_ms + PROGRESS_INTERVAL_MS;
 
-    s->pending_starts = (int64_t)desk->pending_starts;
-    s->said_at_ms = desk->said_count == 0 ? 0 : next_ms > 0 ? next_ms : 1;
-    s->book_at_ms = jobq__tally_at(desk->tally, desk->now_ms);
+    s->pending_starts = (int64_t)scheduler->pending_starts;
+    s->progress_at_ms = scheduler->progress_dirty_count == 0 ? 0 : next_ms > 0 ? next_ms : 1;
+    s->metrics_at_ms = jobq__tally_at(scheduler->tally, scheduler->now_ms);
 }
 
-/* ---- ends that the application carries out (rule O1) ----------------------------------------- */
+/* ---- completion by the application's transaction --------------------------------------------- */
 
-bool jobq__told_asked_done(const jobq__desk *desk, const jobq__ticket *ticket)
+bool jobq__told_asked_done(const jobq__desk *scheduler, const jobq__ticket *inflight)
 {
-    const jobq__slot *slot = desk->seats ? desk->seats[ticket->handout->slot].slot : NULL;
+    const jobq__slot *slot =
+        scheduler->children ? scheduler->children[inflight->delivery->slot].slot : NULL;
     const uint32_t used = slot ? atomic_load_explicit(&slot->used, memory_order_acquire) : 0;
 
-    for (uint32_t i = 0; i < used && i < desk->worker->shared.seats; i++)
-        if (atomic_load(&jobq__slot_run(slot, i)->asked_done) == ticket->handout->number)
+    for (uint32_t i = 0; i < used && i < scheduler->worker->shared.concurrency; i++)
+        if (atomic_load(&jobq__slot_run(slot, i)->has_done_statement) == inflight->delivery->number)
             return true;
-    return ticket->asked_done;
+    return inflight->has_done_statement;
 }
 
-/* With a lost lease its statement would have failed, and a handler that knows of it does not
- * return. */
-bool jobq__told_is_done(const jobq__ticket *ticket)
+/* After a real lease loss the done statement fails, so the handler would not have succeeded. */
+bool jobq__told_is_done(const jobq__ticket *inflight)
 {
-    return ticket->asked_done && ticket->status == JOBQ_ELEASE &&
-           (ticket->ending == JOBQ_ENDED_DONE || (!ticket->lost && !ticket->tried));
+    return inflight->has_done_statement && inflight->status == JOBQ_ELEASE &&
+           (inflight->outcome == JOBQ_ENDED_DONE || (!inflight->lost && !inflight->maybe_settled));
 }
 
-/* ---- minutes --------------------------------------------------------------------------------- */
+/* ---- metrics --------------------------------------------------------------------------------- */
 
-/* Quiet while the store is away: the loop says so. */
-void jobq__told_book(jobq__desk *desk)
+/* Errors are not logged during an outage, which has already been reported. */
+void jobq__told_book(jobq__desk *scheduler)
 {
-    jobq__desk_beat(desk, jobq__desk_call_budget(desk));
-    if (jobq__tally_book(desk->tally, desk->store) == 0)
+    jobq__desk_beat(scheduler, jobq__desk_call_budget(scheduler));
+    if (jobq__tally_book(scheduler->tally, scheduler->store) == 0)
         return;
-    if (desk->s.reserve_failures == 0 && jobq__desk_say(desk, "book", jobq__slice("", 0)))
-        jobq__observer_error(desk->observer,
+    if (scheduler->s.reserve_failures == 0 && jobq__desk_say(scheduler, "book", jobq__slice("", 0)))
+        jobq__observer_error(scheduler->logger,
                              "could not store what happened in the last minutes: %s",
                              jobq_error_message(jobq_error_last()));
 }

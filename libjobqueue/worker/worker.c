@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The public face of the worker: options and handlers before the start, the choice between pool and
- * inline mode, and the step API, which goes to child.c or inline.c.
+ * The public worker API: configuration, the choice of pool or inline mode, and the step API, which
+ * delegates to child/child.c or inline.c.
  */
 #include "worker/worker.h"
 
@@ -16,7 +16,7 @@
 #include "util/once.h"
 #include "worker/subprocess.h"
 
-/* ---- making one ------------------------------------------------------------------------------ */
+/* ---- creation -------------------------------------------------------------------------------- */
 
 static jobq_conf *copy_conf(const jobq_conf *conf, int scope)
 {
@@ -88,8 +88,8 @@ static void free_queues(jobq_worker *worker)
     worker->queue_count = 0;
 }
 
-/* An inline run that was left in the middle is ended first. A fork's copy lets go of memory only:
- * pipes and mappings are its parent's too, and closing its own ends of them hurts nobody. */
+/* Finishes an incomplete inline run first. In a forked process it releases only that process's
+ * copies of the memory and descriptors. */
 void jobq_worker_free(jobq_worker *worker)
 {
     if (!worker)
@@ -114,7 +114,7 @@ void jobq_worker_free(jobq_worker *worker)
     jobq__free(worker);
 }
 
-/* ---- before the start ------------------------------------------------------------------------ */
+/* ---- configuration --------------------------------------------------------------------------- */
 
 static int check_open(const jobq_worker *worker, const char *what)
 {
@@ -207,7 +207,7 @@ int jobq_worker_set_hooks(jobq_worker *worker, const jobq_worker_hooks *hooks)
     return 0;
 }
 
-/* ---- the start ------------------------------------------------------------------------------- */
+/* ---- startup --------------------------------------------------------------------------------- */
 
 static int add_queue(jobq_worker *worker, const char *name)
 {
@@ -217,7 +217,7 @@ static int add_queue(jobq_worker *worker, const char *name)
         return rc;
     for (size_t i = 0; i < worker->queue_count; i++)
         if (strcmp(worker->queues[i], name) == 0)
-            return 0; /* named twice: its first place counts */
+            return 0; /* a duplicate keeps its first position */
     worker->queues[worker->queue_count] = jobq__strdup(name);
     return worker->queues[worker->queue_count++] ? 0 : jobq__error_nomem();
 }
@@ -257,7 +257,7 @@ static int set_run_conf(jobq_worker *worker, const jobq_conf *over)
     return 0;
 }
 
-/* A store that only this process sees has no use for other processes. */
+/* An in-process store requires inline mode. */
 static int choose_mode(jobq_worker *worker)
 {
     jobq__settings *s = &worker->run_conf->s;
@@ -275,7 +275,7 @@ static int choose_mode(jobq_worker *worker)
     return 0;
 }
 
-/* Made in another process (the application forked since): its id must not be two workers'. */
+/* Generates a new id if the application has forked, so that two workers never share one. */
 static void renew_identity(jobq_worker *worker)
 {
     if (worker->stamp == jobq__process_stamp())
@@ -284,16 +284,16 @@ static void renew_identity(jobq_worker *worker)
     jobq__ident_worker(worker->id);
 }
 
-/* What the run before has counted stays counted. */
+/* Accumulates the counters of the previous run. */
 static void keep_counters(jobq_worker *worker)
 {
-    const jobq__words *words = worker->shared.words;
+    const jobq__words *control_block = worker->shared.control_block;
 
-    for (size_t i = 0; words && i < JOBQ__COUNTERS; i++)
+    for (size_t i = 0; control_block && i < JOBQ__COUNTERS; i++)
         if (i != JOBQ__COUNT_LAST_AGE)
-            worker->counted[i] += atomic_load(&words->counters[i]);
-        else if (atomic_load(&words->counters[JOBQ__COUNT_RECEIVED]))
-            worker->counted[i] = atomic_load(&words->counters[i]);
+            worker->counted[i] += atomic_load(&control_block->counters[i]);
+        else if (atomic_load(&control_block->counters[JOBQ__COUNT_RECEIVED]))
+            worker->counted[i] = atomic_load(&control_block->counters[i]);
 }
 
 int jobq__worker_prepare(jobq_worker *worker, const char *const *queues, size_t count,
@@ -309,12 +309,13 @@ int jobq__worker_prepare(jobq_worker *worker, const char *const *queues, size_t 
         (rc = set_run_conf(worker, over)) < 0 || (rc = set_queues(worker, queues, count)) < 0 ||
         (rc = choose_mode(worker)) < 0)
         return rc;
-    worker->sink_outvoted = over && jobq__conf_given(over, output);
+    worker->sink_overridden = over && jobq__conf_given(over, output);
     renew_identity(worker);
     keep_counters(worker);
     jobq__shared_free(&worker->shared);
     worker->stop_text[0] = '\0';
-    worker->loop = (jobq__loop){.asks = worker->loop.asks, .tells = worker->loop.tells};
+    worker->loop = (jobq__loop){.wants_looping = worker->loop.wants_looping,
+                                .wants_idle = worker->loop.wants_idle};
     worker->started_mono_ms = jobq__clock_mono_ms();
     return jobq_worker_is_spawned() ? 0 : jobq__ready_begin(worker); /* the master owns the file */
 }
@@ -392,10 +393,11 @@ int jobq_worker_finish(jobq_worker *worker)
     if (worker->role != JOBQ_ROLE_INLINE || !worker->inl)
         return jobq__error_set(JOBQ_EINVAL, "the worker was not started");
     if (worker->stamp != jobq__process_stamp())
-        _exit(0); /* forked by a handler: nothing of the worker is its own */
+        _exit(0); /* forked by a handler; the worker belongs to the parent */
     code = jobq__inline_finish(worker);
-    if (worker->shared.words)
-        jobq__worker_stop_text(worker->shared.words, worker->stop_text, sizeof(worker->stop_text));
+    if (worker->shared.control_block)
+        jobq__worker_stop_text(worker->shared.control_block, worker->stop_text,
+                               sizeof(worker->stop_text));
     jobq__signals_restore();
     return code;
 }
@@ -427,33 +429,33 @@ void jobq_worker_fatal(jobq_worker *worker, const char *text, size_t n)
         jobq__inline_fatal(worker, text, n);
 }
 
-/* ---- for the whole worker, from any of its processes ----------------------------------------- */
+/* ---- callable from any process of the worker ------------------------------------------------- */
 
-static void ring_if_ours(const int bell[2], const jobq__fd_identity *identity)
+static void wake_if_valid(const int wakeup[2], const jobq__fd_identity *identity)
 {
-    if (jobq__fd_is(bell[1], identity))
-        jobq__fd_ring(bell[1]);
+    if (jobq__fd_is(wakeup[1], identity))
+        jobq__fd_ring(wakeup[1]);
 }
 
 void jobq_worker_stop(jobq_worker *worker)
 {
     const jobq__shared *shared = &worker->shared;
 
-    if (!shared->words)
+    if (!shared->control_block)
         return;
-    jobq__words_stop(shared->words, JOBQ__DRAIN, JOBQ__STOP_SIGNAL, 0);
+    jobq__words_stop(shared->control_block, JOBQ__DRAIN, JOBQ__STOP_SIGNAL, 0);
     if (worker->inl && worker->stamp == jobq__process_stamp())
         jobq__inline_stop(worker);
-    ring_if_ours(shared->dispatcher_bell, &shared->dispatcher_bell_id);
-    ring_if_ours(shared->master_bell, &shared->master_bell_id);
+    wake_if_valid(shared->dispatcher_wakeup, &shared->dispatcher_wakeup_id);
+    wake_if_valid(shared->master_wakeup, &shared->master_wakeup_id);
 }
 
 void jobq_worker_stop_with_code(jobq_worker *worker, uint8_t exit_code)
 {
     int32_t none = 0;
 
-    if (worker->shared.words)
-        atomic_compare_exchange_strong(&worker->shared.words->exit_code, &none, exit_code);
+    if (worker->shared.control_block)
+        atomic_compare_exchange_strong(&worker->shared.control_block->exit_code, &none, exit_code);
     jobq_worker_stop(worker);
 }
 
@@ -465,7 +467,7 @@ void jobq_worker_wake(jobq_worker *worker)
 
 bool jobq_worker_ready(const jobq_worker *worker)
 {
-    return worker->shared.words && atomic_load(&worker->shared.words->ready);
+    return worker->shared.control_block && atomic_load(&worker->shared.control_block->ready);
 }
 
 const char *jobq_worker_id(const jobq_worker *worker)
@@ -473,21 +475,22 @@ const char *jobq_worker_id(const jobq_worker *worker)
     return worker->id;
 }
 
-/* Pushes are counted by the handle that made them, what happens to jobs by the worker. */
+/* Adds the queue handle's counters, which include pushes, to those of the worker. */
 int64_t jobq_worker_counter(const jobq_worker *worker, size_t i, const char **name_out)
 {
-    const jobq__words *words = worker->shared.words;
+    const jobq__words *control_block = worker->shared.control_block;
 
     if (name_out)
         *name_out = i < JOBQ__COUNTERS ? jobq__counter_words[i] : NULL;
     if (i >= JOBQ__COUNTERS)
         return 0;
-    if (i == JOBQ__COUNT_LAST_AGE && words && atomic_load(&words->counters[JOBQ__COUNT_RECEIVED]))
-        return atomic_load(&words->counters[i]);
+    if (i == JOBQ__COUNT_LAST_AGE && control_block &&
+        atomic_load(&control_block->counters[JOBQ__COUNT_RECEIVED]))
+        return atomic_load(&control_block->counters[i]);
     if (i == JOBQ__COUNT_LAST_AGE && worker->counted[JOBQ__COUNT_RECEIVED])
         return worker->counted[i];
     return worker->queue->counters[i] + worker->counted[i] +
-           (words ? atomic_load(&words->counters[i]) : 0);
+           (control_block ? atomic_load(&control_block->counters[i]) : 0);
 }
 
 const char *jobq_worker_stop_reason(const jobq_worker *worker)
@@ -497,5 +500,5 @@ const char *jobq_worker_stop_reason(const jobq_worker *worker)
 
 int64_t jobq_worker_jobs_run(const jobq_worker *worker)
 {
-    return worker->shared.words ? atomic_load(&worker->shared.words->jobs_run) : 0;
+    return worker->shared.control_block ? atomic_load(&worker->shared.control_block->jobs_run) : 0;
 }

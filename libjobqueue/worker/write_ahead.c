@@ -11,112 +11,115 @@
  */
 #include "worker/desk.h"
 
-uint8_t jobq__write_ahead_needs(const jobq__desk *desk, const jobq__handout *handout, bool rescued)
+uint8_t jobq__write_ahead_needs(const jobq__desk *scheduler, const jobq__handout *delivery,
+                                bool rescued)
 {
     uint8_t needs = 0;
 
-    if (rescued || desk->settings->record_starts ||
-        jobq__retry_must_record_start(&handout->policy, &handout->counters))
+    if (rescued || scheduler->settings->record_starts ||
+        jobq__retry_must_record_start(&delivery->policy, &delivery->counters))
         needs |= JOBQ__WRITE_AHEAD_START;
-    if (jobq__retry_frees_key(&handout->policy, &handout->counters))
+    if (jobq__retry_frees_key(&delivery->policy, &delivery->counters))
         needs |= JOBQ__WRITE_AHEAD_KEY;
     return needs;
 }
 
-static bool records_start(const jobq__ticket *ticket)
+static bool records_start(const jobq__ticket *inflight)
 {
-    return ticket->handout->write_ahead & JOBQ__WRITE_AHEAD_START;
+    return inflight->delivery->write_ahead & JOBQ__WRITE_AHEAD_START;
 }
 
-bool jobq__write_ahead_is_unsafe(const jobq__desk *desk, const jobq__ticket *ticket)
+bool jobq__write_ahead_is_unsafe(const jobq__desk *scheduler, const jobq__ticket *inflight)
 {
-    return records_start(ticket) && ticket->handout->taken_mono_ms <= desk->last_failure_ms;
+    return records_start(inflight) &&
+           inflight->delivery->taken_mono_ms <= scheduler->last_failure_ms;
 }
 
-bool jobq__write_ahead_request(jobq__desk *desk, jobq__ticket *ticket)
+bool jobq__write_ahead_request(jobq__desk *scheduler, jobq__ticket *inflight)
 {
-    ticket->has_slot = true;
-    ticket->key_wanted = ticket->handout->write_ahead & JOBQ__WRITE_AHEAD_KEY && !ticket->key_freed;
-    if (!ticket->key_wanted && (ticket->listed || !records_start(ticket)))
+    inflight->has_slot = true;
+    inflight->key_wanted =
+        inflight->delivery->write_ahead & JOBQ__WRITE_AHEAD_KEY && !inflight->key_freed;
+    if (!inflight->key_wanted && (inflight->listed || !records_start(inflight)))
         return false;
-    desk->pending_starts++;
+    scheduler->pending_starts++;
     return true;
 }
 
-void jobq__write_ahead_clear_requests(jobq__desk *desk)
+void jobq__write_ahead_clear_requests(jobq__desk *scheduler)
 {
-    for (jobq__ticket *ticket = desk->held.first; ticket; ticket = ticket->next)
-        ticket->has_slot = ticket->key_wanted = false;
-    desk->pending_starts = 0;
+    for (jobq__ticket *inflight = scheduler->held.first; inflight; inflight = inflight->next)
+        inflight->has_slot = inflight->key_wanted = false;
+    scheduler->pending_starts = 0;
 }
 
-void jobq__write_ahead_unlist(jobq__desk *desk, jobq__ticket *ticket)
+void jobq__write_ahead_unlist(jobq__desk *scheduler, jobq__ticket *inflight)
 {
-    desk->lists_unstarted_job |= ticket->listed;
-    ticket->listed = false;
+    scheduler->lists_unstarted_job |= inflight->listed;
+    inflight->listed = false;
 }
 
 /* ---- the running list ------------------------------------------------------------------------ */
 
-static size_t add_listed(jobq__desk *desk, const jobq__tickets *tickets, size_t n)
+static size_t add_listed(jobq__desk *scheduler, const jobq__tickets *inflights, size_t n)
 {
-    for (const jobq__ticket *ticket = tickets->first; ticket; ticket = ticket->next)
-        if (ticket->listed && !ticket->lost)
-            desk->running[n++] = ticket->handout->token;
+    for (const jobq__ticket *inflight = inflights->first; inflight; inflight = inflight->next)
+        if (inflight->listed && !inflight->lost)
+            scheduler->running[n++] = inflight->delivery->token;
     return n;
 }
 
-static size_t list_unfinished(jobq__desk *desk)
+static size_t list_unfinished(jobq__desk *scheduler)
 {
-    size_t n = add_listed(desk, &desk->held, 0);
+    size_t n = add_listed(scheduler, &scheduler->held, 0);
 
-    for (size_t i = 0; i < desk->seat_count; i++)
-        n = add_listed(desk, &desk->seats[i].out, n);
+    for (size_t i = 0; i < scheduler->child_count; i++)
+        n = add_listed(scheduler, &scheduler->children[i].assigned, n);
     return n;
 }
 
-size_t jobq__write_ahead_list_running(jobq__desk *desk)
+size_t jobq__write_ahead_list_running(jobq__desk *scheduler)
 {
-    size_t n = list_unfinished(desk);
+    size_t n = list_unfinished(scheduler);
 
     /* A finished attempt stays listed until its result is stored. */
-    for (const jobq__ticket *ticket = desk->ended.first; ticket; ticket = ticket->next)
-        if (ticket->listed && !ticket->lost && records_start(ticket) &&
-            jobq__ending_began(ticket->ending))
-            desk->running[n++] = ticket->handout->token;
+    for (const jobq__ticket *inflight = scheduler->ended.first; inflight; inflight = inflight->next)
+        if (inflight->listed && !inflight->lost && records_start(inflight) &&
+            jobq__ending_began(inflight->outcome))
+            scheduler->running[n++] = inflight->delivery->token;
     return n;
 }
 
-static bool is_requested(const jobq__ticket *ticket)
+static bool is_requested(const jobq__ticket *inflight)
 {
-    return ticket->has_slot && records_start(ticket) && !ticket->listed;
+    return inflight->has_slot && records_start(inflight) && !inflight->listed;
 }
 
-void jobq__write_ahead_attach(jobq__desk *desk, jobq_exchange *x)
+void jobq__write_ahead_attach(jobq__desk *scheduler, jobq_exchange *x)
 {
     size_t listed, n;
 
-    if (desk->pending_starts == 0)
+    if (scheduler->pending_starts == 0)
         return;
-    listed = n = list_unfinished(desk);
-    for (const jobq__ticket *ticket = desk->held.first; ticket; ticket = ticket->next)
-        if (is_requested(ticket))
-            desk->running[n++] = ticket->handout->token;
-    x->running = desk->running;
+    listed = n = list_unfinished(scheduler);
+    for (const jobq__ticket *inflight = scheduler->held.first; inflight; inflight = inflight->next)
+        if (is_requested(inflight))
+            scheduler->running[n++] = inflight->delivery->token;
+    x->running = scheduler->running;
     x->running_count = n > listed ? n : 0;
 }
 
-void jobq__write_ahead_complete(jobq__desk *desk, const jobq_exchange *x)
+void jobq__write_ahead_complete(jobq__desk *scheduler, const jobq_exchange *x)
 {
     if (x->running_count == 0)
         return;
     if (!x->running_stored) {
         /* The lease was lost or the exchange failed. The next renewal reports a lost lease, and
          * corrects the list if it was stored after all. */
-        desk->lists_unstarted_job = true;
-        jobq__give_return_held(desk);
+        scheduler->lists_unstarted_job = true;
+        jobq__give_return_held(scheduler);
         return;
     }
-    for (jobq__ticket *ticket = desk->held.first; ticket; ticket = ticket->next)
-        ticket->listed |= is_requested(ticket);
+    for (jobq__ticket *inflight = scheduler->held.first; inflight; inflight = inflight->next)
+        inflight->listed |= is_requested(inflight);
 }

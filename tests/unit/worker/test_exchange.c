@@ -17,13 +17,13 @@
 #include "util/error.h"
 #include "worker/desk.h"
 
-enum { HANDOUTS = 16, LEASE_MS = 30000 };
+enum { DELIVERIES = 16, LEASE_MS = 30000 };
 
 typedef struct {
     jobq_queue *queue;
     jobq_worker *worker;
-    jobq__handout *handouts;
-    jobq__desk *desk;
+    jobq__handout *deliveries;
+    jobq__desk *scheduler;
 } fixture;
 
 static fixture the_fixture;
@@ -40,10 +40,10 @@ static int set_up(void **state)
     assert_ok(jobq_worker_handle(f->worker, "a", 1, 1, NULL));
     assert_ok(jobq__worker_prepare(f->worker, queues, 1, NULL));
     assert_ok(jobq__shared_new(&f->worker->shared, 0, 1, 0, 0));
-    strcpy(f->worker->shared.words->worker_id, jobq_worker_id(f->worker));
-    f->handouts = jobq__zalloc(HANDOUTS * sizeof(*f->handouts));
-    assert_ok(jobq__desk_new(f->worker, f->handouts, HANDOUTS, &f->desk));
-    assert_ok(jobq__desk_renew(f->desk, LEASE_MS, NULL, 0));
+    strcpy(f->worker->shared.control_block->worker_id, jobq_worker_id(f->worker));
+    f->deliveries = jobq__zalloc(DELIVERIES * sizeof(*f->deliveries));
+    assert_ok(jobq__desk_new(f->worker, f->deliveries, DELIVERIES, &f->scheduler));
+    assert_ok(jobq__desk_renew(f->scheduler, LEASE_MS, NULL, 0));
     *state = f;
     return 0;
 }
@@ -52,8 +52,8 @@ static int tear_down(void **state)
 {
     fixture *f = *state;
 
-    jobq__desk_free(f->desk);
-    jobq__free(f->handouts);
+    jobq__desk_free(f->scheduler);
+    jobq__free(f->deliveries);
     jobq_worker_free(f->worker);
     jobq_queue_free(f->queue);
     return 0;
@@ -82,16 +82,16 @@ static int64_t stat_of(fixture *f, jobq_stat which)
 
 static int64_t counted(const fixture *f, int which)
 {
-    return atomic_load(&f->desk->words->counters[which]);
+    return atomic_load(&f->scheduler->control_block->counters[which]);
 }
 
 /* The n that are held end as done. */
 static void finish_held(fixture *f, int n)
 {
     for (; n > 0; n--) {
-        assert_non_null(f->desk->held.first);
-        jobq__handout_ran(f->desk, f->desk->held.first);
-        jobq__handout_end(f->desk, f->desk->held.first, JOBQ_ENDED_DONE);
+        assert_non_null(f->scheduler->held.first);
+        jobq__handout_ran(f->scheduler, f->scheduler->held.first);
+        jobq__handout_end(f->scheduler, f->scheduler->held.first, JOBQ_ENDED_DONE);
     }
 }
 
@@ -99,9 +99,9 @@ static void finish_held(fixture *f, int n)
 static void pass_backoff(fixture *f)
 {
     jobq__clock_shift(40000, 40000);
-    f->desk->now_ms = jobq__clock_mono_ms();
-    f->desk->s.renew_at_ms = f->desk->now_ms; /* others' business here */
-    assert_ok(jobq__desk_renew(f->desk, LEASE_MS, NULL, 0));
+    f->scheduler->now_ms = jobq__clock_mono_ms();
+    f->scheduler->s.renew_at_ms = f->scheduler->now_ms; /* others' business here */
+    assert_ok(jobq__desk_renew(f->scheduler, LEASE_MS, NULL, 0));
 }
 
 /* What one round of the loop says to the store. */
@@ -109,21 +109,21 @@ static void call(fixture *f, int64_t want)
 {
     jobq__step step = {.exchange = true, .want = want};
 
-    f->desk->now_ms = jobq__clock_mono_ms();
-    jobq__desk_call(f->desk, &step, want);
+    f->scheduler->now_ms = jobq__clock_mono_ms();
+    jobq__desk_call(f->scheduler, &step, want);
 }
 
 static void take(fixture *f, int n)
 {
     push(f, n);
-    assert_ok(jobq__desk_exchange(f->desk, n, 0));
-    assert_int_equal(f->desk->held.count, n);
+    assert_ok(jobq__desk_exchange(f->scheduler, n, 0));
+    assert_int_equal(f->scheduler->held.count, n);
 }
 
 static void check(fixture *f, size_t held, size_t ended, int64_t ready, int64_t reserved)
 {
-    assert_int_equal(f->desk->held.count, held);
-    assert_int_equal(f->desk->ended.count, ended);
+    assert_int_equal(f->scheduler->held.count, held);
+    assert_int_equal(f->scheduler->ended.count, ended);
     assert_int_equal(stat_of(f, JOBQ_STAT_READY), ready);
     assert_int_equal(stat_of(f, JOBQ_STAT_RESERVED), reserved);
 }
@@ -133,12 +133,12 @@ static void check(fixture *f, size_t held, size_t ended, int64_t ready, int64_t 
 static void test_k2_fetch_executed_after_reconciliation(void **state)
 {
     fixture *f = *state;
-    jobq_exchange late = {.worker = f->desk->id,
+    jobq_exchange late = {.worker = f->scheduler->id,
                           .lease_ms = 30000,
-                          .queues = f->desk->queues,
+                          .queues = f->scheduler->queues,
                           .queue_count = 1,
                           .want = 2,
-                          .out = &f->desk->scratch};
+                          .out = &f->scheduler->scratch};
 
     push(f, 2);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_BEFORE, JOBQ_EUNKNOWN);
@@ -147,7 +147,7 @@ static void test_k2_fetch_executed_after_reconciliation(void **state)
     call(f, 0);
     assert_ok(jobq__store_exchange(f->queue->store, &late));
     call(f, 2);
-    assert_true(f->desk->s.woken);
+    assert_true(f->scheduler->s.woken);
     call(f, 2);
     check(f, 2, 0, 0, 2);
 }
@@ -162,8 +162,8 @@ static void test_k2_done_unheard(void **state)
     push(f, 3);
     finish_held(f, 2);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__desk_exchange(f->desk, 2, 0), JOBQ_EUNKNOWN);
-    assert_true(f->desk->ask_held);
+    assert_int_equal(jobq__desk_exchange(f->scheduler, 2, 0), JOBQ_EUNKNOWN);
+    assert_true(f->scheduler->needs_reconcile);
     check(f, 0, 2, 1, 2);
     call(f, 0); /* not before the time has come */
     assert_int_equal(scripted_count(SCRIPTED_HELD), 0);
@@ -171,12 +171,12 @@ static void test_k2_done_unheard(void **state)
     call(f, 0);
     assert_int_equal(scripted_count(SCRIPTED_HELD), 1);
     check(f, 0, 0, 3, 0);
-    assert_false(f->desk->ask_held);
+    assert_false(f->scheduler->needs_reconcile);
     assert_int_equal(counted(f, JOBQ__COUNT_DONE), 0);
     assert_int_equal(counted(f, JOBQ__COUNT_LEASE_REJECTED), 0);
     assert_int_equal(counted(f, JOBQ__COUNT_RESULTS_LOST), 0);
     assert_int_equal(counted(f, JOBQ__COUNT_GIVEN_BACK), 2);
-    assert_int_equal(atomic_load(&f->desk->words->jobs_run), 2);
+    assert_int_equal(atomic_load(&f->scheduler->control_block->jobs_run), 2);
 }
 
 /* Rule C4: a job that never arrived has lost no try and no place. */
@@ -186,16 +186,17 @@ static void test_k2_never_arrived(void **state)
 
     push(f, 3);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__desk_exchange(f->desk, 2, 0), JOBQ_EUNKNOWN);
+    assert_int_equal(jobq__desk_exchange(f->scheduler, 2, 0), JOBQ_EUNKNOWN);
     pass_backoff(f);
     call(f, 3);
     check(f, 3, 0, 0, 3);
-    for (const jobq__ticket *t = f->desk->held.first; t; t = t->next) {
-        assert_int_equal(t->handout->counters.failures + t->handout->counters.crashes +
-                             t->handout->counters.losses + t->handout->counters.releases,
+    for (const jobq__ticket *t = f->scheduler->held.first; t; t = t->next) {
+        assert_int_equal(t->delivery->counters.failures + t->delivery->counters.crashes +
+                             t->delivery->counters.losses + t->delivery->counters.releases,
                          0);
         if (t->next)
-            assert_true(strcmp(t->handout->id, t->next->handout->id) < 0); /* made in this order */
+            assert_true(strcmp(t->delivery->id, t->next->delivery->id) <
+                        0); /* made in this order */
     }
 }
 
@@ -208,7 +209,7 @@ static void test_k2_not_done(void **state)
         take(f, 2);
         finish_held(f, 2);
         scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_BEFORE, code ? JOBQ_EIO : JOBQ_EUNKNOWN);
-        assert_true(jobq__desk_exchange(f->desk, 0, 0) < 0);
+        assert_true(jobq__desk_exchange(f->scheduler, 0, 0) < 0);
         check(f, 0, 2, 0, 2);
         pass_backoff(f);
         call(f, 0);
@@ -225,14 +226,14 @@ static void test_k2_half_done(void **state)
     take(f, 4);
     finish_held(f, 4);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_HALFWAY, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__desk_exchange(f->desk, 0, 0), JOBQ_EUNKNOWN);
+    assert_int_equal(jobq__desk_exchange(f->scheduler, 0, 0), JOBQ_EUNKNOWN);
     check(f, 0, 4, 0, 3);
     pass_backoff(f);
     call(f, 0);
     check(f, 0, 0, 0, 0);
     assert_int_equal(counted(f, JOBQ__COUNT_DONE), 3);
     assert_int_equal(counted(f, JOBQ__COUNT_LEASE_REJECTED), 0);
-    assert_int_equal(atomic_load(&f->desk->words->jobs_run), 4);
+    assert_int_equal(atomic_load(&f->scheduler->control_block->jobs_run), 4);
 }
 
 /* The answer that comes late: `held` was asked before the lost exchange took effect. A refusal of
@@ -241,15 +242,15 @@ static void test_k2_late(void **state)
 {
     fixture *f = *state;
     jobq_settlement late;
-    jobq_exchange x = {.worker = f->desk->id, .lease_ms = LEASE_MS, .settle = &late};
+    jobq_exchange x = {.worker = f->scheduler->id, .lease_ms = LEASE_MS, .settle = &late};
 
     take(f, 1);
     finish_held(f, 1);
-    jobq__handout_settlement(f->desk, f->desk->ended.first, &late);
+    jobq__handout_settlement(f->scheduler, f->scheduler->ended.first, &late);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_BEFORE, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__desk_exchange(f->desk, 0, 0), JOBQ_EUNKNOWN);
+    assert_int_equal(jobq__desk_exchange(f->scheduler, 0, 0), JOBQ_EUNKNOWN);
     pass_backoff(f);
-    jobq__desk_reconcile(f->desk);
+    jobq__desk_reconcile(f->scheduler);
     check(f, 0, 1, 0, 1);
     x.settle_count = 1;
     assert_ok(jobq__store_exchange(f->queue->store, &x)); /* now it arrives */
@@ -266,7 +267,7 @@ static void test_k2_timeout(void **state)
 
     push(f, 2);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_ETIMEOUT);
-    assert_int_equal(jobq__desk_exchange(f->desk, 2, 0), JOBQ_ETIMEOUT);
+    assert_int_equal(jobq__desk_exchange(f->scheduler, 2, 0), JOBQ_ETIMEOUT);
     check(f, 0, 0, 0, 2);
     pass_backoff(f);
     call(f, 0);
@@ -280,7 +281,7 @@ static void test_k2_asking_fails(void **state)
 
     push(f, 2);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__desk_exchange(f->desk, 2, 0), JOBQ_EUNKNOWN);
+    assert_int_equal(jobq__desk_exchange(f->scheduler, 2, 0), JOBQ_EUNKNOWN);
     scripted_fail(SCRIPTED_HELD, 1, SCRIPTED_BEFORE, JOBQ_ECONNECT);
     pass_backoff(f);
     call(f, 0);
@@ -288,11 +289,11 @@ static void test_k2_asking_fails(void **state)
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
     pass_backoff(f);
     call(f, 0); /* given back, unheard */
-    assert_true(f->desk->ask_held);
+    assert_true(f->scheduler->needs_reconcile);
     pass_backoff(f);
     call(f, 0);
     check(f, 0, 0, 2, 0);
-    assert_false(f->desk->ask_held);
+    assert_false(f->scheduler->needs_reconcile);
 }
 
 /* More that never arrived than one call may settle. */
@@ -302,14 +303,14 @@ static void test_k2_many(void **state)
 
     push(f, 5);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__desk_exchange(f->desk, 5, 0), JOBQ_EUNKNOWN);
-    f->desk->settle_max = 2;
+    assert_int_equal(jobq__desk_exchange(f->scheduler, 5, 0), JOBQ_EUNKNOWN);
+    f->scheduler->settle_max = 2;
     pass_backoff(f);
     for (int i = 0; i < 3; i++) {
-        assert_true(f->desk->ask_held);
+        assert_true(f->scheduler->needs_reconcile);
         call(f, 0);
     }
-    assert_false(f->desk->ask_held);
+    assert_false(f->scheduler->needs_reconcile);
     check(f, 0, 0, 5, 0);
 }
 
@@ -322,7 +323,7 @@ static void test_k2_keeps_what_it_has(void **state)
     push(f, 1);
     finish_held(f, 1);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__desk_exchange(f->desk, 1, 0), JOBQ_EUNKNOWN);
+    assert_int_equal(jobq__desk_exchange(f->scheduler, 1, 0), JOBQ_EUNKNOWN);
     pass_backoff(f);
     call(f, 0);
     check(f, 2, 0, 1, 2);
@@ -339,10 +340,10 @@ static void test_d6_settled_before(void **state)
     push(f, 1);
     finish_held(f, 2);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_SETTLED, JOBQ_ECONNECT);
-    assert_int_equal(jobq__desk_exchange(f->desk, 1, 0), JOBQ_ECONNECT);
+    assert_int_equal(jobq__desk_exchange(f->scheduler, 1, 0), JOBQ_ECONNECT);
     check(f, 0, 0, 1, 0);
     assert_int_equal(counted(f, JOBQ__COUNT_DONE), 2);
-    assert_false(f->desk->ask_held);
+    assert_false(f->scheduler->needs_reconcile);
 }
 
 /* Rule C3: one value refused, then a lock in the middle of the repetition. What was settled is
@@ -355,7 +356,7 @@ static void test_c3_refused_then_busy(void **state)
     finish_held(f, 4);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_REFUSED, 0);
     scripted_then(SCRIPTED_EXCHANGE, 3, SCRIPTED_BEFORE, JOBQ_EBUSY);
-    assert_int_equal(jobq__desk_exchange(f->desk, 0, 0), JOBQ_EBUSY);
+    assert_int_equal(jobq__desk_exchange(f->scheduler, 0, 0), JOBQ_EBUSY);
     check(f, 0, 2, 0, 2);
     assert_int_equal(counted(f, JOBQ__COUNT_DONE), 2);
     pass_backoff(f);
@@ -372,32 +373,32 @@ static void test_c5_grace(void **state)
 {
     fixture *f = *state;
 
-    jobq__desk_maintain(f->desk);
+    jobq__desk_maintain(f->scheduler);
     assert_true(scripted_took_back());
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_BEFORE, JOBQ_ECONNECT);
-    assert_int_equal(jobq__desk_exchange(f->desk, 1, 0), JOBQ_ECONNECT);
+    assert_int_equal(jobq__desk_exchange(f->scheduler, 1, 0), JOBQ_ECONNECT);
     jobq__clock_shift(LEASE_MS - 1000, LEASE_MS - 1000);
-    f->desk->now_ms = jobq__clock_mono_ms();
-    assert_ok(jobq__desk_renew(f->desk, LEASE_MS, NULL, 0));
-    jobq__desk_maintain(f->desk);
+    f->scheduler->now_ms = jobq__clock_mono_ms();
+    assert_ok(jobq__desk_renew(f->scheduler, LEASE_MS, NULL, 0));
+    jobq__desk_maintain(f->scheduler);
     assert_false(scripted_took_back());
     jobq__clock_shift(2000, 2000);
-    f->desk->now_ms = jobq__clock_mono_ms();
-    jobq__desk_maintain(f->desk);
+    f->scheduler->now_ms = jobq__clock_mono_ms();
+    jobq__desk_maintain(f->scheduler);
     assert_true(scripted_took_back());
 }
 
 /* Rule K1: the backoff includes the failed call and is at most a third of the lease. */
 static void test_k1_retry_delay(void **state)
 {
-    jobq__desk *desk = ((fixture *)*state)->desk;
+    jobq__desk *scheduler = ((fixture *)*state)->scheduler;
 
     jobq__clock_shift(5000, 5000);
-    jobq__desk_fail(desk, jobq__error_set(JOBQ_ETIMEOUT, "timed out"));
-    assert_in_range(desk->s.retry_at_ms - desk->now_ms, 1, 50);
-    desk->s.lease_ms = 900;
-    jobq__desk_fail(desk, jobq__error_set(JOBQ_ECONNECT, "refused"));
-    assert_in_range(desk->s.retry_at_ms - desk->now_ms, 1, 300);
+    jobq__desk_fail(scheduler, jobq__error_set(JOBQ_ETIMEOUT, "timed out"));
+    assert_in_range(scheduler->s.retry_at_ms - scheduler->now_ms, 1, 50);
+    scheduler->s.lease_ms = 900;
+    jobq__desk_fail(scheduler, jobq__error_set(JOBQ_ECONNECT, "refused"));
+    assert_in_range(scheduler->s.retry_at_ms - scheduler->now_ms, 1, 300);
 }
 
 /* Rule C5: a failure of any call suspends rescues. */
@@ -409,29 +410,29 @@ static void test_c5_any_trouble(void **state)
         scripted_fail(which, 1, SCRIPTED_BEFORE, JOBQ_EIO);
         switch (which) {
         case SCRIPTED_EXCHANGE:
-            jobq__desk_exchange(f->desk, 1, 0);
+            jobq__desk_exchange(f->scheduler, 1, 0);
             break;
         case SCRIPTED_RENEW:
-            jobq__desk_renew(f->desk, LEASE_MS, NULL, 0);
+            jobq__desk_renew(f->scheduler, LEASE_MS, NULL, 0);
             break;
         case SCRIPTED_HELD:
-            jobq__desk_reconcile(f->desk);
+            jobq__desk_reconcile(f->scheduler);
             break;
         case SCRIPTED_WAIT:
-            jobq__desk_wait_store(f->desk, 0, -1);
+            jobq__desk_wait_store(f->scheduler, 0, -1);
             break;
         default:
-            jobq__desk_maintain(f->desk);
+            jobq__desk_maintain(f->scheduler);
         }
-        assert_int_equal(f->desk->s.reserve_failures, 1);
-        jobq__desk_maintain(f->desk);
+        assert_int_equal(f->scheduler->s.reserve_failures, 1);
+        jobq__desk_maintain(f->scheduler);
         assert_false(scripted_took_back());
-        assert_ok(jobq__desk_exchange(f->desk, 1, 0));
-        assert_int_equal(f->desk->s.reserve_failures, 0);
+        assert_ok(jobq__desk_exchange(f->scheduler, 1, 0));
+        assert_int_equal(f->scheduler->s.reserve_failures, 0);
         jobq__clock_shift(LEASE_MS + 1, LEASE_MS + 1);
-        f->desk->now_ms = jobq__clock_mono_ms();
-        assert_ok(jobq__desk_renew(f->desk, LEASE_MS, NULL, 0));
-        jobq__desk_maintain(f->desk);
+        f->scheduler->now_ms = jobq__clock_mono_ms();
+        assert_ok(jobq__desk_renew(f->scheduler, LEASE_MS, NULL, 0));
+        jobq__desk_maintain(f->scheduler);
         assert_true(scripted_took_back());
     }
 }
@@ -444,10 +445,10 @@ static void test_c5_renewed_late(void **state)
     take(f, 3);
     finish_held(f, 1);
     scripted_away(JOBQ_ECONNECT);
-    assert_int_equal(jobq__desk_exchange(f->desk, 0, 0), JOBQ_ECONNECT);
+    assert_int_equal(jobq__desk_exchange(f->scheduler, 0, 0), JOBQ_ECONNECT);
     jobq__clock_shift(3 * LEASE_MS, 3 * LEASE_MS);
-    f->desk->now_ms = jobq__clock_mono_ms();
-    assert_int_equal(jobq__desk_renew(f->desk, LEASE_MS, NULL, 0), JOBQ_ECONNECT);
+    f->scheduler->now_ms = jobq__clock_mono_ms();
+    assert_int_equal(jobq__desk_renew(f->scheduler, LEASE_MS, NULL, 0), JOBQ_ECONNECT);
     scripted_away(0);
     pass_backoff(f);
     call(f, 0);
@@ -470,8 +471,8 @@ static void test_c5_taken_meanwhile(void **state)
     m.lost_head = jobq__slice(lost.head, sizeof(lost.head));
     m.lost_tail = jobq__slice(lost.tail, lost.tail_n);
     assert_ok(jobq__store_maintain(f->queue->store, &m));
-    f->desk->now_ms = jobq__clock_mono_ms();
-    assert_int_equal(jobq__desk_renew(f->desk, LEASE_MS, NULL, 0), JOBQ_ELEASE);
+    f->scheduler->now_ms = jobq__clock_mono_ms();
+    assert_int_equal(jobq__desk_renew(f->scheduler, LEASE_MS, NULL, 0), JOBQ_ELEASE);
     check(f, 0, 1, 3, 0);
     call(f, 0);
     check(f, 0, 0, 3, 0);
@@ -486,9 +487,9 @@ static void test_k2_renewal_unheard(void **state)
 
     take(f, 2);
     scripted_fail(SCRIPTED_RENEW, 1, SCRIPTED_AFTER, JOBQ_ETIMEOUT);
-    assert_int_equal(jobq__desk_renew(f->desk, LEASE_MS, NULL, 0), JOBQ_ETIMEOUT);
+    assert_int_equal(jobq__desk_renew(f->scheduler, LEASE_MS, NULL, 0), JOBQ_ETIMEOUT);
     pass_backoff(f);
-    assert_int_equal(f->desk->s.reserve_failures, 0);
+    assert_int_equal(f->scheduler->s.reserve_failures, 0);
     finish_held(f, 2);
     call(f, 0);
     check(f, 0, 0, 0, 0);
@@ -501,9 +502,9 @@ static void test_k2_counts_differ(void **state)
 {
     fixture *f = *state;
     jobq_batch lost = {0};
-    jobq_exchange x = {.worker = f->desk->id,
+    jobq_exchange x = {.worker = f->scheduler->id,
                        .lease_ms = LEASE_MS,
-                       .queues = f->desk->queues,
+                       .queues = f->scheduler->queues,
                        .queue_count = 1,
                        .want = 1,
                        .want_bytes = 1,
@@ -513,10 +514,10 @@ static void test_k2_counts_differ(void **state)
     assert_ok(jobq__store_exchange(f->queue->store, &x)); /* in our name, unknown to us */
     jobq__batch_free(&lost);
     check(f, 0, 0, 0, 1);
-    assert_ok(jobq__desk_renew(f->desk, LEASE_MS, NULL, 0));
+    assert_ok(jobq__desk_renew(f->scheduler, LEASE_MS, NULL, 0));
     call(f, 0);
     assert_int_equal(scripted_count(SCRIPTED_HELD), 0);
-    assert_ok(jobq__desk_renew(f->desk, LEASE_MS, NULL, 0));
+    assert_ok(jobq__desk_renew(f->scheduler, LEASE_MS, NULL, 0));
     call(f, 0);
     assert_int_equal(scripted_count(SCRIPTED_HELD), 1);
     check(f, 0, 0, 1, 0);
@@ -530,8 +531,8 @@ static void test_c9_interrupted_wait(void **state)
     fixture *f = *state;
 
     scripted_fail(SCRIPTED_WAIT, 1, SCRIPTED_BEFORE, JOBQ_EINTR);
-    jobq__desk_wait_store(f->desk, 0, -1);
-    assert_int_equal(f->desk->s.reserve_failures, 0);
+    jobq__desk_wait_store(f->scheduler, 0, -1);
+    assert_int_equal(f->scheduler->s.reserve_failures, 0);
     assert_int_equal(counted(f, JOBQ__COUNT_STORE_FAILURES), 0);
 }
 
@@ -543,12 +544,12 @@ static void test_k1_backoff(void **state)
 
     scripted_away(JOBQ_ECONNECT);
     for (int i = 1; i <= 40; i++) {
-        jobq__desk_exchange(f->desk, 1, 0);
-        assert_in_range(f->desk->s.retry_at_ms - f->desk->now_ms, 500, 2000);
-        assert_true(jobq__desk_is_waiting_out(f->desk));
+        jobq__desk_exchange(f->scheduler, 1, 0);
+        assert_in_range(f->scheduler->s.retry_at_ms - f->scheduler->now_ms, 500, 2000);
+        assert_true(jobq__desk_is_waiting_out(f->scheduler));
     }
-    jobq__desk_situation(f->desk);
-    jobq__step_decide(&f->desk->s, &step);
+    jobq__desk_situation(f->scheduler);
+    jobq__step_decide(&f->scheduler->s, &step);
     assert_int_equal(step.stop_reason, JOBQ__STOP_NONE);
     assert_int_equal(counted(f, JOBQ__COUNT_STORE_FAILURES), 40);
 }
@@ -561,11 +562,11 @@ static void test_k1_given_up(void **state)
     take(f, 3);
     finish_held(f, 1);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__desk_exchange(f->desk, 0, 0), JOBQ_EUNKNOWN);
+    assert_int_equal(jobq__desk_exchange(f->scheduler, 0, 0), JOBQ_EUNKNOWN);
     finish_held(f, 2);
     scripted_away(JOBQ_ECONNECT);
-    jobq__desk_give_up(f->desk);
-    assert_int_equal(f->desk->ended.count, 0);
+    jobq__desk_give_up(f->scheduler);
+    assert_int_equal(f->scheduler->ended.count, 0);
     assert_int_equal(counted(f, JOBQ__COUNT_RESULTS_LOST), 2);
 }
 
@@ -581,7 +582,7 @@ static void lose_lease(void)
 
     jobq__clock_shift(40000, 40000);
     assert_ok(jobq__store_maintain(f->queue->store, &m));
-    f->desk->now_ms = jobq__clock_mono_ms();
+    f->scheduler->now_ms = jobq__clock_mono_ms();
 }
 
 static jobq__ticket *take_keyed(fixture *f)
@@ -594,27 +595,27 @@ static jobq__ticket *take_keyed(fixture *f)
     assert_ok(jobq_conf_set(options, "unique_scope", "until_started", 13));
     assert_ok(jobq_queue_push(f->queue, m));
     jobq_message_free(m);
-    assert_ok(jobq__desk_exchange(f->desk, 1, 0));
-    assert_non_null(f->desk->held.first);
-    return f->desk->held.first;
+    assert_ok(jobq__desk_exchange(f->scheduler, 1, 0));
+    assert_non_null(f->scheduler->held.first);
+    return f->scheduler->held.first;
 }
 
 /* Rule B6: an outage or a lost answer, and it is asked again; nobody starts before. */
 static void test_b6_key_in_an_outage(void **state)
 {
     fixture *f = *state;
-    jobq__ticket *ticket = take_keyed(f);
+    jobq__ticket *inflight = take_keyed(f);
 
     for (int moment = SCRIPTED_BEFORE; moment <= SCRIPTED_AFTER; moment++) {
         scripted_fail(SCRIPTED_EXCHANGE, 1, (scripted_moment)moment, JOBQ_EUNKNOWN);
-        assert_false(jobq__told_free_key(f->desk, ticket));
-        assert_int_equal(ticket->phase, JOBQ__TICKET_HELD);
-        assert_false(ticket->tried); /* its end is not what is in doubt */
+        assert_false(jobq__told_free_key(f->scheduler, inflight));
+        assert_int_equal(inflight->phase, JOBQ__TICKET_HELD);
+        assert_false(inflight->maybe_settled); /* its end is not what is in doubt */
         pass_backoff(f);
     }
-    assert_true(jobq__told_free_key(f->desk, ticket));
-    assert_int_equal(f->desk->pending_starts, 0);
-    assert_true(jobq__told_free_key(f->desk, ticket)); /* asks no more */
+    assert_true(jobq__told_free_key(f->scheduler, inflight));
+    assert_int_equal(f->scheduler->pending_starts, 0);
+    assert_true(jobq__told_free_key(f->scheduler, inflight)); /* asks no more */
     assert_int_equal(scripted_count(SCRIPTED_EXCHANGE), 4);
     finish_held(f, 1);
     call(f, 0);
@@ -625,10 +626,10 @@ static void test_b6_key_in_an_outage(void **state)
 static void test_b6_key_refused(void **state)
 {
     fixture *f = *state;
-    jobq__ticket *ticket = take_keyed(f);
+    jobq__ticket *inflight = take_keyed(f);
 
     lose_lease();
-    assert_false(jobq__told_free_key(f->desk, ticket));
+    assert_false(jobq__told_free_key(f->scheduler, inflight));
     check(f, 0, 0, 1, 0);
     assert_int_equal(counted(f, JOBQ__COUNT_LEASE_REJECTED), 1);
     assert_int_equal(counted(f, JOBQ__COUNT_GIVEN_BACK), 0);
@@ -640,7 +641,7 @@ static void test_o1_refusals(void **state)
 {
     static const struct {
         bool asked, lost;
-        jobq_ending ending;
+        jobq_ending outcome;
         int done, rejected;
     } cases[] = {
         {true, false, JOBQ_ENDED_DONE, 1, 0},    {true, false, JOBQ_ENDED_FAILED, 1, 0},
@@ -652,23 +653,23 @@ static void test_o1_refusals(void **state)
     int done = 0, rejected = 0;
 
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        jobq__ticket *ticket;
+        jobq__ticket *inflight;
 
         assert_ok(jobq_queue_clear(f->queue, "default", 7, NULL, NULL));
         take(f, 1);
-        ticket = f->desk->held.first;
-        ticket->asked_done = cases[i].asked;
+        inflight = f->scheduler->held.first;
+        inflight->has_done_statement = cases[i].asked;
         lose_lease(); /* as good as an end by somebody else */
-        ticket->lost = cases[i].lost;
-        jobq__handout_end(f->desk, ticket, cases[i].ending);
+        inflight->lost = cases[i].lost;
+        jobq__handout_end(f->scheduler, inflight, cases[i].outcome);
         call(f, 0);
-        assert_int_equal(f->desk->ended.count, 0);
+        assert_int_equal(f->scheduler->ended.count, 0);
         done += cases[i].done;
         rejected += cases[i].rejected;
         assert_int_equal(counted(f, JOBQ__COUNT_DONE), done);
         assert_int_equal(counted(f, JOBQ__COUNT_LEASE_REJECTED), rejected);
-        f->desk->s.renew_at_ms = f->desk->now_ms;
-        jobq__desk_renew(f->desk, LEASE_MS, NULL, 0);
+        f->scheduler->s.renew_at_ms = f->scheduler->now_ms;
+        jobq__desk_renew(f->scheduler, LEASE_MS, NULL, 0);
     }
     assert_int_equal(counted(f, JOBQ__COUNT_FAILED) + counted(f, JOBQ__COUNT_CRASHED), 0);
 }
@@ -683,14 +684,14 @@ static void test_n1_book(void **state)
     take(f, 3);
     finish_held(f, 3);
     call(f, 0);
-    assert_true(jobq__tally_at(f->desk->tally, f->desk->now_ms) > 0);
+    assert_true(jobq__tally_at(f->scheduler->tally, f->scheduler->now_ms) > 0);
     scripted_fail(SCRIPTED_BOOK, 1, SCRIPTED_BEFORE, JOBQ_ECONNECT);
-    assert_int_equal(jobq__tally_book(f->desk->tally, f->desk->store), JOBQ_ECONNECT);
+    assert_int_equal(jobq__tally_book(f->scheduler->tally, f->scheduler->store), JOBQ_ECONNECT);
     scripted_fail(SCRIPTED_BOOK, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__tally_book(f->desk->tally, f->desk->store), JOBQ_EUNKNOWN);
-    assert_ok(jobq__tally_book(f->desk->tally, f->desk->store));
+    assert_int_equal(jobq__tally_book(f->scheduler->tally, f->scheduler->store), JOBQ_EUNKNOWN);
+    assert_ok(jobq__tally_book(f->scheduler->tally, f->scheduler->store));
     assert_int_equal(scripted_count(SCRIPTED_BOOK), 2);
-    assert_int_equal(jobq__tally_at(f->desk->tally, f->desk->now_ms), 0);
+    assert_int_equal(jobq__tally_at(f->scheduler->tally, f->scheduler->now_ms), 0);
     assert_ok(jobq_queue_minutes(f->queue, "default", 7, 5, &list, &count));
     assert_int_equal(count, 1);
     assert_int_equal(list[0].counts[JOBQ_MINUTE_PUSHED], 3);

@@ -105,7 +105,7 @@ static void test_m1_veto(void **state)
 static void test_m1_nobody_listens(void **state)
 {
     (void)state;
-    worker->loop.asks = worker->loop.tells = false;
+    worker->loop.wants_looping = worker->loop.wants_idle = false;
     assert_false(asks_before_job());
     assert_false(asks_by_time());
     assert_false(tells_idle());

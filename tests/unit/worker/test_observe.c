@@ -20,9 +20,9 @@
 
 typedef struct {
     jobq_worker worker;
-    jobq__words words;
-    jobq__observer *observer;
-    jobq__handout handout;
+    jobq__words control_block;
+    jobq__observer *logger;
+    jobq__handout delivery;
     int pipe[2];
     char text[1 << 20];
     size_t n;
@@ -38,19 +38,19 @@ static void begin(fixture *f, const char *output)
     assert_ok(jobq_conf_set(f->worker.run_conf, "output", output, strlen(output)));
     f->worker.queues = queues;
     f->worker.queue_count = 1;
-    f->worker.shared.words = &f->words;
-    strcpy(f->words.worker_id, "host:1:abc");
-    assert_ok(jobq__observer_new(&f->worker, &f->observer));
+    f->worker.shared.control_block = &f->control_block;
+    strcpy(f->control_block.worker_id, "host:1:abc");
+    assert_ok(jobq__observer_new(&f->worker, &f->logger));
     assert_int_equal(pipe2(f->pipe, O_CLOEXEC), 0);
-    jobq__output_init(&f->observer->out, f->pipe[1]);
-    jobq__output_init(&f->observer->err, f->pipe[1]);
-    f->observer->err_to = &f->observer->err;
-    strcpy(f->handout.id, "id-1");
-    strcpy(f->handout.name, "invoice.send");
-    f->handout.name_n = (uint16_t)strlen(f->handout.name);
-    strcpy(f->handout.queue, "mail");
-    f->handout.queue_n = 4;
-    f->handout.policy.tries = 3;
+    jobq__output_init(&f->logger->out, f->pipe[1]);
+    jobq__output_init(&f->logger->err, f->pipe[1]);
+    f->logger->err_to = &f->logger->err;
+    strcpy(f->delivery.id, "id-1");
+    strcpy(f->delivery.name, "invoice.send");
+    f->delivery.name_n = (uint16_t)strlen(f->delivery.name);
+    strcpy(f->delivery.queue, "mail");
+    f->delivery.queue_n = 4;
+    f->delivery.policy.tries = 3;
 }
 
 /* Everything written so far; lines without their time stamp. */
@@ -58,11 +58,11 @@ static const char *read_all(fixture *f)
 {
     ssize_t n;
 
-    jobq__observer_tick(f->observer, jobq__clock_mono_ms());
+    jobq__observer_tick(f->logger, jobq__clock_mono_ms());
     fcntl(f->pipe[0], F_SETFL, O_NONBLOCK);
     while ((n = read(f->pipe[0], f->text + f->n, sizeof(f->text) - 1 - f->n)) > 0) {
         f->n += (size_t)n;
-        jobq__observer_tick(f->observer, jobq__clock_mono_ms());
+        jobq__observer_tick(f->logger, jobq__clock_mono_ms());
     }
     f->text[f->n] = '\0';
     return f->text;
@@ -77,15 +77,15 @@ static const char *unstamped(fixture *f)
 
 static void end(fixture *f)
 {
-    jobq__observer_free(f->observer);
+    jobq__observer_free(f->logger);
     jobq_conf_free(f->worker.run_conf);
     close(f->pipe[0]);
     close(f->pipe[1]);
 }
 
 typedef struct {
-    jobq_ending ending;
-    jobq__verdict verdict;
+    jobq_ending outcome;
+    jobq__verdict disposition;
     int64_t took_ms;
     const char *message;
     int status;
@@ -145,10 +145,10 @@ static const line_case lines[] = {
 
 static void show(fixture *f, const line_case *c)
 {
-    jobq__fault fault = {.message = jobq__slice_text(c->message)};
+    jobq__fault job_error = {.message = jobq__slice_text(c->message)};
 
-    jobq__observer_ended(f->observer, &f->handout, c->ending, &c->verdict, c->took_ms,
-                         c->message ? &fault : NULL, c->status);
+    jobq__observer_ended(f->logger, &f->delivery, c->outcome, &c->disposition, c->took_ms,
+                         c->message ? &job_error : NULL, c->status);
 }
 
 /* Rule G4. */
@@ -196,9 +196,9 @@ static void first_and_last_lines(void **state)
     (void)state;
     begin(&f, "auto");
     assert_ok(jobq_conf_set(f.worker.run_conf, "processes", "2", 1));
-    jobq__observer_starting(f.observer);
-    jobq__observer_stopping(f.observer, "asked to shut down", 12, 0);
-    jobq__observer_error(f.observer, "could not %s", "do\nit");
+    jobq__observer_starting(f.logger);
+    jobq__observer_stopping(f.logger, "asked to shut down", 12, 0);
+    jobq__observer_error(f.logger, "could not %s", "do\nit");
     assert_string_equal(
         read_all(&f),
         "Worker host:1:abc watching mail (2 processes)\nStopping: asked to shut down\nRan 12 jobs\n"
@@ -211,14 +211,14 @@ static void json_is_json(void **state)
 {
     static fixture f;
     static const char name[] = "a\"\\\x1b\n\xc2\x9b\xff\xc3\xa9";
-    jobq__fault fault = {.message = jobq__slice("x\0y", 3)};
+    jobq__fault job_error = {.message = jobq__slice("x\0y", 3)};
     jobq__verdict back = BACK(1500);
 
     (void)state;
     begin(&f, "json");
-    strcpy(f.handout.name, name);
-    f.handout.name_n = sizeof(name) - 1;
-    jobq__observer_ended(f.observer, &f.handout, JOBQ_ENDED_FAILED, &back, 7, &fault, 0);
+    strcpy(f.delivery.name, name);
+    f.delivery.name_n = sizeof(name) - 1;
+    jobq__observer_ended(f.logger, &f.delivery, JOBQ_ENDED_FAILED, &back, 7, &job_error, 0);
     assert_non_null(
         strstr(read_all(&f), "\"name\":\"a\\\"\\\\\\u001b\\u000a\\u009b\xef\xbf\xbd\xc3\xa9\""));
     assert_non_null(strstr(
@@ -243,16 +243,16 @@ static void control_has_its_lines(void **state)
 
     (void)state;
     begin(&f, "auto");
-    jobq__observer_paused(f.observer, true, jobq__slice_text("ma\til"));
+    jobq__observer_paused(f.logger, true, jobq__slice_text("ma\til"));
     assert_string_equal(unstamped(&f), "Paused: ma il\n");
     end(&f);
     begin(&f, "summary");
-    jobq__observer_paused(f.observer, false, jobq__slice_text("mail"));
+    jobq__observer_paused(f.logger, false, jobq__slice_text("mail"));
     assert_string_equal(unstamped(&f), "Resumed: mail\n");
     end(&f);
     begin(&f, "json");
-    jobq__observer_paused(f.observer, true, jobq__slice_text("ma\"il"));
-    jobq__observer_ended(f.observer, &f.handout, JOBQ_ENDED_STOPPED, &dead, -1, NULL, 0);
+    jobq__observer_paused(f.logger, true, jobq__slice_text("ma\"il"));
+    jobq__observer_ended(f.logger, &f.delivery, JOBQ_ENDED_STOPPED, &dead, -1, NULL, 0);
     assert_non_null(strstr(
         read_all(&f), "\"event\":\"paused\",\"worker\":\"host:1:abc\",\"queue\":\"ma\\\"il\"}\n"));
     assert_non_null(strstr(f.text, "\"event\":\"cancelled\""));
@@ -266,11 +266,11 @@ static void quiet_is_quiet(void **state)
 
     (void)state;
     begin(&f, "quiet");
-    jobq__observer_starting(f.observer);
-    jobq__observer_processing(f.observer, &f.handout);
+    jobq__observer_starting(f.logger);
+    jobq__observer_processing(f.logger, &f.delivery);
     for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++)
         show(&f, &lines[i]);
-    jobq__observer_stopping(f.observer, "x", 1, 0);
+    jobq__observer_stopping(f.logger, "x", 1, 0);
     assert_string_equal(read_all(&f), "");
     end(&f);
 }
@@ -291,7 +291,7 @@ static void many_are_summed_up(void **state)
 
     (void)state;
     begin(&f, "auto");
-    jobq__observer_tick(f.observer, jobq__clock_mono_ms());
+    jobq__observer_tick(f.logger, jobq__clock_mono_ms());
     for (int i = 0; i < 500; i++) {
         show(&f, &lines[0]);
         if (i % 100 == 50)
@@ -313,7 +313,7 @@ static void released_are_summed_apart(void **state)
 
     (void)state;
     begin(&f, "summary");
-    jobq__observer_tick(f.observer, jobq__clock_mono_ms());
+    jobq__observer_tick(f.logger, jobq__clock_mono_ms());
     for (int i = 0; i < 30; i++)
         show(&f, &lines[i % 3 ? 1 : 0]);
     read_all(&f);
@@ -333,9 +333,9 @@ static void full_pipe(void **state)
     begin(&f, "jobs");
     for (int i = 0; i < 20000; i++) {
         show(&f, &lines[0]);
-        jobq__output_flush(&f.observer->out, i);
+        jobq__output_flush(&f.logger->out, i);
     }
-    assert_true(f.observer->out.dropped > 1000);
+    assert_true(f.logger->out.dropped > 1000);
     read_all(&f);
     show(&f, &lines[0]);
     read_all(&f);
@@ -353,9 +353,9 @@ static void broken_pipe(void **state)
     signal(SIGPIPE, SIG_DFL);
     close(f.pipe[0]);
     show(&f, &lines[0]);
-    jobq__observer_tick(f.observer, 1);
+    jobq__observer_tick(f.logger, 1);
     show(&f, &lines[0]);
-    jobq__observer_tick(f.observer, 2);
+    jobq__observer_tick(f.logger, 2);
     f.pipe[0] = -1;
     end(&f);
 }
@@ -367,10 +367,10 @@ static void full_disk(void **state)
 
     (void)state;
     begin(&f, "jobs");
-    jobq__output_init(&f.observer->out, fd);
+    jobq__output_init(&f.logger->out, fd);
     show(&f, &lines[0]);
-    jobq__observer_tick(f.observer, 1);
-    assert_int_equal(f.observer->out.dropped, 1);
+    jobq__observer_tick(f.logger, 1);
+    assert_int_equal(f.logger->out.dropped, 1);
     end(&f);
     close(fd);
 }
@@ -383,12 +383,12 @@ static void full_disk_counts(void **state)
 
     (void)state;
     begin(&f, "jobs");
-    jobq__output_init(&f.observer->out, fd);
+    jobq__output_init(&f.logger->out, fd);
     for (int i = 0; i < 7; i++) {
         show(&f, &lines[0]);
-        jobq__observer_tick(f.observer, i + 1);
+        jobq__observer_tick(f.logger, i + 1);
     }
-    f.observer->out.fd = f.pipe[1];
+    f.logger->out.fd = f.pipe[1];
     show(&f, &lines[0]);
     read_all(&f);
     assert_int_equal(count(f.text, "7 lines dropped\n["), 1);
@@ -407,14 +407,14 @@ static void rotated_file(void **state)
     snprintf(path, sizeof(path), "%s/log", jobq_test_folder());
     snprintf(old, sizeof(old), "%s.1", path);
     begin(&f, "jobs");
-    jobq__observer_free(f.observer);
+    jobq__observer_free(f.logger);
     assert_ok(jobq_conf_set(f.worker.run_conf, "output", path, strlen(path)));
-    assert_ok(jobq__observer_new(&f.worker, &f.observer));
+    assert_ok(jobq__observer_new(&f.worker, &f.logger));
     show(&f, &lines[0]);
-    jobq__observer_tick(f.observer, 5000);
+    jobq__observer_tick(f.logger, 5000);
     assert_int_equal(rename(path, old), 0);
     show(&f, &lines[0]);
-    jobq__observer_tick(f.observer, 7000);
+    jobq__observer_tick(f.logger, 7000);
     assert_int_equal(access(path, F_OK), 0);
     assert_int_equal(access(old, F_OK), 0);
     end(&f);
@@ -436,9 +436,9 @@ static void bad_path(void **state)
 static void events_round_trip(void **state)
 {
     jobq__handout h = {.counters = {.failures = 1}};
-    jobq__verdict verdict = BACK(2500);
-    jobq__fault fault = {.class_name = jobq__slice_text("Boom"),
-                         .message = jobq__slice_text("two\nlines")};
+    jobq__verdict disposition = BACK(2500);
+    jobq__fault job_error = {.class_name = jobq__slice_text("Boom"),
+                             .message = jobq__slice_text("two\nlines")};
     jobq_event event = {0};
     jobq__buf data = {0};
     const char *key, *text;
@@ -446,7 +446,7 @@ static void events_round_trip(void **state)
     bool is_number;
 
     (void)state;
-    jobq__event_write(&data, &h, JOBQ_ENDED_FAILED, &verdict, 1500, &fault);
+    jobq__event_write(&data, &h, JOBQ_ENDED_FAILED, &disposition, 1500, &job_error);
     assert_true(jobq__event_read(&event, "job.retrying", 12, data.p, data.n));
     assert_string_equal(jobq_event_name(&event), "job.retrying");
     assert_int_equal(event.data_count, 6);

@@ -20,7 +20,7 @@ enum { LEASE_MS = 30000, CHILDREN = 2, BIG = 200 * 1024 };
 typedef struct {
     jobq_queue *queue;
     jobq_worker *worker;
-    jobq__desk *desk;
+    jobq__desk *scheduler;
 } fixture;
 
 static fixture the_fixture;
@@ -37,18 +37,18 @@ static void add_handler(fixture *f, const char *name, const char *option, const 
 /* As the dispatcher's: all children are there and idle. */
 static void make_seats(fixture *f)
 {
-    jobq__desk *desk = f->desk;
+    jobq__desk *scheduler = f->scheduler;
 
-    desk->seat_count = f->worker->shared.words->slot_count;
-    desk->seats = jobq__zalloc(desk->seat_count * sizeof(*desk->seats));
-    for (size_t i = 0; i < desk->seat_count; i++)
-        desk->seats[i].slot = jobq__slot_at(&f->worker->shared, (uint32_t)i);
+    scheduler->child_count = f->worker->shared.control_block->slot_count;
+    scheduler->children = jobq__zalloc(scheduler->child_count * sizeof(*scheduler->children));
+    for (size_t i = 0; i < scheduler->child_count; i++)
+        scheduler->children[i].slot = jobq__slot_at(&f->worker->shared, (uint32_t)i);
     for (size_t i = 0; i < CHILDREN; i++)
-        atomic_store(&desk->seats[i].slot->state, JOBQ__SLOT_LIVE);
+        atomic_store(&scheduler->children[i].slot->state, JOBQ__SLOT_LIVE);
 }
 
 /* several: of the name "wide" so many may run in a child at once. */
-static void open_desk(fixture *f, const char *several)
+static void open_scheduler(fixture *f, const char *several)
 {
     const char *queues[] = {"default"};
 
@@ -64,16 +64,16 @@ static void open_desk(fixture *f, const char *several)
     f->worker->run_conf->s.processes = CHILDREN; /* processes may not share this store */
     assert_ok(jobq__shared_new(&f->worker->shared, CHILDREN, jobq__worker_seats(f->worker),
                                (size_t)1 << 20, 0));
-    strcpy(f->worker->shared.words->worker_id, jobq_worker_id(f->worker));
-    assert_ok(jobq__desk_new(f->worker, f->worker->shared.handouts, f->worker->shared.handout_count,
-                             &f->desk));
+    strcpy(f->worker->shared.control_block->worker_id, jobq_worker_id(f->worker));
+    assert_ok(jobq__desk_new(f->worker, f->worker->shared.deliveries,
+                             f->worker->shared.delivery_count, &f->scheduler));
     make_seats(f);
-    assert_ok(jobq__desk_renew(f->desk, LEASE_MS, NULL, 0));
+    assert_ok(jobq__desk_renew(f->scheduler, LEASE_MS, NULL, 0));
 }
 
 static int set_up(void **state)
 {
-    open_desk(&the_fixture, "1");
+    open_scheduler(&the_fixture, "1");
     *state = &the_fixture;
     return 0;
 }
@@ -82,7 +82,7 @@ static int tear_down(void **state)
 {
     fixture *f = *state;
 
-    jobq__desk_free(f->desk);
+    jobq__desk_free(f->scheduler);
     jobq_worker_free(f->worker);
     jobq_queue_free(f->queue);
     jobq__clock_hold(false);
@@ -113,30 +113,30 @@ static void push(fixture *f, const char *name, int n, size_t bytes, const char *
 
 static void take(fixture *f, int n)
 {
-    const size_t before = f->desk->held.count;
+    const size_t before = f->scheduler->held.count;
 
-    assert_ok(jobq__desk_exchange(f->desk, n, n));
-    assert_int_equal(f->desk->held.count, before + (size_t)n);
+    assert_ok(jobq__desk_exchange(f->scheduler, n, n));
+    assert_int_equal(f->scheduler->held.count, before + (size_t)n);
 }
 
 /* The assignment step of the dispatcher's loop. */
 static void assign(fixture *f)
 {
-    jobq__desk *desk = f->desk;
+    jobq__desk *scheduler = f->scheduler;
 
-    desk->now_ms = jobq__clock_mono_ms();
-    jobq__room_look(desk);
-    jobq__write_ahead_clear_requests(desk);
-    jobq__give(desk);
-    jobq__room_look(desk);
-    if (desk->lists_unstarted_job)
-        assert_ok(jobq__desk_renew(desk, LEASE_MS, NULL, 0));
+    scheduler->now_ms = jobq__clock_mono_ms();
+    jobq__room_look(scheduler);
+    jobq__write_ahead_clear_requests(scheduler);
+    jobq__give(scheduler);
+    jobq__room_look(scheduler);
+    if (scheduler->lists_unstarted_job)
+        assert_ok(jobq__desk_renew(scheduler, LEASE_MS, NULL, 0));
 }
 
 static void record_short_jobs(fixture *f, int count)
 {
     while (count-- > 0)
-        jobq__prefetch_record_job(&f->desk->prefetch, jobq__clock_mono_ms(), 0);
+        jobq__prefetch_record_job(&f->scheduler->prefetch, jobq__clock_mono_ms(), 0);
 }
 
 static void pass(int64_t ms)
@@ -144,39 +144,39 @@ static void pass(int64_t ms)
     jobq__clock_shift(ms, ms);
 }
 
-static size_t out_of(const fixture *f, int child)
+static size_t large_result_owner(const fixture *f, int child)
 {
-    return f->desk->seats[child].out.count;
+    return f->scheduler->children[child].assigned.count;
 }
 
 /* That child begins what lies first in its ring. */
 static jobq__ticket *begin(fixture *f, int child)
 {
-    jobq__seat *seat = &f->desk->seats[child];
-    jobq__ticket *ticket = seat->out.first;
+    jobq__seat *seat = &f->scheduler->children[child];
+    jobq__ticket *inflight = seat->assigned.first;
 
-    assert_non_null(ticket);
-    assert_true(jobq__slot_begin(seat->slot, ticket->handout->number));
+    assert_non_null(inflight);
+    assert_true(jobq__slot_begin(seat->slot, inflight->delivery->number));
     atomic_store(&seat->slot->used, 1);
     atomic_store(&seat->slot->run.since_ms, jobq__clock_mono_ms());
-    atomic_store(&seat->slot->run.number, ticket->handout->number);
-    return ticket;
+    atomic_store(&seat->slot->run.number, inflight->delivery->number);
+    return inflight;
 }
 
 /* ... and is through with it; the store has not heard of it. */
-static void end(fixture *f, jobq__ticket *ticket)
+static void end(fixture *f, jobq__ticket *inflight)
 {
-    jobq__slot *slot = f->desk->seats[ticket->handout->slot].slot;
+    jobq__slot *slot = f->scheduler->children[inflight->delivery->slot].slot;
 
     atomic_store(&slot->run.number, 0);
-    jobq__slot_end(slot, ticket->handout->number);
-    jobq__handout_ran(f->desk, ticket);
-    jobq__handout_end(f->desk, ticket, JOBQ_ENDED_DONE);
+    jobq__slot_end(slot, inflight->delivery->number);
+    jobq__handout_ran(f->scheduler, inflight);
+    jobq__handout_end(f->scheduler, inflight, JOBQ_ENDED_DONE);
 }
 
 static void settle(fixture *f)
 {
-    assert_ok(jobq__desk_exchange(f->desk, 0, 0));
+    assert_ok(jobq__desk_exchange(f->scheduler, 0, 0));
 }
 
 /* ---- what became of them --------------------------------------------------------------------- */
@@ -192,7 +192,7 @@ static fates vanish(fixture *f)
     jobq_renewal r = {.worker = jobq__slice_text("next"), .lease_ms = LEASE_MS};
     jobq_exchange x = {.worker = jobq__slice_text("next"),
                        .lease_ms = LEASE_MS,
-                       .queues = f->desk->queues,
+                       .queues = f->scheduler->queues,
                        .queue_count = 1,
                        .want = 1000,
                        .want_taken_back = 1000};
@@ -230,7 +230,7 @@ static void start_final_attempts(fixture *f, int count)
     push(f, "last", count, 0, NULL);
     take(f, count);
     assign(f);
-    assert_int_equal(f->desk->out, 0);
+    assert_int_equal(f->scheduler->assigned, 0);
     settle(f);
     assign(f);
 }
@@ -240,7 +240,7 @@ static void test_c5_lists_one_job_per_slot(void **state)
     fixture *f = *state;
 
     start_final_attempts(f, 20);
-    assert_int_equal(f->desk->out, CHILDREN);
+    assert_int_equal(f->scheduler->assigned, CHILDREN);
     check_fates(f, CHILDREN, 18);
 }
 
@@ -257,7 +257,7 @@ static void test_c5_one_exchange_settles_and_starts(void **state)
     assign(f);
     settle(f);
     assign(f);
-    assert_int_equal(f->desk->out, CHILDREN);
+    assert_int_equal(f->scheduler->assigned, CHILDREN);
     assert_int_equal(scripted_count(SCRIPTED_EXCHANGE), exchanges + 1);
     assert_int_equal(scripted_count(SCRIPTED_RENEW), renewals);
     check_fates(f, CHILDREN, 16);
@@ -270,7 +270,7 @@ static void test_c5_finished_job_stays_listed_until_settled(void **state)
     start_final_attempts(f, 20);
     end(f, begin(f, 0));
     assign(f);
-    assert_ok(jobq__desk_renew(f->desk, LEASE_MS, NULL, 0));
+    assert_ok(jobq__desk_renew(f->scheduler, LEASE_MS, NULL, 0));
     check_fates(f, CHILDREN, 18);
 }
 
@@ -280,7 +280,7 @@ static void test_c5_revoked_job_is_unlisted(void **state)
 
     start_final_attempts(f, 2);
     begin(f, 0);
-    atomic_store(&f->desk->seats[1].slot->vetoed, 1);
+    atomic_store(&f->scheduler->children[1].slot->vetoed, 1);
     assign(f);
     check_fates(f, 1, 1);
 }
@@ -293,9 +293,9 @@ static void test_c5_no_start_after_a_lost_reply(void **state)
     take(f, 2);
     assign(f);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__desk_exchange(f->desk, 0, 0), JOBQ_EUNKNOWN);
+    assert_int_equal(jobq__desk_exchange(f->scheduler, 0, 0), JOBQ_EUNKNOWN);
     assign(f);
-    assert_int_equal(f->desk->out, 0);
+    assert_int_equal(f->scheduler->assigned, 0);
     check_fates(f, 0, 2);
 }
 
@@ -308,8 +308,8 @@ static void test_c5_no_start_after_a_rescue(void **state)
     assign(f);
     check_fates(f, 0, 2);
     settle(f);
-    assert_int_equal(f->desk->held.count, 0);
-    assert_int_equal(f->desk->out, 0);
+    assert_int_equal(f->scheduler->held.count, 0);
+    assert_int_equal(f->scheduler->assigned, 0);
 }
 
 static void test_c5_record_starts_covers_every_attempt(void **state)
@@ -329,7 +329,7 @@ static void test_c5_lists_one_job_per_async_slot(void **state)
     fixture *f = *state;
 
     tear_down(state);
-    open_desk(f, "4");
+    open_scheduler(f, "4");
     f->worker->run_conf->s.record_starts = true;
     record_short_jobs(f, 100);
     push(f, "wide", 20, 0, NULL);
@@ -337,7 +337,7 @@ static void test_c5_lists_one_job_per_async_slot(void **state)
     assign(f);
     settle(f);
     assign(f);
-    assert_int_equal(f->desk->out, 8);
+    assert_int_equal(f->scheduler->assigned, 8);
     check_fates(f, 8, 12);
 }
 
@@ -350,14 +350,14 @@ static void test_b6_key_is_freed_only_for_a_free_slot(void **state)
     push(f, "plain", 1, 0, "k");
     take(f, 3);
     assign(f);
-    assert_int_equal(f->desk->pending_starts, 0);
+    assert_int_equal(f->scheduler->pending_starts, 0);
     end(f, begin(f, 0));
     assign(f);
-    assert_int_equal(f->desk->pending_starts, 1);
-    assert_int_equal(out_of(f, 0), 0);
+    assert_int_equal(f->scheduler->pending_starts, 1);
+    assert_int_equal(large_result_owner(f, 0), 0);
     settle(f);
     assign(f);
-    assert_int_equal(out_of(f, 0), 1);
+    assert_int_equal(large_result_owner(f, 0), 1);
     check_fates(f, 0, 2);
 }
 
@@ -373,12 +373,12 @@ static void test_c1_nothing_overtakes_a_final_attempt(void **state)
     push(f, "plain", 5, 0, NULL);
     take(f, 8);
     assign(f);
-    assert_int_equal(f->desk->out, 2);
+    assert_int_equal(f->scheduler->assigned, 2);
     end(f, begin(f, 0));
     assign(f);
     settle(f);
     assign(f);
-    assert_string_equal(begin(f, 0)->handout->name, "last");
+    assert_string_equal(begin(f, 0)->delivery->name, "last");
 }
 
 static void test_g1_one_child_drains_for_an_exclusive_job(void **state)
@@ -386,17 +386,17 @@ static void test_g1_one_child_drains_for_an_exclusive_job(void **state)
     fixture *f = *state;
 
     tear_down(state);
-    open_desk(f, "4");
+    open_scheduler(f, "4");
     push(f, "wide", 2, 0, NULL);
     push(f, "plain", 1, 0, NULL);
     push(f, "wide", 3, 0, NULL);
     take(f, 6);
     assign(f);
-    assert_int_equal(out_of(f, 0), 1);
-    assert_int_equal(out_of(f, 1), 4);
+    assert_int_equal(large_result_owner(f, 0), 1);
+    assert_int_equal(large_result_owner(f, 1), 4);
     end(f, begin(f, 0));
     assign(f);
-    assert_string_equal(begin(f, 0)->handout->name, "plain");
+    assert_string_equal(begin(f, 0)->delivery->name, "plain");
 }
 
 /* ---- prefetch -------------------------------------------------------------------------------- */
@@ -405,15 +405,15 @@ static void test_c13_allowance_follows_recent_jobs(void **state)
 {
     fixture *f = *state;
 
-    jobq__prefetch_record_job(&f->desk->prefetch, jobq__clock_mono_ms(), 200);
+    jobq__prefetch_record_job(&f->scheduler->prefetch, jobq__clock_mono_ms(), 200);
     assign(f);
-    assert_int_equal(f->desk->s.room, CHILDREN);
+    assert_int_equal(f->scheduler->s.demand, CHILDREN);
     record_short_jobs(f, 20);
     assign(f);
-    assert_int_equal(f->desk->s.room, CHILDREN + 20);
+    assert_int_equal(f->scheduler->s.demand, CHILDREN + 20);
     pass(100);
     assign(f);
-    assert_int_equal(f->desk->s.room, CHILDREN);
+    assert_int_equal(f->scheduler->s.demand, CHILDREN);
 }
 
 static void test_c13_timeout_returns_all_unstarted_jobs(void **state)
@@ -429,11 +429,11 @@ static void test_c13_timeout_returns_all_unstarted_jobs(void **state)
     pass(119);
     take(f, 10);
     assign(f);
-    assert_int_equal(f->desk->ended.count, 0);
+    assert_int_equal(f->scheduler->ended.count, 0);
     pass(1);
     assign(f);
-    assert_int_equal(f->desk->ended.count, 28);
-    assert_int_equal(f->desk->s.room, 0);
+    assert_int_equal(f->scheduler->ended.count, 28);
+    assert_int_equal(f->scheduler->s.demand, 0);
 }
 
 static void test_c13_large_payloads_stop_prefetching(void **state)
@@ -442,25 +442,25 @@ static void test_c13_large_payloads_stop_prefetching(void **state)
 
     record_short_jobs(f, 400);
     push(f, "plain", 60, BIG, NULL);
-    for (assign(f); f->desk->s.room > (int64_t)f->desk->held.count; assign(f)) {
-        assert_ok(jobq__desk_exchange(f->desk, f->desk->s.room, 0));
-        assert_in_range(f->desk->held.count * BIG, 1, 2 * JOBQ__PREFETCH_BYTES + BIG);
+    for (assign(f); f->scheduler->s.demand > (int64_t)f->scheduler->held.count; assign(f)) {
+        assert_ok(jobq__desk_exchange(f->scheduler, f->scheduler->s.demand, 0));
+        assert_in_range(f->scheduler->held.count * BIG, 1, 2 * JOBQ__PREFETCH_BYTES + BIG);
     }
 }
 
 static void test_c13_long_job_releases_its_fetch_batch(void **state)
 {
     fixture *f = *state;
-    const jobq__ticket *ticket;
+    const jobq__ticket *inflight;
 
     push(f, "plain", 10, BIG, NULL);
     take(f, 10);
     assign(f);
-    ticket = begin(f, 0);
+    inflight = begin(f, 0);
     pass(1000);
     assign(f);
-    assert_int_equal(ticket->parcel->batch.count, 1);
-    assert_int_equal(ticket->record->body.n, BIG + 2);
+    assert_int_equal(inflight->fetch->batch.count, 1);
+    assert_int_equal(inflight->record->body.n, BIG + 2);
 }
 
 static void test_g3_waits_once_for_jobs_prefetched_by_a_peer(void **state)
@@ -473,7 +473,7 @@ static void test_g3_waits_once_for_jobs_prefetched_by_a_peer(void **state)
                          .queues = jobq__slice_text("default\n")};
     jobq_exchange fetch = {.worker = peer.worker,
                            .lease_ms = LEASE_MS,
-                           .queues = f->desk->queues,
+                           .queues = f->scheduler->queues,
                            .queue_count = 1,
                            .want = 5,
                            .out = &batch};
@@ -482,15 +482,15 @@ static void test_g3_waits_once_for_jobs_prefetched_by_a_peer(void **state)
     assert_ok(jobq__store_renew(f->queue->store, &peer));
     assert_ok(jobq__store_exchange(f->queue->store, &fetch));
     jobq__batch_free(&batch);
-    f->desk->s.stop_when_empty = true;
-    assert_ok(jobq__desk_exchange(f->desk, 1, 1));
-    assert_int_equal(f->desk->s.confirm_empty_at_ms, f->desk->now_ms + 240);
+    f->scheduler->s.stop_when_empty = true;
+    assert_ok(jobq__desk_exchange(f->scheduler, 1, 1));
+    assert_int_equal(f->scheduler->s.confirm_empty_at_ms, f->scheduler->now_ms + 240);
     pass(240);
     assign(f);
-    jobq__desk_situation(f->desk);
-    assert_true(f->desk->s.woken);
-    assert_ok(jobq__desk_exchange(f->desk, 1, 1));
-    assert_int_equal(f->desk->s.confirm_empty_at_ms, 0);
+    jobq__desk_situation(f->scheduler);
+    assert_true(f->scheduler->s.woken);
+    assert_ok(jobq__desk_exchange(f->scheduler, 1, 1));
+    assert_int_equal(f->scheduler->s.confirm_empty_at_ms, 0);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)

@@ -20,15 +20,15 @@
 #include "worker/shared.h"
 
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
-enum { HANDOUTS = 80000 };
+enum { DELIVERIES = 80000 };
 #else
-enum { HANDOUTS = 400000 };
+enum { DELIVERIES = 400000 };
 #endif
 enum { KILL_AFTER_MAX = 8000, REVOKE_ONE_IN = 12, HELD_MAX = 64 };
 
 /* What really happened to each number: the child's notes, which a kill cannot take back. */
 typedef struct {
-    unsigned char begun[HANDOUTS + 1], published[HANDOUTS + 1];
+    unsigned char begun[DELIVERIES + 1], published[DELIVERIES + 1];
 } ledger;
 
 enum { FATE_NONE, FATE_RESULT, FATE_REVOKED, FATE_BLAMED, FATE_UNSTARTED };
@@ -51,11 +51,11 @@ static void child_loop(game *g)
     jobq__slot *slot = g->slot;
 
     for (;;) {
-        const uint32_t seen = atomic_load(&slot->bell);
+        const uint32_t seen = atomic_load(&slot->wakeup);
         uint64_t cursor = atomic_load(&slot->jobs.tail), number;
         size_t n;
         const void *m = jobq__ring_look(&slot->jobs, jobq__slot_base(slot), &cursor, &n);
-        void *room;
+        void *demand;
 
         if (!m) {
             jobq__slot_sleep(slot, seen, 1000);
@@ -66,10 +66,10 @@ static void child_loop(game *g)
             g->notes->begun[number]++;
             if (number % 16 == 0)
                 sched_yield(); /* some run longer */
-            while (
-                !(room = jobq__ring_reserve(&slot->results, jobq__slot_base(slot), sizeof(number))))
+            while (!(demand =
+                         jobq__ring_reserve(&slot->results, jobq__slot_base(slot), sizeof(number))))
                 sched_yield();
-            memcpy(room, &number, sizeof(number));
+            memcpy(demand, &number, sizeof(number));
             jobq__ring_publish(&slot->results, sizeof(number));
             g->notes->published[number]++;
             jobq__slot_end(slot, number);
@@ -113,13 +113,13 @@ static void drain(game *g)
 
 static void give(game *g)
 {
-    void *room;
+    void *demand;
 
-    while (g->next <= HANDOUTS && g->next - g->oldest < HELD_MAX) {
-        room = jobq__ring_reserve(&g->slot->jobs, jobq__slot_base(g->slot), sizeof(g->next));
-        if (!room)
+    while (g->next <= DELIVERIES && g->next - g->oldest < HELD_MAX) {
+        demand = jobq__ring_reserve(&g->slot->jobs, jobq__slot_base(g->slot), sizeof(g->next));
+        if (!demand)
             return;
-        memcpy(room, &g->next, sizeof(g->next));
+        memcpy(demand, &g->next, sizeof(g->next));
         atomic_store(&g->slot->records[g->next % JOBQ__RECORDS],
                      jobq__record_value(g->next, JOBQ__GIVEN));
         jobq__ring_publish(&g->slot->jobs, sizeof(g->next));
@@ -138,7 +138,7 @@ static void revoke_some(game *g)
 }
 
 /* Results first; a record that is RUNNING then is the one to blame, GIVEN ones never started. */
-static void judge_death(game *g)
+static void decide_death(game *g)
 {
     int64_t blamed = 0;
 
@@ -163,7 +163,7 @@ static void kill_child(game *g)
     kill(g->child, SIGKILL);
     waitpid(g->child, NULL, 0);
     g->kills++;
-    judge_death(g);
+    decide_death(g);
     jobq__slot_clear(g->slot);
     g->cursor = 0;
 }
@@ -172,7 +172,7 @@ static int64_t count_wrong_fates(const game *g)
 {
     int64_t wrong = 0;
 
-    for (uint64_t i = 1; i <= HANDOUTS; i++) {
+    for (uint64_t i = 1; i <= DELIVERIES; i++) {
         const int begun = g->notes->begun[i], published = g->notes->published[i];
 
         switch (g->fate[i]) {
@@ -210,9 +210,9 @@ static void test_race_and_kills(void **state)
     assert_ok(jobq__shared_new(&g.shared, 1, 1, 0, 0));
     g.slot = jobq__slot_at(&g.shared, 0);
     g.notes = map(sizeof(ledger));
-    g.fate = calloc(1, HANDOUTS + 1);
+    g.fate = calloc(1, DELIVERIES + 1);
     start_child(&g);
-    while (g.oldest <= HANDOUTS && jobq__clock_mono_ms() < end_ms) {
+    while (g.oldest <= DELIVERIES && jobq__clock_mono_ms() < end_ms) {
         give(&g);
         revoke_some(&g);
         drain(&g);
@@ -222,14 +222,14 @@ static void test_race_and_kills(void **state)
             g.kill_at = g.results + 1 + rand_r(&g.seed) % KILL_AFTER_MAX;
         }
     }
-    assert_int_equal(g.oldest, HANDOUTS + 1);
+    assert_int_equal(g.oldest, DELIVERIES + 1);
     kill_child(&g);
     print_message("%lld results, %lld revoked, %lld unstarted, %lld blamed in %lld kills\n",
                   (long long)g.results, (long long)g.revoked, (long long)g.unstarted,
                   (long long)g.blamed, (long long)g.kills);
     assert_int_equal(g.wrong, 0);
     assert_int_equal(count_wrong_fates(&g), 0);
-    assert_true(g.kills > 5 && g.revoked > 100 && g.results > HANDOUTS / 4);
+    assert_true(g.kills > 5 && g.revoked > 100 && g.results > DELIVERIES / 4);
     free(g.fate);
     munmap(g.notes, sizeof(ledger));
     jobq__shared_free(&g.shared);
@@ -267,13 +267,13 @@ static void test_bell(void **state)
 {
     jobq__slot *slot = map(sizeof(*slot));
     const int64_t start_ms = jobq__clock_mono_ms();
-    uint32_t seen = atomic_load(&slot->bell);
+    uint32_t seen = atomic_load(&slot->wakeup);
     pid_t waker;
 
     (void)state;
     jobq__slot_wake(slot);
     jobq__slot_sleep(slot, seen, 30000);
-    seen = atomic_load(&slot->bell);
+    seen = atomic_load(&slot->wakeup);
     if ((waker = fork()) == 0) {
         while (!atomic_load(&slot->sleeping))
             sched_yield();
@@ -282,7 +282,7 @@ static void test_bell(void **state)
     }
     jobq__slot_sleep(slot, seen, 30000);
     assert_true(jobq__clock_mono_ms() - start_ms < 20000);
-    jobq__slot_sleep(slot, atomic_load(&slot->bell), 1);
+    jobq__slot_sleep(slot, atomic_load(&slot->wakeup), 1);
     waitpid(waker, NULL, 0);
     munmap(slot, sizeof(*slot));
 }
@@ -290,17 +290,17 @@ static void test_bell(void **state)
 /* Stops only rise; the first reason stands. */
 static void test_stop(void **state)
 {
-    jobq__words *words = map(sizeof(*words));
+    jobq__words *control_block = map(sizeof(*control_block));
 
     (void)state;
-    assert_true(jobq__words_stop(words, JOBQ__DRAIN, JOBQ__STOP_MAX_JOBS, 12));
-    assert_false(jobq__words_stop(words, JOBQ__DRAIN, JOBQ__STOP_SIGNAL, 0));
-    assert_true(jobq__words_stop(words, JOBQ__HARD, JOBQ__STOP_SIGNAL, 0));
-    assert_false(jobq__words_stop(words, JOBQ__DRAIN, JOBQ__STOP_NONE, 0));
-    assert_int_equal(atomic_load(&words->stop), JOBQ__HARD);
-    assert_int_equal(atomic_load(&words->stop_reason), JOBQ__STOP_MAX_JOBS);
-    assert_int_equal(atomic_load(&words->stop_number), 12);
-    munmap(words, sizeof(*words));
+    assert_true(jobq__words_stop(control_block, JOBQ__DRAIN, JOBQ__STOP_MAX_JOBS, 12));
+    assert_false(jobq__words_stop(control_block, JOBQ__DRAIN, JOBQ__STOP_SIGNAL, 0));
+    assert_true(jobq__words_stop(control_block, JOBQ__HARD, JOBQ__STOP_SIGNAL, 0));
+    assert_false(jobq__words_stop(control_block, JOBQ__DRAIN, JOBQ__STOP_NONE, 0));
+    assert_int_equal(atomic_load(&control_block->stop), JOBQ__HARD);
+    assert_int_equal(atomic_load(&control_block->stop_reason), JOBQ__STOP_MAX_JOBS);
+    assert_int_equal(atomic_load(&control_block->stop_number), 12);
+    munmap(control_block, sizeof(*control_block));
 }
 
 static bool is_mapped(const void *p)
@@ -318,21 +318,21 @@ static void test_narrow(void **state)
     (void)state;
     assert_ok(jobq__shared_new(&shared, 2, 1, 100000, 100000));
     before = shared;
-    assert_int_equal(shared.words->slot_count, 4);
+    assert_int_equal(shared.control_block->slot_count, 4);
     for (uint32_t i = 0; i < 4; i++)
         assert_int_equal(atomic_load(&jobq__slot_at(&shared, i)->state), JOBQ__SLOT_FREE);
     jobq__shared_narrow(&shared, 2);
-    assert_null(shared.handouts);
-    assert_false(is_mapped(before.handouts));
+    assert_null(shared.deliveries);
+    assert_false(is_mapped(before.deliveries));
     for (uint32_t i = 0; i < 4; i++) {
         assert_int_equal(is_mapped(jobq__slot_at(&shared, i)), i == 2);
-        assert_int_equal(is_mapped(shared.areas + i * shared.area_size), i == 2);
-        assert_int_equal(is_mapped(shared.outs + i * shared.out_size), i == 2);
+        assert_int_equal(is_mapped(shared.body_buffers + i * shared.body_buffer_size), i == 2);
+        assert_int_equal(is_mapped(shared.result_buffers + i * shared.result_buffer_size), i == 2);
     }
-    assert_int_equal(shared.words->processes, 2);
+    assert_int_equal(shared.control_block->processes, 2);
     jobq__shared_free(&shared);
     assert_ok(jobq__shared_new(&shared, 0, 1, 0, 0)); /* inline: words only */
-    assert_null(shared.handouts);
+    assert_null(shared.deliveries);
     jobq__shared_free(&shared);
 }
 
@@ -387,7 +387,7 @@ static void test_tell(void **state)
         assert_int_equal(waitpid(pid, NULL, 0), pid);
     }
     assert_true(good >= 20);
-    assert_true(atomic_load(&slot->told) > 0);
+    assert_true(atomic_load(&slot->progress_updates) > 0);
     jobq__shared_free(&shared);
 }
 

@@ -16,7 +16,7 @@ static const jobq__situation quiet = {
     .now_ms = NOW,
     .started_ms = 1000,
     .lease_ms = 30000,
-    .room = 2,
+    .demand = 2,
     .idle_children = 2,
     .max_reserve_failures = 5,
     .renew_at_ms = NOW + 8000,
@@ -38,32 +38,32 @@ typedef struct {
 CHANGE(nothing, (void)s)
 CHANGE(woken, s->woken = true)
 CHANGE(more_there, s->store_empty = false)
-CHANGE(prefetch, s->store_empty = false; s->room = 200; s->held = 50)
-CHANGE(full, s->store_empty = false; s->room = 0; s->idle_children = 0; s->jobs_out = 2)
-CHANGE(room_behind, s->room = 5; s->idle_children = 0; s->jobs_out = 2)
-CHANGE(results, s->unsettled = 3; s->jobs_out = 1)
+CHANGE(prefetch, s->store_empty = false; s->demand = 200; s->held = 50)
+CHANGE(full, s->store_empty = false; s->demand = 0; s->idle_children = 0; s->jobs_assigned = 2)
+CHANGE(room_behind, s->demand = 5; s->idle_children = 0; s->jobs_assigned = 2)
+CHANGE(results, s->unsettled = 3; s->jobs_assigned = 1)
 CHANGE(lease_due, s->renew_at_ms = NOW)
 CHANGE(due_soon, s->maintain_at_ms = NOW + 120)
 CHANGE(due_now, s->maintain_at_ms = NOW - 1)
 CHANGE(resting, s->store_empty = false; s->rest_until_ms = NOW + 70)
 
 CHANGE(once_fresh, s->once = true; s->store_empty = false)
-CHANGE(once_running, s->once = true; s->store_empty = false; s->jobs_out = 1; s->idle_children = 1;
-       s->room = 1)
+CHANGE(once_running, s->once = true; s->store_empty = false; s->jobs_assigned = 1;
+       s->idle_children = 1; s->demand = 1)
 CHANGE(once_ran, s->once = true; s->jobs_run = 1)
 CHANGE(once_none, s->once = true)
-CHANGE(max_near, s->max_jobs = 10; s->jobs_run = 7; s->jobs_out = 2; s->store_empty = false;
-       s->room = 100)
-CHANGE(max_held, s->max_jobs = 10; s->jobs_run = 7; s->jobs_out = 2; s->held = 1;
-       s->store_empty = false; s->room = 100)
+CHANGE(max_near, s->max_jobs = 10; s->jobs_run = 7; s->jobs_assigned = 2; s->store_empty = false;
+       s->demand = 100)
+CHANGE(max_held, s->max_jobs = 10; s->jobs_run = 7; s->jobs_assigned = 2; s->held = 1;
+       s->store_empty = false; s->demand = 100)
 CHANGE(max_reached, s->max_jobs = 10; s->jobs_run = 10)
 CHANGE(time_up, s->max_time_ms = 9000)
 CHANGE(time_near, s->max_time_ms = 9040)
 CHANGE(time_up_away, s->max_time_ms = 9000; s->reserve_failures = 2; s->retry_at_ms = NOW + 3000)
 CHANGE(both_limits, s->max_time_ms = 9000; s->max_jobs = 3; s->jobs_run = 3)
 CHANGE(empty, s->stop_when_empty = true)
-CHANGE(empty_but_running, s->stop_when_empty = true; s->jobs_out = 1;
-       s->room = s->idle_children = 1)
+CHANGE(empty_but_running, s->stop_when_empty = true; s->jobs_assigned = 1;
+       s->demand = s->idle_children = 1)
 CHANGE(empty_but_unsettled, s->stop_when_empty = true; s->unsettled = 1)
 CHANGE(empty_but_due, s->stop_when_empty = true; s->maintain_at_ms = NOW)
 CHANGE(empty_but_unread, s->stop_when_empty = true; s->store_empty = false)
@@ -76,35 +76,38 @@ CHANGE(empty_for_both, s->stop_when_empty = true; s->stop_when_empty_for_ms = 30
 CHANGE(empty_for, s->stop_when_empty_for_ms = 3000; s->empty_since_ms = NOW - 3000)
 
 CHANGE(term_idle, s->stop = JOBQ__DRAIN)
-CHANGE(term_running, s->stop = JOBQ__DRAIN; s->jobs_out = 2; s->room = s->idle_children = 0;
+CHANGE(term_running, s->stop = JOBQ__DRAIN; s->jobs_assigned = 2; s->demand = s->idle_children = 0;
        s->store_empty = false)
 CHANGE(term_held, s->stop = JOBQ__DRAIN; s->held = 4)
-CHANGE(held_alone, s->held = 3; s->room = s->idle_children = 0)
+CHANGE(held_alone, s->held = 3; s->demand = s->idle_children = 0)
 CHANGE(term_results, s->stop = JOBQ__DRAIN; s->unsettled = 4)
-CHANGE(term_twice, s->stop = JOBQ__HARD; s->jobs_out = 1)
-CHANGE(term_no_maintenance, s->stop = JOBQ__DRAIN; s->jobs_out = 1; s->maintain_at_ms = NOW - 5)
-CHANGE(term_limits, s->stop = JOBQ__DRAIN; s->jobs_out = 1; s->max_time_ms = 1;
+CHANGE(term_twice, s->stop = JOBQ__HARD; s->jobs_assigned = 1)
+CHANGE(term_no_maintenance, s->stop = JOBQ__DRAIN; s->jobs_assigned = 1;
+       s->maintain_at_ms = NOW - 5)
+CHANGE(term_limits, s->stop = JOBQ__DRAIN; s->jobs_assigned = 1; s->max_time_ms = 1;
        s->stop_when_empty = true)
 CHANGE(paused_idle, s->paused = true; s->store_empty = false)
-CHANGE(paused_held, s->paused = true; s->held = 3; s->jobs_out = 1)
+CHANGE(paused_held, s->paused = true; s->held = 3; s->jobs_assigned = 1)
 CHANGE(paused_empty, s->paused = true; s->stop_when_empty = true)
 
 CHANGE(all_paused, s->all_paused = true; s->store_empty = false; s->control_at_ms = NOW + 300)
 CHANGE(all_paused_look, s->all_paused = true; s->control_at_ms = NOW)
 CHANGE(all_paused_empty, s->all_paused = true; s->store_empty = false; s->stop_when_empty = true)
-CHANGE(asked_and_empty, s->ask_control_ms = 1; s->stop_when_empty = true)
+CHANGE(asked_and_empty, s->control_changed_at_ms = 1; s->stop_when_empty = true)
 CHANGE(pause_ends, s->all_paused = true; s->pause_end_ms = NOW + 30)
-CHANGE(told, s->ask_control_ms = 1)
-CHANGE(told_again, s->ask_control_ms = NOW + 60)
-CHANGE(told_away, s->ask_control_ms = 1; s->reserve_failures = 1; s->retry_at_ms = NOW + 700)
-CHANGE(busy_look, s->jobs_out = 2; s->room = s->idle_children = 0; s->control_at_ms = NOW - 1)
-CHANGE(busy_look_soon, s->jobs_out = 2; s->room = s->idle_children = 0; s->control_at_ms = NOW + 20)
-CHANGE(busy_and_exchange, s->jobs_out = 2; s->unsettled = 2; s->control_at_ms = NOW - 1)
+CHANGE(progress_updates, s->control_changed_at_ms = 1)
+CHANGE(told_again, s->control_changed_at_ms = NOW + 60)
+CHANGE(told_away, s->control_changed_at_ms = 1; s->reserve_failures = 1; s->retry_at_ms = NOW + 700)
+CHANGE(busy_look, s->jobs_assigned = 2; s->demand = s->idle_children = 0;
+       s->control_at_ms = NOW - 1)
+CHANGE(busy_look_soon, s->jobs_assigned = 2; s->demand = s->idle_children = 0;
+       s->control_at_ms = NOW + 20)
+CHANGE(busy_and_exchange, s->jobs_assigned = 2; s->unsettled = 2; s->control_at_ms = NOW - 1)
 CHANGE(idle_hears, s->control_at_ms = NOW - 1)
-CHANGE(draining_look, s->stop = JOBQ__DRAIN; s->jobs_out = 1; s->control_at_ms = NOW - 1)
+CHANGE(draining_look, s->stop = JOBQ__DRAIN; s->jobs_assigned = 1; s->control_at_ms = NOW - 1)
 CHANGE(drained, s->stop = JOBQ__DRAIN; s->unsettled = 1; s->control_at_ms = NOW - 1;
-       s->ask_control_ms = 1)
-CHANGE(restart, s->restart = true; s->max_jobs = 1; s->jobs_run = 1; s->jobs_out = 1)
+       s->control_changed_at_ms = 1)
+CHANGE(restart, s->restart = true; s->max_jobs = 1; s->jobs_run = 1; s->jobs_assigned = 1)
 
 CHANGE(away, s->reserve_failures = 1; s->retry_at_ms = NOW + 700; s->store_empty = false)
 CHANGE(away_results, s->reserve_failures = 1; s->retry_at_ms = NOW + 700;
@@ -115,8 +118,8 @@ CHANGE(away_renewable, s->reserve_failures = 1; s->retry_at_ms = NOW + 700;
        s->renew_at_ms = NOW - 1; s->renewable = true)
 CHANGE(away_renewable_soon, s->reserve_failures = 1; s->retry_at_ms = NOW + 700;
        s->renew_at_ms = NOW + 300; s->renewable = true)
-CHANGE(away_over, s->reserve_failures = 1; s->retry_at_ms = NOW - 700; s->jobs_out = 2;
-       s->room = s->idle_children = 0; s->woken = true)
+CHANGE(away_over, s->reserve_failures = 1; s->retry_at_ms = NOW - 700; s->jobs_assigned = 2;
+       s->demand = s->idle_children = 0; s->woken = true)
 CHANGE(away_five, s->reserve_failures = 5; s->retry_at_ms = NOW + 700)
 CHANGE(away_for_ever, s->reserve_failures = 500; s->max_reserve_failures = 0;
        s->retry_at_ms = NOW + 700)
@@ -135,36 +138,38 @@ CHANGE(stopped_lost, s->stop = JOBQ__DRAIN; s->reserve_failures = 9; s->retry_at
 CHANGE(limit_in_outage, stopped_lost(s); s->max_reserve_failures = 0)
 CHANGE(signal_in_outage, limit_in_outage(s); s->stop_requested = true)
 
-CHANGE(hooks_to_look_for, s->hooks_look = true)
-CHANGE(hooks_by_turns, s->hooks_look = s->hooked = true; s->store_empty = false)
-CHANGE(hooks_first, s->hooks_look = true; s->store_empty = false)
-CHANGE(hooks_no_room, s->hooks_look = true; s->room = s->idle_children = 0; s->jobs_out = 2)
-CHANGE(hooks_stopped, s->stop = JOBQ__DRAIN; s->hooks_look = true)
-CHANGE(hooks_paused, s->paused = s->hooks_look = true)
-CHANGE(hooks_all_paused, s->all_paused = s->hooks_look = true)
-CHANGE(hooks_owed_once, s->once = s->hooks_owed = s->hooks_look = true; s->jobs_run = 1)
-CHANGE(hooks_owed_running, s->max_jobs = s->jobs_run = 3; s->hooks_owed = true;
-       s->jobs_out = s->hooks_open = 1; s->idle_children = s->room = 1)
+CHANGE(hooks_to_look_for, s->poll_hooks = true)
+CHANGE(hooks_by_turns, s->poll_hooks = s->fetched_hooks = true; s->store_empty = false)
+CHANGE(hooks_first, s->poll_hooks = true; s->store_empty = false)
+CHANGE(hooks_no_room, s->poll_hooks = true; s->demand = s->idle_children = 0; s->jobs_assigned = 2)
+CHANGE(hooks_stopped, s->stop = JOBQ__DRAIN; s->poll_hooks = true)
+CHANGE(hooks_paused, s->paused = s->poll_hooks = true)
+CHANGE(hooks_all_paused, s->all_paused = s->poll_hooks = true)
+CHANGE(hooks_owed_once, s->once = s->hooks_pending = s->poll_hooks = true; s->jobs_run = 1)
+CHANGE(hooks_owed_running, s->max_jobs = s->jobs_run = 3; s->hooks_pending = true;
+       s->jobs_assigned = s->hooks_open = 1; s->idle_children = s->demand = 1)
 CHANGE(hooks_coming, s->max_jobs = s->jobs_run = 3; s->hooks_coming = true; s->unsettled = 1)
-CHANGE(hooks_owed_empty, s->stop_when_empty = s->hooks_owed = true; s->hooks_at_ms = NOW + 70)
-CHANGE(hooks_beside_the_last, s->max_jobs = 3; s->jobs_run = 2; s->jobs_out = s->hooks_open = 1;
-       s->idle_children = s->room = 1; s->store_empty = false)
-CHANGE(hooks_owed_away, s->once = s->hooks_owed = true; s->jobs_run = 1; s->reserve_failures = 1;
+CHANGE(hooks_owed_empty, s->stop_when_empty = s->hooks_pending = true; s->hooks_at_ms = NOW + 70)
+CHANGE(hooks_beside_the_last, s->max_jobs = 3; s->jobs_run = 2;
+       s->jobs_assigned = s->hooks_open = 1; s->idle_children = s->demand = 1;
+       s->store_empty = false)
+CHANGE(hooks_owed_away, s->once = s->hooks_pending = true; s->jobs_run = 1; s->reserve_failures = 1;
        s->retry_at_ms = NOW + 700)
-CHANGE(vetoed, s->vetoed = true; s->room = s->idle_children = 0; s->store_empty = false)
-CHANGE(vetoed_empty, s->vetoed = s->stop_when_empty = true; s->room = s->idle_children = 0;
+CHANGE(vetoed, s->vetoed = true; s->demand = s->idle_children = 0; s->store_empty = false)
+CHANGE(vetoed_empty, s->vetoed = s->stop_when_empty = true; s->demand = s->idle_children = 0;
        s->store_empty = false)
 
-CHANGE(keys, s->pending_starts = 1; s->held = 1; s->room = s->idle_children = 1)
+CHANGE(keys, s->pending_starts = 1; s->held = 1; s->demand = s->idle_children = 1)
 CHANGE(keys_away, s->pending_starts = 1; s->held = 1; s->reserve_failures = 1;
        s->retry_at_ms = NOW + 30)
-CHANGE(said, s->said_at_ms = NOW - 5; s->jobs_out = 2; s->room = s->idle_children = 0)
-CHANGE(said_soon, s->said_at_ms = NOW + 20; s->jobs_out = 2; s->room = s->idle_children = 0)
-CHANGE(look_soon, s->look_at_ms = NOW + 7; s->jobs_out = 2; s->room = s->idle_children = 0)
-CHANGE(said_draining, s->stop = JOBQ__DRAIN; s->said_at_ms = NOW; s->jobs_out = 1)
-CHANGE(to_book, s->book_at_ms = NOW)
-CHANGE(to_book_soon, s->book_at_ms = NOW + 600)
-CHANGE(to_book_away, s->book_at_ms = NOW; s->reserve_failures = 1; s->retry_at_ms = NOW + 700)
+CHANGE(said, s->progress_at_ms = NOW - 5; s->jobs_assigned = 2; s->demand = s->idle_children = 0)
+CHANGE(said_soon, s->progress_at_ms = NOW + 20; s->jobs_assigned = 2;
+       s->demand = s->idle_children = 0)
+CHANGE(look_soon, s->poll_at_ms = NOW + 7; s->jobs_assigned = 2; s->demand = s->idle_children = 0)
+CHANGE(said_draining, s->stop = JOBQ__DRAIN; s->progress_at_ms = NOW; s->jobs_assigned = 1)
+CHANGE(to_book, s->metrics_at_ms = NOW)
+CHANGE(to_book_soon, s->metrics_at_ms = NOW + 600)
+CHANGE(to_book_away, s->metrics_at_ms = NOW; s->reserve_failures = 1; s->retry_at_ms = NOW + 700)
 
 static const step_case cases[] = {
     {"rule B6: a key is freed before its job starts", keys, {.exchange = true}},
@@ -172,8 +177,8 @@ static const step_case cases[] = {
     {"rule N7: the store hears of progress when nothing else is due", said, {.exchange = true}},
     {"rule N7: about once a second", said_soon, {.wait_ms = 20}},
     {"rule C5: children that are to be looked at soon", look_soon, {.wait_ms = 7}},
-    {"rule N7: also while draining", said_draining, {.exchange = true, .give_back = true}},
-    {"rule N1: minutes are told in time", to_book, {.book = true, .wait_store = true}},
+    {"rule N7: also while draining", said_draining, {.exchange = true, .requeue = true}},
+    {"rule N1: minutes are told in time", to_book, {.flush_metrics = true, .wait_store = true}},
     {"rule N1: an idle worker wakes up for it", to_book_soon, {.wait_store = true, .wait_ms = 600}},
     {"rule N1: not while the store is away", to_book_away, {.wait_ms = 700}},
     {"rule F6: hidden queues are asked when told to",
@@ -258,17 +263,17 @@ static const step_case cases[] = {
     {"rule H1: TERM while idle ends at once", term_idle, {.finished = true}},
     {"rule H1: TERM takes no more and gives unstarted jobs back",
      term_running,
-     {.give_back = true, .wait_ms = 50}},
-    {"rule H1: held jobs go back at once", term_held, {.give_back = true}},
+     {.requeue = true, .wait_ms = 50}},
+    {"rule H1: held jobs go back at once", term_held, {.requeue = true}},
     {"held jobs that no child can take are looked at again", held_alone, {.wait_ms = 50}},
     {"rule H1: results are settled first", term_results, {.exchange = true}},
     {"rule H1: a second TERM waits for the running job, too",
      term_twice,
-     {.give_back = true, .wait_ms = 50}},
-    {"no maintenance while stopping", term_no_maintenance, {.give_back = true, .wait_ms = 50}},
-    {"the first reason stands", term_limits, {.give_back = true, .wait_ms = 50}},
+     {.requeue = true, .wait_ms = 50}},
+    {"no maintenance while stopping", term_no_maintenance, {.requeue = true, .wait_ms = 50}},
+    {"the first reason stands", term_limits, {.requeue = true, .wait_ms = 50}},
     {"rule H2: paused takes nothing", paused_idle, {.wait_ms = 8000}},
-    {"rule H2: paused gives unstarted jobs back", paused_held, {.give_back = true}},
+    {"rule H2: paused gives unstarted jobs back", paused_held, {.requeue = true}},
     {"a paused worker is not out of work", paused_empty, {.wait_ms = 8000}},
     {"rule L1: of paused queues nothing is taken", all_paused, {.wait_ms = 300}},
     {"rule L1: it asks whether they still are", all_paused_look, {.control = true}},
@@ -277,14 +282,14 @@ static const step_case cases[] = {
      asked_and_empty,
      {.control = true, .wait_store = true}},
     {"rule L1: wakes up when a pause runs out", pause_ends, {.wait_ms = 30}},
-    {"rule L1: something has changed", told, {.control = true, .wait_store = true}},
+    {"rule L1: something has changed", progress_updates, {.control = true, .wait_store = true}},
     {"... again and again: a little later", told_again, {.wait_store = true, .wait_ms = 60}},
     {"... while the store is away", told_away, {.wait_ms = 700}},
     {"rule L3: a busy worker asks by itself", busy_look, {.control = true}},
     {"rule L3: wakes up for it", busy_look_soon, {.wait_ms = 20}},
     {"... not when an exchange tells it", busy_and_exchange, {.exchange = true, .want = 2}},
     {"... nor when it waits on the store", idle_hears, {.wait_store = true, .wait_ms = 8000}},
-    {"rule L3: also while draining", draining_look, {.control = true, .give_back = true}},
+    {"rule L3: also while draining", draining_look, {.control = true, .requeue = true}},
     {"... not when nothing runs any more", drained, {.exchange = true}},
     {"rule L2: a restart goes before other limits", restart, {.stop_reason = JOBQ__STOP_RESTART}},
     {"rule K1: waits before it tries again", away, {.wait_ms = 700}},
@@ -321,7 +326,7 @@ static const step_case cases[] = {
         bad++;                                                                              \
     }
 
-static int differs(const step_case *c)
+static int count_mismatches(const step_case *c)
 {
     jobq__situation s = quiet;
     jobq__step got;
@@ -333,10 +338,10 @@ static int differs(const step_case *c)
     SAME(control)
     SAME(maintain)
     SAME(exchange)
-    SAME(book)
+    SAME(flush_metrics)
     SAME(hooks)
     SAME(want)
-    SAME(give_back)
+    SAME(requeue)
     SAME(stop_reason)
     SAME(stop_number)
     SAME(give_up)
@@ -353,7 +358,7 @@ static void table_of_steps(void **state)
 
     (void)state;
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
-        bad += differs(&cases[i]);
+        bad += count_mismatches(&cases[i]);
     assert_int_equal(bad, 0);
 }
 

@@ -202,22 +202,22 @@ static void test_stop_texts(void **state)
                 {JOBQ__STOP_UNREADABLE, 5, "the queue has been unreadable 5 times running"},
                 {JOBQ__STOP_NONE, 0, ""},
                 {4711, 0, ""}};
-    static jobq__words words;
+    static jobq__words control_block;
     char text[128];
 
     (void)state;
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-        atomic_store(&words.stop_reason, rows[i].reason);
-        atomic_store(&words.stop_number, rows[i].number);
-        jobq__worker_stop_text(&words, text, sizeof(text));
+        atomic_store(&control_block.stop_reason, rows[i].reason);
+        atomic_store(&control_block.stop_number, rows[i].number);
+        jobq__worker_stop_text(&control_block, text, sizeof(text));
         assert_string_equal(text, rows[i].want);
     }
-    strcpy(words.stop_note, " (paused: mail)"); /* rule G3 */
-    atomic_store(&words.stop_reason, JOBQ__STOP_EMPTY);
-    jobq__worker_stop_text(&words, text, sizeof(text));
+    strcpy(control_block.stop_note, " (paused: mail)"); /* rule G3 */
+    atomic_store(&control_block.stop_reason, JOBQ__STOP_EMPTY);
+    jobq__worker_stop_text(&control_block, text, sizeof(text));
     assert_string_equal(text, "Nothing left to do (paused: mail)");
-    atomic_store(&words.stop_reason, JOBQ__STOP_SIGNAL);
-    jobq__worker_stop_text(&words, text, sizeof(text));
+    atomic_store(&control_block.stop_reason, JOBQ__STOP_SIGNAL);
+    jobq__worker_stop_text(&control_block, text, sizeof(text));
     assert_string_equal(text, "asked to shut down");
 }
 
