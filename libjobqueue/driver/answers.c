@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Answers that several stores put together alike.
+ * Helpers that build driver output.
  */
 #include "driver/answers.h"
 
@@ -13,49 +13,49 @@
 int jobq__stray_add(jobq_audit *a, jobq_stray ***link, jobq_slice id, int64_t seq, unsigned states,
                     bool ownerless)
 {
-    jobq_stray *stray = jobq_batch_alloc(a->out, sizeof(*stray));
+    jobq_stray *orphan = jobq_batch_alloc(a->out, sizeof(*orphan));
     char name[32];
 
-    if (!stray)
+    if (!orphan)
         return jobq__error_nomem();
     if (!id.p) {
         snprintf(name, sizeof(name), "#%" PRId64, seq);
         id = jobq_batch_copy(a->out, name, strlen(name));
     }
-    stray->id = id;
-    stray->queue = jobq_batch_copy(a->out, a->queue.p, a->queue.n);
-    if (!stray->id.p || !stray->queue.p)
+    orphan->id = id;
+    orphan->queue = jobq_batch_copy(a->out, a->queue.p, a->queue.n);
+    if (!orphan->id.p || !orphan->queue.p)
         return jobq__error_nomem();
-    stray->states = states;
-    stray->ownerless = ownerless;
-    **link = stray;
-    *link = &stray->next;
+    orphan->states = states;
+    orphan->ownerless = ownerless;
+    **link = orphan;
+    *link = &orphan->next;
     return 0;
 }
 
 jobq_minute *jobq__minute_add(jobq_minutes *m, jobq_minute ***link, int64_t minute)
 {
-    jobq_minute *made = jobq_batch_alloc(m->out, sizeof(*made));
+    jobq_minute *entry = jobq_batch_alloc(m->out, sizeof(*entry));
 
-    if (made)
-        made->queue = jobq_batch_copy(m->out, m->queue.p, m->queue.n);
-    if (!made || !made->queue.p) {
+    if (entry)
+        entry->queue = jobq_batch_copy(m->out, m->queue.p, m->queue.n);
+    if (!entry || !entry->queue.p) {
         jobq__error_nomem();
         return NULL;
     }
-    made->minute = minute;
-    **link = made;
-    *link = &made->next;
-    return made;
+    entry->minute = minute;
+    **link = entry;
+    *link = &entry->next;
+    return entry;
 }
 
-void jobq__minute_put(jobq_minute *minute, int64_t place, int64_t n)
+void jobq__minute_put(jobq_minute *minute, int64_t slot, int64_t n)
 {
-    if (place >= 0 && place < JOBQ_MINUTE_COUNTS)
-        minute->counts[place] = n;
-    else if (place >= JOBQ__MINUTE_BUCKETS_AT &&
-             place < JOBQ__MINUTE_BUCKETS_AT + JOBQ_MINUTE_BUCKETS)
-        minute->run_ms[place - JOBQ__MINUTE_BUCKETS_AT] = n;
+    if (slot >= 0 && slot < JOBQ_MINUTE_COUNTS)
+        minute->counts[slot] = n;
+    else if (slot >= JOBQ__MINUTE_BUCKETS_AT &&
+             slot < JOBQ__MINUTE_BUCKETS_AT + JOBQ_MINUTE_BUCKETS)
+        minute->run_ms[slot - JOBQ__MINUTE_BUCKETS_AT] = n;
 }
 
 jobq_param jobq__request_own_id(const jobq_push *item)

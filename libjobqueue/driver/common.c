@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Refusals that every store words alike, and the sleep of waits.
+ * Error messages and polling helpers shared by all drivers.
  */
 #include "driver/common.h"
 
@@ -34,20 +34,20 @@ int jobq__refuse_lapsed(const char *driver, jobq_slice worker)
                                   (const char *)worker.p);
 }
 
-int jobq__refuse_schema(const char *driver, const char *place, int version, int ours)
+int jobq__refuse_schema(const char *driver, const char *location, int version, int expected)
 {
-    const char *colon = place ? ": " : "";
+    const char *colon = location ? ": " : "";
 
-    place = place ? place : "";
-    if (version > ours)
+    location = location ? location : "";
+    if (version > expected)
         return jobq__error_set_driver(
             JOBQ_ECONF, JOBQ__FATAL | JOBQ__SCHEMA, driver, 0,
             "%s%s%s: schema version %d is newer than this library's %d: update the library", driver,
-            colon, place, version, ours);
+            colon, location, version, expected);
     return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL | JOBQ__SCHEMA, driver, 0,
                                   "%s%s%s: schema version %d, this library needs %d (run "
                                   "`jobqueue migrate`, or allow migrate)",
-                                  driver, colon, place, version, ours);
+                                  driver, colon, location, version, expected);
 }
 
 int jobq__refuse_wait(const char *driver)
@@ -61,47 +61,47 @@ int jobq__refuse_wait(const char *driver)
 
 int jobq__poll_us(struct pollfd *fds, nfds_t n, int64_t left_us)
 {
-    struct timespec span = {0};
+    struct timespec timeout = {0};
 
     if (left_us > 0) {
-        span.tv_sec = left_us / 1000000;
-        span.tv_nsec = left_us % 1000000 * 1000;
+        timeout.tv_sec = left_us / 1000000;
+        timeout.tv_nsec = left_us % 1000000 * 1000;
     }
-    return ppoll(fds, n, &span, NULL);
+    return ppoll(fds, n, &timeout, NULL);
 }
 
-int64_t jobq__poll_gap(int64_t *gap_ms, int64_t most_ms)
+int64_t jobq__poll_gap(int64_t *gap_ms, int64_t max_ms)
 {
-    const int64_t most = most_ms > GAP_FIRST_MS ? most_ms : GAP_FIRST_MS;
+    const int64_t max = max_ms > GAP_FIRST_MS ? max_ms : GAP_FIRST_MS;
     int64_t gap = *gap_ms < GAP_FIRST_MS ? GAP_FIRST_MS : *gap_ms;
 
-    gap = gap < most ? gap : most;
-    *gap_ms = gap * 3 / 2 < most ? gap * 3 / 2 : most;
+    gap = gap < max ? gap : max;
+    *gap_ms = gap * 3 / 2 < max ? gap * 3 / 2 : max;
     return gap;
 }
 
 int jobq__remark(jobq_examination *e, int grade, const char *check, const char *advice,
                  const char *fmt, ...)
 {
-    jobq_remark *remark = jobq_batch_alloc(e->out, sizeof(*remark));
+    jobq_remark *finding = jobq_batch_alloc(e->out, sizeof(*finding));
     char text[1001];
     va_list args;
 
-    if (!remark)
+    if (!finding)
         return jobq__error_nomem();
     va_start(args, fmt);
     jobq__vformat(text, sizeof(text), fmt, args);
     va_end(args);
-    remark->grade = grade;
-    remark->check = check;
-    remark->text = jobq_batch_copy(e->out, text, strlen(text) + 1).p;
-    remark->advice = advice;
-    if (!remark->text)
+    finding->grade = grade;
+    finding->check = check;
+    finding->text = jobq_batch_copy(e->out, text, strlen(text) + 1).p;
+    finding->advice = advice;
+    if (!finding->text)
         return jobq__error_nomem();
     if (e->last)
-        e->last->next = remark;
+        e->last->next = finding;
     else
-        e->remarks = remark;
-    e->last = remark;
+        e->remarks = finding;
+    e->last = finding;
     return 0;
 }

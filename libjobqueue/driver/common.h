@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * What drivers have in common: the words of refusals that do not depend on the store, and how a
- * wait sleeps between its looks.
+ * Error messages and polling helpers shared by all drivers.
  */
 #ifndef JOBQ_DRIVER_COMMON_H
 #define JOBQ_DRIVER_COMMON_H
@@ -11,28 +10,28 @@
 #include "driver/driver.h"
 
 enum {
-    JOBQ__HISTORY_MAX = 10, /* entries kept of a job's history (rule F5) */
-    JOBQ__TOP_PRIORITY = 9  /* columns hold this minus the priority, so that the best come first */
+    JOBQ__HISTORY_MAX = 10, /* history entries retained per job */
+    JOBQ__TOP_PRIORITY = 9  /* rank = this - priority, so the highest priority sorts first */
 };
 
 /* Each sets the error record and returns its code; `driver` is the driver's name. */
 int jobq__refuse_id(jobq_slice id);                             /* JOBQ_ENOTFOUND */
 int jobq__refuse_cursor(void);                                  /* JOBQ_EINVAL */
 int jobq__refuse_lapsed(const char *driver, jobq_slice worker); /* JOBQ_ELEASE */
-/* JOBQ_ECONF, fatal: newer or older than `ours`. `place`: where it was found, NULL = not said. */
-int jobq__refuse_schema(const char *driver, const char *place, int version, int ours);
+/* Fatal JOBQ_ECONF for a schema version other than `expected`. `location` may be NULL. */
+int jobq__refuse_schema(const char *driver, const char *location, int version, int expected);
 int jobq__refuse_wait(const char *driver); /* by errno: JOBQ_EINTR after a signal, else JOBQ_EIO */
 
-/* Adds a remark to an examination; the text is cut at 1000 bytes. JOBQ_ENOMEM. */
+/* Appends a finding, truncated to 1000 bytes. Returns 0 or JOBQ_ENOMEM. */
 JOBQ_PRINTF(5, 6)
 int jobq__remark(jobq_examination *e, int grade, const char *check, const char *advice,
                  const char *fmt, ...);
 
-/* As poll; a time that is over asks without waiting. */
+/* poll() with a timeout in microseconds. Does not block if the timeout is zero or negative. */
 int jobq__poll_us(struct pollfd *fds, nfds_t n, int64_t left_us);
-/* Where the store cannot wake us: how long to sleep before the next look, from 10 ms growing to
- * `most_ms`. *gap_ms keeps the state, 0 = begin anew. */
-int64_t jobq__poll_gap(int64_t *gap_ms, int64_t most_ms);
+/* Returns the next polling interval, which grows from 10 ms to `max_ms`. *gap_ms is the backoff
+ * state; set it to 0 to restart. */
+int64_t jobq__poll_gap(int64_t *gap_ms, int64_t max_ms);
 
 /* Settlements and recorded starts must survive a power failure. A reservation alone need not wait
  * for the disk, because losing it only leaves the jobs ready. */

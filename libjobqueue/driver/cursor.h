@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Cursors of lists as text: three numbers with dots between, the place of the page's last job.
+ * Paging cursors. A cursor is the sort key of a page's last job: three integers separated by dots.
  */
 #ifndef JOBQ_DRIVER_CURSOR_H
 #define JOBQ_DRIVER_CURSOR_H
@@ -38,7 +38,7 @@ static inline int jobq__cursor_read(jobq_slice text, jobq__cursor *out)
     return 0;
 }
 
-/* -1 before, 0 at, 1 behind the cursor. */
+/* Returns -1, 0 or 1 if the key sorts before, at or after the cursor. */
 static inline int jobq__cursor_compare(const int64_t part[3], const jobq__cursor *cursor)
 {
     for (int i = 0; i < 3; i++)

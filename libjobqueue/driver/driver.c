@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The operations of the front: open on first use, notice forks, check what goes to a driver,
- * split what is too large for one call, and repeat an exchange job by job when the store refused
- * one value.
+ * The operations of the store layer. Each validates its arguments, connects if necessary and calls
+ * the driver.
  */
 #include "driver/driver.h"
 
@@ -39,7 +38,7 @@ void jobq__store_disconnect(jobq__store *store)
     if (store->stamp == jobq__process_stamp())
         store->driver->close(store->handle);
     else
-        store->driver->forget(store->handle); /* the parent's (rule K4) */
+        store->driver->forget(store->handle); /* the parent still uses the connection */
     store->handle = NULL;
     store->schema_done = false;
 }
@@ -64,7 +63,8 @@ void jobq__store_free(jobq__store *store)
     jobq__free(store);
 }
 
-/* Before anything is connected to: a file that is not there is never a passing trouble. */
+/* Checks the TLS files before connecting, so that a missing file is a fatal error and is not
+ * retried. */
 static int check_files(const jobq__store *store)
 {
     const jobq_driver_config *config = &store->config;
@@ -108,8 +108,8 @@ static int open_handle(jobq__store *store)
     return 0;
 }
 
-/* Open, with the schema in place: what every operation but `schema` begins with. */
-static int ready(jobq__store *store)
+/* Opens the store and, if automatic migration is enabled, ensures that the schema is current. */
+static int ensure_ready(jobq__store *store)
 {
     int rc = open_handle(store);
 
@@ -121,8 +121,8 @@ static int ready(jobq__store *store)
     return rc;
 }
 
-/* Asked for by name. A driver tells that from a first use by `migrate`: then it also makes again
- * what was lost. */
+/* Explicit migration. Clearing `migrate` tells the driver that this is not the automatic migration
+ * at first use, so it also restores missing objects. */
 int jobq__store_schema(jobq__store *store)
 {
     const bool migrate = store->config.migrate;
@@ -139,7 +139,7 @@ int jobq__store_schema(jobq__store *store)
 
 /* ---- push ------------------------------------------------------------------------------------ */
 
-static int check_text(const char *what, jobq_slice s, size_t min, size_t max)
+static int check_length(const char *what, jobq_slice s, size_t min, size_t max)
 {
     if ((s.p || min == 0) && s.n >= min && s.n <= max)
         return 0;
@@ -148,7 +148,7 @@ static int check_text(const char *what, jobq_slice s, size_t min, size_t max)
                                    jobq__plural((int64_t)s.n), min, max);
 }
 
-/* What a store cannot keep is refused, not dropped. */
+/* Rejects options that the store does not support, rather than ignoring them. */
 static int check_features(const jobq_driver *driver, const jobq_push *item)
 {
     if (item->unique.p && !(driver->features & JOBQ_FEATURE_UNIQUE))
@@ -162,16 +162,16 @@ static int check_features(const jobq_driver *driver, const jobq_push *item)
 
 static int check_queue(jobq_slice queue)
 {
-    return check_text("queue", queue, 1, QUEUE_MAX + (jobq__queue_is_hidden(queue) ? 1 : 0));
+    return check_length("queue", queue, 1, QUEUE_MAX + (jobq__queue_is_hidden(queue) ? 1 : 0));
 }
 
 static int check_push(const jobq_driver *driver, const jobq_push *item)
 {
-    int rc = check_text("id", item->id, 1, ID_MAX);
+    int rc = check_length("id", item->id, 1, ID_MAX);
 
     rc = rc ? rc : check_queue(item->queue);
-    rc = rc ? rc : check_text("name", item->name, 1, NAME_MAX_BYTES);
-    rc = rc ? rc : check_text("unique", item->unique, item->unique.p ? 1 : 0, UNIQUE_MAX);
+    rc = rc ? rc : check_length("name", item->name, 1, NAME_MAX_BYTES);
+    rc = rc ? rc : check_length("unique", item->unique, item->unique.p ? 1 : 0, UNIQUE_MAX);
     rc = rc ? rc : check_features(driver, item);
     if (rc)
         return rc;
@@ -196,7 +196,7 @@ static int push_batches(jobq__store *store, jobq_push *items, size_t n)
     for (size_t i = 0; i < n && rc == 0; i++)
         rc = check_push(store->driver, &items[i]);
     if (rc == 0)
-        rc = ready(store);
+        rc = ensure_ready(store);
     while (rc == 0 && done < n) {
         const size_t part = n - done < max ? n - done : max;
 
@@ -258,18 +258,19 @@ static int exchange_part(jobq__store *store, jobq_exchange *x, jobq_settlement *
     return rc;
 }
 
-/* One settlement alone; the last time without the texts that may be the cause. */
-static int settle_alone(jobq__store *store, jobq_exchange *x, jobq_settlement *settlement)
+/* Executes one settlement. If the store rejects it, retries without the error and the history
+ * entry, which are the likely cause. */
+static int settle_single(jobq__store *store, jobq_exchange *x, jobq_settlement *settlement)
 {
-    jobq_settlement bare = *settlement;
+    jobq_settlement stripped = *settlement;
     int rc = exchange_part(store, x, settlement, 1, 0);
 
     if (rc != JOBQ_EINVAL)
         return rc;
-    memset(&bare.error, 0, sizeof(bare.error));
-    memset(&bare.history, 0, sizeof(bare.history));
-    rc = exchange_part(store, x, &bare, 1, 0);
-    settlement->result = rc == JOBQ_EINVAL ? JOBQ_EINVAL : bare.result;
+    memset(&stripped.error, 0, sizeof(stripped.error));
+    memset(&stripped.history, 0, sizeof(stripped.history));
+    rc = exchange_part(store, x, &stripped, 1, 0);
+    settlement->result = rc == JOBQ_EINVAL ? JOBQ_EINVAL : stripped.result;
     return rc == JOBQ_EINVAL ? 0 : rc;
 }
 
@@ -279,9 +280,9 @@ static int settle_one_by_one(jobq__store *store, jobq_exchange *x, jobq_settleme
     int rc = 0;
 
     for (size_t i = 0; i < n && rc == 0; i++)
-        rc = settle_alone(store, x, &settle[i]);
+        rc = settle_single(store, x, &settle[i]);
     if (rc == 0)
-        jobq__error_clear(); /* what was refused stands in the results */
+        jobq__error_clear(); /* rejections are reported per settlement */
     return rc;
 }
 
@@ -300,7 +301,7 @@ static int settle_part(jobq__store *store, jobq_exchange *x, jobq_settlement *se
 
 static int check_exchange(const jobq_exchange *x)
 {
-    int rc = check_text("worker", x->worker, 1, ID_MAX);
+    int rc = check_length("worker", x->worker, 1, ID_MAX);
 
     for (size_t i = 0; i < x->queue_count && rc == 0; i++)
         rc = check_queue(x->queues[i]);
@@ -310,7 +311,7 @@ static int check_exchange(const jobq_exchange *x)
     return rc;
 }
 
-static bool is_answered(const jobq_exchange *x)
+static bool all_have_results(const jobq_exchange *x)
 {
     for (size_t i = 0; i < x->settle_count; i++)
         if (x->settle[i].result == JOBQ__UNANSWERED)
@@ -326,47 +327,47 @@ int jobq__store_exchange(jobq__store *store, jobq_exchange *x)
     for (size_t i = 0; i < x->settle_count; i++)
         x->settle[i].result = JOBQ__UNANSWERED;
     if (rc == 0)
-        rc = ready(store);
+        rc = ensure_ready(store);
     for (; rc == 0 && x->settle_count - done > max; done += max)
         rc = settle_part(store, x, x->settle + done, max, 0);
     left = x->settle_count - done;
     want = x->queue_count == 0 || left >= max ? 0 : x->want < max - left ? x->want : max - left;
     if (rc == 0)
         rc = settle_part(store, x, x->settle + done, left, want);
-    x->settled = rc == 0 || is_answered(x);
+    x->settled = rc == 0 || all_have_results(x);
     return rc;
 }
 
-/* ---- the rest passes through ----------------------------------------------------------------- */
+/* ---- other operations ------------------------------------------------------------------------ */
 
 int jobq__store_renew(jobq__store *store, jobq_renewal *r)
 {
-    int rc = check_text("worker", r->worker, 1, ID_MAX);
+    int rc = check_length("worker", r->worker, 1, ID_MAX);
 
     if (rc == 0 && r->lease_ms <= 0)
         rc = jobq__error_set(JOBQ_EINVAL, "lease %lld ms is out of range (allowed: above 0)",
                              (long long)r->lease_ms);
-    rc = rc ? rc : ready(store);
+    rc = rc ? rc : ensure_ready(store);
     return rc ? rc : store->driver->renew(store->handle, r);
 }
 
 int jobq__store_leave(jobq__store *store, jobq_slice worker)
 {
-    int rc = ready(store);
+    int rc = ensure_ready(store);
 
     return rc ? rc : store->driver->leave(store->handle, worker);
 }
 
 int jobq__store_held(jobq__store *store, jobq_slice worker, jobq_batch *out)
 {
-    int rc = ready(store);
+    int rc = ensure_ready(store);
 
     return rc ? rc : store->driver->held(store->handle, worker, out);
 }
 
 int jobq__store_leases(jobq__store *store, jobq_batch *out)
 {
-    int rc = ready(store);
+    int rc = ensure_ready(store);
 
     return rc ? rc : store->driver->workers(store->handle, out);
 }
@@ -395,7 +396,7 @@ int jobq__store_workers(jobq__store *store, jobq_batch *out)
 
 int jobq__store_wait(jobq__store *store, const jobq_wait *w)
 {
-    int rc = ready(store);
+    int rc = ensure_ready(store);
 
     /* Waiting subscribes to notifications, which would pile up behind a cached connection. */
     store->cache.key = jobq__slice(NULL, 0);
@@ -404,14 +405,14 @@ int jobq__store_wait(jobq__store *store, const jobq_wait *w)
 
 int jobq__store_maintain(jobq__store *store, jobq_maintenance *m)
 {
-    int rc = ready(store);
+    int rc = ensure_ready(store);
 
     return rc ? rc : store->driver->maintain(store->handle, m);
 }
 
 int jobq__store_find(jobq__store *store, jobq_slice queue, jobq_slice id, jobq_batch *out)
 {
-    int rc = ready(store);
+    int rc = ensure_ready(store);
 
     return rc ? rc : store->driver->find(store->handle, queue, id, out);
 }
@@ -427,20 +428,20 @@ int jobq__store_list(jobq__store *store, jobq_listing *l)
                              l->limit, l->state);
     else if (l->state != 4 && !l->queue.p)
         rc = jobq__error_set(JOBQ_EINVAL, "a list of jobs that are not dead needs a queue");
-    rc = rc ? rc : ready(store);
+    rc = rc ? rc : ensure_ready(store);
     return rc ? rc : store->driver->list(store->handle, l);
 }
 
 int jobq__store_counts(jobq__store *store, jobq_slice queue, jobq_counts *counts_out)
 {
-    int rc = ready(store);
+    int rc = ensure_ready(store);
 
     return rc ? rc : store->driver->counts(store->handle, queue, counts_out);
 }
 
 int jobq__store_all_queues(jobq__store *store, jobq_batch *out)
 {
-    int rc = ready(store);
+    int rc = ensure_ready(store);
 
     return rc ? rc : store->driver->queues(store->handle, out);
 }
@@ -467,7 +468,7 @@ int jobq__store_queues(jobq__store *store, jobq_batch *out)
 int jobq__store_mend(jobq__store *store, jobq_mending *m)
 {
     size_t max = store->driver->max_batch;
-    int rc = ready(store);
+    int rc = ensure_ready(store);
 
     for (size_t done = 0; done < m->count && rc == 0; done += max) {
         jobq_mending part = *m;
@@ -482,51 +483,51 @@ int jobq__store_mend(jobq__store *store, jobq_mending *m)
 
 int jobq__store_control(jobq__store *store, jobq_control *c)
 {
-    int rc = c->queue.p ? check_text("queue", c->queue, 1, QUEUE_MAX) : 0;
+    int rc = c->queue.p ? check_length("queue", c->queue, 1, QUEUE_MAX) : 0;
 
-    rc = rc ? rc : ready(store);
+    rc = rc ? rc : ensure_ready(store);
     return rc ? rc : store->driver->control(store->handle, c);
 }
 
 int jobq__store_cancel(jobq__store *store, jobq_cancelling *c)
 {
-    int rc = check_text("id", c->id, 1, ID_MAX);
+    int rc = check_length("id", c->id, 1, ID_MAX);
 
-    rc = rc ? rc : ready(store);
+    rc = rc ? rc : ensure_ready(store);
     return rc ? rc : store->driver->cancel(store->handle, c);
 }
 
 int jobq__store_clear(jobq__store *store, jobq_clearing *c)
 {
-    int rc = check_text("queue", c->queue, 1, QUEUE_MAX);
+    int rc = check_length("queue", c->queue, 1, QUEUE_MAX);
 
-    rc = rc ? rc : ready(store);
+    rc = rc ? rc : ensure_ready(store);
     return rc ? rc : store->driver->clear(store->handle, c);
 }
 
 int jobq__store_capacity(jobq__store *store, jobq_limit *l)
 {
-    int rc = check_text("queue", l->queue, 1, QUEUE_MAX);
+    int rc = check_length("queue", l->queue, 1, QUEUE_MAX);
 
     if (rc == 0 && l->value < 0)
         rc = jobq__error_set(JOBQ_EINVAL, "capacity %lld is out of range (allowed: 0 and above)",
                              (long long)l->value);
-    rc = rc ? rc : ready(store);
+    rc = rc ? rc : ensure_ready(store);
     return rc ? rc : store->driver->capacity(store->handle, l);
 }
 
 int jobq__store_book(jobq__store *store, const jobq_minute *minutes, size_t n)
 {
-    int rc = n ? ready(store) : 0;
+    int rc = n ? ensure_ready(store) : 0;
 
     return rc || n == 0 ? rc : store->driver->book(store->handle, minutes, n);
 }
 
 int jobq__store_minutes(jobq__store *store, jobq_minutes *m)
 {
-    int rc = check_text("queue", m->queue, 1, QUEUE_MAX);
+    int rc = check_length("queue", m->queue, 1, QUEUE_MAX);
 
-    rc = rc ? rc : ready(store);
+    rc = rc ? rc : ensure_ready(store);
     return rc ? rc : store->driver->minutes(store->handle, m);
 }
 
@@ -537,25 +538,25 @@ int jobq__store_audit(jobq__store *store, jobq_audit *a)
     if (rc == 0 && (a->limit < 1 || a->limit > AUDIT_MAX))
         rc = jobq__error_set(JOBQ_EINVAL, "an audit of limit %zu (allowed: 1 to %d)", a->limit,
                              AUDIT_MAX);
-    rc = rc ? rc : ready(store);
+    rc = rc ? rc : ensure_ready(store);
     return rc ? rc : store->driver->audit(store->handle, a);
 }
 
 int jobq__store_examine(jobq__store *store, jobq_examination *e)
 {
-    int rc = open_handle(store); /* a schema that is missing is a remark */
+    int rc = open_handle(store); /* a missing schema is a finding, not an error */
 
     return rc ? rc : store->driver->examine(store->handle, e);
 }
 
 int jobq__store_effect(jobq__store *store, jobq_effect *e)
 {
-    int rc = check_text("effect", e->statement.text, 1, STATEMENT_MAX);
+    int rc = check_length("effect", e->statement.text, 1, STATEMENT_MAX);
 
     if (rc == 0 && !(store->driver->features & JOBQ_FEATURE_EFFECT))
         rc = jobq__error_set(JOBQ_EUNSUPPORTED, "the %s store carries out no statements",
                              store->driver->name);
-    rc = rc ? rc : ready(store);
+    rc = rc ? rc : ensure_ready(store);
     return rc ? rc : store->driver->effect(store->handle, e);
 }
 
@@ -567,13 +568,13 @@ int jobq__store_request(jobq__store *store, jobq_request *r)
         rc = jobq__error_set(JOBQ_EUNSUPPORTED,
                              "the %s store has no statements for transactions of others",
                              store->driver->name);
-    rc = rc ? rc : ready(store);
+    rc = rc ? rc : ensure_ready(store);
     return rc ? rc : store->driver->request(store->handle, r);
 }
 
 int jobq__store_now(jobq__store *store, int64_t *now_ms_out)
 {
-    int rc = ready(store);
+    int rc = ensure_ready(store);
 
     return rc ? rc : store->driver->now(store->handle, now_ms_out);
 }

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The front of the stores: the only way the rest of the library reaches a driver. It opens on first
- * use, notices forks (the child forgets the parent's handle), checks arguments and sizes, splits
- * batches that are larger than the driver takes, and repeats an exchange job by job when the store
- * refused one value.
+ * The store layer, through which the rest of the library calls drivers. It connects on first use
+ * and after a fork, validates arguments, and splits batches that exceed the driver's limit. If the
+ * store rejects a value in an exchange, it retries the settlements one by one.
  */
 #ifndef JOBQ_DRIVER_DRIVER_H
 #define JOBQ_DRIVER_DRIVER_H
@@ -13,43 +12,43 @@
 #include "core/settings.h"
 #include "util/buf.h"
 
-/* Batches (sys/driver.h's jobq_batch). */
+/* A zero-initialized batch is empty. */
 struct jobq_batch {
     jobq__arena arena;
     jobq_record *first, *last;
     size_t count;
     jobq_worker_record *first_worker, *last_worker;
 };
-void jobq__batch_reset(jobq_batch *batch); /* empties it, keeps memory; zero-initialised is empty */
+void jobq__batch_reset(jobq_batch *batch); /* empties the batch but keeps its memory */
 void jobq__batch_free(jobq_batch *batch);
 
 typedef struct jobq__store jobq__store;
 
-/* Parses the DSN (NULL: environment, then the default) and finds the driver; connects to nothing.
- * `conf` (scope connection) is where the query string's options are put: given ones win over the
- * query's. */
+/* Parses the DSN and selects the driver, without connecting. A NULL DSN means $JOBQUEUE_DSN or the
+ * default. The DSN's options are merged into `conf`, whose own values take precedence. */
 int jobq__store_new(const char *dsn, jobq_conf *conf, jobq__store **store_out);
-/* The same place, whatever the environment and the current folder are by now; conf: a copy of that
- * one's. */
-int jobq__store_twin(const jobq__store *store, jobq_conf *conf, jobq__store **twin_out);
+/* Creates another handle to the same store, even if the environment or working directory has
+ * changed. `conf` must be a copy of the original's configuration. */
+int jobq__store_twin(const jobq__store *store, jobq_conf *conf, jobq__store **clone_out);
 void jobq__store_free(jobq__store *store);
 void jobq__store_disconnect(jobq__store *store);
 bool jobq__store_is_open(const jobq__store *store); /* by this process */
-/* Somebody closed its descriptors, whose numbers may be anybody's by now: lets go of what is open
- * without touching any of it, its memory included. */
+/* Drops the connection without closing or freeing it. Use this if its descriptors were closed
+ * elsewhere, because their numbers may have been reused. */
 void jobq__store_abandon(jobq__store *store);
 const jobq_driver *jobq__store_driver(const jobq__store *store);
 const char *jobq__store_shown_dsn(const jobq__store *store);  /* password masked */
 const char *jobq__store_connection(const jobq__store *store); /* its name, "default" */
-/* Full path of the file behind the store, NULL when it is none (for the open-at-fork check). */
+/* Returns the absolute path of the store's file, or NULL if it has none. */
 const char *jobq__store_file(const jobq__store *store);
 
-/* The operations of the contract; arguments as there. All are allowed in a forked child. */
+/* These wrap the operations in sys/driver.h. All may be called in a forked child. */
 int jobq__store_schema(jobq__store *store);
-/* Failed: the items it befell have the code as their result; parts sent before are stored. */
+/* On failure, the affected items have the error code as their result. Earlier chunks stay
+ * stored. */
 int jobq__store_push(jobq__store *store, jobq_push *items, size_t n);
-/* Failed: settlements that were durable before have their answer, the others
- * JOBQ__UNANSWERED; x->settled says that there are none of these. */
+/* If an exchange fails, settlements that are not known to be committed have this result. x->settled
+ * is true if there are none. */
 enum { JOBQ__UNANSWERED = 1 };
 int jobq__store_exchange(jobq__store *store, jobq_exchange *x);
 int jobq__store_renew(jobq__store *store, jobq_renewal *r);
@@ -80,20 +79,20 @@ int jobq__store_request(jobq__store *store, jobq_request *r);
 int jobq__store_now(jobq__store *store, int64_t *now_ms_out);
 
 /* driver/registry.c */
-/* NULL: unknown; error worded. */
+/* Returns NULL with the error set if the scheme is unknown. */
 const jobq_driver *jobq__driver_find(const char *scheme, size_t n);
-int jobq__driver_check(const jobq_driver *driver); /* refuses an incoherent table */
+int jobq__driver_check(const jobq_driver *driver); /* validates the operation table */
 
-/* driver/dsn.c: pure. Fills config from the text (arena keeps the decoded parts) and hands each
- * query option to `option` (snake_case name, decoded value). */
+/* Parses a DSN into `config`, allocating in `arena`, and calls `option` with the name and decoded
+ * value of each query parameter. */
 int jobq__dsn_parse(const char *dsn, jobq__arena *arena, jobq_driver_config *config,
                     int (*option)(void *payload, const char *name, const char *value, size_t n),
                     void *payload);
 /* The DSN with its password replaced by "***", NUL-terminated in the arena. */
 const char *jobq__dsn_mask(const char *dsn, jobq__arena *arena);
 
-/* Jobs that follow another's end stand in a queue beside the job's that people cannot name: a byte
- * 1 and the queue's name. It is in no list. */
+/* Failure-hook jobs go to an internal queue, whose name is this byte followed by the name of the
+ * failed job's queue. Users cannot name or list internal queues. */
 enum { JOBQ__FOLLOW_MARK = 1 };
 
 static inline jobq_slice jobq__slice(const void *p, size_t n)

@@ -6,9 +6,9 @@
  *     scheme://[user[:password]@]host[:port][/path]?...  redis://:secret@10.0.0.1:6379/0
  *     scheme:///path?options                             sqlite:///var/lib/app/queue.db
  *
- * Several hosts (h1:1,h2:2) stay together in `host`. With an authority the path loses its leading
- * slash. Parts are percent-decoded after they were cut out. Messages never repeat the text: it may
- * hold a password.
+ * A host list (h1:1,h2:2) is stored unsplit in `host`. After an authority, the path's leading slash
+ * is removed. Parts are percent-decoded after splitting. Error messages never quote the DSN,
+ * because it may contain a password.
  */
 #include <string.h>
 
@@ -18,7 +18,7 @@
 
 enum { SCHEME_MAX = 48, PORT_MAX = 65535 };
 
-static int refuse(const char *scheme, const char *what)
+static int dsn_error(const char *scheme, const char *what)
 {
     return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, NULL, 0, "the %s dsn %s", scheme, what);
 }
@@ -38,8 +38,7 @@ static int hex_digit(char c)
     return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
 }
 
-/* Copies into the arena with %XX resolved; NUL-terminated.
- * False: malformed (or no memory, p absent). */
+/* Percent-decodes into the arena and appends a NUL. Returns false if malformed or out of memory. */
 static bool decode(jobq__arena *arena, const char *p, size_t n, jobq_slice *out)
 {
     char *text = jobq__arena_alloc(arena, n + 1);
@@ -66,7 +65,7 @@ static bool decode(jobq__arena *arena, const char *p, size_t n, jobq_slice *out)
     return true;
 }
 
-/* The parts as they stand in the text, still encoded. */
+/* The parts of a DSN before decoding. */
 typedef struct {
     const char *scheme, *user, *password, *host, *path, *query;
     size_t scheme_n, user_n, password_n, host_n, path_n;
@@ -115,7 +114,7 @@ static void split(const char *dsn, size_t scheme_n, dsn_parts *parts)
         n -= (size_t)(parts->host + parts->host_n - rest);
         rest = parts->host + parts->host_n;
         if (n > 0 && (parts->host_n > 0 || parts->user)) {
-            rest++; /* behind an authority the slash only separates */
+            rest++; /* after an authority, the slash is only a separator */
             n--;
         }
     }
@@ -123,7 +122,7 @@ static void split(const char *dsn, size_t scheme_n, dsn_parts *parts)
     parts->path_n = n;
 }
 
-/* ":6379", or nothing: 0. False: no port. */
+/* Parses an optional ":6379". Returns false if it is invalid. */
 static bool read_port(const char *p, size_t n, int *port_out)
 {
     int64_t port = 0;
@@ -136,7 +135,7 @@ static bool read_port(const char *p, size_t n, int *port_out)
     return true;
 }
 
-/* Takes the port off a single host; several hosts keep theirs. [::1]:6379 loses its brackets. */
+/* Splits off the port and removes IPv6 brackets. A host list is left unchanged. */
 static bool split_port(dsn_parts *parts, int *port_out)
 {
     const char *p = parts->host, *close, *colon;
@@ -174,7 +173,7 @@ static int decode_parts(const dsn_parts *parts, const char *scheme, jobq__arena 
 
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
         if (rows[i].p && !decode(arena, rows[i].p, rows[i].n, rows[i].out))
-            return refuse(scheme, rows[i].problem);
+            return dsn_error(scheme, rows[i].problem);
     return 0;
 }
 
@@ -187,15 +186,15 @@ static int read_option(const char *p, size_t n, const char *scheme, jobq__arena 
     jobq_slice name, value;
 
     if (!equals || equals == p)
-        return refuse(scheme, "has an option that is not of the form name=value");
+        return dsn_error(scheme, "has an option that is not of the form name=value");
     if (!decode(arena, p, (size_t)(equals - p), &name) ||
         !decode(arena, equals + 1, n - (size_t)(equals - p) - 1, &value))
-        return refuse(scheme, "has a malformed %XX in an option");
+        return dsn_error(scheme, "has a malformed %XX in an option");
     for (size_t i = 0; i < options->count; i++)
         if (strcmp(options->items[i].name, name.p) == 0)
-            return refuse(scheme, "has an option twice");
+            return dsn_error(scheme, "has an option twice");
     if (options->count == JOBQ__DSN_MAX_OPTIONS)
-        return refuse(scheme, "has more than 64 options");
+        return dsn_error(scheme, "has more than 64 options");
     options->items[options->count++] = (jobq_driver_option){name.p, value.p};
     return 0;
 }
@@ -222,13 +221,14 @@ static int read_query(const char *query, jobq_driver_config *config, jobq__arena
 
 /* An unencoded '/' or '?' in a password moves the rest of it into the path or the query, which
  * other messages would quote. */
-static int refuse_stray_at(const char *scheme)
+static int misplaced_at_error(const char *scheme)
 {
-    return refuse(scheme, "is invalid and has an \"@\" after the host: percent-encode the password "
-                          "and other values (/ is %2F, ? is %3F, @ is %40)");
+    return dsn_error(scheme,
+                     "is invalid and has an \"@\" after the host: percent-encode the password "
+                     "and other values (/ is %2F, ? is %3F, @ is %40)");
 }
 
-/* Its case says nothing (RFC 3986, 3.1): drivers see small letters. */
+/* Converts to lower case, because schemes are case-insensitive (RFC 3986, 3.1). */
 static const char *copy_scheme(const char *dsn, size_t n, jobq__arena *arena)
 {
     char *scheme = jobq__arena_copy(arena, dsn, n);
@@ -244,7 +244,7 @@ int jobq__dsn_parse(const char *dsn, jobq__arena *arena, jobq_driver_config *con
                     void *payload)
 {
     size_t scheme_n = jobq__dsn_scheme_length(dsn);
-    jobq_driver_config made;
+    jobq_driver_config parsed;
     dsn_parts parts;
     int rc;
 
@@ -252,20 +252,20 @@ int jobq__dsn_parse(const char *dsn, jobq__arena *arena, jobq_driver_config *con
         return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, NULL, 0,
                                       "the dsn has no scheme (allowed: sqlite:FILE, "
                                       "sqlite:///PATH, memory:, SCHEME://HOST/...)");
-    memset(&made, 0, sizeof(made));
+    memset(&parsed, 0, sizeof(parsed));
     split(dsn, scheme_n, &parts);
-    made.scheme = copy_scheme(dsn, scheme_n, arena);
-    if (!made.scheme)
+    parsed.scheme = copy_scheme(dsn, scheme_n, arena);
+    if (!parsed.scheme)
         return jobq__error_nomem();
     if (parts.host_n > 0 && memchr(parts.path, '@', parts.path_n))
-        return refuse_stray_at(made.scheme);
-    rc = split_port(&parts, &made.port)
-             ? decode_parts(&parts, made.scheme, arena, &made)
-             : refuse(made.scheme, "has a bad port (allowed: 1 to 65535)");
-    rc = rc ? rc : read_query(parts.query, &made, arena, option, payload);
+        return misplaced_at_error(parsed.scheme);
+    rc = split_port(&parts, &parsed.port)
+             ? decode_parts(&parts, parsed.scheme, arena, &parsed)
+             : dsn_error(parsed.scheme, "has a bad port (allowed: 1 to 65535)");
+    rc = rc ? rc : read_query(parts.query, &parsed, arena, option, payload);
     if (rc < 0 && parts.host && parts.query && strchr(parts.query, '@'))
-        return refuse_stray_at(made.scheme);
+        return misplaced_at_error(parsed.scheme);
     if (rc == 0)
-        *config = made;
+        *config = parsed;
     return rc;
 }

@@ -142,7 +142,7 @@ static const scheme_alias *find_scheme(const char *name)
     return NULL;
 }
 
-static int refuse_conflict(const translation *t, const char *option)
+static int conflict_error(const translation *t, const char *option)
 {
     return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, NULL, 0,
                                   "the %s dsn has contradictory settings for \"%s\"; remove one",
@@ -162,7 +162,7 @@ static int add_option(translation *t, const char *name, const char *value)
     }
     for (size_t i = 0; i < options->count; i++)
         if (strcmp(options->items[i].name, name) == 0)
-            return strcmp(options->items[i].value, value) == 0 ? 0 : refuse_conflict(t, name);
+            return strcmp(options->items[i].value, value) == 0 ? 0 : conflict_error(t, name);
     options->items[options->count++] = (jobq_driver_option){name, value};
     return 0;
 }
@@ -197,7 +197,7 @@ static int apply_tls(translation *t)
     int rc = 0;
 
     if (required && (t->tls & TLS_OFF))
-        return refuse_conflict(t, "tls");
+        return conflict_error(t, "tls");
     if (scheme->store == MYSQL)
         rc = add_option(t, "tls", required ? "on" : "off");
     else if (required && scheme->tls_scheme)

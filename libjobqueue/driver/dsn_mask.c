@@ -106,16 +106,16 @@ void jobq__dsn_mask_within(char *text)
     char *dsn = strstr(text, "://");
     jobq__arena arena = {0};
     const char *masked;
-    size_t room;
+    size_t length;
 
     if (!dsn)
         return;
     while (dsn > text && jobq__dsn_scheme_length(dsn - 1) > 0)
         dsn--;
-    room = strlen(dsn);
+    length = strlen(dsn);
     masked = jobq__dsn_mask(dsn, &arena);
-    memset(dsn, 0, room);
-    memcpy(dsn, masked, strnlen(masked, room));
+    memset(dsn, 0, length);
+    memcpy(dsn, masked, strnlen(masked, length));
     jobq__arena_free(&arena);
 }
 

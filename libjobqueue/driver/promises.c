@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Promises and aliases as far as they are handled in C; the stores' own SQL and Lua do the same.
+ * Retention flags and aliases. The drivers' SQL and Lua implement the same rules.
  */
 #include "driver/promises.h"
 
@@ -11,7 +11,7 @@
 
 enum { MARK_AT = 3, REMEMBER_AT = 6, TRACK_AT = 16 };
 
-static bool has_promises(const unsigned char *header, size_t n)
+static bool has_retention_flags(const unsigned char *header, size_t n)
 {
     return n > TRACK_AT && memcmp(header + MARK_AT, "\xa1\x69\xd3", REMEMBER_AT - MARK_AT) == 0;
 }
@@ -21,7 +21,7 @@ int64_t jobq__promises_remember_ms(jobq_slice header)
     const unsigned char *p = header.p;
     uint64_t ms = 0;
 
-    if (!has_promises(p, header.n))
+    if (!has_retention_flags(p, header.n))
         return 0;
     for (size_t i = 0; i < sizeof(ms); i++)
         ms = ms << 8 | p[REMEMBER_AT + i];
@@ -33,7 +33,7 @@ void jobq__promises_carry_over(jobq_slice old, void *header, size_t n)
     const unsigned char *from = old.p;
     unsigned char *to = header;
 
-    if (!has_promises(from, old.n) || !has_promises(to, n))
+    if (!has_retention_flags(from, old.n) || !has_retention_flags(to, n))
         return;
     memcpy(to + MARK_AT, from + MARK_AT, TRACK_AT - MARK_AT);
     if (from[TRACK_AT] > to[TRACK_AT])
@@ -57,7 +57,7 @@ int jobq__store_resolve(jobq__store *store, jobq_slice queue, jobq_slice id, job
         rc = jobq__store_find(store, alias->queue, alias->body, out);
         found = alias->next;
         if (found && found->enqueued_at_ms != alias->enqueued_at_ms)
-            found = NULL; /* a later job has been given that id */
+            found = NULL; /* a later job has reused the id */
     }
     if (rc < 0)
         return rc;

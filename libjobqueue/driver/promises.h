@@ -1,30 +1,32 @@
 /* SPDX-License-Identifier: MIT
  *
- * What a push was promised outlasts the pushes that replace its job (rules B5, B6, N7). Replacing
- * happens inside the store, so this is the one part of a header that stores know. It has a fixed
- * place in the header of each job with a unique key:
+ * Retention flags: a job's deduplication window and whether it is tracked. They must survive when
+ * another push replaces the job. Because the store performs the replacement, the flags have a fixed
+ * position in the header of every job with a unique key:
  *
- *     byte  0 1 2   3  4  5    6 .. 13                14 15   16
- *           . . .   a1 69 d3   ms its id is           a1 6b   c2 not tracked
- *                   the mark   remembered, big end            c3 tracked
+ *     bytes 3-5     a1 69 d3    marker
+ *     bytes 6-13                deduplication window in ms, big-endian
+ *     bytes 14-15   a1 6b
+ *     byte 16       c2 or c3    not tracked or tracked
  *
- * Where both have the mark, the new header gets bytes 3 to 15 of the old one, whose id the job
- * keeps, and the greater of their bytes 16. The replacing push's own id is remembered by an alias:
- * a done job that was never handed out, with the replaced job's enqueue time and its id as body.
+ * If both headers have the marker, the new one inherits bytes 3 to 15, since the job keeps its old
+ * id. The job is tracked if either push was. The replacing push's id is stored as an alias: a done
+ * job that was never delivered, with the replaced job's enqueue time and with that job's id as its
+ * body.
  */
 #ifndef JOBQ_DRIVER_PROMISES_H
 #define JOBQ_DRIVER_PROMISES_H
 
 #include "driver/driver.h"
 
-/* For how long the id of the push with that header is to be remembered; 0 = not at all. */
+/* Returns the deduplication window in a header, or 0 if there is none. */
 int64_t jobq__promises_remember_ms(jobq_slice header);
-/* Writes those of `old` into the header that takes its place. */
+/* Merges the flags of `old` into the header that replaces it. */
 void jobq__promises_carry_over(jobq_slice old, void *header, size_t n);
 
 bool jobq__record_is_alias(const jobq_record *record);
-/* As jobq__store_find into an empty batch, but an alias leads to its job. JOBQ_ENOTFOUND when that
- * is gone. */
+/* Like jobq__store_find, but follows an alias to its job. `out` must be empty. Returns
+ * JOBQ_ENOTFOUND if that job no longer exists. */
 int jobq__store_resolve(jobq__store *store, jobq_slice queue, jobq_slice id, jobq_batch *out,
                         const jobq_record **record_out);
 

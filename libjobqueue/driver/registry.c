@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Which stores there are. A driver is one line here and one folder; a scheme that belongs to a
- * driver this build lacks is known by name, so that the message can say so.
+ * The list of drivers. It also knows the schemes of drivers that are not in this build, so that the
+ * error can name the missing dependency.
  */
 #include <stdio.h>
 #include <string.h>
@@ -23,7 +23,7 @@
 #ifndef JOBQ_WITH_MYSQL
 #define JOBQ_WITH_MYSQL 0
 #endif
-/* Declared here: their headers bring the client libraries'. */
+/* Declared here because the drivers' headers include those of their client libraries. */
 #if JOBQ_WITH_SQLITE
 extern const jobq_driver jobq__sqlite_driver;
 #endif
@@ -54,21 +54,21 @@ static const jobq_driver *const drivers[] = {
 };
 enum { DRIVERS = sizeof(drivers) / sizeof(drivers[0]) };
 
-/* Why a driver is absent, before what it needs. Other builds than configure's do not say which. */
-enum { NOT_SAID, NOT_FOUND, SWITCHED_OFF };
+/* Why a driver was not built. Only builds that use configure record the reason. */
+enum { UNSPECIFIED, NOT_FOUND, DISABLED };
 static const char *const reasons[] = {
-    [NOT_SAID] = "it was switched off, or the build found no ",
+    [UNSPECIFIED] = "it was switched off, or the build found no ",
     [NOT_FOUND] = "configure found no ",
-    [SWITCHED_OFF] = "it was switched off when configured (--without-...); it needs ",
+    [DISABLED] = "it was switched off when configured (--without-...); it needs ",
 };
 
-#ifdef JOBQ_LEFT_OUT /* a bit for each that --without-NAME has switched off */
-#define WHY(bit) (JOBQ_LEFT_OUT & (bit) ? SWITCHED_OFF : NOT_FOUND)
+#ifdef JOBQ_LEFT_OUT /* one bit per driver disabled with --without-NAME */
+#define WHY(bit) (JOBQ_LEFT_OUT & (bit) ? DISABLED : NOT_FOUND)
 #else
-#define WHY(bit) NOT_SAID
+#define WHY(bit) UNSPECIFIED
 #endif
 
-/* Every driver there can be: what it needs when the library is configured. */
+/* The optional drivers and their build dependencies. */
 static const struct {
     const char *name, *schemes, *needs;
     int why;
@@ -105,10 +105,10 @@ static void list_built(char *out, size_t size)
         used += (size_t)snprintf(out + used, size - used, "%s%s", i ? ", " : "", drivers[i]->name);
 }
 
-static int refuse_scheme(const char *scheme, size_t n)
+static int unknown_scheme_error(const char *scheme, size_t n)
 {
-    char word[64], built[256];
-    const char *near;
+    char name[64], built[256];
+    const char *suggestion;
 
     list_built(built, sizeof(built));
     for (size_t i = 0; i < KNOWN; i++)
@@ -117,16 +117,16 @@ static int refuse_scheme(const char *scheme, size_t n)
                 JOBQ_ECONF, JOBQ__FATAL, NULL, 0,
                 "the %s driver is not part of this build: %s%s (built in: %s)", known[i].name,
                 reasons[known[i].why], known[i].needs, built);
-    snprintf(word, sizeof(word), "%.*s", (int)(n < 60 ? n : 60), scheme);
-    near = strcmp(word, "sentinel") == 0 ? "redis-sentinel"
-                                         : jobq__str_nearest(word, next_scheme, NULL);
-    if (near)
+    snprintf(name, sizeof(name), "%.*s", (int)(n < 60 ? n : 60), scheme);
+    suggestion = strcmp(name, "sentinel") == 0 ? "redis-sentinel"
+                                               : jobq__str_nearest(name, next_scheme, NULL);
+    if (suggestion)
         return jobq__error_set_driver(
             JOBQ_ECONF, JOBQ__FATAL, NULL, 0,
-            "unknown store \"%s\" in the dsn, did you mean \"%s\"? (built in: %s)", word, near,
-            built);
+            "unknown store \"%s\" in the dsn, did you mean \"%s\"? (built in: %s)", name,
+            suggestion, built);
     return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, NULL, 0,
-                                  "unknown store \"%s\" in the dsn (built in: %s)", word, built);
+                                  "unknown store \"%s\" in the dsn (built in: %s)", name, built);
 }
 
 const jobq_driver *jobq__driver_find(const char *scheme, size_t n)
@@ -134,12 +134,12 @@ const jobq_driver *jobq__driver_find(const char *scheme, size_t n)
     for (size_t i = 0; i < DRIVERS; i++)
         if (jobq__word_listed(drivers[i]->schemes, scheme, n))
             return jobq__driver_check(drivers[i]) == 0 ? drivers[i] : NULL;
-    refuse_scheme(scheme, n);
+    unknown_scheme_error(scheme, n);
     return NULL;
 }
 
-/* Every function is required; a missing one is found here and not in the middle of a night. They
- * stand one behind the other at the end of the table. */
+/* Checks that no required operation is NULL. They are the consecutive fields from `open` to
+ * `now`. */
 static bool has_functions(const jobq_driver *d)
 {
     static const char none[sizeof(d->now)];

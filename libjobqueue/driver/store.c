@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Making a store: which DSN is meant (argument, environment, default), which driver serves it, what
- * its options say. Connects to nothing.
+ * Creates a store handle without connecting: resolves the DSN (argument, environment or default),
+ * selects the driver and applies the options.
  */
 #include "driver/store.h"
 
@@ -17,30 +17,30 @@
 #define DEFAULT_DSN "sqlite:jobqueue.db"
 #define VARIABLE "JOBQUEUE_DSN"
 
-enum { WORD_MAX = 64 };
+enum { CONNECTION_NAME_MAX = 64 };
 
-static bool is_word(const char *s)
+static bool is_connection_name(const char *s)
 {
     size_t n = strspn(s, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-");
 
-    return n > 0 && n <= WORD_MAX && s[n] == '\0';
+    return n > 0 && n <= CONNECTION_NAME_MAX && s[n] == '\0';
 }
 
-/* The DSN behind a connection's name: $JOBQUEUE_DSN_NAME. */
-static int resolve_word(const char *word, const char **dsn_out)
+/* Resolves a connection name to the DSN in $JOBQUEUE_DSN_<NAME>. */
+static int resolve_connection_name(const char *name, const char **dsn_out)
 {
-    char variable[sizeof(VARIABLE "_") + WORD_MAX] = VARIABLE "_";
+    char variable[sizeof(VARIABLE "_") + CONNECTION_NAME_MAX] = VARIABLE "_";
     size_t used = strlen(variable);
     const char *value;
 
-    for (const char *c = word; *c; c++)
+    for (const char *c = name; *c; c++)
         variable[used++] = (char)(*c >= 'a' && *c <= 'z' ? *c - 'a' + 'A' : *c == '-' ? '_' : *c);
     variable[used] = '\0';
     value = getenv(variable);
     if (!value || !*value)
         return jobq__error_set_driver(
             JOBQ_ECONF, JOBQ__FATAL, NULL, 0,
-            "connection \"%s\" is not configured: set %s, or give a dsn such as sqlite:FILE", word,
+            "connection \"%s\" is not configured: set %s, or give a dsn such as sqlite:FILE", name,
             variable);
     *dsn_out = value;
     return 0;
@@ -54,13 +54,13 @@ static int resolve(jobq__store *store, const char *dsn, const char **dsn_out)
     if (!dsn)
         dsn = value && *value ? value : DEFAULT_DSN;
     *dsn_out = dsn;
-    if (!is_word(dsn))
+    if (!is_connection_name(dsn))
         return 0;
     store->connection = jobq__arena_copy(&store->arena, dsn, strlen(dsn));
-    return store->connection ? resolve_word(dsn, dsn_out) : jobq__error_nomem();
+    return store->connection ? resolve_connection_name(dsn, dsn_out) : jobq__error_nomem();
 }
 
-/* Where the options of a DSN's query string go. */
+/* Collects the options of a DSN's query string. */
 struct query {
     jobq__store *store;
     jobq_conf *conf;
@@ -68,12 +68,12 @@ struct query {
     size_t count;
 };
 
-static const char *keep(jobq__store *store, const char *text)
+static const char *copy_string(jobq__store *store, const char *text)
 {
     return text ? jobq__arena_copy(&store->arena, text, strlen(text)) : NULL;
 }
 
-static int take_extra(struct query *query, const char *name, const char *value)
+static int add_client_option(struct query *query, const char *name, const char *value)
 {
     jobq_driver_option *extra =
         jobq__realloc(query->extra, (query->count + 1) * sizeof(*query->extra));
@@ -81,15 +81,15 @@ static int take_extra(struct query *query, const char *name, const char *value)
     if (!extra)
         return jobq__error_nomem();
     query->extra = extra;
-    extra[query->count].name = keep(query->store, name);
-    extra[query->count].value = keep(query->store, value);
+    extra[query->count].name = copy_string(query->store, name);
+    extra[query->count].value = copy_string(query->store, value);
     if (!extra[query->count].name || !extra[query->count].value)
         return jobq__error_nomem();
     query->count++;
     return 0;
 }
 
-/* The names that a misspelled one may have meant: ours, then the driver's own. */
+/* Enumerates the library's option names, followed by those of the client library. */
 static const char *next_option(void *payload, size_t i)
 {
     const struct query *query = payload;
@@ -104,11 +104,11 @@ static const char *next_option(void *payload, size_t i)
     return own ? *own : NULL;
 }
 
-/* The options that only some stores have: where they stand in the settings and in the config. */
+/* Driver-specific options, with their offsets in the settings and in the driver config. */
 static const struct {
     const char *name;
     size_t setting, config;
-} store_texts[] = {
+} driver_options[] = {
     {"synchronous", offsetof(jobq__settings, synchronous),
      offsetof(jobq_driver_config, synchronous)},
     {"prefix", offsetof(jobq__settings, prefix), offsetof(jobq_driver_config, prefix)},
@@ -116,49 +116,49 @@ static const struct {
     {"ca", offsetof(jobq__settings, ca), offsetof(jobq_driver_config, ca)},
     {"cert", offsetof(jobq__settings, cert), offsetof(jobq_driver_config, cert)},
     {"key", offsetof(jobq__settings, key), offsetof(jobq_driver_config, key)},
-    /* not texts: only refused here */
+    /* These are not strings and are listed only for validation. */
     {"verify", offsetof(jobq__settings, verify), 0},
     {"listen", offsetof(jobq__settings, listen), 0},
     {"connect_timeout", offsetof(jobq__settings, connect_timeout_ms), 0},
 };
 
-static bool concerns(const jobq_driver *driver, const char *name)
+static bool supports_option(const jobq_driver *driver, const char *name)
 {
-    for (size_t i = 0; i < sizeof(store_texts) / sizeof(store_texts[0]); i++)
-        if (strcmp(store_texts[i].name, name) == 0)
+    for (size_t i = 0; i < sizeof(driver_options) / sizeof(driver_options[0]); i++)
+        if (strcmp(driver_options[i].name, name) == 0)
             return jobq__word_listed(driver->options, name, strlen(name));
     return true;
 }
 
-/* Those of them that this store takes. */
+/* Like next_option, but skips options that this driver does not support. */
 static const char *next_allowed(void *payload, size_t i)
 {
     const struct query *query = payload;
     const char *name;
 
     for (size_t k = 0; (name = next_option(payload, k)) != NULL; k++)
-        if (concerns(query->store->driver, name) && i-- == 0)
+        if (supports_option(query->store->driver, name) && i-- == 0)
             return name;
     return NULL;
 }
 
-/* The driver's own words are compared, too. */
-static int refuse_name(struct query *query, const char *name)
+static int unknown_option_error(struct query *query, const char *name)
 {
-    const char *near = jobq__str_nearest(name, next_option, query);
+    const char *suggestion = jobq__str_nearest(name, next_option, query);
     char allowed[700];
 
-    if (!near) {
+    if (!suggestion) {
         jobq__str_list(allowed, sizeof(allowed), next_allowed, query);
         return jobq__error_set_subject(JOBQ_ECONF, name, strlen(name),
                                        "unknown option \"%.64s\" (allowed: %s)", name, allowed);
     }
     return jobq__error_set_subject(JOBQ_ECONF, name, strlen(name),
-                                   "unknown option \"%.64s\", did you mean \"%s\"?", name, near);
+                                   "unknown option \"%.64s\", did you mean \"%s\"?", name,
+                                   suggestion);
 }
 
-/* Ours come first: what both know under one name (connect_timeout) is ours. */
-static int take_option(void *payload, const char *name, const char *value, size_t n)
+/* The library's option takes precedence if the client library uses the same name. */
+static int apply_option(void *payload, const char *name, const char *value, size_t n)
 {
     struct query *query = payload;
     const jobq_driver *driver = query->store->driver;
@@ -167,30 +167,30 @@ static int take_option(void *payload, const char *name, const char *value, size_
         return jobq_conf_set(query->conf, name, value, n);
     if (driver->takes && driver->takes(name)) {
         jobq__error_clear();
-        return take_extra(query, name, value);
+        return add_client_option(query, name, value);
     }
-    return jobq__conf_is_option(name) ? jobq__error_code() : refuse_name(query, name);
+    return jobq__conf_is_option(name) ? jobq__error_code() : unknown_option_error(query, name);
 }
 
-/* Options that were given win over those of the query string. */
-static int read_dsn(jobq__store *store, const char *dsn, jobq_conf *conf, jobq_conf *made)
+/* Options in `conf` override those in the query string. */
+static int read_dsn(jobq__store *store, const char *dsn, jobq_conf *conf, jobq_conf *merged)
 {
-    struct query query = {store, made, NULL, 0};
-    int rc = jobq__dsn_parse(dsn, &store->arena, &store->config, take_option, &query);
+    struct query query = {store, merged, NULL, 0};
+    int rc = jobq__dsn_parse(dsn, &store->arena, &store->config, apply_option, &query);
 
     store->config.extra = jobq__arena_copy(&store->arena, (const char *)query.extra,
                                            query.count * sizeof(*query.extra));
     store->config.extra_count = query.count;
     jobq__free(query.extra);
     if (rc == 0)
-        rc = store->config.extra ? jobq_conf_merge(made, conf) : jobq__error_nomem();
+        rc = store->config.extra ? jobq_conf_merge(merged, conf) : jobq__error_nomem();
     if (rc < 0)
         return rc;
     jobq_conf_reset(conf);
-    return jobq_conf_merge(conf, made);
+    return jobq_conf_merge(conf, merged);
 }
 
-static int refuse_option(const jobq_driver *driver, const char *name)
+static int unsupported_option_error(const jobq_driver *driver, const char *name)
 {
     return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, NULL, 0,
                                   "the %s driver has no option \"%s\" (of its own it has: %s)",
@@ -198,13 +198,14 @@ static int refuse_option(const jobq_driver *driver, const char *name)
                                   driver->options[0] ? driver->options : "none");
 }
 
-/* An option that does not concern this store is refused, never ignored. */
+/* Rejects options that the driver does not support, rather than ignoring them. */
 static int check_options(const jobq_driver *driver, const jobq_conf *conf)
 {
-    for (size_t i = 0; i < sizeof(store_texts) / sizeof(store_texts[0]); i++)
-        if (jobq__conf_given_at(conf, store_texts[i].setting) &&
-            !jobq__word_listed(driver->options, store_texts[i].name, strlen(store_texts[i].name)))
-            return refuse_option(driver, store_texts[i].name);
+    for (size_t i = 0; i < sizeof(driver_options) / sizeof(driver_options[0]); i++)
+        if (jobq__conf_given_at(conf, driver_options[i].setting) &&
+            !jobq__word_listed(driver->options, driver_options[i].name,
+                               strlen(driver_options[i].name)))
+            return unsupported_option_error(driver, driver_options[i].name);
     return 0;
 }
 
@@ -221,53 +222,54 @@ static int read_conf(jobq__store *store, const jobq_conf *conf)
     config->listen = s->listen;
     config->read_timeout_ms = s->read_timeout_ms;
     config->connect_timeout_ms = s->connect_timeout_ms;
-    for (size_t i = 0; i < sizeof(store_texts) / sizeof(store_texts[0]); i++) {
-        const char *const *from = (const void *)((const char *)s + store_texts[i].setting);
-        const char **to = (void *)((char *)config + store_texts[i].config);
+    for (size_t i = 0; i < sizeof(driver_options) / sizeof(driver_options[0]); i++) {
+        const char *const *from = (const void *)((const char *)s + driver_options[i].setting);
+        const char **to = (void *)((char *)config + driver_options[i].config);
 
-        if (store_texts[i].config == 0)
+        if (driver_options[i].config == 0)
             continue;
-        *to = keep(store, *from);
+        *to = copy_string(store, *from);
         if (*from && !*to)
             return jobq__error_nomem();
     }
     return check_options(store->driver, conf);
 }
 
-static int refuse_file(const jobq_driver *driver, const char *what)
+static int file_dsn_error(const jobq_driver *driver, const char *what)
 {
     return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, NULL, 0,
                                   "%s: %s: write %s:FILE or %s:///ABSOLUTE/FILE", driver->name,
                                   what, driver->name, driver->name);
 }
 
-/* The file's full path is fixed now: a later chdir must not lead to another file. */
+/* Makes the path absolute, so that a later chdir does not select another file. */
 static int resolve_file(jobq__store *store)
 {
     jobq_driver_config *config = &store->config;
     const jobq_driver *driver = store->driver;
-    char folder[PATH_MAX], *full;
+    char cwd[PATH_MAX], *full;
     size_t n;
 
     if (!(driver->features & JOBQ_FEATURE_FILE))
         return 0;
     if (config->host.n || config->user.n)
-        return refuse_file(driver, "the dsn names a host");
+        return file_dsn_error(driver, "the dsn names a host");
     if (config->path.n == 0)
-        return refuse_file(driver, "the dsn names no file");
+        return file_dsn_error(driver, "the dsn names no file");
     if (strcmp(config->path.p, ":memory:") == 0 || strcmp(config->path.p, "/:memory:") == 0)
-        return refuse_file(driver, "a database in memory is not shared (the dsn memory: is meant "
-                                   "for that)");
+        return file_dsn_error(driver,
+                              "a database in memory is not shared (the dsn memory: is meant "
+                              "for that)");
     if (((const char *)config->path.p)[0] == '/') {
         store->file = config->path.p;
         return 0;
     }
-    if (!getcwd(folder, sizeof(folder)))
-        return refuse_file(driver, "the current folder is gone");
-    n = strlen(folder);
+    if (!getcwd(cwd, sizeof(cwd)))
+        return file_dsn_error(driver, "the current folder is gone");
+    n = strlen(cwd);
     full = jobq__arena_alloc(&store->arena, n + config->path.n + 2);
     if (full) {
-        memcpy(full, folder, n);
+        memcpy(full, cwd, n);
         full[n] = '/';
         memcpy(full + n + 1, config->path.p, config->path.n);
         config->path = jobq__slice(full, n + 1 + config->path.n);
@@ -276,8 +278,8 @@ static int resolve_file(jobq__store *store)
     return full ? 0 : jobq__error_nomem();
 }
 
-/* A server's address stands behind "//". Without it a password would be taken for the database's
- * name, and shown with it. */
+/* Requires "//" in a server DSN. Otherwise the password would be parsed as part of the database
+ * name and could appear in messages. */
 static int check_form(const jobq__store *store)
 {
     const jobq_driver_config *config = &store->config;
@@ -297,11 +299,11 @@ static int set_up(jobq__store *store, const char *dsn, jobq_conf *conf, jobq_con
 
     if (rc < 0)
         return rc;
-    store->given = keep(store, given);
+    store->given = copy_string(store, given);
     store->shown = jobq__dsn_mask(given, &store->arena);
     if (!store->given)
         return jobq__error_nomem();
-    /* The scheme is judged before the options, so that an absent driver is named first. */
+    /* Check the scheme before the options, so that a missing driver is reported first. */
     rc = jobq__dsn_parse(given, &store->arena, &store->config, NULL, NULL);
     if (rc < 0)
         return rc;
@@ -334,31 +336,31 @@ int jobq__store_new(const char *dsn, jobq_conf *conf, jobq__store **store_out)
     return 0;
 }
 
-static int keep_place(jobq__store *twin, const jobq__store *store)
+static int copy_location(jobq__store *copy, const jobq__store *store)
 {
-    twin->connection = keep(twin, store->connection);
+    copy->connection = copy_string(copy, store->connection);
     if (store->file) {
-        twin->file = keep(twin, store->file);
-        twin->config.path = jobq__slice(twin->file, strlen(store->file));
+        copy->file = copy_string(copy, store->file);
+        copy->config.path = jobq__slice(copy->file, strlen(store->file));
     }
-    return twin->connection && (twin->file || !store->file) ? 0 : jobq__error_nomem();
+    return copy->connection && (copy->file || !store->file) ? 0 : jobq__error_nomem();
 }
 
-int jobq__store_twin(const jobq__store *store, jobq_conf *conf, jobq__store **twin_out)
+int jobq__store_twin(const jobq__store *store, jobq_conf *conf, jobq__store **clone_out)
 {
-    jobq__store *twin = NULL;
+    jobq__store *copy = NULL;
     int rc;
 
     if (!(store->driver->features & JOBQ_FEATURE_SHARED))
         return jobq__error_set(JOBQ_EUNSUPPORTED, "the %s store is its handle's alone",
                                store->driver->name);
-    rc = jobq__store_new(store->given, conf, &twin);
-    rc = rc ? rc : keep_place(twin, store);
+    rc = jobq__store_new(store->given, conf, &copy);
+    rc = rc ? rc : copy_location(copy, store);
     if (rc < 0) {
-        jobq__store_free(twin);
+        jobq__store_free(copy);
         return rc;
     }
-    *twin_out = twin;
+    *clone_out = copy;
     return 0;
 }
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Looking at jobs without taking them, and mending dead ones.
+ * Finding, listing and counting jobs, and retrying or deleting dead jobs.
  */
 #include <string.h>
 
@@ -10,17 +10,17 @@
 #include "util/clock.h"
 #include "util/error.h"
 
-/* The state people see: a due delayed job and one whose lease ran out count as ready (rule N1). */
-static uint8_t seen_state(const mem_job *job, int64_t now_ms)
+/* Due delayed jobs and jobs with an expired lease are reported as ready. */
+static uint8_t reported_state(const mem_job *job, int64_t now_ms)
 {
-    if (job->state == MEM_DELAYED && !job->follower && job->available_at_ms <= now_ms)
+    if (job->state == MEM_DELAYED && !job->successor && job->available_at_ms <= now_ms)
         return MEM_READY;
     if (job->state == MEM_RESERVED && jobq__memory_expired(job->worker))
         return MEM_READY;
     return job->state;
 }
 
-static bool show(jobq_batch *out, jobq_slice *to, jobq_slice from)
+static bool copy_slice(jobq_batch *out, jobq_slice *to, jobq_slice from)
 {
     if (!from.p)
         return true;
@@ -28,7 +28,7 @@ static bool show(jobq_batch *out, jobq_slice *to, jobq_slice from)
     return to->p != NULL;
 }
 
-static bool show_history(const mem_job *job, jobq_batch *out, jobq_record *r)
+static bool copy_history(const mem_job *job, jobq_batch *out, jobq_record *r)
 {
     if (job->history_count == 0)
         return true;
@@ -36,29 +36,29 @@ static bool show_history(const mem_job *job, jobq_batch *out, jobq_record *r)
     if (!r->history)
         return false;
     for (size_t i = 0; i < job->history_count; i++)
-        if (!show(out, &r->history[i], job->history[i]))
+        if (!copy_slice(out, &r->history[i], job->history[i]))
             return false;
     r->history_count = job->history_count;
     return true;
 }
 
-static bool show_texts(const mem_job *job, jobq_batch *out, jobq_record *r, bool keys_only)
+static bool copy_slices(const mem_job *job, jobq_batch *out, jobq_record *r, bool keys_only)
 {
-    if (!show(out, &r->id, job->id) || !show(out, &r->queue, job->queue) ||
-        !show(out, &r->name, job->name) || !show(out, &r->unique, job->unique))
+    if (!copy_slice(out, &r->id, job->id) || !copy_slice(out, &r->queue, job->queue) ||
+        !copy_slice(out, &r->name, job->name) || !copy_slice(out, &r->unique, job->unique))
         return false;
     if (keys_only)
         return true;
-    return show(out, &r->header, job->header) && show(out, &r->body, job->body) &&
-           show(out, &r->error, job->error) && show(out, &r->outcome, job->outcome) &&
-           show_history(job, out, r);
+    return copy_slice(out, &r->header, job->header) && copy_slice(out, &r->body, job->body) &&
+           copy_slice(out, &r->error, job->error) && copy_slice(out, &r->outcome, job->outcome) &&
+           copy_history(job, out, r);
 }
 
 static int copy_job(const mem_job *job, jobq_batch *out, bool keys_only, int64_t now_ms)
 {
     jobq_record *r = jobq_batch_add(out);
 
-    if (!r || !show_texts(job, out, r, keys_only))
+    if (!r || !copy_slices(job, out, r, keys_only))
         return jobq__error_nomem();
     r->counters = job->counters;
     r->fence = job->fence;
@@ -72,10 +72,10 @@ static int copy_job(const mem_job *job, jobq_batch *out, bool keys_only, int64_t
     r->reason = job->reason;
     r->taken_back = job->taken_back;
     r->cancel = job->cancel;
-    r->state = seen_state(job, now_ms);
+    r->state = reported_state(job, now_ms);
     if (r->state == MEM_RESERVED) {
         r->reserved_until_ms = job->worker->alive_until_boot_ms + now_ms - jobq__clock_boot_ms();
-        if (!show(out, &r->reserved_by, job->worker->id))
+        if (!copy_slice(out, &r->reserved_by, job->worker->id))
             return jobq__error_nomem();
     }
     return 0;
@@ -92,8 +92,8 @@ int jobq__memory_find(void *handle, jobq_slice queue, jobq_slice id, jobq_batch 
 
 /* ---- lists ----------------------------------------------------------------------------------- */
 
-/* Where a job stands in the list of its state; smaller first. */
-static void place_of(const mem_job *job, uint8_t state, int64_t part[3])
+/* Computes a job's sort key for listings, which are in ascending order. */
+static void get_sort_key(const mem_job *job, uint8_t state, int64_t part[3])
 {
     part[0] = part[1] = 0;
     part[2] = job->seq;
@@ -109,7 +109,7 @@ static void place_of(const mem_job *job, uint8_t state, int64_t part[3])
 
 static bool matches(const mem_job *job, const jobq_listing *l, int64_t now_ms)
 {
-    if (seen_state(job, now_ms) != l->state ||
+    if (reported_state(job, now_ms) != l->state ||
         (l->queue.p && !jobq__slice_equal(job->queue, l->queue)))
         return false;
     if (l->state != MEM_DEAD)
@@ -119,7 +119,7 @@ static bool matches(const mem_job *job, const jobq_listing *l, int64_t now_ms)
            (l->older_than_ms <= 0 || job->died_at_ms <= now_ms - l->older_than_ms);
 }
 
-/* The first job behind the cursor; moves the cursor onto it. */
+/* Returns the first matching job after the cursor and advances the cursor to it. */
 static const mem_job *next_job(const mem_store *store, const jobq_listing *l, jobq__cursor *cursor,
                                int64_t now_ms)
 {
@@ -131,7 +131,7 @@ static const mem_job *next_job(const mem_store *store, const jobq_listing *l, jo
 
         if (!matches(job, l, now_ms))
             continue;
-        place_of(job, l->state, part);
+        get_sort_key(job, l->state, part);
         if ((cursor->set && jobq__cursor_compare(part, cursor) <= 0) ||
             (best && jobq__cursor_compare(part, &at) > 0))
             continue;
@@ -148,11 +148,11 @@ int jobq__memory_list(void *handle, jobq_listing *l)
 {
     int64_t now_ms = jobq__clock_wall_ms();
     jobq__cursor cursor;
-    size_t shown = 0;
+    size_t count = 0;
     int rc = jobq__cursor_read(l->after, &cursor);
 
     l->next = l->last = jobq__slice(NULL, 0);
-    for (; shown < l->limit && rc == 0; shown++) {
+    for (; count < l->limit && rc == 0; count++) {
         const mem_job *job = next_job(handle, l, &cursor, now_ms);
 
         if (!job)
@@ -160,7 +160,7 @@ int jobq__memory_list(void *handle, jobq_listing *l)
         rc = copy_job(job, l->out, l->keys_only, now_ms);
         rc = rc ? rc : jobq__cursor_set(cursor.part, l);
     }
-    if (rc == 0 && shown == l->limit && next_job(handle, l, &cursor, now_ms))
+    if (rc == 0 && count == l->limit && next_job(handle, l, &cursor, now_ms))
         l->next = l->last;
     return rc;
 }
@@ -178,7 +178,7 @@ int jobq__memory_counts(void *handle, jobq_slice queue, jobq_counts *counts_out)
         if (jobq__slice_equal(q->name, queue))
             counts.capacity = q->capacity;
     for (const mem_job *job = store->first; job; job = job->next) {
-        uint8_t state = seen_state(job, counts.now_ms);
+        uint8_t state = reported_state(job, counts.now_ms);
 
         if (!jobq__slice_equal(job->queue, queue))
             continue;
@@ -217,13 +217,13 @@ int jobq__memory_queues(void *handle, jobq_batch *out)
     while ((queue = next_queue(handle, queue)) != NULL) {
         jobq_record *r = jobq_batch_add(out);
 
-        if (!r || !show(out, &r->queue, queue->name))
+        if (!r || !copy_slice(out, &r->queue, queue->name))
             return jobq__error_nomem();
     }
     return 0;
 }
 
-/* ---- mending --------------------------------------------------------------------------------- */
+/* ---- dead jobs ------------------------------------------------------------------------------- */
 
 static void retry_job(mem_job *job)
 {
@@ -235,7 +235,7 @@ static void retry_job(mem_job *job)
     job->state = MEM_READY;
 }
 
-static int mend_one(mem_store *store, const jobq_mending *m, jobq_slice id)
+static int update_dead_job(mem_store *store, const jobq_mending *m, jobq_slice id)
 {
     mem_job *job = jobq__memory_by_id(store, id);
 
@@ -258,6 +258,6 @@ static int mend_one(mem_store *store, const jobq_mending *m, jobq_slice id)
 int jobq__memory_mend(void *handle, jobq_mending *m)
 {
     for (size_t i = 0; i < m->count; i++)
-        m->results[i] = mend_one(handle, m, m->ids[i]);
+        m->results[i] = update_dead_job(handle, m, m->ids[i]);
     return 0;
 }

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Self-checks. A job here is one element with one state, so only a missing owner could be found.
+ * Audit and diagnostics. A job has a single state field here, so the only possible inconsistency is
+ * a reservation without a worker.
  */
 #include "driver/answers.h"
 #include "driver/cursor.h"
 #include "driver/memory/memory.h"
 
-static int look_at(jobq_audit *a, const mem_job *job, jobq_stray ***link)
+static int check_job(jobq_audit *a, const mem_job *job, jobq_stray ***link)
 {
     jobq_slice id;
 
@@ -23,7 +24,7 @@ int jobq__memory_audit(void *handle, jobq_audit *a)
     const mem_store *store = handle;
     jobq__cursor cursor;
     jobq_stray **link = &a->strays;
-    size_t looked = 0;
+    size_t checked = 0;
     int rc = jobq__cursor_read(a->after, &cursor);
 
     a->strays = NULL;
@@ -32,9 +33,9 @@ int jobq__memory_audit(void *handle, jobq_audit *a)
     for (const mem_job *job = store->first; job && rc == 0; job = job->next) {
         if (job->seq <= cursor.part[2] || !jobq__slice_equal(job->queue, a->queue))
             continue;
-        if (looked++ == a->limit)
+        if (checked++ == a->limit)
             return jobq__cursor_write(cursor.part, a->out, &a->next);
-        rc = look_at(a, job, &link);
+        rc = check_job(a, job, &link);
         cursor.part[2] = job->seq;
     }
     return rc;

@@ -61,7 +61,7 @@ static void close_store(void *handle)
     jobq__free(store);
 }
 
-static int make_schema(void *handle)
+static int migrate_schema(void *handle)
 {
     (void)handle;
     return 0;
@@ -74,39 +74,39 @@ static int read_now(void *handle, int64_t *now_ms_out)
     return 0;
 }
 
-static int no_effect(void *handle, jobq_effect *e)
+static int reject_fenced_statement(void *handle, jobq_effect *e)
 {
     (void)handle;
     (void)e;
     return jobq__error_set(JOBQ_EUNSUPPORTED, "the memory store carries out no statements");
 }
 
-static int no_request(void *handle, jobq_request *r)
+static int reject_tx_statement(void *handle, jobq_request *r)
 {
     (void)handle;
     (void)r;
     return jobq__error_set(JOBQ_EUNSUPPORTED, "the memory store has no statements");
 }
 
-static void earlier(int64_t *due, int64_t candidate)
+static void keep_earliest(int64_t *due, int64_t candidate)
 {
     if (*due == 0 || candidate < *due)
         *due = candidate;
 }
 
-int64_t jobq__memory_next_due(const mem_store *store, bool with_workers, const mem_worker *but)
+int64_t jobq__memory_next_due(const mem_store *store, bool with_workers, const mem_worker *except)
 {
     int64_t due = 0, wall_minus_boot = jobq__clock_wall_ms() - jobq__clock_boot_ms();
 
     for (const mem_job *job = store->first; job; job = job->next) {
-        if (job->state == MEM_DELAYED && !job->follower)
-            earlier(&due, job->available_at_ms);
+        if (job->state == MEM_DELAYED && !job->successor)
+            keep_earliest(&due, job->available_at_ms);
         if (job->state >= MEM_DONE && job->keep_until_ms > 0)
-            earlier(&due, job->keep_until_ms);
+            keep_earliest(&due, job->keep_until_ms);
     }
     for (const mem_worker *worker = store->workers; worker && with_workers; worker = worker->next)
-        if (worker != but && !worker->taken)
-            earlier(&due, worker->alive_until_boot_ms + wall_minus_boot);
+        if (worker != except && !worker->rescued)
+            keep_earliest(&due, worker->alive_until_boot_ms + wall_minus_boot);
     return due;
 }
 
@@ -123,7 +123,7 @@ const jobq_driver jobq__memory_driver = {
     .open = open_store,
     .close = close_store,
     .forget = close_store, /* nothing is shared with the parent */
-    .schema = make_schema,
+    .schema = migrate_schema,
     .push = jobq__memory_push,
     .exchange = jobq__memory_exchange,
     .renew = jobq__memory_renew,
@@ -145,7 +145,7 @@ const jobq_driver jobq__memory_driver = {
     .capacity = jobq__memory_capacity,
     .book = jobq__memory_book,
     .minutes = jobq__memory_minutes,
-    .effect = no_effect,
-    .request = no_request,
+    .effect = reject_fenced_statement,
+    .request = reject_tx_statement,
     .now = read_now,
 };

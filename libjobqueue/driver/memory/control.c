@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * What people ask of workers: pauses, the generation, cancelled jobs; and clearing a queue.
+ * Pausing, restarting, cancelling and clearing.
  */
 #include "driver/memory/memory.h"
 #include "util/alloc.h"
@@ -66,26 +66,26 @@ static int end_pause(mem_store *store, const jobq_control *c)
     return 0;
 }
 
-static int show_pauses(const mem_store *store, jobq_control *c)
+static int copy_pauses(const mem_store *store, jobq_control *c)
 {
     jobq_pause **link = &c->pauses;
 
     c->pauses = NULL;
     for (const mem_pause *pause = store->pauses; pause; pause = pause->next) {
-        jobq_pause *shown;
+        jobq_pause *copy;
 
         if (pause->until_ms > 0 && pause->until_ms <= c->now_ms)
             continue;
-        shown = jobq_batch_alloc(c->out, sizeof(*shown));
-        if (!shown)
+        copy = jobq_batch_alloc(c->out, sizeof(*copy));
+        if (!copy)
             return jobq__error_nomem();
         if (pause->queue.p)
-            shown->queue = jobq_batch_copy(c->out, pause->queue.p, pause->queue.n);
-        if (pause->queue.p && !shown->queue.p)
+            copy->queue = jobq_batch_copy(c->out, pause->queue.p, pause->queue.n);
+        if (pause->queue.p && !copy->queue.p)
             return jobq__error_nomem();
-        shown->until_ms = pause->until_ms;
-        *link = shown;
-        link = &shown->next;
+        copy->until_ms = pause->until_ms;
+        *link = copy;
+        link = &copy->next;
     }
     return 0;
 }
@@ -106,7 +106,7 @@ int jobq__memory_control(void *handle, jobq_control *c)
     c->now_ms = jobq__clock_wall_ms();
     c->generation = store->generation;
     c->control = store->control;
-    return show_pauses(store, c);
+    return copy_pauses(store, c);
 }
 
 /* ---- cancel, clear --------------------------------------------------------------------------- */
@@ -116,7 +116,7 @@ static int bury(mem_store *store, mem_job *job, const jobq_cancelling *c)
     if (!jobq__memory_keep_history(job, c->history) || !jobq__memory_keep_follow(store, c->follow))
         return jobq__error_nomem();
     jobq__memory_give_up_key(store, job);
-    job->follower = false;
+    job->successor = false;
     job->state = MEM_DEAD;
     job->reason = c->reason;
     job->died_at_ms = jobq__clock_wall_ms();

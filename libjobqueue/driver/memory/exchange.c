@@ -10,7 +10,7 @@
 
 /* ---- settle ---------------------------------------------------------------------------------- */
 
-static bool keep_text(jobq_slice *to, jobq_slice text)
+static bool replace_slice(jobq_slice *to, jobq_slice text)
 {
     jobq_slice copy;
 
@@ -72,11 +72,11 @@ static void settle_done(mem_store *store, mem_job *job, const jobq_settlement *s
     job->keep_until_ms = now_ms + s->keep_ms;
 }
 
-static void settle_back(mem_job *job, const jobq_settlement *s, int64_t now_ms)
+static void settle_retry(mem_job *job, const jobq_settlement *s, int64_t now_ms)
 {
     put_counters(job, &s->counters);
     job->taken_back = false;
-    /* One that is to be cancelled is judged without delay. */
+    /* A job with a pending cancel request skips the delay, so that it is cancelled promptly. */
     job->available_at_ms = now_ms + (s->delay_ms > 0 && !job->cancel ? s->delay_ms : 0);
     job->state = s->delay_ms > 0 && !job->cancel ? MEM_DELAYED : MEM_READY;
 }
@@ -102,7 +102,7 @@ static int settle_one(mem_store *store, const mem_worker *worker, jobq_settlemen
     if (!job || job->state != MEM_RESERVED || job->worker != worker ||
         !jobq__token_equal(jobq__memory_token(job), s->token))
         return 0;
-    if (!keep_text(&job->error, s->error) || !keep_text(&job->outcome, s->outcome) ||
+    if (!replace_slice(&job->error, s->error) || !replace_slice(&job->outcome, s->outcome) ||
         !jobq__memory_keep_history(job, s->history) || !jobq__memory_keep_follow(store, s->follow))
         return jobq__error_nomem();
     s->result = 0;
@@ -114,7 +114,7 @@ static int settle_one(mem_store *store, const mem_worker *worker, jobq_settlemen
     if (s->op == JOBQ_OP_DONE)
         settle_done(store, job, s, now_ms);
     else if (s->op == JOBQ_OP_BACK)
-        settle_back(job, s, now_ms);
+        settle_retry(job, s, now_ms);
     else if (s->op == JOBQ_OP_GIVE_BACK)
         job->state = MEM_READY;
     else
@@ -124,7 +124,7 @@ static int settle_one(mem_store *store, const mem_worker *worker, jobq_settlemen
 
 /* ---- reserve --------------------------------------------------------------------------------- */
 
-/* Rule C1: priority, then the time it became available, then push order. */
+/* Orders by priority, then due time, then push order. */
 static bool runs_before(const mem_job *a, const mem_job *b)
 {
     if (a->priority != b->priority)
@@ -134,12 +134,12 @@ static bool runs_before(const mem_job *a, const mem_job *b)
     return a->seq < b->seq;
 }
 
-static mem_job *best_of(const mem_store *store, jobq_slice queue, bool taken_back_too)
+static mem_job *find_next_job(const mem_store *store, jobq_slice queue, bool include_rescued)
 {
     mem_job *best = NULL;
 
     for (mem_job *job = store->first; job; job = job->next)
-        if (job->state == MEM_READY && (taken_back_too || !job->taken_back) &&
+        if (job->state == MEM_READY && (include_rescued || !job->taken_back) &&
             jobq__slice_equal(job->queue, queue) && (!best || runs_before(job, best)))
             best = job;
     return best;
@@ -173,8 +173,8 @@ static bool copy_out(const mem_job *job, jobq_batch *out)
     return r->id.p && r->queue.p && r->name.p && r->body.p;
 }
 
-/* The worker's record is made sure of by the hand-out itself. */
-static bool hand_out(mem_store *store, mem_job *job, const jobq_exchange *x)
+/* Also creates or renews the worker's record if necessary. */
+static bool reserve_job(mem_store *store, mem_job *job, const jobq_exchange *x)
 {
     mem_worker *worker = jobq__memory_keep_worker(store, x->worker, x->lease_ms);
 
@@ -189,23 +189,23 @@ static bool hand_out(mem_store *store, mem_job *job, const jobq_exchange *x)
 }
 
 static int reserve_from(mem_store *store, const jobq_exchange *x, jobq_slice queue, size_t *count,
-                        size_t *taken, size_t *bytes)
+                        size_t *rescued, size_t *bytes)
 {
     while (*count < x->want && (*count == 0 || x->want_bytes == 0 || *bytes < x->want_bytes)) {
-        mem_job *job = best_of(store, queue, *taken < x->want_taken_back);
+        mem_job *job = find_next_job(store, queue, *rescued < x->want_taken_back);
 
         if (!job)
             return 0;
         *count += 1;
-        *taken += job->taken_back;
+        *rescued += job->taken_back;
         *bytes += job->body.n;
-        if (!hand_out(store, job, x))
+        if (!reserve_job(store, job, x))
             return jobq__error_nomem();
     }
     return 0;
 }
 
-/* Without memory for the answer nothing was handed out. */
+/* Reverts the reservations made after `nonce`, following an allocation failure. */
 static void undo(mem_store *store, uint64_t nonce)
 {
     for (mem_job *job = store->first; job; job = job->next)
@@ -218,12 +218,12 @@ static void undo(mem_store *store, uint64_t nonce)
 
 static int reserve(mem_store *store, jobq_exchange *x)
 {
-    size_t count = 0, taken = 0, bytes = 0;
+    size_t count = 0, rescued = 0, bytes = 0;
     uint64_t nonce = store->last_nonce;
     int rc = 0;
 
     for (size_t i = 0; i < x->queue_count && rc == 0; i++)
-        rc = reserve_from(store, x, x->queues[i], &count, &taken, &bytes);
+        rc = reserve_from(store, x, x->queues[i], &count, &rescued, &bytes);
     if (rc < 0)
         undo(store, nonce);
     return rc;
@@ -242,7 +242,7 @@ int jobq__memory_exchange(void *handle, jobq_exchange *x)
     if (rc < 0)
         return rc;
     x->settled = true;
-    x->running_stored = x->running_count > 0 && worker && !worker->taken;
+    x->running_stored = x->running_count > 0 && worker && !worker->rescued;
     if (x->running_stored && !jobq__memory_set_running(worker, x->running, x->running_count))
         return jobq__error_nomem();
     if (x->want > 0 && x->queue_count > 0)

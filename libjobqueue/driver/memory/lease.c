@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Workers' records, and maintenance: promoting, judging expired workers, forgetting kept results.
+ * Worker records and maintenance: promoting due jobs, rescuing jobs and purging expired ones.
  */
 #include <string.h>
 
@@ -44,7 +44,7 @@ static void remove_worker(mem_store *store, mem_worker *worker)
     free_worker(worker);
 }
 
-static int64_t count_held(const mem_store *store, const mem_worker *worker)
+static int64_t count_reserved(const mem_store *store, const mem_worker *worker)
 {
     int64_t n = 0;
 
@@ -114,21 +114,21 @@ int jobq__memory_renew(void *handle, jobq_renewal *r)
 {
     mem_store *store = handle;
     mem_worker *worker = jobq__memory_worker(store, r->worker);
-    bool taken;
+    bool rescued;
 
     if (!worker)
         worker = make_worker(store, r->worker);
     if (!worker || !describe(worker, r) ||
         !jobq__memory_set_running(worker, r->running, r->running_count))
         return jobq__error_nomem();
-    taken = worker->taken;
-    worker->taken = false;
+    rescued = worker->rescued;
+    worker->rescued = false;
     worker->lease_ms = r->lease_ms;
     worker->alive_until_boot_ms = jobq__clock_boot_ms() + r->lease_ms;
     r->now_ms = jobq__clock_wall_ms();
-    r->held = count_held(store, worker);
+    r->held = count_reserved(store, worker);
     r->control = store->control;
-    if (taken)
+    if (rescued)
         return jobq__refuse_lapsed("memory", r->worker);
     return 0;
 }
@@ -138,7 +138,7 @@ int jobq__memory_leave(void *handle, jobq_slice id)
     mem_store *store = handle;
     mem_worker *worker = jobq__memory_worker(store, id);
 
-    if (worker && count_held(store, worker) == 0)
+    if (worker && count_reserved(store, worker) == 0)
         remove_worker(store, worker);
     return 0;
 }
@@ -168,7 +168,7 @@ int jobq__memory_held(void *handle, jobq_slice id, jobq_batch *out)
     return 0;
 }
 
-static void show_text(jobq_batch *out, jobq_slice *to, jobq_slice from)
+static void copy_slice(jobq_batch *out, jobq_slice *to, jobq_slice from)
 {
     if (from.p)
         *to = jobq_batch_copy(out, from.p, from.n);
@@ -182,22 +182,22 @@ int jobq__memory_workers(void *handle, jobq_batch *out)
     for (const mem_worker *worker = store->workers; worker; worker = worker->next) {
         jobq_worker_record *r;
 
-        if (jobq__memory_expired(worker) && count_held(store, worker) == 0)
+        if (jobq__memory_expired(worker) && count_reserved(store, worker) == 0)
             continue;
         r = jobq_batch_add_worker(out);
         if (!r)
             return jobq__error_nomem();
-        show_text(out, &r->id, worker->id);
-        show_text(out, &r->host, worker->host);
-        show_text(out, &r->queues, worker->queues);
-        show_text(out, &r->names, worker->names);
+        copy_slice(out, &r->id, worker->id);
+        copy_slice(out, &r->host, worker->host);
+        copy_slice(out, &r->queues, worker->queues);
+        copy_slice(out, &r->names, worker->names);
         r->pid = worker->pid;
         r->processes = worker->processes;
         r->started_at_ms = worker->started_at_ms;
         r->alive_until_ms = worker->alive_until_boot_ms + wall_minus_boot;
         r->lease_ms = worker->lease_ms;
         r->running = (int64_t)worker->running_count;
-        r->held = count_held(store, worker);
+        r->held = count_reserved(store, worker);
     }
     return 0;
 }
@@ -209,7 +209,7 @@ static mem_job *first_due(const mem_store *store, int64_t now_ms)
     mem_job *best = NULL;
 
     for (mem_job *job = store->first; job; job = job->next)
-        if (job->state == MEM_DELAYED && !job->follower && job->available_at_ms <= now_ms &&
+        if (job->state == MEM_DELAYED && !job->successor && job->available_at_ms <= now_ms &&
             (!best || job->available_at_ms < best->available_at_ms))
             best = job;
     return best;
@@ -223,8 +223,8 @@ static bool was_running(const mem_worker *worker, const mem_job *job)
     return false;
 }
 
-/* Without memory there is none. */
-static void note_lost(mem_job *job, const jobq_maintenance *m)
+/* The entry is skipped if memory runs out. */
+static void add_crash_entry(mem_job *job, const jobq_maintenance *m)
 {
     jobq__buf entry = {0};
 
@@ -239,42 +239,43 @@ static void note_lost(mem_job *job, const jobq_maintenance *m)
     jobq__buf_free(&entry);
 }
 
-/* Rule C5: listed as running = a crash; else a loss, and so many losses in a row are a crash. */
-static void take_back(mem_job *job, const jobq_maintenance *m)
+/* A job in the running list is charged a crash, and any other job a loss. `loss_cap` consecutive
+ * losses also count as a crash. */
+static void rescue_job(mem_job *job, const jobq_maintenance *m)
 {
     mem_worker *worker = job->worker;
 
     if (was_running(worker, job) || (m->loss_cap > 0 && job->counters.losses + 1 >= m->loss_cap)) {
         job->counters.crashes++;
         job->counters.losses = 0;
-        note_lost(job, m);
+        add_crash_entry(job, m);
     } else {
         job->counters.losses++;
     }
     job->state = MEM_READY;
     job->taken_back = true;
     job->worker = NULL;
-    worker->taken = true;
+    worker->rescued = true;
 }
 
-static void judge_workers(mem_store *store, jobq_maintenance *m)
+static void rescue_expired(mem_store *store, jobq_maintenance *m)
 {
     mem_worker *next;
 
     for (mem_job *job = store->first; job && m->handled < m->limit; job = job->next)
         if (job->state == MEM_RESERVED && jobq__memory_expired(job->worker)) {
-            take_back(job, m);
+            rescue_job(job, m);
             m->handled++;
         }
     for (mem_worker *worker = store->workers; worker; worker = next) {
         next = worker->next;
-        if (jobq__memory_expired(worker) && !worker->taken && count_held(store, worker) == 0)
+        if (jobq__memory_expired(worker) && !worker->rescued && count_reserved(store, worker) == 0)
             remove_worker(store, worker);
     }
 }
 
-/* Kept results, and dead jobs whose retention is over. */
-static void collect(mem_store *store, jobq_maintenance *m)
+/* Deletes done and dead jobs whose retention has expired. */
+static void purge_expired(mem_store *store, jobq_maintenance *m)
 {
     mem_job *next;
 
@@ -299,8 +300,8 @@ int jobq__memory_maintain(void *handle, jobq_maintenance *m)
         m->handled++;
     }
     if (m->take_back)
-        judge_workers(store, m);
-    collect(store, m);
+        rescue_expired(store, m);
+    purge_expired(store, m);
     jobq__memory_drop_minutes(store, m->now_ms / 60000 - INT64_C(24) * 60);
     m->more = m->handled >= m->limit;
     m->next_due_ms = jobq__memory_next_due(store, m->take_back, NULL);

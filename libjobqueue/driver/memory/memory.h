@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The memory driver: the contract in its plainest form. It is what tests compare the other drivers
- * with, so everything is a list and a scan, and nothing is clever. One store per open handle, one
- * process, one thread.
+ * The memory driver. Tests use it as the reference for the other drivers, so it favors simple lists
+ * and scans over speed. Each handle is a separate store for one thread of one process.
  */
 #ifndef JOBQ_DRIVER_MEMORY_H
 #define JOBQ_DRIVER_MEMORY_H
@@ -16,8 +15,8 @@ typedef struct mem_worker {
     struct mem_worker *next;
     jobq_slice id, host, queues, names;
     int64_t pid, processes, started_at_ms, lease_ms;
-    int64_t alive_until_boot_ms; /* boot clock: wall-clock steps change no lease (rule C12) */
-    bool taken;                  /* lapsed, and jobs were taken from it */
+    int64_t alive_until_boot_ms; /* on the boot clock, so wall-clock jumps do not affect it */
+    bool rescued;                /* the lease expired and jobs were rescued */
     jobq_lease_token *running;
     size_t running_count;
 } mem_worker;
@@ -33,19 +32,19 @@ typedef struct mem_job {
     int64_t fence, enqueued_at_ms, base_at_ms, available_at_ms, died_at_ms, keep_until_ms;
     int32_t version;
     uint8_t priority, state, reason;
-    uint8_t cancel; /* JOBQ_CANCEL_*: asked for, not yet settled */
+    uint8_t cancel; /* pending JOBQ_CANCEL_* request */
     bool taken_back;
-    bool key_free;      /* its unique key is another's to have (JOBQ_OP_FREE_KEY) */
-    bool follower;      /* delayed until the key's holder gives it up */
-    mem_worker *worker; /* state reserved */
-    uint64_t nonce;     /* of the hand-out */
+    bool key_free;      /* the job has released its unique key */
+    bool successor;     /* delayed until the key's owner releases it */
+    mem_worker *worker; /* set while reserved */
+    uint64_t nonce;     /* identifies the delivery */
 } mem_job;
 
 typedef struct mem_queue {
     struct mem_queue *next;
     jobq_slice name;
     int64_t capacity; /* 0 = no limit */
-    bool limited;     /* a capacity was set, be it 0 */
+    bool limited;     /* a capacity was set, even if to 0 */
 } mem_queue;
 
 typedef struct mem_pause {
@@ -78,14 +77,15 @@ extern const jobq_driver jobq__memory_driver;
 bool jobq__memory_copy(jobq_slice *to, jobq_slice from); /* false: no memory; absent stays absent */
 void jobq__memory_drop(jobq_slice *s);
 bool jobq__memory_keep_history(mem_job *job, jobq_slice entry); /* false: no memory */
-int64_t jobq__memory_next_due(const mem_store *store, bool with_workers, const mem_worker *but);
+int64_t jobq__memory_next_due(const mem_store *store, bool with_workers, const mem_worker *except);
 /* push.c */
 int jobq__memory_push(void *handle, jobq_push *items, size_t n);
 mem_job *jobq__memory_by_id(const mem_store *store, jobq_slice id);
 mem_job *jobq__memory_holder(const mem_store *store, jobq_slice queue, jobq_slice unique);
 void jobq__memory_remove(mem_store *store, mem_job *job);
-mem_queue *jobq__memory_queue(mem_store *store, jobq_slice name); /* made; NULL: no memory */
-/* The job no longer has its unique key; its follower takes it. */
+/* Finds or creates a queue. Returns NULL if out of memory. */
+mem_queue *jobq__memory_queue(mem_store *store, jobq_slice name);
+/* Releases the job's unique key and passes it to the successor, if any. */
 void jobq__memory_give_up_key(mem_store *store, mem_job *job);
 /* exchange.c */
 int jobq__memory_exchange(void *handle, jobq_exchange *x);
@@ -98,8 +98,7 @@ int jobq__memory_workers(void *handle, jobq_batch *out);
 int jobq__memory_maintain(void *handle, jobq_maintenance *m);
 bool jobq__memory_expired(const mem_worker *worker);
 mem_worker *jobq__memory_worker(const mem_store *store, jobq_slice id);
-/* The record a reservation stands on: made or revived when there is none that lives.
- * NULL: no memory. */
+/* Creates the worker's record, or renews it if it has expired. Returns NULL if out of memory. */
 mem_worker *jobq__memory_keep_worker(mem_store *store, jobq_slice id, int64_t lease_ms);
 /* Replaces the worker's running list. Returns false if out of memory. */
 bool jobq__memory_set_running(mem_worker *worker, const jobq_lease_token *running, size_t count);
@@ -114,7 +113,7 @@ int jobq__memory_control(void *handle, jobq_control *c);
 int jobq__memory_cancel(void *handle, jobq_cancelling *c);
 int jobq__memory_clear(void *handle, jobq_clearing *c);
 void jobq__memory_drop_pauses(mem_store *store);
-/* numbers.c */
+/* metrics.c */
 int jobq__memory_capacity(void *handle, jobq_limit *l);
 int jobq__memory_book(void *handle, const jobq_minute *minutes, size_t n);
 int jobq__memory_minutes(void *handle, jobq_minutes *m);

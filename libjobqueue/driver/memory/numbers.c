@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Capacities, and what happened minute by minute.
+ * Queue capacities and per-minute metrics.
  */
 #include "driver/memory/memory.h"
 #include "util/alloc.h"
@@ -21,27 +21,27 @@ int jobq__memory_capacity(void *handle, jobq_limit *l)
     return 0;
 }
 
-/* ---- minutes --------------------------------------------------------------------------------- */
+/* ---- metrics --------------------------------------------------------------------------------- */
 
-static mem_minute *minute_of(mem_store *store, const jobq_minute *booked)
+static mem_minute *minute_of(mem_store *store, const jobq_minute *delta)
 {
-    mem_minute **link = &store->minutes, *made;
+    mem_minute **link = &store->minutes, *entry;
 
     for (; *link; link = &(*link)->next) /* oldest first */
-        if ((*link)->sums.minute > booked->minute)
+        if ((*link)->sums.minute > delta->minute)
             break;
-        else if ((*link)->sums.minute == booked->minute &&
-                 jobq__slice_equal((*link)->queue, booked->queue))
+        else if ((*link)->sums.minute == delta->minute &&
+                 jobq__slice_equal((*link)->queue, delta->queue))
             return *link;
-    made = jobq__zalloc(sizeof(*made));
-    if (!made || !jobq__memory_copy(&made->queue, booked->queue)) {
-        jobq__free(made);
+    entry = jobq__zalloc(sizeof(*entry));
+    if (!entry || !jobq__memory_copy(&entry->queue, delta->queue)) {
+        jobq__free(entry);
         return NULL;
     }
-    made->sums.minute = booked->minute;
-    made->next = *link;
-    *link = made;
-    return made;
+    entry->sums.minute = delta->minute;
+    entry->next = *link;
+    *link = entry;
+    return entry;
 }
 
 int jobq__memory_book(void *handle, const jobq_minute *minutes, size_t n)
@@ -67,19 +67,19 @@ int jobq__memory_minutes(void *handle, jobq_minutes *m)
     m->minutes = NULL;
     m->now_ms = jobq__clock_wall_ms();
     for (const mem_minute *minute = store->minutes; minute; minute = minute->next) {
-        jobq_minute *shown;
+        jobq_minute *copy;
 
         if (minute->sums.minute < m->from_minute || !jobq__slice_equal(minute->queue, m->queue))
             continue;
-        shown = jobq_batch_alloc(m->out, sizeof(*shown));
-        if (!shown)
+        copy = jobq_batch_alloc(m->out, sizeof(*copy));
+        if (!copy)
             return jobq__error_nomem();
-        *shown = minute->sums;
-        shown->queue = jobq_batch_copy(m->out, minute->queue.p, minute->queue.n);
-        if (!shown->queue.p)
+        *copy = minute->sums;
+        copy->queue = jobq_batch_copy(m->out, minute->queue.p, minute->queue.n);
+        if (!copy->queue.p)
             return jobq__error_nomem();
-        *link = shown;
-        link = &shown->next;
+        *link = copy;
+        link = &copy->next;
     }
     return 0;
 }

@@ -28,11 +28,12 @@ mem_job *jobq__memory_by_id(const mem_store *store, jobq_slice id)
     return job;
 }
 
-static mem_job *with_key(const mem_store *store, jobq_slice queue, jobq_slice unique, bool follower)
+static mem_job *with_key(const mem_store *store, jobq_slice queue, jobq_slice unique,
+                         bool successor)
 {
     for (mem_job *job = store->first; job && unique.p; job = job->next)
         if (job->unique.p && job->state <= MEM_RESERVED && !job->key_free &&
-            job->follower == follower && jobq__slice_equal(job->unique, unique) &&
+            job->successor == successor && jobq__slice_equal(job->unique, unique) &&
             jobq__slice_equal(job->queue, queue))
             return job;
     return NULL;
@@ -45,11 +46,11 @@ mem_job *jobq__memory_holder(const mem_store *store, jobq_slice queue, jobq_slic
 
 void jobq__memory_give_up_key(mem_store *store, mem_job *job)
 {
-    mem_job *follower = job->follower ? NULL : with_key(store, job->queue, job->unique, true);
+    mem_job *successor = job->successor ? NULL : with_key(store, job->queue, job->unique, true);
 
     job->key_free = true;
-    if (follower)
-        follower->follower = false; /* delayed until its own time */
+    if (successor)
+        successor->successor = false; /* it stays delayed until its own due time */
 }
 
 static void free_job(mem_job *job)
@@ -153,7 +154,7 @@ static bool is_full(mem_store *store, const mem_queue *queue)
     return queue->capacity > 0 && count >= queue->capacity;
 }
 
-static int store_new(mem_store *store, jobq_push *item, int64_t now_ms, bool follower)
+static int store_new(mem_store *store, jobq_push *item, int64_t now_ms, bool successor)
 {
     const mem_queue *queue = jobq__memory_queue(store, item->queue);
     mem_job *job;
@@ -165,11 +166,11 @@ static int store_new(mem_store *store, jobq_push *item, int64_t now_ms, bool fol
     job = queue ? make_job(item, now_ms) : NULL;
     if (!job)
         return jobq__error_nomem();
-    job->follower = follower;
-    if (follower)
+    job->successor = successor;
+    if (successor)
         job->state = MEM_DELAYED;
     link_job(store, job);
-    item->result = follower ? 2 : 0;
+    item->result = successor ? 2 : 0;
     return 0;
 }
 
@@ -199,14 +200,14 @@ static bool replace_header(mem_job *job, jobq_slice header)
 static int add_alias(mem_store *store, const mem_job *job, const jobq_push *item)
 {
     const int64_t remember_ms = jobq__promises_remember_ms(item->header);
-    jobq_push bare = *item;
+    jobq_push tombstone = *item;
     mem_job *alias;
 
     if (remember_ms <= 0)
         return 0;
-    bare.header = bare.unique = (jobq_slice){0};
-    bare.body = job->id;
-    alias = make_job(&bare, job->enqueued_at_ms);
+    tombstone.header = tombstone.unique = (jobq_slice){0};
+    tombstone.body = job->id;
+    alias = make_job(&tombstone, job->enqueued_at_ms);
     if (!alias)
         return jobq__error_nomem();
     alias->state = MEM_DONE;
@@ -216,7 +217,7 @@ static int add_alias(mem_store *store, const mem_job *job, const jobq_push *item
     return 0;
 }
 
-/* Without memory it may be half replaced; a test's oracle does not run out of it. */
+/* An allocation failure can leave the job partly replaced, which is acceptable for a test store. */
 static int replace(mem_store *store, mem_job *job, jobq_push *item, int64_t now_ms)
 {
     const int64_t latest_ms = job->enqueued_at_ms + item->max_wait_ms;
@@ -235,16 +236,16 @@ static int replace(mem_store *store, mem_job *job, jobq_push *item, int64_t now_
     jobq__memory_drop(&job->outcome);
     job->base_at_ms = now_ms;
     job->available_at_ms = due_ms;
-    job->state = job->follower || due_ms > now_ms ? MEM_DELAYED : MEM_READY;
+    job->state = job->successor || due_ms > now_ms ? MEM_DELAYED : MEM_READY;
     memcpy(item->holder, job->id.p, job->id.n + 1);
     item->result = 2;
     return add_alias(store, job, item);
 }
 
-/* Rule B6: the key is held. */
-static int push_held(mem_store *store, mem_job *holder, jobq_push *item, int64_t now_ms)
+/* Handles a push whose unique key is owned by another job. */
+static int resolve_key_conflict(mem_store *store, mem_job *holder, jobq_push *item, int64_t now_ms)
 {
-    mem_job *follower = with_key(store, item->queue, item->unique, true);
+    mem_job *successor = with_key(store, item->queue, item->unique, true);
     int rc;
 
     if (item->on_duplicate != JOBQ_DUPLICATE_REPLACE) {
@@ -252,8 +253,8 @@ static int push_held(mem_store *store, mem_job *holder, jobq_push *item, int64_t
         item->result = 1;
         return 0;
     }
-    if (follower || holder->state != MEM_RESERVED)
-        return replace(store, follower ? follower : holder, item, now_ms);
+    if (successor || holder->state != MEM_RESERVED)
+        return replace(store, successor ? successor : holder, item, now_ms);
     rc = store_new(store, item, now_ms, true);
     if (rc == 0 && item->result == 2) {
         memcpy(item->holder, item->id.p, item->id.n);
@@ -271,11 +272,12 @@ static int push_one(mem_store *store, jobq_push *item, int64_t now_ms)
         return 0;
     }
     holder = jobq__memory_holder(store, item->queue, item->unique);
-    return holder ? push_held(store, holder, item, now_ms) : store_new(store, item, now_ms, false);
+    return holder ? resolve_key_conflict(store, holder, item, now_ms)
+                  : store_new(store, item, now_ms, false);
 }
 
-/* An id is free when its time is over, whether or not maintenance has come by (rule B5). */
-static void free_lapsed_id(mem_store *store, jobq_slice id, int64_t now_ms)
+/* Deletes an expired job with this id, so that reuse of the id does not depend on maintenance. */
+static void free_expired_id(mem_store *store, jobq_slice id, int64_t now_ms)
 {
     mem_job *job = jobq__memory_by_id(store, id);
 
@@ -291,7 +293,7 @@ int jobq__memory_push(void *handle, jobq_push *items, size_t n)
 
     for (size_t i = 0; i < n; i++)
         if (!items[i].fresh_id)
-            free_lapsed_id(store, items[i].id, now_ms);
+            free_expired_id(store, items[i].id, now_ms);
     before = store->last;
     for (size_t i = 0; i < n; i++) {
         int rc = push_one(store, &items[i], now_ms);

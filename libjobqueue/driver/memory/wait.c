@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Waiting. Nobody else can push into this store, so only time and the doorbell can end it.
+ * Waiting. No other thread or process can push to this store, so only a timer or wake_fd ends a
+ * wait.
  */
 #include "driver/memory/memory.h"
 #include "util/clock.h"
@@ -26,7 +27,7 @@ static bool has_ended(const mem_store *store, jobq_slice id)
 int jobq__memory_wait(void *handle, const jobq_wait *w)
 {
     mem_store *store = handle;
-    /* Who waits for a job alone takes none: what is due is others' business. */
+    /* A caller that waits for one job ignores other due jobs. */
     int64_t due = w->queue_count || !w->job.p ? jobq__memory_next_due(store, false, NULL) : 0;
     int64_t left = due - jobq__clock_wall_ms();
     bool due_first = due > 0 && (w->timeout_ms < 0 || left <= w->timeout_ms);

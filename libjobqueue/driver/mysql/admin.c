@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Counts, names of queues, and mending dead jobs.
+ * Queue counts and names, and retrying or deleting dead jobs.
  */
 #include "driver/mysql/mysql.h"
 #include "util/error.h"
@@ -9,33 +9,35 @@
 #define READY JOBS "state_or_worker IN (0, 1))"
 #define DUE JOBS "state_or_worker=2 AND available_at<=" NOW_MS ")"
 #define DELAYED JOBS "(state_or_worker=5 OR (state_or_worker=2 AND available_at>" NOW_MS ")))"
-#define HELD JOBS "state_or_worker>=16)"
+#define ASSIGNED JOBS "state_or_worker>=16)"
 #define DEAD JOBS "state_or_worker=4)"
-#define HELD_BY                                                     \
+#define FROM_WORKER_JOBS                                            \
     "FROM jobqueue_worker w STRAIGHT_JOIN jobqueue_job j " BY_STATE \
     "ON j.state_or_worker=w.worker AND j.queue=?2 "
-#define RESERVED "(SELECT COUNT(*) " HELD_BY "WHERE " LAPSE_OF_W ">" NOW_MS ")"
+#define RESERVED "(SELECT COUNT(*) " FROM_WORKER_JOBS "WHERE " LEASE_EXPIRY_OF_W ">" NOW_MS ")"
 #define CAPACITY "(SELECT capacity FROM jobqueue_capacity WHERE queue=?2)"
-#define COUNTS                                                                          \
-    "SELECT " NOW_MS ", " READY ", " DUE ", " DELAYED ", " RESERVED ", " HELD ", " DEAD \
+#define COUNTS                                                                              \
+    "SELECT " NOW_MS ", " READY ", " DUE ", " DELAYED ", " RESERVED ", " ASSIGNED ", " DEAD \
     ", " CAPACITY
-/* The line is sorted by ranking first: its oldest is the first of one of the ten. */
-#define FIRST_OF(place, ranking, more)                                                          \
-    "SELECT MIN(available_at) AS at FROM jobqueue_job " BY_STATE "WHERE state_or_worker=" place \
+/* The index is sorted by ranking first, so the oldest job is the first of one of the ten
+ * rankings. */
+#define FIRST_OF(state, ranking, more)                                                          \
+    "SELECT MIN(available_at) AS at FROM jobqueue_job " BY_STATE "WHERE state_or_worker=" state \
     " AND queue=?2 AND ranking=" ranking more " UNION ALL "
-#define FIRST_IN(place, more)  \
-    FIRST_OF(place, "0", more) \
-    FIRST_OF(place, "1", more) \
-    FIRST_OF(place, "2", more) \
-    FIRST_OF(place, "3", more) \
-    FIRST_OF(place, "4", more) \
-    FIRST_OF(place, "5", more) \
-    FIRST_OF(place, "6", more) \
-    FIRST_OF(place, "7", more) \
-    FIRST_OF(place, "8", more) \
-    FIRST_OF(place, "9", more)
+#define FIRST_IN(state, more)  \
+    FIRST_OF(state, "0", more) \
+    FIRST_OF(state, "1", more) \
+    FIRST_OF(state, "2", more) \
+    FIRST_OF(state, "3", more) \
+    FIRST_OF(state, "4", more) \
+    FIRST_OF(state, "5", more) \
+    FIRST_OF(state, "6", more) \
+    FIRST_OF(state, "7", more) \
+    FIRST_OF(state, "8", more) \
+    FIRST_OF(state, "9", more)
 #define IF_DUE " AND available_at<=" NOW_MS
-#define FIRST_EXPIRED "SELECT MIN(j.available_at) " HELD_BY "WHERE " LAPSE_OF_W "<=" NOW_MS
+#define FIRST_EXPIRED \
+    "SELECT MIN(j.available_at) " FROM_WORKER_JOBS "WHERE " LEASE_EXPIRY_OF_W "<=" NOW_MS
 #define OLDEST                                                                        \
     "SELECT MIN(at) FROM (" FIRST_IN("0", "") FIRST_IN("1", "") FIRST_IN("2", IF_DUE) \
         FIRST_EXPIRED ") o"
@@ -59,8 +61,8 @@
 #define FIND_DEAD                                                \
     "SELECT seq, IFNULL(keep_until<=" NOW_MS ", 0), keep_until " \
     "FROM jobqueue_job WHERE id=?1 AND state_or_worker=4"
-#define UNKEEP "DELETE FROM jobqueue_expiry WHERE keep_until=?2 AND seq=?1"
-#define KEY_HELD                                        \
+#define DELETE_EXPIRY "DELETE FROM jobqueue_expiry WHERE keep_until=?2 AND seq=?1"
+#define KEY_IN_USE                                      \
     "SELECT 1 FROM jobqueue_job d JOIN jobqueue_job h " \
     "ON h.queue=d.queue AND h.unique_key=d.unique_key AND h.key_state=1 WHERE d.seq=?1"
 #define RETRY                                                                                                                                                                                                                                                           \
@@ -74,9 +76,9 @@
 typedef struct {
     mysql_arg args[2]; /* start of the server, queue */
     jobq_counts counts;
-} counting;
+} count_params;
 
-static int read_counts(mysql_store *store, counting *c)
+static int read_counts(mysql_store *store, count_params *c)
 {
     mysql_statement *rows = NULL;
     int rc = jobq__mysql_select(store, COUNTS, c->args, &rows);
@@ -96,7 +98,7 @@ static int read_counts(mysql_store *store, counting *c)
 
 static int count(mysql_store *store, void *payload)
 {
-    counting *c = payload;
+    count_params *c = payload;
     bool found = false;
     int rc = jobq__mysql_started_at(store, &c->args[0].number);
 
@@ -108,7 +110,7 @@ static int count(mysql_store *store, void *payload)
 
 int jobq__mysql_counts(void *handle, jobq_slice queue, jobq_counts *counts_out)
 {
-    counting c = {.args = {number_arg(0), bytes_arg(queue)}};
+    count_params c = {.args = {number_arg(0), bytes_arg(queue)}};
     int rc = jobq__mysql_do(handle, 0, count, &c);
 
     if (rc == 0)
@@ -158,13 +160,13 @@ int jobq__mysql_queues(void *handle, jobq_batch *out)
     return rc;
 }
 
-/* ---- mending --------------------------------------------------------------------------------- */
+/* ---- retrying and deleting dead jobs --------------------------------------------------------- */
 
 typedef struct {
     int64_t seq, keep_until;
 } dead_job;
 
-/* Sets what becomes of it. */
+/* Sets *result_out to 0, JOBQ_ENOTFOUND, or JOBQ_ELIMIT for the retry of an expired job. */
 static int find_dead(mysql_store *store, const jobq_mending *m, jobq_slice id, dead_job *job,
                      int *result_out)
 {
@@ -175,29 +177,30 @@ static int find_dead(mysql_store *store, const jobq_mending *m, jobq_slice id, d
 
     *result_out = JOBQ_ENOTFOUND;
     if (rc == 0 && jobq__mysql_next(rows)) {
-        const bool over = jobq__mysql_number(rows, 1) && m->what == JOBQ_MEND_RETRY;
+        const bool expired = jobq__mysql_number(rows, 1) && m->what == JOBQ_MEND_RETRY;
 
         job->seq = jobq__mysql_number(rows, 0);
         job->keep_until = jobq__mysql_number(rows, 2);
-        *result_out = over ? JOBQ_ELIMIT : 0;
+        *result_out = expired ? JOBQ_ELIMIT : 0;
     }
     jobq__mysql_end(rows);
     return rc;
 }
 
-static int judge_key(mysql_store *store, const dead_job *job, int *result_out)
+static int check_unique_key(mysql_store *store, const dead_job *job, int *result_out)
 {
     const mysql_arg seq = number_arg(job->seq);
-    bool held = false;
+    bool conflict = false;
     int64_t ignored;
-    int rc = jobq__mysql_ask(store, KEY_HELD, &seq, &held, &ignored);
+    int rc = jobq__mysql_ask(store, KEY_IN_USE, &seq, &conflict, &ignored);
 
-    if (held)
+    if (conflict)
         *result_out = JOBQ_EEXISTS;
     return rc;
 }
 
-static int mend_one(mysql_store *store, const jobq_mending *m, jobq_slice id, int *result_out)
+static int update_dead_job(mysql_store *store, const jobq_mending *m, jobq_slice id,
+                           int *result_out)
 {
     const bool retry = m->what == JOBQ_MEND_RETRY;
     dead_job job = {0, 0};
@@ -206,31 +209,32 @@ static int mend_one(mysql_store *store, const jobq_mending *m, jobq_slice id, in
     int64_t changed;
 
     if (rc == 0 && *result_out == 0 && retry)
-        rc = judge_key(store, &job, result_out);
+        rc = check_unique_key(store, &job, result_out);
     if (rc < 0 || *result_out != 0 || m->dry_run)
         return rc;
     changed = jobq__mysql_run(store, retry ? RETRY : FORGET, args);
-    if (changed == JOBQ_EEXISTS) { /* somebody was quicker with the key */
+    if (changed == JOBQ_EEXISTS) { /* a concurrent push took the unique key */
         *result_out = JOBQ_EEXISTS;
         jobq__error_clear();
         return 0;
     }
     if (changed >= 0 && job.keep_until)
-        changed = jobq__mysql_run(store, UNKEEP, args);
+        changed = jobq__mysql_run(store, DELETE_EXPIRY, args);
     return changed < 0 ? (int)changed : 0;
 }
 
-static int mend_all(mysql_store *store, void *payload)
+static int update_dead_jobs(mysql_store *store, void *payload)
 {
     const jobq_mending *m = payload;
     int rc = 0;
 
     for (size_t i = 0; i < m->count && rc == 0; i++)
-        rc = mend_one(store, m, m->ids[i], &m->results[i]);
+        rc = update_dead_job(store, m, m->ids[i], &m->results[i]);
     return rc;
 }
 
 int jobq__mysql_mend(void *handle, jobq_mending *m)
 {
-    return jobq__mysql_do(handle, m->dry_run ? 0 : MYSQL_TRANSACTION | MYSQL_DOUBTFUL, mend_all, m);
+    return jobq__mysql_do(handle, m->dry_run ? 0 : MYSQL_TRANSACTION | MYSQL_REPORT_UNKNOWN,
+                          update_dead_jobs, m);
 }

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * One statement for many rows of arguments, in one trip: the rows are turned into the client
- * library's arrays, one per parameter. MariaDB's protocol has that (COM_STMT_BULK_EXECUTE), MySQL's
- * has not. The server runs it as one statement: a row that is refused takes the others with it.
+ * Bulk execution: runs one statement for many rows of arguments in a single round trip. The rows
+ * are transposed into one array per parameter. Only MariaDB supports this. The execution is atomic,
+ * so if one row fails, all do.
  *
  * https://mariadb.com/kb/en/com_stmt_bulk_execute/
  */
@@ -10,16 +10,16 @@
 #include "util/alloc.h"
 #include "util/error.h"
 
-/* A proxy in between may take compound statements, which are nothing to it, and yet no arrays. */
+/* The version string is not enough, because a proxy may lack this protocol extension. */
 bool jobq__mysql_takes_arrays(MYSQL *db)
 {
-    unsigned long more = 0; /* the upper half of what MariaDB says that it can do */
+    unsigned long capabilities = 0; /* the upper 32 capability bits */
 
-    return !mariadb_get_infov(db, MARIADB_CONNECTION_EXTENDED_SERVER_CAPABILITIES, &more) &&
-           (more & (unsigned long)(MARIADB_CLIENT_STMT_BULK_OPERATIONS >> 32)) != 0;
+    return !mariadb_get_infov(db, MARIADB_CONNECTION_EXTENDED_SERVER_CAPABILITIES, &capabilities) &&
+           (capabilities & (unsigned long)(MARIADB_CLIENT_STMT_BULK_OPERATIONS >> 32)) != 0;
 }
 
-/* Of one parameter, by row. */
+/* One element of a parameter's array. */
 typedef union {
     const void *bytes;
     int64_t number;
@@ -27,20 +27,20 @@ typedef union {
 
 enum { CELL_BYTES = sizeof(value) + sizeof(unsigned long) + sizeof(char) };
 
-static int make_room(mysql_statement *s, size_t rows)
+static int grow_arrays(mysql_statement *s, size_t rows)
 {
-    size_t room = s->rows_room ? s->rows_room : 64;
+    size_t capacity = s->rows_capacity ? s->rows_capacity : 64;
     void *grown;
 
-    if (rows <= s->rows_room)
+    if (rows <= s->rows_capacity)
         return 0;
-    while (room < rows)
-        room *= 2;
-    grown = jobq__realloc(s->arrays, room * s->params * CELL_BYTES);
+    while (capacity < rows)
+        capacity *= 2;
+    grown = jobq__realloc(s->arrays, capacity * s->params * CELL_BYTES);
     if (!grown)
         return jobq__error_nomem();
     s->arrays = grown;
-    s->rows_room = room;
+    s->rows_capacity = capacity;
     return 0;
 }
 
@@ -64,7 +64,7 @@ int jobq__mysql_bind_rows(mysql_statement *s, const mysql_arg *args, size_t rows
     value *values;
     unsigned long *lengths;
     char *indicators;
-    int rc = make_room(s, rows);
+    int rc = grow_arrays(s, rows);
 
     if (rc < 0)
         return rc;

@@ -11,18 +11,18 @@
 /* Reads ?3 jobs of queue ?1 after the cursor (died_at ?4, seq ?2). */
 #define PAGE \
     "SELECT j.seq, j.died_at, j.state_or_worker, j.due, w.worker IS NOT NULL, j.state_or_worker<>5 OR (j.key_state=2 AND (SELECT 1 FROM jobqueue_job h FORCE INDEX (jobqueue_job_unique) WHERE h.queue=j.queue AND h.unique_key=j.unique_key AND h.key_state=1) IS NOT NULL), j.id FROM (SELECT seq FROM jobqueue_job FORCE INDEX (jobqueue_job_queue) WHERE queue=?1 AND (died_at>?4 OR (died_at=?4 AND seq>?2)) ORDER BY died_at, seq LIMIT ?3) p STRAIGHT_JOIN jobqueue_job j FORCE INDEX (PRIMARY) ON j.seq=p.seq LEFT JOIN jobqueue_worker w ON w.worker=j.state_or_worker ORDER BY j.died_at, j.seq"
-enum { SEQ, DIED_AT, PLACE, DUE, OWNED, LED, ID };
+enum { SEQ, DIED_AT, STATE, DUE, OWNED, KEY_OK, ID };
 enum { READY = 1 << 0, DELAYED = 1 << 1, RESERVED = 1 << 2, DONE = 1 << 3, DEAD = 1 << 4 };
 
-static unsigned state_of_place(int64_t place)
+static unsigned state_of_column(int64_t value)
 {
     static const unsigned states[] = {
-        [PLACE_READY] = READY, [PLACE_TAKEN] = READY, [PLACE_DELAYED] = DELAYED,
-        [PLACE_DONE] = DONE,   [PLACE_DEAD] = DEAD,   [PLACE_FOLLOWER] = DELAYED};
+        [PLACE_READY] = READY, [STORED_RESCUED] = READY, [STORED_DELAYED] = DELAYED,
+        [STORED_DONE] = DONE,  [PLACE_DEAD] = DEAD,      [STORED_SUCCESSOR] = DELAYED};
 
-    if (place >= PLACE_WORKERS)
+    if (value >= MIN_WORKER_KEY)
         return RESERVED;
-    return place < 0 || place > PLACE_FOLLOWER ? 0 : states[place];
+    return value < 0 || value > STORED_SUCCESSOR ? 0 : states[value];
 }
 
 static unsigned state_of_due(const mysql_statement *rows)
@@ -34,17 +34,18 @@ static unsigned state_of_due(const mysql_statement *rows)
     return due < 0 ? DEAD : due < INT64_C(1) << 61 ? DELAYED : DONE;
 }
 
-/* In one that time has to end but will not, nobody ever finds it. */
+/* A job has no valid state if it lacks a required due time or waits for a key that has no owner,
+ * because no query would ever select it. */
 static unsigned states_of(const mysql_statement *rows)
 {
-    const int64_t place = jobq__mysql_number(rows, PLACE);
-    const unsigned stands = state_of_place(place), due = state_of_due(rows);
-    const bool timed = place == PLACE_DELAYED || place == PLACE_DONE || place == PLACE_DEAD;
+    const int64_t value = jobq__mysql_number(rows, STATE);
+    const unsigned stored = state_of_column(value), due = state_of_due(rows);
+    const bool timed = value == STORED_DELAYED || value == STORED_DONE || value == PLACE_DEAD;
 
-    return (timed && !due) || !jobq__mysql_number(rows, LED) ? 0 : stands | due;
+    return (timed && !due) || !jobq__mysql_number(rows, KEY_OK) ? 0 : stored | due;
 }
 
-static int judge(const mysql_statement *rows, jobq_audit *a, jobq_stray ***link)
+static int audit_row(const mysql_statement *rows, jobq_audit *a, jobq_stray ***link)
 {
     const unsigned states = states_of(rows);
     const bool ownerless = states & RESERVED && !jobq__mysql_number(rows, OWNED);
@@ -59,12 +60,12 @@ static int judge(const mysql_statement *rows, jobq_audit *a, jobq_stray ***link)
     return jobq__stray_add(a, link, id, jobq__mysql_number(rows, SEQ), states, ownerless);
 }
 
-static int look(mysql_store *store, void *payload)
+static int audit_page(mysql_store *store, void *payload)
 {
     jobq_audit *a = payload;
     jobq_stray **link = &a->strays;
     jobq__cursor cursor;
-    int64_t place[3] = {0, 0, 0};
+    int64_t value[3] = {0, 0, 0};
     mysql_statement *rows = NULL;
     mysql_arg args[] = {bytes_arg(a->queue), number_arg(0), number_arg((int64_t)a->limit),
                         number_arg(0)};
@@ -78,15 +79,15 @@ static int look(mysql_store *store, void *payload)
     args[3].number = rc == 0 && cursor.set ? cursor.part[1] : 0;
     rc = rc ? rc : jobq__mysql_select(store, PAGE, args, &rows);
     for (; rc == 0 && jobq__mysql_next(rows); count++) {
-        place[0] = jobq__mysql_number(rows, SEQ);
-        place[1] = jobq__mysql_number(rows, DIED_AT);
-        rc = judge(rows, a, &link);
+        value[0] = jobq__mysql_number(rows, SEQ);
+        value[1] = jobq__mysql_number(rows, DIED_AT);
+        rc = audit_row(rows, a, &link);
     }
     jobq__mysql_end(rows);
-    return rc || count < a->limit ? rc : jobq__cursor_write(place, a->out, &a->next);
+    return rc || count < a->limit ? rc : jobq__cursor_write(value, a->out, &a->next);
 }
 
 int jobq__mysql_audit(void *handle, jobq_audit *a)
 {
-    return jobq__mysql_do(handle, 0, look, a);
+    return jobq__mysql_do(handle, 0, audit_page, a);
 }

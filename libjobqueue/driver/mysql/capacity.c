@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Capacities (rule B4). No push locks what another one needs: `remaining` of jobqueue_capacity less the
- * sum of jobqueue_size_delta, to which each push adds a row, never says too much, since nothing that
- * leaves the queue is added to it. Only when that is used up the queue is counted; whoever does so
- * folds the rows into a new number. The count and the list of the rows that are in it come from one
- * look: a push that is under way stands in neither.
+ * Queue capacities, enforced without locks between pushes. Each push adds a row to
+ * jobqueue_size_delta. jobqueue_capacity.remaining minus the sum of those rows is a lower bound on
+ * the free capacity, because jobs that leave the queue are not credited. The queue is counted only
+ * when that bound is exhausted, and the deltas are then compacted into a new `remaining`.
+ * Compaction reads the count and the deltas from one snapshot, so an uncommitted push is in
+ * neither.
  *
- * Which queues are limited a connection knows of its last look; a number, which changes with every
- * change of a limit, is compared by the statement that stores jobs (push.c).
+ * Each connection caches which queues have a capacity. The INSERT in push.c validates that cache
+ * against a version number.
  */
 #include <stdlib.h>
 
@@ -20,32 +21,32 @@
     "WHERE queue='' OR capacity>0 ORDER BY queue"
 #define LIMIT "SELECT capacity FROM jobqueue_capacity WHERE queue=?1"
 /* The version starts at the current time, so that it does not repeat after TRUNCATE. */
-#define RAISE                                                                \
+#define INCREMENT_VERSION                                                    \
     "INSERT INTO jobqueue_capacity(queue, capacity) VALUES('', " NOW_MS ") " \
     "ON DUPLICATE KEY UPDATE capacity=capacity+1"
 #define SET_LIMIT                                                    \
     "INSERT INTO jobqueue_capacity(queue, capacity) VALUES(?1, ?2) " \
     "ON DUPLICATE KEY UPDATE capacity=?2, remaining=0"
-#define ROOM \
+#define REMAINING \
     "SELECT capacity, remaining-(SELECT IFNULL(SUM(added), 0) FROM jobqueue_size_delta WHERE queue=?1), (SELECT COUNT(*) FROM jobqueue_size_delta WHERE queue=?1) FROM jobqueue_capacity WHERE queue=?1"
-#define BY_LINE "(SELECT COUNT(*) FROM jobqueue_job FORCE INDEX (jobqueue_job_state) "
-#define ALL_JOBS                                                                  \
-    "(" BY_LINE "WHERE queue=?1 AND state_or_worker IN (0, 1, 2, 4, 5))+" BY_LINE \
+#define COUNT_JOBS "(SELECT COUNT(*) FROM jobqueue_job FORCE INDEX (jobqueue_job_state) "
+#define ALL_JOBS                                                                        \
+    "(" COUNT_JOBS "WHERE queue=?1 AND state_or_worker IN (0, 1, 2, 4, 5))+" COUNT_JOBS \
     "WHERE queue=?1 AND state_or_worker>=16))"
 #define COUNT "SELECT " ALL_JOBS
-#define TAKE "INSERT INTO jobqueue_size_delta(queue, added) VALUES(?1, ?2)"
+#define ADD_DELTA "INSERT INTO jobqueue_size_delta(queue, added) VALUES(?1, ?2)"
 #define LOCK "SELECT capacity FROM jobqueue_capacity WHERE queue=?1 FOR UPDATE SKIP LOCKED"
-#define TAKEN                                            \
+#define DELTAS_AND_COUNT                                 \
     "SELECT r.n, " ALL_JOBS " FROM (SELECT 1 AS one) o " \
     "LEFT JOIN jobqueue_size_delta r ON r.queue=?1"
-#define SET_ROOM "UPDATE jobqueue_capacity SET remaining=?2 WHERE queue=?1"
+#define SET_REMAINING "UPDATE jobqueue_capacity SET remaining=?2 WHERE queue=?1"
 #define DROP "DELETE FROM jobqueue_size_delta WHERE n IN ({?})"
-#define CROWDED \
+#define QUEUES_TO_COMPACT \
     "SELECT r.queue FROM jobqueue_size_delta r GROUP BY r.queue HAVING COUNT(*)>64 LIMIT 32"
 
-enum { FOLD_ROWS = 64, FOLD_ROOM = 16 };
+enum { MAX_DELTA_ROWS = 64, MIN_COMPACTION_GAIN = 16 };
 
-/* ---- which queues have one ------------------------------------------------------------------- */
+/* ---- the cache of limited queues ------------------------------------------------------------- */
 
 void jobq__mysql_forget_limits(mysql_store *store)
 {
@@ -72,10 +73,10 @@ bool jobq__mysql_is_limited(const mysql_store *store, jobq_slice queue)
                    find_limited) != NULL;
 }
 
-/* They come sorted by bytes, that without a name first. */
+/* The rows are sorted by name. The row with the empty name holds the version. */
 static int read_limits(mysql_store *store, mysql_statement *rows)
 {
-    size_t room = 0, n;
+    size_t allocated = 0, n;
 
     while (jobq__mysql_next(rows)) {
         mysql_queue *queue;
@@ -85,11 +86,11 @@ static int read_limits(mysql_store *store, mysql_statement *rows)
             store->limits.generation = jobq__mysql_number(rows, 1);
             continue;
         }
-        if (store->limits.count == room) {
+        if (store->limits.count == allocated) {
             mysql_queue *grown;
 
-            room = room ? room * 2 : 16;
-            grown = jobq__realloc(store->limits.queues, room * sizeof(*grown));
+            allocated = allocated ? allocated * 2 : 16;
+            grown = jobq__realloc(store->limits.queues, allocated * sizeof(*grown));
             if (!grown)
                 return jobq__error_nomem();
             store->limits.queues = grown;
@@ -112,9 +113,9 @@ int jobq__mysql_learn_limits(mysql_store *store)
     return rc;
 }
 
-/* ---- setting --------------------------------------------------------------------------------- */
+/* ---- reading and setting a capacity ---------------------------------------------------------- */
 
-static int show_limit(mysql_store *store, void *payload)
+static int read_capacity(mysql_store *store, void *payload)
 {
     jobq_limit *l = payload;
     const mysql_arg queue = bytes_arg(l->queue);
@@ -124,14 +125,14 @@ static int show_limit(mysql_store *store, void *payload)
     return jobq__mysql_ask(store, LIMIT, &queue, &found, &l->capacity);
 }
 
-/* The number is locked first, so that of two the second sees what the first did. */
-static int change_limit(mysql_store *store, void *payload)
+/* Incrementing the version first locks its row, which serializes concurrent changes. */
+static int write_capacity(mysql_store *store, void *payload)
 {
     jobq_limit *l = payload;
     const mysql_arg args[] = {bytes_arg(l->queue), number_arg(l->value)};
-    int64_t rc = jobq__mysql_run(store, RAISE, NULL);
+    int64_t rc = jobq__mysql_run(store, INCREMENT_VERSION, NULL);
 
-    rc = rc < 0 ? rc : show_limit(store, l);
+    rc = rc < 0 ? rc : read_capacity(store, l);
     if (rc < 0 || (l->only_if_none && l->capacity >= 0))
         return (int)rc;
     rc = jobq__mysql_run(store, SET_LIMIT, args);
@@ -146,43 +147,43 @@ int jobq__mysql_capacity(void *handle, jobq_limit *l)
 
     l->capacity = -1;
     if (l->read || l->only_if_none)
-        rc = jobq__mysql_do(handle, 0, show_limit, l);
+        rc = jobq__mysql_do(handle, 0, read_capacity, l);
     if (rc == 0 && !l->read && l->capacity < 0)
-        rc = jobq__mysql_do(handle, MYSQL_TRANSACTION | MYSQL_DOUBTFUL, change_limit, l);
+        rc = jobq__mysql_do(handle, MYSQL_TRANSACTION | MYSQL_REPORT_UNKNOWN, write_capacity, l);
     l->capacity = l->capacity < 0 ? 0 : l->capacity;
     return rc;
 }
 
-/* ---- room ------------------------------------------------------------------------------------ */
+/* ---- remaining capacity ---------------------------------------------------------------------- */
 
-int jobq__mysql_read_room(mysql_store *store, int64_t need, mysql_room *room)
+int jobq__mysql_read_room(mysql_store *store, int64_t need, mysql_quota *quota)
 {
-    const mysql_arg arg = bytes_arg(room->queue);
+    const mysql_arg arg = bytes_arg(quota->queue);
     mysql_statement *rows = NULL;
     int64_t capacity = 0, count = 0;
     bool found = false;
-    int rc = jobq__mysql_select(store, ROOM, &arg, &rows);
+    int rc = jobq__mysql_select(store, REMAINING, &arg, &rows);
 
     if (rc == 0 && jobq__mysql_next(rows)) {
         capacity = jobq__mysql_number(rows, 0);
-        room->left = jobq__mysql_number(rows, 1);
-        room->crowded = jobq__mysql_number(rows, 2) > FOLD_ROWS;
+        quota->left = jobq__mysql_number(rows, 1);
+        quota->needs_compaction = jobq__mysql_number(rows, 2) > MAX_DELTA_ROWS;
     }
     jobq__mysql_end(rows);
     if (capacity <= 0)
-        room->left = INT64_MAX; /* somebody has just lifted it */
-    if (rc == 0 && room->left < need) {
+        quota->left = INT64_MAX; /* the capacity has just been removed */
+    if (rc == 0 && quota->left < need) {
         rc = jobq__mysql_ask(store, COUNT, &arg, &found, &count);
-        room->left = capacity - count;
-        room->crowded |= room->left >= FOLD_ROOM;
+        quota->left = capacity - count;
+        quota->needs_compaction |= quota->left >= MIN_COMPACTION_GAIN;
     }
     return rc;
 }
 
-int jobq__mysql_take_room(mysql_store *store, const mysql_room *room)
+int jobq__mysql_take_room(mysql_store *store, const mysql_quota *quota)
 {
-    const mysql_arg args[] = {bytes_arg(room->queue), number_arg(room->taken)};
-    int64_t rc = room->taken ? jobq__mysql_run(store, TAKE, args) : 0;
+    const mysql_arg args[] = {bytes_arg(quota->queue), number_arg(quota->added)};
+    int64_t rc = quota->added ? jobq__mysql_run(store, ADD_DELTA, args) : 0;
 
     return rc < 0 ? (int)rc : 0;
 }
@@ -190,53 +191,53 @@ int jobq__mysql_take_room(mysql_store *store, const mysql_room *room)
 typedef struct {
     jobq_slice queue;
     int64_t capacity, count;
-    mysql_arg taken[MYSQL_MAX_BATCH];
-    size_t taken_count;
-} folding;
+    mysql_arg deltas[MYSQL_MAX_BATCH];
+    size_t delta_count;
+} compaction;
 
-static int count_taken(mysql_store *store, folding *f)
+static int read_deltas(mysql_store *store, compaction *f)
 {
     const mysql_arg queue = bytes_arg(f->queue);
     mysql_statement *rows = NULL;
-    int rc = jobq__mysql_select(store, TAKEN, &queue, &rows);
+    int rc = jobq__mysql_select(store, DELTAS_AND_COUNT, &queue, &rows);
 
-    f->taken_count = 0;
+    f->delta_count = 0;
     while (rc == 0 && jobq__mysql_next(rows)) {
         f->count = jobq__mysql_number(rows, 1);
-        if (!jobq__mysql_is_null(rows, 0) && f->taken_count < MYSQL_MAX_BATCH)
-            f->taken[f->taken_count++] = number_arg(jobq__mysql_number(rows, 0));
+        if (!jobq__mysql_is_null(rows, 0) && f->delta_count < MYSQL_MAX_BATCH)
+            f->deltas[f->delta_count++] = number_arg(jobq__mysql_number(rows, 0));
     }
     jobq__mysql_end(rows);
     return rc;
 }
 
-static int fold(mysql_store *store, void *payload)
+static int compact_deltas(mysql_store *store, void *payload)
 {
-    folding *f = payload;
+    compaction *f = payload;
     mysql_arg args[] = {bytes_arg(f->queue), number_arg(0)};
     bool found = false;
     int64_t rc = jobq__mysql_ask(store, LOCK, args, &found, &f->capacity);
 
     if (rc < 0 || !found)
         return (int)rc;
-    rc = count_taken(store, f);
+    rc = read_deltas(store, f);
     args[1].number = f->capacity - f->count;
-    rc = rc ? rc : jobq__mysql_run(store, SET_ROOM, args);
-    if (rc >= 0 && f->taken_count)
-        rc = jobq__mysql_run_list(store, DROP, NULL, (mysql_list){f->taken, f->taken_count},
+    rc = rc ? rc : jobq__mysql_run(store, SET_REMAINING, args);
+    if (rc >= 0 && f->delta_count)
+        rc = jobq__mysql_run_list(store, DROP, NULL, (mysql_list){f->deltas, f->delta_count},
                                   (mysql_list){NULL, 0});
     return rc < 0 ? (int)rc : 0;
 }
 
-/* Only makes the next ones cheaper: whether it succeeds is of no interest. */
+/* Compaction is only an optimization, so errors are ignored. */
 void jobq__mysql_fold_room(mysql_store *store, jobq_slice queue)
 {
-    folding *f = jobq__zalloc(sizeof(*f));
+    compaction *f = jobq__zalloc(sizeof(*f));
 
     if (!f)
         return;
     f->queue = queue;
-    jobq__mysql_do(store, MYSQL_TRANSACTION, fold, f);
+    jobq__mysql_do(store, MYSQL_TRANSACTION, compact_deltas, f);
     jobq__error_clear();
     jobq__free(f);
 }
@@ -245,13 +246,13 @@ typedef struct {
     jobq_batch *out;
     jobq_slice queues[32];
     size_t count;
-} crowd;
+} queue_list;
 
-static int find_crowded(mysql_store *store, void *payload)
+static int find_queues_to_compact(mysql_store *store, void *payload)
 {
-    crowd *c = payload;
+    queue_list *c = payload;
     mysql_statement *rows = NULL;
-    int rc = jobq__mysql_select(store, CROWDED, NULL, &rows);
+    int rc = jobq__mysql_select(store, QUEUES_TO_COMPACT, NULL, &rows);
 
     c->count = 0;
     while (rc == 0 && c->count < 32 && jobq__mysql_next(rows))
@@ -263,12 +264,12 @@ static int find_crowded(mysql_store *store, void *payload)
 
 void jobq__mysql_fold_crowded(mysql_store *store)
 {
-    jobq_batch texts = {0};
-    crowd c = {.out = &texts};
+    jobq_batch strings = {0};
+    queue_list c = {.out = &strings};
 
-    if (jobq__mysql_do(store, 0, find_crowded, &c) == 0)
+    if (jobq__mysql_do(store, 0, find_queues_to_compact, &c) == 0)
         for (size_t i = 0; i < c.count; i++)
             jobq__mysql_fold_room(store, c.queues[i]);
     jobq__error_clear();
-    jobq__batch_free(&texts);
+    jobq__batch_free(&strings);
 }

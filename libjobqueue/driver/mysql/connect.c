@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The driver's table, the connection and its session, and the frame of every operation.
+ * The driver's operation table, connection setup, and the retry loop around every operation.
  */
 #include <stdio.h>
 #include <sys/socket.h>
@@ -13,8 +13,8 @@
 #include "util/error.h"
 #include "util/rng.h"
 
-/* A connection in use a moment ago is not looked at before it is used again: that would be a system
- * call for each push. */
+/* A connection used within the last FRESH_US is not checked before reuse, which saves a system call
+ * per push. */
 enum { DEFAULT_PORT = 3306, TRIES = 12, FRESH_US = 2000 };
 /* The server closes a silent session after SERVER_IDLE_S, which releases the row locks of a client
  * that vanished in a transaction. The client stops reusing an idle connection earlier, before the
@@ -41,11 +41,11 @@ void jobq__mysql_disconnect(mysql_store *store)
         jobq__mysql_forget_statements(store);
         return;
     }
-    if (store->suspect) /* no farewell into the middle of something */
+    if (store->broken) /* do not send COM_QUIT in the middle of another command */
         shutdown(mysql_get_socket(db), SHUT_RDWR);
-    store->suspect = false;
+    store->broken = false;
     mysql_close(db);
-    jobq__mysql_forget_statements(store); /* after it: they say nothing to the server then */
+    jobq__mysql_forget_statements(store); /* after mysql_close(), so that nothing is sent */
 }
 
 void jobq__mysql_restart_deadline(mysql_store *store)
@@ -60,7 +60,7 @@ static int64_t lock_wait_s(const mysql_store *store)
     return wait_s < 1 ? 1 : wait_s > 3600 ? 3600 : wait_s;
 }
 
-/* What the server's configuration may have set otherwise. */
+/* Overrides server defaults that would change the behavior of the driver's statements. */
 static int set_session(mysql_store *store)
 {
     char sql[400];
@@ -84,7 +84,7 @@ static const char *host_of(const mysql_store *store)
     return store->socket ? NULL : host.p && host.n ? host.p : "127.0.0.1";
 }
 
-static int greet(mysql_store *store, MYSQL *db)
+static int connect_and_check(mysql_store *store, MYSQL *db)
 {
     int rc = jobq__mysql_apply_options(store, db);
 
@@ -103,10 +103,10 @@ static int make_connection(mysql_store *store)
     if (!db)
         return jobq__error_nomem();
     store->deadline_us = jobq__clock_mono_us() + store->config->connect_timeout_ms * 1000;
-    rc = greet(store, db);
+    rc = connect_and_check(store, db);
     if (rc < 0) {
         mysql_close(db);
-        store->suspect = false;
+        store->broken = false;
         return rc;
     }
     store->db = db;
@@ -115,13 +115,13 @@ static int make_connection(mysql_store *store)
     return rc ? rc : jobq__mysql_end_lost(store);
 }
 
-/* ---- the frame of an operation --------------------------------------------------------------- */
+/* ---- running an operation -------------------------------------------------------------------- */
 
-static int leave(mysql_store *store, int rc)
+static int end_attempt(mysql_store *store, int rc)
 {
     jobq__mysql_roll_back(store);
     store->in_doubt = false;
-    if (store->suspect) {
+    if (store->broken) {
         struct jobq_error saved;
 
         jobq__error_save(&saved);
@@ -131,14 +131,14 @@ static int leave(mysql_store *store, int rc)
     return rc;
 }
 
-static int enter(mysql_store *store, int64_t now_us)
+static int begin_attempt(mysql_store *store, int64_t now_us)
 {
     int rc = 0;
 
     if (store->db && now_us - store->used_us > CLIENT_IDLE_S * INT64_C(1000000))
         jobq__mysql_disconnect(store);
     if (store->db && now_us - store->used_us > FRESH_US && !jobq__mysql_is_quiet(store)) {
-        store->suspect = true;
+        store->broken = true;
         jobq__mysql_disconnect(store);
     }
     store->used_us = now_us;
@@ -148,11 +148,12 @@ static int enter(mysql_store *store, int64_t now_us)
     return rc;
 }
 
-static int work_once(mysql_store *store, int how, int (*work)(mysql_store *, void *), void *payload)
+static int work_once(mysql_store *store, int flags, int (*work)(mysql_store *, void *),
+                     void *payload)
 {
-    int rc = how & MYSQL_FOR_SCHEMA ? 0 : jobq__mysql_check_schema(store);
+    int rc = flags & MYSQL_FOR_SCHEMA ? 0 : jobq__mysql_check_schema(store);
 
-    if (rc == 0 && (how & MYSQL_TRANSACTION))
+    if (rc == 0 && (flags & MYSQL_TRANSACTION))
         rc = jobq__mysql_begin(store);
     rc = rc ? rc : work(store, payload);
     if (rc == 0 && store->in_transaction)
@@ -160,9 +161,9 @@ static int work_once(mysql_store *store, int how, int (*work)(mysql_store *, voi
     return rc;
 }
 
-/* Before the n-th try: some milliseconds, more each time, so that two do not meet again. False: it
- * would not end by the deadline. */
-static bool nap(const mysql_store *store, int n)
+/* Sleeps before retry n, with exponential backoff and jitter. Returns false if the retry could not
+ * finish before the deadline. */
+static bool back_off(const mysql_store *store, int n)
 {
     bool lock_wait = jobq_error_native(jobq_error_last()) == MYSQL_LOCK_WAIT;
     int64_t us = (int64_t)(jobq__rng_unit() * 1000 * (n < 6 ? 1 << n : 64));
@@ -175,26 +176,26 @@ static bool nap(const mysql_store *store, int n)
     return true;
 }
 
-int jobq__mysql_do(mysql_store *store, int how, int (*work)(mysql_store *, void *), void *payload)
+int jobq__mysql_do(mysql_store *store, int flags, int (*work)(mysql_store *, void *), void *payload)
 {
     int64_t span_us = store->config->read_timeout_ms * 1000, end_us = 0;
     int rc;
 
     store->timed_out = store->transient = store->in_doubt = false;
-    store->doubtful = how & MYSQL_DOUBTFUL;
+    store->report_unknown = flags & MYSQL_REPORT_UNKNOWN;
     for (int n = 0;; n++) {
-        rc = enter(store, jobq__clock_mono_us());
+        rc = begin_attempt(store, jobq__clock_mono_us());
         end_us = end_us ? end_us : jobq__clock_mono_us() + span_us;
         store->deadline_us = end_us;
-        rc = rc ? rc : work_once(store, how, work, payload);
-        rc = leave(store, rc);
-        if (rc >= 0 || !store->transient || n == TRIES || !nap(store, n))
+        rc = rc ? rc : work_once(store, flags, work, payload);
+        rc = end_attempt(store, rc);
+        if (rc >= 0 || !store->transient || n == TRIES || !back_off(store, n))
             return rc;
         store->transient = false;
     }
 }
 
-/* ---- the table ------------------------------------------------------------------------------- */
+/* ---- the operation table --------------------------------------------------------------------- */
 
 static int open_store(const jobq_driver_config *config, void **store_out)
 {
@@ -224,8 +225,9 @@ static void close_store(void *handle)
     jobq__free(store);
 }
 
-/* The parent's: its memory stays as it is, only the descriptor goes. */
-static void forget_store(void *handle)
+/* In a forked child, only the descriptor is closed. mysql_close() would end the parent's
+ * session. */
+static void close_after_fork(void *handle)
 {
     mysql_store *store = handle;
 
@@ -249,7 +251,7 @@ const jobq_driver jobq__mysql_driver = {
     .own = jobq__mysql_own,
     .open = open_store,
     .close = close_store,
-    .forget = forget_store,
+    .forget = close_after_fork,
     .schema = jobq__mysql_schema,
     .push = jobq__mysql_push,
     .exchange = jobq__mysql_exchange,

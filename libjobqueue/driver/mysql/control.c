@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * What people ask of workers: pauses, the generation, cancelled jobs; and clearing a queue (rules
- * L1 to L3). Every change raises one number, which workers compare with the one they know. Its row
- * is always the last one that a transaction locks.
+ * Pausing queues, restarting workers, cancelling jobs and clearing queues. Changes that concern
+ * workers increment the control version, which each worker compares with the last one it saw. To
+ * avoid deadlocks, a transaction always locks that row last.
  */
 #include "driver/mysql/mysql.h"
 #include "util/buf.h"
@@ -17,21 +17,21 @@ enum { NOW, CONTROL, GENERATION, QUEUE, UNTIL };
     "INSERT INTO jobqueue_pause(queue, until_at) VALUES(?1, IF(?2>0, " NOW_MS "+?2, 0)) " \
     "ON DUPLICATE KEY UPDATE until_at=IF(?2>0, " NOW_MS "+?2, 0)"
 #define RESUME "DELETE FROM jobqueue_pause WHERE queue=?1"
-#define RAISE(more)                                                                 \
+#define INCREMENT_CONTROL(more)                                                     \
     "INSERT INTO jobqueue_control(id, control, generation) VALUES(1, 1, " more ") " \
     "ON DUPLICATE KEY UPDATE control=control+1, generation=generation+" more
-#define CHANGED RAISE("0")
-#define RESTART RAISE("1")
+#define CHANGED INCREMENT_CONTROL("0")
+#define RESTART INCREMENT_CONTROL("1")
 #define FIND \
     "SELECT seq, state_or_worker, history, IF(has_successor, queue, NULL), IF(has_successor, unique_key, NULL) FROM jobqueue_job WHERE id=?1 AND (state_or_worker<=2 OR state_or_worker=5 OR state_or_worker>=16) FOR UPDATE"
 #define BURY \
-    "UPDATE jobqueue_job SET " DIES("?2", "?5") ", history=IF(?3, ?4, history) WHERE seq=?1"
-#define NOTE "UPDATE jobqueue_job SET cancel=GREATEST(cancel, ?2) WHERE seq=?1"
-/* What somebody has locked is being taken, or changed by him. */
-#define WAITING(place)                                                                           \
+    "UPDATE jobqueue_job SET " SET_DEAD("?2", "?5") ", history=IF(?3, ?4, history) WHERE seq=?1"
+#define REQUEST_CANCEL "UPDATE jobqueue_job SET cancel=GREATEST(cancel, ?2) WHERE seq=?1"
+/* Locked rows are skipped, because another transaction is reserving or changing them. */
+#define WAITING(state)                                                                           \
     "SELECT seq, IF(has_successor, unique_key, NULL) "                                           \
     "FROM jobqueue_job FORCE INDEX (jobqueue_job_state) "                                        \
-    "WHERE state_or_worker=" place " AND queue=?1 ORDER BY ranking, available_at, seq LIMIT ?2 " \
+    "WHERE state_or_worker=" state " AND queue=?1 ORDER BY ranking, available_at, seq LIMIT ?2 " \
     "FOR UPDATE SKIP LOCKED"
 #define DROP "DELETE j FROM jobqueue_job j FORCE INDEX (PRIMARY) WHERE seq IN ({?})"
 
@@ -51,7 +51,7 @@ static int read_pause(const mysql_statement *rows, jobq_batch *out, jobq_pause *
     return 0;
 }
 
-static int show(mysql_store *store, jobq_control *c)
+static int read_control(mysql_store *store, jobq_control *c)
 {
     mysql_statement *rows = NULL;
     jobq_pause *first = NULL, **link = &first;
@@ -84,23 +84,23 @@ static int run_control(mysql_store *store, void *payload)
         rc = jobq__mysql_run(store, RESUME, args);
     if (rc >= 0 && c->what != JOBQ_CONTROL_READ)
         rc = jobq__mysql_run(store, c->what == JOBQ_CONTROL_RESTART ? RESTART : CHANGED, NULL);
-    return rc < 0 ? (int)rc : show(store, c);
+    return rc < 0 ? (int)rc : read_control(store, c);
 }
 
 int jobq__mysql_control(void *handle, jobq_control *c)
 {
-    int how = c->what == JOBQ_CONTROL_READ ? 0 : MYSQL_TRANSACTION | MYSQL_DOUBTFUL;
+    int flags = c->what == JOBQ_CONTROL_READ ? 0 : MYSQL_TRANSACTION | MYSQL_REPORT_UNKNOWN;
 
-    return jobq__mysql_do(handle, how, run_control, c);
+    return jobq__mysql_do(handle, flags, run_control, c);
 }
 
 /* ---- cancel ---------------------------------------------------------------------------------- */
 
 typedef struct {
-    int64_t seq, place;
+    int64_t seq, state;
     jobq__buf history;
-    jobq_batch texts;
-    jobq_slice queue, key; /* where somebody waits for its key */
+    jobq_batch strings;
+    jobq_slice queue, key; /* set only if a successor waits for the unique key */
 } waiting_job;
 
 static int bury(mysql_store *store, const jobq_cancelling *c, const waiting_job *job)
@@ -118,19 +118,19 @@ static int bury(mysql_store *store, const jobq_cancelling *c, const waiting_job 
     return rc < 0 ? (int)rc : jobq__mysql_push_follow(store, c->follow);
 }
 
-static int note(mysql_store *store, const jobq_cancelling *c, int64_t seq)
+static int request_cancel(mysql_store *store, const jobq_cancelling *c, int64_t seq)
 {
     const mysql_arg args[] = {number_arg(seq),
                               number_arg(c->hard ? JOBQ_CANCEL_HARD : JOBQ_CANCEL_SOFT)};
-    int64_t rc = jobq__mysql_run(store, NOTE, args);
+    int64_t rc = jobq__mysql_run(store, REQUEST_CANCEL, args);
 
     if (rc >= 0)
         rc = jobq__mysql_run(store, CHANGED, NULL);
     return rc < 0 ? (int)rc : 0;
 }
 
-/* 1 found and locked, 0 not. */
-static int find_alive(mysql_store *store, const jobq_cancelling *c, waiting_job *job)
+/* Locks an unfinished job. Returns 1, 0 if there is none, or an error. */
+static int lock_unfinished_job(mysql_store *store, const jobq_cancelling *c, waiting_job *job)
 {
     const mysql_arg id = bytes_arg(c->id);
     mysql_statement *rows = NULL;
@@ -140,10 +140,10 @@ static int find_alive(mysql_store *store, const jobq_cancelling *c, waiting_job 
     if (rc == 0 && jobq__mysql_next(rows)) {
         rc = 1;
         job->seq = jobq__mysql_number(rows, 0);
-        job->place = jobq__mysql_number(rows, 1);
-        if (!jobq__mysql_copy(rows, 2, &job->texts, &history) ||
-            !jobq__mysql_copy(rows, 3, &job->texts, &job->queue) ||
-            !jobq__mysql_copy(rows, 4, &job->texts, &job->key) ||
+        job->state = jobq__mysql_number(rows, 1);
+        if (!jobq__mysql_copy(rows, 2, &job->strings, &history) ||
+            !jobq__mysql_copy(rows, 3, &job->strings, &job->queue) ||
+            !jobq__mysql_copy(rows, 4, &job->strings, &job->key) ||
             (c->history.p && !jobq__mysql_add_history(history, c->history, &job->history)))
             rc = jobq__error_nomem();
     }
@@ -155,23 +155,23 @@ static int cancel(mysql_store *store, void *payload)
 {
     jobq_cancelling *c = payload;
     waiting_job job = {0};
-    int rc = find_alive(store, c, &job);
+    int rc = lock_unfinished_job(store, c, &job);
 
     c->result = rc > 0 ? 0 : JOBQ_ENOTFOUND;
-    if (rc > 0 && job.place >= PLACE_WORKERS) {
+    if (rc > 0 && job.state >= MIN_WORKER_KEY) {
         c->result = JOBQ_EEXISTS;
-        rc = note(store, c, job.seq);
+        rc = request_cancel(store, c, job.seq);
     } else if (rc > 0) {
         rc = bury(store, c, &job);
     }
     jobq__buf_free(&job.history);
-    jobq__batch_free(&job.texts);
+    jobq__batch_free(&job.strings);
     return rc;
 }
 
 int jobq__mysql_cancel(void *handle, jobq_cancelling *c)
 {
-    return jobq__mysql_do(handle, MYSQL_TRANSACTION | MYSQL_DOUBTFUL, cancel, c);
+    return jobq__mysql_do(handle, MYSQL_TRANSACTION | MYSQL_REPORT_UNKNOWN, cancel, c);
 }
 
 /* ---- clear ----------------------------------------------------------------------------------- */
@@ -180,12 +180,12 @@ typedef struct {
     jobq_clearing *c;
     size_t limit, count;
     mysql_arg seqs[MYSQL_MAX_BATCH];
-    jobq_batch texts;
-    jobq_slice *keys; /* that others wait for */
+    jobq_batch strings;
+    jobq_slice *keys; /* unique keys that have a successor */
     size_t key_count;
-} clearing;
+} clear_params;
 
-static int collect(mysql_store *store, clearing *work, const char *sql)
+static int lock_waiting_jobs(mysql_store *store, clear_params *work, const char *sql)
 {
     const mysql_arg args[] = {bytes_arg(work->c->queue),
                               number_arg((int64_t)(work->limit - work->count))};
@@ -195,14 +195,14 @@ static int collect(mysql_store *store, clearing *work, const char *sql)
     while (rc == 0 && work->count < work->limit && jobq__mysql_next(rows)) {
         work->seqs[work->count++] = number_arg(jobq__mysql_number(rows, 0));
         if (!jobq__mysql_is_null(rows, 1) &&
-            !jobq__mysql_copy(rows, 1, &work->texts, &work->keys[work->key_count++]))
+            !jobq__mysql_copy(rows, 1, &work->strings, &work->keys[work->key_count++]))
             rc = jobq__error_nomem();
     }
     jobq__mysql_end(rows);
     return rc;
 }
 
-static int drop(mysql_store *store, clearing *work)
+static int delete_jobs(mysql_store *store, clear_params *work)
 {
     int64_t ignored = 0, rc = 0;
 
@@ -216,28 +216,28 @@ static int drop(mysql_store *store, clearing *work)
 
 static int clear(mysql_store *store, void *payload)
 {
-    static const char *const lines[] = {WAITING("0"), WAITING("1"), WAITING("2"), WAITING("5")};
-    clearing *work = payload;
+    static const char *const queries[] = {WAITING("0"), WAITING("1"), WAITING("2"), WAITING("5")};
+    clear_params *work = payload;
     int rc;
 
     work->count = work->key_count = 0;
-    jobq__batch_reset(&work->texts);
-    work->keys = jobq_batch_alloc(&work->texts, MYSQL_MAX_BATCH * sizeof(*work->keys));
+    jobq__batch_reset(&work->strings);
+    work->keys = jobq_batch_alloc(&work->strings, MYSQL_MAX_BATCH * sizeof(*work->keys));
     rc = work->keys ? 0 : jobq__error_nomem();
-    for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]) && rc == 0; i++)
-        rc = collect(store, work, lines[i]);
-    return rc ? rc : drop(store, work);
+    for (size_t i = 0; i < sizeof(queries) / sizeof(queries[0]) && rc == 0; i++)
+        rc = lock_waiting_jobs(store, work, queries[i]);
+    return rc ? rc : delete_jobs(store, work);
 }
 
 int jobq__mysql_clear(void *handle, jobq_clearing *c)
 {
-    clearing work = {.c = c, .limit = c->limit < MYSQL_MAX_BATCH ? c->limit : MYSQL_MAX_BATCH};
-    int rc = jobq__mysql_do(handle, MYSQL_TRANSACTION | MYSQL_DOUBTFUL, clear, &work);
+    clear_params work = {.c = c, .limit = c->limit < MYSQL_MAX_BATCH ? c->limit : MYSQL_MAX_BATCH};
+    int rc = jobq__mysql_do(handle, MYSQL_TRANSACTION | MYSQL_REPORT_UNKNOWN, clear, &work);
 
     if (rc == 0) {
         c->cleared = work.count;
         c->more = work.count == work.limit;
     }
-    jobq__batch_free(&work.texts);
+    jobq__batch_free(&work.strings);
     return rc;
 }

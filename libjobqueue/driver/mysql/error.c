@@ -1,36 +1,36 @@
 /* SPDX-License-Identifier: MIT
  *
- * What the server's and the client library's error numbers mean for us: one table.
+ * Maps the error numbers of the server and the client library to library errors.
  */
 #include <string.h>
 
 #include "driver/mysql/mysql.h"
 #include "util/error.h"
 
-/* What becomes of the connection, and of the call. */
+/* How an error affects the connection and the operation. */
 enum {
     KEEP = 0,
-    AGAIN = 1,  /* rolled back; the same once more may well go through */
-    BROKEN = 2, /* the connection is of no more use */
-    LOST = 4,   /* the answer was lost on the way: what was sent may have been done */
+    AGAIN = 1,  /* rolled back; a retry may succeed */
+    BROKEN = 2, /* the connection must be closed */
+    LOST = 4,   /* the reply was lost, so the statement may have been executed */
     DEMOTED = 8 /* the server accepts no writes; its address may lead to a new primary by now */
 };
 
 typedef struct {
     unsigned int number;
-    int code, flags, effect;
-    const char *hint; /* NULL: the server's words suffice */
-} meaning;
+    int code, flags, actions;
+    const char *hint; /* appended to the server's message; may be NULL */
+} error_mapping;
 
-static const meaning meanings[] = {
-    /* refused for good */
-    {1044, JOBQ_ECONF, JOBQ__FATAL, KEEP, NULL}, /* no right to the database */
+static const error_mapping error_map[] = {
+    /* configuration errors */
+    {1044, JOBQ_ECONF, JOBQ__FATAL, KEEP, NULL}, /* database access denied */
     {1045, JOBQ_ECONF, JOBQ__FATAL, BROKEN, NULL},
     {1049, JOBQ_ECONF, JOBQ__FATAL, BROKEN, NULL}, /* unknown database */
     {1054, JOBQ_ECONF, JOBQ__FATAL, KEEP, "the tables are not those this library made"},
     {1064, JOBQ_ECONF, JOBQ__FATAL, KEEP, "the server must be MariaDB 10.6 or MySQL 8, or newer"},
     {1130, JOBQ_ECONF, JOBQ__FATAL, BROKEN, NULL}, /* host not allowed */
-    {1142, JOBQ_ECONF, JOBQ__FATAL, KEEP, NULL},   /* no right to the table */
+    {1142, JOBQ_ECONF, JOBQ__FATAL, KEEP, NULL},   /* table access denied */
     {1143, JOBQ_ECONF, JOBQ__FATAL, KEEP, NULL},
     {MYSQL_NO_TABLE, JOBQ_ECONF, JOBQ__FATAL, BROKEN, "run `jobqueue migrate`, or allow migrate"},
     {1227, JOBQ_ECONF, JOBQ__FATAL, KEEP, NULL}, /* needs a privilege */
@@ -47,11 +47,11 @@ static const meaning meanings[] = {
     {3159, JOBQ_ECONF, JOBQ__FATAL, BROKEN,
      "the server takes encrypted connections only: add "
      "tls=on to the dsn"},
-    /* not now */
+    /* temporary errors */
     {1040, JOBQ_ECONNECT, JOBQ__RETRYABLE, BROKEN, NULL}, /* too many connections */
     {1129, JOBQ_ECONNECT, JOBQ__RETRYABLE, BROKEN, NULL}, /* host blocked */
     {1203, JOBQ_ECONNECT, JOBQ__RETRYABLE, BROKEN, NULL},
-    {1226, JOBQ_ECONNECT, JOBQ__RETRYABLE, BROKEN, NULL}, /* the user's limit */
+    {1226, JOBQ_ECONNECT, JOBQ__RETRYABLE, BROKEN, NULL}, /* user resource limit */
     {2002, JOBQ_ECONNECT, JOBQ__RETRYABLE, BROKEN, NULL},
     {2003, JOBQ_ECONNECT, JOBQ__RETRYABLE, BROKEN, NULL},
     {2005, JOBQ_ECONNECT, JOBQ__RETRYABLE, BROKEN, NULL}, /* unknown host */
@@ -64,7 +64,7 @@ static const meaning meanings[] = {
     {1615, JOBQ_EBUSY, JOBQ__RETRYABLE, BROKEN | AGAIN, NULL}, /* prepare again */
     {1637, JOBQ_EBUSY, JOBQ__RETRYABLE, KEEP, NULL},
     {1243, JOBQ_EIO, JOBQ__RETRYABLE, BROKEN | AGAIN, NULL}, /* unknown statement */
-    /* broken */
+    /* connection failures */
     {1053, JOBQ_EIO, JOBQ__RETRYABLE, BROKEN | LOST, NULL}, /* shutdown */
     {1080, JOBQ_EIO, JOBQ__RETRYABLE, BROKEN | LOST, NULL},
     {1152, JOBQ_EIO, JOBQ__RETRYABLE, BROKEN, NULL},
@@ -91,7 +91,7 @@ static const meaning meanings[] = {
     {1836, JOBQ_EIO, JOBQ__RETRYABLE, DEMOTED, NULL},
     {1874, JOBQ_EIO, JOBQ__RETRYABLE, DEMOTED, NULL}, /* innodb_read_only */
     {1969, JOBQ_EIO, JOBQ__RETRYABLE, KEEP, NULL},    /* max_statement_time */
-    /* a value */
+    /* invalid or oversized values */
     {MYSQL_DUPLICATE, JOBQ_EEXISTS, 0, KEEP, NULL},
     {1118, JOBQ_EINVAL, 0, KEEP, NULL},
     {1264, JOBQ_EINVAL, 0, KEEP, NULL},
@@ -106,46 +106,46 @@ static const meaning meanings[] = {
 };
 static bool is_known(unsigned int number)
 {
-    for (size_t i = 0; i < sizeof(meanings) / sizeof(meanings[0]); i++)
-        if (meanings[i].number == number)
+    for (size_t i = 0; i < sizeof(error_map) / sizeof(error_map[0]); i++)
+        if (error_map[i].number == number)
             return true;
     return false;
 }
 
-static const meaning unknown = {0, JOBQ_EIO, JOBQ__RETRYABLE, KEEP, NULL};
+static const error_mapping unknown = {0, JOBQ_EIO, JOBQ__RETRYABLE, KEEP, NULL};
 
-/* A certificate does not become right by waiting. */
-static bool is_tls_settled(const char *text)
+/* Certificate and setup errors are not worth retrying. */
+static bool is_permanent_tls_error(const char *text)
 {
-    static const char *const words[] = {"certif", "verif", "No such file", "does not support"};
+    static const char *const patterns[] = {"certif", "verif", "No such file", "does not support"};
 
-    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
-        if (strstr(text, words[i]))
+    for (size_t i = 0; i < sizeof(patterns) / sizeof(patterns[0]); i++)
+        if (strstr(text, patterns[i]))
             return true;
     return false;
 }
 
-static meaning look_up(unsigned int number, const char *text)
+static error_mapping look_up(unsigned int number, const char *text)
 {
-    meaning found = unknown;
+    error_mapping found = unknown;
 
-    for (size_t i = 0; i < sizeof(meanings) / sizeof(meanings[0]); i++)
-        if (meanings[i].number == number)
-            found = meanings[i];
-    if (number == 2026 && is_tls_settled(text)) {
+    for (size_t i = 0; i < sizeof(error_map) / sizeof(error_map[0]); i++)
+        if (error_map[i].number == number)
+            found = error_map[i];
+    if (number == 2026 && is_permanent_tls_error(text)) {
         found.code = JOBQ_ECONF;
         found.flags = JOBQ__FATAL;
     }
     return found;
 }
 
-static int say_timeout(const mysql_store *store)
+static int timeout_error(const mysql_store *store)
 {
     if (!store->db)
         return jobq__error_set_driver(JOBQ_ECONNECT, JOBQ__RETRYABLE, "mysql", 0,
                                       "mysql: no connection within %lld ms",
                                       (long long)store->config->connect_timeout_ms);
-    if (store->in_doubt && store->doubtful)
+    if (store->in_doubt && store->report_unknown)
         return jobq__error_set_driver(JOBQ_EUNKNOWN, 0, "mysql", 0,
                                       "mysql: the server did not answer in time: it may have "
                                       "been stored or not");
@@ -154,7 +154,7 @@ static int say_timeout(const mysql_store *store)
                                   (long long)store->config->read_timeout_ms);
 }
 
-static int say_lost(unsigned int number, const char *text)
+static int lost_reply_error(unsigned int number, const char *text)
 {
     return jobq__error_set_driver(JOBQ_EUNKNOWN, 0, "mysql", number,
                                   "mysql: the answer was lost (%s): it may have been stored or not",
@@ -165,26 +165,26 @@ int jobq__mysql_say_lost(mysql_store *store)
 {
     struct jobq_error saved;
 
-    if (!store->in_doubt || !store->doubtful)
+    if (!store->in_doubt || !store->report_unknown)
         return jobq__error_code();
     jobq__error_save(&saved);
-    store->suspect = true;
-    return say_lost((unsigned int)jobq_error_native(&saved), jobq_error_message(&saved));
+    store->broken = true;
+    return lost_reply_error((unsigned int)jobq_error_native(&saved), jobq_error_message(&saved));
 }
 
 int jobq__mysql_fail(mysql_store *store, unsigned int number, const char *text)
 {
-    meaning m = look_up(number, text);
+    error_mapping m = look_up(number, text);
 
     /* Retry a demotion only once: if a new connection is read-only too, there is no primary yet. */
-    if ((m.effect & DEMOTED) && store->reused)
-        m.effect |= AGAIN;
-    store->transient = (m.effect & AGAIN) && !store->timed_out;
-    store->suspect |= (m.effect & (BROKEN | DEMOTED)) || store->timed_out;
+    if ((m.actions & DEMOTED) && store->reused)
+        m.actions |= AGAIN;
+    store->transient = (m.actions & AGAIN) && !store->timed_out;
+    store->broken |= (m.actions & (BROKEN | DEMOTED)) || store->timed_out;
     if (store->timed_out)
-        return say_timeout(store);
-    if ((m.effect & LOST) && store->in_doubt && store->doubtful)
-        return say_lost(number, text);
+        return timeout_error(store);
+    if ((m.actions & LOST) && store->in_doubt && store->report_unknown)
+        return lost_reply_error(number, text);
     return jobq__error_set_driver(m.code, m.flags, "mysql", number, "mysql: %s%s%s (%u)", text,
                                   m.hint ? ": " : "", m.hint ? m.hint : "", number);
 }
@@ -194,10 +194,10 @@ int jobq__mysql_fail_read_only(mysql_store *store)
     return jobq__mysql_fail(store, MYSQL_READ_ONLY, "the server is read-only");
 }
 
-/* Known, and not about what was said: any statement could have met it. */
-static bool is_trouble(unsigned int number)
+/* Whether this is a known error that is unrelated to the statement's contents. */
+static bool is_operational_error(unsigned int number)
 {
-    const meaning m = look_up(number, "");
+    const error_mapping m = look_up(number, "");
 
     return is_known(number) && m.code != JOBQ_ECONF && m.code != JOBQ_EEXISTS &&
            m.code != JOBQ_EINVAL && m.code != JOBQ_ELIMIT;
@@ -207,9 +207,9 @@ int jobq__mysql_refuse_foreign(mysql_store *store, const char *what, unsigned in
                                const char *text)
 {
     if (store->timed_out || number < 1000 || (number >= 2000 && number < 3000) ||
-        is_trouble(number))
+        is_operational_error(number))
         return jobq__error_code();
-    store->suspect = false;
+    store->broken = false;
     return jobq__error_set_driver(JOBQ_EINVAL, 0, "mysql", number, "mysql: the %s is refused: %s",
                                   what, text);
 }

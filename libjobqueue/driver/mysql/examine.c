@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * How the server stands (rule N5): what a commit is worth there, whether the tables are ours and
- * whole, and what the user may do. Nothing is changed.
+ * Checks for `jobqueue doctor`: server settings, the schema and the user's privileges. No data is
+ * modified.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,14 +10,15 @@
 #include "driver/mysql/mysql.h"
 #include "util/error.h"
 
-/* An examination is dozens of looks: each has read_timeout, or a slow line would be a fault. */
-static mysql_store *with_time(mysql_store *store)
+/* The checks run dozens of queries. Each gets its own read_timeout, so that a slow network does not
+ * make them fail. */
+static mysql_store *with_new_deadline(mysql_store *store)
 {
     jobq__mysql_restart_deadline(store);
     return store;
 }
 
-enum { BODY_LIMIT = 1 << 20, LOCK_WAIT_LEAST_S = 5 };
+enum { BODY_LIMIT = 1 << 20, MIN_LOCK_WAIT_S = 5 };
 
 static int ok(jobq_examination *e, const char *check, const char *text)
 {
@@ -26,9 +27,9 @@ static int ok(jobq_examination *e, const char *check, const char *text)
 
 /* ---- settings -------------------------------------------------------------------------------- */
 
-/* The server's variables, by name; "" = it has none of that name. */
+/* Storage for the values of server variables. An unknown variable is read as "". */
 typedef struct {
-    jobq_batch texts;
+    jobq_batch strings;
     jobq_slice value;
 } setting;
 
@@ -38,11 +39,11 @@ static int read_setting(mysql_store *store, setting *s, const char *name, const 
 {
     const mysql_arg arg = bytes_arg(jobq__slice_text(name));
     mysql_statement *rows = NULL;
-    int rc = jobq__mysql_select(with_time(store), VARIABLE, &arg, &rows);
+    int rc = jobq__mysql_select(with_new_deadline(store), VARIABLE, &arg, &rows);
 
     *value_out = "";
     if (rc == 0 && jobq__mysql_next(rows)) {
-        if (!jobq__mysql_copy(rows, 1, &s->texts, &s->value))
+        if (!jobq__mysql_copy(rows, 1, &s->strings, &s->value))
             rc = jobq__error_nomem();
         else if (s->value.p)
             *value_out = s->value.p;
@@ -56,7 +57,7 @@ static bool is_on(const char *value)
     return strcmp(value, "ON") == 0 || strcmp(value, "1") == 0;
 }
 
-static int examine_commit(mysql_store *store, setting *s, jobq_examination *e)
+static int check_durability(mysql_store *store, setting *s, jobq_examination *e)
 {
     const char *flush, *binlog, *sync;
     int rc = read_setting(store, s, "innodb_flush_log_at_trx_commit", &flush);
@@ -81,7 +82,7 @@ static int examine_commit(mysql_store *store, setting *s, jobq_examination *e)
               "what is confirmed is on the disk (innodb_flush_log_at_trx_commit=1)");
 }
 
-static int examine_doublewrite(mysql_store *store, setting *s, jobq_examination *e)
+static int check_doublewrite(mysql_store *store, setting *s, jobq_examination *e)
 {
     const char *value;
     int rc = read_setting(store, s, "innodb_doublewrite", &value);
@@ -94,7 +95,7 @@ static int examine_doublewrite(mysql_store *store, setting *s, jobq_examination 
                         "damages the table");
 }
 
-static int examine_binlog(mysql_store *store, setting *s, jobq_examination *e)
+static int check_binlog(mysql_store *store, setting *s, jobq_examination *e)
 {
     const char *binlog, *format;
     int rc = read_setting(store, s, "log_bin", &binlog);
@@ -107,13 +108,13 @@ static int examine_binlog(mysql_store *store, setting *s, jobq_examination *e)
                         "it every exchange");
 }
 
-/* Our sessions set their own wait for a row's lock; this one is for tables that are altered. */
-static int examine_waits(mysql_store *store, setting *s, jobq_examination *e)
+/* The driver sets its own row lock timeout. This variable applies to metadata locks. */
+static int check_lock_timeout(mysql_store *store, setting *s, jobq_examination *e)
 {
     const char *value;
     int rc = read_setting(store, s, "lock_wait_timeout", &value);
 
-    if (rc < 0 || strtoll(value, NULL, 10) >= LOCK_WAIT_LEAST_S)
+    if (rc < 0 || strtoll(value, NULL, 10) >= MIN_LOCK_WAIT_S)
         return rc;
     return jobq__remark(e, JOBQ_REMARK_NOTE, "lock_wait_timeout",
                         "set lock_wait_timeout to 60 or more",
@@ -122,7 +123,7 @@ static int examine_waits(mysql_store *store, setting *s, jobq_examination *e)
                         value);
 }
 
-static int examine_packets(mysql_store *store, setting *s, jobq_examination *e)
+static int check_packet_size(mysql_store *store, setting *s, jobq_examination *e)
 {
     const char *value;
     int rc = read_setting(store, s, "max_allowed_packet", &value);
@@ -140,7 +141,7 @@ static int examine_packets(mysql_store *store, setting *s, jobq_examination *e)
                         bytes >> 20);
 }
 
-static int examine_read_only(mysql_store *store, setting *s, jobq_examination *e)
+static int check_read_only(mysql_store *store, setting *s, jobq_examination *e)
 {
     const char *value;
     int rc = read_setting(store, s, "read_only", &value);
@@ -155,7 +156,7 @@ static int examine_read_only(mysql_store *store, setting *s, jobq_examination *e
 
 /* ---- the tables ------------------------------------------------------------------------------ */
 
-/* `make` makes it again. */
+/* `make` is the statement that recreates the index. */
 static const struct {
     const char *table, *index, *columns, *make;
 } indexes[] = {
@@ -194,7 +195,7 @@ static const struct {
     "'jobqueue_expiry', 'jobqueue_capacity', 'jobqueue_size_delta', 'jobqueue_metric') AND " \
     "(engine<>'InnoDB' OR table_collation NOT LIKE 'utf8mb4%')"
 
-static int examine_objects(mysql_store *store, jobq_examination *e, bool *complete_out)
+static int check_objects(mysql_store *store, jobq_examination *e, bool *complete_out)
 {
     const char *name;
     bool exists = true;
@@ -202,7 +203,7 @@ static int examine_objects(mysql_store *store, jobq_examination *e, bool *comple
 
     *complete_out = true;
     for (size_t i = 0; rc == 0 && (name = jobq__mysql_table(i)) != NULL; i++) {
-        rc = jobq__mysql_has(with_time(store), name, &exists);
+        rc = jobq__mysql_has(with_new_deadline(store), name, &exists);
         if (rc < 0 || exists)
             continue;
         *complete_out = false;
@@ -210,7 +211,7 @@ static int examine_objects(mysql_store *store, jobq_examination *e, bool *comple
                           "restore it from a backup, or run `jobqueue migrate` to recreate it",
                           "the table %s is missing", name);
     }
-    rc = rc ? rc : jobq__mysql_has(with_time(store), "jobqueue_jobs", &exists);
+    rc = rc ? rc : jobq__mysql_has(with_new_deadline(store), "jobqueue_jobs", &exists);
     if (rc < 0 || exists)
         return rc;
     return jobq__remark(e, JOBQ_REMARK_NOTE, "schema",
@@ -218,7 +219,7 @@ static int examine_objects(mysql_store *store, jobq_examination *e, bool *comple
                         "the view jobqueue_jobs is missing");
 }
 
-static int examine_indexes(mysql_store *store, jobq_examination *e)
+static int check_indexes(mysql_store *store, jobq_examination *e)
 {
     const size_t count = sizeof(indexes) / sizeof(indexes[0]);
     size_t missing = 0;
@@ -228,13 +229,13 @@ static int examine_indexes(mysql_store *store, jobq_examination *e)
         const mysql_arg args[] = {bytes_arg(jobq__slice_text(indexes[i].table)),
                                   bytes_arg(jobq__slice_text(indexes[i].index)),
                                   bytes_arg(jobq__slice_text(indexes[i].columns))};
-        int64_t there = 0;
+        int64_t matches = 0;
         bool found = false;
 
-        rc = jobq__mysql_ask(with_time(store), INDEX, args, &found, &there);
-        if (rc == 0 && !there)
-            rc = jobq__mysql_has(with_time(store), indexes[i].table, &found);
-        if (rc < 0 || there || !found)
+        rc = jobq__mysql_ask(with_new_deadline(store), INDEX, args, &found, &matches);
+        if (rc == 0 && !matches)
+            rc = jobq__mysql_has(with_new_deadline(store), indexes[i].table, &found);
+        if (rc < 0 || matches || !found)
             continue;
         missing++;
         rc = jobq__remark(e, JOBQ_REMARK_PROBLEM, "index", indexes[i].make,
@@ -244,18 +245,18 @@ static int examine_indexes(mysql_store *store, jobq_examination *e)
     return rc || missing ? rc : ok(e, "index", "all indexes of the tables are there");
 }
 
-static int examine_tables(mysql_store *store, jobq_examination *e)
+static int check_tables(mysql_store *store, jobq_examination *e)
 {
-    jobq_batch texts = {0};
+    jobq_batch strings = {0};
     mysql_statement *rows = NULL;
     jobq_slice name = {"", 0}, engine = {"", 0}, collation = {"", 0};
-    int rc = jobq__mysql_select(with_time(store), ODD_TABLES, NULL, &rows);
+    int rc = jobq__mysql_select(with_new_deadline(store), ODD_TABLES, NULL, &rows);
     size_t odd = 0;
 
     for (; rc == 0 && jobq__mysql_next(rows); odd++) {
-        if (!jobq__mysql_copy(rows, 0, &texts, &name) ||
-            !jobq__mysql_copy(rows, 1, &texts, &engine) ||
-            !jobq__mysql_copy(rows, 2, &texts, &collation))
+        if (!jobq__mysql_copy(rows, 0, &strings, &name) ||
+            !jobq__mysql_copy(rows, 1, &strings, &engine) ||
+            !jobq__mysql_copy(rows, 2, &strings, &collation))
             rc = jobq__error_nomem();
         else if (strcasecmp(engine.p, "InnoDB") != 0)
             rc = jobq__remark(e, JOBQ_REMARK_PROBLEM, "engine",
@@ -269,67 +270,67 @@ static int examine_tables(mysql_store *store, jobq_examination *e)
                               (const char *)collation.p);
     }
     jobq__mysql_end(rows);
-    jobq__batch_free(&texts);
+    jobq__batch_free(&strings);
     return rc || odd ? rc : ok(e, "engine", "all tables are of InnoDB");
 }
 
-/* ---- rights ---------------------------------------------------------------------------------- */
+/* ---- privileges ------------------------------------------------------------------------------ */
 
-/* Each asks nothing of any row, but for the right to. */
+/* These statements match no rows, so they only test the privilege. */
 static const struct {
-    const char *right, *sql;
-} rights[] = {
+    const char *name, *sql;
+} privileges[] = {
     {"INSERT", "INSERT INTO jobqueue_pause SELECT * FROM jobqueue_pause WHERE 1=0"},
     {"UPDATE", "UPDATE jobqueue_pause SET queue=queue WHERE 1=0"},
     {"DELETE", "DELETE FROM jobqueue_pause WHERE 1=0"},
 };
 
-static int examine_rights(mysql_store *store, jobq_examination *e)
+static int check_privileges(mysql_store *store, jobq_examination *e)
 {
     int64_t rc, routines = 0;
     size_t lacking = 0;
 
-    for (size_t i = 0; i < sizeof(rights) / sizeof(rights[0]); i++) {
-        rc = jobq__mysql_run(with_time(store), rights[i].sql, NULL);
+    for (size_t i = 0; i < sizeof(privileges) / sizeof(privileges[0]); i++) {
+        rc = jobq__mysql_run(with_new_deadline(store), privileges[i].sql, NULL);
         if (rc >= 0)
             continue;
         if (jobq_error_native(jobq_error_last()) == MYSQL_READ_ONLY) {
-            jobq__error_clear(); /* already reported by examine_read_only() */
+            jobq__error_clear(); /* already reported by check_read_only() */
             return 0;
         }
-        if (store->suspect)
+        if (store->broken)
             return (int)rc;
         lacking++;
         if (jobq_error_native(jobq_error_last()) == MYSQL_TABLE_DENIED)
             rc = jobq__remark(e, JOBQ_REMARK_PROBLEM, "rights",
                               "GRANT SELECT, INSERT, UPDATE, DELETE on the database to this user",
-                              "this user lacks %s on our tables", rights[i].right);
+                              "this user lacks %s on our tables", privileges[i].name);
         else
             rc = jobq__remark(e, JOBQ_REMARK_PROBLEM, "writes", "see what the server says",
-                              "%s on our tables fails: %s", rights[i].right,
+                              "%s on our tables fails: %s", privileges[i].name,
                               jobq_error_message(jobq_error_last()));
         jobq__error_clear();
         if (rc < 0)
             return (int)rc;
     }
     rc = lacking ? 0 : ok(e, "rights", "this user may push, work and mend");
-    rc = rc < 0 ? rc : jobq__mysql_count_routines(with_time(store), &routines);
+    rc = rc < 0 ? rc : jobq__mysql_count_routines(with_new_deadline(store), &routines);
     if (rc == 0 && routines < MYSQL_ROUTINES)
         rc = jobq__remark(e, JOBQ_REMARK_NOTE, "routines", ROUTINES_ADVICE, ROUTINES_MISSING);
     return (int)rc;
 }
 
-/* ---- all of it ------------------------------------------------------------------------------- */
+/* ---- running the checks ---------------------------------------------------------------------- */
 
-static int examine_version(mysql_store *store, jobq_examination *e)
+static int check_version(mysql_store *store, jobq_examination *e)
 {
     const char *version = mysql_get_server_info(store->db);
 
     return jobq__remark(e, JOBQ_REMARK_OK, "version", NULL, "the server is version %s", version);
 }
 
-/* 1: of another version, nothing more can be said of the tables. */
-static int examine_schema(mysql_store *store, jobq_examination *e)
+/* Returns 1 if the version differs, in which case the tables cannot be checked. */
+static int check_schema(mysql_store *store, jobq_examination *e)
 {
     int order, rc = jobq__mysql_compare_version(store, &order);
 
@@ -344,39 +345,39 @@ static int examine_schema(mysql_store *store, jobq_examination *e)
         rc = jobq__remark(e, JOBQ_REMARK_PROBLEM, "schema",
                           "run `jobqueue migrate`, with a user who may",
                           "the tables are of an older version than this library's, or not there");
-    store->schema_version = -1; /* looked at again next time */
+    store->schema_version = -1; /* reread by the next operation */
     return rc < 0 ? rc : 1;
 }
 
-static int examine_parts(mysql_store *store, jobq_examination *e)
+static int check_schema_contents(mysql_store *store, jobq_examination *e)
 {
-    bool whole;
-    int rc = examine_objects(store, e, &whole);
+    bool complete;
+    int rc = check_objects(store, e, &complete);
 
-    rc = rc ? rc : examine_tables(store, e);
-    rc = rc ? rc : examine_indexes(store, e);
-    return rc || !whole ? rc : examine_rights(store, e);
+    rc = rc ? rc : check_tables(store, e);
+    rc = rc ? rc : check_indexes(store, e);
+    return rc || !complete ? rc : check_privileges(store, e);
 }
 
-static int examine_all(mysql_store *store, void *payload)
+static int run_checks(mysql_store *store, void *payload)
 {
     static int (*const settings[])(mysql_store *, setting *, jobq_examination *) = {
-        examine_commit, examine_doublewrite, examine_binlog,
-        examine_waits,  examine_packets,     examine_read_only};
+        check_durability,   check_doublewrite, check_binlog,
+        check_lock_timeout, check_packet_size, check_read_only};
     jobq_examination *e = payload;
     setting s = {0};
-    int rc = examine_version(store, e);
+    int rc = check_version(store, e);
 
     for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]) && rc == 0; i++)
         rc = settings[i](store, &s, e);
-    jobq__batch_free(&s.texts);
-    rc = rc ? rc : examine_schema(store, e);
+    jobq__batch_free(&s.strings);
+    rc = rc ? rc : check_schema(store, e);
     if (rc > 0)
         return 0;
-    return rc ? rc : examine_parts(store, e);
+    return rc ? rc : check_schema_contents(store, e);
 }
 
 int jobq__mysql_examine(void *handle, jobq_examination *e)
 {
-    return jobq__mysql_do(handle, MYSQL_FOR_SCHEMA, examine_all, e);
+    return jobq__mysql_do(handle, MYSQL_FOR_SCHEMA, run_checks, e);
 }

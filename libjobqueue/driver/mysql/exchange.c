@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Settling a batch and reserving the next one in a single transaction: by one compound statement
- * where that is possible (compact.c), else statement by statement (settle.c, reserve.c).
+ * Settles a batch and reserves the next one in a single transaction. The fast path uses one
+ * compound statement (fast_path.c), and the slow path uses separate statements (settle.c,
+ * reserve.c).
  */
 #include "driver/mysql/reserve.h"
 #include "util/error.h"
@@ -10,13 +11,13 @@
 
 typedef struct {
     jobq_exchange *x;
-    bool careful;
-    jobq_record *last; /* of the batch, before */
+    bool one_by_one;
+    jobq_record *last; /* the end of the batch before this call */
     size_t count;
-} exchanging;
+} exchange_params;
 
-/* A failed call hands out nothing: what was read into the batch is taken off again. */
-static void cut_batch(const exchanging *e)
+/* Removes the jobs that a failed attempt added to the batch. */
+static void restore_batch(const exchange_params *e)
 {
     jobq_batch *out = e->x->out;
 
@@ -30,27 +31,27 @@ static void cut_batch(const exchanging *e)
         out->first = NULL;
 }
 
-static void earlier(int64_t *due, int64_t candidate)
+static void keep_earliest(int64_t *due, int64_t candidate)
 {
     if (*due == 0 || candidate < *due)
         *due = candidate;
 }
 
-/* What this very exchange put off counts too. */
-static void answer_due(jobq_exchange *x, const mysql_state *state)
+/* The next due time includes the delays and retentions that this exchange has just stored. */
+static void set_next_due(jobq_exchange *x, const mysql_state *state)
 {
     x->now_ms = state->now_ms;
     x->control = state->control;
     x->next_due_ms = state->next_due;
-    if (state->next_lapse)
-        earlier(&x->next_due_ms, state->next_lapse);
+    if (state->next_lease_expiry)
+        keep_earliest(&x->next_due_ms, state->next_lease_expiry);
     for (size_t i = 0; i < x->settle_count; i++) {
         const jobq_settlement *s = &x->settle[i];
 
         if (s->op == JOBQ_OP_BACK && s->delay_ms > 0)
-            earlier(&x->next_due_ms, state->now_ms + s->delay_ms);
+            keep_earliest(&x->next_due_ms, state->now_ms + s->delay_ms);
         if ((s->op == JOBQ_OP_DONE || s->op == JOBQ_OP_DEAD) && s->keep_ms > 0)
-            earlier(&x->next_due_ms, state->now_ms + s->keep_ms);
+            keep_earliest(&x->next_due_ms, state->now_ms + s->keep_ms);
     }
 }
 
@@ -65,50 +66,50 @@ static int store_running(mysql_store *store, jobq_exchange *x, const mysql_state
     return rows < 0 ? (int)rows : 0;
 }
 
-static int settle_and_reserve(mysql_store *store, exchanging *e, mysql_state *state)
+static int settle_and_reserve(mysql_store *store, exchange_params *e, mysql_state *state)
 {
     jobq_exchange *x = e->x;
     int rc = jobq__mysql_begin(store);
 
     for (size_t i = 0; i < x->settle_count; i++)
         if (x->settle[i].op == JOBQ_OP_GIVE_BACK) {
-            state->any_taken = true; /* it may be one of them */
+            state->any_rescued = true; /* the requeued job may be a rescued one */
             jobq__mysql_reset_hints(store);
         }
     rc = rc ? rc : store_running(store, x, state);
-    rc = rc ? rc : jobq__mysql_settle(store, x, state, e->careful);
+    rc = rc ? rc : jobq__mysql_settle(store, x, state, e->one_by_one);
     if (rc == 0 && x->want > 0 && x->queue_count > 0)
         rc = jobq__mysql_reserve(store, x, state);
     return rc;
 }
 
-/* Statement by statement. */
-static int exchange_at_length(mysql_store *store, exchanging *e, mysql_state *state)
+static int run_slow_path(mysql_store *store, exchange_params *e, mysql_state *state)
 {
     jobq_exchange *x = e->x;
     bool wants = x->want > 0 && x->queue_count > 0;
-    /* Nothing to settle: whether anything is ready is asked first, without a transaction. */
-    size_t look_at = !jobq__exchange_must_persist(x) && wants ? x->queue_count : 0;
-    int rc = jobq__mysql_read_state(store, x->worker, x->queues, look_at, state);
+    /* With nothing to write, check for ready jobs before starting a transaction. */
+    size_t queues_to_check = !jobq__exchange_must_persist(x) && wants ? x->queue_count : 0;
+    int rc = jobq__mysql_read_state(store, x->worker, x->queues, queues_to_check, state);
 
     store->claimed = 0;
-    if (rc == 0 && (jobq__exchange_must_persist(x) || (look_at && state->any_ready)))
+    if (rc == 0 && (jobq__exchange_must_persist(x) || (queues_to_check && state->any_ready)))
         rc = settle_and_reserve(store, e, state);
     if (rc == MYSQL_MISMATCH) {
         jobq__mysql_roll_back(store);
-        e->careful = true;
+        e->one_by_one = true;
         rc = settle_and_reserve(store, e, state);
     }
-    if (look_at && !state->any_ready)
+    if (queues_to_check && !state->any_ready)
         x->exhausted = true;
     return rc;
 }
 
-/* What the compact way left of what is wanted. It was a good exchange if this fails. */
-static void reserve_more(mysql_store *store, exchanging *e, mysql_state *state)
+/* Reserves the jobs beyond the fast path's limit. Errors are ignored, because the fast path has
+ * already committed. */
+static void reserve_more(mysql_store *store, exchange_params *e, mysql_state *state)
 {
     jobq_exchange more = *e->x;
-    exchanging before = {.x = e->x, .last = e->x->out->last, .count = e->x->out->count};
+    exchange_params before = {.x = e->x, .last = e->x->out->last, .count = e->x->out->count};
     struct jobq_error saved;
     int rc;
 
@@ -128,37 +129,37 @@ static void reserve_more(mysql_store *store, exchanging *e, mysql_state *state)
     }
     jobq__mysql_roll_back(store);
     store->transient = false;
-    cut_batch(&before);
+    restore_batch(&before);
     jobq__error_restore(&saved);
 }
 
-static int exchange_compactly(mysql_store *store, exchanging *e, mysql_state *state)
+static int run_fast_path(mysql_store *store, exchange_params *e, mysql_state *state)
 {
     int rc = jobq__mysql_compact(store, e->x, state);
 
-    e->careful |= rc == MYSQL_MISMATCH;
+    e->one_by_one |= rc == MYSQL_MISMATCH;
     if (rc <= 0)
         return rc;
-    cut_batch(e);
-    return exchange_at_length(store, e, state);
+    restore_batch(e);
+    return run_slow_path(store, e, state);
 }
 
 static int exchange(mysql_store *store, void *payload)
 {
-    exchanging *e = payload;
+    exchange_params *e = payload;
     jobq_exchange *x = e->x;
     mysql_state state = {0};
-    const bool compact = !e->careful && jobq__mysql_is_compact(store, x);
+    const bool fast = !e->one_by_one && jobq__mysql_is_compact(store, x);
     int rc;
 
-    cut_batch(e);
-    rc = compact ? exchange_compactly(store, e, &state) : exchange_at_length(store, e, &state);
-    if (rc == 0 && x->settled && store->claimed >= MYSQL_COMPACT && x->want > store->claimed)
+    restore_batch(e);
+    rc = fast ? run_fast_path(store, e, &state) : run_slow_path(store, e, &state);
+    if (rc == 0 && x->settled && store->claimed >= MYSQL_FAST_PATH_MAX && x->want > store->claimed)
         reserve_more(store, e, &state);
     if (rc == 0 && x->want > 0 && x->queue_count > 0)
         rc = jobq__mysql_weigh(store, x, x->out && x->out->count > e->count, &state);
     if (rc == 0)
-        answer_due(x, &state);
+        set_next_due(x, &state);
     store->transient &= !x->settled;
     return rc;
 }
@@ -166,7 +167,7 @@ static int exchange(mysql_store *store, void *payload)
 int jobq__mysql_exchange(void *handle, jobq_exchange *x)
 {
     mysql_store *store = handle;
-    exchanging e = {.x = x};
+    exchange_params e = {.x = x};
     int rc;
 
     x->settled = false;
@@ -174,12 +175,12 @@ int jobq__mysql_exchange(void *handle, jobq_exchange *x)
         e.last = x->out->last;
         e.count = x->out->count;
     }
-    rc = jobq__mysql_do(store, x->settle_count ? MYSQL_DOUBTFUL : 0, exchange, &e);
+    rc = jobq__mysql_do(store, x->settle_count ? MYSQL_REPORT_UNKNOWN : 0, exchange, &e);
     x->settled |= rc == 0;
     if (rc < 0)
-        cut_batch(&e);
+        restore_batch(&e);
     if (rc < 0 || x->settle_count || (x->out && x->out->count > e.count))
-        store->gap_ms = 0; /* there is life: poll often again */
+        store->gap_ms = 0; /* reset the polling backoff */
     jobq__mysql_note_exchange(store, x, rc, store->gap_ms == 0);
     return rc;
 }

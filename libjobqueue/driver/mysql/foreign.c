@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The caller's own statements: conditions of a push, and work that is tied to a lease (rules B7,
- * O1). They are prepared one at a time, so that there is one of them and values are parameters
- * only, and stand in a transaction of ours, which they must not end.
+ * SQL supplied by the application: push guards and fenced statements. It is always prepared, which
+ * rules out multiple statements and keeps values out of the SQL text. It runs in the driver's
+ * transaction and must not end it.
  */
 #include <ctype.h>
 #include <stdio.h>
@@ -14,14 +14,14 @@
 #include "util/error.h"
 #include "util/str.h"
 
-#define HOLDS                                                                          \
+#define CHECK_LEASE                                                                    \
     "SELECT j.state_or_worker=(SELECT w.worker FROM jobqueue_worker w WHERE w.id=?3) " \
     "FROM jobqueue_job j WHERE j.seq=?1 AND j.nonce=?2 AND j.state_or_worker>=16 FOR UPDATE"
 
-/* ---- what may be said ------------------------------------------------------------------------ */
+/* ---- validation ------------------------------------------------------------------------------ */
 
-/* Behind the comment that begins here; NULL: none does. What a server of some version would carry
- * out is none. */
+/* Returns the end of the comment at p, or NULL if there is none. Executable comments are not
+ * skipped. */
 static const char *skip_comment(const char *p, const char *end)
 {
     const char *stop = NULL;
@@ -35,17 +35,17 @@ static const char *skip_comment(const char *p, const char *end)
     return stop ? stop + 1 : NULL;
 }
 
-static jobq_slice skip_blanks(jobq_slice s)
+static jobq_slice skip_to_keyword(jobq_slice s)
 {
-    const char *p = s.p, *end = p + s.n, *behind;
+    const char *p = s.p, *end = p + s.n, *after;
 
     for (;;) {
         while (p < end && (isspace((unsigned char)*p) || *p == '('))
             p++;
-        behind = skip_comment(p, end);
-        if (!behind)
+        after = skip_comment(p, end);
+        if (!after)
             return jobq__slice(p, (size_t)(end - p));
-        p = behind;
+        p = after;
     }
 }
 
@@ -57,21 +57,22 @@ static bool begins_with(jobq_slice s, const char *word)
            (s.n == n || !isalnum((unsigned char)((const char *)s.p)[n]));
 }
 
-/* Everything else would, or could, end the transaction or change the session. */
-static int check_word(const jobq_statement *s, const char *what, const char *const *words,
-                      const char *allowed)
+/* Allows only the listed statement types. Others could end the transaction or change the
+ * session. */
+static int check_keyword(const jobq_statement *s, const char *what, const char *const *keywords,
+                         const char *allowed)
 {
-    const jobq_slice text = skip_blanks(s->text);
+    const jobq_slice text = skip_to_keyword(s->text);
 
-    for (; *words; words++)
-        if (begins_with(text, *words))
+    for (; *keywords; keywords++)
+        if (begins_with(text, *keywords))
             return 0;
     return jobq__error_set_driver(JOBQ_EINVAL, 0, "mysql", 0,
                                   "mysql: the %s must be one statement of these: %s", what,
                                   allowed);
 }
 
-/* ---- saying it ------------------------------------------------------------------------------- */
+/* ---- execution ------------------------------------------------------------------------------- */
 
 typedef struct {
     MYSQL_STMT *stmt;
@@ -82,7 +83,7 @@ typedef struct {
     my_bool null, is_unsigned;
     int type; /* JOBQ_PARAM_* of the first column */
     bool decimal;
-} foreign;
+} user_statement;
 
 static void bind_value(MYSQL_BIND *bind, const jobq_param *p)
 {
@@ -107,7 +108,8 @@ static void bind_value(MYSQL_BIND *bind, const jobq_param *p)
     }
 }
 
-static int bind_values(mysql_store *store, foreign *f, const jobq_statement *s, MYSQL_BIND *in)
+static int bind_values(mysql_store *store, user_statement *f, const jobq_statement *s,
+                       MYSQL_BIND *in)
 {
     const size_t wanted = mysql_stmt_param_count(f->stmt);
 
@@ -122,16 +124,16 @@ static int bind_values(mysql_store *store, foreign *f, const jobq_statement *s, 
     return 0;
 }
 
-/* The server would end the connection in the middle of it, and say no more than that. */
-static int check_size(const mysql_store *store, const foreign *f, const jobq_statement *s)
+/* The server would close the connection without a useful error if the packet were too large. */
+static int check_size(const mysql_store *store, const user_statement *f, const jobq_statement *s)
 {
-    enum { VALUE_MORE = 32 }; /* type and length, or a number */
+    enum { VALUE_OVERHEAD = 32 }; /* type and length, or a number */
     size_t n = s->text.n;
 
     for (size_t i = 0; i < s->param_count; i++) {
         const int type = s->params[i].type;
 
-        n += VALUE_MORE;
+        n += VALUE_OVERHEAD;
         if (type == JOBQ_PARAM_TEXT || type == JOBQ_PARAM_BYTES)
             n += s->params[i].bytes.n;
     }
@@ -143,7 +145,7 @@ static int check_size(const mysql_store *store, const foreign *f, const jobq_sta
                                   f->what, n, (long long)store->max_packet);
 }
 
-static int execute(mysql_store *store, foreign *f, const jobq_statement *s)
+static int execute(mysql_store *store, user_statement *f, const jobq_statement *s)
 {
     MYSQL_BIND *in;
     int rc = check_size(store, f, s);
@@ -163,7 +165,7 @@ static int execute(mysql_store *store, foreign *f, const jobq_statement *s)
     return rc;
 }
 
-/* ---- hearing --------------------------------------------------------------------------------- */
+/* ---- reading the result ---------------------------------------------------------------------- */
 
 static int type_of(const MYSQL_FIELD *field, bool *decimal)
 {
@@ -187,14 +189,14 @@ static int type_of(const MYSQL_FIELD *field, bool *decimal)
         return JOBQ_PARAM_TEXT;
     case MYSQL_TYPE_BIT:
         return JOBQ_PARAM_BYTES;
-    default: /* 63: binary; times have it, too */
+    default: /* 63 is the binary character set, which temporal types also use */
         return field->charsetnr == 63 && (field->type >= MYSQL_TYPE_TINY_BLOB) ? JOBQ_PARAM_BYTES
                                                                                : JOBQ_PARAM_TEXT;
     }
 }
 
-/* Only the first column is wanted; the others are not looked at. */
-static int bind_first(mysql_store *store, foreign *f, MYSQL_BIND *out)
+/* Only the first column is read. */
+static int bind_first(mysql_store *store, user_statement *f, MYSQL_BIND *out)
 {
     MYSQL_RES *result = mysql_stmt_result_metadata(f->stmt);
     const MYSQL_FIELD *field = result ? mysql_fetch_fields(result) : NULL;
@@ -219,7 +221,7 @@ static int bind_first(mysql_store *store, foreign *f, MYSQL_BIND *out)
     return 0;
 }
 
-static int copy_bytes(foreign *f, jobq_batch *out, jobq_slice *to)
+static int copy_bytes(user_statement *f, jobq_batch *out, jobq_slice *to)
 {
     char *copy = jobq_batch_alloc(out, f->length + 1);
     MYSQL_BIND bind = {
@@ -233,19 +235,19 @@ static int copy_bytes(foreign *f, jobq_batch *out, jobq_slice *to)
     return 0;
 }
 
-/* A sum is a decimal number here; a whole one, and zero, is a number, others stay exact as text. */
-static void make_whole(jobq_param *value)
+/* SUM() returns a DECIMAL. Integers and zero are converted; other values remain exact strings. */
+static void convert_decimal(jobq_param *value)
 {
     const char *text = value->bytes.p ? value->bytes.p : "";
     const bool zero = jobq__str_to_double(text) == 0;
     char *end;
-    long long whole = strtoll(text, &end, 10);
+    long long parsed = strtoll(text, &end, 10);
 
     if (zero || (end == text + value->bytes.n && value->bytes.n <= 18))
-        *value = (jobq_param){.type = JOBQ_PARAM_INT, .integer = zero ? 0 : whole};
+        *value = (jobq_param){.type = JOBQ_PARAM_INT, .integer = zero ? 0 : parsed};
 }
 
-static int read_value(foreign *f, jobq_batch *out, jobq_param *value)
+static int read_value(user_statement *f, jobq_batch *out, jobq_param *value)
 {
     char digits[24];
     int rc = 0;
@@ -254,7 +256,7 @@ static int read_value(foreign *f, jobq_batch *out, jobq_param *value)
     if (value->type == JOBQ_PARAM_INT && f->is_unsigned && f->integer < 0) {
         const int n = snprintf(digits, sizeof(digits), "%llu", (unsigned long long)f->integer);
 
-        value->type = JOBQ_PARAM_TEXT; /* beyond what a number holds */
+        value->type = JOBQ_PARAM_TEXT; /* does not fit into int64_t */
         value->bytes = jobq_batch_copy(out, digits, (size_t)n);
         return value->bytes.p ? 0 : jobq__error_nomem();
     }
@@ -263,12 +265,12 @@ static int read_value(foreign *f, jobq_batch *out, jobq_param *value)
     if (value->type == JOBQ_PARAM_TEXT || value->type == JOBQ_PARAM_BYTES)
         rc = copy_bytes(f, out, &value->bytes);
     if (rc == 0 && f->decimal && value->type == JOBQ_PARAM_TEXT)
-        make_whole(value);
+        convert_decimal(value);
     return rc;
 }
 
-/* The first result's first row; 1 there is one, 0 there is none. */
-static int first_row(mysql_store *store, foreign *f, jobq_batch *out, jobq_param *value)
+/* Reads the first row of the first result. Returns 1, 0 if there is none, or an error. */
+static int first_row(mysql_store *store, user_statement *f, jobq_batch *out, jobq_param *value)
 {
     const unsigned int columns = mysql_stmt_field_count(f->stmt);
     MYSQL_BIND *binds = jobq__zalloc((columns + 1) * sizeof(*binds));
@@ -292,8 +294,8 @@ static int first_row(mysql_store *store, foreign *f, jobq_batch *out, jobq_param
     return rc;
 }
 
-/* A procedure may have more to say. */
-static int hear_out(mysql_store *store, foreign *f)
+/* A procedure can return several results. */
+static int discard_results(mysql_store *store, user_statement *f)
 {
     int rc = 1;
 
@@ -304,18 +306,17 @@ static int hear_out(mysql_store *store, foreign *f)
     return rc;
 }
 
-/* 1 there was a row, 0 there was none, or an error. What the server says of the statement is the
- * caller's mistake, unless it is of those that every statement can meet. */
-static int carry_out(mysql_store *store, const jobq_statement *s, const char *what, jobq_batch *out,
-                     jobq_param *value, int64_t *changed)
+/* Returns 1 if the statement produced a row, 0 if not, or an error. */
+static int run_statement(mysql_store *store, const jobq_statement *s, const char *what,
+                         jobq_batch *out, jobq_param *value, int64_t *changed)
 {
-    foreign f = {.what = what};
+    user_statement f = {.what = what};
     int rc = execute(store, &f, s), more;
 
     if (rc == 0) {
         *changed = (int64_t)mysql_stmt_affected_rows(f.stmt);
         rc = first_row(store, &f, out, value);
-        more = rc < 0 ? 0 : hear_out(store, &f);
+        more = rc < 0 ? 0 : discard_results(store, &f);
         rc = more < 0 ? more : rc;
     }
     if (rc < 0 && f.stmt)
@@ -343,43 +344,43 @@ static bool is_true(const jobq_param *value)
 
 int jobq__mysql_judge_guard(mysql_store *store, const jobq_statement *guard)
 {
-    static const char *const words[] = {"SELECT", "WITH", "VALUES", NULL};
-    jobq_batch texts = {0};
+    static const char *const keywords[] = {"SELECT", "WITH", "VALUES", NULL};
+    jobq_batch strings = {0};
     jobq_param value = {.type = JOBQ_PARAM_NULL};
     int64_t changed;
-    int rc = check_word(guard, "guard", words, "SELECT, WITH, VALUES");
+    int rc = check_keyword(guard, "guard", keywords, "SELECT, WITH, VALUES");
 
-    rc = rc ? rc : carry_out(store, guard, "guard", &texts, &value, &changed);
+    rc = rc ? rc : run_statement(store, guard, "guard", &strings, &value, &changed);
     if (rc > 0)
         rc = is_true(&value);
-    jobq__batch_free(&texts);
+    jobq__batch_free(&strings);
     return rc;
 }
 
-/* ---- effects --------------------------------------------------------------------------------- */
+/* ---- fenced statements ----------------------------------------------------------------------- */
 
-static int run_effect(mysql_store *store, void *payload)
+static int run_fenced(mysql_store *store, void *payload)
 {
-    static const char *const words[] = {"SELECT", "WITH",   "VALUES", "INSERT", "REPLACE",
-                                        "UPDATE", "DELETE", "CALL",   "DO",     NULL};
+    static const char *const keywords[] = {"SELECT", "WITH",   "VALUES", "INSERT", "REPLACE",
+                                           "UPDATE", "DELETE", "CALL",   "DO",     NULL};
     jobq_effect *e = payload;
     const mysql_arg args[] = {number_arg((int64_t)e->token.word[0]),
                               number_arg((int64_t)e->token.word[2]), bytes_arg(e->worker)};
-    int64_t holds = 0, changed = 0;
+    int64_t has_lease = 0, changed = 0;
     bool found = false;
-    int rc = check_word(&e->statement, "effect", words,
-                        "SELECT, WITH, VALUES, INSERT, REPLACE, UPDATE, DELETE, CALL, DO");
+    int rc = check_keyword(&e->statement, "effect", keywords,
+                           "SELECT, WITH, VALUES, INSERT, REPLACE, UPDATE, DELETE, CALL, DO");
 
     rc = rc ? rc : jobq__mysql_begin(store);
-    rc = rc ? rc : jobq__mysql_ask(store, HOLDS, args, &found, &holds);
-    e->result = found && holds ? 0 : JOBQ_ELEASE;
+    rc = rc ? rc : jobq__mysql_ask(store, CHECK_LEASE, args, &found, &has_lease);
+    e->result = found && has_lease ? 0 : JOBQ_ELEASE;
     if (rc < 0 || e->result)
         return rc;
-    rc = carry_out(store, &e->statement, "effect", e->out, &e->value, &changed);
+    rc = run_statement(store, &e->statement, "effect", e->out, &e->value, &changed);
     if (rc == 0)
         e->value = (jobq_param){.type = JOBQ_PARAM_INT, .integer = changed < 0 ? 0 : changed};
     if (rc >= 0 && !(store->db->server_status & SERVER_STATUS_IN_TRANS)) {
-        store->suspect = true;
+        store->broken = true;
         return jobq__error_set_driver(JOBQ_EINVAL, 0, "mysql", 0,
                                       "mysql: the effect has ended its transaction: what it did "
                                       "is done, whether or not the lease held");
@@ -389,5 +390,5 @@ static int run_effect(mysql_store *store, void *payload)
 
 int jobq__mysql_effect(void *handle, jobq_effect *e)
 {
-    return jobq__mysql_do(handle, MYSQL_DOUBTFUL, run_effect, e);
+    return jobq__mysql_do(handle, MYSQL_REPORT_UNKNOWN, run_fenced, e);
 }

@@ -1,36 +1,37 @@
 /* SPDX-License-Identifier: MIT
  *
- * Hints: where the front of a line is, so that a claim under load need not walk over the entries
- * that earlier claims left behind. They are only used while claims come back large; every two
- * seconds, and after anything that may have put a job before them, a claim starts from the start.
+ * Remembers where the last reservation from each queue ended. Reserved jobs leave deleted index
+ * entries until InnoDB purges them, and starting after that position avoids scanning those entries.
+ * It is used only while reservations are large. A scan starts from the beginning every two seconds,
+ * and whenever this connection may have put a job before the position.
  */
 #include "driver/mysql/mysql.h"
 #include "util/clock.h"
 
 enum { FRESH_US = 2000000 };
 
-mysql_hint *jobq__mysql_hint(mysql_store *store, jobq_slice queue)
+mysql_scan_start *jobq__mysql_hint(mysql_store *store, jobq_slice queue)
 {
-    mysql_hint *hint;
+    mysql_scan_start *start;
 
-    for (size_t i = 0; i < HINTS; i++)
-        if (store->hints[i].queue.n == queue.n &&
-            memcmp(store->hints[i].queue.name, queue.p, queue.n) == 0)
-            return &store->hints[i];
-    hint = &store->hints[store->next_hint++ % HINTS];
-    memset(hint, 0, sizeof(*hint));
-    hint->queue.n = queue.n < sizeof(hint->queue.name) ? queue.n : sizeof(hint->queue.name);
-    memcpy(hint->queue.name, queue.p, hint->queue.n);
-    return hint;
+    for (size_t i = 0; i < SCAN_STARTS; i++)
+        if (store->scan_starts[i].queue.n == queue.n &&
+            memcmp(store->scan_starts[i].queue.name, queue.p, queue.n) == 0)
+            return &store->scan_starts[i];
+    start = &store->scan_starts[store->next_scan_start++ % SCAN_STARTS];
+    memset(start, 0, sizeof(*start));
+    start->queue.n = queue.n < sizeof(start->queue.name) ? queue.n : sizeof(start->queue.name);
+    memcpy(start->queue.name, queue.p, start->queue.n);
+    return start;
 }
 
-bool jobq__mysql_is_hint_good(const mysql_hint *hint)
+bool jobq__mysql_is_hint_good(const mysql_scan_start *start)
 {
-    return hint->set && jobq__clock_mono_us() - hint->began_us <= FRESH_US;
+    return start->set && jobq__clock_mono_us() - start->began_us <= FRESH_US;
 }
 
 void jobq__mysql_reset_hints(mysql_store *store)
 {
-    for (size_t i = 0; i < HINTS; i++)
-        store->hints[i].set = false;
+    for (size_t i = 0; i < SCAN_STARTS; i++)
+        store->scan_starts[i].set = false;
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Workers' records. A renewal is one statement as long as nobody took jobs from the worker.
+ * Worker records and leases. A renewal is a single UPDATE unless the worker is new or its jobs have
+ * been rescued.
  */
 #include "driver/mysql/mysql.h"
 #include "util/error.h"
@@ -10,28 +11,29 @@
 #define NEW_KEY                                                                      \
     "LAST_INSERT_ID(TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(6))*1024" \
     "+CONNECTION_ID()%1024)"
-/* ?4: is there a description (?5 ... ?9)? */
+/* ?4 says whether ?5 to ?9 contain a new description of the worker. */
 #define RENEW                                                                                      \
     "UPDATE jobqueue_worker SET lease_expires_at=" NOW_MS "+?2, lease=?2, running=?3, rescued=0, " \
     "host=IF(?4, ?5, host), pid=IF(?4, ?6, pid), queues=IF(?4, ?7, queues), "                      \
     "handlers=IF(?4, ?8, handlers), processes=IF(?4, ?9, processes) WHERE id=?1"
-#define RENEW_UNTAKEN RENEW " AND rescued=0"
+#define RENEW_UNLESS_RESCUED RENEW " AND rescued=0"
 #define ADD                                                                                                                                         \
     "INSERT INTO jobqueue_worker(worker, id, lease_expires_at, lease, running, host, pid, queues, handlers, processes, started_at) VALUES(" NEW_KEY \
     ", ?1, " NOW_MS "+?2, ?2, ?3, ?5, ?6, ?7, ?8, ?9, " NOW_MS ")"
 #define GET "SELECT rescued FROM jobqueue_worker WHERE id=?1 FOR UPDATE"
-#define COUNT_HELD                                                                \
+#define COUNT_RESERVED                                                            \
     "SELECT " NOW_MS ", (SELECT COUNT(*) FROM jobqueue_job j " BY_STATE           \
     "WHERE j.state_or_worker=(SELECT worker FROM jobqueue_worker WHERE id=?1)), " \
     "(SELECT control FROM jobqueue_control WHERE id=1)"
-#define REVIVE "UPDATE jobqueue_worker SET lease_expires_at=" NOW_MS "+?2, lease=?2 WHERE worker=?1"
-#define ADD_BARE                                                                    \
+#define RESTART_LEASE \
+    "UPDATE jobqueue_worker SET lease_expires_at=" NOW_MS "+?2, lease=?2 WHERE worker=?1"
+#define ADD_MINIMAL                                                                 \
     "INSERT INTO jobqueue_worker(worker, id, lease_expires_at, lease, started_at) " \
     "VALUES(" NEW_KEY ", ?1, " NOW_MS "+?2, ?2, " NOW_MS ")"
-#define LEAVE                                      \
+#define DEREGISTER                                 \
     "DELETE FROM jobqueue_worker WHERE id=?1 AND " \
     "NOT " HAS_JOBS("jobqueue_worker.worker")
-#define HELD                                                                          \
+#define LIST_RESERVED                                                                 \
     "SELECT j.id, j.queue, j.seq, j.fence, j.nonce, j.cancel FROM jobqueue_worker w " \
     "STRAIGHT_JOIN jobqueue_job j " BY_STATE                                          \
     "ON j.state_or_worker=w.worker WHERE w.id=?1 ORDER BY j.seq"
@@ -41,7 +43,7 @@
     "FROM jobqueue_worker w WHERE w.lease_expires_at>" NOW_MS                                                                                                                           \
     " OR " HAS_JOBS("w.worker") " ORDER BY w.worker"
 
-/* In a transaction of an exchange. */
+/* Runs in the transaction of an exchange. */
 int jobq__mysql_keep_worker(mysql_store *store, jobq_slice id, int64_t lease_ms, mysql_state *state)
 {
     mysql_arg args[] = {number_arg(state->worker), number_arg(lease_ms)};
@@ -50,12 +52,12 @@ int jobq__mysql_keep_worker(mysql_store *store, jobq_slice id, int64_t lease_ms,
     if (state->worker && state->alive)
         return 0;
     if (state->worker)
-        rc = jobq__mysql_run(store, REVIVE, args);
+        rc = jobq__mysql_run(store, RESTART_LEASE, args);
     if (rc == 0) {
         args[0] = bytes_arg(id);
-        rc = jobq__mysql_run(store, ADD_BARE, args);
+        rc = jobq__mysql_run(store, ADD_MINIMAL, args);
         if (rc > 0)
-            state->worker = jobq__mysql_last_id(store, ADD_BARE);
+            state->worker = jobq__mysql_last_id(store, ADD_MINIMAL);
     }
     return rc < 0 ? (int)rc : 0;
 }
@@ -65,10 +67,10 @@ int jobq__mysql_keep_worker(mysql_store *store, jobq_slice id, int64_t lease_ms,
 typedef struct {
     jobq_renewal *r;
     mysql_arg args[9];
-    bool taken;
-} renewing;
+    bool was_rescued;
+} renew_params;
 
-static void fill_args(renewing *w)
+static void fill_args(renew_params *w)
 {
     const jobq_renewal *r = w->r;
     const mysql_arg filled[9] = {bytes_arg(r->worker),
@@ -85,11 +87,11 @@ static void fill_args(renewing *w)
     memcpy(w->args, filled, sizeof(filled));
 }
 
-static int read_held_count(mysql_store *store, jobq_renewal *r)
+static int read_reserved_count(mysql_store *store, jobq_renewal *r)
 {
     const mysql_arg id = bytes_arg(r->worker);
     mysql_statement *rows = NULL;
-    int rc = jobq__mysql_select(store, COUNT_HELD, &id, &rows);
+    int rc = jobq__mysql_select(store, COUNT_RESERVED, &id, &rows);
 
     if (rc == 0 && jobq__mysql_next(rows)) {
         r->now_ms = jobq__mysql_number(rows, 0);
@@ -100,47 +102,47 @@ static int read_held_count(mysql_store *store, jobq_renewal *r)
     return rc;
 }
 
-/* There is no record, or jobs were taken from it. */
-static int renew_slowly(mysql_store *store, renewing *w)
+/* Handles a worker that has no record or whose jobs have been rescued. */
+static int renew_slowly(mysql_store *store, renew_params *w)
 {
-    int64_t taken = 0, rc;
+    int64_t was_rescued = 0, rc;
     bool found = false;
 
     rc = jobq__mysql_begin(store);
-    rc = rc ? rc : jobq__mysql_ask(store, GET, w->args, &found, &taken);
+    rc = rc ? rc : jobq__mysql_ask(store, GET, w->args, &found, &was_rescued);
     if (rc < 0)
         return (int)rc;
     rc = jobq__mysql_run(store, found ? RENEW : ADD, w->args);
-    w->taken = found && taken;
+    w->was_rescued = found && was_rescued;
     return rc < 0 ? (int)rc : jobq__mysql_commit(store);
 }
 
 static int renew_record(mysql_store *store, void *payload)
 {
-    renewing *w = payload;
-    int64_t rc = jobq__mysql_run(store, RENEW_UNTAKEN, w->args);
+    renew_params *w = payload;
+    int64_t rc = jobq__mysql_run(store, RENEW_UNLESS_RESCUED, w->args);
 
-    w->taken = false;
+    w->was_rescued = false;
     if (rc == 0)
         rc = renew_slowly(store, w);
-    return rc < 0 ? (int)rc : read_held_count(store, w->r);
+    return rc < 0 ? (int)rc : read_reserved_count(store, w->r);
 }
 
 int jobq__mysql_renew(void *handle, jobq_renewal *r)
 {
-    renewing w = {.r = r};
+    renew_params w = {.r = r};
     int rc;
 
     fill_args(&w);
     rc = jobq__mysql_do(handle, 0, renew_record, &w);
-    if (rc == 0 && w.taken)
+    if (rc == 0 && w.was_rescued)
         rc = jobq__refuse_lapsed("mysql", r->worker);
     return rc;
 }
 
-static int leave_store(mysql_store *store, void *payload)
+static int delete_worker(mysql_store *store, void *payload)
 {
-    int64_t rc = jobq__mysql_run(store, LEAVE, payload);
+    int64_t rc = jobq__mysql_run(store, DEREGISTER, payload);
 
     return rc < 0 ? (int)rc : 0;
 }
@@ -149,17 +151,17 @@ int jobq__mysql_leave(void *handle, jobq_slice worker)
 {
     mysql_arg id = bytes_arg(worker);
 
-    return jobq__mysql_do(handle, 0, leave_store, &id);
+    return jobq__mysql_do(handle, 0, delete_worker, &id);
 }
 
-/* ---- looking --------------------------------------------------------------------------------- */
+/* ---- listing --------------------------------------------------------------------------------- */
 
 typedef struct {
     jobq_slice worker;
     jobq_batch *out;
-} looking;
+} list_params;
 
-static int read_held(mysql_statement *rows, jobq_batch *out)
+static int read_reserved_jobs(mysql_statement *rows, jobq_batch *out)
 {
     while (jobq__mysql_next(rows)) {
         jobq_record *r = jobq_batch_add(out);
@@ -177,23 +179,23 @@ static int read_held(mysql_statement *rows, jobq_batch *out)
     return 0;
 }
 
-static int list_held(mysql_store *store, void *payload)
+static int query_reserved_jobs(mysql_store *store, void *payload)
 {
-    const looking *l = payload;
+    const list_params *l = payload;
     const mysql_arg id = bytes_arg(l->worker);
     mysql_statement *rows = NULL;
-    int rc = jobq__mysql_select(store, HELD, &id, &rows);
+    int rc = jobq__mysql_select(store, LIST_RESERVED, &id, &rows);
 
-    rc = rc ? rc : read_held(rows, l->out);
+    rc = rc ? rc : read_reserved_jobs(rows, l->out);
     jobq__mysql_end(rows);
     return rc;
 }
 
 int jobq__mysql_held(void *handle, jobq_slice worker, jobq_batch *out)
 {
-    looking l = {worker, out};
+    list_params l = {worker, out};
 
-    return jobq__mysql_do(handle, 0, list_held, &l);
+    return jobq__mysql_do(handle, 0, query_reserved_jobs, &l);
 }
 
 static int read_workers(mysql_statement *rows, jobq_batch *out)

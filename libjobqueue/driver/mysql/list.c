@@ -1,28 +1,28 @@
 /* SPDX-License-Identifier: MIT
  *
- * Showing jobs without taking them: one by id, and lists in pages. A due delayed job and one whose
- * lease ran out are seen as ready whether maintenance has been by or not (rule N1).
+ * Finds and lists jobs without reserving them. Delayed jobs that are due and jobs with an expired
+ * lease are reported as ready, even before maintenance has moved them.
  */
 #include "driver/cursor.h"
 #include "driver/mysql/mysql.h"
 #include "util/error.h"
 
-/* Columns of a shown job, in the order read_shown reads them. ?1 is the server's start. */
-#define SEEN_AS                                                                          \
+/* The columns that read_job_info() reads. ?1 is the server's start time. */
+#define EFFECTIVE_STATE                                                                  \
     "CASE WHEN j.state_or_worker<>2 THEN j.state_or_worker WHEN j.available_at<=" NOW_MS \
     " THEN 0 ELSE 2 END"
 #define KEPT_UNTIL \
     "CASE j.state_or_worker WHEN 3 THEN j.due-" DUE_DONE " WHEN 4 THEN j.keep_until END"
-#define SHOWN                                                                                \
-    "j.seq, j.queue, j.id, j.name, j.unique_key, j.version, j.ranking, j.available_at, "     \
-    "j.died_at, j.reason, j.rescued, " SEEN_AS ", "                                          \
-    "IFNULL(" LAPSE_OF_W ">" NOW_MS ", 0), " LAPSE_OF_W ", w.id, j.cancel, " COUNTER_COLUMNS \
-    ", " KEPT_UNTIL
-#define TEXTS ", j.header, j.body, j.error, j.history, j.result "
-#define NO_TEXTS ", NULL, NULL, NULL, NULL, NULL "
+#define INFO_COLUMNS                                                                     \
+    "j.seq, j.queue, j.id, j.name, j.unique_key, j.version, j.ranking, j.available_at, " \
+    "j.died_at, j.reason, j.rescued, " EFFECTIVE_STATE ", "                              \
+    "IFNULL(" LEASE_EXPIRY_OF_W ">" NOW_MS ", 0), " LEASE_EXPIRY_OF_W                    \
+    ", w.id, j.cancel, " COUNTER_COLUMNS ", " KEPT_UNTIL
+#define BLOBS ", j.header, j.body, j.error, j.history, j.result "
+#define NO_BLOBS ", NULL, NULL, NULL, NULL, NULL "
 #define JOINED "LEFT JOIN jobqueue_worker w ON w.worker=j.state_or_worker "
-#define FIND                                            \
-    "SELECT " SHOWN TEXTS "FROM jobqueue_job j " JOINED \
+#define FIND                                                   \
+    "SELECT " INFO_COLUMNS BLOBS "FROM jobqueue_job j " JOINED \
     "WHERE j.id=?2 AND (?3 IS NULL OR j.queue=?3)"
 enum {
     SEQ,
@@ -35,10 +35,10 @@ enum {
     AVAILABLE_AT,
     DIED_AT,
     REASON,
-    TAKEN,
-    SEEN_PLACE,
+    WAS_RESCUED,
+    STATE,
     ALIVE,
-    LAPSE,
+    LEASE_EXPIRY,
     WORKER,
     CANCEL,
     COUNTERS,
@@ -47,64 +47,67 @@ enum {
     BODY,
     ERROR,
     HISTORY,
-    OUTCOME,
-    PLACES
+    RESULT,
+    SORT_KEY
 };
 
-/* A page: `places` gives the places p0, p1, p2 behind the cursor (?4, ?5, ?6) of jobs s of the
- * queue ?2; ?3 = one more than the limit. */
-#define PAGE(texts, places)                                                                       \
-    "SELECT " SHOWN texts ", l.p0, l.p1, l.p2 "                                                   \
-    "FROM (" places ") l STRAIGHT_JOIN jobqueue_job j FORCE INDEX (PRIMARY) ON j.seq=l.s " JOINED \
+/* One page. The subquery `keys` selects the sort key (p0, p1, p2) and seq (s) of the jobs in queue
+ * ?2 after the cursor (?4, ?5, ?6). ?3 is the page size plus one. */
+#define PAGE(blobs, keys)                                                                       \
+    "SELECT " INFO_COLUMNS blobs ", l.p0, l.p1, l.p2 "                                          \
+    "FROM (" keys ") l STRAIGHT_JOIN jobqueue_job j FORCE INDEX (PRIMARY) ON j.seq=l.s " JOINED \
     "ORDER BY l.p0, l.p1, l.p2 LIMIT ?3"
-#define BEHIND                                                                            \
+#define AFTER_CURSOR                                                                      \
     "(ranking>?4 OR (ranking=?4 AND (available_at>?5 OR (available_at=?5 AND seq>?6)))) " \
     "ORDER BY ranking, available_at, seq LIMIT ?3)"
-#define STANDS "(SELECT ranking AS p0, available_at AS p1, seq AS p2, seq AS s FROM "
-#define BY_LINE "jobqueue_job FORCE INDEX (jobqueue_job_state) "
-#define READY STANDS BY_LINE "WHERE state_or_worker=0 AND queue=?2 AND " BEHIND
-#define TAKEN_BACK STANDS BY_LINE "WHERE state_or_worker=1 AND queue=?2 AND " BEHIND
-#define DUE                                                                                  \
-    STANDS BY_LINE "WHERE state_or_worker=2 AND queue=?2 "                                   \
-                   "AND ranking IN (0, 1, 2, 3, 4, 5, 6, 7, 8, 9) AND available_at<=" NOW_MS \
-                   " AND " BEHIND
-#define HELD \
-    "jobqueue_worker w STRAIGHT_JOIN " BY_LINE "ON state_or_worker=w.worker WHERE " LAPSE_OF_W
-#define EXPIRED STANDS HELD "<=" NOW_MS " AND queue=?2 AND " BEHIND
-#define READY_PLACES READY " UNION ALL " TAKEN_BACK " UNION ALL " DUE " UNION ALL " EXPIRED
-/* The line is sorted by ranking first: each of the ten gives its first ones. */
+#define SELECT_KEYS "(SELECT ranking AS p0, available_at AS p1, seq AS p2, seq AS s FROM "
+#define STATE_INDEX "jobqueue_job FORCE INDEX (jobqueue_job_state) "
+#define READY SELECT_KEYS STATE_INDEX "WHERE state_or_worker=0 AND queue=?2 AND " AFTER_CURSOR
+#define RESCUED SELECT_KEYS STATE_INDEX "WHERE state_or_worker=1 AND queue=?2 AND " AFTER_CURSOR
+#define DUE                                                                       \
+    SELECT_KEYS STATE_INDEX                                                       \
+        "WHERE state_or_worker=2 AND queue=?2 "                                   \
+        "AND ranking IN (0, 1, 2, 3, 4, 5, 6, 7, 8, 9) AND available_at<=" NOW_MS \
+        " AND " AFTER_CURSOR
+#define WHERE_LEASE_EXPIRY                         \
+    "jobqueue_worker w STRAIGHT_JOIN " STATE_INDEX \
+    "ON state_or_worker=w.worker WHERE " LEASE_EXPIRY_OF_W
+#define EXPIRED SELECT_KEYS WHERE_LEASE_EXPIRY "<=" NOW_MS " AND queue=?2 AND " AFTER_CURSOR
+#define READY_KEYS READY " UNION ALL " RESCUED " UNION ALL " DUE " UNION ALL " EXPIRED
+/* The index is sorted by ranking first, so the ten rankings are read separately and merged. */
 #define DELAYED_OF(ranking)                                                          \
-    "(SELECT 0 AS p0, available_at AS p1, seq AS p2, seq AS s FROM " BY_LINE         \
+    "(SELECT 0 AS p0, available_at AS p1, seq AS p2, seq AS s FROM " STATE_INDEX     \
     "WHERE state_or_worker=2 AND queue=?2 AND ranking=" ranking " AND "              \
     "available_at>" NOW_MS " AND (available_at>?5 OR (available_at=?5 AND seq>?6)) " \
     "ORDER BY available_at, seq LIMIT ?3)"
 #define MORE_OF(ranking) " UNION ALL " DELAYED_OF(ranking)
-/* Those that wait for a unique key, each queue's few. */
-#define FOLLOWERS                                                                                 \
-    " UNION ALL (SELECT 0 AS p0, available_at AS p1, seq AS p2, seq AS s FROM " BY_LINE           \
+/* Jobs that wait for a unique key are listed as delayed. */
+#define SUCCESSORS                                                                                \
+    " UNION ALL (SELECT 0 AS p0, available_at AS p1, seq AS p2, seq AS s FROM " STATE_INDEX       \
     "WHERE state_or_worker=5 AND queue=?2 AND (available_at>?5 OR (available_at=?5 AND seq>?6)) " \
     "ORDER BY available_at, seq LIMIT ?3)"
-#define DELAYED_PLACES \
-    DELAYED_OF("0")    \
-    MORE_OF("1")       \
-    MORE_OF("2")       \
-    MORE_OF("3")       \
-    MORE_OF("4")       \
-    MORE_OF("5")       \
-    MORE_OF("6")       \
-    MORE_OF("7")       \
-    MORE_OF("8")       \
-    MORE_OF("9")       \
-    FOLLOWERS
-#define RESERVED_PLACES                                                  \
-    "SELECT 0 AS p0, 0 AS p1, seq AS p2, seq AS s FROM " HELD ">" NOW_MS \
+#define DELAYED_KEYS \
+    DELAYED_OF("0")  \
+    MORE_OF("1")     \
+    MORE_OF("2")     \
+    MORE_OF("3")     \
+    MORE_OF("4")     \
+    MORE_OF("5")     \
+    MORE_OF("6")     \
+    MORE_OF("7")     \
+    MORE_OF("8")     \
+    MORE_OF("9")     \
+    SUCCESSORS
+#define RESERVED_KEYS                                                                  \
+    "SELECT 0 AS p0, 0 AS p1, seq AS p2, seq AS s FROM " WHERE_LEASE_EXPIRY ">" NOW_MS \
     " AND queue=?2 AND seq>?6 ORDER BY seq LIMIT ?3"
-#define DONE_PLACES                                                                                \
+#define DONE_KEYS                                                                                  \
     "SELECT 0 AS p0, 0 AS p1, seq AS p2, seq AS s "                                                \
     "FROM jobqueue_job FORCE INDEX (jobqueue_job_state) WHERE state_or_worker=3 AND queue=?2 AND " \
     "seq>?6 ORDER BY seq LIMIT ?3"
-/* Cursor and order go backwards: newest first. ?7 name, ?8 reason, ?9 died at the latest. */
-#define DEAD_PLACES                                                     \
+/* The sort keys are negated to list the newest first. Filters: ?7 name, ?8 reason, ?9 minimum
+ * age. */
+#define DEAD_KEYS                                                       \
     "SELECT 0 AS p0, -died_at AS p1, -seq AS p2, seq AS s "             \
     "FROM jobqueue_job FORCE INDEX (jobqueue_job_due) WHERE due<0 AND " \
     "(due<-?5-" DUE_DEAD " OR (due=-?5-" DUE_DEAD " AND seq<-?6)) AND " \
@@ -117,7 +120,7 @@ enum {
     "(?7 IS NULL OR name=?7) AND (?8=0 OR reason=?8) AND (?9=0 OR died_at<=" NOW_MS "-?9) " \
     "ORDER BY died_at DESC, seq DESC LIMIT ?3"
 
-/* ---- showing --------------------------------------------------------------------------------- */
+/* ---- reading a job --------------------------------------------------------------------------- */
 
 static void read_numbers(const mysql_statement *rows, jobq_record *r)
 {
@@ -126,27 +129,28 @@ static void read_numbers(const mysql_statement *rows, jobq_record *r)
     r->available_at_ms = jobq__mysql_number(rows, AVAILABLE_AT);
     r->died_at_ms = jobq__mysql_number(rows, DIED_AT);
     r->reason = (uint8_t)jobq__mysql_number(rows, REASON);
-    r->taken_back = jobq__mysql_number(rows, TAKEN) != 0;
+    r->taken_back = jobq__mysql_number(rows, WAS_RESCUED) != 0;
     r->cancel = (uint8_t)jobq__mysql_number(rows, CANCEL);
     r->keep_until_ms = jobq__mysql_number(rows, KEEP_UNTIL);
     jobq__mysql_read_counters(rows, COUNTERS, r);
 }
 
-/* The state people see; sets who holds it. False: no memory. */
+/* Sets the public state and, for a reserved job, its worker. Returns false if out of memory. */
 static bool read_state(const mysql_statement *rows, jobq_batch *out, jobq_record *r)
 {
-    static const uint8_t states[] = {[PLACE_READY] = 0, [PLACE_TAKEN] = 0, [PLACE_DELAYED] = 1,
-                                     [PLACE_DONE] = 3,  [PLACE_DEAD] = 4,  [PLACE_FOLLOWER] = 1};
-    int64_t place = jobq__mysql_number(rows, SEEN_PLACE);
+    static const uint8_t states[] = {
+        [PLACE_READY] = 0, [STORED_RESCUED] = 0, [STORED_DELAYED] = 1,
+        [STORED_DONE] = 3, [PLACE_DEAD] = 4,     [STORED_SUCCESSOR] = 1};
+    int64_t value = jobq__mysql_number(rows, STATE);
 
-    if (place < PLACE_WORKERS) {
-        r->state = place >= 0 && place <= PLACE_FOLLOWER ? states[place] : 0;
+    if (value < MIN_WORKER_KEY) {
+        r->state = value >= 0 && value <= STORED_SUCCESSOR ? states[value] : 0;
         return true;
     }
     if (!jobq__mysql_number(rows, ALIVE))
-        return true; /* its lease ran out: ready */
+        return true; /* the lease has expired, so the job is ready */
     r->state = 2;
-    r->reserved_until_ms = jobq__mysql_number(rows, LAPSE);
+    r->reserved_until_ms = jobq__mysql_number(rows, LEASE_EXPIRY);
     return jobq__mysql_copy(rows, WORKER, out, &r->reserved_by);
 }
 
@@ -172,7 +176,7 @@ static bool split_history(jobq_slice packed, jobq_batch *out, jobq_record *r)
     return true;
 }
 
-static int read_shown(const mysql_statement *rows, jobq_batch *out)
+static int read_job_info(const mysql_statement *rows, jobq_batch *out)
 {
     jobq_record *r = jobq_batch_add(out);
     jobq_slice history;
@@ -186,34 +190,34 @@ static int read_shown(const mysql_statement *rows, jobq_batch *out)
         !jobq__mysql_copy(rows, HEADER, out, &r->header) ||
         !jobq__mysql_copy(rows, BODY, out, &r->body) ||
         !jobq__mysql_copy(rows, ERROR, out, &r->error) ||
-        !jobq__mysql_copy(rows, OUTCOME, out, &r->outcome) ||
+        !jobq__mysql_copy(rows, RESULT, out, &r->outcome) ||
         !jobq__mysql_copy(rows, HISTORY, out, &history) || !split_history(history, out, r))
         return jobq__error_nomem();
     return 0;
 }
 
 typedef struct {
-    jobq_slice id, queue; /* queue absent: any */
+    jobq_slice id, queue; /* an absent queue matches any queue */
     jobq_batch *out;
-} finding;
+} find_params;
 
 static int find(mysql_store *store, void *payload)
 {
-    const finding *f = payload;
+    const find_params *f = payload;
     mysql_arg args[] = {number_arg(0), bytes_arg(f->id), bytes_arg(f->queue)};
     mysql_statement *rows = NULL;
     int rc = jobq__mysql_started_at(store, &args[0].number);
 
     rc = rc ? rc : jobq__mysql_select(store, FIND, args, &rows);
     if (rc == 0)
-        rc = jobq__mysql_next(rows) ? read_shown(rows, f->out) : jobq__refuse_id(f->id);
+        rc = jobq__mysql_next(rows) ? read_job_info(rows, f->out) : jobq__refuse_id(f->id);
     jobq__mysql_end(rows);
     return rc;
 }
 
 int jobq__mysql_find(void *handle, jobq_slice queue, jobq_slice id, jobq_batch *out)
 {
-    finding f = {id, queue, out};
+    find_params f = {id, queue, out};
 
     return jobq__mysql_do(handle, 0, find, &f);
 }
@@ -221,14 +225,14 @@ int jobq__mysql_find(void *handle, jobq_slice queue, jobq_slice id, jobq_batch *
 /* ---- lists ----------------------------------------------------------------------------------- */
 
 static const char *const pages[][2] = {
-    {PAGE(TEXTS, READY_PLACES), PAGE(NO_TEXTS, READY_PLACES)},
-    {PAGE(TEXTS, DELAYED_PLACES), PAGE(NO_TEXTS, DELAYED_PLACES)},
-    {PAGE(TEXTS, RESERVED_PLACES), PAGE(NO_TEXTS, RESERVED_PLACES)},
-    {PAGE(TEXTS, DONE_PLACES), PAGE(NO_TEXTS, DONE_PLACES)},
-    {PAGE(TEXTS, DEAD_IN_QUEUE), PAGE(NO_TEXTS, DEAD_IN_QUEUE)},
+    {PAGE(BLOBS, READY_KEYS), PAGE(NO_BLOBS, READY_KEYS)},
+    {PAGE(BLOBS, DELAYED_KEYS), PAGE(NO_BLOBS, DELAYED_KEYS)},
+    {PAGE(BLOBS, RESERVED_KEYS), PAGE(NO_BLOBS, RESERVED_KEYS)},
+    {PAGE(BLOBS, DONE_KEYS), PAGE(NO_BLOBS, DONE_KEYS)},
+    {PAGE(BLOBS, DEAD_IN_QUEUE), PAGE(NO_BLOBS, DEAD_IN_QUEUE)},
 };
-static const char *const dead_in_all_queues[2] = {PAGE(TEXTS, DEAD_PLACES),
-                                                  PAGE(NO_TEXTS, DEAD_PLACES)};
+static const char *const dead_in_all_queues[2] = {PAGE(BLOBS, DEAD_KEYS),
+                                                  PAGE(NO_BLOBS, DEAD_KEYS)};
 
 static void fill_args(const jobq_listing *l, const jobq__cursor *cursor, mysql_arg args[9])
 {
@@ -243,20 +247,20 @@ static void fill_args(const jobq_listing *l, const jobq__cursor *cursor, mysql_a
 
 static int read_page(mysql_statement *rows, jobq_listing *l)
 {
-    int64_t place[3] = {0, 0, 0};
+    int64_t value[3] = {0, 0, 0};
     size_t count = 0;
     int rc = 0;
 
     while (rc == 0 && jobq__mysql_next(rows)) {
-        if (count == l->limit) { /* there is one more */
+        if (count == l->limit) { /* another page follows */
             l->next = l->last;
             return 0;
         }
         count++;
         for (unsigned int i = 0; i < 3; i++)
-            place[i] = jobq__mysql_number(rows, PLACES + i);
-        rc = read_shown(rows, l->out);
-        rc = rc ? rc : jobq__cursor_set(place, l);
+            value[i] = jobq__mysql_number(rows, SORT_KEY + i);
+        rc = read_job_info(rows, l->out);
+        rc = rc ? rc : jobq__cursor_set(value, l);
     }
     return rc;
 }

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Maintenance in bounded steps: delayed jobs whose time has come, what expired workers held, kept
- * results whose time is over. What somebody else has locked is left for the next time. A call that
- * finds nothing due only reads.
+ * Maintenance in bounded steps: promotes delayed jobs, rescues the jobs of expired workers, and
+ * deletes jobs whose retention has ended. Locked rows are left for the next call. If nothing is
+ * due, nothing is written.
  */
 #include "driver/mysql/mysql.h"
 #include "util/alloc.h"
@@ -10,39 +10,39 @@
 #include "util/clock.h"
 #include "util/error.h"
 
-/* How long a record is kept after its lease: nobody else reserves for it so late. */
-#define FORGET_MS "3600000"
-enum { AGAIN_MS = 50 }; /* when all that is due is locked */
-enum { HEAL_US = 5000000 };
+/* How long a worker's record is kept after its lease has expired. */
+#define WORKER_RETENTION_MS "3600000"
+enum { RETRY_DELAY_MS = 50 }; /* retry delay when all due rows are locked */
+enum { REPAIR_INTERVAL_US = 5000000 };
 
 #define DUE                                                        \
     "SELECT seq FROM jobqueue_job FORCE INDEX (jobqueue_job_due) " \
     "WHERE due>=0 AND due<=?1 ORDER BY due, seq LIMIT ?2 FOR UPDATE SKIP LOCKED"
 #define PROMOTE \
     "UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET state_or_worker=0, due=NULL WHERE seq IN ({?})"
-#define OVER                                                                       \
+#define EXPIRED_DONE                                                               \
     "SELECT seq FROM jobqueue_job FORCE INDEX (jobqueue_job_due) "                 \
     "WHERE due>=" DUE_DONE " AND due<=?1+" DUE_DONE " ORDER BY due, seq LIMIT ?2 " \
     "FOR UPDATE SKIP LOCKED"
 #define DROP "DELETE j FROM jobqueue_job j FORCE INDEX (PRIMARY) WHERE seq IN ({?})"
-/* The dead whose time is over: first the list, then those of it that are still dead. */
-#define UNKEPT                                              \
+/* Expired dead jobs are found in jobqueue_expiry, and deleted only if they are still dead. */
+#define EXPIRED_DEAD                                        \
     "SELECT seq FROM jobqueue_expiry WHERE keep_until<=?1 " \
     "ORDER BY keep_until, seq LIMIT ?2 FOR UPDATE SKIP LOCKED"
 #define DROP_DEAD                                                            \
     "DELETE j FROM jobqueue_job j FORCE INDEX (PRIMARY) WHERE seq IN ({?}) " \
     "AND state_or_worker=4 AND keep_until<=" NOW_MS
-#define UNLIST                                                           \
+#define DELETE_EXPIRY                                                    \
     "DELETE FROM jobqueue_expiry WHERE keep_until<=?1 AND seq IN ({?}) " \
     "ORDER BY keep_until, seq LIMIT ?2"
-#define EXPIRED                                     \
-    "SELECT w.worker FROM jobqueue_worker w "       \
-    "WHERE w.worker>?2 AND " LAPSE_OF_W "<=" NOW_MS \
+#define EXPIRED                                            \
+    "SELECT w.worker FROM jobqueue_worker w "              \
+    "WHERE w.worker>?2 AND " LEASE_EXPIRY_OF_W "<=" NOW_MS \
     " AND " HAS_JOBS("w.worker") " ORDER BY w.worker LIMIT 1"
 #define LOCK_EXPIRED                                 \
     "SELECT w.running, w.id FROM jobqueue_worker w " \
-    "WHERE w.worker=?2 AND " LAPSE_OF_W "<=" NOW_MS " FOR UPDATE SKIP LOCKED"
-#define HELD                                                                                 \
+    "WHERE w.worker=?2 AND " LEASE_EXPIRY_OF_W "<=" NOW_MS " FOR UPDATE SKIP LOCKED"
+#define LOCK_RESERVED                                                                        \
     "SELECT seq, nonce, losses, history FROM jobqueue_job FORCE INDEX (jobqueue_job_state) " \
     "WHERE state_or_worker=?1 ORDER BY seq LIMIT ?2 FOR UPDATE SKIP LOCKED"
 #define LOSE                                     \
@@ -52,17 +52,18 @@ enum { HEAL_US = 5000000 };
     "UPDATE jobqueue_job SET state_or_worker=1, rescued=1, nonce=0, losses=0, " INCREMENT( \
         "crashes") ", "                                                                    \
                    "history=IF(?2, ?3, history) WHERE seq=?1"
-/* The worker's record was deleted by hand: no lease of it will ever run out. */
+/* Jobs whose worker record was deleted by hand have no lease that could expire. */
 #define WITHOUT_OWNER \
     "state_or_worker>=16 AND NOT EXISTS(SELECT 1 FROM jobqueue_worker w WHERE w.worker=jobqueue_job.state_or_worker)"
 #define OWNERLESS                                                    \
     "SELECT seq FROM jobqueue_job FORCE INDEX (jobqueue_job_state) " \
     "WHERE " WITHOUT_OWNER " LIMIT ?1"
 #define LOSE_OWNERLESS LOSE " AND " WITHOUT_OWNER
-#define MARK_TAKEN "UPDATE jobqueue_worker SET rescued=1 WHERE worker=?1"
-/* Locked first, looked at by a statement of its own: an exchange that stood still for long in its
- * middle keeps its record, and what it holds by then is seen. */
-#define OLD "FROM jobqueue_worker WHERE lease_expires_at+" FORGET_MS "<?1 "
+#define MARK_RESCUED "UPDATE jobqueue_worker SET rescued=1 WHERE worker=?1"
+/* Old records are locked first and checked for jobs in a second statement. A stalled exchange
+ * either still holds its lock on the record, or has committed jobs that the second statement
+ * sees. */
+#define OLD "FROM jobqueue_worker WHERE lease_expires_at+" WORKER_RETENTION_MS "<?1 "
 #define ANY_OLD "SELECT worker " OLD "LIMIT 1"
 #define SWEEP_OLD "SELECT worker " OLD "LIMIT ?2 FOR UPDATE SKIP LOCKED"
 #define SWEEP                                                \
@@ -71,29 +72,30 @@ enum { HEAL_US = 5000000 };
 
 typedef struct {
     jobq_maintenance *m;
-    mysql_arg *seqs; /* room for what one step handles */
-} maintaining;
+    mysql_arg *seqs; /* buffer for the rows of one step */
+} maintain_params;
 
 static size_t limit_of(const jobq_maintenance *m)
 {
     return m->limit < MYSQL_MAX_BATCH ? m->limit : MYSQL_MAX_BATCH;
 }
 
-static size_t room_of(const jobq_maintenance *m)
+static size_t remaining_limit(const jobq_maintenance *m)
 {
     return limit_of(m) - m->handled;
 }
 
-/* Takes what `select` finds and does `change` to it, until none is left or the limit is reached. */
-static int step(mysql_store *store, const maintaining *work, const char *select, const char *change)
+/* Applies `change` to the rows that `select` returns, up to the remaining limit. */
+static int run_step(mysql_store *store, const maintain_params *work, const char *select,
+                    const char *change)
 {
     jobq_maintenance *m = work->m;
-    const mysql_arg args[] = {number_arg(m->now_ms), number_arg((int64_t)room_of(m))};
+    const mysql_arg args[] = {number_arg(m->now_ms), number_arg((int64_t)remaining_limit(m))};
     mysql_statement *rows = NULL;
     size_t n = 0;
     int64_t rc = jobq__mysql_select(store, select, args, &rows);
 
-    while (rc == 0 && n < room_of(m) && jobq__mysql_next(rows))
+    while (rc == 0 && n < remaining_limit(m) && jobq__mysql_next(rows))
         work->seqs[n++] = number_arg(jobq__mysql_number(rows, 0));
     jobq__mysql_end(rows);
     if (rc == 0 && n)
@@ -104,16 +106,15 @@ static int step(mysql_store *store, const maintaining *work, const char *select,
     return rc < 0 ? (int)rc : 0;
 }
 
-/* One transaction of its own. */
-static int step_alone(mysql_store *store, const maintaining *work, const char *select,
-                      const char *change)
+static int run_step_in_transaction(mysql_store *store, const maintain_params *work,
+                                   const char *select, const char *change)
 {
     size_t before = work->m->handled;
-    int rc = room_of(work->m) > 0 ? jobq__mysql_begin(store) : 0;
+    int rc = remaining_limit(work->m) > 0 ? jobq__mysql_begin(store) : 0;
 
     if (rc < 0 || !store->in_transaction)
         return rc;
-    rc = step(store, work, select, change);
+    rc = run_step(store, work, select, change);
     rc = rc ? rc : jobq__mysql_commit(store);
     if (rc < 0)
         work->m->handled = before;
@@ -126,11 +127,11 @@ typedef struct {
     int64_t key;
     jobq_lease_token *running;
     size_t running_count;
-    jobq__buf lost; /* history entry of a job that comes back as a crash, empty = none */
-    jobq_batch texts;
+    jobq__buf lost; /* history entry for crashed jobs; empty = none */
+    jobq_batch strings;
 } expired_worker;
 
-static int write_lost(const jobq_maintenance *m, mysql_statement *rows, jobq__buf *out)
+static int format_crash_history(const jobq_maintenance *m, mysql_statement *rows, jobq__buf *out)
 {
     size_t n = jobq__mysql_length(rows, 1);
 
@@ -146,7 +147,7 @@ static int write_lost(const jobq_maintenance *m, mysql_statement *rows, jobq__bu
     return out->failed ? jobq__error_nomem() : 0;
 }
 
-/* 1 locked and still expired, 0 not. */
+/* Returns 1 if the worker was locked and is still expired, 0 if not, or an error. */
 static int lock_worker(mysql_store *store, const jobq_maintenance *m, const mysql_arg *args,
                        expired_worker *w)
 {
@@ -155,8 +156,8 @@ static int lock_worker(mysql_store *store, const jobq_maintenance *m, const mysq
     int rc = jobq__mysql_select(store, LOCK_EXPIRED, args, &rows);
 
     if (rc == 0 && jobq__mysql_next(rows)) {
-        rc = jobq__mysql_copy(rows, 0, &w->texts, &running) ? 1 : jobq__error_nomem();
-        rc = rc > 0 && write_lost(m, rows, &w->lost) < 0 ? JOBQ_ENOMEM : rc;
+        rc = jobq__mysql_copy(rows, 0, &w->strings, &running) ? 1 : jobq__error_nomem();
+        rc = rc > 0 && format_crash_history(m, rows, &w->lost) < 0 ? JOBQ_ENOMEM : rc;
         w->running = (jobq_lease_token *)running.p;
         w->running_count = running.n / sizeof(jobq_lease_token);
     }
@@ -177,17 +178,18 @@ typedef struct {
     jobq_slice history;
 } crash;
 
-/* What the worker held, sorted into losses and crashes. */
+/* An expired worker's jobs, divided into losses and crashes. */
 typedef struct {
     mysql_arg *lost;
     size_t lost_count;
     crash *crashes;
     size_t crash_count;
-} verdicts;
+} rescue_plan;
 
-/* Listed as running = a crash; else a loss, and so many losses in a row are a crash (rule C5). */
-static int judge_rows(mysql_statement *rows, const jobq_maintenance *m, expired_worker *w,
-                      verdicts *v)
+/* A job in the worker's running list counts as a crash. Any other job counts as a loss, which uses
+ * up no attempt, until loss_cap losses add up to a crash. */
+static int classify_jobs(mysql_statement *rows, const jobq_maintenance *m, expired_worker *w,
+                         rescue_plan *v)
 {
     while (jobq__mysql_next(rows)) {
         int64_t seq = jobq__mysql_number(rows, 0),
@@ -199,24 +201,25 @@ static int judge_rows(mysql_statement *rows, const jobq_maintenance *m, expired_
             continue;
         }
         v->crashes[v->crash_count].seq = seq;
-        if (!jobq__mysql_copy(rows, 3, &w->texts, &v->crashes[v->crash_count++].history))
+        if (!jobq__mysql_copy(rows, 3, &w->strings, &v->crashes[v->crash_count++].history))
             return jobq__error_nomem();
     }
     return 0;
 }
 
-static int judge(mysql_store *store, const jobq_maintenance *m, expired_worker *w, verdicts *v)
+static int plan_rescue(mysql_store *store, const jobq_maintenance *m, expired_worker *w,
+                       rescue_plan *v)
 {
-    const mysql_arg args[] = {number_arg(w->key), number_arg((int64_t)room_of(m))};
+    const mysql_arg args[] = {number_arg(w->key), number_arg((int64_t)remaining_limit(m))};
     mysql_statement *rows = NULL;
-    int rc = jobq__mysql_select(store, HELD, args, &rows);
+    int rc = jobq__mysql_select(store, LOCK_RESERVED, args, &rows);
 
-    rc = rc ? rc : judge_rows(rows, m, w, v);
+    rc = rc ? rc : classify_jobs(rows, m, w, v);
     jobq__mysql_end(rows);
     return rc;
 }
 
-static int note_crash(mysql_store *store, const expired_worker *w, const crash *c)
+static int record_crash(mysql_store *store, const expired_worker *w, const crash *c)
 {
     jobq__buf history = {0};
     mysql_arg args[3];
@@ -235,7 +238,7 @@ static int note_crash(mysql_store *store, const expired_worker *w, const crash *
     return rc < 0 ? (int)rc : 0;
 }
 
-static int carry_out(mysql_store *store, const expired_worker *w, const verdicts *v)
+static int apply_rescue(mysql_store *store, const expired_worker *w, const rescue_plan *v)
 {
     const mysql_arg key = number_arg(w->key);
     int64_t rc = 0;
@@ -244,22 +247,22 @@ static int carry_out(mysql_store *store, const expired_worker *w, const verdicts
         rc = jobq__mysql_run_list(store, LOSE, NULL, (mysql_list){v->lost, v->lost_count},
                                   (mysql_list){NULL, 0});
     for (size_t i = 0; i < v->crash_count && rc >= 0; i++)
-        rc = note_crash(store, w, &v->crashes[i]);
+        rc = record_crash(store, w, &v->crashes[i]);
     if (rc >= 0 && v->lost_count + v->crash_count)
-        rc = jobq__mysql_run(store, MARK_TAKEN, &key);
+        rc = jobq__mysql_run(store, MARK_RESCUED, &key);
     return rc < 0 ? (int)rc : 0;
 }
 
-static int take_back(mysql_store *store, const maintaining *work, const mysql_arg *args,
-                     expired_worker *w)
+static int rescue_jobs(mysql_store *store, const maintain_params *work, const mysql_arg *args,
+                       expired_worker *w)
 {
-    verdicts v = {.lost = work->seqs};
+    rescue_plan v = {.lost = work->seqs};
     int rc = lock_worker(store, work->m, args, w);
 
     if (rc > 0) {
-        v.crashes = jobq__alloc(room_of(work->m) * sizeof(*v.crashes));
-        rc = v.crashes ? judge(store, work->m, w, &v) : jobq__error_nomem();
-        rc = rc ? rc : carry_out(store, w, &v);
+        v.crashes = jobq__alloc(remaining_limit(work->m) * sizeof(*v.crashes));
+        rc = v.crashes ? plan_rescue(store, work->m, w, &v) : jobq__error_nomem();
+        rc = rc ? rc : apply_rescue(store, w, &v);
         jobq__free(v.crashes);
     }
     rc = rc ? rc : jobq__mysql_commit(store);
@@ -268,19 +271,19 @@ static int take_back(mysql_store *store, const maintaining *work, const mysql_ar
     return rc;
 }
 
-static int judge_worker(mysql_store *store, const maintaining *work, const mysql_arg *args)
+static int rescue_worker(mysql_store *store, const maintain_params *work, const mysql_arg *args)
 {
     expired_worker w = {.key = args[1].number};
     int rc = jobq__mysql_begin(store);
 
-    rc = rc ? rc : take_back(store, work, args, &w);
+    rc = rc ? rc : rescue_jobs(store, work, args, &w);
     jobq__buf_free(&w.lost);
-    jobq__batch_free(&w.texts);
+    jobq__batch_free(&w.strings);
     return rc;
 }
 
-/* Records are not among what is handled. */
-static int sweep(mysql_store *store, const maintaining *work)
+/* Deleted worker records do not count as handled jobs. */
+static int delete_old_workers(mysql_store *store, const maintain_params *work)
 {
     const mysql_arg now = number_arg(work->m->now_ms);
     const size_t before = work->m->handled;
@@ -289,57 +292,58 @@ static int sweep(mysql_store *store, const maintaining *work)
     int rc = jobq__mysql_ask(store, ANY_OLD, &now, &found, &ignored);
 
     if (rc == 0 && found)
-        rc = step_alone(store, work, SWEEP_OLD, SWEEP);
+        rc = run_step_in_transaction(store, work, SWEEP_OLD, SWEEP);
     work->m->handled = before;
     return rc;
 }
 
-static int judge_workers(mysql_store *store, const maintaining *work)
+static int rescue_expired_workers(mysql_store *store, const maintain_params *work)
 {
     mysql_arg args[2] = {number_arg(store->started_at_ms), number_arg(0)};
     bool found = true;
     int rc = 0;
 
-    while (rc == 0 && found && room_of(work->m) > 0) {
+    while (rc == 0 && found && remaining_limit(work->m) > 0) {
         rc = jobq__mysql_ask(store, EXPIRED, args, &found, &args[1].number);
         if (rc == 0 && found)
-            rc = judge_worker(store, work, args);
+            rc = rescue_worker(store, work, args);
     }
-    return rc ? rc : sweep(store, work);
+    return rc ? rc : delete_old_workers(store, work);
 }
 
-/* ---- all of it ------------------------------------------------------------------------------- */
+/* ---- running the steps ----------------------------------------------------------------------- */
 
 static int read_due(mysql_store *store, jobq_maintenance *m)
 {
     mysql_state state = {0};
-    /* All workers count, so that of nobody. */
+    /* An empty worker id excludes no worker from the lease expiry times. */
     int rc = jobq__mysql_read_state(store, jobq__slice("", 0), NULL, 0, &state);
 
     if (rc < 0)
         return rc;
     m->now_ms = state.now_ms;
     m->next_due_ms = state.next_due;
-    if (m->take_back && state.next_lapse && (!m->next_due_ms || state.next_lapse < m->next_due_ms))
-        m->next_due_ms = state.next_lapse;
+    if (m->take_back && state.next_lease_expiry &&
+        (!m->next_due_ms || state.next_lease_expiry < m->next_due_ms))
+        m->next_due_ms = state.next_lease_expiry;
     return 0;
 }
 
-/* The same seqs twice: what was found on the list, and what is behind it. */
-static int forget_dead(mysql_store *store, const maintaining *work)
+/* Deletes expired dead jobs together with their rows in jobqueue_expiry. */
+static int delete_expired_dead(mysql_store *store, const maintain_params *work)
 {
     mysql_arg args[] = {number_arg(work->m->now_ms), number_arg(0)};
     const size_t before = work->m->handled;
-    int64_t rc = room_of(work->m) > 0 ? jobq__mysql_begin(store) : 0;
+    int64_t rc = remaining_limit(work->m) > 0 ? jobq__mysql_begin(store) : 0;
     size_t n;
 
     if (rc < 0 || !store->in_transaction)
         return (int)rc;
-    rc = step(store, work, UNKEPT, DROP_DEAD);
+    rc = run_step(store, work, EXPIRED_DEAD, DROP_DEAD);
     n = work->m->handled - before;
     args[1].number = (int64_t)n;
     if (rc == 0 && n)
-        rc = jobq__mysql_run_list(store, UNLIST, args, (mysql_list){work->seqs, n},
+        rc = jobq__mysql_run_list(store, DELETE_EXPIRY, args, (mysql_list){work->seqs, n},
                                   (mysql_list){NULL, 0});
     rc = rc < 0 ? rc : jobq__mysql_commit(store);
     if (rc < 0)
@@ -347,27 +351,27 @@ static int forget_dead(mysql_store *store, const maintaining *work)
     return (int)rc;
 }
 
-static int run_steps(mysql_store *store, const maintaining *work)
+static int run_steps(mysql_store *store, const maintain_params *work)
 {
     jobq_maintenance *m = work->m;
-    int rc = step_alone(store, work, DUE, PROMOTE);
+    int rc = run_step_in_transaction(store, work, DUE, PROMOTE);
 
     if (rc == 0 && m->take_back)
-        rc = judge_workers(store, work);
+        rc = rescue_expired_workers(store, work);
     if (rc == 0)
-        rc = step_alone(store, work, OVER, DROP);
+        rc = run_step_in_transaction(store, work, EXPIRED_DONE, DROP);
     if (rc == 0)
-        rc = forget_dead(store, work);
-    m->more = room_of(m) == 0;
+        rc = delete_expired_dead(store, work);
+    m->more = remaining_limit(m) == 0;
     rc = rc ? rc : read_due(store, m);
     if (rc == 0 && m->handled == 0 && m->next_due_ms && m->next_due_ms <= m->now_ms)
-        m->next_due_ms = m->now_ms + AGAIN_MS;
+        m->next_due_ms = m->now_ms + RETRY_DELAY_MS;
     return rc;
 }
 
 static int maintain(mysql_store *store, void *payload)
 {
-    maintaining work = {.m = payload};
+    maintain_params work = {.m = payload};
     int rc = read_due(store, work.m);
 
     work.m->more = false;
@@ -379,19 +383,19 @@ static int maintain(mysql_store *store, void *payload)
     return rc;
 }
 
-/* ---- now and then ---------------------------------------------------------------------------- */
+/* ---- periodic repair ------------------------------------------------------------------------- */
 
-static int take_ownerless(mysql_store *store, void *payload)
+static int rescue_ownerless(mysql_store *store, void *payload)
 {
-    enum { MOST = 100 };
+    enum { MAX_JOBS = 100 };
     jobq_maintenance *m = payload;
-    const mysql_arg limit = number_arg(MOST);
+    const mysql_arg limit = number_arg(MAX_JOBS);
     mysql_statement *rows = NULL;
-    mysql_arg seqs[MOST];
+    mysql_arg seqs[MAX_JOBS];
     size_t n = 0;
     int64_t rc = jobq__mysql_select(store, OWNERLESS, &limit, &rows);
 
-    while (rc == 0 && n < MOST && jobq__mysql_next(rows))
+    while (rc == 0 && n < MAX_JOBS && jobq__mysql_next(rows))
         seqs[n++] = number_arg(jobq__mysql_number(rows, 0));
     jobq__mysql_end(rows);
     if (rc == 0 && n)
@@ -402,16 +406,17 @@ static int take_ownerless(mysql_store *store, void *payload)
     return rc < 0 ? (int)rc : 0;
 }
 
-/* What no time tells of. A fault here is the next call's to find. */
-static void heal(mysql_store *store, jobq_maintenance *m)
+/* Repairs orphaned jobs, which have no due time to trigger maintenance. Errors are ignored because
+ * the repair is repeated. */
+static void repair_orphans(mysql_store *store, jobq_maintenance *m)
 {
-    if (jobq__clock_mono_us() - store->healed_us <= HEAL_US)
+    if (jobq__clock_mono_us() - store->repaired_us <= REPAIR_INTERVAL_US)
         return;
     jobq__mysql_heal_followers(store);
     if (m->take_back)
-        jobq__mysql_do(store, 0, take_ownerless, m);
+        jobq__mysql_do(store, 0, rescue_ownerless, m);
     jobq__error_clear();
-    store->healed_us = jobq__clock_mono_us();
+    store->repaired_us = jobq__clock_mono_us();
 }
 
 int jobq__mysql_maintain(void *handle, jobq_maintenance *m)
@@ -422,6 +427,6 @@ int jobq__mysql_maintain(void *handle, jobq_maintenance *m)
     m->handled = 0;
     rc = jobq__mysql_do(store, 0, maintain, m);
     if (rc == 0)
-        heal(store, m);
+        repair_orphans(store, m);
     return rc;
 }

@@ -16,42 +16,44 @@
 
 enum {
     PLACE_READY = 0,
-    PLACE_TAKEN = 1,
-    PLACE_DELAYED = 2,
-    PLACE_DONE = 3,
+    STORED_RESCUED = 1,
+    STORED_DELAYED = 2,
+    STORED_DONE = 3,
     PLACE_DEAD = 4,
-    PLACE_FOLLOWER = 5,
-    PLACE_WORKERS = 16
+    STORED_SUCCESSOR = 5,
+    MIN_WORKER_KEY = 16
 };
 enum { MYSQL_MAX_BATCH = 1024 };
 
-#define DUE_DONE "2305843009213693952" /* 2^61 */
-#define DUE_DEAD "4611686018427387904" /* 2^62: due = died_at - that */
-/* What is set of a job that dies; `reason`, and how long it is kept (0: for ever), are arguments.
- * One that is kept for a time goes on jobqueue_expiry then. */
-#define DIES(reason, keep)                                                                       \
+#define DUE_DONE "2305843009213693952" /* 2^61: a done job has due = expiry + DUE_DONE */
+#define DUE_DEAD "4611686018427387904" /* 2^62: a dead job has due = died_at - DUE_DEAD */
+/* Assignments that mark a job as dead. `keep` is the retention in milliseconds; 0 means forever. If
+ * it is not 0, the caller must also add the job to jobqueue_expiry. */
+#define SET_DEAD(reason, keep)                                                                   \
     "state_or_worker=4, key_state=NULL, rescued=0, cancel=0, reason=" reason ", died_at=" NOW_MS \
     ", due=" NOW_MS "-" DUE_DEAD ", keep_until=IF(" keep ">0, " NOW_MS "+" keep ", NULL)"
 /* The server's clock in milliseconds, whatever the session's time zone is. */
 #define NOW_MS "(TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(3)) DIV 1000)"
-/* Of a done or dead job: its time is over and its id free, whether or not maintenance came by. */
-#define IS_LAPSED "(IF(state_or_worker=3, due-" DUE_DONE ", keep_until)<=" NOW_MS " IS TRUE)"
-/* What begins anew when a row gets another payload. */
-#define ANEW                                                                                \
+/* Whether the retention of a done or dead job has ended. Its id is then free for reuse, even before
+ * maintenance deletes the row. */
+#define IS_EXPIRED "(IF(state_or_worker=3, due-" DUE_DONE ", keep_until)<=" NOW_MS " IS TRUE)"
+/* Assignments that reset a job when its payload is replaced. */
+#define RESET_JOB                                                                           \
     "deadline_base=" NOW_MS ", deliveries=0, failures=0, crashes=0, releases=0, losses=0, " \
     "exceptions=0, parks=0, parked_since=0, rescued=0, cancel=0, result=NULL"
-/* The header `pushed` with the promises of the row's own (driver/promises.h). */
-#define PROMISED(pushed)                                                               \
+/* The header `pushed`, with the retention flags of the existing row carried over. */
+#define MERGED_HEADER(pushed)                                                          \
     "IF(SUBSTRING(header, 4, 3)=X'a169d3' AND SUBSTRING(" pushed ", 4, 3)=X'a169d3', " \
     "INSERT(" pushed ", 4, 14, CONCAT(SUBSTRING(header, 4, 13), "                      \
     "GREATEST(SUBSTRING(header, 17, 1), SUBSTRING(" pushed ", 17, 1)))), " pushed ")"
-/* What is set of an alias of the job that has that id, enqueue time and due time. */
+/* Assignments for an alias: a done row that remembers the id of a replacing push for deduplication.
+ * Its body is the id of the replaced job. */
 #define ALIAS(id, enqueued, due, remember)                                                   \
     "unique_key=NULL, header=NULL, body=" id ", enqueued_at=" enqueued ", available_at=" due \
     ", state_or_worker=3, due=available_at+" remember "+" DUE_DONE
-/* When what worker w holds may be taken: not before one lease after the server's own start, which
- * is argument 1 (rule C5). */
-#define LAPSE_OF_W "GREATEST(w.lease_expires_at, ?1+w.lease)"
+/* When the jobs of worker w may be rescued. After the server's start (?1), every worker gets a full
+ * lease period to reconnect. */
+#define LEASE_EXPIRY_OF_W "GREATEST(w.lease_expires_at, ?1+w.lease)"
 #define BY_STATE "FORCE INDEX (jobqueue_job_state) "
 /* Whether a worker has reserved jobs. The optimizer may turn EXISTS into a scan of all jobs. */
 #define HAS_JOBS(worker)                                                         \
@@ -67,7 +69,7 @@ enum { MYSQL_MAX_BATCH = 1024 };
 
 /* An argument of a statement. */
 typedef struct {
-    const void *p; /* bytes, NULL = SQL's NULL or a number */
+    const void *p; /* NULL for a number or an SQL NULL */
     size_t n;
     int64_t number;
     bool is_number;
@@ -103,68 +105,67 @@ typedef struct mysql_statement mysql_statement;
 
 typedef struct {
     size_t n;
-    char name[129]; /* with the mark of a hidden one */
+    char name[129]; /* includes the prefix byte of an internal queue */
 } mysql_queue;
 
-/* How far the front of a queue's line has been taken. What is taken leaves its entry in the index
- * until the server purges it; a claim under load starts behind those. */
-enum { HINTS = 4 };
+/* The position in the ready index at which the next reservation starts scanning (scan_start.c). */
+enum { SCAN_STARTS = 4 };
 typedef struct {
     mysql_queue queue;
-    int ranking; /* of the last one taken, as the following */
+    int ranking; /* ranking, at and seq of the last reserved job */
     int64_t at, seq;
-    int64_t began_us; /* the last claim from the start */
+    int64_t began_us; /* time of the last scan from the beginning */
     bool set;
-} mysql_hint;
+} mysql_scan_start;
 
 typedef struct {
     const jobq_driver_config *config;
-    const char *socket; /* path, NULL: by network */
+    const char *socket; /* Unix socket path; NULL for TCP */
     const char *database;
     bool tls;
     MYSQL *db; /* NULL: not connected */
     mysql_statement *statements;
-    int64_t deadline_us; /* of the call under way, monotonic */
-    int64_t used_us;     /* when the connection was last taken for a call */
+    int64_t deadline_us; /* monotonic deadline of the current operation */
+    int64_t used_us;     /* when the connection was last used */
     int64_t max_packet;
-    int64_t started_at_ms; /* the server, by its clock; 0 = not asked yet */
-    int64_t gap_ms;        /* of polling: grows while nothing happens */
-    int64_t lively_us;     /* the last exchange that settled or took something */
+    int64_t started_at_ms; /* server start time, on the server's clock; 0 = not read yet */
+    int64_t gap_ms;        /* polling interval, which grows while idle */
+    int64_t active_us;     /* when an exchange last settled or reserved a job */
     struct {
-        int64_t at_us; /* 0 = it did not, or something may be ready */
+        int64_t at_us; /* 0 = jobs may be ready */
         uint64_t queues;
         int64_t due_in_ms, control;
-    } found_empty;      /* the last exchange found nothing ready */
+    } found_empty;      /* set if the last exchange found no ready jobs */
     int schema_version; /* -1: not read yet */
-    int64_t session;    /* the server's number of the connection, 0 = not known */
+    int64_t session;    /* CONNECTION_ID(); 0 = unknown */
     int64_t server_id;  /* distinguishes servers behind the same address */
     struct {
         int64_t session; /* 0 = none */
         int64_t server_id, server_at_ms;
-    } lost;         /* a connection that was given up: what was said on it may still be done */
-    bool timed_out; /* the deadline passed in the middle of a conversation */
-    bool suspect;   /* drop the connection when the call ends */
-    bool transient; /* the last failure goes away by doing it again: deadlock, lock wait */
+    } lost;         /* an abandoned connection whose statements may still be executing */
+    bool timed_out; /* the deadline passed while waiting for the server */
+    bool broken;    /* drop the connection when the call ends */
+    bool transient; /* the last error is worth retrying, such as a deadlock */
     bool reused;    /* the connection was already open when this attempt began */
     bool in_transaction;
-    bool in_doubt;  /* if the connection breaks now, the write may have happened */
-    bool doubtful;  /* the operation says JOBQ_EUNKNOWN then */
-    bool fruitless; /* the last claim got nothing although there is something: locked by others */
-    mysql_hint hints[HINTS];
-    size_t next_hint;
+    bool in_doubt;       /* if the connection breaks now, the write may have happened */
+    bool report_unknown; /* report a write that is in doubt as JOBQ_EUNKNOWN */
+    bool contended;      /* the last reservation got nothing although jobs were ready or due */
+    mysql_scan_start scan_starts[SCAN_STARTS];
+    size_t next_scan_start;
     struct {
-        mysql_queue *queues; /* that have a capacity, as far as is known, sorted by bytes */
+        mysql_queue *queues; /* cached queues that have a capacity, sorted by name */
         size_t count;
-        int64_t generation; /* of that knowledge */
-        int64_t checked_us; /* when a push last compared it with the store's */
+        int64_t generation; /* CAPACITY_VERSION when the cache was loaded */
+        int64_t checked_us; /* when a push last validated the cache */
     } limits;
-    int64_t healed_us;      /* when maintenance last looked for keys and hand-outs of nobody */
-    int64_t cleaned_minute; /* up to which old numbers were removed */
-    size_t claimed;         /* by the last reservation */
+    int64_t repaired_us;    /* when maintenance last checked for orphaned jobs */
+    int64_t cleaned_minute; /* the minute in which old metrics were last deleted */
+    size_t claimed;         /* number of jobs in the last reservation */
     bool has_routines;      /* the stored procedures exist */
-    bool use_push_function; /* valid if has_routines is set: request.c */
-    bool compound;          /* the server takes compound statements: MariaDB */
-    bool arrays;            /* and many rows of arguments at once: array.c */
+    bool use_push_function; /* valid if has_routines is set; see tx_statement.c */
+    bool compound;          /* the server supports compound statements (MariaDB) */
+    bool arrays;            /* the server supports bulk execution (array.c) */
 } mysql_store;
 
 extern const jobq_driver jobq__mysql_driver;
@@ -175,15 +176,15 @@ void jobq__mysql_disconnect(mysql_store *store);
 /* Allows another read_timeout, for operations that execute many statements. */
 void jobq__mysql_restart_deadline(mysql_store *store);
 
-/* How an operation is done. */
+/* Flags for jobq__mysql_run_operation(). */
 enum {
-    MYSQL_FOR_SCHEMA = 1,  /* the tables may be absent or of another version */
-    MYSQL_TRANSACTION = 2, /* begun before, committed after; again after a deadlock */
-    MYSQL_DOUBTFUL = 4     /* a lost answer is JOBQ_EUNKNOWN */
+    MYSQL_FOR_SCHEMA = 1,    /* the tables may be absent or of another version */
+    MYSQL_TRANSACTION = 2,   /* wrap the work in a transaction */
+    MYSQL_REPORT_UNKNOWN = 4 /* report a lost reply to a write as JOBQ_EUNKNOWN */
 };
-/* Connects when needed, starts the deadline, does the work (again while the store refuses it for
- * the moment), and leaves nothing open. */
-int jobq__mysql_do(mysql_store *store, int how, int (*work)(mysql_store *store, void *payload),
+/* Connects if necessary and calls `work`, retrying transient errors until the deadline. An open
+ * transaction is committed on success and rolled back on failure. */
+int jobq__mysql_do(mysql_store *store, int flags, int (*work)(mysql_store *store, void *payload),
                    void *payload);
 
 /* ---- options.c ------------------------------------------------------------------------------- */
@@ -191,47 +192,47 @@ int jobq__mysql_do(mysql_store *store, int how, int (*work)(mysql_store *store, 
 bool jobq__mysql_takes(const char *name);
 extern const char *const jobq__mysql_own[];
 int jobq__mysql_read_options(mysql_store *store);
-/* Before connecting. */
+/* Must be called before connecting. */
 int jobq__mysql_apply_options(const mysql_store *store, MYSQL *db);
 
 /* ---- server.c -------------------------------------------------------------------------------- */
 
-/* Has the server what we need? By its version string; pure. */
+/* Whether the version string names a supported server. */
 bool jobq__mysql_is_new_enough(const char *version);
 int jobq__mysql_check_server(const char *version);
-/* When the server started, by its clock; asked once per connection. */
+/* Returns the server's start time on its own clock, cached per connection. */
 int jobq__mysql_started_at(mysql_store *store, int64_t *at_ms_out);
 int jobq__mysql_now(void *handle, int64_t *now_ms_out);
-/* A connection that is dropped in the middle of something is remembered, and ended on the server
- * before anything is said on the next one: behind it nothing happens any more. */
+/* A connection that is dropped during a statement is recorded. The next connection kills that
+ * session first, so that the old statement cannot take effect later. */
 void jobq__mysql_note_lost(mysql_store *store);
 int jobq__mysql_end_lost(mysql_store *store);
 
-/* ---- wire.c: calls of the client library that end by the deadline ---------------------------- */
+/* ---- wire.c: client library calls with a deadline -------------------------------------------- */
 
 int jobq__mysql_connect_wire(mysql_store *store, MYSQL *db, const char *host, unsigned int port);
-int jobq__mysql_query(mysql_store *store, const char *sql); /* without result, without arguments */
-/* The first row's columns as numbers; NULL: 0. */
+int jobq__mysql_query(mysql_store *store, const char *sql); /* no parameters and no result */
+/* Reads the columns of the first row as integers. NULL is read as 0. */
 int jobq__mysql_query_numbers(mysql_store *store, const char *sql, int64_t *to, unsigned int n);
 int jobq__mysql_wire_prepare(mysql_store *store, MYSQL_STMT *stmt, const char *sql, size_t n);
 int jobq__mysql_wire_execute(mysql_store *store, MYSQL_STMT *stmt);
 int jobq__mysql_wire_store(mysql_store *store, MYSQL_STMT *stmt);
-/* 1: there is one more result, 0: that was all. */
+/* Advances to the next result. Returns 1, 0 if there is none, or an error. */
 int jobq__mysql_wire_next(mysql_store *store, MYSQL_STMT *stmt);
-/* False: the other side has closed it, or said something nobody asked for. */
+/* Returns false if the server closed the idle connection or sent unexpected data. */
 bool jobq__mysql_is_quiet(const mysql_store *store);
 
 /* ---- error.c --------------------------------------------------------------------------------- */
 
-/* Words a failure by the library's number and text, and notes what it means for the connection. */
+/* Converts a MySQL error to a library error and updates the connection's flags. */
 int jobq__mysql_fail(mysql_store *store, unsigned int number, const char *text);
 /* Fails like a write that a read-only server has rejected. */
 int jobq__mysql_fail_read_only(mysql_store *store);
-/* The last failure was of a statement of the caller's: said as JOBQ_EINVAL when it is about that
- * (`what`: "guard"), left as it is when any statement could have met it. */
+/* Reports the failure of a user statement as JOBQ_EINVAL, unless it is a server or connection
+ * problem. `what` names the kind of statement in the message. */
 int jobq__mysql_refuse_foreign(mysql_store *store, const char *what, unsigned int number,
                                const char *text);
-/* The last failure struck where nobody can know whether what was to be written was. */
+/* Converts the last error to JOBQ_EUNKNOWN if a write may have been committed. */
 int jobq__mysql_say_lost(mysql_store *store);
 enum {
     MYSQL_DATABASE_DENIED = 1044,
@@ -249,41 +250,46 @@ enum {
 
 /* ---- statement.c, rows.c --------------------------------------------------------------------- */
 
-/* Prepared once per connection. In the text ?1 ... ?9 ?a ... ?f are arguments; what stands in
- * braces is repeated `copies` times with commas between, its ? are taken from the lists in order (a
- * list that is too short goes on with its last argument); what stands between backticks is repeated
- * `blocks` times, its bare ? are taken from the last list. Texts are static. */
+/* A statement template with its arguments. Statements are prepared once per connection and cached
+ * by the address of `sql`, which must therefore be static. Template syntax:
+ *
+ *   ?1 to ?9, ?a to ?f  An element of `args`.
+ *   {...}               Repeated `copies` times, separated by commas. Each pair of braces takes
+ *                       its ? values from the next list. A short list repeats its last value.
+ *   `...`               Repeated `blocks` times. Plain ? values come from list[MYSQL_BLOCKS]. */
 enum { MYSQL_BLOCKS = 3, MYSQL_LISTS };
 typedef struct {
     const char *sql;
     const mysql_arg *args;
     mysql_list list[MYSQL_LISTS];
     size_t copies, blocks;
-    size_t rows; /* > 1: the first list is so many rows of arguments, and there are no others; the
-                    statement is done for each, as one. Where the store's `arrays` is set. */
+    /* If greater than 1, list[0] holds this many rows of arguments for one bulk execution, and
+     * there are no other arguments. Requires mysql_store.arrays. */
+    size_t rows;
 } mysql_call;
 
-/* array.c: can calls have rows? */
+/* array.c: whether the server supports bulk execution. */
 bool jobq__mysql_takes_arrays(MYSQL *db);
-/* Rows changed (found), or an error. */
+/* These return the number of matched rows, or an error. */
 int64_t jobq__mysql_run_call(mysql_store *store, const mysql_call *call);
 int64_t jobq__mysql_run(mysql_store *store, const char *sql, const mysql_arg *args);
-/* The list stands for one ? per copy; it is filled up to one of few sizes. */
+/* Binds lists to {?}. They are padded to a power of four to limit the number of prepared
+ * statements. */
 int64_t jobq__mysql_run_list(mysql_store *store, const char *sql, const mysql_arg *args,
                              mysql_list list, mysql_list second);
-int64_t jobq__mysql_last_id(const mysql_store *store,
-                            const char *sql); /* of a statement just run */
-size_t jobq__mysql_copies(size_t n);          /* the size a list of n is filled up to */
+int64_t jobq__mysql_last_id(const mysql_store *store, const char *sql); /* call right after `sql` */
+size_t jobq__mysql_copies(size_t n); /* the padded length of a list */
 
-/* The rows stay until jobq__mysql_end; NULL has none. */
+/* The rows are valid until jobq__mysql_free_rows(). A NULL pointer acts as an empty result. */
 int jobq__mysql_select_call(mysql_store *store, const mysql_call *call, mysql_statement **rows_out);
 int jobq__mysql_select(mysql_store *store, const char *sql, const mysql_arg *args,
                        mysql_statement **rows_out);
 int jobq__mysql_select_list(mysql_store *store, const char *sql, const mysql_arg *args,
                             mysql_list list, mysql_statement **rows_out);
-/* Of one that answers with several results: 1 the first one's rows are here, 0 there are none. */
+/* For statements with several results. Returns 1 with the first result set, or 0 if there is
+ * none. */
 int jobq__mysql_select_many(mysql_store *store, const mysql_call *call, mysql_statement **rows_out);
-/* 1: those of the next one, 0: that was the last. */
+/* Advances to the next result set. Returns 1, 0 after the last one, or an error. */
 int jobq__mysql_more(mysql_store *store, mysql_statement *rows);
 unsigned int jobq__mysql_columns(const mysql_statement *rows);
 bool jobq__mysql_next(mysql_statement *rows);
@@ -291,22 +297,21 @@ void jobq__mysql_end(mysql_statement *rows);
 int64_t jobq__mysql_number(const mysql_statement *rows, unsigned int column); /* NULL: 0 */
 bool jobq__mysql_is_null(const mysql_statement *rows, unsigned int column);
 size_t jobq__mysql_length(const mysql_statement *rows, unsigned int column);
-/* Into the batch; NULL stays absent. False: no memory. */
+/* Copies a column into the batch. NULL becomes an absent slice. Returns false if out of memory. */
 bool jobq__mysql_copy(const mysql_statement *rows, unsigned int column, jobq_batch *out,
                       jobq_slice *to);
-/* Into memory of that length. */
+/* Copies up to n bytes of a column. */
 void jobq__mysql_read(const mysql_statement *rows, unsigned int column, void *to, size_t n);
-/* One row's first column; *found_out says whether there is a row. */
+/* Reads the first column of the first row. *found_out is false if there is no row. */
 int jobq__mysql_ask(mysql_store *store, const char *sql, const mysql_arg *args, bool *found_out,
                     int64_t *number_out);
-/* From column `at` on: deliveries, failures, crashes, releases, losses, exceptions, parks,
- * parked_since, fence, enqueued_at, base_at. */
+/* The columns that jobq__mysql_read_counters() expects, starting at column `at`. */
 #define COUNTER_COLUMNS                                                                  \
     "deliveries, failures, crashes, releases, losses, exceptions, parks, parked_since, " \
     "fence, enqueued_at, deadline_base"
 void jobq__mysql_read_counters(const mysql_statement *rows, unsigned int at, jobq_record *r);
 void jobq__mysql_forget_statements(mysql_store *store);
-/* Closes one that was made for once, when the connection allows it. */
+/* Closes a statement that is not cached. */
 void jobq__mysql_close_statement(mysql_store *store, MYSQL_STMT *stmt);
 
 int jobq__mysql_begin(mysql_store *store);
@@ -316,32 +321,32 @@ void jobq__mysql_roll_back(mysql_store *store);
 /* ---- schema.c -------------------------------------------------------------------------------- */
 
 int jobq__mysql_schema(void *handle);
-/* What is asked of a new connection: the largest packet, its number, the schema's version. */
+/* Reads max_allowed_packet, the connection and server ids, and the schema version. */
 int jobq__mysql_read_facts(mysql_store *store);
-int jobq__mysql_check_schema(mysql_store *store); /* refuses a version that is not ours */
-/* Reads the version that is there; how it stands to ours, as strcmp. */
+int jobq__mysql_check_schema(mysql_store *store); /* fails if the version differs */
+/* Compares the stored schema version with the library's, like strcmp(). */
 int jobq__mysql_compare_version(mysql_store *store, int *order_out);
 /* Returns the name of the n-th table, or NULL after the last one. */
 const char *jobq__mysql_table(size_t n);
 int jobq__mysql_has(mysql_store *store, const char *object, bool *exists_out);
 
-/* ---- state.c: what every exchange and maintenance asks first --------------------------------- */
+/* ---- state.c: the first query of an exchange or of maintenance ------------------------------- */
 
 typedef struct {
     int64_t now_ms;
-    int64_t worker;     /* key of the worker's record, 0 = none */
-    bool alive;         /* its lease has not run out */
-    bool any_taken;     /* there are jobs taken back */
-    bool any_ready;     /* in the queues asked for */
-    int64_t next_due;   /* of jobs, 0 = none */
-    int64_t next_lapse; /* of other workers that hold something, 0 = none */
+    int64_t worker;            /* key of the worker's record, 0 = none */
+    bool alive;                /* its lease has not expired */
+    bool any_rescued;          /* rescued jobs are waiting */
+    bool any_ready;            /* in the requested queues */
+    int64_t next_due;          /* earliest due or expiry time of a job; 0 = none */
+    int64_t next_lease_expiry; /* earliest lease expiry of another worker; 0 = none */
     int64_t control;
-    bool looked; /* any_ready was asked for */
+    bool ready_checked; /* any_ready is valid */
 } mysql_state;
 int jobq__mysql_read_state(mysql_store *store, jobq_slice worker, const jobq_slice *queues,
                            size_t queue_count, mysql_state *out);
-/* 1: a job of these queues is ready; *due_in_out = until the next delayed one is due, ms, -1 =
- * none. */
+/* Returns 1 if one of the queues has a ready job. *due_in_out receives the milliseconds until the
+ * next delayed job is due, or -1. */
 int jobq__mysql_look(mysql_store *store, const jobq_slice *queues, size_t queue_count,
                      int64_t *due_in_out, int64_t *control_out);
 
@@ -351,38 +356,39 @@ int jobq__mysql_push(void *handle, jobq_push *items, size_t n);
 /* id, queue, name, version, rank, unique key, header, body */
 enum { MYSQL_ITEM_ARGS = 8 };
 void jobq__mysql_item_args(mysql_arg args[MYSQL_ITEM_ARGS], const jobq_push *item);
-/* An insert that compares the limits failed. They may be others than the connection knows: it
- * learns them, and all is begun anew. What has failed. */
+/* Handles a failed INSERT. If it failed because the cached capacities were stale, reloads them and
+ * marks the operation for a retry. Returns the error. */
 int64_t jobq__mysql_learn_anew(mysql_store *store, int64_t failed);
-int64_t jobq__mysql_row_limit(const mysql_store *store); /* bytes of a job */
-/* Does its id exist? Then that is its result. */
+int64_t jobq__mysql_row_limit(const mysql_store *store); /* maximum job size in bytes */
+/* Sets the item's result to JOBQ_EEXISTS if its id is in use. An expired job with that id is
+ * deleted. */
 int jobq__mysql_judge_id(mysql_store *store, jobq_push *item, bool *found_out);
-/* In a transaction that ends a job; NULL: nothing follows it. */
-int jobq__mysql_push_follow(mysql_store *store, const jobq_push *follow);
-/* unique.c. A push that replaces what has its key: *judged_out false when nobody has it. `room`:
- * there is some for one more job. */
-int jobq__mysql_replace(mysql_store *store, jobq_push *item, bool room, bool *judged_out);
-/* The holder has just given its key up, in the transaction under way: it goes to the follower, if
- * there is one; an earlier due time is put into *due. */
+/* Inserts a failure-hook job in the current transaction. Does nothing if given NULL. */
+int jobq__mysql_push_follow(mysql_store *store, const jobq_push *hook);
+/* unique.c: replaces the job that owns the item's unique key. *resolved_out is false if the key is
+ * free. `fits` says whether the queue has capacity for another job. */
+int jobq__mysql_replace(mysql_store *store, jobq_push *item, bool fits, bool *resolved_out);
+/* Passes a unique key that the current transaction has released to its successor, if any, and
+ * lowers *due to the successor's due time. */
 int jobq__mysql_pass_key(mysql_store *store, jobq_slice queue, jobq_slice key, int64_t *due);
-/* Gives their keys to followers whose holders went without doing so (tables changed by hand, an
- * older library that was still at work): never needed otherwise. */
+/* Passes keys to successors whose owner is gone, for example after a manual DELETE. */
 void jobq__mysql_heal_followers(mysql_store *store);
-/* A job died that is not kept for ever. */
+/* Adds a dead job with limited retention to jobqueue_expiry. */
 int jobq__mysql_note_keep(mysql_store *store, int64_t seq);
 /* capacity.c */
 typedef struct {
     jobq_slice queue;
-    int64_t left, taken; /* for so many more jobs there is room; so many were stored */
-    bool crowded;        /* to be folded */
-} mysql_room;
+    int64_t left, added;   /* remaining capacity; jobs added by this push */
+    bool needs_compaction; /* the queue's size deltas should be compacted */
+} mysql_quota;
 bool jobq__mysql_is_limited(const mysql_store *store, jobq_slice queue);
 int jobq__mysql_learn_limits(mysql_store *store);
 void jobq__mysql_forget_limits(mysql_store *store);
-/* Sets left; counts the queue when it says that it has not room for `need`. */
-int jobq__mysql_read_room(mysql_store *store, int64_t need, mysql_room *room);
-int jobq__mysql_take_room(mysql_store *store, const mysql_room *room); /* with the jobs */
-void jobq__mysql_fold_room(mysql_store *store, jobq_slice queue); /* a transaction of its own */
+/* Sets quota->left. Counts the queue's jobs if the estimate is less than `need`. */
+int jobq__mysql_read_room(mysql_store *store, int64_t need, mysql_quota *quota);
+/* Records the added jobs. Must run in the transaction that inserts them. */
+int jobq__mysql_take_room(mysql_store *store, const mysql_quota *quota);
+void jobq__mysql_fold_room(mysql_store *store, jobq_slice queue); /* Runs in its own transaction. */
 void jobq__mysql_fold_crowded(mysql_store *store);
 /* schema.c: creates the stored routines that the user's privileges allow. The count covers the
  * required procedures, but not the optional function. */
@@ -393,36 +399,38 @@ enum { MYSQL_ROUTINES = 5 };
     "grant CREATE ROUTINE, ALTER ROUTINE and EXECUTE on the database, and run `jobqueue migrate`"
 int jobq__mysql_make_routines(mysql_store *store);
 int jobq__mysql_count_routines(mysql_store *store, int64_t *count_out);
-/* foreign.c: 1 true, 0 not, or an error. In the transaction under way. */
+/* user_statement.c: evaluates a guard in the current transaction. Returns 1, 0 or an error. */
 int jobq__mysql_judge_guard(mysql_store *store, const jobq_statement *guard);
 int jobq__mysql_exchange(void *handle, jobq_exchange *x);
-/* settle.c. MYSQL_MISMATCH: some token is not current: roll back and do it carefully. */
+/* settle.c. MYSQL_MISMATCH means that a bulk statement missed a job. The caller must roll back and
+ * retry with `one_by_one` set. */
 enum { MYSQL_MISMATCH = 1, MYSQL_DECLINED };
-int jobq__mysql_settle(mysql_store *store, jobq_exchange *x, mysql_state *state, bool careful);
-/* A job's history with one entry more and at most JOBQ__HISTORY_MAX; false: no memory. */
+int jobq__mysql_settle(mysql_store *store, jobq_exchange *x, mysql_state *state, bool one_by_one);
+/* Appends an entry, keeping the last JOBQ__HISTORY_MAX. Returns false if out of memory. */
 bool jobq__mysql_add_history(jobq_slice history, jobq_slice entry, jobq__buf *out);
-enum { MYSQL_COMPACT = 16 }; /* so many jobs settled, and taken, at most */
-/* compact.c. MYSQL_MISMATCH as above, MYSQL_DECLINED: nothing was done; both: statement by
- * statement. It takes less than is wanted if that is much: `claimed` says how many. */
+enum { MYSQL_FAST_PATH_MAX = 16 }; /* maximum jobs settled, and reserved, on the fast path */
+/* fast_path.c. After MYSQL_MISMATCH or MYSQL_DECLINED nothing has changed, and the caller must use
+ * the slow path. store->claimed receives the number of reserved jobs. */
 bool jobq__mysql_is_compact(const mysql_store *store, const jobq_exchange *x);
 int jobq__mysql_compact(mysql_store *store, jobq_exchange *x, mysql_state *state);
 int jobq__mysql_renew(void *handle, jobq_renewal *r);
 int jobq__mysql_leave(void *handle, jobq_slice worker);
 int jobq__mysql_held(void *handle, jobq_slice worker, jobq_batch *out);
 int jobq__mysql_workers(void *handle, jobq_batch *out);
-/* hint.c */
-mysql_hint *jobq__mysql_hint(mysql_store *store, jobq_slice queue);
-bool jobq__mysql_is_hint_good(const mysql_hint *hint);
+/* scan_start.c */
+mysql_scan_start *jobq__mysql_hint(mysql_store *store, jobq_slice queue);
+bool jobq__mysql_is_hint_good(const mysql_scan_start *hint);
 void jobq__mysql_reset_hints(mysql_store *store);
-/* The record a reservation stands on: made or revived when there is none that lives. */
+/* Creates the worker's record, or restarts its lease if it has expired. */
 int jobq__mysql_keep_worker(mysql_store *store, jobq_slice id, int64_t lease_ms,
                             mysql_state *state);
 int jobq__mysql_maintain(void *handle, jobq_maintenance *m);
 int jobq__mysql_wait(void *handle, const jobq_wait *w);
-/* wait.c: after a claim: was something passed by? `state` is what was known before it. */
+/* wait.c: determines whether a reservation skipped locked jobs. `state` was read before it. */
 int jobq__mysql_weigh(mysql_store *store, jobq_exchange *x, bool got, const mysql_state *state);
-/* Ends every exchange: a wait that follows at once need not ask what it has just said. */
-void jobq__mysql_note_exchange(mysql_store *store, const jobq_exchange *x, int rc, bool lively);
+/* Records the result of an exchange, so that a wait immediately after it can skip its first
+ * poll. */
+void jobq__mysql_note_exchange(mysql_store *store, const jobq_exchange *x, int rc, bool active);
 int jobq__mysql_find(void *handle, jobq_slice queue, jobq_slice id, jobq_batch *out);
 int jobq__mysql_list(void *handle, jobq_listing *l);
 int jobq__mysql_counts(void *handle, jobq_slice queue, jobq_counts *counts_out);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * What happened minute by minute (rule N1): one row for each number that is not 0. Slots 0 to 6 are
- * the counts, from 16 on the buckets of run times.
+ * Per-minute metrics, stored as one row per nonzero value. Slots 0 to 6 are the counters, and slots
+ * from 16 are the buckets of the run time histogram.
  */
 #include <stdlib.h>
 
@@ -16,19 +16,19 @@
 #define SHOW                                       \
     "SELECT minute, slot, n FROM jobqueue_metric " \
     "WHERE queue=?1 AND minute>=GREATEST(?2, ?3) ORDER BY minute, slot"
-#define CUT "DELETE FROM jobqueue_metric WHERE minute<?1 LIMIT 10000"
+#define DELETE_OLD "DELETE FROM jobqueue_metric WHERE minute<?1 LIMIT 10000"
 #define NOW "SELECT " NOW_MS
 
 enum { COLUMNS = 4, ROWS = 256, DAY = 24 * 60 };
 
 typedef struct {
-    const jobq_minute **minutes; /* in the order of the keys, so that two do not meet crosswise */
+    const jobq_minute **minutes; /* sorted by primary key to avoid deadlocks */
     size_t count;
     mysql_arg args[COLUMNS * ROWS];
     size_t rows;
-} booking;
+} metrics_writer;
 
-static int add_rows(mysql_store *store, booking *b)
+static int add_rows(mysql_store *store, metrics_writer *b)
 {
     const size_t copies = jobq__mysql_copies(b->rows);
     mysql_call call = {.sql = ADD, .list = {{b->args, copies * COLUMNS}}, .copies = copies};
@@ -36,7 +36,7 @@ static int add_rows(mysql_store *store, booking *b)
 
     if (b->rows == 0)
         return 0;
-    for (; b->rows < copies; b->rows++) { /* nothing more to the last one */
+    for (; b->rows < copies; b->rows++) { /* pad with rows that add 0 */
         memcpy(b->args + b->rows * COLUMNS, b->args + (b->rows - 1) * COLUMNS,
                COLUMNS * sizeof(b->args[0]));
         b->args[b->rows * COLUMNS + 3] = number_arg(0);
@@ -48,7 +48,8 @@ static int add_rows(mysql_store *store, booking *b)
     return rc < 0 ? (int)rc : 0;
 }
 
-static int add_slot(mysql_store *store, booking *b, const jobq_minute *m, int slot, int64_t n)
+static int add_slot(mysql_store *store, metrics_writer *b, const jobq_minute *m, int slot,
+                    int64_t n)
 {
     mysql_arg *row = b->args + b->rows * COLUMNS;
 
@@ -61,9 +62,9 @@ static int add_slot(mysql_store *store, booking *b, const jobq_minute *m, int sl
     return ++b->rows == ROWS ? add_rows(store, b) : 0;
 }
 
-static int book(mysql_store *store, void *payload)
+static int write_metrics(mysql_store *store, void *payload)
 {
-    booking *b = payload;
+    metrics_writer *b = payload;
     int rc = 0;
 
     b->rows = 0;
@@ -90,15 +91,14 @@ static int compare(const void *left, const void *right)
     return a->minute < b->minute ? -1 : a->minute > b->minute;
 }
 
-static int cut(mysql_store *store, void *payload)
+static int delete_old_metrics(mysql_store *store, void *payload)
 {
-    int64_t rc = jobq__mysql_run(store, CUT, payload);
+    int64_t rc = jobq__mysql_run(store, DELETE_OLD, payload);
 
     return rc < 0 ? (int)rc : 0;
 }
 
-/* Once for each minute that is booked, by whoever does: what is older than a day goes, and
- * other things that somebody has to look after now and then. */
+/* Once per minute, deletes metrics older than a day and compacts the queue size deltas. */
 static void clean(mysql_store *store, int64_t minute)
 {
     mysql_arg oldest = number_arg(minute - DAY);
@@ -106,13 +106,13 @@ static void clean(mysql_store *store, int64_t minute)
     if (minute <= store->cleaned_minute)
         return;
     store->cleaned_minute = minute;
-    jobq__mysql_do(store, 0, cut, &oldest);
+    jobq__mysql_do(store, 0, delete_old_metrics, &oldest);
     jobq__mysql_fold_crowded(store);
 }
 
 int jobq__mysql_book(void *handle, const jobq_minute *minutes, size_t n)
 {
-    booking *b = jobq__zalloc(sizeof(*b));
+    metrics_writer *b = jobq__zalloc(sizeof(*b));
     const jobq_minute **sorted = jobq__alloc((n + 1) * sizeof(jobq_minute *));
     int64_t last = 0;
     int rc;
@@ -125,9 +125,9 @@ int jobq__mysql_book(void *handle, const jobq_minute *minutes, size_t n)
         qsort(sorted, n, sizeof(jobq_minute *), compare);
         b->minutes = sorted;
         b->count = n;
-        /* One statement is one step; more than one are made one. */
-        rc = jobq__mysql_do(handle, MYSQL_DOUBTFUL | (n > ROWS / 32 ? MYSQL_TRANSACTION : 0), book,
-                            b);
+        /* A transaction is needed only if the rows may not fit into one statement. */
+        rc = jobq__mysql_do(handle, MYSQL_REPORT_UNKNOWN | (n > ROWS / 32 ? MYSQL_TRANSACTION : 0),
+                            write_metrics, b);
     } else {
         rc = jobq__error_nomem();
     }
@@ -138,9 +138,9 @@ int jobq__mysql_book(void *handle, const jobq_minute *minutes, size_t n)
     return rc;
 }
 
-/* ---- showing --------------------------------------------------------------------------------- */
+/* ---- reading --------------------------------------------------------------------------------- */
 
-/* Rows of one minute follow each other. */
+/* The rows are sorted by minute. */
 static int read_slot(const mysql_statement *rows, jobq_minutes *m, jobq_minute ***link,
                      jobq_minute **last)
 {
@@ -154,7 +154,7 @@ static int read_slot(const mysql_statement *rows, jobq_minutes *m, jobq_minute *
     return 0;
 }
 
-static int show(mysql_store *store, void *payload)
+static int query_metrics(mysql_store *store, void *payload)
 {
     jobq_minutes *m = payload;
     jobq_minute *last = NULL, **link = &m->minutes;
@@ -174,5 +174,5 @@ static int show(mysql_store *store, void *payload)
 
 int jobq__mysql_minutes(void *handle, jobq_minutes *m)
 {
-    return jobq__mysql_do(handle, 0, show, m);
+    return jobq__mysql_do(handle, 0, query_metrics, m);
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The DSN's options as the client library's: socket, TLS.
+ * Parses the DSN's socket and TLS options and passes them to the client library.
  */
 #include <strings.h>
 
@@ -17,8 +17,8 @@ bool jobq__mysql_takes(const char *name)
     return false;
 }
 
-/* Without a driver's name: a mistake of the caller, not an answer of the server. */
-static int refuse(const char *what)
+/* The error has no driver name because it does not come from the server. */
+static int config_error(const char *what)
 {
     return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, NULL, 0,
                                   "mysql: %s (the dsn is "
@@ -27,16 +27,16 @@ static int refuse(const char *what)
                                   what);
 }
 
-static int read_switch(const char *value, bool *to)
+static int parse_boolean(const char *value, bool *to)
 {
-    static const char *const words[] = {"off", "on", "false", "true", "no", "yes", "0", "1"};
+    static const char *const values[] = {"off", "on", "false", "true", "no", "yes", "0", "1"};
 
-    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
-        if (strcasecmp(value, words[i]) == 0) {
+    for (size_t i = 0; i < sizeof(values) / sizeof(values[0]); i++)
+        if (strcasecmp(value, values[i]) == 0) {
             *to = i % 2 == 1;
             return 0;
         }
-    return refuse("the option tls takes on or off");
+    return config_error("the option tls takes on or off");
 }
 
 static bool implies_tls(const jobq_driver_config *config)
@@ -54,15 +54,15 @@ int jobq__mysql_read_options(mysql_store *store)
         if (strcmp(config->extra[i].name, "socket") == 0)
             store->socket = config->extra[i].value;
         else
-            rc = read_switch(config->extra[i].value, &store->tls);
+            rc = parse_boolean(config->extra[i].value, &store->tls);
     if (rc == 0 && !store->tls && implies_tls(config))
-        rc = refuse("tls=off cannot be combined with ca, cert, key or verify=true");
+        rc = config_error("tls=off cannot be combined with ca, cert, key or verify=true");
     store->database = config->path.n ? config->path.p : "";
     store->database += store->database[0] == '/'; /* mysql:///name?socket=... */
     if (rc == 0 && !store->database[0])
-        rc = refuse("the dsn names no database");
+        rc = config_error("the dsn names no database");
     if (rc == 0 && config->host.p && memchr(config->host.p, ',', config->host.n))
-        rc = refuse("the dsn names several hosts, this store takes one");
+        rc = config_error("the dsn names several hosts, this store takes one");
     return rc;
 }
 
@@ -78,7 +78,7 @@ int jobq__mysql_apply_options(const mysql_store *store, MYSQL *db)
     failed |= mysql_options(db, MYSQL_OPT_LOCAL_INFILE, &never);
     failed |= mysql_options(db, MYSQL_OPT_CONNECT_ATTR_RESET, NULL);
     failed |= mysql_options4(db, MYSQL_OPT_CONNECT_ATTR_ADD, "program_name", "jobqueue");
-    /* Not for "localhost" alone: its socket is where the client library expects it. */
+    /* For "localhost" without a port, let the client library use its default socket. */
     if (store->socket || config->port || !config->host.p ||
         strcmp(config->host.p, "localhost") != 0)
         failed |= mysql_options(db, MYSQL_OPT_PROTOCOL, &protocol);

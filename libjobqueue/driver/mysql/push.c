@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Storing jobs: one INSERT, for many rows where there are many. The unique indexes judge; the
- * look-ups that tell a duplicate id from a held key run only when a row was refused. What has a
- * guard, replaces others or goes to a queue that is nearly full is stored by itself.
+ * Stores jobs with multi-row INSERTs. Unique indexes detect conflicts; the queries that distinguish
+ * a duplicate id from a duplicate unique key run only after an INSERT has failed. A job is stored
+ * individually if it has a guard, replaces another job, or goes to a nearly full queue.
  *
- * Whether the limits of queues are those that the connection knows the INSERT compares itself: it
- * is refused when they have changed, and what was refused is begun anew with the new ones. A
- * comparison is good for CHECK_US, so that many single pushes in a row pay next to nothing for it.
+ * The INSERT also validates the connection's cached capacities. If they are stale it fails, and the
+ * push is retried after reloading them. Single pushes do this check at most once per CHECK_US.
  */
 #include <stdio.h>
 
@@ -19,13 +18,13 @@ enum {
     COLUMNS = MYSQL_ITEM_ARGS + 4,
     ROWS_MAX = 1024,
     COPIES_MAX = 256,
-    JUDGE_TRIES = 5,
+    CONFLICT_TRIES = 5,
     ROW_BYTES = 512,
     CHECK_US = 10000
 };
 #define STATEMENT_BYTES ((int64_t)4 << 20)
 
-/* An assigned column can be used by those behind it. */
+/* A value expression can refer to columns assigned earlier in the row. */
 #define INSERT                                                                               \
     "INSERT INTO jobqueue_job(id, queue, name, version, ranking, unique_key, header, body, " \
     "key_state, enqueued_at, deadline_base, available_at"
@@ -39,10 +38,10 @@ enum {
 #define NOW_OR_LATER "IF(available_at > enqueued_at, 2, 0)"
 #define WHEN_LATER ", IF(available_at > enqueued_at, available_at, NULL))}"
 /* Fails the INSERT with MYSQL_NULL_REFUSED if a capacity has changed or the server is read-only. */
-#define CHECKED(place) "IF(" CAPACITY_VERSION "=? AND NOT " IS_READ_ONLY ", " place ", NULL)"
-#define ID_EXISTS "SELECT IF(" IS_LAPSED ", seq, 0) FROM jobqueue_job WHERE id=?1"
-#define ID_FREE "DELETE FROM jobqueue_job WHERE seq=?1 AND " IS_LAPSED
-#define HOLDER "SELECT id FROM jobqueue_job WHERE queue=?1 AND unique_key=?2 AND key_state=1"
+#define CHECKED(state) "IF(" CAPACITY_VERSION "=? AND NOT " IS_READ_ONLY ", " state ", NULL)"
+#define ID_EXISTS "SELECT IF(" IS_EXPIRED ", seq, 0) FROM jobqueue_job WHERE id=?1"
+#define ID_FREE "DELETE FROM jobqueue_job WHERE seq=?1 AND " IS_EXPIRED
+#define KEY_OWNER "SELECT id FROM jobqueue_job WHERE queue=?1 AND unique_key=?2 AND key_state=1"
 
 /* [timed][checked] */
 static const char *const inserts[2][2] = {
@@ -53,9 +52,9 @@ static const char *const inserts[2][2] = {
 typedef struct {
     jobq_push *items;
     size_t n;
-    mysql_room *rooms; /* of the limited queues among them */
-    size_t room_count, room_size;
-} pushing;
+    mysql_quota *quotas; /* one for each queue in the batch that has a capacity */
+    size_t quota_count, quotas_allocated;
+} push_params;
 
 static bool is_timed(const jobq_push *item)
 {
@@ -71,7 +70,7 @@ static int64_t bytes_of(const jobq_push *item)
            ROW_BYTES;
 }
 
-/* What the server takes at once; room is left for what a row gathers later. */
+/* Leaves headroom below max_allowed_packet for the error and history that a job may get later. */
 int64_t jobq__mysql_row_limit(const mysql_store *store)
 {
     int64_t spare = store->max_packet / 4 < 262144 ? store->max_packet / 4 : 262144;
@@ -79,8 +78,8 @@ int64_t jobq__mysql_row_limit(const mysql_store *store)
     return store->max_packet - spare;
 }
 
-/* Too large for the server: the others of the call are stored all the same (rule B3). */
-static int refuse(const mysql_store *store, jobq_push *item)
+/* Rejects only this item; the rest of the batch is still stored. */
+static int reject_oversized(const mysql_store *store, jobq_push *item)
 {
     item->result = JOBQ_ELIMIT;
     return jobq__error_set_driver(JOBQ_ELIMIT, 0, "mysql", 0,
@@ -91,32 +90,34 @@ static int refuse(const mysql_store *store, jobq_push *item)
                                   (long long)store->max_packet);
 }
 
-static mysql_room *room_of(const pushing *p, jobq_slice queue)
+static mysql_quota *find_quota(const push_params *p, jobq_slice queue)
 {
-    for (size_t i = 0; i < p->room_count; i++)
-        if (jobq__slice_equal(p->rooms[i].queue, queue))
-            return &p->rooms[i];
+    for (size_t i = 0; i < p->quota_count; i++)
+        if (jobq__slice_equal(p->quotas[i].queue, queue))
+            return &p->quotas[i];
     return NULL;
 }
 
-/* Is it stored by itself? `left` is how many are still to be stored, it among them. */
-static bool is_special(const pushing *p, const jobq_push *item, size_t left)
+/* `left` is the number of items still to be stored, including this one. */
+static bool needs_single_push(const push_params *p, const jobq_push *item, size_t left)
 {
-    const mysql_room *room = p->room_count ? room_of(p, item->queue) : NULL;
+    const mysql_quota *quota = p->quota_count ? find_quota(p, item->queue) : NULL;
 
     return item->guard || (item->on_duplicate == JOBQ_DUPLICATE_REPLACE && item->unique.p) ||
-           (room && room->left < (int64_t)left);
+           (quota && quota->left < (int64_t)left);
 }
 
-/* So many of the items go into the next statement: one of few sizes where the text varies. */
-static size_t chunk_of(const mysql_store *store, const pushing *p, const jobq_push *items, size_t n)
+/* The number of items in the next INSERT. Without bulk execution it is a power of four, to limit
+ * the number of prepared statements. */
+static size_t chunk_size(const mysql_store *store, const push_params *p, const jobq_push *items,
+                         size_t n)
 {
     int64_t bytes = 0, limit = jobq__mysql_row_limit(store);
-    const size_t most = store->arrays ? ROWS_MAX : COPIES_MAX;
+    const size_t max_rows = store->arrays ? ROWS_MAX : COPIES_MAX;
     size_t size = 1, fit = 0;
 
     limit = limit < STATEMENT_BYTES ? limit : STATEMENT_BYTES;
-    while (fit < n && fit < most && !is_special(p, &items[fit], n - fit) &&
+    while (fit < n && fit < max_rows && !needs_single_push(p, &items[fit], n - fit) &&
            (fit == 0 || bytes + bytes_of(&items[fit]) <= limit))
         bytes += bytes_of(&items[fit++]);
     while (size * 4 <= fit)
@@ -140,7 +141,7 @@ void jobq__mysql_item_args(mysql_arg args[MYSQL_ITEM_ARGS], const jobq_push *ite
     memcpy(args, row, sizeof(row));
 }
 
-/* `generation`: NULL when it is not checked. The arguments filled. */
+/* Returns the number of arguments. `generation` is NULL if the capacity version is not checked. */
 static size_t fill_row(mysql_arg *args, const jobq_push *item, bool timed,
                        const int64_t *generation)
 {
@@ -207,13 +208,13 @@ static int64_t insert(mysql_store *store, const jobq_push *items, size_t n)
     return rc;
 }
 
-/* ---- judging --------------------------------------------------------------------------------- */
+/* ---- conflicts ------------------------------------------------------------------------------- */
 
-static int find_holder(mysql_store *store, jobq_push *item, bool *found_out)
+static int find_key_owner(mysql_store *store, jobq_push *item, bool *found_out)
 {
     const mysql_arg args[] = {bytes_arg(item->queue), bytes_arg(item->unique)};
     mysql_statement *rows = NULL;
-    int rc = jobq__mysql_select(store, HOLDER, args, &rows);
+    int rc = jobq__mysql_select(store, KEY_OWNER, args, &rows);
     size_t n;
 
     if (rc < 0)
@@ -233,30 +234,30 @@ static int find_holder(mysql_store *store, jobq_push *item, bool *found_out)
 int jobq__mysql_judge_id(mysql_store *store, jobq_push *item, bool *found_out)
 {
     const mysql_arg id = bytes_arg(item->id);
-    mysql_arg lapsed = number_arg(0);
-    int64_t rc = jobq__mysql_ask(store, ID_EXISTS, &id, found_out, &lapsed.number);
+    mysql_arg expired_seq = number_arg(0);
+    int64_t rc = jobq__mysql_ask(store, ID_EXISTS, &id, found_out, &expired_seq.number);
 
     if (rc < 0 || !*found_out)
         return (int)rc;
-    *found_out = lapsed.number == 0;
+    *found_out = expired_seq.number == 0;
     if (*found_out)
         item->result = JOBQ_EEXISTS;
     else
-        rc = jobq__mysql_run(store, ID_FREE, &lapsed);
+        rc = jobq__mysql_run(store, ID_FREE, &expired_seq);
     return rc < 0 ? (int)rc : 0;
 }
 
-/* Why was the row refused? Not found: whoever was in the way has just gone. */
-static int judge(mysql_store *store, jobq_push *item, bool *found_out)
+/* Finds the job that caused a duplicate key error. It may have been deleted in the meantime. */
+static int find_conflict(mysql_store *store, jobq_push *item, bool *found_out)
 {
     int rc = jobq__mysql_judge_id(store, item, found_out);
 
     if (rc == 0 && !*found_out && item->unique.p)
-        rc = find_holder(store, item, found_out);
+        rc = find_key_owner(store, item, found_out);
     return rc;
 }
 
-/* Alone: a lost answer leaves it open. */
+/* Outside a transaction the INSERT commits by itself, so a lost reply leaves it in doubt. */
 static int64_t insert_one(mysql_store *store, const jobq_push *item)
 {
     int64_t rc;
@@ -269,25 +270,25 @@ static int64_t insert_one(mysql_store *store, const jobq_push *item)
 
 static int push_one(mysql_store *store, jobq_push *item)
 {
-    bool judged = false;
+    bool resolved = false;
     int64_t rc = JOBQ_EEXISTS;
 
-    for (int i = 0; i < JUDGE_TRIES && rc == JOBQ_EEXISTS && !judged; i++) {
+    for (int i = 0; i < CONFLICT_TRIES && rc == JOBQ_EEXISTS && !resolved; i++) {
         int failed = 0;
 
         rc = insert_one(store, item);
         if (rc == JOBQ_EEXISTS)
-            failed = judge(store, item, &judged);
+            failed = find_conflict(store, item, &resolved);
         if (failed < 0)
             return failed;
     }
     if (rc >= 0)
         item->result = 0;
-    return rc < 0 && !judged ? (int)rc : 0;
+    return rc < 0 && !resolved ? (int)rc : 0;
 }
 
-/* A row that is refused takes the others with it: they are tried again in quarters, down to that
- * one. */
+/* One conflicting row fails the whole INSERT, so the chunk is split into quarters until that row is
+ * isolated. */
 static int push_chunk(mysql_store *store, jobq_push *items, size_t n)
 {
     const size_t quarter = (n + 3) / 4;
@@ -306,47 +307,48 @@ static int push_chunk(mysql_store *store, jobq_push *items, size_t n)
     return failed;
 }
 
-/* What was stored of these takes room. */
-static void account(const pushing *p, const jobq_push *items, size_t n)
+/* Charges the stored jobs to their queues' capacities. */
+static void charge_quotas(const push_params *p, const jobq_push *items, size_t n)
 {
-    for (size_t i = 0; i < n && p->room_count; i++) {
-        mysql_room *room = room_of(p, items[i].queue);
+    for (size_t i = 0; i < n && p->quota_count; i++) {
+        mysql_quota *quota = find_quota(p, items[i].queue);
         const bool stored = items[i].result == 0 ||
                             (items[i].result == 2 &&
                              jobq__slice_equal(items[i].id, jobq__slice_text(items[i].holder)));
 
-        if (!room || !stored)
+        if (!quota || !stored)
             continue;
-        room->left -= room->left < INT64_MAX;
-        room->taken++;
+        quota->left -= quota->left < INT64_MAX;
+        quota->added++;
     }
 }
 
-/* Whoever has the key may come and go between the look and the insert. */
+/* Retries, because the key's owner can change between the lookup and the INSERT. */
 static int push_replacing(mysql_store *store, jobq_push *item, bool fits)
 {
     int64_t rc = JOBQ_EEXISTS;
-    bool judged = false;
+    bool resolved = false;
 
-    for (int i = 0; i < JUDGE_TRIES && rc == JOBQ_EEXISTS && !judged; i++) {
-        int failed = i == 0 && item->fresh_id ? 0 : jobq__mysql_judge_id(store, item, &judged);
+    for (int i = 0; i < CONFLICT_TRIES && rc == JOBQ_EEXISTS && !resolved; i++) {
+        int failed = i == 0 && item->fresh_id ? 0 : jobq__mysql_judge_id(store, item, &resolved);
 
-        if (failed == 0 && !judged)
-            failed = jobq__mysql_replace(store, item, fits, &judged);
-        if (failed < 0 || judged)
+        if (failed == 0 && !resolved)
+            failed = jobq__mysql_replace(store, item, fits, &resolved);
+        if (failed < 0 || resolved)
             return failed;
         item->result = fits ? 0 : JOBQ_EFULL;
         rc = fits ? insert_one(store, item) : 0;
     }
-    return rc < 0 && !judged ? (int)rc : 0;
+    return rc < 0 && !resolved ? (int)rc : 0;
 }
 
-/* A known id is a duplicate whatever the guard says, a held key is held in a full queue, too. */
-static int push_special(mysql_store *store, const pushing *p, jobq_push *item)
+/* A duplicate id takes precedence over a failed guard, and a unique key conflict over a full
+ * queue. */
+static int push_with_checks(mysql_store *store, const push_params *p, jobq_push *item)
 {
-    const mysql_room *room = room_of(p, item->queue);
-    const bool fits = !room || room->left > 0;
-    bool judged = false;
+    const mysql_quota *quota = find_quota(p, item->queue);
+    const bool fits = !quota || quota->left > 0;
+    bool resolved = false;
     int rc = 1;
 
     if (item->guard && item->result == JOBQ_EEXISTS)
@@ -362,69 +364,69 @@ static int push_special(mysql_store *store, const pushing *p, jobq_push *item)
     if (fits)
         return push_one(store, item);
     item->result = JOBQ_EFULL;
-    return judge(store, item, &judged);
+    return find_conflict(store, item, &resolved);
 }
 
-static int push_some(mysql_store *store, const pushing *p, size_t done, size_t *n_out)
+static int push_some(mysql_store *store, const push_params *p, size_t done, size_t *n_out)
 {
     jobq_push *items = p->items + done;
     int rc = 0;
 
     *n_out = 1;
     if (bytes_of(items) > jobq__mysql_row_limit(store)) {
-        if (refuse(store, items) < 0 && p->n == 1)
-            rc = JOBQ_ELIMIT; /* alone it is told in the driver's words */
-    } else if (is_special(p, items, p->n - done)) {
-        rc = push_special(store, p, items);
+        if (reject_oversized(store, items) < 0 && p->n == 1)
+            rc = JOBQ_ELIMIT; /* a single push reports the detailed message */
+    } else if (needs_single_push(p, items, p->n - done)) {
+        rc = push_with_checks(store, p, items);
     } else {
-        *n_out = chunk_of(store, p, items, p->n - done);
+        *n_out = chunk_size(store, p, items, p->n - done);
         rc = push_chunk(store, items, *n_out);
     }
     if (rc == 0)
-        account(p, items, *n_out);
+        charge_quotas(p, items, *n_out);
     return rc;
 }
 
-static int push_all(mysql_store *store, const pushing *p)
+static int push_all(mysql_store *store, const push_params *p)
 {
     int rc = 0;
 
     for (size_t done = 0, n; done < p->n && rc == 0; done += n)
         rc = push_some(store, p, done, &n);
-    for (size_t i = 0; i < p->room_count && rc == 0; i++)
-        rc = jobq__mysql_take_room(store, &p->rooms[i]);
+    for (size_t i = 0; i < p->quota_count && rc == 0; i++)
+        rc = jobq__mysql_take_room(store, &p->quotas[i]);
     return rc;
 }
 
 /* ---- before the transaction ------------------------------------------------------------------ */
 
-static int add_room(mysql_store *store, pushing *p, jobq_slice queue)
+static int add_quota(mysql_store *store, push_params *p, jobq_slice queue)
 {
-    mysql_room *room;
+    mysql_quota *quota;
 
-    if (room_of(p, queue))
+    if (find_quota(p, queue))
         return 0;
-    if (p->room_count == p->room_size) {
-        const size_t size = p->room_size ? p->room_size * 2 : 4;
-        mysql_room *grown = jobq__realloc(p->rooms, size * sizeof(*grown));
+    if (p->quota_count == p->quotas_allocated) {
+        const size_t size = p->quotas_allocated ? p->quotas_allocated * 2 : 4;
+        mysql_quota *grown = jobq__realloc(p->quotas, size * sizeof(*grown));
 
         if (!grown)
             return jobq__error_nomem();
-        p->rooms = grown;
-        p->room_size = size;
+        p->quotas = grown;
+        p->quotas_allocated = size;
     }
-    room = &p->rooms[p->room_count++];
-    *room = (mysql_room){.queue = queue};
-    return jobq__mysql_read_room(store, (int64_t)p->n, room);
+    quota = &p->quotas[p->quota_count++];
+    *quota = (mysql_quota){.queue = queue};
+    return jobq__mysql_read_room(store, (int64_t)p->n, quota);
 }
 
-/* What is looked up for those that need it; the rest costs a comparison each. Looked up by itself:
- * the transaction of a guard locks all that it reads. */
-static int prepare(mysql_store *store, pushing *p, bool *together, bool *guarded)
+/* Reads capacities and checks the ids of guarded items. This precedes the transaction, because with
+ * a guard it is serializable and locks everything that it reads. */
+static int prepare(mysql_store *store, push_params *p, bool *needs_transaction, bool *guarded)
 {
     int rc = 0;
 
-    p->room_count = 0;
+    p->quota_count = 0;
     for (size_t i = 0; i < p->n && rc == 0; i++) {
         jobq_push *item = &p->items[i];
         bool found = false;
@@ -434,51 +436,51 @@ static int prepare(mysql_store *store, pushing *p, bool *together, bool *guarded
         if (item->guard && !item->fresh_id)
             rc = jobq__mysql_judge_id(store, item, &found);
         if (rc == 0 && jobq__mysql_is_limited(store, item->queue))
-            rc = add_room(store, p, item->queue);
+            rc = add_quota(store, p, item->queue);
     }
-    *together = p->n > 1 || p->room_count > 0 || *guarded;
+    *needs_transaction = p->n > 1 || p->quota_count > 0 || *guarded;
     return rc;
 }
 
 static int push(mysql_store *store, void *payload)
 {
-    pushing *p = payload;
-    bool together = false, guarded = false;
-    int rc = prepare(store, p, &together, &guarded);
+    push_params *p = payload;
+    bool needs_transaction = false, guarded = false;
+    int rc = prepare(store, p, &needs_transaction, &guarded);
 
-    /* What a guard has read stays so until the job is stored. */
+    /* The rows that a guard reads must not change until the job is stored. */
     if (rc == 0 && guarded)
         rc = jobq__mysql_query(store, "SET TRANSACTION ISOLATION LEVEL SERIALIZABLE");
-    if (rc == 0 && together)
+    if (rc == 0 && needs_transaction)
         rc = jobq__mysql_begin(store);
     return rc ? rc : push_all(store, p);
 }
 
-int jobq__mysql_push_follow(mysql_store *store, const jobq_push *follow)
+int jobq__mysql_push_follow(mysql_store *store, const jobq_push *hook)
 {
     jobq_push item;
-    const pushing p = {.items = &item, .n = 1};
+    const push_params p = {.items = &item, .n = 1};
     int rc;
 
-    if (!follow)
+    if (!hook)
         return 0;
-    item = *follow;
+    item = *hook;
     rc = push_all(store, &p);
     if (rc == 0)
-        jobq__error_clear(); /* one that is there already is not stored again */
+        jobq__error_clear(); /* a duplicate hook is not an error */
     return rc;
 }
 
 int jobq__mysql_push(void *handle, jobq_push *items, size_t n)
 {
-    pushing p = {.items = items, .n = n};
-    int rc = jobq__mysql_do(handle, MYSQL_DOUBTFUL, push, &p);
+    push_params p = {.items = items, .n = n};
+    int rc = jobq__mysql_do(handle, MYSQL_REPORT_UNKNOWN, push, &p);
 
-    for (size_t i = 0; i < p.room_count && rc == 0; i++)
-        if (p.rooms[i].crowded)
-            jobq__mysql_fold_room(handle, p.rooms[i].queue);
-    jobq__free(p.rooms);
+    for (size_t i = 0; i < p.quota_count && rc == 0; i++)
+        if (p.quotas[i].needs_compaction)
+            jobq__mysql_fold_room(handle, p.quotas[i].queue);
+    jobq__free(p.quotas);
     if (rc == 0)
-        jobq__error_clear(); /* what was refused stands in the results */
+        jobq__error_clear(); /* rejections are reported in the items' results */
     return rc;
 }

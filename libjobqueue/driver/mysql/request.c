@@ -52,9 +52,10 @@ static jobq_param bytes(jobq_slice s)
     return (jobq_param){.type = s.p ? JOBQ_PARAM_BYTES : JOBQ_PARAM_NULL, .bytes = s};
 }
 
-/* `text` with each ~ replaced by the database's quoted name. */
-static int answer(const mysql_store *store, jobq_request *r, const char *text,
-                  const jobq_param *params, size_t count)
+/* Returns the statement to the caller, with each ~ in `text` replaced by the quoted database
+ * name. */
+static int build_statement(const mysql_store *store, jobq_request *r, const char *text,
+                           const jobq_param *params, size_t count)
 {
     jobq__buf out = {0};
     int rc;
@@ -88,7 +89,7 @@ static int answer(const mysql_store *store, jobq_request *r, const char *text,
 #define CALL_PUSH "CALL " PUSH
 #define CALL_DONE "CALL ~.jobqueue_done(?, ?, ?, ?, ?, ?)"
 
-static int request_push(const mysql_store *store, jobq_request *r)
+static int build_push(const mysql_store *store, jobq_request *r)
 {
     const jobq_push *item = r->push;
     const jobq_param params[] = {
@@ -111,11 +112,11 @@ static int request_push(const mysql_store *store, jobq_request *r)
     if (item->guard)
         return jobq__error_set_driver(JOBQ_EUNSUPPORTED, 0, "mysql", 0,
                                       "mysql: a push in the caller's transaction takes no guard");
-    return answer(store, r, store->use_push_function ? SELECT_PUSH : CALL_PUSH, params,
-                  sizeof(params) / sizeof(params[0]));
+    return build_statement(store, r, store->use_push_function ? SELECT_PUSH : CALL_PUSH, params,
+                           sizeof(params) / sizeof(params[0]));
 }
 
-static int request_done(const mysql_store *store, jobq_request *r)
+static int build_done(const mysql_store *store, jobq_request *r)
 {
     const jobq_settlement *s = r->done;
     const jobq_param params[] = {
@@ -127,7 +128,7 @@ static int request_done(const mysql_store *store, jobq_request *r)
         number(s->keep_bare),
     };
 
-    return answer(store, r, CALL_DONE, params, sizeof(params) / sizeof(params[0]));
+    return build_statement(store, r, CALL_DONE, params, sizeof(params) / sizeof(params[0]));
 }
 
 int jobq__mysql_request(void *handle, jobq_request *r)
@@ -137,5 +138,5 @@ int jobq__mysql_request(void *handle, jobq_request *r)
 
     if (rc < 0)
         return rc;
-    return r->push ? request_push(store, r) : request_done(store, r);
+    return r->push ? build_push(store, r) : build_done(store, r);
 }

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * A reservation statement by statement: it reads the fronts of two lines (ready, taken back) past
- * what others have locked, merges them, and marks what it took by one statement. Large bodies are
- * fetched only for what was taken.
+ * Reserves jobs on the slow path. It scans a queue's ready and rescued jobs with SKIP LOCKED,
+ * merges the two scans, and marks the chosen jobs with one UPDATE. Large bodies are fetched
+ * afterwards, for the chosen jobs only.
  */
 #include "driver/mysql/reserve.h"
 #include "util/alloc.h"
@@ -10,101 +10,104 @@
 #include "util/error.h"
 #include "util/rng.h"
 
-enum { HINT_WORTH = 64 }; /* jobs of one claim from which on a hint is worth its while */
+enum { SCAN_START_MIN_JOBS = 64 }; /* smaller reservations do not set a scan start */
 
-#define LINE(place, more)                                           \
+#define SCAN(state, more)                                           \
     "SELECT " JOB_COLUMNS ", "                                      \
     "IF(OCTET_LENGTH(body)<=8192, body, NULL), OCTET_LENGTH(body) " \
     "FROM jobqueue_job FORCE INDEX (jobqueue_job_state) "           \
-    "WHERE state_or_worker=" place " AND queue=?1 " more            \
+    "WHERE state_or_worker=" state " AND queue=?1 " more            \
     "ORDER BY ranking, available_at, seq LIMIT ?2 FOR UPDATE SKIP LOCKED"
-/* Behind what was taken before, as long as nothing stands in the rankings before it (those are
- * looked up one by one: a range would be searched to its next live entry, wherever that is). */
-#define PAST_HINT                                                           \
+/* Continues after the scan start, unless a job of higher priority is ready. Each higher ranking is
+ * looked up separately, because a range scan would run through deleted entries to the next live
+ * one. */
+#define AFTER_SCAN_START                                                    \
     "AND ranking=?3 AND (available_at>?4 OR (available_at=?4 AND seq>?5)) " \
     "AND (SELECT 1 FROM jobqueue_job b " BY_STATE                           \
     "WHERE b.state_or_worker=0 AND b.queue=?1 AND b.ranking IN ({?}) LIMIT 1) IS NULL "
-#define READY LINE("0", "")
-#define READY_PAST LINE("0", PAST_HINT)
-#define TAKEN LINE("1", "")
-/* The record stays until this is committed: it was alive when it was looked at, but we may have
- * stood still since (maintain.c sweeps old ones). */
+#define READY SCAN("0", "")
+#define READY_AFTER_START SCAN("0", AFTER_SCAN_START)
+#define RESCUED SCAN("1", "")
+/* The shared lock keeps maintenance from deleting the worker's record before the commit, which
+ * could happen if this process stalls. */
 #define MARK                                                                    \
     "UPDATE jobqueue_job FORCE INDEX (PRIMARY) "                                \
     "SET state_or_worker=?1, nonce=?2+seq, " INCREMENT("fence") ", " INCREMENT( \
         "deliveries") " WHERE "
 #define ALIVE " AND EXISTS(SELECT 1 FROM jobqueue_worker w WHERE w.worker=?1 LOCK IN SHARE MODE)"
-#define HOLD MARK "seq IN ({?})" ALIVE
-/* Of jobs that stand side by side. The limit is how many there are: without it the row behind the
- * last one would be read and locked, too. */
-#define HOLD_RUN MARK "seq BETWEEN ?3 AND ?4" ALIVE " ORDER BY seq LIMIT ?5"
+#define MARK_LIST MARK "seq IN ({?})" ALIVE
+/* For consecutive seqs. Without the LIMIT, the server would also read and lock the next row. */
+#define MARK_RANGE MARK "seq BETWEEN ?3 AND ?4" ALIVE " ORDER BY seq LIMIT ?5"
 #define BODIES "SELECT seq, body FROM jobqueue_job FORCE INDEX (PRIMARY) WHERE seq IN ({?})"
 
 /* ---- reserve --------------------------------------------------------------------------------- */
 
-/* One line's front while a reservation reads it. */
+/* A cursor over the ready or the rescued jobs of a queue. */
 typedef struct {
     mysql_statement *rows;
     bool row;
-    size_t taken;
-} line;
+    size_t consumed;
+} job_scan;
 
-static int open_line(mysql_store *store, line *l, const char *sql, jobq_slice queue, size_t limit)
+static int open_scan(mysql_store *store, job_scan *scan, const char *sql, jobq_slice queue,
+                     size_t limit)
 {
     mysql_arg args[] = {bytes_arg(queue), number_arg((int64_t)limit)};
-    int rc = limit ? jobq__mysql_select(store, sql, args, &l->rows) : 0;
+    int rc = limit ? jobq__mysql_select(store, sql, args, &scan->rows) : 0;
 
-    l->row = rc == 0 && limit && jobq__mysql_next(l->rows);
+    scan->row = rc == 0 && limit && jobq__mysql_next(scan->rows);
     return rc;
 }
 
-static int open_past(mysql_store *store, line *l, const mysql_hint *hint, jobq_slice queue,
-                     size_t limit)
+static int open_scan_after(mysql_store *store, job_scan *scan, const mysql_scan_start *start,
+                           jobq_slice queue, size_t limit)
 {
     const mysql_arg args[] = {bytes_arg(queue), number_arg((int64_t)limit),
-                              number_arg(hint->ranking), number_arg(hint->at),
-                              number_arg(hint->seq)};
+                              number_arg(start->ranking), number_arg(start->at),
+                              number_arg(start->seq)};
     mysql_arg before[JOBQ__TOP_PRIORITY];
     int rc;
 
-    for (int i = 0; i < hint->ranking; i++)
+    for (int i = 0; i < start->ranking; i++)
         before[i] = number_arg(i);
-    rc = jobq__mysql_select_list(store, READY_PAST, args,
-                                 (mysql_list){before, (size_t)hint->ranking}, &l->rows);
-    l->row = rc == 0 && jobq__mysql_next(l->rows);
+    rc = jobq__mysql_select_list(store, READY_AFTER_START, args,
+                                 (mysql_list){before, (size_t)start->ranking}, &scan->rows);
+    scan->row = rc == 0 && jobq__mysql_next(scan->rows);
     return rc;
 }
 
-/* Under load from where the last claim ended, else, and when that gives nothing, from the start. */
-static int open_ready(mysql_store *store, line *l, mysql_hint *hint, jobq_slice queue, size_t limit,
-                      reservation *r)
+/* Scans from the scan start if it is valid, and falls back to the beginning of the queue. */
+static int open_ready(mysql_store *store, job_scan *scan, mysql_scan_start *start, jobq_slice queue,
+                      size_t limit, reservation *r)
 {
     int rc;
 
-    if (limit && jobq__mysql_is_hint_good(hint)) {
-        rc = open_past(store, l, hint, queue, limit);
-        r->left |= l->row;
-        if (rc < 0 || l->row)
+    if (limit && jobq__mysql_is_hint_good(start)) {
+        rc = open_scan_after(store, scan, start, queue, limit);
+        r->left |= scan->row;
+        if (rc < 0 || scan->row)
             return rc;
-        jobq__mysql_end(l->rows);
-        l->rows = NULL;
+        jobq__mysql_end(scan->rows);
+        scan->rows = NULL;
     }
-    hint->began_us = jobq__clock_mono_us();
-    return open_line(store, l, READY, queue, limit);
+    start->began_us = jobq__clock_mono_us();
+    return open_scan(store, scan, READY, queue, limit);
 }
 
-/* Moves the hint onto the last one taken, if there were enough. */
-static void move_hint(mysql_hint *hint, const line *ready, const jobq_record *last)
+/* Moves the scan start to the last reserved job, if the reservation was large enough. */
+static void advance_scan_start(mysql_scan_start *start, const job_scan *ready,
+                               const jobq_record *last)
 {
-    hint->set = ready->taken >= HINT_WORTH && last && last->priority <= JOBQ__TOP_PRIORITY;
-    if (!hint->set)
+    start->set =
+        ready->consumed >= SCAN_START_MIN_JOBS && last && last->priority <= JOBQ__TOP_PRIORITY;
+    if (!start->set)
         return;
-    hint->ranking = JOBQ__TOP_PRIORITY - last->priority;
-    hint->at = last->available_at_ms;
-    hint->seq = (int64_t)last->token.word[0];
+    start->ranking = JOBQ__TOP_PRIORITY - last->priority;
+    start->at = last->available_at_ms;
+    start->seq = (int64_t)last->token.word[0];
 }
 
-static bool stands_before(const line *a, const line *b)
+static bool sorts_before(const job_scan *a, const job_scan *b)
 {
     static const unsigned int columns[] = {RANKING, AVAILABLE_AT, SEQ};
 
@@ -154,64 +157,64 @@ int jobq__mysql_take(const mysql_statement *rows, bool taken_back, jobq_slice qu
         r->seqs[r->count] = number_arg((int64_t)job->token.word[0]);
     r->count++;
     r->bytes += (size_t)jobq__mysql_number(rows, SIZE);
-    r->taken_back += taken_back;
+    r->rescued_count += taken_back;
     return 0;
 }
 
-static int take(line *l, bool taken_back, jobq_slice queue, reservation *r)
+static int take_next(job_scan *scan, bool taken_back, jobq_slice queue, reservation *r)
 {
-    int rc = jobq__mysql_take(l->rows, taken_back, queue, r);
+    int rc = jobq__mysql_take(scan->rows, taken_back, queue, r);
 
     if (rc < 0)
         return rc;
-    l->taken++;
-    l->row = jobq__mysql_next(l->rows);
+    scan->consumed++;
+    scan->row = jobq__mysql_next(scan->rows);
     return 0;
 }
 
-static bool has_room(const reservation *r)
+static bool wants_more(const reservation *r)
 {
     const jobq_exchange *x = r->x;
 
     return r->count < x->want && (r->count == 0 || x->want_bytes == 0 || r->bytes < x->want_bytes);
 }
 
-/* The two lines of a queue merged by place (rule C1). */
-static int take_in_order(jobq_slice queue, line *ready, line *taken, mysql_hint *hint,
-                         reservation *r)
+/* Merges the two scans in delivery order. */
+static int take_in_order(jobq_slice queue, job_scan *ready, job_scan *rescued_scan,
+                         mysql_scan_start *start, reservation *r)
 {
     const jobq_record *last = NULL;
     int rc = 0;
 
-    while (rc == 0 && (ready->row || taken->row) && has_room(r)) {
-        bool back = taken->row && (!ready->row || stands_before(taken, ready));
+    while (rc == 0 && (ready->row || rescued_scan->row) && wants_more(r)) {
+        bool back = rescued_scan->row && (!ready->row || sorts_before(rescued_scan, ready));
 
-        rc = take(back ? taken : ready, back, queue, r);
+        rc = take_next(back ? rescued_scan : ready, back, queue, r);
         last = rc == 0 && !back ? r->x->out->last : last;
     }
-    r->left |= ready->row || taken->row;
-    move_hint(hint, ready, last);
+    r->left |= ready->row || rescued_scan->row;
+    advance_scan_start(start, ready, last);
     return rc;
 }
 
 static int reserve_from(mysql_store *store, jobq_slice name, reservation *r)
 {
     const jobq_exchange *x = r->x;
-    size_t room = x->want - r->count;
-    size_t back = x->want_taken_back > r->taken_back ? x->want_taken_back - r->taken_back : 0;
-    mysql_hint *hint = jobq__mysql_hint(store, name);
-    line ready = {0}, taken = {0};
+    size_t remaining = x->want - r->count;
+    size_t back = x->want_taken_back > r->rescued_count ? x->want_taken_back - r->rescued_count : 0;
+    mysql_scan_start *start = jobq__mysql_hint(store, name);
+    job_scan ready = {0}, rescued_scan = {0};
     jobq_slice queue = jobq_batch_copy(x->out, name.p, name.n);
     int rc = queue.p ? 0 : jobq__error_nomem();
 
-    if (rc == 0 && r->state->any_taken)
-        rc = open_line(store, &taken, TAKEN, name, back < room ? back : room);
+    if (rc == 0 && r->state->any_rescued)
+        rc = open_scan(store, &rescued_scan, RESCUED, name, back < remaining ? back : remaining);
     if (rc == 0)
-        rc = open_ready(store, &ready, hint, name, room, r);
+        rc = open_ready(store, &ready, start, name, remaining, r);
     if (rc == 0)
-        rc = take_in_order(queue, &ready, &taken, hint, r);
+        rc = take_in_order(queue, &ready, &rescued_scan, start, r);
     jobq__mysql_end(ready.rows);
-    jobq__mysql_end(taken.rows);
+    jobq__mysql_end(rescued_scan.rows);
     return rc;
 }
 
@@ -237,9 +240,8 @@ static int fetch_bodies(mysql_store *store, const reservation *r)
     return rc;
 }
 
-/* What was locked is marked: each by its own seq, or from the first to the last one when there is
- * no other between them. */
-static int64_t mark(mysql_store *store, const reservation *r)
+/* Marks the locked jobs as reserved, using a range if their seqs are consecutive. */
+static int64_t mark_reserved(mysql_store *store, const reservation *r)
 {
     mysql_arg args[5] = {number_arg(r->state->worker), number_arg(r->nonce), r->seqs[0], r->seqs[0],
                          number_arg((int64_t)r->count)};
@@ -250,38 +252,39 @@ static int64_t mark(mysql_store *store, const reservation *r)
         *last = r->seqs[i].number > *last ? r->seqs[i].number : *last;
     }
     return *last - *first + 1 == args[4].number
-               ? jobq__mysql_run(store, HOLD_RUN, args)
-               : jobq__mysql_run_list(store, HOLD, args, (mysql_list){r->seqs, r->count},
+               ? jobq__mysql_run(store, MARK_RANGE, args)
+               : jobq__mysql_run_list(store, MARK_LIST, args, (mysql_list){r->seqs, r->count},
                                       (mysql_list){NULL, 0});
 }
 
-static int hold(mysql_store *store, const reservation *r)
+static int assign_to_worker(mysql_store *store, const reservation *r)
 {
     int rc = jobq__mysql_keep_worker(store, r->x->worker, r->x->lease_ms, r->state);
-    int64_t held;
+    int64_t marked;
 
     if (rc < 0)
         return rc;
-    held = mark(store, r);
-    if (held >= 0 && (size_t)held != r->count) {
-        store->transient = held == 0; /* the worker's record is gone: from the start */
+    marked = mark_reserved(store, r);
+    if (marked >= 0 && (size_t)marked != r->count) {
+        store->transient = marked == 0; /* the worker's record was deleted, so retry */
         return jobq__error_set_driver(JOBQ_EPROTO, JOBQ__RETRYABLE, "mysql", 0,
                                       "mysql: %zu jobs were locked, %lld held", r->count,
-                                      (long long)held);
+                                      (long long)marked);
     }
-    return held < 0 ? (int)held : 0;
+    return marked < 0 ? (int)marked : 0;
 }
 
 static int reserve_all(mysql_store *store, reservation *r)
 {
     int rc = 0;
 
-    for (size_t i = 0; i < r->x->queue_count && rc == 0 && has_room(r); i++)
+    for (size_t i = 0; i < r->x->queue_count && rc == 0 && wants_more(r); i++)
         rc = reserve_from(store, r->x->queues[i], r);
-    r->left |= !has_room(r) || (r->state->any_taken && r->taken_back >= r->x->want_taken_back);
+    r->left |=
+        !wants_more(r) || (r->state->any_rescued && r->rescued_count >= r->x->want_taken_back);
     if (rc == 0 && r->large_count)
         rc = fetch_bodies(store, r);
-    return rc == 0 && r->count ? hold(store, r) : rc;
+    return rc == 0 && r->count ? assign_to_worker(store, r) : rc;
 }
 
 int64_t jobq__mysql_nonce(void)

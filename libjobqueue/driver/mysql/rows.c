@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reading what a statement answers.
+ * Reads the results of prepared statements.
  */
 #include "driver/mysql/statement.h"
 #include "util/alloc.h"
@@ -19,7 +19,7 @@ int jobq__mysql_select_call(mysql_store *store, const mysql_call *call, mysql_st
     return rc;
 }
 
-/* 1: the next result's rows are here, 0: it has none. */
+/* Buffers the current result. Returns 1, 0 if it is not a result set, or an error. */
 static int take_result(mysql_store *store, mysql_statement *s)
 {
     int rc = jobq__mysql_bind_columns(s);
@@ -46,7 +46,7 @@ int jobq__mysql_more(mysql_store *store, mysql_statement *rows)
     int rc = 1;
 
     mysql_stmt_free_result(rows->stmt);
-    while (rc > 0) { /* statements without a result are of no interest */
+    while (rc > 0) { /* skip statements that return no result set */
         rc = jobq__mysql_wire_next(store, rows->stmt);
         if (rc > 0 && take_result(store, rows) > 0)
             return 1;
@@ -108,7 +108,7 @@ int64_t jobq__mysql_number(const mysql_statement *rows, unsigned int column)
         return 0;
     if (rows->out[column].buffer)
         return rows->numbers[column];
-    bind.buffer = &number; /* a number as text */
+    bind.buffer = &number; /* let the client library convert the string */
     mysql_stmt_fetch_column(rows->stmt, &bind, column, 0);
     return number;
 }

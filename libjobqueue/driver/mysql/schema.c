@@ -285,8 +285,8 @@ static int migrate(mysql_store *store, void *payload)
                                       "mysql: timed out waiting for another process's migration");
     rc = migrate_locked(store);
     jobq__error_save(&saved);
-    if (!store->suspect && jobq__mysql_ask(store, UNLOCK, NULL, &found, &ignored) < 0)
-        store->suspect = true; /* closing the connection releases the lock */
+    if (!store->broken && jobq__mysql_ask(store, UNLOCK, NULL, &found, &ignored) < 0)
+        store->broken = true; /* closing the connection releases the lock */
     if (rc < 0)
         jobq__error_restore(&saved);
     return rc;

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * What kind of server is it, since when does it run, what time is it there; and what still runs
- * there for us.
+ * The server's version, start time and clock, and the cleanup of abandoned sessions.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -55,7 +54,8 @@ int jobq__mysql_started_at(mysql_store *store, int64_t *at_ms_out)
         rc = rc ? rc : jobq__mysql_ask(store, NOW, NULL, &found, &now_ms);
         if (rc < 0)
             return rc;
-        /* A clock that was set back may make it nonsense: then it has just started. */
+        /* If a clock change has made the uptime implausible, assume that the server has just
+         * started. */
         uptime_s = uptime_s < 0 || uptime_s > now_ms / 1000 ? 0 : uptime_s;
         store->started_at_ms = now_ms - uptime_s * 1000;
     }
@@ -63,7 +63,7 @@ int jobq__mysql_started_at(mysql_store *store, int64_t *at_ms_out)
     return 0;
 }
 
-static int ask_now(mysql_store *store, void *payload)
+static int query_time(mysql_store *store, void *payload)
 {
     bool found = false;
     int64_t now_ms = 0;
@@ -76,17 +76,17 @@ static int ask_now(mysql_store *store, void *payload)
 
 int jobq__mysql_now(void *handle, int64_t *now_ms_out)
 {
-    return jobq__mysql_do(handle, 0, ask_now, now_ms_out);
+    return jobq__mysql_do(handle, 0, query_time, now_ms_out);
 }
 
-/* ---- a connection that was given up ---------------------------------------------------------- */
+/* ---- abandoned sessions ---------------------------------------------------------------------- */
 
-enum { SAME_START_MS = 3000, END_US = 1000000, END_NAP_NS = 5000000 };
+enum { SAME_START_MS = 3000, KILL_TIMEOUT_US = 1000000, KILL_POLL_NS = 5000000 };
 
 void jobq__mysql_note_lost(mysql_store *store)
 {
-    /* Not where nothing was asked that an exchange begins with. */
-    if (store->suspect && store->session && store->started_at_ms && !store->lost.session) {
+    /* started_at_ms is needed to recognize the server later. Every exchange sets it. */
+    if (store->broken && store->session && store->started_at_ms && !store->lost.session) {
         store->lost.session = store->session;
         store->lost.server_id = store->server_id;
         store->lost.server_at_ms = store->started_at_ms;
@@ -94,10 +94,10 @@ void jobq__mysql_note_lost(mysql_store *store)
     store->session = 0;
 }
 
-/* Whoever is not allowed to, or behind a proxy that has numbers of its own: so be it. */
+/* Best effort: KILL may be denied, and a proxy may use different session ids. */
 static int kill_session(mysql_store *store, int64_t session)
 {
-    int64_t until_us = jobq__clock_mono_us() + END_US, left = 1;
+    int64_t until_us = jobq__clock_mono_us() + KILL_TIMEOUT_US, left = 1;
     char sql[128];
     int rc;
 
@@ -105,13 +105,13 @@ static int kill_session(mysql_store *store, int64_t session)
     rc = jobq__mysql_query(store, sql);
     snprintf(sql, sizeof(sql), "SELECT COUNT(*) FROM information_schema.processlist WHERE id=%lld",
              (long long)session);
-    /* It is in the list until its transaction is rolled back. */
+    /* The session stays in the process list until its transaction is rolled back. */
     while (rc == 0 && left > 0 && jobq__clock_mono_us() < until_us) {
         rc = jobq__mysql_query_numbers(store, sql, &left, 1);
         if (rc == 0 && left > 0)
-            nanosleep(&(struct timespec){0, END_NAP_NS}, NULL);
+            nanosleep(&(struct timespec){0, KILL_POLL_NS}, NULL);
     }
-    if (rc < 0 && store->suspect)
+    if (rc < 0 && store->broken)
         return rc;
     jobq__error_clear();
     return 0;

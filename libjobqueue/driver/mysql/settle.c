@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Settling a batch. What most jobs end with (done, given back) is one statement for all of them,
- * fenced by worker and nonce: a nonce belongs to one hand-out, so that the pair of lists cannot
- * match crosswise. Done jobs that stand side by side and come from one reservation, as those of a
- * queue that is drained, are a range, which is less to say and to look up. If the statements do
- * not reach as many rows as there are hand-outs the batch is done again carefully: the rows are
- * locked and read first, and each settlement is judged by its own.
+ * Settles a batch. Plain completions and requeues use one statement each, fenced by worker and
+ * nonce. A nonce is unique to a delivery, so matching separate lists of seqs and nonces is safe.
+ * Consecutive jobs from one reservation are deleted as a range, which is cheaper.
+ *
+ * If these statements match fewer rows than expected, the batch is rolled back and repeated one job
+ * at a time, with the rows locked and each token checked.
  */
 #include <stdlib.h>
 
@@ -14,47 +14,48 @@
 #include "util/buf.h"
 #include "util/error.h"
 
-#define OURS "seq IN ({?}) AND nonce IN ({?}) AND state_or_worker=?1"
-/* Not where somebody waits for the unique key. */
-#define DROP_OURS \
-    "DELETE j FROM jobqueue_job j FORCE INDEX (PRIMARY) WHERE " OURS " AND has_successor=0"
-/* A nonce is the reservation's number and the job's seq. The limit is how many there are: without
- * it the row behind the last one would be read and locked, whoever's it is. */
-#define DROP_RUN                                                                                   \
+#define MATCH_TOKENS "seq IN ({?}) AND nonce IN ({?}) AND state_or_worker=?1"
+/* Excludes jobs that have to pass their unique key to a successor. */
+#define DELETE_LIST \
+    "DELETE j FROM jobqueue_job j FORCE INDEX (PRIMARY) WHERE " MATCH_TOKENS " AND has_successor=0"
+/* ?4 is the reservation's nonce base. Without the LIMIT, the server would also read and lock the
+ * next row, which may belong to another worker. */
+#define DELETE_RANGE                                                                               \
     "DELETE FROM jobqueue_job WHERE seq BETWEEN ?2 AND ?3 AND nonce=seq+?4 AND state_or_worker=?1" \
     " AND has_successor=0 ORDER BY seq LIMIT ?5"
-#define GIVE_BACK_OURS \
-    "UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET state_or_worker=rescued, nonce=0 WHERE " OURS
+#define REQUEUE_LIST \
+    "UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET state_or_worker=rescued, nonce=0 WHERE " MATCH_TOKENS
 #define CHECK                                                                       \
     "SELECT seq, state_or_worker, nonce, history, IF(has_successor, queue, NULL), " \
     "IF(has_successor, unique_key, NULL) FROM jobqueue_job FORCE INDEX (PRIMARY) "  \
     "WHERE seq IN ({?}) ORDER BY seq FOR UPDATE"
 #define DROP "DELETE FROM jobqueue_job WHERE seq=?1"
-/* The texts: ?2 and ?4 say whether error ?3 and history ?5 replace what is there. */
-#define TEXTS "error=IF(?2, ?3, error), history=IF(?4, ?5, history), nonce=0"
-#define GIVE_BACK "UPDATE jobqueue_job SET state_or_worker=rescued, " TEXTS " WHERE seq=?1"
+/* ?2 and ?4 say whether to overwrite the error (?3) and the history (?5). */
+#define SET_DETAIL "error=IF(?2, ?3, error), history=IF(?4, ?5, history), nonce=0"
+#define REQUEUE "UPDATE jobqueue_job SET state_or_worker=rescued, " SET_DETAIL " WHERE seq=?1"
 #define KEEP                                                                                      \
     "UPDATE jobqueue_job SET state_or_worker=3, key_state=NULL, rescued=0, cancel=0, due=" NOW_MS \
-    "+?6+" DUE_DONE ", result=IF(?7, ?8, result), body=IF(?9, '', body), " TEXTS " WHERE seq=?1"
-/* It stays where it is. */
+    "+?6+" DUE_DONE ", result=IF(?7, ?8, result), body=IF(?9, '', body), " SET_DETAIL             \
+    " WHERE seq=?1"
+/* The job stays reserved. */
 #define FREE_KEY "UPDATE jobqueue_job SET key_state=NULL, has_successor=0 WHERE seq=?1"
 #define PROGRESS "UPDATE jobqueue_job SET result=?2 WHERE seq=?1"
 #define COUNTERS                                                                 \
     "failures=?6, crashes=?7, releases=?8, losses=?9, exceptions=?a, parks=?b, " \
-    "parked_since=?c, " TEXTS
-/* One that is to be cancelled is judged without delay. */
+    "parked_since=?c, " SET_DETAIL
+/* A job with a cancel request skips the delay, so that it is cancelled promptly. */
 #define LATER "?d>0 AND cancel=0"
-#define PUT_BACK                                                                             \
+#define RELEASE                                                                              \
     "UPDATE jobqueue_job SET " COUNTERS ", rescued=0, state_or_worker=IF(" LATER ", 2, 0), " \
     "available_at=" NOW_MS "+IF(" LATER ", ?d, 0), due=IF(" LATER ", " NOW_MS "+?d, NULL) "  \
     "WHERE seq=?1"
-#define BURY                                                                                 \
-    "UPDATE jobqueue_job SET " COUNTERS ", " DIES("?d", "?e") ", result=IFNULL(?f, result) " \
-                                                              "WHERE seq=?1"
-#define NOTE_KEEP                                          \
+#define BURY                                                                                     \
+    "UPDATE jobqueue_job SET " COUNTERS ", " SET_DEAD("?d", "?e") ", result=IFNULL(?f, result) " \
+                                                                  "WHERE seq=?1"
+#define ADD_EXPIRY                                         \
     "INSERT IGNORE INTO jobqueue_expiry(keep_until, seq) " \
     "SELECT keep_until, seq FROM jobqueue_job WHERE seq=?1 AND keep_until IS NOT NULL"
-enum { ARGS = 15, RUN_WORTH = 64 /* jobs: a run is one trip more */ };
+enum { ARGS = 15, JOBS_PER_RANGE = 64 /* each range costs a round trip */ };
 
 /* ---- history --------------------------------------------------------------------------------- */
 
@@ -91,7 +92,7 @@ bool jobq__mysql_add_history(jobq_slice history, jobq_slice entry, jobq__buf *ou
     return !out->failed;
 }
 
-/* ---- all at once ----------------------------------------------------------------------------- */
+/* ---- bulk settlement ------------------------------------------------------------------------- */
 
 static bool is_simple(const jobq_settlement *s, int op)
 {
@@ -106,10 +107,10 @@ static bool is_any_simple(const jobq_settlement *s)
 
 typedef struct {
     int64_t seq, nonce;
-} ours;
+} delivery_key;
 
-/* The hand-outs that end with `op`. The number of them. */
-static size_t collect(jobq_exchange *x, int op, ours *list)
+/* Collects the simple settlements of type `op` and returns their number. */
+static size_t collect_simple(jobq_exchange *x, int op, delivery_key *list)
 {
     size_t n = 0;
 
@@ -119,15 +120,15 @@ static size_t collect(jobq_exchange *x, int op, ours *list)
         if (!is_simple(s, op))
             continue;
         s->result = 0;
-        list[n++] = (ours){(int64_t)s->token.word[0], (int64_t)s->token.word[2]};
+        list[n++] = (delivery_key){(int64_t)s->token.word[0], (int64_t)s->token.word[2]};
     }
     return n;
 }
 
-static int64_t by_lists(mysql_store *store, const char *sql, int64_t worker, const ours *list,
-                        size_t n)
+static int64_t settle_by_lists(mysql_store *store, const char *sql, int64_t worker,
+                               const delivery_key *list, size_t n)
 {
-    const mysql_arg place = number_arg(worker);
+    const mysql_arg owner = number_arg(worker);
     mysql_arg *args = jobq__alloc(2 * n * sizeof(*args));
     int64_t rc;
 
@@ -137,20 +138,20 @@ static int64_t by_lists(mysql_store *store, const char *sql, int64_t worker, con
         args[i] = number_arg(list[i].seq);
         args[n + i] = number_arg(list[i].nonce);
     }
-    rc = jobq__mysql_run_list(store, sql, &place, (mysql_list){args, n}, (mysql_list){args + n, n});
+    rc = jobq__mysql_run_list(store, sql, &owner, (mysql_list){args, n}, (mysql_list){args + n, n});
     jobq__free(args);
     return rc;
 }
 
-static int by_seq(const void *a, const void *b)
+static int compare_seq(const void *a, const void *b)
 {
-    const ours *left = a, *right = b;
+    const delivery_key *left = a, *right = b;
 
     return (left->seq > right->seq) - (left->seq < right->seq);
 }
 
-/* Where the run that begins at `at` ends. One settled twice is in no run with itself. */
-static size_t run_end(const ours *list, size_t n, size_t at)
+/* Returns the end of the consecutive run that starts at `at`. A duplicate starts a new run. */
+static size_t run_end(const delivery_key *list, size_t n, size_t at)
 {
     size_t end = at + 1;
 
@@ -160,7 +161,7 @@ static size_t run_end(const ours *list, size_t n, size_t at)
     return end;
 }
 
-static size_t count_runs(const ours *list, size_t n)
+static size_t count_runs(const delivery_key *list, size_t n)
 {
     size_t runs = 0;
 
@@ -169,7 +170,7 @@ static size_t count_runs(const ours *list, size_t n)
     return runs;
 }
 
-static int64_t by_runs(mysql_store *store, int64_t worker, const ours *list, size_t n)
+static int64_t delete_ranges(mysql_store *store, int64_t worker, const delivery_key *list, size_t n)
 {
     int64_t total = 0, rc = 0;
 
@@ -179,7 +180,7 @@ static int64_t by_runs(mysql_store *store, int64_t worker, const ours *list, siz
             number_arg(worker), number_arg(list[at].seq), number_arg(list[end - 1].seq),
             number_arg(list[at].nonce - list[at].seq), number_arg((int64_t)(end - at))};
 
-        rc = jobq__mysql_run(store, DROP_RUN, args);
+        rc = jobq__mysql_run(store, DELETE_RANGE, args);
         total += rc;
     }
     return rc < 0 ? rc : total;
@@ -188,18 +189,18 @@ static int64_t by_runs(mysql_store *store, int64_t worker, const ours *list, siz
 static int settle_simple(mysql_store *store, jobq_exchange *x, int op, const char *sql,
                          int64_t worker)
 {
-    ours *list = jobq__alloc(x->settle_count * sizeof(*list));
+    delivery_key *list = jobq__alloc(x->settle_count * sizeof(*list));
     int64_t rc = 0;
     size_t n;
 
     if (!list)
         return jobq__error_nomem();
-    n = collect(x, op, list);
-    qsort(list, n, sizeof(*list), by_seq);
-    if (n && op == JOBQ_OP_DONE && count_runs(list, n) <= 1 + n / RUN_WORTH)
-        rc = by_runs(store, worker, list, n);
+    n = collect_simple(x, op, list);
+    qsort(list, n, sizeof(*list), compare_seq);
+    if (n && op == JOBQ_OP_DONE && count_runs(list, n) <= 1 + n / JOBS_PER_RANGE)
+        rc = delete_ranges(store, worker, list, n);
     else if (n)
-        rc = by_lists(store, sql, worker, list, n);
+        rc = settle_by_lists(store, sql, worker, list, n);
     jobq__free(list);
     return rc < 0 ? (int)rc : (size_t)rc == n ? 0 : MYSQL_MISMATCH;
 }
@@ -207,17 +208,17 @@ static int settle_simple(mysql_store *store, jobq_exchange *x, int op, const cha
 /* ---- one by one ------------------------------------------------------------------------------ */
 
 typedef struct {
-    int64_t seq, place, nonce;      /* nonce 0: settled */
-    jobq_slice history, queue, key; /* queue, key: where somebody waits for the key */
-} handout;
+    int64_t seq, owner, nonce;      /* nonce 0: settled */
+    jobq_slice history, queue, key; /* queue and key are set only if there is a successor */
+} locked_job;
 
 typedef struct {
-    handout *rows;
+    locked_job *rows;
     size_t count;
-    jobq_batch texts;
-} handouts;
+    jobq_batch strings;
+} locked_jobs;
 
-static handout *find(const handouts *h, int64_t seq)
+static locked_job *find(const locked_jobs *h, int64_t seq)
 {
     size_t low = 0, high = h->count;
 
@@ -234,24 +235,24 @@ static handout *find(const handouts *h, int64_t seq)
     return NULL;
 }
 
-static int read_handouts(mysql_statement *rows, handouts *h)
+static int read_locked_jobs(mysql_statement *rows, locked_jobs *h)
 {
     while (jobq__mysql_next(rows)) {
-        handout *row = &h->rows[h->count++];
+        locked_job *row = &h->rows[h->count++];
 
         row->seq = jobq__mysql_number(rows, 0);
-        row->place = jobq__mysql_number(rows, 1);
+        row->owner = jobq__mysql_number(rows, 1);
         row->nonce = jobq__mysql_number(rows, 2);
-        if (!jobq__mysql_copy(rows, 3, &h->texts, &row->history) ||
-            !jobq__mysql_copy(rows, 4, &h->texts, &row->queue) ||
-            !jobq__mysql_copy(rows, 5, &h->texts, &row->key))
+        if (!jobq__mysql_copy(rows, 3, &h->strings, &row->history) ||
+            !jobq__mysql_copy(rows, 4, &h->strings, &row->queue) ||
+            !jobq__mysql_copy(rows, 5, &h->strings, &row->key))
             return jobq__error_nomem();
     }
     return 0;
 }
 
-/* Locks the rows of what is still to be settled. */
-static int check(mysql_store *store, const jobq_exchange *x, bool all, handouts *h)
+/* Locks and reads the rows of the remaining settlements. */
+static int lock_jobs(mysql_store *store, const jobq_exchange *x, bool all, locked_jobs *h)
 {
     mysql_arg *seqs = jobq__alloc(x->settle_count * sizeof(*seqs));
     mysql_statement *rows = NULL;
@@ -269,7 +270,7 @@ static int check(mysql_store *store, const jobq_exchange *x, bool all, handouts 
     if (n)
         rc = jobq__mysql_select_list(store, CHECK, NULL, (mysql_list){seqs, n}, &rows);
     if (rc == 0 && n)
-        rc = read_handouts(rows, h);
+        rc = read_locked_jobs(rows, h);
     jobq__mysql_end(rows);
     jobq__free(seqs);
     return rc;
@@ -311,7 +312,7 @@ static void fill_keep(const jobq_settlement *s, mysql_arg args[ARGS])
 static int apply(mysql_store *store, const jobq_settlement *s, const jobq__buf *history)
 {
     static const char *const statements[] = {
-        [JOBQ_OP_DONE] = KEEP, [JOBQ_OP_BACK] = PUT_BACK,     [JOBQ_OP_GIVE_BACK] = GIVE_BACK,
+        [JOBQ_OP_DONE] = KEEP, [JOBQ_OP_BACK] = RELEASE,      [JOBQ_OP_GIVE_BACK] = REQUEUE,
         [JOBQ_OP_DEAD] = BURY, [JOBQ_OP_FREE_KEY] = FREE_KEY, [JOBQ_OP_PROGRESS] = PROGRESS,
     };
     mysql_arg args[ARGS];
@@ -334,22 +335,22 @@ static int apply(mysql_store *store, const jobq_settlement *s, const jobq__buf *
 int jobq__mysql_note_keep(mysql_store *store, int64_t seq)
 {
     const mysql_arg arg = number_arg(seq);
-    int64_t rc = jobq__mysql_run(store, NOTE_KEEP, &arg);
+    int64_t rc = jobq__mysql_run(store, ADD_EXPIRY, &arg);
 
     return rc < 0 ? (int)rc : 0;
 }
 
-static bool is_current(const handout *row, const jobq_settlement *s, int64_t worker)
+static bool is_current(const locked_job *row, const jobq_settlement *s, int64_t worker)
 {
-    return row && row->place == worker && row->nonce != 0 &&
+    return row && row->owner == worker && row->nonce != 0 &&
            row->nonce == (int64_t)s->token.word[2];
 }
 
-static int settle_one(mysql_store *store, jobq_settlement *s, const handouts *h, int64_t worker,
+static int settle_one(mysql_store *store, jobq_settlement *s, const locked_jobs *h, int64_t worker,
                       int64_t *due)
 {
     const bool frees = s->op == JOBQ_OP_DONE || s->op == JOBQ_OP_DEAD || s->op == JOBQ_OP_FREE_KEY;
-    handout *row = find(h, (int64_t)s->token.word[0]);
+    locked_job *row = find(h, (int64_t)s->token.word[0]);
     jobq__buf history = {0};
     int rc = 0;
 
@@ -375,14 +376,15 @@ static int settle_one(mysql_store *store, jobq_settlement *s, const handouts *h,
     return rc;
 }
 
-/* All, or those that are not simple. One refused beside simple ones may stand for a hand-out that
- * is settled twice: the first shall win, so all are done in order then. */
-static int settle_carefully(mysql_store *store, jobq_exchange *x, mysql_state *state, bool all)
+/* Applies all settlements, or only those that are not simple. In the latter case a rejected token
+ * may mean that the batch settles one delivery twice. The first settlement must win, so
+ * MYSQL_MISMATCH requests a rerun in order. */
+static int settle_one_by_one(mysql_store *store, jobq_exchange *x, mysql_state *state, bool all)
 {
     const int64_t worker = state->worker ? state->worker : -1;
-    handouts h = {0};
-    bool refused = false, others = false;
-    int rc = check(store, x, all, &h);
+    locked_jobs h = {0};
+    bool rejected = false, others = false;
+    int rc = lock_jobs(store, x, all, &h);
 
     for (size_t i = 0; i < x->settle_count && rc == 0; i++) {
         jobq_settlement *s = &x->settle[i];
@@ -392,23 +394,23 @@ static int settle_carefully(mysql_store *store, jobq_exchange *x, mysql_state *s
             continue;
         }
         rc = settle_one(store, s, &h, worker, &state->next_due);
-        refused |= s->result != 0;
+        rejected |= s->result != 0;
     }
     jobq__free(h.rows);
-    jobq__batch_free(&h.texts);
-    return rc == 0 && refused && others ? MYSQL_MISMATCH : rc;
+    jobq__batch_free(&h.strings);
+    return rc == 0 && rejected && others ? MYSQL_MISMATCH : rc;
 }
 
-int jobq__mysql_settle(mysql_store *store, jobq_exchange *x, mysql_state *state, bool careful)
+int jobq__mysql_settle(mysql_store *store, jobq_exchange *x, mysql_state *state, bool one_by_one)
 {
     const int64_t worker = state->worker ? state->worker : -1;
     int rc = 0;
 
     if (x->settle_count == 0)
         return 0;
-    if (!careful)
-        rc = settle_simple(store, x, JOBQ_OP_DONE, DROP_OURS, worker);
-    if (!careful && rc == 0)
-        rc = settle_simple(store, x, JOBQ_OP_GIVE_BACK, GIVE_BACK_OURS, worker);
-    return rc ? rc : settle_carefully(store, x, state, careful);
+    if (!one_by_one)
+        rc = settle_simple(store, x, JOBQ_OP_DONE, DELETE_LIST, worker);
+    if (!one_by_one && rc == 0)
+        rc = settle_simple(store, x, JOBQ_OP_GIVE_BACK, REQUEUE_LIST, worker);
+    return rc ? rc : settle_one_by_one(store, x, state, one_by_one);
 }

@@ -1,37 +1,37 @@
 /* SPDX-License-Identifier: MIT
  *
- * One question with everything an exchange or maintenance wants to know first: the time, the
- * worker's record, when something is due, whether anything is ready.
+ * Reads, in one query, what an exchange or maintenance needs first: the time, the worker's record,
+ * the next due time and whether jobs are ready.
  */
 #include "driver/mysql/state.h"
 #include "util/alloc.h"
 #include "util/error.h"
 
-#define LOOK "SELECT " ANY_READY ", " FIRST_DELAYED "-" NOW_MS ", " CONTROL
+#define POLL_QUEUES "SELECT " ANY_READY ", " FIRST_DELAYED "-" NOW_MS ", " CONTROL
 
-static void earlier(int64_t *due, int64_t candidate)
+static void keep_earliest(int64_t *due, int64_t candidate)
 {
     if (*due == 0 || candidate < *due)
         *due = candidate;
 }
 
-void jobq__mysql_read_state_row(const mysql_statement *rows, bool looked, mysql_state *out)
+void jobq__mysql_read_state_row(const mysql_statement *rows, bool ready_checked, mysql_state *out)
 {
     out->now_ms = jobq__mysql_number(rows, 0);
     out->worker = jobq__mysql_number(rows, 1);
     out->alive = jobq__mysql_number(rows, 2);
-    out->any_taken = jobq__mysql_number(rows, 3);
+    out->any_rescued = jobq__mysql_number(rows, 3);
     out->next_due = 0;
     for (unsigned int i = 4; i < 7; i++)
         if (!jobq__mysql_is_null(rows, i))
-            earlier(&out->next_due, jobq__mysql_number(rows, i));
-    out->next_lapse = jobq__mysql_number(rows, 7);
+            keep_earliest(&out->next_due, jobq__mysql_number(rows, i));
+    out->next_lease_expiry = jobq__mysql_number(rows, 7);
     out->control = jobq__mysql_number(rows, 8);
-    out->looked = looked;
-    out->any_ready = looked && jobq__mysql_number(rows, 9);
+    out->ready_checked = ready_checked;
+    out->any_ready = ready_checked && jobq__mysql_number(rows, 9);
 }
 
-/* The names as arguments; free it. */
+/* The caller frees the returned array. */
 static mysql_arg *queue_args(const jobq_slice *queues, size_t count)
 {
     mysql_arg *args = jobq__alloc((count + 1) * sizeof(*args));
@@ -74,9 +74,9 @@ int jobq__mysql_look(mysql_store *store, const jobq_slice *queues, size_t queue_
 {
     mysql_arg *names = queue_args(queues, queue_count);
     mysql_statement *rows = NULL;
-    int rc =
-        names ? jobq__mysql_select_list(store, LOOK, NULL, (mysql_list){names, queue_count}, &rows)
-              : jobq__error_nomem();
+    int rc = names ? jobq__mysql_select_list(store, POLL_QUEUES, NULL,
+                                             (mysql_list){names, queue_count}, &rows)
+                   : jobq__error_nomem();
 
     jobq__free(names);
     if (rc < 0)

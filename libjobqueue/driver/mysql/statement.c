@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Prepared statements, once per connection, over the binary protocol. All values are arguments;
- * the only thing a text varies in is how often parts of it are repeated.
+ * Prepares, caches and executes statements. Values are always bound as parameters. mysql.h
+ * describes the template syntax.
  */
 #include <string.h>
 
@@ -21,44 +21,44 @@ size_t jobq__mysql_copies(size_t n)
     return size;
 }
 
-/* ---- texts ----------------------------------------------------------------------------------- */
+/* ---- template expansion ---------------------------------------------------------------------- */
 
 typedef struct {
     jobq__buf text;
     uint32_t *source;
-    size_t count, room;
+    size_t count, capacity;
     bool failed;
 } translation;
 
 static void add_param(translation *t, uint32_t source)
 {
-    if (t->count == t->room) {
-        size_t room = t->room ? t->room * 2 : 32;
-        uint32_t *grown = jobq__realloc(t->source, room * sizeof(*grown));
+    if (t->count == t->capacity) {
+        size_t capacity = t->capacity ? t->capacity * 2 : 32;
+        uint32_t *grown = jobq__realloc(t->source, capacity * sizeof(*grown));
 
         if (!grown) {
             t->failed = true;
             return;
         }
         t->source = grown;
-        t->room = room;
+        t->capacity = capacity;
     }
     t->source[t->count++] = source;
     jobq__buf_addc(&t->text, '?');
 }
 
-/* Repeats what stands in braces; behind the closing one. */
+/* Expands a part in braces and returns the position after it. */
 static const char *translate_braces(translation *t, const char *p, size_t copies, uint32_t list)
 {
     const char *end = strchr(p, '}');
-    uint32_t place = 0;
+    uint32_t position = 0;
 
     for (size_t i = 0; i < copies; i++) {
         if (i)
             jobq__buf_addc(&t->text, ',');
         for (const char *c = p; c < end; c++)
             if (*c == '?')
-                add_param(t, list * LIST_BIT + place++);
+                add_param(t, list * LIST_BIT + position++);
             else
                 jobq__buf_addc(&t->text, *c);
     }
@@ -76,11 +76,11 @@ static const char *translate_argument(translation *t, const char *p)
     return p + 2;
 }
 
-/* Repeats what stands between backticks; behind the second one. */
+/* Expands a part in backticks and returns the position after it. */
 static const char *translate_block(translation *t, const char *p, size_t blocks)
 {
     const char *end = strchr(p, '`');
-    uint32_t place = 0;
+    uint32_t position = 0;
 
     for (size_t i = 0; i < blocks; i++)
         for (const char *c = p; c < end;) {
@@ -89,7 +89,7 @@ static const char *translate_block(translation *t, const char *p, size_t blocks)
                 continue;
             }
             if (*c == '?')
-                add_param(t, (MYSQL_BLOCKS + 1) * LIST_BIT + place++);
+                add_param(t, (MYSQL_BLOCKS + 1) * LIST_BIT + position++);
             else
                 jobq__buf_addc(&t->text, *c);
             c++;
@@ -114,7 +114,7 @@ static void translate(translation *t, const char *sql, size_t copies, size_t blo
     }
 }
 
-/* ---- making one ------------------------------------------------------------------------------ */
+/* ---- preparing ------------------------------------------------------------------------------- */
 
 static void free_columns(mysql_statement *s)
 {
@@ -122,7 +122,7 @@ static void free_columns(mysql_statement *s)
     jobq__free(s->numbers);
     jobq__free(s->lengths);
     jobq__free(s->nulls);
-    s->room = 0;
+    s->capacity = 0;
 }
 
 static void free_statement(mysql_statement *s)
@@ -146,10 +146,11 @@ void jobq__mysql_forget_statements(mysql_store *store)
     }
 }
 
-/* With a connection that is given up it goes when that has gone. */
+/* On a broken connection, closing is deferred until after the disconnect so that nothing is
+ * sent. */
 void jobq__mysql_close_statement(mysql_store *store, MYSQL_STMT *stmt)
 {
-    mysql_statement *kept = store->suspect && stmt ? jobq__zalloc(sizeof(*kept)) : NULL;
+    mysql_statement *kept = store->broken && stmt ? jobq__zalloc(sizeof(*kept)) : NULL;
 
     if (kept) {
         kept->stmt = stmt;
@@ -177,7 +178,8 @@ static bool is_number(const MYSQL_FIELD *field)
     }
 }
 
-/* Numbers are read as 64 bits, everything else as bytes whose length is learnt first. */
+/* Numbers are bound as 64-bit integers. Other columns are fetched on demand, once their length is
+ * known. */
 static void fill_columns(mysql_statement *s, const MYSQL_FIELD *fields)
 {
     memset(s->out, 0, s->columns * sizeof(*s->out));
@@ -192,17 +194,17 @@ static void fill_columns(mysql_statement *s, const MYSQL_FIELD *fields)
     }
 }
 
-static bool make_room(mysql_statement *s, unsigned int n)
+static bool grow_columns(mysql_statement *s, unsigned int n)
 {
-    if (n <= s->room)
+    if (n <= s->capacity)
         return true;
     free_columns(s);
     s->out = jobq__zalloc(n * sizeof(*s->out));
     s->numbers = jobq__zalloc(n * sizeof(*s->numbers));
     s->lengths = jobq__zalloc(n * sizeof(*s->lengths));
     s->nulls = jobq__zalloc(n * sizeof(*s->nulls));
-    s->room = s->out && s->numbers && s->lengths && s->nulls ? n : 0;
-    return s->room == n;
+    s->capacity = s->out && s->numbers && s->lengths && s->nulls ? n : 0;
+    return s->capacity == n;
 }
 
 int jobq__mysql_bind_columns(mysql_statement *s)
@@ -213,7 +215,7 @@ int jobq__mysql_bind_columns(mysql_statement *s)
     s->columns = mysql_stmt_field_count(s->stmt);
     if (s->columns == 0)
         return 0;
-    made = result && make_room(s, s->columns);
+    made = result && grow_columns(s, s->columns);
     if (made)
         fill_columns(s, mysql_fetch_fields(result));
     mysql_free_result(result);
@@ -237,7 +239,7 @@ static int prepare(mysql_store *store, mysql_statement *s)
     return rc ? rc : jobq__mysql_bind_columns(s);
 }
 
-static mysql_statement *use(mysql_store *store, const mysql_call *call)
+static mysql_statement *find_or_prepare(mysql_store *store, const mysql_call *call)
 {
     mysql_statement *s = store->statements;
 
@@ -254,7 +256,7 @@ static mysql_statement *use(mysql_store *store, const mysql_call *call)
     s->copies = call->copies;
     s->blocks = call->blocks;
     if (prepare(store, s) < 0)
-        s->sql = NULL; /* found by nobody, freed with the connection */
+        s->sql = NULL; /* never matches again, and is freed with the connection */
     s->next = store->statements;
     store->statements = s;
     return s->sql ? s : NULL;
@@ -281,14 +283,14 @@ static const mysql_arg *argument(const mysql_call *call, uint32_t source)
 {
     static const mysql_arg null = {NULL, 0, 0, false};
     const mysql_list *list;
-    size_t place = source % LIST_BIT;
+    size_t position = source % LIST_BIT;
 
     if (source < LIST_BIT)
         return &call->args[source];
     list = &call->list[source / LIST_BIT - 1];
     if (list->count == 0)
         return &null;
-    return &list->args[place < list->count ? place : list->count - 1];
+    return &list->args[position < list->count ? position : list->count - 1];
 }
 
 static int bind(mysql_statement *s, const mysql_call *call)
@@ -310,7 +312,7 @@ static int bind(mysql_statement *s, const mysql_call *call)
 
 int jobq__mysql_execute(mysql_store *store, const mysql_call *call, mysql_statement **statement_out)
 {
-    mysql_statement *s = use(store, call);
+    mysql_statement *s = find_or_prepare(store, call);
     int rc;
 
     if (!s)
@@ -379,7 +381,7 @@ int jobq__mysql_commit(mysql_store *store)
     return rc;
 }
 
-/* On a connection that is dropped anyway the server does it by itself. */
+/* A broken connection needs no ROLLBACK, because closing it has the same effect. */
 void jobq__mysql_roll_back(mysql_store *store)
 {
     bool transient = store->transient;
@@ -389,11 +391,11 @@ void jobq__mysql_roll_back(mysql_store *store)
         return;
     store->in_transaction = false;
     jobq__mysql_reset_hints(store);
-    if (store->suspect)
+    if (store->broken)
         return;
     jobq__error_save(&saved);
     if (jobq__mysql_query(store, "ROLLBACK") < 0)
-        store->suspect = true;
+        store->broken = true;
     jobq__error_restore(&saved);
     store->transient = transient;
 }

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * A prepared statement and the rows of its result, for statement.c, which makes and runs it, and
- * rows.c, which reads it.
+ * A prepared statement and its result. statement.c prepares and executes it; rows.c reads the rows.
  */
 #ifndef JOBQ_DRIVER_MYSQL_STATEMENT_H
 #define JOBQ_DRIVER_MYSQL_STATEMENT_H
@@ -10,24 +9,24 @@
 
 struct mysql_statement {
     mysql_statement *next;
-    const char *sql; /* the text it was made from, and how often its parts were repeated */
+    const char *sql; /* sql, copies and blocks form the cache key */
     size_t copies, blocks;
     MYSQL_STMT *stmt;
     size_t params;
-    uint32_t *source; /* of each ?: number of the argument, or list * LIST_BIT + place in it */
+    uint32_t *source; /* for each ?: index into args, or list * LIST_BIT + index into the list */
     MYSQL_BIND *in, *out;
-    void *arrays; /* of a call with rows: array.c */
-    size_t rows_room;
-    bool has_rows;              /* it was bound to some */
-    unsigned int columns, room; /* room: of the four following */
+    void *arrays; /* buffers for bulk execution (array.c) */
+    size_t rows_capacity;
+    bool has_rows;                  /* the last execution was a bulk execution */
+    unsigned int columns, capacity; /* `capacity` is the size of the per-column arrays */
     int64_t *numbers;
     unsigned long *lengths;
     my_bool *nulls;
 };
 
-/* Binds the columns of the result that comes, if it has any. */
+/* Binds the columns of the current result, if it has any. */
 int jobq__mysql_bind_columns(mysql_statement *s);
-/* array.c: the arguments of `rows` rows, each params long, are the parameters. */
+/* array.c: binds `rows` rows of s->params arguments each. */
 int jobq__mysql_bind_rows(mysql_statement *s, const mysql_arg *args, size_t rows);
 int jobq__mysql_execute(mysql_store *store, const mysql_call *call,
                         mysql_statement **statement_out);

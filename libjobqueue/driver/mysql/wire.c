@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Conversations with the server that end by the deadline. The client library's calls come in two
- * halves, start and cont; between them we poll the socket ourselves, so that a signal interrupts
- * nothing and TLS is like plain sockets. When the time is over the library is told so and gives up;
- * the connection is useless then.
+ * Client library calls with a deadline. The driver uses the non-blocking _start and _cont functions
+ * and polls the socket itself, so signals do not interrupt a call and TLS needs no special
+ * handling. After a timeout the connection cannot be reused.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -21,7 +20,7 @@ static int events_of(int status)
            (status & MYSQL_WAIT_EXCEPT ? POLLPRI : 0);
 }
 
-/* Waits for what the library asks for; what came. */
+/* Waits for the events that the client library requested, and returns those that occurred. */
 static int await(mysql_store *store, MYSQL *db, int status)
 {
     struct pollfd fd = {.fd = mysql_get_socket(db), .events = (short)events_of(status)};
@@ -109,7 +108,8 @@ int jobq__mysql_query(mysql_store *store, const char *sql)
     return failed ? jobq__mysql_fail(store, mysql_errno(store->db), mysql_error(store->db)) : 0;
 }
 
-/* Only for what is asked once per connection: in one trip, where a prepared statement takes two. */
+/* For infrequent queries: the text protocol needs one round trip, and a new prepared statement
+ * two. */
 int jobq__mysql_query_numbers(mysql_store *store, const char *sql, int64_t *to, unsigned int n)
 {
     int rc = jobq__mysql_query(store, sql), status;

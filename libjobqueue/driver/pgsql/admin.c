@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Counts, names of queues, the server's clock, and mending dead jobs.
+ * Queue counts, queue names, the server's clock, and retrying or deleting dead jobs.
  */
 #include "driver/pgsql/pgsql.h"
 #include "util/error.h"
 
 #define COUNTS "SELECT * FROM @.queue_counts($1)"
 #define QUEUES "SELECT * FROM @.list_queues()"
-#define MEND "SELECT result FROM @.retry_or_delete_dead($1, $2, $3)"
+#define UPDATE_DEAD "SELECT result FROM @.retry_or_delete_dead($1, $2, $3)"
 #define NOW "SELECT @.now_ms()"
 
 /* ---- counts ---------------------------------------------------------------------------------- */
@@ -86,9 +86,9 @@ int jobq__pgsql_now(void *handle, int64_t *now_ms_out)
     return rc < 0 ? rc : jobq__pgsql_leave(store, now(store, now_ms_out));
 }
 
-/* ---- mending --------------------------------------------------------------------------------- */
+/* ---- dead jobs ------------------------------------------------------------------------------- */
 
-static int mend(pgsql_store *store, jobq_mending *m)
+static int update_dead(pgsql_store *store, jobq_mending *m)
 {
     pgsql_params p = {0};
     PGresult *res;
@@ -97,7 +97,7 @@ static int mend(pgsql_store *store, jobq_mending *m)
     jobq__pgsql_texts(&p, m->ids, m->count);
     jobq__pgsql_bool(&p, m->what == JOBQ_MEND_FORGET);
     jobq__pgsql_bool(&p, m->dry_run);
-    rc = jobq__pgsql_run(store, ST_MEND, MEND, &p, !m->dry_run, &res);
+    rc = jobq__pgsql_run(store, ST_UPDATE_DEAD, UPDATE_DEAD, &p, !m->dry_run, &res);
     if (rc < 0)
         return rc;
     for (size_t i = 0; i < m->count && i < (size_t)PQntuples(res); i++)
@@ -111,5 +111,5 @@ int jobq__pgsql_mend(void *handle, jobq_mending *m)
     pgsql_store *store = handle;
     int rc = jobq__pgsql_enter(store, false);
 
-    return rc < 0 ? rc : jobq__pgsql_leave(store, mend(store, m));
+    return rc < 0 ? rc : jobq__pgsql_leave(store, update_dead(store, m));
 }

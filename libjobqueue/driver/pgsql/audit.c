@@ -26,7 +26,7 @@ enum {
 typedef struct {
     jobq_audit *a;
     jobq_stray **link;
-    size_t left; /* rows that may still be looked at */
+    size_t left; /* rows remaining in this page */
 } audit;
 
 static int check_row(audit *v, const PGresult *res, int row, int64_t phase)
@@ -47,7 +47,7 @@ static int check_row(audit *v, const PGresult *res, int row, int64_t phase)
 
 /* ---- pages ----------------------------------------------------------------------------------- */
 
-/* The cursor's first number holds the phase, too. */
+/* The cursor's first part is phase * PHASE + rank + 1. */
 enum { PHASE = 100 };
 
 static void begin_phase(jobq__cursor *cursor, int64_t phase)
@@ -69,8 +69,8 @@ static int check_rows(audit *v, const PGresult *res, int64_t phase, jobq__cursor
     return rc;
 }
 
-/* Looks at up to v->left rows of the phase that the cursor names, and moves it. */
-static int look(pgsql_store *store, audit *v, jobq__cursor *cursor)
+/* Checks up to v->left rows of the current phase and advances the cursor. */
+static int scan_phase(pgsql_store *store, audit *v, jobq__cursor *cursor)
 {
     const int64_t phase = cursor->part[0] / PHASE;
     pgsql_params p = {0};
@@ -107,7 +107,7 @@ static int audit_page(pgsql_store *store, jobq_audit *a)
     if (!cursor.set)
         begin_phase(&cursor, 0);
     while (rc == 0 && v.left > 0 && cursor.part[0] / PHASE < PG_AUDIT_PHASES)
-        rc = look(store, &v, &cursor);
+        rc = scan_phase(store, &v, &cursor);
     if (rc == 0 && cursor.part[0] / PHASE < PG_AUDIT_PHASES)
         rc = jobq__cursor_write(cursor.part, a->out, &a->next);
     return rc;

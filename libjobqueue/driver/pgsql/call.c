@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Running statements by a deadline. libpq's own waiting calls know none and sit out signals, so
- * only its non-blocking ones are used; libpq keeps reading while it sends, as it must.
+ * Executes statements with a deadline. libpq's blocking functions have no timeout, so only its
+ * asynchronous API is used. Input is consumed while sending, to avoid a deadlock with the server.
  */
 #include <errno.h>
 #include <poll.h>
@@ -55,7 +55,7 @@ static int flush(pgsql_store *store)
     }
 }
 
-/* The next result into *res_out, NULL when the statement has ended. */
+/* Reads the next result. *res_out is NULL after the last one. */
 static int next_result(pgsql_store *store, PGresult **res_out)
 {
     while (PQisBusy(store->conn)) {
@@ -64,13 +64,13 @@ static int next_result(pgsql_store *store, PGresult **res_out)
         if (rc < 0)
             return rc;
         if (!PQconsumeInput(store->conn))
-            break; /* what had come before may still say why */
+            break; /* input received earlier may contain the server's error */
     }
     *res_out = PQgetResult(store->conn);
     return 0;
 }
 
-/* The server waits for data or sends some: nothing that we can answer. */
+/* The driver does not support the COPY protocol. */
 static bool is_copy(const PGresult *res)
 {
     ExecStatusType status = PQresultStatus(res);
@@ -78,7 +78,7 @@ static bool is_copy(const PGresult *res)
     return status == PGRES_COPY_IN || status == PGRES_COPY_OUT || status == PGRES_COPY_BOTH;
 }
 
-static bool is_good(const PGresult *res)
+static bool is_success(const PGresult *res)
 {
     ExecStatusType status = PQresultStatus(res);
 
@@ -88,18 +88,18 @@ static bool is_good(const PGresult *res)
 static bool is_reliable(const pgsql_store *store, const PGresult *res)
 {
     return res && !store->unreplicated &&
-           (!is_good(res) || PQstatus(store->conn) != CONNECTION_BAD);
+           (!is_success(res) || PQstatus(store->conn) != CONNECTION_BAD);
 }
 
 /* Reads all results, because the server commits after it has sent the rows. */
-static int collect(pgsql_store *store, PGresult **res_out)
+static int read_results(pgsql_store *store, PGresult **res_out)
 {
     PGresult *kept = NULL, *res;
     int rc = flush(store);
 
     while (rc == 0 && (rc = next_result(store, &res)) == 0 && res) {
-        if (kept && !is_good(kept)) {
-            PQclear(res); /* the first refusal is the cause */
+        if (kept && !is_success(kept)) {
+            PQclear(res); /* keep the first error, which is the cause */
             continue;
         }
         /* A session that is terminated after its last result may already have committed. */
@@ -108,7 +108,7 @@ static int collect(pgsql_store *store, PGresult **res_out)
         PQclear(kept);
         kept = res;
         if (is_copy(res)) {
-            store->suspect = true;
+            store->broken = true;
             break;
         }
     }
@@ -120,17 +120,17 @@ static int collect(pgsql_store *store, PGresult **res_out)
     return 0;
 }
 
-static int judge_loss(pgsql_store *store, int rc, bool write)
+static int handle_lost_reply(pgsql_store *store, int rc, bool write)
 {
-    bool unsure = write && store->sent;
+    bool in_doubt = write && store->sent;
 
     store->host++; /* try this host last */
     if (store->pid) {
         store->lost_pid = store->pid;
-        store->lost_born_us = store->born_us;
+        store->lost_backend_start_us = store->backend_start_us;
     }
-    return rc == JOBQ_ETIMEOUT ? jobq__pgsql_late(store, unsure)
-                               : jobq__pgsql_broken(store, unsure);
+    return rc == JOBQ_ETIMEOUT ? jobq__pgsql_late(store, in_doubt)
+                               : jobq__pgsql_broken(store, in_doubt);
 }
 
 /* ---- statements ------------------------------------------------------------------------------ */
@@ -140,7 +140,7 @@ static int set_values(pgsql_params *p)
     if (p->bytes.failed)
         return jobq__error_nomem();
     for (int i = 0; i < p->n; i++) {
-        /* an empty value is not a null one */
+        /* libpq treats a NULL pointer as SQL NULL, so an empty value needs a valid pointer. */
         p->values[i] = p->lengths[i] < 0    ? NULL
                        : p->lengths[i] == 0 ? ""
                                             : p->bytes.p + p->offsets[i];
@@ -149,22 +149,22 @@ static int set_values(pgsql_params *p)
     return 0;
 }
 
-static const char *text_of(pgsql_store *store, pgsql_statement which, const char *sql)
+static const char *get_expanded_sql(pgsql_store *store, pgsql_statement which, const char *sql)
 {
-    if (!store->texts[which])
-        store->texts[which] = jobq__pgsql_expand(store, sql);
-    return store->texts[which];
+    if (!store->expanded_sql[which])
+        store->expanded_sql[which] = jobq__pgsql_expand(store, sql);
+    return store->expanded_sql[which];
 }
 
-/* The answer to what was sent and changes no job. */
-static int expect_good(pgsql_store *store)
+/* Waits for the result of a command that does not modify jobs. */
+static int expect_success(pgsql_store *store)
 {
     PGresult *res = NULL;
-    int rc = collect(store, &res);
+    int rc = read_results(store, &res);
 
     if (rc < 0)
-        return judge_loss(store, rc, false);
-    if (!is_good(res))
+        return handle_lost_reply(store, rc, false);
+    if (!is_success(res))
         rc = jobq__pgsql_refused(store, res, false);
     PQclear(res);
     return rc;
@@ -176,26 +176,26 @@ static int prepare(pgsql_store *store, pgsql_statement which, const pgsql_params
     int rc;
 
     snprintf(name, sizeof(name), "jobqueue_%d", (int)which);
-    if (!PQsendPrepare(store->conn, name, store->texts[which], p->n, p->types))
+    if (!PQsendPrepare(store->conn, name, store->expanded_sql[which], p->n, p->types))
         return jobq__pgsql_broken(store, false);
-    rc = expect_good(store);
+    rc = expect_success(store);
     store->prepared[which] = rc == 0;
     return rc;
 }
 
-/* Prepared at its second use: the first, which may be the last, is one trip that way. */
+/* A statement is prepared only at its second use, so that a single use takes one round trip. */
 static bool send_call(pgsql_store *store, pgsql_statement which, const pgsql_params *p)
 {
     char name[24];
 
     snprintf(name, sizeof(name), "jobqueue_%d", (int)which);
     if (!store->prepared[which])
-        return PQsendQueryParams(store->conn, store->texts[which], p->n, p->types, p->values,
+        return PQsendQueryParams(store->conn, store->expanded_sql[which], p->n, p->types, p->values,
                                  p->lengths, p->formats, 1);
     return PQsendQueryPrepared(store->conn, name, p->n, p->values, p->lengths, p->formats, 1);
 }
 
-/* AGAIN: the store refused for a reason that passes. */
+/* Returns AGAIN after a transient error. */
 static int call_once(pgsql_store *store, pgsql_statement which, const pgsql_params *p, bool write,
                      bool last, PGresult **res_out)
 {
@@ -209,14 +209,16 @@ static int call_once(pgsql_store *store, pgsql_statement which, const pgsql_para
     store->sent = false;
     if (!send_call(store, which, p))
         return jobq__pgsql_broken(store, false);
-    rc = collect(store, &res);
+    rc = read_results(store, &res);
     if (rc < 0)
-        return judge_loss(store, rc, write);
-    if (is_good(res)) {
+        return handle_lost_reply(store, rc, write);
+    if (is_success(res)) {
         *res_out = res;
         return 0;
     }
-    last |= store->begun; /* what came before in the transaction is gone, too */
+    last |=
+        store
+            ->in_transaction; /* the whole transaction is aborted, so a retry is not possible here */
     rc = !last && jobq__pgsql_is_transient(res)
              ? AGAIN
              : jobq__pgsql_refused(store, res, write && store->sent);
@@ -224,11 +226,11 @@ static int call_once(pgsql_store *store, pgsql_statement which, const pgsql_para
     return rc;
 }
 
-static void nap(int attempt)
+static void back_off(int attempt)
 {
-    struct timespec span = {0, (long)(jobq__rng_unit() * 2e6 * (attempt + 1))};
+    struct timespec delay = {0, (long)(jobq__rng_unit() * 2e6 * (attempt + 1))};
 
-    nanosleep(&span, NULL);
+    nanosleep(&delay, NULL);
 }
 
 int jobq__pgsql_run(pgsql_store *store, pgsql_statement which, const char *sql,
@@ -237,14 +239,14 @@ int jobq__pgsql_run(pgsql_store *store, pgsql_statement which, const char *sql,
     pgsql_params none = {0}, *p = params ? params : &none;
     int rc = set_values(p);
 
-    if (rc == 0 && !text_of(store, which, sql))
+    if (rc == 0 && !get_expanded_sql(store, which, sql))
         rc = jobq__error_code();
     if (rc == 0)
         rc = AGAIN;
     for (int i = 0; rc == AGAIN && i < ATTEMPTS; i++) {
         if (i)
-            nap(i);
-        rc = call_once(store, which, p, write && !store->begun,
+            back_off(i);
+        rc = call_once(store, which, p, write && !store->in_transaction,
                        i == ATTEMPTS - 1 || jobq__clock_mono_us() >= store->deadline_us, res_out);
     }
     jobq__buf_free(&p->bytes);
@@ -255,22 +257,22 @@ int jobq__pgsql_command(pgsql_store *store, const char *sql)
 {
     if (!PQsendQuery(store->conn, sql))
         return jobq__pgsql_broken(store, false);
-    return expect_good(store);
+    return expect_success(store);
 }
 
-/* ---- transactions of several statements ------------------------------------------------------ */
+/* ---- explicit transactions ------------------------------------------------------------------- */
 
-#define BEGIN_FOREIGN "BEGIN; SET LOCAL search_path TO DEFAULT"
-/* Whatever the caller's statement has set is set back; ours look names up where nobody puts objects
- * of his own. Behind a pooler the session is not ours to reset. */
-#define COMMIT_FOREIGN "COMMIT; RESET ROLE; RESET ALL; SET search_path = pg_catalog, pg_temp"
+#define BEGIN_USER_SQL "BEGIN; SET LOCAL search_path TO DEFAULT"
+/* Undoes any settings changed by application SQL and restores the safe search path. This is not
+ * used behind a pooler, where the session is shared. */
+#define COMMIT_USER_SQL "COMMIT; RESET ROLE; RESET ALL; SET search_path = pg_catalog, pg_temp"
 
 int jobq__pgsql_begin(pgsql_store *store)
 {
-    int rc = jobq__pgsql_command(store, BEGIN_FOREIGN);
+    int rc = jobq__pgsql_command(store, BEGIN_USER_SQL);
 
-    store->begun = rc == 0;
-    store->suspect |= rc < 0; /* it may have got half way */
+    store->in_transaction = rc == 0;
+    store->broken |= rc < 0; /* BEGIN may have succeeded */
     return rc;
 }
 
@@ -280,12 +282,12 @@ static int commit(pgsql_store *store)
     int rc;
 
     store->sent = false;
-    if (!PQsendQuery(store->conn, store->pooled ? "COMMIT" : COMMIT_FOREIGN))
+    if (!PQsendQuery(store->conn, store->pooled ? "COMMIT" : COMMIT_USER_SQL))
         return jobq__pgsql_broken(store, false);
-    rc = collect(store, &res);
+    rc = read_results(store, &res);
     if (rc < 0)
-        return judge_loss(store, rc, true);
-    if (!is_good(res))
+        return handle_lost_reply(store, rc, true);
+    if (!is_success(res))
         rc = jobq__pgsql_refused_foreign(store, res, "transaction", store->sent);
     PQclear(res);
     return rc;
@@ -295,17 +297,17 @@ int jobq__pgsql_finish(pgsql_store *store, int rc)
 {
     struct jobq_error saved;
 
-    store->begun = false;
+    store->in_transaction = false;
     if (rc == 0)
         return commit(store);
     jobq__error_save(&saved);
-    if (!store->suspect)
-        store->suspect = jobq__pgsql_command(store, "ROLLBACK") < 0;
+    if (!store->broken)
+        store->broken = jobq__pgsql_command(store, "ROLLBACK") < 0;
     jobq__error_restore(&saved);
     return rc;
 }
 
-int jobq__pgsql_ask(pgsql_store *store, const char *sql, const pgsql_foreign *params,
+int jobq__pgsql_ask(pgsql_store *store, const char *sql, const pgsql_user_params *params,
                     PGresult **res_out)
 {
     int rc;
@@ -314,6 +316,6 @@ int jobq__pgsql_ask(pgsql_store *store, const char *sql, const pgsql_foreign *pa
     if (!PQsendQueryParams(store->conn, sql, params->n, params->types, params->values,
                            params->lengths, params->formats, 0))
         return jobq__pgsql_broken(store, false);
-    rc = collect(store, res_out);
-    return rc < 0 ? judge_loss(store, rc, false) : 0;
+    rc = read_results(store, res_out);
+    return rc < 0 ? handle_lost_reply(store, rc, false) : 0;
 }

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * The store's handle and its one connection. Every operation is enter ... leave: enter connects
- * when needed and notices a connection that ended while it was idle, before anything is sent on it.
+ * Connection handling and the operation table. Before each operation, the driver checks whether the
+ * server has closed the idle connection and reconnects if so.
  *
- * Behind a pooler that hands out server connections per transaction nothing may be kept in a
- * session: no prepared statements, no LISTEN. Such a one is known by `listen=false`, or because the
- * process it names is not the one that answers.
+ * Behind a transaction pooler it uses no session state, that is, no prepared statements and no
+ * LISTEN. It assumes a pooler if `listen=false` is set, or if the process id from the connection
+ * handshake differs from pg_backend_pid().
  */
 #include <poll.h>
 #include <stdio.h>
@@ -20,19 +20,19 @@
 #include "util/rng.h"
 
 /* In binary format, backend_start is an integer of microseconds. */
-#define HELLO                                                                              \
+#define INIT_SESSION                                                                       \
     "SELECT a.pid, a.backend_start, CASE WHEN a.pid OPERATOR(pg_catalog.=) $1 THEN "       \
     "pg_catalog.set_config('search_path', 'pg_catalog, pg_temp', false) END FROM (SELECT " \
     "pg_catalog.pg_backend_pid() AS pid, (SELECT backend_start FROM "                      \
     "pg_catalog.pg_stat_get_activity(pg_catalog.pg_backend_pid()))) a"
-#define END_LOST                                                            \
+#define TERMINATE_LOST                                                      \
     "SELECT pg_catalog.count(pg_catalog.pg_terminate_backend(a.pid)) FROM " \
     "pg_catalog.pg_stat_get_activity($1::integer) a WHERE "                 \
     "pg_catalog.timestamptz_send(a.backend_start) OPERATOR(pg_catalog.=) "  \
     "pg_catalog.int8send($2)"
 
 enum { MAX_BATCH = 4096, MAX_BODY = 64 << 20, CONNECT_MS = 5000, READ_MS = 5000 };
-enum { END_US = 500000, END_NAP_NS = 5000000 };
+enum { TERMINATE_TIMEOUT_US = 500000, TERMINATE_POLL_NS = 5000000 };
 
 /* ---- the connection -------------------------------------------------------------------------- */
 
@@ -40,7 +40,7 @@ void jobq__pgsql_disconnect(pgsql_store *store)
 {
     PQfinish(store->conn);
     store->conn = NULL;
-    store->suspect = store->listening = store->unreplicated = false;
+    store->broken = store->listening = store->unreplicated = false;
     store->wakeup_count = 0;
     store->idle_until_us = 0;
     store->pid = 0;
@@ -50,31 +50,31 @@ void jobq__pgsql_disconnect(pgsql_store *store)
 }
 
 /* Detects a pooler, and sets a safe search path unless the session is shared. */
-static int say_hello(pgsql_store *store)
+static int init_session(pgsql_store *store)
 {
     pgsql_params p = {0};
     PGresult *res;
     int rc;
 
     jobq__pgsql_int(&p, store->config->listen ? PQbackendPID(store->conn) : 0);
-    store->pooled = true; /* until we know better */
-    rc = jobq__pgsql_run(store, ST_HELLO, HELLO, &p, false, &res);
+    store->pooled = true; /* assumed until the result arrives */
+    rc = jobq__pgsql_run(store, ST_INIT_SESSION, INIT_SESSION, &p, false, &res);
     if (rc < 0)
         return rc;
     store->pid = jobq__pgsql_get(res, 0, 0);
     if (store->pid != PQbackendPID(store->conn))
         store->pid = 0;
-    store->born_us = jobq__pgsql_get(res, 0, 1);
+    store->backend_start_us = jobq__pgsql_get(res, 0, 1);
     store->pooled = !store->config->listen || store->pid == 0;
     PQclear(res);
     return 0;
 }
 
-/* A call that was given up may still run, or begin later: its process is ended first, so that it
- * hands out nothing behind the back of whoever asks what he holds. */
-static int end_lost(pgsql_store *store)
+/* Terminates the backend of an abandoned call. Otherwise that call could still reserve jobs after
+ * the worker has reconciled its list of reservations. */
+static int terminate_lost_backend(pgsql_store *store)
 {
-    int64_t until_us = jobq__clock_mono_us() + END_US, left = 1;
+    int64_t until_us = jobq__clock_mono_us() + TERMINATE_TIMEOUT_US, left = 1;
 
     while (left > 0 && jobq__clock_mono_us() < until_us) {
         pgsql_params p = {0};
@@ -82,15 +82,15 @@ static int end_lost(pgsql_store *store)
         int rc;
 
         jobq__pgsql_int(&p, store->lost_pid);
-        jobq__pgsql_int(&p, store->lost_born_us);
-        rc = jobq__pgsql_run(store, ST_END_LOST, END_LOST, &p, false, &res);
-        if (rc < 0 && store->suspect)
+        jobq__pgsql_int(&p, store->lost_backend_start_us);
+        rc = jobq__pgsql_run(store, ST_TERMINATE_LOST, TERMINATE_LOST, &p, false, &res);
+        if (rc < 0 && store->broken)
             return rc;
-        left = rc < 0 ? 0 : jobq__pgsql_get(res, 0, 0); /* not allowed to: so be it */
+        left = rc < 0 ? 0 : jobq__pgsql_get(res, 0, 0); /* ignore missing privileges */
         if (rc == 0)
             PQclear(res);
         if (left > 0)
-            nanosleep(&(struct timespec){0, END_NAP_NS}, NULL);
+            nanosleep(&(struct timespec){0, TERMINATE_POLL_NS}, NULL);
     }
     store->lost_pid = 0;
     jobq__error_clear();
@@ -103,9 +103,9 @@ static int set_up(pgsql_store *store, bool for_schema)
 
     if (PQsetnonblocking(store->conn, 1) != 0)
         return jobq__pgsql_broken(store, false);
-    rc = say_hello(store);
+    rc = init_session(store);
     if (rc == 0 && store->lost_pid)
-        rc = end_lost(store);
+        rc = terminate_lost_backend(store);
     if (rc < 0)
         return rc;
     return jobq__pgsql_check_schema(store, store->config->migrate || for_schema);
@@ -128,22 +128,22 @@ static int connect_store(pgsql_store *store, bool for_schema)
     return rc;
 }
 
-/* Something to read between two calls is a notification, or the server's goodbye and the end. */
-static bool has_ended(pgsql_store *store)
+/* Input on an idle connection is either a notification or the server closing the connection. */
+static bool is_connection_closed(pgsql_store *store)
 {
     struct pollfd fd = {.fd = PQsocket(store->conn), .events = POLLIN};
 
     for (int i = 0; i < 4 && poll(&fd, 1, 0) > 0; i++) {
         if (!PQconsumeInput(store->conn))
             return true;
-        PQisBusy(store->conn); /* reads what has come: a goodbye reaches on_notice */
+        PQisBusy(store->conn); /* parses the input and passes a shutdown notice to on_notice */
     }
-    return store->suspect || PQstatus(store->conn) == CONNECTION_BAD;
+    return store->broken || PQstatus(store->conn) == CONNECTION_BAD;
 }
 
 int jobq__pgsql_enter(pgsql_store *store, bool for_schema)
 {
-    if (store->conn && has_ended(store))
+    if (store->conn && is_connection_closed(store))
         jobq__pgsql_disconnect(store);
     if (!store->conn) {
         int rc = connect_store(store, for_schema);
@@ -157,7 +157,7 @@ int jobq__pgsql_enter(pgsql_store *store, bool for_schema)
 
 int jobq__pgsql_leave(pgsql_store *store, int rc)
 {
-    if (store->suspect) {
+    if (store->broken) {
         struct jobq_error saved;
 
         jobq__error_save(&saved);
@@ -172,7 +172,7 @@ int jobq__pgsql_leave(pgsql_store *store, int rc)
 static void free_store(pgsql_store *store)
 {
     for (int i = 0; i < ST_COUNT; i++)
-        jobq__free(store->texts[i]);
+        jobq__free(store->expanded_sql[i]);
     jobq__free(store);
 }
 
@@ -188,7 +188,7 @@ static int open_store(const jobq_driver_config *config, void **store_out)
     snprintf(store->schema, sizeof(store->schema), "\"%s\"", schema);
     /* Any other schema may also contain the application's objects. */
     store->prefix = strncmp(schema, "jobqueue", strlen("jobqueue")) == 0 ? "" : "jobqueue_";
-    /* A channel's name has the length of any other. */
+    /* Channel names, like all identifiers, are limited to 63 bytes. */
     snprintf(store->channel, sizeof(store->channel), "jobqueue_%s",
              n > 54 ? schema + n - 54 : schema);
     store->connect_ms = config->connect_timeout_ms > 0 ? config->connect_timeout_ms : CONNECT_MS;
@@ -208,9 +208,9 @@ static void close_store(void *handle)
     free_store(store);
 }
 
-/* In a forked child. PQfinish would say goodbye on the parent's connection: only our copy of the
- * descriptor goes, libpq's memory is left alone. */
-static void forget_store(void *handle)
+/* Called in a forked child. PQfinish would terminate the parent's session, so this closes only the
+ * child's descriptor and leaks libpq's memory. */
+static void close_after_fork(void *handle)
 {
     pgsql_store *store = handle;
 
@@ -220,10 +220,10 @@ static void forget_store(void *handle)
     free_store(store);
 }
 
-static int make_schema(void *handle)
+static int migrate_schema(void *handle)
 {
     pgsql_store *store = handle;
-    int rc = jobq__pgsql_enter(store, true); /* a fresh connection has made it */
+    int rc = jobq__pgsql_enter(store, true); /* a new connection migrates the schema */
 
     return rc < 0 ? rc : jobq__pgsql_leave(store, jobq__pgsql_make_schema(store));
 }
@@ -243,8 +243,8 @@ const jobq_driver jobq__pgsql_driver = {
     .own = jobq__pgsql_own,
     .open = open_store,
     .close = close_store,
-    .forget = forget_store,
-    .schema = make_schema,
+    .forget = close_after_fork,
+    .schema = migrate_schema,
     .push = jobq__pgsql_push,
     .exchange = jobq__pgsql_exchange,
     .renew = jobq__pgsql_renew,

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * What people ask of workers: pauses, the generation, cancelled jobs; and clearing a queue (rules
- * L1 to L3). Each is one statement.
+ * Pausing, restarting, cancelling and clearing. Each operation is one statement.
  */
 #include "driver/pgsql/pgsql.h"
 #include "util/error.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Opening a connection by a deadline. Several hosts are tried one after the other, each with a
- * deadline of its own: libpq's non-blocking connecting would stay for ever with one that is silent.
+ * Opens a connection. The driver tries each host itself with a separate deadline, because libpq's
+ * asynchronous connect would wait forever for an unresponsive host.
  */
 #include <errno.h>
 #include <poll.h>
@@ -16,7 +16,7 @@
 
 enum { MIN_SERVER = 120000, OPTIONS = 128, HOST_MAX = 256, FIRST_PASS_MS = 2000 };
 
-/* The usual ones. */
+/* Common libpq options, for spelling suggestions. */
 const char *const jobq__pgsql_own[] = {
     "application_name",
     "channel_binding",
@@ -40,15 +40,15 @@ const char *const jobq__pgsql_own[] = {
     NULL,
 };
 
-/* libpq's own keywords, but for those that would break what we rely on. */
+/* Accepts all libpq keywords except those that the driver must control. */
 bool jobq__pgsql_takes(const char *name)
 {
-    static const char *const ours[] = {"client_encoding", "replication", "connect_timeout"};
+    static const char *const reserved[] = {"client_encoding", "replication", "connect_timeout"};
     PQconninfoOption *options;
     bool found = false;
 
-    for (size_t i = 0; i < sizeof(ours) / sizeof(ours[0]); i++)
-        if (strcmp(name, ours[i]) == 0)
+    for (size_t i = 0; i < sizeof(reserved) / sizeof(reserved[0]); i++)
+        if (strcmp(name, reserved[i]) == 0)
             return false;
     options = PQconndefaults();
     for (const PQconninfoOption *o = options; o && o->keyword && !found; o++)
@@ -57,14 +57,14 @@ bool jobq__pgsql_takes(const char *name)
     return found;
 }
 
-/* ---- what libpq is told ---------------------------------------------------------------------- */
+/* ---- libpq options --------------------------------------------------------------------------- */
 
 typedef struct {
     const char *names[OPTIONS + 1], *values[OPTIONS + 1];
     int n;
 } options;
 
-/* Of two with the same name libpq takes the later one. */
+/* If a name occurs twice, libpq uses the later value. */
 static void add(options *o, const char *name, const char *value)
 {
     if (!value || o->n >= OPTIONS)
@@ -73,7 +73,7 @@ static void add(options *o, const char *name, const char *value)
     o->values[o->n++] = value;
 }
 
-static const char *given(const jobq_driver_config *config, const char *name)
+static const char *find_option(const jobq_driver_config *config, const char *name)
 {
     for (size_t i = 0; i < config->extra_count; i++)
         if (strcmp(config->extra[i].name, name) == 0)
@@ -84,7 +84,7 @@ static const char *given(const jobq_driver_config *config, const char *name)
 /* Returns the sslmode that ca, cert and verify require, or NULL if none of them is set. */
 static const char *required_sslmode(const jobq_driver_config *config)
 {
-    const char *sslmode = given(config, "sslmode");
+    const char *sslmode = find_option(config, "sslmode");
 
     if (!config->ca && !config->cert && !config->verify_explicit)
         return NULL;
@@ -98,7 +98,7 @@ static const char *required_sslmode(const jobq_driver_config *config)
 
 static int check_sslmode(const jobq_driver_config *config)
 {
-    const char *sslmode = given(config, "sslmode");
+    const char *sslmode = find_option(config, "sslmode");
 
     if (!sslmode || !required_sslmode(config) ||
         jobq__word_listed("require verify-ca verify-full", sslmode, strlen(sslmode)))
@@ -148,12 +148,12 @@ static void add_all(options *o, const jobq_driver_config *config, const char *ho
 
 typedef struct {
     char host[HOST_MAX], port[8];
-} place;
+} endpoint;
 
 /* The `host` option overrides the hosts in the URL. */
 static const char *host_list(const jobq_driver_config *config)
 {
-    const char *option = given(config, "host");
+    const char *option = find_option(config, "host");
 
     return option ? option : config->host.n ? config->host.p : "";
 }
@@ -162,7 +162,7 @@ static size_t count_hosts(const jobq_driver_config *config)
 {
     size_t n = 1;
 
-    if (given(config, "hostaddr")) /* libpq pairs this list with the hosts itself */
+    if (find_option(config, "hostaddr")) /* libpq pairs this list with the hosts itself */
         return 1;
     for (const char *p = host_list(config); *p; p++)
         n += *p == ',';
@@ -177,8 +177,8 @@ static jobq_slice list_item(const char *list, size_t index)
     return jobq__slice(list, strcspn(list, ","));
 }
 
-/* "h", "h:1", "[::1]:1" of a list. */
-static void split_place(const char *p, size_t n, place *out)
+/* Parses one item of a host list: "h", "h:1" or "[::1]:1". */
+static void parse_endpoint(const char *p, size_t n, endpoint *out)
 {
     const char *close = n && p[0] == '[' ? memchr(p, ']', n) : NULL;
     const char *colon = memchr(close ? close : p, ':', n - (size_t)((close ? close : p) - p));
@@ -190,9 +190,9 @@ static void split_place(const char *p, size_t n, place *out)
                  colon + 1);
 }
 
-static void find_place(const jobq_driver_config *config, size_t which, place *out)
+static void get_endpoint(const jobq_driver_config *config, size_t which, endpoint *out)
 {
-    const char *ports = given(config, "port");
+    const char *ports = find_option(config, "port");
     const jobq_slice host = list_item(host_list(config), which);
 
     memset(out, 0, sizeof(*out));
@@ -202,10 +202,10 @@ static void find_place(const jobq_driver_config *config, size_t which, place *ou
         snprintf(out->host, sizeof(out->host), "%s", host_list(config));
         return;
     }
-    if (given(config, "host"))
+    if (find_option(config, "host"))
         snprintf(out->host, sizeof(out->host), "%.*s", (int)host.n, (const char *)host.p);
     else
-        split_place(host.p, host.n, out);
+        parse_endpoint(host.p, host.n, out);
     if (ports) {
         const jobq_slice port = list_item(ports, which);
 
@@ -224,7 +224,7 @@ static void on_notice(void *payload, const PGresult *notice)
 
     /* This warning has no SQLSTATE of its own, and its text is translated. */
     store->unreplicated |= source && strcmp(source, "SyncRepWaitForLSN") == 0;
-    store->suspect |= state && strncmp(state, "57P", 3) == 0;
+    store->broken |= state && strncmp(state, "57P", 3) == 0;
 }
 
 /* 0 or JOBQ_ETIMEOUT. */
@@ -243,7 +243,7 @@ static int wait_socket(PGconn *conn, bool writing, int64_t deadline_us)
     }
 }
 
-static int follow(PGconn *conn, int64_t deadline_us)
+static int await_connection(PGconn *conn, int64_t deadline_us)
 {
     PostgresPollingStatusType status = PGRES_POLLING_WRITING;
 
@@ -259,7 +259,8 @@ static int follow(PGconn *conn, int64_t deadline_us)
     return status == PGRES_POLLING_OK ? 0 : JOBQ_ECONNECT;
 }
 
-static int dial_place(pgsql_store *store, const place *where, bool several, int64_t timeout_ms)
+static int dial_endpoint(pgsql_store *store, const endpoint *where, bool several,
+                         int64_t timeout_ms)
 {
     options o = {.n = 0};
     PGconn *conn;
@@ -271,7 +272,7 @@ static int dial_place(pgsql_store *store, const place *where, bool several, int6
         return jobq__error_nomem();
     PQsetErrorVerbosity(conn, PQERRORS_VERBOSE);
     PQsetNoticeReceiver(conn, on_notice, store);
-    rc = follow(conn, jobq__clock_mono_us() + timeout_ms * 1000);
+    rc = await_connection(conn, jobq__clock_mono_us() + timeout_ms * 1000);
     if (rc == 0) {
         PQsetErrorVerbosity(conn, PQERRORS_DEFAULT);
         store->conn = conn;
@@ -311,11 +312,11 @@ int jobq__pgsql_dial(pgsql_store *store)
         return rc;
     for (size_t i = 0; i < quick_attempts + n; i++) {
         size_t which = (store->host + i) % n;
-        place where;
+        endpoint where;
 
-        find_place(store->config, which, &where);
-        rc = dial_place(store, &where, several,
-                        i < quick_attempts ? FIRST_PASS_MS : store->connect_ms);
+        get_endpoint(store->config, which, &where);
+        rc = dial_endpoint(store, &where, several,
+                           i < quick_attempts ? FIRST_PASS_MS : store->connect_ms);
         if (rc == 0) {
             store->host = which;
             break;

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * What the server says of how it is set up (rule N5): durability, its version, whether all of our
- * tables and indexes are there and usable, what our user may do, and who holds old rows back.
- * Nothing is changed.
+ * Read-only checks for `doctor`: server version, durability, vacuum, sessions, schema and
+ * privileges.
  */
 #include <stdio.h>
 #include <string.h>
@@ -11,7 +10,7 @@
 #include "util/alloc.h"
 #include "util/error.h"
 
-enum { VERSION_LEAST = 120000, LONG_OPEN_S = 600, DEAD_MANY = 1000000 };
+enum { MIN_VERSION = 120000, LONG_OPEN_S = 600, DEAD_MANY = 1000000 };
 
 /* ---- settings -------------------------------------------------------------------------------- */
 
@@ -55,9 +54,9 @@ static bool is_off(const PGresult *res, int column)
     return PQgetlength(res, 0, column) == 3 && memcmp(PQgetvalue(res, 0, column), "off", 3) == 0;
 }
 
-static int examine_version(const PGresult *res, jobq_examination *e)
+static int check_version(const PGresult *res, jobq_examination *e)
 {
-    const bool old = jobq__pgsql_get(res, 0, E_VERSION_NUMBER) < VERSION_LEAST;
+    const bool old = jobq__pgsql_get(res, 0, E_VERSION_NUMBER) < MIN_VERSION;
 
     return jobq__remark(e, old ? JOBQ_REMARK_PROBLEM : JOBQ_REMARK_OK, "version",
                         old ? "update the server to PostgreSQL 12 or newer" : NULL,
@@ -65,7 +64,7 @@ static int examine_version(const PGresult *res, jobq_examination *e)
                         PQgetvalue(res, 0, E_VERSION));
 }
 
-static int examine_durability(const PGresult *res, jobq_examination *e)
+static int check_durability(const PGresult *res, jobq_examination *e)
 {
     static const struct {
         int column;
@@ -95,7 +94,7 @@ static int examine_durability(const PGresult *res, jobq_examination *e)
                         PQgetlength(res, 0, E_SYNCHRONOUS), PQgetvalue(res, 0, E_SYNCHRONOUS));
 }
 
-static int examine_vacuum(const PGresult *res, jobq_examination *e)
+static int check_vacuum(const PGresult *res, jobq_examination *e)
 {
     const int64_t dead = jobq__pgsql_get(res, 0, E_DEAD_ROWS);
     const int64_t open_s = jobq__pgsql_get(res, 0, E_OPEN_S);
@@ -124,9 +123,9 @@ static int examine_vacuum(const PGresult *res, jobq_examination *e)
     return rc;
 }
 
-static int examine_sessions(const pgsql_store *store, const PGresult *res, jobq_examination *e)
+static int check_sessions(const pgsql_store *store, const PGresult *res, jobq_examination *e)
 {
-    const int64_t most = jobq__pgsql_get(res, 0, E_MAX_SESSIONS);
+    const int64_t max = jobq__pgsql_get(res, 0, E_MAX_SESSIONS);
     const int64_t all = jobq__pgsql_get(res, 0, E_ALL_SESSIONS);
     int rc;
 
@@ -142,15 +141,14 @@ static int examine_sessions(const pgsql_store *store, const PGresult *res, jobq_
                           "end the session that LISTENs and has a transaction open",
                           "the server's queue of notifications is %lld %% full: nobody is woken",
                           (long long)jobq__pgsql_get(res, 0, E_NOTIFY_USED));
-    if (rc == 0 && all * 10 >= most * 9)
+    if (rc == 0 && all * 10 >= max * 9)
         rc = jobq__remark(e, JOBQ_REMARK_NOTE, "sessions",
                           "raise max_connections, or put a pooler in between",
-                          "%lld of %lld sessions are in use", (long long)all, (long long)most);
+                          "%lld of %lld sessions are in use", (long long)all, (long long)max);
     return rc;
 }
 
-/* Sessions are ours to wait in; a statement ends by read_timeout in any case. */
-static int examine_timeouts(const pgsql_store *store, const PGresult *res, jobq_examination *e)
+static int check_timeouts(const pgsql_store *store, const PGresult *res, jobq_examination *e)
 {
     const int64_t statement_ms = jobq__pgsql_get(res, 0, E_STATEMENT_TIMEOUT);
     int rc = 0;
@@ -169,31 +167,31 @@ static int examine_timeouts(const pgsql_store *store, const PGresult *res, jobq_
     return rc;
 }
 
-static int examine_settings(pgsql_store *store, jobq_examination *e)
+static int check_settings(pgsql_store *store, jobq_examination *e)
 {
     PGresult *res;
-    int rc = jobq__pgsql_run(store, ST_EXAMINE, SETTINGS, NULL, false, &res);
+    int rc = jobq__pgsql_run(store, ST_DIAGNOSE, SETTINGS, NULL, false, &res);
 
     if (rc < 0)
         return rc;
-    rc = examine_version(res, e);
-    rc = rc ? rc : examine_durability(res, e);
-    rc = rc ? rc : examine_vacuum(res, e);
-    rc = rc ? rc : examine_sessions(store, res, e);
-    rc = rc ? rc : examine_timeouts(store, res, e);
+    rc = check_version(res, e);
+    rc = rc ? rc : check_durability(res, e);
+    rc = rc ? rc : check_vacuum(res, e);
+    rc = rc ? rc : check_sessions(store, res, e);
+    rc = rc ? rc : check_timeouts(store, res, e);
     PQclear(res);
     return rc;
 }
 
-/* ---- our tables and indexes ------------------------------------------------------------------ */
+/* ---- tables and indexes ---------------------------------------------------------------------- */
 
-/* What must be there, and the statement that makes it anew. An index counts by what it is of, not
- * by its name: see the query. */
+/* A required index and the statement that recreates it. Indexes are matched by definition, not by
+ * name. */
 typedef struct {
     const char *table, *columns;
     bool unique;
-    const char *condition; /* as the server writes it, NULL = none */
-    const char *make;
+    const char *condition; /* as printed by pg_get_expr, NULL = none */
+    const char *create_sql;
 } index_model;
 
 static const index_model indexes[] = {
@@ -239,7 +237,8 @@ static const index_model indexes[] = {
 };
 enum { INDEXES = sizeof(indexes) / sizeof(indexes[0]) };
 
-/* Tables: there, and may we use them; indexes: is there a valid one. */
+/* For each required index: whether its table exists, whether a valid index exists, and whether the
+ * role can read and write the table. */
 #define OBJECTS                                                                                \
     "SELECT to_regclass('@.' || u.t) IS NOT NULL, "                                            \
     "EXISTS (SELECT 1 FROM pg_index i WHERE i.indrelid = to_regclass('@.' || u.t) AND "        \
@@ -277,9 +276,9 @@ static void put_models(pgsql_params *p)
     jobq__pgsql_end(p);
 }
 
-static int say_missing(const pgsql_store *store, jobq_examination *e, const index_model *m)
+static int report_missing_index(const pgsql_store *store, jobq_examination *e, const index_model *m)
 {
-    char *sql = jobq__pgsql_expand(store, m->make), text[400];
+    char *sql = jobq__pgsql_expand(store, m->create_sql), text[400];
     const char *advice;
 
     if (!sql)
@@ -293,7 +292,7 @@ static int say_missing(const pgsql_store *store, jobq_examination *e, const inde
                         "the table %s has no valid index on (%s)", m->table, m->columns);
 }
 
-static int judge_objects(const pgsql_store *store, const PGresult *res, jobq_examination *e)
+static int report_objects(const pgsql_store *store, const PGresult *res, jobq_examination *e)
 {
     bool complete = true, allowed = true;
     int rc = 0;
@@ -306,7 +305,7 @@ static int judge_objects(const pgsql_store *store, const PGresult *res, jobq_exa
             continue;
         complete = false;
         if (jobq__pgsql_get(res, row, 0))
-            rc = say_missing(store, e, m);
+            rc = report_missing_index(store, e, m);
         else
             rc =
                 jobq__remark(e, JOBQ_REMARK_PROBLEM, "schema",
@@ -324,9 +323,9 @@ static int judge_objects(const pgsql_store *store, const PGresult *res, jobq_exa
         "this role may not read and write all tables of %s", store->schema);
 }
 
-/* ---- our functions and the view -------------------------------------------------------------- */
+/* ---- functions and the view ------------------------------------------------------------------ */
 
-static int judge_functions(const PGresult *res, jobq_examination *e)
+static int report_missing_functions(const PGresult *res, jobq_examination *e)
 {
     int rc = 0;
 
@@ -339,29 +338,29 @@ static int judge_functions(const PGresult *res, jobq_examination *e)
     return rc;
 }
 
-static int examine_functions(pgsql_store *store, jobq_examination *e)
+static int check_functions(pgsql_store *store, jobq_examination *e)
 {
     PGresult *res;
     int rc = jobq__pgsql_missing(store, &res);
 
     if (rc < 0)
         return rc;
-    rc = judge_functions(res, e);
+    rc = report_missing_functions(res, e);
     PQclear(res);
     return rc;
 }
 
-static int examine_objects(pgsql_store *store, jobq_examination *e)
+static int check_objects(pgsql_store *store, jobq_examination *e)
 {
     pgsql_params p = {0};
     PGresult *res;
     int rc;
 
     put_models(&p);
-    rc = jobq__pgsql_run(store, ST_EXAMINE_OBJECTS, OBJECTS, &p, false, &res);
+    rc = jobq__pgsql_run(store, ST_DIAGNOSE_OBJECTS, OBJECTS, &p, false, &res);
     if (rc < 0)
         return rc;
-    rc = judge_objects(store, res, e);
+    rc = report_objects(store, res, e);
     PQclear(res);
     return rc;
 }
@@ -374,10 +373,10 @@ int jobq__pgsql_examine(void *handle, jobq_examination *e)
     if (rc < 0)
         return rc;
     rc = jobq__pgsql_command(store, "BEGIN; SET LOCAL search_path = pg_catalog, pg_temp");
-    rc = rc ? rc : examine_settings(store, e);
-    rc = rc ? rc : examine_objects(store, e);
-    rc = rc ? rc : examine_functions(store, e);
+    rc = rc ? rc : check_settings(store, e);
+    rc = rc ? rc : check_objects(store, e);
+    rc = rc ? rc : check_functions(store, e);
     rc = rc ? rc : jobq__pgsql_command(store, "COMMIT");
-    store->suspect |= rc < 0; /* disconnecting rolls back */
+    store->broken |= rc < 0; /* disconnecting rolls back */
     return jobq__pgsql_leave(store, rc);
 }

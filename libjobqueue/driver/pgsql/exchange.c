@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Settling a batch and reserving the next one: one statement, one transaction, one trip.
+ * Settles one batch and reserves the next in a single statement.
  */
 #include <string.h>
 
@@ -57,20 +57,21 @@ static void put_reservation(pgsql_store *store, pgsql_params *p, const jobq_exch
     jobq__pgsql_int(p, nonce);
 }
 
-/* A worker that was idle until a while ago no longer wants to be told of every push. */
-static void put_idle(pgsql_store *store, pgsql_params *p, bool *gone)
+/* Removes the listener registration of a worker that has been busy for IDLE_LINGER_US. */
+static void put_idle(pgsql_store *store, pgsql_params *p, bool *unregister)
 {
-    *gone = store->idle_until_us && jobq__clock_mono_us() - store->idle_since_us > IDLE_LINGER_US;
+    *unregister =
+        store->idle_until_us && jobq__clock_mono_us() - store->idle_since_us > IDLE_LINGER_US;
     if (store->idle_until_us)
         jobq__pgsql_int(p, store->idle_key);
     else
         jobq__pgsql_null(p, PG_INT8);
-    jobq__pgsql_bool(p, *gone);
+    jobq__pgsql_bool(p, *unregister);
 }
 
 /* ---- jobs ------------------------------------------------------------------------------------ */
 
-static bool read_texts(const PGresult *res, int row, jobq_batch *out, jobq_record *r)
+static bool read_slices(const PGresult *res, int row, jobq_batch *out, jobq_record *r)
 {
     return jobq__pgsql_copy(res, row, C_ID, out, &r->id) &&
            jobq__pgsql_copy(res, row, C_NAME, out, &r->name) &&
@@ -79,7 +80,7 @@ static bool read_texts(const PGresult *res, int row, jobq_batch *out, jobq_recor
            jobq__pgsql_copy(res, row, C_BODY, out, &r->body);
 }
 
-static void read_numbers(const PGresult *res, int row, int64_t nonce, jobq_record *r)
+static void read_numeric_fields(const PGresult *res, int row, int64_t nonce, jobq_record *r)
 {
     int64_t *const counters[] = {&r->counters.deliveries, &r->counters.failures,
                                  &r->counters.crashes,    &r->counters.releases,
@@ -106,9 +107,10 @@ static void read_numbers(const PGresult *res, int row, int64_t nonce, jobq_recor
     r->token.word[2] = (uint64_t)nonce;
 }
 
-/* The jobs of one queue: rows from `row` on. They say where the next reservation begins. */
+/* Reads one queue's jobs starting at *row and advances its low-water marks. Returns the last rank
+ * read, -1 if there were no jobs, or an error. */
 static int read_queue(const PGresult *res, int *row, const jobq_exchange *x, size_t at,
-                      int64_t nonce, pgsql_front *front)
+                      int64_t nonce, pgsql_marks *marks)
 {
     jobq_slice queue = {0};
     int last_rank = -1;
@@ -119,19 +121,19 @@ static int read_queue(const PGresult *res, int *row, const jobq_exchange *x, siz
 
         if (r && !queue.p)
             queue = jobq_batch_copy(x->out, x->queues[at].p, x->queues[at].n);
-        if (!r || !queue.p || !read_texts(res, *row, x->out, r))
+        if (!r || !queue.p || !read_slices(res, *row, x->out, r))
             return jobq__error_nomem();
         r->queue = queue;
-        read_numbers(res, *row, nonce, r);
+        read_numeric_fields(res, *row, nonce, r);
         last_rank = JOBQ__TOP_PRIORITY - r->priority;
-        if (front && !r->taken_back)
-            jobq__pgsql_passed(front, last_rank, r->available_at_ms, (int64_t)r->token.word[0],
+        if (marks && !r->taken_back)
+            jobq__pgsql_passed(marks, last_rank, r->available_at_ms, (int64_t)r->token.word[0],
                                x->now_ms);
     }
     return last_rank;
 }
 
-/* `full`: it stopped because it had enough, so lower priorities may not have been read. */
+/* `full` means that the scan may have stopped at a limit before it reached the lower priorities. */
 static int read_queues(pgsql_store *store, const PGresult *res, pgsql_array *meta, size_t queues,
                        const jobq_exchange *x, int64_t nonce)
 {
@@ -139,39 +141,39 @@ static int read_queues(pgsql_store *store, const PGresult *res, pgsql_array *met
     bool full = x->want_bytes > 0 || (size_t)PQntuples(res) - 1 >= x->want;
 
     for (size_t i = 0; i < queues; i++) {
-        int64_t rewinds = jobq__pgsql_array_int(meta), us = jobq__pgsql_array_int(meta);
-        pgsql_front *front = rewinds >= 0 && queues <= PG_QUEUES_CACHED
+        int64_t epoch = jobq__pgsql_array_int(meta), us = jobq__pgsql_array_int(meta);
+        pgsql_marks *marks = epoch >= 0 && queues <= PG_QUEUES_CACHED
                                  ? jobq__pgsql_front(store, x->queues[i])
                                  : NULL;
         int last_rank;
 
-        if (front)
-            jobq__pgsql_learn(front, rewinds, us);
-        last_rank = read_queue(res, &row, x, i, nonce, front);
+        if (marks)
+            jobq__pgsql_learn(marks, epoch, us);
+        last_rank = read_queue(res, &row, x, i, nonce, marks);
         if (last_rank < -1)
             return last_rank;
-        if (front && us >= 0 && full && last_rank >= 0)
-            jobq__pgsql_unread(front, last_rank);
+        if (marks && us >= 0 && full && last_rank >= 0)
+            jobq__pgsql_unread(marks, last_rank);
     }
     return 0;
 }
 
 /* ---- the exchange ---------------------------------------------------------------------------- */
 
-/* It stopped for want of jobs, not because it had enough of something. */
-static bool has_all(const PGresult *res, const jobq_exchange *x)
+/* Returns whether the reservation ran out of jobs before it reached any limit. */
+static bool is_exhausted(const PGresult *res, const jobq_exchange *x)
 {
-    size_t got = (size_t)PQntuples(res) - 1, bytes = 0, back = 0;
+    size_t got = (size_t)PQntuples(res) - 1, bytes = 0, rescued_count = 0;
 
     for (int row = 1; row < PQntuples(res); row++) {
         bytes += (size_t)PQgetlength(res, row, C_BODY);
-        back += jobq__pgsql_get(res, row, C_RESCUED) != 0;
+        rescued_count += jobq__pgsql_get(res, row, C_RESCUED) != 0;
     }
     return got < x->want && (x->want_bytes == 0 || bytes < x->want_bytes) &&
-           back < x->want_taken_back;
+           rescued_count < x->want_taken_back;
 }
 
-static int read_answer(pgsql_store *store, const PGresult *res, jobq_exchange *x, size_t queues,
+static int read_result(pgsql_store *store, const PGresult *res, jobq_exchange *x, size_t queues,
                        int64_t nonce)
 {
     pgsql_array meta;
@@ -188,15 +190,15 @@ static int read_answer(pgsql_store *store, const PGresult *res, jobq_exchange *x
     x->control = store->control = jobq__pgsql_array_int(&meta);
     x->running_stored = jobq__pgsql_array_int(&meta) != 0;
     rc = read_queues(store, res, &meta, queues, x, nonce);
-    x->exhausted = queues > 0 && has_all(res, x);
+    x->exhausted = queues > 0 && is_exhausted(res, x);
     if (rc == 0)
         jobq__pgsql_note_exchange(store, x, (size_t)PQntuples(res) - 1, delayed_ms);
     return rc ? rc : jobq__pgsql_read_settled(&meta, x);
 }
 
-/* Rule C6: nothing came, though something is ready that a foreign transaction has locked. */
-static int ask_passed_by(pgsql_store *store, jobq_exchange *x, size_t queues,
-                         const jobq_record *last)
+/* If nothing was reserved, checks whether another transaction has locked ready jobs. */
+static int check_locked_jobs(pgsql_store *store, jobq_exchange *x, size_t queues,
+                             const jobq_record *last)
 {
     int rc;
 
@@ -215,7 +217,7 @@ static int exchange(pgsql_store *store, jobq_exchange *x)
     int64_t nonce = (int64_t)(jobq__rng_u64() >> 2);
     pgsql_params p = {0};
     PGresult *res;
-    bool gone;
+    bool unregister;
     int rc;
 
     jobq__pgsql_text(&p, x->worker);
@@ -225,22 +227,22 @@ static int exchange(pgsql_store *store, jobq_exchange *x)
     jobq__pgsql_put_follows(&p, x->settle, x->settle_count);
     put_reservation(store, &p, x, queues, nonce);
     jobq__pgsql_int(&p, jobq__pgsql_due_floor(store));
-    put_idle(store, &p, &gone);
+    put_idle(store, &p, &unregister);
     jobq__pgsql_put_wakeups(store, &p, x->queues, queues);
     jobq__pgsql_put_running(&p, x->running, x->running_count);
     rc = jobq__pgsql_run(store, ST_EXCHANGE, EXCHANGE, &p, x->settle_count > 0, &res);
     if (rc < 0)
         return rc;
     x->settled = true;
-    if (gone)
+    if (unregister)
         store->idle_until_us = 0;
-    rc = read_answer(store, res, x, queues, nonce);
+    rc = read_result(store, res, x, queues, nonce);
     PQclear(res);
-    return rc ? rc : ask_passed_by(store, x, queues, last);
+    return rc ? rc : check_locked_jobs(store, x, queues, last);
 }
 
-/* A failed call hands out nothing: what was read into the batch is taken off again. */
-static void take_off(jobq_batch *out, jobq_record *last, size_t count)
+/* Removes the jobs that a failed call added to the batch. */
+static void truncate_batch(jobq_batch *out, jobq_record *last, size_t count)
 {
     out->last = last;
     out->count = count;
@@ -279,6 +281,6 @@ int jobq__pgsql_exchange(void *handle, jobq_exchange *x)
         rc = rc < 0 ? rc : exchange(store, x);
     }
     if (rc < 0 && x->out)
-        take_off(x->out, last, count);
+        truncate_batch(x->out, last, count);
     return jobq__pgsql_leave(store, rc);
 }

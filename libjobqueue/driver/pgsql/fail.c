@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * What a refusal means: by SQLSTATE, from the table below. Messages are the server's own, one line;
- * libpq puts no password into them.
+ * Translates PostgreSQL errors by SQLSTATE. Messages quote one line from the server or libpq, which
+ * never contains the password.
  */
 #include <stdio.h>
 #include <string.h>
@@ -11,16 +11,16 @@
 
 enum { R = JOBQ__RETRYABLE, F = JOBQ__FATAL };
 
-/* The longest prefix wins: a whole state stands before its class. `drop`: the connection is of no
- * more use. */
+/* The first matching prefix applies, so specific states precede their class. `drop` closes the
+ * connection after the call. */
 static const struct {
     const char *state;
     int code, flags;
     bool drop;
-} verdicts[] = {
-    {"25006", JOBQ_EIO, R, true}, /* read only: perhaps a former primary, look for the new one */
+} error_map[] = {
+    {"25006", JOBQ_EIO, R, true}, /* read-only: perhaps demoted, so find the new primary */
     {"42501", JOBQ_ECONF, F, false},
-    {"42P01", JOBQ_EIO, R, true}, /* somebody dropped our tables: see anew what is there */
+    {"42P01", JOBQ_EIO, R, true}, /* objects were dropped; reconnect and check the schema */
     {"42883", JOBQ_EIO, R, true},
     {"3F000", JOBQ_EIO, R, true},
     {"26000", JOBQ_EIO, R, true}, /* our prepared statements are gone */
@@ -41,16 +41,16 @@ static const struct {
     {"", JOBQ_EIO, R, false},
 };
 
-static size_t find_verdict(const char *state)
+static size_t find_mapping(const char *state)
 {
     size_t i = 0;
 
-    while (strncmp(state, verdicts[i].state, strlen(verdicts[i].state)) != 0)
+    while (strncmp(state, error_map[i].state, strlen(error_map[i].state)) != 0)
         i++;
     return i;
 }
 
-/* The five characters as a number to base 36. */
+/* Encodes an SQLSTATE as a base-36 number. */
 static int64_t native_of(const char *state)
 {
     int64_t n = 0;
@@ -80,27 +80,27 @@ bool jobq__pgsql_is_transient(const PGresult *res)
     return jobq__pgsql_state_is(res, "40001") || jobq__pgsql_state_is(res, "40P01");
 }
 
-int jobq__pgsql_refused(pgsql_store *store, const PGresult *res, bool unsure)
+int jobq__pgsql_refused(pgsql_store *store, const PGresult *res, bool in_doubt)
 {
     const char *state = PQresultErrorField(res, PG_DIAG_SQLSTATE);
     const char *text = PQresultErrorField(res, PG_DIAG_MESSAGE_PRIMARY);
     size_t i;
 
-    if (!state) /* libpq's own words: the connection ended */
-        return jobq__pgsql_broken(store, unsure);
-    i = find_verdict(state);
-    store->suspect |= verdicts[i].drop || PQstatus(store->conn) == CONNECTION_BAD;
-    return jobq__error_set_driver(verdicts[i].code, verdicts[i].flags, "postgresql",
+    if (!state) /* an error from libpq itself means that the connection was lost */
+        return jobq__pgsql_broken(store, in_doubt);
+    i = find_mapping(state);
+    store->broken |= error_map[i].drop || PQstatus(store->conn) == CONNECTION_BAD;
+    return jobq__error_set_driver(error_map[i].code, error_map[i].flags, "postgresql",
                                   native_of(state), "postgresql: %s (%s)", text ? text : "refused",
                                   state);
 }
 
-/* Classes of states that say nothing of the statement itself. */
-static bool is_trouble(const char *state)
+/* Returns whether the SQLSTATE indicates a server problem rather than an invalid statement. */
+static bool is_server_problem(const char *state)
 {
     static const char *const classes[] = {"08", "40", "53", "55P03", "57", "25006", "58", "XX"};
 
-    if (strcmp(state, "08P01") == 0) /* another number of values than it has places */
+    if (strcmp(state, "08P01") == 0) /* wrong number of parameters */
         return false;
     for (size_t i = 0; i < sizeof(classes) / sizeof(classes[0]); i++)
         if (strncmp(state, classes[i], strlen(classes[i])) == 0)
@@ -109,28 +109,28 @@ static bool is_trouble(const char *state)
 }
 
 int jobq__pgsql_refused_foreign(pgsql_store *store, const PGresult *res, const char *what,
-                                bool unsure)
+                                bool in_doubt)
 {
     const char *state = PQresultErrorField(res, PG_DIAG_SQLSTATE);
     const char *text = PQresultErrorField(res, PG_DIAG_MESSAGE_PRIMARY);
 
-    if (!state || is_trouble(state))
-        return jobq__pgsql_refused(store, res, unsure);
+    if (!state || is_server_problem(state))
+        return jobq__pgsql_refused(store, res, in_doubt);
     return jobq__error_set_driver(JOBQ_EINVAL, 0, "postgresql", native_of(state),
                                   "postgresql: the %s is refused: %s (%s)", what,
                                   text ? text : "refused", state);
 }
 
-int jobq__pgsql_broken(pgsql_store *store, bool unsure)
+int jobq__pgsql_broken(pgsql_store *store, bool in_doubt)
 {
-    const char *text = PQerrorMessage(store->conn); /* lines; the first one says it */
+    const char *text = PQerrorMessage(store->conn); /* only the first line is used */
 
-    store->suspect = true;
+    store->broken = true;
     if (store->unreplicated)
         return jobq__error_set_driver(
-            unsure ? JOBQ_EUNKNOWN : JOBQ_EIO, unsure ? 0 : JOBQ__RETRYABLE, "postgresql", 0,
+            in_doubt ? JOBQ_EUNKNOWN : JOBQ_EIO, in_doubt ? 0 : JOBQ__RETRYABLE, "postgresql", 0,
             "postgresql: no synchronous standby confirmed the commit: whether it will survive a failover is unknown");
-    if (unsure)
+    if (in_doubt)
         return jobq__error_set_driver(JOBQ_EUNKNOWN, 0, "postgresql", 0,
                                       "postgresql: the connection ended before the answer came: "
                                       "whether it was done is unknown");
@@ -139,10 +139,10 @@ int jobq__pgsql_broken(pgsql_store *store, bool unsure)
                                   (int)strcspn(text, "\n"), text);
 }
 
-int jobq__pgsql_late(pgsql_store *store, bool unsure)
+int jobq__pgsql_late(pgsql_store *store, bool in_doubt)
 {
-    store->suspect = true;
-    if (unsure)
+    store->broken = true;
+    if (in_doubt)
         return jobq__error_set_driver(JOBQ_EUNKNOWN, 0, "postgresql", 0,
                                       "postgresql: no answer within %lld ms: whether it was done "
                                       "is unknown",
@@ -154,7 +154,8 @@ int jobq__pgsql_late(pgsql_store *store, bool unsure)
 
 /* ---- connecting ------------------------------------------------------------------------------ */
 
-/* libpq has no field for the SQLSTATE here; its verbose text has: "FATAL:  28P01: words". */
+/* Connection errors have no SQLSTATE field, so parse it from the verbose message, as in "FATAL:
+ * 28P01: text". Returns the text after it, or NULL. */
 static const char *find_state(const char *message, char state[6])
 {
     const char *p = message;
@@ -170,11 +171,11 @@ static const char *find_state(const char *message, char state[6])
     return NULL;
 }
 
-/* libpq's own words, in one line. What it says of a value before it connects begins with
- * "invalid"; that and a password nobody gave do not pass. */
-static int refuse_locally(const char *message, bool needs_password)
+/* Reports an error from libpq itself as one line. A missing password and an invalid option value
+ * (the message starts with "invalid") are fatal. */
+static int client_error(const char *message, bool needs_password)
 {
-    bool lasting = needs_password || strncmp(message, "invalid ", 8) == 0;
+    bool permanent = needs_password || strncmp(message, "invalid ", 8) == 0;
     char line[512];
     size_t n = 0;
 
@@ -185,23 +186,23 @@ static int refuse_locally(const char *message, bool needs_password)
             line[n++] = ' ';
     while (n > 0 && line[n - 1] == ' ')
         n--;
-    return jobq__error_set_driver(lasting ? JOBQ_ECONF : JOBQ_ECONNECT,
-                                  lasting ? JOBQ__FATAL : JOBQ__RETRYABLE, "postgresql", 0,
+    return jobq__error_set_driver(permanent ? JOBQ_ECONF : JOBQ_ECONNECT,
+                                  permanent ? JOBQ__FATAL : JOBQ__RETRYABLE, "postgresql", 0,
                                   "postgresql: %.*s", (int)n, line);
 }
 
-/* The last host's message: every line of it but the place in the server's source. */
+/* Uses only the first line of a server error, which omits the source location. */
 int jobq__pgsql_refuse_dial(const char *message, bool needs_password)
 {
     char state[6] = "";
-    const char *words = find_state(message, state);
-    size_t n = strcspn(words ? words : message, "\n");
+    const char *server_text = find_state(message, state);
+    size_t n = strcspn(server_text ? server_text : message, "\n");
 
-    if (!words)
-        return refuse_locally(message, needs_password);
-    if (verdicts[find_verdict(state)].flags & JOBQ__FATAL)
+    if (!server_text)
+        return client_error(message, needs_password);
+    if (error_map[find_mapping(state)].flags & JOBQ__FATAL)
         return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, "postgresql", native_of(state),
-                                      "postgresql: %.*s (%s)", (int)n, words, state);
+                                      "postgresql: %.*s (%s)", (int)n, server_text, state);
     return jobq__error_set_driver(JOBQ_ECONNECT, JOBQ__RETRYABLE, "postgresql", native_of(state),
-                                  "postgresql: %.*s (%s)", (int)n, words, state);
+                                  "postgresql: %.*s (%s)", (int)n, server_text, state);
 }

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * The caller's own statements: conditions of a push and work that is tied to a lease, each in one
- * transaction with what belongs to it (rules B7, O1). Values travel as parameters only: integers as
- * bigint, doubles as double precision, bytes as bytea; what type a text is, the server tells from
- * the place where it stands, as with any quoted word.
+ * Executes the application's SQL: push guards and fenced statements. Each runs in one transaction
+ * with its push or lease check. Values are always passed as parameters: integers as bigint, doubles
+ * as double precision and bytes as bytea. Strings are untyped, so the server infers their type as
+ * it does for a quoted literal.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,23 +14,23 @@
 #include "util/error.h"
 #include "util/str.h"
 
-#define HOLDS "SELECT 1 WHERE @.lock_reservation($1, $2, $3)"
+#define CHECK_LEASE "SELECT 1 WHERE @.lock_reservation($1, $2, $3)"
 #define ID_EXISTS "SELECT 1 WHERE @.id_exists($1)"
 
-enum { ROUNDS = 5 };
+enum { MAX_ATTEMPTS = 5 };
 enum { PG_FLOAT4 = 700, PG_NUMERIC = 1700 };
 
 /* ---- values ---------------------------------------------------------------------------------- */
 
 typedef struct {
-    const char *what; /* "guard" */
-    pgsql_foreign params;
+    const char *what; /* names the statement in errors, such as "guard" */
+    pgsql_user_params params;
     char numbers[100][40];
-    char *sql; /* ends with a NUL, as do the texts */
+    char *sql; /* NUL-terminated, as are the values */
     jobq__arena arena;
-} foreign;
+} user_statement;
 
-static const char *copy_text(foreign *f, jobq_slice s)
+static const char *copy_text(user_statement *f, jobq_slice s)
 {
     char *copy = jobq__arena_alloc(&f->arena, s.n + 1);
 
@@ -42,9 +42,9 @@ static const char *copy_text(foreign *f, jobq_slice s)
     return copy;
 }
 
-static int put_bytes(foreign *f, int at, const jobq_param *p)
+static int put_bytes(user_statement *f, int at, const jobq_param *p)
 {
-    pgsql_foreign *to = &f->params;
+    pgsql_user_params *to = &f->params;
 
     to->values[at] = copy_text(f, p->bytes);
     if (!to->values[at])
@@ -61,9 +61,9 @@ static int put_bytes(foreign *f, int at, const jobq_param *p)
     return 0;
 }
 
-static int put_value(foreign *f, int at, const jobq_param *p)
+static int put_value(user_statement *f, int at, const jobq_param *p)
 {
-    pgsql_foreign *to = &f->params;
+    pgsql_user_params *to = &f->params;
 
     to->values[at] = f->numbers[at];
     switch (p->type) {
@@ -84,7 +84,7 @@ static int put_value(foreign *f, int at, const jobq_param *p)
     }
 }
 
-static int prepare(foreign *f, const jobq_statement *s)
+static int prepare(user_statement *f, const jobq_statement *s)
 {
     int rc = 0;
 
@@ -104,38 +104,38 @@ static int prepare(foreign *f, const jobq_statement *s)
     return rc;
 }
 
-/* ---- carrying out ---------------------------------------------------------------------------- */
+/* ---- execution ------------------------------------------------------------------------------- */
 
-static int refuse(const foreign *f, const char *why)
+static int statement_error(const user_statement *f, const char *why)
 {
     return jobq__error_set_driver(JOBQ_EINVAL, 0, "postgresql", 0, "postgresql: the %s %s", f->what,
                                   why);
 }
 
-/* The transaction is still ours, and the answer is one. */
-static int judge(pgsql_store *store, const foreign *f, const PGresult *res)
+/* Checks that the statement succeeded and did not end the transaction. */
+static int check_result(pgsql_store *store, const user_statement *f, const PGresult *res)
 {
     switch (PQresultStatus(res)) {
     case PGRES_TUPLES_OK:
     case PGRES_COMMAND_OK:
         if (PQtransactionStatus(store->conn) == PQTRANS_INTRANS)
             return 0;
-        return refuse(f, "may not end the transaction");
+        return statement_error(f, "may not end the transaction");
     case PGRES_EMPTY_QUERY:
-        return refuse(f, "is empty");
+        return statement_error(f, "is empty");
     case PGRES_COPY_IN:
     case PGRES_COPY_OUT:
     case PGRES_COPY_BOTH:
-        return refuse(f, "may not copy to or from the client");
+        return statement_error(f, "may not copy to or from the client");
     default:
         return jobq__pgsql_refused_foreign(store, res, f->what, false);
     }
 }
 
-static int carry_out(pgsql_store *store, const char *what, const jobq_statement *s,
-                     PGresult **res_out)
+static int execute_statement(pgsql_store *store, const char *what, const jobq_statement *s,
+                             PGresult **res_out)
 {
-    foreign *f = jobq__zalloc(sizeof(*f));
+    user_statement *f = jobq__zalloc(sizeof(*f));
     int rc;
 
     if (!f)
@@ -145,7 +145,7 @@ static int carry_out(pgsql_store *store, const char *what, const jobq_statement 
     if (rc == 0)
         rc = jobq__pgsql_ask(store, f->sql, &f->params, res_out);
     if (rc == 0) {
-        rc = judge(store, f, *res_out);
+        rc = check_result(store, f, *res_out);
         if (rc < 0)
             PQclear(*res_out);
     }
@@ -154,7 +154,7 @@ static int carry_out(pgsql_store *store, const char *what, const jobq_statement 
     return rc;
 }
 
-/* ---- guards (rule B7) ------------------------------------------------------------------------ */
+/* ---- guards ---------------------------------------------------------------------------------- */
 
 static bool is_number(Oid type)
 {
@@ -173,10 +173,11 @@ static bool is_true(const PGresult *res)
         return value[0] == 't';
     if (is_number(PQftype(res, 0)))
         return jobq__str_to_double(value) != 0;
-    return PQgetlength(res, 0, 0) > (PQftype(res, 0) == PG_BYTEA ? 2 : 0); /* "\x" and the bytes */
+    /* bytea starts with "\x" */
+    return PQgetlength(res, 0, 0) > (PQftype(res, 0) == PG_BYTEA ? 2 : 0);
 }
 
-/* 1 yes, 0 no. */
+/* Returns 1, 0 or an error. */
 static int has_rows(pgsql_store *store, pgsql_statement which, const char *sql, pgsql_params *p)
 {
     PGresult *res;
@@ -197,13 +198,13 @@ static int id_exists(pgsql_store *store, jobq_slice id)
     return has_rows(store, ST_ID_EXISTS, ID_EXISTS, &p);
 }
 
-/* 1 yes, 0 no: then nothing stays of what it may have written. */
-static int judge_guard(pgsql_store *store, const jobq_statement *guard)
+/* Returns 1 if the guard is true. If it is false, rolls back its writes and returns 0. */
+static int evaluate_guard(pgsql_store *store, const jobq_statement *guard)
 {
     PGresult *res = NULL;
     int rc = jobq__pgsql_command(store, "SAVEPOINT jobqueue_guard");
 
-    rc = rc ? rc : carry_out(store, "guard", guard, &res);
+    rc = rc ? rc : execute_statement(store, "guard", guard, &res);
     if (rc < 0)
         return rc;
     rc = is_true(res);
@@ -211,10 +212,10 @@ static int judge_guard(pgsql_store *store, const jobq_statement *guard)
     return rc ? rc : jobq__pgsql_command(store, "ROLLBACK TO SAVEPOINT jobqueue_guard");
 }
 
-/* A known id is a duplicate whatever the guard says. */
+/* A duplicate id takes precedence over a false guard. */
 static int push_one(pgsql_store *store, jobq_push *item)
 {
-    int rc = item->guard ? judge_guard(store, item->guard) : 1;
+    int rc = item->guard ? evaluate_guard(store, item->guard) : 1;
 
     if (rc != 0)
         return rc < 0 ? rc : jobq__pgsql_push_judged(store, item);
@@ -234,23 +235,23 @@ static int push_all(pgsql_store *store, jobq_push *items, size_t n)
     return jobq__pgsql_finish(store, rc);
 }
 
-/* Nothing was done: once more. */
-static bool is_again(const pgsql_store *store, int rc, int round)
+/* After a deadlock or lock conflict the transaction was rolled back, so it is safe to retry. */
+static bool should_retry(const pgsql_store *store, int rc, int attempt)
 {
-    return rc == JOBQ_EBUSY && !store->suspect && round < ROUNDS;
+    return rc == JOBQ_EBUSY && !store->broken && attempt < MAX_ATTEMPTS;
 }
 
 int jobq__pgsql_push_guarded(pgsql_store *store, jobq_push *items, size_t n)
 {
-    int round = 0, rc;
+    int attempt = 0, rc;
 
     do
         rc = push_all(store, items, n);
-    while (is_again(store, rc, ++round));
+    while (should_retry(store, rc, ++attempt));
     return rc;
 }
 
-/* ---- effects (rule O1) ----------------------------------------------------------------------- */
+/* ---- fenced statements ----------------------------------------------------------------------- */
 
 static int read_bytes(const PGresult *res, jobq_batch *out, jobq_param *value)
 {
@@ -293,7 +294,7 @@ static int read_value(const PGresult *res, jobq_batch *out, jobq_param *value)
     }
 }
 
-static int read_answer(const PGresult *res, jobq_effect *e)
+static int read_result(const PGresult *res, jobq_effect *e)
 {
     e->value = (jobq_param){0};
     if (PQntuples(res) > 0 && PQnfields(res) > 0)
@@ -305,30 +306,30 @@ static int read_answer(const PGresult *res, jobq_effect *e)
     return 0;
 }
 
-/* 1 yes: and until the transaction ends nobody can settle it or take it back. */
-static int holds(pgsql_store *store, const jobq_effect *e)
+/* Returns 1 if the token is valid. The job then cannot be settled or rescued until the commit. */
+static int check_lease(pgsql_store *store, const jobq_effect *e)
 {
     pgsql_params p = {0};
 
     jobq__pgsql_text(&p, e->worker);
     jobq__pgsql_int(&p, (int64_t)e->token.word[0]);
     jobq__pgsql_int(&p, (int64_t)e->token.word[2]);
-    return has_rows(store, ST_HOLDS, HOLDS, &p);
+    return has_rows(store, ST_CHECK_LEASE, CHECK_LEASE, &p);
 }
 
-static int run_effect(pgsql_store *store, jobq_effect *e)
+static int run_fenced(pgsql_store *store, jobq_effect *e)
 {
     PGresult *res = NULL;
     int rc = jobq__pgsql_begin(store);
 
     if (rc < 0)
         return rc;
-    rc = holds(store, e);
+    rc = check_lease(store, e);
     e->result = rc > 0 ? 0 : JOBQ_ELEASE;
     if (rc > 0) {
-        rc = carry_out(store, "effect", &e->statement, &res);
+        rc = execute_statement(store, "effect", &e->statement, &res);
         if (rc == 0) {
-            rc = read_answer(res, e);
+            rc = read_result(res, e);
             PQclear(res);
         }
     }
@@ -338,12 +339,12 @@ static int run_effect(pgsql_store *store, jobq_effect *e)
 int jobq__pgsql_effect(void *handle, jobq_effect *e)
 {
     pgsql_store *store = handle;
-    int round = 0, rc = jobq__pgsql_enter(store, false);
+    int attempt = 0, rc = jobq__pgsql_enter(store, false);
 
     if (rc < 0)
         return rc;
     do
-        rc = run_effect(store, e);
-    while (is_again(store, rc, ++round));
+        rc = run_fenced(store, e);
+    while (should_retry(store, rc, ++attempt));
     return jobq__pgsql_leave(store, rc);
 }

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Workers' records: renewing, leaving, what they hold, who lives. Leases are measured with the
- * server's clock.
+ * Worker records: renewal, deregistration and listing. Leases use the server's clock.
  */
 #include <string.h>
 
@@ -10,8 +9,8 @@
 #include "util/error.h"
 
 #define RENEW "SELECT * FROM @.renew($1, $2, $3, $4, $5, $6, $7, $8, $9)"
-#define LEAVE "SELECT @.deregister($1, $2)"
-#define HELD "SELECT * FROM @.worker_reservations($1)"
+#define DEREGISTER "SELECT @.deregister($1, $2)"
+#define RESERVED "SELECT * FROM @.worker_reservations($1)"
 #define WORKERS "SELECT * FROM @.list_workers()"
 
 static void put_token_words(pgsql_params *p, const jobq_lease_token *tokens, size_t count, int word)
@@ -34,7 +33,7 @@ static int renew(pgsql_store *store, jobq_renewal *r)
 {
     pgsql_params p = {0};
     PGresult *res;
-    bool taken;
+    bool rescued;
     int rc;
 
     jobq__pgsql_text(&p, r->worker);
@@ -50,10 +49,10 @@ static int renew(pgsql_store *store, jobq_renewal *r)
         return rc;
     r->now_ms = jobq__pgsql_get(res, 0, 0);
     r->held = jobq__pgsql_get(res, 0, 1);
-    taken = jobq__pgsql_get(res, 0, 2);
+    rescued = jobq__pgsql_get(res, 0, 2);
     r->control = jobq__pgsql_get(res, 0, 3);
     PQclear(res);
-    if (taken)
+    if (rescued)
         return jobq__refuse_lapsed("postgresql", r->worker);
     return 0;
 }
@@ -66,7 +65,7 @@ int jobq__pgsql_renew(void *handle, jobq_renewal *r)
     return rc < 0 ? rc : jobq__pgsql_leave(store, renew(store, r));
 }
 
-static int leave(pgsql_store *store, jobq_slice worker)
+static int deregister(pgsql_store *store, jobq_slice worker)
 {
     pgsql_params p = {0};
     PGresult *res;
@@ -74,7 +73,7 @@ static int leave(pgsql_store *store, jobq_slice worker)
 
     jobq__pgsql_text(&p, worker);
     jobq__pgsql_int(&p, store->idle_key);
-    rc = jobq__pgsql_run(store, ST_LEAVE, LEAVE, &p, false, &res);
+    rc = jobq__pgsql_run(store, ST_DEREGISTER, DEREGISTER, &p, false, &res);
     if (rc < 0)
         return rc;
     PQclear(res);
@@ -87,10 +86,10 @@ int jobq__pgsql_leave_worker(void *handle, jobq_slice worker)
     pgsql_store *store = handle;
     int rc = jobq__pgsql_enter(store, false);
 
-    return rc < 0 ? rc : jobq__pgsql_leave(store, leave(store, worker));
+    return rc < 0 ? rc : jobq__pgsql_leave(store, deregister(store, worker));
 }
 
-static int read_held(const PGresult *res, jobq_batch *out)
+static int read_reserved(const PGresult *res, jobq_batch *out)
 {
     for (int row = 0; row < PQntuples(res); row++) {
         jobq_record *r = jobq_batch_add(out);
@@ -118,9 +117,9 @@ int jobq__pgsql_held(void *handle, jobq_slice worker, jobq_batch *out)
     if (rc < 0)
         return rc;
     jobq__pgsql_text(&p, worker);
-    rc = jobq__pgsql_run(store, ST_HELD, HELD, &p, false, &res);
+    rc = jobq__pgsql_run(store, ST_RESERVED, RESERVED, &p, false, &res);
     if (rc == 0) {
-        rc = read_held(res, out);
+        rc = read_reserved(res, out);
         PQclear(res);
     }
     return jobq__pgsql_leave(store, rc);

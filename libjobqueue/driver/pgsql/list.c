@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Showing jobs without taking them: one by id, and lists in pages. A due delayed job and one whose
- * lease ran out are seen as ready whether maintenance has been by or not (rule N1).
+ * Finds and lists jobs. Due delayed jobs and jobs with an expired lease are reported as ready, even
+ * before maintenance has moved them.
  */
 #include <string.h>
 
@@ -31,7 +31,7 @@ enum {
     S_BASE,
     S_DIED,
     S_REASON,
-    S_TAKEN,
+    S_RESCUED,
     S_WORKER,
     S_ALIVE_UNTIL,
     S_CANCEL,
@@ -39,14 +39,14 @@ enum {
     S_BODY,
     S_ERROR,
     S_HISTORY,
-    S_OUTCOME,
+    S_RESULT,
     S_KEEP_UNTIL,
-    S_PLACE
+    S_SORT_KEY
 };
 
-/* ---- showing --------------------------------------------------------------------------------- */
+/* ---- reading a job --------------------------------------------------------------------------- */
 
-static void read_numbers(const PGresult *res, int row, jobq_record *r)
+static void read_numeric_fields(const PGresult *res, int row, jobq_record *r)
 {
     int64_t *const counters[] = {&r->counters.deliveries, &r->counters.failures,
                                  &r->counters.crashes,    &r->counters.releases,
@@ -63,7 +63,7 @@ static void read_numbers(const PGresult *res, int row, jobq_record *r)
     r->base_at_ms = jobq__pgsql_get(res, row, S_BASE);
     r->died_at_ms = jobq__pgsql_get(res, row, S_DIED);
     r->reason = (uint8_t)jobq__pgsql_get(res, row, S_REASON);
-    r->taken_back = jobq__pgsql_get(res, row, S_TAKEN);
+    r->taken_back = jobq__pgsql_get(res, row, S_RESCUED);
     r->cancel = (uint8_t)jobq__pgsql_get(res, row, S_CANCEL);
     r->keep_until_ms = jobq__pgsql_get(res, row, S_KEEP_UNTIL);
     r->state = (uint8_t)jobq__pgsql_get(res, row, S_STATE);
@@ -88,7 +88,7 @@ static int read_history(const PGresult *res, int row, jobq_batch *out, jobq_reco
     return 0;
 }
 
-static int read_shown(const PGresult *res, int row, jobq_batch *out)
+static int read_job_info(const PGresult *res, int row, jobq_batch *out)
 {
     jobq_record *r = jobq_batch_add(out);
 
@@ -99,10 +99,10 @@ static int read_shown(const PGresult *res, int row, jobq_batch *out)
         !jobq__pgsql_copy(res, row, S_HEADER, out, &r->header) ||
         !jobq__pgsql_copy(res, row, S_BODY, out, &r->body) ||
         !jobq__pgsql_copy(res, row, S_ERROR, out, &r->error) ||
-        !jobq__pgsql_copy(res, row, S_OUTCOME, out, &r->outcome) ||
+        !jobq__pgsql_copy(res, row, S_RESULT, out, &r->outcome) ||
         !jobq__pgsql_copy(res, row, S_WORKER, out, &r->reserved_by))
         return jobq__error_nomem();
-    read_numbers(res, row, r);
+    read_numeric_fields(res, row, r);
     return read_history(res, row, out, r);
 }
 
@@ -120,7 +120,7 @@ static int find(pgsql_store *store, jobq_slice queue, jobq_slice id, jobq_batch 
     if (PQntuples(res) == 0)
         rc = jobq__refuse_id(id);
     else
-        rc = read_shown(res, 0, out);
+        rc = read_job_info(res, 0, out);
     PQclear(res);
     return rc;
 }
@@ -148,20 +148,20 @@ static void put_list(pgsql_params *p, const jobq_listing *l, const jobq__cursor 
     jobq__pgsql_bool(p, l->keys_only);
 }
 
-/* A row beyond the limit says that there is one more page. */
+/* An extra row beyond the limit means that there is another page. */
 static int read_page(const PGresult *res, jobq_listing *l)
 {
-    size_t rows = (size_t)PQntuples(res), shown = rows < l->limit ? rows : l->limit;
-    int64_t place[3];
+    size_t rows = (size_t)PQntuples(res), count = rows < l->limit ? rows : l->limit;
+    int64_t sort_key[3];
     int rc = 0;
 
-    for (size_t row = 0; row < shown && rc == 0; row++) {
+    for (size_t row = 0; row < count && rc == 0; row++) {
         for (int i = 0; i < 3; i++)
-            place[i] = jobq__pgsql_get(res, (int)row, S_PLACE + i);
-        rc = read_shown(res, (int)row, l->out);
-        rc = rc ? rc : jobq__cursor_set(place, l);
+            sort_key[i] = jobq__pgsql_get(res, (int)row, S_SORT_KEY + i);
+        rc = read_job_info(res, (int)row, l->out);
+        rc = rc ? rc : jobq__cursor_set(sort_key, l);
     }
-    if (rows > shown)
+    if (rows > count)
         l->next = l->last;
     return rc;
 }

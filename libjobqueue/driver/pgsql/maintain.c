@@ -1,31 +1,31 @@
 /* SPDX-License-Identifier: MIT
  *
- * Maintenance in bounded steps: delayed jobs whose time has come, what expired workers held, kept
- * results whose time is over. One statement; it writes only when something is due.
+ * Maintenance in bounded batches: promotes due jobs, rescues the jobs of expired workers and purges
+ * expired jobs. It writes only if there is work to do.
  */
 #include "driver/pgsql/pgsql.h"
 #include "util/clock.h"
 #include "util/error.h"
 
 #define MAINTAIN "SELECT * FROM @.maintain($1, $2, $3, $4, $5, $6)"
-#define OWNERLESS "SELECT @.rescue_orphans($1, $2)"
+#define ORPHANS "SELECT @.rescue_orphans($1, $2)"
 
-enum { LOOK_FOR_OWNERLESS_US = 5000000 };
+enum { ORPHAN_CHECK_INTERVAL_US = 5000000 };
 
-/* Now and then. */
-static int take_ownerless(pgsql_store *store, jobq_maintenance *m)
+/* Rescues reserved jobs whose worker record is missing, at most once per interval. */
+static int rescue_orphans(pgsql_store *store, jobq_maintenance *m)
 {
     const int64_t now_us = jobq__clock_mono_us();
     pgsql_params p = {0};
     PGresult *res;
     int rc;
 
-    if (store->ownerless_us && now_us - store->ownerless_us < LOOK_FOR_OWNERLESS_US)
+    if (store->orphan_check_us && now_us - store->orphan_check_us < ORPHAN_CHECK_INTERVAL_US)
         return 0;
-    store->ownerless_us = now_us;
+    store->orphan_check_us = now_us;
     jobq__pgsql_int(&p, (int64_t)m->limit);
     jobq__pgsql_int(&p, m->now_ms);
-    rc = jobq__pgsql_run(store, ST_OWNERLESS, OWNERLESS, &p, false, &res);
+    rc = jobq__pgsql_run(store, ST_ORPHANS, ORPHANS, &p, false, &res);
     if (rc < 0)
         return rc;
     m->handled += (size_t)jobq__pgsql_get(res, 0, 0);
@@ -35,7 +35,7 @@ static int take_ownerless(pgsql_store *store, jobq_maintenance *m)
 
 static int maintain(pgsql_store *store, jobq_maintenance *m)
 {
-    int64_t floor = jobq__pgsql_due_floor(store);
+    int64_t mark = jobq__pgsql_due_floor(store);
     pgsql_params p = {0};
     PGresult *res;
     int rc;
@@ -45,7 +45,7 @@ static int maintain(pgsql_store *store, jobq_maintenance *m)
     jobq__pgsql_bool(&p, m->take_back);
     jobq__pgsql_bytes(&p, m->lost_head);
     jobq__pgsql_bytes(&p, m->lost_tail);
-    jobq__pgsql_int(&p, floor);
+    jobq__pgsql_int(&p, mark);
     rc = jobq__pgsql_run(store, ST_MAINTAIN, MAINTAIN, &p, false, &res);
     if (rc < 0)
         return rc;
@@ -53,7 +53,7 @@ static int maintain(pgsql_store *store, jobq_maintenance *m)
     m->handled = (size_t)jobq__pgsql_get(res, 0, 1);
     m->next_due_ms = jobq__pgsql_get(res, 0, 2);
     m->more = m->handled >= m->limit;
-    jobq__pgsql_due_passed(store, floor, jobq__pgsql_get(res, 0, 3), !m->more, m->now_ms);
+    jobq__pgsql_due_passed(store, mark, jobq__pgsql_get(res, 0, 3), !m->more, m->now_ms);
     PQclear(res);
     return 0;
 }
@@ -67,6 +67,6 @@ int jobq__pgsql_maintain(void *handle, jobq_maintenance *m)
         return rc;
     rc = maintain(store, m);
     if (rc == 0 && m->take_back && !m->more)
-        rc = take_ownerless(store, m);
+        rc = rescue_orphans(store, m);
     return jobq__pgsql_leave(store, rc);
 }

@@ -1,21 +1,21 @@
 /* SPDX-License-Identifier: MIT
  *
- * Capacities of queues, and what happened minute by minute.
+ * Queue capacities and per-minute metrics.
  */
 #include "driver/answers.h"
 #include "driver/pgsql/pgsql.h"
 #include "util/error.h"
 
 #define CAPACITY "SELECT @.set_capacity($1, $2, $3)"
-#define SHOW_CAPACITY "SELECT @.get_capacity($1)"
-#define BOOK "SELECT @.add_metrics($1, $2, $3)"
-#define MINUTES                                                                                  \
+#define GET_CAPACITY "SELECT @.get_capacity($1)"
+#define ADD_METRICS "SELECT @.add_metrics($1, $2, $3)"
+#define READ_METRICS                                                                             \
     "SELECT now_ms, m.* FROM @.now_ms() now_ms LEFT JOIN @.get_metrics($1, $2) m ON true ORDER " \
     "BY m.minute"
 
-enum { NUMBERS = JOBQ_MINUTE_COUNTS + JOBQ_MINUTE_BUCKETS };
+enum { METRIC_VALUES = JOBQ_MINUTE_COUNTS + JOBQ_MINUTE_BUCKETS };
 
-/* ---- capacity (rule B4) ---------------------------------------------------------------------- */
+/* ---- capacity -------------------------------------------------------------------------------- */
 
 static int capacity(pgsql_store *store, jobq_limit *l)
 {
@@ -25,7 +25,7 @@ static int capacity(pgsql_store *store, jobq_limit *l)
 
     jobq__pgsql_text(&p, l->queue);
     if (l->read) {
-        rc = jobq__pgsql_run(store, ST_SHOW_CAPACITY, SHOW_CAPACITY, &p, false, &res);
+        rc = jobq__pgsql_run(store, ST_GET_CAPACITY, GET_CAPACITY, &p, false, &res);
     } else {
         jobq__pgsql_int(&p, l->value);
         jobq__pgsql_bool(&p, l->only_if_none);
@@ -46,9 +46,9 @@ int jobq__pgsql_capacity(void *handle, jobq_limit *l)
     return rc < 0 ? rc : jobq__pgsql_leave(store, capacity(store, l));
 }
 
-/* ---- minutes (rule N1) ----------------------------------------------------------------------- */
+/* ---- metrics --------------------------------------------------------------------------------- */
 
-static int book(pgsql_store *store, const jobq_minute *minutes, size_t n)
+static int add_metrics(pgsql_store *store, const jobq_minute *minutes, size_t n)
 {
     pgsql_params p = {0};
     PGresult *res;
@@ -62,14 +62,14 @@ static int book(pgsql_store *store, const jobq_minute *minutes, size_t n)
     for (size_t i = 0; i < n; i++)
         jobq__pgsql_put_slice(&p, minutes[i].queue);
     jobq__pgsql_end(&p);
-    jobq__pgsql_array(&p, PG_INT8, n * NUMBERS);
+    jobq__pgsql_array(&p, PG_INT8, n * METRIC_VALUES);
     for (size_t i = 0; i < n; i++)
-        for (int k = 0; k < NUMBERS; k++)
+        for (int k = 0; k < METRIC_VALUES; k++)
             jobq__pgsql_put_int8(&p, k < JOBQ_MINUTE_COUNTS
                                          ? minutes[i].counts[k]
                                          : minutes[i].run_ms[k - JOBQ_MINUTE_COUNTS]);
     jobq__pgsql_end(&p);
-    rc = jobq__pgsql_run(store, ST_BOOK, BOOK, &p, true, &res);
+    rc = jobq__pgsql_run(store, ST_ADD_METRICS, ADD_METRICS, &p, true, &res);
     if (rc < 0)
         return rc;
     PQclear(res);
@@ -81,14 +81,14 @@ int jobq__pgsql_book(void *handle, const jobq_minute *minutes, size_t n)
     pgsql_store *store = handle;
     int rc = jobq__pgsql_enter(store, false);
 
-    return rc < 0 ? rc : jobq__pgsql_leave(store, book(store, minutes, n));
+    return rc < 0 ? rc : jobq__pgsql_leave(store, add_metrics(store, minutes, n));
 }
 
-static void read_numbers(const PGresult *res, int row, jobq_minute *to)
+static void read_numeric_fields(const PGresult *res, int row, jobq_minute *to)
 {
     pgsql_array numbers = jobq__pgsql_array_of(res, row, 2);
 
-    for (int k = 0; k < NUMBERS; k++)
+    for (int k = 0; k < METRIC_VALUES; k++)
         *(k < JOBQ_MINUTE_COUNTS ? &to->counts[k] : &to->run_ms[k - JOBQ_MINUTE_COUNTS]) =
             jobq__pgsql_array_int(&numbers);
 }
@@ -100,16 +100,16 @@ static int read_minutes(const PGresult *res, jobq_minutes *m)
     m->minutes = NULL;
     m->now_ms = jobq__pgsql_get(res, 0, 0);
     for (int row = 0; row < PQntuples(res) && !PQgetisnull(res, row, 1); row++) {
-        jobq_minute *made = jobq__minute_add(m, &link, jobq__pgsql_get(res, row, 1));
+        jobq_minute *entry = jobq__minute_add(m, &link, jobq__pgsql_get(res, row, 1));
 
-        if (!made)
+        if (!entry)
             return jobq__error_code();
-        read_numbers(res, row, made);
+        read_numeric_fields(res, row, entry);
     }
     return 0;
 }
 
-static int minutes(pgsql_store *store, jobq_minutes *m)
+static int query_metrics(pgsql_store *store, jobq_minutes *m)
 {
     pgsql_params p = {0};
     PGresult *res;
@@ -117,7 +117,7 @@ static int minutes(pgsql_store *store, jobq_minutes *m)
 
     jobq__pgsql_text(&p, m->queue);
     jobq__pgsql_int(&p, m->from_minute);
-    rc = jobq__pgsql_run(store, ST_MINUTES, MINUTES, &p, false, &res);
+    rc = jobq__pgsql_run(store, ST_READ_METRICS, READ_METRICS, &p, false, &res);
     if (rc < 0)
         return rc;
     rc = read_minutes(res, m);
@@ -130,5 +130,5 @@ int jobq__pgsql_minutes(void *handle, jobq_minutes *m)
     pgsql_store *store = handle;
     int rc = jobq__pgsql_enter(store, false);
 
-    return rc < 0 ? rc : jobq__pgsql_leave(store, minutes(store, m));
+    return rc < 0 ? rc : jobq__pgsql_leave(store, query_metrics(store, m));
 }

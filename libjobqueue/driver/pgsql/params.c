@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Binary parameters and results. Text ones would be cut at a NUL without an error.
+ * Parameters and results in binary format. The text format would silently truncate a value at a
+ * NUL.
  */
 #include <endian.h>
 #include <string.h>
@@ -107,7 +108,7 @@ void jobq__pgsql_array(pgsql_params *p, Oid element, size_t n)
     add32(p, element);
     if (n) {
         add32(p, (uint32_t)n);
-        add32(p, 1); /* the first one's number */
+        add32(p, 1); /* lower bound */
     }
 }
 

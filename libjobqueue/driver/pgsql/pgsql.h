@@ -34,7 +34,7 @@ enum {
 #define PG_NOTIFY_WAKEUP "w"       /* a wakeup (wakeup.c) */
 #define PG_NOTIFY_ACKNOWLEDGED "a" /* a wakeup that has been served */
 
-/* Types of parameters, by their fixed object ids. */
+/* OIDs of built-in types. */
 enum {
     PG_BOOL = 16,
     PG_BYTEA = 17,
@@ -52,8 +52,8 @@ enum {
 
 /* Statements are prepared once per connection, except behind a pooler. */
 typedef enum {
-    ST_HELLO,
-    ST_END_LOST,
+    ST_INIT_SESSION,
+    ST_TERMINATE_LOST,
     ST_SAVE_GRANTEES,
     ST_VERSION,
     ST_NOW,
@@ -62,45 +62,45 @@ typedef enum {
     ST_PUSH_PLAIN,
     ST_EXCHANGE,
     ST_RENEW,
-    ST_LEAVE,
-    ST_HELD,
+    ST_DEREGISTER,
+    ST_RESERVED,
     ST_WORKERS,
-    ST_LOOK,
+    ST_POLL,
     ST_MAINTAIN,
-    ST_OWNERLESS,
+    ST_ORPHANS,
     ST_REPAIR,
     ST_FIND,
     ST_LIST,
     ST_COUNTS,
     ST_QUEUES,
-    ST_MEND,
+    ST_UPDATE_DEAD,
     ST_CONTROL,
     ST_CANCEL,
     ST_CLEAR,
     ST_CAPACITY,
-    ST_SHOW_CAPACITY,
-    ST_BOOK,
-    ST_MINUTES,
-    ST_HOLDS,
+    ST_GET_CAPACITY,
+    ST_ADD_METRICS,
+    ST_READ_METRICS,
+    ST_CHECK_LEASE,
     ST_ID_EXISTS,
     ST_ENDED,
     ST_AUDIT,
-    ST_EXAMINE,
-    ST_EXAMINE_OBJECTS,
+    ST_DIAGNOSE,
+    ST_DIAGNOSE_OBJECTS,
     ST_MISSING,
     ST_COUNT
 } pgsql_statement;
 
-/* Where a queue's reservations begin: floors.c. */
+/* The low-water marks of a queue: where the next scan of each rank starts (scan_start.c). */
 typedef struct {
     size_t n;
     char name[PG_QUEUE_MAX];
-    bool known;       /* the floors hold */
-    int64_t rewinds;  /* of the queue, when they were taken */
-    int64_t start_us; /* monotonic: when the line was last read from its start ... */
-    int64_t cost_us;  /* ... and what that took */
+    bool known;       /* the marks are valid */
+    int64_t epoch;    /* the queue's scan epoch when the marks were set */
+    int64_t start_us; /* monotonic time of the last full scan */
+    int64_t cost_us;  /* duration of that scan */
     int64_t at[PG_RANKS], seq[PG_RANKS];
-} pgsql_front;
+} pgsql_marks;
 
 enum { PG_MAX_WAKEUPS = 32 };
 typedef struct {
@@ -111,50 +111,52 @@ typedef struct {
 typedef struct pgsql_store {
     const jobq_driver_config *config;
     char schema[PG_SCHEMA_MAX + 3]; /* in quotes */
-    const char *prefix;             /* of the names of all objects */
+    const char *prefix;             /* prepended to every object name */
     char channel[64];
     int64_t connect_ms, read_ms;
     size_t host; /* the host to try first, modulo the number of hosts */
     PGconn *conn;
-    int64_t pid, born_us; /* the server's process behind it; 0 = not known, or a pooler's */
-    int64_t lost_pid, lost_born_us; /* one that we left in the middle of a call */
-    bool suspect;                   /* drop the connection when the call ends */
-    bool pooled;                    /* not ours alone: no state of the session */
-    bool sent;                      /* the call under way: everything reached the socket */
-    bool unreplicated;              /* the wait for synchronous standbys was cancelled */
-    bool begun;                     /* in a transaction of several statements */
-    bool listening;                 /* this connection has said LISTEN */
-    int64_t deadline_us;            /* of the call under way, monotonic */
-    char *texts[ST_COUNT];
+    int64_t pid,
+        backend_start_us; /* the backend and its start time; pid is 0 if unknown or pooled */
+    int64_t lost_pid, lost_backend_start_us; /* a backend that was abandoned during a call */
+    bool broken;                             /* drop the connection when the call ends */
+    bool pooled;                             /* the session may be shared, so keep no state in it */
+    bool sent;                               /* the current request was completely written */
+    bool unreplicated;                       /* the wait for synchronous standbys was cancelled */
+    bool in_transaction;                     /* an explicit transaction is open */
+    bool listening;                          /* LISTEN has been executed */
+    int64_t deadline_us;                     /* of the current call, monotonic */
+    char *expanded_sql[ST_COUNT];
     bool used[ST_COUNT], prepared[ST_COUNT];
-    pgsql_front fronts[PG_QUEUES_CACHED];
-    size_t front_count;
-    /* delayed and kept jobs up to this time have been handled; read anew from the start now and
-     * then */
-    int64_t due_floor, due_start_us, due_cost_us;
-    /* the registration as an idle worker (wait.c) */
+    pgsql_marks queue_marks[PG_QUEUES_CACHED];
+    size_t queue_marks_count;
+    /* The low-water mark for due and expired jobs, and the time and duration of its last full
+     * scan. */
+    int64_t due_mark, due_start_us, due_cost_us;
+    /* The registration as an idle worker (wait.c). */
     int64_t idle_key;
-    int64_t idle_until_us; /* monotonic, 0 = not registered */
-    int64_t idle_hash;     /* of the queues */
-    int64_t registered_us; /* monotonic, when */
-    int64_t idle_since_us; /* when the last wait ended */
-    int64_t ownerless_us;  /* when maintenance last looked for hand-outs of nobody */
-    /* the last exchange found these queues empty: until we are told otherwise they are */
+    int64_t idle_until_us;   /* monotonic, 0 = not registered */
+    int64_t idle_hash;       /* hash of the registered queues */
+    int64_t registered_us;   /* monotonic time of the registration */
+    int64_t idle_since_us;   /* when the last wait ended */
+    int64_t orphan_check_us; /* when maintenance last checked for orphaned reservations */
+    /* The queues that the last exchange found empty. They count as empty until a notification. */
     int64_t empty_us; /* monotonic, 0 = not known */
     int64_t empty_hash, empty_due_us;
-    int64_t control;     /* the control value as last heard */
-    bool look_answered;  /* the last wait ended because a look found something ... */
-    bool vain;           /* ... and the exchange then got nothing of it */
-    int64_t vain_gap_ms; /* how long the next such wait pauses */
+    int64_t control;                      /* last seen control version */
+    bool check_found_job;                 /* the last wait ended because a check found a job */
+    bool fetch_missed;                    /* the exchange after that wait reserved nothing */
+    int64_t miss_backoff_ms;              /* backoff state for that case */
     pgsql_wakeup wakeups[PG_MAX_WAKEUPS]; /* received and not yet acknowledged */
     size_t wakeup_count;
 } pgsql_store;
 
 extern const jobq_driver jobq__pgsql_driver;
 
-/* ---- connect.c: every operation is enter ... leave ------------------------------------------- */
+/* ---- connect.c ------------------------------------------------------------------------------- */
 
-/* Connects when needed, starts the deadline. */
+/* Every operation starts with enter, which connects if necessary and sets the deadline, and ends
+ * with leave. */
 int jobq__pgsql_enter(pgsql_store *store, bool for_schema);
 int jobq__pgsql_leave(pgsql_store *store, int rc); /* returns rc */
 void jobq__pgsql_disconnect(pgsql_store *store);
@@ -163,7 +165,7 @@ void jobq__pgsql_disconnect(pgsql_store *store);
 
 bool jobq__pgsql_takes(const char *name);
 extern const char *const jobq__pgsql_own[];
-/* Opens store->conn, host after host. */
+/* Opens store->conn, trying each host in turn. */
 int jobq__pgsql_dial(pgsql_store *store);
 
 /* ---- params.c: binary parameters ------------------------------------------------------------- */
@@ -183,25 +185,25 @@ void jobq__pgsql_null(pgsql_params *p, Oid type);
 void jobq__pgsql_bool(pgsql_params *p, bool v);
 void jobq__pgsql_int(pgsql_params *p, int64_t v);               /* bigint */
 void jobq__pgsql_text(pgsql_params *p, jobq_slice s);           /* absent = null */
-void jobq__pgsql_bytes(pgsql_params *p, jobq_slice s);          /* likewise */
+void jobq__pgsql_bytes(pgsql_params *p, jobq_slice s);          /* absent = null */
 void jobq__pgsql_array(pgsql_params *p, Oid element, size_t n); /* n elements follow */
 void jobq__pgsql_put_slice(pgsql_params *p, jobq_slice s);      /* text or bytea; absent = null */
 void jobq__pgsql_put_int8(pgsql_params *p, int64_t v);
 void jobq__pgsql_put_int4(pgsql_params *p, int32_t v);
 void jobq__pgsql_put_int2(pgsql_params *p, int16_t v);
-void jobq__pgsql_end(pgsql_params *p); /* of the array */
+void jobq__pgsql_end(pgsql_params *p); /* ends an array */
 
-/* FNV-1a of 64 bits, to be begun with PG_HASH_BEGIN: keys of advisory locks, sets of queues. */
+/* 64-bit FNV-1a, for advisory lock keys and sets of queues. Start with PG_HASH_BEGIN. */
 #define PG_HASH_BEGIN UINT64_C(14695981039346656037)
 uint64_t jobq__pgsql_hash(uint64_t hash, jobq_slice bytes);
 
 void jobq__pgsql_texts(pgsql_params *p, const jobq_slice *strings, size_t n); /* text[] */
 
-/* Cells of a binary result. */
-int64_t jobq__pgsql_get(const PGresult *res, int row, int column); /* any integer, bool; null 0 */
-/* Into the batch; null stays absent. False: no memory. */
+/* Reads an integer or boolean from a binary result. NULL is returned as 0. */
+int64_t jobq__pgsql_get(const PGresult *res, int row, int column);
+/* Copies a value into the batch. NULL becomes an absent slice. Returns false if out of memory. */
 bool jobq__pgsql_copy(const PGresult *res, int row, int column, jobq_batch *out, jobq_slice *to);
-/* Walks an array: begin, then next until it says false. */
+/* An iterator over a binary array. */
 typedef struct {
     const unsigned char *p;
     size_t left, count;
@@ -212,48 +214,48 @@ int64_t jobq__pgsql_array_int(pgsql_array *a);                        /* bigint,
 
 /* ---- call.c ---------------------------------------------------------------------------------- */
 
-/* Runs a statement as a transaction of its own and frees the parameters. `write`: when its answer
- * is lost the outcome is unknown. *res_out: to be cleared by the caller. */
+/* Executes a statement and frees its parameters. If `write` is set, a lost reply is reported as
+ * JOBQ_EUNKNOWN. The caller must PQclear *res_out. */
 int jobq__pgsql_run(pgsql_store *store, pgsql_statement which, const char *sql,
                     pgsql_params *params, bool write, PGresult **res_out);
-/* Plain commands without parameters and answer (migrations, LISTEN). */
+/* Executes commands that have no parameters or result, such as migrations and LISTEN. */
 int jobq__pgsql_command(pgsql_store *store, const char *sql);
 /* Replaces placeholders (template.c). Free the result with jobq__free. NULL: out of memory. */
 char *jobq__pgsql_expand(const pgsql_store *store, const char *sql);
-/* The socket, until readable (or writable too) or the deadline. */
+/* Waits until the socket is readable, or writable if `writing`, or until the deadline. */
 int jobq__pgsql_poll(pgsql_store *store, bool writing);
 
-/* For statements of the caller's: a transaction under the search path he would have, on our
- * connection. Until it ends nothing is repeated; `begun` is off again after a failure. */
+/* Begins a transaction for application SQL, with the role's default search path. Statements within
+ * it are not retried individually. */
 int jobq__pgsql_begin(pgsql_store *store);
-int jobq__pgsql_finish(pgsql_store *store, int rc); /* commits, after a failure rolls back; rc */
-/* One statement of the caller's, its answer as text. Only what came of the connection is an error
- * here; what the server refused is for the caller to judge. */
+int jobq__pgsql_finish(pgsql_store *store, int rc); /* commits if rc is 0, else rolls back */
+/* Executes an application's statement with these parameters and returns its result in text format.
+ * Only connection failures are returned as errors; the caller must check the result's status. */
 typedef struct {
     int n;
     Oid types[100];
     const char *values[100];
     int lengths[100], formats[100];
-} pgsql_foreign;
-int jobq__pgsql_ask(pgsql_store *store, const char *sql, const pgsql_foreign *params,
+} pgsql_user_params;
+int jobq__pgsql_ask(pgsql_store *store, const char *sql, const pgsql_user_params *params,
                     PGresult **res_out);
 
-/* ---- fail.c ---------------------------------------------------------------------------------- */
+/* ---- error.c --------------------------------------------------------------------------------- */
 
-/* Was the last error the server's refusal with that SQLSTATE? */
+/* Returns whether the last error was a server error with this SQLSTATE. */
 bool jobq__pgsql_last_was(const char *state);
 
-/* Words the server's refusal and judges it by its SQLSTATE; marks the connection when it is of no
- * more use. `unsure`: a write may have been carried out. */
-int jobq__pgsql_refused(pgsql_store *store, const PGresult *res, bool unsure);
-int jobq__pgsql_broken(pgsql_store *store, bool unsure); /* the connection ended */
-int jobq__pgsql_late(pgsql_store *store, bool unsure);   /* the deadline passed */
-/* Words libpq's message on connecting. */
+/* Sets the last error according to the result's SQLSTATE, and marks the connection if it is no
+ * longer usable. `in_doubt` means that a write may have been committed. */
+int jobq__pgsql_refused(pgsql_store *store, const PGresult *res, bool in_doubt);
+int jobq__pgsql_broken(pgsql_store *store, bool in_doubt);
+int jobq__pgsql_late(pgsql_store *store, bool in_doubt);
+/* Sets the last error from libpq's message about a failed connection attempt. */
 int jobq__pgsql_refuse_dial(const char *message, bool needs_password);
-bool jobq__pgsql_is_transient(const PGresult *res); /* serialization, deadlock: once more */
-/* A statement of the caller's was refused: his mistake, or trouble as with any other. */
+bool jobq__pgsql_is_transient(const PGresult *res); /* serialization failure or deadlock */
+/* Reports an error in application SQL as JOBQ_EINVAL, unless the server itself has a problem. */
 int jobq__pgsql_refused_foreign(pgsql_store *store, const PGresult *res, const char *what,
-                                bool unsure);
+                                bool in_doubt);
 bool jobq__pgsql_state_is(const PGresult *res, const char *state);
 
 /* ---- schema.c -------------------------------------------------------------------------------- */
@@ -276,35 +278,37 @@ int64_t jobq__pgsql_wakeup_next_us(const pgsql_store *store); /* INT64_MAX if th
 void jobq__pgsql_put_wakeups(pgsql_store *store, pgsql_params *p, const jobq_slice *queues,
                              size_t n);
 
-/* ---- floors.c -------------------------------------------------------------------------------- */
+/* ---- scan_start.c ---------------------------------------------------------------------------- */
 
-/* Is a job ready in one of these queues, whoever has it locked? */
+/* Checks whether any of these queues has a ready job, including locked ones (wait.c). */
 int jobq__pgsql_is_any_ready(pgsql_store *store, const jobq_slice *queues, size_t count,
                              bool *ready_out);
 /* Appends four parameters: epochs, may_rescan, marks_at and marks_seq (exchange.sql). */
 void jobq__pgsql_put_fronts(pgsql_store *store, pgsql_params *p, const jobq_slice *queues,
                             size_t n);
-pgsql_front *jobq__pgsql_front(pgsql_store *store, jobq_slice queue); /* NULL: not kept */
-/* What a reservation learned: us >= 0 = it read from the start. */
-void jobq__pgsql_learn(pgsql_front *front, int64_t rewinds, int64_t us);
-void jobq__pgsql_passed(pgsql_front *front, int rank, int64_t at, int64_t seq, int64_t now_ms);
-void jobq__pgsql_unread(pgsql_front *front, int rank); /* ranks behind this one were not read */
+/* NULL if the name is too long */
+pgsql_marks *jobq__pgsql_front(pgsql_store *store, jobq_slice queue);
+/* Records a scan's epoch. `us` is the duration of a full scan, or negative for a partial one. */
+void jobq__pgsql_learn(pgsql_marks *marks, int64_t epoch, int64_t us);
+void jobq__pgsql_passed(pgsql_marks *marks, int rank, int64_t at, int64_t seq, int64_t now_ms);
+/* Resets the marks of the ranks after `rank`, which the scan did not reach. */
+void jobq__pgsql_unread(pgsql_marks *marks, int rank);
 void jobq__pgsql_forget_fronts(pgsql_store *store);
-/* From where delayed jobs are read now. */
+/* Returns the due time at which the scan of delayed jobs starts, or -1 for a full scan. */
 int64_t jobq__pgsql_due_floor(pgsql_store *store);
-void jobq__pgsql_due_passed(pgsql_store *store, int64_t floor, int64_t us, bool all,
-                            int64_t now_ms);
+void jobq__pgsql_due_passed(pgsql_store *store, int64_t mark, int64_t us, bool all, int64_t now_ms);
 
 /* ---- settle.c -------------------------------------------------------------------------------- */
 
-/* Five parameters: those that only end a job, then the others. */
+/* Appends five parameters: two for plain completions and three for all other settlements. */
 void jobq__pgsql_put_settlements(pgsql_params *p, const jobq_settlement *s, size_t n);
-/* One parameter: what is told of those with counters. */
+/* Appends one parameter: the results and progress of those other settlements. */
 void jobq__pgsql_put_outcomes(pgsql_params *p, const jobq_settlement *s, size_t n);
-/* Two parameters: the jobs that follow. */
+/* Appends two parameters that describe the failure-hook jobs. */
 void jobq__pgsql_put_follows(pgsql_params *p, const jobq_settlement *s, size_t n);
-void jobq__pgsql_put_follow(pgsql_params *p, const jobq_push *follow); /* one, or NULL */
-int64_t jobq__pgsql_due_of(const jobq_push *item); /* 0 at once, above a moment, below a delay */
+void jobq__pgsql_put_follow(pgsql_params *p, const jobq_push *follow); /* accepts NULL */
+/* Encodes a due time: 0 is now, a positive value is a timestamp and a negative one is a delay. */
+int64_t jobq__pgsql_due_of(const jobq_push *item);
 int jobq__pgsql_read_settled(pgsql_array *meta, jobq_exchange *x);
 /* Adds a running list as two parameters: the sequence numbers and the nonces. */
 void jobq__pgsql_put_running(pgsql_params *p, const jobq_lease_token *running, size_t count);
@@ -313,14 +317,14 @@ void jobq__pgsql_put_running(pgsql_params *p, const jobq_lease_token *running, s
 
 int jobq__pgsql_push(void *handle, jobq_push *items, size_t n);
 int jobq__pgsql_push_judged(pgsql_store *store, jobq_push *item);
-int jobq__pgsql_push_guarded(pgsql_store *store, jobq_push *items, size_t n); /* foreign.c */
+int jobq__pgsql_push_guarded(pgsql_store *store, jobq_push *items, size_t n);
 int jobq__pgsql_exchange(void *handle, jobq_exchange *x);
 int jobq__pgsql_renew(void *handle, jobq_renewal *r);
 int jobq__pgsql_leave_worker(void *handle, jobq_slice worker);
 int jobq__pgsql_held(void *handle, jobq_slice worker, jobq_batch *out);
 int jobq__pgsql_workers(void *handle, jobq_batch *out);
 int jobq__pgsql_wait(void *handle, const jobq_wait *w);
-/* What an exchange says about the next wait: jobs it got, when the next delayed one is due. */
+/* Records an exchange's job count and next due time, so that the next wait can skip a check. */
 void jobq__pgsql_note_exchange(pgsql_store *store, const jobq_exchange *x, size_t got,
                                int64_t delayed_ms);
 int jobq__pgsql_maintain(void *handle, jobq_maintenance *m);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Storing jobs: one statement per call, its items as arrays. The answer names only those that were
- * not stored. With a condition of the caller's (rule B7) it is a transaction of several statements.
+ * Pushes jobs with one statement per call. A batch is sent as arrays, and the result lists only the
+ * items that were not simply inserted. Pushes with a guard are in user_statement.c.
  */
 #include <string.h>
 
@@ -61,8 +61,8 @@ static void put_slices(pgsql_params *p, Oid type, const jobq_push *items, size_t
     jobq__pgsql_end(p);
 }
 
-/* What all have in common travels once. */
-static void put_alike(pgsql_params *p, Oid type, const jobq_push *items, size_t n, slice_of get)
+/* Sends a single element if all items have the same value. */
+static void put_compacted(pgsql_params *p, Oid type, const jobq_push *items, size_t n, slice_of get)
 {
     size_t same = 1;
 
@@ -97,26 +97,26 @@ static void put_ranks(pgsql_params *p, const jobq_push *items, size_t n)
     jobq__pgsql_end(p);
 }
 
-/* Delays and moments: mostly there are none, and then no array either. */
+/* Sends the delays and the timestamps. Each array is empty if no item uses it. */
 static void put_times(pgsql_params *p, const jobq_push *items, size_t n)
 {
-    bool delays = false, moments = false;
+    bool delays = false, timestamps = false;
 
     for (size_t i = 0; i < n; i++) {
         delays |= items[i].delay_ms > 0;
-        moments |= items[i].at_ms > 0;
+        timestamps |= items[i].at_ms > 0;
     }
     jobq__pgsql_array(p, PG_INT8, delays ? n : 0);
     for (size_t i = 0; i < n && delays; i++)
         jobq__pgsql_put_int8(p, items[i].delay_ms > 0 ? items[i].delay_ms : 0);
     jobq__pgsql_end(p);
-    jobq__pgsql_array(p, PG_INT8, moments ? n : 0);
-    for (size_t i = 0; i < n && moments; i++)
+    jobq__pgsql_array(p, PG_INT8, timestamps ? n : 0);
+    for (size_t i = 0; i < n && timestamps; i++)
         jobq__pgsql_put_int8(p, items[i].at_ms > 0 ? items[i].at_ms : 0);
     jobq__pgsql_end(p);
 }
 
-/* -1: a held key is left alone; else it is replaced, 0 = however late. */
+/* Returns -1 if the push does not replace, and otherwise its max_wait_ms (0 = no limit). */
 static int64_t wait_of(const jobq_push *item)
 {
     if (!item->unique.p || item->on_duplicate != JOBQ_DUPLICATE_REPLACE)
@@ -143,7 +143,7 @@ static void put_waits(pgsql_params *p, const jobq_push *items, size_t n)
     jobq__pgsql_end(p);
 }
 
-static void read_refusal(const PGresult *res, int row, int column, jobq_push *item)
+static void read_item_result(const PGresult *res, int row, int column, jobq_push *item)
 {
     size_t length = (size_t)PQgetlength(res, row, column + 1);
 
@@ -154,7 +154,7 @@ static void read_refusal(const PGresult *res, int row, int column, jobq_push *it
     }
 }
 
-static void read_refusals(const PGresult *res, jobq_push *items, size_t n)
+static void read_item_results(const PGresult *res, jobq_push *items, size_t n)
 {
     for (size_t i = 0; i < n; i++)
         items[i].result = 0;
@@ -162,7 +162,7 @@ static void read_refusals(const PGresult *res, jobq_push *items, size_t n)
         int64_t at = jobq__pgsql_get(res, row, 0) - 1;
 
         if (at >= 0 && at < (int64_t)n)
-            read_refusal(res, row, 1, &items[at]);
+            read_item_result(res, row, 1, &items[at]);
     }
 }
 
@@ -171,8 +171,7 @@ int64_t jobq__pgsql_due_of(const jobq_push *item)
     return item->at_ms > 0 ? item->at_ms : item->delay_ms > 0 ? -item->delay_ms : 0;
 }
 
-/* What most pushes are: nobody can have that id, no unique key is asked for, and the session is
- * ours. */
+/* The fast path applies to the common case: a generated id, no unique key and no pooler. */
 static bool is_plain(const pgsql_store *store, const jobq_push *item)
 {
     return item->fresh_id && !item->unique.p && !store->pooled;
@@ -205,7 +204,7 @@ static int push_plain(pgsql_store *store, jobq_push *item)
     return 0;
 }
 
-/* Judges also what stands against it. */
+/* Pushes one job with the checks for a duplicate id and a key conflict. */
 int jobq__pgsql_push_judged(pgsql_store *store, jobq_push *item)
 {
     pgsql_params p = {0};
@@ -223,7 +222,7 @@ int jobq__pgsql_push_judged(pgsql_store *store, jobq_push *item)
     rc = jobq__pgsql_run(store, ST_PUSH_SINGLE, PUSH_SINGLE, &p, true, &res);
     if (rc < 0)
         return rc;
-    read_refusal(res, 0, 0, item);
+    read_item_result(res, 0, 0, item);
     PQclear(res);
     return 0;
 }
@@ -247,19 +246,19 @@ static int push(pgsql_store *store, jobq_push *items, size_t n)
     int rc;
 
     put_slices(&p, PG_TEXT, items, n, id_of);
-    put_alike(&p, PG_TEXT, items, n, queue_of);
-    put_alike(&p, PG_TEXT, items, n, name_of);
+    put_compacted(&p, PG_TEXT, items, n, queue_of);
+    put_compacted(&p, PG_TEXT, items, n, name_of);
     put_versions(&p, items, n);
     put_ranks(&p, items, n);
     put_times(&p, items, n);
-    put_alike(&p, PG_BYTEA, items, n, unique_of);
-    put_alike(&p, PG_BYTEA, items, n, header_of);
+    put_compacted(&p, PG_BYTEA, items, n, unique_of);
+    put_compacted(&p, PG_BYTEA, items, n, header_of);
     put_slices(&p, PG_BYTEA, items, n, body_of);
     put_waits(&p, items, n);
     rc = jobq__pgsql_run(store, ST_PUSH, PUSH, &p, true, &res);
     if (rc < 0)
         return rc;
-    read_refusals(res, items, n);
+    read_item_results(res, items, n);
     PQclear(res);
     return 0;
 }

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The store's statements for the caller's own transaction (rules B8, O1): calls of functions of the
- * schema. Every value is a text or a number, bytes as '\x…', with a cast: so it passes through
- * clients that send everything as text.
+ * Builds statements for the application's own transaction. Every parameter is a string or an
+ * integer with an explicit cast, and bytes are hex-encoded, so the statements also work with
+ * clients that send all parameters as text.
  */
 #include <string.h>
 
@@ -29,7 +29,8 @@ static jobq_param text(jobq_slice s)
     return (jobq_param){.type = s.p ? JOBQ_PARAM_TEXT : JOBQ_PARAM_NULL, .bytes = s};
 }
 
-/* In the batch; p NULL where the slice is absent or memory is. */
+/* Encodes bytes as "\x..." in the batch. The result has no bytes if `s` is absent or allocation
+ * fails. */
 static jobq_param hex(jobq_batch *out, jobq_slice s)
 {
     static const char digits[] = "0123456789abcdef";
@@ -47,8 +48,8 @@ static jobq_param hex(jobq_batch *out, jobq_slice s)
     return (jobq_param){.type = JOBQ_PARAM_TEXT, .bytes = {to, s.n * 2 + 2}};
 }
 
-static int answer(pgsql_store *store, jobq_request *r, const char *sql, const jobq_param *params,
-                  size_t count)
+static int build_statement(pgsql_store *store, jobq_request *r, const char *sql,
+                           const jobq_param *params, size_t count)
 {
     char *expanded = jobq__pgsql_expand(store, sql);
     int rc = expanded ? jobq__request_answer(r, expanded, params, count) : jobq__error_nomem();
@@ -57,7 +58,7 @@ static int answer(pgsql_store *store, jobq_request *r, const char *sql, const jo
     return rc;
 }
 
-static int request_push(pgsql_store *store, jobq_request *r)
+static int build_push(pgsql_store *store, jobq_request *r)
 {
     const jobq_push *item = r->push;
     const bool replaces = item->unique.p && item->on_duplicate == JOBQ_DUPLICATE_REPLACE;
@@ -80,10 +81,10 @@ static int request_push(pgsql_store *store, jobq_request *r)
         return jobq__error_set_driver(
             JOBQ_EUNSUPPORTED, 0, "postgresql", 0,
             "postgresql: a push in the caller's transaction takes no guard");
-    return answer(store, r, PUSH, params, sizeof(params) / sizeof(params[0]));
+    return build_statement(store, r, PUSH, params, sizeof(params) / sizeof(params[0]));
 }
 
-static int request_done(pgsql_store *store, jobq_request *r)
+static int build_done(pgsql_store *store, jobq_request *r)
 {
     const jobq_settlement *s = r->done;
     const jobq_param params[] = {
@@ -97,10 +98,10 @@ static int request_done(pgsql_store *store, jobq_request *r)
         hex(r->out, s->history),
     };
 
-    return answer(store, r, DONE, params, sizeof(params) / sizeof(params[0]));
+    return build_statement(store, r, DONE, params, sizeof(params) / sizeof(params[0]));
 }
 
 int jobq__pgsql_request(void *handle, jobq_request *r)
 {
-    return r->push ? request_push(handle, r) : request_done(handle, r);
+    return r->push ? build_push(handle, r) : build_done(handle, r);
 }

@@ -178,7 +178,7 @@ static int migrate(pgsql_store *store)
     rc = jobq__pgsql_command(store, begin);
     rc = rc ? rc : migrate_locked(store);
     rc = rc ? rc : jobq__pgsql_command(store, "COMMIT");
-    store->suspect |= rc < 0; /* disconnecting rolls back */
+    store->broken |= rc < 0; /* disconnecting rolls back */
     return rc;
 }
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Settlements on the wire. Those that only end a job travel as two arrays; the others with their
- * counters and texts, and with the jobs that follow them.
+ * Encodes settlements and decodes their results. Plain completions are sent as two compact arrays.
+ * All other settlements include their counters, details and failure-hook jobs.
  */
 #include <stdlib.h>
 
@@ -11,20 +11,21 @@
 
 enum { OTHER_NUMBERS = 14 };
 
-/* ---- settlements, sent ----------------------------------------------------------------------- */
+/* ---- encoding settlements -------------------------------------------------------------------- */
 
 static int64_t nonce_of(const jobq_lease_token *token)
 {
     return (int64_t)token->word[2];
 }
 
-/* Only the end of a job. */
+/* A plain completion only deletes the job. */
 static bool is_plain(const jobq_settlement *s)
 {
     return s->op == JOBQ_OP_DONE && s->keep_ms <= 0 && !s->follow;
 }
 
-/* Is one hand-out settled in both ways? Then the first one counts, so all go in order. */
+/* Returns whether a job has both a plain and another settlement. Their order then matters, so the
+ * whole batch is sent in the full format. */
 static bool is_mixed(const jobq_settlement *s, size_t n)
 {
     for (size_t i = 0; i < n; i++)
@@ -71,8 +72,8 @@ static void put_other(pgsql_params *p, const jobq_settlement *s)
         jobq__pgsql_put_int8(p, numbers[i]);
 }
 
-static void put_texts(pgsql_params *p, const jobq_settlement *s, size_t n, size_t others,
-                      bool history)
+static void put_details(pgsql_params *p, const jobq_settlement *s, size_t n, size_t others,
+                        bool history)
 {
     jobq__pgsql_array(p, PG_BYTEA, others);
     for (size_t i = 0; i < n; i++)
@@ -94,8 +95,8 @@ static void put_others(pgsql_params *p, const jobq_settlement *s, size_t n, size
         if (others == n || !is_plain(&s[i]))
             put_other(p, &s[i]);
     jobq__pgsql_end(p);
-    put_texts(p, s, n, others, false);
-    put_texts(p, s, n, others, true);
+    put_details(p, s, n, others, false);
+    put_details(p, s, n, others, true);
 }
 
 static size_t count_plain(const jobq_settlement *s, size_t n)
@@ -116,7 +117,7 @@ void jobq__pgsql_put_settlements(pgsql_params *p, const jobq_settlement *s, size
     put_others(p, s, n, n - plain);
 }
 
-/* They are numbered like put_others. */
+/* The array is parallel to those of put_others. */
 void jobq__pgsql_put_outcomes(pgsql_params *p, const jobq_settlement *s, size_t n)
 {
     const size_t others = n - count_plain(s, n);
@@ -135,9 +136,9 @@ void jobq__pgsql_put_outcomes(pgsql_params *p, const jobq_settlement *s, size_t 
     jobq__pgsql_end(p);
 }
 
-/* ---- what follows ---------------------------------------------------------------------------- */
+/* ---- failure-hook jobs ----------------------------------------------------------------------- */
 
-static void put_follow_numbers(pgsql_params *p, int64_t at, const jobq_push *follow)
+static void put_hook_numbers(pgsql_params *p, int64_t at, const jobq_push *follow)
 {
     jobq__pgsql_put_int8(p, at);
     jobq__pgsql_put_int8(p, follow->version);
@@ -145,7 +146,7 @@ static void put_follow_numbers(pgsql_params *p, int64_t at, const jobq_push *fol
     jobq__pgsql_put_int8(p, jobq__pgsql_due_of(follow));
 }
 
-static void put_follow_parts(pgsql_params *p, const jobq_push *follow)
+static void put_hook_slices(pgsql_params *p, const jobq_push *follow)
 {
     const jobq_slice parts[] = {follow->id,     follow->queue,  follow->name,
                                 follow->unique, follow->header, follow->body};
@@ -162,16 +163,16 @@ void jobq__pgsql_put_follow(pgsql_params *p, const jobq_push *follow)
         return;
     }
     jobq__pgsql_array(p, PG_INT8, 4);
-    put_follow_numbers(p, 1, follow);
+    put_hook_numbers(p, 1, follow);
     jobq__pgsql_end(p);
     jobq__pgsql_array(p, PG_BYTEA, 6);
-    put_follow_parts(p, follow);
+    put_hook_slices(p, follow);
     jobq__pgsql_end(p);
 }
 
-/* They are numbered like the settlements that travel with their counters; those with a follower
- * all do. */
-static void put_all_follows(pgsql_params *p, const jobq_settlement *s, size_t n, bool numbers)
+/* Each hook job refers to its settlement by its position in put_others. A settlement with a hook
+ * job is never plain. */
+static void put_all_hooks(pgsql_params *p, const jobq_settlement *s, size_t n, bool numbers)
 {
     const bool all = count_plain(s, n) == 0;
     int64_t at = 0;
@@ -179,30 +180,30 @@ static void put_all_follows(pgsql_params *p, const jobq_settlement *s, size_t n,
     for (size_t i = 0; i < n; i++) {
         at += all || !is_plain(&s[i]);
         if (s[i].follow && numbers)
-            put_follow_numbers(p, at, s[i].follow);
+            put_hook_numbers(p, at, s[i].follow);
         else if (s[i].follow)
-            put_follow_parts(p, s[i].follow);
+            put_hook_slices(p, s[i].follow);
     }
     jobq__pgsql_end(p);
 }
 
 void jobq__pgsql_put_follows(pgsql_params *p, const jobq_settlement *s, size_t n)
 {
-    size_t follows = 0;
+    size_t hook_count = 0;
 
     for (size_t i = 0; i < n; i++)
-        follows += s[i].follow != NULL;
-    if (follows == 0) {
+        hook_count += s[i].follow != NULL;
+    if (hook_count == 0) {
         jobq__pgsql_put_follow(p, NULL);
         return;
     }
-    jobq__pgsql_array(p, PG_INT8, follows * 4);
-    put_all_follows(p, s, n, true);
-    jobq__pgsql_array(p, PG_BYTEA, follows * 6);
-    put_all_follows(p, s, n, false);
+    jobq__pgsql_array(p, PG_INT8, hook_count * 4);
+    put_all_hooks(p, s, n, true);
+    jobq__pgsql_array(p, PG_BYTEA, hook_count * 6);
+    put_all_hooks(p, s, n, false);
 }
 
-/* ---- settlements, answered ------------------------------------------------------------------- */
+/* ---- decoding results ------------------------------------------------------------------------ */
 
 typedef struct {
     int64_t seq, nonce;
@@ -216,13 +217,13 @@ static int compare_settled(const void *a, const void *b)
     return left->seq < right->seq ? -1 : left->seq > right->seq;
 }
 
-static void judge(jobq_settlement *s, settled *list, size_t n)
+static void set_result(jobq_settlement *s, settled *list, size_t n)
 {
     settled key = {.seq = (int64_t)s->token.word[0]};
     settled *found = n ? bsearch(&key, list, n, sizeof(*list), compare_settled) : NULL;
 
     s->result = JOBQ_ELEASE;
-    /* As often as it was settled: progress, say, and then the end. */
+    /* A job can occur more than once, for example with progress and then its completion. */
     for (; found && found > list && found[-1].seq == key.seq; found--)
         ;
     for (; found && found < list + n && found->seq == key.seq; found++)
@@ -246,7 +247,7 @@ int jobq__pgsql_read_settled(pgsql_array *meta, jobq_exchange *x)
         list[i].nonce = jobq__pgsql_array_int(meta);
     qsort(list, n, sizeof(*list), compare_settled);
     for (size_t i = 0; i < x->settle_count; i++)
-        judge(&x->settle[i], list, n);
+        set_result(&x->settle[i], list, n);
     jobq__free(list);
     return 0;
 }

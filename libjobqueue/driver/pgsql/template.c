@@ -50,7 +50,7 @@ static const struct {
     {"{MAX_COUNTER}", INT64_C(1) << 61},
     {"{MAX_SECONDS}", 315619200}, /* ten years */
     {"{METRIC_MINUTES}", 1440},
-    /* A job that becomes ready this late may be below a low-water mark (LAG_MS in floors.c). */
+    /* A job that becomes ready this late may be below a low-water mark (LAG_MS in scan_start.c). */
     {"{LATE_MS}", 800},
 };
 

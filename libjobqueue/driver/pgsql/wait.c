@@ -18,43 +18,44 @@
 #include "util/clock.h"
 #include "util/error.h"
 
-#define LOOK "SELECT * FROM @.poll($1, $2, $3, $4, $5, $6, $7, $8)"
+#define POLL "SELECT * FROM @.poll($1, $2, $3, $4, $5, $6, $7, $8)"
 #define ENDED "SELECT @.has_ended($1)"
 
-enum { JOB_MARK = 2, JOB_LOOK_US = 1000000 }; /* ends that nobody tells of are looked for */
+/* An awaited job is also polled, because it can finish without a notification. */
+enum { JOB_MARK = 2, JOB_CHECK_US = 1000000 };
 enum {
-    REGISTERED_MS = 60000, /* how long a registration holds */
-    RENEW_US = 35000000,   /* with less than that left it is renewed */
-    SAFETY_US = 30000000,  /* the longest time without a look */
-    EMPTY_US = 20000000,   /* how long an exchange's word is trusted */
-    CONTROL_MS = 900,      /* the longest gap of polling by who obeys */
+    REGISTERED_MS = 60000, /* lifetime of a registration */
+    RENEW_US = 35000000,   /* renew it when less than this remains */
+    SAFETY_US = 30000000,  /* maximum interval between checks */
+    EMPTY_US = 20000000,   /* how long an exchange's "empty" result is trusted */
+    CONTROL_MS = 900,      /* maximum polling interval when watching the control version */
     FAR_MS = 1000000000
 };
-/* After registering: when to look once more. */
-static const int64_t look_again_us[] = {10000, 100000};
-enum { LOOKS = sizeof(look_again_us) / sizeof(look_again_us[0]) };
+/* The times after registering at which the queues are checked again. */
+static const int64_t recheck_us[] = {10000, 100000};
+enum { RECHECKS = sizeof(recheck_us) / sizeof(recheck_us[0]) };
 
 typedef struct {
     const jobq_wait *w;
-    int64_t hash;    /* of the queues */
-    int64_t end_us;  /* INT64_MAX = none */
-    int64_t due_us;  /* when the next delayed job is due */
-    int64_t look_us; /* the next look by plan */
-    int step;        /* in look_again_us; LOOKS = at its end */
+    int64_t hash;     /* of the queues */
+    int64_t end_us;   /* INT64_MAX = none */
+    int64_t due_us;   /* when the next delayed job is due */
+    int64_t check_us; /* time of the next scheduled check */
+    int step;         /* index into recheck_us; RECHECKS when finished */
     int64_t poll_ms;
-    char job[131]; /* what its end is told to, "" = none */
-} waiting;
+    char job[131]; /* JOB_MARK and the awaited job's id, "" = none */
+} wait_state;
 
-/* ---- what is known before a look ------------------------------------------------------------- */
+/* ---- state from the last exchange ------------------------------------------------------------ */
 
-/* Of those of an exchange without the hidden ones: they are waited for along with the others, but
- * asked only now and then. */
-static int64_t hash_queues(const jobq_slice *queues, size_t n, bool hidden_too)
+/* Comparisons with an exchange omit internal queues, because a worker always waits for them but
+ * fetches from them only occasionally. */
+static int64_t hash_queues(const jobq_slice *queues, size_t n, bool include_internal)
 {
     uint64_t hash = PG_HASH_BEGIN;
 
     for (size_t i = 0; i < n; i++) {
-        if (!hidden_too && jobq__queue_is_hidden(queues[i]))
+        if (!include_internal && jobq__queue_is_hidden(queues[i]))
             continue;
         hash = jobq__pgsql_hash(hash, queues[i]);
         hash = jobq__pgsql_hash(hash, jobq__slice("\xff", 1)); /* no name has this byte */
@@ -68,9 +69,9 @@ void jobq__pgsql_note_exchange(pgsql_store *store, const jobq_exchange *x, size_
     int64_t now_us = jobq__clock_mono_us();
 
     if (got > 0)
-        store->vain_gap_ms = 0;
-    store->vain = store->look_answered && got == 0;
-    store->look_answered = false;
+        store->miss_backoff_ms = 0;
+    store->fetch_missed = store->check_found_job && got == 0;
+    store->check_found_job = false;
     store->empty_us = 0;
     if (!x->exhausted || store->idle_until_us == 0)
         return;
@@ -81,15 +82,15 @@ void jobq__pgsql_note_exchange(pgsql_store *store, const jobq_exchange *x, size_
                               : INT64_MAX;
 }
 
-/* ---- a look ---------------------------------------------------------------------------------- */
+/* ---- checking for jobs ----------------------------------------------------------------------- */
 
-static bool must_register(const pgsql_store *store, const waiting *v)
+static bool must_register(const pgsql_store *store, const wait_state *v)
 {
     return store->listening && (v->w->queue_count > 0 || v->job[0]) &&
            (store->idle_until_us - jobq__clock_mono_us() < RENEW_US || store->idle_hash != v->hash);
 }
 
-static void note_registered(pgsql_store *store, waiting *v)
+static void record_registration(pgsql_store *store, wait_state *v)
 {
     bool fresh = store->idle_until_us == 0 || store->idle_hash != v->hash;
 
@@ -99,14 +100,13 @@ static void note_registered(pgsql_store *store, waiting *v)
         store->registered_us = jobq__clock_mono_us();
 }
 
-/* Does the caller know another control value than the store? */
-static bool is_told(const pgsql_store *store, const jobq_wait *w)
+static bool has_control_changed(const pgsql_store *store, const jobq_wait *w)
 {
     return w->control && *w->control != store->control;
 }
 
-/* Has the job that is waited for ended, or is it none of ours? */
-static int is_over(pgsql_store *store, const waiting *v)
+/* Returns JOBQ_WAIT_JOBS if the awaited job has finished or does not exist. */
+static int check_job(pgsql_store *store, const wait_state *v)
 {
     pgsql_params p = {0};
     PGresult *res;
@@ -123,8 +123,8 @@ static int is_over(pgsql_store *store, const waiting *v)
     return rc;
 }
 
-/* What was found: JOBQ_WAIT_JOBS, JOBQ_WAIT_CONTROL, 0 = nothing. */
-static int read_look(pgsql_store *store, waiting *v, const PGresult *res, int64_t floor)
+/* Returns JOBQ_WAIT_JOBS, JOBQ_WAIT_CONTROL, or 0 if nothing was found. */
+static int read_check_result(pgsql_store *store, wait_state *v, const PGresult *res, int64_t mark)
 {
     int64_t now_us = jobq__clock_mono_us(), now_ms = jobq__pgsql_get(res, 0, 0),
             due_ms = jobq__pgsql_get(res, 0, 2);
@@ -132,18 +132,18 @@ static int read_look(pgsql_store *store, waiting *v, const PGresult *res, int64_
     due_ms = v->w->queue_count > 0 ? due_ms : 0;
     v->due_us =
         due_ms > 0 && due_ms - now_ms < FAR_MS ? now_us + (due_ms - now_ms) * 1000 : INT64_MAX;
-    jobq__pgsql_due_passed(store, floor, jobq__pgsql_get(res, 0, 3), false, now_ms);
+    jobq__pgsql_due_passed(store, mark, jobq__pgsql_get(res, 0, 3), false, now_ms);
     store->control = jobq__pgsql_get(res, 0, 4);
     if (jobq__pgsql_get(res, 0, 1) || (due_ms > 0 && due_ms <= now_ms))
         return JOBQ_WAIT_JOBS;
     store->wakeup_count = 0; /* their jobs have been reserved */
-    return is_told(store, v->w) ? JOBQ_WAIT_CONTROL : 0;
+    return has_control_changed(store, v->w) ? JOBQ_WAIT_CONTROL : 0;
 }
 
-static int look(pgsql_store *store, waiting *v)
+static int check(pgsql_store *store, wait_state *v)
 {
     bool registering = must_register(store, v);
-    int64_t floor = jobq__pgsql_due_floor(store);
+    int64_t mark = jobq__pgsql_due_floor(store);
     pgsql_params p = {0};
     PGresult *res;
     int rc;
@@ -161,18 +161,18 @@ static int look(pgsql_store *store, waiting *v)
     else
         jobq__pgsql_null(&p, PG_INT8);
     jobq__pgsql_int(&p, REGISTERED_MS);
-    jobq__pgsql_int(&p, floor);
-    rc = jobq__pgsql_run(store, ST_LOOK, LOOK, &p, false, &res);
+    jobq__pgsql_int(&p, mark);
+    rc = jobq__pgsql_run(store, ST_POLL, POLL, &p, false, &res);
     if (rc < 0)
         return rc;
     if (registering)
-        note_registered(store, v);
-    rc = read_look(store, v, res, floor);
+        record_registration(store, v);
+    rc = read_check_result(store, v, res, mark);
     PQclear(res);
-    return rc ? rc : is_over(store, v);
+    return rc ? rc : check_job(store, v);
 }
 
-/* From the start of each line and whatever is locked; registers nobody. */
+/* Ignores low-water marks and row locks, and does not register a listener. */
 int jobq__pgsql_is_any_ready(pgsql_store *store, const jobq_slice *queues, size_t count,
                              bool *ready_out)
 {
@@ -185,7 +185,7 @@ int jobq__pgsql_is_any_ready(pgsql_store *store, const jobq_slice *queues, size_
     jobq__pgsql_null(&p, PG_INT8);
     jobq__pgsql_int(&p, 0);
     jobq__pgsql_int(&p, 0);
-    rc = jobq__pgsql_run(store, ST_LOOK, LOOK, &p, false, &res);
+    rc = jobq__pgsql_run(store, ST_POLL, POLL, &p, false, &res);
     if (rc < 0)
         return rc;
     *ready_out = jobq__pgsql_get(res, 0, 1) != 0;
@@ -207,7 +207,7 @@ static int listen(pgsql_store *store)
     return store->listening ? 0 : jobq__error_code();
 }
 
-static bool concerns(const waiting *v, const char *text)
+static bool is_awaited(const wait_state *v, const char *text)
 {
     const jobq_wait *w = v->w;
 
@@ -221,29 +221,29 @@ static bool concerns(const waiting *v, const char *text)
 
 typedef struct {
     bool ready, earlier, control;
-} notes;
+} notifications;
 
-/* What has arrived. */
-static notes drain(pgsql_store *store, const waiting *v)
+/* Processes the notifications received so far. */
+static notifications drain(pgsql_store *store, const wait_state *v)
 {
-    notes seen = {false, false, false};
-    PGnotify *note;
+    notifications seen = {false, false, false};
+    PGnotify *notification;
 
-    while ((note = PQnotifies(store->conn)) != NULL) {
-        const char *text = note->extra;
+    while ((notification = PQnotifies(store->conn)) != NULL) {
+        const char *text = notification->extra;
 
         if (text[0] == PG_NOTIFY_CONTROL[0]) {
             seen.control = true;
         } else if (text[0] == PG_NOTIFY_WAKEUP[0]) {
-            if (concerns(v, jobq__pgsql_wakeup_queue(text + 1)))
+            if (is_awaited(v, jobq__pgsql_wakeup_queue(text + 1)))
                 seen.ready |= !jobq__pgsql_wakeup_add(store, text + 1);
         } else if (text[0] == PG_NOTIFY_ACKNOWLEDGED[0]) {
             jobq__pgsql_wakeup_cancel(store, text + 1);
-        } else if (text[0] && concerns(v, text + 1)) {
+        } else if (text[0] && is_awaited(v, text + 1)) {
             seen.ready |= text[0] == PG_NOTIFY_READY[0];
             seen.earlier |= text[0] == PG_NOTIFY_DELAYED[0];
         }
-        PQfreemem(note);
+        PQfreemem(notification);
     }
     return seen;
 }
@@ -255,25 +255,25 @@ static int64_t longest_gap_ms(const jobq_wait *w)
     return w->control && w->poll_ms > CONTROL_MS ? CONTROL_MS : w->poll_ms;
 }
 
-static void plan_next(const pgsql_store *store, waiting *v)
+static void plan_next(const pgsql_store *store, wait_state *v)
 {
     int64_t now_us = jobq__clock_mono_us();
 
-    while (v->step < LOOKS && store->registered_us + look_again_us[v->step] <= now_us)
+    while (v->step < RECHECKS && store->registered_us + recheck_us[v->step] <= now_us)
         v->step++;
     if (!store->listening) {
-        v->look_us = now_us + jobq__poll_gap(&v->poll_ms, longest_gap_ms(v->w)) * 1000;
-    } else if (v->step < LOOKS) {
-        v->look_us = store->registered_us + look_again_us[v->step++];
+        v->check_us = now_us + jobq__poll_gap(&v->poll_ms, longest_gap_ms(v->w)) * 1000;
+    } else if (v->step < RECHECKS) {
+        v->check_us = store->registered_us + recheck_us[v->step++];
     } else {
-        v->look_us = now_us + (v->job[0] ? JOB_LOOK_US : SAFETY_US);
+        v->check_us = now_us + (v->job[0] ? JOB_CHECK_US : SAFETY_US);
     }
 }
 
-static int poll_once(const pgsql_store *store, const waiting *v, struct pollfd fds[2])
+static int poll_once(const pgsql_store *store, const wait_state *v, struct pollfd fds[2])
 {
     int64_t now_us = jobq__clock_mono_us(), wakeup_us = jobq__pgsql_wakeup_next_us(store);
-    int64_t until = v->look_us < v->due_us ? v->look_us : v->due_us;
+    int64_t until = v->check_us < v->due_us ? v->check_us : v->due_us;
 
     until = v->end_us < until ? v->end_us : until;
     until = wakeup_us < until ? wakeup_us : until;
@@ -282,14 +282,14 @@ static int poll_once(const pgsql_store *store, const waiting *v, struct pollfd f
     return jobq__poll_us(fds, 2, until - now_us);
 }
 
-enum { ROUND_AGAIN, ROUND_LOOK, ROUND_WOKEN, ROUND_END, ROUND_JOBS, ROUND_TOLD };
+enum { ROUND_AGAIN, ROUND_CHECK, ROUND_WOKEN, ROUND_END, ROUND_JOBS, ROUND_CONTROL };
 
-/* One round after a fruitless look. */
-static int wait_round(pgsql_store *store, const waiting *v)
+/* Sleeps until the next event or timer. Returns a ROUND_ value or an error. */
+static int wait_round(pgsql_store *store, const wait_state *v)
 {
     struct pollfd fds[2] = {{0}};
     /* Notifications that arrived along with a result do not make the socket readable. */
-    notes seen = drain(store, v);
+    notifications seen = drain(store, v);
     const bool notified = seen.ready | seen.earlier | seen.control;
     int64_t now_us;
 
@@ -307,74 +307,75 @@ static int wait_round(pgsql_store *store, const waiting *v)
     if (seen.ready || now_us >= v->due_us)
         return ROUND_JOBS;
     if (seen.control && v->w->control)
-        return ROUND_TOLD;
-    if (seen.earlier || now_us >= v->look_us)
-        return ROUND_LOOK;
+        return ROUND_CONTROL;
+    if (seen.earlier || now_us >= v->check_us)
+        return ROUND_CHECK;
     return now_us >= v->end_us ? ROUND_END : ROUND_AGAIN;
 }
 
-/* An exchange has just found nothing, and pushes since then would have told us: no need to look. */
-static bool trust_exchange(pgsql_store *store, waiting *v)
+/* The first check can be skipped if an exchange has just found the queues empty and any later push
+ * would have sent a notification. */
+static bool trust_exchange(pgsql_store *store, wait_state *v)
 {
     int64_t now_us = jobq__clock_mono_us();
 
     if (v->job[0] || must_register(store, v) || !store->listening || store->empty_us == 0 ||
-        is_told(store, v->w) ||
+        has_control_changed(store, v->w) ||
         store->empty_hash != hash_queues(v->w->queues, v->w->queue_count, false) ||
-        now_us - store->registered_us < 2 * look_again_us[LOOKS - 1] ||
+        now_us - store->registered_us < 2 * recheck_us[RECHECKS - 1] ||
         now_us - store->empty_us > EMPTY_US || now_us >= store->empty_due_us)
         return false;
     v->due_us = store->empty_due_us;
     return true;
 }
 
-static const int answers[] = {[ROUND_WOKEN] = JOBQ_WAIT_WOKEN,
-                              [ROUND_END] = JOBQ_WAIT_TIMEOUT,
-                              [ROUND_JOBS] = JOBQ_WAIT_JOBS,
-                              [ROUND_TOLD] = JOBQ_WAIT_CONTROL};
+static const int wait_results[] = {[ROUND_WOKEN] = JOBQ_WAIT_WOKEN,
+                                   [ROUND_END] = JOBQ_WAIT_TIMEOUT,
+                                   [ROUND_JOBS] = JOBQ_WAIT_JOBS,
+                                   [ROUND_CONTROL] = JOBQ_WAIT_CONTROL};
 
-/* The look found something ready. When it did so before and the exchange then got nothing, somebody
- * has it locked: it is tried again after a while, without spinning. */
-static int answer_look(pgsql_store *store, waiting *v)
+/* If the previous check also found a job but the exchange reserved nothing, another transaction has
+ * locked it. Back off in that case, to avoid a busy loop. */
+static int report_ready(pgsql_store *store, wait_state *v)
 {
     int rc = ROUND_JOBS;
 
-    if (store->vain && is_told(store, v->w))
+    if (store->fetch_missed && has_control_changed(store, v->w))
         return JOBQ_WAIT_CONTROL;
-    store->look_answered = true;
-    if (store->vain) {
+    store->check_found_job = true;
+    if (store->fetch_missed) {
         store->wakeup_count = 0;
         v->due_us = jobq__clock_mono_us() +
-                    jobq__poll_gap(&store->vain_gap_ms, longest_gap_ms(v->w)) * 1000;
-        v->look_us = INT64_MAX;
+                    jobq__poll_gap(&store->miss_backoff_ms, longest_gap_ms(v->w)) * 1000;
+        v->check_us = INT64_MAX;
         do
             rc = wait_round(store, v);
-        while (rc == ROUND_AGAIN || rc == ROUND_LOOK);
+        while (rc == ROUND_AGAIN || rc == ROUND_CHECK);
     }
-    return rc < 0 ? rc : answers[rc];
+    return rc < 0 ? rc : wait_results[rc];
 }
 
-static int wait_loop(pgsql_store *store, waiting *v)
+static int wait_loop(pgsql_store *store, wait_state *v)
 {
     bool known = trust_exchange(store, v);
 
     for (;;) {
-        int rc = known ? 0 : look(store, v);
+        int rc = known ? 0 : check(store, v);
 
         known = false;
         if (rc != 0)
-            return rc == JOBQ_WAIT_JOBS ? answer_look(store, v) : rc;
-        store->vain = false; /* what comes from now on is new */
+            return rc == JOBQ_WAIT_JOBS ? report_ready(store, v) : rc;
+        store->fetch_missed = false; /* no locked job remains */
         plan_next(store, v);
         do
             rc = wait_round(store, v);
         while (rc == ROUND_AGAIN);
-        if (rc != ROUND_LOOK && rc != ROUND_TOLD)
-            return rc < 0 ? rc : answers[rc];
+        if (rc != ROUND_CHECK && rc != ROUND_CONTROL)
+            return rc < 0 ? rc : wait_results[rc];
     }
 }
 
-static void name_job(waiting *v)
+static void name_job(wait_state *v)
 {
     const jobq_slice id = v->w->job;
 
@@ -387,7 +388,7 @@ static void name_job(waiting *v)
 int jobq__pgsql_wait(void *handle, const jobq_wait *w)
 {
     pgsql_store *store = handle;
-    waiting v = {.w = w, .end_us = INT64_MAX, .due_us = INT64_MAX};
+    wait_state v = {.w = w, .end_us = INT64_MAX, .due_us = INT64_MAX};
     int rc = jobq__pgsql_enter(store, false);
 
     if (rc < 0)
@@ -399,7 +400,7 @@ int jobq__pgsql_wait(void *handle, const jobq_wait *w)
         v.end_us = jobq__clock_mono_us() + (w->timeout_ms < FAR_MS ? w->timeout_ms : FAR_MS) * 1000;
     rc = listen(store);
     if (rc == 0) {
-        notes seen = drain(store, &v);
+        notifications seen = drain(store, &v);
 
         if (seen.ready || seen.earlier || seen.control ||
             jobq__pgsql_wakeup_next_us(store) <= jobq__clock_mono_us())

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Counts, names of queues, mending dead jobs, the server's clock.
+ * Queue counts and names, retrying and deleting dead jobs, and the server's clock.
  */
 #include <stdlib.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Does every job stand in exactly one state (rule F1)? scripts/audit.lua looks, a page at a time.
+ * Verifies that every job is in exactly one state. scripts/audit.lua checks one page per call.
  */
 #include <string.h>
 
@@ -8,7 +8,7 @@
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
-/* "part.place"; places are entries and numbers of scans. */
+/* A cursor is "section.position", where the position is a stream entry id or a SCAN cursor. */
 static bool is_cursor(jobq_slice text)
 {
     const char *p = text.p;
@@ -21,7 +21,7 @@ static bool is_cursor(jobq_slice text)
     return true;
 }
 
-static int read_stray(rds_walk *walk, jobq_audit *a, jobq_stray ***link)
+static int read_orphan(rds_walk *walk, jobq_audit *a, jobq_stray ***link)
 {
     jobq_slice id = jobq__redis_text(walk);
     const unsigned states = (unsigned)jobq__redis_int(walk);
@@ -44,7 +44,7 @@ static int read_page(rds_store *store, const rds_value *value, jobq_audit *a)
         a->seen[i] = jobq__redis_int(&walk);
     strays = (rds_walk){value->item[6], 0};
     while (jobq__redis_more(&strays) && rc == 0)
-        rc = read_stray(&strays, a, &link);
+        rc = read_orphan(&strays, a, &link);
     if (rc == 0 && next.n > 0) {
         a->next = jobq_batch_copy(a->out, next.p, next.n);
         rc = a->next.p ? 0 : jobq__error_nomem();

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Round trips over the connection for calls, scripts by their SHA, and what error replies mean.
+ * Round trips on the command connection, script calls, and the mapping of error replies.
  */
 #include <ctype.h>
 #include <string.h>
@@ -10,24 +10,24 @@
 #include "util/clock.h"
 #include "util/error.h"
 
-/* ---- what error replies mean ----------------------------------------------------------------- */
+/* ---- error replies --------------------------------------------------------------------------- */
 
-/* NOPERM inside a script: up to Redis 7.0, which does not say which command or key, and since. */
+/* ACL errors inside a script, as worded by Redis up to 7.0 and by later versions. */
 #define NOT_ALLOWED "The user executing the script can't"
 #define ACL_FAILURE "ERR ACL failure in script"
-#define NEEDED                                                                                       \
+#define ACL_ADVICE                                                                                   \
     " (an account needs +@read +@write +@scripting +@connection +@pubsub +select +info +time, on a " \
     "Cluster +cluster, the keys ~{PREFIX* and the channels &{PREFIX*)"
 
-/* What run.lua begins such an answer with. */
+/* The prefix that run.lua gives to errors in a user statement. */
 #define REFUSED "REFUSED"
 
-/* The first row that fits; a row with a blank is looked for anywhere in the text. */
+/* The first match wins. A pattern that contains a space may occur anywhere in the message. */
 static const struct {
-    const char *word;
+    const char *pattern;
     int code, flags;
     bool reconnect;
-} refusals[] = {
+} error_map[] = {
     {"READONLY", JOBQ_EIO, JOBQ__RETRYABLE, true}, /* failover: ask again for the master */
     {"LOADING", JOBQ_EIO, JOBQ__RETRYABLE, false},
     {"MASTERDOWN", JOBQ_EIO, JOBQ__RETRYABLE, true},
@@ -38,14 +38,14 @@ static const struct {
     {"MISCONF", JOBQ_EIO, JOBQ__RETRYABLE, false}, /* the disk is full */
     {"NOREPLICAS", JOBQ_EIO, JOBQ__RETRYABLE, false},
     {"BUSY", JOBQ_EBUSY, JOBQ__RETRYABLE, false},
-    {REFUSED, JOBQ_EINVAL, 0, false}, /* a text of the caller's */
+    {REFUSED, JOBQ_EINVAL, 0, false}, /* invalid user statement */
     {"NOSCRIPT", JOBQ_EIO, JOBQ__RETRYABLE, false},
     {"NOAUTH", JOBQ_ECONF, JOBQ__FATAL, true},
     {"WRONGPASS", JOBQ_ECONF, JOBQ__FATAL, true},
     {"NOPERM", JOBQ_ECONF, JOBQ__FATAL, true},
     {NOT_ALLOWED, JOBQ_ECONF, JOBQ__FATAL, true},
     {ACL_FAILURE, JOBQ_ECONF, JOBQ__FATAL, true},
-    {"MOVED", JOBQ_EIO, JOBQ__RETRYABLE, true}, /* beyond the deadline of a Cluster's round trip */
+    {"MOVED", JOBQ_EIO, JOBQ__RETRYABLE, true}, /* redirects timed out */
     {"ASK", JOBQ_EIO, JOBQ__RETRYABLE, true},
     {"CROSSSLOT", JOBQ_ECONF, JOBQ__FATAL, true},
     {"ERR max number of clients", JOBQ_ECONNECT, JOBQ__RETRYABLE, true},
@@ -57,37 +57,38 @@ static const struct {
     {"", JOBQ_EPROTO, 0, false},
 };
 
-/* Redis 6 wraps what a script met: "ERR Error running script ... -OOM command not allowed". */
-static bool fits(const char *text, const char *word)
+/* Redis 6 wraps errors in scripts: "ERR Error running script ... -OOM command not allowed". */
+static bool error_matches(const char *text, const char *pattern)
 {
-    size_t n = strlen(word);
+    size_t n = strlen(pattern);
     const char *inner;
 
-    if (strncmp(text, word, n) == 0 && (n == 0 || !isupper((unsigned char)text[n])))
+    if (strncmp(text, pattern, n) == 0 && (n == 0 || !isupper((unsigned char)text[n])))
         return true;
-    if (strchr(word, ' ') && strncmp(text, "ERR ", 4) == 0 && strstr(text, word))
+    if (strchr(pattern, ' ') && strncmp(text, "ERR ", 4) == 0 && strstr(text, pattern))
         return true;
     inner = strstr(text, ": -");
-    return inner && n > 0 && strncmp(inner + 3, word, n) == 0;
+    return inner && n > 0 && strncmp(inner + 3, pattern, n) == 0;
 }
 
-static bool speaks_of_slots(const char *text)
+static bool is_redirect(const char *text)
 {
-    return fits(text, "MOVED") || fits(text, "ASK");
+    return error_matches(text, "MOVED") || error_matches(text, "ASK");
 }
 
-static bool speaks_of_rights(const char *text)
+static bool is_permission_error(const char *text)
 {
-    return fits(text, "NOPERM") || fits(text, NOT_ALLOWED) || fits(text, ACL_FAILURE);
+    return error_matches(text, "NOPERM") || error_matches(text, NOT_ALLOWED) ||
+           error_matches(text, ACL_FAILURE);
 }
 
-/* Redis 7 puts the hash of a script and a line of it behind what the script met. */
-static size_t length_without_place(const char *text)
+/* Redis 7 appends the script's hash and a line number to an error. */
+static size_t length_without_location(const char *text)
 {
-    static const char word[] = " script: ";
+    static const char pattern[] = " script: ";
 
-    for (const char *p = strstr(text, word); p; p = strstr(p + 1, word))
-        if (strspn(p + sizeof(word) - 1, "0123456789abcdef") == 40)
+    for (const char *p = strstr(text, pattern); p; p = strstr(p + 1, pattern))
+        if (strspn(p + sizeof(pattern) - 1, "0123456789abcdef") == 40)
             return (size_t)(p - text);
     return strlen(text);
 }
@@ -95,24 +96,25 @@ static size_t length_without_place(const char *text)
 int jobq__redis_refused(rds_store *store, const rds_value *value)
 {
     const char *text = value->type == RDS_ERROR ? value->p : "an answer that makes no sense";
-    int n = (int)length_without_place(text);
+    int n = (int)length_without_location(text);
     size_t i = 0;
 
-    while (!fits(text, refusals[i].word))
+    while (!error_matches(text, error_map[i].pattern))
         i++;
-    if (fits(text, REFUSED) && n > (int)sizeof(REFUSED)) {
+    if (error_matches(text, REFUSED) && n > (int)sizeof(REFUSED)) {
         text += sizeof(REFUSED);
         n -= (int)sizeof(REFUSED);
     }
-    if (refusals[i].reconnect)
+    if (error_map[i].reconnect)
         jobq__redis_drop(store);
-    if (!store->cluster && speaks_of_slots(text))
+    if (!store->cluster && is_redirect(text))
         return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, "redis", 0,
                                       "redis: %s (the server is part of a Redis Cluster: write "
                                       "redis-cluster://)",
                                       text);
-    return jobq__error_set_driver(refusals[i].code, refusals[i].flags, "redis", 0, "redis: %.*s%s",
-                                  n, text, speaks_of_rights(text) ? NEEDED : "");
+    return jobq__error_set_driver(error_map[i].code, error_map[i].flags, "redis", 0,
+                                  "redis: %.*s%s", n, text,
+                                  is_permission_error(text) ? ACL_ADVICE : "");
 }
 
 int jobq__redis_nonsense(rds_store *store)
@@ -124,21 +126,22 @@ int jobq__redis_nonsense(rds_store *store)
 
 /* ---- scripts --------------------------------------------------------------------------------- */
 
-/* While its slot is moved, part of a queue is here and part there: a script must run in neither
- * place. A second key that never exists makes the servers see to that (TRYAGAIN). */
-static void add_guard(rds_store *store)
+/* While a slot migrates, a queue's keys are split between two nodes and a script must run on
+ * neither. Declaring a second key that never exists makes the servers reject the call
+ * (TRYAGAIN). */
+static void add_migration_guard(rds_store *store)
 {
     jobq__buf_addc(&store->scratch, '!');
     jobq__redis_word(&store->link, store->scratch.p, store->scratch.n);
 }
 
 void jobq__redis_script(rds_store *store, rds_script_id id, const jobq_slice *queues, size_t n,
-                        size_t words)
+                        size_t argc)
 {
     rds_link *link = &store->link;
     size_t keys = n ? n : 1, all = keys + (store->cluster != NULL);
 
-    jobq__redis_begin(link, 3 + all + words);
+    jobq__redis_begin(link, 3 + all + argc);
     jobq__redis_words(link, "EVALSHA");
     jobq__redis_word(link, jobq__redis_scripts[id].sha, 40);
     jobq__redis_number(link, (int64_t)all);
@@ -151,7 +154,7 @@ void jobq__redis_script(rds_store *store, rds_script_id id, const jobq_slice *qu
         jobq__redis_word(link, store->scratch.p, store->scratch.n);
     }
     if (store->cluster)
-        add_guard(store);
+        add_migration_guard(store);
     if (store->scratch.failed)
         link->out.failed = true;
 }
@@ -187,8 +190,8 @@ void jobq__redis_ask(rds_store *store, const char *command, const char *key)
 
 /* ---- round trips ----------------------------------------------------------------------------- */
 
-/* The conversation broke off: what was sent may have been done. */
-static int broke(rds_store *store, int rc, int kind)
+/* Handles a failed round trip. Commands that were already sent may have been executed. */
+static int fail_round_trip(rds_store *store, int rc, int kind)
 {
     bool sent = store->link.out_sent > 0;
     struct jobq_error cause;
@@ -202,7 +205,7 @@ static int broke(rds_store *store, int rc, int kind)
                                   "%s (it may have been done or not)", cause.message);
 }
 
-static int converse(rds_store *store, rds_value **values, size_t n)
+static int send_and_receive(rds_store *store, rds_value **values, size_t n)
 {
     int64_t deadline = jobq__clock_mono_ms() + store->config->read_timeout_ms;
     int rc = jobq__redis_send(&store->link, deadline);
@@ -215,7 +218,7 @@ static bool lacks_script(const rds_value *value)
     return value->type == RDS_ERROR && strncmp(value->p, "NOSCRIPT", 8) == 0;
 }
 
-static void load_all(rds_link *link)
+static void add_script_loads(rds_link *link)
 {
     for (size_t i = 0; i < RDS_SCRIPTS; i++) {
         jobq__redis_begin(link, 3);
@@ -225,12 +228,12 @@ static void load_all(rds_link *link)
     }
 }
 
-/* Loads the scripts and sends again those commands that lacked theirs: they did nothing. An account
- * that may not load them hears that. */
-static int repeat(rds_store *store, rds_value **values, size_t n)
+/* Loads the scripts and resends the commands that failed with NOSCRIPT. If loading fails, its error
+ * becomes their reply. */
+static int load_scripts_and_retry(rds_store *store, rds_value **values, size_t n)
 {
     rds_link *link = &store->link;
-    rds_value *answers[RDS_SCRIPTS];
+    rds_value *replies[RDS_SCRIPTS];
     jobq__buf sent = link->out;
     size_t again = 0, *starts = jobq__arena_copy(&store->arena, link->starts, n * sizeof(*starts));
     rds_value **second = jobq__arena_alloc(&store->arena, n * sizeof(rds_value *));
@@ -240,7 +243,7 @@ static int repeat(rds_store *store, rds_value **values, size_t n)
         return jobq__error_nomem();
     memset(&link->out, 0, sizeof(link->out));
     jobq__redis_clear(link);
-    load_all(link);
+    add_script_loads(link);
     for (size_t i = 0; i < n && rc == 0; i++)
         if (lacks_script(values[i])) {
             size_t end = i + 1 < n ? starts[i + 1] : sent.n;
@@ -250,13 +253,13 @@ static int repeat(rds_store *store, rds_value **values, size_t n)
         }
     jobq__buf_free(&sent);
     if (rc == 0)
-        rc = converse(store, answers, RDS_SCRIPTS);
+        rc = send_and_receive(store, replies, RDS_SCRIPTS);
     if (rc == 0)
         rc = jobq__redis_receive(link, again, second,
                                  jobq__clock_mono_ms() + store->config->read_timeout_ms);
     for (size_t i = 0, k = 0; i < n && rc == 0; i++)
         if (lacks_script(values[i]))
-            values[i] = answers[0]->type == RDS_ERROR ? answers[0] : second[k++];
+            values[i] = replies[0]->type == RDS_ERROR ? replies[0] : second[k++];
     return rc;
 }
 
@@ -267,13 +270,13 @@ int jobq__redis_round(rds_store *store, rds_value **values, size_t n, int kind)
 
     jobq__arena_reset(&store->link.arena);
     rc = store->cluster ? jobq__redis_cluster_converse(store, values, n)
-                        : converse(store, values, n);
+                        : send_and_receive(store, values, n);
     for (size_t i = 0; i < n && rc == 0 && !store->cluster; i++)
         lacking = lacking || lacks_script(values[i]);
     if (rc == 0 && lacking)
-        rc = repeat(store, values, n);
+        rc = load_scripts_and_retry(store, values, n);
     if (rc < 0)
-        return broke(store, rc, kind);
+        return fail_round_trip(store, rc, kind);
     jobq__redis_clear(&store->link);
     return 0;
 }

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * A Redis Cluster: who has which slot, a connection to each master in use, and round trips that
- * send every command to whoever has its key. Commands are gathered as for one server. A command
- * that was answered with MOVED, ASK, TRYAGAIN or NOSCRIPT has surely not been executed: it alone is
- * sent again. Everything else that breaks is an outage.
+ * Redis Cluster client: keeps the slot table and a connection to each master in use, and routes
+ * pipelined commands by key. A command that fails with MOVED, ASK, TRYAGAIN or NOSCRIPT was not
+ * executed, so it is resent. Other failures are returned to the caller.
  */
 #include <poll.h>
 #include <stdlib.h>
@@ -14,14 +13,20 @@
 #include "util/clock.h"
 #include "util/error.h"
 
-enum { CLUSTER_PORT = 6379, PATIENCE_MS = 1000, AGAIN_MS = 20, AT_ONCE = 5, NOBODY = 0xffff };
+enum {
+    CLUSTER_PORT = 6379,
+    NODE_TIMEOUT_MS = 1000,
+    RETRY_DELAY_MS = 20,
+    IMMEDIATE_RETRIES = 5,
+    NO_OWNER = 0xffff
+};
 
 typedef struct {
     rds_address address;
     rds_link link;
-    bool master;    /* it has slots */
-    bool lacking;   /* scripts: they are loaded with the next commands */
-    size_t replies; /* awaited in this trip */
+    bool master;        /* owns at least one slot */
+    bool needs_scripts; /* load the scripts before the next command */
+    size_t replies;     /* expected in this round trip */
     rds_value **values;
 } node;
 
@@ -29,19 +34,18 @@ struct rds_cluster {
     node **nodes;
     size_t count;
     size_t preferred;          /* the node that is asked for the slot table first */
-    uint16_t owner[RDS_SLOTS]; /* place of the node, NOBODY */
-    bool known;                /* the table is there, and nothing says that it is out of date */
+    uint16_t owner[RDS_SLOTS]; /* index into `nodes`, or NO_OWNER */
+    bool known;                /* the slot table is loaded and not known to be stale */
 };
 
-/* A command that has to be answered yet. */
 typedef struct {
     size_t command;
-    node *asked; /* ASK: by this one, once; NULL = by the slot's owner */
+    node *asked; /* target of an ASK redirect; NULL = the slot's owner */
     node *sent_to;
-    size_t reply; /* its place among the replies of that node */
-} errand;
+    size_t reply; /* index into that node's replies */
+} pending_command;
 
-static int refuse(const char *what)
+static int config_error(const char *what)
 {
     return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, NULL, 0, "redis: %s", what);
 }
@@ -55,7 +59,7 @@ static node *find_node(rds_cluster *c, const rds_address *address)
     for (size_t i = 0; i < c->count; i++)
         if (jobq__redis_same_address(&c->nodes[i]->address, address))
             return c->nodes[i];
-    one = c->count < NOBODY ? jobq__zalloc(sizeof(*one)) : NULL;
+    one = c->count < NO_OWNER ? jobq__zalloc(sizeof(*one)) : NULL;
     nodes = one ? jobq__realloc(c->nodes, (c->count + 1) * sizeof(node *)) : NULL;
     if (!nodes) {
         jobq__free(one);
@@ -68,7 +72,7 @@ static node *find_node(rds_cluster *c, const rds_address *address)
     return one;
 }
 
-static size_t place_of(const rds_cluster *c, const node *one)
+static size_t node_index(const rds_cluster *c, const node *one)
 {
     size_t i = 0;
 
@@ -86,28 +90,29 @@ static int connect_node(rds_store *store, node *one, int64_t deadline_ms)
     return jobq__redis_greet_at(store, &one->link, true, &one->address, deadline_ms);
 }
 
-static int refuse_seeds(void)
+static int invalid_seeds_error(void)
 {
-    return refuse("the dsn names no servers (allowed: redis-cluster://host1:7000,host2:7001)");
+    return config_error(
+        "the dsn names no servers (allowed: redis-cluster://host1:7000,host2:7001)");
 }
 
-/* Seeds are nodes that may have no slots. */
+/* Adds the hosts of the DSN, which need not be masters. */
 static int add_seeds(rds_cluster *c, const jobq_driver_config *config)
 {
     const char *list = config->host.n ? config->host.p : "";
     rds_address address = {.port = config->port ? config->port : CLUSTER_PORT};
 
     if (!*list)
-        return refuse_seeds();
-    if (!memchr(list, ',', config->host.n)) { /* a single host has lost its port to the config */
+        return invalid_seeds_error();
+    if (!memchr(list, ',', config->host.n)) { /* the DSN parser has split off the port */
         if (config->host.n >= sizeof(address.host))
-            return refuse_seeds();
+            return invalid_seeds_error();
         memcpy(address.host, list, config->host.n + 1);
         return find_node(c, &address) ? 0 : jobq__error_nomem();
     }
     while (*list) {
         if (!jobq__redis_next_address(&list, CLUSTER_PORT, &address))
-            return refuse_seeds();
+            return invalid_seeds_error();
         if (!find_node(c, &address))
             return jobq__error_nomem();
     }
@@ -149,9 +154,9 @@ bool jobq__redis_cluster_is_up(const rds_store *store)
     return store->cluster->known;
 }
 
-/* ---- the table of slots ---------------------------------------------------------------------- */
+/* ---- the slot table -------------------------------------------------------------------------- */
 
-/* [first, last, [host, port, ...], replicas...]; without a host it is the one that was asked. */
+/* Parses [first, last, [host, port, ...], replicas...]. An empty host means the queried node. */
 static int read_range(rds_cluster *c, const node *asked, const rds_value *range)
 {
     rds_walk walk = {range, 0}, server;
@@ -176,7 +181,7 @@ static int read_range(rds_cluster *c, const node *asked, const rds_value *range)
         return jobq__error_nomem();
     one->master = true;
     for (int64_t slot = first; slot <= last; slot++)
-        c->owner[slot] = (uint16_t)place_of(c, one);
+        c->owner[slot] = (uint16_t)node_index(c, one);
     return 0;
 }
 
@@ -198,7 +203,7 @@ static int read_table(rds_store *store, const node *asked, const rds_value *valu
     return rc;
 }
 
-static int ask_table(rds_store *store, node *one, int64_t deadline_ms)
+static int query_slot_table(rds_store *store, node *one, int64_t deadline_ms)
 {
     rds_link *link = &one->link;
     rds_value *value;
@@ -219,8 +224,8 @@ static int ask_table(rds_store *store, node *one, int64_t deadline_ms)
     return rc;
 }
 
-/* Whoever answers first; one that is silent must not use up the time of the others. A refusal that
- * will never end is everybody's. */
+/* Tries the nodes in turn, each with a short timeout so that one unresponsive node cannot use up
+ * the deadline. A configuration error would occur on every node, so it ends the search. */
 static int load_table(rds_store *store)
 {
     rds_cluster *c = store->cluster;
@@ -228,9 +233,10 @@ static int load_table(rds_store *store)
     int rc = JOBQ_ECONNECT;
 
     for (size_t i = 0; i < c->count && rc != 0; i++) {
-        int64_t patience = jobq__clock_mono_ms() + PATIENCE_MS;
+        int64_t node_deadline = jobq__clock_mono_ms() + NODE_TIMEOUT_MS;
 
-        rc = ask_table(store, c->nodes[c->preferred], patience < deadline ? patience : deadline);
+        rc = query_slot_table(store, c->nodes[c->preferred],
+                              node_deadline < deadline ? node_deadline : deadline);
         if (rc < 0)
             c->preferred = (c->preferred + 1) % c->count;
         if (rc == JOBQ_ECONF || rc == JOBQ_ENOMEM)
@@ -244,12 +250,12 @@ int jobq__redis_cluster_ready(rds_store *store)
     return store->cluster->known ? 0 : load_table(store);
 }
 
-size_t jobq__redis_cluster_masters(const rds_store *store, rds_address *out, size_t most)
+size_t jobq__redis_cluster_masters(const rds_store *store, rds_address *out, size_t max)
 {
     const rds_cluster *c = store->cluster;
     size_t n = 0;
 
-    for (size_t i = 0; i < c->count && n < most; i++)
+    for (size_t i = 0; i < c->count && n < max; i++)
         if (c->nodes[i]->master)
             out[n++] = c->nodes[i]->address;
     return n;
@@ -258,15 +264,15 @@ size_t jobq__redis_cluster_masters(const rds_store *store, rds_address *out, siz
 static node *owner_of(rds_store *store, jobq_slice key)
 {
     rds_cluster *c = store->cluster;
-    size_t place;
+    size_t target;
 
-    if (!key.p) /* of no slot: whoever has the prefix's */
+    if (!key.p) /* commands without a key go to the owner of the prefix */
         key = jobq__slice(store->base.p, store->base.n);
-    place = c->owner[jobq__redis_slot(key.p, key.n)];
-    return place == NOBODY ? NULL : c->nodes[place];
+    target = c->owner[jobq__redis_slot(key.p, key.n)];
+    return target == NO_OWNER ? NULL : c->nodes[target];
 }
 
-static int refuse_slot(rds_store *store, jobq_slice key)
+static int unassigned_slot_error(rds_store *store, jobq_slice key)
 {
     store->cluster->known = false;
     return jobq__error_set_driver(JOBQ_ECONNECT, JOBQ__RETRYABLE, "redis", 0,
@@ -283,71 +289,71 @@ int jobq__redis_cluster_address(rds_store *store, jobq_slice key, rds_address *o
         return rc;
     one = owner_of(store, key);
     if (!one)
-        return refuse_slot(store, key);
+        return unassigned_slot_error(store, key);
     *out = one->address;
     return 0;
 }
 
-/* ---- what servers say about slots ------------------------------------------------------------ */
+/* ---- redirects ------------------------------------------------------------------------------- */
 
-static bool says(const rds_value *value, const char *word)
+static bool is_error(const rds_value *value, const char *prefix)
 {
-    return value->type == RDS_ERROR && strncmp(value->p, word, strlen(word)) == 0;
+    return value->type == RDS_ERROR && strncmp(value->p, prefix, strlen(prefix)) == 0;
 }
 
-/* "MOVED 3999 127.0.0.1:6381"; without a host it is the one that says so. NULL: not understood. */
-static node *read_redirect(rds_cluster *c, const node *teller, const rds_value *value,
+/* Parses "MOVED 3999 127.0.0.1:6381", where an empty host means the sender. Returns NULL on
+ * failure. */
+static node *read_redirect(rds_cluster *c, const node *sender, const rds_value *value,
                            long *slot_out)
 {
     const char *number = strchr(value->p, ' ');
-    const char *place = number ? strchr(number + 1, ' ') : NULL;
-    const char *colon = place ? strrchr(place, ':') : NULL;
-    rds_address address = teller->address;
+    const char *target = number ? strchr(number + 1, ' ') : NULL;
+    const char *colon = target ? strrchr(target, ':') : NULL;
+    rds_address address = sender->address;
 
     if (!colon)
         return NULL;
     *slot_out = strtol(number, NULL, 10);
     address.port = (int)strtol(colon + 1, NULL, 10);
-    place++;
-    if (colon > place && (size_t)(colon - place) < sizeof(address.host)) {
-        memcpy(address.host, place, (size_t)(colon - place));
-        address.host[colon - place] = '\0';
+    target++;
+    if (colon > target && (size_t)(colon - target) < sizeof(address.host)) {
+        memcpy(address.host, target, (size_t)(colon - target));
+        address.host[colon - target] = '\0';
     }
     return *slot_out < 0 || *slot_out >= RDS_SLOTS || address.port < 1 ? NULL
                                                                        : find_node(c, &address);
 }
 
-/* False: the answer stands. */
-static bool is_sent_again(rds_store *store, errand *e, const rds_value *value)
+/* Returns true if the command must be resent, or false if the reply is final. */
+static bool prepare_retry(rds_store *store, pending_command *e, const rds_value *value)
 {
     rds_cluster *c = store->cluster;
     long slot = 0;
     node *to;
 
     e->asked = NULL;
-    if (says(value, "NOSCRIPT")) {
-        e->sent_to->lacking = true;
+    if (is_error(value, "NOSCRIPT")) {
+        e->sent_to->needs_scripts = true;
         return true;
     }
-    if (says(value, "TRYAGAIN"))
+    if (is_error(value, "TRYAGAIN"))
         return true;
-    if (!says(value, "MOVED ") && !says(value, "ASK "))
+    if (!is_error(value, "MOVED ") && !is_error(value, "ASK "))
         return false;
     to = read_redirect(c, e->sent_to, value, &slot);
     if (!to)
         return false;
-    if (says(value, "ASK "))
+    if (is_error(value, "ASK "))
         e->asked = to;
     else
-        c->owner[slot] = (uint16_t)place_of(c, to);
+        c->owner[slot] = (uint16_t)node_index(c, to);
     return true;
 }
 
-/* What a reader that waits was told. */
 bool jobq__redis_cluster_note(rds_store *store, const rds_value *value)
 {
-    if (!store->cluster || (!says(value, "MOVED ") && !says(value, "ASK ") &&
-                            !says(value, "TRYAGAIN") && !says(value, "CLUSTERDOWN")))
+    if (!store->cluster || (!is_error(value, "MOVED ") && !is_error(value, "ASK ") &&
+                            !is_error(value, "TRYAGAIN") && !is_error(value, "CLUSTERDOWN")))
         return false;
     store->cluster->known = false;
     return true;
@@ -370,8 +376,8 @@ static bool is_wait(jobq_slice command)
     return command.n > strlen(head) && memcmp(command.p, head, strlen(head)) == 0;
 }
 
-/* Nothing is sent before everybody who is needed is there. */
-static int find_servers(rds_store *store, errand *errands, size_t n)
+/* Connects to all required nodes first, so that a failure leaves no command executed. */
+static int find_servers(rds_store *store, pending_command *pending, size_t n)
 {
     int64_t deadline = jobq__redis_connect_deadline(store);
     int rc = 0;
@@ -379,15 +385,15 @@ static int find_servers(rds_store *store, errand *errands, size_t n)
     for (size_t i = 0; i < store->cluster->count; i++)
         store->cluster->nodes[i]->replies = 0;
     for (size_t i = 0; i < n && rc == 0; i++) {
-        jobq_slice text = command_text(&store->link, errands[i].command);
+        jobq_slice text = command_text(&store->link, pending[i].command);
         jobq_slice key = jobq__redis_key_of(text.p, text.n);
-        node *to = errands[i].asked ? errands[i].asked : owner_of(store, key);
+        node *to = pending[i].asked ? pending[i].asked : owner_of(store, key);
 
         if (i > 0 && is_wait(text))
-            to = errands[i - 1].sent_to;
-        errands[i].sent_to = to;
+            to = pending[i - 1].sent_to;
+        pending[i].sent_to = to;
         if (!to)
-            return refuse_slot(store, key);
+            return unassigned_slot_error(store, key);
         if (to->replies++ == 0)
             rc = connect_node(store, to, deadline);
     }
@@ -403,15 +409,15 @@ static void add_scripts(node *to)
         jobq__redis_word(&to->link, jobq__redis_scripts[i].text, jobq__redis_scripts[i].n);
     }
     to->replies += RDS_SCRIPTS;
-    to->lacking = false;
+    to->needs_scripts = false;
 }
 
-static void hand_over(rds_store *store, errand *e)
+static void pipeline_on_node(rds_store *store, pending_command *e)
 {
     const jobq_slice text = command_text(&store->link, e->command);
     node *to = e->sent_to;
 
-    if (to->lacking)
+    if (to->needs_scripts)
         add_scripts(to);
     if (e->asked) {
         jobq__redis_begin(&to->link, 1);
@@ -441,10 +447,11 @@ static int receive_all(rds_store *store, int64_t deadline_ms)
     return rc;
 }
 
-static int trip(rds_store *store, errand *errands, size_t n, int64_t deadline_ms)
+static int send_and_receive(rds_store *store, pending_command *pending, size_t n,
+                            int64_t deadline_ms)
 {
     rds_cluster *c = store->cluster;
-    int rc = find_servers(store, errands, n);
+    int rc = find_servers(store, pending, n);
 
     for (size_t i = 0; i < c->count && rc == 0; i++) {
         c->nodes[i]->replies = 0;
@@ -453,25 +460,27 @@ static int trip(rds_store *store, errand *errands, size_t n, int64_t deadline_ms
     if (rc < 0)
         return rc;
     for (size_t i = 0; i < n; i++)
-        hand_over(store, &errands[i]);
-    store->link.out_sent = store->link.out.n; /* from now on it may have been done */
+        pipeline_on_node(store, &pending[i]);
+    /* from here on, the commands may have been executed */
+    store->link.out_sent = store->link.out.n;
     for (size_t i = 0; i < c->count && rc == 0; i++)
         if (c->nodes[i]->replies)
             rc = jobq__redis_send(&c->nodes[i]->link, deadline_ms);
     return rc ? rc : receive_all(store, deadline_ms);
 }
 
-/* Keeps what was answered; how many have to be sent again. */
-static size_t sort_out(rds_store *store, errand *errands, size_t n, rds_value **values)
+/* Stores the replies and returns the number of commands to resend. */
+static size_t collect_replies(rds_store *store, pending_command *pending, size_t n,
+                              rds_value **values)
 {
     size_t again = 0;
 
     for (size_t i = 0; i < n; i++) {
-        errand e = errands[i];
+        pending_command e = pending[i];
 
         values[e.command] = e.sent_to->values[e.reply];
-        if (is_sent_again(store, &e, values[e.command]))
-            errands[again++] = e;
+        if (prepare_retry(store, &e, values[e.command]))
+            pending[again++] = e;
     }
     return again;
 }
@@ -480,24 +489,24 @@ int jobq__redis_cluster_converse(rds_store *store, rds_value **values, size_t n)
 {
     rds_cluster *c = store->cluster;
     int64_t deadline = jobq__clock_mono_ms() + store->config->read_timeout_ms;
-    errand *errands = jobq__arena_alloc(&store->arena, n * sizeof(*errands));
+    pending_command *pending = jobq__arena_alloc(&store->arena, n * sizeof(*pending));
     int rc = 0;
 
-    if (!errands || store->link.out.failed)
+    if (!pending || store->link.out.failed)
         return jobq__error_nomem();
     for (size_t i = 0; i < c->count; i++)
         jobq__arena_reset(&c->nodes[i]->link.arena);
     for (size_t i = 0; i < n; i++)
-        errands[i] = (errand){.command = i};
+        pending[i] = (pending_command){.command = i};
     for (int round = 0; n > 0; round++) {
-        rc = trip(store, errands, n, deadline);
+        rc = send_and_receive(store, pending, n, deadline);
         if (rc < 0)
             return rc;
-        n = sort_out(store, errands, n, values);
+        n = collect_replies(store, pending, n, values);
         if (n > 0 && jobq__clock_mono_ms() >= deadline)
-            return 0; /* what was said last is the answer */
-        if (n > 0 && round >= AT_ONCE)
-            poll(NULL, 0, AGAIN_MS);
+            return 0; /* the last error replies are final */
+        if (n > 0 && round >= IMMEDIATE_RETRIES)
+            poll(NULL, 0, RETRY_DELAY_MS);
     }
     return rc;
 }

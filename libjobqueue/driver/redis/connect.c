@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Opening a store, greeting the server, dropping what broke.
+ * Opens and closes a store, and manages its connections and their handshake.
  */
 #include "driver/redis/redis.h"
 
@@ -18,8 +18,8 @@ enum { DEFAULT_PORT = 6379, CONNECT_TIMEOUT_MS = 5000 };
 
 /* ---- opening --------------------------------------------------------------------------------- */
 
-/* Without a driver's name: a mistake of the caller, not an answer of the server. */
-static int refuse(const char *what)
+/* The error has no driver name because it does not come from the server. */
+static int config_error(const char *what)
 {
     return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, NULL, 0, "redis: %s", what);
 }
@@ -42,8 +42,8 @@ static bool is_sentinel(const jobq_driver_config *config)
     return strstr(config->scheme, "-sentinel") != NULL;
 }
 
-/* The path is the number of the database; that stands behind the name of a master, and in ?db=
- * beside a socket. */
+/* The database number is the DSN's path. With Sentinel it follows the master name, and with a Unix
+ * socket it is the option db. */
 static int read_database(const jobq_driver_config *config, int *database_out)
 {
     bool is_unix = strcmp(config->scheme, "redis+unix") == 0;
@@ -51,7 +51,7 @@ static int read_database(const jobq_driver_config *config, int *database_out)
     int64_t number = 0;
 
     if (is_unix && config->path.n == 0)
-        return refuse("the dsn names no socket: write redis+unix:///run/redis.sock");
+        return config_error("the dsn names no socket: write redis+unix:///run/redis.sock");
     if (is_sentinel(config)) {
         const char *slash = strchr(config->path.p, '/');
 
@@ -60,9 +60,9 @@ static int read_database(const jobq_driver_config *config, int *database_out)
         text = config->path;
     }
     if (text.n && (!jobq__str_int(text.p, text.n, &number) || number < 0 || number > 1000000))
-        return refuse("the database is not a number (allowed: redis://host:6379/0)");
+        return config_error("the database is not a number (allowed: redis://host:6379/0)");
     if (is_cluster(config) && number != 0)
-        return refuse("a Redis Cluster has no other database than 0");
+        return config_error("a Redis Cluster has no other database than 0");
     *database_out = (int)number;
     return 0;
 }
@@ -86,14 +86,14 @@ static bool has_tls_options(const jobq_driver_config *config)
 static int check_scheme(const jobq_driver_config *config)
 {
     if (config->prefix && !config->prefix[0])
-        return refuse("the prefix is empty (allowed: 1 byte and more)");
+        return config_error("the prefix is empty (allowed: 1 byte and more)");
     if (has_tls_options(config) && strncmp(config->scheme, "rediss", 6) != 0)
-        return refuse(
+        return config_error(
             "TLS options were given, but the scheme of the dsn is unencrypted: use rediss://, rediss-sentinel:// or rediss-cluster://");
     if (is_sentinel(config))
         return jobq__redis_check_sentinels(config);
     if (!is_cluster(config) && config->host.p && memchr(config->host.p, ',', config->host.n))
-        return refuse("the dsn names several hosts (allowed: one)");
+        return config_error("the dsn names several hosts (allowed: one)");
     return 0;
 }
 
@@ -133,7 +133,7 @@ void jobq__redis_free_link(rds_link *link)
     jobq__free(link->starts);
 }
 
-/* In a forked child, too: closing its copy of a socket says nothing to the server. */
+/* This is safe in a forked child, because it sends nothing to the server. */
 void jobq__redis_close(void *handle)
 {
     rds_store *store = handle;
@@ -165,12 +165,13 @@ bool jobq__redis_is_up(const rds_store *store)
     return store->cluster ? jobq__redis_cluster_is_up(store) : store->link.fd >= 0;
 }
 
-/* ---- greeting -------------------------------------------------------------------------------- */
+/* ---- handshake ------------------------------------------------------------------------------- */
 
-static size_t ask_auth(const jobq_driver_config *config, rds_link *link)
+static size_t add_auth(const jobq_driver_config *config, rds_link *link)
 {
+    /* A user without a password still authenticates, to avoid running as "default". */
     if (!config->password.p && !config->user.n)
-        return 0; /* a name alone is sent, too: never as somebody else */
+        return 0;
     jobq__redis_begin(link, config->user.n ? 3 : 2);
     jobq__redis_words(link, "AUTH");
     if (config->user.n)
@@ -179,8 +180,8 @@ static size_t ask_auth(const jobq_driver_config *config, rds_link *link)
     return 1;
 }
 
-/* With Sentinel the server says itself whether it is the master. */
-static size_t ask_role(const rds_store *store, rds_link *link)
+/* The sentinels can be out of date, so the server has to confirm that it is the master. */
+static size_t add_role(const rds_store *store, rds_link *link)
 {
     if (!store->sentinel)
         return 0;
@@ -199,9 +200,9 @@ static int check_role(const rds_value *value)
                                   "redis: the server the sentinels name is not the master yet");
 }
 
-static size_t ask(rds_store *store, rds_link *link, bool first)
+static size_t add_handshake(rds_store *store, rds_link *link, bool first)
 {
-    size_t n = ask_auth(store->config, link) + ask_role(store, link);
+    size_t n = add_auth(store->config, link) + add_role(store, link);
 
     jobq__redis_begin(link, 2);
     jobq__redis_words(link, "SELECT");
@@ -218,7 +219,7 @@ static size_t ask(rds_store *store, rds_link *link, bool first)
     jobq__redis_begin(link, 1);
     jobq__redis_words(link, "TIME");
     jobq__redis_begin(link, 2);
-    if (store->cluster) { /* another server may have it */
+    if (store->cluster) { /* the schema key may be on another node */
         jobq__redis_words(link, "ECHO");
         jobq__redis_words(link, "0");
         return n + 5;
@@ -233,8 +234,8 @@ static size_t ask(rds_store *store, rds_link *link, bool first)
     return n + 5;
 }
 
-/* The same error, with the account or the database it is about. */
-static int refuse_greeting(rds_store *store, const rds_value *value, bool account)
+/* Adds the user or the database number to the error message. */
+static int handshake_error(rds_store *store, const rds_value *value, bool account)
 {
     const jobq_slice user = store->config->user;
     struct jobq_error cause;
@@ -249,14 +250,14 @@ static int refuse_greeting(rds_store *store, const rds_value *value, bool accoun
                                   "%s (database %d)", cause.message, store->database);
 }
 
-static int read_greeting(rds_store *store, rds_value **values, size_t n, bool first)
+static int read_handshake(rds_store *store, rds_value **values, size_t n, bool first)
 {
-    size_t base = first ? n - 5 : n - 2; /* AUTH and ROLE stand before */
+    size_t base = first ? n - 5 : n - 2; /* index of the reply to SELECT */
     size_t role = store->sentinel ? base - 1 : n;
 
     for (size_t i = 0; i <= base; i++)
         if (values[i]->type == RDS_ERROR)
-            return refuse_greeting(store, values[i], i < base);
+            return handshake_error(store, values[i], i < base);
         else if (i == role && check_role(values[i]) < 0)
             return jobq__error_code();
     if (!first)
@@ -285,13 +286,13 @@ int jobq__redis_address_of(rds_store *store, jobq_slice key, rds_address *out)
         host = path;
     }
     if (strlen(host) >= sizeof(out->host) - 1)
-        return refuse("the name of the host is too long (allowed: 254 bytes)");
+        return config_error("the name of the host is too long (allowed: 254 bytes)");
     snprintf(out->host, sizeof(out->host), "%s%s", out->port == 0 && *path != '/' ? "/" : "", host);
     return 0;
 }
 
-/* Before anything was asked for, a connection that breaks is one that could not be had. */
-static int not_reached(int rc)
+/* An I/O error or a timeout during the handshake counts as a failure to connect. */
+static int as_connect_error(int rc)
 {
     struct jobq_error cause;
 
@@ -312,17 +313,17 @@ int jobq__redis_greet_at(rds_store *store, rds_link *link, bool first, const rds
     if (rc < 0)
         return rc;
     jobq__arena_reset(&link->arena);
-    n = ask(store, link, first);
+    n = add_handshake(store, link, first);
     rc = jobq__redis_send(link, deadline_ms);
     if (rc == 0)
         rc = jobq__redis_receive(link, n, values, deadline_ms);
     if (rc == 0)
-        rc = read_greeting(store, values, n, first);
+        rc = read_handshake(store, values, n, first);
     jobq__redis_clear(link);
     if (rc < 0)
         jobq__redis_hang_up(link);
-    store->greetings += first && rc == 0;
-    return rc < 0 ? not_reached(rc) : 0;
+    store->connection_count += first && rc == 0;
+    return rc < 0 ? as_connect_error(rc) : 0;
 }
 
 int jobq__redis_greet(rds_store *store, rds_link *link, bool first, jobq_slice key,
@@ -353,7 +354,7 @@ static int follow_sentinels(rds_store *store, int64_t deadline_ms)
         return 0;
     rc = jobq__redis_find_master(store->sentinel, &store->master, deadline_ms);
     if (!connected)
-        return not_reached(rc);
+        return as_connect_error(rc);
     jobq__error_clear();
     if (!jobq__redis_same_address(&previous, &store->master))
         jobq__redis_drop(store);

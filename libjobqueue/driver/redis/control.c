@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * What people ask of workers: pauses, the generation, cancelled jobs, clearing (rules L1 to L3).
- * Every change raises one number, which workers compare with the one they know.
+ * Pausing queues, restarting workers, cancelling jobs and clearing queues. Changes that concern
+ * workers increment the control version, which each worker compares with the last one it saw.
  */
 #include "driver/redis/redis.h"
 #include "util/error.h"
@@ -24,9 +24,9 @@ static jobq_pause *read_pause(rds_walk *walk, jobq_batch *out)
     return pause;
 }
 
-enum { CANCEL_NOTED = 4 }; /* beside JOBQ_CONTROL_* */
+enum { CANCEL_REQUESTED = 4 }; /* extends JOBQ_CONTROL_* */
 
-static void ask_control(rds_store *store, int what, jobq_slice queue, int64_t ttl_ms)
+static void add_control_script(rds_store *store, int what, jobq_slice queue, int64_t ttl_ms)
 {
     jobq__redis_script(store, RDS_SCRIPT_CONTROL, NULL, 0, 3);
     jobq__redis_number(&store->link, what);
@@ -44,7 +44,7 @@ int jobq__redis_control(void *handle, jobq_control *c)
 
     if (rc < 0)
         return rc;
-    ask_control(store, c->what, c->queue, c->ttl_ms);
+    add_control_script(store, c->what, c->queue, c->ttl_ms);
     rc = jobq__redis_call(store, &value, c->what == JOBQ_CONTROL_READ ? RDS_READS : RDS_WRITES);
     if (rc < 0)
         return rc;
@@ -69,7 +69,7 @@ int jobq__redis_control(void *handle, jobq_control *c)
 
 /* ---- cancel ---------------------------------------------------------------------------------- */
 
-static bool follows_here(const jobq_cancelling *c, jobq_slice queue)
+static bool hook_shares_slot(const jobq_cancelling *c, jobq_slice queue)
 {
     const jobq_slice to = c->follow ? c->follow->queue : queue;
 
@@ -78,13 +78,13 @@ static bool follows_here(const jobq_cancelling *c, jobq_slice queue)
                           jobq__slice_equal(jobq__slice((const char *)to.p + 1, to.n - 1), queue)));
 }
 
-static void ask_cancel(rds_store *store, const jobq_slice *queues, size_t n, void *with)
+static void add_cancel_script(rds_store *store, const jobq_slice *queues, size_t n, void *context)
 {
-    const jobq_cancelling *c = with;
-    const bool follow = c->follow && (!store->cluster || follows_here(c, queues[0]));
+    const jobq_cancelling *c = context;
+    const bool follow = c->follow && (!store->cluster || hook_shares_slot(c, queues[0]));
     rds_link *link = &store->link;
 
-    jobq__redis_script(store, RDS_SCRIPT_CANCEL, queues, n, 5 + (follow ? RDS_ITEM_WORDS : 0));
+    jobq__redis_script(store, RDS_SCRIPT_CANCEL, queues, n, 5 + (follow ? RDS_ITEM_ARGS : 0));
     jobq__redis_word(link, c->id.p, c->id.n);
     jobq__redis_number(link, c->hard ? JOBQ_CANCEL_HARD : JOBQ_CANCEL_SOFT);
     jobq__redis_number(link, c->reason);
@@ -94,28 +94,28 @@ static void ask_cancel(rds_store *store, const jobq_slice *queues, size_t n, voi
         jobq__redis_add_item(store, c->follow);
 }
 
-/* One queue has the job, the others do not know it. */
-static int read_cancel(rds_store *store, const jobq_slice *queues, size_t n,
-                       const rds_value *answer, void *with)
+/* At most one of the candidate queues has the job. */
+static int read_cancel(rds_store *store, const jobq_slice *queues, size_t n, const rds_value *reply,
+                       void *context)
 {
-    static const int answers[] = {0, JOBQ_EEXISTS, JOBQ_ENOTFOUND};
-    jobq_cancelling *c = with;
+    static const int replies[] = {0, JOBQ_EEXISTS, JOBQ_ENOTFOUND};
+    jobq_cancelling *c = context;
 
     (void)store;
     (void)queues;
     (void)n;
-    if (answer->integer < 2)
-        c->result = answers[answer->integer & 1];
+    if (reply->integer < 2)
+        c->result = replies[reply->integer & 1];
     return 0;
 }
 
-/* The wish stands; its holder looks when the number has changed. */
-static int tell_holder(rds_store *store)
+/* Increments the control version so that the job's worker notices the cancel request. */
+static int notify_worker(rds_store *store)
 {
     const jobq_slice none = {0};
     rds_value *value;
 
-    ask_control(store, CANCEL_NOTED, none, 0);
+    add_control_script(store, CANCEL_REQUESTED, none, 0);
     return jobq__redis_call(store, &value, RDS_WRITES);
 }
 
@@ -134,7 +134,8 @@ static int prepare_cluster_cancel(rds_store *store, const jobq_cancelling *c,
 
 int jobq__redis_cancel(void *handle, jobq_cancelling *c)
 {
-    static const rds_visit visit = {.ask = ask_cancel, .read = read_cancel, .kind = RDS_WRITES};
+    static const rds_visitor visit = {
+        .add_script = add_cancel_script, .read = read_cancel, .kind = RDS_WRITES};
     rds_store *store = handle;
     rds_routes routes = {0};
     int rc = jobq__redis_enter(store);
@@ -144,7 +145,7 @@ int jobq__redis_cancel(void *handle, jobq_cancelling *c)
     if (rc == 0 && store->cluster)
         rc = prepare_cluster_cancel(store, c, &routes.queues);
     rc = rc ? rc : jobq__redis_visit(store, &visit, &routes.queues, c);
-    return rc == 0 && c->result == JOBQ_EEXISTS ? tell_holder(store) : rc;
+    return rc == 0 && c->result == JOBQ_EEXISTS ? notify_worker(store) : rc;
 }
 
 /* ---- clear ----------------------------------------------------------------------------------- */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The caller's own texts: conditions of a push and work that is tied to a hand-out (rules B7, O1).
- * scripts/run.lua runs them; they travel as words, their values too.
+ * Statements supplied by the application: push guards and fenced statements. Their source and
+ * parameters are passed as script arguments, and scripts/run.lua executes them.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -10,7 +10,7 @@
 #include "util/error.h"
 #include "util/str.h"
 
-/* Redis knows texts only; NULL is the empty one. */
+/* Redis arguments are always strings. NULL becomes the empty string. */
 static void add_param(rds_link *link, const jobq_param *p)
 {
     char number[40];
@@ -44,11 +44,11 @@ void jobq__redis_add_checked_push(rds_store *store, jobq_push *const *items, siz
                                   bool registered)
 {
     rds_link *link = &store->link;
-    size_t words = 2 + RDS_ITEM_WORDS * n;
+    size_t argc = 2 + RDS_ITEM_ARGS * n;
 
     for (size_t i = 0; i < n; i++)
-        words += items[i]->guard ? 3 + items[i]->guard->param_count : 0;
-    jobq__redis_script(store, RDS_SCRIPT_PUSH_CHECKED, &items[0]->queue, 1, words);
+        argc += items[i]->guard ? 3 + items[i]->guard->param_count : 0;
+    jobq__redis_script(store, RDS_SCRIPT_PUSH_CHECKED, &items[0]->queue, 1, argc);
     jobq__redis_number(link, registered);
     jobq__redis_number(link, (int64_t)n);
     for (size_t i = 0; i < n; i++)
@@ -65,9 +65,9 @@ void jobq__redis_add_checked_push(rds_store *store, jobq_push *const *items, siz
     }
 }
 
-/* ---- effects --------------------------------------------------------------------------------- */
+/* ---- fenced statements ----------------------------------------------------------------------- */
 
-static void ask_effect(rds_store *store, const jobq_effect *e, const rds_token *t)
+static void add_fenced_script(rds_store *store, const jobq_effect *e, const rds_token *t)
 {
     rds_link *link = &store->link;
     char entry[48], priority[2] = {(char)('0' + t->priority)};
@@ -88,9 +88,9 @@ static void ask_effect(rds_store *store, const jobq_effect *e, const rds_token *
         link->out.failed = true;
 }
 
-static int read_effect(const rds_value *answer, jobq_effect *e)
+static int read_fenced_result(const rds_value *reply, jobq_effect *e)
 {
-    rds_walk walk = {answer, 0};
+    rds_walk walk = {reply, 0};
     jobq_slice kind, text;
 
     e->result = jobq__redis_int(&walk) ? JOBQ_ELEASE : 0;
@@ -130,7 +130,7 @@ int jobq__redis_effect(void *handle, jobq_effect *e)
     if (token.priority >= RDS_PRIORITIES || token.count == 0 ||
         token.queue != jobq__redis_hash(e->queue))
         return 0;
-    ask_effect(store, e, &token);
+    add_fenced_script(store, e, &token);
     rc = jobq__redis_call(store, &value, RDS_WRITES);
-    return rc ? rc : read_effect(value, e);
+    return rc ? rc : read_fenced_result(value, e);
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * What the servers say of how they are set up (rule N5): each master on a connection of its own,
- * what the account may do, the sentinels.
+ * Checks for `jobqueue doctor`: the configuration of each master, the account's privileges and the
+ * sentinels.
  */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -10,20 +10,21 @@
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
-enum { MASTERS = 64, ANSWERS = 4, NEARLY = 90 };
+enum { MAX_MASTERS = 64, REPLY_COUNT = 4, MEMORY_WARNING_PERCENT = 90 };
 
 typedef struct {
     rds_store *store;
     jobq_examination *e;
     rds_address address;
-    const char *info, *config[2]; /* appendfsync, min-replicas-to-write; NULL = may not be asked */
+    /* config holds appendfsync and min-replicas-to-write, or NULL if CONFIG GET is denied. */
+    const char *info, *config[2];
     bool in_cluster;
 } server_view;
 
-/* ---- what INFO says -------------------------------------------------------------------------- */
+/* ---- checks based on INFO -------------------------------------------------------------------- */
 
-/* The value of a line, ended by its NUL; "" = it is not there. */
-static const char *line_of(const server_view *v, const char *name)
+/* Returns a NUL-terminated copy of the field, or "" if it is missing. */
+static const char *info_field(const server_view *v, const char *name)
 {
     const jobq_slice value = jobq__redis_info(v->info, name);
     const char *copy = jobq__arena_copy(&v->store->arena, value.p, value.n);
@@ -31,95 +32,97 @@ static const char *line_of(const server_view *v, const char *name)
     return copy ? copy : "";
 }
 
-static bool is(const server_view *v, const char *name, const char *value)
+static bool info_equals(const server_view *v, const char *name, const char *value)
 {
-    return strcmp(line_of(v, name), value) == 0;
+    return strcmp(info_field(v, name), value) == 0;
 }
 
-/* In a Cluster it is said which server is meant. */
-#define SAY(v, grade, check, advice, fmt, ...)                                           \
-    ((v)->in_cluster ? jobq__remark((v)->e, grade, check, advice, "%s:%d: " fmt,         \
+/* Adds a finding. On a Cluster it starts with the server's address. */
+#define REPORT(v, severity, check, advice, fmt, ...)                                     \
+    ((v)->in_cluster ? jobq__remark((v)->e, severity, check, advice, "%s:%d: " fmt,      \
                                     (v)->address.host, (v)->address.port, ##__VA_ARGS__) \
-                     : jobq__remark((v)->e, grade, check, advice, fmt, ##__VA_ARGS__))
+                     : jobq__remark((v)->e, severity, check, advice, fmt, ##__VA_ARGS__))
 #define OK JOBQ_REMARK_OK
 #define NOTE JOBQ_REMARK_NOTE
 #define PROBLEM JOBQ_REMARK_PROBLEM
 
 static int check_eviction(server_view *v)
 {
-    const char *policy = line_of(v, "maxmemory_policy");
+    const char *policy = info_field(v, "maxmemory_policy");
 
     if (strcmp(policy, "noeviction") == 0)
-        return SAY(v, OK, "eviction", NULL, "maxmemory-policy is noeviction");
-    return SAY(v, PROBLEM, "eviction",
-               "set maxmemory-policy noeviction: a push is then refused when memory is short, and "
-               "nothing is lost",
-               "maxmemory-policy is %s: the server throws jobs away when memory is short", policy);
+        return REPORT(v, OK, "eviction", NULL, "maxmemory-policy is noeviction");
+    return REPORT(
+        v, PROBLEM, "eviction",
+        "set maxmemory-policy noeviction: a push is then refused when memory is short, and "
+        "nothing is lost",
+        "maxmemory-policy is %s: the server throws jobs away when memory is short", policy);
 }
 
 static int check_memory(server_view *v)
 {
-    const int64_t most = strtoll(line_of(v, "maxmemory"), NULL, 10);
-    const int64_t used = strtoll(line_of(v, "used_memory"), NULL, 10);
+    const int64_t max = strtoll(info_field(v, "maxmemory"), NULL, 10);
+    const int64_t used = strtoll(info_field(v, "used_memory"), NULL, 10);
     const char *advice = "raise maxmemory, or find out what fills it";
 
-    if (most == 0)
-        return SAY(v, OK, "memory", NULL, "%" PRId64 " MB are used, maxmemory is not set",
-                   used >> 20);
-    if (used >= most)
-        return SAY(v, PROBLEM, "memory", advice,
-                   "maxmemory is reached (%" PRId64 " MB): pushes are refused", most >> 20);
-    if (used >= most / 100 * NEARLY)
-        return SAY(v, NOTE, "memory", advice,
-                   "%" PRId64 " of %" PRId64 " MB (maxmemory) are used: soon pushes are refused",
-                   used >> 20, most >> 20);
-    return SAY(v, OK, "memory", NULL, "%" PRId64 " of %" PRId64 " MB (maxmemory) are used",
-               used >> 20, most >> 20);
+    if (max == 0)
+        return REPORT(v, OK, "memory", NULL, "%" PRId64 " MB are used, maxmemory is not set",
+                      used >> 20);
+    if (used >= max)
+        return REPORT(v, PROBLEM, "memory", advice,
+                      "maxmemory is reached (%" PRId64 " MB): pushes are refused", max >> 20);
+    if (used >= max / 100 * MEMORY_WARNING_PERCENT)
+        return REPORT(v, NOTE, "memory", advice,
+                      "%" PRId64 " of %" PRId64 " MB (maxmemory) are used: soon pushes are refused",
+                      used >> 20, max >> 20);
+    return REPORT(v, OK, "memory", NULL, "%" PRId64 " of %" PRId64 " MB (maxmemory) are used",
+                  used >> 20, max >> 20);
 }
 
 static int check_durability(server_view *v)
 {
     const char *sync = v->config[0];
 
-    if (!is(v, "aof_enabled", "1"))
-        return SAY(
+    if (!info_equals(v, "aof_enabled", "1"))
+        return REPORT(
             v, PROBLEM, "durability", "set appendonly yes and appendfsync everysec (or always)",
             "there is no append-only file: a restart loses what came after the last snapshot");
-    if (!is(v, "aof_last_write_status", "ok"))
-        return SAY(v, PROBLEM, "durability", "look into the server's log: is the disk full?",
-                   "the last write to the append-only file failed");
+    if (!info_equals(v, "aof_last_write_status", "ok"))
+        return REPORT(v, PROBLEM, "durability", "look into the server's log: is the disk full?",
+                      "the last write to the append-only file failed");
     if (!sync)
-        return SAY(v, NOTE, "durability", "see to appendfsync everysec or always",
-                   "there is an append-only file; when it is synced this account may not ask");
+        return REPORT(v, NOTE, "durability", "see to appendfsync everysec or always",
+                      "there is an append-only file; when it is synced this account may not ask");
     if (strcmp(sync, "no") == 0)
-        return SAY(v, NOTE, "durability", "set appendfsync everysec or always",
-                   "appendfsync is no: a power cut loses whatever the system had not yet written");
-    return SAY(v, OK, "durability", NULL, "append-only file, appendfsync %s%s", sync,
-               strcmp(sync, "always") == 0 ? "" : " (a power cut may lose the last second)");
+        return REPORT(
+            v, NOTE, "durability", "set appendfsync everysec or always",
+            "appendfsync is no: a power cut loses whatever the system had not yet written");
+    return REPORT(v, OK, "durability", NULL, "append-only file, appendfsync %s%s", sync,
+                  strcmp(sync, "always") == 0 ? "" : " (a power cut may lose the last second)");
 }
 
 static int check_snapshots(server_view *v)
 {
-    if (is(v, "rdb_last_bgsave_status", "ok"))
+    if (info_equals(v, "rdb_last_bgsave_status", "ok"))
         return 0;
-    return SAY(v, PROBLEM, "snapshots", "look into the server's log: is the disk full?",
-               "the last snapshot failed: with stop-writes-on-bgsave-error the server refuses "
-               "whatever writes");
+    return REPORT(v, PROBLEM, "snapshots", "look into the server's log: is the disk full?",
+                  "the last snapshot failed: with stop-writes-on-bgsave-error the server refuses "
+                  "whatever writes");
 }
 
 static int check_replicas(server_view *v)
 {
-    const long replicas = strtol(line_of(v, "connected_slaves"), NULL, 10);
+    const long replicas = strtol(info_field(v, "connected_slaves"), NULL, 10);
 
-    if (!is(v, "role", "master"))
-        return SAY(v, PROBLEM, "replicas", "name the master, or use redis-sentinel://",
-                   "the server is a replica: it takes no jobs");
+    if (!info_equals(v, "role", "master"))
+        return REPORT(v, PROBLEM, "replicas", "name the master, or use redis-sentinel://",
+                      "the server is a replica: it takes no jobs");
     if (replicas == 0)
-        return SAY(v, OK, "replicas", NULL, "no replica is connected");
+        return REPORT(v, OK, "replicas", NULL, "no replica is connected");
     if (!v->config[1] || strcmp(v->config[1], "0") != 0)
-        return SAY(v, OK, "replicas", NULL, "%ld connected, min-replicas-to-write %s", replicas,
-                   v->config[1] ? v->config[1] : "unknown");
-    return SAY(
+        return REPORT(v, OK, "replicas", NULL, "%ld connected, min-replicas-to-write %s", replicas,
+                      v->config[1] ? v->config[1] : "unknown");
+    return REPORT(
         v, NOTE, "replicas",
         "add wait_replicas=1 to the dsn, or set min-replicas-to-write 1 to limit the loss",
         "%ld connected, min-replicas-to-write 0: a failover loses what the new master had not "
@@ -133,7 +136,7 @@ static int check_all(server_view *v)
     int rc;
 
     jobq__redis_name_server(v->info, name, sizeof(name));
-    rc = SAY(v, OK, "version", NULL, "%s", name);
+    rc = REPORT(v, OK, "version", NULL, "%s", name);
     rc = rc ? rc : check_eviction(v);
     rc = rc ? rc : check_memory(v);
     rc = rc ? rc : check_durability(v);
@@ -143,7 +146,7 @@ static int check_all(server_view *v)
 
 /* ---- one server ------------------------------------------------------------------------------ */
 
-static void ask_config(rds_link *link, const char *name)
+static void add_config_get(rds_link *link, const char *name)
 {
     jobq__redis_begin(link, 3);
     jobq__redis_words(link, "CONFIG");
@@ -161,31 +164,31 @@ static int check_slots(const server_view *v, const rds_value *value)
     const char *state = value->p ? strstr(value->p, "cluster_state:") : NULL;
 
     if (!state || strncmp(state, "cluster_state:ok", 16) == 0)
-        return state ? SAY(v, OK, "cluster", NULL, "cluster_state is ok") : 0;
-    return SAY(v, PROBLEM, "cluster", "redis-cli cluster nodes shows which masters are missing",
-               "cluster_state is fail: some slots have no server");
+        return state ? REPORT(v, OK, "cluster", NULL, "cluster_state is ok") : 0;
+    return REPORT(v, PROBLEM, "cluster", "redis-cli cluster nodes shows which masters are missing",
+                  "cluster_state is fail: some slots have no server");
 }
 
-static int look_at(server_view *v, rds_link *link)
+static int query_and_check(server_view *v, rds_link *link)
 {
     const int64_t deadline = jobq__redis_connect_deadline(v->store);
-    rds_value *values[ANSWERS] = {NULL};
+    rds_value *values[REPLY_COUNT] = {NULL};
     int rc;
 
     jobq__redis_begin(link, 1);
     jobq__redis_words(link, "INFO");
-    ask_config(link, "appendfsync");
-    ask_config(link, "min-replicas-to-write");
+    add_config_get(link, "appendfsync");
+    add_config_get(link, "min-replicas-to-write");
     jobq__redis_begin(link, 2);
     jobq__redis_words(link, v->in_cluster ? "CLUSTER" : "ECHO");
     jobq__redis_words(link, "INFO");
     rc = jobq__redis_send(link, deadline);
-    rc = rc ? rc : jobq__redis_receive(link, ANSWERS, values, deadline);
+    rc = rc ? rc : jobq__redis_receive(link, REPLY_COUNT, values, deadline);
     if (rc < 0)
         return rc;
     if (!values[0] || values[0]->type != RDS_TEXT)
-        return SAY(v, NOTE, "version", "allow +info to let it be looked at",
-                   "this account may not ask the server how it is set up");
+        return REPORT(v, NOTE, "version", "allow +info to let it be looked at",
+                      "this account may not ask the server how it is set up");
     v->info = values[0]->p;
     v->config[0] = config_of(values[1]);
     v->config[1] = config_of(values[2]);
@@ -193,7 +196,7 @@ static int look_at(server_view *v, rds_link *link)
     return rc || !v->in_cluster ? rc : check_slots(v, values[3]);
 }
 
-static int visit(server_view *v, const rds_address *address)
+static int check_server(server_view *v, const rds_address *address)
 {
     const int64_t deadline = jobq__redis_connect_deadline(v->store);
     const jobq_slice none = {0};
@@ -204,29 +207,29 @@ static int visit(server_view *v, const rds_address *address)
         v->address = *address;
     rc = address ? jobq__redis_greet_at(v->store, &link, false, address, deadline)
                  : jobq__redis_greet(v->store, &link, false, none, deadline);
-    rc = rc ? rc : look_at(v, &link);
+    rc = rc ? rc : query_and_check(v, &link);
     jobq__redis_free_link(&link);
     if (rc == 0 || rc == JOBQ_ENOMEM || !address)
         return rc;
-    return SAY(v, PROBLEM, "cluster", "see why that server is not reached", "%s",
-               jobq_error_message(jobq_error_last()));
+    return REPORT(v, PROBLEM, "cluster", "see why that server is not reached", "%s",
+                  jobq_error_message(jobq_error_last()));
 }
 
-static int visit_all(server_view *v)
+static int check_masters(server_view *v)
 {
-    rds_address masters[MASTERS];
+    rds_address masters[MAX_MASTERS];
     size_t n;
     int rc = 0;
 
     if (!v->in_cluster)
-        return visit(v, NULL);
-    n = jobq__redis_cluster_masters(v->store, masters, MASTERS);
+        return check_server(v, NULL);
+    n = jobq__redis_cluster_masters(v->store, masters, MAX_MASTERS);
     for (size_t i = 0; i < n && rc == 0; i++)
-        rc = visit(v, &masters[i]);
+        rc = check_server(v, &masters[i]);
     return rc;
 }
 
-/* ---- the layout, rights, sentinels ----------------------------------------------------------- */
+/* ---- schema, privileges and sentinels -------------------------------------------------------- */
 
 static int check_layout(server_view *v)
 {
@@ -255,7 +258,7 @@ static int check_layout(server_view *v)
                         version, RDS_SCHEMA);
 }
 
-static int check_rights(server_view *v)
+static int check_privileges(server_view *v)
 {
     rds_store *store = v->store;
     rds_value *value;
@@ -289,18 +292,18 @@ static int check_rights(server_view *v)
 static int check_sentinels(server_view *v)
 {
     size_t asked = 0, silent = 0;
-    char said[200];
-    int rc = jobq__redis_ask_quorum(v->store->config, &asked, &silent, said, sizeof(said),
+    char message[200];
+    int rc = jobq__redis_ask_quorum(v->store->config, &asked, &silent, message, sizeof(message),
                                     jobq__redis_connect_deadline(v->store));
 
     if (silent > 0)
         jobq__remark(v->e, NOTE, "sentinel", "see why they are not reached",
                      "%zu of %zu sentinels of the dsn do not answer", silent, asked);
     if (rc == 0)
-        return jobq__remark(v->e, OK, "sentinel", NULL, "%s", said);
+        return jobq__remark(v->e, OK, "sentinel", NULL, "%s", message);
     return jobq__remark(v->e, PROBLEM, "sentinel",
                         "start as many sentinels as the quorum needs: without it nobody takes over",
-                        "%s", said);
+                        "%s", message);
 }
 
 int jobq__redis_examine(void *handle, jobq_examination *e)
@@ -310,7 +313,7 @@ int jobq__redis_examine(void *handle, jobq_examination *e)
     int rc = jobq__redis_ready(store);
 
     rc = rc ? rc : check_layout(&v);
-    rc = rc ? rc : visit_all(&v);
-    rc = rc ? rc : check_rights(&v);
+    rc = rc ? rc : check_masters(&v);
+    rc = rc ? rc : check_privileges(&v);
     return rc || !store->sentinel ? rc : check_sentinels(&v);
 }

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * The exchange, in one trip: the settle scripts, a script that reserves what was given back and
- * what stands in better streams, and the native read of the stream that gave jobs the last time.
- * Only when that one was not enough and worse streams exist a second trip follows. On a Cluster no
- * script sees two queues: the first one is asked in the trip of the settlements, each further one
- * in a trip of its own, until there is enough.
+ * Settles and reserves jobs, normally in one round trip. The pipeline holds the settle scripts,
+ * reserve.lua (for requeued jobs and streams of higher precedence), and a native read of the stream
+ * that last supplied jobs. A second round trip follows only if more jobs are needed and streams of
+ * lower precedence exist.
+ *
+ * On a Cluster a script can access only one queue, so each further queue costs another round trip.
  */
 #include "driver/redis/reserve.h"
 
@@ -12,7 +13,7 @@
 
 #include "util/error.h"
 
-enum { NATIVE_FROM = 2, UNKNOWN_SIZE = 4096 };
+enum { MIN_NATIVE_BATCH = 2, UNKNOWN_SIZE = 4096 };
 
 static uint32_t hash_queues(const jobq_exchange *x)
 {
@@ -23,7 +24,7 @@ static uint32_t hash_queues(const jobq_exchange *x)
     return hash;
 }
 
-/* ---- asking ---------------------------------------------------------------------------------- */
+/* ---- building commands ----------------------------------------------------------------------- */
 
 static void add_worker(rds_store *store, jobq_slice worker)
 {
@@ -35,7 +36,7 @@ static void add_worker(rds_store *store, jobq_slice worker)
     jobq__redis_word(&store->link, store->scratch.p, store->scratch.n);
 }
 
-/* The lease that the worker has by its last renewal holds in a queue that is new to it. */
+/* Passes the worker's current lease, which also applies in a queue that it has not used before. */
 static void add_lease(rds_store *store, const jobq_exchange *x)
 {
     const rds_worker *worker = jobq__redis_worker(store, x->worker, true);
@@ -46,7 +47,7 @@ static void add_lease(rds_store *store, const jobq_exchange *x)
     jobq__redis_number(&store->link, worker ? worker->until_ms : 0);
 }
 
-static void ask_script(const rds_reservation *r, size_t want, bool native)
+static void add_reserve_script(const rds_reservation *r, size_t want, bool native)
 {
     rds_store *store = r->store;
     rds_link *link = &store->link;
@@ -56,7 +57,7 @@ static void ask_script(const rds_reservation *r, size_t want, bool native)
     jobq__redis_script(store, RDS_SCRIPT_RESERVE, x->queues + r->from, r->span, 11);
     add_lease(store, x);
     jobq__redis_number(link, (int64_t)want);
-    jobq__redis_number(link, (int64_t)(x->want_taken_back - r->taken));
+    jobq__redis_number(link, (int64_t)(x->want_taken_back - r->rescued_count));
     jobq__redis_number(link, (int64_t)bytes);
     jobq__redis_number(link, store->started_at_ms);
     jobq__redis_number(link, native ? (int64_t)(store->current.queue - r->from) + 1 : 0);
@@ -64,7 +65,7 @@ static void ask_script(const rds_reservation *r, size_t want, bool native)
     jobq__redis_number(link, (int64_t)r->span);
 }
 
-static void ask_native(const rds_reservation *r)
+static void add_native_read(const rds_reservation *r)
 {
     rds_store *store = r->store;
     rds_link *link = &store->link;
@@ -88,17 +89,17 @@ static void ask_native(const rds_reservation *r)
 
 static bool use_native(const rds_reservation *r)
 {
-    const rds_current *c = &r->store->current;
+    const rds_native_stream *c = &r->store->current;
 
-    return !c->script_only && r->x->want >= NATIVE_FROM && c->known &&
+    return !c->script_only && r->x->want >= MIN_NATIVE_BATCH && c->known &&
            c->queue_count == r->x->queue_count && c->queues_hash == r->queues_hash &&
            c->queue >= r->from && c->queue < r->from + r->span;
 }
 
-/* Is there a stream behind the one that was read natively? */
-static bool has_worse(const rds_reservation *r)
+/* Whether any stream has lower precedence than the one that was read natively. */
+static bool has_lower_stream(const rds_reservation *r)
 {
-    const rds_current *c = &r->store->current;
+    const rds_native_stream *c = &r->store->current;
 
     for (size_t i = c->queue; i < r->from + r->span; i++) {
         const char *p = r->used[i].p;
@@ -110,11 +111,11 @@ static bool has_worse(const rds_reservation *r)
     return false;
 }
 
-/* The next native read: where the last job came from when there was enough, else the worst stream,
- * so that one trip sees them all. */
-static void choose_current(rds_reservation *r)
+/* Selects the stream for the next native read. After a full batch it is the stream of the last job.
+ * Otherwise it is the stream of lowest precedence, so that one round trip covers all streams. */
+static void choose_native_stream(rds_reservation *r)
 {
-    rds_current *c = &r->store->current;
+    rds_native_stream *c = &r->store->current;
 
     if (r->count > 0)
         c->body_bytes = (int64_t)(r->bytes / r->count);
@@ -143,8 +144,8 @@ static void choose_current(rds_reservation *r)
         }
 }
 
-/* The priorities in use lie in the arena of the last replies. */
-static int keep_used(rds_reservation *r)
+/* Copies the priorities out of the replies, which the next round trip frees. */
+static int copy_priorities(rds_reservation *r)
 {
     for (size_t i = r->from; i < r->from + r->span; i++) {
         r->used[i].p = jobq__arena_copy(&r->store->arena, r->used[i].p, r->used[i].n);
@@ -157,11 +158,11 @@ static int keep_used(rds_reservation *r)
 static int reserve_rest(rds_reservation *r)
 {
     rds_value *value;
-    int rc = keep_used(r);
+    int rc = copy_priorities(r);
 
     if (rc < 0)
         return rc;
-    ask_script(r, r->x->want - r->count, false);
+    add_reserve_script(r, r->x->want - r->count, false);
     rc = jobq__redis_round(r->store, &value, 1, RDS_READS);
     return rc ? rc : jobq__redis_read_reserved(r, value);
 }
@@ -182,17 +183,18 @@ static int read_window(rds_reservation *r, rds_value **values, bool native)
         rc = jobq__redis_read_native(r, values[1]);
     if (rc < 0)
         return rc;
-    if (r->over) {
+    if (r->excess_count) {
         r->exhausted = false;
-        rc = keep_used(r);
+        rc = copy_priorities(r);
     }
     jobq__redis_unread_excess(r);
-    if (rc == 0 && native && !jobq__redis_is_full(r) && jobq__redis_is_up(r->store) && has_worse(r))
+    if (rc == 0 && native && !jobq__redis_is_full(r) && jobq__redis_is_up(r->store) &&
+        has_lower_stream(r))
         rc = reserve_rest(r);
     return rc;
 }
 
-/* Queues behind the ones asked so far. */
+/* Continues with the remaining queues until the batch is full. */
 static int reserve_further(rds_reservation *r)
 {
     rds_value *values[2];
@@ -201,14 +203,14 @@ static int reserve_further(rds_reservation *r)
     while (rc == 0 && !jobq__redis_is_full(r) && r->from + r->span < r->x->queue_count) {
         bool native;
 
-        rc = keep_used(r);
+        rc = copy_priorities(r);
         if (rc < 0)
             return rc;
         r->from += r->span;
         native = use_native(r);
-        ask_script(r, r->x->want - r->count, native);
+        add_reserve_script(r, r->x->want - r->count, native);
         if (native)
-            ask_native(r);
+            add_native_read(r);
         rc = jobq__redis_round(r->store, values, 1 + native, RDS_READS);
         rc = rc ? rc : read_window(r, values, native);
     }
@@ -217,7 +219,7 @@ static int reserve_further(rds_reservation *r)
     return rc;
 }
 
-static int finish(rds_reservation *r, rds_value **values, bool native)
+static int finish_reservation(rds_reservation *r, rds_value **values, bool native)
 {
     const bool wants = r->x->want > 0;
     int rc = read_window(r, values, native);
@@ -225,13 +227,13 @@ static int finish(rds_reservation *r, rds_value **values, bool native)
     if (rc == 0 && wants)
         rc = reserve_further(r);
     if (rc == 0 && wants)
-        choose_current(r);
+        choose_native_stream(r);
     return rc;
 }
 
-/* What the first trip asks behind the settlements: the control number; then the first queues, or
- * when there are none, the clock. */
-static void ask_first(const rds_reservation *r, bool native)
+/* Pipelines a read of the control version and the first reservation, or TIME if there are no
+ * queues. */
+static void add_first_reads(const rds_reservation *r, bool native)
 {
     const jobq_exchange *x = r->x;
 
@@ -241,9 +243,9 @@ static void ask_first(const rds_reservation *r, bool native)
         jobq__redis_words(&r->store->link, "TIME");
         return;
     }
-    ask_script(r, x->want, native);
+    add_reserve_script(r, x->want, native);
     if (native)
-        ask_native(r);
+        add_native_read(r);
 }
 
 static int read_first(rds_reservation *r, rds_value **values, bool native)
@@ -254,7 +256,7 @@ static int read_first(rds_reservation *r, rds_value **values, bool native)
     if (rc < 0)
         return rc;
     if (r->x->queue_count > 0)
-        return finish(r, values + 1, native);
+        return finish_reservation(r, values + 1, native);
     jobq__redis_note_due(r, jobq__redis_time(&walk), 0);
     return 0;
 }
@@ -269,7 +271,7 @@ static int read_running_stored(rds_reservation *r, rds_value **values, size_t co
     return 0;
 }
 
-static int exchange(rds_reservation *r, size_t settle_scripts, rds_settling *settling)
+static int exchange(rds_reservation *r, size_t settle_scripts, rds_settle_batch *batch)
 {
     jobq_exchange *x = r->x;
     const size_t scripts =
@@ -281,7 +283,7 @@ static int exchange(rds_reservation *r, size_t settle_scripts, rds_settling *set
     int rc;
 
     r->used = jobq__arena_alloc(&r->store->arena, (x->queue_count + 1) * sizeof(*r->used));
-    ask_first(r, native);
+    add_first_reads(r, native);
     commands = scripts + 2 + native + jobq__redis_end_idle(r->store);
     values = jobq__arena_alloc(&r->store->arena, commands * sizeof(rds_value *));
     if (!values || !r->used)
@@ -289,14 +291,14 @@ static int exchange(rds_reservation *r, size_t settle_scripts, rds_settling *set
     rc = jobq__redis_round(r->store, values, commands, x->settle_count ? RDS_WRITES : RDS_READS);
     if (rc < 0)
         return rc;
-    rc = jobq__redis_settle_answers(r, settling, values);
+    rc = jobq__redis_settle_answers(r, batch, values);
     x->settled = rc == 0;
     if (rc == 0)
         rc = read_running_stored(r, values + settle_scripts, scripts - settle_scripts);
     if (rc == 0)
         return read_first(r, values + scripts, native);
     jobq__error_save(&cause);
-    read_first(r, values + scripts, native); /* to know what to give back */
+    read_first(r, values + scripts, native); /* find out which jobs to requeue */
     return jobq__error_restore(&cause);
 }
 
@@ -318,11 +320,11 @@ static int prepare(rds_reservation *r)
     return x->want ? jobq__redis_know(store, x->queues, x->queue_count) : 0;
 }
 
-/* ---- the worker's other records -------------------------------------------------------------- */
+/* ---- the worker's lease ---------------------------------------------------------------------- */
 
 /* Records a new lease or a new queue of the worker. A worker whose lease had expired is revived in
  * all its queues, so that it is alive in all of them or in none. */
-static int keep_lease(rds_reservation *r)
+static int record_lease(rds_reservation *r)
 {
     rds_store *store = r->store;
     const jobq_exchange *x = r->x;
@@ -333,14 +335,14 @@ static int keep_lease(rds_reservation *r)
     if (!worker)
         return jobq__error_nomem();
     jobq__redis_known_queues(store, &queues);
-    if (!r->begun && worker->tracked == queues.count)
+    if (!r->lease_started && worker->tracked == queues.count)
         return 0;
-    for (size_t i = 0; r->begun && worker->until_ms > 0 && i < queues.count; i++) {
+    for (size_t i = 0; r->lease_started && worker->until_ms > 0 && i < queues.count; i++) {
         jobq__redis_script(store, RDS_SCRIPT_REVIVE, &queues.names[i], 1, 2);
         jobq__redis_word(&store->link, x->worker.p, x->worker.n);
         jobq__redis_number(&store->link, x->lease_ms);
     }
-    if (r->begun) {
+    if (r->lease_started) {
         worker->lease_ms = x->lease_ms;
         worker->until_ms = r->now_ms + x->lease_ms;
     }
@@ -367,7 +369,7 @@ static int64_t next_due(const rds_reservation *r)
 int jobq__redis_exchange(void *handle, jobq_exchange *x)
 {
     rds_store *store = handle;
-    rds_settling *settling = NULL;
+    rds_settle_batch *batch = NULL;
     size_t scripts = 0;
     rds_reservation r = {.store = store, .x = x};
     int rc = jobq__redis_enter(store);
@@ -375,10 +377,10 @@ int jobq__redis_exchange(void *handle, jobq_exchange *x)
     x->settled = false;
     rc = rc ? rc : prepare(&r);
     rc = rc ? rc : jobq__redis_settle_register(store, x);
-    rc = rc ? rc : jobq__redis_settle_begin(store, x, &settling, &scripts);
-    rc = rc ? rc : exchange(&r, scripts, settling);
-    if (rc == 0 && (r.begun || r.count > 0))
-        rc = keep_lease(&r);
+    rc = rc ? rc : jobq__redis_settle_begin(store, x, &batch, &scripts);
+    rc = rc ? rc : exchange(&r, scripts, batch);
+    if (rc == 0 && (r.lease_started || r.count > 0))
+        rc = record_lease(&r);
     if (rc < 0) {
         jobq__redis_unread_all(&r);
         return rc;

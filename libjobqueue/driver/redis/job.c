@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Jobs as they are stored (scripts/lib.lua says how) and tokens.
+ * Encodes and decodes stored jobs and lease tokens. scripts/lib.lua describes the job format.
  */
 #include <stdio.h>
 #include <string.h>
@@ -8,9 +8,9 @@
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
-enum { HEAD = 14, STANDING = 97, MARK = 16 };
+enum { JOB_PREFIX_SIZE = 14, METADATA_SIZE = 97, RESCUE_COUNTERS_SIZE = 16 };
 
-/* ---- numbers in bytes, little end first ------------------------------------------------------ */
+/* ---- little-endian integers ------------------------------------------------------------------ */
 
 static uint64_t read_le(const void *p, int n)
 {
@@ -32,7 +32,7 @@ static void add_le(jobq__buf *out, uint64_t value, int n)
 
 void jobq__redis_write_job(jobq__buf *out, const jobq_push *item)
 {
-    int flags = (item->fresh_id ? 0 : RDS_GIVEN) | (item->unique.p ? RDS_UNIQUE : 0) |
+    int flags = (item->fresh_id ? 0 : RDS_CUSTOM_ID) | (item->unique.p ? RDS_UNIQUE : 0) |
                 (item->header.p ? RDS_HEADER : 0) | (item->body.p ? RDS_BODY : 0);
 
     jobq__buf_addc(out, 1);
@@ -78,8 +78,8 @@ static bool copy(jobq_batch *out, jobq_slice *to, const char *p, size_t n, bool 
     return to->p != NULL;
 }
 
-/* What an entry that is not ours is called: it is handed out like any job, so that it neither
- * vanishes nor stands in the way (cases B031, C6). */
+/* An entry that cannot be decoded is delivered as a job named "malformed", so that it neither
+ * disappears nor blocks the queue. */
 static bool read_malformed(const rds_stored *stored, bool keys_only, jobq_batch *out,
                            jobq_record *r)
 {
@@ -87,7 +87,7 @@ static bool read_malformed(const rds_stored *stored, bool keys_only, jobq_batch 
     int n = snprintf(id, sizeof(id), "malformed-%d-%.*s", stored->priority, (int)stored->entry.n,
                      (const char *)stored->entry.p);
 
-    if (n >= (int)sizeof(id)) /* no entry of a stream is that long */
+    if (n >= (int)sizeof(id)) /* cannot happen with a valid entry id */
         n = sizeof(id) - 1;
     if (!r->id.p && !copy(out, &r->id, id, (size_t)n, true))
         return false;
@@ -96,25 +96,26 @@ static bool read_malformed(const rds_stored *stored, bool keys_only, jobq_batch 
            (keys_only || copy(out, &r->body, stored->j.p, stored->j.n, true));
 }
 
-static bool read_texts(const rds_stored *stored, bool keys_only, jobq_batch *out, jobq_record *r,
-                       uint8_t *flags)
+static bool read_strings(const rds_stored *stored, bool keys_only, jobq_batch *out, jobq_record *r,
+                         uint8_t *flags)
 {
     const unsigned char *head = stored->j.p;
     const char *p = stored->j.p;
     size_t n = stored->j.n, id_n, name_n, unique_n, header_n;
 
-    if (n < HEAD || head[0] != 1)
+    if (n < JOB_PREFIX_SIZE || head[0] != 1)
         return read_malformed(stored, keys_only, out, r);
     id_n = head[2];
     name_n = head[3];
     unique_n = read_le(p + 4, 2);
     header_n = keys_only ? 0 : read_le(p + 10, 4);
-    if (n - HEAD < id_n + name_n + unique_n || n - HEAD - id_n - name_n - unique_n < header_n)
+    if (n - JOB_PREFIX_SIZE < id_n + name_n + unique_n ||
+        n - JOB_PREFIX_SIZE - id_n - name_n - unique_n < header_n)
         return read_malformed(stored, keys_only, out, r);
     *flags = head[1] & 15;
     r->version = (int32_t)read_le(p + 6, 4);
-    p += HEAD;
-    n -= HEAD + id_n + name_n + unique_n + header_n;
+    p += JOB_PREFIX_SIZE;
+    n -= JOB_PREFIX_SIZE + id_n + name_n + unique_n + header_n;
     if (!copy(out, &r->id, p, id_n, true) || !copy(out, &r->name, p + id_n, name_n, true) ||
         !copy(out, &r->unique, p + id_n + name_n, unique_n, *flags & RDS_UNIQUE))
         return false;
@@ -123,12 +124,12 @@ static bool read_texts(const rds_stored *stored, bool keys_only, jobq_batch *out
                          copy(out, &r->body, p + header_n, n, *flags & RDS_BODY));
 }
 
-static void read_standing(const rds_stored *stored, jobq_record *r)
+static void read_metadata(const rds_stored *stored, jobq_record *r)
 {
     const char *s = stored->s.p;
     rds_entry entry = {0, 0};
 
-    if (stored->s.n != STANDING) {
+    if (stored->s.n != METADATA_SIZE) {
         jobq__redis_entry(stored->entry, &entry);
         r->counters.deliveries = r->fence = stored->count;
         r->enqueued_at_ms = r->base_at_ms = r->available_at_ms = (int64_t)entry.ms;
@@ -154,19 +155,19 @@ int jobq__redis_read_job(const rds_stored *stored, bool keys_only, jobq_batch *o
 {
     uint8_t flags = 0;
 
-    if (!read_texts(stored, keys_only, out, r, &flags))
+    if (!read_strings(stored, keys_only, out, r, &flags))
         return jobq__error_nomem();
-    read_standing(stored, r);
+    read_metadata(stored, r);
     r->priority = stored->priority;
-    if (stored->noted > r->cancel)
-        r->cancel = stored->noted;
-    if (stored->s.n == STANDING)
-        flags |= RDS_MORE;
-    if (stored->mark.n == MARK) {
+    if (stored->cancel_request > r->cancel)
+        r->cancel = stored->cancel_request;
+    if (stored->s.n == METADATA_SIZE)
+        flags |= RDS_HAS_METADATA;
+    if (stored->mark.n == RESCUE_COUNTERS_SIZE) {
         r->counters.crashes = (int64_t)read_le(stored->mark.p, 8);
         r->counters.losses = (int64_t)read_le((const char *)stored->mark.p + 8, 8);
         r->taken_back = true;
-        flags |= RDS_MARKED;
+        flags |= RDS_RESCUED;
     }
     *flags_out = flags;
     return 0;
@@ -174,8 +175,8 @@ int jobq__redis_read_job(const rds_stored *stored, bool keys_only, jobq_batch *o
 
 /* ---- tokens ---------------------------------------------------------------------------------- */
 
-/* Entry id, delivery count and queue say which hand-out it is; the flags and the priority spare a
- * look when it is settled. */
+/* The entry id, delivery count and queue identify the delivery. The flags and the priority save a
+ * lookup when it is settled. */
 jobq_lease_token jobq__redis_token(const rds_token *t)
 {
     jobq_lease_token token = {

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Names of keys. All keys of a queue begin with "{prefix:queue}", those of the prefix with
- * "{prefix}"; '%', braces and colons in the names are percent-encoded, so nothing collides and the
- * braces are a cluster's hash tag. A hidden queue shares that of the queue it belongs to:
- * "{prefix:queue}:hooks".
+ * Key names. A queue's keys start with "{prefix:queue}" and store-wide keys with "{prefix}"; the
+ * braces are the Cluster hash tag. '%', braces and colons in names are percent-encoded to prevent
+ * collisions. An internal queue shares the hash tag of its parent: "{prefix:queue}:hooks".
  */
 #include <string.h>
 
@@ -27,7 +26,7 @@ static void add_encoded(jobq__buf *out, jobq_slice name)
 
 void jobq__redis_add_base(const rds_store *store, jobq__buf *out, jobq_slice queue)
 {
-    const bool hidden = queue.n > 0 && *(const char *)queue.p == '\x01';
+    const bool internal = queue.n > 0 && *(const char *)queue.p == '\x01';
 
     if (!store->base.n) { /* the prefix itself */
         jobq__buf_addc(out, '{');
@@ -37,9 +36,9 @@ void jobq__redis_add_base(const rds_store *store, jobq__buf *out, jobq_slice que
     }
     jobq__buf_add(out, store->base.p, store->base.n - 1);
     jobq__buf_addc(out, ':');
-    add_encoded(out, jobq__slice((const char *)queue.p + hidden, queue.n - hidden));
+    add_encoded(out, jobq__slice((const char *)queue.p + internal, queue.n - internal));
     jobq__buf_addc(out, '}');
-    if (hidden)
+    if (internal)
         jobq__buf_adds(out, ":hooks");
 }
 

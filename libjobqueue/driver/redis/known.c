@@ -13,9 +13,9 @@ enum { WORKERS = 8 };
 
 struct rds_known {
     rds_worker workers[WORKERS];
-    size_t next; /* place of the next new worker */
+    size_t next; /* the slot that the next new worker overwrites */
     jobq_slice *queues;
-    size_t count, room;
+    size_t count, size;
 };
 
 static rds_known *known_of(rds_store *store)
@@ -60,14 +60,14 @@ static bool add_queue(rds_known *known, jobq_slice queue)
 {
     char *copy;
 
-    if (known->count == known->room) {
-        size_t room = known->room ? known->room * 2 : 8;
-        jobq_slice *queues = jobq__realloc(known->queues, room * sizeof(*queues));
+    if (known->count == known->size) {
+        size_t size = known->size ? known->size * 2 : 8;
+        jobq_slice *queues = jobq__realloc(known->queues, size * sizeof(*queues));
 
         if (!queues)
             return false;
         known->queues = queues;
-        known->room = room;
+        known->size = size;
     }
     copy = jobq__alloc(queue.n + 1);
     if (!copy)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Workers' records: one hash per worker, and the ends of their leases in one sorted set.
+ * Worker leases. Each worker has a hash, and a sorted set holds the expiry times.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -105,7 +105,7 @@ static int load_worker_queues(rds_store *store, jobq_slice worker)
 
 /* ---- renewing -------------------------------------------------------------------------------- */
 
-static void ask_description(rds_store *store, const jobq_renewal *r)
+static void add_worker_description(rds_store *store, const jobq_renewal *r)
 {
     const jobq_slice texts[] = {r->host, r->queues, r->names};
     rds_link *link = &store->link;
@@ -124,12 +124,12 @@ static void ask_description(rds_store *store, const jobq_renewal *r)
 
 typedef struct {
     jobq_renewal *r;
-    bool lapsed;
+    bool expired;
 } renewal_state;
 
-static void ask_queue(rds_store *store, const jobq_slice *queues, size_t n, void *with)
+static void add_renew_script(rds_store *store, const jobq_slice *queues, size_t n, void *context)
 {
-    const renewal_state *state = with;
+    const renewal_state *state = context;
     const jobq_renewal *r = state->r;
 
     jobq__redis_script(store, RDS_SCRIPT_RENEW, queues, n, 3);
@@ -140,9 +140,9 @@ static void ask_queue(rds_store *store, const jobq_slice *queues, size_t n, void
     add_scratch(store);
 }
 
-static int read_description(rds_store *store, rds_value **values, void *with)
+static int read_description(rds_store *store, rds_value **values, void *context)
 {
-    const renewal_state *state = with;
+    const renewal_state *state = context;
     rds_walk walk = {values[0], 0};
 
     state->r->now_ms = jobq__redis_int(&walk);
@@ -152,24 +152,24 @@ static int read_description(rds_store *store, rds_value **values, void *with)
     return 0;
 }
 
-static int read_queue(rds_store *store, const jobq_slice *queues, size_t n, const rds_value *answer,
-                      void *with)
+static int read_queue(rds_store *store, const jobq_slice *queues, size_t n, const rds_value *reply,
+                      void *context)
 {
-    renewal_state *state = with;
-    rds_walk walk = {answer, 1};
+    renewal_state *state = context;
+    rds_walk walk = {reply, 1};
 
     state->r->held += jobq__redis_int(&walk);
-    state->lapsed = jobq__redis_int(&walk) || state->lapsed;
+    state->expired = jobq__redis_int(&walk) || state->expired;
     return jobq__redis_int(&walk) ? jobq__redis_know(store, queues, n) : 0;
 }
 
 int jobq__redis_renew(void *handle, jobq_renewal *r)
 {
-    static const rds_visit visit = {.ask = ask_queue,
-                                    .read = read_queue,
-                                    .before = 2,
-                                    .read_before = read_description,
-                                    .kind = RDS_READS};
+    static const rds_visitor visit = {.add_script = add_renew_script,
+                                      .read = read_queue,
+                                      .before = 2,
+                                      .read_before = read_description,
+                                      .kind = RDS_READS};
     rds_store *store = handle;
     rds_worker *worker = jobq__redis_worker(store, r->worker, true);
     renewal_state state = {.r = r};
@@ -183,7 +183,7 @@ int jobq__redis_renew(void *handle, jobq_renewal *r)
     if (rc < 0)
         return rc;
     jobq__redis_known_queues(store, &queues);
-    ask_description(store, r);
+    add_worker_description(store, r);
     jobq__redis_track_worker(store, r->worker, r->lease_ms);
     rc = jobq__redis_visit(store, &visit, &queues, &state);
     if (rc < 0)
@@ -192,35 +192,36 @@ int jobq__redis_renew(void *handle, jobq_renewal *r)
     worker->tracked = queues.count;
     worker->lease_ms = r->lease_ms;
     worker->until_ms = r->now_ms + r->lease_ms;
-    return state.lapsed ? jobq__refuse_lapsed("redis", r->worker) : 0;
+    return state.expired ? jobq__refuse_lapsed("redis", r->worker) : 0;
 }
 
-/* ---- leaving --------------------------------------------------------------------------------- */
+/* ---- deregistering --------------------------------------------------------------------------- */
 
 typedef struct {
     jobq_slice worker;
-    bool only_look, holds;
+    bool dry_run, has_jobs;
     jobq_batch *out;
-} about_worker;
+} worker_query;
 
-static void ask_leave(rds_store *store, const jobq_slice *queues, size_t n, void *with)
+static void add_deregister_script(rds_store *store, const jobq_slice *queues, size_t n,
+                                  void *context)
 {
-    const about_worker *about = with;
+    const worker_query *query = context;
 
     jobq__redis_script(store, RDS_SCRIPT_LEAVE, queues, n, 2);
-    jobq__redis_word(&store->link, about->worker.p, about->worker.n);
-    jobq__redis_words(&store->link, about->only_look ? "1" : "0");
+    jobq__redis_word(&store->link, query->worker.p, query->worker.n);
+    jobq__redis_words(&store->link, query->dry_run ? "1" : "0");
 }
 
-static int read_leave(rds_store *store, const jobq_slice *queues, size_t n, const rds_value *answer,
-                      void *with)
+static int read_deregister_reply(rds_store *store, const jobq_slice *queues, size_t n,
+                                 const rds_value *reply, void *context)
 {
-    about_worker *about = with;
+    worker_query *query = context;
 
     (void)store;
     (void)queues;
     (void)n;
-    about->holds = about->holds || answer->integer != 0;
+    query->has_jobs = query->has_jobs || reply->integer != 0;
     return 0;
 }
 
@@ -236,13 +237,14 @@ static int deregister(rds_store *store, jobq_slice worker)
     return jobq__redis_flush(store, NULL, RDS_READS);
 }
 
-/* It holds something in one queue: its records in the others stay, too. Where this handle has never
- * taken anything for it, its record lapses, if there is one. */
+/* If the worker still has reserved jobs in any queue, all its records are kept. Records in queues
+ * that this handle does not know are left to expire. */
 int jobq__redis_leave(void *handle, jobq_slice worker)
 {
-    static const rds_visit visit = {.ask = ask_leave, .read = read_leave, .kind = RDS_READS};
+    static const rds_visitor visit = {
+        .add_script = add_deregister_script, .read = read_deregister_reply, .kind = RDS_READS};
     rds_store *store = handle;
-    about_worker about = {.worker = worker, .only_look = true};
+    worker_query query = {.worker = worker, .dry_run = true};
     rds_worker *known = jobq__redis_worker(store, worker, false);
     rds_names queues = {0};
     int rc = jobq__redis_enter(store);
@@ -250,20 +252,20 @@ int jobq__redis_leave(void *handle, jobq_slice worker)
     if (rc == 0 && !known)
         rc = load_worker_queues(store, worker);
     jobq__redis_known_queues(store, &queues);
-    rc = rc ? rc : jobq__redis_visit(store, &visit, &queues, &about);
-    about.only_look = false;
-    if (rc == 0 && !about.holds)
-        rc = jobq__redis_visit(store, &visit, &queues, &about);
-    if (rc < 0 || about.holds)
+    rc = rc ? rc : jobq__redis_visit(store, &visit, &queues, &query);
+    query.dry_run = false;
+    if (rc == 0 && !query.has_jobs)
+        rc = jobq__redis_visit(store, &visit, &queues, &query);
+    if (rc < 0 || query.has_jobs)
         return rc;
-    if (known) /* should it come back, it begins anew */
+    if (known) /* a later reservation starts a new lease */
         known->lease_ms = known->until_ms = 0;
     return deregister(store, worker);
 }
 
-/* ---- looking --------------------------------------------------------------------------------- */
+/* ---- listing reserved jobs ------------------------------------------------------------------- */
 
-static int read_one(rds_walk *walk, jobq_slice queue, jobq_batch *out)
+static int read_reserved_job(rds_walk *walk, jobq_slice queue, jobq_batch *out)
 {
     jobq_record *r = jobq_batch_add(out);
     rds_token token = {.queue = jobq__redis_hash(queue)};
@@ -274,8 +276,8 @@ static int read_one(rds_walk *walk, jobq_slice queue, jobq_batch *out)
     token.count = (uint32_t)jobq__redis_int(walk);
     id = jobq__redis_text(walk);
     token.flags = (uint8_t)(jobq__redis_int(walk) & 15);
-    token.flags |= jobq__redis_int(walk) ? RDS_MORE : 0;
-    token.flags |= jobq__redis_int(walk) ? RDS_MARKED : 0;
+    token.flags |= jobq__redis_int(walk) ? RDS_HAS_METADATA : 0;
+    token.flags |= jobq__redis_int(walk) ? RDS_RESCUED : 0;
     if (!r)
         return jobq__error_nomem();
     r->fence = jobq__redis_int(walk);
@@ -289,35 +291,37 @@ static int read_one(rds_walk *walk, jobq_slice queue, jobq_batch *out)
     return r->id.p && r->queue.p ? 0 : jobq__error_nomem();
 }
 
-static void ask_held(rds_store *store, const jobq_slice *queues, size_t n, void *with)
+static void add_list_reserved_script(rds_store *store, const jobq_slice *queues, size_t n,
+                                     void *context)
 {
-    const about_worker *about = with;
+    const worker_query *query = context;
 
     jobq__redis_script(store, RDS_SCRIPT_HELD, queues, n, 1);
-    jobq__redis_word(&store->link, about->worker.p, about->worker.n);
+    jobq__redis_word(&store->link, query->worker.p, query->worker.n);
 }
 
-static int read_held(rds_store *store, const jobq_slice *queues, size_t n, const rds_value *answer,
-                     void *with)
+static int read_reserved_jobs(rds_store *store, const jobq_slice *queues, size_t n,
+                              const rds_value *reply, void *context)
 {
-    const about_worker *about = with;
-    rds_walk walk = {answer, 0};
+    const worker_query *query = context;
+    rds_walk walk = {reply, 0};
     int rc = jobq__redis_more(&walk) ? jobq__redis_know(store, queues, n) : 0;
 
     while (jobq__redis_more(&walk) && rc == 0)
-        rc = read_one(&walk, queues[0], about->out);
+        rc = read_reserved_job(&walk, queues[0], query->out);
     return rc;
 }
 
 int jobq__redis_held(void *handle, jobq_slice worker, jobq_batch *out)
 {
-    static const rds_visit visit = {.ask = ask_held, .read = read_held, .kind = RDS_READS};
+    static const rds_visitor visit = {
+        .add_script = add_list_reserved_script, .read = read_reserved_jobs, .kind = RDS_READS};
     rds_store *store = handle;
-    about_worker about = {.worker = worker, .out = out};
+    worker_query query = {.worker = worker, .out = out};
     rds_names queues = {0};
     int rc = jobq__redis_enter(store);
 
     rc = rc ? rc : load_worker_queues(store, worker);
     jobq__redis_known_queues(store, &queues);
-    return rc ? rc : jobq__redis_visit(store, &visit, &queues, &about);
+    return rc ? rc : jobq__redis_visit(store, &visit, &queues, &query);
 }

@@ -1,21 +1,21 @@
 /* SPDX-License-Identifier: MIT
  *
- * Showing jobs without taking them: one by its id, and lists in pages. The scripts find them
- * (scripts/show.lua says what a shown job is); a cursor is the place of the last one shown.
+ * Finds and lists jobs without reserving them. scripts/show.lua defines the reply format. A cursor
+ * is the position of the last job returned.
  */
 #include <string.h>
 
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
-/* ---- one shown job --------------------------------------------------------------------------- */
+/* ---- decoding a job -------------------------------------------------------------------------- */
 
 static uint32_t read_length(const unsigned char *p)
 {
     return (uint32_t)p[0] | (uint32_t)p[1] << 8 | (uint32_t)p[2] << 16 | (uint32_t)p[3] << 24;
 }
 
-/* Entries with their length before them. */
+/* Each entry is prefixed with its length. */
 static int read_history(jobq_slice packed, jobq_batch *out, jobq_record *r)
 {
     const unsigned char *p = packed.p;
@@ -40,8 +40,8 @@ static int read_history(jobq_slice packed, jobq_batch *out, jobq_record *r)
     return 0;
 }
 
-/* One that is there begins with a letter. */
-static int read_text(jobq_slice text, jobq_batch *out, jobq_slice *to)
+/* A one-byte prefix distinguishes an empty value from an absent one. */
+static int read_optional_string(jobq_slice text, jobq_batch *out, jobq_slice *to)
 {
     if (text.n == 0)
         return 0;
@@ -49,17 +49,18 @@ static int read_text(jobq_slice text, jobq_batch *out, jobq_slice *to)
     return to->p ? 0 : jobq__error_nomem();
 }
 
-static int read_trace(rds_walk *walk, jobq_batch *out, jobq_record *r)
+static int read_detail(rds_walk *walk, jobq_batch *out, jobq_record *r)
 {
-    int rc = read_text(jobq__redis_text(walk), out, &r->error);
+    int rc = read_optional_string(jobq__redis_text(walk), out, &r->error);
 
     return rc ? rc : read_history(jobq__redis_text(walk), out, r);
 }
 
-static int read_shown(const rds_value *value, bool keys_only, jobq_batch *out, jobq_slice *cursor)
+static int read_job_info(const rds_value *value, bool keys_only, jobq_batch *out,
+                         jobq_slice *cursor)
 {
     jobq_record *r = jobq_batch_add(out);
-    rds_walk walk = {value, 0}, trace;
+    rds_walk walk = {value, 0}, detail;
     rds_stored stored = {0};
     jobq_slice id, queue, worker, outcome;
     int64_t until;
@@ -82,9 +83,9 @@ static int read_shown(const rds_value *value, bool keys_only, jobq_batch *out, j
     r->died_at_ms = jobq__redis_int(&walk);
     stored.j = jobq__redis_text(&walk);
     stored.mark = jobq__redis_text(&walk);
-    trace = walk;
+    detail = walk;
     walk.at += 2;
-    stored.noted = (uint8_t)jobq__redis_int(&walk);
+    stored.cancel_request = (uint8_t)jobq__redis_int(&walk);
     r->keep_until_ms = jobq__redis_int(&walk);
     outcome = jobq__redis_text(&walk);
     r->id = jobq_batch_copy(out, id.p, id.n);
@@ -97,9 +98,9 @@ static int read_shown(const rds_value *value, bool keys_only, jobq_batch *out, j
         rc = r->reserved_by.p ? 0 : jobq__error_nomem();
     }
     if (r->state != RDS_DEAD)
-        r->died_at_ms = 0; /* of done ones it is until when it is kept, of delayed ones a mark */
-    rc = rc ? rc : read_text(outcome, out, &r->outcome);
-    return rc ? rc : read_trace(&trace, out, r);
+        r->died_at_ms = 0; /* the stored field has other meanings in other states */
+    rc = rc ? rc : read_optional_string(outcome, out, &r->outcome);
+    return rc ? rc : read_detail(&detail, out, r);
 }
 
 /* ---- find ------------------------------------------------------------------------------------ */
@@ -110,33 +111,34 @@ typedef struct {
     bool found;
 } search;
 
-static void ask_find(rds_store *store, const jobq_slice *queues, size_t n, void *with)
+static void add_find_script(rds_store *store, const jobq_slice *queues, size_t n, void *context)
 {
-    const search *s = with;
+    const search *s = context;
 
     jobq__redis_script(store, RDS_SCRIPT_FIND, queues, n, 2);
     jobq__redis_word(&store->link, queues[0].p, queues[0].n);
     jobq__redis_word(&store->link, s->id.p, s->id.n);
 }
 
-static int read_find(rds_store *store, const jobq_slice *queues, size_t n, const rds_value *answer,
-                     void *with)
+static int read_find(rds_store *store, const jobq_slice *queues, size_t n, const rds_value *reply,
+                     void *context)
 {
-    search *s = with;
+    search *s = context;
     jobq_slice cursor;
 
     (void)store;
     (void)queues;
     (void)n;
-    if (answer->count == 0 || s->found)
+    if (reply->count == 0 || s->found)
         return 0;
     s->found = true;
-    return read_shown(answer->item[0], false, s->out, &cursor);
+    return read_job_info(reply->item[0], false, s->out, &cursor);
 }
 
 int jobq__redis_find(void *handle, jobq_slice queue, jobq_slice id, jobq_batch *out)
 {
-    static const rds_visit visit = {.ask = ask_find, .read = read_find, .kind = RDS_READS};
+    static const rds_visitor visit = {
+        .add_script = add_find_script, .read = read_find, .kind = RDS_READS};
     rds_store *store = handle;
     search s = {.id = id, .out = out};
     rds_routes routes = {.queues = {&queue, 1}};
@@ -150,7 +152,7 @@ int jobq__redis_find(void *handle, jobq_slice queue, jobq_slice id, jobq_batch *
 
 /* ---- lists ----------------------------------------------------------------------------------- */
 
-/* "number.number.text", of the dead "number.text". */
+/* A cursor is "number.number.string", or "number.string" for dead jobs. */
 static bool is_cursor(jobq_slice text, int numbers)
 {
     const char *p = text.p, *end = p + text.n;
@@ -166,18 +168,19 @@ static bool is_cursor(jobq_slice text, int numbers)
     return p < end;
 }
 
-/* Where the listing stands. Pages of dead jobs may come from several servers, newest first each. */
+/* The state of a listing. Dead jobs may be merged from several pages, each sorted newest first. */
 typedef struct {
     jobq_listing *l;
-    size_t shown;
-    jobq_slice after;         /* to go on from */
-    const rds_value **pages;  /* of this round */
-    size_t *at, count, limit; /* how far each was read; pages; asked for at most */
+    size_t returned;
+    jobq_slice after;         /* cursor to continue from */
+    const rds_value **pages;  /* replies of the current round trip */
+    size_t *at, count, limit; /* position in each page; number of pages; page size */
     bool more;                /* a further job was seen */
     bool ended;
 } page_state;
 
-static void ask_dead(rds_store *store, const page_state *s, const jobq_slice *queues, size_t n)
+static void add_dead_script(rds_store *store, const page_state *s, const jobq_slice *queues,
+                            size_t n)
 {
     const jobq_listing *l = s->l;
     rds_link *link = &store->link;
@@ -193,13 +196,13 @@ static void ask_dead(rds_store *store, const page_state *s, const jobq_slice *qu
         jobq__redis_word(link, queues[i].p, queues[i].n);
 }
 
-static void ask_page(rds_store *store, const jobq_slice *queues, size_t n, void *with)
+static void add_page_script(rds_store *store, const jobq_slice *queues, size_t n, void *context)
 {
-    const page_state *s = with;
+    const page_state *s = context;
     rds_link *link = &store->link;
 
     if (s->l->state == RDS_DEAD) {
-        ask_dead(store, s, queues, n);
+        add_dead_script(store, s, queues, n);
         return;
     }
     jobq__redis_script(store, RDS_SCRIPT_LIST, queues, n, 5);
@@ -210,27 +213,28 @@ static void ask_page(rds_store *store, const jobq_slice *queues, size_t n, void 
     jobq__redis_word(link, s->after.p ? s->after.p : "", s->after.n);
 }
 
-static int take_page(rds_store *store, const jobq_slice *queues, size_t n, const rds_value *answer,
-                     void *with)
+static int take_page(rds_store *store, const jobq_slice *queues, size_t n, const rds_value *reply,
+                     void *context)
 {
-    page_state *s = with;
+    page_state *s = context;
 
     (void)store;
     (void)queues;
     (void)n;
     s->at[s->count] = 0;
-    s->pages[s->count++] = answer;
+    s->pages[s->count++] = reply;
     return 0;
 }
 
-static int keep(rds_store *store, jobq_slice *to, jobq_slice from)
+static int copy_cursor(rds_store *store, jobq_slice *to, jobq_slice from)
 {
     to->p = jobq__arena_copy(&store->arena, from.p, from.n);
     to->n = from.n;
     return to->p ? 0 : jobq__error_nomem();
 }
 
-/* What a page has next: a job's cursor, or where to go on when it had looked at enough. */
+/* Returns the cursor of the page's next job, or the position at which the script stopped
+ * scanning. */
 static jobq_slice next_cursor(const page_state *s, size_t page)
 {
     const rds_value *one;
@@ -243,8 +247,8 @@ static jobq_slice next_cursor(const page_state *s, size_t page)
     return one->type == RDS_TEXT ? jobq__slice(one->p, one->n) : jobq__redis_text(&walk);
 }
 
-/* "time.id", the later one first, of equal times the larger id. */
-static bool stands_before(jobq_slice a, jobq_slice b)
+/* Orders "time.id" cursors by descending time, then by descending id. */
+static bool sorts_before(jobq_slice a, jobq_slice b)
 {
     const char *dot_a = memchr(a.p, '.', a.n), *dot_b = memchr(b.p, '.', b.n);
     size_t time_a = dot_a ? (size_t)(dot_a - (const char *)a.p) : a.n;
@@ -257,7 +261,7 @@ static bool stands_before(jobq_slice a, jobq_slice b)
     return order ? order > 0 : a.n > b.n;
 }
 
-/* The page whose next job comes first; -1: none has one. */
+/* Returns the page whose next job sorts first, or -1 if all are consumed. */
 static int best_page(const page_state *s)
 {
     jobq_slice best_cursor = {0};
@@ -266,7 +270,7 @@ static int best_page(const page_state *s)
     for (size_t i = 0; i < s->count; i++) {
         jobq_slice cursor = next_cursor(s, i);
 
-        if (cursor.p && (best < 0 || stands_before(cursor, best_cursor))) {
+        if (cursor.p && (best < 0 || sorts_before(cursor, best_cursor))) {
             best = (int)i;
             best_cursor = cursor;
         }
@@ -283,20 +287,20 @@ static int read_pages(rds_store *store, page_state *s)
         const rds_value *one = s->pages[page]->item[s->at[page]++];
         jobq_slice cursor = {0};
 
-        if (one->type == RDS_TEXT) { /* it has looked at enough for one call */
+        if (one->type == RDS_TEXT) { /* the script reached its scan limit */
             s->ended = false;
-            rc = keep(store, &s->after, jobq__slice(one->p, one->n));
-        } else if (s->shown == s->l->limit) {
+            rc = copy_cursor(store, &s->after, jobq__slice(one->p, one->n));
+        } else if (s->returned == s->l->limit) {
             s->more = true;
         } else {
-            rc = read_shown(one, s->l->keys_only, s->l->out, &cursor);
-            rc = rc ? rc : keep(store, &s->after, cursor);
+            rc = read_job_info(one, s->l->keys_only, s->l->out, &cursor);
+            rc = rc ? rc : copy_cursor(store, &s->after, cursor);
             if (rc < 0)
                 return rc;
             s->l->last = s->l->out->last->cursor = jobq_batch_copy(s->l->out, cursor.p, cursor.n);
             if (!s->l->last.p)
                 return jobq__error_nomem();
-            s->shown++;
+            s->returned++;
         }
     }
     return rc;
@@ -304,8 +308,8 @@ static int read_pages(rds_store *store, page_state *s)
 
 static int list(rds_store *store, jobq_listing *l, const rds_names *queues)
 {
-    static const rds_visit visit = {
-        .ask = ask_page, .read = take_page, .together = true, .kind = RDS_READS};
+    static const rds_visitor visit = {
+        .add_script = add_page_script, .read = take_page, .multi_queue = true, .kind = RDS_READS};
     page_state s = {.l = l, .after = l->after};
     int rc = 0;
 
@@ -315,7 +319,7 @@ static int list(rds_store *store, jobq_listing *l, const rds_names *queues)
         return jobq__error_nomem();
     while (rc == 0 && !s.ended && !s.more) {
         s.count = 0;
-        s.limit = l->limit - s.shown + 1;
+        s.limit = l->limit - s.returned + 1;
         rc = jobq__redis_visit(store, &visit, queues, &s);
         rc = rc ? rc : read_pages(store, &s);
     }

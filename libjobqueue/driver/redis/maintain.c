@@ -16,26 +16,26 @@
 
 enum { STEP = 1000, SWEEP_EVERY_MS = 60000, SWEEP_LEASE_MS = 30000 };
 
-/* What a queue has to be done. */
+/* The maintenance that one queue needs. */
 typedef struct {
     jobq_slice queue;
     bool due;
-    rds_names expired; /* workers */
+    rds_names expired; /* workers whose lease has expired */
 } due_queue;
 
 typedef struct {
     jobq_maintenance *m;
     due_queue *queues; /* in the store's arena */
     size_t count;
-    int64_t due_ms; /* from now; -1 = nothing known */
+    int64_t due_ms; /* milliseconds until the next task; -1 = none */
     bool clock_read;
     int64_t *next_ms; /* for each visited queue: when it is due next, 0 = never */
     size_t visited;
-} due_things;
+} due_work;
 
-static void ask_due(rds_store *store, const jobq_slice *queues, size_t n, void *with)
+static void add_due_script(rds_store *store, const jobq_slice *queues, size_t n, void *context)
 {
-    const due_things *due = with;
+    const due_work *due = context;
 
     jobq__redis_script(store, RDS_SCRIPT_DUE, queues, n, 3);
     jobq__redis_number(&store->link, (int64_t)n);
@@ -43,7 +43,7 @@ static void ask_due(rds_store *store, const jobq_slice *queues, size_t n, void *
     jobq__redis_number(&store->link, store->started_at_ms);
 }
 
-static void note_clock(due_things *due, int64_t now_ms, int64_t next_ms)
+static void record_due_time(due_work *due, int64_t now_ms, int64_t next_ms)
 {
     int64_t left = next_ms > now_ms ? next_ms - now_ms : 0;
 
@@ -54,35 +54,35 @@ static void note_clock(due_things *due, int64_t now_ms, int64_t next_ms)
         due->due_ms = left;
 }
 
-static int read_due(rds_store *store, const jobq_slice *queues, size_t n, const rds_value *answer,
-                    void *with)
+static int read_due(rds_store *store, const jobq_slice *queues, size_t n, const rds_value *reply,
+                    void *context)
 {
-    due_things *due = with;
-    rds_walk walk = {answer, 0};
+    due_work *due = context;
+    rds_walk walk = {reply, 0};
     int64_t now_ms;
     int rc = 0;
 
-    if (answer->count != 2 + 3 * n)
+    if (reply->count != 2 + 3 * n)
         return jobq__redis_nonsense(store);
     now_ms = jobq__redis_int(&walk);
-    note_clock(due, now_ms, jobq__redis_int(&walk));
+    record_due_time(due, now_ms, jobq__redis_int(&walk));
     for (size_t i = 0; i < n && rc == 0; i++) {
-        const rds_value *expired = answer->item[3 + 3 * i];
+        const rds_value *expired = reply->item[3 + 3 * i];
         due_queue *one = &due->queues[due->count];
 
-        one->due = answer->item[2 + 3 * i]->integer != 0;
+        one->due = reply->item[2 + 3 * i]->integer != 0;
         one->queue = queues[i];
-        due->next_ms[due->visited++] = answer->item[4 + 3 * i]->integer;
+        due->next_ms[due->visited++] = reply->item[4 + 3 * i]->integer;
         rc = jobq__redis_copy_names(store, expired, &one->expired);
         due->count += one->due || expired->count > 0;
     }
     return rc;
 }
 
-static int see_due(rds_store *store, const rds_names *queues, due_things *due)
+static int find_due_work(rds_store *store, const rds_names *queues, due_work *due)
 {
-    static const rds_visit visit = {
-        .ask = ask_due, .read = read_due, .together = true, .kind = RDS_READS};
+    static const rds_visitor visit = {
+        .add_script = add_due_script, .read = read_due, .multi_queue = true, .kind = RDS_READS};
 
     due->count = due->visited = 0;
     due->due_ms = -1;
@@ -94,15 +94,15 @@ static int see_due(rds_store *store, const rds_names *queues, due_things *due)
     return jobq__redis_visit(store, &visit, queues, due);
 }
 
-static size_t room(const jobq_maintenance *m)
+static size_t step_limit(const jobq_maintenance *m)
 {
     size_t left = m->limit - m->handled;
 
     return left < STEP ? left : STEP;
 }
 
-/* Runs a script until it has less to do than it may. */
-static int add_handled(rds_store *store, jobq_maintenance *m, size_t *done)
+/* Executes the pipelined script and counts the jobs that it handled. */
+static int run_step(rds_store *store, jobq_maintenance *m, size_t *done)
 {
     rds_value *value;
     int rc = jobq__redis_call(store, &value, RDS_READS);
@@ -116,19 +116,19 @@ static int add_handled(rds_store *store, jobq_maintenance *m, size_t *done)
 
 static int promote(rds_store *store, jobq_maintenance *m, jobq_slice queue)
 {
-    size_t done = 1, asked = 1;
+    size_t done = 1, requested = 1;
     int rc = 0;
 
-    while (rc == 0 && done >= asked && m->handled < m->limit) {
-        asked = room(m);
+    while (rc == 0 && done >= requested && m->handled < m->limit) {
+        requested = step_limit(m);
         jobq__redis_script(store, RDS_SCRIPT_PROMOTE, &queue, 1, 1);
-        jobq__redis_number(&store->link, (int64_t)asked);
-        rc = add_handled(store, m, &done);
+        jobq__redis_number(&store->link, (int64_t)requested);
+        rc = run_step(store, m, &done);
     }
     return rc;
 }
 
-static void add_lost(rds_store *store, const jobq_maintenance *m, jobq_slice worker)
+static void add_crash_history(rds_store *store, const jobq_maintenance *m, jobq_slice worker)
 {
     jobq__buf *out = &store->scratch;
 
@@ -144,25 +144,25 @@ static void add_lost(rds_store *store, const jobq_maintenance *m, jobq_slice wor
     jobq__redis_word(&store->link, out->n ? out->p : "", out->n);
 }
 
-static int take_back(rds_store *store, jobq_maintenance *m, jobq_slice queue, jobq_slice worker)
+static int rescue_jobs(rds_store *store, jobq_maintenance *m, jobq_slice queue, jobq_slice worker)
 {
-    size_t done = 1, asked = 1;
+    size_t done = 1, requested = 1;
     int rc = 0;
 
-    while (rc == 0 && done >= asked && m->handled < m->limit) {
-        asked = room(m);
+    while (rc == 0 && done >= requested && m->handled < m->limit) {
+        requested = step_limit(m);
         jobq__redis_script(store, RDS_SCRIPT_RESCUE, &queue, 1, 5);
         jobq__redis_word(&store->link, worker.p, worker.n);
-        jobq__redis_number(&store->link, (int64_t)asked);
+        jobq__redis_number(&store->link, (int64_t)requested);
         jobq__redis_number(&store->link, m->loss_cap);
         jobq__redis_number(&store->link, store->started_at_ms);
-        add_lost(store, m, worker);
-        rc = add_handled(store, m, &done);
+        add_crash_history(store, m, worker);
+        rc = run_step(store, m, &done);
     }
     return rc;
 }
 
-static int run(rds_store *store, jobq_maintenance *m, const due_things *due)
+static int run_due_work(rds_store *store, jobq_maintenance *m, const due_work *due)
 {
     int rc = 0;
 
@@ -171,18 +171,18 @@ static int run(rds_store *store, jobq_maintenance *m, const due_things *due)
             rc = promote(store, m, due->queues[i].queue);
     for (size_t i = 0; i < due->count && rc == 0; i++)
         for (size_t k = 0; k < due->queues[i].expired.count && rc == 0; k++)
-            rc = take_back(store, m, due->queues[i].queue, due->queues[i].expired.names[k]);
+            rc = rescue_jobs(store, m, due->queues[i].queue, due->queues[i].expired.names[k]);
     return rc;
 }
 
-static int maintain_queues(rds_store *store, const rds_names *queues, due_things *due)
+static int maintain_queues(rds_store *store, const rds_names *queues, due_work *due)
 {
     jobq_maintenance *m = due->m;
-    int rc = see_due(store, queues, due);
+    int rc = find_due_work(store, queues, due);
 
     if (rc == 0 && due->count > 0) {
-        rc = run(store, m, due);
-        rc = rc ? rc : see_due(store, queues, due);
+        rc = run_due_work(store, m, due);
+        rc = rc ? rc : find_due_work(store, queues, due);
     }
     if (rc == 0 && due->due_ms >= 0)
         m->next_due_ms = jobq__redis_earliest(m->next_due_ms, m->now_ms + due->due_ms);
@@ -204,12 +204,12 @@ static int repair(rds_store *store, const rds_names *queues)
 static int maintain_served(rds_store *store, jobq_maintenance *m)
 {
     const int64_t now_ms = jobq__clock_mono_ms();
-    due_things due = {.m = m};
+    due_work due = {.m = m};
     rds_names queues = {0};
 
     jobq__redis_known_queues(store, &queues);
     if (m->take_back && queues.count > 0 &&
-        (!store->swept_ms || now_ms - store->swept_ms >= SWEEP_EVERY_MS)) {
+        (!store->repaired_ms || now_ms - store->repaired_ms >= SWEEP_EVERY_MS)) {
         int rc;
 
         jobq__redis_begin_register(store, queues.count);
@@ -218,7 +218,7 @@ static int maintain_served(rds_store *store, jobq_maintenance *m)
         rc = repair(store, &queues);
         if (rc < 0)
             return rc;
-        store->swept_ms = now_ms;
+        store->repaired_ms = now_ms;
     }
     return maintain_queues(store, &queues, &due);
 }
@@ -295,7 +295,7 @@ static int run_tasks(rds_store *store, jobq_maintenance *m, const claimed_tasks 
                      int schedule)
 {
     const rds_names *members = &tasks->members[schedule];
-    due_things due = {.m = m};
+    due_work due = {.m = m};
     rds_value **in_use = NULL;
     int rc = schedule == QUEUES ? repair(store, members) : 0;
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Capacities of queues (rule B4), and what happened minute by minute (rule N1).
+ * Queue capacities and per-minute metrics.
  */
 #include <string.h>
 
@@ -35,30 +35,30 @@ int jobq__redis_capacity(void *handle, jobq_limit *l)
     return rc;
 }
 
-/* ---- minutes --------------------------------------------------------------------------------- */
+/* ---- metrics --------------------------------------------------------------------------------- */
 
-static size_t count_words(const jobq_minute *m)
+static size_t count_args(const jobq_minute *m)
 {
-    size_t words = 1;
+    size_t argc = 1;
 
     for (int i = 0; i < JOBQ_MINUTE_COUNTS; i++)
-        words += m->counts[i] ? 2 : 0;
+        argc += m->counts[i] ? 2 : 0;
     for (int i = 0; i < JOBQ_MINUTE_BUCKETS; i++)
-        words += m->run_ms[i] ? 2 : 0;
-    return words;
+        argc += m->run_ms[i] ? 2 : 0;
+    return argc;
 }
 
-static void add_count(rds_link *link, int place, int64_t count)
+static void add_count(rds_link *link, int slot, int64_t count)
 {
     if (count) {
-        jobq__redis_number(link, place);
+        jobq__redis_number(link, slot);
         jobq__redis_number(link, count);
     }
 }
 
-static void ask_book(rds_store *store, const jobq_minute *m)
+static void add_metrics_script(rds_store *store, const jobq_minute *m)
 {
-    jobq__redis_script(store, RDS_SCRIPT_ADD_METRICS, &m->queue, 1, count_words(m));
+    jobq__redis_script(store, RDS_SCRIPT_ADD_METRICS, &m->queue, 1, count_args(m));
     jobq__redis_number(&store->link, m->minute);
     for (int i = 0; i < JOBQ_MINUTE_COUNTS; i++)
         add_count(&store->link, i, m->counts[i]);
@@ -78,7 +78,7 @@ int jobq__redis_book(void *handle, const jobq_minute *minutes, size_t n)
     if (!values)
         return jobq__error_nomem();
     for (size_t i = 0; i < n; i++)
-        ask_book(store, &minutes[i]);
+        add_metrics_script(store, &minutes[i]);
     rc = n ? jobq__redis_round(store, values, n, RDS_WRITES) : 0;
     for (size_t i = 0; i < n && rc == 0; i++)
         if (values[i]->type == RDS_ERROR)
@@ -86,7 +86,7 @@ int jobq__redis_book(void *handle, const jobq_minute *minutes, size_t n)
     return rc;
 }
 
-/* [minute, place, count, ...] */
+/* Parses [minute, slot, count, slot, count, ...]. */
 static int read_minute(const rds_value *value, jobq_minutes *m, jobq_minute ***link)
 {
     rds_walk walk = {value, 0};
@@ -95,9 +95,9 @@ static int read_minute(const rds_value *value, jobq_minutes *m, jobq_minute ***l
     if (!made)
         return jobq__error_code();
     while (jobq__redis_more(&walk)) {
-        const int64_t place = jobq__redis_int(&walk);
+        const int64_t slot = jobq__redis_int(&walk);
 
-        jobq__minute_put(made, place, jobq__redis_int(&walk));
+        jobq__minute_put(made, slot, jobq__redis_int(&walk));
     }
     return 0;
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Storing jobs: one script for a batch. Under maxmemory its first write is refused, so nothing is
- * stored half.
+ * Stores a batch of jobs with one script. At maxmemory Redis rejects the script's first write, so
+ * it never stores part of a batch.
  */
 #include <stdio.h>
 #include <string.h>
@@ -72,7 +72,7 @@ static void add_job(rds_store *store, const jobq_push *item)
         store->link.out.failed = true;
 }
 
-static void add_words(rds_store *store, const jobq_push *item, bool replacing)
+static void add_item_args(rds_store *store, const jobq_push *item, bool replacing)
 {
     rds_link *link = &store->link;
     char priority[32] = {(char)('0' + item->priority)};
@@ -91,35 +91,35 @@ static void add_words(rds_store *store, const jobq_push *item, bool replacing)
 
 void jobq__redis_add_item(rds_store *store, const jobq_push *item)
 {
-    add_words(store, item, false);
+    add_item_args(store, item, false);
 }
 
 void jobq__redis_add_replacing(rds_store *store, const jobq_push *item)
 {
-    add_words(store, item, item->unique.p && item->on_duplicate == JOBQ_DUPLICATE_REPLACE);
+    add_item_args(store, item, item->unique.p && item->on_duplicate == JOBQ_DUPLICATE_REPLACE);
 }
 
-/* Items that one script stores: all of them, on a Cluster those of one queue. */
+/* The items of one script call: the whole batch, or on a Cluster the items of one queue. */
 typedef struct {
     jobq_push **items;
     size_t count;
 } push_group;
 
-/* What was not stored. */
-static int read_answer(rds_store *store, const rds_value *answer, const push_group *group)
+/* The reply lists the items that were not simply inserted. */
+static int read_push_reply(rds_store *store, const rds_value *reply, const push_group *group)
 {
     static const int results[] = {0, 1, 2, JOBQ_EEXISTS, JOBQ_EFULL, JOBQ_EGUARD};
 
-    if (answer->type == RDS_ERROR)
-        return jobq__redis_refused(store, answer);
-    if (answer->type == RDS_NIL)
+    if (reply->type == RDS_ERROR)
+        return jobq__redis_refused(store, reply);
+    if (reply->type == RDS_NIL)
         return NOT_STORED;
-    for (size_t i = 0; i + 2 < answer->count; i += 3) {
-        rds_walk walk = {answer, i};
-        size_t place = (size_t)jobq__redis_int(&walk);
+    for (size_t i = 0; i + 2 < reply->count; i += 3) {
+        rds_walk walk = {reply, i};
+        size_t position = (size_t)jobq__redis_int(&walk);
         size_t result = (size_t)jobq__redis_int(&walk);
         jobq_slice holder = jobq__redis_text(&walk);
-        jobq_push *item = place < group->count ? group->items[place] : NULL;
+        jobq_push *item = position < group->count ? group->items[position] : NULL;
 
         if (!item || holder.n >= sizeof(item->holder) || result > 5)
             return jobq__redis_nonsense(store);
@@ -130,13 +130,13 @@ static int read_answer(rds_store *store, const rds_value *answer, const push_gro
     return 0;
 }
 
-static bool goes_with(const rds_store *store, const push_group *group, const jobq_push *item)
+static bool belongs_to_group(const rds_store *store, const push_group *group, const jobq_push *item)
 {
     return !store->cluster || jobq__slice_equal(group->items[0]->queue, item->queue);
 }
 
-/* By queue, in the order given. */
-static size_t sort_in(const rds_store *store, push_group *groups, jobq_push *items, size_t n)
+/* Groups the items, preserving their order. Returns the number of groups. */
+static size_t group_items(const rds_store *store, push_group *groups, jobq_push *items, size_t n)
 {
     size_t count = 0;
 
@@ -145,13 +145,13 @@ static size_t sort_in(const rds_store *store, push_group *groups, jobq_push *ite
 
         if (items[i].result != 0)
             continue;
-        while (g < count && !goes_with(store, &groups[g], &items[i]))
+        while (g < count && !belongs_to_group(store, &groups[g], &items[i]))
             g++;
         if (g == count) {
             count++;
             groups[g].items = g ? groups[g - 1].items + groups[g - 1].count : groups[0].items;
         }
-        /* Room behind is the later groups': they move up by one. */
+        /* The groups share one array, so later groups shift by one element. */
         memmove(groups[g].items + groups[g].count + 1, groups[g].items + groups[g].count,
                 (size_t)(groups[count - 1].items + groups[count - 1].count -
                          (groups[g].items + groups[g].count)) *
@@ -181,8 +181,8 @@ static void add_groups(rds_store *store, const push_group *groups, size_t count,
             }
 }
 
-/* Some servers of a Cluster have stored theirs, another one has refused its own. */
-static int stored_in_part(void)
+/* Reports that one Cluster node failed after others had stored their jobs. */
+static int partial_push_error(void)
 {
     struct jobq_error cause;
 
@@ -196,27 +196,27 @@ static int push_checked(rds_store *store, jobq_push *items, size_t n, bool regis
     push_group *groups = jobq__arena_alloc(&store->arena, n * sizeof(*groups));
     rds_value **values = jobq__arena_alloc(&store->arena, 2 * n * sizeof(rds_value *));
     size_t count, good = 0;
-    int rc, refused = 0;
+    int rc, first_error = 0;
 
     if (!groups || !values)
         return jobq__error_nomem();
     groups[0].items = jobq__arena_alloc(&store->arena, (n + 1) * sizeof(jobq_push *));
     if (!groups[0].items)
         return jobq__error_nomem();
-    count = sort_in(store, groups, items, n);
+    count = group_items(store, groups, items, n);
     if (count == 0)
         return 0;
     add_groups(store, groups, count, registered);
     rc = jobq__redis_round(store, values, store->link.commands, RDS_WRITES);
     for (size_t g = 0; g < count && rc == 0; g++) {
-        int one = read_answer(store, values[g], &groups[g]);
+        int one = read_push_reply(store, values[g], &groups[g]);
 
         good += one == 0;
-        refused = refused ? refused : one;
+        first_error = first_error ? first_error : one;
     }
-    if (rc == 0 && refused && good)
-        return stored_in_part();
-    return rc ? rc : refused;
+    if (rc == 0 && first_error && good)
+        return partial_push_error();
+    return rc ? rc : first_error;
 }
 
 /* ---- ordinary jobs --------------------------------------------------------------------------- */
@@ -260,8 +260,8 @@ static int push_plain(rds_store *store, jobq_push *items, size_t n)
     return 0;
 }
 
-/* The same id twice, which different servers would not notice. */
-static bool has_twins(const jobq_push *items, size_t n)
+/* Different Cluster nodes could not detect that a batch contains an id twice. */
+static bool has_duplicate_ids(const jobq_push *items, size_t n)
 {
     for (size_t i = 1; i < n; i++)
         for (size_t k = 0; k < i && !items[i].fresh_id; k++)
@@ -272,14 +272,14 @@ static bool has_twins(const jobq_push *items, size_t n)
 
 static int push_on_cluster(rds_store *store, jobq_push *items, size_t n)
 {
-    const size_t step = has_twins(items, n) ? 1 : n;
+    const size_t step = has_duplicate_ids(items, n) ? 1 : n;
     int rc = 0;
 
     for (size_t i = 0; i < n && rc == 0; i += step) {
         rc = register_items(store, &items[i], step);
         rc = rc ? rc : push_checked(store, &items[i], step, true);
         if (rc < 0 && i > 0)
-            rc = stored_in_part();
+            rc = partial_push_error();
     }
     return rc;
 }
@@ -288,7 +288,7 @@ static int push_on_cluster(rds_store *store, jobq_push *items, size_t n)
  * id already stored has written nothing, so a dummy write precedes each WAIT. */
 static int wait_for_replicas(rds_store *store, const jobq_push *items, size_t n)
 {
-    const uint32_t greetings = store->greetings;
+    const uint32_t connection_count = store->connection_count;
     rds_link *link = &store->link;
     rds_value **replies;
     struct jobq_error cause;
@@ -307,7 +307,7 @@ static int wait_for_replicas(rds_store *store, const jobq_push *items, size_t n)
         jobq__redis_number(link, store->wait_replicas);
         jobq__redis_number(link, store->config->read_timeout_ms / 2 + 1);
         rc = jobq__redis_flush(store, &replies, RDS_READS);
-        if (rc == 0 && store->greetings != greetings)
+        if (rc == 0 && store->connection_count != connection_count)
             rc = jobq__error_set(
                 JOBQ_EIO, "redis: the connection changed before replicas acknowledged the push");
         if (rc == 0 && replies[1]->integer < store->wait_replicas)

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Work that concerns every queue: their names, and one trip over them. On one server a script may
- * look at many of them, on a Cluster each has one of its own.
+ * Reads queue names, and runs a script on many queues in one round trip. On a Cluster each queue
+ * needs its own script call.
  */
 #include <string.h>
 
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
-enum { TOGETHER = 200 };
+enum { QUEUES_PER_SCRIPT = 200 };
 
 int jobq__redis_copy_names(rds_store *store, const rds_value *list, rds_names *out)
 {
@@ -40,28 +40,30 @@ int jobq__redis_read_queue_set(rds_store *store, const char *key, rds_names *out
     return rc ? rc : jobq__redis_copy_names(store, value, out);
 }
 
-static int read_before(rds_store *store, const rds_visit *visit, rds_value **values, void *with)
+static int read_before(rds_store *store, const rds_visitor *visit, rds_value **values,
+                       void *context)
 {
     for (size_t i = 0; i < visit->before; i++)
         if (values[i]->type == RDS_ERROR)
             return jobq__redis_refused(store, values[i]);
-    return visit->before ? visit->read_before(store, values, with) : 0;
+    return visit->before ? visit->read_before(store, values, context) : 0;
 }
 
 int jobq__redis_read_nothing(rds_store *store, const jobq_slice *queues, size_t n,
-                             const rds_value *answer, void *with)
+                             const rds_value *reply, void *context)
 {
     (void)store;
     (void)queues;
     (void)n;
-    (void)answer;
-    (void)with;
+    (void)reply;
+    (void)context;
     return 0;
 }
 
-int jobq__redis_visit(rds_store *store, const rds_visit *visit, const rds_names *queues, void *with)
+int jobq__redis_visit(rds_store *store, const rds_visitor *visit, const rds_names *queues,
+                      void *context)
 {
-    const size_t step = visit->together && !store->cluster ? TOGETHER : 1;
+    const size_t step = visit->multi_queue && !store->cluster ? QUEUES_PER_SCRIPT : 1;
     size_t commands = visit->before + (queues->count + step - 1) / step;
     rds_value **values = jobq__arena_alloc(&store->arena, (commands + 1) * sizeof(rds_value *));
     int rc;
@@ -71,15 +73,16 @@ int jobq__redis_visit(rds_store *store, const rds_visit *visit, const rds_names 
     if (commands == 0)
         return 0;
     for (size_t i = 0; i < queues->count; i += step)
-        visit->ask(store, queues->names + i, queues->count - i < step ? queues->count - i : step,
-                   with);
+        visit->add_script(store, queues->names + i,
+                          queues->count - i < step ? queues->count - i : step, context);
     rc = jobq__redis_round(store, values, commands, visit->kind);
-    rc = rc ? rc : read_before(store, visit, values, with);
+    rc = rc ? rc : read_before(store, visit, values, context);
     values += visit->before;
     for (size_t i = 0; i < queues->count && rc == 0; i += step, values++)
         rc = (*values)->type == RDS_ERROR
                  ? jobq__redis_refused(store, *values)
                  : visit->read(store, queues->names + i,
-                               queues->count - i < step ? queues->count - i : step, *values, with);
+                               queues->count - i < step ? queues->count - i : step, *values,
+                               context);
     return rc;
 }

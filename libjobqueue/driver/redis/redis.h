@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * The Redis driver: jobs in streams, one per queue and used priority, each with one consumer group.
- * doc/stores/redis.md shows the keys. Reserving is the native XREADGROUP; everything that has to
- * be one step is a Lua script (scripts/), which sees one queue: on a Cluster a queue is one slot.
- * A handle has one connection for commands and, once it waits, one subscription for wake-ups. On a
- * Cluster it has these for each master in use.
+ * Internal interface of the Redis driver. Jobs are stored in streams, one per queue and priority,
+ * each with one consumer group; doc/stores/redis.md lists the keys. Jobs are reserved with a plain
+ * XREADGROUP (the "native read") where possible. Operations that must be atomic are Lua scripts
+ * (scripts/). On a Cluster all keys of a queue are in one slot.
+ *
+ * A handle has one command connection and, once it has waited, one subscription for wake-ups. On a
+ * Cluster it has both for each master that it uses.
  */
 #ifndef JOBQ_DRIVER_REDIS_H
 #define JOBQ_DRIVER_REDIS_H
@@ -19,8 +21,8 @@ enum {
     RDS_DELAYED,
     RDS_RESERVED,
     RDS_DONE,
-    RDS_DEAD,                /* as jobq_record.state */
-    RDS_SCHEMA = 1,          /* version of the layout */
+    RDS_DEAD,                /* the values of jobq_record.state */
+    RDS_SCHEMA = 1,          /* version of the key layout */
     RDS_SCHEMA_UNKNOWN = -1, /* the schema key was not written by a released version */
     RDS_BATCH = 1000,
     RDS_PRIORITIES = 10,
@@ -39,10 +41,10 @@ typedef enum { RDS_TEXT, RDS_STATUS, RDS_ERROR, RDS_INTEGER, RDS_LIST, RDS_NIL }
 typedef struct rds_value {
     rds_type type;
     int64_t integer;
-    const char *p; /* texts, statuses and errors, with a NUL behind; else NULL */
-    size_t n;      /* bytes of them; else 0 */
+    const char *p; /* NUL-terminated string, status or error; NULL for other types */
+    size_t n;      /* length of p */
     struct rds_value **item;
-    size_t count; /* of a list; else 0 */
+    size_t count; /* number of items; 0 unless this is a list */
 } rds_value;
 
 typedef struct rds_tls rds_tls;
@@ -51,18 +53,18 @@ typedef struct {
     int fd; /* -1 = not connected */
     rds_tls *tls;
     void *reader;      /* hiredis' redisReader */
-    jobq__arena arena; /* where replies lie until the next round */
+    jobq__arena arena; /* holds the replies until the next round trip */
     bool arena_failed;
-    jobq__buf out;   /* commands, kept until they are answered */
-    size_t out_sent; /* bytes of it that are on their way */
-    size_t *starts;  /* where each command begins in it */
-    size_t commands, commands_room;
+    jobq__buf out;   /* pipelined commands, kept until their replies arrive */
+    size_t out_sent; /* bytes of `out` already sent */
+    size_t *starts;  /* offset of each command in `out` */
+    size_t commands, commands_capacity;
 } rds_link;
 
-void *jobq__redis_reader_new(rds_link *link); /* NULL: no memory */
+void *jobq__redis_reader_new(rds_link *link); /* NULL if out of memory */
 void jobq__redis_reader_free(void *reader);
 int jobq__redis_reader_feed(void *reader, const char *p, size_t n);
-/* 1 a reply, 0 more bytes are needed, -1 no protocol of Redis or no memory */
+/* Returns 1 for a reply, 0 if more input is needed, or -1 for a protocol or allocation error. */
 int jobq__redis_reader_next(void *reader, rds_value **value_out);
 
 typedef struct {
@@ -75,45 +77,47 @@ static inline bool jobq__redis_same_address(const rds_address *a, const rds_addr
     return a->port == b->port && strcmp(a->host, b->host) == 0;
 }
 
-/* Connects until the deadline (monotonic clock) and says nothing yet; with a TLS handshake. */
+/* Connects and performs the TLS handshake, if any. Deadlines are on the monotonic clock. */
 int jobq__redis_dial(const jobq_driver_config *config, const rds_address *address, rds_link *link,
                      int64_t deadline_ms);
-void jobq__redis_hang_up(rds_link *link);  /* forgets what was asked, too */
-bool jobq__redis_is_stale(rds_link *link); /* closed by the other side while nothing was asked */
+void jobq__redis_hang_up(rds_link *link);  /* also discards pipelined commands */
+bool jobq__redis_is_stale(rds_link *link); /* true if the server closed an idle connection */
 
-/* A command is begun with the number of its words, then each word is added. */
-void jobq__redis_begin(rds_link *link, size_t words);
+/* Starts a command. The caller then adds exactly `argc` arguments, the command name first. */
+void jobq__redis_begin(rds_link *link, size_t argc);
 void jobq__redis_word(rds_link *link, const void *p, size_t n);
-void jobq__redis_words(rds_link *link, const char *text); /* NUL-terminated */
+void jobq__redis_words(rds_link *link, const char *text);
 void jobq__redis_number(rds_link *link, int64_t n);
 
-/* Sends what was begun; 0 or an error. */
+/* Sends the pipelined commands. */
 int jobq__redis_send(rds_link *link, int64_t deadline_ms);
-/* Reads n replies. Signals do not end it. */
+/* Reads n replies. Signals do not interrupt it. */
 int jobq__redis_receive(rds_link *link, size_t n, rds_value **values, int64_t deadline_ms);
-/* Reads one reply if it is there. 1 it is, 0 not yet. */
+/* Reads one reply without blocking. Returns 1, 0 if none has arrived, or an error. */
 int jobq__redis_peek(rds_link *link, rds_value **value_out);
-/* The words of all commands were answered: room for the next. */
+/* Empties the pipeline. */
 void jobq__redis_clear(rds_link *link);
 
 /* sentinel.c */
 int jobq__redis_check_sentinels(const jobq_driver_config *config);
 typedef struct rds_sentinels rds_sentinels;
-rds_sentinels *jobq__redis_sentinels_new(const jobq_driver_config *config); /* NULL: no memory */
+/* NULL if out of memory */
+rds_sentinels *jobq__redis_sentinels_new(const jobq_driver_config *config);
 void jobq__redis_sentinels_free(rds_sentinels *sentinels);
 /* Asks the sentinels for the master, waiting briefly for a failover that is in progress. */
 int jobq__redis_find_master(rds_sentinels *sentinels, rds_address *out, int64_t deadline_ms);
 /* Whether the master may have changed since the last jobq__redis_find_master(). Does not block. */
 bool jobq__redis_master_needs_check(rds_sentinels *sentinels);
-/* Could the sentinels agree on another master? 0, or JOBQ_ECONNECT; in both cases what was said. */
+/* Checks whether the sentinels have a quorum for a failover. Returns 0 or JOBQ_ECONNECT, and in
+ * both cases writes their reply to `message`. */
 int jobq__redis_ask_quorum(const jobq_driver_config *config, size_t *asked_out, size_t *silent_out,
-                           char *said, size_t room, int64_t deadline_ms);
+                           char *message, size_t size, int64_t deadline_ms);
 
 /* tls.c: non-blocking. */
 int jobq__redis_tls_start(const jobq_driver_config *config, const char *host, rds_link *link,
                           int64_t deadline_ms);
 void jobq__redis_tls_end(rds_tls *tls);
-/* As send and recv: -1 with errno EAGAIN, *events_out = what to poll for. */
+/* Like send() and recv(). After EAGAIN, *events_out holds the events to poll for. */
 ssize_t jobq__redis_tls_write(rds_tls *tls, const void *p, size_t n, short *events_out);
 ssize_t jobq__redis_tls_read(rds_tls *tls, void *p, size_t n, short *events_out);
 bool jobq__redis_tls_pending(rds_tls *tls);
@@ -173,27 +177,27 @@ typedef struct {
 } rds_script;
 extern const rds_script jobq__redis_scripts[RDS_SCRIPTS];
 
-/* The stream that the next reservation reads natively, of those that are known. */
+/* The stream that the next reservation reads natively. */
 typedef struct {
     bool known;
-    size_t queue; /* place in the caller's list */
+    size_t queue; /* index into the caller's list of queues */
     uint8_t priority;
     size_t queue_count;
     uint32_t queues_hash;
-    int64_t body_bytes; /* of its jobs, a moving mean */
+    int64_t body_bytes; /* mean body size in the last reservation */
     /* A plain XREADGROUP cannot limit bytes or skip its turn. It is not used while a queue has large
      * jobs, or returned jobs that go first. */
     bool script_only;
-} rds_current;
+} rds_native_stream;
 
-/* A connection that reads which jobs end. */
+/* A connection that blocks on a queue's stream of finished jobs. */
 typedef struct {
     rds_link link;
-    bool asked;         /* the read is under way */
-    uint32_t queue;     /* hash of that queue */
-    uint32_t greetings; /* of the store, when it was connected */
-    int64_t until_ms;   /* monotonic clock: then it has been answered, or the server is gone */
-} rds_ends;
+    bool read_pending;         /* an XREAD is outstanding */
+    uint32_t queue;            /* hash of the queue being read */
+    uint32_t connection_count; /* the store's value when this connection was opened */
+    int64_t until_ms;          /* monotonic deadline for the reply */
+} rds_finished_reader;
 
 typedef struct rds_waiter rds_waiter;
 typedef struct rds_cluster rds_cluster;
@@ -202,34 +206,34 @@ typedef struct rds_known rds_known;
 typedef struct {
     const jobq_driver_config *config;
     jobq__buf base;          /* "{prefix}" */
-    rds_link link;           /* calls; on a Cluster only where they are gathered */
+    rds_link link;           /* command connection; on a Cluster only a buffer */
     rds_waiter *waiter;      /* wait.c */
-    rds_cluster *cluster;    /* NULL = one server */
+    rds_cluster *cluster;    /* NULL for a single server */
     rds_known *known;        /* workers and queues that this handle serves; known.c */
     rds_sentinels *sentinel; /* NULL without Sentinel */
     rds_address master;      /* as the sentinels last named it */
     int64_t wait_replicas;   /* replicas that must acknowledge a push */
     int database;
-    int64_t version; /* of the layout, at the last greeting; 0 = none */
+    int64_t version; /* key layout version; 0 = not created yet */
     bool checked;
-    uint32_t greetings;    /* connections for calls so far */
-    int64_t started_at_ms; /* the server, by its clock */
-    int64_t control;       /* as last told */
-    int64_t next_due_ms;   /* as last told by what looks at queues; 0 = nothing */
-    rds_current current;
-    bool tasks_overdue; /* the last renewal found a maintenance schedule behind */
-    rds_ends ends;      /* await.c */
-    int64_t swept_ms;   /* monotonic clock: last look for hand-outs without a worker, 0 = none */
+    uint32_t connection_count; /* number of command connections opened so far */
+    int64_t started_at_ms;     /* server start time, on the server's clock */
+    int64_t control;           /* last control version seen */
+    int64_t next_due_ms;       /* last known time of the next maintenance; 0 = none */
+    rds_native_stream current;
+    bool tasks_overdue;       /* the last renewal found a maintenance schedule behind */
+    rds_finished_reader ends; /* await.c */
+    int64_t repaired_ms;      /* monotonic time of the last repair; 0 = never */
     jobq__buf scratch;
-    jobq__arena arena; /* of one call */
+    jobq__arena arena; /* reset at the start of each operation */
 } rds_store;
 
 int jobq__redis_open(const jobq_driver_config *config, void **store_out);
 void jobq__redis_close(void *handle);
 
-/* Connected and greeted. */
+/* Connects if necessary, and resets the pipeline and the store's arena. */
 int jobq__redis_ready(rds_store *store);
-/* The same, and the schema is there. */
+/* Does the same and also checks the schema version. */
 int jobq__redis_enter(rds_store *store);
 void jobq__redis_free_link(rds_link *link);
 /* The address of the server that has `key`. The key matters only on a Cluster. */
@@ -240,45 +244,44 @@ int jobq__redis_greet(rds_store *store, rds_link *link, bool first, jobq_slice k
 int jobq__redis_greet_at(rds_store *store, rds_link *link, bool first, const rds_address *address,
                          int64_t deadline_ms);
 int64_t jobq__redis_connect_deadline(const rds_store *store);
-void jobq__redis_drop(rds_store *store); /* the connections for calls */
+void jobq__redis_drop(rds_store *store); /* closes the command connections */
 bool jobq__redis_is_up(const rds_store *store);
 
-/* ---- what INFO says (server.c) --------------------------------------------------------------- */
+/* ---- server information (server.c) ----------------------------------------------------------- */
 
-/* The value of a line, up to its end; empty = it is not there. */
+/* Returns a field of an INFO reply, or an empty slice if it is missing. */
 jobq_slice jobq__redis_info(const char *info, const char *name);
-/* "Redis 7.0.15", "Valkey 8.1.1" */
-void jobq__redis_name_server(const char *info, char *out, size_t room);
-/* Is it a server for this store, and since when does it run? From INFO and TIME. An account that
- * may not ask for them is believed. */
+/* Formats the product and version, such as "Redis 7.0.15" or "Valkey 8.1.1". */
+void jobq__redis_name_server(const char *info, char *out, size_t size);
+/* Validates the server's version and mode and records its start time. The check is skipped if the
+ * account may not run INFO. */
 int jobq__redis_check_server(rds_store *store, const rds_value *info, const rds_value *time);
 
-/* table.c */
+/* driver.c */
 extern const jobq_driver jobq__redis_driver, jobq__redis_cluster_driver;
 
 enum { RDS_READS = 0, RDS_WRITES = 1 };
-/* One round trip of what was begun on the link for calls: `n` replies, none of which need be good.
- * Scripts the server does not know are loaded and run then. RDS_WRITES: an answer that is lost is
- * JOBQ_EUNKNOWN. */
+/* Sends the pipeline and reads `n` replies, which may be error replies. Scripts that the server has
+ * not cached are loaded and retried. With RDS_WRITES, a lost reply is reported as JOBQ_EUNKNOWN. */
 int jobq__redis_round(rds_store *store, rds_value **values, size_t n, int kind);
 /* Sends all pipelined commands. Any error reply is an error. values_out may be NULL. */
 int jobq__redis_flush(rds_store *store, rds_value ***values_out, int kind);
-/* One command; an error reply becomes an error. */
+/* Sends a single command. An error reply is returned as an error. */
 int jobq__redis_call(rds_store *store, rds_value **value_out, int kind);
-/* A script over these queues: their bases are its keys, `words` words follow. No queue: the base of
- * the prefix is its key. On a Cluster one queue at most. */
+/* Starts an EVALSHA whose keys are the base keys of `queues` (at most one on a Cluster), or the
+ * prefix key if n is 0. The caller then adds `argc` arguments. */
 void jobq__redis_script(rds_store *store, rds_script_id id, const jobq_slice *queues, size_t n,
-                        size_t words);
-/* A command with one key of the prefix, "{prefix}" and what is given; or that key alone. */
+                        size_t argc);
+/* Pipeline `command {prefix}key`, or add only that key as an argument. */
 void jobq__redis_ask(rds_store *store, const char *command, const char *key);
 void jobq__redis_base_word(rds_store *store, const char *key);
-/* Adds the key of a queue with the given suffix as a word. */
+/* Adds the key of a queue with the given suffix as an argument. */
 void jobq__redis_queue_word(rds_store *store, jobq_slice queue, const char *suffix);
-/* An error reply in the words of this library; the connection is dropped where that helps. */
+/* Converts an error reply to a library error, and disconnects if reconnecting could help. */
 int jobq__redis_refused(rds_store *store, const rds_value *value);
-int jobq__redis_nonsense(rds_store *store); /* an answer that is none: JOBQ_EPROTO, dropped */
+int jobq__redis_nonsense(rds_store *store); /* disconnects and returns JOBQ_EPROTO */
 
-/* ---- all queues (queues.c) ------------------------------------------------------------------- */
+/* ---- operations on many queues (queues.c) ---------------------------------------------------- */
 
 typedef struct {
     jobq_slice *names; /* in the store's arena */
@@ -289,22 +292,22 @@ int jobq__redis_copy_names(rds_store *store, const rds_value *list, rds_names *o
 /* Reads the queue names in a sorted set of the prefix, such as ":queues". */
 int jobq__redis_read_queue_set(rds_store *store, const char *key, rds_names *out);
 
-/* One trip over queues, a script each. */
+/* Callbacks for running a script on many queues in one round trip. */
 typedef struct {
-    void (*ask)(rds_store *store, const jobq_slice *queues, size_t n, void *with);
-    int (*read)(rds_store *store, const jobq_slice *queues, size_t n, const rds_value *answer,
-                void *with);
-    bool together; /* a script may have several queues, where that can be */
-    /* So many commands stand before in the same trip; the reader of their answers. */
+    void (*add_script)(rds_store *store, const jobq_slice *queues, size_t n, void *context);
+    int (*read)(rds_store *store, const jobq_slice *queues, size_t n, const rds_value *reply,
+                void *context);
+    bool multi_queue; /* one call may cover several queues, except on a Cluster */
+    /* The number of commands already in the pipeline, and the callback for their replies. */
     size_t before;
-    int (*read_before)(rds_store *store, rds_value **values, void *with);
+    int (*read_before)(rds_store *store, rds_value **values, void *context);
     int kind; /* RDS_READS, RDS_WRITES */
-} rds_visit;
-int jobq__redis_visit(rds_store *store, const rds_visit *visit, const rds_names *queues,
-                      void *with);
-/* The `read` of scripts that answer nothing of interest. */
+} rds_visitor;
+int jobq__redis_visit(rds_store *store, const rds_visitor *visit, const rds_names *queues,
+                      void *context);
+/* A `read` callback that ignores the reply. */
 int jobq__redis_read_nothing(rds_store *store, const jobq_slice *queues, size_t n,
-                             const rds_value *answer, void *with);
+                             const rds_value *reply, void *context);
 
 /* ---- from a job id to its queue (routes.c) --------------------------------------------------- */
 
@@ -321,16 +324,17 @@ void jobq__redis_add_registration(rds_store *store, jobq_slice queue, jobq_slice
 /* Pipelines a command that makes a queue due for maintenance. */
 void jobq__redis_schedule(rds_store *store, jobq_slice queue);
 
-/* ---- what this handle serves (known.c) ------------------------------------------------------- */
+/* ---- workers and queues of this handle (known.c) --------------------------------------------- */
 
 typedef struct {
     char *id;
     size_t n;
-    int64_t lease_ms, until_ms; /* as last renewed, by the store's clock; 0 = never */
-    bool complete;              /* all queues where it may hold something are known */
+    int64_t lease_ms, until_ms; /* from the last renewal, in server time; 0 = none */
+    bool complete;              /* all queues in which it may have reserved jobs are known */
     size_t tracked;             /* how many of the known queues track_worker.lua has recorded */
 } rds_worker;
-rds_worker *jobq__redis_worker(rds_store *store, jobq_slice id, bool make); /* NULL: none */
+/* NULL if the worker is unknown or cannot be allocated */
+rds_worker *jobq__redis_worker(rds_store *store, jobq_slice id, bool make);
 int jobq__redis_know(rds_store *store, const jobq_slice *queues, size_t n);
 void jobq__redis_known_queues(const rds_store *store, rds_names *out); /* borrowed */
 void jobq__redis_known_free(rds_known *known);
@@ -345,23 +349,24 @@ int jobq__redis_cluster_open(rds_store *store);
 void jobq__redis_cluster_free(rds_cluster *cluster);
 /* Loads the slot table if necessary. Masters are connected only when a command needs them. */
 int jobq__redis_cluster_ready(rds_store *store);
-void jobq__redis_cluster_drop(rds_store *store); /* closes all, and asks anew who has what */
+/* Closes all connections and invalidates the slot table. */
+void jobq__redis_cluster_drop(rds_store *store);
 bool jobq__redis_cluster_is_up(const rds_store *store);
-/* What stands in the store's link goes to whoever has the keys. As converse in call.c. */
+/* Sends each pipelined command to the master that owns its key, and collects the replies. */
 int jobq__redis_cluster_converse(rds_store *store, rds_value **values, size_t n);
 int jobq__redis_cluster_address(rds_store *store, jobq_slice key, rds_address *out);
-size_t jobq__redis_cluster_masters(const rds_store *store, rds_address *out, size_t most);
-/* MOVED to somebody: true when the reply said so. */
+size_t jobq__redis_cluster_masters(const rds_store *store, rds_address *out, size_t max);
+/* If the reply indicates a topology change, invalidates the slot table and returns true. */
 bool jobq__redis_cluster_note(rds_store *store, const rds_value *value);
 
 enum { RDS_SLOTS = 16384 };
 int jobq__redis_slot(const char *key, size_t n);
-/* The key of a command in Redis' protocol: the first word with an opening brace first. */
+/* Returns the key of an encoded command: its first argument that starts with a brace. */
 jobq_slice jobq__redis_key_of(const char *command, size_t n);
-/* Cuts the next "host:port" off a list; brackets of IPv6 addresses go. False: no address. */
+/* Consumes the next "host:port" or "[ipv6]:port" of a list. Returns false if it is invalid. */
 bool jobq__redis_next_address(const char **list, int default_port, rds_address *out);
 
-/* Walks over the elements of a list; what is missing is 0 or empty. */
+/* Iterates over a list reply. Reading past the end yields 0 or an empty string. */
 typedef struct {
     const rds_value *list;
     size_t at;
@@ -369,14 +374,14 @@ typedef struct {
 bool jobq__redis_more(const rds_walk *walk);
 int64_t jobq__redis_int(rds_walk *walk);
 jobq_slice jobq__redis_text(rds_walk *walk);
-int64_t jobq__redis_time(rds_walk *walk); /* TIME's two numbers, in milliseconds */
+int64_t jobq__redis_time(rds_walk *walk); /* converts a TIME reply to milliseconds */
 
 /* ---- jobs (job.c) ---------------------------------------------------------------------------- */
 
-/* Flags of j */
-enum { RDS_GIVEN = 1, RDS_UNIQUE = 2, RDS_HEADER = 4, RDS_BODY = 8 };
-/* Flags of a token beside those: it has stood elsewhere; it is marked as taken back */
-enum { RDS_MORE = 16, RDS_MARKED = 32 };
+/* Flags of the stored field j; scripts/lib.lua describes the format. */
+enum { RDS_CUSTOM_ID = 1, RDS_UNIQUE = 2, RDS_HEADER = 4, RDS_BODY = 8 };
+/* Additional flags of a lease token: the job has the metadata field s, or was rescued. */
+enum { RDS_HAS_METADATA = 16, RDS_RESCUED = 32 };
 
 typedef struct {
     uint64_t ms, seq;
@@ -385,39 +390,41 @@ bool jobq__redis_entry(jobq_slice text, rds_entry *out);
 
 typedef struct {
     rds_entry entry;
-    uint32_t count, queue; /* deliveries of the entry; hash of the queue */
+    uint32_t count, queue; /* delivery count of the entry; hash of the queue name */
     uint8_t priority, flags;
 } rds_token;
 jobq_lease_token jobq__redis_token(const rds_token *parts);
 rds_token jobq__redis_token_parts(jobq_lease_token token);
 
-/* A stored job as the store holds it. */
+/* The encoded fields of a job. */
 typedef struct {
-    jobq_slice j, s, mark, entry; /* mark: counters since it was taken back; entry "" = at rest */
+    /* `mark` holds the counters of a rescued job. `entry` is empty unless the job is in a
+     * stream. */
+    jobq_slice j, s, mark, entry;
     uint8_t priority;
     int64_t count;
-    uint8_t noted; /* JOBQ_CANCEL_*, since it was handed out */
+    uint8_t cancel_request; /* JOBQ_CANCEL_* requested while the job was reserved */
 } rds_stored;
-/* Fills the record from it; 0 or JOBQ_ENOMEM. Flags for a token are answered. */
+/* Decodes a job into `r` and its token flags into *flags_out. Returns 0 or JOBQ_ENOMEM. */
 int jobq__redis_read_job(const rds_stored *stored, bool keys_only, jobq_batch *out, jobq_record *r,
                          uint8_t *flags_out);
 void jobq__redis_write_job(jobq__buf *out, const jobq_push *item);
-/* The seven words of an item as scripts take them. */
-enum { RDS_ITEM_WORDS = 7 };
+/* The number of script arguments for one push item. */
+enum { RDS_ITEM_ARGS = 7 };
 void jobq__redis_add_item(rds_store *store, const jobq_push *item);
-/* The words of an item that may replace what holds its key (push_checked.lua). */
+/* Adds an item that may replace the owner of its unique key (push_checked.lua). */
 void jobq__redis_add_replacing(rds_store *store, const jobq_push *item);
 void jobq__redis_add_checked_push(rds_store *store, jobq_push *const *items, size_t n,
                                   bool registered);
-/* Values of a statement as words. */
+/* Adds the parameters of a user statement as arguments. */
 void jobq__redis_add_params(rds_store *store, const jobq_statement *statement);
 
 /* ---- operations ------------------------------------------------------------------------------ */
 
 int jobq__redis_schema(void *handle);
-/* The version of the layout that an answer to GET {prefix}:schema tells. */
+/* Parses the reply to GET {prefix}:schema. */
 int64_t jobq__redis_read_version(const rds_value *value);
-int64_t jobq__redis_number_of(const rds_value *value); /* 0 = none */
+int64_t jobq__redis_number_of(const rds_value *value); /* 0 if it is not a number */
 int jobq__redis_push(void *handle, jobq_push *items, size_t n);
 int jobq__redis_exchange(void *handle, jobq_exchange *x);
 int jobq__redis_renew(void *handle, jobq_renewal *r);
@@ -443,8 +450,8 @@ int jobq__redis_minutes(void *handle, jobq_minutes *m);
 int jobq__redis_audit(void *handle, jobq_audit *a);
 int jobq__redis_examine(void *handle, jobq_examination *e);
 int jobq__redis_effect(void *handle, jobq_effect *e);
-int jobq__redis_await(rds_store *store, const jobq_wait *w); /* the end of one job */
+int jobq__redis_await(rds_store *store, const jobq_wait *w); /* waits for one job to finish */
 int jobq__redis_now(void *handle, int64_t *now_ms_out);
-int jobq__redis_read_clock(rds_store *store, int64_t *now_ms_out); /* once entered */
+int jobq__redis_read_clock(rds_store *store, int64_t *now_ms_out); /* requires a connection */
 
 #endif

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Replies: hiredis' reader, made to build our values in the connection's arena.
+ * Parses replies with the hiredis reader, allocating the values in the connection's arena.
  */
 #include <hiredis/hiredis.h>
 #include <string.h>
@@ -15,7 +15,7 @@ typedef size_t element_count;
 typedef int element_count;
 #endif
 
-static rds_value *make(const redisReadTask *task, rds_type type)
+static rds_value *make_value(const redisReadTask *task, rds_type type)
 {
     rds_link *link = task->privdata;
     rds_value *value = jobq__arena_alloc(&link->arena, sizeof(*value));
@@ -38,9 +38,9 @@ static void *fail(const redisReadTask *task)
 
 static void *make_text(const redisReadTask *task, char *p, size_t n)
 {
-    rds_value *value = make(task, task->type == REDIS_REPLY_ERROR    ? RDS_ERROR
-                                  : task->type == REDIS_REPLY_STATUS ? RDS_STATUS
-                                                                     : RDS_TEXT);
+    rds_value *value = make_value(task, task->type == REDIS_REPLY_ERROR    ? RDS_ERROR
+                                        : task->type == REDIS_REPLY_STATUS ? RDS_STATUS
+                                                                           : RDS_TEXT);
 
     if (!value)
         return NULL;
@@ -51,11 +51,11 @@ static void *make_text(const redisReadTask *task, char *p, size_t n)
 
 static void *make_list(const redisReadTask *task, element_count n)
 {
-    rds_value *value = make(task, RDS_LIST);
+    rds_value *value = make_value(task, RDS_LIST);
 
     if (!value || n <= 0)
         return value;
-    if (n > ELEMENTS_MAX) /* no store of ours: the size is only claimed */
+    if (n > ELEMENTS_MAX) /* do not trust an implausible length */
         return NULL;
     value->item =
         jobq__arena_alloc(&((rds_link *)task->privdata)->arena, (size_t)n * sizeof(rds_value *));
@@ -65,7 +65,7 @@ static void *make_list(const redisReadTask *task, element_count n)
 
 static void *make_integer(const redisReadTask *task, long long integer)
 {
-    rds_value *value = make(task, RDS_INTEGER);
+    rds_value *value = make_value(task, RDS_INTEGER);
 
     if (value)
         value->integer = integer;
@@ -74,11 +74,12 @@ static void *make_integer(const redisReadTask *task, long long integer)
 
 static void *make_nil(const redisReadTask *task)
 {
-    return make(task, RDS_NIL);
+    return make_value(task, RDS_NIL);
 }
 
 #if HIREDIS_MAJOR >= 1
-/* Of the third protocol, which nobody asked for: without these the reader makes up addresses. */
+/* RESP3 types are never requested, but without these callbacks hiredis would return invalid
+ * pointers for them. */
 static void *make_double(const redisReadTask *task, double number, char *p, size_t n)
 {
     (void)number;
@@ -93,7 +94,7 @@ static void *make_bool(const redisReadTask *task, int truth)
 
 static void drop_nothing(void *value)
 {
-    (void)value; /* the arena's */
+    (void)value; /* freed with the arena */
 }
 
 void *jobq__redis_reader_new(rds_link *link)
@@ -113,7 +114,7 @@ void *jobq__redis_reader_new(rds_link *link)
 
     if (reader) {
         reader->privdata = link;
-        reader->maxbuf = 1 << 20; /* kept between replies */
+        reader->maxbuf = 1 << 20; /* buffer size retained between replies */
     }
     return reader;
 }
@@ -141,14 +142,14 @@ int jobq__redis_reader_next(void *reader, rds_value **value_out)
     return 1;
 }
 
-/* ---- walking over a list --------------------------------------------------------------------- */
+/* ---- iterating over a list ------------------------------------------------------------------- */
 
 bool jobq__redis_more(const rds_walk *walk)
 {
     return walk->list && walk->at < walk->list->count;
 }
 
-static const rds_value *step(rds_walk *walk)
+static const rds_value *next_item(rds_walk *walk)
 {
     return jobq__redis_more(walk) ? walk->list->item[walk->at++] : NULL;
 }
@@ -163,17 +164,16 @@ int64_t jobq__redis_number_of(const rds_value *value)
         for (size_t i = 0; i < value->n && value->p[i] >= '0' && value->p[i] <= '9'; i++)
             n = n * 10 + (uint64_t)(value->p[i] - '0');
     }
-    return n <= INT64_MAX ? (int64_t)n : 0; /* no number of ours is that large */
+    return n <= INT64_MAX ? (int64_t)n : 0; /* out of range counts as invalid */
 }
 
 int64_t jobq__redis_int(rds_walk *walk)
 {
-    const rds_value *value = step(walk);
+    const rds_value *value = next_item(walk);
 
     return value ? jobq__redis_number_of(value) : 0;
 }
 
-/* The answer to TIME. */
 int64_t jobq__redis_time(rds_walk *walk)
 {
     const int64_t seconds = jobq__redis_int(walk), us = jobq__redis_int(walk);
@@ -183,7 +183,7 @@ int64_t jobq__redis_time(rds_walk *walk)
 
 jobq_slice jobq__redis_text(rds_walk *walk)
 {
-    const rds_value *value = step(walk);
+    const rds_value *value = next_item(walk);
 
     return value && (value->type == RDS_TEXT || value->type == RDS_STATUS)
                ? jobq__slice(value->p, value->n)

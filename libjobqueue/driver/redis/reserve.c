@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * What a reservation brought: records for what was wanted, and the rest goes back unread.
+ * Converts reserved stream entries to job records, and requeues any surplus.
  */
 #include "driver/redis/reserve.h"
 
@@ -16,7 +16,7 @@ bool jobq__redis_is_full(const rds_reservation *r)
     return r->count >= x->want || (r->count > 0 && x->want_bytes > 0 && r->bytes >= x->want_bytes);
 }
 
-/* COUNT knows nothing of bytes: as many as the size of the last ones suggests. */
+/* COUNT cannot limit bytes, so it is estimated from the size of recent jobs. */
 size_t jobq__redis_native_count(const rds_reservation *r)
 {
     size_t mean = (size_t)r->store->current.body_bytes;
@@ -27,8 +27,8 @@ size_t jobq__redis_native_count(const rds_reservation *r)
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
-/* One entry: handed out, or over what was wanted. */
-static int take(rds_reservation *r, size_t queue, const rds_stored *stored)
+/* Adds an entry to the batch, or to the surplus if the batch is full or there is no lease. */
+static int accept_entry(rds_reservation *r, size_t queue, const rds_stored *stored)
 {
     jobq_exchange *x = r->x;
     rds_token token = {.count = (uint32_t)stored->count,
@@ -39,8 +39,8 @@ static int take(rds_reservation *r, size_t queue, const rds_stored *stored)
 
     if (!jobq__redis_entry(stored->entry, &token.entry))
         return jobq__redis_nonsense(r->store);
-    if (jobq__redis_is_full(r) || !r->recorded) {
-        r->excess[r->over++] = token;
+    if (jobq__redis_is_full(r) || !r->has_lease) {
+        r->excess[r->excess_count++] = token;
         return 0;
     }
     record = jobq_batch_add(x->out);
@@ -54,7 +54,7 @@ static int take(rds_reservation *r, size_t queue, const rds_stored *stored)
     record->state = RDS_RESERVED;
     r->count++;
     r->bytes += record->body.n;
-    r->taken += record->taken_back;
+    r->rescued_count += record->taken_back;
     r->last_queue = queue;
     r->last_priority = stored->priority;
     return record->queue.p ? 0 : jobq__error_nomem();
@@ -82,7 +82,7 @@ int jobq__redis_read_reserved(rds_reservation *r, const rds_value *value)
     now_ms = jobq__redis_int(&walk);
     jobq__redis_note_due(r, now_ms, jobq__redis_int(&walk));
     flags = jobq__redis_int(&walk);
-    r->recorded = true; /* the script sees to that */
+    r->has_lease = true; /* the script creates the lease for the jobs that it reserves */
     r->exhausted = r->exhausted && flags & 2;
     for (size_t i = 0; i < r->span; i++)
         r->used[r->from + i] = jobq__redis_text(&walk);
@@ -96,16 +96,17 @@ int jobq__redis_read_reserved(rds_reservation *r, const rds_value *value)
         stored.j = jobq__redis_text(&walk);
         stored.s = jobq__redis_text(&walk);
         stored.mark = jobq__redis_text(&walk);
-        stored.noted = (uint8_t)jobq__redis_int(&walk);
-        rc = queue < r->span ? take(r, r->from + queue, &stored) : jobq__redis_nonsense(r->store);
+        stored.cancel_request = (uint8_t)jobq__redis_int(&walk);
+        rc = queue < r->span ? accept_entry(r, r->from + queue, &stored)
+                             : jobq__redis_nonsense(r->store);
     }
-    r->recorded = flags & 1;
+    r->has_lease = flags & 1;
     r->script_only = r->script_only || flags & 8;
-    r->begun = r->begun || flags & 4;
+    r->lease_started = r->lease_started || flags & 4;
     return rc;
 }
 
-/* Our fields; an entry without them is all body. */
+/* Extracts the fields j and s. Without j, the first unknown field is used in its place. */
 static void read_fields(const rds_value *fields, rds_stored *stored)
 {
     static const char name[] = "js";
@@ -131,7 +132,7 @@ static int read_entry(rds_reservation *r, const rds_value *entry)
         return jobq__redis_nonsense(r->store);
     stored.entry = jobq__slice(entry->item[0]->p, entry->item[0]->n);
     read_fields(entry->item[1], &stored);
-    return take(r, r->store->current.queue, &stored);
+    return accept_entry(r, r->store->current.queue, &stored);
 }
 
 /* [[stream, [[id, [field, value, ...]], ...]]], or nil. The stream may have been removed. */
@@ -159,10 +160,10 @@ int jobq__redis_read_native(rds_reservation *r, const rds_value *value)
     return rc;
 }
 
-/* ---- what was read and is not wanted --------------------------------------------------------- */
+/* ---- requeuing the surplus ------------------------------------------------------------------- */
 
-/* As if it had never been read: nobody has seen its token. */
-static void add_unread(rds_store *store, jobq_slice queue, const rds_token *t)
+/* Also restores the delivery count, which is safe because the token was never exposed. */
+static void add_requeue(rds_store *store, jobq_slice queue, const rds_token *t)
 {
     rds_link *link = &store->link;
     char entry[48];
@@ -174,7 +175,7 @@ static void add_unread(rds_store *store, jobq_slice queue, const rds_token *t)
     jobq__buf_addf(&store->scratch, ":p%d", t->priority);
     jobq__redis_word(link, store->scratch.p, store->scratch.n);
     jobq__redis_words(link, "workers");
-    jobq__redis_words(link, t->flags & RDS_MARKED ? "taken" : "back");
+    jobq__redis_words(link, t->flags & RDS_RESCUED ? "taken" : "back");
     jobq__redis_words(link, "0");
     snprintf(entry, sizeof(entry), "%llu-%llu", (unsigned long long)t->entry.ms,
              (unsigned long long)t->entry.seq);
@@ -184,7 +185,7 @@ static void add_unread(rds_store *store, jobq_slice queue, const rds_token *t)
     jobq__redis_words(link, "JUSTID");
 }
 
-static void send_unread(rds_store *store, size_t n)
+static void send_requeues(rds_store *store, size_t n)
 {
     rds_value **values = jobq__arena_alloc(&store->arena, n * sizeof(rds_value *));
     struct jobq_error cause;
@@ -199,15 +200,14 @@ static void send_unread(rds_store *store, size_t n)
 
 void jobq__redis_unread_excess(rds_reservation *r)
 {
-    if (r->over == 0)
+    if (r->excess_count == 0)
         return;
-    for (size_t i = 0; i < r->over; i++)
-        add_unread(r->store, r->x->queues[r->store->current.queue], &r->excess[i]);
-    send_unread(r->store, r->over);
-    r->over = 0;
+    for (size_t i = 0; i < r->excess_count; i++)
+        add_requeue(r->store, r->x->queues[r->store->current.queue], &r->excess[i]);
+    send_requeues(r->store, r->excess_count);
+    r->excess_count = 0;
 }
 
-/* The call failed: nothing was handed out. */
 void jobq__redis_unread_all(rds_reservation *r)
 {
     jobq_batch *out = r->x->out;
@@ -220,12 +220,12 @@ void jobq__redis_unread_all(rds_reservation *r)
         rds_token token = jobq__redis_token_parts(record->token);
 
         if (token.count && jobq__redis_is_up(r->store)) {
-            add_unread(r->store, record->queue, &token);
+            add_requeue(r->store, record->queue, &token);
             n++;
         }
     }
     if (n)
-        send_unread(r->store, n);
+        send_requeues(r->store, n);
     out->first = r->first;
     out->last = r->last;
     out->count = r->count_before;

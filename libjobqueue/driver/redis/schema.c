@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The version of the layout, one key; layouts are made as jobs come.
+ * Checks and sets the version of the key layout. All other keys are created on demand.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -19,7 +19,7 @@ int64_t jobq__redis_read_version(const rds_value *value)
     return strtoll(value->p + strlen(marker), NULL, 10);
 }
 
-static int make_version(rds_store *store)
+static int write_version(rds_store *store)
 {
     rds_value *value;
     int rc;
@@ -45,8 +45,8 @@ static int check_version(int64_t version)
     return version == RDS_SCHEMA ? 0 : jobq__refuse_schema("redis", NULL, (int)version, RDS_SCHEMA);
 }
 
-/* On one server the greeting has asked, on a Cluster somebody else may have the key. */
-static int ask_cluster(rds_store *store)
+/* The handshake reads the version only on a single server. */
+static int read_cluster_version(rds_store *store)
 {
     rds_value *value;
     int rc;
@@ -58,30 +58,29 @@ static int ask_cluster(rds_store *store)
     return rc;
 }
 
-/* Another process may have made it since. */
-static int see_version(rds_store *store, bool make)
+static int verify_schema(rds_store *store, bool create)
 {
     int rc = jobq__redis_ready(store);
 
     if (rc == 0 && store->cluster)
-        rc = ask_cluster(store);
-    if (rc == 0 && make && store->version == 0)
-        rc = make_version(store);
+        rc = read_cluster_version(store);
+    if (rc == 0 && create && store->version == 0)
+        rc = write_version(store);
     rc = rc ? rc : check_version(store->version);
     store->checked = rc == 0;
     if (rc < 0)
-        jobq__redis_drop(store); /* it is asked again */
+        jobq__redis_drop(store); /* the next handshake rereads the version */
     return rc;
 }
 
 int jobq__redis_schema(void *handle)
 {
-    return see_version(handle, true);
+    return verify_schema(handle, true);
 }
 
 int jobq__redis_enter(rds_store *store)
 {
-    int rc = store->checked ? 0 : see_version(store, false);
+    int rc = store->checked ? 0 : verify_schema(store, false);
 
     return rc ? rc : jobq__redis_ready(store);
 }

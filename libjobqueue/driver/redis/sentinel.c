@@ -39,7 +39,7 @@ typedef struct {
     bool promoting; /* a failover has started, and the new master is not known yet */
 } sentinel_answer;
 
-/* A single host has lost its port to the config. */
+/* If there is only one host, the DSN parser has already split off its port. */
 static bool next_sentinel(const jobq_driver_config *config, const char **list, rds_address *out)
 {
     if (memchr(config->host.p, ',', config->host.n))
@@ -68,7 +68,7 @@ int jobq__redis_check_sentinels(const jobq_driver_config *config)
         "redis-sentinel://host1:26379,host2:26379/master/0, up to 16 hosts)");
 }
 
-/* The answer: host and port, or nil for a name it does not know. */
+/* The reply is a host and a port, or nil for an unknown master name. */
 static int read_address(const rds_value *value, jobq_slice name, rds_address *out)
 {
     rds_walk walk = {value, 0};
@@ -248,17 +248,17 @@ static int check_quorum(const jobq_driver_config *config, const rds_address *sen
     return rc ? rc : jobq__redis_receive(link, 1, reply_out, deadline_ms);
 }
 
-/* The first one that answers is believed; the others are only counted. */
+/* The first reply decides. The other sentinels are queried only to count the unreachable ones. */
 int jobq__redis_ask_quorum(const jobq_driver_config *config, size_t *asked_out, size_t *silent_out,
-                           char *said, size_t room, int64_t deadline_ms)
+                           char *message, size_t size, int64_t deadline_ms)
 {
     const char *list = config->host.p, *path = config->path.p;
     const jobq_slice name = {path, strcspn(path, "/")};
-    bool heard = false, good = false;
+    bool replied = false, good = false;
 
-    snprintf(said, room, "no sentinel answers");
+    snprintf(message, size, "no sentinel answers");
     while (*list) {
-        int64_t patience = jobq__clock_mono_ms() + TIMEOUT_MS;
+        int64_t node_deadline = jobq__clock_mono_ms() + TIMEOUT_MS;
         rds_link link = {.fd = -1};
         rds_address sentinel;
         rds_value *value = NULL;
@@ -267,12 +267,12 @@ int jobq__redis_ask_quorum(const jobq_driver_config *config, size_t *asked_out, 
             continue;
         ++*asked_out;
         if (check_quorum(config, &sentinel, name, &link, &value,
-                         patience < deadline_ms ? patience : deadline_ms) < 0) {
+                         node_deadline < deadline_ms ? node_deadline : deadline_ms) < 0) {
             ++*silent_out;
-        } else if (!heard && value) {
-            heard = true;
+        } else if (!replied && value) {
+            replied = true;
             good = value->type == RDS_STATUS;
-            snprintf(said, room, "%s", value->p ? value->p : "");
+            snprintf(message, size, "%s", value->p ? value->p : "");
         }
         jobq__redis_free_link(&link);
     }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * What kind of server is it, of which version, since when does it run: what INFO says of it.
+ * Reads the server's product, version, mode and start time from INFO.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,7 +9,7 @@
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
-enum { OLDEST = 60200 };
+enum { MIN_VERSION = 60200 };
 
 jobq_slice jobq__redis_info(const char *info, const char *name)
 {
@@ -45,23 +45,23 @@ static int read_version(const char *info)
 /* "standalone", "cluster" or "sentinel". */
 static bool is_mode(const char *info, const char *mode)
 {
-    jobq_slice said = jobq__redis_info(info, "redis_mode");
+    jobq_slice value = jobq__redis_info(info, "redis_mode");
 
-    if (said.n == 0) /* Valkey's word; it may be told to use Redis' */
-        said = jobq__redis_info(info, "server_mode");
-    return said.n == strlen(mode) && memcmp(said.p, mode, said.n) == 0;
+    if (value.n == 0) /* Valkey's default name for the field */
+        value = jobq__redis_info(info, "server_mode");
+    return value.n == strlen(mode) && memcmp(value.p, mode, value.n) == 0;
 }
 
-void jobq__redis_name_server(const char *info, char *out, size_t room)
+void jobq__redis_name_server(const char *info, char *out, size_t size)
 {
     const jobq_slice valkey = jobq__redis_info(info, "valkey_version");
     const jobq_slice version = valkey.n ? valkey : jobq__redis_info(info, "redis_version");
 
-    snprintf(out, room, "%s %.*s", valkey.n ? "Valkey" : "Redis", (int)version.n,
+    snprintf(out, size, "%s %.*s", valkey.n ? "Valkey" : "Redis", (int)version.n,
              (const char *)version.p);
 }
 
-static int refuse(const char *what)
+static int config_error(const char *what)
 {
     return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, "redis", 0, "redis: %s", what);
 }
@@ -70,16 +70,16 @@ static int check_kind(const char *info, bool cluster)
 {
     const int version = read_version(info);
 
-    if (version > 0 && version < OLDEST)
+    if (version > 0 && version < MIN_VERSION)
         return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, "redis", version,
                                       "redis: the server is version %d.%d (needed: 6.2 or newer)",
                                       version / 10000, version / 100 % 100);
     if (is_mode(info, "cluster") != cluster)
-        return refuse(cluster ? "the server is not part of a Redis Cluster: write redis://"
-                              : "the server is part of a Redis Cluster: write "
-                                "redis-cluster://host1:7000,host2:7000");
+        return config_error(cluster ? "the server is not part of a Redis Cluster: write redis://"
+                                    : "the server is part of a Redis Cluster: write "
+                                      "redis-cluster://host1:7000,host2:7000");
     if (is_mode(info, "sentinel"))
-        return refuse("the server is a Sentinel: name the master itself");
+        return config_error("the server is a Sentinel: name the master itself");
     return 0;
 }
 
@@ -98,8 +98,8 @@ int jobq__redis_check_server(rds_store *store, const rds_value *info, const rds_
         return rc;
     uptime = number_in(info->p, "uptime_in_seconds");
     micros = number_in(info->p, "server_time_usec");
-    seconds = micros ? micros / 1000000 : jobq__redis_int(&walk); /* of one reading with uptime */
+    seconds = micros ? micros / 1000000 : jobq__redis_int(&walk); /* sampled with uptime */
     if (!store->cluster || store->started_at_ms < (seconds - uptime) * 1000)
-        store->started_at_ms = (seconds - uptime) * 1000; /* of the last one of a Cluster */
+        store->started_at_ms = (seconds - uptime) * 1000; /* on a Cluster, the latest start */
     return 0;
 }

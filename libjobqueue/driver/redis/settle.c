@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Settling: the settlements of a batch by queue and stream, one script call per queue.
+ * Groups settlements by stream and applies them with one script call per queue.
  */
 #include "driver/redis/reserve.h"
 
@@ -9,7 +9,7 @@
 #include "util/error.h"
 
 enum { NO_GROUP = -1, REASONS = 256 };
-#define LONGEST_MS ((int64_t)1 << 44)
+#define MAX_RETENTION_MS ((int64_t)1 << 44)
 
 /* One stream of the batch. */
 typedef struct {
@@ -17,24 +17,24 @@ typedef struct {
     uint32_t hash;
     uint8_t priority;
     rds_entry low, high;
-    size_t count, follows;
+    size_t count, hook_count;
 } settle_group;
 
-struct rds_settling {
+struct rds_settle_batch {
     settle_group *groups;
     size_t group_count;
-    int *group_of;  /* of each settlement */
+    int *group_of;  /* group index of each settlement */
     size_t *order;  /* settlements in the order they were sent */
-    size_t *starts; /* of each script in it */
+    size_t *starts; /* offset of each script's settlements in `order` */
     size_t scripts, sent;
 };
 
-static bool before(rds_entry a, rds_entry b)
+static bool entry_precedes(rds_entry a, rds_entry b)
 {
     return a.ms < b.ms || (a.ms == b.ms && a.seq < b.seq);
 }
 
-static settle_group *find_group(rds_settling *s, jobq_slice queue, const rds_token *token)
+static settle_group *find_group(rds_settle_batch *s, jobq_slice queue, const rds_token *token)
 {
     for (size_t i = s->group_count; i-- > 0;)
         if (s->groups[i].hash == token->queue && s->groups[i].priority == token->priority &&
@@ -48,8 +48,8 @@ static settle_group *find_group(rds_settling *s, jobq_slice queue, const rds_tok
     return &s->groups[s->group_count++];
 }
 
-/* A token of another queue is none of this job's. */
-static void sort_in(rds_settling *s, jobq_settlement *one, size_t i)
+/* Assigns a settlement to its group, or rejects a token that is invalid for its queue. */
+static void assign_group(rds_settle_batch *s, jobq_settlement *one, size_t i)
 {
     rds_token token = jobq__redis_token_parts(one->token);
     settle_group *group;
@@ -62,12 +62,12 @@ static void sort_in(rds_settling *s, jobq_settlement *one, size_t i)
         return;
     }
     group = find_group(s, one->queue, &token);
-    if (before(token.entry, group->low))
+    if (entry_precedes(token.entry, group->low))
         group->low = token.entry;
-    if (before(group->high, token.entry))
+    if (entry_precedes(group->high, token.entry))
         group->high = token.entry;
     group->count++;
-    group->follows += one->follow != NULL;
+    group->hook_count += one->follow != NULL;
     s->group_of[i] = (int)(group - s->groups);
 }
 
@@ -103,9 +103,9 @@ static void add_changes(jobq__buf *out, const jobq_settlement *one, int64_t numb
 /* Selects the cheapest operation that removes everything stored for the job. */
 static void add_done(jobq__buf *out, const jobq_settlement *one, uint8_t flags)
 {
-    const bool plain = !(flags & RDS_MORE) && jobq__id_has_queue_tag(one->id, one->queue);
+    const bool plain = !(flags & RDS_HAS_METADATA) && jobq__id_has_queue_tag(one->id, one->queue);
 
-    if (flags & (RDS_UNIQUE | RDS_MARKED)) {
+    if (flags & (RDS_UNIQUE | RDS_RESCUED)) {
         jobq__buf_addc(out, 'E');
         return;
     }
@@ -113,13 +113,15 @@ static void add_done(jobq__buf *out, const jobq_settlement *one, uint8_t flags)
     jobq__buf_add(out, one->id.p, one->id.n);
 }
 
-/* So that it fits into one number with the reason; 0 = for ever. */
-static int64_t kept_for(const jobq_settlement *one)
+/* The retention is capped so that it fits into one integer with the reason. 0 means forever. */
+static int64_t retention_ms(const jobq_settlement *one)
 {
-    return one->keep_ms <= 0 ? 0 : one->keep_ms < LONGEST_MS ? one->keep_ms : LONGEST_MS;
+    return one->keep_ms <= 0                 ? 0
+           : one->keep_ms < MAX_RETENTION_MS ? one->keep_ms
+                                             : MAX_RETENTION_MS;
 }
 
-/* What settle.lua calls an operation. */
+/* Encodes the operation for settle.lua. */
 static void write_op(jobq__buf *out, const jobq_settlement *one, uint8_t flags)
 {
     const bool has_texts = one->error.p || one->history.p;
@@ -139,7 +141,7 @@ static void write_op(jobq__buf *out, const jobq_settlement *one, uint8_t flags)
         add_changes(out, one, one->delay_ms);
         break;
     case JOBQ_OP_GIVE_BACK:
-        jobq__buf_addc(out, flags & RDS_MARKED ? 'T' : 'G');
+        jobq__buf_addc(out, flags & RDS_RESCUED ? 'T' : 'G');
         if (has_texts)
             add_changes(out, one, 0);
         break;
@@ -152,7 +154,7 @@ static void write_op(jobq__buf *out, const jobq_settlement *one, uint8_t flags)
         break;
     default:
         jobq__buf_addc(out, 'X');
-        add_changes(out, one, one->reason + REASONS * kept_for(one));
+        add_changes(out, one, one->reason + REASONS * retention_ms(one));
         if (one->outcome.p)
             add_text(out, one->outcome);
     }
@@ -176,7 +178,7 @@ static void add_entry(rds_store *store, rds_entry entry)
     jobq__redis_word(&store->link, text + at, sizeof(text) - at);
 }
 
-static void add_one(rds_store *store, const jobq_settlement *one)
+static void add_settlement(rds_store *store, const jobq_settlement *one)
 {
     rds_token token = jobq__redis_token_parts(one->token);
 
@@ -189,7 +191,7 @@ static void add_one(rds_store *store, const jobq_settlement *one)
         store->link.out.failed = true;
 }
 
-static void add_group(rds_store *store, const jobq_exchange *x, rds_settling *s, size_t group)
+static void add_group(rds_store *store, const jobq_exchange *x, rds_settle_batch *s, size_t group)
 {
     const settle_group *g = &s->groups[group];
     char priority = (char)('0' + g->priority);
@@ -200,14 +202,14 @@ static void add_group(rds_store *store, const jobq_exchange *x, rds_settling *s,
     jobq__redis_number(&store->link, (int64_t)g->count);
     for (size_t i = 0; i < x->settle_count; i++)
         if (s->group_of[i] == (int)group) {
-            add_one(store, &x->settle[i]);
+            add_settlement(store, &x->settle[i]);
             s->order[s->sent++] = i;
         }
 }
 
-/* What follows the ends that this script settles. */
-static void add_follows(rds_store *store, const jobq_exchange *x, const rds_settling *s,
-                        size_t start)
+/* Adds the failure-hook jobs of this script's settlements. */
+static void add_failure_hooks(rds_store *store, const jobq_exchange *x, const rds_settle_batch *s,
+                              size_t start)
 {
     for (size_t i = start; i < s->sent; i++) {
         const jobq_push *follow = x->settle[s->order[i]].follow;
@@ -224,31 +226,32 @@ static bool same_queue(const settle_group *a, const settle_group *b)
     return a->hash == b->hash && jobq__slice_equal(a->queue, b->queue);
 }
 
-/* One script for the queue of this group, unless an earlier one has had it. */
-static void add_script(rds_store *store, const jobq_exchange *x, rds_settling *s, size_t first)
+/* Pipelines the script for this group's queue, unless an earlier group has done so. */
+static void add_script(rds_store *store, const jobq_exchange *x, rds_settle_batch *s, size_t first)
 {
-    size_t words = 3, groups = 0;
+    size_t argc = 3, groups = 0;
 
     for (size_t i = 0; i < first; i++)
         if (same_queue(&s->groups[i], &s->groups[first]))
             return;
     for (size_t i = first; i < s->group_count; i++)
         if (same_queue(&s->groups[i], &s->groups[first])) {
-            words += 4 + 3 * s->groups[i].count + s->groups[i].follows * (1 + RDS_ITEM_WORDS);
+            argc += 4 + 3 * s->groups[i].count + s->groups[i].hook_count * (1 + RDS_ITEM_ARGS);
             groups++;
         }
     s->starts[s->scripts++] = s->sent;
-    jobq__redis_script(store, RDS_SCRIPT_SETTLE, &s->groups[first].queue, 1, words);
+    jobq__redis_script(store, RDS_SCRIPT_SETTLE, &s->groups[first].queue, 1, argc);
     jobq__buf_reset(&store->scratch);
     jobq__buf_addc(&store->scratch, 'w');
     jobq__buf_add(&store->scratch, x->worker.p, x->worker.n);
     jobq__redis_word(&store->link, store->scratch.p, store->scratch.n);
-    jobq__redis_words(&store->link, x->queue_count ? "0" : "1"); /* those asked for say it */
+    /* Request the next due time only if reserve.lua will not report it. */
+    jobq__redis_words(&store->link, x->queue_count ? "0" : "1");
     jobq__redis_number(&store->link, (int64_t)groups);
     for (size_t i = first; i < s->group_count; i++)
         if (same_queue(&s->groups[i], &s->groups[first]))
             add_group(store, x, s, i);
-    add_follows(store, x, s, s->starts[s->scripts - 1]);
+    add_failure_hooks(store, x, s, s->starts[s->scripts - 1]);
 }
 
 /* On a Cluster, failure hooks need a route before they are stored. So do dead jobs that another
@@ -270,11 +273,11 @@ int jobq__redis_settle_register(rds_store *store, const jobq_exchange *x)
     return jobq__redis_flush(store, NULL, RDS_READS);
 }
 
-int jobq__redis_settle_begin(rds_store *store, jobq_exchange *x, rds_settling **settling_out,
+int jobq__redis_settle_begin(rds_store *store, jobq_exchange *x, rds_settle_batch **batch_out,
                              size_t *scripts_out)
 {
     size_t n = x->settle_count;
-    rds_settling *s = jobq__arena_alloc(&store->arena, sizeof(*s));
+    rds_settle_batch *s = jobq__arena_alloc(&store->arena, sizeof(*s));
 
     if (!s)
         return jobq__error_nomem();
@@ -285,22 +288,23 @@ int jobq__redis_settle_begin(rds_store *store, jobq_exchange *x, rds_settling **
     if (n && (!s->groups || !s->group_of || !s->order || !s->starts))
         return jobq__error_nomem();
     for (size_t i = 0; i < n; i++)
-        sort_in(s, &x->settle[i], i);
+        assign_group(s, &x->settle[i], i);
     for (size_t i = 0; i < s->group_count; i++)
         add_script(store, x, s, i);
-    *settling_out = s;
+    *batch_out = s;
     *scripts_out = s->scripts;
     return 0;
 }
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
-/* What one queue refused another one may have done: which, nobody is told. */
-static int refuse(rds_store *store, const rds_settling *s, rds_value **values,
-                  const rds_value *refusal)
+/* If another queue's script succeeded, the batch is partly settled and the error is
+ * JOBQ_EUNKNOWN. */
+static int settle_error(rds_store *store, const rds_settle_batch *s, rds_value **values,
+                        const rds_value *error_reply)
 {
     struct jobq_error cause;
-    int rc = jobq__redis_refused(store, refusal);
+    int rc = jobq__redis_refused(store, error_reply);
 
     for (size_t i = 0; i < s->scripts; i++)
         if (values[i]->type == RDS_LIST) {
@@ -312,14 +316,14 @@ static int refuse(rds_store *store, const rds_settling *s, rds_value **values,
     return rc;
 }
 
-int jobq__redis_settle_answers(rds_reservation *r, rds_settling *s, rds_value **values)
+int jobq__redis_settle_answers(rds_reservation *r, rds_settle_batch *s, rds_value **values)
 {
     rds_store *store = r->store;
     jobq_exchange *x = r->x;
 
     for (size_t i = 0; i < s->scripts; i++)
         if (values[i]->type != RDS_LIST)
-            return refuse(store, s, values, values[i]);
+            return settle_error(store, s, values, values[i]);
     for (size_t i = 0; i < s->scripts; i++) {
         rds_walk walk = {values[i], 0};
         int64_t now_ms = jobq__redis_int(&walk);
@@ -327,11 +331,11 @@ int jobq__redis_settle_answers(rds_reservation *r, rds_settling *s, rds_value **
         jobq__redis_note_due(r, now_ms, jobq__redis_int(&walk));
 
         while (jobq__redis_more(&walk)) {
-            size_t place = s->starts[i] + (size_t)jobq__redis_int(&walk);
+            size_t position = s->starts[i] + (size_t)jobq__redis_int(&walk);
 
-            if (place >= s->sent)
+            if (position >= s->sent)
                 return jobq__redis_nonsense(store);
-            x->settle[s->order[place]].result = JOBQ_ELEASE;
+            x->settle[s->order[position]].result = JOBQ_ELEASE;
         }
     }
     return 0;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Which of a Cluster's slots a key lies in, and the words that Redis says about slots: pure.
+ * Computes Cluster hash slots and parses keys and addresses. This file does no I/O.
  */
 #include <string.h>
 
@@ -9,7 +9,7 @@
 
 enum { POLYNOMIAL = 0x1021, PORT_MAX = 65535 };
 
-/* CRC-16 as Redis has it: "123456789" gives 0x31C3. */
+/* CRC-16/XMODEM, as used by Redis: "123456789" gives 0x31C3. */
 static uint16_t crc16(const char *p, size_t n)
 {
     uint16_t crc = 0;
@@ -22,7 +22,7 @@ static uint16_t crc16(const char *p, size_t n)
     return crc;
 }
 
-/* Of what stands between the first opening and the next closing brace, if anything does. */
+/* If the key has a non-empty hash tag in braces, only the tag is hashed. */
 int jobq__redis_slot(const char *key, size_t n)
 {
     const char *open = memchr(key, '{', n);
@@ -33,7 +33,7 @@ int jobq__redis_slot(const char *key, size_t n)
     return crc16(key, n) % RDS_SLOTS;
 }
 
-/* "*3\r\n$3\r\nGET\r\n..." */
+/* `command` is in RESP format: "*2\r\n$3\r\nGET\r\n..." */
 jobq_slice jobq__redis_key_of(const char *command, size_t n)
 {
     const char *p = memchr(command, '\n', n), *end = command + n;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The tables of the two drivers: one server (or whichever the sentinels name), and a Cluster.
+ * The operation tables for a single server (with or without Sentinel) and for a Cluster.
  */
 #include <string.h>
 
@@ -14,8 +14,8 @@ static bool takes(const char *name)
     return strcmp(name, "db") == 0 || strcmp(name, "wait_replicas") == 0;
 }
 
-/* Never called: without JOBQ_FEATURE_REQUEST the front refuses. */
-static int refuse_request(void *handle, jobq_request *r)
+/* Never called, because the store layer checks the driver's feature flags first. */
+static int reject_tx_statement(void *handle, jobq_request *r)
 {
     (void)handle;
     (void)r;
@@ -23,7 +23,7 @@ static int refuse_request(void *handle, jobq_request *r)
                            "the redis store has no transactions of the caller's");
 }
 
-/* All but what a Cluster cannot do: a batch over several queues goes to several servers. */
+/* The tables differ in one feature: on a Cluster, a batch that spans queues is not atomic. */
 #define TABLE(driver_name, driver_schemes, more)                                                  \
     {                                                                                             \
         .abi = JOBQ_DRIVER_ABI, .size = sizeof(jobq_driver), .name = (driver_name),               \
@@ -38,11 +38,11 @@ static int refuse_request(void *handle, jobq_request *r)
         .workers = jobq__redis_workers, .wait = jobq__redis_wait,                                 \
         .capacity = jobq__redis_capacity, .book = jobq__redis_book,                               \
         .minutes = jobq__redis_minutes, .audit = jobq__redis_audit,                               \
-        .examine = jobq__redis_examine, .effect = jobq__redis_effect, .request = refuse_request,  \
-        .maintain = jobq__redis_maintain, .find = jobq__redis_find, .list = jobq__redis_list,     \
-        .counts = jobq__redis_counts, .queues = jobq__redis_queues, .mend = jobq__redis_mend,     \
-        .control = jobq__redis_control, .cancel = jobq__redis_cancel,                             \
-        .clear = jobq__redis_clear_queue, .now = jobq__redis_now,                                 \
+        .examine = jobq__redis_examine, .effect = jobq__redis_effect,                             \
+        .request = reject_tx_statement, .maintain = jobq__redis_maintain,                         \
+        .find = jobq__redis_find, .list = jobq__redis_list, .counts = jobq__redis_counts,         \
+        .queues = jobq__redis_queues, .mend = jobq__redis_mend, .control = jobq__redis_control,   \
+        .cancel = jobq__redis_cancel, .clear = jobq__redis_clear_queue, .now = jobq__redis_now,   \
     }
 
 const jobq_driver jobq__redis_driver = TABLE(

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * TLS over the connection's socket. The chain and the name of the server are verified unless that
- * is switched off. Nothing here raises SIGPIPE: OpenSSL writes through our own BIO.
+ * TLS for Redis connections. The certificate chain and server name are verified by default. OpenSSL
+ * writes through a custom BIO so that it cannot raise SIGPIPE.
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -25,7 +25,7 @@ struct rds_tls {
     int fd;
 };
 
-/* ---- bytes ----------------------------------------------------------------------------------- */
+/* ---- reading and writing --------------------------------------------------------------------- */
 
 static int bio_write(BIO *bio, const char *p, int n)
 {
@@ -75,8 +75,8 @@ static BIO *make_bio(rds_tls *tls)
     return bio;
 }
 
-/* What OpenSSL says about the step that failed. */
-static ssize_t answer(rds_tls *tls, int n, short *events)
+/* Converts an OpenSSL result to the conventions of send() and recv(). */
+static ssize_t convert_result(rds_tls *tls, int n, short *events)
 {
     int error;
 
@@ -100,14 +100,15 @@ ssize_t jobq__redis_tls_write(rds_tls *tls, const void *p, size_t n, short *even
 {
     ERR_clear_error();
     errno = 0;
-    return answer(tls, SSL_write(tls->ssl, p, n > (1 << 30) ? 1 << 30 : (int)n), events_out);
+    return convert_result(tls, SSL_write(tls->ssl, p, n > (1 << 30) ? 1 << 30 : (int)n),
+                          events_out);
 }
 
 ssize_t jobq__redis_tls_read(rds_tls *tls, void *p, size_t n, short *events_out)
 {
     ERR_clear_error();
     errno = 0;
-    return answer(tls, SSL_read(tls->ssl, p, (int)n), events_out);
+    return convert_result(tls, SSL_read(tls->ssl, p, (int)n), events_out);
 }
 
 bool jobq__redis_tls_pending(rds_tls *tls)
@@ -115,15 +116,15 @@ bool jobq__redis_tls_pending(rds_tls *tls)
     return SSL_pending(tls->ssl) > 0;
 }
 
-/* ---- beginning and end ----------------------------------------------------------------------- */
+/* ---- setup and teardown ---------------------------------------------------------------------- */
 
-static int refuse(int code, int flags, const char *what, const char *thing)
+static int tls_error(int code, int flags, const char *what, const char *object)
 {
     unsigned long error = ERR_get_error();
     const char *reason = error ? ERR_reason_error_string(error) : NULL;
 
     return jobq__error_set_driver(code, flags, "redis", (int64_t)error, "redis: %s%s%s: %s", what,
-                                  thing[0] ? " " : "", thing, reason ? reason : "failed");
+                                  object[0] ? " " : "", object, reason ? reason : "failed");
 }
 
 static int load_files(const jobq_driver_config *config, SSL_CTX *context)
@@ -133,13 +134,13 @@ static int load_files(const jobq_driver_config *config, SSL_CTX *context)
                         : SSL_CTX_set_default_verify_paths(context);
 
     if (ok != 1)
-        return refuse(JOBQ_ECONF, JOBQ__FATAL, "cannot read the certificates of ca",
-                      config->ca ? config->ca : "");
+        return tls_error(JOBQ_ECONF, JOBQ__FATAL, "cannot read the certificates of ca",
+                         config->ca ? config->ca : "");
     if (config->cert && SSL_CTX_use_certificate_chain_file(context, config->cert) != 1)
-        return refuse(JOBQ_ECONF, JOBQ__FATAL, "cannot use the certificate", config->cert);
+        return tls_error(JOBQ_ECONF, JOBQ__FATAL, "cannot use the certificate", config->cert);
     if (key && (SSL_CTX_use_PrivateKey_file(context, key, SSL_FILETYPE_PEM) != 1 ||
                 SSL_CTX_check_private_key(context) != 1))
-        return refuse(JOBQ_ECONF, JOBQ__FATAL, "cannot use the key", key);
+        return tls_error(JOBQ_ECONF, JOBQ__FATAL, "cannot use the key", key);
     return 0;
 }
 
@@ -176,22 +177,22 @@ static int set_up(const jobq_driver_config *config, const char *host, rds_tls *t
     SSL_set_bio(tls->ssl, bio, bio);
     return set_server_name(tls->ssl, host)
                ? 0
-               : refuse(JOBQ_ECONF, JOBQ__FATAL, "cannot set the TLS server name", host);
+               : tls_error(JOBQ_ECONF, JOBQ__FATAL, "cannot set the TLS server name", host);
 }
 
-static int refuse_handshake(rds_tls *tls)
+static int handshake_error(rds_tls *tls)
 {
-    long verdict = SSL_get_verify_result(tls->ssl);
+    long verify_result = SSL_get_verify_result(tls->ssl);
 
-    if (verdict != X509_V_OK && SSL_get_verify_mode(tls->ssl) != SSL_VERIFY_NONE)
-        return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, "redis", verdict,
+    if (verify_result != X509_V_OK && SSL_get_verify_mode(tls->ssl) != SSL_VERIFY_NONE)
+        return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, "redis", verify_result,
                                       "redis: the certificate of the server is not trusted: %s "
                                       "(options: ca, verify)",
-                                      X509_verify_cert_error_string(verdict));
-    return refuse(JOBQ_ECONNECT, JOBQ__RETRYABLE, "the TLS handshake failed", "");
+                                      X509_verify_cert_error_string(verify_result));
+    return tls_error(JOBQ_ECONNECT, JOBQ__RETRYABLE, "the TLS handshake failed", "");
 }
 
-static int shake_hands(rds_tls *tls, int64_t deadline_ms)
+static int run_handshake(rds_tls *tls, int64_t deadline_ms)
 {
     for (;;) {
         struct pollfd p = {.fd = tls->fd, .events = POLLIN};
@@ -203,9 +204,9 @@ static int shake_hands(rds_tls *tls, int64_t deadline_ms)
         n = SSL_connect(tls->ssl);
         if (n == 1)
             return 0;
-        rc = (int)answer(tls, n, &p.events);
+        rc = (int)convert_result(tls, n, &p.events);
         if (rc == 0 || errno != EAGAIN)
-            return refuse_handshake(tls);
+            return handshake_error(tls);
         if (left <= 0 || (poll(&p, 1, (int)left) < 0 && errno != EINTR))
             return jobq__error_set_driver(JOBQ_ECONNECT, JOBQ__RETRYABLE, "redis", ETIMEDOUT,
                                           "redis: the TLS handshake did not end in time");
@@ -223,10 +224,10 @@ int jobq__redis_tls_start(const jobq_driver_config *config, const char *host, rd
     link->tls = tls;
     tls->fd = link->fd;
     rc = set_up(config, host, tls);
-    return rc < 0 ? rc : shake_hands(tls, deadline_ms);
+    return rc < 0 ? rc : run_handshake(tls, deadline_ms);
 }
 
-/* Without a word: a forked child ends its copy, too. */
+/* Sends no close_notify, because a forked child also calls this for its copy of the connection. */
 void jobq__redis_tls_end(rds_tls *tls)
 {
     if (!tls)

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The connection: a non-blocking socket (TCP or Unix, with or without TLS), commands gathered and
- * written at once, replies read until a deadline.
+ * Pipelined commands over a non-blocking TCP or Unix socket, with deadlines and optional TLS.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -28,7 +27,7 @@ static int fail(int code, int error, const char *what)
                                   strerror(error));
 }
 
-/* 1 ready, 0 the deadline has passed, -1 errno. Signals are sat out. */
+/* Returns 1 if ready, 0 on timeout, or -1 with errno. Retries after a signal. */
 static int wait_fd(int fd, short events, int64_t deadline_ms)
 {
     for (;;) {
@@ -61,7 +60,7 @@ static void set_options(int fd)
         setsockopt(fd, rows[i].level, rows[i].name, &rows[i].value, sizeof(rows[i].value));
 }
 
-/* The descriptor, or -1 with errno. */
+/* Returns the descriptor, or -1 with errno. */
 static int connect_to(int family, const struct sockaddr *address, socklen_t n, int64_t deadline_ms)
 {
     int fd = socket(family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0), error = 0, rc;
@@ -158,7 +157,7 @@ void jobq__redis_hang_up(rds_link *link)
     jobq__redis_clear(link);
 }
 
-/* ---- gathering commands ---------------------------------------------------------------------- */
+/* ---- building commands ----------------------------------------------------------------------- */
 
 void jobq__redis_clear(rds_link *link)
 {
@@ -181,21 +180,21 @@ static void add_head(jobq__buf *out, char kind, uint64_t n)
     jobq__buf_add(out, text + at, sizeof(text) - at);
 }
 
-void jobq__redis_begin(rds_link *link, size_t words)
+void jobq__redis_begin(rds_link *link, size_t argc)
 {
-    if (link->commands == link->commands_room) {
-        size_t room = link->commands_room ? link->commands_room * 2 : 16;
-        size_t *starts = jobq__realloc(link->starts, room * sizeof(*starts));
+    if (link->commands == link->commands_capacity) {
+        size_t size = link->commands_capacity ? link->commands_capacity * 2 : 16;
+        size_t *starts = jobq__realloc(link->starts, size * sizeof(*starts));
 
         if (!starts) {
             link->out.failed = true;
             return;
         }
         link->starts = starts;
-        link->commands_room = room;
+        link->commands_capacity = size;
     }
     link->starts[link->commands++] = link->out.n;
-    add_head(&link->out, '*', words);
+    add_head(&link->out, '*', argc);
 }
 
 void jobq__redis_word(rds_link *link, const void *p, size_t n)
@@ -230,7 +229,7 @@ static ssize_t write_some(rds_link *link, short *events)
                      : send(link->fd, p, n, MSG_NOSIGNAL);
 }
 
-/* Bytes read and fed, 0 the other side has closed, -1 errno. */
+/* Feeds input to the parser. Returns the byte count, 0 at end of file, or -1 with errno. */
 static ssize_t read_some(rds_link *link, short *events)
 {
     static _Thread_local char chunk[READ_CHUNK];
@@ -251,7 +250,7 @@ static bool is_transient(int error)
     return error == EAGAIN || error == EWOULDBLOCK || error == EINTR;
 }
 
-/* Nothing was asked, so nothing but the end can have come (or, with TLS, words of TLS' own). */
+/* An idle connection is readable only if it was closed or a TLS control message has arrived. */
 bool jobq__redis_is_stale(rds_link *link)
 {
     struct pollfd p = {.fd = link->fd, .events = POLLIN};
@@ -262,8 +261,8 @@ bool jobq__redis_is_stale(rds_link *link)
     return !link->tls || read_some(link, &events) >= 0 || !is_transient(errno);
 }
 
-/* While a large batch is written the server may answer already, and stop reading until that is
- * read. */
+/* Also reads, because the server may stop reading a large pipeline until its replies are
+ * consumed. */
 static int send_step(rds_link *link, int64_t deadline_ms)
 {
     short events, other = 0;

@@ -37,8 +37,8 @@ typedef struct {
 struct rds_waiter {
     subscription subscriptions[MAX_SUBSCRIPTIONS];
     size_t count;
-    bool denied;        /* the server rejected SUBSCRIBE */
-    uint32_t greetings; /* rds_store.greetings when the subscriptions were made */
+    bool denied;               /* the server rejected SUBSCRIBE */
+    uint32_t connection_count; /* the store's value when the subscriptions were made */
     jobq__buf channel, control_channel;
     jobq__arena arena;          /* holds `queues` */
     rds_names queues;           /* of the last wait */
@@ -152,7 +152,7 @@ static int ensure_subscriptions(rds_store *store)
 {
     rds_waiter *waiter = store->waiter;
     /* Whatever broke the command connection has probably broken the subscriptions too. */
-    bool healthy = waiter->greetings == store->greetings;
+    bool healthy = waiter->connection_count == store->connection_count;
     int rc = 0;
 
     for (size_t i = 0; i < waiter->count && healthy; i++)
@@ -161,7 +161,7 @@ static int ensure_subscriptions(rds_store *store)
         close_subscriptions(waiter);
         jobq__error_clear();
     }
-    waiter->greetings = store->greetings;
+    waiter->connection_count = store->connection_count;
     for (size_t i = 0; store->cluster && i < waiter->queues.count && rc == 0; i++) {
         jobq__buf_reset(&store->scratch);
         jobq__redis_add_base(store, &store->scratch, waiter->queues.names[i]);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Live workers: as they have enlisted, and what their records in the queues say.
+ * Lists live workers by merging their registrations with their per-queue lease records.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -8,57 +8,56 @@
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
-/* Rows of what is found, one for each worker. */
 typedef struct {
     jobq_batch *out;
     jobq_worker_record **rows; /* in the store's arena */
-    size_t count, room;
+    size_t count, size;
 } worker_list;
 
-/* What was never given is absent. */
-static jobq_slice keep_text(jobq_batch *out, jobq_slice text)
+/* An empty string becomes an absent value. */
+static jobq_slice copy_optional(jobq_batch *out, jobq_slice text)
 {
     return text.n ? jobq_batch_copy(out, text.p, text.n) : jobq__slice(NULL, 0);
 }
 
-static bool make_room(rds_store *store, worker_list *list)
+static bool grow_list(rds_store *store, worker_list *list)
 {
-    size_t room = list->room ? list->room * 2 : 32;
+    size_t size = list->size ? list->size * 2 : 32;
     jobq_worker_record **rows;
 
-    if (list->count < list->room)
+    if (list->count < list->size)
         return true;
-    rows = jobq__arena_alloc(&store->arena, room * sizeof(jobq_worker_record *));
+    rows = jobq__arena_alloc(&store->arena, size * sizeof(jobq_worker_record *));
     if (!rows)
         return false;
     if (list->count)
         memcpy(rows, list->rows, list->count * sizeof(jobq_worker_record *));
     list->rows = rows;
-    list->room = room;
+    list->size = size;
     return true;
 }
 
-static jobq_worker_record *row_of(rds_store *store, worker_list *list, jobq_slice id)
+static jobq_worker_record *find_or_add_row(rds_store *store, worker_list *list, jobq_slice id)
 {
     jobq_worker_record *row = jobq__arena_alloc(&store->arena, sizeof(*row));
 
     for (size_t i = 0; i < list->count; i++)
         if (jobq__slice_equal(list->rows[i]->id, id))
             return list->rows[i];
-    if (!row || !make_room(store, list))
+    if (!row || !grow_list(store, list))
         return NULL;
-    row->id = keep_text(list->out, id);
+    row->id = copy_optional(list->out, id);
     if (!row->id.p)
         return NULL;
     list->rows[list->count++] = row;
     return row;
 }
 
-/* Its end is the latest one, its start the first. */
+/* Merges a record into the worker's row, keeping the latest expiry and the earliest start. */
 static int read_worker(rds_store *store, worker_list *list, const rds_value *value)
 {
     rds_walk walk = {value, 0};
-    jobq_worker_record *row = row_of(store, list, jobq__redis_text(&walk));
+    jobq_worker_record *row = find_or_add_row(store, list, jobq__redis_text(&walk));
     int64_t until_ms = jobq__redis_int(&walk), started_ms;
 
     if (!row)
@@ -76,29 +75,29 @@ static int read_worker(rds_store *store, worker_list *list, const rds_value *val
     if (!jobq__redis_more(&walk))
         return 0;
     row->running = jobq__redis_int(&walk);
-    row->host = keep_text(list->out, jobq__redis_text(&walk));
-    row->queues = keep_text(list->out, jobq__redis_text(&walk));
-    row->names = keep_text(list->out, jobq__redis_text(&walk));
+    row->host = copy_optional(list->out, jobq__redis_text(&walk));
+    row->queues = copy_optional(list->out, jobq__redis_text(&walk));
+    row->names = copy_optional(list->out, jobq__redis_text(&walk));
     row->pid = jobq__redis_int(&walk);
     row->processes = jobq__redis_int(&walk);
     return 0;
 }
 
-static void ask_workers(rds_store *store, const jobq_slice *queues, size_t n, void *with)
+static void add_workers_script(rds_store *store, const jobq_slice *queues, size_t n, void *context)
 {
-    (void)with;
+    (void)context;
     jobq__redis_script(store, n ? RDS_SCRIPT_WORKERS : RDS_SCRIPT_ENLISTED, queues, n, 0);
 }
 
 static int read_workers(rds_store *store, const jobq_slice *queues, size_t n,
-                        const rds_value *answer, void *with)
+                        const rds_value *reply, void *context)
 {
     int rc = 0;
 
     (void)queues;
     (void)n;
-    for (size_t i = 0; i < answer->count && rc == 0; i++)
-        rc = read_worker(store, with, answer->item[i]);
+    for (size_t i = 0; i < reply->count && rc == 0; i++)
+        rc = read_worker(store, context, reply->item[i]);
     return rc;
 }
 
@@ -111,7 +110,7 @@ static int compare_start(const void *a, const void *b)
                : (*first)->started_at_ms > (*second)->started_at_ms;
 }
 
-static int put_out(worker_list *list)
+static int output_workers(worker_list *list)
 {
     if (list->count)
         qsort(list->rows, list->count, sizeof(jobq_worker_record *), compare_start);
@@ -131,7 +130,8 @@ static int put_out(worker_list *list)
  * must not make it fail. It then reads only the queues that this handle serves. */
 static int read_queue_workers(rds_store *store, worker_list *list)
 {
-    static const rds_visit visit = {.ask = ask_workers, .read = read_workers, .kind = RDS_READS};
+    static const rds_visitor visit = {
+        .add_script = add_workers_script, .read = read_workers, .kind = RDS_READS};
     rds_names queues = {0};
     int rc = jobq__redis_read_queue_set(store, ":served", &queues);
 
@@ -156,9 +156,9 @@ int jobq__redis_workers(void *handle, jobq_batch *out)
 
     if (rc < 0)
         return rc;
-    ask_workers(store, NULL, 0, NULL);
+    add_workers_script(store, NULL, 0, NULL);
     rc = jobq__redis_call(store, &value, RDS_READS);
     rc = rc ? rc : read_workers(store, NULL, 0, value, &list);
     rc = rc ? rc : read_queue_workers(store, &list);
-    return rc ? rc : put_out(&list);
+    return rc ? rc : output_workers(&list);
 }

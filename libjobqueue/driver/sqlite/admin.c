@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Counts, names of queues, and mending dead jobs.
+ * Queue counts, queue names, and retrying or deleting dead jobs.
  */
 #include <string.h>
 
@@ -16,9 +16,9 @@
     "(SELECT count(*) FROM " SQL_QUEUE_RESERVATIONS "WHERE w.boot=?3 AND w.lease_expires_at>?4), " \
     "(SELECT count(*) FROM " SQL_QUEUE_RESERVATIONS "), "                                          \
     "(SELECT count(*) FROM jobqueue_job WHERE state=4 AND queue=?1), "                             \
-    "(SELECT count(*) FROM jobqueue_job WHERE " SQL_FOLLOWS " AND queue=?1), "                     \
+    "(SELECT count(*) FROM jobqueue_job WHERE " SQL_IS_SUCCESSOR " AND queue=?1), "                \
     "(SELECT ifnull(capacity, 0) FROM jobqueue_queue WHERE id=?1)"
-/* The line is sorted by rank first: its oldest is the first of one of the ten ranks. */
+/* The ready index is sorted by rank first, so the oldest job is at the head of one of the ranks. */
 #define OLDEST_IN_RANK                         \
     "SELECT available_at FROM jobqueue_ready " \
     "WHERE queue=?1 AND rank=r.column1 "       \
@@ -37,10 +37,10 @@
     "UNION ALL SELECT available_at FROM jobqueue_rescued WHERE queue=?1 " \
     "UNION ALL SELECT * FROM (" OLDEST_DUE ") "                           \
     "UNION ALL " OLDEST_EXPIRED ")"
-#define MEND_GET                                            \
+#define DEAD_GET                                            \
     "SELECT seq, queue, unique_key, ifnull(keep_until, 0) " \
     "FROM jobqueue_job WHERE id=?1 AND state=4"
-#define MEND_RETRY                                                              \
+#define DEAD_RETRY                                                              \
     "UPDATE jobqueue_job "                                                      \
     "SET state=0, key_state=0, reason=0, died_at=NULL, keep_until=NULL, "       \
     "rescued=0, deliveries=0, failures=0, crashes=0, releases=0, losses=0, "    \
@@ -140,16 +140,16 @@ int jobq__sqlite_queues(void *handle, jobq_batch *out)
     return rc < 0 ? rc : jobq__sqlite_leave(store, read_queues(store, out));
 }
 
-/* ---- mending --------------------------------------------------------------------------------- */
+/* ---- dead jobs ------------------------------------------------------------------------------- */
 
 typedef struct {
     int64_t seq, queue;
 } dead_job;
 
-/* 1: a waiting or running job has the dead one's unique key. */
+/* Returns 1 if a live job owns the dead job's unique key. */
 static int is_key_held(sqlite_store *store, int64_t queue, sqlite3_stmt *dead)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_HOLDER, SQL_HOLDER);
+    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_KEY_OWNER, SQL_KEY_OWNER);
     int rc;
 
     if (!stmt)
@@ -161,7 +161,7 @@ static int is_key_held(sqlite_store *store, int64_t queue, sqlite3_stmt *dead)
     return rc;
 }
 
-static bool is_over(int64_t keep_until_ms)
+static bool is_expired(int64_t keep_until_ms)
 {
     return keep_until_ms > 0 && keep_until_ms <= jobq__clock_wall_ms();
 }
@@ -169,7 +169,7 @@ static bool is_over(int64_t keep_until_ms)
 /* *result_out: 0, JOBQ_ENOTFOUND, JOBQ_EEXISTS or JOBQ_ELIMIT. */
 static int find_dead(sqlite_store *store, int what, jobq_slice id, dead_job *job, int *result_out)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_MEND_GET, MEND_GET);
+    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_DEAD_GET, DEAD_GET);
     int rc;
 
     if (!stmt)
@@ -183,7 +183,7 @@ static int find_dead(sqlite_store *store, int what, jobq_slice id, dead_job *job
         rc = what == JOBQ_MEND_RETRY ? is_key_held(store, job->queue, stmt) : 0;
         if (rc > 0)
             *result_out = JOBQ_EEXISTS;
-        if (what == JOBQ_MEND_RETRY && is_over(sqlite3_column_int64(stmt, 3)))
+        if (what == JOBQ_MEND_RETRY && is_expired(sqlite3_column_int64(stmt, 3)))
             *result_out = JOBQ_ELIMIT;
     }
     sqlite3_reset(stmt);
@@ -192,7 +192,7 @@ static int find_dead(sqlite_store *store, int what, jobq_slice id, dead_job *job
 
 static int retry_job(sqlite_store *store, int64_t seq)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_MEND_RETRY, MEND_RETRY);
+    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_DEAD_RETRY, DEAD_RETRY);
     int rc;
 
     if (!stmt)
@@ -203,7 +203,8 @@ static int retry_job(sqlite_store *store, int64_t seq)
     return rc ? rc : jobq__sqlite_line_up(store, seq, false);
 }
 
-static int mend_one(sqlite_store *store, const jobq_mending *m, jobq_slice id, int *result_out)
+static int update_dead_job(sqlite_store *store, const jobq_mending *m, jobq_slice id,
+                           int *result_out)
 {
     dead_job job = {0};
     int rc = find_dead(store, m->what, id, &job, result_out);
@@ -215,20 +216,20 @@ static int mend_one(sqlite_store *store, const jobq_mending *m, jobq_slice id, i
     return jobq__sqlite_drop_job(store, job.seq);
 }
 
-static int mend_all(sqlite_store *store, const jobq_mending *m)
+static int update_dead_jobs(sqlite_store *store, const jobq_mending *m)
 {
     int rc = 0;
 
     for (size_t i = 0; i < m->count && rc == 0; i++)
-        rc = mend_one(store, m, m->ids[i], &m->results[i]);
+        rc = update_dead_job(store, m, m->ids[i], &m->results[i]);
     return rc;
 }
 
-static int mend(sqlite_store *store, const jobq_mending *m)
+static int update_in_transaction(sqlite_store *store, const jobq_mending *m)
 {
     int rc = jobq__sqlite_begin(store);
 
-    return rc < 0 ? rc : jobq__sqlite_finish(store, mend_all(store, m));
+    return rc < 0 ? rc : jobq__sqlite_finish(store, update_dead_jobs(store, m));
 }
 
 int jobq__sqlite_mend(void *handle, jobq_mending *m)
@@ -238,7 +239,7 @@ int jobq__sqlite_mend(void *handle, jobq_mending *m)
 
     if (rc < 0)
         return rc;
-    rc = m->dry_run ? mend_all(store, m) : mend(store, m);
+    rc = m->dry_run ? update_dead_jobs(store, m) : update_in_transaction(store, m);
     if (rc == 0 && !m->dry_run && m->what == JOBQ_MEND_RETRY)
         jobq__sqlite_ring(store);
     return jobq__sqlite_leave(store, rc);

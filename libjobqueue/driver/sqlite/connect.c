@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The connection, and the frame of every operation. It is never open across a fork: SQLite keeps
- * lock states in process memory that a child would inherit without holding the locks.
+ * Connection handling and the operation table. A connection is never open across a fork, because
+ * the child would inherit SQLite's in-memory lock state without the locks.
  */
 #include <fcntl.h>
 #include <pthread.h>
@@ -62,7 +62,7 @@ static void close_database(sqlite_store *store)
     sqlite3_close(store->db);
     store->schema_cookie = 0;
     store->db = NULL;
-    store->suspect = false;
+    store->broken = false;
     store->queue_count = 0;
 }
 
@@ -97,7 +97,7 @@ static void install_fork_handlers(void)
     jobq__fork_register(before_fork, after_fork);
 }
 
-static void list_store(sqlite_store *store)
+static void register_store(sqlite_store *store)
 {
     pthread_once(&fork_once, install_fork_handlers);
     pthread_mutex_lock(&stores_lock);
@@ -109,7 +109,7 @@ static void list_store(sqlite_store *store)
     pthread_mutex_unlock(&stores_lock);
 }
 
-static void unlist_store(sqlite_store *store)
+static void unregister_store(sqlite_store *store)
 {
     pthread_mutex_lock(&stores_lock);
     *store->link = store->next;
@@ -120,40 +120,40 @@ static void unlist_store(sqlite_store *store)
 
 /* ---- the connection -------------------------------------------------------------------------- */
 
-/* Somebody else holds the lock: naps of 0.3 to 1.2 ms with jitter, growing to 5 ms, until
- * the deadline. */
+/* The busy handler. It sleeps for a random 0.3 to 1.2 ms, later up to 5 ms, until the deadline. */
 static int wait_for_lock(void *payload, int count)
 {
     const sqlite_store *store = payload;
-    int64_t now_us = jobq__clock_mono_us(), nap_us;
-    struct timespec nap = {0, 0};
+    int64_t now_us = jobq__clock_mono_us(), delay_us;
+    struct timespec delay = {0, 0};
 
     if (now_us >= store->deadline_us)
         return 0;
-    nap_us = 300 + (int64_t)(jobq__rng_unit() * (count < 100 ? 900 : 4700));
-    nap_us = nap_us < store->deadline_us - now_us ? nap_us : store->deadline_us - now_us;
-    nap.tv_nsec = nap_us * 1000;
-    nanosleep(&nap, NULL);
+    delay_us = 300 + (int64_t)(jobq__rng_unit() * (count < 100 ? 900 : 4700));
+    delay_us = delay_us < store->deadline_us - now_us ? delay_us : store->deadline_us - now_us;
+    delay.tv_nsec = delay_us * 1000;
+    nanosleep(&delay, NULL);
     return 1;
 }
 
-/* 1: the pragma's answer is that word, 0: another one, -1: none, and the connection knows why. */
-static int answers(sqlite_store *store, const char *pragma, const char *word)
+/* Returns 1 if the query's result equals `expected`, 0 if it differs, or -1 on an SQLite error. */
+static int query_equals(sqlite_store *store, const char *pragma, const char *expected)
 {
     sqlite3_stmt *stmt = NULL;
     int same = -1;
 
     if (sqlite3_prepare_v2(store->db, pragma, -1, &stmt, NULL) == SQLITE_OK &&
         sqlite3_step(stmt) == SQLITE_ROW)
-        same = sqlite3_stricmp((const char *)sqlite3_column_text(stmt, 0), word) == 0;
+        same = sqlite3_stricmp((const char *)sqlite3_column_text(stmt, 0), expected) == 0;
     sqlite3_finalize(stmt);
     return same;
 }
 
-/* The file may be an application's own. Ids and names are read as the bytes that they are there. */
+/* The application may have created the file. It must be UTF-8, because strings are read as
+ * bytes. */
 static int check_encoding(sqlite_store *store)
 {
-    const int same = answers(store, "PRAGMA encoding", "UTF-8");
+    const int same = query_equals(store, "PRAGMA encoding", "UTF-8");
 
     if (same < 0)
         return jobq__sqlite_fail(store, "opening");
@@ -163,12 +163,12 @@ static int check_encoding(sqlite_store *store)
                                       "give the queue a file of its own");
 }
 
-/* Changing the journal mode needs the file alone, and does not always ask the busy handler. */
+/* Changing the journal mode needs an exclusive lock and does not always call the busy handler. */
 static int set_wal(sqlite_store *store)
 {
     int count = 0;
 
-    while (answers(store, "PRAGMA journal_mode=WAL", "wal") != 1) {
+    while (query_equals(store, "PRAGMA journal_mode=WAL", "wal") != 1) {
         int code = sqlite3_errcode(store->db) & 0xff;
 
         if (code == SQLITE_OK || code == SQLITE_ROW || code == SQLITE_DONE)
@@ -181,15 +181,15 @@ static int set_wal(sqlite_store *store)
     return 0;
 }
 
-/* As SQLite's own automatic checkpoint, but left to the settlements of a worker as long as the file
- * does not grow large: neither a push nor the start of a job waits for one. */
+/* Replaces SQLite's automatic checkpoint. Pushes and reservations use a higher threshold, so the
+ * cost normally falls on a worker's settlements. */
 static int checkpoint(void *payload, sqlite3 *db, const char *name, int frames)
 {
     const sqlite_store *store = payload;
 
-    if (frames >= (store->hurried ? 2 * CHECKPOINT_FRAMES : CHECKPOINT_FRAMES))
+    if (frames >= (store->defer_checkpoint ? 2 * CHECKPOINT_FRAMES : CHECKPOINT_FRAMES))
         sqlite3_wal_checkpoint_v2(db, name, SQLITE_CHECKPOINT_PASSIVE, NULL, NULL);
-    return SQLITE_OK; /* the commit stands; a checkpoint that could not be is tried again */
+    return SQLITE_OK; /* the commit succeeded; a failed checkpoint is retried later */
 }
 
 static int set_up(sqlite_store *store, bool for_schema)
@@ -214,9 +214,9 @@ static int set_up(sqlite_store *store, bool for_schema)
                                         : jobq__sqlite_check_schema(store);
 }
 
-/* A file that is set up already is opened beside any transaction; a new one, or an older schema,
- * must be had alone for a moment. The transaction that never ends may be the caller's own (B8). */
-static int word_locked_setup(const sqlite_store *store)
+/* Creating or migrating the schema needs the write lock. The application's own open transaction may
+ * be what blocks it, so the message explains how to avoid that. */
+static int setup_locked_error(const sqlite_store *store)
 {
     struct jobq_error cause;
 
@@ -242,7 +242,7 @@ static int connect_store(sqlite_store *store, bool for_schema)
     else
         rc = set_up(store, for_schema);
     if (rc == JOBQ_EBUSY)
-        rc = word_locked_setup(store);
+        rc = setup_locked_error(store);
     if (rc < 0)
         jobq__sqlite_disconnect(store);
     return rc;
@@ -254,7 +254,7 @@ void jobq__sqlite_disconnect(sqlite_store *store)
     jobq__sqlite_wait_close(store);
 }
 
-/* A write into a deleted file would be confirmed and lost, so this is asked at each call. */
+/* Runs before every call, because writes to a deleted file would succeed and then be lost. */
 static int check_still_there(sqlite_store *store)
 {
     if (!store->db || jobq__sqlite_is_same_file(store))
@@ -282,7 +282,7 @@ int jobq__sqlite_enter(sqlite_store *store, bool for_schema)
 
 int jobq__sqlite_leave(sqlite_store *store, int rc)
 {
-    if (store->suspect) {
+    if (store->broken) {
         struct jobq_error saved;
 
         jobq__error_save(&saved);
@@ -309,11 +309,12 @@ int jobq__sqlite_sleep_end(sqlite_store *store)
     return connect_store(store, false);
 }
 
-/* Rings by touching the -shm file. Not the -wal: touching that makes its next sync write the inode
- * too, a quarter of the push rate with synchronous=full. */
+/* Touches the -shm file, which idle workers watch. Touching the WAL instead would make its next
+ * sync write the inode too, which costs a quarter of the push rate with synchronous=full. */
 void jobq__sqlite_ring(const sqlite_store *store)
 {
-    utimensat(AT_FDCWD, store->shm_path, NULL, 0); /* failing costs a waiter some milliseconds */
+    /* a failure only delays workers by milliseconds */
+    utimensat(AT_FDCWD, store->shm_path, NULL, 0);
 }
 
 /* ---- the driver's table ---------------------------------------------------------------------- */
@@ -333,15 +334,15 @@ static char *join(const char *p, size_t n, const char *suffix)
 static bool set_paths(sqlite_store *store, jobq_slice path)
 {
     const char *p = path.p;
-    size_t folder_n = path.n;
+    size_t directory_n = path.n;
 
-    while (folder_n > 0 && p[folder_n - 1] != '/')
-        folder_n--;
+    while (directory_n > 0 && p[directory_n - 1] != '/')
+        directory_n--;
     store->path = join(p, path.n, "");
     store->wal_path = join(p, path.n, "-wal");
     store->shm_path = join(p, path.n, "-shm");
-    store->folder = folder_n ? join(p, folder_n, "") : join(".", 1, "");
-    return store->path && store->wal_path && store->shm_path && store->folder;
+    store->directory = directory_n ? join(p, directory_n, "") : join(".", 1, "");
+    return store->path && store->wal_path && store->shm_path && store->directory;
 }
 
 static void free_store(sqlite_store *store)
@@ -349,7 +350,7 @@ static void free_store(sqlite_store *store)
     jobq__free(store->path);
     jobq__free(store->wal_path);
     jobq__free(store->shm_path);
-    jobq__free(store->folder);
+    jobq__free(store->directory);
     jobq__free(store);
 }
 
@@ -378,7 +379,7 @@ static int open_store(const jobq_driver_config *config, void **store_out)
     store = jobq__zalloc(sizeof(*store));
     if (!store)
         return jobq__error_nomem();
-    store->ring_fd = store->change_fd = -1;
+    store->notify_fd = store->change_fd = -1;
     store->migrate = config->migrate;
     store->full_sync = !config->synchronous || strcmp(config->synchronous, "normal") != 0;
     store->timeout_ms = config->read_timeout_ms > 0 ? config->read_timeout_ms : 5000;
@@ -387,7 +388,7 @@ static int open_store(const jobq_driver_config *config, void **store_out)
         free_store(store);
         return jobq__error_nomem();
     }
-    list_store(store);
+    register_store(store);
     *store_out = store;
     return 0;
 }
@@ -401,11 +402,11 @@ static void close_store(void *handle)
     claim(store, false);
     jobq__sqlite_disconnect(store);
     release(store);
-    unlist_store(store);
+    unregister_store(store);
     free_store(store);
 }
 
-static int make_schema(void *handle)
+static int migrate_schema(void *handle)
 {
     sqlite_store *store = handle;
     int rc = jobq__sqlite_enter(store, true);
@@ -423,7 +424,7 @@ static int read_now(void *handle, int64_t *now_ms_out)
 
     if (rc < 0)
         return rc;
-    /* A real read: this is what ping measures. */
+    /* Read from the database, because ping uses this operation to check the store. */
     stmt = jobq__sqlite_use(store, ST_QUEUES, SQL_QUEUES);
     rc = stmt ? jobq__sqlite_row(store, stmt) : jobq__error_code();
     if (rc > 0)
@@ -444,7 +445,7 @@ static bool can_persist(void *handle)
     bool dedicated;
 
     claim(store, false);
-    dedicated = store->db && answers(store, count_other_tables, "0") == 1;
+    dedicated = store->db && query_equals(store, count_other_tables, "0") == 1;
     release(store);
     return dedicated;
 }
@@ -464,7 +465,7 @@ const jobq_driver jobq__sqlite_driver = {
     .open = open_store,
     .close = close_store,
     .forget = close_store, /* before_fork has closed the connection */
-    .schema = make_schema,
+    .schema = migrate_schema,
     .push = jobq__sqlite_push,
     .exchange = jobq__sqlite_exchange,
     .renew = jobq__sqlite_renew,

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * What people ask of workers: pauses, the generation, cancelled jobs; and clearing a queue. Every
- * change raises one number, which workers compare with the one they know.
+ * Pausing, restarting, cancelling and clearing. Changes that concern workers increment the control
+ * version, which each worker compares with the last one it saw.
  */
 #include "driver/sqlite/sqlite.h"
 #include "util/clock.h"
@@ -21,13 +21,14 @@
 #define CANCEL_GET                                         \
     "SELECT j.seq, h.seq IS NOT NULL FROM jobqueue_job j " \
     "LEFT JOIN jobqueue_reserved h ON h.seq=j.seq WHERE j.id=?1 AND j.state=0"
-#define CANCEL_NOTE "UPDATE jobqueue_job SET cancel=max(cancel, ?2) WHERE seq=?1"
+#define CANCEL_REQUEST "UPDATE jobqueue_job SET cancel=max(cancel, ?2) WHERE seq=?1"
 #define CANCEL_BURY                                                                 \
     "UPDATE jobqueue_job SET state=4, cancel=0, rescued=0, died_at=?2, reason=?3, " \
     "has_detail=max(has_detail, ?4), keep_until=?5 WHERE seq=?1"
-#define PLACE "(SELECT queue, rank, available_at, seq FROM jobqueue_job WHERE seq=?1)"
-#define CUT_PLACE(table) "DELETE FROM " table " WHERE (queue, rank, available_at, seq) = " PLACE
-#define CUT_DELAYED                                    \
+#define ENTRY_KEY "(SELECT queue, rank, available_at, seq FROM jobqueue_job WHERE seq=?1)"
+#define DELETE_ENTRY(table) \
+    "DELETE FROM " table " WHERE (queue, rank, available_at, seq) = " ENTRY_KEY
+#define DELETE_DELAYED                                 \
     "DELETE FROM jobqueue_delayed WHERE (due, seq) = " \
     "(SELECT available_at, seq FROM jobqueue_job WHERE seq=?1)"
 #define CLEAR_NEXT                                               \
@@ -36,7 +37,7 @@
     "UNION ALL SELECT seq FROM jobqueue_rescued WHERE queue=?1 " \
     "UNION ALL SELECT seq FROM jobqueue_delayed WHERE queue=?1 " \
     "UNION ALL SELECT seq FROM jobqueue_job "                    \
-    "WHERE " SQL_FOLLOWS " AND queue=?1) l "                     \
+    "WHERE " SQL_IS_SUCCESSOR " AND queue=?1) l "                \
     "CROSS JOIN jobqueue_job j ON j.seq=l.seq LIMIT 1"
 
 static int run(sqlite_store *store, sqlite_statement which, const char *sql)
@@ -85,7 +86,7 @@ static int change_pause(sqlite_store *store, const jobq_control *c)
     return jobq__sqlite_run(store, stmt);
 }
 
-static int change(sqlite_store *store, const jobq_control *c)
+static int apply_control(sqlite_store *store, const jobq_control *c)
 {
     int rc = c->what == JOBQ_CONTROL_RESTART ? run(store, ST_GENERATION_BUMP, GENERATION_BUMP)
                                              : change_pause(store, c);
@@ -134,7 +135,7 @@ static int read_pauses(sqlite_store *store, jobq_control *c)
 
 static int run_control(sqlite_store *store, jobq_control *c)
 {
-    int rc = c->what == JOBQ_CONTROL_READ ? 0 : change(store, c);
+    int rc = c->what == JOBQ_CONTROL_READ ? 0 : apply_control(store, c);
 
     rc = rc ? rc : read_values(store, &c->control, &c->generation);
     return rc ? rc : read_pauses(store, c);
@@ -164,11 +165,12 @@ int jobq__sqlite_control(void *handle, jobq_control *c)
 
 int jobq__sqlite_leave_lines(sqlite_store *store, int64_t seq)
 {
-    int rc = jobq__sqlite_run_on(store, ST_CUT_PLACE_READY, CUT_PLACE("jobqueue_ready"), seq);
+    int rc = jobq__sqlite_run_on(store, ST_DELETE_ENTRY_READY, DELETE_ENTRY("jobqueue_ready"), seq);
 
     rc = rc ? rc
-            : jobq__sqlite_run_on(store, ST_CUT_PLACE_TAKEN, CUT_PLACE("jobqueue_rescued"), seq);
-    return rc ? rc : jobq__sqlite_run_on(store, ST_CUT_PLACE_DELAYED, CUT_DELAYED, seq);
+            : jobq__sqlite_run_on(store, ST_DELETE_ENTRY_RESCUED, DELETE_ENTRY("jobqueue_rescued"),
+                                  seq);
+    return rc ? rc : jobq__sqlite_run_on(store, ST_DELETE_ENTRY_DELAYED, DELETE_DELAYED, seq);
 }
 
 static int bury(sqlite_store *store, const jobq_cancelling *c, int64_t seq)
@@ -192,9 +194,9 @@ static int bury(sqlite_store *store, const jobq_cancelling *c, int64_t seq)
     return rc ? rc : jobq__sqlite_add_follow(store, c->follow, now_ms);
 }
 
-static int note(sqlite_store *store, const jobq_cancelling *c, int64_t seq)
+static int request_cancel(sqlite_store *store, const jobq_cancelling *c, int64_t seq)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_CANCEL_NOTE, CANCEL_NOTE);
+    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_CANCEL_REQUEST, CANCEL_REQUEST);
     int rc;
 
     if (!stmt)
@@ -227,7 +229,7 @@ static int cancel(sqlite_store *store, jobq_cancelling *c)
     if (!held)
         return bury(store, c, seq);
     c->result = JOBQ_EEXISTS;
-    return note(store, c, seq);
+    return request_cancel(store, c, seq);
 }
 
 int jobq__sqlite_cancel(void *handle, jobq_cancelling *c)
@@ -247,7 +249,7 @@ int jobq__sqlite_cancel(void *handle, jobq_cancelling *c)
 
 /* ---- clear ----------------------------------------------------------------------------------- */
 
-/* 1 a job was removed, 0 none waits any more. */
+/* Returns 1 if a job was deleted, or 0 if no waiting job is left. */
 static int clear_one(sqlite_store *store, int64_t queue)
 {
     sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_CLEAR_NEXT, CLEAR_NEXT);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * How the file stands (rule N5): what lies under it, who may write it, and, when it can be opened,
- * what is set and whether all of ours is in it. Nothing is changed.
+ * Read-only checks for `doctor`: file system, permissions, settings, schema and integrity.
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -16,45 +15,45 @@
 #include "util/error.h"
 
 enum {
-    FREE_LEAST_MB = 64,
-    WAL_LARGE_MB = 64, /* as journal_size_limit: what a checkpoint could not cut */
-    SPARE_LARGE_MB = 64,
-    CHECK_US = 2000000, /* so long the pages are looked through */
+    MIN_FREE_MB = 64,
+    WAL_LARGE_MB = 64, /* equals journal_size_limit; a larger WAL means blocked checkpoints */
+    FREELIST_LARGE_MB = 64,
+    CHECK_US = 2000000, /* time limit of the integrity check */
     CHECK_STEPS = 10000,
     ADVICE_MAX = 400
 };
 
 /* ---- the file system ------------------------------------------------------------------------- */
 
-static int examine_disk(const sqlite_store *store, jobq_examination *e)
+static int check_disk(const sqlite_store *store, jobq_examination *e)
 {
     const jobq__sqlite_disk *disk = jobq__sqlite_disk_of(store);
 
     if (!disk)
         return jobq__remark(e, JOBQ_REMARK_PROBLEM, "file", "make the file's folder accessible",
-                            "%s: %s", store->folder, strerror(errno));
+                            "%s: %s", store->directory, strerror(errno));
     return jobq__remark(e, disk->grade, "file", disk->advice, "%s lies on %s", store->path,
                         disk->name ? disk->name : "a local file system of a rare kind");
 }
 
-static int examine_room(const sqlite_store *store, jobq_examination *e)
+static int check_free_space(const sqlite_store *store, jobq_examination *e)
 {
     struct statvfs vfs;
     uint64_t free_mb;
 
-    if (statvfs(store->folder, &vfs) != 0)
+    if (statvfs(store->directory, &vfs) != 0)
         return 0;
     free_mb = (uint64_t)vfs.f_bavail * vfs.f_frsize >> 20;
-    if (free_mb < FREE_LEAST_MB || (vfs.f_blocks && vfs.f_bavail * 50 < vfs.f_blocks))
+    if (free_mb < MIN_FREE_MB || (vfs.f_blocks && vfs.f_bavail * 50 < vfs.f_blocks))
         return jobq__remark(e, JOBQ_REMARK_PROBLEM, "room",
                             "free some: on a full disk nothing can be pushed or settled",
                             "%" PRIu64 " MB are free on the disk of %s", free_mb, store->path);
     return jobq__remark(e, JOBQ_REMARK_OK, "room", NULL, "%" PRIu64 " MB are free", free_mb);
 }
 
-/* ---- who may write --------------------------------------------------------------------------- */
+/* ---- permissions ----------------------------------------------------------------------------- */
 
-static int examine_owner(const char *path, const struct stat *own, jobq_examination *e)
+static int check_owner(const char *path, const struct stat *own, jobq_examination *e)
 {
     struct stat st;
 
@@ -72,8 +71,8 @@ static int examine_owner(const char *path, const struct stat *own, jobq_examinat
     return 0;
 }
 
-/* The last call on the file or its folder failed. */
-static int say_unwritable(const sqlite_store *store, jobq_examination *e)
+/* Reports the failed access check described by errno. */
+static int report_unwritable(const sqlite_store *store, jobq_examination *e)
 {
     const bool mount = errno == EROFS;
 
@@ -83,7 +82,7 @@ static int say_unwritable(const sqlite_store *store, jobq_examination *e)
                         "%s cannot be written by this user: %s", store->path, strerror(errno));
 }
 
-static int examine_access(const sqlite_store *store, jobq_examination *e)
+static int check_access(const sqlite_store *store, jobq_examination *e)
 {
     struct stat st;
     int rc = 0;
@@ -94,23 +93,23 @@ static int examine_access(const sqlite_store *store, jobq_examination *e)
                    : jobq__remark(e, JOBQ_REMARK_PROBLEM, "access", "make the file accessible",
                                   "%s: %s", store->path, strerror(errno));
     if (access(store->path, R_OK | W_OK) != 0)
-        rc = say_unwritable(store, e);
-    else if (access(store->folder, W_OK | X_OK) != 0)
+        rc = report_unwritable(store, e);
+    else if (access(store->directory, W_OK | X_OK) != 0)
         rc = jobq__remark(e, JOBQ_REMARK_PROBLEM, "access",
                           "let that user write the folder: the -wal and -shm files are made there",
-                          "nothing can be made in %s by this user: %s", store->folder,
+                          "nothing can be made in %s by this user: %s", store->directory,
                           strerror(errno));
     else if (st.st_mode & (S_IRWXG | S_IRWXO))
         rc = jobq__remark(e, JOBQ_REMARK_NOTE, "mode", "chmod 0600 it, unless that is meant",
                           "others than its owner may open %s (mode %04o)", store->path,
                           (unsigned)st.st_mode & 07777);
-    rc = rc ? rc : examine_owner(store->wal_path, &st, e);
-    return rc ? rc : examine_owner(store->shm_path, &st, e);
+    rc = rc ? rc : check_owner(store->wal_path, &st, e);
+    return rc ? rc : check_owner(store->shm_path, &st, e);
 }
 
 /* ---- settings -------------------------------------------------------------------------------- */
 
-/* *value_out: a text's address is the connection's until the next call; "" when there is none. */
+/* Reads a pragma as an integer and as a string. The outputs are unchanged if it returns no row. */
 static int pragma(sqlite_store *store, const char *sql, int64_t *number_out, char text_out[16])
 {
     sqlite3_stmt *stmt = NULL;
@@ -127,7 +126,7 @@ static int pragma(sqlite_store *store, const char *sql, int64_t *number_out, cha
     return rc < 0 ? rc : 0;
 }
 
-static int examine_settings(sqlite_store *store, jobq_examination *e)
+static int check_settings(sqlite_store *store, jobq_examination *e)
 {
     char mode[16] = "";
     int64_t unused;
@@ -148,7 +147,7 @@ static int examine_settings(sqlite_store *store, jobq_examination *e)
     return rc;
 }
 
-static int examine_wal(const sqlite_store *store, jobq_examination *e)
+static int check_wal(const sqlite_store *store, jobq_examination *e)
 {
     struct stat st;
 
@@ -161,19 +160,19 @@ static int examine_wal(const sqlite_store *store, jobq_examination *e)
                         (int64_t)st.st_size >> 20);
 }
 
-static int examine_pages(sqlite_store *store, jobq_examination *e)
+static int check_pages(sqlite_store *store, jobq_examination *e)
 {
-    int64_t size = 0, count = 0, spare = 0, cache = 0;
+    int64_t size = 0, count = 0, free_pages = 0, cache = 0;
     char text[16];
     int rc = pragma(store, "PRAGMA page_size", &size, text);
     bool wasteful, small;
 
     rc = rc ? rc : pragma(store, "PRAGMA page_count", &count, text);
-    rc = rc ? rc : pragma(store, "PRAGMA freelist_count", &spare, text);
+    rc = rc ? rc : pragma(store, "PRAGMA freelist_count", &free_pages, text);
     rc = rc ? rc : pragma(store, "PRAGMA cache_size", &cache, text);
     if (rc < 0)
         return rc;
-    wasteful = spare * size >> 20 >= SPARE_LARGE_MB && spare > count / 2;
+    wasteful = free_pages * size >> 20 >= FREELIST_LARGE_MB && free_pages > count / 2;
     small = size < 4096;
     return jobq__remark(
         e, wasteful || small ? JOBQ_REMARK_NOTE : JOBQ_REMARK_OK, "pages",
@@ -182,7 +181,7 @@ static int examine_pages(sqlite_store *store, jobq_examination *e)
                  : NULL,
         "%" PRId64 " pages of %" PRId64 " bytes, %" PRId64 " of them unused, cache of %" PRId64
         " KB, SQLite %s",
-        count, size, spare, cache < 0 ? -cache : cache * size / 1024, sqlite3_libversion());
+        count, size, free_pages, cache < 0 ? -cache : cache * size / 1024, sqlite3_libversion());
 }
 
 /* ---- the schema ------------------------------------------------------------------------------ */
@@ -192,9 +191,9 @@ static int examine_pages(sqlite_store *store, jobq_examination *e)
     "ORDER BY type, name"
 #define FOUND "SELECT sql FROM sqlite_master WHERE type=?1 AND name=?2"
 
-/* What makes it anew, if that is short. */
-static const char *repair_of(jobq_examination *e, const char *type, const char *name,
-                             const char *sql, bool missing)
+/* Returns advice on recreating the object, including its SQL if that fits. */
+static const char *format_repair_advice(jobq_examination *e, const char *type, const char *name,
+                                        const char *sql, bool missing)
 {
     char text[ADVICE_MAX];
     const int n =
@@ -241,7 +240,7 @@ static int compare(sqlite_store *store, sqlite3_stmt *model, sqlite3_stmt *found
     same = has && (strcmp(type, "table") == 0 || is_same_definition(has, sql));
     if (rc >= 0 && !same) {
         *wrong += 1;
-        advice = repair_of(e, type, name, sql, has == NULL);
+        advice = format_repair_advice(e, type, name, sql, has == NULL);
         rc = advice ? jobq__remark(e, JOBQ_REMARK_PROBLEM, "schema", advice, "the %s %s is %s",
                                    type, name, has ? "modified" : "missing")
                     : jobq__error_nomem();
@@ -269,8 +268,8 @@ static int compare_all(sqlite_store *store, sqlite3 *model, jobq_examination *e)
     return rc;
 }
 
-/* The model is made by the same statements as the file was. */
-static int examine_schema(sqlite_store *store, jobq_examination *e)
+/* Compares the schema with a reference created by running the migrations in memory. */
+static int check_schema(sqlite_store *store, jobq_examination *e)
 {
     sqlite3 *model = NULL;
     int rc;
@@ -284,7 +283,7 @@ static int examine_schema(sqlite_store *store, jobq_examination *e)
     return rc;
 }
 
-/* ---- damage ---------------------------------------------------------------------------------- */
+/* ---- integrity ------------------------------------------------------------------------------- */
 
 typedef struct {
     int64_t end_us;
@@ -299,7 +298,7 @@ static int stop_in_time(void *payload)
     return t->stopped;
 }
 
-/* 1: sound so far as it was looked at; 0: text_out says what is not. */
+/* Returns 1 if no corruption was found, or 0 with a description in text_out. */
 static int check_table(sqlite_store *store, const char *table, char text_out[200])
 {
     char sql[120];
@@ -319,20 +318,20 @@ static int check_table(sqlite_store *store, const char *table, char text_out[200
     return text_out[0] == '\0' || strcmp(text_out, "ok") == 0;
 }
 
-static int examine_damage(sqlite_store *store, jobq_examination *e)
+static int check_integrity(sqlite_store *store, jobq_examination *e)
 {
     static const char *const tables[] = {
         "jobqueue_job",      "jobqueue_ready", "jobqueue_rescued", "jobqueue_delayed",
         "jobqueue_reserved", "jobqueue_error", "jobqueue_history"};
     check_time t = {jobq__clock_mono_us() + CHECK_US, false};
     char text[200] = "";
-    bool sound = true;
+    bool intact = true;
 
     sqlite3_progress_handler(store->db, CHECK_STEPS, stop_in_time, &t);
-    for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]) && sound && !t.stopped; i++)
-        sound = check_table(store, tables[i], text);
+    for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]) && intact && !t.stopped; i++)
+        intact = check_table(store, tables[i], text);
     sqlite3_progress_handler(store->db, 0, NULL, NULL);
-    if (!sound)
+    if (!intact)
         return jobq__remark(e, JOBQ_REMARK_PROBLEM, "damage",
                             "stop everything that uses the file, copy it, and get the jobs out of "
                             "it with `sqlite3 FILE .recover`",
@@ -344,28 +343,28 @@ static int examine_damage(sqlite_store *store, jobq_examination *e)
     return jobq__remark(e, JOBQ_REMARK_OK, "damage", NULL, "none was found");
 }
 
-/* ---- all of it ------------------------------------------------------------------------------- */
+/* ---- entry point ----------------------------------------------------------------------------- */
 
-static int examine_open(sqlite_store *store, jobq_examination *e)
+static int check_open(sqlite_store *store, jobq_examination *e)
 {
     static int (*const checks[])(sqlite_store *, jobq_examination *) = {
-        examine_settings, examine_schema, examine_pages, examine_damage};
+        check_settings, check_schema, check_pages, check_integrity};
     int rc = jobq__sqlite_enter(store, false);
 
     if (rc < 0)
         return rc;
     for (size_t i = 0; i < sizeof(checks) / sizeof(checks[0]) && rc == 0; i++)
         rc = checks[i](store, e);
-    rc = rc ? rc : examine_wal(store, e);
+    rc = rc ? rc : check_wal(store, e);
     return jobq__sqlite_leave(store, rc);
 }
 
 int jobq__sqlite_examine(void *handle, jobq_examination *e)
 {
     sqlite_store *store = handle;
-    int rc = examine_disk(store, e);
+    int rc = check_disk(store, e);
 
-    rc = rc ? rc : examine_room(store, e);
-    rc = rc ? rc : examine_access(store, e);
-    return rc ? rc : examine_open(store, e);
+    rc = rc ? rc : check_free_space(store, e);
+    rc = rc ? rc : check_access(store, e);
+    return rc ? rc : check_open(store, e);
 }

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The file itself: made private (0600), on a local file system, and still the one that was opened.
- * It is only ever asked by name: opening and closing it beside SQLite would drop the POSIX locks
- * that SQLite holds.
+ * Creates the database file with mode 0600, and checks that it is on a local file system and has
+ * not been replaced. The checks use only the path, because closing a descriptor of the file would
+ * release the process's POSIX locks on it.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -22,26 +22,26 @@ int jobq__sqlite_refuse(int code, int flags, int native, const sqlite_store *sto
                                   what);
 }
 
-/* WAL needs shared memory and locks that work: no network file systems. */
-static const char elsewhere[] =
+/* WAL mode needs working locks and shared memory, which rules out network file systems. */
+static const char network_advice[] =
     "move the file to a local disk, or use a server: locks and shared memory do not hold there";
-static const char in_memory[] = "it lies in memory: a restart of the host empties it";
+static const char memory_advice[] = "it lies in memory: a restart of the host empties it";
 static const jobq__sqlite_disk disks[] = {
-    {"NFS", elsewhere, 0x6969, JOBQ_REMARK_PROBLEM},
-    {"SMB", elsewhere, 0x517b, JOBQ_REMARK_PROBLEM},
-    {"CIFS", elsewhere, 0xff534d42, JOBQ_REMARK_PROBLEM},
-    {"SMB", elsewhere, 0xfe534d42, JOBQ_REMARK_PROBLEM},
-    {"AFS", elsewhere, 0x5346414f, JOBQ_REMARK_PROBLEM},
-    {"9p", elsewhere, 0x01021997, JOBQ_REMARK_PROBLEM},
-    {"Coda", elsewhere, 0x73757245, JOBQ_REMARK_PROBLEM},
-    {"Lustre", elsewhere, 0x0bd00bd0, JOBQ_REMARK_PROBLEM},
-    {"Ceph", elsewhere, 0x00c36400, JOBQ_REMARK_PROBLEM},
-    {"GFS2", elsewhere, 0x01161970, JOBQ_REMARK_PROBLEM},
-    {"GPFS", elsewhere, 0x47504653, JOBQ_REMARK_PROBLEM},
+    {"NFS", network_advice, 0x6969, JOBQ_REMARK_PROBLEM},
+    {"SMB", network_advice, 0x517b, JOBQ_REMARK_PROBLEM},
+    {"CIFS", network_advice, 0xff534d42, JOBQ_REMARK_PROBLEM},
+    {"SMB", network_advice, 0xfe534d42, JOBQ_REMARK_PROBLEM},
+    {"AFS", network_advice, 0x5346414f, JOBQ_REMARK_PROBLEM},
+    {"9p", network_advice, 0x01021997, JOBQ_REMARK_PROBLEM},
+    {"Coda", network_advice, 0x73757245, JOBQ_REMARK_PROBLEM},
+    {"Lustre", network_advice, 0x0bd00bd0, JOBQ_REMARK_PROBLEM},
+    {"Ceph", network_advice, 0x00c36400, JOBQ_REMARK_PROBLEM},
+    {"GFS2", network_advice, 0x01161970, JOBQ_REMARK_PROBLEM},
+    {"GPFS", network_advice, 0x47504653, JOBQ_REMARK_PROBLEM},
     {"FUSE", "make sure that it is a local disk with real locks and shared memory", 0x65735546,
      JOBQ_REMARK_NOTE},
-    {"tmpfs", in_memory, 0x01021994, JOBQ_REMARK_NOTE},
-    {"ramfs", in_memory, 0x858458f6, JOBQ_REMARK_NOTE},
+    {"tmpfs", memory_advice, 0x01021994, JOBQ_REMARK_NOTE},
+    {"ramfs", memory_advice, 0x858458f6, JOBQ_REMARK_NOTE},
     {"overlayfs", "in a container the jobs go with it: put the file on a volume", 0x794c7630,
      JOBQ_REMARK_NOTE},
     {"ext4", NULL, 0xef53, JOBQ_REMARK_OK},
@@ -54,7 +54,7 @@ const jobq__sqlite_disk *jobq__sqlite_disk_of(const sqlite_store *store)
     static const jobq__sqlite_disk other = {NULL, NULL, 0, JOBQ_REMARK_OK};
     struct statfs fs;
 
-    if (statfs(store->folder, &fs) != 0)
+    if (statfs(store->directory, &fs) != 0)
         return NULL;
     for (size_t i = 0; i < sizeof(disks) / sizeof(disks[0]); i++)
         if (disks[i].magic == (uint32_t)fs.f_type)
@@ -82,7 +82,7 @@ static int check_file_system(const sqlite_store *store)
     return 0;
 }
 
-/* Made by us, so that its mode (which -wal and -shm inherit) is ours and not the umask's. */
+/* Creates the file before SQLite does, to control its mode. The -wal and -shm files inherit it. */
 static int create_file(const sqlite_store *store)
 {
     int fd = open(store->path, O_CREAT | O_EXCL | O_RDWR | O_CLOEXEC, 0600);
@@ -91,21 +91,21 @@ static int create_file(const sqlite_store *store)
         return errno == EEXIST ? 0
                                : jobq__sqlite_refuse(JOBQ_ECONNECT, JOBQ__RETRYABLE, errno, store,
                                                      strerror(errno));
-    close(fd); /* no connection of ours can hold a lock on a file that was not there */
+    close(fd); /* safe: the file is new, so this process has no locks on it */
     return 0;
 }
 
-static bool may(const char *path, int what)
+static bool has_access(const char *path, int what)
 {
     return faccessat(AT_FDCWD, path, what, AT_EACCESS) == 0;
 }
 
-/* Who may only read would make the -wal and -shm as his own and leave them behind, and the file's
- * owner could write no more. */
+/* Rejects a read-only user who would create the -wal and -shm files. They would belong to that user
+ * and prevent the database's owner from writing. */
 static int check_reader(const sqlite_store *store)
 {
-    if (may(store->path, W_OK) || !may(store->path, R_OK) || may(store->wal_path, F_OK) ||
-        !may(store->folder, W_OK))
+    if (has_access(store->path, W_OK) || !has_access(store->path, R_OK) ||
+        has_access(store->wal_path, F_OK) || !has_access(store->directory, W_OK))
         return 0;
     return jobq__sqlite_refuse(JOBQ_EIO, 0, EACCES, store, "the file is read-only for this user");
 }
@@ -114,7 +114,7 @@ static bool has_orphaned_log(const sqlite_store *store)
 {
     struct stat st;
 
-    return may(store->shm_path, F_OK) &&
+    return has_access(store->shm_path, F_OK) &&
            (stat(store->path, &st) == 0 ? st.st_size == 0 : errno == ENOENT);
 }
 
@@ -123,7 +123,7 @@ static bool has_orphaned_log(const sqlite_store *store)
  * database's files. */
 static void remove_orphaned_log(const sqlite_store *store)
 {
-    const int fd = has_orphaned_log(store) ? open(store->folder, O_RDONLY | O_CLOEXEC) : -1;
+    const int fd = has_orphaned_log(store) ? open(store->directory, O_RDONLY | O_CLOEXEC) : -1;
 
     if (fd < 0)
         return;

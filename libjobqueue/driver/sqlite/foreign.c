@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The caller's own statements: conditions of a push, work that is tied to a lease, and statements
- * of ours for the caller's own transaction (rules B7, B8, O1). Values travel as parameters only.
+ * Executes the application's SQL (push guards and fenced statements), and builds statements for the
+ * application's own transaction. Values are always passed as parameters.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -17,29 +17,29 @@
 #define NUMBER(n) "CAST(?" #n " AS INTEGER)"
 #define TEXT(n) "CAST(?" #n " AS TEXT)"
 #define BYTES(n) "CAST(?" #n " AS BLOB)"
-#define WHAT TEXT(1) ", " TEXT(2) ", " TEXT(3) ", " NUMBER(4) ", " NUMBER(5)
-#define WHEN NUMBER(6) ", " NUMBER(7)
+#define JOB_VALUES TEXT(1) ", " TEXT(2) ", " TEXT(3) ", " NUMBER(4) ", " NUMBER(5)
+#define TIME_VALUES NUMBER(6) ", " NUMBER(7)
 #define BODY TEXT(8) ", " BYTES(9) ", " BYTES(10)
-#define HOW NUMBER(11) ", " NUMBER(12) ", " NUMBER(13)
+#define DUPLICATE_VALUES NUMBER(11) ", " NUMBER(12) ", " NUMBER(13)
 #define IDEMPOTENT NUMBER(14)
-#define OWN_ID TEXT(15) /* given if a key that another one has is to be an error */
-#define SHOWN                                                      \
+#define OWN_ID TEXT(15) /* set if a key conflict with another job is an error */
+#define PUSH_RESULT                                                \
     "CASE WHEN " IDEMPOTENT " AND result='duplicate' THEN 'held' " \
     "WHEN result='held' AND job_id<>" OWN_ID " THEN 'duplicate' ELSE result END"
 #define PUSH                                                                    \
     "INSERT INTO jobqueue_push(id, queue, name, version, priority, delay_ms, "  \
     "at_ms, unique_key, header, body, on_duplicate, max_wait_ms, remember_ms) " \
-    "VALUES(" WHAT ", " WHEN ", " BODY ", " HOW ") "                            \
+    "VALUES(" JOB_VALUES ", " TIME_VALUES ", " BODY ", " DUPLICATE_VALUES ") "  \
     "RETURNING (SELECT job_id FROM jobqueue_push_result) AS id, "               \
-    "(SELECT " SHOWN " FROM jobqueue_push_result) AS result"
+    "(SELECT " PUSH_RESULT " FROM jobqueue_push_result) AS result"
 #define DONE                                                                                     \
     "INSERT INTO jobqueue_done(seq, nonce, keep_ms, result, history, tombstone) VALUES(" NUMBER( \
         1) ", " NUMBER(2) ", " NUMBER(3) ", " BYTES(4) ", " BYTES(5) ", " NUMBER(6) ")"
-#define HOLDS                                                                     \
+#define CHECK_LEASE                                                               \
     "SELECT 1 FROM jobqueue_reserved h JOIN jobqueue_worker w ON w.key=h.worker " \
     "WHERE h.seq=?1 AND h.nonce=?2 AND w.id=?3"
 
-/* ---- carrying out the caller's --------------------------------------------------------------- */
+/* ---- executing application SQL --------------------------------------------------------------- */
 
 static void bind_param(sqlite3_stmt *stmt, int at, const jobq_param *p)
 {
@@ -61,9 +61,9 @@ static void bind_param(sqlite3_stmt *stmt, int at, const jobq_param *p)
     }
 }
 
-/* ---- no longer than the call may take -------------------------------------------------------- */
+/* ---- timeout --------------------------------------------------------------------------------- */
 
-enum { LOOK_EVERY = 1000 }; /* steps of SQLite's machine: some tens of microseconds */
+enum { DEADLINE_CHECK_STEPS = 1000 }; /* VM instructions, some tens of microseconds */
 
 static int is_overdue(void *payload)
 {
@@ -72,18 +72,18 @@ static int is_overdue(void *payload)
     return jobq__clock_mono_us() >= store->deadline_us;
 }
 
-/* The caller's statement holds the write lock: everybody waits as long as it runs. */
+/* Enforces the deadline, because the statement blocks all other writers while it runs. */
 static int step(sqlite_store *store, sqlite3_stmt *stmt)
 {
     int code;
 
-    sqlite3_progress_handler(store->db, LOOK_EVERY, is_overdue, store);
+    sqlite3_progress_handler(store->db, DEADLINE_CHECK_STEPS, is_overdue, store);
     code = sqlite3_step(stmt);
-    sqlite3_progress_handler(store->db, 0, NULL, NULL); /* a rollback is not cut */
+    sqlite3_progress_handler(store->db, 0, NULL, NULL); /* a rollback must not be interrupted */
     return code;
 }
 
-static int refuse_slow(const sqlite_store *store, const char *what)
+static int timeout_error(const sqlite_store *store, const char *what)
 {
     return jobq__error_set_driver(JOBQ_ETIMEOUT, JOBQ__RETRYABLE, "sqlite", SQLITE_INTERRUPT,
                                   "sqlite: the %s took longer than read_timeout (%g s for the "
@@ -91,8 +91,8 @@ static int refuse_slow(const sqlite_store *store, const char *what)
                                   what, (double)store->timeout_ms / 1000);
 }
 
-/* A mistake in the statement, or trouble with the store (a full disk, a lock). */
-static int refuse(sqlite_store *store, const char *what)
+/* Distinguishes an invalid statement from a store failure such as a full disk. */
+static int statement_error(sqlite_store *store, const char *what)
 {
     switch (sqlite3_errcode(store->db) & 0xff) {
     case SQLITE_ERROR:
@@ -101,7 +101,7 @@ static int refuse(sqlite_store *store, const char *what)
     case SQLITE_RANGE:
         break;
     case SQLITE_INTERRUPT:
-        return refuse_slow(store, what);
+        return timeout_error(store, what);
     default:
         return jobq__sqlite_fail(store, what);
     }
@@ -109,8 +109,8 @@ static int refuse(sqlite_store *store, const char *what)
                                   "sqlite: the %s is refused: %s", what, sqlite3_errmsg(store->db));
 }
 
-/* To the first word: SQLite passes over white space, comments, empty statements and a byte order
- * mark. */
+/* Skips what SQLite ignores before the first keyword: whitespace, comments, empty statements and a
+ * byte order mark. */
 static const char *first_word(const char *sql)
 {
     for (;;) {
@@ -130,8 +130,8 @@ static const char *first_word(const char *sql)
     }
 }
 
-/* Words that begin or end a transaction would take ours apart. */
-static int check_plain(sqlite3_stmt *stmt, const char *what)
+/* Rejects statements that would interfere with the enclosing transaction. */
+static int check_keyword(sqlite3_stmt *stmt, const char *what)
 {
     static const char *const words[] = {"BEGIN",     "COMMIT",  "END",    "ROLLBACK",
                                         "SAVEPOINT", "RELEASE", "ATTACH", "DETACH"};
@@ -146,9 +146,8 @@ static int check_plain(sqlite3_stmt *stmt, const char *what)
     return 0;
 }
 
-/* Binds each place: $2 gets the second value, wherever it stands (SQLite itself counts such names
- * as they come), ? and ?2 go by SQLite's number. Other names say nothing about the order of
- * values. */
+/* Binds $N to the Nth value, although SQLite numbers such names in order of appearance. ? and ?N
+ * use SQLite's numbering. Other names are rejected because they imply no order. */
 static int bind_all(sqlite3_stmt *stmt, const jobq_statement *s, const char *what)
 {
     for (int at = 1; at <= (int)s->param_count; at++) {
@@ -169,7 +168,7 @@ static int bind_all(sqlite3_stmt *stmt, const jobq_statement *s, const char *wha
     return 0;
 }
 
-/* One statement, with as many values as it has places for. */
+/* Prepares and binds exactly one statement. The number of values must match its placeholders. */
 static int prepare(sqlite_store *store, const jobq_statement *s, const char *what,
                    sqlite3_stmt **stmt_out)
 {
@@ -178,10 +177,10 @@ static int prepare(sqlite_store *store, const jobq_statement *s, const char *wha
     int rc;
 
     if (sqlite3_prepare_v2(store->db, s->text.p, (int)s->text.n, &stmt, &tail) != SQLITE_OK)
-        return refuse(store, what);
+        return statement_error(store, what);
     while (tail && tail < (const char *)s->text.p + s->text.n && strchr(" \t\r\n;", *tail))
         tail++;
-    rc = check_plain(stmt, what);
+    rc = check_keyword(stmt, what);
     if (rc == 0 && tail && tail < (const char *)s->text.p + s->text.n)
         rc = jobq__error_set_driver(JOBQ_EINVAL, 0, "sqlite", 0,
                                     "sqlite: the %s has more than one statement", what);
@@ -200,8 +199,8 @@ static int prepare(sqlite_store *store, const jobq_statement *s, const char *wha
     return 0;
 }
 
-/* The second line of defence: what goes on without a transaction could be half done. */
-static int check_open(sqlite_store *store, const char *what)
+/* Backs up check_keyword: without the transaction, the remaining work would not be atomic. */
+static int check_in_transaction(sqlite_store *store, const char *what)
 {
     return sqlite3_get_autocommit(store->db)
                ? jobq__error_set_driver(JOBQ_EINVAL, 0, "sqlite", 0,
@@ -237,8 +236,8 @@ int jobq__sqlite_judge_guard(sqlite_store *store, const jobq_statement *guard)
     }
     code = step(store, stmt);
     if (code != SQLITE_ROW && code != SQLITE_DONE)
-        rc = refuse(store, "guard");
-    else if ((rc = check_open(store, "guard")) == 0)
+        rc = statement_error(store, "guard");
+    else if ((rc = check_in_transaction(store, "guard")) == 0)
         rc = code == SQLITE_ROW && is_true(stmt);
     sqlite3_finalize(stmt);
     return rc;
@@ -260,7 +259,7 @@ static int read_value(sqlite3_stmt *stmt, jobq_batch *out, jobq_param *value)
     return jobq__sqlite_copy(stmt, 0, out, &value->bytes) ? 0 : jobq__error_nomem();
 }
 
-static int carry_out(sqlite_store *store, jobq_effect *e)
+static int execute_statement(sqlite_store *store, jobq_effect *e)
 {
     const int64_t before = sqlite3_total_changes(store->db);
     sqlite3_stmt *stmt = NULL;
@@ -275,18 +274,18 @@ static int carry_out(sqlite_store *store, jobq_effect *e)
     while (code == SQLITE_ROW && rc == 0)
         code = step(store, stmt);
     if (rc == 0 && code != SQLITE_DONE)
-        rc = refuse(store, "effect");
+        rc = statement_error(store, "effect");
     sqlite3_finalize(stmt);
-    rc = rc ? rc : check_open(store, "effect");
+    rc = rc ? rc : check_in_transaction(store, "effect");
     if (rc == 0 && !row)
         e->value = (jobq_param){.type = JOBQ_PARAM_INT,
                                 .integer = sqlite3_total_changes(store->db) - before};
     return rc;
 }
 
-static int holds(sqlite_store *store, const jobq_effect *e)
+static int check_lease(sqlite_store *store, const jobq_effect *e)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_EFFECT_HOLDS, HOLDS);
+    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_FENCED_CHECK_LEASE, CHECK_LEASE);
     int rc;
 
     if (!stmt)
@@ -299,12 +298,12 @@ static int holds(sqlite_store *store, const jobq_effect *e)
     return rc;
 }
 
-static int run_effect(sqlite_store *store, jobq_effect *e)
+static int run_fenced(sqlite_store *store, jobq_effect *e)
 {
-    int rc = holds(store, e);
+    int rc = check_lease(store, e);
 
     e->result = rc > 0 ? 0 : JOBQ_ELEASE;
-    return rc > 0 ? carry_out(store, e) : rc;
+    return rc > 0 ? execute_statement(store, e) : rc;
 }
 
 int jobq__sqlite_effect(void *handle, jobq_effect *e)
@@ -316,11 +315,11 @@ int jobq__sqlite_effect(void *handle, jobq_effect *e)
         return rc;
     rc = jobq__sqlite_begin(store);
     if (rc == 0)
-        rc = jobq__sqlite_finish(store, run_effect(store, e));
+        rc = jobq__sqlite_finish(store, run_fenced(store, e));
     return jobq__sqlite_leave(store, rc);
 }
 
-/* ---- statements of ours for the caller ------------------------------------------------------- */
+/* ---- statements for the application's transaction -------------------------------------------- */
 
 static jobq_param number(int64_t value)
 {
@@ -332,7 +331,7 @@ static jobq_param bytes(int type, jobq_slice s)
     return (jobq_param){.type = s.p ? type : JOBQ_PARAM_NULL, .bytes = s};
 }
 
-static int request_push(jobq_request *r)
+static int build_push(jobq_request *r)
 {
     const jobq_push *item = r->push;
     const jobq_param params[] = {
@@ -360,7 +359,7 @@ static int request_push(jobq_request *r)
     return jobq__request_answer(r, PUSH, params, sizeof(params) / sizeof(params[0]));
 }
 
-static int request_done(jobq_request *r)
+static int build_done(jobq_request *r)
 {
     const jobq_settlement *s = r->done;
     const jobq_param params[] = {
@@ -378,5 +377,5 @@ static int request_done(jobq_request *r)
 int jobq__sqlite_request(void *handle, jobq_request *r)
 {
     (void)handle;
-    return r->push ? request_push(r) : request_done(r);
+    return r->push ? build_push(r) : build_done(r);
 }

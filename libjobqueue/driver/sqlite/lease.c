@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Workers' records. A lease is measured with the boot clock, which never steps and counts
- * suspension; a record of an earlier boot has lapsed (rule C12).
+ * Worker records. Leases use the boot clock, which never jumps and includes time spent suspended. A
+ * record from an earlier boot counts as expired.
  */
 #include <string.h>
 
@@ -23,11 +23,11 @@
     "UPDATE jobqueue_worker "                                    \
     "SET host=?2, pid=?3, queues=?4, handlers=?5, processes=?6 " \
     "WHERE key=?1"
-#define WORKER_LEAVE               \
+#define WORKER_DEREGISTER          \
     "DELETE FROM jobqueue_worker " \
     "WHERE id=?1 AND NOT EXISTS(SELECT 1 FROM jobqueue_reserved h WHERE h.worker=key)"
-#define WORKER_HELD "SELECT count(*) FROM jobqueue_reserved WHERE worker=?1"
-#define HELD                                                        \
+#define WORKER_RESERVED "SELECT count(*) FROM jobqueue_reserved WHERE worker=?1"
+#define RESERVED                                                    \
     "SELECT j.id, q.name, h.seq, j.fence + 1, h.nonce, j.cancel "   \
     "FROM jobqueue_reserved h "                                     \
     "CROSS JOIN jobqueue_job j ON j.seq=h.seq "                     \
@@ -58,7 +58,7 @@ int jobq__sqlite_worker(sqlite_store *store, jobq_slice id, sqlite_worker *out)
     if (rc > 0) {
         out->key = sqlite3_column_int64(stmt, 0);
         out->alive = sqlite3_column_int(stmt, 1);
-        out->taken = sqlite3_column_int(stmt, 2);
+        out->rescued = sqlite3_column_int(stmt, 2);
     }
     sqlite3_reset(stmt);
     return rc < 0 ? rc : 0;
@@ -81,9 +81,9 @@ static int add_worker(sqlite_store *store, jobq_slice id, int64_t lease_ms, sqli
     return rc;
 }
 
-/* r NULL: only the lease, not what is running and not the mark that jobs were taken. */
-static int prolong(sqlite_store *store, const sqlite_worker *worker, int64_t lease_ms,
-                   const jobq_renewal *r)
+/* If r is NULL, the running list and the `rescued` flag are left unchanged. */
+static int extend_lease(sqlite_store *store, const sqlite_worker *worker, int64_t lease_ms,
+                        const jobq_renewal *r)
 {
     sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_WORKER_RENEW, WORKER_RENEW);
 
@@ -108,7 +108,7 @@ int jobq__sqlite_keep_worker(sqlite_store *store, jobq_slice id, int64_t lease_m
     if (worker->key && worker->alive)
         return 0;
     worker->alive = true;
-    return worker->key ? prolong(store, worker, lease_ms, NULL)
+    return worker->key ? extend_lease(store, worker, lease_ms, NULL)
                        : add_worker(store, id, lease_ms, worker);
 }
 
@@ -128,9 +128,9 @@ static int describe(sqlite_store *store, int64_t key, const jobq_renewal *r)
     return jobq__sqlite_run(store, stmt);
 }
 
-static int count_held(sqlite_store *store, int64_t key, int64_t *held_out)
+static int count_reserved(sqlite_store *store, int64_t key, int64_t *held_out)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_WORKER_HELD, WORKER_HELD);
+    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_WORKER_RESERVED, WORKER_RESERVED);
     int rc;
 
     if (!stmt)
@@ -149,10 +149,10 @@ static int renew_record(sqlite_store *store, jobq_renewal *r, sqlite_worker *wor
 
     if (rc == 0 && worker->key == 0)
         rc = add_worker(store, r->worker, r->lease_ms, worker);
-    rc = rc ? rc : prolong(store, worker, r->lease_ms, r);
+    rc = rc ? rc : extend_lease(store, worker, r->lease_ms, r);
     rc = rc ? rc : describe(store, worker->key, r);
     rc = rc ? rc : jobq__sqlite_read_control(store, &r->control);
-    return rc ? rc : count_held(store, worker->key, &r->held);
+    return rc ? rc : count_reserved(store, worker->key, &r->held);
 }
 
 int jobq__sqlite_renew(void *handle, jobq_renewal *r)
@@ -167,7 +167,7 @@ int jobq__sqlite_renew(void *handle, jobq_renewal *r)
     if (rc == 0)
         rc = jobq__sqlite_finish(store, renew_record(store, r, &worker));
     r->now_ms = jobq__clock_wall_ms();
-    if (rc == 0 && worker.taken)
+    if (rc == 0 && worker.rescued)
         rc = jobq__refuse_lapsed("sqlite", r->worker);
     return jobq__sqlite_leave(store, rc);
 }
@@ -182,7 +182,7 @@ int jobq__sqlite_leave_worker(void *handle, jobq_slice worker)
         return rc;
     rc = jobq__sqlite_begin(store);
     if (rc == 0) {
-        stmt = jobq__sqlite_use(store, ST_WORKER_LEAVE, WORKER_LEAVE);
+        stmt = jobq__sqlite_use(store, ST_WORKER_DEREGISTER, WORKER_DEREGISTER);
         if (stmt)
             jobq__sqlite_bind(stmt, 1, worker);
         rc = jobq__sqlite_finish(store, stmt ? jobq__sqlite_run(store, stmt) : jobq__error_code());
@@ -190,7 +190,7 @@ int jobq__sqlite_leave_worker(void *handle, jobq_slice worker)
     return jobq__sqlite_leave(store, rc);
 }
 
-static int read_held(sqlite_store *store, sqlite3_stmt *stmt, jobq_batch *out)
+static int read_reserved(sqlite_store *store, sqlite3_stmt *stmt, jobq_batch *out)
 {
     int rc;
 
@@ -220,10 +220,10 @@ int jobq__sqlite_held(void *handle, jobq_slice worker, jobq_batch *out)
 
     if (rc < 0)
         return rc;
-    stmt = jobq__sqlite_use(store, ST_HELD, HELD);
+    stmt = jobq__sqlite_use(store, ST_RESERVED, RESERVED);
     if (stmt)
         jobq__sqlite_bind(stmt, 1, worker);
-    return jobq__sqlite_leave(store, stmt ? read_held(store, stmt, out) : jobq__error_code());
+    return jobq__sqlite_leave(store, stmt ? read_reserved(store, stmt, out) : jobq__error_code());
 }
 
 static int read_workers(sqlite_store *store, sqlite3_stmt *stmt, jobq_batch *out)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Showing jobs without taking them: one by id, and lists in pages. A due delayed job and one whose
- * lease ran out are seen as ready whether maintenance has been by or not (rule N1).
+ * Finds and lists jobs. Due delayed jobs and jobs with an expired lease are reported as ready, even
+ * before maintenance has moved them.
  */
 #include <string.h>
 
@@ -10,83 +10,84 @@
 #include "util/clock.h"
 #include "util/error.h"
 
-/* Columns of a shown job, in the order read_shown reads them. */
+/* The columns of a job, in the order that read_job_info expects. */
 #define IN_DELAYED \
     "EXISTS(SELECT 1 FROM jobqueue_delayed d WHERE d.due=j.available_at AND d.seq=j.seq)"
-#define PLACE                                   \
+#define LIVE_STATE                              \
     "CASE WHEN h.seq IS NOT NULL THEN 2 "       \
     "WHEN j.state=0 AND " IN_DELAYED " THEN 1 " \
     "WHEN j.key_state=2 THEN 3 "                \
     "ELSE 0 END"
-#define SHOWN                                                                                   \
+#define JOB_COLUMNS                                                                             \
     "j.seq, q.name, j.state, j.rank, j.available_at, j.id, j.name, j.version, j.unique_key, "   \
     "j.deliveries, j.failures, j.crashes, j.releases, j.losses, j.exceptions, j.parks, "        \
     "j.parked_since, j.fence, j.enqueued_at, j.deadline_base, ifnull(j.died_at, 0), j.reason, " \
-    "j.rescued, j.has_detail, " PLACE ", w.id, w.lease_expires_at, w.boot, j.header, j.body, "  \
+    "j.rescued, j.has_detail, " LIVE_STATE                                                      \
+    ", w.id, w.lease_expires_at, w.boot, j.header, j.body, "                                    \
     "j.cancel, ifnull(j.keep_until, 0)"
 #define JOINED                                                    \
     "CROSS JOIN jobqueue_queue q ON q.id=j.queue "                \
     "LEFT JOIN jobqueue_reserved h ON h.seq=j.seq AND j.state=0 " \
     "LEFT JOIN jobqueue_worker w ON w.key=h.worker "
-#define FIND            \
-    "SELECT " SHOWN " " \
+#define FIND                  \
+    "SELECT " JOB_COLUMNS " " \
     "FROM jobqueue_job j " JOINED "WHERE j.id=?1 AND (?2 IS NULL OR q.name=?2)"
-/* A page: l gives the places p0, p1, p2 behind the cursor (?3, ?4, ?5) and the job s; one more
- * than the limit. */
-#define PAGE(places)                      \
-    "SELECT " SHOWN ", l.p0, l.p1, l.p2 " \
-    "FROM (" places ") l "                \
+/* Selects a page. The subquery `l` yields the sort key (p0, p1, p2) and the seq (s) of the jobs
+ * after the cursor (?3, ?4, ?5), with one extra row to detect a next page. */
+#define PAGE(entries)                           \
+    "SELECT " JOB_COLUMNS ", l.p0, l.p1, l.p2 " \
+    "FROM (" entries ") l "                     \
     "CROSS JOIN jobqueue_job j ON j.seq=l.s " JOINED "ORDER BY l.p0, l.p1, l.p2"
-#define LINE_PLACES(table, at, more)                                 \
+#define INDEX_ENTRIES(table, at, more)                               \
     "SELECT * FROM ("                                                \
     "SELECT rank AS p0, " at " AS p1, seq AS p2, seq AS s "          \
     "FROM " table " "                                                \
     "WHERE queue=?1 AND (rank, " at ", seq) > (?3, ?4, ?5)" more " " \
     "ORDER BY rank, " at ", seq LIMIT ?2)"
-#define READY_LINE LINE_PLACES("jobqueue_ready", "available_at", "")
-#define TAKEN_LINE LINE_PLACES("jobqueue_rescued", "available_at", "")
-#define DUE_LINE LINE_PLACES("jobqueue_delayed", "due", " AND due<=?6")
-#define EXPIRED_PLACES                                                         \
+#define READY_SCAN INDEX_ENTRIES("jobqueue_ready", "available_at", "")
+#define RESCUED_SCAN INDEX_ENTRIES("jobqueue_rescued", "available_at", "")
+#define DUE_SCAN INDEX_ENTRIES("jobqueue_delayed", "due", " AND due<=?6")
+#define EXPIRED_ENTRIES                                                        \
     "SELECT * FROM ("                                                          \
     "SELECT j.rank, j.available_at, j.seq, j.seq "                             \
     "FROM " SQL_QUEUE_RESERVATIONS "CROSS JOIN jobqueue_job j ON j.seq=h.seq " \
     "WHERE (w.boot<>?7 OR w.lease_expires_at<=?8) AND "                        \
     "(j.rank, j.available_at, j.seq) > (?3, ?4, ?5) "                          \
     "ORDER BY 1, 2, 3 LIMIT ?2)"
-#define READY_LINES READY_LINE " UNION ALL " TAKEN_LINE " UNION ALL " DUE_LINE
-#define READY_PLACES READY_LINES " UNION ALL " EXPIRED_PLACES " ORDER BY 1, 2, 3 LIMIT ?2"
-#define FOLLOWER_PLACES                                   \
+#define READY_SCANS READY_SCAN " UNION ALL " RESCUED_SCAN " UNION ALL " DUE_SCAN
+#define READY_ENTRIES READY_SCANS " UNION ALL " EXPIRED_ENTRIES " ORDER BY 1, 2, 3 LIMIT ?2"
+#define SUCCESSOR_ENTRIES                                 \
     "SELECT 0, available_at, seq, seq FROM jobqueue_job " \
-    "WHERE " SQL_FOLLOWS " AND queue=?1 AND (available_at, seq) > (?4, ?5)"
+    "WHERE " SQL_IS_SUCCESSOR " AND queue=?1 AND (available_at, seq) > (?4, ?5)"
 /* The unary plus makes the index scan start at the cursor rather than at the current time. */
-#define DELAYED_PLACES                                      \
+#define DELAYED_ENTRIES                                     \
     "SELECT 0 AS p0, due AS p1, seq AS p2, seq AS s "       \
     "FROM jobqueue_delayed "                                \
     "WHERE queue=?1 AND +due>?6 AND (due, seq) > (?4, ?5) " \
-    "UNION ALL " FOLLOWER_PLACES " ORDER BY 2, 3 LIMIT ?2"
-#define RESERVED_PLACES                                                                      \
+    "UNION ALL " SUCCESSOR_ENTRIES " ORDER BY 2, 3 LIMIT ?2"
+#define RESERVED_ENTRIES                                                                     \
     "SELECT 0 AS p0, 0 AS p1, h.seq AS p2, h.seq AS s "                                      \
     "FROM " SQL_QUEUE_RESERVATIONS "WHERE w.boot=?7 AND w.lease_expires_at>?8 AND h.seq>?5 " \
     "ORDER BY h.seq LIMIT ?2"
-#define DONE_PLACES                                 \
+#define DONE_ENTRIES                                \
     "SELECT 0 AS p0, 0 AS p1, seq AS p2, seq AS s " \
     "FROM jobqueue_job "                            \
     "WHERE state=3 AND queue=?1 AND seq>?5 "        \
     "ORDER BY seq LIMIT ?2"
-#define DEAD_PLACES(in_queue)                                                                \
+#define DEAD_ENTRIES(in_queue)                                                               \
     "SELECT 0 AS p0, -died_at AS p1, -seq AS p2, seq AS s "                                  \
     "FROM jobqueue_job "                                                                     \
     "WHERE state=4 AND (died_at, seq) < (-?4, -?5) " in_queue "AND (?9 IS NULL OR name=?9) " \
     "AND (?10=0 OR reason=?10) AND (?11=0 OR died_at<=?11) "                                 \
     "ORDER BY died_at DESC, seq DESC LIMIT ?2"
-#define SHOW_ERROR "SELECT error FROM jobqueue_error WHERE seq=?1"
-#define SHOW_HISTORY "SELECT entry FROM jobqueue_history WHERE seq=?1 ORDER BY n"
-#define SHOW_OUTCOME "SELECT result FROM jobqueue_result WHERE seq=?1"
-enum { PLACE_COLUMN = 32, FOLLOWS = 3 /* nobody gets it before its key is free */ };
+#define GET_ERROR "SELECT error FROM jobqueue_error WHERE seq=?1"
+#define GET_HISTORY "SELECT entry FROM jobqueue_history WHERE seq=?1 ORDER BY n"
+#define GET_RESULT "SELECT result FROM jobqueue_result WHERE seq=?1"
+enum { SORT_KEY_COLUMN = 32, IS_SUCCESSOR = 3 /* waiting for a unique key */ };
 
-/* ---- showing --------------------------------------------------------------------------------- */
+/* ---- reading a job --------------------------------------------------------------------------- */
 
-static void read_numbers(sqlite3_stmt *stmt, jobq_record *r, bool held)
+static void read_numeric_fields(sqlite3_stmt *stmt, jobq_record *r, bool held)
 {
     r->priority = (uint8_t)(JOBQ__TOP_PRIORITY - sqlite3_column_int(stmt, 3));
     r->available_at_ms = sqlite3_column_int64(stmt, 4);
@@ -99,9 +100,9 @@ static void read_numbers(sqlite3_stmt *stmt, jobq_record *r, bool held)
     r->keep_until_ms = sqlite3_column_int64(stmt, 31);
 }
 
-/* The state people see; sets who holds it. False: no memory. */
+/* Sets the reported state and, for a reserved job, its worker. Returns false if out of memory. */
 static bool read_state(const sqlite_store *store, sqlite3_stmt *stmt, jobq_batch *out,
-                       jobq_record *r, int place)
+                       jobq_record *r, int live_state)
 {
     int64_t now_ms = jobq__clock_wall_ms(), boot_ms = jobq__clock_boot_ms();
     const char *boot = (const char *)sqlite3_column_text(stmt, 27);
@@ -109,14 +110,15 @@ static bool read_state(const sqlite_store *store, sqlite3_stmt *stmt, jobq_batch
     r->state = (uint8_t)sqlite3_column_int(stmt, 2);
     if (r->state != SQL_LIVE)
         return true;
-    if (place != SQL_RESERVED) {
-        r->state = place == FOLLOWS || (place == SQL_DELAYED && r->available_at_ms > now_ms)
-                       ? SQL_DELAYED
-                       : SQL_READY;
+    if (live_state != SQL_RESERVED) {
+        r->state =
+            live_state == IS_SUCCESSOR || (live_state == SQL_DELAYED && r->available_at_ms > now_ms)
+                ? SQL_DELAYED
+                : SQL_READY;
         return true;
     }
     if (!boot || strcmp(boot, store->boot) != 0 || sqlite3_column_int64(stmt, 26) <= boot_ms)
-        return true; /* its lease ran out: ready */
+        return true; /* the lease has expired, so the job counts as ready */
     r->state = SQL_RESERVED;
     r->reserved_until_ms = sqlite3_column_int64(stmt, 26) + now_ms - boot_ms;
     return jobq__sqlite_copy(stmt, 25, out, &r->reserved_by);
@@ -139,7 +141,7 @@ static int read_bytes(sqlite_store *store, sqlite3_stmt *stmt, int64_t seq, jobq
 
 static int read_history(sqlite_store *store, int64_t seq, jobq_batch *out, jobq_record *r)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_SHOW_HISTORY, SHOW_HISTORY);
+    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_GET_HISTORY, GET_HISTORY);
     int rc;
 
     if (!stmt)
@@ -157,10 +159,10 @@ static int read_history(sqlite_store *store, int64_t seq, jobq_batch *out, jobq_
     return rc < 0 ? rc : 0;
 }
 
-static int read_shown(sqlite_store *store, sqlite3_stmt *stmt, bool keys_only, jobq_batch *out)
+static int read_job_info(sqlite_store *store, sqlite3_stmt *stmt, bool keys_only, jobq_batch *out)
 {
     jobq_record *r = jobq_batch_add(out);
-    int place = sqlite3_column_int(stmt, 24);
+    int live_state = sqlite3_column_int(stmt, 24);
     int64_t seq = sqlite3_column_int64(stmt, 0);
     int rc = 0;
 
@@ -168,8 +170,8 @@ static int read_shown(sqlite_store *store, sqlite3_stmt *stmt, bool keys_only, j
         !jobq__sqlite_copy(stmt, 5, out, &r->id) || !jobq__sqlite_copy(stmt, 6, out, &r->name) ||
         !jobq__sqlite_copy(stmt, 8, out, &r->unique))
         return jobq__error_nomem();
-    read_numbers(stmt, r, place == SQL_RESERVED);
-    if (!read_state(store, stmt, out, r, place))
+    read_numeric_fields(stmt, r, live_state == SQL_RESERVED);
+    if (!read_state(store, stmt, out, r, live_state))
         return jobq__error_nomem();
     if (keys_only)
         return 0;
@@ -177,11 +179,11 @@ static int read_shown(sqlite_store *store, sqlite3_stmt *stmt, bool keys_only, j
         !jobq__sqlite_copy(stmt, 29, out, &r->body))
         return jobq__error_nomem();
     if (sqlite3_column_int(stmt, 23)) {
-        rc = read_bytes(store, jobq__sqlite_use(store, ST_SHOW_ERROR, SHOW_ERROR), seq, out,
+        rc = read_bytes(store, jobq__sqlite_use(store, ST_GET_ERROR, GET_ERROR), seq, out,
                         &r->error);
         rc = rc ? rc
-                : read_bytes(store, jobq__sqlite_use(store, ST_SHOW_OUTCOME, SHOW_OUTCOME), seq,
-                             out, &r->outcome);
+                : read_bytes(store, jobq__sqlite_use(store, ST_GET_RESULT, GET_RESULT), seq, out,
+                             &r->outcome);
         rc = rc ? rc : read_history(store, seq, out, r);
     }
     return rc;
@@ -200,7 +202,7 @@ static int find(sqlite_store *store, jobq_slice queue, jobq_slice id, jobq_batch
     if (rc == 0)
         return jobq__refuse_id(id);
     if (rc > 0)
-        rc = read_shown(store, stmt, false, out);
+        rc = read_job_info(store, stmt, false, out);
     sqlite3_reset(stmt);
     return rc;
 }
@@ -219,17 +221,17 @@ static sqlite3_stmt *list_statement(sqlite_store *store, const jobq_listing *l)
 {
     switch (l->state) {
     case SQL_READY:
-        return jobq__sqlite_use(store, ST_LIST_READY, PAGE(READY_PLACES));
+        return jobq__sqlite_use(store, ST_LIST_READY, PAGE(READY_ENTRIES));
     case SQL_DELAYED:
-        return jobq__sqlite_use(store, ST_LIST_DELAYED, PAGE(DELAYED_PLACES));
+        return jobq__sqlite_use(store, ST_LIST_DELAYED, PAGE(DELAYED_ENTRIES));
     case SQL_RESERVED:
-        return jobq__sqlite_use(store, ST_LIST_RESERVED, PAGE(RESERVED_PLACES));
+        return jobq__sqlite_use(store, ST_LIST_RESERVED, PAGE(RESERVED_ENTRIES));
     case SQL_DONE:
-        return jobq__sqlite_use(store, ST_LIST_DONE, PAGE(DONE_PLACES));
+        return jobq__sqlite_use(store, ST_LIST_DONE, PAGE(DONE_ENTRIES));
     default:
         if (l->queue.p)
-            return jobq__sqlite_use(store, ST_LIST_QUEUE_DEAD, PAGE(DEAD_PLACES("AND queue=?1 ")));
-        return jobq__sqlite_use(store, ST_LIST_DEAD, PAGE(DEAD_PLACES("")));
+            return jobq__sqlite_use(store, ST_LIST_QUEUE_DEAD, PAGE(DEAD_ENTRIES("AND queue=?1 ")));
+        return jobq__sqlite_use(store, ST_LIST_DEAD, PAGE(DEAD_ENTRIES("")));
     }
 }
 
@@ -256,21 +258,21 @@ static void bind_list(const sqlite_store *store, sqlite3_stmt *stmt, const jobq_
 
 static int read_page(sqlite_store *store, sqlite3_stmt *stmt, jobq_listing *l)
 {
-    int64_t place[3] = {0, 0, 0};
+    int64_t sort_key[3] = {0, 0, 0};
     size_t count = 0;
     int rc;
 
     while ((rc = jobq__sqlite_row(store, stmt)) > 0) {
-        if (count == l->limit) { /* there is one more */
+        if (count == l->limit) { /* there is another page */
             sqlite3_reset(stmt);
             l->next = l->last;
             return 0;
         }
         count++;
         for (int i = 0; i < 3; i++)
-            place[i] = sqlite3_column_int64(stmt, PLACE_COLUMN + i);
-        rc = read_shown(store, stmt, l->keys_only, l->out);
-        rc = rc ? rc : jobq__cursor_set(place, l);
+            sort_key[i] = sqlite3_column_int64(stmt, SORT_KEY_COLUMN + i);
+        rc = read_job_info(store, stmt, l->keys_only, l->out);
+        rc = rc ? rc : jobq__cursor_set(sort_key, l);
         if (rc < 0)
             break;
     }

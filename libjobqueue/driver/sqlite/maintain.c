@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Maintenance in bounded steps: delayed jobs whose time has come, what expired workers held, kept
- * results whose time is over. A call that finds nothing due takes no lock.
+ * Maintenance in bounded batches: promotes due jobs, rescues the jobs of expired workers and purges
+ * expired jobs. It takes the write lock only if there is work to do.
  */
 #include <string.h>
 
@@ -11,7 +11,7 @@
 #include "util/clock.h"
 #include "util/error.h"
 
-enum { FORGET_WORKER_MS = 3600000 }; /* how long a record remembers that jobs were taken from it */
+enum { FORGET_WORKER_MS = 3600000 }; /* retention of a worker record after a rescue */
 
 #define DUE                                  \
     "SELECT due, seq FROM jobqueue_delayed " \
@@ -22,31 +22,31 @@ enum { FORGET_WORKER_MS = 3600000 }; /* how long a record remembers that jobs we
     "SELECT queue, rank, due, seq FROM jobqueue_delayed "                   \
     "WHERE due<=?1 "                                                        \
     "ORDER BY due, seq LIMIT ?2"
-#define PROMOTED_CUT "DELETE FROM jobqueue_delayed WHERE (due, seq) IN (" DUE ")"
-#define HOLDS_ANY "EXISTS(SELECT 1 FROM jobqueue_reserved h WHERE h.worker=key)"
-#define EXPIRED_NEXT                                                                        \
-    "SELECT key, running, id FROM jobqueue_worker "                                         \
-    "WHERE key>?3 AND (boot<>?1 OR lease_expires_at<=?2) AND (rescued=0 OR " HOLDS_ANY ") " \
+#define PROMOTED_DELETE "DELETE FROM jobqueue_delayed WHERE (due, seq) IN (" DUE ")"
+#define HAS_RESERVATIONS "EXISTS(SELECT 1 FROM jobqueue_reserved h WHERE h.worker=key)"
+#define EXPIRED_NEXT                                                                               \
+    "SELECT key, running, id FROM jobqueue_worker "                                                \
+    "WHERE key>?3 AND (boot<>?1 OR lease_expires_at<=?2) AND (rescued=0 OR " HAS_RESERVATIONS ") " \
     "ORDER BY key LIMIT 1"
-#define EXPIRED_HELD                            \
+#define EXPIRED_RESERVED                        \
     "SELECT seq, nonce FROM jobqueue_reserved " \
     "WHERE worker=?1 "                          \
     "ORDER BY queue, seq LIMIT 1"
 #define IS_CRASH "(?2 OR (?3>0 AND losses+1>=?3))"
-#define TAKE_BACK                                                                           \
+#define RESCUE                                                                              \
     "UPDATE jobqueue_job "                                                                  \
     "SET fence=fence+1, deliveries=deliveries+1, rescued=1, crashes=crashes+" IS_CRASH ", " \
     "losses=CASE WHEN " IS_CRASH " THEN 0 ELSE losses+1 END, "                              \
     "has_detail=has_detail OR (?4 AND " IS_CRASH ") "                                       \
     "WHERE seq=?1 "                                                                         \
     "RETURNING losses=0"
-#define UNHOLD_ANY "DELETE FROM jobqueue_reserved WHERE seq=?1"
-#define WORKER_TAKEN "UPDATE jobqueue_worker SET rescued=1 WHERE key=?1"
+#define UNRESERVE_ANY "DELETE FROM jobqueue_reserved WHERE seq=?1"
+#define WORKER_RESCUED "UPDATE jobqueue_worker SET rescued=1 WHERE key=?1"
 #define WORKER_DROP "DELETE FROM jobqueue_worker WHERE key=?1 AND rescued=0"
-#define WORKER_SWEEP               \
+#define WORKER_PURGE               \
     "DELETE FROM jobqueue_worker " \
-    "WHERE rescued=1 AND (boot<>?1 OR lease_expires_at<=?2) AND NOT " HOLDS_ANY
-#define KEPT_NEXT                   \
+    "WHERE rescued=1 AND (boot<>?1 OR lease_expires_at<=?2) AND NOT " HAS_RESERVATIONS
+#define PURGE_NEXT                  \
     "SELECT seq FROM jobqueue_job " \
     "WHERE keep_until<=?1 "         \
     "ORDER BY keep_until LIMIT 1"
@@ -58,7 +58,7 @@ static int promote(sqlite_store *store, jobq_maintenance *m)
     if (rc < 0 || sqlite3_changes(store->db) == 0)
         return rc;
     m->handled = (size_t)sqlite3_changes(store->db);
-    return jobq__sqlite_run_with(store, ST_PROMOTED_CUT, PROMOTED_CUT, m->now_ms,
+    return jobq__sqlite_run_with(store, ST_PROMOTED_DELETE, PROMOTED_DELETE, m->now_ms,
                                  (int64_t)m->limit);
 }
 
@@ -68,10 +68,10 @@ typedef struct {
     int64_t key;
     jobq_lease_token *running;
     size_t running_count;
-    jobq__buf lost; /* history entry of a job that comes back as a crash, empty = none */
+    jobq__buf lost; /* history entry for a rescue that counts as a crash; empty = none */
 } expired_worker;
 
-static int write_lost(const jobq_maintenance *m, sqlite3_stmt *stmt, jobq__buf *out)
+static int build_crash_entry(const jobq_maintenance *m, sqlite3_stmt *stmt, jobq__buf *out)
 {
     size_t n = (size_t)sqlite3_column_bytes(stmt, 2);
 
@@ -85,7 +85,7 @@ static int write_lost(const jobq_maintenance *m, sqlite3_stmt *stmt, jobq__buf *
     return out->failed ? jobq__error_nomem() : 0;
 }
 
-/* 1 found, 0 none. The list of running hand-outs is a copy: free it. */
+/* Returns 1 if a worker was found, else 0. The caller must free out->running. */
 static int next_expired(sqlite_store *store, const jobq_maintenance *m, expired_worker *out)
 {
     sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_EXPIRED_NEXT, EXPIRED_NEXT);
@@ -106,7 +106,7 @@ static int next_expired(sqlite_store *store, const jobq_maintenance *m, expired_
         out->running = size ? jobq__memdup(running, size) : NULL;
         if (size && !out->running)
             rc = jobq__error_nomem();
-        rc = rc > 0 && write_lost(m, stmt, &out->lost) < 0 ? JOBQ_ENOMEM : rc;
+        rc = rc > 0 && build_crash_entry(m, stmt, &out->lost) < 0 ? JOBQ_ENOMEM : rc;
     }
     sqlite3_reset(stmt);
     return rc;
@@ -121,42 +121,43 @@ static bool was_running(const expired_worker *worker, int64_t seq, int64_t nonce
     return false;
 }
 
-/* Listed as running = a crash; else a loss, and so many losses in a row are a crash (rule C5). */
-static int count_back(sqlite_store *store, int64_t seq, bool listed, bool traced, int64_t loss_cap,
-                      bool *crash_out)
+/* A job in the running list is charged a crash, and any other job a loss. `loss_cap` consecutive
+ * losses also count as a crash. */
+static int charge_rescue(sqlite_store *store, int64_t seq, bool running, bool has_history,
+                         int64_t loss_cap, bool *crash_out)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_TAKE_BACK, TAKE_BACK);
+    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_RESCUE, RESCUE);
     int rc;
 
     if (!stmt)
         return jobq__error_code();
     sqlite3_bind_int64(stmt, 1, seq);
-    sqlite3_bind_int(stmt, 2, listed);
+    sqlite3_bind_int(stmt, 2, running);
     sqlite3_bind_int64(stmt, 3, loss_cap);
-    sqlite3_bind_int(stmt, 4, traced);
+    sqlite3_bind_int(stmt, 4, has_history);
     rc = jobq__sqlite_row(store, stmt);
     *crash_out = rc > 0 && sqlite3_column_int(stmt, 0);
     sqlite3_reset(stmt);
     return rc < 0 ? rc : 0;
 }
 
-static int take_back(sqlite_store *store, int64_t seq, bool listed, const expired_worker *worker,
-                     int64_t loss_cap)
+static int rescue_job(sqlite_store *store, int64_t seq, bool running, const expired_worker *worker,
+                      int64_t loss_cap)
 {
     const jobq_slice lost = {worker->lost.n ? worker->lost.p : NULL, worker->lost.n};
     bool crash = false;
-    int rc = count_back(store, seq, listed, lost.p != NULL, loss_cap, &crash);
+    int rc = charge_rescue(store, seq, running, lost.p != NULL, loss_cap, &crash);
 
     if (rc == 0 && crash)
         rc = jobq__sqlite_add_history(store, seq, lost);
-    rc = rc ? rc : jobq__sqlite_run_on(store, ST_UNHOLD_ANY, UNHOLD_ANY, seq);
+    rc = rc ? rc : jobq__sqlite_run_on(store, ST_UNRESERVE_ANY, UNRESERVE_ANY, seq);
     return rc ? rc : jobq__sqlite_line_up(store, seq, true);
 }
 
-/* 1 a hand-out was taken, 0 the worker holds none any more. */
-static int take_one(sqlite_store *store, const expired_worker *worker, int64_t loss_cap)
+/* Returns 1 if a job was rescued, or 0 if the worker has none left. */
+static int rescue_next(sqlite_store *store, const expired_worker *worker, int64_t loss_cap)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_EXPIRED_HELD, EXPIRED_HELD);
+    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_EXPIRED_RESERVED, EXPIRED_RESERVED);
     int64_t seq, nonce;
     int rc;
 
@@ -169,17 +170,18 @@ static int take_one(sqlite_store *store, const expired_worker *worker, int64_t l
     seq = sqlite3_column_int64(stmt, 0);
     nonce = sqlite3_column_int64(stmt, 1);
     sqlite3_reset(stmt);
-    rc = take_back(store, seq, was_running(worker, seq, nonce), worker, loss_cap);
+    rc = rescue_job(store, seq, was_running(worker, seq, nonce), worker, loss_cap);
     return rc ? rc : 1;
 }
 
-static int judge_worker(sqlite_store *store, const expired_worker *worker, jobq_maintenance *m)
+static int rescue_worker_jobs(sqlite_store *store, const expired_worker *worker,
+                              jobq_maintenance *m)
 {
     int rc = 1;
     bool any = false;
 
     while (rc > 0 && m->handled < m->limit) {
-        rc = take_one(store, worker, m->loss_cap);
+        rc = rescue_next(store, worker, m->loss_cap);
         if (rc > 0) {
             m->handled++;
             any = true;
@@ -188,13 +190,13 @@ static int judge_worker(sqlite_store *store, const expired_worker *worker, jobq_
     if (rc < 0)
         return rc;
     if (any)
-        return jobq__sqlite_run_on(store, ST_WORKER_TAKEN, WORKER_TAKEN, worker->key);
+        return jobq__sqlite_run_on(store, ST_WORKER_RESCUED, WORKER_RESCUED, worker->key);
     return rc == 0 ? jobq__sqlite_run_on(store, ST_WORKER_DROP, WORKER_DROP, worker->key) : 0;
 }
 
-static int sweep_workers(sqlite_store *store)
+static int purge_workers(sqlite_store *store)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_WORKER_SWEEP, WORKER_SWEEP);
+    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_WORKER_PURGE, WORKER_PURGE);
 
     if (!stmt)
         return jobq__error_code();
@@ -203,7 +205,7 @@ static int sweep_workers(sqlite_store *store)
     return jobq__sqlite_run(store, stmt);
 }
 
-static int judge_workers(sqlite_store *store, jobq_maintenance *m)
+static int rescue_expired(sqlite_store *store, jobq_maintenance *m)
 {
     expired_worker worker = {0};
     int rc = 1;
@@ -211,21 +213,21 @@ static int judge_workers(sqlite_store *store, jobq_maintenance *m)
     while (rc > 0 && m->handled < m->limit) {
         rc = next_expired(store, m, &worker);
         if (rc > 0) {
-            int judged = judge_worker(store, &worker, m);
+            int result = rescue_worker_jobs(store, &worker, m);
 
             jobq__free(worker.running);
-            rc = judged < 0 ? judged : 1;
+            rc = result < 0 ? result : 1;
         }
     }
     jobq__buf_free(&worker.lost);
-    return rc < 0 ? rc : sweep_workers(store);
+    return rc < 0 ? rc : purge_workers(store);
 }
 
-/* ---- hand-outs of nobody --------------------------------------------------------------------- */
+/* ---- orphaned reservations ------------------------------------------------------------------- */
 
 /* A reservation whose worker row was deleted has no lease that could expire. The recursion visits
  * each distinct worker once instead of every reservation. */
-#define OWNERLESS                                                          \
+#define ORPHANS                                                            \
     "WITH RECURSIVE owner(key) AS ("                                       \
     "SELECT min(worker) FROM jobqueue_reserved UNION ALL "                 \
     "SELECT (SELECT min(worker) FROM jobqueue_reserved WHERE worker>key) " \
@@ -233,10 +235,10 @@ static int judge_workers(sqlite_store *store, jobq_maintenance *m)
     "SELECT seq FROM jobqueue_reserved WHERE worker="                      \
     "(SELECT key FROM owner WHERE key NOT IN (SELECT key FROM jobqueue_worker)) LIMIT 1"
 
-/* 1 there is one. */
-static int find_ownerless(sqlite_store *store, int64_t *seq_out)
+/* Returns 1 if an orphaned reservation was found. */
+static int find_orphan(sqlite_store *store, int64_t *seq_out)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_OWNERLESS, OWNERLESS);
+    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_ORPHANS, ORPHANS);
     int rc = stmt ? jobq__sqlite_row(store, stmt) : jobq__error_code();
 
     if (rc > 0) {
@@ -246,17 +248,17 @@ static int find_ownerless(sqlite_store *store, int64_t *seq_out)
     return rc;
 }
 
-static int take_ownerless(sqlite_store *store, jobq_maintenance *m)
+static int rescue_orphans(sqlite_store *store, jobq_maintenance *m)
 {
-    const expired_worker nobody = {0};
+    const expired_worker no_worker = {0};
     int64_t seq;
     int rc = 0;
 
     while (rc == 0 && m->handled < m->limit) {
-        rc = find_ownerless(store, &seq);
+        rc = find_orphan(store, &seq);
         if (rc <= 0)
             return rc;
-        rc = take_back(store, seq, false, &nobody, m->loss_cap);
+        rc = rescue_job(store, seq, false, &no_worker, m->loss_cap);
         m->handled++;
     }
     return rc;
@@ -305,12 +307,12 @@ static int is_cleanup_due(sqlite_store *store, int64_t now_ms)
     sqlite3_bind_int64(stmt, 2, first_retained_minute(now_ms));
     rc = jobq__sqlite_row(store, stmt);
     sqlite3_reset(stmt);
-    return rc ? rc : find_ownerless(store, &seq);
+    return rc ? rc : find_orphan(store, &seq);
 }
 
 static int clean_up(sqlite_store *store, jobq_maintenance *m)
 {
-    int rc = jobq__sqlite_run_with(store, ST_MINUTES_CUT, METRICS_DELETE,
+    int rc = jobq__sqlite_run_with(store, ST_METRICS_DELETE, METRICS_DELETE,
                                    first_retained_minute(m->now_ms), CLEANUP_ROWS);
 
     if (rc < 0)
@@ -323,14 +325,14 @@ static int clean_up(sqlite_store *store, jobq_maintenance *m)
     if (m->more)
         store->cleanup_checked_us = 0;
     rc = jobq__sqlite_run_on(store, ST_QUEUES_DELETE_UNUSED, QUEUES_DELETE_UNUSED, -1);
-    return rc == 0 && m->take_back ? take_ownerless(store, m) : rc;
+    return rc == 0 && m->take_back ? rescue_orphans(store, m) : rc;
 }
 
-/* ---- kept results, dead jobs whose retention is over ----------------------------------------- */
+/* ---- purging expired done and dead jobs ------------------------------------------------------ */
 
-static int collect(sqlite_store *store, jobq_maintenance *m)
+static int purge_expired(sqlite_store *store, jobq_maintenance *m)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_KEPT_NEXT, KEPT_NEXT);
+    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_PURGE_NEXT, PURGE_NEXT);
     int rc = stmt ? 0 : jobq__error_code();
 
     while (rc == 0 && m->handled < m->limit) {
@@ -348,15 +350,15 @@ static int collect(sqlite_store *store, jobq_maintenance *m)
     return rc;
 }
 
-/* While a stall settles, workers are looked at again only after it. */
+/* After a stall, expired workers are not due until the grace period ends. */
 static int next_due(sqlite_store *store, jobq_maintenance *m)
 {
-    const int64_t settles_ms = m->take_back ? jobq__sqlite_settles_ms(store) : 0;
-    const int64_t again_ms = m->now_ms + settles_ms;
-    int rc = jobq__sqlite_next_due(store, m->take_back && settles_ms == 0, 0, m->now_ms,
-                                   &m->next_due_ms);
+    const int64_t grace_ms = m->take_back ? jobq__sqlite_settles_ms(store) : 0;
+    const int64_t again_ms = m->now_ms + grace_ms;
+    int rc =
+        jobq__sqlite_next_due(store, m->take_back && grace_ms == 0, 0, m->now_ms, &m->next_due_ms);
 
-    if (rc == 0 && settles_ms && (m->next_due_ms == 0 || m->next_due_ms > again_ms))
+    if (rc == 0 && grace_ms && (m->next_due_ms == 0 || m->next_due_ms > again_ms))
         m->next_due_ms = again_ms;
     return rc;
 }
@@ -368,9 +370,9 @@ static int run_maintenance(sqlite_store *store, jobq_maintenance *m, bool cleanu
     if (rc == 0 && cleanup)
         rc = clean_up(store, m);
     if (rc == 0 && m->take_back && jobq__sqlite_settles_ms(store) == 0)
-        rc = judge_workers(store, m);
+        rc = rescue_expired(store, m);
     if (rc == 0)
-        rc = collect(store, m);
+        rc = purge_expired(store, m);
     m->more |= m->handled >= m->limit;
     return rc ? rc : next_due(store, m);
 }
@@ -386,7 +388,7 @@ static int maintain(sqlite_store *store, jobq_maintenance *m)
     rc = cleanup < 0 ? cleanup : next_due(store, m);
     if (rc < 0 || (!cleanup && (m->next_due_ms == 0 || m->next_due_ms > m->now_ms)))
         return rc;
-    /* All of it would be found due again if it were lost: nobody waits for the disk. */
+    /* No fsync is needed: if this commit is lost, the next maintenance repeats the work. */
     rc = jobq__sqlite_begin_hurried(store, false);
     return rc < 0 ? rc : jobq__sqlite_finish(store, run_maintenance(store, m, cleanup));
 }

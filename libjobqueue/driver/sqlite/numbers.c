@@ -1,63 +1,64 @@
 /* SPDX-License-Identifier: MIT
  *
- * Capacities of queues, and what happened minute by minute.
+ * Queue capacities and per-minute metrics.
  */
 #include "driver/answers.h"
 #include "driver/sqlite/sqlite.h"
 #include "util/clock.h"
 #include "util/error.h"
 
-#define LIMIT_GET "SELECT capacity, remaining FROM jobqueue_queue WHERE id=?1"
-#define LIMIT_SET "UPDATE jobqueue_queue SET capacity=?2, remaining=0 WHERE id=?1"
-#define ROOM_SET "UPDATE jobqueue_queue SET remaining=?2 WHERE id=?1"
-#define ROOM_COUNT "SELECT size FROM jobqueue_size WHERE queue=?1"
-#define MINUTE_ADD                                                                \
+#define CAPACITY_GET "SELECT capacity, remaining FROM jobqueue_queue WHERE id=?1"
+#define CAPACITY_SET "UPDATE jobqueue_queue SET capacity=?2, remaining=0 WHERE id=?1"
+#define REMAINING_SET "UPDATE jobqueue_queue SET remaining=?2 WHERE id=?1"
+#define QUEUE_SIZE "SELECT size FROM jobqueue_size WHERE queue=?1"
+#define METRIC_ADD                                                                \
     "INSERT INTO jobqueue_metric(minute, queue, slot, n) VALUES(?1, ?2, ?3, ?4) " \
     "ON CONFLICT DO UPDATE SET n=n+excluded.n"
-#define MINUTES                                                                  \
+#define READ_METRICS                                                             \
     "SELECT minute, slot, n FROM jobqueue_metric WHERE minute>=?1 AND queue=?2 " \
     "ORDER BY minute"
 
-/* ---- capacity (rule B4) ---------------------------------------------------------------------- */
+/* ---- capacity -------------------------------------------------------------------------------- */
 
-/* -1: none was ever set. */
-static int read_limit(sqlite_store *store, int64_t queue, int64_t *capacity_out, int64_t *room_out)
+/* Sets *capacity_out to -1 if no capacity was ever set. */
+static int read_capacity(sqlite_store *store, int64_t queue, int64_t *capacity_out,
+                         int64_t *remaining_out)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_LIMIT_GET, LIMIT_GET);
+    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_CAPACITY_GET, CAPACITY_GET);
     int rc;
 
     *capacity_out = -1;
-    *room_out = 0;
+    *remaining_out = 0;
     if (!stmt)
         return jobq__error_code();
     sqlite3_bind_int64(stmt, 1, queue);
     rc = jobq__sqlite_row(store, stmt);
     if (rc > 0 && sqlite3_column_type(stmt, 0) != SQLITE_NULL) {
         *capacity_out = sqlite3_column_int64(stmt, 0);
-        *room_out = sqlite3_column_int64(stmt, 1);
+        *remaining_out = sqlite3_column_int64(stmt, 1);
     }
     sqlite3_reset(stmt);
     return rc < 0 ? rc : 0;
 }
 
-static int change_limit(sqlite_store *store, jobq_limit *l)
+static int set_capacity(sqlite_store *store, jobq_limit *l)
 {
-    int64_t queue, room;
+    int64_t queue, remaining;
     int rc = jobq__sqlite_queue_key(store, l->queue, true, &queue);
 
-    rc = rc ? rc : read_limit(store, queue, &l->capacity, &room);
+    rc = rc ? rc : read_capacity(store, queue, &l->capacity, &remaining);
     if (rc < 0 || (l->only_if_none && l->capacity >= 0))
         return rc;
     l->capacity = l->value;
-    return jobq__sqlite_run_with(store, ST_LIMIT_SET, LIMIT_SET, queue, l->value);
+    return jobq__sqlite_run_with(store, ST_CAPACITY_SET, CAPACITY_SET, queue, l->value);
 }
 
-static int show_limit(sqlite_store *store, jobq_limit *l)
+static int get_capacity(sqlite_store *store, jobq_limit *l)
 {
-    int64_t queue, room;
+    int64_t queue, remaining;
     int rc = jobq__sqlite_queue_key(store, l->queue, false, &queue);
 
-    rc = rc ? rc : read_limit(store, queue, &l->capacity, &room);
+    rc = rc ? rc : read_capacity(store, queue, &l->capacity, &remaining);
     l->capacity = l->capacity < 0 ? 0 : l->capacity;
     return rc;
 }
@@ -71,16 +72,16 @@ int jobq__sqlite_capacity(void *handle, jobq_limit *l)
         return rc;
     l->capacity = 0;
     if (l->read)
-        return jobq__sqlite_leave(store, show_limit(store, l));
+        return jobq__sqlite_leave(store, get_capacity(store, l));
     rc = jobq__sqlite_begin(store);
     if (rc == 0)
-        rc = jobq__sqlite_finish(store, change_limit(store, l));
+        rc = jobq__sqlite_finish(store, set_capacity(store, l));
     return jobq__sqlite_leave(store, rc);
 }
 
 static int count_all(sqlite_store *store, int64_t queue, int64_t *count_out)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_ROOM_COUNT, ROOM_COUNT);
+    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_QUEUE_SIZE, QUEUE_SIZE);
     int rc;
 
     if (!stmt)
@@ -97,31 +98,31 @@ static int count_all(sqlite_store *store, int64_t queue, int64_t *count_out)
  * count excludes the new job, which is not scheduled yet. */
 int jobq__sqlite_has_room(sqlite_store *store, int64_t queue)
 {
-    int64_t capacity, room, count = 0;
+    int64_t capacity, remaining, count = 0;
     int rc;
 
     if (queue == store->unlimited)
         return 1;
-    rc = read_limit(store, queue, &capacity, &room);
+    rc = read_capacity(store, queue, &capacity, &remaining);
     if (rc == 0 && capacity <= 0)
-        store->unlimited = queue; /* nobody else can change it before the commit */
+        store->unlimited = queue; /* valid while this transaction has the write lock */
     if (rc < 0 || capacity <= 0)
         return rc < 0 ? rc : 1;
-    if (room <= 0) {
+    if (remaining <= 0) {
         rc = count_all(store, queue, &count);
-        room = capacity - count;
+        remaining = capacity - count;
     }
-    if (rc < 0 || room <= 0)
+    if (rc < 0 || remaining <= 0)
         return rc;
-    rc = jobq__sqlite_run_with(store, ST_ROOM_SET, ROOM_SET, queue, room - 1);
+    rc = jobq__sqlite_run_with(store, ST_REMAINING_SET, REMAINING_SET, queue, remaining - 1);
     return rc < 0 ? rc : 1;
 }
 
-/* ---- minutes (rule N1) ----------------------------------------------------------------------- */
+/* ---- metrics --------------------------------------------------------------------------------- */
 
 static int add_slot(sqlite_store *store, int64_t minute, int64_t queue, int slot, int64_t n)
 {
-    sqlite3_stmt *stmt = n ? jobq__sqlite_use(store, ST_MINUTE_ADD, MINUTE_ADD) : NULL;
+    sqlite3_stmt *stmt = n ? jobq__sqlite_use(store, ST_METRIC_ADD, METRIC_ADD) : NULL;
 
     if (!stmt)
         return n ? jobq__error_code() : 0;
@@ -132,7 +133,7 @@ static int add_slot(sqlite_store *store, int64_t minute, int64_t queue, int slot
     return jobq__sqlite_run(store, stmt);
 }
 
-static int book_one(sqlite_store *store, const jobq_minute *m)
+static int add_minute(sqlite_store *store, const jobq_minute *m)
 {
     int64_t queue;
     int rc = jobq__sqlite_queue_key(store, m->queue, true, &queue);
@@ -144,15 +145,15 @@ static int book_one(sqlite_store *store, const jobq_minute *m)
     return rc;
 }
 
-static int book(sqlite_store *store, const jobq_minute *minutes, size_t n)
+static int add_metrics(sqlite_store *store, const jobq_minute *minutes, size_t n)
 {
-    /* Lost numbers are no lost jobs: nobody waits for the disk. */
+    /* Metrics are not worth an fsync. */
     int rc = jobq__sqlite_begin_hurried(store, false);
 
     if (rc < 0)
         return rc;
     for (size_t i = 0; i < n && rc == 0; i++)
-        rc = book_one(store, &minutes[i]);
+        rc = add_minute(store, &minutes[i]);
     return jobq__sqlite_finish(store, rc);
 }
 
@@ -161,10 +162,10 @@ int jobq__sqlite_book(void *handle, const jobq_minute *minutes, size_t n)
     sqlite_store *store = handle;
     int rc = jobq__sqlite_enter(store, false);
 
-    return rc < 0 ? rc : jobq__sqlite_leave(store, book(store, minutes, n));
+    return rc < 0 ? rc : jobq__sqlite_leave(store, add_metrics(store, minutes, n));
 }
 
-/* Rows of one minute follow each other. */
+/* The rows of one minute are consecutive. */
 static int read_slot(sqlite3_stmt *stmt, jobq_minutes *m, jobq_minute ***link, jobq_minute **last)
 {
     const int64_t minute = sqlite3_column_int64(stmt, 0);
@@ -186,7 +187,7 @@ static int read_minutes(sqlite_store *store, jobq_minutes *m)
 
     if (rc < 0 || queue == 0)
         return rc;
-    stmt = jobq__sqlite_use(store, ST_MINUTES, MINUTES);
+    stmt = jobq__sqlite_use(store, ST_READ_METRICS, READ_METRICS);
     if (!stmt)
         return jobq__error_code();
     sqlite3_bind_int64(stmt, 1, m->from_minute);

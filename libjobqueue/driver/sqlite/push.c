@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Storing jobs. One transaction per call; each job is judged singly by the unique indexes. The
- * look-ups that tell a duplicate id from a held key run only when an insert was refused.
+ * Pushes jobs in one transaction per call. Unique indexes detect conflicts. The lookups that
+ * distinguish a duplicate id from a key conflict run only after an insert fails.
  */
 #include <string.h>
 
@@ -27,13 +27,13 @@
     "SELECT ?3, seq, ?1, ?2 FROM jobqueue_job WHERE seq BETWEEN ?4 AND ?5"
 #define ID_EXISTS "SELECT seq, keep_until<=?2 FROM jobqueue_job WHERE id=?1"
 
-enum { ID_FREE, ID_TAKEN, ID_FREED };
+enum { ID_FREE, ID_IN_USE, ID_FREED };
 
-/* An id is free when its time is over, whether or not maintenance has come by (rule B5). */
-static int judge_id(sqlite_store *store, jobq_slice id, int64_t now_ms)
+/* Deletes an expired job with this id, so that reuse of the id does not depend on maintenance. */
+static int check_id(sqlite_store *store, jobq_slice id, int64_t now_ms)
 {
     sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_ID_EXISTS, ID_EXISTS);
-    int64_t lapsed = 0;
+    int64_t expired_seq = 0;
     int rc;
 
     if (!stmt)
@@ -42,24 +42,24 @@ static int judge_id(sqlite_store *store, jobq_slice id, int64_t now_ms)
     sqlite3_bind_int64(stmt, 2, now_ms);
     rc = jobq__sqlite_row(store, stmt);
     if (rc > 0 && sqlite3_column_int(stmt, 1))
-        lapsed = sqlite3_column_int64(stmt, 0);
+        expired_seq = sqlite3_column_int64(stmt, 0);
     sqlite3_reset(stmt);
-    if (!lapsed)
-        return rc > 0 ? ID_TAKEN : rc;
-    rc = jobq__sqlite_drop_job(store, lapsed);
+    if (!expired_seq)
+        return rc > 0 ? ID_IN_USE : rc;
+    rc = jobq__sqlite_drop_job(store, expired_seq);
     return rc < 0 ? rc : ID_FREED;
 }
 
-/* Why was the row refused? ID_FREED: for a reason that is gone now. */
-static int judge_conflict(sqlite_store *store, jobq_push *item, int64_t queue, int64_t due_ms,
-                          int64_t now_ms)
+/* Handles a unique violation. Returns ID_FREED if the insert should be retried. */
+static int resolve_conflict(sqlite_store *store, jobq_push *item, int64_t queue, int64_t due_ms,
+                            int64_t now_ms)
 {
-    sqlite3_stmt *by_key = jobq__sqlite_use(store, ST_HOLDER, SQL_HOLDER);
-    int rc = by_key ? judge_id(store, item->id, now_ms) : jobq__error_code();
+    sqlite3_stmt *by_key = jobq__sqlite_use(store, ST_KEY_OWNER, SQL_KEY_OWNER);
+    int rc = by_key ? check_id(store, item->id, now_ms) : jobq__error_code();
 
     if (rc != ID_FREE) {
         item->result = JOBQ_EEXISTS;
-        return rc == ID_TAKEN ? 0 : rc;
+        return rc == ID_IN_USE ? 0 : rc;
     }
     if (item->on_duplicate == JOBQ_DUPLICATE_REPLACE)
         return jobq__sqlite_replace(store, item, queue, due_ms, now_ms);
@@ -86,7 +86,7 @@ static int64_t due_at(const jobq_push *item, int64_t now_ms)
 }
 
 int jobq__sqlite_add_job(sqlite_store *store, const jobq_push *item, int64_t queue, int64_t due_ms,
-                         int64_t now_ms, bool follower)
+                         int64_t now_ms, bool successor)
 {
     sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_JOB_ADD, JOB_ADD);
     int step;
@@ -103,7 +103,7 @@ int jobq__sqlite_add_job(sqlite_store *store, const jobq_push *item, int64_t que
     jobq__sqlite_bind(stmt, 8, item->unique);
     jobq__sqlite_bind_blob(stmt, 9, item->header);
     jobq__sqlite_bind_blob(stmt, 10, item->body);
-    sqlite3_bind_int(stmt, 11, follower ? 2 : 0);
+    sqlite3_bind_int(stmt, 11, successor ? 2 : 0);
     step = sqlite3_step(stmt);
     if (step != SQLITE_DONE && step != SQLITE_CONSTRAINT_UNIQUE)
         jobq__sqlite_fail(store, "pushing a job");
@@ -111,87 +111,89 @@ int jobq__sqlite_add_job(sqlite_store *store, const jobq_push *item, int64_t que
     return step == SQLITE_DONE ? 1 : step == SQLITE_CONSTRAINT_UNIQUE ? 0 : jobq__error_code();
 }
 
-/* Jobs stored one right after the other that belong into the same line, but stand in none yet. */
+/* Consecutively inserted jobs whose index entries are pending and can be written by one
+ * statement. */
 typedef struct {
     int64_t queue, due_ms, first, last; /* first = 0: none */
     int rank;
     bool delayed;
-} newcomers;
+} entry_range;
 
 /* [delayed][more than one] */
 static const struct {
     sqlite_statement which;
     const char *sql;
-} places[2][2] = {{{ST_READY_ADD, READY_ADD}, {ST_READY_ADD_RUN, READY_ADD_RUN}},
-                  {{ST_DELAYED_ADD, DELAYED_ADD}, {ST_DELAYED_ADD_RUN, DELAYED_ADD_RUN}}};
+} entry_inserts[2][2] = {{{ST_READY_ADD, READY_ADD}, {ST_READY_ADD_RUN, READY_ADD_RUN}},
+                         {{ST_DELAYED_ADD, DELAYED_ADD}, {ST_DELAYED_ADD_RUN, DELAYED_ADD_RUN}}};
 
-static int place(sqlite_store *store, newcomers *new)
+static int flush_entries(sqlite_store *store, entry_range *pending)
 {
-    const bool many = new->last > new->first;
+    const bool many = pending->last > pending->first;
     sqlite3_stmt *stmt;
 
-    if (new->first == 0)
+    if (pending->first == 0)
         return 0;
-    stmt =
-        jobq__sqlite_use(store, places[new->delayed][many].which, places[new->delayed][many].sql);
+    stmt = jobq__sqlite_use(store, entry_inserts[pending->delayed][many].which,
+                            entry_inserts[pending->delayed][many].sql);
     if (!stmt)
         return jobq__error_code();
-    sqlite3_bind_int64(stmt, 1, new->queue);
-    sqlite3_bind_int(stmt, 2, new->rank);
-    sqlite3_bind_int64(stmt, 3, new->due_ms);
-    sqlite3_bind_int64(stmt, 4, new->first);
+    sqlite3_bind_int64(stmt, 1, pending->queue);
+    sqlite3_bind_int(stmt, 2, pending->rank);
+    sqlite3_bind_int64(stmt, 3, pending->due_ms);
+    sqlite3_bind_int64(stmt, 4, pending->first);
     if (many)
-        sqlite3_bind_int64(stmt, 5, new->last);
-    new->first = 0;
+        sqlite3_bind_int64(stmt, 5, pending->last);
+    pending->first = 0;
     return jobq__sqlite_run(store, stmt);
 }
 
-static int add_newcomer(sqlite_store *store, newcomers *new, const newcomers *one)
+static int append_entry(sqlite_store *store, entry_range *pending, const entry_range *one)
 {
     int rc;
 
-    if (new->first && one->first == new->last + 1 && one->queue == new->queue &&
-        one->due_ms == new->due_ms && one->rank == new->rank) {
-        new->last = one->last;
+    if (pending->first && one->first == pending->last + 1 && one->queue == pending->queue &&
+        one->due_ms == pending->due_ms && one->rank == pending->rank) {
+        pending->last = one->last;
         return 0;
     }
-    rc = place(store, new);
-    *new = *one;
+    rc = flush_entries(store, pending);
+    *pending = *one;
     return rc;
 }
 
-/* Stored: soon in its line, unless it is one too many for its queue. Where there is a limit the
- * lines are counted, so nobody may be missing in them. */
-static int admit(sqlite_store *store, jobq_push *item, int64_t queue, int64_t due_ms,
-                 int64_t now_ms, newcomers *new)
+/* Schedules the job just inserted, or deletes it if the queue is full. The capacity check counts
+ * index entries, so pending entries are flushed first. */
+static int schedule_inserted(sqlite_store *store, jobq_push *item, int64_t queue, int64_t due_ms,
+                             int64_t now_ms, entry_range *pending)
 {
     const int64_t seq = sqlite3_last_insert_rowid(store->db);
-    int rc = queue == store->unlimited ? 0 : place(store, new);
+    int rc = queue == store->unlimited ? 0 : flush_entries(store, pending);
 
     rc = rc < 0 ? rc : jobq__sqlite_has_room(store, queue);
     if (rc > 0)
-        return add_newcomer(store, new,
-                            &(newcomers){.queue = queue,
-                                         .due_ms = due_ms,
-                                         .first = seq,
-                                         .last = seq,
-                                         .rank = JOBQ__TOP_PRIORITY - item->priority,
-                                         .delayed = due_ms > now_ms});
+        return append_entry(store, pending,
+                            &(entry_range){.queue = queue,
+                                           .due_ms = due_ms,
+                                           .first = seq,
+                                           .last = seq,
+                                           .rank = JOBQ__TOP_PRIORITY - item->priority,
+                                           .delayed = due_ms > now_ms});
     if (rc < 0)
         return rc;
     item->result = JOBQ_EFULL;
     return jobq__sqlite_drop_job(store, seq);
 }
 
-/* A known id is a duplicate whatever the guard says. The guard may look at the jobs before this
- * one, whose states are those of their lines. */
-static int judge_guard(sqlite_store *store, jobq_push *item, int64_t now_ms, newcomers *new)
+/* A duplicate id takes precedence over the guard. Pending entries are flushed first, because the
+ * guard may query the state of earlier jobs in the batch. */
+static int evaluate_guard(sqlite_store *store, jobq_push *item, int64_t now_ms,
+                          entry_range *pending)
 {
-    int rc = place(store, new);
+    int rc = flush_entries(store, pending);
 
-    rc = rc < 0 ? rc : judge_id(store, item->id, now_ms);
-    if (rc == ID_TAKEN)
-        return 1; /* the insert will find it, too */
+    rc = rc < 0 ? rc : check_id(store, item->id, now_ms);
+    if (rc == ID_IN_USE)
+        return 1; /* the insert reports the duplicate */
     rc = rc < 0 ? rc : jobq__sqlite_judge_guard(store, item->guard);
     if (rc == 0)
         item->result = JOBQ_EGUARD;
@@ -199,7 +201,7 @@ static int judge_guard(sqlite_store *store, jobq_push *item, int64_t now_ms, new
 }
 
 static int insert(sqlite_store *store, jobq_push *item, int64_t queue, int64_t now_ms,
-                  newcomers *new)
+                  entry_range *pending)
 {
     const int64_t due_ms = due_at(item, now_ms);
     int rc = jobq__sqlite_add_job(store, item, queue, due_ms, now_ms, false);
@@ -208,48 +210,48 @@ static int insert(sqlite_store *store, jobq_push *item, int64_t queue, int64_t n
         return rc;
     item->result = 0;
     if (rc)
-        return admit(store, item, queue, due_ms, now_ms, new);
-    rc = place(store, new);
-    return rc < 0 ? rc : judge_conflict(store, item, queue, due_ms, now_ms);
+        return schedule_inserted(store, item, queue, due_ms, now_ms, pending);
+    rc = flush_entries(store, pending);
+    return rc < 0 ? rc : resolve_conflict(store, item, queue, due_ms, now_ms);
 }
 
-static int push_one(sqlite_store *store, jobq_push *item, int64_t now_ms, newcomers *new)
+static int push_one(sqlite_store *store, jobq_push *item, int64_t now_ms, entry_range *pending)
 {
     int64_t queue;
-    int rc = item->guard ? judge_guard(store, item, now_ms, new) : 1;
+    int rc = item->guard ? evaluate_guard(store, item, now_ms, pending) : 1;
 
     if (rc <= 0)
         return rc;
     rc = jobq__sqlite_queue_key(store, item->queue, true, &queue);
-    rc = rc < 0 ? rc : insert(store, item, queue, now_ms, new);
-    return rc == ID_FREED ? insert(store, item, queue, now_ms, new) : rc;
+    rc = rc < 0 ? rc : insert(store, item, queue, now_ms, pending);
+    return rc == ID_FREED ? insert(store, item, queue, now_ms, pending) : rc;
 }
 
 int jobq__sqlite_add_follow(sqlite_store *store, const jobq_push *follow, int64_t now_ms)
 {
     jobq_push item;
-    newcomers new = {0};
+    entry_range pending = {0};
     int rc;
 
     if (!follow)
         return 0;
     item = *follow;
-    rc = push_one(store, &item, now_ms, &new);
-    return rc < 0 ? rc : place(store, &new);
+    rc = push_one(store, &item, now_ms, &pending);
+    return rc < 0 ? rc : flush_entries(store, &pending);
 }
 
 static int push_all(sqlite_store *store, jobq_push *items, size_t n)
 {
     int64_t now_ms = jobq__clock_wall_ms();
-    newcomers new = {0};
+    entry_range pending = {0};
     int rc = jobq__sqlite_begin_hurried(store, true);
 
     if (rc < 0)
         return rc;
     for (size_t i = 0; i < n && rc == 0; i++)
-        rc = push_one(store, &items[i], now_ms, &new);
+        rc = push_one(store, &items[i], now_ms, &pending);
     if (rc == 0)
-        rc = place(store, &new);
+        rc = flush_entries(store, &pending);
     return jobq__sqlite_finish(store, rc);
 }
 

@@ -13,25 +13,24 @@
 #include "driver/common.h"
 
 enum { SQL_LIVE = 0, SQL_DONE = 3, SQL_DEAD = 4 };         /* jobqueue_job.state */
-enum { SQL_READY = 0, SQL_DELAYED = 1, SQL_RESERVED = 2 }; /* what a live job is seen as */
+enum { SQL_READY = 0, SQL_DELAYED = 1, SQL_RESERVED = 2 }; /* states of a live job */
 enum { SQL_QUEUES_CACHED = 32 };
 
-/* Of the jobs with a unique key, by jobqueue_job_unique: as in the index. */
+/* Matches the condition of the partial index jobqueue_job_unique. */
 #define SQL_KEYED "unique_key IS NOT NULL AND state=0 AND key_state<>1"
-#define SQL_FOLLOWS SQL_KEYED " AND key_state=2"
-/* The job that has a unique key now. */
-#define SQL_HOLDER                 \
+#define SQL_IS_SUCCESSOR SQL_KEYED " AND key_state=2"
+/* Selects the current owner of a unique key. */
+#define SQL_KEY_OWNER              \
     "SELECT id FROM jobqueue_job " \
     "WHERE queue=?1 AND unique_key=?2 AND " SQL_KEYED " AND key_state=0"
 /* The reservations `h` of queue ?1 and their workers `w`. One index lookup per worker is cheaper
  * than maintaining a second index on every reservation. */
 #define SQL_QUEUE_RESERVATIONS \
     "jobqueue_worker w CROSS JOIN jobqueue_reserved h ON h.worker=w.key AND h.queue=?1 "
-#define SQL_OUTCOME_DROP "DELETE FROM jobqueue_result WHERE seq=?1"
+#define SQL_RESULT_DROP "DELETE FROM jobqueue_result WHERE seq=?1"
 #define SQL_QUEUES "SELECT name FROM jobqueue_queue ORDER BY name"
 
-/* Prepared statements, kept per connection. The text stands where it is used, or above when two
- * files use it. */
+/* Slots in the connection's prepared statement cache. The SQL is defined where it is used. */
 typedef enum {
     ST_BEGIN,
     ST_COMMIT,
@@ -45,29 +44,29 @@ typedef enum {
     ST_DELAYED_ADD,
     ST_DELAYED_ADD_RUN,
     ST_ID_EXISTS,
-    ST_HOLDER,
+    ST_KEY_OWNER,
     ST_RESERVE_READY,
-    ST_RESERVE_TAKEN,
-    ST_HOLD_READY,
-    ST_HOLD_TAKEN,
-    ST_CUT_READY,
-    ST_CUT_TAKEN,
-    ST_UNHOLD,
+    ST_RESERVE_RESCUED,
+    ST_INSERT_RESERVED_READY,
+    ST_INSERT_RESERVED_RESCUED,
+    ST_DELETE_RANGE_READY,
+    ST_DELETE_RANGE_RESCUED,
+    ST_UNRESERVE,
     ST_JOB_DROP,
     ST_JOB_DROP_ANY,
     ST_ERROR_DROP,
     ST_HISTORY_DROP,
-    ST_OUTCOME_DROP,
+    ST_RESULT_DROP,
     ST_JOB_KEEP,
-    ST_JOB_BACK,
-    ST_JOB_GIVE_BACK,
+    ST_JOB_RETRY,
+    ST_JOB_REQUEUE,
     ST_JOB_DEAD,
-    ST_LINE_UP,
-    ST_LINE_UP_TAKEN,
-    ST_PUT_OFF,
+    ST_SCHEDULE_READY,
+    ST_SCHEDULE_RESCUED,
+    ST_SCHEDULE_DELAYED,
     ST_ERROR_SET,
     ST_HISTORY_ADD,
-    ST_HISTORY_CUT,
+    ST_HISTORY_DELETE,
     ST_NEXT_DUE,
     ST_NEXT_EXPIRY,
     ST_WORKER_GET,
@@ -75,22 +74,22 @@ typedef enum {
     ST_WORKER_RENEW,
     ST_WORKER_SET_RUNNING,
     ST_WORKER_DESCRIBE,
-    ST_WORKER_LEAVE,
-    ST_WORKER_HELD,
-    ST_HELD,
+    ST_WORKER_DEREGISTER,
+    ST_WORKER_RESERVED,
+    ST_RESERVED,
     ST_WORKERS,
     ST_PROMOTE,
-    ST_PROMOTED_CUT,
-    ST_UNHOLD_ANY,
-    ST_WORKER_SWEEP,
+    ST_PROMOTED_DELETE,
+    ST_UNRESERVE_ANY,
+    ST_WORKER_PURGE,
     ST_EXPIRED_NEXT,
-    ST_EXPIRED_HELD,
-    ST_TAKE_BACK,
-    ST_WORKER_TAKEN,
+    ST_EXPIRED_RESERVED,
+    ST_RESCUE,
+    ST_WORKER_RESCUED,
     ST_WORKER_DROP,
-    ST_KEPT_NEXT,
-    ST_SPARE,
-    ST_LOOK,
+    ST_PURGE_NEXT,
+    ST_EXTEND_LEASES,
+    ST_POLL,
     ST_FIND,
     ST_LIST_READY,
     ST_LIST_DELAYED,
@@ -98,12 +97,12 @@ typedef enum {
     ST_LIST_DONE,
     ST_LIST_DEAD,
     ST_LIST_QUEUE_DEAD,
-    ST_SHOW_ERROR,
-    ST_SHOW_HISTORY,
+    ST_GET_ERROR,
+    ST_GET_HISTORY,
     ST_COUNTS,
     ST_OLDEST,
-    ST_MEND_GET,
-    ST_MEND_RETRY,
+    ST_DEAD_GET,
+    ST_DEAD_RETRY,
     ST_CONTROL_GET,
     ST_CONTROL_BUMP,
     ST_GENERATION_BUMP,
@@ -111,43 +110,43 @@ typedef enum {
     ST_PAUSE_SET,
     ST_PAUSE_END,
     ST_CANCEL_GET,
-    ST_CANCEL_NOTE,
+    ST_CANCEL_REQUEST,
     ST_CANCEL_BURY,
-    ST_CUT_PLACE_READY,
-    ST_CUT_PLACE_TAKEN,
-    ST_CUT_PLACE_DELAYED,
+    ST_DELETE_ENTRY_READY,
+    ST_DELETE_ENTRY_RESCUED,
+    ST_DELETE_ENTRY_DELAYED,
     ST_CLEAR_NEXT,
-    ST_HOLDS,
+    ST_CHECK_LEASE,
     ST_KEY_FREE,
-    ST_OUTCOME_SET,
-    ST_TRACE,
-    ST_SHOW_OUTCOME,
-    ST_FOLLOWER,
-    ST_FOLLOWER_ADD,
+    ST_RESULT_SET,
+    ST_SET_HAS_DETAIL,
+    ST_GET_RESULT,
+    ST_SUCCESSOR,
+    ST_SUCCESSOR_ADD,
     ST_REPLACE,
     ST_ALIAS_ADD,
-    ST_BARE,
-    ST_LIMIT_GET,
-    ST_LIMIT_SET,
-    ST_ROOM_SET,
-    ST_ROOM_COUNT,
-    ST_EFFECT_HOLDS,
-    ST_MINUTE_ADD,
-    ST_MINUTES,
-    ST_MINUTES_CUT,
+    ST_CLEAR_BODY,
+    ST_CAPACITY_GET,
+    ST_CAPACITY_SET,
+    ST_REMAINING_SET,
+    ST_QUEUE_SIZE,
+    ST_FENCED_CHECK_LEASE,
+    ST_METRIC_ADD,
+    ST_READ_METRICS,
+    ST_METRICS_DELETE,
     ST_JOB_STATE,
     ST_CLEANUP_DUE,
     ST_QUEUES_DELETE_UNUSED,
     ST_QUEUES_POSTPONE,
-    ST_OWNERLESS,
-    ST_STRANGE_READY,
-    ST_STRANGE_TAKEN,
-    ST_ALSO_TAKEN,
+    ST_ORPHANS,
+    ST_DELETE_STALE_READY,
+    ST_DELETE_STALE_RESCUED,
+    ST_ALSO_RESCUED,
     ST_AUDIT_JOBS,
     ST_AUDIT_READY,
-    ST_AUDIT_TAKEN,
+    ST_AUDIT_RESCUED,
     ST_AUDIT_DELAYED,
-    ST_AUDIT_HELD,
+    ST_AUDIT_RESERVED,
     ST_COUNT
 } sqlite_statement;
 
@@ -159,21 +158,22 @@ typedef struct {
 
 typedef struct sqlite_store {
     struct sqlite_store *next, **link; /* list of open stores, for forks */
-    char *path, *wal_path, *shm_path, *folder;
+    char *path, *wal_path, *shm_path, *directory;
     bool migrate, full_sync;
-    bool syncing; /* what synchronous says now: do commits wait for the disk? */
-    bool hurried; /* somebody waits for the transaction under way: no checkpoint after it */
+    bool syncing; /* PRAGMA synchronous is currently FULL */
+    bool
+        defer_checkpoint; /* the transaction is latency-sensitive, so avoid a checkpoint after it */
     int64_t timeout_ms;
-    int64_t unlimited; /* a queue that has no capacity, for the transaction under way; 0 = none */
+    int64_t unlimited; /* a queue known to be unlimited in this transaction; 0 = none */
     sqlite3 *db;       /* NULL: not connected */
-    int busy;          /* atomic: a call is under way */
-    bool sleeping;     /* a call is polling ring_fd and change_fd, so a fork must not close them */
-    bool suspect;      /* drop the connection when the call ends */
+    int busy;          /* atomic: a call is in progress */
+    bool sleeping;     /* a call is polling the inotify descriptors; a fork must not close them */
+    bool broken;       /* drop the connection when the call ends */
     dev_t device;
     ino_t inode;
-    int64_t deadline_us; /* of the call under way, monotonic */
-    /* stall.c, monotonic, 0 = never: since when the lock is waited for (beyond failed calls), when
-     * the transaction under way got it, when it was last got after a long wait. */
+    int64_t deadline_us; /* of the current call, monotonic */
+    /* Monotonic times for stall.c, 0 = never: when the wait for the write lock began (across failed
+     * calls), when this transaction acquired it, and when it was last acquired after a stall. */
     int64_t waiting_us, begun_us, stalled_us;
     int64_t cleanup_checked_us;  /* when maintenance last checked for cleanup, 0 = never */
     int64_t statistics_check_us; /* when to check for planner statistics again */
@@ -183,14 +183,15 @@ typedef struct sqlite_store {
     /* Valid in the current transaction only, because maintenance deletes unused queues. */
     sqlite_queue queues[SQL_QUEUES_CACHED];
     size_t queue_count;
-    int ring_fd, change_fd; /* inotify, -1 = none */
+    int notify_fd, change_fd; /* inotify, -1 = none */
 } sqlite_store;
 
 extern const jobq_driver jobq__sqlite_driver;
 
-/* ---- connect.c: every operation is enter ... leave ------------------------------------------- */
+/* ---- connect.c ------------------------------------------------------------------------------- */
 
-/* Connects when needed, starts the deadline. */
+/* Every operation starts with enter, which connects if necessary and sets the deadline, and ends
+ * with leave. */
 int jobq__sqlite_enter(sqlite_store *store, bool for_schema);
 int jobq__sqlite_leave(sqlite_store *store, int rc); /* returns rc */
 /* Enclose a sleep within a call, so that another thread can fork meanwhile. A fork closes the
@@ -199,7 +200,7 @@ void jobq__sqlite_sleep_begin(sqlite_store *store);
 int jobq__sqlite_sleep_end(sqlite_store *store);
 void jobq__sqlite_finalize_statements(sqlite_store *store);
 void jobq__sqlite_disconnect(sqlite_store *store);
-/* Tells waiting workers that something may be ready; after the commit. */
+/* Wakes idle workers. Call it after the commit. */
 void jobq__sqlite_ring(const sqlite_store *store);
 
 /* ---- vfs.c ----------------------------------------------------------------------------------- */
@@ -209,16 +210,16 @@ const char *jobq__sqlite_vfs(void);
 
 /* ---- file.c ---------------------------------------------------------------------------------- */
 
-/* A kind of file system, and what is to be said of a file that lies on one. */
+/* A file system type and its suitability for the database. */
 typedef struct {
-    const char *name, *advice; /* NULL: unknown, nothing */
+    const char *name, *advice; /* either may be NULL */
     uint32_t magic;
-    int grade; /* JOBQ_REMARK_*; PROBLEM: it is refused */
+    int grade; /* severity of the finding; a problem prevents opening the store */
 } jobq__sqlite_disk;
-/* Of the file's folder; NULL: errno says why it is not known. */
+/* Returns the file system of the database's directory, or NULL with errno set. */
 const jobq__sqlite_disk *jobq__sqlite_disk_of(const sqlite_store *store);
 
-/* Before opening; makes the file when allowed. */
+/* Validates the file before it is opened, and creates it if `create` is set. */
 int jobq__sqlite_check_file(sqlite_store *store, bool create);
 int jobq__sqlite_remember_file(sqlite_store *store);
 bool jobq__sqlite_is_same_file(const sqlite_store *store); /* not deleted or replaced since */
@@ -227,41 +228,42 @@ int jobq__sqlite_refuse(int code, int flags, int native, const sqlite_store *sto
 
 /* ---- statement.c ----------------------------------------------------------------------------- */
 
-/* The prepared statement, NULL with the error set. */
+/* Returns the cached statement, preparing it on first use. Returns NULL with the error set. */
 sqlite3_stmt *jobq__sqlite_use(sqlite_store *store, sqlite_statement which, const char *sql);
-int jobq__sqlite_run(sqlite_store *store, sqlite3_stmt *stmt); /* to its end, and reset */
+int jobq__sqlite_run(sqlite_store *store, sqlite3_stmt *stmt); /* executes and resets */
 /* Runs a statement whose only parameter is a number, a job's seq or a worker's key. */
 int jobq__sqlite_run_on(sqlite_store *store, sqlite_statement which, const char *sql, int64_t seq);
-/* Runs one whose parameters are two numbers. */
+/* Runs a statement with two integer parameters. */
 int jobq__sqlite_run_with(sqlite_store *store, sqlite_statement which, const char *sql,
                           int64_t first, int64_t second);
-/* 1 a row stands ready (reset it later), 0 none (is reset), or an error (is reset). */
+/* Returns 1 if a row is available; the caller must reset the statement later. Otherwise resets it
+ * and returns 0 or an error. */
 int jobq__sqlite_row(sqlite_store *store, sqlite3_stmt *stmt);
 void jobq__sqlite_bind(sqlite3_stmt *stmt, int at, jobq_slice s); /* as text */
 void jobq__sqlite_bind_blob(sqlite3_stmt *stmt, int at, jobq_slice s);
-/* A column into the batch; false: no memory. */
+/* Copies a column into the batch. Returns false if out of memory. */
 bool jobq__sqlite_copy(sqlite3_stmt *stmt, int column, jobq_batch *out, jobq_slice *to);
-/* From column `at` on: the counters as they stand in the table, fence, enqueued_at, base_at. What
- * is held counts one delivery more than its row says. */
+/* Reads the counters, fence, enqueued_at and deadline_base, starting at column `at`. The row of a
+ * reserved job does not include the current delivery yet, so this adds it. */
 void jobq__sqlite_read_counters(sqlite3_stmt *stmt, int at, bool held, jobq_record *r);
 int jobq__sqlite_begin(sqlite_store *store);        /* takes the write lock */
 int jobq__sqlite_begin_schema(sqlite_store *store); /* when there may be no tables yet */
-/* Likewise for what somebody waits for; sync false: the commit does not wait for the disk. */
+/* Begins a transaction that defers checkpoints. Without `sync`, the commit also skips the fsync. */
 int jobq__sqlite_begin_hurried(sqlite_store *store, bool sync);
 int jobq__sqlite_set_sync(sqlite_store *store, bool full);
-/* Commits (rc 0) or rolls back; the result. */
+/* Commits, or rolls back if rc is an error. Returns the final result. */
 int jobq__sqlite_finish(sqlite_store *store, int rc);
-/* Words the connection's last error. */
+/* Sets the last error from SQLite's and returns its code. */
 int jobq__sqlite_fail(sqlite_store *store, const char *doing);
-/* *key_out = 0: unknown. */
+/* Looks up a queue's row id, inserting the queue if `add` is set. *key_out is 0 if not found. */
 int jobq__sqlite_queue_key(sqlite_store *store, jobq_slice name, bool add, int64_t *key_out);
 
-/* ---- stall.c: a lock that was held for long -------------------------------------------------- */
+/* ---- stall.c --------------------------------------------------------------------------------- */
 
-void jobq__sqlite_note_refused(sqlite_store *store, int64_t asked_us);
-int jobq__sqlite_note_begun(sqlite_store *store, int64_t asked_us); /* in the transaction */
-int jobq__sqlite_note_held(sqlite_store *store);                    /* before the commit */
-/* So long nothing is taken back: others may still be waiting. 0: all had their turn. */
+void jobq__sqlite_note_refused(sqlite_store *store, int64_t requested_us);
+int jobq__sqlite_note_begun(sqlite_store *store, int64_t requested_us); /* in the transaction */
+int jobq__sqlite_note_held(sqlite_store *store);                        /* before the commit */
+/* Returns how much longer rescues are suspended after a stall, so that other workers can renew. */
 int64_t jobq__sqlite_settles_ms(const sqlite_store *store);
 
 /* ---- schema.c -------------------------------------------------------------------------------- */
@@ -277,20 +279,20 @@ int jobq__sqlite_run_migrations(sqlite3 *db, int from_version);
 
 int jobq__sqlite_push(void *handle, jobq_push *items, size_t n);
 int jobq__sqlite_exchange(void *handle, jobq_exchange *x);
-/* One settlement; *ring is set when it puts a job back in a line. */
+/* Applies one settlement. Sets *notify if the job returns to its queue. */
 int jobq__sqlite_settle(sqlite_store *store, int64_t worker, jobq_settlement *s, int64_t now_ms,
-                        bool *ring);
-int jobq__sqlite_next_due(sqlite_store *store, bool with_workers, int64_t but_worker,
+                        bool *notify);
+int jobq__sqlite_next_due(sqlite_store *store, bool with_workers, int64_t except_worker,
                           int64_t now_ms, int64_t *due_out);
 int jobq__sqlite_drop_job(sqlite_store *store, int64_t seq);
-/* Out of whichever line it stands in. */
+/* Removes the job's ready, rescued or delayed entry. */
 int jobq__sqlite_leave_lines(sqlite_store *store, int64_t seq);
-/* lines.c: in a transaction of its own, entries of these queues' lines that are not their job's own
- * go (rule C6). How many did. */
+/* Deletes inconsistent ready and rescued entries in a separate transaction. Returns their
+ * number. */
 int jobq__sqlite_mend_lines(sqlite_store *store, const jobq_slice *queues, size_t n);
-/* Absent entry: nothing. */
+/* Does nothing if the entry is absent. */
 int jobq__sqlite_add_history(sqlite_store *store, int64_t seq, jobq_slice entry);
-int jobq__sqlite_line_up(sqlite_store *store, int64_t seq, bool taken);
+int jobq__sqlite_line_up(sqlite_store *store, int64_t seq, bool rescued);
 int jobq__sqlite_put_off(sqlite_store *store, int64_t seq); /* until its available_at */
 int jobq__sqlite_renew(void *handle, jobq_renewal *r);
 int jobq__sqlite_leave_worker(void *handle, jobq_slice worker);
@@ -299,14 +301,15 @@ int jobq__sqlite_workers(void *handle, jobq_batch *out);
 int jobq__sqlite_maintain(void *handle, jobq_maintenance *m);
 typedef struct {
     int64_t key; /* 0: no record */
-    bool alive, taken;
+    bool alive, rescued;
 } sqlite_worker;
 int jobq__sqlite_worker(sqlite_store *store, jobq_slice id, sqlite_worker *out);
-/* The record a reservation stands on: made or revived when there is none that lives. */
+/* Creates the worker's record, or renews it if it has expired. A reservation needs a live
+ * record. */
 int jobq__sqlite_keep_worker(sqlite_store *store, jobq_slice id, int64_t lease_ms,
                              sqlite_worker *worker);
 int jobq__sqlite_wait(void *handle, const jobq_wait *w);
-/* 1: a job of these queues is ready; *due_out = when the next delayed one is, 0 = none. */
+/* Returns 1 if a queue has a ready job. *due_out is the next delayed job's due time, or 0. */
 int jobq__sqlite_look(sqlite_store *store, const jobq_slice *queues, size_t count, int64_t *due_out,
                       int64_t *control_out);
 void jobq__sqlite_wait_close(sqlite_store *store);
@@ -319,7 +322,7 @@ int jobq__sqlite_control(void *handle, jobq_control *c);
 int jobq__sqlite_cancel(void *handle, jobq_cancelling *c);
 int jobq__sqlite_clear(void *handle, jobq_clearing *c);
 int jobq__sqlite_capacity(void *handle, jobq_limit *l);
-/* After one more job was stored: 1 there was room for it, 0 it is one too many. */
+/* Takes one unit of the queue's capacity. Returns 1, 0 if the queue is full, or an error. */
 int jobq__sqlite_has_room(sqlite_store *store, int64_t queue);
 int jobq__sqlite_book(void *handle, const jobq_minute *minutes, size_t n);
 int jobq__sqlite_minutes(void *handle, jobq_minutes *m);
@@ -327,17 +330,17 @@ int jobq__sqlite_audit(void *handle, jobq_audit *a);
 int jobq__sqlite_examine(void *handle, jobq_examination *e);
 int jobq__sqlite_effect(void *handle, jobq_effect *e);
 int jobq__sqlite_request(void *handle, jobq_request *r);
-/* 1: the guard is true, or there is none. */
+/* Returns 1 if the guard is true, 0 if it is false, or an error. */
 int jobq__sqlite_judge_guard(sqlite_store *store, const jobq_statement *guard);
-/* A push whose unique key is held, when it is to replace; sets result and holder. */
+/* Resolves a key conflict for JOBQ_DUPLICATE_REPLACE. Sets item->result and item->holder. */
 int jobq__sqlite_replace(sqlite_store *store, jobq_push *item, int64_t queue, int64_t due_ms,
                          int64_t now_ms);
-/* Stores a job that nobody gets until the key's holder gives it up; 1 stored, 0 refused. */
+/* Inserts the job's row without scheduling it. Returns 1, 0 on a unique violation, or an error. */
 int jobq__sqlite_add_job(sqlite_store *store, const jobq_push *item, int64_t queue, int64_t due_ms,
-                         int64_t now_ms, bool follower);
-/* The value that tells of every change. */
+                         int64_t now_ms, bool successor);
+/* Reads the control version. */
 int jobq__sqlite_read_control(sqlite_store *store, int64_t *control_out);
-/* A job that follows another's end, in the transaction under way; NULL: nothing. */
+/* Inserts a failure-hook job in the current transaction. Does nothing for NULL. */
 int jobq__sqlite_add_follow(sqlite_store *store, const jobq_push *follow, int64_t now_ms);
 
 #endif

@@ -1,33 +1,33 @@
 /* SPDX-License-Identifier: MIT
  *
- * A write lock that was held for long: by a process that was stopped in the middle, a slow disk,
- * another program. Nobody could renew meanwhile, and who is the next to get the lock is chance. So
- * the time does not count against anybody: whoever notices it, waiting or as the holder, prolongs
- * the leases that were good when it began, for as long as their holders need to renew (rule C5:
- * after trouble everybody renews before anybody takes back).
+ * Protects leases when the write lock is held for a long time, for example by a stopped process or
+ * because of a slow disk. No worker can renew during such a stall, and the first to get the lock
+ * afterwards would rescue the jobs of healthy workers. A connection that detects a stall therefore
+ * extends the leases that were valid when it began, long enough for their owners to renew.
  */
 #include "driver/sqlite/sqlite.h"
 #include "util/clock.h"
 #include "util/error.h"
 
-/* SETTLE_US: after a stall, until all who waited have had the lock. Granted again only after
- * SETTLE_AGAIN_US: on a disk that is always slow jobs must come back, too. */
+/* Rescues are suspended for GRACE_US after a stall, so that waiting workers can get the lock. This
+ * happens at most once per GRACE_INTERVAL_US, so jobs are still rescued on a permanently slow
+ * disk. */
 enum {
-    STALL_US = 50000,       /* shorter than that is everyday life */
-    RENEWALS_PER_LEASE = 3, /* rule C2; a shorter stall leaves time for the next renewal */
-    SETTLE_US = 200000,
-    SETTLE_AGAIN_US = 1000000
+    STALL_US = 50000,       /* shorter waits are normal contention */
+    RENEWALS_PER_LEASE = 3, /* a stall shorter than the renewal interval is harmless */
+    GRACE_US = 200000,
+    GRACE_INTERVAL_US = 1000000
 };
 
-#define SPARE                                       \
+#define EXTEND_LEASES                               \
     "UPDATE jobqueue_worker "                       \
     "SET lease_expires_at=?2+lease/?4 "             \
     "WHERE boot=?1 AND rescued=0 AND lease<=?3*?4 " \
     "AND lease_expires_at>?2-?3 AND lease_expires_at<?2+lease/?4"
 
-static int spare_workers(sqlite_store *store, int64_t stall_us)
+static int extend_leases(sqlite_store *store, int64_t stall_us)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_SPARE, SPARE);
+    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_EXTEND_LEASES, EXTEND_LEASES);
 
     if (!stmt)
         return jobq__error_code();
@@ -38,37 +38,38 @@ static int spare_workers(sqlite_store *store, int64_t stall_us)
     return jobq__sqlite_run(store, stmt);
 }
 
-/* The lock was asked for, and refused at the deadline: what follows has waited since. */
-void jobq__sqlite_note_refused(sqlite_store *store, int64_t asked_us)
+/* Records a lock timeout, so that the next transaction measures the stall from the first
+ * attempt. */
+void jobq__sqlite_note_refused(sqlite_store *store, int64_t requested_us)
 {
     if (store->waiting_us == 0)
-        store->waiting_us = asked_us;
+        store->waiting_us = requested_us;
 }
 
-int jobq__sqlite_note_begun(sqlite_store *store, int64_t asked_us)
+int jobq__sqlite_note_begun(sqlite_store *store, int64_t requested_us)
 {
     int64_t stall_us;
 
     store->begun_us = jobq__clock_mono_us();
-    stall_us = store->begun_us - (store->waiting_us ? store->waiting_us : asked_us);
+    stall_us = store->begun_us - (store->waiting_us ? store->waiting_us : requested_us);
     store->waiting_us = 0;
     if (stall_us < STALL_US)
         return 0;
-    if (store->begun_us >= store->stalled_us + SETTLE_AGAIN_US || store->stalled_us == 0)
+    if (store->begun_us >= store->stalled_us + GRACE_INTERVAL_US || store->stalled_us == 0)
         store->stalled_us = store->begun_us;
-    return spare_workers(store, stall_us);
+    return extend_leases(store, stall_us);
 }
 
 int jobq__sqlite_note_held(sqlite_store *store)
 {
     const int64_t held_us = jobq__clock_mono_us() - store->begun_us;
 
-    return held_us < STALL_US ? 0 : spare_workers(store, held_us);
+    return held_us < STALL_US ? 0 : extend_leases(store, held_us);
 }
 
 int64_t jobq__sqlite_settles_ms(const sqlite_store *store)
 {
-    const int64_t left_us = store->stalled_us + SETTLE_US - jobq__clock_mono_us();
+    const int64_t left_us = store->stalled_us + GRACE_US - jobq__clock_mono_us();
 
     return store->stalled_us && left_us > 0 ? left_us / 1000 + 1 : 0;
 }

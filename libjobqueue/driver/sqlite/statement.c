@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Prepared statements, transactions, and the wording of SQLite's errors.
+ * Prepared statements, transactions, and translation of SQLite's errors.
  */
 #include <errno.h>
 #include <string.h>
@@ -13,8 +13,8 @@
 
 /* ---- errors ---------------------------------------------------------------------------------- */
 
-/* By primary code. drop: the connection is closed when the call ends, and the next call opens
- * the file anew. */
+/* Maps primary result codes to errors. If `drop` is set, the connection is closed after the call
+ * and the next call reopens it. */
 static const struct {
     int native, code, flags;
     bool drop;
@@ -45,14 +45,14 @@ static const struct {
 
 static bool is_read_only(const sqlite_store *store)
 {
-    return access(store->folder, W_OK) != 0 && (errno == EROFS || errno == EACCES);
+    return access(store->directory, W_OK) != 0 && (errno == EROFS || errno == EACCES);
 }
 
 static bool is_full(const sqlite_store *store)
 {
     struct statvfs fs;
 
-    return statvfs(store->folder, &fs) == 0 && fs.f_bavail * fs.f_frsize < 65536;
+    return statvfs(store->directory, &fs) == 0 && fs.f_bavail * fs.f_frsize < 65536;
 }
 
 /* SQLite says "cannot open" for a read-only file system too, and "I/O error" for a full one. */
@@ -74,7 +74,7 @@ int jobq__sqlite_fail(sqlite_store *store, const char *doing)
 
     if (store->db && (native & 0xff) != SQLITE_BUSY && store->inode &&
         !jobq__sqlite_is_same_file(store)) {
-        store->suspect = true;
+        store->broken = true;
         return jobq__error_set_driver(
             JOBQ_EIO, JOBQ__RETRYABLE, "sqlite", native,
             "sqlite: %s: the file was deleted or replaced while it was in use", store->path);
@@ -82,12 +82,12 @@ int jobq__sqlite_fail(sqlite_store *store, const char *doing)
     for (size_t i = 0; i < sizeof(failures) / sizeof(failures[0]); i++) {
         if (failures[i].native != (native & 0xff))
             continue;
-        store->suspect |= failures[i].drop;
+        store->broken |= failures[i].drop;
         return jobq__error_set_driver(failures[i].code, failures[i].flags, "sqlite", native,
                                       "sqlite: %s: %s (%s)", store->path,
                                       failures[i].meaning ? failures[i].meaning : text, doing);
     }
-    store->suspect = true;
+    store->broken = true;
     return jobq__error_set_driver(JOBQ_EIO, 0, "sqlite", native, "sqlite: %s: %s (%s)", store->path,
                                   text, doing);
 }
@@ -174,7 +174,7 @@ bool jobq__sqlite_copy(sqlite3_stmt *stmt, int column, jobq_batch *out, jobq_sli
 
     if (sqlite3_column_type(stmt, column) == SQLITE_NULL)
         return true;
-    p = sqlite3_column_blob(stmt, column); /* text too: its bytes as they are */
+    p = sqlite3_column_blob(stmt, column); /* also returns text unconverted */
     *to = jobq_batch_copy(out, p ? p : "", p ? (size_t)sqlite3_column_bytes(stmt, column) : 0);
     return to->p != NULL;
 }
@@ -215,8 +215,7 @@ int jobq__sqlite_set_sync(sqlite_store *store, bool full)
     return 0;
 }
 
-/* Nothing stays open whatever happened; SQLite may have rolled back by itself
- * (full disk, I/O error). */
+/* SQLite may already have rolled back, for example after a full disk or an I/O error. */
 static void roll_back(sqlite_store *store)
 {
     struct jobq_error saved;
@@ -227,32 +226,32 @@ static void roll_back(sqlite_store *store)
     jobq__error_save(&saved);
     stmt = jobq__sqlite_use(store, ST_ROLLBACK, "ROLLBACK");
     if (!stmt || jobq__sqlite_run(store, stmt) < 0)
-        store->suspect = true;
+        store->broken = true;
     jobq__error_restore(&saved);
 }
 
-static int take_lock(sqlite_store *store, bool full, bool hurried)
+static int take_lock(sqlite_store *store, bool full, bool defer_checkpoint)
 {
     int rc = full == store->syncing ? 0 : jobq__sqlite_set_sync(store, full);
     sqlite3_stmt *stmt = rc ? NULL : jobq__sqlite_use(store, ST_BEGIN, "BEGIN IMMEDIATE");
 
-    store->hurried = hurried;
+    store->defer_checkpoint = defer_checkpoint;
     store->begun_us = 0;
     store->unlimited = 0;
     store->queue_count = 0;
     return stmt ? jobq__sqlite_run(store, stmt) : jobq__error_code();
 }
 
-static int begin(sqlite_store *store, bool full, bool hurried)
+static int begin(sqlite_store *store, bool full, bool defer_checkpoint)
 {
-    const int64_t asked_us = jobq__clock_mono_us();
-    int rc = take_lock(store, full, hurried);
+    const int64_t requested_us = jobq__clock_mono_us();
+    int rc = take_lock(store, full, defer_checkpoint);
 
     if (rc < 0) {
-        jobq__sqlite_note_refused(store, asked_us);
+        jobq__sqlite_note_refused(store, requested_us);
         return rc;
     }
-    rc = jobq__sqlite_note_begun(store, asked_us);
+    rc = jobq__sqlite_note_begun(store, requested_us);
     if (rc < 0)
         roll_back(store);
     return rc;
@@ -268,8 +267,8 @@ int jobq__sqlite_begin(sqlite_store *store)
     return begin(store, store->full_sync, false);
 }
 
-/* Without sync: for what may be lost with the machine's power. The next commit that waits covers
- * this one too, for the WAL is written from front to back. */
+/* A commit without sync can be lost in a power failure. The WAL is sequential, so the next synced
+ * commit makes it durable too. */
 int jobq__sqlite_begin_hurried(sqlite_store *store, bool sync)
 {
     return begin(store, sync && store->full_sync, true);
@@ -284,7 +283,7 @@ int jobq__sqlite_finish(sqlite_store *store, int rc)
     if (rc >= 0) {
         stmt = jobq__sqlite_use(store, ST_COMMIT, "COMMIT");
         rc = stmt ? jobq__sqlite_run(store, stmt) : jobq__error_code();
-        /* A failed COMMIT left the transaction open or was rolled back: both mean not stored. */
+        /* After a failed COMMIT nothing is stored, whether or not the transaction is still open. */
     }
     if (rc < 0)
         roll_back(store);

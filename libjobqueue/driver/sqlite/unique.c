@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pushes that replace what has their unique key (rule B6): a waiting holder, or the one follower of
- * a holder that is with a worker. Triggers of the schema give the key to the follower.
+ * Pushes that replace a job with the same unique key: the key's owner if it is waiting, or its
+ * successor if the owner is reserved. Triggers pass the key on to the successor.
  */
 #include <string.h>
 
@@ -9,8 +9,8 @@
 #include "driver/sqlite/sqlite.h"
 #include "util/error.h"
 
-/* The follower before its holder: key_state 2 comes first. */
-#define FOLLOWER                                                         \
+/* Selects the successor (key_state 2) if there is one, and otherwise the key's owner. */
+#define SUCCESSOR                                                        \
     "SELECT j.seq, j.id, j.enqueued_at, j.key_state, h.seq IS NOT NULL " \
     "FROM jobqueue_job j LEFT JOIN jobqueue_reserved h ON h.seq=j.seq "  \
     "WHERE j.queue=?1 AND j.unique_key=?2 AND j.state=0 AND "            \
@@ -33,13 +33,13 @@
 
 typedef struct {
     int64_t seq, enqueued_at_ms;
-    bool follower, held;
+    bool successor, held;
     char id[129];
 } key_holder;
 
 static int find_holder(sqlite_store *store, const jobq_push *item, int64_t queue, key_holder *out)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_FOLLOWER, FOLLOWER);
+    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_SUCCESSOR, SUCCESSOR);
     int rc;
 
     if (!stmt)
@@ -51,7 +51,7 @@ static int find_holder(sqlite_store *store, const jobq_push *item, int64_t queue
         out->seq = sqlite3_column_int64(stmt, 0);
         sqlite3_snprintf(sizeof(out->id), out->id, "%s", sqlite3_column_text(stmt, 1));
         out->enqueued_at_ms = sqlite3_column_int64(stmt, 2);
-        out->follower = sqlite3_column_int(stmt, 3) == 2;
+        out->successor = sqlite3_column_int(stmt, 3) == 2;
         out->held = sqlite3_column_int(stmt, 4);
     }
     sqlite3_reset(stmt);
@@ -94,7 +94,7 @@ static int add_alias(sqlite_store *store, const jobq_push *item, const key_holde
     return jobq__sqlite_run(store, stmt);
 }
 
-/* At most so long after the first of them. */
+/* Limits the due time to max_wait_ms after the original enqueue. */
 static int64_t cap_due(const jobq_push *item, const key_holder *holder, int64_t due_ms,
                        int64_t now_ms)
 {
@@ -108,13 +108,13 @@ static int64_t cap_due(const jobq_push *item, const key_holder *holder, int64_t 
 static int replace_waiting(sqlite_store *store, jobq_push *item, const key_holder *holder,
                            int64_t due_ms, int64_t now_ms)
 {
-    int rc = holder->follower ? 0 : jobq__sqlite_leave_lines(store, holder->seq);
+    int rc = holder->successor ? 0 : jobq__sqlite_leave_lines(store, holder->seq);
 
     due_ms = cap_due(item, holder, due_ms, now_ms);
     rc = rc ? rc : rewrite(store, item, holder->seq, due_ms, now_ms);
-    rc = rc ? rc : jobq__sqlite_run_on(store, ST_OUTCOME_DROP, SQL_OUTCOME_DROP, holder->seq);
+    rc = rc ? rc : jobq__sqlite_run_on(store, ST_RESULT_DROP, SQL_RESULT_DROP, holder->seq);
     rc = rc ? rc : add_alias(store, item, holder);
-    if (rc == 0 && !holder->follower)
+    if (rc == 0 && !holder->successor)
         rc = due_ms > now_ms ? jobq__sqlite_put_off(store, holder->seq)
                              : jobq__sqlite_line_up(store, holder->seq, false);
     memcpy(item->holder, holder->id, sizeof(item->holder));
@@ -122,10 +122,11 @@ static int replace_waiting(sqlite_store *store, jobq_push *item, const key_holde
     return rc;
 }
 
-static int add_follower(sqlite_store *store, jobq_push *item, int64_t queue, int64_t due_ms,
-                        int64_t now_ms)
+static int add_successor(sqlite_store *store, jobq_push *item, int64_t queue, int64_t due_ms,
+                         int64_t now_ms)
 {
-    int rc = jobq__sqlite_has_room(store, queue); /* before it counts itself */
+    /* before the insert, or the job would count itself */
+    int rc = jobq__sqlite_has_room(store, queue);
 
     if (rc == 0)
         item->result = JOBQ_EFULL;
@@ -150,6 +151,6 @@ int jobq__sqlite_replace(sqlite_store *store, jobq_push *item, int64_t queue, in
 
     if (rc < 0)
         return rc;
-    return holder.held ? add_follower(store, item, queue, due_ms, now_ms)
+    return holder.held ? add_successor(store, item, queue, due_ms, now_ms)
                        : replace_waiting(store, item, &holder, due_ms, now_ms);
 }

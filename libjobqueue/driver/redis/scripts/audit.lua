@@ -26,7 +26,7 @@ local function has_record(worker)
     return workers[worker]
 end
 
--- The state of an entry: held by a worker or not.
+-- Returns the state of a stream entry: 2 if a worker has reserved it, otherwise 0.
 local function state_of(consumer)
     return consumer and consumer:sub(1, 1) == 'w' and 2 or 0
 end
@@ -36,11 +36,11 @@ local function entry_state(stream, entry)
     return state_of(one and one[2])
 end
 
--- The states that the record at rest of a job stands in.
+-- Returns a bit mask of the states whose sorted sets contain the job.
 local function states_at_rest(id, r)
     local states, state = 0, #r >= 108 and r:byte(99) or 0
     for which, set in pairs(SETS) do
-        local retained = which == 3 and state == 4 -- the end of a dead one's time
+        local retained = which == 3 and state == 4 -- a dead job with limited retention is also in :expiry
         if not retained and call('ZSCORE', q .. set, id) then
             states = states + 2 ^ which
         end
@@ -101,7 +101,7 @@ end
 
 local looks = {}
 
--- A follower that no holder would hand its key to.
+-- Whether the job is a successor that would never receive its unique key.
 local function is_stranded(id, r)
     local _, _, _, _, follows, j = rest_parts(r)
     local _, _, unique = identity(j, '')
@@ -121,7 +121,7 @@ function looks.r(id, r)
     end
 end
 
--- Its record may be gone because the job stands in a stream.
+-- Reports members of a sorted set that have no record. Such a job may be in a stream instead.
 local function look_at_member(state)
     return function(id)
         if call('HEXISTS', q .. ':jobs', id) == 0 then

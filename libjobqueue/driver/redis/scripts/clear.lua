@@ -12,7 +12,7 @@ local function over()
     return left <= 0 or bytes > MOST_BYTES
 end
 
--- Those who wait for its end hear that it is gone.
+-- Notifies clients that are waiting for the job.
 local function tell_end(place, id)
     if awaited then
         call('XADD', q .. ':ended', 'MAXLEN', '~', 1000, '*', place, id)
@@ -81,7 +81,7 @@ local function clear_delayed()
             local r = call('HGET', q .. ':jobs', page[i])
             call('ZREM', q .. ':delayed', page[i])
             call('HDEL', q .. ':jobs', page[i])
-            if r then -- else a follower that has just become ready, or nothing
+            if r then -- a successor that has just become ready has no record
                 local _, _, _, _, _, j = rest_parts(r)
                 local _, _, unique = identity(j, '')
                 forget_job(q, page[i], unique)
@@ -95,7 +95,7 @@ local function clear_delayed()
     end
 end
 
--- A follower may become ready behind the place that is being cleared.
+-- Deleting a job can make its successor ready in a stream that has already been cleared.
 begin_writes(q)
 local followed, before_it = call('EXISTS', q .. ':successor') == 1, nil
 repeat

@@ -19,7 +19,7 @@ if ARGV[3] ~= '0' then
     top = math.min(top, now - ARGV[3])
 end
 
--- The next of a queue behind the cursor, in pages.
+-- Iterates over a queue's dead jobs after the cursor, fetching them in pages.
 local function walker(name, q)
     local page, at = {}, -1
     local key = q .. ':dead'

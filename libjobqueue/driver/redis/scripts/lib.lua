@@ -26,8 +26,8 @@ local PREFIX = KEYS[1]:match('^{[^:}]*') .. '}'
 -- A new queue or route is not inspected for this long, so that the push that registered it can finish.
 local REGISTRATION_GRACE_MS = 600000
 
--- For a stream or group that may be missing, or a group that may exist: then the error is answered. Any other
--- one, of an account's rights above all, ends the script: it must not look like an empty stream.
+-- Runs a command and returns the error if the stream or group is missing, or the group already exists. Any other
+-- error aborts the script, so that a missing privilege is not mistaken for an empty stream.
 local function try(...)
     local answer = redis.pcall(...)
     local said = answer.err
@@ -42,7 +42,7 @@ local function clock()
     return t[1] * 1000 + math.floor(t[2] / 1000)
 end
 
--- A removing command that removes nothing: what follows is allowed at maxmemory.
+-- Deletes a dummy key, so that the script's later writes are allowed at maxmemory.
 local function begin_writes(q)
     call('DEL', q .. ':noop')
 end
@@ -51,13 +51,13 @@ local function millis(id)
     return tonumber(id:match('^%d+'))
 end
 
--- Of two entries.
+-- Whether stream entry id a precedes b.
 local function before(a, b)
     local a_ms, b_ms = millis(a), millis(b)
     return a_ms < b_ms or (a_ms == b_ms and tonumber(a:match('%d+$')) < tonumber(b:match('%d+$')))
 end
 
--- Does text a stand behind b in a sorted set? By bytes; Lua's own comparison knows languages.
+-- Whether a sorts after b in a sorted set. Compares bytes, because Lua's string comparison depends on the locale.
 local function behind(a, b)
     for i = 1, math.min(#a, #b) do
         local x, y = a:byte(i), b:byte(i)
@@ -68,7 +68,7 @@ local function behind(a, b)
     return #a > #b
 end
 
--- How many members stand before a time and id, by halving: thousands may share a time.
+-- Counts the members before a time and id. Uses binary search, because thousands of members may share a time.
 local function rank_of(key, at, id)
     local low, high = call('ZCOUNT', key, '-inf', '(' .. at), call('ZCOUNT', key, '-inf', at)
     while low < high do
@@ -82,7 +82,7 @@ local function rank_of(key, at, id)
     return low
 end
 
--- The parts j and s of an entry's fields; an entry that is not ours is all j.
+-- Returns the fields j and s of a stream entry. If j is missing, all fields are joined in its place.
 local function parts(fields)
     local j, s
     for i = 1, #fields, 2 do
@@ -95,7 +95,7 @@ local function parts(fields)
     return j or table.concat(fields, '\n'), s or ''
 end
 
--- id, flags, unique key (nil: none); `place` names a job that cannot be read.
+-- Returns a job's id, flags and unique key (or nil). A malformed job gets an id derived from `place`.
 local function identity(j, place)
     if #j >= 14 and j:byte(1) == 1 then
         local _, flags, id_n, name_n, unique_n, _, header_n = struct.unpack('<BBBBI2I4I4', j)
@@ -107,7 +107,7 @@ local function identity(j, place)
     return 'malformed-' .. place, 0, nil
 end
 
--- deliveries, fence, enqueued, base, available, counters
+-- Decodes s. Returns deliveries, fence, enqueue time, deadline base, available time and the packed counters.
 local function standing(s, entry, count)
     if s ~= '' then
         local _, deliveries, fence, enqueued, from, available = struct.unpack('<Bi8i8i8i8i8', s)
@@ -121,7 +121,7 @@ local function is_traced(s)
     return (s:byte(1) or 0) % 2
 end
 
--- Is the job to end? 0 no, 1 soft, 2 hard: by what it came with, and what has been noted since it was handed out.
+-- Returns the job's cancel request (0 none, 1 soft, 2 hard), from its metadata or made while it was reserved.
 local function wish(q, p, entry, s)
     local noted = tonumber(call('HGET', q .. ':cancel', p .. ':' .. entry) or 0)
     return math.max(noted, math.floor((s:byte(1) or 0) / 2))
@@ -131,8 +131,8 @@ local function standing_pack(traced, deliveries, fence, enqueued, from, availabl
     return struct.pack('<Bi8i8i8i8i8', traced, deliveries, fence, enqueued, from, available) .. counters
 end
 
--- Where an entry that was out before stands. One that was given back with texts (history, error) has stood elsewhere:
--- whoever settles it must take them along.
+-- Returns the metadata of a redelivered entry. If the job was requeued with an error or history, the details flag is
+-- set so that settling the job also removes them.
 local function told_standing(q, p, entry, j, s)
     if s == '' then
         local id = identity(j, p .. '-' .. entry)
@@ -323,7 +323,7 @@ local function expire_job(q, id, at)
     schedule_maintenance(q, at)
 end
 
--- Appends to the history, the last ten are kept.
+-- Appends to the job's history and keeps the last ten entries.
 local function add_history(q, id, entry)
     local packed = call('HGET', q .. ':detail', 'h' .. id) or ''
     local starts, at = {}, 1
@@ -362,7 +362,7 @@ local function store_record(q, id, state, at, r)
     end
 end
 
--- A job gives its unique key up; a follower has none to give. The holder's follower takes it and waits for its own due
+-- Releases a unique key if the job owns it. The successor, if any, becomes the owner and is scheduled for its own due
 -- time.
 local function free_unique(q, unique, id)
     local follower = unique and call('HGET', q .. ':successor', unique)
@@ -398,7 +398,7 @@ local function forget_job(q, id, unique)
     call('HDEL', q .. ':detail', 'e' .. id, 'h' .. id, 'o' .. id)
 end
 
--- A done or dead job whose time is over.
+-- Deletes a done or dead job whose retention has ended.
 local function collect(q, id)
     call('ZREM', q .. ':expiry', id)
     call('ZREM', q .. ':dead', id)
@@ -406,13 +406,13 @@ local function collect(q, id)
     forget_job(q, id, nil)
 end
 
--- An id is free when its time is over, whether or not maintenance has come by. Was it so?
+-- Frees the id of a job whose retention has ended, without waiting for maintenance. Returns true if it did.
 local function free_lapsed_id(q, id)
     local keep = call('ZSCORE', q .. ':expiry', id)
     if not keep or tonumber(keep) > clock() then
         return false
     end
-    call('SETRANGE', q .. ':noop', 0, '') -- removing must not let a push in when the server is out of memory
+    call('SETRANGE', q .. ':noop', 0, '') -- fail at maxmemory; deleting first would let the push through
     collect(q, id)
     return true
 end
@@ -446,8 +446,8 @@ local function store_item(q, p, id, at, delay, unique, j)
     end
 end
 
--- What follows another job's end, from ARGV[from] on: base of its queue (in the same slot), priority, id, at, delay,
--- unique key, j. One whose id exists, or whose unique key is held, is not stored.
+-- Stores the failure-hook job whose push item starts at ARGV[from]. Its queue must be in the same slot.
+-- The job is skipped if its id or unique key is in use.
 local function store_follow(from)
     local q, p, id, at, delay, unique, j = unpack(ARGV, from, from + 6)
     if (j:byte(2) % 2 == 1 and locate(q, id)) or
@@ -462,7 +462,7 @@ local function has_id(q, id)
     return locate(q, id) and not free_lapsed_id(q, id)
 end
 
--- When the lease of a worker is over, not before one lease after the server's start; 0: unknown worker.
+-- Returns when a worker's lease expires, at the earliest one lease after the server's start, or 0 if it is unknown.
 local function lease_end(q, worker, start)
     local until_ms = tonumber(call('ZSCORE', q .. ':workers', worker) or 0)
     local lease = tonumber(call('HGET', q .. ':w:' .. worker, 'lease') or 0)

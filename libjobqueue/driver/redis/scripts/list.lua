@@ -19,7 +19,7 @@ local function is_live(consumer)
     return consumer:sub(1, 1) == 'w' and tonumber(call('ZSCORE', q .. ':workers', consumer:sub(2)) or 0) > now
 end
 
--- Entries of a stream that no live worker holds.
+-- Lists the entries of a stream that are not reserved by a live worker.
 local function pending(rank, p, after)
     local stream, from = q .. ':p' .. p, after and '(' .. after or '-'
     while #shown < limit do
@@ -61,7 +61,7 @@ local function undelivered(rank, p, after)
     end
 end
 
--- Jobs at rest by their time, later than `from` (nil: all), behind a time and id; `keep` says which. KEY: "time.id".
+-- Lists the records with a time in (from, to] that pass the filter `keep`. `after` is a "time.id" cursor.
 local function resting(set, rank, section, keep, from, to, after)
     local key = q .. set
     local at, id = (after or ''):match('^(%d+)%.(.*)$')
@@ -83,11 +83,11 @@ local function delayed(r)
     return r:byte(99) == 1
 end
 
-local function done(r) -- dead ones that are kept for a time stand in the same set
+local function done(r) -- :expiry also contains dead jobs with limited retention
     return r:byte(99) == 3
 end
 
--- rank 0 to 9: priorities from 9 down; section 0: given or taken back, 1: new, 2: due and not promoted.
+-- Ranks 0 to 9 are priorities 9 to 0. Sections: 0 requeued or rescued, 1 new, 2 due but not yet promoted.
 local function ready()
     for _, p in ipairs(priorities(q)) do
         local rank = 9 - p
@@ -107,12 +107,12 @@ local function ready()
     end
 end
 
--- Over all priorities, in push order; entries of two streams may have the same number. KEY: "entry.id".
+-- Lists reserved jobs of all priorities in push order. The cursor is "entry.id", as streams can share entry ids.
 local function reserved()
     local last_entry, last_id = (last or ''):match('^(%d+%-%d+)%.(.*)$')
     local heads = {}
 
-    -- The next of a stream that a live worker holds, behind the cursor.
+    -- Finds a stream's next entry after the cursor that is reserved by a live worker.
     local function advance(head)
         head.entry = nil
         while not head.entry do

@@ -43,7 +43,7 @@ while ARGV[at] do
     local i, count = tonumber(ARGV[at]), tonumber(ARGV[at + 2])
     local q, _, id, _, _, _, j = unpack(ARGV, 3 + 7 * i, 9 + 7 * i)
     if j:byte(2) % 2 == 1 and id_exists(q, id) then
-        verdicts[i] = 3 -- also if its time ends meanwhile: the guard was not asked
+        verdicts[i] = 3 -- final even if the id expires meanwhile, because the guard has not run
     else
         local good, value = run('guard', ARGV[at + 1], q, {unpack(ARGV, at + 3, at + 2 + count)}, CLUSTER)
         if not good then
@@ -62,7 +62,7 @@ local function recast(j, id)
         j:sub(15 + id_n)
 end
 
--- Where the promises in a job's header begin (driver/promises.h); nil: it has none.
+-- Returns the offset of the retention flags in a job's header, or nil if it has none.
 local function promises(j)
     if #j >= 14 then
         local _, _, id_n, name_n, unique_n, _, header_n = struct.unpack('<BBBBI2I4I4', j)
@@ -80,7 +80,7 @@ local function carry_over(old, j)
     return j:sub(1, to - 1) .. old:sub(from, from + 12) .. tracked .. j:sub(to + 14)
 end
 
--- Of the job `of`, which the push j replaces, if that wants its id remembered.
+-- If the replacing push j has a deduplication window, stores its id as an alias of the replaced job `of`.
 local function add_alias(q, p, id, j, of, enqueued, due)
     local from = promises(j)
     local remember = from and struct.unpack('>i8', j, from + 3) or 0
@@ -98,7 +98,7 @@ local function due_at(at_ms, delay, now, from, most)
     return math.max(now, most > 0 and math.min(due, from + most) or due)
 end
 
--- The follower is kept for the end of the holder.
+-- Stores the job as a successor, which waits until the owner releases the unique key.
 local function follow(q, p, most, id, at_ms, delay, unique, j)
     local now = clock()
     if not has_capacity(q, p) then
@@ -111,7 +111,7 @@ local function follow(q, p, most, id, at_ms, delay, unique, j)
     return 2, id
 end
 
--- What stands at rest or in its stream is put anew: with another body, and when it is due now.
+-- Stores the waiting job again with the new payload and due time.
 local function replace(q, p, most, id, at_ms, delay, unique, j, holder)
     local next_id, now = call('HGET', q .. ':successor', unique), clock()
     local follower = next_id and call('HGET', q .. ':jobs', next_id)
@@ -173,7 +173,7 @@ local function store(q, p, id, at_ms, delay, unique, j)
     return 0
 end
 
-if n > 0 then -- a push is refused when the server is out of memory
+if n > 0 then -- start with an allocating command, so that the push fails at maxmemory
     call('SETRANGE', KEYS[1] .. ':noop', 0, '')
 end
 for i = 0, n - 1 do

@@ -73,11 +73,11 @@ local function hand_out(k, p, entry, count, fields, mark, noted)
     keep_record(k)
 end
 
--- What was given back and taken back, as it stood.
+-- Reserves requeued and rescued entries in their original order.
 local function claim(k, p)
     local stream = KEYS[k] .. ':p' .. p
     local back = try('XPENDING', stream, GROUP, '-', '+', left, BACK)
-    if back.err then -- somebody has removed the stream
+    if back.err then -- the stream has been deleted
         begin_writes(KEYS[k])
         try('XGROUP', 'CREATE', stream, GROUP, '0', 'MKSTREAM')
         return
@@ -141,7 +141,7 @@ for k = 1, queues do
     answer[3 + k], large[k] = state[1] or '', state[2]
     script_only = script_only or large[k]
 end
--- A worker that takes nothing has no record.
+-- Start a lease for the native read only if it will return jobs.
 if native > 0 and (is_living(native) or has_new(KEYS[native] .. ':p' .. native_p)) then
     keep_record(native)
 end
@@ -168,7 +168,7 @@ local function serve()
 end
 serve()
 
--- Nobody stays behind whom no record names.
+-- Delete the consumer where the worker has neither a lease nor jobs, because nothing else would clean it up.
 for i = 1, #idle do
     local stream = idle[i][2]
     if not is_living(idle[i][1]) and #call('XPENDING', stream, GROUP, '-', '+', 1, consumer) == 0 then

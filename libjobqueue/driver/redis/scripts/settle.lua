@@ -28,7 +28,7 @@ if noted > 0 then
     awaited = call('EXISTS', q .. ':awaited') == 1
 end
 
--- entry => delivery count, of what the consumer holds between two entries
+-- Maps the consumer's pending entries in an id range to their delivery counts.
 local function owned(stream, low, high, n)
     local mine, from = {}, low
     while true do
@@ -111,7 +111,7 @@ if #routed > 0 then
     call('HDEL', q .. ':detail', unpack(traces))
 end
 
--- Most jobs that had a unique key have nothing else.
+-- Fast path for completed jobs that only need their unique key released.
 local left = {}
 for i = 1, #plans do
     local kind, p, entry, _, _, j = unpack(plans[i])
@@ -145,7 +145,7 @@ local function give_back(p, entry, to)
     given_back = true
 end
 
--- Error, history and outcome, behind kind, number and counters. What is kept of it beyond the hand-out: how far it came.
+-- Stores the error, history and result at the end of `op`, and keeps the progress reported during the delivery.
 local function note_texts(id, op, place)
     local traced, at_text = 0, 66
     local progress = place and noted > 0 and call('HGET', q .. ':cancel', 'o' .. place)
@@ -183,7 +183,7 @@ for i = 1, #left do
         local id, _, unique = identity(j, p .. '-' .. entry)
         free_unique(q, unique, id)
     elseif kind == 'P' then
-        call('DEL', q .. ':noop') -- it may be the first to write
+        call('DEL', q .. ':noop') -- allows the next write at maxmemory
         call('HSET', q .. ':cancel', 'o' .. p .. ':' .. entry, op:sub(2))
     else
         local id, flags, unique = identity(j, p .. '-' .. entry)
@@ -215,7 +215,7 @@ for i = 1, #left do
             traced = math.max(traced, note_texts(id, op, p .. ':' .. entry))
             counters = op:sub(10, 65)
             if kind == 'B' then
-                number = asked > 0 and 0 or number -- one that is to end is judged without delay
+                number = asked > 0 and 0 or number -- a job with a cancel request skips the delay
                 local due = now + math.max(number, 0)
                 s = standing_pack(traced + 2 * asked, deliveries, fence, enqueued, from, due, counters)
                 if number > 0 then
@@ -246,7 +246,7 @@ end
 if given_back then
     wake(q, 'ready')
 end
-for i = 1, #ends do -- those who wait hear where it stood and its id ('' = unknown)
+for i = 1, #ends do -- notify waiting clients of each job's location and id ('' = unknown)
     local p, entry, op, j = unpack(ends[i], 1, 4)
     local id = j and identity(j, p .. '-' .. entry) or op:sub(2)
     call('XADD', q .. ':ended', 'MAXLEN', '~', 1000, '*', p .. ':' .. entry, id)

@@ -22,7 +22,7 @@ local function trace(q, id)
     return all[1] and 'e' .. all[1] or '', all[2] or '', all[3] and 'o' .. all[3] or ''
 end
 
--- 1: delayed and 2: reserved are seen as ready when their time has come.
+-- A stream entry is reported as reserved (2) while its worker's lease is valid, and otherwise as ready (0).
 local function show_entry(cursor, name, q, p, entry, count, consumer, j, s)
     local id, state, worker, alive = identity(j, p .. '-' .. entry), 0, '', 0
     local err, history, outcome = trace(q, id)

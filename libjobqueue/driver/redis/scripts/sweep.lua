@@ -5,7 +5,7 @@
 --   KEYS[1]  base key of the queue
 --   ARGV[1]  lease in milliseconds for restored worker records
 -- Returns the number of repairs.
-local STEPS, STEP = 10, 100 -- jobs looked at in one go, bodies included
+local STEPS, STEP = 10, 100 -- limits the scan, because HSCAN also returns the job bodies
 local q, lost, unlisted, astray, now = KEYS[1], {}, {}, {}, clock()
 local sets = {':delayed', nil, ':expiry', ':dead'}
 
@@ -43,10 +43,10 @@ local function look_at(id, r)
     end
 end
 
--- Answers from where to go on.
+-- Finds records that are missing from their sorted set. Returns the cursor for the next call.
 local function find_astray()
     local dead, done = call('ZCARD', q .. ':dead'), call('ZCARD', q .. ':expiry')
-    local known = call('ZCARD', q .. ':delayed') + math.max(dead, done) -- dead ones may be in both
+    local known = call('ZCARD', q .. ':delayed') + math.max(dead, done) -- dead jobs may be in both sets
     if call('HLEN', q .. ':jobs') <= known then
         return '0'
     end

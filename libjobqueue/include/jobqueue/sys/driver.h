@@ -1,13 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * The contract between the library and a store, for people who write drivers.
- * doc/driver-contract.md says in prose what each operation must guarantee; tests/contract/ shows
- * it. A driver holds no policy: it never decodes a header (but for its promises) or body, never
- * counts tries and never retries on its own account beyond the store's own transient refusals. The
- * front (driver/driver.c) checks arguments and sizes before a driver sees them.
+ * The interface that a store driver implements. doc/driver-contract.md specifies the guarantees of
+ * each operation, and tests/contract/ verifies them.
  *
- * Memory: every slice handed in is borrowed for the call; everything handed out lies in the batch's
- * arena.
+ * A driver contains no policy. It does not count tries, and it treats headers and bodies as opaque
+ * bytes, except for the retention flags (driver/retention_flags.h). It retries only transient store
+ * errors such as deadlocks. The store layer (driver/store_ops.c) validates arguments and sizes
+ * before it calls the driver.
+ *
+ * Input slices are borrowed for the duration of the call. Output is allocated in the caller's
+ * batch. A slice is "absent" if its pointer is NULL.
  */
 #ifndef JOBQUEUE_SYS_DRIVER_H
 #define JOBQUEUE_SYS_DRIVER_H
@@ -19,64 +21,65 @@ JOBQ_BEGIN_DECLS
 
 #define JOBQ_DRIVER_ABI 1
 
-/* One hand-out, as the store knows it. Opaque to everybody else; all zero = none. */
+/* Identifies one delivery of a job. Only the driver interprets it. All zeros means none. */
 typedef struct {
     uint64_t word[3];
 } jobq_lease_token;
 
 typedef struct {
-    int64_t deliveries; /* hand-outs; the store raises it at each reserve */
+    int64_t deliveries; /* incremented by the store at each reservation */
     int64_t failures, crashes, releases, losses;
-    int64_t exceptions;      /* failures that were throws (max_exceptions) */
-    int64_t parks;           /* times put aside for want of a handler */
-    int64_t parked_since_ms; /* store clock of the first of them, 0 = not parked */
+    int64_t exceptions;      /* failures caused by an exception (for max_exceptions) */
+    int64_t parks;           /* times postponed because no handler was registered */
+    int64_t parked_since_ms; /* store time of the first such postponement, 0 = none */
 } jobq_counters;
 
-/* States as drivers store them: 0 ready, 1 delayed, 2 reserved, 3 done, 4 dead (jobq_state). */
-
-/* A job as it comes out of a store. */
+/* A job as read from a store. `state` is a jobq_state. */
 typedef struct jobq_record {
     struct jobq_record *next;
     jobq_slice id, queue, name, header, body, unique;
-    jobq_lease_token token; /* reserve and held only */
+    jobq_lease_token token; /* set only by exchange and held */
     jobq_counters counters;
-    int64_t fence; /* grows with every hand-out, for life */
-    /* base: what relative deadlines count from (enqueue, replay or replacement) */
+    int64_t fence; /* increases with every delivery and is never reset */
+    /* Relative deadlines count from base_at_ms: the last enqueue, manual retry or replacement. */
     int64_t enqueued_at_ms, base_at_ms;
     int64_t available_at_ms, reserved_until_ms, died_at_ms;
     int32_t version;
     uint8_t priority, state, reason;
-    bool taken_back; /* comes from an expired worker */
-    uint8_t cancel;  /* JOBQ_CANCEL_*: asked for since it was handed out (reserve, held, find) */
-    /* find and lists only */
+    bool taken_back; /* the job was rescued from an expired worker */
+    uint8_t cancel;  /* pending JOBQ_CANCEL_* request; set by exchange, held and find */
+    /* Set only by find and list: */
     jobq_slice reserved_by; /* worker id */
     jobq_slice error;       /* last error record */
-    jobq_slice outcome;     /* as settled last: progress while held, then the result */
-    int64_t keep_until_ms;  /* done and dead: when it is collected, 0 = never */
+    jobq_slice outcome;     /* the latest progress while reserved, then the result */
+    int64_t keep_until_ms;  /* when a done or dead job is purged, 0 = never */
     jobq_slice *history;    /* entries, oldest first */
     size_t history_count;
     jobq_slice cursor; /* list only: the value of `after` that continues after this job */
 } jobq_record;
 
-/* Where records are put. Owned by the caller; drivers use the functions below. */
+/* Receives a driver's output. The caller owns it; the driver fills it with the functions below. */
 typedef struct jobq_batch jobq_batch;
 JOBQ_API jobq_record *jobq_batch_add(jobq_batch *batch); /* zeroed; NULL: no memory */
-/* p NULL: no memory */
+/* Copies bytes into the batch. Returns an absent slice if out of memory. */
 JOBQ_API jobq_slice jobq_batch_copy(jobq_batch *batch, const void *p, size_t n);
 JOBQ_API void *jobq_batch_alloc(jobq_batch *batch, size_t n); /* aligned, zeroed */
 
 /* ---- push ------------------------------------------------------------------------------------ */
 
-/* What becomes of a push whose unique key is held (rule B6). */
+/* What a push does if another job owns its unique key. */
 enum {
     JOBQ_DUPLICATE_KEEP, /* nothing is stored */
-    /* A waiting holder takes this push's name, version, priority, header, body and due time, and
-     * its counters begin anew; its id, enqueue time and history stay. Is it with a worker, one
-     * follower is kept for it, in the same way: it stands among the delayed ones, nobody gets
-     * it, and in the step in which the holder gives the key up it takes the key and waits for
-     * its own due time. What was promised to either push is kept: doc/driver-contract.md. */
+    /* If the key's owner is waiting, it takes this push's name, version, priority, header, body and
+     * due time, and its counters are reset. It keeps its id, enqueue time and history.
+     *
+     * If the owner is reserved, the push creates or replaces the owner's single successor. A
+     * successor counts as delayed and cannot be reserved. It takes over the key atomically when the
+     * owner releases it, and then waits for its own due time.
+     *
+     * The retention flags of both pushes are preserved (doc/driver-contract.md). */
     JOBQ_DUPLICATE_REPLACE,
-    JOBQ_DUPLICATE_ERROR /* as KEEP; a request's statement answers "duplicate", not "held" */
+    JOBQ_DUPLICATE_ERROR /* like KEEP, but a tx_statement reports "duplicate" instead of "held" */
 };
 
 typedef struct jobq_push {
@@ -84,40 +87,45 @@ typedef struct jobq_push {
     int32_t version;
     uint8_t priority;
     uint8_t on_duplicate; /* JOBQ_DUPLICATE_*; KEEP without a key */
-    /* REPLACE: due at most so long after the holder's (or follower's) enqueue; 0 = no limit */
+    /* REPLACE: maximum time from the replaced job's enqueue to its due time; 0 = no limit */
     int64_t max_wait_ms;
-    /* Stored only if the store finds it true in the same step: the first column of the first row
-     * is neither NULL, 0 nor an empty text (Redis: the script returns neither nil, false nor 0).
-     * NULL = none. */
+    /* An optional condition, evaluated atomically with the push. The job is stored only if the
+     * first column of the first row is not NULL, 0 or an empty string. On Redis the script must not
+     * return nil, false or 0. */
     const jobq_statement *guard;
-    /* Made for this push: no job can have it yet, and looking for one may be left out. */
+    /* The id was generated for this push, so the driver may skip the duplicate check. */
     bool fresh_id;
-    /* Of a request: an id that exists is answered as "held", not as "duplicate". */
+    /* tx_statement only: report an existing id as "held" instead of "duplicate". */
     bool idempotent;
-    int64_t delay_ms; /* from the store's now; <= 0: ready */
+    int64_t delay_ms; /* relative to the store's clock; <= 0 means ready now */
     int64_t at_ms;    /* absolute, 0 = use delay_ms; a past time = now */
-    /* answer */
-    /* 0 stored; 1 key held (holder = whose it is); 2 key held and replaced (holder = what was
-     * replaced, or this push's id for a new follower); JOBQ_EEXISTS; JOBQ_EFULL (the queue's
-     * capacity is reached); JOBQ_EGUARD. Judged in this order: id, guard, key, capacity. */
+    /* Output: */
+    /* The driver checks the id, the guard, the unique key and the capacity, in that order.
+     *   0             stored
+     *   1             key conflict; `holder` is the id of the key's owner
+     *   2             replaced; `holder` is the id of the replaced job or the new successor
+     *   JOBQ_EEXISTS  the id exists
+     *   JOBQ_EGUARD   the guard is false
+     *   JOBQ_EFULL    the queue is at its capacity */
     int result;
     char holder[129];
 } jobq_push;
 
-/* ---- cancelling and control (rules L1 to L3) ------------------------------------------------- */
+/* ---- cancellation and control ---------------------------------------------------------------- */
 
 enum { JOBQ_CANCEL_NONE, JOBQ_CANCEL_SOFT, JOBQ_CANCEL_HARD };
 
-/* A job is to end: one that waits becomes dead with that reason, of one that is held the wish is
- * noted (a hard one is never softened) until the hand-out has been settled as done or dead. */
+/* Cancels a job. A waiting job becomes dead with the given reason. For a reserved job, the request
+ * is recorded until the job is done or dead. A soft request never replaces a hard one. */
 typedef struct {
     jobq_slice id;
     bool hard;
     uint8_t reason;
     int64_t keep_ms;                /* see JOBQ_OP_DEAD */
-    jobq_slice history;             /* entry of the death, absent = none */
+    jobq_slice history;             /* history entry to append, absent = none */
     const struct jobq_push *follow; /* see jobq_settlement */
-    /* answer: JOBQ_EEXISTS it is held, noted; 0 dead now; JOBQ_ENOTFOUND neither waits nor runs */
+    /* Output: 0 if the job is now dead, JOBQ_EEXISTS if it is reserved and the request was
+     * recorded, JOBQ_ENOTFOUND if it is neither waiting nor reserved. */
     int result;
 } jobq_cancelling;
 
@@ -129,14 +137,14 @@ typedef struct jobq_pause {
     int64_t until_ms; /* store clock, 0 = until resumed */
 } jobq_pause;
 
-/* What workers are asked to do. Whatever is done, the answers say how it stands after it. */
+/* Reads or changes pauses and restart requests. The output describes the state after the change. */
 typedef struct {
     int what;         /* JOBQ_CONTROL_* */
-    jobq_slice queue; /* PAUSE, RESUME: absent = all, which is a pause of its own */
+    jobq_slice queue; /* PAUSE, RESUME: absent = the global pause, separate from per-queue ones */
     int64_t ttl_ms;   /* PAUSE: 0 = until resumed */
     jobq_batch *out;
-    /* answers */
-    jobq_pause *pauses; /* those that have not run out, in the batch's arena */
+    /* Output: */
+    jobq_pause *pauses; /* unexpired pauses, allocated in the batch */
     int64_t generation; /* grows with every RESTART, 0 = never */
     int64_t control;    /* see jobq_exchange */
     int64_t now_ms;
@@ -145,82 +153,83 @@ typedef struct {
 /* ---- exchange -------------------------------------------------------------------------------- */
 
 enum {
-    JOBQ_OP_DONE, /* gone (keep_ms > 0: kept as done so long, with `outcome`) */
-    JOBQ_OP_BACK, /* back on the queue, delay_ms from now, counters as given; stands by due time */
-    JOBQ_OP_GIVE_BACK, /* as if never taken: place kept, counters but deliveries unchanged */
-    /* reason as given; unique key freed, died_at = now; keep_ms > 0: until then it can be put back,
-     * from then on maintain collects it */
+    JOBQ_OP_DONE,      /* delete the job, or retain it as done with `outcome` if keep_ms > 0 */
+    JOBQ_OP_BACK,      /* make the job available again after delay_ms, with the given counters */
+    JOBQ_OP_GIVE_BACK, /* undo the reservation; position and counters (except deliveries) stay */
+    /* Mark the job dead with the given reason and release its unique key. If keep_ms > 0, the job
+     * can be retried for that long and is then purged by maintenance. */
     JOBQ_OP_DEAD,
-    JOBQ_OP_FREE_KEY, /* stays with its holder under the same token; its unique key is free */
-    JOBQ_OP_PROGRESS  /* stays with its holder; `outcome` is shown by find until it ends */
+    JOBQ_OP_FREE_KEY, /* release the unique key; the job stays reserved under the same token */
+    JOBQ_OP_PROGRESS  /* store `outcome` as progress; the job stays reserved */
 };
 
 typedef struct {
     jobq_lease_token token;
     jobq_slice id, queue;
     int64_t delay_ms, keep_ms;
-    jobq_counters counters; /* BACK, DEAD: the new values (deliveries is ignored) */
+    jobq_counters counters; /* RETRY, DEAD: the new values (deliveries is ignored) */
     jobq_slice error;       /* replaces the last error; absent = keep what is there */
     jobq_slice history;     /* appended, the last 10 are kept; absent = none */
-    jobq_slice outcome;     /* DONE with keep_ms, DEAD, PROGRESS: opaque bytes for those who look */
-    /* A job that is stored in the same step when the settlement holds (not when the lease is lost);
-     * NULL = none. One whose id exists already is not stored again. */
+    jobq_slice outcome;     /* DONE with keep_ms, DEAD, PROGRESS: opaque result or progress */
+    /* An optional failure-hook job, inserted atomically with a successful settlement. It is skipped
+     * if its id already exists. */
     const struct jobq_push *follow;
     uint8_t op, reason;
-    bool keep_bare; /* DONE with keep_ms: without its body (an id to be remembered) */
-    /* answer: 0, JOBQ_ELEASE (nothing changed), JOBQ_EINVAL (the store refused a value) */
+    bool keep_bare; /* DONE with keep_ms: drop the body and retain the id for deduplication */
+    /* Output: 0, JOBQ_ELEASE (nothing changed) or JOBQ_EINVAL (the store rejected a value). */
     int result;
 } jobq_settlement;
 
 typedef struct {
-    jobq_slice worker; /* id of the worker's record, which renew made */
-    int64_t lease_ms;  /* the length it asks for */
+    jobq_slice worker; /* the id that the worker registered with renew */
+    int64_t lease_ms;  /* requested lease duration */
     jobq_settlement *settle;
     size_t settle_count;
-    const jobq_slice *queues; /* in the order to serve; 0 = settle only */
+    const jobq_slice *queues; /* in priority order; none = settle only */
     size_t queue_count;
-    size_t want;            /* reserve at most so many ... */
-    size_t want_taken_back; /* ... of which at most so many taken back from expired workers */
-    size_t want_bytes;      /* stop reserving after so many body bytes (at least one job) */
-    jobq_batch *out;        /* reserved jobs are added here, best first */
-    bool ask_passed_by;     /* `passed_by` is wanted even if it takes one more look */
+    size_t want;            /* maximum number of jobs to reserve */
+    size_t want_taken_back; /* maximum number of rescued jobs among them */
+    size_t want_bytes;      /* stop after this many body bytes, but reserve at least one job */
+    jobq_batch *out;        /* receives the reserved jobs in execution order */
+    bool ask_passed_by;     /* compute `skipped_locked` even if that costs another query */
     /* If running_count > 0, replaces the worker's running list (see jobq_renewal) as durably as the
      * settlements. A job that this exchange settles must not leave the stored list before its
      * settlement is stored. The lease is not extended. */
     const jobq_lease_token *running;
     size_t running_count;
-    /* answers */
+    /* Output: */
     /* The running list was stored. False if the worker has no record, or if any of its jobs were
      * rescued since its last renewal: the caller must then not start the listed jobs. */
     bool running_stored;
     int64_t now_ms;      /* store clock */
-    int64_t next_due_ms; /* store clock: when maintain has something to do, 0 = nothing known */
-    int64_t control;     /* changes with every change of control and with every noted cancel */
-    bool settled;        /* when the call fails: were the settlements made durable before? */
-    /* when it is known: nothing ready was left behind those reserved (spares the caller one more
-     * look) */
+    int64_t next_due_ms; /* store time at which maintenance is next due, 0 = unknown */
+    /* control version; changes with each pause, resume, restart and cancel request */
+    int64_t control;
+    bool settled; /* after an error: whether the settlements were committed anyway */
+    /* The queues are known to have no more ready jobs, which saves the caller a poll. */
     bool exhausted;
-    /* none was reserved though some are ready: somebody has them locked (rule C6: the queue is not
-     * empty) */
+    /* Nothing was reserved because another transaction has locked the ready jobs. The caller must
+     * not treat the queues as empty. */
     bool passed_by;
 } jobq_exchange;
 
 /* ---- the worker's lease ---------------------------------------------------------------------- */
 
-/* JOBQ_ELEASE: the record had lapsed and its jobs were taken; a new one was begun. */
+/* A worker's heartbeat. renew returns JOBQ_ELEASE if the lease had expired and jobs were rescued;
+ * the worker then has a new lease. */
 typedef struct {
     jobq_slice worker;
     int64_t lease_ms;
-    /* hand-outs whose loss would count as a crash; replaces the list */
+    /* Replaces the running list: the deliveries that count as crashed if the lease expires. */
     const jobq_lease_token *running;
     size_t running_count;
-    /* Who it is; absent host = leave the record's description as it is. In queues and names each
-     * entry is followed by '\n' ("name@version\n"). */
+    /* Describes the worker. If `host` is absent, the stored description is kept. Each entry in
+     * `queues` and `names` (the handlers, as "name@version") ends with a newline. */
     jobq_slice host, queues, names;
     int64_t pid, processes;
-    /* answers */
+    /* Output: */
     int64_t now_ms;
-    int64_t held;    /* hand-outs the store holds for this worker */
+    int64_t held;    /* number of jobs reserved by this worker */
     int64_t control; /* as in jobq_exchange */
 } jobq_renewal;
 
@@ -231,36 +240,37 @@ typedef struct jobq_worker_record {
 } jobq_worker_record;
 JOBQ_API jobq_worker_record *jobq_batch_add_worker(jobq_batch *batch);
 
-/* ---- waiting, maintenance, looking ----------------------------------------------------------- */
+/* ---- waiting, maintenance and inspection ----------------------------------------------------- */
 
 enum {
     JOBQ_WAIT_TIMEOUT = 0,
-    JOBQ_WAIT_JOBS = 1 /* look: something may be ready or due */,
+    JOBQ_WAIT_JOBS = 1 /* a job may be ready or due */,
     JOBQ_WAIT_WOKEN = 2,  /* wake_fd is readable */
-    JOBQ_WAIT_CONTROL = 3 /* the control value may no longer be `control` of the wait */
+    JOBQ_WAIT_CONTROL = 3 /* the control version may have changed */
 };
 
 typedef struct {
     const jobq_slice *queues;
     size_t queue_count;
     int64_t timeout_ms;     /* -1 = no limit */
-    int64_t poll_ms;        /* longest wait between looks where the store cannot wake us */
+    int64_t poll_ms;        /* maximum polling interval if the store has no notifications */
     int wake_fd;            /* -1 = none; the driver polls it and does not read it */
-    const int64_t *control; /* the value the caller knows: another one ends the wait; NULL = none */
-    /* Also ends (JOBQ_WAIT_JOBS) when that one may have ended; absent = none. Without queues
-     * (queue_count 0) jobs end it not at all, and `queues` names the one queue where it stands
-     * (NULL = not known). */
+    const int64_t *control; /* last seen control version; a change ends the wait. NULL = ignore */
+    /* An optional job id. The wait also returns JOBQ_WAIT_JOBS when this job may have finished. If
+     * queue_count is 0, other jobs do not end the wait, and `queues` points to this job's queue or
+     * is NULL if that is unknown. */
     jobq_slice job;
 } jobq_wait;
 
 typedef struct {
-    size_t limit;     /* handle at most so many jobs */
-    int64_t loss_cap; /* so many losses in a row count as one crash */
-    bool take_back;   /* false: leave expired workers alone (grace after an outage) */
-    /* History entry of a job that comes back as a crash: `lost_head`, the length of the worker's
-     * id as one byte, the id, `lost_tail`. Absent head = none. */
+    size_t limit;     /* maximum number of jobs to process */
+    int64_t loss_cap; /* this many consecutive losses count as one crash */
+    bool take_back;   /* rescue jobs of expired workers; false just after an outage */
+    /* Template of the history entry for a rescue that counts as a crash: `lost_head`, the length of
+     * the worker id as one byte, the id, `lost_tail`. If the head is absent, no entry is
+     * written. */
     jobq_slice lost_head, lost_tail;
-    /* answers */
+    /* Output: */
     size_t handled;
     bool more; /* the limit was reached: call again soon */
     int64_t now_ms, next_due_ms;
@@ -272,159 +282,159 @@ typedef struct {
     uint8_t state, reason; /* reason 0 = any */
     int64_t older_than_ms; /* dead: died_at <= now - this; 0 = any */
     size_t limit;
-    jobq_slice after; /* cursor that an earlier page gave; absent = first page */
+    jobq_slice after; /* cursor from the previous page; absent = first page */
     bool keys_only;   /* leave out header, body, error, history */
     jobq_batch *out;
-    /* answers, in the batch's arena: cursor of the next page, absent on the last; cursor behind the
-     * last job shown, also on the last page, absent when none was shown */
+    /* Output: `next` is the cursor of the next page and is absent on the last page. `last` is the
+     * cursor of the last job returned and is absent if the page is empty. */
     jobq_slice next, last;
 } jobq_listing;
 
-/* How many jobs a queue may hold: ready + delayed + reserved + dead; hidden queues have none. */
+/* Reads or sets a queue's capacity, which limits the sum of its ready, delayed, reserved and dead
+ * jobs. Internal queues are unlimited. */
 typedef struct {
     jobq_slice queue;
     int64_t value;     /* 0 = no limit */
     bool read;         /* change nothing */
-    bool only_if_none; /* nothing is changed where one was ever set */
-    /* answer: the one that holds now */
+    bool only_if_none; /* keep the capacity if one was ever set */
+    /* Output: the capacity now in effect. */
     int64_t capacity;
 } jobq_limit;
 
-/* What happened on a queue in one minute, added to what the store has of it (rule N1). */
+/* The metrics of one queue for one minute. add_metrics adds them to the stored values. */
 enum { JOBQ_MINUTE_COUNTS = 7, JOBQ_MINUTE_BUCKETS = 24 };
 typedef struct jobq_minute {
     struct jobq_minute *next;
     jobq_slice queue;
     int64_t minute; /* minutes since 1970 by the store's clock */
-    /* pushed (booked at the first hand-out under the enqueue minute), done, failed, retried,
-     * crashed, released, timed out */
+    /* In order: pushed, done, failed, retried, crashed, released, timed out. A push is counted at
+     * the job's first delivery, under the minute of its enqueue. */
     int64_t counts[JOBQ_MINUTE_COUNTS];
-    int64_t run_ms[JOBQ_MINUTE_BUCKETS]; /* handlers that ran so long: bucket i up to 2^i ms */
+    int64_t run_ms[JOBQ_MINUTE_BUCKETS]; /* run time histogram; bucket i is up to 2^i ms */
 } jobq_minute;
 
-/* Minutes of a queue, oldest first; kept 24 h. */
+/* Reads a queue's metrics, oldest first. Stores retain them for 24 hours. */
 typedef struct {
     jobq_slice queue;
     int64_t from_minute;
     jobq_batch *out;
-    jobq_minute *minutes; /* answer, in the batch's arena */
+    jobq_minute *minutes; /* output, allocated in the batch */
     int64_t now_ms;
 } jobq_minutes;
 
 typedef struct {
     int64_t ready, delayed, reserved, dead, capacity;
-    int64_t oldest_ready_at_ms; /* since when the longest waiting ready job is ready; 0 = none */
+    int64_t oldest_ready_at_ms; /* when the oldest ready job became ready; 0 = none */
     int64_t now_ms;
 } jobq_counts;
 
 enum { JOBQ_MEND_RETRY = 0, JOBQ_MEND_FORGET = 1 };
 
-/* Dead jobs to put back or to forget, stored as one where the store can; each is judged singly. */
+/* Retries or deletes dead jobs, in one transaction if the store supports it. */
 typedef struct {
-    int what;     /* JOBQ_MEND_* */
-    bool dry_run; /* say what would be done */
+    int what;     /* the action: one of the constants above */
+    bool dry_run; /* compute the results without changing anything */
     const jobq_slice *ids;
     size_t count; /* at most max_batch */
-    /* answers: 0, JOBQ_ENOTFOUND (no dead job of that id), JOBQ_EEXISTS (its unique key is held),
-     * JOBQ_ELIMIT (retry: its retention is over) */
+    /* Output, one per id: 0 or JOBQ_ENOTFOUND (no such dead job). A retry can also give
+     * JOBQ_EEXISTS (another job owns the unique key) or JOBQ_ELIMIT (the retention has expired). */
     int *results;
 } jobq_mending;
 
-/* Removes waiting jobs of a queue (ready and delayed, not what is held), oldest first. */
+/* Deletes the ready and delayed jobs of a queue, oldest first. */
 typedef struct {
     jobq_slice queue;
     size_t limit;
-    /* answers */
+    /* Output: */
     size_t cleared;
     bool more;
 } jobq_clearing;
 
-/* Looks whether every job stands in exactly one state (rule F1), a page a call. Each page is one
- * atomic look, so that traffic beside it does not show; hidden queues are looked at like others. */
+/* An inconsistent job found by an audit. The audit verifies that every job is in exactly one state,
+ * also in internal queues. Each call reads one page atomically, so concurrent activity causes no
+ * false reports. */
 typedef struct jobq_stray {
     struct jobq_stray *next;
     jobq_slice id, queue;
-    unsigned states; /* those it stands in, 1 << state each; 0: in none */
-    /* It is reserved, and no record of a worker says by whom: nothing would ever take it back. */
+    unsigned states; /* bit mask (1 << state) of the states that the job is in */
+    /* The job is reserved, but its worker has no record and thus no lease that could expire. */
     bool ownerless;
 } jobq_stray;
 typedef struct {
     jobq_slice queue;
-    size_t limit;     /* look at about so many jobs, 1 to 1000 */
-    jobq_slice after; /* cursor that the page before gave; absent = from the beginning */
+    size_t limit;     /* approximate number of jobs to check, 1 to 1000 */
+    jobq_slice after; /* cursor from the previous page; absent = first page */
     jobq_batch *out;
-    /* answers, texts and strays in the batch's arena */
-    int64_t seen[5]; /* jobs looked at that stand in one state, by state */
+    /* Output, allocated in the batch: */
+    int64_t seen[5]; /* number of consistent jobs per state */
     jobq_stray *strays;
     jobq_slice next; /* absent: this was the last page */
 } jobq_audit;
 
-/* What the store itself says of how it is set up (rule N5): durability, eviction, versions, missing
- * indexes, what its user may do. */
+/* Findings about a store's configuration: durability, eviction, versions, indexes and
+ * privileges. */
 enum { JOBQ_REMARK_OK, JOBQ_REMARK_NOTE, JOBQ_REMARK_PROBLEM };
 typedef struct jobq_remark {
     struct jobq_remark *next;
     int grade;
-    /* stable word ("durability"), what is so, and what to do about it (NULL: nothing); constant
-     * or in the batch's arena */
+    /* A stable name such as "durability", a description, and the remedy or NULL. The strings are
+     * static or allocated in the batch. */
     const char *check, *text, *advice;
 } jobq_remark;
 typedef struct {
     jobq_batch *out;
-    jobq_remark *remarks, *last; /* answers (driver/common.h: jobq__remark) */
+    jobq_remark *remarks, *last; /* output; append with jobq__remark (driver/common.h) */
 } jobq_examination;
 
-/* ---- the caller's own work in the store ------------------------------------------------------ */
+/* ---- application statements ------------------------------------------------------------------ */
 
-/* A statement of the caller's that is carried out only if the hand-out is current, with nobody
- * between (rule O1). On SQL in a transaction of its own; Redis rolls nothing back when the
- * script fails. */
+/* Executes an application's statement atomically with a check that the lease token is still valid.
+ * SQL stores use one transaction. Redis does not roll back a script that fails. */
 typedef struct {
     jobq_slice worker, id, queue;
     jobq_lease_token token;
     jobq_statement statement;
     jobq_batch *out;
-    /* answers: 0 or JOBQ_ELEASE; first column of the first row (bytes in the batch's arena),
-     * else the number of rows changed */
+    /* Output: `result` is 0 or JOBQ_ELEASE. `value` is the first column of the first row, or the
+     * number of changed rows if no row was returned. */
     int result;
     jobq_param value;
 } jobq_effect;
 
-/* The store's own statement for a push, or for the end of a held job, to be carried out by the
- * caller in a transaction of its own (rules B8, O1). Exactly one of push and done is given. */
+/* Builds a statement that pushes a job or completes a reserved one. The application executes it in
+ * its own transaction. Exactly one of `push` and `done` is set. */
 typedef struct {
     const jobq_push *push;
     const jobq_settlement *done;
-    jobq_slice worker; /* done */
+    jobq_slice worker; /* used with `done` */
     jobq_batch *out;
-    jobq_statement statement; /* answer, in the batch's arena */
+    jobq_statement statement; /* output, allocated in the batch */
 } jobq_request;
 
 /* ---- opening --------------------------------------------------------------------------------- */
 
-/* An option of the client library's own, as the DSN gives it. */
+/* A DSN option that is passed through to the client library. */
 typedef struct {
     const char *name, *value;
 } jobq_driver_option;
 
-/* What a store is opened with. It outlives the store; texts end with a NUL. */
+/* The configuration of a store. It outlives the store, and its strings are NUL-terminated. */
 typedef struct {
     const char *scheme; /* "sqlite" */
-    /* decoded parts of the DSN; path without its leading "/" rules applied */
+    /* Percent-decoded parts of the DSN. After a host, `path` has no leading slash. */
     jobq_slice user, password, host, path;
     int port;     /* 0 = default */
     bool migrate; /* create and migrate the schema when needed */
     int64_t read_timeout_ms;
-    /* Options that only some stores have (the driver's `options` names them); NULL = its
-     * default. */
+    /* Driver-specific options (see jobq_driver.options). NULL selects the default. */
     int64_t connect_timeout_ms;
     const char *synchronous;
-    const char *prefix, *schema;     /* what keys begin with; the schema that holds the tables */
+    const char *prefix, *schema;     /* key prefix; SQL schema of the tables */
     const char *ca, *cert, *key;     /* files in PEM form, NULL = none */
-    bool verify;                     /* TLS: certificate and name of the server must be right */
+    bool verify;                     /* verify the server's TLS certificate and host name */
     bool verify_explicit;            /* `verify` was set by the user and is not just the default */
-    bool listen;                     /* false: no state of the session may be used, poll instead */
-    const jobq_driver_option *extra; /* what `takes` took, in the order given */
+    bool listen;                     /* false: use no session state and poll instead */
+    const jobq_driver_option *extra; /* client library options, in DSN order */
     size_t extra_count;
 } jobq_driver_config;
 
@@ -433,67 +443,71 @@ enum {
     JOBQ_FEATURE_WAKE = 2,   /* wait is ended by a push, not by polling */
     JOBQ_FEATURE_PRIORITY = 4,
     JOBQ_FEATURE_UNIQUE = 8,
-    JOBQ_FEATURE_ATOMIC_BATCH = 16, /* a push of many is stored as one */
-    /* the path is a file's: made absolute, not to be open elsewhere while a pool forks */
+    JOBQ_FEATURE_ATOMIC_BATCH = 16, /* a batch push is all or nothing */
+    /* The path names a file. It is made absolute and must not be open elsewhere when a pool
+     * forks. */
     JOBQ_FEATURE_FILE = 32,
-    /* what comes back to a queue stands there by its due time; without it: where it was put back */
+    /* Retried jobs are ordered by due time, rather than by when they reentered the queue. */
     JOBQ_FEATURE_DUE_ORDER = 64,
-    JOBQ_FEATURE_HOST_CLOCK =
-        128,                   /* the store's clock is this host's (and leases its boot clock) */
-    JOBQ_FEATURE_EFFECT = 256, /* guard and effect: the store can carry out a statement */
-    JOBQ_FEATURE_REQUEST = 512 /* request: statements for the caller's own transaction */
+    JOBQ_FEATURE_HOST_CLOCK = 128, /* uses this host's clock (the boot clock for leases) */
+    JOBQ_FEATURE_EFFECT = 256,     /* supports guards and execute_fenced */
+    JOBQ_FEATURE_REQUEST = 512     /* supports tx_statement */
 };
 
-/* Functions return 0 or a negative code with the record set (util/error.h: jobq__error_set). Every
- * call ends by its deadline. None may leave a statement, transaction or lock behind. */
+/* A driver's operation table. Operations return 0, or set the last error (jobq__error_set) and
+ * return its negative code. Each call must finish by its deadline and must leave no statement,
+ * transaction or lock open. */
 typedef struct jobq_driver {
     uint32_t abi; /* JOBQ_DRIVER_ABI */
     size_t size;  /* sizeof(jobq_driver) */
     const char *name;
     const char *schemes; /* "postgresql postgres" */
     uint64_t features;
-    size_t max_batch; /* settlements + wanted of one exchange, items of one push */
+    size_t max_batch; /* maximum jobs per push, or settled plus reserved per exchange */
     size_t max_body;
-    /* The connection options of those that only some stores have which this one has, separated by
-     * blanks: "prefix ca cert". Others are refused by the front. */
+    /* The supported driver-specific options, separated by spaces: "prefix ca cert". The store layer
+     * rejects the others. */
     const char *options;
-    /* Is that an option of the client library, to be handed on as it is? NULL = none are. */
+    /* Returns whether the client library accepts this option. May be NULL. */
     bool (*takes)(const char *name);
-    /* Those of them that a misspelled name is compared with, ended by NULL; NULL = none. */
+    /* NULL-terminated list of client library options for spelling suggestions. May be NULL. */
     const char *const *own;
 
     /* --- required --- */
     int (*open)(const jobq_driver_config *config, void **store_out);
-    void (*close)(void *store);  /* NULL is fine */
-    void (*forget)(void *store); /* in a forked child: drop it without a word on the wire */
-    int (*schema)(void *store);  /* create and migrate; safe when two start at once */
+    void (*close)(void *store);  /* accepts NULL */
+    void (*forget)(void *store); /* after fork: frees the handle without sending anything */
+    int (*schema)(void *store);  /* creates or migrates the schema; safe to run concurrently */
     int (*push)(void *store, jobq_push *items, size_t n);
     int (*exchange)(void *store, jobq_exchange *x);
     int (*renew)(void *store, jobq_renewal *r);
-    /* the worker ends: its record goes if it holds nothing */
+    /* Deregisters a worker. Its record is deleted only if it has no reserved jobs. */
     int (*leave)(void *store, jobq_slice worker);
-    /* id, queue, token of each hand-out */
+    /* Lists the id, queue and token of each job that the worker has reserved. */
     int (*held)(void *store, jobq_slice worker, jobq_batch *out);
-    int (*workers)(void *store, jobq_batch *out); /* live worker records (jobq_batch_add_worker) */
+    /* Lists the workers that are alive or still have reserved jobs (jobq_batch_add_worker). */
+    int (*workers)(void *store, jobq_batch *out);
     int (*wait)(void *store, const jobq_wait *w); /* JOBQ_WAIT_* or an error */
     int (*maintain)(void *store, jobq_maintenance *m);
-    /* JOBQ_ENOTFOUND; queue absent = any, given = it is there or nowhere */
+    /* Finds a job in `queue`, or in any queue if that is absent. May return JOBQ_ENOTFOUND. */
     int (*find)(void *store, jobq_slice queue, jobq_slice id, jobq_batch *out);
     int (*list)(void *store, jobq_listing *l); /* jobs of one queue and state, dead jobs of all */
     int (*counts)(void *store, jobq_slice queue, jobq_counts *counts_out);
-    int (*queues)(void *store, jobq_batch *out); /* records with `queue` alone, sorted by name */
-    int (*mend)(void *store, jobq_mending *m);   /* an error: nothing was changed */
+    int (*queues)(void *store, jobq_batch *out); /* sets only `queue`; sorted by name */
+    int (*mend)(void *store, jobq_mending *m);   /* changes nothing on error */
     int (*control)(void *store, jobq_control *c);
     int (*cancel)(void *store, jobq_cancelling *c);
     int (*clear)(void *store, jobq_clearing *c);
     int (*capacity)(void *store, jobq_limit *l);
-    int (*book)(void *store, const jobq_minute *minutes, size_t n); /* no order, one write */
+    /* Writes the metrics, which may be in any order, in one operation. */
+    int (*book)(void *store, const jobq_minute *minutes, size_t n);
     int (*minutes)(void *store, jobq_minutes *m);
     int (*audit)(void *store, jobq_audit *a);
-    int (*examine)(void *store,
-                   jobq_examination *e);          /* an error: the store cannot be asked at all */
-    int (*effect)(void *store, jobq_effect *e);   /* without EFFECT: never called */
-    int (*request)(void *store, jobq_request *r); /* without REQUEST: never called */
+    /* Reports problems as findings. Fails only if the store cannot be queried at all. */
+    int (*examine)(void *store, jobq_examination *e);
+    /* These two are called only if the driver has the corresponding feature flag. */
+    int (*effect)(void *store, jobq_effect *e);
+    int (*request)(void *store, jobq_request *r);
     int (*now)(void *store, int64_t *now_ms_out);
 
     /* --- optional --- */
