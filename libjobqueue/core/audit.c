@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The conservation audit (rules F1, N5): every job stands in exactly one state. It goes through the
- * queues page by page; each page is one look of the store, so that traffic beside it does not show.
+ * Checks that every job is in exactly one state. Each page is a consistent snapshot, so concurrent
+ * traffic does not cause false reports.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -17,24 +17,25 @@ enum { PAGE = 500, STATES_TEXT = 64 };
 typedef struct {
     jobq_queue *queue;
     void (*found)(void *payload, const jobq_finding *finding);
-    int (*progress)(void *payload, int64_t looked_at);
+    int (*progress)(void *payload, int64_t scanned);
     void *payload;
-    int64_t looked_at, problems;
-    int64_t seen[JOBQ_STATES]; /* of the queue at hand */
+    int64_t scanned, problems;
+    int64_t seen[JOBQ_STATES]; /* counts for the current queue */
 } audit;
 
-static void say(audit *a, jobq_finding_grade grade, const char *text, const char *advice)
+static void report_finding(audit *a, jobq_finding_grade severity, const char *text,
+                           const char *advice)
 {
-    const jobq_finding finding = {grade, "audit", text, advice};
+    const jobq_finding finding = {severity, "audit", text, advice};
 
-    a->problems += grade == JOBQ_FINDING_PROBLEM;
+    a->problems += severity == JOBQ_FINDING_PROBLEM;
     a->found(a->payload, &finding);
 }
 
-/* ---- strays ---------------------------------------------------------------------------------- */
+/* ---- inconsistent jobs ----------------------------------------------------------------------- */
 
-/* "ready and dead" */
-static const char *name_states(unsigned states, char out[STATES_TEXT])
+/* Formats a bit mask of states, for example as "ready and dead". */
+static const char *format_states(unsigned states, char out[STATES_TEXT])
 {
     size_t n = 0;
 
@@ -46,52 +47,52 @@ static const char *name_states(unsigned states, char out[STATES_TEXT])
     return out;
 }
 
-static bool is_one(unsigned states)
+static bool is_single_state(unsigned states)
 {
     return states && !(states & (states - 1));
 }
 
-static void say_stray(audit *a, const jobq_stray *stray)
+static void report_inconsistency(audit *a, const jobq_stray *entry)
 {
-    const jobq_slice queue = jobq__follow_queue(stray->queue);
-    const char *of = jobq__queue_is_hidden(stray->queue) ? "the failed hook" : "job";
+    const jobq_slice queue = jobq__follow_queue(entry->queue);
+    const char *kind = jobq__queue_is_hidden(entry->queue) ? "the failed hook" : "job";
     char states[STATES_TEXT], what[STATES_TEXT + 64], text[600];
     const char *advice = "keep the store as it is and report it with its version and what was done";
 
-    if (stray->ownerless) {
+    if (entry->ownerless) {
         snprintf(what, sizeof(what), "is reserved by no worker that is known");
         advice = "a worker's maintenance takes it back within a minute: start one, and look "
                  "again";
-    } else if (!stray->states) {
+    } else if (!entry->states) {
         snprintf(what, sizeof(what), "stands in no state");
-    } else if (is_one(stray->states)) {
+    } else if (is_single_state(entry->states)) {
         snprintf(what, sizeof(what), "stands as %s once too often: no job belongs there",
-                 name_states(stray->states, states));
+                 format_states(entry->states, states));
     } else {
         snprintf(what, sizeof(what), "stands in more than one state: %s",
-                 name_states(stray->states, states));
+                 format_states(entry->states, states));
     }
-    snprintf(text, sizeof(text), "%s \"%.*s\" of queue \"%.*s\" %s", of, (int)stray->id.n,
-             stray->id.p ? (const char *)stray->id.p : "", (int)queue.n, (const char *)queue.p,
+    snprintf(text, sizeof(text), "%s \"%.*s\" of queue \"%.*s\" %s", kind, (int)entry->id.n,
+             entry->id.p ? (const char *)entry->id.p : "", (int)queue.n, (const char *)queue.p,
              what);
-    say(a, JOBQ_FINDING_PROBLEM, text, advice);
+    report_finding(a, JOBQ_FINDING_PROBLEM, text, advice);
 }
 
 /* ---- pages ----------------------------------------------------------------------------------- */
 
-static void take_page(audit *a, const jobq_audit *page)
+static void process_page(audit *a, const jobq_audit *page)
 {
     for (int i = 0; i < JOBQ_STATES; i++) {
         a->seen[i] += page->seen[i];
-        a->looked_at += page->seen[i];
+        a->scanned += page->seen[i];
     }
-    for (const jobq_stray *stray = page->strays; stray; stray = stray->next) {
-        a->looked_at++;
-        say_stray(a, stray);
+    for (const jobq_stray *entry = page->strays; entry; entry = entry->next) {
+        a->scanned++;
+        report_inconsistency(a, entry);
     }
 }
 
-/* The cursor lies in the page before, so two batches take turns. */
+/* Two batches alternate because the cursor points into the previous page. */
 static int audit_queue(audit *a, jobq_slice queue)
 {
     jobq_batch pages[2] = {{.count = 0}, {.count = 0}};
@@ -107,10 +108,10 @@ static int audit_queue(audit *a, jobq_slice queue)
         memset(page.seen, 0, sizeof(page.seen));
         rc = jobq__queue_note(a->queue, jobq__store_audit(a->queue->store, &page));
         if (rc == 0)
-            take_page(a, &page);
-        if (rc == 0 && a->progress && a->progress(a->payload, a->looked_at) != 0)
-            rc = jobq__error_set(JOBQ_ECALLBACK, "stopped after %" PRId64 " job%s", a->looked_at,
-                                 jobq__plural(a->looked_at));
+            process_page(a, &page);
+        if (rc == 0 && a->progress && a->progress(a->payload, a->scanned) != 0)
+            rc = jobq__error_set(JOBQ_ECALLBACK, "stopped after %" PRId64 " job%s", a->scanned,
+                                 jobq__plural(a->scanned));
         page.after = page.next;
         if (!page.after.p)
             break;
@@ -120,13 +121,13 @@ static int audit_queue(audit *a, jobq_slice queue)
     return rc;
 }
 
-/* A queue and the hidden one beside it, whose hooks are jobs, too. */
-static int audit_name(audit *a, const char *name)
+/* Audits a queue and its internal failure-hook queue. Only the former's counts are reported. */
+static int audit_queue_and_hooks(audit *a, const char *name)
 {
     const int64_t before = a->problems;
-    char hidden[JOBQ__QUEUE_SIZE + 1], text[400];
+    char hook_queue[JOBQ__QUEUE_SIZE + 1], text[400];
     int rc = strlen(name) < JOBQ__QUEUE_SIZE
-                 ? audit_queue(a, jobq__follow_hide(hidden, jobq__slice_text(name)))
+                 ? audit_queue(a, jobq__follow_hide(hook_queue, jobq__slice_text(name)))
                  : 0;
 
     memset(a->seen, 0, sizeof(a->seen));
@@ -139,13 +140,13 @@ static int audit_name(audit *a, const char *name)
              name, a->seen[JOBQ_READY], a->seen[JOBQ_DELAYED], a->seen[JOBQ_RESERVED],
              a->seen[JOBQ_DONE], a->seen[JOBQ_DEAD],
              a->problems == before ? "; each in one state" : "");
-    say(a, JOBQ_FINDING_OK, text, NULL);
+    report_finding(a, JOBQ_FINDING_OK, text, NULL);
     return 0;
 }
 
 int64_t jobq_queue_audit(jobq_queue *queue,
                          void (*found)(void *payload, const jobq_finding *finding),
-                         int (*progress)(void *payload, int64_t looked_at), void *payload)
+                         int (*progress)(void *payload, int64_t scanned), void *payload)
 {
     audit a = {.queue = queue, .found = found, .progress = progress, .payload = payload};
     char **names;
@@ -159,7 +160,7 @@ int64_t jobq_queue_audit(jobq_queue *queue,
     if (rc < 0)
         return rc;
     for (size_t i = 0; i < count && rc == 0; i++)
-        rc = audit_name(&a, names[i]);
+        rc = audit_queue_and_hooks(&a, names[i]);
     jobq_names_free(names, count);
     if (rc < 0)
         return rc;

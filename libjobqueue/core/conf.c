@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Sets of options: finding the row for a name in the front end's spelling, wording what is wrong,
- * defaults, merging. Values are read in conf_parse.c; what exists stands in conf_table.c.
+ * Option sets: name lookup, error messages, defaults and merging. conf_table.c defines the options,
+ * and conf_parse.c parses their values.
  */
 #include <pthread.h>
 #include <stdio.h>
@@ -17,7 +17,7 @@ enum { NAME_SIZE = JOBQ__SPELLED_SIZE };
 
 /* ---- names ----------------------------------------------------------------------------------- */
 
-static const char *spell(int style, const char *snake, char *out, size_t size)
+static const char *format_name(int style, const char *snake, char *out, size_t size)
 {
     size_t used = 0;
     bool upper = false;
@@ -42,15 +42,15 @@ static const char *spell(int style, const char *snake, char *out, size_t size)
 
 const char *jobq__conf_spell(const jobq_conf *conf, const char *snake, char *out, size_t size)
 {
-    return spell(conf->style, snake, out, size);
+    return format_name(conf->style, snake, out, size);
 }
 
 const char *jobq__conf_word(const jobq_conf *conf, const char *snake, char *out, size_t size)
 {
-    return spell(conf->words, snake, out, size);
+    return format_name(conf->words, snake, out, size);
 }
 
-/* Turns a name in any of the three styles into snake_case, cut to the buffer. */
+/* Converts a name in any style to snake_case, truncating it if necessary. */
 static void to_snake(const char *name, char out[NAME_SIZE])
 {
     size_t used = 0;
@@ -101,7 +101,7 @@ const char *jobq__conf_next_name(void *payload, size_t i)
     return NULL;
 }
 
-static const char *scope_word(int scope)
+static const char *scope_name(int scope)
 {
     static const char *const words[] = {"the connection", "the worker", "the handler", "push"};
 
@@ -111,38 +111,38 @@ static const char *scope_word(int scope)
     return "nothing";
 }
 
-static int refuse_scope(const jobq_conf *conf, const jobq__option *o)
+static int fail_wrong_scope(const jobq_conf *conf, const jobq__option *o)
 {
-    char spelled[NAME_SIZE];
+    char styled_name[NAME_SIZE];
 
-    jobq__conf_spell(conf, o->name, spelled, sizeof(spelled));
-    return jobq__error_set_subject(JOBQ_ECONF, spelled, strlen(spelled),
-                                   "option \"%s\" belongs to %s, not to %s", spelled,
-                                   scope_word(o->scopes), scope_word(conf->scope));
+    jobq__conf_spell(conf, o->name, styled_name, sizeof(styled_name));
+    return jobq__error_set_subject(JOBQ_ECONF, styled_name, strlen(styled_name),
+                                   "option \"%s\" belongs to %s, not to %s", styled_name,
+                                   scope_name(o->scopes), scope_name(conf->scope));
 }
 
-/* The names as this front end spells them; the last one is kept. */
-struct spelling {
+/* Iterates over option names in the conf's style. `last` stores the current name. */
+struct name_iterator {
     jobq_conf *conf;
     char last[NAME_SIZE];
 };
 
-static const char *next_spelled(void *payload, size_t i)
+static const char *next_styled_name(void *payload, size_t i)
 {
-    struct spelling *s = payload;
+    struct name_iterator *s = payload;
     const char *name = jobq__conf_next_name(s->conf, i);
 
     return name ? jobq__conf_spell(s->conf, name, s->last, sizeof(s->last)) : NULL;
 }
 
-/* No name is near. Front ends have options of their own beside ours for workers, handlers and
- * pushes; those of a connection are all here. */
-static int refuse_strange(jobq_conf *conf, const char *name)
+/* Reports an unknown option that resembles no known one. Valid names are listed only for the
+ * connection scope, because the bindings add options to the other scopes. */
+static int fail_without_suggestion(jobq_conf *conf, const char *name)
 {
-    struct spelling spelling = {.conf = conf};
+    struct name_iterator name_iterator = {.conf = conf};
     char allowed[700];
 
-    jobq__str_list(allowed, sizeof(allowed), next_spelled, &spelling);
+    jobq__str_list(allowed, sizeof(allowed), next_styled_name, &name_iterator);
     return conf->scope == JOBQ_SCOPE_CONNECTION
                ? jobq__error_set_subject(JOBQ_ECONF, name, strlen(name),
                                          "unknown option \"%.64s\" (allowed: %s)", name, allowed)
@@ -150,45 +150,45 @@ static int refuse_strange(jobq_conf *conf, const char *name)
                                          name);
 }
 
-/* What the extensions of PHP and Python take beside the table. */
+/* Options that the bindings handle themselves. They are listed here for spelling suggestions. */
 static const struct {
     int scope;
     const char *name;
-} theirs[] = {
+} binding_options[] = {
     {JOBQ_SCOPE_HANDLER, "failed"}, {JOBQ_SCOPE_PUSH, "context"}, {JOBQ_SCOPE_PUSH, "guard"}};
 
-static const char *next_theirs(void *payload, size_t i)
+static const char *next_binding_option(void *payload, size_t i)
 {
     const jobq_conf *conf = payload;
 
-    for (size_t k = 0; k < sizeof(theirs) / sizeof(theirs[0]); k++)
-        if (conf->scope == theirs[k].scope && i-- == 0)
-            return theirs[k].name;
+    for (size_t k = 0; k < sizeof(binding_options) / sizeof(binding_options[0]); k++)
+        if (conf->scope == binding_options[k].scope && i-- == 0)
+            return binding_options[k].name;
     return NULL;
 }
 
-/* In the name's own letters as well: READ_TIMOUT is made of words, not of capitals. */
-static int refuse_unknown(jobq_conf *conf, const char *name, const char *snake)
+/* Also matches the original name, because to_snake garbles upper-case names like READ_TIMOUT. */
+static int fail_unknown_option(jobq_conf *conf, const char *name, const char *snake)
 {
-    char spelled[NAME_SIZE];
+    char styled_name[NAME_SIZE];
     const jobq__option *elsewhere = find_any_case(name);
-    const char *near = jobq__str_nearest(snake, jobq__conf_next_name, conf);
+    const char *suggestion = jobq__str_nearest(snake, jobq__conf_next_name, conf);
 
-    if (!near)
-        near = jobq__str_nearest(name, jobq__conf_next_name, conf);
-    if (!near && elsewhere)
-        return refuse_scope(conf, elsewhere);
-    if (!near)
-        near = jobq__str_nearest(name, next_theirs, conf);
-    if (!near)
-        return refuse_strange(conf, name);
-    return jobq__error_set_subject(JOBQ_ECONF, name, strlen(name),
-                                   "unknown option \"%.64s\", did you mean \"%s\"?", name,
-                                   jobq__conf_spell(conf, near, spelled, sizeof(spelled)));
+    if (!suggestion)
+        suggestion = jobq__str_nearest(name, jobq__conf_next_name, conf);
+    if (!suggestion && elsewhere)
+        return fail_wrong_scope(conf, elsewhere);
+    if (!suggestion)
+        suggestion = jobq__str_nearest(name, next_binding_option, conf);
+    if (!suggestion)
+        return fail_without_suggestion(conf, name);
+    return jobq__error_set_subject(
+        JOBQ_ECONF, name, strlen(name), "unknown option \"%.64s\", did you mean \"%s\"?", name,
+        jobq__conf_spell(conf, suggestion, styled_name, sizeof(styled_name)));
 }
 
-/* A push of many gives the same name for each job, twice: its kind is asked before it is set. */
-static void keep_found(jobq_conf *conf, const jobq__option *o, const char *name)
+/* A bulk push looks up the same name twice per job: to check the type and to set the value. */
+static void cache_lookup(jobq_conf *conf, const jobq__option *o, const char *name)
 {
     const size_t n = strlen(name);
 
@@ -198,10 +198,10 @@ static void keep_found(jobq_conf *conf, const jobq__option *o, const char *name)
     conf->found = o;
 }
 
-/* The row for a name as this front end spells it; NULL with the error set. */
-static const jobq__option *look_up(jobq_conf *conf, const char *name)
+/* Finds an option by its name in the conf's style. Sets the error and returns NULL on failure. */
+static const jobq__option *find_option(jobq_conf *conf, const char *name)
 {
-    char snake[NAME_SIZE], spelled[NAME_SIZE];
+    char snake[NAME_SIZE], styled_name[NAME_SIZE];
     const jobq__option *o;
     const char *given = name;
 
@@ -212,17 +212,17 @@ static const jobq__option *look_up(jobq_conf *conf, const char *name)
     to_snake(name, snake);
     o = find_row(snake);
     if (o) {
-        const char *right = jobq__conf_spell(conf, o->name, spelled, sizeof(spelled));
+        const char *expected = jobq__conf_spell(conf, o->name, styled_name, sizeof(styled_name));
 
-        if (strcmp(given, right + (conf->style == JOBQ_STYLE_KEBAB ? 2 : 0)) != 0)
+        if (strcmp(given, expected + (conf->style == JOBQ_STYLE_KEBAB ? 2 : 0)) != 0)
             o = NULL;
     }
     if (!o)
-        refuse_unknown(conf, name, snake);
+        fail_unknown_option(conf, name, snake);
     else if (!(o->scopes & conf->scope))
-        refuse_scope(conf, o);
+        fail_wrong_scope(conf, o);
     else {
-        keep_found(conf, o, name);
+        cache_lookup(conf, o, name);
         return o;
     }
     return NULL;
@@ -230,8 +230,8 @@ static const jobq__option *look_up(jobq_conf *conf, const char *name)
 
 /* ---- values ---------------------------------------------------------------------------------- */
 
-/* "must be WHAT RANGE" for each type; texts, words and lists have all of it in the range. */
-static const char *const lead[JOBQ__TYPES] = {
+/* The phrase between "must be" and the option's range in an error message. */
+static const char *const range_prefix[JOBQ__TYPES] = {
     [JOBQ__TYPE_BOOL] = "",
     [JOBQ__TYPE_INT] = "a whole number from ",
     [JOBQ__TYPE_BYTES] = "a whole number of bytes from ",
@@ -247,32 +247,32 @@ static const char *const lead[JOBQ__TYPES] = {
     [JOBQ__TYPE_TIME] = "",
 };
 
-static int refuse_value(const jobq_conf *conf, const jobq__option *o, const char *p, size_t n)
+static int fail_invalid_value(const jobq_conf *conf, const jobq__option *o, const char *p, size_t n)
 {
-    char spelled[NAME_SIZE], shown[80];
-    bool cut = n >= sizeof(shown);
+    char styled_name[NAME_SIZE], printable[80];
+    bool truncated = n >= sizeof(printable);
 
-    jobq__conf_spell(conf, o->name, spelled, sizeof(spelled));
-    jobq__str_one_line(shown, sizeof(shown), p, n);
-    return jobq__error_set_subject(JOBQ_EINVAL, spelled, strlen(spelled),
-                                   "option \"%s\" must be %s%s, got \"%s%s\"", spelled,
-                                   o->words && o->type == JOBQ__TYPE_INT ? "" : lead[o->type],
-                                   o->range, shown, cut ? "..." : "");
+    jobq__conf_spell(conf, o->name, styled_name, sizeof(styled_name));
+    jobq__str_one_line(printable, sizeof(printable), p, n);
+    return jobq__error_set_subject(
+        JOBQ_EINVAL, styled_name, strlen(styled_name), "option \"%s\" must be %s%s, got \"%s%s\"",
+        styled_name, o->words && o->type == JOBQ__TYPE_INT ? "" : range_prefix[o->type], o->range,
+        printable, truncated ? "..." : "");
 }
 
-static void note_given(jobq_conf *conf, const jobq__option *o)
+static void mark_given(jobq_conf *conf, const jobq__option *o)
 {
     if (!conf->given[o->offset])
         conf->given_rows[conf->given_count++] = (uint8_t)(o - jobq__options);
     conf->given[o->offset] = 1;
 }
 
-static int conclude(jobq_conf *conf, const jobq__option *o, int rc, const char *p, size_t n)
+static int finish_set(jobq_conf *conf, const jobq__option *o, int rc, const char *p, size_t n)
 {
     if (rc == 0)
-        note_given(conf, o);
+        mark_given(conf, o);
     else if (rc == JOBQ_EINVAL)
-        refuse_value(conf, o, p, n);
+        fail_invalid_value(conf, o, p, n);
     return rc;
 }
 
@@ -288,12 +288,12 @@ int jobq_conf_check(jobq_conf *conf, const char *name)
 {
     if (check_handle(conf, name) < 0)
         return JOBQ_EINVAL;
-    return look_up(conf, name) ? 0 : JOBQ_ECONF;
+    return find_option(conf, name) ? 0 : JOBQ_ECONF;
 }
 
 const char *jobq_conf_expects(jobq_conf *conf, const char *name, int kind, const char *text)
 {
-    const jobq__option *o = check_handle(conf, name) == 0 ? look_up(conf, name) : NULL;
+    const jobq__option *o = check_handle(conf, name) == 0 ? find_option(conf, name) : NULL;
 
     jobq__error_clear();
     return o ? jobq__option_expects(o, kind, text) : NULL;
@@ -305,60 +305,62 @@ int jobq_conf_set(jobq_conf *conf, const char *name, const char *value, size_t n
 
     if (check_handle(conf, name) < 0)
         return JOBQ_EINVAL;
-    o = look_up(conf, name);
+    o = find_option(conf, name);
     if (!o)
         return JOBQ_ECONF;
     if (!value)
-        return refuse_value(conf, o, "", 0);
-    return conclude(conf, o, jobq__option_parse(o, &conf->s, &conf->texts, value, n), value, n);
+        return fail_invalid_value(conf, o, "", 0);
+    return finish_set(conf, o, jobq__option_parse(o, &conf->s, &conf->texts, value, n), value, n);
 }
 
-static int set_number(jobq_conf *conf, const char *name, double value, const char *shown)
+static int set_number(jobq_conf *conf, const char *name, double value, const char *printable)
 {
     const jobq__option *o;
 
     if (check_handle(conf, name) < 0)
         return JOBQ_EINVAL;
-    o = look_up(conf, name);
+    o = find_option(conf, name);
     if (!o)
         return JOBQ_ECONF;
     if (o->type == JOBQ__TYPE_BOOL)
-        return conclude(conf, o,
-                        jobq__option_parse(o, &conf->s, &conf->texts, shown, strlen(shown)), shown,
-                        strlen(shown));
-    return conclude(conf, o, jobq__option_number(o, &conf->s, value), shown, strlen(shown));
+        return finish_set(
+            conf, o, jobq__option_parse(o, &conf->s, &conf->texts, printable, strlen(printable)),
+            printable, strlen(printable));
+    return finish_set(conf, o, jobq__option_number(o, &conf->s, value), printable,
+                      strlen(printable));
 }
 
 int jobq_conf_set_int(jobq_conf *conf, const char *name, int64_t value)
 {
-    char shown[32];
+    char printable[32];
 
-    snprintf(shown, sizeof(shown), "%lld", (long long)value);
-    return set_number(conf, name, (double)value, shown);
+    snprintf(printable, sizeof(printable), "%lld", (long long)value);
+    return set_number(conf, name, (double)value, printable);
 }
 
 int jobq_conf_set_double(jobq_conf *conf, const char *name, double value)
 {
-    char shown[40];
+    char printable[40];
 
-    jobq__str_put_double(shown, 15, value);
-    return set_number(conf, name, value, shown);
+    jobq__str_put_double(printable, 15, value);
+    return set_number(conf, name, value, printable);
 }
 
 int jobq_conf_set_bool(jobq_conf *conf, const char *name, bool value)
 {
-    const char *shown = value ? "true" : "false";
+    const char *printable = value ? "true" : "false";
     const jobq__option *o;
 
     if (check_handle(conf, name) < 0)
         return JOBQ_EINVAL;
-    o = look_up(conf, name);
+    o = find_option(conf, name);
     if (!o)
         return JOBQ_ECONF;
     if (o->type != JOBQ__TYPE_BOOL)
-        return refuse_value(conf, o, shown, strlen(shown));
-    return conclude(conf, o, jobq__option_parse(o, &conf->s, &conf->texts, shown, strlen(shown)),
-                    shown, strlen(shown));
+        return fail_invalid_value(conf, o, printable, strlen(printable));
+    return finish_set(conf, o,
+                      jobq__option_parse(o, &conf->s, &conf->texts, printable, strlen(printable)),
+                      printable, strlen(printable));
 }
 
 int jobq_conf_add(jobq_conf *conf, const char *name, const char *value, size_t n)
@@ -369,28 +371,28 @@ int jobq_conf_add(jobq_conf *conf, const char *name, const char *value, size_t n
 
     if (check_handle(conf, name) < 0)
         return JOBQ_EINVAL;
-    o = look_up(conf, name);
+    o = find_option(conf, name);
     if (!o)
         return JOBQ_ECONF;
     if (o->type != JOBQ__TYPE_BACKOFF && o->type != JOBQ__TYPE_NAMES)
-        return refuse_value(conf, o, "a list", 6);
+        return fail_invalid_value(conf, o, "a list", 6);
     before = conf->s;
     if (!conf->given[o->offset] && o->type == JOBQ__TYPE_BACKOFF)
-        conf->s.backoff = (jobq__backoff){0}; /* the default list gives way to the caller's */
+        conf->s.backoff = (jobq__backoff){0}; /* replace the default list */
     rc = value ? jobq__option_append(o, &conf->s, &conf->texts, value, n) : JOBQ_EINVAL;
     if (rc < 0)
         conf->s = before;
-    return conclude(conf, o, rc, value ? value : "", value ? n : 0);
+    return finish_set(conf, o, rc, value ? value : "", value ? n : 0);
 }
 
 /* ---- sets ------------------------------------------------------------------------------------ */
 
-static bool owns_text(const jobq__option *o)
+static bool owns_strings(const jobq__option *o)
 {
     return o->type == JOBQ__TYPE_TEXT || o->type == JOBQ__TYPE_WORD || o->type == JOBQ__TYPE_NAMES;
 }
 
-/* Read from the table once. */
+/* Parsed from the option table on first use. */
 static jobq__settings defaults;
 static pthread_once_t defaults_read = PTHREAD_ONCE_INIT;
 
@@ -399,7 +401,7 @@ static void read_defaults(void)
     for (size_t i = 0; i < jobq__option_count; i++) {
         const jobq__option *o = &jobq__options[i];
 
-        if (o->fallback && !owns_text(o))
+        if (o->fallback && !owns_strings(o))
             jobq__option_parse(o, &defaults, NULL, o->fallback, strlen(o->fallback));
     }
 }
@@ -434,20 +436,20 @@ void jobq_conf_free(jobq_conf *conf)
     jobq__free(conf);
 }
 
-static void take_back(jobq_conf *conf, const jobq__option *o)
+static void unset_option(jobq_conf *conf, const jobq__option *o)
 {
     conf->given[o->offset] = 0;
     jobq__option_restore(o, &conf->s, &defaults);
 }
 
-/* Done for every push: what was not given has its default already. */
+/* This runs for every push, so it restores only the options that were set. */
 void jobq_conf_reset(jobq_conf *conf)
 {
     if (!conf)
         return;
     conf->words = conf->style;
     for (size_t i = 0; i < conf->given_count; i++)
-        take_back(conf, &jobq__options[conf->given_rows[i]]);
+        unset_option(conf, &jobq__options[conf->given_rows[i]]);
     conf->given_count = 0;
     jobq__arena_reset(&conf->texts);
 }
@@ -458,7 +460,7 @@ int jobq_conf_merge(jobq_conf *conf, const jobq_conf *over)
     if (!conf || !over || conf->scope != over->scope)
         return jobq__error_set(JOBQ_EINVAL,
                                "options of %s can only go over others of the same kind",
-                               over ? scope_word(over->scope) : "nothing");
+                               over ? scope_name(over->scope) : "nothing");
     conf->words = over->words;
     conf->check_queue_names |= over->check_queue_names;
     for (size_t i = 0; i < over->given_count; i++) {
@@ -466,7 +468,7 @@ int jobq_conf_merge(jobq_conf *conf, const jobq_conf *over)
 
         if (jobq__option_copy(o, &conf->s, &conf->texts, &over->s) < 0)
             return jobq__error_nomem();
-        note_given(conf, o);
+        mark_given(conf, o);
     }
     return 0;
 }

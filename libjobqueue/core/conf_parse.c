@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Values of options: one small reader per type, found through a table. Strict everywhere: what is
- * not wholly of the form is refused, never rounded into a default.
+ * One parser for each option type. Malformed input is always an error and never falls back to a
+ * default.
  */
 #include <math.h>
 #include <stdlib.h>
@@ -13,7 +13,7 @@
 #include "util/str.h"
 
 /* 9999-12-31T23:59:59Z */
-static const int64_t last_second = 253402300799;
+static const int64_t max_timestamp = 253402300799;
 
 typedef struct {
     const jobq__option *o;
@@ -28,8 +28,8 @@ static void *field_of(const jobq__option *o, jobq__settings *s)
 
 /* ---- numbers --------------------------------------------------------------------------------- */
 
-/* The lower end of a range. Leases under a second exist for tests only. */
-static double lowest(const jobq__option *o)
+/* Tests may use leases below the normal minimum of one second. */
+static double min_value(const jobq__option *o)
 {
     if (o->offset == offsetof(jobq__settings, lease_ms) && getenv("JOBQUEUE_TEST_SHORT_LEASE"))
         return 0.1;
@@ -38,10 +38,10 @@ static double lowest(const jobq__option *o)
 
 static bool in_range(const jobq__option *o, double value)
 {
-    return value >= lowest(o) && value <= o->max;
+    return value >= min_value(o) && value <= o->max;
 }
 
-/* Seconds to milliseconds; a span above zero never becomes zero, which would mean "off". */
+/* A positive duration is never rounded down to 0, which would disable the option. */
 static int64_t to_ms(double seconds)
 {
     int64_t ms = (int64_t)llround(seconds * 1000);
@@ -49,7 +49,7 @@ static int64_t to_ms(double seconds)
     return ms == 0 && seconds > 0 ? 1 : ms;
 }
 
-static int put_whole(const target *t, double value)
+static int put_integer(const target *t, double value)
 {
     if (!in_range(t->o, value) || value != floor(value))
         return JOBQ_EINVAL;
@@ -81,11 +81,10 @@ static int put_relative(const target *t, double value)
     return 0;
 }
 
-/* 0 stands for "not given", so an instant that is 1970 or earlier becomes the first millisecond:
- * past anyway. */
+/* 0 means "not set", so times up to the epoch are stored as 1 ms, which is also in the past. */
 static int put_epoch(const target *t, double value)
 {
-    if (!(fabs(value) <= (double)last_second))
+    if (!(fabs(value) <= (double)max_timestamp))
         return JOBQ_EINVAL;
     *(int64_t *)t->field = value <= 0 ? 1 : to_ms(value);
     return 0;
@@ -99,9 +98,9 @@ static int put_single_backoff(const target *t, double value)
     return 0;
 }
 
-/* ---- texts ----------------------------------------------------------------------------------- */
+/* ---- strings --------------------------------------------------------------------------------- */
 
-static int find_word(const char *const *words, const char *p, size_t n)
+static int find_keyword(const char *const *words, const char *p, size_t n)
 {
     for (int i = 0; words[i]; i++)
         if (strlen(words[i]) == n && memcmp(words[i], p, n) == 0)
@@ -112,7 +111,7 @@ static int find_word(const char *const *words, const char *p, size_t n)
 static int read_bool(const target *t, const char *p, size_t n)
 {
     static const char *const words[] = {"false", "true", "0", "1", "no", "yes", "off", "on", NULL};
-    int i = find_word(words, p, n);
+    int i = find_keyword(words, p, n);
 
     if (i < 0)
         return JOBQ_EINVAL;
@@ -124,11 +123,11 @@ static int read_int(const target *t, const char *p, size_t n)
 {
     int64_t value;
 
-    if (t->o->words && find_word(t->o->words, p, n) == 0) {
+    if (t->o->words && find_keyword(t->o->words, p, n) == 0) {
         *(int64_t *)t->field = -1;
         return 0;
     }
-    return jobq__str_int(p, n, &value) ? put_whole(t, (double)value) : JOBQ_EINVAL;
+    return jobq__str_int(p, n, &value) ? put_integer(t, (double)value) : JOBQ_EINVAL;
 }
 
 static int read_seconds(const target *t, const char *p, size_t n)
@@ -145,8 +144,9 @@ static int read_double(const target *t, const char *p, size_t n)
     return jobq__str_double(p, n, &value) ? put_double(t, value) : JOBQ_EINVAL;
 }
 
-/* Texts carry their capacity in front, so that setting one again and again needs no new memory. */
-static char *keep_text(jobq__arena *texts, char *old, const char *p, size_t n)
+/* Each string is prefixed with its capacity, so that setting an option again can reuse the arena's
+ * memory. */
+static char *store_string(jobq__arena *texts, char *old, const char *p, size_t n)
 {
     enum { HEAD = 16 };
     size_t cap = 0;
@@ -167,28 +167,28 @@ static char *keep_text(jobq__arena *texts, char *old, const char *p, size_t n)
     return old;
 }
 
-static int read_text(const target *t, const char *p, size_t n)
+static int read_string(const target *t, const char *p, size_t n)
 {
     char *text;
     int rc = t->o->check ? t->o->check(p, n) : 0;
 
     if (rc < 0)
         return rc;
-    text = keep_text(t->texts, *(char **)t->field, p, n);
+    text = store_string(t->texts, *(char **)t->field, p, n);
     if (!text)
         return jobq__error_nomem();
     *(char **)t->field = text;
     return 0;
 }
 
-static int read_word(const target *t, const char *p, size_t n)
+static int read_keyword(const target *t, const char *p, size_t n)
 {
-    return find_word(t->o->words, p, n) < 0 ? JOBQ_EINVAL : read_text(t, p, n);
+    return find_keyword(t->o->words, p, n) < 0 ? JOBQ_EINVAL : read_string(t, p, n);
 }
 
 static int read_enum(const target *t, const char *p, size_t n)
 {
-    int i = find_word(t->o->words, p, n);
+    int i = find_keyword(t->o->words, p, n);
 
     if (i < 0)
         return JOBQ_EINVAL;
@@ -198,7 +198,7 @@ static int read_enum(const target *t, const char *p, size_t n)
 
 /* ---- lists ----------------------------------------------------------------------------------- */
 
-/* Takes the next element of a comma separated list; false when none is left. */
+/* Consumes the next element of a comma-separated list. Returns false at the end. */
 static bool next_element(const char **p, size_t *n, const char **element, size_t *element_n)
 {
     const char *comma;
@@ -280,9 +280,9 @@ static int read_names(const target *t, const char *p, size_t n)
     return 0;
 }
 
-/* ---- instants -------------------------------------------------------------------------------- */
+/* ---- timestamps ------------------------------------------------------------------------------ */
 
-/* "2026-11-30T10:00:00Z" with any offset, or "@1780000000.5": seconds since 1970. */
+/* Parses RFC 3339 ("2026-11-30T10:00:00Z") or a Unix time ("@1780000000.5"). */
 static bool parse_time(const char *p, size_t n, int64_t *ms_out)
 {
     int64_t seconds;
@@ -290,13 +290,13 @@ static bool parse_time(const char *p, size_t n, int64_t *ms_out)
     double given;
 
     if (n > 1 && p[0] == '@') {
-        if (!jobq__str_double(p + 1, n - 1, &given) || fabs(given) > (double)last_second)
+        if (!jobq__str_double(p + 1, n - 1, &given) || fabs(given) > (double)max_timestamp)
             return false;
         *ms_out = (int64_t)llround(given * 1000);
         return true;
     }
-    if (!jobq__rfc3339_parse(p, n, &seconds, &nanoseconds) || seconds > last_second ||
-        seconds < -last_second)
+    if (!jobq__rfc3339_parse(p, n, &seconds, &nanoseconds) || seconds > max_timestamp ||
+        seconds < -max_timestamp)
         return false;
     *ms_out = seconds * 1000 + nanoseconds / 1000000;
     return true;
@@ -312,7 +312,7 @@ static int read_time(const target *t, const char *p, size_t n)
     return 0;
 }
 
-static int read_moment(const target *t, const char *p, size_t n)
+static int read_deadline(const target *t, const char *p, size_t n)
 {
     int64_t ms;
     double seconds;
@@ -325,25 +325,25 @@ static int read_moment(const target *t, const char *p, size_t n)
     return 0;
 }
 
-/* ---- the table of types ---------------------------------------------------------------------- */
+/* ---- dispatch by type ------------------------------------------------------------------------ */
 
 static const struct {
     int (*read)(const target *t, const char *p, size_t n);
-    int (*number)(const target *t, double value); /* NULL: a number is no value of it */
+    int (*number)(const target *t, double value); /* NULL if numbers are not accepted */
     size_t size;
 } types[JOBQ__TYPES] = {
     [JOBQ__TYPE_BOOL] = {read_bool, NULL, sizeof(bool)},
-    [JOBQ__TYPE_INT] = {read_int, put_whole, sizeof(int64_t)},
-    [JOBQ__TYPE_BYTES] = {read_int, put_whole, sizeof(int64_t)},
-    [JOBQ__TYPE_MEGABYTES] = {read_int, put_whole, sizeof(int64_t)},
+    [JOBQ__TYPE_INT] = {read_int, put_integer, sizeof(int64_t)},
+    [JOBQ__TYPE_BYTES] = {read_int, put_integer, sizeof(int64_t)},
+    [JOBQ__TYPE_MEGABYTES] = {read_int, put_integer, sizeof(int64_t)},
     [JOBQ__TYPE_SECONDS] = {read_seconds, put_seconds, sizeof(int64_t)},
     [JOBQ__TYPE_NUMBER] = {read_double, put_double, sizeof(double)},
-    [JOBQ__TYPE_TEXT] = {read_text, NULL, sizeof(char *)},
-    [JOBQ__TYPE_WORD] = {read_word, NULL, sizeof(char *)},
+    [JOBQ__TYPE_TEXT] = {read_string, NULL, sizeof(char *)},
+    [JOBQ__TYPE_WORD] = {read_keyword, NULL, sizeof(char *)},
     [JOBQ__TYPE_ENUM] = {read_enum, NULL, sizeof(int)},
     [JOBQ__TYPE_BACKOFF] = {read_backoff, put_single_backoff, sizeof(jobq__backoff)},
     [JOBQ__TYPE_NAMES] = {read_names, NULL, sizeof(jobq__names)},
-    [JOBQ__TYPE_MOMENT] = {read_moment, put_relative, sizeof(jobq__moment)},
+    [JOBQ__TYPE_MOMENT] = {read_deadline, put_relative, sizeof(jobq__moment)},
     [JOBQ__TYPE_TIME] = {read_time, put_epoch, sizeof(int64_t)},
 };
 
@@ -401,7 +401,7 @@ int jobq__option_copy(const jobq__option *o, jobq__settings *to, jobq__arena *te
         return copy_names(field, texts, source);
     if (o->type == JOBQ__TYPE_TEXT || o->type == JOBQ__TYPE_WORD) {
         const char *text = *(char *const *)source;
-        char *copy = keep_text(texts, *(char **)field, text, strlen(text));
+        char *copy = store_string(texts, *(char **)field, text, strlen(text));
 
         if (!copy)
             return jobq__error_nomem();

@@ -1,17 +1,16 @@
 /* SPDX-License-Identifier: MIT
  *
- * The option table's row. One row is everything there is to know about an option: parser, range
- * check, help, `config` and doc/configuration.md read it and nothing else.
+ * The option table, which drives parsing, validation, help and doc/configuration.md.
  */
 #ifndef JOBQ_CORE_CONF_TABLE_H
 #define JOBQ_CORE_CONF_TABLE_H
 
 #include "core/settings.h"
 
-/* Type of the field at `offset` behind each: */
+/* Option types. The comments give the C type of the field in jobq__settings. */
 typedef enum {
     JOBQ__TYPE_BOOL,      /* bool */
-    JOBQ__TYPE_INT,       /* int64_t; with `words`: the one word that stands for -1 */
+    JOBQ__TYPE_INT,       /* int64_t; the keyword words[0], if any, is stored as -1 */
     JOBQ__TYPE_BYTES,     /* int64_t */
     JOBQ__TYPE_MEGABYTES, /* int64_t, MB */
     JOBQ__TYPE_SECONDS,   /* int64_t, milliseconds */
@@ -32,35 +31,34 @@ typedef struct jobq__option {
     int scopes;           /* JOBQ_SCOPE_* */
     size_t offset;        /* into jobq__settings */
     double min, max;      /* in the unit the user writes */
-    const char *range;    /* the same in words: stands in documentation and messages */
-    const char *fallback; /* default as text, NULL = none; of texts it is only shown */
+    const char *range;    /* description of the valid values, for help and errors */
+    const char *fallback; /* default value or NULL; for strings it is only displayed */
     const char *const *words;
-    int (*check)(const char *p,
-                 size_t n); /* further check of a text's form: 0 or JOBQ_EINVAL, worded */
+    int (*check)(const char *p, size_t n); /* optional validator; returns 0 or JOBQ_EINVAL */
     const char *meaning;
 } jobq__option;
 
 extern const jobq__option jobq__options[];
 extern const size_t jobq__option_count;
-/* "seconds", "whole number", ... */
+/* Returns the type's display name, such as "seconds". */
 const char *jobq__type_word(jobq__type type);
-/* NULL: values of that kind (JOBQ_VALUE_*) are taken; else what is, in words. */
+/* Returns NULL if the option accepts `kind` (JOBQ_VALUE_*), or else describes the expected type. */
 const char *jobq__option_expects(const jobq__option *o, int kind, const char *text);
 
-/* conf_parse.c: reads a value into the field of `s`, 0 or JOBQ_EINVAL (not yet worded when the
- * record is clear) or JOBQ_ENOMEM. The field is touched only on success. */
+/* Parses a value into the option's field of `s`, which is changed only on success. Returns 0,
+ * JOBQ_ENOMEM or JOBQ_EINVAL. The caller must set the error message for JOBQ_EINVAL. */
 int jobq__option_parse(const jobq__option *o, jobq__settings *s, jobq__arena *texts, const char *p,
                        size_t n);
 int jobq__option_number(const jobq__option *o, jobq__settings *s, double value);
 int jobq__option_append(const jobq__option *o, jobq__settings *s, jobq__arena *texts, const char *p,
                         size_t n);
-/* Copies the field from one to the other, texts into the arena. */
+/* Copies the option's value. Strings are duplicated in the arena. */
 int jobq__option_copy(const jobq__option *o, jobq__settings *to, jobq__arena *texts,
                       const jobq__settings *from);
-/* Puts the default back; a default holds no text. */
+/* Restores the default value. No arena is needed because defaults contain no strings. */
 void jobq__option_restore(const jobq__option *o, jobq__settings *s, const jobq__settings *defaults);
 
-/* Ten calendar years at their longest: the most a delay or span may be. */
+/* The maximum of any duration: ten years, including three leap days. */
 #define JOBQ__TEN_YEARS_S 315619200
 
 #endif

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pausing, restarting, cancelling, clearing: what people ask of workers (rules L1 to L3). Each is
- * one atomic step of the store; clearing goes in bounded pages and can be started again.
+ * Pause, resume, restart, cancel and clear. Each is one atomic store operation, except that clear
+ * works in pages and can safely be repeated after an interruption.
  */
 #include <jobqueue/control.h>
 
@@ -22,7 +22,7 @@ enum { CLEAR_PAGE = 500 };
 
 /* ---- pause, resume, restart ------------------------------------------------------------------ */
 
-static int control(jobq_queue *queue, jobq_control *c)
+static int send_control(jobq_queue *queue, jobq_control *c)
 {
     int rc;
 
@@ -43,7 +43,7 @@ int jobq_queue_pause(jobq_queue *queue, const char *name, size_t n, int64_t ttl_
                                        "ttl must be 0 (until resumed) to 315619200 seconds, got "
                                        "%lld ms",
                                        (long long)ttl_ms);
-    return control(queue, &c);
+    return send_control(queue, &c);
 }
 
 int jobq_queue_resume(jobq_queue *queue, const char *name, size_t n)
@@ -51,7 +51,7 @@ int jobq_queue_resume(jobq_queue *queue, const char *name, size_t n)
     jobq_control c = {.what = JOBQ_CONTROL_RESUME, .queue = jobq__slice(name, name ? n : 0)};
 
     jobq__error_clear();
-    return control(queue, &c);
+    return send_control(queue, &c);
 }
 
 int jobq_queue_is_paused(jobq_queue *queue, const char *name, size_t n, int64_t *until_ms_out)
@@ -61,7 +61,7 @@ int jobq_queue_is_paused(jobq_queue *queue, const char *name, size_t n, int64_t 
     int rc;
 
     jobq__error_clear();
-    rc = control(queue, &c);
+    rc = send_control(queue, &c);
     if (rc < 0)
         return rc;
     until_ms = jobq__pause_until(c.pauses, c.queue, false);
@@ -75,7 +75,7 @@ int jobq_queue_restart_workers(jobq_queue *queue)
     jobq_control c = {.what = JOBQ_CONTROL_RESTART};
 
     jobq__error_clear();
-    return control(queue, &c);
+    return send_control(queue, &c);
 }
 
 int64_t jobq_queue_generation(jobq_queue *queue)
@@ -84,13 +84,13 @@ int64_t jobq_queue_generation(jobq_queue *queue)
     int rc;
 
     jobq__error_clear();
-    rc = control(queue, &c);
+    rc = send_control(queue, &c);
     return rc < 0 ? rc : c.generation;
 }
 
 /* ---- cancel ---------------------------------------------------------------------------------- */
 
-static void write_entry(jobq__buf *out)
+static void write_history_entry(jobq__buf *out)
 {
     const int64_t now_ms = jobq__clock_wall_ms();
     const jobq__entry entry = {.started_at_ms = now_ms,
@@ -101,22 +101,22 @@ static void write_entry(jobq__buf *out)
     jobq__entry_write(out, &entry);
 }
 
-static int64_t keep_ms_of(jobq_queue *queue, const jobq_record *record)
+static int64_t get_retention_ms(jobq_queue *queue, const jobq_record *record)
 {
     jobq__header header = {0};
 
     if (jobq__envelope_read(record->header, &queue->batch.arena, &header) < 0)
-        jobq__error_clear(); /* one that cannot be read asks for nothing */
+        jobq__error_clear(); /* an unreadable header gets the default retention */
     return jobq__retry_keep_cancelled_ms(&header, queue->conf->s.dead_retention_ms);
 }
 
-/* By a look before the cancel: how long it is kept, and the hook that its death would owe (rule
- * F6), in the batch's arena. A push that replaces it in between changes neither. JOBQ_ENOTFOUND:
- * there is no such job, or it is a hook itself. */
-static int prepare_death(jobq_queue *queue, jobq_cancelling *c)
+/* Loads the job to compute its retention and build its failure hook in the batch's arena. Neither
+ * is updated if a push replaces the job before it is cancelled. Returns JOBQ_ENOTFOUND for an
+ * unknown id or a hook job. */
+static int prepare_cancel(jobq_queue *queue, jobq_cancelling *c)
 {
     const jobq_record *record = NULL;
-    jobq__death death = {.reason = c->reason};
+    jobq__death dead_job = {.reason = c->reason};
     int rc;
 
     jobq__batch_reset(&queue->batch);
@@ -125,18 +125,18 @@ static int prepare_death(jobq_queue *queue, jobq_cancelling *c)
         return jobq__queue_note(queue, rc);
     if (jobq__queue_is_hidden(record->queue))
         return JOBQ_ENOTFOUND;
-    death.id = c->id = record->id; /* it may have been named by an alias */
-    death.queue = record->queue;
-    death.name = record->name;
-    death.header = record->header;
-    death.version = record->version;
-    death.died_at_ms = jobq__clock_wall_ms();
-    c->keep_ms = keep_ms_of(queue, record);
-    c->follow = jobq__follow_make(&queue->batch.arena, &death);
+    dead_job.id = c->id = record->id; /* the caller's id may be an alias */
+    dead_job.queue = record->queue;
+    dead_job.name = record->name;
+    dead_job.header = record->header;
+    dead_job.version = record->version;
+    dead_job.died_at_ms = jobq__clock_wall_ms();
+    c->keep_ms = get_retention_ms(queue, record);
+    c->follow = jobq__follow_make(&queue->batch.arena, &dead_job);
     return c->follow ? 0 : jobq__error_nomem();
 }
 
-static int no_job(const char *id, size_t n)
+static int fail_not_found(const char *id, size_t n)
 {
     return jobq__error_set_subject(JOBQ_ENOTFOUND, id, n,
                                    "no waiting or running job has the id \"%.*s\"",
@@ -150,12 +150,12 @@ int jobq_queue_cancel(jobq_queue *queue, const char *id, size_t n, bool hard)
     int rc;
 
     jobq__error_clear();
-    if (jobq__check_id(id, n) < 0) /* such an id no job can have */
-        return no_job(id ? id : "", id ? n : 0);
-    rc = prepare_death(queue, &c);
+    if (jobq__check_id(id, n) < 0) /* no job can have an invalid id */
+        return fail_not_found(id ? id : "", id ? n : 0);
+    rc = prepare_cancel(queue, &c);
     if (rc < 0)
-        return rc == JOBQ_ENOTFOUND ? no_job(id, n) : rc;
-    write_entry(&entry);
+        return rc == JOBQ_ENOTFOUND ? fail_not_found(id, n) : rc;
+    write_history_entry(&entry);
     if (!entry.failed)
         c.history = jobq__slice(entry.p, entry.n);
     rc = jobq__queue_note(queue, jobq__store_cancel(queue->store, &c));
@@ -163,7 +163,7 @@ int jobq_queue_cancel(jobq_queue *queue, const char *id, size_t n, bool hard)
     if (rc < 0)
         return rc;
     if (c.result == JOBQ_ENOTFOUND)
-        return no_job(id, n);
+        return fail_not_found(id, n);
     return c.result == JOBQ_EEXISTS ? JOBQ_CANCEL_ASKED : JOBQ_CANCELLED;
 }
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Dead jobs: listing, putting back, forgetting. Each job is one atomic step of the store, pages are
- * bounded, and a run that was cut short can simply be started again (rule F4).
+ * Lists, retries and deletes dead jobs. Each job is changed atomically, so an interrupted bulk
+ * operation can safely be repeated.
  */
 #include "core/inspect.h"
 #include "core/retry.h"
@@ -14,17 +14,17 @@
 
 enum { PAGE = 500 };
 
-static int check_reason(const char *word, uint8_t *reason_out)
+static int check_reason(const char *name, uint8_t *reason_out)
 {
-    int reason = word ? jobq__reason_parse(word) : 0;
+    int reason = name ? jobq__reason_parse(name) : 0;
 
-    if (word && !reason)
+    if (name && !reason)
         return jobq__error_set_subject(
             JOBQ_EINVAL, "reason", 6,
             "reason must be attempts_exhausted, timed_out, crashed, deadline_passed, expired, "
             "undecodable, unknown_name, unsupported_version, failed_by_handler, not_retryable, "
             "cancelled or released_too_often, got \"%.64s\"",
-            word);
+            name);
     *reason_out = (uint8_t)reason;
     return 0;
 }
@@ -48,8 +48,8 @@ static int check_filter(const jobq_filter *f)
     return rc;
 }
 
-/* filter NULL = any dead job. */
-static int listing_of(const jobq_filter *filter, size_t limit, jobq_listing *l)
+/* A NULL filter matches all dead jobs. */
+static int build_listing(const jobq_filter *filter, size_t limit, jobq_listing *l)
 {
     int rc;
 
@@ -73,22 +73,22 @@ int jobq_queue_dead(jobq_queue *queue, const jobq_filter *filter, size_t limit, 
 
     jobq__error_clear();
     rc = jobq__list_check(limit);
-    rc = rc < 0 ? rc : listing_of(filter, limit, &l);
+    rc = rc < 0 ? rc : build_listing(filter, limit, &l);
     if (rc < 0)
         return rc;
     l.after = jobq__slice_text(after);
     return jobq__list_load(queue, &l, list_out);
 }
 
-/* ---- mending --------------------------------------------------------------------------------- */
+/* ---- retrying and deleting ------------------------------------------------------------------- */
 
 typedef struct {
     jobq_queue *queue;
-    int what;
+    int action;
     bool dry_run;
     int64_t done, skipped;
     char conflict[JOBQ__ID_SIZE]; /* the first job whose unique key was held */
-} mending;
+} bulk_action;
 
 int jobq_selection_check(bool has_ids, size_t id_count, bool has_filter)
 {
@@ -104,19 +104,19 @@ int jobq_selection_check(bool has_ids, size_t id_count, bool has_filter)
     return 0;
 }
 
-static int check_what(int what)
+static int check_action(int action)
 {
-    if (what == JOBQ_DEAD_RETRY || what == JOBQ_DEAD_FORGET)
+    if (action == JOBQ_DEAD_RETRY || action == JOBQ_DEAD_FORGET)
         return 0;
-    return jobq__error_set(JOBQ_EINVAL,
-                           "what to do must be JOBQ_DEAD_RETRY or JOBQ_DEAD_FORGET, got %d", what);
+    return jobq__error_set(
+        JOBQ_EINVAL, "what to do must be JOBQ_DEAD_RETRY or JOBQ_DEAD_FORGET, got %d", action);
 }
 
-/* A page of ids in one step of the store; results gets an answer for each. */
-static int mend_ids(jobq_queue *queue, int what, const jobq_slice *ids, size_t n, bool dry_run,
-                    int *results)
+/* Applies the action to a page of ids in one store call, writing one code per id to `results`. */
+static int apply_to_ids(jobq_queue *queue, int action, const jobq_slice *ids, size_t n,
+                        bool dry_run, int *results)
 {
-    jobq_mending m = {.what = what == JOBQ_DEAD_RETRY ? JOBQ_MEND_RETRY : JOBQ_MEND_FORGET,
+    jobq_mending m = {.what = action == JOBQ_DEAD_RETRY ? JOBQ_MEND_RETRY : JOBQ_MEND_FORGET,
                       .dry_run = dry_run,
                       .ids = ids,
                       .count = n,
@@ -125,89 +125,90 @@ static int mend_ids(jobq_queue *queue, int what, const jobq_slice *ids, size_t n
     return jobq__queue_note(queue, jobq__store_mend(queue->store, &m));
 }
 
-/* An id, its place in the caller's list, and whether it stood there before. */
+/* An id and its index in the caller's list. */
 typedef struct {
     const char *id;
-    size_t place;
-    bool again;
-} wanted;
+    size_t index;
+    bool duplicate;
+} id_entry;
 
-static int by_id(const void *a, const void *b)
+static int compare_ids(const void *a, const void *b)
 {
-    const wanted *x = a, *y = b;
+    const id_entry *x = a, *y = b;
     const int order = strcmp(x->id, y->id);
 
-    return order ? order : x->place < y->place ? -1 : x->place > y->place;
+    return order ? order : x->index < y->index ? -1 : x->index > y->index;
 }
 
-static int by_place(const void *a, const void *b)
+static int compare_indexes(const void *a, const void *b)
 {
-    const wanted *x = a, *y = b;
+    const id_entry *x = a, *y = b;
 
-    return x->place < y->place ? -1 : x->place > y->place;
+    return x->index < y->index ? -1 : x->index > y->index;
 }
 
-/* In the caller's order; NULL: no memory. */
-static wanted *number_ids(const char *const *ids, size_t n)
+/* Flags repeated ids, preserving the caller's order. Returns NULL if out of memory. */
+static id_entry *mark_duplicates(const char *const *ids, size_t n)
 {
-    wanted *list = jobq__zalloc((n ? n : 1) * sizeof(*list));
+    id_entry *list = jobq__zalloc((n ? n : 1) * sizeof(*list));
 
     if (!list)
         return NULL;
     for (size_t i = 0; i < n; i++)
-        list[i] = (wanted){.id = ids[i] ? ids[i] : "", .place = i};
-    qsort(list, n, sizeof(*list), by_id);
+        list[i] = (id_entry){.id = ids[i] ? ids[i] : "", .index = i};
+    qsort(list, n, sizeof(*list), compare_ids);
     for (size_t i = 1; i < n; i++)
-        list[i].again = strcmp(list[i - 1].id, list[i].id) == 0;
-    qsort(list, n, sizeof(*list), by_place);
+        list[i].duplicate = strcmp(list[i - 1].id, list[i].id) == 0;
+    qsort(list, n, sizeof(*list), compare_indexes);
     return list;
 }
 
-/* A page from *at on. */
-static int mend_some(mending *m, const wanted *list, size_t n, size_t *at, int *results)
+/* Processes one page of ids starting at *at, and advances *at. */
+static int apply_to_next_ids(bulk_action *m, const id_entry *list, size_t n, size_t *at,
+                             int *results)
 {
     jobq_slice ids[PAGE];
-    int answers[PAGE];
-    size_t places[PAGE], count = 0;
+    int page_results[PAGE];
+    size_t indexes[PAGE], count = 0;
     int rc;
 
     for (; *at < n && count < PAGE; ++*at) {
-        if (!list[*at].again) {
-            places[count] = *at;
+        if (!list[*at].duplicate) {
+            indexes[count] = *at;
             ids[count++] = jobq__slice_text(list[*at].id);
         } else if (results) {
             results[*at] = 0;
         }
     }
-    rc = mend_ids(m->queue, m->what, ids, count, m->dry_run, answers);
+    rc = apply_to_ids(m->queue, m->action, ids, count, m->dry_run, page_results);
     for (size_t i = 0; i < count && rc == 0; i++) {
-        m->done += answers[i] == 0;
+        m->done += page_results[i] == 0;
         if (results)
-            results[places[i]] = answers[i];
+            results[indexes[i]] = page_results[i];
     }
     return rc;
 }
 
-int64_t jobq_queue_mend_ids(jobq_queue *queue, int what, const char *const *ids, size_t n,
+int64_t jobq_queue_mend_ids(jobq_queue *queue, int action, const char *const *ids, size_t n,
                             bool dry_run, int *results)
 {
-    mending m = {.queue = queue, .what = what, .dry_run = dry_run};
-    wanted *list;
+    bulk_action m = {.queue = queue, .action = action, .dry_run = dry_run};
+    id_entry *list;
     int rc;
 
     jobq__error_clear();
-    if ((rc = check_what(what)) < 0)
+    if ((rc = check_action(action)) < 0)
         return rc;
-    list = number_ids(ids, n);
+    list = mark_duplicates(ids, n);
     if (!list)
         return jobq__error_nomem();
     for (size_t at = 0; at < n && rc == 0;)
-        rc = mend_some(&m, list, n, &at, results);
+        rc = apply_to_next_ids(&m, list, n, &at, results);
     jobq__free(list);
     return rc < 0 ? rc : m.done;
 }
 
-static int mend_page(mending *m, const jobq_batch *batch)
+static int apply_to_page(bulk_action *m, const jobq_batch *batch)
 {
     jobq_slice ids[PAGE];
     int results[PAGE];
@@ -216,10 +217,10 @@ static int mend_page(mending *m, const jobq_batch *batch)
 
     for (const jobq_record *r = batch->first; r && n < PAGE; r = r->next)
         ids[n++] = r->id;
-    rc = mend_ids(m->queue, m->what, ids, n, m->dry_run, results);
+    rc = apply_to_ids(m->queue, m->action, ids, n, m->dry_run, results);
     for (size_t i = 0; i < n && rc == 0; i++) {
         m->done += results[i] == 0;
-        /* not found: somebody else was faster */
+        /* JOBQ_ENOTFOUND is not counted: another client has already handled that job. */
         m->skipped += results[i] == JOBQ_EEXISTS || results[i] == JOBQ_ELIMIT;
         if (results[i] == JOBQ_EEXISTS && !m->conflict[0] && ids[i].n < sizeof(m->conflict))
             memcpy(m->conflict, ids[i].p, ids[i].n);
@@ -227,48 +228,47 @@ static int mend_page(mending *m, const jobq_batch *batch)
     return rc;
 }
 
-/* Pages go from the newest death to older ones, so jobs that die again meanwhile are not met twice.
- */
-static int mend_pages(mending *m, jobq_listing *l, int (*progress)(void *payload, int64_t done),
-                      void *payload)
+/* Pages run from newest to oldest, so a retried job that fails again is not visited twice. */
+static int apply_to_all_pages(bulk_action *m, jobq_listing *l,
+                              int (*progress)(void *payload, int64_t done), void *payload)
 {
-    jobq_batch batch = {0}, before = {0};
+    jobq_batch batch = {0}, previous = {0};
     int rc;
 
     l->keys_only = true;
     do {
-        jobq_batch old = before;
+        jobq_batch old = previous;
 
-        before = batch; /* the cursor lies in it */
+        previous = batch; /* the cursor points into this batch */
         batch = old;
         jobq__batch_reset(&batch);
         /* cppcheck-suppress autoVariables ; read inside of this function only */
         l->out = &batch;
         l->next = (jobq_slice){0};
         rc = jobq__queue_note(m->queue, jobq__store_list(m->queue->store, l));
-        rc = rc < 0 ? rc : mend_page(m, &batch);
+        rc = rc < 0 ? rc : apply_to_page(m, &batch);
         l->after = l->next;
         if (rc == 0 && progress && progress(payload, m->done) != 0)
             rc = jobq__error_set(JOBQ_ECALLBACK, "stopped by the caller after %lld job%s",
                                  (long long)m->done, jobq__plural(m->done));
     } while (rc == 0 && l->after.p);
     jobq__batch_free(&batch);
-    jobq__batch_free(&before);
+    jobq__batch_free(&previous);
     return rc;
 }
 
-int64_t jobq_queue_mend(jobq_queue *queue, int what, const jobq_filter *filter, bool dry_run,
+int64_t jobq_queue_mend(jobq_queue *queue, int action, const jobq_filter *filter, bool dry_run,
                         int64_t *skipped_out, int (*progress)(void *payload, int64_t done),
                         void *payload)
 {
-    mending m = {.queue = queue, .what = what, .dry_run = dry_run};
+    bulk_action m = {.queue = queue, .action = action, .dry_run = dry_run};
     jobq_listing l;
     int rc;
 
     jobq__error_clear();
-    rc = check_what(what);
-    rc = rc < 0 ? rc : listing_of(filter, PAGE, &l);
-    rc = rc < 0 ? rc : mend_pages(&m, &l, progress, payload);
+    rc = check_action(action);
+    rc = rc < 0 ? rc : build_listing(filter, PAGE, &l);
+    rc = rc < 0 ? rc : apply_to_all_pages(&m, &l, progress, payload);
     if (rc < 0)
         return rc;
     if (skipped_out)

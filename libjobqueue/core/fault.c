@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Errors and history entries as bytes. The few msgpack heads are written by hand so that nothing on
- * this way can fail; reading goes through the payload reader, which trusts nothing.
+ * Encodes errors and history entries. The MessagePack headers are written directly so that encoding
+ * cannot fail. Decoding uses the validating payload reader.
  */
 #include "core/fault.h"
 
@@ -11,17 +11,17 @@
 
 #include "util/str.h"
 
-enum { WORKER_MAX = 64, OUTCOME_MAX = 32, NOTE_MAX = 64 };
+enum { WORKER_MAX = 64, OUTCOME_MAX = 32, SUFFIX_MAX = 64 };
 
-/* The list of one error, "error text could not be stored", and nothing more. */
-static const char last_resort[] = "\x94\xc0\xbf"
-                                  "error text could not be stored."
-                                  "\xc0\xc0";
+/* A pre-encoded error for use when memory runs out. */
+static const char fallback_error[] = "\x94\xc0\xbf"
+                                     "error text could not be stored."
+                                     "\xc0\xc0";
 
-/* ---- cutting --------------------------------------------------------------------------------- */
+/* ---- truncation ------------------------------------------------------------------------------ */
 
-/* How many of the text's bytes are shown when `max` bytes of visible text are allowed. */
-static size_t fitting(const char *p, size_t n, size_t max)
+/* Returns how many input bytes fit into `max` bytes after escaping. */
+static size_t count_fitting_bytes(const char *p, size_t n, size_t max)
 {
     size_t used = 0, i = 0;
 
@@ -40,24 +40,25 @@ static size_t fitting(const char *p, size_t n, size_t max)
 
 size_t jobq__fault_tidy(char *out, size_t max, jobq_slice text)
 {
-    size_t shown = fitting(text.p, text.n, max), used;
+    size_t kept = count_fitting_bytes(text.p, text.n, max), used;
 
-    if (shown == text.n)
+    if (kept == text.n)
         return jobq__str_visible(out, max + 1, text.p, text.n);
-    if (max <= (size_t)4 * NOTE_MAX) {
-        used = jobq__str_visible(out, max - 3 + 1, text.p, fitting(text.p, text.n, max - 3));
+    if (max <= (size_t)4 * SUFFIX_MAX) {
+        used = jobq__str_visible(out, max - 3 + 1, text.p,
+                                 count_fitting_bytes(text.p, text.n, max - 3));
         memcpy(out + used, "...", 4);
         return used + 3;
     }
-    shown = fitting(text.p, text.n, max - NOTE_MAX);
-    used = jobq__str_visible(out, max - NOTE_MAX + 1, text.p, shown);
-    return used + (size_t)snprintf(out + used, NOTE_MAX, " [cut: the first %zu of %zu bytes]",
-                                   shown, text.n);
+    kept = count_fitting_bytes(text.p, text.n, max - SUFFIX_MAX);
+    used = jobq__str_visible(out, max - SUFFIX_MAX + 1, text.p, kept);
+    return used + (size_t)snprintf(out + used, SUFFIX_MAX, " [cut: the first %zu of %zu bytes]",
+                                   kept, text.n);
 }
 
 /* ---- writing --------------------------------------------------------------------------------- */
 
-static void put_text(jobq__buf *out, jobq_slice text, size_t max)
+static void put_string(jobq__buf *out, jobq_slice text, size_t max)
 {
     size_t at = out->n, n;
 
@@ -90,30 +91,30 @@ static void put_int(jobq__buf *out, int64_t value)
     jobq__buf_add(out, bytes, sizeof(bytes));
 }
 
-bool jobq__fault_is_empty(const jobq__fault *fault)
+bool jobq__fault_is_empty(const jobq__fault *error)
 {
-    return !fault->class_name.p && !fault->message.p && !fault->where.p && !fault->trace.p;
+    return !error->class_name.p && !error->message.p && !error->where.p && !error->trace.p;
 }
 
-void jobq__fault_write(jobq__buf *out, const jobq__fault *fault)
+void jobq__fault_write(jobq__buf *out, const jobq__fault *error)
 {
     jobq__buf_reset(out);
     jobq__buf_addc(out, '\x94');
-    put_text(out, fault->class_name, JOBQ__FAULT_CLASS);
-    put_text(out, fault->message, JOBQ__FAULT_MESSAGE);
-    put_text(out, fault->where, JOBQ__FAULT_WHERE);
-    put_text(out, fault->trace, JOBQ__FAULT_TRACE);
+    put_string(out, error->class_name, JOBQ__FAULT_CLASS);
+    put_string(out, error->message, JOBQ__FAULT_MESSAGE);
+    put_string(out, error->where, JOBQ__FAULT_WHERE);
+    put_string(out, error->trace, JOBQ__FAULT_TRACE);
     if (!out->failed)
         return;
     jobq__buf_reset(out);
-    jobq__buf_add(out, last_resort, sizeof(last_resort) - 1);
+    jobq__buf_add(out, fallback_error, sizeof(fallback_error) - 1);
 }
 
 jobq_slice jobq__fault_bytes(const jobq__buf *out)
 {
     jobq_slice bytes = {out->p, out->n};
 
-    return out->n ? bytes : (jobq_slice){last_resort, sizeof(last_resort) - 1};
+    return out->n ? bytes : (jobq_slice){fallback_error, sizeof(fallback_error) - 1};
 }
 
 void jobq__entry_write(jobq__buf *out, const jobq__entry *entry)
@@ -122,17 +123,18 @@ void jobq__entry_write(jobq__buf *out, const jobq__entry *entry)
     jobq__buf_addc(out, entry->shared ? '\x97' : '\x96');
     put_int(out, entry->started_at_ms);
     put_int(out, entry->ended_at_ms);
-    put_text(out, entry->worker, WORKER_MAX);
-    put_text(out, entry->outcome, OUTCOME_MAX);
-    put_text(out, entry->class_name, JOBQ__FAULT_CLASS);
-    put_text(out, entry->message, JOBQ__ENTRY_MESSAGE);
+    put_string(out, entry->worker, WORKER_MAX);
+    put_string(out, entry->outcome, OUTCOME_MAX);
+    put_string(out, entry->class_name, JOBQ__FAULT_CLASS);
+    put_string(out, entry->message, JOBQ__ENTRY_MESSAGE);
     if (entry->shared)
         jobq__buf_addc(out, '\xc3');
     if (out->failed)
         jobq__buf_reset(out);
 }
 
-/* Heads in order: list of 6, twice int 64, str 8; behind the id str 10, nil, str 8. */
+/* The head is: list of 6, int 64, int 64, and the str 8 tag of the worker id. The tail is: a fixstr
+ * of 10 bytes, nil, str 8. */
 void jobq__lost_entry_make(jobq__lost_entry *out, int64_t found_at_ms)
 {
     static const char message[] =
@@ -162,7 +164,7 @@ static bool read_ints(jobq_reader *r, int64_t *out, size_t n)
     return true;
 }
 
-static bool read_texts(jobq_reader *r, jobq__arena *arena, jobq_slice *out, size_t n)
+static bool read_strings(jobq_reader *r, jobq__arena *arena, jobq_slice *out, size_t n)
 {
     jobq_token token;
 
@@ -180,8 +182,8 @@ static bool read_texts(jobq_reader *r, jobq__arena *arena, jobq_slice *out, size
     return true;
 }
 
-/* Reads a list of exactly so many values: integers first, texts (or nil) after, then perhaps a flag
- * (NULL: there is none). */
+/* Reads a list of exactly `int_count` integers and `text_count` strings or nils. If `flag` is not
+ * NULL, an optional boolean may follow. */
 static bool read_list(jobq_reader *r, jobq_slice bytes, jobq__arena *arena, int64_t *ints,
                       size_t int_count, jobq_slice *texts, size_t text_count, bool *flag)
 {
@@ -193,7 +195,7 @@ static bool read_list(jobq_reader *r, jobq_slice bytes, jobq__arena *arena, int6
         return false;
     flagged = flag && token.as.count == int_count + text_count + 1;
     if (token.as.count != int_count + text_count + flagged || !read_ints(r, ints, int_count) ||
-        !read_texts(r, arena, texts, text_count))
+        !read_strings(r, arena, texts, text_count))
         return false;
     if (flagged && (jobq_reader_next(r, &token) != 1 || token.kind != JOBQ_BOOL))
         return false;
@@ -206,10 +208,10 @@ static bool read_record(jobq_slice bytes, jobq__arena *arena, int64_t *ints, siz
                         jobq_slice *texts, size_t text_count, bool *flag)
 {
     jobq_reader *r = bytes.p ? jobq_reader_new() : NULL;
-    bool good = r && read_list(r, bytes, arena, ints, int_count, texts, text_count, flag);
+    bool ok = r && read_list(r, bytes, arena, ints, int_count, texts, text_count, flag);
 
     jobq_reader_free(r);
-    return good;
+    return ok;
 }
 
 bool jobq__fault_read(jobq_slice bytes, jobq__arena *arena, jobq__fault *out)

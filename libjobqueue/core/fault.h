@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * How an attempt went, as bytes (rule F5): the last error in full and the history's entries.
- * Drivers keep both as they are. Encoding cannot fail: what does not fit is cut at a character
- * boundary, what is not UTF-8 made visible, and without memory a fixed text stands in.
+ * Encodes a job's last error and its history entries, which drivers store as opaque bytes. Encoding
+ * cannot fail: long strings are truncated, invalid UTF-8 is escaped, and a fixed message replaces
+ * the error if memory runs out.
  *
- *     error    msgpack list [class, message, where, trace], <= 64 KiB
- *     entry    msgpack list [started_ms, ended_ms, worker, outcome, class, message],
- *              message <= 1 KiB; a seventh value, true, when other jobs ran in the process that
- *              died
+ *     error    msgpack list [class, message, where, trace], at most 64 KiB
+ *     entry    msgpack list [started_ms, ended_ms, worker, outcome, class, message]
+ *
+ * An entry's message is limited to 1 KiB. A seventh value, true, means that other jobs were running
+ * in the process that crashed.
  */
 #ifndef JOBQ_CORE_FAULT_H
 #define JOBQ_CORE_FAULT_H
@@ -35,23 +36,24 @@ typedef struct {
     bool shared;
 } jobq__entry;
 
-bool jobq__fault_is_empty(const jobq__fault *fault);
-/* Both replace what the buffer holds. */
-void jobq__fault_write(jobq__buf *out, const jobq__fault *fault);
+bool jobq__fault_is_empty(const jobq__fault *error);
+/* Both functions overwrite the buffer. */
+void jobq__fault_write(jobq__buf *out, const jobq__fault *error);
 void jobq__entry_write(jobq__buf *out, const jobq__entry *entry);
-/* The entry of an attempt whose worker's lease ran out, in two parts: between them a driver writes
- * the length of the worker's id as one byte and the id. Its time is when that was found. */
+/* A template for the history entry of an expired lease. The driver inserts the length of the worker
+ * id (one byte) and the id between `head` and `tail`. */
 typedef struct {
     char head[20], tail[96];
     size_t tail_n;
 } jobq__lost_entry;
 void jobq__lost_entry_make(jobq__lost_entry *out, int64_t found_at_ms);
-/* What fault_write left, or the fixed text when there was no memory for a byte. */
+/* Returns the output of jobq__fault_write, or a fixed error if it ran out of memory. */
 jobq_slice jobq__fault_bytes(const jobq__buf *out);
-/* The text as it is kept: visible, at most `max` bytes and a NUL (out has max + 1), with a note of
- * both sizes when it was cut. Doing it again changes nothing. Returns the length. */
+/* Escapes unprintable bytes, truncates the string to `max` bytes and marks any truncation. `out`
+ * must have max + 1 bytes. The function is idempotent. Returns the length. */
 size_t jobq__fault_tidy(char *out, size_t max, jobq_slice text);
-/* Slices point into the arena, NUL-terminated. False: unreadable (outputs empty). */
+/* These functions decode into NUL-terminated strings in the arena. For malformed input they clear
+ * *out and return false. */
 bool jobq__fault_read(jobq_slice bytes, jobq__arena *arena, jobq__fault *out);
 bool jobq__entry_read(jobq_slice bytes, jobq__arena *arena, jobq__entry *out);
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * See follow.h. This is the one place that knows how a hook lies in the store.
+ * Encodes and decodes failure-hook jobs. See failure_hook.h for the format.
  */
 #include "core/follow.h"
 
@@ -16,38 +16,38 @@ enum { BODY_MAX = 4096 };
 
 /* ---- writing --------------------------------------------------------------------------------- */
 
-static void put_text(jobq_writer *w, const char *key, jobq_slice text, size_t max)
+static void put_string(jobq_writer *w, const char *key, jobq_slice text, size_t max)
 {
-    char shown[JOBQ__FOLLOW_MESSAGE + 1];
-    const size_t n = text.p ? jobq__fault_tidy(shown, max, text) : 0;
+    char sanitized[JOBQ__FOLLOW_MESSAGE + 1];
+    const size_t n = text.p ? jobq__fault_tidy(sanitized, max, text) : 0;
 
     if (!text.p)
         return;
     jobq_writer_str(w, key, strlen(key));
-    jobq_writer_str(w, shown, n);
+    jobq_writer_str(w, sanitized, n);
 }
 
-static void put_body(jobq_writer *w, const jobq__death *death)
+static void put_body(jobq_writer *w, const jobq__death *dead_job)
 {
-    const jobq_slice reason = jobq__slice_text(jobq__reason_word(death->reason));
+    const jobq_slice reason = jobq__slice_text(jobq__reason_word(dead_job->reason));
 
-    jobq_writer_map(w, 3 + (death->class_name.p != NULL) + (death->message.p != NULL));
-    put_text(w, "id", death->id, JOBQ__ID_SIZE);
-    put_text(w, "reason", reason, JOBQ__ID_SIZE);
+    jobq_writer_map(w, 3 + (dead_job->class_name.p != NULL) + (dead_job->message.p != NULL));
+    put_string(w, "id", dead_job->id, JOBQ__ID_SIZE);
+    put_string(w, "reason", reason, JOBQ__ID_SIZE);
     jobq_writer_str(w, "died", 4);
-    jobq_writer_int(w, death->died_at_ms);
-    put_text(w, "class", death->class_name, JOBQ__FAULT_CLASS);
-    put_text(w, "message", death->message, JOBQ__FOLLOW_MESSAGE);
+    jobq_writer_int(w, dead_job->died_at_ms);
+    put_string(w, "class", dead_job->class_name, JOBQ__FAULT_CLASS);
+    put_string(w, "message", dead_job->message, JOBQ__FOLLOW_MESSAGE);
 }
 
-static jobq_slice copy(jobq__arena *arena, const void *p, size_t n)
+static jobq_slice copy_slice(jobq__arena *arena, const void *p, size_t n)
 {
     const void *kept = p ? jobq__arena_copy(arena, p, n) : NULL;
 
     return jobq__slice(kept, kept ? n : 0);
 }
 
-static jobq_slice make_body(jobq__arena *arena, const jobq__death *death)
+static jobq_slice make_body(jobq__arena *arena, const jobq__death *dead_job)
 {
     jobq_writer *w = jobq_writer_new(BODY_MAX);
     jobq_slice body = {0};
@@ -55,14 +55,14 @@ static jobq_slice make_body(jobq__arena *arena, const jobq__death *death)
     size_t n;
 
     if (w)
-        put_body(w, death);
+        put_body(w, dead_job);
     if (w && jobq_writer_finish(w, &p, &n) == 0)
-        body = copy(arena, p, n);
+        body = copy_slice(arena, p, n);
     jobq_writer_free(w);
     return body;
 }
 
-/* Of the dead job's header only the time limit, which the hook inherits. */
+/* The hook inherits only the timeout from the dead job's header. */
 static jobq_slice make_header(jobq__arena *arena, jobq_slice from)
 {
     jobq__header dead = {0}, header = {.format = JOBQ_FORMAT_MSGPACK};
@@ -74,7 +74,7 @@ static jobq_slice make_header(jobq__arena *arena, jobq_slice from)
         header.timeout_ms = dead.timeout_ms;
     }
     if (jobq__envelope_write(&buf, &header) == 0)
-        made = copy(arena, buf.n ? buf.p : "", buf.n); /* the shortest form is none */
+        made = copy_slice(arena, buf.n ? buf.p : "", buf.n); /* a default header has zero length */
     jobq__buf_free(&buf);
     return made;
 }
@@ -94,7 +94,7 @@ static jobq_slice make_queue(jobq__arena *arena, jobq_slice queue)
     return p ? jobq__follow_hide(p, queue) : (jobq_slice){0};
 }
 
-const jobq_push *jobq__follow_make(jobq__arena *arena, const jobq__death *death)
+const jobq_push *jobq__follow_make(jobq__arena *arena, const jobq__death *dead_job)
 {
     jobq_push *push = jobq__arena_alloc(arena, sizeof(*push));
     char id[JOBQ__UUID_SIZE];
@@ -102,43 +102,43 @@ const jobq_push *jobq__follow_make(jobq__arena *arena, const jobq__death *death)
     if (!push)
         return NULL;
     jobq__ident_job(id);
-    push->queue = make_queue(arena, death->queue);
+    push->queue = make_queue(arena, dead_job->queue);
     if (push->queue.p)
         jobq__queue_tag(push->queue, id + JOBQ__TAG_OFFSET);
-    push->id = copy(arena, id, sizeof(id) - 1);
-    push->name = copy(arena, death->name.p, death->name.n);
-    push->header = make_header(arena, death->header);
-    push->body = make_body(arena, death);
-    push->version = death->version;
+    push->id = copy_slice(arena, id, sizeof(id) - 1);
+    push->name = copy_slice(arena, dead_job->name.p, dead_job->name.n);
+    push->header = make_header(arena, dead_job->header);
+    push->body = make_body(arena, dead_job);
+    push->version = dead_job->version;
     push->fresh_id = true;
     return push->id.p && push->queue.p && push->name.p && push->header.p && push->body.p ? push
                                                                                          : NULL;
 }
 
-const jobq_push *jobq__follow_settle(jobq__arena *arena, jobq__death *death, jobq_slice error)
+const jobq_push *jobq__follow_settle(jobq__arena *arena, jobq__death *dead_job, jobq_slice error)
 {
-    jobq__fault fault;
+    jobq__fault job_error;
 
-    if (!death->class_name.p && !death->message.p && error.p &&
-        jobq__fault_read(error, arena, &fault)) {
-        death->class_name = fault.class_name;
-        death->message = fault.message;
+    if (!dead_job->class_name.p && !dead_job->message.p && error.p &&
+        jobq__fault_read(error, arena, &job_error)) {
+        dead_job->class_name = job_error.class_name;
+        dead_job->message = job_error.message;
     }
-    return jobq__follow_make(arena, death);
+    return jobq__follow_make(arena, dead_job);
 }
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
-static bool is_key(const jobq_token *key, const char *word)
+static bool is_key(const jobq_token *key, const char *key_name)
 {
-    return key->kind == JOBQ_STR && key->as.text.n == strlen(word) &&
-           memcmp(key->as.text.p, word, key->as.text.n) == 0;
+    return key->kind == JOBQ_STR && key->as.text.n == strlen(key_name) &&
+           memcmp(key->as.text.p, key_name, key->as.text.n) == 0;
 }
 
-static void take_text(const jobq_token *key, const jobq_token *value, jobq__arena *arena,
-                      jobq__death *out)
+static void set_string_field(const jobq_token *key, const jobq_token *value, jobq__arena *arena,
+                             jobq__death *out)
 {
-    const jobq_slice text = copy(arena, value->as.text.p, value->as.text.n);
+    const jobq_slice text = copy_slice(arena, value->as.text.p, value->as.text.n);
 
     if (is_key(key, "id"))
         out->id = text;
@@ -150,7 +150,7 @@ static void take_text(const jobq_token *key, const jobq_token *value, jobq__aren
         out->reason = jobq__reason_parse(text.p);
 }
 
-/* A later version of the library may add keys with plain values. */
+/* Unknown keys with scalar values are ignored, so that later versions can add fields. */
 static bool read_pairs(jobq_reader *r, jobq__arena *arena, jobq__death *out)
 {
     jobq_token key, value;
@@ -159,19 +159,20 @@ static bool read_pairs(jobq_reader *r, jobq__arena *arena, jobq__death *out)
     if (rc != 1 || key.kind != JOBQ_MAP)
         return false;
     while ((rc = jobq_reader_next(r, &key)) == 1) {
-        char word[16];
+        char key_name[16];
         jobq_token kept = key;
 
         if (!key.key)
             return false;
-        if (key.kind == JOBQ_STR && key.as.text.n < sizeof(word)) { /* it may move */
-            memcpy(word, key.as.text.p, key.as.text.n);
-            kept.as.text.p = word;
+        if (key.kind == JOBQ_STR &&
+            key.as.text.n < sizeof(key_name)) { /* copy before the next read */
+            memcpy(key_name, key.as.text.p, key.as.text.n);
+            kept.as.text.p = key_name;
         }
         if (jobq_reader_next(r, &value) != 1)
             return false;
-        if (value.kind == JOBQ_STR && kept.as.text.p == word)
-            take_text(&kept, &value, arena, out);
+        if (value.kind == JOBQ_STR && kept.as.text.p == key_name)
+            set_string_field(&kept, &value, arena, out);
         else if (value.kind == JOBQ_INT && is_key(&kept, "died"))
             out->died_at_ms = value.as.integer;
     }
@@ -181,18 +182,19 @@ static bool read_pairs(jobq_reader *r, jobq__arena *arena, jobq__death *out)
 bool jobq__follow_read(jobq_slice body, jobq__arena *arena, jobq__death *out)
 {
     jobq_reader *r = body.p ? jobq_reader_new() : NULL;
-    bool good;
+    bool ok;
 
     if (!r)
         return false;
     jobq_reader_open(r, JOBQ_FORMAT_MSGPACK, body.p, body.n);
-    good = read_pairs(r, arena, out) && out->id.p;
+    ok = read_pairs(r, arena, out) && out->id.p;
     jobq_reader_free(r);
-    return good;
+    return ok;
 }
 
-jobq_slice jobq__follow_queue(jobq_slice hidden)
+jobq_slice jobq__follow_queue(jobq_slice hook_queue)
 {
-    return jobq__queue_is_hidden(hidden) ? jobq__slice((const char *)hidden.p + 1, hidden.n - 1)
-                                         : hidden;
+    return jobq__queue_is_hidden(hook_queue)
+               ? jobq__slice((const char *)hook_queue.p + 1, hook_queue.n - 1)
+               : hook_queue;
 }

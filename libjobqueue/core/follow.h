@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * What follows a death (rule F6): the dead job's failed hook is owed as a job of its own, in a
- * queue beside the dead job's that people cannot name. It has the dead job's name and version, so
- * that whoever runs such jobs takes it, its time limit when one was pushed, and a small body:
+ * Failure-hook jobs. When a job becomes dead, a second job is pushed atomically to run its failure
+ * hook. Each queue has an internal queue for these jobs, with a name that users cannot specify.
  *
- *     msgpack map {id, reason, died (ms since 1970), class, message}; what is unknown is left out
+ * The hook job has the dead job's name and version, so that it reaches a worker with the same
+ * handler, and inherits a timeout given at push. Its body omits unknown fields:
+ *
+ *     msgpack map {id, reason, died (ms since 1970), class, message}
  */
 #ifndef JOBQ_CORE_FOLLOW_H
 #define JOBQ_CORE_FOLLOW_H
@@ -17,23 +19,24 @@
 enum { JOBQ__FOLLOW_MESSAGE = 1024 };
 
 typedef struct {
-    jobq_slice id, queue, name, header; /* of the dead job; queue without the mark */
+    jobq_slice id, queue, name, header; /* `queue` is the job's own, not the internal queue */
     int32_t version;
     int reason; /* JOBQ__REASON_* */
     int64_t died_at_ms;
-    jobq_slice class_name, message; /* of its last error, absent = none */
+    jobq_slice class_name, message; /* the last error; absent if there is none */
 } jobq__death;
 
-/* The push of that death's hook, in the arena. NULL: no memory. */
-const jobq_push *jobq__follow_make(jobq__arena *arena, const jobq__death *death);
-/* The same with class and message of an encoded error (core/fault.h) when they are not given. */
-const jobq_push *jobq__follow_settle(jobq__arena *arena, jobq__death *death, jobq_slice error);
-/* id, reason, time, class and message back from a hook's body, in the arena; the rest is left
- * alone. False: unreadable. */
+/* Builds the hook job in the arena. Returns NULL if out of memory. */
+const jobq_push *jobq__follow_make(jobq__arena *arena, const jobq__death *dead_job);
+/* Like jobq__follow_make, but takes the class and message from the encoded `error` if both are
+ * absent. */
+const jobq_push *jobq__follow_settle(jobq__arena *arena, jobq__death *dead_job, jobq_slice error);
+/* Decodes a hook's body into the arena. Fields that the body does not contain are left unchanged.
+ * Returns false if it is malformed. */
 bool jobq__follow_read(jobq_slice body, jobq__arena *arena, jobq__death *out);
-/* The hidden queue beside that one, written to `out` (queue.n + 1 bytes). */
+/* Writes the name of the queue's internal hook queue to `out`, which needs queue.n + 1 bytes. */
 jobq_slice jobq__follow_hide(char *out, jobq_slice queue);
-/* The dead job's queue: without the mark. */
-jobq_slice jobq__follow_queue(jobq_slice hidden);
+/* Returns the queue that an internal hook queue belongs to. Other names are returned unchanged. */
+jobq_slice jobq__follow_queue(jobq_slice hook_queue);
 
 #endif

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * What could not be put back or forgotten, in words (rule F4), and who holds a unique key (rule
- * B6): stores look keys up at a push alone, so the queue's jobs are looked through, within bounds.
+ * Explains why dead jobs could not be retried or deleted. Drivers cannot look up a job by its
+ * unique key, so finding a key's owner takes a bounded scan of the queue.
  */
 #include <stdarg.h>
 #include <stdio.h>
@@ -11,26 +11,27 @@
 #include "util/error.h"
 #include "util/str.h"
 
-enum { PAGE = 1000, PAGES = 100 };
+enum { PAGE = 1000, MAX_PAGES = 100 };
 
 typedef struct {
     jobq_slice queue, unique;
-    int pages; /* that may still be read */
-    char *holder;
+    int pages; /* remaining page budget */
+    char *owner;
 } search;
 
-static bool look(search *s, const jobq_batch *page)
+static bool search_page(search *s, const jobq_batch *page)
 {
     for (const jobq_record *r = page->first; r; r = r->next)
         if (r->unique.p && jobq__slice_equal(r->unique, s->unique) && r->id.n <= 128) {
-            memcpy(s->holder, r->id.p, r->id.n);
-            s->holder[r->id.n] = '\0';
+            memcpy(s->owner, r->id.p, r->id.n);
+            s->owner[r->id.n] = '\0';
             return true;
         }
     return false;
 }
 
-/* 1 found, 0 not there, or an error. The cursor lies in the page before, so two take turns. */
+/* Returns 1 if the owner was found, 0 if not, or an error code. Two batches alternate because the
+ * cursor points into the previous page. */
 static int search_state(jobq_queue *queue, search *s, int state)
 {
     jobq_batch pages[2] = {{.count = 0}, {.count = 0}};
@@ -43,7 +44,7 @@ static int search_state(jobq_queue *queue, search *s, int state)
         l.out = &pages[i];
         l.next = (jobq_slice){0};
         rc = jobq__queue_note(queue, jobq__store_list(queue->store, &l));
-        rc = rc < 0 ? rc : look(s, &pages[i]);
+        rc = rc < 0 ? rc : search_page(s, &pages[i]);
         l.after = l.next;
         if (!l.after.p)
             break;
@@ -53,14 +54,14 @@ static int search_state(jobq_queue *queue, search *s, int state)
     return rc;
 }
 
-int jobq_queue_key_holder(jobq_queue *queue, const char *id, size_t n, char *holder_out)
+int jobq_queue_key_holder(jobq_queue *queue, const char *id, size_t n, char *owner_out)
 {
     static const int states[] = {JOBQ_RESERVED, JOBQ_READY, JOBQ_DELAYED};
-    search s = {.pages = PAGES, .holder = holder_out};
+    search s = {.pages = MAX_PAGES, .owner = owner_out};
     jobq_info *info = NULL;
     int rc = jobq_queue_find(queue, id, n, &info);
 
-    *holder_out = '\0';
+    *owner_out = '\0';
     if (rc < 0)
         return rc == JOBQ_ENOTFOUND ? 0 : rc;
     s.queue = info->record->queue;
@@ -71,22 +72,22 @@ int jobq_queue_key_holder(jobq_queue *queue, const char *id, size_t n, char *hol
     return rc < 0 ? rc : 0;
 }
 
-/* ---- what was not done ----------------------------------------------------------------------- */
+/* ---- partial failures ------------------------------------------------------------------------ */
 
-enum { WORDS = 900 };
+enum { MESSAGE_SIZE = 900 };
 
-/* The ids that have the same answer. */
+/* The ids that failed with the same code. */
 typedef struct {
-    const char *first; /* NULL: there are none */
+    const char *first; /* NULL if the group is empty */
     size_t more;
-} answered;
+} failure_group;
 
-static answered with_answer(const char *const *ids, size_t n, const int *results, int answer)
+static failure_group group_by_code(const char *const *ids, size_t n, const int *results, int code)
 {
-    answered a = {NULL, 0};
+    failure_group a = {NULL, 0};
 
     for (size_t i = 0; i < n; i++) {
-        if (results[i] != answer)
+        if (results[i] != code)
             continue;
         a.more += a.first != NULL;
         a.first = a.first ? a.first : ids[i];
@@ -94,41 +95,42 @@ static answered with_answer(const char *const *ids, size_t n, const int *results
     return a;
 }
 
-/* Adds one part of the message. */
-static void add_words(char *text, const answered *a, const char *fmt, ...)
+/* Appends a clause to the message unless the group is empty. */
+static void append_clause(char *text, const failure_group *a, const char *fmt, ...)
 {
     size_t n = strlen(text);
     va_list args;
 
     if (!a->first)
         return;
-    n += (size_t)snprintf(text + n, WORDS - n, "%s", n ? "; " : "");
+    n += (size_t)snprintf(text + n, MESSAGE_SIZE - n, "%s", n ? "; " : "");
     va_start(args, fmt);
-    jobq__vformat(text + n, WORDS - n, fmt, args);
+    jobq__vformat(text + n, MESSAGE_SIZE - n, fmt, args);
     va_end(args);
     n = strlen(text);
     if (a->more)
-        snprintf(text + n, WORDS - n, " (and %zu other%s)", a->more, a->more > 1 ? "s" : "");
+        snprintf(text + n, MESSAGE_SIZE - n, " (and %zu other%s)", a->more, a->more > 1 ? "s" : "");
 }
 
 int jobq_queue_left_over(jobq_queue *queue, const char *const *ids, size_t n, const int *results)
 {
-    const answered unknown = with_answer(ids, n, results, JOBQ_ENOTFOUND);
-    const answered over = with_answer(ids, n, results, JOBQ_ELIMIT);
-    const answered held = with_answer(ids, n, results, JOBQ_EEXISTS);
-    char text[WORDS] = "", holder[JOBQ__ID_SIZE] = "";
+    const failure_group unknown = group_by_code(ids, n, results, JOBQ_ENOTFOUND);
+    const failure_group expired = group_by_code(ids, n, results, JOBQ_ELIMIT);
+    const failure_group conflicts = group_by_code(ids, n, results, JOBQ_EEXISTS);
+    char text[MESSAGE_SIZE] = "", owner[JOBQ__ID_SIZE] = "";
 
     jobq__error_clear();
-    if (held.first && jobq_queue_key_holder(queue, held.first, strlen(held.first), holder) < 0)
-        holder[0] = '\0';
+    if (conflicts.first &&
+        jobq_queue_key_holder(queue, conflicts.first, strlen(conflicts.first), owner) < 0)
+        owner[0] = '\0';
     jobq__error_clear();
-    add_words(text, &unknown, "no dead job has the id \"%s\"", unknown.first);
-    add_words(text, &over, "job \"%s\" skipped: its retention (dead_retention) is over",
-              over.first);
-    add_words(text, &held, "job \"%s\" skipped: its unique key is held by %s%s%s", held.first,
-              *holder ? "job \"" : "another job", holder, *holder ? "\"" : "");
-    if (unknown.first || over.first)
+    append_clause(text, &unknown, "no dead job has the id \"%s\"", unknown.first);
+    append_clause(text, &expired, "job \"%s\" skipped: its retention (dead_retention) is over",
+                  expired.first);
+    append_clause(text, &conflicts, "job \"%s\" skipped: its unique key is held by %s%s%s",
+                  conflicts.first, *owner ? "job \"" : "another job", owner, *owner ? "\"" : "");
+    if (unknown.first || expired.first)
         return jobq__error_set(JOBQ_ENOTFOUND, "%s", text);
-    return held.first ? jobq__error_set_subject(JOBQ_EEXISTS, holder, strlen(holder), "%s", text)
-                      : 0;
+    return conflicts.first ? jobq__error_set_subject(JOBQ_EEXISTS, owner, strlen(owner), "%s", text)
+                           : 0;
 }

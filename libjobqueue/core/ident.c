@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Ids. A job's id is UUIDv7 text: 48 bits of time, then a counter of 26 bits (rand_a and the top of
- * rand_b, RFC 9562 section 6.2, method 1) that starts anew at a random place each millisecond, then
- * 48 random bits. So the ids of one thread ascend even when the clock steps back, and a forked
- * child shares none of them. A push replaces 16 of the random bits with its queue's tag
- * (driver/queue_tag.h).
+ * A job id is a UUIDv7 with a 48-bit timestamp, a 26-bit counter (RFC 9562 section 6.2, method 1)
+ * and 48 random bits. The counter is reseeded each millisecond and after a fork. The ids of one
+ * thread increase even if the clock steps back. A push replaces 16 of the random bits with its
+ * queue's tag (driver/queue_tag.h).
  */
 #include "core/ident.h"
 
@@ -74,8 +73,8 @@ void jobq__ident_job(char out[JOBQ__UUID_SIZE])
     out[36] = '\0';
 }
 
-/* A host name is shown and stored: whatever else stands in it becomes '-'. */
-static void tidy_host(char *host)
+/* Worker ids are stored and printed, so unusual characters are replaced with '-'. */
+static void sanitize_host(char *host)
 {
     for (; *host; host++)
         if (!((*host >= '0' && *host <= '9') || (*host >= 'a' && *host <= 'z') ||
@@ -86,14 +85,14 @@ static void tidy_host(char *host)
 void jobq__ident_worker(char out[JOBQ__WORKER_ID_SIZE])
 {
     char host[256] = "";
-    unsigned char chance[6];
-    char hex[sizeof(chance) * 2 + 1] = {0};
+    unsigned char random_bytes[6];
+    char hex[sizeof(random_bytes) * 2 + 1] = {0};
 
     if (gethostname(host, sizeof(host) - 1) != 0 || host[0] == '\0')
         strcpy(host, "localhost");
-    tidy_host(host);
-    jobq__rng_bytes(chance, sizeof(chance));
-    put_hex(hex, chance, sizeof(chance));
+    sanitize_host(host);
+    jobq__rng_bytes(random_bytes, sizeof(random_bytes));
+    put_hex(hex, random_bytes, sizeof(random_bytes));
     snprintf(out, JOBQ__WORKER_ID_SIZE, "%.36s:%ld:%s", host, (long)getpid(), hex);
 }
 

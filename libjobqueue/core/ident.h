@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Ids: UUIDv7 text for jobs (RFC 9562, section 5.7, with a counter so that one process's ids
- * ascend), and host:pid:random for workers.
+ * Generates job ids (monotonic UUIDv7, RFC 9562) and worker ids (host:pid:random).
  */
 #ifndef JOBQ_CORE_IDENT_H
 #define JOBQ_CORE_IDENT_H

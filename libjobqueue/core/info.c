@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * One job as it stands: its fields, and header, error and history decoded when somebody asks.
- * What cannot be decoded never keeps the rest from being shown.
+ * Accessors of jobq_info. The header, error and history are decoded on demand, so a corrupt part
+ * does not hide the other fields.
  */
 #include <stdio.h>
 #include <string.h>
@@ -80,10 +80,10 @@ int64_t jobq_info_number(const jobq_info *info, jobq_info_number_field which)
 
 /* ---- the header ------------------------------------------------------------------------------ */
 
-/* Decodes the header once; a header that cannot be read counts as one that says nothing. */
-static jobq_info *with_header(const jobq_info *shown)
+/* Decodes the header on first use. An unreadable header is treated as empty. */
+static jobq_info *decode_header(const jobq_info *const_info)
 {
-    jobq_info *info = (jobq_info *)shown;
+    jobq_info *info = (jobq_info *)const_info;
 
     if (info->header_read)
         return info;
@@ -103,14 +103,14 @@ const void *jobq_info_body(const jobq_info *info, size_t *n_out, int *format_out
     if (n_out)
         *n_out = info->record->body.n;
     if (format_out)
-        *format_out = with_header(info)->header.format;
+        *format_out = decode_header(info)->header.format;
     return info->record->body.p;
 }
 
 bool jobq_info_context(const jobq_info *info, size_t i, const char **key, size_t *key_n,
                        const char **value, size_t *value_n)
 {
-    const jobq__header *h = &with_header(info)->header;
+    const jobq__header *h = &decode_header(info)->header;
 
     if (i >= h->context_count)
         return false;
@@ -137,8 +137,8 @@ int jobq_info_check(const jobq_info *info)
                                (int)r->body.n, (const char *)r->body.p);
     if (jobq_info_number(info, JOBQ_INFO_STATE) == JOBQ_DONE && r->body.n == 0)
         return jobq__error_set(JOBQ_EPAYLOAD, "the job is done, and only its id was kept");
-    rc = jobq__envelope_read(r->header, &arena,
-                             &header); /* again, so that the error is worded again */
+    rc =
+        jobq__envelope_read(r->header, &arena, &header); /* decode again to set the error message */
     jobq__arena_free(&arena);
     if (rc == 0)
         return jobq_payload_check(header.format, r->body.p, r->body.n);
@@ -147,9 +147,9 @@ int jobq_info_check(const jobq_info *info)
                : jobq__error_set(JOBQ_EPAYLOAD, "%s", jobq_error_message(jobq_error_last()));
 }
 
-/* ---- options as text ------------------------------------------------------------------------- */
+/* ---- push options as strings ----------------------------------------------------------------- */
 
-/* Milliseconds as seconds with only the digits that are needed: 1500 -> "1.5". */
+/* Formats milliseconds as seconds without trailing zeros: 1500 becomes "1.5". */
 static size_t put_seconds(char *out, size_t size, int64_t ms)
 {
     int n = snprintf(out, size, "%lld.%03d", (long long)(ms / 1000), (int)(ms % 1000));
@@ -169,7 +169,7 @@ static char *add_option(jobq_info *info, const char *name)
     return o->value;
 }
 
-static void show_moment(jobq_info *info, const char *name, int64_t ms, bool relative)
+static void add_deadline_option(jobq_info *info, const char *name, int64_t ms, bool relative)
 {
     char *out = add_option(info, name);
 
@@ -178,7 +178,7 @@ static void show_moment(jobq_info *info, const char *name, int64_t ms, bool rela
     put_seconds(out, OPTION_TEXT - 1, ms);
 }
 
-static void show_backoff(jobq_info *info, const jobq__header *h)
+static void add_backoff_option(jobq_info *info, const jobq__header *h)
 {
     char *out = add_option(info, "backoff");
     size_t used = 0;
@@ -195,7 +195,7 @@ static void show_backoff(jobq_info *info, const jobq__header *h)
 
 static void make_options(jobq_info *info)
 {
-    const jobq__header *h = &with_header(info)->header;
+    const jobq__header *h = &decode_header(info)->header;
 
     if (info->options_made)
         return;
@@ -208,11 +208,11 @@ static void make_options(jobq_info *info)
     if (h->has_timeout)
         put_seconds(add_option(info, "timeout"), OPTION_TEXT, h->timeout_ms);
     if (h->has_backoff)
-        show_backoff(info, h);
+        add_backoff_option(info, h);
     if (h->has_retry_until)
-        show_moment(info, "retry_until", h->retry_until_ms, h->retry_until_relative);
+        add_deadline_option(info, "retry_until", h->retry_until_ms, h->retry_until_relative);
     if (h->has_expires)
-        show_moment(info, "expires", h->expires_ms, h->expires_relative);
+        add_deadline_option(info, "expires", h->expires_ms, h->expires_relative);
     if (h->drop_expired)
         snprintf(add_option(info, "on_expire"), OPTION_TEXT, "drop");
     if (h->until_started)
@@ -227,32 +227,32 @@ static void make_options(jobq_info *info)
 
 bool jobq_info_option(const jobq_info *info, size_t i, const char **name, const char **value)
 {
-    jobq_info *mine = (jobq_info *)info;
+    jobq_info *mutable_info = (jobq_info *)info;
 
-    make_options(mine);
-    if (i >= mine->option_count)
+    make_options(mutable_info);
+    if (i >= mutable_info->option_count)
         return false;
-    *name = mine->options[i].name;
-    *value = mine->options[i].value;
+    *name = mutable_info->options[i].name;
+    *value = mutable_info->options[i].value;
     return true;
 }
 
 /* ---- progress and result --------------------------------------------------------------------- */
 
-/* Decodes it once; one that cannot be read counts as none. */
-static const jobq__outcome *outcome_of(const jobq_info *shown)
+/* Decodes the progress and result on first use. Unreadable data is treated as absent. */
+static const jobq__outcome *decode_result(const jobq_info *const_info)
 {
-    jobq_info *info = (jobq_info *)shown;
+    jobq_info *info = (jobq_info *)const_info;
 
-    if (!info->outcome_read && info->record->outcome.p)
+    if (!info->result_read && info->record->outcome.p)
         jobq__outcome_read(info->record->outcome, &info->arena, &info->outcome);
-    info->outcome_read = true;
+    info->result_read = true;
     return &info->outcome;
 }
 
 bool jobq_info_progress(const jobq_info *info, double *percent_out, const char **note_out)
 {
-    const jobq__outcome *o = outcome_of(info);
+    const jobq__outcome *o = decode_result(info);
 
     if (percent_out)
         *percent_out = o->percent;
@@ -264,7 +264,7 @@ bool jobq_info_progress(const jobq_info *info, double *percent_out, const char *
 const void *jobq_info_result(const jobq_info *info, size_t *n_out, int *format_out,
                              const char **refusal_out)
 {
-    const jobq__outcome *o = outcome_of(info);
+    const jobq__outcome *o = decode_result(info);
 
     if (n_out)
         *n_out = o->body.p ? o->body.n : 0;
@@ -277,7 +277,7 @@ const void *jobq_info_result(const jobq_info *info, size_t *n_out, int *format_o
 
 /* ---- error and history ----------------------------------------------------------------------- */
 
-static void give(const char **out, jobq_slice s)
+static void set_output(const char **out, jobq_slice s)
 {
     if (out)
         *out = s.p;
@@ -286,47 +286,47 @@ static void give(const char **out, jobq_slice s)
 bool jobq_info_error(const jobq_info *info, const char **class_name, const char **message,
                      const char **where, const char **trace)
 {
-    jobq_info *mine = (jobq_info *)info;
-    jobq__fault fault;
+    jobq_info *mutable_info = (jobq_info *)info;
+    jobq__fault error;
 
     if (!info->record->error.p)
         return false;
-    if (!jobq__fault_read(info->record->error, &mine->arena, &fault))
-        fault = (jobq__fault){.message = jobq__slice_text("error text could not be read")};
-    give(class_name, fault.class_name);
-    give(message, fault.message);
-    give(where, fault.where);
-    give(trace, fault.trace);
+    if (!jobq__fault_read(info->record->error, &mutable_info->arena, &error))
+        error = (jobq__fault){.message = jobq__slice_text("error text could not be read")};
+    set_output(class_name, error.class_name);
+    set_output(message, error.message);
+    set_output(where, error.where);
+    set_output(trace, error.trace);
     return true;
 }
 
 bool jobq_info_attempt_shared(const jobq_info *info, size_t i)
 {
-    jobq_info *mine = (jobq_info *)info;
+    jobq_info *mutable_info = (jobq_info *)info;
     jobq__entry entry;
 
     return i < info->record->history_count &&
-           jobq__entry_read(info->record->history[i], &mine->arena, &entry) && entry.shared;
+           jobq__entry_read(info->record->history[i], &mutable_info->arena, &entry) && entry.shared;
 }
 
 bool jobq_info_attempt(const jobq_info *info, size_t i, int64_t *started_at_ms,
                        int64_t *ended_at_ms, const char **worker, const char **outcome,
                        const char **class_name, const char **message)
 {
-    jobq_info *mine = (jobq_info *)info;
+    jobq_info *mutable_info = (jobq_info *)info;
     jobq__entry entry;
 
     if (i >= info->record->history_count)
         return false;
-    if (!jobq__entry_read(info->record->history[i], &mine->arena, &entry))
+    if (!jobq__entry_read(info->record->history[i], &mutable_info->arena, &entry))
         entry = (jobq__entry){.outcome = jobq__slice_text("unreadable")};
     if (started_at_ms)
         *started_at_ms = entry.started_at_ms;
     if (ended_at_ms)
         *ended_at_ms = entry.ended_at_ms;
-    give(worker, entry.worker);
-    give(outcome, entry.outcome);
-    give(class_name, entry.class_name);
-    give(message, entry.message);
+    set_output(worker, entry.worker);
+    set_output(outcome, entry.outcome);
+    set_output(class_name, entry.class_name);
+    set_output(message, entry.message);
     return true;
 }

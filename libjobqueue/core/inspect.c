@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finding and listing jobs. A page is one batch that its infos share; what they show is in info.c.
+ * Finds and lists jobs. The accessors of the resulting jobq_info objects are in info.c.
  */
 #include "core/inspect.h"
 
@@ -19,11 +19,11 @@ struct jobq_list {
     const char *next;
 };
 
-/* ---- making and freeing ---------------------------------------------------------------------- */
+/* ---- allocation ------------------------------------------------------------------------------ */
 
 static void release_page(jobq__page *p)
 {
-    if (!p || --p->users > 0)
+    if (!p || --p->refcount > 0)
         return;
     jobq__batch_free(&p->batch);
     jobq__free(p);
@@ -34,7 +34,7 @@ static jobq__page *new_page(void)
     jobq__page *p = jobq__zalloc(sizeof(*p));
 
     if (p)
-        p->users = 1;
+        p->refcount = 1;
     else
         jobq__error_nomem();
     return p;
@@ -50,7 +50,7 @@ static jobq_info *new_info(jobq__page *p, const jobq_record *record)
     }
     info->page = p;
     info->record = record;
-    p->users++;
+    p->refcount++;
     return info;
 }
 
@@ -76,14 +76,13 @@ void jobq_list_free(jobq_list *list)
 
 /* ---- finding --------------------------------------------------------------------------------- */
 
-static int not_found(const char *id, size_t n)
+static int fail_not_found(const char *id, size_t n)
 {
     return jobq__error_set_subject(JOBQ_ENOTFOUND, id ? id : "", id ? n : 0,
                                    "no job has the id \"%.*s\"", (int)(n < 128 ? n : 128),
                                    id ? id : "");
 }
 
-/* In that queue; absent = any. */
 int jobq__info_find(jobq_queue *queue, jobq_slice where, const char *id, size_t n,
                     jobq_info **info_out)
 {
@@ -92,15 +91,15 @@ int jobq__info_find(jobq_queue *queue, jobq_slice where, const char *id, size_t 
     jobq__page *p;
     int rc;
 
-    if (jobq__check_id(id, n) < 0) /* such an id no job can have */
-        return not_found(id, n);
+    if (jobq__check_id(id, n) < 0) /* no job can have an invalid id */
+        return fail_not_found(id, n);
     p = new_page();
     if (!p)
         return JOBQ_ENOMEM;
     rc = jobq__store_resolve(queue->store, where, jobq__slice(id, n), &p->batch, &record);
     rc = jobq__queue_note(queue, rc);
     if (rc == JOBQ_ENOTFOUND || (rc == 0 && jobq__queue_is_hidden(record->queue)))
-        rc = not_found(id, n);
+        rc = fail_not_found(id, n);
     if (rc == 0 && !(info = new_info(p, record)))
         rc = JOBQ_ENOMEM;
     release_page(p);
@@ -115,36 +114,37 @@ int jobq_queue_find(jobq_queue *queue, const char *id, size_t n, jobq_info **inf
     return jobq__info_find(queue, (jobq_slice){0}, id, n, info_out);
 }
 
-/* ---- of a hook ------------------------------------------------------------------------------- */
+/* ---- the dead job of a failure hook ---------------------------------------------------------- */
 
-/* As it was when it died. */
-static int set_death(jobq__page *p, jobq_record *record, const jobq__death *death)
+/* Restores the state, reason and error that the job had when it became dead. */
+static int restore_dead_state(jobq__page *p, jobq_record *record, const jobq__death *dead_job)
 {
-    const jobq__fault fault = {.class_name = death->class_name, .message = death->message};
+    const jobq__fault job_error = {.class_name = dead_job->class_name,
+                                   .message = dead_job->message};
     jobq__buf buf = {0};
 
     record->state = JOBQ_DEAD;
-    record->reason = (uint8_t)death->reason;
-    record->died_at_ms = death->died_at_ms;
+    record->reason = (uint8_t)dead_job->reason;
+    record->died_at_ms = dead_job->died_at_ms;
     record->error = (jobq_slice){0};
-    if (jobq__fault_is_empty(&fault))
+    if (jobq__fault_is_empty(&job_error))
         return 0;
-    jobq__fault_write(&buf, &fault);
+    jobq__fault_write(&buf, &job_error);
     if (buf.n)
         record->error = jobq_batch_copy(&p->batch, buf.p, buf.n);
     jobq__buf_free(&buf);
     return record->error.p ? 0 : jobq__error_nomem();
 }
 
-/* The record of a job that is gone: what its hook tells. */
-static jobq_record *make_record(jobq__page *p, const jobq_record *hook, const jobq__death *death)
+/* Reconstructs the record of a deleted job from its failure hook. */
+static jobq_record *make_record(jobq__page *p, const jobq_record *hook, const jobq__death *dead_job)
 {
     jobq_record *record = jobq_batch_add(&p->batch);
     const jobq_slice queue = jobq__follow_queue(hook->queue);
 
     if (!record)
         return NULL;
-    record->id = death->id;
+    record->id = dead_job->id;
     record->name = jobq_batch_copy(&p->batch, hook->name.p, hook->name.n);
     record->queue = jobq_batch_copy(&p->batch, queue.p, queue.n);
     record->version = hook->version;
@@ -152,18 +152,18 @@ static jobq_record *make_record(jobq__page *p, const jobq_record *hook, const jo
     return record->name.p && record->queue.p ? record : NULL;
 }
 
-static int load_death(jobq_queue *queue, jobq__page *p, const jobq_record *hook, bool *gone)
+static int load_dead_job(jobq_queue *queue, jobq__page *p, const jobq_record *hook, bool *gone)
 {
-    jobq__death death = {0};
+    jobq__death dead_job = {0};
     jobq_record *record;
     int rc;
 
     *gone = false;
-    if (!jobq__follow_read(hook->body, &p->batch.arena, &death))
+    if (!jobq__follow_read(hook->body, &p->batch.arena, &dead_job))
         return jobq__error_set(JOBQ_EPAYLOAD, "the failed hook \"%.*s\" cannot be read",
                                (int)hook->id.n, (const char *)hook->id.p);
     rc = jobq__queue_note(queue, jobq__store_find(queue->store, jobq__follow_queue(hook->queue),
-                                                  death.id, &p->batch));
+                                                  dead_job.id, &p->batch));
     record = rc == 0 ? p->batch.first : NULL;
     if (rc < 0 && rc != JOBQ_ENOTFOUND)
         return rc;
@@ -172,8 +172,8 @@ static int load_death(jobq_queue *queue, jobq__page *p, const jobq_record *hook,
         return 0;
     *gone = !record;
     if (!record)
-        record = make_record(p, hook, &death);
-    return record ? set_death(p, record, &death) : jobq__error_nomem();
+        record = make_record(p, hook, &dead_job);
+    return record ? restore_dead_state(p, record, &dead_job) : jobq__error_nomem();
 }
 
 int jobq__info_of_death(jobq_queue *queue, const jobq_record *hook, jobq_info **info_out)
@@ -181,7 +181,7 @@ int jobq__info_of_death(jobq_queue *queue, const jobq_record *hook, jobq_info **
     jobq__page *p = new_page();
     jobq_info *info = NULL;
     bool gone = false;
-    int rc = p ? load_death(queue, p, hook, &gone) : JOBQ_ENOMEM;
+    int rc = p ? load_dead_job(queue, p, hook, &gone) : JOBQ_ENOMEM;
 
     if (rc == 0)
         info = new_info(p, p->batch.first);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Inside of infos and lists, for info.c, inspect.c, dead.c and stats.c.
+ * Internals of jobq_info and jobq_list.
  */
 #ifndef JOBQ_CORE_INSPECT_H
 #define JOBQ_CORE_INSPECT_H
@@ -11,10 +11,10 @@
 #include "core/queue.h"
 #include "payload/envelope.h"
 
-/* Records of one listing, shared by the infos made of them. */
+/* A reference-counted page of records, shared by the jobq_info objects that point into it. */
 typedef struct {
     jobq_batch batch;
-    size_t users;
+    size_t refcount;
 } jobq__page;
 
 typedef struct jobq__shown_option jobq__shown_option;
@@ -22,9 +22,9 @@ typedef struct jobq__shown_option jobq__shown_option;
 struct jobq_info {
     jobq__page *page;
     const jobq_record *record;
-    jobq__arena arena; /* what was decoded */
-    bool header_read, options_made, outcome_read;
-    bool gone; /* only what a hook's body says is known */
+    jobq__arena arena; /* owns the decoded fields */
+    bool header_read, options_made, result_read;
+    bool gone; /* the job was deleted and is reconstructed from its failure hook */
     int header_problem;
     jobq__header header;
     jobq__outcome outcome;
@@ -32,17 +32,17 @@ struct jobq_info {
     size_t option_count;
 };
 
-/* The dead job of a failed hook whose body that is, as the hook's listeners see it: what the store
- * has of it, and when that was put back or is gone, what the body says. */
+/* Loads the dead job that a failure hook refers to. If the job has since been retried or deleted,
+ * the details of the failure come from the hook's body. */
 int jobq__info_of_death(jobq_queue *queue, const jobq_record *hook, jobq_info **info_out);
 
-/* jobq_queue_find in that queue alone; absent = in all. */
+/* Like jobq_queue_find, but searches only the queue `where` unless that is absent. */
 int jobq__info_find(jobq_queue *queue, jobq_slice where, const char *id, size_t n,
                     jobq_info **info_out);
 
-/* One page of the listing as a list of infos. On success it is the caller's. */
+/* Loads one page of jobs. The caller owns *list_out. */
 int jobq__list_load(jobq_queue *queue, const jobq_listing *wanted, jobq_list **list_out);
-/* Limits and cursors of lists: 1 to 1000. */
+/* Returns 0 if the page size is between 1 and 1000, or JOBQ_EINVAL. */
 int jobq__list_check(size_t limit);
 
 #endif

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * A job in hand: its fields, its error, its end. Who gave it out does the rest (jobq__job_ops).
+ * Accessors and settlement of a reserved job. Operations that involve the store are delegated to
+ * the job's owner through jobq__job_ops.
  */
 #include "core/job.h"
 
@@ -12,7 +13,7 @@
 #include "util/error.h"
 #include "util/str.h"
 
-/* ---- filling --------------------------------------------------------------------------------- */
+/* ---- initialisation -------------------------------------------------------------------------- */
 
 void jobq__job_reset(jobq_job *job)
 {
@@ -48,7 +49,7 @@ void jobq__job_release_memory(jobq_job *job)
     jobq__batch_free(&job->scratch);
 }
 
-static bool keep(jobq_job *job, jobq_slice *to, jobq_slice from)
+static bool copy_slice(jobq_job *job, jobq_slice *to, jobq_slice from)
 {
     *to = jobq__slice(jobq__arena_copy(&job->arena, from.p, from.n), from.n);
     return to->p != NULL;
@@ -67,7 +68,7 @@ static void fill_numbers(jobq_job *job, const jobq_record *record, int64_t now_m
     job->taken_mono_ms = jobq__clock_mono_ms();
 }
 
-/* A header of a later protocol waits for a worker that reads it, for ever if need be (rule A9). */
+/* A job with a newer header format waits indefinitely for a worker that can read it. */
 static void read_header(jobq_job *job, const jobq_conf *worker, const jobq_conf *handler)
 {
     int rc = jobq__envelope_read(job->header_bytes, &job->arena, &job->header);
@@ -86,8 +87,9 @@ int jobq__job_fill(jobq_job *job, const jobq_record *record, const jobq_conf *wo
     jobq__job_reset(job);
     if (n)
         memcpy(job->id, record->id.p, n);
-    if (!keep(job, &job->queue, record->queue) || !keep(job, &job->name, record->name) ||
-        !keep(job, &job->body, record->body) || !keep(job, &job->header_bytes, record->header))
+    if (!copy_slice(job, &job->queue, record->queue) ||
+        !copy_slice(job, &job->name, record->name) || !copy_slice(job, &job->body, record->body) ||
+        !copy_slice(job, &job->header_bytes, record->header))
         return jobq__error_nomem();
     fill_numbers(job, record, now_ms);
     read_header(job, worker, handler);
@@ -115,7 +117,7 @@ const char *jobq_job_name(const jobq_job *job, size_t *n_out)
 
 const char *jobq_job_queue(const jobq_job *job, size_t *n_out)
 {
-    return text(jobq__follow_queue(job->queue), n_out); /* a hook is about a job of that queue */
+    return text(jobq__follow_queue(job->queue), n_out); /* hide a hook's internal queue name */
 }
 
 int64_t jobq__job_store_now(const jobq_job *job)
@@ -192,19 +194,19 @@ bool jobq_job_context(const jobq_job *job, size_t i, const char **key, size_t *k
 
 /* ---- the error ------------------------------------------------------------------------------- */
 
-static jobq_slice tidy(jobq_job *job, const char *p, size_t n, size_t max)
+static jobq_slice copy_sanitized(jobq_job *job, const char *p, size_t n, size_t max)
 {
     static const char missing[] = "error text could not be stored.";
     jobq_slice given = {p, n};
-    size_t room = n < max / 4 ? n * 4 : max;
+    size_t size = n < max / 4 ? n * 4 : max;
     char *out;
 
     if (!p)
         return (jobq_slice){0};
-    out = jobq__arena_alloc(&job->fault_arena, room + 1);
+    out = jobq__arena_alloc(&job->fault_arena, size + 1);
     if (!out)
         return jobq__slice(missing, sizeof(missing) - 1);
-    return jobq__slice(out, jobq__fault_tidy(out, room, given));
+    return jobq__slice(out, jobq__fault_tidy(out, size, given));
 }
 
 void jobq_job_set_error(jobq_job *job, const char *class_name, size_t class_n, const char *message,
@@ -212,13 +214,13 @@ void jobq_job_set_error(jobq_job *job, const char *class_name, size_t class_n, c
                         size_t trace_n)
 {
     jobq__arena_reset(&job->fault_arena);
-    job->fault.class_name = tidy(job, class_name, class_n, JOBQ__FAULT_CLASS);
-    job->fault.message = tidy(job, message, message_n, JOBQ__FAULT_MESSAGE);
-    job->fault.where = tidy(job, where, where_n, JOBQ__FAULT_WHERE);
-    job->fault.trace = tidy(job, trace, trace_n, JOBQ__FAULT_TRACE);
+    job->fault.class_name = copy_sanitized(job, class_name, class_n, JOBQ__FAULT_CLASS);
+    job->fault.message = copy_sanitized(job, message, message_n, JOBQ__FAULT_MESSAGE);
+    job->fault.where = copy_sanitized(job, where, where_n, JOBQ__FAULT_WHERE);
+    job->fault.trace = copy_sanitized(job, trace, trace_n, JOBQ__FAULT_TRACE);
 }
 
-/* ---- the end --------------------------------------------------------------------------------- */
+/* ---- settlement ------------------------------------------------------------------------------ */
 
 int jobq__job_check_open(const jobq_job *job, int code)
 {
@@ -233,7 +235,7 @@ int jobq__job_check_open(const jobq_job *job, int code)
     return 0;
 }
 
-static int check_end(const jobq_job *job, jobq_ending ending, int64_t delay_ms)
+static int check_settle_args(const jobq_job *job, jobq_ending outcome, int64_t delay_ms)
 {
     int rc;
 
@@ -242,39 +244,39 @@ static int check_end(const jobq_job *job, jobq_ending ending, int64_t delay_ms)
                                "this job cannot be settled: it is only shown by an event");
     if ((rc = jobq__job_check_open(job, JOBQ_EINVAL)) < 0)
         return rc;
-    if ((unsigned)ending >= JOBQ_ENDINGS)
+    if ((unsigned)outcome >= JOBQ_ENDINGS)
         return jobq__error_set(JOBQ_EINVAL, "ending must be one of JOBQ_ENDED_*, got %d",
-                               (int)ending);
+                               (int)outcome);
     if (delay_ms < -1 || delay_ms > (int64_t)JOBQ__TEN_YEARS_S * 1000)
         return jobq__error_set(JOBQ_EINVAL, "delay must be 0 to 315619200 seconds, got %lld ms",
                                (long long)delay_ms);
     return 0;
 }
 
-int jobq_job_record_outcome(jobq_job *job, jobq_ending ending, int64_t delay_ms)
+int jobq_job_record_outcome(jobq_job *job, jobq_ending outcome, int64_t delay_ms)
 {
     int rc;
 
     jobq__error_clear();
-    rc = check_end(job, ending, delay_ms);
+    rc = check_settle_args(job, outcome, delay_ms);
     if (rc == 0 && job->ops->record_outcome)
-        job->ops->record_outcome(job, ending, delay_ms);
+        job->ops->record_outcome(job, outcome, delay_ms);
     return rc;
 }
 
-int jobq_job_settle(jobq_job *job, jobq_ending ending, int64_t delay_ms)
+int jobq_job_settle(jobq_job *job, jobq_ending outcome, int64_t delay_ms)
 {
     int rc;
 
     jobq__error_clear();
-    rc = check_end(job, ending, delay_ms);
+    rc = check_settle_args(job, outcome, delay_ms);
     if (rc < 0)
         return rc;
-    rc = job->ops->settle(job, ending, delay_ms);
-    if (rc == 0 || rc == JOBQ_ELEASE) { /* anything else may be tried again */
+    rc = job->ops->settle(job, outcome, delay_ms);
+    if (rc == 0 || rc == JOBQ_ELEASE) { /* after other errors the caller may try again */
         job->settled = true;
         job->refused = rc == JOBQ_ELEASE;
-        job->ending = ending;
+        job->ending = outcome;
     }
     return rc;
 }
@@ -338,14 +340,15 @@ int jobq__job_interruption(const jobq_job *job)
                                                      : JOBQ_INTERRUPT_NONE;
 }
 
-jobq_ending jobq_job_resolve_ending(jobq_job *job, jobq_ending ending)
+jobq_ending jobq_job_resolve_ending(jobq_job *job, jobq_ending outcome)
 {
     const int interruption = jobq__job_interruption(job);
     char text[128];
 
     if (interruption == JOBQ_INTERRUPT_NONE ||
-        (ending != JOBQ_ENDED_DONE && ending != JOBQ_ENDED_FAILED && ending != JOBQ_ENDED_EXITED))
-        return ending;
+        (outcome != JOBQ_ENDED_DONE && outcome != JOBQ_ENDED_FAILED &&
+         outcome != JOBQ_ENDED_EXITED))
+        return outcome;
     if (interruption == JOBQ_INTERRUPT_STOP)
         return JOBQ_ENDED_STOPPED;
     if (jobq__fault_is_empty(&job->fault)) {
@@ -369,17 +372,18 @@ void jobq_job_free(jobq_job *job)
         job->ops->free(job);
 }
 
-void jobq__job_settlement(const jobq_job *job, const jobq__verdict *verdict, jobq_settlement *out)
+void jobq__job_settlement(const jobq_job *job, const jobq__verdict *disposition,
+                          jobq_settlement *out)
 {
     *out = (jobq_settlement){
         .token = job->token,
         .id = jobq__slice_text(job->id),
         .queue = job->queue,
-        .op = verdict->op,
-        .reason = verdict->reason,
-        .delay_ms = verdict->delay_ms,
-        .keep_ms = verdict->keep_ms,
-        .keep_bare = verdict->keep_bare,
-        .counters = verdict->counters,
+        .op = disposition->op,
+        .reason = disposition->reason,
+        .delay_ms = disposition->delay_ms,
+        .keep_ms = disposition->keep_ms,
+        .keep_bare = disposition->keep_bare,
+        .counters = disposition->counters,
     };
 }

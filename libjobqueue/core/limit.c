@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Capacities (rule B4): setting them, the connection's option, and the words when a queue is full.
+ * Sets queue capacities and reports full queues.
  */
 #include <stdio.h>
 #include <string.h>
@@ -24,9 +24,9 @@ int jobq_queue_set_capacity(jobq_queue *queue, const char *name, size_t n, int64
     return rc < 0 ? rc : jobq__queue_note(queue, jobq__store_capacity(queue->store, &l));
 }
 
-/* ---- the option ------------------------------------------------------------------------------ */
+/* ---- the connection option ------------------------------------------------------------------- */
 
-static bool is_told(const jobq__limited *l, jobq_slice name)
+static bool is_applied(const jobq__limited *l, jobq_slice name)
 {
     for (size_t i = l->count; i > 0; i--)
         if (jobq__slice_equal(jobq__slice_text(l->names[i - 1]), name))
@@ -34,15 +34,15 @@ static bool is_told(const jobq__limited *l, jobq_slice name)
     return false;
 }
 
-/* Rather told twice than remembered without end. */
-static int remember(jobq__limited *l, jobq_slice name)
+/* The cache is cleared when it reaches its limit. Applying the option again is harmless. */
+static int mark_applied(jobq__limited *l, jobq_slice name)
 {
-    enum { MOST = 1024 };
+    enum { MAX_NAMES = 1024 };
     void *names;
 
-    if (l->count == MOST)
+    if (l->count == MAX_NAMES)
         l->count = 0;
-    if ((l->count & (l->count - 1)) == 0) { /* a power of two: it is full */
+    if ((l->count & (l->count - 1)) == 0) { /* grow at each power of two */
         names = jobq__realloc(l->names, (l->count ? l->count * 2 : 1) * sizeof(*l->names));
         if (!names)
             return jobq__error_nomem();
@@ -53,9 +53,9 @@ static int remember(jobq__limited *l, jobq_slice name)
     return 0;
 }
 
-/* Nothing was sent of the job itself, and to set a capacity where none is may be done twice: not
- * the job's outcome is in doubt (rule B5). */
-static int word_unconfirmed(jobq_slice name)
+/* Converts JOBQ_EUNKNOWN to a retryable error, because the job has not been sent yet and applying
+ * the capacity is idempotent. */
+static int fail_unconfirmed(jobq_slice name)
 {
     struct jobq_error e;
 
@@ -71,18 +71,17 @@ int jobq__limit_apply(jobq_queue *queue, jobq_slice name)
     jobq_limit l = {.queue = name, .value = queue->conf->s.capacity, .only_if_none = true};
     int rc;
 
-    if (is_told(&queue->limited, name) || name.n >= JOBQ__QUEUE_SIZE)
+    if (is_applied(&queue->capacity_applied, name) || name.n >= JOBQ__QUEUE_SIZE)
         return 0;
     rc = jobq__store_capacity(queue->store, &l);
     if (rc == JOBQ_EUNKNOWN)
-        return word_unconfirmed(name);
-    return rc < 0 ? rc : remember(&queue->limited, name);
+        return fail_unconfirmed(name);
+    return rc < 0 ? rc : mark_applied(&queue->capacity_applied, name);
 }
 
-/* ---- full ------------------------------------------------------------------------------------ */
+/* ---- full queues ----------------------------------------------------------------------------- */
 
-/* The store is asked again only when a queue is full, once per queue and call. A store that cannot
- * be asked now says nothing. */
+/* Reads the capacity for the error message, caching it in `known`. Returns 0 if the read fails. */
 static int64_t read_capacity(jobq_queue *queue, jobq_slice name, jobq__full *known)
 {
     jobq_limit l = {.queue = name, .read = true};

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Capacities, for push.c.
+ * Queue capacity handling for pushes.
  */
 #ifndef JOBQ_CORE_LIMIT_H
 #define JOBQ_CORE_LIMIT_H
@@ -9,16 +9,16 @@
 
 #define JOBQ__CAPACITY_MAX 1000000000000
 
-/* What one call has learnt of a full queue; zero-initialise. */
+/* Caches the capacity of a full queue during one push call. Zero-initialise it. */
 typedef struct {
     jobq_slice queue;
     int64_t capacity;
 } jobq__full;
 
-/* The connection's option `capacity` for that queue: the store is told once per handle, and does
- * nothing where one was ever set. Only to be called when the option is given. */
+/* Applies the connection option `capacity`, which must be set, once per handle and queue. The store
+ * ignores it if the queue's capacity was ever set before. */
 int jobq__limit_apply(jobq_queue *queue, jobq_slice name);
-/* Words JOBQ_EFULL with the queue and its capacity. Returns it. */
+/* Sets and returns a JOBQ_EFULL error that names the queue and its capacity. */
 int jobq__limit_refuse(jobq_queue *queue, jobq_slice name, jobq__full *known);
 
 #endif

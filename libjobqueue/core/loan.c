@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * A job lent out by jobq_queue_reserve: extending, settling, giving its worker record back (rules
- * O3, G8, C3). How it is taken is in reserve.c.
+ * The job operations of a manual reservation: renewing its lease, settling it and releasing its
+ * worker record. reserve.c creates the reservation.
  */
 #include "core/loan.h"
 
@@ -16,7 +16,7 @@
 #include "util/once.h"
 #include "util/rng.h"
 
-static jobq__loan *loan_of(const jobq_job *job)
+static jobq__loan *reservation_of(const jobq_job *job)
 {
     return (jobq__loan *)(void *)job;
 }
@@ -51,83 +51,82 @@ static const int8_t counter_of[JOBQ_ENDINGS] = {
     [JOBQ_ENDED_UNSTARTED] = JOBQ__COUNT_GIVEN_BACK,
 };
 
-static void count_end(jobq__loan *l, jobq_ending ending, const jobq__verdict *verdict)
+static void count_outcome(jobq__loan *res, jobq_ending outcome, const jobq__verdict *disposition)
 {
-    const int64_t now_ms = jobq__job_store_now(&l->job);
-    jobq_queue *queue = l->queue;
+    const int64_t now_ms = jobq__job_store_now(&res->job);
+    jobq_queue *queue = res->queue;
 
-    jobq__tally_ended(&queue->tally, l->job.queue, now_ms, ending, verdict,
-                      jobq__ending_began(ending) ? (now_ms - l->job.taken_at_ms) * 1000 : -1);
+    jobq__tally_ended(&queue->tally, res->job.queue, now_ms, outcome, disposition,
+                      jobq__ending_began(outcome) ? (now_ms - res->job.taken_at_ms) * 1000 : -1);
     jobq__queue_book(queue);
-    queue->counters[counter_of[ending]]++;
-    if (verdict->op == JOBQ_OP_DEAD)
+    queue->counters[counter_of[outcome]]++;
+    if (disposition->op == JOBQ_OP_DEAD)
         queue->counters[JOBQ__COUNT_DEAD]++;
-    else if (verdict->op == JOBQ_OP_BACK && jobq__ending_began(ending) &&
-             ending != JOBQ_ENDED_RELEASED)
+    else if (disposition->op == JOBQ_OP_BACK && jobq__ending_began(outcome) &&
+             outcome != JOBQ_ENDED_RELEASED)
         queue->counters[JOBQ__COUNT_RETRIED]++;
 }
 
-/* A death owes its hook (rule F6). */
-static void add_follow(jobq_job *job, jobq_settlement *s)
+/* Attaches the failure-hook job if the settlement makes the job dead. */
+static void add_failure_hook(jobq_job *job, jobq_settlement *s)
 {
-    jobq__death death = {.id = s->id,
-                         .queue = job->queue,
-                         .name = job->name,
-                         .header = job->header_bytes,
-                         .version = job->version,
-                         .reason = s->reason,
-                         .died_at_ms = jobq__job_store_now(job),
-                         .class_name = job->fault.class_name,
-                         .message = job->fault.message};
+    jobq__death dead_job = {.id = s->id,
+                            .queue = job->queue,
+                            .name = job->name,
+                            .header = job->header_bytes,
+                            .version = job->version,
+                            .reason = s->reason,
+                            .died_at_ms = jobq__job_store_now(job),
+                            .class_name = job->fault.class_name,
+                            .message = job->fault.message};
 
     if (s->op == JOBQ_OP_DEAD)
-        s->follow = jobq__follow_make(&job->arena, &death);
+        s->follow = jobq__follow_make(&job->arena, &dead_job);
 }
 
-/* Error and history entry of the attempt, into the loan's buffers; and what follows a death. */
-void jobq__loan_record(jobq__loan *l, const char *worker, jobq_ending ending, jobq_settlement *s)
+void jobq__loan_record(jobq__loan *res, const char *worker, jobq_ending outcome, jobq_settlement *s)
 {
-    jobq_job *job = &l->job;
+    jobq_job *job = &res->job;
     jobq__entry entry = {
         .started_at_ms = job->taken_at_ms,
         .ended_at_ms = jobq__job_store_now(job),
         .worker = jobq__slice_text(worker),
-        .outcome = jobq__slice_text(jobq_outcome_word(ending)),
+        .outcome = jobq__slice_text(jobq_outcome_word(outcome)),
         .class_name = job->fault.class_name,
         .message = job->fault.message,
     };
 
-    add_follow(job, s);
-    if (jobq__history_is_recorded(ending, s)) {
-        jobq__entry_write(&l->entry, &entry);
-        s->history = jobq__slice(l->entry.n ? l->entry.p : NULL, l->entry.n);
+    add_failure_hook(job, s);
+    if (jobq__history_is_recorded(outcome, s)) {
+        jobq__entry_write(&res->entry, &entry);
+        s->history = jobq__slice(res->entry.n ? res->entry.p : NULL, res->entry.n);
     }
-    if (ending == JOBQ_ENDED_RELEASED ||
-        jobq__fault_is_empty(&job->fault)) /* keeps the last error */
+    if (outcome == JOBQ_ENDED_RELEASED ||
+        jobq__fault_is_empty(&job->fault)) /* keep the previously stored error */
         return;
-    jobq__fault_write(&l->error, &job->fault);
-    s->error = jobq__fault_bytes(&l->error);
+    jobq__fault_write(&res->error, &job->fault);
+    s->error = jobq__fault_bytes(&res->error);
 }
 
-void jobq__loan_outcome(jobq__loan *l, jobq_settlement *s)
+void jobq__loan_outcome(jobq__loan *res, jobq_settlement *s)
 {
-    if (!l->job.has_outcome || s->op != JOBQ_OP_DONE || s->keep_ms <= 0 || s->keep_bare)
+    if (!res->job.has_outcome || s->op != JOBQ_OP_DONE || s->keep_ms <= 0 || s->keep_bare)
         return;
-    jobq__job_outcome(&l->job, true, &l->outcome);
-    s->outcome = jobq__slice(l->outcome.n ? l->outcome.p : NULL, l->outcome.n);
+    jobq__job_outcome(&res->job, true, &res->outcome);
+    s->outcome = jobq__slice(res->outcome.n ? res->outcome.p : NULL, res->outcome.n);
 }
 
-/* Finished work is not to run again because the store does not take its result (a server's limit
- * for one packet): what stands in its place says so. */
-static int settle_once_more(jobq__loan *l, jobq_exchange *x, jobq_settlement *s)
+/* The store has rejected the result, for example because of its packet size limit. Settling again
+ * with a result error keeps the completed job from running twice. */
+static int settle_without_result(jobq__loan *res, jobq_exchange *x, jobq_settlement *s)
 {
-    const jobq__outcome outcome = {.refusal = jobq__slice_text(JOBQ__REFUSED_TEXT)};
+    const jobq__outcome stored = {.refusal = jobq__slice_text(JOBQ__REFUSED_TEXT)};
 
-    jobq__buf_reset(&l->outcome);
-    jobq__outcome_write(&l->outcome, &outcome);
-    s->outcome = jobq__slice(l->outcome.n ? l->outcome.p : NULL, l->outcome.n);
+    jobq__buf_reset(&res->outcome);
+    jobq__outcome_write(&res->outcome, &stored);
+    s->outcome = jobq__slice(res->outcome.n ? res->outcome.p : NULL, res->outcome.n);
     s->result = 0;
-    return jobq__store_exchange(l->queue->store, x);
+    return jobq__store_exchange(res->queue->store, x);
 }
 
 int jobq__loan_answer(const jobq_job *job, int result)
@@ -142,15 +141,15 @@ int jobq__loan_answer(const jobq_job *job, int result)
     return 0;
 }
 
-/* What the store said of a settlement, as the caller's error: about this job, and honest about a
- * refusal that may only mean that the try before was stored after all (rule K2). */
-static int word_end(jobq__loan *l, int rc, int result)
+/* Converts the store's reply into an error whose subject is the job id. After a lost reply, a
+ * rejected lease may mean that the earlier settlement succeeded, so it becomes JOBQ_EUNKNOWN. */
+static int map_settle_error(jobq__loan *res, int rc, int result)
 {
-    const jobq_job *job = &l->job;
+    const jobq_job *job = &res->job;
     struct jobq_error error;
 
-    if (rc == 0 && result == JOBQ_ELEASE && l->tried) {
-        l->lost = true;
+    if (rc == 0 && result == JOBQ_ELEASE && res->reply_lost) {
+        res->lost = true;
         return jobq__error_set_subject(JOBQ_EUNKNOWN, job->id, strlen(job->id),
                                        "the result of job \"%s\" may or may not have been stored: "
                                        "its lease is over",
@@ -158,215 +157,215 @@ static int word_end(jobq__loan *l, int rc, int result)
     }
     if (rc == 0)
         return jobq__loan_answer(job, result);
-    l->tried = l->tried || jobq__queue_is_doubtful(rc);
+    res->reply_lost = res->reply_lost || jobq__queue_is_doubtful(rc);
     jobq__error_save(&error);
     memcpy(error.subject, job->id, strlen(job->id) + 1);
     return jobq__error_restore(&error);
 }
 
-/* Its end may have come with the caller's own transaction (rule O1): then there is nothing left to
- * settle, and the store says so by refusing. */
-static bool is_done_elsewhere(const jobq__loan *l, int rc, int result)
+/* The store rejects the lease if the caller has already completed the job in its own
+ * transaction. */
+static bool is_done_elsewhere(const jobq__loan *res, int rc, int result)
 {
-    return l->done_elsewhere && rc == 0 && result == JOBQ_ELEASE;
+    return res->done_elsewhere && rc == 0 && result == JOBQ_ELEASE;
 }
 
-/* The record is free again: it becomes the spare, or goes. */
-static void return_record(jobq__loan *l)
+/* Keeps the worker record as the handle's idle lease, replacing any previous one. */
+static void release_worker_record(jobq__loan *res)
 {
-    jobq_queue *queue = l->queue;
+    jobq_queue *queue = res->queue;
 
-    if (!l->worker[0])
+    if (!res->worker[0])
         return;
     jobq__queue_leave_spare(queue);
-    memcpy(queue->spare.id, l->worker, sizeof(l->worker));
-    queue->spare.lease_ms = l->lease_ms;
-    queue->spare.until_mono_ms = l->until_mono_ms;
-    queue->spare.stamp = jobq__process_stamp();
-    l->worker[0] = '\0';
+    memcpy(queue->idle_lease.id, res->worker, sizeof(res->worker));
+    queue->idle_lease.lease_ms = res->lease_ms;
+    queue->idle_lease.until_mono_ms = res->until_mono_ms;
+    queue->idle_lease.stamp = jobq__process_stamp();
+    res->worker[0] = '\0';
 }
 
-/* What is counted then: whatever the caller said last, the job is done. */
-static void settled_elsewhere(jobq_ending *ending, jobq__verdict *verdict)
+/* A job completed in the caller's transaction counts as done, whichever outcome was passed. */
+static void override_as_done(jobq_ending *outcome, jobq__verdict *disposition)
 {
-    *ending = JOBQ_ENDED_DONE;
-    verdict->op = JOBQ_OP_DONE;
+    *outcome = JOBQ_ENDED_DONE;
+    disposition->op = JOBQ_OP_DONE;
 }
 
-static int settle_loan(jobq_job *job, jobq_ending ending, int64_t delay_ms)
+static int settle_reservation(jobq_job *job, jobq_ending outcome, int64_t delay_ms)
 {
-    jobq__loan *l = loan_of(job);
+    jobq__loan *res = reservation_of(job);
     jobq__end end = {
-        .ending = ending, .delay_ms = delay_ms, .cancelled = l->cancel != JOBQ_CANCEL_NONE};
-    jobq__verdict verdict;
+        .ending = outcome, .delay_ms = delay_ms, .cancelled = res->cancel != JOBQ_CANCEL_NONE};
+    jobq__verdict disposition;
     jobq_settlement s;
-    jobq_exchange x = {.worker = jobq__slice_text(l->worker),
-                       .lease_ms = l->lease_ms,
+    jobq_exchange x = {.worker = jobq__slice_text(res->worker),
+                       .lease_ms = res->lease_ms,
                        .settle = &s,
                        .settle_count = 1};
     int rc;
 
     jobq__retry_judge(&job->policy, &job->counters, &end, jobq__job_store_now(job),
-                      jobq__rng_unit(), &verdict);
-    jobq__job_settlement(job, &verdict, &s);
-    jobq__loan_record(l, l->worker, ending, &s);
-    jobq__loan_outcome(l, &s);
-    x.out = &l->queue->batch;
-    rc = jobq__store_exchange(l->queue->store, &x);
+                      jobq__rng_unit(), &disposition);
+    jobq__job_settlement(job, &disposition, &s);
+    jobq__loan_record(res, res->worker, outcome, &s);
+    jobq__loan_outcome(res, &s);
+    x.out = &res->queue->batch;
+    rc = jobq__store_exchange(res->queue->store, &x);
     if (rc == 0 && s.result == JOBQ_EINVAL && s.outcome.p)
-        rc = settle_once_more(l, &x, &s);
-    rc = is_done_elsewhere(l, rc, s.result) ? 0 : word_end(l, rc, s.result);
-    jobq__queue_note(l->queue, rc);
+        rc = settle_without_result(res, &x, &s);
+    rc = is_done_elsewhere(res, rc, s.result) ? 0 : map_settle_error(res, rc, s.result);
+    jobq__queue_note(res->queue, rc);
     if (rc == 0) {
         if (s.result == JOBQ_ELEASE)
-            settled_elsewhere(&ending, &verdict);
-        count_end(l, ending, &verdict);
-        return_record(l);
+            override_as_done(&outcome, &disposition);
+        count_outcome(res, outcome, &disposition);
+        release_worker_record(res);
         if (s.follow)
-            jobq__prune_expired_hooks(l->queue, job->queue, x.now_ms);
+            jobq__prune_expired_hooks(res->queue, job->queue, x.now_ms);
     } else if (rc == JOBQ_ELEASE) {
-        l->lost = true;
+        res->lost = true;
     }
     return rc;
 }
 
-/* A renewal begins a new record when the old one had lapsed: then the job is no longer ours. */
-static int extend_loan(jobq_job *job)
+/* If the old worker record is gone, the renewal creates a new one that does not own the job. */
+static int extend_reservation(jobq_job *job)
 {
-    jobq__loan *l = loan_of(job);
+    jobq__loan *res = reservation_of(job);
     int64_t now = jobq__clock_mono_ms();
     int rc;
 
-    if (l->lost)
+    if (res->lost)
         return jobq__loan_answer(job, JOBQ_ELEASE);
-    rc = jobq__loan_renew(l->queue, l->worker, l->lease_ms, &job->token);
+    rc = jobq__loan_renew(res->queue, res->worker, res->lease_ms, &job->token);
     if (rc == 0)
-        l->until_mono_ms = now + l->lease_ms;
+        res->until_mono_ms = now + res->lease_ms;
     if (rc != JOBQ_ELEASE)
         return rc;
-    l->lost = true;
+    res->lost = true;
     return jobq__loan_answer(job, JOBQ_ELEASE);
 }
 
-static bool is_loan_lost(const jobq_job *job)
+static bool is_reservation_lost(const jobq_job *job)
 {
-    return loan_of(job)->lost;
+    return reservation_of(job)->lost;
 }
 
-enum { LOOK_MS = 800 };
+enum { CANCEL_POLL_MS = 800 };
 
-/* What the store says of it; a store that cannot be asked says nothing. */
-static void look(jobq__loan *l)
+/* Checks for a cancel request or a lost lease, at a limited rate. Store errors are ignored. */
+static void poll_cancellation(jobq__loan *res)
 {
     const int64_t now = jobq__clock_mono_ms();
-    jobq_batch *batch = &l->queue->batch;
+    jobq_batch *batch = &res->queue->batch;
     const jobq_record *record;
 
-    if (l->lost || l->cancel || !l->worker[0] || now - l->looked_mono_ms < LOOK_MS)
+    if (res->lost || res->cancel || !res->worker[0] || now - res->polled_mono_ms < CANCEL_POLL_MS)
         return;
-    l->looked_mono_ms = now;
+    res->polled_mono_ms = now;
     jobq__batch_reset(batch);
-    if (jobq__queue_note(l->queue,
-                         jobq__store_held(l->queue->store, jobq__slice_text(l->worker), batch)) < 0)
+    if (jobq__queue_note(res->queue, jobq__store_held(res->queue->store,
+                                                      jobq__slice_text(res->worker), batch)) < 0)
         return;
     for (record = batch->first; record; record = record->next)
-        if (jobq__token_equal(record->token, l->job.token))
+        if (jobq__token_equal(record->token, res->job.token))
             break;
-    l->lost = !record;
-    l->cancel = record ? record->cancel : JOBQ_CANCEL_NONE;
+    res->lost = !record;
+    res->cancel = record ? record->cancel : JOBQ_CANCEL_NONE;
 }
 
-static bool is_loan_cancelled(const jobq_job *job)
+static bool is_reservation_cancelled(const jobq_job *job)
 {
-    look(loan_of(job));
-    return loan_of(job)->lost || loan_of(job)->cancel;
+    poll_cancellation(reservation_of(job));
+    return reservation_of(job)->lost || reservation_of(job)->cancel;
 }
 
-static void free_loan(jobq_job *job)
+static void free_reservation(jobq_job *job)
 {
-    jobq__loan *l = loan_of(job);
+    jobq__loan *res = reservation_of(job);
 
     jobq__job_release_memory(job);
-    jobq__buf_free(&l->error);
-    jobq__buf_free(&l->entry);
-    jobq__buf_free(&l->outcome);
-    jobq__free(l);
+    jobq__buf_free(&res->error);
+    jobq__buf_free(&res->entry);
+    jobq__buf_free(&res->outcome);
+    jobq__free(res);
 }
 
-/* ---- what a held job can do ------------------------------------------------------------------ */
+/* ---- progress and statements ----------------------------------------------------------------- */
 
-static int settle_aside(jobq__loan *l, jobq_settlement *s)
+static int send_settlement(jobq__loan *res, jobq_settlement *s)
 {
-    jobq_exchange x = {.worker = jobq__slice_text(l->worker),
-                       .lease_ms = l->lease_ms,
+    jobq_exchange x = {.worker = jobq__slice_text(res->worker),
+                       .lease_ms = res->lease_ms,
                        .settle = s,
                        .settle_count = 1,
-                       .out = &l->queue->batch};
-    const int rc = jobq__store_exchange(l->queue->store, &x);
+                       .out = &res->queue->batch};
+    const int rc = jobq__store_exchange(res->queue->store, &x);
 
     if (rc == 0 && s->result == JOBQ_ELEASE)
-        l->lost = true;
-    return jobq__queue_note(l->queue, rc < 0 ? rc : jobq__loan_answer(&l->job, s->result));
+        res->lost = true;
+    return jobq__queue_note(res->queue, rc < 0 ? rc : jobq__loan_answer(&res->job, s->result));
 }
 
-static int show_progress(jobq_job *job)
+static int store_progress(jobq_job *job)
 {
-    jobq__loan *l = loan_of(job);
-    const jobq__verdict verdict = {.op = JOBQ_OP_PROGRESS, .counters = job->counters};
+    jobq__loan *res = reservation_of(job);
+    const jobq__verdict disposition = {.op = JOBQ_OP_PROGRESS, .counters = job->counters};
     jobq_settlement s;
 
-    if (l->lost)
+    if (res->lost)
         return jobq__loan_answer(job, JOBQ_ELEASE);
-    jobq__job_outcome(job, false, &l->outcome);
-    if (!l->outcome.n)
+    jobq__job_outcome(job, false, &res->outcome);
+    if (!res->outcome.n)
         return jobq__error_nomem();
-    jobq__job_settlement(job, &verdict, &s);
-    s.outcome = jobq__slice(l->outcome.p, l->outcome.n);
-    return settle_aside(l, &s);
+    jobq__job_settlement(job, &disposition, &s);
+    s.outcome = jobq__slice(res->outcome.p, res->outcome.n);
+    return send_settlement(res, &s);
 }
 
-static int reach_loan(jobq_job *job, jobq__reach *r, bool for_done)
+static int acquire_store(jobq_job *job, jobq__reach *r, bool for_done)
 {
-    jobq__loan *l = loan_of(job);
+    jobq__loan *res = reservation_of(job);
 
     (void)for_done;
-    if (l->lost)
+    if (res->lost)
         return jobq__loan_answer(job, JOBQ_ELEASE);
-    r->store = l->queue->store;
-    r->worker = jobq__slice_text(l->worker);
+    r->store = res->queue->store;
+    r->worker = jobq__slice_text(res->worker);
     return 0;
 }
 
-static void unreach_loan(jobq_job *job, jobq__reach *r, bool for_done)
+static void release_store(jobq_job *job, jobq__reach *r, bool for_done)
 {
-    jobq__loan *l = loan_of(job);
+    jobq__loan *res = reservation_of(job);
 
-    jobq__queue_note(l->queue, r->result);
-    l->lost = l->lost || r->result == JOBQ_ELEASE;
-    l->done_elsewhere = l->done_elsewhere || (for_done && r->result == 0);
+    jobq__queue_note(res->queue, r->result);
+    res->lost = res->lost || r->result == JOBQ_ELEASE;
+    res->done_elsewhere = res->done_elsewhere || (for_done && r->result == 0);
 }
 
-static const jobq__job_ops loan_ops = {
-    .settle = settle_loan,
-    .extend = extend_loan,
-    .is_lost = is_loan_lost,
-    .is_cancelled = is_loan_cancelled,
-    .free = free_loan,
-    .progress = show_progress,
-    .reach = reach_loan,
-    .unreach = unreach_loan,
+static const jobq__job_ops reservation_ops = {
+    .settle = settle_reservation,
+    .extend = extend_reservation,
+    .is_lost = is_reservation_lost,
+    .is_cancelled = is_reservation_cancelled,
+    .free = free_reservation,
+    .progress = store_progress,
+    .reach = acquire_store,
+    .unreach = release_store,
 };
 
 jobq__loan *jobq__loan_new(jobq_queue *queue)
 {
-    jobq__loan *l = jobq__zalloc(sizeof(*l));
+    jobq__loan *res = jobq__zalloc(sizeof(*res));
 
-    if (!l) {
+    if (!res) {
         jobq__error_nomem();
         return NULL;
     }
-    l->queue = queue;
-    l->job.ops = &loan_ops;
-    l->job.max_result = queue->conf->s.max_payload;
-    return l;
+    res->queue = queue;
+    res->job.ops = &reservation_ops;
+    res->job.max_result = queue->conf->s.max_payload;
+    return res;
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * A job lent out by jobq_queue_reserve, for loan.c (its life) and reserve.c (how it is taken).
+ * A manual reservation: a job obtained from jobq_queue_reserve.
  */
 #ifndef JOBQ_CORE_LOAN_H
 #define JOBQ_CORE_LOAN_H
@@ -8,32 +8,32 @@
 #include "core/job.h"
 #include "core/queue.h"
 
-/* A job and what its giver needs; the job comes first. */
+/* `job` must be the first member, because a jobq_job pointer is cast to this type. */
 typedef struct {
     jobq_job job;
     jobq_queue *queue;
     char worker[JOBQ__WORKER_ID_SIZE];
     int64_t lease_ms, until_mono_ms;
     bool lost;
-    uint8_t cancel;         /* JOBQ_CANCEL_*: people want it to end (rule L3) */
-    int64_t looked_mono_ms; /* when we asked whether it is to end */
-    bool tried;             /* a settlement was sent whose answer is lost */
-    bool done_elsewhere;    /* its end was lent out as a statement: a refusal means done */
+    uint8_t cancel;         /* pending cancel request (JOBQ_CANCEL_*) */
+    int64_t polled_mono_ms; /* last check for a cancel request */
+    bool reply_lost;        /* a settlement was sent, but its reply was lost */
+    bool done_elsewhere;    /* the caller may have completed the job in its own transaction */
     jobq__buf error, entry, outcome;
 } jobq__loan;
 
-/* NULL: no memory. Freed by jobq_job_free(&loan->job). */
+/* Returns NULL if out of memory. Free the reservation by passing its job to jobq_job_free. */
 jobq__loan *jobq__loan_new(jobq_queue *queue);
-/* One write that keeps the record; `running` (may be NULL) is the hand-out it lists. */
+/* Creates or renews a worker record. `running` (may be NULL) is the delivery to mark as running. */
 int jobq__loan_renew(jobq_queue *queue, const char *worker, int64_t lease_ms,
                      const jobq_lease_token *running);
-/* Error and history entry of an attempt that ended so, into the loan's buffers and the settlement;
- * and, when it is a death, the hook that it owes. */
-void jobq__loan_record(jobq__loan *loan, const char *worker, jobq_ending ending,
+/* Adds the error, the history entry and, for a dead job, the failure hook to the settlement. The
+ * reservation owns their memory. */
+void jobq__loan_record(jobq__loan *reservation, const char *worker, jobq_ending outcome,
                        jobq_settlement *s);
-/* Progress and result of one that is kept as done, into the loan's buffer and the settlement. */
-void jobq__loan_outcome(jobq__loan *loan, jobq_settlement *s);
-/* Words the store's answer to a settlement: 0 or a negative code. */
+/* Adds the progress and result to the settlement if the job is done and will be retained. */
+void jobq__loan_outcome(jobq__loan *reservation, jobq_settlement *s);
+/* Sets the error message for a settlement's result code. Returns 0 or the negative code. */
 int jobq__loan_answer(const jobq_job *job, int result);
 
 #endif

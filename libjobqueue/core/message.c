@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Messages: what will be a job, gathered piece by piece. Nothing here touches a store; push.c sends
- * them.
+ * Builds, validates and encodes messages. push.c sends them to the store.
  */
 #include "core/message.h"
 
@@ -59,7 +58,7 @@ void jobq_message_reset(jobq_message *m)
     jobq__arena_reset(&m->texts);
     m->body_given = m->guarded = false;
     m->context = NULL;
-    m->context_count = m->context_room = m->context_bytes = 0;
+    m->context_count = m->context_capacity = m->context_bytes = 0;
     m->result = 0;
     m->id[0] = '\0';
     m->error.code = 0;
@@ -106,15 +105,16 @@ int jobq_message_set_body(jobq_message *m, int format, const void *p, size_t n)
 
 /* ---- context --------------------------------------------------------------------------------- */
 
-static int refuse_context(const char *key, size_t n, const char *why)
+static int fail_context(const char *key, size_t n, const char *why)
 {
-    char shown[96];
+    char printable[96];
 
-    jobq__str_one_line(shown, sizeof(shown), key ? key : "", key ? n : 0);
-    return jobq__error_set_subject(JOBQ_EINVAL, "context", 7, "context key \"%s\": %s", shown, why);
+    jobq__str_one_line(printable, sizeof(printable), key ? key : "", key ? n : 0);
+    return jobq__error_set_subject(JOBQ_EINVAL, "context", 7, "context key \"%s\": %s", printable,
+                                   why);
 }
 
-static bool is_text(const char *p, size_t n)
+static bool is_utf8(const char *p, size_t n)
 {
     return n == 0 || (p && jobq__utf8_valid(p, n));
 }
@@ -122,33 +122,33 @@ static bool is_text(const char *p, size_t n)
 static int check_pair(const jobq_message *m, const char *key, size_t key_n, const char *value,
                       size_t value_n)
 {
-    if (key_n == 0 || !is_text(key, key_n))
-        return refuse_context(key, key_n, "a key must be UTF-8 and not empty");
-    if (!is_text(value, value_n))
-        return refuse_context(key, key_n, "a value must be UTF-8");
+    if (key_n == 0 || !is_utf8(key, key_n))
+        return fail_context(key, key_n, "a key must be UTF-8 and not empty");
+    if (!is_utf8(value, value_n))
+        return fail_context(key, key_n, "a value must be UTF-8");
     for (size_t i = 0; i < m->context_count; i++)
         if (m->context[i].key.n == key_n && memcmp(m->context[i].key.p, key, key_n) == 0)
-            return refuse_context(key, key_n, "given twice");
+            return fail_context(key, key_n, "given twice");
     if (key_n > JOBQ__CONTEXT_MAX || value_n > JOBQ__CONTEXT_MAX ||
         m->context_bytes + key_n + value_n > JOBQ__CONTEXT_MAX)
-        return refuse_context(key, key_n, "all keys and values together may have 8192 bytes");
+        return fail_context(key, key_n, "all keys and values together may have 8192 bytes");
     return 0;
 }
 
-static int make_room(jobq_message *m)
+static int grow_context(jobq_message *m)
 {
-    size_t room = m->context_room ? m->context_room * 2 : 8;
+    size_t capacity = m->context_capacity ? m->context_capacity * 2 : 8;
     jobq__pair *pairs;
 
-    if (m->context_count < m->context_room)
+    if (m->context_count < m->context_capacity)
         return 0;
-    pairs = jobq__arena_alloc(&m->texts, room * sizeof(*pairs));
+    pairs = jobq__arena_alloc(&m->texts, capacity * sizeof(*pairs));
     if (!pairs)
         return jobq__error_nomem();
     if (m->context_count)
         memcpy(pairs, m->context, m->context_count * sizeof(*pairs));
     m->context = pairs;
-    m->context_room = room;
+    m->context_capacity = capacity;
     return 0;
 }
 
@@ -161,7 +161,7 @@ int jobq_message_add_context(jobq_message *m, const char *key, size_t key_n, con
     jobq__error_clear();
     rc = check_pair(m, key, key_n, value, value_n);
     if (rc == 0)
-        rc = make_room(m);
+        rc = grow_context(m);
     if (rc < 0)
         return rc;
     pair.key = jobq__slice(jobq__arena_copy(&m->texts, key, key_n), key_n);
@@ -193,7 +193,7 @@ int jobq_message_set_guard(jobq_message *m, const jobq_statement *guard)
     return rc;
 }
 
-/* ---- what became of it ----------------------------------------------------------------------- */
+/* ---- push results ---------------------------------------------------------------------------- */
 
 const char *jobq_message_id(const jobq_message *m)
 {
@@ -217,9 +217,9 @@ const jobq_error *jobq_message_error(const jobq_message *m)
     return m->error.code ? &m->error : NULL;
 }
 
-/* ---- from a message to a push item ----------------------------------------------------------- */
+/* ---- encoding -------------------------------------------------------------------------------- */
 
-static int take_body(jobq_message *m, const void **p, size_t *n, int *format)
+static int get_body(jobq_message *m, const void **p, size_t *n, int *format)
 {
     static const unsigned char nil[] = {0xc0};
 
@@ -272,7 +272,7 @@ static void fill_header(const jobq_message *m, int format, jobq__header *h)
     h->idempotent_for_ms = o->s.idempotent ? o->s.idempotent_for_ms : 0;
 }
 
-/* `at` is resolved by the store's clock; only the ten years are judged by ours. */
+/* The store's clock decides when `at` is due. The local clock only checks the ten-year limit. */
 static int check_due(const jobq_conf *o)
 {
     if (jobq__conf_given(o, at_ms) && jobq__conf_given(o, delay_ms))
@@ -284,15 +284,15 @@ static int check_due(const jobq_conf *o)
     return 0;
 }
 
-/* Is one of those given that mean nothing without another? */
-static bool has_needs(const jobq_conf *o)
+/* Returns true if an option is set that requires another option. */
+static bool has_dependent_options(const jobq_conf *o)
 {
     return o->s.idempotent || jobq__conf_given(o, idempotent_for_ms) ||
            jobq__conf_given(o, unique_scope) || jobq__conf_given(o, on_duplicate) ||
            jobq__conf_given(o, max_wait_ms) || jobq__conf_given(o, on_expire);
 }
 
-static int check_needs(const jobq_conf *o)
+static int check_dependent_options(const jobq_conf *o)
 {
     const struct {
         bool wrong;
@@ -342,11 +342,11 @@ static void fill_item(jobq_message *m, const char *queue, jobq_push *item)
     item->on_duplicate = (uint8_t)s->on_duplicate;
 }
 
-static int encode(jobq_message *m, int64_t max_payload, jobq_push *item)
+static int encode_message(jobq_message *m, int64_t max_payload, jobq_push *item)
 {
     jobq__header header;
     int format;
-    int rc = take_body(m, &item->body.p, &item->body.n, &format);
+    int rc = get_body(m, &item->body.p, &item->body.n, &format);
 
     if (rc == 0)
         rc = check_body(format, item->body.p, item->body.n, max_payload);
@@ -359,12 +359,12 @@ static int encode(jobq_message *m, int64_t max_payload, jobq_push *item)
     return rc;
 }
 
-static void name_it(jobq_message *m)
+static void assign_id(jobq_message *m)
 {
     const char *id = m->options->s.id;
 
     if (id)
-        memcpy(m->id, id, strlen(id) + 1); /* conf_table checked its form */
+        memcpy(m->id, id, strlen(id) + 1); /* the length was validated by the option parser */
     else
         jobq__ident_job(m->id);
 }
@@ -380,15 +380,15 @@ int jobq__message_prepare(jobq_message *m, const char *queue, int64_t max_payloa
         return jobq__error_set(JOBQ_EINVAL,
                                "the job has no name: 1 to 255 bytes of UTF-8 are needed");
     rc = check_due(m->options);
-    if (rc == 0 && has_needs(m->options))
-        rc = check_needs(m->options);
+    if (rc == 0 && has_dependent_options(m->options))
+        rc = check_dependent_options(m->options);
     if (rc < 0)
         return rc;
     fill_item(m, queue, item);
-    rc = encode(m, max_payload, item);
+    rc = encode_message(m, max_payload, item);
     if (rc < 0)
         return rc;
-    name_it(m);
+    assign_id(m);
     item->id = jobq__slice_text(m->id);
     item->fresh_id = m->options->s.id == NULL;
     if (item->fresh_id)

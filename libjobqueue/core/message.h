@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Inside of a message, for message.c and push.c.
+ * Internals of jobq_message.
  */
 #ifndef JOBQ_CORE_MESSAGE_H
 #define JOBQ_CORE_MESSAGE_H
@@ -14,26 +14,25 @@
 
 struct jobq_message {
     jobq__buf name, body, header;
-    jobq_writer *writer; /* NULL until asked for */
+    jobq_writer *writer; /* created on first use */
     bool body_given;
     int format;
     jobq_conf *options; /* scope push */
-    jobq__arena texts;  /* the context's */
+    jobq__arena texts;  /* owns the context */
     jobq__pair *context;
-    size_t context_count, context_room, context_bytes;
+    size_t context_count, context_capacity, context_bytes;
     bool guarded;
-    jobq_statement guard; /* with what it points to in guard_arena */
+    jobq_statement guard; /* points into guard_arena */
     jobq__arena guard_arena;
-    jobq_batch scratch; /* the statement that push_statement lent out */
+    jobq_batch scratch; /* owns the output of jobq_queue_push_statement */
     jobq_statement statement;
-    /* after a push */
+    /* The result of the last push. */
     char id[JOBQ__ID_SIZE];
     int result;
     struct jobq_error error;
 };
 
-/* Checks the message and fills the item, whose slices point into it. `queue` is used when the
- * message names none. */
+/* Validates and encodes the message. `item` borrows from it. `queue` is the default queue. */
 int jobq__message_prepare(jobq_message *m, const char *queue, int64_t max_payload, jobq_push *item);
 
 #endif

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Counts per queue and minute on their way to the store. On the path of a job this is one
- * comparison and a few additions: memory is asked for when a queue or a minute is new.
+ * The metrics buffer. Counting a job normally takes one comparison and a few additions. Memory is
+ * allocated only for a new queue or minute.
  */
 #include "core/minutes.h"
 
@@ -14,96 +14,99 @@ enum {
     MINUTE_MS = 60000,
     KEPT_MINUTES = 24 * 60,
     CELLS_MAX = 2048,
-    CELLS_FIRST = 16,
-    BOOK_MOST = 256, /* cells of one write; the others a second later */
-    BOOK_MS = 1000
+    CELLS_INITIAL = 16,
+    FLUSH_MAX_CELLS = 256, /* cells per write; the rest wait for the next flush */
+    FLUSH_INTERVAL_MS = 1000
 };
 
 /* ---- cells ----------------------------------------------------------------------------------- */
 
-static bool is_cell(const jobq__tally *t, size_t i, jobq_slice queue, int64_t minute)
+static bool cell_matches(const jobq__tally *buffer, size_t i, jobq_slice queue, int64_t minute)
 {
-    return i < t->count && t->cells[i].minute == minute &&
-           jobq__slice_equal(t->cells[i].queue, queue);
+    return i < buffer->count && buffer->cells[i].minute == minute &&
+           jobq__slice_equal(buffer->cells[i].queue, queue);
 }
 
-static bool grow(jobq__tally *t)
+static bool grow_cells(jobq__tally *buffer)
 {
-    const size_t room = t->room ? t->room * 2 : CELLS_FIRST;
+    const size_t capacity = buffer->capacity ? buffer->capacity * 2 : CELLS_INITIAL;
     jobq_minute *cells;
 
-    if (t->count < t->room)
+    if (buffer->count < buffer->capacity)
         return true;
-    cells = t->count < CELLS_MAX ? jobq__realloc(t->cells, room * sizeof(*cells)) : NULL;
+    cells =
+        buffer->count < CELLS_MAX ? jobq__realloc(buffer->cells, capacity * sizeof(*cells)) : NULL;
     if (!cells)
         return false;
-    t->cells = cells;
-    t->room = room;
+    buffer->cells = cells;
+    buffer->capacity = capacity;
     return true;
 }
 
-static jobq_slice keep_name(jobq__tally *t, jobq_slice queue)
+static jobq_slice intern_name(jobq__tally *buffer, jobq_slice queue)
 {
-    for (size_t i = 0; i < t->count; i++)
-        if (jobq__slice_equal(t->cells[i].queue, queue))
-            return t->cells[i].queue;
-    return jobq__slice(jobq__arena_copy(&t->names, queue.p, queue.n), queue.n);
+    for (size_t i = 0; i < buffer->count; i++)
+        if (jobq__slice_equal(buffer->cells[i].queue, queue))
+            return buffer->cells[i].queue;
+    return jobq__slice(jobq__arena_copy(&buffer->names, queue.p, queue.n), queue.n);
 }
 
-static jobq_minute *add_cell(jobq__tally *t, jobq_slice queue, int64_t minute)
+static jobq_minute *add_cell(jobq__tally *buffer, jobq_slice queue, int64_t minute)
 {
-    const jobq_slice name = keep_name(t, queue);
+    const jobq_slice name = intern_name(buffer, queue);
 
-    if (!name.p || !grow(t))
+    if (!name.p || !grow_cells(buffer))
         return NULL;
-    t->cells[t->count] = (jobq_minute){.queue = name, .minute = minute};
-    return &t->cells[t->count++];
+    buffer->cells[buffer->count] = (jobq_minute){.queue = name, .minute = minute};
+    return &buffer->cells[buffer->count++];
 }
 
-/* What a parent gathered before the fork is the parent's to tell. */
-static void check_process(jobq__tally *t)
+/* A forked child discards inherited counts, because the parent will flush them. */
+static void reset_after_fork(jobq__tally *buffer)
 {
     const int64_t stamp = jobq__process_stamp();
 
-    if (t->stamp == stamp)
+    if (buffer->stamp == stamp)
         return;
-    t->stamp = stamp;
-    t->count = 0;
-    t->at_ms = 0;
+    buffer->stamp = stamp;
+    buffer->count = 0;
+    buffer->at_ms = 0;
 }
 
-/* *last: where it probably is. NULL: not counted. */
-static jobq_minute *find_cell(jobq__tally *t, size_t *last, jobq_slice queue, int64_t at_ms)
+/* Finds or adds a cell, trying index *last first. Returns NULL if the event is not to be
+ * counted. */
+static jobq_minute *find_cell(jobq__tally *buffer, size_t *last, jobq_slice queue, int64_t at_ms)
 {
     const int64_t minute = at_ms / MINUTE_MS;
     jobq_minute *cell;
 
-    check_process(t);
-    if (is_cell(t, *last, queue, minute))
-        return &t->cells[*last];
+    reset_after_fork(buffer);
+    if (cell_matches(buffer, *last, queue, minute))
+        return &buffer->cells[*last];
     if (jobq__queue_is_hidden(queue))
         return NULL;
-    for (*last = t->count; *last > 0;)
-        if (is_cell(t, --*last, queue, minute))
-            return &t->cells[*last];
-    cell = add_cell(t, queue, minute);
-    *last = cell ? t->count - 1 : 0;
+    for (*last = buffer->count; *last > 0;)
+        if (cell_matches(buffer, --*last, queue, minute))
+            return &buffer->cells[*last];
+    cell = add_cell(buffer, queue, minute);
+    *last = cell ? buffer->count - 1 : 0;
     return cell;
 }
 
 /* ---- counting -------------------------------------------------------------------------------- */
 
-void jobq__tally_pushed(jobq__tally *t, jobq_slice queue, int64_t enqueued_at_ms, int64_t now_ms)
+void jobq__tally_pushed(jobq__tally *buffer, jobq_slice queue, int64_t enqueued_at_ms,
+                        int64_t now_ms)
 {
     jobq_minute *cell = now_ms - enqueued_at_ms < (int64_t)KEPT_MINUTES * MINUTE_MS
-                            ? find_cell(t, &t->pushed, queue, enqueued_at_ms)
+                            ? find_cell(buffer, &buffer->pushed, queue, enqueued_at_ms)
                             : NULL;
 
     if (cell)
         cell->counts[JOBQ_MINUTE_PUSHED]++;
 }
 
-/* What each ending counts as; an attempt that never began counts as nothing. */
+/* The counters that each outcome increments. Outcomes not listed here increment none. */
 enum { IS_DONE = 1, IS_FAILURE = 2, IS_CRASH = 4, IS_RELEASE = 8, IS_TIMEOUT = 16 };
 static const uint8_t kinds[JOBQ_ENDINGS] = {
     [JOBQ_ENDED_DONE] = IS_DONE,
@@ -126,11 +129,12 @@ static size_t bucket_of(int64_t ran_us)
     return i;
 }
 
-void jobq__tally_ended(jobq__tally *t, jobq_slice queue, int64_t now_ms, jobq_ending ending,
-                       const jobq__verdict *verdict, int64_t ran_us)
+void jobq__tally_ended(jobq__tally *buffer, jobq_slice queue, int64_t now_ms, jobq_ending outcome,
+                       const jobq__verdict *disposition, int64_t ran_us)
 {
-    const unsigned kind = kinds[ending];
-    jobq_minute *cell = kind || ran_us >= 0 ? find_cell(t, &t->ended, queue, now_ms) : NULL;
+    const unsigned kind = kinds[outcome];
+    jobq_minute *cell =
+        kind || ran_us >= 0 ? find_cell(buffer, &buffer->ended, queue, now_ms) : NULL;
 
     if (!cell)
         return;
@@ -140,58 +144,58 @@ void jobq__tally_ended(jobq__tally *t, jobq_slice queue, int64_t now_ms, jobq_en
     cell->counts[JOBQ_MINUTE_RELEASED] += kind == IS_RELEASE;
     cell->counts[JOBQ_MINUTE_TIMED_OUT] += (kind & IS_TIMEOUT) != 0;
     cell->counts[JOBQ_MINUTE_RETRIED] +=
-        (kind & (IS_FAILURE | IS_CRASH)) && verdict->op == JOBQ_OP_BACK;
+        (kind & (IS_FAILURE | IS_CRASH)) && disposition->op == JOBQ_OP_BACK;
     if (ran_us >= 0)
         cell->run_ms[bucket_of(ran_us)]++;
 }
 
-/* ---- telling --------------------------------------------------------------------------------- */
+/* ---- flushing -------------------------------------------------------------------------------- */
 
-int64_t jobq__tally_at(jobq__tally *t, int64_t mono_ms)
+int64_t jobq__tally_at(jobq__tally *buffer, int64_t mono_ms)
 {
-    check_process(t);
-    if (t->count == 0)
+    reset_after_fork(buffer);
+    if (buffer->count == 0)
         return 0;
-    if (t->at_ms == 0)
-        t->at_ms = mono_ms + BOOK_MS;
-    return t->at_ms;
+    if (buffer->at_ms == 0)
+        buffer->at_ms = mono_ms + FLUSH_INTERVAL_MS;
+    return buffer->at_ms;
 }
 
-bool jobq__tally_is_due(jobq__tally *t, int64_t mono_ms)
+bool jobq__tally_is_due(jobq__tally *buffer, int64_t mono_ms)
 {
-    const int64_t at_ms = jobq__tally_at(t, mono_ms);
+    const int64_t at_ms = jobq__tally_at(buffer, mono_ms);
 
     return at_ms > 0 && mono_ms >= at_ms;
 }
 
-static void forget(jobq__tally *t, size_t n)
+static void drop_cells(jobq__tally *buffer, size_t n)
 {
-    t->count -= n;
-    memmove(t->cells, t->cells + n, t->count * sizeof(*t->cells));
-    if (t->count == 0)
-        jobq__arena_reset(&t->names);
+    buffer->count -= n;
+    memmove(buffer->cells, buffer->cells + n, buffer->count * sizeof(*buffer->cells));
+    if (buffer->count == 0)
+        jobq__arena_reset(&buffer->names);
 }
 
-int jobq__tally_book(jobq__tally *t, jobq__store *store)
+int jobq__tally_book(jobq__tally *buffer, jobq__store *store)
 {
     size_t n;
     int rc;
 
-    check_process(t);
-    t->at_ms = 0;
-    n = t->count < BOOK_MOST ? t->count : BOOK_MOST;
+    reset_after_fork(buffer);
+    buffer->at_ms = 0;
+    n = buffer->count < FLUSH_MAX_CELLS ? buffer->count : FLUSH_MAX_CELLS;
     if (n == 0)
         return 0;
-    rc = jobq__store_book(store, t->cells, n);
-    /* told twice would be worse than not at all */
+    rc = jobq__store_book(store, buffer->cells, n);
+    /* If the write may have been applied, drop the counts rather than risk counting them twice. */
     if (rc == 0 || rc == JOBQ_EUNKNOWN || rc == JOBQ_EPROTO || rc == JOBQ_EUNSUPPORTED)
-        forget(t, n);
+        drop_cells(buffer, n);
     return rc;
 }
 
-void jobq__tally_free(jobq__tally *t)
+void jobq__tally_free(jobq__tally *buffer)
 {
-    jobq__free(t->cells);
-    jobq__arena_free(&t->names);
-    memset(t, 0, sizeof(*t));
+    jobq__free(buffer->cells);
+    jobq__arena_free(&buffer->names);
+    memset(buffer, 0, sizeof(*buffer));
 }

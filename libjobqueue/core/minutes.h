@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * What happens to jobs, gathered per queue and minute until the store is told (rule N1): by whoever
- * holds jobs, at most once a second, never a write per job. What is not told when its process dies
- * is lost: numbers to look at, not the books of the trade.
+ * Buffers metrics by queue and minute, so that a consumer writes them about once a second instead
+ * of once per job. Metrics are best effort: the buffer is lost if the process dies.
  */
 #ifndef JOBQ_CORE_MINUTES_H
 #define JOBQ_CORE_MINUTES_H
@@ -13,26 +12,26 @@
 #include "driver/driver.h"
 
 typedef struct {
-    jobq_minute *cells; /* one per queue and minute; their names lie in the arena */
-    size_t count, room;
-    size_t pushed, ended; /* where the last one of each kind was booked */
-    int64_t at_ms;        /* when the store is to be told, 0 = not known yet */
-    int64_t stamp;        /* process that gathered them: a fork's copy is not its own to tell */
+    jobq_minute *cells; /* one per queue and minute; `names` owns the queue names */
+    size_t count, capacity;
+    size_t pushed, ended; /* indexes of the cells last used for a push and an outcome */
+    int64_t at_ms;        /* time of the next flush; 0 if none is scheduled */
+    int64_t stamp;        /* fork generation, so that a child does not flush its parent's counts */
     jobq__arena names;
 } jobq__tally; /* zero-initialise */
 
-/* A job's first hand-out. now_ms: store clock. Hidden queues count nowhere; without memory, or
- * after 2048 different minutes of queues that the store was not told of, neither does this. */
-void jobq__tally_pushed(jobq__tally *t, jobq_slice queue, int64_t enqueued_at_ms, int64_t now_ms);
-/* An attempt's end that the store has confirmed. ran_us: of the handler, -1 = it never began. */
-void jobq__tally_ended(jobq__tally *t, jobq_slice queue, int64_t now_ms, jobq_ending ending,
-                       const jobq__verdict *verdict, int64_t ran_us);
-/* When the store is to be told, by our clock; 0 = there is nothing. */
-int64_t jobq__tally_at(jobq__tally *t, int64_t mono_ms);
-bool jobq__tally_is_due(jobq__tally *t, int64_t mono_ms);
-/* Tells the store. On an error that says that nothing was changed they are kept for the next
- * time. */
-int jobq__tally_book(jobq__tally *t, jobq__store *store);
-void jobq__tally_free(jobq__tally *t); /* empty, and may be used again */
+/* Counts a push when the job is first delivered. `now_ms` is on the store's clock. Nothing is
+ * counted for internal queues, if memory runs out, or if 2048 cells are already waiting. */
+void jobq__tally_pushed(jobq__tally *buffer, jobq_slice queue, int64_t enqueued_at_ms,
+                        int64_t now_ms);
+/* Counts an outcome that the store has confirmed. `ran_us` is -1 if the handler never started. */
+void jobq__tally_ended(jobq__tally *buffer, jobq_slice queue, int64_t now_ms, jobq_ending outcome,
+                       const jobq__verdict *disposition, int64_t ran_us);
+/* Returns the monotonic time of the next flush, or 0 if the buffer is empty. */
+int64_t jobq__tally_at(jobq__tally *buffer, int64_t mono_ms);
+bool jobq__tally_is_due(jobq__tally *buffer, int64_t mono_ms);
+/* Writes one batch to the store. Counts are kept for a retry only if they were not applied. */
+int jobq__tally_book(jobq__tally *buffer, jobq__store *store);
+void jobq__tally_free(jobq__tally *buffer); /* leaves the buffer empty and reusable */
 
 #endif

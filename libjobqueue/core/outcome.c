@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Progress and results as bytes. See outcome.h.
+ * Encodes and decodes progress and results. See result.h for the format.
  */
 #include "core/outcome.h"
 
@@ -28,35 +28,35 @@ static void put_slice(jobq__buf *out, int head, jobq_slice s)
     jobq__buf_add(out, s.p, s.n);
 }
 
-static void put_percent(jobq__buf *out, const jobq__outcome *outcome)
+static void put_percent(jobq__buf *out, const jobq__outcome *result)
 {
     uint64_t bits;
 
-    if (!outcome->has_percent) {
+    if (!result->has_percent) {
         jobq__buf_addc(out, '\xc0');
         return;
     }
-    memcpy(&bits, &outcome->percent, sizeof(bits));
+    memcpy(&bits, &result->percent, sizeof(bits));
     jobq__buf_addc(out, '\xcb');
     put_number(out, bits, 8);
 }
 
-void jobq__outcome_write(jobq__buf *out, const jobq__outcome *outcome)
+void jobq__outcome_write(jobq__buf *out, const jobq__outcome *result)
 {
     jobq__buf_reset(out);
     jobq__buf_addc(out, (char)(0x90 | FIELDS));
-    put_percent(out, outcome);
-    put_slice(out, STR_32, outcome->note);
-    jobq__buf_addc(out, (char)outcome->format);
-    put_slice(out, BIN_32, outcome->body);
-    put_slice(out, STR_32, outcome->refusal);
+    put_percent(out, result);
+    put_slice(out, STR_32, result->note);
+    jobq__buf_addc(out, (char)result->format);
+    put_slice(out, BIN_32, result->body);
+    put_slice(out, STR_32, result->refusal);
     if (out->failed)
         jobq__buf_reset(out);
 }
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
-/* The next value, which is nil or of that kind. */
+/* Reads the next value, which must be nil or of the given kind. */
 static bool read_value(jobq_reader *r, jobq_kind kind, jobq_token *token)
 {
     return jobq_reader_next(r, token) == 1 && (token->kind == kind || token->kind == JOBQ_NIL);
@@ -101,15 +101,15 @@ static bool read_fields(jobq_reader *r, jobq__arena *arena, jobq__outcome *out)
 bool jobq__outcome_read(jobq_slice bytes, jobq__arena *arena, jobq__outcome *out)
 {
     jobq_reader *r = bytes.p ? jobq_reader_new() : NULL;
-    bool good;
+    bool ok;
 
     *out = (jobq__outcome){0};
     if (!r)
         return false;
     jobq_reader_open(r, JOBQ_FORMAT_MSGPACK, bytes.p, bytes.n);
-    good = read_fields(r, arena, out);
+    ok = read_fields(r, arena, out);
     jobq_reader_free(r);
-    if (!good)
+    if (!ok)
         *out = (jobq__outcome){0};
-    return good;
+    return ok;
 }

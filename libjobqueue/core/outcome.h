@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * What a job says of itself while it runs and when it is done (rule N7), as the bytes that stores
- * keep for those who look:
+ * The stored encoding of a job's progress and result:
  *
  *     msgpack list [percent | nil, note | nil, format, result | nil, refusal | nil]
  *
- * percent a double, note and refusal texts, format JOBQ_FORMAT_* of the result, result its body as
- * bytes. A later version may add values behind these.
+ * `percent` is a double, `note` and `refusal` are strings, and `result` is binary data in `format`
+ * (JOBQ_FORMAT_*). Later versions may append values.
  */
 #ifndef JOBQ_CORE_OUTCOME_H
 #define JOBQ_CORE_OUTCOME_H
@@ -22,16 +21,17 @@ typedef struct {
     double percent;
     jobq_slice note; /* absent = none */
     int format;
-    jobq_slice body;    /* absent = no result ... */
-    jobq_slice refusal; /* ... and this one: why it could not be kept */
+    jobq_slice body;    /* absent if there is no result */
+    jobq_slice refusal; /* why the result could not be stored, or absent */
 } jobq__outcome;
 
-/* What stands in place of a result that the store did not take. */
+/* Stored instead of a result that the store has rejected. */
 #define JOBQ__REFUSED_TEXT "the store refused the result's value"
 
-/* Replaces what the buffer holds; without memory it is empty. */
-void jobq__outcome_write(jobq__buf *out, const jobq__outcome *outcome);
-/* Slices point into the arena, NUL-terminated. False: unreadable (output empty). */
+/* Overwrites the buffer, which is left empty if memory runs out. */
+void jobq__outcome_write(jobq__buf *out, const jobq__outcome *result);
+/* Decodes into NUL-terminated strings in the arena. For malformed input, clears *out and returns
+ * false. */
 bool jobq__outcome_read(jobq_slice bytes, jobq__arena *arena, jobq__outcome *out);
 
 #endif

@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * See pauses.h.
+ * Evaluates and caches queue pauses. See pauses.h.
  */
 #include "core/pauses.h"
 
 #include "util/clock.h"
 
-enum { LOOK_MS = 500 /* so often while nothing else tells us */ };
+enum { POLL_MS = 500 /* used when no exchange reports the control version */ };
 
-/* The later of two ends; 0 is the latest there is. */
-static int64_t later(int64_t a, int64_t b)
+/* Returns the later of two expiry times, where 0 means "never". */
+static int64_t later_expiry(int64_t a, int64_t b)
 {
     return a == 0 || b == 0 ? 0 : a > b ? a : b;
 }
@@ -20,7 +20,7 @@ int64_t jobq__pause_until(const jobq_pause *pauses, jobq_slice queue, bool force
 
     for (const jobq_pause *pause = pauses; pause; pause = pause->next)
         if (pause->queue.p ? jobq__slice_equal(pause->queue, queue) : !force)
-            until_ms = later(until_ms, pause->until_ms);
+            until_ms = later_expiry(until_ms, pause->until_ms);
     return until_ms;
 }
 
@@ -32,7 +32,7 @@ int jobq__pauses_refresh(jobq_queue *queue, int64_t control)
     int rc;
 
     if (pauses->known &&
-        (control < 0 ? now - pauses->read_mono_ms < LOOK_MS : control == pauses->control))
+        (control < 0 ? now - pauses->read_mono_ms < POLL_MS : control == pauses->control))
         return 0;
     pauses->known = false;
     pauses->first = NULL;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Which queues are paused (rule L1): how pauses add up, and what a handle knows of them for
- * jobq_queue_reserve. The worker has its own knowledge (worker/control.c).
+ * Evaluates queue pauses and caches them for jobq_queue_reserve. Workers keep a separate cache in
+ * their scheduler.
  */
 #ifndef JOBQ_CORE_PAUSES_H
 #define JOBQ_CORE_PAUSES_H
@@ -10,17 +10,17 @@
 
 enum { JOBQ__NOT_PAUSED = -1 };
 
-/* Until when that queue is paused by the store's clock, by its own pause or, unless `force`, by
- * "all"; 0 = until resumed, JOBQ__NOT_PAUSED. */
+/* Returns the store time at which the queue's pause ends, 0 if it is indefinite, or
+ * JOBQ__NOT_PAUSED. `force` ignores the global pause. */
 int64_t jobq__pause_until(const jobq_pause *pauses, jobq_slice queue, bool force);
-/* Is a pause that ends so still in force? */
+/* `until_ms` is a result of jobq__pause_until. */
 static inline bool jobq__pause_holds(int64_t until_ms, int64_t store_now_ms)
 {
     return until_ms == 0 || (until_ms > 0 && until_ms > store_now_ms);
 }
 
-/* Reads them when they are not known, or `control`, the number of an answer, says that something
- * has changed (-1: no answer; then now and then). JOBQ_E* or 0. */
+/* Reloads the cache if it is empty or if `control`, the control version from the last exchange, has
+ * changed. With -1, reloads it at most every 500 ms. Returns 0 or an error code. */
 int jobq__pauses_refresh(jobq_queue *queue, int64_t control);
 bool jobq__pauses_hold(const jobq_queue *queue, jobq_slice name);
 

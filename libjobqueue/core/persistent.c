@@ -22,7 +22,7 @@ enum {
 
 typedef struct {
     jobq__store *store;
-    jobq__limited limited; /* saves the round trip that applies the option `capacity` */
+    jobq__limited capacity_applied; /* saves the round trip that applies the option `capacity` */
 } cache_entry;
 
 struct jobq_connection_cache {
@@ -89,7 +89,7 @@ static void close_entry(jobq_connection_cache *cache, size_t i)
     const cache_entry entry = remove_entry(cache, i);
 
     jobq__store_free(entry.store);
-    jobq__free(entry.limited.names);
+    jobq__free(entry.capacity_applied.names);
 }
 
 static void close_expired(jobq_connection_cache *cache)
@@ -156,7 +156,7 @@ void jobq_connection_cache_acquire(jobq_connection_cache *cache, jobq_queue *que
     entry = remove_entry(cache, i);
     jobq__store_free(queue->store);
     queue->store = entry.store;
-    queue->limited = entry.limited;
+    queue->capacity_applied = entry.capacity_applied;
 }
 
 void jobq_connection_cache_release(jobq_connection_cache *cache, jobq_queue *queue)
@@ -173,9 +173,9 @@ void jobq_connection_cache_release(jobq_connection_cache *cache, jobq_queue *que
             store->cache.expires_ms = store->cache.idle_since_ms + MAX_LIFETIME_MS;
         if (cache->count == MAX_CONNECTIONS)
             close_entry(cache, 0);
-        cache->entries[cache->count++] = (cache_entry){store, queue->limited};
+        cache->entries[cache->count++] = (cache_entry){store, queue->capacity_applied};
         queue->store = NULL;
-        queue->limited = (jobq__limited){0};
+        queue->capacity_applied = (jobq__limited){0};
     }
     jobq_queue_free(queue);
 }

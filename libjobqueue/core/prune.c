@@ -51,11 +51,11 @@ void jobq__prune_expired_hooks(jobq_queue *queue, jobq_slice name, int64_t now_m
 static int delete_hook_if_orphaned(jobq__store *store, const jobq_record *hook)
 {
     jobq_batch found = {0};
-    jobq__death death = {0};
+    jobq__death dead_job = {0};
     int rc = 0;
 
-    if (jobq__follow_read(hook->body, &found.arena, &death))
-        rc = jobq__store_find(store, jobq__follow_queue(hook->queue), death.id, &found);
+    if (jobq__follow_read(hook->body, &found.arena, &dead_job))
+        rc = jobq__store_find(store, jobq__follow_queue(hook->queue), dead_job.id, &found);
     jobq__batch_free(&found);
     return rc == JOBQ_ENOTFOUND ? delete_hook(store, hook->id) : rc;
 }

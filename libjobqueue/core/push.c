@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Sending messages. One message costs no allocation once the handle and the message are warm; many
- * are judged singly and stored together (rules B1, B3, B5, B6).
+ * Pushes messages. A push allocates no memory once the buffers of the handle and the message have
+ * grown. Messages in a batch are validated individually and stored together.
  */
 #include <string.h>
 
@@ -11,8 +11,8 @@
 #include "util/alloc.h"
 #include "util/str.h"
 
-/* Writes down what became of a message; the thread's record holds the error when rc < 0. */
-static int conclude(jobq_queue *queue, jobq_message *m, int rc)
+/* Records the message's result and updates the counters. If rc < 0, the last error must be set. */
+static int record_result(jobq_queue *queue, jobq_message *m, int rc)
 {
     m->result = rc;
     if (rc == 0)
@@ -24,16 +24,16 @@ static int conclude(jobq_queue *queue, jobq_message *m, int rc)
     return rc;
 }
 
-/* ---- refusals -------------------------------------------------------------------------------- */
+/* ---- rejected messages ----------------------------------------------------------------------- */
 
-static int word_id(const jobq_message *m)
+static int fail_duplicate_id(const jobq_message *m)
 {
     return jobq__error_set_subject(JOBQ_EEXISTS, m->id, strlen(m->id),
                                    "a job with the id \"%s\" exists already", m->id);
 }
 
-/* on_duplicate=error: m->id is the holder's by now. */
-static int word_key(const jobq_message *m, const jobq_push *item)
+/* For on_duplicate=error. m->id has already been replaced by the id of the key's owner. */
+static int fail_duplicate_key(const jobq_message *m, const jobq_push *item)
 {
     return jobq__error_set_subject(JOBQ_EEXISTS, m->id, strlen(m->id),
                                    "job \"%s\" of queue \"%.*s\" has the unique key \"%.*s\"",
@@ -41,12 +41,12 @@ static int word_key(const jobq_message *m, const jobq_push *item)
                                    (int)item->unique.n, (const char *)item->unique.p);
 }
 
-static int word_refusal(jobq_queue *queue, const jobq_message *m, const jobq_push *item,
-                        jobq__full *full)
+static int fail_rejected(jobq_queue *queue, const jobq_message *m, const jobq_push *item,
+                         jobq__full *full)
 {
     switch (item->result) {
     case JOBQ_EEXISTS:
-        return word_id(m);
+        return fail_duplicate_id(m);
     case JOBQ_EFULL:
         return jobq__limit_refuse(queue, item->queue, full);
     case JOBQ_EGUARD:
@@ -62,28 +62,29 @@ static int word_refusal(jobq_queue *queue, const jobq_message *m, const jobq_pus
     }
 }
 
-static int conclude_item(jobq_queue *queue, jobq_message *m, const jobq_push *item,
-                         jobq__full *full)
+static int record_item_result(jobq_queue *queue, jobq_message *m, const jobq_push *item,
+                              jobq__full *full)
 {
     const jobq__settings *s = &m->options->s;
 
     jobq__error_clear();
     if (item->result == 0)
-        return conclude(queue, m, 0);
+        return record_result(queue, m, 0);
     if (item->result == JOBQ_EEXISTS && s->idempotent)
-        return conclude(queue, m, 1);
+        return record_result(queue, m, 1);
     if (item->result < 0)
-        return conclude(queue, m, word_refusal(queue, m, item, full));
+        return record_result(queue, m, fail_rejected(queue, m, item, full));
     memcpy(m->id, item->holder, sizeof(item->holder));
     if (item->result == 1 && s->on_duplicate == JOBQ__ON_DUPLICATE_ERROR)
-        return conclude(queue, m, word_key(m, item));
-    return conclude(queue, m, item->result);
+        return record_result(queue, m, fail_duplicate_key(m, item));
+    return record_result(queue, m, item->result);
 }
 
-/* ---- one ------------------------------------------------------------------------------------- */
+/* ---- single push ----------------------------------------------------------------------------- */
 
-/* The whole call failed. An answer lost on the way is about this job: its id goes along. */
-static int conclude_failure(jobq_message *m, int rc)
+/* Records a failed store call. The error's subject is the job id, so that the caller can look the
+ * job up after a lost reply. */
+static int record_failure(jobq_message *m, int rc)
 {
     jobq__error_save(&m->error);
     memcpy(m->error.subject, m->id, strlen(m->id) + 1);
@@ -91,12 +92,12 @@ static int conclude_failure(jobq_message *m, int rc)
     return jobq__error_restore(&m->error);
 }
 
-static int prepare(jobq_queue *queue, jobq_message *m, jobq_push *item)
+static int prepare_item(jobq_queue *queue, jobq_message *m, jobq_push *item)
 {
     return jobq__message_prepare(m, jobq_queue_default(queue), queue->conf->s.max_payload, item);
 }
 
-static int apply_limit(jobq_queue *queue, const jobq_push *item)
+static int apply_capacity(jobq_queue *queue, const jobq_push *item)
 {
     return queue->conf->s.capacity > 0 ? jobq__limit_apply(queue, item->queue) : 0;
 }
@@ -110,12 +111,12 @@ int jobq_queue_push(jobq_queue *queue, jobq_message *m)
     jobq__error_clear();
     if (!queue || !m)
         return jobq__error_set(JOBQ_EINVAL, "a queue and a message are needed, got NULL");
-    rc = prepare(queue, m, &item);
+    rc = prepare_item(queue, m, &item);
     if (rc < 0)
-        return conclude(queue, m, rc);
-    rc = apply_limit(queue, &item);
+        return record_result(queue, m, rc);
+    rc = apply_capacity(queue, &item);
     rc = jobq__queue_note(queue, rc < 0 ? rc : jobq__store_push(queue->store, &item, 1));
-    return rc < 0 ? conclude_failure(m, rc) : conclude_item(queue, m, &item, &full);
+    return rc < 0 ? record_failure(m, rc) : record_item_result(queue, m, &item, &full);
 }
 
 int jobq_queue_push_statement(jobq_queue *queue, jobq_message *m, int placeholders,
@@ -130,58 +131,59 @@ int jobq_queue_push_statement(jobq_queue *queue, jobq_message *m, int placeholde
         return jobq__error_set(JOBQ_EINVAL,
                                "a queue, a message and a place for the statement are needed");
     rc = jobq__placeholders_check(placeholders);
-    if (rc < 0 || (rc = prepare(queue, m, &item)) < 0)
-        return conclude(queue, m, rc);
+    if (rc < 0 || (rc = prepare_item(queue, m, &item)) < 0)
+        return record_result(queue, m, rc);
     jobq__batch_reset(&m->scratch);
     request.out = &m->scratch;
     rc = jobq__queue_note(queue, jobq__store_request(queue->store, &request));
     if (rc == 0)
         rc = jobq__statement_adapt(&m->scratch.arena, placeholders, &request.statement);
     if (rc < 0)
-        return conclude_failure(m, rc);
+        return record_failure(m, rc);
     m->statement = request.statement;
     *statement_out = &m->statement;
     return 0;
 }
 
-/* ---- many ------------------------------------------------------------------------------------ */
+/* ---- batch push ------------------------------------------------------------------------------ */
 
-static int make_room(jobq_queue *queue, size_t n)
+static int grow_items(jobq_queue *queue, size_t n)
 {
     jobq_push *items;
 
-    if (n <= queue->item_room)
+    if (n <= queue->item_capacity)
         return 0;
     items = n > SIZE_MAX / sizeof(*items) ? NULL : jobq__realloc(queue->items, n * sizeof(*items));
     if (!items)
         return jobq__error_nomem();
     queue->items = items;
-    queue->item_room = n;
+    queue->item_capacity = n;
     return 0;
 }
 
-/* Fills items with the messages that pass; the others have their result. Returns how many. */
+/* Fills queue->items with the valid messages and returns their count. Invalid messages receive
+ * their error. */
 static size_t prepare_all(jobq_queue *queue, jobq_message *const *m, size_t n)
 {
     size_t count = 0;
 
     for (size_t i = 0; i < n; i++) {
-        int rc = prepare(queue, m[i], &queue->items[count]);
+        int rc = prepare_item(queue, m[i], &queue->items[count]);
 
         if (rc < 0)
-            conclude(queue, m[i], rc);
+            record_result(queue, m[i], rc);
         else
             count++;
     }
     return count;
 }
 
-static int send(jobq_queue *queue, size_t count)
+static int send_items(jobq_queue *queue, size_t count)
 {
     int rc = 0;
 
     for (size_t i = 0; i < count && rc == 0; i++)
-        rc = apply_limit(queue, &queue->items[i]);
+        rc = apply_capacity(queue, &queue->items[i]);
     if (rc == 0)
         return jobq__store_push(queue->store, queue->items, count);
     for (size_t i = 0; i < count; i++)
@@ -189,25 +191,25 @@ static int send(jobq_queue *queue, size_t count)
     return rc;
 }
 
-/* The store found something wrong with one of several (a guard's SQL), and stored none of that
- * call's: each is asked for by itself, so that the others are stored and the words are about the
- * right one (rule B3). */
-static bool is_about_one(int rc, size_t n)
+/* One invalid item, such as a guard with bad SQL, fails the whole store call. The items are then
+ * pushed individually, so that the valid ones are stored and the right message gets the error. */
+static bool should_push_individually(int rc, size_t n)
 {
     return rc == JOBQ_EINVAL && n > 1;
 }
 
-static int push_again(jobq_queue *queue, jobq_message *m, jobq_push *item, jobq__full *full)
+static int push_individually(jobq_queue *queue, jobq_message *m, jobq_push *item, jobq__full *full)
 {
     int rc;
 
     jobq__error_clear();
     rc = jobq__queue_note(queue, jobq__store_push(queue->store, item, 1));
-    return rc < 0 ? conclude_failure(m, rc) : conclude_item(queue, m, item, full);
+    return rc < 0 ? record_failure(m, rc) : record_item_result(queue, m, item, full);
 }
 
-/* What a failed call has stored before it failed is stored all the same. */
-static int64_t conclude_all(jobq_queue *queue, jobq_message *const *m, size_t n, int rc)
+/* Records each message's result and returns the number of stored jobs. A failed call may have
+ * stored some of them. */
+static int64_t record_batch_results(jobq_queue *queue, jobq_message *const *m, size_t n, int rc)
 {
     struct jobq_error failure;
     jobq_push *item = queue->items;
@@ -218,13 +220,13 @@ static int64_t conclude_all(jobq_queue *queue, jobq_message *const *m, size_t n,
     for (size_t i = 0; i < n; i++) {
         if (m[i]->result < 0)
             continue;
-        if (is_about_one(rc, n) && item->result == rc) {
-            stored += push_again(queue, m[i], item, &full) == 0;
+        if (should_push_individually(rc, n) && item->result == rc) {
+            stored += push_individually(queue, m[i], item, &full) == 0;
         } else if (rc < 0 && item->result == rc) {
             jobq__error_restore(&failure);
-            conclude_failure(m[i], rc);
+            record_failure(m[i], rc);
         } else {
-            stored += conclude_item(queue, m[i], item, &full) == 0;
+            stored += record_item_result(queue, m[i], item, &full) == 0;
         }
         item++;
     }
@@ -243,15 +245,15 @@ int jobq_queue_push_many(jobq_queue *queue, jobq_message *const *m, size_t n)
     for (size_t i = 0; i < n; i++)
         if (!m[i])
             return jobq__error_set(JOBQ_EINVAL, "message %zu is NULL", i);
-    rc = make_room(queue, n);
+    rc = grow_items(queue, n);
     if (rc < 0)
         return rc;
     count = prepare_all(queue, m, n);
     jobq__error_clear();
     if (count)
-        rc = jobq__queue_note(queue, send(queue, count));
-    stored = conclude_all(queue, m, n, rc);
-    if (rc < 0 && !is_about_one(rc, n))
+        rc = jobq__queue_note(queue, send_items(queue, count));
+    stored = record_batch_results(queue, m, n, rc);
+    if (rc < 0 && !should_push_individually(rc, n))
         return rc;
     jobq__error_clear();
     return (int)stored;

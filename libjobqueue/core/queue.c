@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The queue handle: making it, its names and counters. Pushing is in push.c, reserving in
- * reserve.c, looking in inspect.c, dead.c and stats.c.
+ * The lifecycle, accessors and counters of a queue handle. Pushing and reserving are in client/,
+ * and administration is in admin/.
  */
 #include "core/queue.h"
 
@@ -18,7 +18,7 @@
 const char *const jobq__counter_words[JOBQ__COUNTERS] = {JOBQ__COUNTER_LIST(ROW)};
 #undef ROW
 
-static int set_up(jobq_queue *queue, const char *dsn, const jobq_conf *conf)
+static int init_queue(jobq_queue *queue, const char *dsn, const jobq_conf *conf)
 {
     if (conf && conf->scope != JOBQ_SCOPE_CONNECTION)
         return jobq__error_set(JOBQ_EINVAL,
@@ -41,7 +41,7 @@ int jobq_queue_new(const char *dsn, const jobq_conf *conf, jobq_queue **queue_ou
     if (!queue_out)
         return jobq__error_set(JOBQ_EINVAL, "there is no place for the queue: queue_out is NULL");
     queue = jobq__zalloc(sizeof(*queue));
-    rc = queue ? set_up(queue, dsn, conf) : jobq__error_nomem();
+    rc = queue ? init_queue(queue, dsn, conf) : jobq__error_nomem();
     if (rc < 0) {
         jobq_queue_free(queue);
         return rc;
@@ -50,26 +50,26 @@ int jobq_queue_new(const char *dsn, const jobq_conf *conf, jobq_queue **queue_ou
     return 0;
 }
 
-int jobq_queue_twin(const jobq_queue *queue, jobq_queue **twin_out)
+int jobq_queue_twin(const jobq_queue *queue, jobq_queue **clone_out)
 {
-    jobq_queue *twin;
+    jobq_queue *copy;
     int rc;
 
     jobq__error_clear();
-    if (!queue || !twin_out)
+    if (!queue || !clone_out)
         return jobq__error_set(JOBQ_EINVAL, "a twin needs a queue and a place for itself");
-    twin = jobq__zalloc(sizeof(*twin));
-    if (twin)
-        twin->conf = jobq__conf_copy(queue->conf);
-    rc = twin && twin->conf ? jobq__store_twin(queue->store, twin->conf, &twin->store)
+    copy = jobq__zalloc(sizeof(*copy));
+    if (copy)
+        copy->conf = jobq__conf_copy(queue->conf);
+    rc = copy && copy->conf ? jobq__store_twin(queue->store, copy->conf, &copy->store)
                             : jobq__error_nomem();
-    if (rc == 0 && queue->base_conf && !(twin->base_conf = jobq__conf_copy(queue->base_conf)))
+    if (rc == 0 && queue->base_conf && !(copy->base_conf = jobq__conf_copy(queue->base_conf)))
         rc = jobq__error_nomem();
     if (rc < 0) {
-        jobq_queue_free(twin);
+        jobq_queue_free(copy);
         return rc;
     }
-    *twin_out = twin;
+    *clone_out = copy;
     return 0;
 }
 
@@ -108,7 +108,7 @@ void jobq_queue_free(jobq_queue *queue)
     }
     jobq__store_free(queue->store);
     jobq__tally_free(&queue->tally);
-    jobq__free(queue->limited.names);
+    jobq__free(queue->capacity_applied.names);
     jobq_conf_free(queue->conf);
     jobq_conf_free(queue->base_conf);
     jobq__batch_free(&queue->batch);
@@ -117,45 +117,45 @@ void jobq_queue_free(jobq_queue *queue)
     jobq__free(queue);
 }
 
-/* Numbers to look at: their trouble is nobody's error, and no connection is opened for them. */
-static bool book(jobq_queue *queue)
+/* Metrics are best effort: a flush neither opens a connection nor changes the last error. */
+static bool flush_metrics(jobq_queue *queue)
 {
-    struct jobq_error before;
+    struct jobq_error saved;
     int rc;
 
     if (!jobq__store_is_open(queue->store))
         return false;
-    jobq__error_save(&before);
+    jobq__error_save(&saved);
     rc = jobq__tally_book(&queue->tally, queue->store);
-    jobq__error_restore(&before);
+    jobq__error_restore(&saved);
     return rc == 0;
 }
 
 void jobq__queue_book(jobq_queue *queue)
 {
     if (jobq__tally_is_due(&queue->tally, jobq__clock_mono_ms()))
-        book(queue);
+        flush_metrics(queue);
 }
 
-/* A write takes only so many. */
+/* Loops because each write is limited in size. */
 void jobq__queue_book_all(jobq_queue *queue)
 {
-    while (jobq__tally_at(&queue->tally, jobq__clock_mono_ms()) && book(queue)) {
+    while (jobq__tally_at(&queue->tally, jobq__clock_mono_ms()) && flush_metrics(queue)) {
     }
 }
 
-/* A record left behind would lapse by itself; leaving is only tidier, so its error is dropped. */
+/* Errors are ignored because the record expires anyway. */
 void jobq__queue_leave_spare(jobq_queue *queue)
 {
-    struct jobq_error before;
+    struct jobq_error saved;
 
-    if (queue->spare.id[0] && queue->spare.stamp == jobq__process_stamp() &&
-        jobq__clock_mono_ms() < queue->spare.until_mono_ms) {
-        jobq__error_save(&before);
-        jobq__store_leave(queue->store, jobq__slice_text(queue->spare.id));
-        jobq__error_restore(&before);
+    if (queue->idle_lease.id[0] && queue->idle_lease.stamp == jobq__process_stamp() &&
+        jobq__clock_mono_ms() < queue->idle_lease.until_mono_ms) {
+        jobq__error_save(&saved);
+        jobq__store_leave(queue->store, jobq__slice_text(queue->idle_lease.id));
+        jobq__error_restore(&saved);
     }
-    queue->spare.id[0] = '\0';
+    queue->idle_lease.id[0] = '\0';
 }
 
 void jobq_queue_disconnect(jobq_queue *queue)
@@ -258,7 +258,7 @@ int64_t jobq_queue_counter(const jobq_queue *queue, size_t i, const char **name_
     return queue && i < JOBQ__COUNTERS ? queue->counters[i] : 0;
 }
 
-/* ---- the store as a whole -------------------------------------------------------------------- */
+/* ---- schema and ping ------------------------------------------------------------------------- */
 
 int jobq_queue_migrate(jobq_queue *queue)
 {

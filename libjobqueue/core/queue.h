@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Inside of the queue handle, for core/ and worker/.
+ * Internals of jobq_queue.
  */
 #ifndef JOBQ_CORE_QUEUE_H
 #define JOBQ_CORE_QUEUE_H
@@ -12,8 +12,7 @@
 #include "core/rescue.h"
 #include "driver/driver.h"
 
-/* Local counters (rule N2). The last one is none: how long the job that was received last had been
- * in the store by then. */
+/* In-process counters. The last entry is a gauge: the age of the latest job at its delivery. */
 #define JOBQ__COUNTER_LIST(X)           \
     X(PUSHED, "pushed")                 \
     X(PUSH_REJECTED, "push_rejected")   \
@@ -38,24 +37,23 @@ extern const char *const jobq__counter_words[JOBQ__COUNTERS];
 
 enum { JOBQ__QUEUE_SIZE = 129 };
 
-/* A worker record made for jobq_queue_reserve that holds no job at the moment: the next one takes
- * it over. */
+/* A worker record with no reserved job, which the next jobq_queue_reserve reuses. */
 typedef struct {
     char id[JOBQ__WORKER_ID_SIZE]; /* "" = none */
     int64_t lease_ms, until_mono_ms;
-    int64_t stamp; /* process that made it */
+    int64_t stamp; /* fork generation of the process that created it */
 } jobq__spare;
 
-/* What reserve knows of paused queues (core/pauses.h). */
+/* The pause cache of jobq_queue_reserve (see pauses.h). */
 typedef struct {
     jobq_batch batch;
     const jobq_pause *first;
-    int64_t control; /* the number they belong to */
+    int64_t control; /* control version at the time of the read */
     bool known;
-    int64_t read_mono_ms, store_ms; /* when they were read, by our clock and by the store's */
+    int64_t read_mono_ms, store_ms; /* time of the read on the monotonic and store clocks */
 } jobq__known_pauses;
 
-/* The option `capacity`: the queues that have been told of it (rule B4). */
+/* The queues to which the connection option `capacity` has already been applied. */
 typedef struct {
     char (*names)[JOBQ__QUEUE_SIZE];
     size_t count;
@@ -68,23 +66,24 @@ struct jobq_queue {
     jobq_conf *base_conf;
     int64_t counters[JOBQ__COUNTERS];
     jobq_batch batch;
-    jobq_push *items; /* scratch of push_many */
-    size_t item_room;
-    jobq__spare spare;
+    jobq_push *items; /* reusable buffer for jobq_queue_push_many */
+    size_t item_capacity;
+    jobq__spare idle_lease;
     jobq__known_pauses pauses;
-    jobq__tally tally; /* what happened to jobs, until the store is told */
-    jobq__limited limited;
-    /* reserve: a record whose last exchange may have taken a job that never arrived; "" = none */
-    char doubtful[JOBQ__WORKER_ID_SIZE];
-    int64_t maintain_at_mono_ms; /* reserve: when maintenance is due next */
+    jobq__tally tally; /* metrics that have not been written yet */
+    jobq__limited capacity_applied;
+    /* The id of a worker record that may have reserved a job in an exchange whose reply was lost,
+     * or "". */
+    char in_doubt_worker[JOBQ__WORKER_ID_SIZE];
+    int64_t maintain_at_mono_ms; /* when jobq_queue_reserve next runs maintenance */
     jobq__rescue rescue;
 };
 
-/* Gives up the spare record, if there is one of this process. Never fails in a way that matters. */
+/* Deregisters the idle lease if this process created it. Errors are ignored. */
 void jobq__queue_leave_spare(jobq_queue *queue);
 
-/* Tells the store what was counted when it is due, or whatever there is; trouble is no error
- * here. */
+/* The first function flushes metrics if a flush is due; the second flushes all of them now. Errors
+ * are ignored. */
 void jobq__queue_book(jobq_queue *queue);
 void jobq__queue_book_all(jobq_queue *queue);
 
@@ -93,10 +92,10 @@ void jobq__queue_book_all(jobq_queue *queue);
 void jobq__queue_warn_unknown(jobq_queue *queue, const char *const *names, size_t count,
                               void (*warn)(void *payload, const char *message), void *payload);
 
-/* After that code the store may have done what it was asked: its answer is lost. */
+/* Returns true if an operation that failed with `rc` may still have taken effect. */
 bool jobq__queue_is_doubtful(int rc);
 
-/* Checks of rule A1; each returns 0 or JOBQ_EINVAL with the thing named. */
+/* Validators. Each returns 0, or JOBQ_EINVAL with a message that states the valid format. */
 int jobq__check_name(const char *p, size_t n);
 int jobq__check_queue(const char *p, size_t n);
 int jobq__check_id(const char *p, size_t n);
@@ -106,7 +105,7 @@ int jobq__check_prefix(const char *p, size_t n);
 int jobq__check_schema(const char *p, size_t n);
 int jobq__check_path(const char *p, size_t n);
 int jobq__check_output(const char *p, size_t n);
-/* Error text of every rejected store call passes here, so that counters are right. */
+/* Updates the failure counters for the return code of a store call, and returns `rc`. */
 int jobq__queue_note(jobq_queue *queue, int rc);
 
 #endif

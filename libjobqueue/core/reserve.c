@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * jobq_queue_reserve: one job for a caller that runs its own loop (rules O3, G8). Each hand-out has
- * a worker record of its own, so that losing the caller counts against exactly that job. Looking
- * costs one exchange; a job in hand two more writes: the record that lists it as running, and its
- * end.
+ * jobq_queue_reserve, for callers that run their own loop. Each reservation has a separate worker
+ * record, so that an expired lease affects only that job. An empty poll costs one exchange. A job
+ * costs two more writes: one to mark it as running and one to settle it.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -20,7 +19,7 @@
 #include "util/rng.h"
 
 enum {
-    LEASE_LONGEST_MS = 86400000,
+    LEASE_MAX_MS = 86400000,
     MAINTAIN_LIMIT = 1000,
     MAINTAIN_EVERY_MS = 1000,
     MAX_CONTACT_GAP_MS = 2000, /* outages between calls go unnoticed */
@@ -29,57 +28,57 @@ enum {
 
 typedef struct {
     jobq_queue *queue;
-    jobq__loan *l;
-    const jobq_slice *queues; /* that were asked for ... */
+    jobq__loan *res;
+    const jobq_slice *queues; /* the requested queues */
     size_t count;
-    jobq_slice *open; /* ... and are not paused */
-    size_t open_count;
+    jobq_slice *active; /* the requested queues that are not paused */
+    size_t active_count;
     int64_t lease_ms, next_due_ms, now_ms, control;
-    bool maintained, overdue; /* maintenance ran in this call; it did not and is late */
-} taking;
+    bool maintained, overdue; /* whether maintenance ran in this call, or else is overdue */
+} reserve_context;
 
-/* A record that holds nothing and lives for at least half a lease more. */
-static int have_spare(jobq_queue *queue, int64_t lease_ms)
+/* Ensures that the handle has an idle worker record with at least half of its lease left. */
+static int ensure_idle_lease(jobq_queue *queue, int64_t lease_ms)
 {
-    jobq__spare *spare = &queue->spare;
+    jobq__spare *idle_lease = &queue->idle_lease;
     int64_t stamp = jobq__process_stamp(), now = jobq__clock_mono_ms();
     int rc;
 
-    if (!spare->id[0] || spare->stamp != stamp) {
-        jobq__ident_worker(spare->id);
-        spare->stamp = stamp;
-    } else if (spare->lease_ms == lease_ms && spare->until_mono_ms - now > lease_ms / 2) {
+    if (!idle_lease->id[0] || idle_lease->stamp != stamp) {
+        jobq__ident_worker(idle_lease->id);
+        idle_lease->stamp = stamp;
+    } else if (idle_lease->lease_ms == lease_ms && idle_lease->until_mono_ms - now > lease_ms / 2) {
         return 0;
     }
-    rc = jobq__loan_renew(queue, spare->id, lease_ms, NULL);
-    if (rc < 0 && rc != JOBQ_ELEASE) { /* lapsed: it held nothing, and a new one was begun */
-        spare->id[0] = '\0';
+    rc = jobq__loan_renew(queue, idle_lease->id, lease_ms, NULL);
+    if (rc < 0 && rc != JOBQ_ELEASE) { /* an expired idle record is simply recreated */
+        idle_lease->id[0] = '\0';
         return rc;
     }
-    spare->lease_ms = lease_ms;
-    spare->until_mono_ms = now + lease_ms;
+    idle_lease->lease_ms = lease_ms;
+    idle_lease->until_mono_ms = now + lease_ms;
     return 0;
 }
 
-/* ---- answers that were lost (rule K2) -------------------------------------------------------- */
+/* ---- lost replies ---------------------------------------------------------------------------- */
 
-/* The spare record may hold a job that nobody has. It is kept alive no more, and asked for it as
- * soon as the store answers. */
-static void doubt_spare(jobq_queue *queue)
+/* The idle record may now own a job that the caller never received. Stop using the record, so that
+ * the next call can requeue that job. */
+static void mark_lease_in_doubt(jobq_queue *queue)
 {
-    memcpy(queue->doubtful, queue->spare.id, sizeof(queue->doubtful));
-    queue->spare.id[0] = '\0';
+    memcpy(queue->in_doubt_worker, queue->idle_lease.id, sizeof(queue->in_doubt_worker));
+    queue->idle_lease.id[0] = '\0';
 }
 
-/* Gives back what the doubtful record holds: it is in nobody's hands. */
-static int clear_doubt(jobq_queue *queue, int64_t lease_ms)
+/* Requeues the jobs of a record that mark_lease_in_doubt has set aside. */
+static int requeue_in_doubt(jobq_queue *queue, int64_t lease_ms)
 {
     jobq_settlement s[8];
     jobq_exchange x = {
-        .worker = jobq__slice_text(queue->doubtful), .lease_ms = lease_ms, .settle = s};
+        .worker = jobq__slice_text(queue->in_doubt_worker), .lease_ms = lease_ms, .settle = s};
     int rc;
 
-    if (!queue->doubtful[0])
+    if (!queue->in_doubt_worker[0])
         return 0;
     jobq__batch_reset(&queue->batch);
     rc = jobq__store_held(queue->store, x.worker, &queue->batch);
@@ -95,8 +94,8 @@ static int clear_doubt(jobq_queue *queue, int64_t lease_ms)
     if (rc < 0)
         return jobq__queue_note(queue, rc);
     queue->counters[JOBQ__COUNT_GIVEN_BACK] += (int64_t)x.settle_count;
-    jobq__store_leave(queue->store, x.worker); /* only tidier: it lapses by itself */
-    queue->doubtful[0] = '\0';
+    jobq__store_leave(queue->store, x.worker); /* best effort: the record expires anyway */
+    queue->in_doubt_worker[0] = '\0';
     return 0;
 }
 
@@ -104,9 +103,9 @@ static int clear_doubt(jobq_queue *queue, int64_t lease_ms)
 
 /* Waits for the grace period of expired leases, because the caller may never call again. It does
  * not wait if that would endanger the lease of a job that this process holds, or after a signal. */
-static int await_rescue(taking *t, int64_t *store_now_ms, bool *allowed)
+static int await_rescue(reserve_context *ctx, int64_t *store_now_ms, bool *allowed)
 {
-    jobq_queue *queue = t->queue;
+    jobq_queue *queue = ctx->queue;
     jobq__rescue_decision decision;
 
     for (int64_t max_gap_ms = MAX_CONTACT_GAP_MS;; max_gap_ms = INT64_MAX) {
@@ -114,8 +113,8 @@ static int await_rescue(taking *t, int64_t *store_now_ms, bool *allowed)
 
         if (rc == 0) {
             jobq__rescue_record_contact(&queue->rescue, max_gap_ms);
-            rc = jobq__rescue_check(&queue->rescue, queue->store, *store_now_ms, t->queues,
-                                    t->count, &decision);
+            rc = jobq__rescue_check(&queue->rescue, queue->store, *store_now_ms, ctx->queues,
+                                    ctx->count, &decision);
         }
         if (rc != 0)
             return jobq__queue_note(queue, rc);
@@ -123,21 +122,21 @@ static int await_rescue(taking *t, int64_t *store_now_ms, bool *allowed)
         if (decision.wait_ms == 0 || decision.wait_ms > decision.own_lease_left_ms / 2)
             return 0;
         /* This write fails on a read-only store, where the other worker cannot renew either. */
-        rc = have_spare(queue, t->lease_ms);
+        rc = ensure_idle_lease(queue, ctx->lease_ms);
         if (rc < 0 || jobq__fd_wait(-1, JOBQ__RESCUE_POLL_MS) < 0)
             return rc;
     }
 }
 
-static int maintain(taking *t)
+static int run_maintenance(reserve_context *ctx)
 {
-    jobq_queue *queue = t->queue;
+    jobq_queue *queue = ctx->queue;
     int64_t now, store_now, wait = MAINTAIN_EVERY_MS;
     jobq__lost_entry lost = {0};
     jobq_maintenance m = {.limit = MAINTAIN_LIMIT,
                           .loss_cap = JOBQ__LOSSES_PER_CRASH,
                           .lost_head = jobq__slice(lost.head, sizeof(lost.head))};
-    int rc = await_rescue(t, &store_now, &m.take_back);
+    int rc = await_rescue(ctx, &store_now, &m.take_back);
 
     if (rc < 0)
         return rc;
@@ -153,16 +152,16 @@ static int maintain(taking *t)
     return 0;
 }
 
-/* ---- taking ---------------------------------------------------------------------------------- */
+/* ---- reserving ------------------------------------------------------------------------------- */
 
-/* One job into the loan: 1, 0 none, or an error. */
-static int take_next(taking *t)
+/* Fetches one job into the reservation. Returns 1, 0 if none is ready, or an error code. */
+static int fetch_job(reserve_context *ctx)
 {
-    jobq_queue *queue = t->queue;
-    jobq_exchange x = {.worker = jobq__slice_text(queue->spare.id),
-                       .lease_ms = t->lease_ms,
-                       .queues = t->open,
-                       .queue_count = t->open_count,
+    jobq_queue *queue = ctx->queue;
+    jobq_exchange x = {.worker = jobq__slice_text(queue->idle_lease.id),
+                       .lease_ms = ctx->lease_ms,
+                       .queues = ctx->active,
+                       .queue_count = ctx->active_count,
                        .want = 1,
                        .want_taken_back = 1,
                        .want_bytes = 1,
@@ -171,91 +170,92 @@ static int take_next(taking *t)
 
     jobq__batch_reset(&queue->batch);
     rc = jobq__queue_note(queue, jobq__store_exchange(queue->store, &x));
-    t->next_due_ms = x.next_due_ms;
-    t->now_ms = x.now_ms;
-    t->control = x.control;
-    t->overdue = !t->maintained && jobq__exchange_is_overdue(&x);
+    ctx->next_due_ms = x.next_due_ms;
+    ctx->now_ms = x.now_ms;
+    ctx->control = x.control;
+    ctx->overdue = !ctx->maintained && jobq__exchange_is_overdue(&x);
     if (rc < 0) {
         if (jobq__queue_is_doubtful(rc))
-            doubt_spare(queue);
+            mark_lease_in_doubt(queue);
         return rc;
     }
     if (!queue->batch.first)
         return 0;
-    t->l->cancel = queue->batch.first->cancel;
+    ctx->res->cancel = queue->batch.first->cancel;
     if (queue->batch.first->fence == 1)
         jobq__tally_pushed(&queue->tally, queue->batch.first->queue,
                            queue->batch.first->enqueued_at_ms, x.now_ms);
-    rc = jobq__job_fill(&t->l->job, queue->batch.first, NULL, NULL, x.now_ms);
-    t->l->job.policy.max_crashes = queue->conf->s.max_crashes;
-    t->l->job.policy.dead_retention_ms = queue->conf->s.dead_retention_ms;
+    rc = jobq__job_fill(&ctx->res->job, queue->batch.first, NULL, NULL, x.now_ms);
+    ctx->res->job.policy.max_crashes = queue->conf->s.max_crashes;
+    ctx->res->job.policy.dead_retention_ms = queue->conf->s.dead_retention_ms;
     if (rc < 0)
-        doubt_spare(queue);
+        mark_lease_in_doubt(queue);
     return rc < 0 ? rc : 1;
 }
 
-/* The loan takes the spare record over and is listed in it as running. */
-static int commit(taking *t)
+/* Transfers the idle worker record to the reservation and marks the job as running. */
+static int mark_running(reserve_context *ctx)
 {
-    jobq__loan *l = t->l;
+    jobq__loan *res = ctx->res;
     int64_t now = jobq__clock_mono_ms();
     int rc;
 
-    memcpy(l->worker, t->queue->spare.id, sizeof(l->worker));
-    l->lease_ms = t->lease_ms;
-    t->queue->spare.id[0] = '\0';
-    rc = jobq__loan_renew(t->queue, l->worker, l->lease_ms, &l->job.token);
-    l->until_mono_ms = now + l->lease_ms;
+    memcpy(res->worker, ctx->queue->idle_lease.id, sizeof(res->worker));
+    res->lease_ms = ctx->lease_ms;
+    ctx->queue->idle_lease.id[0] = '\0';
+    rc = jobq__loan_renew(ctx->queue, res->worker, res->lease_ms, &res->job.token);
+    res->until_mono_ms = now + res->lease_ms;
     if (rc == JOBQ_ELEASE)
-        return jobq__loan_answer(&l->job, rc);
+        return jobq__loan_answer(&res->job, rc);
     return rc;
 }
 
-static void explain(jobq_job *job)
+static void copy_last_error(jobq_job *job)
 {
     const char *message = jobq_error_message(jobq_error_last());
 
     jobq_job_set_error(job, NULL, 0, message, strlen(message), NULL, 0, NULL, 0);
 }
 
-/* Rule L3: it was to end before anybody began it. */
-static void turn_to_cancelled(jobq_job *job, jobq__verdict *verdict, jobq_ending *ending)
+/* Builds the disposition of a job that was cancelled before it started. */
+static void decide_cancelled(jobq_job *job, jobq__verdict *disposition, jobq_ending *outcome)
 {
     const jobq__end end = {.ending = JOBQ_ENDED_STOPPED, .delay_ms = -1, .cancelled = true};
 
-    *ending = end.ending;
-    jobq__retry_judge(&job->policy, &job->counters, &end, jobq__job_store_now(job), 0, verdict);
+    *outcome = end.ending;
+    jobq__retry_judge(&job->policy, &job->counters, &end, jobq__job_store_now(job), 0, disposition);
     jobq_job_set_error(job, NULL, 0, JOBQ__CANCELLED_TEXT, strlen(JOBQ__CANCELLED_TEXT), NULL, 0,
                        NULL, 0);
 }
 
-/* May the caller have it? False: how it ends instead, and the reason when its own limits say so. */
-static bool may_hand_out(jobq__loan *l, jobq__verdict *verdict, jobq_ending *ending)
+/* Returns true if the job may be delivered. Otherwise sets the disposition and outcome to settle it
+ * with. */
+static bool may_deliver(jobq__loan *res, jobq__verdict *disposition, jobq_ending *outcome)
 {
     jobq__end end = {.delay_ms = -1};
     int reason = JOBQ__REASON_NONE, start;
-    jobq_job *job = &l->job;
+    jobq_job *job = &res->job;
 
-    *ending = JOBQ_ENDED_UNSTARTED;
-    if (l->cancel) {
-        turn_to_cancelled(job, verdict, ending);
+    *outcome = JOBQ_ENDED_UNSTARTED;
+    if (res->cancel) {
+        decide_cancelled(job, disposition, outcome);
         return false;
     }
     if (job->header_problem == JOBQ_EUNSUPPORTED)
-        *ending = JOBQ_ENDED_UNSUPPORTED_VERSION;
+        *outcome = JOBQ_ENDED_UNSUPPORTED_VERSION;
     else if (job->header_problem ||
              jobq_payload_check(job->header.format, job->body.p, job->body.n) == JOBQ_EPAYLOAD)
-        *ending = JOBQ_ENDED_UNDECODABLE;
-    if (*ending != JOBQ_ENDED_UNSTARTED) {
-        if (*ending == JOBQ_ENDED_UNDECODABLE)
-            explain(job);
-        end.ending = *ending;
+        *outcome = JOBQ_ENDED_UNDECODABLE;
+    if (*outcome != JOBQ_ENDED_UNSTARTED) {
+        if (*outcome == JOBQ_ENDED_UNDECODABLE)
+            copy_last_error(job);
+        end.ending = *outcome;
         jobq__retry_judge(&job->policy, &job->counters, &end, jobq__job_store_now(job),
-                          jobq__rng_unit(), verdict);
+                          jobq__rng_unit(), disposition);
         return false;
     }
     start = jobq__retry_may_start(&job->policy, &job->counters, jobq__job_store_now(job), &reason);
-    jobq__retry_turn_away(&job->policy, &job->counters, start, reason, verdict);
+    jobq__retry_turn_away(&job->policy, &job->counters, start, reason, disposition);
     if (start == JOBQ__START_DROP)
         jobq_job_refuse_result(job, JOBQ__DROPPED_TEXT, strlen(JOBQ__DROPPED_TEXT));
     if (reason == JOBQ__REASON_CRASHED)
@@ -264,200 +264,206 @@ static bool may_hand_out(jobq__loan *l, jobq__verdict *verdict, jobq_ending *end
     return start == JOBQ__START_RUN;
 }
 
-/* Under the spare record. An error: the job is not handed out, and perhaps not settled. */
-static int settle_spare(taking *t, jobq_settlement *s)
+/* Sends a settlement under the idle worker record. After an error, the job must not be delivered
+ * and may still be reserved. */
+static int send_settlement(reserve_context *ctx, jobq_settlement *s)
 {
-    jobq_exchange x = {.worker = jobq__slice_text(t->queue->spare.id),
-                       .lease_ms = t->lease_ms,
+    jobq_exchange x = {.worker = jobq__slice_text(ctx->queue->idle_lease.id),
+                       .lease_ms = ctx->lease_ms,
                        .settle = s,
                        .settle_count = 1,
-                       .out = &t->queue->batch};
-    int rc = jobq__queue_note(t->queue, jobq__store_exchange(t->queue->store, &x));
+                       .out = &ctx->queue->batch};
+    int rc = jobq__queue_note(ctx->queue, jobq__store_exchange(ctx->queue->store, &x));
 
     if (rc < 0)
-        doubt_spare(t->queue);
+        mark_lease_in_doubt(ctx->queue);
     return rc < 0 ? rc : 0;
 }
 
-/* Rule B6: its key is free before anybody runs it. 1: it is, or it has none to give up; 0: somebody
- * else has the job now. */
-static int free_key(taking *t)
+/* Releases an until_started unique key before the job runs. Returns 1 if the job may proceed, 0 if
+ * its lease was lost, or an error code. */
+static int release_unique_key(reserve_context *ctx)
 {
-    const jobq_job *job = &t->l->job;
-    const jobq__verdict verdict = {.op = JOBQ_OP_FREE_KEY, .counters = job->counters};
+    const jobq_job *job = &ctx->res->job;
+    const jobq__verdict disposition = {.op = JOBQ_OP_FREE_KEY, .counters = job->counters};
     jobq_settlement s;
     int rc;
 
     if (!jobq__retry_frees_key(&job->policy, &job->counters))
         return 1;
-    jobq__job_settlement(job, &verdict, &s);
-    rc = settle_spare(t, &s);
+    jobq__job_settlement(job, &disposition, &s);
+    rc = send_settlement(ctx, &s);
     if (rc == 0 && s.result < 0 && s.result != JOBQ_ELEASE) {
         rc = jobq__loan_answer(job, s.result);
-        doubt_spare(t->queue);
+        mark_lease_in_doubt(ctx->queue);
     }
     return rc < 0 ? rc : s.result == 0;
 }
 
-/* Settles a job that is not handed out. A refused token means that somebody else has it now. */
-static int turn_away(taking *t, const jobq__verdict *verdict, jobq_ending ending)
+/* Settles a job without delivering it. A lost lease is not an error here. */
+static int settle_undelivered(reserve_context *ctx, const jobq__verdict *disposition,
+                              jobq_ending outcome)
 {
-    jobq__loan *l = t->l;
+    jobq__loan *res = ctx->res;
     jobq_settlement s;
     int rc;
 
-    jobq__job_settlement(&l->job, verdict, &s);
-    jobq__loan_record(l, t->queue->spare.id, ending, &s);
-    jobq__loan_outcome(l, &s);
-    if (verdict->reason == JOBQ__REASON_CANCELLED) /* nothing went wrong */
+    jobq__job_settlement(&res->job, disposition, &s);
+    jobq__loan_record(res, ctx->queue->idle_lease.id, outcome, &s);
+    jobq__loan_outcome(res, &s);
+    if (disposition->reason == JOBQ__REASON_CANCELLED) /* a cancellation is not an error */
         s.error = jobq__slice(NULL, 0);
-    rc = settle_spare(t, &s);
-    if (rc == 0 && s.result == 0 && verdict->op == JOBQ_OP_DEAD) {
-        t->queue->counters[JOBQ__COUNT_DEAD]++;
-        jobq__prune_expired_hooks(t->queue, l->job.queue, t->now_ms);
+    rc = send_settlement(ctx, &s);
+    if (rc == 0 && s.result == 0 && disposition->op == JOBQ_OP_DEAD) {
+        ctx->queue->counters[JOBQ__COUNT_DEAD]++;
+        jobq__prune_expired_hooks(ctx->queue, res->job.queue, ctx->now_ms);
     }
     return rc;
 }
 
-/* 1: it is the caller's; 0: somebody else has it now. */
-static int hand_out(taking *t)
+/* Returns 1 if the caller now owns the job, 0 if its lease was lost, or an error code. */
+static int deliver_job(reserve_context *ctx)
 {
-    int rc = free_key(t);
+    int rc = release_unique_key(ctx);
 
-    if (rc > 0 && (rc = commit(t)) == 0)
+    if (rc > 0 && (rc = mark_running(ctx)) == 0)
         rc = 1;
     return rc;
 }
 
-static void leave_out_paused(taking *t)
+static void exclude_paused(reserve_context *ctx)
 {
-    t->open_count = 0;
-    for (size_t i = 0; i < t->count; i++)
-        if (!jobq__pauses_hold(t->queue, t->queues[i]))
-            t->open[t->open_count++] = t->queues[i];
+    ctx->active_count = 0;
+    for (size_t i = 0; i < ctx->count; i++)
+        if (!jobq__pauses_hold(ctx->queue, ctx->queues[i]))
+            ctx->active[ctx->active_count++] = ctx->queues[i];
 }
 
-/* Rule L1: a caller's own loop obeys pauses as a worker does. While there is something to ask for,
- * the answers tell of changes; else we look. 1: there are queues to take from. */
-static int choose_queues(taking *t)
+/* Selects the queues that are not paused, and returns 1 if there are any. Exchanges normally report
+ * pause changes. If all queues are paused there is no exchange, so the pauses are polled. */
+static int choose_queues(reserve_context *ctx)
 {
-    int rc = jobq__pauses_refresh(t->queue, t->control);
+    int rc = jobq__pauses_refresh(ctx->queue, ctx->control);
 
-    leave_out_paused(t);
-    if (rc == 0 && t->open_count == 0) {
-        rc = jobq__pauses_refresh(t->queue, -1);
-        leave_out_paused(t);
+    exclude_paused(ctx);
+    if (rc == 0 && ctx->active_count == 0) {
+        rc = jobq__pauses_refresh(ctx->queue, -1);
+        exclude_paused(ctx);
     }
-    return rc < 0 ? rc : t->open_count > 0;
+    return rc < 0 ? rc : ctx->active_count > 0;
 }
 
-/* The answer that brought the job may tell of a pause: then it goes back as if never taken. */
-static int is_paused_now(taking *t, jobq__verdict *verdict)
+/* The exchange that fetched the job may have reported a new pause. In that case, returns 1 and sets
+ * a disposition that requeues the job. */
+static int is_paused_now(reserve_context *ctx, jobq__verdict *disposition)
 {
-    const jobq_job *job = &t->l->job;
-    const int rc = jobq__pauses_refresh(t->queue, t->control);
+    const jobq_job *job = &ctx->res->job;
+    const int rc = jobq__pauses_refresh(ctx->queue, ctx->control);
 
     if (rc < 0)
-        doubt_spare(t->queue);
-    if (rc < 0 || !jobq__pauses_hold(t->queue, job->queue))
+        mark_lease_in_doubt(ctx->queue);
+    if (rc < 0 || !jobq__pauses_hold(ctx->queue, job->queue))
         return rc;
-    *verdict = (jobq__verdict){.op = JOBQ_OP_GIVE_BACK, .counters = job->counters};
+    *disposition = (jobq__verdict){.op = JOBQ_OP_GIVE_BACK, .counters = job->counters};
     return 1;
 }
 
-/* An answer without a job may tell of a queue that is resumed: then we look there, too. */
-static bool is_resumed(const taking *t)
+/* Returns true if the last exchange reported a change that may have resumed a skipped queue. */
+static bool may_have_resumed(const reserve_context *ctx)
 {
-    return t->open_count > 0 && t->open_count < t->count && t->control != t->queue->pauses.control;
+    return ctx->active_count > 0 && ctx->active_count < ctx->count &&
+           ctx->control != ctx->queue->pauses.control;
 }
 
-/* Takes jobs until one may be handed out. */
-static int take(taking *t)
+/* Fetches jobs until one can be delivered or none is ready. */
+static int fetch_deliverable_job(reserve_context *ctx)
 {
-    bool looked_again = false;
+    bool polled_again = false;
 
-    t->control = t->queue->pauses.control;
+    ctx->control = ctx->queue->pauses.control;
     for (;;) {
-        jobq__verdict verdict = {0};
-        jobq_ending ending = JOBQ_ENDED_UNSTARTED;
-        int rc = choose_queues(t), paused;
+        jobq__verdict disposition = {0};
+        jobq_ending outcome = JOBQ_ENDED_UNSTARTED;
+        int rc = choose_queues(ctx), paused;
 
-        if (rc > 0 && (rc = have_spare(t->queue, t->lease_ms)) == 0)
-            rc = take_next(t);
-        if (rc == 0 && !looked_again && is_resumed(t)) {
-            looked_again = true;
+        if (rc > 0 && (rc = ensure_idle_lease(ctx->queue, ctx->lease_ms)) == 0)
+            rc = fetch_job(ctx);
+        if (rc == 0 && !polled_again && may_have_resumed(ctx)) {
+            polled_again = true;
             continue;
         }
         if (rc <= 0)
             return rc;
-        if (t->overdue) /* the caller promotes the due jobs and tries again */
-            return turn_away(
-                t, &(jobq__verdict){.op = JOBQ_OP_GIVE_BACK, .counters = t->l->job.counters},
-                ending);
-        paused = is_paused_now(t, &verdict);
+        if (ctx->overdue) /* the caller promotes the due jobs and tries again */
+            return settle_undelivered(
+                ctx, &(jobq__verdict){.op = JOBQ_OP_GIVE_BACK, .counters = ctx->res->job.counters},
+                outcome);
+        paused = is_paused_now(ctx, &disposition);
         if (paused < 0)
             return paused;
-        rc = !paused && may_hand_out(t->l, &verdict, &ending) ? hand_out(t)
-                                                              : turn_away(t, &verdict, ending);
+        rc = !paused && may_deliver(ctx->res, &disposition, &outcome)
+                 ? deliver_job(ctx)
+                 : settle_undelivered(ctx, &disposition, outcome);
         if (rc != 0)
             return rc;
     }
 }
 
-static int reserve(taking *t)
+static int reserve_job(reserve_context *ctx)
 {
-    int rc = clear_doubt(t->queue, t->lease_ms);
+    int rc = requeue_in_doubt(ctx->queue, ctx->lease_ms);
 
-    jobq__queue_book(t->queue);
-    t->maintained = jobq__clock_mono_ms() >= t->queue->maintain_at_mono_ms;
-    rc = rc == 0 && t->maintained ? maintain(t) : rc;
-    rc = rc < 0 ? rc : take(t);
-    if (rc == 0 && !t->maintained && t->next_due_ms != 0 && t->next_due_ms <= t->now_ms) {
-        t->maintained = true;
-        rc = maintain(t); /* a job has become due, or a lease has expired */
-        rc = rc < 0 ? rc : take(t);
+    jobq__queue_book(ctx->queue);
+    ctx->maintained = jobq__clock_mono_ms() >= ctx->queue->maintain_at_mono_ms;
+    rc = rc == 0 && ctx->maintained ? run_maintenance(ctx) : rc;
+    rc = rc < 0 ? rc : fetch_deliverable_job(ctx);
+    if (rc == 0 && !ctx->maintained && ctx->next_due_ms != 0 && ctx->next_due_ms <= ctx->now_ms) {
+        ctx->maintained = true;
+        rc = run_maintenance(ctx); /* a job has become due, or a lease has expired */
+        rc = rc < 0 ? rc : fetch_deliverable_job(ctx);
     }
     if (rc < 0)
-        jobq__rescue_record_failure(&t->queue->rescue, t->lease_ms);
+        jobq__rescue_record_failure(&ctx->queue->rescue, ctx->lease_ms);
     return rc;
 }
 
-/* ---- the public call ------------------------------------------------------------------------- */
+/* ---- public function ------------------------------------------------------------------------- */
 
 static int check_lease(int64_t lease_ms)
 {
-    int64_t least = getenv("JOBQUEUE_TEST_SHORT_LEASE") ? 100 : 1000;
+    int64_t min_ms = getenv("JOBQUEUE_TEST_SHORT_LEASE") ? 100 : 1000;
 
-    if (lease_ms >= least && lease_ms <= LEASE_LONGEST_MS)
+    if (lease_ms >= min_ms && lease_ms <= LEASE_MAX_MS)
         return 0;
     return jobq__error_set_subject(JOBQ_EINVAL, "lease", 5,
                                    "lease must be seconds from 1 to 86400, got %lld ms",
                                    (long long)lease_ms);
 }
 
-/* The queues as slices, in the batch's arena of the loan's job. */
-static int gather(taking *t, const char *const *names, size_t count)
+/* Validates the queue names and allocates both queue arrays in one block, which the caller
+ * frees. */
+static int init_queue_list(reserve_context *ctx, const char *const *names, size_t count)
 {
     jobq_slice *slices = jobq__alloc(2 * (count ? count : 1) * sizeof(*slices));
     int rc = slices ? 0 : jobq__error_nomem();
 
     if (!slices)
         return rc;
-    slices[0] = jobq__slice_text(jobq_queue_default(t->queue));
+    slices[0] = jobq__slice_text(jobq_queue_default(ctx->queue));
     for (size_t i = 0; i < count && rc == 0; i++) {
         slices[i] = jobq__slice_text(names[i]);
         rc = jobq__check_queue(slices[i].p, slices[i].n);
     }
-    t->queues = slices;
-    t->count = count ? count : 1;
-    t->open = slices + t->count;
+    ctx->queues = slices;
+    ctx->count = count ? count : 1;
+    ctx->active = slices + ctx->count;
     return rc;
 }
 
 int jobq_queue_reserve(jobq_queue *queue, const char *const *queues, size_t count, int64_t lease_ms,
                        jobq_job **job_out)
 {
-    taking t = {.queue = queue, .lease_ms = lease_ms};
+    reserve_context ctx = {.queue = queue, .lease_ms = lease_ms};
     int rc;
 
     jobq__error_clear();
@@ -466,20 +472,20 @@ int jobq_queue_reserve(jobq_queue *queue, const char *const *queues, size_t coun
             JOBQ_EINVAL, "a queue handle, at most %d names and a place for the job are needed",
             QUEUES_MAX);
     rc = check_lease(lease_ms);
-    rc = rc < 0 ? rc : gather(&t, queues, count);
-    t.l = rc == 0 ? jobq__loan_new(queue) : NULL;
+    rc = rc < 0 ? rc : init_queue_list(&ctx, queues, count);
+    ctx.res = rc == 0 ? jobq__loan_new(queue) : NULL;
     if (rc == 0)
-        rc = t.l ? reserve(&t) : JOBQ_ENOMEM;
-    jobq__free((void *)t.queues);
-    if (rc <= 0 || !t.l) {
-        jobq_job_free(t.l ? &t.l->job : NULL);
+        rc = ctx.res ? reserve_job(&ctx) : JOBQ_ENOMEM;
+    jobq__free((void *)ctx.queues);
+    if (rc <= 0 || !ctx.res) {
+        jobq_job_free(ctx.res ? &ctx.res->job : NULL);
         if (rc == 0)
             jobq__error_clear();
         return rc;
     }
     queue->counters[JOBQ__COUNT_RECEIVED]++;
-    queue->counters[JOBQ__COUNT_LAST_AGE] = t.l->job.taken_at_ms - t.l->job.enqueued_at_ms;
+    queue->counters[JOBQ__COUNT_LAST_AGE] = ctx.res->job.taken_at_ms - ctx.res->job.enqueued_at_ms;
     jobq__error_clear();
-    *job_out = &t.l->job;
+    *job_out = &ctx.res->job;
     return 1;
 }

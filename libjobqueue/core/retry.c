@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * What becomes of a job after each kind of end: one row per ending, and the limits that turn
- * "again" into "dead". Numbers in, numbers out.
+ * The retry policy: effective options, limits, retention, backoff, and one decision function for
+ * each outcome.
  */
 #include "core/retry.h"
 
@@ -10,14 +10,14 @@
 #include "core/conf_table.h"
 
 enum {
-    PARK_FIRST_MS = 10000,
-    PARK_LONGEST_MS = 60000,
-    PARK_ANNOUNCED_MS = 1000,
-    TRACKED_LEAST_MS = 3600000
+    SNOOZE_INITIAL_MS = 10000,
+    SNOOZE_MAX_MS = 60000,
+    SNOOZE_HANDOVER_MS = 1000,
+    TRACKED_MIN_MS = 3600000
 };
-static const int64_t longest_ms = (int64_t)JOBQ__TEN_YEARS_S * 1000;
+static const int64_t max_delay_ms = (int64_t)JOBQ__TEN_YEARS_S * 1000;
 
-/* ---- words ----------------------------------------------------------------------------------- */
+/* ---- names ----------------------------------------------------------------------------------- */
 
 #define ROW(value, name, word) [value] = (word),
 static const char *const reasons[] = {[0] = "", JOBQ__REASON_LIST(ROW)};
@@ -38,49 +38,50 @@ int jobq__reason_parse(const char *word)
 }
 
 #define ROW(name, word) [name] = (word),
-static const char *const endings[JOBQ_ENDINGS] = {JOBQ_ENDING_LIST(ROW)};
+static const char *const outcome_names[JOBQ_ENDINGS] = {JOBQ_ENDING_LIST(ROW)};
 #undef ROW
 
-const char *jobq_ending_word(jobq_ending ending)
+const char *jobq_ending_word(jobq_ending outcome)
 {
-    return (unsigned)ending < JOBQ_ENDINGS ? endings[ending] : "unknown";
+    return (unsigned)outcome < JOBQ_ENDINGS ? outcome_names[outcome] : "unknown";
 }
 
-bool jobq__ending_began(jobq_ending ending)
+bool jobq__ending_began(jobq_ending outcome)
 {
-    return ending != JOBQ_ENDED_UNSTARTED && ending != JOBQ_ENDED_UNDECODABLE &&
-           ending != JOBQ_ENDED_UNKNOWN_NAME && ending != JOBQ_ENDED_UNSUPPORTED_VERSION;
+    return outcome != JOBQ_ENDED_UNSTARTED && outcome != JOBQ_ENDED_UNDECODABLE &&
+           outcome != JOBQ_ENDED_UNKNOWN_NAME && outcome != JOBQ_ENDED_UNSUPPORTED_VERSION;
 }
 
-bool jobq__history_is_recorded(jobq_ending ending, const jobq_settlement *settlement)
+bool jobq__history_is_recorded(jobq_ending outcome, const jobq_settlement *settlement)
 {
-    if (ending == JOBQ_ENDED_DONE)
+    if (outcome == JOBQ_ENDED_DONE)
         return settlement->keep_ms > 0 && !settlement->keep_bare;
-    if (ending == JOBQ_ENDED_UNKNOWN_NAME || ending == JOBQ_ENDED_UNSUPPORTED_VERSION)
+    if (outcome == JOBQ_ENDED_UNKNOWN_NAME || outcome == JOBQ_ENDED_UNSUPPORTED_VERSION)
         return settlement->op == JOBQ_OP_DEAD;
-    return ending != JOBQ_ENDED_UNSTARTED;
+    return outcome != JOBQ_ENDED_UNSTARTED;
 }
 
-const char *jobq_outcome_word(jobq_ending ending)
+const char *jobq_outcome_word(jobq_ending outcome)
 {
-    const bool final = ending == JOBQ_ENDED_FAILED_BY_HANDLER ||
-                       ending == JOBQ_ENDED_NOT_RETRYABLE || ending == JOBQ_ENDED_UNDECODABLE;
+    const bool final = outcome == JOBQ_ENDED_FAILED_BY_HANDLER ||
+                       outcome == JOBQ_ENDED_NOT_RETRYABLE || outcome == JOBQ_ENDED_UNDECODABLE;
 
-    return jobq_ending_word(final ? JOBQ_ENDED_FAILED : ending);
+    return jobq_ending_word(final ? JOBQ_ENDED_FAILED : outcome);
 }
 
-/* ---- what is in force ------------------------------------------------------------------------ */
+/* ---- effective options ----------------------------------------------------------------------- */
 
-static const jobq_conf *who_gave(const jobq_conf *worker, const jobq_conf *handler, size_t offset)
+static const jobq_conf *select_conf(const jobq_conf *worker, const jobq_conf *handler,
+                                    size_t offset)
 {
     return handler && jobq__conf_given_at(handler, offset) ? handler : worker;
 }
 
-/* Handler over worker over default; `fallback` has the defaults. */
-#define PICK(field) who_gave(worker, handler, offsetof(jobq__settings, field))->s.field
+/* Uses the handler's value if it was set explicitly, and otherwise the worker's. */
+#define PICK(field) select_conf(worker, handler, offsetof(jobq__settings, field))->s.field
 
-static void from_registrations(jobq__policy *policy, const jobq_conf *worker,
-                               const jobq_conf *handler)
+static void apply_worker_options(jobq__policy *policy, const jobq_conf *worker,
+                                 const jobq_conf *handler)
 {
     policy->tries = PICK(tries);
     policy->tries_given =
@@ -105,17 +106,17 @@ static void backoff_from_header(jobq__backoff *to, const jobq__header *header)
     memcpy(to->list_ms, header->backoff_ms, sizeof(to->list_ms));
 }
 
-static int64_t longer(int64_t a_ms, int64_t b_ms)
+static int64_t max_ms(int64_t a_ms, int64_t b_ms)
 {
     return a_ms > b_ms ? a_ms : b_ms;
 }
 
-static int64_t instant(int64_t ms, bool relative, int64_t base_at_ms)
+static int64_t resolve_deadline(int64_t ms, bool relative, int64_t base_at_ms)
 {
     return relative ? base_at_ms + ms : ms;
 }
 
-static void from_push(jobq__policy *policy, const jobq__header *header, int64_t base_at_ms)
+static void apply_push_options(jobq__policy *policy, const jobq__header *header, int64_t base_at_ms)
 {
     if (header->has_tries) {
         policy->tries = header->tries;
@@ -127,15 +128,16 @@ static void from_push(jobq__policy *policy, const jobq__header *header, int64_t 
         backoff_from_header(&policy->backoff, header);
     if (header->has_retry_until)
         policy->retry_until_at_ms =
-            instant(header->retry_until_ms, header->retry_until_relative, base_at_ms);
+            resolve_deadline(header->retry_until_ms, header->retry_until_relative, base_at_ms);
     if (header->has_expires)
-        policy->expires_at_ms = instant(header->expires_ms, header->expires_relative, base_at_ms);
+        policy->expires_at_ms =
+            resolve_deadline(header->expires_ms, header->expires_relative, base_at_ms);
     policy->drop_expired = header->drop_expired;
     policy->tracked = header->track;
     policy->until_started = header->until_started;
     policy->remember_ms = header->idempotent_for_ms;
     if (policy->tracked)
-        policy->keep_done_ms = longer(policy->keep_done_ms, TRACKED_LEAST_MS);
+        policy->keep_done_ms = max_ms(policy->keep_done_ms, TRACKED_MIN_MS);
 }
 
 void jobq__policy_make(jobq__policy *policy, const jobq_conf *worker, const jobq_conf *handler,
@@ -143,12 +145,12 @@ void jobq__policy_make(jobq__policy *policy, const jobq_conf *worker, const jobq
 {
     memset(policy, 0, sizeof(*policy));
     if (worker) {
-        from_registrations(policy, worker, handler);
+        apply_worker_options(policy, worker, handler);
     } else {
         jobq_conf defaults = {.scope = JOBQ_SCOPE_WORKER};
 
         jobq__settings_default(&defaults.s);
-        from_registrations(policy, &defaults, handler);
+        apply_worker_options(policy, &defaults, handler);
     }
     jobq__policy_apply_header(policy, header, base_at_ms);
 }
@@ -156,7 +158,7 @@ void jobq__policy_make(jobq__policy *policy, const jobq_conf *worker, const jobq
 void jobq__policy_apply_header(jobq__policy *policy, const jobq__header *header, int64_t base_at_ms)
 {
     if (header)
-        from_push(policy, header, base_at_ms);
+        apply_push_options(policy, header, base_at_ms);
     if (policy->retry_until_at_ms && !policy->tries_given)
         policy->tries = 0;
 }
@@ -173,7 +175,8 @@ static bool is_past(int64_t at_ms, int64_t now_ms)
     return at_ms != 0 && now_ms >= at_ms;
 }
 
-/* The limit that ends the job, 0 = none. Of several the last attempt decides (rule F2). */
+/* Returns the reason why the job is dead, or 0 if no limit is reached. A crash or timeout in the
+ * last attempt determines the reason, whichever limit was reached. */
 static int reached_limit(const jobq__policy *policy, const jobq_counters *c, jobq_ending last,
                          int64_t now_ms)
 {
@@ -193,18 +196,18 @@ static int reached_limit(const jobq__policy *policy, const jobq_counters *c, job
 int jobq__retry_may_start(const jobq__policy *policy, const jobq_counters *counters, int64_t now_ms,
                           int *reason_out)
 {
-    bool begun = counters->failures || counters->crashes || counters->releases;
+    bool started = counters->failures || counters->crashes || counters->releases;
     jobq_ending last = JOBQ_ENDED_FAILED;
     int reason;
 
-    if (is_past(policy->expires_at_ms, now_ms) && !begun) {
+    if (is_past(policy->expires_at_ms, now_ms) && !started) {
         *reason_out = JOBQ__REASON_EXPIRED;
         return policy->drop_expired ? JOBQ__START_DROP : JOBQ__START_DEAD;
     }
-    if (!begun) /* a first attempt is no retry: retry_until does not stop it */
+    if (!started) /* retry_until does not apply to the first attempt */
         return JOBQ__START_RUN;
-    /* Limits reached by an attempt that was judged have ended the job then: what is left are
-     * crashes that the store found, and limits lowered since. */
+    /* Limits are normally enforced when an attempt is settled. This check catches crashes that the
+     * store counted during a rescue, and limits that have been lowered since. */
     if (counters->crashes && !is_past(policy->retry_until_at_ms, now_ms))
         last = JOBQ_ENDED_CRASHED;
     reason = reached_limit(policy, counters, last, now_ms);
@@ -214,17 +217,17 @@ int jobq__retry_may_start(const jobq__policy *policy, const jobq_counters *count
     return JOBQ__START_DEAD;
 }
 
-/* ---- how long what has ended is kept --------------------------------------------------------- */
+/* ---- retention ------------------------------------------------------------------------------- */
 
-static void keep_done(const jobq__policy *policy, jobq__verdict *out)
+static void set_done(const jobq__policy *policy, jobq__verdict *out)
 {
     out->op = JOBQ_OP_DONE;
-    out->keep_ms = longer(policy->keep_done_ms, policy->remember_ms);
+    out->keep_ms = max_ms(policy->keep_done_ms, policy->remember_ms);
     out->keep_bare = policy->keep_done_ms == 0 && out->keep_ms > 0;
 }
 
-/* Dead jobs with an end of their own stay at least as long as somebody counts on finding them. */
-static void keep_dead(const jobq__policy *policy, int reason, jobq__verdict *out)
+/* A finite dead_retention is extended to cover the deduplication window and result tracking. */
+static void set_dead(const jobq__policy *policy, int reason, jobq__verdict *out)
 {
     out->op = JOBQ_OP_DEAD;
     out->reason = (uint8_t)reason;
@@ -232,18 +235,18 @@ static void keep_dead(const jobq__policy *policy, int reason, jobq__verdict *out
     out->keep_bare = false;
     out->keep_ms = policy->dead_retention_ms;
     if (out->keep_ms > 0)
-        out->keep_ms = longer(
-            out->keep_ms, longer(policy->remember_ms, policy->tracked ? policy->keep_done_ms : 0));
+        out->keep_ms = max_ms(
+            out->keep_ms, max_ms(policy->remember_ms, policy->tracked ? policy->keep_done_ms : 0));
 }
 
 int64_t jobq__retry_keep_cancelled_ms(const jobq__header *header, int64_t dead_retention_ms)
 {
     jobq__policy policy = {.dead_retention_ms = dead_retention_ms};
-    jobq__verdict verdict;
+    jobq__verdict disposition;
 
-    from_push(&policy, header, 0);
-    keep_dead(&policy, JOBQ__REASON_CANCELLED, &verdict);
-    return verdict.keep_ms;
+    apply_push_options(&policy, header, 0);
+    set_dead(&policy, JOBQ__REASON_CANCELLED, &disposition);
+    return disposition.keep_ms;
 }
 
 void jobq__retry_turn_away(const jobq__policy *policy, const jobq_counters *counters, int how,
@@ -251,13 +254,13 @@ void jobq__retry_turn_away(const jobq__policy *policy, const jobq_counters *coun
 {
     *out = (jobq__verdict){.counters = *counters};
     if (how != JOBQ__START_DROP) {
-        keep_dead(policy, reason, out);
+        set_dead(policy, reason, out);
         return;
     }
     out->reason = (uint8_t)reason;
     out->op = JOBQ_OP_DONE;
     if (policy->tracked || policy->remember_ms > 0)
-        keep_done(policy, out);
+        set_done(policy, out);
 }
 
 bool jobq__retry_frees_key(const jobq__policy *policy, const jobq_counters *counters)
@@ -273,9 +276,9 @@ bool jobq__retry_must_record_start(const jobq__policy *policy, const jobq_counte
            reached(policy->max_crashes, counters->crashes + 1);
 }
 
-/* ---- waiting times --------------------------------------------------------------------------- */
+/* ---- backoff --------------------------------------------------------------------------------- */
 
-static int64_t doubled(int64_t base_ms, int64_t cap_ms, int64_t times)
+static int64_t exponential_delay(int64_t base_ms, int64_t cap_ms, int64_t times)
 {
     for (; times > 0 && base_ms < cap_ms; times--)
         base_ms = base_ms > cap_ms / 2 ? cap_ms : base_ms * 2;
@@ -287,121 +290,122 @@ int64_t jobq__backoff_ms(const jobq__backoff *backoff, int64_t k)
     if (k < 1)
         k = 1;
     if (backoff->exponential)
-        return doubled(backoff->list_ms[0], backoff->list_ms[1], k - 1);
+        return exponential_delay(backoff->list_ms[0], backoff->list_ms[1], k - 1);
     if (backoff->count == 0)
         return 0;
     return backoff->list_ms[k < backoff->count ? k - 1 : backoff->count - 1];
 }
 
-static int64_t wait_after(const jobq__policy *policy, int64_t k, double unit)
+static int64_t backoff_with_jitter(const jobq__policy *policy, int64_t k, double unit)
 {
     int64_t ms = jobq__backoff_ms(&policy->backoff, k);
 
     ms += (int64_t)((double)ms * policy->jitter * unit);
-    return ms < longest_ms ? ms : longest_ms;
+    return ms < max_delay_ms ? ms : max_delay_ms;
 }
 
-/* ---- one function per kind of end ------------------------------------------------------------ */
+/* ---- decisions by outcome -------------------------------------------------------------------- */
 
 typedef struct {
     const jobq__policy *policy;
     const jobq__end *end;
     int64_t now_ms;
     double unit;
-    jobq__verdict *out; /* counters: a copy of the old ones, losses and parks still in it */
-} judgement;
+    jobq__verdict *out; /* its counters start as a copy of the job's */
+} decision;
 
-static void bury(judgement *j, int reason)
+static void bury(decision *d, int reason)
 {
-    keep_dead(j->policy, reason, j->out);
+    set_dead(d->policy, reason, d->out);
 }
 
-static void put_back(judgement *j, int64_t delay_ms)
+static void schedule_retry(decision *d, int64_t delay_ms)
 {
-    j->out->op = JOBQ_OP_BACK;
-    j->out->delay_ms = delay_ms < 0 ? 0 : delay_ms < longest_ms ? delay_ms : longest_ms;
+    d->out->op = JOBQ_OP_BACK;
+    d->out->delay_ms = delay_ms < 0 ? 0 : delay_ms < max_delay_ms ? delay_ms : max_delay_ms;
 }
 
-/* Any end but a loss and a parking starts those rows anew. */
-static void end_rows(judgement *j)
+/* Resets the counts of consecutive lease losses and snoozes. */
+static void reset_streaks(decision *d)
 {
-    j->out->counters.losses = 0;
-    j->out->counters.parks = 0;
-    j->out->counters.parked_since_ms = 0;
+    d->out->counters.losses = 0;
+    d->out->counters.parks = 0;
+    d->out->counters.parked_since_ms = 0;
 }
 
-static void again_or_dead(judgement *j, int64_t k)
+static void retry_or_bury(decision *d, int64_t k)
 {
-    int reason = reached_limit(j->policy, &j->out->counters, j->end->ending, j->now_ms);
+    int reason = reached_limit(d->policy, &d->out->counters, d->end->ending, d->now_ms);
 
     if (reason)
-        bury(j, reason);
-    else if (j->end->delay_ms >= 0)
-        put_back(j, j->end->delay_ms);
+        bury(d, reason);
+    else if (d->end->delay_ms >= 0)
+        schedule_retry(d, d->end->delay_ms);
     else
-        put_back(j, wait_after(j->policy, k, j->unit));
+        schedule_retry(d, backoff_with_jitter(d->policy, k, d->unit));
 }
 
-static void judge_done(judgement *j)
+static void decide_done(decision *d)
 {
-    end_rows(j);
-    keep_done(j->policy, j->out);
+    reset_streaks(d);
+    set_done(d->policy, d->out);
 }
 
-static void judge_failure(judgement *j)
+static void decide_failure(decision *d)
 {
-    end_rows(j);
-    j->out->counters.failures++;
-    again_or_dead(j, j->out->counters.failures);
+    reset_streaks(d);
+    d->out->counters.failures++;
+    retry_or_bury(d, d->out->counters.failures);
 }
 
-static void judge_throw(judgement *j)
+static void decide_exception(decision *d)
 {
-    j->out->counters.exceptions++;
-    judge_failure(j);
+    d->out->counters.exceptions++;
+    decide_failure(d);
 }
 
-static void judge_timeout(judgement *j)
+static void decide_timeout(decision *d)
 {
-    judge_failure(j);
-    if (j->policy->fail_on_timeout)
-        bury(j, JOBQ__REASON_TIMED_OUT);
+    decide_failure(d);
+    if (d->policy->fail_on_timeout)
+        bury(d, JOBQ__REASON_TIMED_OUT);
 }
 
-static void judge_crash(judgement *j)
+static void decide_crash(decision *d)
 {
-    end_rows(j);
-    j->out->counters.crashes++;
-    again_or_dead(j, j->out->counters.failures + j->out->counters.crashes);
+    reset_streaks(d);
+    d->out->counters.crashes++;
+    retry_or_bury(d, d->out->counters.failures + d->out->counters.crashes);
 }
 
-/* Costs nothing and comes back at once, unless it is the tenth in a row. */
-static void judge_loss(judgement *j)
+/* A lost lease is retried immediately without charging an attempt, until consecutive losses add up
+ * to a crash. */
+static void decide_loss(decision *d)
 {
-    j->out->counters.losses++;
-    if (j->out->counters.losses >= JOBQ__LOSSES_PER_CRASH)
-        judge_crash(j);
+    d->out->counters.losses++;
+    if (d->out->counters.losses >= JOBQ__LOSSES_PER_CRASH)
+        decide_crash(d);
     else
-        put_back(j, 0);
+        schedule_retry(d, 0);
 }
 
-static void judge_release(judgement *j)
+static void decide_release(decision *d)
 {
-    end_rows(j);
-    j->out->counters.releases++;
-    if (j->policy->max_releases > 0 && j->out->counters.releases > j->policy->max_releases)
-        bury(j, JOBQ__REASON_RELEASED_TOO_OFTEN);
+    reset_streaks(d);
+    d->out->counters.releases++;
+    if (d->policy->max_releases > 0 && d->out->counters.releases > d->policy->max_releases)
+        bury(d, JOBQ__REASON_RELEASED_TOO_OFTEN);
     else
-        put_back(j, j->end->delay_ms);
+        schedule_retry(d, d->end->delay_ms);
 }
 
-static void judge_give_back(judgement *j)
+static void decide_requeue(decision *d)
 {
-    j->out->op = JOBQ_OP_GIVE_BACK;
+    d->out->op = JOBQ_OP_GIVE_BACK;
 }
 
-/* Dead by the handler's own word: the attempt counts as a failure. */
-static void judge_final(judgement *j)
+/* These outcomes are never retried. They count as a failure if the handler ran. */
+static void decide_final(decision *d)
 {
     static const uint8_t reason[JOBQ_ENDINGS] = {
         [JOBQ_ENDED_FAILED_BY_HANDLER] = JOBQ__REASON_FAILED_BY_HANDLER,
@@ -409,65 +413,66 @@ static void judge_final(judgement *j)
         [JOBQ_ENDED_UNDECODABLE] = JOBQ__REASON_UNDECODABLE,
     };
 
-    end_rows(j);
-    j->out->counters.failures += j->end->ending != JOBQ_ENDED_UNDECODABLE;
-    j->out->counters.exceptions += j->end->ending == JOBQ_ENDED_NOT_RETRYABLE;
-    bury(j, reason[j->end->ending]);
+    reset_streaks(d);
+    d->out->counters.failures += d->end->ending != JOBQ_ENDED_UNDECODABLE;
+    d->out->counters.exceptions += d->end->ending == JOBQ_ENDED_NOT_RETRYABLE;
+    bury(d, reason[d->end->ending]);
 }
 
-/* Rule F3. parked_since_ms holds the start of the hour; while somebody announces the name the hour
- * stands still and the field holds what has passed of it, as a negative number. */
-static void judge_unknown(judgement *j)
+/* Snoozes a job that this worker has no handler for, until the timeout for unknown jobs expires. A
+ * positive parked_since_ms is the start of that timeout. While another live worker has the handler,
+ * the timeout is suspended and the field stores the negated elapsed time. */
+static void decide_unknown(decision *d)
 {
-    jobq_counters *c = &j->out->counters;
-    int64_t since = c->parked_since_ms, passed = since == 0  ? 0
-                                                 : since < 0 ? -since
-                                                             : j->now_ms - since;
+    jobq_counters *c = &d->out->counters;
+    int64_t since = c->parked_since_ms, elapsed = since == 0  ? 0
+                                                  : since < 0 ? -since
+                                                              : d->now_ms - since;
 
-    if (j->end->name_is_announced) {
-        c->parked_since_ms = passed > 0 ? -passed : -1;
-        put_back(j, PARK_ANNOUNCED_MS);
+    if (d->end->name_is_announced) {
+        c->parked_since_ms = elapsed > 0 ? -elapsed : -1;
+        schedule_retry(d, SNOOZE_HANDOVER_MS);
         return;
     }
-    if (j->policy->unknown_for_ms >= 0 && passed >= j->policy->unknown_for_ms) {
-        bury(j, j->end->ending == JOBQ_ENDED_UNKNOWN_NAME ? JOBQ__REASON_UNKNOWN_NAME
+    if (d->policy->unknown_for_ms >= 0 && elapsed >= d->policy->unknown_for_ms) {
+        bury(d, d->end->ending == JOBQ_ENDED_UNKNOWN_NAME ? JOBQ__REASON_UNKNOWN_NAME
                                                           : JOBQ__REASON_UNSUPPORTED_VERSION);
         return;
     }
-    c->parked_since_ms = j->now_ms - passed;
-    put_back(j, doubled(PARK_FIRST_MS, PARK_LONGEST_MS, c->parks));
+    c->parked_since_ms = d->now_ms - elapsed;
+    schedule_retry(d, exponential_delay(SNOOZE_INITIAL_MS, SNOOZE_MAX_MS, c->parks));
     c->parks++;
 }
 
-static void (*const judges[JOBQ_ENDINGS])(judgement *j) = {
-    [JOBQ_ENDED_DONE] = judge_done,
-    [JOBQ_ENDED_FAILED] = judge_throw,
-    [JOBQ_ENDED_EXITED] = judge_failure,
-    [JOBQ_ENDED_TIMED_OUT] = judge_timeout,
-    [JOBQ_ENDED_CRASHED] = judge_crash,
-    [JOBQ_ENDED_LEASE_LOST] = judge_loss,
-    [JOBQ_ENDED_RELEASED] = judge_release,
-    [JOBQ_ENDED_CLEANUP_FAILED] = judge_throw,
-    [JOBQ_ENDED_STOPPED] = judge_give_back,
-    [JOBQ_ENDED_FAILED_BY_HANDLER] = judge_final,
-    [JOBQ_ENDED_NOT_RETRYABLE] = judge_final,
-    [JOBQ_ENDED_UNDECODABLE] = judge_final,
-    [JOBQ_ENDED_UNKNOWN_NAME] = judge_unknown,
-    [JOBQ_ENDED_UNSUPPORTED_VERSION] = judge_unknown,
-    [JOBQ_ENDED_UNSTARTED] = judge_give_back,
+static void (*const deciders[JOBQ_ENDINGS])(decision *d) = {
+    [JOBQ_ENDED_DONE] = decide_done,
+    [JOBQ_ENDED_FAILED] = decide_exception,
+    [JOBQ_ENDED_EXITED] = decide_failure,
+    [JOBQ_ENDED_TIMED_OUT] = decide_timeout,
+    [JOBQ_ENDED_CRASHED] = decide_crash,
+    [JOBQ_ENDED_LEASE_LOST] = decide_loss,
+    [JOBQ_ENDED_RELEASED] = decide_release,
+    [JOBQ_ENDED_CLEANUP_FAILED] = decide_exception,
+    [JOBQ_ENDED_STOPPED] = decide_requeue,
+    [JOBQ_ENDED_FAILED_BY_HANDLER] = decide_final,
+    [JOBQ_ENDED_NOT_RETRYABLE] = decide_final,
+    [JOBQ_ENDED_UNDECODABLE] = decide_final,
+    [JOBQ_ENDED_UNKNOWN_NAME] = decide_unknown,
+    [JOBQ_ENDED_UNSUPPORTED_VERSION] = decide_unknown,
+    [JOBQ_ENDED_UNSTARTED] = decide_requeue,
 };
 
 void jobq__retry_judge(const jobq__policy *policy, const jobq_counters *counters,
                        const jobq__end *end, int64_t now_ms, double unit, jobq__verdict *out)
 {
     /* cppcheck-suppress ctuuninitvar ; written, not read */
-    judgement j = {policy, end, now_ms, unit, out};
+    decision d = {policy, end, now_ms, unit, out};
 
     *out = (jobq__verdict){.counters = *counters};
     if ((unsigned)end->ending < JOBQ_ENDINGS)
-        judges[end->ending](&j);
+        deciders[end->ending](&d);
     else
-        judge_give_back(&j);
+        decide_requeue(&d);
     if (end->cancelled && out->op != JOBQ_OP_DONE)
-        bury(&j, JOBQ__REASON_CANCELLED);
+        bury(&d, JOBQ__REASON_CANCELLED);
 }

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Options as typed values. core/conf_table.c has one row per option, with the offset of its field
- * here; nothing else knows names or ranges. Spans in milliseconds.
+ * Parsed option values. conf_table.c maps each option to one field of jobq__settings.
  */
 #ifndef JOBQ_CORE_SETTINGS_H
 #define JOBQ_CORE_SETTINGS_H
@@ -12,14 +11,14 @@
 
 enum { JOBQ__BACKOFF_MAX = 16 };
 
-/* The waiting times after failures. exponential: base_ms doubled per failure, at most cap_ms. */
+/* Retry delays: either a list, or a base that doubles after each failure up to a cap. */
 typedef struct {
-    uint8_t count; /* entries of list; 0 with exponential */
+    uint8_t count; /* length of list_ms; 0 if exponential */
     bool exponential;
     int64_t list_ms[JOBQ__BACKOFF_MAX]; /* list_ms[0] = base, list_ms[1] = cap when exponential */
 } jobq__backoff;
 
-/* An instant: absolute, or so long after the job's base time. */
+/* A deadline, either absolute or relative to the job's base time. */
 typedef struct {
     bool set, relative;
     int64_t ms;
@@ -31,7 +30,7 @@ typedef struct {
     size_t count;
 } jobq__names;
 
-/* The words of on_duplicate; the first two are JOBQ_DUPLICATE_* of the contract. */
+/* Values of on_duplicate. The first two must match the drivers' JOBQ_DUPLICATE_* values. */
 enum { JOBQ__ON_DUPLICATE_KEEP, JOBQ__ON_DUPLICATE_REPLACE, JOBQ__ON_DUPLICATE_ERROR };
 
 typedef struct {
@@ -71,36 +70,35 @@ typedef struct {
 
 enum { JOBQ__OPTIONS_MAX = 192 };
 
-/* given[offset of a field] = 1: that option was given. Texts and names lie in the arena. */
+/* `given` is indexed by field offset and marks the options that were set explicitly. The arena
+ * `texts` owns all strings. */
 struct jobq_conf {
     int scope, style;
-    int words; /* the style of who gave the options: that of the set merged into this one last */
+    int words; /* naming style of the most recently merged set, used in errors */
     uint8_t given[sizeof(jobq__settings)];
-    uint8_t given_rows[JOBQ__OPTIONS_MAX]; /* their places in the table, in no order */
+    uint8_t given_rows[JOBQ__OPTIONS_MAX]; /* table indexes of the explicitly set options */
     size_t given_count;
-    const struct jobq__option
-        *found; /* the option asked for last, by the name below; NULL = none */
+    const struct jobq__option *found; /* cached lookup of found_name, or NULL */
     char found_name[32];
     bool check_queue_names; /* set by the console, where queue names are typed by hand */
     jobq__arena texts;
-    jobq__settings s; /* defaults where not given */
+    jobq__settings s; /* unset options have their default values */
 };
 
-/* Was that option given (not defaulted)? `field` is a member of jobq__settings. */
+/* Returns true if the option was set explicitly. `field` is a member of jobq__settings. */
 bool jobq__conf_given_at(const jobq_conf *conf, size_t offset);
 #define jobq__conf_given(conf, field) jobq__conf_given_at((conf), offsetof(jobq__settings, field))
 
 jobq_conf *jobq__conf_copy(const jobq_conf *conf);
-/* Sets the defaults of every row. */
 void jobq__settings_default(jobq__settings *s);
-/* For those who have more options than the table: is it one, of whatever scope; the i-th of the
- * conf's scope (for jobq__str_nearest). */
+/* Helpers for callers that have additional options. The first checks for an option of any scope.
+ * The second iterates over the options of the conf's scope, for jobq__str_nearest. */
 bool jobq__conf_is_option(const char *snake);
 const char *jobq__conf_next_name(void *conf, size_t i);
-/* How the conf's front end spells that option ("maxTime", "--max-time"). */
+/* Formats an option name in the conf's naming style ("maxTime", "--max-time"). */
 enum { JOBQ__SPELLED_SIZE = 48 };
 const char *jobq__conf_spell(const jobq_conf *conf, const char *snake, char *out, size_t size);
-/* The same for errors that are found when all is given. */
+/* Formats an option name in the style of the last merged set, for errors found after merging. */
 const char *jobq__conf_word(const jobq_conf *conf, const char *snake, char *out, size_t size);
 
 #endif

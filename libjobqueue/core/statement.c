@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Statements of and for callers. See statement.h.
+ * Statement validation and placeholder conversion. See statement.h.
  */
 #include "core/statement.h"
 
@@ -10,9 +10,9 @@
 
 enum { TEXT_MAX = 65536, PARAMS_MAX = 100 };
 
-/* ---- those that callers give ----------------------------------------------------------------- */
+/* ---- user statements ------------------------------------------------------------------------- */
 
-static int refuse(const char *what, const char *why)
+static int fail_statement(const char *what, const char *why)
 {
     return jobq__error_set_subject(JOBQ_EINVAL, what, strlen(what), "%s: %s", what, why);
 }
@@ -21,16 +21,16 @@ int jobq__statement_check(const char *what, const jobq_statement *statement)
 {
     if (!statement->text.p || statement->text.n < 1 || statement->text.n > TEXT_MAX ||
         memchr(statement->text.p, '\0', statement->text.n))
-        return refuse(what, "a statement must have 1 to 65536 bytes without NUL");
+        return fail_statement(what, "a statement must have 1 to 65536 bytes without NUL");
     if (statement->param_count > PARAMS_MAX || (statement->param_count && !statement->params))
-        return refuse(what, "a statement may have at most 100 params");
+        return fail_statement(what, "a statement may have at most 100 params");
     for (size_t i = 0; i < statement->param_count; i++) {
         const jobq_param *p = &statement->params[i];
 
         if (p->type < JOBQ_PARAM_NULL || p->type > JOBQ_PARAM_BYTES)
-            return refuse(what, "a param's type must be one of JOBQ_PARAM_*");
+            return fail_statement(what, "a param's type must be one of JOBQ_PARAM_*");
         if (p->type >= JOBQ_PARAM_TEXT && !p->bytes.p && p->bytes.n)
-            return refuse(what, "a param's bytes are missing");
+            return fail_statement(what, "a param's bytes are missing");
     }
     return 0;
 }
@@ -57,7 +57,7 @@ int jobq__statement_copy(jobq__arena *arena, const jobq_statement *from, jobq_st
     return 0;
 }
 
-/* ---- those that callers get ------------------------------------------------------------------ */
+/* ---- generated statements -------------------------------------------------------------------- */
 
 int jobq__placeholders_check(int placeholders)
 {
@@ -73,9 +73,9 @@ static bool is_digit(char c)
     return c >= '0' && c <= '9';
 }
 
-/* The length of what begins at p and is neither to be looked into nor changed: a quoted text with
- * its quotes (a doubled one inside ends it and begins the next), else one byte. */
-static size_t quoted(const char *p, size_t n)
+/* Returns the length of the quoted string at `p`, including its quotes, or 1 for any other byte. A
+ * doubled quote is treated as two adjacent strings. */
+static size_t literal_length(const char *p, size_t n)
 {
     const char *end;
 
@@ -85,8 +85,8 @@ static size_t quoted(const char *p, size_t n)
     return end ? (size_t)(end - p) + 1 : n;
 }
 
-/* The length of a placeholder at p: "?", "?12", "$12"; 0: there is none. */
-static size_t placeholder(const char *p, size_t n)
+/* Returns the length of the placeholder at `p` ("?", "?12", "$12"), or 0 if there is none. */
+static size_t placeholder_length(const char *p, size_t n)
 {
     size_t length = 1;
 
@@ -107,7 +107,7 @@ static void put_placeholder(jobq__buf *out, int placeholders, size_t number)
         jobq__buf_addf(out, "$%zu", number);
 }
 
-/* As it is, but where % has a meaning of its own, each is doubled. */
+/* Copies SQL, doubling each % if the placeholder style is "%s". */
 static void put_text(jobq__buf *out, int placeholders, const char *p, size_t n)
 {
     for (size_t i = 0; i < n; i++) {
@@ -117,18 +117,18 @@ static void put_text(jobq__buf *out, int placeholders, const char *p, size_t n)
     }
 }
 
-/* How many placeholders there were. */
-static size_t rewrite(jobq__buf *out, int placeholders, const char *p, size_t n)
+/* Returns the number of placeholders. */
+static size_t rewrite_placeholders(jobq__buf *out, int placeholders, const char *p, size_t n)
 {
     size_t number = 0, length;
 
     for (size_t i = 0; i < n; i += length) {
-        length = placeholder(p + i, n - i);
+        length = placeholder_length(p + i, n - i);
         if (length) {
             put_placeholder(out, placeholders, ++number);
             continue;
         }
-        length = quoted(p + i, n - i);
+        length = literal_length(p + i, n - i);
         put_text(out, placeholders, p + i, length);
     }
     return number;
@@ -142,7 +142,7 @@ int jobq__statement_adapt(jobq__arena *arena, int placeholders, jobq_statement *
 
     if (placeholders == JOBQ_PLACEHOLDER_OWN)
         return 0;
-    found = rewrite(&buf, placeholders, statement->text.p, statement->text.n);
+    found = rewrite_placeholders(&buf, placeholders, statement->text.p, statement->text.n);
     if (found != statement->param_count)
         rc = jobq__error_set(JOBQ_EBUG, "the store's statement has %zu placeholders, %zu params",
                              found, statement->param_count);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Statements of and for callers (rules B7, B8, O1): their limits, copies, and the placeholders that
- * their own client wants.
+ * Validates and copies user statements, and converts the placeholders of generated statements.
  */
 #ifndef JOBQ_CORE_STATEMENT_H
 #define JOBQ_CORE_STATEMENT_H
@@ -10,14 +9,14 @@
 
 #include "driver/driver.h"
 
-/* 0 or JOBQ_EINVAL; `what` is the option or call that it was given to. */
+/* Returns 0 or JOBQ_EINVAL. `what` names the option or function in the error message. */
 int jobq__statement_check(const char *what, const jobq_statement *statement);
-/* Text, params and their bytes into the arena. JOBQ_ENOMEM. */
+/* Makes a deep copy in the arena. Returns 0 or JOBQ_ENOMEM. */
 int jobq__statement_copy(jobq__arena *arena, const jobq_statement *from, jobq_statement *to);
-/* 0 or JOBQ_EINVAL: is it one of JOBQ_PLACEHOLDER_*? */
+/* Returns 0 for a JOBQ_PLACEHOLDER_* value, or JOBQ_EINVAL. */
 int jobq__placeholders_check(int placeholders);
-/* Rewrites the store's own placeholders, each of which stands once and in the order of the params,
- * into those of `placeholders`; the text lies in the arena. */
+/* Converts native placeholders to the given style, allocating the new SQL in the arena. Each
+ * parameter must be referenced exactly once, in order. */
 int jobq__statement_adapt(jobq__arena *arena, int placeholders, jobq_statement *statement);
 
 #endif

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Counts of a queue, and the names of all queues (rule N1).
+ * Reads queue sizes, per-minute metrics and the list of queues.
  */
 #include <jobqueue/control.h>
 
@@ -35,22 +35,22 @@ int jobq_queue_stats(jobq_queue *queue, const char *name, size_t n, int64_t *val
     return rc < 0 ? rc : 0;
 }
 
-/* ---- minutes --------------------------------------------------------------------------------- */
+/* ---- metrics --------------------------------------------------------------------------------- */
 
-enum { MINUTE_MS = 60000, MINUTES_MOST = 1440 };
+enum { MINUTE_MS = 60000, MINUTES_MAX = 1440 };
 
 const char *jobq_minute_word(jobq_minute_field field)
 {
-    static const char *const words[JOBQ_MINUTE_FIELDS] = {
+    static const char *const names[JOBQ_MINUTE_FIELDS] = {
         [JOBQ_MINUTE_PUSHED] = "pushed",      [JOBQ_MINUTE_DONE] = "done",
         [JOBQ_MINUTE_FAILED] = "failed",      [JOBQ_MINUTE_RETRIED] = "retried",
         [JOBQ_MINUTE_CRASHED] = "crashed",    [JOBQ_MINUTE_RELEASED] = "released",
         [JOBQ_MINUTE_TIMED_OUT] = "timed_out"};
 
-    return (unsigned)field < JOBQ_MINUTE_FIELDS ? words[field] : "unknown";
+    return (unsigned)field < JOBQ_MINUTE_FIELDS ? names[field] : "unknown";
 }
 
-static int copy_minutes(const jobq_minutes *m, int64_t from, jobq_minute_stats **list_out,
+static int copy_metrics(const jobq_minutes *m, int64_t from, jobq_minute_stats **list_out,
                         size_t *count_out)
 {
     jobq_minute_stats *list;
@@ -87,7 +87,7 @@ int jobq_queue_minutes(jobq_queue *queue, const char *name, size_t n, int64_t mi
                    "as in the contract");
     jobq__error_clear();
     rc = jobq__check_queue(name, n);
-    if (rc == 0 && (minutes < 1 || minutes > MINUTES_MOST))
+    if (rc == 0 && (minutes < 1 || minutes > MINUTES_MAX))
         rc = jobq__error_set_subject(JOBQ_EINVAL, "minutes", 7,
                                      "minutes must be a whole number from 1 to 1440, got %lld",
                                      (long long)minutes);
@@ -96,7 +96,7 @@ int jobq_queue_minutes(jobq_queue *queue, const char *name, size_t n, int64_t mi
         return rc;
     m.from_minute = now_ms / MINUTE_MS - minutes + 1;
     rc = jobq__queue_note(queue, jobq__store_minutes(queue->store, &m));
-    rc = rc < 0 ? rc : copy_minutes(&m, m.from_minute, list_out, count_out);
+    rc = rc < 0 ? rc : copy_metrics(&m, m.from_minute, list_out, count_out);
     jobq__batch_free(&batch);
     return rc;
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The version as a running program sees it.
+ * The run-time version of the library.
  */
 #include <jobqueue/common.h>
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Waiting for a job's end (rule N7): a look, then one wait of the store for as long as is left, and
- * so on. The store ends it when the job may have ended.
+ * Waits for a job to finish, by alternately reading its state and blocking until the store signals
+ * a possible change.
  */
 #include <string.h>
 
@@ -12,8 +12,8 @@
 #include "util/str.h"
 
 enum {
-    POLL_MS = 1000,       /* where the store cannot wake us: the longest time between looks */
-    LOOK_AGAIN_MS = 30000 /* where it can: whoever ended the job may not have been able to say so */
+    POLL_MS = 1000,    /* maximum polling interval for stores without notifications */
+    RECHECK_MS = 30000 /* fallback in case a notification is lost */
 };
 
 typedef struct {
@@ -21,26 +21,28 @@ typedef struct {
     const char *id;
     size_t n;
     int64_t until_mono_ms;
-    char where[JOBQ__QUEUE_SIZE]; /* the job's queue once it was seen: it stays there */
-    char own_id[129];             /* from then on `id`, which may have been an alias */
+    char queue_name[JOBQ__QUEUE_SIZE]; /* the job's queue once known, to narrow later lookups */
+    char resolved_id[129];             /* replaces `id`, which may be an alias */
     jobq_info **info_out;
-} waiting;
+} wait_context;
 
-/* 0 done, JOBQ_EDEAD, JOBQ_EPENDING, or an error. */
-static int look(waiting *w)
+/* Returns 0 if the job is done, JOBQ_EDEAD, JOBQ_EPENDING or another error code. */
+static int poll_job(wait_context *w)
 {
     jobq_info *info;
     int64_t state;
-    int rc = jobq__info_find(w->queue, jobq__slice_text(w->where[0] ? w->where : NULL), w->id, w->n,
-                             &info);
+    int rc = jobq__info_find(w->queue, jobq__slice_text(w->queue_name[0] ? w->queue_name : NULL),
+                             w->id, w->n, &info);
 
     if (rc < 0)
         return rc;
     state = jobq_info_number(info, JOBQ_INFO_STATE);
-    jobq__format(w->where, sizeof(w->where), "%s", jobq_info_text(info, JOBQ_INFO_QUEUE, NULL));
-    jobq__format(w->own_id, sizeof(w->own_id), "%s", jobq_info_text(info, JOBQ_INFO_ID, NULL));
-    w->id = w->own_id;
-    w->n = strlen(w->own_id);
+    jobq__format(w->queue_name, sizeof(w->queue_name), "%s",
+                 jobq_info_text(info, JOBQ_INFO_QUEUE, NULL));
+    jobq__format(w->resolved_id, sizeof(w->resolved_id), "%s",
+                 jobq_info_text(info, JOBQ_INFO_ID, NULL));
+    w->id = w->resolved_id;
+    w->n = strlen(w->resolved_id);
     if (state != JOBQ_DONE && state != JOBQ_DEAD) {
         jobq_info_free(info);
         return JOBQ_EPENDING;
@@ -49,12 +51,12 @@ static int look(waiting *w)
     return state == JOBQ_DONE ? 0 : JOBQ_EDEAD;
 }
 
-/* Sleeps until it is worth to look again. */
-static int sleep_on(const waiting *w, int64_t left_ms)
+/* Blocks until the job may have finished. */
+static int wait_for_change(const wait_context *w, int64_t left_ms)
 {
-    const jobq_slice where = jobq__slice_text(w->where);
-    const jobq_wait wait = {.queues = &where, /* where the job stands; none is waited for */
-                            .timeout_ms = left_ms < LOOK_AGAIN_MS ? left_ms : LOOK_AGAIN_MS,
+    const jobq_slice queue_name = jobq__slice_text(w->queue_name);
+    const jobq_wait wait = {.queues = &queue_name, /* only locates the job */
+                            .timeout_ms = left_ms < RECHECK_MS ? left_ms : RECHECK_MS,
                             .poll_ms = POLL_MS,
                             .wake_fd = -1,
                             .job = jobq__slice(w->id, w->n)};
@@ -63,24 +65,24 @@ static int sleep_on(const waiting *w, int64_t left_ms)
     return rc == JOBQ_EINTR ? rc : jobq__queue_note(w->queue, rc);
 }
 
-static int wait_for(waiting *w)
+static int wait_for_job(wait_context *w)
 {
     int64_t left_ms;
     int rc;
 
     for (;;) {
-        rc = look(w);
+        rc = poll_job(w);
         left_ms = w->until_mono_ms - jobq__clock_mono_ms();
         if (rc != JOBQ_EPENDING || left_ms <= 0)
             return rc;
-        rc = sleep_on(w, left_ms);
+        rc = wait_for_change(w, left_ms);
         if (rc < 0)
             return rc;
     }
 }
 
-/* Asking again may well succeed. */
-static int word_pending(const waiting *w, int64_t timeout_ms)
+/* The error is retryable because the job may still finish. */
+static int fail_pending(const wait_context *w, int64_t timeout_ms)
 {
     struct jobq_error error;
 
@@ -91,8 +93,8 @@ static int word_pending(const waiting *w, int64_t timeout_ms)
     return jobq__error_restore(&error);
 }
 
-/* Why, as its last attempt said it. */
-static int word_dead(const waiting *w)
+/* The message includes the job's last error. */
+static int fail_dead(const wait_context *w)
 {
     const char *class_name = NULL, *message = NULL;
 
@@ -104,24 +106,24 @@ static int word_dead(const waiting *w)
         jobq_info_text(*w->info_out, JOBQ_INFO_REASON, NULL), *message ? ": " : "", message);
 }
 
-static int word_unknown(const waiting *w)
+static int fail_not_found(const wait_context *w)
 {
     return jobq__error_set_subject(
         JOBQ_ENOTFOUND, w->id, w->n,
         "no job has the id \"%.*s\"%s; what has ended is kept only if it "
         "was pushed with track, or keep_done is set",
-        (int)(w->n < 128 ? w->n : 128), w->id, w->where[0] ? " any more" : "");
+        (int)(w->n < 128 ? w->n : 128), w->id, w->queue_name[0] ? " any more" : "");
 }
 
-static int word(const waiting *w, int rc, int64_t timeout_ms)
+static int set_wait_error(const wait_context *w, int rc, int64_t timeout_ms)
 {
     switch (rc) {
     case JOBQ_EPENDING:
-        return word_pending(w, timeout_ms);
+        return fail_pending(w, timeout_ms);
     case JOBQ_EDEAD:
-        return word_dead(w);
+        return fail_dead(w);
     case JOBQ_ENOTFOUND:
-        return word_unknown(w);
+        return fail_not_found(w);
     default:
         return rc;
     }
@@ -130,7 +132,7 @@ static int word(const waiting *w, int rc, int64_t timeout_ms)
 int jobq_queue_wait(jobq_queue *queue, const char *id, size_t n, int64_t timeout_ms,
                     jobq_info **info_out)
 {
-    waiting w = {.queue = queue, .id = id, .n = n, .info_out = info_out};
+    wait_context w = {.queue = queue, .id = id, .n = n, .info_out = info_out};
 
     jobq__error_clear();
     if (!queue || !info_out)
@@ -140,5 +142,5 @@ int jobq_queue_wait(jobq_queue *queue, const char *id, size_t n, int64_t timeout
                                        "timeout must be 0 to 315619200 seconds, got %lld ms",
                                        (long long)timeout_ms);
     w.until_mono_ms = jobq__clock_mono_ms() + timeout_ms;
-    return word(&w, wait_for(&w), timeout_ms);
+    return set_wait_error(&w, wait_for_job(&w), timeout_ms);
 }

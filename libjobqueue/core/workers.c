@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The live workers of a store, as a list that outlives the call (rule N4).
+ * Loads a snapshot of the store's live workers.
  */
 #include <string.h>
 
@@ -25,25 +25,25 @@ struct jobq_workers {
     size_t count;
 };
 
-static int copy_text(jobq_workers *w, const char **out, jobq_slice text)
+static int copy_string(jobq_workers *w, const char **out, jobq_slice text)
 {
     *out = text.p ? jobq__arena_copy(&w->batch.arena, text.p, text.n) : NULL;
     return text.p && !*out ? jobq__error_nomem() : 0;
 }
 
-/* "host" or "host (name)": the store keeps them as one text, which people can read there, too. */
+/* The store keeps the host and the worker's name in one string: "host" or "host (name)". */
 static int split_host(jobq_workers *w, row *r, jobq_slice text)
 {
-    const char *gap = text.p ? memchr(text.p, ' ', text.n) : NULL;
-    const size_t host_n = gap ? (size_t)(gap - (const char *)text.p) : text.n;
-    int rc = copy_text(w, &r->host, jobq__slice(text.p, host_n));
+    const char *space = text.p ? memchr(text.p, ' ', text.n) : NULL;
+    const size_t host_n = space ? (size_t)(space - (const char *)text.p) : text.n;
+    int rc = copy_string(w, &r->host, jobq__slice(text.p, host_n));
 
-    if (!gap || text.n < host_n + 3)
+    if (!space || text.n < host_n + 3)
         return rc;
-    return rc ? rc : copy_text(w, &r->label, jobq__slice(gap + 2, text.n - host_n - 3));
+    return rc ? rc : copy_string(w, &r->label, jobq__slice(space + 2, text.n - host_n - 3));
 }
 
-/* "high\ndefault\n": each line ends in the copy with a NUL. */
+/* Splits a copy of a newline-terminated list, such as "high\ndefault\n", into C strings. */
 static int split_lines(jobq_workers *w, lines *out, jobq_slice text)
 {
     char *p = text.p ? jobq__arena_copy(&w->batch.arena, text.p, text.n) : NULL, *newline;
@@ -68,13 +68,13 @@ static int fill_row(jobq_workers *w, row *r, const jobq_worker_record *record)
     int rc;
 
     r->record = record;
-    rc = copy_text(w, &r->id, record->id);
+    rc = copy_string(w, &r->id, record->id);
     rc = rc ? rc : split_host(w, r, record->host);
     rc = rc ? rc : split_lines(w, &r->queues, record->queues);
     return rc ? rc : split_lines(w, &r->names, record->names);
 }
 
-static int fill(jobq_workers *w)
+static int fill_rows(jobq_workers *w)
 {
     size_t n = 0;
     int rc = 0;
@@ -99,7 +99,7 @@ int jobq_queue_workers(jobq_queue *queue, jobq_workers **workers_out)
     if (!w)
         return jobq__error_nomem();
     rc = jobq__queue_note(queue, jobq__store_workers(queue->store, &w->batch));
-    rc = rc < 0 ? rc : fill(w);
+    rc = rc < 0 ? rc : fill_rows(w);
     if (rc < 0) {
         jobq_workers_free(w);
         return rc;

@@ -1,9 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * What every public header needs: the export mark, the version, C linkage. Text and bytes travel as
- * pointer + length everywhere; a NUL byte inside is an ordinary byte. Spans are int64_t
- * milliseconds (suffix _ms), instants are milliseconds since 1970 by the store's clock (suffix
- * _at_ms; 0 = none).
+ * Macros and conventions shared by all public headers.
+ *
+ * A string with a length parameter need not be NUL-terminated and may contain NUL bytes. Durations
+ * (suffix _ms) are in milliseconds. Timestamps (suffix _at_ms) are milliseconds since the Unix
+ * epoch on the store's clock, and 0 means that the timestamp is not set.
+ *
+ * A "borrowed" pointer remains owned by the library and must not be freed. A `payload` argument
+ * next to a callback is passed to that callback unchanged.
  */
 #ifndef JOBQUEUE_COMMON_H
 #define JOBQUEUE_COMMON_H
@@ -36,15 +40,14 @@
 
 JOBQ_BEGIN_DECLS
 
-/* The library's version as text, e.g. "0.1.0". Never NULL. Any thread. @since 0.1 */
+/* Returns the library version as a static string, such as "0.1.0". Thread-safe. @since 0.1 */
 JOBQ_API const char *jobq_version(void);
 
-/* The same as JOBQ_VERSION_NUMBER has it. Below that number the library that was loaded is older
- * than the headers that a program was compiled with, and may lack what it calls. Any thread.
- * @since 0.1 */
+/* Returns the library version, encoded like JOBQ_VERSION_NUMBER. A smaller value means that the
+ * loaded library is older than the headers used at compile time. Thread-safe. @since 0.1 */
 JOBQ_API int jobq_version_number(void);
 
-/* Name of the i-th driver built in ("sqlite", "memory", ...), NULL past the end. @since 0.1 */
+/* Returns the name of the i-th built-in driver, or NULL if `i` is out of range. @since 0.1 */
 JOBQ_API const char *jobq_driver_name(size_t i);
 
 JOBQ_END_DECLS

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Options by name. One table (core/conf_table.c, printed as doc/configuration.md) holds each
- * option's name, type, range, default, scope and meaning; parser, range check, help and
- * documentation read it.
+ * Sets of named options. doc/configuration.md lists the type, range, default and scope of each
+ * option.
  */
 #ifndef JOBQUEUE_CONF_H
 #define JOBQUEUE_CONF_H
@@ -13,7 +12,7 @@ JOBQ_BEGIN_DECLS
 
 typedef struct jobq_conf jobq_conf;
 
-/* Where an option may stand; a set of options is made for exactly one scope. */
+/* Where an option can be used. Each jobq_conf has exactly one scope. */
 enum {
     JOBQ_SCOPE_CONNECTION = 1, /* DSN query string, Queue constructor */
     JOBQ_SCOPE_WORKER = 2,     /* Worker constructor, run(), `work` command */
@@ -21,47 +20,51 @@ enum {
     JOBQ_SCOPE_PUSH = 8        /* push() */
 };
 
-/* How the front end spells names; used for reading them and in messages. */
+/* The naming convention in which option names are accepted and shown in errors. */
 enum {
     JOBQ_STYLE_SNAKE = 0, /* max_time   C, DSN, Python */
     JOBQ_STYLE_CAMEL = 1, /* maxTime    PHP */
     JOBQ_STYLE_KEBAB = 2  /* --max-time command line */
 };
 
-/* A new, empty set of options; NULL when out of memory. Not for use by two threads at once.
- * @since 0.1 */
+/* Creates an empty option set for a JOBQ_SCOPE_* and a JOBQ_STYLE_*. Free it with jobq_conf_free.
+ * Returns NULL if out of memory. An option set is not thread-safe. @since 0.1 */
 JOBQ_API jobq_conf *jobq_conf_new(int scope, int style);
-JOBQ_API void jobq_conf_free(jobq_conf *conf);  /* NULL is fine */
-JOBQ_API void jobq_conf_reset(jobq_conf *conf); /* forget every value, keep scope and style */
+JOBQ_API void jobq_conf_free(jobq_conf *conf);  /* accepts NULL */
+JOBQ_API void jobq_conf_reset(jobq_conf *conf); /* restores defaults; keeps scope and style */
 
-/* Sets one option from text. Numbers are strict: no blanks, no trailing garbage, no NaN, never a
- * silent default. JOBQ_ECONF: unknown name (the message gives the nearest known one) or one of
- * another scope (the message says where it belongs); JOBQ_EINVAL: the value (the message says what
- * is allowed). */
+/* These functions set the option `name`. A string value of `n` bytes is copied. Durations are in
+ * seconds. Numbers are parsed strictly: whitespace, trailing characters and NaN are errors.
+ *
+ * They return 0, JOBQ_ECONF if the option is unknown or belongs to another scope, JOBQ_EINVAL if
+ * the value is invalid, or JOBQ_ENOMEM. */
 JOBQ_API int jobq_conf_set(jobq_conf *conf, const char *name, const char *value, size_t n);
 JOBQ_API int jobq_conf_set_int(jobq_conf *conf, const char *name, int64_t value);
 JOBQ_API int jobq_conf_set_double(jobq_conf *conf, const char *name, double value);
 JOBQ_API int jobq_conf_set_bool(jobq_conf *conf, const char *name, bool value);
-/* backoff = a list of seconds; dont_retry = a list of names: appends one element. */
+/* Appends one element to a list option (backoff or dont_retry). Fails like jobq_conf_set. */
 JOBQ_API int jobq_conf_add(jobq_conf *conf, const char *name, const char *value, size_t n);
 
-/* Is that a name that may stand here? 0, or JOBQ_ECONF as jobq_conf_set would say it. @since 0.1 */
+/* Returns 0 if `name` is an option of this scope, or JOBQ_ECONF. @since 0.1 */
 JOBQ_API int jobq_conf_check(jobq_conf *conf, const char *name);
 
-/* For bindings, whose values have types: NULL when the option takes values of that kind, else what
- * it takes in words ("a number"). A text counts for a number only where it is a word that may stand
- * for one ("auto"); `text` (NUL-terminated) may be NULL for other kinds. The command line, which
- * has nothing but text, asks nobody. NULL for a name that may not stand here: the setters refuse
- * it. @since 0.1 */
+/* Checks a value's type for a language binding. `kind` is a JOBQ_VALUE_*. `text` is the value if it
+ * is a string, and may otherwise be NULL. A numeric option accepts a string only if it is a keyword
+ * such as "auto".
+ *
+ * Returns NULL if the type is accepted, or a static description of the expected type ("a number").
+ * Also returns NULL for an invalid name, which the setters report. @since 0.1 */
 enum { JOBQ_VALUE_BOOL, JOBQ_VALUE_NUMBER, JOBQ_VALUE_TEXT, JOBQ_VALUE_LIST, JOBQ_VALUE_TIME };
 JOBQ_API const char *jobq_conf_expects(jobq_conf *conf, const char *name, int kind,
                                        const char *text);
 
-/* Copies what `over` sets over what `conf` has. Scopes must be equal. */
+/* Copies the options that were set explicitly in `over` into `conf`. Returns 0, JOBQ_EINVAL if the
+ * scopes differ, or JOBQ_ENOMEM. */
 JOBQ_API int jobq_conf_merge(jobq_conf *conf, const jobq_conf *over);
 
-/* The i-th row of the table for documentation and help; false past the end. Every pointer may be
- * NULL; strings live for ever. `scopes` is a set of JOBQ_SCOPE_*. */
+/* Describes the i-th option, for help and documentation. Any output pointer may be NULL. The
+ * strings are static, and *scopes_out is a bit mask of JOBQ_SCOPE_*. Returns false if `i` is out of
+ * range. */
 JOBQ_API bool jobq_conf_describe(size_t i, const char **name_out, const char **type_out,
                                  const char **range_out, const char **default_out, int *scopes_out,
                                  const char **meaning_out);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The command line, for front ends: `jobqueue COMMAND` in C, Console::run in PHP. The front end
- * adds only how jobs are run.
+ * The command-line interface, shared by the `jobqueue` program and the language bindings. The
+ * caller only has to implement the `work` command.
  */
 #ifndef JOBQUEUE_CONSOLE_H
 #define JOBQUEUE_CONSOLE_H
@@ -10,33 +10,37 @@
 
 JOBQ_BEGIN_DECLS
 
-/* What a front end brings. Zero-initialise; size = sizeof(jobq_console). */
+/* Describes the calling program. Zero-initialise it and set `size` to sizeof(jobq_console). */
 typedef struct {
     size_t size;
-    const char *program; /* for usage texts: "jobqueue" */
+    const char *program; /* program name in usage messages, such as "jobqueue" */
     void *payload;
-    /* How `work` gets a worker: the value of `source_option` ("bootstrap", "exec") as given, or
-     * NULL. The meaning may begin with the value's name: "FILE: a PHP file ...". A ready worker
-     * (PHP: Console::run($argv, $worker)) makes --dsn a usage error; `work CONNECTION` calls
-     * jobq_queue_select on its queue. */
+    /* `source_option` names the option from which `work` loads the application ("bootstrap",
+     * "exec"). `source_meaning` is its help text, which may start with a placeholder ("FILE: a PHP
+     * file ...").
+     *
+     * Set `ready_worker` if the application has already created a worker. --dsn is then a usage
+     * error, and `work CONNECTION` calls jobq_queue_select on the worker's queue. */
     const char *source_option, *source_meaning;
     jobq_worker *ready_worker;
-    /* Runs `work`: applies over (scope worker), runs the pool and returns the exit code. `dsn` may
-     * be NULL. queues may be empty. NULL: this front end has no `work`. Errors: a negative code,
-     * worded in the record. */
+    /* Implements the `work` command; NULL if the program has none. `source` is the value of
+     * `source_option`, and `over` contains the worker options from the command line. `source` and
+     * `dsn` may be NULL, and `count` may be 0. Returns the exit code, or a negative error code
+     * described by jobq_error_last. */
     int (*work)(void *payload, const char *source, const char *dsn, const char *const *queues,
                 size_t count, const jobq_conf *over);
-    /* The binding's own version line for `version`, may be NULL ("php 8.2.33"). */
+    /* An extra line for the `version` command, such as "php 8.2.33". May be NULL. */
     const char *runtime;
 } jobq_console;
 
-/* argv[0] is the program. Writes to stdout and stderr; returns the exit code (0, 1, 2, 12:
- * doc/console.md). In a worker's child it does not return. @since 0.1 */
+/* Runs the command in `argv`, where argv[0] is the program name. Writes to stdout and stderr and
+ * returns the exit code (see doc/console.md). Does not return in a worker's child process.
+ * @since 0.1 */
 JOBQ_API int jobq_console_main(const jobq_console *console, int argc, char *const *argv);
 
-/* For front ends, under `work --reload`: names a file that the running program was made of, so that
- * a change of it starts the worker anew. In any process of the worker, as often as one likes;
- * without --reload nothing happens. jobq_console_reloads: would it be of use? @since 0.1 */
+/* jobq_console_loaded registers a source file that `work --reload` watches for changes. Any process
+ * of the worker may call it, even repeatedly. It does nothing unless --reload is active, which
+ * jobq_console_reloads reports. @since 0.1 */
 JOBQ_API void jobq_console_loaded(const char *path, size_t n);
 JOBQ_API bool jobq_console_reloads(void);
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * What people ask of running workers through the store: pause and resume, restart, cancel a job,
- * clear a queue (rules L1 to L3). Workers obey within a second, wherever they run.
+ * Remote control: pause and resume queues, restart workers, cancel jobs and clear queues. Requests
+ * go through the store, and workers on any host react within a second.
  */
 #ifndef JOBQUEUE_CONTROL_H
 #define JOBQUEUE_CONTROL_H
@@ -10,33 +10,46 @@
 
 JOBQ_BEGIN_DECLS
 
-/* Workers take no jobs of that queue (name NULL: of no queue at all) until it is resumed or ttl_ms
- * have passed (0 = until resumed, at most ten years); what runs ends as it would. Pushes are stored
- * as ever. Pausing again sets the new end. "All" is a pause of its own: a queue's own pause stays
- * when all are resumed, and a worker's option `force` ignores "all" alone. @since 0.1 */
+/* Pauses the queue `name`, or all queues if `name` is NULL. Running jobs finish normally and pushes
+ * are still accepted. The pause lasts `ttl_ms` (at most ten years), or until it is resumed if that
+ * is 0. Pausing again replaces the expiry time.
+ *
+ * The global pause is independent of per-queue pauses. Resuming it leaves them in place, and the
+ * worker option `force` ignores only the global pause.
+ *
+ * Returns 0, JOBQ_EINVAL or a store error. @since 0.1 */
 JOBQ_API int jobq_queue_pause(jobq_queue *queue, const char *name, size_t n, int64_t ttl_ms);
-/* Ends that pause; one that does not exist is fine. @since 0.1 */
+/* Ends the pause of the queue `name`, or the global pause if `name` is NULL. Returns 0, even if
+ * there was no such pause, or an error code. @since 0.1 */
 JOBQ_API int jobq_queue_resume(jobq_queue *queue, const char *name, size_t n);
-/* Is that queue paused, by its own pause or by "all"? until_ms_out (may be NULL): when the longer
- * one ends by the store's clock, 0 = when it is resumed. Returns 1, 0 or an error. @since 0.1 */
+/* Returns 1 if the queue is paused individually or globally, 0 if it is not, or an error code. If
+ * it is paused, `until_ms_out` (may be NULL) receives the timestamp at which the longer pause ends,
+ * or 0 for an indefinite pause. @since 0.1 */
 JOBQ_API int jobq_queue_is_paused(jobq_queue *queue, const char *name, size_t n,
                                   int64_t *until_ms_out);
 
-/* Every worker that was made before finishes what runs and ends with code 0, to be started anew by
- * whoever watches over it. @since 0.1 */
+/* Asks all existing workers to finish their running jobs and exit with code 0, so that a process
+ * manager can restart them. Returns 0 or an error code. @since 0.1 */
 JOBQ_API int jobq_queue_restart_workers(jobq_queue *queue);
-/* The number of restarts asked for so far: a worker made with an older one ends. @since 0.1 */
+/* Returns the number of restarts requested so far, or an error code. A worker exits when this
+ * number has increased since its creation. @since 0.1 */
 JOBQ_API int64_t jobq_queue_generation(jobq_queue *queue);
 
 enum { JOBQ_CANCELLED = 0, JOBQ_CANCEL_ASKED = 1 };
-/* A waiting job is dead with the reason "cancelled" (JOBQ_CANCELLED). A running one is told so
- * (JOBQ_CANCEL_ASKED): jobq_job_is_cancelled() is true within a second, a normal return is done all
- * the same, a throw is dead; `hard` ends it by exception and kill as at its time limit.
- * JOBQ_ENOTFOUND: no waiting or running job has that id; JOBQ_EINVAL: none can. @since 0.1 */
+/* Cancels the job `id`. With `hard`, a running handler is interrupted and then killed, as after a
+ * timeout.
+ *
+ * Returns JOBQ_CANCELLED if the job was waiting; it is now dead with the reason "cancelled".
+ *
+ * Returns JOBQ_CANCEL_ASKED if the job is running. jobq_job_is_cancelled becomes true within a
+ * second. The job still completes if its handler returns normally, and is dead if it throws.
+ *
+ * Fails with JOBQ_ENOTFOUND if no waiting or running job has this id. @since 0.1 */
 JOBQ_API int jobq_queue_cancel(jobq_queue *queue, const char *id, size_t n, bool hard);
 
-/* Removes every waiting job of a queue, ready and delayed, in bounded pages; what is reserved or
- * dead stays. progress as in jobq_queue_mend. Returns how many. @since 0.1 */
+/* Deletes all ready and delayed jobs of a queue, page by page. Reserved and dead jobs are kept.
+ * `progress` is as in jobq_queue_mend. Returns the number of deleted jobs or an error code.
+ * @since 0.1 */
 JOBQ_API int64_t jobq_queue_clear(jobq_queue *queue, const char *name, size_t n,
                                   int (*progress)(void *payload, int64_t done), void *payload);
 

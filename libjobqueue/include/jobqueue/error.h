@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Error codes and the record of the calling thread's last error. A function that returns int
- * returns >= 0 on success (with the meaning its comment gives) and one of the negative codes below
- * on failure; one that returns a pointer returns NULL. The record is cleared on entry of every
- * public call that can fail and set by every one that does.
+ * Error codes and the thread-local last error.
+ *
+ * On failure, a function returns one of the negative codes below, or NULL if it returns a pointer.
+ * Every public function that can fail clears the last error on entry and sets it on failure.
  */
 #ifndef JOBQUEUE_ERROR_H
 #define JOBQUEUE_ERROR_H
@@ -12,8 +12,8 @@
 
 JOBQ_BEGIN_DECLS
 
-/* name, value, word (stable, for programs), meaning (for doc/errors.md). Numbers that are missing
- * are kept for parts that do not exist yet. */
+/* Columns: constant, value, stable name, description for doc/errors.md. Unused values are
+ * reserved. */
 #define JOBQ_ERROR_LIST(X)                                                                         \
     X(JOBQ_EINVAL, -1, "invalid_argument", "a value is of the wrong form or out of its range")     \
     X(JOBQ_ENOMEM, -2, "out_of_memory", "memory could not be had")                                 \
@@ -48,25 +48,25 @@ enum { JOBQ_OK = 0, JOBQ_ERROR_LIST(JOBQ__ERROR_ENUM) };
 
 typedef struct jobq_error jobq_error;
 
-/* The calling thread's last error, NULL when the last public call succeeded. Borrowed: valid until
- * the next public call of this thread. @since 0.1 */
+/* Returns the calling thread's last error, or NULL if the last call succeeded. The error is
+ * borrowed until this thread's next library call. @since 0.1 */
 JOBQ_API const jobq_error *jobq_error_last(void);
 
-/* All accessors accept NULL (they answer 0, "" or false). Messages are one line, lower case, and
- * never hold a password. @since 0.1 */
+/* The accessors return 0, "" or false if `err` is NULL. A message is a single line and never
+ * contains a password. @since 0.1 */
 JOBQ_API int jobq_error_code(const jobq_error *err);
 JOBQ_API const char *jobq_error_message(const jobq_error *err);
 JOBQ_API const char *jobq_error_driver(const jobq_error *err); /* "" when no driver was involved */
-/* errno or the client library's code; of JOBQ_EFULL the queue's capacity */
+/* Returns errno or the client library's error code. For JOBQ_EFULL, returns the capacity. */
 JOBQ_API int64_t jobq_error_native(const jobq_error *err);
 JOBQ_API bool jobq_error_is_retryable(const jobq_error *err); /* the same call may succeed later */
-JOBQ_API bool jobq_error_is_fatal(const jobq_error *err);     /* configuration: it never will */
-/* What the error is about: the job id (EEXISTS, EUNKNOWN, EGUARD, ELEASE, EDEAD, EPENDING), the
- * queue (EFULL), the payload path (EPAYLOAD), the option (ECONF, EINVAL). "" when there is
- * nothing of the kind. */
+JOBQ_API bool jobq_error_is_fatal(const jobq_error *err);     /* retrying cannot succeed */
+/* Returns the object that the error refers to, or "": the job id (EEXISTS, EUNKNOWN, EGUARD,
+ * ELEASE, EDEAD, EPENDING), the queue (EFULL), the path within the payload (EPAYLOAD) or the option
+ * (ECONF, EINVAL). */
 JOBQ_API const char *jobq_error_subject(const jobq_error *err);
 
-/* The stable word of a code ("lease_lost"), "unknown" for a number that is none. @since 0.1 */
+/* Returns the stable name of an error code, such as "lease_lost", or "unknown". @since 0.1 */
 JOBQ_API const char *jobq_error_word(int code);
 
 JOBQ_END_DECLS

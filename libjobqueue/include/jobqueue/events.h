@@ -1,23 +1,25 @@
 /* SPDX-License-Identifier: MIT
  *
- * Events that the worker reports to the binding's listeners. Those of the run's own process and of
- * the handler's child (worker.*, child.*, job.processing, job.processed, job.released,
- * job.exception, and job.failed with JOBQ_STEP_HOOK) are fired by the binding itself around its
- * calls; those decided elsewhere arrive through jobq_worker_next, each at most once and in order.
+ * Worker events for a binding's listeners.
+ *
+ * The binding itself emits worker.*, child.*, job.processing, job.processed, job.released,
+ * job.exception and (on JOBQ_STEP_HOOK) job.failed. jobq_worker_next delivers the following events,
+ * in order and at most once:
  *
  *     event             job   data
- *     looping           -     -  before each job and every `sleep`; see jobq_worker_veto
- *     idle              -     -  once whenever a child has run out of jobs
+ *     looping           -     none; before each job and every `sleep`, see jobq_worker_veto
+ *     idle              -     none; once each time a child runs out of jobs
  *     job.retrying      yes   attempt, outcome, delay, took, class, message
  *     job.timed_out     yes   attempt, outcome, took, message; delay or reason
  *     job.crashed       yes   attempt, outcome, took, message; delay or reason
  *     job.lease_lost    yes   attempt, outcome, took, class, message
- *     store.error       -     message, failures (in a row), retry (seconds)
- *     store.recovered   -     failures, away (seconds)
- *     queue.paused      -     -  jobq_event_queue: which one of those served
- *     queue.resumed     -     -  likewise
+ *     store.error       -     message, failures (consecutive), retry
+ *     store.recovered   -     failures, away (length of the outage)
+ *     queue.paused      -     none; see jobq_event_queue
+ *     queue.resumed     -     none; see jobq_event_queue
  *
- * Numbers are delay, took, retry, away (seconds), attempt and failures. Absent is what is unknown.
+ * delay, took, retry and away are in seconds; attempt and failures are counts. Fields with unknown
+ * values are omitted.
  */
 #ifndef JOBQUEUE_EVENTS_H
 #define JOBQUEUE_EVENTS_H
@@ -26,7 +28,7 @@
 
 JOBQ_BEGIN_DECLS
 
-/* name, where it is fired */
+/* Columns: event name, process that emits the event. */
 #define JOBQ_EVENT_LIST(X)                  \
     X("worker.starting", "run")             \
     X("worker.stopping", "run")             \
@@ -51,18 +53,19 @@ JOBQ_BEGIN_DECLS
 
 typedef struct jobq_event jobq_event;
 
-/* The i-th event's name, NULL past the end. @since 0.1 */
+/* Returns the name of the i-th event, or NULL if `i` is out of range. @since 0.1 */
 JOBQ_API const char *jobq_event_list(size_t i);
-/* The event whose name is most like that one, NULL when none is. @since 0.1 */
+/* Suggests an event name for a misspelled `name`. Returns NULL if none is similar. @since 0.1 */
 JOBQ_API const char *jobq_event_nearest(const char *name);
 JOBQ_API const char *jobq_event_name(const jobq_event *event);
-/* The job it is about (payload included, cannot be settled), NULL when none. Borrowed until the
- * next step. */
+/* Returns the event's job, or NULL. The job includes its payload but cannot be settled. It is
+ * borrowed until the worker's next step. */
 JOBQ_API jobq_job *jobq_event_job(const jobq_event *event);
-/* The queue it is about: its job's, or that of queue.*; NULL when none. n_out may be NULL. @since
- * 0.1 */
+/* Returns the queue of a job.* or queue.* event (borrowed), or NULL for other events. `n_out` (may
+ * be NULL) receives its length. @since 0.1 */
 JOBQ_API const char *jobq_event_queue(const jobq_event *event, size_t *n_out);
-/* The i-th datum: text always, and number when it is one (is_number). False past the end. */
+/* Reads the i-th data field. *key and *text are always set and are borrowed; *number is valid if
+ * *is_number is true. Returns false if `i` is out of range. */
 JOBQ_API bool jobq_event_data(const jobq_event *event, size_t i, const char **key,
                               const char **text, double *number, bool *is_number);
 

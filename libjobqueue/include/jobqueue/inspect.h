@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Looking at jobs without taking them, and mending dead ones. Everything here is bounded: pages,
- * never whole queues.
+ * Administration: inspect jobs without reserving them, retry or delete dead jobs, read statistics
+ * and run diagnostics. Jobs are always loaded in pages of bounded size.
  */
 #ifndef JOBQUEUE_INSPECT_H
 #define JOBQUEUE_INSPECT_H
@@ -19,10 +19,10 @@ typedef enum {
     JOBQ_STATES
 } jobq_state;
 JOBQ_API const char *jobq_state_word(jobq_state state); /* "ready" */
-/* JOBQ_EINVAL names the five */
+/* Parses a state name. Returns 0 or JOBQ_EINVAL. */
 JOBQ_API int jobq_state_parse(const char *word, jobq_state *state_out);
 
-/* ---- one job as it stands -------------------------------------------------------------------- */
+/* ---- job snapshots (returned pointers are borrowed from the jobq_info) ----------------------- */
 
 typedef struct jobq_info jobq_info;
 
@@ -52,52 +52,60 @@ typedef enum {
     JOBQ_INFO_AVAILABLE_AT_MS,
     JOBQ_INFO_RESERVED_UNTIL_MS,
     JOBQ_INFO_DIED_AT_MS,
-    JOBQ_INFO_KEPT_UNTIL_MS, /* done and dead: when it is collected, 0 = never */
-    JOBQ_INFO_PUT_ASIDE,     /* 1: workers that took it had no handler for its name and version */
-    JOBQ_INFO_CANCEL /* 1: it has been told to end (rule L3), 2: by force; 0 when it has ended */
+    JOBQ_INFO_KEPT_UNTIL_MS, /* when a done or dead job is deleted; 0 = never */
+    JOBQ_INFO_PUT_ASIDE,     /* 1 if postponed because a worker had no handler for it */
+    JOBQ_INFO_CANCEL         /* pending cancellation: 0 = none, 1 = requested, 2 = hard */
 } jobq_info_number_field;
 
-/* NULL when the job has none. Numbers: 0 when there is none. n_out and format_out may be NULL. */
+/* These accessors return NULL or 0 if the field is not set. `n_out` receives the length in bytes
+ * and `format_out` a JOBQ_FORMAT_*; both may be NULL. */
 JOBQ_API const char *jobq_info_text(const jobq_info *info, jobq_info_text_field which,
                                     size_t *n_out);
 JOBQ_API int64_t jobq_info_number(const jobq_info *info, jobq_info_number_field which);
 JOBQ_API const void *jobq_info_body(const jobq_info *info, size_t *n_out, int *format_out);
 JOBQ_API bool jobq_info_context(const jobq_info *info, size_t i, const char **key, size_t *key_n,
                                 const char **value, size_t *value_n);
-/* The i-th option that was given at push, as text ("tries", "5"); false past the end. */
+/* Reads the i-th push option as strings ("tries", "5"). Returns false if `i` is out of range. */
 JOBQ_API bool jobq_info_option(const jobq_info *info, size_t i, const char **name,
                                const char **value);
-/* The last error: class, message, where (file:line), trace; false when there is none. Any pointer
- * may be NULL. */
+/* Reads the job's last error; `where` is "file:line". Any output pointer may be NULL. Returns false
+ * if the job has no error. */
 JOBQ_API bool jobq_info_error(const jobq_info *info, const char **class_name, const char **message,
                               const char **where, const char **trace);
-/* The i-th attempt kept (oldest first, at most 10); false past the end. Any pointer may be NULL. */
+/* Reads the i-th entry of the history, which keeps up to 10 attempts, oldest first. Any output
+ * pointer may be NULL. Returns false if `i` is out of range. */
 JOBQ_API bool jobq_info_attempt(const jobq_info *info, size_t i, int64_t *started_at_ms,
                                 int64_t *ended_at_ms, const char **worker, const char **outcome,
                                 const char **class_name, const char **message);
-/* Did other jobs run in the same process when the i-th attempt crashed? One of them may be to
- * blame. @since 0.1 */
+/* Returns true if other jobs were running in the same process when the i-th attempt crashed, so
+ * that one of them may have caused the crash. @since 0.1 */
 JOBQ_API bool jobq_info_attempt_shared(const jobq_info *info, size_t i);
-/* How far it said to be (rule N7); false: it never did. note may be NULL and may become NULL.
- * @since 0.1 */
+/* Reads the last reported progress. Both output pointers may be NULL, and *note_out is NULL if
+ * there is no note. Returns false if the job has not reported any progress. @since 0.1 */
 JOBQ_API bool jobq_info_progress(const jobq_info *info, double *percent_out, const char **note_out);
-/* The result of a job that is done and kept; NULL: none. A result that could not be kept: NULL, and
- * *refusal_out (may be NULL) says why. @since 0.1 */
+/* Returns the encoded result of a completed job, or NULL if there is none. If the result could not
+ * be stored, *refusal_out gives the reason. Any output pointer may be NULL. @since 0.1 */
 JOBQ_API const void *jobq_info_result(const jobq_info *info, size_t *n_out, int *format_out,
                                       const char **refusal_out);
-/* 0 or JOBQ_EPAYLOAD (unreadable header or body: text in jobq_error_last). */
+/* Returns 0 if the job's header and body can be decoded, or JOBQ_EPAYLOAD or JOBQ_ENOMEM. */
 JOBQ_API int jobq_info_check(const jobq_info *info);
 JOBQ_API void jobq_info_free(jobq_info *info);
 
-/* 0, or JOBQ_ENOTFOUND. Searches every queue of the store. The id of an idempotent push that
- * replaced another job leads to that job, here and in wait and cancel. @since 0.1 */
+/* Finds a job by id in any queue. Free *info_out with jobq_info_free. If an idempotent push
+ * replaced another job, its id is an alias of that job for find, wait and cancel. Returns 0,
+ * JOBQ_ENOTFOUND or a store error. @since 0.1 */
 JOBQ_API int jobq_queue_find(jobq_queue *queue, const char *id, size_t n, jobq_info **info_out);
 
-/* Waits until that job has ended, woken by the store where it can (rule N7). 0: it is done,
- * *info_out has it with its result; JOBQ_EDEAD: it is dead, *info_out has it, too;
- * JOBQ_EPENDING: timeout_ms are over (0 = look once); JOBQ_ENOTFOUND: there is no such job, or
- * it ended and was not kept (push it with `track`). The store's clock and a signal (JOBQ_EINTR)
- * end it as ever. @since 0.1 */
+/* Waits up to `timeout_ms` for the job `id` to finish. A timeout of 0 checks once. Returns a store
+ * error or one of:
+ *
+ *     0               the job is done; *info_out includes its result
+ *     JOBQ_EDEAD      the job is dead; *info_out is set as well
+ *     JOBQ_EPENDING   the timeout has expired
+ *     JOBQ_ENOTFOUND  the job does not exist, or finished and was not retained (see `track`)
+ *     JOBQ_EINTR      a signal interrupted the wait
+ *
+ * Free *info_out with jobq_info_free. @since 0.1 */
 JOBQ_API int jobq_queue_wait(jobq_queue *queue, const char *id, size_t n, int64_t timeout_ms,
                              jobq_info **info_out);
 
@@ -106,56 +114,68 @@ JOBQ_API int jobq_queue_wait(jobq_queue *queue, const char *id, size_t n, int64_
 typedef struct jobq_list jobq_list; /* a page of jobq_info */
 JOBQ_API size_t jobq_list_count(const jobq_list *list);
 JOBQ_API const jobq_info *jobq_list_get(const jobq_list *list, size_t i); /* borrowed */
-JOBQ_API jobq_info *jobq_list_take(jobq_list *list, size_t i); /* the caller's from now on */
-/* Give this as `after` for the next page; NULL on the last one. */
+JOBQ_API jobq_info *jobq_list_take(jobq_list *list, size_t i); /* free with jobq_info_free */
+/* Returns the cursor to pass as `after` for the next page (borrowed), or NULL on the last page. */
 JOBQ_API const char *jobq_list_next(const jobq_list *list);
 JOBQ_API void jobq_list_free(jobq_list *list);
 
-/* Jobs of one queue in one state, in the order they will run (dead: newest first); limit 1-1000. */
+/* Lists up to `limit` (1 to 1000) jobs of a queue in the given state, in execution order. Dead jobs
+ * are listed newest first. `after` is a cursor, or NULL for the first page. Free *list_out with
+ * jobq_list_free. Returns 0 or an error code. */
 JOBQ_API int jobq_queue_jobs(jobq_queue *queue, const char *name, size_t n, jobq_state state,
                              size_t limit, const char *after, jobq_list **list_out);
 
-/* Which dead jobs: NULL / 0 = any. Zero-initialise, then set size. */
+/* Selects dead jobs. Zero-initialise it and set `size`. NULL and 0 match any job. */
 typedef struct {
     size_t size; /* sizeof(jobq_filter) */
     const char *queue, *name, *reason;
-    int64_t older_than_ms; /* died at least so long ago */
+    int64_t older_than_ms; /* minimum time since the job became dead */
 } jobq_filter;
 
-/* Newest first; filter NULL = any, limit 1-1000. Never fails on a bad body. */
+/* Lists the dead jobs that match `filter` (NULL matches all), including those with an unreadable
+ * body. The order, paging and return value are as in jobq_queue_jobs. */
 JOBQ_API int jobq_queue_dead(jobq_queue *queue, const jobq_filter *filter, size_t limit,
                              const char *after, jobq_list **list_out);
 
-/* What to do with dead jobs. Each job is one atomic step; waiting and running ones are never
- * touched. */
+/* The `action` to apply to dead jobs. Each job is changed atomically, and jobs in other states are
+ * never affected. */
 enum { JOBQ_DEAD_RETRY, JOBQ_DEAD_FORGET };
 /* Validates a user's selection of dead jobs: either at least one id, or a filter (which may be
  * "all"). Returns 0 or JOBQ_EINVAL. An empty list of ids never means all jobs. @since 0.1 */
 JOBQ_API int jobq_selection_check(bool has_ids, size_t id_count, bool has_filter);
-/* By ids: results[i] = 0 done, JOBQ_ENOTFOUND (no dead job of that id), JOBQ_EEXISTS (its unique
- * key is held), JOBQ_ELIMIT (retry: its dead_retention is over); may be NULL. An id given twice
- * is one job: its answer stands at its first place, 0 at the others. Returns the number done.
- * dry_run: says what would be done. */
-JOBQ_API int64_t jobq_queue_mend_ids(jobq_queue *queue, int what, const char *const *ids, size_t n,
-                                     bool dry_run, int *results);
-/* What jobq_queue_mend_ids could not do, in words: 0 when it did everything. JOBQ_EEXISTS: unique
- * keys that others hold are all that stands against it (the subject is the first's holder, "" when
- * it was not found); else JOBQ_ENOTFOUND. The message has the first id of each kind and how many
- * more there are. May ask the store for the holder. @since 0.1 */
+/* Retries or deletes the `n` dead jobs in `ids`. A dry run only reports what would happen.
+ * `results` (may be NULL) receives one code for each id:
+ *
+ *     0               success, or the id occurs earlier in the list
+ *     JOBQ_ENOTFOUND  no dead job has this id
+ *     JOBQ_EEXISTS    another job owns its unique key
+ *     JOBQ_ELIMIT     it cannot be retried because its dead_retention has expired
+ *
+ * Returns the number of affected jobs or an error code. */
+JOBQ_API int64_t jobq_queue_mend_ids(jobq_queue *queue, int action, const char *const *ids,
+                                     size_t n, bool dry_run, int *results);
+/* Summarises the `results` of jobq_queue_mend_ids as one error, whose message gives the first id
+ * and the count for each kind of failure. May query the store.
+ *
+ * Returns 0 if all ids succeeded. Returns JOBQ_EEXISTS if all failures are unique key conflicts;
+ * the error's subject is then the owner of the first key, or "" if unknown. Otherwise returns
+ * JOBQ_ENOTFOUND. @since 0.1 */
 JOBQ_API int jobq_queue_left_over(jobq_queue *queue, const char *const *ids, size_t n,
                                   const int *results);
 /* Retries or deletes the dead jobs that match `filter` (NULL: all), page by page, and returns their
  * number. `skipped_out` receives the number of jobs whose unique key is held or whose retention has
  * expired. If it is NULL, a held key results in JOBQ_EEXISTS after the other jobs were retried.
- * `progress` (may be NULL) is called after each page; a non-zero result stops with JOBQ_ECALLBACK. */
-JOBQ_API int64_t jobq_queue_mend(jobq_queue *queue, int what, const jobq_filter *filter,
+ * `progress` (may be NULL) is called after each page; a non-zero result stops with
+ * JOBQ_ECALLBACK. */
+JOBQ_API int64_t jobq_queue_mend(jobq_queue *queue, int action, const jobq_filter *filter,
                                  bool dry_run, int64_t *skipped_out,
                                  int (*progress)(void *payload, int64_t done), void *payload);
 
-/* Who holds the unique key of that dead job: the id into holder_out (129 bytes), "" when nobody
- * does or when it is not among the first 100,000 jobs of the queue that were looked at. For
- * messages: a moment later it may be another. @since 0.1 */
-JOBQ_API int jobq_queue_key_holder(jobq_queue *queue, const char *id, size_t n, char *holder_out);
+/* Finds the job that currently owns the unique key of the dead job `id`, and writes its id to
+ * `owner_out` (129 bytes). Writes "" if no owner is among the first 100,000 jobs of the queue. Use
+ * it only for messages, because the owner can change at any time. Returns 0 or an error code.
+ * @since 0.1 */
+JOBQ_API int jobq_queue_key_holder(jobq_queue *queue, const char *id, size_t n, char *owner_out);
 
 /* Deletes finished jobs whose retention (keep_done) has expired, the dead jobs that match `filter`
  * (NULL: none), and pending failure hooks of deleted jobs. A dry run changes nothing. `progress` is
@@ -163,7 +183,7 @@ JOBQ_API int jobq_queue_key_holder(jobq_queue *queue, const char *id, size_t n, 
 JOBQ_API int64_t jobq_queue_prune(jobq_queue *queue, const jobq_filter *filter, bool dry_run,
                                   int (*progress)(void *payload, int64_t done), void *payload);
 
-/* ---- counts ---------------------------------------------------------------------------------- */
+/* ---- statistics ------------------------------------------------------------------------------ */
 
 typedef enum {
     JOBQ_STAT_READY,
@@ -171,75 +191,79 @@ typedef enum {
     JOBQ_STAT_RESERVED,
     JOBQ_STAT_DEAD,
     JOBQ_STAT_BACKLOG,
-    JOBQ_STAT_OLDEST_READY_AGE_MS, /* -1: nothing ready */
+    JOBQ_STAT_OLDEST_READY_AGE_MS, /* -1 if no job is ready */
     JOBQ_STAT_CAPACITY,            /* 0: no limit */
-    JOBQ_STAT_PAUSED,              /* 1: by its own pause or by that of all queues */
+    JOBQ_STAT_PAUSED,              /* 1 if paused individually or globally */
     JOBQ_STATS
 } jobq_stat;
-/* values_out has JOBQ_STATS elements. A queue nobody ever used counts 0 everywhere. */
+/* Fills `values_out`, an array of JOBQ_STATS elements indexed by jobq_stat. An unknown queue is
+ * reported as empty. Returns 0 or an error code. */
 JOBQ_API int jobq_queue_stats(jobq_queue *queue, const char *name, size_t n, int64_t *values_out);
 
-/* One minute of a queue (rule N1). Kept 24 hours. */
+/* Per-minute counters of a queue. The store keeps them for 24 hours. */
 typedef enum {
-    JOBQ_MINUTE_PUSHED, /* booked at the first hand-out, under the minute of the enqueue */
+    JOBQ_MINUTE_PUSHED, /* counted on first delivery, in the minute of the push */
     JOBQ_MINUTE_DONE,
-    JOBQ_MINUTE_FAILED,   /* attempts that were failures, whatever became of the job */
-    JOBQ_MINUTE_RETRIED,  /* put back after a failure or crash */
-    JOBQ_MINUTE_CRASHED,  /* attempts that were crashes */
-    JOBQ_MINUTE_RELEASED, /* by the job itself */
+    JOBQ_MINUTE_FAILED,   /* failed attempts, whether or not they were retried */
+    JOBQ_MINUTE_RETRIED,  /* retries scheduled after a failure or crash */
+    JOBQ_MINUTE_CRASHED,  /* crashed attempts */
+    JOBQ_MINUTE_RELEASED, /* jobs released by their handler */
     JOBQ_MINUTE_TIMED_OUT,
     JOBQ_MINUTE_FIELDS
 } jobq_minute_field;
 #define JOBQ_RUN_BUCKETS 24
 typedef struct {
-    int64_t at_ms; /* its beginning, by the store's clock */
+    int64_t at_ms; /* start of the minute */
     int64_t counts[JOBQ_MINUTE_FIELDS];
-    /* Handlers by how long they ran: bucket i holds those of at most 2^i ms that are above
-     * 2^(i-1) ms; the last one has no upper end. */
+    /* Histogram of handler run times. Bucket i counts runs longer than 2^(i-1) ms and up to 2^i ms.
+     * The last bucket has no upper bound. */
     int64_t runs[JOBQ_RUN_BUCKETS];
 } jobq_minute_stats;
 JOBQ_API const char *jobq_minute_word(jobq_minute_field field); /* "timed_out" */
-/* The minutes of that queue that began within the last `minutes` (1 to 1440), the running one too,
- * oldest first; those in which nothing happened are left out. *list_out is freed with
- * jobq_minutes_free. Workers tell the store about once a second. @since 0.1 */
+/* Reads a queue's metrics for the last `minutes` (1 to 1440), including the current minute, oldest
+ * first. Minutes without activity are omitted. Workers write metrics about once a second. Free
+ * *list_out with jobq_minutes_free. Returns 0 or an error code. @since 0.1 */
 JOBQ_API int jobq_queue_minutes(jobq_queue *queue, const char *name, size_t n, int64_t minutes,
                                 jobq_minute_stats **list_out, size_t *count_out);
 JOBQ_API void jobq_minutes_free(jobq_minute_stats *list);
 
-/* Names of the store's queues, sorted; freed with jobq_names_free. */
+/* Lists the store's queue names in sorted order. Free *names_out with jobq_names_free. Returns 0 or
+ * an error code. */
 JOBQ_API int jobq_queue_names(jobq_queue *queue, char ***names_out, size_t *count_out);
 JOBQ_API void jobq_names_free(char **names, size_t count);
 
 /* ---- workers --------------------------------------------------------------------------------- */
 
-/* The live workers of the store (rule N4), as their records stood at one moment. */
+/* A snapshot of the store's live workers. It owns the strings that its accessors return. */
 typedef struct jobq_workers jobq_workers;
 
 typedef enum {
     JOBQ_WORKERS_ID,
     JOBQ_WORKERS_HOST,
-    JOBQ_WORKERS_LABEL /* its option `name`; NULL when it has none */
+    JOBQ_WORKERS_LABEL /* the worker option `name`, or NULL */
 } jobq_workers_text_field;
 typedef enum {
     JOBQ_WORKERS_PID,
     JOBQ_WORKERS_PROCESSES, /* children that run handlers, 0 = inline */
     JOBQ_WORKERS_STARTED_AT_MS,
-    JOBQ_WORKERS_ALIVE_UNTIL_MS, /* when it counts as dead unless it is heard of before */
+    JOBQ_WORKERS_ALIVE_UNTIL_MS, /* when the lease expires unless it is renewed */
     JOBQ_WORKERS_LEASE_MS,
-    JOBQ_WORKERS_RUNNING, /* jobs whose loss would count as a crash */
-    JOBQ_WORKERS_HELD     /* jobs handed out to it, running ones among them */
+    JOBQ_WORKERS_RUNNING, /* jobs recorded as running, which are charged if the worker dies */
+    JOBQ_WORKERS_HELD     /* reserved jobs, including running ones */
 } jobq_workers_number_field;
 
-/* Freed with jobq_workers_free. @since 0.1 */
+/* Lists the live workers. Free *workers_out with jobq_workers_free. Returns 0 or an error code.
+ * @since 0.1 */
 JOBQ_API int jobq_queue_workers(jobq_queue *queue, jobq_workers **workers_out);
 JOBQ_API size_t jobq_workers_count(const jobq_workers *workers);
-/* Of the i-th one; NULL or 0 past the end. Somebody who reserves by hand has an id alone. */
+/* These accessors return a field of the i-th worker, or NULL or 0 if `i` is out of range. Callers
+ * of jobq_queue_reserve are listed with an id but no other description. */
 JOBQ_API const char *jobq_workers_text(const jobq_workers *workers, size_t i,
                                        jobq_workers_text_field which);
 JOBQ_API int64_t jobq_workers_number(const jobq_workers *workers, size_t i,
                                      jobq_workers_number_field which);
-/* The k-th queue it watches, and the k-th name that it has a handler for ("mail.send@1"); NULL past
- * the end. */
+/* These accessors return the i-th worker's k-th queue and k-th handler ("mail.send@1"), or NULL if
+ * an index is out of range. */
 JOBQ_API const char *jobq_workers_queue(const jobq_workers *workers, size_t i, size_t k);
 JOBQ_API const char *jobq_workers_name(const jobq_workers *workers, size_t i, size_t k);
 JOBQ_API void jobq_workers_free(jobq_workers *workers);
@@ -248,33 +272,35 @@ JOBQ_API void jobq_workers_free(jobq_workers *workers);
 
 typedef enum {
     JOBQ_FINDING_OK,
-    JOBQ_FINDING_NOTE,   /* worth knowing */
-    JOBQ_FINDING_PROBLEM /* something to be done */
+    JOBQ_FINDING_NOTE,   /* informational */
+    JOBQ_FINDING_PROBLEM /* requires action */
 } jobq_finding_grade;
 
-/* One line of what was found. Texts are borrowed for the call and may hold names from the store. */
+/* The result of one check. The strings are valid only during the callback and may contain names
+ * read from the store. */
 typedef struct {
     jobq_finding_grade grade;
-    const char *check;  /* stable word: "connection", "schema", "clock", ... */
-    const char *text;   /* what is so */
-    const char *advice; /* what to do about it, NULL: nothing */
+    const char *check;  /* stable name: "connection", "schema", "clock", ... */
+    const char *text;   /* what was observed */
+    const char *advice; /* suggested remedy, or NULL */
 } jobq_finding;
 
-/* Looks the store, the way to it and the workers over and hands each finding to `found` (rule N5).
- * Returns the number of problems; a store that cannot be used is an error code, after the finding
- * that says so. Changes nothing, but a store that is made on first use is made here too.
- * @since 0.1 */
+/* Checks the connection, the store's configuration and the workers, and calls `found` for each
+ * finding. Changes nothing, except that the schema may be created as on any first use.
+ *
+ * Returns the number of problems. If the store is unusable, reports that as a finding and returns
+ * the error code. @since 0.1 */
 JOBQ_API int jobq_queue_doctor(jobq_queue *queue,
                                void (*found)(void *payload, const jobq_finding *finding),
                                void *payload);
 
-/* Looks at every job of the store in bounded steps while traffic flows, and hands out a finding
- * (check "audit") for each queue with its counts by state, and for each job that stands in two
- * states or in none, or is reserved by nobody (rule N5). progress as in jobq_queue_mend. Returns
- * the number of problems or an error. @since 0.1 */
+/* Checks the consistency of all jobs, page by page. It is safe to run on a live store. Calls
+ * `found` with each queue's counts, and for each job that is in several states, in no state, or
+ * reserved by an unknown worker. `progress` is as in jobq_queue_mend. Returns the number of
+ * problems or an error code. @since 0.1 */
 JOBQ_API int64_t jobq_queue_audit(jobq_queue *queue,
                                   void (*found)(void *payload, const jobq_finding *finding),
-                                  int (*progress)(void *payload, int64_t looked_at), void *payload);
+                                  int (*progress)(void *payload, int64_t scanned), void *payload);
 
 JOBQ_END_DECLS
 #endif

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * A job in hand: what the worker or jobq_queue_reserve gave out. Strings are borrowed from the job.
+ * A reserved job, obtained from a worker or from jobq_queue_reserve. Returned strings are borrowed
+ * from the job.
  */
 #ifndef JOBQUEUE_JOB_H
 #define JOBQUEUE_JOB_H
@@ -13,30 +14,30 @@ JOBQ_BEGIN_DECLS
 
 typedef struct jobq_job jobq_job;
 
-/* How an attempt ended. */
-#define JOBQ_ENDING_LIST(X)                                                                       \
-    X(JOBQ_ENDED_DONE, "done")                     /* the handler returned */                     \
-    X(JOBQ_ENDED_FAILED, "failed")                 /* it threw: a failure */                      \
-    X(JOBQ_ENDED_EXITED, "exited")                 /* it called exit: a failure */                \
-    X(JOBQ_ENDED_TIMED_OUT, "timed_out")           /* over its time limit: a failure */           \
-    X(JOBQ_ENDED_CRASHED, "crashed")               /* its process died: a crash */                \
-    X(JOBQ_ENDED_LEASE_LOST, "lease_lost")         /* its worker's lease ran out: a loss */       \
-    X(JOBQ_ENDED_RELEASED, "released")             /* put back by itself: costs nothing */        \
-    X(JOBQ_ENDED_CLEANUP_FAILED, "cleanup_failed") /* a deferred cleanup threw: a failure */      \
-    X(JOBQ_ENDED_STOPPED, "stopped")               /* ended by a stop: given back uncounted */    \
-    X(JOBQ_ENDED_FAILED_BY_HANDLER, "failed_by_handler") /* fail(): dead at once */               \
-    X(JOBQ_ENDED_NOT_RETRYABLE, "not_retryable") /* threw what is never retried: dead at once */  \
-    X(JOBQ_ENDED_UNDECODABLE, "undecodable")   /* the payload fits no value or parameter: dead */ \
-    X(JOBQ_ENDED_UNKNOWN_NAME, "unknown_name") /* no handler here: parked */                      \
-    X(JOBQ_ENDED_UNSUPPORTED_VERSION, "unsupported_version") /* no such version here: parked */   \
-    X(JOBQ_ENDED_UNSTARTED, "unstarted") /* given back before it began: costs nothing */
+/* The outcome of an attempt. */
+#define JOBQ_ENDING_LIST(X)                                                                        \
+    X(JOBQ_ENDED_DONE, "done")                           /* the handler returned */                \
+    X(JOBQ_ENDED_FAILED, "failed")                       /* failure: the handler threw */          \
+    X(JOBQ_ENDED_EXITED, "exited")                       /* failure: the handler called exit */    \
+    X(JOBQ_ENDED_TIMED_OUT, "timed_out")                 /* failure: the timeout expired */        \
+    X(JOBQ_ENDED_CRASHED, "crashed")                     /* crash: the process died */             \
+    X(JOBQ_ENDED_LEASE_LOST, "lease_lost")               /* loss: the worker's lease expired */    \
+    X(JOBQ_ENDED_RELEASED, "released")                   /* released; no attempt is charged */     \
+    X(JOBQ_ENDED_CLEANUP_FAILED, "cleanup_failed")       /* failure: a deferred cleanup threw */   \
+    X(JOBQ_ENDED_STOPPED, "stopped")                     /* requeued because of a shutdown */      \
+    X(JOBQ_ENDED_FAILED_BY_HANDLER, "failed_by_handler") /* dead: fail() was called */             \
+    X(JOBQ_ENDED_NOT_RETRYABLE, "not_retryable")         /* dead: non-retryable exception */       \
+    X(JOBQ_ENDED_UNDECODABLE, "undecodable")             /* dead: the payload cannot be decoded */ \
+    X(JOBQ_ENDED_UNKNOWN_NAME, "unknown_name")           /* postponed: no handler for the name */  \
+    X(JOBQ_ENDED_UNSUPPORTED_VERSION, "unsupported_version") /* postponed: unknown version */      \
+    X(JOBQ_ENDED_UNSTARTED, "unstarted")                     /* requeued before it started */
 #define JOBQ__ENDING_ENUM(name, word) name,
 typedef enum { JOBQ_ENDING_LIST(JOBQ__ENDING_ENUM) JOBQ_ENDINGS } jobq_ending;
-JOBQ_API const char *jobq_ending_word(jobq_ending ending);
-/* What the attempt did, as histories, events and output say it (rule F2): the ending's word, but
- * "failed" for each that only tells why a failure is final; that is the reason's to say. @since 0.1
- */
-JOBQ_API const char *jobq_outcome_word(jobq_ending ending);
+JOBQ_API const char *jobq_ending_word(jobq_ending outcome);
+/* Returns the outcome's name as shown in the history, events and logs. FAILED_BY_HANDLER,
+ * NOT_RETRYABLE and UNDECODABLE appear as "failed", because the dead job's reason already
+ * distinguishes them. @since 0.1 */
+JOBQ_API const char *jobq_outcome_word(jobq_ending outcome);
 
 typedef enum {
     JOBQ_JOB_DELIVERIES,
@@ -51,8 +52,8 @@ typedef enum {
     JOBQ_JOB_ENQUEUED_AT_MS,
     JOBQ_JOB_TRIES /* 0 = no limit */,
     JOBQ_JOB_TIMEOUT_MS /* 0 = none */,
-    JOBQ_JOB_AGE_MS /* by the store's clock since the first enqueue */,
-    JOBQ_JOB_REMAINING_MS /* until the time limit; -1 = none */
+    JOBQ_JOB_AGE_MS /* time since the first enqueue */,
+    JOBQ_JOB_REMAINING_MS /* time until the timeout; -1 = no timeout */
 } jobq_job_number;
 
 JOBQ_API const char *jobq_job_id(const jobq_job *job);
@@ -60,59 +61,68 @@ JOBQ_API const char *jobq_job_name(const jobq_job *job, size_t *n_out); /* n_out
 JOBQ_API const char *jobq_job_queue(const jobq_job *job, size_t *n_out);
 JOBQ_API int64_t jobq_job_get(const jobq_job *job, jobq_job_number which);
 JOBQ_API const void *jobq_job_body(const jobq_job *job, size_t *n_out, int *format_out);
-/* The i-th context pair; false past the end. */
+/* Reads the i-th key and value of the context. Returns false if `i` is out of range. */
 JOBQ_API bool jobq_job_context(const jobq_job *job, size_t i, const char **key, size_t *key_n,
                                const char **value, size_t *value_n);
-/* What the handler threw; kept with the attempt when the job is settled. Texts are cut to their
- * limits at a character boundary and invalid bytes made visible; this cannot fail in a way that
- * matters. NULL,0 for what is not known. */
+/* Sets the error to store when the job is settled. Pass NULL and 0 for unknown parts; `where` is
+ * "file:line". The strings are copied, truncated at a character boundary if too long, and invalid
+ * bytes are escaped. */
 JOBQ_API void jobq_job_set_error(jobq_job *job, const char *class_name, size_t class_n,
                                  const char *message, size_t message_n, const char *where,
                                  size_t where_n, const char *trace, size_t trace_n);
 
-/* Ends the job. delay_ms: RELEASED, and FAILED with a delay of its own (RetryAfter); -1 = what the
- * backoff says. After jobq_queue_reserve: at once in the store; JOBQ_ELEASE when the token is no
- * longer current. In a worker: handed to the dispatcher, 0. A second call is JOBQ_EINVAL. */
-JOBQ_API int jobq_job_settle(jobq_job *job, jobq_ending ending, int64_t delay_ms);
+/* Ends the attempt with the given outcome. `delay_ms` delays the next attempt of a released or
+ * failed job. With -1, a failed job uses its backoff and a released job is ready immediately.
+ *
+ * A job from jobq_queue_reserve is written to the store before the call returns. In a worker, the
+ * outcome is passed to the dispatcher.
+ *
+ * Returns 0, JOBQ_EINVAL for invalid arguments or a job that is already settled, JOBQ_ELEASE if the
+ * lease was lost, or a store error, after which the call may be repeated. */
+JOBQ_API int jobq_job_settle(jobq_job *job, jobq_ending outcome, int64_t delay_ms);
 
 /* Records the outcome to use if this process dies before it calls jobq_job_settle, which would
  * otherwise count as a crash. The arguments are those of jobq_job_settle, and a later call replaces
  * an earlier one. The record is kept in the worker's memory, so it has no effect outside a pool's
  * child or when the whole worker is killed. Returns 0, or the error that jobq_job_settle gives for
  * invalid arguments or a settled job. */
-JOBQ_API int jobq_job_record_outcome(jobq_job *job, jobq_ending ending, int64_t delay_ms);
+JOBQ_API int jobq_job_record_outcome(jobq_job *job, jobq_ending outcome, int64_t delay_ms);
+/* Shorthands for jobq_job_settle with DONE, FAILED, RELEASED and FAILED_BY_HANDLER. */
 JOBQ_API int jobq_job_done(jobq_job *job);
 JOBQ_API int jobq_job_retry(jobq_job *job, int64_t delay_ms);
 JOBQ_API int jobq_job_release(jobq_job *job, int64_t delay_ms);
 JOBQ_API int jobq_job_fail(jobq_job *job);
 
-/* Renews the lease (inline and after jobq_queue_reserve) or checks it (in a child): 0 or
- * JOBQ_ELEASE. */
+/* Renews the job's lease. In a pool's child it only checks the lease, which the dispatcher renews.
+ * Returns 0, JOBQ_ELEASE or a store error. */
 JOBQ_API int jobq_job_extend(jobq_job *job);
-/* Its lease is lost: results will be refused. @since 0.1 */
+/* Returns true if the job's lease was lost, so that its outcome will be rejected. @since 0.1 */
 JOBQ_API bool jobq_job_is_lost(const jobq_job *job);
-/* Nobody waits for it any more: its lease is lost, or jobq_queue_cancel was called with its id:
- * then a normal return is done all the same, anything else is dead. Inline and after
- * jobq_queue_reserve this asks the store, about once a second at most. @since 0.1 */
+/* Returns true if the job was cancelled or its lease was lost. A cancelled job still completes if
+ * the handler returns normally; any other outcome makes it dead. Outside a pool, this queries the
+ * store at most about once a second. @since 0.1 */
 JOBQ_API bool jobq_job_is_cancelled(const jobq_job *job);
 JOBQ_API bool jobq_job_is_stopping(const jobq_job *job); /* the worker was asked to stop */
 
-/* ---- what a held job can do (rules N7, O1, O2) ----------------------------------------------- */
+/* ---- progress, results and fenced statements ------------------------------------------------- */
 
-/* How far it is, 0 to 100, and a note of at most 1024 bytes (cut at a character; NULL = none),
- * to be seen by jobq_queue_find and jobq_queue_wait. In a worker handed to the dispatcher, which
- * tells the store the newest one about once a second at most; after jobq_queue_reserve at once.
- * JOBQ_EINVAL: not a number from 0 to 100; JOBQ_ELEASE. @since 0.1 */
+/* Reports progress, which jobq_queue_find and jobq_queue_wait expose. `note` may be NULL; it is
+ * copied and truncated to 1024 bytes. A worker stores the latest value at most about once a second.
+ * For a job from jobq_queue_reserve it is stored immediately.
+ *
+ * Returns 0, JOBQ_EINVAL if `percent` is not between 0 and 100, JOBQ_ELEASE or a store error.
+ * @since 0.1 */
 JOBQ_API int jobq_job_progress(jobq_job *job, double percent, const char *note, size_t n);
-/* Will anybody be able to read a result? True when the job is tracked or kept (track, keep_done).
- * @since 0.1 */
+/* Returns true if the job's result will be retained (options track and keep_done). @since 0.1 */
 JOBQ_API bool jobq_job_is_kept(const jobq_job *job);
-/* What is kept of a job that ends as done: a body (format JOBQ_FORMAT_*) of at most max_payload
- * bytes. Nothing happens for a job that is not kept. JOBQ_ELIMIT: too large; JOBQ_EPAYLOAD.
- * Copied. @since 0.1 */
+/* Sets the result to store if the job completes. `body` is encoded in `format` (JOBQ_FORMAT_*) and
+ * is copied. Does nothing if the result will not be retained.
+ *
+ * Returns 0, JOBQ_ELIMIT if `n` exceeds max_payload, JOBQ_EPAYLOAD if the body is malformed,
+ * JOBQ_EINVAL or JOBQ_ENOMEM. @since 0.1 */
 JOBQ_API int jobq_job_set_result(jobq_job *job, int format, const void *body, size_t n);
-/* There is a result, but it cannot be kept: those who ask for it get this text as JOBQ_EPAYLOAD.
- * @since 0.1 */
+/* Records why the handler's result cannot be stored. `text` is copied, and readers of the result
+ * receive it as a payload error. @since 0.1 */
 JOBQ_API void jobq_job_refuse_result(jobq_job *job, const char *text, size_t n);
 
 /* Executes the statement in the store, atomically with a check that the job is still reserved under
@@ -123,38 +133,41 @@ JOBQ_API void jobq_job_refuse_result(jobq_job *job, const char *text, size_t n);
  * JOBQ_ELEASE: the lease is lost or the handler was interrupted, and nothing was executed.
  * JOBQ_EUNSUPPORTED on the memory store. @since 0.1 */
 JOBQ_API int jobq_job_effect(jobq_job *job, const jobq_statement *statement, jobq_param *value_out);
-/* The statement that ends the job as done, for the caller's own transaction (PostgreSQL,
- * MariaDB, SQLite): it fails when the lease is lost. The job is settled all the same when its
- * handler returns; that the store then refuses means done. A result set before goes along and is
- * the statement's alone: when the caller rolls back, what is set afterwards is the result, or there
- * is none. Borrowed until the job's next call. JOBQ_ELEASE after an interruption. @since 0.1 */
+/* Builds a statement that completes the job inside the caller's own transaction (SQL stores only).
+ * The statement fails if the lease is lost. `placeholders` is a JOBQ_PLACEHOLDER_*. *statement_out
+ * is borrowed until the next call on the job.
+ *
+ * The job must still be settled afterwards; if the store rejects that, the job counts as done. A
+ * result that was set earlier moves into the statement, so a rollback discards it.
+ *
+ * Returns 0, JOBQ_ELEASE if the handler was interrupted, or another error code. @since 0.1 */
 JOBQ_API int jobq_job_done_statement(jobq_job *job, int placeholders,
                                      const jobq_statement **statement_out);
-/* SHA-256 of name, version and body as 64 hexadecimal digits: equal for equal work, whatever the
- * id. Over the bytes: name, a NUL, the version in decimal, a NUL, the body. @since 0.1 */
+/* Returns a hash of the job's content, independent of its id, as 64 hexadecimal digits. It is the
+ * SHA-256 of the name, a NUL, the version in decimal, a NUL and the body. @since 0.1 */
 JOBQ_API const char *jobq_job_fingerprint(jobq_job *job);
 
-/* Interruptions. The worker interrupts a handler with a signal after a timeout (TIMEOUT), or after a
- * forced cancellation or a hard stop (STOP). jobq_job_interrupted returns the reason once, and NONE
- * otherwise; a binding turns it into an exception. It is safe to call at any time.
+/* Interruptions. The worker interrupts a handler with a signal after a timeout (TIMEOUT), or after
+ * a forced cancellation or a hard stop (STOP). jobq_job_interrupted returns the reason once, and
+ * NONE otherwise; a binding turns it into an exception. It is safe to call at any time.
  *
  * An interrupted handler may leave a transaction or a lock behind. Once its job is settled, the
  * worker therefore kills the job's subprocesses and jobq_worker_next hands out no further job in
  * this process. */
 enum { JOBQ_INTERRUPT_NONE = 0, JOBQ_INTERRUPT_TIMEOUT = 1, JOBQ_INTERRUPT_STOP = 2 };
 JOBQ_API int jobq_job_interrupted(jobq_job *job);
-/* Returns the ending to settle with when a handler has ended as `ending` without settling the job
- * explicitly. After an interruption DONE, FAILED and EXITED become TIMED_OUT or STOPPED, because a
- * handler that swallows the interruption has not completed its work. jobq_worker_run calls this
- * itself. */
-JOBQ_API jobq_ending jobq_job_resolve_ending(jobq_job *job, jobq_ending ending);
+/* Returns the outcome to settle with when a handler has ended with `outcome` without settling the
+ * job explicitly. After an interruption DONE, FAILED and EXITED become TIMED_OUT or STOPPED,
+ * because a handler that swallows the interruption has not completed its work. jobq_worker_run
+ * calls this itself. */
+JOBQ_API jobq_ending jobq_job_resolve_ending(jobq_job *job, jobq_ending outcome);
 /* Declares that the handler can only have been interrupted at a point where it expects cancellation
  * (such as an `await`) and has left no thread running. The process is then reused, unless one of
  * the job's subprocesses is still running. Call it before jobq_job_settle. */
 JOBQ_API void jobq_job_set_cooperative(jobq_job *job);
 
-/* Frees a job of jobq_queue_reserve; one that was not settled stays reserved until its lease ends.
- * Jobs of a worker belong to the worker: no-op. NULL is fine. */
+/* Frees a job from jobq_queue_reserve. An unsettled job stays reserved until its lease expires.
+ * Does nothing for NULL or for a job that a worker owns. */
 JOBQ_API void jobq_job_free(jobq_job *job);
 
 JOBQ_END_DECLS

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Everything a program that pushes, works or inspects jobs needs.
+ * Umbrella header for programs that push, run or inspect jobs.
  */
 #ifndef JOBQUEUE_JOBQUEUE_H
 #define JOBQUEUE_JOBQUEUE_H

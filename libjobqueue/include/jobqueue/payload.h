@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Streaming access to payloads: no value tree in between. The bytes are msgpack (shortest forms)
- * or, for bodies pushed by SQL or by hand, JSON; the reader serves both. doc/payload.md has the
- * layout.
+ * A streaming writer and reader for payloads. The writer produces MessagePack in its shortest
+ * encoding. The reader also accepts JSON, which external producers such as SQL statements use. See
+ * doc/payload.md.
  */
 #ifndef JOBQUEUE_PAYLOAD_H
 #define JOBQUEUE_PAYLOAD_H
@@ -11,21 +11,24 @@
 
 JOBQ_BEGIN_DECLS
 
-#define JOBQ_MAX_DEPTH 64 /* containers inside one another */
+#define JOBQ_MAX_DEPTH 64 /* maximum nesting of lists and maps */
 
 /* ---- writing --------------------------------------------------------------------------------- */
 
 typedef struct jobq_writer jobq_writer;
 
-/* A writer of its own, growing up to `max` bytes. NULL when out of memory. @since 0.1 */
+/* Creates a writer whose output is limited to `max` bytes. Free it with jobq_writer_free. Returns
+ * NULL if out of memory. @since 0.1 */
 JOBQ_API jobq_writer *jobq_writer_new(size_t max);
 JOBQ_API void jobq_writer_free(jobq_writer *w);
 JOBQ_API void jobq_writer_reset(jobq_writer *w);
 
-/* One value each. The first error sticks: later calls return it and do nothing, so a caller may
- * check once at the end. JOBQ_EPAYLOAD: depth, a key that is neither string nor integer, a string
- * that is not UTF-8; JOBQ_ELIMIT: more than `max` bytes. A container is followed by its n values
- * (map: n times key, value); nothing closes it. */
+/* Each function appends one value. A list must be followed by its `n` values, and a map by `n`
+ * alternating keys and values. Containers are not closed explicitly.
+ *
+ * They return 0, JOBQ_ELIMIT if the output is too large, or JOBQ_EPAYLOAD for excessive nesting,
+ * invalid UTF-8 or a key that is neither a string nor an integer. After an error, all further calls
+ * return that error, so it is enough to check jobq_writer_finish. */
 JOBQ_API int jobq_writer_nil(jobq_writer *w);
 JOBQ_API int jobq_writer_bool(jobq_writer *w, bool value);
 JOBQ_API int jobq_writer_int(jobq_writer *w, int64_t value);
@@ -37,8 +40,8 @@ JOBQ_API int jobq_writer_list(jobq_writer *w, size_t n);
 JOBQ_API int jobq_writer_map(jobq_writer *w, size_t n);
 JOBQ_API int jobq_writer_time(jobq_writer *w, int64_t seconds, uint32_t nanoseconds);
 
-/* The bytes so far (borrowed until the next call on w); JOBQ_EPAYLOAD when values are still owed or
- * none was written, or the error that stuck. */
+/* Gets the encoded bytes, which are borrowed until the next call on the writer. Returns 0, the
+ * first write error, or JOBQ_EPAYLOAD if the writer is empty or a container is incomplete. */
 JOBQ_API int jobq_writer_finish(jobq_writer *w, const void **p_out, size_t *n_out);
 
 /* ---- reading --------------------------------------------------------------------------------- */
@@ -49,7 +52,7 @@ typedef enum {
     JOBQ_NIL,
     JOBQ_BOOL,
     JOBQ_INT,
-    JOBQ_UINT, /* UINT only above INT64_MAX */
+    JOBQ_UINT, /* used only for values above INT64_MAX */
     JOBQ_DOUBLE,
     JOBQ_STR,
     JOBQ_BYTES,
@@ -58,7 +61,7 @@ typedef enum {
     JOBQ_TIME
 } jobq_kind;
 
-/* One value or container head. Part of the ABI; never grows. */
+/* A scalar value or the start of a container. The size of this struct is fixed by the ABI. */
 typedef struct {
     jobq_kind kind;
     bool key; /* this token is a map's key (STR, INT or UINT) */
@@ -82,7 +85,7 @@ typedef struct {
 
 enum { JOBQ_FORMAT_MSGPACK = 0, JOBQ_FORMAT_JSON = 1 };
 
-/* Why a body was refused (`jobq_reader_problem`). */
+/* The reason why the reader rejected its input. */
 typedef enum {
     JOBQ_PROBLEM_NONE,
     JOBQ_PROBLEM_TRUNCATED,
@@ -91,29 +94,30 @@ typedef enum {
     JOBQ_PROBLEM_TOO_DEEP
 } jobq_problem;
 
-/* A reader over bytes that stay the caller's and must outlive it. NULL when out of memory.
- * @since 0.1 */
+/* Creates a reader, or returns NULL if out of memory. Free it with jobq_reader_free.
+ * jobq_reader_open does not copy the input, which must stay valid while it is read. @since 0.1 */
 JOBQ_API jobq_reader *jobq_reader_new(void);
 JOBQ_API void jobq_reader_free(jobq_reader *r);
 JOBQ_API void jobq_reader_open(jobq_reader *r, int format, const void *p, size_t n);
 
-/* 1: *token is the next one; 0: the one value has been read whole and nothing trails;
- * JOBQ_EPAYLOAD: refused (also duplicate keys, and an integer and a string key of the same digits
- * in one map). Trusts nothing: memory <= 64 x input + 64 KiB. */
+/* Reads the next token. Returns 1 if *token was set, 0 at the end of a valid input, or
+ * JOBQ_EPAYLOAD. Duplicate map keys are invalid, and 1 and "1" count as the same key. The reader is
+ * safe for untrusted input and uses at most 64 times the input size plus 64 KiB of memory. */
 JOBQ_API int jobq_reader_next(jobq_reader *r, jobq_token *token);
 JOBQ_API jobq_problem jobq_reader_problem(const jobq_reader *r);
 
-/* Reads the whole body and throws the values away: 0 or JOBQ_EPAYLOAD / JOBQ_ENOMEM. */
+/* Validates a body encoded in `format`. Returns 0, JOBQ_EPAYLOAD or JOBQ_ENOMEM. */
 JOBQ_API int jobq_payload_check(int format, const void *p, size_t n);
 
-/* ---- JSON form (show, --exec, push on the command line; forms in doc/payload.md) ------------- */
+/* ---- JSON conversion (see doc/payload.md) ---------------------------------------------------- */
 
-/* The body as JSON text, NUL-terminated, freed with jobq_text_free. */
+/* Converts a body to NUL-terminated JSON. Free *text_out with jobq_text_free. Returns 0 or an error
+ * code. */
 JOBQ_API int jobq_payload_to_json(int format, const void *p, size_t n, char **text_out,
                                   size_t *n_out);
-/* Appends the one JSON value in the text to the writer. */
+/* Parses one JSON value and appends it to the writer. Returns 0 or an error code. */
 JOBQ_API int jobq_payload_from_json(jobq_writer *w, const char *text, size_t n);
-JOBQ_API void jobq_text_free(char *text); /* NULL is fine */
+JOBQ_API void jobq_text_free(char *text); /* accepts NULL */
 
 JOBQ_END_DECLS
 #endif
