@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * What a job's program finds in its environment.
+ * Builds the environment of a job's program.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,7 +15,6 @@ typedef struct {
     jobq_job_number which;
 } number_field;
 
-/* Times as seconds, like everywhere outside of the library. */
 static const number_field numbers[] = {
     {"VERSION", JOBQ_JOB_VERSION},       {"PRIORITY", JOBQ_JOB_PRIORITY},
     {"ATTEMPT", JOBQ_JOB_ATTEMPT},       {"FAILURES", JOBQ_JOB_FAILURES},
@@ -27,10 +26,10 @@ static const number_field times[] = {{"TIMEOUT", JOBQ_JOB_TIMEOUT_MS},
 enum {
     NUMBERS = sizeof(numbers) / sizeof(numbers[0]),
     TIMES = sizeof(times) / sizeof(times[0]),
-    TEXTS = 4
+    STRINGS = 4
 };
 
-static char *join(const char *name, const char *value, size_t n)
+static char *format_variable(const char *name, const char *value, size_t n)
 {
     const size_t head = strlen("JOBQUEUE_") + strlen(name) + 1;
     char *text = malloc(head + n + 1);
@@ -43,18 +42,18 @@ static char *join(const char *name, const char *value, size_t n)
     return text;
 }
 
-static char *join_number(const number_field *f, int64_t value, int64_t unit)
+static char *format_number(const number_field *f, int64_t value, int64_t unit)
 {
     char text[48];
     int n = unit == 1 ? snprintf(text, sizeof(text), "%lld", (long long)value)
                       : snprintf(text, sizeof(text), "%lld.%03lld", (long long)(value / unit),
                                  (long long)(value % unit));
 
-    return join(f->name, text, (size_t)n);
+    return format_variable(f->name, text, (size_t)n);
 }
 
-/* The context as a JSON object, by way of the payload writer. */
-static char *join_context(const jobq_job *job)
+/* Encodes the context as a JSON object, using the payload writer for escaping. */
+static char *format_context(const jobq_job *job)
 {
     jobq_writer *w = jobq_writer_new(1 << 20);
     const char *key, *value;
@@ -72,68 +71,68 @@ static char *join_context(const jobq_job *job)
     }
     if (w && jobq_writer_finish(w, &body, &n) == 0)
         (void)(jobq_payload_to_json(JOBQ_FORMAT_MSGPACK, body, n, &json, &n) == 0);
-    text = json ? join("CONTEXT", json, n) : join("CONTEXT", "{}", 2);
+    text = json ? format_variable("CONTEXT", json, n) : format_variable("CONTEXT", "{}", 2);
     jobq_text_free(json);
     jobq_writer_free(w);
     return text;
 }
 
-/* Is it one of the names that we set? */
-static bool is_ours(const char *entry, char *const *fields, size_t count)
+/* Whether a job variable overrides this inherited environment entry. */
+static bool is_overridden(const char *entry, char *const *env, size_t count)
 {
     const size_t n = strcspn(entry, "=") + 1;
 
     for (size_t i = 0; i < count; i++)
-        if (fields[i] && strncmp(entry, fields[i], n) == 0)
+        if (env[i] && strncmp(entry, env[i], n) == 0)
             return true;
     return false;
 }
 
-static size_t add_fields(char **fields, const jobq_job *job)
+static size_t add_job_variables(char **env, const jobq_job *job)
 {
     size_t n, count = 0;
     const char *text;
 
     text = jobq_job_id(job);
-    fields[count++] = join("ID", text, strlen(text));
+    env[count++] = format_variable("ID", text, strlen(text));
     text = jobq_job_name(job, &n);
-    fields[count++] = join("NAME", text, n);
+    env[count++] = format_variable("NAME", text, n);
     text = jobq_job_queue(job, &n);
-    fields[count++] = join("QUEUE", text, n);
-    fields[count++] = join_context(job);
+    env[count++] = format_variable("QUEUE", text, n);
+    env[count++] = format_context(job);
     for (size_t i = 0; i < NUMBERS; i++)
-        fields[count++] = join_number(&numbers[i], jobq_job_get(job, numbers[i].which), 1);
+        env[count++] = format_number(&numbers[i], jobq_job_get(job, numbers[i].which), 1);
     for (size_t i = 0; i < TIMES; i++)
-        fields[count++] = join_number(&times[i], jobq_job_get(job, times[i].which), 1000);
+        env[count++] = format_number(&times[i], jobq_job_get(job, times[i].which), 1000);
     return count;
 }
 
-void fields_free(char **fields)
+void job_env_free(char **env)
 {
-    for (size_t i = 0; fields && i < TEXTS + NUMBERS + TIMES; i++)
-        free(fields[i]);
-    free(fields);
+    for (size_t i = 0; env && i < STRINGS + NUMBERS + TIMES; i++)
+        free(env[i]);
+    free(env);
 }
 
-/* The first entries are ours, the rest is borrowed from the environment. */
-char **fields_make(const jobq_job *job)
+/* The job's variables come first and are allocated. The remaining entries point into environ. */
+char **job_env_new(const jobq_job *job)
 {
     size_t inherited = 0, count;
-    char **fields;
+    char **env;
 
     while (environ && environ[inherited])
         inherited++;
-    fields = calloc(TEXTS + NUMBERS + TIMES + inherited + 1, sizeof(*fields));
-    if (!fields)
+    env = calloc(STRINGS + NUMBERS + TIMES + inherited + 1, sizeof(*env));
+    if (!env)
         return NULL;
-    count = add_fields(fields, job);
+    count = add_job_variables(env, job);
     for (size_t i = 0; i < count; i++)
-        if (!fields[i]) {
-            fields_free(fields);
+        if (!env[i]) {
+            job_env_free(env);
             return NULL;
         }
     for (size_t i = 0, own = count; i < inherited; i++)
-        if (!is_ours(environ[i], fields, own))
-            fields[count++] = environ[i];
-    return fields;
+        if (!is_overridden(environ[i], env, own))
+            env[count++] = environ[i];
+    return env;
 }

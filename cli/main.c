@@ -14,8 +14,9 @@ int main(int argc, char **argv)
         .size = sizeof(console),
         .program = "jobqueue",
         .source_option = "exec",
-        .source_meaning = "PROGRAM: the program to run for each job, with arguments; its standard "
-                          "input is the payload as JSON",
+        .source_meaning =
+            "PROGRAM: program to run for each job, with optional arguments; it receives "
+            "the payload as JSON on standard input",
         .work = exec_work,
     };
     int code = program_child(argc, argv);

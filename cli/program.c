@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * One run of a program: its input lies in a file without a name, so nobody waits for its reading;
- * its standard error comes by, so that the last line is known; its end and the worker's soft stops
- * arrive by poll.
+ * Runs the program for one job. Its stdin is an anonymous file, so the worker never blocks on
+ * writing the payload. Its stderr is relayed through a pipe to capture the last line. One poll loop
+ * waits for output, exit and interrupts.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -21,9 +21,9 @@
 
 #include "exec.h"
 
-enum { PIECE = 4096, LOOK_MS = 20 };
+enum { BUFFER_SIZE = 4096, POLL_MS = 20 };
 
-/* ---- the soft stop's way in ------------------------------------------------------------------ */
+/* ---- interrupt wakeup ------------------------------------------------------------------------ */
 
 static volatile sig_atomic_t wake_fd = -1; /* write end */
 static int wake_in = -1;
@@ -35,7 +35,7 @@ void program_interrupt(void *payload)
 
     (void)payload;
     if (wake_fd >= 0 && write(wake_fd, "!", 1) < 0)
-        errno = saved; /* full: it is awake already */
+        errno = saved; /* a full pipe means that a wakeup is pending */
     errno = saved;
 }
 
@@ -51,7 +51,7 @@ static void open_wake(void)
     wake_fd = fds[1];
 }
 
-/* ---- finding --------------------------------------------------------------------------------- */
+/* ---- path lookup ----------------------------------------------------------------------------- */
 
 static int check_program(const char *path)
 {
@@ -67,7 +67,7 @@ static int check_program(const char *path)
 int program_find(const char *name, char *path, size_t size)
 {
     const char *dirs = getenv("PATH");
-    int problem = ENOENT, now;
+    int problem = ENOENT, rc;
 
     if (strchr(name, '/')) {
         if ((size_t)snprintf(path, size, "%s", name) >= size)
@@ -80,10 +80,10 @@ int program_find(const char *name, char *path, size_t size)
 
         if ((size_t)snprintf(path, size, "%.*s%s%s", n, p, n ? "/" : "./", name) >= size)
             continue;
-        now = check_program(path);
-        if (now == 0)
+        rc = check_program(path);
+        if (rc == 0)
             return 0;
-        if (now == EACCES)
+        if (rc == EACCES)
             problem = EACCES;
     }
     return problem;
@@ -91,7 +91,7 @@ int program_find(const char *name, char *path, size_t size)
 
 /* ---- starting -------------------------------------------------------------------------------- */
 
-/* The payload as a file: it can be read slowly, twice or not at all. */
+/* Copies the payload into an in-memory file. */
 static int make_input(const char *p, size_t n)
 {
     int fd = memfd_create("payload", MFD_CLOEXEC);
@@ -125,14 +125,14 @@ static int set_signals(posix_spawnattr_t *attr)
     return posix_spawnattr_setflags(attr, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
 }
 
-static const char own_file[] = "/proc/self/exe";
-static const char child_word[] = "--exec-child";
+static const char self_exe[] = "/proc/self/exe";
+static const char wrapper_option[] = "--exec-child";
 
-/* The first life of a program: ours. It dies with the process that started it, or else a killed
- * worker's job would run here and, retried, elsewhere. The wish survives execv. */
+/* This wrapper sets the parent-death signal, which persists across execv. Without it, the program
+ * would outlive a killed worker and run concurrently with the job's retry. */
 int program_child(int argc, char **argv)
 {
-    if (argc < 5 || strcmp(argv[1], child_word) != 0)
+    if (argc < 5 || strcmp(argv[1], wrapper_option) != 0)
         return -1;
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     if (getppid() != (pid_t)strtol(argv[2], NULL, 10))
@@ -142,47 +142,48 @@ int program_child(int argc, char **argv)
     return 127;
 }
 
-/* jobqueue --exec-child PARENT PATH WORD...; freed with free. */
-static char **child_words(const char *path, char *const *words, char *parent, size_t size)
+/* Builds "jobqueue --exec-child PARENT PATH ARG...". The caller frees the array. */
+static char **build_wrapper_args(const char *path, char *const *args, char *parent, size_t size)
 {
-    enum { BEFORE = 4 };
+    enum { WRAPPER_ARGS = 4 };
     size_t n = 0;
     char **all;
 
-    while (words[n])
+    while (args[n])
         n++;
-    all = calloc(BEFORE + n + 1, sizeof(*all));
+    all = calloc(WRAPPER_ARGS + n + 1, sizeof(*all));
     if (!all)
         return NULL;
     snprintf(parent, size, "%ld", (long)getpid());
-    all[0] = (char *)own_file;
-    all[1] = (char *)child_word;
+    all[0] = (char *)self_exe;
+    all[1] = (char *)wrapper_option;
     all[2] = parent;
     all[3] = (char *)path;
-    memcpy(all + BEFORE, words, n * sizeof(*all));
+    memcpy(all + WRAPPER_ARGS, args, n * sizeof(*all));
     return all;
 }
 
-/* Without /proc it is started as it is. */
-static int start(pid_t *pid_out, const char *path, const posix_spawn_file_actions_t *actions,
-                 const posix_spawnattr_t *attr, char *const *words, char *const *fields)
+/* Without /proc the wrapper cannot be found, so the program is started directly. */
+static int spawn_wrapped(pid_t *pid_out, const char *path,
+                         const posix_spawn_file_actions_t *actions, const posix_spawnattr_t *attr,
+                         char *const *args, char *const *env)
 {
     char parent[24];
     char **all;
     int rc;
 
-    if (access(own_file, X_OK) != 0)
-        return posix_spawn(pid_out, path, actions, attr, words, fields);
-    all = child_words(path, words, parent, sizeof(parent));
+    if (access(self_exe, X_OK) != 0)
+        return posix_spawn(pid_out, path, actions, attr, args, env);
+    all = build_wrapper_args(path, args, parent, sizeof(parent));
     if (!all)
         return ENOMEM;
-    rc = posix_spawn(pid_out, own_file, actions, attr, all, fields);
+    rc = posix_spawn(pid_out, self_exe, actions, attr, all, env);
     free(all);
     return rc;
 }
 
-/* It stays in our process group: what the supervisor kills is the group. */
-static int spawn(const char *path, char *const *words, char *const *fields, int in, int err,
+/* The program stays in this process group, because the master kills the group on a timeout. */
+static int spawn(const char *path, char *const *args, char *const *env, int in, int err,
                  pid_t *pid_out)
 {
     posix_spawn_file_actions_t actions;
@@ -196,22 +197,22 @@ static int spawn(const char *path, char *const *words, char *const *fields, int 
         rc = set_signals(&attr);
         rc = rc ? rc : posix_spawn_file_actions_adddup2(&actions, in, STDIN_FILENO);
         rc = rc ? rc : posix_spawn_file_actions_adddup2(&actions, err, STDERR_FILENO);
-        rc = rc ? rc : start(pid_out, path, &actions, &attr, words, fields);
+        rc = rc ? rc : spawn_wrapped(pid_out, path, &actions, &attr, args, env);
         posix_spawnattr_destroy(&attr);
     }
     posix_spawn_file_actions_destroy(&actions);
     return rc;
 }
 
-/* ---- its standard error ---------------------------------------------------------------------- */
+/* ---- stderr relay ---------------------------------------------------------------------------- */
 
 typedef struct {
-    int fd;           /* read end, -1 when it has ended */
-    char held[PIECE]; /* the line that has not ended yet */
+    int fd;                    /* read end, or -1 after EOF */
+    char pending[BUFFER_SIZE]; /* incomplete line */
     size_t n;
 } error_stream;
 
-static void pass_on(const char *p, size_t n)
+static void write_stderr(const char *p, size_t n)
 {
     while (n) {
         ssize_t wrote = write(STDERR_FILENO, p, n);
@@ -219,50 +220,50 @@ static void pass_on(const char *p, size_t n)
         if (wrote < 0 && errno == EINTR)
             continue;
         if (wrote <= 0)
-            return; /* nobody is there to read it */
+            return; /* stderr is not writable; drop the output */
         p += wrote;
         n -= (size_t)wrote;
     }
 }
 
-static void remember_line(program_end *end, const char *p, size_t n)
+static void save_last_line(program_result *result, const char *p, size_t n)
 {
     while (n && strchr(" \t\r\n", p[n - 1]) && p[n - 1])
         n--;
     if (n == 0)
         return;
-    end->line_n = n < sizeof(end->line) ? n : sizeof(end->line);
-    memcpy(end->line, p, end->line_n);
+    result->line_n = n < sizeof(result->line) ? n : sizeof(result->line);
+    memcpy(result->line, p, result->line_n);
 }
 
-/* Whole lines go out at once, the rest waits for its end. */
-static void take_errors(error_stream *s, size_t more, program_end *end)
+/* Forwards complete lines and buffers the remainder. */
+static void forward_lines(error_stream *s, size_t more, program_result *result)
 {
     size_t begin = 0;
 
     s->n += more;
     for (size_t i = s->n - more; i < s->n; i++)
-        if (s->held[i] == '\n') {
-            remember_line(end, s->held + begin, i - begin);
+        if (s->pending[i] == '\n') {
+            save_last_line(result, s->pending + begin, i - begin);
             begin = i + 1;
         }
-    if (begin == 0 && s->n == sizeof(s->held)) {
-        remember_line(end, s->held, s->n);
+    if (begin == 0 && s->n == sizeof(s->pending)) {
+        save_last_line(result, s->pending, s->n);
         begin = s->n;
     }
-    pass_on(s->held, begin);
+    write_stderr(s->pending, begin);
     s->n -= begin;
-    memmove(s->held, s->held + begin, s->n);
+    memmove(s->pending, s->pending + begin, s->n);
 }
 
-/* Reads what is there now. */
-static void read_errors(error_stream *s, program_end *end)
+/* Reads the available output without blocking. */
+static void read_stderr(error_stream *s, program_result *result)
 {
     while (s->fd >= 0) {
-        ssize_t n = read(s->fd, s->held + s->n, sizeof(s->held) - s->n);
+        ssize_t n = read(s->fd, s->pending + s->n, sizeof(s->pending) - s->n);
 
         if (n > 0) {
-            take_errors(s, (size_t)n, end);
+            forward_lines(s, (size_t)n, result);
         } else if (n == 0) {
             close(s->fd);
             s->fd = -1;
@@ -272,80 +273,80 @@ static void read_errors(error_stream *s, program_end *end)
     }
 }
 
-static void end_errors(error_stream *s, program_end *end)
+static void finish_stderr(error_stream *s, program_result *result)
 {
-    read_errors(s, end);
-    remember_line(end, s->held, s->n);
-    pass_on(s->held, s->n);
+    read_stderr(s, result);
+    save_last_line(result, s->pending, s->n);
+    write_stderr(s->pending, s->n);
     if (s->n)
-        pass_on("\n", 1);
+        write_stderr("\n", 1);
     if (s->fd >= 0)
-        close(s->fd); /* something that it left behind still holds the other end */
+        close(s->fd); /* a descendant of the program still has the write end open */
 }
 
 /* ---- waiting --------------------------------------------------------------------------------- */
 
-/* Where our starter ignores SIGCHLD the kernel throws the status away. */
-static bool has_ended(pid_t pid, program_end *end)
+/* If SIGCHLD was inherited as ignored, the kernel discards the status and waitpid gives ECHILD. */
+static bool has_exited(pid_t pid, program_result *result)
 {
-    pid_t rc = waitpid(pid, &end->status, WNOHANG);
+    pid_t rc = waitpid(pid, &result->status, WNOHANG);
 
     if (rc < 0 && errno == ECHILD)
-        end->start_errno = ECHILD;
+        result->start_errno = ECHILD;
     return rc == pid || (rc < 0 && errno == ECHILD);
 }
 
-/* The first soft stop is passed on as TERM; the hard one is the supervisor's. */
-static void look_for_interrupt(jobq_job *job, pid_t pid, program_end *end)
+/* Forwards an interrupt as SIGTERM. The master sends SIGKILL if that is not enough. */
+static void forward_interrupt(jobq_job *job, pid_t pid, program_result *result)
 {
     char drained[64];
-    int what;
+    int interrupt;
 
     while (wake_in >= 0 && read(wake_in, drained, sizeof(drained)) > 0)
-        continue; /* before asking: what comes later wakes us again */
-    what = jobq_job_interrupted(job);
-    if (what == JOBQ_INTERRUPT_NONE)
+        continue; /* drain before checking, so that no wakeup is lost */
+    interrupt = jobq_job_interrupted(job);
+    if (interrupt == JOBQ_INTERRUPT_NONE)
         return;
-    end->interrupt = what;
+    result->interrupt = interrupt;
     kill(pid, SIGTERM);
 }
 
-static void wait_for_end(jobq_job *job, pid_t pid, error_stream *errors, program_end *end)
+static void wait_for_exit(jobq_job *job, pid_t pid, error_stream *errors, program_result *result)
 {
     int pidfd = (int)syscall(SYS_pidfd_open, pid, 0);
 
-    while (!has_ended(pid, end)) {
+    while (!has_exited(pid, result)) {
         struct pollfd fds[] = {{pidfd, POLLIN, 0}, {errors->fd, POLLIN, 0}, {wake_in, POLLIN, 0}};
 
-        look_for_interrupt(job, pid, end);
-        poll(fds, 3, pidfd >= 0 && wake_in >= 0 ? -1 : LOOK_MS);
-        read_errors(errors, end);
+        forward_interrupt(job, pid, result);
+        poll(fds, 3, pidfd >= 0 && wake_in >= 0 ? -1 : POLL_MS);
+        read_stderr(errors, result);
     }
     if (pidfd >= 0)
         close(pidfd);
 }
 
-void program_run(jobq_job *job, const char *path, char *const *words, char *const *fields,
-                 const char *input, size_t n, program_end *end)
+void program_run(jobq_job *job, const char *path, char *const *args, char *const *env,
+                 const char *input, size_t n, program_result *result)
 {
     error_stream errors = {.fd = -1};
     int in = make_input(input, n), fds[2] = {-1, -1};
     pid_t pid = -1;
 
-    memset(end, 0, sizeof(*end));
+    memset(result, 0, sizeof(*result));
     open_wake();
     if (in < 0 || pipe2(fds, O_CLOEXEC) != 0)
-        end->start_errno = errno;
+        result->start_errno = errno;
     else
-        end->start_errno = spawn(path, words, fields, in, fds[1], &pid);
+        result->start_errno = spawn(path, args, env, in, fds[1], &pid);
     if (in >= 0)
         close(in);
     if (fds[1] >= 0)
         close(fds[1]);
     errors.fd = fds[0];
-    if (end->start_errno == 0) {
+    if (result->start_errno == 0) {
         fcntl(errors.fd, F_SETFL, O_NONBLOCK);
-        wait_for_end(job, pid, &errors, end);
+        wait_for_exit(job, pid, &errors, result);
     }
-    end_errors(&errors, end);
+    finish_stderr(&errors, result);
 }

@@ -1,26 +1,27 @@
 /* SPDX-License-Identifier: MIT
  *
- * A command line as words, without a shell: no variables, no wildcards, no operators.
+ * Splits a command line into words. Supports quoting, but no shell expansion or operators.
  */
 #include <stdlib.h>
 #include <string.h>
 
 #include "exec.h"
 
-static const char blanks[] = " \t\r\n";
+static const char whitespace[] = " \t\r\n";
 
 static bool is_escape(const char *p, char quote)
 {
     return *p == '\\' && (quote == '\0' || (quote == '"' && (p[1] == '"' || p[1] == '\\')));
 }
 
-/* One word from *text on to `out`, which has room for the rest of the text; a problem or NULL. */
-static const char *take_word(const char **text, char *out)
+/* Copies the next word to `out` and advances *text. `out` must be as large as the remaining text.
+ * Returns an error message or NULL. */
+static const char *parse_word(const char **text, char *out)
 {
     const char *p = *text;
     char quote = '\0';
 
-    for (; *p && (quote || !strchr(blanks, *p)); p++) {
+    for (; *p && (quote || !strchr(whitespace, *p)); p++) {
         if (is_escape(p, quote)) {
             if (!*++p)
                 return "ends with a backslash";
@@ -45,17 +46,17 @@ void words_free(char **words)
 
 char **words_split(const char *text, const char **problem_out)
 {
-    size_t most = strlen(text) / 2 + 2, count = 0;
-    char **words = calloc(most, sizeof(*words));
+    size_t max_words = strlen(text) / 2 + 2, count = 0;
+    char **words = calloc(max_words, sizeof(*words));
 
     *problem_out = words ? NULL : "cannot be kept: out of memory";
     while (!*problem_out) {
-        text += strspn(text, blanks);
+        text += strspn(text, whitespace);
         if (!*text)
             break;
         words[count] = malloc(strlen(text) + 1);
         *problem_out =
-            words[count] ? take_word(&text, words[count]) : "cannot be kept: out of memory";
+            words[count] ? parse_word(&text, words[count]) : "cannot be kept: out of memory";
         count++;
     }
     if (!*problem_out && (count == 0 || !*words[0]))

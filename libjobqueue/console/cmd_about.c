@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * What the program says about itself: config, version, help. All of it is read from the tables.
+ * The config, version and help commands, generated from the command and option tables.
  */
 #include <string.h>
 
@@ -11,7 +11,7 @@
 
 static const struct {
     int scope;
-    const char *word;
+    const char *name;
 } scopes[] = {{JOBQ_SCOPE_CONNECTION, "connection"},
               {JOBQ_SCOPE_WORKER, "worker"},
               {JOBQ_SCOPE_HANDLER, "handler"},
@@ -19,14 +19,14 @@ static const struct {
 enum { SCOPES = sizeof(scopes) / sizeof(scopes[0]) };
 
 typedef struct {
-    const char *name, *type, *range, *standard, *meaning;
+    const char *name, *type, *range, *default_value, *description;
     int scopes;
 } config_row;
 
 static bool config_at(size_t i, config_row *row)
 {
-    return jobq_conf_describe(i, &row->name, &row->type, &row->range, &row->standard, &row->scopes,
-                              &row->meaning);
+    return jobq_conf_describe(i, &row->name, &row->type, &row->range, &row->default_value,
+                              &row->scopes, &row->description);
 }
 
 static void print_config_json(void)
@@ -42,30 +42,29 @@ static void print_config_json(void)
         jobq__json_string(&j, "name", row.name);
         jobq__json_string(&j, "type", row.type);
         jobq__json_string(&j, "range", row.range);
-        jobq__json_string(&j, "default", row.standard);
+        jobq__json_string(&j, "default", row.default_value);
         jobq__json_open(&j, "scopes", '[');
         for (size_t k = 0; k < SCOPES; k++)
             if (row.scopes & scopes[k].scope)
-                jobq__json_string(&j, NULL, scopes[k].word);
+                jobq__json_string(&j, NULL, scopes[k].name);
         jobq__json_close(&j, ']');
-        jobq__json_string(&j, "meaning", row.meaning);
+        jobq__json_string(&j, "meaning", row.description);
         jobq__json_close(&j, '}');
     }
     jobq__json_close(&j, ']');
     jobq__json_close(&j, '}');
 }
 
-static const char *scope_words(jobq__cli *cli, int set)
+static const char *format_scopes(jobq__cli *cli, int set)
 {
     const char *text = "";
 
     for (size_t k = 0; k < SCOPES; k++)
         if (set & scopes[k].scope)
-            text = *text ? jobq__cli_format(cli, "%s, %s", text, scopes[k].word) : scopes[k].word;
+            text = *text ? jobq__cli_format(cli, "%s, %s", text, scopes[k].name) : scopes[k].name;
     return text;
 }
 
-/* Two lines an option: what it may be, and what it means. */
 static void print_config(jobq__cli *cli)
 {
     bool color = cli->terminal.color_out;
@@ -73,9 +72,9 @@ static void print_config(jobq__cli *cli)
 
     for (size_t i = 0; config_at(i, &row); i++) {
         printf("%s%s%s (%s)\n", jobq__terminal_style(color, JOBQ__STYLE_BOLD), row.name,
-               jobq__terminal_style(color, JOBQ__STYLE_OFF), scope_words(cli, row.scopes));
-        printf("    %s\n", row.meaning);
-        printf("    %s; default %s%s%s\n", row.type, row.standard ? row.standard : "none",
+               jobq__terminal_style(color, JOBQ__STYLE_OFF), format_scopes(cli, row.scopes));
+        printf("    %s\n", row.description);
+        printf("    %s; default %s%s%s\n", row.type, row.default_value ? row.default_value : "none",
                strcmp(row.range, row.type) ? "; " : "",
                strcmp(row.range, row.type) ? row.range : "");
     }
@@ -85,7 +84,7 @@ static void print_config(jobq__cli *cli)
 
 int jobq__cmd_config(jobq__cli *cli)
 {
-    if (cli->given.json && !cli->given.quiet)
+    if (cli->parsed.json && !cli->parsed.quiet)
         print_config_json();
     if (jobq__cli_speaks(cli))
         print_config(cli);
@@ -105,13 +104,13 @@ static void print_version_json(const jobq__cli *cli)
     for (size_t i = 0; jobq_driver_name(i); i++)
         jobq__json_string(&j, NULL, jobq_driver_name(i));
     jobq__json_close(&j, ']');
-    jobq__json_string(&j, "runtime", cli->front.runtime);
+    jobq__json_string(&j, "runtime", cli->binding.runtime);
     jobq__json_close(&j, '}');
 }
 
 int jobq__cmd_version(jobq__cli *cli)
 {
-    if (cli->given.json && !cli->given.quiet)
+    if (cli->parsed.json && !cli->parsed.quiet)
         print_version_json(cli);
     if (!jobq__cli_speaks(cli))
         return JOBQ__EXIT_OK;
@@ -119,8 +118,8 @@ int jobq__cmd_version(jobq__cli *cli)
     for (size_t i = 0; jobq_driver_name(i); i++)
         printf("%s%s", i ? ", " : "", jobq_driver_name(i));
     putchar('\n');
-    if (cli->front.runtime)
-        printf("runtime: %s\n", cli->front.runtime);
+    if (cli->binding.runtime)
+        printf("runtime: %s\n", cli->binding.runtime);
     return JOBQ__EXIT_OK;
 }
 
@@ -131,23 +130,23 @@ static void print_option(const jobq__option_view *o)
     char left[96];
 
     jobq__option_spell(o, left, sizeof(left));
-    printf("  %-28s %s\n", left, o->meaning);
-    if (o->standard && *o->meta)
-        printf("  %-28s   default %s; %s\n", "", o->standard, o->range);
-    else if (o->range && *o->meta)
+    printf("  %-28s %s\n", left, o->description);
+    if (o->default_value && *o->placeholder)
+        printf("  %-28s   default %s; %s\n", "", o->default_value, o->range);
+    else if (o->range && *o->placeholder)
         printf("  %-28s   %s\n", "", o->range);
 }
 
-static void print_options(const jobq__cli *cli, const jobq__command *command, bool everywhere)
+static void print_options(const jobq__cli *cli, const jobq__command *command, bool global)
 {
     jobq__option_view o;
     bool any = false;
 
-    for (size_t i = 0; jobq__option_at(&cli->front, command, i, &o); i++) {
-        if (o.everywhere != everywhere)
+    for (size_t i = 0; jobq__option_at(&cli->binding, command, i, &o); i++) {
+        if (o.global != global)
             continue;
         if (!any)
-            puts(everywhere ? "\nOptions of every command:" : "\nOptions:");
+            puts(global ? "\nOptions of every command:" : "\nOptions:");
         any = true;
         print_option(&o);
     }
@@ -161,8 +160,8 @@ static void print_commands(const jobq__cli *cli)
     for (size_t i = 0; (c = jobq__command_at(i)) != NULL; i++)
         printf("  %-8s %-18s %s\n", c->name, c->arguments, c->summary);
     print_options(cli, NULL, true);
-    printf("\n\"%s help COMMAND\" explains one; names with \"queue:\" in front (queue:work) are "
-           "the same commands.\n",
+    printf("\nRun \"%s help COMMAND\" for details. Commands also accept a \"queue:\" prefix, as "
+           "in queue:work.\n",
            cli->program);
 }
 
@@ -170,32 +169,33 @@ static void print_command(const jobq__cli *cli, const jobq__command *c)
 {
     printf("Usage: %s %s [OPTION...]%s%s\n\n%s: %s.\n", cli->program, c->name,
            *c->arguments ? " " : "", c->arguments, c->name, c->summary);
-    if (c->more)
-        puts(c->more);
+    if (c->details)
+        puts(c->details);
     if (c->aliases)
-        printf("Also called: %s\n", c->aliases);
+        printf("Aliases: %s\n", c->aliases);
     print_options(cli, c, false);
     print_options(cli, c, true);
-    printf("\nExit codes: %s; 1 also when the store cannot be reached, 2 for wrong usage or "
-           "configuration.\n",
+    printf("\nExit codes: %s. All commands exit with 1 if the store is unreachable and 2 for "
+           "invalid usage or configuration.\n",
            c->exits);
 }
 
 int jobq__cmd_help(jobq__cli *cli)
 {
     const jobq__command *c = cli->command;
-    const char *word = cli->given.args.count && !cli->given.help ? cli->given.args.items[0] : NULL;
+    const char *name =
+        cli->parsed.args.count && !cli->parsed.help ? cli->parsed.args.items[0] : NULL;
 
-    if (cli->given.man) {
+    if (cli->parsed.man) {
         jobq__man_print(cli);
         return JOBQ__EXIT_OK;
     }
-    if (cli->given.completion)
-        return jobq__completion_print(cli, cli->given.completion);
-    if (!cli->given.help || (c && c->run == jobq__cmd_help))
-        c = word ? jobq__command_find(word) : NULL;
-    if (word && !c)
-        return jobq__cli_usage(cli, "unknown command \"%s\"; \"%s help\" lists them", word,
+    if (cli->parsed.completion)
+        return jobq__completion_print(cli, cli->parsed.completion);
+    if (!cli->parsed.help || (c && c->run == jobq__cmd_help))
+        c = name ? jobq__command_find(name) : NULL;
+    if (name && !c)
+        return jobq__cli_usage(cli, "unknown command \"%s\"; \"%s help\" lists them", name,
                                cli->program);
     if (c)
         print_command(cli, c);

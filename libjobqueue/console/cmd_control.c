@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * What people ask of running workers: pause, resume, restart, cancel; and clear, which empties a
- * queue (rules L1 to L3). Workers obey by themselves, so these return as soon as the store knows.
+ * The pause, resume, restart, cancel and clear commands. They return once the store is updated,
+ * without waiting for workers to react.
  */
 #include <jobqueue/control.h>
 #include <string.h>
@@ -13,20 +13,20 @@
 
 /* ---- pause, resume --------------------------------------------------------------------------- */
 
-/* "high,default" is two words: no queue's name has a comma. */
-static int split_words(jobq__cli *cli, jobq__words_given *out)
+/* Splits arguments such as "high,default". Queue names cannot contain commas. */
+static int split_queue_names(jobq__cli *cli, jobq__words_given *out)
 {
-    const jobq__words_given *args = &cli->given.args;
+    const jobq__words_given *args = &cli->parsed.args;
 
     for (size_t i = 0; i < args->count; i++)
         for (const char *p = args->items[i];; p++) {
             size_t n = strcspn(p, ",");
-            const char *word = jobq__arena_copy(&cli->arena, p, n);
+            const char *name = jobq__arena_copy(&cli->arena, p, n);
 
             if (n == 0)
                 return jobq__cli_usage(cli, "%s: \"%s\" has an empty name in it",
                                        cli->command->name, args->items[i]);
-            if (!word || !jobq__words_add(cli, out, word))
+            if (!name || !jobq__words_add(cli, out, name))
                 return jobq__cli_usage(cli, "out of memory");
             p += n;
             if (*p == '\0')
@@ -45,15 +45,15 @@ static int open_for_queues(jobq__cli *cli, const jobq__words_given *queues)
 {
     const int code = jobq__cli_open(cli);
 
-    if (code == 0 && !cli->given.all && !cli->missing)
+    if (code == 0 && !cli->parsed.all && !cli->missing)
         jobq__queue_warn_unknown(cli->queue, queues->items, queues->count, print_note, cli);
     return code;
 }
 
-/* NULL in `queues` is all of them. */
+/* With --all, `queues` receives a single NULL entry. */
 static int read_queues(jobq__cli *cli, jobq__words_given *queues)
 {
-    const jobq__given *g = &cli->given;
+    const jobq__given *g = &cli->parsed;
 
     if (g->all && g->args.count)
         return jobq__cli_usage(cli, "%s takes either queues or --all, not both",
@@ -62,10 +62,10 @@ static int read_queues(jobq__cli *cli, jobq__words_given *queues)
         return jobq__cli_usage(cli, "%s needs QUEUE... or --all", cli->command->name);
     if (g->all)
         return jobq__words_add(cli, queues, NULL) ? 0 : jobq__cli_usage(cli, "out of memory");
-    return split_words(cli, queues);
+    return split_queue_names(cli, queues);
 }
 
-static void print_pausing_json(const jobq__cli *cli, const jobq__words_given *queues, bool pause)
+static void print_pause_json(const jobq__cli *cli, const jobq__words_given *queues, bool pause)
 {
     jobq__json j;
 
@@ -75,31 +75,31 @@ static void print_pausing_json(const jobq__cli *cli, const jobq__words_given *qu
     for (size_t i = 0; i < queues->count && queues->items[i]; i++)
         jobq__json_string(&j, NULL, queues->items[i]);
     jobq__json_close(&j, ']');
-    jobq__json_bool(&j, "all", cli->given.all);
+    jobq__json_bool(&j, "all", cli->parsed.all);
     jobq__json_bool(&j, "paused", pause);
-    if (pause && cli->given.ttl_ms)
-        jobq__json_real(&j, "ttl", (double)cli->given.ttl_ms / 1000);
+    if (pause && cli->parsed.ttl_ms)
+        jobq__json_real(&j, "ttl", (double)cli->parsed.ttl_ms / 1000);
     else if (pause)
         jobq__json_null(&j, "ttl");
     jobq__json_close(&j, '}');
 }
 
-static const char *shown_queue(jobq__cli *cli, const char *queue)
+static const char *queue_label(jobq__cli *cli, const char *queue)
 {
     return queue ? jobq__cli_clean(cli, queue, strlen(queue)) : "all queues";
 }
 
-static void print_pausing(jobq__cli *cli, const char *queue, bool pause)
+static void print_pause(jobq__cli *cli, const char *queue, bool pause)
 {
-    if (pause && cli->given.ttl_ms)
-        printf("%s: paused for %s\n", shown_queue(cli, queue),
-               jobq__cli_span(cli, cli->given.ttl_ms));
+    if (pause && cli->parsed.ttl_ms)
+        printf("%s: paused for %s\n", queue_label(cli, queue),
+               jobq__cli_span(cli, cli->parsed.ttl_ms));
     else
-        printf("%s: %s\n", shown_queue(cli, queue), pause ? "paused" : "resumed");
+        printf("%s: %s\n", queue_label(cli, queue), pause ? "paused" : "resumed");
 }
 
-/* A queue that was resumed alone while all are paused is worth a word. */
-static int note_pause_of_all(jobq__cli *cli, const char *queue)
+/* Warns if a resumed queue is still subject to the global pause. */
+static int warn_if_globally_paused(jobq__cli *cli, const char *queue)
 {
     const int paused = queue ? jobq_queue_is_paused(cli->queue, queue, strlen(queue), NULL) : 0;
 
@@ -107,21 +107,21 @@ static int note_pause_of_all(jobq__cli *cli, const char *queue)
         return jobq__cli_fail(cli);
     if (paused)
         jobq__cli_note(cli, "%s is still paused with all queues: \"%s resume --all\" ends that",
-                       shown_queue(cli, queue), cli->program);
+                       queue_label(cli, queue), cli->program);
     return 0;
 }
 
 static int change_pause(jobq__cli *cli, const char *queue, bool pause)
 {
     size_t n = queue ? strlen(queue) : 0;
-    int rc = pause ? jobq_queue_pause(cli->queue, queue, n, cli->given.ttl_ms)
+    int rc = pause ? jobq_queue_pause(cli->queue, queue, n, cli->parsed.ttl_ms)
                    : jobq_queue_resume(cli->queue, queue, n);
 
     if (rc < 0)
         return jobq__cli_fail(cli);
     if (jobq__cli_speaks(cli))
-        print_pausing(cli, queue, pause);
-    return pause ? 0 : note_pause_of_all(cli, queue);
+        print_pause(cli, queue, pause);
+    return pause ? 0 : warn_if_globally_paused(cli, queue);
 }
 
 static int change_pauses(jobq__cli *cli, bool pause)
@@ -133,8 +133,8 @@ static int change_pauses(jobq__cli *cli, bool pause)
         code = open_for_queues(cli, &queues);
     for (size_t i = 0; i < queues.count && code == 0; i++)
         code = change_pause(cli, queues.items[i], pause);
-    if (code == 0 && cli->given.json && !cli->given.quiet)
-        print_pausing_json(cli, &queues, pause);
+    if (code == 0 && cli->parsed.json && !cli->parsed.quiet)
+        print_pause_json(cli, &queues, pause);
     return code;
 }
 
@@ -161,7 +161,7 @@ int jobq__cmd_restart(jobq__cli *cli)
     if (jobq_queue_restart_workers(cli->queue) < 0 ||
         (generation = jobq_queue_generation(cli->queue)) < 0)
         return jobq__cli_fail(cli);
-    if (cli->given.json && !cli->given.quiet) {
+    if (cli->parsed.json && !cli->parsed.quiet) {
         jobq__json_begin(&j, stdout);
         jobq__json_open(&j, NULL, '{');
         jobq__json_int(&j, "generation", generation);
@@ -176,51 +176,51 @@ int jobq__cmd_restart(jobq__cli *cli)
 /* ---- cancel ---------------------------------------------------------------------------------- */
 
 typedef struct {
-    int64_t cancelled, asked, unknown;
-} cancel_sums;
+    int64_t cancelled, requested, unknown;
+} cancel_totals;
 
-static int cancel_one(jobq__cli *cli, const char *id, cancel_sums *sums)
+static int cancel_one(jobq__cli *cli, const char *id, cancel_totals *totals)
 {
-    const char *shown = jobq__cli_clean(cli, id, strlen(id));
-    int rc = jobq_queue_cancel(cli->queue, id, strlen(id), cli->given.hard);
+    const char *label = jobq__cli_clean(cli, id, strlen(id));
+    int rc = jobq_queue_cancel(cli->queue, id, strlen(id), cli->parsed.hard);
 
     if (rc == JOBQ_ENOTFOUND) {
-        sums->unknown++;
-        jobq__cli_error(cli, "no waiting or running job with id \"%s\"", shown);
+        totals->unknown++;
+        jobq__cli_error(cli, "no waiting or running job with id \"%s\"", label);
         return 0;
     }
     if (rc < 0)
         return jobq__cli_fail(cli);
-    sums->cancelled += rc == JOBQ_CANCELLED;
-    sums->asked += rc == JOBQ_CANCEL_ASKED;
+    totals->cancelled += rc == JOBQ_CANCELLED;
+    totals->requested += rc == JOBQ_CANCEL_ASKED;
     if (jobq__cli_speaks(cli))
-        printf("%s: %s\n", shown,
+        printf("%s: %s\n", label,
                rc == JOBQ_CANCELLED ? "cancelled"
-               : cli->given.hard    ? "is being stopped"
+               : cli->parsed.hard   ? "is being stopped"
                                     : "runs, and has been told");
     return 0;
 }
 
 int jobq__cmd_cancel(jobq__cli *cli)
 {
-    const jobq__words_given *args = &cli->given.args;
-    cancel_sums sums = {0};
+    const jobq__words_given *args = &cli->parsed.args;
+    cancel_totals totals = {0};
     jobq__json j;
     int code = jobq__cli_open(cli);
 
     for (size_t i = 0; i < args->count && code == 0; i++)
-        code = cancel_one(cli, args->items[i], &sums);
+        code = cancel_one(cli, args->items[i], &totals);
     if (code)
         return code;
-    if (cli->given.json && !cli->given.quiet) {
+    if (cli->parsed.json && !cli->parsed.quiet) {
         jobq__json_begin(&j, stdout);
         jobq__json_open(&j, NULL, '{');
-        jobq__json_int(&j, "cancelled", sums.cancelled);
-        jobq__json_int(&j, "asked", sums.asked);
-        jobq__json_int(&j, "unknown", sums.unknown);
+        jobq__json_int(&j, "cancelled", totals.cancelled);
+        jobq__json_int(&j, "asked", totals.requested);
+        jobq__json_int(&j, "unknown", totals.unknown);
         jobq__json_close(&j, '}');
     }
-    return sums.unknown ? JOBQ__EXIT_FAILED : JOBQ__EXIT_OK;
+    return totals.unknown ? JOBQ__EXIT_FAILED : JOBQ__EXIT_OK;
 }
 
 /* ---- clear ----------------------------------------------------------------------------------- */
@@ -235,8 +235,8 @@ static int count_waiting(jobq__cli *cli, const char *queue, int64_t *waiting_out
     return 0;
 }
 
-/* "y" or "yes" on standard input; anything else and its end are a no. */
-static bool ask(const char *queue, int64_t waiting)
+/* Prompts for confirmation. End of input counts as "no". */
+static bool confirm_clear(const char *queue, int64_t waiting)
 {
     char line[16] = "";
 
@@ -258,15 +258,15 @@ static int show_progress(void *payload, int64_t done)
 
 static int clear_one(jobq__cli *cli, const char *queue, int64_t *cleared)
 {
-    const char *shown = jobq__cli_clean(cli, queue, strlen(queue));
+    const char *label = jobq__cli_clean(cli, queue, strlen(queue));
     jobq__progress progress;
     int64_t waiting = 0, done;
     int code = count_waiting(cli, queue, &waiting);
 
     if (code)
         return code;
-    if (!cli->given.force && waiting && !ask(shown, waiting)) {
-        jobq__cli_note(cli, "%s is left as it is", shown);
+    if (!cli->parsed.force && waiting && !confirm_clear(label, waiting)) {
+        jobq__cli_note(cli, "%s is left as it is", label);
         return JOBQ__EXIT_FAILED;
     }
     jobq__progress_begin(&progress, cli, "clearing", waiting);
@@ -276,7 +276,7 @@ static int clear_one(jobq__cli *cli, const char *queue, int64_t *cleared)
         return jobq__cli_fail(cli);
     *cleared += done;
     if (jobq__cli_speaks(cli))
-        printf("%s: %lld removed\n", shown, (long long)done);
+        printf("%s: %lld removed\n", label, (long long)done);
     return 0;
 }
 
@@ -285,16 +285,16 @@ int jobq__cmd_clear(jobq__cli *cli)
     jobq__words_given queues = {0};
     int64_t cleared = 0;
     jobq__json j;
-    int code = split_words(cli, &queues);
+    int code = split_queue_names(cli, &queues);
 
-    if (code == 0 && !cli->given.force && (isatty(STDIN_FILENO) != 1 || !cli->terminal.err))
+    if (code == 0 && !cli->parsed.force && (isatty(STDIN_FILENO) != 1 || !cli->terminal.err))
         code = jobq__cli_usage(cli, "clear removes jobs for good: without a terminal to ask on, it "
                                     "needs --force");
     if (code == 0)
         code = open_for_queues(cli, &queues);
     for (size_t i = 0; i < queues.count && code == 0; i++)
         code = clear_one(cli, queues.items[i], &cleared);
-    if (code == 0 && cli->given.json && !cli->given.quiet) {
+    if (code == 0 && cli->parsed.json && !cli->parsed.quiet) {
         jobq__json_begin(&j, stdout);
         jobq__json_open(&j, NULL, '{');
         jobq__json_int(&j, "cleared", cleared);

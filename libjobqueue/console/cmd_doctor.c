@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * doctor: what core/doctor.c found, a line each (rule N5).
+ * The doctor command: prints one line per finding of the health checks.
  */
 #include <string.h>
 
@@ -12,22 +12,22 @@ typedef struct {
     jobq__progress progress;
 } report;
 
-static const char *const grades[] = {"ok", "note", "problem"};
+static const char *const severities[] = {"ok", "note", "problem"};
 
-static void take_json(void *payload, const jobq_finding *f)
+static void print_finding_json(void *payload, const jobq_finding *f)
 {
     report *r = payload;
 
     jobq__json_open(&r->json, NULL, '{');
-    jobq__json_string(&r->json, "grade", grades[f->grade]);
+    jobq__json_string(&r->json, "grade", severities[f->grade]);
     jobq__json_string(&r->json, "check", f->check);
     jobq__json_string(&r->json, "text", f->text);
     jobq__json_string(&r->json, "advice", f->advice);
     jobq__json_close(&r->json, '}');
 }
 
-/* "problem  clock       the store's clock is ...: synchronise both hosts" */
-static void take_line(void *payload, const jobq_finding *f)
+/* Prints the severity, the check's name, the finding and any advice. */
+static void print_finding(void *payload, const jobq_finding *f)
 {
     report *r = payload;
     jobq__cli *cli = r->cli;
@@ -36,7 +36,7 @@ static void take_line(void *payload, const jobq_finding *f)
     if (!jobq__cli_speaks(cli))
         return;
     jobq__progress_end(&r->progress);
-    printf("%s%-8s%s %-11s %s", jobq__terminal_style(color, JOBQ__STYLE_RED), grades[f->grade],
+    printf("%s%-8s%s %-11s %s", jobq__terminal_style(color, JOBQ__STYLE_RED), severities[f->grade],
            jobq__terminal_style(color, JOBQ__STYLE_OFF), f->check,
            jobq__cli_clean(cli, f->text, strlen(f->text)));
     if (f->advice)
@@ -45,31 +45,32 @@ static void take_line(void *payload, const jobq_finding *f)
     fflush(stdout); /* the next check may take long */
 }
 
-static int show_progress(void *payload, int64_t looked_at)
+static int show_progress(void *payload, int64_t checked)
 {
     report *r = payload;
 
-    jobq__progress_show(&r->progress, looked_at);
+    jobq__progress_show(&r->progress, checked);
     return 0;
 }
 
-/* What both looks found; an error when one of them could not be had. */
-static int look(report *r, bool json)
+/* Runs the health checks and, with --audit, the audit. Returns the number of problems or a negative
+ * error code. */
+static int run_checks(report *r, bool json)
 {
-    void (*const take)(void *, const jobq_finding *) = json ? take_json : take_line;
-    int problems = jobq_queue_doctor(r->cli->queue, take, r);
-    int64_t strays;
+    void (*const print)(void *, const jobq_finding *) = json ? print_finding_json : print_finding;
+    int problems = jobq_queue_doctor(r->cli->queue, print, r);
+    int64_t inconsistent;
 
-    if (problems < 0 || !r->cli->given.audit)
+    if (problems < 0 || !r->cli->parsed.audit)
         return problems;
     jobq__progress_begin(&r->progress, r->cli, "jobs looked at:", 0);
-    strays = jobq_queue_audit(r->cli->queue, take, show_progress, r);
+    inconsistent = jobq_queue_audit(r->cli->queue, print, show_progress, r);
     jobq__progress_end(&r->progress);
-    return strays < 0 ? (int)strays : problems + (strays > 0);
+    return inconsistent < 0 ? (int)inconsistent : problems + (inconsistent > 0);
 }
 
-/* A store that cannot be used has the exit code that every command gives it. */
-static int end_with(jobq__cli *cli, int problems)
+/* Store errors have the same exit codes as in other commands. */
+static int report_status(jobq__cli *cli, int problems)
 {
     if (problems < 0)
         return jobq__cli_fail(cli);
@@ -79,7 +80,7 @@ static int end_with(jobq__cli *cli, int problems)
 int jobq__cmd_doctor(jobq__cli *cli)
 {
     report r = {.cli = cli};
-    bool json = cli->given.json && !cli->given.quiet;
+    bool json = cli->parsed.json && !cli->parsed.quiet;
     int problems, code = jobq__cli_open(cli);
 
     if (code)
@@ -89,8 +90,8 @@ int jobq__cmd_doctor(jobq__cli *cli)
         jobq__json_open(&r.json, NULL, '{');
         jobq__json_open(&r.json, "findings", '[');
     }
-    problems = look(&r, json);
-    code = end_with(cli, problems);
+    problems = run_checks(&r, json);
+    code = report_status(cli, problems);
     if (json) {
         jobq__json_close(&r.json, ']');
         jobq__json_bool(&r.json, "healthy", problems == 0);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Looking at jobs without taking them: jobs, failed, show.
+ * Read-only job inspection: the jobs, failed and show commands.
  */
 #include <string.h>
 #include <unistd.h>
@@ -23,7 +23,7 @@ static void print_list_json(jobq__cli *cli, const jobq_list *list)
     jobq__json_close(&j, '}');
 }
 
-static const char *error_of(jobq__cli *cli, const jobq_info *info)
+static const char *format_last_error(jobq__cli *cli, const jobq_info *info)
 {
     const char *class_name, *message;
 
@@ -53,7 +53,7 @@ static void print_dead(jobq__cli *cli, const jobq_list *list)
                                      jobq_info_number(info, JOBQ_INFO_CRASHES)));
         jobq__table_add(&t, jobq__cli_time(cli, jobq_info_number(info, JOBQ_INFO_DIED_AT_MS)));
         jobq__table_add(&t, jobq__job_text(cli, info, JOBQ_INFO_REASON));
-        jobq__table_add(&t, error_of(cli, info));
+        jobq__table_add(&t, format_last_error(cli, info));
     }
     jobq__table_end(&t);
 }
@@ -68,7 +68,7 @@ static void print_waiting(jobq__cli *cli, const jobq_list *list)
                           [JOBQ_RESERVED] = {"RESERVED UNTIL", JOBQ_INFO_RESERVED_UNTIL_MS},
                           [JOBQ_DONE] = {"KEPT UNTIL", JOBQ_INFO_KEPT_UNTIL_MS},
                           [JOBQ_DEAD] = {"DIED", JOBQ_INFO_DIED_AT_MS}};
-    jobq_state state = cli->given.state;
+    jobq_state state = cli->parsed.state;
     bool reserved = state == JOBQ_RESERVED;
     jobq__table t;
 
@@ -84,7 +84,7 @@ static void print_waiting(jobq__cli *cli, const jobq_list *list)
         jobq__table_add(&t, jobq__cli_time(cli, jobq_info_number(info, JOBQ_INFO_ENQUEUED_AT_MS)));
         jobq__table_add(&t, jobq__cli_time(cli, jobq_info_number(info, due[state].field)));
         jobq__table_add(&t, reserved ? jobq__job_text(cli, info, JOBQ_INFO_RESERVED_BY)
-                                     : error_of(cli, info));
+                                     : format_last_error(cli, info));
     }
     jobq__table_end(&t);
 }
@@ -94,8 +94,8 @@ static void print_page(jobq__cli *cli, const jobq_list *list,
 {
     const char *next = jobq_list_next(list);
 
-    if (cli->given.json) {
-        if (!cli->given.quiet)
+    if (cli->parsed.json) {
+        if (!cli->parsed.quiet)
             print_list_json(cli, list);
         return;
     }
@@ -108,27 +108,28 @@ static void print_page(jobq__cli *cli, const jobq_list *list,
 
 int jobq__cmd_jobs(jobq__cli *cli)
 {
-    const char *queue = cli->given.args.items[0];
+    const char *queue = cli->parsed.args.items[0];
     jobq_list *list;
     size_t count;
     int code = jobq__cli_open(cli);
 
     if (code)
         return code;
-    if (jobq_queue_jobs(cli->queue, queue, strlen(queue), cli->given.state,
-                        (size_t)cli->given.limit, cli->given.after, &list) < 0)
+    if (jobq_queue_jobs(cli->queue, queue, strlen(queue), cli->parsed.state,
+                        (size_t)cli->parsed.limit, cli->parsed.after, &list) < 0)
         return jobq__cli_fail(cli);
     count = jobq_list_count(list);
-    print_page(cli, list, cli->given.state == JOBQ_DEAD ? print_dead : print_waiting);
+    print_page(cli, list, cli->parsed.state == JOBQ_DEAD ? print_dead : print_waiting);
     jobq_list_free(list);
     if (count == 0 && jobq__cli_speaks(cli))
-        jobq__cli_note(cli, "no %s jobs in queue \"%s\"", jobq_state_word(cli->given.state), queue);
+        jobq__cli_note(cli, "no %s jobs in queue \"%s\"", jobq_state_word(cli->parsed.state),
+                       queue);
     return count ? JOBQ__EXIT_OK : JOBQ__EXIT_FAILED;
 }
 
 int jobq__cmd_failed(jobq__cli *cli)
 {
-    const jobq__given *g = &cli->given;
+    const jobq__given *g = &cli->parsed;
     jobq_filter filter;
     bool filtered = jobq__filter_make(g, &filter) || g->after;
     jobq_list *list;
@@ -149,8 +150,8 @@ int jobq__cmd_failed(jobq__cli *cli)
 
 /* ---- show ------------------------------------------------------------------------------------ */
 
-/* A line's end behind JSON tells it from msgpack: JSON text of two bytes and more never is a
- * msgpack value, "5" alone would be. "push --raw" takes it away again. */
+/* Appends a newline to JSON bodies so that "push --raw", which strips it, can detect the format. A
+ * single byte such as "5" is also valid MessagePack, but longer JSON never is. */
 static void print_raw(const jobq_info *info)
 {
     size_t n;
@@ -164,7 +165,7 @@ static void print_raw(const jobq_info *info)
 
 int jobq__cmd_show(jobq__cli *cli)
 {
-    const char *id = cli->given.args.items[0];
+    const char *id = cli->parsed.args.items[0];
     jobq_info *info;
     jobq__json j;
     int code;
@@ -174,16 +175,16 @@ int jobq__cmd_show(jobq__cli *cli)
         return code;
     if (jobq_queue_find(cli->queue, id, strlen(id), &info) < 0)
         return jobq__cli_fail(cli);
-    if (cli->given.raw && cli->given.json) {
+    if (cli->parsed.raw && cli->parsed.json) {
         jobq__job_export(cli, stdout, info);
-    } else if (cli->given.raw && isatty(STDOUT_FILENO)) {
+    } else if (cli->parsed.raw && isatty(STDOUT_FILENO)) {
         code = jobq__cli_usage(cli, "--raw writes binary data: redirect it to a file or a pipe");
-    } else if (cli->given.raw) {
+    } else if (cli->parsed.raw) {
         print_raw(info);
-    } else if (!cli->given.quiet && cli->given.json) {
+    } else if (!cli->parsed.quiet && cli->parsed.json) {
         jobq__json_begin(&j, stdout);
         jobq__job_json(cli, &j, NULL, info);
-    } else if (!cli->given.quiet) {
+    } else if (!cli->parsed.quiet) {
         jobq__job_print(cli, info);
     }
     jobq_info_free(info);

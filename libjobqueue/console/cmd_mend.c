@@ -1,22 +1,22 @@
 /* SPDX-License-Identifier: MIT
  *
- * Mending dead jobs: retry, forget, flush and prune, by ids or by filter (rule F4). What was not
- * done is named, and makes the exit code 1.
+ * The retry, forget, flush and prune commands, which select dead jobs by id or by filter. Skipped
+ * and unknown jobs are reported and result in exit code 1.
  */
 #include <string.h>
 
 #include "console/console.h"
 
 typedef struct {
-    int what;              /* JOBQ_DEAD_* */
-    const char *done_word; /* "retried": also the JSON key */
-    const char *verb;      /* of the progress bar */
-} mend_kind;
+    int operation;          /* JOBQ_DEAD_* */
+    const char *done_label; /* summary label and JSON key, such as "retried" */
+    const char *verb;       /* progress bar label */
+} dead_action;
 
 typedef struct {
     int64_t done, skipped, unknown;
-    int64_t over; /* of the skipped: their retention is over; known of single ids only */
-} mend_sums;
+    int64_t expired; /* skipped because retention expired; only counted for explicit ids */
+} dead_totals;
 
 bool jobq__filter_make(const jobq__given *g, jobq_filter *out)
 {
@@ -25,10 +25,10 @@ bool jobq__filter_make(const jobq__given *g, jobq_filter *out)
     return g->queue || g->name || g->reason || g->older_than_ms >= 0;
 }
 
-static const mend_kind retrying = {JOBQ_DEAD_RETRY, "retried", "retrying"};
-static const mend_kind forgetting = {JOBQ_DEAD_FORGET, "forgotten", "forgetting"};
-static const mend_kind flushing = {JOBQ_DEAD_FORGET, "forgotten", "flushing"};
-static const mend_kind pruning = {JOBQ_DEAD_FORGET, "pruned", "pruning"};
+static const dead_action retry_action = {JOBQ_DEAD_RETRY, "retried", "retrying"};
+static const dead_action forget_action = {JOBQ_DEAD_FORGET, "forgotten", "forgetting"};
+static const dead_action flush_action = {JOBQ_DEAD_FORGET, "forgotten", "flushing"};
+static const dead_action prune_action = {JOBQ_DEAD_FORGET, "pruned", "pruning"};
 
 static int show_progress(void *payload, int64_t done)
 {
@@ -36,10 +36,10 @@ static int show_progress(void *payload, int64_t done)
     return 0;
 }
 
-/* How many dead jobs the filter can match at most; 0 = not known without looking. */
+/* Estimates the total for the progress bar. Returns 0 if that would require a scan. */
 static int64_t count_dead(jobq__cli *cli)
 {
-    const jobq__given *g = &cli->given;
+    const jobq__given *g = &cli->parsed;
     int64_t values[JOBQ_STATS], sum = 0;
     char **names;
     size_t count;
@@ -55,90 +55,90 @@ static int64_t count_dead(jobq__cli *cli)
     return sum;
 }
 
-static int mend_filter(jobq__cli *cli, const mend_kind *kind, mend_sums *sums)
+static int apply_to_filter(jobq__cli *cli, const dead_action *action, dead_totals *totals)
 {
-    const jobq__given *g = &cli->given;
+    const jobq__given *g = &cli->parsed;
     jobq_filter filter;
     jobq__progress progress;
     int64_t done;
 
     jobq__filter_make(g, &filter);
-    jobq__progress_begin(&progress, cli, kind->verb, count_dead(cli));
-    done = jobq_queue_mend(cli->queue, kind->what, &filter, g->dry_run, &sums->skipped,
+    jobq__progress_begin(&progress, cli, action->verb, count_dead(cli));
+    done = jobq_queue_mend(cli->queue, action->operation, &filter, g->dry_run, &totals->skipped,
                            show_progress, &progress);
     jobq__progress_end(&progress);
     if (done < 0)
         return jobq__cli_fail(cli);
-    sums->done = done;
+    totals->done = done;
     return 0;
 }
 
-static void judge_ids(jobq__cli *cli, const int *results, mend_sums *sums)
+static void count_results(jobq__cli *cli, const int *results, dead_totals *totals)
 {
-    const jobq__words_given *args = &cli->given.args;
+    const jobq__words_given *args = &cli->parsed.args;
 
     for (size_t i = 0; i < args->count; i++) {
-        sums->unknown += results[i] == JOBQ_ENOTFOUND;
-        sums->skipped += results[i] == JOBQ_EEXISTS || results[i] == JOBQ_ELIMIT;
-        sums->over += results[i] == JOBQ_ELIMIT;
+        totals->unknown += results[i] == JOBQ_ENOTFOUND;
+        totals->skipped += results[i] == JOBQ_EEXISTS || results[i] == JOBQ_ELIMIT;
+        totals->expired += results[i] == JOBQ_ELIMIT;
         if (jobq_queue_left_over(cli->queue, &args->items[i], 1, &results[i]) < 0)
             jobq__cli_fail(cli);
     }
 }
 
-static int mend_ids(jobq__cli *cli, const mend_kind *kind, mend_sums *sums)
+static int apply_to_ids(jobq__cli *cli, const dead_action *action, dead_totals *totals)
 {
-    const jobq__words_given *args = &cli->given.args;
+    const jobq__words_given *args = &cli->parsed.args;
     int *results = jobq__arena_alloc(&cli->arena, args->count * sizeof(*results));
 
     if (!results)
         return jobq__cli_usage(cli, "out of memory");
-    sums->done = jobq_queue_mend_ids(cli->queue, kind->what, args->items, args->count,
-                                     cli->given.dry_run, results);
-    if (sums->done < 0)
+    totals->done = jobq_queue_mend_ids(cli->queue, action->operation, args->items, args->count,
+                                       cli->parsed.dry_run, results);
+    if (totals->done < 0)
         return jobq__cli_fail(cli);
-    judge_ids(cli, results, sums);
+    count_results(cli, results, totals);
     return 0;
 }
 
-static const char *skipped_why(const jobq__cli *cli, const mend_sums *sums)
+static const char *skip_reason(const jobq__cli *cli, const dead_totals *totals)
 {
-    if (!cli->given.args.count)
+    if (!cli->parsed.args.count)
         return "unique key held, or retention over";
-    return sums->over == 0               ? "unique key held"
-           : sums->over == sums->skipped ? "retention over"
-                                         : "unique key held, retention over";
+    return totals->expired == 0                 ? "unique key held"
+           : totals->expired == totals->skipped ? "retention over"
+                                                : "unique key held, retention over";
 }
 
 /* "3 retried, 1 skipped (unique key held), 1 unknown" */
-static void print_sums(jobq__cli *cli, const mend_kind *kind, const mend_sums *sums)
+static void print_totals(jobq__cli *cli, const dead_action *action, const dead_totals *totals)
 {
-    bool dry = cli->given.dry_run;
+    bool dry = cli->parsed.dry_run;
     jobq__json j;
 
-    if (cli->given.quiet)
+    if (cli->parsed.quiet)
         return;
-    if (cli->given.json) {
+    if (cli->parsed.json) {
         jobq__json_begin(&j, stdout);
         jobq__json_open(&j, NULL, '{');
-        jobq__json_int(&j, kind->done_word, sums->done);
-        jobq__json_int(&j, "skipped", sums->skipped);
-        jobq__json_int(&j, "unknown", sums->unknown);
+        jobq__json_int(&j, action->done_label, totals->done);
+        jobq__json_int(&j, "skipped", totals->skipped);
+        jobq__json_int(&j, "unknown", totals->unknown);
         jobq__json_bool(&j, "dry_run", dry);
         jobq__json_close(&j, '}');
         return;
     }
-    printf("%lld %s%s", (long long)sums->done, dry ? "would be " : "", kind->done_word);
-    if (sums->skipped)
-        printf(", %lld %sskipped (%s)", (long long)sums->skipped, dry ? "would be " : "",
-               skipped_why(cli, sums));
-    if (sums->unknown)
-        printf(", %lld unknown", (long long)sums->unknown);
+    printf("%lld %s%s", (long long)totals->done, dry ? "would be " : "", action->done_label);
+    if (totals->skipped)
+        printf(", %lld %sskipped (%s)", (long long)totals->skipped, dry ? "would be " : "",
+               skip_reason(cli, totals));
+    if (totals->unknown)
+        printf(", %lld unknown", (long long)totals->unknown);
     putchar('\n');
 }
 
 /* "retry all" is "retry --all". */
-static void read_all_word(jobq__given *g)
+static void parse_all_argument(jobq__given *g)
 {
     if (g->args.count == 1 && strcmp(g->args.items[0], "all") == 0) {
         g->all = true;
@@ -146,49 +146,50 @@ static void read_all_word(jobq__given *g)
     }
 }
 
-static int mend(jobq__cli *cli, const mend_kind *kind)
+static int run_action(jobq__cli *cli, const dead_action *action)
 {
-    jobq__given *g = &cli->given;
+    jobq__given *g = &cli->parsed;
     jobq_filter filter;
     bool filtered;
-    mend_sums sums = {0};
+    dead_totals totals = {0};
     int code;
 
-    if (kind == &retrying)
-        read_all_word(g);
-    filtered = jobq__filter_make(g, &filter) || g->all || kind == &flushing;
+    if (action == &retry_action)
+        parse_all_argument(g);
+    filtered = jobq__filter_make(g, &filter) || g->all || action == &flush_action;
     if (jobq_selection_check(g->args.count > 0, g->args.count, filtered) < 0)
         return jobq__cli_fail(cli);
     code = jobq__cli_open(cli);
     if (code == 0)
-        code = g->args.count ? mend_ids(cli, kind, &sums) : mend_filter(cli, kind, &sums);
+        code = g->args.count ? apply_to_ids(cli, action, &totals)
+                             : apply_to_filter(cli, action, &totals);
     if (code)
         return code;
-    print_sums(cli, kind, &sums);
-    return sums.done && !sums.skipped && !sums.unknown ? JOBQ__EXIT_OK : JOBQ__EXIT_FAILED;
+    print_totals(cli, action, &totals);
+    return totals.done && !totals.skipped && !totals.unknown ? JOBQ__EXIT_OK : JOBQ__EXIT_FAILED;
 }
 
 int jobq__cmd_retry(jobq__cli *cli)
 {
-    return mend(cli, &retrying);
+    return run_action(cli, &retry_action);
 }
 
 int jobq__cmd_forget(jobq__cli *cli)
 {
-    return mend(cli, &forgetting);
+    return run_action(cli, &forget_action);
 }
 
 int jobq__cmd_flush(jobq__cli *cli)
 {
-    return mend(cli, &flushing);
+    return run_action(cli, &flush_action);
 }
 
 /* ---- prune ----------------------------------------------------------------------------------- */
 
 int jobq__cmd_prune(jobq__cli *cli)
 {
-    const jobq__given *g = &cli->given;
-    mend_sums sums = {0};
+    const jobq__given *g = &cli->parsed;
+    dead_totals totals = {0};
     jobq_filter filter;
     jobq__progress progress;
     int code;
@@ -200,11 +201,11 @@ int jobq__cmd_prune(jobq__cli *cli)
     if (code)
         return code;
     jobq__filter_make(g, &filter);
-    jobq__progress_begin(&progress, cli, pruning.verb, 0);
-    sums.done = jobq_queue_prune(cli->queue, &filter, g->dry_run, show_progress, &progress);
+    jobq__progress_begin(&progress, cli, prune_action.verb, 0);
+    totals.done = jobq_queue_prune(cli->queue, &filter, g->dry_run, show_progress, &progress);
     jobq__progress_end(&progress);
-    if (sums.done < 0)
+    if (totals.done < 0)
         return jobq__cli_fail(cli);
-    print_sums(cli, &pruning, &sums);
-    return sums.done ? JOBQ__EXIT_OK : JOBQ__EXIT_FAILED;
+    print_totals(cli, &prune_action, &totals);
+    return totals.done ? JOBQ__EXIT_OK : JOBQ__EXIT_FAILED;
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * push NAME [JSON]: one job from the command line. Many from standard input: push_lines.c.
+ * The push command for a single job. push_stdin.c handles bulk input.
  */
 #include <string.h>
 
@@ -11,7 +11,7 @@
 
 static int add_contexts(jobq__cli *cli, jobq_message *m)
 {
-    const jobq__words_given *contexts = &cli->given.contexts;
+    const jobq__words_given *contexts = &cli->parsed.contexts;
 
     for (size_t i = 0; i < contexts->count; i++) {
         const char *pair = contexts->items[i], *sign = strchr(pair, '=');
@@ -23,16 +23,16 @@ static int add_contexts(jobq__cli *cli, jobq_message *m)
     return 0;
 }
 
-/* Standard input as the body: what "show --raw" wrote. */
+/* Reads an encoded body from standard input, as written by "show --raw". */
 static int read_body(jobq_message *m)
 {
-    enum { PIECE = 65536 };
-    const size_t most = ((size_t)64 << 20) + 1; /* the library says what is too much */
+    enum { READ_SIZE = 65536 };
+    const size_t max_size = ((size_t)64 << 20) + 1; /* the library rejects oversized bodies */
     jobq__buf body = {0};
     int rc, format;
 
-    while (body.n < most && jobq__buf_reserve(&body, PIECE)) {
-        size_t n = fread(body.p + body.n, 1, PIECE, stdin);
+    while (body.n < max_size && jobq__buf_reserve(&body, READ_SIZE)) {
+        size_t n = fread(body.p + body.n, 1, READ_SIZE, stdin);
 
         body.n += n;
         if (n == 0)
@@ -47,17 +47,18 @@ static int read_body(jobq_message *m)
     return rc;
 }
 
-static int fill(jobq__cli *cli, jobq_message *m)
+static int build_message(jobq__cli *cli, jobq_message *m)
 {
-    const jobq__words_given *args = &cli->given.args;
+    const jobq__words_given *args = &cli->parsed.args;
 
     if (jobq_message_set_name(m, args->items[0], strlen(args->items[0])) < 0 ||
         add_contexts(cli, m) < 0 || jobq_conf_merge(jobq_message_options(m), cli->conf) < 0)
         return -1;
-    if (cli->given.guard && jobq__guard_of_words(cli->given.guard, cli->given.guard_params.items,
-                                                 cli->given.guard_params.count, &cli->arena, m) < 0)
+    if (cli->parsed.guard &&
+        jobq__guard_of_words(cli->parsed.guard, cli->parsed.guard_params.items,
+                             cli->parsed.guard_params.count, &cli->arena, m) < 0)
         return -1;
-    if (cli->given.raw)
+    if (cli->parsed.raw)
         return read_body(m);
     if (args->count > 1)
         return jobq_payload_from_json(jobq_message_payload(m), args->items[1],
@@ -65,8 +66,8 @@ static int fill(jobq__cli *cli, jobq_message *m)
     return 0;
 }
 
-/* What there is to say of a job that was not simply stored. */
-static const char *note_of(const jobq__cli *cli, int result)
+/* Explains a push that replaced a job or was skipped as a duplicate. */
+static const char *explain_result(const jobq__cli *cli, int result)
 {
     if (result == 2)
         return "it takes the place of what waits under the same unique key";
@@ -75,13 +76,13 @@ static const char *note_of(const jobq__cli *cli, int result)
                : "not stored: this job with the same unique key is waiting or running";
 }
 
-static void answer(jobq__cli *cli, const jobq_message *m, int result)
+static void print_result(jobq__cli *cli, const jobq_message *m, int result)
 {
     jobq__json j;
 
-    if (cli->given.quiet)
+    if (cli->parsed.quiet)
         return;
-    if (cli->given.json) {
+    if (cli->parsed.json) {
         jobq__json_begin(&j, stdout);
         jobq__json_open(&j, NULL, '{');
         jobq__json_string(&j, "id", jobq_message_id(m));
@@ -92,11 +93,11 @@ static void answer(jobq__cli *cli, const jobq_message *m, int result)
     }
     puts(jobq__cli_clean(cli, jobq_message_id(m), strlen(jobq_message_id(m))));
     if (result)
-        jobq__cli_note(cli, "%s", note_of(cli, result));
+        jobq__cli_note(cli, "%s", explain_result(cli, result));
 }
 
-/* An answer that was lost: the id lets the caller find out. */
-static int fail(jobq__cli *cli, const jobq_message *m)
+/* If the store's reply was lost, also prints the id so that the user can check for the job. */
+static int report_push_error(jobq__cli *cli, const jobq_message *m)
 {
     const jobq_error *err = jobq_error_last();
     bool unknown = jobq_error_code(err) == JOBQ_EUNKNOWN && jobq_message_id(m);
@@ -113,29 +114,29 @@ int jobq__cmd_push(jobq__cli *cli)
     jobq_message *m;
     int rc, code;
 
-    if (cli->given.args.count == 0 && !cli->given.raw)
+    if (cli->parsed.args.count == 0 && !cli->parsed.raw)
         return jobq__cli_usage(cli, "push needs NAME [JSON], - or --raw");
-    if (cli->given.args.count == 0 || strcmp(cli->given.args.items[0], "-") == 0)
+    if (cli->parsed.args.count == 0 || strcmp(cli->parsed.args.items[0], "-") == 0)
         return jobq__cmd_push_lines(cli);
-    if (cli->given.guard_params.count && !cli->given.guard)
+    if (cli->parsed.guard_params.count && !cli->parsed.guard)
         return jobq__cli_usage(cli, "--guard-param without --guard");
-    if (cli->given.raw && cli->given.args.count > 1)
+    if (cli->parsed.raw && cli->parsed.args.count > 1)
         return jobq__cli_usage(
             cli, "push --raw reads the payload from standard input, it takes no \"%s\"",
-            cli->given.args.items[1]);
+            cli->parsed.args.items[1]);
     code = jobq__cli_open(cli);
     if (code)
         return code;
     m = jobq_message_new();
     if (!m)
         return jobq__cli_usage(cli, "out of memory");
-    rc = fill(cli, m);
+    rc = build_message(cli, m);
     if (rc == 0)
         rc = jobq_queue_push(cli->queue, m);
     if (rc < 0)
-        code = fail(cli, m);
+        code = report_push_error(cli, m);
     else
-        answer(cli, m, rc);
+        print_result(cli, m, rc);
     jobq_message_free(m);
     return code;
 }

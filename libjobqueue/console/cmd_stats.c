@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * stats, once or again and again (rule N1). A live view redraws a terminal; elsewhere each tick is
- * a block, or with --json a line.
+ * The stats command. With --watch it redraws the terminal on each refresh. Without a terminal it
+ * appends a table, or one line with --json.
  */
 #include <errno.h>
 #include <jobqueue/control.h>
@@ -16,7 +16,7 @@ typedef struct {
     const char *queue;
     int64_t values[JOBQ_STATS];
     int64_t paused_until_ms; /* 0: until it is resumed */
-    jobq__minutes minutes;   /* when they were asked for */
+    jobq__minutes metrics;   /* only with --minutes */
 } stats_row;
 
 static const struct {
@@ -29,9 +29,9 @@ static const struct {
                {"backlog", JOBQ_STAT_BACKLOG}};
 enum { COLUMNS = sizeof(columns) / sizeof(columns[0]) };
 
-/* ---- one look -------------------------------------------------------------------------------- */
+/* ---- snapshot -------------------------------------------------------------------------------- */
 
-static int collect_one(jobq__cli *cli, stats_row *row)
+static int fetch_row(jobq__cli *cli, stats_row *row)
 {
     const size_t n = strlen(row->queue);
 
@@ -39,21 +39,21 @@ static int collect_one(jobq__cli *cli, stats_row *row)
     if (jobq_queue_stats(cli->queue, row->queue, n, row->values) < 0 ||
         (row->values[JOBQ_STAT_PAUSED] &&
          jobq_queue_is_paused(cli->queue, row->queue, n, &row->paused_until_ms) < 0) ||
-        (cli->given.minutes && jobq_queue_minutes(cli->queue, row->queue, n, cli->given.minutes,
-                                                  &row->minutes.list, &row->minutes.count) < 0))
+        (cli->parsed.minutes && jobq_queue_minutes(cli->queue, row->queue, n, cli->parsed.minutes,
+                                                   &row->metrics.list, &row->metrics.count) < 0))
         return jobq__cli_fail(cli);
     return 0;
 }
 
-static void free_minutes(const stats_row *rows, size_t n)
+static void free_metrics(const stats_row *rows, size_t n)
 {
     for (size_t i = 0; i < n; i++)
-        jobq_minutes_free(rows[i].minutes.list);
+        jobq_minutes_free(rows[i].metrics.list);
 }
 
-/* Everything is asked for before the first byte is printed, so that a failure leaves no half
- * document; NULL and the exit code when it cannot be had. */
-static stats_row *collect(jobq__cli *cli, const jobq__words_given *queues, int *code_out)
+/* Fetches all rows before anything is printed, so that a failure cannot leave partial output. On
+ * failure, returns NULL and sets *code_out. */
+static stats_row *fetch_rows(jobq__cli *cli, const jobq__words_given *queues, int *code_out)
 {
     stats_row *rows = jobq__arena_alloc(&cli->arena, (queues->count + 1) * sizeof(*rows));
 
@@ -63,9 +63,9 @@ static stats_row *collect(jobq__cli *cli, const jobq__words_given *queues, int *
     }
     for (size_t i = 0; i < queues->count; i++) {
         rows[i] = (stats_row){.queue = queues->items[i]};
-        *code_out = collect_one(cli, &rows[i]);
+        *code_out = fetch_row(cli, &rows[i]);
         if (*code_out) {
-            free_minutes(rows, i + 1);
+            free_metrics(rows, i + 1);
             return NULL;
         }
     }
@@ -78,7 +78,7 @@ static void print_json(const jobq__cli *cli, const stats_row *rows, size_t n)
 
     jobq__json_begin(&j, stdout);
     jobq__json_open(&j, NULL, '{');
-    if (cli->given.watch_ms)
+    if (cli->parsed.watch_ms)
         jobq__json_time(&j, "time", jobq__clock_wall_ms());
     jobq__json_open(&j, "queues", '[');
     for (size_t i = 0; i < n; i++) {
@@ -95,16 +95,16 @@ static void print_json(const jobq__cli *cli, const stats_row *rows, size_t n)
         jobq__json_bool(&j, "paused", rows[i].values[JOBQ_STAT_PAUSED]);
         jobq__json_time(&j, "paused_until", rows[i].paused_until_ms);
         jobq__json_limit(&j, "capacity", rows[i].values[JOBQ_STAT_CAPACITY]);
-        if (cli->given.minutes)
-            jobq__minutes_json(&j, &rows[i].minutes);
+        if (cli->parsed.minutes)
+            jobq__minutes_json(&j, &rows[i].metrics);
         jobq__json_close(&j, '}');
     }
     jobq__json_close(&j, ']');
     jobq__json_close(&j, '}');
 }
 
-/* "until 10:05:03" is by the store's clock, shown in this host's zone. */
-static const char *paused_word(jobq__cli *cli, const stats_row *row)
+/* The end of a pause comes from the store's clock and is shown in the local time zone. */
+static const char *format_paused(jobq__cli *cli, const stats_row *row)
 {
     if (!row->values[JOBQ_STAT_PAUSED])
         return "no";
@@ -113,7 +113,7 @@ static const char *paused_word(jobq__cli *cli, const stats_row *row)
     return jobq__cli_format(cli, "until %s", jobq__cli_time(cli, row->paused_until_ms));
 }
 
-/* A column of its own only where some queue has one. */
+/* The CAPACITY column is only shown if at least one queue has a limit. */
 static bool any_capacity(const stats_row *rows, size_t n)
 {
     for (size_t i = 0; i < n; i++)
@@ -142,35 +142,34 @@ static void print_table(jobq__cli *cli, const stats_row *rows, size_t n)
         if (limited)
             jobq__table_add(&t, jobq__cli_limit(cli, rows[i].values[JOBQ_STAT_CAPACITY]));
         jobq__table_add(&t, oldest < 0 ? "-" : jobq__cli_span(cli, oldest));
-        jobq__table_add(&t, paused_word(cli, &rows[i]));
+        jobq__table_add(&t, format_paused(cli, &rows[i]));
     }
     jobq__table_end(&t);
 }
 
-static void print_minutes(jobq__cli *cli, const stats_row *rows, size_t n)
+static void print_metrics(jobq__cli *cli, const stats_row *rows, size_t n)
 {
     jobq__table t;
 
-    if (cli->given.minutes == 1)
+    if (cli->parsed.minutes == 1)
         puts("\nin the last minute:");
     else
-        printf("\nin the last %lld minutes:\n", (long long)cli->given.minutes);
+        printf("\nin the last %lld minutes:\n", (long long)cli->parsed.minutes);
     jobq__minutes_titles(cli, &t);
     for (size_t i = 0; i < n; i++)
-        jobq__minutes_row(cli, &t, rows[i].queue, &rows[i].minutes);
+        jobq__minutes_row(cli, &t, rows[i].queue, &rows[i].metrics);
     jobq__table_end(&t);
 }
 
-/* What stands over each look of a live view. */
-static void print_head(jobq__cli *cli)
+static void print_watch_header(jobq__cli *cli)
 {
-    const char *dsn = cli->shown_dsn;
+    const char *dsn = cli->display_dsn;
     int64_t now = jobq__clock_wall_ms();
 
     if (cli->terminal.out)
         fputs(jobq__cli_format(cli, "\033[H\033[J%s  %s  every %.10g s, Ctrl-C ends it\n\n",
                                jobq__cli_time(cli, now), jobq__cli_clean(cli, dsn, strlen(dsn)),
-                               (double)cli->given.watch_ms / 1000),
+                               (double)cli->parsed.watch_ms / 1000),
               stdout);
     else
         printf("%s\n", jobq__cli_time(cli, now));
@@ -178,51 +177,52 @@ static void print_head(jobq__cli *cli)
 
 static void print_all(jobq__cli *cli, const stats_row *rows, size_t n)
 {
-    if (cli->given.watch_ms)
-        print_head(cli);
+    if (cli->parsed.watch_ms)
+        print_watch_header(cli);
     if (n)
         print_table(cli, rows, n);
-    if (n && cli->given.minutes)
-        print_minutes(cli, rows, n);
+    if (n && cli->parsed.minutes)
+        print_metrics(cli, rows, n);
     if (n == 0)
         jobq__cli_note(cli, "the store has no queues yet");
 }
 
-static int show(jobq__cli *cli, const jobq__words_given *queues)
+static int show_queues(jobq__cli *cli, const jobq__words_given *queues)
 {
     int code = 0;
-    const stats_row *rows = collect(cli, queues, &code);
+    const stats_row *rows = fetch_rows(cli, queues, &code);
 
     if (!rows)
         return code;
-    if (cli->given.json && !cli->given.quiet)
+    if (cli->parsed.json && !cli->parsed.quiet)
         print_json(cli, rows, queues->count);
     if (jobq__cli_speaks(cli))
         print_all(cli, rows, queues->count);
-    free_minutes(rows, queues->count);
+    free_metrics(rows, queues->count);
     return code;
 }
 
-/* The queues that were named, else all that the store has now. */
-static int look(jobq__cli *cli)
+/* Shows the queues named on the command line, or all queues by default. */
+static int show_snapshot(jobq__cli *cli)
 {
     char **names;
     size_t count;
     int code;
 
-    if (cli->given.args.count)
-        return show(cli, &cli->given.args);
+    if (cli->parsed.args.count)
+        return show_queues(cli, &cli->parsed.args);
     if (jobq_queue_names(cli->queue, &names, &count) < 0)
         return jobq__cli_fail(cli);
-    code = show(cli, &(jobq__words_given){(const char **)names, count});
+    code = show_queues(cli, &(jobq__words_given){(const char **)names, count});
     jobq_names_free(names, count);
     return code;
 }
 
-/* ---- a live view ----------------------------------------------------------------------------- */
+/* ---- --watch --------------------------------------------------------------------------------- */
 
-/* Waits; true: INT or TERM came. They are blocked, so none is lost and no handler is needed. */
-static bool is_ended(const sigset_t *signals, int64_t ms)
+/* Waits up to `ms` and returns true on SIGINT or SIGTERM. The caller blocks both signals, so none
+ * is lost between calls. */
+static bool wait_for_stop(const sigset_t *signals, int64_t ms)
 {
     const int64_t until = jobq__clock_mono_ms() + ms;
     int64_t left;
@@ -237,47 +237,46 @@ static bool is_ended(const sigset_t *signals, int64_t ms)
     return got > 0;
 }
 
-/* One tick; its texts do not outlive it. */
-static int tick(jobq__cli *cli)
+/* Uses a temporary arena so that memory does not grow with each refresh. */
+static int refresh(jobq__cli *cli)
 {
-    int code = cli->missing ? jobq__cli_open(cli) : 0; /* it may have been made meanwhile */
-    const jobq__arena kept = cli->arena;
+    int code = cli->missing ? jobq__cli_open(cli) : 0; /* the store may exist by now */
+    const jobq__arena saved = cli->arena;
 
     if (code)
         return code;
     cli->arena = (jobq__arena){0};
-    jobq__terminal_look(&cli->terminal, cli->given.no_color); /* it may have changed its width */
-    code = look(cli);
+    jobq__terminal_look(&cli->terminal, cli->parsed.no_color); /* it may be resized */
+    code = show_snapshot(cli);
     if (code == 0 && !cli->terminal.out && jobq__cli_speaks(cli))
         putchar('\n');
     fflush(stdout);
     jobq__arena_free(&cli->arena);
-    cli->arena = kept;
+    cli->arena = saved;
     return code;
 }
 
-/* A store that goes away is said at each tick, and looked at again; one that was not there in the
- * first place is the end. */
+/* An error on the first refresh ends the command. Later errors are printed and retried. */
 static int watch(jobq__cli *cli)
 {
-    static const int ends[] = {SIGINT, SIGTERM};
+    static const int stop_signals[] = {SIGINT, SIGTERM};
     sigset_t signals, before;
-    bool any = false, over = false;
+    bool succeeded = false, stop = false;
     int code = 0;
 
     sigemptyset(&signals);
     for (size_t i = 0; i < 2; i++)
-        sigaddset(&signals, ends[i]);
+        sigaddset(&signals, stop_signals[i]);
     pthread_sigmask(SIG_BLOCK, &signals, &before);
     if (cli->terminal.out)
-        setvbuf(stdout, NULL, _IOFBF, 1 << 16); /* each look arrives as a whole */
-    while (!over) {
-        code = tick(cli);
-        any = any || code == 0;
-        over = !any || ferror(stdout) || is_ended(&signals, cli->given.watch_ms);
+        setvbuf(stdout, NULL, _IOFBF, 1 << 16); /* write each frame at once */
+    while (!stop) {
+        code = refresh(cli);
+        succeeded = succeeded || code == 0;
+        stop = !succeeded || ferror(stdout) || wait_for_stop(&signals, cli->parsed.watch_ms);
     }
     pthread_sigmask(SIG_SETMASK, &before, NULL);
-    return any ? JOBQ__EXIT_OK : code;
+    return succeeded ? JOBQ__EXIT_OK : code;
 }
 
 int jobq__cmd_stats(jobq__cli *cli)
@@ -286,5 +285,5 @@ int jobq__cmd_stats(jobq__cli *cli)
 
     if (code)
         return code;
-    return cli->given.watch_ms ? watch(cli) : look(cli);
+    return cli->parsed.watch_ms ? watch(cli) : show_snapshot(cli);
 }

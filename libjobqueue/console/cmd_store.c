@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The store as such, and the worker: work, migrate, ping.
+ * The work, migrate and ping commands.
  */
 #include <jobqueue/control.h>
 #include <string.h>
@@ -12,16 +12,16 @@
 
 /* ---- work ------------------------------------------------------------------------------------ */
 
-/* The connection stands in front of nothing else: "work redis", "work sqlite:queue.db" or --dsn. */
+/* The connection is either an argument ("work redis", "work sqlite:queue.db") or --dsn. */
 static int work_dsn(jobq__cli *cli, const char **dsn_out)
 {
-    jobq__given *g = &cli->given;
+    jobq__given *g = &cli->parsed;
 
     if (g->args.count && g->dsn)
         return jobq__cli_usage(cli, "work takes either --dsn or \"%s\", not both",
                                g->args.items[0]);
-    if (g->args.count && cli->front.ready_worker) {
-        jobq_worker *worker = cli->front.ready_worker;
+    if (g->args.count && cli->binding.ready_worker) {
+        jobq_worker *worker = cli->binding.ready_worker;
 
         if (strcmp(g->args.items[0], jobq_queue_connection(worker->queue)) == 0)
             return 0;
@@ -36,7 +36,7 @@ static int work_dsn(jobq__cli *cli, const char **dsn_out)
 /* --json and --quiet are short for --output. */
 static int work_output(jobq__cli *cli)
 {
-    const jobq__given *g = &cli->given;
+    const jobq__given *g = &cli->parsed;
     const char *output = g->json ? "json" : "quiet";
 
     if (!g->json && !g->quiet)
@@ -46,19 +46,20 @@ static int work_output(jobq__cli *cli)
     return jobq_conf_set(cli->conf, "output", output, strlen(output)) < 0 ? jobq__cli_fail(cli) : 0;
 }
 
-/* The first option of work is the front end's: needed, unless the worker is there already. */
+/* The binding's source option (--exec, --bootstrap or --app) is required, unless the application
+ * supplied a worker. In that case it is rejected. */
 static int check_source(const jobq__cli *cli)
 {
-    const bool ready = cli->front.ready_worker != NULL, given = cli->given.source != NULL;
+    const bool ready = cli->binding.ready_worker != NULL, given = cli->parsed.source != NULL;
     jobq__option_view source;
 
-    if (!cli->front.source_option || ready != given)
+    if (!cli->binding.source_option || ready != given)
         return 0;
-    jobq__option_at(&cli->front, cli->command, 0, &source);
+    jobq__option_at(&cli->binding, cli->command, 0, &source);
     if (ready)
         return jobq__cli_usage(cli, "--%s cannot be given here: the program has made its worker",
                                source.name);
-    return jobq__cli_usage(cli, "work needs --%s=%s%s", source.name, source.meta,
+    return jobq__cli_usage(cli, "work needs --%s=%s%s", source.name, source.placeholder,
                            strcmp(source.name, "exec") ? ""
                                                        : "; handlers in PHP: php artisan work, in "
                                                          "Python: python -m jobqueue work --app");
@@ -66,12 +67,12 @@ static int check_source(const jobq__cli *cli)
 
 int jobq__cmd_work(jobq__cli *cli)
 {
-    const jobq_console *front = &cli->front;
-    const jobq__given *g = &cli->given;
+    const jobq_console *binding = &cli->binding;
+    const jobq__given *g = &cli->parsed;
     const char *dsn = NULL;
     int code;
 
-    if (!front->work)
+    if (!binding->work)
         return jobq__cli_usage(cli, "%s cannot run jobs", cli->program);
     code = check_source(cli);
     if (code == 0)
@@ -86,15 +87,16 @@ int jobq__cmd_work(jobq__cli *cli)
         return jobq__reload_run(cli);
     cli->conf->check_queue_names = g->queues.count > 0;
     fflush(stdout);
-    code = front->work(front->payload, g->source, dsn, g->queues.items, g->queues.count, cli->conf);
+    code = binding->work(binding->payload, g->source, dsn, g->queues.items, g->queues.count,
+                         cli->conf);
     if (code == JOBQ_ECALLBACK)
-        return JOBQ__EXIT_FAILED; /* the front end's own error: it passes that up */
+        return JOBQ__EXIT_FAILED; /* the binding reports its own error */
     return code < 0 ? jobq__cli_fail(cli) : code;
 }
 
 /* ---- migrate, ping --------------------------------------------------------------------------- */
 
-static void begin_answer(const jobq__cli *cli, jobq__json *j)
+static void begin_store_json(const jobq__cli *cli, jobq__json *j)
 {
     jobq__json_begin(j, stdout);
     jobq__json_open(j, NULL, '{');
@@ -103,7 +105,7 @@ static void begin_answer(const jobq__cli *cli, jobq__json *j)
     jobq__json_string(j, "dsn", jobq_queue_dsn(cli->queue));
 }
 
-static const char *shown_dsn(jobq__cli *cli)
+static const char *display_dsn(jobq__cli *cli)
 {
     const char *dsn = jobq_queue_dsn(cli->queue);
 
@@ -119,13 +121,13 @@ int jobq__cmd_migrate(jobq__cli *cli)
         return code;
     if (jobq_queue_migrate(cli->queue) < 0)
         return jobq__cli_fail(cli);
-    if (cli->given.json && !cli->given.quiet) {
-        begin_answer(cli, &j);
+    if (cli->parsed.json && !cli->parsed.quiet) {
+        begin_store_json(cli, &j);
         jobq__json_bool(&j, "migrated", true);
         jobq__json_close(&j, '}');
     }
     if (jobq__cli_speaks(cli))
-        printf("%s: the schema is up to date\n", shown_dsn(cli));
+        printf("%s: the schema is up to date\n", display_dsn(cli));
     return JOBQ__EXIT_OK;
 }
 
@@ -140,13 +142,13 @@ int jobq__cmd_ping(jobq__cli *cli)
     us = jobq_queue_ping(cli->queue);
     if (us < 0)
         return jobq__cli_fail(cli);
-    if (cli->given.json && !cli->given.quiet) {
-        begin_answer(cli, &j);
+    if (cli->parsed.json && !cli->parsed.quiet) {
+        begin_store_json(cli, &j);
         jobq__json_real(&j, "milliseconds", (double)us / 1000);
         jobq__json_close(&j, '}');
     }
     if (jobq__cli_speaks(cli))
-        printf("%s: %lld.%03lld ms\n", shown_dsn(cli), (long long)(us / 1000),
+        printf("%s: %lld.%03lld ms\n", display_dsn(cli), (long long)(us / 1000),
                (long long)(us % 1000));
     return JOBQ__EXIT_OK;
 }

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * top: queues and workers on a terminal, drawn anew all the time, with keys to pause, retry and
- * quit.
+ * The top command: an interactive terminal view of queues and workers.
  */
 #include <errno.h>
 #include <jobqueue/control.h>
@@ -18,21 +17,22 @@
 #include "util/clock.h"
 #include "util/str.h"
 
-enum { EVERY_MS = 1000, HEAD_LINES = 3, LEAST_LINES = 8, CTRL_C = 3 };
+enum { REFRESH_MS = 1000, HEAD_LINES = 3, MIN_LINES = 8, CTRL_C = 3 };
 
 typedef struct {
     jobq__cli *cli;
     char **names; /* queues, sorted */
-    size_t count, chosen;
+    size_t count, selected;
     int signals, height;
-    bool over, asking; /* to be sure of a retry */
-    char message[256]; /* what the last key did */
+    bool stop, confirming; /* `confirming` is set while the retry prompt is shown */
+    char message[256];     /* status line */
 } top;
 
 /* ---- the terminal ---------------------------------------------------------------------------- */
 
-/* Keys come one by one and unseen, Ctrl-C among them, so that the terminal is always put back. */
-static bool enter(struct termios *before)
+/* Disables line buffering and echo. Ctrl-C is read as a key, so that the terminal is always
+ * restored on exit. */
+static bool enter_raw_mode(struct termios *before)
 {
     struct termios raw;
 
@@ -42,11 +42,11 @@ static bool enter(struct termios *before)
     raw.c_lflag &= (tcflag_t) ~(ICANON | ECHO | ISIG);
     raw.c_cc[VMIN] = 0;
     raw.c_cc[VTIME] = 0;
-    fputs("\033[?1049h\033[?25l", stdout); /* a screen of its own, no cursor */
+    fputs("\033[?1049h\033[?25l", stdout); /* alternate screen, hide cursor */
     return tcsetattr(STDIN_FILENO, TCSADRAIN, &raw) == 0;
 }
 
-static void leave(const struct termios *before)
+static void restore_terminal(const struct termios *before)
 {
     fputs("\033[?25h\033[?1049l", stdout);
     fflush(stdout);
@@ -57,12 +57,12 @@ static int measure_height(void)
 {
     struct winsize size;
 
-    return ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_row > LEAST_LINES ? size.ws_row
-                                                                                     : LEAST_LINES;
+    return ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_row > MIN_LINES ? size.ws_row
+                                                                                   : MIN_LINES;
 }
 
 JOBQ_PRINTF(2, 3)
-static void say(top *t, const char *fmt, ...)
+static void set_status(top *t, const char *fmt, ...)
 {
     char text[sizeof(t->message)];
     va_list args;
@@ -73,12 +73,12 @@ static void say(top *t, const char *fmt, ...)
     jobq__str_one_line(t->message, sizeof(t->message), text, strlen(text));
 }
 
-static void say_error(top *t)
+static void set_error_status(top *t)
 {
-    say(t, "error: %s", jobq_error_message(jobq_error_last()));
+    set_status(t, "error: %s", jobq_error_message(jobq_error_last()));
 }
 
-/* ---- one look -------------------------------------------------------------------------------- */
+/* ---- drawing --------------------------------------------------------------------------------- */
 
 static bool read_names(top *t)
 {
@@ -86,56 +86,56 @@ static bool read_names(top *t)
     size_t count;
 
     if (jobq_queue_names(t->cli->queue, &names, &count) < 0) {
-        say_error(t);
+        set_error_status(t);
         return false;
     }
     jobq_names_free(t->names, t->count);
     t->names = names;
     t->count = count;
-    if (t->chosen >= count)
-        t->chosen = count ? count - 1 : 0;
+    if (t->selected >= count)
+        t->selected = count ? count - 1 : 0;
     return true;
 }
 
-static const char *paused_word(const jobq__pauses *pauses, const char *queue)
+static const char *format_paused(const jobq__pauses *pauses, const char *queue)
 {
     return jobq__pauses_have(pauses, queue) ? "yes" : "no";
 }
 
-/* The chosen one is among the lines that fit. */
-static size_t first_shown(const top *t, size_t lines)
+/* Scrolls so that the selected queue is visible. */
+static size_t first_visible(const top *t, size_t lines)
 {
-    return t->chosen >= lines ? t->chosen - lines + 1 : 0;
+    return t->selected >= lines ? t->selected - lines + 1 : 0;
 }
 
 static bool draw_queues(top *t, const jobq__pauses *pauses, size_t lines)
 {
     static const jobq_stat stats[] = {JOBQ_STAT_READY, JOBQ_STAT_DELAYED, JOBQ_STAT_RESERVED,
                                       JOBQ_STAT_DEAD};
-    const size_t first = first_shown(t, lines);
+    const size_t first = first_visible(t, lines);
     int64_t values[JOBQ_STATS], oldest;
-    bool fine = true;
+    bool ok = true;
     jobq__table table;
 
     jobq__table_begin(&table, t->cli, " ", "QUEUE", ">READY", ">DELAYED", ">RESERVED", ">DEAD",
                       ">CAPACITY", ">OLDEST", "PAUSED", (char *)NULL);
-    for (size_t i = first; fine && i < t->count && i < first + lines; i++) {
-        fine = jobq_queue_stats(t->cli->queue, t->names[i], strlen(t->names[i]), values) >= 0;
-        if (!fine)
+    for (size_t i = first; ok && i < t->count && i < first + lines; i++) {
+        ok = jobq_queue_stats(t->cli->queue, t->names[i], strlen(t->names[i]), values) >= 0;
+        if (!ok)
             break;
         oldest = values[JOBQ_STAT_OLDEST_READY_AGE_MS];
-        jobq__table_add(&table, i == t->chosen ? ">" : " ");
+        jobq__table_add(&table, i == t->selected ? ">" : " ");
         jobq__table_add(&table, jobq__cli_clean(t->cli, t->names[i], strlen(t->names[i])));
         for (size_t k = 0; k < sizeof(stats) / sizeof(stats[0]); k++)
             jobq__table_addf(&table, "%lld", (long long)values[stats[k]]);
         jobq__table_add(&table, jobq__cli_limit(t->cli, values[JOBQ_STAT_CAPACITY]));
         jobq__table_add(&table, oldest < 0 ? "-" : jobq__cli_span(t->cli, oldest));
-        jobq__table_add(&table, paused_word(pauses, t->names[i]));
+        jobq__table_add(&table, format_paused(pauses, t->names[i]));
     }
-    if (!fine)
-        say_error(t);
+    if (!ok)
+        set_error_status(t);
     jobq__table_end(&table);
-    return fine;
+    return ok;
 }
 
 static bool draw_workers(top *t, size_t lines)
@@ -146,7 +146,7 @@ static bool draw_workers(top *t, size_t lines)
     jobq__table table;
 
     if (jobq_queue_workers(t->cli->queue, &w) < 0) {
-        say_error(t);
+        set_error_status(t);
         return false;
     }
     jobq__table_begin(&table, t->cli, ">PROCESSES", ">RUNNING", ">HELD", "STARTED", "WORKER",
@@ -166,45 +166,45 @@ static bool draw_workers(top *t, size_t lines)
     return true;
 }
 
-/* Two thirds of the lines are for queues at most; what they leave is for workers. */
+/* Queues use up to two thirds of the rows, and workers use the rest. */
 static void draw_all(top *t)
 {
-    const size_t room = (size_t)t->height - HEAD_LINES - 4, most = room * 2 / 3;
+    const size_t available = (size_t)t->height - HEAD_LINES - 4, max_queues = available * 2 / 3;
     jobq__pauses pauses;
     size_t shown;
 
     if (!read_names(t))
         return;
     if (jobq__pauses_ask(t->cli, &pauses) == 0) {
-        shown = t->count < most ? t->count : most;
+        shown = t->count < max_queues ? t->count : max_queues;
         if (draw_queues(t, &pauses, shown ? shown : 1))
-            draw_workers(t, room - shown);
+            draw_workers(t, available - shown);
     } else {
-        say_error(t);
+        set_error_status(t);
     }
     jobq__pauses_free(&pauses);
 }
 
 static void draw(top *t)
 {
-    const jobq__arena kept = t->cli->arena;
+    const jobq__arena saved = t->cli->arena;
 
     t->cli->arena = (jobq__arena){0};
-    jobq__terminal_look(&t->cli->terminal, t->cli->given.no_color);
+    jobq__terminal_look(&t->cli->terminal, t->cli->parsed.no_color);
     t->height = measure_height();
     printf("\033[H\033[J%s  %s\n", jobq__cli_time(t->cli, jobq__clock_wall_ms()),
-           jobq__cli_clean(t->cli, t->cli->shown_dsn, strlen(t->cli->shown_dsn)));
+           jobq__cli_clean(t->cli, t->cli->display_dsn, strlen(t->cli->display_dsn)));
     puts("up, down: choose   p: pause or resume   a: all queues   r: retry its dead   q: quit\n");
     draw_all(t);
     printf("\033[%d;1H%s", t->height, t->message);
     fflush(stdout);
     jobq__arena_free(&t->cli->arena);
-    t->cli->arena = kept;
+    t->cli->arena = saved;
 }
 
 /* ---- keys ------------------------------------------------------------------------------------ */
 
-/* queue NULL: all. Pauses what is not paused in its own right, and the other way round. */
+/* Toggles the queue's own pause, or the global pause if `queue` is NULL. */
 static void toggle_pause(top *t, const char *queue)
 {
     const size_t n = queue ? strlen(queue) : 0;
@@ -218,9 +218,9 @@ static void toggle_pause(top *t, const char *queue)
         rc = paused ? jobq_queue_resume(t->cli->queue, queue, n)
                     : jobq_queue_pause(t->cli->queue, queue, n, 0);
     if (rc < 0)
-        say_error(t);
+        set_error_status(t);
     else
-        say(t, "%s: %s", queue ? queue : "all queues", paused ? "resumed" : "paused");
+        set_status(t, "%s: %s", queue ? queue : "all queues", paused ? "resumed" : "paused");
 }
 
 static void retry_dead(top *t, const char *queue)
@@ -231,37 +231,37 @@ static void retry_dead(top *t, const char *queue)
         jobq_queue_mend(t->cli->queue, JOBQ_DEAD_RETRY, &filter, false, &skipped, NULL, NULL);
 
     if (done < 0)
-        say_error(t);
+        set_error_status(t);
     else
-        say(t, "%s: %lld retried, %lld skipped (unique key held, or retention over)", queue,
-            (long long)done, (long long)skipped);
+        set_status(t, "%s: %lld retried, %lld skipped (unique key held, or retention over)", queue,
+                   (long long)done, (long long)skipped);
 }
 
-static void take_answer(top *t, char key)
+static void handle_confirmation(top *t, char key)
 {
-    t->asking = false;
+    t->confirming = false;
     if (key == 'y' || key == 'Y')
-        retry_dead(t, t->names[t->chosen]);
+        retry_dead(t, t->names[t->selected]);
     else
-        say(t, "nothing was retried");
+        set_status(t, "nothing was retried");
 }
 
 static void quit(top *t, const char *queue)
 {
     (void)queue;
-    t->over = true;
+    t->stop = true;
 }
 
-static void choose_above(top *t, const char *queue)
+static void select_previous(top *t, const char *queue)
 {
     (void)queue;
-    t->chosen -= t->chosen > 0;
+    t->selected -= t->selected > 0;
 }
 
-static void choose_below(top *t, const char *queue)
+static void select_next(top *t, const char *queue)
 {
     (void)queue;
-    t->chosen += t->chosen + 1 < t->count;
+    t->selected += t->selected + 1 < t->count;
 }
 
 static void pause_all(top *t, const char *queue)
@@ -270,86 +270,87 @@ static void pause_all(top *t, const char *queue)
     toggle_pause(t, NULL);
 }
 
-static void ask_for_retry(top *t, const char *queue)
+static void prompt_retry(top *t, const char *queue)
 {
-    t->asking = true;
-    say(t, "Retry all dead jobs of %s? [y/N]", queue);
+    t->confirming = true;
+    set_status(t, "Retry all dead jobs of %s? [y/N]", queue);
 }
 
 static const struct {
     char key;
     bool needs_queue;
-    void (*press)(top *t, const char *queue);
-} presses[] = {{'q', false, quit},         {CTRL_C, false, quit},     {'k', false, choose_above},
-               {'j', false, choose_below}, {'p', true, toggle_pause}, {'a', false, pause_all},
-               {'r', true, ask_for_retry}};
+    void (*action)(top *t, const char *queue);
+} key_bindings[] = {
+    {'q', false, quit},        {CTRL_C, false, quit},     {'k', false, select_previous},
+    {'j', false, select_next}, {'p', true, toggle_pause}, {'a', false, pause_all},
+    {'r', true, prompt_retry}};
 
-static void take_key(top *t, char key)
+static void handle_key(top *t, char key)
 {
-    const char *queue = t->chosen < t->count ? t->names[t->chosen] : NULL;
+    const char *queue = t->selected < t->count ? t->names[t->selected] : NULL;
 
     t->message[0] = '\0';
-    if (t->asking && queue && key != CTRL_C) {
-        take_answer(t, key);
+    if (t->confirming && queue && key != CTRL_C) {
+        handle_confirmation(t, key);
         return;
     }
-    for (size_t i = 0; i < sizeof(presses) / sizeof(presses[0]); i++)
-        if (presses[i].key == key && (queue || !presses[i].needs_queue))
-            presses[i].press(t, queue);
+    for (size_t i = 0; i < sizeof(key_bindings) / sizeof(key_bindings[0]); i++)
+        if (key_bindings[i].key == key && (queue || !key_bindings[i].needs_queue))
+            key_bindings[i].action(t, queue);
 }
 
-/* Arrow keys are three bytes. A terminal that is gone ends it. */
-static void take_keys(top *t)
+/* Arrow keys arrive as three-byte escape sequences. */
+static void read_keys(top *t)
 {
     char keys[64];
     const ssize_t n = read(STDIN_FILENO, keys, sizeof(keys));
 
-    for (ssize_t i = 0; i < n && !t->over; i++) {
+    for (ssize_t i = 0; i < n && !t->stop; i++) {
         if (keys[i] == '\033' && i + 2 < n && (keys[i + 1] == '[' || keys[i + 1] == 'O')) {
             i += 2;
-            take_key(t, keys[i] == 'A' ? 'k' : keys[i] == 'B' ? 'j' : ' ');
+            handle_key(t, keys[i] == 'A' ? 'k' : keys[i] == 'B' ? 'j' : ' ');
         } else {
-            take_key(t, keys[i]);
+            handle_key(t, keys[i]);
         }
     }
 }
 
-/* ---- the view -------------------------------------------------------------------------------- */
+/* ---- event loop ------------------------------------------------------------------------------ */
 
 static int open_signals(sigset_t *before)
 {
-    static const int ends[] = {SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGWINCH};
+    static const int handled[] = {SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGWINCH};
     sigset_t set;
 
     sigemptyset(&set);
-    for (size_t i = 0; i < sizeof(ends) / sizeof(ends[0]); i++)
-        sigaddset(&set, ends[i]);
+    for (size_t i = 0; i < sizeof(handled) / sizeof(handled[0]); i++)
+        sigaddset(&set, handled[i]);
     pthread_sigmask(SIG_BLOCK, &set, before);
     return signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
 }
 
-static void wait_for_news(top *t, int64_t ms)
+static void wait_for_input(top *t, int64_t ms)
 {
     struct pollfd fds[] = {{t->signals, POLLIN, 0}, {STDIN_FILENO, POLLIN, 0}};
     struct signalfd_siginfo info;
 
     if (poll(fds, 2, (int)ms) < 0 && errno != EINTR)
-        t->over = true;
+        t->stop = true;
     while (read(t->signals, &info, sizeof(info)) == sizeof(info))
-        t->over = t->over || info.ssi_signo != SIGWINCH; /* that one: only draw anew */
+        t->stop = t->stop || info.ssi_signo != SIGWINCH; /* a resize only redraws */
     if (fds[1].revents & POLLIN)
-        take_keys(t);
+        read_keys(t);
     else if (fds[1].revents)
-        t->over = true;
+        t->stop = true;
 }
 
-static void live(top *t)
+static void run_loop(top *t)
 {
-    const int64_t every_ms = t->cli->given.watch_ms ? t->cli->given.watch_ms : EVERY_MS;
+    const int64_t refresh_ms = t->cli->parsed.watch_ms ? t->cli->parsed.watch_ms : REFRESH_MS;
 
-    while (!t->over && !ferror(stdout)) {
+    while (!t->stop && !ferror(stdout)) {
         draw(t);
-        wait_for_news(t, every_ms);
+        wait_for_input(t, refresh_ms);
     }
 }
 
@@ -360,19 +361,19 @@ int jobq__cmd_top(jobq__cli *cli)
     sigset_t mask;
     int code;
 
-    if (cli->given.json || cli->given.quiet)
+    if (cli->parsed.json || cli->parsed.quiet)
         return jobq__cli_usage(cli, "top is for people: \"stats --watch\" has --json");
     if (!cli->terminal.out || isatty(STDIN_FILENO) != 1)
         return jobq__cli_usage(cli, "top needs a terminal: elsewhere use \"stats --watch\"");
     code = jobq__cli_open(cli);
     if (code)
         return code;
-    if (jobq_queue_ping(cli->queue) < 0) /* one that is not there in the first place is the end */
+    if (jobq_queue_ping(cli->queue) < 0) /* fail early if the store is unreachable */
         return jobq__cli_fail(cli);
     t.signals = open_signals(&mask);
-    if (enter(&before))
-        live(&t);
-    leave(&before);
+    if (enter_raw_mode(&before))
+        run_loop(&t);
+    restore_terminal(&before);
     if (t.signals >= 0)
         close(t.signals);
     pthread_sigmask(SIG_SETMASK, &mask, NULL);

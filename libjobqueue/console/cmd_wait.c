@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * wait: for the end of a job (rule N7), and its result on standard output.
+ * The wait command: waits for a job to finish and prints its result.
  */
 #include <string.h>
 
 #include "console/console.h"
 
-#define FOR_EVER_MS (INT64_C(315619200) * 1000)
+#define FOREVER_MS (INT64_C(315619200) * 1000)
 
-/* "null" for a job without one. False: it cannot be shown, which is said. */
+/* Prints "null" if the job has no result. Reports an unreadable result and returns false. */
 static bool print_result(jobq__cli *cli, const jobq_info *info)
 {
     const char *problem;
@@ -19,7 +19,7 @@ static bool print_result(jobq__cli *cli, const jobq_info *info)
         jobq__cli_error(cli, "the job is done, but its result cannot be shown: %s", problem);
         return false;
     }
-    if (!cli->given.quiet) {
+    if (!cli->parsed.quiet) {
         jobq__json_print_clean(stdout, text ? text : "null", text ? n : 4);
         putchar('\n');
     }
@@ -31,8 +31,8 @@ static int print_job(jobq__cli *cli, const jobq_info *info, int rc)
 {
     jobq__json j;
 
-    if (cli->given.json) {
-        if (!cli->given.quiet) {
+    if (cli->parsed.json) {
+        if (!cli->parsed.quiet) {
             jobq__json_begin(&j, stdout);
             jobq__job_json(cli, &j, NULL, info);
         }
@@ -43,8 +43,8 @@ static int print_job(jobq__cli *cli, const jobq_info *info, int rc)
     return print_result(cli, info) ? JOBQ__EXIT_OK : JOBQ__EXIT_FAILED;
 }
 
-/* Dead: why, as its last attempt said it. */
-static void say_dead(jobq__cli *cli, const jobq_info *info)
+/* Prints why the job is dead, including its last error. */
+static void report_dead(jobq__cli *cli, const jobq_info *info)
 {
     const char *class_name = NULL, *message = NULL;
     const char *id = jobq__job_text(cli, info, JOBQ_INFO_ID),
@@ -59,18 +59,19 @@ static void say_dead(jobq__cli *cli, const jobq_info *info)
 
 int jobq__cmd_wait(jobq__cli *cli)
 {
-    const char *id = cli->given.args.items[0];
-    const int64_t given_ms = cli->given.wait_ms;
+    const char *id = cli->parsed.args.items[0];
+    const int64_t timeout_ms = cli->parsed.wait_ms;
     jobq_info *info = NULL;
     int rc, code = jobq__cli_open(cli);
 
     if (code)
         return code;
-    rc = jobq_queue_wait(cli->queue, id, strlen(id), given_ms < 0 ? FOR_EVER_MS : given_ms, &info);
+    rc = jobq_queue_wait(cli->queue, id, strlen(id), timeout_ms < 0 ? FOREVER_MS : timeout_ms,
+                         &info);
     if (rc < 0 && !info)
         return jobq__cli_fail(cli);
     if (rc < 0)
-        say_dead(cli, info);
+        report_dead(cli, info);
     code = print_job(cli, info, rc);
     jobq_info_free(info);
     return code;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Who works on the store (rule N4), and whether they keep up: workers, monitor.
+ * The workers command lists live workers. The monitor command checks queues against thresholds.
  */
 #include <string.h>
 
@@ -9,9 +9,10 @@
 
 /* ---- workers --------------------------------------------------------------------------------- */
 
-typedef const char *(*line_at)(const jobq_workers *workers, size_t i, size_t k);
+typedef const char *(*item_getter)(const jobq_workers *workers, size_t i, size_t k);
 
-static void put_lines(jobq__json *j, const char *key, const jobq_workers *w, size_t i, line_at at)
+static void put_list(jobq__json *j, const char *key, const jobq_workers *w, size_t i,
+                     item_getter at)
 {
     const char *text;
 
@@ -21,7 +22,7 @@ static void put_lines(jobq__json *j, const char *key, const jobq_workers *w, siz
     jobq__json_close(j, ']');
 }
 
-/* Those of its queues that are paused. */
+/* Lists the worker's queues that are paused. */
 static void put_paused(jobq__json *j, const jobq_workers *w, size_t i, const jobq__pauses *pauses)
 {
     const char *queue;
@@ -40,8 +41,8 @@ static void put_worker(jobq__json *j, const jobq_workers *w, size_t i, const job
     jobq__json_string(j, "host", jobq_workers_text(w, i, JOBQ_WORKERS_HOST));
     jobq__json_string(j, "name", jobq_workers_text(w, i, JOBQ_WORKERS_LABEL));
     jobq__json_int(j, "pid", jobq_workers_number(w, i, JOBQ_WORKERS_PID));
-    put_lines(j, "queues", w, i, jobq_workers_queue);
-    put_lines(j, "names", w, i, jobq_workers_name);
+    put_list(j, "queues", w, i, jobq_workers_queue);
+    put_list(j, "names", w, i, jobq_workers_name);
     jobq__json_int(j, "processes", jobq_workers_number(w, i, JOBQ_WORKERS_PROCESSES));
     jobq__json_time(j, "started_at", jobq_workers_number(w, i, JOBQ_WORKERS_STARTED_AT_MS));
     jobq__json_time(j, "alive_until", jobq_workers_number(w, i, JOBQ_WORKERS_ALIVE_UNTIL_MS));
@@ -65,9 +66,10 @@ static void print_workers_json(const jobq_workers *w, const jobq__pauses *pauses
     jobq__json_close(&j, '}');
 }
 
-/* "high, default (paused)"; "-" when there is none. pauses NULL: no queues. */
-static const char *join(jobq__cli *cli, const jobq_workers *w, size_t i, line_at at,
-                        const jobq__pauses *pauses)
+/* Formats a list such as "high, default (paused)", or "-" if it is empty. `pauses` is NULL if the
+ * items are not queues. */
+static const char *format_list(jobq__cli *cli, const jobq_workers *w, size_t i, item_getter at,
+                               const jobq__pauses *pauses)
 {
     jobq__buf all = {0};
     const char *text;
@@ -80,8 +82,8 @@ static const char *join(jobq__cli *cli, const jobq_workers *w, size_t i, line_at
     return text;
 }
 
-static const char *text_of(jobq__cli *cli, const jobq_workers *w, size_t i,
-                           jobq_workers_text_field which)
+static const char *format_field(jobq__cli *cli, const jobq_workers *w, size_t i,
+                                jobq_workers_text_field which)
 {
     const char *text = jobq_workers_text(w, i, which);
 
@@ -89,12 +91,12 @@ static const char *text_of(jobq__cli *cli, const jobq_workers *w, size_t i,
 }
 
 /* "host", or "host (name)" */
-static const char *host_of(jobq__cli *cli, const jobq_workers *w, size_t i)
+static const char *format_host(jobq__cli *cli, const jobq_workers *w, size_t i)
 {
-    const char *host = text_of(cli, w, i, JOBQ_WORKERS_HOST);
+    const char *host = format_field(cli, w, i, JOBQ_WORKERS_HOST);
 
     return jobq_workers_text(w, i, JOBQ_WORKERS_LABEL)
-               ? jobq__cli_format(cli, "%s (%s)", host, text_of(cli, w, i, JOBQ_WORKERS_LABEL))
+               ? jobq__cli_format(cli, "%s (%s)", host, format_field(cli, w, i, JOBQ_WORKERS_LABEL))
                : host;
 }
 
@@ -107,15 +109,15 @@ static void print_workers(jobq__cli *cli, const jobq_workers *w, const jobq__pau
     jobq__table_begin(&t, cli, "ID", "HOST", ">PID", ">PROCESSES", ">RUNNING", ">HELD", "STARTED",
                       "QUEUES", "NAMES", (char *)NULL);
     for (size_t i = 0; i < jobq_workers_count(w); i++) {
-        jobq__table_add(&t, text_of(cli, w, i, JOBQ_WORKERS_ID));
-        jobq__table_add(&t, host_of(cli, w, i));
+        jobq__table_add(&t, format_field(cli, w, i, JOBQ_WORKERS_ID));
+        jobq__table_add(&t, format_host(cli, w, i));
         jobq__table_addf(&t, "%lld", (long long)jobq_workers_number(w, i, JOBQ_WORKERS_PID));
         for (size_t k = 0; k < sizeof(numbers) / sizeof(numbers[0]); k++)
             jobq__table_addf(&t, "%lld", (long long)jobq_workers_number(w, i, numbers[k]));
         jobq__table_add(&t,
                         jobq__cli_time(cli, jobq_workers_number(w, i, JOBQ_WORKERS_STARTED_AT_MS)));
-        jobq__table_add(&t, join(cli, w, i, jobq_workers_queue, pauses));
-        jobq__table_add(&t, join(cli, w, i, jobq_workers_name, NULL));
+        jobq__table_add(&t, format_list(cli, w, i, jobq_workers_queue, pauses));
+        jobq__table_add(&t, format_list(cli, w, i, jobq_workers_name, NULL));
     }
     jobq__table_end(&t);
 }
@@ -131,7 +133,7 @@ int jobq__cmd_workers(jobq__cli *cli)
     if (jobq_queue_workers(cli->queue, &w) < 0)
         return jobq__cli_fail(cli);
     code = jobq_workers_count(w) ? jobq__pauses_read(cli, &pauses) : 0;
-    if (code == 0 && cli->given.json && !cli->given.quiet)
+    if (code == 0 && cli->parsed.json && !cli->parsed.quiet)
         print_workers_json(w, &pauses);
     if (code == 0 && jobq__cli_speaks(cli) && jobq_workers_count(w))
         print_workers(cli, w, &pauses);
@@ -148,19 +150,19 @@ typedef struct {
     const char *queue;
     int64_t max; /* -1: none */
     int64_t values[JOBQ_STATS];
-    bool full, late;
-} watched;
+    bool over_max, over_age;
+} queue_check;
 
-/* "mail:100"; the last colon counts, since names may have colons of their own. */
-static int read_watched(jobq__cli *cli, const char *word, size_t n, watched *out)
+/* Parses "mail:100". Splits at the last colon, because queue names may contain colons. */
+static int parse_check(jobq__cli *cli, const char *arg, size_t n, queue_check *out)
 {
-    char *text = jobq__arena_copy(&cli->arena, word, n), *colon = text ? strrchr(text, ':') : NULL;
+    char *text = jobq__arena_copy(&cli->arena, arg, n), *colon = text ? strrchr(text, ':') : NULL;
 
     if (!text)
         return jobq__cli_usage(cli, "out of memory");
     out->queue = text;
     out->max = -1;
-    if (!colon && cli->given.max_age_ms < 0)
+    if (!colon && cli->parsed.max_age_ms < 0)
         return jobq__cli_usage(cli, "monitor: \"%s\" says no limit: %s:MAX, or --max-age", text,
                                *text ? text : "QUEUE");
     if (!colon)
@@ -174,7 +176,7 @@ static int read_watched(jobq__cli *cli, const char *word, size_t n, watched *out
     return 0;
 }
 
-static size_t count_watched(const jobq__words_given *args)
+static size_t count_checks(const jobq__words_given *args)
 {
     size_t n = 0;
 
@@ -186,16 +188,16 @@ static size_t count_watched(const jobq__words_given *args)
     return n;
 }
 
-static int read_all(jobq__cli *cli, watched *list)
+static int parse_checks(jobq__cli *cli, queue_check *list)
 {
-    const jobq__words_given *args = &cli->given.args;
+    const jobq__words_given *args = &cli->parsed.args;
     int code = 0;
 
     for (size_t i = 0; i < args->count; i++)
         for (const char *p = args->items[i]; code == 0;) {
             size_t n = strcspn(p, ",");
 
-            code = read_watched(cli, p, n, list++);
+            code = parse_check(cli, p, n, list++);
             p += n;
             if (*p++ == '\0')
                 break;
@@ -203,21 +205,22 @@ static int read_all(jobq__cli *cli, watched *list)
     return code;
 }
 
-static int judge_all(jobq__cli *cli, watched *list, size_t n)
+static int run_checks(jobq__cli *cli, queue_check *list, size_t n)
 {
     for (size_t i = 0; i < n; i++) {
-        watched *w = &list[i];
+        queue_check *w = &list[i];
 
         if (jobq_queue_stats(cli->queue, w->queue, strlen(w->queue), w->values) < 0)
             return jobq__cli_fail(cli);
-        w->full = w->max >= 0 && w->values[JOBQ_STAT_BACKLOG] > w->max;
-        w->late = cli->given.max_age_ms >= 0 &&
-                  w->values[JOBQ_STAT_OLDEST_READY_AGE_MS] > cli->given.max_age_ms;
+        w->over_max = w->max >= 0 && w->values[JOBQ_STAT_BACKLOG] > w->max;
+        w->over_age = cli->parsed.max_age_ms >= 0 &&
+                      w->values[JOBQ_STAT_OLDEST_READY_AGE_MS] > cli->parsed.max_age_ms;
     }
     return 0;
 }
 
-static void print_monitor_json(const jobq__cli *cli, const watched *list, size_t n, int64_t over)
+static void print_monitor_json(const jobq__cli *cli, const queue_check *list, size_t n,
+                               int64_t over)
 {
     jobq__json j;
 
@@ -242,12 +245,12 @@ static void print_monitor_json(const jobq__cli *cli, const watched *list, size_t
                             (double)v[JOBQ_STAT_OLDEST_READY_AGE_MS] / 1000);
         else
             jobq__json_null(&j, "oldest_ready_age");
-        if (cli->given.max_age_ms >= 0)
-            jobq__json_real(&j, "max_age", (double)cli->given.max_age_ms / 1000);
+        if (cli->parsed.max_age_ms >= 0)
+            jobq__json_real(&j, "max_age", (double)cli->parsed.max_age_ms / 1000);
         else
             jobq__json_null(&j, "max_age");
-        jobq__json_bool(&j, "over_max", list[i].full);
-        jobq__json_bool(&j, "over_age", list[i].late);
+        jobq__json_bool(&j, "over_max", list[i].over_max);
+        jobq__json_bool(&j, "over_age", list[i].over_age);
         jobq__json_bool(&j, "paused", v[JOBQ_STAT_PAUSED]);
         jobq__json_limit(&j, "capacity", v[JOBQ_STAT_CAPACITY]);
         jobq__json_close(&j, '}');
@@ -259,10 +262,10 @@ static void print_monitor_json(const jobq__cli *cli, const watched *list, size_t
 
 /* "mail: backlog 12 (3 ready, 4 delayed, 5 reserved) of at most 10: OVER; oldest ready 45 s of at
  * most 30 s: OVER" */
-static void print_watched(jobq__cli *cli, const watched *w)
+static void print_check(jobq__cli *cli, const queue_check *w)
 {
     const int64_t *v = w->values, age = v[JOBQ_STAT_OLDEST_READY_AGE_MS];
-    bool color = cli->terminal.color_out && (w->full || w->late);
+    bool color = cli->terminal.color_out && (w->over_max || w->over_age);
 
     printf("%s%s: backlog %lld (%lld ready, %lld delayed, %lld reserved)",
            jobq__terminal_style(color, JOBQ__STYLE_RED),
@@ -270,11 +273,11 @@ static void print_watched(jobq__cli *cli, const watched *w)
            (long long)v[JOBQ_STAT_READY], (long long)v[JOBQ_STAT_DELAYED],
            (long long)v[JOBQ_STAT_RESERVED]);
     if (w->max >= 0)
-        printf(" of at most %lld: %s", (long long)w->max, w->full ? "OVER" : "ok");
+        printf(" of at most %lld: %s", (long long)w->max, w->over_max ? "OVER" : "ok");
     printf("; oldest ready %s", age < 0 ? "none" : jobq__cli_span(cli, age));
-    if (cli->given.max_age_ms >= 0)
-        printf(" of at most %s: %s", jobq__cli_span(cli, cli->given.max_age_ms),
-               w->late ? "OVER" : "ok");
+    if (cli->parsed.max_age_ms >= 0)
+        printf(" of at most %s: %s", jobq__cli_span(cli, cli->parsed.max_age_ms),
+               w->over_age ? "OVER" : "ok");
     if (v[JOBQ_STAT_CAPACITY])
         printf("; %lld of a capacity of %lld",
                (long long)(v[JOBQ_STAT_BACKLOG] + v[JOBQ_STAT_DEAD]),
@@ -285,25 +288,25 @@ static void print_watched(jobq__cli *cli, const watched *w)
 
 int jobq__cmd_monitor(jobq__cli *cli)
 {
-    size_t n = count_watched(&cli->given.args);
-    watched *list = jobq__arena_alloc(&cli->arena, n * sizeof(*list));
+    size_t n = count_checks(&cli->parsed.args);
+    queue_check *list = jobq__arena_alloc(&cli->arena, n * sizeof(*list));
     int64_t over = 0;
     int code;
 
     if (!list)
         return jobq__cli_usage(cli, "out of memory");
-    code = read_all(cli, list);
+    code = parse_checks(cli, list);
     if (code == 0)
         code = jobq__cli_open(cli);
     if (code == 0)
-        code = judge_all(cli, list, n);
+        code = run_checks(cli, list, n);
     if (code)
         return code;
     for (size_t i = 0; i < n; i++)
-        over += list[i].full || list[i].late;
-    if (cli->given.json && !cli->given.quiet)
+        over += list[i].over_max || list[i].over_age;
+    if (cli->parsed.json && !cli->parsed.quiet)
         print_monitor_json(cli, list, n, over);
     for (size_t i = 0; i < n && jobq__cli_speaks(cli); i++)
-        print_watched(cli, &list[i]);
+        print_check(cli, &list[i]);
     return over ? JOBQ__EXIT_ALARM : JOBQ__EXIT_OK;
 }

@@ -1,43 +1,42 @@
 /* SPDX-License-Identifier: MIT
  *
- * Completion scripts for bash and zsh, from the command and option tables; tools/gen-completion
- * writes them to cli/completion/. They know words, not what is in a store: completing never
- * connects to one.
+ * Generates bash and zsh completion scripts from the command and option tables.
+ * tools/gen-completion writes them to cli/completion/. The scripts never connect to a store.
  */
 #include <string.h>
 
 #include "console/console.h"
 
-/* ---- words ----------------------------------------------------------------------------------- */
+/* ---- candidates ------------------------------------------------------------------------------ */
 
-/* Options whose values are words of a list. */
+/* Options with a fixed set of values. */
 static const struct {
-    const char *option, *words;
-} value_words[] = {{"state", "ready delayed reserved done dead"},
-                   {"reason",
-                    "attempts_exhausted timed_out crashed deadline_passed expired undecodable "
-                    "unknown_name unsupported_version failed_by_handler not_retryable cancelled "
-                    "released_too_often"},
-                   {"output", "auto jobs summary json quiet"},
-                   {"errors", "full class"},
-                   {"on-expire", "dead drop"}};
+    const char *option, *choices;
+} option_choices[] = {{"state", "ready delayed reserved done dead"},
+                      {"reason",
+                       "attempts_exhausted timed_out crashed deadline_passed expired undecodable "
+                       "unknown_name unsupported_version failed_by_handler not_retryable cancelled "
+                       "released_too_often"},
+                      {"output", "auto jobs summary json quiet"},
+                      {"errors", "full class"},
+                      {"on-expire", "dead drop"}};
 
-static const char *words_of(const jobq__option_view *o)
+static const char *find_choices(const jobq__option_view *o)
 {
-    for (size_t i = 0; i < sizeof(value_words) / sizeof(value_words[0]); i++)
-        if (strcmp(o->name, value_words[i].option) == 0)
-            return value_words[i].words;
+    for (size_t i = 0; i < sizeof(option_choices) / sizeof(option_choices[0]); i++)
+        if (strcmp(o->name, option_choices[i].option) == 0)
+            return option_choices[i].choices;
     return NULL;
 }
 
-/* The command's name and its other names, "stats|status"; "queue:" in front is left out. */
-static void print_names(const jobq__command *c, char between)
+/* Prints the name and aliases without the "queue:" prefix, such as "stats|status". */
+static void print_names(const jobq__command *c, char separator)
 {
     fputs(c->name, stdout);
     for (const char *p = c->aliases; p && *p; p += strspn(p, " ")) {
         size_t n = strcspn(p, " "), skip = strncmp(p, "queue:", 6) == 0 ? 6 : 0;
 
-        printf("%c%.*s", between, (int)(n - skip), p + skip);
+        printf("%c%.*s", separator, (int)(n - skip), p + skip);
         p += n;
     }
 }
@@ -80,12 +79,12 @@ static void print_lines(const char *const *lines)
         puts(*lines);
 }
 
-/* " --limit= --json"; of an optional value both forms. */
+/* Prints a list such as " --limit= --json". */
 static void print_bash_options(jobq__cli *cli, const jobq__command *c)
 {
     jobq__option_view o;
 
-    for (size_t i = 0; jobq__option_at(&cli->front, c, i, &o); i++)
+    for (size_t i = 0; jobq__option_at(&cli->binding, c, i, &o); i++)
         printf(" --%s%s", o.name, jobq__option_needs_value(&o) ? "=" : "");
 }
 
@@ -93,8 +92,8 @@ static void print_bash_values(jobq__cli *cli, const jobq__command *c)
 {
     jobq__option_view o;
 
-    for (size_t i = 0; jobq__option_at(&cli->front, c, i, &o); i++)
-        for (const char *p = words_of(&o); p && *p; p += strspn(p, " ")) {
+    for (size_t i = 0; jobq__option_at(&cli->binding, c, i, &o); i++)
+        for (const char *p = find_choices(&o); p && *p; p += strspn(p, " ")) {
             size_t n = strcspn(p, " ");
 
             printf(" --%s=%.*s", o.name, (int)n, p);
@@ -155,7 +154,7 @@ static const char *const zsh_middle[] = {
 
 static const char *const zsh_tail[] = {"    esac", "}", "", "_jobqueue \"$@\"", NULL};
 
-/* Inside single quotes; brackets and colons are the specification's own. */
+/* Escapes text for a single-quoted _arguments spec, where brackets and colons are special. */
 static void print_zsh_text(const char *text)
 {
     for (; *text; text++) {
@@ -170,15 +169,16 @@ static void print_zsh_text(const char *text)
 
 static void print_zsh_option(const jobq__option_view *o)
 {
-    const char *words = words_of(o);
+    const char *choices = find_choices(o);
 
-    printf("'--%s%s[", o->name, jobq__option_needs_value(o) ? "=" : *o->meta ? "=-" : "");
-    print_zsh_text(o->meaning);
+    printf("'--%s%s[", o->name, jobq__option_needs_value(o) ? "=" : *o->placeholder ? "=-" : "");
+    print_zsh_text(o->description);
     putchar(']');
-    if (*o->meta)
-        printf("%s:%s:%s", jobq__option_needs_value(o) ? "" : ":", o->name, words ? "(" : "_files");
-    if (*o->meta && words)
-        printf("%s)", words);
+    if (*o->placeholder)
+        printf("%s:%s:%s", jobq__option_needs_value(o) ? "" : ":", o->name,
+               choices ? "(" : "_files");
+    if (*o->placeholder && choices)
+        printf("%s)", choices);
     putchar('\'');
 }
 
@@ -186,7 +186,7 @@ static void print_zsh_options(jobq__cli *cli, const jobq__command *c, const char
 {
     jobq__option_view o;
 
-    for (size_t i = 0; jobq__option_at(&cli->front, c, i, &o); i++) {
+    for (size_t i = 0; jobq__option_at(&cli->binding, c, i, &o); i++) {
         fputs(lead, stdout);
         print_zsh_option(&o);
     }

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Inside of the command line: the command row, what was given, and the tools that commands print
- * with. main.c has the commands as a table, options.c the options; cmd_*.c does the work of one
- * family each.
+ * Internal interface of the command line: command definitions, parsed arguments and output helpers.
+ * main.c has the command table, options.c the option table, and cmd/ the commands themselves.
  */
 #ifndef JOBQ_CONSOLE_CONSOLE_H
 #define JOBQ_CONSOLE_CONSOLE_H
@@ -19,22 +18,22 @@ typedef struct jobq__cli jobq__cli;
 
 /* ---- commands -------------------------------------------------------------------------------- */
 
-/* Groups of options that a command takes (options.c has the rows). */
+/* Option groups that a command can accept. options.c assigns each option to a group. */
 enum {
-    JOBQ__ON_ALL = 1, /* dsn json quiet no-color help */
+    JOBQ__ON_ALL = 1, /* --dsn, --json, --quiet, --no-color, --help */
     JOBQ__ON_STATE = 2,
-    JOBQ__ON_PAGE = 4,   /* limit after */
-    JOBQ__ON_FILTER = 8, /* queue name reason older-than */
-    JOBQ__ON_MEND = 16,  /* all */
+    JOBQ__ON_PAGE = 4,   /* --limit, --after */
+    JOBQ__ON_FILTER = 8, /* --queue, --name, --reason, --older-than */
+    JOBQ__ON_MEND = 16,  /* --all, meaning all dead jobs */
     JOBQ__ON_CONTEXT = 32,
-    JOBQ__ON_WORK = 64,   /* queue=LIST daemon, and the front end's source */
-    JOBQ__ON_TEXTS = 128, /* hidden: what man page and completion are made from */
+    JOBQ__ON_WORK = 64,   /* --queue, --reload, --daemon and the source option */
+    JOBQ__ON_TEXTS = 128, /* --man and --completion, both hidden */
     JOBQ__ON_RAW = 256,
     JOBQ__ON_WATCH = 512,
     JOBQ__ON_AGE = 1024,
     JOBQ__ON_DRY = 2048,
     JOBQ__ON_HOURS = 4096,
-    JOBQ__ON_QUEUES = 8192, /* all, of queues */
+    JOBQ__ON_QUEUES = 8192, /* --all, meaning all queues */
     JOBQ__ON_TTL = 16384,
     JOBQ__ON_HARD = 32768,
     JOBQ__ON_FORCE = 65536,
@@ -44,25 +43,25 @@ enum {
     JOBQ__ON_AUDIT = 1048576
 };
 
-/* Of a store that is a file which is not there: made; made, and that is said; taken for empty;
- * refused. */
+/* What a command does if the store's file does not exist: create it silently, create it and print a
+ * notice, treat the store as empty, or fail. */
 enum { JOBQ__STORE_MAKES, JOBQ__STORE_SAYS, JOBQ__STORE_MAY_BE, JOBQ__STORE_MUST_BE };
 
 typedef struct {
-    const char *name, *aliases; /* aliases: blank-separated, may be NULL */
+    const char *name, *aliases; /* aliases are space-separated, or NULL */
     const char *arguments, *summary;
-    const char *more;           /* further sentences for its help, may be NULL */
-    unsigned options;           /* JOBQ__ON_* beside JOBQ__ON_ALL */
-    int scope;                  /* JOBQ_SCOPE_* whose options it takes, 0 = none */
-    int store;                  /* JOBQ__STORE_* */
-    int min_args, max_args;     /* max -1: any number */
-    const char *exits;          /* what its exit codes mean beside 1 and 2 in general */
-    int (*run)(jobq__cli *cli); /* the exit code */
+    const char *details;        /* additional help text, or NULL */
+    unsigned options;           /* JOBQ__OPTS_* in addition to JOBQ__OPTS_GLOBAL */
+    int scope;                  /* JOBQ_SCOPE_* of the library options it accepts, or 0 */
+    int store;                  /* JOBQ__IF_MISSING_* */
+    int min_args, max_args;     /* max_args is -1 for no limit */
+    const char *exits;          /* help text for the command's exit codes */
+    int (*run)(jobq__cli *cli); /* returns the exit code */
 } jobq__command;
 
 /* The i-th command, NULL past the end. */
 const jobq__command *jobq__command_at(size_t i);
-/* By name or alias ("queue:" in front is fine); NULL: unknown. */
+/* Finds a command by name or alias, with an optional "queue:" prefix. Returns NULL if unknown. */
 const jobq__command *jobq__command_find(const char *name);
 
 int jobq__cmd_work(jobq__cli *cli);
@@ -93,21 +92,21 @@ int jobq__cmd_config(jobq__cli *cli);
 int jobq__cmd_version(jobq__cli *cli);
 int jobq__cmd_help(jobq__cli *cli);
 
-/* ---- terminal.c ------------------------------------------------------------------------------ */
+/* ---- format/terminal.c ----------------------------------------------------------------------- */
 
 typedef struct {
-    bool out, err;             /* is it a terminal? */
-    bool color_out, color_err; /* may it be coloured? */
-    int width;                 /* of stdout's terminal, 0 = none or unknown */
+    bool out, err;             /* whether stdout and stderr are terminals */
+    bool color_out, color_err; /* whether colour is enabled on each */
+    int width;                 /* columns of stdout, or 0 if unknown */
 } jobq__terminal;
 
 typedef enum { JOBQ__STYLE_BOLD, JOBQ__STYLE_RED, JOBQ__STYLE_OFF } jobq__style;
 
 void jobq__terminal_look(jobq__terminal *t, bool no_color);
-/* The sequence, "" where colour is off. */
+/* Returns the ANSI escape sequence, or "" if `color` is false. */
 const char *jobq__terminal_style(bool color, jobq__style style);
 
-/* A bar on stderr while something long runs; silent where stderr is no terminal. */
+/* A progress bar on stderr. It is only drawn if stderr is a terminal. */
 typedef struct {
     const char *verb;
     int64_t total; /* 0 = unknown */
@@ -119,7 +118,7 @@ void jobq__progress_begin(jobq__progress *p, const jobq__cli *cli, const char *v
 void jobq__progress_show(jobq__progress *p, int64_t done);
 void jobq__progress_end(jobq__progress *p);
 
-/* ---- what was given, and the run of one command ---------------------------------------------- */
+/* ---- parsed arguments and state of one invocation -------------------------------------------- */
 
 typedef struct {
     const char **items;
@@ -129,7 +128,7 @@ typedef struct {
 typedef struct {
     const char *dsn, *queue, *name, *reason, *after, *source, *completion, *guard;
     jobq__words_given queues, contexts, guard_params, args;
-    int64_t limit, older_than_ms, max_age_ms; /* the last two -1: not given */
+    int64_t limit, older_than_ms, max_age_ms; /* the durations are -1 if not given */
     int64_t watch_ms;                         /* 0: not given */
     int64_t ttl_ms;                           /* 0: none */
     int64_t minutes;                          /* 0: not given */
@@ -138,105 +137,105 @@ typedef struct {
     bool json, quiet, no_color, help, all, dry_run, daemon, man, raw, hard, force, reload, audit;
 } jobq__given;
 
-/* The filter options; was any given? (cmd_mend.c) */
+/* Builds a filter from the options. Returns true if any filter option was given. */
 bool jobq__filter_make(const jobq__given *g, jobq_filter *out);
 
 struct jobq__cli {
-    jobq_console front;                 /* a copy; what an older front end does not know is zero */
-    const char *program, *program_file; /* for texts; argv[0] */
+    jobq_console binding;               /* copied; fields unknown to an older binding are zero */
+    const char *program, *program_file; /* display name and argv[0] */
     const jobq__command *command;
-    jobq__given given;
+    jobq__given parsed;
     jobq_conf *conf;   /* options of the command's scope, NULL when it has none */
-    jobq_queue *queue; /* jobq__cli_open */
-    bool queue_is_ours;
-    bool missing; /* the store is not there, `queue` an empty one in its place */
-    const char *shown_dsn;
+    jobq_queue *queue; /* set by jobq__cli_open */
+    bool owns_queue;
+    bool missing; /* the store does not exist, and `queue` is an empty substitute */
+    const char *display_dsn;
     jobq__terminal terminal;
-    jobq__arena arena; /* texts of this run */
+    jobq__arena arena; /* freed when the command returns */
 };
 
-/* Opens the store (connects to nothing yet), again if it is open; 0 or the exit code, with the
- * error printed. */
+/* Opens or reopens the queue handle without connecting. Returns 0, or prints an error and returns
+ * the exit code. */
 int jobq__cli_open(jobq__cli *cli);
-/* "error: ..." on stderr; returns JOBQ__EXIT_USAGE. */
+/* Prints "error: ..." to stderr and returns JOBQ__EXIT_USAGE. */
 int jobq__cli_usage(const jobq__cli *cli, const char *fmt, ...) JOBQ_PRINTF(2, 3);
-/* "error: ..." on stderr, nothing else. */
+/* Print "error: ..." or "note: ..." to stderr. --quiet suppresses notes. */
 void jobq__cli_error(const jobq__cli *cli, const char *fmt, ...) JOBQ_PRINTF(2, 3);
 void jobq__cli_note(const jobq__cli *cli, const char *fmt, ...) JOBQ_PRINTF(2, 3);
-/* Prints the thread's last error; returns the exit code that its kind asks for. */
+/* Prints the thread's last error and returns the corresponding exit code. */
 int jobq__cli_fail(const jobq__cli *cli);
 int jobq__exit_of(const jobq_error *err);
-/* The text made fit for one line of a terminal, in the run's arena; NULL becomes "". */
+/* Returns a single-line copy that is safe to print on a terminal, or "" for NULL. This function and
+ * the formatting functions below allocate in cli->arena. */
 const char *jobq__cli_clean(jobq__cli *cli, const char *p, size_t n);
-/* Local time for people ("2026-11-30 10:00:01"), "" for 0; in the run's arena. */
+/* Formats a timestamp as local time ("2026-11-30 10:00:01"). Returns "" for 0. */
 const char *jobq__cli_time(jobq__cli *cli, int64_t at_ms);
-/* "214 ms", "45 s", "12 min", "3 h", "2 d"; in the run's arena. */
+/* Formats a duration, such as "214 ms" or "12 min". */
 const char *jobq__cli_span(jobq__cli *cli, int64_t ms);
-/* "100", "-" for 0; in the run's arena. */
+/* Formats a limit. Returns "-" for 0, which means unlimited. */
 const char *jobq__cli_limit(jobq__cli *cli, int64_t n);
 const char *jobq__cli_format(jobq__cli *cli, const char *fmt, ...) JOBQ_PRINTF(2, 3);
-/* Should results be printed for people? */
+/* Returns true unless --json or --quiet was given. */
 bool jobq__cli_speaks(const jobq__cli *cli);
 
-/* ---- pauses.c -------------------------------------------------------------------------------- */
+/* ---- cmd/pauses.c ---------------------------------------------------------------------------- */
 
 typedef struct {
     struct jobq_batch *batch;
     const struct jobq_pause *first;
 } jobq__pauses;
 
-/* 0 or an error. To be freed in any case. */
+/* Fetches the active pauses. Returns 0 or an error code. Free `out` in both cases. */
 int jobq__pauses_ask(jobq__cli *cli, jobq__pauses *out);
-/* 0 or the exit code, with the error printed. */
+/* Like jobq__pauses_fetch, but prints the error and returns an exit code. */
 int jobq__pauses_read(jobq__cli *cli, jobq__pauses *out);
-/* Is the queue paused, alone or with all? */
+/* Whether the queue is paused, individually or by the global pause. */
 bool jobq__pauses_have(const jobq__pauses *pauses, const char *queue);
-/* In its own right; NULL: are all of them, with one pause? */
+/* Whether the queue is paused individually. A NULL queue tests for the global pause. */
 bool jobq__pauses_have_own(const jobq__pauses *pauses, const char *queue);
 void jobq__pauses_free(jobq__pauses *pauses);
 
 /* ---- options.c ------------------------------------------------------------------------------- */
 
-/* One option that a command takes, from either table. */
+/* A common description of console options and library options. */
 typedef struct {
-    char name[48]; /* kebab-case, without dashes */
-    char meta
-        [24]; /* what stands behind "=": "SECONDS"; "" = a flag; "[=SECONDS]" = may be left out */
-    const char *meaning;
-    const char *standard, *range; /* of the options table, else NULL */
-    const char *conf_name;        /* row of the options table, NULL: of the console */
-    const char *words;            /* what the value may be, separated by blanks; NULL: anything */
+    char name[48];        /* kebab-case, without dashes */
+    char placeholder[24]; /* "SECONDS"; "[=SECONDS]" if optional; "" for a flag */
+    const char *description;
+    const char *default_value, *range; /* NULL for console options */
+    const char *conf_name;             /* library option name; NULL for console options */
+    const char *words;                 /* space-separated valid values, or NULL */
     const struct jobq__cli_option *row;
-    bool everywhere, hidden;
+    bool global, hidden;
 } jobq__option_view;
 
-/* The i-th option that the command takes (NULL: those that stand before a command); false past the
- * end. */
-bool jobq__option_at(const jobq_console *front, const jobq__command *command, size_t i,
+/* Gets the command's i-th option, or the i-th global option if `command` is NULL. Returns false
+ * past the end. */
+bool jobq__option_at(const jobq_console *binding, const jobq__command *command, size_t i,
                      jobq__option_view *out);
-/* The same for the rows of the options table that belong to a scope. */
+/* Gets the i-th library option of a scope. Returns false past the end. */
 bool jobq__option_in_scope(int scope, size_t i, jobq__option_view *out);
-/* By its name; also the hidden ones. */
+/* Finds an option by name, including hidden options. */
 bool jobq__option_find(const jobq__cli *cli, const jobq__command *command, const char *name,
                        jobq__option_view *out);
-/* Must a value follow? */
 bool jobq__option_needs_value(const jobq__option_view *view);
-/* "--limit=N", "--watch[=SECONDS]", "--all" */
+/* Formats the option's syntax, such as "--limit=N", "--watch[=SECONDS]" or "--all". */
 void jobq__option_spell(const jobq__option_view *view, char *out, size_t size);
-/* Sets one of the console's own (value NULL: none was given): 0 or the exit code, with the error
- * printed. */
+/* Sets a console option. `value` is NULL if none was given. Returns 0, or prints an error and
+ * returns the exit code. */
 int jobq__option_apply(jobq__cli *cli, const jobq__option_view *view, const char *value);
-/* Appends a word to a list of the run; false: out of memory. */
-bool jobq__words_add(jobq__cli *cli, jobq__words_given *words, const char *word);
-/* The nearest command or NULL. */
+/* Appends a string without copying it. Returns false if out of memory. */
+bool jobq__words_add(jobq__cli *cli, jobq__words_given *list, const char *item);
+/* Suggests a command for a misspelled name. Returns NULL if none is similar. */
 const char *jobq__command_nearest(const char *name);
 
 /* ---- parse.c --------------------------------------------------------------------------------- */
 
-/* Fills command, given and conf; 0 or JOBQ__EXIT_USAGE with the error printed. */
+/* Sets cli->command, cli->parsed and cli->conf. Returns 0, or prints an error and returns
+ * JOBQ__EXIT_USAGE. */
 int jobq__options_parse(jobq__cli *cli, int argc, char *const *argv);
 
-/* ---- table.c --------------------------------------------------------------------------------- */
+/* ---- format/table.c -------------------------------------------------------------------------- */
 
 enum { JOBQ__TABLE_COLUMNS = 12 };
 
@@ -247,18 +246,18 @@ typedef struct {
         bool right;
         size_t width;
     } column[JOBQ__TABLE_COLUMNS];
-    jobq__buf text; /* cells, row by row, each with its NUL */
+    jobq__buf text; /* NUL-terminated cells in row order */
 } jobq__table;
 
-/* Titles are the arguments up to NULL; one that starts with '>' is set flush right. */
+/* Takes a NULL-terminated list of column titles. A leading '>' aligns the column to the right. */
 void jobq__table_begin(jobq__table *t, const jobq__cli *cli, ...);
-/* The next cell, left to right; text must be clean. */
+/* Appends the next cell. The caller must sanitize the text. */
 void jobq__table_add(jobq__table *t, const char *text);
 void jobq__table_addf(jobq__table *t, const char *fmt, ...) JOBQ_PRINTF(2, 3);
-/* Prints to stdout (on a terminal the last column is cut to fit) and frees. */
+/* Prints and frees the table. On a terminal, the last column is truncated to fit. */
 void jobq__table_end(jobq__table *t);
 
-/* ---- json.c: one document on stdout ---------------------------------------------------------- */
+/* ---- format/json.c --------------------------------------------------------------------------- */
 
 typedef struct {
     FILE *out;
@@ -269,7 +268,7 @@ typedef struct {
 /* The key is NULL inside lists and for the outermost value. */
 void jobq__json_begin(jobq__json *j, FILE *out);
 void jobq__json_open(jobq__json *j, const char *key, char bracket); /* '{' or '[' */
-void jobq__json_close(jobq__json *j, char bracket); /* '}' or ']'; the outermost ends the line */
+void jobq__json_close(jobq__json *j, char bracket); /* '}' or ']'; the root adds a newline */
 void jobq__json_text(jobq__json *j, const char *key, const char *p, size_t n); /* p NULL: null */
 void jobq__json_string(jobq__json *j, const char *key, const char *text);
 void jobq__json_int(jobq__json *j, const char *key, int64_t value);
@@ -279,54 +278,54 @@ void jobq__json_null(jobq__json *j, const char *key);
 void jobq__json_limit(jobq__json *j, const char *key, int64_t value); /* null for 0 */
 void jobq__json_time(jobq__json *j, const char *key,
                      int64_t at_ms); /* RFC 3339 in UTC, null for 0 */
-/* Text that is JSON already; control characters in it are escaped. */
+/* Writes a value that is already encoded as JSON, escaping control characters. */
 void jobq__json_raw(jobq__json *j, const char *key, const char *p, size_t n);
-/* JSON text for a terminal: as it is but for control characters. */
+/* Prints JSON with control characters replaced, so that it is safe on a terminal. */
 void jobq__json_print_clean(FILE *out, const char *p, size_t n);
 
-/* ---- job.c: a job, for people and as JSON ---------------------------------------------------- */
+/* ---- format/job.c, format/job_export.c ------------------------------------------------------- */
 
 void jobq__job_json(jobq__cli *cli, jobq__json *j, const char *key, const jobq_info *info);
 void jobq__job_print(jobq__cli *cli, const jobq_info *info);
-/* Payload as JSON text (jobq_text_free) or NULL with the problem worded in *problem_out (in the
- * arena). */
+/* Returns the payload as JSON; free it with jobq_text_free. On failure, returns NULL and sets
+ * *problem_out to a message allocated in the arena. */
 char *jobq__job_payload(jobq__cli *cli, const jobq_info *info, size_t *n_out,
                         const char **problem_out);
 const char *jobq__job_text(jobq__cli *cli, const jobq_info *info, jobq_info_text_field which);
 
-/* The result as JSON text, NULL when there is none; *problem_out NULL, or why one cannot be
- * shown. */
+/* Like jobq__job_payload, for the result. If the job has no result, both the return value and
+ * *problem_out are NULL. */
 char *jobq__job_result(jobq__cli *cli, const jobq_info *info, size_t *n_out,
                        const char **problem_out);
 
-/* Member "context", and one member for each option that was given at push. */
+/* Writes the "context" member. */
 void jobq__job_context_json(jobq__json *j, const jobq_info *info);
-/* Without the id, the options that are about it are left out, too. */
+/* Writes one member per push option. Idempotency options are omitted unless `with_id` is set. */
 void jobq__job_options_json(jobq__json *j, const jobq_info *info, bool with_id);
-/* One line of JSON from which "push -" makes the job again, body byte for byte (rule A5). */
+/* Writes a line of JSON from which "push -" recreates the job with an identical body. */
 void jobq__job_export(jobq__cli *cli, FILE *out, const jobq_info *info);
 
-/* ---- minutes.c ------------------------------------------------------------------------------- */
+/* ---- format/metrics.c ------------------------------------------------------------------------ */
 
 typedef struct {
-    jobq_minute_stats *list; /* jobq_minutes_free */
+    jobq_minute_stats *list; /* free with jobq_minutes_free */
     size_t count;
 } jobq__minutes;
 
-void jobq__minutes_json(jobq__json *j, const jobq__minutes *minutes); /* member "per_minute" */
-/* A table with a row for each queue: what happened in these minutes together. */
+void jobq__minutes_json(jobq__json *j, const jobq__minutes *metrics); /* writes "per_minute" */
+/* Build a table with one row per queue, summing the metrics over the whole period. */
 void jobq__minutes_titles(jobq__cli *cli, jobq__table *t);
 void jobq__minutes_row(jobq__cli *cli, jobq__table *t, const char *queue,
-                       const jobq__minutes *minutes);
+                       const jobq__minutes *metrics);
 
-/* ---- complete.c ------------------------------------------------------------------------------ */
+/* ---- help/complete.c ------------------------------------------------------------------------- */
 
-/* The completion script for a shell; usage error for another word than bash and zsh. */
+/* Prints the completion script for "bash" or "zsh". Returns the exit code. */
 int jobq__completion_print(jobq__cli *cli, const char *shell);
 
-/* ---- man.c ----------------------------------------------------------------------------------- */
+/* ---- help/man.c ------------------------------------------------------------------------------ */
 
-/* The manual page, mdoc. */
+/* Prints the manual page in mdoc format. */
 void jobq__man_print(jobq__cli *cli);
 
 #endif

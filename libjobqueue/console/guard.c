@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The guard of a push (rule B7): from --guard and --guard-param, or from a line of "push -". A
- * value is a scalar of JSON.
+ * Parses a push guard from --guard and --guard-param, or from an input line of "push -".
  */
 #include "console/guard.h"
 
@@ -12,8 +11,9 @@
 
 enum { PARAMS_MAX = 100 };
 
-/* One scalar; its bytes are copied. 0: it is none (a container, a time, too large). */
-static int take_scalar(const jobq_token *token, jobq__arena *arena, jobq_param *out)
+/* Copies a scalar token into a parameter. Returns 1 on success, 0 for an unsupported value
+ * (container, timestamp or integer above INT64_MAX), or a negative error code. */
+static int copy_scalar(const jobq_token *token, jobq__arena *arena, jobq_param *out)
 {
     *out = (jobq_param){.type = JOBQ_PARAM_NULL};
     switch (token->kind) {
@@ -44,26 +44,26 @@ static int take_scalar(const jobq_token *token, jobq__arena *arena, jobq_param *
 
 /* ---- from the command line ------------------------------------------------------------------- */
 
-/* What is no scalar of JSON is a text as it stands. */
-static int read_word(jobq_reader *reader, const char *word, jobq__arena *arena, jobq_param *out)
+/* An argument that is not a JSON scalar is used as a literal string. */
+static int parse_param(jobq_reader *reader, const char *arg, jobq__arena *arena, jobq_param *out)
 {
-    const size_t n = strlen(word);
+    const size_t n = strlen(arg);
     jobq_token token, more;
     int rc = 0;
 
-    jobq_reader_open(reader, JOBQ_FORMAT_JSON, word, n);
-    if (jobq_payload_check(JOBQ_FORMAT_JSON, word, n) == 0 && jobq_reader_next(reader, &token) == 1)
-        rc = take_scalar(&token, arena, out);
+    jobq_reader_open(reader, JOBQ_FORMAT_JSON, arg, n);
+    if (jobq_payload_check(JOBQ_FORMAT_JSON, arg, n) == 0 && jobq_reader_next(reader, &token) == 1)
+        rc = copy_scalar(&token, arena, out);
     while (rc > 0 && jobq_reader_next(reader, &more) > 0)
         rc = 0;
     if (rc != 0)
         return rc < 0 ? rc : 0;
     jobq__error_clear();
-    *out = (jobq_param){.type = JOBQ_PARAM_TEXT, .bytes = {word, n}};
+    *out = (jobq_param){.type = JOBQ_PARAM_TEXT, .bytes = {arg, n}};
     return 0;
 }
 
-int jobq__guard_of_words(const char *text, const char *const *words, size_t count,
+int jobq__guard_of_words(const char *text, const char *const *args, size_t count,
                          jobq__arena *arena, jobq_message *m)
 {
     jobq_param *params = jobq__arena_alloc(arena, (count + 1) * sizeof(*params));
@@ -75,21 +75,21 @@ int jobq__guard_of_words(const char *text, const char *const *words, size_t coun
         return jobq__error_nomem();
     }
     for (size_t i = 0; i < count && rc == 0; i++)
-        rc = read_word(reader, words[i], arena, &params[i]);
+        rc = parse_param(reader, args[i], arena, &params[i]);
     if (rc == 0)
         rc = jobq_message_set_guard(m, &(jobq_statement){{text, strlen(text)}, params, count});
     jobq_reader_free(reader);
     return rc;
 }
 
-/* ---- from a line ----------------------------------------------------------------------------- */
+/* ---- from JSON ------------------------------------------------------------------------------- */
 
 typedef struct {
     jobq_reader *reader;
     jobq__arena arena;
     jobq_param params[PARAMS_MAX];
     jobq_statement statement;
-} line_guard;
+} guard_parser;
 
 static int malformed(void)
 {
@@ -97,7 +97,7 @@ static int malformed(void)
                                           "values: [\"SELECT ?\", [1]]");
 }
 
-static int read_text(line_guard *g, const jobq_token *token)
+static int read_text(guard_parser *g, const jobq_token *token)
 {
     if (token->kind != JOBQ_STR)
         return malformed();
@@ -106,8 +106,8 @@ static int read_text(line_guard *g, const jobq_token *token)
     return g->statement.text.p ? 0 : jobq__error_nomem();
 }
 
-/* The values behind the head of their list. */
-static int read_values(line_guard *g, size_t count)
+/* Reads the parameters. The caller has consumed the list's opening token. */
+static int read_values(guard_parser *g, size_t count)
 {
     jobq_token token;
     int rc = 1;
@@ -116,7 +116,7 @@ static int read_values(line_guard *g, size_t count)
         return malformed();
     for (size_t i = 0; i < count && rc > 0; i++) {
         rc = jobq_reader_next(g->reader, &token);
-        rc = rc == 1 ? take_scalar(&token, &g->arena, &g->params[i]) : rc;
+        rc = rc == 1 ? copy_scalar(&token, &g->arena, &g->params[i]) : rc;
         if (rc == 0)
             return malformed();
     }
@@ -125,7 +125,7 @@ static int read_values(line_guard *g, size_t count)
     return rc < 0 ? rc : 0;
 }
 
-static int read_all(line_guard *g)
+static int read_guard(guard_parser *g)
 {
     jobq_token token;
     size_t parts;
@@ -150,7 +150,7 @@ static int read_all(line_guard *g)
 
 int jobq__guard_of_json(const char *p, size_t n, jobq_message *m)
 {
-    line_guard *g = jobq__zalloc(sizeof(*g));
+    guard_parser *g = jobq__zalloc(sizeof(*g));
     int rc;
 
     if (!g)
@@ -159,7 +159,7 @@ int jobq__guard_of_json(const char *p, size_t n, jobq_message *m)
     rc = g->reader ? jobq_payload_check(JOBQ_FORMAT_JSON, p, n) : jobq__error_nomem();
     if (rc == 0) {
         jobq_reader_open(g->reader, JOBQ_FORMAT_JSON, p, n);
-        rc = read_all(g);
+        rc = read_guard(g);
     }
     rc = rc ? rc : jobq_message_set_guard(m, &g->statement);
     jobq_reader_free(g->reader);

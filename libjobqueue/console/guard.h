@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Guards as people write them. No I/O here.
+ * Parses the guard of a conditional push. Both functions set the guard on the message and return 0,
+ * or set the thread's error and return its code.
  */
 #ifndef JOBQ_CONSOLE_GUARD_H
 #define JOBQ_CONSOLE_GUARD_H
@@ -9,11 +10,11 @@
 
 #include "util/buf.h"
 
-/* A statement and its values as words: a number, true, false, null, a JSON text or bytes; whatever
- * else is a text as it stands. 0, or a code with the error record set. */
-int jobq__guard_of_words(const char *text, const char *const *words, size_t count,
+/* Parses --guard and its --guard-param values. A value that is not a JSON scalar is used as a
+ * literal string. */
+int jobq__guard_of_words(const char *text, const char *const *args, size_t count,
                          jobq__arena *arena, jobq_message *m);
-/* "SQL" or ["SQL", [value, ...]] in JSON. */
+/* Parses the JSON form: "SQL" or ["SQL", [value, ...]]. */
 int jobq__guard_of_json(const char *p, size_t n, jobq_message *m);
 
 #endif

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * One job as it stands: as a JSON object (fields in doc/console.md) and as text for people. A body
- * that cannot be read never spoils the rest (rule F4).
+ * Prints a job as text or as JSON (see doc/console.md for the fields). If the body cannot be
+ * decoded, the other fields are still printed.
  */
 #include <string.h>
 
@@ -38,14 +38,14 @@ char *jobq__job_payload(jobq__cli *cli, const jobq_info *info, size_t *n_out,
 char *jobq__job_result(jobq__cli *cli, const jobq_info *info, size_t *n_out,
                        const char **problem_out)
 {
-    const char *refusal = NULL;
+    const char *rejection = NULL;
     char *text = NULL;
     size_t n;
     int format;
-    const void *result = jobq_info_result(info, &n, &format, &refusal);
+    const void *result = jobq_info_result(info, &n, &format, &rejection);
 
     *n_out = 0;
-    *problem_out = refusal ? jobq__cli_format(cli, "%s", refusal) : NULL;
+    *problem_out = rejection ? jobq__cli_format(cli, "%s", rejection) : NULL;
     if (result && jobq_payload_to_json(format, result, n, &text, n_out) < 0)
         *problem_out = jobq__cli_format(cli, "%s", jobq_error_message(jobq_error_last()));
     return text;
@@ -54,7 +54,7 @@ char *jobq__job_result(jobq__cli *cli, const jobq_info *info, size_t *n_out,
 /* ---- JSON ------------------------------------------------------------------------------------ */
 
 static const struct {
-    const char *key, *one;
+    const char *key, *singular;
     jobq_info_number_field field;
 } counters[] = {{"deliveries", "delivery", JOBQ_INFO_DELIVERIES},
                 {"failures", "failure", JOBQ_INFO_FAILURES},
@@ -72,7 +72,7 @@ static void put_text(jobq__json *j, const char *key, const jobq_info *info,
     jobq__json_text(j, key, p, n);
 }
 
-/* A body as JSON, or null and what is wrong with it. */
+/* Writes a payload or result together with its error member, and frees `text`. */
 static void put_body(jobq__json *j, const char *key, char *text, size_t n, const char *problem_key,
                      const char *problem)
 {
@@ -108,7 +108,7 @@ void jobq__job_context_json(jobq__json *j, const jobq_info *info)
     jobq__json_close(j, '}');
 }
 
-/* Options come as text; those that are numbers are written as numbers. */
+/* Option values are strings. Numbers and "true" are converted to their JSON types. */
 void jobq__job_options_json(jobq__json *j, const jobq_info *info, bool with_id)
 {
     const char *name, *value;
@@ -165,7 +165,7 @@ static void put_history(jobq__json *j, const jobq_info *info)
     jobq__json_close(j, ']');
 }
 
-static const char *state_word(const jobq_info *info)
+static const char *state_name(const jobq_info *info)
 {
     return jobq_state_word((jobq_state)jobq_info_number(info, JOBQ_INFO_STATE));
 }
@@ -194,13 +194,13 @@ static void put_result(jobq__cli *cli, jobq__json *j, const jobq_info *info)
     put_body(j, "result", text, n, "result_error", problem);
 }
 
-/* What `cancel` has asked of it, NULL: nothing. */
-static const char *cancel_word(const jobq_info *info)
+/* Returns the kind of cancellation requested, or NULL if there is none. */
+static const char *cancel_name(const jobq_info *info)
 {
-    static const char *const words[] = {NULL, "soft", "hard"};
+    static const char *const names[] = {NULL, "soft", "hard"};
     const int64_t cancel = jobq_info_number(info, JOBQ_INFO_CANCEL);
 
-    return cancel >= 0 && cancel < 3 ? words[cancel] : NULL;
+    return cancel >= 0 && cancel < 3 ? names[cancel] : NULL;
 }
 
 void jobq__job_json(jobq__cli *cli, jobq__json *j, const char *key, const jobq_info *info)
@@ -219,7 +219,7 @@ void jobq__job_json(jobq__cli *cli, jobq__json *j, const char *key, const jobq_i
     put_text(j, "name", info, JOBQ_INFO_NAME);
     put_text(j, "queue", info, JOBQ_INFO_QUEUE);
     jobq__json_int(j, "version", jobq_info_number(info, JOBQ_INFO_VERSION));
-    jobq__json_string(j, "state", state_word(info));
+    jobq__json_string(j, "state", state_name(info));
     jobq__json_int(j, "priority", jobq_info_number(info, JOBQ_INFO_PRIORITY));
     jobq__json_int(j, "attempt", jobq_info_number(info, JOBQ_INFO_ATTEMPT));
     for (size_t i = 0; i < COUNTERS; i++)
@@ -234,7 +234,7 @@ void jobq__job_json(jobq__cli *cli, jobq__json *j, const char *key, const jobq_i
         jobq__json_time(j, times[i].key, jobq_info_number(info, times[i].field));
     put_text(j, "reserved_by", info, JOBQ_INFO_RESERVED_BY);
     jobq__json_bool(j, "put_aside", jobq_info_number(info, JOBQ_INFO_PUT_ASIDE) != 0);
-    jobq__json_string(j, "cancel", cancel_word(info));
+    jobq__json_string(j, "cancel", cancel_name(info));
     put_text(j, "reason", info, JOBQ_INFO_REASON);
     put_progress(j, info);
     put_result(cli, j, info);
@@ -246,7 +246,7 @@ void jobq__job_json(jobq__cli *cli, jobq__json *j, const char *key, const jobq_i
 
 /* ---- text ------------------------------------------------------------------------------------ */
 
-static void line(const char *label, const char *text)
+static void print_field(const char *label, const char *text)
 {
     if (*text)
         printf("%-10s %s\n", label, text);
@@ -256,7 +256,7 @@ static void print_state(jobq__cli *cli, const jobq_info *info)
 {
     const char *reason = jobq__job_text(cli, info, JOBQ_INFO_REASON),
                *by = jobq__job_text(cli, info, JOBQ_INFO_RESERVED_BY);
-    const char *text = state_word(info);
+    const char *text = state_name(info);
 
     if (*reason)
         text = jobq__cli_format(cli, "%s (%s)", text, reason);
@@ -265,22 +265,22 @@ static void print_state(jobq__cli *cli, const jobq_info *info)
     if (jobq_info_number(info, JOBQ_INFO_PUT_ASIDE))
         text = jobq__cli_format(cli, "%s, put aside: no handler for that name and version so far",
                                 text);
-    if (cancel_word(info))
-        text = jobq__cli_format(cli, "%s, told to end (%s)", text, cancel_word(info));
-    line("state", text);
+    if (cancel_name(info))
+        text = jobq__cli_format(cli, "%s, told to end (%s)", text, cancel_name(info));
+    print_field("state", text);
 }
 
 static void print_counters(const jobq_info *info)
 {
     const int64_t state = jobq_info_number(info, JOBQ_INFO_STATE);
-    const bool dead = state == JOBQ_DEAD; /* there is no next one; that of a done job ended well */
+    const bool dead = state == JOBQ_DEAD; /* a dead job's next attempt is not counted */
 
     printf("%-10s %lld", dead || state == JOBQ_DONE ? "attempts" : "attempt",
            (long long)jobq_info_number(info, JOBQ_INFO_ATTEMPT) - dead);
     for (size_t i = 0; i < COUNTERS; i++) {
         const long long n = jobq_info_number(info, counters[i].field);
 
-        printf("%s%lld %s", i ? ", " : " (", n, n == 1 ? counters[i].one : counters[i].key);
+        printf("%s%lld %s", i ? ", " : " (", n, n == 1 ? counters[i].singular : counters[i].key);
     }
     puts(")");
 }
@@ -291,11 +291,13 @@ static void print_pairs(jobq__cli *cli, const jobq_info *info)
     size_t key_n, value_n;
 
     for (size_t i = 0; jobq_info_option(info, i, &key, &value); i++)
-        line(i ? "" : "options",
-             jobq__cli_format(cli, "%s = %s", key, jobq__cli_clean(cli, value, strlen(value))));
+        print_field(
+            i ? "" : "options",
+            jobq__cli_format(cli, "%s = %s", key, jobq__cli_clean(cli, value, strlen(value))));
     for (size_t i = 0; jobq_info_context(info, i, &key, &key_n, &value, &value_n); i++)
-        line(i ? "" : "context", jobq__cli_format(cli, "%s = %s", jobq__cli_clean(cli, key, key_n),
-                                                  jobq__cli_clean(cli, value, value_n)));
+        print_field(i ? "" : "context",
+                    jobq__cli_format(cli, "%s = %s", jobq__cli_clean(cli, key, key_n),
+                                     jobq__cli_clean(cli, value, value_n)));
 }
 
 static void print_payload(jobq__cli *cli, const jobq_info *info)
@@ -321,7 +323,7 @@ static void print_progress(jobq__cli *cli, const jobq_info *info)
     if (!jobq_info_progress(info, &percent, &note))
         return;
     note = note ? jobq__cli_clean(cli, note, strlen(note)) : "";
-    line("progress", jobq__cli_format(cli, "%.3g %%%s%s", percent, *note ? ": " : "", note));
+    print_field("progress", jobq__cli_format(cli, "%.3g %%%s%s", percent, *note ? ": " : "", note));
 }
 
 static void print_result(jobq__cli *cli, const jobq_info *info)
@@ -341,7 +343,7 @@ static void print_result(jobq__cli *cli, const jobq_info *info)
     jobq_text_free(text);
 }
 
-/* Line by line, indented: what a stored text holds never steers the terminal. */
+/* Prints indented lines, sanitized so that stored text cannot inject escape sequences. */
 static void print_block(jobq__cli *cli, const char *text)
 {
     while (text && *text) {
@@ -352,7 +354,7 @@ static void print_block(jobq__cli *cli, const char *text)
     }
 }
 
-static const char *joined(jobq__cli *cli, const char *class_name, const char *message)
+static const char *format_error(jobq__cli *cli, const char *class_name, const char *message)
 {
     class_name = jobq__cli_clean(cli, class_name, class_name ? strlen(class_name) : 0);
     message = jobq__cli_clean(cli, message, message ? strlen(message) : 0);
@@ -364,20 +366,20 @@ static const char *joined(jobq__cli *cli, const char *class_name, const char *me
 static void print_error(jobq__cli *cli, const jobq_info *info)
 {
     const char *class_name, *message, *where, *trace;
-    bool color = cli->terminal.color_out, classed;
+    bool color = cli->terminal.color_out, has_class;
     const char *title;
 
     if (!jobq_info_error(info, &class_name, &message, &where, &trace))
         return;
-    classed = class_name && *class_name;
-    title = classed ? class_name : message ? message : "";
+    has_class = class_name && *class_name;
+    title = has_class ? class_name : message ? message : "";
     printf("%-10s %s%s%s", "last error", jobq__terminal_style(color, JOBQ__STYLE_RED),
            jobq__cli_clean(cli, title, strlen(title)),
            jobq__terminal_style(color, JOBQ__STYLE_OFF));
     if (where && *where)
         printf(" at %s", jobq__cli_clean(cli, where, strlen(where)));
     putchar('\n');
-    if (classed)
+    if (has_class)
         print_block(cli, message);
     print_block(cli, trace);
 }
@@ -403,7 +405,7 @@ static void print_history(jobq__cli *cli, const jobq_info *info)
                                 ? "crashed, shared"
                                 : jobq__cli_clean(cli, outcome, outcome ? strlen(outcome) : 0));
         jobq__table_add(&t, jobq__cli_clean(cli, worker, worker ? strlen(worker) : 0));
-        jobq__table_add(&t, joined(cli, class_name, message));
+        jobq__table_add(&t, format_error(cli, class_name, message));
     }
     if (jobq_info_attempt(info, 0, NULL, NULL, NULL, NULL, NULL, NULL))
         jobq__table_end(&t);
@@ -411,21 +413,23 @@ static void print_history(jobq__cli *cli, const jobq_info *info)
 
 void jobq__job_print(jobq__cli *cli, const jobq_info *info)
 {
-    line("id", jobq__job_text(cli, info, JOBQ_INFO_ID));
-    line("name",
-         jobq__cli_format(cli, "%s (version %lld)", jobq__job_text(cli, info, JOBQ_INFO_NAME),
-                          (long long)jobq_info_number(info, JOBQ_INFO_VERSION)));
-    line("queue", jobq__job_text(cli, info, JOBQ_INFO_QUEUE));
+    print_field("id", jobq__job_text(cli, info, JOBQ_INFO_ID));
+    print_field("name", jobq__cli_format(cli, "%s (version %lld)",
+                                         jobq__job_text(cli, info, JOBQ_INFO_NAME),
+                                         (long long)jobq_info_number(info, JOBQ_INFO_VERSION)));
+    print_field("queue", jobq__job_text(cli, info, JOBQ_INFO_QUEUE));
     print_state(cli, info);
-    line("priority",
-         jobq__cli_format(cli, "%lld", (long long)jobq_info_number(info, JOBQ_INFO_PRIORITY)));
+    print_field(
+        "priority",
+        jobq__cli_format(cli, "%lld", (long long)jobq_info_number(info, JOBQ_INFO_PRIORITY)));
     print_counters(info);
-    line("enqueued", jobq__cli_time(cli, jobq_info_number(info, JOBQ_INFO_ENQUEUED_AT_MS)));
-    line("available", jobq__cli_time(cli, jobq_info_number(info, JOBQ_INFO_AVAILABLE_AT_MS)));
-    line("until", jobq__cli_time(cli, jobq_info_number(info, JOBQ_INFO_RESERVED_UNTIL_MS)));
-    line("died", jobq__cli_time(cli, jobq_info_number(info, JOBQ_INFO_DIED_AT_MS)));
-    line("kept until", jobq__cli_time(cli, jobq_info_number(info, JOBQ_INFO_KEPT_UNTIL_MS)));
-    line("unique", jobq__job_text(cli, info, JOBQ_INFO_UNIQUE));
+    print_field("enqueued", jobq__cli_time(cli, jobq_info_number(info, JOBQ_INFO_ENQUEUED_AT_MS)));
+    print_field("available",
+                jobq__cli_time(cli, jobq_info_number(info, JOBQ_INFO_AVAILABLE_AT_MS)));
+    print_field("until", jobq__cli_time(cli, jobq_info_number(info, JOBQ_INFO_RESERVED_UNTIL_MS)));
+    print_field("died", jobq__cli_time(cli, jobq_info_number(info, JOBQ_INFO_DIED_AT_MS)));
+    print_field("kept until", jobq__cli_time(cli, jobq_info_number(info, JOBQ_INFO_KEPT_UNTIL_MS)));
+    print_field("unique", jobq__job_text(cli, info, JOBQ_INFO_UNIQUE));
     print_pairs(cli, info);
     print_payload(cli, info);
     print_progress(cli, info);

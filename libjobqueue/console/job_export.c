@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * show --raw --json: a job as a line that "push -" and "push --raw" make it from again. The body
- * travels byte for byte (rule A5), also one that cannot be read, and is what may be mended.
+ * show --raw --json: exports a job as a line that "push -" and "push --raw" accept. The body is
+ * copied byte for byte, so that an undecodable body can be repaired and pushed again.
  */
 #include <string.h>
 
@@ -25,8 +25,8 @@ static void put_body(jobq__cli *cli, jobq__json *j, const jobq_info *info)
     jobq__buf_free(&text);
 }
 
-static void put_given(jobq__json *j, const char *key, const jobq_info *info,
-                      jobq_info_text_field which)
+static void put_if_set(jobq__json *j, const char *key, const jobq_info *info,
+                       jobq_info_text_field which)
 {
     size_t n = 0;
     const char *p = jobq_info_text(info, which, &n);
@@ -41,11 +41,11 @@ void jobq__job_export(jobq__cli *cli, FILE *out, const jobq_info *info)
 
     jobq__json_begin(&j, out);
     jobq__json_open(&j, NULL, '{');
-    put_given(&j, "name", info, JOBQ_INFO_NAME);
-    put_given(&j, "queue", info, JOBQ_INFO_QUEUE);
+    put_if_set(&j, "name", info, JOBQ_INFO_NAME);
+    put_if_set(&j, "queue", info, JOBQ_INFO_QUEUE);
     jobq__json_int(&j, "version", jobq_info_number(info, JOBQ_INFO_VERSION));
     jobq__json_int(&j, "priority", jobq_info_number(info, JOBQ_INFO_PRIORITY));
-    put_given(&j, "unique", info, JOBQ_INFO_UNIQUE);
+    put_if_set(&j, "unique", info, JOBQ_INFO_UNIQUE);
     jobq__job_options_json(&j, info, false);
     jobq__job_context_json(&j, info);
     put_body(cli, &j, info);

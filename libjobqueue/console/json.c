@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Writing one JSON document to a stream as it comes: nothing is collected. What is not UTF-8
- * becomes U+FFFD, control characters are always escaped, those above 0x7f too, so that the text is
- * safe for a terminal.
+ * A streaming JSON writer. To keep the output safe on a terminal, it escapes all control
+ * characters, including C1, and replaces invalid UTF-8 with U+FFFD.
  */
 #include <math.h>
 #include <string.h>
@@ -22,7 +21,7 @@ static bool is_c1(const char *p, size_t step)
     return step == 2 && (unsigned char)p[0] == 0xc2 && (unsigned char)p[1] < 0xa0;
 }
 
-/* One character of a string. */
+/* `step` is the length of the UTF-8 sequence, or 0 for an invalid byte. */
 static void put_character(FILE *out, const char *p, size_t step)
 {
     unsigned char c = (unsigned char)*p;
@@ -53,8 +52,8 @@ static void put_string(FILE *out, const char *p, size_t n)
     fputc('"', out);
 }
 
-/* Comma and key in front of a value. */
-static void lead(jobq__json *j, const char *key)
+/* Writes the comma and key that precede a value. */
+static void begin_value(jobq__json *j, const char *key)
 {
     if (j->comma[j->depth])
         fputc(',', j->out);
@@ -67,7 +66,7 @@ static void lead(jobq__json *j, const char *key)
 
 void jobq__json_open(jobq__json *j, const char *key, char bracket)
 {
-    lead(j, key);
+    begin_value(j, key);
     fputc(bracket, j->out);
     j->depth++;
     j->comma[j->depth] = false;
@@ -82,7 +81,7 @@ void jobq__json_close(jobq__json *j, char bracket)
 
 void jobq__json_text(jobq__json *j, const char *key, const char *p, size_t n)
 {
-    lead(j, key);
+    begin_value(j, key);
     if (p)
         put_string(j->out, p, n);
     else
@@ -96,7 +95,7 @@ void jobq__json_string(jobq__json *j, const char *key, const char *text)
 
 void jobq__json_int(jobq__json *j, const char *key, int64_t value)
 {
-    lead(j, key);
+    begin_value(j, key);
     fprintf(j->out, "%lld", (long long)value);
 }
 
@@ -104,14 +103,14 @@ void jobq__json_real(jobq__json *j, const char *key, double value)
 {
     char text[40];
 
-    lead(j, key);
+    begin_value(j, key);
     jobq__str_put_double(text, 15, isfinite(value) ? value : 0.0);
     fputs(text, j->out);
 }
 
 void jobq__json_bool(jobq__json *j, const char *key, bool value)
 {
-    lead(j, key);
+    begin_value(j, key);
     fputs(value ? "true" : "false", j->out);
 }
 
@@ -154,7 +153,7 @@ void jobq__json_print_clean(FILE *out, const char *p, size_t n)
         if (c1 || p[i] == 0x7f)
             fprintf(out, "\\u%04x", (unsigned char)p[i + c1]);
         else
-            fputc(' ', out); /* between tokens only: inside strings JSON has it escaped */
+            fputc(' ', out); /* valid JSON only has these between tokens */
         i += c1;
         from = i + 1;
     }
@@ -163,6 +162,6 @@ void jobq__json_print_clean(FILE *out, const char *p, size_t n)
 
 void jobq__json_raw(jobq__json *j, const char *key, const char *p, size_t n)
 {
-    lead(j, key);
+    begin_value(j, key);
     jobq__json_print_clean(j->out, p, n);
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The manual page in mdoc, from the same tables as the help; tools/gen-man writes it to
+ * Generates the mdoc manual page from the command and option tables. tools/gen-man writes it to
  * doc/man/jobqueue.1.
  */
 #include <string.h>
@@ -14,7 +14,7 @@ static const char *const head[] = {
     ".Os",
     ".Sh NAME",
     ".Nm jobqueue",
-    ".Nd push, run and look after background jobs",
+    ".Nd push, run and manage background jobs",
     ".Sh SYNOPSIS",
     ".Nm",
     ".Ar command",
@@ -22,17 +22,17 @@ static const char *const head[] = {
     ".Op Ar argument ...",
     ".Sh DESCRIPTION",
     "Jobs wait in a store (a SQLite file, for example) until a worker runs them.",
-    "A job has a name, a payload and options, and lies on a queue.",
-    "A job that keeps failing ends as a dead job,",
-    "which can be looked at, retried or forgotten.",
+    "A job has a name, a payload and options, and belongs to a queue.",
+    "A job that fails permanently becomes a dead job,",
+    "which can be inspected, retried or deleted.",
     ".Pp",
     "Options are written",
     ".Fl -name Ns = Ns Ar value",
     "or",
     ".Fl -name Ar value ;",
-    "a flag stands alone.",
+    "flags need no value.",
     "Two dashes end the options.",
-    "Times are seconds, fractions allowed.",
+    "Durations are in seconds and may be fractional.",
     ".Sh COMMANDS",
     NULL};
 
@@ -40,13 +40,13 @@ static const char *const tail[] = {
     ".Sh RUNNING PROGRAMS",
     "With",
     ".Fl -exec Ns = Ns Ar program",
-    "the worker runs a program for each job, whatever the job's name.",
-    "The text is split into words at blanks;",
-    "single quotes, double quotes and backslashes keep blanks together.",
-    "No shell is involved, and nothing of a job becomes part of the command line.",
+    "the worker runs the program once for each job, regardless of the job's name.",
+    "The value is split into arguments at whitespace;",
+    "use quotes or backslashes to include whitespace in an argument.",
+    "No shell is used, and job data never appears on the command line.",
     ".Pp",
-    "Standard input holds the payload as JSON.",
-    "The environment holds",
+    "The program receives the payload as JSON on standard input.",
+    "Its environment contains",
     ".Ev JOBQUEUE_ID , JOBQUEUE_NAME , JOBQUEUE_QUEUE , JOBQUEUE_VERSION ,",
     ".Ev JOBQUEUE_PRIORITY , JOBQUEUE_ATTEMPT , JOBQUEUE_FAILURES ,",
     ".Ev JOBQUEUE_CRASHES , JOBQUEUE_RELEASES , JOBQUEUE_DELIVERIES ,",
@@ -57,36 +57,36 @@ static const char *const tail[] = {
     "and",
     ".Ev JOBQUEUE_CONTEXT No (a JSON object) .",
     ".Pp",
-    "Exit status 0 means that the job is done,",
-    "75 that it goes back on its queue without counting as a failure.",
-    "Anything else, and death by a signal, is a failure,",
-    "whose message is the last line on standard error.",
-    "At the job's time limit, and when the worker must stop at once, the program gets",
+    "Exit status 0 completes the job.",
+    "Status 75 releases it back to its queue without counting a failure.",
+    "Any other status, or termination by a signal, fails the attempt.",
+    "The last line of standard error becomes the error message.",
+    "On a timeout or a forced shutdown, the program receives",
     ".Dv SIGTERM ;",
-    "one that is still there after",
+    "if it is still running after",
     ".Fl -timeout-grace",
-    "is killed with all processes that it started.",
+    "seconds, it is killed together with its child processes.",
     ".Sh ENVIRONMENT",
     ".Bl -tag -width Ds",
     ".It Ev JOBQUEUE_DSN",
-    "The store when none is named.",
-    ".It Ev JOBQUEUE_DSN_ Ns Ar WORD",
-    "The store of the connection that is called by that word.",
+    "The DSN of the default store.",
+    ".It Ev JOBQUEUE_DSN_ Ns Ar NAME",
+    "The DSN of the connection with that name.",
     ".It Ev NO_COLOR",
-    "When set and not empty, nothing is coloured.",
+    "Disables colours if set to a non-empty value.",
     ".El",
     ".Sh EXIT STATUS",
     ".Bl -tag -width Ds",
     ".It 0",
     "Success.",
     ".It 1",
-    "The store could not be reached or refused it, or nothing was found.",
+    "The store was unreachable or rejected the operation, or nothing was found.",
     ".It 2",
-    "Wrong usage or configuration.",
+    "Invalid usage or configuration.",
     ".It 3",
-    "A queue is over its threshold, or something was found that needs to be mended.",
+    "A queue exceeded its threshold, or a health check found a problem.",
     ".It 12",
-    "An inline worker was over its memory limit.",
+    "An inline worker exceeded its memory limit.",
     ".El",
     ".Sh EXAMPLES",
     "Push a job and run it:",
@@ -95,28 +95,28 @@ static const char *const tail[] = {
     "jobqueue work --queue=mail,default --exec='./handle-job --verbose'",
     ".Ed",
     ".Pp",
-    "Look at what failed, and try it again:",
+    "List dead jobs and retry them:",
     ".Bd -literal -offset indent",
     "jobqueue failed --queue=mail",
     "jobqueue retry --queue=mail --older-than=3600",
     ".Ed",
     ".Pp",
-    "Mend a dead job whose payload cannot be read:",
+    "Export an undecodable payload, and push it again after repairing it:",
     ".Bd -literal -offset indent",
     "jobqueue show ID --raw >body",
     "jobqueue push NAME --raw <body",
     "jobqueue forget ID",
     ".Ed",
     ".Pp",
-    "Let all workers go on with new code, and hold them for a while:",
+    "Restart all workers, then pause all queues for ten minutes:",
     ".Bd -literal -offset indent",
     "jobqueue restart",
     "jobqueue pause --all --ttl=600",
     ".Ed",
     ".Pp",
-    "Be told when too many jobs wait, or for too long:",
+    "Send an alert if a queue is too long or its jobs wait too long:",
     ".Bd -literal -offset indent",
-    "jobqueue monitor mail:1000 --max-age=300 || notify-somebody",
+    "jobqueue monitor mail:1000 --max-age=300 || send-alert",
     ".Ed",
     NULL};
 
@@ -136,27 +136,27 @@ static void print_escaped(const char *p, size_t n)
     }
 }
 
-/* Running text, broken at blanks; a new sentence on a new line, as mdoc wants it. */
+/* Wraps text at spaces. Each sentence starts on a new line, as mdoc requires. */
 static void print_text(const char *text)
 {
     enum { WIDTH = 78 };
     size_t column = 0;
-    bool ended = false; /* a sentence */
+    bool sentence_ended = false;
 
     while (*text) {
         size_t n = strcspn(text, " ");
 
-        if (column && (ended || column + 1 + n > WIDTH)) {
+        if (column && (sentence_ended || column + 1 + n > WIDTH)) {
             putchar('\n');
             column = 0;
         } else if (column) {
             putchar(' ');
         }
         if (column == 0 && (*text == '.' || *text == '\''))
-            fputs("\\&", stdout); /* else it would be a request */
+            fputs("\\&", stdout); /* otherwise roff would treat the line as a macro */
         print_escaped(text, n);
         column += n + (column != 0);
-        ended = n > 3 && text[n - 1] == '.' && text[n - 2] != '.';
+        sentence_ended = n > 3 && text[n - 1] == '.' && text[n - 2] != '.';
         text += n + strspn(text + n, " ");
     }
     putchar('\n');
@@ -166,28 +166,29 @@ static void print_option(jobq__cli *cli, const jobq__option_view *o)
 {
     printf(".It Fl -%s", o->name);
     if (jobq__option_needs_value(o))
-        printf(" Ns = Ns Ar %s", o->meta);
-    else if (*o->meta) /* "[=SECONDS]" */
-        printf(" Ns Oo = Ns Ar %.*s Oc", (int)strlen(o->meta) - 3, o->meta + 2);
+        printf(" Ns = Ns Ar %s", o->placeholder);
+    else if (*o->placeholder) /* "[=SECONDS]" */
+        printf(" Ns Oo = Ns Ar %.*s Oc", (int)strlen(o->placeholder) - 3, o->placeholder + 2);
     putchar('\n');
-    if (o->standard && *o->meta)
-        print_text(jobq__cli_format(cli, "%s (default %s; %s)", o->meaning, o->standard, o->range));
-    else if (o->range && *o->meta)
-        print_text(jobq__cli_format(cli, "%s (%s)", o->meaning, o->range));
+    if (o->default_value && *o->placeholder)
+        print_text(jobq__cli_format(cli, "%s (default %s; %s)", o->description, o->default_value,
+                                    o->range));
+    else if (o->range && *o->placeholder)
+        print_text(jobq__cli_format(cli, "%s (%s)", o->description, o->range));
     else
-        print_text(o->meaning);
+        print_text(o->description);
 }
 
-static void print_options(jobq__cli *cli, const jobq__command *command, bool everywhere)
+static void print_options(jobq__cli *cli, const jobq__command *command, bool global)
 {
     jobq__option_view o;
     bool any = false;
 
-    for (size_t i = 0; jobq__option_at(&cli->front, command, i, &o); i++) {
-        if (o.everywhere != everywhere)
+    for (size_t i = 0; jobq__option_at(&cli->binding, command, i, &o); i++) {
+        if (o.global != global)
             continue;
         if (!any)
-            printf("%s.Bl -tag -width Ds -compact\n", everywhere ? "" : ".Pp\n");
+            printf("%s.Bl -tag -width Ds -compact\n", global ? "" : ".Pp\n");
         any = true;
         print_option(cli, &o);
     }
@@ -199,8 +200,8 @@ static void print_command(jobq__cli *cli, const jobq__command *c)
 {
     printf(".Ss %s %s\\&\n", c->name, c->arguments);
     print_text(jobq__cli_format(cli, "%c%s.", c->summary[0] - 'a' + 'A', c->summary + 1));
-    if (c->more)
-        print_text(c->more);
+    if (c->details)
+        print_text(c->details);
     print_options(cli, c, false);
     puts(".Pp");
     print_text(jobq__cli_format(cli, "Exit status: %s.", c->exits));

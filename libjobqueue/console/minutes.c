@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * What happened on a queue minute by minute (rule N1): as JSON, and summed up as a row for people.
+ * Prints a queue's per-minute metrics as JSON, or their totals as a table row.
  */
 #include <string.h>
 
 #include "console/console.h"
 
-/* Upper ends in milliseconds are powers of two; the last bucket has none. */
-static void put_runs(jobq__json *j, const jobq_minute_stats *m)
+/* Writes the run time histogram. Bucket i ends at 2^i ms, and the last bucket is unbounded. */
+static void put_histogram(jobq__json *j, const jobq_minute_stats *m)
 {
     jobq__json_open(j, "runs", '[');
     for (int i = 0; i < JOBQ_RUN_BUCKETS; i++) {
@@ -24,39 +24,39 @@ static void put_runs(jobq__json *j, const jobq_minute_stats *m)
     jobq__json_close(j, ']');
 }
 
-void jobq__minutes_json(jobq__json *j, const jobq__minutes *minutes)
+void jobq__minutes_json(jobq__json *j, const jobq__minutes *metrics)
 {
     jobq__json_open(j, "per_minute", '[');
-    for (size_t i = 0; i < minutes->count; i++) {
-        const jobq_minute_stats *m = &minutes->list[i];
+    for (size_t i = 0; i < metrics->count; i++) {
+        const jobq_minute_stats *m = &metrics->list[i];
 
         jobq__json_open(j, NULL, '{');
         jobq__json_time(j, "at", m->at_ms);
         for (int k = 0; k < JOBQ_MINUTE_FIELDS; k++)
             jobq__json_int(j, jobq_minute_word((jobq_minute_field)k), m->counts[k]);
-        put_runs(j, m);
+        put_histogram(j, m);
         jobq__json_close(j, '}');
     }
     jobq__json_close(j, ']');
 }
 
-/* ---- for people ------------------------------------------------------------------------------ */
+/* ---- table ----------------------------------------------------------------------------------- */
 
-static jobq_minute_stats sum_up(const jobq__minutes *minutes)
+static jobq_minute_stats sum_metrics(const jobq__minutes *metrics)
 {
     jobq_minute_stats sum = {0};
 
-    for (size_t i = 0; i < minutes->count; i++) {
+    for (size_t i = 0; i < metrics->count; i++) {
         for (int k = 0; k < JOBQ_MINUTE_FIELDS; k++)
-            sum.counts[k] += minutes->list[i].counts[k];
+            sum.counts[k] += metrics->list[i].counts[k];
         for (int k = 0; k < JOBQ_RUN_BUCKETS; k++)
-            sum.runs[k] += minutes->list[i].runs[k];
+            sum.runs[k] += metrics->list[i].runs[k];
     }
     return sum;
 }
 
-/* "up to 64 ms": the bucket in which that share of the handlers has ended; "-": none ran. */
-static const char *share_word(jobq__cli *cli, const jobq_minute_stats *m, double share)
+/* Formats the bucket that contains the quantile, such as "<= 64 ms", or "-" if no job ran. */
+static const char *format_quantile(jobq__cli *cli, const jobq_minute_stats *m, double quantile)
 {
     int64_t all = 0, below = 0;
     int i;
@@ -67,7 +67,7 @@ static const char *share_word(jobq__cli *cli, const jobq_minute_stats *m, double
         return "-";
     for (i = 0; i < JOBQ_RUN_BUCKETS; i++) {
         below += m->runs[i];
-        if ((double)below >= share * (double)all)
+        if ((double)below >= quantile * (double)all)
             break;
     }
     if (i + 1 >= JOBQ_RUN_BUCKETS)
@@ -83,13 +83,13 @@ void jobq__minutes_titles(jobq__cli *cli, jobq__table *t)
 }
 
 void jobq__minutes_row(jobq__cli *cli, jobq__table *t, const char *queue,
-                       const jobq__minutes *minutes)
+                       const jobq__minutes *metrics)
 {
-    const jobq_minute_stats sum = sum_up(minutes);
+    const jobq_minute_stats sum = sum_metrics(metrics);
 
     jobq__table_add(t, jobq__cli_clean(cli, queue, strlen(queue)));
     for (int k = 0; k < JOBQ_MINUTE_FIELDS; k++)
         jobq__table_addf(t, "%lld", (long long)sum.counts[k]);
-    jobq__table_add(t, share_word(cli, &sum, 0.5));
-    jobq__table_add(t, share_word(cli, &sum, 0.95));
+    jobq__table_add(t, format_quantile(cli, &sum, 0.5));
+    jobq__table_add(t, format_quantile(cli, &sum, 0.95));
 }

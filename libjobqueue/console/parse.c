@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Arguments become a command, its options and words; what does not fit is refused with the place or
- * name that was probably meant.
+ * Parses argv into a command, options and positional arguments. Errors suggest a similar name, or
+ * the command that a misplaced option belongs to.
  */
 #include <string.h>
 
@@ -13,13 +13,13 @@ static const struct {
     const char *command, *from, *to;
 } renamed[] = {{"work", "delay", "backoff"}};
 
-/* ---- what to say about an option that does not stand here ------------------------------------ */
+/* ---- errors for unknown and misplaced options ------------------------------------------------ */
 
-static const char *next_word(void *payload, size_t i)
+static const char *next_candidate(void *payload, size_t i)
 {
-    const jobq__words_given *words = payload;
+    const jobq__words_given *list = payload;
 
-    return i < words->count ? words->items[i] : NULL;
+    return i < list->count ? list->items[i] : NULL;
 }
 
 static const char *nearest_option(jobq__cli *cli, const char *name)
@@ -27,14 +27,15 @@ static const char *nearest_option(jobq__cli *cli, const char *name)
     jobq__words_given known = {0};
     jobq__option_view view;
 
-    for (size_t i = 0; jobq__option_at(&cli->front, cli->command, i, &view); i++)
+    for (size_t i = 0; jobq__option_at(&cli->binding, cli->command, i, &view); i++)
         if (!jobq__words_add(cli, &known, jobq__cli_format(cli, "%s", view.name)))
             return NULL;
-    return jobq__str_nearest(name, next_word, &known);
+    return jobq__str_nearest(name, next_candidate, &known);
 }
 
-/* "push, work", "the DSN": every place where the option may stand; "" when there is none. */
-static const char *places(const jobq__cli *cli, const char *name, jobq__buf *out)
+/* Lists where the option is valid: commands, the DSN or handler registration. Returns "" if the
+ * option is unknown. */
+static const char *list_valid_uses(const jobq__cli *cli, const char *name, jobq__buf *out)
 {
     jobq__option_view view;
     const jobq__command *command;
@@ -53,11 +54,11 @@ static const char *places(const jobq__cli *cli, const char *name, jobq__buf *out
     return jobq__buf_text(out);
 }
 
-/* What `work` has in another front end. */
-static int refuse_source(jobq__cli *cli, const char *name)
+/* Rejects the source option of another binding. Returns 0 if `name` is not such an option. */
+static int reject_source(jobq__cli *cli, const char *name)
 {
     static const struct {
-        const char *name, *of;
+        const char *name, *owner;
     } sources[] = {{"exec", "the program jobqueue"},
                    {"bootstrap", "PHP's JobQueue\\Console::run($argv) without a worker"},
                    {"app", "python -m jobqueue"}};
@@ -65,14 +66,15 @@ static int refuse_source(jobq__cli *cli, const char *name)
     for (size_t i = 0; i < sizeof(sources) / sizeof(sources[0]); i++)
         if (strcmp(name, sources[i].name) == 0)
             return jobq__cli_usage(cli, "%s has no option --%s here: it belongs to %s",
-                                   cli->command ? cli->command->name : "work", name, sources[i].of);
+                                   cli->command ? cli->command->name : "work", name,
+                                   sources[i].owner);
     return 0;
 }
 
-static int refuse_option(jobq__cli *cli, const char *name)
+static int reject_option(jobq__cli *cli, const char *name)
 {
     jobq__buf where = {0};
-    const char *text = jobq__cli_format(cli, "%s", places(cli, name, &where));
+    const char *text = jobq__cli_format(cli, "%s", list_valid_uses(cli, name, &where));
     const char *nearest = nearest_option(cli, name);
 
     jobq__buf_free(&where);
@@ -82,7 +84,7 @@ static int refuse_option(jobq__cli *cli, const char *name)
     if (*text)
         return jobq__cli_usage(cli, "option --%s stands behind its command: it belongs to %s", name,
                                text);
-    if (refuse_source(cli, name))
+    if (reject_source(cli, name))
         return JOBQ__EXIT_USAGE;
     if (nearest)
         return jobq__cli_usage(cli, "unknown option --%s, did you mean --%s?", name, nearest);
@@ -112,8 +114,9 @@ static int set_conf(jobq__cli *cli, const jobq__option_view *view, const char *v
     return 0;
 }
 
-/* `next` is the argument behind it; *took_next_out says that it was the value. */
-static int take_option(jobq__cli *cli, const char *text, const char *next, bool *took_next_out)
+/* `next` is the following argument. *took_next_out is set if it was consumed as the value. */
+static int parse_long_option(jobq__cli *cli, const char *text, const char *next,
+                             bool *took_next_out)
 {
     const char *sign = strchr(text, '='), *value;
     char name[sizeof(((jobq__option_view *)0)->name)];
@@ -126,40 +129,40 @@ static int take_option(jobq__cli *cli, const char *text, const char *next, bool 
     memcpy(name, text, n);
     name[n] = '\0';
     if (!jobq__option_find(cli, cli->command, current_name(cli, name), &view))
-        return refuse_option(cli, name);
+        return reject_option(cli, name);
     value = sign ? sign + 1 : NULL;
     if (!value && jobq__option_needs_value(&view)) {
         if (!next || (strncmp(next, "--", 2) == 0))
             return jobq__cli_usage(cli, "option --%s needs a value: --%s=%s", name, name,
-                                   view.meta);
+                                   view.placeholder);
         value = next;
         *took_next_out = true;
     }
     if (view.conf_name)
-        return set_conf(cli, &view, value ? value : "true"); /* a bare flag; --flag=false is fine */
-    if (value && !*view.meta)
+        return set_conf(cli, &view, value ? value : "true"); /* a bare flag means true */
+    if (value && !*view.placeholder)
         return jobq__cli_usage(cli, "option --%s takes no value", name);
     return jobq__option_apply(cli, &view, value);
 }
 
 /* "listen" is "work --reload". */
-static bool is_listen(const char *word)
+static bool is_listen(const char *arg)
 {
-    return strcmp(word, "listen") == 0 || strcmp(word, "queue:listen") == 0;
+    return strcmp(arg, "listen") == 0 || strcmp(arg, "queue:listen") == 0;
 }
 
-static int take_command(jobq__cli *cli, const char *word)
+static int parse_command(jobq__cli *cli, const char *arg)
 {
     const char *nearest;
 
-    cli->command = jobq__command_find(word);
-    cli->given.reload = cli->command && is_listen(word);
+    cli->command = jobq__command_find(arg);
+    cli->parsed.reload = cli->command && is_listen(arg);
     if (!cli->command) {
-        nearest = jobq__command_nearest(word);
+        nearest = jobq__command_nearest(arg);
         if (nearest)
-            return jobq__cli_usage(cli, "unknown command \"%s\", did you mean \"%s\"?", word,
+            return jobq__cli_usage(cli, "unknown command \"%s\", did you mean \"%s\"?", arg,
                                    nearest);
-        return jobq__cli_usage(cli, "unknown command \"%s\"; \"%s help\" lists them", word,
+        return jobq__cli_usage(cli, "unknown command \"%s\"; \"%s help\" lists them", arg,
                                cli->program);
     }
     if (cli->command->scope && !(cli->conf = jobq_conf_new(cli->command->scope, JOBQ_STYLE_KEBAB)))
@@ -167,43 +170,43 @@ static int take_command(jobq__cli *cli, const char *word)
     return 0;
 }
 
-static int take_word(jobq__cli *cli, const char *word)
+static int parse_positional(jobq__cli *cli, const char *arg)
 {
     if (!cli->command)
-        return take_command(cli, word);
-    return jobq__words_add(cli, &cli->given.args, word) ? 0 : jobq__cli_usage(cli, "out of memory");
+        return parse_command(cli, arg);
+    return jobq__words_add(cli, &cli->parsed.args, arg) ? 0 : jobq__cli_usage(cli, "out of memory");
 }
 
-/* "-" and negative numbers are words. */
+/* "-" and negative numbers are positional arguments. */
 static bool looks_like_option(const char *text)
 {
     return text[0] == '-' && text[1] != '\0' && !(text[1] >= '0' && text[1] <= '9');
 }
 
-static int take_dashed(jobq__cli *cli, const char *text, const char *next, bool *took_next_out)
+static int parse_option(jobq__cli *cli, const char *text, const char *next, bool *took_next_out)
 {
     *took_next_out = false;
     if (strcmp(text, "--version") == 0 && !cli->command)
-        return take_command(cli, "version");
+        return parse_command(cli, "version");
     if (text[1] == '-')
-        return take_option(cli, text + 2, next, took_next_out);
+        return parse_long_option(cli, text + 2, next, took_next_out);
     if (strcmp(text, "-h") == 0)
-        return take_option(cli, "help", next, took_next_out);
+        return parse_long_option(cli, "help", next, took_next_out);
     return jobq__cli_usage(cli, "unknown option %s: options are spelled out (--name=VALUE)", text);
 }
 
 int jobq__options_parse(jobq__cli *cli, int argc, char *const *argv)
 {
-    bool open = true, took_next;
+    bool options_allowed = true, took_next;
     int code = 0;
 
     for (int i = 1; i < argc && code == 0; i++) {
-        if (!open || !looks_like_option(argv[i])) {
-            code = take_word(cli, argv[i]);
+        if (!options_allowed || !looks_like_option(argv[i])) {
+            code = parse_positional(cli, argv[i]);
         } else if (strcmp(argv[i], "--") == 0) {
-            open = false;
+            options_allowed = false;
         } else {
-            code = take_dashed(cli, argv[i], i + 1 < argc ? argv[i + 1] : NULL, &took_next);
+            code = parse_option(cli, argv[i], i + 1 < argc ? argv[i + 1] : NULL, &took_next);
             i += took_next;
         }
     }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Which queues are paused, asked for once and looked up often (rule L1).
+ * A snapshot of the active pauses, so that many queues can be checked with one store request.
  */
 #include "core/pauses.h"
 #include "console/console.h"

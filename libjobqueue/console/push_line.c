@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The outer object of a line is walked here without judging the values; each value's text then goes
- * to whoever knows it: the payload to the JSON reader (whole, so that its depth counts from
- * itself), options to the options table.
+ * Splits the outer JSON object of a line into members without validating their values. Each value
+ * is then parsed separately, so the outer object does not count towards the payload's depth limit.
  */
 #include "console/push_line.h"
 
@@ -21,17 +20,17 @@ typedef struct {
     jobq_message *m;
     jobq_reader *reader;
     bool has_name, has_payload, has_context, has_format, has_guard;
-    char *raw; /* body as it is, NULL: none */
+    char *raw; /* encoded body, or NULL */
     size_t raw_n;
     int format;
-} line;
+} line_parser;
 
 static int malformed(const char *what)
 {
     return jobq__error_set(JOBQ_EPAYLOAD, "not a JSON object of a job: %s", what);
 }
 
-/* ---- walking --------------------------------------------------------------------------------- */
+/* ---- scanning -------------------------------------------------------------------------------- */
 
 static void skip_space(cursor *c)
 {
@@ -39,7 +38,7 @@ static void skip_space(cursor *c)
         c->p++;
 }
 
-static bool take(cursor *c, char wanted)
+static bool consume_char(cursor *c, char wanted)
 {
     skip_space(c);
     if (c->p == c->end || *c->p != wanted)
@@ -48,7 +47,7 @@ static bool take(cursor *c, char wanted)
     return true;
 }
 
-/* At the opening quote; false: no closing one. */
+/* Starts at the opening quote. Returns false if the string is unterminated. */
 static bool skip_string(cursor *c)
 {
     for (c->p++; c->p < c->end; c->p++) {
@@ -71,7 +70,7 @@ static bool skip_scalar(cursor *c)
     return c->p > from;
 }
 
-/* Over one value; brackets are only counted, whoever reads the value checks them. */
+/* Skips one value and returns its source text. Brackets are counted here and validated later. */
 static bool skip_value(cursor *c, jobq_token *text_out)
 {
     size_t depth = 0;
@@ -100,14 +99,14 @@ static bool skip_value(cursor *c, jobq_token *text_out)
     return true;
 }
 
-static bool is_word(const jobq_token *text, const char *word)
+static bool text_equals(const jobq_token *text, const char *word)
 {
     return text->as.text.n == strlen(word) && memcmp(text->as.text.p, word, text->as.text.n) == 0;
 }
 
 /* ---- values ---------------------------------------------------------------------------------- */
 
-/* The text as a JSON string; borrowed from the reader. */
+/* Decodes a JSON string. The result is valid until the reader is used again. */
 static int read_string(jobq_reader *r, const jobq_token *text, jobq_token *out)
 {
     jobq_token more;
@@ -123,7 +122,7 @@ static int read_string(jobq_reader *r, const jobq_token *text, jobq_token *out)
     return rc < 0 ? rc : 0;
 }
 
-static int read_name(line *l, const jobq_token *text)
+static int read_name(line_parser *l, const jobq_token *text)
 {
     jobq_token name;
     int rc = read_string(l->reader, text, &name);
@@ -135,7 +134,7 @@ static int read_name(line *l, const jobq_token *text)
                   : jobq_message_set_name(l->m, name.as.text.p, name.as.text.n);
 }
 
-static int read_payload(line *l, const jobq_token *text)
+static int read_payload(line_parser *l, const jobq_token *text)
 {
     if (l->has_payload)
         return malformed(l->raw ? "\"payload\" beside \"raw\"" : "\"payload\" twice");
@@ -143,8 +142,8 @@ static int read_payload(line *l, const jobq_token *text)
     return jobq_payload_from_json(jobq_message_payload(l->m), text->as.text.p, text->as.text.n);
 }
 
-/* {"$bytes": ...}: the body as it is. What it is checks the push. */
-static int read_raw(line *l, const jobq_token *text)
+/* Reads an encoded body from {"$bytes": ...}. The body is validated when it is pushed. */
+static int read_raw(line_parser *l, const jobq_token *text)
 {
     jobq_token token;
     int rc;
@@ -161,7 +160,7 @@ static int read_raw(line *l, const jobq_token *text)
     return l->raw ? 0 : jobq__error_nomem();
 }
 
-static int read_format(line *l, const jobq_token *text)
+static int read_format(line_parser *l, const jobq_token *text)
 {
     static const struct {
         const char *word;
@@ -180,8 +179,8 @@ static int read_format(line *l, const jobq_token *text)
     return jobq__error_set(JOBQ_EPAYLOAD, "\"format\" must be \"msgpack\" or \"json\"");
 }
 
-/* The reader hands out one text at a time, so a key is copied while its value is read. */
-static int read_context(line *l, const jobq_token *text)
+/* Each key is copied, because reading its value invalidates the previous token. */
+static int read_context(line_parser *l, const jobq_token *text)
 {
     char key[8193];
     jobq_token token;
@@ -210,29 +209,30 @@ static int read_context(line *l, const jobq_token *text)
     return rc;
 }
 
-static int read_guard(line *l, const jobq_token *text)
+static int read_guard(line_parser *l, const jobq_token *text)
 {
     if (l->has_guard)
         return malformed("\"guard\" twice");
     l->has_guard = true;
-    return is_word(text, "null") ? 0 : jobq__guard_of_json(text->as.text.p, text->as.text.n, l->m);
+    return text_equals(text, "null") ? 0
+                                     : jobq__guard_of_json(text->as.text.p, text->as.text.n, l->m);
 }
 
-/* [10, 60]: each number by its text. */
+/* Reads a list option such as [10, 60]. */
 static int read_list(jobq_conf *conf, const char *name, const jobq_token *text)
 {
     cursor c = {text->as.text.p + 1, text->as.text.p + text->as.text.n};
     jobq_token element;
     int rc = 0;
 
-    if (take(&c, ']'))
+    if (consume_char(&c, ']'))
         return malformed("an option is an empty list");
     do {
         if (!skip_value(&c, &element))
             return malformed("a list does not end");
         rc = jobq_conf_add(conf, name, element.as.text.p, element.as.text.n);
-    } while (rc == 0 && take(&c, ','));
-    return rc < 0 || take(&c, ']') ? rc : malformed("a list of an option holds numbers");
+    } while (rc == 0 && consume_char(&c, ','));
+    return rc < 0 || consume_char(&c, ']') ? rc : malformed("a list of an option holds numbers");
 }
 
 static bool is_text_option(const char *name)
@@ -245,16 +245,16 @@ static bool is_text_option(const char *name)
     return false;
 }
 
-static int read_option(line *l, const char *name, const jobq_token *text)
+static int read_option(line_parser *l, const char *name, const jobq_token *text)
 {
     jobq_conf *conf = jobq_message_options(l->m);
     jobq_token decoded;
     int rc;
 
-    if (is_word(text, "null"))
+    if (text_equals(text, "null"))
         return 0;
-    if (is_word(text, "true") || is_word(text, "false"))
-        return jobq_conf_set_bool(conf, name, is_word(text, "true"));
+    if (text_equals(text, "true") || text_equals(text, "false"))
+        return jobq_conf_set_bool(conf, name, text_equals(text, "true"));
     if (text->as.text.p[0] == '[')
         return read_list(conf, name, text);
     if (text->as.text.p[0] != '"' && is_text_option(name))
@@ -269,7 +269,7 @@ static int read_option(line *l, const char *name, const jobq_token *text)
 
 static const struct {
     const char *name;
-    int (*read)(line *l, const jobq_token *text);
+    int (*read)(line_parser *l, const jobq_token *text);
 } members[] = {{"name", read_name},   {"payload", read_payload}, {"context", read_context},
                {"guard", read_guard}, {"raw", read_raw},         {"format", read_format}};
 enum { MEMBERS = sizeof(members) / sizeof(members[0]) };
@@ -280,8 +280,8 @@ static const char *next_name(void *payload, size_t i)
     return i < MEMBERS ? members[i].name : NULL;
 }
 
-/* Names that the options table does not know may be one of ours misspelt. */
-static int read_member(line *l, const char *name, const jobq_token *value)
+/* An unknown option may be a misspelled member name, so those are suggested too. */
+static int read_member(line_parser *l, const char *name, const jobq_token *value)
 {
     const char *nearest;
     int rc;
@@ -296,7 +296,7 @@ static int read_member(line *l, const char *name, const jobq_token *value)
                    : rc;
 }
 
-static int take_member(line *l, cursor *c)
+static int parse_member(line_parser *l, cursor *c)
 {
     jobq_token text, key;
     char name[64];
@@ -309,24 +309,24 @@ static int take_member(line *l, cursor *c)
     if (rc < 0)
         return rc;
     jobq__str_one_line(name, sizeof(name), key.as.text.p, key.as.text.n);
-    if (!take(c, ':') || !skip_value(c, &text))
+    if (!consume_char(c, ':') || !skip_value(c, &text))
         return jobq__error_set(JOBQ_EPAYLOAD, "not a JSON object of a job: \"%s\" has no value",
                                name);
     return read_member(l, name, &text);
 }
 
-static int read_object(line *l, cursor *c)
+static int read_object(line_parser *l, cursor *c)
 {
     int rc;
 
-    if (!take(c, '{'))
+    if (!consume_char(c, '{'))
         return malformed("it does not begin with {");
     do {
-        rc = take_member(l, c);
-    } while (rc == 0 && take(c, ','));
+        rc = parse_member(l, c);
+    } while (rc == 0 && consume_char(c, ','));
     if (rc < 0)
         return rc;
-    if (!take(c, '}'))
+    if (!consume_char(c, '}'))
         return malformed("it does not end with }");
     skip_space(c);
     if (c->p != c->end)
@@ -340,7 +340,7 @@ static int read_object(line *l, cursor *c)
 
 int jobq__push_line_read(const char *p, size_t n, const jobq_conf *base, jobq_message *m)
 {
-    line l = {.m = m};
+    line_parser l = {.m = m};
     cursor c = {p, p + n};
     int rc = base ? jobq_conf_merge(jobq_message_options(m), base) : 0;
 

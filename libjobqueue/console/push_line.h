@@ -1,17 +1,21 @@
 /* SPDX-License-Identifier: MIT
  *
- * One line of "push -" becomes one message. No I/O here.
+ * Converts one input line of "push -" into a message.
  */
 #ifndef JOBQ_CONSOLE_PUSH_LINE_H
 #define JOBQ_CONSOLE_PUSH_LINE_H
 
 #include <jobqueue/queue.h>
 
-/* Reads {"name": ..., "payload": ..., "context": {...}, further push options}; in place of the
- * payload a body as it is: "raw": {"$bytes": ...} and "format": "msgpack" (default) or "json";
- * "guard": "SQL" or ["SQL", [value, ...]].
- * `base` (may be NULL): options that every line has unless it gives its own. 0, or a code with the
- * error record set. */
+/* Parses a JSON object with these members:
+ *
+ *   "name", "payload", "context" and any push option
+ *   "raw"     an encoded body, {"$bytes": ...}, instead of "payload"
+ *   "format"  the encoding of "raw": "msgpack" (default) or "json"
+ *   "guard"   "SQL" or ["SQL", [value, ...]]
+ *
+ * `base` provides default options and may be NULL. Returns 0, or sets the thread's error and
+ * returns its code. */
 int jobq__push_line_read(const char *p, size_t n, const jobq_conf *base, jobq_message *m);
 
 #endif

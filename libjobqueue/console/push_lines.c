@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * push - and push --raw: lines from standard input, sent in chunks of bounded size. A chunk also
- * goes when the input pauses, so that a slow writer's jobs do not wait. Refused lines are named
- * and passed over; a store that fails ends it.
+ * "push -" and "push --raw": reads one job per line from standard input and pushes them in bounded
+ * chunks. A chunk is also sent when no input is available, so that jobs from a slow producer are
+ * not delayed. Rejected lines are reported and skipped. A store error ends the command.
  */
 #include <errno.h>
 #include <poll.h>
@@ -13,7 +13,7 @@
 #include "console/push_line.h"
 
 enum { READ_SIZE = 65536, KEEP_BYTES = 65536 };
-#define LINE_MAX_BYTES ((size_t)512 << 20) /* a body of 64 MiB, every byte of it escaped */
+#define LINE_MAX_BYTES ((size_t)512 << 20) /* fits a fully escaped 64 MiB body */
 
 typedef struct {
     jobq_message *message; /* kept for reuse while it is small */
@@ -25,8 +25,8 @@ typedef struct {
     jobq__cli *cli;
     push_slot slots[JOBQ_PUSH_CHUNK];
     size_t count, bytes; /* waiting to be sent */
-    int64_t line, pushed, replaced, held, refused;
-    int code; /* of a store that failed */
+    int64_t line, pushed, replaced, duplicates, rejected;
+    int code; /* exit code after a fatal error */
     jobq__json json;
     jobq__progress progress;
     jobq__buf text; /* the line being read */
@@ -34,19 +34,19 @@ typedef struct {
     char input[READ_SIZE];
 } push_run;
 
-/* ---- answers --------------------------------------------------------------------------------- */
+/* ---- reporting ------------------------------------------------------------------------------- */
 
 static bool prints_json(const push_run *run)
 {
-    return run->cli->given.json && !run->cli->given.quiet;
+    return run->cli->parsed.json && !run->cli->parsed.quiet;
 }
 
-static void answer_stored(push_run *run, const push_slot *slot, int result)
+static void report_stored(push_run *run, const push_slot *slot, int result)
 {
     const char *id = jobq_message_id(slot->message);
 
     run->pushed += result == 0;
-    run->held += result == 1;
+    run->duplicates += result == 1;
     run->replaced += result == 2;
     if (prints_json(run)) {
         jobq__json_open(&run->json, NULL, '{');
@@ -55,16 +55,16 @@ static void answer_stored(push_run *run, const push_slot *slot, int result)
         jobq__json_bool(&run->json, "stored", result != 1);
         jobq__json_bool(&run->json, "replaced", result == 2);
         jobq__json_close(&run->json, '}');
-    } else if (!run->cli->given.quiet) {
+    } else if (!run->cli->parsed.quiet) {
         puts(id ? id : "");
     }
 }
 
-static void answer_refused(push_run *run, int64_t line, const jobq_error *err)
+static void report_rejected(push_run *run, int64_t line, const jobq_error *err)
 {
     const char *message = jobq_error_message(err);
 
-    run->refused++;
+    run->rejected++;
     if (prints_json(run)) {
         jobq__json_open(&run->json, NULL, '{');
         jobq__json_int(&run->json, "line", line);
@@ -78,8 +78,8 @@ static void answer_refused(push_run *run, int64_t line, const jobq_error *err)
 
 /* ---- chunks ---------------------------------------------------------------------------------- */
 
-/* The messages keep their memory for the next chunk unless a big body went through them. */
-static void empty_chunk(push_run *run)
+/* Keeps messages for reuse, except large ones, which would hold on to too much memory. */
+static void reset_chunk(push_run *run)
 {
     for (size_t i = 0; i < run->count; i++) {
         if (run->slots[i].bytes > KEEP_BYTES) {
@@ -118,11 +118,11 @@ static void send_chunk(push_run *run)
         int result = jobq_message_result(messages[i]);
 
         if (result < 0)
-            answer_refused(run, run->slots[i].line, jobq_message_error(messages[i]));
+            report_rejected(run, run->slots[i].line, jobq_message_error(messages[i]));
         else
-            answer_stored(run, &run->slots[i], result);
+            report_stored(run, &run->slots[i], result);
     }
-    empty_chunk(run);
+    reset_chunk(run);
     fflush(stdout);
     jobq__progress_show(&run->progress, run->pushed);
 }
@@ -150,7 +150,7 @@ static void add_message(push_run *run, const char *p, size_t n)
     slot->line = run->line;
     slot->bytes = n;
     if (jobq__push_line_read(p, n, run->cli->conf, slot->message) < 0) {
-        answer_refused(run, run->line, jobq_error_last());
+        report_rejected(run, run->line, jobq_error_last());
         jobq_message_reset(slot->message);
         return;
     }
@@ -164,7 +164,7 @@ static void end_line(push_run *run)
 {
     run->line++;
     if (run->overlong || run->text.failed) {
-        run->refused++;
+        run->rejected++;
         jobq__cli_error(run->cli, "line %lld: %s", (long long)run->line,
                         run->overlong ? "longer than 512 MiB" : "out of memory");
     } else if (!is_blank(run->text.p, run->text.n)) {
@@ -177,7 +177,7 @@ static void end_line(push_run *run)
     run->overlong = false;
 }
 
-static void take_input(push_run *run, const char *p, size_t n)
+static void split_lines(push_run *run, const char *p, size_t n)
 {
     const char *end = p + n;
 
@@ -194,8 +194,7 @@ static void take_input(push_run *run, const char *p, size_t n)
     }
 }
 
-/* Is there input now? Then a chunk may grow. */
-static bool input_waits(void)
+static bool input_available(void)
 {
     struct pollfd in = {STDIN_FILENO, POLLIN, 0};
 
@@ -207,14 +206,14 @@ static void read_all(push_run *run)
     ssize_t n = 0;
 
     while (run->code == 0) {
-        if (run->count && !input_waits())
+        if (run->count && !input_available())
             send_chunk(run);
         n = read(STDIN_FILENO, run->input, sizeof(run->input));
         if (n < 0 && errno == EINTR)
             continue;
         if (n <= 0)
             break;
-        take_input(run, run->input, (size_t)n);
+        split_lines(run, run->input, (size_t)n);
     }
     if (n < 0 && run->code == 0) {
         jobq__cli_error(run->cli, "could not read standard input: %s", strerror(errno));
@@ -226,7 +225,7 @@ static void read_all(push_run *run)
         send_chunk(run);
 }
 
-static int sum_up(push_run *run)
+static int print_summary(push_run *run)
 {
     jobq__cli *cli = run->cli;
 
@@ -234,37 +233,37 @@ static int sum_up(push_run *run)
         jobq__json_close(&run->json, ']');
         jobq__json_int(&run->json, "pushed", run->pushed);
         jobq__json_int(&run->json, "replaced", run->replaced);
-        jobq__json_int(&run->json, "held", run->held);
-        jobq__json_int(&run->json, "refused", run->refused);
+        jobq__json_int(&run->json, "held", run->duplicates);
+        jobq__json_int(&run->json, "refused", run->rejected);
         jobq__json_close(&run->json, '}');
     }
-    if (run->held && jobq__cli_speaks(cli))
+    if (run->duplicates && jobq__cli_speaks(cli))
         jobq__cli_note(cli,
                        "%lld not stored: a job with the same unique key is waiting or running, or "
                        "an idempotent one with its id is there",
-                       (long long)run->held);
+                       (long long)run->duplicates);
     if (run->replaced && jobq__cli_speaks(cli))
         jobq__cli_note(cli, "%lld took the place of what waits under the same unique key",
                        (long long)run->replaced);
-    if (run->refused || run->code)
+    if (run->rejected || run->code)
         jobq__cli_error(cli, "%lld pushed, %lld refused", (long long)run->pushed,
-                        (long long)run->refused);
-    return run->code ? run->code : run->refused ? JOBQ__EXIT_FAILED : JOBQ__EXIT_OK;
+                        (long long)run->rejected);
+    return run->code ? run->code : run->rejected ? JOBQ__EXIT_FAILED : JOBQ__EXIT_OK;
 }
 
-static int check_given(jobq__cli *cli)
+static int validate_and_open(jobq__cli *cli)
 {
-    const char *called = cli->given.args.count ? "push -" : "push --raw without NAME";
+    const char *called = cli->parsed.args.count ? "push -" : "push --raw without NAME";
 
-    if (cli->given.args.count > 1)
+    if (cli->parsed.args.count > 1)
         return jobq__cli_usage(cli, "push - takes no payload: each line has its own");
-    if (cli->given.raw && cli->given.args.count)
+    if (cli->parsed.raw && cli->parsed.args.count)
         return jobq__cli_usage(cli, "push - takes no --raw: it is for one job");
-    if (cli->given.guard || cli->given.guard_params.count)
+    if (cli->parsed.guard || cli->parsed.guard_params.count)
         return jobq__cli_usage(
             cli, "%s takes no --guard: each line may have \"guard\": [\"SELECT ...\", [...]]",
             called);
-    if (cli->given.contexts.count)
+    if (cli->parsed.contexts.count)
         return jobq__cli_usage(cli, "%s takes no --context: each line may have \"context\": {...}",
                                called);
     return jobq__cli_open(cli);
@@ -273,7 +272,7 @@ static int check_given(jobq__cli *cli)
 int jobq__cmd_push_lines(jobq__cli *cli)
 {
     push_run *run;
-    int code = check_given(cli);
+    int code = validate_and_open(cli);
 
     if (code)
         return code;
@@ -287,10 +286,10 @@ int jobq__cmd_push_lines(jobq__cli *cli)
         jobq__json_open(&run->json, "results", '[');
     }
     jobq__progress_begin(&run->progress, cli, "pushed", 0);
-    run->progress.on = run->progress.on && (cli->given.quiet || !cli->terminal.out);
+    run->progress.on = run->progress.on && (cli->parsed.quiet || !cli->terminal.out);
     read_all(run);
     jobq__progress_end(&run->progress);
-    code = sum_up(run);
+    code = print_summary(run);
     for (size_t i = 0; i < JOBQ_PUSH_CHUNK; i++)
         jobq_message_free(run->slots[i].message);
     jobq__buf_free(&run->text);

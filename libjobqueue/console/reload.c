@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The parent under `work --reload`. It waits for three things: signals, which it passes on; names
- * of files that the child has loaded; and a change of one of them, upon which the child is asked to
- * stop as by TERM and then started anew. A child that cannot even load its code is not the end: the
- * next change starts another.
+ * The parent process of `work --reload`. It forwards signals to the child and watches the files
+ * that the child reports. When one changes, it stops the child with SIGTERM and starts a new one.
+ * If the child fails to load its code, the parent waits for the next change.
  */
 #include "console/reload.h"
 
@@ -18,87 +17,91 @@
 
 #include "util/clock.h"
 
-enum { LOOK_MS = 300, PATH_ROOM = 8192, BY_SIGNAL = 128 };
+enum { POLL_MS = 300, PATH_SIZE = 8192, SIGNAL_EXIT_BASE = 128 };
 
-static const int ends[] = {SIGTERM, SIGINT, SIGQUIT, SIGHUP};
-static const int others[] = {SIGUSR1, SIGUSR2, SIGCONT};
-enum { ENDS = sizeof(ends) / sizeof(ends[0]), OTHERS = sizeof(others) / sizeof(others[0]) };
+static const int stop_signals[] = {SIGTERM, SIGINT, SIGQUIT, SIGHUP};
+static const int other_signals[] = {SIGUSR1, SIGUSR2, SIGCONT};
+enum {
+    STOP_SIGNALS = sizeof(stop_signals) / sizeof(stop_signals[0]),
+    OTHER_SIGNALS = sizeof(other_signals) / sizeof(other_signals[0])
+};
 
 typedef struct {
     jobq__cli *cli;
     jobq__files files;
-    int signals, channel; /* signalfd; where the names of files arrive, -1 = nowhere */
-    char line[PATH_ROOM]; /* a name that has not ended yet */
+    int signals, channel; /* signalfd, and the pipe from the child (or -1) */
+    char line[PATH_SIZE]; /* partially received path */
     size_t line_n;
-    pid_t child;           /* 0 = none runs */
-    bool told, first;      /* the child has named a file; it is the first one */
-    bool stopping, ending; /* asked to stop because of a change; because we were asked to */
-    bool changed;          /* something did, and may still be being written */
+    pid_t child;              /* 0 if no child is running */
+    bool loaded, first;       /* the child has reported a file; it is the first child */
+    bool restarting, exiting; /* a file change or a signal is stopping the child */
+    bool changed;             /* a file changed and may still be being written */
 } reloader;
 
 /* ---- the child ------------------------------------------------------------------------------- */
 
-/* A pipe. The child's end is open both ways: writing to a parent that is gone must not kill it. */
-static int open_way(int ends_out[2])
+/* Creates the pipe. The child's end is opened read-write, so that it gets no SIGPIPE if the parent
+ * has exited. */
+static int open_channel(int fds_out[2])
 {
     char name[64];
-    int ways[2];
+    int fds[2];
 
-    if (pipe2(ways, O_CLOEXEC | O_NONBLOCK) != 0)
+    if (pipe2(fds, O_CLOEXEC | O_NONBLOCK) != 0)
         return -1;
-    snprintf(name, sizeof(name), "/proc/self/fd/%d", ways[1]);
-    ends_out[0] = ways[0];
-    ends_out[1] = open(name, O_RDWR | O_CLOEXEC | O_NONBLOCK);
-    close(ways[1]);
-    if (ends_out[1] < 0)
-        close(ways[0]);
-    return ends_out[1] < 0 ? -1 : 0;
+    snprintf(name, sizeof(name), "/proc/self/fd/%d", fds[1]);
+    fds_out[0] = fds[0];
+    fds_out[1] = open(name, O_RDWR | O_CLOEXEC | O_NONBLOCK);
+    close(fds[1]);
+    if (fds_out[1] < 0)
+        close(fds[0]);
+    return fds_out[1] < 0 ? -1 : 0;
 }
 
-static int refuse(const reloader *r)
+static int report_spawn_error(const reloader *r)
 {
     jobq__cli_error(r->cli, "--reload: could not start this command again: %s", strerror(errno));
     return JOBQ__EXIT_FAILED;
 }
 
-static int start(reloader *r)
+static int start_child(reloader *r)
 {
     const char *path;
-    int ways[2];
+    int fds[2];
 
-    if (open_way(ways) != 0)
-        return refuse(r);
-    jobq__files_look(&r->files, &path); /* what it loads is what lies there now */
-    r->changed = r->told = r->stopping = false;
+    if (open_channel(fds) != 0)
+        return report_spawn_error(r);
+    jobq__files_look(&r->files, &path); /* earlier changes need no further restart */
+    r->changed = r->loaded = r->restarting = false;
     r->line_n = 0;
     fflush(NULL);
-    r->child = jobq__reload_spawn(ways[1]);
-    close(ways[1]);
+    r->child = jobq__reload_spawn(fds[1]);
+    close(fds[1]);
     if (r->child < 0) {
         r->child = 0;
-        close(ways[0]);
-        return refuse(r);
+        close(fds[0]);
+        return report_spawn_error(r);
     }
-    r->channel = ways[0];
+    r->channel = fds[0];
     return 0;
 }
 
-static void take_lines(reloader *r)
+static void watch_received_paths(reloader *r)
 {
     char *begin = r->line, *end;
 
     while ((end = memchr(begin, '\n', r->line_n)) != NULL) {
         jobq__files_add(&r->files, begin, (size_t)(end - begin));
-        r->told = true;
+        r->loaded = true;
         r->line_n -= (size_t)(end + 1 - begin);
         begin = end + 1;
     }
     memmove(r->line, begin, r->line_n);
     if (r->line_n == sizeof(r->line))
-        r->line_n = 0; /* no name is that long */
+        r->line_n = 0; /* discard an overlong path */
 }
 
-static void take_names(reloader *r)
+static void read_paths(reloader *r)
 {
     ssize_t n = 1;
 
@@ -106,46 +109,46 @@ static void take_names(reloader *r)
         n = read(r->channel, r->line + r->line_n, sizeof(r->line) - r->line_n);
         if (n > 0) {
             r->line_n += (size_t)n;
-            take_lines(r);
+            watch_received_paths(r);
         } else if (n == 0) {
-            close(r->channel); /* all its processes have ended */
+            close(r->channel); /* all writers have exited */
             r->channel = -1;
         }
     }
 }
 
-static int code_of(int status)
+static int decode_status(int status)
 {
-    return WIFSIGNALED(status) ? BY_SIGNAL + WTERMSIG(status) : WEXITSTATUS(status);
+    return WIFSIGNALED(status) ? SIGNAL_EXIT_BASE + WTERMSIG(status) : WEXITSTATUS(status);
 }
 
-/* A worker that ran and ended by itself ends us with its code. One whose code could not be loaded,
- * or let PHP end with a fatal error, waits for better code; so does a wrong configuration, but one
- * that was wrong from the first start on. */
+/* Decides whether the parent exits with the child. It keeps waiting for a fix if the child failed
+ * to load its code, crashed, or had a PHP fatal error. A configuration error is only final on the
+ * first start. */
 static bool is_final(const reloader *r, int code)
 {
     if (code == JOBQ__EXIT_USAGE)
         return r->first;
-    return code == JOBQ__EXIT_OK || (r->told && code < BY_SIGNAL);
+    return code == JOBQ__EXIT_OK || (r->loaded && code < SIGNAL_EXIT_BASE);
 }
 
-/* -1: go on; else the exit code. */
-static int bury(reloader *r, int status)
+/* Returns the parent's exit code, or -1 to continue. */
+static int handle_child_exit(reloader *r, int status)
 {
-    const int code = code_of(status);
+    const int code = decode_status(status);
 
-    take_names(r);
+    read_paths(r);
     if (r->channel >= 0)
         close(r->channel);
     r->channel = -1;
     r->child = 0;
-    if (r->ending)
+    if (r->exiting)
         return code;
-    if (!r->stopping && is_final(r, code))
+    if (!r->restarting && is_final(r, code))
         return code;
     r->first = false;
-    if (r->stopping)
-        return start(r) ? JOBQ__EXIT_FAILED : -1;
+    if (r->restarting)
+        return start_child(r) ? JOBQ__EXIT_FAILED : -1;
     jobq__cli_note(r->cli,
                    "the worker could not go on (exit %d): it is started again when a file "
                    "changes",
@@ -153,45 +156,45 @@ static int bury(reloader *r, int status)
     return -1;
 }
 
-/* Where our starter ignores SIGCHLD the kernel throws the status away. */
-static int look_for_end(reloader *r)
+/* If SIGCHLD was inherited as ignored, the kernel discards the status and waitpid gives ECHILD. */
+static int reap_child(reloader *r)
 {
     int status = 0;
     pid_t ended = r->child ? waitpid(r->child, &status, WNOHANG) : 0;
 
-    return ended > 0 || (ended < 0 && errno == ECHILD) ? bury(r, status) : -1;
+    return ended > 0 || (ended < 0 && errno == ECHILD) ? handle_child_exit(r, status) : -1;
 }
 
 /* ---- signals --------------------------------------------------------------------------------- */
 
-static bool is_end(int signal)
+static bool is_stop_signal(int signal)
 {
-    for (size_t i = 0; i < ENDS; i++)
-        if (ends[i] == signal)
+    for (size_t i = 0; i < STOP_SIGNALS; i++)
+        if (stop_signals[i] == signal)
             return true;
     return false;
 }
 
-/* The child has its first TERM already when it stops for a change; a second one would cut its jobs
- * short. */
-static void take_signal(reloader *r, int signal)
+/* During a restart the child has already received SIGTERM. The first stop signal is then not
+ * forwarded, because a second one would interrupt running jobs. */
+static void forward_signal(reloader *r, int signal)
 {
-    const bool first_end = is_end(signal) && !r->ending;
+    const bool first_stop = is_stop_signal(signal) && !r->exiting;
 
-    r->ending = r->ending || is_end(signal);
-    if (r->child && !(first_end && r->stopping))
+    r->exiting = r->exiting || is_stop_signal(signal);
+    if (r->child && !(first_stop && r->restarting))
         kill(r->child, signal);
 }
 
-/* -1: go on; else the exit code. */
-static int take_signals(reloader *r)
+/* Returns the parent's exit code, or -1 to continue. */
+static int handle_signals(reloader *r)
 {
     struct signalfd_siginfo info;
 
     while (read(r->signals, &info, sizeof(info)) == sizeof(info))
         if (info.ssi_signo != SIGCHLD)
-            take_signal(r, (int)info.ssi_signo);
-    return r->ending && !r->child ? JOBQ__EXIT_OK : look_for_end(r);
+            forward_signal(r, (int)info.ssi_signo);
+    return r->exiting && !r->child ? JOBQ__EXIT_OK : reap_child(r);
 }
 
 static int open_signals(sigset_t *before)
@@ -200,55 +203,55 @@ static int open_signals(sigset_t *before)
 
     sigemptyset(&set);
     sigaddset(&set, SIGCHLD);
-    for (size_t i = 0; i < ENDS; i++)
-        sigaddset(&set, ends[i]);
-    for (size_t i = 0; i < OTHERS; i++)
-        sigaddset(&set, others[i]);
+    for (size_t i = 0; i < STOP_SIGNALS; i++)
+        sigaddset(&set, stop_signals[i]);
+    for (size_t i = 0; i < OTHER_SIGNALS; i++)
+        sigaddset(&set, other_signals[i]);
     pthread_sigmask(SIG_BLOCK, &set, before);
     return signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
 }
 
 /* ---- changes --------------------------------------------------------------------------------- */
 
-/* Acts on the first look at which nothing has changed any more: editors and checkouts write in
- * several steps. -1: go on; else the exit code. */
-static int look_for_change(reloader *r)
+/* Restarts only after a poll finds no further changes, because editors and checkouts write in
+ * several steps. Returns the parent's exit code, or -1 to continue. */
+static int poll_changes(reloader *r)
 {
     const char *path = NULL;
 
     if (jobq__files_look(&r->files, &path)) {
-        if (!r->changed && !r->stopping && !r->ending)
+        if (!r->changed && !r->restarting && !r->exiting)
             jobq__cli_note(r->cli, "%s has changed: %s", path,
                            r->child ? "the worker finishes its jobs and starts anew"
                                     : "the worker starts anew");
         r->changed = true;
         return -1;
     }
-    if (!r->changed || r->stopping || r->ending)
+    if (!r->changed || r->restarting || r->exiting)
         return -1;
     if (!r->child)
-        return start(r) ? JOBQ__EXIT_FAILED : -1;
-    r->stopping = true;
+        return start_child(r) ? JOBQ__EXIT_FAILED : -1;
+    r->restarting = true;
     kill(r->child, SIGTERM);
     return -1;
 }
 
-static int live(reloader *r)
+static int run_loop(reloader *r)
 {
-    int64_t look_at_ms = jobq__clock_mono_ms() + LOOK_MS, left;
-    int code = start(r) ? JOBQ__EXIT_FAILED : -1;
+    int64_t next_poll_ms = jobq__clock_mono_ms() + POLL_MS, left;
+    int code = start_child(r) ? JOBQ__EXIT_FAILED : -1;
 
     while (code < 0) {
         struct pollfd fds[] = {{r->signals, POLLIN, 0}, {r->channel, POLLIN, 0}};
 
-        left = look_at_ms - jobq__clock_mono_ms();
+        left = next_poll_ms - jobq__clock_mono_ms();
         if (poll(fds, 2, left > 0 ? (int)left : 0) < 0 && errno != EINTR)
             return JOBQ__EXIT_FAILED;
-        take_names(r);
-        code = take_signals(r);
-        if (code < 0 && jobq__clock_mono_ms() >= look_at_ms) {
-            code = look_for_change(r);
-            look_at_ms = jobq__clock_mono_ms() + LOOK_MS;
+        read_paths(r);
+        code = handle_signals(r);
+        if (code < 0 && jobq__clock_mono_ms() >= next_poll_ms) {
+            code = poll_changes(r);
+            next_poll_ms = jobq__clock_mono_ms() + POLL_MS;
         }
     }
     return code;
@@ -257,16 +260,16 @@ static int live(reloader *r)
 int jobq__reload_run(jobq__cli *cli)
 {
     reloader r = {.cli = cli, .channel = -1, .first = true};
-    const char *const own[] = {cli->program_file, cli->given.source};
+    const char *const entry_files[] = {cli->program_file, cli->parsed.source};
     sigset_t before;
     int code = JOBQ__EXIT_FAILED;
 
     for (size_t i = 0; i < 2; i++)
-        if (own[i])
-            jobq__files_add(&r.files, own[i], strlen(own[i]));
+        if (entry_files[i])
+            jobq__files_add(&r.files, entry_files[i], strlen(entry_files[i]));
     r.signals = open_signals(&before);
     if (r.signals >= 0) {
-        code = live(&r);
+        code = run_loop(&r);
         close(r.signals);
     }
     pthread_sigmask(SIG_SETMASK, &before, NULL);

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * work --reload: a small parent that starts the same command line as its child again and again, and
- * the files that decide when. The parent runs none of the application's code; the child says what
- * it has loaded.
+ * work --reload: a parent process runs the same command line as a child and restarts it when a
+ * source file changes. The child reports which files it has loaded.
  */
 #ifndef JOBQ_CONSOLE_RELOAD_H
 #define JOBQ_CONSOLE_RELOAD_H
@@ -11,32 +10,32 @@
 
 #include "console/console.h"
 
-/* ---- reload_files.c: files by what they were when the child was started ---------------------- */
+/* ---- watch.c --------------------------------------------------------------------------------- */
 
 typedef struct jobq__watched_file jobq__watched_file;
 typedef struct {
     jobq__watched_file *list;
-    size_t count, room;
+    size_t count, capacity;
 } jobq__files;
 
-/* A file that is known already keeps its state; what is no regular file is passed over. */
+/* Starts watching a path. Ignores duplicates and anything other than a regular file. */
 void jobq__files_add(jobq__files *files, const char *path, size_t n);
-/* Those that are not as they were, with the state taken over; *path_out: the first one's. */
+/* Returns the number of files changed since the last call. *path_out is set to the first. */
 size_t jobq__files_look(jobq__files *files, const char **path_out);
 void jobq__files_free(jobq__files *files);
 
-/* ---- reload_child.c: one life of the command line -------------------------------------------- */
+/* ---- child.c --------------------------------------------------------------------------------- */
 
-/* At the start of the command line: is this process the child of such a parent? Remembers the way
- * to it and takes the mark out of the environment. */
+/* Whether this process was started by a reload parent. The first call saves the pipe descriptor
+ * from JOBQUEUE_RELOAD and removes that variable from the environment. */
 bool jobq__reload_is_child(void);
-/* Starts this process's own command line again, in a process group of its own; `channel` is its end
- * of the way to us. The child's id, or -1 with errno. */
+/* Runs this process's command line in a new process group. `channel` is the child's end of the
+ * pipe. Returns the child's pid, or -1 with errno set. */
 pid_t jobq__reload_spawn(int channel);
 
 /* ---- reload.c -------------------------------------------------------------------------------- */
 
-/* The parent's life; returns the exit code. */
+/* Runs the parent's event loop and returns the exit code. */
 int jobq__reload_run(jobq__cli *cli);
 
 #endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Both ends of one life under `work --reload`: starting the command line again, and on the other
- * side telling the parent which files were loaded.
+ * Spawns the child of `work --reload`, and lets that child report loaded files to its parent.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -21,15 +20,15 @@
 #include "util/fd.h"
 #include "util/process.h"
 
-static const char mark[] = "JOBQUEUE_RELOAD"; /* its value: DESCRIPTOR:PARENT */
+static const char reload_env[] = "JOBQUEUE_RELOAD"; /* set to FD:PARENT_PID */
 
-/* ---- the child's end ------------------------------------------------------------------------- */
+/* ---- in the child ---------------------------------------------------------------------------- */
 
-static int way = -1;
-static jobq__fd_identity way_identity;
+static int parent_fd = -1;
+static jobq__fd_identity parent_fd_identity;
 
-/* It stops softly when the parent is gone without a word, and at once when that was so before. */
-static void follow_parent(long parent)
+/* Requests SIGTERM when the parent dies, and raises it if the parent has died already. */
+static void exit_with_parent(long parent)
 {
     prctl(PR_SET_PDEATHSIG, SIGTERM);
     if (getppid() != (pid_t)parent)
@@ -38,58 +37,57 @@ static void follow_parent(long parent)
 
 bool jobq__reload_is_child(void)
 {
-    const char *value = getenv(mark);
+    const char *value = getenv(reload_env);
     long fd, parent;
     char *end;
 
     if (!value)
-        return way >= 0 || jobq_worker_is_spawned();
+        return parent_fd >= 0 || jobq_worker_is_spawned();
     fd = strtol(value, &end, 10);
     parent = *end == ':' ? strtol(end + 1, &end, 10) : 0;
-    unsetenv(mark);
-    if (*end != '\0' || fd < 3 || parent < 1 || !jobq__fd_identify((int)fd, &way_identity) ||
+    unsetenv(reload_env);
+    if (*end != '\0' || fd < 3 || parent < 1 || !jobq__fd_identify((int)fd, &parent_fd_identity) ||
         fcntl((int)fd, F_SETFD, FD_CLOEXEC) != 0)
         return false;
-    follow_parent(parent);
-    way = (int)fd;
+    exit_with_parent(parent);
+    parent_fd = (int)fd;
     return true;
 }
 
 bool jobq_console_reloads(void)
 {
-    return way >= 0;
+    return parent_fd >= 0;
 }
 
-/* One write, which is whole or not at all up to PIPE_BUF; a parent that does not read is waited for
- * a second. */
+/* Writes of up to PIPE_BUF bytes are atomic. If the pipe is full, waits up to one second. */
 static void send_line(const char *line, size_t n)
 {
-    enum { PATIENCE_MS = 1000 };
-    struct pollfd wait = {way, POLLOUT, 0};
-    ssize_t wrote = write(way, line, n);
+    enum { TIMEOUT_MS = 1000 };
+    struct pollfd wait = {parent_fd, POLLOUT, 0};
+    ssize_t wrote = write(parent_fd, line, n);
 
-    if (wrote < 0 && errno == EAGAIN && poll(&wait, 1, PATIENCE_MS) == 1)
-        wrote = write(way, line, n);
+    if (wrote < 0 && errno == EAGAIN && poll(&wait, 1, TIMEOUT_MS) == 1)
+        wrote = write(parent_fd, line, n);
     if (wrote < 0 && errno != EAGAIN && errno != EINTR)
-        way = -1;
+        parent_fd = -1;
 }
 
-/* The number may have become somebody else's meanwhile (rule D7). */
+/* Checks the descriptor's identity, because the application may have closed and reused it. */
 void jobq_console_loaded(const char *path, size_t n)
 {
     char line[PIPE_BUF];
 
-    if (way < 0 || n == 0 || n >= sizeof(line) || memchr(path, '\n', n) ||
-        !jobq__fd_is(way, &way_identity))
+    if (parent_fd < 0 || n == 0 || n >= sizeof(line) || memchr(path, '\n', n) ||
+        !jobq__fd_is(parent_fd, &parent_fd_identity))
         return;
     memcpy(line, path, n);
     line[n] = '\n';
     send_line(line, n + 1);
 }
 
-/* ---- the parent's end ------------------------------------------------------------------------ */
+/* ---- in the parent --------------------------------------------------------------------------- */
 
-/* What it reads would be taken from a terminal that is the parent's. */
+/* The child runs in a background process group, so it must not read from the terminal. */
 static int set_files(posix_spawn_file_actions_t *actions, int channel)
 {
     int rc = posix_spawn_file_actions_adddup2(actions, channel, channel); /* survives the exec */
@@ -99,7 +97,8 @@ static int set_files(posix_spawn_file_actions_t *actions, int channel)
     return rc;
 }
 
-/* A group of its own: what a terminal sends comes here alone and is passed on once (rule H1). */
+/* With a separate process group, terminal signals reach only the parent, which forwards them.
+ * Otherwise the child would receive each one twice. */
 static int set_attributes(posix_spawnattr_t *attr)
 {
     sigset_t none;
@@ -110,7 +109,7 @@ static int set_attributes(posix_spawnattr_t *attr)
     return posix_spawnattr_setflags(attr, POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGMASK);
 }
 
-static int spawn(char *const *words, int channel, pid_t *pid_out)
+static int spawn(char *const *argv, int channel, pid_t *pid_out)
 {
     posix_spawn_file_actions_t actions;
     posix_spawnattr_t attr;
@@ -125,7 +124,7 @@ static int spawn(char *const *words, int channel, pid_t *pid_out)
         rc = rc ? rc : set_attributes(&attr);
         rc = rc ? rc
                 : posix_spawn(pid_out, jobq__process_executable(path, sizeof(path)), &actions,
-                              &attr, words, environ);
+                              &attr, argv, environ);
         posix_spawnattr_destroy(&attr);
     }
     posix_spawn_file_actions_destroy(&actions);
@@ -136,14 +135,14 @@ pid_t jobq__reload_spawn(int channel)
 {
     char value[64];
     pid_t pid = -1;
-    char **words = jobq__process_arguments();
-    int rc = ENOENT; /* no /proc here */
+    char **argv = jobq__process_arguments();
+    int rc = ENOENT; /* if /proc is not mounted */
 
     snprintf(value, sizeof(value), "%d:%ld", channel, (long)getpid());
-    if (words)
-        rc = setenv(mark, value, 1) == 0 ? spawn(words, channel, &pid) : errno;
-    unsetenv(mark);
-    jobq__free(words);
+    if (argv)
+        rc = setenv(reload_env, value, 1) == 0 ? spawn(argv, channel, &pid) : errno;
+    unsetenv(reload_env);
+    jobq__free(argv);
     errno = rc;
     return rc == 0 ? pid : -1;
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Files to be watched for `work --reload`. They are looked at by stat: that works on every file
- * system, also where notifications do not come through (network mounts, containers).
+ * Watches files for `work --reload`. It polls with stat(), because inotify misses changes on
+ * network mounts and some container volumes.
  */
 #include <string.h>
 #include <sys/stat.h>
@@ -9,19 +9,19 @@
 #include "console/reload.h"
 #include "util/alloc.h"
 
-enum { MOST = 50000 };
+enum { MAX_FILES = 50000 };
 
 typedef struct {
     uint64_t device, inode;
     int64_t size, changed_s, changed_ns;
-} file_state; /* all zero: not there */
+} file_state; /* all zero if the file is missing */
 
 struct jobq__watched_file {
     char *path;
     file_state state;
 };
 
-static bool look_at(const char *path, file_state *out)
+static bool stat_file(const char *path, file_state *out)
 {
     struct stat st;
 
@@ -40,18 +40,18 @@ static bool is_known(const jobq__files *files, const char *path, size_t n)
     return false;
 }
 
-static bool make_room(jobq__files *files)
+static bool grow_list(jobq__files *files)
 {
-    const size_t room = files->room ? files->room * 2 : 64;
+    const size_t capacity = files->capacity ? files->capacity * 2 : 64;
     jobq__watched_file *grown;
 
-    if (files->count < files->room)
+    if (files->count < files->capacity)
         return true;
-    grown = room > MOST ? NULL : jobq__realloc(files->list, room * sizeof(*grown));
+    grown = capacity > MAX_FILES ? NULL : jobq__realloc(files->list, capacity * sizeof(*grown));
     if (!grown)
         return false;
     files->list = grown;
-    files->room = room;
+    files->capacity = capacity;
     return true;
 }
 
@@ -59,10 +59,10 @@ void jobq__files_add(jobq__files *files, const char *path, size_t n)
 {
     jobq__watched_file file = {.path = NULL};
 
-    if (is_known(files, path, n) || !make_room(files))
+    if (is_known(files, path, n) || !grow_list(files))
         return;
     file.path = jobq__memdup(path, n);
-    if (file.path && look_at(file.path, &file.state))
+    if (file.path && stat_file(file.path, &file.state))
         files->list[files->count++] = file;
     else
         jobq__free(file.path);
@@ -74,7 +74,7 @@ size_t jobq__files_look(jobq__files *files, const char **path_out)
     file_state now;
 
     for (size_t i = 0; i < files->count; i++) {
-        look_at(files->list[i].path, &now);
+        stat_file(files->list[i].path, &now);
         if (memcmp(&now, &files->list[i].state, sizeof(now)) == 0)
             continue;
         files->list[i].state = now;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * How the console speaks: error and note lines, exit codes of errors, times and spans for people.
+ * Prints errors and notices, maps errors to exit codes, and formats values for display.
  */
 #include <stdarg.h>
 #include <string.h>
@@ -13,27 +13,28 @@
 enum { LINE_SIZE = 2048 };
 
 JOBQ_PRINTF(4, 0)
-static void say(const char *mark, const char *style, const char *off, const char *fmt, va_list args)
+static void print_message(const char *prefix, const char *style, const char *off, const char *fmt,
+                          va_list args)
 {
     char raw[LINE_SIZE], line[LINE_SIZE];
     int n = jobq__vformat(raw, sizeof(raw), fmt, args);
 
-    fflush(stdout); /* the order in which things were said */
+    fflush(stdout); /* keep stdout and stderr in order */
     if (n < 0)
         return;
     if (strchr(raw, '"')) /* a quoted argument may be a misplaced DSN */
         jobq__dsn_mask_within(strchr(raw, '"'));
     jobq__str_one_line(line, sizeof(line), raw, strlen(raw));
-    fprintf(stderr, "%s%s%s %s\n", style, mark, off, line);
+    fprintf(stderr, "%s%s%s %s\n", style, prefix, off, line);
 }
 
 JOBQ_PRINTF(2, 0)
-static void say_error(const jobq__cli *cli, const char *fmt, va_list args)
+static void print_error(const jobq__cli *cli, const char *fmt, va_list args)
 {
     bool color = cli->terminal.color_err;
 
-    say("error:", jobq__terminal_style(color, JOBQ__STYLE_RED),
-        jobq__terminal_style(color, JOBQ__STYLE_OFF), fmt, args);
+    print_message("error:", jobq__terminal_style(color, JOBQ__STYLE_RED),
+                  jobq__terminal_style(color, JOBQ__STYLE_OFF), fmt, args);
 }
 
 void jobq__cli_error(const jobq__cli *cli, const char *fmt, ...)
@@ -41,7 +42,7 @@ void jobq__cli_error(const jobq__cli *cli, const char *fmt, ...)
     va_list args;
 
     va_start(args, fmt);
-    say_error(cli, fmt, args);
+    print_error(cli, fmt, args);
     va_end(args);
 }
 
@@ -50,7 +51,7 @@ int jobq__cli_usage(const jobq__cli *cli, const char *fmt, ...)
     va_list args;
 
     va_start(args, fmt);
-    say_error(cli, fmt, args);
+    print_error(cli, fmt, args);
     va_end(args);
     return JOBQ__EXIT_USAGE;
 }
@@ -59,14 +60,14 @@ void jobq__cli_note(const jobq__cli *cli, const char *fmt, ...)
 {
     va_list args;
 
-    if (cli->given.quiet)
+    if (cli->parsed.quiet)
         return;
     va_start(args, fmt);
-    say("note:", "", "", fmt, args);
+    print_message("note:", "", "", fmt, args);
     va_end(args);
 }
 
-/* What the caller wrote wrong is 2, what the store would not do is 1 (rule J1). */
+/* Invalid input or configuration gives exit code 2. Other failures give 1. */
 int jobq__exit_of(const jobq_error *err)
 {
     static const int usage[] = {JOBQ_EINVAL, JOBQ_ECONF, JOBQ_EUNSUPPORTED, JOBQ_ELIMIT,
@@ -89,7 +90,7 @@ int jobq__cli_fail(const jobq__cli *cli)
 
 bool jobq__cli_speaks(const jobq__cli *cli)
 {
-    return !cli->given.quiet && !cli->given.json;
+    return !cli->parsed.quiet && !cli->parsed.json;
 }
 
 const char *jobq__cli_clean(jobq__cli *cli, const char *p, size_t n)
@@ -142,7 +143,7 @@ const char *jobq__cli_span(jobq__cli *cli, int64_t ms)
 {
     static const struct {
         int64_t below, unit;
-        const char *word;
+        const char *suffix;
     } units[] = {{1000, 1, "ms"},
                  {120LL * 1000, 1000, "s"},
                  {120LL * 60000, 60000, "min"},
@@ -152,5 +153,5 @@ const char *jobq__cli_span(jobq__cli *cli, int64_t ms)
 
     while (ms >= units[i].below && units[i].below != INT64_MAX)
         i++;
-    return jobq__cli_format(cli, "%lld %s", (long long)(ms / units[i].unit), units[i].word);
+    return jobq__cli_format(cli, "%lld %s", (long long)(ms / units[i].unit), units[i].suffix);
 }

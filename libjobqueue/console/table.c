@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Tables for people: columns as wide as their widest cell, the last one cut to the terminal's
- * width.
+ * Text tables. Each column is as wide as its widest cell, and the last is truncated to fit the
+ * terminal.
  */
 #include <stdarg.h>
 #include <string.h>
@@ -9,14 +9,14 @@
 #include "console/console.h"
 #include "util/str.h"
 
-/* Code points that fill two character cells, near enough: East Asian wide forms and emoji. */
+/* Approximate ranges of double-width characters: East Asian wide forms and emoji. */
 static const struct {
     uint32_t first, last;
 } wide[] = {{0x1100, 0x115f}, {0x2e80, 0xa4cf}, {0xac00, 0xd7a3},   {0xf900, 0xfaff},
             {0xfe30, 0xfe6f}, {0xff00, 0xff60}, {0x1f300, 0x1faff}, {0x20000, 0x3fffd}};
 
-/* Cells of a well-formed sequence. */
-static size_t cells_of(const unsigned char *p, size_t step)
+/* Returns the display width of a valid UTF-8 sequence. */
+static size_t char_width(const unsigned char *p, size_t step)
 {
     uint32_t c = step == 3 ? p[0] & 15u : p[0] & 7u;
 
@@ -30,14 +30,14 @@ static size_t cells_of(const unsigned char *p, size_t step)
     return 1;
 }
 
-/* Bytes of the text that fit into `max` cells; *cells_out = those filled. */
-static size_t fit(const char *text, size_t max, size_t *cells_out)
+/* Returns how many bytes fit into a display width of `max`. *cells_out is the width used. */
+static size_t fit_text(const char *text, size_t max, size_t *cells_out)
 {
     size_t n = strlen(text), i = 0, cells = 0;
 
     while (i < n) {
         size_t step = jobq__utf8_step(text + i, n - i);
-        size_t more = step ? cells_of((const unsigned char *)text + i, step) : 1;
+        size_t more = step ? char_width((const unsigned char *)text + i, step) : 1;
 
         if (cells + more > max)
             break;
@@ -52,7 +52,7 @@ void jobq__table_add(jobq__table *t, const char *text)
 {
     size_t cells;
 
-    fit(text, SIZE_MAX / 2, &cells);
+    fit_text(text, SIZE_MAX / 2, &cells);
     if (cells > t->column[t->at].width)
         t->column[t->at].width = cells;
     jobq__buf_add(&t->text, text, strlen(text) + 1);
@@ -90,10 +90,10 @@ void jobq__table_begin(jobq__table *t, const jobq__cli *cli, ...)
     va_end(args);
 }
 
-static void print_cell(const jobq__table *t, size_t column, const char *text, size_t room)
+static void print_cell(const jobq__table *t, size_t column, const char *text, size_t max_width)
 {
     bool last = column + 1 == t->columns;
-    size_t cells, n = fit(text, last ? room : SIZE_MAX / 2, &cells);
+    size_t cells, n = fit_text(text, last ? max_width : SIZE_MAX / 2, &cells);
     size_t pad = t->column[column].width > cells ? t->column[column].width - cells : 0;
 
     if (t->column[column].right)
@@ -104,8 +104,8 @@ static void print_cell(const jobq__table *t, size_t column, const char *text, si
     fputs(last ? "\n" : "  ", stdout);
 }
 
-/* What the terminal leaves for the last column; without a terminal nothing is cut. */
-static size_t last_room(const jobq__table *t)
+/* Returns the width left for the last column. It is unlimited if stdout is not a terminal. */
+static size_t last_column_width(const jobq__table *t)
 {
     size_t used = 0, width = (size_t)t->cli->terminal.width;
 
@@ -117,7 +117,7 @@ static size_t last_room(const jobq__table *t)
 void jobq__table_end(jobq__table *t)
 {
     const char *p = t->text.p, *end = p + t->text.n;
-    size_t room = last_room(t);
+    size_t max_width = last_column_width(t);
     bool color = t->cli->terminal.color_out;
 
     if (t->text.failed) {
@@ -129,7 +129,7 @@ void jobq__table_end(jobq__table *t)
 
         if (cell == 0)
             fputs(jobq__terminal_style(color, JOBQ__STYLE_BOLD), stdout);
-        print_cell(t, column, p, room);
+        print_cell(t, column, p, max_width);
         if (cell + 1 == t->columns)
             fputs(jobq__terminal_style(color, JOBQ__STYLE_OFF), stdout);
     }

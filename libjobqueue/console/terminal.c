@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * What we know about the terminal: is there one, how wide, may it be coloured; and the progress
- * bar.
+ * Terminal detection, colours and the progress bar.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -11,7 +10,7 @@
 #include "console/console.h"
 #include "util/clock.h"
 
-/* https://no-color.org: set and not empty. */
+/* A non-empty NO_COLOR disables colour; see https://no-color.org. */
 static bool color_is_wanted(void)
 {
     const char *no = getenv("NO_COLOR"), *term = getenv("TERM");
@@ -50,17 +49,17 @@ void jobq__progress_begin(jobq__progress *p, const jobq__cli *cli, const char *v
     p->total = total;
     p->drawn_ms = 0;
     p->drawn = false;
-    p->on = cli->terminal.err && !cli->given.quiet;
+    p->on = cli->terminal.err && !cli->parsed.quiet;
 }
 
 void jobq__progress_show(jobq__progress *p, int64_t done)
 {
-    enum { BAR = 30, EVERY_MS = 100 };
+    enum { BAR = 30, REDRAW_MS = 100 };
     int64_t now = jobq__clock_mono_ms();
     char bar[BAR + 1];
     int filled;
 
-    if (!p->on || (p->drawn && now - p->drawn_ms < EVERY_MS))
+    if (!p->on || (p->drawn && now - p->drawn_ms < REDRAW_MS))
         return;
     p->drawn = true;
     p->drawn_ms = now;
