@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reading a body only to know that it can be read: what push does with every body, so that what it
- * accepts can be handed out (rule A5). Nothing is allocated for bodies with small maps.
+ * Validates a body by reading all its tokens. Every push does this, so that workers can decode
+ * every accepted job. MessagePack bodies with small maps need no allocation.
  */
 #include "payload/reader.h"
 #include "util/error.h"

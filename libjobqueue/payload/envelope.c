@@ -1,16 +1,21 @@
 /* SPDX-License-Identifier: MIT
  *
- * The envelope header's bytes. One table names the keys; reading and writing walk it.
+ * Encodes and decodes the job header. Its map has single-letter keys, and times are in ms:
  *
- *     t tries    o timeout, ms    b backoff, [ms, ...]    e backoff, [base ms, cap ms], doubling
- *     r retry until, ms since 1970    R the same, ms after the job's base time
- *     x expires, ms since 1970        X the same, ms after the job's base time
- *     d true: drop when expired       c context, {string: string}
- *     k true: its result is kept      s true: its unique key is free when it first starts
- *     i its id is remembered, ms after its end
+ *   t  tries
+ *   o  timeout
+ *   b  backoff, as a list of delays
+ *   e  exponential backoff, as [base, cap]
+ *   r  retry deadline, as Unix time (R: relative to the job's base time)
+ *   x  expiry, as Unix time (X: relative to the job's base time)
+ *   d  true to drop the job when it expires
+ *   c  context, a map of strings
+ *   k  true to keep the result
+ *   s  true to release the unique key when the job first starts
+ *   i  how long the id is deduplicated after the job finishes
  *
- * Of a job with a unique key i and k come first and have a fixed width: its promises, which stores
- * carry over to the header of a push that replaces it (driver/promises.h).
+ * If the job has a unique key, i and k come first and have a fixed width. A store can then copy
+ * them to a replacing job without parsing the header (see driver/retention_flags.h).
  */
 #include "payload/envelope.h"
 
@@ -20,7 +25,7 @@
 #include "payload/reader.h"
 #include "util/error.h"
 
-enum { FIXED = 2 /* version and format */ };
+enum { PREFIX_SIZE = 2 /* version and format */ };
 
 typedef enum {
     F_TRIES,
@@ -48,19 +53,19 @@ static int append(void *data, const char *p, size_t n)
     return 0;
 }
 
-/* The fields that stand in the map, a bit each. */
-static unsigned given_fields(const jobq__header *h)
+/* Returns a bit mask of the fields to encode. */
+static unsigned present_fields(const jobq__header *h)
 {
     const bool backoff = h->has_backoff && (h->backoff_exponential || h->backoff_count > 0);
-    unsigned given = (unsigned)h->has_tries << F_TRIES | (unsigned)h->has_timeout << F_TIMEOUT;
+    unsigned present = (unsigned)h->has_tries << F_TRIES | (unsigned)h->has_timeout << F_TIMEOUT;
 
-    given |= (unsigned)backoff << (h->backoff_exponential ? F_EXPONENTIAL : F_BACKOFF);
-    given |= (unsigned)h->has_retry_until << (h->retry_until_relative ? F_RETRY_IN : F_RETRY_AT);
-    given |= (unsigned)h->has_expires << (h->expires_relative ? F_EXPIRES_IN : F_EXPIRES_AT);
-    given |= (unsigned)h->drop_expired << F_DROP | (unsigned)h->track << F_TRACK;
-    given |= (unsigned)h->until_started << F_STARTED;
-    given |= (unsigned)(h->idempotent_for_ms > 0) << F_IDEMPOTENT;
-    return given | (unsigned)(h->context_count > 0) << F_CONTEXT;
+    present |= (unsigned)backoff << (h->backoff_exponential ? F_EXPONENTIAL : F_BACKOFF);
+    present |= (unsigned)h->has_retry_until << (h->retry_until_relative ? F_RETRY_IN : F_RETRY_AT);
+    present |= (unsigned)h->has_expires << (h->expires_relative ? F_EXPIRES_IN : F_EXPIRES_AT);
+    present |= (unsigned)h->drop_expired << F_DROP | (unsigned)h->track << F_TRACK;
+    present |= (unsigned)h->until_started << F_STARTED;
+    present |= (unsigned)(h->idempotent_for_ms > 0) << F_IDEMPOTENT;
+    return present | (unsigned)(h->context_count > 0) << F_CONTEXT;
 }
 
 static void put_numbers(msgpack_packer *packer, const int64_t *numbers, size_t n)
@@ -135,7 +140,7 @@ static void put_field(msgpack_packer *packer, const jobq__header *h, field f)
     }
 }
 
-static void put_promises(msgpack_packer *packer, const jobq__header *h)
+static void put_retention_flags(msgpack_packer *packer, const jobq__header *h)
 {
     put_key(packer, F_IDEMPOTENT);
     msgpack_pack_fix_int64(packer, h->idempotent_for_ms);
@@ -148,25 +153,26 @@ static void put_promises(msgpack_packer *packer, const jobq__header *h)
 
 int jobq__envelope_write(jobq__buf *out, const jobq__header *h)
 {
-    const char fixed[FIXED] = {JOBQ__ENVELOPE_VERSION, h->format == JOBQ_FORMAT_JSON ? 'j' : 'm'};
-    const unsigned promises = h->replaceable ? 1u << F_IDEMPOTENT | 1u << F_TRACK : 0;
-    const unsigned given = given_fields(h) | promises;
+    const char prefix[PREFIX_SIZE] = {JOBQ__ENVELOPE_VERSION,
+                                      h->format == JOBQ_FORMAT_JSON ? 'j' : 'm'};
+    const unsigned retention = h->replaceable ? 1u << F_IDEMPOTENT | 1u << F_TRACK : 0;
+    const unsigned present = present_fields(h) | retention;
     const size_t start = out->n;
     msgpack_packer packer;
     size_t count = 0;
 
-    if (given == 0 && h->format == JOBQ_FORMAT_MSGPACK)
+    if (present == 0 && h->format == JOBQ_FORMAT_MSGPACK)
         return 0;
-    jobq__buf_add(out, fixed, sizeof(fixed));
-    if (given) {
+    jobq__buf_add(out, prefix, sizeof(prefix));
+    if (present) {
         msgpack_packer_init(&packer, out, append);
         for (int f = 0; f < F_COUNT; f++)
-            count += given >> f & 1;
+            count += present >> f & 1;
         msgpack_pack_map(&packer, count);
-        if (promises)
-            put_promises(&packer, h);
+        if (retention)
+            put_retention_flags(&packer, h);
         for (int f = 0; f < F_COUNT; f++)
-            if ((given & ~promises) >> f & 1)
+            if ((present & ~retention) >> f & 1)
                 put_field(&packer, h, (field)f);
     }
     if (!out->failed)
@@ -179,7 +185,7 @@ int jobq__envelope_write(jobq__buf *out, const jobq__header *h)
 
 typedef struct {
     jobq_reader reader;
-    jobq_slice map; /* the part behind the fixed bytes */
+    jobq_slice map; /* the bytes after the version and format */
     jobq__arena *arena;
     jobq__header h;
 } header_reader;
@@ -189,16 +195,16 @@ static int malformed(const char *what)
     return jobq__error_set(JOBQ_EPAYLOAD, "job header is malformed: %s", what);
 }
 
-/* The next token. 0 comes only behind the last one, since the reader counts what containers owe. */
-static int next(header_reader *in, jobq_token *t)
+/* Reads a token. Returns 0 only after the complete map, because truncation is an error. */
+static int next_token(header_reader *in, jobq_token *t)
 {
     int rc = jobq__reader_step(&in->reader, t);
-    struct jobq_error why;
+    struct jobq_error cause;
 
     if (rc >= 0)
         return rc;
-    jobq__error_save(&why);
-    return rc == JOBQ_EPAYLOAD ? malformed(why.message) : rc;
+    jobq__error_save(&cause);
+    return rc == JOBQ_EPAYLOAD ? malformed(cause.message) : rc;
 }
 
 static int read_number(const jobq_token *t, int64_t *out, const char *what)
@@ -209,16 +215,16 @@ static int read_number(const jobq_token *t, int64_t *out, const char *what)
     return 0;
 }
 
-/* Fills backoff_ms; how many there were. */
-static int read_numbers(header_reader *in, const jobq_token *list, size_t most, const char *what)
+/* Fills backoff_ms and returns the number of entries. */
+static int read_numbers(header_reader *in, const jobq_token *list, size_t max, const char *what)
 {
     jobq_token t;
     int rc = 0;
 
-    if (list->kind != JOBQ_LIST || list->as.count < 1 || list->as.count > most)
+    if (list->kind != JOBQ_LIST || list->as.count < 1 || list->as.count > max)
         return malformed(what);
     for (size_t i = 0; i < list->as.count; i++) {
-        rc = next(in, &t);
+        rc = next_token(in, &t);
         if (rc > 0)
             rc = read_number(&t, &in->h.backoff_ms[i], what);
         if (rc < 0)
@@ -255,7 +261,7 @@ static int read_exponential(header_reader *in, const jobq_token *t)
     return 0;
 }
 
-/* Text that outlives the reader: in the header's own bytes, else copied. */
+/* Returns a string that outlives the reader. It is copied unless it points into the input. */
 static int keep_text(header_reader *in, const jobq_token *t, jobq_slice *out)
 {
     const char *p = t->as.text.p, *from = in->map.p;
@@ -284,7 +290,7 @@ static int read_context(header_reader *in, const jobq_token *map)
     if (!pairs)
         return jobq__error_nomem();
     for (size_t i = 0; i < 2 * n && rc >= 0; i++) {
-        rc = next(in, &t);
+        rc = next_token(in, &t);
         if (rc > 0)
             rc = keep_text(in, &t, t.key ? &pairs[i / 2].key : &pairs[i / 2].value);
     }
@@ -303,7 +309,7 @@ static int read_flag(const jobq_token *t, bool *out, const char *what)
     return 0;
 }
 
-static int read_moment(header_reader *in, const jobq_token *t, field f)
+static int read_deadline(header_reader *in, const jobq_token *t, field f)
 {
     bool retry = f == F_RETRY_AT || f == F_RETRY_IN,
          relative = f == F_RETRY_IN || f == F_EXPIRES_IN;
@@ -319,7 +325,7 @@ static int read_moment(header_reader *in, const jobq_token *t, field f)
     return 0;
 }
 
-/* A key this version does not know: its value is read past. */
+/* Skips the value of an unknown key, for forward compatibility. */
 static int skip_value(header_reader *in, const jobq_token *first)
 {
     int outer = in->reader.depth - (first->kind == JOBQ_LIST || first->kind == JOBQ_MAP);
@@ -327,14 +333,14 @@ static int skip_value(header_reader *in, const jobq_token *first)
     jobq_token t;
     int rc = 1;
 
-    /* Done when the header's own map is innermost again, or only full containers lie above it. */
+    /* The value ends when no nested container has elements left. */
     for (;;) {
         left = 0;
         for (int i = outer; i < in->reader.depth; i++)
             left += in->reader.frames[i].left;
         if (left == 0 || rc < 0)
             return rc < 0 ? rc : 0;
-        rc = next(in, &t);
+        rc = next_token(in, &t);
     }
 }
 
@@ -364,7 +370,7 @@ static int read_field(header_reader *in, field f, const jobq_token *t)
     case F_RETRY_IN:
     case F_EXPIRES_AT:
     case F_EXPIRES_IN:
-        return read_moment(in, t, f);
+        return read_deadline(in, t, f);
     case F_DROP:
         return read_flag(t, &in->h.drop_expired, "\"d\" (drop when expired) must be true or false");
     case F_TRACK:
@@ -382,17 +388,16 @@ static int read_field(header_reader *in, field f, const jobq_token *t)
     }
 }
 
-/* One key and its value. */
 static int read_entry(header_reader *in)
 {
     jobq_token t;
     field f;
-    int rc = next(in, &t);
+    int rc = next_token(in, &t);
 
     if (rc < 0)
         return rc;
     f = find_field(&t);
-    rc = next(in, &t);
+    rc = next_token(in, &t);
     return rc < 0 ? rc : read_field(in, f, &t);
 }
 
@@ -404,7 +409,7 @@ static int read_map(header_reader *in)
 
     jobq_reader_open(&in->reader, json ? JOBQ_FORMAT_JSON : JOBQ_FORMAT_MSGPACK, in->map.p,
                      in->map.n);
-    rc = next(in, &t);
+    rc = next_token(in, &t);
     if (rc < 0)
         return rc;
     if (t.kind != JOBQ_MAP)
@@ -414,11 +419,11 @@ static int read_map(header_reader *in)
         if (rc < 0)
             return rc;
     }
-    return next(in, &t); /* 0: nothing trails */
+    return next_token(in, &t); /* rejects trailing bytes */
 }
 
-/* The fixed bytes. 1: a map follows. */
-static int read_fixed(const unsigned char *p, size_t n, jobq__header *h_out)
+/* Reads the version and format. Returns 1 if a map follows, 0 if not, or an error code. */
+static int read_prefix(const unsigned char *p, size_t n, jobq__header *h_out)
 {
     unsigned format = n > 1 ? p[1] : 'm';
 
@@ -430,11 +435,11 @@ static int read_fixed(const unsigned char *p, size_t n, jobq__header *h_out)
                                p[0], JOBQ__ENVELOPE_VERSION);
     if (p[0] < JOBQ__ENVELOPE_VERSION)
         return malformed("its first byte, the protocol version, is 0");
-    if (n < FIXED)
+    if (n < PREFIX_SIZE)
         return malformed("its second byte, the body's format, is missing");
     if (format != 'm' && format != 'j')
         return malformed("its second byte, the body's format, is neither 'm' nor 'j'");
-    return n > FIXED;
+    return n > PREFIX_SIZE;
 }
 
 int jobq__envelope_read(jobq_slice bytes, jobq__arena *arena, jobq__header *h_out)
@@ -448,11 +453,11 @@ int jobq__envelope_read(jobq_slice bytes, jobq__arena *arena, jobq__header *h_ou
         return 0;
     }
     in.h = (jobq__header){.format = JOBQ_FORMAT_MSGPACK};
-    rc = read_fixed(bytes.p, bytes.n, &in.h);
+    rc = read_prefix(bytes.p, bytes.n, &in.h);
     if (bytes.n > 1)
         h_out->format = in.h.format;
     if (rc > 0) {
-        in.map = (jobq_slice){p + FIXED, bytes.n - FIXED};
+        in.map = (jobq_slice){p + PREFIX_SIZE, bytes.n - PREFIX_SIZE};
         in.arena = arena;
         jobq__reader_init(&in.reader);
         rc = read_map(&in);

@@ -1,14 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * The envelope header: what travels beside the body and is not a plain field of the store: the
- * body's format, the options given at push, the context. Layout in doc/payload.md:
+ * The job header holds the body's format, the push options and the context (see doc/payload.md):
  *
- *     byte 0  protocol version (1)      a newer one is parked, never dead
- *     byte 1  body format: 'm' msgpack, 'j' JSON
- *     rest    nothing, or one msgpack map (or JSON object) of options and context
+ *   byte 0  protocol version (1); jobs with a newer version are postponed, not marked dead
+ *   byte 1  body format: 'm' for MessagePack, 'j' for JSON
+ *   rest    optional MessagePack map or JSON object with options and context
  *
- * An absent or empty header means version 1, msgpack, nothing more. Unknown keys of the map are
- * kept by never rewriting a header.
+ * An empty header means version 1, MessagePack and no options. Headers are never re-encoded, so
+ * unknown keys are preserved.
  */
 #ifndef JOBQ_PAYLOAD_ENVELOPE_H
 #define JOBQ_PAYLOAD_ENVELOPE_H
@@ -24,25 +23,26 @@ typedef struct {
     jobq_slice key, value;
 } jobq__pair;
 
-/* Each has_ flag says that it was given at push. Spans in milliseconds. */
+/* A has_ flag is set if the option was given when the job was pushed. */
 typedef struct {
     int format; /* JOBQ_FORMAT_* */
     bool has_tries, has_timeout, has_backoff, has_retry_until, has_expires;
     bool backoff_exponential, retry_until_relative, expires_relative, drop_expired;
-    bool track, until_started; /* what becomes of it concerns others, too */
-    bool replaceable;          /* for writing: it has a unique key */
+    bool track, until_started; /* keep the result; release the unique key at start */
+    bool replaceable;          /* the job has a unique key; only used for encoding */
     uint8_t backoff_count;
     int64_t tries, timeout_ms, retry_until_ms, expires_ms;
-    int64_t idempotent_for_ms; /* 0 = its id is not remembered */
+    int64_t idempotent_for_ms; /* deduplication window, or 0 */
     int64_t backoff_ms[JOBQ__ENVELOPE_BACKOFF];
     const jobq__pair *context;
     size_t context_count;
 } jobq__header;
 
-/* Appends the header's bytes; the shortest form when nothing but the format is set. JOBQ_ENOMEM. */
+/* Appends the encoded header, which is empty for the defaults. Returns 0 or JOBQ_ENOMEM. */
 int jobq__envelope_write(jobq__buf *out, const jobq__header *h);
-/* Reads one; context slices point into `bytes` or the arena. JOBQ_EUNSUPPORTED: a newer protocol
- * version; JOBQ_EPAYLOAD: malformed. The format is set whenever byte 1 could be read. */
+/* Decodes a header. Context slices point into `bytes` or the arena. Returns JOBQ_EUNSUPPORTED for a
+ * newer protocol version and JOBQ_EPAYLOAD for malformed input. The format is set even on failure,
+ * provided that byte 1 is present. */
 int jobq__envelope_read(jobq_slice bytes, jobq__arena *arena, jobq__header *h_out);
 
 #endif

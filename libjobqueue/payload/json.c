@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Bodies as JSON text and back. A map is written as an object when every key is a string and
- * nothing would mistake it for one of the forms, else through "$map"; which of the two is found by
- * reading the body twice.
+ * Converts bodies to and from JSON. A map becomes a JSON object unless it has a non-string key or
+ * looks like a tagged value such as {"$bytes": ...}. Those maps are found in a first pass and
+ * written as {"$map": [[key, value], ...]}.
  */
 #include <math.h>
 #include <string.h>
@@ -15,8 +15,8 @@
 enum { PLAIN = 0, AS_PAIRS = 1 };
 
 typedef struct {
-    uint64_t left; /* as in the reader's frames */
-    size_t map;    /* its place in the order of maps */
+    uint64_t left; /* remaining values, including map keys */
+    size_t map;    /* index into `marks` */
     bool list, pairs, begun;
 } json_frame;
 
@@ -47,15 +47,15 @@ static void push_frame(json_printer *j, const jobq_token *t)
     }
 }
 
-/* ---- first reading: which maps need "$map" --------------------------------------------------- */
+/* ---- first pass: find the maps that need "$map" ---------------------------------------------- */
 
 /* Whether this key keeps its map from being written as an object. */
 static bool needs_pairs(const json_frame *f, const jobq_token *key)
 {
-    bool alone = f->left == 2 && !f->begun;
+    bool only_key = f->left == 2 && !f->begun;
 
     return key->kind != JOBQ_STR ||
-           (alone && jobq__json_form(key->as.text.p, key->as.text.n) != JOBQ__FORM_NONE);
+           (only_key && jobq__json_form(key->as.text.p, key->as.text.n) != JOBQ__FORM_NONE);
 }
 
 static void mark_token(json_printer *j, const jobq_token *t)
@@ -74,7 +74,7 @@ static void mark_token(json_printer *j, const jobq_token *t)
         push_frame(j, t);
 }
 
-/* ---- second reading: printing ---------------------------------------------------------------- */
+/* ---- second pass: print ---------------------------------------------------------------------- */
 
 static void add_time(jobq__buf *out, const jobq_token *t)
 {
@@ -152,7 +152,7 @@ static void add_separator(json_printer *j, json_frame *f, bool key)
     f->left--;
 }
 
-static void close_full(json_printer *j)
+static void close_completed(json_printer *j)
 {
     for (json_frame *f; j->depth && (f = &j->frames[j->depth - 1])->left == 0; j->depth--) {
         if (f->pairs)
@@ -164,14 +164,14 @@ static void close_full(json_printer *j)
 
 static void print_token(json_printer *j, const jobq_token *t)
 {
-    close_full(j);
+    close_completed(j);
     if (j->depth)
         add_separator(j, &j->frames[j->depth - 1], t->key);
     add_value(j, t);
 }
 
 static int each_token(jobq_reader *r, int format, const void *p, size_t n, json_printer *j,
-                      void (*take)(json_printer *j, const jobq_token *t))
+                      void (*visit)(json_printer *j, const jobq_token *t))
 {
     jobq_token t;
     int rc;
@@ -180,7 +180,7 @@ static int each_token(jobq_reader *r, int format, const void *p, size_t n, json_
     j->depth = 0;
     j->next_map = 0;
     while ((rc = jobq__reader_step(r, &t)) > 0)
-        take(j, &t);
+        visit(j, &t);
     return rc;
 }
 
@@ -197,7 +197,7 @@ int jobq_payload_to_json(int format, const void *p, size_t n, char **text_out, s
         rc = jobq__error_nomem();
     if (rc == 0)
         rc = each_token(&r, format, p, n, &j, print_token);
-    close_full(&j);
+    close_completed(&j);
     jobq__buf_text(&j.out);
     if (rc == 0 && j.out.failed)
         rc = jobq__error_nomem();
@@ -217,7 +217,7 @@ void jobq_text_free(char *text)
     jobq__free(text);
 }
 
-/* ---- from text ------------------------------------------------------------------------------- */
+/* ---- from JSON ------------------------------------------------------------------------------- */
 
 static int write_token(jobq_writer *w, const jobq_token *t)
 {
@@ -250,7 +250,7 @@ int jobq_payload_from_json(jobq_writer *w, const char *text, size_t n)
     jobq_reader r;
     jobq_token t;
     int rc = jobq_payload_check(JOBQ_FORMAT_JSON, text,
-                                n); /* so that bad text leaves the writer as it was */
+                                n); /* invalid input must not modify the writer */
 
     if (rc < 0)
         return rc;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The texts of the JSON forms "$time" and "$bytes": RFC 3339 and base64.
+ * RFC 3339 and base64 encoding for the tagged JSON values "$time" and "$bytes".
  */
 #include <string.h>
 
@@ -11,7 +11,7 @@
 enum { DAY = 86400, YEAR_DIGITS = 12 };
 
 /* Days since 1970-01-01, counting years from March so that leap days come last. */
-static int64_t days_of(int64_t year, int month, int day)
+static int64_t date_to_days(int64_t year, int month, int day)
 {
     int64_t y = year - (month <= 2);
     int64_t era = (y >= 0 ? y : y - 399) / 400;
@@ -21,7 +21,7 @@ static int64_t days_of(int64_t year, int month, int day)
     return era * 146097 + of_era * 365 + of_era / 4 - of_era / 100 + of_year - 719468;
 }
 
-static void date_of(int64_t days, int64_t *year, int *month, int *day)
+static void days_to_date(int64_t days, int64_t *year, int *month, int *day)
 {
     int64_t z = days + 719468;
     int64_t era = (z >= 0 ? z : z - 146096) / 146097;
@@ -48,20 +48,20 @@ typedef struct {
     bool bad;
 } scanner;
 
-static int64_t scan_number(scanner *s, int least, int most)
+static int64_t scan_number(scanner *s, int min_digits, int max_digits)
 {
     int64_t value = 0;
     int n = 0;
 
-    while (n < most && s->p < s->end && *s->p >= '0' && *s->p <= '9') {
+    while (n < max_digits && s->p < s->end && *s->p >= '0' && *s->p <= '9') {
         value = value * 10 + (*s->p++ - '0');
         n++;
     }
-    s->bad |= n < least;
+    s->bad |= n < min_digits;
     return value;
 }
 
-/* One of the characters in `set`; returns it. */
+/* Consumes and returns the next character, which must be in `set`. */
 static char scan_char(scanner *s, const char *set)
 {
     if (s->p < s->end && *s->p && strchr(set, *s->p))
@@ -109,7 +109,7 @@ static int64_t scan_offset(scanner *s)
     return (hours * 60 + minutes) * (sign == '-' ? -60 : 60);
 }
 
-/* days * DAY + rest without leaving int64_t on the way. */
+/* Computes days * DAY + rest without intermediate overflow. Returns false if out of range. */
 static bool join_seconds(int64_t days, int64_t rest, int64_t *out)
 {
     if (days < 0) {
@@ -141,7 +141,7 @@ bool jobq__rfc3339_parse(const char *p, size_t n, int64_t *seconds_out, uint32_t
     if (s.bad || s.p != s.end || month < 1 || month > 12 || day < 1 ||
         day > month_length(year, (int)month) || clock[0] > 23 || clock[1] > 59 || clock[2] > 59)
         return false;
-    if (!join_seconds(days_of(year, (int)month, (int)day),
+    if (!join_seconds(date_to_days(year, (int)month, (int)day),
                       clock[0] * 3600 + clock[1] * 60 + clock[2] - offset, &seconds))
         return false;
     *seconds_out = seconds;
@@ -155,7 +155,7 @@ void jobq__rfc3339_add(jobq__buf *out, int64_t seconds, uint32_t nanoseconds)
             rest = seconds % DAY + (seconds % DAY < 0 ? DAY : 0), year;
     int month, day;
 
-    date_of(days, &year, &month, &day);
+    days_to_date(days, &year, &month, &day);
     if (year < 0 || year > 9999)
         jobq__buf_addc(out, year < 0 ? '-' : '+');
     jobq__buf_addf(out, "%04lld-%02d-%02dT%02d:%02d:%02d", (long long)(year < 0 ? -year : year),
@@ -199,7 +199,7 @@ bool jobq__base64_decode(char *out, const char *p, size_t n, size_t *n_out)
             out[used++] = (char)(bits >> (6 - 2 * (i % 4)));
     }
     if (padding && (bits & (padding == 1 ? 3u : 15u)))
-        return false; /* two texts for the same bytes */
+        return false; /* non-canonical encoding */
     *n_out = used;
     return true;
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The streaming JSON reader: gives the tokens that the same value in msgpack would give.
- * json_count.c has been over the text before, so that heads of containers know their counts.
+ * The streaming JSON reader. It produces the same tokens as the MessagePack reader, using the
+ * container lengths computed by json_count.c.
  */
 #include <string.h>
 
@@ -9,7 +9,7 @@
 #include "payload/json_text.h"
 #include "util/str.h"
 
-static void skip_blanks(jobq_reader *r)
+static void skip_whitespace(jobq_reader *r)
 {
     while (r->at < r->n && jobq__json_blank(r->p[r->at]))
         r->at++;
@@ -27,7 +27,7 @@ static uint32_t next_count(jobq_reader *r)
 
 static int expect(jobq_reader *r, char c, const char *what)
 {
-    skip_blanks(r);
+    skip_whitespace(r);
     if (r->at == r->n)
         return jobq__json_truncated(r, what);
     if (r->p[r->at] != c)
@@ -39,10 +39,10 @@ static int expect(jobq_reader *r, char c, const char *what)
 typedef struct {
     const char *p;
     size_t n, offset;
-    int base; /* JOBQ__KEY_INPUT or, where it had escapes, the buffer's */
+    int base; /* JOBQ__KEY_INPUT, or JOBQ__KEY_HELD if the string had escapes */
 } text_value;
 
-/* Appends the decoded string whose inside is r->p[from .. to). */
+/* Unescapes r->p[from .. to) and appends it to `buf`. */
 static int decode_string(jobq_reader *r, jobq__buf *buf, size_t from, size_t to)
 {
     while (from < to) {
@@ -91,7 +91,7 @@ static int read_string(jobq_reader *r, jobq__buf *buf, text_value *out)
 
 static int expect_string(jobq_reader *r, jobq__buf *buf, text_value *out, const char *what)
 {
-    skip_blanks(r);
+    skip_whitespace(r);
     if (r->at == r->n)
         return jobq__json_truncated(r, what);
     if (r->p[r->at] != '"')
@@ -99,7 +99,7 @@ static int expect_string(jobq_reader *r, jobq__buf *buf, text_value *out, const 
     return read_string(r, buf, out);
 }
 
-static int take_word(jobq_reader *r, jobq_token *t)
+static int parse_literal(jobq_reader *r, jobq_token *t)
 {
     static const struct {
         const char *word;
@@ -122,18 +122,18 @@ static int take_word(jobq_reader *r, jobq_token *t)
     return jobq__json_malformed(r, r->at, "something that is no json value");
 }
 
-static int take_number(jobq_reader *r, jobq_token *t)
+static int parse_number(jobq_reader *r, jobq_token *t)
 {
-    bool whole, cut;
-    size_t at = r->at, len = jobq__json_number(r->p + at, r->n - at, &whole, &cut);
+    bool is_integer, truncated;
+    size_t at = r->at, len = jobq__json_number(r->p + at, r->n - at, &is_integer, &truncated);
 
     if (len == 0)
-        return cut ? jobq__json_truncated(r, "a number is cut short")
-                   : jobq__json_malformed(r, at, "a number that is not json's");
-    if (whole && !jobq__json_integer(r->p + at, len, t))
+        return truncated ? jobq__json_truncated(r, "a number is cut short")
+                         : jobq__json_malformed(r, at, "a number that is not json's");
+    if (is_integer && !jobq__json_integer(r->p + at, len, t))
         return jobq__json_malformed(
             r, at, "an integer outside -9223372036854775808 to 18446744073709551615");
-    if (!whole) {
+    if (!is_integer) {
         t->kind = JOBQ_DOUBLE;
         if (!jobq__json_double(r->p + at, len, &t->as.number))
             return jobq__json_malformed(r, at, "a number beyond what a double holds");
@@ -142,9 +142,9 @@ static int take_number(jobq_reader *r, jobq_token *t)
     return 0;
 }
 
-/* ---- the forms: objects with one special key ------------------------------------------------- */
+/* ---- tagged values: objects with one special key --------------------------------------------- */
 
-static int form_bytes(jobq_reader *r, const text_value *text, jobq_token *t, size_t at)
+static int decode_bytes(jobq_reader *r, const text_value *text, jobq_token *t, size_t at)
 {
     size_t start = r->scratch.n;
 
@@ -162,7 +162,7 @@ static int form_bytes(jobq_reader *r, const text_value *text, jobq_token *t, siz
     return 0;
 }
 
-static int form_time(jobq_reader *r, const text_value *text, jobq_token *t, size_t at)
+static int decode_time(jobq_reader *r, const text_value *text, jobq_token *t, size_t at)
 {
     t->kind = JOBQ_TIME;
     if (!jobq__rfc3339_parse(text->p, text->n, &t->as.time.seconds, &t->as.time.nanoseconds))
@@ -171,7 +171,7 @@ static int form_time(jobq_reader *r, const text_value *text, jobq_token *t, size
     return 0;
 }
 
-static int form_double(jobq_reader *r, const text_value *text, jobq_token *t, size_t at)
+static int decode_double(jobq_reader *r, const text_value *text, jobq_token *t, size_t at)
 {
     static const struct {
         const char *word;
@@ -189,8 +189,8 @@ static int form_double(jobq_reader *r, const text_value *text, jobq_token *t, si
     return jobq__json_malformed(r, at, "\"$double\" needs \"NaN\", \"Infinity\" or \"-Infinity\"");
 }
 
-/* {"$bytes": TEXT} and its like, behind the key. */
-static int take_text_form(jobq_reader *r, jobq_token *t, int form)
+/* Parses the rest of a "$bytes", "$time" or "$double" object after its key. */
+static int parse_tagged_string(jobq_reader *r, jobq_token *t, int form)
 {
     text_value text = {0};
     size_t at;
@@ -198,20 +198,20 @@ static int take_text_form(jobq_reader *r, jobq_token *t, int form)
 
     if (rc < 0)
         return rc;
-    skip_blanks(r);
+    skip_whitespace(r);
     at = r->at;
     rc =
         expect_string(r, &r->scratch, &text, "\"$bytes\", \"$time\" and \"$double\" need a string");
     if (rc < 0)
         return rc;
-    rc = form == JOBQ__FORM_BYTES  ? form_bytes(r, &text, t, at)
-         : form == JOBQ__FORM_TIME ? form_time(r, &text, t, at)
-                                   : form_double(r, &text, t, at);
+    rc = form == JOBQ__FORM_BYTES  ? decode_bytes(r, &text, t, at)
+         : form == JOBQ__FORM_TIME ? decode_time(r, &text, t, at)
+                                   : decode_double(r, &text, t, at);
     return rc < 0 ? rc : expect(r, '}', "a '}' is missing");
 }
 
-/* {"$map": [[k, v], ...]}, behind the key. */
-static int take_pairs(jobq_reader *r, jobq_token *t, size_t at)
+/* Opens {"$map": [[k, v], ...]} after its key has been read. */
+static int parse_pairs(jobq_reader *r, jobq_token *t, size_t at)
 {
     int rc = expect(r, ':', "a ':' is missing behind an object's key");
 
@@ -224,7 +224,7 @@ static int take_pairs(jobq_reader *r, jobq_token *t, size_t at)
     return jobq__reader_enter(r, JOBQ__FRAME_PAIRS, t->as.count, at);
 }
 
-static int take_object(jobq_reader *r, jobq_token *t, size_t at)
+static int parse_object(jobq_reader *r, jobq_token *t, size_t at)
 {
     uint32_t count = next_count(r);
     size_t inside = ++r->at;
@@ -238,28 +238,28 @@ static int take_object(jobq_reader *r, jobq_token *t, size_t at)
         form = jobq__json_form(key.p, key.n);
     }
     if (form == JOBQ__FORM_MAP)
-        return take_pairs(r, t, at);
+        return parse_pairs(r, t, at);
     if (form != JOBQ__FORM_NONE)
-        return take_text_form(r, t, form);
+        return parse_tagged_string(r, t, form);
     r->at = inside;
     t->kind = JOBQ_MAP;
     t->as.count = count;
     return jobq__reader_enter(r, JOBQ__FRAME_MAP, count, at);
 }
 
-static int take_value(jobq_reader *r, jobq_token *t)
+static int parse_value(jobq_reader *r, jobq_token *t)
 {
     text_value text = {0};
     size_t at;
     int rc;
 
-    skip_blanks(r);
+    skip_whitespace(r);
     at = r->at;
     if (at == r->n)
         return jobq__json_truncated(r, "a value is missing");
     switch (r->p[at]) {
     case '{':
-        return take_object(r, t, at);
+        return parse_object(r, t, at);
     case '[':
         r->at++;
         t->kind = JOBQ_LIST;
@@ -272,14 +272,14 @@ static int take_value(jobq_reader *r, jobq_token *t)
         t->as.text.n = text.n;
         return rc;
     default:
-        return r->p[at] == '-' || (r->p[at] >= '0' && r->p[at] <= '9') ? take_number(r, t)
-                                                                       : take_word(r, t);
+        return r->p[at] == '-' || (r->p[at] >= '0' && r->p[at] <= '9') ? parse_number(r, t)
+                                                                       : parse_literal(r, t);
     }
 }
 
 /* ---- keys and separators --------------------------------------------------------------------- */
 
-/* "[" of a pair with exactly two entries, after "]," of the one before. */
+/* Closes the previous pair, if any, and opens the next, which must have two elements. */
 static int begin_pair(jobq_reader *r, bool first)
 {
     int rc = first ? 0 : expect(r, ']', "a \"$map\" pair has a key and a value");
@@ -287,7 +287,7 @@ static int begin_pair(jobq_reader *r, bool first)
 
     if (rc == 0 && !first)
         rc = expect(r, ',', "a ',' is missing between two pairs");
-    skip_blanks(r);
+    skip_whitespace(r);
     at = r->at;
     if (rc == 0)
         rc = expect(r, '[', "\"$map\" needs a list of [key, value] pairs");
@@ -296,7 +296,7 @@ static int begin_pair(jobq_reader *r, bool first)
     return rc;
 }
 
-static int take_key(jobq_reader *r, jobq__frame *f, jobq_token *t)
+static int parse_key(jobq_reader *r, jobq__frame *f, jobq_token *t)
 {
     text_value text = {0};
     size_t at;
@@ -308,14 +308,14 @@ static int take_key(jobq_reader *r, jobq__frame *f, jobq_token *t)
         rc = expect(r, ',', "a ',' is missing between two values");
     if (rc < 0)
         return rc;
-    skip_blanks(r);
+    skip_whitespace(r);
     at = r->at;
     if (f->kind == JOBQ__FRAME_PAIRS && at < r->n && r->p[at] != '"') {
         rc = r->p[at] == '[' || r->p[at] == '{'
                  ? jobq__json_malformed(r, at, "a map's key is neither a string nor an integer")
-                 : take_value(r, t);
+                 : parse_value(r, t);
     } else {
-        rc = expect_string(r, &r->held, &text, "an object's key must be a string");
+        rc = expect_string(r, &r->decoded_keys, &text, "an object's key must be a string");
         t->kind = JOBQ_STR;
         t->as.text.p = text.p;
         t->as.text.n = text.n;
@@ -323,7 +323,7 @@ static int take_key(jobq_reader *r, jobq__frame *f, jobq_token *t)
     return rc < 0 ? rc : jobq__reader_key(r, t, text.base, text.offset, at);
 }
 
-static int take_item(jobq_reader *r, jobq__frame *f, jobq_token *t)
+static int parse_item(jobq_reader *r, jobq__frame *f, jobq_token *t)
 {
     int rc = 0;
 
@@ -331,7 +331,7 @@ static int take_item(jobq_reader *r, jobq__frame *f, jobq_token *t)
         rc = expect(r, ':', "a ':' is missing behind an object's key");
     else if (f->kind == JOBQ__FRAME_PAIRS || f->begun)
         rc = expect(r, ',', "a ',' is missing between two values");
-    return rc < 0 ? rc : take_value(r, t);
+    return rc < 0 ? rc : parse_value(r, t);
 }
 
 static int leave_container(jobq_reader *r, const jobq__frame *f)
@@ -352,19 +352,19 @@ static int leave_container(jobq_reader *r, const jobq__frame *f)
 
 static int finish(jobq_reader *r)
 {
-    skip_blanks(r);
+    skip_whitespace(r);
     if (r->at < r->n)
         return jobq__reader_fail(r, JOBQ_PROBLEM_TRAILING, r->at, "text follows the value");
     return 0;
 }
 
-/* The token of the innermost container, whose frame moves on before another may be opened in it. */
+/* Reads the next key or value of the innermost container. */
 static int next_inside(jobq_reader *r, jobq__frame *f, jobq_token *t)
 {
     bool key = jobq__frame_wants_key(f);
     int rc;
 
-    rc = key ? take_key(r, f, t) : take_item(r, f, t);
+    rc = key ? parse_key(r, f, t) : parse_item(r, f, t);
     f->left--;
     f->begun = true;
     return rc;
@@ -381,7 +381,7 @@ int jobq__json_next(jobq_reader *r, jobq_token *token)
     if (rc == 0 && r->depth == 0 && r->begun)
         return finish(r);
     if (rc == 0)
-        rc = r->depth ? next_inside(r, &r->frames[r->depth - 1], &t) : take_value(r, &t);
+        rc = r->depth ? next_inside(r, &r->frames[r->depth - 1], &t) : parse_value(r, &t);
     if (rc < 0)
         return rc;
     r->begun = true;

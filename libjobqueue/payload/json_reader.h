@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * What the two passes over JSON share: json_count.c goes first, json_reader.c gives the tokens.
+ * Helpers shared by the two JSON passes, json_count.c and json_reader.c.
  */
 #ifndef JOBQ_PAYLOAD_JSON_READER_H
 #define JOBQ_PAYLOAD_JSON_READER_H
@@ -22,9 +22,9 @@ static inline bool jobq__json_blank(char c)
     return c == ' ' || c == '\n' || c == '\t' || c == '\r';
 }
 
-/* Fills r->counts; refuses brackets that do not match. */
+/* Fills r->counts. Fails if brackets do not match. */
 int jobq__json_count(jobq_reader *r);
-/* Position behind the string literal that begins at `at`, 0 when it does not end. */
+/* Returns the offset after the string literal starting at `at`, or 0 if it is unterminated. */
 size_t jobq__json_skip_string(const jobq_reader *r, size_t at);
 
 #endif

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Numbers and strings of JSON. Doubles go through the C library without a decimal sign (as digits
- * and an exponent), so that a host program's locale cannot change them.
+ * JSON numbers and strings. Doubles are passed to strtod as digits and an exponent, without a
+ * decimal point, so that the application's locale has no effect.
  */
 #include "payload/json_text.h"
 
@@ -28,7 +28,7 @@ int jobq__json_form(const char *key, size_t n)
 
 /* ---- numbers --------------------------------------------------------------------------------- */
 
-static size_t digits(const char *p, size_t n)
+static size_t count_digits(const char *p, size_t n)
 {
     size_t i = 0;
 
@@ -37,38 +37,38 @@ static size_t digits(const char *p, size_t n)
     return i;
 }
 
-/* A part that must have a digit: its length, or 0 with *cut told. */
-static size_t some_digits(const char *p, size_t n, bool *cut)
+/* Counts digits where at least one is required. Sets *truncated at the end of the input. */
+static size_t require_digits(const char *p, size_t n, bool *truncated)
 {
-    size_t len = digits(p, n);
+    size_t len = count_digits(p, n);
 
     if (len == 0)
-        *cut = n == 0;
+        *truncated = n == 0;
     return len;
 }
 
-size_t jobq__json_number(const char *p, size_t n, bool *whole, bool *cut)
+size_t jobq__json_number(const char *p, size_t n, bool *is_integer, bool *truncated)
 {
     size_t i = n > 0 && p[0] == '-', len;
 
-    *whole = true;
-    *cut = false;
-    len = some_digits(p + i, n - i, cut);
+    *is_integer = true;
+    *truncated = false;
+    len = require_digits(p + i, n - i, truncated);
     if (len == 0 || (len > 1 && p[i] == '0'))
         return 0;
     i += len;
     if (i < n && p[i] == '.') {
-        *whole = false;
-        len = some_digits(p + i + 1, n - i - 1, cut);
+        *is_integer = false;
+        len = require_digits(p + i + 1, n - i - 1, truncated);
         if (len == 0)
             return 0;
         i += len + 1;
     }
     if (i < n && (p[i] == 'e' || p[i] == 'E')) {
-        *whole = false;
+        *is_integer = false;
         i++;
         i += i < n && (p[i] == '+' || p[i] == '-');
-        len = some_digits(p + i, n - i, cut);
+        len = require_digits(p + i, n - i, truncated);
         if (len == 0)
             return 0;
         i += len;
@@ -103,8 +103,8 @@ enum { SIGNIFICANT = 800, EXPONENT_MAX = 1000000 };
 typedef struct {
     char text[SIGNIFICANT + 32];
     size_t n;
-    long long exponent; /* of ten, for the digits read as an integer */
-    bool beyond;        /* a digit other than zero was left out */
+    long long exponent; /* the value is text * 10^exponent */
+    bool inexact;       /* a nonzero digit was dropped */
 } decimal;
 
 static void add_digits(decimal *d, const char *p, size_t n, bool fraction)
@@ -116,7 +116,7 @@ static void add_digits(decimal *d, const char *p, size_t n, bool fraction)
             d->text[d->n++] = p[i];
             d->exponent -= fraction;
         } else {
-            d->beyond |= p[i] != '0';
+            d->inexact |= p[i] != '0';
             d->exponent += !fraction;
         }
     }
@@ -134,21 +134,21 @@ static long long read_exponent(const char *p, size_t n)
 
 bool jobq__json_double(const char *p, size_t n, double *out)
 {
-    decimal d = {.n = 0, .exponent = 0, .beyond = false};
-    size_t i = p[0] == '-', len = digits(p + i, n - i);
+    decimal d = {.n = 0, .exponent = 0, .inexact = false};
+    size_t i = p[0] == '-', len = count_digits(p + i, n - i);
     double value = 0;
 
     add_digits(&d, p + i, len, false);
     i += len;
     if (i < n && p[i] == '.') {
-        len = digits(p + i + 1, n - i - 1);
+        len = count_digits(p + i + 1, n - i - 1);
         add_digits(&d, p + i + 1, len, true);
         i += len + 1;
     }
     if (i < n)
         d.exponent += read_exponent(p + i + 1, n - i - 1);
     if (d.n) {
-        if (d.beyond) { /* just above what the digits say, which decides a tie */
+        if (d.inexact) { /* add a sticky digit so that ties round correctly */
             d.text[d.n++] = '1';
             d.exponent--;
         }
@@ -161,8 +161,8 @@ bool jobq__json_double(const char *p, size_t n, double *out)
     return true;
 }
 
-/* Prints with the fewest digits that read back equal; leaves the significant digits in `text`,
- * trailing zeros removed, and gives the exponent of the first one. */
+/* Stores the fewest significant digits that round-trip in `text`, without trailing zeros. Returns
+ * the decimal exponent of the first digit. */
 static int shortest_digits(double value, char text[32], size_t *n_out)
 {
     char printed[40], plain[48];
@@ -216,7 +216,7 @@ void jobq__json_add_double(jobq__buf *out, double value)
 
 /* ---- strings --------------------------------------------------------------------------------- */
 
-/* Bytes of the character at p that must not stand raw, and its code point; 0 when it may. */
+/* If the character at p needs escaping, returns its length and sets *code. Otherwise returns 0. */
 static size_t must_escape(const char *p, size_t n, unsigned *code)
 {
     unsigned char c = (unsigned char)p[0], d = n > 1 ? (unsigned char)p[1] : 0,
@@ -225,11 +225,11 @@ static size_t must_escape(const char *p, size_t n, unsigned *code)
     *code = c;
     if (c < 0x20 || c == 0x7f || c == '"' || c == '\\')
         return 1;
-    if (c == 0xc2 && d >= 0x80 && d < 0xa0) { /* C1 controls steer terminals too */
+    if (c == 0xc2 && d >= 0x80 && d < 0xa0) { /* C1 control characters */
         *code = d;
         return 2;
     }
-    if (c == 0xe2 && d == 0x80 && (e == 0xa8 || e == 0xa9)) { /* line ends to JavaScript */
+    if (c == 0xe2 && d == 0x80 && (e == 0xa8 || e == 0xa9)) { /* JavaScript line breaks */
         *code = 0x2000u + (e & 0x3f);
         return 3;
     }
@@ -271,7 +271,7 @@ void jobq__json_add_string(jobq__buf *out, const char *p, size_t n)
     jobq__buf_addc(out, '"');
 }
 
-/* The number of "uXXXX" at p, or -1. */
+/* Parses "uXXXX". Returns -1 if it is invalid. */
 static long hex4(const char *p, size_t n)
 {
     long value = 0;
@@ -315,12 +315,12 @@ static void add_utf8(jobq__buf *out, long c)
 
 size_t jobq__json_unescape(jobq__buf *out, const char *p, size_t n)
 {
-    static const char letters[] = "\"\\/bfnrt", meant[] = "\"\\/\b\f\n\r\t";
+    static const char letters[] = "\"\\/bfnrt", decoded[] = "\"\\/\b\f\n\r\t";
     const char *found = n > 1 && p[1] ? strchr(letters, p[1]) : NULL;
     long high, low;
 
     if (found) {
-        jobq__buf_addc(out, meant[found - letters]);
+        jobq__buf_addc(out, decoded[found - letters]);
         return 2;
     }
     high = hex4(p + 1, n - 1);

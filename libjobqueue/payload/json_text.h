@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The texts inside JSON: numbers, strings, RFC 3339 times, base64. Pure; the locale plays no part.
+ * Locale-independent parsing and formatting of JSON numbers, strings, RFC 3339 times and base64.
  */
 #ifndef JOBQ_PAYLOAD_JSON_TEXT_H
 #define JOBQ_PAYLOAD_JSON_TEXT_H
@@ -9,25 +9,27 @@
 
 #include "util/buf.h"
 
-/* The forms that JSON has no value for: an object with exactly one of these keys. */
+/* Types that JSON lacks are written as tagged values ("forms"): objects whose only key is "$bytes",
+ * "$time", "$double" or "$map". */
 enum { JOBQ__FORM_NONE, JOBQ__FORM_BYTES, JOBQ__FORM_TIME, JOBQ__FORM_DOUBLE, JOBQ__FORM_MAP };
 int jobq__json_form(const char *key, size_t n);
 
-/* Length of the number at p by JSON's grammar; 0: none; *whole: no fraction, no exponent. *cut: the
- * text ends where more must follow. */
-size_t jobq__json_number(const char *p, size_t n, bool *whole, bool *cut);
-/* The value of a number the grammar took; false: beyond -2^63 .. 2^64-1, beyond a double. */
+/* Returns the length of the JSON number at p, or 0 if it is invalid. *is_integer is set if it has
+ * no fraction or exponent, and *truncated if the input ends prematurely. */
+size_t jobq__json_number(const char *p, size_t n, bool *is_integer, bool *truncated);
+/* Convert a number accepted by jobq__json_number. Return false if it is outside -2^63 .. 2^64-1 or
+ * the range of a double, respectively. */
 bool jobq__json_integer(const char *p, size_t n, jobq_token *out);
 bool jobq__json_double(const char *p, size_t n, double *out);
-/* Shortest text that reads back as the same double, always with a fraction or exponent; not for
- * NaN, infinities. */
+/* Appends the shortest representation that round-trips, always with a fraction or exponent. The
+ * value must be finite. */
 void jobq__json_add_double(jobq__buf *out, double value);
 
 /* Appends a string literal. Control characters, also those above 0x7e, and line separators are
  * escaped. */
 void jobq__json_add_string(jobq__buf *out, const char *p, size_t n);
-/* Appends what an escape stands for; p[0] = '\\'. Returns its length, 0 when it is none (lone
- * surrogates too). */
+/* Decodes and appends the escape sequence at p, which points to the backslash. Returns the bytes
+ * consumed, or 0 for an invalid escape or a lone surrogate. */
 size_t jobq__json_unescape(jobq__buf *out, const char *p, size_t n);
 
 /* RFC 3339; years outside 0000 .. 9999 carry a sign and up to 12 digits. At most 9 digits of a

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finding equal keys: linear for small maps, an open-addressing index over SipHash-2-4 for large
- * ones. Memory follows the keys that were really read, never a declared count.
+ * Duplicate key detection: linear search for small maps, and an open-addressing hash table with
+ * SipHash-2-4 for large ones. Memory grows with the keys actually read, not with a declared count.
  */
 #include "payload/keys.h"
 
@@ -10,20 +10,20 @@
 #include "util/alloc.h"
 #include "util/rng.h"
 
-/* Low bits of a tag; a text's length stands above them. */
+/* The low bits of a tag hold the key's type. The remaining bits hold a string's length. */
 enum {
     TAG_INPUT = JOBQ__KEY_INPUT,
-    TAG_HELD = JOBQ__KEY_HELD,
+    TAG_DECODED = JOBQ__KEY_HELD,
     TAG_INT = 2,
     TAG_UINT = 3,
     TAG_BITS = 2
 };
 
-enum { KEEP_BYTES = 64 * 1024 }; /* more than this is given back when the reader is opened anew */
+enum { KEEP_BYTES = 64 * 1024 }; /* larger buffers are freed on reset */
 
 void jobq__keys_init(jobq__keys *keys)
 {
-    keys->keys = keys->own;
+    keys->keys = keys->inline_keys;
     keys->cap = JOBQ__KEYS_INLINE;
     keys->count = 0;
     keys->slots = NULL;
@@ -33,7 +33,7 @@ void jobq__keys_init(jobq__keys *keys)
 
 void jobq__keys_free(jobq__keys *keys)
 {
-    if (keys->keys != keys->own)
+    if (keys->keys != keys->inline_keys)
         jobq__free(keys->keys);
     jobq__free(keys->slots);
     jobq__keys_init(keys);
@@ -47,10 +47,10 @@ void jobq__keys_reset(jobq__keys *keys)
     keys->count = keys->slot_count = 0;
 }
 
-/* ---- what a key is --------------------------------------------------------------------------- */
+/* ---- key normalization ----------------------------------------------------------------------- */
 
-/* All digits, no needless zero in front, at most 2^64-1. */
-static bool plain_digits(const char *p, size_t n, uint64_t *out)
+/* Parses an unsigned 64-bit decimal without leading zeros. */
+static bool parse_digits(const char *p, size_t n, uint64_t *out)
 {
     uint64_t value = 0;
 
@@ -65,13 +65,13 @@ static bool plain_digits(const char *p, size_t n, uint64_t *out)
     return true;
 }
 
-/* The integer whose decimal form the text is, exactly as PHP and JSON would print it. */
-static bool text_integer(const char *p, size_t n, jobq__key *out)
+/* Converts a string to an integer key if it is that integer's canonical decimal form. */
+static bool parse_integer_key(const char *p, size_t n, jobq__key *out)
 {
     bool negative = n > 0 && p[0] == '-';
     uint64_t value;
 
-    if (!plain_digits(p + negative, n - negative, &value))
+    if (!parse_digits(p + negative, n - negative, &value))
         return false;
     if (negative && (value == 0 || value > (uint64_t)INT64_MAX + 1))
         return false;
@@ -90,7 +90,7 @@ static jobq__key make_key(const jobq_token *token, int base, size_t offset)
     } else if (token->kind == JOBQ_UINT) {
         key.word = token->as.unsigned_integer;
         key.tag = TAG_UINT;
-    } else if (!text_integer(token->as.text.p, token->as.text.n, &key)) {
+    } else if (!parse_integer_key(token->as.text.p, token->as.text.n, &key)) {
         key.word = offset;
         key.tag = (uint64_t)token->as.text.n << TAG_BITS | (uint64_t)base;
     }
@@ -202,7 +202,7 @@ static bool reserve_slots(jobq__keys *keys, size_t wanted)
     return true;
 }
 
-/* Builds the innermost map's index anew with room for twice the keys it has. */
+/* Rebuilds the innermost map's index at twice its size, or creates it. */
 static bool build_index(jobq__keys *keys, jobq__key_mark *mark)
 {
     size_t size = mark->index_size ? mark->index_size * 2 : (size_t)4 * JOBQ__KEYS_LINEAR;
@@ -222,17 +222,17 @@ static bool build_index(jobq__keys *keys, jobq__key_mark *mark)
 
 static bool reserve_key(jobq__keys *keys)
 {
-    jobq__key *more;
+    jobq__key *grown;
 
     if (keys->count < keys->cap)
         return true;
-    more =
-        jobq__realloc(keys->keys == keys->own ? NULL : keys->keys, keys->cap * 2 * sizeof(*more));
-    if (!more)
+    grown = jobq__realloc(keys->keys == keys->inline_keys ? NULL : keys->keys,
+                          keys->cap * 2 * sizeof(*grown));
+    if (!grown)
         return false;
-    if (keys->keys == keys->own)
-        memcpy(more, keys->own, sizeof(keys->own));
-    keys->keys = more;
+    if (keys->keys == keys->inline_keys)
+        memcpy(grown, keys->inline_keys, sizeof(keys->inline_keys));
+    keys->keys = grown;
     keys->cap *= 2;
     return true;
 }

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The bounded msgpack reader, and what both formats share. It trusts nothing (rule A6): a container
- * may not promise more values than bytes are left for all that is owed, lengths are checked before
- * use, there is no recursion, and nothing is allocated by a declared size.
+ * The MessagePack reader, and code shared with the JSON reader. Input is untrusted: lengths are
+ * checked before use, and open containers cannot declare more values than there are bytes left. The
+ * reader does not recurse and never allocates based on a declared size.
  */
 #include "payload/reader.h"
 
@@ -14,7 +14,7 @@
 
 enum { KEEP_BYTES = 64 * 1024 };
 
-/* ---- life ------------------------------------------------------------------------------------ */
+/* ---- lifecycle ------------------------------------------------------------------------------- */
 
 void jobq__reader_init(jobq_reader *r)
 {
@@ -25,7 +25,7 @@ void jobq__reader_init(jobq_reader *r)
 void jobq__reader_fini(jobq_reader *r)
 {
     jobq__buf_free(&r->scratch);
-    jobq__buf_free(&r->held);
+    jobq__buf_free(&r->decoded_keys);
     jobq__buf_free(&r->counts);
     jobq__keys_free(&r->keys);
 }
@@ -53,7 +53,7 @@ void jobq_reader_free(jobq_reader *r)
     jobq__free(r);
 }
 
-static void empty_buffer(jobq__buf *b)
+static void reset_buffer(jobq__buf *b)
 {
     if (b->cap > KEEP_BYTES)
         jobq__buf_free(b);
@@ -62,9 +62,9 @@ static void empty_buffer(jobq__buf *b)
 
 void jobq_reader_open(jobq_reader *r, int format, const void *p, size_t n)
 {
-    empty_buffer(&r->scratch);
-    empty_buffer(&r->held);
-    empty_buffer(&r->counts);
+    reset_buffer(&r->scratch);
+    reset_buffer(&r->decoded_keys);
+    reset_buffer(&r->counts);
     jobq__keys_reset(&r->keys);
     r->p = p ? p : "";
     r->n = n;
@@ -74,7 +74,7 @@ void jobq_reader_open(jobq_reader *r, int format, const void *p, size_t n)
     r->begun = false;
     r->problem = JOBQ_PROBLEM_NONE;
     r->what = NULL;
-    r->owed = 1;
+    r->pending = 1;
 }
 
 jobq_problem jobq_reader_problem(const jobq_reader *r)
@@ -82,11 +82,11 @@ jobq_problem jobq_reader_problem(const jobq_reader *r)
     return r ? r->problem : JOBQ_PROBLEM_NONE;
 }
 
-/* ---- refusing -------------------------------------------------------------------------------- */
+/* ---- errors ---------------------------------------------------------------------------------- */
 
-static int say_problem(const jobq_reader *r)
+static int report_error(const jobq_reader *r)
 {
-    static const char *const words[] = {
+    static const char *const names[] = {
         [JOBQ_PROBLEM_NONE] = "refused",      [JOBQ_PROBLEM_TRUNCATED] = "truncated",
         [JOBQ_PROBLEM_TRAILING] = "too long", [JOBQ_PROBLEM_MALFORMED] = "malformed",
         [JOBQ_PROBLEM_TOO_DEEP] = "too deep",
@@ -94,7 +94,7 @@ static int say_problem(const jobq_reader *r)
 
     if (r->code == JOBQ_ENOMEM)
         return jobq__error_nomem();
-    return jobq__error_set(r->code, "payload is %s at byte %zu: %s", words[r->problem], r->what_at,
+    return jobq__error_set(r->code, "payload is %s at byte %zu: %s", names[r->problem], r->what_at,
                            r->what);
 }
 
@@ -104,13 +104,13 @@ int jobq__reader_fail(jobq_reader *r, jobq_problem problem, size_t at, const cha
     r->problem = problem;
     r->what = what;
     r->what_at = at;
-    return say_problem(r);
+    return report_error(r);
 }
 
 int jobq__reader_nomem(jobq_reader *r)
 {
     r->code = JOBQ_ENOMEM;
-    return say_problem(r);
+    return report_error(r);
 }
 
 static int truncated(jobq_reader *r, size_t at, const char *what)
@@ -133,14 +133,14 @@ int jobq__reader_enter(jobq_reader *r, int kind, uint64_t count, size_t at)
     if (r->depth == JOBQ_MAX_DEPTH)
         return jobq__reader_fail(r, JOBQ_PROBLEM_TOO_DEEP, at,
                                  "more than 64 lists and maps inside one another");
-    if (r->format == JOBQ_FORMAT_MSGPACK && r->owed + values > r->n - r->at)
+    if (r->format == JOBQ_FORMAT_MSGPACK && r->pending + values > r->n - r->at)
         return truncated(r, at, "a list or map promises more values than there are bytes");
-    r->owed += values;
+    r->pending += values;
     f = &r->frames[r->depth++];
     f->left = values;
     f->kind = (uint8_t)kind;
     f->begun = false;
-    f->held = r->held.n;
+    f->decoded_keys = r->decoded_keys.n;
     jobq__keys_begin(&r->keys, &f->keys);
     return 0;
 }
@@ -150,7 +150,7 @@ void jobq__reader_leave(jobq_reader *r)
     jobq__frame *f = &r->frames[--r->depth];
 
     jobq__keys_end(&r->keys, &f->keys);
-    r->held.n = f->held;
+    r->decoded_keys.n = f->decoded_keys;
 }
 
 int jobq__reader_key(jobq_reader *r, jobq_token *key, int base, size_t offset, size_t at)
@@ -161,7 +161,7 @@ int jobq__reader_key(jobq_reader *r, jobq_token *key, int base, size_t offset, s
     if (key->kind != JOBQ_STR && key->kind != JOBQ_INT && key->kind != JOBQ_UINT)
         return malformed(r, at, "a map's key is neither a string nor an integer");
     r->keys.bases[JOBQ__KEY_INPUT] = r->p;
-    r->keys.bases[JOBQ__KEY_HELD] = r->held.p;
+    r->keys.bases[JOBQ__KEY_HELD] = r->decoded_keys.p;
     rc = jobq__keys_add(&r->keys, &f->keys, key, base, offset);
     if (rc < 0)
         return jobq__reader_nomem(r);
@@ -176,7 +176,7 @@ int jobq__reader_key(jobq_reader *r, jobq_token *key, int base, size_t offset, s
 
 enum {
     OP_NIL,
-    OP_NEVER,
+    OP_INVALID,
     OP_BOOL,
     OP_BYTES,
     OP_EXT,
@@ -189,16 +189,18 @@ enum {
     OP_MAP
 };
 
-/* First bytes c0 to df; width: bytes of the number that follows (OP_FIXEXT: of the data). */
+/* Format bytes 0xc0 to 0xdf. `width` is the size of the number that follows, or of the data for
+ * OP_FIXEXT. */
 static const struct {
     uint8_t op, width;
 } heads[32] = {
-    {OP_NIL, 0},     {OP_NEVER, 0}, {OP_BOOL, 0},   {OP_BOOL, 0},   {OP_BYTES, 1},  {OP_BYTES, 2},
-    {OP_BYTES, 4},   {OP_EXT, 1},   {OP_EXT, 2},    {OP_EXT, 4},    {OP_FLOAT, 4},  {OP_FLOAT, 8},
-    {OP_UINT, 1},    {OP_UINT, 2},  {OP_UINT, 4},   {OP_UINT, 8},   {OP_INT, 1},    {OP_INT, 2},
-    {OP_INT, 4},     {OP_INT, 8},   {OP_FIXEXT, 1}, {OP_FIXEXT, 2}, {OP_FIXEXT, 4}, {OP_FIXEXT, 8},
-    {OP_FIXEXT, 16}, {OP_STR, 1},   {OP_STR, 2},    {OP_STR, 4},    {OP_LIST, 2},   {OP_LIST, 4},
-    {OP_MAP, 2},     {OP_MAP, 4},
+    {OP_NIL, 0},    {OP_INVALID, 0}, {OP_BOOL, 0},   {OP_BOOL, 0},   {OP_BYTES, 1},
+    {OP_BYTES, 2},  {OP_BYTES, 4},   {OP_EXT, 1},    {OP_EXT, 2},    {OP_EXT, 4},
+    {OP_FLOAT, 4},  {OP_FLOAT, 8},   {OP_UINT, 1},   {OP_UINT, 2},   {OP_UINT, 4},
+    {OP_UINT, 8},   {OP_INT, 1},     {OP_INT, 2},    {OP_INT, 4},    {OP_INT, 8},
+    {OP_FIXEXT, 1}, {OP_FIXEXT, 2},  {OP_FIXEXT, 4}, {OP_FIXEXT, 8}, {OP_FIXEXT, 16},
+    {OP_STR, 1},    {OP_STR, 2},     {OP_STR, 4},    {OP_LIST, 2},   {OP_LIST, 4},
+    {OP_MAP, 2},    {OP_MAP, 4},
 };
 
 static uint64_t big_endian(const char *p, size_t width)
@@ -244,7 +246,7 @@ static void put_float(jobq_token *t, uint64_t bits, size_t width)
     }
 }
 
-static int take_text(jobq_reader *r, jobq_token *t, jobq_kind kind, uint64_t n, size_t at)
+static int parse_string(jobq_reader *r, jobq_token *t, jobq_kind kind, uint64_t n, size_t at)
 {
     if (n > r->n - r->at)
         return truncated(r, at, "a string or bytes go on past the end");
@@ -257,8 +259,8 @@ static int take_text(jobq_reader *r, jobq_token *t, jobq_kind kind, uint64_t n, 
     return 0;
 }
 
-/* A timestamp of 4, 8 or 12 bytes: the only extension there is. r->at stands at the type byte. */
-static int take_ext(jobq_reader *r, jobq_token *t, uint64_t n, size_t at)
+/* Parses a timestamp, the only supported extension. r->at is the offset of the type byte. */
+static int parse_ext(jobq_reader *r, jobq_token *t, uint64_t n, size_t at)
 {
     const char *p = r->p + r->at + 1;
     uint64_t word;
@@ -279,23 +281,23 @@ static int take_ext(jobq_reader *r, jobq_token *t, uint64_t n, size_t at)
     return 0;
 }
 
-static int take_head(jobq_reader *r, jobq_token *t, jobq_kind kind, uint64_t count)
+static int parse_container(jobq_reader *r, jobq_token *t, jobq_kind kind, uint64_t count)
 {
     t->kind = kind;
     t->as.count = (size_t)count;
-    r->owed--;
+    r->pending--;
     return 1; /* the caller enters it, once the token is accepted */
 }
 
 /* A value whose first byte is one of c0 to df. */
-static int take_long(jobq_reader *r, jobq_token *t, unsigned head, size_t at)
+static int parse_typed(jobq_reader *r, jobq_token *t, unsigned head, size_t at)
 {
     unsigned op = heads[head - 0xc0].op;
     size_t width = heads[head - 0xc0].width;
     uint64_t number = 0;
 
     if (op == OP_FIXEXT)
-        return take_ext(r, t, width, at);
+        return parse_ext(r, t, width, at);
     if (width > r->n - r->at)
         return truncated(r, at, "a number or length goes on past the end");
     number = big_endian(r->p + r->at, width);
@@ -318,22 +320,22 @@ static int take_long(jobq_reader *r, jobq_token *t, unsigned head, size_t at)
         put_int(t, number, width);
         return 0;
     case OP_BYTES:
-        return take_text(r, t, JOBQ_BYTES, number, at);
+        return parse_string(r, t, JOBQ_BYTES, number, at);
     case OP_STR:
-        return take_text(r, t, JOBQ_STR, number, at);
+        return parse_string(r, t, JOBQ_STR, number, at);
     case OP_EXT:
-        return take_ext(r, t, number, at);
+        return parse_ext(r, t, number, at);
     case OP_LIST:
-        return take_head(r, t, JOBQ_LIST, number);
+        return parse_container(r, t, JOBQ_LIST, number);
     case OP_MAP:
-        return take_head(r, t, JOBQ_MAP, number);
+        return parse_container(r, t, JOBQ_MAP, number);
     default:
         return malformed(r, at, "the byte c1 stands for nothing");
     }
 }
 
-/* 0: a plain value, 1: a container's head. */
-static int take_value(jobq_reader *r, jobq_token *t)
+/* Returns 0 for a scalar, 1 for the start of a container, or an error code. */
+static int parse_value(jobq_reader *r, jobq_token *t)
 {
     size_t at = r->at;
     unsigned head;
@@ -346,15 +348,15 @@ static int take_value(jobq_reader *r, jobq_token *t)
         return 0;
     }
     if (head <= 0x8f)
-        return take_head(r, t, JOBQ_MAP, head & 0x0f);
+        return parse_container(r, t, JOBQ_MAP, head & 0x0f);
     if (head <= 0x9f)
-        return take_head(r, t, JOBQ_LIST, head & 0x0f);
+        return parse_container(r, t, JOBQ_LIST, head & 0x0f);
     if (head <= 0xbf)
-        return take_text(r, t, JOBQ_STR, head & 0x1f, at);
-    return take_long(r, t, head, at);
+        return parse_string(r, t, JOBQ_STR, head & 0x1f, at);
+    return parse_typed(r, t, head, at);
 }
 
-/* Checks a key, enters a container. */
+/* Validates the token if it is a map key, and opens it if it is a container. */
 static int accept_value(jobq_reader *r, jobq_token *t, bool container, size_t at)
 {
     jobq__frame *f = r->depth ? &r->frames[r->depth - 1] : NULL;
@@ -371,7 +373,7 @@ static int accept_value(jobq_reader *r, jobq_token *t, bool container, size_t at
     if (container)
         return jobq__reader_enter(r, t->kind == JOBQ_LIST ? JOBQ__FRAME_LIST : JOBQ__FRAME_MAP,
                                   t->as.count, at);
-    r->owed--;
+    r->pending--;
     return 0;
 }
 
@@ -388,7 +390,7 @@ static int next_msgpack(jobq_reader *r, jobq_token *token)
         return at == r->n
                    ? 0
                    : jobq__reader_fail(r, JOBQ_PROBLEM_TRAILING, at, "bytes follow the value");
-    rc = take_value(r, &t);
+    rc = parse_value(r, &t);
     if (rc >= 0)
         rc = accept_value(r, &t, rc, at);
     if (rc < 0)
@@ -401,7 +403,7 @@ static int next_msgpack(jobq_reader *r, jobq_token *token)
 int jobq__reader_step(jobq_reader *r, jobq_token *token)
 {
     if (r->code)
-        return say_problem(r);
+        return report_error(r);
     if (r->n > UINT32_MAX)
         return malformed(r, 0, "longer than 4294967295 bytes");
     return r->format == JOBQ_FORMAT_JSON ? jobq__json_next(r, token) : next_msgpack(r, token);

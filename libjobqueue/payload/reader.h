@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The reader's inside, shared by the two formats: where it stands, the open containers, the keys
- * seen. A reader may live on the stack (payload_check); it must not be moved.
+ * Reader state shared by MessagePack and JSON. A reader may be allocated on the stack, but must not
+ * be moved, because it contains a pointer into itself.
  */
 #ifndef JOBQ_PAYLOAD_READER_H
 #define JOBQ_PAYLOAD_READER_H
@@ -15,10 +15,9 @@ enum { JOBQ__FRAME_LIST, JOBQ__FRAME_MAP, JOBQ__FRAME_PAIRS /* JSON: {"$map": [[
 
 /* One open container. */
 typedef struct {
-    uint64_t left; /* values still to come; a map's keys count too, so an even number means a key is
-                      next */
+    uint64_t left; /* remaining values and keys; in a map, even means a key is next */
     jobq__key_mark keys;
-    size_t held; /* length of `held` when it was opened */
+    size_t decoded_keys; /* length of the reader's decoded_keys on entry */
     uint8_t kind;
     bool begun; /* JSON: a value has been read, so a separator comes first */
 } jobq__frame;
@@ -28,15 +27,15 @@ struct jobq_reader {
     size_t n, at;
     int format, depth;
     bool begun; /* the root value has been started */
-    int code;   /* sticks once set */
+    int code;   /* first error, returned by all later calls */
     jobq_problem problem;
     const char *what;
     size_t what_at;
-    uint64_t owed;     /* values promised by all open containers */
-    jobq__buf scratch; /* JSON: the current text, where it had escapes */
-    jobq__buf held;    /* JSON: keys with escapes, as long as their map is open */
-    jobq__buf counts;  /* JSON: uint32_t per bracket in order of opening: values inside */
-    size_t bracket;    /* JSON: the next entry of counts */
+    uint64_t pending;       /* values still expected by all open containers */
+    jobq__buf scratch;      /* JSON: the current string, if it had escapes */
+    jobq__buf decoded_keys; /* JSON: unescaped keys of the open maps */
+    jobq__buf counts;       /* JSON: uint32_t length of each container, in input order */
+    size_t bracket;         /* JSON: the next entry of counts */
     jobq__keys keys;
     jobq__frame frames[JOBQ_MAX_DEPTH];
 };
@@ -46,18 +45,17 @@ void jobq__reader_fini(jobq_reader *r);
 /* jobq_reader_next without clearing the thread's error record. */
 int jobq__reader_step(jobq_reader *r, jobq_token *token);
 
-/* Refuses the body; sticks. Returns JOBQ_EPAYLOAD. */
+/* Puts the reader into the error state and returns JOBQ_EPAYLOAD. */
 int jobq__reader_fail(jobq_reader *r, jobq_problem problem, size_t at, const char *what);
 int jobq__reader_nomem(jobq_reader *r);
 /* Opens a container of `count` values or pairs. */
 int jobq__reader_enter(jobq_reader *r, int kind, uint64_t count, size_t at);
 void jobq__reader_leave(jobq_reader *r);
-/* Is a key next? */
 static inline bool jobq__frame_wants_key(const jobq__frame *f)
 {
     return f->kind != JOBQ__FRAME_LIST && !(f->left & 1);
 }
-/* Checks a key's kind and that its map has no equal one, marks the token. */
+/* Checks that the key has a valid type and is not a duplicate, then sets key->key. */
 int jobq__reader_key(jobq_reader *r, jobq_token *key, int base, size_t offset, size_t at);
 
 int jobq__json_next(jobq_reader *r, jobq_token *token);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The streaming writer: counts what containers are owed, refuses what no reader would take, and
- * leaves the bytes to msgpack-c's packer, which gives the shortest forms.
+ * The streaming payload writer. It validates structure and size, and uses msgpack-c to produce the
+ * shortest encoding.
  */
 #include <jobqueue/payload.h>
 
@@ -15,22 +15,22 @@
 #include "util/str.h"
 
 typedef struct {
-    uint64_t left; /* values owed; a map's keys count too, so an even number means a key is next */
+    uint64_t left; /* remaining values and keys; in a map, even means a key is next */
     bool map;
 } open_container;
 
 struct jobq_writer {
     jobq__buf out;
     size_t max;
-    int code; /* sticks once set; 0 = fine */
+    int code; /* first error, returned by all later calls */
     int depth;
     bool begun;
     msgpack_packer packer;
     open_container open[JOBQ_MAX_DEPTH];
-    struct jobq_error error; /* the one that stuck */
+    struct jobq_error error; /* details of the first error */
 };
 
-static int stick(jobq_writer *w, int code)
+static int save_error(jobq_writer *w, int code)
 {
     w->code = code;
     jobq__error_save(&w->error);
@@ -39,12 +39,12 @@ static int stick(jobq_writer *w, int code)
 
 static int fail_payload(jobq_writer *w, const char *what)
 {
-    return stick(w, jobq__error_set(JOBQ_EPAYLOAD, "payload: %s", what));
+    return save_error(w, jobq__error_set(JOBQ_EPAYLOAD, "payload: %s", what));
 }
 
 static int fail_size(jobq_writer *w)
 {
-    return stick(w, jobq__error_set(JOBQ_ELIMIT, "payload: more than %zu bytes", w->max));
+    return save_error(w, jobq__error_set(JOBQ_ELIMIT, "payload: more than %zu bytes", w->max));
 }
 
 /* Called by the packer. */
@@ -60,7 +60,7 @@ static int append(void *data, const char *p, size_t n)
     }
     jobq__buf_add(&w->out, p, n);
     if (w->out.failed)
-        stick(w, jobq__error_nomem());
+        save_error(w, jobq__error_nomem());
     return w->code ? -1 : 0;
 }
 
@@ -94,23 +94,23 @@ void jobq_writer_reset(jobq_writer *w)
     w->begun = false;
 }
 
-static void close_full(jobq_writer *w)
+static void close_completed(jobq_writer *w)
 {
     while (w->depth && w->open[w->depth - 1].left == 0)
         w->depth--;
 }
 
-enum { ANY_PLACE, NOT_A_KEY };
+enum { KEY_OR_VALUE, VALUE_ONLY };
 
-/* Makes room for one value in the innermost container. */
-static int begin(jobq_writer *w, int place)
+/* Checks that a value is allowed here and counts it towards the innermost container. */
+static int begin_value(jobq_writer *w, int allowed_as)
 {
     open_container *top;
 
     jobq__error_clear();
     if (w->code)
         return jobq__error_restore(&w->error);
-    close_full(w);
+    close_completed(w);
     if (w->depth == 0) {
         if (w->begun)
             return fail_payload(w, "a second value after the first was complete");
@@ -118,7 +118,7 @@ static int begin(jobq_writer *w, int place)
         return 0;
     }
     top = &w->open[w->depth - 1];
-    if (place == NOT_A_KEY && top->map && !(top->left & 1))
+    if (allowed_as == VALUE_ONLY && top->map && !(top->left & 1))
         return fail_payload(w, "a map's key must be a string or an integer");
     top->left--;
     return 0;
@@ -126,40 +126,40 @@ static int begin(jobq_writer *w, int place)
 
 int jobq_writer_nil(jobq_writer *w)
 {
-    if (begin(w, NOT_A_KEY) == 0)
+    if (begin_value(w, VALUE_ONLY) == 0)
         msgpack_pack_nil(&w->packer);
     return w->code;
 }
 
 int jobq_writer_bool(jobq_writer *w, bool value)
 {
-    if (begin(w, NOT_A_KEY) == 0)
+    if (begin_value(w, VALUE_ONLY) == 0)
         value ? msgpack_pack_true(&w->packer) : msgpack_pack_false(&w->packer);
     return w->code;
 }
 
 int jobq_writer_int(jobq_writer *w, int64_t value)
 {
-    if (begin(w, ANY_PLACE) == 0)
+    if (begin_value(w, KEY_OR_VALUE) == 0)
         msgpack_pack_int64(&w->packer, value);
     return w->code;
 }
 
 int jobq_writer_uint(jobq_writer *w, uint64_t value)
 {
-    if (begin(w, ANY_PLACE) == 0)
+    if (begin_value(w, KEY_OR_VALUE) == 0)
         msgpack_pack_uint64(&w->packer, value);
     return w->code;
 }
 
 int jobq_writer_double(jobq_writer *w, double value)
 {
-    if (begin(w, NOT_A_KEY) == 0)
+    if (begin_value(w, VALUE_ONLY) == 0)
         msgpack_pack_double(&w->packer, value);
     return w->code;
 }
 
-/* A length or count that cannot fit is refused before its head is written. */
+/* Checked before a length or count is written. */
 static bool too_long(const jobq_writer *w, size_t n)
 {
     return n > UINT32_MAX || n > w->max - w->out.n;
@@ -167,7 +167,7 @@ static bool too_long(const jobq_writer *w, size_t n)
 
 int jobq_writer_str(jobq_writer *w, const char *p, size_t n)
 {
-    int rc = begin(w, ANY_PLACE);
+    int rc = begin_value(w, KEY_OR_VALUE);
 
     if (rc < 0)
         return rc;
@@ -183,7 +183,7 @@ int jobq_writer_str(jobq_writer *w, const char *p, size_t n)
 
 int jobq_writer_bytes(jobq_writer *w, const void *p, size_t n)
 {
-    int rc = begin(w, NOT_A_KEY);
+    int rc = begin_value(w, VALUE_ONLY);
 
     if (rc < 0)
         return rc;
@@ -197,7 +197,7 @@ int jobq_writer_bytes(jobq_writer *w, const void *p, size_t n)
 
 static int begin_container(jobq_writer *w, size_t n, bool map)
 {
-    int rc = begin(w, NOT_A_KEY);
+    int rc = begin_value(w, VALUE_ONLY);
 
     if (rc < 0)
         return rc;
@@ -228,7 +228,7 @@ int jobq_writer_map(jobq_writer *w, size_t n)
 int jobq_writer_time(jobq_writer *w, int64_t seconds, uint32_t nanoseconds)
 {
     msgpack_timestamp time = {seconds, nanoseconds};
-    int rc = begin(w, NOT_A_KEY);
+    int rc = begin_value(w, VALUE_ONLY);
 
     if (rc < 0)
         return rc;
@@ -243,7 +243,7 @@ int jobq_writer_finish(jobq_writer *w, const void **p_out, size_t *n_out)
     jobq__error_clear();
     if (w->code)
         return jobq__error_restore(&w->error);
-    close_full(w);
+    close_completed(w);
     if (!w->begun)
         return jobq__error_set(JOBQ_EPAYLOAD, "payload: no value was written");
     if (w->depth)

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Of the writer, what the rest of the library may know.
+ * Internal interface of the payload writer.
  */
 #ifndef JOBQ_PAYLOAD_WRITER_H
 #define JOBQ_PAYLOAD_WRITER_H
 
 #include <jobqueue/payload.h>
 
-/* Nothing was written yet and nothing went wrong. */
+/* Returns true if nothing has been written and no error has occurred. */
 bool jobq__writer_is_untouched(const jobq_writer *w);
 
 #endif

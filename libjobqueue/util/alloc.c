@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * malloc with a switch that makes it fail on purpose.
+ * malloc wrappers with failure injection for tests.
  */
 #include "util/alloc.h"
 
@@ -10,7 +10,7 @@
 static _Thread_local int64_t count, fail_at;
 static _Thread_local int fail_sticky;
 
-static int refuse(void)
+static int should_fail(void)
 {
     count++;
     if (fail_at == 0)
@@ -26,17 +26,17 @@ static int refuse(void)
 
 void *jobq__alloc(size_t n)
 {
-    return refuse() ? NULL : malloc(n ? n : 1);
+    return should_fail() ? NULL : malloc(n ? n : 1);
 }
 
 void *jobq__zalloc(size_t n)
 {
-    return refuse() ? NULL : calloc(1, n ? n : 1);
+    return should_fail() ? NULL : calloc(1, n ? n : 1);
 }
 
 void *jobq__realloc(void *p, size_t n)
 {
-    return refuse() ? NULL : realloc(p, n ? n : 1);
+    return should_fail() ? NULL : realloc(p, n ? n : 1);
 }
 
 void *jobq__memdup(const void *p, size_t n)

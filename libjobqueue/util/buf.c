@@ -11,7 +11,7 @@
 #include "util/alloc.h"
 #include "util/str.h"
 
-/* An arena begins small: a producer has one in each of its many messages. */
+/* The first chunk is small because every message has its own arena. */
 enum { ARENA_FIRST = 512, ARENA_CHUNK = 16 * 1024 };
 
 bool jobq__buf_reserve(jobq__buf *b, size_t more)

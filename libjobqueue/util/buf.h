@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * A growing byte buffer with a sticky out-of-memory mark, and an arena of chunks that is freed as a
- * whole.
+ * A growable byte buffer and an arena allocator. After an allocation failure a buffer ignores
+ * further writes, so callers only need to check `failed` at the end.
  */
 #ifndef JOBQ_UTIL_BUF_H
 #define JOBQ_UTIL_BUF_H
@@ -11,10 +11,10 @@
 typedef struct {
     char *p;
     size_t n, cap;
-    bool failed; /* an allocation failed: contents are cut */
+    bool failed; /* an allocation failed, so the contents are incomplete */
 } jobq__buf;     /* zero-initialise */
 
-bool jobq__buf_reserve(jobq__buf *b, size_t more); /* false: out of memory, mark set */
+bool jobq__buf_reserve(jobq__buf *b, size_t more); /* returns false if out of memory */
 void jobq__buf_add(jobq__buf *b, const void *p, size_t n);
 void jobq__buf_addc(jobq__buf *b, char c);
 void jobq__buf_adds(jobq__buf *b, const char *s);
@@ -29,8 +29,8 @@ typedef struct {
 } jobq__arena; /* zero-initialise */
 
 void *jobq__arena_alloc(jobq__arena *a, size_t n); /* 16-byte aligned, zeroed; NULL: no memory */
-void *jobq__arena_copy(jobq__arena *a, const void *p, size_t n); /* NUL added behind */
-void jobq__arena_reset(jobq__arena *a);                          /* keeps the largest small chunk */
+void *jobq__arena_copy(jobq__arena *a, const void *p, size_t n); /* appends a NUL */
+void jobq__arena_reset(jobq__arena *a);                          /* keeps one chunk for reuse */
 void jobq__arena_free(jobq__arena *a);
 
 #endif

@@ -17,14 +17,14 @@ static _Thread_local struct jobq_error record;
 static const struct {
     int code;
     const char *word;
-} words[] = {JOBQ_ERROR_LIST(ROW)};
+} code_names[] = {JOBQ_ERROR_LIST(ROW)};
 #undef ROW
 
 const char *jobq_error_word(int code)
 {
-    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
-        if (words[i].code == code)
-            return words[i].word;
+    for (size_t i = 0; i < sizeof(code_names) / sizeof(code_names[0]); i++)
+        if (code_names[i].code == code)
+            return code_names[i].word;
     return "unknown";
 }
 
@@ -69,7 +69,7 @@ const char *jobq_error_subject(const jobq_error *err)
 }
 
 /* Formats into the record through a copy, since an argument may be the old message itself. */
-static void word_it(const char *fmt, va_list ap)
+static void format_message(const char *fmt, va_list ap)
 {
     char text[sizeof(record.message)];
 
@@ -77,7 +77,7 @@ static void word_it(const char *fmt, va_list ap)
     jobq__str_one_line(record.message, sizeof(record.message), text, strlen(text));
 }
 
-static int begin(int code, int flags, const char *driver, int64_t native)
+static int set_fields(int code, int flags, const char *driver, int64_t native)
 {
     record.code = code;
     record.flags = flags;
@@ -92,9 +92,9 @@ int jobq__error_set(int code, const char *fmt, ...)
     va_list ap;
 
     va_start(ap, fmt);
-    word_it(fmt, ap);
+    format_message(fmt, ap);
     va_end(ap);
-    return begin(code, 0, NULL, 0);
+    return set_fields(code, 0, NULL, 0);
 }
 
 int jobq__error_set_subject(int code, const char *subject, size_t n, const char *fmt, ...)
@@ -104,9 +104,9 @@ int jobq__error_set_subject(int code, const char *subject, size_t n, const char 
 
     jobq__str_one_line(copy, sizeof(copy), subject, n);
     va_start(ap, fmt);
-    word_it(fmt, ap);
+    format_message(fmt, ap);
     va_end(ap);
-    begin(code, 0, NULL, 0);
+    set_fields(code, 0, NULL, 0);
     memcpy(record.subject, copy, sizeof(copy));
     return code;
 }
@@ -117,9 +117,9 @@ int jobq__error_set_driver(int code, int flags, const char *driver, int64_t nati
     va_list ap;
 
     va_start(ap, fmt);
-    word_it(fmt, ap);
+    format_message(fmt, ap);
     va_end(ap);
-    return begin(code, flags, driver, native);
+    return set_fields(code, flags, driver, native);
 }
 
 int jobq__error_nomem(void)

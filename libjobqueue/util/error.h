@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Setting the thread's error record. The lowest layer that knows the cause words it, once: one
- * line, lower case, naming the thing ("sqlite: database is locked (queue \"mail\")").
+ * Sets the thread's last error. The lowest layer that knows the cause writes the message: one
+ * lower-case line that names the object, such as: sqlite: database is locked (queue "mail").
  */
 #ifndef JOBQ_UTIL_ERROR_H
 #define JOBQ_UTIL_ERROR_H
@@ -11,14 +11,14 @@
 enum {
     JOBQ__RETRYABLE = 1,
     JOBQ__FATAL = 2,
-    JOBQ__SCHEMA = 4 /* the store's tables are of another version than ours */
+    JOBQ__SCHEMA = 4 /* the store's schema version does not match the library's */
 };
 
 struct jobq_error {
     int code;
     int flags;
     int64_t native;
-    const char *driver; /* static text */
+    const char *driver; /* static string */
     char message[1024];
     char subject[512];
 };
@@ -32,7 +32,7 @@ int jobq__error_set_driver(int code, int flags, const char *driver, int64_t nati
                            ...) JOBQ_PRINTF(5, 6);
 int jobq__error_nomem(void);                    /* JOBQ_ENOMEM */
 void jobq__error_clear(void);                   /* on entry of every public call that can fail */
-void jobq__error_save(struct jobq_error *copy); /* for carrying it across another call */
+void jobq__error_save(struct jobq_error *copy); /* preserves the error across another call */
 int jobq__error_restore(const struct jobq_error *copy);
 int jobq__error_code(void); /* 0 when clear */
 

@@ -10,8 +10,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* Whoever started us without a standard descriptor must not find our pipe under its number. */
-static int move_up(int *fd)
+/* If stdin, stdout or stderr was closed at startup, a pipe must not take its number. */
+static int move_above_stdio(int *fd)
 {
     int higher;
 
@@ -27,16 +27,16 @@ static int move_up(int *fd)
 
 int jobq__fd_pipe(int fds_out[2])
 {
-    int problem;
+    int saved_errno;
 
     if (pipe2(fds_out, O_CLOEXEC | O_NONBLOCK) != 0)
         return -1;
-    if (move_up(&fds_out[0]) == 0 && move_up(&fds_out[1]) == 0)
+    if (move_above_stdio(&fds_out[0]) == 0 && move_above_stdio(&fds_out[1]) == 0)
         return 0;
-    problem = errno;
+    saved_errno = errno;
     close(fds_out[0]);
     close(fds_out[1]);
-    errno = problem;
+    errno = saved_errno;
     return -1;
 }
 
@@ -44,7 +44,7 @@ void jobq__fd_ring(int fd)
 {
     ssize_t n = write(fd, "", 1);
 
-    (void)n; /* a full pipe is a doorbell that rings already */
+    (void)n; /* a full pipe means that a wakeup is already pending */
 }
 
 void jobq__fd_drain(int fd)

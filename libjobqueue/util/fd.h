@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Descriptors: close-on-exec pipes, whole writes, waits with a deadline.
+ * File descriptor helpers: wakeup pipes, polling and identity checks.
  */
 #ifndef JOBQ_UTIL_FD_H
 #define JOBQ_UTIL_FD_H
@@ -9,16 +9,17 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* A pipe, both ends non-blocking, close-on-exec and above 2; 0 or -1 with errno. */
+/* Creates a non-blocking, close-on-exec pipe with descriptors above 2. Returns 0, or -1 with errno
+ * set. */
 int jobq__fd_pipe(int fds_out[2]);
-/* Rings a doorbell pipe: one byte, EAGAIN is as good. */
+/* Writes one byte to a wakeup pipe, ignoring errors. */
 void jobq__fd_ring(int fd);
-/* Empties a doorbell pipe. */
+/* Discards the pending bytes of a wakeup pipe. */
 void jobq__fd_drain(int fd);
-/* 1 readable, 0 deadline (timeout_ms; -1 = none), -1 errno (EINTR too). */
+/* Returns 1 if readable, 0 on timeout, or -1 with errno set (including EINTR). A negative timeout
+ * waits indefinitely; others are capped at one hour. */
 int jobq__fd_wait(int fd, int64_t timeout_ms);
-/* Identity of what the descriptor points to, to notice that a handler closed and reused the
- * number. */
+/* Identifies an open file, to detect that a handler closed a descriptor and reused its number. */
 typedef struct {
     uint64_t device, inode;
 } jobq__fd_identity;

@@ -1,29 +1,29 @@
 /* SPDX-License-Identifier: MIT
  *
- * The process stamp, raised in each forked child through pthread_atfork. The pid is part of it, so
- * that no two living processes have the same. A child made by a raw clone system call is not seen.
+ * The fork generation is updated in each child by a pthread_atfork handler. It includes the pid, so
+ * it is unique among live processes. Children created by a raw clone() are not detected.
  */
 #include "util/once.h"
 
 #include <pthread.h>
 #include <unistd.h>
 
-static int64_t stamp;
+static int64_t generation;
 static pthread_once_t installed = PTHREAD_ONCE_INIT;
 
-static void renew(void)
+static void advance_generation(void)
 {
-    stamp = (stamp & ~(int64_t)0x7fffffff) + ((int64_t)1 << 31) + getpid();
+    generation = (generation & ~(int64_t)0x7fffffff) + ((int64_t)1 << 31) + getpid();
 }
 
 static void install(void)
 {
-    renew();
-    pthread_atfork(NULL, NULL, renew);
+    advance_generation();
+    pthread_atfork(NULL, NULL, advance_generation);
 }
 
 int64_t jobq__process_stamp(void)
 {
     pthread_once(&installed, install);
-    return stamp;
+    return generation;
 }

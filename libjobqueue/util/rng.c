@@ -13,7 +13,7 @@
 static _Thread_local struct {
     unsigned char bytes[256];
     size_t left;
-    int64_t stamp;
+    int64_t fork_generation;
     uint64_t seed;
 } pool;
 
@@ -38,7 +38,7 @@ static void refill(void)
             have += (size_t)n;
     }
     pool.left = sizeof(pool.bytes);
-    pool.stamp = jobq__process_stamp();
+    pool.fork_generation = jobq__process_stamp();
 }
 
 void jobq__rng_bytes(void *p, size_t n)
@@ -53,7 +53,7 @@ void jobq__rng_bytes(void *p, size_t n)
     while (n > 0) {
         size_t part;
 
-        if (pool.left == 0 || pool.stamp != jobq__process_stamp())
+        if (pool.left == 0 || pool.fork_generation != jobq__process_stamp())
             refill();
         part = n < pool.left ? n : pool.left;
         memcpy(out, pool.bytes + sizeof(pool.bytes) - pool.left, part);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * SHA-256, written after FIPS 180-4; the words of the standard's tables follow from its section
- * 4.2.2 (cube roots of the first 64 primes) and 5.3.3 (square roots of the first eight).
+ * SHA-256 as specified in FIPS 180-4. The constants are from sections 4.2.2 and 5.3.3.
  */
 #include "util/sha256.h"
 
@@ -20,7 +19,7 @@ static const uint32_t k[ROUNDS] = {
     0x748f82ee, 0x78a5636f, 0x84c87814, 0x8cc70208, 0x90befffa, 0xa4506ceb, 0xbef9a3f7, 0xc67178f2,
 };
 
-static uint32_t turn(uint32_t x, int n)
+static uint32_t rotr(uint32_t x, int n)
 {
     return x >> n | x << (32 - n);
 }
@@ -33,12 +32,12 @@ static void schedule(uint32_t w[ROUNDS], const unsigned char *p)
     for (int t = 16; t < ROUNDS; t++) {
         const uint32_t a = w[t - 15], b = w[t - 2];
 
-        w[t] = w[t - 16] + (turn(a, 7) ^ turn(a, 18) ^ a >> 3) + w[t - 7] +
-               (turn(b, 17) ^ turn(b, 19) ^ b >> 10);
+        w[t] = w[t - 16] + (rotr(a, 7) ^ rotr(a, 18) ^ a >> 3) + w[t - 7] +
+               (rotr(b, 17) ^ rotr(b, 19) ^ b >> 10);
     }
 }
 
-static void take_block(jobq__sha256 *h, const unsigned char *p)
+static void process_block(jobq__sha256 *h, const unsigned char *p)
 {
     uint32_t w[ROUNDS], s[8]; /* a to h of the standard */
 
@@ -47,13 +46,13 @@ static void take_block(jobq__sha256 *h, const unsigned char *p)
     for (int t = 0; t < ROUNDS; t++) {
         const uint32_t choice = (s[4] & s[5]) ^ (~s[4] & s[6]);
         const uint32_t majority = (s[0] & s[1]) ^ (s[0] & s[2]) ^ (s[1] & s[2]);
-        const uint32_t one =
-            s[7] + (turn(s[4], 6) ^ turn(s[4], 11) ^ turn(s[4], 25)) + choice + k[t] + w[t];
-        const uint32_t two = (turn(s[0], 2) ^ turn(s[0], 13) ^ turn(s[0], 22)) + majority;
+        const uint32_t t1 =
+            s[7] + (rotr(s[4], 6) ^ rotr(s[4], 11) ^ rotr(s[4], 25)) + choice + k[t] + w[t];
+        const uint32_t t2 = (rotr(s[0], 2) ^ rotr(s[0], 13) ^ rotr(s[0], 22)) + majority;
 
         memmove(s + 1, s, 7 * sizeof(s[0]));
-        s[4] += one;
-        s[0] = one + two;
+        s[4] += t1;
+        s[0] = t1 + t2;
     }
     for (int i = 0; i < 8; i++)
         h->state[i] += s[i];
@@ -71,27 +70,27 @@ void jobq__sha256_begin(jobq__sha256 *h)
 void jobq__sha256_add(jobq__sha256 *h, const void *data, size_t n)
 {
     const unsigned char *p = data;
-    size_t held = h->bytes % BLOCK, part;
+    size_t buffered = h->bytes % BLOCK, part;
 
     h->bytes += n;
-    for (; n > 0; p += part, n -= part, held = 0) {
-        part = n < BLOCK - held ? n : BLOCK - held;
-        memcpy(h->block + held, p, part);
-        if (held + part == BLOCK)
-            take_block(h, h->block);
+    for (; n > 0; p += part, n -= part, buffered = 0) {
+        part = n < BLOCK - buffered ? n : BLOCK - buffered;
+        memcpy(h->block + buffered, p, part);
+        if (buffered + part == BLOCK)
+            process_block(h, h->block);
     }
 }
 
 void jobq__sha256_end(jobq__sha256 *h, unsigned char out[JOBQ__SHA256_SIZE])
 {
-    static const unsigned char mark = 0x80, none[BLOCK];
+    static const unsigned char mark = 0x80, zeros[BLOCK];
     const uint64_t bits = h->bytes * 8;
     unsigned char length[8];
 
     for (int i = 0; i < 8; i++)
         length[i] = (unsigned char)(bits >> (56 - 8 * i));
     jobq__sha256_add(h, &mark, 1);
-    jobq__sha256_add(h, none, (BLOCK + LENGTH_AT - h->bytes % BLOCK) % BLOCK);
+    jobq__sha256_add(h, zeros, (BLOCK + LENGTH_AT - h->bytes % BLOCK) % BLOCK);
     jobq__sha256_add(h, length, sizeof(length));
     for (int i = 0; i < JOBQ__SHA256_SIZE; i++)
         out[i] = (unsigned char)(h->state[i / 4] >> (24 - 8 * (i % 4)));

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * SHA-256 (FIPS 180-4, sections 4.1.2, 4.2.2, 5 and 6.2). For fingerprints, which keep no secret.
+ * SHA-256 (FIPS 180-4). It is used for fingerprints only, not to protect secrets.
  */
 #ifndef JOBQ_UTIL_SHA256_H
 #define JOBQ_UTIL_SHA256_H
@@ -11,7 +11,7 @@ enum { JOBQ__SHA256_SIZE = 32 };
 
 typedef struct {
     uint32_t state[8];
-    uint64_t bytes; /* taken in so far */
+    uint64_t bytes; /* total input length */
     unsigned char block[64];
 } jobq__sha256;
 

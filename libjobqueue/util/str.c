@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Text helpers. UTF-8 by the table of Unicode 15, section 3.9 (no surrogates, no overlong forms).
+ * String helpers. UTF-8 validation follows Unicode 15, section 3.9, and rejects surrogates and
+ * overlong forms.
  */
 #include "util/str.h"
 
@@ -13,7 +14,7 @@
 #include <string.h>
 #include <strings.h>
 
-static bool tail(unsigned char c)
+static bool is_continuation(unsigned char c)
 {
     return (c & 0xc0) == 0x80;
 }
@@ -45,7 +46,7 @@ size_t jobq__utf8_step(const char *p, size_t n)
     if (s[1] < low || s[1] > high)
         return 0;
     for (size_t i = 2; i < len; i++)
-        if (!tail(s[i]))
+        if (!is_continuation(s[i]))
             return 0;
     return len;
 }
@@ -80,9 +81,9 @@ size_t jobq__utf8_cut(const char *p, size_t n, size_t max)
 
     if (n <= max)
         return n;
-    while (cut > 0 && tail((unsigned char)p[cut]) && max - cut < 4)
+    while (cut > 0 && is_continuation((unsigned char)p[cut]) && max - cut < 4)
         cut--;
-    return tail((unsigned char)p[cut]) ? max : cut;
+    return is_continuation((unsigned char)p[cut]) ? max : cut;
 }
 
 size_t jobq__str_one_line(char *out, size_t size, const char *p, size_t n)
@@ -100,7 +101,7 @@ size_t jobq__str_one_line(char *out, size_t size, const char *p, size_t n)
         else if (step == 1)
             out[used++] = c < 0x20 || c == 0x7f ? ' ' : (char)c;
         else if (step == 2 && c == 0xc2 && (unsigned char)p[i + 1] < 0xa0)
-            out[used++] = ' '; /* C1 controls steer terminals too */
+            out[used++] = ' '; /* terminals also interpret C1 control characters */
         else
             for (size_t k = 0; k < step; k++)
                 out[used++] = p[i + k];
@@ -155,7 +156,7 @@ bool jobq__str_int(const char *p, size_t n, int64_t *out)
     return errno == 0 && *end == '\0';
 }
 
-/* The host program may have set a locale whose decimal sign is a comma. */
+/* The application may have set a locale with a decimal comma. */
 static locale_t c_locale;
 static pthread_once_t c_locale_made = PTHREAD_ONCE_INIT;
 
@@ -186,13 +187,13 @@ bool jobq__str_double(const char *p, size_t n, double *out)
 
 int jobq__vformat(char *out, size_t size, const char *fmt, va_list args)
 {
-    locale_t own;
+    locale_t previous;
     int n;
 
     pthread_once(&c_locale_made, make_c_locale);
-    own = uselocale(c_locale); /* this thread's only */
+    previous = uselocale(c_locale); /* affects only this thread */
     n = vsnprintf(out, size, fmt, args);
-    uselocale(own);
+    uselocale(previous);
     return n;
 }
 
@@ -228,9 +229,9 @@ static bool same_letter(char a, char b)
     return strncasecmp(&a, &b, 1) == 0;
 }
 
-/* Up to letters a[i - 1], b[j - 1]. `row` is being filled; `above` and `second` precede it. */
-static size_t cheapest(const char *a, size_t i, const char *b, size_t j, const size_t *row,
-                       const size_t *above, const size_t *second)
+/* Computes cell (i, j) of the distance matrix. `above` and `second` are rows i - 1 and i - 2. */
+static size_t min_edit_cost(const char *a, size_t i, const char *b, size_t j, const size_t *row,
+                            const size_t *above, const size_t *second)
 {
     const size_t change = same_letter(a[i - 1], b[j - 1]) ? 0 : i + j == 2 ? 2 : 1;
     size_t best = above[j - 1] + change;
@@ -242,9 +243,9 @@ static size_t cheapest(const char *a, size_t i, const char *b, size_t j, const s
     return best;
 }
 
-/* Letters to change, add, drop or swap with their neighbour; their case says nothing. People rarely
- * mistype the first letter ("stop" is no "top"), so it counts twice, unless it was swapped. */
-static size_t distance(const char *a, const char *b)
+/* Case-insensitive Damerau-Levenshtein distance. The first letter is rarely mistyped ("stop" should
+ * not suggest "top"), so editing it costs 2, except in a transposition. */
+static size_t edit_distance(const char *a, const char *b)
 {
     enum { MAX = 40 };
     size_t rows[3][MAX + 1], na = strlen(a), nb = strlen(b);
@@ -258,14 +259,14 @@ static size_t distance(const char *a, const char *b)
 
         row[0] = i + 1;
         for (size_t j = 1; j <= nb; j++)
-            row[j] = cheapest(a, i, b, j, row, above, second);
+            row[j] = min_edit_cost(a, i, b, j, row, above, second);
     }
     return rows[na % 3][nb];
 }
 
-/* "vers" for "version", and "timeoutSeconds" for "timeout": one begins with the other, the longer
- * candidate at any letter, the longer word where a part of it ends. */
-static bool begins_alike(const char *word, const char *candidate)
+/* Matches an abbreviation ("vers" for "version"), or the candidate followed by another word
+ * ("timeoutSeconds" for "timeout"). */
+static bool matches_prefix(const char *word, const char *candidate)
 {
     const size_t n = strlen(word), m = strlen(candidate);
 
@@ -278,23 +279,23 @@ static bool begins_alike(const char *word, const char *candidate)
 const char *jobq__str_nearest(const char *word, const char *(*next)(void *payload, size_t i),
                               void *payload)
 {
-    const char *best = NULL, *alike = NULL, *candidate;
+    const char *best = NULL, *prefix_match = NULL, *candidate;
     const size_t n = strlen(word);
-    size_t best_distance = (n < 3 ? 3 : n) / 3 + 1, likes = 0; /* a third of the letters at most */
+    size_t best_distance = (n < 3 ? 3 : n) / 3 + 1, matches = 0; /* up to n / 3 edits */
 
     for (size_t i = 0; (candidate = next(payload, i)) != NULL; i++) {
-        size_t d = distance(word, candidate);
+        size_t d = edit_distance(word, candidate);
 
         if (d < best_distance) {
             best_distance = d;
             best = candidate;
         }
-        if (begins_alike(word, candidate)) {
-            alike = candidate;
-            likes++;
+        if (matches_prefix(word, candidate)) {
+            prefix_match = candidate;
+            matches++;
         }
     }
-    return likes == 1 ? alike : best; /* "max" is the beginning of many */
+    return matches == 1 ? prefix_match : best; /* ignore ambiguous prefixes such as "max" */
 }
 
 void jobq__str_list(char *out, size_t size, const char *(*next)(void *payload, size_t i),
