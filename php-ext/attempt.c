@@ -1,27 +1,26 @@
 /* SPDX-License-Identifier: MIT
  *
- * One job from hand-out to settle:
+ * Runs one attempt of a job:
  *
- *     decode -> find -> job.processing -> build, middleware, handler -> event of the end ->
- * cleanups
- *            -> free what the handler made -> settle
+ *     decode -> find handler -> job.processing -> build handler -> middleware, handler
+ *            -> outcome event -> cleanups -> destructors -> settle
  *
- * Each step that runs user code stands under php_jobq_guard; conclude() is the only judge of how it
- * went.
+ * Each step that can run user code is a protected call. apply_call_status() turns the result of
+ * such a call into the job's outcome.
  */
 #include "php_jobqueue.h"
 
 #include <main/php_output.h>
 
-/* ---- how it ended ---------------------------------------------------------------------------- */
+/* ---- outcome --------------------------------------------------------------------------------- */
 
-static void end(php_jobq_attempt *a, jobq_ending ending, int64_t delay_ms)
+static void set_outcome(php_jobq_attempt *a, jobq_ending outcome, int64_t delay_ms)
 {
-    a->ending = ending;
+    a->outcome = outcome;
     a->delay_ms = delay_ms;
 }
 
-/* Worker and handler option dont_retry, by class name, and the application's NotRetryable. */
+/* Returns whether the class implements NotRetryable or matches the dont_retry option. */
 static bool is_not_retryable(php_jobq_attempt *a, zend_class_entry *thrown)
 {
     const char *name;
@@ -39,7 +38,7 @@ static bool is_not_retryable(php_jobq_attempt *a, zend_class_entry *thrown)
     return false;
 }
 
-/* Ours, or wrapped into another by a library in between. */
+/* Also searches the previous exceptions, because a library may have wrapped the timeout. */
 static bool is_timeout(zend_object *exception)
 {
     for (int i = 0; exception && i < 16; i++) {
@@ -66,20 +65,20 @@ static int64_t retry_after(zend_object *exception)
     return value >= 0 && value < 1e12 ? (int64_t)(value * 1000.0 + 0.5) : -1;
 }
 
-static void end_by_exception(php_jobq_attempt *a, zend_object *exception)
+static void classify_exception(php_jobq_attempt *a, zend_object *exception)
 {
-    if (a->misfit) {
-        end(a, JOBQ_ENDED_UNDECODABLE, -1);
+    if (a->mismatch) {
+        set_outcome(a, JOBQ_ENDED_UNDECODABLE, -1);
     } else if (a->interrupt == JOBQ_INTERRUPT_TIMEOUT && is_timeout(exception)) {
-        end(a, JOBQ_ENDED_TIMED_OUT, -1);
+        set_outcome(a, JOBQ_ENDED_TIMED_OUT, -1);
     } else if (a->interrupt == JOBQ_INTERRUPT_STOP && exception->ce == php_jobq_ce_stop) {
-        end(a, JOBQ_ENDED_STOPPED, -1);
+        set_outcome(a, JOBQ_ENDED_STOPPED, -1);
     } else if (is_not_retryable(a, exception->ce)) {
-        end(a, JOBQ_ENDED_NOT_RETRYABLE, -1);
+        set_outcome(a, JOBQ_ENDED_NOT_RETRYABLE, -1);
     } else if (instanceof_function(exception->ce, php_jobq_ce_retry_after)) {
-        end(a, JOBQ_ENDED_FAILED, retry_after(exception));
+        set_outcome(a, JOBQ_ENDED_FAILED, retry_after(exception));
     } else {
-        end(a, JOBQ_ENDED_FAILED, -1);
+        set_outcome(a, JOBQ_ENDED_FAILED, -1);
     }
 }
 
@@ -88,54 +87,54 @@ static php_jobq_job *job_of(php_jobq_attempt *a)
     return Z_TYPE(a->object) == IS_OBJECT ? php_jobq_job_from(Z_OBJ(a->object)) : NULL;
 }
 
-/* release(), fail() and delete() stand, whatever comes after them (rule D3). */
-static bool take_decision(php_jobq_attempt *a)
+/* Applies release(), fail() or delete(), which override a later return or exception. */
+static bool apply_explicit_outcome(php_jobq_attempt *a)
 {
     php_jobq_job *job = job_of(a);
     if (!job || !job->decided) {
         return false;
     }
-    end(a, job->decision, job->delay_ms);
+    set_outcome(a, job->decision, job->delay_ms);
     a->decided = true;
     return true;
 }
 
-static void conclude_throw(php_jobq_attempt *a)
+static void handle_exception(php_jobq_attempt *a)
 {
     ZVAL_OBJ_COPY(&a->exception, EG(exception));
-    if (take_decision(a)) {
+    if (apply_explicit_outcome(a)) {
         php_jobq_report_exception("the handler, after it had decided the job's end,");
         return;
     }
-    php_jobq_fault_set(a->job, EG(exception));
-    end_by_exception(a, EG(exception));
+    php_jobq_record_exception(a->job, EG(exception));
+    classify_exception(a, EG(exception));
     zend_clear_exception();
 }
 
-static void conclude_exit(php_jobq_attempt *a, int status)
+static void handle_exit(php_jobq_attempt *a, int status)
 {
     char text[64];
     int n = snprintf(text, sizeof(text), "the handler called exit(%d)", status);
     a->exited = true;
     a->worker->exit_status = status;
     jobq_worker_retire(a->worker->worker, text, (size_t)n);
-    if (!take_decision(a)) {
-        php_jobq_fault_text(a->job, NULL, text, (size_t)n);
-        end(a, JOBQ_ENDED_EXITED, -1);
+    if (!apply_explicit_outcome(a)) {
+        php_jobq_record_error(a->job, NULL, text, (size_t)n);
+        set_outcome(a, JOBQ_ENDED_EXITED, -1);
     }
 }
 
-/* True: go on with the next step. */
-static bool conclude(php_jobq_attempt *a, php_jobq_outcome outcome, int status)
+/* Returns whether the attempt continues with its next step. */
+static bool apply_call_status(php_jobq_attempt *a, php_jobq_call_status call_status, int status)
 {
-    switch (outcome) {
+    switch (call_status) {
     case PHP_JOBQ_RETURNED:
         return true;
     case PHP_JOBQ_THREW:
-        conclude_throw(a);
+        handle_exception(a);
         return false;
     case PHP_JOBQ_EXITED:
-        conclude_exit(a, status);
+        handle_exit(a, status);
         return false;
     case PHP_JOBQ_FATAL:
         php_jobq_fatal(a->worker);
@@ -147,13 +146,14 @@ static bool conclude(php_jobq_attempt *a, php_jobq_outcome outcome, int status)
 void php_jobq_attempt_resolve(php_jobq_attempt *a)
 {
     if (a->interrupt != JOBQ_INTERRUPT_NONE && !a->decided) {
-        a->ending = jobq_job_resolve_ending(a->job, a->ending);
+        a->outcome = jobq_job_resolve_ending(a->job, a->outcome);
     }
 }
 
-bool php_jobq_attempt_conclude(php_jobq_attempt *a, php_jobq_outcome outcome, int status)
+bool php_jobq_attempt_apply_status(php_jobq_attempt *a, php_jobq_call_status call_status,
+                                   int status)
 {
-    return conclude(a, outcome, status);
+    return apply_call_status(a, call_status, status);
 }
 
 /* ---- steps ----------------------------------------------------------------------------------- */
@@ -168,22 +168,22 @@ static void decode_body(void *argument)
         format, body, n, jobq_worker_maps_as_objects(a->worker->worker, a->job), &a->payload);
 }
 
-/* No user code, but a large payload may exhaust the memory: a crash like any other (rule D5). */
+/* Decoding is protected because a large payload can exhaust the memory, which counts as a crash. */
 static bool decode(php_jobq_attempt *a)
 {
     int status = 0;
-    php_jobq_outcome outcome = php_jobq_guard(decode_body, a, &status);
-    if (!conclude(a, outcome, status)) {
+    php_jobq_call_status call_status = php_jobq_protected_call(decode_body, a, &status);
+    if (!apply_call_status(a, call_status, status)) {
         return false;
     }
     if (a->decoded >= 0) {
         return true;
     }
     const char *text = jobq_error_message(jobq_error_last());
-    char copy[1024]; /* set_error clears the record this text lives in */
+    char copy[1024]; /* jobq_job_set_error() invalidates `text` */
     snprintf(copy, sizeof(copy), "%s", text);
-    php_jobq_fault_text(a->job, "JobQueue\\PayloadException", copy, strlen(copy));
-    end(a, a->decoded == JOBQ_ENOMEM ? JOBQ_ENDED_FAILED : JOBQ_ENDED_UNDECODABLE, -1);
+    php_jobq_record_error(a->job, "JobQueue\\PayloadException", copy, strlen(copy));
+    set_outcome(a, a->decoded == JOBQ_ENOMEM ? JOBQ_ENDED_FAILED : JOBQ_ENDED_UNDECODABLE, -1);
     return false;
 }
 
@@ -192,18 +192,18 @@ static void find_body(void *argument)
     php_jobq_handler_find(argument);
 }
 
-static bool find(php_jobq_attempt *a)
+static bool find_handler(php_jobq_attempt *a)
 {
     int status = 0;
-    php_jobq_outcome outcome = php_jobq_guard(find_body, a, &status);
-    if (!conclude(a, outcome, status)) {
+    php_jobq_call_status call_status = php_jobq_protected_call(find_body, a, &status);
+    if (!apply_call_status(a, call_status, status)) {
         return false;
     }
     return a->has_handler;
 }
 
-static php_jobq_outcome fire(php_jobq_attempt *a, const char *name, zval *data, bool strict,
-                             int *status)
+static php_jobq_call_status fire(php_jobq_attempt *a, const char *name, zval *data, bool strict,
+                                 int *status)
 {
     size_t n;
     const char *queue = jobq_job_queue(a->job, &n);
@@ -226,34 +226,33 @@ static void run_handler(php_jobq_attempt *a)
     int status = 0;
     php_jobq_job_make(&a->object, a->job, PHP_JOBQ_HANDLER, &a->payload);
     Z_TRY_ADDREF(a->payload); /* one for the object, one for the call */
-    php_jobq_outcome outcome = fire(a, "job.processing", NULL, true, &status);
-    if (!conclude(a, outcome, status) || a->interrupt != JOBQ_INTERRUPT_NONE) {
+    php_jobq_call_status call_status = fire(a, "job.processing", NULL, true, &status);
+    if (!apply_call_status(a, call_status, status) || a->interrupt != JOBQ_INTERRUPT_NONE) {
         return;
     }
-    outcome = php_jobq_guard(handler_body, a, &status);
-    if (conclude(a, outcome, status)) {
-        take_decision(a);
+    call_status = php_jobq_protected_call(handler_body, a, &status);
+    if (apply_call_status(a, call_status, status)) {
+        apply_explicit_outcome(a);
     }
 }
 
-/* A return or a throw is a decision, too: listeners, cleanups and destructors that call release(),
- * fail() or delete() are told so instead of being passed over (rule D3). */
-static void seal(php_jobq_attempt *a)
+/* Makes the outcome final. A later release(), fail() or delete() from a listener, cleanup or
+ * destructor then throws instead of being silently ignored. */
+static void finalize_outcome(php_jobq_attempt *a)
 {
     php_jobq_job *job = job_of(a);
     if (job) {
         job->decided = true;
-        job->decision = a->ending;
+        job->decision = a->outcome;
     }
 }
 
-/* Which event tells of the end, and with which data. */
-static void fire_end(php_jobq_attempt *a)
+static void fire_outcome_event(php_jobq_attempt *a)
 {
     zval data;
-    const char *name = a->ending == JOBQ_ENDED_RELEASED ? "job.released"
-                       : a->ending == JOBQ_ENDED_DONE   ? "job.processed"
-                                                        : NULL;
+    const char *name = a->outcome == JOBQ_ENDED_RELEASED ? "job.released"
+                       : a->outcome == JOBQ_ENDED_DONE   ? "job.processed"
+                                                         : NULL;
     if (Z_TYPE(a->worker->listeners) != IS_ARRAY) {
         return;
     }
@@ -265,17 +264,17 @@ static void fire_end(php_jobq_attempt *a)
     if (Z_TYPE(a->exception) == IS_OBJECT) {
         Z_ADDREF(a->exception);
         add_assoc_zval(&data, "exception", &a->exception);
-        add_assoc_string(&data, "outcome", jobq_outcome_word(a->ending));
+        add_assoc_string(&data, "outcome", jobq_outcome_word(a->outcome));
     }
-    if (a->ending == JOBQ_ENDED_RELEASED) {
+    if (a->outcome == JOBQ_ENDED_RELEASED) {
         add_assoc_double(&data, "delay", (double)MAX(a->delay_ms, 0) / 1000.0);
     }
     int status = 0;
-    php_jobq_outcome outcome = fire(a, name, &data, false, &status);
+    php_jobq_call_status call_status = fire(a, name, &data, false, &status);
     zval_ptr_dtor(&data);
-    if (outcome == PHP_JOBQ_FATAL) {
+    if (call_status == PHP_JOBQ_FATAL) {
         php_jobq_fatal(a->worker);
-    } else if (outcome == PHP_JOBQ_EXITED) {
+    } else if (call_status == PHP_JOBQ_EXITED) {
         a->exited = true;
         a->worker->exit_status = status;
         jobq_worker_retire(a->worker->worker, ZEND_STRL("a listener called exit()"));
@@ -289,30 +288,31 @@ static void cleanup_body(void *argument)
     php_jobq_call(argument, 0, NULL, NULL);
 }
 
-/* A cleanup that fails is a failure of the job, unless that has ended worse already. */
-static void conclude_cleanup(php_jobq_attempt *a, php_jobq_outcome outcome, int status)
+/* A failed cleanup fails the job, unless the job already has a more severe outcome. */
+static void handle_cleanup_failure(php_jobq_attempt *a, php_jobq_call_status call_status,
+                                   int status)
 {
-    if (outcome == PHP_JOBQ_FATAL) {
+    if (call_status == PHP_JOBQ_FATAL) {
         php_jobq_fatal(a->worker);
     }
-    if (outcome == PHP_JOBQ_THREW) {
-        php_jobq_fault_set(a->job, EG(exception));
+    if (call_status == PHP_JOBQ_THREW) {
+        php_jobq_record_exception(a->job, EG(exception));
         php_jobq_report_exception("a deferred cleanup");
     } else {
         char text[64];
         int n = snprintf(text, sizeof(text), "a deferred cleanup called exit(%d)", status);
-        php_jobq_fault_text(a->job, NULL, text, (size_t)n);
+        php_jobq_record_error(a->job, NULL, text, (size_t)n);
     }
-    a->exited |= outcome == PHP_JOBQ_EXITED;
+    a->exited |= call_status == PHP_JOBQ_EXITED;
     a->worker->exit_status = status;
     jobq_worker_retire(a->worker->worker, ZEND_STRL("a deferred cleanup failed"));
-    if (a->ending == JOBQ_ENDED_DONE || a->ending == JOBQ_ENDED_RELEASED ||
-        a->ending == JOBQ_ENDED_FAILED) {
-        end(a, JOBQ_ENDED_CLEANUP_FAILED, -1);
+    if (a->outcome == JOBQ_ENDED_DONE || a->outcome == JOBQ_ENDED_RELEASED ||
+        a->outcome == JOBQ_ENDED_FAILED) {
+        set_outcome(a, JOBQ_ENDED_CLEANUP_FAILED, -1);
     }
 }
 
-/* The last one given runs first; one may give another. */
+/* Cleanups run in reverse order, and a cleanup may defer another one. */
 static void run_cleanups(php_jobq_attempt *a)
 {
     php_jobq_job *job = job_of(a);
@@ -325,9 +325,9 @@ static void run_cleanups(php_jobq_attempt *a)
         ZVAL_COPY(&cleanup, found);
         zend_hash_index_del(list, last);
         list->nNextFreeElement = (zend_long)last;
-        php_jobq_outcome outcome = php_jobq_guard(cleanup_body, &cleanup, &status);
-        if (outcome != PHP_JOBQ_RETURNED) {
-            conclude_cleanup(a, outcome, status);
+        php_jobq_call_status call_status = php_jobq_protected_call(cleanup_body, &cleanup, &status);
+        if (call_status != PHP_JOBQ_RETURNED) {
+            handle_cleanup_failure(a, call_status, status);
         }
         zval_ptr_dtor(&cleanup);
     }
@@ -348,15 +348,15 @@ static void release_body(void *argument)
     }
 }
 
-static void release(php_jobq_attempt *a)
+static void release_values(php_jobq_attempt *a)
 {
     int status = 0;
-    php_jobq_outcome outcome = php_jobq_guard(release_body, a, &status);
-    if (outcome == PHP_JOBQ_FATAL) {
+    php_jobq_call_status call_status = php_jobq_protected_call(release_body, a, &status);
+    if (call_status == PHP_JOBQ_FATAL) {
         php_jobq_fatal(a->worker);
-    } else if (outcome == PHP_JOBQ_THREW) {
+    } else if (call_status == PHP_JOBQ_THREW) {
         php_jobq_report_exception("a destructor");
-    } else if (outcome == PHP_JOBQ_EXITED) {
+    } else if (call_status == PHP_JOBQ_EXITED) {
         a->exited = true;
         a->worker->exit_status = status;
         jobq_worker_retire(a->worker->worker, ZEND_STRL("a destructor called exit()"));
@@ -367,9 +367,9 @@ static void settle(php_jobq_attempt *a)
 {
     php_jobq_job *job = job_of(a);
     a->settled = true;
-    if (jobq_job_settle(a->job, a->ending, a->delay_ms) < 0) {
+    if (jobq_job_settle(a->job, a->outcome, a->delay_ms) < 0) {
         php_jobq_report("jobqueue: job %s could not be settled as %s: %s", jobq_job_id(a->job),
-                        jobq_ending_word(a->ending), jobq_error_message(jobq_error_last()));
+                        jobq_ending_word(a->outcome), jobq_error_message(jobq_error_last()));
     }
     if (job) {
         php_jobq_job_detach(job);
@@ -377,7 +377,7 @@ static void settle(php_jobq_attempt *a)
     zval_ptr_dtor(&a->object);
 }
 
-/* set_time_limit() in a handler must not end the next job (rule D7): its clock runs on. */
+/* PHP's timer keeps running after a handler's set_time_limit() and would end a later job. */
 static void restore_time_limit(zend_long seconds)
 {
     if (EG(timeout_seconds) == seconds) {
@@ -390,26 +390,26 @@ static void restore_time_limit(zend_long seconds)
     zend_string_release(name);
 }
 
-/* ---- all of it ------------------------------------------------------------------------------- */
+/* ---- entry points ---------------------------------------------------------------------------- */
 
 void php_jobq_attempt_begin(php_jobq_attempt *a, php_jobq_worker *worker, jobq_job *job)
 {
     *a = (php_jobq_attempt){.worker = worker, .job = job, .outer = JQG(attempt)};
     a->output_level = php_output_get_level();
     a->time_limit = EG(timeout_seconds);
-    end(a, JOBQ_ENDED_DONE, -1);
+    set_outcome(a, JOBQ_ENDED_DONE, -1);
     JQG(attempt) = a;
 }
 
-php_jobq_outcome php_jobq_attempt_finish(php_jobq_attempt *a)
+php_jobq_call_status php_jobq_attempt_finish(php_jobq_attempt *a)
 {
     const bool threw = Z_TYPE(a->exception) == IS_OBJECT && a->interrupt == JOBQ_INTERRUPT_NONE;
-    release(a);
+    release_values(a);
     if (threw && a->worker->child && php_jobq_process_in_transaction()) {
         jobq_worker_abandon_transaction(a->worker->worker);
     }
     restore_time_limit(a->time_limit);
-    php_jobq_folder_restore(a);
+    php_jobq_cwd_restore(a);
     php_jobq_output_reopen();
     JQG(attempt) = a->outer;
     settle(a);
@@ -418,15 +418,15 @@ php_jobq_outcome php_jobq_attempt_finish(php_jobq_attempt *a)
     return a->exited ? PHP_JOBQ_EXITED : PHP_JOBQ_RETURNED;
 }
 
-php_jobq_outcome php_jobq_attempt_run(php_jobq_worker *worker, jobq_job *job)
+php_jobq_call_status php_jobq_attempt_run(php_jobq_worker *worker, jobq_job *job)
 {
     php_jobq_attempt a;
     php_jobq_attempt_begin(&a, worker, job);
-    if (decode(&a) && find(&a)) {
+    if (decode(&a) && find_handler(&a)) {
         run_handler(&a);
         php_jobq_attempt_resolve(&a);
-        seal(&a);
-        fire_end(&a);
+        finalize_outcome(&a);
+        fire_outcome_event(&a);
         run_cleanups(&a);
     }
     return php_jobq_attempt_finish(&a);

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Calling user code so that whatever it does comes back as one of four outcomes: it returned,
- * threw, called exit, or met a fatal error. Fatal errors unwind past C frames by longjmp; they end
- * here.
+ * Protected calls. A call to user code ends in one of four ways: it returns, throws, calls exit()
+ * or has a fatal error. PHP unwinds fatal errors with longjmp, which is caught here.
  */
 #include "php_jobqueue.h"
 
@@ -14,7 +13,8 @@
 #include <pthread.h>
 #include <unistd.h>
 
-/* Raised in each forked child: asking for the pid is a system call, six a job. */
+/* Incremented in each forked child. Detecting forks with getpid() would cost six system calls per
+ * job. */
 static uint64_t generation;
 
 static void count_fork(void)
@@ -22,12 +22,12 @@ static void count_fork(void)
     generation++;
 }
 
-void php_jobq_guard_startup(void)
+void php_jobq_fork_startup(void)
 {
     pthread_atfork(NULL, NULL, count_fork);
 }
 
-static void forget_last_error(void)
+static void clear_last_error(void)
 {
     if (PG(last_error_message)) {
         zend_string_release(PG(last_error_message));
@@ -46,9 +46,9 @@ static bool is_last_error_fatal(void)
     return PG(last_error_message) && (PG(last_error_type) & E_FATAL_ERRORS);
 }
 
-/* exit() travels as an exception of its own kind; so does an exhausted memory limit, with status
- * 255 and a fatal last error. */
-static php_jobq_outcome judge_unwind(int *status_out)
+/* PHP implements exit() as a special exception. An exhausted memory limit can unwind in the same
+ * way, and is recognized by status 255 together with a fatal last error. */
+static php_jobq_call_status classify_unwind(int *status_out)
 {
     bool fatal = EG(exit_status) == 255 && is_last_error_fatal();
     zend_clear_exception();
@@ -61,12 +61,12 @@ static php_jobq_outcome judge_unwind(int *status_out)
     return PHP_JOBQ_EXITED;
 }
 
-php_jobq_outcome php_jobq_guard(void (*body)(void *), void *argument, int *status_out)
+php_jobq_call_status php_jobq_protected_call(void (*body)(void *), void *argument, int *status_out)
 {
     zend_execute_data *frame = EG(current_execute_data);
     volatile bool fatal = false;
-    const uint64_t born = generation;
-    forget_last_error();
+    const uint64_t start_generation = generation;
+    clear_last_error();
     EG(exit_status) = 0;
     zend_try
     {
@@ -78,8 +78,8 @@ php_jobq_outcome php_jobq_guard(void (*body)(void *), void *argument, int *statu
         EG(current_execute_data) = frame;
     }
     zend_end_try();
-    if (UNEXPECTED(generation != born)) {
-        php_jobq_leave(EG(exit_status));
+    if (UNEXPECTED(generation != start_generation)) {
+        php_jobq_exit_process(EG(exit_status));
     }
     if (fatal) {
         return PHP_JOBQ_FATAL;
@@ -88,7 +88,7 @@ php_jobq_outcome php_jobq_guard(void (*body)(void *), void *argument, int *statu
         return PHP_JOBQ_RETURNED;
     }
     return zend_is_unwind_exit(EG(exception)) || zend_is_graceful_exit(EG(exception))
-               ? judge_unwind(status_out)
+               ? classify_unwind(status_out)
                : PHP_JOBQ_THREW;
 }
 
@@ -224,7 +224,7 @@ void php_jobq_end_output(void)
     fflush(stdout);
 }
 
-ZEND_COLD void php_jobq_leave(int status)
+ZEND_COLD void php_jobq_exit_process(int status)
 {
     php_jobq_end_output();
     _exit(status);

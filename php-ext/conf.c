@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Named arguments and option arrays to the library's options. Ranges, defaults and scopes are the
- * library's table; here only kinds of values are told apart.
+ * Converts named arguments and option arrays to library options. This file only checks value types;
+ * the library's option table defines ranges, defaults and scopes.
  */
 #include "php_jobqueue.h"
 
@@ -41,8 +41,8 @@ static zend_result set_text(jobq_conf *conf, const char *name,
     return SUCCESS;
 }
 
-/* Takes the option values of that kind? "no" is no bool, 5 no text; a number may be text, as it
- * comes from the environment. An unknown name is for the setter to refuse. */
+/* Checks that the option accepts this type, so that "no" is not taken as a bool. Numeric options
+ * also accept strings, which often come from the environment. The setter rejects unknown names. */
 static zend_result check_kind(jobq_conf *conf, const char *name, int kind, zval *value)
 {
     const char *expected =
@@ -73,7 +73,7 @@ static int kind_of(const zval *value)
     }
 }
 
-/* For values that never reach the library: the name is judged first. */
+/* Validates only the name, for values that may never reach a setter. */
 static zend_result check_option(jobq_conf *conf, const char *name)
 {
     if (jobq_conf_check(conf, name) < 0) {
@@ -103,7 +103,7 @@ static zend_result set_list(jobq_conf *conf, const char *name, HashTable *list)
     return SUCCESS;
 }
 
-/* Instants travel as RFC 3339 text in UTC with milliseconds. Whatever lies before 1970 is past. */
+/* Passes a time as RFC 3339 in UTC with milliseconds. Earlier times are clamped to 1970. */
 static zend_result set_time(jobq_conf *conf, const char *name, zval *value)
 {
     int64_t seconds;
@@ -143,7 +143,7 @@ zend_result php_jobq_conf_set(jobq_conf *conf, const char *name, zval *value)
     }
     switch (Z_TYPE_P(value)) {
     case IS_NULL:
-        /* null = the default; still, the name must be one that is allowed here */
+        /* null keeps the default, but the name must still be valid. */
         return check_option(conf, name);
     case IS_FALSE:
     case IS_TRUE:
@@ -204,7 +204,7 @@ zend_result php_jobq_conf_all(jobq_conf *conf, HashTable *options)
     return SUCCESS;
 }
 
-/* What is above zero never becomes zero, which would mean "off" or "for ever". */
+/* A positive duration is never rounded to zero, which would mean "off" or "forever". */
 zend_result php_jobq_seconds(double seconds, const char *what, int64_t *ms_out)
 {
     if (!(seconds >= 0) || seconds > 1e12) {
@@ -217,7 +217,7 @@ zend_result php_jobq_seconds(double seconds, const char *what, int64_t *ms_out)
     return SUCCESS;
 }
 
-/* "high, default" as a list; blanks round the commas are no part of a name. */
+/* Splits "high, default" at the commas and trims spaces. */
 static void split_names(zval *out, zend_string *text)
 {
     const char *p = ZSTR_VAL(text), *end = p + ZSTR_LEN(text);

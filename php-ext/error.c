@@ -1,18 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * Error codes to exceptions: the one table, and the only file that throws. Usage errors are
- * \ValueError and \TypeError, everything else a QueueException with the library's stable word as
- * its errorCode.
+ * Converts library errors to exceptions. Usage errors become \ValueError or \TypeError. All others
+ * become a QueueException whose errorCode is the library's name for the error.
  */
 #include "php_jobqueue.h"
 
 #include <ext/spl/spl_exceptions.h>
 
-/* Which class stands for which code; anything not listed is a plain QueueException. */
+/* Codes that are not listed become a plain QueueException. */
 static const struct {
     int code;
     zend_class_entry **ce;
-    const char *subject; /* the property that holds what the error is about */
+    const char *subject; /* the property that receives jobq_error_subject() */
 } error_classes[] = {
     {JOBQ_ECONNECT, &php_jobq_ce_connection, NULL},
     {JOBQ_EIO, &php_jobq_ce_connection, NULL},
@@ -36,11 +35,11 @@ static zend_class_entry *class_of(const jobq_error *err, const char **subject_ou
 {
     int code = jobq_error_code(err);
     *subject_out = NULL;
-    if (code == JOBQ_EINVAL) { /* also when the store found it: a guard's SQL, a value */
+    if (code == JOBQ_EINVAL) { /* includes errors found by the store, such as invalid guard SQL */
         return zend_ce_value_error;
     }
     if (code == JOBQ_ECONF) {
-        /* said by a store (refused password, newer schema): no mistake in the call */
+        /* An error from a driver (wrong password, newer schema) is not a usage error. */
         return *jobq_error_driver(err) ? php_jobq_ce_connection : zend_ce_value_error;
     }
     for (size_t i = 0; i < sizeof(error_classes) / sizeof(error_classes[0]); i++) {
@@ -61,17 +60,17 @@ static void set_message(zend_object *exception, zend_string *message)
         exception, ZSTR_KNOWN(ZEND_STR_MESSAGE), &value);
 }
 
-static void make(zval *out, zend_class_entry *ce, zend_string *message)
+static void make_exception(zval *out, zend_class_entry *ce, zend_string *message)
 {
     object_init_ex(out, ce);
     set_message(Z_OBJ_P(out), message);
 }
 
-void php_jobq_error_code(zend_object *exception, const char *word)
+void php_jobq_error_code(zend_object *exception, const char *error_code)
 {
     if (instanceof_function(exception->ce, php_jobq_ce_queue_exception)) {
         zend_update_property_string(php_jobq_ce_queue_exception, exception, "errorCode",
-                                    sizeof("errorCode") - 1, word);
+                                    sizeof("errorCode") - 1, error_code);
     }
 }
 
@@ -82,7 +81,7 @@ void php_jobq_error_make(zval *out, const jobq_error *err)
     zend_class_entry *ce = class_of(err, &subject);
     const char *text = jobq_error_message(err);
     zend_string *message = zend_string_init(text, strlen(text), 0);
-    make(out, ce, message);
+    make_exception(out, ce, message);
     zend_string_release(message);
     if (ce == zend_ce_value_error) {
         return;
@@ -137,22 +136,23 @@ void php_jobq_throw_last(void)
     php_jobq_throw(NULL);
 }
 
-static void throw_made(zend_class_entry *ce, const char *word, const char *fmt, va_list args)
+static void throw_formatted(zend_class_entry *ce, const char *error_code, const char *fmt,
+                            va_list args)
 {
     zval exception;
     zend_string *message = zend_vstrpprintf(0, fmt, args);
-    make(&exception, ce, message);
+    make_exception(&exception, ce, message);
     zend_string_release(message);
-    if (word) {
-        php_jobq_error_code(Z_OBJ(exception), word);
+    if (error_code) {
+        php_jobq_error_code(Z_OBJ(exception), error_code);
     }
     zend_throw_exception_object(&exception);
 }
 
-#define THROW(ce, word)              \
-    va_list args;                    \
-    va_start(args, fmt);             \
-    throw_made(ce, word, fmt, args); \
+#define THROW(ce, error_code)                   \
+    va_list args;                               \
+    va_start(args, fmt);                        \
+    throw_formatted(ce, error_code, fmt, args); \
     va_end(args)
 
 void php_jobq_throw_usage(const char *fmt, ...)
@@ -189,27 +189,28 @@ void php_jobq_throw_not_found(zval *ids, const char *fmt, ...)
     zend_update_property(php_jobq_ce_not_found, EG(exception), "ids", sizeof("ids") - 1, ids);
 }
 
-static void throw_word(zend_class_entry *ce, const char *word, const char *fmt, ...)
+static void throw_with_code(zend_class_entry *ce, const char *error_code, const char *fmt, ...)
 {
-    THROW(ce, word);
+    THROW(ce, error_code);
 }
 
 void php_jobq_throw_interrupt(int kind, jobq_job *job)
 {
     if (kind == JOBQ_INTERRUPT_TIMEOUT) {
-        throw_word(php_jobq_ce_timeout, "timed_out", "the job is over its time limit of %H s",
-                   (double)jobq_job_get(job, JOBQ_JOB_TIMEOUT_MS) / 1000.0);
+        throw_with_code(php_jobq_ce_timeout, "timed_out", "the job is over its time limit of %H s",
+                        (double)jobq_job_get(job, JOBQ_JOB_TIMEOUT_MS) / 1000.0);
     } else if (kind == JOBQ_INTERRUPT_STOP) {
-        throw_word(php_jobq_ce_stop, "stopped",
-                   jobq_job_is_cancelled(job) ? "the job is cancelled"
-                                              : "the worker stops and cannot wait for the job");
+        throw_with_code(php_jobq_ce_stop, "stopped",
+                        jobq_job_is_cancelled(job)
+                            ? "the job is cancelled"
+                            : "the worker stops and cannot wait for the job");
     }
 }
 
 void php_jobq_throw_lease_lost(void)
 {
-    throw_word(php_jobq_ce_lease_lost, jobq_error_word(JOBQ_ELEASE),
-               "the lease of the job is lost: its result will be refused");
+    throw_with_code(php_jobq_ce_lease_lost, jobq_error_word(JOBQ_ELEASE),
+                    "the lease of the job is lost: its result will be refused");
 }
 
 void php_jobq_error_take(zval *out)

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Listeners and how they are called (rule M2).
+ * Registers and calls event listeners.
  */
 #include "php_jobqueue.h"
 
 #include <zend_smart_str.h>
 
-static bool is_producers(const char *name)
+static bool is_producer_event(const char *name)
 {
     return strcmp(name, "job.pushed") == 0;
 }
@@ -21,7 +21,7 @@ static bool is_event(const char *name)
     return false;
 }
 
-static void refuse_event(const char *name, bool producer)
+static void throw_unknown_event(const char *name, bool producer)
 {
     const char *near = jobq_event_nearest(name);
     if (is_event(name)) {
@@ -29,13 +29,13 @@ static void refuse_event(const char *name, bool producer)
                              producer ? "Worker" : "Queue", producer ? "Queue" : "Worker");
         return;
     }
-    if (near && is_producers(near) == producer) {
+    if (near && is_producer_event(near) == producer) {
         php_jobq_throw_usage("unknown event \"%s\", did you mean \"%s\"?", name, near);
         return;
     }
     smart_str known = {0};
     for (size_t i = 0; jobq_event_list(i); i++) {
-        if (is_producers(jobq_event_list(i)) == producer) {
+        if (is_producer_event(jobq_event_list(i)) == producer) {
             smart_str_appends(&known, known.s ? ", " : "");
             smart_str_appends(&known, jobq_event_list(i));
         }
@@ -51,10 +51,10 @@ zend_result php_jobq_listen(zval *listeners, zend_string *name, zval *callable, 
     bool known = false;
     for (size_t i = 0; jobq_event_list(i) && !known; i++) {
         known = zend_string_equals_cstr(name, jobq_event_list(i), strlen(jobq_event_list(i))) &&
-                is_producers(ZSTR_VAL(name)) == producer;
+                is_producer_event(ZSTR_VAL(name)) == producer;
     }
     if (!known) {
-        refuse_event(ZSTR_VAL(name), producer);
+        throw_unknown_event(ZSTR_VAL(name), producer);
         return FAILURE;
     }
     if (php_jobq_reject_generator_callable(callable) == FAILURE) {
@@ -76,7 +76,7 @@ zend_result php_jobq_listen(zval *listeners, zend_string *name, zval *callable, 
 
 typedef struct {
     zval *callable, *event;
-    bool refused; /* it returned false */
+    bool vetoed; /* the listener returned false */
 } call;
 
 static void call_listener(void *argument)
@@ -85,47 +85,47 @@ static void call_listener(void *argument)
     zval result;
     ZVAL_UNDEF(&result);
     php_jobq_call(c->callable, 1, c->event, &result);
-    c->refused = Z_TYPE(result) == IS_FALSE;
+    c->vetoed = Z_TYPE(result) == IS_FALSE;
     zval_ptr_dtor(&result);
 }
 
-/* Takes the event over. refused_out (may be NULL): one of them returned false. */
-static php_jobq_outcome call_all(zval *found, zval *event, const char *name, bool strict,
-                                 bool *refused_out, int *status_out)
+/* Takes ownership of `event`. Sets *vetoed_out (optional) if a listener returned false. */
+static php_jobq_call_status call_all(zval *found, zval *event, const char *name, bool strict,
+                                     bool *vetoed_out, int *status_out)
 {
     zval list, *callable;
-    php_jobq_outcome outcome = PHP_JOBQ_RETURNED;
+    php_jobq_call_status call_status = PHP_JOBQ_RETURNED;
     ZVAL_COPY(&list, found); /* a listener may add another */
     ZEND_HASH_FOREACH_VAL (Z_ARRVAL(list), callable) {
         call c = {callable, event, false};
-        outcome = php_jobq_guard(call_listener, &c, status_out);
-        if (refused_out && c.refused) {
-            *refused_out = true;
+        call_status = php_jobq_protected_call(call_listener, &c, status_out);
+        if (vetoed_out && c.vetoed) {
+            *vetoed_out = true;
         }
-        if (outcome == PHP_JOBQ_THREW && !strict) {
+        if (call_status == PHP_JOBQ_THREW && !strict) {
             zend_string *where = strpprintf(0, "a listener of %s", name);
             php_jobq_report_exception(ZSTR_VAL(where));
             zend_string_release(where);
-            outcome = PHP_JOBQ_RETURNED;
+            call_status = PHP_JOBQ_RETURNED;
         }
-        if (outcome != PHP_JOBQ_RETURNED) {
+        if (call_status != PHP_JOBQ_RETURNED) {
             break;
         }
     }
     ZEND_HASH_FOREACH_END();
-    if (outcome != PHP_JOBQ_FATAL) {
+    if (call_status != PHP_JOBQ_FATAL) {
         zend_object *pending = EG(exception);
         EG(exception) = NULL;
         zval_ptr_dtor(event);
         zval_ptr_dtor(&list);
         EG(exception) = pending;
     }
-    return outcome;
+    return call_status;
 }
 
-php_jobq_outcome php_jobq_fire(zval *listeners, const char *name, zval *job, const char *queue,
-                               size_t queue_n, const char *connection, zval *data, bool strict,
-                               int *status_out)
+php_jobq_call_status php_jobq_fire(zval *listeners, const char *name, zval *job, const char *queue,
+                                   size_t queue_n, const char *connection, zval *data, bool strict,
+                                   int *status_out)
 {
     zval *found = php_jobq_listeners(listeners, name, strlen(name)), event;
     if (!found) {
@@ -135,8 +135,9 @@ php_jobq_outcome php_jobq_fire(zval *listeners, const char *name, zval *job, con
     return call_all(found, &event, name, strict, NULL, status_out);
 }
 
-php_jobq_outcome php_jobq_ask(zval *listeners, const char *name, const char *connection,
-                              bool *vetoed_out, int *status_out)
+php_jobq_call_status php_jobq_fire_vetoable(zval *listeners, const char *name,
+                                            const char *connection, bool *vetoed_out,
+                                            int *status_out)
 {
     zval *found = php_jobq_listeners(listeners, name, strlen(name)), event;
     if (!found) {

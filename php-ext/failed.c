@@ -1,30 +1,29 @@
 /* SPDX-License-Identifier: MIT
  *
- * A dead job's failed hook (rule F6): one line to PHP's error log, the event job.failed, then the
- * handler's own hook: its option `failed`, or the method failed() of its class. The hook is an
- * attempt of its own, with the dead job's time limit; when it throws it is tried again, and line
- * and event are not repeated for that.
+ * Runs the failure hook of a dead job: logs one line, fires job.failed, and calls the handler's
+ * `failed` option or failed() method. The hook is a separate attempt with the dead job's timeout.
+ * If it throws, it is retried without repeating the log line and the event.
  */
 #include "php_jobqueue.h"
 
-enum { CRASHES = 2 }; /* tries after which the payload is suspected */
+enum { MAX_PAYLOAD_CRASHES = 2 }; /* after this many crashes, the hook gets no payload */
 
 typedef struct {
-    php_jobq_attempt attempt; /* first: the guarded steps take it for one */
+    php_jobq_attempt attempt;
     const jobq_info *dead;
-    zval info, exception; /* what a hook is given */
+    zval info, exception; /* the hook's arguments */
     zval callable;
 } hook;
 
-/* ---- what it is given ------------------------------------------------------------------------ */
+/* ---- hook arguments -------------------------------------------------------------------------- */
 
 static void make_values(void *argument)
 {
     hook *h = argument;
-    if (jobq_job_get(h->attempt.job, JOBQ_JOB_CRASHES) < CRASHES) {
+    if (jobq_job_get(h->attempt.job, JOBQ_JOB_CRASHES) < MAX_PAYLOAD_CRASHES) {
         php_jobq_job_info_make(&h->info, h->dead);
-    } else { /* the last try: it may have been the payload that ended the process each time */
-        php_jobq_job_info_make_bare(&h->info, h->dead);
+    } else { /* last try: decoding the payload may have caused the crashes */
+        php_jobq_job_info_make_without_payload(&h->info, h->dead);
     }
     php_jobq_recorded_make(&h->exception, h->dead);
 }
@@ -39,7 +38,7 @@ static void release_values(void *argument)
     }
 }
 
-/* ---- the line and the event ------------------------------------------------------------------ */
+/* ---- log line and event ---------------------------------------------------------------------- */
 
 static void log_death(const jobq_info *dead)
 {
@@ -70,15 +69,15 @@ static bool fire(hook *h)
     add_assoc_zval(&data, "info", &h->info);
     Z_TRY_ADDREF(h->exception);
     add_assoc_zval(&data, "exception", &h->exception);
-    php_jobq_outcome outcome = php_jobq_fire(&worker->listeners, "job.failed", NULL, queue, queue_n,
-                                             connection, &data, false, &status);
+    php_jobq_call_status call_status = php_jobq_fire(&worker->listeners, "job.failed", NULL, queue,
+                                                     queue_n, connection, &data, false, &status);
     zval_ptr_dtor(&data);
-    return php_jobq_attempt_conclude(&h->attempt, outcome, status);
+    return php_jobq_attempt_apply_status(&h->attempt, call_status, status);
 }
 
 /* ---- the hook -------------------------------------------------------------------------------- */
 
-static bool has_failed(zend_class_entry *ce)
+static bool has_failed_method(zend_class_entry *ce)
 {
     const zend_function *method =
         ce ? zend_hash_str_find_ptr(&ce->function_table, ZEND_STRL("failed")) : NULL;
@@ -86,7 +85,7 @@ static bool has_failed(zend_class_entry *ce)
            !(method->common.fn_flags & ZEND_ACC_ABSTRACT);
 }
 
-static void call_method_failed(hook *h, zval *object)
+static void bind_failed_method(hook *h, zval *object)
 {
     array_init_size(&h->callable, 2);
     Z_ADDREF_P(object);
@@ -94,7 +93,7 @@ static void call_method_failed(hook *h, zval *object)
     add_next_index_string(&h->callable, "failed");
 }
 
-/* The object whose method a callable is, NULL: it is none's. */
+/* Returns the object that a callable is bound to, or NULL. */
 static zval *object_of(zval *callable)
 {
     if (Z_TYPE_P(callable) == IS_ARRAY) {
@@ -104,20 +103,22 @@ static zval *object_of(zval *callable)
     return Z_TYPE_P(callable) == IS_OBJECT ? callable : NULL;
 }
 
-/* A class's object is made only where it is needed; a container knows names that are no classes. */
+/* Instantiates a handler only if it may have a failed() method. That is unknown for a container's
+ * service name, which need not be a class. */
 static bool needs_building(const php_jobq_attempt *a)
 {
     if (a->as_job) {
-        return has_failed(a->as_job);
+        return has_failed_method(a->as_job);
     }
     if (Z_TYPE(a->spec) != IS_STRING || zend_is_callable((zval *)&a->spec, 0, NULL)) {
         return false;
     }
     zend_class_entry *ce = zend_lookup_class(Z_STR(a->spec));
-    return !EG(exception) && (!ce || has_failed(ce));
+    return !EG(exception) && (!ce || has_failed_method(ce));
 }
 
-/* A job object comes from its payload; one that is gone or does not fit makes none. */
+/* Decodes the payload from which a job object is built. Returns false if it is missing or
+ * invalid. */
 static bool decode(hook *h)
 {
     php_jobq_attempt *a = &h->attempt;
@@ -142,15 +143,15 @@ static void build(hook *h)
         return;
     }
     if (php_jobq_handler_build(a) == FAILURE) {
-        if (a->misfit) {
-            a->misfit = false;
+        if (a->mismatch) {
+            a->mismatch = false;
             php_jobq_report_exception("a failed() method is not called: rebuilding its job");
         }
         return;
     }
     zval *object = object_of(&a->handler);
-    if (object && has_failed(Z_OBJCE_P(object))) {
-        call_method_failed(h, object);
+    if (object && has_failed_method(Z_OBJCE_P(object))) {
+        bind_failed_method(h, object);
     }
 }
 
@@ -162,8 +163,8 @@ static void find_hook(hook *h)
     if (index >= 0 && (uint32_t)index < a->worker->handler_count &&
         Z_TYPE(a->worker->handlers[index].failed) != IS_UNDEF) {
         ZVAL_COPY(&h->callable, &a->worker->handlers[index].failed);
-    } else if (object && has_failed(Z_OBJCE_P(object))) {
-        call_method_failed(h, object);
+    } else if (object && has_failed_method(Z_OBJCE_P(object))) {
+        bind_failed_method(h, object);
     } else if (needs_building(a)) {
         build(h);
     }
@@ -188,17 +189,17 @@ static void find_body(void *argument)
     php_jobq_handler_find(&h->attempt);
 }
 
-/* ---- all of it ------------------------------------------------------------------------------- */
+/* ---- entry point ----------------------------------------------------------------------------- */
 
-static bool guarded(hook *h, void (*body)(void *argument))
+static bool run_protected(hook *h, void (*body)(void *argument))
 {
     int status = 0;
-    php_jobq_outcome outcome = php_jobq_guard(body, h, &status);
-    return php_jobq_attempt_conclude(&h->attempt, outcome, status);
+    php_jobq_call_status call_status = php_jobq_protected_call(body, h, &status);
+    return php_jobq_attempt_apply_status(&h->attempt, call_status, status);
 }
 
-/* The first try, or the one before took its process with it: nobody may have heard of the death. */
-static bool is_news(const jobq_job *job)
+/* Reports the dead job on the first try, and again after a crash, which may have prevented it. */
+static bool should_report(const jobq_job *job)
 {
     return jobq_job_get(job, JOBQ_JOB_FAILURES) == 0;
 }
@@ -206,32 +207,32 @@ static bool is_news(const jobq_job *job)
 static void run(hook *h)
 {
     php_jobq_attempt *a = &h->attempt;
-    if (!guarded(h, find_body)) {
+    if (!run_protected(h, find_body)) {
         return;
     }
     if (!a->has_handler) {
         return;
     }
-    if (is_news(a->job)) {
+    if (should_report(a->job)) {
         log_death(h->dead);
     }
-    if (!guarded(h, make_values) || (is_news(a->job) && !fire(h)) ||
+    if (!run_protected(h, make_values) || (should_report(a->job) && !fire(h)) ||
         a->interrupt != JOBQ_INTERRUPT_NONE) {
         return;
     }
-    guarded(h, run_body);
+    run_protected(h, run_body);
 }
 
-php_jobq_outcome php_jobq_failed_run(php_jobq_worker *worker, jobq_job *job)
+php_jobq_call_status php_jobq_failure_hook_run(php_jobq_worker *worker, jobq_job *job)
 {
     hook h = {.dead = jobq_worker_dead(worker->worker)};
     int status = 0;
     php_jobq_attempt_begin(&h.attempt, worker, job);
     run(&h);
     php_jobq_attempt_resolve(&h.attempt);
-    php_jobq_outcome outcome = php_jobq_guard(release_values, &h, &status);
-    if (outcome != PHP_JOBQ_RETURNED) {
-        php_jobq_attempt_conclude(&h.attempt, outcome, status);
+    php_jobq_call_status call_status = php_jobq_protected_call(release_values, &h, &status);
+    if (call_status != PHP_JOBQ_RETURNED) {
+        php_jobq_attempt_apply_status(&h.attempt, call_status, status);
     }
     return php_jobq_attempt_finish(&h.attempt);
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Exceptions as error records (rule F5): class, message, file:line and a trace without argument
- * values, read from the exception's own properties. Runs no user code and cannot fail.
+ * Converts an exception to a stored job error: class, message, file:line and a trace without
+ * argument values. The properties are read directly, so no user code runs.
  */
 #include "php_jobqueue.h"
 
@@ -102,7 +102,7 @@ static void append_chain(smart_str *out, zend_object *exception)
     }
 }
 
-void php_jobq_fault_set(jobq_job *job, zend_object *exception)
+void php_jobq_record_exception(jobq_job *job, zend_object *exception)
 {
     smart_str where = {0}, trace = {0};
     zval rv;
@@ -113,8 +113,7 @@ void php_jobq_fault_set(jobq_job *job, zend_object *exception)
     smart_str_0(&where);
     smart_str_0(&trace);
     zend_string *name = exception->ce->name;
-    size_t name_n =
-        strlen(ZSTR_VAL(name)); /* an anonymous class's name goes on behind a NUL with a path */
+    size_t name_n = strlen(ZSTR_VAL(name)); /* omits the NUL and path in an anonymous class name */
     bool text = Z_TYPE_P(message) == IS_STRING;
     jobq_job_set_error(job, ZSTR_VAL(name), name_n, text ? Z_STRVAL_P(message) : "",
                        text ? Z_STRLEN_P(message) : 0, ZSTR_VAL(where.s), ZSTR_LEN(where.s),
@@ -123,7 +122,7 @@ void php_jobq_fault_set(jobq_job *job, zend_object *exception)
     smart_str_free(&trace);
 }
 
-void php_jobq_fault_text(jobq_job *job, const char *class_name, const char *text, size_t n)
+void php_jobq_record_error(jobq_job *job, const char *class_name, const char *text, size_t n)
 {
     jobq_job_set_error(job, class_name, class_name ? strlen(class_name) : 0, text, n, NULL, 0, NULL,
                        0);

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * A handler's chdir() must not lead the next job astray (rule D7). Where it was is noted when
- * chdir() is called, so that jobs which stay where they are cost nothing.
+ * Restores the working directory after a job, so that a handler's chdir() does not affect the next
+ * job. A wrapper around chdir() saves the directory, so other jobs have no overhead.
  */
 #include "php_jobqueue.h"
 
 #include <Zend/zend_virtual_cwd.h>
 
-static zif_handler plain_chdir;
+static zif_handler original_chdir;
 
 static zend_internal_function *chdir_function(void)
 {
@@ -15,42 +15,42 @@ static zend_internal_function *chdir_function(void)
     return f && f->type == ZEND_INTERNAL_FUNCTION ? &f->internal_function : NULL;
 }
 
-static ZEND_NAMED_FUNCTION(noting_chdir)
+static ZEND_NAMED_FUNCTION(chdir_wrapper)
 {
     php_jobq_attempt *a = JQG(attempt);
     char path[MAXPATHLEN];
-    if (a && !a->folder && VCWD_GETCWD(path, sizeof(path))) {
-        a->folder = estrdup(path);
+    if (a && !a->saved_cwd && VCWD_GETCWD(path, sizeof(path))) {
+        a->saved_cwd = estrdup(path);
     }
-    plain_chdir(INTERNAL_FUNCTION_PARAM_PASSTHRU);
+    original_chdir(INTERNAL_FUNCTION_PARAM_PASSTHRU);
 }
 
-void php_jobq_folder_startup(void)
+void php_jobq_cwd_startup(void)
 {
     zend_internal_function *f = chdir_function();
     if (f) {
-        plain_chdir = f->handler;
-        f->handler = noting_chdir;
+        original_chdir = f->handler;
+        f->handler = chdir_wrapper;
     }
 }
 
-void php_jobq_folder_shutdown(void)
+void php_jobq_cwd_shutdown(void)
 {
     zend_internal_function *f = chdir_function();
-    if (f && f->handler == noting_chdir) {
-        f->handler = plain_chdir;
+    if (f && f->handler == chdir_wrapper) {
+        f->handler = original_chdir;
     }
 }
 
-void php_jobq_folder_restore(php_jobq_attempt *a)
+void php_jobq_cwd_restore(php_jobq_attempt *a)
 {
-    if (!a->folder) {
+    if (!a->saved_cwd) {
         return;
     }
-    if (VCWD_CHDIR(a->folder) != 0) {
-        php_jobq_report("jobqueue: cannot go back to the folder \"%s\" after job %s", a->folder,
+    if (VCWD_CHDIR(a->saved_cwd) != 0) {
+        php_jobq_report("jobqueue: cannot go back to the folder \"%s\" after job %s", a->saved_cwd,
                         jobq_job_id(a->job));
     }
-    efree(a->folder);
-    a->folder = NULL;
+    efree(a->saved_cwd);
+    a->saved_cwd = NULL;
 }

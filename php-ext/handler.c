@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * From a job's name to the callable that runs it, and calling it inside the middleware.
+ * Finds the handler for a job, builds its callable and calls it through the middleware chain.
  */
 #include "php_jobqueue.h"
 
@@ -20,8 +20,8 @@ static zend_result call_method(zval *object, const char *method, size_t n, zval 
     return EG(exception) ? FAILURE : SUCCESS;
 }
 
-/* A callable is asked, a container (PSR-11) looked into; null = it knows nothing of that name. */
-static zend_result ask_resolver(php_jobq_worker *worker, zend_string *id, zval *out)
+/* Queries the resolver, a callable or PSR-11 container. Sets `out` to null for an unknown name. */
+static zend_result call_resolver(php_jobq_worker *worker, zend_string *id, zval *out)
 {
     zval name, has;
     ZVAL_NULL(out);
@@ -43,7 +43,7 @@ static zend_result ask_resolver(php_jobq_worker *worker, zend_string *id, zval *
 
 /* ---- finding --------------------------------------------------------------------------------- */
 
-static bool knows_name(php_jobq_worker *worker, jobq_job *job)
+static bool is_registered_name(php_jobq_worker *worker, jobq_job *job)
 {
     size_t n;
     const char *name = jobq_job_name(job, &n);
@@ -76,7 +76,7 @@ static zend_result use_resolved(php_jobq_attempt *a)
     const bool is_failure_hook = jobq_worker_dead(worker) != NULL;
     if (entry && !is_failure_hook &&
         php_jobq_as_job_version(entry) != jobq_job_get(a->job, JOBQ_JOB_VERSION)) {
-        a->ending = JOBQ_ENDED_UNSUPPORTED_VERSION;
+        a->outcome = JOBQ_ENDED_UNSUPPORTED_VERSION;
         return SUCCESS;
     }
     jobq_conf *conf = entry ? php_jobq_as_job_options(entry) : NULL;
@@ -88,7 +88,7 @@ static zend_result use_resolved(php_jobq_attempt *a)
     if (rc < 0) {
         php_jobq_throw_last();
     } else if (rc > 0) {
-        a->ending = JOBQ_ENDED_UNSTARTED;
+        a->outcome = JOBQ_ENDED_UNSTARTED;
     }
     jobq_conf_free(conf);
     a->has_handler = rc == 0;
@@ -109,7 +109,7 @@ zend_result php_jobq_handler_find(php_jobq_attempt *a)
     size_t n;
     const char *name = jobq_job_name(a->job, &n);
     zend_string *id = zend_string_init(name, n, 0);
-    zend_result result = ask_resolver(worker, id, &a->spec);
+    zend_result result = call_resolver(worker, id, &a->spec);
     zend_string_release(id);
     if (result == FAILURE) {
         return FAILURE;
@@ -117,8 +117,8 @@ zend_result php_jobq_handler_find(php_jobq_attempt *a)
     if (Z_TYPE(a->spec) != IS_NULL) {
         return use_resolved(a);
     }
-    a->ending =
-        knows_name(worker, a->job) ? JOBQ_ENDED_UNSUPPORTED_VERSION : JOBQ_ENDED_UNKNOWN_NAME;
+    a->outcome = is_registered_name(worker, a->job) ? JOBQ_ENDED_UNSUPPORTED_VERSION
+                                                    : JOBQ_ENDED_UNKNOWN_NAME;
     return SUCCESS;
 }
 
@@ -165,11 +165,11 @@ static zend_result callable_of(zval *object, zval *out)
     return FAILURE;
 }
 
-/* A class's name: the resolver's object, else a new one. */
+/* Gets the instance for a class name from the resolver, or else constructs one. */
 static zend_result build_named(php_jobq_attempt *a)
 {
     zval object;
-    if (ask_resolver(a->worker, Z_STR(a->spec), &object) == FAILURE) {
+    if (call_resolver(a->worker, Z_STR(a->spec), &object) == FAILURE) {
         return FAILURE;
     }
     if (Z_TYPE(object) != IS_OBJECT) {
@@ -188,7 +188,7 @@ static zend_result build_named(php_jobq_attempt *a)
 static zend_result build_as_job(php_jobq_attempt *a)
 {
     zval object;
-    if (php_jobq_as_job_build(a->as_job, &a->payload, &object, &a->misfit) == FAILURE) {
+    if (php_jobq_as_job_build(a->as_job, &a->payload, &object, &a->mismatch) == FAILURE) {
         return FAILURE;
     }
     zend_result result = callable_of(&object, &a->handler);
@@ -219,8 +219,8 @@ zend_result php_jobq_handler_build(php_jobq_attempt *a)
 
 /* ---- calling --------------------------------------------------------------------------------- */
 
-/* A job object's handle() gets only what it declares. */
-static uint32_t wanted(const php_jobq_attempt *a)
+/* A job object's handle() receives only as many arguments as it declares. */
+static uint32_t handler_argument_count(const php_jobq_attempt *a)
 {
     if (!a->as_job) {
         return 2;
@@ -241,7 +241,7 @@ zend_result php_jobq_chain_run(php_jobq_attempt *a, uint32_t position, zval *pay
     ZVAL_COPY_VALUE(&arguments[0], &a->object);
     ZVAL_COPY_VALUE(&arguments[1], payload);
     if (!middleware) {
-        return php_jobq_call(&a->handler, wanted(a), arguments, result);
+        return php_jobq_call(&a->handler, handler_argument_count(a), arguments, result);
     }
     php_jobq_next_make(&arguments[2], a, position + 1, payload);
     zend_result rc = php_jobq_call(middleware, 3, arguments, result);

@@ -14,7 +14,7 @@ ZEND_DECLARE_MODULE_GLOBALS(jobqueue)
 
 static void (*previous_interrupt)(zend_execute_data *execute_data);
 
-/* The VM calls this between two instructions of user code, never inside of ours. */
+/* The VM calls this between two opcodes of user code, never asynchronously inside the extension. */
 static void interrupt_vm(zend_execute_data *execute_data)
 {
     if (previous_interrupt) {
@@ -30,9 +30,9 @@ static void interrupt_vm(zend_execute_data *execute_data)
     php_jobq_attempt_interrupt(JQG(attempt));
 }
 
-/* What the loader finds may be another library than the one at compile time: it looks into
- * /usr/local/lib first. A newer one of the same soname keeps the interface, an older one may lack
- * what is called here. */
+/* The dynamic loader may find a different libjobqueue than the build used, for example in
+ * /usr/local/lib. A newer one with the same soname is compatible; an older one may lack
+ * functions. */
 static bool library_is_old(void)
 {
     Dl_info where = {0};
@@ -56,7 +56,7 @@ static PHP_MINIT_FUNCTION(jobqueue)
         jobq_mask_process_title();
     }
     php_jobq_register_exceptions();
-    php_jobq_register_numbers();
+    php_jobq_register_value_types();
     php_jobq_register_state();
     php_jobq_register_as_job();
     php_jobq_register_job();
@@ -67,8 +67,8 @@ static PHP_MINIT_FUNCTION(jobqueue)
     php_jobq_register_next();
     php_jobq_register_worker();
     php_jobq_register_console();
-    php_jobq_guard_startup();
-    php_jobq_folder_startup();
+    php_jobq_fork_startup();
+    php_jobq_cwd_startup();
     previous_interrupt = zend_interrupt_function;
     zend_interrupt_function = interrupt_vm;
     return SUCCESS;
@@ -76,7 +76,7 @@ static PHP_MINIT_FUNCTION(jobqueue)
 
 static PHP_MSHUTDOWN_FUNCTION(jobqueue)
 {
-    php_jobq_folder_shutdown();
+    php_jobq_cwd_shutdown();
     if (zend_interrupt_function == interrupt_vm) {
         zend_interrupt_function = previous_interrupt;
     }

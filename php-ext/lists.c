@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * What the library lists one by one, as PHP arrays.
+ * Builds PHP arrays from the library's counter and context iterators.
  */
 #include "php_jobqueue.h"
 
@@ -9,14 +9,14 @@ void php_jobq_counters(zval *out, php_jobq_counter next, const void *of)
     array_init(out);
     for (size_t i = 0;; i++) {
         const char *name = NULL;
-        char spelled[64];
+        char camel_name[64];
         zval value;
         ZVAL_LONG(&value, (zend_long)next(of, i, &name));
         if (!name) {
             return;
         }
-        zend_hash_str_update(Z_ARRVAL_P(out), spelled,
-                             php_jobq_camel(name, spelled, sizeof(spelled)), &value);
+        zend_hash_str_update(Z_ARRVAL_P(out), camel_name,
+                             php_jobq_camel(name, camel_name, sizeof(camel_name)), &value);
     }
 }
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The worker's option `output` as a stream or a callable (rule G4); its words and paths
- * are the library's.
+ * Handles the worker's `output` option when it is a stream or callable. The library handles mode
+ * names and paths.
  */
 #include "php_jobqueue.h"
 
@@ -12,7 +12,7 @@ static php_stream *stream_of(zval *value)
     return zend_fetch_resource2_ex(value, NULL, php_file_le_stream(), php_file_le_pstream());
 }
 
-static void refuse(const char *given)
+static void throw_invalid_output(const char *given)
 {
     php_jobq_throw_type("output: auto, jobs, summary, json, quiet, a path with a slash, an open "
                         "stream with a file descriptor, or a callable is expected, %s given",
@@ -23,10 +23,10 @@ static bool check_stream(zval *value)
 {
     php_stream *stream = stream_of(value);
     if (!stream) {
-        refuse("a closed resource, or one that is no stream,");
+        throw_invalid_output("a closed resource, or one that is no stream,");
     } else if (php_stream_can_cast(stream, PHP_STREAM_AS_FD) == FAILURE && !EG(exception)) {
         zend_string *given = strpprintf(0, "a stream of kind %s without one", stream->ops->label);
-        refuse(ZSTR_VAL(given));
+        throw_invalid_output(ZSTR_VAL(given));
         zend_string_release(given);
     }
     return !EG(exception);
@@ -48,7 +48,7 @@ zend_result php_jobq_output_take(HashTable *options, zval *out)
             return FAILURE;
         }
     } else if (!zend_is_callable(value, 0, NULL)) {
-        refuse(zend_zval_type_name(value));
+        throw_invalid_output(zend_zval_type_name(value));
         return FAILURE;
     }
     ZVAL_COPY(out, value);
@@ -58,7 +58,7 @@ zend_result php_jobq_output_take(HashTable *options, zval *out)
 static zend_result use_stream(php_jobq_worker *worker, zval *value)
 {
     int fd = -1;
-    if (!check_stream(value)) { /* closed since */
+    if (!check_stream(value)) { /* it may have been closed since it was set */
         return FAILURE;
     }
     php_stream *stream = stream_of(value);
@@ -68,7 +68,7 @@ static zend_result use_stream(php_jobq_worker *worker, zval *value)
     }
     if (php_stream_cast(stream, PHP_STREAM_AS_FD | PHP_STREAM_CAST_INTERNAL, (void **)&fd, 0) ==
         FAILURE) {
-        refuse("a stream that has none now");
+        throw_invalid_output("a stream that has none now");
         return FAILURE;
     }
     if (jobq_worker_set_output_fd(worker->worker, fd) < 0) {
@@ -84,15 +84,15 @@ typedef struct {
     size_t n;
 } call;
 
-static void call_it(void *argument)
+static void call_output(void *argument)
 {
     call *c = argument;
     ZVAL_STRINGL(&c->line, c->text, c->n); /* may exhaust the memory, too */
     php_jobq_call(c->callable, 1, &c->line, NULL);
 }
 
-/* Whatever it does, the worker goes on; only a fatal error ends it, once the library has returned:
- * unwinding must not pass through its frames. */
+/* An exception or exit() in the callable does not stop the worker. A fatal error does, but only
+ * after the library has returned, because longjmp must not cross library frames. */
 static void deliver_line(void *payload, const char *text, size_t n)
 {
     php_jobq_worker *worker = payload;
@@ -100,10 +100,10 @@ static void deliver_line(void *payload, const char *text, size_t n)
         return;
     }
     zend_object *pending = EG(exception);
-    int kept = EG(exit_status), status = 0;
+    int saved_status = EG(exit_status), status = 0;
     call c = {.callable = &worker->line, .text = text, .n = n};
     EG(exception) = NULL;
-    switch (php_jobq_guard(call_it, &c, &status)) {
+    switch (php_jobq_protected_call(call_output, &c, &status)) {
     case PHP_JOBQ_THREW:
         php_jobq_report_exception("the output callable");
         break;
@@ -112,22 +112,22 @@ static void deliver_line(void *payload, const char *text, size_t n)
                         status);
         break;
     case PHP_JOBQ_FATAL:
-        worker->muted = worker->broken = true;
+        worker->muted = worker->output_fatal = true;
         jobq_worker_stop(worker->worker);
         break;
     default:
         break;
     }
-    if (!worker->broken) {
+    if (!worker->output_fatal) {
         zval_ptr_dtor(&c.line);
-        EG(exit_status) = kept;
+        EG(exit_status) = saved_status;
     }
     EG(exception) = pending;
 }
 
 zend_result php_jobq_output_apply(php_jobq_worker *worker, zval *output)
 {
-    worker->muted = worker->broken = false;
+    worker->muted = worker->output_fatal = false;
     if (Z_TYPE_P(output) == IS_UNDEF) {
         return SUCCESS;
     }
@@ -143,7 +143,7 @@ zend_result php_jobq_output_apply(php_jobq_worker *worker, zval *output)
     return SUCCESS;
 }
 
-/* PHP writes nothing more after a broken pipe or a full disk; the next job may find it mended. */
+/* PHP disables output after a broken pipe or a full disk. Enable it again for the next job. */
 void php_jobq_output_reopen(void)
 {
     int status = php_output_get_status();

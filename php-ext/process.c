@@ -199,7 +199,7 @@ static void call_shutdown_functions(void *unused)
 /* An exception, exit() or a fatal error ends only this step of the shutdown. */
 static void run_step(void (*step)(void *), const char *description)
 {
-    if (php_jobq_guard(step, NULL, NULL) == PHP_JOBQ_THREW) {
+    if (php_jobq_protected_call(step, NULL, NULL) == PHP_JOBQ_THREW) {
         php_jobq_report_exception(description);
     }
 }

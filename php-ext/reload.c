@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * What `work --reload` has to know: the files of get_included_files(), told as they are loaded.
+ * Reports included files to `work --reload`, which watches them for changes.
  */
 #include "php_jobqueue.h"
 
@@ -8,8 +8,7 @@
 
 #include <zend_exceptions.h>
 
-/* Only those that came since the last call; PHP appends to the list. A fork goes on where its
- * parent was. */
+/* PHP only appends to its list of files, so a count identifies those added since the last call. */
 void php_jobq_reload_report(void)
 {
     if (EXPECTED(!jobq_console_reloads())) {
@@ -19,23 +18,23 @@ void php_jobq_reload_report(void)
     zend_string *path;
     ZEND_HASH_FOREACH_STR_KEY(&EG(included_files), path)
     {
-        if (path && at++ >= JQG(files_told)) {
+        if (path && at++ >= JQG(files_reported)) {
             jobq_console_loaded(ZSTR_VAL(path), ZSTR_LEN(path));
         }
     }
     ZEND_HASH_FOREACH_END();
-    JQG(files_told) = at;
+    JQG(files_reported) = at;
 }
 
-/* A file that could not be compiled is in no list: its exception names it. */
+/* A file that failed to compile is not in the list, so take its name from the exception. */
 void php_jobq_reload_report_exception(void)
 {
-    zval room;
+    zval rv;
     if (!jobq_console_reloads() || !EG(exception)) {
         return;
     }
     zval *file = zend_read_property_ex(zend_get_exception_base(EG(exception)), EG(exception),
-                                       ZSTR_KNOWN(ZEND_STR_FILE), true, &room);
+                                       ZSTR_KNOWN(ZEND_STR_FILE), true, &rv);
     if (Z_TYPE_P(file) == IS_STRING) {
         jobq_console_loaded(Z_STRVAL_P(file), Z_STRLEN_P(file));
     }

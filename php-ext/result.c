@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * What a handler returned, for jobs whose result is kept (rule N7).
+ * Stores a handler's return value for jobs that are retained after completion.
  */
 #include "php_jobqueue.h"
 
@@ -17,7 +17,7 @@ zend_result php_jobq_result_set(jobq_job *job, zval *result)
     if (!jobq_job_is_kept(job)) {
         return SUCCESS;
     }
-    jobq_writer *w = jobq_writer_new((size_t)64 << 20); /* the most that any queue takes */
+    jobq_writer *w = jobq_writer_new((size_t)64 << 20); /* the largest possible payload limit */
     if (!w) {
         php_jobq_throw_last();
         return FAILURE;
@@ -31,8 +31,8 @@ zend_result php_jobq_result_set(jobq_job *job, zval *result)
     return encoded;
 }
 
-/* "payload.x: …" is the words of a push; here it is the result that has the path. */
-static zend_string *word_refusal(zval *message)
+/* The encoder's error paths start with "payload". Replace that prefix with "result". */
+static zend_string *format_result_error(zval *message)
 {
     static const char payload[] = "payload";
     const size_t n = sizeof(payload) - 1;
@@ -44,8 +44,7 @@ static zend_string *word_refusal(zval *message)
                : zend_string_copy(Z_STR_P(message));
 }
 
-/* The work is done whatever becomes of its result: whoever asks for that is told why there is
- * none. */
+/* The job is done even if its result cannot be stored. Readers get the error instead. */
 void php_jobq_result_keep(jobq_job *job, zval *result)
 {
     zval rv;
@@ -54,7 +53,7 @@ void php_jobq_result_keep(jobq_job *job, zval *result)
     }
     zval *message = zend_read_property_ex(zend_get_exception_base(EG(exception)), EG(exception),
                                           ZSTR_KNOWN(ZEND_STR_MESSAGE), true, &rv);
-    zend_string *text = word_refusal(message);
+    zend_string *text = format_result_error(message);
     zend_clear_exception();
     jobq_job_refuse_result(job, ZSTR_VAL(text), ZSTR_LEN(text));
     php_jobq_report("jobqueue: the result of job %s cannot be kept: %s", jobq_job_id(job),

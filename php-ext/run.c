@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Worker::run and runNext: the step API's loop, what PHP needs round a fork, and how a process
- * ends.
+ * Implements Worker::run() and runNext(): the job loop, fork hooks and process exit.
  */
 #include "php_jobqueue.h"
 
@@ -12,7 +11,7 @@
 
 #include <unistd.h>
 
-/* ---- round the fork -------------------------------------------------------------------------- */
+/* ---- fork and signal hooks ------------------------------------------------------------------- */
 
 static void after_fork_child(void *payload)
 {
@@ -26,7 +25,7 @@ static void after_fork_child(void *payload)
     }
 }
 
-/* In a signal handler: the pointer was taken outside, so no thread-local lookup happens here. */
+/* Runs in a signal handler. The pointer is passed in to avoid a thread-local lookup here. */
 static void interrupt(void *payload)
 {
     zend_atomic_bool_store_ex((zend_atomic_bool *)payload, true);
@@ -49,7 +48,7 @@ zend_result php_jobq_run_hooks(jobq_worker *worker)
     return SUCCESS;
 }
 
-/* ---- ends ------------------------------------------------------------------------------------ */
+/* ---- fatal errors and lifecycle events ------------------------------------------------------- */
 
 ZEND_COLD void php_jobq_fatal(php_jobq_worker *worker)
 {
@@ -66,7 +65,7 @@ ZEND_COLD void php_jobq_fatal(php_jobq_worker *worker)
     EG(delayed_oom).state = ZEND_OOM_STATE_NONE;
 #endif
     php_jobq_process_shut_down_after_fatal();
-    php_jobq_leave(255);
+    php_jobq_exit_process(255);
 }
 
 static const char *connection_of(php_jobq_worker *worker)
@@ -74,16 +73,16 @@ static const char *connection_of(php_jobq_worker *worker)
     return jobq_queue_connection(php_jobq_queue_from(Z_OBJ(worker->queue))->queue);
 }
 
-/* Events without a job. Exit in a listener: true. */
+/* Fires an event that has no job. Returns true if a listener called exit(). */
 static bool fire(php_jobq_worker *worker, const char *name, zval *data)
 {
     int status = 0;
-    php_jobq_outcome outcome = php_jobq_fire(&worker->listeners, name, NULL, NULL, 0,
-                                             connection_of(worker), data, false, &status);
-    if (outcome == PHP_JOBQ_FATAL) {
+    php_jobq_call_status call_status = php_jobq_fire(&worker->listeners, name, NULL, NULL, 0,
+                                                     connection_of(worker), data, false, &status);
+    if (call_status == PHP_JOBQ_FATAL) {
         php_jobq_fatal(worker);
     }
-    return outcome == PHP_JOBQ_EXITED;
+    return call_status == PHP_JOBQ_EXITED;
 }
 
 /* After an interruption a listener could commit the transaction that the job left open. */
@@ -109,7 +108,7 @@ static void fire_stopping(php_jobq_worker *worker, int code)
     zval_ptr_dtor(&data);
 }
 
-/* ---- events decided elsewhere ---------------------------------------------------------------- */
+/* ---- events from the library ----------------------------------------------------------------- */
 
 static void event_data(const jobq_event *event, zval *out)
 {
@@ -118,7 +117,7 @@ static void event_data(const jobq_event *event, zval *out)
     bool is_number;
     array_init(out);
     for (size_t i = 0; jobq_event_data(event, i, &key, &text, &number, &is_number); i++) {
-        char spelled[64];
+        char camel_name[64];
         zval value;
         if (is_number && number == (double)(zend_long)number) {
             ZVAL_LONG(&value, (zend_long)number);
@@ -127,8 +126,8 @@ static void event_data(const jobq_event *event, zval *out)
         } else {
             ZVAL_STRING(&value, text ? text : "");
         }
-        zend_hash_str_update(Z_ARRVAL_P(out), spelled,
-                             php_jobq_camel(key, spelled, sizeof(spelled)), &value);
+        zend_hash_str_update(Z_ARRVAL_P(out), camel_name,
+                             php_jobq_camel(key, camel_name, sizeof(camel_name)), &value);
     }
 }
 
@@ -140,27 +139,27 @@ static void event_job(jobq_job *job, zval *out)
     ZVAL_NULL(out);
     if (job) {
         const void *body = jobq_job_body(job, &n, &format);
-        php_jobq_decode(format, body, n, false, &payload); /* unreadable: null */
+        php_jobq_decode(format, body, n, false, &payload); /* null if it cannot be decoded */
         php_jobq_job_make(out, job, PHP_JOBQ_EVENT, &payload);
     }
 }
 
-static void conclude_event(php_jobq_worker *worker, php_jobq_outcome outcome)
+static void handle_listener_status(php_jobq_worker *worker, php_jobq_call_status call_status)
 {
-    if (outcome == PHP_JOBQ_FATAL) {
+    if (call_status == PHP_JOBQ_FATAL) {
         php_jobq_fatal(worker);
-    } else if (outcome == PHP_JOBQ_EXITED) {
+    } else if (call_status == PHP_JOBQ_EXITED) {
         jobq_worker_retire(worker->worker, ZEND_STRL("a listener called exit()"));
     }
 }
 
-/* A listener of `looping` that returns false wants no job to begin here. */
-static void ask_to_loop(php_jobq_worker *worker)
+/* A `looping` listener returns false to keep this process from starting a job. */
+static void fire_looping(php_jobq_worker *worker)
 {
     bool vetoed = false;
     int status = 0;
-    conclude_event(worker, php_jobq_ask(&worker->listeners, "looping", connection_of(worker),
-                                        &vetoed, &status));
+    handle_listener_status(worker, php_jobq_fire_vetoable(&worker->listeners, "looping",
+                                                          connection_of(worker), &vetoed, &status));
     if (vetoed) {
         jobq_worker_veto(worker->worker);
     }
@@ -174,7 +173,7 @@ static void deliver_event(php_jobq_worker *worker, jobq_event *event)
     int status = 0;
     jobq_job *job = jobq_event_job(event);
     if (strcmp(name, "looping") == 0) {
-        ask_to_loop(worker);
+        fire_looping(worker);
         return;
     }
     if (!php_jobq_listeners(&worker->listeners, name, strlen(name))) {
@@ -183,8 +182,8 @@ static void deliver_event(php_jobq_worker *worker, jobq_event *event)
     queue = jobq_event_queue(event, &queue_n);
     event_data(event, &data);
     event_job(job, &object);
-    conclude_event(worker, php_jobq_fire(&worker->listeners, name, &object, queue, queue_n,
-                                         connection_of(worker), &data, false, &status));
+    handle_listener_status(worker, php_jobq_fire(&worker->listeners, name, &object, queue, queue_n,
+                                                 connection_of(worker), &data, false, &status));
     if (Z_TYPE(object) == IS_OBJECT) {
         php_jobq_job_detach(php_jobq_job_from(Z_OBJ(object)));
     }
@@ -194,14 +193,15 @@ static void deliver_event(php_jobq_worker *worker, jobq_event *event)
 
 /* ---- the loop -------------------------------------------------------------------------------- */
 
-/* Negative: the library's error. Inline, exit() in user code ends it: *exited_out. */
+/* Returns a negative code on a library error. In inline mode, exit() in user code ends the loop and
+ * sets *exited_out. */
 static int loop(php_jobq_worker *worker, bool *exited_out, int64_t *jobs_out)
 {
     for (;;) {
         jobq_job *job = NULL;
         jobq_event *event = NULL;
         int step = jobq_worker_next(worker->worker, &job, &event);
-        if (worker->broken) {
+        if (worker->output_fatal) {
             php_jobq_fatal(worker);
         }
         if (step == JOBQ_STEP_EVENT) {
@@ -212,17 +212,18 @@ static int loop(php_jobq_worker *worker, bool *exited_out, int64_t *jobs_out)
             return step;
         }
         *jobs_out += step == JOBQ_STEP_JOB;
-        php_jobq_outcome outcome = step == JOBQ_STEP_JOB ? php_jobq_attempt_run(worker, job)
-                                                         : php_jobq_failed_run(worker, job);
+        php_jobq_call_status call_status = step == JOBQ_STEP_JOB
+                                               ? php_jobq_attempt_run(worker, job)
+                                               : php_jobq_failure_hook_run(worker, job);
         php_jobq_reload_report();
-        if (outcome == PHP_JOBQ_EXITED && !worker->child) {
+        if (call_status == PHP_JOBQ_EXITED && !worker->child) {
             *exited_out = true;
             return 0;
         }
     }
 }
 
-static void live(php_jobq_worker *worker)
+static void run_child(php_jobq_worker *worker)
 {
     bool exited = false;
     int64_t jobs = 0;
@@ -242,9 +243,9 @@ static void live(php_jobq_worker *worker)
     php_jobq_process_shut_down(interrupted);
 }
 
-/* exit() in PHP comes back to us. Whoever ends the process past that, as Zend does when the system
- * has no more memory, or a C extension, has no decision of the handler's behind it (rule D5). */
-static void left_past_us(int status, void *payload)
+/* PHP's exit() is caught by the protected call. The C function exit() is called only by an
+ * extension or by Zend when the system is out of memory, so it is reported as a crash. */
+static void handle_native_exit(int status, void *payload)
 {
     const php_jobq_attempt *a = JQG(attempt);
     char text[160];
@@ -260,17 +261,17 @@ static void left_past_us(int status, void *payload)
     _exit(status);
 }
 
-/* A fatal error outside of user code, say when memory ends while an event is made, ends the child
- * like one inside: PHP's own shutdown is its master's. */
-static ZEND_COLD void live_as_child(php_jobq_worker *worker)
+/* Also catches fatal errors outside user code, such as running out of memory while building an
+ * event. A child must not run PHP's normal shutdown, which would release the master's resources. */
+static ZEND_COLD void child_main(php_jobq_worker *worker)
 {
     zend_execute_data *frame = EG(current_execute_data);
     worker->child = true;
-    on_exit(left_past_us, NULL); /* first of all: what is registered before is the master's */
+    on_exit(handle_native_exit, NULL); /* runs before the exit handlers inherited from the master */
     php_jobq_end_output();
     zend_try
     {
-        live(worker);
+        run_child(worker);
     }
     zend_catch
     {
@@ -280,10 +281,10 @@ static ZEND_COLD void live_as_child(php_jobq_worker *worker)
     zend_end_try();
     php_jobq_end_output();
     jobq_worker_finish(worker->worker);
-    php_jobq_leave(0); /* not reached: finish does not return in a child */
+    php_jobq_exit_process(0); /* not reached: finish does not return in a child */
 }
 
-/* exit(3) in an inline handler: the job is settled, now the process ends as the handler wanted. */
+/* Resumes the exit() of an inline handler after its job has been settled. */
 static int rethrow_exit(int status)
 {
     EG(exit_status) = status;
@@ -294,7 +295,7 @@ static int rethrow_exit(int status)
 static int run_inline(php_jobq_worker *worker, bool silent, int64_t *jobs_out)
 {
     bool exited = false;
-    if (worker->broken) {
+    if (worker->output_fatal) {
         php_jobq_fatal(worker);
     }
     if (!silent || !worker->started) {
@@ -315,7 +316,7 @@ static int run_inline(php_jobq_worker *worker, bool silent, int64_t *jobs_out)
         EG(exception) = pending;
     }
     int code = jobq_worker_finish(worker->worker);
-    if (worker->broken) {
+    if (worker->output_fatal) {
         php_jobq_fatal(worker);
     }
     if (EG(exception)) {
@@ -328,15 +329,15 @@ static int run_inline(php_jobq_worker *worker, bool silent, int64_t *jobs_out)
     return exited ? rethrow_exit(status ? status : JOBQ_EXIT_INTERRUPTED) : code;
 }
 
-/* PHP would end a handler in the middle because nobody reads its output (case B149). */
-static bool outlive_output(bool ignore)
+/* Without this setting, PHP aborts a handler whose output pipe is closed. Returns the old value. */
+static bool set_ignore_user_abort(bool ignore)
 {
     bool before = PG(ignore_user_abort);
     PG(ignore_user_abort) = ignore;
     return before;
 }
 
-/* ---- entrances ------------------------------------------------------------------------------- */
+/* ---- entry points ---------------------------------------------------------------------------- */
 
 static bool may_run(void)
 {
@@ -366,12 +367,12 @@ static int run_role(php_jobq_worker *worker, int role, int code)
     int64_t jobs = 0;
     switch (role) {
     case JOBQ_ROLE_CHILD:
-        live_as_child(worker);
+        child_main(worker);
         return 0;
     case JOBQ_ROLE_INLINE:
         return run_inline(worker, false, &jobs);
     case JOBQ_ROLE_MASTER:
-        if (worker->broken) { /* fatal error in the output callable */
+        if (worker->output_fatal) { /* fatal error in the output callable */
             php_jobq_fatal(worker);
         }
         return code;
@@ -381,9 +382,9 @@ static int run_role(php_jobq_worker *worker, int role, int code)
     }
 }
 
-/* The output is in place. -1 with an exception pending. */
+/* Returns the exit code, or -1 with an exception pending. */
 static int run_with_output(php_jobq_worker *worker, const char *const *queues, size_t count,
-                           const jobq_conf *over)
+                           const jobq_conf *overrides)
 {
     int code = 0, status = EG(exit_status);
     JQG(running) = true;
@@ -394,7 +395,7 @@ static int run_with_output(php_jobq_worker *worker, const char *const *queues, s
     gc_collect_cycles(); /* closes connections that are no longer reachable */
     php_jobq_queues_disconnect();
     jobq_mask_process_title();
-    int role = jobq_worker_start(worker->worker, queues, count, over, &code);
+    int role = jobq_worker_start(worker->worker, queues, count, overrides, &code);
     code = run_role(worker, role, code);
     JQG(running) = false;
     if (role >= 0 && !EG(exception)) {
@@ -405,7 +406,7 @@ static int run_with_output(php_jobq_worker *worker, const char *const *queues, s
 }
 
 int php_jobq_run(php_jobq_worker *worker, const char *const *queues, size_t count,
-                 const jobq_conf *over, zval *output)
+                 const jobq_conf *overrides, zval *output)
 {
     if (!may_run()) {
         return -1;
@@ -416,9 +417,9 @@ int php_jobq_run(php_jobq_worker *worker, const char *const *queues, size_t coun
             FAILURE) {
         return -1;
     }
-    bool ignored = outlive_output(true);
-    int code = run_with_output(worker, queues, count, over);
-    outlive_output(ignored);
+    bool ignored = set_ignore_user_abort(true);
+    int code = run_with_output(worker, queues, count, overrides);
+    set_ignore_user_abort(ignored);
     php_jobq_output_release(worker);
     return code;
 }
@@ -435,9 +436,9 @@ int php_jobq_run_next(php_jobq_worker *worker, const char *const *queues, size_t
         return -1;
     }
     JQG(running) = true;
-    bool ignored = outlive_output(true);
+    bool ignored = set_ignore_user_abort(true);
     int code = run_inline(worker, true, &jobs);
-    outlive_output(ignored);
+    set_ignore_user_abort(ignored);
     JQG(running) = false;
     if (code < 0) {
         return -1;

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Payload to PHP values (rule A3), built directly from the reader's tokens. Nothing here throws or
- * runs user code: an unreadable body is an error code.
+ * Decodes a payload to PHP values directly from the reader's tokens. Decoding never throws or runs
+ * user code; an invalid payload returns an error code.
  *
- * A PHP array cannot hold the string key "123": it becomes the integer 123, as everywhere in PHP.
+ * As everywhere in PHP, the array key "123" becomes the integer 123.
  */
 #include "php_jobqueue.h"
 
@@ -11,7 +11,7 @@
 
 typedef struct {
     jobq_reader *reader;
-    size_t bytes; /* of the whole body: no array begins larger than that */
+    size_t bytes; /* payload size; bounds the initial size of arrays */
     bool objects; /* maps become stdClass */
 } decoder;
 
@@ -64,8 +64,8 @@ void php_jobq_bigint_make(zval *out, uint64_t value)
 
 /* ---- containers ------------------------------------------------------------------------------ */
 
-/* Some builds of PHP only note that memory_limit was passed and act on it at the next opcode (or
- * end the process at twice of it): reading stops here instead. */
+/* Some PHP builds enforce memory_limit only at the next opcode, or abort at twice the limit. The
+ * decoder therefore checks the limit itself. */
 static bool is_over_limit(void)
 {
     return PG(memory_limit) > 0 && zend_memory_usage(false) > (size_t)PG(memory_limit);
@@ -80,17 +80,16 @@ static int next_token(decoder *d, jobq_token *token)
     return rc == 0 ? JOBQ_EPAYLOAD : rc;
 }
 
-/* Room to begin with. A large array grows in steps, so that one which exceeds memory_limit meets it
- * on the way. */
-static uint32_t bounded(const decoder *d, size_t count)
+/* Large arrays grow gradually, so that the memory_limit check can stop the decoder in time. */
+static uint32_t initial_capacity(const decoder *d, size_t count)
 {
-    const size_t most = d->bytes < 65536 ? d->bytes : 65536;
-    return (uint32_t)(count < most ? count : most);
+    const size_t max = d->bytes < 65536 ? d->bytes : 65536;
+    return (uint32_t)(count < max ? count : max);
 }
 
 static int read_list(decoder *d, size_t count, zval *out)
 {
-    array_init_size(out, bounded(d, count));
+    array_init_size(out, initial_capacity(d, count));
     zend_hash_real_init_packed(Z_ARRVAL_P(out));
     for (size_t i = 0; i < count; i++) {
         jobq_token token;
@@ -136,7 +135,7 @@ static HashTable *make_table(decoder *d, size_t count, zval *out)
         object_init(out);
         return zend_std_get_properties(Z_OBJ_P(out));
     }
-    array_init_size(out, bounded(d, count));
+    array_init_size(out, initial_capacity(d, count));
     return Z_ARRVAL_P(out);
 }
 
@@ -147,18 +146,17 @@ static int read_map(decoder *d, size_t count, zval *out)
         jobq_token key, token;
         zval value;
         int rc = next_token(d, &key);
-        char held[256];
+        char key_buffer[256];
         if (rc < 0) {
             return rc;
         }
-        /* the reader's text is borrowed until its next call; short keys need no string of their own
-         */
+        /* Copy the key, because the next read invalidates it. Short keys use the stack. */
         zend_string *long_key = NULL;
-        if (key.kind == JOBQ_STR && key.as.text.n > sizeof(held)) {
+        if (key.kind == JOBQ_STR && key.as.text.n > sizeof(key_buffer)) {
             long_key = zend_string_init(key.as.text.p, key.as.text.n, 0);
             key.as.text.p = ZSTR_VAL(long_key);
         } else if (key.kind == JOBQ_STR && key.as.text.n > 0) {
-            key.as.text.p = memcpy(held, key.as.text.p, key.as.text.n);
+            key.as.text.p = memcpy(key_buffer, key.as.text.p, key.as.text.n);
         }
         ZVAL_NULL(&value);
         rc = next_token(d, &token);
@@ -223,13 +221,13 @@ int php_jobq_decode(int format, const void *p, size_t n, bool maps_as_objects, z
         rc = read_value(&d, &token, out);
     }
     if (rc >= 0) {
-        rc = jobq_reader_next(d.reader, &token); /* 0: read whole, nothing trails */
+        rc = jobq_reader_next(d.reader, &token); /* rejects trailing data */
     }
     if (rc < 0) {
-        const bool over = rc == JOBQ_ENOMEM && is_over_limit();
+        const bool over_limit = rc == JOBQ_ENOMEM && is_over_limit();
         zval_ptr_dtor(out);
         ZVAL_NULL(out);
-        if (over) {
+        if (over_limit) {
             zend_error_noreturn(
                 E_ERROR, "Allowed memory size of " ZEND_LONG_FMT " bytes exhausted (by a payload)",
                 PG(memory_limit));

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * PHP values to payload (rules A3 and A4), straight into the library's writer. References are
- * flattened; what cannot travel is refused with the path to it. Runs no user code.
+ * Encodes PHP values directly into the library's writer, without running user code. References are
+ * dereferenced. An unsupported value throws an exception that contains its path.
  */
 #include "php_jobqueue.h"
 
@@ -12,17 +12,17 @@
 
 #include <errno.h>
 
-/* Where we are: a chain on the C stack, made into text only when something is refused. */
+/* The path to the current value: a linked list on the stack, formatted only for errors. */
 typedef struct path {
     const struct path *up;
-    zend_string *key; /* NULL: index */
+    zend_string *key; /* NULL if `index` applies */
     zend_long index;
-    unsigned depth; /* containers round this value */
+    unsigned depth; /* nesting depth */
 } path;
 
 static zend_result write_value(jobq_writer *w, zval *value, const path *at);
 
-/* ---- refusing -------------------------------------------------------------------------------- */
+/* ---- errors ---------------------------------------------------------------------------------- */
 
 static void append_key(smart_str *out, const path *at)
 {
@@ -44,7 +44,7 @@ static void append_key(smart_str *out, const path *at)
     }
 }
 
-static zend_result refuse(const path *at, const char *what)
+static zend_result reject_value(const path *at, const char *what)
 {
     smart_str text = {0};
     append_key(&text, at);
@@ -54,33 +54,34 @@ static zend_result refuse(const path *at, const char *what)
     return FAILURE;
 }
 
-static zend_result refuse_named(const path *at, const char *before, const char *name,
-                                const char *behind)
+static zend_result reject_named(const path *at, const char *before, const char *name,
+                                const char *after)
 {
-    zend_string *text = strpprintf(0, "%s%s%s", before, name, behind);
-    zend_result result = refuse(at, ZSTR_VAL(text));
+    zend_string *text = strpprintf(0, "%s%s%s", before, name, after);
+    zend_result result = reject_value(at, ZSTR_VAL(text));
     zend_string_release(text);
     return result;
 }
 
 static inline zend_result check(int rc, const path *at)
 {
-    static const char prefix[] = "payload: "; /* the path says it, too */
+    static const char prefix[] = "payload: "; /* already part of the path */
     if (EXPECTED(rc >= 0)) {
         return SUCCESS;
     }
     const char *text = jobq_error_message(jobq_error_last());
-    return refuse(at, text + (strncmp(text, prefix, sizeof(prefix) - 1) == 0) * strlen(prefix));
+    return reject_value(at,
+                        text + (strncmp(text, prefix, sizeof(prefix) - 1) == 0) * strlen(prefix));
 }
 
 /* ---- text ------------------------------------------------------------------------------------ */
 
-/* Length of the UTF-8 sequence at p, 0 when it is none: no overlong forms, no surrogates. */
-static size_t sequence(const unsigned char *p, size_t n)
+/* Returns the length of the UTF-8 sequence at p, or 0 if it is invalid, overlong or a surrogate. */
+static size_t utf8_sequence_length(const unsigned char *p, size_t n)
 {
     static const struct {
         unsigned char mask, lead;
-        uint32_t least;
+        uint32_t min;
     } forms[] = {{0xe0, 0xc0, 0x80}, {0xf0, 0xe0, 0x800}, {0xf8, 0xf0, 0x10000}};
     for (size_t f = 0; f < 3; f++) {
         if ((p[0] & forms[f].mask) != forms[f].lead || n < f + 2) {
@@ -93,7 +94,7 @@ static size_t sequence(const unsigned char *p, size_t n)
             }
             c = c << 6 | (p[i] & 0x3f);
         }
-        return c < forms[f].least || c > 0x10ffff || (c >= 0xd800 && c <= 0xdfff) ? 0 : f + 2;
+        return c < forms[f].min || c > 0x10ffff || (c >= 0xd800 && c <= 0xdfff) ? 0 : f + 2;
     }
     return 0;
 }
@@ -108,7 +109,7 @@ bool php_jobq_is_utf8(const char *text, size_t n)
             n -= 8;
             continue;
         }
-        size_t step = *p < 0x80 ? 1 : sequence(p, n);
+        size_t step = *p < 0x80 ? 1 : utf8_sequence_length(p, n);
         if (step == 0) {
             return false;
         }
@@ -134,7 +135,7 @@ static zend_result write_key(jobq_writer *w, zend_string *key, zend_ulong index,
         return check(jobq_writer_int(w, (zend_long)index), at);
     }
     if (!php_jobq_is_utf8(ZSTR_VAL(key), ZSTR_LEN(key))) {
-        return refuse(at, "a key that is not UTF-8 cannot be queued");
+        return reject_value(at, "a key that is not UTF-8 cannot be queued");
     }
     return check(jobq_writer_str(w, ZSTR_VAL(key), ZSTR_LEN(key)), at);
 }
@@ -190,10 +191,10 @@ static zend_result write_map(jobq_writer *w, HashTable *table, const path *at)
 static zend_result write_array(jobq_writer *w, HashTable *table, bool object, const path *at)
 {
     if (at->depth >= JOBQ_MAX_DEPTH) {
-        return refuse(at, "more than 64 containers inside one another cannot be queued");
+        return reject_value(at, "more than 64 containers inside one another cannot be queued");
     }
     if (GC_IS_RECURSIVE(table)) {
-        return refuse(at, "recursion cannot be queued");
+        return reject_value(at, "recursion cannot be queued");
     }
     GC_TRY_PROTECT_RECURSION(table);
     zend_result result =
@@ -220,7 +221,7 @@ static zend_result write_time(jobq_writer *w, zval *object, const path *at)
     int64_t seconds;
     uint32_t microseconds;
     if (!php_jobq_time_read(object, &seconds, &microseconds)) {
-        return refuse(at, "a date whose constructor was not called cannot be queued");
+        return reject_value(at, "a date whose constructor was not called cannot be queued");
     }
     return check(jobq_writer_time(w, seconds, microseconds * 1000), at);
 }
@@ -229,28 +230,28 @@ static zend_result write_bigint(jobq_writer *w, zend_object *object, const path 
 {
     zval *value = OBJ_PROP_NUM(object, 0);
     if (Z_TYPE_P(value) != IS_STRING) {
-        return refuse(at, "a BigInt without a value cannot be queued");
+        return reject_value(at, "a BigInt without a value cannot be queued");
     }
     const char *text = Z_STRVAL_P(value);
-    if (!php_jobq_is_decimal(text, Z_STRLEN_P(value))) { /* unserialize() makes such ones */
-        return refuse(at, "a BigInt that holds no decimal digits cannot be queued");
+    if (!php_jobq_is_decimal(text, Z_STRLEN_P(value))) { /* possible after unserialize() */
+        return reject_value(at, "a BigInt that holds no decimal digits cannot be queued");
     }
     errno = 0;
     if (*text == '-') {
         long long number = strtoll(text, NULL, 10);
         return errno
-                   ? refuse_named(at, "the integer ", text, " is below -2^63 and cannot be queued")
+                   ? reject_named(at, "the integer ", text, " is below -2^63 and cannot be queued")
                    : check(jobq_writer_int(w, number), at);
     }
     unsigned long long number = strtoull(text, NULL, 10);
-    return errno ? refuse_named(at, "the integer ", text, " is above 2^64-1 and cannot be queued")
+    return errno ? reject_named(at, "the integer ", text, " is above 2^64-1 and cannot be queued")
                  : check(jobq_writer_uint(w, number), at);
 }
 
 static zend_result write_enum(jobq_writer *w, zend_object *object, const path *at)
 {
     if (object->ce->enum_backing_type == IS_UNDEF) {
-        return refuse_named(at, "a case of ", ZSTR_VAL(object->ce->name),
+        return reject_named(at, "a case of ", ZSTR_VAL(object->ce->name),
                             ", an enum without values, cannot be queued");
     }
     return write_value(w, zend_enum_fetch_case_value(object), at);
@@ -259,7 +260,7 @@ static zend_result write_enum(jobq_writer *w, zend_object *object, const path *a
 static zend_result write_std_class(jobq_writer *w, zend_object *object, const path *at)
 {
     if (GC_IS_RECURSIVE(object)) {
-        return refuse(at, "recursion cannot be queued");
+        return reject_value(at, "recursion cannot be queued");
     }
     GC_PROTECT_RECURSION(object);
     zend_result result = write_array(w, zend_std_get_properties(object), true, at);
@@ -288,9 +289,9 @@ static zend_result write_object(jobq_writer *w, zval *value, const path *at)
         return write_time(w, value, at);
     }
     if (ce == zend_ce_closure) {
-        return refuse(at, "a Closure cannot be queued");
+        return reject_value(at, "a Closure cannot be queued");
     }
-    return refuse_named(at, "an object of class ", ZSTR_VAL(ce->name), " cannot be queued");
+    return reject_named(at, "an object of class ", ZSTR_VAL(ce->name), " cannot be queued");
 }
 
 static zend_result write_value(jobq_writer *w, zval *value, const path *at)
@@ -314,9 +315,9 @@ static zend_result write_value(jobq_writer *w, zval *value, const path *at)
     case IS_OBJECT:
         return write_object(w, value, at);
     case IS_RESOURCE:
-        return refuse(at, "a resource cannot be queued");
+        return reject_value(at, "a resource cannot be queued");
     default:
-        return refuse(at, "a value of this kind cannot be queued");
+        return reject_value(at, "a value of this kind cannot be queued");
     }
 }
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * AsJob: reading the attribute, and from a job object to a message. The other way: as_job_build.c.
+ * Reads the #[AsJob] attribute and converts job objects to messages. as_job_build.c does the
+ * reverse.
  */
 #include "php_jobqueue.h"
 
@@ -10,15 +11,15 @@
 
 zend_class_entry *php_jobq_ce_as_job;
 
-const char *const php_jobq_as_words[PHP_JOBQ_AS_FIELDS] = {
+const char *const php_jobq_as_field_names[PHP_JOBQ_AS_FIELDS] = {
     "name",     "queue", "tries",   "timeout", "backoff",
     "priority", "delay", "expires", "version", "unique"};
 
-/* Fixed when the job is pushed (rule B2); the others are read when it runs. */
+/* These options are stored with the job. The others are read when it runs. */
 static const int fixed_at_push[] = {PHP_JOBQ_AS_QUEUE, PHP_JOBQ_AS_DELAY, PHP_JOBQ_AS_PRIORITY,
                                     PHP_JOBQ_AS_EXPIRES, PHP_JOBQ_AS_VERSION};
 
-/* The stub's types stand with the typed properties, which check what they are given. */
+/* The arguments are type-checked when they are assigned to the typed properties. */
 ZEND_METHOD(JobQueue_AsJob, __construct)
 {
     zval *arguments = ZEND_CALL_ARG(execute_data, 1);
@@ -34,8 +35,8 @@ ZEND_METHOD(JobQueue_AsJob, __construct)
             ZVAL_LONG(&missing, 1);
         }
         zval *value = i < n ? arguments + i : &missing;
-        zend_update_property(php_jobq_ce_as_job, Z_OBJ_P(ZEND_THIS), php_jobq_as_words[i],
-                             strlen(php_jobq_as_words[i]), value);
+        zend_update_property(php_jobq_ce_as_job, Z_OBJ_P(ZEND_THIS), php_jobq_as_field_names[i],
+                             strlen(php_jobq_as_field_names[i]), value);
     }
 }
 
@@ -56,8 +57,8 @@ static int field_of(const zend_attribute_arg *argument, uint32_t position)
         return position < PHP_JOBQ_AS_FIELDS ? (int)position : -1;
     }
     for (int i = 0; i < PHP_JOBQ_AS_FIELDS; i++) {
-        if (zend_string_equals_cstr(argument->name, php_jobq_as_words[i],
-                                    strlen(php_jobq_as_words[i]))) {
+        if (zend_string_equals_cstr(argument->name, php_jobq_as_field_names[i],
+                                    strlen(php_jobq_as_field_names[i]))) {
             return i;
         }
     }
@@ -151,7 +152,7 @@ jobq_conf *php_jobq_as_job_options(const php_jobq_as_job *entry)
         zval value;
         ZVAL_COPY_VALUE(&value, &entry->fields[fields[i]]);
         if (Z_TYPE(value) > IS_NULL &&
-            php_jobq_conf_set(conf, php_jobq_as_words[fields[i]], &value) == FAILURE) {
+            php_jobq_conf_set(conf, php_jobq_as_field_names[fields[i]], &value) == FAILURE) {
             jobq_conf_free(conf);
             return NULL;
         }
@@ -161,7 +162,7 @@ jobq_conf *php_jobq_as_job_options(const php_jobq_as_job *entry)
 
 /* ---- from the object to a message ------------------------------------------------------------ */
 
-/* The property that holds a constructor parameter, whatever its visibility; NULL: thrown. */
+/* Returns the property, of any visibility, for a constructor parameter, or NULL after throwing. */
 static zval *property_of(zend_object *object, zend_string *name, zend_string *path)
 {
     zend_class_entry *scope = object->ce->constructor->common.scope;
@@ -213,7 +214,7 @@ static zend_result write_payload(jobq_message *m, zend_object *object)
     return SUCCESS;
 }
 
-/* The constructor's property of that name, when it can be a key. NULL: an exception is thrown. */
+/* Returns the string or integer for the unique key, or NULL after throwing. */
 static zval *unique_value(zend_object *object, zend_string *parameter)
 {
     zval *value = object->ce->constructor ? property_of(object, parameter, parameter) : NULL;
@@ -228,7 +229,7 @@ static zval *unique_value(zend_object *object, zend_string *parameter)
     return NULL;
 }
 
-/* The key is "NAME:VALUE": the 17th invoice and the 17th customer are not the same job. */
+/* The key is "NAME:VALUE", so that equal values of different job types do not collide. */
 static zend_result set_unique(jobq_message *m, zend_object *object, const php_jobq_as_job *entry)
 {
     const zval *name = &entry->fields[PHP_JOBQ_AS_NAME];
@@ -268,7 +269,7 @@ zend_result php_jobq_as_job_fill(jobq_message *m, zend_object *object)
         zval value;
         ZVAL_COPY_VALUE(&value, &entry->fields[fixed_at_push[i]]);
         if (Z_TYPE(value) > IS_NULL &&
-            php_jobq_conf_set(jobq_message_options(m), php_jobq_as_words[fixed_at_push[i]],
+            php_jobq_conf_set(jobq_message_options(m), php_jobq_as_field_names[fixed_at_push[i]],
                               &value) == FAILURE) {
             return FAILURE;
         }
@@ -279,6 +280,6 @@ zend_result php_jobq_as_job_fill(jobq_message *m, zend_object *object)
 void php_jobq_register_as_job(void)
 {
     php_jobq_ce_as_job = register_class_JobQueue_AsJob();
-    /* 8.2's stubs cannot say #[Attribute(Attribute::TARGET_CLASS)] */
+    /* Stubs for PHP 8.2 cannot declare #[Attribute(Attribute::TARGET_CLASS)]. */
     zend_internal_attribute_register(php_jobq_ce_as_job, ZEND_ATTRIBUTE_TARGET_CLASS);
 }

@@ -5,9 +5,12 @@
 namespace JobQueue;
 
 /**
- * Makes a class a job: its constructor parameters are the payload, read from the properties of the same names. name is what
- * travels, never the class; unique names the parameter whose value makes the key NAME:VALUE. queue, priority, delay, expires and
- * version are fixed when it is pushed, the others are read when it runs.
+ * Marks a class as a job. Its constructor parameters form the payload and are read from the
+ * properties with the same names. The job is stored under $name; the class name is never stored.
+ * $unique names the parameter whose value forms the unique key NAME:VALUE.
+ *
+ * queue, priority, delay, expires and version are fixed when the job is pushed. tries, timeout and
+ * backoff are read when it runs.
  *
  * @strict-properties
  */

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * From a payload back to a job object: each value to the constructor parameter of its name,
- * converted to the declared type where the wire has no kind for it (enums, dates, BigInt, Bytes).
+ * Builds a job object from a payload. Each value is passed to the constructor parameter with the
+ * same name, and is converted if the declared type is an enum, a date, BigInt or Bytes.
  */
 #include "php_jobqueue.h"
 
 #include <ext/date/php_date.h>
 #include <zend_enum.h>
 
-/* ---- one value to one declared class --------------------------------------------------------- */
+/* ---- type conversion ------------------------------------------------------------------------- */
 
 static bool to_enum(zend_class_entry *ce, zval *value, zval *out)
 {
@@ -25,7 +25,7 @@ static bool to_enum(zend_class_entry *ce, zval *value, zval *out)
     return true;
 }
 
-/* DateTime and subclasses of the two: by their own createFromInterface. */
+/* Converts to the declared date class with its createFromInterface() method. */
 static bool to_date(zend_class_entry *ce, zval *value, zval *out)
 {
     if (Z_TYPE_P(value) != IS_OBJECT ||
@@ -82,7 +82,7 @@ static bool is_other_scalar(zend_type type, const zval *value)
     return (own & scalars) && (mask & scalars) && !(mask & own) && !widens;
 }
 
-/* What the parameter's type makes of the value; the engine checks the rest. */
+/* Converts a value to the parameter's type if possible. The engine rejects other mismatches. */
 static void convert(zend_type type, zval *value, zval *out)
 {
     if (ZEND_TYPE_FULL_MASK(type) & (1u << Z_TYPE_P(value))) {
@@ -103,22 +103,23 @@ static void convert(zend_type type, zval *value, zval *out)
     ZVAL_COPY(out, value);
 }
 
-/* ---- all of them ----------------------------------------------------------------------------- */
+/* ---- constructor call ------------------------------------------------------------------------ */
 
-static zend_result misfit(bool *misfit_out, const char *fmt, zend_class_entry *ce, const char *what)
+static zend_result throw_mismatch(bool *mismatch_out, const char *fmt, zend_class_entry *ce,
+                                  const char *what)
 {
     zend_string *path = strpprintf(0, "payload%s%s", *what ? "." : "", what);
     if (!EG(exception)) {
         php_jobq_throw_payload(path, fmt, ZSTR_VAL(path), ZSTR_VAL(ce->name));
     }
     zend_string_release(path);
-    *misfit_out = true;
+    *mismatch_out = true;
     return FAILURE;
 }
 
-/* In the engine's words, like its own type errors. */
-static zend_result refuse_scalar(zend_class_entry *ce, uint32_t i, const zval *value,
-                                 bool *misfit_out)
+/* Uses the same wording as the engine's type errors. */
+static zend_result throw_scalar_mismatch(zend_class_entry *ce, uint32_t i, const zval *value,
+                                         bool *mismatch_out)
 {
     const zend_arg_info *parameter = &ce->constructor->op_array.arg_info[i];
     zend_string *type = zend_type_to_string(parameter->type);
@@ -126,12 +127,12 @@ static zend_result refuse_scalar(zend_class_entry *ce, uint32_t i, const zval *v
                         ZSTR_VAL(ce->constructor->common.scope->name), i + 1,
                         ZSTR_VAL(parameter->name), ZSTR_VAL(type), zend_zval_type_name(value));
     zend_string_release(type);
-    *misfit_out = true;
+    *mismatch_out = true;
     return FAILURE;
 }
 
-static zend_result gather(zend_class_entry *ce, HashTable *payload, HashTable *named,
-                          bool *misfit_out)
+static zend_result collect_arguments(zend_class_entry *ce, HashTable *payload, HashTable *named,
+                                     bool *mismatch_out)
 {
     const zend_function *constructor = ce->constructor;
     uint32_t n =
@@ -140,8 +141,8 @@ static zend_result gather(zend_class_entry *ce, HashTable *payload, HashTable *n
         const zend_arg_info *parameter = &constructor->op_array.arg_info[i];
         zval *value = zend_symtable_find(payload, parameter->name), converted;
         if (!value && i < constructor->common.required_num_args) {
-            return misfit(misfit_out, "%s: missing; the constructor of %s needs it", ce,
-                          ZSTR_VAL(parameter->name));
+            return throw_mismatch(mismatch_out, "%s: missing; the constructor of %s needs it", ce,
+                                  ZSTR_VAL(parameter->name));
         }
         if (!value) {
             continue;
@@ -149,7 +150,7 @@ static zend_result gather(zend_class_entry *ce, HashTable *payload, HashTable *n
         convert(parameter->type, value, &converted);
         zend_hash_update(named, parameter->name, &converted);
         if (is_other_scalar(parameter->type, &converted)) {
-            return refuse_scalar(ce, i, &converted, misfit_out);
+            return throw_scalar_mismatch(ce, i, &converted, mismatch_out);
         }
     }
     zend_string *key;
@@ -157,15 +158,15 @@ static zend_result gather(zend_class_entry *ce, HashTable *payload, HashTable *n
     ZEND_HASH_FOREACH_KEY (payload, index, key) {
         (void)index;
         if (!key || !zend_hash_exists(named, key)) {
-            return misfit(misfit_out, "%s: the constructor of %s has no such parameter", ce,
-                          key ? ZSTR_VAL(key) : "0");
+            return throw_mismatch(mismatch_out, "%s: the constructor of %s has no such parameter",
+                                  ce, key ? ZSTR_VAL(key) : "0");
         }
     }
     ZEND_HASH_FOREACH_END();
     return EG(exception) ? FAILURE : SUCCESS;
 }
 
-/* A type error of the call itself, not of something the constructor did. */
+/* Distinguishes a wrong argument type from a TypeError thrown in the constructor's body. */
 static bool is_argument_error(zend_class_entry *ce)
 {
     zval rv;
@@ -182,7 +183,7 @@ static bool is_argument_error(zend_class_entry *ce)
     return is;
 }
 
-static zend_result construct(zend_class_entry *ce, HashTable *named, zval *out, bool *misfit_out)
+static zend_result construct(zend_class_entry *ce, HashTable *named, zval *out, bool *mismatch_out)
 {
     if (object_init_ex(out, ce) == FAILURE) {
         return FAILURE;
@@ -194,28 +195,29 @@ static zend_result construct(zend_class_entry *ce, HashTable *named, zval *out, 
     if (!EG(exception)) {
         return SUCCESS;
     }
-    *misfit_out = is_argument_error(ce);
+    *mismatch_out = is_argument_error(ce);
     zend_object_store_ctor_failed(Z_OBJ_P(out));
     zval_ptr_dtor(out);
     ZVAL_UNDEF(out);
     return FAILURE;
 }
 
-zend_result php_jobq_as_job_build(zend_class_entry *ce, zval *payload, zval *out, bool *misfit_out)
+zend_result php_jobq_as_job_build(zend_class_entry *ce, zval *payload, zval *out,
+                                  bool *mismatch_out)
 {
-    *misfit_out = false;
+    *mismatch_out = false;
     ZVAL_UNDEF(out);
     if (Z_TYPE_P(payload) > IS_NULL && Z_TYPE_P(payload) != IS_ARRAY) {
-        return misfit(misfit_out, "%s: a map of the constructor parameters of %s is needed", ce,
-                      "");
+        return throw_mismatch(mismatch_out,
+                              "%s: a map of the constructor parameters of %s is needed", ce, "");
     }
     HashTable *named = zend_new_array(8);
-    /* nothing pushed beside the name: no arguments */
+    /* A null payload means no arguments. */
     HashTable *given =
         Z_TYPE_P(payload) == IS_ARRAY ? Z_ARRVAL_P(payload) : (HashTable *)&zend_empty_array;
-    zend_result result = gather(ce, given, named, misfit_out);
+    zend_result result = collect_arguments(ce, given, named, mismatch_out);
     if (result == SUCCESS) {
-        result = construct(ce, named, out, misfit_out);
+        result = construct(ce, named, out, mismatch_out);
     }
     zend_array_destroy(named);
     return result;

@@ -5,7 +5,7 @@
 namespace JobQueue;
 
 /**
- * An integer as text, for those above PHP_INT_MAX.
+ * An integer represented as a string, for payload values above PHP_INT_MAX.
  *
  * @strict-properties
  */

@@ -5,7 +5,7 @@
 namespace JobQueue;
 
 /**
- * A string that travels as bytes, whatever it holds.
+ * Marks a payload string as binary data, even if it is valid UTF-8.
  *
  * @strict-properties
  */

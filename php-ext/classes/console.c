@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Console: the library's command line with PHP handlers behind `work`.
+ * Console: runs the library's command line, and implements its `work` command for PHP.
  */
 #include "php_jobqueue.h"
 
@@ -19,14 +19,14 @@ ZEND_METHOD(JobQueue_Console, __construct)
     ZEND_PARSE_PARAMETERS_NONE();
 }
 
-/* A usage error of the command line: one line on stderr, exit code 2 (rule J1). */
+/* Prints a usage error to stderr and returns its exit code. */
 static int usage(const char *fmt, const char *what)
 {
     char line[MAXPATHLEN + 256];
     int n = snprintf(line, sizeof(line), fmt, what);
     size_t length = n < 0 ? 0 : MIN((size_t)n, sizeof(line) - 1);
     if (write(STDERR_FILENO, line, length) < 0) {
-        return 2; /* nobody listens; the exit code says it */
+        return 2; /* the exit code still reports the error */
     }
     return 2;
 }
@@ -55,7 +55,7 @@ static zend_result include_file(const char *path, zval *result)
     return EG(exception) ? FAILURE : SUCCESS;
 }
 
-/* Negative: thrown. */
+/* Returns 0, a positive exit code, or -1 after throwing. */
 static int load_worker(const char *source, zval *out)
 {
     char path[MAXPATHLEN];
@@ -84,32 +84,32 @@ static int load_worker(const char *source, zval *out)
 
 /* ---- work ------------------------------------------------------------------------------------ */
 
-/* What was known of the store before the application was loaded. */
+/* The state of the store before the application was loaded. */
 typedef struct {
-    const char *named;  /* by the command line, NULL: by nobody */
-    zend_string *shown; /* DSN without its password, NULL: not known */
-    int64_t generation; /* -1: not known */
-} store_before;
+    const char *requested_dsn; /* DSN from the command line, or NULL */
+    zend_string *masked_dsn;   /* DSN without its password, NULL: not known */
+    int64_t generation;        /* -1: not known */
+} store_snapshot;
 
-/* The number of restarts is read before the code that they are about (rule L2). Nothing is made
- * here, and a store that cannot be asked is the worker's business. */
-static void ask_before(jobq_queue *queue, store_before *before)
+/* Reads the restart generation before the application loads, so that a restart requested during
+ * loading is not missed. Connection errors are left for the worker to handle. */
+static void read_generation(jobq_queue *queue, store_snapshot *before)
 {
-    const char *shown = jobq_queue_dsn(queue);
-    before->shown = zend_string_init(shown, strlen(shown), 0);
+    const char *masked_dsn = jobq_queue_dsn(queue);
+    before->masked_dsn = zend_string_init(masked_dsn, strlen(masked_dsn), 0);
     before->generation = jobq_queue_generation(queue);
     if (before->generation < 0) {
         before->generation = -1;
     }
 }
 
-/* With "work CONNECTION" `new Queue()` in the file means that connection. Negative: the library's
- * error. */
-static int look_before(const char *dsn, store_before *before)
+/* Also makes the DSN of "work CONNECTION" the default for `new Queue()` in the bootstrap file.
+ * Returns 0 or a negative library error code. */
+static int snapshot_store(const char *dsn, store_snapshot *before)
 {
     jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_CONNECTION, JOBQ_STYLE_CAMEL);
     jobq_queue *queue = NULL;
-    *before = (store_before){.named = dsn, .generation = -1};
+    *before = (store_snapshot){.requested_dsn = dsn, .generation = -1};
     int rc = conf ? jobq_conf_set(conf, "migrate", ZEND_STRL("false")) : JOBQ_ENOMEM;
     rc = rc < 0 ? rc : jobq_queue_new(dsn, conf, &queue);
     jobq_conf_free(conf);
@@ -117,7 +117,7 @@ static int look_before(const char *dsn, store_before *before)
         return rc;
     }
     if (queue) {
-        ask_before(queue, before);
+        read_generation(queue, before);
         jobq_queue_free(queue);
     }
     if (dsn) {
@@ -126,14 +126,15 @@ static int look_before(const char *dsn, store_before *before)
     return 0;
 }
 
-/* 0, or an exit code: the file uses another store than the command line says. */
-static int compare_after(php_jobq_worker *worker, const store_before *before)
+/* Returns 0, or an exit code if the bootstrap file and command line name different stores. */
+static int check_same_store(php_jobq_worker *worker, const store_snapshot *before)
 {
     jobq_queue *queue = php_jobq_queue_from(Z_OBJ(worker->queue))->queue;
-    bool same = before->shown && strcmp(jobq_queue_dsn(queue), ZSTR_VAL(before->shown)) == 0;
+    bool same =
+        before->masked_dsn && strcmp(jobq_queue_dsn(queue), ZSTR_VAL(before->masked_dsn)) == 0;
     if (same && before->generation >= 0) {
         jobq_worker_set_generation(worker->worker, before->generation);
-    } else if (!same && before->named) {
+    } else if (!same && before->requested_dsn) {
         return usage("error: work CONNECTION: the worker of --bootstrap has a connection of its "
                      "own, %s\n",
                      jobq_queue_dsn(queue));
@@ -141,42 +142,42 @@ static int compare_after(php_jobq_worker *worker, const store_before *before)
     return 0;
 }
 
-static int run_worker(zval *object, const char *const *queues, size_t count, const jobq_conf *over,
-                      const store_before *before)
+static int run_worker(zval *object, const char *const *queues, size_t count,
+                      const jobq_conf *overrides, const store_snapshot *before)
 {
     zval output;
     ZVAL_UNDEF(&output);
     php_jobq_worker *worker = php_jobq_worker_get(object);
-    int code = worker && before ? compare_after(worker, before) : 0;
+    int code = worker && before ? check_same_store(worker, before) : 0;
     if (!worker || code != 0) {
         return worker ? code : -1;
     }
-    return php_jobq_run(worker, queues, count, over, &output);
+    return php_jobq_run(worker, queues, count, overrides, &output);
 }
 
 static int work(void *payload, const char *source, const char *dsn, const char *const *queues,
-                size_t count, const jobq_conf *over)
+                size_t count, const jobq_conf *overrides)
 {
     zval *ready = payload, made;
-    store_before before;
+    store_snapshot before;
     if (ready) {
         if (dsn) { /* for queues that handlers create */
             setenv("JOBQUEUE_DSN", dsn, 1);
         }
         php_jobq_reload_report();
-        int code = run_worker(ready, queues, count, over, NULL);
+        int code = run_worker(ready, queues, count, overrides, NULL);
         return code < 0 ? JOBQ_ECALLBACK : code;
     }
     ZVAL_UNDEF(&made);
-    int code = look_before(dsn, &before);
+    int code = snapshot_store(dsn, &before);
     if (code < 0) {
         return code;
     }
     code = load_worker(source, &made);
-    code = code ? code : run_worker(&made, queues, count, over, &before);
+    code = code ? code : run_worker(&made, queues, count, overrides, &before);
     zval_ptr_dtor(&made);
-    if (before.shown) {
-        zend_string_release(before.shown);
+    if (before.masked_dsn) {
+        zend_string_release(before.masked_dsn);
     }
     return code < 0 ? JOBQ_ECALLBACK : code;
 }
@@ -203,7 +204,7 @@ static char **make_argv(HashTable *list, int *argc_out)
     return argv;
 }
 
-/* What usage texts call the program: php -r and a script on standard input have no name to give. */
+/* Returns the name for usage messages. `php -r` and scripts on standard input have no file name. */
 static const char *program_name(int argc, char *const *argv)
 {
     static const char *const nameless[] = {"", "-", "Standard input code", "Command line code"};

@@ -13,7 +13,7 @@ final class Console
      * Runs one command of the jobqueue console (work, push, stats ...) and returns its exit code.
      *
      * @phpstan-param list<string> $argv
-     * @param Worker|null $worker what `work` runs; without one it needs --bootstrap
+     * @param Worker|null $worker the worker for the `work` command; if null, that command needs --bootstrap
      */
     public static function run(#[\SensitiveParameter] array $argv, ?Worker $worker = null): int {}
 }

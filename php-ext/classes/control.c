@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Queue::pause, resume, restartWorkers, cancel and clear (rules L1 to L3), and prune.
+ * Queue::pause(), resume(), restartWorkers(), cancel(), clear() and prune().
  */
 #include "php_jobqueue.h"
 
@@ -8,7 +8,7 @@
 
 /* ---- pause, resume, restart ------------------------------------------------------------------ */
 
-static void return_nothing(int64_t rc)
+static void throw_on_error(int64_t rc)
 {
     if (rc < 0) {
         php_jobq_throw_last();
@@ -29,7 +29,7 @@ ZEND_METHOD(JobQueue_Queue, pause)
     if (!queue || php_jobq_seconds(ttl, "ttl", &ttl_ms) == FAILURE) {
         RETURN_THROWS();
     }
-    return_nothing(jobq_queue_pause(queue->queue, name ? ZSTR_VAL(name) : NULL,
+    throw_on_error(jobq_queue_pause(queue->queue, name ? ZSTR_VAL(name) : NULL,
                                     name ? ZSTR_LEN(name) : 0, ttl_ms));
 }
 
@@ -44,7 +44,7 @@ ZEND_METHOD(JobQueue_Queue, resume)
     if (!queue) {
         RETURN_THROWS();
     }
-    return_nothing(
+    throw_on_error(
         jobq_queue_resume(queue->queue, name ? ZSTR_VAL(name) : NULL, name ? ZSTR_LEN(name) : 0));
 }
 
@@ -55,7 +55,7 @@ ZEND_METHOD(JobQueue_Queue, restartWorkers)
     if (!queue) {
         RETURN_THROWS();
     }
-    return_nothing(jobq_queue_restart_workers(queue->queue));
+    throw_on_error(jobq_queue_restart_workers(queue->queue));
 }
 
 /* ---- cancel, clear, prune -------------------------------------------------------------------- */
@@ -77,7 +77,7 @@ ZEND_METHOD(JobQueue_Queue, cancel)
     if (rc == JOBQ_ENOTFOUND) {
         RETURN_FALSE;
     }
-    return_nothing(rc);
+    throw_on_error(rc);
     RETURN_TRUE;
 }
 
@@ -92,11 +92,11 @@ ZEND_METHOD(JobQueue_Queue, clear)
         RETURN_THROWS();
     }
     int64_t cleared = jobq_queue_clear(queue->queue, ZSTR_VAL(name), ZSTR_LEN(name), NULL, NULL);
-    return_nothing(cleared);
+    throw_on_error(cleared);
     RETURN_LONG((zend_long)cleared);
 }
 
-/* Without olderThan no dead job is old enough. */
+/* Dead jobs are deleted by age only if olderThan is given. */
 ZEND_METHOD(JobQueue_Queue, prune)
 {
     bool dry_run = false, no_age = true;
@@ -113,6 +113,6 @@ ZEND_METHOD(JobQueue_Queue, prune)
         RETURN_THROWS();
     }
     int64_t pruned = jobq_queue_prune(queue->queue, no_age ? NULL : &filter, dry_run, NULL, NULL);
-    return_nothing(pruned);
+    throw_on_error(pruned);
     RETURN_LONG((zend_long)pruned);
 }

@@ -1,21 +1,21 @@
 /* SPDX-License-Identifier: MIT
  *
- * Queue::jobs and dead, which list, and retry, forget and flush, which mend dead jobs (rule F4).
+ * Queue methods that list jobs (jobs, dead) and retry or delete dead jobs (retry, forget, flush).
  */
 #include "php_jobqueue.h"
 
 /* ---- lists ----------------------------------------------------------------------------------- */
 
-/* One list of the store, to be read page by page. */
+/* Selects the jobs to list. */
 typedef struct {
     php_jobq_queue *queue;
-    const char *name; /* NULL: dead jobs by filter */
+    const char *name; /* queue name, or NULL to list dead jobs by `filter` */
     size_t name_n;
     jobq_state state;
     jobq_filter filter;
-} source;
+} list_query;
 
-static void return_page(const source *s, zend_long limit, const char *after, zval *return_value)
+static void return_page(const list_query *s, zend_long limit, const char *after, zval *return_value)
 {
     jobq_queue *queue = s->queue->queue;
     jobq_list *list = NULL;
@@ -42,7 +42,7 @@ ZEND_METHOD(JobQueue_Queue, jobs)
     zend_long limit = 50;
     char *after = NULL;
     size_t after_n;
-    source s = {0};
+    list_query s = {0};
     ZEND_PARSE_PARAMETERS_START(2, 4)
         Z_PARAM_STR(name)
         Z_PARAM_OBJECT_OF_CLASS(state_object, php_jobq_ce_state)
@@ -88,7 +88,7 @@ ZEND_METHOD(JobQueue_Queue, dead)
     size_t queue_n, name_n, reason_n, after_n;
     zend_long limit = 50;
     char *after = NULL;
-    source s = {0};
+    list_query s = {0};
     ZEND_PARSE_PARAMETERS_START(0, 6)
         Z_PARAM_OPTIONAL
         Z_PARAM_PATH_OR_NULL(a.queue, queue_n)
@@ -129,9 +129,9 @@ static zend_result read_ids(HashTable *list, const char **ids)
     return SUCCESS;
 }
 
-/* The known ones are done by now; the others are named (rules B6, F4). */
-static void throw_left_over(php_jobq_queue *queue, const char *const *ids, size_t n,
-                            const int *results)
+/* Throws if some ids could not be processed. The others have already been processed. */
+static void throw_partial_error(php_jobq_queue *queue, const char *const *ids, size_t n,
+                                const int *results)
 {
     zval list;
     int why = jobq_queue_left_over(queue->queue, ids, n, results);
@@ -152,33 +152,33 @@ static void throw_left_over(php_jobq_queue *queue, const char *const *ids, size_
     zval_ptr_dtor(&list);
 }
 
-static void mend_ids(php_jobq_queue *queue, int what, HashTable *list, bool dry_run,
-                     zval *return_value)
+static void apply_to_ids(php_jobq_queue *queue, int action, HashTable *list, bool dry_run,
+                         zval *return_value)
 {
     size_t n = zend_hash_num_elements(list);
     const char **ids = safe_emalloc(n, sizeof(*ids), 0);
     int *results = safe_emalloc(n, sizeof(*results), 0);
     if (read_ids(list, ids) == SUCCESS) {
-        int64_t done = jobq_queue_mend_ids(queue->queue, what, ids, n, dry_run, results);
+        int64_t done = jobq_queue_mend_ids(queue->queue, action, ids, n, dry_run, results);
         if (done < 0) {
             php_jobq_throw_last();
         } else {
             RETVAL_LONG((zend_long)done);
-            throw_left_over(queue, ids, n, results);
+            throw_partial_error(queue, ids, n, results);
         }
     }
     efree(ids);
     efree(results);
 }
 
-static void mend_filtered(php_jobq_queue *queue, int what, const filter_arguments *a, bool dry_run,
-                          zval *return_value)
+static void apply_to_filter(php_jobq_queue *queue, int action, const filter_arguments *a,
+                            bool dry_run, zval *return_value)
 {
     jobq_filter filter;
     if (make_filter(a, &filter) == FAILURE) {
         return;
     }
-    int64_t done = jobq_queue_mend(queue->queue, what, &filter, dry_run, NULL, NULL, NULL);
+    int64_t done = jobq_queue_mend(queue->queue, action, &filter, dry_run, NULL, NULL, NULL);
     if (done < 0) {
         php_jobq_throw_last();
         return;
@@ -186,7 +186,7 @@ static void mend_filtered(php_jobq_queue *queue, int what, const filter_argument
     RETVAL_LONG((zend_long)done);
 }
 
-static void mend(INTERNAL_FUNCTION_PARAMETERS, int what, bool all)
+static void apply_dead_action(INTERNAL_FUNCTION_PARAMETERS, int action, bool all)
 {
     filter_arguments a = {.no_age = true};
     size_t queue_n, name_n, reason_n;
@@ -219,25 +219,25 @@ static void mend(INTERNAL_FUNCTION_PARAMETERS, int what, bool all)
     if (jobq_selection_check(by_id, by_id ? zend_hash_num_elements(list) : 0, filtered) < 0) {
         php_jobq_throw_last();
     } else if (by_id) {
-        mend_ids(queue, what, list, dry_run, return_value);
+        apply_to_ids(queue, action, list, dry_run, return_value);
     } else {
-        mend_filtered(queue, what, &a, dry_run, return_value);
+        apply_to_filter(queue, action, &a, dry_run, return_value);
     }
     zval_ptr_dtor(&single);
 }
 
 ZEND_METHOD(JobQueue_Queue, retry)
 {
-    mend(INTERNAL_FUNCTION_PARAM_PASSTHRU, JOBQ_DEAD_RETRY, false);
+    apply_dead_action(INTERNAL_FUNCTION_PARAM_PASSTHRU, JOBQ_DEAD_RETRY, false);
 }
 
 ZEND_METHOD(JobQueue_Queue, forget)
 {
-    mend(INTERNAL_FUNCTION_PARAM_PASSTHRU, JOBQ_DEAD_FORGET, false);
+    apply_dead_action(INTERNAL_FUNCTION_PARAM_PASSTHRU, JOBQ_DEAD_FORGET, false);
 }
 
-/* All that the filter lets through; without one, all. */
+/* Unlike forget(), selects all dead jobs by default. */
 ZEND_METHOD(JobQueue_Queue, flush)
 {
-    mend(INTERNAL_FUNCTION_PARAM_PASSTHRU, JOBQ_DEAD_FORGET, true);
+    apply_dead_action(INTERNAL_FUNCTION_PARAM_PASSTHRU, JOBQ_DEAD_FORGET, true);
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Event: what a listener gets.
+ * Event: the argument passed to listeners.
  */
 #include "php_jobqueue.h"
 

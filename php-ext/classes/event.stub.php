@@ -5,7 +5,8 @@
 namespace JobQueue;
 
 /**
- * What a listener gets. job is set for events of a job, data holds what the event adds (doc/behaviour.md, M1).
+ * The argument passed to listeners. $job is set for job events, and $data holds event-specific
+ * values. The events are listed in doc/behaviour.md.
  *
  * @strict-properties
  * @not-serializable

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The exception classes. Which error becomes which: error.c.
+ * The exception classes. error.c maps library errors to them.
  */
 #include "php_jobqueue.h"
 

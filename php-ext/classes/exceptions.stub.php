@@ -8,18 +8,20 @@ interface ExceptionInterface extends \Throwable
 {
 }
 
-/** For the application's own exceptions: thrown from a handler, the job is dead at once. */
+/**
+ * Implement this on an exception to make the job dead, without retries, when a handler throws it.
+ */
 interface NotRetryable
 {
 }
 
 class QueueException extends \RuntimeException implements ExceptionInterface
 {
-    /** Stable word for programs. */
+    /** A stable, machine-readable error code. */
     public string $errorCode = "queue";
     protected bool $retryable = false;
 
-    /** May the same call succeed later? */
+    /** Returns whether the same call may succeed later. */
     public function isRetryable(): bool {}
 }
 
@@ -37,14 +39,14 @@ final class DuplicateJob extends QueueException
     public string $id = "";
 }
 
-/** The queue holds as many jobs as its capacity allows. */
+/** The queue has reached its capacity. */
 final class QueueFull extends QueueException
 {
     public string $queue = "";
     public int $capacity = 0;
 }
 
-/** The guard of the push was not true; nothing was stored. */
+/** The guard condition of a push was not met, so the job was not stored. */
 final class GuardRefused extends QueueException
 {
 }
@@ -57,7 +59,7 @@ final class JobDead extends QueueException
     public ?JobInfo $info = null;
 }
 
-/** The job had not ended when the time of Queue::wait() was over. */
+/** Queue::wait() timed out before the job finished. */
 final class WaitTimeout extends QueueException
 {
     public string $id = "";
@@ -86,10 +88,10 @@ final class StopException extends QueueException
 {
 }
 
-/** What is kept of a dead job's last error, as its failed hook gets it: never thrown. */
+/** The last stored error of a dead job. It is passed to the failure hook and is never thrown. */
 final class RecordedException extends QueueException
 {
-    /** Class of what was thrown; null: nothing was (a crash, a time limit that had to be enforced). */
+    /** The original exception class, or null if the process crashed or was killed. */
     public readonly ?string $className;
     /** "file:line" */
     public readonly ?string $place;

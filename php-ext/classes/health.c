@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Queue::workers and doctor (rules N4, N5): who works on the store, and what is wrong with it.
+ * Queue::workers() and doctor().
  */
 #include "php_jobqueue.h"
 
@@ -88,7 +88,7 @@ ZEND_METHOD(JobQueue_Queue, workers)
 
 typedef struct {
     zval *list;
-    bool broken; /* the memory ended */
+    bool bailed_out; /* a fatal error occurred, such as running out of memory */
 } findings;
 
 static void add_finding(zval *list, const jobq_finding *finding)
@@ -107,7 +107,7 @@ static void add_finding(zval *list, const jobq_finding *finding)
 static void take_finding(void *payload, const jobq_finding *finding)
 {
     findings *f = payload;
-    if (f->broken) {
+    if (f->bailed_out) {
         return;
     }
     zend_try
@@ -116,7 +116,7 @@ static void take_finding(void *payload, const jobq_finding *finding)
     }
     zend_catch
     {
-        f->broken = true;
+        f->bailed_out = true;
     }
     zend_end_try();
 }
@@ -136,11 +136,11 @@ ZEND_METHOD(JobQueue_Queue, doctor)
     }
     array_init(return_value);
     int64_t problems = jobq_queue_doctor(queue->queue, take_finding, &f);
-    audit = audit && problems >= 0 && !f.broken;
+    audit = audit && problems >= 0 && !f.bailed_out;
     if (audit) {
         problems = jobq_queue_audit(queue->queue, take_finding, NULL, &f);
     }
-    if (f.broken) {
+    if (f.bailed_out) {
         zend_bailout();
     }
     if (problems < 0 && (audit || zend_hash_num_elements(Z_ARRVAL_P(return_value)) == 0)) {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Job: what the handler gets, or Queue::reserve() gives out. In a handler release, fail and delete
- * only note what shall become of the job (rule D3); after reserve they act at once.
+ * Job: passed to handlers and returned by Queue::reserve(). In a handler, release(), fail() and
+ * delete() only record the outcome. After reserve() they settle the job immediately.
  */
 #include "php_jobqueue.h"
 
@@ -10,7 +10,7 @@
 zend_class_entry *php_jobq_ce_job;
 static zend_object_handlers handlers;
 
-/* The declared properties in the order of the stub; the numbers stand together. */
+/* Property indexes, in the order of the stub. The integer properties must be contiguous. */
 enum {
     P_ID,
     P_NAME,
@@ -120,7 +120,7 @@ ZEND_METHOD(JobQueue_Job, __construct)
     ZEND_PARSE_PARAMETERS_NONE();
 }
 
-/* ---- ending it ------------------------------------------------------------------------------- */
+/* ---- settling -------------------------------------------------------------------------------- */
 
 static php_jobq_job *this_job(zval *self)
 {
@@ -132,8 +132,8 @@ static php_jobq_job *this_job(zval *self)
     return job;
 }
 
-/* The first of release, fail, delete (done, retry) wins. */
-static php_jobq_job *undecided(zval *self, const char *method)
+/* Returns the job if its outcome can still be set. Otherwise throws and returns NULL. */
+static php_jobq_job *require_undecided(zval *self, const char *method)
 {
     php_jobq_job *job = this_job(self);
     if (!job) {
@@ -155,18 +155,18 @@ static php_jobq_job *undecided(zval *self, const char *method)
     return job;
 }
 
-static void decide(php_jobq_job *job, jobq_ending ending, int64_t delay_ms)
+static void set_outcome(php_jobq_job *job, jobq_ending outcome, int64_t delay_ms)
 {
-    if (job->kind == PHP_JOBQ_RESERVED && jobq_job_settle(job->job, ending, delay_ms) < 0) {
+    if (job->kind == PHP_JOBQ_RESERVED && jobq_job_settle(job->job, outcome, delay_ms) < 0) {
         job->lost = jobq_error_code(jobq_error_last()) == JOBQ_ELEASE;
         php_jobq_throw_last();
         return;
     }
     if (job->kind == PHP_JOBQ_HANDLER) {
-        jobq_job_record_outcome(job->job, ending, delay_ms);
+        jobq_job_record_outcome(job->job, outcome, delay_ms);
     }
     job->decided = true;
-    job->decision = ending;
+    job->decision = outcome;
     job->delay_ms = delay_ms;
 }
 
@@ -181,9 +181,9 @@ ZEND_METHOD(JobQueue_Job, release)
     if (php_jobq_seconds(delay, "delay", &ms) == FAILURE) {
         RETURN_THROWS();
     }
-    php_jobq_job *job = undecided(ZEND_THIS, "release");
+    php_jobq_job *job = require_undecided(ZEND_THIS, "release");
     if (job) {
-        decide(job, JOBQ_ENDED_RELEASED, ms);
+        set_outcome(job, JOBQ_ENDED_RELEASED, ms);
     }
 }
 
@@ -194,30 +194,30 @@ ZEND_METHOD(JobQueue_Job, fail)
     ZEND_PARSE_PARAMETERS_START(1, 1)
         Z_PARAM_OBJ_OF_CLASS_OR_STR(exception, zend_ce_throwable, reason)
     ZEND_PARSE_PARAMETERS_END();
-    php_jobq_job *job = undecided(ZEND_THIS, "fail");
+    php_jobq_job *job = require_undecided(ZEND_THIS, "fail");
     if (!job) {
         RETURN_THROWS();
     }
     if (exception) {
-        php_jobq_fault_set(job->job, exception);
+        php_jobq_record_exception(job->job, exception);
     } else {
-        php_jobq_fault_text(job->job, NULL, ZSTR_VAL(reason), ZSTR_LEN(reason));
+        php_jobq_record_error(job->job, NULL, ZSTR_VAL(reason), ZSTR_LEN(reason));
     }
-    decide(job, JOBQ_ENDED_FAILED_BY_HANDLER, -1);
+    set_outcome(job, JOBQ_ENDED_FAILED_BY_HANDLER, -1);
 }
 
 ZEND_METHOD(JobQueue_Job, delete)
 {
     ZEND_PARSE_PARAMETERS_NONE();
-    php_jobq_job *job = undecided(ZEND_THIS, "delete");
+    php_jobq_job *job = require_undecided(ZEND_THIS, "delete");
     if (job) {
-        decide(job, JOBQ_ENDED_DONE, -1);
+        set_outcome(job, JOBQ_ENDED_DONE, -1);
     }
 }
 
-static php_jobq_job *reserved_only(zval *self, const char *method)
+static php_jobq_job *require_reserved(zval *self, const char *method)
 {
-    php_jobq_job *job = undecided(self, method);
+    php_jobq_job *job = require_undecided(self, method);
     if (job && job->kind != PHP_JOBQ_RESERVED) {
         php_jobq_throw_logic("%s() is for jobs of Queue::reserve(); a handler returns, throws, or "
                              "calls release(), fail() or delete()",
@@ -234,9 +234,9 @@ ZEND_METHOD(JobQueue_Job, done)
         Z_PARAM_OPTIONAL
         Z_PARAM_ZVAL(result)
     ZEND_PARSE_PARAMETERS_END();
-    php_jobq_job *job = reserved_only(ZEND_THIS, "done");
+    php_jobq_job *job = require_reserved(ZEND_THIS, "done");
     if (job && (!result || php_jobq_result_set(job->job, result) == SUCCESS)) {
-        decide(job, JOBQ_ENDED_DONE, -1);
+        set_outcome(job, JOBQ_ENDED_DONE, -1);
     }
 }
 
@@ -254,14 +254,14 @@ ZEND_METHOD(JobQueue_Job, retry)
     if (!no_delay && php_jobq_seconds(delay, "delay", &ms) == FAILURE) {
         RETURN_THROWS();
     }
-    php_jobq_job *job = reserved_only(ZEND_THIS, "retry");
+    php_jobq_job *job = require_reserved(ZEND_THIS, "retry");
     if (!job) {
         RETURN_THROWS();
     }
     if (error) {
-        php_jobq_fault_set(job->job, Z_OBJ_P(error));
+        php_jobq_record_exception(job->job, Z_OBJ_P(error));
     }
-    decide(job, JOBQ_ENDED_FAILED, no_delay ? -1 : ms);
+    set_outcome(job, JOBQ_ENDED_FAILED, no_delay ? -1 : ms);
 }
 
 /* ---- while it runs --------------------------------------------------------------------------- */
@@ -373,10 +373,10 @@ ZEND_METHOD(JobQueue_Job, remaining)
     }
 }
 
-/* ---- its work in the store (rules N7, O1, O2) ------------------------------------------------ */
+/* ---- progress and statements ----------------------------------------------------------------- */
 
-/* For what needs the hand-out: a job that is decided or of an event cannot. */
-static php_jobq_job *held(zval *self, const char *method)
+/* Returns NULL after throwing if the job has ended or is the read-only job of an event. */
+static php_jobq_job *require_active(zval *self, const char *method)
 {
     php_jobq_job *job = this_job(self);
     if (job && job->kind == PHP_JOBQ_EVENT) {
@@ -409,7 +409,7 @@ ZEND_METHOD(JobQueue_Job, progress)
         Z_PARAM_OPTIONAL
         Z_PARAM_STR_OR_NULL(note)
     ZEND_PARSE_PARAMETERS_END();
-    php_jobq_job *job = held(ZEND_THIS, "progress");
+    php_jobq_job *job = require_active(ZEND_THIS, "progress");
     if (job && jobq_job_progress(job->job, percent, note ? ZSTR_VAL(note) : NULL,
                                  note ? ZSTR_LEN(note) : 0) < 0) {
         php_jobq_throw_last();
@@ -424,7 +424,7 @@ ZEND_METHOD(JobQueue_Job, effect)
     ZEND_PARSE_PARAMETERS_START(1, 1)
         Z_PARAM_ARRAY(array)
     ZEND_PARSE_PARAMETERS_END();
-    php_jobq_job *job = held(ZEND_THIS, "effect");
+    php_jobq_job *job = require_active(ZEND_THIS, "effect");
     if (!job || php_jobq_statement_read("effect", false, array, &statement) == FAILURE) {
         RETURN_THROWS();
     }
@@ -448,7 +448,7 @@ ZEND_METHOD(JobQueue_Job, doneStatement)
         Z_PARAM_STR(word)
         Z_PARAM_ZVAL_OR_NULL(result)
     ZEND_PARSE_PARAMETERS_END();
-    php_jobq_job *job = held(ZEND_THIS, "doneStatement");
+    php_jobq_job *job = require_active(ZEND_THIS, "doneStatement");
     if (!job || (word && php_jobq_placeholders(word, &placeholders) == FAILURE)) {
         RETURN_THROWS();
     }

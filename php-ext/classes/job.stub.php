@@ -5,8 +5,11 @@
 namespace JobQueue;
 
 /**
- * A job in hand: given to the handler, or by Queue::reserve(). In a handler release, fail and delete take effect when it has
- * ended; after reserve at once. The first of them wins, a second is a \LogicException.
+ * A reserved job, passed to a handler or returned by Queue::reserve().
+ *
+ * In a handler, release(), fail() and delete() take effect when the handler ends. After
+ * Queue::reserve() they take effect immediately. Only one of them may be called; a second call
+ * throws \LogicException.
  *
  * @strict-properties
  * @not-serializable
@@ -18,7 +21,7 @@ final class Job
     public readonly string $name;
     public readonly string $queue;
     public readonly int $version;
-    /** Failures and crashes so far, and this one. */
+    /** The number of this attempt: failures + crashes + 1. */
     public readonly int $attempt;
     public readonly int $failures;
     public readonly int $crashes;
@@ -34,18 +37,18 @@ final class Job
 
     private function __construct() {}
 
-    /** Back on the queue after so many seconds; costs no try. */
+    /** Returns the job to the queue after $delay seconds without using up a try. */
     public function release(int|float $delay = 0): void {}
 
-    /** Dead at once, with that reason as its last error. */
+    /** Marks the job as dead without retrying it, and stores $reason as its last error. */
     public function fail(string|\Throwable $reason): void {}
 
-    /** Done, whatever the handler does from now on. */
+    /** Marks the job as done, even if the handler throws afterwards. */
     public function delete(): void {}
 
     /**
-     * Runs when the handler has ended, however it did, in reverse order and before the job is settled. One that throws makes the
-     * attempt a failure.
+     * Registers a cleanup that runs after the handler returns or throws, before the outcome is
+     * stored. Cleanups run in reverse order. If one throws, the attempt fails.
      *
      * @phpstan-param callable(): mixed $cleanup
      */
@@ -63,20 +66,21 @@ final class Job
     public function onInterrupt(callable $callback): void {}
 
     /**
-     * Inline and after Queue::reserve: the lease begins anew. In a pool, where the worker renews it: only a check.
+     * Renews the lease of a job that runs inline or came from Queue::reserve(). A pool renews
+     * leases automatically, so there this method only checks the lease.
      *
      * @throws LeaseLost
      */
     public function extend(): void {}
 
-    /** Nobody waits for it any more: its lease is lost or it was cancelled. */
+    /** Returns whether the job was cancelled or its lease was lost. */
     public function isCancelled(): bool {}
 
-    /** The worker was asked to stop. */
+    /** Returns whether the worker was asked to stop. */
     public function isStopping(): bool {}
 
     /**
-     * Throws what there is to be thrown: for handlers that want to end early.
+     * Throws if the job should not continue. Call it where a long handler can safely stop.
      *
      * @throws LeaseLost
      * @throws TimeoutException
@@ -87,14 +91,14 @@ final class Job
     /** Seconds since the first enqueue, by the store's clock. */
     public function age(): float {}
 
-    /** Seconds until its time limit; null: it has none. */
+    /** Returns the seconds until the timeout, or null if the job has no timeout. */
     public function remaining(): ?float {}
 
-    /** SHA-256 of name, version and body in hexadecimal: equal for equal work, whatever the id. */
+    /** Returns the hexadecimal SHA-256 of the name, version and payload. The id is not included. */
     public function fingerprint(): string {}
 
     /**
-     * How far it is, for Queue::find() and those who look; told to the store about once a second.
+     * Reports progress, which Queue::find() returns. A worker stores it about once a second.
      *
      * @param int|float $percent 0 to 100
      * @param string|null $note at most 1024 bytes are kept
@@ -109,16 +113,17 @@ final class Job
      * @param array $statement [text, [parameter, ...]] with the store's own placeholders; a script finds them in ARGV
      * @phpstan-param array{0: string, 1?: list<int|float|string|bool|Bytes|BigInt|null>} $statement
      * @return mixed first column of the first row, else the number of rows changed
-     * @throws LeaseLost nothing was done
+     * @throws LeaseLost the statement was not executed
      */
     public function effect(array $statement): mixed {}
 
     /**
-     * The statement that ends the job, for a transaction of the caller's own (PostgreSQL, MariaDB, SQLite): it fails when the lease
-     * is lost. After the commit the handler returns as ever.
+     * Returns the SQL and parameters that complete this job inside your own transaction
+     * (PostgreSQL, MariaDB, SQLite). The statement fails if the lease was lost. After the commit,
+     * return from the handler as usual.
      *
      * @param string $placeholders "?" (PDO, mysqli, SQLite3) or "$" (pg_query_params)
-     * @param mixed $result kept when the job is tracked or kept; what the handler returns comes too late
+     * @param mixed $result stored if track or keepDone is set; the handler's return value is ignored
      * @throws PayloadException the result cannot be stored
      * @return array
      * @phpstan-return array{string, list<int|float|string|null>}
@@ -126,18 +131,19 @@ final class Job
     public function doneStatement(string $placeholders = "?", mixed $result = null): array {}
 
     /**
-     * After Queue::reserve: done.
+     * Completes a job obtained from Queue::reserve().
      *
-     * @param mixed $result kept when the job is tracked or kept
+     * @param mixed $result stored if track or keepDone is set
      * @throws LeaseLost
-     * @throws PayloadException the result cannot be kept; the job is as it was
+     * @throws PayloadException the result cannot be stored; the job stays reserved
      */
     public function done(mixed $result = null): void {}
 
     /**
-     * After Queue::reserve: a failure.
+     * Records a failed attempt of a job obtained from Queue::reserve(). The job is retried if it
+     * has tries left.
      *
-     * @param int|float|null $delay seconds; null: what the backoff says
+     * @param int|float|null $delay seconds; null uses the backoff
      * @throws LeaseLost
      */
     public function retry(int|float|null $delay = null, ?\Throwable $error = null): void {}

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * JobInfo: a job as it stands in the store, copied out once.
+ * JobInfo: a read-only snapshot of a stored job.
  */
 #include "php_jobqueue.h"
 
@@ -109,7 +109,7 @@ static void init_numbers(zend_object *object, const jobq_info *info)
     }
 }
 
-static void leave_payload(zend_object *object)
+static void omit_payload(zend_object *object)
 {
     zval payload, problem;
     ZVAL_NULL(&payload);
@@ -147,24 +147,24 @@ static void init_options(zend_object *object, const jobq_info *info)
 {
     zval list;
     const char *name, *value;
-    char spelled[64];
+    char camel_name[64];
     array_init(&list);
     for (size_t i = 0; jobq_info_option(info, i, &name, &value); i++) {
-        zend_long whole;
+        zend_long integer;
         double number;
         zval one;
-        zend_uchar type = is_numeric_string(value, strlen(value), &whole, &number, false);
+        zend_uchar type = is_numeric_string(value, strlen(value), &integer, &number, false);
         if (strcmp(value, "true") == 0) {
             ZVAL_TRUE(&one);
         } else if (type == IS_LONG) {
-            ZVAL_LONG(&one, whole);
+            ZVAL_LONG(&one, integer);
         } else if (type == IS_DOUBLE) {
             ZVAL_DOUBLE(&one, number);
         } else {
             ZVAL_STRING(&one, value);
         }
-        zend_hash_str_update(Z_ARRVAL(list), spelled,
-                             php_jobq_camel(name, spelled, sizeof(spelled)), &one);
+        zend_hash_str_update(Z_ARRVAL(list), camel_name,
+                             php_jobq_camel(name, camel_name, sizeof(camel_name)), &one);
     }
     php_jobq_init_property(object, P_OPTIONS, &list);
 }
@@ -239,22 +239,22 @@ static void init_result(zend_object *object, const jobq_info *info)
     zval result, problem;
     size_t n;
     int format;
-    const char *refusal = NULL;
-    const void *body = jobq_info_result(info, &n, &format, &refusal);
+    const char *result_error = NULL;
+    const void *body = jobq_info_result(info, &n, &format, &result_error);
     ZVAL_NULL(&result);
     if (body && php_jobq_decode(format, body, n, false, &result) < 0) {
         ZVAL_NULL(&result);
-        refusal = jobq_error_message(jobq_error_last());
+        result_error = jobq_error_message(jobq_error_last());
     }
     php_jobq_init_property(object, P_RESULT, &result);
     ZVAL_NULL(&problem);
-    if (refusal) {
-        ZVAL_STRING(&problem, refusal);
+    if (result_error) {
+        ZVAL_STRING(&problem, result_error);
     }
     php_jobq_init_property(object, P_RESULT_ERROR, &problem);
 }
 
-static void make(zval *out, const jobq_info *info, bool with_payload)
+static void make_info(zval *out, const jobq_info *info, bool with_payload)
 {
     object_init_ex(out, php_jobq_ce_job_info);
     zend_object *object = Z_OBJ_P(out);
@@ -266,7 +266,7 @@ static void make(zval *out, const jobq_info *info, bool with_payload)
     if (with_payload) {
         init_payload(object, info);
     } else {
-        leave_payload(object);
+        omit_payload(object);
     }
     php_jobq_context(&context, context_pair, info);
     php_jobq_init_property(object, P_CONTEXT, &context);
@@ -279,12 +279,12 @@ static void make(zval *out, const jobq_info *info, bool with_payload)
 
 void php_jobq_job_info_make(zval *out, const jobq_info *info)
 {
-    make(out, info, true);
+    make_info(out, info, true);
 }
 
-void php_jobq_job_info_make_bare(zval *out, const jobq_info *info)
+void php_jobq_job_info_make_without_payload(zval *out, const jobq_info *info)
 {
-    make(out, info, false);
+    make_info(out, info, false);
 }
 
 void php_jobq_register_job_info(void)

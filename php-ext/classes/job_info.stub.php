@@ -5,7 +5,7 @@
 namespace JobQueue;
 
 /**
- * A job as it stands in the store.
+ * A read-only snapshot of a stored job.
  *
  * @strict-properties
  * @not-serializable
@@ -44,9 +44,9 @@ final class JobInfo
     /** @var array{percent: float, note: ?string}|null */
     public readonly ?array $progress;
     public readonly mixed $result;
-    /** Why there is none though the job gave one. */
+    /** The reason why the job's result could not be stored or decoded. */
     public readonly ?string $resultError;
-    /** Done and dead jobs: when it is collected. */
+    /** The end of the retention period of a done or dead job. */
     public readonly ?\DateTimeImmutable $keptUntil;
     /** Set by Queue::jobs() and dead(). Pass it as $after to get the following jobs, also in a later request. */
     public readonly ?string $cursor;

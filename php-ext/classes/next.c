@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * What a middleware gets as $next: a Closure bound to a hidden object that knows the place in the
- * chain.
+ * A middleware's $next: a Closure bound to an internal object that holds the position in the chain.
  */
 #include "php_jobqueue.h"
 
@@ -15,7 +14,7 @@ static zend_object_handlers handlers;
 typedef struct {
     php_jobq_attempt *attempt;
     uint32_t position;
-    zval payload, job; /* job: to notice that the attempt is over */
+    zval payload, job; /* `job` detects calls after the attempt has ended */
     zend_object std;
 } next_object;
 

@@ -5,7 +5,7 @@
 namespace JobQueue;
 
 /**
- * What stands behind the $next of a middleware; never made by hand.
+ * The $next callable that the worker passes to a middleware.
  *
  * @internal
  * @strict-properties

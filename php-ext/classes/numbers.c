@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * BigInt and Bytes: values PHP has no type of its own for.
+ * BigInt and Bytes: payload types that have no native PHP equivalent.
  */
 #include "php_jobqueue.h"
 
@@ -89,7 +89,7 @@ ZEND_METHOD(JobQueue_Bytes, __toString)
     return_value_of(ZEND_THIS, return_value);
 }
 
-void php_jobq_register_numbers(void)
+void php_jobq_register_value_types(void)
 {
     php_jobq_ce_bigint = register_class_JobQueue_BigInt(zend_ce_stringable);
     php_jobq_ce_bytes = register_class_JobQueue_Bytes(zend_ce_stringable);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Queue::push: one message, reused from call to call.
+ * Queue::push() and pushStatement(). Each Queue reuses one message for all calls.
  */
 #include "php_jobqueue.h"
 
@@ -68,25 +68,26 @@ void php_jobq_fire_pushed(php_jobq_queue *queue, const jobq_message *m, zval *jo
         Z_TRY_ADDREF_P(job);
         add_assoc_zval(&data, "name", job);
     } else {
-        zval name = php_jobq_as_job_of(Z_OBJCE_P(job))->fields[PHP_JOBQ_AS_NAME]; /* was pushed */
+        /* cached by push */
+        zval name = php_jobq_as_job_of(Z_OBJCE_P(job))->fields[PHP_JOBQ_AS_NAME];
         Z_TRY_ADDREF(name);
         add_assoc_zval(&data, "name", &name);
     }
     int status = 0;
-    php_jobq_outcome outcome =
+    php_jobq_call_status call_status =
         php_jobq_fire(&queue->listeners, "job.pushed", NULL, to, strlen(to),
                       jobq_queue_connection(queue->queue), &data, false, &status);
     zval_ptr_dtor(&data);
-    if (outcome == PHP_JOBQ_FATAL) {
+    if (call_status == PHP_JOBQ_FATAL) {
         zend_bailout();
-    } else if (outcome == PHP_JOBQ_EXITED) {
+    } else if (call_status == PHP_JOBQ_EXITED) {
         EG(exit_status) = status;
         zend_throw_unwind_exit();
     }
 }
 
-/* The parameters behind the payload, in the order of the stub; context is none of the library's
- * options. */
+/* The parameters after $payload, in the order of the stub. $context is handled separately because
+ * it is not a library option. */
 static const char *const names[] = {"queue",   "delay",  "at",    "priority", "id",
                                     "version", "unique", "tries", "timeout",  "backoff"};
 enum {
@@ -162,8 +163,7 @@ static zend_result set_context(jobq_message *m, zval *arguments, uint32_t count)
     return php_jobq_message_context(m, Z_ARRVAL_P(context));
 }
 
-/* Options that are no parameters: their own set, because here names are spelled as PHP spells them.
- */
+/* Variadic options have camelCase names, so they are collected in a separate option set. */
 zend_result php_jobq_extras_begin(php_jobq_queue *queue)
 {
     if (queue->extras) {
@@ -250,8 +250,9 @@ static zend_result fill(php_jobq_queue *queue, zval *arguments, uint32_t count, 
                : SUCCESS;
 }
 
-/* The types are checked by hand: thirteen parameters of which most calls give two. NULL: thrown. */
-static php_jobq_queue *take_message(zend_execute_data *execute_data, HashTable *extra)
+/* Fills the queue's message, or returns NULL after throwing. The types are checked manually because
+ * most calls pass only two of the thirteen parameters. */
+static php_jobq_queue *parse_push_arguments(zend_execute_data *execute_data, HashTable *extra)
 {
     uint32_t count = ZEND_NUM_ARGS();
     if (count < 1 || count > PARAMETERS) {
@@ -274,7 +275,7 @@ static HashTable *extra_named(zend_execute_data *execute_data)
 
 ZEND_METHOD(JobQueue_Queue, push)
 {
-    php_jobq_queue *queue = take_message(execute_data, extra_named(execute_data));
+    php_jobq_queue *queue = parse_push_arguments(execute_data, extra_named(execute_data));
     if (!queue) {
         RETURN_THROWS();
     }
@@ -290,7 +291,7 @@ ZEND_METHOD(JobQueue_Queue, push)
     }
 }
 
-/* `placeholders` is no option of a push: it is taken out before they are judged. */
+/* Removes `placeholders` before validation, because it is not a push option. */
 static zend_result take_placeholders(HashTable *extra, int *out)
 {
     zval *value = extra ? zend_hash_str_find(extra, ZEND_STRL("placeholders")) : NULL;
@@ -308,7 +309,7 @@ static zend_result take_placeholders(HashTable *extra, int *out)
     return result;
 }
 
-/* Rule B8: nothing is sent; a rejected job is a row of the answer. */
+/* Does not push. If the job is rejected later, the statement reports that in its result row. */
 ZEND_METHOD(JobQueue_Queue, pushStatement)
 {
     HashTable *extra = extra_named(execute_data);
@@ -317,7 +318,7 @@ ZEND_METHOD(JobQueue_Queue, pushStatement)
     if (take_placeholders(extra, &placeholders) == FAILURE) {
         RETURN_THROWS();
     }
-    php_jobq_queue *queue = take_message(execute_data, extra);
+    php_jobq_queue *queue = parse_push_arguments(execute_data, extra);
     if (!queue) {
         RETURN_THROWS();
     }

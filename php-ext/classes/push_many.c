@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Queue::pushMany (rule B3): any iterable, in bounded chunks, each item judged singly. A
- * generator's exception comes up after the items before it are stored.
+ * Queue::pushMany(): pushes an iterable in chunks, with a separate result for each item. If a
+ * generator throws, the items that it has yielded are stored before the exception propagates.
  */
 #include "php_jobqueue.h"
 
@@ -10,8 +10,8 @@
 typedef struct {
     php_jobq_queue *queue;
     jobq_message **messages; /* made as needed, reused from chunk to chunk */
-    uint32_t made, used;
-    zval names[JOBQ_PUSH_CHUNK]; /* what messages[i] was made from, for listeners */
+    uint32_t allocated, used;
+    zval names[JOBQ_PUSH_CHUNK]; /* name or job object of messages[i], for listeners */
     struct {
         uint32_t message; /* index, when error is undefined */
         zval error;
@@ -38,7 +38,7 @@ static void add_result(bulk *b, zval *list, uint32_t i)
     add_next_index_zval(list, &value);
 }
 
-static void forget_chunk(bulk *b)
+static void reset_chunk(bulk *b)
 {
     for (uint32_t i = 0; i < b->count; i++) {
         zval_ptr_dtor(&b->items[i].error);
@@ -68,7 +68,7 @@ static void deliver(bulk *b)
             php_jobq_fire_pushed(b->queue, b->messages[i], &b->names[i]);
         }
     }
-    forget_chunk(b);
+    reset_chunk(b);
     if (b->on_chunk) {
         if (!EG(exception)) {
             php_jobq_call(b->on_chunk, 1, &fresh, NULL);
@@ -84,11 +84,11 @@ static void flush(bulk *b)
     }
     int rc = b->used ? jobq_queue_push_many(b->queue->queue, b->messages, b->used) : 0;
     if (rc == JOBQ_EINVAL && b->used == 1 && jobq_message_result(b->messages[0]) == rc) {
-        rc = 0; /* a mistake in the only one (a guard's SQL) is its result, as among many */
+        rc = 0; /* report the error as the item's result, as in a larger chunk */
     }
     if (rc < 0) {
         php_jobq_throw_last();
-        forget_chunk(b);
+        reset_chunk(b);
         return;
     }
     deliver(b);
@@ -129,7 +129,7 @@ static zend_result fill_item(php_jobq_queue *queue, jobq_message *m, zval *item)
     return php_jobq_message_fill(m, item, NULL);
 }
 
-/* What is no job at all is a mistake in the program, not of one item. */
+/* An item that is not a job is a programming error and fails the whole call. */
 static bool is_job(zval *item)
 {
     if (Z_TYPE_P(item) == IS_OBJECT) {
@@ -148,13 +148,13 @@ static bool is_job(zval *item)
 
 static jobq_message *next_message(bulk *b)
 {
-    if (b->used == b->made) {
+    if (b->used == b->allocated) {
         jobq_message *m = jobq_message_new();
         if (!m) {
             php_jobq_throw_last();
             return NULL;
         }
-        b->messages[b->made++] = m;
+        b->messages[b->allocated++] = m;
     }
     jobq_message_reset(b->messages[b->used]);
     return b->messages[b->used];
@@ -178,7 +178,7 @@ static void add_item(bulk *b, zval *item)
         zval *name = Z_TYPE_P(item) == IS_ARRAY ? zend_hash_index_find(Z_ARRVAL_P(item), 0) : item;
         ZVAL_COPY_DEREF(&b->names[b->used], name);
         if (jobq_writer_finish(jobq_message_payload(m), &body, &n) < 0) {
-            n = 1; /* an untouched writer: nil */
+            n = 1; /* no payload was written; nil takes one byte */
         }
         b->items[b->count].message = b->used++;
     }
@@ -189,7 +189,7 @@ static void add_item(bulk *b, zval *item)
     }
 }
 
-/* ---- all of them ----------------------------------------------------------------------------- */
+/* ---- iteration ------------------------------------------------------------------------------- */
 
 static int apply_item(zend_object_iterator *iterator, void *argument)
 {
@@ -230,8 +230,8 @@ static void finish(bulk *b, zval *out)
             EG(exception) = pending;
         }
     }
-    forget_chunk(b);
-    for (uint32_t i = 0; i < b->made; i++) {
+    reset_chunk(b);
+    for (uint32_t i = 0; i < b->allocated; i++) {
         jobq_message_free(b->messages[i]);
     }
     ZVAL_COPY_VALUE(out, &b->results);

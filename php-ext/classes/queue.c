@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Queue: the object, and what looks at a store or takes from it. Pushing: push.c, push_many.c; dead
- * jobs: dead.c.
+ * The Queue object and its methods for reserving and inspecting jobs. See push.c and push_many.c
+ * for pushing, and dead.c for dead jobs.
  */
 #include "php_jobqueue.h"
 
@@ -95,7 +95,7 @@ ZEND_METHOD(JobQueue_Queue, __construct)
     jobq_connection_cache_acquire(JQG(connections), queue->queue);
 }
 
-/* ---- taking ---------------------------------------------------------------------------------- */
+/* ---- reserving ------------------------------------------------------------------------------- */
 
 static zend_result decode_reserved(jobq_job *job, zval *payload)
 {
@@ -106,18 +106,18 @@ static zend_result decode_reserved(jobq_job *job, zval *payload)
     if (rc >= 0) {
         return SUCCESS;
     }
-    if (rc == JOBQ_ENOMEM) { /* not the body's fault: the lease gives it back, as after a crash */
+    if (rc == JOBQ_ENOMEM) { /* the job may be valid; it is rescued when its lease expires */
         if (!EG(exception)) {
             php_jobq_throw_last();
         }
         jobq_job_free(job);
         return FAILURE;
     }
-    /* kept byte for byte as a dead job (rule A7); the caller goes on with the next one */
+    /* Mark the job as dead with its payload intact. The caller then reserves the next job. */
     const char *text = jobq_error_message(jobq_error_last());
     char copy[1024];
     size_t length = (size_t)snprintf(copy, sizeof(copy), "%s", text);
-    php_jobq_fault_text(job, "JobQueue\\PayloadException", copy, MIN(length, sizeof(copy) - 1));
+    php_jobq_record_error(job, "JobQueue\\PayloadException", copy, MIN(length, sizeof(copy) - 1));
     jobq_job_settle(job, JOBQ_ENDED_UNDECODABLE, -1);
     jobq_job_free(job);
     return FAILURE;
@@ -169,7 +169,7 @@ ZEND_METHOD(JobQueue_Queue, reserve)
     php_jobq_names_free(&names);
 }
 
-/* ---- looking --------------------------------------------------------------------------------- */
+/* ---- inspecting ------------------------------------------------------------------------------ */
 
 static bool check_minutes(zend_long minutes)
 {
@@ -295,7 +295,7 @@ ZEND_METHOD(JobQueue_Queue, find)
     jobq_info_free(info);
 }
 
-/* Signal handlers and time limits of PHP's, which else run between two instructions. */
+/* Runs PHP's pending signal handlers and timeout, which the VM only checks between opcodes. */
 static void run_interrupts(zend_execute_data *execute_data)
 {
     if (!zend_atomic_bool_load_ex(&EG(vm_interrupt))) {
@@ -309,7 +309,7 @@ static void run_interrupts(zend_execute_data *execute_data)
     }
 }
 
-/* In steps, since a signal may come just before the wait begins. */
+/* Waits in short intervals, because a signal just before a wait would not interrupt it. */
 static int wait_for(php_jobq_queue *queue, zend_string *id, int64_t timeout_ms,
                     zend_execute_data *execute_data, jobq_info **info_out)
 {
@@ -332,17 +332,18 @@ static void return_result(const jobq_info *info, zval *return_value)
 {
     size_t n;
     int format;
-    const char *refusal = NULL;
-    const void *body = jobq_info_result(info, &n, &format, &refusal);
-    if (refusal) {
-        php_jobq_throw_payload(ZSTR_EMPTY_ALLOC(), "the result could not be kept: %s", refusal);
+    const char *result_error = NULL;
+    const void *body = jobq_info_result(info, &n, &format, &result_error);
+    if (result_error) {
+        php_jobq_throw_payload(ZSTR_EMPTY_ALLOC(), "the result could not be kept: %s",
+                               result_error);
     } else if (body && php_jobq_decode(format, body, n, false, return_value) < 0) {
         php_jobq_throw_last();
     }
 }
 
-/* The library knows only the last step of the wait. */
-static void name_whole_wait(const zend_string *id, double timeout)
+/* Reports the total timeout, because the library's message covers only the last interval. */
+static void set_wait_timeout_message(const zend_string *id, double timeout)
 {
     zend_string *message = zend_strpprintf_unchecked(0, "job \"%s\" had not ended after %.3H s",
                                                      ZSTR_VAL(id), timeout);
@@ -368,7 +369,7 @@ ZEND_METHOD(JobQueue_Queue, wait)
     if (rc < 0 && !EG(exception)) {
         php_jobq_throw_wait(rc, ZSTR_VAL(id), info);
         if (rc == JOBQ_EPENDING) {
-            name_whole_wait(id, timeout);
+            set_wait_timeout_message(id, timeout);
         }
     } else if (rc == 0) {
         return_result(info, return_value);
@@ -384,7 +385,7 @@ ZEND_METHOD(JobQueue_Queue, capacity)
         Z_PARAM_STR(name)
         Z_PARAM_ZVAL(capacity)
     ZEND_PARSE_PARAMETERS_END();
-    if (Z_TYPE_P(capacity) != IS_LONG) { /* 0.9 would be 0, which is no limit at all */
+    if (Z_TYPE_P(capacity) != IS_LONG) { /* coercion would turn 0.9 into 0 (unlimited) */
         php_jobq_throw_type("capacity must be of type int, %s given",
                             zend_zval_type_name(capacity));
         return;
@@ -396,7 +397,7 @@ ZEND_METHOD(JobQueue_Queue, capacity)
     }
 }
 
-/* ---- the rest -------------------------------------------------------------------------------- */
+/* ---- other methods --------------------------------------------------------------------------- */
 
 ZEND_METHOD(JobQueue_Queue, on)
 {

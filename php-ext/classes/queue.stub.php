@@ -5,12 +5,13 @@
 namespace JobQueue;
 
 /**
- * One store. Constructing it connects to nothing: the first call does, and creates or migrates the schema unless the option
- * migrate is false. After a fork the child may go on using it; it opens a connection of its own. Every method that asks the
- * store may throw ConnectionException; values of the wrong form are a \ValueError or \TypeError and nothing is sent.
+ * A client for a job store. It connects on first use, and then creates or migrates the schema
+ * unless the migrate option is false. A forked child can keep using the object and gets its own
+ * connection. Any method that accesses the store can throw ConnectionException. Invalid arguments
+ * throw \ValueError or \TypeError before anything is sent.
  *
- * The connection outlives the object and the request: the next Queue with the same DSN and options in this process (under ZTS,
- * this thread) reuses it. The option persistent: false turns this off.
+ * The connection outlives the object and the request: the next Queue with the same DSN and options
+ * in this process (under ZTS, this thread) reuses it. The option persistent: false turns this off.
  *
  * @strict-properties
  * @not-serializable
@@ -20,35 +21,36 @@ final class Queue
 {
     /**
      * @param string|null $dsn sqlite:FILE, redis://, rediss://, redis+unix://, redis-sentinel://, redis-cluster://,
-     *     postgresql://, mysql://, memory:, or a word that names $JOBQUEUE_DSN_WORD; null: $JOBQUEUE_DSN, else
+     *     postgresql://, mysql://, memory:, or a NAME to use $JOBQUEUE_DSN_NAME; defaults to $JOBQUEUE_DSN, then
      *     sqlite:jobqueue.db
      * @param array $options connection options by name (queue, prefix, schema, capacity, maxPayload, migrate, readTimeout ...);
-     *     they win over those of the DSN
+     *     they override those of the DSN
      * @phpstan-param array<string, mixed> $options
-     * @throws \ValueError unknown scheme or option; a driver that is not built in is named with its package
+     * @throws \ValueError unknown scheme or option, or the driver is not built in
      */
     public function __construct(#[\SensitiveParameter] ?string $dsn = null, array $options = []) {}
 
     /**
-     * Stores a job and returns its id after the store has confirmed. Times are seconds. What is not given is what #[AsJob]
-     * says, else queue "default", no delay, priority 0, version 1.
+     * Pushes a job and returns its id once the store has confirmed it. Durations are in seconds.
+     * Omitted options come from #[AsJob], or default to queue "default", no delay, priority 0 and
+     * version 1.
      *
      * @param string|object $job the job's name, or an object of a class with #[AsJob]
      * @param mixed $payload null, bool, int, float, string, array, stdClass, DateTimeInterface, backed enum, BigInt, Bytes
-     * @param int|float|null $delay wait before it is ready
+     * @param int|float|null $delay seconds until the job is ready
      * @param int|null $priority 0 to 9, higher first within its queue
-     * @param string|null $unique key that one waiting or running job of the queue may have; while it is held the id of its
-     *     holder is returned and nothing is stored (see onDuplicate)
-     * @param array $context texts that travel along, for trace ids and the like
+     * @param string|null $unique deduplication key; if a waiting or running job in the queue has the same key,
+     *     its id is returned and nothing is stored (see onDuplicate)
+     * @param array $context string metadata stored with the job, such as trace ids
      * @phpstan-param array<string, string> $context
      * @phpstan-param int|float|non-empty-list<int|float>|string|null $backoff
      * @param mixed $options retryUntil, expires, onExpire (dead, drop), track, uniqueScope (until_done, until_started),
      *     onDuplicate (keep, replace, error), maxWait, idempotent, idempotentFor, guard ([statement, [parameter, ...]])
-     * @throws PayloadException a value cannot travel; path says which
+     * @throws PayloadException a value cannot be serialized; the exception's path locates it
      * @throws DuplicateJob the id, or with onDuplicate: "error" the unique key, is taken
      * @throws QueueFull the queue's capacity is reached
-     * @throws GuardRefused the guard was not true
-     * @throws OutcomeUnknown the answer was lost: it may have been stored under the exception's id
+     * @throws GuardRefused the guard condition was not met
+     * @throws OutcomeUnknown the store's reply was lost; the job may have been stored under the exception's id
      */
     public function push(string|object $job, mixed $payload = null, ?string $queue = null, int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?string $id = null, ?int $version = null, ?string $unique = null, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, array $context = [], mixed ...$options): string {}
 
@@ -67,14 +69,16 @@ final class Queue
     public function pushStatement(string|object $job, mixed $payload = null, ?string $queue = null, int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?string $id = null, ?int $version = null, ?string $unique = null, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, array $context = [], mixed ...$options): array {}
 
     /**
-     * Pushes any number of jobs in bounded chunks; each is judged singly, those of a chunk that are accepted are stored
-     * together.
-     * jobs: each [name, payload, option: value ...] or a job object. onChunk gets each chunk's list of results, and [] is
-     * returned: a generator needs constant memory. What is neither is a TypeError at once.
+     * Pushes any number of jobs in chunks. Each job is accepted or rejected individually, and the
+     * accepted jobs of a chunk are stored together.
+     *
+     * Each item is [name, payload, option => value, ...] or a job object; anything else throws a
+     * TypeError. If $onChunk is given, it receives the results of each chunk and the method returns
+     * [], so that pushing from a generator uses constant memory.
      *
      * @phpstan-param iterable<array{PUSH}|object> $jobs
      * @phpstan-param (callable(list<string|\Throwable>): mixed)|null $onChunk
-     * @phpstan-return list<string|\Throwable> ids or what befell that job, in the order of the input
+     * @phpstan-return list<string|\Throwable> the id or exception of each job, in input order
      */
     public function pushMany(iterable $jobs, ?callable $onChunk = null): array {}
 
@@ -83,27 +87,28 @@ final class Queue
      * its lease with extend(). The call also promotes due jobs and rescues the jobs of dead workers. Before a rescue it can
      * block for up to ten seconds, so that a healthy worker can renew its lease after an outage.
      *
-     * @param array|string $queues in the order to serve, "high,default" or a list; none: the connection's
+     * @param array|string $queues in priority order, "high,default" or a list; defaults to the connection's queue
      * @phpstan-param list<string>|string $queues
-     * @param int|float $lease seconds after which it counts as lost
+     * @param int|float $lease seconds until the reservation expires
      */
     public function reserve(array|string $queues = [], int|float $lease = 30): ?Job {}
 
     /**
-     * Counts of one queue; one that nobody ever used counts 0.
+     * Returns the statistics of one queue. All counts are 0 for an unknown queue.
      *
-     * @param int $minutes perMinute covers so many, 0 to 1440
+     * @param int $minutes the number of minutes that perMinute covers, 0 to 1440
      */
     public function stats(string $queue, int $minutes = 60): Stats {}
 
     /**
      * @return array
-     * @phpstan-return array<string, Stats> by the queues' names
+     * @phpstan-return array<string, Stats> keyed by queue name
      */
     public function allStats(int $minutes = 0): array {}
 
     /**
-     * Counters of this object, no store involved: pushed, pushRejected, storeFailures, received, done, ...
+     * Returns this object's local counters: pushed, pushRejected, storeFailures, received, done and
+     * others.
      *
      * @return array
      * @phpstan-return array<string, int>
@@ -116,17 +121,18 @@ final class Queue
      */
     public function queues(): array {}
 
-    /** The job as it stands, whatever its state; null when there is none of that id. */
+    /** Returns the job with this id, in any state, or null if it does not exist. */
     public function find(string $id): ?JobInfo {}
 
     /**
-     * The result of a tracked job, once it is done; woken by the store where it can.
+     * Waits for a tracked job to finish and returns its result. Uses notifications if the store
+     * supports them.
      *
-     * @param int|float $timeout seconds, 0: look once
-     * @throws JobDead it is dead
-     * @throws WaitTimeout it has not ended
-     * @throws NotFound there is no such job, or it ended and was not kept (push it with track: true)
-     * @throws PayloadException its result could not be kept
+     * @param int|float $timeout seconds; 0 checks once without waiting
+     * @throws JobDead the job is dead
+     * @throws WaitTimeout the job did not finish in time
+     * @throws NotFound the job does not exist or was not retained (push it with track: true)
+     * @throws PayloadException the result could not be stored
      */
     public function wait(string $id, int|float $timeout): mixed {}
 
@@ -144,66 +150,76 @@ final class Queue
      * A page of dead jobs, newest first.
      *
      * @param string|null $reason attempts_exhausted, timed_out, crashed, ...
-     * @param int|float|null $olderThan seconds since it died, at least
+     * @param int|float|null $olderThan minimum number of seconds since the job died
      * @return array
      * @phpstan-return list<JobInfo>
      */
     public function dead(?string $queue = null, ?string $name = null, ?string $reason = null, int|float|null $olderThan = null, int $limit = 50, ?string $after = null): array {}
 
     /**
-     * Puts dead jobs back in place with fresh counters, by ids or by a filter.
+     * Requeues dead jobs, selected by id or by filter, and resets their counters.
      *
-     * @param array|string|null $ids one, or a list; an empty one is refused, so that it never stands for all
+     * @param array|string|null $ids one id or a non-empty list of ids
      * @phpstan-param non-empty-list<string>|string|null $ids
      * @param bool $all needed when neither ids nor a filter are given
-     * @return int how many
-     * @throws NotFound ids that no dead job has (or whose retention is over), after the others are done
+     * @return int the number of jobs requeued
+     * @throws NotFound if some ids do not belong to a retained dead job, after the others were retried
      * @throws DuplicateJob if another job holds the unique key of a selected job, after the others were retried
      */
     public function retry(array|string|null $ids = null, ?string $queue = null, ?string $name = null, ?string $reason = null, int|float|null $olderThan = null, bool $all = false, bool $dryRun = false): int {}
 
     /**
-     * Removes dead jobs; arguments as retry.
+     * Deletes dead jobs and returns their number. Takes the same arguments as retry().
      *
      * @phpstan-param non-empty-list<string>|string|null $ids
      */
     public function forget(array|string|null $ids = null, ?string $queue = null, ?string $name = null, ?string $reason = null, int|float|null $olderThan = null, bool $all = false, bool $dryRun = false): int {}
 
     /**
-     * Removes all dead jobs, or those that the filter fits.
+     * Deletes all dead jobs, or those that match the filter, and returns their number.
      *
      * @phpstan-param non-empty-list<string>|string|null $ids
      */
     public function flush(array|string|null $ids = null, ?string $queue = null, ?string $name = null, ?string $reason = null, int|float|null $olderThan = null, bool $all = false, bool $dryRun = false): int {}
 
-    /** Removes what was only kept and whose time is over, and dead jobs older than olderThan seconds; the number of dead ones. */
+    /**
+     * Deletes finished jobs whose retention has expired, and dead jobs older than $olderThan
+     * seconds. Returns the number of dead jobs deleted.
+     */
     public function prune(bool $dryRun = false, int|float|null $olderThan = null): int {}
 
     /**
-     * A waiting job is dead with the reason "cancelled"; a running one is told so.
+     * Cancels a job. A waiting job becomes dead with the reason "cancelled". For a running job,
+     * Job::isCancelled() starts to return true.
      *
-     * @param bool $hard end a running one by exception and kill, as at its time limit
-     * @return bool false: no waiting or running job has that id
+     * @param bool $hard also interrupt a running job, in the same way as a timeout
+     * @return bool false if no waiting or running job has this id
      */
     public function cancel(string $id, bool $hard = false): bool {}
 
-    /** Removes every waiting job of the queue; the number. */
+    /** Deletes all waiting jobs of the queue and returns their number. */
     public function clear(string $queue): int {}
 
-    /** How many jobs the queue may hold, dead ones too; 0: no limit. Kept in the store, judged at each push. */
+    /**
+     * Limits the queue to $n jobs, including dead ones; 0 removes the limit. The limit is saved in
+     * the store and checked on every push.
+     */
     public function capacity(string $queue, int $n): void {}
 
     /**
-     * Workers take no jobs of the queue until it is resumed; pushes are stored as ever.
+     * Stops workers from reserving jobs of the queue. Jobs can still be pushed.
      *
-     * @param string|null $queue null: all, which is a pause of its own
-     * @param int|float $ttl seconds, 0: until it is resumed
+     * @param string|null $queue null sets a global pause, independent of per-queue pauses
+     * @param int|float $ttl seconds; 0 pauses until resume() is called
      */
     public function pause(?string $queue = null, int|float $ttl = 0): void {}
 
     public function resume(?string $queue = null): void {}
 
-    /** Every worker that runs finishes its jobs and ends with code 0, to be started anew by whoever watches over it. */
+    /**
+     * Makes all running workers finish their jobs and exit with code 0, so that their process
+     * manager restarts them.
+     */
     public function restartWorkers(): void {}
 
     /**
@@ -215,9 +231,9 @@ final class Queue
     public function workers(): array {}
 
     /**
-     * Looks the store, the way to it and the workers over.
+     * Checks the store's configuration, the connection and the workers.
      *
-     * @param bool $audit look at every job, too: does it stand in exactly one state?
+     * @param bool $audit also verify that every job is in exactly one state
      * @return array
      * @phpstan-return list<array{grade: 'ok'|'note'|'problem', check: string, text: string, advice: ?string}>
      */
@@ -230,9 +246,9 @@ final class Queue
      */
     public function on(string $event, callable $listener): static {}
 
-    /** Creates or updates what the store needs; nothing to do is fine. */
+    /** Creates or updates the schema. Does nothing if it is up to date. */
     public function migrate(): void {}
 
-    /** Seconds of a round trip to the store. */
+    /** Returns the round-trip time to the store in seconds. */
     public function ping(): float {}
 }

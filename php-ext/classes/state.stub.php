@@ -4,7 +4,7 @@
 
 namespace JobQueue;
 
-/** Where a job stands. */
+/** The state of a job. */
 enum State: string
 {
     case Ready = "ready";

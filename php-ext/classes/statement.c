@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Statements of the caller's and of the store's (rules B7, B8, O1): a text or [text, [parameters]]
- * in PHP.
+ * Converts between library statements and their PHP form, a string or [text, [parameters]].
  */
 #include "php_jobqueue.h"
 
-static zend_result refuse(const char *what, uint32_t i, zval *value)
+static zend_result reject_parameter(const char *what, uint32_t i, zval *value)
 {
     php_jobq_throw_type(
         "%s: parameter %u: null, bool, int, float, string, Bytes or BigInt is expected, "
@@ -24,7 +23,7 @@ static zend_result read_object(const char *what, uint32_t i, zval *value, jobq_p
 {
     bool bytes = Z_OBJCE_P(value) == php_jobq_ce_bytes;
     if (!bytes && Z_OBJCE_P(value) != php_jobq_ce_bigint) {
-        return refuse(what, i, value);
+        return reject_parameter(what, i, value);
     }
     zval *text = OBJ_PROP_NUM(Z_OBJ_P(value), 0);
     if (Z_TYPE_P(text) == IS_STRING) {
@@ -58,7 +57,7 @@ static zend_result read_param(const char *what, uint32_t i, zval *value, jobq_pa
     case IS_OBJECT:
         return read_object(what, i, value, param);
     default:
-        return refuse(what, i, value);
+        return reject_parameter(what, i, value);
     }
 }
 
@@ -81,12 +80,12 @@ static zend_result read_params(const char *what, HashTable *list, php_jobq_state
     return SUCCESS;
 }
 
-zend_result php_jobq_statement_read(const char *what, bool alone, zval *value,
+zend_result php_jobq_statement_read(const char *what, bool allow_string, zval *value,
                                     php_jobq_statement *out)
 {
     memset(out, 0, sizeof(*out));
     ZVAL_DEREF(value);
-    if (alone && Z_TYPE_P(value) == IS_STRING) {
+    if (allow_string && Z_TYPE_P(value) == IS_STRING) {
         out->statement.text = (jobq_slice){Z_STRVAL_P(value), Z_STRLEN_P(value)};
         return SUCCESS;
     }
@@ -101,7 +100,7 @@ zend_result php_jobq_statement_read(const char *what, bool alone, zval *value,
     if (!text || Z_TYPE_P(text) != IS_STRING || (params && Z_TYPE_P(params) != IS_ARRAY) ||
         zend_hash_num_elements(Z_ARRVAL_P(value)) > (params ? 2 : 1)) {
         php_jobq_throw_type("%s: %s[text of the statement, [parameter, ...]] is expected", what,
-                            alone ? "a text or " : "");
+                            allow_string ? "a text or " : "");
         return FAILURE;
     }
     out->statement.text = (jobq_slice){Z_STRVAL_P(text), Z_STRLEN_P(text)};

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stats: the counts of one queue (rule N1).
+ * Stats: job counts and metrics of one queue.
  */
 #include "php_jobqueue.h"
 
@@ -11,8 +11,8 @@
 
 zend_class_entry *php_jobq_ce_stats;
 
-/* Property i of the class and its name in JSON; the counts by their place in the library's list,
- * -1: made by hand. */
+/* The JSON name and JOBQ_STAT_* index of each property, in the order of the stub. Properties with
+ * index -1 are set separately. */
 static const struct {
     const char *json;
     int stat;
@@ -81,7 +81,7 @@ ZEND_METHOD(JobQueue_Stats, jsonSerialize)
     add_assoc_zval(return_value, properties[P_MINUTES].json, &list);
 }
 
-/* ---- minutes --------------------------------------------------------------------------------- */
+/* ---- per-minute metrics ---------------------------------------------------------------------- */
 
 static void add_runs(zval *to, const jobq_minute_stats *minute)
 {
@@ -111,9 +111,9 @@ static void add_minute(zval *list, const jobq_minute_stats *minute)
     php_jobq_time_from_ms(&at, minute->at_ms);
     add_assoc_zval(&one, "at", &at);
     for (int i = 0; i < JOBQ_MINUTE_FIELDS; i++) {
-        char spelled[32];
-        php_jobq_camel(jobq_minute_word((jobq_minute_field)i), spelled, sizeof(spelled));
-        add_assoc_long(&one, spelled, (zend_long)minute->counts[i]);
+        char camel_name[32];
+        php_jobq_camel(jobq_minute_word((jobq_minute_field)i), camel_name, sizeof(camel_name));
+        add_assoc_long(&one, camel_name, (zend_long)minute->counts[i]);
     }
     add_runs(&one, minute);
     add_next_index_zval(list, &one);

@@ -5,9 +5,11 @@
 namespace JobQueue;
 
 /**
- * Counts of one queue. oldestReadyAge: seconds, null when nothing is ready; capacity 0: no limit. perMinute: oldest first,
- * minutes in which nothing happened left out, each {at, pushed, done, failed, retried, crashed, released, timedOut, runs}; runs
- * are handlers by how long they ran, {upTo: seconds, null behind the last; count}.
+ * Job counts and metrics of one queue.
+ *
+ * $oldestReadyAge is in seconds, or null if no job is ready. A $capacity of 0 means unlimited.
+ * $perMinute lists the minutes with activity, oldest first. Its "runs" entry is a histogram of run
+ * times: "upTo" is a bucket's upper bound in seconds, or null for the last bucket.
  *
  * @strict-properties
  */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Worker: the object, registration of handlers, and the entrances to run.c.
+ * The Worker object and handler registration. The job loop is in run.c.
  */
 #include "php_jobqueue.h"
 
@@ -76,7 +76,7 @@ static HashTable *named_of(zend_execute_data *execute_data)
                                                                            : NULL;
 }
 
-/* Options in PHP's spelling; NULL: thrown. */
+/* Builds an option set from camelCase options. Returns NULL after throwing. */
 static jobq_conf *conf_of(int scope, HashTable *options)
 {
     jobq_conf *conf = jobq_conf_new(scope, JOBQ_STYLE_CAMEL);
@@ -89,8 +89,8 @@ static jobq_conf *conf_of(int scope, HashTable *options)
     return conf;
 }
 
-/* The same for a worker, whose output may be no text: then it is in *output, else that is
- * undefined. */
+/* Builds the worker options. An `output` stream or callable is returned separately in *output,
+ * which is otherwise undefined. */
 static jobq_conf *worker_conf_of(HashTable *options, zval *output)
 {
     if (php_jobq_output_take(options, output) == FAILURE) {
@@ -183,7 +183,7 @@ static bool check_handler(php_jobq_worker *worker, zval *handler)
     return !ce || check_methods(ce);
 }
 
-/* Tells the library and remembers it under the same index. Frees the conf. */
+/* Registers a handler with the library and stores it under the same index. Frees `conf`. */
 static zend_result add_handler(php_jobq_worker *worker, zend_string *name, zend_long version,
                                zval *callable, zend_class_entry *as_job, jobq_conf *conf)
 {
@@ -199,10 +199,10 @@ static zend_result add_handler(php_jobq_worker *worker, zend_string *name, zend_
     if (EG(exception)) {
         return FAILURE;
     }
-    if (worker->handler_count == worker->handler_room) {
-        worker->handler_room = worker->handler_room ? worker->handler_room * 2 : 8;
+    if (worker->handler_count == worker->handler_capacity) {
+        worker->handler_capacity = worker->handler_capacity ? worker->handler_capacity * 2 : 8;
         worker->handlers =
-            safe_erealloc(worker->handlers, worker->handler_room, sizeof(*worker->handlers), 0);
+            safe_erealloc(worker->handlers, worker->handler_capacity, sizeof(*worker->handlers), 0);
     }
     php_jobq_handler *handler = &worker->handlers[worker->handler_count++];
     handler->name = zend_string_copy(name);
@@ -213,7 +213,7 @@ static zend_result add_handler(php_jobq_worker *worker, zend_string *name, zend_
     return SUCCESS;
 }
 
-/* The option `failed`, which is no text; undefined when it is not given. FAILURE: thrown. */
+/* Reads the callable of the `failed` option. Leaves *failed undefined if there is none. */
 static zend_result take_failed(HashTable *options, zval *failed)
 {
     zval *given = options ? zend_hash_str_find(options, ZEND_STRL("failed")) : NULL;
@@ -231,7 +231,7 @@ static zend_result take_failed(HashTable *options, zval *failed)
     return php_jobq_reject_generator_callable(given);
 }
 
-/* The others. NULL: thrown. */
+/* Builds the handler options other than `failed`. Returns NULL after throwing. */
 static jobq_conf *handler_conf_of(HashTable *options)
 {
     if (!options || !zend_hash_str_exists(options, ZEND_STRL("failed"))) {
@@ -418,13 +418,13 @@ ZEND_METHOD(JobQueue_Worker, run)
     if (!worker || php_jobq_names_read(&names, list, text) == FAILURE) {
         RETURN_THROWS();
     }
-    jobq_conf *over = worker_conf_of(options, &output);
-    if (over) {
-        int code = php_jobq_run(worker, names.names, names.count, over, &output);
+    jobq_conf *overrides = worker_conf_of(options, &output);
+    if (overrides) {
+        int code = php_jobq_run(worker, names.names, names.count, overrides, &output);
         RETVAL_LONG(code);
         zval_ptr_dtor(&output);
     }
-    jobq_conf_free(over);
+    jobq_conf_free(overrides);
     php_jobq_names_free(&names);
 }
 

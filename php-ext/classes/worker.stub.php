@@ -20,10 +20,11 @@ final class Worker
     public function __construct(Queue $queue, mixed ...$options) {}
 
     /**
-     * Announces a handler.
+     * Registers the handler for a job name and version.
      *
-     * handler: called with (Job $job, mixed $payload); a class's name: from the resolver, else made anew for
-     *     each job, its handle() or __invoke() is called
+     * The handler is called with (Job $job, mixed $payload). For a class name, the worker gets an
+     * instance from the resolver or creates one per job, and calls handle() or __invoke().
+     *
      * @template TPayload
      * @phpstan-param (callable(Job, TPayload): mixed)|class-string $handler
      * @param mixed $options handler options by name: tries, timeout, backoff, failed, maps, keepDone ...
@@ -32,44 +33,45 @@ final class Worker
     public function handle(string $name, callable|string $handler, int $version = 1, mixed ...$options): static {}
 
     /**
-     * Announces classes with #[AsJob].
+     * Registers job classes that have the #[AsJob] attribute.
      *
      * @phpstan-param class-string ...$classes
      */
     public function register(string ...$classes): static {}
 
     /**
-     * Asked for handlers that are classes and for names that nobody registered.
+     * Sets the resolver, which supplies instances of handler classes and handlers for unregistered
+     * job names. It is a callable or a PSR-11 container.
      *
-     * resolver: fn (string $name): callable|object|null, or a PSR-11 container
      * @phpstan-param (callable(string): (callable|object|null))|\Psr\Container\ContainerInterface $resolver
      */
     public function resolver(callable|object $resolver): static {}
 
     /**
-     * Wraps every handler, outermost first; not calling $next and returning is done.
+     * Adds middleware around every handler, outermost first. If a middleware returns without
+     * calling $next, the job counts as done.
      *
      * @phpstan-param callable(Job, mixed, Next): mixed ...$middleware
      */
     public function middleware(callable ...$middleware): static {}
 
     /**
-     * Adds a listener, called with an Event (doc/behaviour.md, M1).
+     * Adds an event listener. The events are listed in doc/behaviour.md.
      *
      * @phpstan-param callable(Event): mixed $listener
-     * @throws \ValueError an unknown event; the nearest is named
+     * @throws \ValueError the event is unknown
      */
     public function on(string $event, callable $listener): static {}
 
     /**
-     * Works until a limit, a signal or an empty queue ends it; the exit code.
+     * Processes jobs until the worker is stopped or reaches a limit, and returns the exit code.
      *
-     * With stopWhenEmpty delayed jobs, and retries that wait for their backoff, are left to later runs;
-     * stopWhenEmptyFor, with more than the longest backoff, runs those retries, too.
+     * stopWhenEmpty does not wait for delayed jobs or for retries in backoff. To include retries,
+     * set stopWhenEmptyFor to more than the longest backoff.
      *
-     * @param array|string $queues in the order to serve; none: the connection's
+     * @param array|string $queues in priority order; defaults to the connection's queue
      * @phpstan-param list<string>|string $queues
-     * @param mixed $options worker options that win over the constructor's
+     * @param mixed $options worker options that override the constructor's
      */
     public function run(array|string $queues = [], mixed ...$options): int {}
 
@@ -90,7 +92,7 @@ final class Worker
      */
     public function stop(int $exitCode = 0): void {}
 
-    /** Does it take jobs just now? */
+    /** Returns whether the worker is currently accepting jobs. */
     public function ready(): bool {}
 
     /** "host:pid:random", at most 64 characters. */

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Keyword arguments to the library's options. Ranges, defaults and scopes are the library's table;
- * here only kinds of values are told apart.
+ * Converts keyword arguments to library options. This file only checks value types; the library's
+ * option table defines ranges, defaults and scopes.
  */
 #include "core.h"
 
 #include <limits.h>
 
-static bool answer(core_state *state, int rc)
+static bool check_rc(core_state *state, int rc)
 {
     if (rc < 0) {
         core_raise_last(state);
@@ -16,13 +16,13 @@ static bool answer(core_state *state, int rc)
     return true;
 }
 
-/* For values that never reach the library: the name is judged first. */
+/* Validates only the name, for values that may never reach a setter. */
 static bool check_option(core_state *state, jobq_conf *conf, const char *name)
 {
-    return answer(state, jobq_conf_check(conf, name));
+    return check_rc(state, jobq_conf_check(conf, name));
 }
 
-/* ---- refusing -------------------------------------------------------------------------------- */
+/* ---- type checks ----------------------------------------------------------------------------- */
 
 static const char *type_name(PyObject *value, PyObject **holder)
 {
@@ -31,7 +31,7 @@ static const char *type_name(PyObject *value, PyObject **holder)
     return text ? text : "?";
 }
 
-bool core_refuse_type(const char *name, PyObject *value, const char *what)
+bool core_reject_type(const char *name, PyObject *value, const char *what)
 {
     PyObject *holder;
     const char *type = type_name(value, &holder);
@@ -40,19 +40,19 @@ bool core_refuse_type(const char *name, PyObject *value, const char *what)
     return false;
 }
 
-PyObject *core_refuse_argument(PyObject *module, PyObject *args)
+PyObject *core_reject_argument(PyObject *module, PyObject *args)
 {
     const char *name, *what;
     PyObject *value;
     (void)module;
     if (PyArg_ParseTuple(args, "sOs:refuse_type", &name, &value, &what)) {
-        core_refuse_type(name, value, what);
+        core_reject_type(name, value, what);
     }
     return NULL;
 }
 
-/* Takes the option values of that kind? What the command line may say in text, "no" or "3", is no
- * bool and no number here. An unknown name is for the setter to refuse. */
+/* Checks that the option accepts this type. Unlike on the command line, "no" is not a bool and "3"
+ * is not a number. The setter rejects unknown names. */
 static bool check_kind(jobq_conf *conf, const char *name, int kind, PyObject *value)
 {
     char text[96];
@@ -63,10 +63,10 @@ static bool check_kind(jobq_conf *conf, const char *name, int kind, PyObject *va
         return true;
     }
     snprintf(text, sizeof(text), "%s is expected", expected);
-    return core_refuse_type(name, value, text);
+    return core_reject_type(name, value, text);
 }
 
-/* Text of a str, number or, for dont_retry, an exception's class: "shop.errors.NoStock". */
+/* Converts a str, a number or an exception class (for dont_retry) to a string. */
 static PyObject *text_of(const char *name, PyObject *value)
 {
     if (PyUnicode_Check(value)) {
@@ -77,19 +77,19 @@ static PyObject *text_of(const char *name, PyObject *value)
     }
     if (PyType_Check(value)) {
         PyObject *module = PyObject_GetAttrString(value, "__module__");
-        PyObject *called = PyType_GetQualName((PyTypeObject *)value);
+        PyObject *qualname = PyType_GetQualName((PyTypeObject *)value);
         PyObject *text = NULL;
-        if (module && called) {
+        if (module && qualname) {
             text =
                 PyUnicode_Check(module) && PyUnicode_CompareWithASCIIString(module, "builtins") == 0
-                    ? Py_NewRef(called)
-                    : PyUnicode_FromFormat("%S.%U", module, called);
+                    ? Py_NewRef(qualname)
+                    : PyUnicode_FromFormat("%S.%U", module, qualname);
         }
         Py_XDECREF(module);
-        Py_XDECREF(called);
+        Py_XDECREF(qualname);
         return text;
     }
-    core_refuse_type(name, value, "a list of strings or numbers is expected");
+    core_reject_type(name, value, "a list of strings or numbers is expected");
     return NULL;
 }
 
@@ -99,7 +99,7 @@ static bool set_text(core_state *state, jobq_conf *conf, const char *name,
     Py_ssize_t n;
     PyObject *text = text_of(name, value);
     const char *p = text ? PyUnicode_AsUTF8AndSize(text, &n) : NULL;
-    const bool done = p && answer(state, set(conf, name, p, (size_t)n));
+    const bool done = p && check_rc(state, set(conf, name, p, (size_t)n));
     if (text && !p) {
         PyErr_Clear();
         core_raise_usage("%s: a lone surrogate cannot be used here", name);
@@ -129,7 +129,7 @@ static bool set_list(core_state *state, jobq_conf *conf, const char *name, PyObj
     return true;
 }
 
-/* Instants travel as RFC 3339 text in UTC with milliseconds. Whatever lies before 1970 is past. */
+/* Passes a time as RFC 3339 in UTC with milliseconds. Earlier times are clamped to 1970. */
 static bool set_time(core_state *state, jobq_conf *conf, const char *name, PyObject *value)
 {
     int64_t seconds;
@@ -163,7 +163,7 @@ static bool set_int(core_state *state, jobq_conf *conf, const char *name, PyObje
     if (overflow) {
         return set_text(state, conf, name, jobq_conf_set, value);
     }
-    return !PyErr_Occurred() && answer(state, jobq_conf_set_int(conf, name, number));
+    return !PyErr_Occurred() && check_rc(state, jobq_conf_set_int(conf, name, number));
 }
 
 static bool is_timedelta(core_state *state, PyObject *value)
@@ -174,7 +174,7 @@ static bool is_timedelta(core_state *state, PyObject *value)
 static bool set_double(core_state *state, jobq_conf *conf, const char *name, PyObject *value)
 {
     const double number = PyFloat_AsDouble(value);
-    return !PyErr_Occurred() && answer(state, jobq_conf_set_double(conf, name, number));
+    return !PyErr_Occurred() && check_rc(state, jobq_conf_set_double(conf, name, number));
 }
 
 static bool set_timedelta(core_state *state, jobq_conf *conf, const char *name, PyObject *value)
@@ -187,10 +187,10 @@ static bool set_timedelta(core_state *state, jobq_conf *conf, const char *name, 
 
 static bool set_bool(core_state *state, jobq_conf *conf, const char *name, bool value)
 {
-    return answer(state, jobq_conf_set_bool(conf, name, value));
+    return check_rc(state, jobq_conf_set_bool(conf, name, value));
 }
 
-/* JOBQ_VALUE_*, -1: none. */
+/* Returns JOBQ_VALUE_*, or -1 for an unsupported type. */
 static int kind_of(core_state *state, PyObject *value)
 {
     if (PyBool_Check(value)) {
@@ -213,7 +213,7 @@ static int kind_of(core_state *state, PyObject *value)
 
 bool core_conf_set(core_state *state, jobq_conf *conf, const char *name, PyObject *value)
 {
-    if (value == Py_None) { /* the default; still, the name must be one that is allowed here */
+    if (value == Py_None) { /* keeps the default, but the name must still be valid */
         return check_option(state, conf, name);
     }
     const int kind = kind_of(state, value);
@@ -236,7 +236,7 @@ bool core_conf_set(core_state *state, jobq_conf *conf, const char *name, PyObjec
         return set_time(state, conf, name, value);
     default:
         return check_option(state, conf, name) &&
-               core_refuse_type(name, value,
+               core_reject_type(name, value,
                                 "a number, a string, a list, a time or None is expected");
     }
 }
@@ -270,7 +270,7 @@ bool core_seconds(PyObject *value, const char *what, int64_t *ms_out)
         Py_DECREF(holder);
     } else {
         PyErr_Clear();
-        return core_refuse_type(what, value, "a number of seconds is expected");
+        return core_reject_type(what, value, "a number of seconds is expected");
     }
     PyErr_Clear();
     if (!(seconds >= 0) || seconds > 1e12) {
@@ -287,9 +287,9 @@ int core_flag_read(PyObject *value, void *flag)
 {
     core_flag *out = flag;
     if (!PyBool_Check(value)) {
-        return core_refuse_type(out->name, value, "True or False is expected");
+        return core_reject_type(out->name, value, "True or False is expected");
     }
-    out->is = value == Py_True;
+    out->value = value == Py_True;
     return 1;
 }
 
@@ -297,7 +297,7 @@ const char *core_text(PyObject *value, const char *what)
 {
     Py_ssize_t n;
     if (!PyUnicode_Check(value)) {
-        core_refuse_type(what, value, "a string is expected");
+        core_reject_type(what, value, "a string is expected");
         return NULL;
     }
     const char *text = PyUnicode_AsUTF8AndSize(value, &n);
@@ -311,9 +311,9 @@ const char *core_text(PyObject *value, const char *what)
     return text;
 }
 
-int core_word_read(PyObject *value, void *word)
+int core_str_arg_read(PyObject *value, void *word)
 {
-    core_word *out = word;
+    core_str_arg *out = word;
     if (out->optional && value == Py_None) {
         return 1;
     }
@@ -322,17 +322,17 @@ int core_word_read(PyObject *value, void *word)
     return out->p != NULL;
 }
 
-int core_whole_read(PyObject *value, void *whole)
+int core_int_arg_read(PyObject *value, void *integer)
 {
-    core_whole *out = whole;
+    core_int_arg *out = integer;
     int overflow = 0;
     if (PyBool_Check(value) || !PyIndex_Check(value)) {
-        return core_refuse_type(out->name, value, "a whole number is expected");
+        return core_reject_type(out->name, value, "a whole number is expected");
     }
     PyObject *number = PyNumber_Index(value);
-    if (number) { /* far out of range either way */
-        out->is = PyLong_AsLongLongAndOverflow(number, &overflow);
-        out->is = overflow ? (overflow > 0 ? LLONG_MAX : LLONG_MIN) : out->is;
+    if (number) { /* saturate on overflow; callers check the range */
+        out->value = PyLong_AsLongLongAndOverflow(number, &overflow);
+        out->value = overflow ? (overflow > 0 ? LLONG_MAX : LLONG_MIN) : out->value;
         Py_DECREF(number);
     }
     return number != NULL;
@@ -340,15 +340,15 @@ int core_whole_read(PyObject *value, void *whole)
 
 /* ---- names of queues ------------------------------------------------------------------------- */
 
-/* "high, default" as a list; blanks round the commas are no part of a name. */
+/* Splits "high, default" at the commas and trims spaces. */
 static PyObject *split_names(PyObject *text)
 {
     PyObject *comma = PyUnicode_FromString(",");
     PyObject *parts = comma ? PyUnicode_Split(text, comma, -1) : NULL;
     Py_XDECREF(comma);
     for (Py_ssize_t i = 0; parts && i < PyList_Size(parts); i++) {
-        PyObject *bare = PyObject_CallMethod(PyList_GetItem(parts, i), "strip", "s", " ");
-        if (!bare || PyList_SetItem(parts, i, bare) < 0) {
+        PyObject *trimmed = PyObject_CallMethod(PyList_GetItem(parts, i), "strip", "s", " ");
+        if (!trimmed || PyList_SetItem(parts, i, trimmed) < 0) {
             Py_CLEAR(parts);
         }
     }
@@ -382,7 +382,7 @@ bool core_names_read(core_names *names, PyObject *value, const char *what)
     memset(names, 0, sizeof(*names));
     if (value && value != Py_None && !PyType_GetSlot(Py_TYPE(value), Py_tp_iter) &&
         !PySequence_Check(value)) {
-        return core_refuse_type(what, value, "a string or an iterable of strings is expected");
+        return core_reject_type(what, value, "a string or an iterable of strings is expected");
     }
     if (!value || value == Py_None) {
         names->list = PyList_New(0);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The library's command line with Python handlers behind `work`; jobqueue/console.py loads the
- * application.
+ * Runs the library's command line and forwards its `work` command to jobqueue/console.py, which
+ * loads the application.
  */
 #include "core.h"
 
@@ -10,7 +10,7 @@
 typedef struct {
     PyObject *work;    /* work(source, dsn, queues, over) -> exit code */
     core_queue *queue; /* the Queue of a worker that the application passed in, or NULL */
-    PyThreadState *parted;
+    PyThreadState *saved_thread;
 } console_call;
 
 static PyObject *queue_list(const char *const *queues, size_t count)
@@ -26,13 +26,13 @@ static PyObject *queue_list(const char *const *queues, size_t count)
     return list;
 }
 
-/* With the interpreter's lock. The exit code, or -1 with an exception raised. */
+/* Requires the GIL. Returns the exit code, or -1 after raising. */
 static int call_work(const console_call *call, const char *source, const char *dsn,
-                     const char *const *queues, size_t count, const jobq_conf *over)
+                     const char *const *queues, size_t count, const jobq_conf *overrides)
 {
     int code = -1;
     PyObject *list = queue_list(queues, count);
-    PyObject *capsule = PyCapsule_New((void *)over, CORE_CONF_CAPSULE, NULL);
+    PyObject *capsule = PyCapsule_New((void *)overrides, CORE_CONF_CAPSULE, NULL);
     PyObject *result = list && capsule
                            ? PyObject_CallFunction(call->work, "zzOO", source, dsn, list, capsule)
                            : NULL;
@@ -46,10 +46,10 @@ static int call_work(const console_call *call, const char *source, const char *d
 }
 
 static int work(void *payload, const char *source, const char *dsn, const char *const *queues,
-                size_t count, const jobq_conf *over)
+                size_t count, const jobq_conf *overrides)
 {
     console_call *call = payload;
-    PyEval_RestoreThread(call->parted);
+    PyEval_RestoreThread(call->saved_thread);
     int rc = 0;
     if (dsn && call->queue) { /* the library has only switched the worker's private handle */
         CORE_CALL(call->queue, rc, jobq_queue_select(call->queue->queue, dsn));
@@ -57,12 +57,12 @@ static int work(void *payload, const char *source, const char *dsn, const char *
     if (rc < 0) {
         core_raise_last(call->queue->state);
     }
-    const int code = PyErr_Occurred() ? -1 : call_work(call, source, dsn, queues, count, over);
-    call->parted = PyEval_SaveThread();
+    const int code = PyErr_Occurred() ? -1 : call_work(call, source, dsn, queues, count, overrides);
+    call->saved_thread = PyEval_SaveThread();
     return code < 0 ? JOBQ_ECALLBACK : code;
 }
 
-/* The texts of a list, borrowed from it. */
+/* Builds an argv array whose strings are borrowed from the list. */
 static char **read_argv(PyObject *list, int *argc_out)
 {
     const Py_ssize_t n = PyList_Size(list);
@@ -106,21 +106,21 @@ PyObject *core_console(PyObject *module, PyObject *args)
         !set_ready(state, worker, &console)) {
         return NULL;
     }
-    call.queue = worker == Py_None ? NULL : ((core_worker *)worker)->given;
+    call.queue = worker == Py_None ? NULL : ((core_worker *)worker)->app_queue;
     char **argv = read_argv(list, &argc);
     if (!argv) {
         return PyErr_Occurred() ? NULL : PyErr_NoMemory();
     }
     jobq_mask_process_title();
     console.program = argc > 0 && *argv[0] ? argv[0] : "jobqueue";
-    call.parted = PyEval_SaveThread();
+    call.saved_thread = PyEval_SaveThread();
     code = jobq_console_main(&console, argc, argv);
-    PyEval_RestoreThread(call.parted);
+    PyEval_RestoreThread(call.saved_thread);
     PyMem_Free(argv);
     return PyErr_Occurred() ? NULL : PyLong_FromLong(code);
 }
 
-/* Under `work --reload`: would it help to know which files the program is made of? */
+/* Returns whether the process runs under `work --reload` and should report its source files. */
 PyObject *core_console_reloads(PyObject *module, PyObject *unused)
 {
     (void)module;

@@ -1,22 +1,21 @@
 /* SPDX-License-Identifier: MIT
  *
- * Queue.jobs and dead, which list, and retry, forget and flush, which mend dead jobs (rule F4).
+ * Queue methods that list jobs (jobs, dead) and retry or delete dead jobs (retry, forget, flush).
  */
 #include "core.h"
 
 /* ---- lists ----------------------------------------------------------------------------------- */
 
-/* One list of the store, to be read page by page. */
+/* Selects the jobs to list. */
 typedef struct {
     core_queue *queue;
-    const char *name; /* NULL: dead jobs by filter */
+    const char *name; /* queue name, or NULL to list dead jobs by `filter` */
     size_t name_n;
     jobq_state state;
     jobq_filter filter;
-} source;
+} list_query;
 
-/* NULL: raised. */
-static jobq_list *fetch(const source *s, size_t limit, const char *after)
+static jobq_list *fetch(const list_query *s, size_t limit, const char *after)
 {
     jobq_list *list = NULL;
     jobq_queue *handle = s->queue->queue;
@@ -33,7 +32,7 @@ static jobq_list *fetch(const source *s, size_t limit, const char *after)
     return PyErr_Occurred() ? NULL : list;
 }
 
-static PyObject *make_page(const source *s, size_t limit, const char *cursor)
+static PyObject *make_page(const list_query *s, size_t limit, const char *cursor)
 {
     jobq_list *list = fetch(s, limit, cursor);
     PyObject *page = list ? PyList_New(0) : NULL;
@@ -48,17 +47,17 @@ static PyObject *make_page(const source *s, size_t limit, const char *cursor)
     return page;
 }
 
-PyObject *core_queue_jobs(core_queue *self, PyObject *args, PyObject *named)
+PyObject *core_queue_jobs(core_queue *self, PyObject *args, PyObject *kwargs)
 {
     static char *keys[] = {"queue", "state", "limit", "after", NULL};
-    core_word queue = {.name = "queue"}, state = {.name = "state"};
-    core_word after = {.name = "after", .optional = true};
-    core_whole limit = {"limit", 50};
-    source s = {.queue = self};
-    if (!core_queue_is_made(self) ||
-        !PyArg_ParseTupleAndKeywords(args, named, "O&O&|O&O&:jobs", keys, core_word_read, &queue,
-                                     core_word_read, &state, core_whole_read, &limit,
-                                     core_word_read, &after)) {
+    core_str_arg queue = {.name = "queue"}, state = {.name = "state"};
+    core_str_arg after = {.name = "after", .optional = true};
+    core_int_arg limit = {"limit", 50};
+    list_query s = {.queue = self};
+    if (!core_queue_check_initialized(self) ||
+        !PyArg_ParseTupleAndKeywords(args, kwargs, "O&O&|O&O&:jobs", keys, core_str_arg_read,
+                                     &queue, core_str_arg_read, &state, core_int_arg_read, &limit,
+                                     core_str_arg_read, &after)) {
         return NULL;
     }
     s.name = queue.p;
@@ -66,7 +65,7 @@ PyObject *core_queue_jobs(core_queue *self, PyObject *args, PyObject *named)
     if (jobq_state_parse(state.p, &s.state) < 0) {
         return core_raise_last(self->state);
     }
-    return make_page(&s, (size_t)limit.is, after.p);
+    return make_page(&s, (size_t)limit.value, after.p);
 }
 
 /* ---- filters --------------------------------------------------------------------------------- */
@@ -78,140 +77,141 @@ static bool read_age(PyObject *older_than, jobq_filter *filter)
 }
 
 typedef struct {
-    core_word queue, name, reason;
-} filter_words;
+    core_str_arg queue, name, reason;
+} filter_args;
 
-#define FILTER_WORDS                                                             \
+#define FILTER_ARGS_INIT                                                         \
     {                                                                            \
         {.name = "queue", .optional = true}, {.name = "name", .optional = true}, \
             {.name = "reason", .optional = true},                                \
     }
 
-static void take_words(const filter_words *words, jobq_filter *filter)
+static void copy_filter_args(const filter_args *fields, jobq_filter *filter)
 {
-    filter->queue = words->queue.p;
-    filter->name = words->name.p;
-    filter->reason = words->reason.p;
+    filter->queue = fields->queue.p;
+    filter->name = fields->name.p;
+    filter->reason = fields->reason.p;
 }
 
-static bool read_filter(const filter_words *words, PyObject *older_than, jobq_filter *filter)
+static bool read_filter(const filter_args *fields, PyObject *older_than, jobq_filter *filter)
 {
-    take_words(words, filter);
+    copy_filter_args(fields, filter);
     return read_age(older_than, filter);
 }
 
-PyObject *core_queue_dead(core_queue *self, PyObject *args, PyObject *named)
+PyObject *core_queue_dead(core_queue *self, PyObject *args, PyObject *kwargs)
 {
     static char *keys[] = {"queue", "name", "reason", "older_than", "limit", "after", NULL};
-    filter_words words = FILTER_WORDS;
-    core_word after = {.name = "after", .optional = true};
+    filter_args fields = FILTER_ARGS_INIT;
+    core_str_arg after = {.name = "after", .optional = true};
     PyObject *older_than = Py_None;
-    core_whole limit = {"limit", 50};
-    source s = {.queue = self};
-    if (!core_queue_is_made(self) ||
-        !PyArg_ParseTupleAndKeywords(args, named, "|O&O&O&OO&O&:dead", keys, core_word_read,
-                                     &words.queue, core_word_read, &words.name, core_word_read,
-                                     &words.reason, &older_than, core_whole_read, &limit,
-                                     core_word_read, &after) ||
-        !read_filter(&words, older_than, &s.filter)) {
+    core_int_arg limit = {"limit", 50};
+    list_query s = {.queue = self};
+    if (!core_queue_check_initialized(self) ||
+        !PyArg_ParseTupleAndKeywords(args, kwargs, "|O&O&O&OO&O&:dead", keys, core_str_arg_read,
+                                     &fields.queue, core_str_arg_read, &fields.name,
+                                     core_str_arg_read, &fields.reason, &older_than,
+                                     core_int_arg_read, &limit, core_str_arg_read, &after) ||
+        !read_filter(&fields, older_than, &s.filter)) {
         return NULL;
     }
-    return make_page(&s, (size_t)limit.is, after.p);
+    return make_page(&s, (size_t)limit.value, after.p);
 }
 
 /* ---- retry, forget --------------------------------------------------------------------------- */
 
 typedef struct {
     core_queue *queue;
-    int what;
+    int action;
     jobq_filter filter;
     PyObject *older_than;
     core_names ids;
     int *results;
     core_flag all, dry_run;
-    bool by_ids, flush; /* flush: without ids and filter it is all */
-} mend;
+    bool by_ids, flush; /* flush selects all dead jobs by default */
+} dead_request;
 
-/* Those that were not done. */
-static PyObject *left_over(const mend *m)
+static PyObject *list_failed_ids(const dead_request *request)
 {
     PyObject *list = PyList_New(0);
-    for (size_t i = 0; list && i < m->ids.count; i++) {
-        if (m->results[i] < 0 &&
-            PyList_Append(list, PyList_GetItem(m->ids.list, (Py_ssize_t)i)) < 0) {
+    for (size_t i = 0; list && i < request->ids.count; i++) {
+        if (request->results[i] < 0 &&
+            PyList_Append(list, PyList_GetItem(request->ids.list, (Py_ssize_t)i)) < 0) {
             Py_CLEAR(list);
         }
     }
     return list;
 }
 
-/* The known ones are done by now; the others are named. */
-static void raise_left_over(const mend *m)
+/* Raises if some ids could not be processed. The others have already been processed. */
+static void raise_partial_error(const dead_request *request)
 {
     int64_t why = 0;
-    CORE_CALL(m->queue, why,
-              jobq_queue_left_over(m->queue->queue, m->ids.names, m->ids.count, m->results));
+    CORE_CALL(request->queue, why,
+              jobq_queue_left_over(request->queue->queue, request->ids.names, request->ids.count,
+                                   request->results));
     if (PyErr_Occurred() || why == 0) {
         return;
     }
     if (why == JOBQ_EEXISTS) {
-        core_raise_last(m->queue->state);
+        core_raise_last(request->queue->state);
         return;
     }
     PyObject *message = PyUnicode_FromString(jobq_error_message(jobq_error_last()));
-    PyObject *list = message ? left_over(m) : NULL;
+    PyObject *list = message ? list_failed_ids(request) : NULL;
     if (list) {
-        core_raise_not_found(m->queue->state, list, message);
+        core_raise_not_found(request->queue->state, list, message);
     }
     Py_XDECREF(list);
     Py_XDECREF(message);
 }
 
-static PyObject *mend_ids(mend *m)
+static PyObject *apply_to_ids(dead_request *request)
 {
     int64_t done = 0;
-    m->results = PyMem_Calloc(m->ids.count, sizeof(*m->results));
-    if (!m->results) {
+    request->results = PyMem_Calloc(request->ids.count, sizeof(*request->results));
+    if (!request->results) {
         return PyErr_NoMemory();
     }
-    CORE_CALL(m->queue, done,
-              jobq_queue_mend_ids(m->queue->queue, m->what, m->ids.names, m->ids.count,
-                                  m->dry_run.is, m->results));
+    CORE_CALL(request->queue, done,
+              jobq_queue_mend_ids(request->queue->queue, request->action, request->ids.names,
+                                  request->ids.count, request->dry_run.value, request->results));
     if (!PyErr_Occurred() && done < 0) {
-        core_raise_last(m->queue->state);
+        core_raise_last(request->queue->state);
     } else if (!PyErr_Occurred()) {
-        raise_left_over(m);
+        raise_partial_error(request);
     }
-    PyMem_Free(m->results);
+    PyMem_Free(request->results);
     return PyErr_Occurred() ? NULL : PyLong_FromLongLong(done);
 }
 
-static bool has_filter(const mend *m)
+static bool has_filter(const dead_request *request)
 {
-    return m->filter.queue || m->filter.name || m->filter.reason || m->older_than != Py_None;
+    return request->filter.queue || request->filter.name || request->filter.reason ||
+           request->older_than != Py_None;
 }
 
-static PyObject *mend_filtered(mend *m)
+static PyObject *apply_to_filter(dead_request *request)
 {
     int64_t done = 0;
-    if (!read_age(m->older_than, &m->filter)) {
+    if (!read_age(request->older_than, &request->filter)) {
         return NULL;
     }
-    CORE_CALL(
-        m->queue, done,
-        jobq_queue_mend(m->queue->queue, m->what, &m->filter, m->dry_run.is, NULL, NULL, NULL));
+    CORE_CALL(request->queue, done,
+              jobq_queue_mend(request->queue->queue, request->action, &request->filter,
+                              request->dry_run.value, NULL, NULL, NULL));
     if (!PyErr_Occurred() && done < 0) {
-        core_raise_last(m->queue->state);
+        core_raise_last(request->queue->state);
     }
     return PyErr_Occurred() ? NULL : PyLong_FromLongLong(done);
 }
 
-/* One id, or any iterable of them. None: by a filter. */
-static bool read_ids(mend *m, PyObject *ids)
+/* Accepts one id, an iterable of ids, or None to select by filter. */
+static bool read_ids(dead_request *request, PyObject *ids)
 {
     PyObject *list = NULL;
-    m->by_ids = ids && ids != Py_None;
-    if (!m->by_ids) {
+    request->by_ids = ids && ids != Py_None;
+    if (!request->by_ids) {
         return true;
     }
     if (PyUnicode_Check(ids)) {
@@ -222,52 +222,54 @@ static bool read_ids(mend *m, PyObject *ids)
         }
         ids = list;
     }
-    const bool done = core_names_read(&m->ids, ids, "ids");
+    const bool done = core_names_read(&request->ids, ids, "ids");
     Py_XDECREF(list);
     return done;
 }
 
-static PyObject *mend_any(mend *m, PyObject *args, PyObject *named)
+static PyObject *apply_dead_action(dead_request *request, PyObject *args, PyObject *kwargs)
 {
     static char *keys[] = {"ids", "queue", "name", "reason", "older_than", "all", "dry_run", NULL};
-    filter_words words = FILTER_WORDS;
+    filter_args fields = FILTER_ARGS_INIT;
     PyObject *ids = NULL, *done = NULL;
-    m->older_than = Py_None;
-    m->all.name = "all";
-    m->dry_run.name = "dry_run";
-    if (!core_queue_is_made(m->queue) ||
-        !PyArg_ParseTupleAndKeywords(args, named, "|O$O&O&O&OO&O&", keys, &ids, core_word_read,
-                                     &words.queue, core_word_read, &words.name, core_word_read,
-                                     &words.reason, &m->older_than, core_flag_read, &m->all,
-                                     core_flag_read, &m->dry_run) ||
-        !read_ids(m, ids)) {
+    request->older_than = Py_None;
+    request->all.name = "all";
+    request->dry_run.name = "dry_run";
+    if (!core_queue_check_initialized(request->queue) ||
+        !PyArg_ParseTupleAndKeywords(args, kwargs, "|O$O&O&O&OO&O&", keys, &ids, core_str_arg_read,
+                                     &fields.queue, core_str_arg_read, &fields.name,
+                                     core_str_arg_read, &fields.reason, &request->older_than,
+                                     core_flag_read, &request->all, core_flag_read,
+                                     &request->dry_run) ||
+        !read_ids(request, ids)) {
         return NULL;
     }
-    take_words(&words, &m->filter);
-    const bool filtered = m->all.is || has_filter(m) || (m->flush && !m->by_ids);
-    if (jobq_selection_check(m->by_ids, m->ids.count, filtered) < 0) {
-        core_raise_last(m->queue->state);
+    copy_filter_args(&fields, &request->filter);
+    const bool filtered =
+        request->all.value || has_filter(request) || (request->flush && !request->by_ids);
+    if (jobq_selection_check(request->by_ids, request->ids.count, filtered) < 0) {
+        core_raise_last(request->queue->state);
     } else {
-        done = m->by_ids ? mend_ids(m) : mend_filtered(m);
+        done = request->by_ids ? apply_to_ids(request) : apply_to_filter(request);
     }
-    core_names_free(&m->ids);
+    core_names_free(&request->ids);
     return done;
 }
 
-PyObject *core_queue_retry(core_queue *self, PyObject *args, PyObject *named)
+PyObject *core_queue_retry(core_queue *self, PyObject *args, PyObject *kwargs)
 {
-    mend m = {.queue = self, .what = JOBQ_DEAD_RETRY};
-    return mend_any(&m, args, named);
+    dead_request request = {.queue = self, .action = JOBQ_DEAD_RETRY};
+    return apply_dead_action(&request, args, kwargs);
 }
 
-PyObject *core_queue_forget(core_queue *self, PyObject *args, PyObject *named)
+PyObject *core_queue_forget(core_queue *self, PyObject *args, PyObject *kwargs)
 {
-    mend m = {.queue = self, .what = JOBQ_DEAD_FORGET};
-    return mend_any(&m, args, named);
+    dead_request request = {.queue = self, .action = JOBQ_DEAD_FORGET};
+    return apply_dead_action(&request, args, kwargs);
 }
 
-PyObject *core_queue_flush(core_queue *self, PyObject *args, PyObject *named)
+PyObject *core_queue_flush(core_queue *self, PyObject *args, PyObject *kwargs)
 {
-    mend m = {.queue = self, .what = JOBQ_DEAD_FORGET, .flush = true};
-    return mend_any(&m, args, named);
+    dead_request request = {.queue = self, .action = JOBQ_DEAD_FORGET, .flush = true};
+    return apply_dead_action(&request, args, kwargs);
 }

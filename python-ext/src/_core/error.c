@@ -1,18 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * Error codes to exceptions: the one table, and the only file that raises what the library
- * reports. Usage errors are ValueError and TypeError, everything else a QueueError with the
- * library's stable word as its error_code.
+ * Converts library errors to exceptions. Usage errors become ValueError or TypeError. All others
+ * become a QueueError whose error_code is the library's name for the error.
  */
 #include "core.h"
 
 #include <stdarg.h>
 
-/* Which class stands for which code; anything not listed is a plain QueueError. */
+/* Codes that are not listed become a plain QueueError. */
 static const struct {
     int code;
     core_import which;
-    const char *subject; /* the attribute that holds what the error is about */
+    const char *subject; /* the attribute that receives jobq_error_subject() */
 } error_classes[] = {
     {JOBQ_ECONNECT, CORE_STORE_ERROR, NULL},     {JOBQ_EIO, CORE_STORE_ERROR, NULL},
     {JOBQ_ETIMEOUT, CORE_STORE_ERROR, NULL},     {JOBQ_EBUSY, CORE_STORE_ERROR, NULL},
@@ -28,11 +27,11 @@ static PyObject *class_of(core_state *state, const jobq_error *err, const char *
 {
     const int code = jobq_error_code(err);
     *subject_out = NULL;
-    if (code == JOBQ_EINVAL) { /* also when the store found it: a guard's SQL, a value */
+    if (code == JOBQ_EINVAL) { /* includes errors found by the store, such as invalid guard SQL */
         return PyExc_ValueError;
     }
     if (code == JOBQ_ECONF) {
-        /* said by a store (refused password, newer schema): no mistake in the call */
+        /* An error from a driver (wrong password, newer schema) is not a usage error. */
         return *jobq_error_driver(err) ? core_get(state, CORE_STORE_ERROR) : PyExc_ValueError;
     }
     if (code == JOBQ_ENOMEM) {
@@ -55,21 +54,20 @@ static bool set_attribute(PyObject *object, const char *name, PyObject *value)
     return done;
 }
 
-static PyObject *readable(const char *text)
+static PyObject *decode_lossy(const char *text)
 {
     return PyUnicode_DecodeUTF8(text, (Py_ssize_t)strlen(text), "replace");
 }
 
 /* Steals the message. */
-static PyObject *make(PyObject *class, PyObject *message)
+static PyObject *make_exception(PyObject *class, PyObject *message)
 {
     PyObject *exception = message ? PyObject_CallFunctionObjArgs(class, message, NULL) : NULL;
     Py_XDECREF(message);
     return exception;
 }
 
-/* What it is about, and for programs the word and whether to try again. */
-static bool describe(PyObject *exception, const jobq_error *err, const char *subject)
+static bool set_error_attributes(PyObject *exception, const jobq_error *err, const char *subject)
 {
     const char *about = jobq_error_subject(err);
     const int code = jobq_error_code(err);
@@ -78,7 +76,7 @@ static bool describe(PyObject *exception, const jobq_error *err, const char *sub
     }
     return set_attribute(exception, "error_code", PyUnicode_FromString(jobq_error_word(code))) &&
            set_attribute(exception, "_retryable", PyBool_FromLong(jobq_error_is_retryable(err))) &&
-           (!subject || set_attribute(exception, subject, readable(about))) &&
+           (!subject || set_attribute(exception, subject, decode_lossy(about))) &&
            (code != JOBQ_EFULL ||
             set_attribute(exception, "capacity", PyLong_FromLongLong(jobq_error_native(err))));
 }
@@ -88,16 +86,16 @@ PyObject *core_error_make(core_state *state, const jobq_error *err)
     const char *subject;
     err = err ? err : jobq_error_last();
     PyObject *class = class_of(state, err, &subject);
-    PyObject *exception = make(class, readable(jobq_error_message(err)));
+    PyObject *exception = make_exception(class, decode_lossy(jobq_error_message(err)));
     const bool plain = class == PyExc_ValueError || class == PyExc_MemoryError;
-    if (exception && !plain && !describe(exception, err, subject)) {
+    if (exception && !plain && !set_error_attributes(exception, err, subject)) {
         Py_CLEAR(exception);
     }
     return exception;
 }
 
 /* Steals the exception. */
-static PyObject *raise_made(PyObject *exception)
+static PyObject *raise_exception(PyObject *exception)
 {
     if (exception) {
         PyErr_SetObject((PyObject *)Py_TYPE(exception), exception);
@@ -106,7 +104,7 @@ static PyObject *raise_made(PyObject *exception)
     return NULL;
 }
 
-/* A signal that ended the call speaks first: Ctrl-C is no error of the store. */
+/* A pending signal takes precedence, so that Ctrl-C is not reported as a store error. */
 PyObject *core_raise_last(core_state *state)
 {
     PyObject *exception = core_error_make(state, NULL);
@@ -114,7 +112,7 @@ PyObject *core_raise_last(core_state *state)
         Py_DECREF(exception);
         return NULL;
     }
-    return raise_made(exception);
+    return raise_exception(exception);
 }
 
 #define RAISE(class)                 \
@@ -140,12 +138,12 @@ PyObject *core_raise_logic(const char *fmt, ...)
 }
 
 /* Borrows the message. */
-static PyObject *make_word(core_state *state, core_import which, const char *word,
-                           PyObject *message)
+static PyObject *make_with_code(core_state *state, core_import which, const char *error_code,
+                                PyObject *message)
 {
     Py_XINCREF(message);
-    PyObject *exception = make(core_get(state, which), message);
-    if (exception && !set_attribute(exception, "error_code", PyUnicode_FromString(word))) {
+    PyObject *exception = make_exception(core_get(state, which), message);
+    if (exception && !set_attribute(exception, "error_code", PyUnicode_FromString(error_code))) {
         Py_CLEAR(exception);
     }
     return exception;
@@ -154,11 +152,11 @@ static PyObject *make_word(core_state *state, core_import which, const char *wor
 static PyObject *raise_about(core_state *state, core_import which, int code, const char *attribute,
                              PyObject *about, PyObject *message)
 {
-    PyObject *exception = make_word(state, which, jobq_error_word(code), message);
+    PyObject *exception = make_with_code(state, which, jobq_error_word(code), message);
     if (exception && PyObject_SetAttrString(exception, attribute, about) < 0) {
         Py_CLEAR(exception);
     }
-    return raise_made(exception);
+    return raise_exception(exception);
 }
 
 PyObject *core_raise_payload(core_state *state, PyObject *path, PyObject *message)
@@ -171,20 +169,20 @@ PyObject *core_raise_not_found(core_state *state, PyObject *ids, PyObject *messa
     return raise_about(state, CORE_NOT_FOUND, JOBQ_ENOTFOUND, "ids", ids, message);
 }
 
-static PyObject *raise_text(core_state *state, core_import which, const char *word,
+static PyObject *raise_text(core_state *state, core_import which, const char *error_code,
                             const char *text)
 {
     PyObject *message = PyUnicode_FromString(text);
-    PyObject *exception = make_word(state, which, word, message);
+    PyObject *exception = make_with_code(state, which, error_code, message);
     Py_XDECREF(message);
-    return raise_made(exception);
+    return raise_exception(exception);
 }
 
 PyObject *core_raise_interrupt(core_state *state, int kind, jobq_job *job)
 {
     char text[128];
-    const bool over = kind == JOBQ_INTERRUPT_TIMEOUT;
-    if (over) { /* not as snprintf: the program's locale may have a comma */
+    const bool timed_out = kind == JOBQ_INTERRUPT_TIMEOUT;
+    if (timed_out) { /* snprintf() would use the locale's decimal separator */
         const double limit = (double)jobq_job_get(job, JOBQ_JOB_TIMEOUT_MS) / 1000.0;
         char *number = PyOS_double_to_string(limit, 'g', 6, 0, NULL);
         if (!number) {
@@ -195,8 +193,8 @@ PyObject *core_raise_interrupt(core_state *state, int kind, jobq_job *job)
     } else {
         snprintf(text, sizeof(text), "the worker stops and cannot wait for the job");
     }
-    return raise_text(state, over ? CORE_JOB_TIMEOUT : CORE_JOB_STOP,
-                      over ? "timed_out" : "stopped", text);
+    return raise_text(state, timed_out ? CORE_JOB_TIMEOUT : CORE_JOB_STOP,
+                      timed_out ? "timed_out" : "stopped", text);
 }
 
 PyObject *core_raise_lease_lost(core_state *state)

@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Calling the application's code so that a time limit or hard stop can end it, and nothing else.
+ * Protected calls: runs application code so that a timeout or hard stop can interrupt it.
  *
- * The library's signal handler trips the interpreter's own flag for SIGURG; between two
- * instructions (or out of a sleep, a lock, a read) the interpreter then calls core_interrupt. That
- * one raises only while we are inside of core_guard_call: our own Python code is never hit, and
- * what was handed out before or after is none of its business.
+ * The library's signal handler marks SIGURG as pending in the interpreter. The interpreter then
+ * calls core_interrupt() between two bytecodes or from an interrupted blocking call. That function
+ * raises only inside core_protected_call(), so it cannot hit the worker loop or a different job.
  */
 #include "core.h"
 
@@ -13,7 +12,8 @@
 #include <signal.h>
 #include <unistd.h>
 
-/* Raised in each forked child: asking for the pid is a system call, six a job. */
+/* Incremented in each forked child. Detecting forks with getpid() would cost six system calls per
+ * job. */
 static uint64_t generation;
 
 static void count_fork(void)
@@ -35,23 +35,23 @@ uint64_t core_fork_generation(void)
     return generation;
 }
 
-/* Inline that asks the store now and then. -1: raised. */
-static int asked_to_end(core_state *state)
+/* Returns JOBQ_INTERRUPT_*, or -1 after raising. In inline mode this may query the store. */
+static int poll_interrupt(core_state *state)
 {
     core_queue *handle = state->handle;
-    if (!state->job || (handle && !core_queue_enter(handle))) {
+    if (!state->job || (handle && !core_queue_lock(handle))) {
         return state->job ? -1 : JOBQ_INTERRUPT_NONE;
     }
     const int kind = jobq_job_interrupted(state->job);
     if (handle) {
-        core_queue_leave(handle);
+        core_queue_unlock(handle);
     }
     return kind;
 }
 
 int core_interrupt_take(core_state *state)
 {
-    const int kind = asked_to_end(state);
+    const int kind = poll_interrupt(state);
     if (kind <= JOBQ_INTERRUPT_NONE) {
         return kind < 0 ? -1 : 0;
     }
@@ -65,7 +65,7 @@ int core_interrupt_take(core_state *state)
     return -1;
 }
 
-/* What signal.signal(SIGURG) is given: (number, frame) -> None. */
+/* The Python signal handler for SIGURG: (number, frame) -> None. */
 PyObject *core_interrupt(PyObject *module, PyObject *args)
 {
     core_state *state = core_state_of(module);
@@ -76,15 +76,15 @@ PyObject *core_interrupt(PyObject *module, PyObject *args)
     Py_RETURN_NONE;
 }
 
-/* What is set for SIGURG just now: asked before each job. */
+/* Returns the current SIGURG handler. The worker checks it before each job. */
 PyObject *core_interrupt_handler(PyObject *module, PyObject *unused)
 {
     (void)unused;
     return PyObject_CallFunction(core_get(core_state_of(module), CORE_GETSIGNAL), "i", SIGURG);
 }
 
-/* A process that the application's code forked off does not come back from here. */
-static PyObject *leave(core_state *state, PyObject *exception)
+/* Exits a process that the application forked, so that it cannot continue as a worker. */
+static PyObject *exit_forked_process(core_state *state, PyObject *exception)
 {
     PyObject *unused = PyObject_CallFunctionObjArgs(core_get(state, CORE_LEAVE_FORK),
                                                     exception ? exception : Py_None, NULL);
@@ -93,22 +93,22 @@ static PyObject *leave(core_state *state, PyObject *exception)
 }
 
 /* call(function, args, kwargs) -> (True, result) or (False, exception) */
-PyObject *core_guard_call(core_worker *self, PyObject *args)
+PyObject *core_protected_call(core_worker *self, PyObject *args)
 {
     core_state *state = self->state;
-    PyObject *function, *positional, *named = NULL, *result = NULL;
-    if (!PyArg_ParseTuple(args, "OO!|O:call", &function, &PyTuple_Type, &positional, &named)) {
+    PyObject *function, *positional, *kwargs = NULL, *result = NULL;
+    if (!PyArg_ParseTuple(args, "OO!|O:call", &function, &PyTuple_Type, &positional, &kwargs)) {
         return NULL;
     }
-    const uint64_t born = generation;
+    const uint64_t start_generation = generation;
     state->armed++;
     if (core_interrupt_take(state) == 0) {
-        result = PyObject_Call(function, positional, named == Py_None ? NULL : named);
+        result = PyObject_Call(function, positional, kwargs == Py_None ? NULL : kwargs);
     }
     state->armed--;
     PyObject *exception = result ? NULL : core_exception_take();
-    if (generation != born) {
-        leave(state, exception);
+    if (generation != start_generation) {
+        exit_forked_process(state, exception);
     }
     if (result) {
         return Py_BuildValue("(ON)", Py_True, result);
@@ -116,8 +116,8 @@ PyObject *core_guard_call(core_worker *self, PyObject *args)
     return exception ? Py_BuildValue("(ON)", Py_False, exception) : PyErr_NoMemory();
 }
 
-/* While it is set, an interrupt calls it instead of raising; None: no longer. */
-PyObject *core_guard_cancel(core_worker *self, PyObject *callable)
+/* Sets a callable that an interrupt calls instead of raising. None removes it. */
+PyObject *core_set_cancel_callback(core_worker *self, PyObject *callable)
 {
     PyObject *before = self->state->cancel;
     self->state->cancel = callable == Py_None ? NULL : Py_NewRef(callable);

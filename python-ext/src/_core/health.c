@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Queue.workers and doctor (rules N4, N5): who works on the store, and what is wrong with it.
+ * Queue.workers() and doctor().
  */
 #include "core.h"
 
@@ -86,11 +86,11 @@ PyObject *core_queue_workers(core_queue *self, PyObject *unused)
 
 /* ---- doctor ---------------------------------------------------------------------------------- */
 
-/* Called while the interpreter's lock is given up. */
+/* Called without the GIL. */
 static void take_finding(void *list, const jobq_finding *finding)
 {
     static const char *const grades[] = {"ok", "note", "problem"};
-    PyGILState_STATE held = PyGILState_Ensure();
+    PyGILState_STATE gil = PyGILState_Ensure();
     if (!PyErr_Occurred()) {
         PyObject *one = PyDict_New();
         if (one && core_add_text(one, "grade", grades[finding->grade]) &&
@@ -101,10 +101,10 @@ static void take_finding(void *list, const jobq_finding *finding)
         }
         Py_XDECREF(one);
     }
-    PyGILState_Release(held);
+    PyGILState_Release(gil);
 }
 
-static int64_t examine(core_queue *self, PyObject *list, bool audit)
+static int64_t run_checks(core_queue *self, PyObject *list, bool audit)
 {
     int64_t problems = 0;
     CORE_CALL(self, problems, jobq_queue_doctor(self->queue, take_finding, list));
@@ -115,19 +115,19 @@ static int64_t examine(core_queue *self, PyObject *list, bool audit)
     return problems;
 }
 
-/* A store that cannot be used is one of the findings; an audit that could not be ended is none. */
-PyObject *core_queue_doctor(core_queue *self, PyObject *args, PyObject *named)
+/* An unusable store is reported as a finding. An audit that cannot finish raises. */
+PyObject *core_queue_doctor(core_queue *self, PyObject *args, PyObject *kwargs)
 {
     static char *keys[] = {"audit", NULL};
     core_flag audit = {"audit", false};
-    if (!PyArg_ParseTupleAndKeywords(args, named, "|O&:doctor", keys, core_flag_read, &audit)) {
+    if (!PyArg_ParseTupleAndKeywords(args, kwargs, "|O&:doctor", keys, core_flag_read, &audit)) {
         return NULL;
     }
     PyObject *list = PyList_New(0);
     if (!list) {
         return NULL;
     }
-    const int64_t problems = examine(self, list, audit.is);
+    const int64_t problems = run_checks(self, list, audit.value);
     if (!PyErr_Occurred() && (problems == -2 || (problems < 0 && PyList_Size(list) == 0))) {
         core_raise_last(self->state);
     }

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * JobInfo: a job as it stands in the store, copied out once. The class is Python's
- * (jobqueue/records.py); its fields are named here.
+ * Builds JobInfo snapshots. The class is defined in jobqueue/records.py.
  */
 #include "core.h"
 
@@ -35,7 +34,7 @@ static const struct {
     {"kept_until", JOBQ_INFO_KEPT_UNTIL_MS, true},
 };
 
-/* ---- small things that several files make ---------------------------------------------------- */
+/* ---- shared helpers -------------------------------------------------------------------------- */
 
 PyObject *core_text_or_none(const char *text)
 {
@@ -78,7 +77,7 @@ PyObject *core_state_make(core_state *state, jobq_state value)
     return PyObject_CallFunction(core_get(state, CORE_STATE), "s", jobq_state_word(value));
 }
 
-/* ---- the parts ------------------------------------------------------------------------------- */
+/* ---- fields ---------------------------------------------------------------------------------- */
 
 static bool add_texts(PyObject *fields, const jobq_info *info)
 {
@@ -111,7 +110,7 @@ static bool add_numbers(core_state *state, PyObject *fields, const jobq_info *in
     return true;
 }
 
-/* The value; NULL: raised, or *error_out says why it cannot be read. */
+/* On failure, returns NULL with either an exception set or a message in *error_out. */
 static PyObject *decode(core_state *state, int format, const void *body, size_t n,
                         PyObject **error_out)
 {
@@ -125,7 +124,8 @@ static PyObject *decode(core_state *state, int format, const void *body, size_t 
     return value;
 }
 
-/* One of them is None. Steals both; both NULL: raised. */
+/* Adds a value and its error, stealing both. A NULL becomes None; the call fails if both are
+ * NULL. */
 static bool add_either(PyObject *fields, const char *key, PyObject *value, const char *error_key,
                        PyObject *error)
 {
@@ -156,11 +156,11 @@ static bool add_result(core_state *state, PyObject *fields, const jobq_info *inf
 {
     size_t n;
     int format;
-    const char *refusal = NULL;
-    const void *body = jobq_info_result(info, &n, &format, &refusal);
-    PyObject *error = refusal ? core_text_or_none(refusal) : NULL;
+    const char *result_error = NULL;
+    const void *body = jobq_info_result(info, &n, &format, &result_error);
+    PyObject *error = result_error ? core_text_or_none(result_error) : NULL;
     PyObject *result =
-        body ? decode(state, format, body, n, &error) : (refusal ? NULL : Py_NewRef(Py_None));
+        body ? decode(state, format, body, n, &error) : (result_error ? NULL : Py_NewRef(Py_None));
     return add_either(fields, "result", result, "result_error", error);
 }
 
@@ -211,9 +211,9 @@ static PyObject *option_value(const char *name, const char *value)
         return PyBool_FromLong(*value == 't');
     }
     if (strcmp(name, "unique") != 0 && *value) {
-        const long long whole = strtoll(value, &end, 10);
+        const long long integer = strtoll(value, &end, 10);
         if (!*end) {
-            return PyLong_FromLongLong(whole);
+            return PyLong_FromLongLong(integer);
         }
         const double number = PyOS_string_to_double(value, NULL, NULL);
         if (!PyErr_Occurred()) {

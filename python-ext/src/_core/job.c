@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Job: what the handler gets, or Queue.reserve() gives out. In a handler release, fail and delete
- * only note what shall become of the job (rule D3); after reserve they act at once.
+ * The Job type, passed to handlers and returned by Queue.reserve(). More of its methods are in
+ * job_end.c and job_work.c.
  */
 #include "core.h"
 
@@ -35,7 +35,7 @@ PyObject *core_job_make(core_queue *queue, jobq_job *job, core_job_kind kind, Py
     self->queue = (core_queue *)Py_NewRef((PyObject *)queue);
     self->job = job;
     self->kind = kind;
-    self->locks = kind == CORE_RESERVED;
+    self->needs_lock = kind == CORE_RESERVED;
     self->delay_ms = -1;
     self->payload = payload;
     self->id = PyUnicode_FromString(jobq_job_id(job));
@@ -50,7 +50,7 @@ PyObject *core_job_make(core_queue *queue, jobq_job *job, core_job_kind kind, Py
     self->enqueued_at_ms = jobq_job_get(job, JOBQ_JOB_ENQUEUED_AT_MS);
     PyObject_GC_Track(self);
     if (!self->payload || !self->id || !self->name || !self->queue_name || !self->context) {
-        self->kind = CORE_EVENT; /* the job stays the caller's */
+        self->kind = CORE_EVENT; /* the caller keeps ownership of `job` */
         Py_DECREF(self);
         return NULL;
     }
@@ -109,7 +109,7 @@ static PyObject *job_repr(core_job *self)
 
 static PyObject *job_defer(core_job *self, PyObject *callable)
 {
-    if (!core_job_living(self)) {
+    if (!core_job_check_attached(self)) {
         return NULL;
     }
     if (self->kind != CORE_HANDLER) {
@@ -129,7 +129,7 @@ static PyObject *job_extend(core_job *self, PyObject *unused)
 {
     int rc = 0;
     (void)unused;
-    if (!core_job_living(self)) {
+    if (!core_job_check_attached(self)) {
         return NULL;
     }
     CORE_JOB_CALL(self, false, rc, jobq_job_extend(self->job));
@@ -142,11 +142,11 @@ static PyObject *job_extend(core_job *self, PyObject *unused)
     Py_RETURN_NONE;
 }
 
-/* Inline and after reserve it asks the store now and then. -1: raised. */
-static int ask_cancelled(core_job *self)
+/* Returns 1, 0, or -1 after raising. Outside a pool this may query the store. */
+static int poll_cancelled(core_job *self)
 {
     bool cancelled = false;
-    if (!core_job_living(self)) {
+    if (!core_job_check_attached(self)) {
         return -1;
     }
     CORE_JOB_CALL(self, false, cancelled, jobq_job_is_cancelled(self->job));
@@ -156,26 +156,26 @@ static int ask_cancelled(core_job *self)
 static PyObject *job_is_cancelled(core_job *self, PyObject *unused)
 {
     (void)unused;
-    const int cancelled = ask_cancelled(self);
+    const int cancelled = poll_cancelled(self);
     return cancelled < 0 ? NULL : PyBool_FromLong(cancelled);
 }
 
 static PyObject *job_is_stopping(core_job *self, PyObject *unused)
 {
     (void)unused;
-    return core_job_living(self) ? PyBool_FromLong(jobq_job_is_stopping(self->job)) : NULL;
+    return core_job_check_attached(self) ? PyBool_FromLong(jobq_job_is_stopping(self->job)) : NULL;
 }
 
 static PyObject *job_checkpoint(core_job *self, PyObject *unused)
 {
     (void)unused;
-    const int cancelled = ask_cancelled(self);
+    const int cancelled = poll_cancelled(self);
     if (cancelled) {
         return cancelled < 0                 ? NULL
                : jobq_job_is_lost(self->job) ? core_raise_lease_lost(self->state)
                                              : core_raise_cancelled(self->state);
     }
-    const int kind = self->together ? jobq_job_interrupted(self->job) : JOBQ_INTERRUPT_NONE;
+    const int kind = self->concurrent ? jobq_job_interrupted(self->job) : JOBQ_INTERRUPT_NONE;
     if (kind != JOBQ_INTERRUPT_NONE) {
         self->interrupt = kind;
         return core_raise_interrupt(self->state, kind, self->job);
@@ -190,7 +190,7 @@ static PyObject *job_checkpoint(core_job *self, PyObject *unused)
 static PyObject *job_age(core_job *self, PyObject *unused)
 {
     (void)unused;
-    return core_job_living(self)
+    return core_job_check_attached(self)
                ? PyFloat_FromDouble((double)jobq_job_get(self->job, JOBQ_JOB_AGE_MS) / 1000.0)
                : NULL;
 }
@@ -198,7 +198,7 @@ static PyObject *job_age(core_job *self, PyObject *unused)
 static PyObject *job_remaining(core_job *self, PyObject *unused)
 {
     (void)unused;
-    if (!core_job_living(self)) {
+    if (!core_job_check_attached(self)) {
         return NULL;
     }
     const int64_t ms = jobq_job_get(self->job, JOBQ_JOB_REMAINING_MS);
@@ -213,11 +213,11 @@ static PyObject *job_remaining(core_job *self, PyObject *unused)
 /* _resolve_ending(ending) -> ending: see jobq_job_resolve_ending */
 static PyObject *job_resolve_ending(core_job *self, PyObject *value)
 {
-    const long ending = PyLong_AsLong(value);
-    if (PyErr_Occurred() || !core_job_living(self)) {
+    const long outcome = PyLong_AsLong(value);
+    if (PyErr_Occurred() || !core_job_check_attached(self)) {
         return NULL;
     }
-    return PyLong_FromLong(jobq_job_resolve_ending(self->job, (jobq_ending)ending));
+    return PyLong_FromLong(jobq_job_resolve_ending(self->job, (jobq_ending)outcome));
 }
 
 static PyObject *job_set_cooperative(core_job *self, PyObject *unused)
@@ -236,11 +236,11 @@ static PyObject *job_decision(core_job *self, void *unused)
     return Py_BuildValue("(iL)", (int)self->decision, (long long)self->delay_ms);
 }
 
-/* A return or a throw is a decision, too: listeners and cleanups that call release(), fail() or
- * delete() are told so instead of being passed over (rule D3). */
-static PyObject *job_seal(core_job *self, PyObject *ending)
+/* Makes the outcome final. A later release(), fail() or delete() from a listener or cleanup then
+ * raises instead of being silently ignored. */
+static PyObject *job_seal(core_job *self, PyObject *outcome)
 {
-    const long value = PyLong_AsLong(ending);
+    const long value = PyLong_AsLong(outcome);
     if (PyErr_Occurred()) {
         return NULL;
     }
@@ -285,55 +285,66 @@ static PyObject *job_enqueued_at(core_job *self, void *unused)
 #define NAMED METH_VARARGS | METH_KEYWORDS
 static PyMethodDef methods[] = {
     {"release", (PyCFunction)(void (*)(void))core_job_release, NAMED,
-     "release($self, /, delay=0)\n--\n\nBack on the queue after so many seconds; no failure."},
+     "release($self, /, delay=0)\n--\n\n"
+     "Returns the job to the queue after `delay` seconds without using up a try."},
     {"fail", (PyCFunction)(void (*)(void))core_job_fail, NAMED,
-     "fail($self, /, reason)\n--\n\nDead at once, for this reason: a text or an exception."},
+     "fail($self, /, reason)\n--\n\n"
+     "Marks the job as dead without retrying it. reason is a string or an exception."},
     {"delete", (PyCFunction)core_job_delete, METH_NOARGS,
-     "delete($self, /)\n--\n\nDone, whatever the handler does from here on."},
+     "delete($self, /)\n--\n\n"
+     "Marks the job as done, even if the handler raises afterwards."},
     {"done", (PyCFunction)(void (*)(void))core_job_done, NAMED,
      "done($self, /, result=None)\n--\n\n"
-     "Done (jobs of Queue.reserve only). The result is kept of a job with track or keep_done; one\n"
-     "that cannot be queued raises PayloadError, and the job is still held. LeaseLost: it is\n"
-     "somebody else's by now."},
+     "Completes a job obtained from Queue.reserve().\n\n"
+     "The result is stored if track or keep_done is set. If it cannot be serialized,\n"
+     "PayloadError is raised and the job stays reserved. Raises LeaseLost if this attempt no\n"
+     "longer owns the job."},
     {"retry", (PyCFunction)(void (*)(void))core_job_retry, NAMED,
      "retry($self, /, delay=None, error=None)\n--\n\n"
-     "A failure (jobs of Queue.reserve only): back after the delay, or what the backoff says."},
+     "Records a failed attempt of a job obtained from Queue.reserve(). If the job has tries\n"
+     "left, it is retried after `delay`, which defaults to the backoff."},
     {"defer", (PyCFunction)job_defer, METH_O,
      "defer($self, cleanup, /)\n--\n\n"
-     "Runs cleanup() when the handler has ended, however it did; the last one given runs first."},
+     "Runs cleanup() after the handler returns or raises. Cleanups run in reverse order."},
     {"extend", (PyCFunction)job_extend, METH_NOARGS,
      "extend($self, /)\n--\n\n"
-     "Renews the lease (after reserve() and inline) or checks it; LeaseLost: it is over."},
+     "Renews the lease of a job that runs inline or came from Queue.reserve(). In a pool it\n"
+     "only checks the lease. Raises LeaseLost if the lease was lost."},
     {"is_cancelled", (PyCFunction)job_is_cancelled, METH_NOARGS,
-     "is_cancelled($self, /)\n--\n\nIs the lease lost, or was the job cancelled?"},
+     "is_cancelled($self, /)\n--\n\n"
+     "Returns whether the job was cancelled or its lease was lost."},
     {"is_stopping", (PyCFunction)job_is_stopping, METH_NOARGS,
-     "is_stopping($self, /)\n--\n\nWas the worker asked to stop?"},
+     "is_stopping($self, /)\n--\n\n"
+     "Returns whether the worker was asked to stop."},
     {"checkpoint", (PyCFunction)job_checkpoint, METH_NOARGS,
      "checkpoint($self, /)\n--\n\n"
      "Raises LeaseLost, JobTimeout or JobStop when the job should not go on."},
     {"age", (PyCFunction)job_age, METH_NOARGS,
      "age($self, /)\n--\n\nSeconds since the first enqueue, by the store's clock."},
     {"remaining", (PyCFunction)job_remaining, METH_NOARGS,
-     "remaining($self, /)\n--\n\nSeconds until the time limit, None without one."},
+     "remaining($self, /)\n--\n\n"
+     "Returns the seconds until the timeout, or None if the job has no timeout."},
     {"progress", (PyCFunction)(void (*)(void))core_job_progress, NAMED,
      "progress($self, /, percent, note=None)\n--\n\n"
-     "How far it is, 0 to 100, with a note of at most 1024 bytes, for Queue.find() to show. In a\n"
-     "worker the newest one goes to the store about once a second. LeaseLost after reserve()."},
+     "Reports progress (0 to 100) and a note of up to 1024 bytes, which Queue.find()\n"
+     "returns. A worker stores the latest value about once a second. For a job from\n"
+     "Queue.reserve(), this can raise LeaseLost."},
     {"effect", (PyCFunction)core_job_effect, METH_O,
      "effect($self, statement, /)\n--\n\n"
-     "Runs [SQL or script, parameters] if this attempt still owns the job, with nothing between\n"
-     "check and statement; else LeaseLost and nothing is done. Returns the first column of the\n"
-     "first row, else the number of rows changed. Parameters: None, bool, int, float, str, bytes."},
+     "Executes [SQL or script, parameters] atomically with a check that this attempt still\n"
+     "owns the job. If it does not, raises LeaseLost and executes nothing.\n\n"
+     "Returns the first column of the first row, or else the number of rows changed.\n"
+     "Parameters can be None, bool, int, float, str or bytes."},
     {"done_statement", (PyCFunction)(void (*)(void))core_job_done_statement, NAMED,
      "done_statement($self, /, paramstyle=None, result=None)\n--\n\n"
-     "(SQL, parameters) that end the job as done within the caller's own transaction, which fails\n"
-     "when the lease is lost; PostgreSQL, MariaDB, SQLite. The handler returns as ever\n"
-     "afterwards. paramstyle: as of Queue.push_statement(). The result is kept of a job with\n"
-     "track or keep_done; what the handler returns comes too late for that."},
+     "Returns the (SQL, parameters) that complete this job inside your own transaction\n"
+     "(PostgreSQL, MariaDB, SQLite). The statement fails if the lease was lost. After the\n"
+     "commit, return from the handler as usual.\n\n"
+     "See Queue.push_statement() for paramstyle. `result` is stored if track or keep_done is\n"
+     "set; the handler's return value is ignored."},
     {"fingerprint", (PyCFunction)core_job_fingerprint, METH_NOARGS,
      "fingerprint($self, /)\n--\n\n"
-     "SHA-256 of name, version and payload in hexadecimal digits: equal for equal work,\n"
-     "whatever the id."},
+     "Returns the hexadecimal SHA-256 of the name, version and payload, without the id."},
     {"_take_result", (PyCFunction)core_job_take_result, METH_O, NULL},
     {"_set_error", (PyCFunction)core_job_set_error, METH_O, NULL},
     {"_resolve_ending", (PyCFunction)job_resolve_ending, METH_O, NULL},
@@ -345,21 +356,21 @@ static PyMethodDef methods[] = {
 
 static PyMemberDef members[] = {
     {"id", T_OBJECT_EX, offsetof(core_job, id), READONLY, "the job's id"},
-    {"name", T_OBJECT_EX, offsetof(core_job, name), READONLY, "what is to be done"},
+    {"name", T_OBJECT_EX, offsetof(core_job, name), READONLY, "the job's name"},
     {"queue", T_OBJECT_EX, offsetof(core_job, queue_name), READONLY, "the queue it came from"},
-    {"payload", T_OBJECT_EX, offsetof(core_job, payload), READONLY, "as it was pushed"},
-    {"context", T_OBJECT_EX, offsetof(core_job, context), READONLY, "texts beside the payload"},
+    {"payload", T_OBJECT_EX, offsetof(core_job, payload), READONLY, "the decoded payload"},
+    {"context", T_OBJECT_EX, offsetof(core_job, context), READONLY, "string metadata"},
     {NULL, 0, 0, 0, NULL},
 };
 
 #define NUMBER(i) ((void *)(intptr_t)(i))
 static PyGetSetDef getters[] = {
-    {"version", (getter)job_number, NULL, "version of the payload's form", NUMBER(0)},
+    {"version", (getter)job_number, NULL, "version of the payload format", NUMBER(0)},
     {"attempt", (getter)job_number, NULL, "failures + crashes + 1", NUMBER(1)},
     {"failures", (getter)job_number, NULL, "attempts that failed", NUMBER(2)},
     {"crashes", (getter)job_number, NULL, "attempts in which the process died", NUMBER(3)},
     {"releases", (getter)job_number, NULL, "times it released itself", NUMBER(4)},
-    {"deliveries", (getter)job_number, NULL, "times it was handed out", NUMBER(5)},
+    {"deliveries", (getter)job_number, NULL, "times it was reserved", NUMBER(5)},
     {"losses", (getter)job_number, NULL, "leases lost in a row", NUMBER(6)},
     {"fence", (getter)job_number, NULL,
      "increases with each delivery of this job; not comparable between jobs", NUMBER(7)},
@@ -370,7 +381,7 @@ static PyGetSetDef getters[] = {
 };
 
 static PyType_Slot slots[] = {
-    {Py_tp_doc, "A job in hand; given to handlers and by Queue.reserve()."},
+    {Py_tp_doc, "A reserved job, passed to a handler or returned by Queue.reserve()."},
     {Py_tp_traverse, job_traverse},
     {Py_tp_clear, job_clear},
     {Py_tp_dealloc, job_dealloc},

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * How a Job ends. In a handler release, fail and delete only note what shall become of it (rule
- * D3); after Queue.reserve() they act at once.
+ * Job methods that set the outcome. In a handler, release(), fail() and delete() only record it.
+ * After Queue.reserve() they settle the job immediately.
  */
 #include "core.h"
 
-core_job *core_job_living(core_job *self)
+core_job *core_job_check_attached(core_job *self)
 {
     if (!self->job) {
         core_raise_logic("the job has ended");
@@ -16,22 +16,22 @@ core_job *core_job_living(core_job *self)
 
 bool core_job_enter(core_job *self, bool locked)
 {
-    if (locked && !core_queue_enter(self->queue)) {
+    if (locked && !core_queue_lock(self->queue)) {
         return false;
     }
-    if (core_job_living(self)) { /* it may have ended while we waited for the handle */
+    if (core_job_check_attached(self)) { /* it may have ended while we waited for the handle */
         return true;
     }
     if (locked) {
-        core_queue_leave(self->queue);
+        core_queue_unlock(self->queue);
     }
     return false;
 }
 
-/* The first of release, fail, delete (done, retry) wins. */
-static bool is_open(core_job *self, const char *method)
+/* Raises and returns false unless the job's outcome can still be set. */
+static bool require_undecided(core_job *self, const char *method)
 {
-    if (!core_job_living(self)) {
+    if (!core_job_check_attached(self)) {
         return false;
     }
     if (self->kind == CORE_EVENT) {
@@ -50,14 +50,14 @@ static bool is_open(core_job *self, const char *method)
     return true;
 }
 
-static PyObject *decide(core_job *self, jobq_ending ending, int64_t delay_ms)
+static PyObject *set_outcome(core_job *self, jobq_ending outcome, int64_t delay_ms)
 {
     int rc = 0;
     if (self->kind == CORE_RESERVED) {
         rc = JOBQ_ENOMEM;
-        CORE_JOB_CALL(self, true, rc, jobq_job_settle(self->job, ending, delay_ms));
+        CORE_JOB_CALL(self, true, rc, jobq_job_settle(self->job, outcome, delay_ms));
     } else {
-        jobq_job_record_outcome(self->job, ending, delay_ms);
+        jobq_job_record_outcome(self->job, outcome, delay_ms);
     }
     if (PyErr_Occurred()) {
         return NULL;
@@ -67,25 +67,25 @@ static PyObject *decide(core_job *self, jobq_ending ending, int64_t delay_ms)
         return core_raise_last(self->state);
     }
     self->decided = true;
-    self->decision = ending;
+    self->decision = outcome;
     self->delay_ms = delay_ms;
     Py_RETURN_NONE;
 }
 
-PyObject *core_job_release(core_job *self, PyObject *args, PyObject *named)
+PyObject *core_job_release(core_job *self, PyObject *args, PyObject *kwargs)
 {
     static char *names[] = {"delay", NULL};
     PyObject *delay = NULL;
     int64_t ms = 0;
-    if (!PyArg_ParseTupleAndKeywords(args, named, "|O:release", names, &delay) ||
-        (delay && !core_seconds(delay, "delay", &ms)) || !is_open(self, "release")) {
+    if (!PyArg_ParseTupleAndKeywords(args, kwargs, "|O:release", names, &delay) ||
+        (delay && !core_seconds(delay, "delay", &ms)) || !require_undecided(self, "release")) {
         return NULL;
     }
-    return decide(self, JOBQ_ENDED_RELEASED, ms);
+    return set_outcome(self, JOBQ_ENDED_RELEASED, ms);
 }
 
-/* (class, message, where, trace) of an exception, or a text alone, into the job's record. */
-static bool note_error(core_job *self, PyObject *error)
+/* Records an exception or a plain message as the job's error. */
+static bool record_error(core_job *self, PyObject *error)
 {
     const char *part[4] = {NULL, NULL, NULL, NULL};
     Py_ssize_t n[4] = {0, 0, 0, 0};
@@ -118,7 +118,7 @@ static bool note_error(core_job *self, PyObject *error)
 
 PyObject *core_job_set_error(core_job *self, PyObject *error)
 {
-    if (!core_job_living(self) || !note_error(self, error)) {
+    if (!core_job_check_attached(self) || !record_error(self, error)) {
         return NULL;
     }
     Py_RETURN_NONE;
@@ -129,31 +129,31 @@ static bool is_error(PyObject *value)
     return PyExceptionInstance_Check(value);
 }
 
-PyObject *core_job_fail(core_job *self, PyObject *args, PyObject *named)
+PyObject *core_job_fail(core_job *self, PyObject *args, PyObject *kwargs)
 {
     static char *names[] = {"reason", NULL};
     PyObject *reason;
-    if (!PyArg_ParseTupleAndKeywords(args, named, "O:fail", names, &reason)) {
+    if (!PyArg_ParseTupleAndKeywords(args, kwargs, "O:fail", names, &reason)) {
         return NULL;
     }
     if (!PyUnicode_Check(reason) && !is_error(reason)) {
         return core_raise_type("fail(): reason must be a string or an exception");
     }
-    if (!is_open(self, "fail") || !note_error(self, reason)) {
+    if (!require_undecided(self, "fail") || !record_error(self, reason)) {
         return NULL;
     }
-    return decide(self, JOBQ_ENDED_FAILED_BY_HANDLER, -1);
+    return set_outcome(self, JOBQ_ENDED_FAILED_BY_HANDLER, -1);
 }
 
 PyObject *core_job_delete(core_job *self, PyObject *unused)
 {
     (void)unused;
-    return is_open(self, "delete") ? decide(self, JOBQ_ENDED_DONE, -1) : NULL;
+    return require_undecided(self, "delete") ? set_outcome(self, JOBQ_ENDED_DONE, -1) : NULL;
 }
 
-static bool reserved_only(core_job *self, const char *method)
+static bool require_reserved(core_job *self, const char *method)
 {
-    if (!is_open(self, method)) {
+    if (!require_undecided(self, method)) {
         return false;
     }
     if (self->kind != CORE_RESERVED) {
@@ -165,31 +165,31 @@ static bool reserved_only(core_job *self, const char *method)
     return true;
 }
 
-PyObject *core_job_done(core_job *self, PyObject *args, PyObject *named)
+PyObject *core_job_done(core_job *self, PyObject *args, PyObject *kwargs)
 {
     static char *names[] = {"result", NULL};
     PyObject *result = Py_None;
-    if (!PyArg_ParseTupleAndKeywords(args, named, "|O:done", names, &result) ||
-        !reserved_only(self, "done") || !core_job_keep_result(self, result)) {
+    if (!PyArg_ParseTupleAndKeywords(args, kwargs, "|O:done", names, &result) ||
+        !require_reserved(self, "done") || !core_job_keep_result(self, result)) {
         return NULL;
     }
-    return decide(self, JOBQ_ENDED_DONE, -1);
+    return set_outcome(self, JOBQ_ENDED_DONE, -1);
 }
 
-PyObject *core_job_retry(core_job *self, PyObject *args, PyObject *named)
+PyObject *core_job_retry(core_job *self, PyObject *args, PyObject *kwargs)
 {
     static char *names[] = {"delay", "error", NULL};
     PyObject *delay = Py_None, *error = Py_None;
     int64_t ms = -1;
-    if (!PyArg_ParseTupleAndKeywords(args, named, "|OO:retry", names, &delay, &error) ||
+    if (!PyArg_ParseTupleAndKeywords(args, kwargs, "|OO:retry", names, &delay, &error) ||
         (delay != Py_None && !core_seconds(delay, "delay", &ms))) {
         return NULL;
     }
     if (error != Py_None && !is_error(error)) {
         return core_raise_type("retry(): error must be an exception or None");
     }
-    if (!reserved_only(self, "retry") || (error != Py_None && !note_error(self, error))) {
+    if (!require_reserved(self, "retry") || (error != Py_None && !record_error(self, error))) {
         return NULL;
     }
-    return decide(self, JOBQ_ENDED_FAILED, ms);
+    return set_outcome(self, JOBQ_ENDED_FAILED, ms);
 }

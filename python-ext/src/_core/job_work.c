@@ -1,14 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * What a held job can do in the store (rules N7, O1, O2): progress, result, effect, the statement
- * that ends it in the caller's own transaction, fingerprint.
+ * Job methods for progress, results, statements and the fingerprint.
  */
 #include "core.h"
 
-/* One that is held: not of an event, not ended. */
-static core_job *held(core_job *self, const char *method)
+/* Returns NULL after raising if the job has ended or is the read-only job of an event. */
+static core_job *require_active(core_job *self, const char *method)
 {
-    if (!core_job_living(self)) {
+    if (!core_job_check_attached(self)) {
         return NULL;
     }
     if (self->kind == CORE_EVENT) {
@@ -22,7 +21,7 @@ static core_job *held(core_job *self, const char *method)
     return self;
 }
 
-static PyObject *answer(core_job *self, int rc)
+static PyObject *none_or_raise(core_job *self, int rc)
 {
     if (PyErr_Occurred() || rc < 0) {
         return PyErr_Occurred() ? NULL : core_raise_last(self->state);
@@ -30,7 +29,7 @@ static PyObject *answer(core_job *self, int rc)
     Py_RETURN_NONE;
 }
 
-PyObject *core_job_progress(core_job *self, PyObject *args, PyObject *named)
+PyObject *core_job_progress(core_job *self, PyObject *args, PyObject *kwargs)
 {
     static char *names[] = {"percent", "note", NULL};
     PyObject *percent;
@@ -38,7 +37,7 @@ PyObject *core_job_progress(core_job *self, PyObject *args, PyObject *named)
     const char *note = NULL;
     Py_ssize_t n = 0;
     int rc = 0;
-    if (!PyArg_ParseTupleAndKeywords(args, named, "O|O:progress", names, &percent, &text)) {
+    if (!PyArg_ParseTupleAndKeywords(args, kwargs, "O|O:progress", names, &percent, &text)) {
         return NULL;
     }
     if (text != Py_None && !PyUnicode_Check(text)) {
@@ -51,11 +50,11 @@ PyObject *core_job_progress(core_job *self, PyObject *args, PyObject *named)
         return core_raise_type("progress(): percent must be a number from 0 to 100");
     }
     const double value = PyFloat_AsDouble(percent);
-    if (PyErr_Occurred() || !held(self, "progress")) {
+    if (PyErr_Occurred() || !require_active(self, "progress")) {
         return NULL;
     }
     CORE_JOB_CALL(self, false, rc, jobq_job_progress(self->job, value, note, (size_t)n));
-    return answer(self, rc);
+    return none_or_raise(self, rc);
 }
 
 PyObject *core_job_effect(core_job *self, PyObject *value)
@@ -63,34 +62,34 @@ PyObject *core_job_effect(core_job *self, PyObject *value)
     core_statement statement;
     jobq_param found = {.type = JOBQ_PARAM_NULL};
     int rc = 0;
-    if (!held(self, "effect") || !core_statement_read(&statement, value, "effect")) {
+    if (!require_active(self, "effect") || !core_statement_read(&statement, value, "effect")) {
         return NULL;
     }
-    self->reached = true;
+    self->used_store = true;
     CORE_JOB_CALL(self, true, rc, jobq_job_effect(self->job, &statement.statement, &found));
     core_statement_free(&statement);
-    PyObject *none = answer(self, rc);
+    PyObject *none = none_or_raise(self, rc);
     Py_XDECREF(none);
     return none ? core_param_make(&found) : NULL;
 }
 
-PyObject *core_job_done_statement(core_job *self, PyObject *args, PyObject *named)
+PyObject *core_job_done_statement(core_job *self, PyObject *args, PyObject *kwargs)
 {
     static char *names[] = {"paramstyle", "result", NULL};
     PyObject *style = NULL, *result = Py_None;
     const jobq_statement *statement = NULL;
     int rc = 0;
-    if (!PyArg_ParseTupleAndKeywords(args, named, "|OO:done_statement", names, &style, &result) ||
-        !held(self, "done_statement")) {
+    if (!PyArg_ParseTupleAndKeywords(args, kwargs, "|OO:done_statement", names, &style, &result) ||
+        !require_active(self, "done_statement")) {
         return NULL;
     }
     const int placeholders = core_paramstyle(style, jobq_queue_driver(self->queue->queue));
     if (placeholders < 0 || !core_job_keep_result(self, result)) {
         return NULL;
     }
-    self->reached = true;
+    self->used_store = true;
     CORE_JOB_CALL(self, true, rc, jobq_job_done_statement(self->job, placeholders, &statement));
-    PyObject *none = answer(self, rc);
+    PyObject *none = none_or_raise(self, rc);
     Py_XDECREF(none);
     return none ? core_statement_make(statement) : NULL;
 }
@@ -98,7 +97,7 @@ PyObject *core_job_done_statement(core_job *self, PyObject *args, PyObject *name
 PyObject *core_job_fingerprint(core_job *self, PyObject *unused)
 {
     (void)unused;
-    if (!core_job_living(self)) {
+    if (!core_job_check_attached(self)) {
         return NULL;
     }
     const char *text = jobq_job_fingerprint(self->job);
@@ -129,7 +128,7 @@ bool core_job_keep_result(core_job *self, PyObject *value)
     return good;
 }
 
-static void refuse_result(core_job *self, PyObject *error)
+static void record_result_error(core_job *self, PyObject *error)
 {
     PyObject *text = PyObject_Str(error);
     PyObject *bytes = text ? PyUnicode_AsEncodedString(text, "utf-8", "backslashreplace") : NULL;
@@ -140,11 +139,11 @@ static void refuse_result(core_job *self, PyObject *error)
     Py_XDECREF(bytes);
 }
 
-/* What the handler has returned: None, or the exception that says why it cannot be kept. The job is
- * done all the same, and those who ask for its result are told. */
+/* Records a handler's return value. Returns None, or the exception if the value cannot be stored.
+ * The job is still done in that case, and readers of the result get the error. */
 PyObject *core_job_take_result(core_job *self, PyObject *value)
 {
-    if (!core_job_living(self)) {
+    if (!core_job_check_attached(self)) {
         return NULL;
     }
     if (core_job_keep_result(self, value)) {
@@ -154,6 +153,6 @@ PyObject *core_job_take_result(core_job *self, PyObject *value)
     if (!error) {
         return PyErr_NoMemory();
     }
-    refuse_result(self, error);
+    record_result_error(self, error);
     return error;
 }

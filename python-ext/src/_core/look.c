@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Queue.reserve, and what looks at one job: find and wait.
+ * Queue.reserve(), counters(), find() and wait().
  */
 #include "core.h"
 
 #include <time.h>
 
-/* ---- taking ---------------------------------------------------------------------------------- */
+/* ---- reserving ------------------------------------------------------------------------------- */
 
-/* Kept byte for byte as a dead job (rule A7); the caller goes on with the next one. */
+/* Marks an undecodable job as dead with its payload intact. The caller then reserves the next
+ * job. */
 static bool bury(core_queue *self, jobq_job *job)
 {
     int rc = 0;
@@ -23,7 +24,7 @@ static bool bury(core_queue *self, jobq_job *job)
         jobq_job_set_error(job, name, sizeof(name) - 1, PyBytes_AsString(bytes),
                            (size_t)PyBytes_Size(bytes), NULL, 0, NULL, 0);
         CORE_CALL(self, rc, jobq_job_settle(job, JOBQ_ENDED_UNDECODABLE, -1));
-        (void)rc; /* lost meanwhile: then it is somebody else's to bury */
+        (void)rc; /* if the lease was lost, the next owner buries the job */
     }
     Py_XDECREF(bytes);
     jobq_job_free(job);
@@ -54,7 +55,7 @@ static PyObject *reserve(core_queue *self, const core_names *names, int64_t leas
             }
             return made;
         }
-        if (!problem) { /* not the body's fault: the lease gives it back, as after a crash */
+        if (!problem) { /* the job may be valid; it is rescued when its lease expires */
             jobq_job_free(job);
             return NULL;
         }
@@ -64,13 +65,13 @@ static PyObject *reserve(core_queue *self, const core_names *names, int64_t leas
     }
 }
 
-PyObject *core_queue_reserve(core_queue *self, PyObject *args, PyObject *named)
+PyObject *core_queue_reserve(core_queue *self, PyObject *args, PyObject *kwargs)
 {
     static char *keys[] = {"queues", "lease", NULL};
     PyObject *list = NULL, *lease = NULL;
     int64_t lease_ms = 30000;
     core_names names;
-    if (!PyArg_ParseTupleAndKeywords(args, named, "|OO:reserve", keys, &list, &lease) ||
+    if (!PyArg_ParseTupleAndKeywords(args, kwargs, "|OO:reserve", keys, &list, &lease) ||
         (lease && !core_seconds(lease, "lease", &lease_ms)) ||
         !core_names_read(&names, list, "queues")) {
         return NULL;
@@ -80,7 +81,7 @@ PyObject *core_queue_reserve(core_queue *self, PyObject *args, PyObject *named)
     return job;
 }
 
-/* ---- looking --------------------------------------------------------------------------------- */
+/* ---- inspecting ------------------------------------------------------------------------------ */
 
 static int64_t counter(const void *queue, size_t i, const char **name)
 {
@@ -90,16 +91,16 @@ static int64_t counter(const void *queue, size_t i, const char **name)
 PyObject *core_queue_counters(core_queue *self, PyObject *unused)
 {
     (void)unused;
-    return core_queue_is_made(self) ? core_counters(counter, self->queue) : NULL;
+    return core_queue_check_initialized(self) ? core_counters(counter, self->queue) : NULL;
 }
 
-PyObject *core_queue_find(core_queue *self, PyObject *args, PyObject *named)
+PyObject *core_queue_find(core_queue *self, PyObject *args, PyObject *kwargs)
 {
     static char *keys[] = {"id", NULL};
-    core_word id = {.name = "id"};
+    core_str_arg id = {.name = "id"};
     jobq_info *info = NULL;
     int rc = 0;
-    if (!PyArg_ParseTupleAndKeywords(args, named, "O&:find", keys, core_word_read, &id)) {
+    if (!PyArg_ParseTupleAndKeywords(args, kwargs, "O&:find", keys, core_str_arg_read, &id)) {
         return NULL;
     }
     CORE_CALL(self, rc, jobq_queue_find(self->queue, id.p, id.n, &info));
@@ -138,7 +139,7 @@ static int wait_through_signals(core_queue *self, const char *id, size_t n, int6
     }
 }
 
-/* JobDead knows the job as it lies. */
+/* Raises JobDead with the job's JobInfo and reason attached. */
 static PyObject *raise_dead(core_queue *self, const jobq_info *info)
 {
     PyObject *exception = core_error_make(self->state, NULL);
@@ -167,20 +168,20 @@ static PyObject *raise_unknown(core_queue *self, PyObject *id)
     return NULL;
 }
 
-/* The result; one that could not be kept, or cannot be read, is a PayloadError. */
+/* Returns the result. Raises PayloadError if it could not be stored or decoded. */
 static PyObject *result_of(core_queue *self, const jobq_info *info)
 {
     size_t n;
     int format;
-    const char *refusal = NULL;
-    const void *body = jobq_info_result(info, &n, &format, &refusal);
+    const char *result_error = NULL;
+    const void *body = jobq_info_result(info, &n, &format, &result_error);
     if (body) {
         return core_decode(self->state, format, body, n, NULL);
     }
-    if (!refusal) {
+    if (!result_error) {
         Py_RETURN_NONE;
     }
-    PyObject *message = core_text_or_none(refusal), *path = PyUnicode_FromString("result");
+    PyObject *message = core_text_or_none(result_error), *path = PyUnicode_FromString("result");
     if (message && path) {
         core_raise_payload(self->state, path, message);
     }
@@ -189,21 +190,21 @@ static PyObject *result_of(core_queue *self, const jobq_info *info)
     return NULL;
 }
 
-PyObject *core_queue_wait(core_queue *self, PyObject *args, PyObject *named)
+PyObject *core_queue_wait(core_queue *self, PyObject *args, PyObject *kwargs)
 {
     static char *keys[] = {"id", "timeout", NULL};
     PyObject *id, *timeout, *result = NULL;
     int64_t timeout_ms;
     jobq_info *info = NULL;
     Py_ssize_t n;
-    if (!PyArg_ParseTupleAndKeywords(args, named, "OO:wait", keys, &id, &timeout) ||
+    if (!PyArg_ParseTupleAndKeywords(args, kwargs, "OO:wait", keys, &id, &timeout) ||
         !core_seconds(timeout, "timeout", &timeout_ms) || !core_text(id, "id")) {
         return NULL;
     }
     const char *text = PyUnicode_AsUTF8AndSize(id, &n);
     const int rc = wait_through_signals(self, text, (size_t)n, timeout_ms, &info);
     if (PyErr_Occurred()) {
-        /* said already */
+        /* Propagate the exception. */
     } else if (rc >= 0) {
         result = result_of(self, info);
     } else if (rc == JOBQ_EDEAD) {

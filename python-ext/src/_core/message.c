@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * What is to be pushed, into a message of the library: name, payload, options, context, guard.
+ * Fills a library message with a job's name, payload, options, context and guard.
  */
 #include "core.h"
 
@@ -83,27 +83,27 @@ static bool set_guard(core_state *state, jobq_message *m, PyObject *value)
     return rc >= 0;
 }
 
-static bool is_word(PyObject *name, const char *word)
+static bool equals_ascii(PyObject *name, const char *word)
 {
     return PyUnicode_Check(name) && PyUnicode_CompareWithASCIIString(name, word) == 0;
 }
 
-/* Guard and context are no options of the library's table. */
+/* `guard` and `context` are not in the library's option table. */
 static bool set_option(core_state *state, jobq_message *m, PyObject *name, PyObject *value)
 {
-    if (is_word(name, "context")) {
+    if (equals_ascii(name, "context")) {
         return set_context(state, m, value);
     }
-    if (is_word(name, "guard")) {
+    if (equals_ascii(name, "guard")) {
         return set_guard(state, m, value);
     }
     return core_conf_named(state, jobq_message_options(m), name, value);
 }
 
-/* What is given beside the options by name. */
+/* These keyword arguments of push() are not options. */
 static bool is_parameter(PyObject *name)
 {
-    return is_word(name, "name") || is_word(name, "payload");
+    return equals_ascii(name, "name") || equals_ascii(name, "payload");
 }
 
 static bool set_options(core_state *state, jobq_message *m, PyObject *options, bool parameters)
@@ -137,9 +137,9 @@ bool core_message_fill(core_state *state, jobq_message *m, PyObject *name, PyObj
     return set_options(state, m, options, parameters);
 }
 
-/* ---- judging before -------------------------------------------------------------------------- */
+/* ---- task validation ------------------------------------------------------------------------- */
 
-PyObject *core_judge(PyObject *module, PyObject *args)
+PyObject *core_validate_task(PyObject *module, PyObject *args)
 {
     core_state *state = core_state_of(module);
     PyObject *name, *push, *handler;

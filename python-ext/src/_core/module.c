@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The module: its state, what it takes from Python files, its functions and constants.
+ * The module's state, imports, functions and constants.
  */
 #include "core.h"
 
@@ -8,7 +8,7 @@
 
 static struct PyModuleDef definition;
 
-/* ---- what C makes of Python's --------------------------------------------------------------- */
+/* ---- imports --------------------------------------------------------------------------------- */
 
 static const struct {
     const char *module, *name;
@@ -36,7 +36,8 @@ static const struct {
     [CORE_UTC] = {"jobqueue.records", "UTC"},
     [CORE_EPOCH] = {"jobqueue.records", "EPOCH"},
     [CORE_ENUM] = {"enum", "Enum"},
-    [CORE_GETSIGNAL] = {"_signal", "getsignal"}, /* signal.getsignal makes an Enum of what it can */
+    /* avoids the Enum conversion in signal.getsignal */
+    [CORE_GETSIGNAL] = {"_signal", "getsignal"},
 };
 
 static int import_all(core_state *state)
@@ -57,7 +58,7 @@ core_state *core_state_of(PyObject *module)
     return PyModule_GetState(module);
 }
 
-/* A subclass made in Python belongs to no module: its base does. */
+/* A subclass defined in Python has no associated module, so search its base classes. */
 core_state *core_state_of_type(PyTypeObject *type)
 {
     for (PyTypeObject *t = type; t; t = PyType_GetSlot(t, Py_tp_base)) {
@@ -141,14 +142,14 @@ static PyObject *event_nearest(PyObject *module, PyObject *name)
     return text ? core_text_or_none(jobq_event_nearest(text)) : NULL;
 }
 
-static PyObject *outcome_word(PyObject *module, PyObject *ending)
+static PyObject *outcome_word(PyObject *module, PyObject *outcome)
 {
     (void)module;
-    const long value = PyLong_AsLong(ending);
+    const long value = PyLong_AsLong(outcome);
     return PyErr_Occurred() ? NULL : PyUnicode_FromString(jobq_outcome_word((jobq_ending)value));
 }
 
-/* True: nothing else runs a worker in this process, and from now on we do. */
+/* Marks a worker as running in this process. Returns False if one is already running. */
 static PyObject *claim(PyObject *module, PyObject *unused)
 {
     core_state *state = core_state_of(module);
@@ -171,9 +172,9 @@ static PyMethodDef functions[] = {
     {"events", events, METH_NOARGS, "events()\n--\n\nThe names of all events."},
     {"drivers", drivers, METH_NOARGS, "drivers()\n--\n\nThe stores that are built in."},
     {"event_nearest", event_nearest, METH_O, NULL},
-    {"refuse_type", core_refuse_argument, METH_VARARGS, NULL},
+    {"refuse_type", core_reject_argument, METH_VARARGS, NULL},
     {"outcome_word", outcome_word, METH_O, NULL},
-    {"judge", core_judge, METH_VARARGS, NULL},
+    {"judge", core_validate_task, METH_VARARGS, NULL},
     {"claim", claim, METH_NOARGS, NULL},
     {"unclaim", unclaim, METH_NOARGS, NULL},
     {"interrupt", core_interrupt, METH_VARARGS, NULL},
@@ -218,9 +219,9 @@ static int add_constants(PyObject *module)
     return PyModule_AddStringConstant(module, "version", jobq_version());
 }
 
-/* What the loader finds may be another library than the one at compile time: it looks into
- * /usr/local/lib first. A newer one of the same soname keeps the interface, an older one may lack
- * what is called here. */
+/* The dynamic loader may find a different libjobqueue than the build used, for example in
+ * /usr/local/lib. A newer one with the same soname is compatible; an older one may lack
+ * functions. */
 static bool library_is_old(void)
 {
     Dl_info where = {0};
@@ -284,7 +285,7 @@ static void release(void *module)
 {
     core_state *state = core_state_of(module);
     clear(module);
-    if (state->reader) { /* else nothing of the library is called, it may be an old one */
+    if (state->reader) { /* do not call the library if its version check failed */
         jobq_reader_free(state->reader);
         state->reader = NULL;
     }

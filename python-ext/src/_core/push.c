@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Queue.push, push_statement, and the chunks of push_many (rule B3). A message is filled with the
- * interpreter's lock (message.c) and sent without it; the queue keeps one for the next call.
+ * Queue.push(), push_statement() and the chunks of push_many(). A message is filled while holding
+ * the GIL (message.c) and sent without it. Each Queue caches one message for reuse.
  */
 #include "core.h"
 
-static jobq_message *take_message(core_queue *self)
+static jobq_message *acquire_message(core_queue *self)
 {
     jobq_message *m = self->message;
     self->message = NULL;
@@ -17,7 +17,7 @@ static jobq_message *take_message(core_queue *self)
     return m;
 }
 
-static void give_message(core_queue *self, jobq_message *m)
+static void release_message(core_queue *self, jobq_message *m)
 {
     if (self->message) {
         jobq_message_free(m);
@@ -26,7 +26,7 @@ static void give_message(core_queue *self, jobq_message *m)
     }
 }
 
-static bool tell(core_queue *self, const jobq_message *m, PyObject *name)
+static bool fire_pushed(core_queue *self, const jobq_message *m, PyObject *name)
 {
     PyObject *unused = PyObject_CallFunction(self->on_pushed, "sOs", jobq_message_id(m), name,
                                              jobq_message_queue(m, self->queue));
@@ -34,26 +34,26 @@ static bool tell(core_queue *self, const jobq_message *m, PyObject *name)
     return unused != NULL;
 }
 
-/* ---- one ------------------------------------------------------------------------------------- */
+/* ---- single push ----------------------------------------------------------------------------- */
 
-/* Positional or by name, as the signature says. False: raised. */
+/* Reads `name` and `payload`, which may be positional or keyword arguments. */
 static bool read_arguments(PyObject *args, PyObject *options, PyObject **name, PyObject **payload)
 {
     if (!PyArg_ParseTuple(args, "|OO:push", name, payload)) {
         return false;
     }
-    PyObject *named = options ? PyDict_GetItemString(options, "name") : NULL;
-    if (named && *name) {
+    PyObject *kwargs = options ? PyDict_GetItemString(options, "name") : NULL;
+    if (kwargs && *name) {
         core_raise_type("push() got multiple values for argument 'name'");
         return false;
     }
-    *name = *name ? *name : named;
-    named = options ? PyDict_GetItemString(options, "payload") : NULL;
-    if (named && *payload) {
+    *name = *name ? *name : kwargs;
+    kwargs = options ? PyDict_GetItemString(options, "payload") : NULL;
+    if (kwargs && *payload) {
         core_raise_type("push() got multiple values for argument 'payload'");
         return false;
     }
-    *payload = *payload ? *payload : named;
+    *payload = *payload ? *payload : kwargs;
     if (!*name) {
         core_raise_type("push() missing the argument 'name'");
     }
@@ -65,8 +65,8 @@ PyObject *core_queue_push(core_queue *self, PyObject *args, PyObject *options)
     PyObject *name = NULL, *payload = NULL, *id = NULL;
     jobq_message *m;
     int rc = 0;
-    if (!read_arguments(args, options, &name, &payload) || !core_queue_is_made(self) ||
-        !(m = take_message(self))) {
+    if (!read_arguments(args, options, &name, &payload) || !core_queue_check_initialized(self) ||
+        !(m = acquire_message(self))) {
         return NULL;
     }
     if (core_message_fill(self->state, m, name, payload, options, true)) {
@@ -75,17 +75,18 @@ PyObject *core_queue_push(core_queue *self, PyObject *args, PyObject *options)
             rc = -1;
         } else if (rc < 0) {
             core_raise_last(self->state);
-        } else if (rc > 0 || !self->on_pushed || tell(self, m, name)) {
+        } else if (rc > 0 || !self->on_pushed || fire_pushed(self, m, name)) {
             id = PyUnicode_FromString(jobq_message_id(m));
         }
     }
-    give_message(self, m);
+    release_message(self, m);
     return id;
 }
 
 /* ---- in the caller's transaction ------------------------------------------------------------- */
 
-/* Taken out of a copy of the options; *style_out is borrowed from the caller's. False: raised. */
+/* Copies the options without "paramstyle", which is returned in *style_out as a borrowed
+ * reference. */
 static bool take_style(PyObject *options, PyObject **copy_out, PyObject **style_out)
 {
     *style_out = options ? PyDict_GetItemString(options, "paramstyle") : NULL;
@@ -108,18 +109,18 @@ PyObject *core_queue_push_statement(core_queue *self, PyObject *args, PyObject *
 {
     PyObject *name = NULL, *payload = NULL, *style, *plain = NULL, *made = NULL;
     jobq_message *m = NULL;
-    if (!read_arguments(args, options, &name, &payload) || !core_queue_is_made(self)) {
+    if (!read_arguments(args, options, &name, &payload) || !core_queue_check_initialized(self)) {
         return NULL;
     }
     if (take_style(options, &plain, &style)) {
         const int placeholders = core_paramstyle(style, jobq_queue_driver(self->queue));
-        m = placeholders < 0 ? NULL : take_message(self);
+        m = placeholders < 0 ? NULL : acquire_message(self);
         if (m && core_message_fill(self->state, m, name, payload, plain, true)) {
             made = make_statement(self, m, placeholders);
         }
     }
     if (m) {
-        give_message(self, m);
+        release_message(self, m);
     }
     Py_XDECREF(plain);
     return made;
@@ -129,7 +130,7 @@ PyObject *core_queue_push_statement(core_queue *self, PyObject *args, PyObject *
 
 /* One item is (name,), (name, payload) or (name, payload, {option: value}). */
 typedef struct {
-    jobq_message *message; /* NULL: refused, error says why */
+    jobq_message *message; /* NULL if the item was rejected with `error` */
     PyObject *error;
 } entry;
 
@@ -137,7 +138,7 @@ typedef struct {
     core_queue *queue;
     PyObject *items; /* a list */
     entry *entries;
-    jobq_message **sent; /* of the entries from first on that have a message */
+    jobq_message **sent; /* messages of the valid entries, starting at `first` */
     Py_ssize_t first, count, n;
     size_t bytes;
 } chunk;
@@ -161,18 +162,18 @@ static bool add_item(chunk *c, PyObject *item)
     const void *body;
     size_t n = 0;
     entry *e = &c->entries[c->count];
-    jobq_message *m = take_message(c->queue);
+    jobq_message *m = acquire_message(c->queue);
     if (!m) {
         return false;
     }
     if (!fill_item(c->queue, m, item)) {
-        give_message(c->queue, m);
+        release_message(c->queue, m);
         e->error = core_error_take();
         c->count++;
         return e->error != NULL;
     }
     if (jobq_writer_finish(jobq_message_payload(m), &body, &n) < 0) {
-        n = 1; /* an untouched writer: nil */
+        n = 1; /* no payload was written; nil takes one byte */
     }
     e->message = m;
     c->bytes += n;
@@ -180,7 +181,7 @@ static bool add_item(chunk *c, PyObject *item)
     return true;
 }
 
-/* Stores what has gathered since `first`. An error of the whole step is raised. */
+/* Pushes the entries added since `first`. Raises only if the whole batch fails. */
 static bool send(chunk *c)
 {
     size_t n = 0;
@@ -200,7 +201,7 @@ static bool send(chunk *c)
         return false;
     }
     if (rc == JOBQ_EINVAL && n == 1 && jobq_message_result(c->sent[0]) == rc) {
-        return true; /* a mistake in the only one (a guard's SQL) is its result, as among many */
+        return true; /* report the error as the item's result, as in a larger chunk */
     }
     if (rc < 0) {
         core_raise_last(c->queue->state);
@@ -208,7 +209,7 @@ static bool send(chunk *c)
     return rc >= 0;
 }
 
-static bool gather(chunk *c)
+static bool push_items(chunk *c)
 {
     for (Py_ssize_t i = 0; i < c->n; i++) {
         if (!add_item(c, PyList_GetItem(c->items, i)) ||
@@ -240,7 +241,7 @@ static PyObject *results_of(chunk *c)
         Py_XDECREF(result);
         if (good && c->queue->on_pushed && e->message && jobq_message_result(e->message) == 0) {
             PyObject *name = PyTuple_GetItem(PyList_GetItem(c->items, i), 0);
-            good = name && tell(c->queue, e->message, name);
+            good = name && fire_pushed(c->queue, e->message, name);
         }
         if (!good) {
             Py_CLEAR(results);
@@ -249,11 +250,11 @@ static PyObject *results_of(chunk *c)
     return results;
 }
 
-static void forget(chunk *c)
+static void free_chunk(chunk *c)
 {
     for (Py_ssize_t i = 0; c->entries && i < c->n; i++) {
         if (c->entries[i].message) {
-            give_message(c->queue, c->entries[i].message);
+            release_message(c->queue, c->entries[i].message);
         }
         Py_XDECREF(c->entries[i].error);
     }
@@ -265,7 +266,7 @@ static void forget(chunk *c)
 PyObject *core_queue_push_chunk(core_queue *self, PyObject *items)
 {
     chunk c = {.queue = self, .items = items};
-    if (!core_queue_is_made(self) || !PyList_Check(items)) {
+    if (!core_queue_check_initialized(self) || !PyList_Check(items)) {
         return PyErr_Occurred() ? NULL : core_raise_type("a list of jobs is expected");
     }
     c.n = PyList_Size(items);
@@ -274,9 +275,9 @@ PyObject *core_queue_push_chunk(core_queue *self, PyObject *items)
     PyObject *results = NULL;
     if (!c.entries || !c.sent) {
         PyErr_NoMemory();
-    } else if (gather(&c)) {
+    } else if (push_items(&c)) {
         results = results_of(&c);
     }
-    forget(&c);
+    free_chunk(&c);
     return results;
 }

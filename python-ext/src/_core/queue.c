@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Queue: the object and its lock. Its methods: look.c, stats.c, push.c, dead.c (lists, too),
- * health.c, control.c; sugar and asyncio: jobqueue/queue.py.
+ * The Queue type and its lock. Its methods are in look.c, stats.c, push.c, dead.c, health.c and
+ * control.c. jobqueue/queue.py adds listeners and asyncio support.
  */
 #include "core.h"
 
 #include "queue_doc.h"
 
-/* ---- one thread at a time -------------------------------------------------------------------- */
+/* ---- locking --------------------------------------------------------------------------------- */
 
-bool core_queue_is_made(core_queue *self)
+bool core_queue_check_initialized(core_queue *self)
 {
     if (!self->queue) {
         core_raise_logic("the Queue's constructor was not called");
@@ -18,8 +18,7 @@ bool core_queue_is_made(core_queue *self)
     return true;
 }
 
-/* A thread of the parent's may have held it when this process was forked: nobody will release it
- * here. */
+/* Creates a new lock. An inherited one may be held by a thread that did not survive the fork. */
 static bool renew_lock(core_queue *self)
 {
     self->lock = PyThread_allocate_lock();
@@ -33,15 +32,15 @@ static bool renew_lock(core_queue *self)
     return self->lock != NULL;
 }
 
-static void own(core_queue *self)
+static void set_lock_owner(core_queue *self)
 {
     self->owner = PyThread_get_thread_ident();
     self->depth = 1;
 }
 
-bool core_queue_enter(core_queue *self)
+bool core_queue_lock(core_queue *self)
 {
-    if (!core_queue_is_made(self) ||
+    if (!core_queue_check_initialized(self) ||
         (self->generation != core_fork_generation() && !renew_lock(self))) {
         return false;
     }
@@ -53,12 +52,12 @@ bool core_queue_enter(core_queue *self)
         Py_BEGIN_ALLOW_THREADS PyThread_acquire_lock(self->lock, WAIT_LOCK);
         Py_END_ALLOW_THREADS
     }
-    own(self);
+    set_lock_owner(self);
     return true;
 }
 
-/* Of a call that has come through a fork nothing is held here. */
-void core_queue_leave(core_queue *self)
+/* Does nothing in a child that was forked while the lock was held. */
+void core_queue_unlock(core_queue *self)
 {
     if (self->generation != core_fork_generation() || self->owner != PyThread_get_thread_ident() ||
         --self->depth > 0) {
@@ -71,17 +70,17 @@ void core_queue_leave(core_queue *self)
     PyThread_release_lock(self->lock);
 }
 
-void core_queue_part(core_queue *self, jobq_worker *sleeper)
+void core_queue_unlock_idle(core_queue *self, jobq_worker *sleeper)
 {
     self->sleeper = sleeper;
     self->owner = 0;
     PyThread_release_lock(self->lock);
 }
 
-void core_queue_rejoin(core_queue *self)
+void core_queue_relock(core_queue *self)
 {
     PyThread_acquire_lock(self->lock, WAIT_LOCK);
-    own(self);
+    set_lock_owner(self);
     self->sleeper = NULL;
 }
 
@@ -100,10 +99,10 @@ void core_queues_disconnect(core_state *state)
 
 /* ---- the object ------------------------------------------------------------------------------ */
 
-static PyObject *queue_new(PyTypeObject *type, PyObject *args, PyObject *named)
+static PyObject *queue_new(PyTypeObject *type, PyObject *args, PyObject *kwargs)
 {
     (void)args;
-    (void)named;
+    (void)kwargs;
     allocfunc alloc = (allocfunc)PyType_GetSlot(type, Py_tp_alloc);
     core_queue *self = (core_queue *)alloc(type, 0);
     if (!self) {
@@ -123,7 +122,7 @@ static PyObject *queue_new(PyTypeObject *type, PyObject *args, PyObject *named)
     return (PyObject *)self;
 }
 
-static int queue_init(core_queue *self, PyObject *args, PyObject *named)
+static int queue_init(core_queue *self, PyObject *args, PyObject *kwargs)
 {
     PyObject *dsn = Py_None;
     const char *text = NULL;
@@ -138,7 +137,7 @@ static int queue_init(core_queue *self, PyObject *args, PyObject *named)
     jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_CONNECTION, JOBQ_STYLE_SNAKE);
     if (!conf) {
         core_raise_last(self->state);
-    } else if (core_conf_all(self->state, conf, named) &&
+    } else if (core_conf_all(self->state, conf, kwargs) &&
                jobq_queue_new(text, conf, &self->queue) < 0) {
         core_raise_last(self->state);
     }
@@ -189,7 +188,7 @@ static PyObject *queue_repr(core_queue *self)
                                 self->queue ? jobq_queue_dsn(self->queue) : "not constructed");
 }
 
-/* ---- the rest -------------------------------------------------------------------------------- */
+/* ---- other methods --------------------------------------------------------------------------- */
 
 static PyObject *queue_migrate(core_queue *self, PyObject *unused)
 {
@@ -225,24 +224,24 @@ static PyObject *queue_close(core_queue *self, PyObject *unused)
     Py_RETURN_NONE;
 }
 
-core_queue *core_queue_make_twin(core_queue *self)
+core_queue *core_queue_clone(core_queue *self)
 {
-    if (!core_queue_is_made(self)) {
+    if (!core_queue_check_initialized(self)) {
         return NULL;
     }
-    core_queue *twin = (core_queue *)queue_new(self->state->queue_type, NULL, NULL);
-    if (twin && jobq_queue_twin(self->queue, &twin->queue) < 0) {
+    core_queue *copy = (core_queue *)queue_new(self->state->queue_type, NULL, NULL);
+    if (copy && jobq_queue_twin(self->queue, &copy->queue) < 0) {
         core_raise_last(self->state);
-        Py_CLEAR(twin);
+        Py_CLEAR(copy);
     }
-    return twin;
+    return copy;
 }
 
-/* For a call that takes long. */
-static PyObject *queue_twin(core_queue *self, PyObject *unused)
+/* Gives wait() a separate handle, so that it does not block other threads. */
+static PyObject *queue_clone(core_queue *self, PyObject *unused)
 {
     (void)unused;
-    return (PyObject *)core_queue_make_twin(self);
+    return (PyObject *)core_queue_clone(self);
 }
 
 static PyObject *queue_on_pushed(core_queue *self, PyObject *callable)
@@ -258,25 +257,28 @@ static PyObject *queue_on_pushed(core_queue *self, PyObject *callable)
 static PyObject *queue_dsn(core_queue *self, void *unused)
 {
     (void)unused;
-    return core_queue_is_made(self) ? PyUnicode_FromString(jobq_queue_dsn(self->queue)) : NULL;
+    return core_queue_check_initialized(self) ? PyUnicode_FromString(jobq_queue_dsn(self->queue))
+                                              : NULL;
 }
 
 static PyObject *queue_connection(core_queue *self, void *unused)
 {
     (void)unused;
-    return core_queue_is_made(self) ? PyUnicode_FromString(jobq_queue_connection(self->queue))
-                                    : NULL;
+    return core_queue_check_initialized(self)
+               ? PyUnicode_FromString(jobq_queue_connection(self->queue))
+               : NULL;
 }
 
 static PyObject *queue_driver(core_queue *self, void *unused)
 {
     (void)unused;
-    return core_queue_is_made(self) ? PyUnicode_FromString(jobq_queue_driver(self->queue)) : NULL;
+    return core_queue_check_initialized(self) ? PyUnicode_FromString(jobq_queue_driver(self->queue))
+                                              : NULL;
 }
 
 static PyGetSetDef getters[] = {
-    {"dsn", (getter)queue_dsn, NULL, "where the store is, its password masked", NULL},
-    {"connection", (getter)queue_connection, NULL, "its name, \"default\" without one", NULL},
+    {"dsn", (getter)queue_dsn, NULL, "the DSN with its password masked", NULL},
+    {"connection", (getter)queue_connection, NULL, "the connection's name, or \"default\"", NULL},
     {"driver", (getter)queue_driver, NULL, "\"sqlite\", \"redis\", ...", NULL},
     {NULL, NULL, NULL, NULL, NULL},
 };
@@ -296,7 +298,7 @@ static PyMethodDef methods[] = {
     {"counters", F(core_queue_counters), METH_NOARGS, DOC_COUNTERS},
     {"find", F(core_queue_find), NAMED, DOC_FIND},
     {"_wait", F(core_queue_wait), NAMED, NULL},
-    {"_twin", F(queue_twin), METH_NOARGS, NULL},
+    {"_twin", F(queue_clone), METH_NOARGS, NULL},
     {"jobs", F(core_queue_jobs), NAMED, DOC_JOBS},
     {"dead", F(core_queue_dead), NAMED, DOC_DEAD},
     {"retry", F(core_queue_retry), NAMED, DOC_RETRY},

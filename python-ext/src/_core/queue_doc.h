@@ -6,115 +6,137 @@
 #define JOBQUEUE_PYTHON_QUEUE_DOC_H
 
 #define FILTER "queue=None, name=None, reason=None, older_than=None"
-#define BY_IDS_OR_FILTER                                                                           \
-    "ids is an id or an iterable of them; without ids a filter, or all=True, says which: queue,\n" \
-    "name, reason (doc/behaviour.md F2), older_than (seconds since death). dry_run only counts.\n" \
-    "ValueError: neither or both, or ids is empty. NotFound: some of the ids are not dead jobs,\n" \
-    "or cannot be had (its ids says which); the others are done. DuplicateJob: nothing stood\n"    \
-    "against it but unique keys that others hold by now (its id: the first key's holder)."
+#define BY_IDS_OR_FILTER                                                                       \
+    "Select jobs with ids (one id or an iterable), with all=True, or with the filters\n"       \
+    "queue, name, reason and older_than (seconds since the job died). dry_run only counts\n"   \
+    "the jobs.\n\n"                                                                            \
+    "Raises ValueError if the selection is missing, ids is empty, or ids is combined with a\n" \
+    "filter. If some jobs cannot be processed, the others still are, and NotFound lists the\n" \
+    "failed ids. If all failures are unique-key conflicts, DuplicateJob is raised instead,\n"  \
+    "with the id of the job that owns the first key."
 
-#define DOC_QUEUE                                                                                \
-    "Queue(dsn=None, **options)\n--\n\n"                                                         \
-    "A connection to a store of jobs, opened on first use. Without a DSN: $JOBQUEUE_DSN, else\n" \
-    "sqlite:jobqueue.db. Options are those of the connection in doc/configuration.md."
+#define DOC_QUEUE                                                                  \
+    "Queue(dsn=None, **options)\n--\n\n"                                           \
+    "A client for a job store, which connects on first use. The DSN defaults to\n" \
+    "$JOBQUEUE_DSN, then to sqlite:jobqueue.db. See the connection options in\n"   \
+    "doc/configuration.md."
 
-#define DOC_PUSH                                                                                   \
-    "push($self, /, name, payload=None, *, queue=None, delay=None, at=None, priority=None,\n"      \
-    "     id=None, version=None, unique=None, tries=None, timeout=None, backoff=None,\n"           \
-    "     retry_until=None, expires=None, on_expire=None, context=None, track=None,\n"             \
-    "     unique_scope=None, on_duplicate=None, max_wait=None, guard=None, idempotent=None,\n"     \
-    "     idempotent_for=None)\n--\n\n"                                                            \
-    "Stores a job and returns its id when the store has confirmed it.\n\n"                         \
-    "Times are seconds or a timedelta; at an aware datetime; retry_until and expires either.\n"    \
-    "priority: 0 to 9, higher first. unique: one waiting or running job with that key; a second\n" \
-    "push returns its id (on_duplicate='keep'), replaces it, max_wait at most ('replace'), or\n"   \
-    "raises DuplicateJob ('error'). guard: [SQL or script, parameters] that the store judges in\n" \
-    "the same step. idempotent: an id that exists is no error. track: result and progress stay\n"  \
-    "readable for an hour at least. context: {str: str} that travels along.\n\n"                   \
-    "Raises PayloadError (path), QueueFull, GuardRefused, DuplicateJob, OutcomeUnknown (id: the\n" \
-    "answer was lost), StoreError; ValueError and TypeError for a wrong option. Nothing is\n"      \
-    "stored then, but perhaps with OutcomeUnknown."
+#define DOC_PUSH                                                                               \
+    "push($self, /, name, payload=None, *, queue=None, delay=None, at=None, priority=None,\n"  \
+    "     id=None, version=None, unique=None, tries=None, timeout=None, backoff=None,\n"       \
+    "     retry_until=None, expires=None, on_expire=None, context=None, track=None,\n"         \
+    "     unique_scope=None, on_duplicate=None, max_wait=None, guard=None, idempotent=None,\n" \
+    "     idempotent_for=None)\n--\n\n"                                                        \
+    "Pushes a job and returns its id once the store has confirmed it.\n\n"                     \
+    "Durations are seconds or a timedelta. `at` is a timezone-aware datetime; retry_until\n"   \
+    "and expires accept either form. priority is 0 to 9, and higher runs first. context is\n"  \
+    "a dict of strings stored with the job. track retains the result and progress for at\n"    \
+    "least an hour.\n\n"                                                                       \
+    "unique allows only one waiting or running job with that key. A second push returns the\n" \
+    "existing id (on_duplicate='keep'), replaces the job and postpones it by at most\n"        \
+    "max_wait ('replace'), or raises DuplicateJob ('error'). With idempotent, pushing an\n"    \
+    "existing id is not an error. guard is a condition, [SQL or script, parameters], that\n"   \
+    "the store checks atomically with the push.\n\n"                                           \
+    "Raises PayloadError, QueueFull, GuardRefused, DuplicateJob or StoreError, and\n"          \
+    "ValueError or TypeError for an invalid option; the job is then not stored.\n"             \
+    "OutcomeUnknown means that the reply was lost and the job may have been stored."
 
-#define DOC_PUSH_STATEMENT                                                                         \
-    "push_statement($self, /, name, payload=None, *, paramstyle=None, **options)\n--\n\n"          \
-    "(SQL, parameters) that push within the caller's transaction: PostgreSQL, MariaDB,\n"          \
-    "SQLite; options are those of push().\n\n"                                                     \
-    "Its answer is one row (id, result), never an SQL error: 'stored', 'held' (that job has\n"     \
-    "the key), 'replaced', 'full' or 'duplicate'. paramstyle of placeholders: 'qmark'\n"           \
-    "(?), 'format' (%s) or 'numeric' ($1); None: '?' for SQLite, else '%s'. migrate() first: no\n" \
-    "transaction can make the tables. Listeners of job.pushed are not called."
+#define DOC_PUSH_STATEMENT                                                                     \
+    "push_statement($self, /, name, payload=None, *, paramstyle=None, **options)\n--\n\n"      \
+    "Returns the (SQL, parameters) that push a job inside your own transaction (PostgreSQL,\n" \
+    "MariaDB, SQLite). Takes the same options as push().\n\n"                                  \
+    "The statement returns one row (id, result) and does not fail for a rejected job.\n"       \
+    "result is 'stored', 'held' (the job with that id has the key), 'replaced', 'full' or\n"   \
+    "'duplicate'.\n\n"                                                                         \
+    "paramstyle is 'qmark' (?), 'format' (%s) or 'numeric' ($1). The default is 'qmark' for\n" \
+    "SQLite and 'format' otherwise. Call migrate() first, because the statement cannot\n"      \
+    "create the tables. Listeners of job.pushed are not called."
 
-#define DOC_RESERVE                                                                              \
-    "reserve($self, /, queues=(), lease=30)\n--\n\n"                                             \
-    "Takes at most one job for so many seconds (1 to 86400); None: there is none.\n\n"           \
-    "queues: a name, 'high,default' or an iterable, looked at in that order; the connection's\n" \
-    "own without any. The caller ends it by done, retry, release, fail or delete and keeps it\n" \
-    "longer with extend. Does the maintenance that is due."
+#define DOC_RESERVE                                                                            \
+    "reserve($self, /, queues=(), lease=30)\n--\n\n"                                           \
+    "Reserves one job for `lease` seconds (1 to 86400), or returns None if none is ready.\n\n" \
+    "queues is a name, 'high,default' or an iterable, in priority order, and defaults to\n"    \
+    "the connection's queue. Finish the job with done(), retry(), release(), fail() or\n"      \
+    "delete(), and renew its lease with extend(). The call also runs any store maintenance\n"  \
+    "that is due."
 
-#define DOC_STATS                                                                               \
-    "stats($self, /, queue, minutes=60)\n--\n\n"                                                \
-    "The Stats of one queue with the minutes that began within the last so many (0 to 1440).\n" \
-    "A queue that nobody used counts 0 everywhere."
-#define DOC_ALL_STATS \
-    "all_stats($self, /, minutes=0)\n--\n\nThe Stats of every queue, by name; see stats()."
-#define DOC_CAPACITY                                                                               \
-    "capacity($self, /, queue, n)\n--\n\n"                                                         \
-    "From now on that queue holds at most n jobs, waiting, running and dead ones together; more\n" \
-    "pushes raise QueueFull. 0: no limit. Nothing that is there is removed; stats() tells it."
+#define DOC_STATS                                                                            \
+    "stats($self, /, queue, minutes=60)\n--\n\n"                                             \
+    "Returns the Stats of one queue, with metrics for the last `minutes` (0 to 1440). All\n" \
+    "counts are 0 for an unknown queue."
+#define DOC_ALL_STATS                        \
+    "all_stats($self, /, minutes=0)\n--\n\n" \
+    "Returns the Stats of every queue, keyed by name. See stats()."
+#define DOC_CAPACITY                                                                           \
+    "capacity($self, /, queue, n)\n--\n\n"                                                     \
+    "Limits the queue to n waiting, running and dead jobs in total; 0 removes the limit. A\n"  \
+    "push beyond the limit raises QueueFull. Existing jobs are not removed. stats() reports\n" \
+    "the limit."
 #define DOC_QUEUES "queues($self, /)\n--\n\nNames of the store's queues, sorted."
-#define DOC_COUNTERS \
-    "counters($self, /)\n--\n\n{name: number} of what this object has done; asks no store."
+#define DOC_COUNTERS             \
+    "counters($self, /)\n--\n\n" \
+    "Returns this object's local counters as a dict, without accessing the store."
 #define DOC_FIND                 \
     "find($self, /, id)\n--\n\n" \
-    "The JobInfo of that job as it stands in the store, None when there is none (any more)."
-#define DOC_JOBS                                                                                  \
-    "jobs($self, /, queue, state, limit=50, after=None)\n--\n\n"                                  \
-    "At most limit (1 to 1000) JobInfos of a queue's jobs in one state, in the order they will\n" \
-    "run; after: the cursor of the last job on the previous page."
-#define DOC_DEAD                                                                                 \
-    "dead($self, /, " FILTER ", limit=50, after=None)\n--\n\n"                                   \
-    "At most limit (1 to 1000) JobInfos of dead jobs, newest first; older_than: seconds since\n" \
-    "death; after: the cursor of the last job on the previous page."
+    "Returns the JobInfo of the job with this id, or None if it does not exist."
+#define DOC_JOBS                                                                              \
+    "jobs($self, /, queue, state, limit=50, after=None)\n--\n\n"                              \
+    "Returns up to `limit` (1 to 1000) JobInfos for one queue and state, in run order. For\n" \
+    "the next page, pass the last job's cursor as `after`."
+#define DOC_DEAD                                                                             \
+    "dead($self, /, " FILTER ", limit=50, after=None)\n--\n\n"                               \
+    "Returns up to `limit` (1 to 1000) JobInfos of dead jobs, newest first. older_than is\n" \
+    "in seconds since the job died. For the next page, pass the last job's cursor as\n"      \
+    "`after`."
 #define DOC_RETRY                                                                \
     "retry($self, /, ids=None, *, " FILTER ", all=False, dry_run=False)\n--\n\n" \
-    "Puts dead jobs back in place, counters fresh, and returns how many.\n\n" BY_IDS_OR_FILTER
+    "Requeues dead jobs, resets their counters and returns their number.\n\n" BY_IDS_OR_FILTER
 #define DOC_FORGET                                                                \
     "forget($self, /, ids=None, *, " FILTER ", all=False, dry_run=False)\n--\n\n" \
     "Deletes dead jobs and returns how many.\n\n" BY_IDS_OR_FILTER
-#define DOC_FLUSH                                                                                \
-    "flush($self, /, ids=None, *, " FILTER ", all=False, dry_run=False)\n--\n\n"                 \
-    "Deletes dead jobs and returns how many, as forget(); without ids and filter it is all of\n" \
-    "them, all=True or not.\n\n" BY_IDS_OR_FILTER
-#define DOC_PRUNE                                                                                \
-    "prune($self, /, dry_run=False, older_than=None)\n--\n\n"                                    \
-    "Deletes what was only kept: finished jobs whose time is over, and dead jobs that died so\n" \
-    "many seconds ago. Returns the number of dead ones."
-#define DOC_PAUSE                                                                                 \
-    "pause($self, /, queue=None, ttl=0)\n--\n\n"                                                  \
-    "Workers take no jobs of that queue (None: of no queue) until it is resumed or ttl seconds\n" \
-    "are over (0: until resumed). Pushes are stored as ever."
-#define DOC_RESUME \
-    "resume($self, /, queue=None)\n--\n\nEnds the pause of that queue, or the one of all."
-#define DOC_RESTART_WORKERS             \
-    "restart_workers($self, /)\n--\n\n" \
-    "Every worker made before finishes what runs and ends with 0, to be started anew."
-#define DOC_CANCEL                                                                                 \
-    "cancel($self, /, id, hard=False)\n--\n\n"                                                     \
-    "A waiting job is dead ('cancelled'); a running one is told so (Job.is_cancelled), and hard\n" \
-    "ends it as at its time limit. False: no waiting or running job has that id."
+#define DOC_FLUSH                                                                \
+    "flush($self, /, ids=None, *, " FILTER ", all=False, dry_run=False)\n--\n\n" \
+    "Like forget(), but deletes all dead jobs if no ids or filters are given.\n\n" BY_IDS_OR_FILTER
+#define DOC_PRUNE                                                                              \
+    "prune($self, /, dry_run=False, older_than=None)\n--\n\n"                                  \
+    "Deletes finished jobs whose retention has expired, and dead jobs older than older_than\n" \
+    "seconds. Returns the number of dead jobs deleted."
+#define DOC_PAUSE                                                                           \
+    "pause($self, /, queue=None, ttl=0)\n--\n\n"                                            \
+    "Stops workers from reserving jobs of the queue, or of all queues if it is None. The\n" \
+    "pause lasts until resume(), or for ttl seconds if ttl is not 0. Jobs can still be\n"   \
+    "pushed."
+#define DOC_RESUME                         \
+    "resume($self, /, queue=None)\n--\n\n" \
+    "Ends the pause of one queue, or the global pause if queue is None."
+#define DOC_RESTART_WORKERS                                                             \
+    "restart_workers($self, /)\n--\n\n"                                                 \
+    "Makes all running workers finish their jobs and exit with code 0, so that their\n" \
+    "process manager restarts them."
+#define DOC_CANCEL                                                                          \
+    "cancel($self, /, id, hard=False)\n--\n\n"                                              \
+    "Cancels a job. Returns False if no waiting or running job has this id.\n\n"            \
+    "A waiting job becomes dead with the reason 'cancelled'. For a running job,\n"          \
+    "Job.is_cancelled() starts to return True; hard=True also interrupts it, in the same\n" \
+    "way as a timeout."
 #define DOC_CLEAR \
     "clear($self, /, queue)\n--\n\nRemoves every waiting job of a queue; returns how many."
 #define DOC_WORKERS                                                                          \
     "workers($self, /)\n--\n\n"                                                              \
     "The live workers of the store, a dict each: id, host, pid, queues, names, processes,\n" \
     "running, held, started_at, alive_until (datetimes), lease (seconds)."
-#define DOC_DOCTOR                                                                                 \
-    "doctor($self, /, audit=False)\n--\n\n"                                                        \
-    "Looks the store, the way to it and the workers over. A dict for each finding: grade ('ok',\n" \
-    "'note', 'problem'), check (a stable word), text, advice or None. With audit every job is\n"   \
-    "counted by its id, while traffic goes on. A store that cannot be used is a finding."
-#define DOC_MIGRATE \
-    "migrate($self, /)\n--\n\nCreates or updates what the store needs (tables, functions)."
-#define DOC_PING "ping($self, /)\n--\n\nSeconds of one round trip to the store."
+#define DOC_DOCTOR                                                                         \
+    "doctor($self, /, audit=False)\n--\n\n"                                                \
+    "Checks the store's configuration, the connection and the workers.\n\n"                \
+    "Returns a dict per finding with grade ('ok', 'note' or 'problem'), check (a stable\n" \
+    "name), text and advice (or None). An unusable store is reported as a finding.\n"      \
+    "audit=True also verifies that every job is in exactly one state; workers can keep\n"  \
+    "running."
+#define DOC_MIGRATE             \
+    "migrate($self, /)\n--\n\n" \
+    "Creates or updates the schema. Does nothing if it is up to date."
+#define DOC_PING             \
+    "ping($self, /)\n--\n\n" \
+    "Returns the round-trip time to the store in seconds."
 
 #endif

@@ -1,18 +1,18 @@
 /* SPDX-License-Identifier: MIT
  *
- * A worker's run: the step API, and what the interpreter needs round a fork.
+ * Exposes the worker's step API to Python and implements the fork hooks.
  *
- * The master gives the interpreter's lock up for the whole life of the pool and takes it only to
- * fork, so that other threads of the application go on; children give it up in each step.
+ * The master holds the GIL only around forks and callbacks, so that the application's other threads
+ * keep running. Children release the GIL during each step.
  */
 #include "core.h"
 
 #include <signal.h>
 
-/* ---- round the fork -------------------------------------------------------------------------- */
+/* ---- fork and signal hooks ------------------------------------------------------------------- */
 
-/* From here on other threads may ask and stop it. */
-static void begun(core_worker *self)
+/* Lets other threads access the worker, and applies a stop() that arrived during startup. */
+static void mark_started(core_worker *self)
 {
     self->starting = false;
     if (self->stop_wanted) {
@@ -24,7 +24,7 @@ static void begun(core_worker *self)
 static void prepare_pool(void *payload, char *client, size_t size)
 {
     core_worker *self = payload;
-    PyEval_RestoreThread(self->parted);
+    PyEval_RestoreThread(self->saved_thread);
     PyObject *module = PyImport_ImportModule("jobqueue._process");
     PyObject *result = module ? PyObject_CallMethod(module, "prepare_pool", NULL) : NULL;
     const char *name = result ? PyUnicode_AsUTF8AndSize(result, NULL) : NULL;
@@ -35,15 +35,16 @@ static void prepare_pool(void *payload, char *client, size_t size)
     }
     Py_XDECREF(result);
     Py_XDECREF(module);
-    self->parted = PyEval_SaveThread();
+    self->saved_thread = PyEval_SaveThread();
 }
 
-/* A pool's start takes as long as the pool: it has begun when the first process is to be made. */
+/* In the master, jobq_worker_start() returns only when the pool ends, so the first fork marks the
+ * end of startup. */
 static void before_fork(void *payload)
 {
     core_worker *self = payload;
-    PyEval_RestoreThread(self->parted);
-    begun(self);
+    PyEval_RestoreThread(self->saved_thread);
+    mark_started(self);
     PyOS_BeforeFork();
 }
 
@@ -51,29 +52,29 @@ static void after_fork_parent(void *payload)
 {
     core_worker *self = payload;
     PyOS_AfterFork_Parent();
-    self->parted = PyEval_SaveThread();
+    self->saved_thread = PyEval_SaveThread();
 }
 
 static void after_fork_child(void *payload)
 {
     core_worker *self = payload;
     PyOS_AfterFork_Child();
-    self->parted = NULL; /* the lock is held from here on */
+    self->saved_thread = NULL; /* the child keeps the GIL */
 }
 
-/* In a signal handler: sets the interpreter's flag, which it looks at in the main thread. */
+/* Runs in a signal handler. The interpreter later handles SIGURG in the main thread. */
 static void interrupt(void *payload)
 {
     (void)payload;
     PyErr_SetInterruptEx(SIGURG);
 }
 
-/* A child of a pool keeps no lock in its steps: what it does there touches no handle. */
+/* Only an inline worker holds the handle's lock during a step. */
 static void idle_enter(void *payload)
 {
     core_worker *self = payload;
     if (!self->in_pool) {
-        core_queue_part(self->queue, self->worker);
+        core_queue_unlock_idle(self->queue, self->worker);
     }
 }
 
@@ -81,19 +82,18 @@ static void idle_leave(void *payload)
 {
     core_worker *self = payload;
     if (!self->in_pool) {
-        core_queue_rejoin(self->queue);
+        core_queue_relock(self->queue);
     }
 }
 
-/* One call without the interpreter's lock; inline the handle is this thread's meanwhile, but for
- * the waits (above). */
-#define WORKER_CALL(self, result, call)                                        \
-    do {                                                                       \
-        const bool locked_ = !(self)->in_pool;                                 \
-        if (!locked_ || core_queue_enter((self)->queue)) {                     \
-            Py_BEGIN_ALLOW_THREADS result = (call);                            \
-            Py_END_ALLOW_THREADS if (locked_) core_queue_leave((self)->queue); \
-        }                                                                      \
+/* Runs a worker call without the GIL. In inline mode the handle is locked, except while idle. */
+#define WORKER_CALL(self, result, call)                                         \
+    do {                                                                        \
+        const bool locked_ = !(self)->in_pool;                                  \
+        if (!locked_ || core_queue_lock((self)->queue)) {                       \
+            Py_BEGIN_ALLOW_THREADS result = (call);                             \
+            Py_END_ALLOW_THREADS if (locked_) core_queue_unlock((self)->queue); \
+        }                                                                       \
     } while (0)
 
 bool core_run_hooks(core_worker *self)
@@ -118,11 +118,11 @@ bool core_run_hooks(core_worker *self)
 
 /* ---- output ---------------------------------------------------------------------------------- */
 
-/* Called inside of the library, without the interpreter's lock. */
+/* Called by the library without the GIL. */
 static void deliver_line(void *payload, const char *text, size_t n)
 {
     core_worker *self = payload;
-    PyGILState_STATE held = PyGILState_Ensure();
+    PyGILState_STATE gil = PyGILState_Ensure();
     PyObject *line = PyUnicode_DecodeUTF8(text, (Py_ssize_t)n, "replace");
     PyObject *unused = line ? PyObject_CallFunctionObjArgs(self->line, line, NULL) : NULL;
     if (!unused) {
@@ -130,10 +130,11 @@ static void deliver_line(void *payload, const char *text, size_t n)
     }
     Py_XDECREF(line);
     Py_XDECREF(unused);
-    PyGILState_Release(held);
+    PyGILState_Release(gil);
 }
 
-/* A descriptor, a callable that gets each line, or None: as the options say. */
+/* Sets the output to a descriptor or a callable for each line. None restores the configured
+ * output. */
 PyObject *core_worker_output(core_worker *self, PyObject *value)
 {
     int rc;
@@ -155,18 +156,18 @@ PyObject *core_worker_output(core_worker *self, PyObject *value)
 
 /* ---- starting -------------------------------------------------------------------------------- */
 
-/* Options of the run: a dict, the console's conf in a capsule, or None. The answer is the caller's
- * to free when *own_out. */
-static jobq_conf *over_of(core_state *state, PyObject *over, bool *own_out)
+/* Reads the run's options from a dict, the console's capsule or None. The caller frees the result
+ * if *own_out is set. */
+static jobq_conf *read_overrides(core_state *state, PyObject *overrides, bool *own_out)
 {
     *own_out = false;
-    if (PyCapsule_IsValid(over, CORE_CONF_CAPSULE)) {
-        return PyCapsule_GetPointer(over, CORE_CONF_CAPSULE);
+    if (PyCapsule_IsValid(overrides, CORE_CONF_CAPSULE)) {
+        return PyCapsule_GetPointer(overrides, CORE_CONF_CAPSULE);
     }
     jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_WORKER, JOBQ_STYLE_SNAKE);
     if (!conf) {
         core_raise_last(state);
-    } else if (over != Py_None && !core_conf_all(state, conf, over)) {
+    } else if (overrides != Py_None && !core_conf_all(state, conf, overrides)) {
         jobq_conf_free(conf);
         conf = NULL;
     }
@@ -174,25 +175,25 @@ static jobq_conf *over_of(core_state *state, PyObject *over, bool *own_out)
     return conf;
 }
 
-static int start(core_worker *self, const core_names *names, const jobq_conf *over, bool one,
+static int start(core_worker *self, const core_names *names, const jobq_conf *overrides, bool one,
                  int *code_out)
 {
     int role;
-    if (!one) { /* none may be open across a fork */
+    if (!one) { /* a child must not inherit open connections */
         core_queues_disconnect(self->state);
         jobq_mask_process_title();
     }
     self->in_pool = self->finishing = self->stop_wanted = false;
     self->starting = true;
-    self->parted = PyEval_SaveThread();
+    self->saved_thread = PyEval_SaveThread();
     role = one ? jobq_worker_start_one(self->worker, names->names, names->count)
-               : jobq_worker_start(self->worker, names->names, names->count, over, code_out);
-    if (self->parted) {
-        PyThreadState *thread = self->parted;
-        self->parted = NULL;
+               : jobq_worker_start(self->worker, names->names, names->count, overrides, code_out);
+    if (self->saved_thread) {
+        PyThreadState *thread = self->saved_thread;
+        self->saved_thread = NULL;
         PyEval_RestoreThread(thread);
     }
-    begun(self);
+    mark_started(self);
     self->in_pool = !one && role == JOBQ_ROLE_CHILD;
     return one && role >= 0 ? JOBQ_ROLE_INLINE : role;
 }
@@ -200,15 +201,15 @@ static int start(core_worker *self, const core_names *names, const jobq_conf *ov
 /* start(queues, over, one) -> (role, exit code) */
 PyObject *core_worker_start(core_worker *self, PyObject *args)
 {
-    PyObject *queues, *over;
+    PyObject *queues, *overrides;
     core_names names;
     bool own;
     int one, code = 0, role = -1;
-    if (!PyArg_ParseTuple(args, "OOp:start", &queues, &over, &one) ||
+    if (!PyArg_ParseTuple(args, "OOp:start", &queues, &overrides, &one) ||
         !core_names_read(&names, queues, "queues")) {
         return NULL;
     }
-    jobq_conf *conf = over_of(self->state, over, &own);
+    jobq_conf *conf = read_overrides(self->state, overrides, &own);
     if (conf) {
         role = start(self, &names, conf, one != 0, &code);
         if (role < 0) {
@@ -241,7 +242,7 @@ static PyObject *event_data(const jobq_event *event)
     return data;
 }
 
-/* Of an event: an unreadable payload is None. */
+/* Creates the read-only Job of an event. An undecodable payload becomes None. */
 static PyObject *event_job(core_worker *self, jobq_job *job)
 {
     size_t n;
@@ -259,7 +260,7 @@ static PyObject *event_job(core_worker *self, jobq_job *job)
     return payload ? core_job_make(self->queue, job, CORE_EVENT, payload) : NULL;
 }
 
-static PyObject *give_event(core_worker *self, const jobq_event *event)
+static PyObject *make_event_step(core_worker *self, const jobq_event *event)
 {
     PyObject *job = event_job(self, jobq_event_job(event));
     PyObject *data = job ? event_data(event) : NULL;
@@ -276,38 +277,39 @@ static PyObject *give_event(core_worker *self, const jobq_event *event)
                          (Py_ssize_t)n, data);
 }
 
-static void take_in_hand(core_worker *self, PyObject *made, jobq_job *job)
+static void set_current_job(core_worker *self, PyObject *made, jobq_job *job)
 {
-    ((core_job *)made)->locks = !self->in_pool;
+    ((core_job *)made)->needs_lock = !self->in_pool;
     self->job = Py_NewRef(made);
     self->state->job = job;
     self->state->handle = self->in_pool ? NULL : self->queue;
     self->state->interrupt = JOBQ_INTERRUPT_NONE;
 }
 
-/* (STEP_JOB, Job, number of its handler or -1, None or what is wrong with its payload) */
-static PyObject *give_job(core_worker *self, jobq_job *job)
+/* Returns (STEP_JOB, Job, handler index or -1, decoding error or None). */
+static PyObject *make_job_step(core_worker *self, jobq_job *job)
 {
     size_t n;
     int format;
     bool problem = false;
     const void *body = jobq_job_body(job, &n, &format);
     PyObject *payload = core_decode(self->state, format, body, n, &problem);
-    PyObject *wrong = payload ? Py_NewRef(Py_None) : core_exception_take();
+    PyObject *decode_error = payload ? Py_NewRef(Py_None) : core_exception_take();
     if (!payload) {
         payload = Py_NewRef(Py_None);
     }
-    PyObject *made = wrong ? core_job_make(self->queue, job, CORE_HANDLER, payload) : NULL;
+    PyObject *made = decode_error ? core_job_make(self->queue, job, CORE_HANDLER, payload) : NULL;
     if (!made) {
-        Py_XDECREF(wrong);
+        Py_XDECREF(decode_error);
         return NULL;
     }
-    take_in_hand(self, made, job);
-    return Py_BuildValue("(iNiN)", JOBQ_STEP_JOB, made, jobq_worker_find(self->worker, job), wrong);
+    set_current_job(self, made, job);
+    return Py_BuildValue("(iNiN)", JOBQ_STEP_JOB, made, jobq_worker_find(self->worker, job),
+                         decode_error);
 }
 
-/* (STEP_HOOK, Job, number of its handler or -1, JobInfo): the job is the hook's own hand-out. */
-static PyObject *give_hook(core_worker *self, jobq_job *job)
+/* Returns (STEP_HOOK, the failure hook's own Job, handler index or -1, the dead job's JobInfo). */
+static PyObject *make_hook_step(core_worker *self, jobq_job *job)
 {
     const jobq_info *dead = jobq_worker_dead(self->worker);
     PyObject *info = dead ? core_info_make(self->state, dead) : core_text_or_none(NULL);
@@ -317,12 +319,12 @@ static PyObject *give_hook(core_worker *self, jobq_job *job)
         Py_XDECREF(info);
         return NULL;
     }
-    take_in_hand(self, made, job);
+    set_current_job(self, made, job);
     return Py_BuildValue("(iNiN)", JOBQ_STEP_HOOK, made, jobq_worker_find(self->worker, job), info);
 }
 
-/* What the last step gave is over. */
-static void forget_step(core_worker *self)
+/* Invalidates the Job of the previous step. */
+static void clear_current_job(core_worker *self)
 {
     if (self->job) {
         core_job_detach((core_job *)self->job);
@@ -332,18 +334,18 @@ static void forget_step(core_worker *self)
     self->state->handle = NULL;
 }
 
-static PyObject *give_step(core_worker *self, int step, jobq_job *job, jobq_event *event)
+static PyObject *make_step(core_worker *self, int step, jobq_job *job, jobq_event *event)
 {
     if (PyErr_Occurred() || step < 0) {
         return PyErr_Occurred() ? NULL : core_raise_last(self->state);
     }
     switch (step) {
     case JOBQ_STEP_EVENT:
-        return give_event(self, event);
+        return make_event_step(self, event);
     case JOBQ_STEP_JOB:
-        return give_job(self, job);
+        return make_job_step(self, job);
     case JOBQ_STEP_HOOK:
-        return give_hook(self, job);
+        return make_hook_step(self, job);
     default:
         return Py_BuildValue("(i)", step);
     }
@@ -355,12 +357,12 @@ PyObject *core_worker_next(core_worker *self, PyObject *unused)
     jobq_event *event = NULL;
     int step = -1;
     (void)unused;
-    forget_step(self);
+    clear_current_job(self);
     WORKER_CALL(self, step, jobq_worker_next(self->worker, &job, &event));
-    return give_step(self, step, job, event);
+    return make_step(self, step, job, event);
 }
 
-/* ---- several at once ------------------------------------------------------------------------- */
+/* ---- concurrent jobs ------------------------------------------------------------------------- */
 
 /* Like next, but (STEP_WAIT,) instead of waiting. */
 PyObject *core_worker_poll(core_worker *self, PyObject *unused)
@@ -369,35 +371,34 @@ PyObject *core_worker_poll(core_worker *self, PyObject *unused)
     jobq_event *event = NULL;
     int step = -1;
     (void)unused;
-    forget_step(self);
+    clear_current_job(self);
     WORKER_CALL(self, step, jobq_worker_poll(self->worker, &job, &event));
-    return give_step(self, step, job, event);
+    return make_step(self, step, job, event);
 }
 
-/* Readable when poll() is worth a call; -1: there is none. */
+/* Returns a descriptor that becomes readable when poll() should be called, or -1. */
 PyObject *core_worker_fd(core_worker *self, PyObject *unused)
 {
     (void)unused;
     return PyLong_FromLong(jobq_worker_fd(self->worker));
 }
 
-/* The job in hand runs beside others: later steps leave it alone, it is settled by settle_job, and
- * nothing is thrown into it from a signal. */
+/* Marks the current job as concurrent. It stays valid across later steps until settle_job(), and
+ * the signal handler does not raise in it. */
 PyObject *core_worker_let_go(core_worker *self, PyObject *unused)
 {
     (void)unused;
     if (self->job) {
-        ((core_job *)self->job)->together = true;
+        ((core_job *)self->job)->concurrent = true;
     }
     Py_CLEAR(self->job);
     self->state->job = NULL;
     Py_RETURN_NONE;
 }
 
-/* The one that was let go, NULL with an error raised. */
-static core_job *let_go(core_worker *self, PyObject *object)
+static core_job *require_concurrent(core_worker *self, PyObject *object)
 {
-    if (Py_TYPE(object) != self->state->job_type || !((core_job *)object)->together ||
+    if (Py_TYPE(object) != self->state->job_type || !((core_job *)object)->concurrent ||
         !((core_job *)object)->job) {
         core_raise_logic("no job that runs beside others");
         return NULL;
@@ -405,21 +406,21 @@ static core_job *let_go(core_worker *self, PyObject *object)
     return (core_job *)object;
 }
 
-/* A child's job that has used the queue's handle leaves it here, and threads of the handler's may
- * be in it: locked. */
-static int settle(core_worker *self, const core_job *object, jobq_job *job, int ending,
+/* Settling a job that used the queue's handle accesses that handle again. Even a child must then
+ * lock it, because the handler's threads may still be using it. */
+static int settle(core_worker *self, const core_job *object, jobq_job *job, int outcome,
                   int64_t delay_ms)
 {
     int rc = -1;
-    if (self->in_pool && object && object->reached) {
-        CORE_CALL(self->queue, rc, jobq_job_settle(job, (jobq_ending)ending, delay_ms));
+    if (self->in_pool && object && object->used_store) {
+        CORE_CALL(self->queue, rc, jobq_job_settle(job, (jobq_ending)outcome, delay_ms));
     } else {
-        WORKER_CALL(self, rc, jobq_job_settle(job, (jobq_ending)ending, delay_ms));
+        WORKER_CALL(self, rc, jobq_job_settle(job, (jobq_ending)outcome, delay_ms));
     }
     return rc;
 }
 
-static PyObject *settled(core_worker *self, int rc)
+static PyObject *none_or_raise(core_worker *self, int rc)
 {
     if (rc < 0) {
         return PyErr_Occurred() ? NULL : core_raise_last(self->state);
@@ -430,25 +431,25 @@ static PyObject *settled(core_worker *self, int rc)
 /* settle_job(Job, ending, delay in ms or -1) */
 PyObject *core_worker_settle_job(core_worker *self, PyObject *args)
 {
-    int ending, rc;
+    int outcome, rc;
     long long delay_ms;
     PyObject *object;
-    if (!PyArg_ParseTuple(args, "OiL:settle_job", &object, &ending, &delay_ms)) {
+    if (!PyArg_ParseTuple(args, "OiL:settle_job", &object, &outcome, &delay_ms)) {
         return NULL;
     }
-    core_job *job = let_go(self, object);
+    core_job *job = require_concurrent(self, object);
     if (!job) {
         return NULL;
     }
-    rc = settle(self, job, job->job, ending, delay_ms);
+    rc = settle(self, job, job->job, outcome, delay_ms);
     core_job_detach(job);
-    return settled(self, rc);
+    return none_or_raise(self, rc);
 }
 
-/* Is it to end? None, or for the first time the exception that says why. */
+/* Returns the exception for a concurrent job's pending interrupt, once, and otherwise None. */
 PyObject *core_worker_interrupted_job(core_worker *self, PyObject *object)
 {
-    core_job *job = let_go(self, object);
+    core_job *job = require_concurrent(self, object);
     const int kind = job ? jobq_job_interrupted(job->job) : JOBQ_INTERRUPT_NONE;
     if (!job) {
         return NULL;
@@ -462,21 +463,21 @@ PyObject *core_worker_interrupted_job(core_worker *self, PyObject *object)
     return error ? error : PyErr_NoMemory();
 }
 
-/* settle(ending, delay in ms or -1): of the job in hand */
+/* settle(outcome, delay in ms or -1): settles the current job. */
 PyObject *core_worker_settle(core_worker *self, PyObject *args)
 {
-    int ending, rc;
+    int outcome, rc;
     long long delay_ms;
     jobq_job *job = self->state->job;
-    if (!PyArg_ParseTuple(args, "iL:settle", &ending, &delay_ms)) {
+    if (!PyArg_ParseTuple(args, "iL:settle", &outcome, &delay_ms)) {
         return NULL;
     }
     if (!job) {
         return core_raise_logic("there is no job to settle");
     }
-    rc = settle(self, (core_job *)self->job, job, ending, delay_ms);
-    forget_step(self);
-    return settled(self, rc);
+    rc = settle(self, (core_job *)self->job, job, outcome, delay_ms);
+    clear_current_job(self);
+    return none_or_raise(self, rc);
 }
 
 /* begin_exit() -> whether a job was interrupted in this child */
@@ -494,12 +495,12 @@ PyObject *core_worker_is_spawned(core_worker *self, PyObject *unused)
     return PyBool_FromLong(jobq_worker_is_spawned());
 }
 
-/* The exit code; a child does not return. */
+/* Returns the exit code. Does not return in a child. */
 PyObject *core_worker_finish(core_worker *self, PyObject *unused)
 {
     int code = -1;
     (void)unused;
-    forget_step(self);
+    clear_current_job(self);
     self->finishing = true;
     WORKER_CALL(self, code, jobq_worker_finish(self->worker));
     if (PyErr_Occurred() || code < 0) {

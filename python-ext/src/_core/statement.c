@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Statements: the application's own that go with a push or a held job (rules B7, O1), and the
- * store's that the application carries out in its own transaction (rules B8, O1).
+ * Converts statements between Python and the library. The application supplies statements for
+ * guards and effect(). The library supplies statements for the application's own transactions.
  */
 #include "core.h"
 
-/* ---- the application's ----------------------------------------------------------------------- */
+/* ---- from Python ----------------------------------------------------------------------------- */
 
-static bool refuse(const char *what, Py_ssize_t i, const char *why, PyObject *value)
+static bool reject_parameter(const char *what, Py_ssize_t i, const char *why, PyObject *value)
 {
     PyObject *type = PyType_GetName(Py_TYPE(value));
     if (type) {
@@ -55,14 +55,14 @@ static bool read_bytes(jobq_param *param, PyObject *value)
     return true;
 }
 
-/* Texts and bytes stay the object's. */
+/* Strings and bytes are borrowed from `value`. */
 static bool read_param(jobq_param *param, PyObject *value, const char *what, Py_ssize_t i)
 {
     if (value == Py_None) {
         param->type = JOBQ_PARAM_NULL;
         return true;
     }
-    if (PyLong_Check(value)) { /* bool is one */
+    if (PyLong_Check(value)) { /* includes bool */
         return read_int(param, value, what, i);
     }
     if (PyFloat_Check(value)) {
@@ -76,7 +76,7 @@ static bool read_param(jobq_param *param, PyObject *value, const char *what, Py_
     if (PyBytes_Check(value)) {
         return read_bytes(param, value);
     }
-    return refuse(what, i, "None, bool, int, float, str or bytes is expected", value);
+    return reject_parameter(what, i, "None, bool, int, float, str or bytes is expected", value);
 }
 
 static bool read_text(core_statement *out, PyObject *text, const char *what)
@@ -153,7 +153,7 @@ void core_statement_free(core_statement *statement)
     memset(statement, 0, sizeof(*statement));
 }
 
-/* ---- the store's ----------------------------------------------------------------------------- */
+/* ---- to Python ------------------------------------------------------------------------------- */
 
 PyObject *core_param_make(const jobq_param *param)
 {
@@ -163,7 +163,7 @@ PyObject *core_param_make(const jobq_param *param)
         return PyLong_FromLongLong(param->integer);
     case JOBQ_PARAM_DOUBLE:
         return PyFloat_FromDouble(param->real);
-    case JOBQ_PARAM_TEXT: /* of a store whose texts are no UTF-8 */
+    case JOBQ_PARAM_TEXT: /* the store may return invalid UTF-8 */
         return PyUnicode_DecodeUTF8(param->bytes.p, n, "surrogateescape");
     case JOBQ_PARAM_BYTES:
         return PyBytes_FromStringAndSize(param->bytes.p, n);
@@ -185,7 +185,7 @@ PyObject *core_statement_make(const jobq_statement *statement)
                   : NULL;
 }
 
-/* Without a word: as the usual client of that store has it (sqlite3; psycopg, PyMySQL). */
+/* The default matches the store's usual client: sqlite3, psycopg or PyMySQL. */
 int core_paramstyle(PyObject *style, const char *driver)
 {
     static const struct {

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Queue.stats, all_stats and queues (rule N1), and capacity (rule B4).
+ * Queue.stats(), all_stats(), queues() and capacity().
  */
 #include "core.h"
 
 #include <limits.h>
 
-/* ---- minutes --------------------------------------------------------------------------------- */
+/* ---- per-minute metrics ---------------------------------------------------------------------- */
 
-/* {"up_to": seconds or None, "count": n}, of those that have any. */
+/* Lists the non-empty histogram buckets as {"up_to": seconds or None, "count": n}. */
 static PyObject *make_runs(const jobq_minute_stats *minute)
 {
     PyObject *runs = PyList_New(0);
@@ -96,7 +96,7 @@ static PyObject *make_stats(core_queue *self, const char *name, size_t n, int mi
                                  (long long)v[JOBQ_STAT_CAPACITY], per_minute);
 }
 
-static bool are_minutes(long long minutes)
+static bool check_minutes(long long minutes)
 {
     enum { DAY = 1440 };
     if (minutes < 0 || minutes > DAY) {
@@ -106,17 +106,17 @@ static bool are_minutes(long long minutes)
     return true;
 }
 
-PyObject *core_queue_stats(core_queue *self, PyObject *args, PyObject *named)
+PyObject *core_queue_stats(core_queue *self, PyObject *args, PyObject *kwargs)
 {
     static char *keys[] = {"queue", "minutes", NULL};
-    core_word name = {.name = "queue"};
-    core_whole minutes = {"minutes", 60};
-    if (!PyArg_ParseTupleAndKeywords(args, named, "O&|O&:stats", keys, core_word_read, &name,
-                                     core_whole_read, &minutes) ||
-        !are_minutes(minutes.is)) {
+    core_str_arg name = {.name = "queue"};
+    core_int_arg minutes = {"minutes", 60};
+    if (!PyArg_ParseTupleAndKeywords(args, kwargs, "O&|O&:stats", keys, core_str_arg_read, &name,
+                                     core_int_arg_read, &minutes) ||
+        !check_minutes(minutes.value)) {
         return NULL;
     }
-    return make_stats(self, name.p, name.n, (int)minutes.is);
+    return make_stats(self, name.p, name.n, (int)minutes.value);
 }
 
 /* A list of names, or name -> Stats. */
@@ -146,16 +146,16 @@ static PyObject *list_queues(core_queue *self, bool stats, int minutes)
     return all;
 }
 
-PyObject *core_queue_all_stats(core_queue *self, PyObject *args, PyObject *named)
+PyObject *core_queue_all_stats(core_queue *self, PyObject *args, PyObject *kwargs)
 {
     static char *keys[] = {"minutes", NULL};
-    core_whole minutes = {"minutes", 0};
-    if (!PyArg_ParseTupleAndKeywords(args, named, "|O&:all_stats", keys, core_whole_read,
+    core_int_arg minutes = {"minutes", 0};
+    if (!PyArg_ParseTupleAndKeywords(args, kwargs, "|O&:all_stats", keys, core_int_arg_read,
                                      &minutes) ||
-        !are_minutes(minutes.is)) {
+        !check_minutes(minutes.value)) {
         return NULL;
     }
-    return list_queues(self, true, (int)minutes.is);
+    return list_queues(self, true, (int)minutes.value);
 }
 
 PyObject *core_queue_queues(core_queue *self, PyObject *unused)
@@ -166,20 +166,20 @@ PyObject *core_queue_queues(core_queue *self, PyObject *unused)
 
 /* ---- capacity -------------------------------------------------------------------------------- */
 
-PyObject *core_queue_capacity(core_queue *self, PyObject *args, PyObject *named)
+PyObject *core_queue_capacity(core_queue *self, PyObject *args, PyObject *kwargs)
 {
     static char *keys[] = {"queue", "n", NULL};
-    core_word name = {.name = "queue"};
-    core_whole n = {"n", 0};
+    core_str_arg name = {.name = "queue"};
+    core_int_arg n = {"n", 0};
     int rc = 0;
-    if (!PyArg_ParseTupleAndKeywords(args, named, "O&O&:capacity", keys, core_word_read, &name,
-                                     core_whole_read, &n)) {
+    if (!PyArg_ParseTupleAndKeywords(args, kwargs, "O&O&:capacity", keys, core_str_arg_read, &name,
+                                     core_int_arg_read, &n)) {
         return NULL;
     }
-    if (n.is < 0 || n.is == LLONG_MAX) {
+    if (n.value < 0 || n.value == LLONG_MAX) {
         return core_raise_usage("capacity(): n must be 0 (no limit) or more");
     }
-    CORE_CALL(self, rc, jobq_queue_set_capacity(self->queue, name.p, name.n, n.is));
+    CORE_CALL(self, rc, jobq_queue_set_capacity(self->queue, name.p, name.n, n.value));
     if (PyErr_Occurred() || rc < 0) {
         return PyErr_Occurred() ? NULL : core_raise_last(self->state);
     }

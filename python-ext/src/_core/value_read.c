@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Payload to Python values (rule A3), built directly from the reader's tokens, and the times of
- * both directions. Runs no user code.
+ * Decodes a payload to Python values directly from the reader's tokens, and converts datetimes in
+ * both directions.
  */
 #include "core.h"
 
@@ -71,7 +71,7 @@ PyObject *core_time_from_ms(core_state *state, int64_t ms)
 typedef struct {
     core_state *state;
     jobq_reader *reader;
-    bool problem; /* the body, not the memory, is to blame */
+    bool problem; /* the failure was an invalid payload, not a lack of memory */
 } decoder;
 
 static PyObject *read_value(decoder *d, const jobq_token *token);
@@ -90,7 +90,7 @@ static bool next_token(decoder *d, jobq_token *token)
 static PyObject *read_list(decoder *d, size_t count)
 {
     jobq_token token;
-    PyObject *list = PyList_New(0); /* grows: the count is a claim of the body */
+    PyObject *list = PyList_New(0); /* not preallocated, because `count` is untrusted */
     for (size_t i = 0; list && i < count; i++) {
         PyObject *item = next_token(d, &token) ? read_value(d, &token) : NULL;
         if (!item || PyList_Append(list, item) < 0) {
@@ -117,7 +117,7 @@ static PyObject *read_map(decoder *d, size_t count)
     return map;
 }
 
-/* Python's times end with the year 9999, the wire's do not. */
+/* A payload can hold timestamps outside the range of datetime. */
 static PyObject *read_time(decoder *d, int64_t seconds, uint32_t nanoseconds)
 {
     PyObject *time = core_time_make(d->state, seconds, nanoseconds / 1000);
@@ -169,13 +169,13 @@ PyObject *core_decode(core_state *state, int format, const void *p, size_t n, bo
 {
     jobq_token token;
     decoder d = {state, state->reader, false};
-    state->reader = NULL; /* should a finalizer of the application decode in between */
+    state->reader = NULL; /* a finalizer may re-enter this function */
     if (!d.reader && !(d.reader = jobq_reader_new())) {
         return PyErr_NoMemory();
     }
     jobq_reader_open(d.reader, format, p, n);
     PyObject *value = next_token(&d, &token) ? read_value(&d, &token) : NULL;
-    if (value && jobq_reader_next(d.reader, &token) != 0) { /* 0: whole, nothing trails */
+    if (value && jobq_reader_next(d.reader, &token) != 0) { /* trailing data */
         Py_CLEAR(value);
         d.problem = true;
         core_raise_last(state);

@@ -1,34 +1,34 @@
 /* SPDX-License-Identifier: MIT
  *
- * Python values to payload (rules A3 and A4), straight into the library's writer. What cannot
- * travel is refused with the path to it.
+ * Encodes Python values directly into the library's writer. An unsupported value raises an
+ * exception that contains its path.
  *
- * An Enum's value and a dataclass's fields may run code of the application, so whatever is being
- * written is held by a reference of its own.
+ * Reading an Enum value or a dataclass field can run application code, so the encoder holds a
+ * strong reference to each value that it writes.
  */
 #include "core.h"
 
-/* Where we are: a chain on the C stack, made into text only when something is refused. */
+/* The path to the current value: a linked list on the stack, formatted only for errors. */
 typedef struct path {
     const struct path *up;
-    PyObject *container; /* the value round this one, to notice one that contains itself */
-    PyObject *key;       /* NULL: index */
+    PyObject *container; /* the enclosing value, for cycle detection */
+    PyObject *key;       /* NULL if `index` applies */
     Py_ssize_t index;
-    unsigned depth; /* containers round this value */
+    unsigned depth; /* nesting depth */
 } path;
 
 typedef struct {
     core_state *state;
     jobq_writer *w;
-    const char *root; /* what paths begin with */
+    const char *root; /* first component of error paths */
 } writer;
 
 static bool write_value(writer *to, PyObject *value, const path *at);
 
-/* ---- refusing -------------------------------------------------------------------------------- */
+/* ---- errors ---------------------------------------------------------------------------------- */
 
-/* A key as it can be shown: no control characters, no lone surrogates, not endless. Steals. */
-static PyObject *show(PyObject *text)
+/* Truncates a key and replaces control characters and lone surrogates. Steals `text`. */
+static PyObject *sanitize_key(PyObject *text)
 {
     PyObject *bytes = text ? PyUnicode_AsEncodedString(text, "utf-8", "replace") : NULL;
     Py_XDECREF(text);
@@ -38,13 +38,13 @@ static PyObject *show(PyObject *text)
         Py_XDECREF(bytes);
         return NULL;
     }
-    char shown[201];
+    char sanitized[201];
     Py_ssize_t used = 0;
     for (; used < n && used < 200; used++) {
-        shown[used] = (unsigned char)p[used] < ' ' || p[used] == 127 ? '?' : p[used];
+        sanitized[used] = (unsigned char)p[used] < ' ' || p[used] == 127 ? '?' : p[used];
     }
     Py_DECREF(bytes);
-    return PyUnicode_DecodeUTF8(shown, used, "ignore");
+    return PyUnicode_DecodeUTF8(sanitized, used, "ignore");
 }
 
 static PyObject *path_text(const writer *to, const path *at)
@@ -53,17 +53,17 @@ static PyObject *path_text(const writer *to, const path *at)
         return PyUnicode_FromString(to->root);
     }
     PyObject *before = path_text(to, at->up);
-    PyObject *own =
-        !at->key ? PyUnicode_FromFormat("%zd", at->index)
-                 : show(PyUnicode_Check(at->key) ? Py_NewRef(at->key) : PyObject_Repr(at->key));
+    PyObject *own = !at->key ? PyUnicode_FromFormat("%zd", at->index)
+                             : sanitize_key(PyUnicode_Check(at->key) ? Py_NewRef(at->key)
+                                                                     : PyObject_Repr(at->key));
     PyObject *text = before && own ? PyUnicode_FromFormat("%U.%U", before, own) : NULL;
     Py_XDECREF(before);
     Py_XDECREF(own);
     return text;
 }
 
-/* Steals what. */
-static bool refuse_object(writer *to, const path *at, PyObject *what)
+/* Steals the reference to `what`. */
+static bool reject_with_message(writer *to, const path *at, PyObject *what)
 {
     PyObject *where = path_text(to, at);
     PyObject *message = where && what ? PyUnicode_FromFormat("%U: %U", where, what) : NULL;
@@ -76,27 +76,28 @@ static bool refuse_object(writer *to, const path *at, PyObject *what)
     return false;
 }
 
-static bool refuse(writer *to, const path *at, const char *what)
+static bool reject_value(writer *to, const path *at, const char *what)
 {
-    return refuse_object(to, at, PyUnicode_FromString(what));
+    return reject_with_message(to, at, PyUnicode_FromString(what));
 }
 
-static bool refuse_type(writer *to, const path *at, const char *fmt, PyObject *value)
+static bool reject_type(writer *to, const path *at, const char *fmt, PyObject *value)
 {
     PyObject *name = PyType_GetQualName(Py_TYPE(value));
     PyObject *what = name ? PyUnicode_FromFormat(fmt, name) : NULL;
     Py_XDECREF(name);
-    return refuse_object(to, at, what);
+    return reject_with_message(to, at, what);
 }
 
 static inline bool check(writer *to, int rc, const path *at)
 {
-    static const char prefix[] = "payload: "; /* the path says it, too */
+    static const char prefix[] = "payload: "; /* already part of the path */
     if (rc >= 0) {
         return true;
     }
     const char *text = jobq_error_message(jobq_error_last());
-    return refuse(to, at, text + (strncmp(text, prefix, sizeof(prefix) - 1) == 0) * strlen(prefix));
+    return reject_value(to, at,
+                        text + (strncmp(text, prefix, sizeof(prefix) - 1) == 0) * strlen(prefix));
 }
 
 /* ---- scalars --------------------------------------------------------------------------------- */
@@ -107,7 +108,7 @@ static bool write_str(writer *to, PyObject *value, const path *at)
     const char *p = PyUnicode_AsUTF8AndSize(value, &n);
     if (!p) {
         PyErr_Clear();
-        return refuse(to, at, "a string with a lone surrogate cannot be queued");
+        return reject_value(to, at, "a string with a lone surrogate cannot be queued");
     }
     return check(to, jobq_writer_str(to->w, p, (size_t)n), at);
 }
@@ -120,12 +121,12 @@ static bool write_bytes(writer *to, PyObject *value, const path *at)
            check(to, jobq_writer_bytes(to->w, p, (size_t)n), at);
 }
 
-/* repr() of a huge integer is slow, or refused by the interpreter itself. */
-static bool refuse_int(writer *to, const path *at, bool negative)
+/* The message omits the value, because repr() of a huge integer is slow or raises. */
+static bool reject_int(writer *to, const path *at, bool negative)
 {
-    return refuse(to, at,
-                  negative ? "an integer below -2^63 cannot be queued"
-                           : "an integer above 2^64-1 cannot be queued");
+    return reject_value(to, at,
+                        negative ? "an integer below -2^63 cannot be queued"
+                                 : "an integer above 2^64-1 cannot be queued");
 }
 
 static bool write_int(writer *to, PyObject *value, const path *at)
@@ -136,12 +137,12 @@ static bool write_int(writer *to, PyObject *value, const path *at)
         return !PyErr_Occurred() && check(to, jobq_writer_int(to->w, number), at);
     }
     if (overflow < 0) {
-        return refuse_int(to, at, true);
+        return reject_int(to, at, true);
     }
     const unsigned long long large = PyLong_AsUnsignedLongLong(value);
     if (PyErr_Occurred()) {
         PyErr_Clear();
-        return refuse_int(to, at, false);
+        return reject_int(to, at, false);
     }
     return check(to, jobq_writer_uint(to->w, large), at);
 }
@@ -161,7 +162,7 @@ static bool write_time(writer *to, PyObject *value, const path *at)
             return false;
         }
         PyErr_Clear();
-        return refuse(to, at, "a naive datetime cannot be queued: give it a time zone");
+        return reject_value(to, at, "a naive datetime cannot be queued: give it a time zone");
     }
     return check(to, jobq_writer_time(to->w, seconds, microseconds * 1000), at);
 }
@@ -184,11 +185,11 @@ static bool is_enum(const writer *to, PyObject *value)
 static bool may_enter(writer *to, PyObject *container, const path *at)
 {
     if (at->depth >= JOBQ_MAX_DEPTH) {
-        return refuse(to, at, "more than 64 containers inside one another cannot be queued");
+        return reject_value(to, at, "more than 64 containers inside one another cannot be queued");
     }
     for (const path *up = at; up->up; up = up->up) {
         if (up->container == container) {
-            return refuse(to, at, "a value that contains itself cannot be queued");
+            return reject_value(to, at, "a value that contains itself cannot be queued");
         }
     }
     return true;
@@ -229,12 +230,12 @@ static bool write_key(writer *to, PyObject *key, const path *at)
     if (PyLong_Check(key) && !PyBool_Check(key)) {
         return write_int(to, key, at);
     }
-    return refuse_type(to, at, "a key of type %U cannot be queued: keys are strings or integers",
+    return reject_type(to, at, "a key of type %U cannot be queued: keys are strings or integers",
                        key);
 }
 
-/* 123 and "123" in one map: PHP could not tell them apart (rule A2). */
-static bool is_twin(PyObject *map, PyObject *key)
+/* Detects keys such as 123 and "123" in one map, which would collide in a PHP array. */
+static bool has_colliding_key(PyObject *map, PyObject *key)
 {
     PyObject *digits = PyLong_Check(key) ? PyObject_Str(key) : NULL;
     const int has = digits ? PyDict_Contains(map, digits) : 0;
@@ -248,10 +249,10 @@ static bool write_pair(writer *to, PyObject *map, PyObject *key, PyObject *value
     const path inner = {at, map, key, 0, at->depth + 1};
     Py_INCREF(key);
     Py_INCREF(value);
-    const bool done = !PyUnicode_CheckExact(key) && is_twin(map, key)
-                          ? refuse(to, &inner,
-                                   "an integer key and a string key of the same digits "
-                                   "cannot be queued")
+    const bool done = !PyUnicode_CheckExact(key) && has_colliding_key(map, key)
+                          ? reject_value(to, &inner,
+                                         "an integer key and a string key of the same digits "
+                                         "cannot be queued")
                           : write_key(to, key, &inner) && write_value(to, value, &inner);
     Py_DECREF(key);
     Py_DECREF(value);
@@ -273,12 +274,13 @@ static bool write_dict(writer *to, PyObject *value, const path *at)
         written++;
     }
     if (written < n || PyDict_Size(value) != n) {
-        return refuse(to, at, "a dict that changes while it is being queued cannot be queued");
+        return reject_value(to, at,
+                            "a dict that changes while it is being queued cannot be queued");
     }
     return true;
 }
 
-/* A class's own fields: ClassVar and InitVar ones are listed with them and are none. */
+/* Excludes ClassVar and InitVar entries, which __dataclass_fields__ also contains. */
 static int is_field(PyObject *field)
 {
     PyObject *kind = field ? PyObject_GetAttrString(field, "_field_type") : NULL;
@@ -289,7 +291,7 @@ static int is_field(PyObject *field)
     return real;
 }
 
-/* In the order in which they were declared. */
+/* Copies a dataclass's fields to `map` in declaration order. */
 static bool gather_fields(PyObject *value, PyObject *fields, PyObject *map)
 {
     Py_ssize_t at = 0;
@@ -335,7 +337,7 @@ static bool write_other(writer *to, PyObject *value, const path *at)
         return done;
     }
     PyErr_Clear();
-    return refuse_type(to, at, "a value of type %U cannot be queued", value);
+    return reject_type(to, at, "a value of type %U cannot be queued", value);
 }
 
 static bool write_value(writer *to, PyObject *value, const path *at)

@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: MIT
  *
- * Worker: the object under jobqueue/worker.py, registration of handlers, and what can be asked of a
- * worker. Its run: run.c.
+ * The native type behind jobqueue/worker.py: handler registration, control and status. The step API
+ * is in run.c.
  */
 #include "core.h"
 
 /* ---- the object ------------------------------------------------------------------------------ */
 
-static PyObject *worker_new(PyTypeObject *type, PyObject *args, PyObject *named)
+static PyObject *worker_new(PyTypeObject *type, PyObject *args, PyObject *kwargs)
 {
     (void)args;
-    (void)named;
+    (void)kwargs;
     allocfunc alloc = (allocfunc)PyType_GetSlot(type, Py_tp_alloc);
     core_worker *self = (core_worker *)alloc(type, 0);
     if (self && !(self->state = core_state_of_type(type))) {
@@ -22,19 +22,20 @@ static PyObject *worker_new(PyTypeObject *type, PyObject *args, PyObject *named)
     return (PyObject *)self;
 }
 
-/* The worker on a handle of its own; raises what goes wrong. */
-static void make(core_worker *self, core_queue *queue, const jobq_conf *conf)
+/* Creates the library's worker on a private handle. Sets an exception on failure. */
+static void create_worker(core_worker *self, core_queue *queue, const jobq_conf *conf)
 {
     const bool shared = strcmp(jobq_queue_driver(queue->queue), "memory") != 0;
     core_queue *handle =
-        shared ? core_queue_make_twin(queue) : (core_queue *)Py_NewRef((PyObject *)queue);
+        shared ? core_queue_clone(queue) : (core_queue *)Py_NewRef((PyObject *)queue);
     int rc = -1;
     if (!handle) {
         return;
     }
     self->queue = handle;
-    self->given = (core_queue *)Py_NewRef((PyObject *)queue);
-    CORE_CALL(handle, rc, jobq_worker_new(handle->queue, conf, &self->worker)); /* asks the store */
+    self->app_queue = (core_queue *)Py_NewRef((PyObject *)queue);
+    /* may block on I/O */
+    CORE_CALL(handle, rc, jobq_worker_new(handle->queue, conf, &self->worker));
     if (PyErr_Occurred() || rc < 0) {
         if (!PyErr_Occurred()) {
             core_raise_last(self->state);
@@ -46,10 +47,10 @@ static void make(core_worker *self, core_queue *queue, const jobq_conf *conf)
 }
 
 /* Worker(queue, {option: value}) */
-static int worker_init(core_worker *self, PyObject *args, PyObject *named)
+static int worker_init(core_worker *self, PyObject *args, PyObject *kwargs)
 {
     PyObject *queue, *options;
-    (void)named;
+    (void)kwargs;
     if (self->queue) {
         core_raise_logic("the Worker is constructed already");
         return -1;
@@ -58,17 +59,17 @@ static int worker_init(core_worker *self, PyObject *args, PyObject *named)
         return -1;
     }
     if (!PyObject_TypeCheck(queue, self->state->queue_type)) {
-        core_refuse_type("queue", queue, "a jobqueue.Queue is expected");
+        core_reject_type("queue", queue, "a jobqueue.Queue is expected");
         return -1;
     }
-    if (!core_queue_is_made((core_queue *)queue)) {
+    if (!core_queue_check_initialized((core_queue *)queue)) {
         return -1;
     }
     jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_WORKER, JOBQ_STYLE_SNAKE);
     if (!conf) {
         core_raise_last(self->state);
     } else if (core_conf_all(self->state, conf, options)) {
-        make(self, (core_queue *)queue, conf);
+        create_worker(self, (core_queue *)queue, conf);
     }
     jobq_conf_free(conf);
     return PyErr_Occurred() ? -1 : 0;
@@ -79,7 +80,7 @@ static int worker_traverse(core_worker *self, visitproc visit, void *arg)
     Py_VISIT(Py_TYPE((PyObject *)self));
     Py_VISIT(self->module);
     Py_VISIT((PyObject *)self->queue);
-    Py_VISIT((PyObject *)self->given);
+    Py_VISIT((PyObject *)self->app_queue);
     Py_VISIT(self->line);
     Py_VISIT(self->job);
     return 0;
@@ -91,12 +92,12 @@ static int worker_clear(core_worker *self)
     return 0;
 }
 
-/* The library may say its last lines while it is freed. */
+/* The library may still call the output callable while the worker is freed. */
 static void worker_dealloc(core_worker *self)
 {
     PyTypeObject *type = Py_TYPE((PyObject *)self);
     PyObject_GC_UnTrack(self);
-    if (self->worker) { /* an inline run that was left in the middle is ended there */
+    if (self->worker) { /* also ends an unfinished inline run */
         int rc = 0;
         CORE_CALL(self->queue, rc, (jobq_worker_free(self->worker), 0));
         (void)rc;
@@ -104,14 +105,14 @@ static void worker_dealloc(core_worker *self)
     worker_clear(self);
     Py_XDECREF(self->line);
     Py_XDECREF((PyObject *)self->queue);
-    Py_XDECREF((PyObject *)self->given);
+    Py_XDECREF((PyObject *)self->app_queue);
     Py_XDECREF(self->module);
     freefunc release = (freefunc)PyType_GetSlot(type, Py_tp_free);
     release(self);
     Py_DECREF(type);
 }
 
-static bool is_made(core_worker *self)
+static bool check_initialized(core_worker *self)
 {
     if (!self->worker) {
         core_raise_logic("the Worker's constructor was not called");
@@ -124,23 +125,24 @@ static bool is_made(core_worker *self)
 /* handle(name, version, {option: value}): handlers are numbered from 0 in the order given */
 static PyObject *worker_handle(core_worker *self, PyObject *args)
 {
-    core_word name = {.name = "name"};
-    core_whole version = {"version", 1};
+    core_str_arg name = {.name = "name"};
+    core_int_arg version = {"version", 1};
     PyObject *options;
-    if (!PyArg_ParseTuple(args, "O&O&O!:handle", core_word_read, &name, core_whole_read, &version,
-                          &PyDict_Type, &options) ||
-        !is_made(self)) {
+    if (!PyArg_ParseTuple(args, "O&O&O!:handle", core_str_arg_read, &name, core_int_arg_read,
+                          &version, &PyDict_Type, &options) ||
+        !check_initialized(self)) {
         return NULL;
     }
-    if (version.is < 1 || version.is > INT32_MAX) {
-        return core_raise_usage("version must be between 1 and 2147483647, %lld given", version.is);
+    if (version.value < 1 || version.value > INT32_MAX) {
+        return core_raise_usage("version must be between 1 and 2147483647, %lld given",
+                                version.value);
     }
     jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_HANDLER, JOBQ_STYLE_SNAKE);
     if (!conf) {
         return core_raise_last(self->state);
     }
     if (core_conf_all(self->state, conf, options) &&
-        jobq_worker_handle(self->worker, name.p, name.n, (int)version.is, conf) < 0) {
+        jobq_worker_handle(self->worker, name.p, name.n, (int)version.value, conf) < 0) {
         core_raise_last(self->state);
     }
     jobq_conf_free(conf);
@@ -152,7 +154,7 @@ static PyObject *worker_handle(core_worker *self, PyObject *args)
 
 static PyObject *worker_set_resolver(core_worker *self, PyObject *has)
 {
-    if (!is_made(self)) {
+    if (!check_initialized(self)) {
         return NULL;
     }
     jobq_worker_set_resolver(self->worker, PyObject_IsTrue(has) == 1);
@@ -165,7 +167,7 @@ static PyObject *worker_set_resolved_options(core_worker *self, PyObject *option
 {
     int rc = -1;
     jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_HANDLER, JOBQ_STYLE_SNAKE);
-    if (conf && is_made(self) && core_conf_all(self->state, conf, options)) {
+    if (conf && check_initialized(self) && core_conf_all(self->state, conf, options)) {
         rc = jobq_worker_set_resolved_options(self->worker, self->state->job, conf);
     }
     if (rc < 0 && !PyErr_Occurred()) {
@@ -175,11 +177,11 @@ static PyObject *worker_set_resolved_options(core_worker *self, PyObject *option
     return rc < 0 ? NULL : PyBool_FromLong(rc == 0);
 }
 
-/* What Queue._generation() said before the application was loaded. */
+/* Sets the restart generation that was read before the application was loaded. */
 static PyObject *worker_set_generation(core_worker *self, PyObject *generation)
 {
     const long long value = PyLong_AsLongLong(generation);
-    if (PyErr_Occurred() || !is_made(self)) {
+    if (PyErr_Occurred() || !check_initialized(self)) {
         return NULL;
     }
     jobq_worker_set_generation(self->worker, value);
@@ -188,7 +190,7 @@ static PyObject *worker_set_generation(core_worker *self, PyObject *generation)
 
 static PyObject *worker_listen(core_worker *self, PyObject *event)
 {
-    const char *name = is_made(self) ? core_text(event, "event") : NULL;
+    const char *name = check_initialized(self) ? core_text(event, "event") : NULL;
     if (!name) {
         return NULL;
     }
@@ -198,7 +200,7 @@ static PyObject *worker_listen(core_worker *self, PyObject *event)
     Py_RETURN_NONE;
 }
 
-/* The names of exceptions after which the job in hand, or this one, is dead at once. */
+/* Returns the dont_retry class names for the given job, by default the current one. */
 static PyObject *worker_dont_retry(core_worker *self, PyObject *args)
 {
     const char *name;
@@ -207,7 +209,7 @@ static PyObject *worker_dont_retry(core_worker *self, PyObject *args)
         return NULL;
     }
     const jobq_job *job = object ? ((core_job *)object)->job : self->state->job;
-    PyObject *names = is_made(self) ? PyList_New(0) : NULL;
+    PyObject *names = check_initialized(self) ? PyList_New(0) : NULL;
     for (size_t i = 0; names && job && (name = jobq_worker_dont_retry(self->worker, job, i)); i++) {
         PyObject *text = core_text_or_none(name);
         if (!text || PyList_Append(names, text) < 0) {
@@ -218,9 +220,9 @@ static PyObject *worker_dont_retry(core_worker *self, PyObject *args)
     return names;
 }
 
-/* ---- asking and telling ---------------------------------------------------------------------- */
+/* ---- control and status ---------------------------------------------------------------------- */
 
-/* This child must not run another job; what is known goes into the record should it die. */
+/* Keeps this child from running another job. If it dies, `text` becomes part of the job's error. */
 static PyObject *worker_retire(core_worker *self, PyObject *text)
 {
     Py_ssize_t n;
@@ -229,7 +231,7 @@ static PyObject *worker_retire(core_worker *self, PyObject *text)
         PyErr_Clear();
         n = 0;
     }
-    if (!is_made(self)) {
+    if (!check_initialized(self)) {
         return NULL;
     }
     jobq_worker_retire(self->worker, p, (size_t)n);
@@ -238,18 +240,18 @@ static PyObject *worker_retire(core_worker *self, PyObject *text)
 
 static PyObject *worker_abandon_transaction(core_worker *self, PyObject *Py_UNUSED(ignored))
 {
-    if (!is_made(self)) {
+    if (!check_initialized(self)) {
         return NULL;
     }
     jobq_worker_abandon_transaction(self->worker);
     Py_RETURN_NONE;
 }
 
-/* In answer to the event `looping`: no job begins in this process until it is asked again. */
+/* Keeps this process from starting a job until the next `looping` event. */
 static PyObject *worker_veto(core_worker *self, PyObject *unused)
 {
     (void)unused;
-    if (!is_made(self)) {
+    if (!check_initialized(self)) {
         return NULL;
     }
     jobq_worker_veto(self->worker);
@@ -259,13 +261,12 @@ static PyObject *worker_veto(core_worker *self, PyObject *unused)
 static PyObject *worker_stop(core_worker *self, PyObject *unused)
 {
     (void)unused;
-    if (!is_made(self)) {
+    if (!check_initialized(self)) {
         return NULL;
     }
     if (self->starting) {
         self->stop_wanted = true;
-    } else if (
-        !self->finishing) { /* the interpreter's lock is held: it cannot begin to meanwhile */
+    } else if (!self->finishing) { /* cannot change while the GIL is held */
         jobq_worker_stop(self->worker);
     }
     Py_RETURN_NONE;
@@ -274,7 +275,7 @@ static PyObject *worker_stop(core_worker *self, PyObject *unused)
 static PyObject *worker_ready(core_worker *self, PyObject *unused)
 {
     (void)unused;
-    if (!is_made(self)) {
+    if (!check_initialized(self)) {
         return NULL;
     }
     return PyBool_FromLong(!self->starting && jobq_worker_ready(self->worker));
@@ -283,19 +284,19 @@ static PyObject *worker_ready(core_worker *self, PyObject *unused)
 static PyObject *worker_id(core_worker *self, PyObject *unused)
 {
     (void)unused;
-    return is_made(self) ? core_text_or_none(jobq_worker_id(self->worker)) : NULL;
+    return check_initialized(self) ? core_text_or_none(jobq_worker_id(self->worker)) : NULL;
 }
 
-/* What the application pushed is counted by the handle it has. */
+/* Includes the counters of the application's Queue, where its pushes are counted. */
 static int64_t counter(const void *of, size_t i, const char **name)
 {
     const core_worker *self = of;
     const int64_t own = self->starting ? jobq_queue_counter(self->queue->queue, i, name)
                                        : jobq_worker_counter(self->worker, i, name);
     const int64_t other =
-        self->given == self->queue ? 0 : jobq_queue_counter(self->given->queue, i, NULL);
+        self->app_queue == self->queue ? 0 : jobq_queue_counter(self->app_queue->queue, i, NULL);
     const size_t n = *name ? strlen(*name) : 0;
-    if (n > 3 && strcmp(*name + n - 3, "_ms") == 0) { /* a span is no count */
+    if (n > 3 && strcmp(*name + n - 3, "_ms") == 0) { /* durations are not summed */
         return own ? own : other;
     }
     return own + other;
@@ -304,14 +305,14 @@ static int64_t counter(const void *of, size_t i, const char **name)
 static PyObject *worker_statistics(core_worker *self, PyObject *unused)
 {
     (void)unused;
-    return is_made(self) ? core_counters(counter, self) : NULL;
+    return check_initialized(self) ? core_counters(counter, self) : NULL;
 }
 
 /* (reason, jobs run), when the pool has ended */
 static PyObject *worker_ended(core_worker *self, PyObject *unused)
 {
     (void)unused;
-    if (!is_made(self)) {
+    if (!check_initialized(self)) {
         return NULL;
     }
     const char *reason = jobq_worker_stop_reason(self->worker);
@@ -322,17 +323,18 @@ static PyObject *worker_ended(core_worker *self, PyObject *unused)
 static PyObject *worker_needs_restart(core_worker *self, PyObject *unused)
 {
     (void)unused;
-    return is_made(self) ? PyBool_FromLong(jobq_worker_is_interrupted(self->worker)) : NULL;
+    return check_initialized(self) ? PyBool_FromLong(jobq_worker_is_interrupted(self->worker))
+                                   : NULL;
 }
 
-/* What was thrown into the job in hand: 0 nothing, else INTERRUPT_... */
+/* Returns the INTERRUPT_* that the current job received, or 0. */
 static PyObject *worker_interrupted(core_worker *self, PyObject *unused)
 {
     (void)unused;
     return PyLong_FromLong(self->state->interrupt);
 }
 
-/* What was thrown into it, or would have been, as an exception. */
+/* Returns the exception that corresponds to the current job's interrupt. */
 static PyObject *worker_interrupt_error(core_worker *self, PyObject *unused)
 {
     core_state *state = self->state;
@@ -362,8 +364,8 @@ static PyMethodDef methods[] = {
     {"let_go", F(core_worker_let_go), METH_NOARGS, NULL},
     {"settle_job", F(core_worker_settle_job), METH_VARARGS, NULL},
     {"interrupted_job", F(core_worker_interrupted_job), METH_O, NULL},
-    {"call", F(core_guard_call), METH_VARARGS, NULL},
-    {"cancel_by", F(core_guard_cancel), METH_O, NULL},
+    {"call", F(core_protected_call), METH_VARARGS, NULL},
+    {"cancel_by", F(core_set_cancel_callback), METH_O, NULL},
     {"settle", F(core_worker_settle), METH_VARARGS, NULL},
     {"begin_exit", F(core_worker_begin_exit), METH_NOARGS, NULL},
     {"is_spawned", F(core_worker_is_spawned), METH_NOARGS, NULL},
@@ -384,7 +386,7 @@ static PyMethodDef methods[] = {
 };
 
 static PyType_Slot slots[] = {
-    {Py_tp_doc, "What jobqueue.Worker stands on; not for direct use."},
+    {Py_tp_doc, "The native part of jobqueue.Worker; not for direct use."},
     {Py_tp_new, worker_new},
     {Py_tp_init, worker_init},
     {Py_tp_traverse, worker_traverse},

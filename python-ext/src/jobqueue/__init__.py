@@ -8,7 +8,7 @@
 
     send_invoice.push(Queue("sqlite:queue.db"), invoice=7)
 """
-from . import _client_libraries  # before all that needs the module
+from . import _client_libraries  # must precede every import of _core
 from . import console
 from ._core import Job, version as __version__
 from .errors import (
@@ -65,7 +65,7 @@ __all__ = [
     "task",
 ]
 
-# They are known by where people import them from, in records of errors, too.
+# Show the public import path in tracebacks and stored errors.
 for _name in __all__:
     if getattr(globals()[_name], "__module__", "").startswith("jobqueue."):
         globals()[_name].__module__ = "jobqueue"

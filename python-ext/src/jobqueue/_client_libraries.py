@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Says which package brings a client library that the module was built with and that is not here:
-the case of a wheel on another machine than the one that made it."""
+"""Names the package to install when the extension cannot load a client library. This happens when a
+wheel was built on another machine."""
 import re
 
 try:

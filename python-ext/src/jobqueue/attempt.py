@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: MIT
-"""One job from hand-out to settle:
+"""Runs one attempt of a job:
 
-    find -> job.processing -> middleware, handler -> event of the end -> cleanups -> settle
+    find handler -> job.processing -> middleware, handler -> outcome event -> cleanups -> settle
 
-Every call of the application's code goes through Runner.call; Attempt._conclude is the only judge
-of how it went. A time limit is raised inside of those calls and nowhere else (src/_core/guard.c).
+Application code runs in protected calls (src/_core/guard.c), and a timeout is raised only inside
+those calls. Attempt._conclude turns the result of a call into the job's outcome.
 """
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ def _is_running_loop() -> bool:
 
 
 def _close_quietly(loop: asyncio.AbstractEventLoop, process: int) -> None:
-    """Of a Worker that nobody needs any more, or at the program's end."""
+    """Closes the loop when its Worker is garbage collected or the program exits."""
     if process != os.getpid() or loop.is_closed() or loop.is_running():
         return
     with warnings.catch_warnings():
@@ -60,7 +60,7 @@ def _close_quietly(loop: asyncio.AbstractEventLoop, process: int) -> None:
         try:
             if asyncio.get_event_loop() is loop:
                 asyncio.set_event_loop(None)
-        except RuntimeError:  # there is none
+        except RuntimeError:  # no current event loop
             pass
     try:
         loop.close()
@@ -71,9 +71,12 @@ def _close_quietly(loop: asyncio.AbstractEventLoop, process: int) -> None:
 def firing(
     listeners: Sequence[Call], event: Event, strict: bool, vetoes: Sequence[Call] | None
 ) -> Generator[Call, tuple[bool, Any], BaseException | None]:
-    """Whom to call, in order; whoever calls (or awaits) them sends what came of it: (True, result)
-    or (False, exception). A raise is reported; SystemExit, or the first one when strict, is the
-    answer and ends it. `vetoes` is called when one returns False."""
+    """Yields each listener, so that synchronous and async callers can share this logic.
+
+    The caller runs the listener and sends back (True, result) or (False, exception). SystemExit, or
+    any exception if `strict`, ends the iteration and is returned. Other exceptions are logged. The
+    `vetoes` are called when a listener returns False.
+    """
     for listener in list(listeners):
         done, error = yield listener
         if done:
@@ -101,7 +104,7 @@ class _EventLoop(asyncio.SelectorEventLoop):
 
 
 class Runner:
-    """Calls the application's code in this process; coroutines run on one loop of its own."""
+    """Calls application code, and runs coroutines on a private event loop."""
 
     def __init__(self, core: _core.Worker) -> None:
         self._core = core
@@ -110,12 +113,12 @@ class Runner:
         self._selector: selectors.EpollSelector | None = None
 
     def call(self, function: Call, *args: Any) -> tuple[bool, Any]:
-        """(True, result) or (False, exception); a coroutine's end is what counts."""
+        """Returns (True, result) or (False, exception), after awaiting an async function."""
         pair = self._core.call(function, args)
         try:
             return self.complete(pair[1]) if pair[0] else pair
         finally:
-            del pair  # this frame is below the exception's: it would hold it, and be held by it
+            del pair  # avoids a reference cycle through the exception's traceback
 
     def complete(self, result: Any, context: contextvars.Context | None = None) -> tuple[bool, Any]:
         """Awaits a callback's result if it is awaitable. A generator counts as a failure."""
@@ -127,7 +130,8 @@ class Runner:
     def wait(
         self, value: Awaitable[Any], context: contextvars.Context | None = None
     ) -> tuple[bool, Any]:
-        """Runs it to its end. An interrupt cancels it through the loop: a raise would hit that."""
+        """Runs an awaitable. An interrupt cancels the task, because raising would break the
+        loop."""
         loop = self._own_loop()
         task = loop.create_task(await_result(value), context=context)
         self._core.cancel_by(lambda: self._cancel(task))
@@ -154,7 +158,7 @@ class Runner:
         return self._loop
 
     def _is_whole(self) -> bool:
-        """A handler may have closed the loop's descriptor, or put another under its number."""
+        """Checks that no handler has closed or replaced the loop's epoll descriptor."""
         if self._selector is None:
             return False
         try:
@@ -163,7 +167,7 @@ class Runner:
             return False
 
     def close(self) -> None:
-        """Ends the loop and what still runs on it."""
+        """Cancels the remaining tasks and closes the loop."""
         loop, self._loop = self._loop, None
         if loop is None or loop.is_closed():
             return
@@ -186,7 +190,7 @@ class Runner:
         strict: bool = False,
         vetoes: Sequence[Call] | None = None,
     ) -> BaseException | None:
-        """Calls them in order; the answer is that of firing()."""
+        """Calls the listeners in order. See firing() for the return value."""
         steps = firing(listeners, event, strict, vetoes)
         try:
             listener = next(steps)
@@ -198,7 +202,7 @@ class Runner:
 
 
 class Attempt:
-    """One job in hand."""
+    """The state of one attempt to run a job."""
 
     def __init__(self, worker: Worker, job: Job, index: int, problem: BaseException | None) -> None:
         self.worker = worker
@@ -213,14 +217,14 @@ class Attempt:
         self.delay_ms = -1
         self.error: BaseException | None = None
         self.decided = False
-        self.exited: int | None = None  # the status user code left with
+        self.exited: int | None = None  # the status passed to sys.exit()
         self.over = False
         self.continuations: tuple[Coroutine[Any, Any, Any], ...] = ()  # returned by call_next()
 
     def run(self) -> None:
-        """All of it."""
+        """Runs the handler, listeners and cleanups, then settles the job."""
         worker = self.worker
-        if _core.interrupt_handler() is not _core.interrupt:  # a handler took it (rule D7)
+        if _core.interrupt_handler() is not _core.interrupt:  # a handler replaced it
             signal.signal(signal.SIGURG, _core.interrupt)
         if self._check() and self._find():
             self._run_handler()
@@ -233,14 +237,14 @@ class Attempt:
             self.runner.cancelled = False
             self.runner.allow_reuse(self.job)
         self.over = True
-        self.error = self.handler = None  # freed before the job is settled (rule D1)
+        self.error = self.handler = None  # run finalizers before the job is settled
         if failed and worker._is_child and _process.in_transaction():
             self.core.abandon_transaction()
         self._go_back(worker._folder)
         flush_output()
         self._settle()
 
-    # ---- how it ended ------------------------------------------------------------------------
+    # ---- outcome -----------------------------------------------------------------------------
 
     def _end(self, ending: int, delay_ms: int = -1) -> None:
         self.ending = ending
@@ -253,7 +257,7 @@ class Attempt:
         self.job._seal(self.ending)
 
     def _take_decision(self) -> bool:
-        """release(), fail() and delete() stand, whatever comes after them (rule D3)."""
+        """Applies release(), fail() or delete(), which override a later return or exception."""
         decision = self.job._decision
         if decision is None:
             return False
@@ -262,7 +266,7 @@ class Attempt:
         return True
 
     def _conclude(self, done: bool, value: Any) -> bool:
-        """True: go on with the next step."""
+        """Sets the outcome if a call failed. Returns whether the attempt continues."""
         if done:
             return True
         if isinstance(value, SystemExit):
@@ -283,12 +287,12 @@ class Attempt:
         self._end_by(error, kind)
 
     def _interrupt(self) -> tuple[int, BaseException | None]:
-        """What was thrown into it, and as which exception."""
+        """Returns the kind of interrupt that the job received and the matching exception."""
         kind = self.core.interrupted()
         return kind, self.core.interrupt_error() if kind else None
 
     def _retire(self, text: str) -> None:
-        """This child runs nothing more."""
+        """Makes this child exit instead of running another job."""
         self.core.retire(text)
 
     def _not_retried(self) -> list[str]:
@@ -310,13 +314,13 @@ class Attempt:
 
     @staticmethod
     def _is_ours(error: BaseException, kind: type[BaseException]) -> bool:
-        """Ours, or wrapped into another by a library in between."""
+        """Returns whether our interrupt caused the error. A library may have wrapped a timeout."""
         if kind is JobStop:
             return isinstance(error, JobStop)
         return any(isinstance(one, (kind, asyncio.CancelledError)) for one in chain(error))
 
     def _is_not_retryable(self, error: BaseException) -> bool:
-        """Worker and handler option dont_retry, and the application's NotRetryable."""
+        """Returns whether the error is a NotRetryable or matches the dont_retry option."""
         if isinstance(error, NotRetryable):
             return True
         names = set(self._not_retried())
@@ -328,7 +332,7 @@ class Attempt:
         )
 
     def _keep(self, result: Any) -> None:
-        """For those who ask for it (rule N7); one that cannot be kept leaves the job done."""
+        """Records the result. If that fails, the error is logged and the job is still done."""
         if result is None:
             return
         error = self.job._take_result(result)
@@ -347,7 +351,7 @@ class Attempt:
     # ---- steps -------------------------------------------------------------------------------
 
     def _check(self) -> bool:
-        """An unreadable body is kept as a dead job (rule A7)."""
+        """Ends the attempt and returns False if the payload could not be decoded."""
         if self.problem is None:
             return True
         self.job._set_error(self.problem)
@@ -421,7 +425,7 @@ class Attempt:
             del value  # see Runner.call
 
     def _entry(self) -> tuple[Any, ...]:
-        """What is called, with its arguments: the handler, or the middleware round it."""
+        """Returns the handler or the middleware chain, followed by its arguments."""
         if self.worker._middleware:
             return (self._chain, 0, self.job.payload)
         return (self.handler, self.job, self.job.payload)
@@ -436,7 +440,7 @@ class Attempt:
         )
 
     def _chain(self, position: int, payload: Any) -> Any:
-        """The middleware from that position on, the handler behind the last."""
+        """Calls the middleware at `position`, or the handler after the last middleware."""
         if position == len(self.worker._middleware):
             assert self.handler is not None
             return self.handler(self.job, payload)
@@ -472,7 +476,7 @@ class Attempt:
             self._heard(self.runner.fire(listeners, event))
 
     def _end_event(self) -> tuple[Sequence[Call], Event | None]:
-        """Which event tells of the end, and with which data, to whom."""
+        """Returns the listeners and the event for the attempt's outcome."""
         name = _EVENT_OF_END.get(self.ending)
         data: dict[str, Any] = {}
         if self.error is not None and not self.decided:
@@ -493,14 +497,14 @@ class Attempt:
     # ---- cleanups, freeing -------------------------------------------------------------------
 
     def _run_cleanups(self) -> None:
-        """The last one given runs first; one may give another."""
+        """Runs deferred cleanups in reverse order. A cleanup may defer another one."""
         while (cleanup := self.job._next_defer()) is not None:
             done, error = self.runner.call(cleanup)
             if not done:
                 self._conclude_cleanup(error)
 
     def _conclude_cleanup(self, error: BaseException) -> None:
-        """A cleanup that fails is a failure of the job, unless that has ended worse already."""
+        """Fails the job after a cleanup error, unless it already has a more severe outcome."""
         if isinstance(error, SystemExit):
             self.exited = exit_status(error)
             self.job._set_error(f"a deferred cleanup called sys.exit({self.exited})")
@@ -512,7 +516,7 @@ class Attempt:
             self._end(_core.ENDED_CLEANUP_FAILED)
 
     def _go_back(self, folder: str | None) -> None:
-        """A handler's chdir() must not lead the next job astray (rule D7)."""
+        """Restores the working directory, so that chdir() does not affect the next job."""
         if folder is None:
             return
         try:
@@ -533,8 +537,9 @@ class Attempt:
 
 
 class Hook(Attempt):
-    """The death of a job is told: to the log, to listeners of job.failed, to the handler's `failed`
-    (rule F6). The hand-out is the hook's own; what fails here is tried again, three times in all.
+    """Reports a dead job to the log, the job.failed listeners and the handler's `failed` hook.
+
+    The hook runs as a separate internal job, which is tried up to three times.
     """
 
     def __init__(self, worker: Worker, job: Job, index: int, info: JobInfo | None) -> None:
@@ -547,7 +552,7 @@ class Hook(Attempt):
     def _run_handler(self) -> None:
         assert self.info is not None
         error = self._recorded(self.info)
-        # The first try, or the one before took its process with it: nobody may have heard of it.
+        # Report on the first try, and again after a crash, which may have prevented the report.
         if self.job.failures == 0 and not self._tell(self.info, error):
             return
         if self.failure_hook is not None and not self.core.interrupted():
@@ -564,7 +569,7 @@ class Hook(Attempt):
 
     @staticmethod
     def _recorded(info: JobInfo) -> RecordedError | None:
-        """What it raised, as far as the record says: the exception itself died with its child."""
+        """Rebuilds the error from the stored record; the original exception no longer exists."""
         last = info.last_error
         if last is None:
             return None
@@ -574,4 +579,4 @@ class Hook(Attempt):
         return error
 
     def _fire_end(self) -> None:
-        """No event tells of a hook's end."""
+        """Failure hooks have no outcome event."""

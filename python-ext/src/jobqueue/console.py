@@ -14,11 +14,11 @@ from . import _core
 from .queue import Queue
 from .worker import Worker
 
-_told = 0  # modules that were told of under --reload
+_told = 0  # size of sys.modules when the files were last reported for --reload
 
 
 def _usage(text: str) -> int:
-    """A usage error of the command line: one line on stderr, exit code 2 (rule J1)."""
+    """Prints a usage error to stderr and returns its exit code."""
     print(f"error: {text}", file=sys.stderr)
     return 2
 
@@ -62,7 +62,7 @@ def _has(module: Any, path: str) -> bool:
 
 
 def tell_loaded() -> None:
-    """Under `work --reload`: the files that the program is made of by now."""
+    """Reports the loaded source files, so that `work --reload` can watch them."""
     global _told
     if not _core.console_reloads() or len(sys.modules) == _told:
         return
@@ -74,7 +74,7 @@ def tell_loaded() -> None:
 
 
 def _tell_error(error: BaseException) -> None:
-    """A file that could not be loaded is no module: its exception names it."""
+    """Reports the files in a traceback, because a failed import is missing from sys.modules."""
     if isinstance(error, SyntaxError) and error.filename:
         _core.console_loaded(os.path.abspath(error.filename))
     for frame, _ in traceback.walk_tb(error.__traceback__):
@@ -83,8 +83,10 @@ def _tell_error(error: BaseException) -> None:
 
 
 class _Before:
-    """What was known of the store before the application was loaded (rule L2). Nothing is made
-    here, and a store that cannot be asked is the worker's business."""
+    """Reads the restart generation before loading the application, so no restart is missed.
+
+    The schema is not created here, and connection errors are left for the worker to handle.
+    """
 
     def __init__(self, dsn: str | None) -> None:
         self.named = dsn is not None
@@ -98,11 +100,11 @@ class _Before:
         else:
             self.shown = queue.dsn
             self.generation = queue._generation()
-        if dsn is not None:  # Queue() in the application means that connection
+        if dsn is not None:  # becomes the default for Queue() in the application
             os.environ["JOBQUEUE_DSN"] = dsn
 
     def compare(self, worker: Worker) -> int:
-        """0, or an exit code: the application uses another store than the command line says."""
+        """Returns 0, or an exit code if the application and command line name different stores."""
         if self.shown == worker.queue.dsn:
             if self.generation >= 0:
                 worker._core.set_generation(self.generation)
@@ -132,10 +134,10 @@ def _work(source: str | None, dsn: str | None, queues: list[str], over: Any) -> 
 
 
 def run(argv: list[str] | None = None, worker: Worker | None = None) -> int:
-    """Runs one command and returns its exit code; argv begins with the program's name.
+    """Runs one command and returns its exit code. argv[0] is the program name.
 
-    With a worker of the application's own, `work` runs that one: an application's command line is
-    sys.exit(jobqueue.console.run(sys.argv, worker)).
+    If `worker` is given, the `work` command runs it. To give an application its own command line,
+    call sys.exit(jobqueue.console.run(sys.argv, worker)).
     """
     if argv is None:
         argv = list(sys.argv)
@@ -155,7 +157,7 @@ def run(argv: list[str] | None = None, worker: Worker | None = None) -> int:
 
 
 def _heed_signals() -> None:
-    """As handlers know them from any Python program."""
+    """Restores Python's usual SIGPIPE and SIGINT handling, which job handlers expect."""
     if signal.getsignal(signal.SIGPIPE) == signal.SIG_DFL:
         signal.signal(signal.SIGPIPE, signal.SIG_IGN)
     if signal.getsignal(signal.SIGINT) == signal.SIG_DFL:
@@ -163,7 +165,7 @@ def _heed_signals() -> None:
 
 
 def main() -> int:
-    """What `python -m jobqueue` does: Ctrl-C and a closed pipe end it like any program in C."""
+    """Entry point of `python -m jobqueue`. Ctrl-C or a closed pipe ends it without a traceback."""
     signal.signal(signal.SIGINT, signal.SIG_DFL)
     signal.signal(signal.SIGPIPE, signal.SIG_DFL)
     return run(["python -m jobqueue", *sys.argv[1:]])

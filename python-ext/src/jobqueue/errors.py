@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Exceptions. Mistakes in a call are ValueError and TypeError; everything else is a QueueError."""
+"""Exceptions. Invalid arguments raise ValueError or TypeError; other errors are QueueErrors."""
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
@@ -9,13 +9,13 @@ if TYPE_CHECKING:
 
 
 class QueueError(Exception):
-    """What the job queue reports; error_code is a stable word for programs."""
+    """Base class of jobqueue errors. error_code is a stable, machine-readable code."""
 
     error_code: str = "queue"
     _retryable: bool = False
 
     def is_retryable(self) -> bool:
-        """May the same call succeed later?"""
+        """Returns whether the same call may succeed later."""
         return self._retryable
 
 
@@ -24,30 +24,30 @@ class StoreError(QueueError):
 
 
 class OutcomeUnknown(QueueError):
-    """The answer was lost: the job with this id may have been stored or not."""
+    """The store's reply was lost, so the job with this id may or may not have been stored."""
 
     id: str = ""
 
 
 class DuplicateJob(QueueError):
-    """A job with that id, or with on_duplicate="error" that unique key, exists already: this one."""
+    """The id, or with on_duplicate="error" the unique key, is in use by the job named in `id`."""
 
     id: str = ""
 
 
 class QueueFull(QueueError):
-    """The queue holds as many jobs as its capacity allows; nothing was stored."""
+    """The queue has reached its capacity, so the job was not stored."""
 
     queue: str = ""
     capacity: int = 0
 
 
 class GuardRefused(QueueError):
-    """The guard of the push was not true; nothing was stored."""
+    """The guard condition of a push was not met, so the job was not stored."""
 
 
 class JobDead(QueueError):
-    """Raised by Queue.wait(): the job will have no result."""
+    """Raised by Queue.wait() if the job failed permanently or was cancelled."""
 
     id: str = ""
     reason: str | None = None
@@ -61,24 +61,24 @@ class WaitTimeout(QueueError, TimeoutError):
 
 
 class LeaseLost(QueueError):
-    """The job is somebody else's by now: its result is refused and nothing was changed."""
+    """This attempt no longer owns the job, so the store rejected the operation."""
 
 
 class PayloadError(QueueError):
-    """A payload that cannot be queued or read; path says where in it."""
+    """A payload cannot be encoded or decoded. `path` locates the offending value."""
 
     path: str = ""
-    misfit: bool = False  # it fits no call of its task's function
+    misfit: bool = False  # the payload does not match the task's signature
 
 
 class NotFound(QueueError):
-    """Some of the ids that were given are not there; the others are done."""
+    """The jobs listed in `ids` were not found. Any other requested jobs were processed."""
 
     ids: list[str] = []
 
 
 class JobTimeout(QueueError):
-    """Raised in a handler that is over its time limit; its process is killed when it stays."""
+    """Raised in a handler that exceeds its timeout. A child that keeps running is killed."""
 
 
 class JobStop(QueueError):
@@ -86,9 +86,9 @@ class JobStop(QueueError):
 
 
 class RecordedError(QueueError):
-    """What is kept of a dead job's last error, as its failed hook gets it; never raised.
+    """The last stored error of a dead job. It is passed to the failure hook and is never raised.
 
-    class_name is None when nothing was raised (a crash, a time limit that had to be enforced).
+    class_name is None if there was no exception because the process crashed or was killed.
     """
 
     error_code = "recorded"
@@ -98,7 +98,7 @@ class RecordedError(QueueError):
 
 
 class RetryAfter(QueueError):
-    """For handlers: a failure whose next attempt comes after so many seconds."""
+    """Raise this in a handler to fail the attempt and retry after `seconds`."""
 
     def __init__(self, seconds: float, message: str = "") -> None:
         if isinstance(seconds, bool) or not isinstance(seconds, (int, float)):
@@ -113,4 +113,4 @@ class RetryAfter(QueueError):
 
 
 class NotRetryable(Exception):
-    """For the application's own exceptions: raised from a handler, the job is dead at once."""
+    """Base class for exceptions that make the job dead, without retries, when a handler raises."""

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Exceptions as error records (rule F5), and the end of a process that a handler forked."""
+"""Converts exceptions to stored job errors, and terminates processes forked by a handler."""
 from __future__ import annotations
 
 import logging
@@ -26,27 +26,27 @@ log = logging.getLogger("jobqueue")
 log.addFilter(_replace_control_characters)
 _HERE = os.path.dirname(os.path.abspath(__file__)) + os.sep
 _TRACE_MAX = 60 * 1024
-# Traces quote lines of source text, and some of those hold an address with a password (rule P2).
+# Tracebacks quote source lines, which may contain a URL with a password.
 _PASSWORD = re.compile(r"(\w://[^\s:/@'\"]*):[^\s@'\"]+@")
 _CHAIN_MAX = 16
 
 
 def class_name(kind: type) -> str:
-    """ "shop.errors.NoStock", "ValueError"."""
+    """Returns a name such as shop.errors.NoStock or ValueError."""
     module = kind.__module__
     return kind.__qualname__ if module == "builtins" else f"{module}.{kind.__qualname__}"
 
 
 def message_of(error: BaseException) -> str:
-    """Its text; its own code may fail, and recording must not."""
+    """Returns str(error), or a placeholder if __str__ raises."""
     try:
         return str(error)
-    except BaseException:  # whatever it is: there is nobody to be told
+    except BaseException:  # recording an error must not fail
         return "<the exception's text cannot be made>"
 
 
 def _own(trace: TracebackType | None) -> TracebackType | None:
-    """Without the frames of this package that called the handler."""
+    """Skips the leading frames that belong to this package."""
     while trace and trace.tb_next and trace.tb_frame.f_code.co_filename.startswith(_HERE):
         trace = trace.tb_next
     return trace
@@ -65,7 +65,7 @@ def _trace(error: BaseException) -> str:
             type(error), error, _own(error.__traceback__), limit=-100, compact=True
         )
         return _PASSWORD.sub(r"\1:***@", "".join(told.format())[:_TRACE_MAX])
-    except BaseException:  # a repr of the application's, or an exhausted stack
+    except BaseException:  # a failing __repr__, or a stack overflow
         return ""
 
 
@@ -75,7 +75,7 @@ def record(error: BaseException) -> tuple[str, str, str, str]:
 
 
 def chain(error: BaseException) -> list[BaseException]:
-    """It and what it was raised from, nearest first."""
+    """Returns the exception followed by its causes."""
     found: list[BaseException] = []
     step: BaseException | None = error
     while step is not None and step not in found and len(found) < _CHAIN_MAX:
@@ -85,23 +85,23 @@ def chain(error: BaseException) -> list[BaseException]:
 
 
 def report(where: str, error: BaseException) -> None:
-    """One record to the logger "jobqueue" about an exception nobody can catch."""
+    """Logs an exception that cannot be propagated to the application."""
     text = message_of(error)
     try:
         log.error("%s raised %s: %s", where, class_name(type(error)), text, exc_info=error)
-    except BaseException:  # a handler of the application's that fails: nothing is left to do
+    except BaseException:  # a log handler failed, so the error cannot be reported
         pass
 
 
 def exit_status(error: SystemExit) -> int:
-    """As the interpreter would end."""
+    """Returns the exit status that the interpreter would use."""
     if error.code is None:
         return 0
     return error.code if isinstance(error.code, int) else 1
 
 
 def flush_output() -> None:
-    """What was printed goes out now; a broken pipe is nobody's fault here."""
+    """Flushes stdout and stderr, ignoring errors such as a broken pipe."""
     for stream in (sys.stdout, sys.stderr):
         try:
             stream.flush()
@@ -110,7 +110,7 @@ def flush_output() -> None:
 
 
 def leave_fork(error: BaseException | None) -> NoReturn:
-    """A process forked by a handler that comes back from it ends here, like a program."""
+    """Exits a process that was forked inside a handler and has returned from that handler."""
     status = 0
     if isinstance(error, SystemExit):
         status = exit_status(error)

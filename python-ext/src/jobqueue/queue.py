@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Queue: the core's object with what is plain Python: listeners, bulk pushes, asyncio."""
+"""Extends the native Queue with listeners, waiting, bulk pushes and asyncio methods."""
 from __future__ import annotations
 
 import asyncio
@@ -32,8 +32,8 @@ Statement = Union[str, tuple[str], tuple[str, Sequence[Value]], list[Any]]
 
 _A_JOB = "a tuple (name, payload, {option: value}) is expected"
 _SPARES = 4  # handles kept for the next wait()
-_WAITERS = 32  # threads that await_() uses; more waits at once take turns
-_LOOK = 0.01  # between two looks at a memory store, which nobody can be woken by
+_WAITERS = 32  # threads for await_(); additional calls are queued
+_LOOK = 0.01  # poll interval in seconds for the memory store, which has no notifications
 _waiters: ThreadPoolExecutor | None = None
 
 
@@ -49,7 +49,7 @@ def _forget_waiters() -> None:
     _waiters = None
 
 
-os.register_at_fork(after_in_child=_forget_waiters)  # its threads are the parent's
+os.register_at_fork(after_in_child=_forget_waiters)  # threads do not survive a fork
 
 
 def _deadline(timeout: Seconds) -> float:
@@ -62,10 +62,10 @@ def _deadline(timeout: Seconds) -> float:
 
 
 class Queue(_core.Queue):
-    """A store of jobs: Queue("sqlite:queue.db"), without a DSN $JOBQUEUE_DSN.
+    """A client for a job store: Queue("sqlite:queue.db"). The DSN defaults to $JOBQUEUE_DSN.
 
-    Connects when it is first used. Methods may be called from any thread; each has a twin for
-    asyncio whose name begins with "a" (await queue.apush(...)), which does not block the loop.
+    It connects on first use and is thread-safe. Methods that access the store have an asyncio
+    variant with the prefix "a", such as `await queue.apush(...)`, which does not block the loop.
     """
 
     _listeners: list[Listener]
@@ -131,18 +131,19 @@ class Queue(_core.Queue):
     # ---- waiting -----------------------------------------------------------------------------
 
     def wait(self, id: str, timeout: Seconds) -> Any:
-        """Waits until that job is done and returns its result; push it with track=True.
+        """Waits for a job that was pushed with track=True and returns its result.
 
-        JobDead: it died, or was cancelled. WaitTimeout: it has not ended within so many seconds
-        (0: look once). NotFound: there is no such job, or nothing of it is kept. PayloadError: its
-        result could not be kept. Other threads may use this Queue meanwhile.
+        A timeout of 0 checks once. Other threads can use this Queue during the wait.
+
+        Raises JobDead if the job failed permanently or was cancelled, WaitTimeout if it did not
+        finish in time, NotFound if it does not exist or was not retained, and PayloadError if its
+        result could not be stored.
         """
         end = _deadline(timeout)
         return self._wait_until(id, end, end - time.monotonic(), None)
 
     def _wait_until(self, id: str, end: float, span: float, stop: threading.Event | None) -> Any:
-        """In steps: somebody may ask it to stop, and a signal that comes between two instructions of
-        the core is only seen when it returns."""
+        """Waits in short intervals to notice `stop` and signals that the native call missed."""
         with self._borrow() as handle:
             while True:
                 left = max(0.0, end - time.monotonic())
@@ -151,7 +152,7 @@ class Queue(_core.Queue):
                     return handle._wait(id, 0 if handle is self else step)
                 except WaitTimeout as error:
                     if left <= step or (stop is not None and stop.is_set()):
-                        # this step was only the last of several
+                        # Report the total wait rather than the last interval.
                         error.args = (f'job "{id}" had not ended after {max(0.0, span):.3g} s',)
                         raise
                 if handle is self:
@@ -159,8 +160,8 @@ class Queue(_core.Queue):
 
     @contextmanager
     def _borrow(self) -> Iterator[_core.Queue]:
-        """A handle of its own for a call that takes long: one is one thread's at a time."""
-        if self.driver == "memory":  # a store of this object's
+        """Provides a separate handle, so that a long call does not block other threads."""
+        if self.driver == "memory":  # a memory store cannot be opened twice
             yield self
             return
         spares = self._spares or []
@@ -174,10 +175,10 @@ class Queue(_core.Queue):
                 self._spares.append(handle)
 
     async def await_(self, id: str, timeout: Seconds) -> Any:
-        """wait() for asyncio; in a thread of its own, not of the loop's executor."""
+        """wait() for asyncio. Uses a dedicated thread pool instead of the loop's executor."""
         stop = threading.Event()
         end = _deadline(timeout)
-        span = end - time.monotonic()  # a thread may come to it later
+        span = end - time.monotonic()  # the call may have to wait for a free thread
         try:
             return await asyncio.get_running_loop().run_in_executor(
                 _pool_of_waiters(), self._wait_until, id, end, span, stop
@@ -192,12 +193,12 @@ class Queue(_core.Queue):
         jobs: Iterable[Message],
         on_chunk: Callable[[list[Pushed]], Any] | None = None,
     ) -> list[Pushed]:
-        """Pushes any number of jobs in chunks, each judged singly.
+        """Pushes any number of jobs in chunks. Each job is accepted or rejected individually.
 
-        A job is (name, payload) or (name, payload, {option: value}). Returns an id or the
-        exception that push() raises for each, in their order; with on_chunk each chunk's list goes
-        there instead and the answer is empty, so that memory stays constant. What is no tuple is
-        a TypeError at once.
+        A job is (name, payload) or (name, payload, {option: value}); an item that is not a tuple
+        raises TypeError. Returns the id or exception of each job, in input order. If on_chunk is
+        given, it receives the results of each chunk and the method returns [], so that memory use
+        stays constant.
         """
         results: list[Pushed] = []
         chunk: list[Message] = []
@@ -214,7 +215,7 @@ class Queue(_core.Queue):
                 chunk.append(job)
                 if len(chunk) >= _core.PUSH_CHUNK:
                     send()
-        finally:  # what the iterable gave before it failed is pushed all the same
+        finally:  # if the iterable raises, still push the jobs that it has yielded
             if chunk:
                 send()
         return results

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""What the queue gives out to be looked at: plain values, copied once."""
+"""Read-only records returned by Queue or passed to listeners."""
 from __future__ import annotations
 
 from dataclasses import asdict, dataclass, field
@@ -15,7 +15,7 @@ EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 
 class State(StrEnum):
-    """Where a job stands."""
+    """The state of a job."""
 
     READY = "ready"
     DELAYED = "delayed"
@@ -26,7 +26,7 @@ class State(StrEnum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class JobInfo:
-    """A job as it stood in the store when it was looked at."""
+    """A read-only snapshot of a stored job."""
 
     id: str
     name: str
@@ -54,7 +54,7 @@ class JobInfo:
     history: list[dict[str, Any]]
     progress: dict[str, Any] | None = None  # {"percent": 40.0, "note": "page 4"}
     result: Any = None
-    result_error: str | None = None  # there was one, but it could not be kept, or be read
+    result_error: str | None = None  # why the result could not be stored or decoded
     kept_until: datetime | None = None
     unique: str | None = None
     # Set by Queue.jobs() and dead(). Pass it as `after`, on any handle, to get the following jobs.
@@ -67,11 +67,12 @@ def _json_minute(minute: dict[str, Any]) -> dict[str, Any]:
 
 @dataclass(frozen=True, slots=True)
 class Stats:
-    """The counts of one queue; oldest_ready_age is in seconds, None when nothing is ready.
+    """Job counts and metrics of one queue.
 
-    per_minute has what happened in each of the last minutes, oldest first, those without anything
-    left out: "at" (its beginning), pushed, done, failed, retried, crashed, released, timed_out, and
-    "runs": how many handlers took at most "up_to" seconds (None: longer than all of these).
+    oldest_ready_age is in seconds, or None if no job is ready. per_minute lists the minutes with
+    activity, oldest first, with the keys at (start of the minute), pushed, done, failed, retried,
+    crashed, released, timed_out and runs. runs is a histogram of run times: up_to is a bucket's
+    upper bound in seconds, or None for the last bucket.
     """
 
     queue: str
@@ -86,13 +87,13 @@ class Stats:
     per_minute: list[dict[str, Any]] = field(default_factory=list)
 
     def as_dict(self) -> dict[str, Any]:
-        """The same names and values, ready for json.dumps."""
+        """Returns the fields as a JSON-serializable dict."""
         return {**asdict(self), "per_minute": [_json_minute(one) for one in self.per_minute]}
 
 
 @dataclass(frozen=True, slots=True)
 class Event:
-    """What a listener gets."""
+    """The argument passed to listeners."""
 
     name: str
     job: Job | None = None

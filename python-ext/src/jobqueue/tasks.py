@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""@task: a function that is pushed by its push() and gets the payload's map as arguments."""
+"""The @task decorator, which turns a function call into a job with the arguments as its payload."""
 from __future__ import annotations
 
 import copy
@@ -18,7 +18,7 @@ from .queue import Message, Queue, Value
 P = ParamSpec("P")
 R = TypeVar("R")
 
-# Fixed when a job is pushed; whatever else the decorator is given is read when the job runs.
+# These options are fixed when a job is pushed. All others are read when it runs.
 _AT_PUSH = (
     "queue",
     "delay",
@@ -36,7 +36,7 @@ _default: Queue | None = None
 
 
 def set_default(queue: Queue | None) -> None:
-    """The Queue that delay() pushes to; without one it is Queue(), made when first needed."""
+    """Sets the Queue that delay() pushes to. By default, Queue() is created on first use."""
     global _default
     _default = queue
 
@@ -50,7 +50,7 @@ def default() -> Queue:
 
 
 def _wants_job(function: Callable[..., Any], first: inspect.Parameter) -> bool:
-    """Is its first parameter annotated Job? Names that cannot be resolved are compared as text."""
+    """Returns whether `first` is annotated as Job. Unresolvable annotations are matched by name."""
     if first.kind not in (_Kind.POSITIONAL_ONLY, _Kind.POSITIONAL_OR_KEYWORD):
         return False
     annotation = first.annotation
@@ -65,7 +65,7 @@ def _wants_job(function: Callable[..., Any], first: inspect.Parameter) -> bool:
 def split_options(
     name: str, function: Any, options: dict[str, Any]
 ) -> tuple[Callable[..., Any] | None, bool, dict[str, Any]]:
-    """The `failed` hook, whether jobs run side by side, and the options that the library knows."""
+    """Returns the failure hook, whether jobs run concurrently, and the options for the library."""
     known = dict(options)
     failed = known.pop("failed", None)
     if failed is not None and not callable(failed):
@@ -81,7 +81,7 @@ def split_options(
 
 
 def misfit(text: str, path: str = "payload") -> PayloadError:
-    """The payload fits no call of the function: the job is dead as undecodable."""
+    """Builds the error for an argument mismatch, which makes the job dead as undecodable."""
     error = PayloadError(f"{path}: {text}")
     error.error_code = "payload"
     error.path = path
@@ -90,7 +90,7 @@ def misfit(text: str, path: str = "payload") -> PayloadError:
 
 
 class Task(Generic[P, R]):
-    """A function with a job's name. Calling it runs it here and now; push() makes a job of it."""
+    """A function that can run as a job. Call it to run it directly, or use push() to enqueue it."""
 
     def __init__(
         self,
@@ -174,7 +174,7 @@ class Task(Generic[P, R]):
         return f"{self.name}:{value}"
 
     def message(self, *args: P.args, **kwargs: P.kwargs) -> Message:
-        """What push() would push, as an item for Queue.push_many()."""
+        """Returns the job as an item for Queue.push_many()."""
         payload = self._payload(args, kwargs)
         options = dict(self.push_options)
         if self.version != 1:
@@ -191,7 +191,7 @@ class Task(Generic[P, R]):
     def push_statement(
         self, queue: Queue, /, *args: P.args, **kwargs: P.kwargs
     ) -> tuple[str, tuple[Value, ...]]:
-        """What push() would do as (SQL, parameters) for the caller's own transaction."""
+        """Returns the (SQL, parameters) that push the job inside your own transaction."""
         name, payload, options = self.message(*args, **kwargs)  # type: ignore[misc]
         return queue.push_statement(name, payload, **options)
 
@@ -201,7 +201,7 @@ class Task(Generic[P, R]):
         return await queue.apush(name, payload, **options)
 
     def delay(self, *args: P.args, **kwargs: P.kwargs) -> str:
-        """push() to the Queue given to set_default, else to Queue()."""
+        """Pushes the job to the default Queue (see set_default) and returns its id."""
         return self.push(default(), *args, **kwargs)
 
     async def adelay(self, *args: P.args, **kwargs: P.kwargs) -> str:
@@ -246,11 +246,12 @@ class _Decorator(typing.Protocol):
 
 
 def task(name: str, *, version: int = 1, unique: str | None = None, **options: Any) -> _Decorator:
-    """Gives a function a job's name: @task("invoice.send", queue="mail", tries=5, timeout=60).
+    """Declares a task: @task("invoice.send", queue="mail", tries=5, timeout=60).
 
-    queue, delay, priority, expires, on_expire, retry_until, track, version and unique (the name of
-    the parameter whose value is the key) with unique_scope, on_duplicate and max_wait are fixed when
-    a job is pushed; options of handlers (tries, timeout, backoff, ...) are read when it runs.
+    `unique` names the parameter whose value forms the unique key. These options are fixed when a
+    job is pushed: queue, delay, priority, expires, on_expire, retry_until, track, version, unique,
+    unique_scope, on_duplicate and max_wait. Handler options, such as tries, timeout and backoff,
+    are read when it runs.
     """
 
     if callable(name):

@@ -1,13 +1,12 @@
 # SPDX-License-Identifier: MIT
-"""A child with handlers that have async_concurrency: several of their jobs at once, each a task of
-the child's event loop.
+"""Implements async_concurrency: a child runs several jobs at once as asyncio tasks.
 
-    poll -> JOB of such a handler -> a task of its own        (Companion)
-         -> JOB of another one, HOOK: comes only when no task is left, runs outside of the loop
-         -> WAIT -> until the worker's descriptor or the end of a task says that there is more
+    poll -> JOB of a concurrent handler: start a task (Companion)
+         -> any other JOB, or HOOK: arrives only when no task is left; run it outside the loop
+         -> WAIT: sleep until the worker's descriptor is readable or a task ends
 
-Nothing is thrown into code from a signal here: it would hit whoever runs just then. SIGURG comes
-through the loop, and the task of the job that is over its time is cancelled.
+An exception raised from a signal handler could hit the wrong job. The event loop therefore handles
+SIGURG and cancels the task of the job that timed out.
 """
 from __future__ import annotations
 
@@ -26,12 +25,12 @@ from .records import Event
 if TYPE_CHECKING:
     from .worker import Worker
 
-_LOOK = 1.0  # seconds after which the worker is asked unrung; it may have lost its parent
-_LOOK_DEAF = 0.02  # a handler has closed the descriptor
+_LOOK = 1.0  # poll interval in seconds, to detect a dead parent without a wakeup
+_LOOK_DEAF = 0.02  # poll interval after a handler has closed the wakeup descriptor
 
 
 class Companion(Attempt):
-    """One job in hand, beside others."""
+    """An attempt that runs concurrently with others."""
 
     instead: BaseException | None = None  # why its task was cancelled
     task: asyncio.Task[None] | None = None
@@ -55,7 +54,7 @@ class Companion(Attempt):
         self._settle()
 
     def look(self) -> None:
-        """Is it to end?"""
+        """Cancels the task if the job has timed out or must stop."""
         if self.over or self.task is None:
             return
         error = self.core.interrupted_job(self.job)
@@ -64,7 +63,7 @@ class Companion(Attempt):
             self.task.cancel()
 
     def _let_cancel_pass(self) -> None:
-        """It has been obeyed; listeners and cleanups may use timeouts and task groups."""
+        """Clears the cancellation, so listeners and cleanups can use timeouts and task groups."""
         if self.task is not None:
             while self.task.cancelling():
                 self.task.uncancel()
@@ -83,7 +82,7 @@ class Companion(Attempt):
             if self._conclude(done, value) and not self._take_decision():
                 self._keep(value)
         finally:
-            del value  # this frame is below the exception's
+            del value  # avoids a reference cycle through the exception's traceback
 
     async def _call(self, function: Call, *args: Any) -> tuple[bool, Any]:
         """(True, result) or (False, exception)."""
@@ -101,7 +100,7 @@ class Companion(Attempt):
         return self.core.dont_retry(self.job)
 
     def _retire(self, text: str) -> None:
-        """Without the text: should the child die, it is about one of several."""
+        """Omits the message, because a crash would attach it to every running job."""
         self.core.retire("")
 
     def _settle(self) -> None:
@@ -113,7 +112,7 @@ class Companion(Attempt):
 
 
 async def call(worker: Worker, function: Call, *args: Any) -> tuple[bool, Any]:
-    """Runner.call inside of the loop."""
+    """The async equivalent of Runner.call."""
     process = os.getpid()
     pair: tuple[bool, Any] = worker._core.call(function, args)
     try:
@@ -121,10 +120,10 @@ async def call(worker: Worker, function: Call, *args: Any) -> tuple[bool, Any]:
             pair = (True, await await_result(pair[1]))
         elif pair[0]:
             check_result(pair[1])
-    except BaseException as error:  # whatever it is, it ends this job alone
+    except BaseException as error:  # must not affect the other jobs
         pair = (False, error)
     try:
-        if os.getpid() != process:  # forked by the application, and come back
+        if os.getpid() != process:  # a process forked by the application has returned
             leave_fork(None if pair[0] else pair[1])
         return pair
     finally:
@@ -138,7 +137,7 @@ async def fire(
     strict: bool = False,
     vetoes: Sequence[Call] | None = None,
 ) -> BaseException | None:
-    """Runner.fire inside of the loop."""
+    """The async equivalent of Runner.fire."""
     steps = firing(listeners, event, strict, vetoes)
     try:
         listener = next(steps)
@@ -150,7 +149,7 @@ async def fire(
 
 
 class Together:
-    """The child's loop."""
+    """The main loop of a child that runs jobs concurrently."""
 
     def __init__(self, worker: Worker) -> None:
         self.worker = worker
@@ -171,7 +170,7 @@ class Together:
             del attempt
 
     def _until_alone(self) -> tuple[Any, ...]:
-        """Runs the loop until there is something to do that is not for it."""
+        """Runs the event loop until a step must be handled outside it, and returns that step."""
         loop = self.worker._runner._own_loop()
         self._catch(loop)
         task = loop.create_task(self._take())
@@ -179,7 +178,7 @@ class Together:
             while True:
                 try:
                     return loop.run_until_complete(task)
-                except (SystemExit, KeyboardInterrupt) as error:  # of a task that a handler left
+                except (SystemExit, KeyboardInterrupt) as error:  # from a background task
                     if task.done():
                         raise
                     report("a background task", error)
@@ -208,13 +207,13 @@ class Together:
             elif step[0] == _core.STEP_JOB and self._is_companion(step[2]):
                 self.core.let_go()
                 self._begin(Companion(self.worker, *step[1:]))
-                del step  # nothing of the job outlives it
+                del step  # do not keep the payload alive after the job
                 await asyncio.sleep(0)
             else:
                 return step
 
     async def _end(self, step: tuple[Any, ...]) -> tuple[Any, ...]:
-        """No more will come; what runs may end."""
+        """Waits for the running jobs before the child stops."""
         while self.running:
             await asyncio.wait([one.task for one in self.running if one.task is not None])
         return step
@@ -224,7 +223,7 @@ class Together:
 
     def _begin(self, attempt: Companion) -> None:
         loop = asyncio.get_running_loop()
-        if _core.interrupt_handler() is not self._catcher:  # a handler took it (rule D7)
+        if _core.interrupt_handler() is not self._catcher:  # a handler replaced it
             self._catch(loop)
         if not self.running:
             attempt._go_back(self.worker._folder)
@@ -260,7 +259,7 @@ class Together:
                 loop.remove_reader(fd)
 
     async def _deliver(self, name: str, job: Any, queue: str | None, data: dict[str, Any]) -> None:
-        """An event that was decided elsewhere."""
+        """Passes an event from the library to its listeners."""
         event = Event(name, job, queue, self.worker.queue.connection, data)
         vetoes = [self.core.veto] if name == "looping" else None
         listeners = self.worker._listeners.get(name, ())

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Worker: registration, and the loop over the core's steps in whichever process it runs."""
+"""Worker: handler registration, and the job loop that runs inline or in each child."""
 from __future__ import annotations
 
 import asyncio
@@ -59,10 +59,10 @@ class Worker:
     # ---- registration ------------------------------------------------------------------------
 
     def handle(self, name: str, handler: Handler, version: int = 1, **options: Any) -> Worker:
-        """Calls handler(job, payload), or awaits it, for jobs of that name and version.
+        """Registers handler(job, payload), which may be async, for a job name and version.
 
-        failed(info, error) is called when such a job has died, wherever it did, with its JobInfo
-        and a RecordedError, what is kept of its last error (None: there was none).
+        The option `failed` sets a hook, failed(info, error), that runs when such a job becomes
+        dead. It receives the JobInfo and the last error as a RecordedError, or None.
         """
         call = self._callable(handler)
         refuse_generator(handler, f'the handler of "{name}"')
@@ -75,7 +75,7 @@ class Worker:
         return self
 
     def register(self, *tasks: Task[..., Any]) -> Worker:
-        """Runs these tasks under their names."""
+        """Registers functions decorated with @task."""
         for one in tasks:
             if not isinstance(one, Task):
                 raise TypeError("a task is what @task makes of a function; use handle() for others")
@@ -118,7 +118,7 @@ class Worker:
         return self
 
     def on(self, event: str, listener: Listener) -> Worker:
-        """Calls listener(Event)."""
+        """Adds listener(Event) for an event. The events are listed in doc/behaviour.md."""
         if event == "job.pushed":
             raise ValueError('"job.pushed" is an event of a Queue, not of a Worker')
         if event not in _core.events():
@@ -137,41 +137,42 @@ class Worker:
         self._listeners.setdefault(event, []).append(listener)
         return self
 
-    # ---- asking ------------------------------------------------------------------------------
+    # ---- control and status ------------------------------------------------------------------
 
     def stop(self) -> None:
-        """Ends the worker when its running jobs have ended; from any of its processes."""
+        """Stops the worker after the running jobs. Any of its processes may call this."""
         self._stopped = True
         self._core.stop()
 
     def ready(self) -> bool:
-        """Does it take jobs?"""
+        """Returns whether the worker is currently accepting jobs."""
         return self._core.ready()
 
     def id(self) -> str:
-        """host:pid:random"""
+        """Returns the worker's id, in the form host:pid:random."""
         return self._core.id()
 
     def statistics(self) -> dict[str, int]:
-        """What the whole worker has counted so far."""
+        """Returns the worker's counters, summed over its processes."""
         return self._core.statistics()
 
     # ---- running -----------------------------------------------------------------------------
 
     def run(self, queues: str | Iterable[str] = (), **options: Any) -> int:
-        """Runs jobs until told to stop; returns the exit code.
+        """Processes jobs until the worker is stopped or reaches a limit. Returns the exit code.
 
-        stop_when_empty=True ends it when nothing is ready and nothing runs here: delayed jobs, and
-        retries that wait for their backoff, are left to later runs. stop_when_empty_for=SECONDS, with
-        more than the longest backoff, runs those retries, too.
+        stop_when_empty=True stops the worker when it is idle and no job is ready. It does not wait
+        for delayed jobs or for retries in backoff. To include retries, set stop_when_empty_for to
+        more than the longest backoff.
         """
         output, options = _take_output(options)
         return self._run(queues, options, output if output is not None else self._output)
 
     def run_next(self, queues: str | Iterable[str] = ()) -> bool:
-        """Runs at most one job here, silently; says whether there was one.
+        """Runs at most one job in this process, without output. Returns whether there was one.
 
-        A signal that asks the process to end waits for the job, then raises KeyboardInterrupt.
+        After a termination signal, the job finishes and then KeyboardInterrupt is raised.
+
         If the job times out or is stopped, its outcome is stored and QueueError (error_code
         "restart_required") is raised, now and on every later call. StoreError is raised when the
         store stays unavailable.
@@ -268,7 +269,7 @@ class Worker:
     # ---- the loop ----------------------------------------------------------------------------
 
     def _loop(self, child: bool) -> tuple[int, int | None]:
-        """(jobs run, the status that inline user code left with)"""
+        """Returns the number of jobs run and, if an inline job called sys.exit(), its status."""
         jobs = 0
         while True:
             step = self._core.next()
@@ -280,7 +281,7 @@ class Worker:
             kind = Attempt if step[0] == _core.STEP_JOB else Hook
             jobs += kind is Attempt
             attempt = kind(self, step[1], step[2], step[3])
-            del step  # nothing of the job outlives it
+            del step  # do not keep the payload alive after the job
             attempt.run()
             if self._reloads:
                 _tell_loaded()
@@ -297,7 +298,7 @@ class Worker:
             _tell_loaded()
 
     def _deliver(self, name: str, job: Any, queue: str | None, data: dict[str, Any]) -> None:
-        """An event that was decided elsewhere."""
+        """Passes an event from the library to its listeners."""
         event = Event(name, job, queue, self.queue.connection, data)
         vetoes = [self._core.veto] if name == "looping" else None
         error = self._runner.fire(self._listeners.get(name, ()), event, vetoes=vetoes)
@@ -311,7 +312,7 @@ class Worker:
             self._folder = None
 
     def _run_inline(self, silent: bool) -> tuple[int, int, int | None]:
-        """(exit code, jobs run, the status that user code left with)"""
+        """Returns (exit code, number of jobs run, status passed to sys.exit() or None)."""
         error: BaseException | None = None
         jobs, status = 0, None
         self._note_folder()
@@ -332,7 +333,7 @@ class Worker:
         return code, jobs, status
 
     def _live_as_child(self) -> NoReturn:
-        """From the fork to _exit: nothing of the parent's stack is ever returned to."""
+        """Runs a child until it exits. It must never return into the stack of the master."""
         self._is_child = True
         try:
             if not self._core.is_spawned():
@@ -367,13 +368,12 @@ def _tell_loaded() -> None:
     tell_loaded()
 
 
-# What a child of the worker takes no notice of, as it comes for its supervisor.
+# A child ignores these signals because they are meant for the master.
 _UNHEEDED = ("SIGTERM", "SIGINT", "SIGQUIT", "SIGHUP", "SIGUSR1", "SIGUSR2", "SIGCONT")
 
 
 def _as_any_process() -> None:
-    """In a process that a handler forked signals do what the program has set, so that
-    multiprocessing can end its processes (rule D7)."""
+    """Restores signal handling in a handler's own fork, so multiprocessing can terminate it."""
     signal.signal(signal.SIGURG, signal.SIG_DFL)
     for number in (getattr(signal, name) for name in _UNHEEDED):
         handler = signal.getsignal(number)
@@ -382,7 +382,7 @@ def _as_any_process() -> None:
 
 
 def _line_buffered() -> None:
-    """Output comes out line by line, so that none is lost when the process is killed (rule D7)."""
+    """Enables line buffering, so that complete lines are not lost if the process is killed."""
     for stream in (sys.stdout, sys.stderr):
         reconfigure = getattr(stream, "reconfigure", None)
         if reconfigure is not None:
@@ -390,7 +390,7 @@ def _line_buffered() -> None:
 
 
 def _take_output(options: dict[str, Any]) -> tuple[Any, dict[str, Any]]:
-    """The option `output` when it is a stream or a callable, else None; and the others."""
+    """Returns the `output` option if it is a stream or callable (else None), and the rest."""
     output = options.get("output")
     if output is None or isinstance(output, (str, bytes)):
         return None, options
@@ -409,7 +409,7 @@ def _line_function(output: Callable[[str], Any]) -> Callable[[str], None]:
     def line(text: str) -> None:
         try:
             output(text)
-        except BaseException as error:  # whatever it does, the worker goes on
+        except BaseException as error:  # an output error must not stop the worker
             report("the output callable", error)
         flush_output()  # otherwise each child forked later would print the buffered text again
 
