@@ -19,7 +19,7 @@ typedef struct {
     char path[PATH_MAX];
 } exec_program;
 
-static int fail_with(jobq_job *job, jobq_ending outcome, const char *class_name,
+static int fail_with(jobq_job *job, jobq_outcome outcome, const char *class_name,
                      const char *message, size_t n)
 {
     jobq_job_set_error(job, class_name, strlen(class_name), message, n, NULL, 0, NULL, 0);
@@ -27,7 +27,7 @@ static int fail_with(jobq_job *job, jobq_ending outcome, const char *class_name,
 }
 
 /* Records an error such as "exit status 3: <last line of stderr>". A timeout is mentioned first. */
-static int fail_with_status(jobq_job *job, const program_result *result, jobq_ending outcome)
+static int fail_with_status(jobq_job *job, const program_result *result, jobq_outcome outcome)
 {
     char message[PROGRAM_LINE + 192];
     const char *class_name = WIFSIGNALED(result->status) ? "Signal" : "ExitStatus";

@@ -14,7 +14,7 @@
 
 /* ---- outcome --------------------------------------------------------------------------------- */
 
-static void set_outcome(php_jobq_attempt *a, jobq_ending outcome, int64_t delay_ms)
+static void set_outcome(php_jobq_attempt *a, jobq_outcome outcome, int64_t delay_ms)
 {
     a->outcome = outcome;
     a->delay_ms = delay_ms;
@@ -146,7 +146,7 @@ static bool apply_call_status(php_jobq_attempt *a, php_jobq_call_status call_sta
 void php_jobq_attempt_resolve(php_jobq_attempt *a)
 {
     if (a->interrupt != JOBQ_INTERRUPT_NONE && !a->decided) {
-        a->outcome = jobq_job_resolve_ending(a->job, a->outcome);
+        a->outcome = jobq_job_resolve_outcome(a->job, a->outcome);
     }
 }
 
@@ -264,7 +264,7 @@ static void fire_outcome_event(php_jobq_attempt *a)
     if (Z_TYPE(a->exception) == IS_OBJECT) {
         Z_ADDREF(a->exception);
         add_assoc_zval(&data, "exception", &a->exception);
-        add_assoc_string(&data, "outcome", jobq_outcome_word(a->outcome));
+        add_assoc_string(&data, "outcome", jobq_outcome_display_name(a->outcome));
     }
     if (a->outcome == JOBQ_ENDED_RELEASED) {
         add_assoc_double(&data, "delay", (double)MAX(a->delay_ms, 0) / 1000.0);
@@ -369,7 +369,7 @@ static void settle(php_jobq_attempt *a)
     a->settled = true;
     if (jobq_job_settle(a->job, a->outcome, a->delay_ms) < 0) {
         php_jobq_report("jobqueue: job %s could not be settled as %s: %s", jobq_job_id(a->job),
-                        jobq_ending_word(a->outcome), jobq_error_message(jobq_error_last()));
+                        jobq_outcome_name(a->outcome), jobq_error_message(jobq_error_last()));
     }
     if (job) {
         php_jobq_job_detach(job);

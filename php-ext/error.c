@@ -86,7 +86,7 @@ void php_jobq_error_make(zval *out, const jobq_error *err)
     if (ce == zend_ce_value_error) {
         return;
     }
-    php_jobq_error_code(Z_OBJ_P(out), jobq_error_word(jobq_error_code(err)));
+    php_jobq_error_code(Z_OBJ_P(out), jobq_error_name(jobq_error_code(err)));
     zend_update_property_bool(php_jobq_ce_queue_exception, Z_OBJ_P(out), "retryable",
                               sizeof("retryable") - 1, jobq_error_is_retryable(err));
     if (subject) {
@@ -172,12 +172,12 @@ void php_jobq_throw_logic(const char *fmt, ...)
 
 void php_jobq_throw_unsupported(const char *fmt, ...)
 {
-    THROW(php_jobq_ce_queue_exception, jobq_error_word(JOBQ_EUNSUPPORTED));
+    THROW(php_jobq_ce_queue_exception, jobq_error_name(JOBQ_EUNSUPPORTED));
 }
 
 void php_jobq_throw_payload(zend_string *path, const char *fmt, ...)
 {
-    THROW(php_jobq_ce_payload, jobq_error_word(JOBQ_EPAYLOAD));
+    THROW(php_jobq_ce_payload, jobq_error_name(JOBQ_EPAYLOAD));
     zval value;
     ZVAL_STR(&value, path);
     zend_update_property(php_jobq_ce_payload, EG(exception), "path", sizeof("path") - 1, &value);
@@ -185,7 +185,7 @@ void php_jobq_throw_payload(zend_string *path, const char *fmt, ...)
 
 void php_jobq_throw_not_found(zval *ids, const char *fmt, ...)
 {
-    THROW(php_jobq_ce_not_found, jobq_error_word(JOBQ_ENOTFOUND));
+    THROW(php_jobq_ce_not_found, jobq_error_name(JOBQ_ENOTFOUND));
     zend_update_property(php_jobq_ce_not_found, EG(exception), "ids", sizeof("ids") - 1, ids);
 }
 
@@ -209,7 +209,7 @@ void php_jobq_throw_interrupt(int kind, jobq_job *job)
 
 void php_jobq_throw_lease_lost(void)
 {
-    throw_with_code(php_jobq_ce_lease_lost, jobq_error_word(JOBQ_ELEASE),
+    throw_with_code(php_jobq_ce_lease_lost, jobq_error_name(JOBQ_ELEASE),
                     "the lease of the job is lost: its result will be refused");
 }
 

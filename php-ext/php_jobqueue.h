@@ -102,7 +102,7 @@ typedef struct {
     int kind;
     bool decided; /* release, fail or delete was called */
     bool lost;    /* RESERVED: the lease was lost */
-    jobq_ending decision;
+    jobq_outcome decision;
     int64_t delay_ms;
     zval on_interrupt; /* the callback of Job::onInterrupt(), or undefined */
     zval defers;       /* list of callables, or undefined */
@@ -347,7 +347,7 @@ struct php_jobq_attempt {
     bool settled;
     int interrupt;        /* the JOBQ_INTERRUPT_* that the attempt received */
     bool exited, decided; /* exited: user code called exit() */
-    jobq_ending outcome;
+    jobq_outcome outcome;
     int64_t delay_ms;
     zval exception; /* thrown by the handler; passed to listeners */
     int output_level;

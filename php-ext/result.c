@@ -55,7 +55,7 @@ void php_jobq_result_keep(jobq_job *job, zval *result)
                                           ZSTR_KNOWN(ZEND_STR_MESSAGE), true, &rv);
     zend_string *text = format_result_error(message);
     zend_clear_exception();
-    jobq_job_refuse_result(job, ZSTR_VAL(text), ZSTR_LEN(text));
+    jobq_job_set_result_error(job, ZSTR_VAL(text), ZSTR_LEN(text));
     php_jobq_report("jobqueue: the result of job %s cannot be kept: %s", jobq_job_id(job),
                     ZSTR_VAL(text));
     zend_string_release(text);

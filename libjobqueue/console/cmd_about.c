@@ -86,7 +86,7 @@ int jobq__cmd_config(jobq__cli *cli)
 {
     if (cli->parsed.json && !cli->parsed.quiet)
         print_config_json();
-    if (jobq__cli_speaks(cli))
+    if (jobq__cli_prints_text(cli))
         print_config(cli);
     return JOBQ__EXIT_OK;
 }
@@ -112,7 +112,7 @@ int jobq__cmd_version(jobq__cli *cli)
 {
     if (cli->parsed.json && !cli->parsed.quiet)
         print_version_json(cli);
-    if (!jobq__cli_speaks(cli))
+    if (!jobq__cli_prints_text(cli))
         return JOBQ__EXIT_OK;
     printf("jobqueue %s\ndrivers: ", jobq_version());
     for (size_t i = 0; jobq_driver_name(i); i++)
@@ -129,7 +129,7 @@ static void print_option(const jobq__option_view *o)
 {
     char left[96];
 
-    jobq__option_spell(o, left, sizeof(left));
+    jobq__option_syntax(o, left, sizeof(left));
     printf("  %-28s %s\n", left, o->description);
     if (o->default_value && *o->placeholder)
         printf("  %-28s   default %s; %s\n", "", o->default_value, o->range);

@@ -24,10 +24,10 @@ static void print_capacity(jobq__cli *cli, const char *queue, int64_t capacity)
         return;
     }
     if (capacity)
-        printf("%s: at most %lld job%s\n", jobq__cli_clean(cli, queue, strlen(queue)),
+        printf("%s: at most %lld job%s\n", jobq__cli_sanitize(cli, queue, strlen(queue)),
                (long long)capacity, jobq__plural(capacity));
     else
-        printf("%s: no limit\n", jobq__cli_clean(cli, queue, strlen(queue)));
+        printf("%s: no limit\n", jobq__cli_sanitize(cli, queue, strlen(queue)));
 }
 
 static int parse_capacity(const jobq__cli *cli, const char *arg, int64_t *out)
@@ -48,7 +48,7 @@ static int show_capacity(jobq__cli *cli, const char *queue)
     int64_t values[JOBQ_STATS];
     int code;
 
-    read_only.store = JOBQ__STORE_MAY_BE;
+    read_only.store = JOBQ__IF_MISSING_EMPTY;
     cli->command = &read_only;
     code = jobq__cli_open(cli);
     cli->command = original;
@@ -62,7 +62,7 @@ static int show_capacity(jobq__cli *cli, const char *queue)
 
 int jobq__cmd_capacity(jobq__cli *cli)
 {
-    const jobq__words_given *args = &cli->parsed.args;
+    const jobq__arg_list *args = &cli->parsed.args;
     const char *queue = args->items[0];
     int64_t capacity;
     int code;

@@ -14,9 +14,9 @@
 /* ---- pause, resume --------------------------------------------------------------------------- */
 
 /* Splits arguments such as "high,default". Queue names cannot contain commas. */
-static int split_queue_names(jobq__cli *cli, jobq__words_given *out)
+static int split_queue_names(jobq__cli *cli, jobq__arg_list *out)
 {
-    const jobq__words_given *args = &cli->parsed.args;
+    const jobq__arg_list *args = &cli->parsed.args;
 
     for (size_t i = 0; i < args->count; i++)
         for (const char *p = args->items[i];; p++) {
@@ -26,7 +26,7 @@ static int split_queue_names(jobq__cli *cli, jobq__words_given *out)
             if (n == 0)
                 return jobq__cli_usage(cli, "%s: \"%s\" has an empty name in it",
                                        cli->command->name, args->items[i]);
-            if (!name || !jobq__words_add(cli, out, name))
+            if (!name || !jobq__arg_list_add(cli, out, name))
                 return jobq__cli_usage(cli, "out of memory");
             p += n;
             if (*p == '\0')
@@ -37,11 +37,11 @@ static int split_queue_names(jobq__cli *cli, jobq__words_given *out)
 
 static void print_note(void *cli, const char *message)
 {
-    jobq__cli_note(cli, "%s", message);
+    jobq__cli_notice(cli, "%s", message);
 }
 
 /* Opens the store and warns about queue names that look like typing errors. */
-static int open_for_queues(jobq__cli *cli, const jobq__words_given *queues)
+static int open_for_queues(jobq__cli *cli, const jobq__arg_list *queues)
 {
     const int code = jobq__cli_open(cli);
 
@@ -51,9 +51,9 @@ static int open_for_queues(jobq__cli *cli, const jobq__words_given *queues)
 }
 
 /* With --all, `queues` receives a single NULL entry. */
-static int read_queues(jobq__cli *cli, jobq__words_given *queues)
+static int read_queues(jobq__cli *cli, jobq__arg_list *queues)
 {
-    const jobq__given *g = &cli->parsed;
+    const jobq__cli_args *g = &cli->parsed;
 
     if (g->all && g->args.count)
         return jobq__cli_usage(cli, "%s takes either queues or --all, not both",
@@ -61,11 +61,11 @@ static int read_queues(jobq__cli *cli, jobq__words_given *queues)
     if (!g->all && !g->args.count)
         return jobq__cli_usage(cli, "%s needs QUEUE... or --all", cli->command->name);
     if (g->all)
-        return jobq__words_add(cli, queues, NULL) ? 0 : jobq__cli_usage(cli, "out of memory");
+        return jobq__arg_list_add(cli, queues, NULL) ? 0 : jobq__cli_usage(cli, "out of memory");
     return split_queue_names(cli, queues);
 }
 
-static void print_pause_json(const jobq__cli *cli, const jobq__words_given *queues, bool pause)
+static void print_pause_json(const jobq__cli *cli, const jobq__arg_list *queues, bool pause)
 {
     jobq__json j;
 
@@ -86,14 +86,14 @@ static void print_pause_json(const jobq__cli *cli, const jobq__words_given *queu
 
 static const char *queue_label(jobq__cli *cli, const char *queue)
 {
-    return queue ? jobq__cli_clean(cli, queue, strlen(queue)) : "all queues";
+    return queue ? jobq__cli_sanitize(cli, queue, strlen(queue)) : "all queues";
 }
 
 static void print_pause(jobq__cli *cli, const char *queue, bool pause)
 {
     if (pause && cli->parsed.ttl_ms)
         printf("%s: paused for %s\n", queue_label(cli, queue),
-               jobq__cli_span(cli, cli->parsed.ttl_ms));
+               jobq__cli_duration(cli, cli->parsed.ttl_ms));
     else
         printf("%s: %s\n", queue_label(cli, queue), pause ? "paused" : "resumed");
 }
@@ -106,8 +106,8 @@ static int warn_if_globally_paused(jobq__cli *cli, const char *queue)
     if (paused < 0)
         return jobq__cli_fail(cli);
     if (paused)
-        jobq__cli_note(cli, "%s is still paused with all queues: \"%s resume --all\" ends that",
-                       queue_label(cli, queue), cli->program);
+        jobq__cli_notice(cli, "%s is still paused with all queues: \"%s resume --all\" ends that",
+                         queue_label(cli, queue), cli->program);
     return 0;
 }
 
@@ -119,14 +119,14 @@ static int change_pause(jobq__cli *cli, const char *queue, bool pause)
 
     if (rc < 0)
         return jobq__cli_fail(cli);
-    if (jobq__cli_speaks(cli))
+    if (jobq__cli_prints_text(cli))
         print_pause(cli, queue, pause);
     return pause ? 0 : warn_if_globally_paused(cli, queue);
 }
 
 static int change_pauses(jobq__cli *cli, bool pause)
 {
-    jobq__words_given queues = {0};
+    jobq__arg_list queues = {0};
     int code = read_queues(cli, &queues);
 
     if (code == 0)
@@ -167,7 +167,7 @@ int jobq__cmd_restart(jobq__cli *cli)
         jobq__json_int(&j, "generation", generation);
         jobq__json_close(&j, '}');
     }
-    if (jobq__cli_speaks(cli))
+    if (jobq__cli_prints_text(cli))
         puts("asked: workers that run now finish their jobs and end, to be started anew by "
              "whoever watches over them");
     return JOBQ__EXIT_OK;
@@ -181,7 +181,7 @@ typedef struct {
 
 static int cancel_one(jobq__cli *cli, const char *id, cancel_totals *totals)
 {
-    const char *label = jobq__cli_clean(cli, id, strlen(id));
+    const char *label = jobq__cli_sanitize(cli, id, strlen(id));
     int rc = jobq_queue_cancel(cli->queue, id, strlen(id), cli->parsed.hard);
 
     if (rc == JOBQ_ENOTFOUND) {
@@ -192,8 +192,8 @@ static int cancel_one(jobq__cli *cli, const char *id, cancel_totals *totals)
     if (rc < 0)
         return jobq__cli_fail(cli);
     totals->cancelled += rc == JOBQ_CANCELLED;
-    totals->requested += rc == JOBQ_CANCEL_ASKED;
-    if (jobq__cli_speaks(cli))
+    totals->requested += rc == JOBQ_CANCEL_PENDING;
+    if (jobq__cli_prints_text(cli))
         printf("%s: %s\n", label,
                rc == JOBQ_CANCELLED ? "cancelled"
                : cli->parsed.hard   ? "is being stopped"
@@ -203,7 +203,7 @@ static int cancel_one(jobq__cli *cli, const char *id, cancel_totals *totals)
 
 int jobq__cmd_cancel(jobq__cli *cli)
 {
-    const jobq__words_given *args = &cli->parsed.args;
+    const jobq__arg_list *args = &cli->parsed.args;
     cancel_totals totals = {0};
     jobq__json j;
     int code = jobq__cli_open(cli);
@@ -258,7 +258,7 @@ static int show_progress(void *payload, int64_t done)
 
 static int clear_one(jobq__cli *cli, const char *queue, int64_t *cleared)
 {
-    const char *label = jobq__cli_clean(cli, queue, strlen(queue));
+    const char *label = jobq__cli_sanitize(cli, queue, strlen(queue));
     jobq__progress progress;
     int64_t waiting = 0, done;
     int code = count_waiting(cli, queue, &waiting);
@@ -266,7 +266,7 @@ static int clear_one(jobq__cli *cli, const char *queue, int64_t *cleared)
     if (code)
         return code;
     if (!cli->parsed.force && waiting && !confirm_clear(label, waiting)) {
-        jobq__cli_note(cli, "%s is left as it is", label);
+        jobq__cli_notice(cli, "%s is left as it is", label);
         return JOBQ__EXIT_FAILED;
     }
     jobq__progress_begin(&progress, cli, "clearing", waiting);
@@ -275,14 +275,14 @@ static int clear_one(jobq__cli *cli, const char *queue, int64_t *cleared)
     if (done < 0)
         return jobq__cli_fail(cli);
     *cleared += done;
-    if (jobq__cli_speaks(cli))
+    if (jobq__cli_prints_text(cli))
         printf("%s: %lld removed\n", label, (long long)done);
     return 0;
 }
 
 int jobq__cmd_clear(jobq__cli *cli)
 {
-    jobq__words_given queues = {0};
+    jobq__arg_list queues = {0};
     int64_t cleared = 0;
     jobq__json j;
     int code = split_queue_names(cli, &queues);

@@ -33,14 +33,14 @@ static void print_finding(void *payload, const jobq_finding *f)
     jobq__cli *cli = r->cli;
     bool color = cli->terminal.color_out && f->grade == JOBQ_FINDING_PROBLEM;
 
-    if (!jobq__cli_speaks(cli))
+    if (!jobq__cli_prints_text(cli))
         return;
     jobq__progress_end(&r->progress);
     printf("%s%-8s%s %-11s %s", jobq__terminal_style(color, JOBQ__STYLE_RED), severities[f->grade],
            jobq__terminal_style(color, JOBQ__STYLE_OFF), f->check,
-           jobq__cli_clean(cli, f->text, strlen(f->text)));
+           jobq__cli_sanitize(cli, f->text, strlen(f->text)));
     if (f->advice)
-        printf(": %s", jobq__cli_clean(cli, f->advice, strlen(f->advice)));
+        printf(": %s", jobq__cli_sanitize(cli, f->advice, strlen(f->advice)));
     putchar('\n');
     fflush(stdout); /* the next check may take long */
 }

@@ -27,13 +27,13 @@ static const char *format_last_error(jobq__cli *cli, const jobq_info *info)
 {
     const char *class_name, *message;
 
-    if (jobq_info_number(info, JOBQ_INFO_PUT_ASIDE))
+    if (jobq_info_number(info, JOBQ_INFO_SNOOZED))
         return "put aside: no handler for it so far";
     if (!jobq_info_error(info, &class_name, &message, NULL, NULL))
         return "";
     if (!message || !*message)
         message = class_name;
-    return jobq__cli_clean(cli, message, message ? strlen(message) : 0);
+    return jobq__cli_sanitize(cli, message, message ? strlen(message) : 0);
 }
 
 static void print_dead(jobq__cli *cli, const jobq_list *list)
@@ -99,11 +99,11 @@ static void print_page(jobq__cli *cli, const jobq_list *list,
             print_list_json(cli, list);
         return;
     }
-    if (!jobq__cli_speaks(cli) || jobq_list_count(list) == 0)
+    if (!jobq__cli_prints_text(cli) || jobq_list_count(list) == 0)
         return;
     print(cli, list);
     if (next)
-        jobq__cli_note(cli, "more follow: --after=%s", next);
+        jobq__cli_notice(cli, "more follow: --after=%s", next);
 }
 
 int jobq__cmd_jobs(jobq__cli *cli)
@@ -121,15 +121,15 @@ int jobq__cmd_jobs(jobq__cli *cli)
     count = jobq_list_count(list);
     print_page(cli, list, cli->parsed.state == JOBQ_DEAD ? print_dead : print_waiting);
     jobq_list_free(list);
-    if (count == 0 && jobq__cli_speaks(cli))
-        jobq__cli_note(cli, "no %s jobs in queue \"%s\"", jobq_state_word(cli->parsed.state),
-                       queue);
+    if (count == 0 && jobq__cli_prints_text(cli))
+        jobq__cli_notice(cli, "no %s jobs in queue \"%s\"", jobq_state_name(cli->parsed.state),
+                         queue);
     return count ? JOBQ__EXIT_OK : JOBQ__EXIT_FAILED;
 }
 
 int jobq__cmd_failed(jobq__cli *cli)
 {
-    const jobq__given *g = &cli->parsed;
+    const jobq__cli_args *g = &cli->parsed;
     jobq_filter filter;
     bool filtered = jobq__filter_make(g, &filter) || g->after;
     jobq_list *list;
@@ -143,8 +143,8 @@ int jobq__cmd_failed(jobq__cli *cli)
     count = jobq_list_count(list);
     print_page(cli, list, print_dead);
     jobq_list_free(list);
-    if (count == 0 && jobq__cli_speaks(cli))
-        jobq__cli_note(cli, "no dead jobs%s", filtered ? " match" : "");
+    if (count == 0 && jobq__cli_prints_text(cli))
+        jobq__cli_notice(cli, "no dead jobs%s", filtered ? " match" : "");
     return count || !filtered ? JOBQ__EXIT_OK : JOBQ__EXIT_FAILED;
 }
 

@@ -18,7 +18,7 @@ typedef struct {
     int64_t expired; /* skipped because retention expired; only counted for explicit ids */
 } dead_totals;
 
-bool jobq__filter_make(const jobq__given *g, jobq_filter *out)
+bool jobq__filter_make(const jobq__cli_args *g, jobq_filter *out)
 {
     *out = (jobq_filter){sizeof(*out), g->queue, g->name, g->reason,
                          g->older_than_ms > 0 ? g->older_than_ms : 0};
@@ -39,7 +39,7 @@ static int show_progress(void *payload, int64_t done)
 /* Estimates the total for the progress bar. Returns 0 if that would require a scan. */
 static int64_t count_dead(jobq__cli *cli)
 {
-    const jobq__given *g = &cli->parsed;
+    const jobq__cli_args *g = &cli->parsed;
     int64_t values[JOBQ_STATS], sum = 0;
     char **names;
     size_t count;
@@ -57,15 +57,15 @@ static int64_t count_dead(jobq__cli *cli)
 
 static int apply_to_filter(jobq__cli *cli, const dead_action *action, dead_totals *totals)
 {
-    const jobq__given *g = &cli->parsed;
+    const jobq__cli_args *g = &cli->parsed;
     jobq_filter filter;
     jobq__progress progress;
     int64_t done;
 
     jobq__filter_make(g, &filter);
     jobq__progress_begin(&progress, cli, action->verb, count_dead(cli));
-    done = jobq_queue_mend(cli->queue, action->operation, &filter, g->dry_run, &totals->skipped,
-                           show_progress, &progress);
+    done = jobq_queue_resolve_dead(cli->queue, action->operation, &filter, g->dry_run,
+                                   &totals->skipped, show_progress, &progress);
     jobq__progress_end(&progress);
     if (done < 0)
         return jobq__cli_fail(cli);
@@ -75,26 +75,26 @@ static int apply_to_filter(jobq__cli *cli, const dead_action *action, dead_total
 
 static void count_results(jobq__cli *cli, const int *results, dead_totals *totals)
 {
-    const jobq__words_given *args = &cli->parsed.args;
+    const jobq__arg_list *args = &cli->parsed.args;
 
     for (size_t i = 0; i < args->count; i++) {
         totals->unknown += results[i] == JOBQ_ENOTFOUND;
         totals->skipped += results[i] == JOBQ_EEXISTS || results[i] == JOBQ_ELIMIT;
         totals->expired += results[i] == JOBQ_ELIMIT;
-        if (jobq_queue_left_over(cli->queue, &args->items[i], 1, &results[i]) < 0)
+        if (jobq_queue_partial_error(cli->queue, &args->items[i], 1, &results[i]) < 0)
             jobq__cli_fail(cli);
     }
 }
 
 static int apply_to_ids(jobq__cli *cli, const dead_action *action, dead_totals *totals)
 {
-    const jobq__words_given *args = &cli->parsed.args;
+    const jobq__arg_list *args = &cli->parsed.args;
     int *results = jobq__arena_alloc(&cli->arena, args->count * sizeof(*results));
 
     if (!results)
         return jobq__cli_usage(cli, "out of memory");
-    totals->done = jobq_queue_mend_ids(cli->queue, action->operation, args->items, args->count,
-                                       cli->parsed.dry_run, results);
+    totals->done = jobq_queue_resolve_dead_ids(cli->queue, action->operation, args->items,
+                                               args->count, cli->parsed.dry_run, results);
     if (totals->done < 0)
         return jobq__cli_fail(cli);
     count_results(cli, results, totals);
@@ -138,7 +138,7 @@ static void print_totals(jobq__cli *cli, const dead_action *action, const dead_t
 }
 
 /* "retry all" is "retry --all". */
-static void parse_all_argument(jobq__given *g)
+static void parse_all_argument(jobq__cli_args *g)
 {
     if (g->args.count == 1 && strcmp(g->args.items[0], "all") == 0) {
         g->all = true;
@@ -148,7 +148,7 @@ static void parse_all_argument(jobq__given *g)
 
 static int run_action(jobq__cli *cli, const dead_action *action)
 {
-    jobq__given *g = &cli->parsed;
+    jobq__cli_args *g = &cli->parsed;
     jobq_filter filter;
     bool filtered;
     dead_totals totals = {0};
@@ -188,7 +188,7 @@ int jobq__cmd_flush(jobq__cli *cli)
 
 int jobq__cmd_prune(jobq__cli *cli)
 {
-    const jobq__given *g = &cli->parsed;
+    const jobq__cli_args *g = &cli->parsed;
     dead_totals totals = {0};
     jobq_filter filter;
     jobq__progress progress;

@@ -11,7 +11,7 @@
 
 static int add_contexts(jobq__cli *cli, jobq_message *m)
 {
-    const jobq__words_given *contexts = &cli->parsed.contexts;
+    const jobq__arg_list *contexts = &cli->parsed.contexts;
 
     for (size_t i = 0; i < contexts->count; i++) {
         const char *pair = contexts->items[i], *sign = strchr(pair, '=');
@@ -49,14 +49,14 @@ static int read_body(jobq_message *m)
 
 static int build_message(jobq__cli *cli, jobq_message *m)
 {
-    const jobq__words_given *args = &cli->parsed.args;
+    const jobq__arg_list *args = &cli->parsed.args;
 
     if (jobq_message_set_name(m, args->items[0], strlen(args->items[0])) < 0 ||
         add_contexts(cli, m) < 0 || jobq_conf_merge(jobq_message_options(m), cli->conf) < 0)
         return -1;
     if (cli->parsed.guard &&
-        jobq__guard_of_words(cli->parsed.guard, cli->parsed.guard_params.items,
-                             cli->parsed.guard_params.count, &cli->arena, m) < 0)
+        jobq__guard_from_args(cli->parsed.guard, cli->parsed.guard_params.items,
+                              cli->parsed.guard_params.count, &cli->arena, m) < 0)
         return -1;
     if (cli->parsed.raw)
         return read_body(m);
@@ -91,9 +91,9 @@ static void print_result(jobq__cli *cli, const jobq_message *m, int result)
         jobq__json_close(&j, '}');
         return;
     }
-    puts(jobq__cli_clean(cli, jobq_message_id(m), strlen(jobq_message_id(m))));
+    puts(jobq__cli_sanitize(cli, jobq_message_id(m), strlen(jobq_message_id(m))));
     if (result)
-        jobq__cli_note(cli, "%s", explain_result(cli, result));
+        jobq__cli_notice(cli, "%s", explain_result(cli, result));
 }
 
 /* If the store's reply was lost, also prints the id so that the user can check for the job. */
@@ -104,8 +104,8 @@ static int report_push_error(jobq__cli *cli, const jobq_message *m)
     int code = jobq__cli_fail(cli);
 
     if (unknown)
-        jobq__cli_note(cli, "whether it was stored shows: %s show %s", cli->program,
-                       jobq_message_id(m));
+        jobq__cli_notice(cli, "whether it was stored shows: %s show %s", cli->program,
+                         jobq_message_id(m));
     return code;
 }
 
@@ -117,7 +117,7 @@ int jobq__cmd_push(jobq__cli *cli)
     if (cli->parsed.args.count == 0 && !cli->parsed.raw)
         return jobq__cli_usage(cli, "push needs NAME [JSON], - or --raw");
     if (cli->parsed.args.count == 0 || strcmp(cli->parsed.args.items[0], "-") == 0)
-        return jobq__cmd_push_lines(cli);
+        return jobq__cmd_push_stdin(cli);
     if (cli->parsed.guard_params.count && !cli->parsed.guard)
         return jobq__cli_usage(cli, "--guard-param without --guard");
     if (cli->parsed.raw && cli->parsed.args.count > 1)

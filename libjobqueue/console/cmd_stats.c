@@ -15,8 +15,8 @@
 typedef struct {
     const char *queue;
     int64_t values[JOBQ_STATS];
-    int64_t paused_until_ms; /* 0: until it is resumed */
-    jobq__minutes metrics;   /* only with --minutes */
+    int64_t paused_until_ms;   /* 0: until it is resumed */
+    jobq__cli_metrics metrics; /* only with --minutes */
 } stats_row;
 
 static const struct {
@@ -39,7 +39,7 @@ static int fetch_row(jobq__cli *cli, stats_row *row)
     if (jobq_queue_stats(cli->queue, row->queue, n, row->values) < 0 ||
         (row->values[JOBQ_STAT_PAUSED] &&
          jobq_queue_is_paused(cli->queue, row->queue, n, &row->paused_until_ms) < 0) ||
-        (cli->parsed.minutes && jobq_queue_minutes(cli->queue, row->queue, n, cli->parsed.minutes,
+        (cli->parsed.minutes && jobq_queue_metrics(cli->queue, row->queue, n, cli->parsed.minutes,
                                                    &row->metrics.list, &row->metrics.count) < 0))
         return jobq__cli_fail(cli);
     return 0;
@@ -48,12 +48,12 @@ static int fetch_row(jobq__cli *cli, stats_row *row)
 static void free_metrics(const stats_row *rows, size_t n)
 {
     for (size_t i = 0; i < n; i++)
-        jobq_minutes_free(rows[i].metrics.list);
+        jobq_metrics_free(rows[i].metrics.list);
 }
 
 /* Fetches all rows before anything is printed, so that a failure cannot leave partial output. On
  * failure, returns NULL and sets *code_out. */
-static stats_row *fetch_rows(jobq__cli *cli, const jobq__words_given *queues, int *code_out)
+static stats_row *fetch_rows(jobq__cli *cli, const jobq__arg_list *queues, int *code_out)
 {
     stats_row *rows = jobq__arena_alloc(&cli->arena, (queues->count + 1) * sizeof(*rows));
 
@@ -96,7 +96,7 @@ static void print_json(const jobq__cli *cli, const stats_row *rows, size_t n)
         jobq__json_time(&j, "paused_until", rows[i].paused_until_ms);
         jobq__json_limit(&j, "capacity", rows[i].values[JOBQ_STAT_CAPACITY]);
         if (cli->parsed.minutes)
-            jobq__minutes_json(&j, &rows[i].metrics);
+            jobq__cli_metrics_json(&j, &rows[i].metrics);
         jobq__json_close(&j, '}');
     }
     jobq__json_close(&j, ']');
@@ -136,12 +136,12 @@ static void print_table(jobq__cli *cli, const stats_row *rows, size_t n)
     for (size_t i = 0; i < n; i++) {
         int64_t oldest = rows[i].values[JOBQ_STAT_OLDEST_READY_AGE_MS];
 
-        jobq__table_add(&t, jobq__cli_clean(cli, rows[i].queue, strlen(rows[i].queue)));
+        jobq__table_add(&t, jobq__cli_sanitize(cli, rows[i].queue, strlen(rows[i].queue)));
         for (size_t k = 0; k < COLUMNS; k++)
             jobq__table_addf(&t, "%lld", (long long)rows[i].values[columns[k].field]);
         if (limited)
             jobq__table_add(&t, jobq__cli_limit(cli, rows[i].values[JOBQ_STAT_CAPACITY]));
-        jobq__table_add(&t, oldest < 0 ? "-" : jobq__cli_span(cli, oldest));
+        jobq__table_add(&t, oldest < 0 ? "-" : jobq__cli_duration(cli, oldest));
         jobq__table_add(&t, format_paused(cli, &rows[i]));
     }
     jobq__table_end(&t);
@@ -155,9 +155,9 @@ static void print_metrics(jobq__cli *cli, const stats_row *rows, size_t n)
         puts("\nin the last minute:");
     else
         printf("\nin the last %lld minutes:\n", (long long)cli->parsed.minutes);
-    jobq__minutes_titles(cli, &t);
+    jobq__cli_metrics_titles(cli, &t);
     for (size_t i = 0; i < n; i++)
-        jobq__minutes_row(cli, &t, rows[i].queue, &rows[i].metrics);
+        jobq__cli_metrics_row(cli, &t, rows[i].queue, &rows[i].metrics);
     jobq__table_end(&t);
 }
 
@@ -168,7 +168,7 @@ static void print_watch_header(jobq__cli *cli)
 
     if (cli->terminal.out)
         fputs(jobq__cli_format(cli, "\033[H\033[J%s  %s  every %.10g s, Ctrl-C ends it\n\n",
-                               jobq__cli_time(cli, now), jobq__cli_clean(cli, dsn, strlen(dsn)),
+                               jobq__cli_time(cli, now), jobq__cli_sanitize(cli, dsn, strlen(dsn)),
                                (double)cli->parsed.watch_ms / 1000),
               stdout);
     else
@@ -184,10 +184,10 @@ static void print_all(jobq__cli *cli, const stats_row *rows, size_t n)
     if (n && cli->parsed.minutes)
         print_metrics(cli, rows, n);
     if (n == 0)
-        jobq__cli_note(cli, "the store has no queues yet");
+        jobq__cli_notice(cli, "the store has no queues yet");
 }
 
-static int show_queues(jobq__cli *cli, const jobq__words_given *queues)
+static int show_queues(jobq__cli *cli, const jobq__arg_list *queues)
 {
     int code = 0;
     const stats_row *rows = fetch_rows(cli, queues, &code);
@@ -196,7 +196,7 @@ static int show_queues(jobq__cli *cli, const jobq__words_given *queues)
         return code;
     if (cli->parsed.json && !cli->parsed.quiet)
         print_json(cli, rows, queues->count);
-    if (jobq__cli_speaks(cli))
+    if (jobq__cli_prints_text(cli))
         print_all(cli, rows, queues->count);
     free_metrics(rows, queues->count);
     return code;
@@ -213,7 +213,7 @@ static int show_snapshot(jobq__cli *cli)
         return show_queues(cli, &cli->parsed.args);
     if (jobq_queue_names(cli->queue, &names, &count) < 0)
         return jobq__cli_fail(cli);
-    code = show_queues(cli, &(jobq__words_given){(const char **)names, count});
+    code = show_queues(cli, &(jobq__arg_list){(const char **)names, count});
     jobq_names_free(names, count);
     return code;
 }
@@ -246,9 +246,9 @@ static int refresh(jobq__cli *cli)
     if (code)
         return code;
     cli->arena = (jobq__arena){0};
-    jobq__terminal_look(&cli->terminal, cli->parsed.no_color); /* it may be resized */
+    jobq__terminal_detect(&cli->terminal, cli->parsed.no_color); /* it may be resized */
     code = show_snapshot(cli);
-    if (code == 0 && !cli->terminal.out && jobq__cli_speaks(cli))
+    if (code == 0 && !cli->terminal.out && jobq__cli_prints_text(cli))
         putchar('\n');
     fflush(stdout);
     jobq__arena_free(&cli->arena);

@@ -15,7 +15,7 @@
 /* The connection is either an argument ("work redis", "work sqlite:queue.db") or --dsn. */
 static int work_dsn(jobq__cli *cli, const char **dsn_out)
 {
-    jobq__given *g = &cli->parsed;
+    jobq__cli_args *g = &cli->parsed;
 
     if (g->args.count && g->dsn)
         return jobq__cli_usage(cli, "work takes either --dsn or \"%s\", not both",
@@ -36,7 +36,7 @@ static int work_dsn(jobq__cli *cli, const char **dsn_out)
 /* --json and --quiet are short for --output. */
 static int work_output(jobq__cli *cli)
 {
-    const jobq__given *g = &cli->parsed;
+    const jobq__cli_args *g = &cli->parsed;
     const char *output = g->json ? "json" : "quiet";
 
     if (!g->json && !g->quiet)
@@ -68,7 +68,7 @@ static int check_source(const jobq__cli *cli)
 int jobq__cmd_work(jobq__cli *cli)
 {
     const jobq_console *binding = &cli->binding;
-    const jobq__given *g = &cli->parsed;
+    const jobq__cli_args *g = &cli->parsed;
     const char *dsn = NULL;
     int code;
 
@@ -82,7 +82,7 @@ int jobq__cmd_work(jobq__cli *cli)
     if (code)
         return code;
     if (g->daemon)
-        jobq__cli_note(cli, "--daemon changes nothing: the worker goes on until it is stopped");
+        jobq__cli_notice(cli, "--daemon changes nothing: the worker goes on until it is stopped");
     if (g->reload && !jobq__reload_is_child())
         return jobq__reload_run(cli);
     cli->conf->check_queue_names = g->queues.count > 0;
@@ -109,7 +109,7 @@ static const char *display_dsn(jobq__cli *cli)
 {
     const char *dsn = jobq_queue_dsn(cli->queue);
 
-    return jobq__cli_clean(cli, dsn, strlen(dsn));
+    return jobq__cli_sanitize(cli, dsn, strlen(dsn));
 }
 
 int jobq__cmd_migrate(jobq__cli *cli)
@@ -126,7 +126,7 @@ int jobq__cmd_migrate(jobq__cli *cli)
         jobq__json_bool(&j, "migrated", true);
         jobq__json_close(&j, '}');
     }
-    if (jobq__cli_speaks(cli))
+    if (jobq__cli_prints_text(cli))
         printf("%s: the schema is up to date\n", display_dsn(cli));
     return JOBQ__EXIT_OK;
 }
@@ -147,7 +147,7 @@ int jobq__cmd_ping(jobq__cli *cli)
         jobq__json_real(&j, "milliseconds", (double)us / 1000);
         jobq__json_close(&j, '}');
     }
-    if (jobq__cli_speaks(cli))
+    if (jobq__cli_prints_text(cli))
         printf("%s: %lld.%03lld ms\n", display_dsn(cli), (long long)(us / 1000),
                (long long)(us % 1000));
     return JOBQ__EXIT_OK;

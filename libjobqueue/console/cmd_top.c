@@ -125,11 +125,11 @@ static bool draw_queues(top *t, const jobq__pauses *pauses, size_t lines)
             break;
         oldest = values[JOBQ_STAT_OLDEST_READY_AGE_MS];
         jobq__table_add(&table, i == t->selected ? ">" : " ");
-        jobq__table_add(&table, jobq__cli_clean(t->cli, t->names[i], strlen(t->names[i])));
+        jobq__table_add(&table, jobq__cli_sanitize(t->cli, t->names[i], strlen(t->names[i])));
         for (size_t k = 0; k < sizeof(stats) / sizeof(stats[0]); k++)
             jobq__table_addf(&table, "%lld", (long long)values[stats[k]]);
         jobq__table_add(&table, jobq__cli_limit(t->cli, values[JOBQ_STAT_CAPACITY]));
-        jobq__table_add(&table, oldest < 0 ? "-" : jobq__cli_span(t->cli, oldest));
+        jobq__table_add(&table, oldest < 0 ? "-" : jobq__cli_duration(t->cli, oldest));
         jobq__table_add(&table, format_paused(pauses, t->names[i]));
     }
     if (!ok)
@@ -140,8 +140,8 @@ static bool draw_queues(top *t, const jobq__pauses *pauses, size_t lines)
 
 static bool draw_workers(top *t, size_t lines)
 {
-    static const jobq_workers_number_field numbers[] = {JOBQ_WORKERS_PROCESSES,
-                                                        JOBQ_WORKERS_RUNNING, JOBQ_WORKERS_HELD};
+    static const jobq_workers_number_field numbers[] = {
+        JOBQ_WORKERS_PROCESSES, JOBQ_WORKERS_RUNNING, JOBQ_WORKERS_RESERVED};
     jobq_workers *w;
     jobq__table table;
 
@@ -158,7 +158,7 @@ static bool draw_workers(top *t, size_t lines)
         for (size_t k = 0; k < sizeof(numbers) / sizeof(numbers[0]); k++)
             jobq__table_addf(&table, "%lld", (long long)jobq_workers_number(w, i, numbers[k]));
         jobq__table_add(&table, jobq__cli_time(t->cli, started_ms));
-        jobq__table_add(&table, jobq__cli_clean(t->cli, id ? id : "-", id ? strlen(id) : 1));
+        jobq__table_add(&table, jobq__cli_sanitize(t->cli, id ? id : "-", id ? strlen(id) : 1));
     }
     putchar('\n');
     jobq__table_end(&table);
@@ -175,7 +175,7 @@ static void draw_all(top *t)
 
     if (!read_names(t))
         return;
-    if (jobq__pauses_ask(t->cli, &pauses) == 0) {
+    if (jobq__pauses_fetch(t->cli, &pauses) == 0) {
         shown = t->count < max_queues ? t->count : max_queues;
         if (draw_queues(t, &pauses, shown ? shown : 1))
             draw_workers(t, available - shown);
@@ -190,10 +190,10 @@ static void draw(top *t)
     const jobq__arena saved = t->cli->arena;
 
     t->cli->arena = (jobq__arena){0};
-    jobq__terminal_look(&t->cli->terminal, t->cli->parsed.no_color);
+    jobq__terminal_detect(&t->cli->terminal, t->cli->parsed.no_color);
     t->height = measure_height();
     printf("\033[H\033[J%s  %s\n", jobq__cli_time(t->cli, jobq__clock_wall_ms()),
-           jobq__cli_clean(t->cli, t->cli->display_dsn, strlen(t->cli->display_dsn)));
+           jobq__cli_sanitize(t->cli, t->cli->display_dsn, strlen(t->cli->display_dsn)));
     puts("up, down: choose   p: pause or resume   a: all queues   r: retry its dead   q: quit\n");
     draw_all(t);
     printf("\033[%d;1H%s", t->height, t->message);
@@ -210,7 +210,7 @@ static void toggle_pause(top *t, const char *queue)
     const size_t n = queue ? strlen(queue) : 0;
     jobq__pauses pauses;
     bool paused;
-    int rc = jobq__pauses_ask(t->cli, &pauses);
+    int rc = jobq__pauses_fetch(t->cli, &pauses);
 
     paused = rc == 0 && jobq__pauses_have_own(&pauses, queue);
     jobq__pauses_free(&pauses);
@@ -227,8 +227,8 @@ static void retry_dead(top *t, const char *queue)
 {
     const jobq_filter filter = {.size = sizeof(filter), .queue = queue};
     int64_t skipped = 0;
-    int64_t done =
-        jobq_queue_mend(t->cli->queue, JOBQ_DEAD_RETRY, &filter, false, &skipped, NULL, NULL);
+    int64_t done = jobq_queue_resolve_dead(t->cli->queue, JOBQ_DEAD_RETRY, &filter, false, &skipped,
+                                           NULL, NULL);
 
     if (done < 0)
         set_error_status(t);

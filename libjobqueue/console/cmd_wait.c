@@ -20,7 +20,7 @@ static bool print_result(jobq__cli *cli, const jobq_info *info)
         return false;
     }
     if (!cli->parsed.quiet) {
-        jobq__json_print_clean(stdout, text ? text : "null", text ? n : 4);
+        jobq__json_print_safe(stdout, text ? text : "null", text ? n : 4);
         putchar('\n');
     }
     jobq_text_free(text);

@@ -45,10 +45,10 @@ static void put_worker(jobq__json *j, const jobq_workers *w, size_t i, const job
     put_list(j, "names", w, i, jobq_workers_name);
     jobq__json_int(j, "processes", jobq_workers_number(w, i, JOBQ_WORKERS_PROCESSES));
     jobq__json_time(j, "started_at", jobq_workers_number(w, i, JOBQ_WORKERS_STARTED_AT_MS));
-    jobq__json_time(j, "alive_until", jobq_workers_number(w, i, JOBQ_WORKERS_ALIVE_UNTIL_MS));
+    jobq__json_time(j, "alive_until", jobq_workers_number(w, i, JOBQ_WORKERS_LEASE_EXPIRES_AT_MS));
     jobq__json_real(j, "lease", (double)jobq_workers_number(w, i, JOBQ_WORKERS_LEASE_MS) / 1000);
     jobq__json_int(j, "running", jobq_workers_number(w, i, JOBQ_WORKERS_RUNNING));
-    jobq__json_int(j, "held", jobq_workers_number(w, i, JOBQ_WORKERS_HELD));
+    jobq__json_int(j, "held", jobq_workers_number(w, i, JOBQ_WORKERS_RESERVED));
     put_paused(j, w, i, pauses);
     jobq__json_close(j, '}');
 }
@@ -75,7 +75,7 @@ static const char *format_list(jobq__cli *cli, const jobq_workers *w, size_t i, 
     const char *text;
 
     for (size_t k = 0; (text = at(w, i, k)) != NULL; k++)
-        jobq__buf_addf(&all, "%s%s%s", k ? ", " : "", jobq__cli_clean(cli, text, strlen(text)),
+        jobq__buf_addf(&all, "%s%s%s", k ? ", " : "", jobq__cli_sanitize(cli, text, strlen(text)),
                        pauses && jobq__pauses_have(pauses, text) ? " (paused)" : "");
     text = jobq__cli_format(cli, "%s", all.n ? jobq__buf_text(&all) : "-");
     jobq__buf_free(&all);
@@ -87,7 +87,7 @@ static const char *format_field(jobq__cli *cli, const jobq_workers *w, size_t i,
 {
     const char *text = jobq_workers_text(w, i, which);
 
-    return text && *text ? jobq__cli_clean(cli, text, strlen(text)) : "-";
+    return text && *text ? jobq__cli_sanitize(cli, text, strlen(text)) : "-";
 }
 
 /* "host", or "host (name)" */
@@ -102,8 +102,8 @@ static const char *format_host(jobq__cli *cli, const jobq_workers *w, size_t i)
 
 static void print_workers(jobq__cli *cli, const jobq_workers *w, const jobq__pauses *pauses)
 {
-    static const jobq_workers_number_field numbers[] = {JOBQ_WORKERS_PROCESSES,
-                                                        JOBQ_WORKERS_RUNNING, JOBQ_WORKERS_HELD};
+    static const jobq_workers_number_field numbers[] = {
+        JOBQ_WORKERS_PROCESSES, JOBQ_WORKERS_RUNNING, JOBQ_WORKERS_RESERVED};
     jobq__table t;
 
     jobq__table_begin(&t, cli, "ID", "HOST", ">PID", ">PROCESSES", ">RUNNING", ">HELD", "STARTED",
@@ -135,10 +135,10 @@ int jobq__cmd_workers(jobq__cli *cli)
     code = jobq_workers_count(w) ? jobq__pauses_read(cli, &pauses) : 0;
     if (code == 0 && cli->parsed.json && !cli->parsed.quiet)
         print_workers_json(w, &pauses);
-    if (code == 0 && jobq__cli_speaks(cli) && jobq_workers_count(w))
+    if (code == 0 && jobq__cli_prints_text(cli) && jobq_workers_count(w))
         print_workers(cli, w, &pauses);
-    if (code == 0 && jobq__cli_speaks(cli) && !jobq_workers_count(w))
-        jobq__cli_note(cli, "no live workers");
+    if (code == 0 && jobq__cli_prints_text(cli) && !jobq_workers_count(w))
+        jobq__cli_notice(cli, "no live workers");
     jobq_workers_free(w);
     jobq__pauses_free(&pauses);
     return code;
@@ -176,7 +176,7 @@ static int parse_check(jobq__cli *cli, const char *arg, size_t n, queue_check *o
     return 0;
 }
 
-static size_t count_checks(const jobq__words_given *args)
+static size_t count_checks(const jobq__arg_list *args)
 {
     size_t n = 0;
 
@@ -190,7 +190,7 @@ static size_t count_checks(const jobq__words_given *args)
 
 static int parse_checks(jobq__cli *cli, queue_check *list)
 {
-    const jobq__words_given *args = &cli->parsed.args;
+    const jobq__arg_list *args = &cli->parsed.args;
     int code = 0;
 
     for (size_t i = 0; i < args->count; i++)
@@ -269,14 +269,14 @@ static void print_check(jobq__cli *cli, const queue_check *w)
 
     printf("%s%s: backlog %lld (%lld ready, %lld delayed, %lld reserved)",
            jobq__terminal_style(color, JOBQ__STYLE_RED),
-           jobq__cli_clean(cli, w->queue, strlen(w->queue)), (long long)v[JOBQ_STAT_BACKLOG],
+           jobq__cli_sanitize(cli, w->queue, strlen(w->queue)), (long long)v[JOBQ_STAT_BACKLOG],
            (long long)v[JOBQ_STAT_READY], (long long)v[JOBQ_STAT_DELAYED],
            (long long)v[JOBQ_STAT_RESERVED]);
     if (w->max >= 0)
         printf(" of at most %lld: %s", (long long)w->max, w->over_max ? "OVER" : "ok");
-    printf("; oldest ready %s", age < 0 ? "none" : jobq__cli_span(cli, age));
+    printf("; oldest ready %s", age < 0 ? "none" : jobq__cli_duration(cli, age));
     if (cli->parsed.max_age_ms >= 0)
-        printf(" of at most %s: %s", jobq__cli_span(cli, cli->parsed.max_age_ms),
+        printf(" of at most %s: %s", jobq__cli_duration(cli, cli->parsed.max_age_ms),
                w->over_age ? "OVER" : "ok");
     if (v[JOBQ_STAT_CAPACITY])
         printf("; %lld of a capacity of %lld",
@@ -306,7 +306,7 @@ int jobq__cmd_monitor(jobq__cli *cli)
         over += list[i].over_max || list[i].over_age;
     if (cli->parsed.json && !cli->parsed.quiet)
         print_monitor_json(cli, list, n, over);
-    for (size_t i = 0; i < n && jobq__cli_speaks(cli); i++)
+    for (size_t i = 0; i < n && jobq__cli_prints_text(cli); i++)
         print_check(cli, &list[i]);
     return over ? JOBQ__EXIT_ALARM : JOBQ__EXIT_OK;
 }

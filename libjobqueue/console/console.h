@@ -20,32 +20,37 @@ typedef struct jobq__cli jobq__cli;
 
 /* Option groups that a command can accept. options.c assigns each option to a group. */
 enum {
-    JOBQ__ON_ALL = 1, /* --dsn, --json, --quiet, --no-color, --help */
-    JOBQ__ON_STATE = 2,
-    JOBQ__ON_PAGE = 4,   /* --limit, --after */
-    JOBQ__ON_FILTER = 8, /* --queue, --name, --reason, --older-than */
-    JOBQ__ON_MEND = 16,  /* --all, meaning all dead jobs */
-    JOBQ__ON_CONTEXT = 32,
-    JOBQ__ON_WORK = 64,   /* --queue, --reload, --daemon and the source option */
-    JOBQ__ON_TEXTS = 128, /* --man and --completion, both hidden */
-    JOBQ__ON_RAW = 256,
-    JOBQ__ON_WATCH = 512,
-    JOBQ__ON_AGE = 1024,
-    JOBQ__ON_DRY = 2048,
-    JOBQ__ON_HOURS = 4096,
-    JOBQ__ON_QUEUES = 8192, /* --all, meaning all queues */
-    JOBQ__ON_TTL = 16384,
-    JOBQ__ON_HARD = 32768,
-    JOBQ__ON_FORCE = 65536,
-    JOBQ__ON_GUARD = 131072,
-    JOBQ__ON_MINUTES = 262144,
-    JOBQ__ON_WAIT = 524288,
-    JOBQ__ON_AUDIT = 1048576
+    JOBQ__OPTS_GLOBAL = 1, /* --dsn, --json, --quiet, --no-color, --help */
+    JOBQ__OPTS_STATE = 2,
+    JOBQ__OPTS_PAGE = 4,      /* --limit, --after */
+    JOBQ__OPTS_FILTER = 8,    /* --queue, --name, --reason, --older-than */
+    JOBQ__OPTS_ALL_DEAD = 16, /* --all, meaning all dead jobs */
+    JOBQ__OPTS_CONTEXT = 32,
+    JOBQ__OPTS_WORK = 64,      /* --queue, --reload, --daemon and the source option */
+    JOBQ__OPTS_GENERATE = 128, /* --man and --completion, both hidden */
+    JOBQ__OPTS_RAW = 256,
+    JOBQ__OPTS_WATCH = 512,
+    JOBQ__OPTS_AGE = 1024,
+    JOBQ__OPTS_DRY_RUN = 2048,
+    JOBQ__OPTS_HOURS = 4096,
+    JOBQ__OPTS_ALL_QUEUES = 8192, /* --all, meaning all queues */
+    JOBQ__OPTS_TTL = 16384,
+    JOBQ__OPTS_HARD = 32768,
+    JOBQ__OPTS_FORCE = 65536,
+    JOBQ__OPTS_GUARD = 131072,
+    JOBQ__OPTS_MINUTES = 262144,
+    JOBQ__OPTS_WAIT = 524288,
+    JOBQ__OPTS_AUDIT = 1048576
 };
 
 /* What a command does if the store's file does not exist: create it silently, create it and print a
  * notice, treat the store as empty, or fail. */
-enum { JOBQ__STORE_MAKES, JOBQ__STORE_SAYS, JOBQ__STORE_MAY_BE, JOBQ__STORE_MUST_BE };
+enum {
+    JOBQ__IF_MISSING_CREATE,
+    JOBQ__IF_MISSING_WARN,
+    JOBQ__IF_MISSING_EMPTY,
+    JOBQ__IF_MISSING_FAIL
+};
 
 typedef struct {
     const char *name, *aliases; /* aliases are space-separated, or NULL */
@@ -66,7 +71,7 @@ const jobq__command *jobq__command_find(const char *name);
 
 int jobq__cmd_work(jobq__cli *cli);
 int jobq__cmd_push(jobq__cli *cli);
-int jobq__cmd_push_lines(jobq__cli *cli);
+int jobq__cmd_push_stdin(jobq__cli *cli);
 int jobq__cmd_stats(jobq__cli *cli);
 int jobq__cmd_jobs(jobq__cli *cli);
 int jobq__cmd_show(jobq__cli *cli);
@@ -102,7 +107,7 @@ typedef struct {
 
 typedef enum { JOBQ__STYLE_BOLD, JOBQ__STYLE_RED, JOBQ__STYLE_OFF } jobq__style;
 
-void jobq__terminal_look(jobq__terminal *t, bool no_color);
+void jobq__terminal_detect(jobq__terminal *t, bool no_color);
 /* Returns the ANSI escape sequence, or "" if `color` is false. */
 const char *jobq__terminal_style(bool color, jobq__style style);
 
@@ -123,11 +128,11 @@ void jobq__progress_end(jobq__progress *p);
 typedef struct {
     const char **items;
     size_t count;
-} jobq__words_given;
+} jobq__arg_list;
 
 typedef struct {
     const char *dsn, *queue, *name, *reason, *after, *source, *completion, *guard;
-    jobq__words_given queues, contexts, guard_params, args;
+    jobq__arg_list queues, contexts, guard_params, args;
     int64_t limit, older_than_ms, max_age_ms; /* the durations are -1 if not given */
     int64_t watch_ms;                         /* 0: not given */
     int64_t ttl_ms;                           /* 0: none */
@@ -135,16 +140,16 @@ typedef struct {
     int64_t wait_ms;                          /* -1: not given */
     jobq_state state;
     bool json, quiet, no_color, help, all, dry_run, daemon, man, raw, hard, force, reload, audit;
-} jobq__given;
+} jobq__cli_args;
 
 /* Builds a filter from the options. Returns true if any filter option was given. */
-bool jobq__filter_make(const jobq__given *g, jobq_filter *out);
+bool jobq__filter_make(const jobq__cli_args *g, jobq_filter *out);
 
 struct jobq__cli {
     jobq_console binding;               /* copied; fields unknown to an older binding are zero */
     const char *program, *program_file; /* display name and argv[0] */
     const jobq__command *command;
-    jobq__given parsed;
+    jobq__cli_args parsed;
     jobq_conf *conf;   /* options of the command's scope, NULL when it has none */
     jobq_queue *queue; /* set by jobq__cli_open */
     bool owns_queue;
@@ -161,22 +166,22 @@ int jobq__cli_open(jobq__cli *cli);
 int jobq__cli_usage(const jobq__cli *cli, const char *fmt, ...) JOBQ_PRINTF(2, 3);
 /* Print "error: ..." or "note: ..." to stderr. --quiet suppresses notes. */
 void jobq__cli_error(const jobq__cli *cli, const char *fmt, ...) JOBQ_PRINTF(2, 3);
-void jobq__cli_note(const jobq__cli *cli, const char *fmt, ...) JOBQ_PRINTF(2, 3);
+void jobq__cli_notice(const jobq__cli *cli, const char *fmt, ...) JOBQ_PRINTF(2, 3);
 /* Prints the thread's last error and returns the corresponding exit code. */
 int jobq__cli_fail(const jobq__cli *cli);
-int jobq__exit_of(const jobq_error *err);
+int jobq__cli_exit_code(const jobq_error *err);
 /* Returns a single-line copy that is safe to print on a terminal, or "" for NULL. This function and
  * the formatting functions below allocate in cli->arena. */
-const char *jobq__cli_clean(jobq__cli *cli, const char *p, size_t n);
+const char *jobq__cli_sanitize(jobq__cli *cli, const char *p, size_t n);
 /* Formats a timestamp as local time ("2026-11-30 10:00:01"). Returns "" for 0. */
 const char *jobq__cli_time(jobq__cli *cli, int64_t at_ms);
 /* Formats a duration, such as "214 ms" or "12 min". */
-const char *jobq__cli_span(jobq__cli *cli, int64_t ms);
+const char *jobq__cli_duration(jobq__cli *cli, int64_t ms);
 /* Formats a limit. Returns "-" for 0, which means unlimited. */
 const char *jobq__cli_limit(jobq__cli *cli, int64_t n);
 const char *jobq__cli_format(jobq__cli *cli, const char *fmt, ...) JOBQ_PRINTF(2, 3);
 /* Returns true unless --json or --quiet was given. */
-bool jobq__cli_speaks(const jobq__cli *cli);
+bool jobq__cli_prints_text(const jobq__cli *cli);
 
 /* ---- cmd/pauses.c ---------------------------------------------------------------------------- */
 
@@ -186,7 +191,7 @@ typedef struct {
 } jobq__pauses;
 
 /* Fetches the active pauses. Returns 0 or an error code. Free `out` in both cases. */
-int jobq__pauses_ask(jobq__cli *cli, jobq__pauses *out);
+int jobq__pauses_fetch(jobq__cli *cli, jobq__pauses *out);
 /* Like jobq__pauses_fetch, but prints the error and returns an exit code. */
 int jobq__pauses_read(jobq__cli *cli, jobq__pauses *out);
 /* Whether the queue is paused, individually or by the global pause. */
@@ -220,12 +225,12 @@ bool jobq__option_find(const jobq__cli *cli, const jobq__command *command, const
                        jobq__option_view *out);
 bool jobq__option_needs_value(const jobq__option_view *view);
 /* Formats the option's syntax, such as "--limit=N", "--watch[=SECONDS]" or "--all". */
-void jobq__option_spell(const jobq__option_view *view, char *out, size_t size);
+void jobq__option_syntax(const jobq__option_view *view, char *out, size_t size);
 /* Sets a console option. `value` is NULL if none was given. Returns 0, or prints an error and
  * returns the exit code. */
 int jobq__option_apply(jobq__cli *cli, const jobq__option_view *view, const char *value);
 /* Appends a string without copying it. Returns false if out of memory. */
-bool jobq__words_add(jobq__cli *cli, jobq__words_given *list, const char *item);
+bool jobq__arg_list_add(jobq__cli *cli, jobq__arg_list *list, const char *item);
 /* Suggests a command for a misspelled name. Returns NULL if none is similar. */
 const char *jobq__command_nearest(const char *name);
 
@@ -281,7 +286,7 @@ void jobq__json_time(jobq__json *j, const char *key,
 /* Writes a value that is already encoded as JSON, escaping control characters. */
 void jobq__json_raw(jobq__json *j, const char *key, const char *p, size_t n);
 /* Prints JSON with control characters replaced, so that it is safe on a terminal. */
-void jobq__json_print_clean(FILE *out, const char *p, size_t n);
+void jobq__json_print_safe(FILE *out, const char *p, size_t n);
 
 /* ---- format/job.c, format/job_export.c ------------------------------------------------------- */
 
@@ -308,15 +313,16 @@ void jobq__job_export(jobq__cli *cli, FILE *out, const jobq_info *info);
 /* ---- format/metrics.c ------------------------------------------------------------------------ */
 
 typedef struct {
-    jobq_minute_stats *list; /* free with jobq_minutes_free */
+    jobq_minute_stats *list; /* free with jobq_metrics_free */
     size_t count;
-} jobq__minutes;
+} jobq__cli_metrics;
 
-void jobq__minutes_json(jobq__json *j, const jobq__minutes *metrics); /* writes "per_minute" */
+void jobq__cli_metrics_json(jobq__json *j,
+                            const jobq__cli_metrics *metrics); /* writes "per_minute" */
 /* Build a table with one row per queue, summing the metrics over the whole period. */
-void jobq__minutes_titles(jobq__cli *cli, jobq__table *t);
-void jobq__minutes_row(jobq__cli *cli, jobq__table *t, const char *queue,
-                       const jobq__minutes *metrics);
+void jobq__cli_metrics_titles(jobq__cli *cli, jobq__table *t);
+void jobq__cli_metrics_row(jobq__cli *cli, jobq__table *t, const char *queue,
+                           const jobq__cli_metrics *metrics);
 
 /* ---- help/complete.c ------------------------------------------------------------------------- */
 

@@ -63,8 +63,8 @@ static int parse_param(jobq_reader *reader, const char *arg, jobq__arena *arena,
     return 0;
 }
 
-int jobq__guard_of_words(const char *text, const char *const *args, size_t count,
-                         jobq__arena *arena, jobq_message *m)
+int jobq__guard_from_args(const char *text, const char *const *args, size_t count,
+                          jobq__arena *arena, jobq_message *m)
 {
     jobq_param *params = jobq__arena_alloc(arena, (count + 1) * sizeof(*params));
     jobq_reader *reader = jobq_reader_new();
@@ -148,7 +148,7 @@ static int read_guard(guard_parser *g)
     return token.kind == JOBQ_LIST ? read_values(g, token.as.count) : malformed();
 }
 
-int jobq__guard_of_json(const char *p, size_t n, jobq_message *m)
+int jobq__guard_from_json(const char *p, size_t n, jobq_message *m)
 {
     guard_parser *g = jobq__zalloc(sizeof(*g));
     int rc;

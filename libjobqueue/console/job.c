@@ -13,7 +13,7 @@ const char *jobq__job_text(jobq__cli *cli, const jobq_info *info, jobq_info_text
     size_t n = 0;
     const char *p = jobq_info_text(info, which, &n);
 
-    return jobq__cli_clean(cli, p, n);
+    return jobq__cli_sanitize(cli, p, n);
 }
 
 char *jobq__job_payload(jobq__cli *cli, const jobq_info *info, size_t *n_out,
@@ -167,7 +167,7 @@ static void put_history(jobq__json *j, const jobq_info *info)
 
 static const char *state_name(const jobq_info *info)
 {
-    return jobq_state_word((jobq_state)jobq_info_number(info, JOBQ_INFO_STATE));
+    return jobq_state_name((jobq_state)jobq_info_number(info, JOBQ_INFO_STATE));
 }
 
 static void put_progress(jobq__json *j, const jobq_info *info)
@@ -233,7 +233,7 @@ void jobq__job_json(jobq__cli *cli, jobq__json *j, const char *key, const jobq_i
     for (size_t i = 0; i < sizeof(times) / sizeof(times[0]); i++)
         jobq__json_time(j, times[i].key, jobq_info_number(info, times[i].field));
     put_text(j, "reserved_by", info, JOBQ_INFO_RESERVED_BY);
-    jobq__json_bool(j, "put_aside", jobq_info_number(info, JOBQ_INFO_PUT_ASIDE) != 0);
+    jobq__json_bool(j, "put_aside", jobq_info_number(info, JOBQ_INFO_SNOOZED) != 0);
     jobq__json_string(j, "cancel", cancel_name(info));
     put_text(j, "reason", info, JOBQ_INFO_REASON);
     put_progress(j, info);
@@ -262,7 +262,7 @@ static void print_state(jobq__cli *cli, const jobq_info *info)
         text = jobq__cli_format(cli, "%s (%s)", text, reason);
     if (*by)
         text = jobq__cli_format(cli, "%s by %s", text, by);
-    if (jobq_info_number(info, JOBQ_INFO_PUT_ASIDE))
+    if (jobq_info_number(info, JOBQ_INFO_SNOOZED))
         text = jobq__cli_format(cli, "%s, put aside: no handler for that name and version so far",
                                 text);
     if (cancel_name(info))
@@ -293,11 +293,11 @@ static void print_pairs(jobq__cli *cli, const jobq_info *info)
     for (size_t i = 0; jobq_info_option(info, i, &key, &value); i++)
         print_field(
             i ? "" : "options",
-            jobq__cli_format(cli, "%s = %s", key, jobq__cli_clean(cli, value, strlen(value))));
+            jobq__cli_format(cli, "%s = %s", key, jobq__cli_sanitize(cli, value, strlen(value))));
     for (size_t i = 0; jobq_info_context(info, i, &key, &key_n, &value, &value_n); i++)
         print_field(i ? "" : "context",
-                    jobq__cli_format(cli, "%s = %s", jobq__cli_clean(cli, key, key_n),
-                                     jobq__cli_clean(cli, value, value_n)));
+                    jobq__cli_format(cli, "%s = %s", jobq__cli_sanitize(cli, key, key_n),
+                                     jobq__cli_sanitize(cli, value, value_n)));
 }
 
 static void print_payload(jobq__cli *cli, const jobq_info *info)
@@ -308,7 +308,7 @@ static void print_payload(jobq__cli *cli, const jobq_info *info)
 
     printf("%-10s ", "payload");
     if (text)
-        jobq__json_print_clean(stdout, text, n);
+        jobq__json_print_safe(stdout, text, n);
     else
         printf("cannot be read: %s", problem);
     putchar('\n');
@@ -322,7 +322,7 @@ static void print_progress(jobq__cli *cli, const jobq_info *info)
 
     if (!jobq_info_progress(info, &percent, &note))
         return;
-    note = note ? jobq__cli_clean(cli, note, strlen(note)) : "";
+    note = note ? jobq__cli_sanitize(cli, note, strlen(note)) : "";
     print_field("progress", jobq__cli_format(cli, "%.3g %%%s%s", percent, *note ? ": " : "", note));
 }
 
@@ -336,9 +336,9 @@ static void print_result(jobq__cli *cli, const jobq_info *info)
         return;
     printf("%-10s ", "result");
     if (text)
-        jobq__json_print_clean(stdout, text, n);
+        jobq__json_print_safe(stdout, text, n);
     else
-        printf("cannot be shown: %s", jobq__cli_clean(cli, problem, strlen(problem)));
+        printf("cannot be shown: %s", jobq__cli_sanitize(cli, problem, strlen(problem)));
     putchar('\n');
     jobq_text_free(text);
 }
@@ -349,15 +349,15 @@ static void print_block(jobq__cli *cli, const char *text)
     while (text && *text) {
         size_t n = strcspn(text, "\n");
 
-        printf("           %s\n", jobq__cli_clean(cli, text, n));
+        printf("           %s\n", jobq__cli_sanitize(cli, text, n));
         text += n + (text[n] == '\n');
     }
 }
 
 static const char *format_error(jobq__cli *cli, const char *class_name, const char *message)
 {
-    class_name = jobq__cli_clean(cli, class_name, class_name ? strlen(class_name) : 0);
-    message = jobq__cli_clean(cli, message, message ? strlen(message) : 0);
+    class_name = jobq__cli_sanitize(cli, class_name, class_name ? strlen(class_name) : 0);
+    message = jobq__cli_sanitize(cli, message, message ? strlen(message) : 0);
     return *class_name && *message ? jobq__cli_format(cli, "%s: %s", class_name, message)
            : *message              ? message
                                    : class_name;
@@ -374,10 +374,10 @@ static void print_error(jobq__cli *cli, const jobq_info *info)
     has_class = class_name && *class_name;
     title = has_class ? class_name : message ? message : "";
     printf("%-10s %s%s%s", "last error", jobq__terminal_style(color, JOBQ__STYLE_RED),
-           jobq__cli_clean(cli, title, strlen(title)),
+           jobq__cli_sanitize(cli, title, strlen(title)),
            jobq__terminal_style(color, JOBQ__STYLE_OFF));
     if (where && *where)
-        printf(" at %s", jobq__cli_clean(cli, where, strlen(where)));
+        printf(" at %s", jobq__cli_sanitize(cli, where, strlen(where)));
     putchar('\n');
     if (has_class)
         print_block(cli, message);
@@ -399,12 +399,12 @@ static void print_history(jobq__cli *cli, const jobq_info *info)
                               (char *)NULL);
         }
         jobq__table_add(&t, jobq__cli_time(cli, started));
-        jobq__table_add(&t,
-                        started && ended >= started ? jobq__cli_span(cli, ended - started) : "");
+        jobq__table_add(&t, started && ended >= started ? jobq__cli_duration(cli, ended - started)
+                                                        : "");
         jobq__table_add(&t, jobq_info_attempt_shared(info, i)
                                 ? "crashed, shared"
-                                : jobq__cli_clean(cli, outcome, outcome ? strlen(outcome) : 0));
-        jobq__table_add(&t, jobq__cli_clean(cli, worker, worker ? strlen(worker) : 0));
+                                : jobq__cli_sanitize(cli, outcome, outcome ? strlen(outcome) : 0));
+        jobq__table_add(&t, jobq__cli_sanitize(cli, worker, worker ? strlen(worker) : 0));
         jobq__table_add(&t, format_error(cli, class_name, message));
     }
     if (jobq_info_attempt(info, 0, NULL, NULL, NULL, NULL, NULL, NULL))

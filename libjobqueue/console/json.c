@@ -140,7 +140,7 @@ void jobq__json_time(jobq__json *j, const char *key, int64_t at_ms)
     jobq__json_text(j, key, n ? text : NULL, n);
 }
 
-void jobq__json_print_clean(FILE *out, const char *p, size_t n)
+void jobq__json_print_safe(FILE *out, const char *p, size_t n)
 {
     size_t from = 0;
 
@@ -163,5 +163,5 @@ void jobq__json_print_clean(FILE *out, const char *p, size_t n)
 void jobq__json_raw(jobq__json *j, const char *key, const char *p, size_t n)
 {
     begin_value(j, key);
-    jobq__json_print_clean(j->out, p, n);
+    jobq__json_print_safe(j->out, p, n);
 }

@@ -23,7 +23,7 @@ static const jobq__command commands[] = {
         .summary = "start a worker and process jobs",
         .details = "Queues are processed in the order given. On SIGTERM, SIGINT, SIGQUIT or "
                    "SIGHUP, the worker finishes its running jobs and exits.",
-        .options = JOBQ__ON_WORK,
+        .options = JOBQ__OPTS_WORK,
         .scope = JOBQ_SCOPE_WORKER,
         .max_args = 1,
         .exits = "0 normal shutdown, 1 unrecoverable store failure, 12 an inline worker "
@@ -38,7 +38,7 @@ static const jobq__command commands[] = {
                    "from standard input, as {\"name\": ..., \"payload\": ...}. A line may also "
                    "contain push options, spelled with underscores. \"push --raw\" without a name "
                    "reads the output of \"show --raw --json\".",
-        .options = JOBQ__ON_CONTEXT | JOBQ__ON_RAW | JOBQ__ON_GUARD,
+        .options = JOBQ__OPTS_CONTEXT | JOBQ__OPTS_RAW | JOBQ__OPTS_GUARD,
         .scope = JOBQ_SCOPE_PUSH,
         .max_args = 2,
         .exits = "0 stored or skipped as a duplicate, 1 a job was rejected (for example, the "
@@ -50,9 +50,9 @@ static const jobq__command commands[] = {
         .aliases = "status",
         .arguments = "[QUEUE...]",
         .summary = "show job counts for each queue",
-        .options = JOBQ__ON_WATCH | JOBQ__ON_MINUTES,
+        .options = JOBQ__OPTS_WATCH | JOBQ__OPTS_MINUTES,
         .max_args = -1,
-        .store = JOBQ__STORE_MAY_BE,
+        .store = JOBQ__IF_MISSING_EMPTY,
         .exits = "0 success",
         .run = jobq__cmd_stats,
     },
@@ -60,10 +60,10 @@ static const jobq__command commands[] = {
         .name = "jobs",
         .arguments = "QUEUE",
         .summary = "list a queue's jobs in one state, in execution order",
-        .options = JOBQ__ON_STATE | JOBQ__ON_PAGE,
+        .options = JOBQ__OPTS_STATE | JOBQ__OPTS_PAGE,
         .min_args = 1,
         .max_args = 1,
-        .store = JOBQ__STORE_MAY_BE,
+        .store = JOBQ__IF_MISSING_EMPTY,
         .exits = "0 success, 1 no jobs found",
         .run = jobq__cmd_jobs,
     },
@@ -71,10 +71,10 @@ static const jobq__command commands[] = {
         .name = "show",
         .arguments = "ID",
         .summary = "show the details of a job",
-        .options = JOBQ__ON_RAW,
+        .options = JOBQ__OPTS_RAW,
         .min_args = 1,
         .max_args = 1,
-        .store = JOBQ__STORE_MAY_BE,
+        .store = JOBQ__IF_MISSING_EMPTY,
         .exits = "0 success, 1 job not found",
         .run = jobq__cmd_show,
     },
@@ -84,10 +84,10 @@ static const jobq__command commands[] = {
         .summary = "wait for a job to finish and print its result as JSON",
         .details = "The job must have been pushed with --track. With --json, the output is the "
                    "same as for \"show --json\".",
-        .options = JOBQ__ON_WAIT,
+        .options = JOBQ__OPTS_WAIT,
         .min_args = 1,
         .max_args = 1,
-        .store = JOBQ__STORE_MAY_BE,
+        .store = JOBQ__IF_MISSING_EMPTY,
         .exits = "0 the job succeeded, 1 the job is dead or was not found, or the wait timed out",
         .run = jobq__cmd_wait,
     },
@@ -95,8 +95,8 @@ static const jobq__command commands[] = {
         .name = "failed",
         .arguments = "",
         .summary = "list dead jobs, newest first",
-        .options = JOBQ__ON_FILTER | JOBQ__ON_PAGE,
-        .store = JOBQ__STORE_MAY_BE,
+        .options = JOBQ__OPTS_FILTER | JOBQ__OPTS_PAGE,
+        .store = JOBQ__IF_MISSING_EMPTY,
         .exits = "0 success, 1 no job matched the filter",
         .run = jobq__cmd_failed,
     },
@@ -104,9 +104,9 @@ static const jobq__command commands[] = {
         .name = "retry",
         .arguments = "[ID...|all]",
         .summary = "requeue dead jobs and reset their attempt counters",
-        .options = JOBQ__ON_FILTER | JOBQ__ON_MEND | JOBQ__ON_DRY,
+        .options = JOBQ__OPTS_FILTER | JOBQ__OPTS_ALL_DEAD | JOBQ__OPTS_DRY_RUN,
         .max_args = -1,
-        .store = JOBQ__STORE_MAY_BE,
+        .store = JOBQ__IF_MISSING_EMPTY,
         .exits = dead_job_exits,
         .run = jobq__cmd_retry,
     },
@@ -114,9 +114,9 @@ static const jobq__command commands[] = {
         .name = "forget",
         .arguments = "[ID...]",
         .summary = "delete dead jobs",
-        .options = JOBQ__ON_FILTER | JOBQ__ON_MEND | JOBQ__ON_DRY,
+        .options = JOBQ__OPTS_FILTER | JOBQ__OPTS_ALL_DEAD | JOBQ__OPTS_DRY_RUN,
         .max_args = -1,
-        .store = JOBQ__STORE_MAY_BE,
+        .store = JOBQ__IF_MISSING_EMPTY,
         .exits = dead_job_exits,
         .run = jobq__cmd_forget,
     },
@@ -124,8 +124,8 @@ static const jobq__command commands[] = {
         .name = "flush",
         .arguments = "",
         .summary = "delete all matching dead jobs without confirmation",
-        .options = JOBQ__ON_FILTER | JOBQ__ON_MEND | JOBQ__ON_DRY | JOBQ__ON_HOURS,
-        .store = JOBQ__STORE_MAY_BE,
+        .options = JOBQ__OPTS_FILTER | JOBQ__OPTS_ALL_DEAD | JOBQ__OPTS_DRY_RUN | JOBQ__OPTS_HOURS,
+        .store = JOBQ__IF_MISSING_EMPTY,
         .exits = dead_job_exits,
         .run = jobq__cmd_flush,
     },
@@ -136,8 +136,8 @@ static const jobq__command commands[] = {
         .summary = "delete old dead jobs and expired completed jobs",
         .details = "Use --older-than or --hours to set how long dead jobs are kept. This command "
                    "is intended to run from cron.",
-        .options = JOBQ__ON_FILTER | JOBQ__ON_DRY | JOBQ__ON_HOURS,
-        .store = JOBQ__STORE_MAY_BE,
+        .options = JOBQ__OPTS_FILTER | JOBQ__OPTS_DRY_RUN | JOBQ__OPTS_HOURS,
+        .store = JOBQ__IF_MISSING_EMPTY,
         .exits = "0 success, 1 no dead job was old enough",
         .run = jobq__cmd_prune,
     },
@@ -147,8 +147,8 @@ static const jobq__command commands[] = {
         .summary = "cancel waiting or running jobs",
         .details = "A waiting job is marked dead. A running job is asked to stop, and counts as "
                    "done if its handler still returns normally. Use --hard to interrupt it.",
-        .options = JOBQ__ON_HARD,
-        .store = JOBQ__STORE_MAY_BE,
+        .options = JOBQ__OPTS_HARD,
+        .store = JOBQ__IF_MISSING_EMPTY,
         .min_args = 1,
         .max_args = -1,
         .exits = "0 success, 1 an id did not match a waiting or running job",
@@ -160,8 +160,8 @@ static const jobq__command commands[] = {
         .summary = "delete the waiting jobs of queues, after confirmation",
         .details =
             "Ready and delayed jobs are deleted permanently. Running and dead jobs are kept.",
-        .options = JOBQ__ON_FORCE,
-        .store = JOBQ__STORE_MAY_BE,
+        .options = JOBQ__OPTS_FORCE,
+        .store = JOBQ__IF_MISSING_EMPTY,
         .min_args = 1,
         .max_args = -1,
         .exits = "0 success, 1 not confirmed",
@@ -176,7 +176,7 @@ static const jobq__command commands[] = {
                    "limit.",
         .min_args = 1,
         .max_args = 2,
-        .store = JOBQ__STORE_SAYS,
+        .store = JOBQ__IF_MISSING_WARN,
         .exits = "0 success",
         .run = jobq__cmd_capacity,
     },
@@ -186,9 +186,9 @@ static const jobq__command commands[] = {
         .summary = "stop workers from fetching jobs from queues",
         .details = "Running jobs finish normally, and pushes are still accepted. The global pause "
                    "set by --all is separate from the pauses of individual queues.",
-        .options = JOBQ__ON_QUEUES | JOBQ__ON_TTL,
+        .options = JOBQ__OPTS_ALL_QUEUES | JOBQ__OPTS_TTL,
         .max_args = -1,
-        .store = JOBQ__STORE_SAYS,
+        .store = JOBQ__IF_MISSING_WARN,
         .exits = "0 success",
         .run = jobq__cmd_pause,
     },
@@ -197,9 +197,9 @@ static const jobq__command commands[] = {
         .aliases = "continue",
         .arguments = "[QUEUE...]",
         .summary = "resume paused queues",
-        .options = JOBQ__ON_QUEUES,
+        .options = JOBQ__OPTS_ALL_QUEUES,
         .max_args = -1,
-        .store = JOBQ__STORE_SAYS,
+        .store = JOBQ__IF_MISSING_WARN,
         .exits = "0 success",
         .run = jobq__cmd_resume,
     },
@@ -209,7 +209,7 @@ static const jobq__command commands[] = {
         .summary = "ask all workers to finish their running jobs and exit",
         .details = "Run this after a deployment. A process manager such as systemd or Supervisor "
                    "must start the workers again.",
-        .store = JOBQ__STORE_SAYS,
+        .store = JOBQ__IF_MISSING_WARN,
         .exits = "0 success",
         .run = jobq__cmd_restart,
     },
@@ -217,7 +217,7 @@ static const jobq__command commands[] = {
         .name = "workers",
         .arguments = "",
         .summary = "list live workers",
-        .store = JOBQ__STORE_MAY_BE,
+        .store = JOBQ__IF_MISSING_EMPTY,
         .exits = "0 success",
         .run = jobq__cmd_workers,
     },
@@ -228,8 +228,8 @@ static const jobq__command commands[] = {
         .details = "Select a queue with the up and down keys. Press \"p\" to pause or resume it, "
                    "\"r\" to retry its dead jobs, \"a\" to pause or resume all queues, and \"q\" "
                    "to quit.",
-        .options = JOBQ__ON_WATCH,
-        .store = JOBQ__STORE_MUST_BE,
+        .options = JOBQ__OPTS_WATCH,
+        .store = JOBQ__IF_MISSING_FAIL,
         .exits = "0 success",
         .run = jobq__cmd_top,
     },
@@ -239,10 +239,10 @@ static const jobq__command commands[] = {
         .summary = "check queues against size and age thresholds",
         .details = "MAX applies to the backlog: ready, delayed and reserved jobs. With --max-age, "
                    "\":MAX\" is optional. Separate queues with spaces or commas.",
-        .options = JOBQ__ON_AGE,
+        .options = JOBQ__OPTS_AGE,
         .min_args = 1,
         .max_args = -1,
-        .store = JOBQ__STORE_MUST_BE,
+        .store = JOBQ__IF_MISSING_FAIL,
         .exits = "0 all queues are within their thresholds, 3 a threshold was exceeded",
         .run = jobq__cmd_monitor,
     },
@@ -258,7 +258,7 @@ static const jobq__command commands[] = {
         .name = "ping",
         .arguments = "",
         .summary = "measure the round-trip time to the store",
-        .store = JOBQ__STORE_SAYS,
+        .store = JOBQ__IF_MISSING_WARN,
         .exits = "0 success",
         .run = jobq__cmd_ping,
     },
@@ -266,8 +266,8 @@ static const jobq__command commands[] = {
         .name = "doctor",
         .arguments = "",
         .summary = "check the store's configuration, the connection and the workers",
-        .options = JOBQ__ON_AUDIT,
-        .store = JOBQ__STORE_SAYS,
+        .options = JOBQ__OPTS_AUDIT,
+        .store = JOBQ__IF_MISSING_WARN,
         .exits = "0 no problems, 3 a problem was found",
         .run = jobq__cmd_doctor,
     },
@@ -289,7 +289,7 @@ static const jobq__command commands[] = {
         .name = "help",
         .arguments = "[COMMAND]",
         .summary = "show help for a command",
-        .options = JOBQ__ON_TEXTS,
+        .options = JOBQ__OPTS_GENERATE,
         .max_args = 1,
         .exits = "0 success",
         .run = jobq__cmd_help,
@@ -365,20 +365,20 @@ static int handle_missing_store(jobq__cli *cli)
     const char *dsn = jobq_queue_dsn(cli->queue);
     const bool reported = cli->missing;
 
-    cli->missing = cli->command->store != JOBQ__STORE_MAKES && store_is_missing(cli);
+    cli->missing = cli->command->store != JOBQ__IF_MISSING_CREATE && store_is_missing(cli);
     if (!cli->missing)
         return 0;
-    if (cli->command->store == JOBQ__STORE_SAYS) {
+    if (cli->command->store == JOBQ__IF_MISSING_WARN) {
         if (cli->queue->conf->s.migrate) /* otherwise the driver reports an error */
-            jobq__cli_note(cli, "there was no store at %s: this makes it", dsn);
+            jobq__cli_notice(cli, "there was no store at %s: this makes it", dsn);
         cli->missing = false;
         return 0;
     }
-    if (cli->command->store == JOBQ__STORE_MUST_BE)
+    if (cli->command->store == JOBQ__IF_MISSING_FAIL)
         return jobq__cli_usage(cli, "there is no store at %s", dsn);
     if (!reported)
-        jobq__cli_note(cli, "there is no store at %s: the first push makes it, or \"%s migrate\"",
-                       dsn, cli->program);
+        jobq__cli_notice(cli, "there is no store at %s: the first push makes it, or \"%s migrate\"",
+                         dsn, cli->program);
     cli->display_dsn = jobq__cli_format(cli, "%s", dsn);
     if (cli->owns_queue)
         jobq_queue_free(cli->queue);
@@ -457,10 +457,10 @@ int jobq_console_main(const jobq_console *console, int argc, char *const *argv)
     cli.program_file = argc > 0 ? argv[0] : NULL;
     cli.parsed.limit = 50;
     cli.parsed.older_than_ms = cli.parsed.max_age_ms = cli.parsed.wait_ms = -1;
-    jobq__terminal_look(&cli.terminal, false);
+    jobq__terminal_detect(&cli.terminal, false);
     code = jobq__options_parse(&cli, argc, argv);
     if (code == 0) {
-        jobq__terminal_look(&cli.terminal, cli.parsed.no_color);
+        jobq__terminal_detect(&cli.terminal, cli.parsed.no_color);
         code = run_command(&cli);
     }
     code = flush_output(&cli, code);

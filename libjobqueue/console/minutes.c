@@ -24,7 +24,7 @@ static void put_histogram(jobq__json *j, const jobq_minute_stats *m)
     jobq__json_close(j, ']');
 }
 
-void jobq__minutes_json(jobq__json *j, const jobq__minutes *metrics)
+void jobq__cli_metrics_json(jobq__json *j, const jobq__cli_metrics *metrics)
 {
     jobq__json_open(j, "per_minute", '[');
     for (size_t i = 0; i < metrics->count; i++) {
@@ -33,7 +33,7 @@ void jobq__minutes_json(jobq__json *j, const jobq__minutes *metrics)
         jobq__json_open(j, NULL, '{');
         jobq__json_time(j, "at", m->at_ms);
         for (int k = 0; k < JOBQ_MINUTE_FIELDS; k++)
-            jobq__json_int(j, jobq_minute_word((jobq_minute_field)k), m->counts[k]);
+            jobq__json_int(j, jobq_minute_field_name((jobq_minute_field)k), m->counts[k]);
         put_histogram(j, m);
         jobq__json_close(j, '}');
     }
@@ -42,7 +42,7 @@ void jobq__minutes_json(jobq__json *j, const jobq__minutes *metrics)
 
 /* ---- table ----------------------------------------------------------------------------------- */
 
-static jobq_minute_stats sum_metrics(const jobq__minutes *metrics)
+static jobq_minute_stats sum_metrics(const jobq__cli_metrics *metrics)
 {
     jobq_minute_stats sum = {0};
 
@@ -72,22 +72,22 @@ static const char *format_quantile(jobq__cli *cli, const jobq_minute_stats *m, d
     }
     if (i + 1 >= JOBQ_RUN_BUCKETS)
         return jobq__cli_format(cli, "> %s",
-                                jobq__cli_span(cli, INT64_C(1) << (JOBQ_RUN_BUCKETS - 2)));
-    return jobq__cli_format(cli, "<= %s", jobq__cli_span(cli, INT64_C(1) << i));
+                                jobq__cli_duration(cli, INT64_C(1) << (JOBQ_RUN_BUCKETS - 2)));
+    return jobq__cli_format(cli, "<= %s", jobq__cli_duration(cli, INT64_C(1) << i));
 }
 
-void jobq__minutes_titles(jobq__cli *cli, jobq__table *t)
+void jobq__cli_metrics_titles(jobq__cli *cli, jobq__table *t)
 {
     jobq__table_begin(t, cli, "QUEUE", ">PUSHED", ">DONE", ">FAILED", ">RETRIED", ">CRASHED",
                       ">RELEASED", ">TIMED OUT", ">HALF RAN", ">95 % RAN", (char *)NULL);
 }
 
-void jobq__minutes_row(jobq__cli *cli, jobq__table *t, const char *queue,
-                       const jobq__minutes *metrics)
+void jobq__cli_metrics_row(jobq__cli *cli, jobq__table *t, const char *queue,
+                           const jobq__cli_metrics *metrics)
 {
     const jobq_minute_stats sum = sum_metrics(metrics);
 
-    jobq__table_add(t, jobq__cli_clean(cli, queue, strlen(queue)));
+    jobq__table_add(t, jobq__cli_sanitize(cli, queue, strlen(queue)));
     for (int k = 0; k < JOBQ_MINUTE_FIELDS; k++)
         jobq__table_addf(t, "%lld", (long long)sum.counts[k]);
     jobq__table_add(t, format_quantile(cli, &sum, 0.5));

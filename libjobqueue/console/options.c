@@ -15,7 +15,7 @@ typedef int (*jobq__setter)(jobq__cli *cli, const struct jobq__cli_option *row, 
 struct jobq__cli_option {
     const char *name, *placeholder, *description; /* placeholder is NULL for a flag */
     unsigned group;                               /* JOBQ__OPTS_* */
-    size_t offset;                                /* in jobq__given */
+    size_t offset;                                /* in jobq__cli_args */
     jobq__setter set;
 };
 
@@ -114,7 +114,7 @@ static int set_state(jobq__cli *cli, const struct jobq__cli_option *row, const c
     return 0;
 }
 
-bool jobq__words_add(jobq__cli *cli, jobq__words_given *list, const char *item)
+bool jobq__arg_list_add(jobq__cli *cli, jobq__arg_list *list, const char *item)
 {
     const size_t n = list->count;
     const char **grown;
@@ -133,7 +133,8 @@ bool jobq__words_add(jobq__cli *cli, jobq__words_given *list, const char *item)
 
 static int add_string(jobq__cli *cli, const struct jobq__cli_option *row, const char *value)
 {
-    return jobq__words_add(cli, field(cli, row), value) ? 0 : jobq__cli_usage(cli, "out of memory");
+    return jobq__arg_list_add(cli, field(cli, row), value) ? 0
+                                                           : jobq__cli_usage(cli, "out of memory");
 }
 
 static int add_pair(jobq__cli *cli, const struct jobq__cli_option *row, const char *value)
@@ -168,76 +169,78 @@ static int add_list(jobq__cli *cli, const struct jobq__cli_option *row, const ch
 
 /* ---- console options ------------------------------------------------------------------------- */
 
-#define AT(member) offsetof(jobq__given, member)
+#define AT(member) offsetof(jobq__cli_args, member)
 static const struct jobq__cli_option rows[] = {
-    {"state", "STATE", "ready (default), delayed, reserved, done or dead", JOBQ__ON_STATE,
+    {"state", "STATE", "ready (default), delayed, reserved, done or dead", JOBQ__OPTS_STATE,
      AT(state), set_state},
-    {"limit", "N", "maximum number of jobs to list, 1 to 1000 (default 50)", JOBQ__ON_PAGE,
+    {"limit", "N", "maximum number of jobs to list, 1 to 1000 (default 50)", JOBQ__OPTS_PAGE,
      AT(limit), set_limit},
-    {"after", "CURSOR", "continue from the cursor printed with the previous page", JOBQ__ON_PAGE,
+    {"after", "CURSOR", "continue from the cursor printed with the previous page", JOBQ__OPTS_PAGE,
      AT(after), set_text},
-    {"queue", "QUEUE", "only jobs in this queue", JOBQ__ON_FILTER, AT(queue), set_text},
-    {"name", "NAME", "only jobs with this name", JOBQ__ON_FILTER, AT(name), set_text},
+    {"queue", "QUEUE", "only jobs in this queue", JOBQ__OPTS_FILTER, AT(queue), set_text},
+    {"name", "NAME", "only jobs with this name", JOBQ__OPTS_FILTER, AT(name), set_text},
     {"reason", "REASON", "only jobs with this failure reason, as shown by \"failed\"",
-     JOBQ__ON_FILTER, AT(reason), set_text},
+     JOBQ__OPTS_FILTER, AT(reason), set_text},
     {"older-than", "SECONDS", "only jobs that have been dead for at least this long",
-     JOBQ__ON_FILTER, AT(older_than_ms), set_seconds},
-    {"hours", "N", "like --older-than, in hours", JOBQ__ON_HOURS, AT(older_than_ms), set_hours},
-    {"all", NULL, "select all dead jobs", JOBQ__ON_MEND, AT(all), set_flag},
-    {"dry-run", NULL, "show what would be done without changing anything", JOBQ__ON_DRY,
+     JOBQ__OPTS_FILTER, AT(older_than_ms), set_seconds},
+    {"hours", "N", "like --older-than, in hours", JOBQ__OPTS_HOURS, AT(older_than_ms), set_hours},
+    {"all", NULL, "select all dead jobs", JOBQ__OPTS_ALL_DEAD, AT(all), set_flag},
+    {"dry-run", NULL, "show what would be done without changing anything", JOBQ__OPTS_DRY_RUN,
      AT(dry_run), set_flag},
-    {"all", NULL, "apply to all queues", JOBQ__ON_QUEUES, AT(all), set_flag},
-    {"ttl", "SECONDS", "resume automatically after this time (default 0: never)", JOBQ__ON_TTL,
+    {"all", NULL, "apply to all queues", JOBQ__OPTS_ALL_QUEUES, AT(all), set_flag},
+    {"ttl", "SECONDS", "resume automatically after this time (default 0: never)", JOBQ__OPTS_TTL,
      AT(ttl_ms), set_seconds},
     {"hard", NULL,
      "interrupt running jobs as on a timeout: raise an exception, then kill the process",
-     JOBQ__ON_HARD, AT(hard), set_flag},
-    {"force", NULL, "skip the confirmation prompt", JOBQ__ON_FORCE, AT(force), set_flag},
-    {"context", "KEY=VALUE", "attach a context value to the job; may be repeated", JOBQ__ON_CONTEXT,
-     AT(contexts), add_pair},
+     JOBQ__OPTS_HARD, AT(hard), set_flag},
+    {"force", NULL, "skip the confirmation prompt", JOBQ__OPTS_FORCE, AT(force), set_flag},
+    {"context", "KEY=VALUE", "attach a context value to the job; may be repeated",
+     JOBQ__OPTS_CONTEXT, AT(contexts), add_pair},
     {"raw", NULL,
      "write (show) or read (push NAME) the encoded payload; \"show --raw --json\" exports "
      "a whole job for \"push --raw\"",
-     JOBQ__ON_RAW, AT(raw), set_flag},
+     JOBQ__OPTS_RAW, AT(raw), set_flag},
     {"guard", "SQL",
      "push only if this SQL query (on Redis, a Lua script) returns true; evaluated "
      "atomically with the push",
-     JOBQ__ON_GUARD, AT(guard), set_text},
+     JOBQ__OPTS_GUARD, AT(guard), set_text},
     {"guard-param", "VALUE",
      "parameter for --guard: a number, true, false, null or a string (use double quotes to "
      "force a string); may be repeated",
-     JOBQ__ON_GUARD, AT(guard_params), add_string},
-    {"minutes", "N", "also show metrics for the last N minutes, 1 to 1440", JOBQ__ON_MINUTES,
+     JOBQ__OPTS_GUARD, AT(guard_params), add_string},
+    {"minutes", "N", "also show metrics for the last N minutes, 1 to 1440", JOBQ__OPTS_MINUTES,
      AT(minutes), set_minutes},
-    {"timeout", "SECONDS", "maximum time to wait; 0 checks once (default: no limit)", JOBQ__ON_WAIT,
-     AT(wait_ms), set_seconds},
+    {"timeout", "SECONDS", "maximum time to wait; 0 checks once (default: no limit)",
+     JOBQ__OPTS_WAIT, AT(wait_ms), set_seconds},
     {"audit", NULL,
      "also verify that every job is in exactly one state; safe while workers are running",
-     JOBQ__ON_AUDIT, AT(audit), set_flag},
+     JOBQ__OPTS_AUDIT, AT(audit), set_flag},
     {"watch", "[=SECONDS]",
      "refresh at this interval until interrupted (default 2 seconds; top: 1 second)",
-     JOBQ__ON_WATCH, AT(watch_ms), set_watch},
-    {"max-age", "SECONDS", "maximum waiting time of the oldest ready job", JOBQ__ON_AGE,
+     JOBQ__OPTS_WATCH, AT(watch_ms), set_watch},
+    {"max-age", "SECONDS", "maximum waiting time of the oldest ready job", JOBQ__OPTS_AGE,
      AT(max_age_ms), set_seconds},
     {"queue", "QUEUE,...", "queues to process, in priority order (default: the connection's queue)",
-     JOBQ__ON_WORK, AT(queues), add_list},
+     JOBQ__OPTS_WORK, AT(queues), add_list},
     {"reload", NULL, "restart gracefully when a loaded source file changes (for development)",
-     JOBQ__ON_WORK, AT(reload), set_flag},
-    {"daemon", NULL, "ignored; accepted for compatibility with Laravel", JOBQ__ON_WORK, AT(daemon),
-     set_flag},
+     JOBQ__OPTS_WORK, AT(reload), set_flag},
+    {"daemon", NULL, "ignored; accepted for compatibility with Laravel", JOBQ__OPTS_WORK,
+     AT(daemon), set_flag},
     {"dsn", "DSN",
      "store DSN, or a connection NAME defined by $JOBQUEUE_DSN_NAME (default: "
      "$JOBQUEUE_DSN, then sqlite:jobqueue.db)",
-     JOBQ__ON_ALL, AT(dsn), set_text},
-    {"json", NULL, "print the output as JSON", JOBQ__ON_ALL, AT(json), set_flag},
-    {"quiet", NULL, "print errors only", JOBQ__ON_ALL, AT(quiet), set_flag},
-    {"no-color", NULL, "disable colours (or set NO_COLOR)", JOBQ__ON_ALL, AT(no_color), set_flag},
-    {"help", NULL, "show help for the command", JOBQ__ON_ALL, AT(help), set_flag},
+     JOBQ__OPTS_GLOBAL, AT(dsn), set_text},
+    {"json", NULL, "print the output as JSON", JOBQ__OPTS_GLOBAL, AT(json), set_flag},
+    {"quiet", NULL, "print errors only", JOBQ__OPTS_GLOBAL, AT(quiet), set_flag},
+    {"no-color", NULL, "disable colours (or set NO_COLOR)", JOBQ__OPTS_GLOBAL, AT(no_color),
+     set_flag},
+    {"help", NULL, "show help for the command", JOBQ__OPTS_GLOBAL, AT(help), set_flag},
 };
-static const struct jobq__cli_option source_row = {"", "", "", JOBQ__ON_WORK, AT(source), set_text};
+static const struct jobq__cli_option source_row = {"",         "",      "", JOBQ__OPTS_WORK,
+                                                   AT(source), set_text};
 static const struct jobq__cli_option hidden_rows[] = {
-    {"man", NULL, "", JOBQ__ON_TEXTS, AT(man), set_flag},
-    {"completion", "SHELL", "", JOBQ__ON_TEXTS, AT(completion), set_text}};
+    {"man", NULL, "", JOBQ__OPTS_GENERATE, AT(man), set_flag},
+    {"completion", "SHELL", "", JOBQ__OPTS_GENERATE, AT(completion), set_text}};
 #undef AT
 
 /* ---- the view -------------------------------------------------------------------------------- */
@@ -259,7 +262,7 @@ static void view_row(const struct jobq__cli_option *row, jobq__option_view *out)
               0, 0);
     out->description = row->description;
     out->row = row;
-    out->global = row->group == JOBQ__ON_ALL;
+    out->global = row->group == JOBQ__OPTS_GLOBAL;
 }
 
 /* Describes the binding's source option (--exec, --bootstrap or --app). Its description may start
@@ -326,7 +329,7 @@ static bool accepts_option(const jobq_console *binding, const jobq__command *com
 
     if (row == &source_row && !binding->source_option)
         return false;
-    return row->group == JOBQ__ON_ALL || (row->group & groups);
+    return row->group == JOBQ__OPTS_GLOBAL || (row->group & groups);
 }
 
 bool jobq__option_at(const jobq_console *binding, const jobq__command *command, size_t i,
@@ -352,7 +355,7 @@ bool jobq__option_find(const jobq__cli *cli, const jobq__command *command, const
     for (size_t i = 0; jobq__option_at(&cli->binding, command, i, out); i++)
         if (strcmp(out->name, name) == 0)
             return true;
-    for (size_t i = 0; i < 2 && command && (command->options & JOBQ__ON_TEXTS); i++)
+    for (size_t i = 0; i < 2 && command && (command->options & JOBQ__OPTS_GENERATE); i++)
         if (strcmp(name, hidden_rows[i].name) == 0) {
             view_row(&hidden_rows[i], out);
             out->hidden = true;
@@ -366,7 +369,7 @@ bool jobq__option_needs_value(const jobq__option_view *view)
     return *view->placeholder && *view->placeholder != '[';
 }
 
-void jobq__option_spell(const jobq__option_view *view, char *out, size_t size)
+void jobq__option_syntax(const jobq__option_view *view, char *out, size_t size)
 {
     snprintf(out, size, "--%s%s%s", view->name, jobq__option_needs_value(view) ? "=" : "",
              view->placeholder);

@@ -17,18 +17,18 @@ static const struct {
 
 static const char *next_candidate(void *payload, size_t i)
 {
-    const jobq__words_given *list = payload;
+    const jobq__arg_list *list = payload;
 
     return i < list->count ? list->items[i] : NULL;
 }
 
 static const char *nearest_option(jobq__cli *cli, const char *name)
 {
-    jobq__words_given known = {0};
+    jobq__arg_list known = {0};
     jobq__option_view view;
 
     for (size_t i = 0; jobq__option_at(&cli->binding, cli->command, i, &view); i++)
-        if (!jobq__words_add(cli, &known, jobq__cli_format(cli, "%s", view.name)))
+        if (!jobq__arg_list_add(cli, &known, jobq__cli_format(cli, "%s", view.name)))
             return NULL;
     return jobq__str_nearest(name, next_candidate, &known);
 }
@@ -174,7 +174,8 @@ static int parse_positional(jobq__cli *cli, const char *arg)
 {
     if (!cli->command)
         return parse_command(cli, arg);
-    return jobq__words_add(cli, &cli->parsed.args, arg) ? 0 : jobq__cli_usage(cli, "out of memory");
+    return jobq__arg_list_add(cli, &cli->parsed.args, arg) ? 0
+                                                           : jobq__cli_usage(cli, "out of memory");
 }
 
 /* "-" and negative numbers are positional arguments. */

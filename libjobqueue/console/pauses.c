@@ -6,7 +6,7 @@
 #include "console/console.h"
 #include "util/error.h"
 
-int jobq__pauses_ask(jobq__cli *cli, jobq__pauses *out)
+int jobq__pauses_fetch(jobq__cli *cli, jobq__pauses *out)
 {
     jobq_batch *batch = jobq__arena_alloc(&cli->arena, sizeof(*batch));
     jobq_control c = {.what = JOBQ_CONTROL_READ, .out = batch};
@@ -16,14 +16,14 @@ int jobq__pauses_ask(jobq__cli *cli, jobq__pauses *out)
     if (!batch)
         return jobq__error_nomem();
     *batch = (jobq_batch){.count = 0};
-    rc = jobq__queue_note(cli->queue, jobq__store_control(cli->queue->store, &c));
+    rc = jobq__queue_count_error(cli->queue, jobq__store_control(cli->queue->store, &c));
     out->first = c.pauses;
     return rc;
 }
 
 int jobq__pauses_read(jobq__cli *cli, jobq__pauses *out)
 {
-    return jobq__pauses_ask(cli, out) < 0 ? jobq__cli_fail(cli) : 0;
+    return jobq__pauses_fetch(cli, out) < 0 ? jobq__cli_fail(cli) : 0;
 }
 
 bool jobq__pauses_have(const jobq__pauses *pauses, const char *queue)

@@ -214,8 +214,9 @@ static int read_guard(line_parser *l, const jobq_token *text)
     if (l->has_guard)
         return malformed("\"guard\" twice");
     l->has_guard = true;
-    return text_equals(text, "null") ? 0
-                                     : jobq__guard_of_json(text->as.text.p, text->as.text.n, l->m);
+    return text_equals(text, "null")
+               ? 0
+               : jobq__guard_from_json(text->as.text.p, text->as.text.n, l->m);
 }
 
 /* Reads a list option such as [10, 60]. */
@@ -338,7 +339,7 @@ static int read_object(line_parser *l, cursor *c)
     return l->raw ? jobq_message_set_body(l->m, l->format, l->raw, l->raw_n) : 0;
 }
 
-int jobq__push_line_read(const char *p, size_t n, const jobq_conf *base, jobq_message *m)
+int jobq__ndjson_parse(const char *p, size_t n, const jobq_conf *base, jobq_message *m)
 {
     line_parser l = {.m = m};
     cursor c = {p, p + n};

@@ -16,6 +16,6 @@
  *
  * `base` provides default options and may be NULL. Returns 0, or sets the thread's error and
  * returns its code. */
-int jobq__push_line_read(const char *p, size_t n, const jobq_conf *base, jobq_message *m);
+int jobq__ndjson_parse(const char *p, size_t n, const jobq_conf *base, jobq_message *m);
 
 #endif

@@ -68,7 +68,7 @@ static void report_rejected(push_run *run, int64_t line, const jobq_error *err)
     if (prints_json(run)) {
         jobq__json_open(&run->json, NULL, '{');
         jobq__json_int(&run->json, "line", line);
-        jobq__json_string(&run->json, "code", jobq_error_word(jobq_error_code(err)));
+        jobq__json_string(&run->json, "code", jobq_error_name(jobq_error_code(err)));
         jobq__json_string(&run->json, "error", message);
         jobq__json_close(&run->json, '}');
     }
@@ -97,7 +97,7 @@ static void fail_chunk(push_run *run)
     const push_slot *first = &run->slots[0], *last = &run->slots[run->count - 1];
 
     jobq__progress_end(&run->progress);
-    run->code = jobq__exit_of(jobq_error_last());
+    run->code = jobq__cli_exit_code(jobq_error_last());
     jobq__cli_error(run->cli, "lines %lld to %lld: %s", (long long)first->line,
                     (long long)last->line, jobq_error_message(jobq_error_last()));
 }
@@ -149,7 +149,7 @@ static void add_message(push_run *run, const char *p, size_t n)
     }
     slot->line = run->line;
     slot->bytes = n;
-    if (jobq__push_line_read(p, n, run->cli->conf, slot->message) < 0) {
+    if (jobq__ndjson_parse(p, n, run->cli->conf, slot->message) < 0) {
         report_rejected(run, run->line, jobq_error_last());
         jobq_message_reset(slot->message);
         return;
@@ -237,14 +237,15 @@ static int print_summary(push_run *run)
         jobq__json_int(&run->json, "refused", run->rejected);
         jobq__json_close(&run->json, '}');
     }
-    if (run->duplicates && jobq__cli_speaks(cli))
-        jobq__cli_note(cli,
-                       "%lld not stored: a job with the same unique key is waiting or running, or "
-                       "an idempotent one with its id is there",
-                       (long long)run->duplicates);
-    if (run->replaced && jobq__cli_speaks(cli))
-        jobq__cli_note(cli, "%lld took the place of what waits under the same unique key",
-                       (long long)run->replaced);
+    if (run->duplicates && jobq__cli_prints_text(cli))
+        jobq__cli_notice(
+            cli,
+            "%lld not stored: a job with the same unique key is waiting or running, or "
+            "an idempotent one with its id is there",
+            (long long)run->duplicates);
+    if (run->replaced && jobq__cli_prints_text(cli))
+        jobq__cli_notice(cli, "%lld took the place of what waits under the same unique key",
+                         (long long)run->replaced);
     if (run->rejected || run->code)
         jobq__cli_error(cli, "%lld pushed, %lld refused", (long long)run->pushed,
                         (long long)run->rejected);
@@ -269,7 +270,7 @@ static int validate_and_open(jobq__cli *cli)
     return jobq__cli_open(cli);
 }
 
-int jobq__cmd_push_lines(jobq__cli *cli)
+int jobq__cmd_push_stdin(jobq__cli *cli)
 {
     push_run *run;
     int code = validate_and_open(cli);

@@ -28,7 +28,7 @@ enum {
 
 typedef struct {
     jobq__cli *cli;
-    jobq__files files;
+    jobq__watch_list files;
     int signals, channel; /* signalfd, and the pipe from the child (or -1) */
     char line[PATH_SIZE]; /* partially received path */
     size_t line_n;
@@ -71,7 +71,7 @@ static int start_child(reloader *r)
 
     if (open_channel(fds) != 0)
         return report_spawn_error(r);
-    jobq__files_look(&r->files, &path); /* earlier changes need no further restart */
+    jobq__watch_list_poll(&r->files, &path); /* earlier changes need no further restart */
     r->changed = r->loaded = r->restarting = false;
     r->line_n = 0;
     fflush(NULL);
@@ -91,7 +91,7 @@ static void watch_received_paths(reloader *r)
     char *begin = r->line, *end;
 
     while ((end = memchr(begin, '\n', r->line_n)) != NULL) {
-        jobq__files_add(&r->files, begin, (size_t)(end - begin));
+        jobq__watch_list_add(&r->files, begin, (size_t)(end - begin));
         r->loaded = true;
         r->line_n -= (size_t)(end + 1 - begin);
         begin = end + 1;
@@ -149,10 +149,10 @@ static int handle_child_exit(reloader *r, int status)
     r->first = false;
     if (r->restarting)
         return start_child(r) ? JOBQ__EXIT_FAILED : -1;
-    jobq__cli_note(r->cli,
-                   "the worker could not go on (exit %d): it is started again when a file "
-                   "changes",
-                   code);
+    jobq__cli_notice(r->cli,
+                     "the worker could not go on (exit %d): it is started again when a file "
+                     "changes",
+                     code);
     return -1;
 }
 
@@ -219,11 +219,11 @@ static int poll_changes(reloader *r)
 {
     const char *path = NULL;
 
-    if (jobq__files_look(&r->files, &path)) {
+    if (jobq__watch_list_poll(&r->files, &path)) {
         if (!r->changed && !r->restarting && !r->exiting)
-            jobq__cli_note(r->cli, "%s has changed: %s", path,
-                           r->child ? "the worker finishes its jobs and starts anew"
-                                    : "the worker starts anew");
+            jobq__cli_notice(r->cli, "%s has changed: %s", path,
+                             r->child ? "the worker finishes its jobs and starts anew"
+                                      : "the worker starts anew");
         r->changed = true;
         return -1;
     }
@@ -266,13 +266,13 @@ int jobq__reload_run(jobq__cli *cli)
 
     for (size_t i = 0; i < 2; i++)
         if (entry_files[i])
-            jobq__files_add(&r.files, entry_files[i], strlen(entry_files[i]));
+            jobq__watch_list_add(&r.files, entry_files[i], strlen(entry_files[i]));
     r.signals = open_signals(&before);
     if (r.signals >= 0) {
         code = run_loop(&r);
         close(r.signals);
     }
     pthread_sigmask(SIG_SETMASK, &before, NULL);
-    jobq__files_free(&r.files);
+    jobq__watch_list_free(&r.files);
     return code;
 }

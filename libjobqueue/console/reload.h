@@ -16,13 +16,13 @@ typedef struct jobq__watched_file jobq__watched_file;
 typedef struct {
     jobq__watched_file *list;
     size_t count, capacity;
-} jobq__files;
+} jobq__watch_list;
 
 /* Starts watching a path. Ignores duplicates and anything other than a regular file. */
-void jobq__files_add(jobq__files *files, const char *path, size_t n);
+void jobq__watch_list_add(jobq__watch_list *files, const char *path, size_t n);
 /* Returns the number of files changed since the last call. *path_out is set to the first. */
-size_t jobq__files_look(jobq__files *files, const char **path_out);
-void jobq__files_free(jobq__files *files);
+size_t jobq__watch_list_poll(jobq__watch_list *files, const char **path_out);
+void jobq__watch_list_free(jobq__watch_list *files);
 
 /* ---- child.c --------------------------------------------------------------------------------- */
 

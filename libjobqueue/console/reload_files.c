@@ -32,7 +32,7 @@ static bool stat_file(const char *path, file_state *out)
     return true;
 }
 
-static bool is_known(const jobq__files *files, const char *path, size_t n)
+static bool is_known(const jobq__watch_list *files, const char *path, size_t n)
 {
     for (size_t i = 0; i < files->count; i++)
         if (strncmp(files->list[i].path, path, n) == 0 && files->list[i].path[n] == '\0')
@@ -40,7 +40,7 @@ static bool is_known(const jobq__files *files, const char *path, size_t n)
     return false;
 }
 
-static bool grow_list(jobq__files *files)
+static bool grow_list(jobq__watch_list *files)
 {
     const size_t capacity = files->capacity ? files->capacity * 2 : 64;
     jobq__watched_file *grown;
@@ -55,7 +55,7 @@ static bool grow_list(jobq__files *files)
     return true;
 }
 
-void jobq__files_add(jobq__files *files, const char *path, size_t n)
+void jobq__watch_list_add(jobq__watch_list *files, const char *path, size_t n)
 {
     jobq__watched_file file = {.path = NULL};
 
@@ -68,7 +68,7 @@ void jobq__files_add(jobq__files *files, const char *path, size_t n)
         jobq__free(file.path);
 }
 
-size_t jobq__files_look(jobq__files *files, const char **path_out)
+size_t jobq__watch_list_poll(jobq__watch_list *files, const char **path_out)
 {
     size_t changed = 0;
     file_state now;
@@ -84,10 +84,10 @@ size_t jobq__files_look(jobq__files *files, const char **path_out)
     return changed;
 }
 
-void jobq__files_free(jobq__files *files)
+void jobq__watch_list_free(jobq__watch_list *files)
 {
     for (size_t i = 0; i < files->count; i++)
         jobq__free(files->list[i].path);
     jobq__free(files->list);
-    *files = (jobq__files){.list = NULL};
+    *files = (jobq__watch_list){.list = NULL};
 }

@@ -56,7 +56,7 @@ int jobq__cli_usage(const jobq__cli *cli, const char *fmt, ...)
     return JOBQ__EXIT_USAGE;
 }
 
-void jobq__cli_note(const jobq__cli *cli, const char *fmt, ...)
+void jobq__cli_notice(const jobq__cli *cli, const char *fmt, ...)
 {
     va_list args;
 
@@ -68,7 +68,7 @@ void jobq__cli_note(const jobq__cli *cli, const char *fmt, ...)
 }
 
 /* Invalid input or configuration gives exit code 2. Other failures give 1. */
-int jobq__exit_of(const jobq_error *err)
+int jobq__cli_exit_code(const jobq_error *err)
 {
     static const int usage[] = {JOBQ_EINVAL, JOBQ_ECONF, JOBQ_EUNSUPPORTED, JOBQ_ELIMIT,
                                 JOBQ_EPAYLOAD};
@@ -85,15 +85,15 @@ int jobq__cli_fail(const jobq__cli *cli)
     const char *message = jobq_error_message(err);
 
     jobq__cli_error(cli, "%s", *message ? message : "out of memory");
-    return jobq__exit_of(err);
+    return jobq__cli_exit_code(err);
 }
 
-bool jobq__cli_speaks(const jobq__cli *cli)
+bool jobq__cli_prints_text(const jobq__cli *cli)
 {
     return !cli->parsed.quiet && !cli->parsed.json;
 }
 
-const char *jobq__cli_clean(jobq__cli *cli, const char *p, size_t n)
+const char *jobq__cli_sanitize(jobq__cli *cli, const char *p, size_t n)
 {
     char *text = p ? jobq__arena_alloc(&cli->arena, n + 1) : NULL;
 
@@ -139,7 +139,7 @@ const char *jobq__cli_time(jobq__cli *cli, int64_t at_ms)
     return jobq__cli_format(cli, "%s", text);
 }
 
-const char *jobq__cli_span(jobq__cli *cli, int64_t ms)
+const char *jobq__cli_duration(jobq__cli *cli, int64_t ms)
 {
     static const struct {
         int64_t below, unit;

@@ -25,7 +25,7 @@ static int measure_width(int fd)
     return ioctl(fd, TIOCGWINSZ, &size) == 0 ? size.ws_col : 0;
 }
 
-void jobq__terminal_look(jobq__terminal *t, bool no_color)
+void jobq__terminal_detect(jobq__terminal *t, bool no_color)
 {
     bool color = !no_color && color_is_wanted();
 

@@ -23,7 +23,7 @@ typedef struct {
     int64_t seen[JOBQ_STATES]; /* counts for the current queue */
 } audit;
 
-static void report_finding(audit *a, jobq_finding_grade severity, const char *text,
+static void report_finding(audit *a, jobq_finding_severity severity, const char *text,
                            const char *advice)
 {
     const jobq_finding finding = {severity, "audit", text, advice};
@@ -43,7 +43,7 @@ static const char *format_states(unsigned states, char out[STATES_TEXT])
     for (int i = 0; i < JOBQ_STATES; i++)
         if (states & 1U << i)
             n += (size_t)snprintf(out + n, STATES_TEXT - n, "%s%s", n ? " and " : "",
-                                  jobq_state_word((jobq_state)i));
+                                  jobq_state_name((jobq_state)i));
     return out;
 }
 
@@ -52,10 +52,10 @@ static bool is_single_state(unsigned states)
     return states && !(states & (states - 1));
 }
 
-static void report_inconsistency(audit *a, const jobq_stray *entry)
+static void report_inconsistency(audit *a, const jobq_orphan_record *entry)
 {
-    const jobq_slice queue = jobq__follow_queue(entry->queue);
-    const char *kind = jobq__queue_is_hidden(entry->queue) ? "the failed hook" : "job";
+    const jobq_slice queue = jobq__failure_hook_source_queue(entry->queue);
+    const char *kind = jobq__queue_is_internal(entry->queue) ? "the failed hook" : "job";
     char states[STATES_TEXT], what[STATES_TEXT + 64], text[600];
     const char *advice = "keep the store as it is and report it with its version and what was done";
 
@@ -86,7 +86,7 @@ static void process_page(audit *a, const jobq_audit *page)
         a->seen[i] += page->seen[i];
         a->scanned += page->seen[i];
     }
-    for (const jobq_stray *entry = page->strays; entry; entry = entry->next) {
+    for (const jobq_orphan_record *entry = page->orphans; entry; entry = entry->next) {
         a->scanned++;
         report_inconsistency(a, entry);
     }
@@ -103,10 +103,10 @@ static int audit_queue(audit *a, jobq_slice queue)
         jobq__batch_reset(&pages[i]);
         /* cppcheck-suppress autoVariables ; read inside of this function only */
         page.out = &pages[i];
-        page.strays = NULL;
+        page.orphans = NULL;
         page.next = (jobq_slice){0};
         memset(page.seen, 0, sizeof(page.seen));
-        rc = jobq__queue_note(a->queue, jobq__store_audit(a->queue->store, &page));
+        rc = jobq__queue_count_error(a->queue, jobq__store_audit(a->queue->store, &page));
         if (rc == 0)
             process_page(a, &page);
         if (rc == 0 && a->progress && a->progress(a->payload, a->scanned) != 0)
@@ -127,7 +127,7 @@ static int audit_queue_and_hooks(audit *a, const char *name)
     const int64_t before = a->problems;
     char hook_queue[JOBQ__QUEUE_SIZE + 1], text[400];
     int rc = strlen(name) < JOBQ__QUEUE_SIZE
-                 ? audit_queue(a, jobq__follow_hide(hook_queue, jobq__slice_text(name)))
+                 ? audit_queue(a, jobq__failure_hook_queue(hook_queue, jobq__slice_text(name)))
                  : 0;
 
     memset(a->seen, 0, sizeof(a->seen));

@@ -13,7 +13,7 @@
 #include "util/error.h"
 #include "util/str.h"
 
-enum { NAME_SIZE = JOBQ__SPELLED_SIZE };
+enum { NAME_SIZE = JOBQ__OPTION_NAME_SIZE };
 
 /* ---- names ----------------------------------------------------------------------------------- */
 
@@ -40,12 +40,13 @@ static const char *format_name(int style, const char *snake, char *out, size_t s
     return out;
 }
 
-const char *jobq__conf_spell(const jobq_conf *conf, const char *snake, char *out, size_t size)
+const char *jobq__conf_format_name(const jobq_conf *conf, const char *snake, char *out, size_t size)
 {
     return format_name(conf->style, snake, out, size);
 }
 
-const char *jobq__conf_word(const jobq_conf *conf, const char *snake, char *out, size_t size)
+const char *jobq__conf_format_merged_name(const jobq_conf *conf, const char *snake, char *out,
+                                          size_t size)
 {
     return format_name(conf->words, snake, out, size);
 }
@@ -115,7 +116,7 @@ static int fail_wrong_scope(const jobq_conf *conf, const jobq__option *o)
 {
     char styled_name[NAME_SIZE];
 
-    jobq__conf_spell(conf, o->name, styled_name, sizeof(styled_name));
+    jobq__conf_format_name(conf, o->name, styled_name, sizeof(styled_name));
     return jobq__error_set_subject(JOBQ_ECONF, styled_name, strlen(styled_name),
                                    "option \"%s\" belongs to %s, not to %s", styled_name,
                                    scope_name(o->scopes), scope_name(conf->scope));
@@ -132,7 +133,7 @@ static const char *next_styled_name(void *payload, size_t i)
     struct name_iterator *s = payload;
     const char *name = jobq__conf_next_name(s->conf, i);
 
-    return name ? jobq__conf_spell(s->conf, name, s->last, sizeof(s->last)) : NULL;
+    return name ? jobq__conf_format_name(s->conf, name, s->last, sizeof(s->last)) : NULL;
 }
 
 /* Reports an unknown option that resembles no known one. Valid names are listed only for the
@@ -184,7 +185,7 @@ static int fail_unknown_option(jobq_conf *conf, const char *name, const char *sn
         return fail_without_suggestion(conf, name);
     return jobq__error_set_subject(
         JOBQ_ECONF, name, strlen(name), "unknown option \"%.64s\", did you mean \"%s\"?", name,
-        jobq__conf_spell(conf, suggestion, styled_name, sizeof(styled_name)));
+        jobq__conf_format_name(conf, suggestion, styled_name, sizeof(styled_name)));
 }
 
 /* A bulk push looks up the same name twice per job: to check the type and to set the value. */
@@ -212,7 +213,8 @@ static const jobq__option *find_option(jobq_conf *conf, const char *name)
     to_snake(name, snake);
     o = find_row(snake);
     if (o) {
-        const char *expected = jobq__conf_spell(conf, o->name, styled_name, sizeof(styled_name));
+        const char *expected =
+            jobq__conf_format_name(conf, o->name, styled_name, sizeof(styled_name));
 
         if (strcmp(given, expected + (conf->style == JOBQ_STYLE_KEBAB ? 2 : 0)) != 0)
             o = NULL;
@@ -239,11 +241,11 @@ static const char *const range_prefix[JOBQ__TYPES] = {
     [JOBQ__TYPE_SECONDS] = "seconds from ",
     [JOBQ__TYPE_NUMBER] = "a number from ",
     [JOBQ__TYPE_TEXT] = "",
-    [JOBQ__TYPE_WORD] = "",
+    [JOBQ__TYPE_KEYWORD] = "",
     [JOBQ__TYPE_ENUM] = "",
     [JOBQ__TYPE_BACKOFF] = "",
     [JOBQ__TYPE_NAMES] = "",
-    [JOBQ__TYPE_MOMENT] = "",
+    [JOBQ__TYPE_DEADLINE] = "",
     [JOBQ__TYPE_TIME] = "",
 };
 
@@ -252,7 +254,7 @@ static int fail_invalid_value(const jobq_conf *conf, const jobq__option *o, cons
     char styled_name[NAME_SIZE], printable[80];
     bool truncated = n >= sizeof(printable);
 
-    jobq__conf_spell(conf, o->name, styled_name, sizeof(styled_name));
+    jobq__conf_format_name(conf, o->name, styled_name, sizeof(styled_name));
     jobq__str_one_line(printable, sizeof(printable), p, n);
     return jobq__error_set_subject(
         JOBQ_EINVAL, styled_name, strlen(styled_name), "option \"%s\" must be %s%s, got \"%s%s\"",
@@ -389,7 +391,8 @@ int jobq_conf_add(jobq_conf *conf, const char *name, const char *value, size_t n
 
 static bool owns_strings(const jobq__option *o)
 {
-    return o->type == JOBQ__TYPE_TEXT || o->type == JOBQ__TYPE_WORD || o->type == JOBQ__TYPE_NAMES;
+    return o->type == JOBQ__TYPE_TEXT || o->type == JOBQ__TYPE_KEYWORD ||
+           o->type == JOBQ__TYPE_NAMES;
 }
 
 /* Parsed from the option table on first use. */

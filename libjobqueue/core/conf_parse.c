@@ -77,7 +77,7 @@ static int put_relative(const target *t, double value)
 {
     if (!(value > 0 && value <= JOBQ__TEN_YEARS_S))
         return JOBQ_EINVAL;
-    *(jobq__moment *)t->field = (jobq__moment){true, true, to_ms(value)};
+    *(jobq__deadline_option *)t->field = (jobq__deadline_option){true, true, to_ms(value)};
     return 0;
 }
 
@@ -321,7 +321,7 @@ static int read_deadline(const target *t, const char *p, size_t n)
         return put_relative(t, seconds);
     if (!parse_time(p, n, &ms))
         return JOBQ_EINVAL;
-    *(jobq__moment *)t->field = (jobq__moment){true, false, ms <= 0 ? 1 : ms};
+    *(jobq__deadline_option *)t->field = (jobq__deadline_option){true, false, ms <= 0 ? 1 : ms};
     return 0;
 }
 
@@ -339,11 +339,11 @@ static const struct {
     [JOBQ__TYPE_SECONDS] = {read_seconds, put_seconds, sizeof(int64_t)},
     [JOBQ__TYPE_NUMBER] = {read_double, put_double, sizeof(double)},
     [JOBQ__TYPE_TEXT] = {read_string, NULL, sizeof(char *)},
-    [JOBQ__TYPE_WORD] = {read_keyword, NULL, sizeof(char *)},
+    [JOBQ__TYPE_KEYWORD] = {read_keyword, NULL, sizeof(char *)},
     [JOBQ__TYPE_ENUM] = {read_enum, NULL, sizeof(int)},
     [JOBQ__TYPE_BACKOFF] = {read_backoff, put_single_backoff, sizeof(jobq__backoff)},
     [JOBQ__TYPE_NAMES] = {read_names, NULL, sizeof(jobq__names)},
-    [JOBQ__TYPE_MOMENT] = {read_deadline, put_relative, sizeof(jobq__moment)},
+    [JOBQ__TYPE_DEADLINE] = {read_deadline, put_relative, sizeof(jobq__deadline_option)},
     [JOBQ__TYPE_TIME] = {read_time, put_epoch, sizeof(int64_t)},
 };
 
@@ -399,7 +399,7 @@ int jobq__option_copy(const jobq__option *o, jobq__settings *to, jobq__arena *te
 
     if (o->type == JOBQ__TYPE_NAMES)
         return copy_names(field, texts, source);
-    if (o->type == JOBQ__TYPE_TEXT || o->type == JOBQ__TYPE_WORD) {
+    if (o->type == JOBQ__TYPE_TEXT || o->type == JOBQ__TYPE_KEYWORD) {
         const char *text = *(char *const *)source;
         char *copy = store_string(texts, *(char **)field, text, strlen(text));
 

@@ -51,7 +51,7 @@ const jobq__option jobq__options[] = {
      NULL, NULL, "Redis, PostgreSQL, MariaDB: timeout for establishing a connection"},
     {"read_timeout", JOBQ__TYPE_SECONDS, C, AT(read_timeout_ms), RANGE(0.001, 3600), "5", NULL,
      NULL, "timeout for a reply from the store, or for acquiring a lock on SQLite"},
-    {"synchronous", JOBQ__TYPE_WORD, C, AT(synchronous), FORM("full or normal"), "full",
+    {"synchronous", JOBQ__TYPE_KEYWORD, C, AT(synchronous), FORM("full or normal"), "full",
      synchronous_keywords, NULL,
      "SQLite: full survives a power failure, normal only a process crash"},
     {"prefix", JOBQ__TYPE_TEXT, C, AT(prefix),
@@ -201,9 +201,9 @@ const jobq__option jobq__options[] = {
      "how long an idempotent id is remembered after the job has finished"},
     {"track", JOBQ__TYPE_BOOL, P, AT(track), FORM("true or false"), "false", NULL, NULL,
      "retain the result for keep_done seconds, and for at least one hour"},
-    {"retry_until", JOBQ__TYPE_MOMENT, P, AT(retry_until), FORM(DEADLINE_FORM), NULL, NULL, NULL,
+    {"retry_until", JOBQ__TYPE_DEADLINE, P, AT(retry_until), FORM(DEADLINE_FORM), NULL, NULL, NULL,
      "deadline for retries; attempts are unlimited until then unless tries is set"},
-    {"expires", JOBQ__TYPE_MOMENT, P, AT(expires), FORM(DEADLINE_FORM), NULL, NULL, NULL,
+    {"expires", JOBQ__TYPE_DEADLINE, P, AT(expires), FORM(DEADLINE_FORM), NULL, NULL, NULL,
      "deadline for starting the job; an expired job is not run"},
     {"on_expire", JOBQ__TYPE_ENUM, P, AT(on_expire), FORM("dead or drop"), "dead", expire_keywords,
      NULL, "whether an expired job is marked dead or dropped"},
@@ -212,7 +212,7 @@ const size_t jobq__option_count = sizeof(jobq__options) / sizeof(jobq__options[0
 _Static_assert(sizeof(jobq__options) / sizeof(jobq__options[0]) <= JOBQ__OPTIONS_MAX,
                "a set of options notes which of them were given");
 
-const char *jobq__type_word(jobq__type type)
+const char *jobq__type_name(jobq__type type)
 {
     static const char *const words[JOBQ__TYPES] = {
         "true or false", "whole number", "bytes",   "megabytes", "seconds", "number", "text",
@@ -247,11 +247,11 @@ const char *jobq__option_expects(const jobq__option *o, int kind, const char *te
         [JOBQ__TYPE_SECONDS] = {N, "a number"},
         [JOBQ__TYPE_NUMBER] = {N, "a number"},
         [JOBQ__TYPE_TEXT] = {X, "a string"},
-        [JOBQ__TYPE_WORD] = {X, "a string"},
+        [JOBQ__TYPE_KEYWORD] = {X, "a string"},
         [JOBQ__TYPE_ENUM] = {X, "a string"},
         [JOBQ__TYPE_BACKOFF] = {N | X | L, "a number, a string or a list of numbers"},
         [JOBQ__TYPE_NAMES] = {X | L, "a string or a list of strings"},
-        [JOBQ__TYPE_MOMENT] = {N | X | T, "a number, a string or a time"},
+        [JOBQ__TYPE_DEADLINE] = {N | X | T, "a number, a string or a time"},
         [JOBQ__TYPE_TIME] = {N | X | T, "a number, a string or a time"},
     };
     const bool accepted = accepts[o->type].kinds & 1 << kind;
@@ -271,7 +271,7 @@ bool jobq_conf_describe(size_t i, const char **name_out, const char **type_out,
     if (name_out)
         *name_out = o->name;
     if (type_out)
-        *type_out = jobq__type_word(o->type);
+        *type_out = jobq__type_name(o->type);
     if (range_out)
         *range_out = o->range;
     if (default_out)

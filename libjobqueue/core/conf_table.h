@@ -16,11 +16,11 @@ typedef enum {
     JOBQ__TYPE_SECONDS,   /* int64_t, milliseconds */
     JOBQ__TYPE_NUMBER,    /* double */
     JOBQ__TYPE_TEXT,      /* char * */
-    JOBQ__TYPE_WORD,      /* char *, one of `words` */
+    JOBQ__TYPE_KEYWORD,   /* char *, one of `words` */
     JOBQ__TYPE_ENUM,      /* int, index into `words` */
     JOBQ__TYPE_BACKOFF,   /* jobq__backoff */
     JOBQ__TYPE_NAMES,     /* jobq__names */
-    JOBQ__TYPE_MOMENT,    /* jobq__moment */
+    JOBQ__TYPE_DEADLINE,  /* jobq__deadline_option */
     JOBQ__TYPE_TIME,      /* int64_t, milliseconds since 1970 */
     JOBQ__TYPES
 } jobq__type;
@@ -41,7 +41,7 @@ typedef struct jobq__option {
 extern const jobq__option jobq__options[];
 extern const size_t jobq__option_count;
 /* Returns the type's display name, such as "seconds". */
-const char *jobq__type_word(jobq__type type);
+const char *jobq__type_name(jobq__type type);
 /* Returns NULL if the option accepts `kind` (JOBQ_VALUE_*), or else describes the expected type. */
 const char *jobq__option_expects(const jobq__option *o, int kind, const char *text);
 

@@ -29,7 +29,7 @@ static int send_control(jobq_queue *queue, jobq_control *c)
     c->out = &queue->batch;
     jobq__batch_reset(c->out);
     rc = c->queue.p ? jobq__check_queue(c->queue.p, c->queue.n) : 0;
-    return rc < 0 ? rc : jobq__queue_note(queue, jobq__store_control(queue->store, c));
+    return rc < 0 ? rc : jobq__queue_count_error(queue, jobq__store_control(queue->store, c));
 }
 
 int jobq_queue_pause(jobq_queue *queue, const char *name, size_t n, int64_t ttl_ms)
@@ -93,12 +93,12 @@ int64_t jobq_queue_generation(jobq_queue *queue)
 static void write_history_entry(jobq__buf *out)
 {
     const int64_t now_ms = jobq__clock_wall_ms();
-    const jobq__entry entry = {.started_at_ms = now_ms,
-                               .ended_at_ms = now_ms,
-                               .outcome = jobq__slice_text("stopped"),
-                               .message = jobq__slice_text(JOBQ__CANCELLED_TEXT)};
+    const jobq__history_entry entry = {.started_at_ms = now_ms,
+                                       .ended_at_ms = now_ms,
+                                       .outcome = jobq__slice_text("stopped"),
+                                       .message = jobq__slice_text(JOBQ__CANCELLED_TEXT)};
 
-    jobq__entry_write(out, &entry);
+    jobq__history_entry_write(out, &entry);
 }
 
 static int64_t get_retention_ms(jobq_queue *queue, const jobq_record *record)
@@ -113,17 +113,17 @@ static int64_t get_retention_ms(jobq_queue *queue, const jobq_record *record)
 /* Loads the job to compute its retention and build its failure hook in the batch's arena. Neither
  * is updated if a push replaces the job before it is cancelled. Returns JOBQ_ENOTFOUND for an
  * unknown id or a hook job. */
-static int prepare_cancel(jobq_queue *queue, jobq_cancelling *c)
+static int prepare_cancel(jobq_queue *queue, jobq_cancel_params *c)
 {
     const jobq_record *record = NULL;
-    jobq__death dead_job = {.reason = c->reason};
+    jobq__dead_job dead_job = {.reason = c->reason};
     int rc;
 
     jobq__batch_reset(&queue->batch);
     rc = jobq__store_resolve(queue->store, (jobq_slice){0}, c->id, &queue->batch, &record);
     if (rc < 0)
-        return jobq__queue_note(queue, rc);
-    if (jobq__queue_is_hidden(record->queue))
+        return jobq__queue_count_error(queue, rc);
+    if (jobq__queue_is_internal(record->queue))
         return JOBQ_ENOTFOUND;
     dead_job.id = c->id = record->id; /* the caller's id may be an alias */
     dead_job.queue = record->queue;
@@ -132,8 +132,8 @@ static int prepare_cancel(jobq_queue *queue, jobq_cancelling *c)
     dead_job.version = record->version;
     dead_job.died_at_ms = jobq__clock_wall_ms();
     c->keep_ms = get_retention_ms(queue, record);
-    c->follow = jobq__follow_make(&queue->batch.arena, &dead_job);
-    return c->follow ? 0 : jobq__error_nomem();
+    c->failure_hook = jobq__failure_hook_build(&queue->batch.arena, &dead_job);
+    return c->failure_hook ? 0 : jobq__error_nomem();
 }
 
 static int fail_not_found(const char *id, size_t n)
@@ -145,7 +145,8 @@ static int fail_not_found(const char *id, size_t n)
 
 int jobq_queue_cancel(jobq_queue *queue, const char *id, size_t n, bool hard)
 {
-    jobq_cancelling c = {.id = jobq__slice(id, n), .hard = hard, .reason = JOBQ__REASON_CANCELLED};
+    jobq_cancel_params c = {
+        .id = jobq__slice(id, n), .hard = hard, .reason = JOBQ__REASON_CANCELLED};
     jobq__buf entry = {0};
     int rc;
 
@@ -158,13 +159,13 @@ int jobq_queue_cancel(jobq_queue *queue, const char *id, size_t n, bool hard)
     write_history_entry(&entry);
     if (!entry.failed)
         c.history = jobq__slice(entry.p, entry.n);
-    rc = jobq__queue_note(queue, jobq__store_cancel(queue->store, &c));
+    rc = jobq__queue_count_error(queue, jobq__store_cancel(queue->store, &c));
     jobq__buf_free(&entry);
     if (rc < 0)
         return rc;
     if (c.result == JOBQ_ENOTFOUND)
         return fail_not_found(id, n);
-    return c.result == JOBQ_EEXISTS ? JOBQ_CANCEL_ASKED : JOBQ_CANCELLED;
+    return c.result == JOBQ_EEXISTS ? JOBQ_CANCEL_PENDING : JOBQ_CANCELLED;
 }
 
 /* ---- clear ----------------------------------------------------------------------------------- */
@@ -172,14 +173,14 @@ int jobq_queue_cancel(jobq_queue *queue, const char *id, size_t n, bool hard)
 int64_t jobq_queue_clear(jobq_queue *queue, const char *name, size_t n,
                          int (*progress)(void *payload, int64_t done), void *payload)
 {
-    jobq_clearing c = {.queue = jobq__slice(name, n), .limit = CLEAR_PAGE, .more = true};
+    jobq_clear_params c = {.queue = jobq__slice(name, n), .limit = CLEAR_PAGE, .more = true};
     int64_t done = 0;
     int rc;
 
     jobq__error_clear();
     rc = jobq__check_queue(name, n);
     while (rc == 0 && c.more) {
-        rc = jobq__queue_note(queue, jobq__store_clear(queue->store, &c));
+        rc = jobq__queue_count_error(queue, jobq__store_clear(queue->store, &c));
         done += rc == 0 ? (int64_t)c.cleared : 0;
         if (rc == 0 && progress && progress(payload, done) != 0)
             rc = jobq__error_set(JOBQ_ECALLBACK, "stopped after %lld job%s", (long long)done,

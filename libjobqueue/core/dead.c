@@ -49,11 +49,11 @@ static int check_filter(const jobq_filter *f)
 }
 
 /* A NULL filter matches all dead jobs. */
-static int build_listing(const jobq_filter *filter, size_t limit, jobq_listing *l)
+static int build_listing(const jobq_filter *filter, size_t limit, jobq_list_params *l)
 {
     int rc;
 
-    *l = (jobq_listing){.state = JOBQ_DEAD, .limit = limit};
+    *l = (jobq_list_params){.state = JOBQ_DEAD, .limit = limit};
     if (!filter)
         return 0;
     rc = check_filter(filter);
@@ -68,7 +68,7 @@ static int build_listing(const jobq_filter *filter, size_t limit, jobq_listing *
 int jobq_queue_dead(jobq_queue *queue, const jobq_filter *filter, size_t limit, const char *after,
                     jobq_list **list_out)
 {
-    jobq_listing l;
+    jobq_list_params l;
     int rc;
 
     jobq__error_clear();
@@ -116,13 +116,14 @@ static int check_action(int action)
 static int apply_to_ids(jobq_queue *queue, int action, const jobq_slice *ids, size_t n,
                         bool dry_run, int *results)
 {
-    jobq_mending m = {.what = action == JOBQ_DEAD_RETRY ? JOBQ_MEND_RETRY : JOBQ_MEND_FORGET,
-                      .dry_run = dry_run,
-                      .ids = ids,
-                      .count = n,
-                      .results = results};
+    jobq_update_dead_params m = {.what = action == JOBQ_DEAD_RETRY ? JOBQ_UPDATE_DEAD_RETRY
+                                                                   : JOBQ_UPDATE_DEAD_DELETE,
+                                 .dry_run = dry_run,
+                                 .ids = ids,
+                                 .count = n,
+                                 .results = results};
 
-    return jobq__queue_note(queue, jobq__store_mend(queue->store, &m));
+    return jobq__queue_count_error(queue, jobq__store_update_dead(queue->store, &m));
 }
 
 /* An id and its index in the caller's list. */
@@ -189,8 +190,8 @@ static int apply_to_next_ids(bulk_action *m, const id_entry *list, size_t n, siz
     return rc;
 }
 
-int64_t jobq_queue_mend_ids(jobq_queue *queue, int action, const char *const *ids, size_t n,
-                            bool dry_run, int *results)
+int64_t jobq_queue_resolve_dead_ids(jobq_queue *queue, int action, const char *const *ids, size_t n,
+                                    bool dry_run, int *results)
 {
     bulk_action m = {.queue = queue, .action = action, .dry_run = dry_run};
     id_entry *list;
@@ -229,7 +230,7 @@ static int apply_to_page(bulk_action *m, const jobq_batch *batch)
 }
 
 /* Pages run from newest to oldest, so a retried job that fails again is not visited twice. */
-static int apply_to_all_pages(bulk_action *m, jobq_listing *l,
+static int apply_to_all_pages(bulk_action *m, jobq_list_params *l,
                               int (*progress)(void *payload, int64_t done), void *payload)
 {
     jobq_batch batch = {0}, previous = {0};
@@ -245,7 +246,7 @@ static int apply_to_all_pages(bulk_action *m, jobq_listing *l,
         /* cppcheck-suppress autoVariables ; read inside of this function only */
         l->out = &batch;
         l->next = (jobq_slice){0};
-        rc = jobq__queue_note(m->queue, jobq__store_list(m->queue->store, l));
+        rc = jobq__queue_count_error(m->queue, jobq__store_list(m->queue->store, l));
         rc = rc < 0 ? rc : apply_to_page(m, &batch);
         l->after = l->next;
         if (rc == 0 && progress && progress(payload, m->done) != 0)
@@ -257,12 +258,12 @@ static int apply_to_all_pages(bulk_action *m, jobq_listing *l,
     return rc;
 }
 
-int64_t jobq_queue_mend(jobq_queue *queue, int action, const jobq_filter *filter, bool dry_run,
-                        int64_t *skipped_out, int (*progress)(void *payload, int64_t done),
-                        void *payload)
+int64_t jobq_queue_resolve_dead(jobq_queue *queue, int action, const jobq_filter *filter,
+                                bool dry_run, int64_t *skipped_out,
+                                int (*progress)(void *payload, int64_t done), void *payload)
 {
     bulk_action m = {.queue = queue, .action = action, .dry_run = dry_run};
-    jobq_listing l;
+    jobq_list_params l;
     int rc;
 
     jobq__error_clear();
@@ -274,7 +275,8 @@ int64_t jobq_queue_mend(jobq_queue *queue, int action, const jobq_filter *filter
     if (skipped_out)
         *skipped_out = m.skipped;
     else if (m.conflict[0])
-        return jobq_queue_left_over(queue, &(const char *){m.conflict}, 1, &(int){JOBQ_EEXISTS});
+        return jobq_queue_partial_error(queue, &(const char *){m.conflict}, 1,
+                                        &(int){JOBQ_EEXISTS});
     jobq__error_clear();
     return m.done;
 }

@@ -38,7 +38,7 @@ typedef struct {
 /* ---- reporting ------------------------------------------------------------------------------- */
 
 JOBQ_PRINTF(5, 6)
-static void report_finding(doctor *d, jobq_finding_grade severity, const char *check,
+static void report_finding(doctor *d, jobq_finding_severity severity, const char *check,
                            const char *advice, const char *fmt, ...)
 {
     char text[1400];
@@ -133,7 +133,7 @@ static int check_connection(doctor *d)
 
     rc = rc < 0 ? rc : measure_round_trips(d);
     if (rc < 0)
-        return report_error(d, "connection", jobq__queue_note(d->queue, rc));
+        return report_error(d, "connection", jobq__queue_count_error(d->queue, rc));
     d->connected = true;
     report_finding(d, JOBQ_FINDING_OK, "connection", NULL,
                    "%s answers, slowest of %d round trips %.3f ms", jobq_queue_dsn(d->queue), PINGS,
@@ -265,7 +265,7 @@ static int check_handlers(doctor *d, const char *queue)
     for (size_t i = 0; i < jobq_list_count(list); i++) {
         const jobq_info *info = jobq_list_get(list, i);
 
-        if (!jobq_info_number(info, JOBQ_INFO_PUT_ASIDE) || has_handler(d->workers, queue, info))
+        if (!jobq_info_number(info, JOBQ_INFO_SNOOZED) || has_handler(d->workers, queue, info))
             continue;
         first = first ? first : info;
         n++;
@@ -343,9 +343,9 @@ static int check_workers(doctor *d)
 
 /* ---- driver-specific checks ------------------------------------------------------------------ */
 
-_Static_assert((int)JOBQ_REMARK_OK == (int)JOBQ_FINDING_OK &&
-                   (int)JOBQ_REMARK_NOTE == (int)JOBQ_FINDING_NOTE &&
-                   (int)JOBQ_REMARK_PROBLEM == (int)JOBQ_FINDING_PROBLEM,
+_Static_assert((int)JOBQ_DIAGNOSE_OK == (int)JOBQ_FINDING_OK &&
+                   (int)JOBQ_DIAGNOSE_NOTE == (int)JOBQ_FINDING_NOTE &&
+                   (int)JOBQ_DIAGNOSE_PROBLEM == (int)JOBQ_FINDING_PROBLEM,
                "a remark's grade is the finding's");
 
 static bool is_schema_check(const char *check)
@@ -358,14 +358,14 @@ static bool is_schema_check(const char *check)
 static int check_store(doctor *d)
 {
     jobq_batch batch = {0};
-    jobq_examination e = {.out = &batch};
-    int rc = jobq__store_examine(d->queue->store, &e);
+    jobq_diagnose_params e = {.out = &batch};
+    int rc = jobq__store_diagnose(d->queue->store, &e);
 
-    for (const jobq_remark *finding = e.remarks; finding; finding = finding->next) {
-        report_finding(d, (jobq_finding_grade)finding->grade, finding->check, finding->advice, "%s",
-                       finding->text);
+    for (const jobq_finding_record *finding = e.findings; finding; finding = finding->next) {
+        report_finding(d, (jobq_finding_severity)finding->grade, finding->check, finding->advice,
+                       "%s", finding->text);
         d->schema_broken |=
-            finding->grade == JOBQ_REMARK_PROBLEM && is_schema_check(finding->check);
+            finding->grade == JOBQ_DIAGNOSE_PROBLEM && is_schema_check(finding->check);
     }
     jobq__batch_free(&batch);
     return rc;

@@ -38,20 +38,20 @@ static size_t count_fitting_bytes(const char *p, size_t n, size_t max)
     return i;
 }
 
-size_t jobq__fault_tidy(char *out, size_t max, jobq_slice text)
+size_t jobq__job_error_sanitize(char *out, size_t max, jobq_slice text)
 {
     size_t kept = count_fitting_bytes(text.p, text.n, max), used;
 
     if (kept == text.n)
-        return jobq__str_visible(out, max + 1, text.p, text.n);
+        return jobq__str_escape(out, max + 1, text.p, text.n);
     if (max <= (size_t)4 * SUFFIX_MAX) {
-        used = jobq__str_visible(out, max - 3 + 1, text.p,
-                                 count_fitting_bytes(text.p, text.n, max - 3));
+        used = jobq__str_escape(out, max - 3 + 1, text.p,
+                                count_fitting_bytes(text.p, text.n, max - 3));
         memcpy(out + used, "...", 4);
         return used + 3;
     }
     kept = count_fitting_bytes(text.p, text.n, max - SUFFIX_MAX);
-    used = jobq__str_visible(out, max - SUFFIX_MAX + 1, text.p, kept);
+    used = jobq__str_escape(out, max - SUFFIX_MAX + 1, text.p, kept);
     return used + (size_t)snprintf(out + used, SUFFIX_MAX, " [cut: the first %zu of %zu bytes]",
                                    kept, text.n);
 }
@@ -68,8 +68,8 @@ static void put_string(jobq__buf *out, jobq_slice text, size_t max)
     }
     if (!jobq__buf_reserve(out, (text.n < max / 4 ? text.n * 4 : max) + 6))
         return;
-    n = jobq__fault_tidy(out->p + at + 5, max, text); /* writes at most what was reserved */
-    out->p[at] = '\xdb';                              /* str 32 */
+    n = jobq__job_error_sanitize(out->p + at + 5, max, text); /* writes at most what was reserved */
+    out->p[at] = '\xdb';                                      /* str 32 */
     for (int i = 0; i < 4; i++)
         out->p[at + 1 + (size_t)i] = (char)(n >> (24 - 8 * i));
     out->n = at + 5 + n;
@@ -91,33 +91,33 @@ static void put_int(jobq__buf *out, int64_t value)
     jobq__buf_add(out, bytes, sizeof(bytes));
 }
 
-bool jobq__fault_is_empty(const jobq__fault *error)
+bool jobq__job_error_is_empty(const jobq__job_error *error)
 {
     return !error->class_name.p && !error->message.p && !error->where.p && !error->trace.p;
 }
 
-void jobq__fault_write(jobq__buf *out, const jobq__fault *error)
+void jobq__job_error_write(jobq__buf *out, const jobq__job_error *error)
 {
     jobq__buf_reset(out);
     jobq__buf_addc(out, '\x94');
-    put_string(out, error->class_name, JOBQ__FAULT_CLASS);
-    put_string(out, error->message, JOBQ__FAULT_MESSAGE);
-    put_string(out, error->where, JOBQ__FAULT_WHERE);
-    put_string(out, error->trace, JOBQ__FAULT_TRACE);
+    put_string(out, error->class_name, JOBQ__JOB_ERROR_CLASS_MAX);
+    put_string(out, error->message, JOBQ__JOB_ERROR_MESSAGE_MAX);
+    put_string(out, error->where, JOBQ__JOB_ERROR_WHERE_MAX);
+    put_string(out, error->trace, JOBQ__JOB_ERROR_TRACE_MAX);
     if (!out->failed)
         return;
     jobq__buf_reset(out);
     jobq__buf_add(out, fallback_error, sizeof(fallback_error) - 1);
 }
 
-jobq_slice jobq__fault_bytes(const jobq__buf *out)
+jobq_slice jobq__job_error_bytes(const jobq__buf *out)
 {
     jobq_slice bytes = {out->p, out->n};
 
     return out->n ? bytes : (jobq_slice){fallback_error, sizeof(fallback_error) - 1};
 }
 
-void jobq__entry_write(jobq__buf *out, const jobq__entry *entry)
+void jobq__history_entry_write(jobq__buf *out, const jobq__history_entry *entry)
 {
     jobq__buf_reset(out);
     jobq__buf_addc(out, entry->shared ? '\x97' : '\x96');
@@ -125,8 +125,8 @@ void jobq__entry_write(jobq__buf *out, const jobq__entry *entry)
     put_int(out, entry->ended_at_ms);
     put_string(out, entry->worker, WORKER_MAX);
     put_string(out, entry->outcome, OUTCOME_MAX);
-    put_string(out, entry->class_name, JOBQ__FAULT_CLASS);
-    put_string(out, entry->message, JOBQ__ENTRY_MESSAGE);
+    put_string(out, entry->class_name, JOBQ__JOB_ERROR_CLASS_MAX);
+    put_string(out, entry->message, JOBQ__HISTORY_MESSAGE_MAX);
     if (entry->shared)
         jobq__buf_addc(out, '\xc3');
     if (out->failed)
@@ -214,18 +214,18 @@ static bool read_record(jobq_slice bytes, jobq__arena *arena, int64_t *ints, siz
     return ok;
 }
 
-bool jobq__fault_read(jobq_slice bytes, jobq__arena *arena, jobq__fault *out)
+bool jobq__job_error_read(jobq_slice bytes, jobq__arena *arena, jobq__job_error *out)
 {
     jobq_slice texts[4];
 
     memset(out, 0, sizeof(*out));
     if (!read_record(bytes, arena, NULL, 0, texts, 4, NULL))
         return false;
-    *out = (jobq__fault){texts[0], texts[1], texts[2], texts[3]};
+    *out = (jobq__job_error){texts[0], texts[1], texts[2], texts[3]};
     return true;
 }
 
-bool jobq__entry_read(jobq_slice bytes, jobq__arena *arena, jobq__entry *out)
+bool jobq__history_entry_read(jobq_slice bytes, jobq__arena *arena, jobq__history_entry *out)
 {
     jobq_slice texts[4];
     int64_t times[2];
@@ -234,6 +234,7 @@ bool jobq__entry_read(jobq_slice bytes, jobq__arena *arena, jobq__entry *out)
     memset(out, 0, sizeof(*out));
     if (!read_record(bytes, arena, times, 2, texts, 4, &shared))
         return false;
-    *out = (jobq__entry){times[0], times[1], texts[0], texts[1], texts[2], texts[3], shared};
+    *out =
+        (jobq__history_entry){times[0], times[1], texts[0], texts[1], texts[2], texts[3], shared};
     return true;
 }

@@ -18,28 +18,28 @@
 #include "util/buf.h"
 
 enum {
-    JOBQ__FAULT_MAX = 65536,
-    JOBQ__FAULT_CLASS = 255,
-    JOBQ__FAULT_MESSAGE = 32768,
-    JOBQ__FAULT_WHERE = 1024,
-    JOBQ__FAULT_TRACE = 30720,
-    JOBQ__ENTRY_MESSAGE = 1024
+    JOBQ__JOB_ERROR_MAX = 65536,
+    JOBQ__JOB_ERROR_CLASS_MAX = 255,
+    JOBQ__JOB_ERROR_MESSAGE_MAX = 32768,
+    JOBQ__JOB_ERROR_WHERE_MAX = 1024,
+    JOBQ__JOB_ERROR_TRACE_MAX = 30720,
+    JOBQ__HISTORY_MESSAGE_MAX = 1024
 };
 
 typedef struct {
     jobq_slice class_name, message, where, trace; /* absent = unknown */
-} jobq__fault;
+} jobq__job_error;
 
 typedef struct {
     int64_t started_at_ms, ended_at_ms;
     jobq_slice worker, outcome, class_name, message;
     bool shared;
-} jobq__entry;
+} jobq__history_entry;
 
-bool jobq__fault_is_empty(const jobq__fault *error);
+bool jobq__job_error_is_empty(const jobq__job_error *error);
 /* Both functions overwrite the buffer. */
-void jobq__fault_write(jobq__buf *out, const jobq__fault *error);
-void jobq__entry_write(jobq__buf *out, const jobq__entry *entry);
+void jobq__job_error_write(jobq__buf *out, const jobq__job_error *error);
+void jobq__history_entry_write(jobq__buf *out, const jobq__history_entry *entry);
 /* A template for the history entry of an expired lease. The driver inserts the length of the worker
  * id (one byte) and the id between `head` and `tail`. */
 typedef struct {
@@ -47,14 +47,14 @@ typedef struct {
     size_t tail_n;
 } jobq__lost_entry;
 void jobq__lost_entry_make(jobq__lost_entry *out, int64_t found_at_ms);
-/* Returns the output of jobq__fault_write, or a fixed error if it ran out of memory. */
-jobq_slice jobq__fault_bytes(const jobq__buf *out);
+/* Returns the output of jobq__job_error_write, or a fixed error if it ran out of memory. */
+jobq_slice jobq__job_error_bytes(const jobq__buf *out);
 /* Escapes unprintable bytes, truncates the string to `max` bytes and marks any truncation. `out`
  * must have max + 1 bytes. The function is idempotent. Returns the length. */
-size_t jobq__fault_tidy(char *out, size_t max, jobq_slice text);
+size_t jobq__job_error_sanitize(char *out, size_t max, jobq_slice text);
 /* These functions decode into NUL-terminated strings in the arena. For malformed input they clear
  * *out and return false. */
-bool jobq__fault_read(jobq_slice bytes, jobq__arena *arena, jobq__fault *out);
-bool jobq__entry_read(jobq_slice bytes, jobq__arena *arena, jobq__entry *out);
+bool jobq__job_error_read(jobq_slice bytes, jobq__arena *arena, jobq__job_error *out);
+bool jobq__history_entry_read(jobq_slice bytes, jobq__arena *arena, jobq__history_entry *out);
 
 #endif

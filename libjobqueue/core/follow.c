@@ -18,8 +18,8 @@ enum { BODY_MAX = 4096 };
 
 static void put_string(jobq_writer *w, const char *key, jobq_slice text, size_t max)
 {
-    char sanitized[JOBQ__FOLLOW_MESSAGE + 1];
-    const size_t n = text.p ? jobq__fault_tidy(sanitized, max, text) : 0;
+    char sanitized[JOBQ__FAILURE_HOOK_MESSAGE_MAX + 1];
+    const size_t n = text.p ? jobq__job_error_sanitize(sanitized, max, text) : 0;
 
     if (!text.p)
         return;
@@ -27,17 +27,17 @@ static void put_string(jobq_writer *w, const char *key, jobq_slice text, size_t 
     jobq_writer_str(w, sanitized, n);
 }
 
-static void put_body(jobq_writer *w, const jobq__death *dead_job)
+static void put_body(jobq_writer *w, const jobq__dead_job *dead_job)
 {
-    const jobq_slice reason = jobq__slice_text(jobq__reason_word(dead_job->reason));
+    const jobq_slice reason = jobq__slice_text(jobq__reason_name(dead_job->reason));
 
     jobq_writer_map(w, 3 + (dead_job->class_name.p != NULL) + (dead_job->message.p != NULL));
     put_string(w, "id", dead_job->id, JOBQ__ID_SIZE);
     put_string(w, "reason", reason, JOBQ__ID_SIZE);
     jobq_writer_str(w, "died", 4);
     jobq_writer_int(w, dead_job->died_at_ms);
-    put_string(w, "class", dead_job->class_name, JOBQ__FAULT_CLASS);
-    put_string(w, "message", dead_job->message, JOBQ__FOLLOW_MESSAGE);
+    put_string(w, "class", dead_job->class_name, JOBQ__JOB_ERROR_CLASS_MAX);
+    put_string(w, "message", dead_job->message, JOBQ__FAILURE_HOOK_MESSAGE_MAX);
 }
 
 static jobq_slice copy_slice(jobq__arena *arena, const void *p, size_t n)
@@ -47,7 +47,7 @@ static jobq_slice copy_slice(jobq__arena *arena, const void *p, size_t n)
     return jobq__slice(kept, kept ? n : 0);
 }
 
-static jobq_slice make_body(jobq__arena *arena, const jobq__death *dead_job)
+static jobq_slice make_body(jobq__arena *arena, const jobq__dead_job *dead_job)
 {
     jobq_writer *w = jobq_writer_new(BODY_MAX);
     jobq_slice body = {0};
@@ -79,9 +79,9 @@ static jobq_slice make_header(jobq__arena *arena, jobq_slice from)
     return made;
 }
 
-jobq_slice jobq__follow_hide(char *out, jobq_slice queue)
+jobq_slice jobq__failure_hook_queue(char *out, jobq_slice queue)
 {
-    out[0] = JOBQ__FOLLOW_MARK;
+    out[0] = JOBQ__INTERNAL_QUEUE_MARK;
     if (queue.n)
         memcpy(out + 1, queue.p, queue.n);
     return jobq__slice(out, queue.n + 1);
@@ -91,17 +91,17 @@ static jobq_slice make_queue(jobq__arena *arena, jobq_slice queue)
 {
     char *p = jobq__arena_alloc(arena, queue.n + 1);
 
-    return p ? jobq__follow_hide(p, queue) : (jobq_slice){0};
+    return p ? jobq__failure_hook_queue(p, queue) : (jobq_slice){0};
 }
 
-const jobq_push *jobq__follow_make(jobq__arena *arena, const jobq__death *dead_job)
+const jobq_push *jobq__failure_hook_build(jobq__arena *arena, const jobq__dead_job *dead_job)
 {
     jobq_push *push = jobq__arena_alloc(arena, sizeof(*push));
     char id[JOBQ__UUID_SIZE];
 
     if (!push)
         return NULL;
-    jobq__ident_job(id);
+    jobq__id_new_job(id);
     push->queue = make_queue(arena, dead_job->queue);
     if (push->queue.p)
         jobq__queue_tag(push->queue, id + JOBQ__TAG_OFFSET);
@@ -115,16 +115,17 @@ const jobq_push *jobq__follow_make(jobq__arena *arena, const jobq__death *dead_j
                                                                                          : NULL;
 }
 
-const jobq_push *jobq__follow_settle(jobq__arena *arena, jobq__death *dead_job, jobq_slice error)
+const jobq_push *jobq__failure_hook_from_error(jobq__arena *arena, jobq__dead_job *dead_job,
+                                               jobq_slice error)
 {
-    jobq__fault job_error;
+    jobq__job_error job_error;
 
     if (!dead_job->class_name.p && !dead_job->message.p && error.p &&
-        jobq__fault_read(error, arena, &job_error)) {
+        jobq__job_error_read(error, arena, &job_error)) {
         dead_job->class_name = job_error.class_name;
         dead_job->message = job_error.message;
     }
-    return jobq__follow_make(arena, dead_job);
+    return jobq__failure_hook_build(arena, dead_job);
 }
 
 /* ---- reading --------------------------------------------------------------------------------- */
@@ -136,7 +137,7 @@ static bool is_key(const jobq_token *key, const char *key_name)
 }
 
 static void set_string_field(const jobq_token *key, const jobq_token *value, jobq__arena *arena,
-                             jobq__death *out)
+                             jobq__dead_job *out)
 {
     const jobq_slice text = copy_slice(arena, value->as.text.p, value->as.text.n);
 
@@ -151,7 +152,7 @@ static void set_string_field(const jobq_token *key, const jobq_token *value, job
 }
 
 /* Unknown keys with scalar values are ignored, so that later versions can add fields. */
-static bool read_pairs(jobq_reader *r, jobq__arena *arena, jobq__death *out)
+static bool read_pairs(jobq_reader *r, jobq__arena *arena, jobq__dead_job *out)
 {
     jobq_token key, value;
     int rc = jobq_reader_next(r, &key);
@@ -179,7 +180,7 @@ static bool read_pairs(jobq_reader *r, jobq__arena *arena, jobq__death *out)
     return rc == 0;
 }
 
-bool jobq__follow_read(jobq_slice body, jobq__arena *arena, jobq__death *out)
+bool jobq__failure_hook_read(jobq_slice body, jobq__arena *arena, jobq__dead_job *out)
 {
     jobq_reader *r = body.p ? jobq_reader_new() : NULL;
     bool ok;
@@ -192,9 +193,9 @@ bool jobq__follow_read(jobq_slice body, jobq__arena *arena, jobq__death *out)
     return ok;
 }
 
-jobq_slice jobq__follow_queue(jobq_slice hook_queue)
+jobq_slice jobq__failure_hook_source_queue(jobq_slice hook_queue)
 {
-    return jobq__queue_is_hidden(hook_queue)
+    return jobq__queue_is_internal(hook_queue)
                ? jobq__slice((const char *)hook_queue.p + 1, hook_queue.n - 1)
                : hook_queue;
 }

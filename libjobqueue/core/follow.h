@@ -16,7 +16,7 @@
 #include "core/fault.h"
 #include "util/buf.h"
 
-enum { JOBQ__FOLLOW_MESSAGE = 1024 };
+enum { JOBQ__FAILURE_HOOK_MESSAGE_MAX = 1024 };
 
 typedef struct {
     jobq_slice id, queue, name, header; /* `queue` is the job's own, not the internal queue */
@@ -24,19 +24,20 @@ typedef struct {
     int reason; /* JOBQ__REASON_* */
     int64_t died_at_ms;
     jobq_slice class_name, message; /* the last error; absent if there is none */
-} jobq__death;
+} jobq__dead_job;
 
 /* Builds the hook job in the arena. Returns NULL if out of memory. */
-const jobq_push *jobq__follow_make(jobq__arena *arena, const jobq__death *dead_job);
-/* Like jobq__follow_make, but takes the class and message from the encoded `error` if both are
+const jobq_push *jobq__failure_hook_build(jobq__arena *arena, const jobq__dead_job *dead_job);
+/* Like jobq__failure_hook_build, but takes the class and message from the encoded `error` if both are
  * absent. */
-const jobq_push *jobq__follow_settle(jobq__arena *arena, jobq__death *dead_job, jobq_slice error);
+const jobq_push *jobq__failure_hook_from_error(jobq__arena *arena, jobq__dead_job *dead_job,
+                                               jobq_slice error);
 /* Decodes a hook's body into the arena. Fields that the body does not contain are left unchanged.
  * Returns false if it is malformed. */
-bool jobq__follow_read(jobq_slice body, jobq__arena *arena, jobq__death *out);
+bool jobq__failure_hook_read(jobq_slice body, jobq__arena *arena, jobq__dead_job *out);
 /* Writes the name of the queue's internal hook queue to `out`, which needs queue.n + 1 bytes. */
-jobq_slice jobq__follow_hide(char *out, jobq_slice queue);
+jobq_slice jobq__failure_hook_queue(char *out, jobq_slice queue);
 /* Returns the queue that an internal hook queue belongs to. Other names are returned unchanged. */
-jobq_slice jobq__follow_queue(jobq_slice hook_queue);
+jobq_slice jobq__failure_hook_source_queue(jobq_slice hook_queue);
 
 #endif

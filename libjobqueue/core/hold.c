@@ -25,14 +25,15 @@ static int check_reserved(const jobq_job *job)
 
 static int put_note(jobq_job *job, const char *note, size_t n)
 {
-    char sanitized[JOBQ__OUTCOME_NOTE + 1];
+    char sanitized[JOBQ__PROGRESS_NOTE_MAX + 1];
     const jobq_slice text = {note, n};
 
     jobq__buf_reset(&job->note);
     job->has_note = note != NULL;
     if (!note)
         return 0;
-    jobq__buf_add(&job->note, sanitized, jobq__fault_tidy(sanitized, JOBQ__OUTCOME_NOTE, text));
+    jobq__buf_add(&job->note, sanitized,
+                  jobq__job_error_sanitize(sanitized, JOBQ__PROGRESS_NOTE_MAX, text));
     return job->note.failed ? jobq__error_nomem() : 0;
 }
 
@@ -60,7 +61,7 @@ int jobq_job_progress(jobq_job *job, double percent, const char *note, size_t n)
 bool jobq_job_is_kept(const jobq_job *job)
 {
     return job && job->ops && job->policy.keep_done_ms > 0 &&
-           !jobq__queue_is_hidden(job->queue); /* failure hooks are never retained */
+           !jobq__queue_is_internal(job->queue); /* failure hooks are never retained */
 }
 
 static int put_result(jobq_job *job, bool refusal, const void *p, size_t n)
@@ -94,18 +95,19 @@ int jobq_job_set_result(jobq_job *job, int format, const void *body, size_t n)
     return put_result(job, false, body, n);
 }
 
-void jobq_job_refuse_result(jobq_job *job, const char *text, size_t n)
+void jobq_job_set_result_error(jobq_job *job, const char *text, size_t n)
 {
-    char sanitized[JOBQ__OUTCOME_REFUSAL + 1];
+    char sanitized[JOBQ__RESULT_ERROR_MAX + 1];
     const jobq_slice given = {text ? text : "", text ? n : 0};
 
     if (jobq_job_is_kept(job))
-        put_result(job, true, sanitized, jobq__fault_tidy(sanitized, JOBQ__OUTCOME_REFUSAL, given));
+        put_result(job, true, sanitized,
+                   jobq__job_error_sanitize(sanitized, JOBQ__RESULT_ERROR_MAX, given));
 }
 
-void jobq__job_outcome(const jobq_job *job, bool with_result, jobq__buf *out)
+void jobq__job_encode_result(const jobq_job *job, bool with_result, jobq__buf *out)
 {
-    jobq__outcome stored = {
+    jobq__stored_result stored = {
         .has_percent = job->has_percent, .percent = job->percent, .format = job->result_format};
     const jobq_slice result = jobq__slice(job->result.n ? job->result.p : "", job->result.n);
 
@@ -117,7 +119,7 @@ void jobq__job_outcome(const jobq_job *job, bool with_result, jobq__buf *out)
         stored.refusal = result;
     jobq__buf_reset(out);
     if (stored.has_percent || stored.body.p || stored.refusal.p)
-        jobq__outcome_write(out, &stored);
+        jobq__stored_result_write(out, &stored);
 }
 
 /* ---- statements ------------------------------------------------------------------------------ */
@@ -128,7 +130,7 @@ static int fail_lease_lost(const jobq_job *job)
                                    "the lease of job \"%s\" is lost; nothing was done", job->id);
 }
 
-static int acquire_store(jobq_job *job, jobq__reach *r, bool for_done)
+static int acquire_store(jobq_job *job, jobq__job_store_access *r, bool for_done)
 {
     int rc = check_reserved(job);
 
@@ -144,7 +146,7 @@ static int acquire_store(jobq_job *job, jobq__reach *r, bool for_done)
     return job->ops->reach(job, r, for_done);
 }
 
-static int release_store(jobq_job *job, jobq__reach *r, bool for_done, int rc)
+static int release_store(jobq_job *job, jobq__job_store_access *r, bool for_done, int rc)
 {
     r->result = rc;
     if (job->ops->unreach)
@@ -152,10 +154,10 @@ static int release_store(jobq_job *job, jobq__reach *r, bool for_done, int rc)
     return rc;
 }
 
-int jobq_job_effect(jobq_job *job, const jobq_statement *statement, jobq_param *value_out)
+int jobq_job_execute_fenced(jobq_job *job, const jobq_statement *statement, jobq_param *value_out)
 {
-    jobq__reach r = {0};
-    jobq_effect e;
+    jobq__job_store_access r = {0};
+    jobq_fenced_params e;
     int rc;
 
     jobq__error_clear();
@@ -164,13 +166,13 @@ int jobq_job_effect(jobq_job *job, const jobq_statement *statement, jobq_param *
     if ((rc = jobq__statement_check("effect", statement)) < 0 ||
         (rc = acquire_store(job, &r, false)) < 0)
         return rc;
-    e = (jobq_effect){.worker = r.worker,
-                      .id = jobq__slice_text(job->id),
-                      .queue = job->queue,
-                      .token = job->token,
-                      .statement = *statement,
-                      .out = &job->scratch};
-    rc = jobq__store_effect(r.store, &e);
+    e = (jobq_fenced_params){.worker = r.worker,
+                             .id = jobq__slice_text(job->id),
+                             .queue = job->queue,
+                             .token = job->token,
+                             .statement = *statement,
+                             .out = &job->scratch};
+    rc = jobq__store_execute_fenced(r.store, &e);
     if (rc == 0 && e.result == JOBQ_ELEASE)
         rc = fail_lease_lost(job);
     rc = release_store(job, &r, false, rc);
@@ -183,35 +185,35 @@ int jobq_job_effect(jobq_job *job, const jobq_statement *statement, jobq_param *
  * job->scratch. */
 static void build_done_settlement(jobq_job *job, jobq_settlement *s)
 {
-    const jobq__end end = {.ending = JOBQ_ENDED_DONE, .delay_ms = -1};
-    jobq__verdict disposition;
+    const jobq__attempt_end end = {.ending = JOBQ_ENDED_DONE, .delay_ms = -1};
+    jobq__disposition disposition;
     jobq__buf buf = {0};
 
-    jobq__retry_judge(&job->policy, &job->counters, &end, jobq__job_store_now(job), 0,
-                      &disposition);
+    jobq__retry_decide(&job->policy, &job->counters, &end, jobq__job_store_now(job), 0,
+                       &disposition);
     jobq__job_settlement(job, &disposition, s);
-    if (!job->has_outcome || s->keep_ms <= 0 || s->keep_bare)
+    if (!job->has_outcome || s->keep_ms <= 0 || s->keep_tombstone)
         return;
-    jobq__job_outcome(job, true, &buf);
+    jobq__job_encode_result(job, true, &buf);
     if (buf.n)
         s->outcome = jobq_batch_copy(&job->scratch, buf.p, buf.n);
     jobq__buf_free(&buf);
 }
 
 /* Allocates from job->scratch. Sets the error and returns NULL on failure. */
-static const jobq_statement *build_done_statement(jobq_job *job, const jobq__reach *r,
+static const jobq_statement *build_done_statement(jobq_job *job, const jobq__job_store_access *r,
                                                   int placeholders)
 {
     jobq_statement *given = jobq_batch_alloc(&job->scratch, sizeof(*given));
     jobq_settlement s;
-    jobq_request request = {.done = &s, .worker = r->worker, .out = &job->scratch};
+    jobq_tx_params request = {.done = &s, .worker = r->worker, .out = &job->scratch};
 
     if (!given) {
         jobq__error_nomem();
         return NULL;
     }
     build_done_settlement(job, &s);
-    if (jobq__store_request(r->store, &request) < 0 ||
+    if (jobq__store_tx_statement(r->store, &request) < 0 ||
         jobq__statement_adapt(&job->scratch.arena, placeholders, &request.statement) < 0)
         return NULL;
     *given = request.statement;
@@ -221,7 +223,7 @@ static const jobq_statement *build_done_statement(jobq_job *job, const jobq__rea
 static int get_done_statement(jobq_job *job, int placeholders, const jobq_statement **statement_out)
 {
     const jobq_statement *given;
-    jobq__reach r = {0};
+    jobq__job_store_access r = {0};
     int rc;
 
     if ((rc = jobq__placeholders_check(placeholders)) < 0 ||

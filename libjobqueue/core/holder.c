@@ -35,7 +35,8 @@ static bool search_page(search *s, const jobq_batch *page)
 static int search_state(jobq_queue *queue, search *s, int state)
 {
     jobq_batch pages[2] = {{.count = 0}, {.count = 0}};
-    jobq_listing l = {.queue = s->queue, .state = (uint8_t)state, .limit = PAGE, .keys_only = true};
+    jobq_list_params l = {
+        .queue = s->queue, .state = (uint8_t)state, .limit = PAGE, .keys_only = true};
     int rc = 0;
 
     for (int i = 0; rc == 0 && s->pages > 0; i = !i, s->pages--) {
@@ -43,7 +44,7 @@ static int search_state(jobq_queue *queue, search *s, int state)
         /* cppcheck-suppress autoVariables ; read inside of this function only */
         l.out = &pages[i];
         l.next = (jobq_slice){0};
-        rc = jobq__queue_note(queue, jobq__store_list(queue->store, &l));
+        rc = jobq__queue_count_error(queue, jobq__store_list(queue->store, &l));
         rc = rc < 0 ? rc : search_page(s, &pages[i]);
         l.after = l.next;
         if (!l.after.p)
@@ -54,7 +55,7 @@ static int search_state(jobq_queue *queue, search *s, int state)
     return rc;
 }
 
-int jobq_queue_key_holder(jobq_queue *queue, const char *id, size_t n, char *owner_out)
+int jobq_queue_key_owner(jobq_queue *queue, const char *id, size_t n, char *owner_out)
 {
     static const int states[] = {JOBQ_RESERVED, JOBQ_READY, JOBQ_DELAYED};
     search s = {.pages = MAX_PAGES, .owner = owner_out};
@@ -112,7 +113,8 @@ static void append_clause(char *text, const failure_group *a, const char *fmt, .
         snprintf(text + n, MESSAGE_SIZE - n, " (and %zu other%s)", a->more, a->more > 1 ? "s" : "");
 }
 
-int jobq_queue_left_over(jobq_queue *queue, const char *const *ids, size_t n, const int *results)
+int jobq_queue_partial_error(jobq_queue *queue, const char *const *ids, size_t n,
+                             const int *results)
 {
     const failure_group unknown = group_by_code(ids, n, results, JOBQ_ENOTFOUND);
     const failure_group expired = group_by_code(ids, n, results, JOBQ_ELIMIT);
@@ -121,7 +123,7 @@ int jobq_queue_left_over(jobq_queue *queue, const char *const *ids, size_t n, co
 
     jobq__error_clear();
     if (conflicts.first &&
-        jobq_queue_key_holder(queue, conflicts.first, strlen(conflicts.first), owner) < 0)
+        jobq_queue_key_owner(queue, conflicts.first, strlen(conflicts.first), owner) < 0)
         owner[0] = '\0';
     jobq__error_clear();
     append_clause(text, &unknown, "no dead job has the id \"%s\"", unknown.first);

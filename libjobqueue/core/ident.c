@@ -25,7 +25,7 @@ static _Thread_local struct {
 
 static void step_counter(void)
 {
-    int64_t now = jobq__clock_wall_ms(), stamp = jobq__process_stamp();
+    int64_t now = jobq__clock_wall_ms(), stamp = jobq__fork_generation();
 
     if (stamp != last.stamp || now > last.ms) {
         last.ms = now > last.ms ? now : last.ms;
@@ -49,7 +49,7 @@ static void put_hex(char *out, const unsigned char *bytes, size_t n)
     }
 }
 
-void jobq__ident_job(char out[JOBQ__UUID_SIZE])
+void jobq__id_new_job(char out[JOBQ__UUID_SIZE])
 {
     unsigned char b[16];
     uint32_t high, low;
@@ -82,7 +82,7 @@ static void sanitize_host(char *host)
             *host = '-';
 }
 
-void jobq__ident_worker(char out[JOBQ__WORKER_ID_SIZE])
+void jobq__id_new_worker(char out[JOBQ__WORKER_ID_SIZE])
 {
     char host[256] = "";
     unsigned char random_bytes[6];
@@ -96,12 +96,12 @@ void jobq__ident_worker(char out[JOBQ__WORKER_ID_SIZE])
     snprintf(out, JOBQ__WORKER_ID_SIZE, "%.36s:%ld:%s", host, (long)getpid(), hex);
 }
 
-bool jobq__ident_is_this_process(const char *id, size_t n)
+bool jobq__id_is_this_process(const char *id, size_t n)
 {
     char own[JOBQ__WORKER_ID_SIZE];
     size_t prefix_n;
 
-    jobq__ident_worker(own);
+    jobq__id_new_worker(own);
     prefix_n = (size_t)(strrchr(own, ':') - own) + 1;
     return n > prefix_n && memcmp(id, own, prefix_n) == 0;
 }

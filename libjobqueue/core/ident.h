@@ -10,9 +10,9 @@
 
 enum { JOBQ__UUID_SIZE = 37, JOBQ__WORKER_ID_SIZE = 65, JOBQ__ID_SIZE = 129 };
 
-void jobq__ident_job(char out[JOBQ__UUID_SIZE]);
-void jobq__ident_worker(char out[JOBQ__WORKER_ID_SIZE]);
+void jobq__id_new_job(char out[JOBQ__UUID_SIZE]);
+void jobq__id_new_worker(char out[JOBQ__WORKER_ID_SIZE]);
 /* Whether a worker id has this host's name and this process's pid. */
-bool jobq__ident_is_this_process(const char *id, size_t n);
+bool jobq__id_is_this_process(const char *id, size_t n);
 
 #endif

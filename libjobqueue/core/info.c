@@ -15,7 +15,7 @@
 
 enum { OPTIONS_MAX = 12, OPTION_TEXT = 512 };
 
-struct jobq__shown_option {
+struct jobq__info_option {
     const char *name;
     char value[OPTION_TEXT];
 };
@@ -34,7 +34,7 @@ static jobq_slice text_field(const jobq_record *r, jobq_info_text_field which)
     case JOBQ_INFO_RESERVED_BY:
         return r->reserved_by;
     case JOBQ_INFO_REASON:
-        return r->reason ? jobq__slice_text(jobq__reason_word(r->reason)) : (jobq_slice){0};
+        return r->reason ? jobq__slice_text(jobq__reason_name(r->reason)) : (jobq_slice){0};
     case JOBQ_INFO_UNIQUE:
         return r->unique;
     case JOBQ_INFO_CURSOR:
@@ -71,7 +71,7 @@ int64_t jobq_info_number(const jobq_info *info, jobq_info_number_field which)
         [JOBQ_INFO_RESERVED_UNTIL_MS] = r->reserved_until_ms,
         [JOBQ_INFO_DIED_AT_MS] = r->died_at_ms,
         [JOBQ_INFO_KEPT_UNTIL_MS] = r->state >= JOBQ_DONE ? r->keep_until_ms : 0,
-        [JOBQ_INFO_PUT_ASIDE] = r->state <= JOBQ_DELAYED && r->counters.parked_since_ms != 0,
+        [JOBQ_INFO_SNOOZED] = r->state <= JOBQ_DELAYED && r->counters.parked_since_ms != 0,
         [JOBQ_INFO_CANCEL] = r->cancel,
     };
 
@@ -163,7 +163,7 @@ static size_t put_seconds(char *out, size_t size, int64_t ms)
 
 static char *add_option(jobq_info *info, const char *name)
 {
-    jobq__shown_option *o = &info->options[info->option_count++];
+    jobq__info_option *o = &info->options[info->option_count++];
 
     o->name = name;
     return o->value;
@@ -240,19 +240,19 @@ bool jobq_info_option(const jobq_info *info, size_t i, const char **name, const 
 /* ---- progress and result --------------------------------------------------------------------- */
 
 /* Decodes the progress and result on first use. Unreadable data is treated as absent. */
-static const jobq__outcome *decode_result(const jobq_info *const_info)
+static const jobq__stored_result *decode_result(const jobq_info *const_info)
 {
     jobq_info *info = (jobq_info *)const_info;
 
     if (!info->result_read && info->record->outcome.p)
-        jobq__outcome_read(info->record->outcome, &info->arena, &info->outcome);
+        jobq__stored_result_read(info->record->outcome, &info->arena, &info->outcome);
     info->result_read = true;
     return &info->outcome;
 }
 
 bool jobq_info_progress(const jobq_info *info, double *percent_out, const char **note_out)
 {
-    const jobq__outcome *o = decode_result(info);
+    const jobq__stored_result *o = decode_result(info);
 
     if (percent_out)
         *percent_out = o->percent;
@@ -264,7 +264,7 @@ bool jobq_info_progress(const jobq_info *info, double *percent_out, const char *
 const void *jobq_info_result(const jobq_info *info, size_t *n_out, int *format_out,
                              const char **refusal_out)
 {
-    const jobq__outcome *o = decode_result(info);
+    const jobq__stored_result *o = decode_result(info);
 
     if (n_out)
         *n_out = o->body.p ? o->body.n : 0;
@@ -287,12 +287,12 @@ bool jobq_info_error(const jobq_info *info, const char **class_name, const char 
                      const char **where, const char **trace)
 {
     jobq_info *mutable_info = (jobq_info *)info;
-    jobq__fault error;
+    jobq__job_error error;
 
     if (!info->record->error.p)
         return false;
-    if (!jobq__fault_read(info->record->error, &mutable_info->arena, &error))
-        error = (jobq__fault){.message = jobq__slice_text("error text could not be read")};
+    if (!jobq__job_error_read(info->record->error, &mutable_info->arena, &error))
+        error = (jobq__job_error){.message = jobq__slice_text("error text could not be read")};
     set_output(class_name, error.class_name);
     set_output(message, error.message);
     set_output(where, error.where);
@@ -303,10 +303,11 @@ bool jobq_info_error(const jobq_info *info, const char **class_name, const char 
 bool jobq_info_attempt_shared(const jobq_info *info, size_t i)
 {
     jobq_info *mutable_info = (jobq_info *)info;
-    jobq__entry entry;
+    jobq__history_entry entry;
 
     return i < info->record->history_count &&
-           jobq__entry_read(info->record->history[i], &mutable_info->arena, &entry) && entry.shared;
+           jobq__history_entry_read(info->record->history[i], &mutable_info->arena, &entry) &&
+           entry.shared;
 }
 
 bool jobq_info_attempt(const jobq_info *info, size_t i, int64_t *started_at_ms,
@@ -314,12 +315,12 @@ bool jobq_info_attempt(const jobq_info *info, size_t i, int64_t *started_at_ms,
                        const char **class_name, const char **message)
 {
     jobq_info *mutable_info = (jobq_info *)info;
-    jobq__entry entry;
+    jobq__history_entry entry;
 
     if (i >= info->record->history_count)
         return false;
-    if (!jobq__entry_read(info->record->history[i], &mutable_info->arena, &entry))
-        entry = (jobq__entry){.outcome = jobq__slice_text("unreadable")};
+    if (!jobq__history_entry_read(info->record->history[i], &mutable_info->arena, &entry))
+        entry = (jobq__history_entry){.outcome = jobq__slice_text("unreadable")};
     if (started_at_ms)
         *started_at_ms = entry.started_at_ms;
     if (ended_at_ms)

@@ -97,8 +97,8 @@ int jobq__info_find(jobq_queue *queue, jobq_slice where, const char *id, size_t 
     if (!p)
         return JOBQ_ENOMEM;
     rc = jobq__store_resolve(queue->store, where, jobq__slice(id, n), &p->batch, &record);
-    rc = jobq__queue_note(queue, rc);
-    if (rc == JOBQ_ENOTFOUND || (rc == 0 && jobq__queue_is_hidden(record->queue)))
+    rc = jobq__queue_count_error(queue, rc);
+    if (rc == JOBQ_ENOTFOUND || (rc == 0 && jobq__queue_is_internal(record->queue)))
         rc = fail_not_found(id, n);
     if (rc == 0 && !(info = new_info(p, record)))
         rc = JOBQ_ENOMEM;
@@ -117,19 +117,19 @@ int jobq_queue_find(jobq_queue *queue, const char *id, size_t n, jobq_info **inf
 /* ---- the dead job of a failure hook ---------------------------------------------------------- */
 
 /* Restores the state, reason and error that the job had when it became dead. */
-static int restore_dead_state(jobq__page *p, jobq_record *record, const jobq__death *dead_job)
+static int restore_dead_state(jobq__page *p, jobq_record *record, const jobq__dead_job *dead_job)
 {
-    const jobq__fault job_error = {.class_name = dead_job->class_name,
-                                   .message = dead_job->message};
+    const jobq__job_error job_error = {.class_name = dead_job->class_name,
+                                       .message = dead_job->message};
     jobq__buf buf = {0};
 
     record->state = JOBQ_DEAD;
     record->reason = (uint8_t)dead_job->reason;
     record->died_at_ms = dead_job->died_at_ms;
     record->error = (jobq_slice){0};
-    if (jobq__fault_is_empty(&job_error))
+    if (jobq__job_error_is_empty(&job_error))
         return 0;
-    jobq__fault_write(&buf, &job_error);
+    jobq__job_error_write(&buf, &job_error);
     if (buf.n)
         record->error = jobq_batch_copy(&p->batch, buf.p, buf.n);
     jobq__buf_free(&buf);
@@ -137,10 +137,11 @@ static int restore_dead_state(jobq__page *p, jobq_record *record, const jobq__de
 }
 
 /* Reconstructs the record of a deleted job from its failure hook. */
-static jobq_record *make_record(jobq__page *p, const jobq_record *hook, const jobq__death *dead_job)
+static jobq_record *make_record(jobq__page *p, const jobq_record *hook,
+                                const jobq__dead_job *dead_job)
 {
     jobq_record *record = jobq_batch_add(&p->batch);
-    const jobq_slice queue = jobq__follow_queue(hook->queue);
+    const jobq_slice queue = jobq__failure_hook_source_queue(hook->queue);
 
     if (!record)
         return NULL;
@@ -154,16 +155,17 @@ static jobq_record *make_record(jobq__page *p, const jobq_record *hook, const jo
 
 static int load_dead_job(jobq_queue *queue, jobq__page *p, const jobq_record *hook, bool *gone)
 {
-    jobq__death dead_job = {0};
+    jobq__dead_job dead_job = {0};
     jobq_record *record;
     int rc;
 
     *gone = false;
-    if (!jobq__follow_read(hook->body, &p->batch.arena, &dead_job))
+    if (!jobq__failure_hook_read(hook->body, &p->batch.arena, &dead_job))
         return jobq__error_set(JOBQ_EPAYLOAD, "the failed hook \"%.*s\" cannot be read",
                                (int)hook->id.n, (const char *)hook->id.p);
-    rc = jobq__queue_note(queue, jobq__store_find(queue->store, jobq__follow_queue(hook->queue),
-                                                  dead_job.id, &p->batch));
+    rc = jobq__queue_count_error(
+        queue, jobq__store_find(queue->store, jobq__failure_hook_source_queue(hook->queue),
+                                dead_job.id, &p->batch));
     record = rc == 0 ? p->batch.first : NULL;
     if (rc < 0 && rc != JOBQ_ENOTFOUND)
         return rc;
@@ -176,7 +178,7 @@ static int load_dead_job(jobq_queue *queue, jobq__page *p, const jobq_record *ho
     return record ? restore_dead_state(p, record, &dead_job) : jobq__error_nomem();
 }
 
-int jobq__info_of_death(jobq_queue *queue, const jobq_record *hook, jobq_info **info_out)
+int jobq__info_for_failure_hook(jobq_queue *queue, const jobq_record *hook, jobq_info **info_out)
 {
     jobq__page *p = new_page();
     jobq_info *info = NULL;
@@ -213,9 +215,9 @@ static int fill_list(jobq_list *list)
     return 0;
 }
 
-int jobq__list_load(jobq_queue *queue, const jobq_listing *wanted, jobq_list **list_out)
+int jobq__list_load(jobq_queue *queue, const jobq_list_params *wanted, jobq_list **list_out)
 {
-    jobq_listing l = *wanted;
+    jobq_list_params l = *wanted;
     jobq_list *list = jobq__zalloc(sizeof(*list));
     int rc;
 
@@ -225,7 +227,7 @@ int jobq__list_load(jobq_queue *queue, const jobq_listing *wanted, jobq_list **l
     rc = list->page ? 0 : JOBQ_ENOMEM;
     if (rc == 0) {
         l.out = &list->page->batch;
-        rc = jobq__queue_note(queue, jobq__store_list(queue->store, &l));
+        rc = jobq__queue_count_error(queue, jobq__store_list(queue->store, &l));
     }
     if (rc == 0)
         rc = fill_list(list);
@@ -251,10 +253,10 @@ int jobq__list_check(size_t limit)
 int jobq_queue_jobs(jobq_queue *queue, const char *name, size_t n, jobq_state state, size_t limit,
                     const char *after, jobq_list **list_out)
 {
-    jobq_listing l = {.queue = jobq__slice(name, n),
-                      .state = (uint8_t)state,
-                      .limit = limit,
-                      .after = jobq__slice_text(after)};
+    jobq_list_params l = {.queue = jobq__slice(name, n),
+                          .state = (uint8_t)state,
+                          .limit = limit,
+                          .after = jobq__slice_text(after)};
     int rc;
 
     jobq__error_clear();

@@ -17,7 +17,7 @@ typedef struct {
     size_t refcount;
 } jobq__page;
 
-typedef struct jobq__shown_option jobq__shown_option;
+typedef struct jobq__info_option jobq__info_option;
 
 struct jobq_info {
     jobq__page *page;
@@ -27,21 +27,21 @@ struct jobq_info {
     bool gone; /* the job was deleted and is reconstructed from its failure hook */
     int header_problem;
     jobq__header header;
-    jobq__outcome outcome;
-    jobq__shown_option *options;
+    jobq__stored_result outcome;
+    jobq__info_option *options;
     size_t option_count;
 };
 
 /* Loads the dead job that a failure hook refers to. If the job has since been retried or deleted,
  * the details of the failure come from the hook's body. */
-int jobq__info_of_death(jobq_queue *queue, const jobq_record *hook, jobq_info **info_out);
+int jobq__info_for_failure_hook(jobq_queue *queue, const jobq_record *hook, jobq_info **info_out);
 
 /* Like jobq_queue_find, but searches only the queue `where` unless that is absent. */
 int jobq__info_find(jobq_queue *queue, jobq_slice where, const char *id, size_t n,
                     jobq_info **info_out);
 
 /* Loads one page of jobs. The caller owns *list_out. */
-int jobq__list_load(jobq_queue *queue, const jobq_listing *wanted, jobq_list **list_out);
+int jobq__list_load(jobq_queue *queue, const jobq_list_params *wanted, jobq_list **list_out);
 /* Returns 0 if the page size is between 1 and 1000, or JOBQ_EINVAL. */
 int jobq__list_check(size_t limit);
 

@@ -17,24 +17,24 @@
 
 void jobq__job_reset(jobq_job *job)
 {
-    jobq__arena arena = job->arena, fault_arena = job->fault_arena;
+    jobq__arena arena = job->arena, job_error_arena = job->job_error_arena;
     jobq__buf note = job->note, result = job->result;
     jobq_batch scratch = job->scratch;
     const jobq__job_ops *ops = job->ops;
-    void *giver = job->giver;
+    void *owner = job->owner;
     const int64_t max_result = job->max_result;
 
     memset(job, 0, sizeof(*job));
     job->arena = arena;
-    job->fault_arena = fault_arena;
+    job->job_error_arena = job_error_arena;
     job->note = note;
     job->result = result;
     job->scratch = scratch;
     job->ops = ops;
-    job->giver = giver;
+    job->owner = owner;
     job->max_result = max_result;
     jobq__arena_reset(&job->arena);
-    jobq__arena_reset(&job->fault_arena);
+    jobq__arena_reset(&job->job_error_arena);
     jobq__buf_reset(&job->note);
     jobq__buf_reset(&job->result);
     jobq__batch_reset(&job->scratch);
@@ -43,7 +43,7 @@ void jobq__job_reset(jobq_job *job)
 void jobq__job_release_memory(jobq_job *job)
 {
     jobq__arena_free(&job->arena);
-    jobq__arena_free(&job->fault_arena);
+    jobq__arena_free(&job->job_error_arena);
     jobq__buf_free(&job->note);
     jobq__buf_free(&job->result);
     jobq__batch_free(&job->scratch);
@@ -61,7 +61,7 @@ static void fill_numbers(jobq_job *job, const jobq_record *record, int64_t now_m
     job->token = record->token;
     job->fence = record->fence;
     job->enqueued_at_ms = record->enqueued_at_ms;
-    job->base_at_ms = record->base_at_ms;
+    job->deadline_base_ms = record->deadline_base_ms;
     job->version = record->version;
     job->priority = record->priority;
     job->taken_at_ms = now_ms;
@@ -74,7 +74,8 @@ static void read_header(jobq_job *job, const jobq_conf *worker, const jobq_conf 
     int rc = jobq__envelope_read(job->header_bytes, &job->arena, &job->header);
 
     job->header_problem = rc;
-    jobq__policy_make(&job->policy, worker, handler, rc ? NULL : &job->header, job->base_at_ms);
+    jobq__policy_make(&job->policy, worker, handler, rc ? NULL : &job->header,
+                      job->deadline_base_ms);
     if (rc == JOBQ_EUNSUPPORTED)
         job->policy.unknown_for_ms = -1;
 }
@@ -117,7 +118,8 @@ const char *jobq_job_name(const jobq_job *job, size_t *n_out)
 
 const char *jobq_job_queue(const jobq_job *job, size_t *n_out)
 {
-    return text(jobq__follow_queue(job->queue), n_out); /* hide a hook's internal queue name */
+    return text(jobq__failure_hook_source_queue(job->queue),
+                n_out); /* hide a hook's internal queue name */
 }
 
 int64_t jobq__job_store_now(const jobq_job *job)
@@ -203,21 +205,21 @@ static jobq_slice copy_sanitized(jobq_job *job, const char *p, size_t n, size_t 
 
     if (!p)
         return (jobq_slice){0};
-    out = jobq__arena_alloc(&job->fault_arena, size + 1);
+    out = jobq__arena_alloc(&job->job_error_arena, size + 1);
     if (!out)
         return jobq__slice(missing, sizeof(missing) - 1);
-    return jobq__slice(out, jobq__fault_tidy(out, size, given));
+    return jobq__slice(out, jobq__job_error_sanitize(out, size, given));
 }
 
 void jobq_job_set_error(jobq_job *job, const char *class_name, size_t class_n, const char *message,
                         size_t message_n, const char *where, size_t where_n, const char *trace,
                         size_t trace_n)
 {
-    jobq__arena_reset(&job->fault_arena);
-    job->fault.class_name = copy_sanitized(job, class_name, class_n, JOBQ__FAULT_CLASS);
-    job->fault.message = copy_sanitized(job, message, message_n, JOBQ__FAULT_MESSAGE);
-    job->fault.where = copy_sanitized(job, where, where_n, JOBQ__FAULT_WHERE);
-    job->fault.trace = copy_sanitized(job, trace, trace_n, JOBQ__FAULT_TRACE);
+    jobq__arena_reset(&job->job_error_arena);
+    job->fault.class_name = copy_sanitized(job, class_name, class_n, JOBQ__JOB_ERROR_CLASS_MAX);
+    job->fault.message = copy_sanitized(job, message, message_n, JOBQ__JOB_ERROR_MESSAGE_MAX);
+    job->fault.where = copy_sanitized(job, where, where_n, JOBQ__JOB_ERROR_WHERE_MAX);
+    job->fault.trace = copy_sanitized(job, trace, trace_n, JOBQ__JOB_ERROR_TRACE_MAX);
 }
 
 /* ---- settlement ------------------------------------------------------------------------------ */
@@ -228,14 +230,14 @@ int jobq__job_check_open(const jobq_job *job, int code)
         return jobq__error_set_subject(
             JOBQ_ELEASE, job->id, strlen(job->id),
             "the lease of job \"%s\" is lost; it could not be settled (%s)", job->id,
-            jobq_ending_word(job->ending));
+            jobq_outcome_name(job->ending));
     if (job->settled)
         return jobq__error_set(code, "job \"%s\" is settled already (%s)", job->id,
-                               jobq_ending_word(job->ending));
+                               jobq_outcome_name(job->ending));
     return 0;
 }
 
-static int check_settle_args(const jobq_job *job, jobq_ending outcome, int64_t delay_ms)
+static int check_settle_args(const jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
 {
     int rc;
 
@@ -244,7 +246,7 @@ static int check_settle_args(const jobq_job *job, jobq_ending outcome, int64_t d
                                "this job cannot be settled: it is only shown by an event");
     if ((rc = jobq__job_check_open(job, JOBQ_EINVAL)) < 0)
         return rc;
-    if ((unsigned)outcome >= JOBQ_ENDINGS)
+    if ((unsigned)outcome >= JOBQ_OUTCOMES)
         return jobq__error_set(JOBQ_EINVAL, "ending must be one of JOBQ_ENDED_*, got %d",
                                (int)outcome);
     if (delay_ms < -1 || delay_ms > (int64_t)JOBQ__TEN_YEARS_S * 1000)
@@ -253,7 +255,7 @@ static int check_settle_args(const jobq_job *job, jobq_ending outcome, int64_t d
     return 0;
 }
 
-int jobq_job_record_outcome(jobq_job *job, jobq_ending outcome, int64_t delay_ms)
+int jobq_job_record_outcome(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
 {
     int rc;
 
@@ -264,7 +266,7 @@ int jobq_job_record_outcome(jobq_job *job, jobq_ending outcome, int64_t delay_ms
     return rc;
 }
 
-int jobq_job_settle(jobq_job *job, jobq_ending outcome, int64_t delay_ms)
+int jobq_job_settle(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
 {
     int rc;
 
@@ -340,7 +342,7 @@ int jobq__job_interruption(const jobq_job *job)
                                                      : JOBQ_INTERRUPT_NONE;
 }
 
-jobq_ending jobq_job_resolve_ending(jobq_job *job, jobq_ending outcome)
+jobq_outcome jobq_job_resolve_outcome(jobq_job *job, jobq_outcome outcome)
 {
     const int interruption = jobq__job_interruption(job);
     char text[128];
@@ -351,7 +353,7 @@ jobq_ending jobq_job_resolve_ending(jobq_job *job, jobq_ending outcome)
         return outcome;
     if (interruption == JOBQ_INTERRUPT_STOP)
         return JOBQ_ENDED_STOPPED;
-    if (jobq__fault_is_empty(&job->fault)) {
+    if (jobq__job_error_is_empty(&job->fault)) {
         jobq__format(text, sizeof(text),
                      "over its time limit of %.6g s; the handler returned too late",
                      (double)job->policy.timeout_ms / 1000);
@@ -372,7 +374,7 @@ void jobq_job_free(jobq_job *job)
         job->ops->free(job);
 }
 
-void jobq__job_settlement(const jobq_job *job, const jobq__verdict *disposition,
+void jobq__job_settlement(const jobq_job *job, const jobq__disposition *disposition,
                           jobq_settlement *out)
 {
     *out = (jobq_settlement){
@@ -383,7 +385,7 @@ void jobq__job_settlement(const jobq_job *job, const jobq__verdict *disposition,
         .reason = disposition->reason,
         .delay_ms = disposition->delay_ms,
         .keep_ms = disposition->keep_ms,
-        .keep_bare = disposition->keep_bare,
+        .keep_tombstone = disposition->keep_tombstone,
         .counters = disposition->counters,
     };
 }

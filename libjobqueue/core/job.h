@@ -19,11 +19,11 @@ typedef struct {
     jobq__store *store;
     jobq_slice worker; /* id of the worker that reserved the job */
     int result;        /* return code of the operation, set before the access is released */
-} jobq__reach;
+} jobq__job_store_access;
 
 typedef struct {
-    int (*settle)(jobq_job *job, jobq_ending outcome, int64_t delay_ms);
-    void (*record_outcome)(jobq_job *job, jobq_ending outcome, int64_t delay_ms); /* may be NULL */
+    int (*settle)(jobq_job *job, jobq_outcome outcome, int64_t delay_ms);
+    void (*record_outcome)(jobq_job *job, jobq_outcome outcome, int64_t delay_ms); /* may be NULL */
     int (*extend)(jobq_job *job);
     bool (*is_lost)(const jobq_job *job);
     bool (*is_cancelled)(const jobq_job *job);
@@ -35,13 +35,13 @@ typedef struct {
     int (*progress)(jobq_job *job); /* publishes the progress stored in the job */
     /* Acquire and release store access for a fenced statement or, with `for_done`, a completion
      * statement. The first returns 0 or an error code. The second may be NULL. */
-    int (*reach)(jobq_job *job, jobq__reach *r, bool for_done);
-    void (*unreach)(jobq_job *job, jobq__reach *r, bool for_done);
+    int (*reach)(jobq_job *job, jobq__job_store_access *r, bool for_done);
+    void (*unreach)(jobq_job *job, jobq__job_store_access *r, bool for_done);
 } jobq__job_ops;
 
 struct jobq_job {
     const jobq__job_ops *ops; /* NULL: cannot be settled (events) */
-    void *giver;
+    void *owner;
     int64_t max_result; /* the connection's max_payload; 0 selects the default */
     jobq__arena arena;  /* owns the strings below, unless they point into a ring */
     char id[JOBQ__ID_SIZE];
@@ -50,7 +50,7 @@ struct jobq_job {
     int header_problem; /* 0, JOBQ_EPAYLOAD, JOBQ_EUNSUPPORTED from reading the header */
     jobq_counters counters;
     jobq_lease_token token;
-    int64_t fence, enqueued_at_ms, base_at_ms;
+    int64_t fence, enqueued_at_ms, deadline_base_ms;
     int32_t version;
     uint8_t priority;
     jobq__policy policy;
@@ -59,8 +59,8 @@ struct jobq_job {
     int64_t taken_mono_ms;     /* delivery time on the monotonic clock */
     int64_t started_mono_ms;   /* when the handler started, or 0 */
     uint32_t seat;             /* concurrency slot within a child */
-    jobq__fault fault;         /* set by jobq_job_set_error; uses the arena below */
-    jobq__arena fault_arena;
+    jobq__job_error fault;     /* set by jobq_job_set_error; uses the arena below */
+    jobq__arena job_error_arena;
     /* Progress and result (job_ops.c). */
     bool has_outcome, has_percent, has_note, has_result, has_refusal;
     double percent;
@@ -71,7 +71,7 @@ struct jobq_job {
     bool cooperative;       /* see jobq_job_set_cooperative */
     bool settled;           /* the attempt has ended with the outcome below */
     bool refused;           /* the store rejected the settlement because the lease was lost */
-    jobq_ending ending;
+    jobq_outcome ending;
 };
 
 /* Initialises a job from a copy of the record, decodes its header and computes its policy. `worker`
@@ -84,7 +84,7 @@ int jobq__job_check_open(const jobq_job *job, int code);
 int jobq__job_interruption(const jobq_job *job);
 /* Encodes the latest progress and, optionally, the result. Call this only if one of them was set.
  * `out` is empty if there is nothing to store or memory ran out. */
-void jobq__job_outcome(const jobq_job *job, bool with_result, jobq__buf *out);
+void jobq__job_encode_result(const jobq_job *job, bool with_result, jobq__buf *out);
 /* Clears the job for reuse, keeping its buffers and its owner. */
 void jobq__job_reset(jobq_job *job);
 void jobq__job_release_memory(jobq_job *job);
@@ -92,7 +92,7 @@ void jobq__job_release_memory(jobq_job *job);
 int64_t jobq__job_store_now(const jobq_job *job);
 
 /* Builds a settlement without error or history. It borrows the job's id and queue. */
-void jobq__job_settlement(const jobq_job *job, const jobq__verdict *disposition,
+void jobq__job_settlement(const jobq_job *job, const jobq__disposition *disposition,
                           jobq_settlement *out);
 
 #endif

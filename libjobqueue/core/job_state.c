@@ -14,7 +14,7 @@ static const char *const names[JOBQ_STATES] = {[JOBQ_READY] = "ready",
                                                [JOBQ_DONE] = "done",
                                                [JOBQ_DEAD] = "dead"};
 
-const char *jobq_state_word(jobq_state state)
+const char *jobq_state_name(jobq_state state)
 {
     return (unsigned)state < JOBQ_STATES ? names[state] : "unknown";
 }

@@ -11,7 +11,7 @@
 
 int jobq_queue_set_capacity(jobq_queue *queue, const char *name, size_t n, int64_t capacity)
 {
-    jobq_limit l = {.queue = jobq__slice(name, n), .value = capacity};
+    jobq_capacity_params l = {.queue = jobq__slice(name, n), .value = capacity};
     int rc;
 
     jobq__error_clear();
@@ -21,12 +21,12 @@ int jobq_queue_set_capacity(jobq_queue *queue, const char *name, size_t n, int64
                                      "capacity must be a whole number from 0 (no limit) to "
                                      "1000000000000, got %lld",
                                      (long long)capacity);
-    return rc < 0 ? rc : jobq__queue_note(queue, jobq__store_capacity(queue->store, &l));
+    return rc < 0 ? rc : jobq__queue_count_error(queue, jobq__store_capacity(queue->store, &l));
 }
 
 /* ---- the connection option ------------------------------------------------------------------- */
 
-static bool is_applied(const jobq__limited *l, jobq_slice name)
+static bool is_applied(const jobq__capacity_cache *l, jobq_slice name)
 {
     for (size_t i = l->count; i > 0; i--)
         if (jobq__slice_equal(jobq__slice_text(l->names[i - 1]), name))
@@ -35,7 +35,7 @@ static bool is_applied(const jobq__limited *l, jobq_slice name)
 }
 
 /* The cache is cleared when it reaches its limit. Applying the option again is harmless. */
-static int mark_applied(jobq__limited *l, jobq_slice name)
+static int mark_applied(jobq__capacity_cache *l, jobq_slice name)
 {
     enum { MAX_NAMES = 1024 };
     void *names;
@@ -66,9 +66,10 @@ static int fail_unconfirmed(jobq_slice name)
                                   (int)name.n, (const char *)name.p, e.message);
 }
 
-int jobq__limit_apply(jobq_queue *queue, jobq_slice name)
+int jobq__capacity_apply(jobq_queue *queue, jobq_slice name)
 {
-    jobq_limit l = {.queue = name, .value = queue->conf->s.capacity, .only_if_none = true};
+    jobq_capacity_params l = {
+        .queue = name, .value = queue->conf->s.capacity, .only_if_none = true};
     int rc;
 
     if (is_applied(&queue->capacity_applied, name) || name.n >= JOBQ__QUEUE_SIZE)
@@ -82,9 +83,9 @@ int jobq__limit_apply(jobq_queue *queue, jobq_slice name)
 /* ---- full queues ----------------------------------------------------------------------------- */
 
 /* Reads the capacity for the error message, caching it in `known`. Returns 0 if the read fails. */
-static int64_t read_capacity(jobq_queue *queue, jobq_slice name, jobq__full *known)
+static int64_t read_capacity(jobq_queue *queue, jobq_slice name, jobq__full_queue *known)
 {
-    jobq_limit l = {.queue = name, .read = true};
+    jobq_capacity_params l = {.queue = name, .read = true};
 
     if (known->queue.p && jobq__slice_equal(known->queue, name))
         return known->capacity;
@@ -93,7 +94,7 @@ static int64_t read_capacity(jobq_queue *queue, jobq_slice name, jobq__full *kno
     return known->capacity;
 }
 
-int jobq__limit_refuse(jobq_queue *queue, jobq_slice name, jobq__full *known)
+int jobq__capacity_error(jobq_queue *queue, jobq_slice name, jobq__full_queue *known)
 {
     const int64_t capacity = read_capacity(queue, name, known);
     char limit[48] = "";

@@ -13,12 +13,12 @@
 typedef struct {
     jobq_slice queue;
     int64_t capacity;
-} jobq__full;
+} jobq__full_queue;
 
 /* Applies the connection option `capacity`, which must be set, once per handle and queue. The store
  * ignores it if the queue's capacity was ever set before. */
-int jobq__limit_apply(jobq_queue *queue, jobq_slice name);
+int jobq__capacity_apply(jobq_queue *queue, jobq_slice name);
 /* Sets and returns a JOBQ_EFULL error that names the queue and its capacity. */
-int jobq__limit_refuse(jobq_queue *queue, jobq_slice name, jobq__full *known);
+int jobq__capacity_error(jobq_queue *queue, jobq_slice name, jobq__full_queue *known);
 
 #endif

@@ -308,13 +308,13 @@ static int check_dependent_options(const jobq_conf *o)
         {!o->s.idempotent && jobq__conf_given(o, idempotent_for_ms), "idempotent_for",
          "idempotent"},
     };
-    char name[JOBQ__SPELLED_SIZE], needs[JOBQ__SPELLED_SIZE];
+    char name[JOBQ__OPTION_NAME_SIZE], needs[JOBQ__OPTION_NAME_SIZE];
 
     for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++) {
         if (!rules[i].wrong)
             continue;
-        jobq__conf_word(o, rules[i].name, name, sizeof(name));
-        jobq__conf_word(o, rules[i].needs, needs, sizeof(needs));
+        jobq__conf_format_merged_name(o, rules[i].name, name, sizeof(name));
+        jobq__conf_format_merged_name(o, rules[i].needs, needs, sizeof(needs));
         return jobq__error_set_subject(
             JOBQ_EINVAL, name, strlen(name), "option \"%s\" needs option \"%s\"%s", name, needs,
             strcmp(rules[i].needs, "on_duplicate") == 0 ? " to be \"replace\"" : "");
@@ -366,7 +366,7 @@ static void assign_id(jobq_message *m)
     if (id)
         memcpy(m->id, id, strlen(id) + 1); /* the length was validated by the option parser */
     else
-        jobq__ident_job(m->id);
+        jobq__id_new_job(m->id);
 }
 
 int jobq__message_prepare(jobq_message *m, const char *queue, int64_t max_payload, jobq_push *item)

@@ -21,16 +21,17 @@ enum {
 
 /* ---- cells ----------------------------------------------------------------------------------- */
 
-static bool cell_matches(const jobq__tally *buffer, size_t i, jobq_slice queue, int64_t minute)
+static bool cell_matches(const jobq__metrics_buffer *buffer, size_t i, jobq_slice queue,
+                         int64_t minute)
 {
     return i < buffer->count && buffer->cells[i].minute == minute &&
            jobq__slice_equal(buffer->cells[i].queue, queue);
 }
 
-static bool grow_cells(jobq__tally *buffer)
+static bool grow_cells(jobq__metrics_buffer *buffer)
 {
     const size_t capacity = buffer->capacity ? buffer->capacity * 2 : CELLS_INITIAL;
-    jobq_minute *cells;
+    jobq_metrics_record *cells;
 
     if (buffer->count < buffer->capacity)
         return true;
@@ -43,7 +44,7 @@ static bool grow_cells(jobq__tally *buffer)
     return true;
 }
 
-static jobq_slice intern_name(jobq__tally *buffer, jobq_slice queue)
+static jobq_slice intern_name(jobq__metrics_buffer *buffer, jobq_slice queue)
 {
     for (size_t i = 0; i < buffer->count; i++)
         if (jobq__slice_equal(buffer->cells[i].queue, queue))
@@ -51,20 +52,20 @@ static jobq_slice intern_name(jobq__tally *buffer, jobq_slice queue)
     return jobq__slice(jobq__arena_copy(&buffer->names, queue.p, queue.n), queue.n);
 }
 
-static jobq_minute *add_cell(jobq__tally *buffer, jobq_slice queue, int64_t minute)
+static jobq_metrics_record *add_cell(jobq__metrics_buffer *buffer, jobq_slice queue, int64_t minute)
 {
     const jobq_slice name = intern_name(buffer, queue);
 
     if (!name.p || !grow_cells(buffer))
         return NULL;
-    buffer->cells[buffer->count] = (jobq_minute){.queue = name, .minute = minute};
+    buffer->cells[buffer->count] = (jobq_metrics_record){.queue = name, .minute = minute};
     return &buffer->cells[buffer->count++];
 }
 
 /* A forked child discards inherited counts, because the parent will flush them. */
-static void reset_after_fork(jobq__tally *buffer)
+static void reset_after_fork(jobq__metrics_buffer *buffer)
 {
-    const int64_t stamp = jobq__process_stamp();
+    const int64_t stamp = jobq__fork_generation();
 
     if (buffer->stamp == stamp)
         return;
@@ -75,15 +76,16 @@ static void reset_after_fork(jobq__tally *buffer)
 
 /* Finds or adds a cell, trying index *last first. Returns NULL if the event is not to be
  * counted. */
-static jobq_minute *find_cell(jobq__tally *buffer, size_t *last, jobq_slice queue, int64_t at_ms)
+static jobq_metrics_record *find_cell(jobq__metrics_buffer *buffer, size_t *last, jobq_slice queue,
+                                      int64_t at_ms)
 {
     const int64_t minute = at_ms / MINUTE_MS;
-    jobq_minute *cell;
+    jobq_metrics_record *cell;
 
     reset_after_fork(buffer);
     if (cell_matches(buffer, *last, queue, minute))
         return &buffer->cells[*last];
-    if (jobq__queue_is_hidden(queue))
+    if (jobq__queue_is_internal(queue))
         return NULL;
     for (*last = buffer->count; *last > 0;)
         if (cell_matches(buffer, --*last, queue, minute))
@@ -95,12 +97,12 @@ static jobq_minute *find_cell(jobq__tally *buffer, size_t *last, jobq_slice queu
 
 /* ---- counting -------------------------------------------------------------------------------- */
 
-void jobq__tally_pushed(jobq__tally *buffer, jobq_slice queue, int64_t enqueued_at_ms,
-                        int64_t now_ms)
+void jobq__metrics_count_push(jobq__metrics_buffer *buffer, jobq_slice queue,
+                              int64_t enqueued_at_ms, int64_t now_ms)
 {
-    jobq_minute *cell = now_ms - enqueued_at_ms < (int64_t)KEPT_MINUTES * MINUTE_MS
-                            ? find_cell(buffer, &buffer->pushed, queue, enqueued_at_ms)
-                            : NULL;
+    jobq_metrics_record *cell = now_ms - enqueued_at_ms < (int64_t)KEPT_MINUTES * MINUTE_MS
+                                    ? find_cell(buffer, &buffer->pushed, queue, enqueued_at_ms)
+                                    : NULL;
 
     if (cell)
         cell->counts[JOBQ_MINUTE_PUSHED]++;
@@ -108,7 +110,7 @@ void jobq__tally_pushed(jobq__tally *buffer, jobq_slice queue, int64_t enqueued_
 
 /* The counters that each outcome increments. Outcomes not listed here increment none. */
 enum { IS_DONE = 1, IS_FAILURE = 2, IS_CRASH = 4, IS_RELEASE = 8, IS_TIMEOUT = 16 };
-static const uint8_t kinds[JOBQ_ENDINGS] = {
+static const uint8_t kinds[JOBQ_OUTCOMES] = {
     [JOBQ_ENDED_DONE] = IS_DONE,
     [JOBQ_ENDED_FAILED] = IS_FAILURE,
     [JOBQ_ENDED_EXITED] = IS_FAILURE,
@@ -129,11 +131,12 @@ static size_t bucket_of(int64_t ran_us)
     return i;
 }
 
-void jobq__tally_ended(jobq__tally *buffer, jobq_slice queue, int64_t now_ms, jobq_ending outcome,
-                       const jobq__verdict *disposition, int64_t ran_us)
+void jobq__metrics_count_outcome(jobq__metrics_buffer *buffer, jobq_slice queue, int64_t now_ms,
+                                 jobq_outcome outcome, const jobq__disposition *disposition,
+                                 int64_t ran_us)
 {
     const unsigned kind = kinds[outcome];
-    jobq_minute *cell =
+    jobq_metrics_record *cell =
         kind || ran_us >= 0 ? find_cell(buffer, &buffer->ended, queue, now_ms) : NULL;
 
     if (!cell)
@@ -144,14 +147,14 @@ void jobq__tally_ended(jobq__tally *buffer, jobq_slice queue, int64_t now_ms, jo
     cell->counts[JOBQ_MINUTE_RELEASED] += kind == IS_RELEASE;
     cell->counts[JOBQ_MINUTE_TIMED_OUT] += (kind & IS_TIMEOUT) != 0;
     cell->counts[JOBQ_MINUTE_RETRIED] +=
-        (kind & (IS_FAILURE | IS_CRASH)) && disposition->op == JOBQ_OP_BACK;
+        (kind & (IS_FAILURE | IS_CRASH)) && disposition->op == JOBQ_OP_RETRY;
     if (ran_us >= 0)
         cell->run_ms[bucket_of(ran_us)]++;
 }
 
 /* ---- flushing -------------------------------------------------------------------------------- */
 
-int64_t jobq__tally_at(jobq__tally *buffer, int64_t mono_ms)
+int64_t jobq__metrics_next_flush(jobq__metrics_buffer *buffer, int64_t mono_ms)
 {
     reset_after_fork(buffer);
     if (buffer->count == 0)
@@ -161,14 +164,14 @@ int64_t jobq__tally_at(jobq__tally *buffer, int64_t mono_ms)
     return buffer->at_ms;
 }
 
-bool jobq__tally_is_due(jobq__tally *buffer, int64_t mono_ms)
+bool jobq__metrics_flush_is_due(jobq__metrics_buffer *buffer, int64_t mono_ms)
 {
-    const int64_t at_ms = jobq__tally_at(buffer, mono_ms);
+    const int64_t at_ms = jobq__metrics_next_flush(buffer, mono_ms);
 
     return at_ms > 0 && mono_ms >= at_ms;
 }
 
-static void drop_cells(jobq__tally *buffer, size_t n)
+static void drop_cells(jobq__metrics_buffer *buffer, size_t n)
 {
     buffer->count -= n;
     memmove(buffer->cells, buffer->cells + n, buffer->count * sizeof(*buffer->cells));
@@ -176,7 +179,7 @@ static void drop_cells(jobq__tally *buffer, size_t n)
         jobq__arena_reset(&buffer->names);
 }
 
-int jobq__tally_book(jobq__tally *buffer, jobq__store *store)
+int jobq__metrics_buffer_flush(jobq__metrics_buffer *buffer, jobq__store *store)
 {
     size_t n;
     int rc;
@@ -186,14 +189,14 @@ int jobq__tally_book(jobq__tally *buffer, jobq__store *store)
     n = buffer->count < FLUSH_MAX_CELLS ? buffer->count : FLUSH_MAX_CELLS;
     if (n == 0)
         return 0;
-    rc = jobq__store_book(store, buffer->cells, n);
+    rc = jobq__store_add_metrics(store, buffer->cells, n);
     /* If the write may have been applied, drop the counts rather than risk counting them twice. */
     if (rc == 0 || rc == JOBQ_EUNKNOWN || rc == JOBQ_EPROTO || rc == JOBQ_EUNSUPPORTED)
         drop_cells(buffer, n);
     return rc;
 }
 
-void jobq__tally_free(jobq__tally *buffer)
+void jobq__metrics_buffer_free(jobq__metrics_buffer *buffer)
 {
     jobq__free(buffer->cells);
     jobq__arena_free(&buffer->names);

@@ -28,7 +28,7 @@ static void put_slice(jobq__buf *out, int head, jobq_slice s)
     jobq__buf_add(out, s.p, s.n);
 }
 
-static void put_percent(jobq__buf *out, const jobq__outcome *result)
+static void put_percent(jobq__buf *out, const jobq__stored_result *result)
 {
     uint64_t bits;
 
@@ -41,7 +41,7 @@ static void put_percent(jobq__buf *out, const jobq__outcome *result)
     put_number(out, bits, 8);
 }
 
-void jobq__outcome_write(jobq__buf *out, const jobq__outcome *result)
+void jobq__stored_result_write(jobq__buf *out, const jobq__stored_result *result)
 {
     jobq__buf_reset(out);
     jobq__buf_addc(out, (char)(0x90 | FIELDS));
@@ -74,7 +74,7 @@ static bool read_slice(jobq_reader *r, jobq_kind kind, jobq__arena *arena, jobq_
     return out->p != NULL;
 }
 
-static bool read_fields(jobq_reader *r, jobq__arena *arena, jobq__outcome *out)
+static bool read_fields(jobq_reader *r, jobq__arena *arena, jobq__stored_result *out)
 {
     jobq_token token;
     int rc;
@@ -98,18 +98,18 @@ static bool read_fields(jobq_reader *r, jobq__arena *arena, jobq__outcome *out)
     return rc == 0;
 }
 
-bool jobq__outcome_read(jobq_slice bytes, jobq__arena *arena, jobq__outcome *out)
+bool jobq__stored_result_read(jobq_slice bytes, jobq__arena *arena, jobq__stored_result *out)
 {
     jobq_reader *r = bytes.p ? jobq_reader_new() : NULL;
     bool ok;
 
-    *out = (jobq__outcome){0};
+    *out = (jobq__stored_result){0};
     if (!r)
         return false;
     jobq_reader_open(r, JOBQ_FORMAT_MSGPACK, bytes.p, bytes.n);
     ok = read_fields(r, arena, out);
     jobq_reader_free(r);
     if (!ok)
-        *out = (jobq__outcome){0};
+        *out = (jobq__stored_result){0};
     return ok;
 }

@@ -14,7 +14,7 @@
 
 #include "util/buf.h"
 
-enum { JOBQ__OUTCOME_NOTE = 1024, JOBQ__OUTCOME_REFUSAL = 1024 };
+enum { JOBQ__PROGRESS_NOTE_MAX = 1024, JOBQ__RESULT_ERROR_MAX = 1024 };
 
 typedef struct {
     bool has_percent;
@@ -23,15 +23,15 @@ typedef struct {
     int format;
     jobq_slice body;    /* absent if there is no result */
     jobq_slice refusal; /* why the result could not be stored, or absent */
-} jobq__outcome;
+} jobq__stored_result;
 
 /* Stored instead of a result that the store has rejected. */
-#define JOBQ__REFUSED_TEXT "the store refused the result's value"
+#define JOBQ__RESULT_REJECTED_TEXT "the store refused the result's value"
 
 /* Overwrites the buffer, which is left empty if memory runs out. */
-void jobq__outcome_write(jobq__buf *out, const jobq__outcome *result);
+void jobq__stored_result_write(jobq__buf *out, const jobq__stored_result *result);
 /* Decodes into NUL-terminated strings in the arena. For malformed input, clears *out and returns
  * false. */
-bool jobq__outcome_read(jobq_slice bytes, jobq__arena *arena, jobq__outcome *out);
+bool jobq__stored_result_read(jobq_slice bytes, jobq__arena *arena, jobq__stored_result *out);
 
 #endif

@@ -26,7 +26,7 @@ int64_t jobq__pause_until(const jobq_pause *pauses, jobq_slice queue, bool force
 
 int jobq__pauses_refresh(jobq_queue *queue, int64_t control)
 {
-    jobq__known_pauses *pauses = &queue->pauses;
+    jobq__pause_cache *pauses = &queue->pauses;
     jobq_control c = {.what = JOBQ_CONTROL_READ, .out = &pauses->batch};
     const int64_t now = jobq__clock_mono_ms();
     int rc;
@@ -37,23 +37,23 @@ int jobq__pauses_refresh(jobq_queue *queue, int64_t control)
     pauses->known = false;
     pauses->first = NULL;
     jobq__batch_reset(c.out);
-    rc = jobq__queue_note(queue, jobq__store_control(queue->store, &c));
+    rc = jobq__queue_count_error(queue, jobq__store_control(queue->store, &c));
     if (rc < 0)
         return rc;
-    *pauses = (jobq__known_pauses){.batch = pauses->batch,
-                                   .first = c.pauses,
-                                   .control = c.control,
-                                   .known = true,
-                                   .read_mono_ms = jobq__clock_mono_ms(),
-                                   .store_ms = c.now_ms};
+    *pauses = (jobq__pause_cache){.batch = pauses->batch,
+                                  .first = c.pauses,
+                                  .control = c.control,
+                                  .known = true,
+                                  .read_mono_ms = jobq__clock_mono_ms(),
+                                  .store_ms = c.now_ms};
     return 0;
 }
 
-bool jobq__pauses_hold(const jobq_queue *queue, jobq_slice name)
+bool jobq__pauses_apply_to(const jobq_queue *queue, jobq_slice name)
 {
-    const jobq__known_pauses *pauses = &queue->pauses;
+    const jobq__pause_cache *pauses = &queue->pauses;
     const int64_t store_now = pauses->store_ms + jobq__clock_mono_ms() - pauses->read_mono_ms;
 
     return pauses->first &&
-           jobq__pause_holds(jobq__pause_until(pauses->first, name, false), store_now);
+           jobq__pause_is_active(jobq__pause_until(pauses->first, name, false), store_now);
 }

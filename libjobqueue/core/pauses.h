@@ -14,7 +14,7 @@ enum { JOBQ__NOT_PAUSED = -1 };
  * JOBQ__NOT_PAUSED. `force` ignores the global pause. */
 int64_t jobq__pause_until(const jobq_pause *pauses, jobq_slice queue, bool force);
 /* `until_ms` is a result of jobq__pause_until. */
-static inline bool jobq__pause_holds(int64_t until_ms, int64_t store_now_ms)
+static inline bool jobq__pause_is_active(int64_t until_ms, int64_t store_now_ms)
 {
     return until_ms == 0 || (until_ms > 0 && until_ms > store_now_ms);
 }
@@ -22,6 +22,6 @@ static inline bool jobq__pause_holds(int64_t until_ms, int64_t store_now_ms)
 /* Reloads the cache if it is empty or if `control`, the control version from the last exchange, has
  * changed. With -1, reloads it at most every 500 ms. Returns 0 or an error code. */
 int jobq__pauses_refresh(jobq_queue *queue, int64_t control);
-bool jobq__pauses_hold(const jobq_queue *queue, jobq_slice name);
+bool jobq__pauses_apply_to(const jobq_queue *queue, jobq_slice name);
 
 #endif

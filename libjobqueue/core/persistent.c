@@ -22,7 +22,8 @@ enum {
 
 typedef struct {
     jobq__store *store;
-    jobq__limited capacity_applied; /* saves the round trip that applies the option `capacity` */
+    jobq__capacity_cache
+        capacity_applied; /* saves the round trip that applies the option `capacity` */
 } cache_entry;
 
 struct jobq_connection_cache {
@@ -43,7 +44,7 @@ static void add_option(jobq__buf *key, const jobq__option *option, const jobq__s
     const void *field = (const char *)settings + option->offset;
 
     add_string(key, option->name);
-    if (option->type == JOBQ__TYPE_TEXT || option->type == JOBQ__TYPE_WORD)
+    if (option->type == JOBQ__TYPE_TEXT || option->type == JOBQ__TYPE_KEYWORD)
         add_string(key, *(const char *const *)field);
     else if (option->type == JOBQ__TYPE_BOOL)
         jobq__buf_add(key, field, sizeof(bool));
@@ -165,8 +166,8 @@ void jobq_connection_cache_release(jobq_connection_cache *cache, jobq_queue *que
 
     if (cache && store && can_persist(store) &&
         find_entry(cache, store->cache.key) == cache->count) {
-        jobq__queue_book_all(queue);
-        jobq__queue_leave_spare(queue);
+        jobq__queue_flush_metrics(queue);
+        jobq__queue_release_idle_lease(queue);
         if (!store->cache.idle_since_ms) /* still set if the handle never used the connection */
             store->cache.idle_since_ms = jobq__clock_mono_ms();
         if (!store->cache.expires_ms)
@@ -175,7 +176,7 @@ void jobq_connection_cache_release(jobq_connection_cache *cache, jobq_queue *que
             close_entry(cache, 0);
         cache->entries[cache->count++] = (cache_entry){store, queue->capacity_applied};
         queue->store = NULL;
-        queue->capacity_applied = (jobq__limited){0};
+        queue->capacity_applied = (jobq__capacity_cache){0};
     }
     jobq_queue_free(queue);
 }

@@ -16,20 +16,21 @@ enum { PAGE = 500, EXPIRED_HOOKS_PER_CALL = 10, HOOK_RETENTION_MS = 24 * 3600 * 
 static int delete_hook(jobq__store *store, jobq_slice id)
 {
     int result;
-    jobq_cancelling cancel = {.id = id, .reason = JOBQ__REASON_CANCELLED, .keep_ms = 1};
-    jobq_mending forget = {.what = JOBQ_MEND_FORGET, .ids = &id, .count = 1, .results = &result};
+    jobq_cancel_params cancel = {.id = id, .reason = JOBQ__REASON_CANCELLED, .keep_ms = 1};
+    jobq_update_dead_params forget = {
+        .what = JOBQ_UPDATE_DEAD_DELETE, .ids = &id, .count = 1, .results = &result};
     const int rc = jobq__store_cancel(store, &cancel);
 
-    return rc < 0 ? rc : jobq__store_mend(store, &forget);
+    return rc < 0 ? rc : jobq__store_update_dead(store, &forget);
 }
 
-static int list_hooks(jobq__store *store, jobq_slice name, jobq_listing *listing)
+static int list_hooks(jobq__store *store, jobq_slice name, jobq_list_params *listing)
 {
     char *internal_name = jobq_batch_alloc(listing->out, name.n + 2);
 
     if (!internal_name)
         return jobq__error_nomem();
-    listing->queue = jobq__follow_hide(internal_name, name);
+    listing->queue = jobq__failure_hook_queue(internal_name, name);
     listing->state = JOBQ_READY;
     return jobq__store_list(store, listing);
 }
@@ -37,7 +38,7 @@ static int list_hooks(jobq__store *store, jobq_slice name, jobq_listing *listing
 void jobq__prune_expired_hooks(jobq_queue *queue, jobq_slice name, int64_t now_ms)
 {
     jobq_batch hooks = {0};
-    jobq_listing listing = {.limit = EXPIRED_HOOKS_PER_CALL, .keys_only = true, .out = &hooks};
+    jobq_list_params listing = {.limit = EXPIRED_HOOKS_PER_CALL, .keys_only = true, .out = &hooks};
     int rc = list_hooks(queue->store, name, &listing);
 
     for (const jobq_record *hook = hooks.first; hook && rc == 0; hook = hook->next)
@@ -51,11 +52,12 @@ void jobq__prune_expired_hooks(jobq_queue *queue, jobq_slice name, int64_t now_m
 static int delete_hook_if_orphaned(jobq__store *store, const jobq_record *hook)
 {
     jobq_batch found = {0};
-    jobq__death dead_job = {0};
+    jobq__dead_job dead_job = {0};
     int rc = 0;
 
-    if (jobq__follow_read(hook->body, &found.arena, &dead_job))
-        rc = jobq__store_find(store, jobq__follow_queue(hook->queue), dead_job.id, &found);
+    if (jobq__failure_hook_read(hook->body, &found.arena, &dead_job))
+        rc = jobq__store_find(store, jobq__failure_hook_source_queue(hook->queue), dead_job.id,
+                              &found);
     jobq__batch_free(&found);
     return rc == JOBQ_ENOTFOUND ? delete_hook(store, hook->id) : rc;
 }
@@ -68,7 +70,7 @@ static int delete_orphaned_hooks(jobq__store *store, jobq_slice name)
 
     do {
         jobq_batch page = {0};
-        jobq_listing listing = {.limit = PAGE, .after = cursor, .out = &page};
+        jobq_list_params listing = {.limit = PAGE, .after = cursor, .out = &page};
 
         rc = list_hooks(store, name, &listing);
         for (const jobq_record *hook = page.first; hook && rc == 0; hook = hook->next)
@@ -91,7 +93,7 @@ static int prune_hooks(jobq__store *store, const char *name)
         return delete_orphaned_hooks(store, jobq__slice_text(name));
     rc = jobq__store_all_queues(store, &queues);
     for (const jobq_record *r = queues.first; r && rc == 0; r = r->next)
-        rc = delete_orphaned_hooks(store, jobq__follow_queue(r->queue));
+        rc = delete_orphaned_hooks(store, jobq__failure_hook_source_queue(r->queue));
     jobq__batch_free(&queues);
     return rc;
 }
@@ -104,7 +106,7 @@ static int purge_expired(jobq_queue *queue)
 
     do {
         m = (jobq_maintenance){.limit = PAGE};
-        rc = jobq__queue_note(queue, jobq__store_maintain(queue->store, &m));
+        rc = jobq__queue_count_error(queue, jobq__store_maintain(queue->store, &m));
     } while (rc == 0 && m.more && m.handled);
     return rc;
 }
@@ -118,10 +120,11 @@ int64_t jobq_queue_prune(jobq_queue *queue, const jobq_filter *filter, bool dry_
     jobq__error_clear();
     pruned = dry_run ? 0 : purge_expired(queue);
     if (pruned == 0 && filter)
-        pruned = jobq_queue_mend(queue, JOBQ_DEAD_FORGET, filter, dry_run, NULL, progress, payload);
+        pruned = jobq_queue_resolve_dead(queue, JOBQ_DEAD_FORGET, filter, dry_run, NULL, progress,
+                                         payload);
     if (pruned < 0 || dry_run)
         return pruned;
-    rc = jobq__queue_note(queue, prune_hooks(queue->store, filter ? filter->queue : NULL));
+    rc = jobq__queue_count_error(queue, prune_hooks(queue->store, filter ? filter->queue : NULL));
     if (rc < 0)
         return rc;
     jobq__error_clear();

@@ -42,13 +42,13 @@ static int fail_duplicate_key(const jobq_message *m, const jobq_push *item)
 }
 
 static int fail_rejected(jobq_queue *queue, const jobq_message *m, const jobq_push *item,
-                         jobq__full *full)
+                         jobq__full_queue *full)
 {
     switch (item->result) {
     case JOBQ_EEXISTS:
         return fail_duplicate_id(m);
     case JOBQ_EFULL:
-        return jobq__limit_refuse(queue, item->queue, full);
+        return jobq__capacity_error(queue, item->queue, full);
     case JOBQ_EGUARD:
         return jobq__error_set_subject(JOBQ_EGUARD, m->id, strlen(m->id),
                                        "the guard of job \"%s\" was not true; nothing was stored",
@@ -63,7 +63,7 @@ static int fail_rejected(jobq_queue *queue, const jobq_message *m, const jobq_pu
 }
 
 static int record_item_result(jobq_queue *queue, jobq_message *m, const jobq_push *item,
-                              jobq__full *full)
+                              jobq__full_queue *full)
 {
     const jobq__settings *s = &m->options->s;
 
@@ -99,12 +99,12 @@ static int prepare_item(jobq_queue *queue, jobq_message *m, jobq_push *item)
 
 static int apply_capacity(jobq_queue *queue, const jobq_push *item)
 {
-    return queue->conf->s.capacity > 0 ? jobq__limit_apply(queue, item->queue) : 0;
+    return queue->conf->s.capacity > 0 ? jobq__capacity_apply(queue, item->queue) : 0;
 }
 
 int jobq_queue_push(jobq_queue *queue, jobq_message *m)
 {
-    jobq__full full = {0};
+    jobq__full_queue full = {0};
     jobq_push item;
     int rc;
 
@@ -115,7 +115,7 @@ int jobq_queue_push(jobq_queue *queue, jobq_message *m)
     if (rc < 0)
         return record_result(queue, m, rc);
     rc = apply_capacity(queue, &item);
-    rc = jobq__queue_note(queue, rc < 0 ? rc : jobq__store_push(queue->store, &item, 1));
+    rc = jobq__queue_count_error(queue, rc < 0 ? rc : jobq__store_push(queue->store, &item, 1));
     return rc < 0 ? record_failure(m, rc) : record_item_result(queue, m, &item, &full);
 }
 
@@ -123,7 +123,7 @@ int jobq_queue_push_statement(jobq_queue *queue, jobq_message *m, int placeholde
                               const jobq_statement **statement_out)
 {
     jobq_push item;
-    jobq_request request = {.push = &item};
+    jobq_tx_params request = {.push = &item};
     int rc;
 
     jobq__error_clear();
@@ -135,7 +135,7 @@ int jobq_queue_push_statement(jobq_queue *queue, jobq_message *m, int placeholde
         return record_result(queue, m, rc);
     jobq__batch_reset(&m->scratch);
     request.out = &m->scratch;
-    rc = jobq__queue_note(queue, jobq__store_request(queue->store, &request));
+    rc = jobq__queue_count_error(queue, jobq__store_tx_statement(queue->store, &request));
     if (rc == 0)
         rc = jobq__statement_adapt(&m->scratch.arena, placeholders, &request.statement);
     if (rc < 0)
@@ -198,12 +198,13 @@ static bool should_push_individually(int rc, size_t n)
     return rc == JOBQ_EINVAL && n > 1;
 }
 
-static int push_individually(jobq_queue *queue, jobq_message *m, jobq_push *item, jobq__full *full)
+static int push_individually(jobq_queue *queue, jobq_message *m, jobq_push *item,
+                             jobq__full_queue *full)
 {
     int rc;
 
     jobq__error_clear();
-    rc = jobq__queue_note(queue, jobq__store_push(queue->store, item, 1));
+    rc = jobq__queue_count_error(queue, jobq__store_push(queue->store, item, 1));
     return rc < 0 ? record_failure(m, rc) : record_item_result(queue, m, item, full);
 }
 
@@ -213,7 +214,7 @@ static int64_t record_batch_results(jobq_queue *queue, jobq_message *const *m, s
 {
     struct jobq_error failure;
     jobq_push *item = queue->items;
-    jobq__full full = {0};
+    jobq__full_queue full = {0};
     int64_t stored = 0;
 
     jobq__error_save(&failure);
@@ -251,7 +252,7 @@ int jobq_queue_push_many(jobq_queue *queue, jobq_message *const *m, size_t n)
     count = prepare_all(queue, m, n);
     jobq__error_clear();
     if (count)
-        rc = jobq__queue_note(queue, send_items(queue, count));
+        rc = jobq__queue_count_error(queue, send_items(queue, count));
     stored = record_batch_results(queue, m, n, rc);
     if (rc < 0 && !should_push_individually(rc, n))
         return rc;

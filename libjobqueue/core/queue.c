@@ -15,7 +15,7 @@
 #include "util/str.h"
 
 #define ROW(name, word) word,
-const char *const jobq__counter_words[JOBQ__COUNTERS] = {JOBQ__COUNTER_LIST(ROW)};
+const char *const jobq__counter_names[JOBQ__COUNTERS] = {JOBQ__COUNTER_LIST(ROW)};
 #undef ROW
 
 static int init_queue(jobq_queue *queue, const char *dsn, const jobq_conf *conf)
@@ -50,7 +50,7 @@ int jobq_queue_new(const char *dsn, const jobq_conf *conf, jobq_queue **queue_ou
     return 0;
 }
 
-int jobq_queue_twin(const jobq_queue *queue, jobq_queue **clone_out)
+int jobq_queue_clone(const jobq_queue *queue, jobq_queue **clone_out)
 {
     jobq_queue *copy;
     int rc;
@@ -61,7 +61,7 @@ int jobq_queue_twin(const jobq_queue *queue, jobq_queue **clone_out)
     copy = jobq__zalloc(sizeof(*copy));
     if (copy)
         copy->conf = jobq__conf_copy(queue->conf);
-    rc = copy && copy->conf ? jobq__store_twin(queue->store, copy->conf, &copy->store)
+    rc = copy && copy->conf ? jobq__store_clone(queue->store, copy->conf, &copy->store)
                             : jobq__error_nomem();
     if (rc == 0 && queue->base_conf && !(copy->base_conf = jobq__conf_copy(queue->base_conf)))
         rc = jobq__error_nomem();
@@ -103,11 +103,11 @@ void jobq_queue_free(jobq_queue *queue)
     if (!queue)
         return;
     if (queue->store) {
-        jobq__queue_book_all(queue);
-        jobq__queue_leave_spare(queue);
+        jobq__queue_flush_metrics(queue);
+        jobq__queue_release_idle_lease(queue);
     }
     jobq__store_free(queue->store);
-    jobq__tally_free(&queue->tally);
+    jobq__metrics_buffer_free(&queue->tally);
     jobq__free(queue->capacity_applied.names);
     jobq_conf_free(queue->conf);
     jobq_conf_free(queue->base_conf);
@@ -126,33 +126,33 @@ static bool flush_metrics(jobq_queue *queue)
     if (!jobq__store_is_open(queue->store))
         return false;
     jobq__error_save(&saved);
-    rc = jobq__tally_book(&queue->tally, queue->store);
+    rc = jobq__metrics_buffer_flush(&queue->tally, queue->store);
     jobq__error_restore(&saved);
     return rc == 0;
 }
 
-void jobq__queue_book(jobq_queue *queue)
+void jobq__queue_flush_due_metrics(jobq_queue *queue)
 {
-    if (jobq__tally_is_due(&queue->tally, jobq__clock_mono_ms()))
+    if (jobq__metrics_flush_is_due(&queue->tally, jobq__clock_mono_ms()))
         flush_metrics(queue);
 }
 
 /* Loops because each write is limited in size. */
-void jobq__queue_book_all(jobq_queue *queue)
+void jobq__queue_flush_metrics(jobq_queue *queue)
 {
-    while (jobq__tally_at(&queue->tally, jobq__clock_mono_ms()) && flush_metrics(queue)) {
+    while (jobq__metrics_next_flush(&queue->tally, jobq__clock_mono_ms()) && flush_metrics(queue)) {
     }
 }
 
 /* Errors are ignored because the record expires anyway. */
-void jobq__queue_leave_spare(jobq_queue *queue)
+void jobq__queue_release_idle_lease(jobq_queue *queue)
 {
     struct jobq_error saved;
 
-    if (queue->idle_lease.id[0] && queue->idle_lease.stamp == jobq__process_stamp() &&
+    if (queue->idle_lease.id[0] && queue->idle_lease.stamp == jobq__fork_generation() &&
         jobq__clock_mono_ms() < queue->idle_lease.until_mono_ms) {
         jobq__error_save(&saved);
-        jobq__store_leave(queue->store, jobq__slice_text(queue->idle_lease.id));
+        jobq__store_deregister(queue->store, jobq__slice_text(queue->idle_lease.id));
         jobq__error_restore(&saved);
     }
     queue->idle_lease.id[0] = '\0';
@@ -162,8 +162,8 @@ void jobq_queue_disconnect(jobq_queue *queue)
 {
     if (!queue)
         return;
-    jobq__queue_book_all(queue);
-    jobq__queue_leave_spare(queue);
+    jobq__queue_flush_metrics(queue);
+    jobq__queue_release_idle_lease(queue);
     jobq__store_disconnect(queue->store);
 }
 
@@ -179,7 +179,7 @@ const char *jobq_queue_connection(const jobq_queue *queue)
 
 const char *jobq_queue_dsn(const jobq_queue *queue)
 {
-    return jobq__store_shown_dsn(queue->store);
+    return jobq__store_masked_dsn(queue->store);
 }
 
 const char *jobq_queue_default(const jobq_queue *queue)
@@ -226,7 +226,7 @@ void jobq__queue_warn_unknown(jobq_queue *queue, const char *const *names, size_
 
 /* ---- counters -------------------------------------------------------------------------------- */
 
-int jobq__queue_note(jobq_queue *queue, int rc)
+int jobq__queue_count_error(jobq_queue *queue, int rc)
 {
     switch (rc) {
     case JOBQ_ECONNECT:
@@ -246,7 +246,7 @@ int jobq__queue_note(jobq_queue *queue, int rc)
     return rc;
 }
 
-bool jobq__queue_is_doubtful(int rc)
+bool jobq__queue_error_is_ambiguous(int rc)
 {
     return rc == JOBQ_EUNKNOWN || rc == JOBQ_EIO || rc == JOBQ_ETIMEOUT || rc == JOBQ_EPROTO;
 }
@@ -254,7 +254,7 @@ bool jobq__queue_is_doubtful(int rc)
 int64_t jobq_queue_counter(const jobq_queue *queue, size_t i, const char **name_out)
 {
     if (name_out)
-        *name_out = i < JOBQ__COUNTERS ? jobq__counter_words[i] : NULL;
+        *name_out = i < JOBQ__COUNTERS ? jobq__counter_names[i] : NULL;
     return queue && i < JOBQ__COUNTERS ? queue->counters[i] : 0;
 }
 
@@ -263,7 +263,7 @@ int64_t jobq_queue_counter(const jobq_queue *queue, size_t i, const char **name_
 int jobq_queue_migrate(jobq_queue *queue)
 {
     jobq__error_clear();
-    return jobq__queue_note(queue, jobq__store_schema(queue->store));
+    return jobq__queue_count_error(queue, jobq__store_schema(queue->store));
 }
 
 int64_t jobq_queue_ping(jobq_queue *queue)
@@ -277,5 +277,5 @@ int64_t jobq_queue_ping(jobq_queue *queue)
     if (rc == 0)
         rc = jobq__store_now(queue->store, &now_ms);
     took = jobq__clock_mono_us() - started;
-    return rc < 0 ? jobq__queue_note(queue, rc) : took;
+    return rc < 0 ? jobq__queue_count_error(queue, rc) : took;
 }

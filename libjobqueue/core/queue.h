@@ -33,7 +33,7 @@
     X(LAST_AGE, "last_job_age_ms")
 #define JOBQ__COUNTER_ENUM(name, word) JOBQ__COUNT_##name,
 enum { JOBQ__COUNTER_LIST(JOBQ__COUNTER_ENUM) JOBQ__COUNTERS };
-extern const char *const jobq__counter_words[JOBQ__COUNTERS];
+extern const char *const jobq__counter_names[JOBQ__COUNTERS];
 
 enum { JOBQ__QUEUE_SIZE = 129 };
 
@@ -42,7 +42,7 @@ typedef struct {
     char id[JOBQ__WORKER_ID_SIZE]; /* "" = none */
     int64_t lease_ms, until_mono_ms;
     int64_t stamp; /* fork generation of the process that created it */
-} jobq__spare;
+} jobq__idle_lease;
 
 /* The pause cache of jobq_queue_reserve (see pauses.h). */
 typedef struct {
@@ -51,13 +51,13 @@ typedef struct {
     int64_t control; /* control version at the time of the read */
     bool known;
     int64_t read_mono_ms, store_ms; /* time of the read on the monotonic and store clocks */
-} jobq__known_pauses;
+} jobq__pause_cache;
 
 /* The queues to which the connection option `capacity` has already been applied. */
 typedef struct {
     char (*names)[JOBQ__QUEUE_SIZE];
     size_t count;
-} jobq__limited;
+} jobq__capacity_cache;
 
 struct jobq_queue {
     jobq__store *store;
@@ -68,10 +68,10 @@ struct jobq_queue {
     jobq_batch batch;
     jobq_push *items; /* reusable buffer for jobq_queue_push_many */
     size_t item_capacity;
-    jobq__spare idle_lease;
-    jobq__known_pauses pauses;
-    jobq__tally tally; /* metrics that have not been written yet */
-    jobq__limited capacity_applied;
+    jobq__idle_lease idle_lease;
+    jobq__pause_cache pauses;
+    jobq__metrics_buffer tally; /* metrics that have not been written yet */
+    jobq__capacity_cache capacity_applied;
     /* The id of a worker record that may have reserved a job in an exchange whose reply was lost,
      * or "". */
     char in_doubt_worker[JOBQ__WORKER_ID_SIZE];
@@ -80,12 +80,12 @@ struct jobq_queue {
 };
 
 /* Deregisters the idle lease if this process created it. Errors are ignored. */
-void jobq__queue_leave_spare(jobq_queue *queue);
+void jobq__queue_release_idle_lease(jobq_queue *queue);
 
 /* The first function flushes metrics if a flush is due; the second flushes all of them now. Errors
  * are ignored. */
-void jobq__queue_book(jobq_queue *queue);
-void jobq__queue_book_all(jobq_queue *queue);
+void jobq__queue_flush_due_metrics(jobq_queue *queue);
+void jobq__queue_flush_metrics(jobq_queue *queue);
 
 /* Calls `warn` for each name that is neither the default queue nor listed by the store. Invalid
  * names and store errors are ignored, because the caller's own operation reports them. */
@@ -93,7 +93,7 @@ void jobq__queue_warn_unknown(jobq_queue *queue, const char *const *names, size_
                               void (*warn)(void *payload, const char *message), void *payload);
 
 /* Returns true if an operation that failed with `rc` may still have taken effect. */
-bool jobq__queue_is_doubtful(int rc);
+bool jobq__queue_error_is_ambiguous(int rc);
 
 /* Validators. Each returns 0, or JOBQ_EINVAL with a message that states the valid format. */
 int jobq__check_name(const char *p, size_t n);
@@ -106,6 +106,6 @@ int jobq__check_schema(const char *p, size_t n);
 int jobq__check_path(const char *p, size_t n);
 int jobq__check_output(const char *p, size_t n);
 /* Updates the failure counters for the return code of a store call, and returns `rc`. */
-int jobq__queue_note(jobq_queue *queue, int rc);
+int jobq__queue_count_error(jobq_queue *queue, int rc);
 
 #endif

@@ -42,7 +42,7 @@ static int64_t own_lease_left_ms(const jobq_batch *workers, int64_t store_now_ms
         const int64_t left_ms = w->alive_until_ms - store_now_ms;
 
         if (w->held > 0 && left_ms > 0 && left_ms < shortest_ms &&
-            jobq__ident_is_this_process(w->id.p, w->id.n))
+            jobq__id_is_this_process(w->id.p, w->id.n))
             shortest_ms = left_ms;
     }
     return shortest_ms;

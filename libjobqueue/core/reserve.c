@@ -28,7 +28,7 @@ enum {
 
 typedef struct {
     jobq_queue *queue;
-    jobq__loan *res;
+    jobq__reservation *res;
     const jobq_slice *queues; /* the requested queues */
     size_t count;
     jobq_slice *active; /* the requested queues that are not paused */
@@ -40,17 +40,17 @@ typedef struct {
 /* Ensures that the handle has an idle worker record with at least half of its lease left. */
 static int ensure_idle_lease(jobq_queue *queue, int64_t lease_ms)
 {
-    jobq__spare *idle_lease = &queue->idle_lease;
-    int64_t stamp = jobq__process_stamp(), now = jobq__clock_mono_ms();
+    jobq__idle_lease *idle_lease = &queue->idle_lease;
+    int64_t stamp = jobq__fork_generation(), now = jobq__clock_mono_ms();
     int rc;
 
     if (!idle_lease->id[0] || idle_lease->stamp != stamp) {
-        jobq__ident_worker(idle_lease->id);
+        jobq__id_new_worker(idle_lease->id);
         idle_lease->stamp = stamp;
     } else if (idle_lease->lease_ms == lease_ms && idle_lease->until_mono_ms - now > lease_ms / 2) {
         return 0;
     }
-    rc = jobq__loan_renew(queue, idle_lease->id, lease_ms, NULL);
+    rc = jobq__reservation_renew(queue, idle_lease->id, lease_ms, NULL);
     if (rc < 0 && rc != JOBQ_ELEASE) { /* an expired idle record is simply recreated */
         idle_lease->id[0] = '\0';
         return rc;
@@ -81,20 +81,20 @@ static int requeue_in_doubt(jobq_queue *queue, int64_t lease_ms)
     if (!queue->in_doubt_worker[0])
         return 0;
     jobq__batch_reset(&queue->batch);
-    rc = jobq__store_held(queue->store, x.worker, &queue->batch);
+    rc = jobq__store_list_reserved(queue->store, x.worker, &queue->batch);
     for (const jobq_record *record = queue->batch.first;
          rc == 0 && record && x.settle_count < sizeof(s) / sizeof(s[0]); record = record->next)
         s[x.settle_count++] = (jobq_settlement){.token = record->token,
                                                 .id = record->id,
                                                 .queue = record->queue,
-                                                .op = JOBQ_OP_GIVE_BACK,
+                                                .op = JOBQ_OP_REQUEUE,
                                                 .counters = record->counters};
     if (rc == 0 && x.settle_count)
         rc = jobq__store_exchange(queue->store, &x);
     if (rc < 0)
-        return jobq__queue_note(queue, rc);
+        return jobq__queue_count_error(queue, rc);
     queue->counters[JOBQ__COUNT_GIVEN_BACK] += (int64_t)x.settle_count;
-    jobq__store_leave(queue->store, x.worker); /* best effort: the record expires anyway */
+    jobq__store_deregister(queue->store, x.worker); /* best effort: the record expires anyway */
     queue->in_doubt_worker[0] = '\0';
     return 0;
 }
@@ -117,7 +117,7 @@ static int await_rescue(reserve_context *ctx, int64_t *store_now_ms, bool *allow
                                     ctx->count, &decision);
         }
         if (rc != 0)
-            return jobq__queue_note(queue, rc);
+            return jobq__queue_count_error(queue, rc);
         *allowed = decision.allowed;
         if (decision.wait_ms == 0 || decision.wait_ms > decision.own_lease_left_ms / 2)
             return 0;
@@ -136,14 +136,14 @@ static int run_maintenance(reserve_context *ctx)
     jobq_maintenance m = {.limit = MAINTAIN_LIMIT,
                           .loss_cap = JOBQ__LOSSES_PER_CRASH,
                           .lost_head = jobq__slice(lost.head, sizeof(lost.head))};
-    int rc = await_rescue(ctx, &store_now, &m.take_back);
+    int rc = await_rescue(ctx, &store_now, &m.allow_rescue);
 
     if (rc < 0)
         return rc;
     now = jobq__clock_mono_ms();
     jobq__lost_entry_make(&lost, store_now);
     m.lost_tail = jobq__slice(lost.tail, lost.tail_n);
-    rc = jobq__queue_note(queue, jobq__store_maintain(queue->store, &m));
+    rc = jobq__queue_count_error(queue, jobq__store_maintain(queue->store, &m));
     if (rc < 0)
         return rc;
     if (m.next_due_ms && m.next_due_ms - m.now_ms < wait)
@@ -163,19 +163,19 @@ static int fetch_job(reserve_context *ctx)
                        .queues = ctx->active,
                        .queue_count = ctx->active_count,
                        .want = 1,
-                       .want_taken_back = 1,
+                       .want_rescued = 1,
                        .want_bytes = 1,
                        .out = &queue->batch};
     int rc;
 
     jobq__batch_reset(&queue->batch);
-    rc = jobq__queue_note(queue, jobq__store_exchange(queue->store, &x));
+    rc = jobq__queue_count_error(queue, jobq__store_exchange(queue->store, &x));
     ctx->next_due_ms = x.next_due_ms;
     ctx->now_ms = x.now_ms;
     ctx->control = x.control;
     ctx->overdue = !ctx->maintained && jobq__exchange_is_overdue(&x);
     if (rc < 0) {
-        if (jobq__queue_is_doubtful(rc))
+        if (jobq__queue_error_is_ambiguous(rc))
             mark_lease_in_doubt(queue);
         return rc;
     }
@@ -183,8 +183,8 @@ static int fetch_job(reserve_context *ctx)
         return 0;
     ctx->res->cancel = queue->batch.first->cancel;
     if (queue->batch.first->fence == 1)
-        jobq__tally_pushed(&queue->tally, queue->batch.first->queue,
-                           queue->batch.first->enqueued_at_ms, x.now_ms);
+        jobq__metrics_count_push(&queue->tally, queue->batch.first->queue,
+                                 queue->batch.first->enqueued_at_ms, x.now_ms);
     rc = jobq__job_fill(&ctx->res->job, queue->batch.first, NULL, NULL, x.now_ms);
     ctx->res->job.policy.max_crashes = queue->conf->s.max_crashes;
     ctx->res->job.policy.dead_retention_ms = queue->conf->s.dead_retention_ms;
@@ -196,17 +196,17 @@ static int fetch_job(reserve_context *ctx)
 /* Transfers the idle worker record to the reservation and marks the job as running. */
 static int mark_running(reserve_context *ctx)
 {
-    jobq__loan *res = ctx->res;
+    jobq__reservation *res = ctx->res;
     int64_t now = jobq__clock_mono_ms();
     int rc;
 
     memcpy(res->worker, ctx->queue->idle_lease.id, sizeof(res->worker));
     res->lease_ms = ctx->lease_ms;
     ctx->queue->idle_lease.id[0] = '\0';
-    rc = jobq__loan_renew(ctx->queue, res->worker, res->lease_ms, &res->job.token);
+    rc = jobq__reservation_renew(ctx->queue, res->worker, res->lease_ms, &res->job.token);
     res->until_mono_ms = now + res->lease_ms;
     if (rc == JOBQ_ELEASE)
-        return jobq__loan_answer(&res->job, rc);
+        return jobq__reservation_error(&res->job, rc);
     return rc;
 }
 
@@ -218,21 +218,23 @@ static void copy_last_error(jobq_job *job)
 }
 
 /* Builds the disposition of a job that was cancelled before it started. */
-static void decide_cancelled(jobq_job *job, jobq__verdict *disposition, jobq_ending *outcome)
+static void decide_cancelled(jobq_job *job, jobq__disposition *disposition, jobq_outcome *outcome)
 {
-    const jobq__end end = {.ending = JOBQ_ENDED_STOPPED, .delay_ms = -1, .cancelled = true};
+    const jobq__attempt_end end = {.ending = JOBQ_ENDED_STOPPED, .delay_ms = -1, .cancelled = true};
 
     *outcome = end.ending;
-    jobq__retry_judge(&job->policy, &job->counters, &end, jobq__job_store_now(job), 0, disposition);
+    jobq__retry_decide(&job->policy, &job->counters, &end, jobq__job_store_now(job), 0,
+                       disposition);
     jobq_job_set_error(job, NULL, 0, JOBQ__CANCELLED_TEXT, strlen(JOBQ__CANCELLED_TEXT), NULL, 0,
                        NULL, 0);
 }
 
 /* Returns true if the job may be delivered. Otherwise sets the disposition and outcome to settle it
  * with. */
-static bool may_deliver(jobq__loan *res, jobq__verdict *disposition, jobq_ending *outcome)
+static bool may_deliver(jobq__reservation *res, jobq__disposition *disposition,
+                        jobq_outcome *outcome)
 {
-    jobq__end end = {.delay_ms = -1};
+    jobq__attempt_end end = {.delay_ms = -1};
     int reason = JOBQ__REASON_NONE, start;
     jobq_job *job = &res->job;
 
@@ -250,14 +252,14 @@ static bool may_deliver(jobq__loan *res, jobq__verdict *disposition, jobq_ending
         if (*outcome == JOBQ_ENDED_UNDECODABLE)
             copy_last_error(job);
         end.ending = *outcome;
-        jobq__retry_judge(&job->policy, &job->counters, &end, jobq__job_store_now(job),
-                          jobq__rng_unit(), disposition);
+        jobq__retry_decide(&job->policy, &job->counters, &end, jobq__job_store_now(job),
+                           jobq__rng_unit(), disposition);
         return false;
     }
     start = jobq__retry_may_start(&job->policy, &job->counters, jobq__job_store_now(job), &reason);
-    jobq__retry_turn_away(&job->policy, &job->counters, start, reason, disposition);
+    jobq__retry_reject(&job->policy, &job->counters, start, reason, disposition);
     if (start == JOBQ__START_DROP)
-        jobq_job_refuse_result(job, JOBQ__DROPPED_TEXT, strlen(JOBQ__DROPPED_TEXT));
+        jobq_job_set_result_error(job, JOBQ__DROPPED_TEXT, strlen(JOBQ__DROPPED_TEXT));
     if (reason == JOBQ__REASON_CRASHED)
         jobq_job_set_error(job, NULL, 0, JOBQ__LOST_TEXT, strlen(JOBQ__LOST_TEXT), NULL, 0, NULL,
                            0);
@@ -273,7 +275,7 @@ static int send_settlement(reserve_context *ctx, jobq_settlement *s)
                        .settle = s,
                        .settle_count = 1,
                        .out = &ctx->queue->batch};
-    int rc = jobq__queue_note(ctx->queue, jobq__store_exchange(ctx->queue->store, &x));
+    int rc = jobq__queue_count_error(ctx->queue, jobq__store_exchange(ctx->queue->store, &x));
 
     if (rc < 0)
         mark_lease_in_doubt(ctx->queue);
@@ -285,7 +287,7 @@ static int send_settlement(reserve_context *ctx, jobq_settlement *s)
 static int release_unique_key(reserve_context *ctx)
 {
     const jobq_job *job = &ctx->res->job;
-    const jobq__verdict disposition = {.op = JOBQ_OP_FREE_KEY, .counters = job->counters};
+    const jobq__disposition disposition = {.op = JOBQ_OP_FREE_KEY, .counters = job->counters};
     jobq_settlement s;
     int rc;
 
@@ -294,23 +296,23 @@ static int release_unique_key(reserve_context *ctx)
     jobq__job_settlement(job, &disposition, &s);
     rc = send_settlement(ctx, &s);
     if (rc == 0 && s.result < 0 && s.result != JOBQ_ELEASE) {
-        rc = jobq__loan_answer(job, s.result);
+        rc = jobq__reservation_error(job, s.result);
         mark_lease_in_doubt(ctx->queue);
     }
     return rc < 0 ? rc : s.result == 0;
 }
 
 /* Settles a job without delivering it. A lost lease is not an error here. */
-static int settle_undelivered(reserve_context *ctx, const jobq__verdict *disposition,
-                              jobq_ending outcome)
+static int settle_undelivered(reserve_context *ctx, const jobq__disposition *disposition,
+                              jobq_outcome outcome)
 {
-    jobq__loan *res = ctx->res;
+    jobq__reservation *res = ctx->res;
     jobq_settlement s;
     int rc;
 
     jobq__job_settlement(&res->job, disposition, &s);
-    jobq__loan_record(res, ctx->queue->idle_lease.id, outcome, &s);
-    jobq__loan_outcome(res, &s);
+    jobq__reservation_add_history(res, ctx->queue->idle_lease.id, outcome, &s);
+    jobq__reservation_add_result(res, &s);
     if (disposition->reason == JOBQ__REASON_CANCELLED) /* a cancellation is not an error */
         s.error = jobq__slice(NULL, 0);
     rc = send_settlement(ctx, &s);
@@ -335,7 +337,7 @@ static void exclude_paused(reserve_context *ctx)
 {
     ctx->active_count = 0;
     for (size_t i = 0; i < ctx->count; i++)
-        if (!jobq__pauses_hold(ctx->queue, ctx->queues[i]))
+        if (!jobq__pauses_apply_to(ctx->queue, ctx->queues[i]))
             ctx->active[ctx->active_count++] = ctx->queues[i];
 }
 
@@ -355,16 +357,16 @@ static int choose_queues(reserve_context *ctx)
 
 /* The exchange that fetched the job may have reported a new pause. In that case, returns 1 and sets
  * a disposition that requeues the job. */
-static int is_paused_now(reserve_context *ctx, jobq__verdict *disposition)
+static int is_paused_now(reserve_context *ctx, jobq__disposition *disposition)
 {
     const jobq_job *job = &ctx->res->job;
     const int rc = jobq__pauses_refresh(ctx->queue, ctx->control);
 
     if (rc < 0)
         mark_lease_in_doubt(ctx->queue);
-    if (rc < 0 || !jobq__pauses_hold(ctx->queue, job->queue))
+    if (rc < 0 || !jobq__pauses_apply_to(ctx->queue, job->queue))
         return rc;
-    *disposition = (jobq__verdict){.op = JOBQ_OP_GIVE_BACK, .counters = job->counters};
+    *disposition = (jobq__disposition){.op = JOBQ_OP_REQUEUE, .counters = job->counters};
     return 1;
 }
 
@@ -382,8 +384,8 @@ static int fetch_deliverable_job(reserve_context *ctx)
 
     ctx->control = ctx->queue->pauses.control;
     for (;;) {
-        jobq__verdict disposition = {0};
-        jobq_ending outcome = JOBQ_ENDED_UNSTARTED;
+        jobq__disposition disposition = {0};
+        jobq_outcome outcome = JOBQ_ENDED_UNSTARTED;
         int rc = choose_queues(ctx), paused;
 
         if (rc > 0 && (rc = ensure_idle_lease(ctx->queue, ctx->lease_ms)) == 0)
@@ -396,7 +398,8 @@ static int fetch_deliverable_job(reserve_context *ctx)
             return rc;
         if (ctx->overdue) /* the caller promotes the due jobs and tries again */
             return settle_undelivered(
-                ctx, &(jobq__verdict){.op = JOBQ_OP_GIVE_BACK, .counters = ctx->res->job.counters},
+                ctx,
+                &(jobq__disposition){.op = JOBQ_OP_REQUEUE, .counters = ctx->res->job.counters},
                 outcome);
         paused = is_paused_now(ctx, &disposition);
         if (paused < 0)
@@ -413,7 +416,7 @@ static int reserve_job(reserve_context *ctx)
 {
     int rc = requeue_in_doubt(ctx->queue, ctx->lease_ms);
 
-    jobq__queue_book(ctx->queue);
+    jobq__queue_flush_due_metrics(ctx->queue);
     ctx->maintained = jobq__clock_mono_ms() >= ctx->queue->maintain_at_mono_ms;
     rc = rc == 0 && ctx->maintained ? run_maintenance(ctx) : rc;
     rc = rc < 0 ? rc : fetch_deliverable_job(ctx);
@@ -473,7 +476,7 @@ int jobq_queue_reserve(jobq_queue *queue, const char *const *queues, size_t coun
             QUEUES_MAX);
     rc = check_lease(lease_ms);
     rc = rc < 0 ? rc : init_queue_list(&ctx, queues, count);
-    ctx.res = rc == 0 ? jobq__loan_new(queue) : NULL;
+    ctx.res = rc == 0 ? jobq__reservation_new(queue) : NULL;
     if (rc == 0)
         rc = ctx.res ? reserve_job(&ctx) : JOBQ_ENOMEM;
     jobq__free((void *)ctx.queues);

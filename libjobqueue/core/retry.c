@@ -24,7 +24,7 @@ static const char *const reasons[] = {[0] = "", JOBQ__REASON_LIST(ROW)};
 #undef ROW
 enum { REASONS = sizeof(reasons) / sizeof(reasons[0]) };
 
-const char *jobq__reason_word(int reason)
+const char *jobq__reason_name(int reason)
 {
     return reason > 0 && reason < REASONS ? reasons[reason] : "";
 }
@@ -38,35 +38,35 @@ int jobq__reason_parse(const char *word)
 }
 
 #define ROW(name, word) [name] = (word),
-static const char *const outcome_names[JOBQ_ENDINGS] = {JOBQ_ENDING_LIST(ROW)};
+static const char *const outcome_names[JOBQ_OUTCOMES] = {JOBQ_OUTCOME_LIST(ROW)};
 #undef ROW
 
-const char *jobq_ending_word(jobq_ending outcome)
+const char *jobq_outcome_name(jobq_outcome outcome)
 {
-    return (unsigned)outcome < JOBQ_ENDINGS ? outcome_names[outcome] : "unknown";
+    return (unsigned)outcome < JOBQ_OUTCOMES ? outcome_names[outcome] : "unknown";
 }
 
-bool jobq__ending_began(jobq_ending outcome)
+bool jobq__outcome_was_started(jobq_outcome outcome)
 {
     return outcome != JOBQ_ENDED_UNSTARTED && outcome != JOBQ_ENDED_UNDECODABLE &&
            outcome != JOBQ_ENDED_UNKNOWN_NAME && outcome != JOBQ_ENDED_UNSUPPORTED_VERSION;
 }
 
-bool jobq__history_is_recorded(jobq_ending outcome, const jobq_settlement *settlement)
+bool jobq__history_is_recorded(jobq_outcome outcome, const jobq_settlement *settlement)
 {
     if (outcome == JOBQ_ENDED_DONE)
-        return settlement->keep_ms > 0 && !settlement->keep_bare;
+        return settlement->keep_ms > 0 && !settlement->keep_tombstone;
     if (outcome == JOBQ_ENDED_UNKNOWN_NAME || outcome == JOBQ_ENDED_UNSUPPORTED_VERSION)
         return settlement->op == JOBQ_OP_DEAD;
     return outcome != JOBQ_ENDED_UNSTARTED;
 }
 
-const char *jobq_outcome_word(jobq_ending outcome)
+const char *jobq_outcome_display_name(jobq_outcome outcome)
 {
     const bool final = outcome == JOBQ_ENDED_FAILED_BY_HANDLER ||
                        outcome == JOBQ_ENDED_NOT_RETRYABLE || outcome == JOBQ_ENDED_UNDECODABLE;
 
-    return jobq_ending_word(final ? JOBQ_ENDED_FAILED : outcome);
+    return jobq_outcome_name(final ? JOBQ_ENDED_FAILED : outcome);
 }
 
 /* ---- effective options ----------------------------------------------------------------------- */
@@ -111,12 +111,13 @@ static int64_t max_ms(int64_t a_ms, int64_t b_ms)
     return a_ms > b_ms ? a_ms : b_ms;
 }
 
-static int64_t resolve_deadline(int64_t ms, bool relative, int64_t base_at_ms)
+static int64_t resolve_deadline(int64_t ms, bool relative, int64_t deadline_base_ms)
 {
-    return relative ? base_at_ms + ms : ms;
+    return relative ? deadline_base_ms + ms : ms;
 }
 
-static void apply_push_options(jobq__policy *policy, const jobq__header *header, int64_t base_at_ms)
+static void apply_push_options(jobq__policy *policy, const jobq__header *header,
+                               int64_t deadline_base_ms)
 {
     if (header->has_tries) {
         policy->tries = header->tries;
@@ -127,11 +128,11 @@ static void apply_push_options(jobq__policy *policy, const jobq__header *header,
     if (header->has_backoff)
         backoff_from_header(&policy->backoff, header);
     if (header->has_retry_until)
-        policy->retry_until_at_ms =
-            resolve_deadline(header->retry_until_ms, header->retry_until_relative, base_at_ms);
+        policy->retry_until_at_ms = resolve_deadline(
+            header->retry_until_ms, header->retry_until_relative, deadline_base_ms);
     if (header->has_expires)
         policy->expires_at_ms =
-            resolve_deadline(header->expires_ms, header->expires_relative, base_at_ms);
+            resolve_deadline(header->expires_ms, header->expires_relative, deadline_base_ms);
     policy->drop_expired = header->drop_expired;
     policy->tracked = header->track;
     policy->until_started = header->until_started;
@@ -141,7 +142,7 @@ static void apply_push_options(jobq__policy *policy, const jobq__header *header,
 }
 
 void jobq__policy_make(jobq__policy *policy, const jobq_conf *worker, const jobq_conf *handler,
-                       const jobq__header *header, int64_t base_at_ms)
+                       const jobq__header *header, int64_t deadline_base_ms)
 {
     memset(policy, 0, sizeof(*policy));
     if (worker) {
@@ -152,13 +153,14 @@ void jobq__policy_make(jobq__policy *policy, const jobq_conf *worker, const jobq
         jobq__settings_default(&defaults.s);
         apply_worker_options(policy, &defaults, handler);
     }
-    jobq__policy_apply_header(policy, header, base_at_ms);
+    jobq__policy_apply_header(policy, header, deadline_base_ms);
 }
 
-void jobq__policy_apply_header(jobq__policy *policy, const jobq__header *header, int64_t base_at_ms)
+void jobq__policy_apply_header(jobq__policy *policy, const jobq__header *header,
+                               int64_t deadline_base_ms)
 {
     if (header)
-        apply_push_options(policy, header, base_at_ms);
+        apply_push_options(policy, header, deadline_base_ms);
     if (policy->retry_until_at_ms && !policy->tries_given)
         policy->tries = 0;
 }
@@ -177,7 +179,7 @@ static bool is_past(int64_t at_ms, int64_t now_ms)
 
 /* Returns the reason why the job is dead, or 0 if no limit is reached. A crash or timeout in the
  * last attempt determines the reason, whichever limit was reached. */
-static int reached_limit(const jobq__policy *policy, const jobq_counters *c, jobq_ending last,
+static int reached_limit(const jobq__policy *policy, const jobq_counters *c, jobq_outcome last,
                          int64_t now_ms)
 {
     bool tries = reached(policy->tries, c->failures + c->crashes),
@@ -197,7 +199,7 @@ int jobq__retry_may_start(const jobq__policy *policy, const jobq_counters *count
                           int *reason_out)
 {
     bool started = counters->failures || counters->crashes || counters->releases;
-    jobq_ending last = JOBQ_ENDED_FAILED;
+    jobq_outcome last = JOBQ_ENDED_FAILED;
     int reason;
 
     if (is_past(policy->expires_at_ms, now_ms) && !started) {
@@ -219,20 +221,20 @@ int jobq__retry_may_start(const jobq__policy *policy, const jobq_counters *count
 
 /* ---- retention ------------------------------------------------------------------------------- */
 
-static void set_done(const jobq__policy *policy, jobq__verdict *out)
+static void set_done(const jobq__policy *policy, jobq__disposition *out)
 {
     out->op = JOBQ_OP_DONE;
     out->keep_ms = max_ms(policy->keep_done_ms, policy->remember_ms);
-    out->keep_bare = policy->keep_done_ms == 0 && out->keep_ms > 0;
+    out->keep_tombstone = policy->keep_done_ms == 0 && out->keep_ms > 0;
 }
 
 /* A finite dead_retention is extended to cover the deduplication window and result tracking. */
-static void set_dead(const jobq__policy *policy, int reason, jobq__verdict *out)
+static void set_dead(const jobq__policy *policy, int reason, jobq__disposition *out)
 {
     out->op = JOBQ_OP_DEAD;
     out->reason = (uint8_t)reason;
     out->delay_ms = 0;
-    out->keep_bare = false;
+    out->keep_tombstone = false;
     out->keep_ms = policy->dead_retention_ms;
     if (out->keep_ms > 0)
         out->keep_ms = max_ms(
@@ -242,17 +244,17 @@ static void set_dead(const jobq__policy *policy, int reason, jobq__verdict *out)
 int64_t jobq__retry_keep_cancelled_ms(const jobq__header *header, int64_t dead_retention_ms)
 {
     jobq__policy policy = {.dead_retention_ms = dead_retention_ms};
-    jobq__verdict disposition;
+    jobq__disposition disposition;
 
     apply_push_options(&policy, header, 0);
     set_dead(&policy, JOBQ__REASON_CANCELLED, &disposition);
     return disposition.keep_ms;
 }
 
-void jobq__retry_turn_away(const jobq__policy *policy, const jobq_counters *counters, int how,
-                           int reason, jobq__verdict *out)
+void jobq__retry_reject(const jobq__policy *policy, const jobq_counters *counters, int how,
+                        int reason, jobq__disposition *out)
 {
-    *out = (jobq__verdict){.counters = *counters};
+    *out = (jobq__disposition){.counters = *counters};
     if (how != JOBQ__START_DROP) {
         set_dead(policy, reason, out);
         return;
@@ -308,10 +310,10 @@ static int64_t backoff_with_jitter(const jobq__policy *policy, int64_t k, double
 
 typedef struct {
     const jobq__policy *policy;
-    const jobq__end *end;
+    const jobq__attempt_end *end;
     int64_t now_ms;
     double unit;
-    jobq__verdict *out; /* its counters start as a copy of the job's */
+    jobq__disposition *out; /* its counters start as a copy of the job's */
 } decision;
 
 static void bury(decision *d, int reason)
@@ -321,7 +323,7 @@ static void bury(decision *d, int reason)
 
 static void schedule_retry(decision *d, int64_t delay_ms)
 {
-    d->out->op = JOBQ_OP_BACK;
+    d->out->op = JOBQ_OP_RETRY;
     d->out->delay_ms = delay_ms < 0 ? 0 : delay_ms < max_delay_ms ? delay_ms : max_delay_ms;
 }
 
@@ -401,13 +403,13 @@ static void decide_release(decision *d)
 
 static void decide_requeue(decision *d)
 {
-    d->out->op = JOBQ_OP_GIVE_BACK;
+    d->out->op = JOBQ_OP_REQUEUE;
 }
 
 /* These outcomes are never retried. They count as a failure if the handler ran. */
 static void decide_final(decision *d)
 {
-    static const uint8_t reason[JOBQ_ENDINGS] = {
+    static const uint8_t reason[JOBQ_OUTCOMES] = {
         [JOBQ_ENDED_FAILED_BY_HANDLER] = JOBQ__REASON_FAILED_BY_HANDLER,
         [JOBQ_ENDED_NOT_RETRYABLE] = JOBQ__REASON_NOT_RETRYABLE,
         [JOBQ_ENDED_UNDECODABLE] = JOBQ__REASON_UNDECODABLE,
@@ -429,7 +431,7 @@ static void decide_unknown(decision *d)
                                                   : since < 0 ? -since
                                                               : d->now_ms - since;
 
-    if (d->end->name_is_announced) {
+    if (d->end->handler_exists_elsewhere) {
         c->parked_since_ms = elapsed > 0 ? -elapsed : -1;
         schedule_retry(d, SNOOZE_HANDOVER_MS);
         return;
@@ -444,7 +446,7 @@ static void decide_unknown(decision *d)
     c->parks++;
 }
 
-static void (*const deciders[JOBQ_ENDINGS])(decision *d) = {
+static void (*const deciders[JOBQ_OUTCOMES])(decision *d) = {
     [JOBQ_ENDED_DONE] = decide_done,
     [JOBQ_ENDED_FAILED] = decide_exception,
     [JOBQ_ENDED_EXITED] = decide_failure,
@@ -462,14 +464,15 @@ static void (*const deciders[JOBQ_ENDINGS])(decision *d) = {
     [JOBQ_ENDED_UNSTARTED] = decide_requeue,
 };
 
-void jobq__retry_judge(const jobq__policy *policy, const jobq_counters *counters,
-                       const jobq__end *end, int64_t now_ms, double unit, jobq__verdict *out)
+void jobq__retry_decide(const jobq__policy *policy, const jobq_counters *counters,
+                        const jobq__attempt_end *end, int64_t now_ms, double unit,
+                        jobq__disposition *out)
 {
     /* cppcheck-suppress ctuuninitvar ; written, not read */
     decision d = {policy, end, now_ms, unit, out};
 
-    *out = (jobq__verdict){.counters = *counters};
-    if ((unsigned)end->ending < JOBQ_ENDINGS)
+    *out = (jobq__disposition){.counters = *counters};
+    if ((unsigned)end->ending < JOBQ_OUTCOMES)
         deciders[end->ending](&d);
     else
         decide_requeue(&d);

@@ -29,7 +29,7 @@
     X(12, RELEASED_TOO_OFTEN, "released_too_often")
 #define JOBQ__REASON_ENUM(value, name, word) JOBQ__REASON_##name = (value),
 enum { JOBQ__REASON_NONE = 0, JOBQ__REASON_LIST(JOBQ__REASON_ENUM) };
-const char *jobq__reason_word(int reason); /* "" for none */
+const char *jobq__reason_name(int reason); /* "" for none */
 int jobq__reason_parse(const char *word);  /* 0 for an unknown name */
 
 /* A job's effective options. Push options override handler options, which override worker options.
@@ -51,17 +51,17 @@ typedef struct {
 /* Computes a job's policy. `worker`, `handler` and `header` may be NULL. If retry_until is set and
  * tries is not set explicitly, the number of tries is unlimited. */
 void jobq__policy_make(jobq__policy *policy, const jobq_conf *worker, const jobq_conf *handler,
-                       const jobq__header *header, int64_t base_at_ms);
+                       const jobq__header *header, int64_t deadline_base_ms);
 /* Applies a job's own options (header may be NULL) to a policy that was made without a header. */
 void jobq__policy_apply_header(jobq__policy *policy, const jobq__header *header,
-                               int64_t base_at_ms);
+                               int64_t deadline_base_ms);
 
 typedef struct {
     uint8_t op, reason; /* JOBQ_OP_*, JOBQ__REASON_* */
     int64_t delay_ms, keep_ms;
-    bool keep_bare;         /* keep only a tombstone, for deduplication */
+    bool keep_tombstone;    /* keep only a tombstone, for deduplication */
     jobq_counters counters; /* the updated counters */
-} jobq__verdict;
+} jobq__disposition;
 
 /* The history message of a job that was cancelled while waiting. */
 #define JOBQ__CANCELLED_TEXT "cancelled before it started"
@@ -76,8 +76,8 @@ int jobq__retry_may_start(const jobq__policy *policy, const jobq_counters *count
                           int *reason_out);
 /* Builds the disposition of a job that will not be started. Unless `how` is JOBQ__START_DROP, the
  * job becomes dead with `reason`. A dropped job is retained only if it is tracked or idempotent. */
-void jobq__retry_turn_away(const jobq__policy *policy, const jobq_counters *counters, int how,
-                           int reason, jobq__verdict *out);
+void jobq__retry_reject(const jobq__policy *policy, const jobq_counters *counters, int how,
+                        int reason, jobq__disposition *out);
 /* Returns the retention of a job that is cancelled while waiting, when no worker options apply. */
 int64_t jobq__retry_keep_cancelled_ms(const jobq__header *header, int64_t dead_retention_ms);
 /* Returns true if the unique key must be released before this start. An attempt interrupted by a
@@ -88,25 +88,26 @@ bool jobq__retry_frees_key(const jobq__policy *policy, const jobq_counters *coun
 bool jobq__retry_must_record_start(const jobq__policy *policy, const jobq_counters *counters);
 
 /* Returns false for outcomes that are determined before the handler starts. */
-bool jobq__ending_began(jobq_ending outcome);
+bool jobq__outcome_was_started(jobq_outcome outcome);
 /* Whether a delivery with this outcome and settlement adds an entry to the job's history. */
-bool jobq__history_is_recorded(jobq_ending outcome, const jobq_settlement *settlement);
+bool jobq__history_is_recorded(jobq_outcome outcome, const jobq_settlement *settlement);
 
 /* This many consecutive lease losses count as one crash. */
 enum { JOBQ__LOSSES_PER_CRASH = 10 };
 
 /* The input to the retry decision. */
 typedef struct {
-    jobq_ending ending;
-    int64_t delay_ms;       /* delay requested by the handler, or -1 */
-    bool cancelled;         /* a cancelled job becomes dead unless it has completed */
-    bool name_is_announced; /* another live worker of the queue has the missing handler */
-} jobq__end;
+    jobq_outcome ending;
+    int64_t delay_ms;              /* delay requested by the handler, or -1 */
+    bool cancelled;                /* a cancelled job becomes dead unless it has completed */
+    bool handler_exists_elsewhere; /* another live worker of the queue has the missing handler */
+} jobq__attempt_end;
 
 /* Decides what happens to a job after an attempt. `now_ms` is on the store's clock. `unit` is a
  * random number in [0, 1) for the jitter. */
-void jobq__retry_judge(const jobq__policy *policy, const jobq_counters *counters,
-                       const jobq__end *end, int64_t now_ms, double unit, jobq__verdict *out);
+void jobq__retry_decide(const jobq__policy *policy, const jobq_counters *counters,
+                        const jobq__attempt_end *end, int64_t now_ms, double unit,
+                        jobq__disposition *out);
 /* Returns the delay after the k-th failure (k >= 1), without jitter. */
 int64_t jobq__backoff_ms(const jobq__backoff *backoff, int64_t k);
 

@@ -22,7 +22,7 @@ typedef struct {
 typedef struct {
     bool set, relative;
     int64_t ms;
-} jobq__moment;
+} jobq__deadline_option;
 
 /* A list of names; owned by the conf. */
 typedef struct {
@@ -60,7 +60,7 @@ typedef struct {
     /* push */
     int64_t delay_ms, at_ms, priority, version;
     char *id, *unique;
-    jobq__moment retry_until, expires;
+    jobq__deadline_option retry_until, expires;
     int on_expire;    /* 0 dead, 1 drop */
     int unique_scope; /* 0 until_done, 1 until_started */
     int on_duplicate; /* JOBQ__ON_DUPLICATE_* */
@@ -96,9 +96,11 @@ void jobq__settings_default(jobq__settings *s);
 bool jobq__conf_is_option(const char *snake);
 const char *jobq__conf_next_name(void *conf, size_t i);
 /* Formats an option name in the conf's naming style ("maxTime", "--max-time"). */
-enum { JOBQ__SPELLED_SIZE = 48 };
-const char *jobq__conf_spell(const jobq_conf *conf, const char *snake, char *out, size_t size);
+enum { JOBQ__OPTION_NAME_SIZE = 48 };
+const char *jobq__conf_format_name(const jobq_conf *conf, const char *snake, char *out,
+                                   size_t size);
 /* Formats an option name in the style of the last merged set, for errors found after merging. */
-const char *jobq__conf_word(const jobq_conf *conf, const char *snake, char *out, size_t size);
+const char *jobq__conf_format_merged_name(const jobq_conf *conf, const char *snake, char *out,
+                                          size_t size);
 
 #endif

@@ -61,7 +61,7 @@ int jobq__statement_copy(jobq__arena *arena, const jobq_statement *from, jobq_st
 
 int jobq__placeholders_check(int placeholders)
 {
-    if (placeholders >= JOBQ_PLACEHOLDER_OWN && placeholders <= JOBQ_PLACEHOLDER_DOLLAR)
+    if (placeholders >= JOBQ_PLACEHOLDER_NATIVE && placeholders <= JOBQ_PLACEHOLDER_DOLLAR)
         return 0;
     return jobq__error_set_subject(JOBQ_EINVAL, "placeholders", 12,
                                    "placeholders must be one of JOBQ_PLACEHOLDER_*, got %d",
@@ -140,7 +140,7 @@ int jobq__statement_adapt(jobq__arena *arena, int placeholders, jobq_statement *
     size_t found;
     int rc = 0;
 
-    if (placeholders == JOBQ_PLACEHOLDER_OWN)
+    if (placeholders == JOBQ_PLACEHOLDER_NATIVE)
         return 0;
     found = rewrite_placeholders(&buf, placeholders, statement->text.p, statement->text.n);
     if (found != statement->param_count)

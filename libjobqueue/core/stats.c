@@ -17,9 +17,9 @@ int jobq_queue_stats(jobq_queue *queue, const char *name, size_t n, int64_t *val
 
     jobq__error_clear();
     rc = jobq__check_queue(name, n);
-    rc = rc < 0
-             ? rc
-             : jobq__queue_note(queue, jobq__store_counts(queue->store, jobq__slice(name, n), &c));
+    rc = rc < 0 ? rc
+                : jobq__queue_count_error(
+                      queue, jobq__store_counts(queue->store, jobq__slice(name, n), &c));
     if (rc < 0)
         return rc;
     values_out[JOBQ_STAT_READY] = c.ready;
@@ -39,7 +39,7 @@ int jobq_queue_stats(jobq_queue *queue, const char *name, size_t n, int64_t *val
 
 enum { MINUTE_MS = 60000, MINUTES_MAX = 1440 };
 
-const char *jobq_minute_word(jobq_minute_field field)
+const char *jobq_minute_field_name(jobq_minute_field field)
 {
     static const char *const names[JOBQ_MINUTE_FIELDS] = {
         [JOBQ_MINUTE_PUSHED] = "pushed",      [JOBQ_MINUTE_DONE] = "done",
@@ -50,19 +50,19 @@ const char *jobq_minute_word(jobq_minute_field field)
     return (unsigned)field < JOBQ_MINUTE_FIELDS ? names[field] : "unknown";
 }
 
-static int copy_metrics(const jobq_minutes *m, int64_t from, jobq_minute_stats **list_out,
-                        size_t *count_out)
+static int copy_metrics(const jobq_read_metrics_params *m, int64_t from,
+                        jobq_minute_stats **list_out, size_t *count_out)
 {
     jobq_minute_stats *list;
     size_t n = 0;
 
-    for (const jobq_minute *cell = m->minutes; cell; cell = cell->next)
+    for (const jobq_metrics_record *cell = m->minutes; cell; cell = cell->next)
         n++;
     list = jobq__zalloc((n + 1) * sizeof(*list));
     if (!list)
         return jobq__error_nomem();
     n = 0;
-    for (const jobq_minute *cell = m->minutes; cell; cell = cell->next) {
+    for (const jobq_metrics_record *cell = m->minutes; cell; cell = cell->next) {
         if (cell->minute < from)
             continue;
         list[n].at_ms = cell->minute * MINUTE_MS;
@@ -74,16 +74,16 @@ static int copy_metrics(const jobq_minutes *m, int64_t from, jobq_minute_stats *
     return 0;
 }
 
-int jobq_queue_minutes(jobq_queue *queue, const char *name, size_t n, int64_t minutes,
+int jobq_queue_metrics(jobq_queue *queue, const char *name, size_t n, int64_t minutes,
                        jobq_minute_stats **list_out, size_t *count_out)
 {
     jobq_batch batch = {0};
-    jobq_minutes m = {.queue = jobq__slice(name, n), .out = &batch};
+    jobq_read_metrics_params m = {.queue = jobq__slice(name, n), .out = &batch};
     int64_t now_ms;
     int rc;
 
-    _Static_assert((int)JOBQ_MINUTE_COUNTS == JOBQ_MINUTE_FIELDS &&
-                       (int)JOBQ_MINUTE_BUCKETS == JOBQ_RUN_BUCKETS,
+    _Static_assert((int)JOBQ_METRIC_COUNTERS == JOBQ_MINUTE_FIELDS &&
+                       (int)JOBQ_METRIC_BUCKETS == JOBQ_RUN_BUCKETS,
                    "as in the contract");
     jobq__error_clear();
     rc = jobq__check_queue(name, n);
@@ -91,17 +91,17 @@ int jobq_queue_minutes(jobq_queue *queue, const char *name, size_t n, int64_t mi
         rc = jobq__error_set_subject(JOBQ_EINVAL, "minutes", 7,
                                      "minutes must be a whole number from 1 to 1440, got %lld",
                                      (long long)minutes);
-    rc = rc < 0 ? rc : jobq__queue_note(queue, jobq__store_now(queue->store, &now_ms));
+    rc = rc < 0 ? rc : jobq__queue_count_error(queue, jobq__store_now(queue->store, &now_ms));
     if (rc < 0)
         return rc;
     m.from_minute = now_ms / MINUTE_MS - minutes + 1;
-    rc = jobq__queue_note(queue, jobq__store_minutes(queue->store, &m));
+    rc = jobq__queue_count_error(queue, jobq__store_read_metrics(queue->store, &m));
     rc = rc < 0 ? rc : copy_metrics(&m, m.from_minute, list_out, count_out);
     jobq__batch_free(&batch);
     return rc;
 }
 
-void jobq_minutes_free(jobq_minute_stats *list)
+void jobq_metrics_free(jobq_minute_stats *list)
 {
     jobq__free(list);
 }
@@ -133,7 +133,7 @@ int jobq_queue_names(jobq_queue *queue, char ***names_out, size_t *count_out)
     int rc;
 
     jobq__error_clear();
-    rc = jobq__queue_note(queue, jobq__store_queues(queue->store, &batch));
+    rc = jobq__queue_count_error(queue, jobq__store_queues(queue->store, &batch));
     if (rc == 0)
         rc = copy_names(&batch, names_out, count_out);
     jobq__batch_free(&batch);

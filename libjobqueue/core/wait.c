@@ -62,7 +62,7 @@ static int wait_for_change(const wait_context *w, int64_t left_ms)
                             .job = jobq__slice(w->id, w->n)};
     const int rc = jobq__store_wait(w->queue->store, &wait);
 
-    return rc == JOBQ_EINTR ? rc : jobq__queue_note(w->queue, rc);
+    return rc == JOBQ_EINTR ? rc : jobq__queue_count_error(w->queue, rc);
 }
 
 static int wait_for_job(wait_context *w)

@@ -98,7 +98,7 @@ int jobq_queue_workers(jobq_queue *queue, jobq_workers **workers_out)
     w = jobq__zalloc(sizeof(*w));
     if (!w)
         return jobq__error_nomem();
-    rc = jobq__queue_note(queue, jobq__store_workers(queue->store, &w->batch));
+    rc = jobq__queue_count_error(queue, jobq__store_workers(queue->store, &w->batch));
     rc = rc < 0 ? rc : fill_rows(w);
     if (rc < 0) {
         jobq_workers_free(w);
@@ -136,13 +136,13 @@ int64_t jobq_workers_number(const jobq_workers *workers, size_t i, jobq_workers_
         return r->processes;
     case JOBQ_WORKERS_STARTED_AT_MS:
         return r->started_at_ms;
-    case JOBQ_WORKERS_ALIVE_UNTIL_MS:
+    case JOBQ_WORKERS_LEASE_EXPIRES_AT_MS:
         return r->alive_until_ms;
     case JOBQ_WORKERS_LEASE_MS:
         return r->lease_ms;
     case JOBQ_WORKERS_RUNNING:
         return r->running;
-    case JOBQ_WORKERS_HELD:
+    case JOBQ_WORKERS_RESERVED:
         return r->held;
     }
     return 0;

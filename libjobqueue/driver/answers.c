@@ -10,10 +10,10 @@
 
 #include "util/error.h"
 
-int jobq__stray_add(jobq_audit *a, jobq_stray ***link, jobq_slice id, int64_t seq, unsigned states,
-                    bool ownerless)
+int jobq__orphan_add(jobq_audit *a, jobq_orphan_record ***link, jobq_slice id, int64_t seq,
+                     unsigned states, bool ownerless)
 {
-    jobq_stray *orphan = jobq_batch_alloc(a->out, sizeof(*orphan));
+    jobq_orphan_record *orphan = jobq_batch_alloc(a->out, sizeof(*orphan));
     char name[32];
 
     if (!orphan)
@@ -33,9 +33,10 @@ int jobq__stray_add(jobq_audit *a, jobq_stray ***link, jobq_slice id, int64_t se
     return 0;
 }
 
-jobq_minute *jobq__minute_add(jobq_minutes *m, jobq_minute ***link, int64_t minute)
+jobq_metrics_record *jobq__metrics_record_add(jobq_read_metrics_params *m,
+                                              jobq_metrics_record ***link, int64_t minute)
 {
-    jobq_minute *entry = jobq_batch_alloc(m->out, sizeof(*entry));
+    jobq_metrics_record *entry = jobq_batch_alloc(m->out, sizeof(*entry));
 
     if (entry)
         entry->queue = jobq_batch_copy(m->out, m->queue.p, m->queue.n);
@@ -49,23 +50,24 @@ jobq_minute *jobq__minute_add(jobq_minutes *m, jobq_minute ***link, int64_t minu
     return entry;
 }
 
-void jobq__minute_put(jobq_minute *minute, int64_t slot, int64_t n)
+void jobq__metrics_record_set(jobq_metrics_record *minute, int64_t slot, int64_t n)
 {
-    if (slot >= 0 && slot < JOBQ_MINUTE_COUNTS)
+    if (slot >= 0 && slot < JOBQ_METRIC_COUNTERS)
         minute->counts[slot] = n;
-    else if (slot >= JOBQ__MINUTE_BUCKETS_AT &&
-             slot < JOBQ__MINUTE_BUCKETS_AT + JOBQ_MINUTE_BUCKETS)
-        minute->run_ms[slot - JOBQ__MINUTE_BUCKETS_AT] = n;
+    else if (slot >= JOBQ__METRIC_BUCKETS_OFFSET &&
+             slot < JOBQ__METRIC_BUCKETS_OFFSET + JOBQ_METRIC_BUCKETS)
+        minute->run_ms[slot - JOBQ__METRIC_BUCKETS_OFFSET] = n;
 }
 
-jobq_param jobq__request_own_id(const jobq_push *item)
+jobq_param jobq__tx_conflict_id(const jobq_push *item)
 {
     if (item->on_duplicate != JOBQ_DUPLICATE_ERROR)
         return (jobq_param){.type = JOBQ_PARAM_NULL};
     return (jobq_param){.type = JOBQ_PARAM_TEXT, .bytes = item->id};
 }
 
-int jobq__request_answer(jobq_request *r, const char *text, const jobq_param *params, size_t count)
+int jobq__tx_set_statement(jobq_tx_params *r, const char *text, const jobq_param *params,
+                           size_t count)
 {
     jobq_param *copy = jobq_batch_alloc(r->out, count * sizeof(*copy));
     const jobq_slice sql = jobq_batch_copy(r->out, text, strlen(text));

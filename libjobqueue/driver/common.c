@@ -15,26 +15,26 @@
 
 enum { GAP_FIRST_MS = 10 };
 
-int jobq__refuse_id(jobq_slice id)
+int jobq__error_job_not_found(jobq_slice id)
 {
     return jobq__error_set_subject(JOBQ_ENOTFOUND, id.p, id.n, "no job has the id \"%.*s\"",
                                    (int)id.n, (const char *)id.p);
 }
 
-int jobq__refuse_cursor(void)
+int jobq__error_invalid_cursor(void)
 {
     return jobq__error_set(JOBQ_EINVAL,
                            "after: invalid cursor (use the cursor of a listed job, not its id)");
 }
 
-int jobq__refuse_lapsed(const char *driver, jobq_slice worker)
+int jobq__error_lease_expired(const char *driver, jobq_slice worker)
 {
     return jobq__error_set_driver(JOBQ_ELEASE, 0, driver, 0,
                                   "%s: the lease of worker %.*s had run out", driver, (int)worker.n,
                                   (const char *)worker.p);
 }
 
-int jobq__refuse_schema(const char *driver, const char *location, int version, int expected)
+int jobq__error_schema_version(const char *driver, const char *location, int version, int expected)
 {
     const char *colon = location ? ": " : "";
 
@@ -50,7 +50,7 @@ int jobq__refuse_schema(const char *driver, const char *location, int version, i
                                   driver, colon, location, version, expected);
 }
 
-int jobq__refuse_wait(const char *driver)
+int jobq__error_wait_failed(const char *driver)
 {
     if (errno == EINTR)
         return jobq__error_set_driver(JOBQ_EINTR, JOBQ__RETRYABLE, driver, EINTR,
@@ -70,7 +70,7 @@ int jobq__poll_us(struct pollfd *fds, nfds_t n, int64_t left_us)
     return ppoll(fds, n, &timeout, NULL);
 }
 
-int64_t jobq__poll_gap(int64_t *gap_ms, int64_t max_ms)
+int64_t jobq__poll_backoff(int64_t *gap_ms, int64_t max_ms)
 {
     const int64_t max = max_ms > GAP_FIRST_MS ? max_ms : GAP_FIRST_MS;
     int64_t gap = *gap_ms < GAP_FIRST_MS ? GAP_FIRST_MS : *gap_ms;
@@ -80,10 +80,10 @@ int64_t jobq__poll_gap(int64_t *gap_ms, int64_t max_ms)
     return gap;
 }
 
-int jobq__remark(jobq_examination *e, int grade, const char *check, const char *advice,
-                 const char *fmt, ...)
+int jobq__add_finding(jobq_diagnose_params *e, int grade, const char *check, const char *advice,
+                      const char *fmt, ...)
 {
-    jobq_remark *finding = jobq_batch_alloc(e->out, sizeof(*finding));
+    jobq_finding_record *finding = jobq_batch_alloc(e->out, sizeof(*finding));
     char text[1001];
     va_list args;
 
@@ -101,7 +101,7 @@ int jobq__remark(jobq_examination *e, int grade, const char *check, const char *
     if (e->last)
         e->last->next = finding;
     else
-        e->remarks = finding;
+        e->findings = finding;
     e->last = finding;
     return 0;
 }

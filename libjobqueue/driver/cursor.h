@@ -30,7 +30,7 @@ static inline int jobq__cursor_read(jobq_slice text, jobq__cursor *out)
         size_t len = dot ? (size_t)(dot - p) : n;
 
         if ((i < 2) != (dot != NULL) || !jobq__str_int(p, len, &out->part[i]))
-            return jobq__refuse_cursor();
+            return jobq__error_invalid_cursor();
         p += len + 1;
         n -= len + (dot != NULL);
     }
@@ -58,7 +58,7 @@ static inline int jobq__cursor_write(const int64_t part[3], jobq_batch *out, job
 }
 
 /* Sets the cursor of the job that was just added to the listing. */
-static inline int jobq__cursor_set(const int64_t part[3], jobq_listing *l)
+static inline int jobq__cursor_set(const int64_t part[3], jobq_list_params *l)
 {
     const int rc = jobq__cursor_write(part, l->out, &l->last);
 

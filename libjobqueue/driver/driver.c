@@ -35,10 +35,10 @@ void jobq__store_disconnect(jobq__store *store)
 {
     if (!store->handle)
         return;
-    if (store->stamp == jobq__process_stamp())
+    if (store->stamp == jobq__fork_generation())
         store->driver->close(store->handle);
     else
-        store->driver->forget(store->handle); /* the parent still uses the connection */
+        store->driver->after_fork(store->handle); /* the parent still uses the connection */
     store->handle = NULL;
     store->schema_done = false;
 }
@@ -51,7 +51,7 @@ void jobq__store_abandon(jobq__store *store)
 
 bool jobq__store_is_open(const jobq__store *store)
 {
-    return store->handle && store->stamp == jobq__process_stamp();
+    return store->handle && store->stamp == jobq__fork_generation();
 }
 
 void jobq__store_free(jobq__store *store)
@@ -82,7 +82,7 @@ static int check_files(const jobq__store *store)
  * finds that out, so that the caller's operation runs on a new connection instead of failing. */
 static void validate_cached(jobq__store *store)
 {
-    jobq_limit probe = {.queue = jobq__slice_text("default"), .read = true};
+    jobq_capacity_params probe = {.queue = jobq__slice_text("default"), .read = true};
 
     store->cache.idle_since_ms = 0;
     if (jobq__store_is_open(store) && store->driver->capacity(store->handle, &probe) < 0) {
@@ -97,14 +97,14 @@ static int open_handle(jobq__store *store)
 
     if (store->cache.idle_since_ms)
         validate_cached(store);
-    if (store->handle && store->stamp == jobq__process_stamp())
+    if (store->handle && store->stamp == jobq__fork_generation())
         return 0;
     jobq__store_disconnect(store);
     rc = check_files(store);
     rc = rc ? rc : store->driver->open(&store->config, &store->handle);
     if (rc < 0)
         return rc;
-    store->stamp = jobq__process_stamp();
+    store->stamp = jobq__fork_generation();
     return 0;
 }
 
@@ -153,7 +153,7 @@ static int check_features(const jobq_driver *driver, const jobq_push *item)
 {
     if (item->unique.p && !(driver->features & JOBQ_FEATURE_UNIQUE))
         return jobq__error_set(JOBQ_EUNSUPPORTED, "the %s store has no unique keys", driver->name);
-    if (item->guard && !(driver->features & JOBQ_FEATURE_EFFECT))
+    if (item->guard && !(driver->features & JOBQ_FEATURE_USER_STATEMENT))
         return jobq__error_set(JOBQ_EUNSUPPORTED, "the %s store has no guards", driver->name);
     if (item->priority && !(driver->features & JOBQ_FEATURE_PRIORITY))
         return jobq__error_set(JOBQ_EUNSUPPORTED, "the %s store has no priorities", driver->name);
@@ -162,7 +162,7 @@ static int check_features(const jobq_driver *driver, const jobq_push *item)
 
 static int check_queue(jobq_slice queue)
 {
-    return check_length("queue", queue, 1, QUEUE_MAX + (jobq__queue_is_hidden(queue) ? 1 : 0));
+    return check_length("queue", queue, 1, QUEUE_MAX + (jobq__queue_is_internal(queue) ? 1 : 0));
 }
 
 static int check_push(const jobq_driver *driver, const jobq_push *item)
@@ -244,7 +244,7 @@ static int exchange_part(jobq__store *store, jobq_exchange *x, jobq_settlement *
     part.want = want;
     part.queue_count = want ? x->queue_count : 0;
     part.running_count = is_last ? x->running_count : 0;
-    part.exhausted = part.passed_by = part.running_stored = false;
+    part.exhausted = part.skipped_locked = part.running_stored = false;
     rc = store->driver->exchange(store->handle, &part);
     x->running_stored = rc == 0 && part.running_stored;
     x->now_ms = part.now_ms;
@@ -252,9 +252,9 @@ static int exchange_part(jobq__store *store, jobq_exchange *x, jobq_settlement *
     x->control = part.control;
     x->settled = part.settled;
     x->exhausted = part.exhausted;
-    x->passed_by = part.passed_by;
+    x->skipped_locked = part.skipped_locked;
     for (size_t i = 0; rc < 0 && !part.settled && i < n; i++)
-        settle[i].result = JOBQ__UNANSWERED;
+        settle[i].result = JOBQ__UNCONFIRMED;
     return rc;
 }
 
@@ -314,7 +314,7 @@ static int check_exchange(const jobq_exchange *x)
 static bool all_have_results(const jobq_exchange *x)
 {
     for (size_t i = 0; i < x->settle_count; i++)
-        if (x->settle[i].result == JOBQ__UNANSWERED)
+        if (x->settle[i].result == JOBQ__UNCONFIRMED)
             return false;
     return true;
 }
@@ -325,7 +325,7 @@ int jobq__store_exchange(jobq__store *store, jobq_exchange *x)
     int rc = check_exchange(x);
 
     for (size_t i = 0; i < x->settle_count; i++)
-        x->settle[i].result = JOBQ__UNANSWERED;
+        x->settle[i].result = JOBQ__UNCONFIRMED;
     if (rc == 0)
         rc = ensure_ready(store);
     for (; rc == 0 && x->settle_count - done > max; done += max)
@@ -351,18 +351,18 @@ int jobq__store_renew(jobq__store *store, jobq_renewal *r)
     return rc ? rc : store->driver->renew(store->handle, r);
 }
 
-int jobq__store_leave(jobq__store *store, jobq_slice worker)
+int jobq__store_deregister(jobq__store *store, jobq_slice worker)
 {
     int rc = ensure_ready(store);
 
-    return rc ? rc : store->driver->leave(store->handle, worker);
+    return rc ? rc : store->driver->deregister(store->handle, worker);
 }
 
-int jobq__store_held(jobq__store *store, jobq_slice worker, jobq_batch *out)
+int jobq__store_list_reserved(jobq__store *store, jobq_slice worker, jobq_batch *out)
 {
     int rc = ensure_ready(store);
 
-    return rc ? rc : store->driver->held(store->handle, worker, out);
+    return rc ? rc : store->driver->list_reserved(store->handle, worker, out);
 }
 
 int jobq__store_leases(jobq__store *store, jobq_batch *out)
@@ -417,7 +417,7 @@ int jobq__store_find(jobq__store *store, jobq_slice queue, jobq_slice id, jobq_b
     return rc ? rc : store->driver->find(store->handle, queue, id, out);
 }
 
-int jobq__store_list(jobq__store *store, jobq_listing *l)
+int jobq__store_list(jobq__store *store, jobq_list_params *l)
 {
     int rc = 0;
 
@@ -454,7 +454,7 @@ int jobq__store_queues(jobq__store *store, jobq_batch *out)
     if (rc < 0)
         return rc;
     for (link = before ? &before->next : &out->first; *link;)
-        if (jobq__queue_is_hidden((*link)->queue)) {
+        if (jobq__queue_is_internal((*link)->queue)) {
             *link = (*link)->next;
             out->count--;
         } else {
@@ -465,18 +465,18 @@ int jobq__store_queues(jobq__store *store, jobq_batch *out)
     return 0;
 }
 
-int jobq__store_mend(jobq__store *store, jobq_mending *m)
+int jobq__store_update_dead(jobq__store *store, jobq_update_dead_params *m)
 {
     size_t max = store->driver->max_batch;
     int rc = ensure_ready(store);
 
     for (size_t done = 0; done < m->count && rc == 0; done += max) {
-        jobq_mending part = *m;
+        jobq_update_dead_params part = *m;
 
         part.ids += done;
         part.results += done;
         part.count = m->count - done < max ? m->count - done : max;
-        rc = store->driver->mend(store->handle, &part);
+        rc = store->driver->update_dead(store->handle, &part);
     }
     return rc;
 }
@@ -489,7 +489,7 @@ int jobq__store_control(jobq__store *store, jobq_control *c)
     return rc ? rc : store->driver->control(store->handle, c);
 }
 
-int jobq__store_cancel(jobq__store *store, jobq_cancelling *c)
+int jobq__store_cancel(jobq__store *store, jobq_cancel_params *c)
 {
     int rc = check_length("id", c->id, 1, ID_MAX);
 
@@ -497,7 +497,7 @@ int jobq__store_cancel(jobq__store *store, jobq_cancelling *c)
     return rc ? rc : store->driver->cancel(store->handle, c);
 }
 
-int jobq__store_clear(jobq__store *store, jobq_clearing *c)
+int jobq__store_clear(jobq__store *store, jobq_clear_params *c)
 {
     int rc = check_length("queue", c->queue, 1, QUEUE_MAX);
 
@@ -505,7 +505,7 @@ int jobq__store_clear(jobq__store *store, jobq_clearing *c)
     return rc ? rc : store->driver->clear(store->handle, c);
 }
 
-int jobq__store_capacity(jobq__store *store, jobq_limit *l)
+int jobq__store_capacity(jobq__store *store, jobq_capacity_params *l)
 {
     int rc = check_length("queue", l->queue, 1, QUEUE_MAX);
 
@@ -516,19 +516,19 @@ int jobq__store_capacity(jobq__store *store, jobq_limit *l)
     return rc ? rc : store->driver->capacity(store->handle, l);
 }
 
-int jobq__store_book(jobq__store *store, const jobq_minute *minutes, size_t n)
+int jobq__store_add_metrics(jobq__store *store, const jobq_metrics_record *minutes, size_t n)
 {
     int rc = n ? ensure_ready(store) : 0;
 
-    return rc || n == 0 ? rc : store->driver->book(store->handle, minutes, n);
+    return rc || n == 0 ? rc : store->driver->add_metrics(store->handle, minutes, n);
 }
 
-int jobq__store_minutes(jobq__store *store, jobq_minutes *m)
+int jobq__store_read_metrics(jobq__store *store, jobq_read_metrics_params *m)
 {
     int rc = check_length("queue", m->queue, 1, QUEUE_MAX);
 
     rc = rc ? rc : ensure_ready(store);
-    return rc ? rc : store->driver->minutes(store->handle, m);
+    return rc ? rc : store->driver->read_metrics(store->handle, m);
 }
 
 int jobq__store_audit(jobq__store *store, jobq_audit *a)
@@ -542,34 +542,34 @@ int jobq__store_audit(jobq__store *store, jobq_audit *a)
     return rc ? rc : store->driver->audit(store->handle, a);
 }
 
-int jobq__store_examine(jobq__store *store, jobq_examination *e)
+int jobq__store_diagnose(jobq__store *store, jobq_diagnose_params *e)
 {
     int rc = open_handle(store); /* a missing schema is a finding, not an error */
 
-    return rc ? rc : store->driver->examine(store->handle, e);
+    return rc ? rc : store->driver->diagnose(store->handle, e);
 }
 
-int jobq__store_effect(jobq__store *store, jobq_effect *e)
+int jobq__store_execute_fenced(jobq__store *store, jobq_fenced_params *e)
 {
     int rc = check_length("effect", e->statement.text, 1, STATEMENT_MAX);
 
-    if (rc == 0 && !(store->driver->features & JOBQ_FEATURE_EFFECT))
+    if (rc == 0 && !(store->driver->features & JOBQ_FEATURE_USER_STATEMENT))
         rc = jobq__error_set(JOBQ_EUNSUPPORTED, "the %s store carries out no statements",
                              store->driver->name);
     rc = rc ? rc : ensure_ready(store);
-    return rc ? rc : store->driver->effect(store->handle, e);
+    return rc ? rc : store->driver->execute_fenced(store->handle, e);
 }
 
-int jobq__store_request(jobq__store *store, jobq_request *r)
+int jobq__store_tx_statement(jobq__store *store, jobq_tx_params *r)
 {
     int rc = r->push ? check_push(store->driver, r->push) : 0;
 
-    if (rc == 0 && !(store->driver->features & JOBQ_FEATURE_REQUEST))
+    if (rc == 0 && !(store->driver->features & JOBQ_FEATURE_TX_STATEMENT))
         rc = jobq__error_set(JOBQ_EUNSUPPORTED,
                              "the %s store has no statements for transactions of others",
                              store->driver->name);
     rc = rc ? rc : ensure_ready(store);
-    return rc ? rc : store->driver->request(store->handle, r);
+    return rc ? rc : store->driver->tx_statement(store->handle, r);
 }
 
 int jobq__store_now(jobq__store *store, int64_t *now_ms_out)

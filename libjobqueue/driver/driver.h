@@ -29,7 +29,7 @@ typedef struct jobq__store jobq__store;
 int jobq__store_new(const char *dsn, jobq_conf *conf, jobq__store **store_out);
 /* Creates another handle to the same store, even if the environment or working directory has
  * changed. `conf` must be a copy of the original's configuration. */
-int jobq__store_twin(const jobq__store *store, jobq_conf *conf, jobq__store **clone_out);
+int jobq__store_clone(const jobq__store *store, jobq_conf *conf, jobq__store **clone_out);
 void jobq__store_free(jobq__store *store);
 void jobq__store_disconnect(jobq__store *store);
 bool jobq__store_is_open(const jobq__store *store); /* by this process */
@@ -37,7 +37,7 @@ bool jobq__store_is_open(const jobq__store *store); /* by this process */
  * elsewhere, because their numbers may have been reused. */
 void jobq__store_abandon(jobq__store *store);
 const jobq_driver *jobq__store_driver(const jobq__store *store);
-const char *jobq__store_shown_dsn(const jobq__store *store);  /* password masked */
+const char *jobq__store_masked_dsn(const jobq__store *store); /* password masked */
 const char *jobq__store_connection(const jobq__store *store); /* its name, "default" */
 /* Returns the absolute path of the store's file, or NULL if it has none. */
 const char *jobq__store_file(const jobq__store *store);
@@ -49,11 +49,11 @@ int jobq__store_schema(jobq__store *store);
 int jobq__store_push(jobq__store *store, jobq_push *items, size_t n);
 /* If an exchange fails, settlements that are not known to be committed have this result. x->settled
  * is true if there are none. */
-enum { JOBQ__UNANSWERED = 1 };
+enum { JOBQ__UNCONFIRMED = 1 };
 int jobq__store_exchange(jobq__store *store, jobq_exchange *x);
 int jobq__store_renew(jobq__store *store, jobq_renewal *r);
-int jobq__store_leave(jobq__store *store, jobq_slice worker);
-int jobq__store_held(jobq__store *store, jobq_slice worker, jobq_batch *out);
+int jobq__store_deregister(jobq__store *store, jobq_slice worker);
+int jobq__store_list_reserved(jobq__store *store, jobq_slice worker, jobq_batch *out);
 int jobq__store_workers(jobq__store *store, jobq_batch *out); /* live workers */
 /* Live workers, and workers whose lease has expired but which still hold jobs. */
 int jobq__store_leases(jobq__store *store, jobq_batch *out);
@@ -61,21 +61,21 @@ int jobq__store_wait(jobq__store *store, const jobq_wait *w);
 int jobq__store_maintain(jobq__store *store, jobq_maintenance *m);
 /* queue absent = any */
 int jobq__store_find(jobq__store *store, jobq_slice queue, jobq_slice id, jobq_batch *out);
-int jobq__store_list(jobq__store *store, jobq_listing *l);
+int jobq__store_list(jobq__store *store, jobq_list_params *l);
 int jobq__store_counts(jobq__store *store, jobq_slice queue, jobq_counts *counts_out);
 int jobq__store_queues(jobq__store *store, jobq_batch *out);
 int jobq__store_all_queues(jobq__store *store, jobq_batch *out); /* including internal queues */
-int jobq__store_mend(jobq__store *store, jobq_mending *m);       /* any count */
+int jobq__store_update_dead(jobq__store *store, jobq_update_dead_params *m); /* any count */
 int jobq__store_control(jobq__store *store, jobq_control *c);
-int jobq__store_cancel(jobq__store *store, jobq_cancelling *c);
-int jobq__store_clear(jobq__store *store, jobq_clearing *c);
-int jobq__store_capacity(jobq__store *store, jobq_limit *l);
-int jobq__store_book(jobq__store *store, const jobq_minute *minutes, size_t n);
-int jobq__store_minutes(jobq__store *store, jobq_minutes *m);
+int jobq__store_cancel(jobq__store *store, jobq_cancel_params *c);
+int jobq__store_clear(jobq__store *store, jobq_clear_params *c);
+int jobq__store_capacity(jobq__store *store, jobq_capacity_params *l);
+int jobq__store_add_metrics(jobq__store *store, const jobq_metrics_record *minutes, size_t n);
+int jobq__store_read_metrics(jobq__store *store, jobq_read_metrics_params *m);
 int jobq__store_audit(jobq__store *store, jobq_audit *a);
-int jobq__store_examine(jobq__store *store, jobq_examination *e);
-int jobq__store_effect(jobq__store *store, jobq_effect *e);
-int jobq__store_request(jobq__store *store, jobq_request *r);
+int jobq__store_diagnose(jobq__store *store, jobq_diagnose_params *e);
+int jobq__store_execute_fenced(jobq__store *store, jobq_fenced_params *e);
+int jobq__store_tx_statement(jobq__store *store, jobq_tx_params *r);
 int jobq__store_now(jobq__store *store, int64_t *now_ms_out);
 
 /* driver/registry.c */
@@ -93,7 +93,7 @@ const char *jobq__dsn_mask(const char *dsn, jobq__arena *arena);
 
 /* Failure-hook jobs go to an internal queue, whose name is this byte followed by the name of the
  * failed job's queue. Users cannot name or list internal queues. */
-enum { JOBQ__FOLLOW_MARK = 1 };
+enum { JOBQ__INTERNAL_QUEUE_MARK = 1 };
 
 static inline jobq_slice jobq__slice(const void *p, size_t n)
 {
@@ -104,9 +104,9 @@ jobq_slice jobq__slice_text(const char *s); /* NULL: absent */
 bool jobq__slice_equal(jobq_slice a, jobq_slice b);
 /* Searches a newline-separated list, such as a worker record's queues. */
 bool jobq__lines_contain(jobq_slice lines, const char *line, size_t n);
-static inline bool jobq__queue_is_hidden(jobq_slice queue)
+static inline bool jobq__queue_is_internal(jobq_slice queue)
 {
-    return queue.n > 0 && *(const char *)queue.p == JOBQ__FOLLOW_MARK;
+    return queue.n > 0 && *(const char *)queue.p == JOBQ__INTERNAL_QUEUE_MARK;
 }
 static inline bool jobq__token_equal(jobq_lease_token a, jobq_lease_token b)
 {

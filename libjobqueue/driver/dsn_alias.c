@@ -137,7 +137,7 @@ static const scheme_alias *find_scheme(const char *name)
     for (size_t i = 0; i < COUNT(schemes); i++)
         if (schemes[i].store == REDIS
                 ? list_contains(schemes[i].names, name)
-                : jobq__word_listed(schemes[i].names, dialect, strcspn(dialect, "+")))
+                : jobq__str_list_contains(schemes[i].names, dialect, strcspn(dialect, "+")))
             return &schemes[i];
     return NULL;
 }

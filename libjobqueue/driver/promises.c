@@ -16,7 +16,7 @@ static bool has_retention_flags(const unsigned char *header, size_t n)
     return n > TRACK_AT && memcmp(header + MARK_AT, "\xa1\x69\xd3", REMEMBER_AT - MARK_AT) == 0;
 }
 
-int64_t jobq__promises_remember_ms(jobq_slice header)
+int64_t jobq__retention_dedup_ms(jobq_slice header)
 {
     const unsigned char *p = header.p;
     uint64_t ms = 0;
@@ -28,7 +28,7 @@ int64_t jobq__promises_remember_ms(jobq_slice header)
     return (int64_t)ms;
 }
 
-void jobq__promises_carry_over(jobq_slice old, void *header, size_t n)
+void jobq__retention_merge(jobq_slice old, void *header, size_t n)
 {
     const unsigned char *from = old.p;
     unsigned char *to = header;
@@ -62,7 +62,7 @@ int jobq__store_resolve(jobq__store *store, jobq_slice queue, jobq_slice id, job
     if (rc < 0)
         return rc;
     if (!found)
-        return jobq__refuse_id(id);
+        return jobq__error_job_not_found(id);
     *record_out = found;
     return 0;
 }

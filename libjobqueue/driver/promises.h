@@ -20,9 +20,9 @@
 #include "driver/driver.h"
 
 /* Returns the deduplication window in a header, or 0 if there is none. */
-int64_t jobq__promises_remember_ms(jobq_slice header);
+int64_t jobq__retention_dedup_ms(jobq_slice header);
 /* Merges the flags of `old` into the header that replaces it. */
-void jobq__promises_carry_over(jobq_slice old, void *header, size_t n);
+void jobq__retention_merge(jobq_slice old, void *header, size_t n);
 
 bool jobq__record_is_alias(const jobq_record *record);
 /* Like jobq__store_find, but follows an alias to its job. `out` must be empty. Returns

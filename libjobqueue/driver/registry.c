@@ -112,7 +112,7 @@ static int unknown_scheme_error(const char *scheme, size_t n)
 
     list_built(built, sizeof(built));
     for (size_t i = 0; i < KNOWN; i++)
-        if (jobq__word_listed(known[i].schemes, scheme, n))
+        if (jobq__str_list_contains(known[i].schemes, scheme, n))
             return jobq__error_set_driver(
                 JOBQ_ECONF, JOBQ__FATAL, NULL, 0,
                 "the %s driver is not part of this build: %s%s (built in: %s)", known[i].name,
@@ -132,7 +132,7 @@ static int unknown_scheme_error(const char *scheme, size_t n)
 const jobq_driver *jobq__driver_find(const char *scheme, size_t n)
 {
     for (size_t i = 0; i < DRIVERS; i++)
-        if (jobq__word_listed(drivers[i]->schemes, scheme, n))
+        if (jobq__str_list_contains(drivers[i]->schemes, scheme, n))
             return jobq__driver_check(drivers[i]) == 0 ? drivers[i] : NULL;
     unknown_scheme_error(scheme, n);
     return NULL;

@@ -93,7 +93,7 @@ static int add_client_option(struct query *query, const char *name, const char *
 static const char *next_option(void *payload, size_t i)
 {
     const struct query *query = payload;
-    const char *const *own = query->store->driver->own, *name;
+    const char *const *own = query->store->driver->client_options, *name;
     size_t ours = 0;
 
     while ((name = jobq__conf_next_name(query->conf, ours)) != NULL)
@@ -126,7 +126,7 @@ static bool supports_option(const jobq_driver *driver, const char *name)
 {
     for (size_t i = 0; i < sizeof(driver_options) / sizeof(driver_options[0]); i++)
         if (strcmp(driver_options[i].name, name) == 0)
-            return jobq__word_listed(driver->options, name, strlen(name));
+            return jobq__str_list_contains(driver->options, name, strlen(name));
     return true;
 }
 
@@ -165,7 +165,7 @@ static int apply_option(void *payload, const char *name, const char *value, size
 
     if (jobq_conf_check(query->conf, name) == 0)
         return jobq_conf_set(query->conf, name, value, n);
-    if (driver->takes && driver->takes(name)) {
+    if (driver->accepts_option && driver->accepts_option(name)) {
         jobq__error_clear();
         return add_client_option(query, name, value);
     }
@@ -203,8 +203,8 @@ static int check_options(const jobq_driver *driver, const jobq_conf *conf)
 {
     for (size_t i = 0; i < sizeof(driver_options) / sizeof(driver_options[0]); i++)
         if (jobq__conf_given_at(conf, driver_options[i].setting) &&
-            !jobq__word_listed(driver->options, driver_options[i].name,
-                               strlen(driver_options[i].name)))
+            !jobq__str_list_contains(driver->options, driver_options[i].name,
+                                     strlen(driver_options[i].name)))
             return unsupported_option_error(driver, driver_options[i].name);
     return 0;
 }
@@ -346,7 +346,7 @@ static int copy_location(jobq__store *copy, const jobq__store *store)
     return copy->connection && (copy->file || !store->file) ? 0 : jobq__error_nomem();
 }
 
-int jobq__store_twin(const jobq__store *store, jobq_conf *conf, jobq__store **clone_out)
+int jobq__store_clone(const jobq__store *store, jobq_conf *conf, jobq__store **clone_out)
 {
     jobq__store *copy = NULL;
     int rc;
@@ -369,7 +369,7 @@ const jobq_driver *jobq__store_driver(const jobq__store *store)
     return store->driver;
 }
 
-const char *jobq__store_shown_dsn(const jobq__store *store)
+const char *jobq__store_masked_dsn(const jobq__store *store)
 {
     return store->shown;
 }

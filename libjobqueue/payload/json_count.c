@@ -79,7 +79,7 @@ static int count_one(jobq_reader *r, bracket_frame *stack, int *depth, size_t *a
         return close_bracket(r, stack, depth, (*at)++);
     if (*depth > 0 && c == ',')
         return count_comma(r, &stack[*depth - 1], (*at)++);
-    if (*depth > 0 && !jobq__json_blank(c))
+    if (*depth > 0 && !jobq__json_is_space(c))
         stack[*depth - 1].has_value = true;
     if (c != '"') {
         ++*at;

@@ -11,7 +11,7 @@
 
 static void skip_whitespace(jobq_reader *r)
 {
-    while (r->at < r->n && jobq__json_blank(r->p[r->at]))
+    while (r->at < r->n && jobq__json_is_space(r->p[r->at]))
         r->at++;
 }
 
@@ -39,7 +39,7 @@ static int expect(jobq_reader *r, char c, const char *what)
 typedef struct {
     const char *p;
     size_t n, offset;
-    int base; /* JOBQ__KEY_INPUT, or JOBQ__KEY_HELD if the string had escapes */
+    int base; /* JOBQ__KEY_INPUT, or JOBQ__KEY_DECODED if the string had escapes */
 } text_value;
 
 /* Unescapes r->p[from .. to) and appends it to `buf`. */
@@ -81,7 +81,7 @@ static int read_string(jobq_reader *r, jobq__buf *buf, text_value *out)
         rc = decode_string(r, buf, from, to);
         if (rc < 0)
             return rc;
-        *out = (text_value){buf->p + start, buf->n - start, start, JOBQ__KEY_HELD};
+        *out = (text_value){buf->p + start, buf->n - start, start, JOBQ__KEY_DECODED};
     } else {
         *out = (text_value){r->p + from, to - from, from, JOBQ__KEY_INPUT};
     }

@@ -17,7 +17,7 @@ static inline int jobq__json_malformed(jobq_reader *r, size_t at, const char *wh
     return jobq__reader_fail(r, JOBQ_PROBLEM_MALFORMED, at, what);
 }
 
-static inline bool jobq__json_blank(char c)
+static inline bool jobq__json_is_space(char c)
 {
     return c == ' ' || c == '\n' || c == '\t' || c == '\r';
 }

@@ -13,7 +13,7 @@
 /* The low bits of a tag hold the key's type. The remaining bits hold a string's length. */
 enum {
     TAG_INPUT = JOBQ__KEY_INPUT,
-    TAG_DECODED = JOBQ__KEY_HELD,
+    TAG_DECODED = JOBQ__KEY_DECODED,
     TAG_INT = 2,
     TAG_UINT = 3,
     TAG_BITS = 2

@@ -12,7 +12,7 @@
 enum { JOBQ__KEYS_INLINE = 32, JOBQ__KEYS_LINEAR = 16 };
 
 /* The buffer that holds a string key. Its offset in bases[base] is valid while the map is open. */
-enum { JOBQ__KEY_INPUT = 0, JOBQ__KEY_HELD = 1 };
+enum { JOBQ__KEY_INPUT = 0, JOBQ__KEY_DECODED = 1 };
 
 typedef struct {
     uint64_t word; /* integer value or string offset */

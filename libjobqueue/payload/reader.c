@@ -161,7 +161,7 @@ int jobq__reader_key(jobq_reader *r, jobq_token *key, int base, size_t offset, s
     if (key->kind != JOBQ_STR && key->kind != JOBQ_INT && key->kind != JOBQ_UINT)
         return malformed(r, at, "a map's key is neither a string nor an integer");
     r->keys.bases[JOBQ__KEY_INPUT] = r->p;
-    r->keys.bases[JOBQ__KEY_HELD] = r->decoded_keys.p;
+    r->keys.bases[JOBQ__KEY_DECODED] = r->decoded_keys.p;
     rc = jobq__keys_add(&r->keys, &f->keys, key, base, offset);
     if (rc < 0)
         return jobq__reader_nomem(r);

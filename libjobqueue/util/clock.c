@@ -60,7 +60,7 @@ void jobq__clock_shift(int64_t wall_ms, int64_t mono_ms)
     shift_mono_ms += mono_ms;
 }
 
-void jobq__clock_hold(bool freeze)
+void jobq__clock_freeze(bool freeze)
 {
     static const clockid_t all[] = {CLOCK_REALTIME, CLOCK_MONOTONIC, CLOCK_BOOTTIME};
 

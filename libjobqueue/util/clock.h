@@ -18,6 +18,6 @@ void jobq__clock_boot_id(char out[37]);
 /* For tests: adds an offset to the clocks of this process and its future children. */
 void jobq__clock_shift(int64_t wall_ms, int64_t mono_ms);
 /* For tests: while frozen, the clocks only advance through jobq__clock_shift. */
-void jobq__clock_hold(bool freeze);
+void jobq__clock_freeze(bool freeze);
 
 #endif

@@ -20,7 +20,7 @@ static const struct {
 } code_names[] = {JOBQ_ERROR_LIST(ROW)};
 #undef ROW
 
-const char *jobq_error_word(int code)
+const char *jobq_error_name(int code)
 {
     for (size_t i = 0; i < sizeof(code_names) / sizeof(code_names[0]); i++)
         if (code_names[i].code == code)

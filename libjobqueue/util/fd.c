@@ -40,7 +40,7 @@ int jobq__fd_pipe(int fds_out[2])
     return -1;
 }
 
-void jobq__fd_ring(int fd)
+void jobq__fd_wake(int fd)
 {
     ssize_t n = write(fd, "", 1);
 

@@ -13,7 +13,7 @@
  * set. */
 int jobq__fd_pipe(int fds_out[2]);
 /* Writes one byte to a wakeup pipe, ignoring errors. */
-void jobq__fd_ring(int fd);
+void jobq__fd_wake(int fd);
 /* Discards the pending bytes of a wakeup pipe. */
 void jobq__fd_drain(int fd);
 /* Returns 1 if readable, 0 on timeout, or -1 with errno set (including EINTR). A negative timeout

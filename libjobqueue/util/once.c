@@ -22,7 +22,7 @@ static void install(void)
     pthread_atfork(NULL, NULL, advance_generation);
 }
 
-int64_t jobq__process_stamp(void)
+int64_t jobq__fork_generation(void)
 {
     pthread_once(&installed, install);
     return generation;

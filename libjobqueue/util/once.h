@@ -8,6 +8,6 @@
 #include <stdint.h>
 
 /* Returns a value that is constant within a process and different in each forked child. */
-int64_t jobq__process_stamp(void);
+int64_t jobq__fork_generation(void);
 
 #endif

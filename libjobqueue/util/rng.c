@@ -38,7 +38,7 @@ static void refill(void)
             have += (size_t)n;
     }
     pool.left = sizeof(pool.bytes);
-    pool.fork_generation = jobq__process_stamp();
+    pool.fork_generation = jobq__fork_generation();
 }
 
 void jobq__rng_bytes(void *p, size_t n)
@@ -53,7 +53,7 @@ void jobq__rng_bytes(void *p, size_t n)
     while (n > 0) {
         size_t part;
 
-        if (pool.left == 0 || pool.fork_generation != jobq__process_stamp())
+        if (pool.left == 0 || pool.fork_generation != jobq__fork_generation())
             refill();
         part = n < pool.left ? n : pool.left;
         memcpy(out, pool.bytes + sizeof(pool.bytes) - pool.left, part);

@@ -75,7 +75,7 @@ bool jobq__utf8_valid(const char *p, size_t n)
     return true;
 }
 
-size_t jobq__utf8_cut(const char *p, size_t n, size_t max)
+size_t jobq__utf8_truncate(const char *p, size_t n, size_t max)
 {
     size_t cut = max;
 
@@ -112,7 +112,7 @@ size_t jobq__str_one_line(char *out, size_t size, const char *p, size_t n)
     return used;
 }
 
-size_t jobq__str_visible(char *out, size_t size, const char *p, size_t n)
+size_t jobq__str_escape(char *out, size_t size, const char *p, size_t n)
 {
     size_t used = 0;
 
@@ -315,7 +315,7 @@ void jobq__str_list(char *out, size_t size, const char *(*next)(void *payload, s
     }
 }
 
-bool jobq__word_listed(const char *list, const char *word, size_t n)
+bool jobq__str_list_contains(const char *list, const char *word, size_t n)
 {
     while (*list) {
         size_t len = strcspn(list, " ");

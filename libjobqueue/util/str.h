@@ -13,17 +13,17 @@ bool jobq__utf8_valid(const char *p, size_t n);
 /* Length of the well-formed UTF-8 sequence at p, 0 when there is none. */
 size_t jobq__utf8_step(const char *p, size_t n);
 /* The longest prefix of at most `max` bytes that does not cut a character. */
-size_t jobq__utf8_cut(const char *p, size_t n, size_t max);
+size_t jobq__utf8_truncate(const char *p, size_t n, size_t max);
 
 /* Copies for display: at most size - 1 bytes and NUL, never a cut character; control characters
  * become spaces, bytes that are not UTF-8 become '?'. Returns the length. */
 size_t jobq__str_one_line(char *out, size_t size, const char *p, size_t n);
 /* Copies a string for storage. Invalid UTF-8 and ASCII control characters other than newline and
  * tab are escaped as "\xNN". Returns the length. */
-size_t jobq__str_visible(char *out, size_t size, const char *p, size_t n);
+size_t jobq__str_escape(char *out, size_t size, const char *p, size_t n);
 
 /* Whether a space-separated list contains the n-byte word. */
-bool jobq__word_listed(const char *list, const char *word, size_t n);
+bool jobq__str_list_contains(const char *list, const char *word, size_t n);
 /* Parse the entire string as a number. Return false for whitespace, a leading '+', hexadecimal,
  * overflow or NaN. */
 bool jobq__str_int(const char *p, size_t n, int64_t *out);

@@ -35,18 +35,18 @@ enum { IDLE_POLL_MS = 1000, OOM_SCORE_MORE = 200 };
 static void wake_process(int fd, const jobq__fd_identity *identity)
 {
     if (jobq__fd_is(fd, identity))
-        jobq__fd_ring(fd);
+        jobq__fd_wake(fd);
 }
 
-void jobq__child_tell_dispatcher(const jobq_worker *worker)
+void jobq__child_wake_dispatcher(const jobq_worker *worker)
 {
     if (atomic_load(&worker->shared.control_block->dispatcher_sleeping))
         wake_process(worker->shared.dispatcher_wakeup[1], &worker->shared.dispatcher_wakeup_id);
 }
 
-void jobq__child_tell_master(const jobq_worker *worker)
+void jobq__child_wake_master(const jobq_worker *worker)
 {
-    jobq__words *control_block = worker->shared.control_block;
+    jobq__control_block *control_block = worker->shared.control_block;
 
     if (atomic_load(&control_block->master_sleeping) &&
         atomic_exchange(&control_block->master_sleeping, 0))
@@ -65,15 +65,15 @@ JOBQ_PRINTF(2, 3) static void set_retiring(const jobq_worker *worker, const char
     jobq__vformat(slot->retire_reason, sizeof(slot->retire_reason), reason, args);
     va_end(args);
     atomic_store(&slot->retiring, 1);
-    jobq__child_tell_dispatcher(worker);
-    jobq__child_tell_master(worker);
+    jobq__child_wake_dispatcher(worker);
+    jobq__child_wake_master(worker);
 }
 
 static void write_fatal(jobq__slot *slot, const char *text, size_t n)
 {
     if (!text)
         return;
-    n = jobq__utf8_cut(text, n, JOBQ__FATAL_TEXT);
+    n = jobq__utf8_truncate(text, n, JOBQ__FATAL_TEXT);
     memcpy(slot->fatal, text, n);
     atomic_store(&slot->fatal_n, (uint32_t)n);
 }
@@ -98,7 +98,7 @@ void jobq__child_retire(jobq_worker *worker, const char *text, size_t n)
 static void set_recycle_due(const jobq_worker *worker)
 {
     if (!atomic_exchange(&worker->child->slot->recycle_due, 1))
-        jobq__child_tell_master(worker);
+        jobq__child_wake_master(worker);
 }
 
 /* Returns the private memory in MB if it exceeds the limit, otherwise 0. */
@@ -128,7 +128,7 @@ static bool retire_if_old(const jobq_worker *worker, int64_t now_ms)
 }
 
 /* Requests a replacement when the child enters the last quarter of recycle_jobs. */
-void jobq__child_foresee(const jobq_worker *worker)
+void jobq__child_check_recycle_due(const jobq_worker *worker)
 {
     const int64_t max = worker->run_conf->s.recycle_jobs;
 
@@ -144,7 +144,7 @@ void jobq__child_check_stdio(jobq_worker *worker)
         jobq__child_retire(worker, reason, sizeof(reason) - 1);
 }
 
-void jobq__child_check_wear(jobq_worker *worker, int64_t now_ms)
+void jobq__child_check_limits(jobq_worker *worker, int64_t now_ms)
 {
     const jobq__settings *limits = &worker->run_conf->s;
     const int64_t used_mb = measure_memory(worker);
@@ -181,7 +181,7 @@ static bool complete_startup(jobq_worker *worker)
     jobq__stdio_guard_init(&worker->stdio);
     atomic_store(&child->slot->started, 1);
     atomic_compare_exchange_strong(&child->slot->state, &starting, JOBQ__SLOT_LIVE);
-    jobq__child_tell_dispatcher(worker);
+    jobq__child_wake_dispatcher(worker);
     return true;
 }
 
@@ -190,7 +190,7 @@ static bool complete_startup(jobq_worker *worker)
 /* During a shutdown or pause, unstarted jobs stay in the ring until the dispatcher revokes them. */
 static bool may_begin(const jobq_worker *worker)
 {
-    const jobq__words *control_block = worker->shared.control_block;
+    const jobq__control_block *control_block = worker->shared.control_block;
 
     return atomic_load(&control_block->stop) == JOBQ__GO && !atomic_load(&control_block->paused) &&
            !atomic_load(&worker->child->slot->leave);
@@ -200,7 +200,7 @@ static void skip_message(const jobq_worker *worker)
 {
     jobq__child_release_message(worker->child);
     if (jobq__ring_is_empty(&worker->child->slot->jobs))
-        jobq__child_tell_dispatcher(worker);
+        jobq__child_wake_dispatcher(worker);
 }
 
 static void hold_message(struct jobq__child *child, const jobq__job_message *m, uint64_t cursor)
@@ -227,7 +227,7 @@ static void publish_veto(const jobq_worker *worker)
 
     if (worker->loop.wants_looping &&
         atomic_exchange(&slot->vetoed, worker->loop.vetoed) != (uint32_t)worker->loop.vetoed)
-        jobq__child_tell_dispatcher(worker);
+        jobq__child_wake_dispatcher(worker);
 }
 
 /* Returns JOBQ_STEP_EVENT if the `idle` or the periodic `looping` event is due, otherwise 0. */
@@ -253,11 +253,11 @@ static int take_message(jobq_worker *worker, jobq_job **job_out, jobq_event **ev
 
     for (;;) {
         cursor = atomic_load(&slot->jobs.tail);
-        m = jobq__ring_look(&slot->jobs, jobq__slot_base(slot), &cursor, &n);
+        m = jobq__ring_peek(&slot->jobs, jobq__slot_base(slot), &cursor, &n);
         if (!m)
             return 0;
-        if (m->kind == JOBQ__MSG_JOB && jobq__slot_record(slot, m->delivery) == JOBQ__GIVEN &&
-            (!may_begin(worker) || !jobq__child_has_seat(child, m) ||
+        if (m->kind == JOBQ__MSG_JOB && jobq__slot_record(slot, m->delivery) == JOBQ__ASSIGNED &&
+            (!may_begin(worker) || !jobq__child_can_start(child, m) ||
              (!m->policy.unresolved && (rc = may_loop(worker, event_out)) != 0)))
             return rc > 0 ? rc : 0;
         hold_message(child, m, cursor);
@@ -330,7 +330,7 @@ static int end_step(jobq_worker *worker)
 {
     struct jobq__child *child = worker->child;
 
-    if (worker->stamp != jobq__process_stamp())
+    if (worker->stamp != jobq__fork_generation())
         return jobq__error_set(
             JOBQ_EFORKED, "this process was forked by a handler and is no child of the worker");
     if (child->running && child->exclusive)
@@ -380,7 +380,7 @@ int jobq__child_fd(const jobq_worker *worker)
 {
     const jobq__shared *shared = &worker->shared;
 
-    if (worker->stamp != jobq__process_stamp() || !shared->slot_wakeups ||
+    if (worker->stamp != jobq__fork_generation() || !shared->slot_wakeups ||
         !jobq__fd_is(shared->slot_wakeups[worker->slot][0], &worker->child->wakeup_id))
         return -1;
     return shared->slot_wakeups[worker->slot][0];
@@ -388,7 +388,7 @@ int jobq__child_fd(const jobq_worker *worker)
 
 void jobq_worker_abandon_transaction(jobq_worker *worker)
 {
-    if (worker->role != JOBQ_ROLE_CHILD || worker->stamp != jobq__process_stamp())
+    if (worker->role != JOBQ_ROLE_CHILD || worker->stamp != jobq__fork_generation())
         return;
     worker->abandoned_transaction = true;
     set_retiring(worker, "a failed job left a database transaction open");
@@ -400,12 +400,12 @@ bool jobq_worker_begin_exit(jobq_worker *worker)
     const struct jobq__child *child = worker->child;
     int64_t not_exiting = 0;
 
-    if (worker->role != JOBQ_ROLE_CHILD || worker->stamp != jobq__process_stamp())
+    if (worker->role != JOBQ_ROLE_CHILD || worker->stamp != jobq__fork_generation())
         return false;
     if (!atomic_compare_exchange_strong(&child->slot->exiting_since_ms, &not_exiting,
                                         jobq__clock_mono_ms()))
         return roll_back;
-    jobq__child_tell_master(worker);
+    jobq__child_wake_master(worker);
     if (roll_back)
         jobq__connections_detach(worker);
     return roll_back;
@@ -415,7 +415,7 @@ _Noreturn void jobq__child_finish(jobq_worker *worker)
 {
     const jobq__slot *slot = worker->child->slot;
 
-    if (worker->stamp != jobq__process_stamp())
+    if (worker->stamp != jobq__fork_generation())
         _exit(0);
     jobq_worker_begin_exit(worker);
     fflush(stdout);
@@ -489,7 +489,7 @@ static void initialize(jobq_worker *worker, uint32_t slot)
     set_line_buffering();
     worker->role = JOBQ_ROLE_CHILD;
     worker->slot = slot;
-    worker->stamp = jobq__process_stamp();
+    worker->stamp = jobq__fork_generation();
     worker->child = child = jobq__zalloc(sizeof(*child));
     if (child)
         child->attempts = jobq__zalloc(worker->shared.concurrency * sizeof(*child->attempts));

@@ -21,19 +21,19 @@ enum { FULL_POLL_MS = 20, KEPT_MAX = 65536 };
 
 static bool is_own_process(const jobq_job *job)
 {
-    const jobq_worker *worker = job->giver;
+    const jobq_worker *worker = job->owner;
 
-    return worker->stamp == jobq__process_stamp();
+    return worker->stamp == jobq__fork_generation();
 }
 
 static bool is_hook(const jobq_job *job)
 {
-    return jobq__queue_is_hidden(job->queue);
+    return jobq__queue_is_internal(job->queue);
 }
 
-static jobq__child_seat *attempt_of(const jobq_job *job)
+static jobq__child_attempt *attempt_of(const jobq_job *job)
 {
-    const jobq_worker *worker = job->giver;
+    const jobq_worker *worker = job->owner;
 
     return &worker->child->attempts[job->seat];
 }
@@ -45,14 +45,14 @@ static uint64_t number_of(const jobq_job *job)
 
 static jobq__run *run_of(const jobq_job *job)
 {
-    const jobq_worker *worker = job->giver;
+    const jobq_worker *worker = job->owner;
 
     return jobq__slot_run(worker->child->slot, job->seat);
 }
 
 /* ---- running and settling -------------------------------------------------------------------- */
 
-bool jobq__child_has_seat(const struct jobq__child *child, const jobq__job_message *m)
+bool jobq__child_can_start(const struct jobq__child *child, const jobq__job_message *m)
 {
     return child->running == 0 ||
            (!child->exclusive && m->concurrency > 1 && child->running < child->slot->concurrency &&
@@ -73,7 +73,7 @@ static uint32_t allocate_attempt(struct jobq__child *child, const jobq__job_mess
     return i;
 }
 
-static void release_attempt(struct jobq__child *child, jobq__child_seat *attempt)
+static void release_attempt(struct jobq__child *child, jobq__child_attempt *attempt)
 {
     attempt->number = 0;
     child->running--;
@@ -92,7 +92,7 @@ static void *wait_for_ring_space(const jobq_worker *worker, size_t n)
 
         if (buffer || atomic_load(&worker->shared.control_block->settled))
             return buffer;
-        jobq__child_tell_dispatcher(worker);
+        jobq__child_wake_dispatcher(worker);
         jobq__slot_sleep(slot, seen, FULL_POLL_MS);
         if (getppid() != worker->master_pid)
             _exit(1);
@@ -119,14 +119,14 @@ static void write_result(const jobq_worker *worker, jobq__result_message *result
 static void encode_job_error(struct jobq__child *child, const jobq_job *job,
                              jobq__result_message *result)
 {
-    if (jobq__fault_is_empty(&job->fault))
+    if (jobq__job_error_is_empty(&job->fault))
         return;
-    jobq__fault_write(&child->job_error, &job->fault);
+    jobq__job_error_write(&child->job_error, &job->fault);
     result->job_error_n = (uint32_t)child->job_error.n;
 }
 
 /* Retires the child if the job may have left it in an unknown state. Returns whether it did. */
-static bool retire_if_unsafe(jobq_worker *worker, const jobq_job *job, jobq_ending outcome)
+static bool retire_if_unsafe(jobq_worker *worker, const jobq_job *job, jobq_outcome outcome)
 {
     const struct jobq__child *child = worker->child;
 
@@ -143,15 +143,15 @@ static bool retire_if_unsafe(jobq_worker *worker, const jobq_job *job, jobq_endi
 
 /* The order matters. The run entry is cleared first, so that a timeout cannot kill a finished job.
  * The delivery is marked ENDED only after its result has been published. */
-static int settle_job(jobq_job *job, jobq_ending outcome, int64_t delay_ms)
+static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
 {
-    jobq_worker *worker = job->giver;
+    jobq_worker *worker = job->owner;
     struct jobq__child *child = worker->child;
     jobq__slot *slot = child->slot;
     const uint64_t number = number_of(job);
     const int64_t now_us = jobq__clock_mono_us();
     jobq__result_message result = {.delivery = number,
-                                   .outcome = jobq__worker_ending(worker, job, outcome),
+                                   .outcome = jobq__worker_adjust_outcome(worker, job, outcome),
                                    .delay_ms = delay_ms,
                                    .ran_us = -1,
                                    .ended_mono_ms = now_us / 1000};
@@ -162,27 +162,27 @@ static int settle_job(jobq_job *job, jobq_ending outcome, int64_t delay_ms)
         return jobq__error_set(JOBQ_EINVAL, "job %s is settled already", job->id);
     atomic_store(&run_of(job)->number, 0);
     if (attempt_of(job)->uses_connection)
-        jobq__child_leave_link(worker, attempt_of(job));
+        jobq__child_release_connection(worker, attempt_of(job));
     result.has_done_statement = atomic_load(&run_of(job)->has_done_statement) == number;
-    if (jobq__ending_began(outcome)) {
+    if (jobq__outcome_was_started(outcome)) {
         result.ran_us = now_us - attempt_of(job)->started_us;
         if (!is_hook(job))
             atomic_fetch_add(&slot->jobs_run, 1);
     }
     result.after_exit = retire_if_unsafe(worker, job, outcome);
     jobq__child_check_stdio(worker);
-    jobq__child_check_wear(worker, result.ended_mono_ms);
+    jobq__child_check_limits(worker, result.ended_mono_ms);
     encode_job_error(child, job, &result);
     if (job->has_outcome && outcome == JOBQ_ENDED_DONE && jobq_job_is_kept(job))
-        jobq__child_take_outcome(worker, job, &result);
+        jobq__child_encode_result(worker, job, &result);
     write_result(worker, &result);
     jobq__slot_end(slot, number);
     release_attempt(child, attempt_of(job));
-    jobq__child_tell_dispatcher(worker);
+    jobq__child_wake_dispatcher(worker);
     return 0;
 }
 
-static void record_outcome(jobq_job *job, jobq_ending outcome, int64_t delay_ms)
+static void record_outcome(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
 {
     jobq__run *run = run_of(job);
 
@@ -195,7 +195,7 @@ static void record_outcome(jobq_job *job, jobq_ending outcome, int64_t delay_ms)
 
 static bool is_job_lost(const jobq_job *job)
 {
-    const jobq_worker *worker = job->giver;
+    const jobq_worker *worker = job->owner;
     const uint64_t number = number_of(job);
 
     return number && jobq__slot_is_marked(worker->child->slot, number, JOBQ__MARK_LOST);
@@ -203,7 +203,7 @@ static bool is_job_lost(const jobq_job *job)
 
 static bool is_job_cancelled(const jobq_job *job)
 {
-    const jobq_worker *worker = job->giver;
+    const jobq_worker *worker = job->owner;
     const uint64_t number = number_of(job);
 
     return number && jobq__slot_is_marked(worker->child->slot, number, JOBQ__MARK_CANCELLED);
@@ -228,25 +228,25 @@ static int report_progress(jobq_job *job)
 }
 
 /* The lease is not checked here, because the store checks it with the statement. */
-static int acquire_store(jobq_job *job, jobq__reach *r, bool for_done)
+static int acquire_store(jobq_job *job, jobq__job_store_access *r, bool for_done)
 {
     (void)for_done;
     if (!is_own_process(job))
         return jobq__error_set(JOBQ_EFORKED, "job %s belongs to the process that took it", job->id);
-    return jobq__child_reach(job, r);
+    return jobq__child_acquire_store(job, r);
 }
 
 /* The dispatcher must know of a done statement before the application can execute it. */
-static void release_store(jobq_job *job, jobq__reach *r, bool for_done)
+static void release_store(jobq_job *job, jobq__job_store_access *r, bool for_done)
 {
     if (for_done && r->result == 0)
         atomic_store(&run_of(job)->has_done_statement, number_of(job));
-    jobq__child_unreach(job);
+    jobq__child_release_store(job);
 }
 
 static bool is_job_stopping(const jobq_job *job)
 {
-    const jobq_worker *worker = job->giver;
+    const jobq_worker *worker = job->owner;
 
     return atomic_load(&worker->shared.control_block->stop) != JOBQ__GO;
 }
@@ -335,7 +335,7 @@ static bool fill_job(jobq_job *job, const jobq__job_message *m, const char **tex
     job->counters = m->counters;
     job->fence = m->fence;
     job->enqueued_at_ms = m->enqueued_at_ms;
-    job->base_at_ms = m->base_at_ms;
+    job->deadline_base_ms = m->deadline_base_ms;
     job->taken_at_ms = m->taken_at_ms;
     job->taken_mono_ms = m->taken_mono_ms;
     job->token = m->token;
@@ -352,7 +352,7 @@ void jobq__child_release_message(struct jobq__child *child)
         return;
     child->has_message = false;
     if (child->message_has_overflow)
-        jobq__slot_return_area(child->slot, child->overflow);
+        jobq__slot_release_body(child->slot, child->overflow);
     jobq__ring_release(&child->slot->jobs, child->cursor);
 }
 
@@ -379,7 +379,7 @@ static void rearm(struct jobq__child *child, int64_t now_us)
 
 static jobq_job *job_of_attempt(jobq_worker *worker, uint32_t i)
 {
-    jobq__child_seat *attempt = &worker->child->attempts[i];
+    jobq__child_attempt *attempt = &worker->child->attempts[i];
 
     if (!attempt->job)
         attempt->job = i == 0 ? &worker->job : jobq__zalloc(sizeof(*attempt->job));
@@ -397,7 +397,7 @@ static bool fill_attempt(jobq_worker *worker, const jobq__job_message *m, uint32
                           m->concurrency > 1 ? &child->attempts[i].kept : NULL))
         return false;
     job->ops = &job_ops;
-    job->giver = worker;
+    job->owner = worker;
     job->seat = i;
     job->max_result = worker->queue->conf->s.max_payload;
     job->started_mono_ms = now_ms;
@@ -406,7 +406,7 @@ static bool fill_attempt(jobq_worker *worker, const jobq__job_message *m, uint32
     return true;
 }
 
-static void tag_subprocesses(struct jobq__child *child, jobq__child_seat *attempt)
+static void tag_subprocesses(struct jobq__child *child, jobq__child_attempt *attempt)
 {
     attempt->tag = child->last_tag = jobq__subprocess_tag(child->last_tag);
     if (child->running == 1)
@@ -432,12 +432,12 @@ int jobq__child_open_job(jobq_worker *worker, const jobq__job_message *m, jobq_j
     atomic_store(&run->grace_ms, m->policy.timeout_grace_ms);
     rearm(child, now_us);
     tag_subprocesses(child, &child->attempts[i]);
-    jobq__child_foresee(worker);
+    jobq__child_check_recycle_due(worker);
     if (!fill_attempt(worker, m, i, now_ms)) /* may release `m` */
         return fail_memory(worker);
     atomic_store(&run->number, number);
     if (timeout_ms)
-        jobq__child_tell_master(worker);
+        jobq__child_wake_master(worker);
     *job_out = child->attempts[i].job;
     return is_hook(*job_out) ? jobq__hook_open(worker) : JOBQ_STEP_JOB;
 }
@@ -452,7 +452,7 @@ int jobq__child_open_event(jobq_worker *worker, const jobq__job_message *m, jobq
         return fail_memory(worker);
     if (!jobq__event_read(&child->event, texts, m->event_n, texts + m->event_n, m->data_n))
         return 0;
-    child->event.queue = jobq__follow_queue(child->event_job.queue);
+    child->event.queue = jobq__failure_hook_source_queue(child->event_job.queue);
     if (m->id_n)
         child->event.job = &child->event_job;
     *event_out = &child->event;

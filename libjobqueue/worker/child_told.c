@@ -23,13 +23,13 @@ enum { FULL_POLL_MS = 20, RESULT_BUFFER_KEPT = 65536 };
 /* No wakeup is needed, because the dispatcher polls while jobs are running. */
 int jobq__child_progress(jobq_job *job)
 {
-    const jobq_worker *worker = job->giver;
+    const jobq_worker *worker = job->owner;
     struct jobq__child *child = worker->child;
 
-    jobq__job_outcome(job, false, &child->result_data);
-    if (child->result_data.n > 0 && child->result_data.n <= JOBQ__TELL_MAX)
-        jobq__slot_tell_write(child->slot, job->seat, child->attempts[job->seat].number,
-                              child->result_data.p, child->result_data.n);
+    jobq__job_encode_result(job, false, &child->result_data);
+    if (child->result_data.n > 0 && child->result_data.n <= JOBQ__PROGRESS_CELL_SIZE)
+        jobq__slot_write_progress(child->slot, job->seat, child->attempts[job->seat].number,
+                                  child->result_data.p, child->result_data.n);
     return 0;
 }
 
@@ -47,7 +47,7 @@ static bool wait_for_result_buffer(const jobq_worker *worker)
             return true;
         if (atomic_load(&worker->shared.control_block->settled))
             return false;
-        jobq__child_tell_dispatcher(worker);
+        jobq__child_wake_dispatcher(worker);
         jobq__slot_sleep(slot, seen, FULL_POLL_MS);
         if (getppid() != worker->master_pid)
             _exit(1);
@@ -69,12 +69,12 @@ static bool write_large_result(const jobq_worker *worker, uint64_t number,
     return true;
 }
 
-void jobq__child_take_outcome(const jobq_worker *worker, const jobq_job *job,
-                              jobq__result_message *result)
+void jobq__child_encode_result(const jobq_worker *worker, const jobq_job *job,
+                               jobq__result_message *result)
 {
     struct jobq__child *child = worker->child;
 
-    jobq__job_outcome(job, true, &child->result_data);
+    jobq__job_encode_result(job, true, &child->result_data);
     result->result_n = (uint32_t)child->result_data.n;
     if (child->result_data.n <= JOBQ__RESULT_RING / 4)
         return;
@@ -114,7 +114,7 @@ static bool is_listed(const fd_list *list, int fd)
     return list->bits[fd / 64] >> fd % 64 & 1;
 }
 
-static void record_fd(jobq__child_link *connection, int fd)
+static void record_fd(jobq__child_connection *connection, int fd)
 {
     const size_t n = connection->count;
 
@@ -125,9 +125,9 @@ static void record_fd(jobq__child_link *connection, int fd)
 
 /* Records the descriptors that the call opened. Known ones are identified again, because the driver
  * may have reconnected. */
-static void record_fds(jobq__child_link *connection, const fd_list *before)
+static void record_fds(jobq__child_connection *connection, const fd_list *before)
 {
-    const jobq__child_link old = *connection;
+    const jobq__child_connection old = *connection;
     fd_list now;
 
     list_fds(&now);
@@ -140,13 +140,13 @@ static void record_fds(jobq__child_link *connection, const fd_list *before)
             record_fd(connection, fd);
 }
 
-static void forget_fds(jobq__child_link *connection)
+static void forget_fds(jobq__child_connection *connection)
 {
     connection->own = false;
     connection->count = 0;
 }
 
-static bool is_intact(const jobq__child_link *connection)
+static bool is_intact(const jobq__child_connection *connection)
 {
     for (size_t i = 0; i < connection->count; i++)
         if (!jobq__fd_is(connection->fds[i].fd, &connection->fds[i].identity))
@@ -173,11 +173,11 @@ static bool is_open(const jobq_worker *worker)
     return jobq__store_is_open(worker->queue->store);
 }
 
-int jobq__child_reach(jobq_job *job, jobq__reach *r)
+int jobq__child_acquire_store(jobq_job *job, jobq__job_store_access *r)
 {
-    jobq_worker *worker = job->giver;
+    jobq_worker *worker = job->owner;
     struct jobq__child *child = worker->child;
-    jobq__child_link *connection = &child->connection;
+    jobq__child_connection *connection = &child->connection;
     fd_list before;
 
     if (connection->own && !is_open(worker)) /* the application has closed its handle */
@@ -201,10 +201,10 @@ int jobq__child_reach(jobq_job *job, jobq__reach *r)
     return 0;
 }
 
-void jobq__child_unreach(const jobq_job *job)
+void jobq__child_release_store(const jobq_job *job)
 {
-    const jobq_worker *worker = job->giver;
-    jobq__child_link *connection = &worker->child->connection;
+    const jobq_worker *worker = job->owner;
+    jobq__child_connection *connection = &worker->child->connection;
     fd_list before;
 
     if (!connection->own)
@@ -213,9 +213,9 @@ void jobq__child_unreach(const jobq_job *job)
     record_fds(connection, &before);
 }
 
-void jobq__child_leave_link(jobq_worker *worker, jobq__child_seat *attempt)
+void jobq__child_release_connection(jobq_worker *worker, jobq__child_attempt *attempt)
 {
-    jobq__child_link *connection = &worker->child->connection;
+    jobq__child_connection *connection = &worker->child->connection;
 
     attempt->uses_connection = false;
     if (--connection->users > 0 || !connection->own)

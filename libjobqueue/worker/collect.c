@@ -18,14 +18,14 @@ enum { FINISH_MS = 5000, FINISH_POLL_MS = 100 };
 
 /* ---- forwarding ------------------------------------------------------------------------------ */
 
-static jobq__output *target_of(const jobq__collector *c, const jobq__stream *s)
+static jobq__output *target_of(const jobq__capture *c, const jobq__stream *s)
 {
-    return s->slot == JOBQ__COLLECT_DISPATCHER ? jobq__observer_own(c->logger, s->err)
-                                               : jobq__observer_children(c->logger, s->err);
+    return s->slot == JOBQ__CAPTURE_DISPATCHER ? jobq__logger_own(c->logger, s->err)
+                                               : jobq__logger_children(c->logger, s->err);
 }
 
 typedef struct {
-    jobq__collector *c;
+    jobq__capture *c;
     const jobq__stream *s;
 } forward_context;
 
@@ -34,8 +34,7 @@ static void forward_lines(void *payload, const char *lines, size_t n)
     const forward_context *t = payload;
     const char *end;
 
-    if (t->s->err || t->s->slot == JOBQ__COLLECT_DISPATCHER ||
-        !jobq__observer_wraps(t->c->logger)) {
+    if (t->s->err || t->s->slot == JOBQ__CAPTURE_DISPATCHER || !jobq__logger_wraps(t->c->logger)) {
         jobq__output_pass(target_of(t->c, t->s), lines, n);
         return;
     }
@@ -43,21 +42,21 @@ static void forward_lines(void *payload, const char *lines, size_t n)
         jobq__json_output(t->c->logger, t->s->pid, lines, (size_t)(end - lines));
 }
 
-static void add_lines(jobq__collector *c, jobq__stream *s, const char *p, size_t n)
+static void add_lines(jobq__capture *c, jobq__stream *s, const char *p, size_t n)
 {
     forward_context t = {c, s};
 
     jobq__lines_add(&s->lines, p, n, forward_lines, &t);
 }
 
-void jobq__stream_end_line(jobq__collector *c, jobq__stream *s)
+void jobq__stream_end_line(jobq__capture *c, jobq__stream *s)
 {
     forward_context t = {c, s};
 
     jobq__lines_end(&s->lines, forward_lines, &t);
 }
 
-static uint64_t running_of(const jobq__collector *c, const jobq__stream *s)
+static uint64_t running_of(const jobq__capture *c, const jobq__stream *s)
 {
     return s->gone || s->slot < 0 ? 0
                                   : jobq__slot_oldest(jobq__slot_at(c->shared, (uint32_t)s->slot));
@@ -65,7 +64,7 @@ static uint64_t running_of(const jobq__collector *c, const jobq__stream *s)
 
 /* Terminates a partial line once the child has exited or finished the job that printed it.
  * `running` must have been read before the pipe was found empty. */
-static void flush_partial_line(jobq__collector *c, jobq__stream *s, uint64_t running)
+static void flush_partial_line(jobq__capture *c, jobq__stream *s, uint64_t running)
 {
     if (s->lines.partial.n == 0)
         return;
@@ -74,15 +73,15 @@ static void flush_partial_line(jobq__collector *c, jobq__stream *s, uint64_t run
         jobq__stream_end_line(c, s);
 }
 
-static void end_stream(jobq__collector *c, jobq__stream *s)
+static void end_stream(jobq__capture *c, jobq__stream *s)
 {
     jobq__stream_end_line(c, s);
     jobq__stream_close(s);
 }
 
-static void receive(jobq__collector *c, jobq__stream *s, size_t n)
+static void receive(jobq__capture *c, jobq__stream *s, size_t n)
 {
-    if (s->slot == JOBQ__COLLECT_DISPATCHER) {
+    if (s->slot == JOBQ__CAPTURE_DISPATCHER) {
         jobq__buf_add(&s->held, c->chunk, n);
         c->holds = true;
         return;
@@ -93,7 +92,7 @@ static void receive(jobq__collector *c, jobq__stream *s, size_t n)
 }
 
 /* Returns true if data was read. */
-static bool read_stream(jobq__collector *c, jobq__stream *s)
+static bool read_stream(jobq__capture *c, jobq__stream *s)
 {
     const ssize_t n = read(s->fd, c->chunk, c->chunk_size);
 
@@ -114,7 +113,7 @@ static bool read_stream(jobq__collector *c, jobq__stream *s)
 /* ---- ordering the dispatcher's output -------------------------------------------------------- */
 
 /* Polls the children's pipes without waiting. Returns false on error. */
-static bool poll_children(jobq__collector *c)
+static bool poll_children(jobq__capture *c)
 {
     for (size_t i = 0; i < c->count; i++) {
         jobq__stream *s = &c->streams[i];
@@ -126,7 +125,7 @@ static bool poll_children(jobq__collector *c)
 }
 
 /* Records how many bytes of each child must be forwarded before the dispatcher's output. */
-static void measure_backlog(jobq__collector *c)
+static void measure_backlog(jobq__capture *c)
 {
     if (!poll_children(c))
         return;
@@ -143,7 +142,7 @@ static void measure_backlog(jobq__collector *c)
 }
 
 /* Partial lines of finished jobs also precede the dispatcher's output. */
-static void flush_partial_lines(jobq__collector *c)
+static void flush_partial_lines(jobq__capture *c)
 {
     bool any = false;
 
@@ -156,7 +155,7 @@ static void flush_partial_lines(jobq__collector *c)
             flush_partial_line(c, &c->streams[i], c->streams[i].running_at_child_poll);
 }
 
-static bool has_backlog(const jobq__collector *c)
+static bool has_backlog(const jobq__capture *c)
 {
     for (size_t i = 0; i < c->count; i++)
         if (c->streams[i].fd >= 0 && c->streams[i].backlog > 0)
@@ -165,12 +164,12 @@ static bool has_backlog(const jobq__collector *c)
 }
 
 /* Returns how long to delay reading the stream, or 0. */
-static int64_t wait_of(const jobq__collector *c, const jobq__stream *s, int64_t now_ms)
+static int64_t wait_of(const jobq__capture *c, const jobq__stream *s, int64_t now_ms)
 {
     return s->fd < 0 ? 0 : jobq__output_wait_ms(target_of(c, s), now_ms);
 }
 
-static void pass_held(jobq__collector *c, int64_t now_ms)
+static void pass_held(jobq__capture *c, int64_t now_ms)
 {
     bool holds = false;
 
@@ -194,19 +193,19 @@ static void pass_held(jobq__collector *c, int64_t now_ms)
 
 /* ---- polling --------------------------------------------------------------------------------- */
 
-static bool is_readable(const jobq__collector *c, size_t i)
+static bool is_readable(const jobq__capture *c, size_t i)
 {
     return c->polls[2 + i].fd >= 0 && c->polls[2 + i].revents;
 }
 
-static void watch_output(jobq__collector *c, const jobq__output *out, size_t i)
+static void watch_output(jobq__capture *c, const jobq__output *out, size_t i)
 {
     c->polls[2 + c->count + i] =
         (struct pollfd){.fd = jobq__output_is_pending(out) ? out->fd : -1, .events = POLLOUT};
 }
 
 /* Fills c->polls and returns the poll timeout. */
-static int64_t prepare(jobq__collector *c, const int fds[2], int64_t now_ms, int64_t wait_ms)
+static int64_t prepare(jobq__capture *c, const int fds[2], int64_t now_ms, int64_t wait_ms)
 {
     for (size_t i = 0; i < 2; i++)
         c->polls[i] = (struct pollfd){.fd = fds[i], .events = POLLIN};
@@ -226,14 +225,14 @@ static int64_t prepare(jobq__collector *c, const int fds[2], int64_t now_ms, int
     return wait_ms;
 }
 
-static bool read_streams(jobq__collector *c, bool dispatchers)
+static bool read_streams(jobq__capture *c, bool dispatchers)
 {
     bool received = false;
 
     for (size_t i = 0; i < c->count; i++) {
         jobq__stream *s = &c->streams[i];
 
-        if ((s->slot == JOBQ__COLLECT_DISPATCHER) != dispatchers || c->polls[2 + i].fd < 0)
+        if ((s->slot == JOBQ__CAPTURE_DISPATCHER) != dispatchers || c->polls[2 + i].fd < 0)
             continue;
         if (is_readable(c, i))
             received = read_stream(c, s) || received;
@@ -244,7 +243,7 @@ static bool read_streams(jobq__collector *c, bool dispatchers)
 }
 
 /* Polls once and forwards the available output. Returns true if any data was read. */
-static bool poll_streams(jobq__collector *c, const int fds[2], int64_t wait_ms)
+static bool poll_streams(jobq__capture *c, const int fds[2], int64_t wait_ms)
 {
     int64_t now_ms = jobq__clock_mono_ms();
     bool received;
@@ -258,11 +257,11 @@ static bool poll_streams(jobq__collector *c, const int fds[2], int64_t wait_ms)
     received = read_streams(c, false) || received;
     now_ms = jobq__clock_mono_ms();
     pass_held(c, now_ms);
-    jobq__observer_flush(c->logger, now_ms);
+    jobq__logger_flush(c->logger, now_ms);
     return received;
 }
 
-void jobq__collect_wait(jobq__collector *c, const int fds[2], int64_t until_ms)
+void jobq__capture_wait(jobq__capture *c, const int fds[2], int64_t until_ms)
 {
     int64_t now_ms = jobq__clock_mono_ms();
 
@@ -274,7 +273,7 @@ void jobq__collect_wait(jobq__collector *c, const int fds[2], int64_t until_ms)
 }
 
 /* Does not wait for end of file, because a subprocess could keep a pipe open indefinitely. */
-void jobq__collect_finish(jobq__collector *c)
+void jobq__capture_finish(jobq__capture *c)
 {
     static const int none[2] = {-1, -1};
     const int64_t end_ms = jobq__clock_mono_ms() + FINISH_MS;

@@ -51,7 +51,7 @@ void jobq__watch_decide(const jobq__watch *w, int64_t now_ms, bool hard, jobq__w
     const bool delivered = w->running && w->delivered == w->running;
     int64_t kill_at_ms;
 
-    *out = (jobq__watch_step){.action = JOBQ__WATCH_LEAVE, .next_ms = INT64_MAX};
+    *out = (jobq__watch_step){.action = JOBQ__WATCH_NONE, .next_ms = INT64_MAX};
     if (!w->running)
         return;
     if (w->soft_stop != w->running) {
@@ -65,6 +65,6 @@ void jobq__watch_decide(const jobq__watch *w, int64_t now_ms, bool hard, jobq__w
         out->kind = w->soft_kind == JOBQ_INTERRUPT_STOP ? JOBQ__KILL_STOP : JOBQ__KILL_TIMEOUT;
         return;
     }
-    out->action = delivered ? JOBQ__WATCH_LEAVE : JOBQ__WATCH_AGAIN;
+    out->action = delivered ? JOBQ__WATCH_NONE : JOBQ__WATCH_AGAIN;
     out->next_ms = kill_at_ms;
 }

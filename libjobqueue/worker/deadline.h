@@ -23,7 +23,7 @@ typedef struct {
 } jobq__watch;
 
 enum {
-    JOBQ__WATCH_LEAVE, /* nothing to do */
+    JOBQ__WATCH_NONE,  /* nothing to do */
     JOBQ__WATCH_SOFT,  /* send an interrupt; kind is JOBQ_INTERRUPT_* */
     JOBQ__WATCH_AGAIN, /* repeat the signal */
     JOBQ__WATCH_KILL   /* kind JOBQ__KILL_* */

@@ -14,7 +14,7 @@
 
 /* ---- lists ----------------------------------------------------------------------------------- */
 
-void jobq__tickets_append(jobq__tickets *list, jobq__ticket *inflight)
+void jobq__inflight_list_append(jobq__inflight_list *list, jobq__inflight *inflight)
 {
     inflight->next = NULL;
     inflight->prev = list->last;
@@ -23,7 +23,7 @@ void jobq__tickets_append(jobq__tickets *list, jobq__ticket *inflight)
     list->count++;
 }
 
-void jobq__tickets_prepend(jobq__tickets *list, jobq__ticket *inflight)
+void jobq__inflight_list_prepend(jobq__inflight_list *list, jobq__inflight *inflight)
 {
     inflight->prev = NULL;
     inflight->next = list->first;
@@ -32,7 +32,7 @@ void jobq__tickets_prepend(jobq__tickets *list, jobq__ticket *inflight)
     list->count++;
 }
 
-void jobq__tickets_remove(jobq__tickets *list, jobq__ticket *inflight)
+void jobq__inflight_list_remove(jobq__inflight_list *list, jobq__inflight *inflight)
 {
     *(inflight->prev ? &inflight->prev->next : &list->first) = inflight->next;
     *(inflight->next ? &inflight->next->prev : &list->last) = inflight->prev;
@@ -42,15 +42,15 @@ void jobq__tickets_remove(jobq__tickets *list, jobq__ticket *inflight)
 
 /* ---- in-flight jobs and fetch batches -------------------------------------------------------- */
 
-jobq__ticket *jobq__desk_take(jobq__desk *scheduler)
+jobq__inflight *jobq__scheduler_allocate(jobq__scheduler *scheduler)
 {
-    jobq__ticket *inflight = scheduler->unused.first;
-    jobq__handout *delivery;
+    jobq__inflight *inflight = scheduler->unused.first;
+    jobq__delivery *delivery;
     jobq__buf progress;
 
     if (!inflight)
         return NULL;
-    jobq__tickets_remove(&scheduler->unused, inflight);
+    jobq__inflight_list_remove(&scheduler->unused, inflight);
     delivery = inflight->delivery;
     progress = inflight->progress;
     memset(inflight, 0, sizeof(*inflight));
@@ -61,37 +61,38 @@ jobq__ticket *jobq__desk_take(jobq__desk *scheduler)
     return inflight;
 }
 
-static void remove_from_child(jobq__desk *scheduler, jobq__ticket *inflight)
+static void remove_from_child(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
-    jobq__seat *child = scheduler->children ? &scheduler->children[inflight->delivery->slot] : NULL;
+    jobq__child_state *child =
+        scheduler->children ? &scheduler->children[inflight->delivery->slot] : NULL;
 
     scheduler->assigned--;
     if (!child)
         return;
-    jobq__tickets_remove(&child->assigned, inflight);
+    jobq__inflight_list_remove(&child->assigned, inflight);
     if (child->cells[inflight->delivery->number % JOBQ__RECORDS] == inflight)
         child->cells[inflight->delivery->number % JOBQ__RECORDS] = NULL;
 }
 
 /* Removes the job from the list for its phase. */
-static void unlink_inflight(jobq__desk *scheduler, jobq__ticket *inflight)
+static void unlink_inflight(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
-    if (inflight->phase == JOBQ__TICKET_HELD)
-        jobq__tickets_remove(&scheduler->held, inflight);
-    else if (inflight->phase == JOBQ__TICKET_OUT)
+    if (inflight->phase == JOBQ__INFLIGHT_HELD)
+        jobq__inflight_list_remove(&scheduler->held, inflight);
+    else if (inflight->phase == JOBQ__INFLIGHT_ASSIGNED)
         remove_from_child(scheduler, inflight);
     if (inflight->progress_dirty)
-        jobq__told_forget(scheduler, inflight);
-    else if (inflight->phase == JOBQ__TICKET_ENDED)
-        jobq__tickets_remove(&scheduler->ended, inflight);
+        jobq__inflight_progress_end(scheduler, inflight);
+    else if (inflight->phase == JOBQ__INFLIGHT_ENDED)
+        jobq__inflight_list_remove(&scheduler->ended, inflight);
     if (inflight->delivery->hook &&
-        (inflight->phase == JOBQ__TICKET_HELD || inflight->phase == JOBQ__TICKET_OUT))
+        (inflight->phase == JOBQ__INFLIGHT_HELD || inflight->phase == JOBQ__INFLIGHT_ASSIGNED))
         scheduler->s.hooks_open--;
-    if (inflight->phase == JOBQ__TICKET_ENDED && inflight->counted_in_child)
+    if (inflight->phase == JOBQ__INFLIGHT_ENDED && inflight->counted_in_child)
         scheduler->children[inflight->delivery->slot].unsettled--;
 }
 
-void jobq__desk_drop(jobq__desk *scheduler, jobq__ticket *inflight)
+void jobq__scheduler_drop(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     unlink_inflight(scheduler, inflight);
     scheduler->hooks -= inflight->delivery->hook;
@@ -102,20 +103,20 @@ void jobq__desk_drop(jobq__desk *scheduler, jobq__ticket *inflight)
     if (inflight->ran)
         atomic_fetch_add_explicit(&scheduler->control_block->jobs_run, 1, memory_order_relaxed);
     if (inflight->fetch && --inflight->fetch->jobs == 0)
-        jobq__desk_return_parcel(scheduler, inflight->fetch);
-    jobq__told_drop(scheduler, inflight);
+        jobq__scheduler_release_batch(scheduler, inflight->fetch);
+    jobq__inflight_free_result(scheduler, inflight);
     jobq__free(inflight->own_job_error);
     inflight->own_job_error = NULL;
     inflight->fetch = NULL;
     inflight->record = NULL;
-    inflight->phase = JOBQ__TICKET_FREE;
-    atomic_store(&inflight->delivery->state, JOBQ__HANDOUT_NONE);
-    jobq__tickets_prepend(&scheduler->unused, inflight);
+    inflight->phase = JOBQ__INFLIGHT_FREE;
+    atomic_store(&inflight->delivery->state, JOBQ__DELIVERY_NONE);
+    jobq__inflight_list_prepend(&scheduler->unused, inflight);
 }
 
 /* The shared counter is incremented only when the entry is freed. A replacement dispatcher reads
  * unsettled results again and would otherwise count them twice. */
-void jobq__handout_ran(jobq__desk *scheduler, jobq__ticket *inflight)
+void jobq__delivery_ran(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     if (inflight->delivery->hook)
         return;
@@ -123,19 +124,19 @@ void jobq__handout_ran(jobq__desk *scheduler, jobq__ticket *inflight)
     scheduler->ran++;
 }
 
-void jobq__handout_end(jobq__desk *scheduler, jobq__ticket *inflight, jobq_ending outcome)
+void jobq__delivery_end(jobq__scheduler *scheduler, jobq__inflight *inflight, jobq_outcome outcome)
 {
     unlink_inflight(scheduler, inflight);
-    inflight->phase = JOBQ__TICKET_ENDED;
+    inflight->phase = JOBQ__INFLIGHT_ENDED;
     inflight->outcome = outcome;
     if (inflight->ended_mono_ms == 0)
         inflight->ended_mono_ms = scheduler->now_ms;
-    jobq__tickets_append(&scheduler->ended, inflight);
+    jobq__inflight_list_append(&scheduler->ended, inflight);
 }
 
-jobq__parcel *jobq__desk_parcel(jobq__desk *scheduler)
+jobq__fetch_batch *jobq__scheduler_acquire_batch(jobq__scheduler *scheduler)
 {
-    jobq__parcel *fetch = scheduler->fetches;
+    jobq__fetch_batch *fetch = scheduler->fetches;
 
     if (fetch)
         scheduler->fetches = fetch->next;
@@ -146,7 +147,7 @@ jobq__parcel *jobq__desk_parcel(jobq__desk *scheduler)
     return fetch;
 }
 
-void jobq__desk_return_parcel(jobq__desk *scheduler, jobq__parcel *fetch)
+void jobq__scheduler_release_batch(jobq__scheduler *scheduler, jobq__fetch_batch *fetch)
 {
     jobq__batch_reset(&fetch->batch);
     fetch->jobs = 0;
@@ -154,11 +155,12 @@ void jobq__desk_return_parcel(jobq__desk *scheduler, jobq__parcel *fetch)
     scheduler->fetches = fetch;
 }
 
-void jobq__desk_detach_record(jobq__desk *scheduler, jobq__ticket *inflight)
+void jobq__scheduler_detach_record(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     const jobq_record *record = inflight->record;
-    jobq__parcel *own =
-        record && inflight->fetch->batch.count > 1 ? jobq__desk_parcel(scheduler) : NULL;
+    jobq__fetch_batch *own = record && inflight->fetch->batch.count > 1
+                                 ? jobq__scheduler_acquire_batch(scheduler)
+                                 : NULL;
     jobq_record *copy;
 
     if (!own)
@@ -170,11 +172,11 @@ void jobq__desk_detach_record(jobq__desk *scheduler, jobq__ticket *inflight)
         copy->body = jobq_batch_copy(&own->batch, record->body.p, record->body.n);
     }
     if (!copy || !copy->header.p || !copy->body.p) {
-        jobq__desk_return_parcel(scheduler, own);
+        jobq__scheduler_release_batch(scheduler, own);
         return;
     }
     if (--inflight->fetch->jobs == 0)
-        jobq__desk_return_parcel(scheduler, inflight->fetch);
+        jobq__scheduler_release_batch(scheduler, inflight->fetch);
     own->jobs = 1;
     inflight->fetch = own;
     inflight->record = copy;
@@ -182,7 +184,7 @@ void jobq__desk_detach_record(jobq__desk *scheduler, jobq__ticket *inflight)
 
 /* ---- setup and teardown ---------------------------------------------------------------------- */
 
-static int make_queues(jobq__desk *scheduler)
+static int make_queues(jobq__scheduler *scheduler)
 {
     jobq_worker *worker = scheduler->worker;
 
@@ -194,13 +196,13 @@ static int make_queues(jobq__desk *scheduler)
     return jobq__hooks_new(scheduler);
 }
 
-static int make_inflights(jobq__desk *scheduler, jobq__handout *deliveries, size_t n)
+static int make_inflights(jobq__scheduler *scheduler, jobq__delivery *deliveries, size_t n)
 {
     size_t max = jobq__store_driver(scheduler->store)->max_batch;
 
     scheduler->inflights = jobq__zalloc(n * sizeof(*scheduler->inflights));
     scheduler->settlements = jobq__zalloc(n * sizeof(*scheduler->settlements));
-    scheduler->settling = jobq__zalloc(n * sizeof(jobq__ticket *));
+    scheduler->settling = jobq__zalloc(n * sizeof(jobq__inflight *));
     scheduler->running = jobq__zalloc(n * sizeof(*scheduler->running));
     if (!scheduler->inflights || !scheduler->settlements || !scheduler->settling ||
         !scheduler->running)
@@ -210,7 +212,7 @@ static int make_inflights(jobq__desk *scheduler, jobq__handout *deliveries, size
     scheduler->settle_max = max > 0 && max < n ? max : n;
     for (size_t i = 0; i < n; i++) {
         scheduler->inflights[i].delivery = &deliveries[i];
-        jobq__tickets_append(&scheduler->unused, &scheduler->inflights[i]);
+        jobq__inflight_list_append(&scheduler->unused, &scheduler->inflights[i]);
     }
     return 0;
 }
@@ -219,25 +221,26 @@ enum { HOST_MAX = 64 };
 
 /* Prepares the strings for the worker's record. The host is stored as "host (name)", with the name
  * truncated to fit the column. */
-static void describe(jobq__desk *scheduler)
+static void describe(jobq__scheduler *scheduler)
 {
     const char *name = scheduler->settings->name;
     char host[HOST_MAX + 1] = "";
 
     if (gethostname(host, HOST_MAX) != 0)
         memcpy(host, "localhost", sizeof("localhost"));
-    snprintf(scheduler->host, sizeof(scheduler->host), name ? "%s (%.*s)" : "%s", host,
-             name ? (int)jobq__utf8_cut(name, strlen(name), sizeof(scheduler->host) - HOST_MAX - 4)
-                  : 0,
-             name);
+    snprintf(
+        scheduler->host, sizeof(scheduler->host), name ? "%s (%.*s)" : "%s", host,
+        name ? (int)jobq__utf8_truncate(name, strlen(name), sizeof(scheduler->host) - HOST_MAX - 4)
+             : 0,
+        name);
     jobq__worker_names(scheduler->worker, &scheduler->names);
     jobq__worker_queues(scheduler->worker, &scheduler->queue_names);
 }
 
-static void set_limits(jobq__desk *scheduler)
+static void set_limits(jobq__scheduler *scheduler)
 {
     const jobq__settings *settings = scheduler->settings;
-    jobq__situation *s = &scheduler->s;
+    jobq__policy_input *s = &scheduler->s;
 
     s->once = settings->once;
     s->stop_when_empty = settings->stop_when_empty;
@@ -249,10 +252,10 @@ static void set_limits(jobq__desk *scheduler)
     s->started_ms = scheduler->worker->started_mono_ms;
 }
 
-int jobq__desk_new(jobq_worker *worker, jobq__handout *deliveries, size_t n,
-                   jobq__desk **scheduler_out)
+int jobq__scheduler_new(jobq_worker *worker, jobq__delivery *deliveries, size_t n,
+                        jobq__scheduler **scheduler_out)
 {
-    jobq__desk *scheduler = jobq__zalloc(sizeof(*scheduler));
+    jobq__scheduler *scheduler = jobq__zalloc(sizeof(*scheduler));
     int rc;
 
     if (!scheduler)
@@ -279,17 +282,17 @@ int jobq__desk_new(jobq_worker *worker, jobq__handout *deliveries, size_t n,
     if (rc == 0)
         describe(scheduler);
     if (rc != 0) {
-        jobq__desk_free(scheduler);
+        jobq__scheduler_free(scheduler);
         return rc;
     }
     *scheduler_out = scheduler;
     return 0;
 }
 
-static void free_fetches(jobq__desk *scheduler)
+static void free_fetches(jobq__scheduler *scheduler)
 {
     while (scheduler->fetches) {
-        jobq__parcel *next = scheduler->fetches->next;
+        jobq__fetch_batch *next = scheduler->fetches->next;
 
         jobq__batch_free(&scheduler->fetches->batch);
         jobq__free(scheduler->fetches);
@@ -297,19 +300,19 @@ static void free_fetches(jobq__desk *scheduler)
     }
 }
 
-void jobq__desk_free(jobq__desk *scheduler)
+void jobq__scheduler_free(jobq__scheduler *scheduler)
 {
     if (!scheduler)
         return;
     for (size_t i = 0; i < scheduler->inflight_count; i++) {
-        if (scheduler->inflights[i].phase != JOBQ__TICKET_FREE)
-            jobq__desk_drop(scheduler, &scheduler->inflights[i]);
+        if (scheduler->inflights[i].phase != JOBQ__INFLIGHT_FREE)
+            jobq__scheduler_drop(scheduler, &scheduler->inflights[i]);
         jobq__buf_free(&scheduler->inflights[i].progress);
     }
     free_fetches(scheduler);
     jobq__free(scheduler->resolved);
     while (scheduler->events)
-        jobq__posts_drop(scheduler);
+        jobq__event_queue_drop(scheduler);
     jobq__control_free(scheduler);
     jobq__batch_free(&scheduler->scratch);
     jobq__batch_free(&scheduler->peers);
@@ -329,39 +332,39 @@ void jobq__desk_free(jobq__desk *scheduler)
 
 /* ---- clocks and counters --------------------------------------------------------------------- */
 
-int64_t jobq__desk_store_now(const jobq__desk *scheduler)
+int64_t jobq__scheduler_store_now(const jobq__scheduler *scheduler)
 {
     return scheduler->store_ms + (scheduler->now_ms - scheduler->store_mono_ms);
 }
 
-void jobq__desk_set_clock(jobq__desk *scheduler, int64_t store_ms)
+void jobq__scheduler_set_clock(jobq__scheduler *scheduler, int64_t store_ms)
 {
     scheduler->now_ms = jobq__clock_mono_ms();
     scheduler->store_ms = store_ms;
     scheduler->store_mono_ms = scheduler->now_ms;
 }
 
-int64_t jobq__desk_call_budget(const jobq__desk *scheduler)
+int64_t jobq__scheduler_call_budget(const jobq__scheduler *scheduler)
 {
     const jobq__settings *connection = &scheduler->worker->queue->conf->s;
 
     return 2 * (connection->read_timeout_ms + connection->connect_timeout_ms) + 20000;
 }
 
-void jobq__desk_beat(jobq__desk *scheduler, int64_t budget_ms)
+void jobq__scheduler_extend_watchdog(jobq__scheduler *scheduler, int64_t budget_ms)
 {
     atomic_store(&scheduler->control_block->watchdog_deadline_ms,
                  jobq__clock_mono_ms() + budget_ms);
 }
 
-void jobq__desk_count(jobq__desk *scheduler, int which, int64_t n)
+void jobq__scheduler_count(jobq__scheduler *scheduler, int which, int64_t n)
 {
     atomic_fetch_add_explicit(&scheduler->control_block->counters[which], n, memory_order_relaxed);
 }
 
 enum { LOG_INTERVAL_MS = 60000 };
 
-bool jobq__desk_say(jobq__desk *scheduler, const char *what, jobq_slice name)
+bool jobq__scheduler_should_log(jobq__scheduler *scheduler, const char *what, jobq_slice name)
 {
     size_t oldest = 0;
     char text[sizeof(scheduler->lines[0].name)];
@@ -386,43 +389,44 @@ bool jobq__desk_say(jobq__desk *scheduler, const char *what, jobq_slice name)
 /* ---- policy input ---------------------------------------------------------------------------- */
 
 /* Paused and vetoed queues count as empty. */
-static bool is_idle(const jobq__situation *s)
+static bool is_idle(const jobq__policy_input *s)
 {
     const bool none_ready =
-        s->vetoed || s->all_paused || (s->store_empty && !s->passed_by && !s->woken);
+        s->vetoed || s->all_paused || (s->store_empty && !s->skipped_locked && !s->woken);
 
     return none_ready && s->jobs_assigned == 0 && s->held == 0 && s->unsettled == 0;
 }
 
-static int64_t count_results(const jobq__desk *scheduler)
+static int64_t count_results(const jobq__scheduler *scheduler)
 {
     int64_t n = 0;
 
-    for (const jobq__ticket *inflight = scheduler->ended.first; inflight; inflight = inflight->next)
+    for (const jobq__inflight *inflight = scheduler->ended.first; inflight;
+         inflight = inflight->next)
         n += inflight->outcome != JOBQ_ENDED_UNSTARTED;
     return n;
 }
 
-void jobq__desk_situation(jobq__desk *scheduler)
+void jobq__scheduler_update_input(jobq__scheduler *scheduler)
 {
-    jobq__situation *s = &scheduler->s;
+    jobq__policy_input *s = &scheduler->s;
 
     s->now_ms = scheduler->now_ms;
     if (s->confirm_empty_at_ms > 0 && s->now_ms >= s->confirm_empty_at_ms) {
         s->confirm_empty_at_ms = 0;
         s->woken = true;
     }
-    jobq__hooks_situation(scheduler);
+    jobq__hooks_update_input(scheduler);
     s->stop = atomic_load(&scheduler->control_block->stop);
     s->stop_requested = atomic_load(&scheduler->control_block->stop_requested) != 0;
     s->paused = atomic_load(&scheduler->control_block->paused) != 0;
     s->jobs_run = atomic_load(&scheduler->control_block->jobs_run) + scheduler->ran;
     s->jobs_assigned = (int64_t)scheduler->assigned;
     s->held = (int64_t)scheduler->held.count;
-    s->events_pending = jobq__posts_pending(scheduler);
+    s->events_pending = jobq__event_queue_pending(scheduler);
     s->in_doubt = scheduler->needs_reconcile;
-    jobq__control_situation(scheduler);
-    jobq__told_situation(scheduler);
+    jobq__control_update_input(scheduler);
+    jobq__interim_update_input(scheduler);
     s->unsettled = (int64_t)scheduler->ended.count;
     s->results = s->reserve_failures > 0 ? count_results(scheduler) : s->unsettled;
     if (!is_idle(s))
@@ -435,7 +439,7 @@ void jobq__desk_situation(jobq__desk *scheduler)
         s->idle_since_ms = s->now_ms;
 }
 
-void jobq__desk_limits(jobq__desk *scheduler, const jobq__step *actions)
+void jobq__scheduler_apply_stop(jobq__scheduler *scheduler, const jobq__actions *actions)
 {
     uint32_t reason = actions->stop_reason;
     int32_t none = 0;
@@ -451,5 +455,6 @@ void jobq__desk_limits(jobq__desk *scheduler, const jobq__step *actions)
         jobq__control_stop_note(scheduler, scheduler->control_block->stop_note,
                                 sizeof(scheduler->control_block->stop_note));
     if (actions->stop_reason)
-        jobq__words_stop(scheduler->control_block, JOBQ__DRAIN, reason, actions->stop_number);
+        jobq__control_block_stop(scheduler->control_block, JOBQ__DRAIN, reason,
+                                 actions->stop_number);
 }

@@ -21,7 +21,7 @@ enum {
 };
 
 typedef struct {
-    jobq__desk *scheduler;
+    jobq__scheduler *scheduler;
     pid_t parent;
     int64_t parent_seen_ms, orphaned_ms;
     uint32_t stop_seen, paused_seen;
@@ -74,7 +74,7 @@ static void close_others(const jobq_worker *worker, const int relay[4])
     close_range_of(from, ~0U);
 }
 
-static int init_children(jobq__desk *scheduler)
+static int init_children(jobq__scheduler *scheduler)
 {
     const jobq__shared *shared = &scheduler->worker->shared;
 
@@ -90,16 +90,16 @@ static int init_children(jobq__desk *scheduler)
     return 0;
 }
 
-static jobq__desk *begin(jobq_worker *worker, bool again, const int relay[4])
+static jobq__scheduler *begin(jobq_worker *worker, bool again, const int relay[4])
 {
-    jobq__desk *scheduler = NULL;
+    jobq__scheduler *scheduler = NULL;
 
     close_others(worker, relay);
-    if (jobq__desk_new(worker, worker->shared.deliveries, worker->shared.delivery_count,
-                       &scheduler) < 0 ||
-        init_children(scheduler) < 0 || jobq__observer_new(worker, &scheduler->logger) < 0)
+    if (jobq__scheduler_new(worker, worker->shared.deliveries, worker->shared.delivery_count,
+                            &scheduler) < 0 ||
+        init_children(scheduler) < 0 || jobq__logger_new(worker, &scheduler->logger) < 0)
         _exit(1); /* out of memory; the master forks a new dispatcher */
-    jobq__observer_relay(scheduler->logger, relay);
+    jobq__logger_relay(scheduler->logger, relay);
     scheduler->control.silent = again;
     scheduler->s.maintain_at_ms = scheduler->now_ms; /* promote due jobs before the first fetch */
     if (again)
@@ -131,7 +131,7 @@ static int make_alarm(const jobq__shared *shared, pid_t master)
 
 static void check_master(dispatcher *d)
 {
-    jobq__desk *scheduler = d->scheduler;
+    jobq__scheduler *scheduler = d->scheduler;
 
     if (scheduler->master_died) {
         jobq__results_orphans(scheduler);
@@ -144,10 +144,10 @@ static void check_master(dispatcher *d)
         return;
     scheduler->master_died = true;
     d->orphaned_ms = scheduler->now_ms;
-    jobq__words_stop(scheduler->control_block, JOBQ__HARD, JOBQ__STOP_SIGNAL, 0);
-    jobq__observer_unrelay(scheduler->logger, d->relay);
-    jobq__observer_error(scheduler->logger,
-                         "the worker's main process died; settling what is finished");
+    jobq__control_block_stop(scheduler->control_block, JOBQ__HARD, JOBQ__STOP_SIGNAL, 0);
+    jobq__logger_unrelay(scheduler->logger, d->relay);
+    jobq__logger_error(scheduler->logger,
+                       "the worker's main process died; settling what is finished");
 }
 
 static bool is_overdue(const dispatcher *d)
@@ -157,17 +157,17 @@ static bool is_overdue(const dispatcher *d)
 
 /* ---- one round ------------------------------------------------------------------------------- */
 
-static bool is_serving(const jobq__desk *scheduler)
+static bool is_serving(const jobq__scheduler *scheduler)
 {
-    const jobq__situation *s = &scheduler->s;
+    const jobq__policy_input *s = &scheduler->s;
 
     return s->stop == JOBQ__GO && !s->restart && !s->paused && !s->all_paused;
 }
 
 /* Failure hooks still run while all queues are paused. */
-static bool is_assigning(const jobq__desk *scheduler)
+static bool is_assigning(const jobq__scheduler *scheduler)
 {
-    const jobq__situation *s = &scheduler->s;
+    const jobq__policy_input *s = &scheduler->s;
 
     return is_serving(scheduler) ||
            (s->stop == JOBQ__GO && !s->restart && !s->paused && s->hooks_open > 0);
@@ -175,30 +175,30 @@ static bool is_assigning(const jobq__desk *scheduler)
 
 static void refresh_state(dispatcher *d)
 {
-    jobq__desk *scheduler = d->scheduler;
+    jobq__scheduler *scheduler = d->scheduler;
 
     scheduler->now_ms = jobq__clock_mono_ms();
-    jobq__desk_beat(scheduler, jobq__desk_call_budget(scheduler));
+    jobq__scheduler_extend_watchdog(scheduler, jobq__scheduler_call_budget(scheduler));
     check_master(d);
     jobq__results_read(scheduler);
     jobq__results_deaths(scheduler);
     jobq__control_tick(scheduler);
-    jobq__desk_situation(scheduler);
-    jobq__room_look(scheduler);
-    jobq__posts_deliver(scheduler); /* before jobs, which may crash the child */
+    jobq__scheduler_update_input(scheduler);
+    jobq__demand_refresh(scheduler);
+    jobq__event_queue_deliver(scheduler); /* before jobs, which may crash the child */
     jobq__write_ahead_clear_requests(scheduler);
     scheduler->s.poll_at_ms = 0;
-    if (is_assigning(scheduler) && !jobq__desk_is_waiting_out(scheduler)) {
-        jobq__give(scheduler);
-        jobq__room_look(scheduler);
+    if (is_assigning(scheduler) && !jobq__scheduler_is_backing_off(scheduler)) {
+        jobq__assign_jobs(scheduler);
+        jobq__demand_refresh(scheduler);
     }
-    jobq__desk_situation(scheduler);
+    jobq__scheduler_update_input(scheduler);
     if (scheduler->lists_unstarted_job ||
         (scheduler->list_changed && scheduler->now_ms - scheduler->last_renew_ms >= 1000))
         scheduler->s.renew_at_ms = scheduler->now_ms;
 }
 
-static void publish(const jobq__desk *scheduler)
+static void publish(const jobq__scheduler *scheduler)
 {
     const bool up = scheduler->renewed && scheduler->s.reserve_failures == 0,
                ready = is_serving(scheduler) && up;
@@ -207,39 +207,40 @@ static void publish(const jobq__desk *scheduler)
     if (is_new)
         atomic_store(&scheduler->control_block->up, 1);
     if ((jobq__ready_set(scheduler->worker, ready) && ready) || is_new)
-        jobq__fd_ring(scheduler->worker->shared.master_wakeup[1]); /* the master notifies systemd */
+        jobq__fd_wake(scheduler->worker->shared.master_wakeup[1]); /* the master notifies systemd */
     atomic_store_explicit(&scheduler->control_block->assigned, (uint32_t)scheduler->assigned,
                           memory_order_relaxed);
 }
 
 /* A job rescued from a dead worker may kill this worker too. Fetching one per idle child keeps the
  * other rescued jobs from being lost along with it again. */
-static int64_t max_rescued_jobs(const jobq__desk *scheduler)
+static int64_t max_rescued_jobs(const jobq__scheduler *scheduler)
 {
     int64_t count = scheduler->s.idle_children > 1 ? scheduler->s.idle_children : 1;
 
-    for (const jobq__ticket *inflight = scheduler->held.first; inflight; inflight = inflight->next)
-        count -= inflight->record && inflight->record->taken_back;
+    for (const jobq__inflight *inflight = scheduler->held.first; inflight;
+         inflight = inflight->next)
+        count -= inflight->record && inflight->record->was_rescued;
     return count > 0 ? count : 0;
 }
 
-static void execute_actions(dispatcher *d, const jobq__step *actions)
+static void execute_actions(dispatcher *d, const jobq__actions *actions)
 {
-    jobq__desk *scheduler = d->scheduler;
+    jobq__scheduler *scheduler = d->scheduler;
 
     if (actions->stop_reason) {
-        jobq__desk_limits(scheduler, actions);
-        jobq__fd_ring(scheduler->worker->shared.master_wakeup[1]);
+        jobq__scheduler_apply_stop(scheduler, actions);
+        jobq__fd_wake(scheduler->worker->shared.master_wakeup[1]);
     }
     if (actions->requeue) {
-        jobq__give_take_back(scheduler);
-        jobq__give_return_held(scheduler);
+        jobq__assign_revoke_all(scheduler);
+        jobq__assign_requeue_held(scheduler);
     }
-    jobq__desk_call(scheduler, actions, max_rescued_jobs(scheduler));
+    jobq__scheduler_call(scheduler, actions, max_rescued_jobs(scheduler));
     jobq__results_release(scheduler);
     if (actions->give_up) {
-        jobq__desk_limits(scheduler, actions);
-        jobq__desk_give_up(scheduler);
+        jobq__scheduler_apply_stop(scheduler, actions);
+        jobq__scheduler_give_up(scheduler);
         jobq__results_release(scheduler);
     }
 }
@@ -247,15 +248,15 @@ static void execute_actions(dispatcher *d, const jobq__step *actions)
 /* ---- waiting --------------------------------------------------------------------------------- */
 
 /* Whether a dead child needs attention, rather than just waiting for its results to be stored. */
-static bool is_freshly_dead(const jobq__seat *child)
+static bool is_freshly_dead(const jobq__child_state *child)
 {
     return atomic_load(&child->slot->state) == JOBQ__SLOT_DEAD &&
            (child->assigned.count > 0 || child->unsettled == 0);
 }
 
-static bool availability_changed(const jobq__seat *child)
+static bool availability_changed(const jobq__child_state *child)
 {
-    const bool open = jobq__seat_is_open(child);
+    const bool open = jobq__child_is_open(child);
 
     return open != (child->open || child->stuck || child->standby || child->vetoed) ||
            (open && (atomic_load(&child->slot->vetoed) != 0) != child->vetoed);
@@ -264,13 +265,13 @@ static bool availability_changed(const jobq__seat *child)
 /* Detects changes made before dispatcher_sleeping was set, which sent no wakeup. */
 static bool has_pending_work(const dispatcher *d)
 {
-    const jobq__desk *scheduler = d->scheduler;
+    const jobq__scheduler *scheduler = d->scheduler;
 
     if (atomic_load(&scheduler->control_block->stop) != d->stop_seen ||
         atomic_load(&scheduler->control_block->paused) != d->paused_seen)
         return true;
     for (size_t i = 0; i < scheduler->child_count; i++) {
-        const jobq__seat *child = &scheduler->children[i];
+        const jobq__child_state *child = &scheduler->children[i];
 
         if (atomic_load(&child->slot->results.head) != child->cursor ||
             availability_changed(child) || is_freshly_dead(child))
@@ -279,27 +280,27 @@ static bool has_pending_work(const dispatcher *d)
     return false;
 }
 
-static void sleep_until(dispatcher *d, const jobq__step *actions)
+static void sleep_until(dispatcher *d, const jobq__actions *actions)
 {
-    jobq__desk *scheduler = d->scheduler;
+    jobq__scheduler *scheduler = d->scheduler;
     int wakeup = scheduler->worker->shared.dispatcher_wakeup[0];
     int fd = d->alarm_fd >= 0 && !scheduler->master_died ? d->alarm_fd : wakeup;
     int64_t wait_ms =
         fd == wakeup && actions->wait_ms > PARENT_ASLEEP_MS ? PARENT_ASLEEP_MS : actions->wait_ms;
 
-    jobq__desk_beat(scheduler, wait_ms + jobq__desk_call_budget(scheduler));
+    jobq__scheduler_extend_watchdog(scheduler, wait_ms + jobq__scheduler_call_budget(scheduler));
     if (actions->wait_store)
-        jobq__desk_wait_store(scheduler, wait_ms, fd);
+        jobq__scheduler_wait_store(scheduler, wait_ms, fd);
     else
         jobq__fd_wait(fd, wait_ms);
     jobq__fd_drain(wakeup);
 }
 
-static void wait_for_events(dispatcher *d, const jobq__step *actions)
+static void wait_for_events(dispatcher *d, const jobq__actions *actions)
 {
-    jobq__desk *scheduler = d->scheduler;
+    jobq__scheduler *scheduler = d->scheduler;
 
-    jobq__observer_tick(scheduler->logger, scheduler->now_ms);
+    jobq__logger_tick(scheduler->logger, scheduler->now_ms);
     if (actions->wait_ms == 0)
         return;
     atomic_store(&scheduler->control_block->dispatcher_sleeping, 1);
@@ -311,12 +312,12 @@ static void wait_for_events(dispatcher *d, const jobq__step *actions)
 /* Returns true when the dispatcher should exit. */
 static bool run_round(dispatcher *d)
 {
-    jobq__step actions;
+    jobq__actions actions;
 
     d->stop_seen = atomic_load(&d->scheduler->control_block->stop);
     d->paused_seen = atomic_load(&d->scheduler->control_block->paused);
     refresh_state(d);
-    jobq__step_decide(&d->scheduler->s, &actions);
+    jobq__policy_decide_actions(&d->scheduler->s, &actions);
     execute_actions(d, &actions);
     publish(d->scheduler);
     if (actions.finished || is_overdue(d))
@@ -327,24 +328,24 @@ static bool run_round(dispatcher *d)
 
 /* ---- shutdown -------------------------------------------------------------------------------- */
 
-static void finish(jobq__desk *scheduler)
+static void finish(jobq__scheduler *scheduler)
 {
-    jobq__words *control_block = scheduler->control_block;
+    jobq__control_block *control_block = scheduler->control_block;
 
-    jobq__posts_deliver(scheduler);
+    jobq__event_queue_deliver(scheduler);
     if (scheduler->renewed && scheduler->s.reserve_failures == 0) {
-        jobq__told_book(scheduler);
-        jobq__store_leave(scheduler->store, scheduler->id);
+        jobq__scheduler_flush_metrics(scheduler);
+        jobq__store_deregister(scheduler->store, scheduler->id);
     }
     jobq__store_disconnect(scheduler->store);
-    jobq__observer_free(scheduler->logger); /* flushes the log */
+    jobq__logger_free(scheduler->logger); /* flushes the log */
     jobq__ready_set(scheduler->worker, false);
     atomic_store(&control_block->settled, 1);
     for (size_t i = 0; i < scheduler->child_count; i++) {
         atomic_store(&scheduler->children[i].slot->leave, 1);
         jobq__slot_wake(scheduler->children[i].slot);
     }
-    jobq__fd_ring(scheduler->worker->shared.master_wakeup[1]);
+    jobq__fd_wake(scheduler->worker->shared.master_wakeup[1]);
 }
 
 _Noreturn void jobq__dispatcher_main(jobq_worker *worker, bool again, const int relay[4])

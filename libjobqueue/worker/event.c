@@ -86,7 +86,7 @@ static void add_number(jobq__buf *out, const char *key, double number)
 static void add_text(jobq__buf *out, const char *key, jobq_slice value)
 {
     char text[MESSAGE_MAX + 1];
-    size_t n = value.p ? jobq__utf8_cut(value.p, value.n, MESSAGE_MAX) : 0;
+    size_t n = value.p ? jobq__utf8_truncate(value.p, value.n, MESSAGE_MAX) : 0;
 
     if (n == 0)
         return;
@@ -94,7 +94,7 @@ static void add_text(jobq__buf *out, const char *key, jobq_slice value)
     add_field(out, FIELD_TEXT, key, text, 0);
 }
 
-void jobq__event_write_data(jobq__buf *out, const jobq__datum *data, size_t n)
+void jobq__event_write_data(jobq__buf *out, const jobq__event_field *data, size_t n)
 {
     jobq__buf_reset(out);
     for (size_t i = 0; i < n; i++) {
@@ -105,17 +105,17 @@ void jobq__event_write_data(jobq__buf *out, const jobq__datum *data, size_t n)
     }
 }
 
-void jobq__event_write(jobq__buf *out, const jobq__handout *h, jobq_ending outcome,
-                       const jobq__verdict *disposition, int64_t took_ms,
-                       const jobq__fault *job_error)
+void jobq__event_write(jobq__buf *out, const jobq__delivery *h, jobq_outcome outcome,
+                       const jobq__disposition *disposition, int64_t took_ms,
+                       const jobq__job_error *job_error)
 {
     jobq__buf_reset(out);
     add_number(out, "attempt", (double)(h->counters.failures + h->counters.crashes + 1));
-    add_text(out, "outcome", jobq__slice_text(jobq_outcome_word(outcome)));
-    if (disposition && disposition->op == JOBQ_OP_BACK)
+    add_text(out, "outcome", jobq__slice_text(jobq_outcome_display_name(outcome)));
+    if (disposition && disposition->op == JOBQ_OP_RETRY)
         add_number(out, "delay", (double)disposition->delay_ms / 1000);
     if (disposition && disposition->op == JOBQ_OP_DEAD)
-        add_text(out, "reason", jobq__slice_text(jobq__reason_word(disposition->reason)));
+        add_text(out, "reason", jobq__slice_text(jobq__reason_name(disposition->reason)));
     if (took_ms >= 0)
         add_number(out, "took", (double)took_ms / 1000);
     if (job_error) {

@@ -33,7 +33,7 @@ static bool is_outcome_known(int rc)
 
 /* A permanent error before the first successful call is a configuration error: exit with 2. Later
  * the same errors (authentication, missing database) also occur during a failover and are retried. */
-static void detect_configuration_error(jobq__desk *scheduler)
+static void detect_configuration_error(jobq__scheduler *scheduler)
 {
     if (scheduler->ever_connected || !jobq_error_is_fatal(jobq_error_last()))
         return;
@@ -41,61 +41,61 @@ static void detect_configuration_error(jobq__desk *scheduler)
     scheduler->s.max_reserve_failures = scheduler->s.reserve_failures;
 }
 
-static void emit_store_error(jobq__desk *scheduler)
+static void emit_store_error(jobq__scheduler *scheduler)
 {
-    const jobq__situation *s = &scheduler->s;
-    const jobq__datum data[] = {
+    const jobq__policy_input *s = &scheduler->s;
+    const jobq__event_field data[] = {
         {.key = "message", .text = jobq_error_message(jobq_error_last())},
         {.key = "failures", .number = (double)s->reserve_failures},
         {.key = "retry", .number = (double)(s->retry_at_ms - scheduler->now_ms) / 1000}};
 
     if (s->reserve_failures == 1)
         scheduler->outage_since_ms = scheduler->now_ms;
-    jobq__posts_say(scheduler, "store.error", jobq__slice(NULL, 0), data, 3);
+    jobq__event_queue_add(scheduler, "store.error", jobq__slice(NULL, 0), data, 3);
 }
 
 /* Logs each distinct error once a minute, and every outage that outlasts one retry. */
-static void log_failure(jobq__desk *scheduler)
+static void log_failure(jobq__scheduler *scheduler)
 {
     const char *message = jobq_error_message(jobq_error_last());
 
-    if (jobq__desk_say(scheduler, "store", jobq__slice_text(message)) ||
+    if (jobq__scheduler_should_log(scheduler, "store", jobq__slice_text(message)) ||
         (scheduler->s.reserve_failures > 1 && !scheduler->outage_logged) ||
         scheduler->failure_exit == 2) {
-        jobq__observer_error(scheduler->logger, "could not reserve a job: %s", message);
+        jobq__logger_error(scheduler->logger, "could not reserve a job: %s", message);
         scheduler->outage_logged = true;
     }
 }
 
-static void report_recovery(jobq__desk *scheduler)
+static void report_recovery(jobq__scheduler *scheduler)
 {
-    const jobq__datum data[] = {
+    const jobq__event_field data[] = {
         {.key = "failures", .number = (double)scheduler->s.reserve_failures},
         {.key = "away", .number = (double)(scheduler->now_ms - scheduler->outage_since_ms) / 1000}};
 
     if (scheduler->s.reserve_failures > 0)
-        jobq__posts_say(scheduler, "store.recovered", jobq__slice(NULL, 0), data, 2);
+        jobq__event_queue_add(scheduler, "store.recovered", jobq__slice(NULL, 0), data, 2);
     if (scheduler->outage_logged)
-        jobq__observer_note(scheduler->logger, "The store is available again after %.1f s",
-                            data[1].number);
+        jobq__logger_note(scheduler->logger, "The store is available again after %.1f s",
+                          data[1].number);
     scheduler->outage_logged = false;
 }
 
 /* The time spent in the failed call counts towards the backoff. The cap lets a worker with a short
  * lease renew it within the grace period that other workers allow after an outage. */
-static int64_t retry_delay_ms(const jobq__situation *s, int64_t call_ms)
+static int64_t retry_delay_ms(const jobq__policy_input *s, int64_t call_ms)
 {
-    int64_t delay_ms = jobq__step_backoff_ms(s->reserve_failures, jobq__rng_unit());
+    int64_t delay_ms = jobq__outage_backoff_ms(s->reserve_failures, jobq__rng_unit());
 
     if (delay_ms > s->lease_ms / 3)
         delay_ms = s->lease_ms / 3;
     return delay_ms - call_ms > MIN_RETRY_MS ? delay_ms - call_ms : MIN_RETRY_MS;
 }
 
-int jobq__desk_fail(jobq__desk *scheduler, int rc)
+int jobq__scheduler_fail(jobq__scheduler *scheduler, int rc)
 {
     const int64_t call_started_ms = scheduler->now_ms;
-    jobq__situation *s = &scheduler->s;
+    jobq__policy_input *s = &scheduler->s;
 
     scheduler->now_ms = jobq__clock_mono_ms();
     s->reserve_failures++;
@@ -107,7 +107,7 @@ int jobq__desk_fail(jobq__desk *scheduler, int rc)
     s->woken = true; /* store_empty is no longer reliable */
     jobq__error_save(&scheduler->last_error);
     detect_configuration_error(scheduler);
-    jobq__desk_count(scheduler, JOBQ__COUNT_STORE_FAILURES, 1);
+    jobq__scheduler_count(scheduler, JOBQ__COUNT_STORE_FAILURES, 1);
     emit_store_error(scheduler);
     log_failure(scheduler);
     return rc;
@@ -115,7 +115,7 @@ int jobq__desk_fail(jobq__desk *scheduler, int rc)
 
 /* A worker renews three times per lease, so half a lease without contact is an interruption. The
  * upper bound protects workers with the default lease from a worker with a much longer one. */
-static void record_contact(jobq__desk *scheduler, int64_t store_ms)
+static void record_contact(jobq__scheduler *scheduler, int64_t store_ms)
 {
     int64_t max_gap_ms = scheduler->s.lease_ms / 2;
 
@@ -123,11 +123,11 @@ static void record_contact(jobq__desk *scheduler, int64_t store_ms)
         max_gap_ms = MIN_CONTACT_GAP_MS;
     if (max_gap_ms > MAX_CONTACT_GAP_MS)
         max_gap_ms = MAX_CONTACT_GAP_MS;
-    jobq__desk_set_clock(scheduler, store_ms);
+    jobq__scheduler_set_clock(scheduler, store_ms);
     jobq__rescue_record_contact(&scheduler->worker->queue->rescue, max_gap_ms);
 }
 
-static void succeed(jobq__desk *scheduler, int64_t store_ms)
+static void succeed(jobq__scheduler *scheduler, int64_t store_ms)
 {
     record_contact(scheduler, store_ms);
     report_recovery(scheduler);
@@ -140,11 +140,12 @@ static void succeed(jobq__desk *scheduler, int64_t store_ms)
 
 /* Schedules maintenance. It runs at least once per lease, because another worker may start and die
  * while this one sleeps. */
-static void set_due(jobq__desk *scheduler, int64_t next_due_ms)
+static void set_due(jobq__scheduler *scheduler, int64_t next_due_ms)
 {
     int64_t latest = scheduler->now_ms + scheduler->s.lease_ms;
-    int64_t at =
-        next_due_ms ? scheduler->now_ms + (next_due_ms - jobq__desk_store_now(scheduler)) : latest;
+    int64_t at = next_due_ms
+                     ? scheduler->now_ms + (next_due_ms - jobq__scheduler_store_now(scheduler))
+                     : latest;
 
     if (at < scheduler->maintain_not_before_ms)
         at = scheduler->maintain_not_before_ms;
@@ -153,7 +154,7 @@ static void set_due(jobq__desk *scheduler, int64_t next_due_ms)
 
 /* An exchange may report only on the queues it was asked for, and knows nothing of a deferred
  * rescue. In those cases it cannot postpone maintenance. */
-static void update_maintenance_time(jobq__desk *scheduler, const jobq_exchange *x)
+static void update_maintenance_time(jobq__scheduler *scheduler, const jobq_exchange *x)
 {
     const int64_t before_ms = scheduler->s.maintain_at_ms;
 
@@ -165,20 +166,20 @@ static void update_maintenance_time(jobq__desk *scheduler, const jobq_exchange *
 
 /* ---- other workers --------------------------------------------------------------------------- */
 
-static void refresh_peers(jobq__desk *scheduler)
+static void refresh_peers(jobq__scheduler *scheduler)
 {
     if (scheduler->peers_read_at_ms &&
         scheduler->now_ms - scheduler->peers_read_at_ms < PEERS_CACHE_MS)
         return;
     jobq__batch_reset(&scheduler->peers);
-    jobq__desk_beat(scheduler, jobq__desk_call_budget(scheduler));
+    jobq__scheduler_extend_watchdog(scheduler, jobq__scheduler_call_budget(scheduler));
     if (jobq__store_workers(scheduler->store, &scheduler->peers) < 0)
         jobq__batch_reset(&scheduler->peers);
     scheduler->peers_read_at_ms = scheduler->now_ms;
 }
 
 /* Whether another worker on one of our queues may hold jobs that it has not started. */
-static bool peer_may_return_jobs(jobq__desk *scheduler)
+static bool peer_may_return_jobs(jobq__scheduler *scheduler)
 {
     scheduler->peers_read_at_ms = 0;
     refresh_peers(scheduler);
@@ -191,9 +192,9 @@ static bool peer_may_return_jobs(jobq__desk *scheduler)
 
 /* The queues may look empty only because another worker has prefetched the remaining jobs. Before
  * stop_when_empty ends this worker, it waits once for that worker's prefetch timeout. */
-static void wait_for_peers(jobq__desk *scheduler, size_t fetched)
+static void wait_for_peers(jobq__scheduler *scheduler, size_t fetched)
 {
-    jobq__situation *s = &scheduler->s;
+    jobq__policy_input *s = &scheduler->s;
 
     if (fetched > 0) {
         scheduler->checked_peers = false;
@@ -210,63 +211,64 @@ static void wait_for_peers(jobq__desk *scheduler, size_t fetched)
 
 /* ---- exchange -------------------------------------------------------------------------------- */
 
-static size_t build_settlements(jobq__desk *scheduler)
+static size_t build_settlements(jobq__scheduler *scheduler)
 {
     size_t n = 0, bytes = 0;
 
     jobq__arena_reset(&scheduler->arena);
-    for (jobq__ticket *inflight = scheduler->ended.first; inflight && n < scheduler->settle_max;
+    for (jobq__inflight *inflight = scheduler->ended.first; inflight && n < scheduler->settle_max;
          inflight = inflight->next) {
         bytes += inflight->result_data.n;
         if (n > 0 && bytes > SETTLE_BYTES)
             break;
-        jobq__handout_settlement(scheduler, inflight, &scheduler->settlements[n]);
+        jobq__delivery_settlement(scheduler, inflight, &scheduler->settlements[n]);
         scheduler->settling[n++] = inflight;
     }
     return n;
 }
 
 /* Returns true if a job became ready again. Unanswered settlements wait for the next exchange. */
-static bool complete_settlements(jobq__desk *scheduler, size_t n)
+static bool complete_settlements(jobq__scheduler *scheduler, size_t n)
 {
     bool back = false;
 
     for (size_t i = 0; i < n; i++) {
         const jobq_settlement *settlement = &scheduler->settlements[i];
 
-        if (settlement->result == JOBQ__UNANSWERED)
+        if (settlement->result == JOBQ__UNCONFIRMED)
             continue;
-        if (jobq__told_is_one(settlement)) {
-            jobq__told_answered(scheduler, scheduler->settling[i], settlement);
+        if (jobq__settlement_is_interim(settlement)) {
+            jobq__interim_complete(scheduler, scheduler->settling[i], settlement);
             continue;
         }
         scheduler->settling[i]->status = settlement->result;
-        back = back || settlement->op == JOBQ_OP_GIVE_BACK ||
-               (settlement->op == JOBQ_OP_BACK && settlement->delay_ms <= 0);
-        jobq__handout_answered(scheduler, scheduler->settling[i]);
+        back = back || settlement->op == JOBQ_OP_REQUEUE ||
+               (settlement->op == JOBQ_OP_RETRY && settlement->delay_ms <= 0);
+        jobq__delivery_complete(scheduler, scheduler->settling[i]);
     }
     return back;
 }
 
-static size_t accept_all(jobq__desk *scheduler, jobq__parcel *fetch)
+static size_t accept_all(jobq__scheduler *scheduler, jobq__fetch_batch *fetch)
 {
     size_t n = 0;
 
     fetch->jobs++; /* keeps the batch alive during the loop */
     for (const jobq_record *record = fetch->batch.first; record; record = record->next, n++) {
-        const jobq__ticket *inflight = jobq__handout_accept(scheduler, record, fetch);
+        const jobq__inflight *inflight = jobq__delivery_accept(scheduler, record, fetch);
 
         scheduler->needs_reconcile |= !inflight;
         /* More rescued jobs may follow, and prefetched ones would overtake them. */
-        if (record->taken_back)
+        if (record->was_rescued)
             jobq__prefetch_reset(&scheduler->prefetch);
     }
     if (--fetch->jobs == 0)
-        jobq__desk_return_parcel(scheduler, fetch);
+        jobq__scheduler_release_batch(scheduler, fetch);
     return n;
 }
 
-static void prepare(jobq__desk *scheduler, jobq_exchange *x, int64_t want, int64_t want_taken_back)
+static void prepare(jobq__scheduler *scheduler, jobq_exchange *x, int64_t want,
+                    int64_t want_rescued)
 {
     size_t max = scheduler->unused.count;
 
@@ -276,41 +278,43 @@ static void prepare(jobq__desk *scheduler, jobq_exchange *x, int64_t want, int64
     x->settle_count = build_settlements(scheduler);
     if (x->settle_count == scheduler->ended.count)
         jobq__write_ahead_attach(scheduler, x);
-    x->settle_count = jobq__told_settlements(scheduler, x->settle_count);
+    x->settle_count = jobq__interim_add_settlements(scheduler, x->settle_count);
     if (want <= 0 || (!scheduler->s.fetched_hooks && scheduler->control.serve_count == 0))
         return;
     x->queues = scheduler->s.fetched_hooks ? scheduler->hook_queues : scheduler->control.serve;
     x->queue_count = scheduler->s.fetched_hooks ? scheduler->worker->queue_count
                                                 : scheduler->control.serve_count;
     x->want = (size_t)want < max ? (size_t)want : max;
-    x->want_taken_back = want_taken_back > 0 ? (size_t)want_taken_back : 0;
+    x->want_rescued = want_rescued > 0 ? (size_t)want_rescued : 0;
     x->want_bytes = JOBQ__PREFETCH_BYTES;
-    x->ask_passed_by = scheduler->s.stop_when_empty || scheduler->s.stop_when_empty_for_ms > 0 ||
-                       (scheduler->s.fetched_hooks && scheduler->s.hooks_pending);
+    x->want_skipped_locked = scheduler->s.stop_when_empty ||
+                             scheduler->s.stop_when_empty_for_ms > 0 ||
+                             (scheduler->s.fetched_hooks && scheduler->s.hooks_pending);
 }
 
-static int run_exchange(jobq__desk *scheduler, jobq_exchange *x)
+static int run_exchange(jobq__scheduler *scheduler, jobq_exchange *x)
 {
     const int64_t start_ms = jobq__clock_mono_ms();
     int rc;
 
-    jobq__desk_beat(scheduler, jobq__desk_call_budget(scheduler));
+    jobq__scheduler_extend_watchdog(scheduler, jobq__scheduler_call_budget(scheduler));
     rc = jobq__store_exchange(scheduler->store, x);
     if (rc == 0)
         jobq__prefetch_record_round_trip(&scheduler->prefetch, jobq__clock_mono_ms() - start_ms);
     return rc;
 }
 
-static int fail_exchange(jobq__desk *scheduler, jobq_exchange *x, jobq__parcel *fetch, int rc)
+static int fail_exchange(jobq__scheduler *scheduler, jobq_exchange *x, jobq__fetch_batch *fetch,
+                         int rc)
 {
-    jobq__desk_return_parcel(scheduler, fetch);
-    jobq__desk_fail(scheduler, rc);
+    jobq__scheduler_release_batch(scheduler, fetch);
+    jobq__scheduler_fail(scheduler, rc);
     /* A fetch that timed out may still have reserved jobs. */
     if (!is_outcome_known(rc) || (x->want > 0 && rc == JOBQ_ETIMEOUT))
         scheduler->needs_reconcile = scheduler->reconcile_when_idle = true;
     for (size_t i = 0; !is_outcome_known(rc) && i < x->settle_count; i++)
-        if (scheduler->settlements[i].result == JOBQ__UNANSWERED &&
-            !jobq__told_is_one(&scheduler->settlements[i]))
+        if (scheduler->settlements[i].result == JOBQ__UNCONFIRMED &&
+            !jobq__settlement_is_interim(&scheduler->settlements[i]))
             scheduler->settling[i]->maybe_settled = true;
     complete_settlements(scheduler, x->settle_count);
     jobq__write_ahead_complete(scheduler, x);
@@ -318,7 +322,7 @@ static int fail_exchange(jobq__desk *scheduler, jobq_exchange *x, jobq__parcel *
 }
 
 /* Delayed jobs can come due unnoticed, for example while every child is busy. */
-static bool reveals_overdue_jobs(const jobq__desk *scheduler, const jobq_exchange *x)
+static bool reveals_overdue_jobs(const jobq__scheduler *scheduler, const jobq_exchange *x)
 {
     const bool expected =
         scheduler->s.maintain_at_ms > 0 && scheduler->s.maintain_at_ms <= scheduler->now_ms;
@@ -328,15 +332,15 @@ static bool reveals_overdue_jobs(const jobq__desk *scheduler, const jobq_exchang
 }
 
 /* The promoted jobs may outrank the fetched ones, so the fetched ones go back. */
-static void promote_before_starting(jobq__desk *scheduler)
+static void promote_before_starting(jobq__scheduler *scheduler)
 {
-    if (jobq__desk_maintain(scheduler) > 0)
-        jobq__give_return_held(scheduler);
+    if (jobq__scheduler_maintain(scheduler) > 0)
+        jobq__assign_requeue_held(scheduler);
 }
 
 /* The store may execute an exchange after it has timed out here, and after the reconciliation that
  * followed. The jobs it reserved must be found before the queues are considered empty. */
-static void reconcile_if_idle(jobq__desk *scheduler)
+static void reconcile_if_idle(jobq__scheduler *scheduler)
 {
     if (!scheduler->reconcile_when_idle ||
         scheduler->assigned + scheduler->held.count + scheduler->ended.count > 0)
@@ -345,23 +349,23 @@ static void reconcile_if_idle(jobq__desk *scheduler)
     scheduler->needs_reconcile = scheduler->s.woken = true;
 }
 
-int jobq__desk_exchange(jobq__desk *scheduler, int64_t want, int64_t want_taken_back)
+int jobq__scheduler_exchange(jobq__scheduler *scheduler, int64_t want, int64_t want_rescued)
 {
-    jobq__parcel *fetch = jobq__desk_parcel(scheduler);
+    jobq__fetch_batch *fetch = jobq__scheduler_acquire_batch(scheduler);
     jobq_exchange x;
     size_t got;
     bool back;
     int rc;
 
     if (!fetch)
-        return jobq__desk_fail(scheduler, jobq__error_nomem());
-    prepare(scheduler, &x, want, want_taken_back);
+        return jobq__scheduler_fail(scheduler, jobq__error_nomem());
+    prepare(scheduler, &x, want, want_rescued);
     x.out = &fetch->batch;
     rc = run_exchange(scheduler, &x);
     if (rc < 0)
         return fail_exchange(scheduler, &x, fetch, rc);
     succeed(scheduler, x.now_ms);
-    jobq__control_told(scheduler, x.control);
+    jobq__control_record_version(scheduler, x.control);
     back = complete_settlements(scheduler, x.settle_count);
     got = accept_all(scheduler, fetch);
     jobq__write_ahead_complete(scheduler, &x);
@@ -369,13 +373,13 @@ int jobq__desk_exchange(jobq__desk *scheduler, int64_t want, int64_t want_taken_
     if (x.settle_count > 0)
         scheduler->s.store_empty = false;
     if (x.want > 0 && scheduler->s.fetched_hooks) {
-        jobq__hooks_looked(scheduler, &x, got);
+        jobq__hooks_record_poll(scheduler, &x, got);
     } else if (x.want > 0) {
         /* Poll the hook queues after the first empty fetch, and after a wakeup that found no
          * job. */
         scheduler->s.poll_hooks |= got == 0 && (scheduler->s.woken || !scheduler->polled_hooks);
         scheduler->s.store_empty = got == 0 || x.exhausted;
-        scheduler->s.passed_by = x.passed_by;
+        scheduler->s.skipped_locked = x.skipped_locked;
         scheduler->s.woken = false;
         wait_for_peers(scheduler, got);
         reconcile_if_idle(scheduler);
@@ -391,34 +395,35 @@ int jobq__desk_exchange(jobq__desk *scheduler, int64_t want, int64_t want_taken_
 
 /* ---- renew ----------------------------------------------------------------------------------- */
 
-void jobq__desk_lose(jobq__desk *scheduler, jobq__ticket *inflight)
+void jobq__scheduler_lose(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
-    jobq__seat *child = scheduler->children ? &scheduler->children[inflight->delivery->slot] : NULL;
+    jobq__child_state *child =
+        scheduler->children ? &scheduler->children[inflight->delivery->slot] : NULL;
 
     inflight->lost = true;
     scheduler->s.poll_hooks |= inflight->delivery->hook; /* it may be ready again */
-    if (inflight->phase == JOBQ__TICKET_HELD) {
-        jobq__desk_drop(scheduler, inflight);
-    } else if (inflight->phase == JOBQ__TICKET_OUT && child) {
+    if (inflight->phase == JOBQ__INFLIGHT_HELD) {
+        jobq__scheduler_drop(scheduler, inflight);
+    } else if (inflight->phase == JOBQ__INFLIGHT_ASSIGNED && child) {
         if (jobq__slot_revoke(child->slot, inflight->delivery->number))
-            jobq__desk_drop(scheduler, inflight);
+            jobq__scheduler_drop(scheduler, inflight);
         else
             jobq__slot_mark(child->slot, inflight->delivery->number, JOBQ__MARK_LOST);
     }
 }
 
 /* The worker's lease expired and its jobs were rescued, so all of its tokens are invalid. */
-static void lose_all(jobq__desk *scheduler)
+static void lose_all(jobq__scheduler *scheduler)
 {
-    jobq__observer_error(scheduler->logger,
-                         "the lease of worker %s ran out; the jobs it held go to others",
-                         scheduler->control_block->worker_id);
+    jobq__logger_error(scheduler->logger,
+                       "the lease of worker %s ran out; the jobs it held go to others",
+                       scheduler->control_block->worker_id);
     for (size_t i = 0; i < scheduler->inflight_count; i++)
-        if (scheduler->inflights[i].phase != JOBQ__TICKET_FREE)
-            jobq__desk_lose(scheduler, &scheduler->inflights[i]);
+        if (scheduler->inflights[i].phase != JOBQ__INFLIGHT_FREE)
+            jobq__scheduler_lose(scheduler, &scheduler->inflights[i]);
 }
 
-static size_t list_running(jobq__desk *scheduler, jobq__ticket *const *soon, size_t soon_n)
+static size_t list_running(jobq__scheduler *scheduler, jobq__inflight *const *soon, size_t soon_n)
 {
     size_t n = jobq__write_ahead_list_running(scheduler);
 
@@ -428,7 +433,7 @@ static size_t list_running(jobq__desk *scheduler, jobq__ticket *const *soon, siz
 }
 
 /* Reconciles if the store's job count differs from the local one in two consecutive renewals. */
-static void compare_counts(jobq__desk *scheduler, int64_t held)
+static void compare_counts(jobq__scheduler *scheduler, int64_t held)
 {
     size_t ours = scheduler->held.count + scheduler->ended.count + scheduler->assigned;
 
@@ -437,29 +442,29 @@ static void compare_counts(jobq__desk *scheduler, int64_t held)
         scheduler->needs_reconcile = true;
 }
 
-static int fail_renewal(jobq__desk *scheduler, int rc)
+static int fail_renewal(jobq__scheduler *scheduler, int rc)
 {
     const bool only = scheduler->s.reserve_failures == 0 || scheduler->renewals_only;
 
-    jobq__desk_fail(scheduler, rc);
+    jobq__scheduler_fail(scheduler, rc);
     scheduler->renewals_only = only;
     scheduler->s.renewable = false;
     return rc;
 }
 
 /* A successful renewal does not end an outage in which other calls have failed. */
-static void succeed_renewal(jobq__desk *scheduler, int64_t store_ms)
+static void succeed_renewal(jobq__scheduler *scheduler, int64_t store_ms)
 {
     if (scheduler->s.reserve_failures == 0 || scheduler->renewals_only) {
         succeed(scheduler, store_ms);
         return;
     }
-    jobq__desk_set_clock(scheduler, store_ms);
+    jobq__scheduler_set_clock(scheduler, store_ms);
     scheduler->s.renewable = true;
 }
 
-int jobq__desk_renew(jobq__desk *scheduler, int64_t lease_ms, jobq__ticket *const *soon,
-                     size_t soon_n)
+int jobq__scheduler_renew(jobq__scheduler *scheduler, int64_t lease_ms, jobq__inflight *const *soon,
+                          size_t soon_n)
 {
     jobq_renewal r = {.worker = scheduler->id, .lease_ms = lease_ms, .running = scheduler->running};
     bool first = !scheduler->renewed;
@@ -472,13 +477,13 @@ int jobq__desk_renew(jobq__desk *scheduler, int64_t lease_ms, jobq__ticket *cons
     r.names = jobq__slice(scheduler->names.p ? scheduler->names.p : "", scheduler->names.n);
     r.pid = scheduler->children ? scheduler->worker->master_pid : getpid();
     r.processes = scheduler->settings->processes;
-    jobq__desk_beat(scheduler, jobq__desk_call_budget(scheduler));
+    jobq__scheduler_extend_watchdog(scheduler, jobq__scheduler_call_budget(scheduler));
     rc = jobq__store_renew(scheduler->store, &r);
     if (rc < 0 && rc != JOBQ_ELEASE)
         return fail_renewal(scheduler, rc);
     succeed_renewal(scheduler, r.now_ms);
     if (rc == 0)
-        jobq__control_told(scheduler, r.control);
+        jobq__control_record_version(scheduler, r.control);
     scheduler->renewed = true;
     scheduler->list_changed = scheduler->lists_unstarted_job = false;
     scheduler->last_renew_ms = scheduler->now_ms;
@@ -496,13 +501,13 @@ int jobq__desk_renew(jobq__desk *scheduler, int64_t lease_ms, jobq__ticket *cons
 
 /* Reading the clock first confirms that the store responds. A frozen server would otherwise receive
  * the request to rescue jobs, and execute it on resuming, when every lease has expired. */
-static int check_rescue(jobq__desk *scheduler, bool *allowed)
+static int check_rescue(jobq__scheduler *scheduler, bool *allowed)
 {
     jobq__rescue_decision decision;
     int64_t store_ms;
     int rc;
 
-    jobq__desk_beat(scheduler, jobq__desk_call_budget(scheduler));
+    jobq__scheduler_extend_watchdog(scheduler, jobq__scheduler_call_budget(scheduler));
     rc = jobq__store_now(scheduler->store, &store_ms);
     if (rc < 0)
         return rc;
@@ -515,22 +520,22 @@ static int check_rescue(jobq__desk *scheduler, bool *allowed)
     return rc;
 }
 
-size_t jobq__desk_maintain(jobq__desk *scheduler)
+size_t jobq__scheduler_maintain(jobq__scheduler *scheduler)
 {
     jobq__lost_entry lost = {0};
     jobq_maintenance m = {.limit = MAINTAIN_LIMIT, .loss_cap = JOBQ__LOSSES_PER_CRASH};
-    int rc = check_rescue(scheduler, &m.take_back);
+    int rc = check_rescue(scheduler, &m.allow_rescue);
 
-    jobq__lost_entry_make(&lost, jobq__desk_store_now(scheduler));
+    jobq__lost_entry_make(&lost, jobq__scheduler_store_now(scheduler));
     m.lost_head = jobq__slice(lost.head, sizeof(lost.head));
     m.lost_tail = jobq__slice(lost.tail, lost.tail_n);
-    jobq__desk_beat(scheduler, jobq__desk_call_budget(scheduler));
+    jobq__scheduler_extend_watchdog(scheduler, jobq__scheduler_call_budget(scheduler));
     rc = rc ? rc : jobq__store_maintain(scheduler->store, &m);
     if (rc < 0) {
-        jobq__desk_fail(scheduler, rc);
+        jobq__scheduler_fail(scheduler, rc);
         return 0;
     }
-    jobq__desk_set_clock(scheduler, m.now_ms);
+    jobq__scheduler_set_clock(scheduler, m.now_ms);
     if (m.handled > 0) {
         scheduler->s.woken = true;
         scheduler->s.poll_hooks |= scheduler->hooks_delayed; /* a hook may have been promoted */
@@ -547,7 +552,7 @@ size_t jobq__desk_maintain(jobq__desk *scheduler)
 
 enum { POLL_MIN_MS = 10 };
 
-void jobq__desk_wait_store(jobq__desk *scheduler, int64_t timeout_ms, int wake_fd)
+void jobq__scheduler_wait_store(jobq__scheduler *scheduler, int64_t timeout_ms, int wake_fd)
 {
     jobq_wait w = {
         .queue_count = scheduler->control.serve_count,
@@ -559,64 +564,66 @@ void jobq__desk_wait_store(jobq__desk *scheduler, int64_t timeout_ms, int wake_f
     w.queues = jobq__hooks_watch(scheduler, scheduler->control.serve, &w.queue_count);
     w.poll_ms =
         scheduler->settings->sleep_ms > POLL_MIN_MS ? scheduler->settings->sleep_ms : POLL_MIN_MS;
-    jobq__desk_beat(scheduler, timeout_ms + jobq__desk_call_budget(scheduler));
+    jobq__scheduler_extend_watchdog(scheduler, timeout_ms + jobq__scheduler_call_budget(scheduler));
     rc = jobq__store_wait(scheduler->store, &w);
     if (rc == JOBQ_WAIT_JOBS)
         scheduler->s.woken = true;
     else if (rc == JOBQ_WAIT_CONTROL)
         scheduler->control.woken = true;
     else if (rc < 0 && rc != JOBQ_EINTR)
-        jobq__desk_fail(scheduler, rc);
+        jobq__scheduler_fail(scheduler, rc);
 }
 
 /* ---- executing the policy's actions ---------------------------------------------------------- */
 
-bool jobq__desk_is_waiting_out(const jobq__desk *scheduler)
+bool jobq__scheduler_is_backing_off(const jobq__scheduler *scheduler)
 {
     return scheduler->s.reserve_failures > 0 && scheduler->now_ms < scheduler->s.retry_at_ms;
 }
 
 /* Every renewal but the first also triggers a poll of the failure-hook queues. */
-static void renew(jobq__desk *scheduler)
+static void renew(jobq__scheduler *scheduler)
 {
     const bool again = scheduler->renewed;
 
-    if (jobq__desk_renew(scheduler, scheduler->settings->lease_ms, NULL, 0) == 0)
+    if (jobq__scheduler_renew(scheduler, scheduler->settings->lease_ms, NULL, 0) == 0)
         scheduler->s.poll_hooks |= again;
 }
 
-static void exchange(jobq__desk *scheduler, const jobq__step *actions, int64_t want_taken_back)
+static void exchange(jobq__scheduler *scheduler, const jobq__actions *actions, int64_t want_rescued)
 {
     scheduler->s.fetched_hooks = actions->hooks;
-    jobq__desk_exchange(scheduler, actions->want, want_taken_back);
+    jobq__scheduler_exchange(scheduler, actions->want, want_rescued);
     /* Apply new pauses and cancellations before the fetched jobs are assigned. */
-    if (jobq__control_is_due(scheduler) && !jobq__desk_is_waiting_out(scheduler))
+    if (jobq__control_is_due(scheduler) && !jobq__scheduler_is_backing_off(scheduler))
         jobq__control_read(scheduler);
 }
 
-void jobq__desk_call(jobq__desk *scheduler, const jobq__step *actions, int64_t want_taken_back)
+void jobq__scheduler_call(jobq__scheduler *scheduler, const jobq__actions *actions,
+                          int64_t want_rescued)
 {
     if (actions->renew)
         renew(scheduler);
     if (!scheduler->renewed)
         return;
-    if (scheduler->needs_reconcile && !jobq__desk_is_waiting_out(scheduler))
-        jobq__desk_reconcile(scheduler);
-    if (actions->control && !jobq__desk_is_waiting_out(scheduler))
+    if (scheduler->needs_reconcile && !jobq__scheduler_is_backing_off(scheduler))
+        jobq__scheduler_reconcile(scheduler);
+    if (actions->control && !jobq__scheduler_is_backing_off(scheduler))
         jobq__control_read(scheduler);
-    if (actions->maintain && !jobq__desk_is_waiting_out(scheduler))
-        jobq__desk_maintain(scheduler);
-    if (actions->exchange && !jobq__desk_is_waiting_out(scheduler))
-        exchange(scheduler, actions, want_taken_back);
-    if (actions->flush_metrics && !jobq__desk_is_waiting_out(scheduler))
-        jobq__told_book(scheduler);
+    if (actions->maintain && !jobq__scheduler_is_backing_off(scheduler))
+        jobq__scheduler_maintain(scheduler);
+    if (actions->exchange && !jobq__scheduler_is_backing_off(scheduler))
+        exchange(scheduler, actions, want_rescued);
+    if (actions->flush_metrics && !jobq__scheduler_is_backing_off(scheduler))
+        jobq__scheduler_flush_metrics(scheduler);
 }
 
 /* ---- handlers of other workers --------------------------------------------------------------- */
 
-bool jobq__desk_is_announced(jobq__desk *scheduler, const jobq__handout *delivery)
+bool jobq__scheduler_peer_has_handler(jobq__scheduler *scheduler, const jobq__delivery *delivery)
 {
-    const jobq_slice queue = jobq__follow_queue(jobq__slice(delivery->queue, delivery->queue_n));
+    const jobq_slice queue =
+        jobq__failure_hook_source_queue(jobq__slice(delivery->queue, delivery->queue_n));
     bool found = false;
 
     refresh_peers(scheduler);

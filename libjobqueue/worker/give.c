@@ -8,7 +8,7 @@
 /* How long a child keeps draining for an exclusive job that has gone back to the store. */
 enum { DRAIN_MS = 1000 };
 
-static void wake_at(jobq__desk *scheduler, int64_t at_ms)
+static void wake_at(jobq__scheduler *scheduler, int64_t at_ms)
 {
     if (scheduler->s.poll_at_ms == 0 || at_ms < scheduler->s.poll_at_ms)
         scheduler->s.poll_at_ms = at_ms;
@@ -17,7 +17,7 @@ static void wake_at(jobq__desk *scheduler, int64_t at_ms)
 /* ---- assigning ------------------------------------------------------------------------------- */
 
 /* Returns the next delivery number whose cell is free in this child. */
-static uint64_t next_number(jobq__desk *scheduler, const jobq__seat *child)
+static uint64_t next_number(jobq__scheduler *scheduler, const jobq__child_state *child)
 {
     uint64_t number;
 
@@ -28,9 +28,10 @@ static uint64_t next_number(jobq__desk *scheduler, const jobq__seat *child)
 }
 
 /* Returns false if the child's ring or overflow buffer is full. */
-static bool send_to_child(jobq__desk *scheduler, jobq__seat *child, jobq__ticket *inflight)
+static bool send_to_child(jobq__scheduler *scheduler, jobq__child_state *child,
+                          jobq__inflight *inflight)
 {
-    jobq__handout *delivery = inflight->delivery;
+    jobq__delivery *delivery = inflight->delivery;
 
     if (child->assigned.count >= JOBQ__RECORDS)
         return false;
@@ -38,15 +39,15 @@ static bool send_to_child(jobq__desk *scheduler, jobq__seat *child, jobq__ticket
     delivery->slot = (uint32_t)(child - scheduler->children);
     /* Update the table before the ring, so that a replacement dispatcher finds every assigned
      * job. */
-    atomic_store(&delivery->state, JOBQ__HANDOUT_OUT);
+    atomic_store(&delivery->state, JOBQ__DELIVERY_ASSIGNED);
     if (!jobq__message_write(scheduler, child, inflight)) {
-        atomic_store(&delivery->state, JOBQ__HANDOUT_HELD);
+        atomic_store(&delivery->state, JOBQ__DELIVERY_HELD);
         return false;
     }
-    jobq__tickets_remove(&scheduler->held, inflight);
-    inflight->phase = JOBQ__TICKET_OUT;
+    jobq__inflight_list_remove(&scheduler->held, inflight);
+    inflight->phase = JOBQ__INFLIGHT_ASSIGNED;
     child->cells[delivery->number % JOBQ__RECORDS] = inflight;
-    jobq__tickets_append(&child->assigned, inflight);
+    jobq__inflight_list_append(&child->assigned, inflight);
     scheduler->assigned++;
     if (!child->needs_wakeup)
         jobq__slot_wake(child->slot);
@@ -55,16 +56,16 @@ static bool send_to_child(jobq__desk *scheduler, jobq__seat *child, jobq__ticket
 }
 
 /* The least loaded child that accepts the job, or NULL. */
-static jobq__seat *choose_child(jobq__desk *scheduler, const jobq__ticket *inflight)
+static jobq__child_state *choose_child(jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
-    jobq__seat *best = NULL;
+    jobq__child_state *best = NULL;
 
     for (size_t i = 0; i < scheduler->child_count; i++) {
-        jobq__seat *child = &scheduler->children[i];
+        jobq__child_state *child = &scheduler->children[i];
 
         if (child->open && !child->full &&
-            (!best || jobq__room_load(child) < jobq__room_load(best)) &&
-            jobq__room_accepts(scheduler, child, inflight))
+            (!best || jobq__demand_load(child) < jobq__demand_load(best)) &&
+            jobq__demand_accepts(scheduler, child, inflight))
             best = child;
     }
     return best;
@@ -72,25 +73,25 @@ static jobq__seat *choose_child(jobq__desk *scheduler, const jobq__ticket *infli
 
 /* Ends the job and returns true if its body was lost with a previous dispatcher or does not fit the
  * overflow buffer. */
-static bool end_if_undeliverable(jobq__desk *scheduler, jobq__ticket *inflight)
+static bool end_if_undeliverable(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     if (!inflight->record) {
-        jobq__handout_end(scheduler, inflight, JOBQ_ENDED_UNSTARTED);
+        jobq__delivery_end(scheduler, inflight, JOBQ_ENDED_UNSTARTED);
         return true;
     }
     if (!jobq__message_is_big(inflight) ||
         inflight->record->body.n <= scheduler->worker->shared.body_buffer_size)
         return false;
-    jobq__handout_fault(inflight, "the body is larger than a worker can hand out");
-    jobq__handout_end(scheduler, inflight, JOBQ_ENDED_FAILED);
+    jobq__delivery_set_error_message(inflight, "the body is larger than a worker can hand out");
+    jobq__delivery_end(scheduler, inflight, JOBQ_ENDED_FAILED);
     return true;
 }
 
 /* Sends the job to a child, or keeps a slot for it until the write-ahead of this job and of the
  * jobs before it is stored. Returns false if no child accepts the job. */
-static bool assign(jobq__desk *scheduler, jobq__ticket *inflight)
+static bool assign(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
-    jobq__seat *child;
+    jobq__child_state *child;
 
     while ((child = choose_child(scheduler, inflight)) != NULL) {
         if (jobq__write_ahead_request(scheduler, inflight) || child->planned > 0) {
@@ -103,7 +104,7 @@ static bool assign(jobq__desk *scheduler, jobq__ticket *inflight)
             return true;
         child->full = true;
         /* A child frees its buffers just after it reports a result, without another wakeup. */
-        if (child->assigned.count < jobq__room_width(child))
+        if (child->assigned.count < jobq__demand_concurrency(child))
             wake_at(scheduler, scheduler->now_ms + 1);
     }
     return false;
@@ -111,16 +112,16 @@ static bool assign(jobq__desk *scheduler, jobq__ticket *inflight)
 
 /* An exclusive job needs an empty child. A child with async jobs might never become empty, so the
  * least loaded one receives no further jobs. */
-static void drain_one_child(jobq__desk *scheduler)
+static void drain_one_child(jobq__scheduler *scheduler)
 {
-    jobq__seat *best = NULL;
+    jobq__child_state *best = NULL;
 
     for (size_t i = 0; i < scheduler->child_count; i++) {
-        jobq__seat *child = &scheduler->children[i];
+        jobq__child_state *child = &scheduler->children[i];
 
-        if (!child->open || jobq__room_width(child) <= 1)
+        if (!child->open || jobq__demand_concurrency(child) <= 1)
             continue;
-        if (jobq__room_is_draining(scheduler, child)) {
+        if (jobq__demand_is_draining(scheduler, child)) {
             best = child;
             break;
         }
@@ -133,19 +134,19 @@ static void drain_one_child(jobq__desk *scheduler)
 
 /* Jobs start in order. The only exception is that async jobs continue in the other children while
  * one child drains for an exclusive job. */
-static void assign_held(jobq__desk *scheduler)
+static void assign_held(jobq__scheduler *scheduler)
 {
     bool exclusive_waits = false;
-    jobq__ticket *next;
+    jobq__inflight *next;
 
-    for (jobq__ticket *inflight = scheduler->held.first; inflight; inflight = next) {
+    for (jobq__inflight *inflight = scheduler->held.first; inflight; inflight = next) {
         const bool exclusive = inflight->delivery->concurrency <= 1;
 
         next = inflight->next;
         if (end_if_undeliverable(scheduler, inflight) || (exclusive && exclusive_waits))
             continue;
         if (jobq__write_ahead_is_unsafe(scheduler, inflight)) {
-            jobq__give_return_held(scheduler);
+            jobq__assign_requeue_held(scheduler);
             return;
         }
         if (assign(scheduler, inflight)) {
@@ -162,81 +163,83 @@ static void assign_held(jobq__desk *scheduler)
 
 /* ---- revoking -------------------------------------------------------------------------------- */
 
-void jobq__give_unassign(jobq__desk *scheduler, jobq__seat *child, jobq__ticket *inflight)
+void jobq__assign_undo(jobq__scheduler *scheduler, jobq__child_state *child,
+                       jobq__inflight *inflight)
 {
-    jobq__handout *delivery = inflight->delivery;
+    jobq__delivery *delivery = inflight->delivery;
 
-    jobq__tickets_remove(&child->assigned, inflight);
+    jobq__inflight_list_remove(&child->assigned, inflight);
     if (child->cells[delivery->number % JOBQ__RECORDS] == inflight)
         child->cells[delivery->number % JOBQ__RECORDS] = NULL;
     scheduler->assigned--;
     jobq__write_ahead_unlist(scheduler, inflight);
-    inflight->phase = JOBQ__TICKET_HELD;
-    jobq__tickets_prepend(&scheduler->held, inflight);
-    atomic_store(&delivery->state, JOBQ__HANDOUT_HELD);
+    inflight->phase = JOBQ__INFLIGHT_HELD;
+    jobq__inflight_list_prepend(&scheduler->held, inflight);
+    atomic_store(&delivery->state, JOBQ__DELIVERY_HELD);
 }
 
 /* Does nothing if the child has already started the job. */
-static void revoke_job(jobq__desk *scheduler, jobq__seat *child, jobq__ticket *inflight)
+static void revoke_job(jobq__scheduler *scheduler, jobq__child_state *child,
+                       jobq__inflight *inflight)
 {
     if (jobq__slot_revoke(child->slot, inflight->delivery->number))
-        jobq__give_unassign(scheduler, child, inflight);
+        jobq__assign_undo(scheduler, child, inflight);
 }
 
 /* Undoes assignments that a dead dispatcher had already revoked or had not yet published. */
-void jobq__give_clear_strays(jobq__desk *scheduler, jobq__seat *child)
+void jobq__assign_clear_stale(jobq__scheduler *scheduler, jobq__child_state *child)
 {
-    jobq__ticket *next;
+    jobq__inflight *next;
 
-    for (jobq__ticket *inflight = child->assigned.first; inflight; inflight = next) {
+    for (jobq__inflight *inflight = child->assigned.first; inflight; inflight = next) {
         uint64_t number = inflight->delivery->number,
                  value = atomic_load(&child->slot->records[number % JOBQ__RECORDS]);
 
         next = inflight->next;
         if (value >> 2 != number || (value & 3) == JOBQ__REVOKED)
-            jobq__give_unassign(scheduler, child, inflight);
+            jobq__assign_undo(scheduler, child, inflight);
     }
 }
 
-static void revoke_newest(jobq__desk *scheduler, jobq__seat *child, size_t max)
+static void revoke_newest(jobq__scheduler *scheduler, jobq__child_state *child, size_t max)
 {
-    jobq__ticket *prev;
+    jobq__inflight *prev;
 
-    for (jobq__ticket *inflight = child->assigned.last; inflight && max > 0;
+    for (jobq__inflight *inflight = child->assigned.last; inflight && max > 0;
          inflight = prev, max--) {
         prev = inflight->prev;
         revoke_job(scheduler, child, inflight);
     }
 }
 
-void jobq__give_revoke_all(jobq__desk *scheduler, jobq__seat *child)
+void jobq__assign_revoke_child(jobq__scheduler *scheduler, jobq__child_state *child)
 {
     revoke_newest(scheduler, child, child->assigned.count);
 }
 
-void jobq__give_take_back(jobq__desk *scheduler)
+void jobq__assign_revoke_all(jobq__scheduler *scheduler)
 {
     for (size_t i = 0; i < scheduler->child_count; i++)
         if (scheduler->children[i].assigned.count > 0)
-            jobq__give_revoke_all(scheduler, &scheduler->children[i]);
+            jobq__assign_revoke_child(scheduler, &scheduler->children[i]);
 }
 
-void jobq__give_return_held(jobq__desk *scheduler)
+void jobq__assign_requeue_held(jobq__scheduler *scheduler)
 {
     while (scheduler->held.first)
-        jobq__handout_end(scheduler, scheduler->held.first, JOBQ_ENDED_UNSTARTED);
+        jobq__delivery_end(scheduler, scheduler->held.first, JOBQ_ENDED_UNSTARTED);
 }
 
-static bool is_paused(const jobq__desk *scheduler, const jobq__ticket *inflight)
+static bool is_paused(const jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
-    const jobq__handout *delivery = inflight->delivery;
+    const jobq__delivery *delivery = inflight->delivery;
 
     return jobq__control_is_paused(scheduler, jobq__slice(delivery->queue, delivery->queue_n));
 }
 
-void jobq__give_back_paused(jobq__desk *scheduler)
+void jobq__assign_requeue_paused(jobq__scheduler *scheduler)
 {
-    jobq__ticket *inflight, *other;
+    jobq__inflight *inflight, *other;
 
     for (size_t i = 0; i < scheduler->child_count; i++)
         for (inflight = scheduler->children[i].assigned.last; inflight; inflight = other) {
@@ -247,38 +250,39 @@ void jobq__give_back_paused(jobq__desk *scheduler)
     for (inflight = scheduler->held.first; inflight; inflight = other) {
         other = inflight->next;
         if (is_paused(scheduler, inflight))
-            jobq__handout_end(scheduler, inflight, JOBQ_ENDED_UNSTARTED);
+            jobq__delivery_end(scheduler, inflight, JOBQ_ENDED_UNSTARTED);
     }
 }
 
 /* ---- balancing and the prefetch timeout ------------------------------------------------------ */
 
-static void revoke_from_blocked_children(jobq__desk *scheduler)
+static void revoke_from_blocked_children(jobq__scheduler *scheduler)
 {
     for (size_t i = 0; i < scheduler->child_count; i++) {
-        jobq__seat *child = &scheduler->children[i];
+        jobq__child_state *child = &scheduler->children[i];
 
         if (!child->open)
-            jobq__give_revoke_all(scheduler, child);
-        else if (jobq__room_is_slow(scheduler, child))
-            revoke_newest(scheduler, child, jobq__room_queued(child));
+            jobq__assign_revoke_child(scheduler, child);
+        else if (jobq__demand_is_slow(scheduler, child))
+            revoke_newest(scheduler, child, jobq__demand_queued(child));
     }
 }
 
 /* Takes half of the longest backlog for an idle child. Jobs that finish within a clock tick are not
  * worth moving. */
-static void steal(jobq__desk *scheduler)
+static void steal(jobq__scheduler *scheduler)
 {
-    jobq__seat *from = NULL;
+    jobq__child_state *from = NULL;
 
     for (size_t i = 0; i < scheduler->child_count; i++) {
-        jobq__seat *child = &scheduler->children[i];
+        jobq__child_state *child = &scheduler->children[i];
 
-        if (child->running_ms > 0 && (!from || jobq__room_queued(child) > jobq__room_queued(from)))
+        if (child->running_ms > 0 &&
+            (!from || jobq__demand_queued(child) > jobq__demand_queued(from)))
             from = child;
     }
     if (from)
-        revoke_newest(scheduler, from, (jobq__room_queued(from) + 1) / 2);
+        revoke_newest(scheduler, from, (jobq__demand_queued(from) + 1) / 2);
 }
 
 typedef struct {
@@ -286,7 +290,7 @@ typedef struct {
     size_t bytes;
 } prefetched_jobs;
 
-static void add_prefetched(prefetched_jobs *jobs, const jobq__ticket *inflight)
+static void add_prefetched(prefetched_jobs *jobs, const jobq__inflight *inflight)
 {
     if (jobs->oldest_ms == 0 || inflight->delivery->taken_mono_ms < jobs->oldest_ms)
         jobs->oldest_ms = inflight->delivery->taken_mono_ms;
@@ -295,17 +299,17 @@ static void add_prefetched(prefetched_jobs *jobs, const jobq__ticket *inflight)
 }
 
 /* Covers the jobs that have no concurrency slot, whether they wait here or in a child. */
-static prefetched_jobs measure_prefetched(const jobq__desk *scheduler)
+static prefetched_jobs measure_prefetched(const jobq__scheduler *scheduler)
 {
     prefetched_jobs jobs = {0};
-    const jobq__ticket *inflight;
+    const jobq__inflight *inflight;
 
     for (inflight = scheduler->held.first; inflight; inflight = inflight->next)
         if (!inflight->has_slot)
             add_prefetched(&jobs, inflight);
     for (size_t i = 0; i < scheduler->child_count; i++) {
         inflight = scheduler->children[i].assigned.last;
-        for (size_t n = jobq__room_queued(&scheduler->children[i]); n > 0;
+        for (size_t n = jobq__demand_queued(&scheduler->children[i]); n > 0;
              n--, inflight = inflight->prev)
             add_prefetched(&jobs, inflight);
     }
@@ -313,24 +317,24 @@ static prefetched_jobs measure_prefetched(const jobq__desk *scheduler)
 }
 
 /* Returns all prefetched jobs, because a younger job that stayed would overtake the older ones. */
-static void return_prefetched(jobq__desk *scheduler)
+static void return_prefetched(jobq__scheduler *scheduler)
 {
-    jobq__ticket *next;
+    jobq__inflight *next;
 
     for (size_t i = 0; i < scheduler->child_count; i++)
         revoke_newest(scheduler, &scheduler->children[i],
-                      jobq__room_queued(&scheduler->children[i]));
-    for (jobq__ticket *inflight = scheduler->held.first; inflight; inflight = next) {
+                      jobq__demand_queued(&scheduler->children[i]));
+    for (jobq__inflight *inflight = scheduler->held.first; inflight; inflight = next) {
         next = inflight->next;
         if (!inflight->has_slot)
-            jobq__handout_end(scheduler, inflight, JOBQ_ENDED_UNSTARTED);
+            jobq__delivery_end(scheduler, inflight, JOBQ_ENDED_UNSTARTED);
     }
     scheduler->prefetched_bytes = 0;
     scheduler->yield_until_ms = scheduler->now_ms + jobq__prefetch_window_ms(&scheduler->prefetch);
     jobq__prefetch_reset(&scheduler->prefetch);
 }
 
-static void enforce_prefetch_timeout(jobq__desk *scheduler)
+static void enforce_prefetch_timeout(jobq__scheduler *scheduler)
 {
     const prefetched_jobs jobs = measure_prefetched(scheduler);
     const int64_t deadline_ms = jobs.oldest_ms + jobq__prefetch_timeout_ms(&scheduler->prefetch);
@@ -344,7 +348,7 @@ static void enforce_prefetch_timeout(jobq__desk *scheduler)
         wake_at(scheduler, deadline_ms);
 }
 
-void jobq__give(jobq__desk *scheduler)
+void jobq__assign_jobs(jobq__scheduler *scheduler)
 {
     revoke_from_blocked_children(scheduler);
     if (scheduler->held.count == 0 && scheduler->s.idle_children > 0)
@@ -353,7 +357,7 @@ void jobq__give(jobq__desk *scheduler)
     for (size_t i = 0; i < scheduler->child_count; i++)
         if (scheduler->children[i].needs_wakeup)
             jobq__slot_wake(scheduler->children[i].slot);
-    for (jobq__ticket *inflight = scheduler->held.first; inflight; inflight = inflight->next)
+    for (jobq__inflight *inflight = scheduler->held.first; inflight; inflight = inflight->next)
         if (!inflight->has_slot)
             jobq__write_ahead_unlist(scheduler, inflight);
     enforce_prefetch_timeout(scheduler);

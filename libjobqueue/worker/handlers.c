@@ -30,7 +30,7 @@ int jobq__worker_find_for(const jobq_worker *worker, jobq_slice queue, jobq_slic
 {
     int best = jobq__worker_find_handler(worker, name, version);
 
-    for (size_t i = 0; i < worker->handler_count && best < 0 && jobq__queue_is_hidden(queue); i++)
+    for (size_t i = 0; i < worker->handler_count && best < 0 && jobq__queue_is_internal(queue); i++)
         if (has_name(&worker->handlers[i], name))
             best = (int)i;
     return best;
@@ -41,17 +41,17 @@ const jobq_conf *jobq__worker_handler_conf(const jobq_worker *worker, int index)
     return index < 0 ? NULL : worker->handlers[index].conf;
 }
 
-uint16_t jobq__handler_seats(const jobq_conf *conf)
+uint16_t jobq__handler_concurrency(const jobq_conf *conf)
 {
     return conf ? (uint16_t)conf->s.async_concurrency : 1;
 }
 
-uint32_t jobq__worker_seats(const jobq_worker *worker)
+uint32_t jobq__worker_max_concurrency(const jobq_worker *worker)
 {
     uint32_t max = 1;
 
     for (size_t i = 0; i < worker->handler_count; i++) {
-        const uint32_t concurrency = jobq__handler_seats(worker->handlers[i].conf);
+        const uint32_t concurrency = jobq__handler_concurrency(worker->handlers[i].conf);
 
         max = concurrency > max ? concurrency : max;
     }
@@ -81,7 +81,8 @@ const char *jobq_worker_dont_retry(const jobq_worker *worker, const jobq_job *jo
     return i < conf->s.dont_retry.count ? conf->s.dont_retry.names[i] : NULL;
 }
 
-jobq_ending jobq__worker_ending(const jobq_worker *worker, const jobq_job *job, jobq_ending outcome)
+jobq_outcome jobq__worker_adjust_outcome(const jobq_worker *worker, const jobq_job *job,
+                                         jobq_outcome outcome)
 {
     const jobq_slice thrown = job->fault.class_name;
     const char *name;
@@ -120,7 +121,7 @@ void jobq__worker_queues(const jobq_worker *worker, jobq__buf *out)
 #define STOP_TEXT(name, text) text,
 static const char *const stop_texts[] = {JOBQ__STOP_LIST(STOP_TEXT)};
 
-void jobq__worker_stop_text(const jobq__words *control_block, char *out, size_t size)
+void jobq__worker_stop_text(const jobq__control_block *control_block, char *out, size_t size)
 {
     const uint32_t reason = atomic_load(&control_block->stop_reason);
     const char *text = stop_texts[reason < JOBQ__STOPS ? reason : JOBQ__STOP_NONE];

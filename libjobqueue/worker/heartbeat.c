@@ -63,7 +63,7 @@ static void *renew_until_stopped(void *argument)
                                 .running_count = 1};
 
         if (!connection)
-            rc = jobq_queue_twin(heartbeat->queue, &connection);
+            rc = jobq_queue_clone(heartbeat->queue, &connection);
         if (connection)
             rc = jobq__store_renew(connection->store, &renewal);
     }
@@ -93,7 +93,7 @@ jobq__heartbeat *jobq__heartbeat_start(const jobq_queue *queue, jobq_slice worke
     heartbeat->worker_id = worker_id;
     heartbeat->token = token;
     heartbeat->lease_ms = lease_ms;
-    heartbeat->process_stamp = jobq__process_stamp();
+    heartbeat->process_stamp = jobq__fork_generation();
     pthread_mutex_init(&heartbeat->lock, NULL);
     pthread_condattr_init(&monotonic);
     pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
@@ -117,7 +117,7 @@ bool jobq__heartbeat_lost_lease(const jobq__heartbeat *heartbeat)
 
 void jobq__heartbeat_stop(jobq__heartbeat *heartbeat)
 {
-    if (!heartbeat || heartbeat->process_stamp != jobq__process_stamp())
+    if (!heartbeat || heartbeat->process_stamp != jobq__fork_generation())
         return;
     pthread_mutex_lock(&heartbeat->lock);
     heartbeat->stopping = true;

@@ -42,7 +42,7 @@ static int load(jobq_worker *worker)
     const jobq_record hook = record_of(&worker->job);
     jobq__store *store = worker->queue->store;
     const bool keep = worker->role != JOBQ_ROLE_CHILD || jobq__store_is_open(store);
-    const int rc = jobq__info_of_death(worker->queue, &hook, &worker->dead);
+    const int rc = jobq__info_for_failure_hook(worker->queue, &hook, &worker->dead);
     struct jobq_error why;
 
     if (keep)

@@ -24,19 +24,19 @@ enum { EXIT_MEMORY = 12 };
 static int start_held(jobq_worker *worker, jobq_job **job_out)
 {
     struct jobq__inline *inl = worker->inl;
-    jobq__desk *scheduler = inl->scheduler;
-    jobq__ticket *inflight = scheduler->held.first;
+    jobq__scheduler *scheduler = inl->scheduler;
+    jobq__inflight *inflight = scheduler->held.first;
     const jobq_conf *conf = jobq__worker_handler_conf(worker, inflight->delivery->handler);
     int rc;
 
     if (jobq__write_ahead_is_unsafe(scheduler, inflight)) {
-        jobq__give_return_held(scheduler);
+        jobq__assign_requeue_held(scheduler);
         return 0;
     }
-    if (!jobq__told_free_key(scheduler, inflight))
+    if (!jobq__inflight_free_key(scheduler, inflight))
         return 0;
-    rc = jobq__desk_renew(scheduler, jobq__inline_lease(scheduler, &inflight->delivery->policy),
-                          &inflight, 1);
+    rc = jobq__scheduler_renew(
+        scheduler, jobq__inline_lease(scheduler, &inflight->delivery->policy), &inflight, 1);
     if (rc != 0)
         return 0; /* the store is unavailable or the lease was lost */
     rc = jobq__job_fill(&worker->job, inflight->record, worker->run_conf, conf,
@@ -47,7 +47,7 @@ static int start_held(jobq_worker *worker, jobq_job **job_out)
     worker->job.max_result = worker->queue->conf->s.max_payload;
     if (!worker->job.policy.unresolved)
         jobq__loop_begun(worker);
-    jobq__inline_hand_out(worker, inflight);
+    jobq__inline_start_job(worker, inflight);
     *job_out = &worker->job;
     return inflight->delivery->hook ? jobq__hook_open(worker) : JOBQ_STEP_JOB;
 }
@@ -66,7 +66,7 @@ static bool read_event(jobq_worker *worker, const jobq__buf *bytes)
                           .version = m->version};
     jobq_slice name, data;
 
-    record.base_at_ms = m->base_at_ms;
+    record.deadline_base_ms = m->deadline_base_ms;
     record.priority = m->priority;
     record.id = jobq__message_text(&p, m->id_n);
     record.queue = jobq__message_text(&p, m->queue_n);
@@ -88,8 +88,8 @@ static int deliver(jobq_worker *worker, jobq_event **event_out)
     const bool has_job = good && inl->event_job.id[0];
 
     inl->event.job = has_job ? &inl->event_job : NULL;
-    inl->event.queue = jobq__follow_queue(inl->event_job.queue);
-    jobq__posts_drop(inl->scheduler);
+    inl->event.queue = jobq__failure_hook_source_queue(inl->event_job.queue);
+    jobq__event_queue_drop(inl->scheduler);
     *event_out = &inl->event;
     return good ? JOBQ_STEP_EVENT : 0;
 }
@@ -98,29 +98,29 @@ static int deliver(jobq_worker *worker, jobq_event **event_out)
 
 static void check_memory(struct jobq__inline *inl)
 {
-    jobq__desk *scheduler = inl->scheduler;
+    jobq__scheduler *scheduler = inl->scheduler;
     int64_t limit_mb = scheduler->settings->memory_mb, kb;
     int32_t none = 0;
 
     if (limit_mb == 0 || scheduler->ended.count == 0)
         return;
     kb = jobq__memory_check(&inl->memory, limit_mb * 1024);
-    if (kb <= limit_mb * 1024 || !jobq__words_stop(scheduler->control_block, JOBQ__DRAIN,
-                                                   JOBQ__STOP_MEMORY, (kb + 1023) / 1024))
+    if (kb <= limit_mb * 1024 || !jobq__control_block_stop(scheduler->control_block, JOBQ__DRAIN,
+                                                           JOBQ__STOP_MEMORY, (kb + 1023) / 1024))
         return;
     atomic_compare_exchange_strong(&scheduler->control_block->exit_code, &none, EXIT_MEMORY);
 }
 
 static void refresh_state(struct jobq__inline *inl)
 {
-    jobq__desk *scheduler = inl->scheduler;
-    jobq__situation *s = &scheduler->s;
+    jobq__scheduler *scheduler = inl->scheduler;
+    jobq__policy_input *s = &scheduler->s;
 
     jobq__inline_take_signals(inl);
     scheduler->now_ms = jobq__clock_mono_ms();
     check_memory(inl);
     jobq__control_tick(scheduler);
-    jobq__desk_situation(scheduler);
+    jobq__scheduler_update_input(scheduler);
     s->vetoed = scheduler->worker->loop.vetoed;
     s->demand = s->idle_children = !s->vetoed;
     if (scheduler->renewed && s->reserve_failures == 0)
@@ -131,18 +131,18 @@ static void refresh_state(struct jobq__inline *inl)
         jobq__notify_tick(&inl->notifier, scheduler->control_block, scheduler->now_ms);
 }
 
-static void execute_actions(struct jobq__inline *inl, const jobq__step *actions)
+static void execute_actions(struct jobq__inline *inl, const jobq__actions *actions)
 {
-    jobq__desk *scheduler = inl->scheduler;
+    jobq__scheduler *scheduler = inl->scheduler;
 
     if (actions->stop_reason)
-        jobq__desk_limits(scheduler, actions);
+        jobq__scheduler_apply_stop(scheduler, actions);
     if (actions->requeue)
-        jobq__give_return_held(scheduler);
-    jobq__desk_call(scheduler, actions, 1);
+        jobq__assign_requeue_held(scheduler);
+    jobq__scheduler_call(scheduler, actions, 1);
     if (actions->give_up) {
-        jobq__desk_limits(scheduler, actions);
-        jobq__desk_give_up(scheduler);
+        jobq__scheduler_apply_stop(scheduler, actions);
+        jobq__scheduler_give_up(scheduler);
     }
 }
 
@@ -162,31 +162,31 @@ static void wait_unlocked(const struct jobq__inline *inl, int64_t wait_ms)
  * worker waits, and wake the worker afterwards. */
 static void wait_for_threads(const struct jobq__inline *inl, int64_t wait_ms)
 {
-    jobq__desk *scheduler = inl->scheduler;
+    jobq__scheduler *scheduler = inl->scheduler;
 
-    jobq__desk_wait_store(scheduler, 0, -1);
+    jobq__scheduler_wait_store(scheduler, 0, -1);
     if (scheduler->s.woken || scheduler->control.woken)
         return;
     wait_unlocked(inl, wait_ms);
-    jobq__desk_wait_store(scheduler, 0, -1);
+    jobq__scheduler_wait_store(scheduler, 0, -1);
 }
 
-static void wait_for_events(struct jobq__inline *inl, const jobq__step *actions)
+static void wait_for_events(struct jobq__inline *inl, const jobq__actions *actions)
 {
-    jobq__desk *scheduler = inl->scheduler;
+    jobq__scheduler *scheduler = inl->scheduler;
     const int64_t left_ms = inl->notify_at_ms - scheduler->now_ms;
     const int64_t wait_ms =
         jobq__loop_wait_ms(scheduler->worker, scheduler->now_ms,
                            left_ms < actions->wait_ms && left_ms >= 0 ? left_ms : actions->wait_ms);
 
-    jobq__observer_tick(scheduler->logger, scheduler->now_ms);
+    jobq__logger_tick(scheduler->logger, scheduler->now_ms);
     if (wait_ms == 0)
         return;
     scheduler->worker->loop.fresh = false; /* emit `looping` again after the sleep */
     if (!actions->wait_store)
         wait_unlocked(inl, wait_ms);
     else if (jobq__store_driver(scheduler->store)->features & JOBQ_FEATURE_SHARED)
-        jobq__desk_wait_store(scheduler, wait_ms, jobq__signals_fd());
+        jobq__scheduler_wait_store(scheduler, wait_ms, jobq__signals_fd());
     else
         wait_for_threads(inl, wait_ms);
 }
@@ -194,10 +194,10 @@ static void wait_for_events(struct jobq__inline *inl, const jobq__step *actions)
 /* Returns true when the worker should stop. */
 static bool run_round(struct jobq__inline *inl)
 {
-    jobq__step actions;
+    jobq__actions actions;
 
     refresh_state(inl);
-    jobq__step_decide(&inl->scheduler->s, &actions);
+    jobq__policy_decide_actions(&inl->scheduler->s, &actions);
     execute_actions(inl, &actions);
     if (actions.finished)
         return true;
@@ -208,18 +208,18 @@ static bool run_round(struct jobq__inline *inl)
 
 static bool may_start(const struct jobq__inline *inl)
 {
-    const jobq__desk *scheduler = inl->scheduler;
+    const jobq__scheduler *scheduler = inl->scheduler;
 
     return scheduler->held.count > 0 && atomic_load(&scheduler->control_block->stop) == JOBQ__GO &&
            !scheduler->s.restart && !atomic_load(&scheduler->control_block->paused) &&
-           !jobq__desk_is_waiting_out(scheduler);
+           !jobq__scheduler_is_backing_off(scheduler);
 }
 
 /* Returns JOBQ_STEP_EVENT if a `looping` or `idle` event is due, otherwise 0. */
 static int next_loop_event(jobq_worker *worker, jobq_event **event_out)
 {
     struct jobq__inline *inl = worker->inl;
-    const jobq__situation *s = &inl->scheduler->s;
+    const jobq__policy_input *s = &inl->scheduler->s;
     const int64_t now_ms = jobq__clock_mono_ms();
     int rc = may_start(inl) ? jobq__loop_before_job(worker, &inl->event, now_ms, event_out) : 0;
 
@@ -245,7 +245,7 @@ int jobq__inline_next(jobq_worker *worker, jobq_job **job_out, jobq_event **even
         if ((rc = next_loop_event(worker, event_out)) != 0)
             return rc;
         if (worker->loop.vetoed)
-            jobq__give_return_held(inl->scheduler);
+            jobq__assign_requeue_held(inl->scheduler);
         if (may_start(inl) && (rc = start_held(worker, job_out)) != 0)
             return rc;
         if (run_round(inl))
@@ -256,14 +256,14 @@ int jobq__inline_next(jobq_worker *worker, jobq_job **job_out, jobq_event **even
 void jobq__inline_fatal(jobq_worker *worker, const char *text, size_t n)
 {
     struct jobq__inline *inl = worker->inl;
-    const jobq__fault job_error = {.message = jobq__slice(text, text ? n : 0)};
+    const jobq__job_error job_error = {.message = jobq__slice(text, text ? n : 0)};
 
     if (!inl->current)
         return;
-    jobq__handout_keep_fault(inl->current, &job_error);
+    jobq__delivery_set_error(inl->current, &job_error);
     jobq__inline_end_current(inl, JOBQ_ENDED_CRASHED, -1);
-    jobq__desk_exchange(inl->scheduler, 0, 0);
-    jobq__observer_tick(inl->scheduler->logger, inl->scheduler->now_ms);
+    jobq__scheduler_exchange(inl->scheduler, 0, 0);
+    jobq__logger_tick(inl->scheduler->logger, inl->scheduler->now_ms);
 }
 
 /* ---- startup and shutdown -------------------------------------------------------------------- */
@@ -287,14 +287,15 @@ static void make_timer(struct jobq__inline *inl, const jobq_worker *worker)
 static int make_scheduler(jobq_worker *worker, bool silent)
 {
     struct jobq__inline *inl = worker->inl;
-    int rc = jobq__desk_new(worker, inl->deliveries, JOBQ__INLINE_TICKETS, &inl->scheduler);
+    int rc =
+        jobq__scheduler_new(worker, inl->deliveries, JOBQ__INLINE_MAX_INFLIGHT, &inl->scheduler);
 
     if (rc == 0)
         inl->scheduler->control.single_job = silent;
     if (rc == 0 && !silent) {
         inl->scheduler->s.maintain_at_ms =
             inl->scheduler->now_ms; /* promote before the first fetch */
-        rc = jobq__observer_new(worker, &inl->scheduler->logger);
+        rc = jobq__logger_new(worker, &inl->scheduler->logger);
     }
     return rc;
 }
@@ -306,8 +307,8 @@ static void free_inline(jobq_worker *worker)
     if (inl->has_timer)
         timer_delete(inl->timer);
     if (inl->scheduler)
-        jobq__observer_free(inl->scheduler->logger);
-    jobq__desk_free(inl->scheduler);
+        jobq__logger_free(inl->scheduler->logger);
+    jobq__scheduler_free(inl->scheduler);
     jobq__job_release_memory(&inl->event_job);
     jobq__arena_free(&inl->event.arena);
     jobq__buf_free(&inl->result_data);
@@ -336,8 +337,8 @@ int jobq__inline_begin(jobq_worker *worker, bool silent)
         jobq__notify_begin(&worker->inl->notifier, worker->inl->scheduler->now_ms);
     jobq__stdio_guard_init(&worker->stdio);
     make_timer(worker->inl, worker);
-    jobq__observer_starting(worker->inl->scheduler->logger);
-    jobq__observer_check_queues(worker->inl->scheduler->logger);
+    jobq__logger_starting(worker->inl->scheduler->logger);
+    jobq__logger_check_queues(worker->inl->scheduler->logger);
     return 0;
 }
 
@@ -346,10 +347,10 @@ static void settle_the_rest(struct jobq__inline *inl)
 {
     if (inl->current)
         jobq__inline_end_current(inl, JOBQ_ENDED_EXITED, -1);
-    jobq__words_stop(inl->scheduler->control_block, JOBQ__DRAIN, JOBQ__STOP_SIGNAL, 0);
+    jobq__control_block_stop(inl->scheduler->control_block, JOBQ__DRAIN, JOBQ__STOP_SIGNAL, 0);
     while (!run_round(inl))
         while (inl->scheduler->events)
-            jobq__posts_drop(inl->scheduler);
+            jobq__event_queue_drop(inl->scheduler);
 }
 
 int jobq__inline_restart_error(const jobq_worker *worker)
@@ -361,7 +362,7 @@ int jobq__inline_restart_error(const jobq_worker *worker)
 }
 
 /* run_next prints nothing and has no exit code, so it reports an abnormal stop as an error. */
-static int run_next_result(const jobq__desk *scheduler, int code)
+static int run_next_result(const jobq__scheduler *scheduler, int code)
 {
     if (scheduler->worker->interrupted)
         return jobq__inline_restart_error(scheduler->worker);
@@ -374,8 +375,8 @@ static int run_next_result(const jobq__desk *scheduler, int code)
 int jobq__inline_finish(jobq_worker *worker)
 {
     struct jobq__inline *inl = worker->inl;
-    jobq__desk *scheduler = inl->scheduler;
-    jobq__words *control_block = scheduler->control_block;
+    jobq__scheduler *scheduler = inl->scheduler;
+    jobq__control_block *control_block = scheduler->control_block;
     char reason[sizeof(worker->stop_text)];
     int code;
 
@@ -383,16 +384,16 @@ int jobq__inline_finish(jobq_worker *worker)
     if (scheduler->renewed && scheduler->s.reserve_failures == 0) {
         /* run_next leaves metrics buffered in the handle, to avoid one write per job. */
         if (!scheduler->control.single_job ||
-            jobq__tally_is_due(scheduler->tally, jobq__clock_mono_ms()))
-            jobq__told_book(scheduler);
-        jobq__store_leave(scheduler->store, scheduler->id);
+            jobq__metrics_flush_is_due(scheduler->tally, jobq__clock_mono_ms()))
+            jobq__scheduler_flush_metrics(scheduler);
+        jobq__store_deregister(scheduler->store, scheduler->id);
     }
     jobq__ready_set(scheduler->worker, false);
     atomic_store(&control_block->settled, 1);
     code = atomic_load(&control_block->exit_code);
     jobq__worker_stop_text(control_block, reason, sizeof(reason));
-    jobq__observer_tick(scheduler->logger, jobq__clock_mono_ms());
-    jobq__observer_stopping(scheduler->logger, reason, atomic_load(&control_block->jobs_run), code);
+    jobq__logger_tick(scheduler->logger, jobq__clock_mono_ms());
+    jobq__logger_stopping(scheduler->logger, reason, atomic_load(&control_block->jobs_run), code);
     if (scheduler->control.single_job)
         code = run_next_result(scheduler, code);
     jobq__stdio_guard_free(&worker->stdio);

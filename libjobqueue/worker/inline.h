@@ -13,13 +13,13 @@
 #include "worker/memory.h"
 #include "worker/notify.h"
 
-enum { JOBQ__INLINE_TICKETS = 4 };
+enum { JOBQ__INLINE_MAX_INFLIGHT = 4 };
 
 struct jobq__inline {
     pthread_t thread; /* the thread that runs the loop */
-    jobq__desk *scheduler;
-    jobq__handout deliveries[JOBQ__INLINE_TICKETS];
-    jobq__ticket *current; /* the running job, or NULL */
+    jobq__scheduler *scheduler;
+    jobq__delivery deliveries[JOBQ__INLINE_MAX_INFLIGHT];
+    jobq__inflight *current; /* the running job, or NULL */
     int64_t started_us, deadline_ms, drain_at_ms;
     uint64_t tag;               /* of the current job, see subprocess.h */
     jobq__heartbeat *heartbeat; /* while a job without a timeout runs, otherwise NULL */
@@ -38,9 +38,9 @@ struct jobq__inline {
 /* inline_job.c */
 void jobq__inline_take_signals(struct jobq__inline *inl);
 /* A lease that outlasts the job's timeout. Without a timeout the heartbeat renews it. */
-int64_t jobq__inline_lease(const jobq__desk *scheduler, const jobq__policy *policy);
+int64_t jobq__inline_lease(const jobq__scheduler *scheduler, const jobq__policy *policy);
 /* Makes a held job the current one. worker->job must already be filled in. */
-void jobq__inline_hand_out(jobq_worker *worker, jobq__ticket *inflight);
-void jobq__inline_end_current(struct jobq__inline *inl, jobq_ending outcome, int64_t delay_ms);
+void jobq__inline_start_job(jobq_worker *worker, jobq__inflight *inflight);
+void jobq__inline_end_current(struct jobq__inline *inl, jobq_outcome outcome, int64_t delay_ms);
 
 #endif

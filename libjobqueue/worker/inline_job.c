@@ -60,25 +60,25 @@ static void request_stop(struct jobq__inline *inl, int number)
 {
     bool again = inl->stop_signals++ > 0 && (number == SIGTERM || number == SIGINT);
 
-    jobq__words_stop(inl->scheduler->control_block, again ? JOBQ__HARD : JOBQ__DRAIN,
-                     JOBQ__STOP_SIGNAL, 0);
+    jobq__control_block_stop(inl->scheduler->control_block, again ? JOBQ__HARD : JOBQ__DRAIN,
+                             JOBQ__STOP_SIGNAL, 0);
     if (inl->stop_signals == 1)
-        jobq__observer_draining(inl->scheduler->logger, inl->current != NULL);
+        jobq__logger_draining(inl->scheduler->logger, inl->current != NULL);
 }
 
 static void dump(const struct jobq__inline *inl)
 {
-    jobq__desk *scheduler = inl->scheduler;
-    const jobq__handout *delivery = inl->current ? inl->current->delivery : NULL;
+    jobq__scheduler *scheduler = inl->scheduler;
+    const jobq__delivery *delivery = inl->current ? inl->current->delivery : NULL;
     const long long ran = (long long)atomic_load(&scheduler->control_block->jobs_run);
 
     if (delivery)
-        jobq__observer_note(scheduler->logger, "runs %s %s for %.1f s; %lld job%s before",
-                            delivery->name, delivery->id,
-                            (double)(jobq__clock_mono_us() - inl->started_us) / 1e6, ran,
-                            jobq__plural(ran));
+        jobq__logger_note(scheduler->logger, "runs %s %s for %.1f s; %lld job%s before",
+                          delivery->name, delivery->id,
+                          (double)(jobq__clock_mono_us() - inl->started_us) / 1e6, ran,
+                          jobq__plural(ran));
     else
-        jobq__observer_note(scheduler->logger, "idle; %lld job%s so far", ran, jobq__plural(ran));
+        jobq__logger_note(scheduler->logger, "idle; %lld job%s so far", ran, jobq__plural(ran));
 }
 
 void jobq__inline_take_signals(struct jobq__inline *inl)
@@ -114,37 +114,37 @@ void jobq__inline_stop(jobq_worker *worker)
 
 /* ---- the current job ------------------------------------------------------------------------- */
 
-int64_t jobq__inline_lease(const jobq__desk *scheduler, const jobq__policy *policy)
+int64_t jobq__inline_lease(const jobq__scheduler *scheduler, const jobq__policy *policy)
 {
     return policy->timeout_ms > 0
                ? policy->timeout_ms + policy->timeout_grace_ms + scheduler->settings->lease_ms
                : scheduler->settings->lease_ms;
 }
 
-static void keep_job_error(jobq__ticket *inflight, const jobq_job *job)
+static void keep_job_error(jobq__inflight *inflight, const jobq_job *job)
 {
-    if (!jobq__fault_is_empty(&job->fault))
-        jobq__handout_keep_fault(inflight, &job->fault);
+    if (!jobq__job_error_is_empty(&job->fault))
+        jobq__delivery_set_error(inflight, &job->fault);
 }
 
 /* Counts as a stop request, so that the worker does not wait forever for a store that the job's own
  * open transaction has locked. */
 static void stop_interrupted(const struct jobq__inline *inl, uint32_t reason)
 {
-    jobq__words *control_block = inl->scheduler->control_block;
+    jobq__control_block *control_block = inl->scheduler->control_block;
     int32_t none = 0;
 
-    jobq__words_stop(control_block, JOBQ__DRAIN, reason, 0);
+    jobq__control_block_stop(control_block, JOBQ__DRAIN, reason, 0);
     atomic_store(&control_block->stop_requested, 1);
     atomic_compare_exchange_strong(&control_block->exit_code, &none, JOBQ_EXIT_INTERRUPTED);
 }
 
 /* An inline worker cannot replace its process, so it stops and leaves that to its supervisor. */
-static void stop_if_unsafe(const struct jobq__inline *inl, jobq_ending outcome)
+static void stop_if_unsafe(const struct jobq__inline *inl, jobq_outcome outcome)
 {
     jobq_worker *worker = inl->scheduler->worker;
 
-    if (worker->stamp != jobq__process_stamp())
+    if (worker->stamp != jobq__fork_generation())
         return; /* forked by the handler: the tagged processes include the worker itself */
     worker->interrupted = jobq__worker_needs_restart(&worker->job, inl->tag, inl->tag);
     jobq__subprocess_untag();
@@ -157,22 +157,22 @@ static void stop_if_unsafe(const struct jobq__inline *inl, jobq_ending outcome)
 }
 
 /* Schedules the job again, now with the options that its resolver reported. */
-static void requeue_resolved(jobq__desk *scheduler, jobq__ticket *inflight)
+static void requeue_resolved(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     jobq__policy policy;
 
     scheduler->assigned--;
-    inflight->phase = JOBQ__TICKET_HELD;
-    jobq__tickets_prepend(&scheduler->held, inflight);
+    inflight->phase = JOBQ__INFLIGHT_HELD;
+    jobq__inflight_list_prepend(&scheduler->held, inflight);
     jobq__policy_make(&policy, scheduler->worker->run_conf, scheduler->worker->resolved_conf, NULL,
                       0);
     jobq__resolve_apply(scheduler, inflight->delivery, &policy);
 }
 
-void jobq__inline_end_current(struct jobq__inline *inl, jobq_ending outcome, int64_t delay_ms)
+void jobq__inline_end_current(struct jobq__inline *inl, jobq_outcome outcome, int64_t delay_ms)
 {
-    jobq__desk *scheduler = inl->scheduler;
-    jobq__ticket *inflight = inl->current;
+    jobq__scheduler *scheduler = inl->scheduler;
+    jobq__inflight *inflight = inl->current;
 
     set_timer(inl, 0);
     stop_if_unsafe(inl, outcome);
@@ -185,19 +185,19 @@ void jobq__inline_end_current(struct jobq__inline *inl, jobq_ending outcome, int
         return;
     }
     inflight->delay_ms = delay_ms;
-    if (jobq__ending_began(outcome)) {
+    if (jobq__outcome_was_started(outcome)) {
         inflight->ran_us = jobq__clock_mono_us() - inl->started_us;
-        jobq__handout_ran(scheduler, inflight);
+        jobq__delivery_ran(scheduler, inflight);
         scheduler->s.rest_until_ms = scheduler->settings->rest_ms > 0 && inflight->ran
                                          ? scheduler->now_ms + scheduler->settings->rest_ms
                                          : 0;
     }
-    jobq__handout_end(scheduler, inflight, outcome);
+    jobq__delivery_end(scheduler, inflight, outcome);
 }
 
 static int check_current(const jobq_job *job)
 {
-    const jobq_worker *worker = job->giver;
+    const jobq_worker *worker = job->owner;
 
     if (!worker->inl || !worker->inl->current)
         return jobq__error_set_subject(JOBQ_EINVAL, job->id, strlen(job->id),
@@ -205,19 +205,20 @@ static int check_current(const jobq_job *job)
     return 0;
 }
 
-static int settle_job(jobq_job *job, jobq_ending outcome, int64_t delay_ms)
+static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
 {
-    jobq_worker *worker = job->giver;
+    jobq_worker *worker = job->owner;
     int rc = check_current(job);
 
     if (rc < 0)
         return rc;
     jobq__stdio_guard_restore(&worker->stdio);
-    outcome = jobq__worker_ending(worker, job, outcome);
+    outcome = jobq__worker_adjust_outcome(worker, job, outcome);
     keep_job_error(worker->inl->current, job);
     if (job->has_outcome && outcome == JOBQ_ENDED_DONE && jobq_job_is_kept(job)) {
-        jobq__job_outcome(job, true, &worker->inl->result_data);
-        jobq__told_keep(worker->inl->scheduler, worker->inl->current, &worker->inl->result_data);
+        jobq__job_encode_result(job, true, &worker->inl->result_data);
+        jobq__inflight_copy_result(worker->inl->scheduler, worker->inl->current,
+                                   &worker->inl->result_data);
     }
     jobq__inline_end_current(worker->inl, outcome, delay_ms);
     return 0;
@@ -231,7 +232,7 @@ static int lease_lost_error(const jobq_job *job)
 
 static bool is_job_lost(const jobq_job *job)
 {
-    const jobq_worker *worker = job->giver;
+    const jobq_worker *worker = job->owner;
     const struct jobq__inline *inl = worker->inl;
 
     return inl && inl->current &&
@@ -240,17 +241,17 @@ static bool is_job_lost(const jobq_job *job)
 
 static int extend_job(jobq_job *job)
 {
-    const jobq_worker *worker = job->giver;
-    jobq__ticket *inflight;
+    const jobq_worker *worker = job->owner;
+    jobq__inflight *inflight;
     int rc = check_current(job);
 
     if (rc < 0)
         return rc;
     inflight = worker->inl->current;
     if (!is_job_lost(job))
-        rc = jobq__desk_renew(worker->inl->scheduler,
-                              jobq__inline_lease(worker->inl->scheduler, &job->policy), &inflight,
-                              1);
+        rc = jobq__scheduler_renew(worker->inl->scheduler,
+                                   jobq__inline_lease(worker->inl->scheduler, &job->policy),
+                                   &inflight, 1);
     if (is_job_lost(job))
         return lease_lost_error(job);
     if (rc == 0)
@@ -261,8 +262,8 @@ static int extend_job(jobq_job *job)
 /* Polls the store, because the loop does not run while the handler does. */
 static bool is_job_cancelled(const jobq_job *job)
 {
-    const jobq_worker *worker = job->giver;
-    const jobq__ticket *inflight = worker->inl ? worker->inl->current : NULL;
+    const jobq_worker *worker = job->owner;
+    const jobq__inflight *inflight = worker->inl ? worker->inl->current : NULL;
 
     if (inflight && !inflight->lost && inflight->cancel != JOBQ_CANCEL_HARD)
         jobq__control_peek(worker->inl->scheduler);
@@ -271,7 +272,7 @@ static bool is_job_cancelled(const jobq_job *job)
 
 static int report_progress(jobq_job *job)
 {
-    const jobq_worker *worker = job->giver;
+    const jobq_worker *worker = job->owner;
     struct jobq__inline *inl = worker->inl;
     int rc = check_current(job);
 
@@ -279,17 +280,18 @@ static int report_progress(jobq_job *job)
         return rc;
     if (is_job_lost(job))
         return lease_lost_error(job);
-    jobq__job_outcome(job, false, &inl->result_data);
+    jobq__job_encode_result(job, false, &inl->result_data);
     if (inl->result_data.n > 0)
-        jobq__told_note(inl->scheduler, inl->current, inl->result_data.p, inl->result_data.n);
-    rc = jobq__told_say(inl->scheduler, inl->current);
+        jobq__inflight_progress_record(inl->scheduler, inl->current, inl->result_data.p,
+                                       inl->result_data.n);
+    rc = jobq__inflight_progress_flush(inl->scheduler, inl->current);
     jobq__error_clear();
     return rc == JOBQ_ELEASE ? lease_lost_error(job) : 0;
 }
 
-static int acquire_store(jobq_job *job, jobq__reach *r, bool for_done)
+static int acquire_store(jobq_job *job, jobq__job_store_access *r, bool for_done)
 {
-    const jobq_worker *worker = job->giver;
+    const jobq_worker *worker = job->owner;
     const int rc = check_current(job);
 
     (void)for_done;
@@ -300,9 +302,9 @@ static int acquire_store(jobq_job *job, jobq__reach *r, bool for_done)
     return 0;
 }
 
-static void release_store(jobq_job *job, jobq__reach *r, bool for_done)
+static void release_store(jobq_job *job, jobq__job_store_access *r, bool for_done)
 {
-    const jobq_worker *worker = job->giver;
+    const jobq_worker *worker = job->owner;
 
     if (for_done && r->result == 0)
         worker->inl->current->has_done_statement = true;
@@ -310,7 +312,7 @@ static void release_store(jobq_job *job, jobq__reach *r, bool for_done)
 
 static bool is_job_stopping(const jobq_job *job)
 {
-    const jobq_worker *worker = job->giver;
+    const jobq_worker *worker = job->owner;
 
     if (!worker->inl)
         return true;
@@ -327,7 +329,7 @@ static bool is_stop_due(const struct jobq__inline *inl, int64_t now_ms)
 
 static int take_interrupt(jobq_job *job)
 {
-    const jobq_worker *worker = job->giver;
+    const jobq_worker *worker = job->owner;
     struct jobq__inline *inl = worker->inl;
     int64_t now_ms = jobq__clock_mono_ms();
     int kind = JOBQ_INTERRUPT_NONE;
@@ -340,7 +342,7 @@ static int take_interrupt(jobq_job *job)
         inl->stop_delivered = true;
         if (inl->current->cancel != JOBQ_CANCEL_HARD &&
             atomic_load(&inl->scheduler->control_block->stop) != JOBQ__HARD)
-            jobq__desk_count(inl->scheduler, JOBQ__COUNT_DRAIN_EXPIRED, 1);
+            jobq__scheduler_count(inl->scheduler, JOBQ__COUNT_DRAIN_EXPIRED, 1);
         if (inl->current->cancel != JOBQ_CANCEL_HARD)
             stop_interrupted(inl, JOBQ__STOP_NONE);
         kind = JOBQ_INTERRUPT_STOP;
@@ -355,7 +357,7 @@ static int take_interrupt(jobq_job *job)
 
 static int get_interruption(const jobq_job *job)
 {
-    const jobq_worker *worker = job->giver;
+    const jobq_worker *worker = job->owner;
     const struct jobq__inline *inl = worker->inl;
 
     if (!inl || !inl->current)
@@ -383,9 +385,9 @@ static const jobq__job_ops job_ops = {
     .unreach = release_store,
 };
 
-static void start_heartbeat(struct jobq__inline *inl, const jobq__handout *delivery)
+static void start_heartbeat(struct jobq__inline *inl, const jobq__delivery *delivery)
 {
-    const jobq__desk *scheduler = inl->scheduler;
+    const jobq__scheduler *scheduler = inl->scheduler;
 
     if (delivery->policy.timeout_ms > 0 ||
         !(jobq__store_driver(scheduler->store)->features & JOBQ_FEATURE_SHARED))
@@ -393,19 +395,19 @@ static void start_heartbeat(struct jobq__inline *inl, const jobq__handout *deliv
     inl->heartbeat = jobq__heartbeat_start(scheduler->worker->queue, scheduler->id, delivery->token,
                                            scheduler->settings->lease_ms);
     if (!inl->heartbeat)
-        jobq__observer_error(
+        jobq__logger_error(
             scheduler->logger,
             "could not start a thread to renew the lease of job %s; it may run twice unless its handler calls extend()",
             delivery->id);
 }
 
-void jobq__inline_hand_out(jobq_worker *worker, jobq__ticket *inflight)
+void jobq__inline_start_job(jobq_worker *worker, jobq__inflight *inflight)
 {
     struct jobq__inline *inl = worker->inl;
-    jobq__desk *scheduler = inl->scheduler;
+    jobq__scheduler *scheduler = inl->scheduler;
 
-    jobq__tickets_remove(&scheduler->held, inflight);
-    inflight->phase = JOBQ__TICKET_OUT;
+    jobq__inflight_list_remove(&scheduler->held, inflight);
+    inflight->phase = JOBQ__INFLIGHT_ASSIGNED;
     scheduler->assigned++;
     inl->current = inflight;
     inl->tag = jobq__subprocess_tag(inl->tag);
@@ -422,9 +424,9 @@ void jobq__inline_hand_out(jobq_worker *worker, jobq__ticket *inflight)
     jobq__notify_tick(&inl->notifier, scheduler->control_block, inl->started_us / 1000);
     if (scheduler->settings->verbose && !inflight->delivery->hook &&
         !inflight->delivery->policy.unresolved)
-        jobq__observer_processing(scheduler->logger, inflight->delivery);
+        jobq__logger_processing(scheduler->logger, inflight->delivery);
     worker->job.ops = &job_ops;
-    worker->job.giver = worker;
+    worker->job.owner = worker;
     worker->job.started_mono_ms = inl->started_us / 1000;
     /* just requested by another thread */
     if (atomic_load(&scheduler->control_block->stop) != JOBQ__GO)

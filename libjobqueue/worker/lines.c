@@ -7,7 +7,7 @@
 #include <string.h>
 
 /* When memory runs out, the line is split rather than lost. */
-static void give_up_keeping(jobq__lines *lines, const char *p, size_t n, jobq__lines_taker take,
+static void give_up_keeping(jobq__lines *lines, const char *p, size_t n, jobq__lines_callback take,
                             void *payload)
 {
     lines->partial.failed = false;
@@ -19,7 +19,8 @@ static void give_up_keeping(jobq__lines *lines, const char *p, size_t n, jobq__l
     jobq__buf_reset(&lines->partial);
 }
 
-static void keep(jobq__lines *lines, const char *p, size_t n, jobq__lines_taker take, void *payload)
+static void keep(jobq__lines *lines, const char *p, size_t n, jobq__lines_callback take,
+                 void *payload)
 {
     if (jobq__buf_reserve(&lines->partial, n + 1)) /* + 1 for the newline */
         jobq__buf_add(&lines->partial, p, n);
@@ -27,7 +28,7 @@ static void keep(jobq__lines *lines, const char *p, size_t n, jobq__lines_taker 
         give_up_keeping(lines, p, n, take, payload);
 }
 
-void jobq__lines_end(jobq__lines *lines, jobq__lines_taker take, void *payload)
+void jobq__lines_end(jobq__lines *lines, jobq__lines_callback take, void *payload)
 {
     if (lines->partial.n == 0)
         return;
@@ -37,7 +38,7 @@ void jobq__lines_end(jobq__lines *lines, jobq__lines_taker take, void *payload)
 }
 
 /* Extends the partial line. Returns the number of bytes consumed. */
-static size_t continue_line(jobq__lines *lines, const char *p, size_t n, jobq__lines_taker take,
+static size_t continue_line(jobq__lines *lines, const char *p, size_t n, jobq__lines_callback take,
                             void *payload)
 {
     const size_t remaining = JOBQ__LINE_MAX - lines->partial.n;
@@ -50,7 +51,7 @@ static size_t continue_line(jobq__lines *lines, const char *p, size_t n, jobq__l
     return end ? step + 1 : step;
 }
 
-void jobq__lines_add(jobq__lines *lines, const char *p, size_t n, jobq__lines_taker take,
+void jobq__lines_add(jobq__lines *lines, const char *p, size_t n, jobq__lines_callback take,
                      void *payload)
 {
     while (n > 0) {

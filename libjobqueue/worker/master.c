@@ -33,9 +33,9 @@ enum {
 
 /* ---- shared helpers -------------------------------------------------------------------------- */
 
-void jobq__master_ring_dispatcher(const jobq__master *m)
+void jobq__master_wake_dispatcher(const jobq__master *m)
 {
-    jobq__fd_ring(m->shared->dispatcher_wakeup[1]);
+    jobq__fd_wake(m->shared->dispatcher_wakeup[1]);
 }
 
 void jobq__master_fail(jobq__master *m, int code)
@@ -47,8 +47,8 @@ void jobq__master_fail(jobq__master *m, int code)
 
 void jobq__master_stop(jobq__master *m, uint32_t level, uint32_t reason)
 {
-    jobq__words_stop(m->control_block, level, reason, 0);
-    jobq__master_ring_dispatcher(m);
+    jobq__control_block_stop(m->control_block, level, reason, 0);
+    jobq__master_wake_dispatcher(m);
     jobq__master_wake_by(m, m->now_ms);
 }
 
@@ -103,15 +103,15 @@ static int fork_dispatcher(jobq__master *m)
     m->first_watchdog_ms = m->now_ms + FIRST_WATCHDOG_MS;
     m->dispatcher_killed = false;
     atomic_store(&m->control_block->watchdog_deadline_ms, m->first_watchdog_ms);
-    jobq__collect_open(m->collector, &pipes);
+    jobq__capture_open(m->collector, &pipes);
     pid = fork_blocked(m->worker);
     if (pid == 0) {
-        m->worker->stamp = jobq__process_stamp();
+        m->worker->stamp = jobq__fork_generation();
         jobq__signals_dispatcher();
         jobq__dispatcher_main(m->worker, again, pipes.ends);
     }
     saved = errno;
-    jobq__collect_keep(m->collector, &pipes, pid, JOBQ__COLLECT_DISPATCHER);
+    jobq__capture_keep(m->collector, &pipes, pid, JOBQ__CAPTURE_DISPATCHER);
     if (pid < 0)
         return jobq__error_set(JOBQ_EIO, "the dispatcher could not be forked: %s", strerror(saved));
     m->dispatcher = pid;
@@ -126,7 +126,7 @@ static void refork_dispatcher(jobq__master *m)
     if (m->now_ms < m->dispatcher_at_ms)
         return;
     if (fork_dispatcher(m) < 0) {
-        jobq__observer_error(m->logger, "%s", jobq_error_message(jobq_error_last()));
+        jobq__logger_error(m->logger, "%s", jobq_error_message(jobq_error_last()));
         m->dispatcher_at_ms = m->now_ms + JOBQ__IDLE_TICK_MS;
     }
 }
@@ -140,27 +140,27 @@ static int fork_child(jobq__master *m, uint32_t i)
     int saved;
 
     atomic_store(&slot->state, JOBQ__SLOT_STARTING);
-    jobq__collect_open(m->collector, &pipes);
+    jobq__capture_open(m->collector, &pipes);
     pid = fork_blocked(m->worker);
     if (pid == 0) {
         if (m->worker->run_conf->s.preload)
             jobq__connections_detach(m->worker);
         else
             jobq__connections_close_on_exec(m->worker);
-        jobq__collect_enter(m->collector, &pipes);
+        jobq__capture_enter(m->collector, &pipes);
         jobq__child_begin(m->worker, i, m->spawn_fd);
         return JOBQ_ROLE_CHILD;
     }
     saved = errno;
-    jobq__collect_keep(m->collector, &pipes, pid, i);
+    jobq__capture_keep(m->collector, &pipes, pid, i);
     if (pid < 0) {
         snprintf(m->last_death, sizeof(m->last_death), "fork: %s", strerror(saved));
         atomic_store(&slot->state, JOBQ__SLOT_FREE);
-        jobq__master_note_bad_start(m);
+        jobq__master_record_failed_start(m);
         return JOBQ_ROLE_MASTER;
     }
     setpgid(pid, pid); /* the child does this too, to avoid a race */
-    m->children[i] = (jobq__place){.pid = pid, .forked_ms = m->now_ms};
+    m->children[i] = (jobq__child_process){.pid = pid, .forked_ms = m->now_ms};
     atomic_store(&slot->pid, pid);
     return JOBQ_ROLE_MASTER;
 }
@@ -224,7 +224,7 @@ static void wait_for_events(jobq__master *m)
         atomic_store(&m->control_block->master_sleeping, 0);
         wait_ms = JOBQ__TICK_MS;
     }
-    jobq__collect_wait(m->collector, fds, now_ms + wait_ms);
+    jobq__capture_wait(m->collector, fds, now_ms + wait_ms);
     atomic_store(&m->control_block->master_sleeping, 0);
     jobq__fd_drain(m->shared->master_wakeup[0]);
 }
@@ -247,7 +247,7 @@ static int loop(jobq__master *m)
         jobq__master_take_signals(m);
         jobq__master_watch(m);
         jobq__master_check_dispatcher(m);
-        jobq__master_part(m);
+        jobq__master_supervise_exit(m);
         jobq__master_wake_by(m, jobq__notify_tick(&m->notifier, m->control_block, m->now_ms));
         refork_dispatcher(m);
         if (!m->dispatcher && atomic_load(&m->control_block->settled) &&
@@ -291,7 +291,8 @@ static int prepare(jobq__master *m)
 {
     jobq_worker *worker = m->worker;
     int rc = jobq__shared_new(&worker->shared, (uint32_t)worker->run_conf->s.processes,
-                              jobq__worker_seats(worker), max_body(worker), max_result(worker));
+                              jobq__worker_max_concurrency(worker), max_body(worker),
+                              max_result(worker));
 
     if (rc < 0)
         return rc;
@@ -302,10 +303,10 @@ static int prepare(jobq__master *m)
     m->children = jobq__zalloc(m->control_block->slot_count * sizeof(*m->children));
     if (!m->children)
         return jobq__error_nomem();
-    if ((rc = jobq__observer_new(worker, &m->logger)) < 0)
+    if ((rc = jobq__logger_new(worker, &m->logger)) < 0)
         return rc;
-    jobq__observer_check_queues(m->logger);
-    if ((rc = jobq__collect_new(m->shared, m->logger, &m->collector)) < 0)
+    jobq__logger_check_queues(m->logger);
+    if ((rc = jobq__capture_new(m->shared, m->logger, &m->collector)) < 0)
         return rc;
     jobq_queue_disconnect(worker->queue);
     if ((rc = jobq__preflight_check(worker)) < 0)
@@ -315,7 +316,7 @@ static int prepare(jobq__master *m)
         return m->spawn_fd;
     update_clock(m);
     jobq__notify_begin(&m->notifier, m->now_ms);
-    jobq__observer_starting(m->logger);
+    jobq__logger_starting(m->logger);
     return fork_dispatcher(m);
 }
 
@@ -323,18 +324,18 @@ static void print_end(jobq__master *m, int *code_out)
 {
     jobq_worker *worker = m->worker;
 
-    jobq__collect_finish(m->collector);
+    jobq__capture_finish(m->collector);
     *code_out = atomic_load(&m->control_block->exit_code);
     jobq__worker_stop_text(m->control_block, worker->stop_text, sizeof(worker->stop_text));
-    jobq__observer_stopping(m->logger, worker->stop_text, atomic_load(&m->control_block->jobs_run),
-                            *code_out);
-    jobq__observer_tick(m->logger, jobq__clock_mono_ms());
+    jobq__logger_stopping(m->logger, worker->stop_text, atomic_load(&m->control_block->jobs_run),
+                          *code_out);
+    jobq__logger_tick(m->logger, jobq__clock_mono_ms());
 }
 
 static void clean_up(jobq__master *m)
 {
-    jobq__collect_free(m->collector);
-    jobq__observer_free(m->logger);
+    jobq__capture_free(m->collector);
+    jobq__logger_free(m->logger);
     jobq__free(m->children);
     if (m->spawn_fd >= 0)
         close(m->spawn_fd);

@@ -16,19 +16,19 @@ typedef struct {
     pid_t pid; /* 0 = no process */
     int64_t forked_ms;
     bool seen_started, killed;
-} jobq__place;
+} jobq__child_process;
 
 typedef struct {
     jobq_worker *worker;
     jobq__shared *shared;
-    jobq__words *control_block;
-    jobq__observer *logger;
-    jobq__collector *collector;
+    jobq__control_block *control_block;
+    jobq__logger *logger;
+    jobq__capture *collector;
     jobq__notifier notifier;
-    jobq__place *children; /* one per slot */
-    int64_t now_ms;        /* of this round */
-    int64_t wake_ms;       /* latest start of the next round */
-    int spawn_fd;          /* the shared memory file with preload=false, otherwise negative */
+    jobq__child_process *children; /* one per slot */
+    int64_t now_ms;                /* of this round */
+    int64_t wake_ms;               /* latest start of the next round */
+    int spawn_fd; /* the shared memory file with preload=false, otherwise negative */
     int stop_signals;
     int64_t stopping_since_ms, leaving_since_ms; /* 0 = not yet */
     /* Consecutive children that died during startup. */
@@ -55,7 +55,7 @@ static inline jobq__slot *jobq__master_slot(const jobq__master *m, uint32_t i)
 {
     return jobq__slot_at(m->shared, i);
 }
-void jobq__master_ring_dispatcher(const jobq__master *m);
+void jobq__master_wake_dispatcher(const jobq__master *m);
 /* Raises the shutdown level and wakes the dispatcher. */
 void jobq__master_stop(jobq__master *m, uint32_t level, uint32_t reason);
 void jobq__master_fail(jobq__master *m, int code); /* sets the exit code if unset */
@@ -64,14 +64,14 @@ bool jobq__master_has_children(const jobq__master *m);
 /* reap.c */
 void jobq__master_reap(jobq__master *m);
 /* Records a failed fork or a child that died during startup. */
-void jobq__master_note_bad_start(jobq__master *m);
+void jobq__master_record_failed_start(jobq__master *m);
 void jobq__master_check_dispatcher(jobq__master *m); /* kills it if it hangs */
 
 /* supervise.c */
 void jobq__master_take_signals(jobq__master *m);
 void jobq__master_watch(jobq__master *m); /* time limits, drain, hard stop */
 /* Asks the children to exit once all jobs are settled, and kills those that take too long. */
-void jobq__master_part(jobq__master *m);
-void jobq__master_kill_place(jobq__master *m, uint32_t i);
+void jobq__master_supervise_exit(jobq__master *m);
+void jobq__master_kill_child(jobq__master *m, uint32_t i);
 
 #endif

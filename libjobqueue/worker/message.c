@@ -13,9 +13,9 @@ static char *put(char *p, const void *bytes, size_t n)
     return p + n;
 }
 
-void jobq__message_fill(jobq__job_message *message, const jobq__ticket *inflight)
+void jobq__message_fill(jobq__job_message *message, const jobq__inflight *inflight)
 {
-    const jobq__handout *delivery = inflight->delivery;
+    const jobq__delivery *delivery = inflight->delivery;
 
     message->kind = JOBQ__MSG_JOB;
     message->version = delivery->version;
@@ -23,7 +23,7 @@ void jobq__message_fill(jobq__job_message *message, const jobq__ticket *inflight
     message->counters = delivery->counters;
     message->fence = delivery->fence;
     message->enqueued_at_ms = delivery->enqueued_at_ms;
-    message->base_at_ms = delivery->base_at_ms;
+    message->deadline_base_ms = delivery->deadline_base_ms;
     message->taken_at_ms = delivery->taken_at_ms;
     message->taken_mono_ms = delivery->taken_mono_ms;
     message->token = delivery->token;
@@ -40,9 +40,9 @@ void jobq__message_fill(jobq__job_message *message, const jobq__ticket *inflight
 }
 
 char *jobq__message_put_texts(char *p, const jobq__job_message *message,
-                              const jobq__ticket *inflight)
+                              const jobq__inflight *inflight)
 {
-    const jobq__handout *delivery = inflight->delivery;
+    const jobq__delivery *delivery = inflight->delivery;
 
     p = put(p, delivery->id, message->id_n);
     p = put(p, delivery->queue, message->queue_n);
@@ -50,17 +50,18 @@ char *jobq__message_put_texts(char *p, const jobq__job_message *message,
     return put(p, inflight->record ? inflight->record->header.p : NULL, message->header_n);
 }
 
-bool jobq__message_is_big(const jobq__ticket *inflight)
+bool jobq__message_is_big(const jobq__inflight *inflight)
 {
     return inflight->record->body.n > JOBQ__JOB_RING / 4;
 }
 
-static bool overflow_is_free(const jobq__seat *child)
+static bool overflow_is_free(const jobq__child_state *child)
 {
     return atomic_load(&child->slot->overflow_used) == 0;
 }
 
-static void put_in_overflow(jobq__desk *scheduler, jobq__seat *child, const jobq_slice *body)
+static void put_in_overflow(jobq__scheduler *scheduler, jobq__child_state *child,
+                            const jobq_slice *body)
 {
     const jobq__shared *shared = &scheduler->worker->shared;
     size_t i = (size_t)(child - scheduler->children);
@@ -69,16 +70,17 @@ static void put_in_overflow(jobq__desk *scheduler, jobq__seat *child, const jobq
     atomic_store(&child->slot->overflow_used, (int64_t)body->n);
 }
 
-static size_t size_of(const jobq__ticket *inflight)
+static size_t size_of(const jobq__inflight *inflight)
 {
-    const jobq__handout *delivery = inflight->delivery;
+    const jobq__delivery *delivery = inflight->delivery;
     const jobq_record *record = inflight->record;
 
     return sizeof(jobq__job_message) + strlen(delivery->id) + delivery->queue_n + delivery->name_n +
            record->header.n + (jobq__message_is_big(inflight) ? 0 : record->body.n);
 }
 
-bool jobq__message_write(jobq__desk *scheduler, jobq__seat *child, const jobq__ticket *inflight)
+bool jobq__message_write(jobq__scheduler *scheduler, jobq__child_state *child,
+                         const jobq__inflight *inflight)
 {
     const jobq_record *record = inflight->record;
     bool big = jobq__message_is_big(inflight);
@@ -99,7 +101,7 @@ bool jobq__message_write(jobq__desk *scheduler, jobq__seat *child, const jobq__t
     else
         put(p, record->body.p, record->body.n);
     atomic_store_explicit(&child->slot->records[inflight->delivery->number % JOBQ__RECORDS],
-                          jobq__record_value(inflight->delivery->number, JOBQ__GIVEN),
+                          jobq__record_value(inflight->delivery->number, JOBQ__ASSIGNED),
                           memory_order_release);
     jobq__ring_publish(&child->slot->jobs, n);
     return true;

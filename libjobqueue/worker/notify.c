@@ -57,7 +57,8 @@ void jobq__notify_begin(jobq__notifier *n, int64_t now_ms)
     n->alive_at_ms = now_ms + n->watchdog_ms;
 }
 
-int64_t jobq__notify_tick(jobq__notifier *n, const jobq__words *control_block, int64_t now_ms)
+int64_t jobq__notify_tick(jobq__notifier *n, const jobq__control_block *control_block,
+                          int64_t now_ms)
 {
     if (!n->socket)
         return INT64_MAX;

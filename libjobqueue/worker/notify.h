@@ -17,6 +17,7 @@ typedef struct {
 
 void jobq__notify_begin(jobq__notifier *n, int64_t now_ms);
 /* Sends pending notifications. Returns the deadline for the next call, or INT64_MAX. */
-int64_t jobq__notify_tick(jobq__notifier *n, const jobq__words *control_block, int64_t now_ms);
+int64_t jobq__notify_tick(jobq__notifier *n, const jobq__control_block *control_block,
+                          int64_t now_ms);
 
 #endif

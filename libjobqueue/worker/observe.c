@@ -29,16 +29,16 @@ static int find_mode(const char *output)
     return -1;
 }
 
-static void use_sink(jobq__observer *o, const jobq__sink *sink)
+static void use_sink(jobq__logger *o, const jobq__sink *sink)
 {
-    o->mode = JOBQ__OBSERVE_JOBS;
+    o->mode = JOBQ__LOG_JOBS;
     if (sink->kind == JOBQ__SINK_LINE)
         jobq__output_init_line(&o->out, sink->line, sink->payload);
     else
         jobq__output_init(&o->out, sink->fd);
 }
 
-static int open_out(jobq__observer *o)
+static int open_out(jobq__logger *o)
 {
     const char *output = o->worker->run_conf->s.output;
 
@@ -46,11 +46,11 @@ static int open_out(jobq__observer *o)
         use_sink(o, &o->worker->sink);
         return 0;
     }
-    o->mode = output ? find_mode(output) : JOBQ__OBSERVE_AUTO;
+    o->mode = output ? find_mode(output) : JOBQ__LOG_AUTO;
     jobq__output_init(&o->out, STDOUT_FILENO);
     if (o->mode >= 0)
         return 0;
-    o->mode = JOBQ__OBSERVE_JOBS;
+    o->mode = JOBQ__LOG_JOBS;
     return jobq__output_open(&o->out, output);
 }
 
@@ -61,7 +61,7 @@ static bool is_same(const jobq__output *a, const jobq__output *b)
 }
 
 /* Outputs to the same file share a writer, so that long lines are not interleaved. */
-static void join_outputs(jobq__observer *o)
+static void join_outputs(jobq__logger *o)
 {
     o->pass_to = is_same(&o->pass, &o->out) ? &o->out : &o->pass;
     o->err_to = is_same(&o->err, &o->out)    ? &o->out
@@ -69,9 +69,9 @@ static void join_outputs(jobq__observer *o)
                                              : &o->err;
 }
 
-int jobq__observer_new(const jobq_worker *worker, jobq__observer **out)
+int jobq__logger_new(const jobq_worker *worker, jobq__logger **out)
 {
-    jobq__observer *o = jobq__zalloc(sizeof(*o));
+    jobq__logger *o = jobq__zalloc(sizeof(*o));
     int rc;
 
     if (!o)
@@ -83,8 +83,9 @@ int jobq__observer_new(const jobq_worker *worker, jobq__observer **out)
         jobq__free(o);
         return rc;
     }
-    o->formatter = o->mode == JOBQ__OBSERVE_JSON ? &jobq__form_json : &jobq__form_text;
-    if (o->mode == JOBQ__OBSERVE_JSON) {
+    o->formatter =
+        o->mode == JOBQ__LOG_JSON ? &jobq__log_formatter_json : &jobq__log_formatter_text;
+    if (o->mode == JOBQ__LOG_JSON) {
         o->out.format_dropped = jobq__json_dropped;
         o->out.format_payload = o;
     }
@@ -93,22 +94,22 @@ int jobq__observer_new(const jobq_worker *worker, jobq__observer **out)
     return 0;
 }
 
-jobq__output *jobq__observer_own(jobq__observer *o, bool err)
+jobq__output *jobq__logger_own(jobq__logger *o, bool err)
 {
     return err ? o->err_to : &o->out;
 }
 
-jobq__output *jobq__observer_children(jobq__observer *o, bool err)
+jobq__output *jobq__logger_children(jobq__logger *o, bool err)
 {
     return err ? o->err_to : o->pass_to;
 }
 
-bool jobq__observer_wraps(const jobq__observer *o)
+bool jobq__logger_wraps(const jobq__logger *o)
 {
-    return o->mode == JOBQ__OBSERVE_JSON;
+    return o->mode == JOBQ__LOG_JSON;
 }
 
-void jobq__observer_flush(jobq__observer *o, int64_t mono_ms)
+void jobq__logger_flush(jobq__logger *o, int64_t mono_ms)
 {
     jobq__output_flush(&o->out, mono_ms);
     jobq__output_flush(&o->err, mono_ms);
@@ -125,7 +126,7 @@ static void relay_one(jobq__output *out, jobq__output *direct, int fd)
     out->format_payload = direct->format_payload;
 }
 
-void jobq__observer_relay(jobq__observer *o, const int relay[4])
+void jobq__logger_relay(jobq__logger *o, const int relay[4])
 {
     /* The dispatcher cannot run application code: only the master calls an output function. */
     if (o && o->out.line)
@@ -153,7 +154,7 @@ static void unrelay_one(jobq__output *out, const jobq__output *direct, int fd)
     jobq__buf_free(&relayed.pending);
 }
 
-void jobq__observer_unrelay(jobq__observer *o, const int relay[4])
+void jobq__logger_unrelay(jobq__logger *o, const int relay[4])
 {
     if (!o || !o->relayed)
         return;
@@ -170,7 +171,7 @@ typedef struct {
     bool failure;             /* never summarized */
 } row;
 
-static const row outcomes[JOBQ_ENDINGS] = {
+static const row outcomes[JOBQ_OUTCOMES] = {
     [JOBQ_ENDED_DONE] = {"Processed", "processed", false},
     [JOBQ_ENDED_FAILED] = {"Failed", "failed", true},
     [JOBQ_ENDED_EXITED] = {"Failed", "failed", true},
@@ -193,21 +194,21 @@ static const row lease_lost = {"Lease lost", "lease_lost", true};
 static const row unknown = {"Outcome unknown", "outcome_unknown", true};
 static const row lost = {"Result lost", "result_lost", true};
 
-static const row *row_of(jobq_ending outcome, const jobq__verdict *disposition, int status)
+static const row *row_of(jobq_outcome outcome, const jobq__disposition *disposition, int status)
 {
     if (status == 0)
         return disposition->reason == JOBQ__REASON_CANCELLED ? &cancelled : &outcomes[outcome];
     return status == JOBQ_ELEASE ? &lease_lost : status == JOBQ_EUNKNOWN ? &unknown : &lost;
 }
 
-static void end_line(jobq__observer *o)
+static void end_line(jobq__logger *o)
 {
     jobq__output_line(&o->out, jobq__buf_text(&o->line), o->line.n);
 }
 
-void jobq__observer_processing(jobq__observer *o, const jobq__handout *h)
+void jobq__logger_processing(jobq__logger *o, const jobq__delivery *h)
 {
-    if (!o || o->mode == JOBQ__OBSERVE_QUIET || o->mode == JOBQ__OBSERVE_SUMMARY)
+    if (!o || o->mode == JOBQ__LOG_QUIET || o->mode == JOBQ__LOG_SUMMARY)
         return;
     jobq__buf_reset(&o->line);
     o->formatter->processing(o, h);
@@ -215,28 +216,28 @@ void jobq__observer_processing(jobq__observer *o, const jobq__handout *h)
 }
 
 /* Counts the job, and returns true if it goes into the summary instead of its own line. */
-static bool is_summed(jobq__observer *o, const row *as)
+static bool is_summed(jobq__logger *o, const row *as)
 {
     if (as->failure)
         return false;
     o->window_jobs++;
-    if (o->mode == JOBQ__OBSERVE_SUMMARY ||
-        (o->mode == JOBQ__OBSERVE_AUTO && (o->busy || o->window_jobs > BUSY_LINES))) {
+    if (o->mode == JOBQ__LOG_SUMMARY ||
+        (o->mode == JOBQ__LOG_AUTO && (o->busy || o->window_jobs > BUSY_LINES))) {
         *(as == &outcomes[JOBQ_ENDED_RELEASED] ? &o->summed_released : &o->summed) += 1;
         return true;
     }
     return false;
 }
 
-void jobq__observer_ended(jobq__observer *o, const jobq__handout *h, jobq_ending outcome,
-                          const jobq__verdict *disposition, int64_t took_ms,
-                          const jobq__fault *job_error, int status)
+void jobq__logger_ended(jobq__logger *o, const jobq__delivery *h, jobq_outcome outcome,
+                        const jobq__disposition *disposition, int64_t took_ms,
+                        const jobq__job_error *job_error, int status)
 {
     const row *as = row_of(outcome, disposition, status);
-    jobq__end_seen end = {as->verb, as->event, h,      outcome, disposition,
-                          took_ms,  job_error, status, false};
+    jobq__log_attempt end = {as->verb, as->event, h,      outcome, disposition,
+                             took_ms,  job_error, status, false};
 
-    if (!o || o->mode == JOBQ__OBSERVE_QUIET || is_summed(o, as))
+    if (!o || o->mode == JOBQ__LOG_QUIET || is_summed(o, as))
         return;
     /* In a burst of failures, stack traces must not crowd out the lines of later jobs. */
     end.with_trace = job_error && as->failure && outcome != JOBQ_ENDED_STOPPED &&
@@ -247,7 +248,7 @@ void jobq__observer_ended(jobq__observer *o, const jobq__handout *h, jobq_ending
 }
 
 /* Released jobs get a separate summary, so that a release loop does not look like progress. */
-static void sum_up(jobq__observer *o, const row *as, int64_t n, int64_t span_ms)
+static void sum_up(jobq__logger *o, const row *as, int64_t n, int64_t span_ms)
 {
     if (n == 0)
         return;
@@ -259,7 +260,7 @@ static void sum_up(jobq__observer *o, const row *as, int64_t n, int64_t span_ms)
     end_line(o);
 }
 
-static void end_window(jobq__observer *o, int64_t mono_ms)
+static void end_window(jobq__logger *o, int64_t mono_ms)
 {
     const int64_t span_ms = mono_ms - o->window_ms;
 
@@ -270,7 +271,7 @@ static void end_window(jobq__observer *o, int64_t mono_ms)
     o->window_ms = mono_ms;
 }
 
-void jobq__observer_tick(jobq__observer *o, int64_t mono_ms)
+void jobq__logger_tick(jobq__logger *o, int64_t mono_ms)
 {
     if (!o)
         return;
@@ -278,10 +279,10 @@ void jobq__observer_tick(jobq__observer *o, int64_t mono_ms)
         o->window_ms = mono_ms;
     if (mono_ms - o->window_ms >= WINDOW_MS)
         end_window(o, mono_ms);
-    jobq__observer_flush(o, mono_ms);
+    jobq__logger_flush(o, mono_ms);
 }
 
-void jobq__observer_free(jobq__observer *o)
+void jobq__logger_free(jobq__logger *o)
 {
     if (!o)
         return;
@@ -297,17 +298,17 @@ void jobq__observer_free(jobq__observer *o)
 
 static void print_queue_note(void *logger, const char *message)
 {
-    jobq__observer *o = logger;
+    jobq__logger *o = logger;
 
     jobq__buf_reset(&o->line);
     jobq__buf_adds(&o->line, "note: ");
-    jobq__text_shown(&o->line, message, strlen(message), JOBQ__MESSAGE_SHOWN);
+    jobq__text_append_sanitized(&o->line, message, strlen(message), JOBQ__MESSAGE_SHOWN);
     jobq__output_line(o->err_to, jobq__buf_text(&o->line), o->line.n);
 }
 
-void jobq__observer_check_queues(jobq__observer *o)
+void jobq__logger_check_queues(jobq__logger *o)
 {
-    if (!o || o->mode == JOBQ__OBSERVE_QUIET || !o->worker->run_conf->check_queue_names)
+    if (!o || o->mode == JOBQ__LOG_QUIET || !o->worker->run_conf->check_queue_names)
         return;
     if (o->worker->generation < 0) /* the store was unreachable: do not wait for it again */
         return;
@@ -315,9 +316,9 @@ void jobq__observer_check_queues(jobq__observer *o)
                              o->worker->queue_count, print_queue_note, o);
 }
 
-void jobq__observer_starting(jobq__observer *o)
+void jobq__logger_starting(jobq__logger *o)
 {
-    if (!o || o->mode == JOBQ__OBSERVE_QUIET)
+    if (!o || o->mode == JOBQ__LOG_QUIET)
         return;
     jobq__buf_reset(&o->line);
     o->formatter->starting(o);
@@ -330,10 +331,10 @@ static void format(jobq__buf *b, const char *fmt, va_list ap)
     char text[2048];
 
     jobq__vformat(text, sizeof(text), fmt, ap);
-    jobq__text_shown(b, text, strlen(text), JOBQ__MESSAGE_SHOWN);
+    jobq__text_append_sanitized(b, text, strlen(text), JOBQ__MESSAGE_SHOWN);
 }
 
-static void log_to_stderr(jobq__observer *o, const char *prefix, const jobq__fault *job_error,
+static void log_to_stderr(jobq__logger *o, const char *prefix, const jobq__job_error *job_error,
                           const char *fmt, va_list ap)
 {
     if (!o)
@@ -347,7 +348,7 @@ static void log_to_stderr(jobq__observer *o, const char *prefix, const jobq__fau
     jobq__output_flush(o->err_to, jobq__clock_mono_ms());
 }
 
-void jobq__observer_error(jobq__observer *o, const char *fmt, ...)
+void jobq__logger_error(jobq__logger *o, const char *fmt, ...)
 {
     va_list ap;
 
@@ -356,7 +357,7 @@ void jobq__observer_error(jobq__observer *o, const char *fmt, ...)
     va_end(ap);
 }
 
-void jobq__observer_exception(jobq__observer *o, const jobq__fault *job_error, const char *fmt, ...)
+void jobq__logger_exception(jobq__logger *o, const jobq__job_error *job_error, const char *fmt, ...)
 {
     va_list ap;
 
@@ -365,7 +366,7 @@ void jobq__observer_exception(jobq__observer *o, const jobq__fault *job_error, c
     va_end(ap);
 }
 
-void jobq__observer_warning(jobq__observer *o, const char *fmt, ...)
+void jobq__logger_warning(jobq__logger *o, const char *fmt, ...)
 {
     va_list ap;
 
@@ -374,12 +375,12 @@ void jobq__observer_warning(jobq__observer *o, const char *fmt, ...)
     va_end(ap);
 }
 
-void jobq__observer_note(jobq__observer *o, const char *fmt, ...)
+void jobq__logger_note(jobq__logger *o, const char *fmt, ...)
 {
     jobq__buf text = {0};
     va_list ap;
 
-    if (!o || o->mode == JOBQ__OBSERVE_QUIET)
+    if (!o || o->mode == JOBQ__LOG_QUIET)
         return;
     va_start(ap, fmt);
     format(&text, fmt, ap);
@@ -391,17 +392,17 @@ void jobq__observer_note(jobq__observer *o, const char *fmt, ...)
     jobq__output_flush(&o->out, jobq__clock_mono_ms());
 }
 
-void jobq__observer_draining(jobq__observer *o, uint32_t running)
+void jobq__logger_draining(jobq__logger *o, uint32_t running)
 {
     if (running > 0)
-        jobq__observer_note(
-            o, "Waiting for %u running job%s; a second Ctrl-C or SIGTERM stops at once", running,
-            running == 1 ? "" : "s");
+        jobq__logger_note(o,
+                          "Waiting for %u running job%s; a second Ctrl-C or SIGTERM stops at once",
+                          running, running == 1 ? "" : "s");
 }
 
-void jobq__observer_paused(jobq__observer *o, bool paused, jobq_slice queue)
+void jobq__logger_paused(jobq__logger *o, bool paused, jobq_slice queue)
 {
-    if (!o || o->mode == JOBQ__OBSERVE_QUIET)
+    if (!o || o->mode == JOBQ__LOG_QUIET)
         return;
     jobq__buf_reset(&o->line);
     o->formatter->paused(o, paused, queue);
@@ -409,9 +410,9 @@ void jobq__observer_paused(jobq__observer *o, bool paused, jobq_slice queue)
     jobq__output_flush(&o->out, jobq__clock_mono_ms());
 }
 
-void jobq__observer_stopping(jobq__observer *o, const char *reason, int64_t jobs_run, int code)
+void jobq__logger_stopping(jobq__logger *o, const char *reason, int64_t jobs_run, int code)
 {
-    if (!o || o->mode == JOBQ__OBSERVE_QUIET)
+    if (!o || o->mode == JOBQ__LOG_QUIET)
         return;
     jobq__buf_reset(&o->line);
     o->formatter->stopping(o, reason, jobs_run, code);

@@ -64,7 +64,7 @@ static void add_field_text(jobq__buf *b, const char *key, const char *text)
     add_field(b, key, text, text ? strlen(text) : 0);
 }
 
-static void begin(const jobq__observer *o, jobq__buf *b, const char *event)
+static void begin(const jobq__logger *o, jobq__buf *b, const char *event)
 {
     int64_t ms = jobq__clock_wall_ms();
     time_t t = (time_t)(ms / 1000);
@@ -77,12 +77,12 @@ static void begin(const jobq__observer *o, jobq__buf *b, const char *event)
     add_field_text(b, "worker", o->worker->shared.control_block->worker_id);
 }
 
-static void end(jobq__observer *o)
+static void end(jobq__logger *o)
 {
     jobq__buf_addc(&o->line, '}');
 }
 
-static void add_job(jobq__buf *b, const jobq__handout *h)
+static void add_job(jobq__buf *b, const jobq__delivery *h)
 {
     add_field_text(b, "id", h->id);
     add_field(b, "name", h->name, h->name_n);
@@ -94,7 +94,7 @@ static void add_job(jobq__buf *b, const jobq__handout *h)
 
 /* ---- the formatter --------------------------------------------------------------------------- */
 
-static void format_start(jobq__observer *o)
+static void format_start(jobq__logger *o)
 {
     const jobq_worker *worker = o->worker;
 
@@ -110,7 +110,7 @@ static void format_start(jobq__observer *o)
     end(o);
 }
 
-static void format_processing(jobq__observer *o, const jobq__handout *h)
+static void format_processing(jobq__logger *o, const jobq__delivery *h)
 {
     begin(o, &o->line, "processing");
     add_job(&o->line, h);
@@ -124,20 +124,20 @@ static void add_seconds(jobq__buf *b, const char *key, int64_t ms)
     jobq__buf_addf(b, ",\"%s\":%lld.%03d", key, (long long)(ms / 1000), (int)(ms % 1000));
 }
 
-static void format_end(jobq__observer *o, const jobq__end_seen *seen)
+static void format_end(jobq__logger *o, const jobq__log_attempt *seen)
 {
-    const jobq__verdict *disposition = seen->disposition;
+    const jobq__disposition *disposition = seen->disposition;
     jobq__buf *b = &o->line;
 
     begin(o, b, seen->event);
     add_job(b, seen->delivery);
-    add_field_text(b, "outcome", jobq_outcome_word(seen->outcome));
+    add_field_text(b, "outcome", jobq_outcome_display_name(seen->outcome));
     if (seen->took_ms >= 0)
         add_seconds(b, "took", seen->took_ms);
-    if (disposition->op == JOBQ_OP_BACK)
+    if (disposition->op == JOBQ_OP_RETRY)
         add_seconds(b, "delay", disposition->delay_ms);
     if (disposition->op == JOBQ_OP_DEAD)
-        add_field_text(b, "reason", jobq__reason_word(disposition->reason));
+        add_field_text(b, "reason", jobq__reason_name(disposition->reason));
     if (seen->job_error) {
         add_error_field(b, "class", seen->job_error->class_name);
         add_error_field(b, "message", seen->job_error->message);
@@ -148,21 +148,21 @@ static void format_end(jobq__observer *o, const jobq__end_seen *seen)
     end(o);
 }
 
-static void format_note(jobq__observer *o, const char *text)
+static void format_note(jobq__logger *o, const char *text)
 {
     begin(o, &o->line, "note");
     add_field_text(&o->line, "message", text);
     end(o);
 }
 
-static void format_pause(jobq__observer *o, bool paused, jobq_slice queue)
+static void format_pause(jobq__logger *o, bool paused, jobq_slice queue)
 {
     begin(o, &o->line, paused ? "paused" : "resumed");
     add_field(&o->line, "queue", queue.p, queue.n);
     end(o);
 }
 
-static void format_stop(jobq__observer *o, const char *reason, int64_t jobs_run, int code)
+static void format_stop(jobq__logger *o, const char *reason, int64_t jobs_run, int code)
 {
     begin(o, &o->line, "stopping");
     add_field_text(&o->line, "reason", reason);
@@ -170,15 +170,15 @@ static void format_stop(jobq__observer *o, const char *reason, int64_t jobs_run,
     end(o);
 }
 
-const jobq__form jobq__form_json = {format_start, format_processing, format_end,
-                                    format_note,  format_pause,      format_stop};
+const jobq__log_formatter jobq__log_formatter_json = {format_start, format_processing, format_end,
+                                                      format_note,  format_pause,      format_stop};
 
 /* ---- captured output and dropped lines ------------------------------------------------------- */
 
-void jobq__json_output(jobq__observer *o, pid_t child, const char *p, size_t n)
+void jobq__json_output(jobq__logger *o, pid_t child, const char *p, size_t n)
 {
     do {
-        const size_t cut = jobq__utf8_cut(p, n, TEXT_MAX);
+        const size_t cut = jobq__utf8_truncate(p, n, TEXT_MAX);
 
         jobq__buf_reset(&o->line);
         begin(o, &o->line, "output");

@@ -12,7 +12,7 @@
 
 /* ---- helpers --------------------------------------------------------------------------------- */
 
-void jobq__text_stamp(jobq__observer *o)
+void jobq__text_stamp(jobq__logger *o)
 {
     int64_t second = jobq__clock_wall_ms() / 1000;
 
@@ -27,10 +27,10 @@ void jobq__text_stamp(jobq__observer *o)
     jobq__buf_adds(&o->line, o->stamp);
 }
 
-void jobq__text_shown(jobq__buf *line, const char *p, size_t n, size_t max)
+void jobq__text_append_sanitized(jobq__buf *line, const char *p, size_t n, size_t max)
 {
     char text[JOBQ__MESSAGE_SHOWN + 8];
-    size_t cut = jobq__utf8_cut(p, n, max);
+    size_t cut = jobq__utf8_truncate(p, n, max);
 
     jobq__str_one_line(text, sizeof(text), p, cut);
     jobq__buf_adds(line, text);
@@ -46,7 +46,7 @@ static void add_seconds(jobq__buf *line, int64_t ms)
         jobq__buf_addf(line, "%.3g s", (double)ms / 1000);
 }
 
-static void add_attempt(jobq__buf *line, const jobq__handout *h)
+static void add_attempt(jobq__buf *line, const jobq__delivery *h)
 {
     long long attempt = h->counters.failures + h->counters.crashes + 1;
 
@@ -56,48 +56,51 @@ static void add_attempt(jobq__buf *line, const jobq__handout *h)
         jobq__buf_addf(line, " attempt %lld", attempt);
 }
 
-static void begin_line(jobq__observer *o, const char *verb, const jobq__handout *h)
+static void begin_line(jobq__logger *o, const char *verb, const jobq__delivery *h)
 {
     jobq__text_stamp(o);
     jobq__buf_adds(&o->line, verb);
     jobq__buf_adds(&o->line, ": ");
-    jobq__text_shown(&o->line, h->name, h->name_n, JOBQ__NAME_SHOWN);
+    jobq__text_append_sanitized(&o->line, h->name, h->name_n, JOBQ__NAME_SHOWN);
     jobq__buf_addc(&o->line, ' ');
-    jobq__text_shown(&o->line, h->id, strlen(h->id), sizeof(h->id));
+    jobq__text_append_sanitized(&o->line, h->id, strlen(h->id), sizeof(h->id));
 }
 
 /* ---- outcomes -------------------------------------------------------------------------------- */
 
 /* Describes a settlement that the store did not confirm. */
-static void add_status(jobq__buf *line, jobq_ending outcome, int status)
+static void add_status(jobq__buf *line, jobq_outcome outcome, int status)
 {
     const char *what = status == JOBQ_ELEASE     ? "was refused: the job is somebody else's by now"
                        : status == JOBQ_EUNKNOWN ? "may or may not have been stored"
                                                  : "could not be stored";
 
-    jobq__buf_addf(line, " its result (%s) %s", jobq_ending_word(outcome), what);
+    jobq__buf_addf(line, " its result (%s) %s", jobq_outcome_name(outcome), what);
 }
 
-void jobq__text_error(jobq__buf *line, const jobq__fault *job_error)
+void jobq__text_error(jobq__buf *line, const jobq__job_error *job_error)
 {
     if (job_error && job_error->class_name.n > 0) {
         jobq__buf_adds(line, ": ");
-        jobq__text_shown(line, job_error->class_name.p, job_error->class_name.n, JOBQ__FAULT_CLASS);
+        jobq__text_append_sanitized(line, job_error->class_name.p, job_error->class_name.n,
+                                    JOBQ__JOB_ERROR_CLASS_MAX);
     }
     if (job_error && job_error->message.n > 0) {
         jobq__buf_adds(line, ": ");
-        jobq__text_shown(line, job_error->message.p, job_error->message.n, JOBQ__MESSAGE_SHOWN);
+        jobq__text_append_sanitized(line, job_error->message.p, job_error->message.n,
+                                    JOBQ__MESSAGE_SHOWN);
     }
 }
 
 /* Every line is indented, so that text from a payload cannot pass for a line of the worker. */
-void jobq__text_trace(jobq__buf *line, const jobq__fault *job_error)
+void jobq__text_trace(jobq__buf *line, const jobq__job_error *job_error)
 {
     if (!job_error)
         return;
     if (job_error->where.n > 0) {
         jobq__buf_adds(line, "\n    at ");
-        jobq__text_shown(line, job_error->where.p, job_error->where.n, JOBQ__MESSAGE_SHOWN);
+        jobq__text_append_sanitized(line, job_error->where.p, job_error->where.n,
+                                    JOBQ__MESSAGE_SHOWN);
     }
     for (size_t offset = 0; offset < job_error->trace.n;) {
         const char *start = (const char *)job_error->trace.p + offset;
@@ -105,14 +108,14 @@ void jobq__text_trace(jobq__buf *line, const jobq__fault *job_error)
         const size_t length = newline ? (size_t)(newline - start) : job_error->trace.n - offset;
 
         jobq__buf_adds(line, "\n    ");
-        jobq__text_shown(line, start, length, JOBQ__MESSAGE_SHOWN);
+        jobq__text_append_sanitized(line, start, length, JOBQ__MESSAGE_SHOWN);
         offset += length + 1;
     }
 }
 
-static void add_outcome(jobq__buf *line, const jobq__end_seen *end)
+static void add_outcome(jobq__buf *line, const jobq__log_attempt *end)
 {
-    const jobq__verdict *disposition = end->disposition;
+    const jobq__disposition *disposition = end->disposition;
 
     if (end->outcome == JOBQ_ENDED_DONE) {
         jobq__buf_addf(line, " %lld ms", (long long)(end->took_ms < 0 ? 0 : end->took_ms));
@@ -123,9 +126,9 @@ static void add_outcome(jobq__buf *line, const jobq__end_seen *end)
         add_seconds(line, end->took_ms);
         jobq__text_error(line, end->job_error);
     } else if (disposition->op == JOBQ_OP_DEAD) {
-        jobq__buf_addf(line, " for good (%s)", jobq__reason_word(disposition->reason));
+        jobq__buf_addf(line, " for good (%s)", jobq__reason_name(disposition->reason));
         jobq__text_error(line, end->job_error);
-    } else if (disposition->op == JOBQ_OP_GIVE_BACK) {
+    } else if (disposition->op == JOBQ_OP_REQUEUE) {
         jobq__buf_adds(line, " uncounted: it was stopped");
     } else if (end->outcome == JOBQ_ENDED_RELEASED) {
         jobq__buf_adds(line, " back in ");
@@ -138,7 +141,7 @@ static void add_outcome(jobq__buf *line, const jobq__end_seen *end)
     }
 }
 
-static void format_end(jobq__observer *o, const jobq__end_seen *end)
+static void format_end(jobq__logger *o, const jobq__log_attempt *end)
 {
     begin_line(o, end->verb, end->delivery);
     if (end->status != 0) {
@@ -153,7 +156,7 @@ static void format_end(jobq__observer *o, const jobq__end_seen *end)
 
 /* ---- other messages -------------------------------------------------------------------------- */
 
-static void format_start(jobq__observer *o)
+static void format_start(jobq__logger *o)
 {
     const jobq_worker *worker = o->worker;
     long long processes = worker->run_conf->s.processes;
@@ -164,7 +167,8 @@ static void format_start(jobq__observer *o)
     jobq__buf_adds(&o->line, "watching ");
     for (size_t i = 0; i < worker->queue_count; i++) {
         jobq__buf_adds(&o->line, i ? ", " : "");
-        jobq__text_shown(&o->line, worker->queues[i], strlen(worker->queues[i]), JOBQ__NAME_SHOWN);
+        jobq__text_append_sanitized(&o->line, worker->queues[i], strlen(worker->queues[i]),
+                                    JOBQ__NAME_SHOWN);
     }
     if (processes == 0)
         jobq__buf_adds(&o->line, " (inline)");
@@ -172,31 +176,31 @@ static void format_start(jobq__observer *o)
         jobq__buf_addf(&o->line, " (%lld %s)", processes, processes == 1 ? "process" : "processes");
 }
 
-static void format_processing(jobq__observer *o, const jobq__handout *h)
+static void format_processing(jobq__logger *o, const jobq__delivery *h)
 {
     begin_line(o, "Processing", h);
     add_attempt(&o->line, h);
 }
 
-static void format_note(jobq__observer *o, const char *text)
+static void format_note(jobq__logger *o, const char *text)
 {
     jobq__text_stamp(o);
     jobq__buf_adds(&o->line, text);
 }
 
-static void format_pause(jobq__observer *o, bool paused, jobq_slice queue)
+static void format_pause(jobq__logger *o, bool paused, jobq_slice queue)
 {
     jobq__text_stamp(o);
     jobq__buf_adds(&o->line, paused ? "Paused: " : "Resumed: ");
-    jobq__text_shown(&o->line, queue.p, queue.n, JOBQ__NAME_SHOWN);
+    jobq__text_append_sanitized(&o->line, queue.p, queue.n, JOBQ__NAME_SHOWN);
 }
 
-static void format_stop(jobq__observer *o, const char *reason, int64_t jobs_run, int code)
+static void format_stop(jobq__logger *o, const char *reason, int64_t jobs_run, int code)
 {
     (void)code;
     jobq__buf_addf(&o->line, "Stopping: %s\nRan %lld job%s", reason, (long long)jobs_run,
                    jobq__plural(jobs_run));
 }
 
-const jobq__form jobq__form_text = {format_start, format_processing, format_end,
-                                    format_note,  format_pause,      format_stop};
+const jobq__log_formatter jobq__log_formatter_text = {format_start, format_processing, format_end,
+                                                      format_note,  format_pause,      format_stop};

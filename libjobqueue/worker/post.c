@@ -19,9 +19,9 @@ static bool is_listened(const jobq_worker *worker, const char *event)
     return false;
 }
 
-static jobq__post *append_event(jobq__desk *scheduler)
+static jobq__pending_event *append_event(jobq__scheduler *scheduler)
 {
-    jobq__post *pending =
+    jobq__pending_event *pending =
         scheduler->event_count < EVENTS_MAX ? jobq__zalloc(sizeof(*pending)) : NULL;
 
     if (!pending)
@@ -36,12 +36,13 @@ static jobq__post *append_event(jobq__desk *scheduler)
 }
 
 /* The event is dropped if the queue is full. */
-void jobq__posts_add(jobq__desk *scheduler, const char *event, const jobq__ticket *inflight,
-                     int64_t took_ms, const jobq__fault *job_error)
+void jobq__event_queue_add_for_job(jobq__scheduler *scheduler, const char *event,
+                                   const jobq__inflight *inflight, int64_t took_ms,
+                                   const jobq__job_error *job_error)
 {
     jobq__job_message message = {0};
     jobq__buf data = {0};
-    jobq__post *pending;
+    jobq__pending_event *pending;
 
     if (!is_listened(scheduler->worker, event) || !(pending = append_event(scheduler)))
         return;
@@ -67,12 +68,12 @@ void jobq__posts_add(jobq__desk *scheduler, const char *event, const jobq__ticke
     jobq__buf_free(&data);
 }
 
-void jobq__posts_say(jobq__desk *scheduler, const char *event, jobq_slice queue,
-                     const jobq__datum *data, size_t n)
+void jobq__event_queue_add(jobq__scheduler *scheduler, const char *event, jobq_slice queue,
+                           const jobq__event_field *data, size_t n)
 {
     jobq__job_message message = {.kind = JOBQ__MSG_EVENT};
     jobq__buf bytes = {0};
-    jobq__post *pending;
+    jobq__pending_event *pending;
 
     if (!is_listened(scheduler->worker, event) || !(pending = append_event(scheduler)))
         return;
@@ -88,23 +89,23 @@ void jobq__posts_say(jobq__desk *scheduler, const char *event, jobq_slice queue,
 }
 
 /* To preserve order, a child with unread events also receives the next ones. */
-static bool is_still_reading(const jobq__desk *scheduler)
+static bool is_still_reading(const jobq__scheduler *scheduler)
 {
-    const jobq__seat *child = scheduler->listener;
+    const jobq__child_state *child = scheduler->listener;
 
     return child && (child->open || child->stuck || child->vetoed) &&
            (int64_t)(scheduler->listener_head - atomic_load(&child->slot->jobs.tail)) > 0;
 }
 
 /* Prefers the child with unread events, then the least loaded child without a long-running job. */
-static jobq__seat *choose_listener(jobq__desk *scheduler)
+static jobq__child_state *choose_listener(jobq__scheduler *scheduler)
 {
-    jobq__seat *best = NULL;
+    jobq__child_state *best = NULL;
 
     if (is_still_reading(scheduler))
         return scheduler->listener;
     for (size_t i = 0; i < scheduler->child_count; i++) {
-        jobq__seat *child = &scheduler->children[i];
+        jobq__child_state *child = &scheduler->children[i];
 
         if ((child->open || child->vetoed) && child->running_ms < JOBQ__LONG_MS &&
             (!best || child->assigned.count < best->assigned.count))
@@ -113,15 +114,15 @@ static jobq__seat *choose_listener(jobq__desk *scheduler)
     return best;
 }
 
-static bool any_retired_its_child(const jobq__tickets *list)
+static bool any_retired_its_child(const jobq__inflight_list *list)
 {
-    for (const jobq__ticket *inflight = list->first; inflight; inflight = inflight->next)
+    for (const jobq__inflight *inflight = list->first; inflight; inflight = inflight->next)
         if (inflight->awaits_exit)
             return true;
     return false;
 }
 
-bool jobq__posts_pending(const jobq__desk *scheduler)
+bool jobq__event_queue_pending(const jobq__scheduler *scheduler)
 {
     if (!scheduler->children || !scheduler->worker->listened)
         return false;
@@ -132,9 +133,9 @@ bool jobq__posts_pending(const jobq__desk *scheduler)
     return scheduler->events || any_retired_its_child(&scheduler->ended);
 }
 
-void jobq__posts_drop(jobq__desk *scheduler)
+void jobq__event_queue_drop(jobq__scheduler *scheduler)
 {
-    jobq__post *pending = scheduler->events;
+    jobq__pending_event *pending = scheduler->events;
 
     scheduler->events = pending->next;
     if (!scheduler->events)
@@ -144,7 +145,7 @@ void jobq__posts_drop(jobq__desk *scheduler)
     jobq__free(pending);
 }
 
-static bool send_event(jobq__desk *scheduler, jobq__seat *child, const jobq__buf *bytes)
+static bool send_event(jobq__scheduler *scheduler, jobq__child_state *child, const jobq__buf *bytes)
 {
     void *p = jobq__ring_reserve(&child->slot->jobs, jobq__slot_base(child->slot), bytes->n);
 
@@ -159,16 +160,16 @@ static bool send_event(jobq__desk *scheduler, jobq__seat *child, const jobq__buf
 }
 
 /* Events wait while the ring is full. An event that could not be encoded is dropped. */
-void jobq__posts_deliver(jobq__desk *scheduler)
+void jobq__event_queue_deliver(jobq__scheduler *scheduler)
 {
     while (scheduler->events) {
-        jobq__seat *child = choose_listener(scheduler);
+        jobq__child_state *child = choose_listener(scheduler);
 
         if (!child)
             return;
         if (!scheduler->events->bytes.failed &&
             !send_event(scheduler, child, &scheduler->events->bytes))
             return;
-        jobq__posts_drop(scheduler);
+        jobq__event_queue_drop(scheduler);
     }
 }

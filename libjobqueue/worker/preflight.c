@@ -34,7 +34,8 @@ static int refuse_connection(const jobq_worker *worker, const char *client, cons
         "cannot start the worker: a %s connection is open (%s), and forked children cannot share "
         "it. Close it before the worker runs and connect in the handler or in a child.started "
         "listener, or set %s to false to load the application in each child",
-        client, address, jobq__conf_spell(worker->run_conf, "preload", option, sizeof(option)));
+        client, address,
+        jobq__conf_format_name(worker->run_conf, "preload", option, sizeof(option)));
 }
 
 static int is_same_file(void *payload, int fd)
@@ -183,17 +184,18 @@ void jobq__preflight_wait_for_threads(void)
 
 /* ---- warnings -------------------------------------------------------------------------------- */
 
-void jobq__preflight_warn(const jobq_worker *worker, jobq__observer *logger)
+void jobq__preflight_warn(const jobq_worker *worker, jobq__logger *logger)
 {
     jobq__buf addresses = {0};
     char buffer[64];
-    const char *option = jobq__conf_spell(worker->run_conf, "preload", buffer, sizeof(buffer));
+    const char *option =
+        jobq__conf_format_name(worker->run_conf, "preload", buffer, sizeof(buffer));
     const int threads = jobq__process_thread_count();
 
     if (!worker->run_conf->s.preload)
         return;
     if (threads > 1)
-        jobq__observer_warning(
+        jobq__logger_warning(
             logger,
             "the application has started %d thread%s, which forked children do not have. If jobs "
             "depend on them or use the same locks, set %s to false",
@@ -201,7 +203,7 @@ void jobq__preflight_warn(const jobq_worker *worker, jobq__observer *logger)
     if (worker->run_conf->s.check_connections)
         jobq__connections_list(worker, &addresses);
     if (addresses.n)
-        jobq__observer_warning(
+        jobq__logger_warning(
             logger,
             "connections opened before the fork are closed in each child: %s. If a client does not "
             "reconnect by itself, connect in a child.started listener or set %s to false",

@@ -11,7 +11,7 @@
  * open that children could neither share nor reopen. */
 int jobq__preflight_check(const jobq_worker *worker);
 /* Warns about the threads and connections that children will not have. */
-void jobq__preflight_warn(const jobq_worker *worker, jobq__observer *logger);
+void jobq__preflight_warn(const jobq_worker *worker, jobq__logger *logger);
 /* Waits until every other thread is blocked, for at most 250 ms. A running thread may hold a lock
  * of the C library (the resolver's, for example), which would stay locked in the child. This is
  * effective while the caller holds an interpreter lock, because the threads then stop there. */

@@ -56,15 +56,15 @@ static void back_off(jobq__master *m)
     m->fork_at_ms = m->now_ms + m->fork_backoff_ms;
 }
 
-void jobq__master_note_bad_start(jobq__master *m)
+void jobq__master_record_failed_start(jobq__master *m)
 {
     back_off(m);
     if (m->start_deaths == 0)
-        jobq__observer_error(m->logger, "a child did not survive its start: %s", m->last_death);
+        jobq__logger_error(m->logger, "a child did not survive its start: %s", m->last_death);
     if (++m->start_deaths < DEATHS_ALLOWED || has_started_child(m) ||
         atomic_load(&m->control_block->stop) != JOBQ__GO)
         return;
-    jobq__observer_error(m->logger, "no child survives its start: %s", m->last_death);
+    jobq__logger_error(m->logger, "no child survives its start: %s", m->last_death);
     jobq__master_fail(m, 1);
     jobq__master_stop(m, JOBQ__DRAIN, JOBQ__STOP_NO_CHILD);
 }
@@ -84,7 +84,7 @@ static void kill_subprocesses(const jobq__slot *slot, const siginfo_t *info)
 }
 
 /* Such deaths are likely to repeat, and would cause a tight fork loop without a backoff. */
-static bool died_early_without_cause(const jobq__master *m, const jobq__place *process,
+static bool died_early_without_cause(const jobq__master *m, const jobq__child_process *process,
                                      const jobq__slot *slot)
 {
     return m->now_ms - process->forked_ms < EARLY_EXIT_MS && !process->killed &&
@@ -100,17 +100,17 @@ static void record_early_exit(jobq__master *m)
 
     m->fork_at_ms = m->now_ms + wait_ms;
     if ((m->short_lives & n) == 0)
-        jobq__observer_error(m->logger,
-                             "a child died before its first job: %s; the next one in %.2g s",
-                             m->last_death, (double)wait_ms / 1000);
+        jobq__logger_error(m->logger,
+                           "a child died before its first job: %s; the next one in %.2g s",
+                           m->last_death, (double)wait_ms / 1000);
 }
 
-static void classify_exit(jobq__master *m, const jobq__place *process, const jobq__slot *slot,
-                          int status)
+static void classify_exit(jobq__master *m, const jobq__child_process *process,
+                          const jobq__slot *slot, int status)
 {
     describe_death(m, slot, status);
     if (!atomic_load(&slot->started) && !process->killed)
-        jobq__master_note_bad_start(m);
+        jobq__master_record_failed_start(m);
     else if (died_early_without_cause(m, process, slot))
         record_early_exit(m);
     else
@@ -119,7 +119,7 @@ static void classify_exit(jobq__master *m, const jobq__place *process, const job
 
 static void reap_child(jobq__master *m, uint32_t i)
 {
-    jobq__place *process = &m->children[i];
+    jobq__child_process *process = &m->children[i];
     jobq__slot *slot = jobq__master_slot(m, i);
     siginfo_t info = {0};
     int status = 0;
@@ -132,15 +132,15 @@ static void reap_child(jobq__master *m, uint32_t i)
     } else if (errno == EINTR) {
         return;
     } /* otherwise it was reaped elsewhere and its status is unknown */
-    jobq__collect_part(m->collector, process->pid);
+    jobq__capture_process_exited(m->collector, process->pid);
     if (atomic_load(&slot->started) && slot->retire_reason[0])
-        jobq__observer_note(m->logger, "Recycling child %d: %.*s", (int)process->pid,
-                            (int)sizeof(slot->retire_reason), slot->retire_reason);
+        jobq__logger_note(m->logger, "Recycling child %d: %.*s", (int)process->pid,
+                          (int)sizeof(slot->retire_reason), slot->retire_reason);
     classify_exit(m, process, slot, status);
-    *process = (jobq__place){0};
+    *process = (jobq__child_process){0};
     atomic_store(&slot->wait_status, status);
     atomic_store(&slot->state, JOBQ__SLOT_DEAD);
-    jobq__master_ring_dispatcher(m);
+    jobq__master_wake_dispatcher(m);
 }
 
 /* A successful startup resets the failure count and the backoff. */
@@ -158,7 +158,7 @@ static void see_started(jobq__master *m, uint32_t i)
 /* Stops without a dispatcher. Other workers rescue the reserved jobs when the lease expires. */
 static void give_up(jobq__master *m, const char *how)
 {
-    jobq__observer_error(m->logger, "the dispatcher does not survive its start: %s", how);
+    jobq__logger_error(m->logger, "the dispatcher does not survive its start: %s", how);
     jobq__master_fail(m, 1);
     jobq__master_stop(m, JOBQ__HARD, JOBQ__STOP_NONE);
     atomic_store(&m->control_block->settled, 1);
@@ -178,7 +178,7 @@ static void replace_dispatcher(jobq__master *m, int status)
         return;
     }
     if (!m->dispatcher_killed)
-        jobq__observer_error(m->logger, "the dispatcher died (%s): another takes over", how);
+        jobq__logger_error(m->logger, "the dispatcher died (%s): another takes over", how);
     m->dispatcher_at_ms =
         m->now_ms + (exited_early ? BACKOFF_FIRST_MS << m->dispatcher_failures : 0);
 }
@@ -190,7 +190,7 @@ static void reap_dispatcher(jobq__master *m)
 
     if (!m->dispatcher || pid == 0 || (pid < 0 && errno == EINTR))
         return;
-    jobq__collect_part(m->collector, m->dispatcher);
+    jobq__capture_process_exited(m->collector, m->dispatcher);
     m->dispatcher = 0;
     jobq__ready_set(m->worker, false);
     atomic_store(&m->control_block->dispatcher_sleeping, 0);
@@ -205,7 +205,7 @@ void jobq__master_check_dispatcher(jobq__master *m)
         m->now_ms <= atomic_load(&m->control_block->watchdog_deadline_ms))
         return;
     if (!atomic_load(&m->control_block->settled))
-        jobq__observer_error(m->logger, "the dispatcher hangs: another takes over");
+        jobq__logger_error(m->logger, "the dispatcher hangs: another takes over");
     m->dispatcher_killed = true;
     kill(m->dispatcher, SIGKILL);
 }

@@ -17,7 +17,7 @@
 enum { CACHE_SIZE = 1024 };
 
 struct jobq__resolved_handler {
-    char name[sizeof(((jobq__handout *)NULL)->name)];
+    char name[sizeof(((jobq__delivery *)NULL)->name)];
     jobq__policy policy;
 };
 
@@ -49,7 +49,7 @@ int jobq_worker_set_resolved_options(jobq_worker *worker, const jobq_job *job,
 
 /* ---- in the scheduler ------------------------------------------------------------------------ */
 
-const jobq__policy *jobq__resolve_lookup(const jobq__desk *scheduler, const char *name)
+const jobq__policy *jobq__resolve_lookup(const jobq__scheduler *scheduler, const char *name)
 {
     for (size_t i = 0; i < scheduler->resolved_count; i++)
         if (strcmp(scheduler->resolved[i].name, name) == 0)
@@ -57,7 +57,7 @@ const jobq__policy *jobq__resolve_lookup(const jobq__desk *scheduler, const char
     return NULL;
 }
 
-static void cache_policy(jobq__desk *scheduler, const jobq__handout *delivery,
+static void cache_policy(jobq__scheduler *scheduler, const jobq__delivery *delivery,
                          const jobq__policy *policy)
 {
     struct jobq__resolved_handler *entry;
@@ -73,22 +73,22 @@ static void cache_policy(jobq__desk *scheduler, const jobq__handout *delivery,
     entry->policy = *policy;
 }
 
-bool jobq__resolve_can_requeue(const jobq__ticket *inflight, jobq_ending outcome)
+bool jobq__resolve_can_requeue(const jobq__inflight *inflight, jobq_outcome outcome)
 {
     return inflight->delivery->policy.unresolved && outcome == JOBQ_ENDED_UNSTARTED &&
            inflight->record && !inflight->lost && inflight->cancel == JOBQ_CANCEL_NONE;
 }
 
-void jobq__resolve_apply(jobq__desk *scheduler, const jobq__handout *delivery,
+void jobq__resolve_apply(jobq__scheduler *scheduler, const jobq__delivery *delivery,
                          const jobq__policy *policy)
 {
-    jobq__ticket *next;
+    jobq__inflight *next;
 
     cache_policy(scheduler, delivery, policy);
-    for (jobq__ticket *inflight = scheduler->held.first; inflight; inflight = next) {
+    for (jobq__inflight *inflight = scheduler->held.first; inflight; inflight = next) {
         next = inflight->next;
         if (inflight->record && inflight->delivery->policy.unresolved &&
             strcmp(inflight->delivery->name, delivery->name) == 0)
-            jobq__handout_apply_policy(scheduler, inflight, policy);
+            jobq__delivery_apply_policy(scheduler, inflight, policy);
     }
 }

@@ -18,7 +18,7 @@
 /* ---- results --------------------------------------------------------------------------------- */
 
 /* The value is untrusted, because a handler can corrupt shared memory. */
-static int64_t clamp_end_time(const jobq__desk *scheduler, const jobq__ticket *inflight,
+static int64_t clamp_end_time(const jobq__scheduler *scheduler, const jobq__inflight *inflight,
                               int64_t ended_mono_ms)
 {
     if (ended_mono_ms < inflight->delivery->taken_mono_ms || ended_mono_ms > scheduler->now_ms)
@@ -26,15 +26,15 @@ static int64_t clamp_end_time(const jobq__desk *scheduler, const jobq__ticket *i
     return ended_mono_ms;
 }
 
-static void poll_progress(jobq__desk *scheduler, jobq__seat *child)
+static void poll_progress(jobq__scheduler *scheduler, jobq__child_state *child)
 {
     if (atomic_load_explicit(&child->slot->progress_updates, memory_order_relaxed) !=
         child->progress_updates)
-        jobq__told_read(scheduler, child);
+        jobq__inflight_progress_poll(scheduler, child);
 }
 
-static void end_by_result(jobq__desk *scheduler, jobq__seat *child, jobq__ticket *inflight,
-                          const jobq__result_message *message, size_t n)
+static void end_by_result(jobq__scheduler *scheduler, jobq__child_state *child,
+                          jobq__inflight *inflight, const jobq__result_message *message, size_t n)
 {
     const char *trailer = (const char *)(message + 1);
     bool ran = message->ran_us >= 0;
@@ -47,20 +47,21 @@ static void end_by_result(jobq__desk *scheduler, jobq__seat *child, jobq__ticket
     if (message->job_error_n > 0 && message->job_error_n <= n)
         inflight->job_error = jobq__slice(message + 1, message->job_error_n);
     if (message->result_n > 0 || message->has_done_statement)
-        jobq__told_outcome(scheduler, child, inflight, message, trailer + message->job_error_n,
-                           message->job_error_n <= n ? n - message->job_error_n : 0);
+        jobq__inflight_read_result(scheduler, child, inflight, message,
+                                   trailer + message->job_error_n,
+                                   message->job_error_n <= n ? n - message->job_error_n : 0);
     if (ran && !inflight->delivery->hook) {
-        jobq__handout_ran(scheduler, inflight);
+        jobq__delivery_ran(scheduler, inflight);
         jobq__prefetch_record_job(&scheduler->prefetch, scheduler->now_ms, message->ran_us / 1000);
     }
     if (scheduler->settings->verbose && inflight->ran && !inflight->start_logged)
-        jobq__observer_processing(scheduler->logger, inflight->delivery);
+        jobq__logger_processing(scheduler->logger, inflight->delivery);
     inflight->outcome =
-        message->outcome < JOBQ_ENDINGS ? (jobq_ending)message->outcome : JOBQ_ENDED_FAILED;
+        message->outcome < JOBQ_OUTCOMES ? (jobq_outcome)message->outcome : JOBQ_ENDED_FAILED;
     /* A retry must not meet the locks, transactions or subprocesses of this attempt. */
     inflight->awaits_exit = message->after_exit;
     if (!inflight->awaits_exit)
-        jobq__handout_end(scheduler, inflight, inflight->outcome);
+        jobq__delivery_end(scheduler, inflight, inflight->outcome);
     inflight->counted_in_child = true;
     child->unsettled++;
     if (scheduler->settings->rest_ms > 0 && inflight->ran)
@@ -69,9 +70,9 @@ static void end_by_result(jobq__desk *scheduler, jobq__seat *child, jobq__ticket
 
 /* Cells are reused as soon as a result is read, so two recovered jobs may map to the same cell
  * after a dispatcher restart. */
-static jobq__ticket *find_inflight(const jobq__seat *child, uint64_t number)
+static jobq__inflight *find_inflight(const jobq__child_state *child, uint64_t number)
 {
-    jobq__ticket *inflight = child->cells[number % JOBQ__RECORDS];
+    jobq__inflight *inflight = child->cells[number % JOBQ__RECORDS];
 
     if (inflight && inflight->delivery->number == number)
         return inflight;
@@ -81,10 +82,11 @@ static jobq__ticket *find_inflight(const jobq__seat *child, uint64_t number)
     return inflight;
 }
 
-static void read_one(jobq__desk *scheduler, jobq__seat *child, const void *bytes, size_t n)
+static void read_one(jobq__scheduler *scheduler, jobq__child_state *child, const void *bytes,
+                     size_t n)
 {
     const jobq__result_message *message = bytes;
-    jobq__ticket *inflight;
+    jobq__inflight *inflight;
 
     if (n < sizeof(*message))
         return;
@@ -92,35 +94,35 @@ static void read_one(jobq__desk *scheduler, jobq__seat *child, const void *bytes
     poll_progress(scheduler, child); /* before the job ends */
     if (!inflight || inflight->awaits_exit)
         return;
-    if (jobq__resolve_can_requeue(inflight, (jobq_ending)message->outcome)) {
-        jobq__give_unassign(scheduler, child, inflight);
+    if (jobq__resolve_can_requeue(inflight, (jobq_outcome)message->outcome)) {
+        jobq__assign_undo(scheduler, child, inflight);
         jobq__resolve_apply(scheduler, inflight->delivery, &child->slot->resolved_policy);
     } else {
         end_by_result(scheduler, child, inflight, message, n);
     }
 }
 
-static void read_child(jobq__desk *scheduler, jobq__seat *child)
+static void read_child(jobq__scheduler *scheduler, jobq__child_state *child)
 {
     const void *bytes;
     size_t n;
 
-    while ((bytes = jobq__ring_look(&child->slot->results, jobq__slot_base(child->slot),
+    while ((bytes = jobq__ring_peek(&child->slot->results, jobq__slot_base(child->slot),
                                     &child->cursor, &n)) != NULL)
         read_one(scheduler, child, bytes, n);
     poll_progress(scheduler, child);
 }
 
-void jobq__results_read(jobq__desk *scheduler)
+void jobq__results_read(jobq__scheduler *scheduler)
 {
     for (size_t i = 0; i < scheduler->child_count; i++)
         read_child(scheduler, &scheduler->children[i]);
 }
 
-void jobq__results_release(jobq__desk *scheduler)
+void jobq__results_release(jobq__scheduler *scheduler)
 {
     for (size_t i = 0; i < scheduler->child_count; i++) {
-        jobq__seat *child = &scheduler->children[i];
+        jobq__child_state *child = &scheduler->children[i];
 
         if (child->unsettled > 0 ||
             child->cursor == atomic_load_explicit(&child->slot->results.tail, memory_order_relaxed))
@@ -166,7 +168,7 @@ static void describe_death(const jobq__slot *slot, char *out, size_t size)
 }
 
 /* If the child was killed for one job's timeout, its other jobs count as stopped. */
-static jobq_ending classify_death(const jobq__slot *slot, uint64_t number, bool shared)
+static jobq_outcome classify_death(const jobq__slot *slot, uint64_t number, bool shared)
 {
     uint32_t kind = atomic_load(&slot->kill_kind);
 
@@ -183,27 +185,27 @@ static jobq_ending classify_death(const jobq__slot *slot, uint64_t number, bool 
 
 /* Replaces `outcome` by the outcome that the child recorded before it died, if there is one. An
  * unexpected death is still logged, because the job's own line will not mention it. */
-static jobq_ending apply_recorded_outcome(jobq__desk *scheduler, jobq__ticket *inflight,
-                                          const jobq__run *run, jobq_ending outcome,
-                                          const char *cause)
+static jobq_outcome apply_recorded_outcome(jobq__scheduler *scheduler, jobq__inflight *inflight,
+                                           const jobq__run *run, jobq_outcome outcome,
+                                           const char *cause)
 {
     const uint64_t number = inflight->delivery->number;
 
     if (!run || atomic_load(&run->recorded) != number ||
-        atomic_load(&run->recorded_outcome) >= JOBQ_ENDINGS)
+        atomic_load(&run->recorded_outcome) >= JOBQ_OUTCOMES)
         return outcome;
     if (atomic_load(&run->delivered) != number)
-        jobq__observer_error(scheduler->logger, "a child died after settling job %s: %s",
-                             inflight->delivery->id, cause);
+        jobq__logger_error(scheduler->logger, "a child died after settling job %s: %s",
+                           inflight->delivery->id, cause);
     inflight->delay_ms = atomic_load(&run->recorded_delay_ms);
-    return (jobq_ending)atomic_load(&run->recorded_outcome);
+    return (jobq_outcome)atomic_load(&run->recorded_outcome);
 }
 
-static void attribute_crash(jobq__desk *scheduler, jobq__seat *child, jobq__ticket *inflight,
-                            bool shared)
+static void attribute_crash(jobq__scheduler *scheduler, jobq__child_state *child,
+                            jobq__inflight *inflight, bool shared)
 {
     const jobq__slot *slot = child->slot;
-    jobq_ending outcome = classify_death(slot, inflight->delivery->number, shared);
+    jobq_outcome outcome = classify_death(slot, inflight->delivery->number, shared);
     const jobq__run *run = jobq__slot_find(slot, inflight->delivery->number);
     int64_t since = run ? atomic_load(&run->since_ms) : 0;
     char text[JOBQ__FATAL_TEXT + 64];
@@ -219,58 +221,59 @@ static void attribute_crash(jobq__desk *scheduler, jobq__seat *child, jobq__tick
     outcome = apply_recorded_outcome(scheduler, inflight, run, outcome, text);
     if (outcome != JOBQ_ENDED_STOPPED && outcome != JOBQ_ENDED_DONE &&
         outcome != JOBQ_ENDED_RELEASED)
-        jobq__handout_fault(inflight, text);
-    inflight->has_done_statement = jobq__told_asked_done(scheduler, inflight);
+        jobq__delivery_set_error_message(inflight, text);
+    inflight->has_done_statement = jobq__inflight_has_done_statement(scheduler, inflight);
     inflight->shared = shared && outcome == JOBQ_ENDED_CRASHED;
-    jobq__handout_ran(scheduler, inflight);
-    jobq__handout_end(scheduler, inflight, outcome);
+    jobq__delivery_ran(scheduler, inflight);
+    jobq__delivery_end(scheduler, inflight, outcome);
     inflight->counted_in_child = true;
     child->unsettled++;
 }
 
 /* Revokes the unstarted jobs and attributes the death to every job that was running. */
-static void end_jobs_of_dead_child(jobq__desk *scheduler, jobq__seat *child)
+static void end_jobs_of_dead_child(jobq__scheduler *scheduler, jobq__child_state *child)
 {
     size_t began = 0;
 
-    jobq__give_revoke_all(scheduler, child);
-    for (const jobq__ticket *inflight = child->assigned.first; inflight; inflight = inflight->next)
+    jobq__assign_revoke_child(scheduler, child);
+    for (const jobq__inflight *inflight = child->assigned.first; inflight;
+         inflight = inflight->next)
         began += !inflight->awaits_exit;
     while (child->assigned.first) {
         if (child->assigned.first->awaits_exit)
-            jobq__handout_end(scheduler, child->assigned.first, child->assigned.first->outcome);
+            jobq__delivery_end(scheduler, child->assigned.first, child->assigned.first->outcome);
         else
             attribute_crash(scheduler, child, child->assigned.first, began > 1);
     }
 }
 
-static bool is_drained(const jobq__seat *child)
+static bool is_drained(const jobq__child_state *child)
 {
     return child->assigned.count == 0 && child->unsettled == 0;
 }
 
-static void free_child(jobq__desk *scheduler, jobq__seat *child)
+static void free_child(jobq__scheduler *scheduler, jobq__child_state *child)
 {
     const jobq__shared *shared = &scheduler->worker->shared;
     jobq__slot *slot = child->slot;
 
     if (scheduler->listener == child)
         scheduler->listener = NULL;
-    jobq__slot_return_area(slot, shared->body_buffers + (size_t)(child - scheduler->children) *
-                                                            shared->body_buffer_size);
-    jobq__slot_return_out(slot, shared->result_buffers + (size_t)(child - scheduler->children) *
-                                                             shared->result_buffer_size);
+    jobq__slot_release_body(slot, shared->body_buffers + (size_t)(child - scheduler->children) *
+                                                             shared->body_buffer_size);
+    jobq__slot_release_result(slot, shared->result_buffers + (size_t)(child - scheduler->children) *
+                                                                 shared->result_buffer_size);
     memset(child, 0, sizeof(*child));
     child->slot = slot;
     jobq__slot_clear(slot);
 }
 
-void jobq__results_deaths(jobq__desk *scheduler)
+void jobq__results_deaths(jobq__scheduler *scheduler)
 {
     bool freed = false;
 
     for (size_t i = 0; i < scheduler->child_count; i++) {
-        jobq__seat *child = &scheduler->children[i];
+        jobq__child_state *child = &scheduler->children[i];
 
         if (atomic_load(&child->slot->state) != JOBQ__SLOT_DEAD)
             continue;
@@ -283,12 +286,12 @@ void jobq__results_deaths(jobq__desk *scheduler)
         }
     }
     if (freed)
-        jobq__fd_ring(scheduler->worker->shared.master_wakeup[1]);
+        jobq__fd_wake(scheduler->worker->shared.master_wakeup[1]);
 }
 
 /* ---- recovery after the master or dispatcher died -------------------------------------------- */
 
-void jobq__results_orphans(jobq__desk *scheduler)
+void jobq__results_orphans(jobq__scheduler *scheduler)
 {
     for (size_t i = 0; i < scheduler->child_count; i++) {
         jobq__slot *slot = scheduler->children[i].slot;
@@ -304,50 +307,50 @@ void jobq__results_orphans(jobq__desk *scheduler)
     }
 }
 
-static void restore_assignment(jobq__desk *scheduler, jobq__ticket *inflight)
+static void restore_assignment(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
-    jobq__handout *delivery = inflight->delivery;
-    jobq__seat *child = &scheduler->children[delivery->slot % scheduler->child_count];
+    jobq__delivery *delivery = inflight->delivery;
+    jobq__child_state *child = &scheduler->children[delivery->slot % scheduler->child_count];
 
-    inflight->phase = JOBQ__TICKET_OUT;
+    inflight->phase = JOBQ__INFLIGHT_ASSIGNED;
     inflight->listed = true; /* assume that the job is running */
     if (atomic_load(&child->slot->records[delivery->number % JOBQ__RECORDS]) >> 2 ==
         delivery->number)
         child->cells[delivery->number % JOBQ__RECORDS] = inflight;
-    jobq__tickets_append(&child->assigned, inflight);
+    jobq__inflight_list_append(&child->assigned, inflight);
     scheduler->assigned++;
 }
 
 /* Rebuilds one job from the delivery table. Its body was lost with the previous dispatcher, so the
  * caller requeues it unless it has started. */
-static void take_over_one(jobq__desk *scheduler, jobq__ticket *inflight)
+static void take_over_one(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     uint32_t state = atomic_load(&inflight->delivery->state);
 
-    if (state == JOBQ__HANDOUT_NONE)
+    if (state == JOBQ__DELIVERY_NONE)
         return;
-    jobq__tickets_remove(&scheduler->unused, inflight);
+    jobq__inflight_list_remove(&scheduler->unused, inflight);
     scheduler->hooks += inflight->delivery->hook;
     scheduler->s.hooks_open += inflight->delivery->hook;
     inflight->delay_ms = inflight->ran_us = -1;
     inflight->maybe_settled = true; /* it may have been in the exchange that was interrupted */
-    if (state == JOBQ__HANDOUT_OUT) {
+    if (state == JOBQ__DELIVERY_ASSIGNED) {
         restore_assignment(scheduler, inflight);
         return;
     }
-    inflight->phase = JOBQ__TICKET_HELD;
-    jobq__tickets_append(&scheduler->held, inflight);
+    inflight->phase = JOBQ__INFLIGHT_HELD;
+    jobq__inflight_list_append(&scheduler->held, inflight);
 }
 
-void jobq__results_take_over(jobq__desk *scheduler)
+void jobq__results_take_over(jobq__scheduler *scheduler)
 {
     for (size_t i = 0; i < scheduler->inflight_count; i++)
         take_over_one(scheduler, &scheduler->inflights[i]);
     jobq__results_read(scheduler);
-    jobq__give_take_back(scheduler);
+    jobq__assign_revoke_all(scheduler);
     for (size_t i = 0; i < scheduler->child_count; i++)
-        jobq__give_clear_strays(scheduler, &scheduler->children[i]);
-    jobq__give_return_held(scheduler);
+        jobq__assign_clear_stale(scheduler, &scheduler->children[i]);
+    jobq__assign_requeue_held(scheduler);
     jobq__hooks_take_over(scheduler);
     scheduler->needs_reconcile = true;
 }

@@ -49,7 +49,7 @@ void jobq__ring_publish(jobq__ring *ring, size_t n)
                           memory_order_release);
 }
 
-const void *jobq__ring_look(const jobq__ring *ring, const char *base, uint64_t *cursor,
+const void *jobq__ring_peek(const jobq__ring *ring, const char *base, uint64_t *cursor,
                             size_t *n_out)
 {
     uint64_t head = atomic_load_explicit(&ring->head, memory_order_acquire);

@@ -40,7 +40,7 @@ static void leave_by_exit(int status, void *payload)
     current.job = NULL;
     jobq_job_set_error(job, "exit", 4, text, (size_t)n, NULL, 0, NULL, 0);
     jobq_worker_retire(current.worker, NULL, 0);
-    if (jobq_job_settle(job, jobq_job_resolve_ending(job, JOBQ_ENDED_EXITED), -1) < 0)
+    if (jobq_job_settle(job, jobq_job_resolve_outcome(job, JOBQ_ENDED_EXITED), -1) < 0)
         return;
     jobq_worker_finish(current.worker);
     if (status == 0) { /* inline: a supervisor would take 0 for an orderly stop */
@@ -58,10 +58,10 @@ static void expect_exit(jobq_worker *worker)
 }
 
 /* Uses the thread's last error as the job's error. */
-static jobq_ending record_failure(jobq_job *job, int rc)
+static jobq_outcome record_failure(jobq_job *job, int rc)
 {
     struct jobq_error err;
-    const char *name = jobq_error_word(rc);
+    const char *name = jobq_error_name(rc);
 
     jobq__error_save(&err);
     if (err.code != rc)
@@ -70,10 +70,10 @@ static jobq_ending record_failure(jobq_job *job, int rc)
     return JOBQ_ENDED_FAILED;
 }
 
-static jobq_ending outcome_of_return(jobq_job *job, int rc)
+static jobq_outcome outcome_of_return(jobq_job *job, int rc)
 {
-    if (rc >= 0 && rc < JOBQ_ENDINGS)
-        return (jobq_ending)rc;
+    if (rc >= 0 && rc < JOBQ_OUTCOMES)
+        return (jobq_outcome)rc;
     if (rc < 0)
         return record_failure(job, rc);
     jobq__error_set(JOBQ_EINVAL, "the handler returned %d, which is no ending", rc);
@@ -84,17 +84,17 @@ static jobq_ending outcome_of_return(jobq_job *job, int rc)
  * forked by the handler skips this, because it has a copy of the same buffer. */
 static void flush_output(void)
 {
-    if (current.worker->stamp == jobq__process_stamp())
+    if (current.worker->stamp == jobq__fork_generation())
         fflush(stdout);
 }
 
 static void run_job(jobq_job *job, jobq_handler handler, void *payload)
 {
-    jobq_ending outcome;
+    jobq_outcome outcome;
 
     jobq__error_clear();
     current.job = job;
-    outcome = jobq_job_resolve_ending(job, outcome_of_return(job, handler(job, payload)));
+    outcome = jobq_job_resolve_outcome(job, outcome_of_return(job, handler(job, payload)));
     current.job = NULL;
     flush_output();
     if (!job->settled)
@@ -105,7 +105,7 @@ static void run_job(jobq_job *job, jobq_handler handler, void *payload)
  * it reaches the master's. After an interruption none run: they could commit a SQLite transaction. */
 static void run_exit_handlers(jobq_worker *worker)
 {
-    if (worker->role != JOBQ_ROLE_CHILD || worker->stamp != jobq__process_stamp() ||
+    if (worker->role != JOBQ_ROLE_CHILD || worker->stamp != jobq__fork_generation() ||
         !current.registered || jobq_worker_begin_exit(worker))
         return;
     current.finishing = worker->run_conf->s.preload;

@@ -25,7 +25,7 @@ static size_t whole_pages(size_t n)
 
 static size_t control_block_size(void)
 {
-    return whole_pages(sizeof(jobq__words));
+    return whole_pages(sizeof(jobq__control_block));
 }
 
 /* Sets the error and returns NULL on failure. */
@@ -79,7 +79,7 @@ static int map_pool(jobq__shared *shared, uint32_t processes, uint32_t concurren
         !(shared->result_buffers = map(shared->result_buffer_size * slots, "large results")))
         return JOBQ_ENOMEM;
     if (!(shared->deliveries =
-              map(whole_pages(shared->delivery_count * sizeof(jobq__handout)), "hand-outs")))
+              map(whole_pages(shared->delivery_count * sizeof(jobq__delivery)), "hand-outs")))
         return JOBQ_ENOMEM;
     return concurrency > 1 ? open_slot_wakeups(shared, slots) : 0;
 }
@@ -102,9 +102,9 @@ static int fill_shared(jobq__shared *shared, uint32_t processes, uint32_t concur
     int rc;
 
     shared->concurrency = concurrency;
-    shared->slot_size =
-        whole_pages(sizeof(jobq__slot) + 64 + JOBQ__JOB_RING + JOBQ__RESULT_RING +
-                    (concurrency - 1) * sizeof(jobq__run) + concurrency * sizeof(jobq__tell));
+    shared->slot_size = whole_pages(sizeof(jobq__slot) + 64 + JOBQ__JOB_RING + JOBQ__RESULT_RING +
+                                    (concurrency - 1) * sizeof(jobq__run) +
+                                    concurrency * sizeof(jobq__progress_cell));
     shared->size = control_block_size() + slots * shared->slot_size;
     if (!(shared->control_block = map(shared->size, "slots")))
         return JOBQ_ENOMEM;
@@ -159,7 +159,7 @@ void jobq__shared_free(jobq__shared *shared)
         munmap(shared->result_buffers,
                shared->result_buffer_size * shared->control_block->slot_count);
     if (shared->deliveries)
-        munmap(shared->deliveries, whole_pages(shared->delivery_count * sizeof(jobq__handout)));
+        munmap(shared->deliveries, whole_pages(shared->delivery_count * sizeof(jobq__delivery)));
     if (shared->control_block) {
         close_slot_wakeups(shared, shared->control_block->slot_count);
         munmap(shared->control_block, shared->size);
@@ -183,7 +183,7 @@ void jobq__shared_narrow(jobq__shared *shared, uint32_t slot)
 {
     close_slot_wakeups(shared, slot);
     if (shared->deliveries)
-        munmap(shared->deliveries, whole_pages(shared->delivery_count * sizeof(jobq__handout)));
+        munmap(shared->deliveries, whole_pages(shared->delivery_count * sizeof(jobq__delivery)));
     shared->deliveries = NULL;
     unmap_others(shared->slots, shared->slot_size, shared->control_block->slot_count, slot);
     if (shared->body_buffers)

@@ -250,5 +250,5 @@ int jobq__signals_next(void)
 void jobq__signals_wake(void)
 {
     if (installed.mode == INLINE && installed.owner == getpid() && !atomic_exchange(&woken, true))
-        jobq__fd_ring(installed.pipe[1]);
+        jobq__fd_wake(installed.pipe[1]);
 }

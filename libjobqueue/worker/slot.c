@@ -41,9 +41,9 @@ jobq__run *jobq__slot_run(const jobq__slot *slot, uint32_t i)
     return i == 0 ? &mine->run : (jobq__run *)(void *)behind + (i - 1);
 }
 
-jobq__tell *jobq__slot_tell(const jobq__slot *slot, uint32_t i)
+jobq__progress_cell *jobq__slot_progress(const jobq__slot *slot, uint32_t i)
 {
-    return (jobq__tell *)(void *)jobq__slot_run(slot, slot->concurrency) + i;
+    return (jobq__progress_cell *)(void *)jobq__slot_run(slot, slot->concurrency) + i;
 }
 
 static uint32_t used_runs(const jobq__slot *slot)
@@ -90,7 +90,7 @@ void jobq__slot_wake(jobq__slot *slot)
     atomic_fetch_add(&slot->wakeup, 1);
     if (atomic_load(&slot->sleeping) == JOBQ__BY_FD &&
         atomic_compare_exchange_strong(&slot->sleeping, &by_fd, JOBQ__AWAKE))
-        jobq__fd_ring(slot->wakeup_fd);
+        jobq__fd_wake(slot->wakeup_fd);
     else if (atomic_load(&slot->sleeping))
         syscall(SYS_futex, &slot->wakeup, FUTEX_WAKE, 1, NULL, NULL, 0);
 }
@@ -117,12 +117,12 @@ static bool move_record(jobq__slot *slot, uint64_t number, unsigned from, unsign
 
 bool jobq__slot_begin(jobq__slot *slot, uint64_t number)
 {
-    return move_record(slot, number, JOBQ__GIVEN, JOBQ__RUNNING);
+    return move_record(slot, number, JOBQ__ASSIGNED, JOBQ__RUNNING);
 }
 
 bool jobq__slot_revoke(jobq__slot *slot, uint64_t number)
 {
-    return move_record(slot, number, JOBQ__GIVEN, JOBQ__REVOKED);
+    return move_record(slot, number, JOBQ__ASSIGNED, JOBQ__REVOKED);
 }
 
 /* Uses compare-and-swap, because the dispatcher may already have read the result and reused the
@@ -142,7 +142,7 @@ unsigned jobq__slot_record(const jobq__slot *slot, uint64_t number)
 
 void jobq__slot_mark(jobq__slot *slot, uint64_t number, unsigned mark)
 {
-    jobq__number *cell = &slot->marks[number % JOBQ__RECORDS];
+    jobq__atomic_u64 *cell = &slot->marks[number % JOBQ__RECORDS];
     const uint64_t before = atomic_load(cell);
 
     atomic_store(cell, number << 3 | mark | (before >> 3 == number ? before & 7 : 0));
@@ -155,7 +155,7 @@ bool jobq__slot_is_marked(const jobq__slot *slot, uint64_t number, unsigned mark
     return value >> 3 == number && value & mark;
 }
 
-void jobq__slot_return_area(jobq__slot *slot, char *overflow)
+void jobq__slot_release_body(jobq__slot *slot, char *overflow)
 {
     const int64_t used = atomic_load(&slot->overflow_used);
 
@@ -164,7 +164,7 @@ void jobq__slot_return_area(jobq__slot *slot, char *overflow)
     atomic_store(&slot->overflow_used, 0);
 }
 
-void jobq__slot_return_out(jobq__slot *slot, char *out)
+void jobq__slot_release_result(jobq__slot *slot, char *out)
 {
     const int64_t used = atomic_load(&slot->large_result_n);
 
@@ -177,9 +177,10 @@ void jobq__slot_return_out(jobq__slot *slot, char *out)
 /* Seqlock write. `| 1` tolerates an odd sequence left by a dead child. The fence orders the odd
  * sequence before the data, and the final store orders the data before the even sequence. A reader
  * that copied partly written data therefore sees a changed sequence and discards the copy. */
-void jobq__slot_tell_write(jobq__slot *slot, uint32_t i, uint64_t number, const void *p, size_t n)
+void jobq__slot_write_progress(jobq__slot *slot, uint32_t i, uint64_t number, const void *p,
+                               size_t n)
 {
-    jobq__tell *progress = jobq__slot_tell(slot, i);
+    jobq__progress_cell *progress = jobq__slot_progress(slot, i);
     const uint64_t sequence = atomic_load(&progress->sequence) | 1;
 
     atomic_store(&progress->sequence, sequence);
@@ -191,9 +192,9 @@ void jobq__slot_tell_write(jobq__slot *slot, uint32_t i, uint64_t number, const 
     atomic_fetch_add(&slot->progress_updates, 1);
 }
 
-size_t jobq__slot_tell_read(const jobq__slot *slot, uint32_t i, uint64_t *number_out, void *out)
+size_t jobq__slot_read_progress(const jobq__slot *slot, uint32_t i, uint64_t *number_out, void *out)
 {
-    const jobq__tell *progress = jobq__slot_tell(slot, i);
+    const jobq__progress_cell *progress = jobq__slot_progress(slot, i);
     const uint64_t sequence = atomic_load(&progress->sequence);
     const size_t n = atomic_load(&progress->n);
 
@@ -205,7 +206,8 @@ size_t jobq__slot_tell_read(const jobq__slot *slot, uint32_t i, uint64_t *number
     return atomic_load(&progress->sequence) == sequence ? n : 0;
 }
 
-bool jobq__words_stop(jobq__words *control_block, uint32_t level, uint32_t reason, int64_t number)
+bool jobq__control_block_stop(jobq__control_block *control_block, uint32_t level, uint32_t reason,
+                              int64_t number)
 {
     uint32_t none = JOBQ__STOP_NONE, now = atomic_load(&control_block->stop);
 

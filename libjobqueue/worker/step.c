@@ -16,29 +16,29 @@ enum {
     HOOKS_AT_ONCE = 16
 };
 
-static bool is_retrying(const jobq__situation *s)
+static bool is_retrying(const jobq__policy_input *s)
 {
     return s->reserve_failures > 0 && s->now_ms < s->retry_at_ms;
 }
 
 /* An at_ms of 0 means not scheduled. */
-static bool is_due(const jobq__situation *s, int64_t at_ms)
+static bool is_due(const jobq__policy_input *s, int64_t at_ms)
 {
     return at_ms > 0 && s->now_ms >= at_ms;
 }
 
-static bool is_maintenance_due(const jobq__situation *s)
+static bool is_maintenance_due(const jobq__policy_input *s)
 {
     return is_due(s, s->maintain_at_ms);
 }
 
-static bool is_at_rest(const jobq__situation *s)
+static bool is_at_rest(const jobq__policy_input *s)
 {
     return s->jobs_assigned == 0 && s->held == 0 && s->unsettled == 0;
 }
 
 /* Whether no job is ready or in flight. Due delayed jobs count as ready; paused queues do not. */
-static bool is_empty(const jobq__situation *s)
+static bool is_empty(const jobq__policy_input *s)
 {
     const bool none_ready =
         s->vetoed || (!s->poll_hooks && (s->all_paused || (s->store_empty && !s->woken)));
@@ -48,61 +48,62 @@ static bool is_empty(const jobq__situation *s)
 }
 
 /* Job limits wait for the failure hooks and events of this worker's jobs, except in an outage. */
-static bool waits_for_hooks(const jobq__situation *s)
+static bool waits_for_hooks(const jobq__policy_input *s)
 {
     return s->reserve_failures == 0 && (s->hooks_pending || s->hooks_coming || s->events_pending);
 }
 
 /* ---- stop conditions ------------------------------------------------------------------------- */
 
-static bool is_to_restart(const jobq__situation *s)
+static bool is_to_restart(const jobq__policy_input *s)
 {
     return s->restart;
 }
 
-static bool over_max_jobs(const jobq__situation *s)
+static bool over_max_jobs(const jobq__policy_input *s)
 {
     return s->max_jobs > 0 && s->jobs_run >= s->max_jobs && !waits_for_hooks(s);
 }
 
-static bool over_max_time(const jobq__situation *s)
+static bool over_max_time(const jobq__policy_input *s)
 {
     return s->max_time_ms > 0 && s->now_ms - s->started_ms >= s->max_time_ms;
 }
 
-static bool has_nothing_left(const jobq__situation *s)
+static bool has_nothing_left(const jobq__policy_input *s)
 {
     if (s->events_pending || (s->hooks_pending && !s->vetoed))
         return false;
     if (s->once && s->jobs_run == 0 && is_empty(s))
         return true;                    /* `once` does not wait for a job */
     if (s->stop_when_empty_for_ms == 0) /* if set, it overrides stop_when_empty */
-        return s->stop_when_empty && is_empty(s) && !s->passed_by && s->confirm_empty_at_ms == 0;
+        return s->stop_when_empty && is_empty(s) && !s->skipped_locked &&
+               s->confirm_empty_at_ms == 0;
     return s->empty_since_ms > 0 && is_empty(s) &&
            s->now_ms - s->empty_since_ms >= s->stop_when_empty_for_ms;
 }
 
-static bool ran_the_one(const jobq__situation *s)
+static bool ran_the_one(const jobq__policy_input *s)
 {
     return s->once && s->jobs_run >= 1 && !waits_for_hooks(s);
 }
 
-static bool is_unreadable(const jobq__situation *s)
+static bool is_unreadable(const jobq__policy_input *s)
 {
     return s->max_reserve_failures > 0 && s->reserve_failures >= s->max_reserve_failures;
 }
 
-static int64_t number_of_jobs(const jobq__situation *s)
+static int64_t number_of_jobs(const jobq__policy_input *s)
 {
     return s->jobs_run;
 }
 
-static int64_t number_of_seconds(const jobq__situation *s)
+static int64_t number_of_seconds(const jobq__policy_input *s)
 {
     return (s->now_ms - s->started_ms) / 1000;
 }
 
-static int64_t number_of_failures(const jobq__situation *s)
+static int64_t number_of_failures(const jobq__policy_input *s)
 {
     return s->reserve_failures;
 }
@@ -110,8 +111,8 @@ static int64_t number_of_failures(const jobq__situation *s)
 static const struct {
     uint32_t reason;
     int exit_code;
-    bool (*reached)(const jobq__situation *s);
-    int64_t (*number)(const jobq__situation *s);
+    bool (*reached)(const jobq__policy_input *s);
+    int64_t (*number)(const jobq__policy_input *s);
 } limits[] = {
     {JOBQ__STOP_RESTART, 0, is_to_restart, NULL},
     {JOBQ__STOP_MAX_JOBS, 0, over_max_jobs, number_of_jobs},
@@ -121,7 +122,7 @@ static const struct {
     {JOBQ__STOP_UNREADABLE, 1, is_unreadable, number_of_failures},
 };
 
-static void decide_limits(const jobq__situation *s, jobq__step *out)
+static void decide_limits(const jobq__policy_input *s, jobq__actions *out)
 {
     for (size_t i = 0; s->stop == JOBQ__GO && i < sizeof(limits) / sizeof(limits[0]); i++) {
         if (!limits[i].reached(s))
@@ -139,7 +140,7 @@ static void decide_limits(const jobq__situation *s, jobq__step *out)
 /* ---- decisions ------------------------------------------------------------------------------- */
 
 /* Returns how many more jobs max_jobs or `once` allows the worker to reserve. */
-static int64_t allowed(const jobq__situation *s)
+static int64_t allowed(const jobq__policy_input *s)
 {
     int64_t max = s->once ? 1 : s->max_jobs > 0 ? s->max_jobs : INT64_MAX;
     int64_t taken = s->jobs_run + s->jobs_assigned + s->held - s->hooks_open;
@@ -147,12 +148,12 @@ static int64_t allowed(const jobq__situation *s)
     return max > taken ? max - taken : 0;
 }
 
-static int64_t unmet_demand(const jobq__situation *s)
+static int64_t unmet_demand(const jobq__policy_input *s)
 {
     return s->demand > s->held ? s->demand - s->held : 0;
 }
 
-static int64_t wanted(const jobq__situation *s)
+static int64_t wanted(const jobq__policy_input *s)
 {
     int64_t max = allowed(s);
     int64_t want = unmet_demand(s);
@@ -162,7 +163,7 @@ static int64_t wanted(const jobq__situation *s)
     return want < max ? want : max;
 }
 
-static int64_t wanted_hooks(const jobq__situation *s)
+static int64_t wanted_hooks(const jobq__policy_input *s)
 {
     int64_t want = unmet_demand(s);
 
@@ -171,17 +172,17 @@ static int64_t wanted_hooks(const jobq__situation *s)
     return want < HOOKS_AT_ONCE ? want : HOOKS_AT_ONCE;
 }
 
-static void decide_renewal(const jobq__situation *s, jobq__step *out)
+static void decide_renewal(const jobq__policy_input *s, jobq__actions *out)
 {
     out->renew = s->now_ms >= s->renew_at_ms && (!is_retrying(s) || s->renewable);
 }
 
-static void decide_maintenance(const jobq__situation *s, jobq__step *out)
+static void decide_maintenance(const jobq__policy_input *s, jobq__actions *out)
 {
     out->maintain = s->stop == JOBQ__GO && is_maintenance_due(s) && !is_retrying(s);
 }
 
-static void decide_exchange(const jobq__situation *s, jobq__step *out)
+static void decide_exchange(const jobq__policy_input *s, jobq__actions *out)
 {
     int64_t want = wanted(s), hooks = wanted_hooks(s);
     bool fetch = want > 0 && (!s->store_empty || s->woken);
@@ -199,7 +200,7 @@ static void decide_exchange(const jobq__situation *s, jobq__step *out)
 
 /* Without an idle child, the next result triggers the next fetch. Waiting on the store could then
  * spin, because a rescued job would be reported as ready but is fetched only for an idle child. */
-static bool waits_on_store(const jobq__situation *s)
+static bool waits_on_store(const jobq__policy_input *s)
 {
     return s->store_empty && !s->woken && s->reserve_failures == 0 && s->unsettled == 0 &&
            s->idle_children > 0 && wanted(s) > 0;
@@ -207,12 +208,12 @@ static bool waits_on_store(const jobq__situation *s)
 
 /* Polling is unnecessary in an idle worker that is stopping or waiting on the store, since that
  * wait reports control changes. */
-static bool must_poll_control(const jobq__situation *s)
+static bool must_poll_control(const jobq__policy_input *s)
 {
     return s->jobs_assigned > 0 || (s->stop == JOBQ__GO && !waits_on_store(s));
 }
 
-static void decide_control(const jobq__situation *s, jobq__step *out)
+static void decide_control(const jobq__policy_input *s, jobq__actions *out)
 {
     bool changed = s->control_changed_at_ms > 0 && s->now_ms >= s->control_changed_at_ms;
     bool due = s->control_at_ms > 0 && s->now_ms >= s->control_at_ms && !out->renew &&
@@ -223,30 +224,30 @@ static void decide_control(const jobq__situation *s, jobq__step *out)
     out->control = changed || due;
 }
 
-static void decide_metrics(const jobq__situation *s, jobq__step *out)
+static void decide_metrics(const jobq__policy_input *s, jobq__actions *out)
 {
     out->flush_metrics = is_due(s, s->metrics_at_ms) && !is_retrying(s);
 }
 
-static void decide_requeue(const jobq__situation *s, jobq__step *out)
+static void decide_requeue(const jobq__policy_input *s, jobq__actions *out)
 {
     out->requeue = (s->stop != JOBQ__GO || s->paused) && (s->held > 0 || s->jobs_assigned > 0);
 }
 
 /* Unstarted jobs are rescued when the lease expires, so they delay a shutdown only briefly. */
-static bool has_something_to_return(const jobq__situation *s)
+static bool has_something_to_return(const jobq__policy_input *s)
 {
     return s->held > 0 || s->unsettled > 0 || s->in_doubt;
 }
 
 /* A worker that has merely reached a limit keeps its results until the store is back. */
-static bool may_abandon_results(const jobq__situation *s)
+static bool may_abandon_results(const jobq__policy_input *s)
 {
     return s->stop_requested || s->max_reserve_failures > 0;
 }
 
 /* Decides whether a stopping worker can exit. Results are retried for at least one more lease. */
-static void decide_end(const jobq__situation *s, jobq__step *out)
+static void decide_end(const jobq__policy_input *s, jobq__actions *out)
 {
     bool outage = s->reserve_failures > 0;
     int64_t idle_ms = s->idle_since_ms > 0 ? s->now_ms - s->idle_since_ms : 0;
@@ -264,7 +265,7 @@ static void decide_end(const jobq__situation *s, jobq__step *out)
         out->exit_code = 1;
 }
 
-static void sooner(int64_t *wait_ms, const jobq__situation *s, int64_t at_ms)
+static void sooner(int64_t *wait_ms, const jobq__policy_input *s, int64_t at_ms)
 {
     int64_t left = at_ms - s->now_ms;
 
@@ -272,14 +273,14 @@ static void sooner(int64_t *wait_ms, const jobq__situation *s, int64_t at_ms)
         *wait_ms = left > 0 ? left : 0;
 }
 
-static bool is_pending(const jobq__step *out)
+static bool is_pending(const jobq__actions *out)
 {
     return out->renew || out->control || out->maintain || out->exchange || out->flush_metrics ||
            out->give_up || out->finished || out->stop_reason;
 }
 
 /* Limits the wait to the next scheduled store call. */
-static void wait_for_calls(const jobq__situation *s, int64_t *wait)
+static void wait_for_calls(const jobq__policy_input *s, int64_t *wait)
 {
     if (is_retrying(s))
         sooner(wait, s, s->retry_at_ms);
@@ -300,7 +301,7 @@ static void wait_for_calls(const jobq__situation *s, int64_t *wait)
 }
 
 /* Limits the wait to the time when a stopping worker gives up on the store. */
-static void wait_for_end(const jobq__situation *s, int64_t *wait)
+static void wait_for_end(const jobq__policy_input *s, int64_t *wait)
 {
     if (s->results > 0 && !may_abandon_results(s))
         return;
@@ -309,7 +310,7 @@ static void wait_for_end(const jobq__situation *s, int64_t *wait)
 }
 
 /* Limits the wait to the next time-based stop condition or the end of a pause. */
-static void wait_for_limits(const jobq__situation *s, int64_t *wait)
+static void wait_for_limits(const jobq__policy_input *s, int64_t *wait)
 {
     if (s->stop != JOBQ__GO)
         return;
@@ -323,7 +324,7 @@ static void wait_for_limits(const jobq__situation *s, int64_t *wait)
         sooner(wait, s, s->empty_since_ms + s->stop_when_empty_for_ms);
 }
 
-static void decide_wait(const jobq__situation *s, jobq__step *out)
+static void decide_wait(const jobq__policy_input *s, jobq__actions *out)
 {
     int64_t wait = s->jobs_assigned > 0 || s->held > 0 ? POLL_MS : LONGEST_WAIT_MS;
     bool giving_back = out->requeue && s->held > 0; /* settled in the next round */
@@ -338,21 +339,21 @@ static void decide_wait(const jobq__situation *s, jobq__step *out)
     out->wait_ms = is_pending(out) || giving_back ? 0 : wait;
 }
 
-static void (*const steps[])(const jobq__situation *s, jobq__step *out) = {
+static void (*const steps[])(const jobq__policy_input *s, jobq__actions *out) = {
     decide_limits,  decide_renewal, decide_maintenance, decide_exchange, decide_control,
     decide_metrics, decide_requeue, decide_end,         decide_wait,
 };
 
-void jobq__step_decide(const jobq__situation *s, jobq__step *out)
+void jobq__policy_decide_actions(const jobq__policy_input *s, jobq__actions *out)
 {
-    static const jobq__step nothing;
+    static const jobq__actions nothing;
 
     *out = nothing;
     for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++)
         steps[i](s, out);
 }
 
-int64_t jobq__step_backoff_ms(int64_t failures, double unit)
+int64_t jobq__outage_backoff_ms(int64_t failures, double unit)
 {
     const int64_t longest_ms = failures <= 1 ? BACKOFF_FIRST_MS : BACKOFF_MAX_MS;
 

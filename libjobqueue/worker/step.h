@@ -30,7 +30,7 @@ typedef struct {
     int64_t demand;                  /* jobs that the children could accept now */
     int64_t idle_children;
     bool store_empty;            /* the last fetch exhausted the queues */
-    bool passed_by;              /* the last fetch skipped locked jobs */
+    bool skipped_locked;         /* the last fetch skipped locked jobs */
     int64_t confirm_empty_at_ms; /* stop_when_empty fetches once more at this time; 0 = no */
     int64_t empty_since_ms;      /* start of the idle period, or 0 */
     int64_t reserve_failures, retry_at_ms; /* consecutive failures; end of the backoff */
@@ -54,7 +54,7 @@ typedef struct {
     /* When to write progress and metrics; 0 = nothing to write. */
     int64_t progress_at_ms, metrics_at_ms;
     int64_t poll_at_ms; /* an additional time to check the children, or 0 */
-} jobq__situation;
+} jobq__policy_input;
 
 /* The actions to execute now. Several may be set. */
 typedef struct {
@@ -70,11 +70,11 @@ typedef struct {
     int exit_code;   /* with finished or stop_reason */
     bool wait_store; /* wait on the store as well as the wakeup pipe */
     int64_t wait_ms; /* maximum wait; 0 = do not wait */
-} jobq__step;
+} jobq__actions;
 
-void jobq__step_decide(const jobq__situation *s, jobq__step *out);
+void jobq__policy_decide_actions(const jobq__policy_input *s, jobq__actions *out);
 /* Delay after the given number of consecutive store failures: 1 s after the first, then 2 s. `unit`
  * (random, 0 to 1) takes off up to half, so that workers do not reconnect at the same moment. */
-int64_t jobq__step_backoff_ms(int64_t failures, double unit);
+int64_t jobq__outage_backoff_ms(int64_t failures, double unit);
 
 #endif

@@ -19,22 +19,22 @@ enum {
 
 /* ---- setup and teardown ---------------------------------------------------------------------- */
 
-int jobq__collect_new(const jobq__shared *shared, jobq__observer *logger,
-                      jobq__collector **collector_out)
+int jobq__capture_new(const jobq__shared *shared, jobq__logger *logger,
+                      jobq__capture **collector_out)
 {
-    jobq__collector *c = jobq__zalloc(sizeof(*c));
+    jobq__capture *c = jobq__zalloc(sizeof(*c));
 
     if (!c)
         return jobq__error_nomem();
     c->shared = shared;
     c->logger = logger;
-    c->chunk_size = jobq__observer_wraps(logger) ? CHUNK_WRAPPED : JOBQ__CHUNK;
+    c->chunk_size = jobq__logger_wraps(logger) ? CHUNK_WRAPPED : JOBQ__CHUNK;
     c->count = 2 * (shared->control_block->slot_count + 1) + LEFT_BEHIND;
     c->streams = jobq__zalloc(c->count * sizeof(*c->streams));
     c->polls = jobq__zalloc((2 + c->count + JOBQ__OUTPUTS) * sizeof(*c->polls));
     c->child_polls = jobq__zalloc(c->count * sizeof(*c->child_polls));
     if (!c->streams || !c->polls || !c->child_polls) {
-        jobq__collect_free(c);
+        jobq__capture_free(c);
         return jobq__error_nomem();
     }
     for (size_t i = 0; i < c->count; i++)
@@ -52,14 +52,14 @@ void jobq__stream_close(jobq__stream *s)
     jobq__buf_free(&s->held);
 }
 
-void jobq__streams_close_all(jobq__collector *c)
+void jobq__streams_close_all(jobq__capture *c)
 {
     for (size_t i = 0; i < c->count; i++)
         if (c->streams[i].fd >= 0)
             jobq__stream_close(&c->streams[i]);
 }
 
-void jobq__collect_free(jobq__collector *c)
+void jobq__capture_free(jobq__capture *c)
 {
     if (!c)
         return;
@@ -91,7 +91,7 @@ static int open_pipe(int ends[2])
     return flags < 0 ? -1 : fcntl(ends[1], F_SETFL, flags & ~O_NONBLOCK);
 }
 
-void jobq__collect_open(jobq__collector *c, jobq__pipes *pipes)
+void jobq__capture_open(jobq__capture *c, jobq__pipes *pipes)
 {
     int problem;
 
@@ -102,14 +102,14 @@ void jobq__collect_open(jobq__collector *c, jobq__pipes *pipes)
     close_pipes(pipes);
     *pipes = (jobq__pipes){{-1, -1, -1, -1}};
     if (!c->warned)
-        jobq__observer_error(c->logger,
-                             "no pipes for what children print (%s): it goes out as it comes",
-                             strerror(problem));
+        jobq__logger_error(c->logger,
+                           "no pipes for what children print (%s): it goes out as it comes",
+                           strerror(problem));
     c->warned = true;
 }
 
 /* Returns a free entry, evicting the oldest pipe of a dead process if necessary. */
-static jobq__stream *allocate_stream(jobq__collector *c)
+static jobq__stream *allocate_stream(jobq__capture *c)
 {
     jobq__stream *oldest = NULL;
 
@@ -128,7 +128,7 @@ static jobq__stream *allocate_stream(jobq__collector *c)
     return oldest;
 }
 
-static void keep_one(jobq__collector *c, int fd, pid_t pid, int64_t slot, bool err)
+static void keep_one(jobq__capture *c, int fd, pid_t pid, int64_t slot, bool err)
 {
     jobq__stream *s = allocate_stream(c);
 
@@ -139,7 +139,7 @@ static void keep_one(jobq__collector *c, int fd, pid_t pid, int64_t slot, bool e
     *s = (jobq__stream){.fd = fd, .pid = pid, .slot = slot, .err = err, .age = c->next_age++};
 }
 
-void jobq__collect_keep(jobq__collector *c, const jobq__pipes *pipes, pid_t pid, int64_t slot)
+void jobq__capture_keep(jobq__capture *c, const jobq__pipes *pipes, pid_t pid, int64_t slot)
 {
     if (pid < 0 || pipes->ends[0] < 0) {
         close_pipes(pipes);
@@ -151,7 +151,7 @@ void jobq__collect_keep(jobq__collector *c, const jobq__pipes *pipes, pid_t pid,
     keep_one(c, pipes->ends[2], pid, slot, true);
 }
 
-void jobq__collect_enter(jobq__collector *c, const jobq__pipes *pipes)
+void jobq__capture_enter(jobq__capture *c, const jobq__pipes *pipes)
 {
     jobq__streams_close_all(c);
     if (pipes->ends[0] < 0)
@@ -161,7 +161,7 @@ void jobq__collect_enter(jobq__collector *c, const jobq__pipes *pipes)
     close_pipes(pipes);
 }
 
-void jobq__collect_part(jobq__collector *c, pid_t pid)
+void jobq__capture_process_exited(jobq__capture *c, pid_t pid)
 {
     for (size_t i = 0; i < c->count; i++)
         if (c->streams[i].fd >= 0 && c->streams[i].pid == pid)

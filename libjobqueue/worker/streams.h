@@ -16,7 +16,7 @@ enum { JOBQ__CHUNK = 64 * 1024, JOBQ__OUTPUTS = 3 };
 typedef struct {
     int fd; /* -1 = unused entry */
     pid_t pid;
-    int64_t slot; /* a child's slot, or JOBQ__COLLECT_DISPATCHER */
+    int64_t slot; /* a child's slot, or JOBQ__CAPTURE_DISPATCHER */
     bool err, gone;
     uint64_t age;                   /* creation order */
     uint64_t running;               /* the child's oldest running delivery before the main poll */
@@ -27,9 +27,9 @@ typedef struct {
     jobq__buf held; /* dispatcher output waiting for the children's backlog */
 } jobq__stream;
 
-struct jobq__collector {
+struct jobq__capture {
     const jobq__shared *shared;
-    jobq__observer *logger;
+    jobq__logger *logger;
     jobq__stream *streams;
     struct pollfd *polls;       /* the caller's two descriptors, the streams, the outputs */
     struct pollfd *child_polls; /* one per stream */
@@ -42,8 +42,8 @@ struct jobq__collector {
 };
 
 void jobq__stream_close(jobq__stream *s);
-void jobq__streams_close_all(jobq__collector *c);
+void jobq__streams_close_all(jobq__capture *c);
 /* capture.c: terminates and forwards the partial line. */
-void jobq__stream_end_line(jobq__collector *c, jobq__stream *s);
+void jobq__stream_end_line(jobq__capture *c, jobq__stream *s);
 
 #endif

@@ -33,26 +33,27 @@ static void request_stop(jobq__master *m, int number)
 
     jobq__master_stop(m, again ? JOBQ__HARD : JOBQ__DRAIN, JOBQ__STOP_SIGNAL);
     if (m->stop_signals == 1)
-        jobq__observer_draining(m->logger, count_running(m));
+        jobq__logger_draining(m->logger, count_running(m));
 }
 
 static void set_paused(jobq__master *m, bool paused)
 {
     if (atomic_exchange(&m->control_block->paused, paused) == (uint32_t)paused)
         return;
-    jobq__observer_note(m->logger, paused ? "Paused" : "Resumed");
+    jobq__logger_note(m->logger, paused ? "Paused" : "Resumed");
     for (uint32_t i = 0; i < m->control_block->slot_count; i++)
         if (m->children[i].pid)
             jobq__slot_wake(jobq__master_slot(m, i));
-    jobq__master_ring_dispatcher(m);
+    jobq__master_wake_dispatcher(m);
 }
 
-static const jobq__handout *find_delivery(const jobq__master *m, uint32_t slot, uint64_t number)
+static const jobq__delivery *find_delivery(const jobq__master *m, uint32_t slot, uint64_t number)
 {
     for (size_t i = 0; i < m->shared->delivery_count; i++) {
-        const jobq__handout *h = &m->shared->deliveries[i];
+        const jobq__delivery *h = &m->shared->deliveries[i];
 
-        if (atomic_load(&h->state) == JOBQ__HANDOUT_OUT && h->slot == slot && h->number == number)
+        if (atomic_load(&h->state) == JOBQ__DELIVERY_ASSIGNED && h->slot == slot &&
+            h->number == number)
             return h;
     }
     return NULL;
@@ -61,17 +62,17 @@ static const jobq__handout *find_delivery(const jobq__master *m, uint32_t slot, 
 static bool log_run(const jobq__master *m, uint32_t i, const jobq__run *run)
 {
     const uint64_t number = atomic_load(&run->number);
-    const jobq__handout *h = number ? find_delivery(m, i, number) : NULL;
+    const jobq__delivery *h = number ? find_delivery(m, i, number) : NULL;
     const long long ran = (long long)atomic_load(&jobq__master_slot(m, i)->jobs_run);
     char limit[48] = "no limit";
 
     if (h && h->policy.timeout_ms)
         jobq__format(limit, sizeof(limit), "limit %.1f s", (double)h->policy.timeout_ms / 1000);
     if (h)
-        jobq__observer_note(m->logger, "child %d: runs %.*s %s for %.1f s, %s; %lld job%s before",
-                            (int)m->children[i].pid, (int)h->name_n, h->name, h->id,
-                            (double)(m->now_ms - atomic_load(&run->since_ms)) / 1000, limit, ran,
-                            jobq__plural(ran));
+        jobq__logger_note(m->logger, "child %d: runs %.*s %s for %.1f s, %s; %lld job%s before",
+                          (int)m->children[i].pid, (int)h->name_n, h->name, h->id,
+                          (double)(m->now_ms - atomic_load(&run->since_ms)) / 1000, limit, ran,
+                          jobq__plural(ran));
     return h != NULL;
 }
 
@@ -85,15 +86,15 @@ static void log_child(const jobq__master *m, uint32_t i)
     for (uint32_t k = 0; k < slot->concurrency; k++)
         runs |= log_run(m, i, jobq__slot_run(slot, k));
     if (!runs)
-        jobq__observer_note(m->logger, "child %d: %s; %lld job%s so far", pid,
-                            !atomic_load(&slot->started)      ? "starting"
-                            : atomic_load(&slot->retiring)    ? "leaving"
-                            : atomic_load(&slot->recycle_due) ? "idle, to be replaced"
-                                                              : "idle",
-                            ran, jobq__plural(ran));
+        jobq__logger_note(m->logger, "child %d: %s; %lld job%s so far", pid,
+                          !atomic_load(&slot->started)      ? "starting"
+                          : atomic_load(&slot->retiring)    ? "leaving"
+                          : atomic_load(&slot->recycle_due) ? "idle, to be replaced"
+                                                            : "idle",
+                          ran, jobq__plural(ran));
 }
 
-static const char *describe_readiness(const jobq__words *control_block)
+static const char *describe_readiness(const jobq__control_block *control_block)
 {
     if (atomic_load(&control_block->ready))
         return "ready";
@@ -111,9 +112,9 @@ static void dump(const jobq__master *m)
     const uint32_t out = atomic_load(&m->control_block->assigned);
     const long long ran = (long long)atomic_load(&m->control_block->jobs_run);
 
-    jobq__observer_note(m->logger, "dispatcher %d: %s, %u job%s in children, %lld job%s run",
-                        (int)m->dispatcher, describe_readiness(m->control_block), out,
-                        jobq__plural(out), ran, jobq__plural(ran));
+    jobq__logger_note(m->logger, "dispatcher %d: %s, %u job%s in children, %lld job%s run",
+                      (int)m->dispatcher, describe_readiness(m->control_block), out,
+                      jobq__plural(out), ran, jobq__plural(ran));
     for (uint32_t i = 0; i < m->control_block->slot_count; i++)
         if (m->children[i].pid)
             log_child(m, i);
@@ -159,9 +160,9 @@ void jobq__master_take_signals(jobq__master *m)
 /* ---- time limits ----------------------------------------------------------------------------- */
 
 /* Kills the child's process group, and the child itself in case it has left the group. */
-void jobq__master_kill_place(jobq__master *m, uint32_t i)
+void jobq__master_kill_child(jobq__master *m, uint32_t i)
 {
-    jobq__place *process = &m->children[i];
+    jobq__child_process *process = &m->children[i];
 
     process->killed = true;
     kill(-process->pid, SIGKILL);
@@ -189,7 +190,7 @@ static void kill_overdue(jobq__master *m, uint32_t i, const jobq__run *run, cons
     atomic_store(&slot->killed, w->running);
     if (atomic_load(&run->number) == w->running &&
         jobq__slot_record(slot, w->running) == JOBQ__RUNNING) {
-        jobq__master_kill_place(m, i);
+        jobq__master_kill_child(m, i);
     } else {
         atomic_store(&slot->killed, 0);
         atomic_store(&slot->kill_kind, JOBQ__KILL_NONE);
@@ -312,14 +313,14 @@ static void limit_exit_time(jobq__master *m, uint32_t i)
     if (m->now_ms < since_ms + exit_timeout_ms(m))
         return;
     if (exiting)
-        jobq__observer_warning(m->logger,
-                               "killing child %d: its threads or exit handlers did not finish "
-                               "within %lld ms (timeout_grace)",
-                               (int)m->children[i].pid, (long long)exit_timeout_ms(m));
-    jobq__master_kill_place(m, i);
+        jobq__logger_warning(m->logger,
+                             "killing child %d: its threads or exit handlers did not finish "
+                             "within %lld ms (timeout_grace)",
+                             (int)m->children[i].pid, (long long)exit_timeout_ms(m));
+    jobq__master_kill_child(m, i);
 }
 
-void jobq__master_part(jobq__master *m)
+void jobq__master_supervise_exit(jobq__master *m)
 {
     for (uint32_t i = 0; i < m->control_block->slot_count; i++)
         limit_exit_time(m, i);

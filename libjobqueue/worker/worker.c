@@ -67,8 +67,8 @@ int jobq_worker_new(jobq_queue *queue, const jobq_conf *conf, jobq_worker **work
         return jobq__error_nomem();
     worker->queue = queue;
     worker->role = -1;
-    worker->stamp = jobq__process_stamp();
-    jobq__ident_worker(worker->id);
+    worker->stamp = jobq__fork_generation();
+    jobq__id_new_worker(worker->id);
     worker->conf = copy_conf(conf, JOBQ_SCOPE_WORKER);
     if (!worker->conf) {
         jobq_worker_free(worker);
@@ -94,7 +94,7 @@ void jobq_worker_free(jobq_worker *worker)
 {
     if (!worker)
         return;
-    if (worker->inl && worker->stamp == jobq__process_stamp())
+    if (worker->inl && worker->stamp == jobq__fork_generation())
         jobq_worker_finish(worker);
     for (size_t i = 0; i < worker->handler_count; i++) {
         jobq__free(worker->handlers[i].name);
@@ -269,7 +269,7 @@ static int choose_mode(jobq_worker *worker)
         return jobq__error_set_subject(
             JOBQ_EINVAL, "processes", 9,
             "%s must be 0 with \"%s\", whose jobs live in this process only",
-            jobq__conf_spell(worker->run_conf, "processes", option, sizeof(option)),
+            jobq__conf_format_name(worker->run_conf, "processes", option, sizeof(option)),
             jobq_queue_dsn(worker->queue));
     s->processes = 0;
     return 0;
@@ -278,16 +278,16 @@ static int choose_mode(jobq_worker *worker)
 /* Generates a new id if the application has forked, so that two workers never share one. */
 static void renew_identity(jobq_worker *worker)
 {
-    if (worker->stamp == jobq__process_stamp())
+    if (worker->stamp == jobq__fork_generation())
         return;
-    worker->stamp = jobq__process_stamp();
-    jobq__ident_worker(worker->id);
+    worker->stamp = jobq__fork_generation();
+    jobq__id_new_worker(worker->id);
 }
 
 /* Accumulates the counters of the previous run. */
 static void keep_counters(jobq_worker *worker)
 {
-    const jobq__words *control_block = worker->shared.control_block;
+    const jobq__control_block *control_block = worker->shared.control_block;
 
     for (size_t i = 0; control_block && i < JOBQ__COUNTERS; i++)
         if (i != JOBQ__COUNT_LAST_AGE)
@@ -362,7 +362,7 @@ static int next_step(jobq_worker *worker, bool wait, jobq_job **job_out, jobq_ev
         return jobq__child_next(worker, wait, job_out, event_out);
     if (worker->role != JOBQ_ROLE_INLINE || !worker->inl)
         return jobq__error_set(JOBQ_EINVAL, "the worker was not started");
-    if (worker->stamp != jobq__process_stamp())
+    if (worker->stamp != jobq__fork_generation())
         return jobq__error_set(JOBQ_EFORKED,
                                "this process was forked by a handler: the worker is its parent's");
     return jobq__inline_next(worker, job_out, event_out);
@@ -392,7 +392,7 @@ int jobq_worker_finish(jobq_worker *worker)
         jobq__child_finish(worker);
     if (worker->role != JOBQ_ROLE_INLINE || !worker->inl)
         return jobq__error_set(JOBQ_EINVAL, "the worker was not started");
-    if (worker->stamp != jobq__process_stamp())
+    if (worker->stamp != jobq__fork_generation())
         _exit(0); /* forked by a handler; the worker belongs to the parent */
     code = jobq__inline_finish(worker);
     if (worker->shared.control_block)
@@ -415,13 +415,13 @@ bool jobq_worker_is_interrupted(const jobq_worker *worker)
 
 void jobq_worker_retire(jobq_worker *worker, const char *text, size_t n)
 {
-    if (worker->role == JOBQ_ROLE_CHILD && worker->stamp == jobq__process_stamp())
+    if (worker->role == JOBQ_ROLE_CHILD && worker->stamp == jobq__fork_generation())
         jobq__child_retire(worker, text, n);
 }
 
 void jobq_worker_fatal(jobq_worker *worker, const char *text, size_t n)
 {
-    if (worker->stamp != jobq__process_stamp())
+    if (worker->stamp != jobq__fork_generation())
         return;
     if (worker->role == JOBQ_ROLE_CHILD)
         jobq__child_retire(worker, text, n);
@@ -434,7 +434,7 @@ void jobq_worker_fatal(jobq_worker *worker, const char *text, size_t n)
 static void wake_if_valid(const int wakeup[2], const jobq__fd_identity *identity)
 {
     if (jobq__fd_is(wakeup[1], identity))
-        jobq__fd_ring(wakeup[1]);
+        jobq__fd_wake(wakeup[1]);
 }
 
 void jobq_worker_stop(jobq_worker *worker)
@@ -443,8 +443,8 @@ void jobq_worker_stop(jobq_worker *worker)
 
     if (!shared->control_block)
         return;
-    jobq__words_stop(shared->control_block, JOBQ__DRAIN, JOBQ__STOP_SIGNAL, 0);
-    if (worker->inl && worker->stamp == jobq__process_stamp())
+    jobq__control_block_stop(shared->control_block, JOBQ__DRAIN, JOBQ__STOP_SIGNAL, 0);
+    if (worker->inl && worker->stamp == jobq__fork_generation())
         jobq__inline_stop(worker);
     wake_if_valid(shared->dispatcher_wakeup, &shared->dispatcher_wakeup_id);
     wake_if_valid(shared->master_wakeup, &shared->master_wakeup_id);
@@ -461,7 +461,7 @@ void jobq_worker_stop_with_code(jobq_worker *worker, uint8_t exit_code)
 
 void jobq_worker_wake(jobq_worker *worker)
 {
-    if (worker->role == JOBQ_ROLE_INLINE && worker->stamp == jobq__process_stamp())
+    if (worker->role == JOBQ_ROLE_INLINE && worker->stamp == jobq__fork_generation())
         jobq__signals_wake();
 }
 
@@ -478,10 +478,10 @@ const char *jobq_worker_id(const jobq_worker *worker)
 /* Adds the queue handle's counters, which include pushes, to those of the worker. */
 int64_t jobq_worker_counter(const jobq_worker *worker, size_t i, const char **name_out)
 {
-    const jobq__words *control_block = worker->shared.control_block;
+    const jobq__control_block *control_block = worker->shared.control_block;
 
     if (name_out)
-        *name_out = i < JOBQ__COUNTERS ? jobq__counter_words[i] : NULL;
+        *name_out = i < JOBQ__COUNTERS ? jobq__counter_names[i] : NULL;
     if (i >= JOBQ__COUNTERS)
         return 0;
     if (i == JOBQ__COUNT_LAST_AGE && control_block &&

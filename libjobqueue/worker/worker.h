@@ -86,11 +86,11 @@ int jobq__worker_find_for(const jobq_worker *worker, jobq_slice queue, jobq_slic
 const jobq_conf *jobq__worker_handler_conf(const jobq_worker *worker, int index); /* NULL for -1 */
 /* The number of concurrent jobs per child for one handler (1 for NULL), and the maximum over all
  * registered handlers. */
-uint16_t jobq__handler_seats(const jobq_conf *conf);
-uint32_t jobq__worker_seats(const jobq_worker *worker);
+uint16_t jobq__handler_concurrency(const jobq_conf *conf);
+uint32_t jobq__worker_max_concurrency(const jobq_worker *worker);
 /* Turns a failure into JOBQ_ENDED_NOT_RETRYABLE if its class is listed in dont_retry. */
-jobq_ending jobq__worker_ending(const jobq_worker *worker, const jobq_job *job,
-                                jobq_ending outcome);
+jobq_outcome jobq__worker_adjust_outcome(const jobq_worker *worker, const jobq_job *job,
+                                         jobq_outcome outcome);
 /* Whether the job's interruption makes this process unfit for further jobs. The tags are those of
  * the processes that the job may have started. */
 bool jobq__worker_needs_restart(const jobq_job *job, uint64_t first_tag, uint64_t last_tag);
@@ -98,7 +98,7 @@ bool jobq__worker_needs_restart(const jobq_job *job, uint64_t first_tag, uint64_
 void jobq__worker_names(const jobq_worker *worker, jobq__buf *out);
 void jobq__worker_queues(const jobq_worker *worker, jobq__buf *out);
 /* Formats the stop reason, for example "ran 12 jobs". */
-void jobq__worker_stop_text(const jobq__words *control_block, char *out, size_t size);
+void jobq__worker_stop_text(const jobq__control_block *control_block, char *out, size_t size);
 
 /* Sets the options, queues and id for a new run, and frees the state of the previous one. */
 int jobq__worker_prepare(jobq_worker *worker, const char *const *queues, size_t count,
@@ -173,35 +173,35 @@ int jobq__signals_next(void);
 void jobq__signals_wake(void);
 
 /* log/logger.c. Writing a log message never blocks. */
-typedef struct jobq__observer jobq__observer;
-int jobq__observer_new(const jobq_worker *worker, jobq__observer **out);
-void jobq__observer_free(jobq__observer *o);
-void jobq__observer_tick(jobq__observer *o, int64_t mono_ms); /* summary lines, buffered output */
-void jobq__observer_starting(jobq__observer *o);              /* "Worker ID watching ..." */
-void jobq__observer_processing(jobq__observer *o, const jobq__handout *h);
+typedef struct jobq__logger jobq__logger;
+int jobq__logger_new(const jobq_worker *worker, jobq__logger **out);
+void jobq__logger_free(jobq__logger *o);
+void jobq__logger_tick(jobq__logger *o, int64_t mono_ms); /* summary lines, buffered output */
+void jobq__logger_starting(jobq__logger *o);              /* "Worker ID watching ..." */
+void jobq__logger_processing(jobq__logger *o, const jobq__delivery *h);
 /* Warns about queues from the command line that the store does not list. Connects to the store. */
-void jobq__observer_check_queues(jobq__observer *o);
+void jobq__logger_check_queues(jobq__logger *o);
 /* Logs a settled attempt. took_ms is -1 if it never ran, `job_error` may be NULL, and `status` is
  * the settlement's result code. */
-void jobq__observer_ended(jobq__observer *o, const jobq__handout *h, jobq_ending outcome,
-                          const jobq__verdict *disposition, int64_t took_ms,
-                          const jobq__fault *job_error, int status);
+void jobq__logger_ended(jobq__logger *o, const jobq__delivery *h, jobq_outcome outcome,
+                        const jobq__disposition *disposition, int64_t took_ms,
+                        const jobq__job_error *job_error, int status);
 /* In the dispatcher: routes the log through the master, or stops doing so after the master died. */
-void jobq__observer_relay(jobq__observer *o, const int relay[4]);
-void jobq__observer_unrelay(jobq__observer *o, const int relay[4]);
+void jobq__logger_relay(jobq__logger *o, const int relay[4]);
+void jobq__logger_unrelay(jobq__logger *o, const int relay[4]);
 /* Logs that a queue was paused or resumed. */
-void jobq__observer_paused(jobq__observer *o, bool paused, jobq_slice queue);
+void jobq__logger_paused(jobq__logger *o, bool paused, jobq_slice queue);
 /* stderr: "error: ..." */
-void jobq__observer_error(jobq__observer *o, const char *fmt, ...) JOBQ_PRINTF(2, 3);
-/* Like jobq__observer_error, followed by the class, message and stack trace of `job_error`. */
-void jobq__observer_exception(jobq__observer *o, const jobq__fault *job_error, const char *fmt, ...)
+void jobq__logger_error(jobq__logger *o, const char *fmt, ...) JOBQ_PRINTF(2, 3);
+/* Like jobq__logger_error, followed by the class, message and stack trace of `job_error`. */
+void jobq__logger_exception(jobq__logger *o, const jobq__job_error *job_error, const char *fmt, ...)
     JOBQ_PRINTF(3, 4);
 /* stderr: "warning: ..." */
-void jobq__observer_warning(jobq__observer *o, const char *fmt, ...) JOBQ_PRINTF(2, 3);
-void jobq__observer_note(jobq__observer *o, const char *fmt, ...) JOBQ_PRINTF(2, 3);
+void jobq__logger_warning(jobq__logger *o, const char *fmt, ...) JOBQ_PRINTF(2, 3);
+void jobq__logger_note(jobq__logger *o, const char *fmt, ...) JOBQ_PRINTF(2, 3);
 /* Acknowledges the first stop signal, unless no job is running. */
-void jobq__observer_draining(jobq__observer *o, uint32_t running);
-void jobq__observer_stopping(jobq__observer *o, const char *reason, int64_t jobs_run, int code);
+void jobq__logger_draining(jobq__logger *o, uint32_t running);
+void jobq__logger_stopping(jobq__logger *o, const char *reason, int64_t jobs_run, int code);
 
 /* common/event.c */
 struct jobq_event {
@@ -216,15 +216,15 @@ struct jobq_event {
     } data[8];
     size_t data_count;
 };
-void jobq__event_write(jobq__buf *out, const jobq__handout *h, jobq_ending outcome,
-                       const jobq__verdict *disposition, int64_t took_ms,
-                       const jobq__fault *job_error); /* data part only */
+void jobq__event_write(jobq__buf *out, const jobq__delivery *h, jobq_outcome outcome,
+                       const jobq__disposition *disposition, int64_t took_ms,
+                       const jobq__job_error *job_error); /* data part only */
 /* An event field. Its value is `number` if `text` is NULL. */
 typedef struct {
     const char *key, *text;
     double number;
-} jobq__datum;
-void jobq__event_write_data(jobq__buf *out, const jobq__datum *data, size_t n);
+} jobq__event_field;
+void jobq__event_write_data(jobq__buf *out, const jobq__event_field *data, size_t n);
 bool jobq__event_read(jobq_event *event, const char *name, size_t name_n, const void *data,
                       size_t data_n);
 

@@ -11,7 +11,7 @@
  */
 #include "worker/desk.h"
 
-uint8_t jobq__write_ahead_needs(const jobq__desk *scheduler, const jobq__handout *delivery,
+uint8_t jobq__write_ahead_needs(const jobq__scheduler *scheduler, const jobq__delivery *delivery,
                                 bool rescued)
 {
     uint8_t needs = 0;
@@ -24,18 +24,18 @@ uint8_t jobq__write_ahead_needs(const jobq__desk *scheduler, const jobq__handout
     return needs;
 }
 
-static bool records_start(const jobq__ticket *inflight)
+static bool records_start(const jobq__inflight *inflight)
 {
     return inflight->delivery->write_ahead & JOBQ__WRITE_AHEAD_START;
 }
 
-bool jobq__write_ahead_is_unsafe(const jobq__desk *scheduler, const jobq__ticket *inflight)
+bool jobq__write_ahead_is_unsafe(const jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     return records_start(inflight) &&
            inflight->delivery->taken_mono_ms <= scheduler->last_failure_ms;
 }
 
-bool jobq__write_ahead_request(jobq__desk *scheduler, jobq__ticket *inflight)
+bool jobq__write_ahead_request(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     inflight->has_slot = true;
     inflight->key_wanted =
@@ -46,14 +46,14 @@ bool jobq__write_ahead_request(jobq__desk *scheduler, jobq__ticket *inflight)
     return true;
 }
 
-void jobq__write_ahead_clear_requests(jobq__desk *scheduler)
+void jobq__write_ahead_clear_requests(jobq__scheduler *scheduler)
 {
-    for (jobq__ticket *inflight = scheduler->held.first; inflight; inflight = inflight->next)
+    for (jobq__inflight *inflight = scheduler->held.first; inflight; inflight = inflight->next)
         inflight->has_slot = inflight->key_wanted = false;
     scheduler->pending_starts = 0;
 }
 
-void jobq__write_ahead_unlist(jobq__desk *scheduler, jobq__ticket *inflight)
+void jobq__write_ahead_unlist(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     scheduler->lists_unstarted_job |= inflight->listed;
     inflight->listed = false;
@@ -61,15 +61,15 @@ void jobq__write_ahead_unlist(jobq__desk *scheduler, jobq__ticket *inflight)
 
 /* ---- the running list ------------------------------------------------------------------------ */
 
-static size_t add_listed(jobq__desk *scheduler, const jobq__tickets *inflights, size_t n)
+static size_t add_listed(jobq__scheduler *scheduler, const jobq__inflight_list *inflights, size_t n)
 {
-    for (const jobq__ticket *inflight = inflights->first; inflight; inflight = inflight->next)
+    for (const jobq__inflight *inflight = inflights->first; inflight; inflight = inflight->next)
         if (inflight->listed && !inflight->lost)
             scheduler->running[n++] = inflight->delivery->token;
     return n;
 }
 
-static size_t list_unfinished(jobq__desk *scheduler)
+static size_t list_unfinished(jobq__scheduler *scheduler)
 {
     size_t n = add_listed(scheduler, &scheduler->held, 0);
 
@@ -78,38 +78,40 @@ static size_t list_unfinished(jobq__desk *scheduler)
     return n;
 }
 
-size_t jobq__write_ahead_list_running(jobq__desk *scheduler)
+size_t jobq__write_ahead_list_running(jobq__scheduler *scheduler)
 {
     size_t n = list_unfinished(scheduler);
 
     /* A finished attempt stays listed until its result is stored. */
-    for (const jobq__ticket *inflight = scheduler->ended.first; inflight; inflight = inflight->next)
+    for (const jobq__inflight *inflight = scheduler->ended.first; inflight;
+         inflight = inflight->next)
         if (inflight->listed && !inflight->lost && records_start(inflight) &&
-            jobq__ending_began(inflight->outcome))
+            jobq__outcome_was_started(inflight->outcome))
             scheduler->running[n++] = inflight->delivery->token;
     return n;
 }
 
-static bool is_requested(const jobq__ticket *inflight)
+static bool is_requested(const jobq__inflight *inflight)
 {
     return inflight->has_slot && records_start(inflight) && !inflight->listed;
 }
 
-void jobq__write_ahead_attach(jobq__desk *scheduler, jobq_exchange *x)
+void jobq__write_ahead_attach(jobq__scheduler *scheduler, jobq_exchange *x)
 {
     size_t listed, n;
 
     if (scheduler->pending_starts == 0)
         return;
     listed = n = list_unfinished(scheduler);
-    for (const jobq__ticket *inflight = scheduler->held.first; inflight; inflight = inflight->next)
+    for (const jobq__inflight *inflight = scheduler->held.first; inflight;
+         inflight = inflight->next)
         if (is_requested(inflight))
             scheduler->running[n++] = inflight->delivery->token;
     x->running = scheduler->running;
     x->running_count = n > listed ? n : 0;
 }
 
-void jobq__write_ahead_complete(jobq__desk *scheduler, const jobq_exchange *x)
+void jobq__write_ahead_complete(jobq__scheduler *scheduler, const jobq_exchange *x)
 {
     if (x->running_count == 0)
         return;
@@ -117,9 +119,9 @@ void jobq__write_ahead_complete(jobq__desk *scheduler, const jobq_exchange *x)
         /* The lease was lost or the exchange failed. The next renewal reports a lost lease, and
          * corrects the list if it was stored after all. */
         scheduler->lists_unstarted_job = true;
-        jobq__give_return_held(scheduler);
+        jobq__assign_requeue_held(scheduler);
         return;
     }
-    for (jobq__ticket *inflight = scheduler->held.first; inflight; inflight = inflight->next)
+    for (jobq__inflight *inflight = scheduler->held.first; inflight; inflight = inflight->next)
         inflight->listed |= is_requested(inflight);
 }

@@ -134,7 +134,7 @@ static void throw_partial_error(php_jobq_queue *queue, const char *const *ids, s
                                 const int *results)
 {
     zval list;
-    int why = jobq_queue_left_over(queue->queue, ids, n, results);
+    int why = jobq_queue_partial_error(queue->queue, ids, n, results);
     if (why == 0) {
         return;
     }
@@ -159,7 +159,7 @@ static void apply_to_ids(php_jobq_queue *queue, int action, HashTable *list, boo
     const char **ids = safe_emalloc(n, sizeof(*ids), 0);
     int *results = safe_emalloc(n, sizeof(*results), 0);
     if (read_ids(list, ids) == SUCCESS) {
-        int64_t done = jobq_queue_mend_ids(queue->queue, action, ids, n, dry_run, results);
+        int64_t done = jobq_queue_resolve_dead_ids(queue->queue, action, ids, n, dry_run, results);
         if (done < 0) {
             php_jobq_throw_last();
         } else {
@@ -178,7 +178,8 @@ static void apply_to_filter(php_jobq_queue *queue, int action, const filter_argu
     if (make_filter(a, &filter) == FAILURE) {
         return;
     }
-    int64_t done = jobq_queue_mend(queue->queue, action, &filter, dry_run, NULL, NULL, NULL);
+    int64_t done =
+        jobq_queue_resolve_dead(queue->queue, action, &filter, dry_run, NULL, NULL, NULL);
     if (done < 0) {
         php_jobq_throw_last();
         return;

@@ -149,13 +149,13 @@ static php_jobq_job *require_undecided(zval *self, const char *method)
     }
     if (job->decided) {
         php_jobq_throw_logic("%s(): the job's end is decided already (%s)", method,
-                             jobq_ending_word(job->decision));
+                             jobq_outcome_name(job->decision));
         return NULL;
     }
     return job;
 }
 
-static void set_outcome(php_jobq_job *job, jobq_ending outcome, int64_t delay_ms)
+static void set_outcome(php_jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
 {
     if (job->kind == PHP_JOBQ_RESERVED && jobq_job_settle(job->job, outcome, delay_ms) < 0) {
         job->lost = jobq_error_code(jobq_error_last()) == JOBQ_ELEASE;
@@ -428,7 +428,7 @@ ZEND_METHOD(JobQueue_Job, effect)
     if (!job || php_jobq_statement_read("effect", false, array, &statement) == FAILURE) {
         RETURN_THROWS();
     }
-    int rc = jobq_job_effect(job->job, &statement.statement, &value);
+    int rc = jobq_job_execute_fenced(job->job, &statement.statement, &value);
     php_jobq_statement_free(&statement);
     if (rc < 0) {
         php_jobq_throw_last();

@@ -188,12 +188,12 @@ static zend_result make_stats(php_jobq_queue *queue, const char *name, size_t n,
     jobq_minute_stats *list = NULL;
     size_t count = 0;
     if (jobq_queue_stats(queue->queue, name, n, values) < 0 ||
-        (minutes > 0 && jobq_queue_minutes(queue->queue, name, n, minutes, &list, &count) < 0)) {
+        (minutes > 0 && jobq_queue_metrics(queue->queue, name, n, minutes, &list, &count) < 0)) {
         php_jobq_throw_last();
         return FAILURE;
     }
     php_jobq_stats_make(out, name, n, values, list, count);
-    jobq_minutes_free(list);
+    jobq_metrics_free(list);
     return SUCCESS;
 }
 

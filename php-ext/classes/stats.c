@@ -112,7 +112,8 @@ static void add_minute(zval *list, const jobq_minute_stats *minute)
     add_assoc_zval(&one, "at", &at);
     for (int i = 0; i < JOBQ_MINUTE_FIELDS; i++) {
         char camel_name[32];
-        php_jobq_camel(jobq_minute_word((jobq_minute_field)i), camel_name, sizeof(camel_name));
+        php_jobq_camel(jobq_minute_field_name((jobq_minute_field)i), camel_name,
+                       sizeof(camel_name));
         add_assoc_long(&one, camel_name, (zend_long)minute->counts[i]);
     }
     add_runs(&one, minute);

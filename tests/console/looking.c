@@ -43,7 +43,7 @@ static void test_n4_somebody_who_reserves_by_hand(void **state)
     assert_ok(jobq_queue_workers(queue, &w));
     assert_int_equal(jobq_workers_count(w), 1);
     assert_non_null(jobq_workers_text(w, 0, JOBQ_WORKERS_ID));
-    assert_int_equal(jobq_workers_number(w, 0, JOBQ_WORKERS_HELD), 1);
+    assert_int_equal(jobq_workers_number(w, 0, JOBQ_WORKERS_RESERVED), 1);
     assert_int_equal(jobq_workers_number(w, 0, JOBQ_WORKERS_LEASE_MS), 30000);
     assert_null(jobq_workers_queue(w, 0, 0));
     assert_null(jobq_workers_name(w, 0, 0));
@@ -76,7 +76,7 @@ static void test_workers_memory_short(void **state)
 
 typedef struct {
     const char *check;
-    jobq_finding_grade grade;
+    jobq_finding_severity grade;
     size_t count, seen;
 } wanted;
 
@@ -95,7 +95,7 @@ static void test_n5_findings(void **state)
 {
     static const struct {
         const char *dsn, *check;
-        jobq_finding_grade grade;
+        jobq_finding_severity grade;
         int rc; /* problems, or an error */
     } cases[] = {{"memory:", "connection", JOBQ_FINDING_OK, 0},
                  {"memory:", "clock", JOBQ_FINDING_OK, 0},

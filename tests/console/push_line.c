@@ -95,7 +95,7 @@ static void accepts_and_refuses(void **state)
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         const line_case *c = &cases[i];
         jobq_message *m = jobq_message_new();
-        int rc = jobq__push_line_read(c->line, strlen(c->line), NULL, m);
+        int rc = jobq__ndjson_parse(c->line, strlen(c->line), NULL, m);
 
         if (rc != c->code)
             print_error("line: %s\n", c->line);
@@ -121,7 +121,7 @@ static void refuses_every_prefix(void **state)
         char *copy = test_malloc(n + 1);
 
         memcpy(copy, line, n);
-        assert_true(jobq__push_line_read(copy, n, NULL, m) < 0);
+        assert_true(jobq__ndjson_parse(copy, n, NULL, m) < 0);
         test_free(copy);
         jobq_message_free(m);
     }
@@ -135,7 +135,7 @@ static void refuses_nul(void **state)
     jobq_message *m = jobq_message_new();
 
     (void)state;
-    assert_code(jobq__push_line_read(line, sizeof(line) - 1, NULL, m), JOBQ_EPAYLOAD);
+    assert_code(jobq__ndjson_parse(line, sizeof(line) - 1, NULL, m), JOBQ_EPAYLOAD);
     jobq_message_free(m);
 }
 
@@ -145,7 +145,7 @@ static void given(jobq_queue *queue, const char *line, const jobq_conf *base, co
     jobq_job *job;
     size_t n;
 
-    assert_ok(jobq__push_line_read(line, strlen(line), base, m));
+    assert_ok(jobq__ndjson_parse(line, strlen(line), base, m));
     assert_int_equal(jobq_queue_push(queue, m), 0);
     assert_int_equal(jobq_queue_reserve(queue, (const char *const[]){"x", "y"}, 2, 30000, &job), 1);
     assert_string_equal(jobq_job_queue(job, &n), wanted);

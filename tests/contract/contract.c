@@ -101,7 +101,7 @@ static void test_push_keeps_every_field(void **state)
     assert_int_equal(r->priority, 3);
     assert_int_equal(r->state, 0);
     assert_int_equal(r->fence, 0);
-    assert_int_equal(r->enqueued_at_ms, r->base_at_ms);
+    assert_int_equal(r->enqueued_at_ms, r->deadline_base_ms);
     assert_true(llabs(r->enqueued_at_ms - store_now()) < 60000);
 }
 
@@ -170,7 +170,7 @@ static void test_b6_unique_key(void **state)
     assert_int_equal(push_item(&other), 0); /* unique within its queue */
     reserve_one("w", "q", "first");
     assert_int_equal(push_item(&second), 1);
-    assert_int_equal(settle_op("w", got.first, JOBQ_OP_BACK), 0);
+    assert_int_equal(settle_op("w", got.first, JOBQ_OP_RETRY), 0);
     assert_int_equal(push_item(&second), 1);
     assert_int_equal(settle_op("w", reserve_one("w", "q", "first"), JOBQ_OP_DONE), 0);
     assert_int_equal(push_item(&second), 0);
@@ -188,14 +188,14 @@ static void test_b6_unique_key_and_death(void **state)
     push_item(&first);
     settle_op("w", reserve_one("w", "q", "first"), JOBQ_OP_DEAD);
     assert_int_equal(push_item(&second), 0);
-    assert_int_equal(mend_job(store, JOBQ_MEND_RETRY, "first", true), JOBQ_EEXISTS);
-    assert_int_equal(mend_job(store, JOBQ_MEND_RETRY, "first", false), JOBQ_EEXISTS);
+    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "first", true), JOBQ_EEXISTS);
+    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "first", false), JOBQ_EEXISTS);
     assert_int_equal(find_job("first")->state, 4);
     settle_op("w", reserve_one("w", "q", "second"), JOBQ_OP_DONE);
-    assert_int_equal(mend_job(store, JOBQ_MEND_RETRY, "first", false), 0);
+    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "first", false), 0);
     assert_int_equal(push_item(&third), 1);
     settle_op("w", reserve_one("w", "q", "first"), JOBQ_OP_DEAD);
-    assert_int_equal(mend_job(store, JOBQ_MEND_FORGET, "first", false), 0);
+    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_DELETE, "first", false), 0);
     assert_int_equal(push_item(&third), 0);
 }
 
@@ -305,9 +305,9 @@ static void test_a5_large_and_binary_bodies(void **state)
         jobq_record *r = reserve_one("w", "q", "big");
 
         assert_true(jobq__slice_equal(r->body, item.body));
-        assert_int_equal(settle_op("w", r, round == 1 ? JOBQ_OP_DEAD : JOBQ_OP_BACK), 0);
+        assert_int_equal(settle_op("w", r, round == 1 ? JOBQ_OP_DEAD : JOBQ_OP_RETRY), 0);
         if (round == 1)
-            assert_int_equal(mend_job(store, JOBQ_MEND_RETRY, item.id.p, false), 0);
+            assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, item.id.p, false), 0);
     }
     jobq__free(body);
 }
@@ -371,14 +371,14 @@ static void test_c1_give_back_keeps_place(void **state)
     r = reserve_one("w", "q", "a");
     assert_int_equal(r->counters.deliveries, 1);
     push_job("c", "q");
-    assert_int_equal(settle_op("w", r, JOBQ_OP_GIVE_BACK), 0);
+    assert_int_equal(settle_op("w", r, JOBQ_OP_REQUEUE), 0);
     pass_time(5, 0);
     r = reserve_one("w", "q", "a");
     assert_int_equal(r->counters.deliveries, 2);
     assert_int_equal(r->counters.failures, 0);
     assert_int_equal(r->fence, 2);
-    assert_false(r->taken_back);
-    assert_int_equal(settle_op("w", r, JOBQ_OP_BACK), 0);
+    assert_false(r->was_rescued);
+    assert_int_equal(settle_op("w", r, JOBQ_OP_RETRY), 0);
     assert_int_equal(reserve_jobs("w", "q", 9), 3);
     expect_ids("b c a");
 }
@@ -433,7 +433,7 @@ static void test_exhausted_is_never_wrong(void **state)
 {
     static const struct {
         const char *a, *b; /* a digit per job: its priority */
-        size_t want, want_bytes, want_taken_back;
+        size_t want, want_bytes, want_rescued;
         bool lost, give_back; /* one of "a" was taken back before; is given back in the same call */
     } rows[] = {{"000", "", 2, 0, 1, false, false}, {"00", "", 2, 0, 1, false, false},
                 {"0", "0", 1, 0, 1, false, false},  {"0", "0", 2, 0, 1, false, false},
@@ -456,7 +456,7 @@ static void test_exhausted_is_never_wrong(void **state)
                            .queue_count = 2,
                            .want = rows[i].want,
                            .want_bytes = rows[i].want_bytes,
-                           .want_taken_back = rows[i].want_taken_back,
+                           .want_rescued = rows[i].want_rescued,
                            .out = &out};
 
         push_priorities("a", rows[i].a);
@@ -469,7 +469,7 @@ static void test_exhausted_is_never_wrong(void **state)
         }
         if (rows[i].give_back) {
             reserve_jobs("w", "a", 1);
-            s = settlement(got.first, JOBQ_OP_GIVE_BACK);
+            s = settlement(got.first, JOBQ_OP_REQUEUE);
             x.settle = &s;
             x.settle_count = 1;
         }
@@ -536,7 +536,7 @@ static void test_b9_delay(void **state)
 /* rule C8: promotion in bounded steps, in due order. */
 static void test_c8_promotion_is_bounded(void **state)
 {
-    jobq_maintenance m = {.limit = 3, .loss_cap = 10, .take_back = true};
+    jobq_maintenance m = {.limit = 3, .loss_cap = 10, .allow_rescue = true};
     char id[8];
 
     (void)state;
@@ -566,7 +566,7 @@ static void test_back_with_delay(void **state)
 
     (void)state;
     push_job("a", "q");
-    s = settlement(reserve_one("w", "q", "a"), JOBQ_OP_BACK);
+    s = settlement(reserve_one("w", "q", "a"), JOBQ_OP_RETRY);
     s.delay_ms = 5000;
     s.counters.failures = 1;
     s.counters.parked_since_ms = 12345;
@@ -617,7 +617,7 @@ static void test_c3_stale_tokens(void **state)
     old = *reserve_one("w", "q", "a");
     old.id = TEXT("a");
     old.queue = TEXT("q");
-    s = settlement(&old, JOBQ_OP_GIVE_BACK);
+    s = settlement(&old, JOBQ_OP_REQUEUE);
     assert_int_equal(settle_with("w", &s), 0);
     for (int pass = 0; pass < 2; pass++) { /* while it waits, and while another hand-out runs */
         for (int op = 0; op < 4; op++)
@@ -700,7 +700,7 @@ static void test_b048_late_failure(void **state)
     s = settlement(&third, JOBQ_OP_DEAD);
     s.reason = 1;
     assert_int_equal(settle_with("w3", &s), 0);
-    s = settlement(&second, JOBQ_OP_BACK);
+    s = settlement(&second, JOBQ_OP_RETRY);
     assert_int_equal(settle_with("w2", &s), JOBQ_ELEASE);
     assert_int_equal(find_job("a")->state, 4);
     assert_int_equal(reserve_jobs("w", "q", 1), 0);
@@ -716,7 +716,7 @@ static void test_f1_dead_keeps_everything(void **state)
     push_job("a", "q");
     for (int i = 1; i <= 13; i++) {
         jobq_settlement s =
-            settlement(reserve_one("w", "q", "a"), i < 13 ? JOBQ_OP_BACK : JOBQ_OP_DEAD);
+            settlement(reserve_one("w", "q", "a"), i < 13 ? JOBQ_OP_RETRY : JOBQ_OP_DEAD);
 
         snprintf(entry, sizeof(entry), "h%d", i);
         s.history = TEXT(entry);
@@ -766,7 +766,7 @@ static void test_b062_large_counters(void **state)
     (void)state;
     push_job("a", "q");
     push_job("behind", "q");
-    s = settlement(reserve_one("w", "q", "a"), JOBQ_OP_BACK);
+    s = settlement(reserve_one("w", "q", "a"), JOBQ_OP_RETRY);
     s.counters = (jobq_counters){.failures = big,
                                  .crashes = big + 1,
                                  .releases = big + 2,
@@ -821,14 +821,14 @@ static void test_c5_crash_and_loss(void **state)
     assert_int_equal(maintain_all().handled, 2);
     assert_int_equal(reserve_jobs("w2", "q", 3), 3);
     expect_ids("a b c");
-    assert_true(got.first->taken_back);
+    assert_true(got.first->was_rescued);
     assert_int_equal(got.first->counters.crashes, 1);
     assert_int_equal(got.first->counters.losses, 0);
     assert_int_equal(got.first->counters.deliveries, 2);
-    assert_true(got.first->next->taken_back);
+    assert_true(got.first->next->was_rescued);
     assert_int_equal(got.first->next->counters.crashes, 0);
     assert_int_equal(got.first->next->counters.losses, 1);
-    assert_false(got.last->taken_back);
+    assert_false(got.last->was_rescued);
     assert_code(renew("w", 10000, NULL, 0, &held), JOBQ_ELEASE);
     assert_ok(renew("w", 10000, NULL, 0, &held));
     assert_int_equal(held, 0);
@@ -839,7 +839,7 @@ static void test_b037_lost_with_its_worker(void **state)
 {
     jobq_maintenance m = {.limit = 100,
                           .loss_cap = 10,
-                          .take_back = true,
+                          .allow_rescue = true,
                           .lost_head = TEXT("lost "),
                           .lost_tail = TEXT(" at night")};
     jobq_lease_token running;
@@ -898,7 +898,7 @@ static void test_c10_length_of_the_holder(void **state)
 
 static void test_losses_in_a_row_are_a_crash(void **state)
 {
-    jobq_maintenance m = {.limit = 100, .loss_cap = 3, .take_back = true};
+    jobq_maintenance m = {.limit = 100, .loss_cap = 3, .allow_rescue = true};
 
     (void)state;
     push_job("a", "q");
@@ -909,7 +909,7 @@ static void test_losses_in_a_row_are_a_crash(void **state)
         pass_time(0, 2000);
         assert_ok(jobq__store_maintain(store, &m));
         assert_int_equal(m.handled, 1);
-        jobq__store_leave(store, TEXT("w"));
+        jobq__store_deregister(store, TEXT("w"));
     }
     reserve_one("w2", "q", "a");
     assert_int_equal(got.first->counters.losses, 0);
@@ -936,7 +936,7 @@ static void test_lapsed_but_not_taken(void **state)
 
 static void test_grace_leaves_workers_alone(void **state)
 {
-    jobq_maintenance m = {.limit = 100, .loss_cap = 10, .take_back = false};
+    jobq_maintenance m = {.limit = 100, .loss_cap = 10, .allow_rescue = false};
 
     (void)state;
     begin_worker("w", 1000);
@@ -957,7 +957,7 @@ static void test_want_taken_back(void **state)
                        .queues = &q,
                        .queue_count = 1,
                        .want = 3,
-                       .want_taken_back = 1,
+                       .want_rescued = 1,
                        .out = &got};
 
     (void)state;
@@ -972,15 +972,15 @@ static void test_want_taken_back(void **state)
     jobq__batch_reset(&got);
     assert_ok(jobq__store_exchange(store, &x));
     expect_ids("a c d");
-    assert_int_equal(settle_op("w2", got.first, JOBQ_OP_GIVE_BACK), 0);
-    x.want_taken_back = 0;
+    assert_int_equal(settle_op("w2", got.first, JOBQ_OP_REQUEUE), 0);
+    x.want_rescued = 0;
     jobq__batch_reset(&got);
     assert_ok(jobq__store_exchange(store, &x));
     assert_int_equal(got.count, 0);
-    x.want_taken_back = 9;
+    x.want_rescued = 9;
     assert_ok(jobq__store_exchange(store, &x));
     expect_ids("a b");
-    assert_true(got.first->taken_back);
+    assert_true(got.first->was_rescued);
 }
 
 static void test_held_and_leave(void **state)
@@ -992,24 +992,24 @@ static void test_held_and_leave(void **state)
     push_job("a", "q");
     push_job("b", "q2");
     reserve_one("w", "q", "a");
-    assert_ok(jobq__store_held(store, TEXT("w"), &held));
+    assert_ok(jobq__store_list_reserved(store, TEXT("w"), &held));
     assert_int_equal(held.count, 1);
     assert_true(jobq__slice_equal(held.first->id, TEXT("a")));
     assert_true(jobq__slice_equal(held.first->queue, TEXT("q")));
-    assert_int_equal(settle_op("w", held.first, JOBQ_OP_GIVE_BACK), 0); /* its tokens settle */
+    assert_int_equal(settle_op("w", held.first, JOBQ_OP_REQUEUE), 0); /* its tokens settle */
     reserve_one("w", "q2", "b");
-    assert_ok(jobq__store_leave(store, TEXT("w"))); /* it holds something: stays */
+    assert_ok(jobq__store_deregister(store, TEXT("w"))); /* it holds something: stays */
     jobq__batch_reset(&held);
     assert_ok(jobq__store_workers(store, &held));
     assert_non_null(held.first_worker);
     assert_int_equal(held.first_worker->held, 1);
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
-    assert_ok(jobq__store_leave(store, TEXT("w")));
+    assert_ok(jobq__store_deregister(store, TEXT("w")));
     jobq__batch_reset(&held);
     assert_ok(jobq__store_workers(store, &held));
     assert_null(held.first_worker);
-    assert_ok(jobq__store_leave(store, TEXT("nobody")));
-    assert_ok(jobq__store_held(store, TEXT("nobody"), &held));
+    assert_ok(jobq__store_deregister(store, TEXT("nobody")));
+    assert_ok(jobq__store_list_reserved(store, TEXT("nobody"), &held));
     assert_int_equal(held.count, 0);
     jobq__batch_free(&held);
 }
@@ -1094,7 +1094,7 @@ static void test_b138_counts(void **state)
     assert_int_equal(c.ready + c.delayed + c.reserved + c.dead + c.oldest_ready_at_ms, 0);
 }
 
-static size_t walk(jobq_listing l, char *text, size_t size)
+static size_t walk(jobq_list_params l, char *text, size_t size)
 {
     static jobq_batch page;
     char cursor[128];
@@ -1123,7 +1123,7 @@ static size_t walk(jobq_listing l, char *text, size_t size)
 }
 
 /* The last page has a place behind its last job, too: what comes there later. */
-static void check_last(jobq_listing l)
+static void check_last(jobq_list_params l)
 {
     jobq_batch first = {0}, second = {0};
     jobq_push item = job_item("d9", "q");
@@ -1143,7 +1143,7 @@ static void check_last(jobq_listing l)
 
 static void test_lists_with_cursors(void **state)
 {
-    jobq_listing l = {.queue = TEXT("q"), .limit = 2};
+    jobq_list_params l = {.queue = TEXT("q"), .limit = 2};
     char text[512] = "", id[8];
 
     (void)state;
@@ -1189,7 +1189,7 @@ static void test_list_of_the_dead(void **state)
         const char *id, *queue, *name;
         uint8_t reason;
     } rows[] = {{"a", "q", "n1", 1}, {"b", "q", "n2", 2}, {"c", "r", "n1", 1}, {"d", "q", "n1", 3}};
-    jobq_listing l = {.state = 4, .limit = 1};
+    jobq_list_params l = {.state = 4, .limit = 1};
     char text[128] = "";
 
     (void)state;
@@ -1215,7 +1215,7 @@ static void test_list_of_the_dead(void **state)
     l.reason = 3;
     walk(l, text, sizeof(text));
     assert_string_equal(text, "d");
-    l = (jobq_listing){.state = 4, .limit = 10, .older_than_ms = 2500};
+    l = (jobq_list_params){.state = 4, .limit = 10, .older_than_ms = 2500};
     walk(l, text, sizeof(text));
     assert_string_equal(text, "b a");
 }
@@ -1252,12 +1252,12 @@ static void test_f4_retry_and_forget(void **state)
     settle_with("w", &s);
     enqueued = find_job("a")->enqueued_at_ms;
     pass_time(60000, 60000);
-    assert_int_equal(mend_job(store, JOBQ_MEND_RETRY, "waiting", false), JOBQ_ENOTFOUND);
-    assert_int_equal(mend_job(store, JOBQ_MEND_FORGET, "waiting", false), JOBQ_ENOTFOUND);
-    assert_int_equal(mend_job(store, JOBQ_MEND_RETRY, "unknown", false), JOBQ_ENOTFOUND);
-    assert_int_equal(mend_job(store, JOBQ_MEND_RETRY, "a", true), 0); /* dry run */
+    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "waiting", false), JOBQ_ENOTFOUND);
+    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_DELETE, "waiting", false), JOBQ_ENOTFOUND);
+    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "unknown", false), JOBQ_ENOTFOUND);
+    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "a", true), 0); /* dry run */
     assert_int_equal(find_job("a")->state, 4);
-    assert_int_equal(mend_job(store, JOBQ_MEND_RETRY, "a", false), 0);
+    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "a", false), 0);
     r = find_job("a");
     assert_int_equal(r->state, 0);
     assert_int_equal(r->counters.failures, 0);
@@ -1266,12 +1266,12 @@ static void test_f4_retry_and_forget(void **state)
     assert_int_equal(r->reason, 0);
     assert_int_equal(r->died_at_ms, 0);
     assert_int_equal(r->enqueued_at_ms, enqueued);
-    assert_true(r->base_at_ms >= enqueued + 60000);
+    assert_true(r->deadline_base_ms >= enqueued + 60000);
     assert_int_equal(reserve_jobs("w", "q", 2), 2);
     expect_ids("waiting a");
     assert_int_equal(got.last->fence, 2);
     settle_op("w", got.last, JOBQ_OP_DEAD);
-    assert_int_equal(mend_job(store, JOBQ_MEND_FORGET, "a", false), 0);
+    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_DELETE, "a", false), 0);
     assert_null(find_job("a"));
     push_job("a", "q"); /* the id is free again, without the old one's history */
     assert_int_equal(find_job("a")->history_count, 0);
@@ -1293,7 +1293,7 @@ static void test_wait(void **state)
     assert_int_equal(jobq__fd_pipe(fds), 0);
     w.wake_fd = fds[0];
     w.timeout_ms = 60000;
-    jobq__fd_ring(fds[1]);
+    jobq__fd_wake(fds[1]);
     assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_WOKEN);
     jobq__fd_drain(fds[0]);
     item.delay_ms = 30; /* its own deadline is the delayed job's time */
@@ -1336,7 +1336,7 @@ static int one_of_everything(const char *id, const char *queue)
                        .queue_count = 1,
                        .want = 1,
                        .out = &out};
-    jobq_listing l = {.queue = q, .limit = 5, .out = &look};
+    jobq_list_params l = {.queue = q, .limit = 5, .out = &look};
     jobq_settlement s;
     int rc = jobq__store_push(store, &item, 1);
 
@@ -1345,7 +1345,7 @@ static int one_of_everything(const char *id, const char *queue)
     rc = rc ? rc : jobq__store_exchange(store, &x);
     if (rc || !out.first)
         return rc;
-    s = settlement(out.first, JOBQ_OP_BACK);
+    s = settlement(out.first, JOBQ_OP_RETRY);
     s.error = s.history = TEXT("text");
     rc = settle_softly("w", &s);
     rc = rc ? rc : jobq__store_find(store, (jobq_slice){0}, item.id, &look);

@@ -40,7 +40,7 @@ static const jobq_pause *find_pause(const jobq_control *c, const char *queue)
 
 static int cancel_job(const char *id, bool hard)
 {
-    jobq_cancelling c = {
+    jobq_cancel_params c = {
         .id = TEXT(id), .hard = hard, .reason = 11, .history = TEXT("entry"), .result = 77};
 
     assert_ok(jobq__store_cancel(store, &c));
@@ -163,7 +163,7 @@ void test_l3_cancel_what_waits(void **state)
     assert_int_equal(count_jobs("q").delayed, 0);
     delayed.id = TEXT("again"); /* the key is free */
     assert_int_equal(push_item(&delayed), 0);
-    assert_int_equal(mend_job(store, JOBQ_MEND_RETRY, "ready", false), 0);
+    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "ready", false), 0);
     assert_int_equal(reserve_one("v", "q", "ready")->cancel, JOBQ_CANCEL_NONE);
 }
 
@@ -171,7 +171,7 @@ void test_l3_cancel_what_waits(void **state)
  * there. */
 void test_f4_cancelled_and_kept(void **state)
 {
-    jobq_cancelling c = {.id = TEXT("waits"), .reason = 11, .keep_ms = 5000};
+    jobq_cancel_params c = {.id = TEXT("waits"), .reason = 11, .keep_ms = 5000};
 
     (void)state;
     push_job("waits", "q");
@@ -182,10 +182,10 @@ void test_f4_cancelled_and_kept(void **state)
     assert_int_equal(cancel_job("other", false), 0);
     assert_int_equal(find_job("other")->keep_until_ms, 0);
     pass_time(6000, 6000);
-    assert_int_equal(mend_job(store, JOBQ_MEND_RETRY, "waits", false), JOBQ_ELIMIT);
+    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "waits", false), JOBQ_ELIMIT);
     maintain_all();
     assert_int_equal(count_jobs("q").dead, 1);
-    assert_int_equal(mend_job(store, JOBQ_MEND_RETRY, "other", false), 0);
+    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "other", false), 0);
 }
 
 /* L3: of a running one the wish is noted; its holder reads it with what it holds. */
@@ -201,7 +201,7 @@ void test_l3_cancel_what_runs(void **state)
     assert_int_equal(job->cancel, JOBQ_CANCEL_NONE);
     assert_int_equal(cancel_job("a", true), JOBQ_EEXISTS);
     assert_int_equal(cancel_job("a", false), JOBQ_EEXISTS);
-    assert_ok(jobq__store_held(store, TEXT("w"), &held));
+    assert_ok(jobq__store_list_reserved(store, TEXT("w"), &held));
     assert_int_equal(held.first->cancel, JOBQ_CANCEL_HARD);
     jobq__batch_free(&held);
     assert_int_equal(find_job("a")->state, 2);
@@ -220,11 +220,11 @@ void test_l3_wish_is_kept(void **state)
     begin_worker("w", 10000);
     reserve_one("w", "q", "a");
     assert_int_equal(cancel_job("a", false), JOBQ_EEXISTS);
-    s = settlement(got.first, JOBQ_OP_BACK);
+    s = settlement(got.first, JOBQ_OP_RETRY);
     s.delay_ms = 60000;
     assert_int_equal(settle_with("w", &s), 0);
     assert_int_equal(reserve_one("w", "q", "a")->cancel, JOBQ_CANCEL_SOFT);
-    assert_int_equal(settle_op("w", got.first, JOBQ_OP_GIVE_BACK), 0);
+    assert_int_equal(settle_op("w", got.first, JOBQ_OP_REQUEUE), 0);
     assert_int_equal(reserve_one("w", "q", "a")->cancel, JOBQ_CANCEL_SOFT);
     pass_time(11000, 11000);
     maintain_all();
@@ -232,13 +232,13 @@ void test_l3_wish_is_kept(void **state)
     s = settlement(got.first, JOBQ_OP_DEAD);
     s.reason = 11;
     assert_int_equal(settle_with("v", &s), 0);
-    assert_int_equal(mend_job(store, JOBQ_MEND_RETRY, "a", false), 0);
+    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "a", false), 0);
     assert_int_equal(reserve_one("v", "q", "a")->cancel, JOBQ_CANCEL_NONE);
 }
 
 void test_clear(void **state)
 {
-    jobq_clearing c = {.queue = TEXT("q"), .limit = 2};
+    jobq_clear_params c = {.queue = TEXT("q"), .limit = 2};
     jobq_push item = job_item("delayed", "q");
 
     (void)state;
@@ -284,7 +284,7 @@ void test_f6_follow(void **state)
     begin_worker("w", 30000);
     reserve_one("w", "q", "a");
     s = settlement(got.first, JOBQ_OP_DEAD);
-    s.follow = &follow;
+    s.failure_hook = &follow;
     memset(&s.token, 0, sizeof(s.token)); /* not current */
     assert_int_equal(settle_with("w", &s), JOBQ_ELEASE);
     assert_null(find_job("hook"));

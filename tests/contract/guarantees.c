@@ -12,7 +12,7 @@ static jobq_batch shown;
 
 static int64_t limit_queue(const char *queue, int64_t value, bool only_if_none)
 {
-    jobq_limit l = {.queue = TEXT(queue), .value = value, .only_if_none = only_if_none};
+    jobq_capacity_params l = {.queue = TEXT(queue), .value = value, .only_if_none = only_if_none};
 
     assert_ok(jobq__store_capacity(store, &l));
     return l.capacity;
@@ -47,7 +47,7 @@ void test_b4_capacity(void **state)
     assert_int_equal(push_to("more", "q"), 0);
     assert_int_equal(push_to("even more", "q"), JOBQ_EFULL);
     /* A replay is not blocked (rule F4), nor is a job that comes back. */
-    assert_int_equal(mend_job(store, JOBQ_MEND_RETRY, "dead", false), 0);
+    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "dead", false), 0);
     assert_int_equal(push_to("even more", "q"), JOBQ_EFULL);
     assert_int_equal(limit_queue("q", 0, false), 0);
     assert_int_equal(push_to("even more", "q"), 0);
@@ -112,7 +112,7 @@ void test_b4_capacity_of_a_batch(void **state)
 /* A DSN's value does not overrule what was set before. */
 void test_b4_only_if_none(void **state)
 {
-    jobq_limit l = {.queue = TEXT("q"), .read = true};
+    jobq_capacity_params l = {.queue = TEXT("q"), .read = true};
 
     (void)state;
     assert_ok(jobq__store_capacity(store, &l));
@@ -177,7 +177,7 @@ void test_b6_replaced_is_not_taken_back(void **state)
     assert_int_equal(push_keyed("second", "new", 0, 0), 2);
     begin_worker("w2", 30000);
     reserve_one("w2", "q", "first");
-    assert_false(got.first->taken_back);
+    assert_false(got.first->was_rescued);
     assert_int_equal(got.first->counters.losses, 0);
     assert_int_equal(got.first->counters.crashes, 0);
     assert_int_equal(settle_op("w2", got.first, JOBQ_OP_DONE), 0);
@@ -210,7 +210,7 @@ void test_b6_promises_are_kept(void **state)
     assert_int_equal(push_promised("second", tried, sizeof(tried)), 2);
     found = find_job("first");
     enqueued_at_ms = found->enqueued_at_ms;
-    assert_true(found->base_at_ms >= enqueued_at_ms + 1000);
+    assert_true(found->deadline_base_ms >= enqueued_at_ms + 1000);
     assert_int_equal(found->header.n, sizeof(both) - 1);
     assert_memory_equal(found->header.p, both, sizeof(both) - 1);
     assert_body("second", "first");
@@ -312,8 +312,8 @@ void test_b6_follower_takes_over(void **state)
 /* A holder that goes back keeps its key; a follower can be cancelled and cleared like any job. */
 void test_b6_follower_can_go(void **state)
 {
-    jobq_cancelling c = {.id = TEXT("second"), .reason = 11};
-    jobq_clearing clearing = {.queue = TEXT("q"), .limit = 10};
+    jobq_cancel_params c = {.id = TEXT("second"), .reason = 11};
+    jobq_clear_params clearing = {.queue = TEXT("q"), .limit = 10};
 
     (void)state;
     begin_worker("w", 30000);
@@ -327,7 +327,7 @@ void test_b6_follower_can_go(void **state)
     assert_ok(jobq__store_clear(store, &clearing));
     assert_int_equal(clearing.cleared, 1);
     assert_int_equal(push_keyed("fourth", "4", 0, 0), 2);
-    assert_int_equal(settle_op("w", got.first, JOBQ_OP_BACK), 0);
+    assert_int_equal(settle_op("w", got.first, JOBQ_OP_RETRY), 0);
     reserve_one("w", "q", "first");
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
     maintain_all();
@@ -351,7 +351,7 @@ void test_b6_key_given_up(void **state)
     assert_int_equal(settle_op("w", job, JOBQ_OP_FREE_KEY), 0);
     assert_int_equal(find_job("first")->state, 2);
     assert_int_equal(push_item(&item), 0);
-    assert_int_equal(settle_op("w", job, JOBQ_OP_BACK), 0);
+    assert_int_equal(settle_op("w", job, JOBQ_OP_RETRY), 0);
     item.id = TEXT("third");
     assert_int_equal(push_item(&item), 1);
     assert_string_equal(item.holder, "next");
@@ -373,11 +373,11 @@ void test_f4_retention(void **state)
     }
     assert_true(find_job("short")->keep_until_ms > store_now());
     pass_time(11000, 11000);
-    assert_int_equal(mend_job(store, JOBQ_MEND_RETRY, "short", false), JOBQ_ELIMIT);
-    assert_int_equal(mend_job(store, JOBQ_MEND_RETRY, "long", true), 0);
+    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "short", false), JOBQ_ELIMIT);
+    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "long", true), 0);
     maintain_all();
     assert_null(find_job("short"));
-    assert_int_equal(mend_job(store, JOBQ_MEND_RETRY, "long", false), 0);
+    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "long", false), 0);
     pass_time(100000, 100000);
     maintain_all();
     assert_non_null(find_job("long")); /* it waits again */
@@ -424,7 +424,7 @@ void test_n7_token_stays(void **state)
         assert_int_equal(settle_with("w", &s), 0);
         assert_int_equal(settle_op("w", got.first, JOBQ_OP_FREE_KEY), 0);
     }
-    assert_ok(jobq__store_held(store, TEXT("w"), &held));
+    assert_ok(jobq__store_list_reserved(store, TEXT("w"), &held));
     assert_int_equal(held.count, 1);
     assert_true(jobq__token_equal(held.first->token, got.first->token));
     assert_int_equal(settle_op("w", held.first, JOBQ_OP_DONE), 0);
@@ -441,7 +441,7 @@ void test_b5_kept_bare(void **state)
     begin_worker("w", 30000);
     s = settlement(reserve_one("w", "q", "a"), JOBQ_OP_DONE);
     s.keep_ms = 10000;
-    s.keep_bare = true;
+    s.keep_tombstone = true;
     assert_int_equal(settle_with("w", &s), 0);
     assert_int_equal(find_job("a")->body.n, 0);
     assert_int_equal(push_to("a", "q"), JOBQ_EEXISTS);
@@ -449,14 +449,14 @@ void test_b5_kept_bare(void **state)
 
 /* ---- numbers --------------------------------------------------------------------------------- */
 
-static size_t read_minutes(const char *queue, int64_t from, jobq_minutes *m)
+static size_t read_minutes(const char *queue, int64_t from, jobq_read_metrics_params *m)
 {
     size_t n = 0;
 
-    *m = (jobq_minutes){.queue = TEXT(queue), .from_minute = from, .out = &shown};
+    *m = (jobq_read_metrics_params){.queue = TEXT(queue), .from_minute = from, .out = &shown};
     jobq__batch_reset(&shown);
-    assert_ok(jobq__store_minutes(store, m));
-    for (const jobq_minute *minute = m->minutes; minute; minute = minute->next)
+    assert_ok(jobq__store_read_metrics(store, m));
+    for (const jobq_metrics_record *minute = m->minutes; minute; minute = minute->next)
         n++;
     return n;
 }
@@ -464,15 +464,15 @@ static size_t read_minutes(const char *queue, int64_t from, jobq_minutes *m)
 void test_n1_minutes(void **state)
 {
     const int64_t now = store_now() / 60000;
-    jobq_minute booked[3] = {{.queue = TEXT("q"), .minute = now, .counts = {5, 4, 0, 1}},
-                             {.queue = TEXT("q"), .minute = now - 1, .counts = {[6] = 2}},
-                             {.queue = TEXT("p"), .minute = now, .counts = {[0] = 9}}};
-    jobq_minutes m;
+    jobq_metrics_record booked[3] = {{.queue = TEXT("q"), .minute = now, .counts = {5, 4, 0, 1}},
+                                     {.queue = TEXT("q"), .minute = now - 1, .counts = {[6] = 2}},
+                                     {.queue = TEXT("p"), .minute = now, .counts = {[0] = 9}}};
+    jobq_read_metrics_params m;
 
     (void)state;
     booked[0].run_ms[3] = 4;
-    assert_ok(jobq__store_book(store, booked, 3));
-    assert_ok(jobq__store_book(store, booked, 1));
+    assert_ok(jobq__store_add_metrics(store, booked, 3));
+    assert_ok(jobq__store_add_metrics(store, booked, 1));
     assert_int_equal(read_minutes("q", now - 10, &m), 2);
     assert_int_equal(m.minutes->minute, now - 1);
     assert_int_equal(m.minutes->counts[6], 2);
@@ -506,7 +506,7 @@ void test_b7_guard(void **state)
     jobq_push item = job_item("a", "q");
 
     (void)state;
-    need_feature(JOBQ_FEATURE_REQUEST, "SQL");
+    need_feature(JOBQ_FEATURE_TX_STATEMENT, "SQL");
     item.guard = &guard;
     assert_int_equal(push_item(&item), 0);
     assert_int_equal(push_item(&item), JOBQ_EEXISTS);
@@ -523,29 +523,29 @@ void test_b7_guard(void **state)
 /* Rule O1: only while the lease holds. */
 void test_o1_effect(void **state)
 {
-    jobq_effect e = {.worker = TEXT("w"), .queue = TEXT("q"), .out = &shown};
+    jobq_fenced_params e = {.worker = TEXT("w"), .queue = TEXT("q"), .out = &shown};
 
     (void)state;
-    need_feature(JOBQ_FEATURE_REQUEST, "SQL");
+    need_feature(JOBQ_FEATURE_TX_STATEMENT, "SQL");
     push_job("a", "q");
     begin_worker("w", 30000);
     e.token = reserve_one("w", "q", "a")->token;
     e.id = TEXT("a");
     jobq__batch_reset(&shown);
     e.statement = statement_of("SELECT 41 + 1", NULL, 0);
-    assert_ok(jobq__store_effect(store, &e));
+    assert_ok(jobq__store_execute_fenced(store, &e));
     assert_int_equal(e.result, 0);
     assert_int_equal(e.value.type, JOBQ_PARAM_INT);
     assert_int_equal(e.value.integer, 42);
     e.statement.text = TEXT("COMMIT");
-    assert_int_equal(jobq__store_effect(store, &e), JOBQ_EINVAL);
+    assert_int_equal(jobq__store_execute_fenced(store, &e), JOBQ_EINVAL);
     e.statement.text = TEXT("SELECT 1; SELECT 2");
-    assert_int_equal(jobq__store_effect(store, &e), JOBQ_EINVAL);
+    assert_int_equal(jobq__store_execute_fenced(store, &e), JOBQ_EINVAL);
     e.statement.text = TEXT(own_place("SELECT ?", "SELECT $1"));
-    assert_int_equal(jobq__store_effect(store, &e), JOBQ_EINVAL);
-    assert_int_equal(settle_op("w", got.first, JOBQ_OP_BACK), 0);
+    assert_int_equal(jobq__store_execute_fenced(store, &e), JOBQ_EINVAL);
+    assert_int_equal(settle_op("w", got.first, JOBQ_OP_RETRY), 0);
     e.statement.text = TEXT("SELECT 1");
-    assert_ok(jobq__store_effect(store, &e));
+    assert_ok(jobq__store_execute_fenced(store, &e));
     assert_int_equal(e.result, JOBQ_ELEASE);
 }
 
@@ -569,7 +569,7 @@ static audited audit_queue(const char *queue, size_t limit)
         assert_ok(jobq__store_audit(store, &a));
         for (int i = 0; i < 5; i++)
             sum.seen[i] += a.seen[i];
-        for (const jobq_stray *stray = a.strays; stray; stray = stray->next, sum.strays++)
+        for (const jobq_orphan_record *stray = a.orphans; stray; stray = stray->next, sum.strays++)
             n += (size_t)snprintf(sum.ids + n, sizeof(sum.ids) - n, "%.*s/%u%s ", (int)stray->id.n,
                                   (const char *)stray->id.p, stray->states,
                                   stray->ownerless ? "!" : "");
@@ -593,13 +593,13 @@ const char *contract_strays(const char *queue)
 const char *contract_remarks(int grade)
 {
     static char words[2000];
-    jobq_examination e = {.out = &shown};
+    jobq_diagnose_params e = {.out = &shown};
     size_t n = 0;
 
     words[0] = '\0';
     jobq__batch_reset(&shown);
-    jobq__store_examine(store, &e);
-    for (const jobq_remark *r = e.remarks; r; r = r->next)
+    jobq__store_diagnose(store, &e);
+    for (const jobq_finding_record *r = e.findings; r; r = r->next)
         if (r->grade == grade && n < sizeof(words))
             n += (size_t)snprintf(words + n, sizeof(words) - n, "%s: %s; ", r->check, r->text);
     return words;
@@ -620,7 +620,7 @@ static void settle_as(const char *id, int op, int64_t keep_ms)
 void test_n5_audit(void **state)
 {
     jobq_push later = job_item("later", "q");
-    jobq_cancelling c = {.reason = 11};
+    jobq_cancel_params c = {.reason = 11};
     audited sum;
 
     (void)state;
@@ -634,7 +634,7 @@ void test_n5_audit(void **state)
     reserve_one("w", "q", "holder");
     assert_int_equal(push_keyed("follower", "2", 0, 0), 2);
     push_job("back", "q");
-    assert_int_equal(settle_op("w", reserve_one("w", "q", "back"), JOBQ_OP_BACK), 0);
+    assert_int_equal(settle_op("w", reserve_one("w", "q", "back"), JOBQ_OP_RETRY), 0);
     push_job("ready", "q");
     push_job("else", "p");
     for (size_t limit = 1; limit <= 1000; limit += 333) {
@@ -690,18 +690,18 @@ void test_n5_audit_of_a_hidden_queue(void **state)
 /* Rule N5: each remark says what it is about. A store as the tests use it has no problem. */
 void test_n5_examine(void **state)
 {
-    jobq_examination e = {.out = &shown};
+    jobq_diagnose_params e = {.out = &shown};
     size_t n = 0;
 
     (void)state;
     push_job("a", "q");
     jobq__batch_reset(&shown);
-    assert_ok(jobq__store_examine(store, &e));
-    for (const jobq_remark *r = e.remarks; r; r = r->next, n++) {
+    assert_ok(jobq__store_diagnose(store, &e));
+    for (const jobq_finding_record *r = e.findings; r; r = r->next, n++) {
         print_message("%d %s: %s%s%s\n", r->grade, r->check, r->text, r->advice ? " -> " : "",
                       r->advice ? r->advice : "");
         assert_true(r->check && *r->check && r->text && *r->text);
-        assert_true(r->grade == JOBQ_REMARK_OK || r->advice);
+        assert_true(r->grade == JOBQ_DIAGNOSE_OK || r->advice);
     }
     assert_true(n > 0);
 }

@@ -164,7 +164,7 @@ static void expect_line(const char *queue, size_t most)
 
 static void push_into_lines(int64_t delay_ms)
 {
-    jobq_limit limit = {.queue = TEXT("full"), .value = FULL_AT};
+    jobq_capacity_params limit = {.queue = TEXT("full"), .value = FULL_AT};
     jobq_push *items = calloc(MANY, sizeof(*items));
     texts *t = calloc(MANY, sizeof(*t));
     size_t in_full = 0;
@@ -347,7 +347,7 @@ static void take_again(const jobq_settlement *s, const size_t *where, const char
 
     for (int i = 0; i < GIVEN; i++) {
         back[i] = s[where[i]];
-        back[i].op = JOBQ_OP_GIVE_BACK;
+        back[i].op = JOBQ_OP_REQUEUE;
     }
     settle_many("w", back, GIVEN);
     assert_int_equal(reserve_jobs(worker, "q", DENSE), GIVEN);

@@ -49,7 +49,7 @@ typedef struct {
     unsigned seed;
     int64_t wall_ms, boot_ms; /* the model's own time */
     int64_t began_wall_ms, began_mono_us, shifted_ms;
-    int handed_out, taken_back, settled, stale, mended; /* that it did not run idle */
+    int handed_out, was_rescued, settled, stale, mended; /* that it did not run idle */
     bool host_clock, due_order, shared;
 } model;
 
@@ -156,10 +156,10 @@ static void book_reserve(model *m, unsigned i, unsigned w, const jobq_record *r)
 {
     entry *e = &m->ledger[i];
 
-    assert_true(e->standing == WAITING || (e->standing == HELD && r->taken_back));
+    assert_true(e->standing == WAITING || (e->standing == HELD && r->was_rescued));
     assert_string_equal(queue_names[e->queue], r->queue.p);
     m->handed_out++;
-    m->taken_back += r->taken_back;
+    m->was_rescued += r->was_rescued;
     e->standing = HELD;
     e->worker = (int)w;
     e->token = r->token;
@@ -243,7 +243,7 @@ static void move_push(model *m)
 
 typedef struct {
     unsigned worker;
-    size_t settle_count, want, want_taken_back;
+    size_t settle_count, want, want_rescued;
     jobq_settlement settle[2][4]; /* for the subject, for the oracle */
 } talk;
 
@@ -284,7 +284,7 @@ static void compare_handouts(model *m, const talk *t, const jobq_batch *mine,
         assert_string_equal(a->id.p, b->id.p);
         assert_memory_equal(&a->counters, &b->counters, sizeof(a->counters));
         assert_int_equal(a->fence, b->fence);
-        assert_int_equal(a->taken_back, b->taken_back);
+        assert_int_equal(a->was_rescued, b->was_rescued);
         assert_int_equal(a->priority, b->priority);
         book_reserve(m, i, t->worker, a);
         m->tokens[0][i] = a->token;
@@ -310,7 +310,7 @@ static void run_talk(model *m, talk *t)
                            .queues = queues,
                            .queue_count = t->want ? QUEUES : 0,
                            .want = t->want,
-                           .want_taken_back = t->want_taken_back,
+                           .want_rescued = t->want_rescued,
                            .out = &out[s]};
 
         jobq__batch_reset(&out[s]);
@@ -327,7 +327,7 @@ static void run_talk(model *m, talk *t)
 
 static void move_reserve(model *m)
 {
-    talk t = {.worker = dice(m, WORKERS), .want = 1 + dice(m, 4), .want_taken_back = dice(m, 3)};
+    talk t = {.worker = dice(m, WORKERS), .want = 1 + dice(m, 4), .want_rescued = dice(m, 3)};
 
     run_talk(m, &t);
 }
@@ -341,7 +341,7 @@ static void move_settle(model *m)
         add_settlement(m, &t);
     if (dice(m, 2)) { /* both in one, as a busy worker does */
         t.want = 1 + dice(m, 3);
-        t.want_taken_back = dice(m, 2);
+        t.want_rescued = dice(m, 2);
     }
     run_talk(m, &t);
 }
@@ -367,7 +367,7 @@ static void maintain_both(model *m)
     jobq_maintenance r[2];
 
     for (int s = 0; s < 2; s++) {
-        r[s] = (jobq_maintenance){.limit = 1000, .loss_cap = 3, .take_back = true};
+        r[s] = (jobq_maintenance){.limit = 1000, .loss_cap = 3, .allow_rescue = true};
         assert_ok(jobq__store_maintain(turn(m, s, 0), &r[s]));
     }
     assert_int_equal(r[0].handled, r[1].handled);
@@ -407,7 +407,7 @@ static void move_leave(model *m)
     const unsigned w = dice(m, WORKERS);
 
     for (int s = 0; s < 2; s++)
-        assert_ok(jobq__store_leave(turn(m, s, w), TEXT(worker_id(w))));
+        assert_ok(jobq__store_deregister(turn(m, s, w), TEXT(worker_id(w))));
 }
 
 static void move_held(model *m)
@@ -417,7 +417,7 @@ static void move_held(model *m)
 
     for (int s = 0; s < 2; s++) {
         jobq__batch_reset(&out[s]);
-        assert_ok(jobq__store_held(turn(m, s, w), TEXT(worker_id(w)), &out[s]));
+        assert_ok(jobq__store_list_reserved(turn(m, s, w), TEXT(worker_id(w)), &out[s]));
     }
     assert_int_equal(out[0].count, out[1].count);
     for (const jobq_record *r = out[0].first; r;
@@ -431,7 +431,7 @@ static void move_held(model *m)
 static void move_mend(model *m)
 {
     const unsigned i = dice(m, JOBS);
-    const int what = dice(m, 3) ? JOBQ_MEND_RETRY : JOBQ_MEND_FORGET;
+    const int what = dice(m, 3) ? JOBQ_UPDATE_DEAD_RETRY : JOBQ_UPDATE_DEAD_DELETE;
     entry *e = &m->ledger[i];
     int rc[2];
 
@@ -441,7 +441,7 @@ static void move_mend(model *m)
     assert_int_equal(rc[0] == JOBQ_ENOTFOUND, e->standing != DEAD);
     m->mended += rc[0] == 0;
     if (rc[0] == 0)
-        e->standing = what == JOBQ_MEND_RETRY ? WAITING : GONE;
+        e->standing = what == JOBQ_UPDATE_DEAD_RETRY ? WAITING : GONE;
 }
 
 static void move_list(model *m)
@@ -452,7 +452,7 @@ static void move_list(model *m)
     const char *queue = queue_names[dice(m, QUEUES)];
 
     for (int s = 0; s < 2; s++) {
-        jobq_listing l = {
+        jobq_list_params l = {
             .queue = TEXT(queue), .state = state, .limit = 3, .out = &out[s], .keys_only = true};
 
         jobq__batch_reset(&out[s]);
@@ -527,7 +527,7 @@ static void drain(model *m)
                        .queues = queues,
                        .queue_count = 2,
                        .want = JOBS,
-                       .want_taken_back = JOBS,
+                       .want_rescued = JOBS,
                        .out = &out};
 
     for (unsigned i = 0; i < JOBS; i++)
@@ -596,8 +596,8 @@ void test_model(void **state)
     compare_all(&m);
     drain(&m);
     print_message("%d hand-outs (%d taken back), %d settled, %d stale tokens, %d mended\n",
-                  m.handed_out, m.taken_back, m.settled, m.stale, m.mended);
-    assert_true(m.handed_out > steps / 10 && m.taken_back > 0 && m.settled > steps / 50 &&
+                  m.handed_out, m.was_rescued, m.settled, m.stale, m.mended);
+    assert_true(m.handed_out > steps / 10 && m.was_rescued > 0 && m.settled > steps / 50 &&
                 m.stale > steps / 20 && m.mended > 0);
     end(&m);
 }

@@ -68,7 +68,7 @@ static int64_t total(void)
 
 static void limit_queue(int64_t value)
 {
-    jobq_limit l = {.queue = TEXT("q"), .value = value};
+    jobq_capacity_params l = {.queue = TEXT("q"), .value = value};
 
     assert_ok(jobq__store_capacity(store, &l));
     assert_int_equal(l.capacity, value);
@@ -190,7 +190,7 @@ void test_b4_a_full_queue_wakes(void **state)
     (void)state;
     push_job("a", "q");
     limit_queue(3);
-    assert_int_equal(settle_op("w", reserve_one("w", "q", "a"), JOBQ_OP_BACK), 0);
+    assert_int_equal(settle_op("w", reserve_one("w", "q", "a"), JOBQ_OP_RETRY), 0);
     push_job("b", "q");
     name_job(id, sizeof(id), 1, 1);
     item = job_item(id, "q");
@@ -254,17 +254,17 @@ static void end_free(void)
 
 static void end_cancelled(void)
 {
-    jobq_cancelling c = {.id = TEXT(holder), .reason = 11};
+    jobq_cancel_params c = {.id = TEXT(holder), .reason = 11};
 
-    assert_int_equal(settle_op("w", got.first, JOBQ_OP_GIVE_BACK), 0);
+    assert_int_equal(settle_op("w", got.first, JOBQ_OP_REQUEUE), 0);
     assert_ok(jobq__store_cancel(store, &c));
     assert_int_equal(c.result, 0);
 }
 
 static void end_cancelled_while_delayed(void)
 {
-    jobq_settlement s = settlement(got.first, JOBQ_OP_BACK);
-    jobq_cancelling c = {.id = TEXT(holder), .reason = 11};
+    jobq_settlement s = settlement(got.first, JOBQ_OP_RETRY);
+    jobq_cancel_params c = {.id = TEXT(holder), .reason = 11};
 
     s.delay_ms = 100000;
     assert_int_equal(settle_with("w", &s), 0);
@@ -311,13 +311,13 @@ void test_b6_follower_at_every_end(void **state)
     }
     /* clear takes a waiting holder and its follower, wherever they stand. */
     for (int delayed = 0; delayed < 2; delayed++) {
-        jobq_clearing c = {.queue = TEXT("q"), .limit = 10};
+        jobq_clear_params c = {.queue = TEXT("q"), .limit = 10};
         jobq_settlement s;
 
         snprintf(holder, sizeof(holder), "next %d", delayed);
         snprintf(follower, sizeof(follower), "its follower %d", delayed);
         assert_int_equal(push_keyed(holder, 0), 0);
-        s = settlement(reserve_one("w", "q", holder), JOBQ_OP_BACK);
+        s = settlement(reserve_one("w", "q", holder), JOBQ_OP_RETRY);
         s.delay_ms = delayed ? 100000 : 0;
         assert_int_equal(push_keyed(follower, 0), 2);
         assert_int_equal(settle_with("w", &s), 0);
@@ -366,8 +366,8 @@ static char ending[40]; /* the one job of the queue */
 /* In a child. */
 static int64_t end_the_job(int how)
 {
-    jobq_cancelling cancel = {.id = TEXT(ending), .reason = 11};
-    jobq_clearing clear = {.queue = TEXT("q"), .limit = 10};
+    jobq_cancel_params cancel = {.id = TEXT(ending), .reason = 11};
+    jobq_clear_params clear = {.queue = TEXT("q"), .limit = 10};
 
     poll(NULL, 0, 300);
     if (how == END_CANCEL)
@@ -412,7 +412,7 @@ void test_n7_every_end_wakes(void **state)
         assert_in_range(jobq__clock_mono_ms() - start, 250, 6000);
         assert_int_equal(result_of(other), 0);
         if (how == END_CANCEL)
-            assert_int_equal(mend_job(store, JOBQ_MEND_FORGET, ending, false), 0);
+            assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_DELETE, ending, false), 0);
         assert_null(find_job(ending));
     }
 }
@@ -420,7 +420,7 @@ void test_n7_every_end_wakes(void **state)
 /* Rule N7: how far it came and how it ended may go in one exchange; a dead job shows it, too. */
 void test_n7_progress_with_the_end(void **state)
 {
-    static const int ops[] = {JOBQ_OP_DEAD, JOBQ_OP_DONE, JOBQ_OP_BACK, JOBQ_OP_GIVE_BACK};
+    static const int ops[] = {JOBQ_OP_DEAD, JOBQ_OP_DONE, JOBQ_OP_RETRY, JOBQ_OP_REQUEUE};
 
     (void)state;
     begin_worker("w", 30000);
@@ -551,12 +551,12 @@ void test_b7_guards_of_a_batch(void **state)
     assert_int_equal(push_item(&items[0]), 1);
 }
 
-static jobq_param value_of(jobq_effect *e, const char *text)
+static jobq_param value_of(jobq_fenced_params *e, const char *text)
 {
     jobq__batch_reset(&shown);
     e->out = &shown;
     e->statement = statement_of(text, e->statement.params, e->statement.param_count);
-    assert_ok(jobq__store_effect(store, e));
+    assert_ok(jobq__store_execute_fenced(store, e));
     assert_int_equal(e->result, 0);
     return e->value;
 }
@@ -567,7 +567,8 @@ static jobq_param value_of(jobq_effect *e, const char *text)
 void test_o1_effect_script(void **state)
 {
     const jobq_param params[] = {{.type = JOBQ_PARAM_TEXT, .bytes = TEXT("five")}};
-    jobq_effect e = {.worker = TEXT("w"), .id = TEXT("a"), .queue = TEXT("q"), .out = &shown};
+    jobq_fenced_params e = {
+        .worker = TEXT("w"), .id = TEXT("a"), .queue = TEXT("q"), .out = &shown};
     jobq_param v;
 
     (void)state;
@@ -586,26 +587,26 @@ void test_o1_effect_script(void **state)
     v = value_of(&e, "return 0.25");
     assert_true(v.type == JOBQ_PARAM_DOUBLE && v.real == 0.25);
     e.statement.text = TEXT("return redis.call('GET')");
-    assert_code(jobq__store_effect(store, &e), JOBQ_EINVAL);
+    assert_code(jobq__store_execute_fenced(store, &e), JOBQ_EINVAL);
     assert_said("effect");
     /* somebody else's, one that went back, and the next hand-out of the same job */
     e.statement.text = TEXT("return redis.call('INCR', " COUNTER ")");
     e.worker = TEXT("v");
-    assert_ok(jobq__store_effect(store, &e));
+    assert_ok(jobq__store_execute_fenced(store, &e));
     assert_int_equal(e.result, JOBQ_ELEASE);
     e.worker = TEXT("w");
-    assert_int_equal(settle_op("w", got.first, JOBQ_OP_GIVE_BACK), 0);
-    assert_ok(jobq__store_effect(store, &e));
+    assert_int_equal(settle_op("w", got.first, JOBQ_OP_REQUEUE), 0);
+    assert_ok(jobq__store_execute_fenced(store, &e));
     assert_int_equal(e.result, JOBQ_ELEASE);
     reserve_one("w", "q", "a");
-    assert_ok(jobq__store_effect(store, &e));
+    assert_ok(jobq__store_execute_fenced(store, &e));
     assert_int_equal(e.result, JOBQ_ELEASE);
     e.token = got.first->token;
     assert_int_equal(value_of(&e, "return redis.call('GET', " COUNTER ")").bytes.n, 1);
     assert_memory_equal(e.value.bytes.p, "1", 1);
     pass_time(31000, 31000); /* taken back from the worker */
     maintain_all();
-    assert_ok(jobq__store_effect(store, &e));
+    assert_ok(jobq__store_execute_fenced(store, &e));
     assert_int_equal(e.result, JOBQ_ELEASE);
 }
 
@@ -632,7 +633,7 @@ void test_o1_in_a_comma_locale(void **state)
 void test_f4_collected_in_steps(void **state)
 {
     enum { JOBS = 60 };
-    jobq_maintenance m = {.limit = 25, .loss_cap = 10, .take_back = true};
+    jobq_maintenance m = {.limit = 25, .loss_cap = 10, .allow_rescue = true};
     jobq_push item = job_item("more", "q");
     size_t steps = 0, handled = 0;
 
@@ -650,11 +651,11 @@ void test_f4_collected_in_steps(void **state)
     }
     limit_queue(JOBS);
     assert_int_equal(push_item(&item), JOBQ_EFULL);
-    assert_int_equal(mend_job(store, JOBQ_MEND_RETRY, "j1", false), 0);
+    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "j1", false), 0);
     assert_int_equal(settle_op("w", reserve_one("w", "q", "j1"), JOBQ_OP_DEAD), 0); /* for ever */
     pass_time(11000, 11000);
-    assert_int_equal(mend_job(store, JOBQ_MEND_RETRY, "j2", true), JOBQ_ELIMIT);
-    assert_int_equal(mend_job(store, JOBQ_MEND_FORGET, "j2", false), 0);
+    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "j2", true), JOBQ_ELIMIT);
+    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_DELETE, "j2", false), 0);
     limit_queue(JOBS - 1);
     assert_int_equal(push_item(&item), JOBQ_EFULL);
     do {
@@ -710,8 +711,8 @@ enum { TRAFFIC_MS = 2500, STRAYS_MAX = 100 };
 static int64_t work_awhile(int who)
 {
     const int64_t end = jobq__clock_mono_ms() + TRAFFIC_MS;
-    static const int ops[] = {JOBQ_OP_DONE, JOBQ_OP_BACK, JOBQ_OP_DEAD,     JOBQ_OP_GIVE_BACK,
-                              JOBQ_OP_DONE, JOBQ_OP_DONE, JOBQ_OP_FREE_KEY, JOBQ_OP_DONE};
+    static const int ops[] = {JOBQ_OP_DONE, JOBQ_OP_RETRY, JOBQ_OP_DEAD,     JOBQ_OP_REQUEUE,
+                              JOBQ_OP_DONE, JOBQ_OP_DONE,  JOBQ_OP_FREE_KEY, JOBQ_OP_DONE};
     char worker[8];
     int64_t n = 0;
 
@@ -724,7 +725,7 @@ static int64_t work_awhile(int who)
             jobq_settlement s = settlement(r, ops[n % 8]);
 
             s.keep_ms = n % 3 ? 0 : 50;
-            s.delay_ms = s.op == JOBQ_OP_BACK && n % 2 ? 20 : 0;
+            s.delay_ms = s.op == JOBQ_OP_RETRY && n % 2 ? 20 : 0;
             if (settle_with(worker, &s) != 0)
                 _exit(8);
         }
@@ -770,7 +771,7 @@ static size_t audit_all(size_t limit, int64_t *seen, char *said, size_t room)
         assert_ok(jobq__store_audit(store, &a));
         for (int i = 0; i < 5; i++)
             *seen += a.seen[i];
-        for (const jobq_stray *s = a.strays; s; s = s->next, strays++)
+        for (const jobq_orphan_record *s = a.orphans; s; s = s->next, strays++)
             snprintf(said, room, "%.*s %x%s", (int)s->id.n, (const char *)s->id.p, s->states,
                      s->ownerless ? " nobody's" : "");
         if (a.next.p) {
@@ -852,7 +853,7 @@ static void run_some(const char *worker)
             _exit(5);
         if (ledger->run[key] < n)
             ledger->run[key] = n;
-        settle_op(worker, r, n % 5 ? JOBQ_OP_DONE : JOBQ_OP_BACK);
+        settle_op(worker, r, n % 5 ? JOBQ_OP_DONE : JOBQ_OP_RETRY);
     }
 }
 
@@ -953,7 +954,7 @@ void use_queues_once(int count)
 {
     for (int i = 0; i < count; i++) {
         char name[24];
-        jobq_clearing c = {.limit = 10};
+        jobq_clear_params c = {.limit = 10};
 
         snprintf(name, sizeof(name), "old:{%d}", i);
         push_job(name, name);
@@ -967,7 +968,7 @@ void test_every_id_is_found(void **state)
     enum { JOBS = 500 };
     static char ids[JOBS][40];
     static jobq_push items[JOBS];
-    jobq_cancelling c = {.reason = 11};
+    jobq_cancel_params c = {.reason = 11};
 
     (void)state;
     use_queues_once(100);
@@ -996,7 +997,7 @@ void test_unused_queues_are_deleted(void **state)
     item = job_item(id, "q");
     item.fresh_id = true;
     assert_int_equal(push_item(&item), 0);
-    assert_ok(jobq__store_clear(store, &(jobq_clearing){.queue = TEXT("q"), .limit = 10}));
+    assert_ok(jobq__store_clear(store, &(jobq_clear_params){.queue = TEXT("q"), .limit = 10}));
     use_queues_once(150);
     push_job("waiting", "used");
     pass_time(660000, 660000);

@@ -454,7 +454,7 @@ static size_t settle_crowd(const jobq_batch *out, jobq_settlement *s, int ledger
         int length = snprintf(line, sizeof(line), "%.*s\n", (int)r->id.n, (const char *)r->id.p);
         const bool back = r->counters.deliveries == 1 && line[length - 2] % 2;
 
-        s[n] = settlement(r, back ? JOBQ_OP_GIVE_BACK : JOBQ_OP_DONE);
+        s[n] = settlement(r, back ? JOBQ_OP_REQUEUE : JOBQ_OP_DONE);
         if (!back)
             must(write(ledger, line, (size_t)length) == length);
     }
@@ -478,7 +478,7 @@ static void work_crowd(int number, int ledger, int gate)
                            .queues = queues,
                            .queue_count = 2,
                            .want = 1 + (size_t)number % 4,
-                           .want_taken_back = 1,
+                           .want_rescued = 1,
                            .out = &out[turn]};
 
         jobq__batch_reset(&out[turn]);

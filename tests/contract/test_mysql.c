@@ -280,7 +280,7 @@ static void test_by_socket(void **state)
     snprintf(text, sizeof(text), "mariadb://jobqueue@/%s?socket=%s", database,
              server_socket(mariadb));
     other = contract_open(text);
-    assert_int_equal(mend_job(other, JOBQ_MEND_FORGET, "a", true), JOBQ_ENOTFOUND);
+    assert_int_equal(mend_job(other, JOBQ_UPDATE_DEAD_DELETE, "a", true), JOBQ_ENOTFOUND);
     jobq__store_free(other);
 }
 
@@ -537,7 +537,7 @@ static void test_migration_again(void **state)
 
 static int cancel_one(const char *id)
 {
-    jobq_cancelling c = {.id = TEXT(id), .reason = 11};
+    jobq_cancel_params c = {.id = TEXT(id), .reason = 11};
 
     assert_ok(jobq__store_cancel(store, &c));
     return c.result;
@@ -771,7 +771,7 @@ static void test_c6_packets_lowered_later(void **state)
     enum { SIZE = (3 << 20) + 17 };
     char *body = jobq__alloc(SIZE);
     jobq_push items[3] = {job_item("a", "q"), job_item("large", "q"), job_item("b", "q")};
-    jobq_listing l = {.queue = TEXT("q"), .limit = 10, .out = &got};
+    jobq_list_params l = {.queue = TEXT("q"), .limit = 10, .out = &got};
     const jobq_record *r;
 
     (void)state;
@@ -789,7 +789,7 @@ static void test_c6_packets_lowered_later(void **state)
     assert_int_equal(reserve_jobs("w", "q", 10), 3);
     r = got.first->next;
     assert_true(jobq__slice_equal(r->body, items[1].body));
-    assert_int_equal(settle_op("w", r, JOBQ_OP_BACK), 0);
+    assert_int_equal(settle_op("w", r, JOBQ_OP_RETRY), 0);
     execute("SET GLOBAL max_allowed_packet=16777216");
     jobq__free(body);
 }
@@ -940,12 +940,12 @@ static void do_everything(void)
     push_item(&item);
     assert_ok(jobq__store_push(store, many, 5));
     begin_worker("w", 60000);
-    assert_int_equal(settle_op("w", reserve_one("w", "q", "a"), JOBQ_OP_GIVE_BACK), 0);
-    assert_int_equal(settle_op("w", reserve_one("w", "q", "a"), JOBQ_OP_BACK), 0);
+    assert_int_equal(settle_op("w", reserve_one("w", "q", "a"), JOBQ_OP_REQUEUE), 0);
+    assert_int_equal(settle_op("w", reserve_one("w", "q", "a"), JOBQ_OP_RETRY), 0);
     s = settlement(reserve_one("w", "q", "a"), JOBQ_OP_DEAD);
     s.error = s.history = TEXT("text");
     assert_int_equal(settle_with("w", &s), 0);
-    assert_int_equal(mend_job(store, JOBQ_MEND_RETRY, "a", false), 0);
+    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "a", false), 0);
     s = settlement(reserve_one("w", "q", "a"), JOBQ_OP_DONE);
     s.keep_ms = 1000;
     assert_int_equal(settle_with("w", &s), 0);
@@ -1035,7 +1035,7 @@ static void test_c6_locked_is_not_empty(void **state)
     say(client, "SELECT * FROM jobqueue_job FOR UPDATE");
     for (end_ms = jobq__clock_mono_ms() + 1500; jobq__clock_mono_ms() < end_ms; rounds++) {
         assert_ok(jobq__store_exchange(store, &x));
-        assert_true(x.passed_by);
+        assert_true(x.skipped_locked);
         assert_false(x.exhausted);
         assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_JOBS);
     }
@@ -1043,7 +1043,7 @@ static void test_c6_locked_is_not_empty(void **state)
     end_client(client);
     reserve_one("w", "q", "a");
     assert_ok(jobq__store_exchange(store, &x));
-    assert_false(x.passed_by);
+    assert_false(x.skipped_locked);
 }
 
 /* Does somebody wait for a row's lock? */
@@ -1121,8 +1121,8 @@ static void test_k2_deadlock(void **state)
     push_job("a", "q");
     push_job("b", "q");
     assert_int_equal(reserve_jobs("w", "q", 2), 2);
-    s[0] = settlement(got.first, JOBQ_OP_BACK);
-    s[1] = settlement(got.last, JOBQ_OP_BACK);
+    s[0] = settlement(got.first, JOBQ_OP_RETRY);
+    s[1] = settlement(got.last, JOBQ_OP_RETRY);
     assert_int_equal(pipe(fds), 0);
     pid = fork();
     if (pid == 0)
@@ -1199,7 +1199,7 @@ static void test_k2_given_up_exchange(void **state)
     say(client, "SELECT * FROM jobqueue_job FOR UPDATE");
     assert_code(jobq__store_exchange(hasty, &x), expected);
     assert_true(is_waited_for()); /* the server goes on with it */
-    assert_ok(jobq__store_held(hasty, TEXT("w"), &held));
+    assert_ok(jobq__store_list_reserved(hasty, TEXT("w"), &held));
     assert_int_equal(held.count, 1);
     jobq__batch_free(&held);
     assert_false(is_waited_for());
@@ -1311,7 +1311,7 @@ static void test_swept_meanwhile(void **state)
     push_job("a", "q");
     reserve_one("w", "q", "a");
     push_job("b", "q");
-    s = settlement(got.first, JOBQ_OP_BACK);
+    s = settlement(got.first, JOBQ_OP_RETRY);
     assert_int_equal(pipe(fds), 0);
     pid = fork();
     if (pid == 0)
@@ -1324,7 +1324,7 @@ static void test_swept_meanwhile(void **state)
     close(fds[0]);
     assert_int_equal(s.result, JOBQ_ELEASE);
     assert_int_equal(out.count, 1);
-    assert_ok(jobq__store_held(store, TEXT("w"), &held));
+    assert_ok(jobq__store_list_reserved(store, TEXT("w"), &held));
     assert_int_equal(held.count, 1);
     assert_memory_equal(held.first->id.p, "b", 1);
     jobq__batch_free(&out);
@@ -1395,7 +1395,7 @@ static void test_hints_lose_nothing(void **state)
     }
     assert_ok(jobq__store_push(store, items, JOBS));
     assert_int_equal(reserve_jobs("w", "q", 100), 100);
-    s = settlement(got.first, JOBQ_OP_GIVE_BACK); /* its own */
+    s = settlement(got.first, JOBQ_OP_REQUEUE); /* its own */
     assert_int_equal(settle_with("w", &s), 0);
     assert_int_equal(reserve_jobs("w", "q", 100), 100);
     assert_memory_equal(got.first->id.p, "job-000", 7);
@@ -1475,7 +1475,7 @@ static void expect_remark(int grade, const char *text)
 
 static void limit_queue(const char *queue, int64_t value)
 {
-    jobq_limit l = {.queue = TEXT(queue), .value = value};
+    jobq_capacity_params l = {.queue = TEXT(queue), .value = value};
 
     assert_ok(jobq__store_capacity(store, &l));
 }
@@ -1491,7 +1491,7 @@ static void let_a_look_grow_old(void)
 static void test_b4_set_elsewhere(void **state)
 {
     jobq__store *other = open_other("jobqueue", database, "");
-    jobq_limit l = {.queue = TEXT("q"), .value = 2};
+    jobq_capacity_params l = {.queue = TEXT("q"), .value = 2};
     jobq_push item = job_item("c", "q");
 
     (void)state;
@@ -1517,7 +1517,7 @@ static void test_b4_set_elsewhere(void **state)
 static void test_b4_follower_set_elsewhere(void **state)
 {
     jobq__store *other = open_other("jobqueue", database, "");
-    jobq_limit l = {.queue = TEXT("q"), .value = 1};
+    jobq_capacity_params l = {.queue = TEXT("q"), .value = 1};
     jobq_push item = job_item("first", "q");
 
     (void)state;
@@ -1688,16 +1688,16 @@ static void end_cancelled(jobq_record *r)
     char id[16];
 
     snprintf(id, sizeof(id), "%s", (const char *)r->id.p);
-    assert_int_equal(settle_op("w", r, JOBQ_OP_BACK), 0);
+    assert_int_equal(settle_op("w", r, JOBQ_OP_RETRY), 0);
     assert_int_equal(cancel_one(id), 0);
 }
 
 /* The oldest goes, which is the holder. */
 static void end_cleared(jobq_record *r)
 {
-    jobq_clearing c = {.queue = TEXT("q"), .limit = 1};
+    jobq_clear_params c = {.queue = TEXT("q"), .limit = 1};
 
-    assert_int_equal(settle_op("w", r, JOBQ_OP_GIVE_BACK), 0);
+    assert_int_equal(settle_op("w", r, JOBQ_OP_REQUEUE), 0);
     assert_ok(jobq__store_clear(store, &c));
     assert_int_equal(c.cleared, 1);
 }
@@ -1705,11 +1705,11 @@ static void end_cleared(jobq_record *r)
 static void end_by_statement(jobq_record *r)
 {
     jobq_settlement s = settlement(r, JOBQ_OP_DONE);
-    jobq_request request = {.worker = TEXT("w"), .done = &s, .out = &statements};
+    jobq_tx_params request = {.worker = TEXT("w"), .done = &s, .out = &statements};
     MYSQL *client = connect_client(database);
 
     jobq__batch_reset(&statements);
-    assert_ok(jobq__store_request(store, &request));
+    assert_ok(jobq__store_tx_statement(store, &request));
     assert_null(carry_out(client, &request.statement));
     mysql_close(client);
 }
@@ -1843,7 +1843,7 @@ static void test_b6_replaced_all_the_time(void **state)
         int64_t late_ms;
 
         wait_until(maintain_all().handled + 1 > 0 && reserve_jobs("w", "q", 1) == 1, 30);
-        late_ms = store_now() - got.first->base_at_ms - 200;
+        late_ms = store_now() - got.first->deadline_base_ms - 200;
         if (late_ms > SOON_MS)
             fail_msg("started %lld ms after it was due", (long long)late_ms);
         assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
@@ -1924,15 +1924,15 @@ static void test_traffic_leaves_no_rows(void **state)
 static void test_n1_day(void **state)
 {
     const int64_t now = store_now() / 60000;
-    jobq_minute booked[] = {{.queue = TEXT("q"), .minute = now - 1441, .counts = {1}},
-                            {.queue = TEXT("q"), .minute = now - 1439, .counts = {2}},
-                            {.queue = TEXT("q"), .minute = now, .counts = {3}}};
-    jobq_minutes m = {.queue = TEXT("q"), .out = &statements};
+    jobq_metrics_record booked[] = {{.queue = TEXT("q"), .minute = now - 1441, .counts = {1}},
+                                    {.queue = TEXT("q"), .minute = now - 1439, .counts = {2}},
+                                    {.queue = TEXT("q"), .minute = now, .counts = {3}}};
+    jobq_read_metrics_params m = {.queue = TEXT("q"), .out = &statements};
 
     (void)state;
-    assert_ok(jobq__store_book(store, booked, 3));
+    assert_ok(jobq__store_add_metrics(store, booked, 3));
     jobq__batch_reset(&statements);
-    assert_ok(jobq__store_minutes(store, &m));
+    assert_ok(jobq__store_read_metrics(store, &m));
     assert_int_equal(m.minutes->counts[0], 2);
     assert_int_equal(m.minutes->next->counts[0], 3);
     assert_null(m.minutes->next->next);
@@ -1943,8 +1943,8 @@ static void test_n1_day(void **state)
 static void test_f4_collected(void **state)
 {
     enum { DEAD = 30 };
-    jobq_maintenance m = {.limit = 8, .take_back = true, .loss_cap = 10};
-    jobq_cancelling c = {.id = TEXT("waits"), .reason = 11, .keep_ms = 20000};
+    jobq_maintenance m = {.limit = 8, .allow_rescue = true, .loss_cap = 10};
+    jobq_cancel_params c = {.id = TEXT("waits"), .reason = 11, .keep_ms = 20000};
     char id[16];
 
     (void)state;
@@ -1961,8 +1961,8 @@ static void test_f4_collected(void **state)
     push_job("waits", "q");
     assert_ok(jobq__store_cancel(store, &c));
     assert_int_equal(find_job("waits")->keep_until_ms, find_job("waits")->died_at_ms + 20000);
-    assert_int_equal(mend_job(store, JOBQ_MEND_FORGET, "dead-00", false), 0);
-    assert_int_equal(mend_job(store, JOBQ_MEND_RETRY, "dead-01", false), 0);
+    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_DELETE, "dead-00", false), 0);
+    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "dead-01", false), 0);
     {
         char sql[200];
 
@@ -2113,16 +2113,16 @@ static void test_b7_same_step(void **state)
 static int run_effect(const jobq_record *r, const char *worker, const char *sql,
                       const jobq_param *params, size_t n, jobq_param *value)
 {
-    jobq_effect e = {.worker = TEXT(worker),
-                     .id = r->id,
-                     .queue = TEXT("q"),
-                     .token = r->token,
-                     .statement = {.text = TEXT(sql), .params = params, .param_count = n},
-                     .out = &statements};
+    jobq_fenced_params e = {.worker = TEXT(worker),
+                            .id = r->id,
+                            .queue = TEXT("q"),
+                            .token = r->token,
+                            .statement = {.text = TEXT(sql), .params = params, .param_count = n},
+                            .out = &statements};
     int rc;
 
     jobq__batch_reset(&statements);
-    rc = jobq__store_effect(store, &e);
+    rc = jobq__store_execute_fenced(store, &e);
     if (value)
         *value = e.value;
     return rc < 0 ? rc : e.result;
@@ -2157,7 +2157,7 @@ static void test_o1_effect_is_fenced(void **state)
     assert_said("the effect is refused");
     assert_int_equal(run_effect(&old, "w", "ALTER TABLE work ADD COLUMN x INT", NULL, 0, NULL),
                      JOBQ_EINVAL);
-    assert_int_equal(settle_op("w", &old, JOBQ_OP_BACK), 0);
+    assert_int_equal(settle_op("w", &old, JOBQ_OP_RETRY), 0);
     assert_int_equal(run_effect(&old, "w", "INSERT INTO work(n) VALUES(11)", NULL, 0, NULL),
                      JOBQ_ELEASE);
     reserve_one("w", "q", "a");
@@ -2238,11 +2238,11 @@ static void test_o1_nobody_between(void **state)
 
 static const char *push_by_statement(MYSQL *client, jobq_push *item)
 {
-    jobq_request r = {.push = item, .out = &statements};
+    jobq_tx_params r = {.push = item, .out = &statements};
     const char *failed;
 
     jobq__batch_reset(&statements);
-    assert_ok(jobq__store_request(store, &r));
+    assert_ok(jobq__store_tx_statement(store, &r));
     failed = carry_out(client, &r.statement);
     return failed ? failed : answered;
 }
@@ -2289,16 +2289,16 @@ static void push_in_a_transaction(const char *isolation)
     assert_null(find_job("c"));
     assert_int_equal(settle_op("w", reserve_one("w", "q", "d"), JOBQ_OP_DONE), 0);
     assert_int_equal(cancel_one("a"), 0);
-    assert_int_equal(mend_job(store, JOBQ_MEND_FORGET, "a", false), 0);
+    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_DELETE, "a", false), 0);
 }
 
 static void assert_push_verb(const char *verb)
 {
     jobq_push item = job_item("unused", "q");
-    jobq_request r = {.push = &item, .out = &statements};
+    jobq_tx_params r = {.push = &item, .out = &statements};
 
     jobq__store_disconnect(store); /* the driver chooses the form once per connection */
-    assert_ok(jobq__store_request(store, &r));
+    assert_ok(jobq__store_tx_statement(store, &r));
     assert_memory_equal(r.statement.text.p, verb, strlen(verb));
 }
 
@@ -2455,7 +2455,7 @@ static void test_b8_holds_nobody_up(void **state)
 static void test_o1_done_in_a_transaction(void **state)
 {
     jobq_settlement s;
-    jobq_request r = {.worker = TEXT("w"), .done = &s, .out = &statements};
+    jobq_tx_params r = {.worker = TEXT("w"), .done = &s, .out = &statements};
     jobq_batch out = {0};
     MYSQL *client;
 
@@ -2463,17 +2463,17 @@ static void test_o1_done_in_a_transaction(void **state)
     push_job("a", "q");
     begin_worker("w", 30000);
     for (int i = 0; i < 10; i++) {
-        s = settlement(reserve_one("w", "q", "a"), JOBQ_OP_BACK);
+        s = settlement(reserve_one("w", "q", "a"), JOBQ_OP_RETRY);
         s.history = TEXT(i ? "later" : "first");
         assert_int_equal(settle_with("w", &s), 0);
     }
     s = settlement(reserve_one("w", "q", "a"), JOBQ_OP_DONE);
     s.keep_ms = 60000;
     s.outcome = TEXT("result");
-    s.keep_bare = true;
+    s.keep_tombstone = true;
     s.history = TEXT("eleventh");
     r.out = &out;
-    assert_ok(jobq__store_request(store, &r));
+    assert_ok(jobq__store_tx_statement(store, &r));
     client = connect_client(database);
     say(client, "CREATE TABLE work(n INT)");
     say(client, "START TRANSACTION");
@@ -2506,7 +2506,7 @@ static void test_o1_done_in_a_transaction(void **state)
 static void test_b8_no_routines(void **state)
 {
     jobq_push item = job_item("a", "q");
-    jobq_request r = {.push = &item, .out = &statements};
+    jobq_tx_params r = {.push = &item, .out = &statements};
     jobq__store *poor;
 
     (void)state;
@@ -2517,25 +2517,25 @@ static void test_b8_no_routines(void **state)
     poor = open_other("poor", "plain", "");
     assert_ok(jobq__store_push(poor, &item, 1));
     jobq__batch_reset(&statements);
-    assert_code(jobq__store_request(poor, &r), JOBQ_ECONF);
+    assert_code(jobq__store_tx_statement(poor, &r), JOBQ_ECONF);
     assert_said("jobqueue_push");
     assert_said("CREATE ROUTINE");
     {
         jobq__store *mine = store;
 
         store = poor;
-        assert_non_null(strstr(contract_remarks(JOBQ_REMARK_NOTE), "routines: "));
+        assert_non_null(strstr(contract_remarks(JOBQ_DIAGNOSE_NOTE), "routines: "));
         store = mine;
     }
     execute("GRANT CREATE ROUTINE, ALTER ROUTINE, EXECUTE ON plain.* TO poor@'%'");
     jobq__store_disconnect(poor);
-    assert_ok(jobq__store_request(poor, &r)); /* made now that it may be */
+    assert_ok(jobq__store_tx_statement(poor, &r)); /* made now that it may be */
     jobq__store_free(poor);
     execute("DROP PROCEDURE plain.jobqueue_push");
     poor = open_other("poor", "plain", "migrate=false");
-    assert_code(jobq__store_request(poor, &r), JOBQ_ECONF);
+    assert_code(jobq__store_tx_statement(poor, &r), JOBQ_ECONF);
     assert_ok(jobq__store_schema(poor)); /* `jobqueue migrate` */
-    assert_ok(jobq__store_request(poor, &r));
+    assert_ok(jobq__store_tx_statement(poor, &r));
     jobq__store_free(poor);
     execute("DROP DATABASE plain");
 }
@@ -2562,7 +2562,7 @@ static void make_traffic(int me)
         }
         push_item(&item);
         for (size_t n = reserve_jobs(worker, "q", 2); n > 0; n--) {
-            s = settlement(got.first, k % 4 == 0   ? JOBQ_OP_BACK
+            s = settlement(got.first, k % 4 == 0   ? JOBQ_OP_RETRY
                                       : k % 7 == 0 ? JOBQ_OP_DEAD
                                                    : JOBQ_OP_DONE);
             s.keep_ms = k % 2 ? 5000 : 0;
@@ -2662,18 +2662,18 @@ static void test_n5_misconfigured(void **state)
     (void)state;
     push_job("a", "q");
     execute("SET GLOBAL innodb_flush_log_at_trx_commit=1");
-    assert_string_equal(contract_remarks(JOBQ_REMARK_PROBLEM), "");
+    assert_string_equal(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "");
     client = connect_client(database);
     for (size_t i = 0; i < sizeof(careless) / sizeof(careless[0]); i++)
         say(client, careless[i]);
-    expect_remark(JOBQ_REMARK_PROBLEM, "durability: innodb_flush_log_at_trx_commit is 0");
-    expect_remark(JOBQ_REMARK_PROBLEM, "max_allowed_packet: ");
-    expect_remark(JOBQ_REMARK_PROBLEM, "index: the index jobqueue_job_state of jobqueue_job");
-    expect_remark(JOBQ_REMARK_PROBLEM, "index: the index jobqueue_worker_id of jobqueue_worker");
-    expect_remark(JOBQ_REMARK_PROBLEM, "engine: the table jobqueue_metric");
-    expect_remark(JOBQ_REMARK_NOTE, "charset: the table jobqueue_pause");
-    expect_remark(JOBQ_REMARK_NOTE, "lock_wait_timeout: ");
-    expect_remark(JOBQ_REMARK_NOTE, "doublewrite: ");
+    expect_remark(JOBQ_DIAGNOSE_PROBLEM, "durability: innodb_flush_log_at_trx_commit is 0");
+    expect_remark(JOBQ_DIAGNOSE_PROBLEM, "max_allowed_packet: ");
+    expect_remark(JOBQ_DIAGNOSE_PROBLEM, "index: the index jobqueue_job_state of jobqueue_job");
+    expect_remark(JOBQ_DIAGNOSE_PROBLEM, "index: the index jobqueue_worker_id of jobqueue_worker");
+    expect_remark(JOBQ_DIAGNOSE_PROBLEM, "engine: the table jobqueue_metric");
+    expect_remark(JOBQ_DIAGNOSE_NOTE, "charset: the table jobqueue_pause");
+    expect_remark(JOBQ_DIAGNOSE_NOTE, "lock_wait_timeout: ");
+    expect_remark(JOBQ_DIAGNOSE_NOTE, "doublewrite: ");
     say(client, "SET GLOBAL lock_wait_timeout=DEFAULT");
     say(client, "SET GLOBAL max_allowed_packet=16777216");
     /* What it advises mends it. */
@@ -2684,7 +2684,7 @@ static void test_n5_misconfigured(void **state)
     say(client, "ALTER TABLE jobqueue_worker ADD UNIQUE KEY jobqueue_worker_id(id)");
     say(client, "ALTER TABLE jobqueue_metric ENGINE=InnoDB");
     say(client, "SET GLOBAL innodb_flush_log_at_trx_commit=1");
-    assert_string_equal(contract_remarks(JOBQ_REMARK_PROBLEM), "");
+    assert_string_equal(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "");
     say(client, "SET GLOBAL innodb_flush_log_at_trx_commit=0");
     mysql_close(client);
 }
@@ -2716,12 +2716,12 @@ static void test_n5_lost_tables(void **state)
     store = contract_open(dsn);
     for (size_t i = 0; i < sizeof(lost) / sizeof(lost[0]); i++) {
         snprintf(text, sizeof(text), "schema: the table jobqueue_%s is missing; ", lost[i]);
-        expect_remark(JOBQ_REMARK_PROBLEM, text);
+        expect_remark(JOBQ_DIAGNOSE_PROBLEM, text);
     }
-    expect_remark(JOBQ_REMARK_NOTE, "schema: the view jobqueue_jobs is missing; ");
-    assert_null(strstr(contract_remarks(JOBQ_REMARK_PROBLEM), "index: "));
+    expect_remark(JOBQ_DIAGNOSE_NOTE, "schema: the view jobqueue_jobs is missing; ");
+    assert_null(strstr(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "index: "));
     assert_ok(jobq__store_schema(store)); /* `jobqueue migrate` */
-    assert_null(strstr(contract_remarks(JOBQ_REMARK_PROBLEM), "schema: "));
+    assert_null(strstr(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "schema: "));
     assert_int_equal(ask("SELECT COUNT(*) FROM jobqueue_jobs"), 2);
     shift(60000);
     assert_int_equal(maintain_all().handled, 2); /* the dead one goes, the held one comes back */
@@ -2766,7 +2766,7 @@ static void test_n5_lost_index(void **state)
 /* Rule N5: of a newer library's tables only an update of this one is advised. */
 static void test_n5_newer_tables(void **state)
 {
-    jobq_examination e = {.out = &statements};
+    jobq_diagnose_params e = {.out = &statements};
     MYSQL *client = connect_client(database);
     bool said = false;
 
@@ -2776,8 +2776,8 @@ static void test_n5_newer_tables(void **state)
     jobq__store_free(store);
     store = contract_open(dsn);
     jobq__batch_reset(&statements);
-    assert_ok(jobq__store_examine(store, &e));
-    for (const jobq_remark *r = e.remarks; r; r = r->next)
+    assert_ok(jobq__store_diagnose(store, &e));
+    for (const jobq_finding_record *r = e.findings; r; r = r->next)
         if (strcmp(r->check, "schema") == 0) {
             assert_string_equal(r->advice, "update the library");
             said = true;
@@ -2800,8 +2800,8 @@ static void test_n5_rights(void **state)
     execute(sql);
     poor = open_other("poor", database, "");
     store = poor;
-    expect_remark(JOBQ_REMARK_PROBLEM, "rights: this user lacks INSERT");
-    expect_remark(JOBQ_REMARK_PROBLEM, "rights: this user lacks DELETE");
+    expect_remark(JOBQ_DIAGNOSE_PROBLEM, "rights: this user lacks INSERT");
+    expect_remark(JOBQ_DIAGNOSE_PROBLEM, "rights: this user lacks DELETE");
     store = mine;
     jobq__store_free(poor);
 }
@@ -2814,7 +2814,7 @@ static void test_n5_binary_log(void **state)
         server_start_with("mariadb", false, "--log-bin=log --server-id=1 --sync-binlog=0");
     jobq_push item = job_item("b", "q");
     jobq_settlement done;
-    jobq_request r = {.worker = TEXT("w"), .done = &done, .out = &statements};
+    jobq_tx_params r = {.worker = TEXT("w"), .done = &done, .out = &statements};
     jobq__store *mine = store, *administrator;
     MYSQL *client = mysql_init(NULL), *application;
     char text[200];
@@ -2833,7 +2833,7 @@ static void test_n5_binary_log(void **state)
     assert_non_null(
         mysql_real_connect(application, NULL, "poor", NULL, NULL, 0, server_socket(logging), 0));
     done = settlement(reserve_one("w", "q", "a"), JOBQ_OP_DONE);
-    assert_ok(jobq__store_request(store, &r));
+    assert_ok(jobq__store_tx_statement(store, &r));
     say(application, "START TRANSACTION");
     assert_null(carry_out(application, &r.statement));
     assert_string_equal(push_by_statement(application, &item), "b stored");
@@ -2852,9 +2852,9 @@ static void test_n5_binary_log(void **state)
     say(client, "SET GLOBAL binlog_format=MIXED");
     assert_push_verb("CALL");
     say(client, "SET GLOBAL innodb_flush_log_at_trx_commit=1");
-    expect_remark(JOBQ_REMARK_NOTE, "durability: sync_binlog is 0");
+    expect_remark(JOBQ_DIAGNOSE_NOTE, "durability: sync_binlog is 0");
     say(client, "SET GLOBAL binlog_format=STATEMENT");
-    expect_remark(JOBQ_REMARK_PROBLEM, "binlog: ");
+    expect_remark(JOBQ_DIAGNOSE_PROBLEM, "binlog: ");
     jobq__store_free(store);
     store = mine;
     mysql_close(client);
@@ -2980,30 +2980,31 @@ static void expect_cheap_worker_operations(void)
     assert_reads_few_rows(push_replacing("a", "1"));
     assert_reads_few_rows(reserve_one("w", "q", "a"));
     assert_reads_few_rows(push_replacing("b", "2"));
-    assert_reads_few_rows(assert_ok(jobq__store_held(store, TEXT("w"), &got)));
+    assert_reads_few_rows(assert_ok(jobq__store_list_reserved(store, TEXT("w"), &got)));
     assert_reads_few_rows(assert_ok(jobq__store_workers(store, &got)));
     shift(60000);
     assert_reads_few_rows(assert_int_equal(maintain_all().handled, 1));
-    assert_reads_few_rows(assert_ok(jobq__store_leave(store, TEXT("w"))));
+    assert_reads_few_rows(assert_ok(jobq__store_deregister(store, TEXT("w"))));
     assert_reads_few_rows(settle_op("v", reserve_one("v", "q", "a"), JOBQ_OP_DONE));
     assert_reads_few_rows(settle_op("v", reserve_one("v", "q", "b"), JOBQ_OP_DONE));
 }
 
 static void expect_cheap_admin_operations(void)
 {
-    jobq_clearing clear = {.queue = TEXT("q"), .limit = 100};
+    jobq_clear_params clear = {.queue = TEXT("q"), .limit = 100};
 
     push_job("a", "q");
     assert_reads_few_rows(assert_non_null(find_job("a")));
     assert_reads_few_rows(count_jobs("q"));
     assert_reads_few_rows(cancel_one("a"));
-    for (int state = PLACE_READY; state <= PLACE_DEAD; state++) {
-        jobq_listing l = {.queue = TEXT("q"), .state = (uint8_t)state, .limit = 10, .out = &got};
+    for (int state = STORED_READY; state <= STORED_DEAD; state++) {
+        jobq_list_params l = {
+            .queue = TEXT("q"), .state = (uint8_t)state, .limit = 10, .out = &got};
 
         assert_reads_few_rows(assert_ok(jobq__store_list(store, &l)));
     }
     assert_reads_few_rows(contract_strays("q"));
-    assert_reads_few_rows(mend_job(store, JOBQ_MEND_RETRY, "a", false));
+    assert_reads_few_rows(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "a", false));
     assert_reads_few_rows(assert_ok(jobq__store_clear(store, &clear)));
     jobq__batch_reset(&got);
     assert_reads_few_rows(assert_ok(jobq__store_queues(store, &got)));
@@ -3050,8 +3051,8 @@ int main(void)
         .name = "contract: mysql",
         .fresh_dsn = fresh_dsn,
         .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_PRIORITY | JOBQ_FEATURE_UNIQUE |
-                    JOBQ_FEATURE_ATOMIC_BATCH | JOBQ_FEATURE_DUE_ORDER | JOBQ_FEATURE_EFFECT |
-                    JOBQ_FEATURE_REQUEST,
+                    JOBQ_FEATURE_ATOMIC_BATCH | JOBQ_FEATURE_DUE_ORDER |
+                    JOBQ_FEATURE_USER_STATEMENT | JOBQ_FEATURE_TX_STATEMENT,
         .shift = shift,
         .check = check_places,
     };

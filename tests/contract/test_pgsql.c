@@ -419,7 +419,7 @@ static void test_rights(void **state)
     jobq__store_free(store);
     store = other;
     assert_int_equal(settle_op("w", reserve_one("w", "q", "a"), JOBQ_OP_DEAD), 0);
-    assert_int_equal(mend_job(store, JOBQ_MEND_FORGET, "a", false), 0);
+    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_DELETE, "a", false), 0);
     maintain_all();
     execute("DROP OWNED BY worker");
 }
@@ -583,7 +583,7 @@ static void look_at_locked(jobq__store *where, bool ask)
                        .queues = &queue,
                        .queue_count = 1,
                        .want = 5,
-                       .ask_passed_by = ask,
+                       .want_skipped_locked = ask,
                        .out = &got};
     const jobq_wait w = {
         .queues = &queue, .queue_count = 1, .timeout_ms = 1000, .poll_ms = 200, .wake_fd = -1};
@@ -592,7 +592,7 @@ static void look_at_locked(jobq__store *where, bool ask)
 
     for (; jobq__clock_mono_ms() < end_ms; rounds++) {
         assert_ok(jobq__store_exchange(where, &x));
-        assert_int_equal(x.passed_by, ask);
+        assert_int_equal(x.skipped_locked, ask);
         assert_false(ask && x.exhausted);
         assert_true(jobq__store_wait(where, &w) >= 0);
     }
@@ -643,7 +643,7 @@ static void test_k2_given_up_call(void **state)
 
         say(client, "BEGIN; LOCK TABLE ready IN ACCESS EXCLUSIVE MODE");
         assert_code(jobq__store_exchange(hasty, &x), JOBQ_ETIMEOUT);
-        assert_ok(jobq__store_held(hasty, TEXT("w"), &held));
+        assert_ok(jobq__store_list_reserved(hasty, TEXT("w"), &held));
         assert_null(held.first);
         say(client, "COMMIT");
         wait_until(ask("SELECT count(*) " OTHERS " AND wait_event_type = 'Lock'") == 0, 10);
@@ -771,7 +771,7 @@ static void test_c1_given_back_by_another(void **state)
     reserve_one("w1", "q", "b");
     reserve_one("w1", "q", "c");
     store = other;
-    assert_int_equal(settle_op("w2", &first, JOBQ_OP_GIVE_BACK), 0);
+    assert_int_equal(settle_op("w2", &first, JOBQ_OP_REQUEUE), 0);
     store = mine;
     reserve_one("w1", "q", "a");
     reserve_one("w1", "q", "d");
@@ -952,7 +952,7 @@ static void test_l1_idle_worker_is_told(void **state)
 static void test_l3_cancel_and_what_follows(void **state)
 {
     jobq_push follow = job_item("hook", "\x01q");
-    jobq_cancelling c = {.id = TEXT("a"), .reason = 11, .follow = &follow};
+    jobq_cancel_params c = {.id = TEXT("a"), .reason = 11, .failure_hook = &follow};
     PGconn *client;
     pid_t pid;
 
@@ -1000,7 +1000,7 @@ static void test_empty_is_trusted(void **state)
                        .queues = queues,
                        .queue_count = 1,
                        .want = 1,
-                       .want_taken_back = 1,
+                       .want_rescued = 1,
                        .out = &got};
 
     (void)state;
@@ -1076,12 +1076,13 @@ static void work_with_statements(void)
     const jobq_statement guard = {.text =
                                       TEXT("SELECT current_setting('search_path') LIKE '%public'")};
     jobq_push item = job_item("guarded", "statements");
-    jobq_effect e = {.worker = TEXT("w"), .statement = {.text = TEXT("SELECT 5")}, .out = &got};
+    jobq_fenced_params e = {
+        .worker = TEXT("w"), .statement = {.text = TEXT("SELECT 5")}, .out = &got};
 
     item.guard = &guard;
     assert_int_equal(push_item(&item), 0);
     e.token = reserve_one("w", "statements", "guarded")->token;
-    assert_ok(jobq__store_effect(store, &e));
+    assert_ok(jobq__store_execute_fenced(store, &e));
     assert_int_equal(e.result, 0);
     assert_int_equal(e.value.integer, 5);
 }
@@ -1164,7 +1165,7 @@ int main(void)
         .fresh_dsn = fresh_dsn,
         .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_WAKE | JOBQ_FEATURE_PRIORITY |
                     JOBQ_FEATURE_UNIQUE | JOBQ_FEATURE_ATOMIC_BATCH | JOBQ_FEATURE_DUE_ORDER |
-                    JOBQ_FEATURE_EFFECT | JOBQ_FEATURE_REQUEST,
+                    JOBQ_FEATURE_USER_STATEMENT | JOBQ_FEATURE_TX_STATEMENT,
         .shift = shift,
         .check = check_places,
     };

@@ -38,7 +38,7 @@ static int tear_down(void **state)
 
 static void limit_queue(const char *queue, int64_t value)
 {
-    jobq_limit l = {.queue = TEXT(queue), .value = value};
+    jobq_capacity_params l = {.queue = TEXT(queue), .value = value};
 
     assert_ok(jobq__store_capacity(store, &l));
 }
@@ -164,7 +164,7 @@ static void finish_until(const char *worker, int64_t until_ms)
             s[x.settle_count++] = settlement(r, i % 7 == 0 ? JOBQ_OP_DEAD : JOBQ_OP_DONE);
         must(jobq__store_exchange(store, &x) == 0);
         for (jobq_record *r = got.first; r && i % 7 == 0; r = r->next)
-            mend_job(store, JOBQ_MEND_FORGET, text_of(r->id), false);
+            mend_job(store, JOBQ_UPDATE_DEAD_DELETE, text_of(r->id), false);
     }
     _exit(0);
 }
@@ -268,7 +268,7 @@ static void test_b4_through_a_crash(void **state)
 /* What leaves the queue makes room, however it leaves. */
 static void test_b4_room_again(void **state)
 {
-    jobq_cancelling c = {.id = TEXT("b"), .reason = 11};
+    jobq_cancel_params c = {.id = TEXT("b"), .reason = 11};
     char id[16];
 
     (void)state;
@@ -282,7 +282,7 @@ static void test_b4_room_again(void **state)
     assert_int_equal(push_fresh("b", "q"), 0);
     assert_ok(jobq__store_cancel(store, &c)); /* dead ones count */
     assert_int_equal(push_fresh("c", "q"), JOBQ_EFULL);
-    assert_int_equal(mend_job(store, JOBQ_MEND_FORGET, "b", false), 0);
+    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_DELETE, "b", false), 0);
     assert_int_equal(push_fresh("c", "q"), 0);
     assert_int_equal(push_fresh("d", "q"), JOBQ_EFULL);
 }
@@ -291,7 +291,7 @@ static void test_b4_room_again(void **state)
  * finished, forgotten, cleared or collected since. */
 static void test_b4_while_a_count_is_believed(void **state)
 {
-    jobq_clearing clearing = {.queue = TEXT("q"), .limit = 1};
+    jobq_clear_params clearing = {.queue = TEXT("q"), .limit = 1};
     jobq_settlement s;
 
     (void)state;
@@ -306,7 +306,7 @@ static void test_b4_while_a_count_is_believed(void **state)
     assert_int_equal(push_fresh("more", "q"), JOBQ_EFULL);
     settle_op("w", reserve_one("w", "q", "b"), JOBQ_OP_DEAD);
     assert_int_equal(push_fresh("more", "q"), JOBQ_EFULL);
-    assert_int_equal(mend_job(store, JOBQ_MEND_FORGET, "b", false), 0);
+    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_DELETE, "b", false), 0);
     assert_int_equal(push_fresh("d", "q"), 0);
     assert_ok(jobq__store_clear(store, &clearing));
     assert_int_equal(push_fresh("e", "q"), 0);
@@ -379,10 +379,10 @@ static void test_b7_values(void **state)
 /* A host program's locale with a decimal comma changes nothing (rules B7, O1). */
 static void test_b7_values_in_a_comma_locale(void **state)
 {
-    jobq_effect e = {.worker = TEXT("w"),
-                     .queue = TEXT("q"),
-                     .statement = {.text = TEXT("SELECT 0.25::float8")},
-                     .out = &shown};
+    jobq_fenced_params e = {.worker = TEXT("w"),
+                            .queue = TEXT("q"),
+                            .statement = {.text = TEXT("SELECT 0.25::float8")},
+                            .out = &shown};
     const jobq_record *job;
 
     if (!jobq_test_comma_locale())
@@ -392,7 +392,7 @@ static void test_b7_values_in_a_comma_locale(void **state)
     job = reserve_one("w", "q", "job-0");
     e.id = job->id;
     e.token = job->token;
-    assert_ok(jobq__store_effect(store, &e));
+    assert_ok(jobq__store_execute_fenced(store, &e));
     assert_int_equal(e.value.type, JOBQ_PARAM_DOUBLE);
     assert_true(e.value.real > 0.24 && e.value.real < 0.26);
     setlocale(LC_ALL, "C");
@@ -494,13 +494,13 @@ static void test_b7_batch(void **state)
 
 static int carry_out(const jobq_record *job, const char *sql, int64_t *value_out)
 {
-    jobq_effect e = {.worker = TEXT("w"),
-                     .queue = TEXT("q"),
-                     .id = job->id,
-                     .token = job->token,
-                     .statement = {.text = TEXT(sql)},
-                     .out = &shown};
-    int rc = jobq__store_effect(store, &e);
+    jobq_fenced_params e = {.worker = TEXT("w"),
+                            .queue = TEXT("q"),
+                            .id = job->id,
+                            .token = job->token,
+                            .statement = {.text = TEXT(sql)},
+                            .out = &shown};
+    int rc = jobq__store_execute_fenced(store, &e);
 
     if (value_out)
         *value_out = e.value.integer;
@@ -541,7 +541,7 @@ static void test_o1_effect_and_stale_token(void **state)
             fail_msg("\"%s\" stays", settings[i]);
     }
     assert_int_equal(push_fresh("b", "q"), 0);
-    assert_int_equal(settle_op("w", job, JOBQ_OP_BACK), 0);
+    assert_int_equal(settle_op("w", job, JOBQ_OP_RETRY), 0);
     assert_int_equal(carry_out(job, "INSERT INTO ledger VALUES (7)", NULL), JOBQ_ELEASE);
     job = reserve_one("w", "q", NULL);
     assert_int_equal(settle_op("w", job, JOBQ_OP_DONE), 0);
@@ -621,10 +621,10 @@ static const char *run_statement(PGconn *client, const jobq_statement *s)
 
 static const char *push_by_statement(PGconn *client, const jobq_push *item)
 {
-    jobq_request r = {.push = item, .out = &shown};
+    jobq_tx_params r = {.push = item, .out = &shown};
 
     jobq__batch_reset(&shown);
-    assert_ok(jobq__store_request(store, &r));
+    assert_ok(jobq__store_tx_statement(store, &r));
     return run_statement(client, &r.statement);
 }
 
@@ -676,7 +676,7 @@ static void test_b8_statement_in_a_transaction(void **state)
     assert_memory_equal(job->unique.p, "k\0\xff", 3);
     assert_null(find_job("c"));
     item.guard = &(jobq_statement){.text = TEXT("SELECT 1")};
-    assert_code(jobq__store_request(store, &(jobq_request){.push = &item, .out = &shown}),
+    assert_code(jobq__store_tx_statement(store, &(jobq_tx_params){.push = &item, .out = &shown}),
                 JOBQ_EUNSUPPORTED);
 }
 
@@ -731,7 +731,7 @@ static int push_follower(const char *id, const char *key)
 static void test_o1_done_in_a_transaction(void **state)
 {
     jobq_settlement s;
-    jobq_request r = {.worker = TEXT("w"), .done = &s, .out = &shown};
+    jobq_tx_params r = {.worker = TEXT("w"), .done = &s, .out = &shown};
     const jobq_record *job;
     PGconn *client;
 
@@ -740,13 +740,13 @@ static void test_o1_done_in_a_transaction(void **state)
     begin_worker("w", 30000);
     s = held_done("a");
     s.keep_ms = 100000;
-    s.keep_bare = true;
+    s.keep_tombstone = true;
     s.outcome = TEXT("it is done");
     s.history = TEXT("entry");
     assert_int_equal(push_follower("next", "a"), 2);
     client = connect_client();
     jobq__batch_reset(&shown);
-    assert_ok(jobq__store_request(store, &r));
+    assert_ok(jobq__store_tx_statement(store, &r));
     say(client, "BEGIN; INSERT INTO public.work VALUES (1)");
     assert_string_equal(run_statement(client, &r.statement), "t");
     say(client, "ROLLBACK"); /* neither the work nor the end */
@@ -778,14 +778,14 @@ static void test_o1_done_in_a_transaction(void **state)
 static void test_o1_done_under_an_old_snapshot(void **state)
 {
     jobq_settlement s;
-    jobq_request r = {.worker = TEXT("w"), .done = &s, .out = &shown};
+    jobq_tx_params r = {.worker = TEXT("w"), .done = &s, .out = &shown};
     PGconn *client;
 
     (void)state;
     begin_worker("w", 30000);
     s = held_done("a");
     jobq__batch_reset(&shown);
-    assert_ok(jobq__store_request(store, &r));
+    assert_ok(jobq__store_tx_statement(store, &r));
     client = connect_client();
     say(client, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM job");
     assert_int_equal(push_follower("next", "a"), 2);
@@ -871,15 +871,15 @@ static void test_b6_follower_on_every_end(void **state)
         s.op = way == DEAD ? JOBQ_OP_DEAD : way == FREED ? JOBQ_OP_FREE_KEY : JOBQ_OP_DONE;
         s.keep_ms = way == KEPT ? 1000 : 0;
         if (way == CANCELLED || way == CLEARED) {
-            s.op = JOBQ_OP_BACK;
+            s.op = JOBQ_OP_RETRY;
             s.delay_ms = way == CLEARED ? 60000 : 0;
         }
         if (way == STATEMENT) {
-            jobq_request r = {.worker = TEXT("w"), .done = &s, .out = &shown};
+            jobq_tx_params r = {.worker = TEXT("w"), .done = &s, .out = &shown};
             PGconn *client = connect_client();
 
             jobq__batch_reset(&shown);
-            assert_ok(jobq__store_request(store, &r));
+            assert_ok(jobq__store_tx_statement(store, &r));
             assert_non_null(run_statement(client, &r.statement));
             PQfinish(client);
         } else if (way == TAKEN_BACK_AND_DONE) {
@@ -893,12 +893,12 @@ static void test_b6_follower_on_every_end(void **state)
             assert_int_equal(settle_with("w", &s), 0);
         }
         if (way == CANCELLED) {
-            jobq_cancelling c = {.id = TEXT(first), .reason = 11};
+            jobq_cancel_params c = {.id = TEXT(first), .reason = 11};
 
             assert_ok(jobq__store_cancel(store, &c));
             assert_int_equal(c.result, 0);
         } else if (way == CLEARED) {
-            jobq_clearing c = {.queue = TEXT("q"), .limit = 1};
+            jobq_clear_params c = {.queue = TEXT("q"), .limit = 1};
 
             assert_ok(jobq__store_clear(store, &c));
             assert_int_equal(c.cleared, 1);
@@ -938,7 +938,7 @@ static void work_for_a_while(const char *worker, int64_t until_ms)
     store = contract_open(dsn);
     begin_worker(worker, 30000);
     for (int i = 0; jobq__clock_mono_ms() < until_ms; i++) {
-        static const int ops[] = {JOBQ_OP_DONE, JOBQ_OP_DEAD, JOBQ_OP_BACK, JOBQ_OP_GIVE_BACK,
+        static const int ops[] = {JOBQ_OP_DONE, JOBQ_OP_DEAD, JOBQ_OP_RETRY, JOBQ_OP_REQUEUE,
                                   JOBQ_OP_FREE_KEY};
         jobq_settlement s;
 
@@ -991,7 +991,7 @@ static void test_b6_crowd_of_followers(void **state)
 
 static void test_f4_collected_in_steps(void **state)
 {
-    jobq_maintenance m = {.limit = 10, .take_back = true};
+    jobq_maintenance m = {.limit = 10, .allow_rescue = true};
     jobq_settlement s;
     char id[16];
 
@@ -1010,7 +1010,7 @@ static void test_f4_collected_in_steps(void **state)
     assert_int_equal(settle_op("w", reserve_one("w", "q", "for ever"), JOBQ_OP_DEAD), 0);
     assert_true(maintain_all().next_due_ms > store_now());
     shift(11000);
-    assert_int_equal(mend_job(store, JOBQ_MEND_RETRY, "d0", true), JOBQ_ELIMIT);
+    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "d0", true), JOBQ_ELIMIT);
     for (int i = 0; i < 3; i++) {
         assert_ok(jobq__store_maintain(store, &m));
         assert_int_equal(m.handled, i < 2 ? 10 : 5);
@@ -1077,7 +1077,7 @@ static void test_n5_audit_finds(void **state)
     push_job("ownerless", "q");
     assert_int_equal(reserve_jobs("w", "q", 3), 3);
     for (const jobq_record *r = got.first; r; r = r->next) {
-        s = settlement(r, JOBQ_OP_BACK);
+        s = settlement(r, JOBQ_OP_RETRY);
         s.delay_ms = memcmp(r->id.p, "two", 3) == 0 ? 0 : 3600000;
         if (memcmp(r->id.p, "ownerless", 3) != 0)
             assert_int_equal(settle_with("w", &s), 0);
@@ -1111,7 +1111,7 @@ static void test_n5_audit_finds(void **state)
             must(push_item(&item) == 0);
             maintain_without_workers();
             if (reserve_jobs("v", "q", 1) == 1 && memcmp(got.first->id.p, "t", 1) == 0)
-                must(settle_op("v", got.first, i % 2 ? JOBQ_OP_BACK : JOBQ_OP_DONE) == 0);
+                must(settle_op("v", got.first, i % 2 ? JOBQ_OP_RETRY : JOBQ_OP_DONE) == 0);
         }
         _exit(0);
     }
@@ -1136,26 +1136,26 @@ static void test_n5_examine_indexes(void **state)
     const char *problems;
     char sql[300];
     const char *start;
-    jobq_examination e = {.out = &shown};
+    jobq_diagnose_params e = {.out = &shown};
 
     (void)state;
     execute("DROP INDEX job_expiry; ALTER TABLE reserved DROP CONSTRAINT reserved_pkey");
-    problems = contract_remarks(JOBQ_REMARK_PROBLEM);
+    problems = contract_remarks(JOBQ_DIAGNOSE_PROBLEM);
     assert_non_null(strstr(problems, "schema: the table job has no valid index on (keep_until)"));
     assert_non_null(strstr(problems, "schema: the table reserved has no valid index on (seq)"));
     /* What is advised puts it right. */
     jobq__batch_reset(&shown);
-    assert_ok(jobq__store_examine(store, &e));
-    for (const jobq_remark *r = e.remarks; r; r = r->next) {
+    assert_ok(jobq__store_diagnose(store, &e));
+    for (const jobq_finding_record *r = e.findings; r; r = r->next) {
         start = r->advice ? strstr(r->advice, "carry out: ") : NULL;
         if (!start)
             continue;
         snprintf(sql, sizeof(sql), "%s", start + strlen("carry out: "));
         execute(sql);
     }
-    assert_null(strstr(contract_remarks(JOBQ_REMARK_PROBLEM), "schema:"));
+    assert_null(strstr(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "schema:"));
     execute("DROP TABLE metric");
-    assert_non_null(strstr(contract_remarks(JOBQ_REMARK_PROBLEM), "the table metric is missing"));
+    assert_non_null(strstr(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "the table metric is missing"));
 }
 
 /* Rules N5, N6: each function that is missing, and the view; what is advised makes them again, with
@@ -1168,7 +1168,7 @@ static void test_n5_examine_functions(void **state)
     char text[120];
 
     (void)state;
-    assert_null(strstr(contract_remarks(JOBQ_REMARK_PROBLEM), "schema:"));
+    assert_null(strstr(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "schema:"));
     execute("DO $$ BEGIN CREATE ROLE pusher; EXCEPTION WHEN duplicate_object THEN END $$");
     snprintf(text, sizeof(text), "GRANT EXECUTE ON ALL FUNCTIONS IN SCHEMA %s TO pusher", schema);
     execute(text);
@@ -1179,7 +1179,7 @@ static void test_n5_examine_functions(void **state)
     execute("DROP FUNCTION push(text, text, bytea, jsonb)");
     jobq__store_free(store);
     store = contract_open(dsn); /* looking changes nothing */
-    problems = contract_remarks(JOBQ_REMARK_PROBLEM);
+    problems = contract_remarks(JOBQ_DIAGNOSE_PROBLEM);
     for (size_t i = 0; i < sizeof(gone) / sizeof(gone[0]); i++) {
         snprintf(text, sizeof(text), "schema: the function %s is missing; ", gone[i]);
         assert_non_null(strstr(problems, text));
@@ -1187,7 +1187,7 @@ static void test_n5_examine_functions(void **state)
     assert_non_null(strstr(problems, "schema: the view jobqueue_jobs is missing; "));
     assert_null(strstr(problems, "the function push_single"));
     assert_ok(jobq__store_schema(store)); /* `jobqueue migrate` */
-    assert_null(strstr(contract_remarks(JOBQ_REMARK_PROBLEM), "schema:"));
+    assert_null(strstr(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "schema:"));
     assert_int_equal(push_item(&item), 0);
     assert_int_equal(settle_op("w", reserve_one("w", "q", "a"), JOBQ_OP_DONE), 0);
     assert_int_equal(ask("SELECT count(*) FROM jobqueue_jobs"), 0);
@@ -1205,7 +1205,7 @@ static void test_n5_migrate_keeps_the_view(void **state)
     execute("CREATE VIEW mine AS SELECT id FROM jobqueue_jobs; "
             "DROP FUNCTION deregister(text, bigint)");
     assert_ok(jobq__store_schema(store));
-    assert_null(strstr(contract_remarks(JOBQ_REMARK_PROBLEM), "schema:"));
+    assert_null(strstr(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "schema:"));
     assert_int_equal(ask("SELECT count(*) FROM mine"), 0);
 }
 
@@ -1214,7 +1214,7 @@ static void test_n5_examine_settings(void **state)
     server *mine = postgres;
     jobq__store *owner = store;
     char text[500];
-    const char *problems = contract_remarks(JOBQ_REMARK_PROBLEM);
+    const char *problems = contract_remarks(JOBQ_DIAGNOSE_PROBLEM);
 
     (void)state;
     /* As servers of tests are: what is confirmed is not on the disk. */
@@ -1225,16 +1225,16 @@ static void test_n5_examine_settings(void **state)
                                  "-c autovacuum=off -c idle_in_transaction_session_timeout=600000");
     snprintf(text, sizeof(text), "%s?schema=%s", server_dsn(postgres), schema);
     store = contract_open(text);
-    assert_string_equal(contract_remarks(JOBQ_REMARK_PROBLEM), "vacuum: autovacuum is off; ");
-    assert_string_equal(contract_remarks(JOBQ_REMARK_NOTE), "");
+    assert_string_equal(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "vacuum: autovacuum is off; ");
+    assert_string_equal(contract_remarks(JOBQ_DIAGNOSE_NOTE), "");
     execute("ALTER ROLE jobqueue SET synchronous_commit = off");
     execute("ALTER ROLE jobqueue SET statement_timeout = 1000");
     jobq__store_free(store);
     snprintf(text, sizeof(text), "%s?schema=%s&listen=false", server_dsn(postgres), schema);
     store = contract_open(text);
-    assert_non_null(strstr(contract_remarks(JOBQ_REMARK_PROBLEM), "synchronous_commit is off"));
-    assert_non_null(strstr(contract_remarks(JOBQ_REMARK_NOTE), "listen: listen=false"));
-    assert_non_null(strstr(contract_remarks(JOBQ_REMARK_NOTE), "statement_timeout is 1000 ms"));
+    assert_non_null(strstr(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "synchronous_commit is off"));
+    assert_non_null(strstr(contract_remarks(JOBQ_DIAGNOSE_NOTE), "listen: listen=false"));
+    assert_non_null(strstr(contract_remarks(JOBQ_DIAGNOSE_NOTE), "statement_timeout is 1000 ms"));
     jobq__store_free(store);
     server_remove(postgres);
     postgres = mine;
@@ -1255,7 +1255,7 @@ static void test_n5_examine_rights(void **state)
     execute(sql);
     snprintf(text, sizeof(text), "%s&user=reader&migrate=false", dsn);
     store = contract_open(text);
-    assert_non_null(strstr(contract_remarks(JOBQ_REMARK_PROBLEM), "rights: this role may not"));
+    assert_non_null(strstr(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "rights: this role may not"));
     jobq__store_free(store);
     store = owner;
     execute("DROP OWNED BY reader");

@@ -41,7 +41,7 @@ static void exercise_store(void)
     assert_non_null(find_job("a"));
     assert_int_equal(count_jobs("q").ready, 1);
     assert_string_equal(contract_strays("q"), "");
-    assert_null(strstr(contract_remarks(JOBQ_REMARK_PROBLEM), "schema:"));
+    assert_null(strstr(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "schema:"));
     assert_int_equal(settle_op("w", reserve_one("w", "q", "a"), JOBQ_OP_DONE), 0);
     maintain_all();
     assert_ok(jobq__store_control(store, &restart));
@@ -132,7 +132,7 @@ static void test_tls_options_never_allow_clear_text(void **state)
 
 static void test_retained_jobs_free_capacity(void **state)
 {
-    jobq_limit limit = {.queue = TEXT("q"), .value = 2};
+    jobq_capacity_params limit = {.queue = TEXT("q"), .value = 2};
     jobq_push items[] = {job_item("b", "q"), job_item("c", "q")};
     jobq_settlement done;
 

@@ -84,19 +84,19 @@ static void work_without_memory(void)
     assert_int_equal(settle_op("w", reserve_one("w", "q", "a"), JOBQ_OP_DONE), 0);
     s = next_settlement("q", JOBQ_OP_DEAD);
     assert_int_equal(settle_with("w", &s), 0);
-    s = next_settlement("q", JOBQ_OP_BACK);
+    s = next_settlement("q", JOBQ_OP_RETRY);
     s.delay_ms = 5000;
     assert_int_equal(settle_with("w", &s), 0);
-    s = next_settlement("q", JOBQ_OP_BACK);
+    s = next_settlement("q", JOBQ_OP_RETRY);
     assert_int_equal(settle_with("w", &s), 0);
     s = next_settlement("q", JOBQ_OP_DONE);
     s.keep_ms = 60000;
     assert_int_equal(settle_with("w", &s), 0);
-    assert_int_equal(settle_op("w", reserve_one("w", "q", "f"), JOBQ_OP_GIVE_BACK), 0);
+    assert_int_equal(settle_op("w", reserve_one("w", "q", "f"), JOBQ_OP_REQUEUE), 0);
     reserve_one("w", "q", "f");
     pass_time(11000, 11000);
     assert_int_equal(maintain_all().handled, 2); /* promoted, and taken back */
-    assert_int_equal(mend_job(store, JOBQ_MEND_RETRY, "b", false), 0);
+    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "b", false), 0);
 }
 
 /* rule K3, case B030. */
@@ -130,7 +130,7 @@ static void test_k3_maxmemory(void **state)
 
 static int cancel_now(const char *id)
 {
-    jobq_cancelling c = {.id = TEXT(id), .reason = 11};
+    jobq_cancel_params c = {.id = TEXT(id), .reason = 11};
 
     assert_ok(jobq__store_cancel(store, &c));
     return c.result;
@@ -159,12 +159,12 @@ static void test_clear_leaves_no_trace(void **state)
     static const char *const gone[] = {":q}:ids'",  ":q}:unique'",  ":q}:detail'",
                                        ":q}:jobs'", ":q}:rescued'", ":q}:delayed'"};
     jobq_push item = job_item("later", "q");
-    jobq_clearing c = {.queue = TEXT("q"), .limit = 100};
+    jobq_clear_params c = {.queue = TEXT("q"), .limit = 100};
     jobq_settlement s;
 
     (void)state;
     push_job("released", "q");
-    s = next_settlement("q", JOBQ_OP_BACK);
+    s = next_settlement("q", JOBQ_OP_RETRY);
     assert_int_equal(settle_with("w", &s), 0);
     push_job("given back", "q");
     item.delay_ms = 60000;
@@ -174,7 +174,7 @@ static void test_clear_leaves_no_trace(void **state)
     item.delay_ms = 0;
     item.unique = TEXT("key 2");
     assert_int_equal(push_item(&item), 0);
-    assert_int_equal(settle_op("w", reserve_one("w", "q", NULL), JOBQ_OP_GIVE_BACK), 0);
+    assert_int_equal(settle_op("w", reserve_one("w", "q", NULL), JOBQ_OP_REQUEUE), 0);
     assert_ok(jobq__store_clear(store, &c));
     assert_int_equal(c.cleared, 4);
     assert_false(c.more);
@@ -196,7 +196,7 @@ static void test_b091_scripts_are_loaded_again(void **state)
     tell("script flush");
     assert_int_equal(reserve_jobs("w", "q", 2), 2); /* several scripts in one trip */
     tell("script flush");
-    assert_int_equal(settle_op("w", got.first, JOBQ_OP_BACK), 0);
+    assert_int_equal(settle_op("w", got.first, JOBQ_OP_RETRY), 0);
     assert_int_equal(total("q"), 2);
 }
 
@@ -320,7 +320,7 @@ static void test_refused_in_all_versions(void **state)
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         const rds_value value = {.type = RDS_ERROR, .p = rows[i].text, .n = strlen(rows[i].text)};
 
-        assert_code(jobq__redis_refused(&fake, &value), JOBQ_ECONF);
+        assert_code(jobq__redis_reply_error(&fake, &value), JOBQ_ECONF);
         assert_true(jobq_error_is_fatal(jobq_error_last()));
         assert_said(rows[i].said);
         assert_said("an account needs");
@@ -356,7 +356,7 @@ static void test_servers_of_the_protocol(void **state)
         char name[64];
         int rc = jobq__redis_check_server(&fake, &info, &nothing);
 
-        jobq__redis_name_server(rows[i].info, name, sizeof(name));
+        jobq__redis_format_server_name(rows[i].info, name, sizeof(name));
         assert_string_equal(name, rows[i].name);
         assert_int_equal(rc, rows[i].refused ? JOBQ_ECONF : 0);
         if (rows[i].refused)
@@ -390,11 +390,11 @@ static long long memory_of(const server *s)
 static int grade_of(const char *check, const char *words)
 {
     static jobq_batch remarks;
-    jobq_examination e = {.out = &remarks};
+    jobq_diagnose_params e = {.out = &remarks};
 
     jobq__batch_reset(&remarks);
-    assert_ok(jobq__store_examine(store, &e));
-    for (const jobq_remark *r = e.remarks; r; r = r->next)
+    assert_ok(jobq__store_diagnose(store, &e));
+    for (const jobq_finding_record *r = e.findings; r; r = r->next)
         if (strcmp(r->check, check) == 0) {
             if (!strstr(r->text, words))
                 fail_msg("%s: \"%s\" has no \"%s\"", check, r->text, words);
@@ -437,7 +437,7 @@ static void wait_for_end_of(const char *id, int expected)
                          .wake_fd = -1,
                          .job = TEXT(id)};
     const int64_t start = jobq__clock_mono_ms();
-    jobq_cancelling c = {.id = TEXT(id), .reason = 11};
+    jobq_cancel_params c = {.id = TEXT(id), .reason = 11};
     pid_t pid = expected == JOBQ_WAIT_JOBS ? fork() : -1;
     int status = 0;
 
@@ -496,8 +496,8 @@ static void test_k2_sentinel(void **state)
     wait_until(push_works("a"), 20);
     assert_string_equal(store_admin(first, STORE_REDIS, "-n 2 xlen '{jobqueue:q}:p0'"), "1\n");
     wait_until(is_replicated(second, port), 30);
-    assert_int_equal(grade_of("sentinel", "1 of 2"), JOBQ_REMARK_NOTE); /* rule N5 */
-    assert_int_equal(grade_of("replicas", "min-replicas-to-write"), JOBQ_REMARK_NOTE);
+    assert_int_equal(grade_of("sentinel", "1 of 2"), JOBQ_DIAGNOSE_NOTE); /* rule N5 */
+    assert_int_equal(grade_of("replicas", "min-replicas-to-write"), JOBQ_DIAGNOSE_NOTE);
     wait_for_end_of("a", JOBQ_WAIT_TIMEOUT);
     server_kill(first);
     assert_false(push_works("b"));
@@ -599,7 +599,7 @@ static void test_p2_tls(void **state)
 static void test_c5_grace_after_a_restart(void **state)
 {
     server *own = server_start_with("redis", true, "--appendonly yes --appendfsync always");
-    jobq_maintenance m = {.limit = 100, .loss_cap = 10, .take_back = true};
+    jobq_maintenance m = {.limit = 100, .loss_cap = 10, .allow_rescue = true};
 
     (void)state;
     jobq__store_free(store);
@@ -683,7 +683,7 @@ static void test_only_its_own_keys(void **state)
     assert_int_equal(reserve_jobs("w2", "q:}{", 9), 2);
     for (const jobq_record *r = got.first; r; r = r->next)
         assert_int_equal(settle_op("w2", r, JOBQ_OP_DONE), 0);
-    assert_int_equal(mend_job(store, JOBQ_MEND_FORGET, "a", false), 0);
+    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_DELETE, "a", false), 0);
     for (int i = 0; i < 7; i++) {
         static const char *const parts[] = {"jobs",    "dead",   "delayed", "unique",
                                             "rescued", "detail", "ids"};
@@ -705,7 +705,7 @@ static void test_b031_foreign_entries(void **state)
     assert_memory_equal(got.first->next->name.p, "malformed", 9);
     assert_true(memmem(got.first->next->body.p, got.first->next->body.n, "world", 5) != NULL);
     for (const jobq_record *r = got.first; r; r = r->next)
-        assert_int_equal(settle_op("w", r, r == got.first->next ? JOBQ_OP_DEAD : JOBQ_OP_BACK), 0);
+        assert_int_equal(settle_op("w", r, r == got.first->next ? JOBQ_OP_DEAD : JOBQ_OP_RETRY), 0);
     assert_int_equal(count_jobs("q").dead, 1);
     assert_int_equal(reserve_jobs("w", "q", 9), 3);
 }
@@ -721,7 +721,7 @@ static void test_b054_lost_records(void **state)
     maintain_all();
     pass_time(31000, 31000);
     assert_int_equal(maintain_all().handled, 1);
-    assert_int_equal(settle_op("v", reserve_one("v", "q", "a"), JOBQ_OP_BACK), 0);
+    assert_int_equal(settle_op("v", reserve_one("v", "q", "a"), JOBQ_OP_RETRY), 0);
     tell("del '{%s:q}:p0' ", prefix); /* the stream with its group */
     assert_int_equal(reserve_jobs("v", "q", 9), 0);
     push_job("b", "q");
@@ -781,7 +781,7 @@ static void test_b054_lost_list_of_many(void **state)
 /* rule C5: entries that somebody has deleted hide none of those behind them. */
 static void test_c5_deleted_entries_hide_none(void **state)
 {
-    jobq_maintenance m = {.limit = 1, .loss_cap = 10, .take_back = true};
+    jobq_maintenance m = {.limit = 1, .loss_cap = 10, .allow_rescue = true};
     int rounds = 0;
 
     (void)state;
@@ -837,7 +837,7 @@ static void push_many(int jobs, bool fresh, int64_t at_ms)
 
 /* Jobs of one instant in pages: each is shown once, and a page costs what it shows, wherever it
  * stands. */
-static void check_pages(jobq_listing l, int jobs)
+static void check_pages(jobq_list_params l, int jobs)
 {
     jobq_batch page = {0};
     char cursor[200], last[40] = "";
@@ -868,7 +868,7 @@ static void check_pages(jobq_listing l, int jobs)
 static void test_pages_of_one_instant(void **state)
 {
     enum { JOBS = 3000 };
-    jobq_listing l = {.queue = TEXT("q"), .limit = 50, .state = DELAYED};
+    jobq_list_params l = {.queue = TEXT("q"), .limit = 50, .state = DELAYED};
 
     (void)state;
     push_many(JOBS, false, store_now() + 1000000);
@@ -906,7 +906,7 @@ static void test_b5_fresh_ids_are_found(void **state)
     assert_int_equal(push_item(&again), 0);
     reserve_one("w", "q", id);
     assert_int_equal(find_job(id)->state, 2);
-    assert_int_equal(settle_op("w", got.first, JOBQ_OP_BACK), 0);
+    assert_int_equal(settle_op("w", got.first, JOBQ_OP_RETRY), 0);
     assert_int_equal(find_job(id)->state, 0);
     reserve_one("w", "q", id);
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
@@ -950,7 +950,7 @@ static void test_memory_of_a_waiting_job(void **state)
 
 static void limit_queue(int64_t value)
 {
-    jobq_limit l = {.queue = TEXT("q"), .value = value};
+    jobq_capacity_params l = {.queue = TEXT("q"), .value = value};
 
     assert_ok(jobq__store_capacity(store, &l));
 }
@@ -969,7 +969,7 @@ static void test_k3_maxmemory_with_guarantees(void **state)
 {
     jobq_push item = job_item("more", "q");
     jobq_settlement s;
-    jobq_minute minute = {.queue = TEXT("q"), .minute = store_now() / 60000, .counts = {1}};
+    jobq_metrics_record minute = {.queue = TEXT("q"), .minute = store_now() / 60000, .counts = {1}};
 
     (void)state;
     limit_queue(10);
@@ -987,11 +987,11 @@ static void test_k3_maxmemory_with_guarantees(void **state)
     s = settlement(got.first, JOBQ_OP_PROGRESS);
     s.outcome = TEXT("half");
     assert_int_equal(settle_with("w", &s), 0);
-    assert_int_equal(settle_op("w", got.first, JOBQ_OP_BACK), 0);
+    assert_int_equal(settle_op("w", got.first, JOBQ_OP_RETRY), 0);
     s = settlement(reserve_one("w", "q", "b"), JOBQ_OP_DEAD);
     s.keep_ms = 1000;
     assert_int_equal(settle_with("w", &s), 0);
-    assert_ok(jobq__store_book(store, &minute, 1));
+    assert_ok(jobq__store_add_metrics(store, &minute, 1));
     tell("config set maxmemory 0");
     assert_int_equal(reserve_jobs("w", "q", 9), 3);
     expect_ids("c holder a");
@@ -1038,7 +1038,7 @@ static void test_guarantees_leave_no_trace(void **state)
     (void)state;
     begin_worker("w", 3600000);
     for (int i = 0; i < 4; i++) {
-        static const int ops[] = {JOBQ_OP_DONE, JOBQ_OP_DONE, JOBQ_OP_DEAD, JOBQ_OP_BACK};
+        static const int ops[] = {JOBQ_OP_DONE, JOBQ_OP_DONE, JOBQ_OP_DEAD, JOBQ_OP_RETRY};
         char holder[8], follower[8];
 
         snprintf(holder, sizeof(holder), "h%d", i);
@@ -1082,17 +1082,17 @@ static void test_traffic_leaves_no_trace(void **state)
 /* Rule N1: the minutes of a day, and no longer. */
 static void test_n1_minutes_go_by_themselves(void **state)
 {
-    jobq_minute booked = {.queue = TEXT("q"), .minute = store_now() / 60000, .counts = {3}};
-    jobq_minutes m = {.queue = TEXT("q"), .out = &got};
+    jobq_metrics_record booked = {.queue = TEXT("q"), .minute = store_now() / 60000, .counts = {3}};
+    jobq_read_metrics_params m = {.queue = TEXT("q"), .out = &got};
 
     (void)state;
     jobq__batch_reset(&got);
-    assert_ok(jobq__store_book(store, &booked, 1));
+    assert_ok(jobq__store_add_metrics(store, &booked, 1));
     pass_time(23 * 3600000, 23 * 3600000);
-    assert_ok(jobq__store_minutes(store, &m));
+    assert_ok(jobq__store_read_metrics(store, &m));
     assert_int_equal(m.minutes->counts[0], 3);
     pass_time(3600000 + 120000, 3600000 + 120000);
-    assert_ok(jobq__store_minutes(store, &m));
+    assert_ok(jobq__store_read_metrics(store, &m));
     assert_null(m.minutes);
     wait_until(strcmp(tell("keys '{%s:q}:metrics:*'", prefix), "\n") == 0, 20);
 }
@@ -1197,28 +1197,28 @@ static void test_n5_examined(void **state)
     jobq__store_free(store);
     store = contract_open(server_dsn(own));
     push_job("a", "q");
-    assert_int_equal(grade_of("eviction", "noeviction"), JOBQ_REMARK_OK);
-    assert_int_equal(grade_of("durability", "everysec"), JOBQ_REMARK_OK);
-    assert_int_equal(grade_of("memory", "not set"), JOBQ_REMARK_OK);
+    assert_int_equal(grade_of("eviction", "noeviction"), JOBQ_DIAGNOSE_OK);
+    assert_int_equal(grade_of("durability", "everysec"), JOBQ_DIAGNOSE_OK);
+    assert_int_equal(grade_of("memory", "not set"), JOBQ_DIAGNOSE_OK);
     assert_int_equal(
         grade_of("version", strstr(tell("info server"), "valkey_") ? "Valkey " : "Redis "),
-        JOBQ_REMARK_OK);
-    assert_int_equal(grade_of("rights", ""), JOBQ_REMARK_OK);
-    assert_int_equal(grade_of("schema", "1"), JOBQ_REMARK_OK);
-    assert_int_equal(grade_of("replicas", "no replica"), JOBQ_REMARK_OK);
+        JOBQ_DIAGNOSE_OK);
+    assert_int_equal(grade_of("rights", ""), JOBQ_DIAGNOSE_OK);
+    assert_int_equal(grade_of("schema", "1"), JOBQ_DIAGNOSE_OK);
+    assert_int_equal(grade_of("replicas", "no replica"), JOBQ_DIAGNOSE_OK);
     assert_int_equal(grade_of("sentinel", ""), -1);
     store_admin(own, STORE_REDIS, "config set maxmemory-policy allkeys-lru");
-    assert_int_equal(grade_of("eviction", "allkeys-lru"), JOBQ_REMARK_PROBLEM);
+    assert_int_equal(grade_of("eviction", "allkeys-lru"), JOBQ_DIAGNOSE_PROBLEM);
     store_admin(own, STORE_REDIS, "config set maxmemory-policy noeviction");
     store_admin(own, STORE_REDIS, "config set appendfsync no");
-    assert_int_equal(grade_of("durability", "power cut"), JOBQ_REMARK_NOTE);
+    assert_int_equal(grade_of("durability", "power cut"), JOBQ_DIAGNOSE_NOTE);
     store_admin(own, STORE_REDIS, "config set appendonly no");
-    assert_int_equal(grade_of("durability", "append-only"), JOBQ_REMARK_PROBLEM);
+    assert_int_equal(grade_of("durability", "append-only"), JOBQ_DIAGNOSE_PROBLEM);
     store_admin(own, STORE_REDIS, "config set maxmemory 1");
-    assert_int_equal(grade_of("memory", "is reached"), JOBQ_REMARK_PROBLEM);
+    assert_int_equal(grade_of("memory", "is reached"), JOBQ_DIAGNOSE_PROBLEM);
     snprintf(text, sizeof(text), "config set maxmemory %lld", memory_of(own) * 106 / 100);
     store_admin(own, STORE_REDIS, text);
-    assert_int_equal(grade_of("memory", "soon"), JOBQ_REMARK_NOTE);
+    assert_int_equal(grade_of("memory", "soon"), JOBQ_DIAGNOSE_NOTE);
     store_admin(own, STORE_REDIS, "config set maxmemory 0");
     store_admin(own, STORE_REDIS,
                 "acl setuser app reset on nopass '~{*' +@read +@write +@scripting +@connection "
@@ -1226,10 +1226,10 @@ static void test_n5_examined(void **state)
     snprintf(text, sizeof(text), "redis://app:x@127.0.0.1:%d", server_port(own));
     jobq__store_free(store);
     store = contract_open(text);
-    assert_int_equal(grade_of("rights", "ZPOPMAX"), JOBQ_REMARK_PROBLEM);
-    assert_int_equal(grade_of("rights", "HSCAN"), JOBQ_REMARK_PROBLEM);
+    assert_int_equal(grade_of("rights", "ZPOPMAX"), JOBQ_DIAGNOSE_PROBLEM);
+    assert_int_equal(grade_of("rights", "HSCAN"), JOBQ_DIAGNOSE_PROBLEM);
     store_admin(own, STORE_REDIS, "replicaof 127.0.0.1 1");
-    assert_int_equal(grade_of("replicas", "replica"), JOBQ_REMARK_PROBLEM);
+    assert_int_equal(grade_of("replicas", "replica"), JOBQ_DIAGNOSE_PROBLEM);
     server_remove(own);
 }
 
@@ -1246,7 +1246,7 @@ static const char *audit_queue(const char *queue)
     do {
         jobq__batch_reset(&page);
         assert_ok(jobq__store_audit(store, &a));
-        for (const jobq_stray *s = a.strays; s; s = s->next)
+        for (const jobq_orphan_record *s = a.orphans; s; s = s->next)
             snprintf(said + strlen(said), sizeof(said) - strlen(said), "%s%.*s %x%s",
                      *said ? ", " : "", (int)s->id.n, (const char *)s->id.p, s->states,
                      s->ownerless ? " nobody's" : "");
@@ -1333,7 +1333,7 @@ static void test_n5_audit_is_bounded(void **state)
 static long commands_for_every_operation(const char *name)
 {
     static const char field[] = "total_commands_processed:";
-    jobq_cancelling c = {.id = TEXT(name), .reason = 11};
+    jobq_cancel_params c = {.id = TEXT(name), .reason = 11};
 
     jobq__store_free(store);
     store = contract_open(dsn);
@@ -1342,13 +1342,13 @@ static long commands_for_every_operation(const char *name)
     assert_non_null(find_job(name));
     assert_null(find_job("missing"));
     assert_ok(jobq__store_cancel(store, &c));
-    assert_int_equal(mend_job(store, JOBQ_MEND_RETRY, name, false), 0);
+    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, name, false), 0);
     begin_worker(name, 3600000);
     assert_int_equal(settle_op(name, reserve_one(name, name, name), JOBQ_OP_DONE), 0);
-    assert_ok(jobq__store_held(store, TEXT(name), &got));
+    assert_ok(jobq__store_list_reserved(store, TEXT(name), &got));
     assert_ok(jobq__store_workers(store, &got));
     maintain_all();
-    assert_ok(jobq__store_leave(store, TEXT(name)));
+    assert_ok(jobq__store_deregister(store, TEXT(name)));
     return atol(strstr(tell("info stats"), field) + strlen(field));
 }
 
@@ -1492,7 +1492,7 @@ int main(void)
         .name = "contract: redis",
         .fresh_dsn = fresh_dsn,
         .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_WAKE | JOBQ_FEATURE_PRIORITY |
-                    JOBQ_FEATURE_UNIQUE | JOBQ_FEATURE_ATOMIC_BATCH | JOBQ_FEATURE_EFFECT,
+                    JOBQ_FEATURE_UNIQUE | JOBQ_FEATURE_ATOMIC_BATCH | JOBQ_FEATURE_USER_STATEMENT,
         .shift = shift,
     };
     static const struct CMUnitTest own[] = {

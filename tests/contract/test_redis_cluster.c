@@ -105,7 +105,7 @@ static void test_b143_names(void **state)
     snprintf(braces, sizeof(braces), "%s{}x{", dsn);
     store = contract_open(braces);
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
-        jobq_clearing c = {.queue = TEXT(names[i]), .limit = 10};
+        jobq_clear_params c = {.queue = TEXT(names[i]), .limit = 10};
         jobq_push later = job_item("later", names[i]);
         char ids[4][16];
 
@@ -121,7 +121,7 @@ static void test_b143_names(void **state)
         later.id = TEXT("other");
         assert_int_equal(push_item(&later), 1);
         reserve_one("w", names[i], ids[0]);
-        assert_int_equal(settle_op("w", got.first, JOBQ_OP_BACK), 0);
+        assert_int_equal(settle_op("w", got.first, JOBQ_OP_RETRY), 0);
         reserve_one("w", names[i], ids[1]);
         assert_int_equal(settle_op("w", got.first, JOBQ_OP_DEAD), 0);
         assert_int_equal(count_jobs(names[i]).dead, 1);
@@ -129,7 +129,7 @@ static void test_b143_names(void **state)
         assert_int_equal(count_jobs(names[i]).delayed, 1);
         assert_ok(jobq__store_clear(store, &c));
         assert_int_equal(c.cleared, 3);
-        assert_int_equal(mend_job(store, JOBQ_MEND_RETRY, ids[1], false), 0);
+        assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, ids[1], false), 0);
         reserve_one("w", names[i], ids[1]);
     }
     jobq__store_free(store);
@@ -486,7 +486,7 @@ static void test_b7_keys_of_the_slot(void **state)
 {
     static const char *const names[] = {"other", "another", "x", "y", "z"};
     jobq_push item = job_item("a", "q");
-    jobq_effect e = {.worker = TEXT("w"), .id = TEXT("b"), .queue = TEXT("q"), .out = &got};
+    jobq_fenced_params e = {.worker = TEXT("w"), .id = TEXT("b"), .queue = TEXT("q"), .out = &got};
     jobq_param params[1] = {{.type = JOBQ_PARAM_TEXT}};
     jobq_statement guard = {
         .text = TEXT("redis.call('SET', ARGV[1], 1) return 1"), .params = params, .param_count = 1};
@@ -507,29 +507,29 @@ static void test_b7_keys_of_the_slot(void **state)
     assert_int_equal(reserve_jobs("w", "q", 2), 2);
     e.token = got.last->token;
     e.statement = guard;
-    assert_ok(jobq__store_effect(store, &e));
+    assert_ok(jobq__store_execute_fenced(store, &e));
     assert_int_equal(e.result, 0);
     params[0].bytes = TEXT("other");
-    assert_code(jobq__store_effect(store, &e), JOBQ_EINVAL);
+    assert_code(jobq__store_execute_fenced(store, &e), JOBQ_EINVAL);
     assert_said("slot");
 }
 
 /* Rule N5: every master is looked at. */
 static void test_n5_examined(void **state)
 {
-    jobq_examination e = {.out = &got};
+    jobq_diagnose_params e = {.out = &got};
     int bad = 0, masters = 0, slots = 0;
 
     (void)state;
     push_job("a", "q");
     cluster_tell(&redis, 1, "config set maxmemory-policy allkeys-lru");
     jobq__batch_reset(&got);
-    assert_ok(jobq__store_examine(store, &e));
+    assert_ok(jobq__store_diagnose(store, &e));
     cluster_tell(&redis, 1, "config set maxmemory-policy noeviction");
-    for (const jobq_remark *r = e.remarks; r; r = r->next) {
+    for (const jobq_finding_record *r = e.findings; r; r = r->next) {
         masters += strcmp(r->check, "eviction") == 0;
-        slots += strcmp(r->check, "cluster") == 0 && r->grade == JOBQ_REMARK_OK;
-        bad += strcmp(r->check, "eviction") == 0 && r->grade == JOBQ_REMARK_PROBLEM;
+        slots += strcmp(r->check, "cluster") == 0 && r->grade == JOBQ_DIAGNOSE_OK;
+        bad += strcmp(r->check, "eviction") == 0 && r->grade == JOBQ_DIAGNOSE_PROBLEM;
     }
     assert_int_equal(masters, CLUSTER_MASTERS);
     assert_int_equal(slots, CLUSTER_MASTERS);
@@ -567,7 +567,7 @@ static void test_k2_unrelated_master_is_not_needed(void **state)
     assert_non_null(find_job("a"));
     maintain_all();
     assert_int_equal(settle_op("w", reserve_one("w", "q", "a"), JOBQ_OP_DONE), 0);
-    assert_ok(jobq__store_held(store, TEXT("w"), &got));
+    assert_ok(jobq__store_list_reserved(store, TEXT("w"), &got));
     assert_ok(jobq__store_workers(store, &got));
     jobq__store_free(store);
     store = first;
@@ -600,7 +600,7 @@ int main(void)
         .name = "contract: redis-cluster",
         .fresh_dsn = fresh_dsn,
         .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_WAKE | JOBQ_FEATURE_PRIORITY |
-                    JOBQ_FEATURE_UNIQUE | JOBQ_FEATURE_EFFECT,
+                    JOBQ_FEATURE_UNIQUE | JOBQ_FEATURE_USER_STATEMENT,
         .shift = shift,
     };
     static const struct CMUnitTest own[] = {

@@ -831,10 +831,10 @@ static const char *carry_out(sqlite3 *db, const jobq_statement *s)
 
 static const char *push_by_statement(sqlite3 *db, const jobq_push *item)
 {
-    jobq_request r = {.push = item, .out = &statements};
+    jobq_tx_params r = {.push = item, .out = &statements};
 
     jobq__batch_reset(&statements);
-    assert_ok(jobq__store_request(store, &r));
+    assert_ok(jobq__store_tx_statement(store, &r));
     return carry_out(db, &r.statement);
 }
 
@@ -854,7 +854,7 @@ static void run_sql(sqlite3 *db, const char *sql)
 
 static void test_b8_push_in_a_transaction(void **state)
 {
-    jobq_limit limit = {.queue = TEXT("full"), .value = 1};
+    jobq_capacity_params limit = {.queue = TEXT("full"), .value = 1};
     jobq_push item = job_item("a", "q");
     sqlite3 *db;
 
@@ -896,7 +896,7 @@ static void test_b8_push_in_a_transaction(void **state)
 static void test_b8_locked_new_file(void **state)
 {
     jobq_push item = job_item("a", "q");
-    jobq_request r = {.push = &item, .out = &statements};
+    jobq_tx_params r = {.push = &item, .out = &statements};
     sqlite3 *db = NULL;
     jobq__store *hasty;
     char file[400], text[512];
@@ -911,13 +911,13 @@ static void test_b8_locked_new_file(void **state)
         run_sql(db, "BEGIN IMMEDIATE; CREATE TABLE orders(n)");
         hasty = contract_open(text);
         jobq__batch_reset(&statements);
-        assert_code(jobq__store_request(hasty, &r), JOBQ_EBUSY);
+        assert_code(jobq__store_tx_statement(hasty, &r), JOBQ_EBUSY);
         assert_said("migrate before it begins");
         run_sql(db, "COMMIT");
-        assert_ok(jobq__store_request(hasty, &r));
+        assert_ok(jobq__store_tx_statement(hasty, &r));
         run_sql(db, "BEGIN IMMEDIATE");
         jobq__batch_reset(&statements);
-        assert_ok(jobq__store_request(hasty, &r));
+        assert_ok(jobq__store_tx_statement(hasty, &r));
         assert_string_equal(carry_out(db, &r.statement), "a stored");
         run_sql(db, "COMMIT");
         jobq__store_free(hasty);
@@ -970,7 +970,7 @@ static void test_b8_replace_in_a_transaction(void **state)
 static void test_o1_done_with_its_result(void **state)
 {
     jobq_settlement s;
-    jobq_request r = {.worker = TEXT("w"), .done = &s, .out = &statements};
+    jobq_tx_params r = {.worker = TEXT("w"), .done = &s, .out = &statements};
     sqlite3 *db;
 
     (void)state;
@@ -979,11 +979,11 @@ static void test_o1_done_with_its_result(void **state)
         push_job(bare ? "bare" : "a", "q");
         s = settlement(reserve_one("w", "q", bare ? "bare" : "a"), JOBQ_OP_DONE);
         s.keep_ms = 1000000;
-        s.keep_bare = bare;
+        s.keep_tombstone = bare;
         s.outcome = TEXT("result");
         s.history = TEXT("attempt");
         jobq__batch_reset(&statements);
-        assert_ok(jobq__store_request(store, &r));
+        assert_ok(jobq__store_tx_statement(store, &r));
         db = open_application();
         assert_non_null(carry_out(db, &r.statement));
         sqlite3_close(db);
@@ -1000,7 +1000,7 @@ static void test_o1_done_with_its_result(void **state)
 static void test_o1_done_with_all(void **state)
 {
     jobq_settlement s;
-    jobq_request r = {.worker = TEXT("w"), .done = &s, .out = &statements};
+    jobq_tx_params r = {.worker = TEXT("w"), .done = &s, .out = &statements};
     jobq_push item = job_item("a", "q");
     sqlite3 *db;
 
@@ -1016,7 +1016,7 @@ static void test_o1_done_with_all(void **state)
     assert_int_equal(push_item(&item), 2);
     s = settlement(got.first, JOBQ_OP_DONE);
     jobq__batch_reset(&statements);
-    assert_ok(jobq__store_request(store, &r));
+    assert_ok(jobq__store_tx_statement(store, &r));
     db = open_application();
     assert_non_null(carry_out(db, &r.statement));
     sqlite3_close(db);
@@ -1031,7 +1031,7 @@ static void test_o1_done_with_all(void **state)
 static void test_o1_done_in_a_transaction(void **state)
 {
     jobq_settlement s;
-    jobq_request r = {.worker = TEXT("w"), .done = &s, .out = &statements};
+    jobq_tx_params r = {.worker = TEXT("w"), .done = &s, .out = &statements};
     sqlite3 *db;
 
     (void)state;
@@ -1039,7 +1039,7 @@ static void test_o1_done_in_a_transaction(void **state)
     begin_worker("w", 30000);
     s = settlement(reserve_one("w", "q", "a"), JOBQ_OP_DONE);
     jobq__batch_reset(&statements);
-    assert_ok(jobq__store_request(store, &r));
+    assert_ok(jobq__store_tx_statement(store, &r));
     db = open_application();
     run_sql(db, "CREATE TABLE work(n); BEGIN; INSERT INTO work VALUES(1)");
     assert_non_null(carry_out(db, &r.statement));
@@ -1137,7 +1137,7 @@ static void test_b7_hidden_commit(void **state)
                                          "COMMIT",
                                          "/* x */ ATTACH ':memory:' AS other",
                                          "/*/ */ COMMIT"};
-    jobq_effect e = {.worker = TEXT("w"), .queue = TEXT("q"), .out = &statements};
+    jobq_fenced_params e = {.worker = TEXT("w"), .queue = TEXT("q"), .out = &statements};
 
     (void)state;
     begin_worker("w", 30000);
@@ -1153,11 +1153,11 @@ static void test_b7_hidden_commit(void **state)
         assert_said("the guard may not contain");
         assert_null(find_job("a"));
         e.statement = guard;
-        assert_code(jobq__store_effect(store, &e), JOBQ_EINVAL);
+        assert_code(jobq__store_execute_fenced(store, &e), JOBQ_EINVAL);
         assert_said("the effect may not contain");
     }
     e.statement.text = TEXT("/* COMMIT */ SELECT 1 -- COMMIT");
-    assert_ok(jobq__store_effect(store, &e));
+    assert_ok(jobq__store_execute_fenced(store, &e));
     assert_int_equal(e.result, 0);
 }
 
@@ -1173,7 +1173,7 @@ static void test_o1_slow_statements(void **state)
 {
     static const char slow[] =
         "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i<50000000) ";
-    jobq_effect e = {.worker = TEXT("w"), .queue = TEXT("q"), .out = &statements};
+    jobq_fenced_params e = {.worker = TEXT("w"), .queue = TEXT("q"), .out = &statements};
     jobq_push items[2] = {job_item("b", "q"), job_item("c", "q")};
     jobq_statement guard = {0};
     char text[512], sql[2][300];
@@ -1198,11 +1198,11 @@ static void test_o1_slow_statements(void **state)
     assert_true(jobq_error_is_retryable(jobq_error_last()));
     assert_null(find_job("b"));
     e.statement.text = (jobq_slice){sql[1], strlen(sql[1])};
-    assert_code(jobq__store_effect(hasty, &e), JOBQ_ETIMEOUT);
+    assert_code(jobq__store_execute_fenced(hasty, &e), JOBQ_ETIMEOUT);
     assert_said("the effect took longer than read_timeout (0.3 s");
     assert_int_equal(ask("SELECT count(*) FROM sqlite_schema WHERE name='own'"), 0);
     e.statement.text = TEXT("CREATE TABLE own(x)");
-    assert_ok(jobq__store_effect(hasty, &e)); /* its connection and the lock are free */
+    assert_ok(jobq__store_execute_fenced(hasty, &e)); /* its connection and the lock are free */
     assert_int_equal(e.result, 0);
     items[1].guard = NULL;
     assert_ok(jobq__store_push(hasty, items, 2));
@@ -1223,7 +1223,7 @@ static void test_o1_effect_without_room(void **state)
                  {"INSERT OR ROLLBACK INTO own VALUES(1)", JOBQ_EINVAL},
                  {"PRAGMA max_page_count=1", 0}, /* as many as there are */
                  {"INSERT INTO own VALUES(zeroblob(1000000))", JOBQ_EIO}};
-    jobq_effect e = {.worker = TEXT("w"), .queue = TEXT("q"), .out = &statements};
+    jobq_fenced_params e = {.worker = TEXT("w"), .queue = TEXT("q"), .out = &statements};
 
     (void)state;
     begin_worker("w", 30000);
@@ -1232,7 +1232,7 @@ static void test_o1_effect_without_room(void **state)
     e.id = TEXT("a");
     for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
         e.statement = (jobq_statement){.text = TEXT(steps[i].sql)};
-        assert_int_equal(jobq__store_effect(store, &e), steps[i].rc);
+        assert_int_equal(jobq__store_execute_fenced(store, &e), steps[i].rc);
     }
     assert_said("the disk is full");
     assert_true(jobq_error_is_retryable(jobq_error_last()));
@@ -1291,7 +1291,7 @@ static void test_truncated_and_dropped_tables(void **state)
 
 static void test_unused_queues_are_deleted(void **state)
 {
-    jobq_limit limit = {.queue = TEXT("limited"), .value = 5};
+    jobq_capacity_params limit = {.queue = TEXT("limited"), .value = 5};
 
     (void)state;
     push_job("a", "unused");
@@ -1359,11 +1359,11 @@ static void add_unrelated_data(int jobs, int queues)
 static void run_every_operation(void)
 {
     jobq_push item = job_item("owner", "q");
-    jobq_limit limit = {.queue = item.queue, .value = 100};
-    jobq_cancelling cancel = {.id = TEXT("b"), .history = TEXT("entry")};
-    jobq_clearing clear = {.queue = item.queue, .limit = 10};
-    jobq_minutes metrics = {.queue = item.queue, .out = &statements};
-    jobq_listing dead = {.state = 4, .limit = 2, .out = &statements};
+    jobq_capacity_params limit = {.queue = item.queue, .value = 100};
+    jobq_cancel_params cancel = {.id = TEXT("b"), .history = TEXT("entry")};
+    jobq_clear_params clear = {.queue = item.queue, .limit = 10};
+    jobq_read_metrics_params metrics = {.queue = item.queue, .out = &statements};
+    jobq_list_params dead = {.state = 4, .limit = 2, .out = &statements};
 
     assert_ok(jobq__store_capacity(store, &limit));
     push_job("a", "q");
@@ -1380,24 +1380,24 @@ static void run_every_operation(void)
         "INSERT INTO jobqueue_push VALUES('d', 'q', 'test', 1, 0, 900, 0, 'k', '', '', 1, 0, 1)");
     begin_worker("w", 60000);
     reserve_one("w", "q", "a");
-    assert_ok(jobq__store_held(store, TEXT("w"), &statements));
+    assert_ok(jobq__store_list_reserved(store, TEXT("w"), &statements));
     assert_ok(jobq__store_cancel(store, &cancel));
     assert_non_null(find_job("b"));
     for (int state = 0; state <= 4; state++) {
-        jobq_listing page = {
+        jobq_list_params page = {
             .queue = item.queue, .state = (uint8_t)state, .limit = 5, .out = &statements};
 
         assert_ok(jobq__store_list(store, &page));
     }
     assert_ok(jobq__store_list(store, &dead));
     assert_string_equal(contract_strays("q"), "");
-    assert_ok(mend_job(store, JOBQ_MEND_RETRY, "b", false));
+    assert_ok(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "b", false));
     assert_int_equal(count_jobs("q").reserved, 1);
-    assert_ok(jobq__store_minutes(store, &metrics));
+    assert_ok(jobq__store_read_metrics(store, &metrics));
     pass_time(120000, 120000);
     maintain_all();
     assert_ok(settle_op("w", reserve_one("w", "q", "a"), JOBQ_OP_DONE));
-    assert_ok(jobq__store_leave(store, TEXT("w")));
+    assert_ok(jobq__store_deregister(store, TEXT("w")));
     assert_ok(jobq__store_clear(store, &clear));
     assert_int_equal(clear.cleared, 3);
 }
@@ -1534,11 +1534,11 @@ static void assert_holds(const char *text, const char *part)
 /* What is advised where the text of a remark holds `part`. */
 static const char *advice_on(const char *part)
 {
-    jobq_examination e = {.out = &statements};
+    jobq_diagnose_params e = {.out = &statements};
 
     jobq__batch_reset(&statements);
-    (void)jobq__store_examine(store, &e); /* what was remarked stays of one that fails */
-    for (const jobq_remark *r = e.remarks; r; r = r->next)
+    (void)jobq__store_diagnose(store, &e); /* what was remarked stays of one that fails */
+    for (const jobq_finding_record *r = e.findings; r; r = r->next)
         if (strstr(r->text, part))
             return r->advice;
     fail_msg("nothing is said of \"%s\"", part);
@@ -1586,32 +1586,32 @@ static void follow_advice(const char *advice)
 /* Rule N5: missing and foreign parts of the schema, with what mends them. */
 static void test_n5_schema_is_compared(void **state)
 {
-    jobq_examination e = {.out = &statements};
+    jobq_diagnose_params e = {.out = &statements};
     int seen = 0;
 
     (void)state;
     push_job("a", "q");
-    assert_string_equal(contract_remarks(JOBQ_REMARK_PROBLEM), "");
+    assert_string_equal(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "");
     execute(
         "DROP INDEX jobqueue_job_dead; DROP TRIGGER jobqueue_key_released; "
         "DROP INDEX jobqueue_job_expiry; CREATE INDEX jobqueue_job_expiry ON jobqueue_job(seq)");
     jobq__batch_reset(&statements);
-    assert_ok(jobq__store_examine(store, &e));
-    for (const jobq_remark *r = e.remarks; r; r = r->next)
-        if (r->grade == JOBQ_REMARK_PROBLEM && strstr(r->text, "index")) {
+    assert_ok(jobq__store_diagnose(store, &e));
+    for (const jobq_finding_record *r = e.findings; r; r = r->next)
+        if (r->grade == JOBQ_DIAGNOSE_PROBLEM && strstr(r->text, "index")) {
             print_message("%s: %s\n", r->text, r->advice);
             execute(strstr(r->text, "expiry") ? "DROP INDEX jobqueue_job_expiry" : "");
             execute(strstr(r->advice, "CREATE"));
             seen++;
         }
     assert_int_equal(seen, 2);
-    assert_string_equal(contract_remarks(JOBQ_REMARK_PROBLEM),
+    assert_string_equal(contract_remarks(JOBQ_DIAGNOSE_PROBLEM),
                         "schema: the trigger jobqueue_key_released is missing; ");
     make_beside();
     follow_advice(advice_on("jobqueue_key_released"));
     execute("DROP TRIGGER jobqueue_push_insert");
     follow_advice(advice_on("jobqueue_push_insert"));
-    assert_string_equal(contract_remarks(JOBQ_REMARK_PROBLEM), "");
+    assert_string_equal(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "");
 }
 
 static long fake_magic; /* 0: the true one */
@@ -1637,10 +1637,10 @@ static void test_n5_network_file_system(void **state)
     fake_magic = 0x6969;
     assert_code(jobq__store_push(store, &item, 1), JOBQ_ECONF);
     assert_said("network file system (NFS)");
-    assert_holds(contract_remarks(JOBQ_REMARK_PROBLEM), "lies on NFS");
+    assert_holds(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "lies on NFS");
     fake_magic = 0x65735546;
-    assert_holds(contract_remarks(JOBQ_REMARK_NOTE), "lies on FUSE");
-    assert_string_equal(contract_remarks(JOBQ_REMARK_PROBLEM), "");
+    assert_holds(contract_remarks(JOBQ_DIAGNOSE_NOTE), "lies on FUSE");
+    assert_string_equal(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "");
     fake_magic = 0;
     assert_int_equal(push_item(&item), 0);
 }
@@ -1651,14 +1651,14 @@ static void test_n5_settings(void **state)
 
     (void)state;
     push_job("a", "q");
-    assert_holds(contract_remarks(JOBQ_REMARK_NOTE), "synchronous is normal");
+    assert_holds(contract_remarks(JOBQ_DIAGNOSE_NOTE), "synchronous is normal");
     jobq__store_free(store);
     snprintf(text, sizeof(text), "sqlite://%s", path);
     store = contract_open(text);
-    assert_holds(contract_remarks(JOBQ_REMARK_OK), "journal_mode wal, synchronous full");
-    assert_string_equal(contract_remarks(JOBQ_REMARK_NOTE), "");
+    assert_holds(contract_remarks(JOBQ_DIAGNOSE_OK), "journal_mode wal, synchronous full");
+    assert_string_equal(contract_remarks(JOBQ_DIAGNOSE_NOTE), "");
     assert_int_equal(chmod(path, 0644), 0);
-    assert_holds(contract_remarks(JOBQ_REMARK_NOTE), "(mode 0644)");
+    assert_holds(contract_remarks(JOBQ_DIAGNOSE_NOTE), "(mode 0644)");
 }
 
 static void collect(void *payload, const jobq_finding *f)
@@ -1688,14 +1688,14 @@ static void test_n5_read_only(void **state)
     push_job("a", "q");
     jobq__store_disconnect(store);
     assert_int_equal(mount("tmpfs", folder, "tmpfs", MS_REMOUNT | MS_RDONLY, NULL), 0);
-    assert_holds(contract_remarks(JOBQ_REMARK_PROBLEM), "cannot be written by this user");
+    assert_holds(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "cannot be written by this user");
     assert_holds(advice_on("cannot be written"), "mount its file system for writing");
     assert_ok(jobq_queue_new(text, NULL, &queue));
     assert_true(jobq_queue_doctor(queue, collect, found) < 0);
     assert_holds(found, "is read-only (opening) -> let this user write the file and its folder");
     jobq_queue_free(queue);
     assert_int_equal(mount("tmpfs", folder, "tmpfs", MS_REMOUNT, NULL), 0);
-    assert_string_equal(contract_remarks(JOBQ_REMARK_PROBLEM), "");
+    assert_string_equal(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "");
     jobq__store_free(store);
     store = contract_open("memory:");
     umount(folder);
@@ -1723,7 +1723,7 @@ static void test_n5_damage(void **state)
     assert_true(fd >= 0);
     assert_int_equal(pwrite(fd, zeros, sizeof(zeros), (root - 1) * 4096), sizeof(zeros));
     close(fd);
-    assert_holds(contract_remarks(JOBQ_REMARK_PROBLEM), "damage: the file is damaged");
+    assert_holds(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "damage: the file is damaged");
     jobq__store_free(store);
     store = contract_open("memory:");
 }
@@ -1735,8 +1735,8 @@ int main(void)
         .fresh_dsn = fresh_dsn,
         .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_WAKE | JOBQ_FEATURE_PRIORITY |
                     JOBQ_FEATURE_UNIQUE | JOBQ_FEATURE_ATOMIC_BATCH | JOBQ_FEATURE_FILE |
-                    JOBQ_FEATURE_DUE_ORDER | JOBQ_FEATURE_HOST_CLOCK | JOBQ_FEATURE_EFFECT |
-                    JOBQ_FEATURE_REQUEST,
+                    JOBQ_FEATURE_DUE_ORDER | JOBQ_FEATURE_HOST_CLOCK | JOBQ_FEATURE_USER_STATEMENT |
+                    JOBQ_FEATURE_TX_STATEMENT,
         .check = check_places,
     };
     static const struct CMUnitTest own[] = {

@@ -100,7 +100,7 @@ static void push_new(void)
     if (t.count == JOBS)
         return;
     if (dice(2))
-        jobq__ident_job(job->id);
+        jobq__id_new_job(job->id);
     else
         snprintf(job->id, sizeof(job->id), "own-%d", t.count);
     t.count++;
@@ -155,14 +155,13 @@ static void reserve_some(void)
 
 static void choose_op(jobq_settlement *s)
 {
-    static const uint8_t ops[] = {JOBQ_OP_DONE,      JOBQ_OP_DONE, JOBQ_OP_BACK,
-                                  JOBQ_OP_GIVE_BACK, JOBQ_OP_DEAD, JOBQ_OP_FREE_KEY,
-                                  JOBQ_OP_PROGRESS};
+    static const uint8_t ops[] = {JOBQ_OP_DONE, JOBQ_OP_DONE,     JOBQ_OP_RETRY,   JOBQ_OP_REQUEUE,
+                                  JOBQ_OP_DEAD, JOBQ_OP_FREE_KEY, JOBQ_OP_PROGRESS};
 
     s->op = ops[dice(sizeof(ops))];
     s->error = s->history = s->outcome = (jobq_slice){0};
     s->keep_ms = s->delay_ms = 0;
-    s->keep_bare = false;
+    s->keep_tombstone = false;
     s->reason = 1;
     if (s->op == JOBQ_OP_PROGRESS)
         s->outcome = TEXT("half");
@@ -170,11 +169,11 @@ static void choose_op(jobq_settlement *s)
         s->history = TEXT("entry");
     if (s->op == JOBQ_OP_DEAD)
         s->error = TEXT("error");
-    if (s->op == JOBQ_OP_BACK)
+    if (s->op == JOBQ_OP_RETRY)
         s->delay_ms = dice(2) ? 30000 : 0;
     if ((s->op == JOBQ_OP_DONE || s->op == JOBQ_OP_DEAD) && dice(2))
         s->keep_ms = 60000;
-    s->keep_bare = s->op == JOBQ_OP_DONE && s->keep_ms && dice(2);
+    s->keep_tombstone = s->op == JOBQ_OP_DONE && s->keep_ms && dice(2);
 }
 
 static void settle_any(void)
@@ -208,7 +207,7 @@ static void settle_any(void)
 static void cancel_any(void)
 {
     const known_job *job = any_job(THERE);
-    jobq_cancelling c = {.reason = 11, .keep_ms = dice(2) ? 60000 : 0, .history = TEXT("entry")};
+    jobq_cancel_params c = {.reason = 11, .keep_ms = dice(2) ? 60000 : 0, .history = TEXT("entry")};
 
     if (!job)
         return;
@@ -225,18 +224,18 @@ static void cancel_any(void)
 static void mend_any(void)
 {
     const known_job *job = any_job(DEAD);
-    const int what = dice(3) ? JOBQ_MEND_RETRY : JOBQ_MEND_FORGET;
+    const int what = dice(3) ? JOBQ_UPDATE_DEAD_RETRY : JOBQ_UPDATE_DEAD_DELETE;
 
     if (!job || mend_job(store, what, job->id, false) != 0)
         return;
     assert_int_equal(job->fate, DEAD);
-    mark(job->id, what == JOBQ_MEND_RETRY ? THERE : ENDED);
-    t.replayed += what == JOBQ_MEND_RETRY;
+    mark(job->id, what == JOBQ_UPDATE_DEAD_RETRY ? THERE : ENDED);
+    t.replayed += what == JOBQ_UPDATE_DEAD_RETRY;
 }
 
 static void clear_some(void)
 {
-    jobq_clearing c = {.queue = TEXT(queues[dice(2)]), .limit = 3};
+    jobq_clear_params c = {.queue = TEXT(queues[dice(2)]), .limit = 3};
 
     if (dice(8) == 0)
         assert_ok(jobq__store_clear(store, &c));
@@ -245,7 +244,7 @@ static void clear_some(void)
 static void limit_any(void)
 {
     static const int64_t values[] = {0, 0, 3, 40};
-    jobq_limit l = {.queue = TEXT(queues[dice(2)]), .value = values[dice(4)]};
+    jobq_capacity_params l = {.queue = TEXT(queues[dice(2)]), .value = values[dice(4)]};
 
     assert_ok(jobq__store_capacity(store, &l));
 }
@@ -274,12 +273,12 @@ static void step(void)
 static int forget_dead(void)
 {
     jobq_batch shown = {.count = 0};
-    jobq_listing l = {.state = 4, .limit = 500, .keys_only = true, .out = &shown};
+    jobq_list_params l = {.state = 4, .limit = 500, .keys_only = true, .out = &shown};
     int n = 0;
 
     assert_ok(jobq__store_list(store, &l));
     for (const jobq_record *r = shown.first; r; r = r->next)
-        n += mend_job(store, JOBQ_MEND_FORGET, (const char *)r->id.p, false) == 0;
+        n += mend_job(store, JOBQ_UPDATE_DEAD_DELETE, (const char *)r->id.p, false) == 0;
     jobq__batch_free(&shown);
     return n;
 }
@@ -340,7 +339,7 @@ static void check_free(const char *queue)
 
 static void check_places(const char *queue)
 {
-    jobq_limit l = {.queue = TEXT(queue), .value = 3};
+    jobq_capacity_params l = {.queue = TEXT(queue), .value = 3};
     char id[16];
 
     assert_ok(jobq__store_capacity(store, &l));
@@ -368,7 +367,7 @@ void traffic_run(unsigned seed, int steps)
                   t.replayed);
     contract_check();
     for (size_t i = 0; i < 2; i++) {
-        jobq_limit l = {.queue = TEXT(queues[i])};
+        jobq_capacity_params l = {.queue = TEXT(queues[i])};
 
         assert_ok(jobq__store_capacity(store, &l));
     }

@@ -92,7 +92,7 @@ size_t reserve_jobs(const char *worker, const char *queue, size_t want)
                        .queues = &q,
                        .queue_count = 1,
                        .want = want,
-                       .want_taken_back = want,
+                       .want_rescued = want,
                        .out = &got};
 
     jobq__batch_reset(&got);
@@ -149,7 +149,7 @@ void expect_ids(const char *ids)
 
 jobq_maintenance maintain_all(void)
 {
-    jobq_maintenance m = {.limit = 1000, .loss_cap = 10, .take_back = true};
+    jobq_maintenance m = {.limit = 1000, .loss_cap = 10, .allow_rescue = true};
 
     assert_ok(jobq__store_maintain(store, &m));
     return m;
@@ -213,9 +213,10 @@ int mend_job(jobq__store *where, int what, const char *id, bool dry_run)
 {
     jobq_slice ids[] = {TEXT(id)};
     int result = JOBQ_EBUG;
-    jobq_mending m = {.what = what, .dry_run = dry_run, .ids = ids, .count = 1, .results = &result};
+    jobq_update_dead_params m = {
+        .what = what, .dry_run = dry_run, .ids = ids, .count = 1, .results = &result};
 
-    assert_ok(jobq__store_mend(where, &m));
+    assert_ok(jobq__store_update_dead(where, &m));
     return result;
 }
 
@@ -227,7 +228,7 @@ void expect_reason_words(int64_t (*count_shown)(const char *where))
     char where[200], id[16];
 
     for (int reason = 0; reason <= reasons + 1; reason++) {
-        const char *word = jobq__reason_word(reason);
+        const char *word = jobq__reason_name(reason);
         jobq_settlement s;
 
         snprintf(id, sizeof(id), "dead-%d", reason);

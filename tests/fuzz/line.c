@@ -53,7 +53,7 @@ static void try_words(char *text, jobq_message *m)
 
     for (char *word = strtok(text, "\n"); word && n < 8; word = strtok(NULL, "\n"))
         words[n++] = word;
-    if (n > 0 && jobq__guard_of_words(words[0], words + 1, n - 1, &arena, m) == 0)
+    if (n > 0 && jobq__guard_from_args(words[0], words + 1, n - 1, &arena, m) == 0)
         must(jobq_message_set_name(m, "n", 1) == 0);
     jobq__arena_free(&arena);
 }
@@ -69,7 +69,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (size)
         memcpy(text, data, size);
     text[size] = '\0';
-    rc = jobq__push_line_read((const char *)data, size, base, m);
+    rc = jobq__ndjson_parse((const char *)data, size, base, m);
     must(rc == 0 || jobq_error_code(jobq_error_last()) == rc);
     if (rc == 0)
         check_taken(m);

@@ -33,14 +33,14 @@ static jobq_slice bytes_of(const jobq__buf *out)
 
 static void try_outcome(jobq_slice bytes, jobq__arena *arena, jobq__buf *out)
 {
-    jobq__outcome first, second;
+    jobq__stored_result first, second;
 
-    if (!jobq__outcome_read(bytes, arena, &first)) {
+    if (!jobq__stored_result_read(bytes, arena, &first)) {
         must(!first.has_percent && !first.note.p && !first.body.p && !first.refusal.p);
         return;
     }
-    jobq__outcome_write(out, &first);
-    must(jobq__outcome_read(bytes_of(out), arena, &second));
+    jobq__stored_result_write(out, &first);
+    must(jobq__stored_result_read(bytes_of(out), arena, &second));
     must(first.has_percent == second.has_percent && first.format == second.format);
     must(first.percent == second.percent || (isnan(first.percent) && isnan(second.percent)));
     same(first.note, second.note);
@@ -51,17 +51,17 @@ static void try_outcome(jobq_slice bytes, jobq__arena *arena, jobq__buf *out)
 /* Writing tidies texts; what was tidied stays as it is. */
 static void try_fault(jobq_slice bytes, jobq__arena *arena, jobq__buf *out)
 {
-    jobq__fault first, second, third;
+    jobq__job_error first, second, third;
 
-    if (!jobq__fault_read(bytes, arena, &first)) {
-        must(jobq__fault_is_empty(&first));
+    if (!jobq__job_error_read(bytes, arena, &first)) {
+        must(jobq__job_error_is_empty(&first));
         return;
     }
-    jobq__fault_write(out, &first);
-    must(out->n <= JOBQ__FAULT_MAX && jobq__fault_read(bytes_of(out), arena, &second));
+    jobq__job_error_write(out, &first);
+    must(out->n <= JOBQ__JOB_ERROR_MAX && jobq__job_error_read(bytes_of(out), arena, &second));
     must(!first.class_name.p == !second.class_name.p && !first.trace.p == !second.trace.p);
-    jobq__fault_write(out, &second);
-    must(jobq__fault_read(bytes_of(out), arena, &third));
+    jobq__job_error_write(out, &second);
+    must(jobq__job_error_read(bytes_of(out), arena, &third));
     same(second.class_name, third.class_name);
     same(second.message, third.message);
     same(second.where, third.where);
@@ -70,16 +70,16 @@ static void try_fault(jobq_slice bytes, jobq__arena *arena, jobq__buf *out)
 
 static void try_entry(jobq_slice bytes, jobq__arena *arena, jobq__buf *out)
 {
-    jobq__entry first, second, third;
+    jobq__history_entry first, second, third;
 
-    if (!jobq__entry_read(bytes, arena, &first))
+    if (!jobq__history_entry_read(bytes, arena, &first))
         return;
-    jobq__entry_write(out, &first);
-    must(jobq__entry_read(bytes_of(out), arena, &second));
+    jobq__history_entry_write(out, &first);
+    must(jobq__history_entry_read(bytes_of(out), arena, &second));
     must(first.started_at_ms == second.started_at_ms && first.ended_at_ms == second.ended_at_ms);
     must(first.shared == second.shared);
-    jobq__entry_write(out, &second);
-    must(jobq__entry_read(bytes_of(out), arena, &third));
+    jobq__history_entry_write(out, &second);
+    must(jobq__history_entry_read(bytes_of(out), arena, &third));
     same(second.worker, third.worker);
     same(second.outcome, third.outcome);
     same(second.message, third.message);
@@ -87,20 +87,20 @@ static void try_entry(jobq_slice bytes, jobq__arena *arena, jobq__buf *out)
 
 static void try_follow(jobq_slice bytes, jobq__arena *arena, jobq__buf *out)
 {
-    jobq__death death = {0}, again = {0};
+    jobq__dead_job death = {0}, again = {0};
     const jobq_push *push;
 
     (void)out;
-    if (!jobq__follow_read(bytes, arena, &death))
+    if (!jobq__failure_hook_read(bytes, arena, &death))
         return;
     death.name = jobq__slice("n", 1);
     death.queue = jobq__slice("q", 1);
     death.header = bytes;
-    push = jobq__follow_make(arena, &death);
+    push = jobq__failure_hook_build(arena, &death);
     must(push != NULL && push->queue.n == 2);
-    must(jobq__follow_read(push->body, arena, &again));
+    must(jobq__failure_hook_read(push->body, arena, &again));
     must(again.died_at_ms == death.died_at_ms && again.reason == death.reason);
-    same(jobq__follow_queue(push->queue), death.queue);
+    same(jobq__failure_hook_source_queue(push->queue), death.queue);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -24,7 +24,7 @@ static void try_text(jobq_slice text)
     rds_address address;
     rds_entry entry;
 
-    jobq__redis_entry(text, &entry);
+    jobq__redis_parse_entry_id(text, &entry);
     must(jobq__redis_slot(text.p, text.n) < RDS_SLOTS);
     while (*list)
         if (jobq__redis_next_address(&list, 6379, &address))
@@ -36,14 +36,14 @@ static void try_job(const rds_value *value)
 {
     jobq_batch batch = {0};
     rds_walk walk = {value, 0};
-    rds_stored stored = {.j = jobq__redis_text(&walk), .s = jobq__redis_text(&walk)};
+    rds_stored stored = {.j = jobq__redis_next_string(&walk), .s = jobq__redis_next_string(&walk)};
     jobq_record *r = jobq_batch_add(&batch);
     uint8_t flags;
 
-    stored.mark = jobq__redis_text(&walk);
-    stored.entry = jobq__redis_text(&walk);
-    stored.priority = (uint8_t)jobq__redis_int(&walk);
-    stored.count = jobq__redis_int(&walk);
+    stored.mark = jobq__redis_next_string(&walk);
+    stored.entry = jobq__redis_next_string(&walk);
+    stored.priority = (uint8_t)jobq__redis_next_int(&walk);
+    stored.count = jobq__redis_next_int(&walk);
     must(r != NULL && jobq__redis_read_job(&stored, value->count & 1, &batch, r, &flags) == 0);
     must(r->id.p != NULL && r->name.p != NULL);
     must(r->id.n <= stored.j.n + stored.entry.n + 32 && r->body.n <= stored.j.n);
@@ -63,7 +63,7 @@ static void walk_over(const rds_value *value, int depth)
     for (size_t i = 0; i < value->count; i++)
         walk_over(value->item[i], depth + 1);
     if (value->type == RDS_LIST) {
-        jobq__redis_time(&walk);
+        jobq__redis_next_time(&walk);
         try_job(value);
     }
 }

@@ -33,7 +33,7 @@ static void make_params(jobq_param *params, size_t n, const uint8_t *data, size_
 /* Written once more for the same client nothing changes but what was doubled for it. */
 static void try_adapt(jobq__arena *arena, const jobq_statement *s)
 {
-    for (int kind = JOBQ_PLACEHOLDER_OWN; kind <= JOBQ_PLACEHOLDER_DOLLAR; kind++) {
+    for (int kind = JOBQ_PLACEHOLDER_NATIVE; kind <= JOBQ_PLACEHOLDER_DOLLAR; kind++) {
         jobq_statement one = *s, two;
         int rc = jobq__statement_adapt(arena, kind, &one);
 

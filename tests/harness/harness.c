@@ -15,7 +15,7 @@
 int64_t jobq_test_ok(int64_t rc, const char *expr, const char *file, int line)
 {
     if (rc < 0) {
-        print_error("%s\n  = %lld (%s): %s\n", expr, (long long)rc, jobq_error_word((int)rc),
+        print_error("%s\n  = %lld (%s): %s\n", expr, (long long)rc, jobq_error_name((int)rc),
                     jobq_error_message(jobq_error_last()));
         _fail(file, line);
     }
@@ -28,8 +28,8 @@ void jobq_test_code(int64_t rc, int code, const char *expr, const char *file, in
 
     if (rc != code || jobq_error_code(err) != code) {
         print_error("%s\n  = %lld (%s), record %d \"%s\"; wanted %d (%s)\n", expr, (long long)rc,
-                    jobq_error_word((int)rc), jobq_error_code(err), jobq_error_message(err), code,
-                    jobq_error_word(code));
+                    jobq_error_name((int)rc), jobq_error_code(err), jobq_error_message(err), code,
+                    jobq_error_name(code));
         _fail(file, line);
     }
 }

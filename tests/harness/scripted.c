@@ -115,7 +115,7 @@ static int held(void *store, jobq_slice worker, jobq_batch *out)
     const accident a = next(SCRIPTED_HELD);
 
     return a.moment == SCRIPTED_BEFORE ? break_down(a.code)
-                                       : end(&a, real->held(store, worker, out));
+                                       : end(&a, real->list_reserved(store, worker, out));
 }
 
 static int wait_for(void *store, const jobq_wait *w)
@@ -129,19 +129,19 @@ static int maintain(void *store, jobq_maintenance *m)
 {
     const accident a = next(SCRIPTED_MAINTAIN);
 
-    took_back = m->take_back;
+    took_back = m->allow_rescue;
     return a.moment == SCRIPTED_BEFORE ? break_down(a.code) : end(&a, real->maintain(store, m));
 }
 
-static int book(void *store, const jobq_minute *minutes, size_t n)
+static int book(void *store, const jobq_metrics_record *minutes, size_t n)
 {
     const accident a = next(SCRIPTED_BOOK);
 
     return a.moment == SCRIPTED_BEFORE ? break_down(a.code)
-                                       : end(&a, real->book(store, minutes, n));
+                                       : end(&a, real->add_metrics(store, minutes, n));
 }
 
-static int capacity(void *store, jobq_limit *l)
+static int capacity(void *store, jobq_capacity_params *l)
 {
     const accident a = next(SCRIPTED_CAPACITY);
 
@@ -155,10 +155,10 @@ void scripted_make(jobq_queue *queue)
     scripted.push = push;
     scripted.exchange = exchange;
     scripted.renew = renew;
-    scripted.held = held;
+    scripted.list_reserved = held;
     scripted.wait = wait_for;
     scripted.maintain = maintain;
-    scripted.book = book;
+    scripted.add_metrics = book;
     scripted.capacity = capacity;
     memset(accidents, 0, sizeof(accidents));
     memset(following, 0, sizeof(following));

@@ -105,7 +105,7 @@ int64_t crowd_must(int64_t rc)
 {
     if (rc >= 0)
         return rc;
-    fprintf(stderr, "a process of the crowd: %s: %s\n", jobq_error_word((int)rc),
+    fprintf(stderr, "a process of the crowd: %s: %s\n", jobq_error_name((int)rc),
             jobq_error_message(jobq_error_last()));
     abort();
 }

@@ -499,7 +499,7 @@ static int do_shows(jobq_job *job, int arg)
 
     jobq_job_progress(job, 50, "half", 4);
     if (arg % 4 == 0)
-        jobq_job_effect(job, &statement, NULL);
+        jobq_job_execute_fenced(job, &statement, NULL);
     if (jobq_job_is_kept(job) && jobq_job_set_result(job, JOBQ_FORMAT_JSON, result, (size_t)n) < 0)
         return JOBQ_ENDED_FAILED_BY_HANDLER;
     return do_deaf(job, arg);
@@ -612,9 +612,9 @@ static int run_with_events(jobq_worker *worker)
         return rc < 0 ? rc : code;
     while ((rc = jobq_worker_next(worker, &job, &event)) > 0) {
         if (rc == JOBQ_STEP_JOB)
-            jobq_job_settle(job, (jobq_ending)handle(job, NULL), -1);
+            jobq_job_settle(job, (jobq_outcome)handle(job, NULL), -1);
         else if (rc == JOBQ_STEP_HOOK)
-            jobq_job_settle(job, (jobq_ending)run_hook(job, jobq_worker_dead(worker)), -1);
+            jobq_job_settle(job, (jobq_outcome)run_hook(job, jobq_worker_dead(worker)), -1);
         else if ((job = jobq_event_job(event)))
             hear(jobq_event_name(event), job);
     }
@@ -1066,7 +1066,7 @@ const char *pool_job(pool *p, const char *id)
     if (jobq_queue_find(p->queue, id, strlen(id), &info) < 0)
         return "gone";
     snprintf(text, sizeof(text), "%s %lld %lld %lld",
-             jobq_state_word((jobq_state)jobq_info_number(info, JOBQ_INFO_STATE)),
+             jobq_state_name((jobq_state)jobq_info_number(info, JOBQ_INFO_STATE)),
              (long long)jobq_info_number(info, JOBQ_INFO_FAILURES),
              (long long)jobq_info_number(info, JOBQ_INFO_CRASHES),
              (long long)jobq_info_number(info, JOBQ_INFO_DELIVERIES));

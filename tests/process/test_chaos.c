@@ -252,7 +252,7 @@ static void push_rich(field *f)
     rc = jobq_queue_push(f->crews[0].pool.queue, m);
     wake_up(f, rc == JOBQ_EBUSY);
     if (rc < 0 && rc != JOBQ_EBUSY && rc != JOBQ_EFULL && rc != JOBQ_EGUARD)
-        fail_msg("%s: %s", jobq_error_word(rc), jobq_error_message(jobq_error_last()));
+        fail_msg("%s: %s", jobq_error_name(rc), jobq_error_message(jobq_error_last()));
     book_rich(f, rc, m, id);
     jobq_message_free(m);
 }

@@ -103,7 +103,7 @@ static void test_l3_asked_of_workers(void **state)
     pool_start(p, "processes=1");
     snprintf(id, sizeof(id), "%s", pool_push(p, "heeds", 20000, NULL));
     wait_until(pool_ledger(p, "begin heeds") == 1, 20);
-    assert_int_equal(jobq_queue_cancel(p->queue, id, strlen(id), false), JOBQ_CANCEL_ASKED);
+    assert_int_equal(jobq_queue_cancel(p->queue, id, strlen(id), false), JOBQ_CANCEL_PENDING);
     wait_until(pool_ledger(p, "told") == 1, 5);
     assert_ok(jobq_queue_pause(p->queue, "default", 7, 0));
     wait_until(pool_said(p, "Paused"), 5);

@@ -115,7 +115,7 @@ static const char *fate(pool *p, const char *id)
     if (jobq_queue_find(p->queue, id, strlen(id), &info) < 0)
         return "gone";
     snprintf(text, sizeof(text), "%s %s",
-             jobq_state_word((jobq_state)jobq_info_number(info, JOBQ_INFO_STATE)),
+             jobq_state_name((jobq_state)jobq_info_number(info, JOBQ_INFO_STATE)),
              jobq_info_text(info, JOBQ_INFO_REASON, NULL)
                  ? jobq_info_text(info, JOBQ_INFO_REASON, NULL)
                  : "");
@@ -429,7 +429,7 @@ static void test_l3_running_returns(void **state)
     pool_start(p, "processes=2");
     wait_until(pool_ledger(p, "begin told") == 2, 20);
     usleep(2500000); /* the renewal that lists them as running is over: nothing else tells it */
-    assert_int_equal(cancel_job(p, id, false), JOBQ_CANCEL_ASKED);
+    assert_int_equal(cancel_job(p, id, false), JOBQ_CANCEL_PENDING);
     wait_until(pool_ledger(p, "told") == 1, SOON);
     assert_int_equal(pool_ledger(p, "end told"), 0);
     wait_until(pool_ledger(p, "end told") == 2, 20);
@@ -476,9 +476,9 @@ static void test_l3_hard(void **state)
     wait_until(pool_ledger(p, "begin") == 4, 20);
     cancel_job(p, nap, true);
     wait_until(is_cancelled(p, nap), SOON);
-    assert_int_equal(cancel_job(p, deaf, true), JOBQ_CANCEL_ASKED);
-    assert_int_equal(cancel_job(p, stubborn, false), JOBQ_CANCEL_ASKED);
-    assert_int_equal(cancel_job(p, stubborn, true), JOBQ_CANCEL_ASKED);
+    assert_int_equal(cancel_job(p, deaf, true), JOBQ_CANCEL_PENDING);
+    assert_int_equal(cancel_job(p, stubborn, false), JOBQ_CANCEL_PENDING);
+    assert_int_equal(cancel_job(p, stubborn, true), JOBQ_CANCEL_PENDING);
     wait_until(is_cancelled(p, deaf), SOON);
     wait_until(is_cancelled(p, stubborn), SOON);
     assert_string_equal(outcome(p, nap), "stopped");
@@ -517,7 +517,7 @@ static void test_l3_outlives_the_worker(void **state)
     pool_start(p, "processes=1 lease=2");
     wait_until(pool_ledger(p, "begin deaf") == 1, 20);
     pool_dispatcher(p);
-    assert_int_equal(cancel_job(p, id, false), JOBQ_CANCEL_ASKED);
+    assert_int_equal(cancel_job(p, id, false), JOBQ_CANCEL_PENDING);
     kill(-p->pid, SIGKILL); /* master and dispatcher at once */
     assert_int_equal(pool_wait(p, 20), 1000 + SIGKILL);
     pool_start(p, "processes=1 lease=2");

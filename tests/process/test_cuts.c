@@ -122,7 +122,7 @@ static bool is_outage(int rc)
 static void check_failure(int rc)
 {
     if (!is_outage(rc) && rc != JOBQ_EUNKNOWN)
-        fail_msg("%s: %s", jobq_error_word(rc), jobq_error_message(jobq_error_last()));
+        fail_msg("%s: %s", jobq_error_name(rc), jobq_error_message(jobq_error_last()));
     assert_int_equal(jobq_error_code(jobq_error_last()), rc);
     assert_int_equal(jobq_error_is_retryable(jobq_error_last()), rc != JOBQ_EUNKNOWN);
     assert_null(strchr(jobq_error_message(jobq_error_last()), '\n'));
@@ -266,10 +266,10 @@ static int give_back_all(bench *b, const char *worker)
     jobq_batch held = {0};
     int n = 0;
 
-    assert_ok(jobq__store_held(b->via, TEXT(worker), &held));
+    assert_ok(jobq__store_list_reserved(b->via, TEXT(worker), &held));
     for (const jobq_record *r = held.first; r; r = r->next, n++) {
         jobq_settlement s = {
-            .token = r->token, .id = r->id, .queue = r->queue, .op = JOBQ_OP_GIVE_BACK};
+            .token = r->token, .id = r->id, .queue = r->queue, .op = JOBQ_OP_REQUEUE};
         jobq_exchange x = {
             .worker = TEXT(worker), .lease_ms = 60000, .settle = &s, .settle_count = 1};
 
@@ -335,7 +335,7 @@ static int act_renew(jobq__store *s)
 
 static int act_maintain(jobq__store *s)
 {
-    jobq_maintenance m = {.limit = 100, .loss_cap = 10, .take_back = true};
+    jobq_maintenance m = {.limit = 100, .loss_cap = 10, .allow_rescue = true};
 
     return jobq__store_maintain(s, &m);
 }
@@ -351,7 +351,7 @@ static int act_find(jobq__store *s)
 static int act_list(jobq__store *s)
 {
     static jobq_batch out;
-    jobq_listing l = {.queue = TEXT("calm"), .limit = 10, .out = &out};
+    jobq_list_params l = {.queue = TEXT("calm"), .limit = 10, .out = &out};
     int rc;
 
     jobq__batch_reset(&out);
@@ -389,7 +389,7 @@ static int act_held(jobq__store *s)
     int rc;
 
     jobq__batch_reset(&out);
-    rc = jobq__store_held(s, TEXT("holder"), &out);
+    rc = jobq__store_list_reserved(s, TEXT("holder"), &out);
     if (rc == 0)
         assert_int_equal(out.count, 1);
     return rc;
@@ -409,16 +409,17 @@ static int act_workers(jobq__store *s)
 
 static int act_leave(jobq__store *s)
 {
-    return jobq__store_leave(s, TEXT("nobody"));
+    return jobq__store_deregister(s, TEXT("nobody"));
 }
 
 static int act_mend(jobq__store *s)
 {
     jobq_slice id = TEXT("waiting");
     int result = 0;
-    jobq_mending m = {.what = JOBQ_MEND_RETRY, .ids = &id, .count = 1, .results = &result};
+    jobq_update_dead_params m = {
+        .what = JOBQ_UPDATE_DEAD_RETRY, .ids = &id, .count = 1, .results = &result};
 
-    return jobq__store_mend(s, &m);
+    return jobq__store_update_dead(s, &m);
 }
 
 static int act_settle_nothing(jobq__store *s)

@@ -64,7 +64,7 @@ static int do_works(jobq_job *job, int arg)
 static int do_refuses(jobq_job *job, int arg)
 {
     (void)arg;
-    jobq_job_refuse_result(job, "a closure cannot be kept", 24);
+    jobq_job_set_result_error(job, "a closure cannot be kept", 24);
     return JOBQ_ENDED_DONE;
 }
 
@@ -91,7 +91,7 @@ static int insert_effect(jobq_job *job)
     const jobq_statement s = {
         .text = {insert_text(), strlen(insert_text())}, .params = &param, .param_count = 1};
 
-    return jobq_job_effect(job, &s, NULL);
+    return jobq_job_execute_fenced(job, &s, NULL);
 }
 
 /* Rule D7: whatever numbers the library's connection had are sockets of the handler's own now. */
@@ -153,7 +153,7 @@ static int do_ends(jobq_job *job, int arg)
 
     own_execute(o, store_under_test() == STORE_SQLITE ? "BEGIN IMMEDIATE" : "BEGIN");
     good = own_run(o, &insert);
-    good = good && jobq_job_done_statement(job, JOBQ_PLACEHOLDER_OWN, &done) == 0;
+    good = good && jobq_job_done_statement(job, JOBQ_PLACEHOLDER_NATIVE, &done) == 0;
     if (!good)
         pool_note("no", "statement", jobq_error_message(jobq_error_last()));
     good = good && own_run(o, done);
@@ -207,7 +207,7 @@ static int handle(jobq_job *job, void *payload)
     for (size_t i = 0; i < HANDLERS; i++)
         if (strcmp(handlers[i].name, name) == 0)
             ending = handlers[i].run(job, pool_argument(job));
-    pool_note(jobq_ending_word((jobq_ending)ending), name, jobq_job_id(job));
+    pool_note(jobq_outcome_name((jobq_outcome)ending), name, jobq_job_id(job));
     return ending;
 }
 
@@ -375,7 +375,7 @@ static int64_t count_effects(pool *p)
 
     assert_int_equal(crowd_push(p, "count", 0, NULL, NULL), 0);
     assert_int_equal(assert_ok(jobq_queue_reserve(p->queue, queues, 1, 30000, &job)), 1);
-    assert_ok(jobq_job_effect(job, &s, &value));
+    assert_ok(jobq_job_execute_fenced(job, &s, &value));
     assert_ok(jobq_job_done(job));
     jobq_job_free(job);
     return value.type == JOBQ_PARAM_INT ? value.integer : atoll(value.bytes.p);
@@ -468,10 +468,10 @@ static int64_t count_done(pool *p)
     size_t count;
     int64_t n = 0;
 
-    assert_ok(jobq_queue_minutes(p->queue, "default", 7, 10, &list, &count));
+    assert_ok(jobq_queue_metrics(p->queue, "default", 7, 10, &list, &count));
     for (size_t i = 0; i < count; i++)
         n += list[i].counts[JOBQ_MINUTE_DONE];
-    jobq_minutes_free(list);
+    jobq_metrics_free(list);
     return n;
 }
 

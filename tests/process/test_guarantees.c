@@ -102,7 +102,7 @@ static int handle(jobq_job *job, void *payload)
     ending = again ? push_again(job) : end_of(job);
     if (fd >= 0)
         close(fd);
-    pool_note(jobq_ending_word((jobq_ending)ending), value, jobq_job_id(job));
+    pool_note(jobq_outcome_name((jobq_outcome)ending), value, jobq_job_id(job));
     return ending;
 }
 
@@ -231,11 +231,12 @@ static void mend(pool *p, int number)
             assert_ok(jobq_queue_clear(p->queue, "default", 7, NULL, NULL));
             break;
         case 3:
-            assert_ok(jobq_queue_mend(p->queue, JOBQ_DEAD_FORGET, NULL, false, NULL, NULL, NULL));
+            assert_ok(
+                jobq_queue_resolve_dead(p->queue, JOBQ_DEAD_FORGET, NULL, false, NULL, NULL, NULL));
             break;
         default:
-            assert_ok(
-                jobq_queue_mend(p->queue, JOBQ_DEAD_RETRY, NULL, false, &skipped, NULL, NULL));
+            assert_ok(jobq_queue_resolve_dead(p->queue, JOBQ_DEAD_RETRY, NULL, false, &skipped,
+                                              NULL, NULL));
         }
         usleep(5000 + rand_r(&seed) % 10000);
     }
@@ -445,7 +446,7 @@ static void add_minutes(pool *p, jobq_minute_stats *sum)
     jobq_minute_stats *list;
     size_t count;
 
-    assert_ok(jobq_queue_minutes(p->queue, "default", 7, 10, &list, &count));
+    assert_ok(jobq_queue_metrics(p->queue, "default", 7, 10, &list, &count));
     memset(sum, 0, sizeof(*sum));
     for (size_t i = 0; i < count; i++) {
         assert_int_equal(list[i].at_ms % 60000, 0);
@@ -454,7 +455,7 @@ static void add_minutes(pool *p, jobq_minute_stats *sum)
         for (int k = 0; k < JOBQ_RUN_BUCKETS; k++)
             sum->runs[k] += list[i].runs[k];
     }
-    jobq_minutes_free(list);
+    jobq_metrics_free(list);
 }
 
 static int64_t add_runs(const jobq_minute_stats *sum)
@@ -626,7 +627,8 @@ static bool replay_at(pool *p, const char *id, int64_t after_ms)
     runs = pool_ledger(p, line);
     while ((asked_ms = jobq__clock_wall_ms()) < until_ms + after_ms)
         usleep(500);
-    if (crowd_must(jobq_queue_mend_ids(p->queue, JOBQ_DEAD_RETRY, &id, 1, false, NULL)) == 0) {
+    if (crowd_must(jobq_queue_resolve_dead_ids(p->queue, JOBQ_DEAD_RETRY, &id, 1, false, NULL)) ==
+        0) {
         assert_true(jobq__clock_wall_ms() >= until_ms);
         return false;
     }

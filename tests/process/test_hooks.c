@@ -372,8 +372,8 @@ static void test_put_back_meanwhile(void **state)
     assert_int_equal(assert_ok(jobq_queue_reserve(p->queue, NULL, 0, 30000, &job)), 1);
     assert_ok(jobq_job_fail(job));
     jobq_job_free(job);
-    assert_int_equal(assert_ok(jobq_queue_mend_ids(p->queue, JOBQ_DEAD_RETRY, ids, 1, false, NULL)),
-                     1);
+    assert_int_equal(
+        assert_ok(jobq_queue_resolve_dead_ids(p->queue, JOBQ_DEAD_RETRY, ids, 1, false, NULL)), 1);
     assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1"), 0);
     check_one(p, "failed_by_handler", id);
     assert_int_equal(pool_ledger(p, "end note"), 1);
@@ -391,7 +391,7 @@ static void test_forgotten_meanwhile(void **state)
     assert_ok(jobq_job_fail(job));
     jobq_job_free(job);
     assert_int_equal(
-        assert_ok(jobq_queue_mend_ids(p->queue, JOBQ_DEAD_FORGET, ids, 1, false, NULL)), 1);
+        assert_ok(jobq_queue_resolve_dead_ids(p->queue, JOBQ_DEAD_FORGET, ids, 1, false, NULL)), 1);
     assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1"), 0);
     check_one(p, "failed_by_handler", id);
 }

@@ -64,7 +64,7 @@ static void move_gate(jobq_job *keeper, bool open)
     else
         snprintf(text, sizeof(text), "UPDATE gate SET is_open = %d", open);
     s = statement(text);
-    assert_ok(jobq_job_effect(keeper, &s, NULL));
+    assert_ok(jobq_job_execute_fenced(keeper, &s, NULL));
 }
 
 /* Guard and push are one step: once the gate is shut, nobody who saw it open is still to come. */
@@ -107,7 +107,7 @@ static void order(pool *p, own *o, bool commit)
     const jobq_statement *push;
     char sql[200];
 
-    crowd_must(jobq_queue_push_statement(p->queue, m, JOBQ_PLACEHOLDER_OWN, &push));
+    crowd_must(jobq_queue_push_statement(p->queue, m, JOBQ_PLACEHOLDER_NATIVE, &push));
     snprintf(sql, sizeof(sql), "INSERT INTO orders VALUES('%s')", jobq_message_id(m));
     own_execute(o, store_under_test() == STORE_SQLITE ? "BEGIN IMMEDIATE" : "BEGIN");
     assert_true(own_run(o, push));

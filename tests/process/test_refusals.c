@@ -106,7 +106,7 @@ static void check_retryable(int rc)
 {
     assert_true(rc < 0);
     if (!jobq_error_is_retryable(jobq_error_last()) || jobq_error_is_fatal(jobq_error_last()))
-        fail_msg("not an outage: %s: %s", jobq_error_word(rc),
+        fail_msg("not an outage: %s: %s", jobq_error_name(rc),
                  jobq_error_message(jobq_error_last()));
     assert_null(strchr(jobq_error_message(jobq_error_last()), '\n'));
 }
@@ -212,7 +212,7 @@ static void test_k2_locks_of_others(void **state)
     waitpid(pid, &status, 0);
     assert_int_equal(status, 0);
     usleep(100000); /* what the server still had in hand */
-    assert_ok(jobq__store_held(b->store, TEXT("w"), &held));
+    assert_ok(jobq__store_list_reserved(b->store, TEXT("w"), &held));
     ready = count_ready(b->store, "q");
     if (reserved == 0)
         assert_int_equal(held.count, out.count);
@@ -349,7 +349,7 @@ static void test_k2_redis_says_no(void **state)
 
         if (jobq_error_is_fatal(jobq_error_last()) != rows[i].fatal ||
             jobq_error_is_retryable(jobq_error_last()) == rows[i].fatal)
-            fail_msg("%s -> %s: %s", rows[i].words, jobq_error_word(rc),
+            fail_msg("%s -> %s: %s", rows[i].words, jobq_error_name(rc),
                      jobq_error_message(jobq_error_last()));
     }
 }

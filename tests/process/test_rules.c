@@ -35,7 +35,7 @@ static const char *story_of(pool *p, const char *id)
         return "gone";
     reason = jobq_info_text(info, JOBQ_INFO_REASON, NULL);
     n = (size_t)snprintf(text, sizeof(text), "%s %s %d %d %d:",
-                         jobq_state_word((jobq_state)jobq_info_number(info, JOBQ_INFO_STATE)),
+                         jobq_state_name((jobq_state)jobq_info_number(info, JOBQ_INFO_STATE)),
                          reason ? reason : "-", (int)jobq_info_number(info, JOBQ_INFO_FAILURES),
                          (int)jobq_info_number(info, JOBQ_INFO_CRASHES),
                          (int)jobq_info_number(info, JOBQ_INFO_RELEASES));
@@ -230,7 +230,8 @@ static void test_f4_put_back(void **state)
         assert_string_equal(class_name, "Trouble");
         assert_string_equal(message, "it went wrong");
         jobq_info_free(info);
-        assert_int_equal(jobq_queue_mend_ids(p->queue, JOBQ_DEAD_RETRY, ids, 1, false, NULL), 1);
+        assert_int_equal(
+            jobq_queue_resolve_dead_ids(p->queue, JOBQ_DEAD_RETRY, ids, 1, false, NULL), 1);
         assert_int_equal(strncmp(story_of(p, id), "ready - 0 0 0:", 14), 0);
         assert_int_equal(number_of(p, id, JOBQ_INFO_ENQUEUED_AT_MS), enqueued_ms);
     }
@@ -287,7 +288,8 @@ static void test_a7_undecodable(void **state)
         assert_memory_equal(body, "\xff\xfe", 2);
         assert_code(jobq_info_check(info), JOBQ_EPAYLOAD);
         jobq_info_free(info);
-        assert_int_equal(jobq_queue_mend_ids(p->queue, JOBQ_DEAD_RETRY, ids, 1, false, NULL), 1);
+        assert_int_equal(
+            jobq_queue_resolve_dead_ids(p->queue, JOBQ_DEAD_RETRY, ids, 1, false, NULL), 1);
     }
 }
 
@@ -336,7 +338,7 @@ static void test_f3_put_aside(void **state)
     assert_in_range(number_of(p, id, JOBQ_INFO_AVAILABLE_AT_MS) -
                         number_of(p, id, JOBQ_INFO_ENQUEUED_AT_MS),
                     10000, 30000);
-    assert_int_equal(number_of(p, id, JOBQ_INFO_PUT_ASIDE), 1);
+    assert_int_equal(number_of(p, id, JOBQ_INFO_SNOOZED), 1);
     assert_ok(jobq_queue_doctor(p->queue, note_finding, found)); /* rule N5: and it is found */
     assert_string_equal(found, "queue \"default\" has 3 jobs that nobody alive has a handler for, "
                                "the first one is \"nobody\" version 1");

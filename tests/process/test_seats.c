@@ -19,7 +19,7 @@ typedef struct {
     jobq_job *job; /* NULL = free */
     int64_t end_ms;
     bool hears;
-    jobq_ending ending;
+    jobq_outcome ending;
 } open_job;
 
 static open_job jobs[OPEN_MAX_JOBS];
@@ -62,7 +62,7 @@ static void open_one(jobq_job *job)
     do_harm(job);
 }
 
-static void close_one(open_job *one, jobq_ending ending)
+static void close_one(open_job *one, jobq_outcome ending)
 {
     jobq_job *job = one->job;
 

@@ -63,14 +63,14 @@ static int copy_job(const mem_job *job, jobq_batch *out, bool keys_only, int64_t
     r->counters = job->counters;
     r->fence = job->fence;
     r->enqueued_at_ms = job->enqueued_at_ms;
-    r->base_at_ms = job->base_at_ms;
+    r->deadline_base_ms = job->deadline_base_ms;
     r->available_at_ms = job->available_at_ms;
     r->died_at_ms = job->died_at_ms;
     r->keep_until_ms = job->state >= MEM_DONE ? job->keep_until_ms : 0;
     r->version = job->version;
     r->priority = job->priority;
     r->reason = job->reason;
-    r->taken_back = job->taken_back;
+    r->was_rescued = job->was_rescued;
     r->cancel = job->cancel;
     r->state = reported_state(job, now_ms);
     if (r->state == MEM_RESERVED) {
@@ -86,7 +86,7 @@ int jobq__memory_find(void *handle, jobq_slice queue, jobq_slice id, jobq_batch 
     const mem_job *job = jobq__memory_by_id(handle, id);
 
     if (!job || (queue.p && !jobq__slice_equal(job->queue, queue)))
-        return jobq__refuse_id(id);
+        return jobq__error_job_not_found(id);
     return copy_job(job, out, false, jobq__clock_wall_ms());
 }
 
@@ -107,7 +107,7 @@ static void get_sort_key(const mem_job *job, uint8_t state, int64_t part[3])
     }
 }
 
-static bool matches(const mem_job *job, const jobq_listing *l, int64_t now_ms)
+static bool matches(const mem_job *job, const jobq_list_params *l, int64_t now_ms)
 {
     if (reported_state(job, now_ms) != l->state ||
         (l->queue.p && !jobq__slice_equal(job->queue, l->queue)))
@@ -120,8 +120,8 @@ static bool matches(const mem_job *job, const jobq_listing *l, int64_t now_ms)
 }
 
 /* Returns the first matching job after the cursor and advances the cursor to it. */
-static const mem_job *next_job(const mem_store *store, const jobq_listing *l, jobq__cursor *cursor,
-                               int64_t now_ms)
+static const mem_job *next_job(const mem_store *store, const jobq_list_params *l,
+                               jobq__cursor *cursor, int64_t now_ms)
 {
     const mem_job *best = NULL;
     jobq__cursor at = {0};
@@ -144,7 +144,7 @@ static const mem_job *next_job(const mem_store *store, const jobq_listing *l, jo
     return best;
 }
 
-int jobq__memory_list(void *handle, jobq_listing *l)
+int jobq__memory_list(void *handle, jobq_list_params *l)
 {
     int64_t now_ms = jobq__clock_wall_ms();
     jobq__cursor cursor;
@@ -228,34 +228,34 @@ int jobq__memory_queues(void *handle, jobq_batch *out)
 static void retry_job(mem_job *job)
 {
     memset(&job->counters, 0, sizeof(job->counters));
-    job->base_at_ms = job->available_at_ms = jobq__clock_wall_ms();
+    job->deadline_base_ms = job->available_at_ms = jobq__clock_wall_ms();
     job->died_at_ms = job->keep_until_ms = 0;
     job->key_free = false;
     job->reason = 0;
     job->state = MEM_READY;
 }
 
-static int update_dead_job(mem_store *store, const jobq_mending *m, jobq_slice id)
+static int update_dead_job(mem_store *store, const jobq_update_dead_params *m, jobq_slice id)
 {
     mem_job *job = jobq__memory_by_id(store, id);
 
     if (!job || job->state != MEM_DEAD)
         return JOBQ_ENOTFOUND;
-    if (m->what == JOBQ_MEND_RETRY && job->keep_until_ms > 0 &&
+    if (m->what == JOBQ_UPDATE_DEAD_RETRY && job->keep_until_ms > 0 &&
         job->keep_until_ms <= jobq__clock_wall_ms())
         return JOBQ_ELIMIT;
-    if (m->what == JOBQ_MEND_RETRY && jobq__memory_holder(store, job->queue, job->unique))
+    if (m->what == JOBQ_UPDATE_DEAD_RETRY && jobq__memory_key_owner(store, job->queue, job->unique))
         return JOBQ_EEXISTS;
     if (m->dry_run)
         return 0;
-    if (m->what == JOBQ_MEND_RETRY)
+    if (m->what == JOBQ_UPDATE_DEAD_RETRY)
         retry_job(job);
     else
         jobq__memory_remove(store, job);
     return 0;
 }
 
-int jobq__memory_mend(void *handle, jobq_mending *m)
+int jobq__memory_update_dead(void *handle, jobq_update_dead_params *m)
 {
     for (size_t i = 0; i < m->count; i++)
         m->results[i] = update_dead_job(handle, m, m->ids[i]);

@@ -7,7 +7,7 @@
 #include "driver/cursor.h"
 #include "driver/memory/memory.h"
 
-static int check_job(jobq_audit *a, const mem_job *job, jobq_stray ***link)
+static int check_job(jobq_audit *a, const mem_job *job, jobq_orphan_record ***link)
 {
     jobq_slice id;
 
@@ -16,18 +16,18 @@ static int check_job(jobq_audit *a, const mem_job *job, jobq_stray ***link)
         return 0;
     }
     id = jobq_batch_copy(a->out, job->id.p, job->id.n);
-    return id.p ? jobq__stray_add(a, link, id, 0, 1u << job->state, true) : jobq__error_nomem();
+    return id.p ? jobq__orphan_add(a, link, id, 0, 1u << job->state, true) : jobq__error_nomem();
 }
 
 int jobq__memory_audit(void *handle, jobq_audit *a)
 {
     const mem_store *store = handle;
     jobq__cursor cursor;
-    jobq_stray **link = &a->strays;
+    jobq_orphan_record **link = &a->orphans;
     size_t checked = 0;
     int rc = jobq__cursor_read(a->after, &cursor);
 
-    a->strays = NULL;
+    a->orphans = NULL;
     a->next = jobq__slice(NULL, 0);
     memset(a->seen, 0, sizeof(a->seen));
     for (const mem_job *job = store->first; job && rc == 0; job = job->next) {
@@ -41,10 +41,10 @@ int jobq__memory_audit(void *handle, jobq_audit *a)
     return rc;
 }
 
-int jobq__memory_examine(void *handle, jobq_examination *e)
+int jobq__memory_diagnose(void *handle, jobq_diagnose_params *e)
 {
     (void)handle;
-    return jobq__remark(e, JOBQ_REMARK_NOTE, "durability",
-                        "use a file (sqlite:) or a server for jobs that must not be lost",
-                        "jobs live in the memory of this one process and end with it");
+    return jobq__add_finding(e, JOBQ_DIAGNOSE_NOTE, "durability",
+                             "use a file (sqlite:) or a server for jobs that must not be lost",
+                             "jobs live in the memory of this one process and end with it");
 }

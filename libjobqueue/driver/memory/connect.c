@@ -47,10 +47,10 @@ static void close_store(void *handle)
         jobq__memory_remove(store, store->first);
     while (store->workers) {
         store->workers->alive_until_boot_ms = 0;
-        jobq__memory_leave(store, store->workers->id);
+        jobq__memory_deregister(store, store->workers->id);
     }
     jobq__memory_drop_pauses(store);
-    jobq__memory_drop_minutes(store, INT64_MAX);
+    jobq__memory_purge_metrics(store, INT64_MAX);
     while (store->queues) {
         mem_queue *queue = store->queues;
 
@@ -74,14 +74,14 @@ static int read_now(void *handle, int64_t *now_ms_out)
     return 0;
 }
 
-static int reject_fenced_statement(void *handle, jobq_effect *e)
+static int reject_fenced_statement(void *handle, jobq_fenced_params *e)
 {
     (void)handle;
     (void)e;
     return jobq__error_set(JOBQ_EUNSUPPORTED, "the memory store carries out no statements");
 }
 
-static int reject_tx_statement(void *handle, jobq_request *r)
+static int reject_tx_statement(void *handle, jobq_tx_params *r)
 {
     (void)handle;
     (void)r;
@@ -122,30 +122,30 @@ const jobq_driver jobq__memory_driver = {
     .options = "",
     .open = open_store,
     .close = close_store,
-    .forget = close_store, /* nothing is shared with the parent */
+    .after_fork = close_store, /* nothing is shared with the parent */
     .schema = migrate_schema,
     .push = jobq__memory_push,
     .exchange = jobq__memory_exchange,
     .renew = jobq__memory_renew,
-    .leave = jobq__memory_leave,
-    .held = jobq__memory_held,
+    .deregister = jobq__memory_deregister,
+    .list_reserved = jobq__memory_list_reserved,
     .workers = jobq__memory_workers,
     .wait = jobq__memory_wait,
     .maintain = jobq__memory_maintain,
     .find = jobq__memory_find,
     .audit = jobq__memory_audit,
-    .examine = jobq__memory_examine,
+    .diagnose = jobq__memory_diagnose,
     .list = jobq__memory_list,
     .counts = jobq__memory_counts,
     .queues = jobq__memory_queues,
-    .mend = jobq__memory_mend,
+    .update_dead = jobq__memory_update_dead,
     .control = jobq__memory_control,
     .cancel = jobq__memory_cancel,
     .clear = jobq__memory_clear,
     .capacity = jobq__memory_capacity,
-    .book = jobq__memory_book,
-    .minutes = jobq__memory_minutes,
-    .effect = reject_fenced_statement,
-    .request = reject_tx_statement,
+    .add_metrics = jobq__memory_add_metrics,
+    .read_metrics = jobq__memory_read_metrics,
+    .execute_fenced = reject_fenced_statement,
+    .tx_statement = reject_tx_statement,
     .now = read_now,
 };

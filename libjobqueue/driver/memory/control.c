@@ -111,22 +111,23 @@ int jobq__memory_control(void *handle, jobq_control *c)
 
 /* ---- cancel, clear --------------------------------------------------------------------------- */
 
-static int bury(mem_store *store, mem_job *job, const jobq_cancelling *c)
+static int bury(mem_store *store, mem_job *job, const jobq_cancel_params *c)
 {
-    if (!jobq__memory_keep_history(job, c->history) || !jobq__memory_keep_follow(store, c->follow))
+    if (!jobq__memory_add_history(job, c->history) ||
+        !jobq__memory_add_failure_hook(store, c->failure_hook))
         return jobq__error_nomem();
-    jobq__memory_give_up_key(store, job);
+    jobq__memory_release_key(store, job);
     job->successor = false;
     job->state = MEM_DEAD;
     job->reason = c->reason;
     job->died_at_ms = jobq__clock_wall_ms();
     job->keep_until_ms = c->keep_ms > 0 ? job->died_at_ms + c->keep_ms : 0;
-    job->taken_back = false;
+    job->was_rescued = false;
     job->cancel = JOBQ_CANCEL_NONE;
     return 0;
 }
 
-int jobq__memory_cancel(void *handle, jobq_cancelling *c)
+int jobq__memory_cancel(void *handle, jobq_cancel_params *c)
 {
     mem_store *store = handle;
     mem_job *job = jobq__memory_by_id(store, c->id);
@@ -147,7 +148,7 @@ int jobq__memory_cancel(void *handle, jobq_cancelling *c)
     return rc;
 }
 
-int jobq__memory_clear(void *handle, jobq_clearing *c)
+int jobq__memory_clear(void *handle, jobq_clear_params *c)
 {
     mem_store *store = handle;
     mem_job *next;

@@ -23,7 +23,7 @@ static bool replace_slice(jobq_slice *to, jobq_slice text)
     return true;
 }
 
-bool jobq__memory_keep_history(mem_job *job, jobq_slice entry)
+bool jobq__memory_add_history(mem_job *job, jobq_slice entry)
 {
     jobq_slice copy;
 
@@ -40,13 +40,13 @@ bool jobq__memory_keep_history(mem_job *job, jobq_slice entry)
     return true;
 }
 
-bool jobq__memory_keep_follow(mem_store *store, const jobq_push *follow)
+bool jobq__memory_add_failure_hook(mem_store *store, const jobq_push *hook)
 {
     jobq_push item;
 
-    if (!follow)
+    if (!hook)
         return true;
-    item = *follow;
+    item = *hook;
     return jobq__memory_push(store, &item, 1) == 0;
 }
 
@@ -64,8 +64,8 @@ static void settle_done(mem_store *store, mem_job *job, const jobq_settlement *s
         jobq__memory_remove(store, job);
         return;
     }
-    jobq__memory_give_up_key(store, job);
-    if (s->keep_bare)
+    jobq__memory_release_key(store, job);
+    if (s->keep_tombstone)
         job->body.n = 0;
     job->state = MEM_DONE;
     job->cancel = JOBQ_CANCEL_NONE;
@@ -75,7 +75,7 @@ static void settle_done(mem_store *store, mem_job *job, const jobq_settlement *s
 static void settle_retry(mem_job *job, const jobq_settlement *s, int64_t now_ms)
 {
     put_counters(job, &s->counters);
-    job->taken_back = false;
+    job->was_rescued = false;
     /* A job with a pending cancel request skips the delay, so that it is cancelled promptly. */
     job->available_at_ms = now_ms + (s->delay_ms > 0 && !job->cancel ? s->delay_ms : 0);
     job->state = s->delay_ms > 0 && !job->cancel ? MEM_DELAYED : MEM_READY;
@@ -83,10 +83,10 @@ static void settle_retry(mem_job *job, const jobq_settlement *s, int64_t now_ms)
 
 static void settle_dead(mem_store *store, mem_job *job, const jobq_settlement *s, int64_t now_ms)
 {
-    jobq__memory_give_up_key(store, job);
+    jobq__memory_release_key(store, job);
     job->keep_until_ms = s->keep_ms > 0 ? now_ms + s->keep_ms : 0;
     put_counters(job, &s->counters);
-    job->taken_back = false;
+    job->was_rescued = false;
     job->state = MEM_DEAD;
     job->cancel = JOBQ_CANCEL_NONE;
     job->reason = s->reason;
@@ -103,19 +103,20 @@ static int settle_one(mem_store *store, const mem_worker *worker, jobq_settlemen
         !jobq__token_equal(jobq__memory_token(job), s->token))
         return 0;
     if (!replace_slice(&job->error, s->error) || !replace_slice(&job->outcome, s->outcome) ||
-        !jobq__memory_keep_history(job, s->history) || !jobq__memory_keep_follow(store, s->follow))
+        !jobq__memory_add_history(job, s->history) ||
+        !jobq__memory_add_failure_hook(store, s->failure_hook))
         return jobq__error_nomem();
     s->result = 0;
     if (s->op == JOBQ_OP_FREE_KEY)
-        jobq__memory_give_up_key(store, job);
+        jobq__memory_release_key(store, job);
     if (s->op == JOBQ_OP_FREE_KEY || s->op == JOBQ_OP_PROGRESS)
         return 0;
     job->worker = NULL;
     if (s->op == JOBQ_OP_DONE)
         settle_done(store, job, s, now_ms);
-    else if (s->op == JOBQ_OP_BACK)
+    else if (s->op == JOBQ_OP_RETRY)
         settle_retry(job, s, now_ms);
-    else if (s->op == JOBQ_OP_GIVE_BACK)
+    else if (s->op == JOBQ_OP_REQUEUE)
         job->state = MEM_READY;
     else
         settle_dead(store, job, s, now_ms);
@@ -139,7 +140,7 @@ static mem_job *find_next_job(const mem_store *store, jobq_slice queue, bool inc
     mem_job *best = NULL;
 
     for (mem_job *job = store->first; job; job = job->next)
-        if (job->state == MEM_READY && (include_rescued || !job->taken_back) &&
+        if (job->state == MEM_READY && (include_rescued || !job->was_rescued) &&
             jobq__slice_equal(job->queue, queue) && (!best || runs_before(job, best)))
             best = job;
     return best;
@@ -163,12 +164,12 @@ static bool copy_out(const mem_job *job, jobq_batch *out)
     r->counters = job->counters;
     r->fence = job->fence;
     r->enqueued_at_ms = job->enqueued_at_ms;
-    r->base_at_ms = job->base_at_ms;
+    r->deadline_base_ms = job->deadline_base_ms;
     r->available_at_ms = job->available_at_ms;
     r->version = job->version;
     r->priority = job->priority;
     r->state = MEM_RESERVED;
-    r->taken_back = job->taken_back;
+    r->was_rescued = job->was_rescued;
     r->cancel = job->cancel;
     return r->id.p && r->queue.p && r->name.p && r->body.p;
 }
@@ -176,7 +177,7 @@ static bool copy_out(const mem_job *job, jobq_batch *out)
 /* Also creates or renews the worker's record if necessary. */
 static bool reserve_job(mem_store *store, mem_job *job, const jobq_exchange *x)
 {
-    mem_worker *worker = jobq__memory_keep_worker(store, x->worker, x->lease_ms);
+    mem_worker *worker = jobq__memory_ensure_worker(store, x->worker, x->lease_ms);
 
     if (!worker)
         return false;
@@ -192,12 +193,12 @@ static int reserve_from(mem_store *store, const jobq_exchange *x, jobq_slice que
                         size_t *rescued, size_t *bytes)
 {
     while (*count < x->want && (*count == 0 || x->want_bytes == 0 || *bytes < x->want_bytes)) {
-        mem_job *job = find_next_job(store, queue, *rescued < x->want_taken_back);
+        mem_job *job = find_next_job(store, queue, *rescued < x->want_rescued);
 
         if (!job)
             return 0;
         *count += 1;
-        *rescued += job->taken_back;
+        *rescued += job->was_rescued;
         *bytes += job->body.n;
         if (!reserve_job(store, job, x))
             return jobq__error_nomem();

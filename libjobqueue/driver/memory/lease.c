@@ -68,7 +68,7 @@ static mem_worker *make_worker(mem_store *store, jobq_slice id)
     return worker;
 }
 
-mem_worker *jobq__memory_keep_worker(mem_store *store, jobq_slice id, int64_t lease_ms)
+mem_worker *jobq__memory_ensure_worker(mem_store *store, jobq_slice id, int64_t lease_ms)
 {
     mem_worker *worker = jobq__memory_worker(store, id);
 
@@ -129,11 +129,11 @@ int jobq__memory_renew(void *handle, jobq_renewal *r)
     r->held = count_reserved(store, worker);
     r->control = store->control;
     if (rescued)
-        return jobq__refuse_lapsed("memory", r->worker);
+        return jobq__error_lease_expired("memory", r->worker);
     return 0;
 }
 
-int jobq__memory_leave(void *handle, jobq_slice id)
+int jobq__memory_deregister(void *handle, jobq_slice id)
 {
     mem_store *store = handle;
     mem_worker *worker = jobq__memory_worker(store, id);
@@ -143,7 +143,7 @@ int jobq__memory_leave(void *handle, jobq_slice id)
     return 0;
 }
 
-int jobq__memory_held(void *handle, jobq_slice id, jobq_batch *out)
+int jobq__memory_list_reserved(void *handle, jobq_slice id, jobq_batch *out)
 {
     mem_store *store = handle;
     const mem_worker *worker = jobq__memory_worker(store, id);
@@ -235,7 +235,7 @@ static void add_crash_entry(mem_job *job, const jobq_maintenance *m)
     jobq__buf_add(&entry, job->worker->id.p, job->worker->id.n);
     jobq__buf_add(&entry, m->lost_tail.p, m->lost_tail.n);
     if (!entry.failed)
-        jobq__memory_keep_history(job, jobq__slice(entry.p, entry.n));
+        jobq__memory_add_history(job, jobq__slice(entry.p, entry.n));
     jobq__buf_free(&entry);
 }
 
@@ -253,7 +253,7 @@ static void rescue_job(mem_job *job, const jobq_maintenance *m)
         job->counters.losses++;
     }
     job->state = MEM_READY;
-    job->taken_back = true;
+    job->was_rescued = true;
     job->worker = NULL;
     worker->rescued = true;
 }
@@ -299,11 +299,11 @@ int jobq__memory_maintain(void *handle, jobq_maintenance *m)
         job->state = MEM_READY;
         m->handled++;
     }
-    if (m->take_back)
+    if (m->allow_rescue)
         rescue_expired(store, m);
     purge_expired(store, m);
-    jobq__memory_drop_minutes(store, m->now_ms / 60000 - INT64_C(24) * 60);
+    jobq__memory_purge_metrics(store, m->now_ms / 60000 - INT64_C(24) * 60);
     m->more = m->handled >= m->limit;
-    m->next_due_ms = jobq__memory_next_due(store, m->take_back, NULL);
+    m->next_due_ms = jobq__memory_next_due(store, m->allow_rescue, NULL);
     return 0;
 }

@@ -29,11 +29,11 @@ typedef struct mem_job {
     jobq_slice history[JOBQ__HISTORY_MAX];
     size_t history_count;
     jobq_counters counters;
-    int64_t fence, enqueued_at_ms, base_at_ms, available_at_ms, died_at_ms, keep_until_ms;
+    int64_t fence, enqueued_at_ms, deadline_base_ms, available_at_ms, died_at_ms, keep_until_ms;
     int32_t version;
     uint8_t priority, state, reason;
     uint8_t cancel; /* pending JOBQ_CANCEL_* request */
-    bool taken_back;
+    bool was_rescued;
     bool key_free;      /* the job has released its unique key */
     bool successor;     /* delayed until the key's owner releases it */
     mem_worker *worker; /* set while reserved */
@@ -56,7 +56,7 @@ typedef struct mem_pause {
 typedef struct mem_minute {
     struct mem_minute *next;
     jobq_slice queue;
-    jobq_minute sums; /* its own queue and next are not used */
+    jobq_metrics_record sums; /* its own queue and next are not used */
 } mem_minute;
 
 typedef struct {
@@ -76,51 +76,51 @@ extern const jobq_driver jobq__memory_driver;
 /* connect.c */
 bool jobq__memory_copy(jobq_slice *to, jobq_slice from); /* false: no memory; absent stays absent */
 void jobq__memory_drop(jobq_slice *s);
-bool jobq__memory_keep_history(mem_job *job, jobq_slice entry); /* false: no memory */
+bool jobq__memory_add_history(mem_job *job, jobq_slice entry); /* false: no memory */
 int64_t jobq__memory_next_due(const mem_store *store, bool with_workers, const mem_worker *except);
 /* push.c */
 int jobq__memory_push(void *handle, jobq_push *items, size_t n);
 mem_job *jobq__memory_by_id(const mem_store *store, jobq_slice id);
-mem_job *jobq__memory_holder(const mem_store *store, jobq_slice queue, jobq_slice unique);
+mem_job *jobq__memory_key_owner(const mem_store *store, jobq_slice queue, jobq_slice unique);
 void jobq__memory_remove(mem_store *store, mem_job *job);
 /* Finds or creates a queue. Returns NULL if out of memory. */
 mem_queue *jobq__memory_queue(mem_store *store, jobq_slice name);
 /* Releases the job's unique key and passes it to the successor, if any. */
-void jobq__memory_give_up_key(mem_store *store, mem_job *job);
+void jobq__memory_release_key(mem_store *store, mem_job *job);
 /* exchange.c */
 int jobq__memory_exchange(void *handle, jobq_exchange *x);
-bool jobq__memory_keep_follow(mem_store *store, const jobq_push *follow); /* false: no memory */
+bool jobq__memory_add_failure_hook(mem_store *store, const jobq_push *hook); /* false: no memory */
 /* lease.c */
 int jobq__memory_renew(void *handle, jobq_renewal *r);
-int jobq__memory_leave(void *handle, jobq_slice worker);
-int jobq__memory_held(void *handle, jobq_slice worker, jobq_batch *out);
+int jobq__memory_deregister(void *handle, jobq_slice worker);
+int jobq__memory_list_reserved(void *handle, jobq_slice worker, jobq_batch *out);
 int jobq__memory_workers(void *handle, jobq_batch *out);
 int jobq__memory_maintain(void *handle, jobq_maintenance *m);
 bool jobq__memory_expired(const mem_worker *worker);
 mem_worker *jobq__memory_worker(const mem_store *store, jobq_slice id);
 /* Creates the worker's record, or renews it if it has expired. Returns NULL if out of memory. */
-mem_worker *jobq__memory_keep_worker(mem_store *store, jobq_slice id, int64_t lease_ms);
+mem_worker *jobq__memory_ensure_worker(mem_store *store, jobq_slice id, int64_t lease_ms);
 /* Replaces the worker's running list. Returns false if out of memory. */
 bool jobq__memory_set_running(mem_worker *worker, const jobq_lease_token *running, size_t count);
 /* admin.c */
 int jobq__memory_find(void *handle, jobq_slice queue, jobq_slice id, jobq_batch *out);
-int jobq__memory_list(void *handle, jobq_listing *l);
+int jobq__memory_list(void *handle, jobq_list_params *l);
 int jobq__memory_counts(void *handle, jobq_slice queue, jobq_counts *counts_out);
 int jobq__memory_queues(void *handle, jobq_batch *out);
-int jobq__memory_mend(void *handle, jobq_mending *m);
+int jobq__memory_update_dead(void *handle, jobq_update_dead_params *m);
 /* control.c */
 int jobq__memory_control(void *handle, jobq_control *c);
-int jobq__memory_cancel(void *handle, jobq_cancelling *c);
-int jobq__memory_clear(void *handle, jobq_clearing *c);
+int jobq__memory_cancel(void *handle, jobq_cancel_params *c);
+int jobq__memory_clear(void *handle, jobq_clear_params *c);
 void jobq__memory_drop_pauses(mem_store *store);
 /* metrics.c */
-int jobq__memory_capacity(void *handle, jobq_limit *l);
-int jobq__memory_book(void *handle, const jobq_minute *minutes, size_t n);
-int jobq__memory_minutes(void *handle, jobq_minutes *m);
-void jobq__memory_drop_minutes(mem_store *store, int64_t before_minute);
+int jobq__memory_capacity(void *handle, jobq_capacity_params *l);
+int jobq__memory_add_metrics(void *handle, const jobq_metrics_record *minutes, size_t n);
+int jobq__memory_read_metrics(void *handle, jobq_read_metrics_params *m);
+void jobq__memory_purge_metrics(mem_store *store, int64_t before_minute);
 /* audit.c */
 int jobq__memory_audit(void *handle, jobq_audit *a);
-int jobq__memory_examine(void *handle, jobq_examination *e);
+int jobq__memory_diagnose(void *handle, jobq_diagnose_params *e);
 /* wait.c */
 int jobq__memory_wait(void *handle, const jobq_wait *w);
 

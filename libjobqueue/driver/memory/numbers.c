@@ -7,7 +7,7 @@
 #include "util/clock.h"
 #include "util/error.h"
 
-int jobq__memory_capacity(void *handle, jobq_limit *l)
+int jobq__memory_capacity(void *handle, jobq_capacity_params *l)
 {
     mem_queue *queue = jobq__memory_queue(handle, l->queue);
 
@@ -23,7 +23,7 @@ int jobq__memory_capacity(void *handle, jobq_limit *l)
 
 /* ---- metrics --------------------------------------------------------------------------------- */
 
-static mem_minute *minute_of(mem_store *store, const jobq_minute *delta)
+static mem_minute *minute_of(mem_store *store, const jobq_metrics_record *delta)
 {
     mem_minute **link = &store->minutes, *entry;
 
@@ -44,30 +44,30 @@ static mem_minute *minute_of(mem_store *store, const jobq_minute *delta)
     return entry;
 }
 
-int jobq__memory_book(void *handle, const jobq_minute *minutes, size_t n)
+int jobq__memory_add_metrics(void *handle, const jobq_metrics_record *minutes, size_t n)
 {
     for (size_t i = 0; i < n; i++) {
         mem_minute *minute = minute_of(handle, &minutes[i]);
 
         if (!minute)
             return jobq__error_nomem();
-        for (size_t k = 0; k < JOBQ_MINUTE_COUNTS; k++)
+        for (size_t k = 0; k < JOBQ_METRIC_COUNTERS; k++)
             minute->sums.counts[k] += minutes[i].counts[k];
-        for (size_t k = 0; k < JOBQ_MINUTE_BUCKETS; k++)
+        for (size_t k = 0; k < JOBQ_METRIC_BUCKETS; k++)
             minute->sums.run_ms[k] += minutes[i].run_ms[k];
     }
     return 0;
 }
 
-int jobq__memory_minutes(void *handle, jobq_minutes *m)
+int jobq__memory_read_metrics(void *handle, jobq_read_metrics_params *m)
 {
     const mem_store *store = handle;
-    jobq_minute **link = &m->minutes;
+    jobq_metrics_record **link = &m->minutes;
 
     m->minutes = NULL;
     m->now_ms = jobq__clock_wall_ms();
     for (const mem_minute *minute = store->minutes; minute; minute = minute->next) {
-        jobq_minute *copy;
+        jobq_metrics_record *copy;
 
         if (minute->sums.minute < m->from_minute || !jobq__slice_equal(minute->queue, m->queue))
             continue;
@@ -84,7 +84,7 @@ int jobq__memory_minutes(void *handle, jobq_minutes *m)
     return 0;
 }
 
-void jobq__memory_drop_minutes(mem_store *store, int64_t before_minute)
+void jobq__memory_purge_metrics(mem_store *store, int64_t before_minute)
 {
     while (store->minutes && store->minutes->sums.minute < before_minute) {
         mem_minute *minute = store->minutes;

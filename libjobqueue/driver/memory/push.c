@@ -39,12 +39,12 @@ static mem_job *with_key(const mem_store *store, jobq_slice queue, jobq_slice un
     return NULL;
 }
 
-mem_job *jobq__memory_holder(const mem_store *store, jobq_slice queue, jobq_slice unique)
+mem_job *jobq__memory_key_owner(const mem_store *store, jobq_slice queue, jobq_slice unique)
 {
     return with_key(store, queue, unique, false);
 }
 
-void jobq__memory_give_up_key(mem_store *store, mem_job *job)
+void jobq__memory_release_key(mem_store *store, mem_job *job)
 {
     mem_job *successor = job->successor ? NULL : with_key(store, job->queue, job->unique, true);
 
@@ -68,7 +68,7 @@ static void free_job(mem_job *job)
 void jobq__memory_remove(mem_store *store, mem_job *job)
 {
     if (job->state <= MEM_RESERVED)
-        jobq__memory_give_up_key(store, job);
+        jobq__memory_release_key(store, job);
     for (mem_job **link = &store->buckets[bucket_of(job->id)]; *link; link = &(*link)->same_bucket)
         if (*link == job) {
             *link = job->same_bucket;
@@ -99,7 +99,7 @@ static mem_job *make_job(const jobq_push *item, int64_t now_ms)
 
     if (!job)
         return NULL;
-    job->enqueued_at_ms = job->base_at_ms = now_ms;
+    job->enqueued_at_ms = job->deadline_base_ms = now_ms;
     job->available_at_ms = due_of(item, now_ms);
     job->state = job->available_at_ms > now_ms ? MEM_DELAYED : MEM_READY;
     job->version = item->version;
@@ -191,7 +191,7 @@ static bool replace_header(mem_job *job, jobq_slice header)
 
     if (!jobq__memory_copy(&copy, header))
         return false;
-    jobq__promises_carry_over(job->header, (void *)copy.p, copy.n);
+    jobq__retention_merge(job->header, (void *)copy.p, copy.n);
     jobq__memory_drop(&job->header);
     job->header = copy;
     return true;
@@ -199,7 +199,7 @@ static bool replace_header(mem_job *job, jobq_slice header)
 
 static int add_alias(mem_store *store, const mem_job *job, const jobq_push *item)
 {
-    const int64_t remember_ms = jobq__promises_remember_ms(item->header);
+    const int64_t remember_ms = jobq__retention_dedup_ms(item->header);
     jobq_push tombstone = *item;
     mem_job *alias;
 
@@ -231,10 +231,10 @@ static int replace(mem_store *store, mem_job *job, jobq_push *item, int64_t now_
     memset(&job->counters, 0, sizeof(job->counters));
     job->version = item->version;
     job->priority = item->priority;
-    job->taken_back = false;
+    job->was_rescued = false;
     job->cancel = JOBQ_CANCEL_NONE;
     jobq__memory_drop(&job->outcome);
-    job->base_at_ms = now_ms;
+    job->deadline_base_ms = now_ms;
     job->available_at_ms = due_ms;
     job->state = job->successor || due_ms > now_ms ? MEM_DELAYED : MEM_READY;
     memcpy(item->holder, job->id.p, job->id.n + 1);
@@ -271,7 +271,7 @@ static int push_one(mem_store *store, jobq_push *item, int64_t now_ms)
         item->result = JOBQ_EEXISTS;
         return 0;
     }
-    holder = jobq__memory_holder(store, item->queue, item->unique);
+    holder = jobq__memory_key_owner(store, item->queue, item->unique);
     return holder ? resolve_key_conflict(store, holder, item, now_ms)
                   : store_new(store, item, now_ms, false);
 }

@@ -39,7 +39,7 @@ int jobq__memory_wait(void *handle, const jobq_wait *w)
         return JOBQ_WAIT_CONTROL;
     rc = jobq__fd_wait(w->wake_fd, due_first ? left : w->timeout_ms);
     if (rc < 0)
-        return jobq__refuse_wait("memory");
+        return jobq__error_wait_failed("memory");
     if (rc > 0)
         return JOBQ_WAIT_WOKEN;
     return due_first ? JOBQ_WAIT_JOBS : JOBQ_WAIT_TIMEOUT;

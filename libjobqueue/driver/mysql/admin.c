@@ -83,7 +83,7 @@ static int read_counts(mysql_store *store, count_params *c)
     mysql_statement *rows = NULL;
     int rc = jobq__mysql_select(store, COUNTS, c->args, &rows);
 
-    if (rc == 0 && jobq__mysql_next(rows)) {
+    if (rc == 0 && jobq__mysql_next_row(rows)) {
         c->counts.now_ms = jobq__mysql_number(rows, 0);
         c->counts.delayed = jobq__mysql_number(rows, 3);
         c->counts.reserved = jobq__mysql_number(rows, 4);
@@ -92,7 +92,7 @@ static int read_counts(mysql_store *store, count_params *c)
         c->counts.dead = jobq__mysql_number(rows, 6);
         c->counts.capacity = jobq__mysql_number(rows, 7);
     }
-    jobq__mysql_end(rows);
+    jobq__mysql_free_rows(rows);
     return rc;
 }
 
@@ -104,14 +104,14 @@ static int count(mysql_store *store, void *payload)
 
     rc = rc ? rc : read_counts(store, c);
     if (rc == 0 && c->counts.ready > 0)
-        rc = jobq__mysql_ask(store, OLDEST, c->args, &found, &c->counts.oldest_ready_at_ms);
+        rc = jobq__mysql_select_int(store, OLDEST, c->args, &found, &c->counts.oldest_ready_at_ms);
     return rc;
 }
 
 int jobq__mysql_counts(void *handle, jobq_slice queue, jobq_counts *counts_out)
 {
     count_params c = {.args = {number_arg(0), bytes_arg(queue)}};
-    int rc = jobq__mysql_do(handle, 0, count, &c);
+    int rc = jobq__mysql_run_operation(handle, 0, count, &c);
 
     if (rc == 0)
         *counts_out = c.counts;
@@ -136,7 +136,7 @@ static int add_next_queues(mysql_store *store, void *payload)
     mysql_statement *rows = NULL;
     int rc = jobq__mysql_select(store, sql, args, &rows);
 
-    while (rc >= 0 && jobq__mysql_next(rows)) {
+    while (rc >= 0 && jobq__mysql_next_row(rows)) {
         jobq_record *r = jobq_batch_add(scan->out);
 
         if (r && jobq__mysql_copy(rows, 0, scan->out, &r->queue)) {
@@ -146,7 +146,7 @@ static int add_next_queues(mysql_store *store, void *payload)
             rc = jobq__error_nomem();
         }
     }
-    jobq__mysql_end(rows);
+    jobq__mysql_free_rows(rows);
     return rc;
 }
 
@@ -156,7 +156,7 @@ int jobq__mysql_queues(void *handle, jobq_batch *out)
     int rc = 1;
 
     while (rc > 0)
-        rc = jobq__mysql_do(handle, 0, add_next_queues, &scan);
+        rc = jobq__mysql_run_operation(handle, 0, add_next_queues, &scan);
     return rc;
 }
 
@@ -167,8 +167,8 @@ typedef struct {
 } dead_job;
 
 /* Sets *result_out to 0, JOBQ_ENOTFOUND, or JOBQ_ELIMIT for the retry of an expired job. */
-static int find_dead(mysql_store *store, const jobq_mending *m, jobq_slice id, dead_job *job,
-                     int *result_out)
+static int find_dead(mysql_store *store, const jobq_update_dead_params *m, jobq_slice id,
+                     dead_job *job, int *result_out)
 {
     const mysql_arg arg = bytes_arg(id);
     mysql_statement *rows = NULL;
@@ -176,14 +176,14 @@ static int find_dead(mysql_store *store, const jobq_mending *m, jobq_slice id, d
         jobq__mysql_select(store, m->dry_run ? FIND_DEAD : FIND_DEAD " FOR UPDATE", &arg, &rows);
 
     *result_out = JOBQ_ENOTFOUND;
-    if (rc == 0 && jobq__mysql_next(rows)) {
-        const bool expired = jobq__mysql_number(rows, 1) && m->what == JOBQ_MEND_RETRY;
+    if (rc == 0 && jobq__mysql_next_row(rows)) {
+        const bool expired = jobq__mysql_number(rows, 1) && m->what == JOBQ_UPDATE_DEAD_RETRY;
 
         job->seq = jobq__mysql_number(rows, 0);
         job->keep_until = jobq__mysql_number(rows, 2);
         *result_out = expired ? JOBQ_ELIMIT : 0;
     }
-    jobq__mysql_end(rows);
+    jobq__mysql_free_rows(rows);
     return rc;
 }
 
@@ -192,17 +192,17 @@ static int check_unique_key(mysql_store *store, const dead_job *job, int *result
     const mysql_arg seq = number_arg(job->seq);
     bool conflict = false;
     int64_t ignored;
-    int rc = jobq__mysql_ask(store, KEY_IN_USE, &seq, &conflict, &ignored);
+    int rc = jobq__mysql_select_int(store, KEY_IN_USE, &seq, &conflict, &ignored);
 
     if (conflict)
         *result_out = JOBQ_EEXISTS;
     return rc;
 }
 
-static int update_dead_job(mysql_store *store, const jobq_mending *m, jobq_slice id,
+static int update_dead_job(mysql_store *store, const jobq_update_dead_params *m, jobq_slice id,
                            int *result_out)
 {
-    const bool retry = m->what == JOBQ_MEND_RETRY;
+    const bool retry = m->what == JOBQ_UPDATE_DEAD_RETRY;
     dead_job job = {0, 0};
     int rc = find_dead(store, m, id, &job, result_out);
     const mysql_arg args[] = {number_arg(job.seq), number_arg(job.keep_until)};
@@ -225,7 +225,7 @@ static int update_dead_job(mysql_store *store, const jobq_mending *m, jobq_slice
 
 static int update_dead_jobs(mysql_store *store, void *payload)
 {
-    const jobq_mending *m = payload;
+    const jobq_update_dead_params *m = payload;
     int rc = 0;
 
     for (size_t i = 0; i < m->count && rc == 0; i++)
@@ -233,8 +233,8 @@ static int update_dead_jobs(mysql_store *store, void *payload)
     return rc;
 }
 
-int jobq__mysql_mend(void *handle, jobq_mending *m)
+int jobq__mysql_update_dead(void *handle, jobq_update_dead_params *m)
 {
-    return jobq__mysql_do(handle, m->dry_run ? 0 : MYSQL_TRANSACTION | MYSQL_REPORT_UNKNOWN,
-                          update_dead_jobs, m);
+    return jobq__mysql_run_operation(
+        handle, m->dry_run ? 0 : MYSQL_TRANSACTION | MYSQL_REPORT_UNKNOWN, update_dead_jobs, m);
 }

@@ -11,7 +11,7 @@
 #include "util/error.h"
 
 /* The version string is not enough, because a proxy may lack this protocol extension. */
-bool jobq__mysql_takes_arrays(MYSQL *db)
+bool jobq__mysql_supports_bulk(MYSQL *db)
 {
     unsigned long capabilities = 0; /* the upper 32 capability bits */
 

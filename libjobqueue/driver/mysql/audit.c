@@ -17,8 +17,8 @@ enum { READY = 1 << 0, DELAYED = 1 << 1, RESERVED = 1 << 2, DONE = 1 << 3, DEAD 
 static unsigned state_of_column(int64_t value)
 {
     static const unsigned states[] = {
-        [PLACE_READY] = READY, [STORED_RESCUED] = READY, [STORED_DELAYED] = DELAYED,
-        [STORED_DONE] = DONE,  [PLACE_DEAD] = DEAD,      [STORED_SUCCESSOR] = DELAYED};
+        [STORED_READY] = READY, [STORED_RESCUED] = READY, [STORED_DELAYED] = DELAYED,
+        [STORED_DONE] = DONE,   [STORED_DEAD] = DEAD,     [STORED_SUCCESSOR] = DELAYED};
 
     if (value >= MIN_WORKER_KEY)
         return RESERVED;
@@ -40,12 +40,12 @@ static unsigned states_of(const mysql_statement *rows)
 {
     const int64_t value = jobq__mysql_number(rows, STATE);
     const unsigned stored = state_of_column(value), due = state_of_due(rows);
-    const bool timed = value == STORED_DELAYED || value == STORED_DONE || value == PLACE_DEAD;
+    const bool timed = value == STORED_DELAYED || value == STORED_DONE || value == STORED_DEAD;
 
     return (timed && !due) || !jobq__mysql_number(rows, KEY_OK) ? 0 : stored | due;
 }
 
-static int audit_row(const mysql_statement *rows, jobq_audit *a, jobq_stray ***link)
+static int audit_row(const mysql_statement *rows, jobq_audit *a, jobq_orphan_record ***link)
 {
     const unsigned states = states_of(rows);
     const bool ownerless = states & RESERVED && !jobq__mysql_number(rows, OWNED);
@@ -57,13 +57,13 @@ static int audit_row(const mysql_statement *rows, jobq_audit *a, jobq_stray ***l
         return 0;
     if (!jobq__mysql_copy(rows, ID, a->out, &id))
         return jobq__error_nomem();
-    return jobq__stray_add(a, link, id, jobq__mysql_number(rows, SEQ), states, ownerless);
+    return jobq__orphan_add(a, link, id, jobq__mysql_number(rows, SEQ), states, ownerless);
 }
 
 static int audit_page(mysql_store *store, void *payload)
 {
     jobq_audit *a = payload;
-    jobq_stray **link = &a->strays;
+    jobq_orphan_record **link = &a->orphans;
     jobq__cursor cursor;
     int64_t value[3] = {0, 0, 0};
     mysql_statement *rows = NULL;
@@ -73,21 +73,21 @@ static int audit_page(mysql_store *store, void *payload)
     int rc = jobq__cursor_read(a->after, &cursor);
 
     memset(a->seen, 0, sizeof(a->seen));
-    a->strays = NULL;
+    a->orphans = NULL;
     a->next = jobq__slice(NULL, 0);
     args[1].number = rc == 0 && cursor.set ? cursor.part[0] : 0;
     args[3].number = rc == 0 && cursor.set ? cursor.part[1] : 0;
     rc = rc ? rc : jobq__mysql_select(store, PAGE, args, &rows);
-    for (; rc == 0 && jobq__mysql_next(rows); count++) {
+    for (; rc == 0 && jobq__mysql_next_row(rows); count++) {
         value[0] = jobq__mysql_number(rows, SEQ);
         value[1] = jobq__mysql_number(rows, DIED_AT);
         rc = audit_row(rows, a, &link);
     }
-    jobq__mysql_end(rows);
+    jobq__mysql_free_rows(rows);
     return rc || count < a->limit ? rc : jobq__cursor_write(value, a->out, &a->next);
 }
 
 int jobq__mysql_audit(void *handle, jobq_audit *a)
 {
-    return jobq__mysql_do(handle, 0, audit_page, a);
+    return jobq__mysql_run_operation(handle, 0, audit_page, a);
 }

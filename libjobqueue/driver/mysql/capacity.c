@@ -48,7 +48,7 @@ enum { MAX_DELTA_ROWS = 64, MIN_COMPACTION_GAIN = 16 };
 
 /* ---- the cache of limited queues ------------------------------------------------------------- */
 
-void jobq__mysql_forget_limits(mysql_store *store)
+void jobq__mysql_clear_capacities(mysql_store *store)
 {
     jobq__free(store->limits.queues);
     memset(&store->limits, 0, sizeof(store->limits));
@@ -68,7 +68,7 @@ static int find_limited(const void *name, const void *queue)
 
 bool jobq__mysql_is_limited(const mysql_store *store, jobq_slice queue)
 {
-    return store->limits.count > 0 && !jobq__queue_is_hidden(queue) &&
+    return store->limits.count > 0 && !jobq__queue_is_internal(queue) &&
            bsearch(&queue, store->limits.queues, store->limits.count, sizeof(mysql_queue),
                    find_limited) != NULL;
 }
@@ -78,7 +78,7 @@ static int read_limits(mysql_store *store, mysql_statement *rows)
 {
     size_t allocated = 0, n;
 
-    while (jobq__mysql_next(rows)) {
+    while (jobq__mysql_next_row(rows)) {
         mysql_queue *queue;
 
         n = jobq__mysql_length(rows, 0);
@@ -102,14 +102,14 @@ static int read_limits(mysql_store *store, mysql_statement *rows)
     return 0;
 }
 
-int jobq__mysql_learn_limits(mysql_store *store)
+int jobq__mysql_load_capacities(mysql_store *store)
 {
     mysql_statement *rows = NULL;
     int rc = jobq__mysql_select(store, LIMITS, NULL, &rows);
 
-    jobq__mysql_forget_limits(store);
+    jobq__mysql_clear_capacities(store);
     rc = rc ? rc : read_limits(store, rows);
-    jobq__mysql_end(rows);
+    jobq__mysql_free_rows(rows);
     return rc;
 }
 
@@ -117,18 +117,18 @@ int jobq__mysql_learn_limits(mysql_store *store)
 
 static int read_capacity(mysql_store *store, void *payload)
 {
-    jobq_limit *l = payload;
+    jobq_capacity_params *l = payload;
     const mysql_arg queue = bytes_arg(l->queue);
     bool found = false;
 
     l->capacity = -1;
-    return jobq__mysql_ask(store, LIMIT, &queue, &found, &l->capacity);
+    return jobq__mysql_select_int(store, LIMIT, &queue, &found, &l->capacity);
 }
 
 /* Incrementing the version first locks its row, which serializes concurrent changes. */
 static int write_capacity(mysql_store *store, void *payload)
 {
-    jobq_limit *l = payload;
+    jobq_capacity_params *l = payload;
     const mysql_arg args[] = {bytes_arg(l->queue), number_arg(l->value)};
     int64_t rc = jobq__mysql_run(store, INCREMENT_VERSION, NULL);
 
@@ -141,22 +141,23 @@ static int write_capacity(mysql_store *store, void *payload)
     return rc < 0 ? (int)rc : 0;
 }
 
-int jobq__mysql_capacity(void *handle, jobq_limit *l)
+int jobq__mysql_capacity(void *handle, jobq_capacity_params *l)
 {
     int rc = 0;
 
     l->capacity = -1;
     if (l->read || l->only_if_none)
-        rc = jobq__mysql_do(handle, 0, read_capacity, l);
+        rc = jobq__mysql_run_operation(handle, 0, read_capacity, l);
     if (rc == 0 && !l->read && l->capacity < 0)
-        rc = jobq__mysql_do(handle, MYSQL_TRANSACTION | MYSQL_REPORT_UNKNOWN, write_capacity, l);
+        rc = jobq__mysql_run_operation(handle, MYSQL_TRANSACTION | MYSQL_REPORT_UNKNOWN,
+                                       write_capacity, l);
     l->capacity = l->capacity < 0 ? 0 : l->capacity;
     return rc;
 }
 
 /* ---- remaining capacity ---------------------------------------------------------------------- */
 
-int jobq__mysql_read_room(mysql_store *store, int64_t need, mysql_quota *quota)
+int jobq__mysql_read_quota(mysql_store *store, int64_t need, mysql_quota *quota)
 {
     const mysql_arg arg = bytes_arg(quota->queue);
     mysql_statement *rows = NULL;
@@ -164,23 +165,23 @@ int jobq__mysql_read_room(mysql_store *store, int64_t need, mysql_quota *quota)
     bool found = false;
     int rc = jobq__mysql_select(store, REMAINING, &arg, &rows);
 
-    if (rc == 0 && jobq__mysql_next(rows)) {
+    if (rc == 0 && jobq__mysql_next_row(rows)) {
         capacity = jobq__mysql_number(rows, 0);
         quota->left = jobq__mysql_number(rows, 1);
         quota->needs_compaction = jobq__mysql_number(rows, 2) > MAX_DELTA_ROWS;
     }
-    jobq__mysql_end(rows);
+    jobq__mysql_free_rows(rows);
     if (capacity <= 0)
         quota->left = INT64_MAX; /* the capacity has just been removed */
     if (rc == 0 && quota->left < need) {
-        rc = jobq__mysql_ask(store, COUNT, &arg, &found, &count);
+        rc = jobq__mysql_select_int(store, COUNT, &arg, &found, &count);
         quota->left = capacity - count;
         quota->needs_compaction |= quota->left >= MIN_COMPACTION_GAIN;
     }
     return rc;
 }
 
-int jobq__mysql_take_room(mysql_store *store, const mysql_quota *quota)
+int jobq__mysql_add_size_delta(mysql_store *store, const mysql_quota *quota)
 {
     const mysql_arg args[] = {bytes_arg(quota->queue), number_arg(quota->added)};
     int64_t rc = quota->added ? jobq__mysql_run(store, ADD_DELTA, args) : 0;
@@ -202,12 +203,12 @@ static int read_deltas(mysql_store *store, compaction *f)
     int rc = jobq__mysql_select(store, DELTAS_AND_COUNT, &queue, &rows);
 
     f->delta_count = 0;
-    while (rc == 0 && jobq__mysql_next(rows)) {
+    while (rc == 0 && jobq__mysql_next_row(rows)) {
         f->count = jobq__mysql_number(rows, 1);
         if (!jobq__mysql_is_null(rows, 0) && f->delta_count < MYSQL_MAX_BATCH)
             f->deltas[f->delta_count++] = number_arg(jobq__mysql_number(rows, 0));
     }
-    jobq__mysql_end(rows);
+    jobq__mysql_free_rows(rows);
     return rc;
 }
 
@@ -216,7 +217,7 @@ static int compact_deltas(mysql_store *store, void *payload)
     compaction *f = payload;
     mysql_arg args[] = {bytes_arg(f->queue), number_arg(0)};
     bool found = false;
-    int64_t rc = jobq__mysql_ask(store, LOCK, args, &found, &f->capacity);
+    int64_t rc = jobq__mysql_select_int(store, LOCK, args, &found, &f->capacity);
 
     if (rc < 0 || !found)
         return (int)rc;
@@ -230,14 +231,14 @@ static int compact_deltas(mysql_store *store, void *payload)
 }
 
 /* Compaction is only an optimization, so errors are ignored. */
-void jobq__mysql_fold_room(mysql_store *store, jobq_slice queue)
+void jobq__mysql_compact_deltas(mysql_store *store, jobq_slice queue)
 {
     compaction *f = jobq__zalloc(sizeof(*f));
 
     if (!f)
         return;
     f->queue = queue;
-    jobq__mysql_do(store, MYSQL_TRANSACTION, compact_deltas, f);
+    jobq__mysql_run_operation(store, MYSQL_TRANSACTION, compact_deltas, f);
     jobq__error_clear();
     jobq__free(f);
 }
@@ -255,21 +256,21 @@ static int find_queues_to_compact(mysql_store *store, void *payload)
     int rc = jobq__mysql_select(store, QUEUES_TO_COMPACT, NULL, &rows);
 
     c->count = 0;
-    while (rc == 0 && c->count < 32 && jobq__mysql_next(rows))
+    while (rc == 0 && c->count < 32 && jobq__mysql_next_row(rows))
         if (!jobq__mysql_copy(rows, 0, c->out, &c->queues[c->count++]))
             rc = jobq__error_nomem();
-    jobq__mysql_end(rows);
+    jobq__mysql_free_rows(rows);
     return rc;
 }
 
-void jobq__mysql_fold_crowded(mysql_store *store)
+void jobq__mysql_compact_all_deltas(mysql_store *store)
 {
     jobq_batch strings = {0};
     queue_list c = {.out = &strings};
 
-    if (jobq__mysql_do(store, 0, find_queues_to_compact, &c) == 0)
+    if (jobq__mysql_run_operation(store, 0, find_queues_to_compact, &c) == 0)
         for (size_t i = 0; i < c.count; i++)
-            jobq__mysql_fold_room(store, c.queues[i]);
+            jobq__mysql_compact_deltas(store, c.queues[i]);
     jobq__error_clear();
     jobq__batch_free(&strings);
 }

@@ -64,10 +64,10 @@ enum { ACCEPTED = SIZE + 1, QUEUE };
 
 static bool is_plain(const jobq_settlement *s)
 {
-    return s->op == JOBQ_OP_DONE && s->keep_ms <= 0 && !s->follow;
+    return s->op == JOBQ_OP_DONE && s->keep_ms <= 0 && !s->failure_hook;
 }
 
-bool jobq__mysql_is_compact(const mysql_store *store, const jobq_exchange *x)
+bool jobq__mysql_can_use_fast_path(const mysql_store *store, const jobq_exchange *x)
 {
     if (!store->compound || store->claimed >= MYSQL_FAST_PATH_MAX ||
         x->settle_count > MYSQL_FAST_PATH_MAX || x->queue_count > QUEUES_MAX)
@@ -106,7 +106,7 @@ static void fill_lists(const jobq_exchange *x, bool wants, mysql_arg *args, mysq
     call->list[2] = (mysql_list){nonces, x->settle_count};
     call->list[MYSQL_BLOCKS] = (mysql_list){blocks, 2 * queue_count};
     call->copies =
-        jobq__mysql_copies(queue_count > x->settle_count ? queue_count : x->settle_count);
+        jobq__mysql_padded_length(queue_count > x->settle_count ? queue_count : x->settle_count);
     call->blocks = queue_count;
 }
 
@@ -139,7 +139,7 @@ static int read_jobs(mysql_statement *rows, fast_exchange *c)
     jobq_slice queue = {NULL, 0};
     int rc = 0;
 
-    while (rc == 0 && jobq__mysql_next(rows)) {
+    while (rc == 0 && jobq__mysql_next_row(rows)) {
         const jobq_slice *name = &c->r.x->queues[jobq__mysql_number(rows, QUEUE)];
 
         if (!jobq__mysql_number(rows, ACCEPTED)) {
@@ -148,7 +148,8 @@ static int read_jobs(mysql_statement *rows, fast_exchange *c)
         }
         if (!queue.p)
             queue = jobq_batch_copy(c->r.x->out, name->p, name->n);
-        rc = queue.p ? jobq__mysql_take(rows, false, queue, &c->r) : jobq__error_nomem();
+        rc =
+            queue.p ? jobq__mysql_add_reserved_job(rows, false, queue, &c->r) : jobq__error_nomem();
     }
     return rc;
 }
@@ -160,17 +161,17 @@ static int read_results(mysql_store *store, mysql_statement *rows, fast_exchange
 
     while (rc > 0 && jobq__mysql_columns(rows) > CODE + 1) {
         rc = read_jobs(rows, c);
-        rc = rc ? rc : jobq__mysql_more(store, rows);
+        rc = rc ? rc : jobq__mysql_next_result(store, rows);
     }
-    if (rc <= 0 || !jobq__mysql_next(rows))
+    if (rc <= 0 || !jobq__mysql_next_row(rows))
         return rc < 0 ? rc
                       : jobq__error_set_driver(JOBQ_EPROTO, 0, "mysql", 0,
                                                "mysql: a compound statement without an answer");
     jobq__mysql_read_state_row(rows, c->max_jobs > 0, c->r.state);
     c->code = jobq__mysql_number(rows, CODE);
-    rc = jobq__mysql_more(store, rows);
+    rc = jobq__mysql_next_result(store, rows);
     /* The last result is that of COMMIT. If it is lost, the commit may or may not have happened. */
-    return rc < 0 && !store->transient ? jobq__mysql_say_lost(store) : rc;
+    return rc < 0 && !store->transient ? jobq__mysql_lost_reply_error(store) : rc;
 }
 
 static int run_statement(mysql_store *store, fast_exchange *c)
@@ -183,7 +184,7 @@ static int run_statement(mysql_store *store, fast_exchange *c)
     else if (rc == 0)
         rc = jobq__error_set_driver(JOBQ_EPROTO, 0, "mysql", 0,
                                     "mysql: a compound statement without an answer");
-    jobq__mysql_end(rows);
+    jobq__mysql_free_rows(rows);
     if (rc == JOBQ_ENOMEM || rc == JOBQ_EPROTO)
         store->broken = true; /* unread results may remain */
     return rc;
@@ -202,7 +203,7 @@ static bool disable_if_unsupported(mysql_store *store)
     return true;
 }
 
-int jobq__mysql_compact(mysql_store *store, jobq_exchange *x, mysql_state *state)
+int jobq__mysql_fast_exchange(mysql_store *store, jobq_exchange *x, mysql_state *state)
 {
     fast_exchange c = {.r = {.x = x, .state = state, .nonce = jobq__mysql_nonce()}};
     int rc;

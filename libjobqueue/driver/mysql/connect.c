@@ -29,23 +29,23 @@ void jobq__mysql_disconnect(mysql_store *store)
     MYSQL *db = store->db;
 
     store->db = NULL;
-    jobq__mysql_reset_hints(store);
-    jobq__mysql_forget_limits(store);
+    jobq__mysql_reset_scan_starts(store);
+    jobq__mysql_clear_capacities(store);
     store->claimed = 0;
     store->has_routines = false;
     store->schema_version = -1;
     store->in_transaction = false;
-    jobq__mysql_note_lost(store);
+    jobq__mysql_record_lost_session(store);
     store->started_at_ms = 0;
     if (!db) {
-        jobq__mysql_forget_statements(store);
+        jobq__mysql_free_statements(store);
         return;
     }
     if (store->broken) /* do not send COM_QUIT in the middle of another command */
         shutdown(mysql_get_socket(db), SHUT_RDWR);
     store->broken = false;
     mysql_close(db);
-    jobq__mysql_forget_statements(store); /* after mysql_close(), so that nothing is sent */
+    jobq__mysql_free_statements(store); /* after mysql_close(), so that nothing is sent */
 }
 
 void jobq__mysql_restart_deadline(mysql_store *store)
@@ -66,7 +66,7 @@ static int set_session(mysql_store *store)
     char sql[400];
 
     store->compound = strstr(mysql_get_server_info(store->db), "MariaDB") != NULL;
-    store->arrays = jobq__mysql_takes_arrays(store->db);
+    store->arrays = jobq__mysql_supports_bulk(store->db);
     snprintf(sql, sizeof(sql),
              "SET SESSION %s='READ-COMMITTED', "
              "sql_mode='STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION', time_zone='+00:00', "
@@ -111,8 +111,8 @@ static int make_connection(mysql_store *store)
     }
     store->db = db;
     rc = set_session(store);
-    rc = rc ? rc : jobq__mysql_read_facts(store);
-    return rc ? rc : jobq__mysql_end_lost(store);
+    rc = rc ? rc : jobq__mysql_read_server_info(store);
+    return rc ? rc : jobq__mysql_kill_lost_session(store);
 }
 
 /* ---- running an operation -------------------------------------------------------------------- */
@@ -137,7 +137,8 @@ static int begin_attempt(mysql_store *store, int64_t now_us)
 
     if (store->db && now_us - store->used_us > CLIENT_IDLE_S * INT64_C(1000000))
         jobq__mysql_disconnect(store);
-    if (store->db && now_us - store->used_us > FRESH_US && !jobq__mysql_is_quiet(store)) {
+    if (store->db && now_us - store->used_us > FRESH_US &&
+        !jobq__mysql_is_connection_usable(store)) {
         store->broken = true;
         jobq__mysql_disconnect(store);
     }
@@ -176,7 +177,8 @@ static bool back_off(const mysql_store *store, int n)
     return true;
 }
 
-int jobq__mysql_do(mysql_store *store, int flags, int (*work)(mysql_store *, void *), void *payload)
+int jobq__mysql_run_operation(mysql_store *store, int flags, int (*work)(mysql_store *, void *),
+                              void *payload)
 {
     int64_t span_us = store->config->read_timeout_ms * 1000, end_us = 0;
     int rc;
@@ -242,37 +244,37 @@ const jobq_driver jobq__mysql_driver = {
     .name = "mysql",
     .schemes = "mysql mariadb",
     .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_PRIORITY | JOBQ_FEATURE_UNIQUE |
-                JOBQ_FEATURE_ATOMIC_BATCH | JOBQ_FEATURE_DUE_ORDER | JOBQ_FEATURE_EFFECT |
-                JOBQ_FEATURE_REQUEST,
+                JOBQ_FEATURE_ATOMIC_BATCH | JOBQ_FEATURE_DUE_ORDER | JOBQ_FEATURE_USER_STATEMENT |
+                JOBQ_FEATURE_TX_STATEMENT,
     .max_batch = MYSQL_MAX_BATCH,
     .max_body = MAX_BODY,
     .options = "connect_timeout ca cert key verify",
-    .takes = jobq__mysql_takes,
-    .own = jobq__mysql_own,
+    .accepts_option = jobq__mysql_accepts_option,
+    .client_options = jobq__mysql_option_names,
     .open = open_store,
     .close = close_store,
-    .forget = close_after_fork,
+    .after_fork = close_after_fork,
     .schema = jobq__mysql_schema,
     .push = jobq__mysql_push,
     .exchange = jobq__mysql_exchange,
     .renew = jobq__mysql_renew,
-    .leave = jobq__mysql_leave,
-    .held = jobq__mysql_held,
+    .deregister = jobq__mysql_deregister,
+    .list_reserved = jobq__mysql_list_reserved,
     .workers = jobq__mysql_workers,
     .wait = jobq__mysql_wait,
     .maintain = jobq__mysql_maintain,
     .find = jobq__mysql_find,
     .audit = jobq__mysql_audit,
-    .examine = jobq__mysql_examine,
+    .diagnose = jobq__mysql_diagnose,
     .capacity = jobq__mysql_capacity,
-    .book = jobq__mysql_book,
-    .minutes = jobq__mysql_minutes,
-    .effect = jobq__mysql_effect,
-    .request = jobq__mysql_request,
+    .add_metrics = jobq__mysql_add_metrics,
+    .read_metrics = jobq__mysql_read_metrics,
+    .execute_fenced = jobq__mysql_execute_fenced,
+    .tx_statement = jobq__mysql_tx_statement,
     .list = jobq__mysql_list,
     .counts = jobq__mysql_counts,
     .queues = jobq__mysql_queues,
-    .mend = jobq__mysql_mend,
+    .update_dead = jobq__mysql_update_dead,
     .control = jobq__mysql_control,
     .cancel = jobq__mysql_cancel,
     .clear = jobq__mysql_clear,

@@ -57,14 +57,14 @@ static int read_control(mysql_store *store, jobq_control *c)
     jobq_pause *first = NULL, **link = &first;
     int rc = jobq__mysql_select(store, SHOW, NULL, &rows);
 
-    while (rc == 0 && jobq__mysql_next(rows)) {
+    while (rc == 0 && jobq__mysql_next_row(rows)) {
         c->now_ms = jobq__mysql_number(rows, NOW);
         c->control = jobq__mysql_number(rows, CONTROL);
         c->generation = jobq__mysql_number(rows, GENERATION);
         if (!jobq__mysql_is_null(rows, QUEUE))
             rc = read_pause(rows, c->out, &link);
     }
-    jobq__mysql_end(rows);
+    jobq__mysql_free_rows(rows);
     if (rc == 0)
         c->pauses = first;
     return rc;
@@ -91,7 +91,7 @@ int jobq__mysql_control(void *handle, jobq_control *c)
 {
     int flags = c->what == JOBQ_CONTROL_READ ? 0 : MYSQL_TRANSACTION | MYSQL_REPORT_UNKNOWN;
 
-    return jobq__mysql_do(handle, flags, run_control, c);
+    return jobq__mysql_run_operation(handle, flags, run_control, c);
 }
 
 /* ---- cancel ---------------------------------------------------------------------------------- */
@@ -103,7 +103,7 @@ typedef struct {
     jobq_slice queue, key; /* set only if a successor waits for the unique key */
 } waiting_job;
 
-static int bury(mysql_store *store, const jobq_cancelling *c, const waiting_job *job)
+static int bury(mysql_store *store, const jobq_cancel_params *c, const waiting_job *job)
 {
     const mysql_arg args[] = {
         number_arg(job->seq), number_arg(c->reason), number_arg(c->history.p != NULL),
@@ -112,13 +112,13 @@ static int bury(mysql_store *store, const jobq_cancelling *c, const waiting_job 
     int64_t ignored = 0, rc = jobq__mysql_run(store, BURY, args);
 
     if (rc >= 0 && c->keep_ms > 0)
-        rc = jobq__mysql_note_keep(store, job->seq);
+        rc = jobq__mysql_add_expiry(store, job->seq);
     if (rc >= 0 && job->key.p)
         rc = jobq__mysql_pass_key(store, job->queue, job->key, &ignored);
-    return rc < 0 ? (int)rc : jobq__mysql_push_follow(store, c->follow);
+    return rc < 0 ? (int)rc : jobq__mysql_push_failure_hook(store, c->failure_hook);
 }
 
-static int request_cancel(mysql_store *store, const jobq_cancelling *c, int64_t seq)
+static int request_cancel(mysql_store *store, const jobq_cancel_params *c, int64_t seq)
 {
     const mysql_arg args[] = {number_arg(seq),
                               number_arg(c->hard ? JOBQ_CANCEL_HARD : JOBQ_CANCEL_SOFT)};
@@ -130,14 +130,14 @@ static int request_cancel(mysql_store *store, const jobq_cancelling *c, int64_t 
 }
 
 /* Locks an unfinished job. Returns 1, 0 if there is none, or an error. */
-static int lock_unfinished_job(mysql_store *store, const jobq_cancelling *c, waiting_job *job)
+static int lock_unfinished_job(mysql_store *store, const jobq_cancel_params *c, waiting_job *job)
 {
     const mysql_arg id = bytes_arg(c->id);
     mysql_statement *rows = NULL;
     jobq_slice history = {NULL, 0};
     int rc = jobq__mysql_select(store, FIND, &id, &rows);
 
-    if (rc == 0 && jobq__mysql_next(rows)) {
+    if (rc == 0 && jobq__mysql_next_row(rows)) {
         rc = 1;
         job->seq = jobq__mysql_number(rows, 0);
         job->state = jobq__mysql_number(rows, 1);
@@ -147,13 +147,13 @@ static int lock_unfinished_job(mysql_store *store, const jobq_cancelling *c, wai
             (c->history.p && !jobq__mysql_add_history(history, c->history, &job->history)))
             rc = jobq__error_nomem();
     }
-    jobq__mysql_end(rows);
+    jobq__mysql_free_rows(rows);
     return rc;
 }
 
 static int cancel(mysql_store *store, void *payload)
 {
-    jobq_cancelling *c = payload;
+    jobq_cancel_params *c = payload;
     waiting_job job = {0};
     int rc = lock_unfinished_job(store, c, &job);
 
@@ -169,15 +169,15 @@ static int cancel(mysql_store *store, void *payload)
     return rc;
 }
 
-int jobq__mysql_cancel(void *handle, jobq_cancelling *c)
+int jobq__mysql_cancel(void *handle, jobq_cancel_params *c)
 {
-    return jobq__mysql_do(handle, MYSQL_TRANSACTION | MYSQL_REPORT_UNKNOWN, cancel, c);
+    return jobq__mysql_run_operation(handle, MYSQL_TRANSACTION | MYSQL_REPORT_UNKNOWN, cancel, c);
 }
 
 /* ---- clear ----------------------------------------------------------------------------------- */
 
 typedef struct {
-    jobq_clearing *c;
+    jobq_clear_params *c;
     size_t limit, count;
     mysql_arg seqs[MYSQL_MAX_BATCH];
     jobq_batch strings;
@@ -192,13 +192,13 @@ static int lock_waiting_jobs(mysql_store *store, clear_params *work, const char 
     mysql_statement *rows = NULL;
     int rc = work->count < work->limit ? jobq__mysql_select(store, sql, args, &rows) : 0;
 
-    while (rc == 0 && work->count < work->limit && jobq__mysql_next(rows)) {
+    while (rc == 0 && work->count < work->limit && jobq__mysql_next_row(rows)) {
         work->seqs[work->count++] = number_arg(jobq__mysql_number(rows, 0));
         if (!jobq__mysql_is_null(rows, 1) &&
             !jobq__mysql_copy(rows, 1, &work->strings, &work->keys[work->key_count++]))
             rc = jobq__error_nomem();
     }
-    jobq__mysql_end(rows);
+    jobq__mysql_free_rows(rows);
     return rc;
 }
 
@@ -229,10 +229,11 @@ static int clear(mysql_store *store, void *payload)
     return rc ? rc : delete_jobs(store, work);
 }
 
-int jobq__mysql_clear(void *handle, jobq_clearing *c)
+int jobq__mysql_clear(void *handle, jobq_clear_params *c)
 {
     clear_params work = {.c = c, .limit = c->limit < MYSQL_MAX_BATCH ? c->limit : MYSQL_MAX_BATCH};
-    int rc = jobq__mysql_do(handle, MYSQL_TRANSACTION | MYSQL_REPORT_UNKNOWN, clear, &work);
+    int rc =
+        jobq__mysql_run_operation(handle, MYSQL_TRANSACTION | MYSQL_REPORT_UNKNOWN, clear, &work);
 
     if (rc == 0) {
         c->cleared = work.count;

@@ -161,7 +161,7 @@ static int lost_reply_error(unsigned int number, const char *text)
                                   text);
 }
 
-int jobq__mysql_say_lost(mysql_store *store)
+int jobq__mysql_lost_reply_error(mysql_store *store)
 {
     struct jobq_error saved;
 
@@ -203,8 +203,8 @@ static bool is_operational_error(unsigned int number)
            m.code != JOBQ_EINVAL && m.code != JOBQ_ELIMIT;
 }
 
-int jobq__mysql_refuse_foreign(mysql_store *store, const char *what, unsigned int number,
-                               const char *text)
+int jobq__mysql_user_statement_error(mysql_store *store, const char *what, unsigned int number,
+                                     const char *text)
 {
     if (store->timed_out || number < 1000 || (number >= 2000 && number < 3000) ||
         is_operational_error(number))

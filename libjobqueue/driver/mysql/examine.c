@@ -20,9 +20,9 @@ static mysql_store *with_new_deadline(mysql_store *store)
 
 enum { BODY_LIMIT = 1 << 20, MIN_LOCK_WAIT_S = 5 };
 
-static int ok(jobq_examination *e, const char *check, const char *text)
+static int ok(jobq_diagnose_params *e, const char *check, const char *text)
 {
-    return jobq__remark(e, JOBQ_REMARK_OK, check, NULL, "%s", text);
+    return jobq__add_finding(e, JOBQ_DIAGNOSE_OK, check, NULL, "%s", text);
 }
 
 /* ---- settings -------------------------------------------------------------------------------- */
@@ -42,13 +42,13 @@ static int read_setting(mysql_store *store, setting *s, const char *name, const 
     int rc = jobq__mysql_select(with_new_deadline(store), VARIABLE, &arg, &rows);
 
     *value_out = "";
-    if (rc == 0 && jobq__mysql_next(rows)) {
+    if (rc == 0 && jobq__mysql_next_row(rows)) {
         if (!jobq__mysql_copy(rows, 1, &s->strings, &s->value))
             rc = jobq__error_nomem();
         else if (s->value.p)
             *value_out = s->value.p;
     }
-    jobq__mysql_end(rows);
+    jobq__mysql_free_rows(rows);
     return rc;
 }
 
@@ -57,7 +57,7 @@ static bool is_on(const char *value)
     return strcmp(value, "ON") == 0 || strcmp(value, "1") == 0;
 }
 
-static int check_durability(mysql_store *store, setting *s, jobq_examination *e)
+static int check_durability(mysql_store *store, setting *s, jobq_diagnose_params *e)
 {
     const char *flush, *binlog, *sync;
     int rc = read_setting(store, s, "innodb_flush_log_at_trx_commit", &flush);
@@ -67,35 +67,38 @@ static int check_durability(mysql_store *store, setting *s, jobq_examination *e)
     if (rc < 0)
         return rc;
     if (strcmp(flush, "1") != 0 && strcmp(flush, "3") != 0)
-        return jobq__remark(e, strcmp(flush, "2") == 0 ? JOBQ_REMARK_NOTE : JOBQ_REMARK_PROBLEM,
-                            "durability", "set innodb_flush_log_at_trx_commit=1",
-                            "innodb_flush_log_at_trx_commit is %s: a %s may take the last second's "
-                            "pushes, and bring back jobs that were done",
-                            flush, strcmp(flush, "2") == 0 ? "power cut" : "crash");
+        return jobq__add_finding(
+            e, strcmp(flush, "2") == 0 ? JOBQ_DIAGNOSE_NOTE : JOBQ_DIAGNOSE_PROBLEM, "durability",
+            "set innodb_flush_log_at_trx_commit=1",
+            "innodb_flush_log_at_trx_commit is %s: a %s may take the last second's "
+            "pushes, and bring back jobs that were done",
+            flush, strcmp(flush, "2") == 0 ? "power cut" : "crash");
     if (is_on(binlog) && strcmp(sync, "1") != 0)
-        return jobq__remark(e, JOBQ_REMARK_NOTE, "durability",
-                            "set sync_binlog=1, unless a replica may lack what the primary has",
-                            "sync_binlog is %s with the binary log on: after a power cut replicas "
-                            "may lack the last pushes",
-                            sync);
+        return jobq__add_finding(
+            e, JOBQ_DIAGNOSE_NOTE, "durability",
+            "set sync_binlog=1, unless a replica may lack what the primary has",
+            "sync_binlog is %s with the binary log on: after a power cut replicas "
+            "may lack the last pushes",
+            sync);
     return ok(e, "durability",
               "what is confirmed is on the disk (innodb_flush_log_at_trx_commit=1)");
 }
 
-static int check_doublewrite(mysql_store *store, setting *s, jobq_examination *e)
+static int check_doublewrite(mysql_store *store, setting *s, jobq_diagnose_params *e)
 {
     const char *value;
     int rc = read_setting(store, s, "innodb_doublewrite", &value);
 
     if (rc < 0 || (strcmp(value, "OFF") != 0 && strcmp(value, "0") != 0))
         return rc;
-    return jobq__remark(e, JOBQ_REMARK_NOTE, "doublewrite",
-                        "set innodb_doublewrite=ON, unless the file system writes pages as a whole",
-                        "innodb_doublewrite is off: a power cut may leave a torn page, which "
-                        "damages the table");
+    return jobq__add_finding(
+        e, JOBQ_DIAGNOSE_NOTE, "doublewrite",
+        "set innodb_doublewrite=ON, unless the file system writes pages as a whole",
+        "innodb_doublewrite is off: a power cut may leave a torn page, which "
+        "damages the table");
 }
 
-static int check_binlog(mysql_store *store, setting *s, jobq_examination *e)
+static int check_binlog(mysql_store *store, setting *s, jobq_diagnose_params *e)
 {
     const char *binlog, *format;
     int rc = read_setting(store, s, "log_bin", &binlog);
@@ -103,27 +106,28 @@ static int check_binlog(mysql_store *store, setting *s, jobq_examination *e)
     rc = rc ? rc : read_setting(store, s, "binlog_format", &format);
     if (rc < 0 || !is_on(binlog) || strcmp(format, "STATEMENT") != 0)
         return rc;
-    return jobq__remark(e, JOBQ_REMARK_PROBLEM, "binlog", "set binlog_format=MIXED or ROW",
-                        "binlog_format is STATEMENT: the server refuses READ COMMITTED, and with "
-                        "it every exchange");
+    return jobq__add_finding(
+        e, JOBQ_DIAGNOSE_PROBLEM, "binlog", "set binlog_format=MIXED or ROW",
+        "binlog_format is STATEMENT: the server refuses READ COMMITTED, and with "
+        "it every exchange");
 }
 
 /* The driver sets its own row lock timeout. This variable applies to metadata locks. */
-static int check_lock_timeout(mysql_store *store, setting *s, jobq_examination *e)
+static int check_lock_timeout(mysql_store *store, setting *s, jobq_diagnose_params *e)
 {
     const char *value;
     int rc = read_setting(store, s, "lock_wait_timeout", &value);
 
     if (rc < 0 || strtoll(value, NULL, 10) >= MIN_LOCK_WAIT_S)
         return rc;
-    return jobq__remark(e, JOBQ_REMARK_NOTE, "lock_wait_timeout",
-                        "set lock_wait_timeout to 60 or more",
-                        "lock_wait_timeout is %s: whatever alters or locks our tables for longer "
-                        "makes pushes and workers fail",
-                        value);
+    return jobq__add_finding(
+        e, JOBQ_DIAGNOSE_NOTE, "lock_wait_timeout", "set lock_wait_timeout to 60 or more",
+        "lock_wait_timeout is %s: whatever alters or locks our tables for longer "
+        "makes pushes and workers fail",
+        value);
 }
 
-static int check_packet_size(mysql_store *store, setting *s, jobq_examination *e)
+static int check_packet_size(mysql_store *store, setting *s, jobq_diagnose_params *e)
 {
     const char *value;
     int rc = read_setting(store, s, "max_allowed_packet", &value);
@@ -132,26 +136,27 @@ static int check_packet_size(mysql_store *store, setting *s, jobq_examination *e
     if (rc < 0)
         return rc;
     if (bytes - (bytes / 4 < 262144 ? bytes / 4 : 262144) < BODY_LIMIT + 1024)
-        return jobq__remark(e, JOBQ_REMARK_PROBLEM, "max_allowed_packet",
-                            "set max_allowed_packet=16M or more, or lower max_payload",
-                            "max_allowed_packet is %lld: payloads below the usual limit of 1 MiB "
-                            "are refused",
-                            bytes);
-    return jobq__remark(e, JOBQ_REMARK_OK, "max_allowed_packet", NULL, "%lld MB go at once",
-                        bytes >> 20);
+        return jobq__add_finding(
+            e, JOBQ_DIAGNOSE_PROBLEM, "max_allowed_packet",
+            "set max_allowed_packet=16M or more, or lower max_payload",
+            "max_allowed_packet is %lld: payloads below the usual limit of 1 MiB "
+            "are refused",
+            bytes);
+    return jobq__add_finding(e, JOBQ_DIAGNOSE_OK, "max_allowed_packet", NULL, "%lld MB go at once",
+                             bytes >> 20);
 }
 
-static int check_read_only(mysql_store *store, setting *s, jobq_examination *e)
+static int check_read_only(mysql_store *store, setting *s, jobq_diagnose_params *e)
 {
     const char *value;
     int rc = read_setting(store, s, "read_only", &value);
 
     if (rc < 0 || !is_on(value))
         return rc;
-    return jobq__remark(e, JOBQ_REMARK_PROBLEM, "read_only",
-                        "let the dsn lead to the primary, or set read_only=OFF",
-                        "read_only is on: unless this user is exempt nothing can be pushed or "
-                        "settled");
+    return jobq__add_finding(e, JOBQ_DIAGNOSE_PROBLEM, "read_only",
+                             "let the dsn lead to the primary, or set read_only=OFF",
+                             "read_only is on: unless this user is exempt nothing can be pushed or "
+                             "settled");
 }
 
 /* ---- the tables ------------------------------------------------------------------------------ */
@@ -195,7 +200,7 @@ static const struct {
     "'jobqueue_expiry', 'jobqueue_capacity', 'jobqueue_size_delta', 'jobqueue_metric') AND " \
     "(engine<>'InnoDB' OR table_collation NOT LIKE 'utf8mb4%')"
 
-static int check_objects(mysql_store *store, jobq_examination *e, bool *complete_out)
+static int check_objects(mysql_store *store, jobq_diagnose_params *e, bool *complete_out)
 {
     const char *name;
     bool exists = true;
@@ -203,23 +208,23 @@ static int check_objects(mysql_store *store, jobq_examination *e, bool *complete
 
     *complete_out = true;
     for (size_t i = 0; rc == 0 && (name = jobq__mysql_table(i)) != NULL; i++) {
-        rc = jobq__mysql_has(with_new_deadline(store), name, &exists);
+        rc = jobq__mysql_table_exists(with_new_deadline(store), name, &exists);
         if (rc < 0 || exists)
             continue;
         *complete_out = false;
-        rc = jobq__remark(e, JOBQ_REMARK_PROBLEM, "schema",
-                          "restore it from a backup, or run `jobqueue migrate` to recreate it",
-                          "the table %s is missing", name);
+        rc = jobq__add_finding(e, JOBQ_DIAGNOSE_PROBLEM, "schema",
+                               "restore it from a backup, or run `jobqueue migrate` to recreate it",
+                               "the table %s is missing", name);
     }
-    rc = rc ? rc : jobq__mysql_has(with_new_deadline(store), "jobqueue_jobs", &exists);
+    rc = rc ? rc : jobq__mysql_table_exists(with_new_deadline(store), "jobqueue_jobs", &exists);
     if (rc < 0 || exists)
         return rc;
-    return jobq__remark(e, JOBQ_REMARK_NOTE, "schema",
-                        "grant CREATE VIEW, SHOW VIEW and DROP, and run `jobqueue migrate`",
-                        "the view jobqueue_jobs is missing");
+    return jobq__add_finding(e, JOBQ_DIAGNOSE_NOTE, "schema",
+                             "grant CREATE VIEW, SHOW VIEW and DROP, and run `jobqueue migrate`",
+                             "the view jobqueue_jobs is missing");
 }
 
-static int check_indexes(mysql_store *store, jobq_examination *e)
+static int check_indexes(mysql_store *store, jobq_diagnose_params *e)
 {
     const size_t count = sizeof(indexes) / sizeof(indexes[0]);
     size_t missing = 0;
@@ -232,20 +237,20 @@ static int check_indexes(mysql_store *store, jobq_examination *e)
         int64_t matches = 0;
         bool found = false;
 
-        rc = jobq__mysql_ask(with_new_deadline(store), INDEX, args, &found, &matches);
+        rc = jobq__mysql_select_int(with_new_deadline(store), INDEX, args, &found, &matches);
         if (rc == 0 && !matches)
-            rc = jobq__mysql_has(with_new_deadline(store), indexes[i].table, &found);
+            rc = jobq__mysql_table_exists(with_new_deadline(store), indexes[i].table, &found);
         if (rc < 0 || matches || !found)
             continue;
         missing++;
-        rc = jobq__remark(e, JOBQ_REMARK_PROBLEM, "index", indexes[i].make,
-                          "the index %s of %s is missing, or is another one", indexes[i].index,
-                          indexes[i].table);
+        rc = jobq__add_finding(e, JOBQ_DIAGNOSE_PROBLEM, "index", indexes[i].make,
+                               "the index %s of %s is missing, or is another one", indexes[i].index,
+                               indexes[i].table);
     }
     return rc || missing ? rc : ok(e, "index", "all indexes of the tables are there");
 }
 
-static int check_tables(mysql_store *store, jobq_examination *e)
+static int check_tables(mysql_store *store, jobq_diagnose_params *e)
 {
     jobq_batch strings = {0};
     mysql_statement *rows = NULL;
@@ -253,23 +258,23 @@ static int check_tables(mysql_store *store, jobq_examination *e)
     int rc = jobq__mysql_select(with_new_deadline(store), ODD_TABLES, NULL, &rows);
     size_t odd = 0;
 
-    for (; rc == 0 && jobq__mysql_next(rows); odd++) {
+    for (; rc == 0 && jobq__mysql_next_row(rows); odd++) {
         if (!jobq__mysql_copy(rows, 0, &strings, &name) ||
             !jobq__mysql_copy(rows, 1, &strings, &engine) ||
             !jobq__mysql_copy(rows, 2, &strings, &collation))
             rc = jobq__error_nomem();
         else if (strcasecmp(engine.p, "InnoDB") != 0)
-            rc = jobq__remark(e, JOBQ_REMARK_PROBLEM, "engine",
-                              "ALTER TABLE it to ENGINE=InnoDB: without transactions jobs are lost",
-                              "the table %s is of the engine %s", (const char *)name.p,
-                              (const char *)engine.p);
+            rc = jobq__add_finding(
+                e, JOBQ_DIAGNOSE_PROBLEM, "engine",
+                "ALTER TABLE it to ENGINE=InnoDB: without transactions jobs are lost",
+                "the table %s is of the engine %s", (const char *)name.p, (const char *)engine.p);
         else
-            rc = jobq__remark(e, JOBQ_REMARK_NOTE, "charset",
-                              "ALTER TABLE it to DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin",
-                              "the table %s has the collation %s", (const char *)name.p,
-                              (const char *)collation.p);
+            rc = jobq__add_finding(e, JOBQ_DIAGNOSE_NOTE, "charset",
+                                   "ALTER TABLE it to DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin",
+                                   "the table %s has the collation %s", (const char *)name.p,
+                                   (const char *)collation.p);
     }
-    jobq__mysql_end(rows);
+    jobq__mysql_free_rows(rows);
     jobq__batch_free(&strings);
     return rc || odd ? rc : ok(e, "engine", "all tables are of InnoDB");
 }
@@ -285,7 +290,7 @@ static const struct {
     {"DELETE", "DELETE FROM jobqueue_pause WHERE 1=0"},
 };
 
-static int check_privileges(mysql_store *store, jobq_examination *e)
+static int check_privileges(mysql_store *store, jobq_diagnose_params *e)
 {
     int64_t rc, routines = 0;
     size_t lacking = 0;
@@ -302,13 +307,14 @@ static int check_privileges(mysql_store *store, jobq_examination *e)
             return (int)rc;
         lacking++;
         if (jobq_error_native(jobq_error_last()) == MYSQL_TABLE_DENIED)
-            rc = jobq__remark(e, JOBQ_REMARK_PROBLEM, "rights",
-                              "GRANT SELECT, INSERT, UPDATE, DELETE on the database to this user",
-                              "this user lacks %s on our tables", privileges[i].name);
+            rc = jobq__add_finding(
+                e, JOBQ_DIAGNOSE_PROBLEM, "rights",
+                "GRANT SELECT, INSERT, UPDATE, DELETE on the database to this user",
+                "this user lacks %s on our tables", privileges[i].name);
         else
-            rc = jobq__remark(e, JOBQ_REMARK_PROBLEM, "writes", "see what the server says",
-                              "%s on our tables fails: %s", privileges[i].name,
-                              jobq_error_message(jobq_error_last()));
+            rc = jobq__add_finding(e, JOBQ_DIAGNOSE_PROBLEM, "writes", "see what the server says",
+                                   "%s on our tables fails: %s", privileges[i].name,
+                                   jobq_error_message(jobq_error_last()));
         jobq__error_clear();
         if (rc < 0)
             return (int)rc;
@@ -316,21 +322,23 @@ static int check_privileges(mysql_store *store, jobq_examination *e)
     rc = lacking ? 0 : ok(e, "rights", "this user may push, work and mend");
     rc = rc < 0 ? rc : jobq__mysql_count_routines(with_new_deadline(store), &routines);
     if (rc == 0 && routines < MYSQL_ROUTINES)
-        rc = jobq__remark(e, JOBQ_REMARK_NOTE, "routines", ROUTINES_ADVICE, ROUTINES_MISSING);
+        rc =
+            jobq__add_finding(e, JOBQ_DIAGNOSE_NOTE, "routines", ROUTINES_ADVICE, ROUTINES_MISSING);
     return (int)rc;
 }
 
 /* ---- running the checks ---------------------------------------------------------------------- */
 
-static int check_version(mysql_store *store, jobq_examination *e)
+static int check_version(mysql_store *store, jobq_diagnose_params *e)
 {
     const char *version = mysql_get_server_info(store->db);
 
-    return jobq__remark(e, JOBQ_REMARK_OK, "version", NULL, "the server is version %s", version);
+    return jobq__add_finding(e, JOBQ_DIAGNOSE_OK, "version", NULL, "the server is version %s",
+                             version);
 }
 
 /* Returns 1 if the version differs, in which case the tables cannot be checked. */
-static int check_schema(mysql_store *store, jobq_examination *e)
+static int check_schema(mysql_store *store, jobq_diagnose_params *e)
 {
     int order, rc = jobq__mysql_compare_version(store, &order);
 
@@ -339,17 +347,17 @@ static int check_schema(mysql_store *store, jobq_examination *e)
     if (order == 0)
         return ok(e, "schema", "the tables are of this library's version");
     if (order > 0)
-        rc = jobq__remark(e, JOBQ_REMARK_PROBLEM, "schema", "update the library",
-                          "the tables are of a newer version than this library knows");
+        rc = jobq__add_finding(e, JOBQ_DIAGNOSE_PROBLEM, "schema", "update the library",
+                               "the tables are of a newer version than this library knows");
     else
-        rc = jobq__remark(e, JOBQ_REMARK_PROBLEM, "schema",
-                          "run `jobqueue migrate`, with a user who may",
-                          "the tables are of an older version than this library's, or not there");
+        rc = jobq__add_finding(
+            e, JOBQ_DIAGNOSE_PROBLEM, "schema", "run `jobqueue migrate`, with a user who may",
+            "the tables are of an older version than this library's, or not there");
     store->schema_version = -1; /* reread by the next operation */
     return rc < 0 ? rc : 1;
 }
 
-static int check_schema_contents(mysql_store *store, jobq_examination *e)
+static int check_schema_contents(mysql_store *store, jobq_diagnose_params *e)
 {
     bool complete;
     int rc = check_objects(store, e, &complete);
@@ -361,10 +369,10 @@ static int check_schema_contents(mysql_store *store, jobq_examination *e)
 
 static int run_checks(mysql_store *store, void *payload)
 {
-    static int (*const settings[])(mysql_store *, setting *, jobq_examination *) = {
+    static int (*const settings[])(mysql_store *, setting *, jobq_diagnose_params *) = {
         check_durability,   check_doublewrite, check_binlog,
         check_lock_timeout, check_packet_size, check_read_only};
-    jobq_examination *e = payload;
+    jobq_diagnose_params *e = payload;
     setting s = {0};
     int rc = check_version(store, e);
 
@@ -377,7 +385,7 @@ static int run_checks(mysql_store *store, void *payload)
     return rc ? rc : check_schema_contents(store, e);
 }
 
-int jobq__mysql_examine(void *handle, jobq_examination *e)
+int jobq__mysql_diagnose(void *handle, jobq_diagnose_params *e)
 {
-    return jobq__mysql_do(handle, MYSQL_FOR_SCHEMA, run_checks, e);
+    return jobq__mysql_run_operation(handle, MYSQL_FOR_SCHEMA, run_checks, e);
 }

@@ -48,7 +48,7 @@ static void set_next_due(jobq_exchange *x, const mysql_state *state)
     for (size_t i = 0; i < x->settle_count; i++) {
         const jobq_settlement *s = &x->settle[i];
 
-        if (s->op == JOBQ_OP_BACK && s->delay_ms > 0)
+        if (s->op == JOBQ_OP_RETRY && s->delay_ms > 0)
             keep_earliest(&x->next_due_ms, state->now_ms + s->delay_ms);
         if ((s->op == JOBQ_OP_DONE || s->op == JOBQ_OP_DEAD) && s->keep_ms > 0)
             keep_earliest(&x->next_due_ms, state->now_ms + s->keep_ms);
@@ -72,9 +72,9 @@ static int settle_and_reserve(mysql_store *store, exchange_params *e, mysql_stat
     int rc = jobq__mysql_begin(store);
 
     for (size_t i = 0; i < x->settle_count; i++)
-        if (x->settle[i].op == JOBQ_OP_GIVE_BACK) {
+        if (x->settle[i].op == JOBQ_OP_REQUEUE) {
             state->any_rescued = true; /* the requeued job may be a rescued one */
-            jobq__mysql_reset_hints(store);
+            jobq__mysql_reset_scan_starts(store);
         }
     rc = rc ? rc : store_running(store, x, state);
     rc = rc ? rc : jobq__mysql_settle(store, x, state, e->one_by_one);
@@ -135,7 +135,7 @@ static void reserve_more(mysql_store *store, exchange_params *e, mysql_state *st
 
 static int run_fast_path(mysql_store *store, exchange_params *e, mysql_state *state)
 {
-    int rc = jobq__mysql_compact(store, e->x, state);
+    int rc = jobq__mysql_fast_exchange(store, e->x, state);
 
     e->one_by_one |= rc == MYSQL_MISMATCH;
     if (rc <= 0)
@@ -149,7 +149,7 @@ static int exchange(mysql_store *store, void *payload)
     exchange_params *e = payload;
     jobq_exchange *x = e->x;
     mysql_state state = {0};
-    const bool fast = !e->one_by_one && jobq__mysql_is_compact(store, x);
+    const bool fast = !e->one_by_one && jobq__mysql_can_use_fast_path(store, x);
     int rc;
 
     restore_batch(e);
@@ -157,7 +157,7 @@ static int exchange(mysql_store *store, void *payload)
     if (rc == 0 && x->settled && store->claimed >= MYSQL_FAST_PATH_MAX && x->want > store->claimed)
         reserve_more(store, e, &state);
     if (rc == 0 && x->want > 0 && x->queue_count > 0)
-        rc = jobq__mysql_weigh(store, x, x->out && x->out->count > e->count, &state);
+        rc = jobq__mysql_check_skipped(store, x, x->out && x->out->count > e->count, &state);
     if (rc == 0)
         set_next_due(x, &state);
     store->transient &= !x->settled;
@@ -175,12 +175,12 @@ int jobq__mysql_exchange(void *handle, jobq_exchange *x)
         e.last = x->out->last;
         e.count = x->out->count;
     }
-    rc = jobq__mysql_do(store, x->settle_count ? MYSQL_REPORT_UNKNOWN : 0, exchange, &e);
+    rc = jobq__mysql_run_operation(store, x->settle_count ? MYSQL_REPORT_UNKNOWN : 0, exchange, &e);
     x->settled |= rc == 0;
     if (rc < 0)
         restore_batch(&e);
     if (rc < 0 || x->settle_count || (x->out && x->out->count > e.count))
         store->gap_ms = 0; /* reset the polling backoff */
-    jobq__mysql_note_exchange(store, x, rc, store->gap_ms == 0);
+    jobq__mysql_record_exchange(store, x, rc, store->gap_ms == 0);
     return rc;
 }

@@ -320,8 +320,8 @@ static int run_statement(mysql_store *store, const jobq_statement *s, const char
         rc = more < 0 ? more : rc;
     }
     if (rc < 0 && f.stmt)
-        rc = jobq__mysql_refuse_foreign(store, what, mysql_stmt_errno(f.stmt),
-                                        mysql_stmt_error(f.stmt));
+        rc = jobq__mysql_user_statement_error(store, what, mysql_stmt_errno(f.stmt),
+                                              mysql_stmt_error(f.stmt));
     jobq__mysql_close_statement(store, f.stmt);
     return rc;
 }
@@ -342,7 +342,7 @@ static bool is_true(const jobq_param *value)
     }
 }
 
-int jobq__mysql_judge_guard(mysql_store *store, const jobq_statement *guard)
+int jobq__mysql_evaluate_guard(mysql_store *store, const jobq_statement *guard)
 {
     static const char *const keywords[] = {"SELECT", "WITH", "VALUES", NULL};
     jobq_batch strings = {0};
@@ -363,7 +363,7 @@ static int run_fenced(mysql_store *store, void *payload)
 {
     static const char *const keywords[] = {"SELECT", "WITH",   "VALUES", "INSERT", "REPLACE",
                                            "UPDATE", "DELETE", "CALL",   "DO",     NULL};
-    jobq_effect *e = payload;
+    jobq_fenced_params *e = payload;
     const mysql_arg args[] = {number_arg((int64_t)e->token.word[0]),
                               number_arg((int64_t)e->token.word[2]), bytes_arg(e->worker)};
     int64_t has_lease = 0, changed = 0;
@@ -372,7 +372,7 @@ static int run_fenced(mysql_store *store, void *payload)
                            "SELECT, WITH, VALUES, INSERT, REPLACE, UPDATE, DELETE, CALL, DO");
 
     rc = rc ? rc : jobq__mysql_begin(store);
-    rc = rc ? rc : jobq__mysql_ask(store, CHECK_LEASE, args, &found, &has_lease);
+    rc = rc ? rc : jobq__mysql_select_int(store, CHECK_LEASE, args, &found, &has_lease);
     e->result = found && has_lease ? 0 : JOBQ_ELEASE;
     if (rc < 0 || e->result)
         return rc;
@@ -388,7 +388,7 @@ static int run_fenced(mysql_store *store, void *payload)
     return rc < 0 ? rc : 0;
 }
 
-int jobq__mysql_effect(void *handle, jobq_effect *e)
+int jobq__mysql_execute_fenced(void *handle, jobq_fenced_params *e)
 {
-    return jobq__mysql_do(handle, MYSQL_REPORT_UNKNOWN, run_fenced, e);
+    return jobq__mysql_run_operation(handle, MYSQL_REPORT_UNKNOWN, run_fenced, e);
 }

@@ -10,7 +10,7 @@
 
 enum { FRESH_US = 2000000 };
 
-mysql_scan_start *jobq__mysql_hint(mysql_store *store, jobq_slice queue)
+mysql_scan_start *jobq__mysql_get_scan_start(mysql_store *store, jobq_slice queue)
 {
     mysql_scan_start *start;
 
@@ -25,12 +25,12 @@ mysql_scan_start *jobq__mysql_hint(mysql_store *store, jobq_slice queue)
     return start;
 }
 
-bool jobq__mysql_is_hint_good(const mysql_scan_start *start)
+bool jobq__mysql_is_scan_start_valid(const mysql_scan_start *start)
 {
     return start->set && jobq__clock_mono_us() - start->began_us <= FRESH_US;
 }
 
-void jobq__mysql_reset_hints(mysql_store *store)
+void jobq__mysql_reset_scan_starts(mysql_store *store)
 {
     for (size_t i = 0; i < SCAN_STARTS; i++)
         store->scan_starts[i].set = false;

@@ -44,7 +44,8 @@
     " OR " HAS_JOBS("w.worker") " ORDER BY w.worker"
 
 /* Runs in the transaction of an exchange. */
-int jobq__mysql_keep_worker(mysql_store *store, jobq_slice id, int64_t lease_ms, mysql_state *state)
+int jobq__mysql_ensure_worker(mysql_store *store, jobq_slice id, int64_t lease_ms,
+                              mysql_state *state)
 {
     mysql_arg args[] = {number_arg(state->worker), number_arg(lease_ms)};
     int64_t rc = 0;
@@ -93,12 +94,12 @@ static int read_reserved_count(mysql_store *store, jobq_renewal *r)
     mysql_statement *rows = NULL;
     int rc = jobq__mysql_select(store, COUNT_RESERVED, &id, &rows);
 
-    if (rc == 0 && jobq__mysql_next(rows)) {
+    if (rc == 0 && jobq__mysql_next_row(rows)) {
         r->now_ms = jobq__mysql_number(rows, 0);
         r->held = jobq__mysql_number(rows, 1);
         r->control = jobq__mysql_number(rows, 2);
     }
-    jobq__mysql_end(rows);
+    jobq__mysql_free_rows(rows);
     return rc;
 }
 
@@ -109,7 +110,7 @@ static int renew_slowly(mysql_store *store, renew_params *w)
     bool found = false;
 
     rc = jobq__mysql_begin(store);
-    rc = rc ? rc : jobq__mysql_ask(store, GET, w->args, &found, &was_rescued);
+    rc = rc ? rc : jobq__mysql_select_int(store, GET, w->args, &found, &was_rescued);
     if (rc < 0)
         return (int)rc;
     rc = jobq__mysql_run(store, found ? RENEW : ADD, w->args);
@@ -134,9 +135,9 @@ int jobq__mysql_renew(void *handle, jobq_renewal *r)
     int rc;
 
     fill_args(&w);
-    rc = jobq__mysql_do(handle, 0, renew_record, &w);
+    rc = jobq__mysql_run_operation(handle, 0, renew_record, &w);
     if (rc == 0 && w.was_rescued)
-        rc = jobq__refuse_lapsed("mysql", r->worker);
+        rc = jobq__error_lease_expired("mysql", r->worker);
     return rc;
 }
 
@@ -147,11 +148,11 @@ static int delete_worker(mysql_store *store, void *payload)
     return rc < 0 ? (int)rc : 0;
 }
 
-int jobq__mysql_leave(void *handle, jobq_slice worker)
+int jobq__mysql_deregister(void *handle, jobq_slice worker)
 {
     mysql_arg id = bytes_arg(worker);
 
-    return jobq__mysql_do(handle, 0, delete_worker, &id);
+    return jobq__mysql_run_operation(handle, 0, delete_worker, &id);
 }
 
 /* ---- listing --------------------------------------------------------------------------------- */
@@ -163,7 +164,7 @@ typedef struct {
 
 static int read_reserved_jobs(mysql_statement *rows, jobq_batch *out)
 {
-    while (jobq__mysql_next(rows)) {
+    while (jobq__mysql_next_row(rows)) {
         jobq_record *r = jobq_batch_add(out);
 
         if (!r || !jobq__mysql_copy(rows, 0, out, &r->id) ||
@@ -187,20 +188,20 @@ static int query_reserved_jobs(mysql_store *store, void *payload)
     int rc = jobq__mysql_select(store, LIST_RESERVED, &id, &rows);
 
     rc = rc ? rc : read_reserved_jobs(rows, l->out);
-    jobq__mysql_end(rows);
+    jobq__mysql_free_rows(rows);
     return rc;
 }
 
-int jobq__mysql_held(void *handle, jobq_slice worker, jobq_batch *out)
+int jobq__mysql_list_reserved(void *handle, jobq_slice worker, jobq_batch *out)
 {
     list_params l = {worker, out};
 
-    return jobq__mysql_do(handle, 0, query_reserved_jobs, &l);
+    return jobq__mysql_run_operation(handle, 0, query_reserved_jobs, &l);
 }
 
 static int read_workers(mysql_statement *rows, jobq_batch *out)
 {
-    while (jobq__mysql_next(rows)) {
+    while (jobq__mysql_next_row(rows)) {
         jobq_worker_record *r = jobq_batch_add_worker(out);
 
         if (!r || !jobq__mysql_copy(rows, 0, out, &r->id) ||
@@ -225,11 +226,11 @@ static int list_workers(mysql_store *store, void *payload)
     int rc = jobq__mysql_select(store, WORKERS, NULL, &rows);
 
     rc = rc ? rc : read_workers(rows, payload);
-    jobq__mysql_end(rows);
+    jobq__mysql_free_rows(rows);
     return rc;
 }
 
 int jobq__mysql_workers(void *handle, jobq_batch *out)
 {
-    return jobq__mysql_do(handle, 0, list_workers, out);
+    return jobq__mysql_run_operation(handle, 0, list_workers, out);
 }

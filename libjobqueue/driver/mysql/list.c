@@ -129,7 +129,7 @@ static void read_numbers(const mysql_statement *rows, jobq_record *r)
     r->available_at_ms = jobq__mysql_number(rows, AVAILABLE_AT);
     r->died_at_ms = jobq__mysql_number(rows, DIED_AT);
     r->reason = (uint8_t)jobq__mysql_number(rows, REASON);
-    r->taken_back = jobq__mysql_number(rows, WAS_RESCUED) != 0;
+    r->was_rescued = jobq__mysql_number(rows, WAS_RESCUED) != 0;
     r->cancel = (uint8_t)jobq__mysql_number(rows, CANCEL);
     r->keep_until_ms = jobq__mysql_number(rows, KEEP_UNTIL);
     jobq__mysql_read_counters(rows, COUNTERS, r);
@@ -139,8 +139,8 @@ static void read_numbers(const mysql_statement *rows, jobq_record *r)
 static bool read_state(const mysql_statement *rows, jobq_batch *out, jobq_record *r)
 {
     static const uint8_t states[] = {
-        [PLACE_READY] = 0, [STORED_RESCUED] = 0, [STORED_DELAYED] = 1,
-        [STORED_DONE] = 3, [PLACE_DEAD] = 4,     [STORED_SUCCESSOR] = 1};
+        [STORED_READY] = 0, [STORED_RESCUED] = 0, [STORED_DELAYED] = 1,
+        [STORED_DONE] = 3,  [STORED_DEAD] = 4,    [STORED_SUCCESSOR] = 1};
     int64_t value = jobq__mysql_number(rows, STATE);
 
     if (value < MIN_WORKER_KEY) {
@@ -210,8 +210,9 @@ static int find(mysql_store *store, void *payload)
 
     rc = rc ? rc : jobq__mysql_select(store, FIND, args, &rows);
     if (rc == 0)
-        rc = jobq__mysql_next(rows) ? read_job_info(rows, f->out) : jobq__refuse_id(f->id);
-    jobq__mysql_end(rows);
+        rc = jobq__mysql_next_row(rows) ? read_job_info(rows, f->out)
+                                        : jobq__error_job_not_found(f->id);
+    jobq__mysql_free_rows(rows);
     return rc;
 }
 
@@ -219,7 +220,7 @@ int jobq__mysql_find(void *handle, jobq_slice queue, jobq_slice id, jobq_batch *
 {
     find_params f = {id, queue, out};
 
-    return jobq__mysql_do(handle, 0, find, &f);
+    return jobq__mysql_run_operation(handle, 0, find, &f);
 }
 
 /* ---- lists ----------------------------------------------------------------------------------- */
@@ -234,7 +235,7 @@ static const char *const pages[][2] = {
 static const char *const dead_in_all_queues[2] = {PAGE(BLOBS, DEAD_KEYS),
                                                   PAGE(NO_BLOBS, DEAD_KEYS)};
 
-static void fill_args(const jobq_listing *l, const jobq__cursor *cursor, mysql_arg args[9])
+static void fill_args(const jobq_list_params *l, const jobq__cursor *cursor, mysql_arg args[9])
 {
     args[1] = bytes_arg(l->queue);
     args[2] = number_arg((int64_t)l->limit + 1);
@@ -245,13 +246,13 @@ static void fill_args(const jobq_listing *l, const jobq__cursor *cursor, mysql_a
     args[8] = number_arg(l->older_than_ms > 0 ? l->older_than_ms : 0);
 }
 
-static int read_page(mysql_statement *rows, jobq_listing *l)
+static int read_page(mysql_statement *rows, jobq_list_params *l)
 {
     int64_t value[3] = {0, 0, 0};
     size_t count = 0;
     int rc = 0;
 
-    while (rc == 0 && jobq__mysql_next(rows)) {
+    while (rc == 0 && jobq__mysql_next_row(rows)) {
         if (count == l->limit) { /* another page follows */
             l->next = l->last;
             return 0;
@@ -267,9 +268,9 @@ static int read_page(mysql_statement *rows, jobq_listing *l)
 
 static int list(mysql_store *store, void *payload)
 {
-    jobq_listing *l = payload;
+    jobq_list_params *l = payload;
     const char *const *queries =
-        l->state == PLACE_DEAD && !l->queue.p ? dead_in_all_queues : pages[l->state];
+        l->state == STORED_DEAD && !l->queue.p ? dead_in_all_queues : pages[l->state];
     mysql_statement *rows = NULL;
     mysql_arg args[9];
     jobq__cursor cursor;
@@ -281,11 +282,11 @@ static int list(mysql_store *store, void *payload)
     rc = rc ? rc : jobq__mysql_started_at(store, &args[0].number);
     rc = rc ? rc : jobq__mysql_select(store, queries[l->keys_only], args, &rows);
     rc = rc ? rc : read_page(rows, l);
-    jobq__mysql_end(rows);
+    jobq__mysql_free_rows(rows);
     return rc;
 }
 
-int jobq__mysql_list(void *handle, jobq_listing *l)
+int jobq__mysql_list(void *handle, jobq_list_params *l)
 {
-    return jobq__mysql_do(handle, 0, list, l);
+    return jobq__mysql_run_operation(handle, 0, list, l);
 }

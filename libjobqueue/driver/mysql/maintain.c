@@ -95,9 +95,9 @@ static int run_step(mysql_store *store, const maintain_params *work, const char 
     size_t n = 0;
     int64_t rc = jobq__mysql_select(store, select, args, &rows);
 
-    while (rc == 0 && n < remaining_limit(m) && jobq__mysql_next(rows))
+    while (rc == 0 && n < remaining_limit(m) && jobq__mysql_next_row(rows))
         work->seqs[n++] = number_arg(jobq__mysql_number(rows, 0));
-    jobq__mysql_end(rows);
+    jobq__mysql_free_rows(rows);
     if (rc == 0 && n)
         rc = jobq__mysql_run_list(store, change, NULL, (mysql_list){work->seqs, n},
                                   (mysql_list){NULL, 0});
@@ -155,13 +155,13 @@ static int lock_worker(mysql_store *store, const jobq_maintenance *m, const mysq
     jobq_slice running = {NULL, 0};
     int rc = jobq__mysql_select(store, LOCK_EXPIRED, args, &rows);
 
-    if (rc == 0 && jobq__mysql_next(rows)) {
+    if (rc == 0 && jobq__mysql_next_row(rows)) {
         rc = jobq__mysql_copy(rows, 0, &w->strings, &running) ? 1 : jobq__error_nomem();
         rc = rc > 0 && format_crash_history(m, rows, &w->lost) < 0 ? JOBQ_ENOMEM : rc;
         w->running = (jobq_lease_token *)running.p;
         w->running_count = running.n / sizeof(jobq_lease_token);
     }
-    jobq__mysql_end(rows);
+    jobq__mysql_free_rows(rows);
     return rc;
 }
 
@@ -191,7 +191,7 @@ typedef struct {
 static int classify_jobs(mysql_statement *rows, const jobq_maintenance *m, expired_worker *w,
                          rescue_plan *v)
 {
-    while (jobq__mysql_next(rows)) {
+    while (jobq__mysql_next_row(rows)) {
         int64_t seq = jobq__mysql_number(rows, 0),
                 losses = saturating_increment(jobq__mysql_number(rows, 2));
 
@@ -215,7 +215,7 @@ static int plan_rescue(mysql_store *store, const jobq_maintenance *m, expired_wo
     int rc = jobq__mysql_select(store, LOCK_RESERVED, args, &rows);
 
     rc = rc ? rc : classify_jobs(rows, m, w, v);
-    jobq__mysql_end(rows);
+    jobq__mysql_free_rows(rows);
     return rc;
 }
 
@@ -289,7 +289,7 @@ static int delete_old_workers(mysql_store *store, const maintain_params *work)
     const size_t before = work->m->handled;
     int64_t ignored;
     bool found = false;
-    int rc = jobq__mysql_ask(store, ANY_OLD, &now, &found, &ignored);
+    int rc = jobq__mysql_select_int(store, ANY_OLD, &now, &found, &ignored);
 
     if (rc == 0 && found)
         rc = run_step_in_transaction(store, work, SWEEP_OLD, SWEEP);
@@ -304,7 +304,7 @@ static int rescue_expired_workers(mysql_store *store, const maintain_params *wor
     int rc = 0;
 
     while (rc == 0 && found && remaining_limit(work->m) > 0) {
-        rc = jobq__mysql_ask(store, EXPIRED, args, &found, &args[1].number);
+        rc = jobq__mysql_select_int(store, EXPIRED, args, &found, &args[1].number);
         if (rc == 0 && found)
             rc = rescue_worker(store, work, args);
     }
@@ -323,7 +323,7 @@ static int read_due(mysql_store *store, jobq_maintenance *m)
         return rc;
     m->now_ms = state.now_ms;
     m->next_due_ms = state.next_due;
-    if (m->take_back && state.next_lease_expiry &&
+    if (m->allow_rescue && state.next_lease_expiry &&
         (!m->next_due_ms || state.next_lease_expiry < m->next_due_ms))
         m->next_due_ms = state.next_lease_expiry;
     return 0;
@@ -356,7 +356,7 @@ static int run_steps(mysql_store *store, const maintain_params *work)
     jobq_maintenance *m = work->m;
     int rc = run_step_in_transaction(store, work, DUE, PROMOTE);
 
-    if (rc == 0 && m->take_back)
+    if (rc == 0 && m->allow_rescue)
         rc = rescue_expired_workers(store, work);
     if (rc == 0)
         rc = run_step_in_transaction(store, work, EXPIRED_DONE, DROP);
@@ -395,9 +395,9 @@ static int rescue_ownerless(mysql_store *store, void *payload)
     size_t n = 0;
     int64_t rc = jobq__mysql_select(store, OWNERLESS, &limit, &rows);
 
-    while (rc == 0 && n < MAX_JOBS && jobq__mysql_next(rows))
+    while (rc == 0 && n < MAX_JOBS && jobq__mysql_next_row(rows))
         seqs[n++] = number_arg(jobq__mysql_number(rows, 0));
-    jobq__mysql_end(rows);
+    jobq__mysql_free_rows(rows);
     if (rc == 0 && n)
         rc = jobq__mysql_run_list(store, LOSE_OWNERLESS, NULL, (mysql_list){seqs, n},
                                   (mysql_list){NULL, 0});
@@ -412,9 +412,9 @@ static void repair_orphans(mysql_store *store, jobq_maintenance *m)
 {
     if (jobq__clock_mono_us() - store->repaired_us <= REPAIR_INTERVAL_US)
         return;
-    jobq__mysql_heal_followers(store);
-    if (m->take_back)
-        jobq__mysql_do(store, 0, rescue_ownerless, m);
+    jobq__mysql_repair_successors(store);
+    if (m->allow_rescue)
+        jobq__mysql_run_operation(store, 0, rescue_ownerless, m);
     jobq__error_clear();
     store->repaired_us = jobq__clock_mono_us();
 }
@@ -425,7 +425,7 @@ int jobq__mysql_maintain(void *handle, jobq_maintenance *m)
     int rc;
 
     m->handled = 0;
-    rc = jobq__mysql_do(store, 0, maintain, m);
+    rc = jobq__mysql_run_operation(store, 0, maintain, m);
     if (rc == 0)
         repair_orphans(store, m);
     return rc;

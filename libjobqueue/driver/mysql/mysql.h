@@ -15,11 +15,11 @@
 #include "driver/common.h"
 
 enum {
-    PLACE_READY = 0,
+    STORED_READY = 0,
     STORED_RESCUED = 1,
     STORED_DELAYED = 2,
     STORED_DONE = 3,
-    PLACE_DEAD = 4,
+    STORED_DEAD = 4,
     STORED_SUCCESSOR = 5,
     MIN_WORKER_KEY = 16
 };
@@ -184,13 +184,13 @@ enum {
 };
 /* Connects if necessary and calls `work`, retrying transient errors until the deadline. An open
  * transaction is committed on success and rolled back on failure. */
-int jobq__mysql_do(mysql_store *store, int flags, int (*work)(mysql_store *store, void *payload),
-                   void *payload);
+int jobq__mysql_run_operation(mysql_store *store, int flags,
+                              int (*work)(mysql_store *store, void *payload), void *payload);
 
 /* ---- options.c ------------------------------------------------------------------------------- */
 
-bool jobq__mysql_takes(const char *name);
-extern const char *const jobq__mysql_own[];
+bool jobq__mysql_accepts_option(const char *name);
+extern const char *const jobq__mysql_option_names[];
 int jobq__mysql_read_options(mysql_store *store);
 /* Must be called before connecting. */
 int jobq__mysql_apply_options(const mysql_store *store, MYSQL *db);
@@ -205,8 +205,8 @@ int jobq__mysql_started_at(mysql_store *store, int64_t *at_ms_out);
 int jobq__mysql_now(void *handle, int64_t *now_ms_out);
 /* A connection that is dropped during a statement is recorded. The next connection kills that
  * session first, so that the old statement cannot take effect later. */
-void jobq__mysql_note_lost(mysql_store *store);
-int jobq__mysql_end_lost(mysql_store *store);
+void jobq__mysql_record_lost_session(mysql_store *store);
+int jobq__mysql_kill_lost_session(mysql_store *store);
 
 /* ---- wire.c: client library calls with a deadline -------------------------------------------- */
 
@@ -220,7 +220,7 @@ int jobq__mysql_wire_store(mysql_store *store, MYSQL_STMT *stmt);
 /* Advances to the next result. Returns 1, 0 if there is none, or an error. */
 int jobq__mysql_wire_next(mysql_store *store, MYSQL_STMT *stmt);
 /* Returns false if the server closed the idle connection or sent unexpected data. */
-bool jobq__mysql_is_quiet(const mysql_store *store);
+bool jobq__mysql_is_connection_usable(const mysql_store *store);
 
 /* ---- error.c --------------------------------------------------------------------------------- */
 
@@ -230,10 +230,10 @@ int jobq__mysql_fail(mysql_store *store, unsigned int number, const char *text);
 int jobq__mysql_fail_read_only(mysql_store *store);
 /* Reports the failure of a user statement as JOBQ_EINVAL, unless it is a server or connection
  * problem. `what` names the kind of statement in the message. */
-int jobq__mysql_refuse_foreign(mysql_store *store, const char *what, unsigned int number,
-                               const char *text);
+int jobq__mysql_user_statement_error(mysql_store *store, const char *what, unsigned int number,
+                                     const char *text);
 /* Converts the last error to JOBQ_EUNKNOWN if a write may have been committed. */
-int jobq__mysql_say_lost(mysql_store *store);
+int jobq__mysql_lost_reply_error(mysql_store *store);
 enum {
     MYSQL_DATABASE_DENIED = 1044,
     MYSQL_NULL_REFUSED = 1048,
@@ -269,7 +269,7 @@ typedef struct {
 } mysql_call;
 
 /* array.c: whether the server supports bulk execution. */
-bool jobq__mysql_takes_arrays(MYSQL *db);
+bool jobq__mysql_supports_bulk(MYSQL *db);
 /* These return the number of matched rows, or an error. */
 int64_t jobq__mysql_run_call(mysql_store *store, const mysql_call *call);
 int64_t jobq__mysql_run(mysql_store *store, const char *sql, const mysql_arg *args);
@@ -278,7 +278,7 @@ int64_t jobq__mysql_run(mysql_store *store, const char *sql, const mysql_arg *ar
 int64_t jobq__mysql_run_list(mysql_store *store, const char *sql, const mysql_arg *args,
                              mysql_list list, mysql_list second);
 int64_t jobq__mysql_last_id(const mysql_store *store, const char *sql); /* call right after `sql` */
-size_t jobq__mysql_copies(size_t n); /* the padded length of a list */
+size_t jobq__mysql_padded_length(size_t n); /* the padded length of a list */
 
 /* The rows are valid until jobq__mysql_free_rows(). A NULL pointer acts as an empty result. */
 int jobq__mysql_select_call(mysql_store *store, const mysql_call *call, mysql_statement **rows_out);
@@ -290,10 +290,10 @@ int jobq__mysql_select_list(mysql_store *store, const char *sql, const mysql_arg
  * none. */
 int jobq__mysql_select_many(mysql_store *store, const mysql_call *call, mysql_statement **rows_out);
 /* Advances to the next result set. Returns 1, 0 after the last one, or an error. */
-int jobq__mysql_more(mysql_store *store, mysql_statement *rows);
+int jobq__mysql_next_result(mysql_store *store, mysql_statement *rows);
 unsigned int jobq__mysql_columns(const mysql_statement *rows);
-bool jobq__mysql_next(mysql_statement *rows);
-void jobq__mysql_end(mysql_statement *rows);
+bool jobq__mysql_next_row(mysql_statement *rows);
+void jobq__mysql_free_rows(mysql_statement *rows);
 int64_t jobq__mysql_number(const mysql_statement *rows, unsigned int column); /* NULL: 0 */
 bool jobq__mysql_is_null(const mysql_statement *rows, unsigned int column);
 size_t jobq__mysql_length(const mysql_statement *rows, unsigned int column);
@@ -303,14 +303,14 @@ bool jobq__mysql_copy(const mysql_statement *rows, unsigned int column, jobq_bat
 /* Copies up to n bytes of a column. */
 void jobq__mysql_read(const mysql_statement *rows, unsigned int column, void *to, size_t n);
 /* Reads the first column of the first row. *found_out is false if there is no row. */
-int jobq__mysql_ask(mysql_store *store, const char *sql, const mysql_arg *args, bool *found_out,
-                    int64_t *number_out);
+int jobq__mysql_select_int(mysql_store *store, const char *sql, const mysql_arg *args,
+                           bool *found_out, int64_t *number_out);
 /* The columns that jobq__mysql_read_counters() expects, starting at column `at`. */
 #define COUNTER_COLUMNS                                                                  \
     "deliveries, failures, crashes, releases, losses, exceptions, parks, parked_since, " \
     "fence, enqueued_at, deadline_base"
 void jobq__mysql_read_counters(const mysql_statement *rows, unsigned int at, jobq_record *r);
-void jobq__mysql_forget_statements(mysql_store *store);
+void jobq__mysql_free_statements(mysql_store *store);
 /* Closes a statement that is not cached. */
 void jobq__mysql_close_statement(mysql_store *store, MYSQL_STMT *stmt);
 
@@ -322,13 +322,13 @@ void jobq__mysql_roll_back(mysql_store *store);
 
 int jobq__mysql_schema(void *handle);
 /* Reads max_allowed_packet, the connection and server ids, and the schema version. */
-int jobq__mysql_read_facts(mysql_store *store);
+int jobq__mysql_read_server_info(mysql_store *store);
 int jobq__mysql_check_schema(mysql_store *store); /* fails if the version differs */
 /* Compares the stored schema version with the library's, like strcmp(). */
 int jobq__mysql_compare_version(mysql_store *store, int *order_out);
 /* Returns the name of the n-th table, or NULL after the last one. */
 const char *jobq__mysql_table(size_t n);
-int jobq__mysql_has(mysql_store *store, const char *object, bool *exists_out);
+int jobq__mysql_table_exists(mysql_store *store, const char *object, bool *exists_out);
 
 /* ---- state.c: the first query of an exchange or of maintenance ------------------------------- */
 
@@ -347,8 +347,8 @@ int jobq__mysql_read_state(mysql_store *store, jobq_slice worker, const jobq_sli
                            size_t queue_count, mysql_state *out);
 /* Returns 1 if one of the queues has a ready job. *due_in_out receives the milliseconds until the
  * next delayed job is due, or -1. */
-int jobq__mysql_look(mysql_store *store, const jobq_slice *queues, size_t queue_count,
-                     int64_t *due_in_out, int64_t *control_out);
+int jobq__mysql_poll_queues(mysql_store *store, const jobq_slice *queues, size_t queue_count,
+                            int64_t *due_in_out, int64_t *control_out);
 
 /* ---- the operations -------------------------------------------------------------------------- */
 
@@ -358,13 +358,13 @@ enum { MYSQL_ITEM_ARGS = 8 };
 void jobq__mysql_item_args(mysql_arg args[MYSQL_ITEM_ARGS], const jobq_push *item);
 /* Handles a failed INSERT. If it failed because the cached capacities were stale, reloads them and
  * marks the operation for a retry. Returns the error. */
-int64_t jobq__mysql_learn_anew(mysql_store *store, int64_t failed);
+int64_t jobq__mysql_handle_insert_error(mysql_store *store, int64_t failed);
 int64_t jobq__mysql_row_limit(const mysql_store *store); /* maximum job size in bytes */
 /* Sets the item's result to JOBQ_EEXISTS if its id is in use. An expired job with that id is
  * deleted. */
-int jobq__mysql_judge_id(mysql_store *store, jobq_push *item, bool *found_out);
+int jobq__mysql_check_duplicate_id(mysql_store *store, jobq_push *item, bool *found_out);
 /* Inserts a failure-hook job in the current transaction. Does nothing if given NULL. */
-int jobq__mysql_push_follow(mysql_store *store, const jobq_push *hook);
+int jobq__mysql_push_failure_hook(mysql_store *store, const jobq_push *hook);
 /* unique.c: replaces the job that owns the item's unique key. *resolved_out is false if the key is
  * free. `fits` says whether the queue has capacity for another job. */
 int jobq__mysql_replace(mysql_store *store, jobq_push *item, bool fits, bool *resolved_out);
@@ -372,9 +372,9 @@ int jobq__mysql_replace(mysql_store *store, jobq_push *item, bool fits, bool *re
  * lowers *due to the successor's due time. */
 int jobq__mysql_pass_key(mysql_store *store, jobq_slice queue, jobq_slice key, int64_t *due);
 /* Passes keys to successors whose owner is gone, for example after a manual DELETE. */
-void jobq__mysql_heal_followers(mysql_store *store);
+void jobq__mysql_repair_successors(mysql_store *store);
 /* Adds a dead job with limited retention to jobqueue_expiry. */
-int jobq__mysql_note_keep(mysql_store *store, int64_t seq);
+int jobq__mysql_add_expiry(mysql_store *store, int64_t seq);
 /* capacity.c */
 typedef struct {
     jobq_slice queue;
@@ -382,14 +382,15 @@ typedef struct {
     bool needs_compaction; /* the queue's size deltas should be compacted */
 } mysql_quota;
 bool jobq__mysql_is_limited(const mysql_store *store, jobq_slice queue);
-int jobq__mysql_learn_limits(mysql_store *store);
-void jobq__mysql_forget_limits(mysql_store *store);
+int jobq__mysql_load_capacities(mysql_store *store);
+void jobq__mysql_clear_capacities(mysql_store *store);
 /* Sets quota->left. Counts the queue's jobs if the estimate is less than `need`. */
-int jobq__mysql_read_room(mysql_store *store, int64_t need, mysql_quota *quota);
+int jobq__mysql_read_quota(mysql_store *store, int64_t need, mysql_quota *quota);
 /* Records the added jobs. Must run in the transaction that inserts them. */
-int jobq__mysql_take_room(mysql_store *store, const mysql_quota *quota);
-void jobq__mysql_fold_room(mysql_store *store, jobq_slice queue); /* Runs in its own transaction. */
-void jobq__mysql_fold_crowded(mysql_store *store);
+int jobq__mysql_add_size_delta(mysql_store *store, const mysql_quota *quota);
+void jobq__mysql_compact_deltas(mysql_store *store,
+                                jobq_slice queue); /* Runs in its own transaction. */
+void jobq__mysql_compact_all_deltas(mysql_store *store);
 /* schema.c: creates the stored routines that the user's privileges allow. The count covers the
  * required procedures, but not the optional function. */
 enum { MYSQL_ROUTINES = 5 };
@@ -400,7 +401,7 @@ enum { MYSQL_ROUTINES = 5 };
 int jobq__mysql_make_routines(mysql_store *store);
 int jobq__mysql_count_routines(mysql_store *store, int64_t *count_out);
 /* user_statement.c: evaluates a guard in the current transaction. Returns 1, 0 or an error. */
-int jobq__mysql_judge_guard(mysql_store *store, const jobq_statement *guard);
+int jobq__mysql_evaluate_guard(mysql_store *store, const jobq_statement *guard);
 int jobq__mysql_exchange(void *handle, jobq_exchange *x);
 /* settle.c. MYSQL_MISMATCH means that a bulk statement missed a job. The caller must roll back and
  * retry with `one_by_one` set. */
@@ -411,40 +412,41 @@ bool jobq__mysql_add_history(jobq_slice history, jobq_slice entry, jobq__buf *ou
 enum { MYSQL_FAST_PATH_MAX = 16 }; /* maximum jobs settled, and reserved, on the fast path */
 /* fast_path.c. After MYSQL_MISMATCH or MYSQL_DECLINED nothing has changed, and the caller must use
  * the slow path. store->claimed receives the number of reserved jobs. */
-bool jobq__mysql_is_compact(const mysql_store *store, const jobq_exchange *x);
-int jobq__mysql_compact(mysql_store *store, jobq_exchange *x, mysql_state *state);
+bool jobq__mysql_can_use_fast_path(const mysql_store *store, const jobq_exchange *x);
+int jobq__mysql_fast_exchange(mysql_store *store, jobq_exchange *x, mysql_state *state);
 int jobq__mysql_renew(void *handle, jobq_renewal *r);
-int jobq__mysql_leave(void *handle, jobq_slice worker);
-int jobq__mysql_held(void *handle, jobq_slice worker, jobq_batch *out);
+int jobq__mysql_deregister(void *handle, jobq_slice worker);
+int jobq__mysql_list_reserved(void *handle, jobq_slice worker, jobq_batch *out);
 int jobq__mysql_workers(void *handle, jobq_batch *out);
 /* scan_start.c */
-mysql_scan_start *jobq__mysql_hint(mysql_store *store, jobq_slice queue);
-bool jobq__mysql_is_hint_good(const mysql_scan_start *hint);
-void jobq__mysql_reset_hints(mysql_store *store);
+mysql_scan_start *jobq__mysql_get_scan_start(mysql_store *store, jobq_slice queue);
+bool jobq__mysql_is_scan_start_valid(const mysql_scan_start *hint);
+void jobq__mysql_reset_scan_starts(mysql_store *store);
 /* Creates the worker's record, or restarts its lease if it has expired. */
-int jobq__mysql_keep_worker(mysql_store *store, jobq_slice id, int64_t lease_ms,
-                            mysql_state *state);
+int jobq__mysql_ensure_worker(mysql_store *store, jobq_slice id, int64_t lease_ms,
+                              mysql_state *state);
 int jobq__mysql_maintain(void *handle, jobq_maintenance *m);
 int jobq__mysql_wait(void *handle, const jobq_wait *w);
 /* wait.c: determines whether a reservation skipped locked jobs. `state` was read before it. */
-int jobq__mysql_weigh(mysql_store *store, jobq_exchange *x, bool got, const mysql_state *state);
+int jobq__mysql_check_skipped(mysql_store *store, jobq_exchange *x, bool got,
+                              const mysql_state *state);
 /* Records the result of an exchange, so that a wait immediately after it can skip its first
  * poll. */
-void jobq__mysql_note_exchange(mysql_store *store, const jobq_exchange *x, int rc, bool active);
+void jobq__mysql_record_exchange(mysql_store *store, const jobq_exchange *x, int rc, bool active);
 int jobq__mysql_find(void *handle, jobq_slice queue, jobq_slice id, jobq_batch *out);
-int jobq__mysql_list(void *handle, jobq_listing *l);
+int jobq__mysql_list(void *handle, jobq_list_params *l);
 int jobq__mysql_counts(void *handle, jobq_slice queue, jobq_counts *counts_out);
 int jobq__mysql_queues(void *handle, jobq_batch *out);
-int jobq__mysql_mend(void *handle, jobq_mending *m);
+int jobq__mysql_update_dead(void *handle, jobq_update_dead_params *m);
 int jobq__mysql_control(void *handle, jobq_control *c);
-int jobq__mysql_cancel(void *handle, jobq_cancelling *c);
-int jobq__mysql_clear(void *handle, jobq_clearing *c);
-int jobq__mysql_capacity(void *handle, jobq_limit *l);
-int jobq__mysql_book(void *handle, const jobq_minute *minutes, size_t n);
-int jobq__mysql_minutes(void *handle, jobq_minutes *m);
+int jobq__mysql_cancel(void *handle, jobq_cancel_params *c);
+int jobq__mysql_clear(void *handle, jobq_clear_params *c);
+int jobq__mysql_capacity(void *handle, jobq_capacity_params *l);
+int jobq__mysql_add_metrics(void *handle, const jobq_metrics_record *minutes, size_t n);
+int jobq__mysql_read_metrics(void *handle, jobq_read_metrics_params *m);
 int jobq__mysql_audit(void *handle, jobq_audit *a);
-int jobq__mysql_examine(void *handle, jobq_examination *e);
-int jobq__mysql_effect(void *handle, jobq_effect *e);
-int jobq__mysql_request(void *handle, jobq_request *r);
+int jobq__mysql_diagnose(void *handle, jobq_diagnose_params *e);
+int jobq__mysql_execute_fenced(void *handle, jobq_fenced_params *e);
+int jobq__mysql_tx_statement(void *handle, jobq_tx_params *r);
 
 #endif

@@ -22,7 +22,7 @@
 enum { COLUMNS = 4, ROWS = 256, DAY = 24 * 60 };
 
 typedef struct {
-    const jobq_minute **minutes; /* sorted by primary key to avoid deadlocks */
+    const jobq_metrics_record **minutes; /* sorted by primary key to avoid deadlocks */
     size_t count;
     mysql_arg args[COLUMNS * ROWS];
     size_t rows;
@@ -30,7 +30,7 @@ typedef struct {
 
 static int add_rows(mysql_store *store, metrics_writer *b)
 {
-    const size_t copies = jobq__mysql_copies(b->rows);
+    const size_t copies = jobq__mysql_padded_length(b->rows);
     mysql_call call = {.sql = ADD, .list = {{b->args, copies * COLUMNS}}, .copies = copies};
     int64_t rc;
 
@@ -48,7 +48,7 @@ static int add_rows(mysql_store *store, metrics_writer *b)
     return rc < 0 ? (int)rc : 0;
 }
 
-static int add_slot(mysql_store *store, metrics_writer *b, const jobq_minute *m, int slot,
+static int add_slot(mysql_store *store, metrics_writer *b, const jobq_metrics_record *m, int slot,
                     int64_t n)
 {
     mysql_arg *row = b->args + b->rows * COLUMNS;
@@ -69,20 +69,20 @@ static int write_metrics(mysql_store *store, void *payload)
 
     b->rows = 0;
     for (size_t k = 0; k < b->count && rc == 0; k++) {
-        const jobq_minute *m = b->minutes[k];
+        const jobq_metrics_record *m = b->minutes[k];
 
-        for (int i = 0; i < JOBQ_MINUTE_COUNTS && rc == 0; i++)
+        for (int i = 0; i < JOBQ_METRIC_COUNTERS && rc == 0; i++)
             rc = add_slot(store, b, m, i, m->counts[i]);
-        for (int i = 0; i < JOBQ_MINUTE_BUCKETS && rc == 0; i++)
-            rc = add_slot(store, b, m, JOBQ__MINUTE_BUCKETS_AT + i, m->run_ms[i]);
+        for (int i = 0; i < JOBQ_METRIC_BUCKETS && rc == 0; i++)
+            rc = add_slot(store, b, m, JOBQ__METRIC_BUCKETS_OFFSET + i, m->run_ms[i]);
     }
     return rc ? rc : add_rows(store, b);
 }
 
 static int compare(const void *left, const void *right)
 {
-    const jobq_minute *a = *(const jobq_minute *const *)left;
-    const jobq_minute *b = *(const jobq_minute *const *)right;
+    const jobq_metrics_record *a = *(const jobq_metrics_record *const *)left;
+    const jobq_metrics_record *b = *(const jobq_metrics_record *const *)right;
     const size_t n = a->queue.n < b->queue.n ? a->queue.n : b->queue.n;
     const int order = memcmp(a->queue.p, b->queue.p, n);
 
@@ -106,14 +106,14 @@ static void clean(mysql_store *store, int64_t minute)
     if (minute <= store->cleaned_minute)
         return;
     store->cleaned_minute = minute;
-    jobq__mysql_do(store, 0, delete_old_metrics, &oldest);
-    jobq__mysql_fold_crowded(store);
+    jobq__mysql_run_operation(store, 0, delete_old_metrics, &oldest);
+    jobq__mysql_compact_all_deltas(store);
 }
 
-int jobq__mysql_book(void *handle, const jobq_minute *minutes, size_t n)
+int jobq__mysql_add_metrics(void *handle, const jobq_metrics_record *minutes, size_t n)
 {
     metrics_writer *b = jobq__zalloc(sizeof(*b));
-    const jobq_minute **sorted = jobq__alloc((n + 1) * sizeof(jobq_minute *));
+    const jobq_metrics_record **sorted = jobq__alloc((n + 1) * sizeof(jobq_metrics_record *));
     int64_t last = 0;
     int rc;
 
@@ -122,12 +122,13 @@ int jobq__mysql_book(void *handle, const jobq_minute *minutes, size_t n)
         last = minutes[i].minute > last ? minutes[i].minute : last;
     }
     if (b && sorted) {
-        qsort(sorted, n, sizeof(jobq_minute *), compare);
+        qsort(sorted, n, sizeof(jobq_metrics_record *), compare);
         b->minutes = sorted;
         b->count = n;
         /* A transaction is needed only if the rows may not fit into one statement. */
-        rc = jobq__mysql_do(handle, MYSQL_REPORT_UNKNOWN | (n > ROWS / 32 ? MYSQL_TRANSACTION : 0),
-                            write_metrics, b);
+        rc = jobq__mysql_run_operation(
+            handle, MYSQL_REPORT_UNKNOWN | (n > ROWS / 32 ? MYSQL_TRANSACTION : 0), write_metrics,
+            b);
     } else {
         rc = jobq__error_nomem();
     }
@@ -141,38 +142,38 @@ int jobq__mysql_book(void *handle, const jobq_minute *minutes, size_t n)
 /* ---- reading --------------------------------------------------------------------------------- */
 
 /* The rows are sorted by minute. */
-static int read_slot(const mysql_statement *rows, jobq_minutes *m, jobq_minute ***link,
-                     jobq_minute **last)
+static int read_slot(const mysql_statement *rows, jobq_read_metrics_params *m,
+                     jobq_metrics_record ***link, jobq_metrics_record **last)
 {
     const int64_t minute = jobq__mysql_number(rows, 0);
 
     if (!*last || (*last)->minute != minute)
-        *last = jobq__minute_add(m, link, minute);
+        *last = jobq__metrics_record_add(m, link, minute);
     if (!*last)
         return jobq__error_code();
-    jobq__minute_put(*last, jobq__mysql_number(rows, 1), jobq__mysql_number(rows, 2));
+    jobq__metrics_record_set(*last, jobq__mysql_number(rows, 1), jobq__mysql_number(rows, 2));
     return 0;
 }
 
 static int query_metrics(mysql_store *store, void *payload)
 {
-    jobq_minutes *m = payload;
-    jobq_minute *last = NULL, **link = &m->minutes;
+    jobq_read_metrics_params *m = payload;
+    jobq_metrics_record *last = NULL, **link = &m->minutes;
     mysql_statement *rows = NULL;
     mysql_arg args[3] = {bytes_arg(m->queue), number_arg(m->from_minute)};
     bool found = false;
-    int rc = jobq__mysql_ask(store, NOW, NULL, &found, &m->now_ms);
+    int rc = jobq__mysql_select_int(store, NOW, NULL, &found, &m->now_ms);
 
     m->minutes = NULL;
     args[2] = number_arg(m->now_ms / 60000 - DAY + 1);
     rc = rc ? rc : jobq__mysql_select(store, SHOW, args, &rows);
-    while (rc == 0 && jobq__mysql_next(rows))
+    while (rc == 0 && jobq__mysql_next_row(rows))
         rc = read_slot(rows, m, &link, &last);
-    jobq__mysql_end(rows);
+    jobq__mysql_free_rows(rows);
     return rc;
 }
 
-int jobq__mysql_minutes(void *handle, jobq_minutes *m)
+int jobq__mysql_read_metrics(void *handle, jobq_read_metrics_params *m)
 {
-    return jobq__mysql_do(handle, 0, query_metrics, m);
+    return jobq__mysql_run_operation(handle, 0, query_metrics, m);
 }

@@ -7,12 +7,12 @@
 #include "driver/mysql/mysql.h"
 #include "util/error.h"
 
-const char *const jobq__mysql_own[] = {"socket", "tls", NULL};
+const char *const jobq__mysql_option_names[] = {"socket", "tls", NULL};
 
-bool jobq__mysql_takes(const char *name)
+bool jobq__mysql_accepts_option(const char *name)
 {
-    for (size_t i = 0; jobq__mysql_own[i]; i++)
-        if (strcmp(name, jobq__mysql_own[i]) == 0)
+    for (size_t i = 0; jobq__mysql_option_names[i]; i++)
+        if (strcmp(name, jobq__mysql_option_names[i]) == 0)
             return true;
     return false;
 }

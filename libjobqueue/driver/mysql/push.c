@@ -158,7 +158,7 @@ static size_t fill_row(mysql_arg *args, const jobq_push *item, bool timed,
     return n;
 }
 
-int64_t jobq__mysql_learn_anew(mysql_store *store, int64_t failed)
+int64_t jobq__mysql_handle_insert_error(mysql_store *store, int64_t failed)
 {
     struct jobq_error saved;
     int64_t read_only = 0;
@@ -170,7 +170,7 @@ int64_t jobq__mysql_learn_anew(mysql_store *store, int64_t failed)
     store->in_doubt = false; /* the INSERT is known to have failed */
     rc = jobq__mysql_query_numbers(store, "SELECT " IS_READ_ONLY, &read_only, 1);
     if (rc == 0)
-        rc = read_only ? jobq__mysql_fail_read_only(store) : jobq__mysql_learn_limits(store);
+        rc = read_only ? jobq__mysql_fail_read_only(store) : jobq__mysql_load_capacities(store);
     if (rc < 0)
         return rc;
     jobq__error_restore(&saved);
@@ -202,7 +202,7 @@ static int64_t insert(mysql_store *store, const jobq_push *items, size_t n)
     if (args != few)
         jobq__free(args);
     if (rc < 0)
-        return jobq__mysql_learn_anew(store, rc);
+        return jobq__mysql_handle_insert_error(store, rc);
     if (check)
         store->limits.checked_us = now_us;
     return rc;
@@ -219,7 +219,7 @@ static int find_key_owner(mysql_store *store, jobq_push *item, bool *found_out)
 
     if (rc < 0)
         return rc;
-    *found_out = jobq__mysql_next(rows);
+    *found_out = jobq__mysql_next_row(rows);
     if (*found_out) {
         n = jobq__mysql_length(rows, 0);
         n = n < sizeof(item->holder) ? n : sizeof(item->holder) - 1;
@@ -227,15 +227,15 @@ static int find_key_owner(mysql_store *store, jobq_push *item, bool *found_out)
         item->holder[n] = '\0';
         item->result = 1;
     }
-    jobq__mysql_end(rows);
+    jobq__mysql_free_rows(rows);
     return 0;
 }
 
-int jobq__mysql_judge_id(mysql_store *store, jobq_push *item, bool *found_out)
+int jobq__mysql_check_duplicate_id(mysql_store *store, jobq_push *item, bool *found_out)
 {
     const mysql_arg id = bytes_arg(item->id);
     mysql_arg expired_seq = number_arg(0);
-    int64_t rc = jobq__mysql_ask(store, ID_EXISTS, &id, found_out, &expired_seq.number);
+    int64_t rc = jobq__mysql_select_int(store, ID_EXISTS, &id, found_out, &expired_seq.number);
 
     if (rc < 0 || !*found_out)
         return (int)rc;
@@ -250,7 +250,7 @@ int jobq__mysql_judge_id(mysql_store *store, jobq_push *item, bool *found_out)
 /* Finds the job that caused a duplicate key error. It may have been deleted in the meantime. */
 static int find_conflict(mysql_store *store, jobq_push *item, bool *found_out)
 {
-    int rc = jobq__mysql_judge_id(store, item, found_out);
+    int rc = jobq__mysql_check_duplicate_id(store, item, found_out);
 
     if (rc == 0 && !*found_out && item->unique.p)
         rc = find_key_owner(store, item, found_out);
@@ -330,7 +330,8 @@ static int push_replacing(mysql_store *store, jobq_push *item, bool fits)
     bool resolved = false;
 
     for (int i = 0; i < CONFLICT_TRIES && rc == JOBQ_EEXISTS && !resolved; i++) {
-        int failed = i == 0 && item->fresh_id ? 0 : jobq__mysql_judge_id(store, item, &resolved);
+        int failed =
+            i == 0 && item->fresh_id ? 0 : jobq__mysql_check_duplicate_id(store, item, &resolved);
 
         if (failed == 0 && !resolved)
             failed = jobq__mysql_replace(store, item, fits, &resolved);
@@ -354,7 +355,7 @@ static int push_with_checks(mysql_store *store, const push_params *p, jobq_push 
     if (item->guard && item->result == JOBQ_EEXISTS)
         return 0;
     if (item->guard)
-        rc = jobq__mysql_judge_guard(store, item->guard);
+        rc = jobq__mysql_evaluate_guard(store, item->guard);
     if (rc <= 0) {
         item->result = JOBQ_EGUARD;
         return rc;
@@ -394,7 +395,7 @@ static int push_all(mysql_store *store, const push_params *p)
     for (size_t done = 0, n; done < p->n && rc == 0; done += n)
         rc = push_some(store, p, done, &n);
     for (size_t i = 0; i < p->quota_count && rc == 0; i++)
-        rc = jobq__mysql_take_room(store, &p->quotas[i]);
+        rc = jobq__mysql_add_size_delta(store, &p->quotas[i]);
     return rc;
 }
 
@@ -417,7 +418,7 @@ static int add_quota(mysql_store *store, push_params *p, jobq_slice queue)
     }
     quota = &p->quotas[p->quota_count++];
     *quota = (mysql_quota){.queue = queue};
-    return jobq__mysql_read_room(store, (int64_t)p->n, quota);
+    return jobq__mysql_read_quota(store, (int64_t)p->n, quota);
 }
 
 /* Reads capacities and checks the ids of guarded items. This precedes the transaction, because with
@@ -434,7 +435,7 @@ static int prepare(mysql_store *store, push_params *p, bool *needs_transaction, 
         item->result = 0;
         *guarded |= item->guard != NULL;
         if (item->guard && !item->fresh_id)
-            rc = jobq__mysql_judge_id(store, item, &found);
+            rc = jobq__mysql_check_duplicate_id(store, item, &found);
         if (rc == 0 && jobq__mysql_is_limited(store, item->queue))
             rc = add_quota(store, p, item->queue);
     }
@@ -456,7 +457,7 @@ static int push(mysql_store *store, void *payload)
     return rc ? rc : push_all(store, p);
 }
 
-int jobq__mysql_push_follow(mysql_store *store, const jobq_push *hook)
+int jobq__mysql_push_failure_hook(mysql_store *store, const jobq_push *hook)
 {
     jobq_push item;
     const push_params p = {.items = &item, .n = 1};
@@ -474,11 +475,11 @@ int jobq__mysql_push_follow(mysql_store *store, const jobq_push *hook)
 int jobq__mysql_push(void *handle, jobq_push *items, size_t n)
 {
     push_params p = {.items = items, .n = n};
-    int rc = jobq__mysql_do(handle, MYSQL_REPORT_UNKNOWN, push, &p);
+    int rc = jobq__mysql_run_operation(handle, MYSQL_REPORT_UNKNOWN, push, &p);
 
     for (size_t i = 0; i < p.quota_count && rc == 0; i++)
         if (p.quotas[i].needs_compaction)
-            jobq__mysql_fold_room(handle, p.quotas[i].queue);
+            jobq__mysql_compact_deltas(handle, p.quotas[i].queue);
     jobq__free(p.quotas);
     if (rc == 0)
         jobq__error_clear(); /* rejections are reported in the items' results */

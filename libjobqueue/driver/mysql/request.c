@@ -54,7 +54,7 @@ static jobq_param bytes(jobq_slice s)
 
 /* Returns the statement to the caller, with each ~ in `text` replaced by the quoted database
  * name. */
-static int build_statement(const mysql_store *store, jobq_request *r, const char *text,
+static int build_statement(const mysql_store *store, jobq_tx_params *r, const char *text,
                            const jobq_param *params, size_t count)
 {
     jobq__buf out = {0};
@@ -75,7 +75,7 @@ static int build_statement(const mysql_store *store, jobq_request *r, const char
     }
     jobq__buf_addc(&out, '\0');
     rc = out.failed ? jobq__error_nomem()
-                    : jobq__request_answer(r, (const char *)out.p, params, count);
+                    : jobq__tx_set_statement(r, (const char *)out.p, params, count);
     jobq__buf_free(&out);
     return rc;
 }
@@ -89,7 +89,7 @@ static int build_statement(const mysql_store *store, jobq_request *r, const char
 #define CALL_PUSH "CALL " PUSH
 #define CALL_DONE "CALL ~.jobqueue_done(?, ?, ?, ?, ?, ?)"
 
-static int build_push(const mysql_store *store, jobq_request *r)
+static int build_push(const mysql_store *store, jobq_tx_params *r)
 {
     const jobq_push *item = r->push;
     const jobq_param params[] = {
@@ -116,7 +116,7 @@ static int build_push(const mysql_store *store, jobq_request *r)
                            sizeof(params) / sizeof(params[0]));
 }
 
-static int build_done(const mysql_store *store, jobq_request *r)
+static int build_done(const mysql_store *store, jobq_tx_params *r)
 {
     const jobq_settlement *s = r->done;
     const jobq_param params[] = {
@@ -125,16 +125,16 @@ static int build_done(const mysql_store *store, jobq_request *r)
         number(s->keep_ms),
         bytes(s->outcome),
         bytes(s->history),
-        number(s->keep_bare),
+        number(s->keep_tombstone),
     };
 
     return build_statement(store, r, CALL_DONE, params, sizeof(params) / sizeof(params[0]));
 }
 
-int jobq__mysql_request(void *handle, jobq_request *r)
+int jobq__mysql_tx_statement(void *handle, jobq_tx_params *r)
 {
     mysql_store *store = handle;
-    int rc = store->has_routines ? 0 : jobq__mysql_do(store, 0, find_routines, NULL);
+    int rc = store->has_routines ? 0 : jobq__mysql_run_operation(store, 0, find_routines, NULL);
 
     if (rc < 0)
         return rc;

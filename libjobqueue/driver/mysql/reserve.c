@@ -55,7 +55,7 @@ static int open_scan(mysql_store *store, job_scan *scan, const char *sql, jobq_s
     mysql_arg args[] = {bytes_arg(queue), number_arg((int64_t)limit)};
     int rc = limit ? jobq__mysql_select(store, sql, args, &scan->rows) : 0;
 
-    scan->row = rc == 0 && limit && jobq__mysql_next(scan->rows);
+    scan->row = rc == 0 && limit && jobq__mysql_next_row(scan->rows);
     return rc;
 }
 
@@ -72,7 +72,7 @@ static int open_scan_after(mysql_store *store, job_scan *scan, const mysql_scan_
         before[i] = number_arg(i);
     rc = jobq__mysql_select_list(store, READY_AFTER_START, args,
                                  (mysql_list){before, (size_t)start->ranking}, &scan->rows);
-    scan->row = rc == 0 && jobq__mysql_next(scan->rows);
+    scan->row = rc == 0 && jobq__mysql_next_row(scan->rows);
     return rc;
 }
 
@@ -82,12 +82,12 @@ static int open_ready(mysql_store *store, job_scan *scan, mysql_scan_start *star
 {
     int rc;
 
-    if (limit && jobq__mysql_is_hint_good(start)) {
+    if (limit && jobq__mysql_is_scan_start_valid(start)) {
         rc = open_scan_after(store, scan, start, queue, limit);
         r->left |= scan->row;
         if (rc < 0 || scan->row)
             return rc;
-        jobq__mysql_end(scan->rows);
+        jobq__mysql_free_rows(scan->rows);
         scan->rows = NULL;
     }
     start->began_us = jobq__clock_mono_us();
@@ -143,32 +143,33 @@ static bool read_job(const mysql_statement *rows, reservation *r, jobq_record *j
            jobq__mysql_copy(rows, BODY, out, &job->body);
 }
 
-int jobq__mysql_take(const mysql_statement *rows, bool taken_back, jobq_slice queue, reservation *r)
+int jobq__mysql_add_reserved_job(const mysql_statement *rows, bool was_rescued, jobq_slice queue,
+                                 reservation *r)
 {
     jobq_record *job = jobq_batch_add(r->x->out);
 
     if (!job || !read_job(rows, r, job))
         return jobq__error_nomem();
     job->queue = queue;
-    job->taken_back = taken_back;
+    job->was_rescued = was_rescued;
     if (!job->body.p && !jobq__mysql_is_null(rows, SIZE))
         r->large[r->large_count++] = job;
     if (r->seqs)
         r->seqs[r->count] = number_arg((int64_t)job->token.word[0]);
     r->count++;
     r->bytes += (size_t)jobq__mysql_number(rows, SIZE);
-    r->rescued_count += taken_back;
+    r->rescued_count += was_rescued;
     return 0;
 }
 
-static int take_next(job_scan *scan, bool taken_back, jobq_slice queue, reservation *r)
+static int take_next(job_scan *scan, bool was_rescued, jobq_slice queue, reservation *r)
 {
-    int rc = jobq__mysql_take(scan->rows, taken_back, queue, r);
+    int rc = jobq__mysql_add_reserved_job(scan->rows, was_rescued, queue, r);
 
     if (rc < 0)
         return rc;
     scan->consumed++;
-    scan->row = jobq__mysql_next(scan->rows);
+    scan->row = jobq__mysql_next_row(scan->rows);
     return 0;
 }
 
@@ -201,8 +202,8 @@ static int reserve_from(mysql_store *store, jobq_slice name, reservation *r)
 {
     const jobq_exchange *x = r->x;
     size_t remaining = x->want - r->count;
-    size_t back = x->want_taken_back > r->rescued_count ? x->want_taken_back - r->rescued_count : 0;
-    mysql_scan_start *start = jobq__mysql_hint(store, name);
+    size_t back = x->want_rescued > r->rescued_count ? x->want_rescued - r->rescued_count : 0;
+    mysql_scan_start *start = jobq__mysql_get_scan_start(store, name);
     job_scan ready = {0}, rescued_scan = {0};
     jobq_slice queue = jobq_batch_copy(x->out, name.p, name.n);
     int rc = queue.p ? 0 : jobq__error_nomem();
@@ -213,8 +214,8 @@ static int reserve_from(mysql_store *store, jobq_slice name, reservation *r)
         rc = open_ready(store, &ready, start, name, remaining, r);
     if (rc == 0)
         rc = take_in_order(queue, &ready, &rescued_scan, start, r);
-    jobq__mysql_end(ready.rows);
-    jobq__mysql_end(rescued_scan.rows);
+    jobq__mysql_free_rows(ready.rows);
+    jobq__mysql_free_rows(rescued_scan.rows);
     return rc;
 }
 
@@ -229,12 +230,12 @@ static int fetch_bodies(mysql_store *store, const reservation *r)
         for (size_t i = 0; i < n; i++)
             seqs[i] = number_arg((int64_t)r->large[done + i]->token.word[0]);
         rc = jobq__mysql_select_list(store, BODIES, NULL, (mysql_list){seqs, n}, &rows);
-        while (rc == 0 && jobq__mysql_next(rows))
+        while (rc == 0 && jobq__mysql_next_row(rows))
             for (size_t i = 0; i < n; i++)
                 if (seqs[i].number == jobq__mysql_number(rows, 0) &&
                     !jobq__mysql_copy(rows, 1, r->x->out, &r->large[done + i]->body))
                     rc = jobq__error_nomem();
-        jobq__mysql_end(rows);
+        jobq__mysql_free_rows(rows);
         rows = NULL;
     }
     return rc;
@@ -259,7 +260,7 @@ static int64_t mark_reserved(mysql_store *store, const reservation *r)
 
 static int assign_to_worker(mysql_store *store, const reservation *r)
 {
-    int rc = jobq__mysql_keep_worker(store, r->x->worker, r->x->lease_ms, r->state);
+    int rc = jobq__mysql_ensure_worker(store, r->x->worker, r->x->lease_ms, r->state);
     int64_t marked;
 
     if (rc < 0)
@@ -280,8 +281,7 @@ static int reserve_all(mysql_store *store, reservation *r)
 
     for (size_t i = 0; i < r->x->queue_count && rc == 0 && wants_more(r); i++)
         rc = reserve_from(store, r->x->queues[i], r);
-    r->left |=
-        !wants_more(r) || (r->state->any_rescued && r->rescued_count >= r->x->want_taken_back);
+    r->left |= !wants_more(r) || (r->state->any_rescued && r->rescued_count >= r->x->want_rescued);
     if (rc == 0 && r->large_count)
         rc = fetch_bodies(store, r);
     return rc == 0 && r->count ? assign_to_worker(store, r) : rc;

@@ -37,8 +37,8 @@ typedef struct {
 } reservation;
 
 int64_t jobq__mysql_nonce(void);
-int jobq__mysql_take(const mysql_statement *rows, bool taken_back, jobq_slice queue,
-                     reservation *r);
+int jobq__mysql_add_reserved_job(const mysql_statement *rows, bool was_rescued, jobq_slice queue,
+                                 reservation *r);
 /* Must be called in a transaction. */
 int jobq__mysql_reserve(mysql_store *store, jobq_exchange *x, mysql_state *state);
 

@@ -41,7 +41,7 @@ int jobq__mysql_select_many(mysql_store *store, const mysql_call *call, mysql_st
     return take_result(store, s);
 }
 
-int jobq__mysql_more(mysql_store *store, mysql_statement *rows)
+int jobq__mysql_next_result(mysql_store *store, mysql_statement *rows)
 {
     int rc = 1;
 
@@ -66,7 +66,7 @@ int jobq__mysql_select_list(mysql_store *store, const char *sql, const mysql_arg
                             mysql_list list, mysql_statement **rows_out)
 {
     const mysql_call call = {
-        .sql = sql, .args = args, .list = {list}, .copies = jobq__mysql_copies(list.count)};
+        .sql = sql, .args = args, .list = {list}, .copies = jobq__mysql_padded_length(list.count)};
 
     return jobq__mysql_select_call(store, &call, rows_out);
 }
@@ -76,14 +76,14 @@ unsigned int jobq__mysql_columns(const mysql_statement *rows)
     return rows->columns;
 }
 
-bool jobq__mysql_next(mysql_statement *rows)
+bool jobq__mysql_next_row(mysql_statement *rows)
 {
     int rc = rows ? mysql_stmt_fetch(rows->stmt) : MYSQL_NO_DATA;
 
     return rc == 0 || rc == MYSQL_DATA_TRUNCATED;
 }
 
-void jobq__mysql_end(mysql_statement *rows)
+void jobq__mysql_free_rows(mysql_statement *rows)
 {
     if (rows)
         mysql_stmt_free_result(rows->stmt);
@@ -140,34 +140,28 @@ bool jobq__mysql_copy(const mysql_statement *rows, unsigned int column, jobq_bat
     return true;
 }
 
-int jobq__mysql_ask(mysql_store *store, const char *sql, const mysql_arg *args, bool *found_out,
-                    int64_t *number_out)
+int jobq__mysql_select_int(mysql_store *store, const char *sql, const mysql_arg *args,
+                           bool *found_out, int64_t *number_out)
 {
     mysql_statement *rows = NULL;
     int rc = jobq__mysql_select(store, sql, args, &rows);
 
     if (rc < 0)
         return rc;
-    *found_out = jobq__mysql_next(rows);
+    *found_out = jobq__mysql_next_row(rows);
     if (*found_out)
         *number_out = jobq__mysql_number(rows, 0);
-    jobq__mysql_end(rows);
+    jobq__mysql_free_rows(rows);
     return 0;
 }
 
 void jobq__mysql_read_counters(const mysql_statement *rows, unsigned int at, jobq_record *r)
 {
-    int64_t *const to[] = {&r->counters.deliveries,
-                           &r->counters.failures,
-                           &r->counters.crashes,
-                           &r->counters.releases,
-                           &r->counters.losses,
-                           &r->counters.exceptions,
-                           &r->counters.parks,
-                           &r->counters.parked_since_ms,
-                           &r->fence,
-                           &r->enqueued_at_ms,
-                           &r->base_at_ms};
+    int64_t *const to[] = {
+        &r->counters.deliveries, &r->counters.failures,        &r->counters.crashes,
+        &r->counters.releases,   &r->counters.losses,          &r->counters.exceptions,
+        &r->counters.parks,      &r->counters.parked_since_ms, &r->fence,
+        &r->enqueued_at_ms,      &r->deadline_base_ms};
 
     for (unsigned int i = 0; i < sizeof(to) / sizeof(to[0]); i++)
         *to[i] = jobq__mysql_number(rows, at + i);

@@ -83,7 +83,7 @@ enum { TABLE_COUNT = sizeof(tables) / sizeof(tables[0]) };
 static int reject_prerelease(mysql_store *store)
 {
     bool exists = false;
-    int rc = jobq__mysql_has(store, "jobqueue_schema", &exists);
+    int rc = jobq__mysql_table_exists(store, "jobqueue_schema", &exists);
 
     if (rc < 0 || !exists)
         return rc;
@@ -94,7 +94,7 @@ static int reject_prerelease(mysql_store *store)
                                   store->database);
 }
 
-int jobq__mysql_read_facts(mysql_store *store)
+int jobq__mysql_read_server_info(mysql_store *store)
 {
     enum { MAX_PACKET, SESSION, SERVER_ID, SCHEMA, COLUMNS };
     int64_t info[COLUMNS] = {0};
@@ -113,18 +113,18 @@ int jobq__mysql_read_facts(mysql_store *store)
 
 int jobq__mysql_check_schema(mysql_store *store)
 {
-    int rc = store->schema_version < 0 ? jobq__mysql_read_facts(store) : 0;
+    int rc = store->schema_version < 0 ? jobq__mysql_read_server_info(store) : 0;
     int version = store->schema_version;
 
     if (rc < 0 || version == SCHEMA_VERSION)
         return rc;
     store->schema_version = -1; /* another process may migrate before the next call */
-    return jobq__refuse_schema("mysql", NULL, version, SCHEMA_VERSION);
+    return jobq__error_schema_version("mysql", NULL, version, SCHEMA_VERSION);
 }
 
 int jobq__mysql_compare_version(mysql_store *store, int *order_out)
 {
-    int rc = jobq__mysql_read_facts(store);
+    int rc = jobq__mysql_read_server_info(store);
 
     *order_out =
         (store->schema_version > SCHEMA_VERSION) - (store->schema_version < SCHEMA_VERSION);
@@ -136,12 +136,12 @@ const char *jobq__mysql_table(size_t n)
     return n < TABLE_COUNT ? tables[n].name : NULL;
 }
 
-int jobq__mysql_has(mysql_store *store, const char *object, bool *exists_out)
+int jobq__mysql_table_exists(mysql_store *store, const char *object, bool *exists_out)
 {
     const mysql_arg name = bytes_arg(jobq__slice_text(object));
     int64_t count = 0;
     bool found = false;
-    int rc = jobq__mysql_ask(store, TABLE_EXISTS, &name, &found, &count);
+    int rc = jobq__mysql_select_int(store, TABLE_EXISTS, &name, &found, &count);
 
     *exists_out = count > 0;
     return rc;
@@ -191,12 +191,12 @@ int jobq__mysql_make_routines(mysql_store *store)
 static int create_view(mysql_store *store)
 {
     bool exists = false;
-    int rc = jobq__mysql_has(store, "jobqueue_jobs", &exists);
+    int rc = jobq__mysql_table_exists(store, "jobqueue_jobs", &exists);
 
     if (rc < 0 || exists)
         return rc;
     rc = execute_if_permitted(store, view_sql);
-    rc = rc ? rc : jobq__mysql_has(store, "jobqueue_jobs", &exists);
+    rc = rc ? rc : jobq__mysql_table_exists(store, "jobqueue_jobs", &exists);
     if (rc < 0 || !exists)
         return rc;
     rc = jobq__mysql_query_numbers(store, "SHOW CREATE VIEW jobqueue_jobs", NULL, 0);
@@ -234,7 +234,7 @@ static int migrate_tables(mysql_store *store)
     int from = store->schema_version, rc = 0;
 
     for (size_t i = 0; i < TABLE_COUNT && rc == 0; i++) {
-        rc = jobq__mysql_has(store, tables[i].name, &exists[i]);
+        rc = jobq__mysql_table_exists(store, tables[i].name, &exists[i]);
         if (!exists[i])
             from = 0;
     }
@@ -249,7 +249,7 @@ static int migrate_tables(mysql_store *store)
 static int migrate_locked(mysql_store *store)
 {
     char sql[sizeof(WRITE_VERSION) + 16];
-    int rc = jobq__mysql_read_facts(store);
+    int rc = jobq__mysql_read_server_info(store);
 
     if (rc == 0 && store->schema_version > SCHEMA_VERSION)
         return jobq__mysql_check_schema(store);
@@ -271,13 +271,13 @@ static int migrate(mysql_store *store, void *payload)
     struct jobq_error saved;
     int64_t locked = 0, ignored;
     bool found = false;
-    int rc = store->schema_version < 0 ? jobq__mysql_read_facts(store) : 0;
+    int rc = store->schema_version < 0 ? jobq__mysql_read_server_info(store) : 0;
 
     (void)payload;
     /* config->migrate is false during an explicit migration, which also repairs the schema. */
     if (rc < 0 || (store->schema_version == SCHEMA_VERSION && store->config->migrate))
         return rc;
-    rc = jobq__mysql_ask(store, LOCK, &wait_s, &found, &locked);
+    rc = jobq__mysql_select_int(store, LOCK, &wait_s, &found, &locked);
     if (rc < 0)
         return rc;
     if (locked != 1)
@@ -285,7 +285,7 @@ static int migrate(mysql_store *store, void *payload)
                                       "mysql: timed out waiting for another process's migration");
     rc = migrate_locked(store);
     jobq__error_save(&saved);
-    if (!store->broken && jobq__mysql_ask(store, UNLOCK, NULL, &found, &ignored) < 0)
+    if (!store->broken && jobq__mysql_select_int(store, UNLOCK, NULL, &found, &ignored) < 0)
         store->broken = true; /* closing the connection releases the lock */
     if (rc < 0)
         jobq__error_restore(&saved);
@@ -294,5 +294,5 @@ static int migrate(mysql_store *store, void *payload)
 
 int jobq__mysql_schema(void *handle)
 {
-    return jobq__mysql_do(handle, MYSQL_FOR_SCHEMA, migrate, NULL);
+    return jobq__mysql_run_operation(handle, MYSQL_FOR_SCHEMA, migrate, NULL);
 }

@@ -48,10 +48,10 @@ int jobq__mysql_started_at(mysql_store *store, int64_t *at_ms_out)
 
     if (store->started_at_ms == 0) {
         rc = jobq__mysql_select(store, UPTIME, NULL, &rows);
-        if (rc == 0 && jobq__mysql_next(rows))
+        if (rc == 0 && jobq__mysql_next_row(rows))
             uptime_s = jobq__mysql_number(rows, 1);
-        jobq__mysql_end(rows);
-        rc = rc ? rc : jobq__mysql_ask(store, NOW, NULL, &found, &now_ms);
+        jobq__mysql_free_rows(rows);
+        rc = rc ? rc : jobq__mysql_select_int(store, NOW, NULL, &found, &now_ms);
         if (rc < 0)
             return rc;
         /* If a clock change has made the uptime implausible, assume that the server has just
@@ -67,7 +67,7 @@ static int query_time(mysql_store *store, void *payload)
 {
     bool found = false;
     int64_t now_ms = 0;
-    int rc = jobq__mysql_ask(store, NOW, NULL, &found, &now_ms);
+    int rc = jobq__mysql_select_int(store, NOW, NULL, &found, &now_ms);
 
     if (rc == 0)
         *(int64_t *)payload = now_ms;
@@ -76,14 +76,14 @@ static int query_time(mysql_store *store, void *payload)
 
 int jobq__mysql_now(void *handle, int64_t *now_ms_out)
 {
-    return jobq__mysql_do(handle, 0, query_time, now_ms_out);
+    return jobq__mysql_run_operation(handle, 0, query_time, now_ms_out);
 }
 
 /* ---- abandoned sessions ---------------------------------------------------------------------- */
 
 enum { SAME_START_MS = 3000, KILL_TIMEOUT_US = 1000000, KILL_POLL_NS = 5000000 };
 
-void jobq__mysql_note_lost(mysql_store *store)
+void jobq__mysql_record_lost_session(mysql_store *store)
 {
     /* started_at_ms is needed to recognize the server later. Every exchange sets it. */
     if (store->broken && store->session && store->started_at_ms && !store->lost.session) {
@@ -117,7 +117,7 @@ static int kill_session(mysql_store *store, int64_t session)
     return 0;
 }
 
-int jobq__mysql_end_lost(mysql_store *store)
+int jobq__mysql_kill_lost_session(mysql_store *store)
 {
     int64_t at_ms = 0;
     int rc = store->lost.session ? jobq__mysql_started_at(store, &at_ms) : 0;

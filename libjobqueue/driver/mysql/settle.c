@@ -96,13 +96,13 @@ bool jobq__mysql_add_history(jobq_slice history, jobq_slice entry, jobq__buf *ou
 
 static bool is_simple(const jobq_settlement *s, int op)
 {
-    return s->op == op && s->keep_ms <= 0 && !s->follow &&
+    return s->op == op && s->keep_ms <= 0 && !s->failure_hook &&
            (op == JOBQ_OP_DONE || (!s->error.p && !s->history.p));
 }
 
 static bool is_any_simple(const jobq_settlement *s)
 {
-    return is_simple(s, JOBQ_OP_DONE) || is_simple(s, JOBQ_OP_GIVE_BACK);
+    return is_simple(s, JOBQ_OP_DONE) || is_simple(s, JOBQ_OP_REQUEUE);
 }
 
 typedef struct {
@@ -237,7 +237,7 @@ static locked_job *find(const locked_jobs *h, int64_t seq)
 
 static int read_locked_jobs(mysql_statement *rows, locked_jobs *h)
 {
-    while (jobq__mysql_next(rows)) {
+    while (jobq__mysql_next_row(rows)) {
         locked_job *row = &h->rows[h->count++];
 
         row->seq = jobq__mysql_number(rows, 0);
@@ -271,7 +271,7 @@ static int lock_jobs(mysql_store *store, const jobq_exchange *x, bool all, locke
         rc = jobq__mysql_select_list(store, CHECK, NULL, (mysql_list){seqs, n}, &rows);
     if (rc == 0 && n)
         rc = read_locked_jobs(rows, h);
-    jobq__mysql_end(rows);
+    jobq__mysql_free_rows(rows);
     jobq__free(seqs);
     return rc;
 }
@@ -306,13 +306,13 @@ static void fill_keep(const jobq_settlement *s, mysql_arg args[ARGS])
     args[5] = number_arg(s->keep_ms);
     args[6] = number_arg(s->outcome.p != NULL);
     args[7] = bytes_arg(s->outcome);
-    args[8] = number_arg(s->keep_bare);
+    args[8] = number_arg(s->keep_tombstone);
 }
 
 static int apply(mysql_store *store, const jobq_settlement *s, const jobq__buf *history)
 {
     static const char *const statements[] = {
-        [JOBQ_OP_DONE] = KEEP, [JOBQ_OP_BACK] = RELEASE,      [JOBQ_OP_GIVE_BACK] = REQUEUE,
+        [JOBQ_OP_DONE] = KEEP, [JOBQ_OP_RETRY] = RELEASE,     [JOBQ_OP_REQUEUE] = REQUEUE,
         [JOBQ_OP_DEAD] = BURY, [JOBQ_OP_FREE_KEY] = FREE_KEY, [JOBQ_OP_PROGRESS] = PROGRESS,
     };
     mysql_arg args[ARGS];
@@ -328,11 +328,11 @@ static int apply(mysql_store *store, const jobq_settlement *s, const jobq__buf *
         args[1] = bytes_arg(s->outcome);
     rc = jobq__mysql_run(store, sql, args);
     if (rc >= 0 && s->op == JOBQ_OP_DEAD && s->keep_ms > 0)
-        rc = jobq__mysql_note_keep(store, args[0].number);
+        rc = jobq__mysql_add_expiry(store, args[0].number);
     return rc < 0 ? (int)rc : 0;
 }
 
-int jobq__mysql_note_keep(mysql_store *store, int64_t seq)
+int jobq__mysql_add_expiry(mysql_store *store, int64_t seq)
 {
     const mysql_arg arg = number_arg(seq);
     int64_t rc = jobq__mysql_run(store, ADD_EXPIRY, &arg);
@@ -366,7 +366,7 @@ static int settle_one(mysql_store *store, jobq_settlement *s, const locked_jobs 
     rc = rc ? rc : apply(store, s, &history);
     if (rc == 0 && frees && row->key.p)
         rc = jobq__mysql_pass_key(store, row->queue, row->key, due);
-    rc = rc ? rc : jobq__mysql_push_follow(store, s->follow);
+    rc = rc ? rc : jobq__mysql_push_failure_hook(store, s->failure_hook);
     jobq__buf_free(&history);
     if (frees)
         row->key.p = NULL;
@@ -411,6 +411,6 @@ int jobq__mysql_settle(mysql_store *store, jobq_exchange *x, mysql_state *state,
     if (!one_by_one)
         rc = settle_simple(store, x, JOBQ_OP_DONE, DELETE_LIST, worker);
     if (!one_by_one && rc == 0)
-        rc = settle_simple(store, x, JOBQ_OP_GIVE_BACK, REQUEUE_LIST, worker);
+        rc = settle_simple(store, x, JOBQ_OP_REQUEUE, REQUEUE_LIST, worker);
     return rc ? rc : settle_one_by_one(store, x, state, one_by_one);
 }

@@ -61,16 +61,16 @@ int jobq__mysql_read_state(mysql_store *store, jobq_slice worker, const jobq_sli
     }
     if (rc < 0)
         return rc;
-    if (jobq__mysql_next(rows))
+    if (jobq__mysql_next_row(rows))
         jobq__mysql_read_state_row(rows, queue_count > 0, out);
     else
         rc = jobq__error_set_driver(JOBQ_EPROTO, 0, "mysql", 0, "mysql: a state without a row");
-    jobq__mysql_end(rows);
+    jobq__mysql_free_rows(rows);
     return rc == 0 && out->control == CONTROL_READ_ONLY ? jobq__mysql_fail_read_only(store) : rc;
 }
 
-int jobq__mysql_look(mysql_store *store, const jobq_slice *queues, size_t queue_count,
-                     int64_t *due_in_out, int64_t *control_out)
+int jobq__mysql_poll_queues(mysql_store *store, const jobq_slice *queues, size_t queue_count,
+                            int64_t *due_in_out, int64_t *control_out)
 {
     mysql_arg *names = queue_args(queues, queue_count);
     mysql_statement *rows = NULL;
@@ -83,12 +83,12 @@ int jobq__mysql_look(mysql_store *store, const jobq_slice *queues, size_t queue_
         return rc;
     *due_in_out = -1;
     *control_out = 0;
-    if (jobq__mysql_next(rows)) {
+    if (jobq__mysql_next_row(rows)) {
         rc = jobq__mysql_number(rows, 0) != 0;
         if (!jobq__mysql_is_null(rows, 1))
             *due_in_out = jobq__mysql_number(rows, 1) > 0 ? jobq__mysql_number(rows, 1) : 0;
         *control_out = jobq__mysql_number(rows, 2);
     }
-    jobq__mysql_end(rows);
+    jobq__mysql_free_rows(rows);
     return *control_out == CONTROL_READ_ONLY ? jobq__mysql_fail_read_only(store) : rc;
 }

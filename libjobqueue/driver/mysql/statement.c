@@ -12,7 +12,7 @@
 
 enum { LIST_BIT = 1 << 16 };
 
-size_t jobq__mysql_copies(size_t n)
+size_t jobq__mysql_padded_length(size_t n)
 {
     size_t size = 1;
 
@@ -136,7 +136,7 @@ static void free_statement(mysql_statement *s)
     jobq__free(s);
 }
 
-void jobq__mysql_forget_statements(mysql_store *store)
+void jobq__mysql_free_statements(mysql_store *store)
 {
     while (store->statements) {
         mysql_statement *s = store->statements;
@@ -346,8 +346,10 @@ int64_t jobq__mysql_run(mysql_store *store, const char *sql, const mysql_arg *ar
 int64_t jobq__mysql_run_list(mysql_store *store, const char *sql, const mysql_arg *args,
                              mysql_list list, mysql_list second)
 {
-    const mysql_call call = {
-        .sql = sql, .args = args, .list = {list, second}, .copies = jobq__mysql_copies(list.count)};
+    const mysql_call call = {.sql = sql,
+                             .args = args,
+                             .list = {list, second},
+                             .copies = jobq__mysql_padded_length(list.count)};
 
     return jobq__mysql_run_call(store, &call);
 }
@@ -390,7 +392,7 @@ void jobq__mysql_roll_back(mysql_store *store)
     if (!store->in_transaction)
         return;
     store->in_transaction = false;
-    jobq__mysql_reset_hints(store);
+    jobq__mysql_reset_scan_starts(store);
     if (store->broken)
         return;
     jobq__error_save(&saved);

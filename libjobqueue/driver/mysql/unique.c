@@ -71,7 +71,7 @@ static int find_keyed_jobs(mysql_store *store, const jobq_push *item, keyed_job 
     int rc = jobq__mysql_select(store, JOBS_WITH_KEY, args, &rows);
 
     owner->seq = successor->seq = 0;
-    while (rc == 0 && jobq__mysql_next(rows)) {
+    while (rc == 0 && jobq__mysql_next_row(rows)) {
         keyed_job *k = jobq__mysql_number(rows, 1) == 1 ? owner : successor;
         size_t n = jobq__mysql_length(rows, 3);
 
@@ -83,7 +83,7 @@ static int find_keyed_jobs(mysql_store *store, const jobq_push *item, keyed_job 
         k->enqueued_at_ms = jobq__mysql_number(rows, 4);
         k->overdue_ms = jobq__mysql_number(rows, 5);
     }
-    jobq__mysql_end(rows);
+    jobq__mysql_free_rows(rows);
     return rc;
 }
 
@@ -135,7 +135,7 @@ static int rewrite(mysql_store *store, jobq_push *item, const keyed_job *k, cons
         bytes_arg(item->header),      bytes_arg(item->body),
         number_arg(item->at_ms),      number_arg(item->delay_ms > 0 ? item->delay_ms : 0),
         number_arg(item->max_wait_ms)};
-    const int64_t remember_ms = jobq__promises_remember_ms(item->header);
+    const int64_t remember_ms = jobq__retention_dedup_ms(item->header);
     int64_t rc;
 
     yield_to_workers(store, k);
@@ -162,7 +162,7 @@ static int lock_owner(mysql_store *store, const keyed_job *k)
     bool found = false;
     int rc = store->in_transaction ? 0 : jobq__mysql_begin(store);
 
-    rc = rc ? rc : jobq__mysql_ask(store, LOCK, &seq, &found, &state);
+    rc = rc ? rc : jobq__mysql_select_int(store, LOCK, &seq, &found, &state);
     return rc ? rc : found && state >= MIN_WORKER_KEY;
 }
 
@@ -170,7 +170,7 @@ static int lock_owner(mysql_store *store, const keyed_job *k)
 static int id_exists(mysql_store *store, jobq_push *item)
 {
     bool found = false;
-    const int rc = jobq__mysql_judge_id(store, item, &found);
+    const int rc = jobq__mysql_check_duplicate_id(store, item, &found);
 
     return rc ? rc : found;
 }
@@ -196,7 +196,7 @@ static int add_successor(mysql_store *store, jobq_push *item, const keyed_job *o
     if (rc == JOBQ_EEXISTS)
         return id_exists(store, item);
     if (rc < 0)
-        return (int)jobq__mysql_learn_anew(store, rc);
+        return (int)jobq__mysql_handle_insert_error(store, rc);
     rc = jobq__mysql_run(store, MARK, &seq);
     if (rc < 0)
         return (int)rc;
@@ -236,11 +236,11 @@ int jobq__mysql_pass_key(mysql_store *store, jobq_slice queue, jobq_slice key, i
     mysql_arg seq = number_arg(0);
     int64_t at_ms = 0, rc = jobq__mysql_select(store, FIND_SUCCESSOR, args, &rows);
 
-    if (rc == 0 && jobq__mysql_next(rows)) {
+    if (rc == 0 && jobq__mysql_next_row(rows)) {
         seq.number = jobq__mysql_number(rows, 0);
         at_ms = jobq__mysql_number(rows, 1);
     }
-    jobq__mysql_end(rows);
+    jobq__mysql_free_rows(rows);
     if (rc < 0 || seq.number == 0)
         return (int)rc;
     if (*due == 0 || at_ms < *due)
@@ -262,11 +262,11 @@ static int find_orphans(mysql_store *store, void *payload)
     int rc = jobq__mysql_select(store, ORPHANS, NULL, &rows);
 
     o->count = 0;
-    for (; rc == 0 && o->count < ORPHANS_MAX && jobq__mysql_next(rows); o->count++)
+    for (; rc == 0 && o->count < ORPHANS_MAX && jobq__mysql_next_row(rows); o->count++)
         if (!jobq__mysql_copy(rows, 0, &o->strings, &o->queues[o->count]) ||
             !jobq__mysql_copy(rows, 1, &o->strings, &o->keys[o->count]))
             rc = jobq__error_nomem();
-    jobq__mysql_end(rows);
+    jobq__mysql_free_rows(rows);
     return rc;
 }
 
@@ -282,12 +282,12 @@ static int pass_orphaned_keys(mysql_store *store, void *payload)
     return rc;
 }
 
-void jobq__mysql_heal_followers(mysql_store *store)
+void jobq__mysql_repair_successors(mysql_store *store)
 {
     orphans o = {.count = 0};
 
-    if (jobq__mysql_do(store, 0, find_orphans, &o) == 0 && o.count)
-        jobq__mysql_do(store, 0, pass_orphaned_keys, &o);
+    if (jobq__mysql_run_operation(store, 0, find_orphans, &o) == 0 && o.count)
+        jobq__mysql_run_operation(store, 0, pass_orphaned_keys, &o);
     jobq__error_clear();
     jobq__batch_free(&o.strings);
 }

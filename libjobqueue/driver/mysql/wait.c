@@ -28,10 +28,11 @@ static int poll_once(mysql_store *store, void *payload)
     const mysql_arg id = bytes_arg(l->w->job);
     int64_t control = 0, ignored;
     bool unfinished = true;
-    int rc = jobq__mysql_look(store, l->w->queues, l->w->queue_count, &l->due_in_ms, &control);
+    int rc =
+        jobq__mysql_poll_queues(store, l->w->queues, l->w->queue_count, &l->due_in_ms, &control);
 
     if (rc == 0 && l->w->job.p)
-        rc = jobq__mysql_ask(store, HAS_NOT_ENDED, &id, &unfinished, &ignored);
+        rc = jobq__mysql_select_int(store, HAS_NOT_ENDED, &id, &unfinished, &ignored);
     if (l->w->queue_count == 0)
         l->due_in_ms = -1; /* no queues are being watched */
     l->result = JOBQ_WAIT_TIMEOUT;
@@ -50,22 +51,22 @@ static uint64_t hash_queues(const jobq_slice *queues, size_t count)
     uint64_t sum = UINT64_C(14695981039346656037);
 
     for (size_t i = 0; i < count; i++)
-        for (size_t k = 0; k <= queues[i].n && !jobq__queue_is_hidden(queues[i]); k++)
+        for (size_t k = 0; k <= queues[i].n && !jobq__queue_is_internal(queues[i]); k++)
             sum = (sum ^ (k < queues[i].n ? ((const unsigned char *)queues[i].p)[k] : 256U)) *
                   UINT64_C(1099511628211);
     return sum;
 }
 
-void jobq__mysql_note_exchange(mysql_store *store, const jobq_exchange *x, int rc, bool active)
+void jobq__mysql_record_exchange(mysql_store *store, const jobq_exchange *x, int rc, bool active)
 {
     const int64_t now_us = jobq__clock_mono_us();
 
     if (rc == 0 && active)
         store->active_us = now_us;
-    else if (rc == 0 && x->queue_count > 0 && jobq__queue_is_hidden(x->queues[0]))
+    else if (rc == 0 && x->queue_count > 0 && jobq__queue_is_internal(x->queues[0]))
         return; /* an exchange on internal queues does not invalidate the result */
     store->found_empty.at_us = 0;
-    if (rc < 0 || !x->exhausted || x->passed_by || x->want == 0 || x->queue_count == 0 ||
+    if (rc < 0 || !x->exhausted || x->skipped_locked || x->want == 0 || x->queue_count == 0 ||
         (x->next_due_ms && x->next_due_ms <= x->now_ms))
         return;
     store->found_empty.at_us = now_us;
@@ -93,22 +94,23 @@ static int sleep_until(const jobq_wait *w, int64_t until_us)
     int64_t left_us = until_us - jobq__clock_mono_us();
     int n = jobq__poll_us(&fd, 1, left_us);
 
-    return n < 0 ? jobq__refuse_wait("mysql") : n;
+    return n < 0 ? jobq__error_wait_failed("mysql") : n;
 }
 
-int jobq__mysql_weigh(mysql_store *store, jobq_exchange *x, bool got, const mysql_state *state)
+int jobq__mysql_check_skipped(mysql_store *store, jobq_exchange *x, bool got,
+                              const mysql_state *state)
 {
     bool due = state->next_due && state->next_due <= state->now_ms;
     int64_t ignored, control;
     int rc = state->any_ready; /* usually known from the state query */
 
-    if (x->ask_passed_by && !state->ready_checked && !got)
-        rc = jobq__mysql_look(store, x->queues, x->queue_count, &ignored, &control);
+    if (x->want_skipped_locked && !state->ready_checked && !got)
+        rc = jobq__mysql_poll_queues(store, x->queues, x->queue_count, &ignored, &control);
     if (rc < 0)
         return rc;
-    x->passed_by = rc > 0 && !got;
-    x->exhausted = x->exhausted && !x->passed_by;
-    store->contended = x->passed_by || (!got && due);
+    x->skipped_locked = rc > 0 && !got;
+    x->exhausted = x->exhausted && !x->skipped_locked;
+    store->contended = x->skipped_locked || (!got && due);
     return 0;
 }
 
@@ -117,7 +119,7 @@ static int64_t next_poll_us(mysql_store *store, const poll_state *l, int64_t end
     int64_t now_us = jobq__clock_mono_us();
     int64_t max_ms =
         l->w->control && l->w->poll_ms > CONTROL_POLL_MS ? CONTROL_POLL_MS : l->w->poll_ms;
-    int64_t until_us = now_us + jobq__poll_gap(&store->gap_ms, max_ms) * 1000;
+    int64_t until_us = now_us + jobq__poll_backoff(&store->gap_ms, max_ms) * 1000;
 
     if (l->due_in_ms > 0 && l->due_in_ms < FAR_MS && now_us + l->due_in_ms * 1000 < until_us)
         until_us = now_us + l->due_in_ms * 1000;
@@ -150,7 +152,7 @@ int jobq__mysql_wait(void *handle, const jobq_wait *w)
 
     for (bool pause = contended || known;; pause = known = false) {
         poll_state l = {.w = w, .due_in_ms = known ? store->found_empty.due_in_ms : -1};
-        int rc = pause ? 0 : jobq__mysql_do(store, 0, poll_once, &l);
+        int rc = pause ? 0 : jobq__mysql_run_operation(store, 0, poll_once, &l);
 
         if (rc < 0)
             return rc;

@@ -43,7 +43,7 @@ static int await(mysql_store *store, MYSQL *db, int status)
     }
 }
 
-bool jobq__mysql_is_quiet(const mysql_store *store)
+bool jobq__mysql_is_connection_usable(const mysql_store *store)
 {
     struct pollfd fd = {.fd = mysql_get_socket(store->db), .events = POLLIN};
 

@@ -88,14 +88,14 @@ int jobq__pgsql_now(void *handle, int64_t *now_ms_out)
 
 /* ---- dead jobs ------------------------------------------------------------------------------- */
 
-static int update_dead(pgsql_store *store, jobq_mending *m)
+static int update_dead(pgsql_store *store, jobq_update_dead_params *m)
 {
     pgsql_params p = {0};
     PGresult *res;
     int rc;
 
     jobq__pgsql_texts(&p, m->ids, m->count);
-    jobq__pgsql_bool(&p, m->what == JOBQ_MEND_FORGET);
+    jobq__pgsql_bool(&p, m->what == JOBQ_UPDATE_DEAD_DELETE);
     jobq__pgsql_bool(&p, m->dry_run);
     rc = jobq__pgsql_run(store, ST_UPDATE_DEAD, UPDATE_DEAD, &p, !m->dry_run, &res);
     if (rc < 0)
@@ -106,7 +106,7 @@ static int update_dead(pgsql_store *store, jobq_mending *m)
     return 0;
 }
 
-int jobq__pgsql_mend(void *handle, jobq_mending *m)
+int jobq__pgsql_update_dead(void *handle, jobq_update_dead_params *m)
 {
     pgsql_store *store = handle;
     int rc = jobq__pgsql_enter(store, false);

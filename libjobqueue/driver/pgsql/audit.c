@@ -25,7 +25,7 @@ enum {
 
 typedef struct {
     jobq_audit *a;
-    jobq_stray **link;
+    jobq_orphan_record **link;
     size_t left; /* rows remaining in this page */
 } audit;
 
@@ -41,8 +41,8 @@ static int check_row(audit *v, const PGresult *res, int row, int64_t phase)
     }
     if (!jobq__pgsql_copy(res, row, COLUMN_ID, v->a->out, &id))
         return jobq__error_nomem();
-    return jobq__stray_add(v->a, &v->link, id, jobq__pgsql_get(res, row, COLUMN_SEQ), states,
-                           jobq__pgsql_get(res, row, COLUMN_ORPHAN));
+    return jobq__orphan_add(v->a, &v->link, id, jobq__pgsql_get(res, row, COLUMN_SEQ), states,
+                            jobq__pgsql_get(res, row, COLUMN_ORPHAN));
 }
 
 /* ---- pages ----------------------------------------------------------------------------------- */
@@ -95,13 +95,13 @@ static int scan_phase(pgsql_store *store, audit *v, jobq__cursor *cursor)
 
 static int audit_page(pgsql_store *store, jobq_audit *a)
 {
-    audit v = {a, &a->strays, a->limit};
+    audit v = {a, &a->orphans, a->limit};
     jobq__cursor cursor;
     int rc = jobq__cursor_read(a->after, &cursor);
 
     if (rc == 0 && cursor.set &&
         (cursor.part[0] < 0 || cursor.part[0] >= (int64_t)PG_AUDIT_PHASES * PHASE))
-        rc = jobq__refuse_cursor();
+        rc = jobq__error_invalid_cursor();
     if (rc < 0)
         return rc;
     if (!cursor.set)
@@ -120,7 +120,7 @@ int jobq__pgsql_audit(void *handle, jobq_audit *a)
 
     if (rc < 0)
         return rc;
-    a->strays = NULL;
+    a->orphans = NULL;
     a->next = jobq__slice(NULL, 0);
     memset(a->seen, 0, sizeof(a->seen));
     return jobq__pgsql_leave(store, audit_page(store, a));

@@ -129,8 +129,8 @@ static int handle_lost_reply(pgsql_store *store, int rc, bool write)
         store->lost_pid = store->pid;
         store->lost_backend_start_us = store->backend_start_us;
     }
-    return rc == JOBQ_ETIMEOUT ? jobq__pgsql_late(store, in_doubt)
-                               : jobq__pgsql_broken(store, in_doubt);
+    return rc == JOBQ_ETIMEOUT ? jobq__pgsql_timeout_error(store, in_doubt)
+                               : jobq__pgsql_connection_error(store, in_doubt);
 }
 
 /* ---- statements ------------------------------------------------------------------------------ */
@@ -165,7 +165,7 @@ static int expect_success(pgsql_store *store)
     if (rc < 0)
         return handle_lost_reply(store, rc, false);
     if (!is_success(res))
-        rc = jobq__pgsql_refused(store, res, false);
+        rc = jobq__pgsql_server_error(store, res, false);
     PQclear(res);
     return rc;
 }
@@ -177,7 +177,7 @@ static int prepare(pgsql_store *store, pgsql_statement which, const pgsql_params
 
     snprintf(name, sizeof(name), "jobqueue_%d", (int)which);
     if (!PQsendPrepare(store->conn, name, store->expanded_sql[which], p->n, p->types))
-        return jobq__pgsql_broken(store, false);
+        return jobq__pgsql_connection_error(store, false);
     rc = expect_success(store);
     store->prepared[which] = rc == 0;
     return rc;
@@ -208,7 +208,7 @@ static int call_once(pgsql_store *store, pgsql_statement which, const pgsql_para
     store->used[which] = !store->pooled;
     store->sent = false;
     if (!send_call(store, which, p))
-        return jobq__pgsql_broken(store, false);
+        return jobq__pgsql_connection_error(store, false);
     rc = read_results(store, &res);
     if (rc < 0)
         return handle_lost_reply(store, rc, write);
@@ -221,7 +221,7 @@ static int call_once(pgsql_store *store, pgsql_statement which, const pgsql_para
             ->in_transaction; /* the whole transaction is aborted, so a retry is not possible here */
     rc = !last && jobq__pgsql_is_transient(res)
              ? AGAIN
-             : jobq__pgsql_refused(store, res, write && store->sent);
+             : jobq__pgsql_server_error(store, res, write && store->sent);
     PQclear(res);
     return rc;
 }
@@ -256,7 +256,7 @@ int jobq__pgsql_run(pgsql_store *store, pgsql_statement which, const char *sql,
 int jobq__pgsql_command(pgsql_store *store, const char *sql)
 {
     if (!PQsendQuery(store->conn, sql))
-        return jobq__pgsql_broken(store, false);
+        return jobq__pgsql_connection_error(store, false);
     return expect_success(store);
 }
 
@@ -283,12 +283,12 @@ static int commit(pgsql_store *store)
 
     store->sent = false;
     if (!PQsendQuery(store->conn, store->pooled ? "COMMIT" : COMMIT_USER_SQL))
-        return jobq__pgsql_broken(store, false);
+        return jobq__pgsql_connection_error(store, false);
     rc = read_results(store, &res);
     if (rc < 0)
         return handle_lost_reply(store, rc, true);
     if (!is_success(res))
-        rc = jobq__pgsql_refused_foreign(store, res, "transaction", store->sent);
+        rc = jobq__pgsql_user_sql_error(store, res, "transaction", store->sent);
     PQclear(res);
     return rc;
 }
@@ -307,15 +307,15 @@ int jobq__pgsql_finish(pgsql_store *store, int rc)
     return rc;
 }
 
-int jobq__pgsql_ask(pgsql_store *store, const char *sql, const pgsql_user_params *params,
-                    PGresult **res_out)
+int jobq__pgsql_run_user_sql(pgsql_store *store, const char *sql, const pgsql_user_params *params,
+                             PGresult **res_out)
 {
     int rc;
 
     store->sent = false;
     if (!PQsendQueryParams(store->conn, sql, params->n, params->types, params->values,
                            params->lengths, params->formats, 0))
-        return jobq__pgsql_broken(store, false);
+        return jobq__pgsql_connection_error(store, false);
     rc = read_results(store, res_out);
     return rc < 0 ? handle_lost_reply(store, rc, false) : 0;
 }

@@ -46,7 +46,7 @@ void jobq__pgsql_disconnect(pgsql_store *store)
     store->pid = 0;
     memset(store->used, 0, sizeof(store->used));
     memset(store->prepared, 0, sizeof(store->prepared));
-    jobq__pgsql_forget_fronts(store);
+    jobq__pgsql_reset_marks(store);
 }
 
 /* Detects a pooler, and sets a safe search path unless the session is shared. */
@@ -102,7 +102,7 @@ static int set_up(pgsql_store *store, bool for_schema)
     int rc;
 
     if (PQsetnonblocking(store->conn, 1) != 0)
-        return jobq__pgsql_broken(store, false);
+        return jobq__pgsql_connection_error(store, false);
     rc = init_session(store);
     if (rc == 0 && store->lost_pid)
         rc = terminate_lost_backend(store);
@@ -235,36 +235,36 @@ const jobq_driver jobq__pgsql_driver = {
     .schemes = "postgresql postgres",
     .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_WAKE | JOBQ_FEATURE_PRIORITY |
                 JOBQ_FEATURE_UNIQUE | JOBQ_FEATURE_ATOMIC_BATCH | JOBQ_FEATURE_DUE_ORDER |
-                JOBQ_FEATURE_EFFECT | JOBQ_FEATURE_REQUEST,
+                JOBQ_FEATURE_USER_STATEMENT | JOBQ_FEATURE_TX_STATEMENT,
     .max_batch = MAX_BATCH,
     .max_body = MAX_BODY,
     .options = "schema ca cert key verify listen connect_timeout",
-    .takes = jobq__pgsql_takes,
-    .own = jobq__pgsql_own,
+    .accepts_option = jobq__pgsql_accepts_option,
+    .client_options = jobq__pgsql_client_options,
     .open = open_store,
     .close = close_store,
-    .forget = close_after_fork,
+    .after_fork = close_after_fork,
     .schema = migrate_schema,
     .push = jobq__pgsql_push,
     .exchange = jobq__pgsql_exchange,
     .renew = jobq__pgsql_renew,
-    .leave = jobq__pgsql_leave_worker,
-    .held = jobq__pgsql_held,
+    .deregister = jobq__pgsql_deregister,
+    .list_reserved = jobq__pgsql_list_reserved,
     .workers = jobq__pgsql_workers,
     .wait = jobq__pgsql_wait,
     .maintain = jobq__pgsql_maintain,
     .find = jobq__pgsql_find,
     .audit = jobq__pgsql_audit,
-    .examine = jobq__pgsql_examine,
+    .diagnose = jobq__pgsql_diagnose,
     .capacity = jobq__pgsql_capacity,
-    .book = jobq__pgsql_book,
-    .minutes = jobq__pgsql_minutes,
-    .effect = jobq__pgsql_effect,
-    .request = jobq__pgsql_request,
+    .add_metrics = jobq__pgsql_add_metrics,
+    .read_metrics = jobq__pgsql_read_metrics,
+    .execute_fenced = jobq__pgsql_execute_fenced,
+    .tx_statement = jobq__pgsql_tx_statement,
     .list = jobq__pgsql_list,
     .counts = jobq__pgsql_counts,
     .queues = jobq__pgsql_queues,
-    .mend = jobq__pgsql_mend,
+    .update_dead = jobq__pgsql_update_dead,
     .control = jobq__pgsql_control,
     .cancel = jobq__pgsql_cancel,
     .clear = jobq__pgsql_clear,

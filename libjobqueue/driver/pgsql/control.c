@@ -64,7 +64,7 @@ int jobq__pgsql_control(void *handle, jobq_control *c)
 
 /* ---- cancel ---------------------------------------------------------------------------------- */
 
-static int cancel(pgsql_store *store, jobq_cancelling *c)
+static int cancel(pgsql_store *store, jobq_cancel_params *c)
 {
     pgsql_params p = {0};
     PGresult *res;
@@ -74,7 +74,7 @@ static int cancel(pgsql_store *store, jobq_cancelling *c)
     jobq__pgsql_int(&p, c->hard ? JOBQ_CANCEL_HARD : JOBQ_CANCEL_SOFT);
     jobq__pgsql_int(&p, c->reason);
     jobq__pgsql_bytes(&p, c->history);
-    jobq__pgsql_put_follow(&p, c->follow);
+    jobq__pgsql_put_failure_hook(&p, c->failure_hook);
     jobq__pgsql_int(&p, c->keep_ms);
     rc = jobq__pgsql_run(store, ST_CANCEL, CANCEL, &p, true, &res);
     if (rc < 0)
@@ -84,7 +84,7 @@ static int cancel(pgsql_store *store, jobq_cancelling *c)
     return 0;
 }
 
-int jobq__pgsql_cancel(void *handle, jobq_cancelling *c)
+int jobq__pgsql_cancel(void *handle, jobq_cancel_params *c)
 {
     pgsql_store *store = handle;
     int rc = jobq__pgsql_enter(store, false);
@@ -94,7 +94,7 @@ int jobq__pgsql_cancel(void *handle, jobq_cancelling *c)
 
 /* ---- clear ----------------------------------------------------------------------------------- */
 
-static int clear(pgsql_store *store, jobq_clearing *c)
+static int clear(pgsql_store *store, jobq_clear_params *c)
 {
     pgsql_params p = {0};
     PGresult *res;
@@ -111,7 +111,7 @@ static int clear(pgsql_store *store, jobq_clearing *c)
     return 0;
 }
 
-int jobq__pgsql_clear(void *handle, jobq_clearing *c)
+int jobq__pgsql_clear(void *handle, jobq_clear_params *c)
 {
     pgsql_store *store = handle;
     int rc = jobq__pgsql_enter(store, false);

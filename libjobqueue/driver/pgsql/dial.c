@@ -17,7 +17,7 @@
 enum { MIN_SERVER = 120000, OPTIONS = 128, HOST_MAX = 256, FIRST_PASS_MS = 2000 };
 
 /* Common libpq options, for spelling suggestions. */
-const char *const jobq__pgsql_own[] = {
+const char *const jobq__pgsql_client_options[] = {
     "application_name",
     "channel_binding",
     "dbname",
@@ -41,7 +41,7 @@ const char *const jobq__pgsql_own[] = {
 };
 
 /* Accepts all libpq keywords except those that the driver must control. */
-bool jobq__pgsql_takes(const char *name)
+bool jobq__pgsql_accepts_option(const char *name)
 {
     static const char *const reserved[] = {"client_encoding", "replication", "connect_timeout"};
     PQconninfoOption *options;
@@ -101,7 +101,7 @@ static int check_sslmode(const jobq_driver_config *config)
     const char *sslmode = find_option(config, "sslmode");
 
     if (!sslmode || !required_sslmode(config) ||
-        jobq__word_listed("require verify-ca verify-full", sslmode, strlen(sslmode)))
+        jobq__str_list_contains("require verify-ca verify-full", sslmode, strlen(sslmode)))
         return 0;
     return jobq__error_set_driver(
         JOBQ_ECONF, JOBQ__FATAL, "postgresql", 0,
@@ -284,7 +284,7 @@ static int dial_endpoint(pgsql_store *store, const endpoint *where, bool several
                                     where->host[0] ? where->host : "the server",
                                     (long long)timeout_ms);
     else
-        rc = jobq__pgsql_refuse_dial(PQerrorMessage(conn), PQconnectionNeedsPassword(conn));
+        rc = jobq__pgsql_dial_error(PQerrorMessage(conn), PQconnectionNeedsPassword(conn));
     PQfinish(conn);
     return rc;
 }

@@ -54,17 +54,17 @@ static bool is_off(const PGresult *res, int column)
     return PQgetlength(res, 0, column) == 3 && memcmp(PQgetvalue(res, 0, column), "off", 3) == 0;
 }
 
-static int check_version(const PGresult *res, jobq_examination *e)
+static int check_version(const PGresult *res, jobq_diagnose_params *e)
 {
     const bool old = jobq__pgsql_get(res, 0, E_VERSION_NUMBER) < MIN_VERSION;
 
-    return jobq__remark(e, old ? JOBQ_REMARK_PROBLEM : JOBQ_REMARK_OK, "version",
-                        old ? "update the server to PostgreSQL 12 or newer" : NULL,
-                        "PostgreSQL %.*s", PQgetlength(res, 0, E_VERSION),
-                        PQgetvalue(res, 0, E_VERSION));
+    return jobq__add_finding(e, old ? JOBQ_DIAGNOSE_PROBLEM : JOBQ_DIAGNOSE_OK, "version",
+                             old ? "update the server to PostgreSQL 12 or newer" : NULL,
+                             "PostgreSQL %.*s", PQgetlength(res, 0, E_VERSION),
+                             PQgetvalue(res, 0, E_VERSION));
 }
 
-static int check_durability(const PGresult *res, jobq_examination *e)
+static int check_durability(const PGresult *res, jobq_diagnose_params *e)
 {
     static const struct {
         int column;
@@ -85,89 +85,94 @@ static int check_durability(const PGresult *res, jobq_examination *e)
         if (!is_off(res, rows[i].column))
             continue;
         any = true;
-        rc = jobq__remark(e, JOBQ_REMARK_PROBLEM, "durability", rows[i].advice, "%s", rows[i].text);
+        rc = jobq__add_finding(e, JOBQ_DIAGNOSE_PROBLEM, "durability", rows[i].advice, "%s",
+                               rows[i].text);
     }
     if (any || rc < 0)
         return rc;
-    return jobq__remark(e, JOBQ_REMARK_OK, "durability", NULL,
-                        "what is confirmed is on the disk (synchronous_commit %.*s)",
-                        PQgetlength(res, 0, E_SYNCHRONOUS), PQgetvalue(res, 0, E_SYNCHRONOUS));
+    return jobq__add_finding(e, JOBQ_DIAGNOSE_OK, "durability", NULL,
+                             "what is confirmed is on the disk (synchronous_commit %.*s)",
+                             PQgetlength(res, 0, E_SYNCHRONOUS), PQgetvalue(res, 0, E_SYNCHRONOUS));
 }
 
-static int check_vacuum(const PGresult *res, jobq_examination *e)
+static int check_vacuum(const PGresult *res, jobq_diagnose_params *e)
 {
     const int64_t dead = jobq__pgsql_get(res, 0, E_DEAD_ROWS);
     const int64_t open_s = jobq__pgsql_get(res, 0, E_OPEN_S);
     int rc = 0;
 
     if (is_off(res, E_AUTOVACUUM))
-        rc = jobq__remark(
-            e, JOBQ_REMARK_PROBLEM, "vacuum",
+        rc = jobq__add_finding(
+            e, JOBQ_DIAGNOSE_PROBLEM, "vacuum",
             "set autovacuum = on: each finished job leaves rows that only vacuum takes "
             "away",
             "autovacuum is off");
     else if (dead >= DEAD_MANY)
-        rc = jobq__remark(
-            e, JOBQ_REMARK_NOTE, "vacuum",
+        rc = jobq__add_finding(
+            e, JOBQ_DIAGNOSE_NOTE, "vacuum",
             "see what keeps vacuum from it: a transaction open for long, a replication "
             "slot, a prepared transaction",
             "a table of ours has %lld dead rows", (long long)dead);
     else
-        rc = jobq__remark(e, JOBQ_REMARK_OK, "vacuum", NULL, "autovacuum is on, %lld dead rows",
-                          (long long)dead);
+        rc = jobq__add_finding(e, JOBQ_DIAGNOSE_OK, "vacuum", NULL,
+                               "autovacuum is on, %lld dead rows", (long long)dead);
     if (rc == 0 && open_s >= LONG_OPEN_S)
-        rc = jobq__remark(e, JOBQ_REMARK_NOTE, "transactions",
-                          "find it in pg_stat_activity (xact_start): while it is open no row that "
-                          "was deleted since can go, and tables grow",
-                          "a transaction has been open for %lld s", (long long)open_s);
+        rc = jobq__add_finding(
+            e, JOBQ_DIAGNOSE_NOTE, "transactions",
+            "find it in pg_stat_activity (xact_start): while it is open no row that "
+            "was deleted since can go, and tables grow",
+            "a transaction has been open for %lld s", (long long)open_s);
     return rc;
 }
 
-static int check_sessions(const pgsql_store *store, const PGresult *res, jobq_examination *e)
+static int check_sessions(const pgsql_store *store, const PGresult *res, jobq_diagnose_params *e)
 {
     const int64_t max = jobq__pgsql_get(res, 0, E_MAX_SESSIONS);
     const int64_t all = jobq__pgsql_get(res, 0, E_ALL_SESSIONS);
     int rc;
 
     if (store->pooled)
-        rc = jobq__remark(e, JOBQ_REMARK_NOTE, "listen",
-                          "let workers connect to the server itself if jobs are to start at once",
-                          "%s: nothing is kept in a session, and idle workers poll",
-                          store->config->listen ? "there is a pooler in between" : "listen=false");
+        rc = jobq__add_finding(
+            e, JOBQ_DIAGNOSE_NOTE, "listen",
+            "let workers connect to the server itself if jobs are to start at once",
+            "%s: nothing is kept in a session, and idle workers poll",
+            store->config->listen ? "there is a pooler in between" : "listen=false");
     else
-        rc = jobq__remark(e, JOBQ_REMARK_OK, "listen", NULL, "pushes wake idle workers by NOTIFY");
+        rc = jobq__add_finding(e, JOBQ_DIAGNOSE_OK, "listen", NULL,
+                               "pushes wake idle workers by NOTIFY");
     if (rc == 0 && jobq__pgsql_get(res, 0, E_NOTIFY_USED) >= 50)
-        rc = jobq__remark(e, JOBQ_REMARK_PROBLEM, "listen",
-                          "end the session that LISTENs and has a transaction open",
-                          "the server's queue of notifications is %lld %% full: nobody is woken",
-                          (long long)jobq__pgsql_get(res, 0, E_NOTIFY_USED));
+        rc = jobq__add_finding(
+            e, JOBQ_DIAGNOSE_PROBLEM, "listen",
+            "end the session that LISTENs and has a transaction open",
+            "the server's queue of notifications is %lld %% full: nobody is woken",
+            (long long)jobq__pgsql_get(res, 0, E_NOTIFY_USED));
     if (rc == 0 && all * 10 >= max * 9)
-        rc = jobq__remark(e, JOBQ_REMARK_NOTE, "sessions",
-                          "raise max_connections, or put a pooler in between",
-                          "%lld of %lld sessions are in use", (long long)all, (long long)max);
+        rc = jobq__add_finding(e, JOBQ_DIAGNOSE_NOTE, "sessions",
+                               "raise max_connections, or put a pooler in between",
+                               "%lld of %lld sessions are in use", (long long)all, (long long)max);
     return rc;
 }
 
-static int check_timeouts(const pgsql_store *store, const PGresult *res, jobq_examination *e)
+static int check_timeouts(const pgsql_store *store, const PGresult *res, jobq_diagnose_params *e)
 {
     const int64_t statement_ms = jobq__pgsql_get(res, 0, E_STATEMENT_TIMEOUT);
     int rc = 0;
 
     if (jobq__pgsql_get(res, 0, E_IDLE_TIMEOUT) == 0)
-        rc = jobq__remark(e, JOBQ_REMARK_NOTE, "timeouts",
-                          "set idle_in_transaction_session_timeout = '10min', say",
-                          "idle_in_transaction_session_timeout is 0: a transaction that an "
-                          "application forgot may stay open for ever, and with it what it has "
-                          "pushed or locked");
+        rc = jobq__add_finding(e, JOBQ_DIAGNOSE_NOTE, "timeouts",
+                               "set idle_in_transaction_session_timeout = '10min', say",
+                               "idle_in_transaction_session_timeout is 0: a transaction that an "
+                               "application forgot may stay open for ever, and with it what it has "
+                               "pushed or locked");
     if (rc == 0 && statement_ms > 0 && statement_ms < store->read_ms)
-        rc = jobq__remark(e, JOBQ_REMARK_NOTE, "timeouts",
-                          "raise it for this role: ALTER ROLE ... SET statement_timeout",
-                          "statement_timeout is %lld ms, read_timeout %lld ms",
-                          (long long)statement_ms, (long long)store->read_ms);
+        rc = jobq__add_finding(e, JOBQ_DIAGNOSE_NOTE, "timeouts",
+                               "raise it for this role: ALTER ROLE ... SET statement_timeout",
+                               "statement_timeout is %lld ms, read_timeout %lld ms",
+                               (long long)statement_ms, (long long)store->read_ms);
     return rc;
 }
 
-static int check_settings(pgsql_store *store, jobq_examination *e)
+static int check_settings(pgsql_store *store, jobq_diagnose_params *e)
 {
     PGresult *res;
     int rc = jobq__pgsql_run(store, ST_DIAGNOSE, SETTINGS, NULL, false, &res);
@@ -276,7 +281,8 @@ static void put_models(pgsql_params *p)
     jobq__pgsql_end(p);
 }
 
-static int report_missing_index(const pgsql_store *store, jobq_examination *e, const index_model *m)
+static int report_missing_index(const pgsql_store *store, jobq_diagnose_params *e,
+                                const index_model *m)
 {
     char *sql = jobq__pgsql_expand(store, m->create_sql), text[400];
     const char *advice;
@@ -288,11 +294,11 @@ static int report_missing_index(const pgsql_store *store, jobq_examination *e, c
     advice = jobq_batch_copy(e->out, text, strlen(text) + 1).p;
     if (!advice)
         return jobq__error_nomem();
-    return jobq__remark(e, JOBQ_REMARK_PROBLEM, "schema", advice,
-                        "the table %s has no valid index on (%s)", m->table, m->columns);
+    return jobq__add_finding(e, JOBQ_DIAGNOSE_PROBLEM, "schema", advice,
+                             "the table %s has no valid index on (%s)", m->table, m->columns);
 }
 
-static int report_objects(const pgsql_store *store, const PGresult *res, jobq_examination *e)
+static int report_objects(const pgsql_store *store, const PGresult *res, jobq_diagnose_params *e)
 {
     bool complete = true, allowed = true;
     int rc = 0;
@@ -307,38 +313,38 @@ static int report_objects(const pgsql_store *store, const PGresult *res, jobq_ex
         if (jobq__pgsql_get(res, row, 0))
             rc = report_missing_index(store, e, m);
         else
-            rc =
-                jobq__remark(e, JOBQ_REMARK_PROBLEM, "schema",
-                             "restore it from a backup, or drop the schema and let it be made anew",
-                             "the table %s is missing", m->table);
+            rc = jobq__add_finding(
+                e, JOBQ_DIAGNOSE_PROBLEM, "schema",
+                "restore it from a backup, or drop the schema and let it be made anew",
+                "the table %s is missing", m->table);
     }
     if (rc == 0 && complete)
-        rc = jobq__remark(e, JOBQ_REMARK_OK, "schema", NULL,
-                          "all tables and indexes of %s are there", store->schema);
+        rc = jobq__add_finding(e, JOBQ_DIAGNOSE_OK, "schema", NULL,
+                               "all tables and indexes of %s are there", store->schema);
     if (rc < 0 || allowed)
         return rc;
-    return jobq__remark(
-        e, JOBQ_REMARK_PROBLEM, "rights",
+    return jobq__add_finding(
+        e, JOBQ_DIAGNOSE_PROBLEM, "rights",
         "see doc/stores/postgresql.md (Privileges), or connect as the schema's owner",
         "this role may not read and write all tables of %s", store->schema);
 }
 
 /* ---- functions and the view ------------------------------------------------------------------ */
 
-static int report_missing_functions(const PGresult *res, jobq_examination *e)
+static int report_missing_functions(const PGresult *res, jobq_diagnose_params *e)
 {
     int rc = 0;
 
     for (int row = 0; row < PQntuples(res) && rc == 0; row++)
-        rc = jobq__remark(e, JOBQ_REMARK_PROBLEM, "schema",
-                          "run `jobqueue migrate` as the schema's owner: it makes it again",
-                          "the %.*s %.*s is missing", PQgetlength(res, row, 0),
-                          PQgetvalue(res, row, 0), PQgetlength(res, row, 1),
-                          PQgetvalue(res, row, 1));
+        rc = jobq__add_finding(e, JOBQ_DIAGNOSE_PROBLEM, "schema",
+                               "run `jobqueue migrate` as the schema's owner: it makes it again",
+                               "the %.*s %.*s is missing", PQgetlength(res, row, 0),
+                               PQgetvalue(res, row, 0), PQgetlength(res, row, 1),
+                               PQgetvalue(res, row, 1));
     return rc;
 }
 
-static int check_functions(pgsql_store *store, jobq_examination *e)
+static int check_functions(pgsql_store *store, jobq_diagnose_params *e)
 {
     PGresult *res;
     int rc = jobq__pgsql_missing(store, &res);
@@ -350,7 +356,7 @@ static int check_functions(pgsql_store *store, jobq_examination *e)
     return rc;
 }
 
-static int check_objects(pgsql_store *store, jobq_examination *e)
+static int check_objects(pgsql_store *store, jobq_diagnose_params *e)
 {
     pgsql_params p = {0};
     PGresult *res;
@@ -365,7 +371,7 @@ static int check_objects(pgsql_store *store, jobq_examination *e)
     return rc;
 }
 
-int jobq__pgsql_examine(void *handle, jobq_examination *e)
+int jobq__pgsql_diagnose(void *handle, jobq_diagnose_params *e)
 {
     pgsql_store *store = handle;
     int rc = jobq__pgsql_enter(store, false);

@@ -50,9 +50,9 @@ static void put_reservation(pgsql_store *store, pgsql_params *p, const jobq_exch
                             size_t queues, int64_t nonce)
 {
     jobq__pgsql_texts(p, x->queues, queues);
-    jobq__pgsql_put_fronts(store, p, x->queues, queues);
+    jobq__pgsql_put_marks(store, p, x->queues, queues);
     jobq__pgsql_int(p, (int64_t)x->want);
-    jobq__pgsql_int(p, (int64_t)x->want_taken_back);
+    jobq__pgsql_int(p, (int64_t)x->want_rescued);
     jobq__pgsql_int(p, (int64_t)x->want_bytes);
     jobq__pgsql_int(p, nonce);
 }
@@ -96,10 +96,10 @@ static void read_numeric_fields(const PGresult *res, int row, int64_t nonce, job
     r->version = (int32_t)jobq__pgsql_get(res, row, C_VERSION);
     r->fence = jobq__pgsql_get(res, row, C_FENCE);
     r->enqueued_at_ms = jobq__pgsql_get(res, row, C_ENQUEUED);
-    r->base_at_ms = jobq__pgsql_get(res, row, C_BASE);
-    if (r->base_at_ms == 0)
-        r->base_at_ms = r->enqueued_at_ms;
-    r->taken_back = jobq__pgsql_get(res, row, C_RESCUED);
+    r->deadline_base_ms = jobq__pgsql_get(res, row, C_BASE);
+    if (r->deadline_base_ms == 0)
+        r->deadline_base_ms = r->enqueued_at_ms;
+    r->was_rescued = jobq__pgsql_get(res, row, C_RESCUED);
     r->cancel = (uint8_t)jobq__pgsql_get(res, row, C_CANCEL);
     r->state = PG_RESERVED;
     r->token.word[0] = (uint64_t)jobq__pgsql_get(res, row, C_SEQ);
@@ -126,9 +126,9 @@ static int read_queue(const PGresult *res, int *row, const jobq_exchange *x, siz
         r->queue = queue;
         read_numeric_fields(res, *row, nonce, r);
         last_rank = JOBQ__TOP_PRIORITY - r->priority;
-        if (marks && !r->taken_back)
-            jobq__pgsql_passed(marks, last_rank, r->available_at_ms, (int64_t)r->token.word[0],
-                               x->now_ms);
+        if (marks && !r->was_rescued)
+            jobq__pgsql_advance_mark(marks, last_rank, r->available_at_ms,
+                                     (int64_t)r->token.word[0], x->now_ms);
     }
     return last_rank;
 }
@@ -143,17 +143,17 @@ static int read_queues(pgsql_store *store, const PGresult *res, pgsql_array *met
     for (size_t i = 0; i < queues; i++) {
         int64_t epoch = jobq__pgsql_array_int(meta), us = jobq__pgsql_array_int(meta);
         pgsql_marks *marks = epoch >= 0 && queues <= PG_QUEUES_CACHED
-                                 ? jobq__pgsql_front(store, x->queues[i])
+                                 ? jobq__pgsql_get_marks(store, x->queues[i])
                                  : NULL;
         int last_rank;
 
         if (marks)
-            jobq__pgsql_learn(marks, epoch, us);
+            jobq__pgsql_record_scan(marks, epoch, us);
         last_rank = read_queue(res, &row, x, i, nonce, marks);
         if (last_rank < -1)
             return last_rank;
         if (marks && us >= 0 && full && last_rank >= 0)
-            jobq__pgsql_unread(marks, last_rank);
+            jobq__pgsql_reset_marks_after(marks, last_rank);
     }
     return 0;
 }
@@ -170,7 +170,7 @@ static bool is_exhausted(const PGresult *res, const jobq_exchange *x)
         rescued_count += jobq__pgsql_get(res, row, C_RESCUED) != 0;
     }
     return got < x->want && (x->want_bytes == 0 || bytes < x->want_bytes) &&
-           rescued_count < x->want_taken_back;
+           rescued_count < x->want_rescued;
 }
 
 static int read_result(pgsql_store *store, const PGresult *res, jobq_exchange *x, size_t queues,
@@ -192,7 +192,7 @@ static int read_result(pgsql_store *store, const PGresult *res, jobq_exchange *x
     rc = read_queues(store, res, &meta, queues, x, nonce);
     x->exhausted = queues > 0 && is_exhausted(res, x);
     if (rc == 0)
-        jobq__pgsql_note_exchange(store, x, (size_t)PQntuples(res) - 1, delayed_ms);
+        jobq__pgsql_record_exchange(store, x, (size_t)PQntuples(res) - 1, delayed_ms);
     return rc ? rc : jobq__pgsql_read_settled(&meta, x);
 }
 
@@ -202,10 +202,10 @@ static int check_locked_jobs(pgsql_store *store, jobq_exchange *x, size_t queues
 {
     int rc;
 
-    if (!x->ask_passed_by || queues == 0 || !x->out || x->out->last != last)
+    if (!x->want_skipped_locked || queues == 0 || !x->out || x->out->last != last)
         return 0;
-    rc = jobq__pgsql_is_any_ready(store, x->queues, queues, &x->passed_by);
-    if (x->passed_by)
+    rc = jobq__pgsql_is_any_ready(store, x->queues, queues, &x->skipped_locked);
+    if (x->skipped_locked)
         x->exhausted = false;
     return rc;
 }
@@ -223,10 +223,10 @@ static int exchange(pgsql_store *store, jobq_exchange *x)
     jobq__pgsql_text(&p, x->worker);
     jobq__pgsql_int(&p, x->lease_ms);
     jobq__pgsql_put_settlements(&p, x->settle, x->settle_count);
-    jobq__pgsql_put_outcomes(&p, x->settle, x->settle_count);
-    jobq__pgsql_put_follows(&p, x->settle, x->settle_count);
+    jobq__pgsql_put_results(&p, x->settle, x->settle_count);
+    jobq__pgsql_put_failure_hooks(&p, x->settle, x->settle_count);
     put_reservation(store, &p, x, queues, nonce);
-    jobq__pgsql_int(&p, jobq__pgsql_due_floor(store));
+    jobq__pgsql_int(&p, jobq__pgsql_due_mark(store));
     put_idle(store, &p, &unregister);
     jobq__pgsql_put_wakeups(store, &p, x->queues, queues);
     jobq__pgsql_put_running(&p, x->running, x->running_count);
@@ -275,7 +275,7 @@ int jobq__pgsql_exchange(void *handle, jobq_exchange *x)
     if (rc < 0)
         return rc;
     rc = exchange(store, x);
-    if (rc == JOBQ_EINVAL && x->want > 0 && jobq__pgsql_last_was("23505")) {
+    if (rc == JOBQ_EINVAL && x->want > 0 && jobq__pgsql_last_error_is("23505")) {
         /* A job has more than one entry and cannot be reserved twice. */
         rc = repair_entries(store, x);
         rc = rc < 0 ? rc : exchange(store, x);

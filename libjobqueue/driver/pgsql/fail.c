@@ -60,7 +60,7 @@ static int64_t native_of(const char *state)
     return n;
 }
 
-bool jobq__pgsql_last_was(const char *state)
+bool jobq__pgsql_last_error_is(const char *state)
 {
     struct jobq_error error;
 
@@ -80,14 +80,14 @@ bool jobq__pgsql_is_transient(const PGresult *res)
     return jobq__pgsql_state_is(res, "40001") || jobq__pgsql_state_is(res, "40P01");
 }
 
-int jobq__pgsql_refused(pgsql_store *store, const PGresult *res, bool in_doubt)
+int jobq__pgsql_server_error(pgsql_store *store, const PGresult *res, bool in_doubt)
 {
     const char *state = PQresultErrorField(res, PG_DIAG_SQLSTATE);
     const char *text = PQresultErrorField(res, PG_DIAG_MESSAGE_PRIMARY);
     size_t i;
 
     if (!state) /* an error from libpq itself means that the connection was lost */
-        return jobq__pgsql_broken(store, in_doubt);
+        return jobq__pgsql_connection_error(store, in_doubt);
     i = find_mapping(state);
     store->broken |= error_map[i].drop || PQstatus(store->conn) == CONNECTION_BAD;
     return jobq__error_set_driver(error_map[i].code, error_map[i].flags, "postgresql",
@@ -108,20 +108,20 @@ static bool is_server_problem(const char *state)
     return false;
 }
 
-int jobq__pgsql_refused_foreign(pgsql_store *store, const PGresult *res, const char *what,
-                                bool in_doubt)
+int jobq__pgsql_user_sql_error(pgsql_store *store, const PGresult *res, const char *what,
+                               bool in_doubt)
 {
     const char *state = PQresultErrorField(res, PG_DIAG_SQLSTATE);
     const char *text = PQresultErrorField(res, PG_DIAG_MESSAGE_PRIMARY);
 
     if (!state || is_server_problem(state))
-        return jobq__pgsql_refused(store, res, in_doubt);
+        return jobq__pgsql_server_error(store, res, in_doubt);
     return jobq__error_set_driver(JOBQ_EINVAL, 0, "postgresql", native_of(state),
                                   "postgresql: the %s is refused: %s (%s)", what,
                                   text ? text : "refused", state);
 }
 
-int jobq__pgsql_broken(pgsql_store *store, bool in_doubt)
+int jobq__pgsql_connection_error(pgsql_store *store, bool in_doubt)
 {
     const char *text = PQerrorMessage(store->conn); /* only the first line is used */
 
@@ -139,7 +139,7 @@ int jobq__pgsql_broken(pgsql_store *store, bool in_doubt)
                                   (int)strcspn(text, "\n"), text);
 }
 
-int jobq__pgsql_late(pgsql_store *store, bool in_doubt)
+int jobq__pgsql_timeout_error(pgsql_store *store, bool in_doubt)
 {
     store->broken = true;
     if (in_doubt)
@@ -192,7 +192,7 @@ static int client_error(const char *message, bool needs_password)
 }
 
 /* Uses only the first line of a server error, which omits the source location. */
-int jobq__pgsql_refuse_dial(const char *message, bool needs_password)
+int jobq__pgsql_dial_error(const char *message, bool needs_password)
 {
     char state[6] = "";
     const char *server_text = find_state(message, state);

@@ -17,14 +17,14 @@
 
 enum { LAG_MS = 1000, RESCAN_US = 2000000, RESCAN_COST_FACTOR = 20 };
 
-void jobq__pgsql_forget_fronts(pgsql_store *store)
+void jobq__pgsql_reset_marks(pgsql_store *store)
 {
     store->queue_marks_count = 0;
     store->due_mark = -1;
     store->due_start_us = store->due_cost_us = 0;
 }
 
-pgsql_marks *jobq__pgsql_front(pgsql_store *store, jobq_slice queue)
+pgsql_marks *jobq__pgsql_get_marks(pgsql_store *store, jobq_slice queue)
 {
     size_t n =
         store->queue_marks_count < PG_QUEUES_CACHED ? store->queue_marks_count : PG_QUEUES_CACHED;
@@ -64,7 +64,7 @@ static void put_marks(pgsql_params *p, pgsql_marks *queue_marks, size_t n, bool 
     jobq__pgsql_end(p);
 }
 
-void jobq__pgsql_put_fronts(pgsql_store *store, pgsql_params *p, const jobq_slice *queues, size_t n)
+void jobq__pgsql_put_marks(pgsql_store *store, pgsql_params *p, const jobq_slice *queues, size_t n)
 {
     const int64_t now_us = jobq__clock_mono_us();
     pgsql_marks
@@ -74,7 +74,7 @@ void jobq__pgsql_put_fronts(pgsql_store *store, pgsql_params *p, const jobq_slic
         n = 0;
     jobq__pgsql_array(p, PG_INT8, n);
     for (size_t i = 0; i < n; i++) {
-        const pgsql_marks *marks = jobq__pgsql_front(store, queues[i]);
+        const pgsql_marks *marks = jobq__pgsql_get_marks(store, queues[i]);
 
         queue_marks[i] = marks ? *marks : (pgsql_marks){.known = false};
         jobq__pgsql_put_int8(p, must_rescan(&queue_marks[i], now_us) ? -1 : queue_marks[i].epoch);
@@ -88,7 +88,7 @@ void jobq__pgsql_put_fronts(pgsql_store *store, pgsql_params *p, const jobq_slic
     put_marks(p, queue_marks, n, true);
 }
 
-void jobq__pgsql_learn(pgsql_marks *marks, int64_t epoch, int64_t us)
+void jobq__pgsql_record_scan(pgsql_marks *marks, int64_t epoch, int64_t us)
 {
     if (us >= 0) {
         marks->start_us = jobq__clock_mono_us();
@@ -98,7 +98,7 @@ void jobq__pgsql_learn(pgsql_marks *marks, int64_t epoch, int64_t us)
     marks->epoch = epoch;
 }
 
-void jobq__pgsql_passed(pgsql_marks *marks, int rank, int64_t at, int64_t seq, int64_t now_ms)
+void jobq__pgsql_advance_mark(pgsql_marks *marks, int rank, int64_t at, int64_t seq, int64_t now_ms)
 {
     bool recent = at > now_ms - LAG_MS;
 
@@ -106,7 +106,7 @@ void jobq__pgsql_passed(pgsql_marks *marks, int rank, int64_t at, int64_t seq, i
     marks->seq[rank] = recent ? -1 : seq;
 }
 
-void jobq__pgsql_unread(pgsql_marks *marks, int rank)
+void jobq__pgsql_reset_marks_after(pgsql_marks *marks, int rank)
 {
     for (int i = rank + 1; i < PG_RANKS; i++)
         marks->at[i] = marks->seq[i] = -1;
@@ -114,7 +114,7 @@ void jobq__pgsql_unread(pgsql_marks *marks, int rank)
 
 /* ---- delayed jobs ---------------------------------------------------------------------------- */
 
-int64_t jobq__pgsql_due_floor(pgsql_store *store)
+int64_t jobq__pgsql_due_mark(pgsql_store *store)
 {
     int64_t now_us = jobq__clock_mono_us(), gap_us = store->due_cost_us * RESCAN_COST_FACTOR;
 
@@ -124,7 +124,8 @@ int64_t jobq__pgsql_due_floor(pgsql_store *store)
 }
 
 /* `all` means that every due job was processed, so the mark can advance. */
-void jobq__pgsql_due_passed(pgsql_store *store, int64_t mark, int64_t us, bool all, int64_t now_ms)
+void jobq__pgsql_advance_due_mark(pgsql_store *store, int64_t mark, int64_t us, bool all,
+                                  int64_t now_ms)
 {
     if (mark < 0) {
         store->due_start_us = jobq__clock_mono_us();

@@ -128,7 +128,7 @@ static int check_result(pgsql_store *store, const user_statement *f, const PGres
     case PGRES_COPY_BOTH:
         return statement_error(f, "may not copy to or from the client");
     default:
-        return jobq__pgsql_refused_foreign(store, res, f->what, false);
+        return jobq__pgsql_user_sql_error(store, res, f->what, false);
     }
 }
 
@@ -143,7 +143,7 @@ static int execute_statement(pgsql_store *store, const char *what, const jobq_st
     f->what = what;
     rc = prepare(f, s);
     if (rc == 0)
-        rc = jobq__pgsql_ask(store, f->sql, &f->params, res_out);
+        rc = jobq__pgsql_run_user_sql(store, f->sql, &f->params, res_out);
     if (rc == 0) {
         rc = check_result(store, f, *res_out);
         if (rc < 0)
@@ -218,7 +218,7 @@ static int push_one(pgsql_store *store, jobq_push *item)
     int rc = item->guard ? evaluate_guard(store, item->guard) : 1;
 
     if (rc != 0)
-        return rc < 0 ? rc : jobq__pgsql_push_judged(store, item);
+        return rc < 0 ? rc : jobq__pgsql_push_checked(store, item);
     rc = id_exists(store, item->id);
     item->result = rc > 0 ? JOBQ_EEXISTS : JOBQ_EGUARD;
     return rc < 0 ? rc : 0;
@@ -294,7 +294,7 @@ static int read_value(const PGresult *res, jobq_batch *out, jobq_param *value)
     }
 }
 
-static int read_result(const PGresult *res, jobq_effect *e)
+static int read_result(const PGresult *res, jobq_fenced_params *e)
 {
     e->value = (jobq_param){0};
     if (PQntuples(res) > 0 && PQnfields(res) > 0)
@@ -307,7 +307,7 @@ static int read_result(const PGresult *res, jobq_effect *e)
 }
 
 /* Returns 1 if the token is valid. The job then cannot be settled or rescued until the commit. */
-static int check_lease(pgsql_store *store, const jobq_effect *e)
+static int check_lease(pgsql_store *store, const jobq_fenced_params *e)
 {
     pgsql_params p = {0};
 
@@ -317,7 +317,7 @@ static int check_lease(pgsql_store *store, const jobq_effect *e)
     return has_rows(store, ST_CHECK_LEASE, CHECK_LEASE, &p);
 }
 
-static int run_fenced(pgsql_store *store, jobq_effect *e)
+static int run_fenced(pgsql_store *store, jobq_fenced_params *e)
 {
     PGresult *res = NULL;
     int rc = jobq__pgsql_begin(store);
@@ -336,7 +336,7 @@ static int run_fenced(pgsql_store *store, jobq_effect *e)
     return jobq__pgsql_finish(store, rc);
 }
 
-int jobq__pgsql_effect(void *handle, jobq_effect *e)
+int jobq__pgsql_execute_fenced(void *handle, jobq_fenced_params *e)
 {
     pgsql_store *store = handle;
     int attempt = 0, rc = jobq__pgsql_enter(store, false);

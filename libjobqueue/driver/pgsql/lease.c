@@ -53,7 +53,7 @@ static int renew(pgsql_store *store, jobq_renewal *r)
     r->control = jobq__pgsql_get(res, 0, 3);
     PQclear(res);
     if (rescued)
-        return jobq__refuse_lapsed("postgresql", r->worker);
+        return jobq__error_lease_expired("postgresql", r->worker);
     return 0;
 }
 
@@ -81,7 +81,7 @@ static int deregister(pgsql_store *store, jobq_slice worker)
     return 0;
 }
 
-int jobq__pgsql_leave_worker(void *handle, jobq_slice worker)
+int jobq__pgsql_deregister(void *handle, jobq_slice worker)
 {
     pgsql_store *store = handle;
     int rc = jobq__pgsql_enter(store, false);
@@ -107,7 +107,7 @@ static int read_reserved(const PGresult *res, jobq_batch *out)
     return 0;
 }
 
-int jobq__pgsql_held(void *handle, jobq_slice worker, jobq_batch *out)
+int jobq__pgsql_list_reserved(void *handle, jobq_slice worker, jobq_batch *out)
 {
     pgsql_store *store = handle;
     pgsql_params p = {0};

@@ -60,10 +60,10 @@ static void read_numeric_fields(const PGresult *res, int row, jobq_record *r)
     r->version = (int32_t)jobq__pgsql_get(res, row, S_VERSION);
     r->fence = jobq__pgsql_get(res, row, S_FENCE);
     r->enqueued_at_ms = jobq__pgsql_get(res, row, S_ENQUEUED);
-    r->base_at_ms = jobq__pgsql_get(res, row, S_BASE);
+    r->deadline_base_ms = jobq__pgsql_get(res, row, S_BASE);
     r->died_at_ms = jobq__pgsql_get(res, row, S_DIED);
     r->reason = (uint8_t)jobq__pgsql_get(res, row, S_REASON);
-    r->taken_back = jobq__pgsql_get(res, row, S_RESCUED);
+    r->was_rescued = jobq__pgsql_get(res, row, S_RESCUED);
     r->cancel = (uint8_t)jobq__pgsql_get(res, row, S_CANCEL);
     r->keep_until_ms = jobq__pgsql_get(res, row, S_KEEP_UNTIL);
     r->state = (uint8_t)jobq__pgsql_get(res, row, S_STATE);
@@ -118,7 +118,7 @@ static int find(pgsql_store *store, jobq_slice queue, jobq_slice id, jobq_batch 
     if (rc < 0)
         return rc;
     if (PQntuples(res) == 0)
-        rc = jobq__refuse_id(id);
+        rc = jobq__error_job_not_found(id);
     else
         rc = read_job_info(res, 0, out);
     PQclear(res);
@@ -135,7 +135,7 @@ int jobq__pgsql_find(void *handle, jobq_slice queue, jobq_slice id, jobq_batch *
 
 /* ---- lists ----------------------------------------------------------------------------------- */
 
-static void put_list(pgsql_params *p, const jobq_listing *l, const jobq__cursor *cursor)
+static void put_list(pgsql_params *p, const jobq_list_params *l, const jobq__cursor *cursor)
 {
     jobq__pgsql_int(p, l->state);
     jobq__pgsql_text(p, l->queue);
@@ -149,7 +149,7 @@ static void put_list(pgsql_params *p, const jobq_listing *l, const jobq__cursor 
 }
 
 /* An extra row beyond the limit means that there is another page. */
-static int read_page(const PGresult *res, jobq_listing *l)
+static int read_page(const PGresult *res, jobq_list_params *l)
 {
     size_t rows = (size_t)PQntuples(res), count = rows < l->limit ? rows : l->limit;
     int64_t sort_key[3];
@@ -166,7 +166,7 @@ static int read_page(const PGresult *res, jobq_listing *l)
     return rc;
 }
 
-static int list(pgsql_store *store, jobq_listing *l)
+static int list(pgsql_store *store, jobq_list_params *l)
 {
     pgsql_params p = {0};
     jobq__cursor cursor;
@@ -185,7 +185,7 @@ static int list(pgsql_store *store, jobq_listing *l)
     return rc;
 }
 
-int jobq__pgsql_list(void *handle, jobq_listing *l)
+int jobq__pgsql_list(void *handle, jobq_list_params *l)
 {
     pgsql_store *store = handle;
     int rc = jobq__pgsql_enter(store, false);

@@ -35,14 +35,14 @@ static int rescue_orphans(pgsql_store *store, jobq_maintenance *m)
 
 static int maintain(pgsql_store *store, jobq_maintenance *m)
 {
-    int64_t mark = jobq__pgsql_due_floor(store);
+    int64_t mark = jobq__pgsql_due_mark(store);
     pgsql_params p = {0};
     PGresult *res;
     int rc;
 
     jobq__pgsql_int(&p, (int64_t)m->limit);
     jobq__pgsql_int(&p, m->loss_cap);
-    jobq__pgsql_bool(&p, m->take_back);
+    jobq__pgsql_bool(&p, m->allow_rescue);
     jobq__pgsql_bytes(&p, m->lost_head);
     jobq__pgsql_bytes(&p, m->lost_tail);
     jobq__pgsql_int(&p, mark);
@@ -53,7 +53,7 @@ static int maintain(pgsql_store *store, jobq_maintenance *m)
     m->handled = (size_t)jobq__pgsql_get(res, 0, 1);
     m->next_due_ms = jobq__pgsql_get(res, 0, 2);
     m->more = m->handled >= m->limit;
-    jobq__pgsql_due_passed(store, mark, jobq__pgsql_get(res, 0, 3), !m->more, m->now_ms);
+    jobq__pgsql_advance_due_mark(store, mark, jobq__pgsql_get(res, 0, 3), !m->more, m->now_ms);
     PQclear(res);
     return 0;
 }
@@ -66,7 +66,7 @@ int jobq__pgsql_maintain(void *handle, jobq_maintenance *m)
     if (rc < 0)
         return rc;
     rc = maintain(store, m);
-    if (rc == 0 && m->take_back && !m->more)
+    if (rc == 0 && m->allow_rescue && !m->more)
         rc = rescue_orphans(store, m);
     return jobq__pgsql_leave(store, rc);
 }

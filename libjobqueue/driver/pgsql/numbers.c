@@ -13,11 +13,11 @@
     "SELECT now_ms, m.* FROM @.now_ms() now_ms LEFT JOIN @.get_metrics($1, $2) m ON true ORDER " \
     "BY m.minute"
 
-enum { METRIC_VALUES = JOBQ_MINUTE_COUNTS + JOBQ_MINUTE_BUCKETS };
+enum { METRIC_VALUES = JOBQ_METRIC_COUNTERS + JOBQ_METRIC_BUCKETS };
 
 /* ---- capacity -------------------------------------------------------------------------------- */
 
-static int capacity(pgsql_store *store, jobq_limit *l)
+static int capacity(pgsql_store *store, jobq_capacity_params *l)
 {
     pgsql_params p = {0};
     PGresult *res;
@@ -38,7 +38,7 @@ static int capacity(pgsql_store *store, jobq_limit *l)
     return 0;
 }
 
-int jobq__pgsql_capacity(void *handle, jobq_limit *l)
+int jobq__pgsql_capacity(void *handle, jobq_capacity_params *l)
 {
     pgsql_store *store = handle;
     int rc = jobq__pgsql_enter(store, false);
@@ -48,7 +48,7 @@ int jobq__pgsql_capacity(void *handle, jobq_limit *l)
 
 /* ---- metrics --------------------------------------------------------------------------------- */
 
-static int add_metrics(pgsql_store *store, const jobq_minute *minutes, size_t n)
+static int add_metrics(pgsql_store *store, const jobq_metrics_record *minutes, size_t n)
 {
     pgsql_params p = {0};
     PGresult *res;
@@ -65,9 +65,9 @@ static int add_metrics(pgsql_store *store, const jobq_minute *minutes, size_t n)
     jobq__pgsql_array(&p, PG_INT8, n * METRIC_VALUES);
     for (size_t i = 0; i < n; i++)
         for (int k = 0; k < METRIC_VALUES; k++)
-            jobq__pgsql_put_int8(&p, k < JOBQ_MINUTE_COUNTS
+            jobq__pgsql_put_int8(&p, k < JOBQ_METRIC_COUNTERS
                                          ? minutes[i].counts[k]
-                                         : minutes[i].run_ms[k - JOBQ_MINUTE_COUNTS]);
+                                         : minutes[i].run_ms[k - JOBQ_METRIC_COUNTERS]);
     jobq__pgsql_end(&p);
     rc = jobq__pgsql_run(store, ST_ADD_METRICS, ADD_METRICS, &p, true, &res);
     if (rc < 0)
@@ -76,7 +76,7 @@ static int add_metrics(pgsql_store *store, const jobq_minute *minutes, size_t n)
     return 0;
 }
 
-int jobq__pgsql_book(void *handle, const jobq_minute *minutes, size_t n)
+int jobq__pgsql_add_metrics(void *handle, const jobq_metrics_record *minutes, size_t n)
 {
     pgsql_store *store = handle;
     int rc = jobq__pgsql_enter(store, false);
@@ -84,23 +84,24 @@ int jobq__pgsql_book(void *handle, const jobq_minute *minutes, size_t n)
     return rc < 0 ? rc : jobq__pgsql_leave(store, add_metrics(store, minutes, n));
 }
 
-static void read_numeric_fields(const PGresult *res, int row, jobq_minute *to)
+static void read_numeric_fields(const PGresult *res, int row, jobq_metrics_record *to)
 {
     pgsql_array numbers = jobq__pgsql_array_of(res, row, 2);
 
     for (int k = 0; k < METRIC_VALUES; k++)
-        *(k < JOBQ_MINUTE_COUNTS ? &to->counts[k] : &to->run_ms[k - JOBQ_MINUTE_COUNTS]) =
+        *(k < JOBQ_METRIC_COUNTERS ? &to->counts[k] : &to->run_ms[k - JOBQ_METRIC_COUNTERS]) =
             jobq__pgsql_array_int(&numbers);
 }
 
-static int read_minutes(const PGresult *res, jobq_minutes *m)
+static int read_minutes(const PGresult *res, jobq_read_metrics_params *m)
 {
-    jobq_minute **link = &m->minutes;
+    jobq_metrics_record **link = &m->minutes;
 
     m->minutes = NULL;
     m->now_ms = jobq__pgsql_get(res, 0, 0);
     for (int row = 0; row < PQntuples(res) && !PQgetisnull(res, row, 1); row++) {
-        jobq_minute *entry = jobq__minute_add(m, &link, jobq__pgsql_get(res, row, 1));
+        jobq_metrics_record *entry =
+            jobq__metrics_record_add(m, &link, jobq__pgsql_get(res, row, 1));
 
         if (!entry)
             return jobq__error_code();
@@ -109,7 +110,7 @@ static int read_minutes(const PGresult *res, jobq_minutes *m)
     return 0;
 }
 
-static int query_metrics(pgsql_store *store, jobq_minutes *m)
+static int query_metrics(pgsql_store *store, jobq_read_metrics_params *m)
 {
     pgsql_params p = {0};
     PGresult *res;
@@ -125,7 +126,7 @@ static int query_metrics(pgsql_store *store, jobq_minutes *m)
     return rc;
 }
 
-int jobq__pgsql_minutes(void *handle, jobq_minutes *m)
+int jobq__pgsql_read_metrics(void *handle, jobq_read_metrics_params *m)
 {
     pgsql_store *store = handle;
     int rc = jobq__pgsql_enter(store, false);

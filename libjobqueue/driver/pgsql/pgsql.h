@@ -163,8 +163,8 @@ void jobq__pgsql_disconnect(pgsql_store *store);
 
 /* ---- dial.c ---------------------------------------------------------------------------------- */
 
-bool jobq__pgsql_takes(const char *name);
-extern const char *const jobq__pgsql_own[];
+bool jobq__pgsql_accepts_option(const char *name);
+extern const char *const jobq__pgsql_client_options[];
 /* Opens store->conn, trying each host in turn. */
 int jobq__pgsql_dial(pgsql_store *store);
 
@@ -237,25 +237,25 @@ typedef struct {
     const char *values[100];
     int lengths[100], formats[100];
 } pgsql_user_params;
-int jobq__pgsql_ask(pgsql_store *store, const char *sql, const pgsql_user_params *params,
-                    PGresult **res_out);
+int jobq__pgsql_run_user_sql(pgsql_store *store, const char *sql, const pgsql_user_params *params,
+                             PGresult **res_out);
 
 /* ---- error.c --------------------------------------------------------------------------------- */
 
 /* Returns whether the last error was a server error with this SQLSTATE. */
-bool jobq__pgsql_last_was(const char *state);
+bool jobq__pgsql_last_error_is(const char *state);
 
 /* Sets the last error according to the result's SQLSTATE, and marks the connection if it is no
  * longer usable. `in_doubt` means that a write may have been committed. */
-int jobq__pgsql_refused(pgsql_store *store, const PGresult *res, bool in_doubt);
-int jobq__pgsql_broken(pgsql_store *store, bool in_doubt);
-int jobq__pgsql_late(pgsql_store *store, bool in_doubt);
+int jobq__pgsql_server_error(pgsql_store *store, const PGresult *res, bool in_doubt);
+int jobq__pgsql_connection_error(pgsql_store *store, bool in_doubt);
+int jobq__pgsql_timeout_error(pgsql_store *store, bool in_doubt);
 /* Sets the last error from libpq's message about a failed connection attempt. */
-int jobq__pgsql_refuse_dial(const char *message, bool needs_password);
+int jobq__pgsql_dial_error(const char *message, bool needs_password);
 bool jobq__pgsql_is_transient(const PGresult *res); /* serialization failure or deadlock */
 /* Reports an error in application SQL as JOBQ_EINVAL, unless the server itself has a problem. */
-int jobq__pgsql_refused_foreign(pgsql_store *store, const PGresult *res, const char *what,
-                                bool in_doubt);
+int jobq__pgsql_user_sql_error(pgsql_store *store, const PGresult *res, const char *what,
+                               bool in_doubt);
 bool jobq__pgsql_state_is(const PGresult *res, const char *state);
 
 /* ---- schema.c -------------------------------------------------------------------------------- */
@@ -284,29 +284,30 @@ void jobq__pgsql_put_wakeups(pgsql_store *store, pgsql_params *p, const jobq_sli
 int jobq__pgsql_is_any_ready(pgsql_store *store, const jobq_slice *queues, size_t count,
                              bool *ready_out);
 /* Appends four parameters: epochs, may_rescan, marks_at and marks_seq (exchange.sql). */
-void jobq__pgsql_put_fronts(pgsql_store *store, pgsql_params *p, const jobq_slice *queues,
-                            size_t n);
+void jobq__pgsql_put_marks(pgsql_store *store, pgsql_params *p, const jobq_slice *queues, size_t n);
 /* NULL if the name is too long */
-pgsql_marks *jobq__pgsql_front(pgsql_store *store, jobq_slice queue);
+pgsql_marks *jobq__pgsql_get_marks(pgsql_store *store, jobq_slice queue);
 /* Records a scan's epoch. `us` is the duration of a full scan, or negative for a partial one. */
-void jobq__pgsql_learn(pgsql_marks *marks, int64_t epoch, int64_t us);
-void jobq__pgsql_passed(pgsql_marks *marks, int rank, int64_t at, int64_t seq, int64_t now_ms);
+void jobq__pgsql_record_scan(pgsql_marks *marks, int64_t epoch, int64_t us);
+void jobq__pgsql_advance_mark(pgsql_marks *marks, int rank, int64_t at, int64_t seq,
+                              int64_t now_ms);
 /* Resets the marks of the ranks after `rank`, which the scan did not reach. */
-void jobq__pgsql_unread(pgsql_marks *marks, int rank);
-void jobq__pgsql_forget_fronts(pgsql_store *store);
+void jobq__pgsql_reset_marks_after(pgsql_marks *marks, int rank);
+void jobq__pgsql_reset_marks(pgsql_store *store);
 /* Returns the due time at which the scan of delayed jobs starts, or -1 for a full scan. */
-int64_t jobq__pgsql_due_floor(pgsql_store *store);
-void jobq__pgsql_due_passed(pgsql_store *store, int64_t mark, int64_t us, bool all, int64_t now_ms);
+int64_t jobq__pgsql_due_mark(pgsql_store *store);
+void jobq__pgsql_advance_due_mark(pgsql_store *store, int64_t mark, int64_t us, bool all,
+                                  int64_t now_ms);
 
 /* ---- settle.c -------------------------------------------------------------------------------- */
 
 /* Appends five parameters: two for plain completions and three for all other settlements. */
 void jobq__pgsql_put_settlements(pgsql_params *p, const jobq_settlement *s, size_t n);
 /* Appends one parameter: the results and progress of those other settlements. */
-void jobq__pgsql_put_outcomes(pgsql_params *p, const jobq_settlement *s, size_t n);
+void jobq__pgsql_put_results(pgsql_params *p, const jobq_settlement *s, size_t n);
 /* Appends two parameters that describe the failure-hook jobs. */
-void jobq__pgsql_put_follows(pgsql_params *p, const jobq_settlement *s, size_t n);
-void jobq__pgsql_put_follow(pgsql_params *p, const jobq_push *follow); /* accepts NULL */
+void jobq__pgsql_put_failure_hooks(pgsql_params *p, const jobq_settlement *s, size_t n);
+void jobq__pgsql_put_failure_hook(pgsql_params *p, const jobq_push *hook); /* accepts NULL */
 /* Encodes a due time: 0 is now, a positive value is a timestamp and a negative one is a delay. */
 int64_t jobq__pgsql_due_of(const jobq_push *item);
 int jobq__pgsql_read_settled(pgsql_array *meta, jobq_exchange *x);
@@ -316,33 +317,33 @@ void jobq__pgsql_put_running(pgsql_params *p, const jobq_lease_token *running, s
 /* ---- the operations -------------------------------------------------------------------------- */
 
 int jobq__pgsql_push(void *handle, jobq_push *items, size_t n);
-int jobq__pgsql_push_judged(pgsql_store *store, jobq_push *item);
+int jobq__pgsql_push_checked(pgsql_store *store, jobq_push *item);
 int jobq__pgsql_push_guarded(pgsql_store *store, jobq_push *items, size_t n);
 int jobq__pgsql_exchange(void *handle, jobq_exchange *x);
 int jobq__pgsql_renew(void *handle, jobq_renewal *r);
-int jobq__pgsql_leave_worker(void *handle, jobq_slice worker);
-int jobq__pgsql_held(void *handle, jobq_slice worker, jobq_batch *out);
+int jobq__pgsql_deregister(void *handle, jobq_slice worker);
+int jobq__pgsql_list_reserved(void *handle, jobq_slice worker, jobq_batch *out);
 int jobq__pgsql_workers(void *handle, jobq_batch *out);
 int jobq__pgsql_wait(void *handle, const jobq_wait *w);
 /* Records an exchange's job count and next due time, so that the next wait can skip a check. */
-void jobq__pgsql_note_exchange(pgsql_store *store, const jobq_exchange *x, size_t got,
-                               int64_t delayed_ms);
+void jobq__pgsql_record_exchange(pgsql_store *store, const jobq_exchange *x, size_t got,
+                                 int64_t delayed_ms);
 int jobq__pgsql_maintain(void *handle, jobq_maintenance *m);
 int jobq__pgsql_find(void *handle, jobq_slice queue, jobq_slice id, jobq_batch *out);
-int jobq__pgsql_list(void *handle, jobq_listing *l);
+int jobq__pgsql_list(void *handle, jobq_list_params *l);
 int jobq__pgsql_counts(void *handle, jobq_slice queue, jobq_counts *counts_out);
 int jobq__pgsql_queues(void *handle, jobq_batch *out);
-int jobq__pgsql_mend(void *handle, jobq_mending *m);
+int jobq__pgsql_update_dead(void *handle, jobq_update_dead_params *m);
 int jobq__pgsql_control(void *handle, jobq_control *c);
-int jobq__pgsql_cancel(void *handle, jobq_cancelling *c);
-int jobq__pgsql_clear(void *handle, jobq_clearing *c);
+int jobq__pgsql_cancel(void *handle, jobq_cancel_params *c);
+int jobq__pgsql_clear(void *handle, jobq_clear_params *c);
 int jobq__pgsql_now(void *handle, int64_t *now_ms_out);
-int jobq__pgsql_capacity(void *handle, jobq_limit *l);
-int jobq__pgsql_book(void *handle, const jobq_minute *minutes, size_t n);
-int jobq__pgsql_minutes(void *handle, jobq_minutes *m);
+int jobq__pgsql_capacity(void *handle, jobq_capacity_params *l);
+int jobq__pgsql_add_metrics(void *handle, const jobq_metrics_record *minutes, size_t n);
+int jobq__pgsql_read_metrics(void *handle, jobq_read_metrics_params *m);
 int jobq__pgsql_audit(void *handle, jobq_audit *a);
-int jobq__pgsql_examine(void *handle, jobq_examination *e);
-int jobq__pgsql_effect(void *handle, jobq_effect *e);
-int jobq__pgsql_request(void *handle, jobq_request *r);
+int jobq__pgsql_diagnose(void *handle, jobq_diagnose_params *e);
+int jobq__pgsql_execute_fenced(void *handle, jobq_fenced_params *e);
+int jobq__pgsql_tx_statement(void *handle, jobq_tx_params *r);
 
 #endif

@@ -205,7 +205,7 @@ static int push_plain(pgsql_store *store, jobq_push *item)
 }
 
 /* Pushes one job with the checks for a duplicate id and a key conflict. */
-int jobq__pgsql_push_judged(pgsql_store *store, jobq_push *item)
+int jobq__pgsql_push_checked(pgsql_store *store, jobq_push *item)
 {
     pgsql_params p = {0};
     PGresult *res;
@@ -236,7 +236,7 @@ static int push_single(pgsql_store *store, jobq_push *item)
             return rc;
         jobq__error_clear(); /* the id may exist after all, which the general path reports */
     }
-    return jobq__pgsql_push_judged(store, item);
+    return jobq__pgsql_push_checked(store, item);
 }
 
 static int push(pgsql_store *store, jobq_push *items, size_t n)

@@ -48,22 +48,22 @@ static jobq_param hex(jobq_batch *out, jobq_slice s)
     return (jobq_param){.type = JOBQ_PARAM_TEXT, .bytes = {to, s.n * 2 + 2}};
 }
 
-static int build_statement(pgsql_store *store, jobq_request *r, const char *sql,
+static int build_statement(pgsql_store *store, jobq_tx_params *r, const char *sql,
                            const jobq_param *params, size_t count)
 {
     char *expanded = jobq__pgsql_expand(store, sql);
-    int rc = expanded ? jobq__request_answer(r, expanded, params, count) : jobq__error_nomem();
+    int rc = expanded ? jobq__tx_set_statement(r, expanded, params, count) : jobq__error_nomem();
 
     jobq__free(expanded);
     return rc;
 }
 
-static int build_push(pgsql_store *store, jobq_request *r)
+static int build_push(pgsql_store *store, jobq_tx_params *r)
 {
     const jobq_push *item = r->push;
     const bool replaces = item->unique.p && item->on_duplicate == JOBQ_DUPLICATE_REPLACE;
     const jobq_param params[] = {
-        jobq__request_own_id(item),
+        jobq__tx_conflict_id(item),
         text(item->id),
         text(item->queue),
         text(item->name),
@@ -84,7 +84,7 @@ static int build_push(pgsql_store *store, jobq_request *r)
     return build_statement(store, r, PUSH, params, sizeof(params) / sizeof(params[0]));
 }
 
-static int build_done(pgsql_store *store, jobq_request *r)
+static int build_done(pgsql_store *store, jobq_tx_params *r)
 {
     const jobq_settlement *s = r->done;
     const jobq_param params[] = {
@@ -93,7 +93,7 @@ static int build_done(pgsql_store *store, jobq_request *r)
         number((int64_t)s->token.word[0]),
         number((int64_t)s->token.word[2]),
         number(s->keep_ms > 0 ? s->keep_ms : 0),
-        number(s->keep_bare),
+        number(s->keep_tombstone),
         hex(r->out, s->outcome),
         hex(r->out, s->history),
     };
@@ -101,7 +101,7 @@ static int build_done(pgsql_store *store, jobq_request *r)
     return build_statement(store, r, DONE, params, sizeof(params) / sizeof(params[0]));
 }
 
-int jobq__pgsql_request(void *handle, jobq_request *r)
+int jobq__pgsql_tx_statement(void *handle, jobq_tx_params *r)
 {
     return r->push ? build_push(handle, r) : build_done(handle, r);
 }

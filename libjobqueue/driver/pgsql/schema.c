@@ -91,7 +91,8 @@ static int read_state(pgsql_store *store, schema_state *state)
             "postgresql: the schema %s was created by a pre-release version and cannot be upgraded: drop its jobqueue objects or use another schema",
             store->schema);
     if (state->version < 0 || state->version > SCHEMA_VERSION)
-        return jobq__refuse_schema("postgresql", store->schema, state->version, SCHEMA_VERSION);
+        return jobq__error_schema_version("postgresql", store->schema, state->version,
+                                          SCHEMA_VERSION);
     return 0;
 }
 
@@ -192,7 +193,8 @@ int jobq__pgsql_check_schema(pgsql_store *store, bool may_migrate)
     if (may_migrate)
         return migrate(store);
     if (state.version > 0)
-        return jobq__refuse_schema("postgresql", store->schema, state.version, SCHEMA_VERSION);
+        return jobq__error_schema_version("postgresql", store->schema, state.version,
+                                          SCHEMA_VERSION);
     return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, "postgresql", 0,
                                   "postgresql: the schema %s is not there (run `jobqueue migrate`, "
                                   "or allow migrate)",

@@ -21,7 +21,7 @@ static int64_t nonce_of(const jobq_lease_token *token)
 /* A plain completion only deletes the job. */
 static bool is_plain(const jobq_settlement *s)
 {
-    return s->op == JOBQ_OP_DONE && s->keep_ms <= 0 && !s->follow;
+    return s->op == JOBQ_OP_DONE && s->keep_ms <= 0 && !s->failure_hook;
 }
 
 /* Returns whether a job has both a plain and another settlement. Their order then matters, so the
@@ -65,7 +65,7 @@ static void put_other(pgsql_params *p, const jobq_settlement *s)
                                c->exceptions,
                                c->parks,
                                c->parked_since_ms,
-                               s->keep_bare};
+                               s->keep_tombstone};
 
     _Static_assert(sizeof(numbers) / sizeof(numbers[0]) == OTHER_NUMBERS, "as the function reads");
     for (size_t i = 0; i < OTHER_NUMBERS; i++)
@@ -118,7 +118,7 @@ void jobq__pgsql_put_settlements(pgsql_params *p, const jobq_settlement *s, size
 }
 
 /* The array is parallel to those of put_others. */
-void jobq__pgsql_put_outcomes(pgsql_params *p, const jobq_settlement *s, size_t n)
+void jobq__pgsql_put_results(pgsql_params *p, const jobq_settlement *s, size_t n)
 {
     const size_t others = n - count_plain(s, n);
     bool any = false;
@@ -138,35 +138,35 @@ void jobq__pgsql_put_outcomes(pgsql_params *p, const jobq_settlement *s, size_t 
 
 /* ---- failure-hook jobs ----------------------------------------------------------------------- */
 
-static void put_hook_numbers(pgsql_params *p, int64_t at, const jobq_push *follow)
+static void put_hook_numbers(pgsql_params *p, int64_t at, const jobq_push *hook)
 {
     jobq__pgsql_put_int8(p, at);
-    jobq__pgsql_put_int8(p, follow->version);
-    jobq__pgsql_put_int8(p, JOBQ__TOP_PRIORITY - follow->priority);
-    jobq__pgsql_put_int8(p, jobq__pgsql_due_of(follow));
+    jobq__pgsql_put_int8(p, hook->version);
+    jobq__pgsql_put_int8(p, JOBQ__TOP_PRIORITY - hook->priority);
+    jobq__pgsql_put_int8(p, jobq__pgsql_due_of(hook));
 }
 
-static void put_hook_slices(pgsql_params *p, const jobq_push *follow)
+static void put_hook_slices(pgsql_params *p, const jobq_push *hook)
 {
-    const jobq_slice parts[] = {follow->id,     follow->queue,  follow->name,
-                                follow->unique, follow->header, follow->body};
+    const jobq_slice parts[] = {hook->id,     hook->queue,  hook->name,
+                                hook->unique, hook->header, hook->body};
 
     for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++)
         jobq__pgsql_put_slice(p, parts[i]);
 }
 
-void jobq__pgsql_put_follow(pgsql_params *p, const jobq_push *follow)
+void jobq__pgsql_put_failure_hook(pgsql_params *p, const jobq_push *hook)
 {
-    if (!follow) {
+    if (!hook) {
         jobq__pgsql_null(p, PG_INT8_ARRAY);
         jobq__pgsql_null(p, PG_BYTEA_ARRAY);
         return;
     }
     jobq__pgsql_array(p, PG_INT8, 4);
-    put_hook_numbers(p, 1, follow);
+    put_hook_numbers(p, 1, hook);
     jobq__pgsql_end(p);
     jobq__pgsql_array(p, PG_BYTEA, 6);
-    put_hook_slices(p, follow);
+    put_hook_slices(p, hook);
     jobq__pgsql_end(p);
 }
 
@@ -179,22 +179,22 @@ static void put_all_hooks(pgsql_params *p, const jobq_settlement *s, size_t n, b
 
     for (size_t i = 0; i < n; i++) {
         at += all || !is_plain(&s[i]);
-        if (s[i].follow && numbers)
-            put_hook_numbers(p, at, s[i].follow);
-        else if (s[i].follow)
-            put_hook_slices(p, s[i].follow);
+        if (s[i].failure_hook && numbers)
+            put_hook_numbers(p, at, s[i].failure_hook);
+        else if (s[i].failure_hook)
+            put_hook_slices(p, s[i].failure_hook);
     }
     jobq__pgsql_end(p);
 }
 
-void jobq__pgsql_put_follows(pgsql_params *p, const jobq_settlement *s, size_t n)
+void jobq__pgsql_put_failure_hooks(pgsql_params *p, const jobq_settlement *s, size_t n)
 {
     size_t hook_count = 0;
 
     for (size_t i = 0; i < n; i++)
-        hook_count += s[i].follow != NULL;
+        hook_count += s[i].failure_hook != NULL;
     if (hook_count == 0) {
-        jobq__pgsql_put_follow(p, NULL);
+        jobq__pgsql_put_failure_hook(p, NULL);
         return;
     }
     jobq__pgsql_array(p, PG_INT8, hook_count * 4);

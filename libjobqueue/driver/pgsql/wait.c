@@ -55,7 +55,7 @@ static int64_t hash_queues(const jobq_slice *queues, size_t n, bool include_inte
     uint64_t hash = PG_HASH_BEGIN;
 
     for (size_t i = 0; i < n; i++) {
-        if (!include_internal && jobq__queue_is_hidden(queues[i]))
+        if (!include_internal && jobq__queue_is_internal(queues[i]))
             continue;
         hash = jobq__pgsql_hash(hash, queues[i]);
         hash = jobq__pgsql_hash(hash, jobq__slice("\xff", 1)); /* no name has this byte */
@@ -63,8 +63,8 @@ static int64_t hash_queues(const jobq_slice *queues, size_t n, bool include_inte
     return (int64_t)hash;
 }
 
-void jobq__pgsql_note_exchange(pgsql_store *store, const jobq_exchange *x, size_t got,
-                               int64_t delayed_ms)
+void jobq__pgsql_record_exchange(pgsql_store *store, const jobq_exchange *x, size_t got,
+                                 int64_t delayed_ms)
 {
     int64_t now_us = jobq__clock_mono_us();
 
@@ -132,7 +132,7 @@ static int read_check_result(pgsql_store *store, wait_state *v, const PGresult *
     due_ms = v->w->queue_count > 0 ? due_ms : 0;
     v->due_us =
         due_ms > 0 && due_ms - now_ms < FAR_MS ? now_us + (due_ms - now_ms) * 1000 : INT64_MAX;
-    jobq__pgsql_due_passed(store, mark, jobq__pgsql_get(res, 0, 3), false, now_ms);
+    jobq__pgsql_advance_due_mark(store, mark, jobq__pgsql_get(res, 0, 3), false, now_ms);
     store->control = jobq__pgsql_get(res, 0, 4);
     if (jobq__pgsql_get(res, 0, 1) || (due_ms > 0 && due_ms <= now_ms))
         return JOBQ_WAIT_JOBS;
@@ -143,7 +143,7 @@ static int read_check_result(pgsql_store *store, wait_state *v, const PGresult *
 static int check(pgsql_store *store, wait_state *v)
 {
     bool registering = must_register(store, v);
-    int64_t mark = jobq__pgsql_due_floor(store);
+    int64_t mark = jobq__pgsql_due_mark(store);
     pgsql_params p = {0};
     PGresult *res;
     int rc;
@@ -155,7 +155,7 @@ static int check(pgsql_store *store, wait_state *v)
     if (v->job[0])
         jobq__pgsql_put_slice(&p, jobq__slice_text(v->job));
     jobq__pgsql_end(&p);
-    jobq__pgsql_put_fronts(store, &p, v->w->queues, v->w->queue_count);
+    jobq__pgsql_put_marks(store, &p, v->w->queues, v->w->queue_count);
     if (registering)
         jobq__pgsql_int(&p, store->idle_key);
     else
@@ -181,7 +181,7 @@ int jobq__pgsql_is_any_ready(pgsql_store *store, const jobq_slice *queues, size_
     int rc;
 
     jobq__pgsql_texts(&p, queues, count);
-    jobq__pgsql_put_fronts(store, &p, NULL, 0);
+    jobq__pgsql_put_marks(store, &p, NULL, 0);
     jobq__pgsql_null(&p, PG_INT8);
     jobq__pgsql_int(&p, 0);
     jobq__pgsql_int(&p, 0);
@@ -262,7 +262,7 @@ static void plan_next(const pgsql_store *store, wait_state *v)
     while (v->step < RECHECKS && store->registered_us + recheck_us[v->step] <= now_us)
         v->step++;
     if (!store->listening) {
-        v->check_us = now_us + jobq__poll_gap(&v->poll_ms, longest_gap_ms(v->w)) * 1000;
+        v->check_us = now_us + jobq__poll_backoff(&v->poll_ms, longest_gap_ms(v->w)) * 1000;
     } else if (v->step < RECHECKS) {
         v->check_us = store->registered_us + recheck_us[v->step++];
     } else {
@@ -294,12 +294,12 @@ static int wait_round(pgsql_store *store, const wait_state *v)
     int64_t now_us;
 
     if (!notified && poll_once(store, v, fds) < 0)
-        return jobq__refuse_wait("postgresql");
+        return jobq__error_wait_failed("postgresql");
     if (fds[0].revents)
         return ROUND_WOKEN;
     if (fds[1].revents) {
         if (!PQconsumeInput(store->conn) || PQstatus(store->conn) == CONNECTION_BAD)
-            return jobq__pgsql_broken(store, false);
+            return jobq__pgsql_connection_error(store, false);
         seen = drain(store, v);
     }
     now_us = jobq__clock_mono_us();
@@ -346,7 +346,7 @@ static int report_ready(pgsql_store *store, wait_state *v)
     if (store->fetch_missed) {
         store->wakeup_count = 0;
         v->due_us = jobq__clock_mono_us() +
-                    jobq__poll_gap(&store->miss_backoff_ms, longest_gap_ms(v->w)) * 1000;
+                    jobq__poll_backoff(&store->miss_backoff_ms, longest_gap_ms(v->w)) * 1000;
         v->check_us = INT64_MAX;
         do
             rc = wait_round(store, v);

@@ -13,22 +13,22 @@ int jobq__redis_counts(void *handle, jobq_slice queue, jobq_counts *counts_out)
     rds_store *store = handle;
     rds_value *value;
     rds_walk walk;
-    int rc = jobq__redis_enter(store);
+    int rc = jobq__redis_begin_operation(store);
 
     if (rc < 0)
         return rc;
-    jobq__redis_script(store, RDS_SCRIPT_COUNTS, &queue, 1, 0);
+    jobq__redis_begin_script(store, RDS_SCRIPT_COUNTS, &queue, 1, 0);
     rc = jobq__redis_call(store, &value, RDS_READS);
     if (rc < 0)
         return rc;
     walk = (rds_walk){value, 0};
-    counts_out->now_ms = jobq__redis_int(&walk);
-    counts_out->ready = jobq__redis_int(&walk);
-    counts_out->delayed = jobq__redis_int(&walk);
-    counts_out->reserved = jobq__redis_int(&walk);
-    counts_out->dead = jobq__redis_int(&walk);
-    counts_out->oldest_ready_at_ms = jobq__redis_int(&walk);
-    counts_out->capacity = jobq__redis_int(&walk);
+    counts_out->now_ms = jobq__redis_next_int(&walk);
+    counts_out->ready = jobq__redis_next_int(&walk);
+    counts_out->delayed = jobq__redis_next_int(&walk);
+    counts_out->reserved = jobq__redis_next_int(&walk);
+    counts_out->dead = jobq__redis_next_int(&walk);
+    counts_out->oldest_ready_at_ms = jobq__redis_next_int(&walk);
+    counts_out->capacity = jobq__redis_next_int(&walk);
     return 0;
 }
 
@@ -44,7 +44,7 @@ int jobq__redis_queues(void *handle, jobq_batch *out)
 {
     rds_store *store = handle;
     rds_names queues = {0};
-    int rc = jobq__redis_enter(store);
+    int rc = jobq__redis_begin_operation(store);
 
     rc = rc ? rc : jobq__redis_read_queue_set(store, ":queues", &queues);
     if (rc != 0 || queues.count == 0)
@@ -62,8 +62,8 @@ int jobq__redis_queues(void *handle, jobq_batch *out)
 }
 
 /* Pipelines one script per queue. `order` receives the positions of the ids as they are sent. */
-static void add_retry_scripts(rds_store *store, const jobq_mending *m, rds_routes *routes,
-                              size_t *order)
+static void add_retry_scripts(rds_store *store, const jobq_update_dead_params *m,
+                              rds_routes *routes, size_t *order)
 {
     jobq_slice *queues = routes->queues.names;
 
@@ -78,22 +78,22 @@ static void add_retry_scripts(rds_store *store, const jobq_mending *m, rds_route
                 order[count++] = routes->id_index[k];
                 queues[k].p = NULL;
             }
-        jobq__redis_script(store, RDS_SCRIPT_RETRY_DEAD, &queue, 1, 2 + count);
-        jobq__redis_number(&store->link, m->what == JOBQ_MEND_FORGET);
-        jobq__redis_number(&store->link, m->dry_run);
+        jobq__redis_begin_script(store, RDS_SCRIPT_RETRY_DEAD, &queue, 1, 2 + count);
+        jobq__redis_add_int(&store->link, m->what == JOBQ_UPDATE_DEAD_DELETE);
+        jobq__redis_add_int(&store->link, m->dry_run);
         for (; count > 0; count--, order++)
-            jobq__redis_word(&store->link, m->ids[*order].p, m->ids[*order].n);
+            jobq__redis_add_arg(&store->link, m->ids[*order].p, m->ids[*order].n);
     }
 }
 
-int jobq__redis_mend(void *handle, jobq_mending *m)
+int jobq__redis_update_dead(void *handle, jobq_update_dead_params *m)
 {
     static const int results[] = {0, JOBQ_ENOTFOUND, JOBQ_EEXISTS, JOBQ_ELIMIT};
     rds_store *store = handle;
     rds_routes routes = {0};
     rds_value **replies;
     size_t *order, scripts, seen = 0;
-    int rc = jobq__redis_enter(store);
+    int rc = jobq__redis_begin_operation(store);
 
     for (size_t i = 0; i < m->count; i++)
         m->results[i] = JOBQ_ENOTFOUND;
@@ -122,20 +122,20 @@ int jobq__redis_read_clock(rds_store *store, int64_t *now_ms_out)
     rds_walk walk;
     int rc;
 
-    jobq__redis_begin(&store->link, 1);
-    jobq__redis_words(&store->link, "TIME");
+    jobq__redis_begin_command(&store->link, 1);
+    jobq__redis_add_string(&store->link, "TIME");
     rc = jobq__redis_call(store, &value, RDS_READS);
     if (rc < 0)
         return rc;
     walk = (rds_walk){value, 0};
-    *now_ms_out = jobq__redis_time(&walk);
+    *now_ms_out = jobq__redis_next_time(&walk);
     return 0;
 }
 
 int jobq__redis_now(void *handle, int64_t *now_ms_out)
 {
     rds_store *store = handle;
-    int rc = jobq__redis_enter(store);
+    int rc = jobq__redis_begin_operation(store);
 
     return rc ? rc : jobq__redis_read_clock(store, now_ms_out);
 }

@@ -41,31 +41,31 @@ static int poll_job_status(rds_store *store, awaited_job *a)
 {
     rds_value *values[2];
     rds_walk walk;
-    int rc = jobq__redis_enter(store);
+    int rc = jobq__redis_begin_operation(store);
 
     if (rc < 0)
         return rc;
-    jobq__redis_ask(store, "GET", ":control");
-    jobq__redis_script(store, RDS_SCRIPT_JOB_STATUS, &a->queue, 1, 2);
-    jobq__redis_word(&store->link, a->w->job.p, a->w->job.n);
-    jobq__redis_number(&store->link, AWAITED_MS);
-    rc = jobq__redis_round(store, values, 2, RDS_READS);
+    jobq__redis_add_prefix_command(store, "GET", ":control");
+    jobq__redis_begin_script(store, RDS_SCRIPT_JOB_STATUS, &a->queue, 1, 2);
+    jobq__redis_add_arg(&store->link, a->w->job.p, a->w->job.n);
+    jobq__redis_add_int(&store->link, AWAITED_MS);
+    rc = jobq__redis_round_trip(store, values, 2, RDS_READS);
     for (size_t i = 0; i < 2 && rc == 0; i++)
         if (values[i]->type == RDS_ERROR)
-            rc = jobq__redis_refused(store, values[i]);
+            rc = jobq__redis_reply_error(store, values[i]);
     if (rc < 0)
         return rc;
     store->control = jobq__redis_number_of(values[0]);
     walk = (rds_walk){values[1], 0};
-    a->ended = jobq__redis_int(&walk) != 0;
-    copy_string(a->position, sizeof(a->position), jobq__redis_text(&walk));
-    copy_string(a->last, sizeof(a->last), jobq__redis_text(&walk));
+    a->ended = jobq__redis_next_int(&walk) != 0;
+    copy_string(a->position, sizeof(a->position), jobq__redis_next_string(&walk));
+    copy_string(a->last, sizeof(a->last), jobq__redis_next_string(&walk));
     return 0;
 }
 
 static void close_reader(rds_finished_reader *ends)
 {
-    jobq__redis_hang_up(&ends->link);
+    jobq__redis_close_link(&ends->link);
     ends->read_pending = false;
 }
 
@@ -90,8 +90,8 @@ static int connect_reader(rds_store *store, const awaited_job *a, rds_finished_r
     if (store->scratch.failed)
         return jobq__error_nomem();
     ends->connection_count = store->connection_count;
-    return jobq__redis_greet(store, &ends->link, false,
-                             jobq__slice(store->scratch.p, store->scratch.n), deadline_ms);
+    return jobq__redis_connect(store, &ends->link, false,
+                               jobq__slice(store->scratch.p, store->scratch.n), deadline_ms);
 }
 
 static int send_xread(rds_store *store, const awaited_job *a, rds_finished_reader *ends)
@@ -102,17 +102,17 @@ static int send_xread(rds_store *store, const awaited_job *a, rds_finished_reade
 
     if (rc < 0)
         return rc;
-    jobq__redis_clear(link);
-    jobq__redis_begin(link, 8);
-    jobq__redis_words(link, "XREAD");
-    jobq__redis_words(link, "COUNT");
-    jobq__redis_words(link, "100");
-    jobq__redis_words(link, "BLOCK");
-    jobq__redis_number(link, BLOCK_MS);
-    jobq__redis_words(link, "STREAMS");
+    jobq__redis_reset_pipeline(link);
+    jobq__redis_begin_command(link, 8);
+    jobq__redis_add_string(link, "XREAD");
+    jobq__redis_add_string(link, "COUNT");
+    jobq__redis_add_string(link, "100");
+    jobq__redis_add_string(link, "BLOCK");
+    jobq__redis_add_int(link, BLOCK_MS);
+    jobq__redis_add_string(link, "STREAMS");
     write_key(store, a); /* the handshake may have overwritten the scratch buffer */
-    jobq__redis_word(link, store->scratch.p, store->scratch.n);
-    jobq__redis_words(link, a->last);
+    jobq__redis_add_arg(link, store->scratch.p, store->scratch.n);
+    jobq__redis_add_string(link, a->last);
     rc = store->scratch.failed ? jobq__error_nomem() : jobq__redis_send(link, deadline);
     ends->read_pending = rc == 0;
     ends->queue = jobq__redis_hash(a->queue);
@@ -130,7 +130,7 @@ static void reuse_pending_read(const rds_store *store, const awaited_job *a,
 
     if (!ends->read_pending)
         return;
-    rc = jobq__redis_peek(&ends->link, &value);
+    rc = jobq__redis_try_receive(&ends->link, &value);
     jobq__arena_reset(&ends->link.arena);
     ends->read_pending = rc == 0;
     if (rc < 0 || (rc == 0 && (ends->queue != jobq__redis_hash(a->queue) ||
@@ -189,7 +189,7 @@ static int sleep_on(const awaited_job *a, rds_link *link, int64_t deadline_ms)
     int n = poll(fds, 2, left < 0 ? 0 : (int)left);
 
     if (n < 0)
-        return jobq__refuse_wait("redis");
+        return jobq__error_wait_failed("redis");
     return fds[0].revents ? JOBQ_WAIT_WOKEN : n > 0 ? JOBQ_WAIT_JOBS : JOBQ_WAIT_TIMEOUT;
 }
 
@@ -198,8 +198,8 @@ static int handle_reply(rds_store *store, awaited_job *a, const rds_value *value
 {
     if (value->type != RDS_ERROR)
         return needs_poll(a, value);
-    if (!jobq__redis_cluster_note(store, value))
-        return jobq__redis_refused(store, value);
+    if (!jobq__redis_cluster_check_redirect(store, value))
+        return jobq__redis_reply_error(store, value);
     close_reader(&store->ends);
     poll(NULL, 0, NO_QUEUE_MS); /* avoid a busy loop while the slot is moving */
     return 1;
@@ -208,7 +208,7 @@ static int handle_reply(rds_store *store, awaited_job *a, const rds_value *value
 static int read_events(rds_store *store, awaited_job *a, rds_finished_reader *ends)
 {
     rds_value *value;
-    int rc = jobq__redis_peek(&ends->link, &value);
+    int rc = jobq__redis_try_receive(&ends->link, &value);
 
     if (rc <= 0)
         return rc;

@@ -93,7 +93,7 @@ static size_t length_without_location(const char *text)
     return strlen(text);
 }
 
-int jobq__redis_refused(rds_store *store, const rds_value *value)
+int jobq__redis_reply_error(rds_store *store, const rds_value *value)
 {
     const char *text = value->type == RDS_ERROR ? value->p : "an answer that makes no sense";
     int n = (int)length_without_location(text);
@@ -106,7 +106,7 @@ int jobq__redis_refused(rds_store *store, const rds_value *value)
         n -= (int)sizeof(REFUSED);
     }
     if (error_map[i].reconnect)
-        jobq__redis_drop(store);
+        jobq__redis_disconnect(store);
     if (!store->cluster && is_redirect(text))
         return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, "redis", 0,
                                       "redis: %s (the server is part of a Redis Cluster: write "
@@ -117,9 +117,9 @@ int jobq__redis_refused(rds_store *store, const rds_value *value)
                                   is_permission_error(text) ? ACL_ADVICE : "");
 }
 
-int jobq__redis_nonsense(rds_store *store)
+int jobq__redis_protocol_error(rds_store *store)
 {
-    jobq__redis_drop(store);
+    jobq__redis_disconnect(store);
     return jobq__error_set_driver(JOBQ_EPROTO, 0, "redis", 0,
                                   "redis: the server answered something that makes no sense");
 }
@@ -132,26 +132,26 @@ int jobq__redis_nonsense(rds_store *store)
 static void add_migration_guard(rds_store *store)
 {
     jobq__buf_addc(&store->scratch, '!');
-    jobq__redis_word(&store->link, store->scratch.p, store->scratch.n);
+    jobq__redis_add_arg(&store->link, store->scratch.p, store->scratch.n);
 }
 
-void jobq__redis_script(rds_store *store, rds_script_id id, const jobq_slice *queues, size_t n,
-                        size_t argc)
+void jobq__redis_begin_script(rds_store *store, rds_script_id id, const jobq_slice *queues,
+                              size_t n, size_t argc)
 {
     rds_link *link = &store->link;
     size_t keys = n ? n : 1, all = keys + (store->cluster != NULL);
 
-    jobq__redis_begin(link, 3 + all + argc);
-    jobq__redis_words(link, "EVALSHA");
-    jobq__redis_word(link, jobq__redis_scripts[id].sha, 40);
-    jobq__redis_number(link, (int64_t)all);
+    jobq__redis_begin_command(link, 3 + all + argc);
+    jobq__redis_add_string(link, "EVALSHA");
+    jobq__redis_add_arg(link, jobq__redis_scripts[id].sha, 40);
+    jobq__redis_add_int(link, (int64_t)all);
     for (size_t i = 0; i < keys; i++) {
         jobq__buf_reset(&store->scratch);
         if (n)
             jobq__redis_add_base(store, &store->scratch, queues[i]);
         else
             jobq__buf_add(&store->scratch, store->base.p, store->base.n);
-        jobq__redis_word(link, store->scratch.p, store->scratch.n);
+        jobq__redis_add_arg(link, store->scratch.p, store->scratch.n);
     }
     if (store->cluster)
         add_migration_guard(store);
@@ -159,7 +159,7 @@ void jobq__redis_script(rds_store *store, rds_script_id id, const jobq_slice *qu
         link->out.failed = true;
 }
 
-void jobq__redis_base_word(rds_store *store, const char *key)
+void jobq__redis_add_prefix_key(rds_store *store, const char *key)
 {
     jobq__buf *out = &store->scratch;
 
@@ -168,24 +168,24 @@ void jobq__redis_base_word(rds_store *store, const char *key)
     jobq__buf_adds(out, key ? key : "");
     if (out->failed || !key)
         store->link.out.failed = true;
-    jobq__redis_word(&store->link, out->p, out->n);
+    jobq__redis_add_arg(&store->link, out->p, out->n);
 }
 
-void jobq__redis_queue_word(rds_store *store, jobq_slice queue, const char *suffix)
+void jobq__redis_add_queue_key(rds_store *store, jobq_slice queue, const char *suffix)
 {
     jobq__buf_reset(&store->scratch);
     jobq__redis_add_base(store, &store->scratch, queue);
     jobq__buf_adds(&store->scratch, suffix);
     if (store->scratch.failed)
         store->link.out.failed = true;
-    jobq__redis_word(&store->link, store->scratch.p, store->scratch.n);
+    jobq__redis_add_arg(&store->link, store->scratch.p, store->scratch.n);
 }
 
-void jobq__redis_ask(rds_store *store, const char *command, const char *key)
+void jobq__redis_add_prefix_command(rds_store *store, const char *command, const char *key)
 {
-    jobq__redis_begin(&store->link, 2);
-    jobq__redis_words(&store->link, command);
-    jobq__redis_base_word(store, key);
+    jobq__redis_begin_command(&store->link, 2);
+    jobq__redis_add_string(&store->link, command);
+    jobq__redis_add_prefix_key(store, key);
 }
 
 /* ---- round trips ----------------------------------------------------------------------------- */
@@ -197,7 +197,7 @@ static int fail_round_trip(rds_store *store, int rc, int kind)
     struct jobq_error cause;
 
     jobq__error_save(&cause);
-    jobq__redis_drop(store);
+    jobq__redis_disconnect(store);
     jobq__error_restore(&cause);
     if (kind != RDS_WRITES || !sent || rc == JOBQ_ENOMEM)
         return rc;
@@ -221,10 +221,10 @@ static bool lacks_script(const rds_value *value)
 static void add_script_loads(rds_link *link)
 {
     for (size_t i = 0; i < RDS_SCRIPTS; i++) {
-        jobq__redis_begin(link, 3);
-        jobq__redis_words(link, "SCRIPT");
-        jobq__redis_words(link, "LOAD");
-        jobq__redis_word(link, jobq__redis_scripts[i].text, jobq__redis_scripts[i].n);
+        jobq__redis_begin_command(link, 3);
+        jobq__redis_add_string(link, "SCRIPT");
+        jobq__redis_add_string(link, "LOAD");
+        jobq__redis_add_arg(link, jobq__redis_scripts[i].text, jobq__redis_scripts[i].n);
     }
 }
 
@@ -242,7 +242,7 @@ static int load_scripts_and_retry(rds_store *store, rds_value **values, size_t n
     if (!starts || !second)
         return jobq__error_nomem();
     memset(&link->out, 0, sizeof(link->out));
-    jobq__redis_clear(link);
+    jobq__redis_reset_pipeline(link);
     add_script_loads(link);
     for (size_t i = 0; i < n && rc == 0; i++)
         if (lacks_script(values[i])) {
@@ -263,13 +263,13 @@ static int load_scripts_and_retry(rds_store *store, rds_value **values, size_t n
     return rc;
 }
 
-int jobq__redis_round(rds_store *store, rds_value **values, size_t n, int kind)
+int jobq__redis_round_trip(rds_store *store, rds_value **values, size_t n, int kind)
 {
     bool lacking = false;
     int rc;
 
     jobq__arena_reset(&store->link.arena);
-    rc = store->cluster ? jobq__redis_cluster_converse(store, values, n)
+    rc = store->cluster ? jobq__redis_cluster_round_trip(store, values, n)
                         : send_and_receive(store, values, n);
     for (size_t i = 0; i < n && rc == 0 && !store->cluster; i++)
         lacking = lacking || lacks_script(values[i]);
@@ -277,7 +277,7 @@ int jobq__redis_round(rds_store *store, rds_value **values, size_t n, int kind)
         rc = load_scripts_and_retry(store, values, n);
     if (rc < 0)
         return fail_round_trip(store, rc, kind);
-    jobq__redis_clear(&store->link);
+    jobq__redis_reset_pipeline(&store->link);
     return 0;
 }
 
@@ -291,18 +291,18 @@ int jobq__redis_flush(rds_store *store, rds_value ***values_out, int kind)
         return jobq__error_nomem();
     if (values_out)
         *values_out = values;
-    rc = n ? jobq__redis_round(store, values, n, kind) : 0;
+    rc = n ? jobq__redis_round_trip(store, values, n, kind) : 0;
     for (size_t i = 0; i < n && rc == 0; i++)
         if (values[i]->type == RDS_ERROR)
-            rc = jobq__redis_refused(store, values[i]);
+            rc = jobq__redis_reply_error(store, values[i]);
     return rc;
 }
 
 int jobq__redis_call(rds_store *store, rds_value **value_out, int kind)
 {
-    int rc = jobq__redis_round(store, value_out, 1, kind);
+    int rc = jobq__redis_round_trip(store, value_out, 1, kind);
 
     if (rc < 0)
         return rc;
-    return (*value_out)->type == RDS_ERROR ? jobq__redis_refused(store, *value_out) : 0;
+    return (*value_out)->type == RDS_ERROR ? jobq__redis_reply_error(store, *value_out) : 0;
 }

@@ -84,10 +84,10 @@ static size_t node_index(const rds_cluster *c, const node *one)
 static int connect_node(rds_store *store, node *one, int64_t deadline_ms)
 {
     if (one->link.fd >= 0 && jobq__redis_is_stale(&one->link))
-        jobq__redis_hang_up(&one->link);
+        jobq__redis_close_link(&one->link);
     if (one->link.fd >= 0)
         return 0;
-    return jobq__redis_greet_at(store, &one->link, true, &one->address, deadline_ms);
+    return jobq__redis_connect_to(store, &one->link, true, &one->address, deadline_ms);
 }
 
 static int invalid_seeds_error(void)
@@ -140,12 +140,12 @@ void jobq__redis_cluster_free(rds_cluster *c)
     jobq__free(c);
 }
 
-void jobq__redis_cluster_drop(rds_store *store)
+void jobq__redis_cluster_disconnect(rds_store *store)
 {
     rds_cluster *c = store->cluster;
 
     for (size_t i = 0; i < c->count; i++)
-        jobq__redis_hang_up(&c->nodes[i]->link);
+        jobq__redis_close_link(&c->nodes[i]->link);
     c->known = false;
 }
 
@@ -160,7 +160,7 @@ bool jobq__redis_cluster_is_up(const rds_store *store)
 static int read_range(rds_cluster *c, const node *asked, const rds_value *range)
 {
     rds_walk walk = {range, 0}, server;
-    int64_t first = jobq__redis_int(&walk), last = jobq__redis_int(&walk);
+    int64_t first = jobq__redis_next_int(&walk), last = jobq__redis_next_int(&walk);
     rds_address address = asked->address;
     jobq_slice host;
     node *one;
@@ -168,8 +168,8 @@ static int read_range(rds_cluster *c, const node *asked, const rds_value *range)
     if (range->count < 3 || first < 0 || last >= RDS_SLOTS)
         return JOBQ_EPROTO;
     server = (rds_walk){range->item[2], 0};
-    host = jobq__redis_text(&server);
-    address.port = (int)jobq__redis_int(&server);
+    host = jobq__redis_next_string(&server);
+    address.port = (int)jobq__redis_next_int(&server);
     if (host.n >= sizeof(address.host))
         return JOBQ_EPROTO;
     if (host.n) {
@@ -191,14 +191,14 @@ static int read_table(rds_store *store, const node *asked, const rds_value *valu
     int rc = 0;
 
     if (value->type == RDS_ERROR)
-        return jobq__redis_refused(store, value);
+        return jobq__redis_reply_error(store, value);
     memset(c->owner, 0xff, sizeof(c->owner));
     for (size_t i = 0; i < c->count; i++)
         c->nodes[i]->master = false;
     for (size_t i = 0; i < value->count && rc == 0; i++)
         rc = read_range(c, asked, value->item[i]);
     if (rc == JOBQ_EPROTO)
-        return jobq__redis_nonsense(store);
+        return jobq__redis_protocol_error(store);
     c->known = rc == 0;
     return rc;
 }
@@ -212,15 +212,15 @@ static int query_slot_table(rds_store *store, node *one, int64_t deadline_ms)
     if (rc < 0)
         return rc;
     jobq__arena_reset(&link->arena);
-    jobq__redis_begin(link, 2);
-    jobq__redis_words(link, "CLUSTER");
-    jobq__redis_words(link, "SLOTS");
+    jobq__redis_begin_command(link, 2);
+    jobq__redis_add_string(link, "CLUSTER");
+    jobq__redis_add_string(link, "SLOTS");
     rc = jobq__redis_send(link, deadline_ms);
     rc = rc ? rc : jobq__redis_receive(link, 1, &value, deadline_ms);
     rc = rc ? rc : read_table(store, one, value);
-    jobq__redis_clear(link);
+    jobq__redis_reset_pipeline(link);
     if (rc < 0)
-        jobq__redis_hang_up(link);
+        jobq__redis_close_link(link);
     return rc;
 }
 
@@ -350,7 +350,7 @@ static bool prepare_retry(rds_store *store, pending_command *e, const rds_value 
     return true;
 }
 
-bool jobq__redis_cluster_note(rds_store *store, const rds_value *value)
+bool jobq__redis_cluster_check_redirect(rds_store *store, const rds_value *value)
 {
     if (!store->cluster || (!is_error(value, "MOVED ") && !is_error(value, "ASK ") &&
                             !is_error(value, "TRYAGAIN") && !is_error(value, "CLUSTERDOWN")))
@@ -403,10 +403,10 @@ static int find_servers(rds_store *store, pending_command *pending, size_t n)
 static void add_scripts(node *to)
 {
     for (size_t i = 0; i < RDS_SCRIPTS; i++) {
-        jobq__redis_begin(&to->link, 3);
-        jobq__redis_words(&to->link, "SCRIPT");
-        jobq__redis_words(&to->link, "LOAD");
-        jobq__redis_word(&to->link, jobq__redis_scripts[i].text, jobq__redis_scripts[i].n);
+        jobq__redis_begin_command(&to->link, 3);
+        jobq__redis_add_string(&to->link, "SCRIPT");
+        jobq__redis_add_string(&to->link, "LOAD");
+        jobq__redis_add_arg(&to->link, jobq__redis_scripts[i].text, jobq__redis_scripts[i].n);
     }
     to->replies += RDS_SCRIPTS;
     to->needs_scripts = false;
@@ -420,8 +420,8 @@ static void pipeline_on_node(rds_store *store, pending_command *e)
     if (to->needs_scripts)
         add_scripts(to);
     if (e->asked) {
-        jobq__redis_begin(&to->link, 1);
-        jobq__redis_words(&to->link, "ASKING");
+        jobq__redis_begin_command(&to->link, 1);
+        jobq__redis_add_string(&to->link, "ASKING");
         to->replies++;
     }
     e->reply = to->replies++;
@@ -442,7 +442,7 @@ static int receive_all(rds_store *store, int64_t deadline_ms)
         if (!one->values)
             return jobq__error_nomem();
         rc = jobq__redis_receive(&one->link, one->replies, one->values, deadline_ms);
-        jobq__redis_clear(&one->link);
+        jobq__redis_reset_pipeline(&one->link);
     }
     return rc;
 }
@@ -455,7 +455,7 @@ static int send_and_receive(rds_store *store, pending_command *pending, size_t n
 
     for (size_t i = 0; i < c->count && rc == 0; i++) {
         c->nodes[i]->replies = 0;
-        jobq__redis_clear(&c->nodes[i]->link);
+        jobq__redis_reset_pipeline(&c->nodes[i]->link);
     }
     if (rc < 0)
         return rc;
@@ -485,7 +485,7 @@ static size_t collect_replies(rds_store *store, pending_command *pending, size_t
     return again;
 }
 
-int jobq__redis_cluster_converse(rds_store *store, rds_value **values, size_t n)
+int jobq__redis_cluster_round_trip(rds_store *store, rds_value **values, size_t n)
 {
     rds_cluster *c = store->cluster;
     int64_t deadline = jobq__clock_mono_ms() + store->config->read_timeout_ms;

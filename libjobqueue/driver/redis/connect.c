@@ -127,7 +127,7 @@ int jobq__redis_open(const jobq_driver_config *config, void **store_out)
 
 void jobq__redis_free_link(rds_link *link)
 {
-    jobq__redis_hang_up(link);
+    jobq__redis_close_link(link);
     jobq__arena_free(&link->arena);
     jobq__buf_free(&link->out);
     jobq__free(link->starts);
@@ -152,15 +152,15 @@ void jobq__redis_close(void *handle)
     jobq__free(store);
 }
 
-void jobq__redis_drop(rds_store *store)
+void jobq__redis_disconnect(rds_store *store)
 {
-    jobq__redis_hang_up(&store->link);
+    jobq__redis_close_link(&store->link);
     if (store->cluster)
-        jobq__redis_cluster_drop(store);
+        jobq__redis_cluster_disconnect(store);
     store->current.known = false;
 }
 
-bool jobq__redis_is_up(const rds_store *store)
+bool jobq__redis_is_connected(const rds_store *store)
 {
     return store->cluster ? jobq__redis_cluster_is_up(store) : store->link.fd >= 0;
 }
@@ -172,11 +172,11 @@ static size_t add_auth(const jobq_driver_config *config, rds_link *link)
     /* A user without a password still authenticates, to avoid running as "default". */
     if (!config->password.p && !config->user.n)
         return 0;
-    jobq__redis_begin(link, config->user.n ? 3 : 2);
-    jobq__redis_words(link, "AUTH");
+    jobq__redis_begin_command(link, config->user.n ? 3 : 2);
+    jobq__redis_add_string(link, "AUTH");
     if (config->user.n)
-        jobq__redis_word(link, config->user.p, config->user.n);
-    jobq__redis_word(link, config->password.p ? config->password.p : "", config->password.n);
+        jobq__redis_add_arg(link, config->user.p, config->user.n);
+    jobq__redis_add_arg(link, config->password.p ? config->password.p : "", config->password.n);
     return 1;
 }
 
@@ -185,8 +185,8 @@ static size_t add_role(const rds_store *store, rds_link *link)
 {
     if (!store->sentinel)
         return 0;
-    jobq__redis_begin(link, 1);
-    jobq__redis_words(link, "ROLE");
+    jobq__redis_begin_command(link, 1);
+    jobq__redis_add_string(link, "ROLE");
     return 1;
 }
 
@@ -194,7 +194,7 @@ static int check_role(const rds_value *value)
 {
     rds_walk walk = {value, 0};
 
-    if (jobq__slice_equal(jobq__redis_text(&walk), jobq__slice_text("master")))
+    if (jobq__slice_equal(jobq__redis_next_string(&walk), jobq__slice_text("master")))
         return 0;
     return jobq__error_set_driver(JOBQ_ECONNECT, JOBQ__RETRYABLE, "redis", 0,
                                   "redis: the server the sentinels name is not the master yet");
@@ -204,33 +204,33 @@ static size_t add_handshake(rds_store *store, rds_link *link, bool first)
 {
     size_t n = add_auth(store->config, link) + add_role(store, link);
 
-    jobq__redis_begin(link, 2);
-    jobq__redis_words(link, "SELECT");
-    jobq__redis_number(link, store->database);
-    jobq__redis_begin(link, 3);
-    jobq__redis_words(link, "CLIENT");
-    jobq__redis_words(link, "SETNAME");
-    jobq__redis_words(link, "jobqueue");
+    jobq__redis_begin_command(link, 2);
+    jobq__redis_add_string(link, "SELECT");
+    jobq__redis_add_int(link, store->database);
+    jobq__redis_begin_command(link, 3);
+    jobq__redis_add_string(link, "CLIENT");
+    jobq__redis_add_string(link, "SETNAME");
+    jobq__redis_add_string(link, "jobqueue");
     if (!first)
         return n + 2;
-    jobq__redis_begin(link, 2);
-    jobq__redis_words(link, "INFO");
-    jobq__redis_words(link, "server");
-    jobq__redis_begin(link, 1);
-    jobq__redis_words(link, "TIME");
-    jobq__redis_begin(link, 2);
+    jobq__redis_begin_command(link, 2);
+    jobq__redis_add_string(link, "INFO");
+    jobq__redis_add_string(link, "server");
+    jobq__redis_begin_command(link, 1);
+    jobq__redis_add_string(link, "TIME");
+    jobq__redis_begin_command(link, 2);
     if (store->cluster) { /* the schema key may be on another node */
-        jobq__redis_words(link, "ECHO");
-        jobq__redis_words(link, "0");
+        jobq__redis_add_string(link, "ECHO");
+        jobq__redis_add_string(link, "0");
         return n + 5;
     }
-    jobq__redis_words(link, "GET");
+    jobq__redis_add_string(link, "GET");
     jobq__buf_reset(&store->scratch);
     jobq__buf_add(&store->scratch, store->base.p, store->base.n);
     jobq__buf_adds(&store->scratch, ":schema");
     if (store->scratch.failed)
         link->out.failed = true;
-    jobq__redis_word(link, store->scratch.p, store->scratch.n);
+    jobq__redis_add_arg(link, store->scratch.p, store->scratch.n);
     return n + 5;
 }
 
@@ -240,7 +240,7 @@ static int handshake_error(rds_store *store, const rds_value *value, bool accoun
     const jobq_slice user = store->config->user;
     struct jobq_error cause;
 
-    jobq__redis_refused(store, value);
+    jobq__redis_reply_error(store, value);
     jobq__error_save(&cause);
     if (account)
         return jobq__error_set_driver(cause.code, cause.flags, "redis", cause.native,
@@ -263,7 +263,7 @@ static int read_handshake(rds_store *store, rds_value **values, size_t n, bool f
     if (!first)
         return 0;
     if (values[n - 1]->type == RDS_ERROR)
-        return jobq__redis_refused(store, values[n - 1]);
+        return jobq__redis_reply_error(store, values[n - 1]);
     if (!store->cluster)
         store->version = jobq__redis_read_version(values[n - 1]);
     return jobq__redis_check_server(store, values[n - 3], values[n - 2]);
@@ -303,8 +303,8 @@ static int as_connect_error(int rc)
                                   cause.message);
 }
 
-int jobq__redis_greet_at(rds_store *store, rds_link *link, bool first, const rds_address *address,
-                         int64_t deadline_ms)
+int jobq__redis_connect_to(rds_store *store, rds_link *link, bool first, const rds_address *address,
+                           int64_t deadline_ms)
 {
     rds_value *values[7];
     size_t n;
@@ -319,20 +319,20 @@ int jobq__redis_greet_at(rds_store *store, rds_link *link, bool first, const rds
         rc = jobq__redis_receive(link, n, values, deadline_ms);
     if (rc == 0)
         rc = read_handshake(store, values, n, first);
-    jobq__redis_clear(link);
+    jobq__redis_reset_pipeline(link);
     if (rc < 0)
-        jobq__redis_hang_up(link);
+        jobq__redis_close_link(link);
     store->connection_count += first && rc == 0;
     return rc < 0 ? as_connect_error(rc) : 0;
 }
 
-int jobq__redis_greet(rds_store *store, rds_link *link, bool first, jobq_slice key,
-                      int64_t deadline_ms)
+int jobq__redis_connect(rds_store *store, rds_link *link, bool first, jobq_slice key,
+                        int64_t deadline_ms)
 {
     rds_address address;
     int rc = jobq__redis_address_of(store, key, &address);
 
-    return rc ? rc : jobq__redis_greet_at(store, link, first, &address, deadline_ms);
+    return rc ? rc : jobq__redis_connect_to(store, link, first, &address, deadline_ms);
 }
 
 int64_t jobq__redis_connect_deadline(const rds_store *store)
@@ -357,11 +357,11 @@ static int follow_sentinels(rds_store *store, int64_t deadline_ms)
         return as_connect_error(rc);
     jobq__error_clear();
     if (!jobq__redis_same_address(&previous, &store->master))
-        jobq__redis_drop(store);
+        jobq__redis_disconnect(store);
     return 0;
 }
 
-int jobq__redis_ready(rds_store *store)
+int jobq__redis_ensure_connected(rds_store *store)
 {
     const jobq_slice none = {0};
     const int64_t deadline_ms = jobq__redis_connect_deadline(store);
@@ -369,14 +369,14 @@ int jobq__redis_ready(rds_store *store)
 
     jobq__arena_reset(&store->arena);
     if (store->cluster) {
-        jobq__redis_clear(&store->link);
+        jobq__redis_reset_pipeline(&store->link);
         return jobq__redis_cluster_ready(store);
     }
     if (store->link.fd >= 0 && jobq__redis_is_stale(&store->link))
-        jobq__redis_drop(store);
-    jobq__redis_clear(&store->link);
+        jobq__redis_disconnect(store);
+    jobq__redis_reset_pipeline(&store->link);
     rc = store->sentinel ? follow_sentinels(store, deadline_ms) : 0;
     if (rc < 0 || store->link.fd >= 0)
         return rc;
-    return jobq__redis_greet(store, &store->link, true, none, deadline_ms);
+    return jobq__redis_connect(store, &store->link, true, none, deadline_ms);
 }

@@ -17,18 +17,18 @@ static void add_param(rds_link *link, const jobq_param *p)
 
     switch (p->type) {
     case JOBQ_PARAM_INT:
-        jobq__redis_number(link, p->integer);
+        jobq__redis_add_int(link, p->integer);
         break;
     case JOBQ_PARAM_DOUBLE:
         jobq__str_put_double(number, 17, p->real);
-        jobq__redis_words(link, number);
+        jobq__redis_add_string(link, number);
         break;
     case JOBQ_PARAM_TEXT:
     case JOBQ_PARAM_BYTES:
-        jobq__redis_word(link, p->bytes.p ? p->bytes.p : "", p->bytes.n);
+        jobq__redis_add_arg(link, p->bytes.p ? p->bytes.p : "", p->bytes.n);
         break;
     default:
-        jobq__redis_words(link, "");
+        jobq__redis_add_string(link, "");
     }
 }
 
@@ -48,9 +48,9 @@ void jobq__redis_add_checked_push(rds_store *store, jobq_push *const *items, siz
 
     for (size_t i = 0; i < n; i++)
         argc += items[i]->guard ? 3 + items[i]->guard->param_count : 0;
-    jobq__redis_script(store, RDS_SCRIPT_PUSH_CHECKED, &items[0]->queue, 1, argc);
-    jobq__redis_number(link, registered);
-    jobq__redis_number(link, (int64_t)n);
+    jobq__redis_begin_script(store, RDS_SCRIPT_PUSH_CHECKED, &items[0]->queue, 1, argc);
+    jobq__redis_add_int(link, registered);
+    jobq__redis_add_int(link, (int64_t)n);
     for (size_t i = 0; i < n; i++)
         jobq__redis_add_replacing(store, items[i]);
     for (size_t i = 0; i < n; i++) {
@@ -58,56 +58,56 @@ void jobq__redis_add_checked_push(rds_store *store, jobq_push *const *items, siz
 
         if (!guard)
             continue;
-        jobq__redis_number(link, (int64_t)i);
-        jobq__redis_word(link, guard->text.p, guard->text.n);
-        jobq__redis_number(link, (int64_t)guard->param_count);
+        jobq__redis_add_int(link, (int64_t)i);
+        jobq__redis_add_arg(link, guard->text.p, guard->text.n);
+        jobq__redis_add_int(link, (int64_t)guard->param_count);
         jobq__redis_add_params(store, guard);
     }
 }
 
 /* ---- fenced statements ----------------------------------------------------------------------- */
 
-static void add_fenced_script(rds_store *store, const jobq_effect *e, const rds_token *t)
+static void add_fenced_script(rds_store *store, const jobq_fenced_params *e, const rds_token *t)
 {
     rds_link *link = &store->link;
     char entry[48], priority[2] = {(char)('0' + t->priority)};
 
-    jobq__redis_script(store, RDS_SCRIPT_EFFECT, &e->queue, 1, 6 + e->statement.param_count);
+    jobq__redis_begin_script(store, RDS_SCRIPT_EFFECT, &e->queue, 1, 6 + e->statement.param_count);
     jobq__buf_reset(&store->scratch);
     jobq__buf_addc(&store->scratch, 'w');
     jobq__buf_add(&store->scratch, e->worker.p, e->worker.n);
-    jobq__redis_word(link, store->scratch.p, store->scratch.n);
-    jobq__redis_words(link, priority);
+    jobq__redis_add_arg(link, store->scratch.p, store->scratch.n);
+    jobq__redis_add_string(link, priority);
     snprintf(entry, sizeof(entry), "%" PRIu64 "-%" PRIu64, t->entry.ms, t->entry.seq);
-    jobq__redis_words(link, entry);
-    jobq__redis_number(link, t->count);
-    jobq__redis_words(link, store->cluster ? "1" : "0");
-    jobq__redis_word(link, e->statement.text.p, e->statement.text.n);
+    jobq__redis_add_string(link, entry);
+    jobq__redis_add_int(link, t->count);
+    jobq__redis_add_string(link, store->cluster ? "1" : "0");
+    jobq__redis_add_arg(link, e->statement.text.p, e->statement.text.n);
     jobq__redis_add_params(store, &e->statement);
     if (store->scratch.failed)
         link->out.failed = true;
 }
 
-static int read_fenced_result(const rds_value *reply, jobq_effect *e)
+static int read_fenced_result(const rds_value *reply, jobq_fenced_params *e)
 {
     rds_walk walk = {reply, 0};
     jobq_slice kind, text;
 
-    e->result = jobq__redis_int(&walk) ? JOBQ_ELEASE : 0;
+    e->result = jobq__redis_next_int(&walk) ? JOBQ_ELEASE : 0;
     e->value = (jobq_param){.type = JOBQ_PARAM_NULL};
     if (e->result)
         return 0;
-    kind = jobq__redis_text(&walk);
+    kind = jobq__redis_next_string(&walk);
     switch (kind.n ? *(const char *)kind.p : 'n') {
     case 'i':
-        e->value = (jobq_param){.type = JOBQ_PARAM_INT, .integer = jobq__redis_int(&walk)};
+        e->value = (jobq_param){.type = JOBQ_PARAM_INT, .integer = jobq__redis_next_int(&walk)};
         break;
     case 'd':
-        text = jobq__redis_text(&walk);
+        text = jobq__redis_next_string(&walk);
         e->value = (jobq_param){.type = JOBQ_PARAM_DOUBLE, .real = jobq__str_to_double(text.p)};
         break;
     case 't':
-        text = jobq__redis_text(&walk);
+        text = jobq__redis_next_string(&walk);
         e->value.type = JOBQ_PARAM_BYTES;
         e->value.bytes = jobq_batch_copy(e->out, text.p, text.n);
         return e->value.bytes.p ? 0 : jobq__error_nomem();
@@ -117,12 +117,12 @@ static int read_fenced_result(const rds_value *reply, jobq_effect *e)
     return 0;
 }
 
-int jobq__redis_effect(void *handle, jobq_effect *e)
+int jobq__redis_execute_fenced(void *handle, jobq_fenced_params *e)
 {
     rds_store *store = handle;
     rds_token token = jobq__redis_token_parts(e->token);
     rds_value *value;
-    int rc = jobq__redis_enter(store);
+    int rc = jobq__redis_begin_operation(store);
 
     if (rc < 0)
         return rc;

@@ -14,7 +14,7 @@ enum { MAX_MASTERS = 64, REPLY_COUNT = 4, MEMORY_WARNING_PERCENT = 90 };
 
 typedef struct {
     rds_store *store;
-    jobq_examination *e;
+    jobq_diagnose_params *e;
     rds_address address;
     /* config holds appendfsync and min-replicas-to-write, or NULL if CONFIG GET is denied. */
     const char *info, *config[2];
@@ -38,13 +38,13 @@ static bool info_equals(const server_view *v, const char *name, const char *valu
 }
 
 /* Adds a finding. On a Cluster it starts with the server's address. */
-#define REPORT(v, severity, check, advice, fmt, ...)                                     \
-    ((v)->in_cluster ? jobq__remark((v)->e, severity, check, advice, "%s:%d: " fmt,      \
-                                    (v)->address.host, (v)->address.port, ##__VA_ARGS__) \
-                     : jobq__remark((v)->e, severity, check, advice, fmt, ##__VA_ARGS__))
-#define OK JOBQ_REMARK_OK
-#define NOTE JOBQ_REMARK_NOTE
-#define PROBLEM JOBQ_REMARK_PROBLEM
+#define REPORT(v, severity, check, advice, fmt, ...)                                          \
+    ((v)->in_cluster ? jobq__add_finding((v)->e, severity, check, advice, "%s:%d: " fmt,      \
+                                         (v)->address.host, (v)->address.port, ##__VA_ARGS__) \
+                     : jobq__add_finding((v)->e, severity, check, advice, fmt, ##__VA_ARGS__))
+#define OK JOBQ_DIAGNOSE_OK
+#define NOTE JOBQ_DIAGNOSE_NOTE
+#define PROBLEM JOBQ_DIAGNOSE_PROBLEM
 
 static int check_eviction(server_view *v)
 {
@@ -135,7 +135,7 @@ static int check_all(server_view *v)
     char name[64];
     int rc;
 
-    jobq__redis_name_server(v->info, name, sizeof(name));
+    jobq__redis_format_server_name(v->info, name, sizeof(name));
     rc = REPORT(v, OK, "version", NULL, "%s", name);
     rc = rc ? rc : check_eviction(v);
     rc = rc ? rc : check_memory(v);
@@ -148,10 +148,10 @@ static int check_all(server_view *v)
 
 static void add_config_get(rds_link *link, const char *name)
 {
-    jobq__redis_begin(link, 3);
-    jobq__redis_words(link, "CONFIG");
-    jobq__redis_words(link, "GET");
-    jobq__redis_words(link, name);
+    jobq__redis_begin_command(link, 3);
+    jobq__redis_add_string(link, "CONFIG");
+    jobq__redis_add_string(link, "GET");
+    jobq__redis_add_string(link, name);
 }
 
 static const char *config_of(const rds_value *value)
@@ -175,13 +175,13 @@ static int query_and_check(server_view *v, rds_link *link)
     rds_value *values[REPLY_COUNT] = {NULL};
     int rc;
 
-    jobq__redis_begin(link, 1);
-    jobq__redis_words(link, "INFO");
+    jobq__redis_begin_command(link, 1);
+    jobq__redis_add_string(link, "INFO");
     add_config_get(link, "appendfsync");
     add_config_get(link, "min-replicas-to-write");
-    jobq__redis_begin(link, 2);
-    jobq__redis_words(link, v->in_cluster ? "CLUSTER" : "ECHO");
-    jobq__redis_words(link, "INFO");
+    jobq__redis_begin_command(link, 2);
+    jobq__redis_add_string(link, v->in_cluster ? "CLUSTER" : "ECHO");
+    jobq__redis_add_string(link, "INFO");
     rc = jobq__redis_send(link, deadline);
     rc = rc ? rc : jobq__redis_receive(link, REPLY_COUNT, values, deadline);
     if (rc < 0)
@@ -205,8 +205,8 @@ static int check_server(server_view *v, const rds_address *address)
 
     if (address)
         v->address = *address;
-    rc = address ? jobq__redis_greet_at(v->store, &link, false, address, deadline)
-                 : jobq__redis_greet(v->store, &link, false, none, deadline);
+    rc = address ? jobq__redis_connect_to(v->store, &link, false, address, deadline)
+                 : jobq__redis_connect(v->store, &link, false, none, deadline);
     rc = rc ? rc : query_and_check(v, &link);
     jobq__redis_free_link(&link);
     if (rc == 0 || rc == JOBQ_ENOMEM || !address)
@@ -237,25 +237,25 @@ static int check_layout(server_view *v)
     int64_t version;
     int rc;
 
-    jobq__redis_ask(v->store, "GET", ":schema");
+    jobq__redis_add_prefix_command(v->store, "GET", ":schema");
     rc = jobq__redis_call(v->store, &value, RDS_READS);
     if (rc < 0)
         return rc;
     version = jobq__redis_read_version(value);
     if (version == RDS_SCHEMA)
-        return jobq__remark(v->e, OK, "schema", NULL, "layout version %d", RDS_SCHEMA);
+        return jobq__add_finding(v->e, OK, "schema", NULL, "layout version %d", RDS_SCHEMA);
     if (version == RDS_SCHEMA_UNKNOWN)
-        return jobq__remark(v->e, PROBLEM, "schema", "delete the keys or use another prefix",
-                            "the keys were created by a pre-release version of jobqueue");
+        return jobq__add_finding(v->e, PROBLEM, "schema", "delete the keys or use another prefix",
+                                 "the keys were created by a pre-release version of jobqueue");
     if (version > RDS_SCHEMA)
-        return jobq__remark(v->e, PROBLEM, "schema", "update the library",
-                            "the layout is version %" PRId64 ", this library knows up to %d",
-                            version, RDS_SCHEMA);
-    return jobq__remark(v->e, version ? PROBLEM : NOTE, "schema", "run `jobqueue migrate`",
-                        version ? "the layout is version %" PRId64 ", this library needs %d"
-                                : "there is no jobqueue under this prefix yet (version %" PRId64
-                                  " of %d)",
-                        version, RDS_SCHEMA);
+        return jobq__add_finding(v->e, PROBLEM, "schema", "update the library",
+                                 "the layout is version %" PRId64 ", this library knows up to %d",
+                                 version, RDS_SCHEMA);
+    return jobq__add_finding(
+        v->e, version ? PROBLEM : NOTE, "schema", "run `jobqueue migrate`",
+        version ? "the layout is version %" PRId64 ", this library needs %d"
+                : "there is no jobqueue under this prefix yet (version %" PRId64 " of %d)",
+        version, RDS_SCHEMA);
 }
 
 static int check_privileges(server_view *v)
@@ -264,17 +264,17 @@ static int check_privileges(server_view *v)
     rds_value *value;
     int rc;
 
-    jobq__redis_script(store, RDS_SCRIPT_PROBE, NULL, 0, 0);
-    rc = jobq__redis_round(store, &value, 1, RDS_READS);
+    jobq__redis_begin_script(store, RDS_SCRIPT_PROBE, NULL, 0, 0);
+    rc = jobq__redis_round_trip(store, &value, 1, RDS_READS);
     if (rc < 0)
         return rc;
     if (value->type == RDS_ERROR) {
-        jobq__redis_refused(store, value);
-        return jobq__remark(v->e, PROBLEM, "rights", "doc/stores/redis.md says what it needs", "%s",
-                            jobq_error_message(jobq_error_last()));
+        jobq__redis_reply_error(store, value);
+        return jobq__add_finding(v->e, PROBLEM, "rights", "doc/stores/redis.md says what it needs",
+                                 "%s", jobq_error_message(jobq_error_last()));
     }
     if (value->count == 0)
-        return jobq__remark(v->e, OK, "rights", NULL, "the account may do what it has to");
+        return jobq__add_finding(v->e, OK, "rights", NULL, "the account may do what it has to");
     jobq__buf_reset(&store->scratch);
     for (size_t i = 0; i < value->count; i++)
         jobq__buf_addf(&store->scratch, "%s%.*s", i ? ", " : "",
@@ -283,34 +283,34 @@ static int check_privileges(server_view *v)
     jobq__buf_addc(&store->scratch, '\0');
     if (store->scratch.failed)
         return jobq__error_nomem();
-    return jobq__remark(v->e, PROBLEM, "rights",
-                        "allow the account +@read +@write +@scripting +@connection +@pubsub "
-                        "+select +info +time ~{PREFIX* &{PREFIX*",
-                        "the account may not do: %s", store->scratch.p);
+    return jobq__add_finding(v->e, PROBLEM, "rights",
+                             "allow the account +@read +@write +@scripting +@connection +@pubsub "
+                             "+select +info +time ~{PREFIX* &{PREFIX*",
+                             "the account may not do: %s", store->scratch.p);
 }
 
 static int check_sentinels(server_view *v)
 {
     size_t asked = 0, silent = 0;
     char message[200];
-    int rc = jobq__redis_ask_quorum(v->store->config, &asked, &silent, message, sizeof(message),
-                                    jobq__redis_connect_deadline(v->store));
+    int rc = jobq__redis_check_quorum(v->store->config, &asked, &silent, message, sizeof(message),
+                                      jobq__redis_connect_deadline(v->store));
 
     if (silent > 0)
-        jobq__remark(v->e, NOTE, "sentinel", "see why they are not reached",
-                     "%zu of %zu sentinels of the dsn do not answer", silent, asked);
+        jobq__add_finding(v->e, NOTE, "sentinel", "see why they are not reached",
+                          "%zu of %zu sentinels of the dsn do not answer", silent, asked);
     if (rc == 0)
-        return jobq__remark(v->e, OK, "sentinel", NULL, "%s", message);
-    return jobq__remark(v->e, PROBLEM, "sentinel",
-                        "start as many sentinels as the quorum needs: without it nobody takes over",
-                        "%s", message);
+        return jobq__add_finding(v->e, OK, "sentinel", NULL, "%s", message);
+    return jobq__add_finding(
+        v->e, PROBLEM, "sentinel",
+        "start as many sentinels as the quorum needs: without it nobody takes over", "%s", message);
 }
 
-int jobq__redis_examine(void *handle, jobq_examination *e)
+int jobq__redis_diagnose(void *handle, jobq_diagnose_params *e)
 {
     rds_store *store = handle;
     server_view v = {.store = store, .e = e, .in_cluster = store->cluster != NULL};
-    int rc = jobq__redis_ready(store);
+    int rc = jobq__redis_ensure_connected(store);
 
     rc = rc ? rc : check_layout(&v);
     rc = rc ? rc : check_masters(&v);

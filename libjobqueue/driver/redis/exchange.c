@@ -33,7 +33,7 @@ static void add_worker(rds_store *store, jobq_slice worker)
     jobq__buf_add(&store->scratch, worker.p, worker.n);
     if (store->scratch.failed)
         store->link.out.failed = true;
-    jobq__redis_word(&store->link, store->scratch.p, store->scratch.n);
+    jobq__redis_add_arg(&store->link, store->scratch.p, store->scratch.n);
 }
 
 /* Passes the worker's current lease, which also applies in a queue that it has not used before. */
@@ -41,10 +41,10 @@ static void add_lease(rds_store *store, const jobq_exchange *x)
 {
     const rds_worker *worker = jobq__redis_worker(store, x->worker, true);
 
-    jobq__redis_word(&store->link, x->worker.p, x->worker.n);
-    jobq__redis_number(&store->link, x->lease_ms);
-    jobq__redis_number(&store->link, worker ? worker->lease_ms : 0);
-    jobq__redis_number(&store->link, worker ? worker->until_ms : 0);
+    jobq__redis_add_arg(&store->link, x->worker.p, x->worker.n);
+    jobq__redis_add_int(&store->link, x->lease_ms);
+    jobq__redis_add_int(&store->link, worker ? worker->lease_ms : 0);
+    jobq__redis_add_int(&store->link, worker ? worker->until_ms : 0);
 }
 
 static void add_reserve_script(const rds_reservation *r, size_t want, bool native)
@@ -54,15 +54,15 @@ static void add_reserve_script(const rds_reservation *r, size_t want, bool nativ
     const jobq_exchange *x = r->x;
     size_t bytes = x->want_bytes > r->bytes ? x->want_bytes - r->bytes : x->want_bytes ? 1 : 0;
 
-    jobq__redis_script(store, RDS_SCRIPT_RESERVE, x->queues + r->from, r->span, 11);
+    jobq__redis_begin_script(store, RDS_SCRIPT_RESERVE, x->queues + r->from, r->span, 11);
     add_lease(store, x);
-    jobq__redis_number(link, (int64_t)want);
-    jobq__redis_number(link, (int64_t)(x->want_taken_back - r->rescued_count));
-    jobq__redis_number(link, (int64_t)bytes);
-    jobq__redis_number(link, store->started_at_ms);
-    jobq__redis_number(link, native ? (int64_t)(store->current.queue - r->from) + 1 : 0);
-    jobq__redis_number(link, store->current.priority);
-    jobq__redis_number(link, (int64_t)r->span);
+    jobq__redis_add_int(link, (int64_t)want);
+    jobq__redis_add_int(link, (int64_t)(x->want_rescued - r->rescued_count));
+    jobq__redis_add_int(link, (int64_t)bytes);
+    jobq__redis_add_int(link, store->started_at_ms);
+    jobq__redis_add_int(link, native ? (int64_t)(store->current.queue - r->from) + 1 : 0);
+    jobq__redis_add_int(link, store->current.priority);
+    jobq__redis_add_int(link, (int64_t)r->span);
 }
 
 static void add_native_read(const rds_reservation *r)
@@ -70,19 +70,19 @@ static void add_native_read(const rds_reservation *r)
     rds_store *store = r->store;
     rds_link *link = &store->link;
 
-    jobq__redis_begin(link, 9);
-    jobq__redis_words(link, "XREADGROUP");
-    jobq__redis_words(link, "GROUP");
-    jobq__redis_words(link, "workers");
+    jobq__redis_begin_command(link, 9);
+    jobq__redis_add_string(link, "XREADGROUP");
+    jobq__redis_add_string(link, "GROUP");
+    jobq__redis_add_string(link, "workers");
     add_worker(store, r->x->worker);
-    jobq__redis_words(link, "COUNT");
-    jobq__redis_number(link, (int64_t)jobq__redis_native_count(r));
-    jobq__redis_words(link, "STREAMS");
+    jobq__redis_add_string(link, "COUNT");
+    jobq__redis_add_int(link, (int64_t)jobq__redis_native_count(r));
+    jobq__redis_add_string(link, "STREAMS");
     jobq__buf_reset(&store->scratch);
     jobq__redis_add_base(store, &store->scratch, r->x->queues[store->current.queue]);
     jobq__buf_addf(&store->scratch, ":p%d", store->current.priority);
-    jobq__redis_word(link, store->scratch.p, store->scratch.n);
-    jobq__redis_words(link, ">");
+    jobq__redis_add_arg(link, store->scratch.p, store->scratch.n);
+    jobq__redis_add_string(link, ">");
 }
 
 /* ---- the exchange ---------------------------------------------------------------------------- */
@@ -163,14 +163,14 @@ static int reserve_rest(rds_reservation *r)
     if (rc < 0)
         return rc;
     add_reserve_script(r, r->x->want - r->count, false);
-    rc = jobq__redis_round(r->store, &value, 1, RDS_READS);
+    rc = jobq__redis_round_trip(r->store, &value, 1, RDS_READS);
     return rc ? rc : jobq__redis_read_reserved(r, value);
 }
 
 static int read_control(rds_store *store, const rds_value *value)
 {
     if (value->type == RDS_ERROR)
-        return jobq__redis_refused(store, value);
+        return jobq__redis_reply_error(store, value);
     store->control = jobq__redis_number_of(value);
     return 0;
 }
@@ -187,8 +187,8 @@ static int read_window(rds_reservation *r, rds_value **values, bool native)
         r->exhausted = false;
         rc = copy_priorities(r);
     }
-    jobq__redis_unread_excess(r);
-    if (rc == 0 && native && !jobq__redis_is_full(r) && jobq__redis_is_up(r->store) &&
+    jobq__redis_requeue_excess(r);
+    if (rc == 0 && native && !jobq__redis_is_full(r) && jobq__redis_is_connected(r->store) &&
         has_lower_stream(r))
         rc = reserve_rest(r);
     return rc;
@@ -211,7 +211,7 @@ static int reserve_further(rds_reservation *r)
         add_reserve_script(r, r->x->want - r->count, native);
         if (native)
             add_native_read(r);
-        rc = jobq__redis_round(r->store, values, 1 + native, RDS_READS);
+        rc = jobq__redis_round_trip(r->store, values, 1 + native, RDS_READS);
         rc = rc ? rc : read_window(r, values, native);
     }
     if (r->from + r->span < r->x->queue_count)
@@ -237,10 +237,10 @@ static void add_first_reads(const rds_reservation *r, bool native)
 {
     const jobq_exchange *x = r->x;
 
-    jobq__redis_ask(r->store, "GET", ":control");
+    jobq__redis_add_prefix_command(r->store, "GET", ":control");
     if (x->queue_count == 0) {
-        jobq__redis_begin(&r->store->link, 1);
-        jobq__redis_words(&r->store->link, "TIME");
+        jobq__redis_begin_command(&r->store->link, 1);
+        jobq__redis_add_string(&r->store->link, "TIME");
         return;
     }
     add_reserve_script(r, x->want, native);
@@ -257,7 +257,7 @@ static int read_first(rds_reservation *r, rds_value **values, bool native)
         return rc;
     if (r->x->queue_count > 0)
         return finish_reservation(r, values + 1, native);
-    jobq__redis_note_due(r, jobq__redis_time(&walk), 0);
+    jobq__redis_record_due(r, jobq__redis_next_time(&walk), 0);
     return 0;
 }
 
@@ -265,7 +265,7 @@ static int read_running_stored(rds_reservation *r, rds_value **values, size_t co
 {
     for (size_t i = 0; i < count; i++) {
         if (values[i]->type == RDS_ERROR)
-            return jobq__redis_refused(r->store, values[i]);
+            return jobq__redis_reply_error(r->store, values[i]);
         r->x->running_stored &= values[i]->integer == 1;
     }
     return 0;
@@ -288,10 +288,11 @@ static int exchange(rds_reservation *r, size_t settle_scripts, rds_settle_batch 
     values = jobq__arena_alloc(&r->store->arena, commands * sizeof(rds_value *));
     if (!values || !r->used)
         return jobq__error_nomem();
-    rc = jobq__redis_round(r->store, values, commands, x->settle_count ? RDS_WRITES : RDS_READS);
+    rc = jobq__redis_round_trip(r->store, values, commands,
+                                x->settle_count ? RDS_WRITES : RDS_READS);
     if (rc < 0)
         return rc;
-    rc = jobq__redis_settle_answers(r, batch, values);
+    rc = jobq__redis_read_settle_replies(r, batch, values);
     x->settled = rc == 0;
     if (rc == 0)
         rc = read_running_stored(r, values + settle_scripts, scripts - settle_scripts);
@@ -317,7 +318,7 @@ static int prepare(rds_reservation *r)
     }
     if (store->current.known && store->current.queues_hash == r->queues_hash)
         return 0; /* the same queues as the last time */
-    return x->want ? jobq__redis_know(store, x->queues, x->queue_count) : 0;
+    return x->want ? jobq__redis_track_queues(store, x->queues, x->queue_count) : 0;
 }
 
 /* ---- the worker's lease ---------------------------------------------------------------------- */
@@ -338,9 +339,9 @@ static int record_lease(rds_reservation *r)
     if (!r->lease_started && worker->tracked == queues.count)
         return 0;
     for (size_t i = 0; r->lease_started && worker->until_ms > 0 && i < queues.count; i++) {
-        jobq__redis_script(store, RDS_SCRIPT_REVIVE, &queues.names[i], 1, 2);
-        jobq__redis_word(&store->link, x->worker.p, x->worker.n);
-        jobq__redis_number(&store->link, x->lease_ms);
+        jobq__redis_begin_script(store, RDS_SCRIPT_REVIVE, &queues.names[i], 1, 2);
+        jobq__redis_add_arg(&store->link, x->worker.p, x->worker.n);
+        jobq__redis_add_int(&store->link, x->lease_ms);
     }
     if (r->lease_started) {
         worker->lease_ms = x->lease_ms;
@@ -372,7 +373,7 @@ int jobq__redis_exchange(void *handle, jobq_exchange *x)
     rds_settle_batch *batch = NULL;
     size_t scripts = 0;
     rds_reservation r = {.store = store, .x = x};
-    int rc = jobq__redis_enter(store);
+    int rc = jobq__redis_begin_operation(store);
 
     x->settled = false;
     rc = rc ? rc : prepare(&r);
@@ -382,7 +383,7 @@ int jobq__redis_exchange(void *handle, jobq_exchange *x)
     if (rc == 0 && (r.lease_started || r.count > 0))
         rc = record_lease(&r);
     if (rc < 0) {
-        jobq__redis_unread_all(&r);
+        jobq__redis_requeue_all(&r);
         return rc;
     }
     x->now_ms = r.now_ms;

@@ -61,7 +61,7 @@ static bool read_entry_number(const char **p, const char *end, uint64_t *out)
     return *p > start;
 }
 
-bool jobq__redis_entry(jobq_slice text, rds_entry *out)
+bool jobq__redis_parse_entry_id(jobq_slice text, rds_entry *out)
 {
     const char *p = text.p, *end = p ? p + text.n : p;
 
@@ -130,16 +130,16 @@ static void read_metadata(const rds_stored *stored, jobq_record *r)
     rds_entry entry = {0, 0};
 
     if (stored->s.n != METADATA_SIZE) {
-        jobq__redis_entry(stored->entry, &entry);
+        jobq__redis_parse_entry_id(stored->entry, &entry);
         r->counters.deliveries = r->fence = stored->count;
-        r->enqueued_at_ms = r->base_at_ms = r->available_at_ms = (int64_t)entry.ms;
+        r->enqueued_at_ms = r->deadline_base_ms = r->available_at_ms = (int64_t)entry.ms;
         return;
     }
     r->counters.deliveries = (int64_t)(read_le(s + 1, 8) + (uint64_t)stored->count);
     r->fence = (int64_t)(read_le(s + 9, 8) + (uint64_t)stored->count);
     r->cancel = (uint8_t)s[0] >> 1;
     r->enqueued_at_ms = (int64_t)read_le(s + 17, 8);
-    r->base_at_ms = (int64_t)read_le(s + 25, 8);
+    r->deadline_base_ms = (int64_t)read_le(s + 25, 8);
     r->available_at_ms = (int64_t)read_le(s + 33, 8);
     r->counters.failures = (int64_t)read_le(s + 41, 8);
     r->counters.crashes = (int64_t)read_le(s + 49, 8);
@@ -166,7 +166,7 @@ int jobq__redis_read_job(const rds_stored *stored, bool keys_only, jobq_batch *o
     if (stored->mark.n == RESCUE_COUNTERS_SIZE) {
         r->counters.crashes = (int64_t)read_le(stored->mark.p, 8);
         r->counters.losses = (int64_t)read_le((const char *)stored->mark.p + 8, 8);
-        r->taken_back = true;
+        r->was_rescued = true;
         flags |= RDS_RESCUED;
     }
     *flags_out = flags;

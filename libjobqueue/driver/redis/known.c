@@ -77,7 +77,7 @@ static bool add_queue(rds_known *known, jobq_slice queue)
     return true;
 }
 
-int jobq__redis_know(rds_store *store, const jobq_slice *queues, size_t n)
+int jobq__redis_track_queues(rds_store *store, const jobq_slice *queues, size_t n)
 {
     rds_known *known = known_of(store);
 

@@ -51,9 +51,9 @@ static int read_optional_string(jobq_slice text, jobq_batch *out, jobq_slice *to
 
 static int read_detail(rds_walk *walk, jobq_batch *out, jobq_record *r)
 {
-    int rc = read_optional_string(jobq__redis_text(walk), out, &r->error);
+    int rc = read_optional_string(jobq__redis_next_string(walk), out, &r->error);
 
-    return rc ? rc : read_history(jobq__redis_text(walk), out, r);
+    return rc ? rc : read_history(jobq__redis_next_string(walk), out, r);
 }
 
 static int read_job_info(const rds_value *value, bool keys_only, jobq_batch *out,
@@ -69,25 +69,25 @@ static int read_job_info(const rds_value *value, bool keys_only, jobq_batch *out
 
     if (!r)
         return jobq__error_nomem();
-    *cursor = jobq__redis_text(&walk);
-    r->state = (uint8_t)jobq__redis_int(&walk);
-    queue = jobq__redis_text(&walk);
-    id = jobq__redis_text(&walk);
-    stored.priority = (uint8_t)jobq__redis_int(&walk);
-    stored.entry = jobq__redis_text(&walk);
-    stored.count = jobq__redis_int(&walk);
-    worker = jobq__redis_text(&walk);
-    until = jobq__redis_int(&walk);
-    stored.s = jobq__redis_text(&walk);
-    r->reason = (uint8_t)jobq__redis_int(&walk);
-    r->died_at_ms = jobq__redis_int(&walk);
-    stored.j = jobq__redis_text(&walk);
-    stored.mark = jobq__redis_text(&walk);
+    *cursor = jobq__redis_next_string(&walk);
+    r->state = (uint8_t)jobq__redis_next_int(&walk);
+    queue = jobq__redis_next_string(&walk);
+    id = jobq__redis_next_string(&walk);
+    stored.priority = (uint8_t)jobq__redis_next_int(&walk);
+    stored.entry = jobq__redis_next_string(&walk);
+    stored.count = jobq__redis_next_int(&walk);
+    worker = jobq__redis_next_string(&walk);
+    until = jobq__redis_next_int(&walk);
+    stored.s = jobq__redis_next_string(&walk);
+    r->reason = (uint8_t)jobq__redis_next_int(&walk);
+    r->died_at_ms = jobq__redis_next_int(&walk);
+    stored.j = jobq__redis_next_string(&walk);
+    stored.mark = jobq__redis_next_string(&walk);
     detail = walk;
     walk.at += 2;
-    stored.cancel_request = (uint8_t)jobq__redis_int(&walk);
-    r->keep_until_ms = jobq__redis_int(&walk);
-    outcome = jobq__redis_text(&walk);
+    stored.cancel_request = (uint8_t)jobq__redis_next_int(&walk);
+    r->keep_until_ms = jobq__redis_next_int(&walk);
+    outcome = jobq__redis_next_string(&walk);
     r->id = jobq_batch_copy(out, id.p, id.n);
     r->queue = jobq_batch_copy(out, queue.p, queue.n);
     rc = r->id.p && r->queue.p ? jobq__redis_read_job(&stored, keys_only, out, r, &flags)
@@ -115,9 +115,9 @@ static void add_find_script(rds_store *store, const jobq_slice *queues, size_t n
 {
     const search *s = context;
 
-    jobq__redis_script(store, RDS_SCRIPT_FIND, queues, n, 2);
-    jobq__redis_word(&store->link, queues[0].p, queues[0].n);
-    jobq__redis_word(&store->link, s->id.p, s->id.n);
+    jobq__redis_begin_script(store, RDS_SCRIPT_FIND, queues, n, 2);
+    jobq__redis_add_arg(&store->link, queues[0].p, queues[0].n);
+    jobq__redis_add_arg(&store->link, s->id.p, s->id.n);
 }
 
 static int read_find(rds_store *store, const jobq_slice *queues, size_t n, const rds_value *reply,
@@ -142,12 +142,12 @@ int jobq__redis_find(void *handle, jobq_slice queue, jobq_slice id, jobq_batch *
     rds_store *store = handle;
     search s = {.id = id, .out = out};
     rds_routes routes = {.queues = {&queue, 1}};
-    int rc = jobq__redis_enter(store);
+    int rc = jobq__redis_begin_operation(store);
 
     if (rc == 0 && !queue.p)
         rc = jobq__redis_route(store, &id, 1, &routes);
-    rc = rc ? rc : jobq__redis_visit(store, &visit, &routes.queues, &s);
-    return rc || s.found ? rc : jobq__refuse_id(id);
+    rc = rc ? rc : jobq__redis_visit_queues(store, &visit, &routes.queues, &s);
+    return rc || s.found ? rc : jobq__error_job_not_found(id);
 }
 
 /* ---- lists ----------------------------------------------------------------------------------- */
@@ -170,7 +170,7 @@ static bool is_cursor(jobq_slice text, int numbers)
 
 /* The state of a listing. Dead jobs may be merged from several pages, each sorted newest first. */
 typedef struct {
-    jobq_listing *l;
+    jobq_list_params *l;
     size_t returned;
     jobq_slice after;         /* cursor to continue from */
     const rds_value **pages;  /* replies of the current round trip */
@@ -182,18 +182,18 @@ typedef struct {
 static void add_dead_script(rds_store *store, const page_state *s, const jobq_slice *queues,
                             size_t n)
 {
-    const jobq_listing *l = s->l;
+    const jobq_list_params *l = s->l;
     rds_link *link = &store->link;
 
-    jobq__redis_script(store, RDS_SCRIPT_DEAD, queues, n, 6 + n);
-    jobq__redis_word(link, l->name.p ? l->name.p : "", l->name.n);
-    jobq__redis_number(link, l->reason);
-    jobq__redis_number(link, l->older_than_ms > 0 ? l->older_than_ms : 0);
-    jobq__redis_number(link, (int64_t)s->limit);
-    jobq__redis_words(link, l->keys_only ? "1" : "0");
-    jobq__redis_word(link, s->after.p ? s->after.p : "", s->after.n);
+    jobq__redis_begin_script(store, RDS_SCRIPT_DEAD, queues, n, 6 + n);
+    jobq__redis_add_arg(link, l->name.p ? l->name.p : "", l->name.n);
+    jobq__redis_add_int(link, l->reason);
+    jobq__redis_add_int(link, l->older_than_ms > 0 ? l->older_than_ms : 0);
+    jobq__redis_add_int(link, (int64_t)s->limit);
+    jobq__redis_add_string(link, l->keys_only ? "1" : "0");
+    jobq__redis_add_arg(link, s->after.p ? s->after.p : "", s->after.n);
     for (size_t i = 0; i < n; i++)
-        jobq__redis_word(link, queues[i].p, queues[i].n);
+        jobq__redis_add_arg(link, queues[i].p, queues[i].n);
 }
 
 static void add_page_script(rds_store *store, const jobq_slice *queues, size_t n, void *context)
@@ -205,12 +205,12 @@ static void add_page_script(rds_store *store, const jobq_slice *queues, size_t n
         add_dead_script(store, s, queues, n);
         return;
     }
-    jobq__redis_script(store, RDS_SCRIPT_LIST, queues, n, 5);
-    jobq__redis_word(link, queues[0].p, queues[0].n);
-    jobq__redis_number(link, s->l->state);
-    jobq__redis_number(link, (int64_t)s->limit);
-    jobq__redis_words(link, s->l->keys_only ? "1" : "0");
-    jobq__redis_word(link, s->after.p ? s->after.p : "", s->after.n);
+    jobq__redis_begin_script(store, RDS_SCRIPT_LIST, queues, n, 5);
+    jobq__redis_add_arg(link, queues[0].p, queues[0].n);
+    jobq__redis_add_int(link, s->l->state);
+    jobq__redis_add_int(link, (int64_t)s->limit);
+    jobq__redis_add_string(link, s->l->keys_only ? "1" : "0");
+    jobq__redis_add_arg(link, s->after.p ? s->after.p : "", s->after.n);
 }
 
 static int take_page(rds_store *store, const jobq_slice *queues, size_t n, const rds_value *reply,
@@ -244,7 +244,7 @@ static jobq_slice next_cursor(const page_state *s, size_t page)
         return (jobq_slice){0};
     one = s->pages[page]->item[s->at[page]];
     walk = (rds_walk){one, 0};
-    return one->type == RDS_TEXT ? jobq__slice(one->p, one->n) : jobq__redis_text(&walk);
+    return one->type == RDS_TEXT ? jobq__slice(one->p, one->n) : jobq__redis_next_string(&walk);
 }
 
 /* Orders "time.id" cursors by descending time, then by descending id. */
@@ -306,7 +306,7 @@ static int read_pages(rds_store *store, page_state *s)
     return rc;
 }
 
-static int list(rds_store *store, jobq_listing *l, const rds_names *queues)
+static int list(rds_store *store, jobq_list_params *l, const rds_names *queues)
 {
     static const rds_visitor visit = {
         .add_script = add_page_script, .read = take_page, .multi_queue = true, .kind = RDS_READS};
@@ -320,7 +320,7 @@ static int list(rds_store *store, jobq_listing *l, const rds_names *queues)
     while (rc == 0 && !s.ended && !s.more) {
         s.count = 0;
         s.limit = l->limit - s.returned + 1;
-        rc = jobq__redis_visit(store, &visit, queues, &s);
+        rc = jobq__redis_visit_queues(store, &visit, queues, &s);
         rc = rc ? rc : read_pages(store, &s);
     }
     if (rc == 0 && s.more)
@@ -328,7 +328,7 @@ static int list(rds_store *store, jobq_listing *l, const rds_names *queues)
     return rc;
 }
 
-int jobq__redis_list(void *handle, jobq_listing *l)
+int jobq__redis_list(void *handle, jobq_list_params *l)
 {
     rds_store *store = handle;
     rds_names queues = {&l->queue, 1};
@@ -336,8 +336,8 @@ int jobq__redis_list(void *handle, jobq_listing *l)
 
     l->next = l->last = jobq__slice(NULL, 0);
     if (l->after.p && !is_cursor(l->after, l->state == RDS_DEAD ? 1 : 2))
-        return jobq__refuse_cursor();
-    rc = jobq__redis_enter(store);
+        return jobq__error_invalid_cursor();
+    rc = jobq__redis_begin_operation(store);
     if (rc == 0 && !l->queue.p)
         rc = jobq__redis_read_queue_set(store, ":queues", &queues);
     return rc ? rc : list(store, l, &queues);

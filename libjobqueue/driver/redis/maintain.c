@@ -37,10 +37,10 @@ static void add_due_script(rds_store *store, const jobq_slice *queues, size_t n,
 {
     const due_work *due = context;
 
-    jobq__redis_script(store, RDS_SCRIPT_DUE, queues, n, 3);
-    jobq__redis_number(&store->link, (int64_t)n);
-    jobq__redis_words(&store->link, due->m->take_back ? "1" : "0");
-    jobq__redis_number(&store->link, store->started_at_ms);
+    jobq__redis_begin_script(store, RDS_SCRIPT_DUE, queues, n, 3);
+    jobq__redis_add_int(&store->link, (int64_t)n);
+    jobq__redis_add_string(&store->link, due->m->allow_rescue ? "1" : "0");
+    jobq__redis_add_int(&store->link, store->started_at_ms);
 }
 
 static void record_due_time(due_work *due, int64_t now_ms, int64_t next_ms)
@@ -63,9 +63,9 @@ static int read_due(rds_store *store, const jobq_slice *queues, size_t n, const 
     int rc = 0;
 
     if (reply->count != 2 + 3 * n)
-        return jobq__redis_nonsense(store);
-    now_ms = jobq__redis_int(&walk);
-    record_due_time(due, now_ms, jobq__redis_int(&walk));
+        return jobq__redis_protocol_error(store);
+    now_ms = jobq__redis_next_int(&walk);
+    record_due_time(due, now_ms, jobq__redis_next_int(&walk));
     for (size_t i = 0; i < n && rc == 0; i++) {
         const rds_value *expired = reply->item[3 + 3 * i];
         due_queue *one = &due->queues[due->count];
@@ -91,7 +91,7 @@ static int find_due_work(rds_store *store, const rds_names *queues, due_work *du
     due->next_ms = jobq__arena_alloc(&store->arena, (queues->count + 1) * sizeof(int64_t));
     if (!due->queues || !due->next_ms)
         return jobq__error_nomem();
-    return jobq__redis_visit(store, &visit, queues, due);
+    return jobq__redis_visit_queues(store, &visit, queues, due);
 }
 
 static size_t step_limit(const jobq_maintenance *m)
@@ -121,8 +121,8 @@ static int promote(rds_store *store, jobq_maintenance *m, jobq_slice queue)
 
     while (rc == 0 && done >= requested && m->handled < m->limit) {
         requested = step_limit(m);
-        jobq__redis_script(store, RDS_SCRIPT_PROMOTE, &queue, 1, 1);
-        jobq__redis_number(&store->link, (int64_t)requested);
+        jobq__redis_begin_script(store, RDS_SCRIPT_PROMOTE, &queue, 1, 1);
+        jobq__redis_add_int(&store->link, (int64_t)requested);
         rc = run_step(store, m, &done);
     }
     return rc;
@@ -141,7 +141,7 @@ static void add_crash_history(rds_store *store, const jobq_maintenance *m, jobq_
     }
     if (out->failed)
         store->link.out.failed = true;
-    jobq__redis_word(&store->link, out->n ? out->p : "", out->n);
+    jobq__redis_add_arg(&store->link, out->n ? out->p : "", out->n);
 }
 
 static int rescue_jobs(rds_store *store, jobq_maintenance *m, jobq_slice queue, jobq_slice worker)
@@ -151,11 +151,11 @@ static int rescue_jobs(rds_store *store, jobq_maintenance *m, jobq_slice queue, 
 
     while (rc == 0 && done >= requested && m->handled < m->limit) {
         requested = step_limit(m);
-        jobq__redis_script(store, RDS_SCRIPT_RESCUE, &queue, 1, 5);
-        jobq__redis_word(&store->link, worker.p, worker.n);
-        jobq__redis_number(&store->link, (int64_t)requested);
-        jobq__redis_number(&store->link, m->loss_cap);
-        jobq__redis_number(&store->link, store->started_at_ms);
+        jobq__redis_begin_script(store, RDS_SCRIPT_RESCUE, &queue, 1, 5);
+        jobq__redis_add_arg(&store->link, worker.p, worker.n);
+        jobq__redis_add_int(&store->link, (int64_t)requested);
+        jobq__redis_add_int(&store->link, m->loss_cap);
+        jobq__redis_add_int(&store->link, store->started_at_ms);
         add_crash_history(store, m, worker);
         rc = run_step(store, m, &done);
     }
@@ -195,8 +195,8 @@ static int maintain_queues(rds_store *store, const rds_names *queues, due_work *
 static int repair(rds_store *store, const rds_names *queues)
 {
     for (size_t i = 0; i < queues->count; i++) {
-        jobq__redis_script(store, RDS_SCRIPT_SWEEP, &queues->names[i], 1, 1);
-        jobq__redis_number(&store->link, SWEEP_LEASE_MS);
+        jobq__redis_begin_script(store, RDS_SCRIPT_SWEEP, &queues->names[i], 1, 1);
+        jobq__redis_add_int(&store->link, SWEEP_LEASE_MS);
     }
     return jobq__redis_flush(store, NULL, RDS_READS);
 }
@@ -208,7 +208,7 @@ static int maintain_served(rds_store *store, jobq_maintenance *m)
     rds_names queues = {0};
 
     jobq__redis_known_queues(store, &queues);
-    if (m->take_back && queues.count > 0 &&
+    if (m->allow_rescue && queues.count > 0 &&
         (!store->repaired_ms || now_ms - store->repaired_ms >= SWEEP_EVERY_MS)) {
         int rc;
 
@@ -235,14 +235,14 @@ typedef struct {
 
 static void check_queue(rds_store *store, jobq_slice queue)
 {
-    jobq__redis_script(store, RDS_SCRIPT_REMOVE_UNUSED, &queue, 1, 0);
+    jobq__redis_begin_script(store, RDS_SCRIPT_REMOVE_UNUSED, &queue, 1, 0);
 }
 
 static void check_workers(rds_store *store, jobq_slice queue)
 {
-    jobq__redis_begin(&store->link, 2);
-    jobq__redis_words(&store->link, "EXISTS");
-    jobq__redis_queue_word(store, queue, ":workers");
+    jobq__redis_begin_command(&store->link, 2);
+    jobq__redis_add_string(&store->link, "EXISTS");
+    jobq__redis_add_queue_key(store, queue, ":workers");
 }
 
 /* `route` is the queue name, a newline and the job id. */
@@ -251,8 +251,8 @@ static void check_route(rds_store *store, jobq_slice route)
     const jobq_slice queue = jobq__slice(route.p, strcspn(route.p, "\n"));
     const size_t id_at = queue.n < route.n ? queue.n + 1 : route.n;
 
-    jobq__redis_script(store, RDS_SCRIPT_HAS_JOB, &queue, 1, 1);
-    jobq__redis_word(&store->link, (const char *)route.p + id_at, route.n - id_at);
+    jobq__redis_begin_script(store, RDS_SCRIPT_HAS_JOB, &queue, 1, 1);
+    jobq__redis_add_arg(&store->link, (const char *)route.p + id_at, route.n - id_at);
 }
 
 static const struct {
@@ -273,17 +273,17 @@ static int claim_tasks(rds_store *store, jobq_maintenance *m, claimed_tasks *tas
     rds_walk walk;
     int rc;
 
-    jobq__redis_script(store, RDS_SCRIPT_CLAIM_TASKS, NULL, 0, 1);
-    jobq__redis_number(&store->link, TASKS_PER_CALL);
+    jobq__redis_begin_script(store, RDS_SCRIPT_CLAIM_TASKS, NULL, 0, 1);
+    jobq__redis_add_int(&store->link, TASKS_PER_CALL);
     rc = jobq__redis_call(store, &reply, RDS_READS);
     if (rc < 0)
         return rc;
     if (reply->count != 3 + SCHEDULES)
-        return jobq__redis_nonsense(store);
+        return jobq__redis_protocol_error(store);
     walk = (rds_walk){reply, 0};
-    m->now_ms = tasks->now_ms = jobq__redis_int(&walk);
-    tasks->claim = jobq__redis_int(&walk);
-    m->next_due_ms = jobq__redis_earliest(m->next_due_ms, jobq__redis_int(&walk));
+    m->now_ms = tasks->now_ms = jobq__redis_next_int(&walk);
+    tasks->claim = jobq__redis_next_int(&walk);
+    m->next_due_ms = jobq__redis_earliest(m->next_due_ms, jobq__redis_next_int(&walk));
     for (size_t i = 0; i < SCHEDULES && rc == 0; i++) {
         rc = jobq__redis_copy_names(store, reply->item[3 + i], &tasks->members[i]);
         m->more |= tasks->members[i].count == TASKS_PER_CALL;
@@ -310,9 +310,9 @@ static int run_tasks(rds_store *store, jobq_maintenance *m, const claimed_tasks 
     }
     if (rc < 0)
         return rc;
-    jobq__redis_script(store, RDS_SCRIPT_FINISH_TASKS, NULL, 0, 2 + 2 * members->count);
-    jobq__redis_words(&store->link, schedules[schedule].key);
-    jobq__redis_number(&store->link, tasks->claim);
+    jobq__redis_begin_script(store, RDS_SCRIPT_FINISH_TASKS, NULL, 0, 2 + 2 * members->count);
+    jobq__redis_add_string(&store->link, schedules[schedule].key);
+    jobq__redis_add_int(&store->link, tasks->claim);
     for (size_t i = 0; i < members->count; i++) {
         int64_t next_ms = 0;
 
@@ -320,8 +320,8 @@ static int run_tasks(rds_store *store, jobq_maintenance *m, const claimed_tasks 
             next_ms = due.next_ms[i];
         else if (in_use[i]->integer)
             next_ms = tasks->now_ms + schedules[schedule].interval_ms;
-        jobq__redis_word(&store->link, members->names[i].p, members->names[i].n);
-        jobq__redis_number(&store->link, next_ms);
+        jobq__redis_add_arg(&store->link, members->names[i].p, members->names[i].n);
+        jobq__redis_add_int(&store->link, next_ms);
     }
     return jobq__redis_flush(store, NULL, RDS_READS);
 }
@@ -330,7 +330,7 @@ int jobq__redis_maintain(void *handle, jobq_maintenance *m)
 {
     rds_store *store = handle;
     claimed_tasks tasks = {0};
-    int rc = jobq__redis_enter(store);
+    int rc = jobq__redis_begin_operation(store);
 
     m->handled = 0;
     m->more = false;

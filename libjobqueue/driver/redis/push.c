@@ -51,8 +51,8 @@ static int register_items(rds_store *store, jobq_push *items, size_t n)
         if (is_elsewhere(&routes, i, items)) {
             const jobq_slice id = ids[routes.id_index[i]];
 
-            jobq__redis_script(store, RDS_SCRIPT_HAS_JOB, &routes.queues.names[i], 1, 1);
-            jobq__redis_word(&store->link, id.p, id.n);
+            jobq__redis_begin_script(store, RDS_SCRIPT_HAS_JOB, &routes.queues.names[i], 1, 1);
+            jobq__redis_add_arg(&store->link, id.p, id.n);
         }
     rc = jobq__redis_flush(store, &replies, RDS_READS);
     for (size_t i = 0; i < routes.queues.count && rc == 0; i++)
@@ -67,7 +67,7 @@ static void add_job(rds_store *store, const jobq_push *item)
 {
     jobq__buf_reset(&store->scratch);
     jobq__redis_write_job(&store->scratch, item);
-    jobq__redis_word(&store->link, store->scratch.p, store->scratch.n);
+    jobq__redis_add_arg(&store->link, store->scratch.p, store->scratch.n);
     if (store->scratch.failed)
         store->link.out.failed = true;
 }
@@ -80,12 +80,12 @@ static void add_item_args(rds_store *store, const jobq_push *item, bool replacin
     if (replacing)
         snprintf(priority + 1, sizeof(priority) - 1, "r%lld",
                  (long long)(item->max_wait_ms > 0 ? item->max_wait_ms : 0));
-    jobq__redis_queue_word(store, item->queue, "");
-    jobq__redis_words(link, priority);
-    jobq__redis_word(link, item->id.p, item->id.n);
-    jobq__redis_number(link, item->at_ms > 0 ? item->at_ms : 0);
-    jobq__redis_number(link, item->at_ms > 0 || item->delay_ms < 0 ? 0 : item->delay_ms);
-    jobq__redis_word(link, item->unique.p ? item->unique.p : "", item->unique.n);
+    jobq__redis_add_queue_key(store, item->queue, "");
+    jobq__redis_add_string(link, priority);
+    jobq__redis_add_arg(link, item->id.p, item->id.n);
+    jobq__redis_add_int(link, item->at_ms > 0 ? item->at_ms : 0);
+    jobq__redis_add_int(link, item->at_ms > 0 || item->delay_ms < 0 ? 0 : item->delay_ms);
+    jobq__redis_add_arg(link, item->unique.p ? item->unique.p : "", item->unique.n);
     add_job(store, item);
 }
 
@@ -111,18 +111,18 @@ static int read_push_reply(rds_store *store, const rds_value *reply, const push_
     static const int results[] = {0, 1, 2, JOBQ_EEXISTS, JOBQ_EFULL, JOBQ_EGUARD};
 
     if (reply->type == RDS_ERROR)
-        return jobq__redis_refused(store, reply);
+        return jobq__redis_reply_error(store, reply);
     if (reply->type == RDS_NIL)
         return NOT_STORED;
     for (size_t i = 0; i + 2 < reply->count; i += 3) {
         rds_walk walk = {reply, i};
-        size_t position = (size_t)jobq__redis_int(&walk);
-        size_t result = (size_t)jobq__redis_int(&walk);
-        jobq_slice holder = jobq__redis_text(&walk);
+        size_t position = (size_t)jobq__redis_next_int(&walk);
+        size_t result = (size_t)jobq__redis_next_int(&walk);
+        jobq_slice holder = jobq__redis_next_string(&walk);
         jobq_push *item = position < group->count ? group->items[position] : NULL;
 
         if (!item || holder.n >= sizeof(item->holder) || result > 5)
-            return jobq__redis_nonsense(store);
+            return jobq__redis_protocol_error(store);
         item->result = results[result];
         memcpy(item->holder, holder.p, holder.n);
         item->holder[holder.n] = '\0';
@@ -207,7 +207,7 @@ static int push_checked(rds_store *store, jobq_push *items, size_t n, bool regis
     if (count == 0)
         return 0;
     add_groups(store, groups, count, registered);
-    rc = jobq__redis_round(store, values, store->link.commands, RDS_WRITES);
+    rc = jobq__redis_round_trip(store, values, store->link.commands, RDS_WRITES);
     for (size_t g = 0; g < count && rc == 0; g++) {
         int one = read_push_reply(store, values[g], &groups[g]);
 
@@ -244,10 +244,10 @@ static int push_plain(rds_store *store, jobq_push *items, size_t n)
     rds_value *reply;
     int rc;
 
-    jobq__redis_script(store, RDS_SCRIPT_PUSH, &items[0].queue, 1, 1 + 2 * n);
-    jobq__redis_number(&store->link, items[0].priority);
+    jobq__redis_begin_script(store, RDS_SCRIPT_PUSH, &items[0].queue, 1, 1 + 2 * n);
+    jobq__redis_add_int(&store->link, items[0].priority);
     for (size_t i = 0; i < n; i++) {
-        jobq__redis_word(&store->link, items[i].id.p, items[i].id.n);
+        jobq__redis_add_arg(&store->link, items[i].id.p, items[i].id.n);
         add_job(store, &items[i]);
     }
     rc = jobq__redis_call(store, &reply, RDS_WRITES);
@@ -297,15 +297,15 @@ static int wait_for_replicas(rds_store *store, const jobq_push *items, size_t n)
     for (size_t i = 0; i < n && rc == 0; i++) {
         if (i > 0 && (!store->cluster || jobq__slice_equal(items[i].queue, items[i - 1].queue)))
             continue;
-        jobq__redis_begin(link, 4);
-        jobq__redis_words(link, "PSETEX");
-        jobq__redis_queue_word(store, items[i].queue, ":noop");
-        jobq__redis_words(link, "1000");
-        jobq__redis_words(link, "");
-        jobq__redis_begin(link, 3);
-        jobq__redis_words(link, "WAIT");
-        jobq__redis_number(link, store->wait_replicas);
-        jobq__redis_number(link, store->config->read_timeout_ms / 2 + 1);
+        jobq__redis_begin_command(link, 4);
+        jobq__redis_add_string(link, "PSETEX");
+        jobq__redis_add_queue_key(store, items[i].queue, ":noop");
+        jobq__redis_add_string(link, "1000");
+        jobq__redis_add_string(link, "");
+        jobq__redis_begin_command(link, 3);
+        jobq__redis_add_string(link, "WAIT");
+        jobq__redis_add_int(link, store->wait_replicas);
+        jobq__redis_add_int(link, store->config->read_timeout_ms / 2 + 1);
         rc = jobq__redis_flush(store, &replies, RDS_READS);
         if (rc == 0 && store->connection_count != connection_count)
             rc = jobq__error_set(
@@ -325,7 +325,7 @@ static int wait_for_replicas(rds_store *store, const jobq_push *items, size_t n)
 int jobq__redis_push(void *handle, jobq_push *items, size_t n)
 {
     rds_store *store = handle;
-    int rc = jobq__redis_enter(store);
+    int rc = jobq__redis_begin_operation(store);
 
     for (size_t i = 0; i < n; i++)
         items[i].result = 0;
@@ -340,5 +340,5 @@ int jobq__redis_push(void *handle, jobq_push *items, size_t n)
             store->cluster ? push_on_cluster(store, items, n) : push_checked(store, items, n, true);
     if (rc == 0 && store->wait_replicas > 0)
         return wait_for_replicas(store, items, n);
-    return rc == NOT_STORED ? jobq__redis_nonsense(store) : rc;
+    return rc == NOT_STORED ? jobq__redis_protocol_error(store) : rc;
 }

@@ -31,11 +31,11 @@ int jobq__redis_read_queue_set(rds_store *store, const char *key, rds_names *out
     rds_value *value;
     int rc;
 
-    jobq__redis_begin(&store->link, 4);
-    jobq__redis_words(&store->link, "ZRANGE");
-    jobq__redis_base_word(store, key);
-    jobq__redis_words(&store->link, "0");
-    jobq__redis_words(&store->link, "-1");
+    jobq__redis_begin_command(&store->link, 4);
+    jobq__redis_add_string(&store->link, "ZRANGE");
+    jobq__redis_add_prefix_key(store, key);
+    jobq__redis_add_string(&store->link, "0");
+    jobq__redis_add_string(&store->link, "-1");
     rc = jobq__redis_call(store, &value, RDS_READS);
     return rc ? rc : jobq__redis_copy_names(store, value, out);
 }
@@ -45,11 +45,11 @@ static int read_before(rds_store *store, const rds_visitor *visit, rds_value **v
 {
     for (size_t i = 0; i < visit->before; i++)
         if (values[i]->type == RDS_ERROR)
-            return jobq__redis_refused(store, values[i]);
+            return jobq__redis_reply_error(store, values[i]);
     return visit->before ? visit->read_before(store, values, context) : 0;
 }
 
-int jobq__redis_read_nothing(rds_store *store, const jobq_slice *queues, size_t n,
+int jobq__redis_ignore_reply(rds_store *store, const jobq_slice *queues, size_t n,
                              const rds_value *reply, void *context)
 {
     (void)store;
@@ -60,8 +60,8 @@ int jobq__redis_read_nothing(rds_store *store, const jobq_slice *queues, size_t 
     return 0;
 }
 
-int jobq__redis_visit(rds_store *store, const rds_visitor *visit, const rds_names *queues,
-                      void *context)
+int jobq__redis_visit_queues(rds_store *store, const rds_visitor *visit, const rds_names *queues,
+                             void *context)
 {
     const size_t step = visit->multi_queue && !store->cluster ? QUEUES_PER_SCRIPT : 1;
     size_t commands = visit->before + (queues->count + step - 1) / step;
@@ -75,12 +75,12 @@ int jobq__redis_visit(rds_store *store, const rds_visitor *visit, const rds_name
     for (size_t i = 0; i < queues->count; i += step)
         visit->add_script(store, queues->names + i,
                           queues->count - i < step ? queues->count - i : step, context);
-    rc = jobq__redis_round(store, values, commands, visit->kind);
+    rc = jobq__redis_round_trip(store, values, commands, visit->kind);
     rc = rc ? rc : read_before(store, visit, values, context);
     values += visit->before;
     for (size_t i = 0; i < queues->count && rc == 0; i += step, values++)
         rc = (*values)->type == RDS_ERROR
-                 ? jobq__redis_refused(store, *values)
+                 ? jobq__redis_reply_error(store, *values)
                  : visit->read(store, queues->names + i,
                                queues->count - i < step ? queues->count - i : step, *values,
                                context);

@@ -80,23 +80,23 @@ static inline bool jobq__redis_same_address(const rds_address *a, const rds_addr
 /* Connects and performs the TLS handshake, if any. Deadlines are on the monotonic clock. */
 int jobq__redis_dial(const jobq_driver_config *config, const rds_address *address, rds_link *link,
                      int64_t deadline_ms);
-void jobq__redis_hang_up(rds_link *link);  /* also discards pipelined commands */
-bool jobq__redis_is_stale(rds_link *link); /* true if the server closed an idle connection */
+void jobq__redis_close_link(rds_link *link); /* also discards pipelined commands */
+bool jobq__redis_is_stale(rds_link *link);   /* true if the server closed an idle connection */
 
 /* Starts a command. The caller then adds exactly `argc` arguments, the command name first. */
-void jobq__redis_begin(rds_link *link, size_t argc);
-void jobq__redis_word(rds_link *link, const void *p, size_t n);
-void jobq__redis_words(rds_link *link, const char *text);
-void jobq__redis_number(rds_link *link, int64_t n);
+void jobq__redis_begin_command(rds_link *link, size_t argc);
+void jobq__redis_add_arg(rds_link *link, const void *p, size_t n);
+void jobq__redis_add_string(rds_link *link, const char *text);
+void jobq__redis_add_int(rds_link *link, int64_t n);
 
 /* Sends the pipelined commands. */
 int jobq__redis_send(rds_link *link, int64_t deadline_ms);
 /* Reads n replies. Signals do not interrupt it. */
 int jobq__redis_receive(rds_link *link, size_t n, rds_value **values, int64_t deadline_ms);
 /* Reads one reply without blocking. Returns 1, 0 if none has arrived, or an error. */
-int jobq__redis_peek(rds_link *link, rds_value **value_out);
+int jobq__redis_try_receive(rds_link *link, rds_value **value_out);
 /* Empties the pipeline. */
-void jobq__redis_clear(rds_link *link);
+void jobq__redis_reset_pipeline(rds_link *link);
 
 /* sentinel.c */
 int jobq__redis_check_sentinels(const jobq_driver_config *config);
@@ -110,8 +110,8 @@ int jobq__redis_find_master(rds_sentinels *sentinels, rds_address *out, int64_t 
 bool jobq__redis_master_needs_check(rds_sentinels *sentinels);
 /* Checks whether the sentinels have a quorum for a failover. Returns 0 or JOBQ_ECONNECT, and in
  * both cases writes their reply to `message`. */
-int jobq__redis_ask_quorum(const jobq_driver_config *config, size_t *asked_out, size_t *silent_out,
-                           char *message, size_t size, int64_t deadline_ms);
+int jobq__redis_check_quorum(const jobq_driver_config *config, size_t *asked_out,
+                             size_t *silent_out, char *message, size_t size, int64_t deadline_ms);
 
 /* tls.c: non-blocking. */
 int jobq__redis_tls_start(const jobq_driver_config *config, const char *host, rds_link *link,
@@ -232,27 +232,27 @@ int jobq__redis_open(const jobq_driver_config *config, void **store_out);
 void jobq__redis_close(void *handle);
 
 /* Connects if necessary, and resets the pipeline and the store's arena. */
-int jobq__redis_ready(rds_store *store);
+int jobq__redis_ensure_connected(rds_store *store);
 /* Does the same and also checks the schema version. */
-int jobq__redis_enter(rds_store *store);
+int jobq__redis_begin_operation(rds_store *store);
 void jobq__redis_free_link(rds_link *link);
 /* The address of the server that has `key`. The key matters only on a Cluster. */
 int jobq__redis_address_of(rds_store *store, jobq_slice key, rds_address *out);
 /* Connects and authenticates. `first` marks a command connection, which also checks the server. */
-int jobq__redis_greet(rds_store *store, rds_link *link, bool first, jobq_slice key,
-                      int64_t deadline_ms);
-int jobq__redis_greet_at(rds_store *store, rds_link *link, bool first, const rds_address *address,
-                         int64_t deadline_ms);
+int jobq__redis_connect(rds_store *store, rds_link *link, bool first, jobq_slice key,
+                        int64_t deadline_ms);
+int jobq__redis_connect_to(rds_store *store, rds_link *link, bool first, const rds_address *address,
+                           int64_t deadline_ms);
 int64_t jobq__redis_connect_deadline(const rds_store *store);
-void jobq__redis_drop(rds_store *store); /* closes the command connections */
-bool jobq__redis_is_up(const rds_store *store);
+void jobq__redis_disconnect(rds_store *store); /* closes the command connections */
+bool jobq__redis_is_connected(const rds_store *store);
 
 /* ---- server information (server.c) ----------------------------------------------------------- */
 
 /* Returns a field of an INFO reply, or an empty slice if it is missing. */
 jobq_slice jobq__redis_info(const char *info, const char *name);
 /* Formats the product and version, such as "Redis 7.0.15" or "Valkey 8.1.1". */
-void jobq__redis_name_server(const char *info, char *out, size_t size);
+void jobq__redis_format_server_name(const char *info, char *out, size_t size);
 /* Validates the server's version and mode and records its start time. The check is skipped if the
  * account may not run INFO. */
 int jobq__redis_check_server(rds_store *store, const rds_value *info, const rds_value *time);
@@ -263,23 +263,23 @@ extern const jobq_driver jobq__redis_driver, jobq__redis_cluster_driver;
 enum { RDS_READS = 0, RDS_WRITES = 1 };
 /* Sends the pipeline and reads `n` replies, which may be error replies. Scripts that the server has
  * not cached are loaded and retried. With RDS_WRITES, a lost reply is reported as JOBQ_EUNKNOWN. */
-int jobq__redis_round(rds_store *store, rds_value **values, size_t n, int kind);
+int jobq__redis_round_trip(rds_store *store, rds_value **values, size_t n, int kind);
 /* Sends all pipelined commands. Any error reply is an error. values_out may be NULL. */
 int jobq__redis_flush(rds_store *store, rds_value ***values_out, int kind);
 /* Sends a single command. An error reply is returned as an error. */
 int jobq__redis_call(rds_store *store, rds_value **value_out, int kind);
 /* Starts an EVALSHA whose keys are the base keys of `queues` (at most one on a Cluster), or the
  * prefix key if n is 0. The caller then adds `argc` arguments. */
-void jobq__redis_script(rds_store *store, rds_script_id id, const jobq_slice *queues, size_t n,
-                        size_t argc);
+void jobq__redis_begin_script(rds_store *store, rds_script_id id, const jobq_slice *queues,
+                              size_t n, size_t argc);
 /* Pipeline `command {prefix}key`, or add only that key as an argument. */
-void jobq__redis_ask(rds_store *store, const char *command, const char *key);
-void jobq__redis_base_word(rds_store *store, const char *key);
+void jobq__redis_add_prefix_command(rds_store *store, const char *command, const char *key);
+void jobq__redis_add_prefix_key(rds_store *store, const char *key);
 /* Adds the key of a queue with the given suffix as an argument. */
-void jobq__redis_queue_word(rds_store *store, jobq_slice queue, const char *suffix);
+void jobq__redis_add_queue_key(rds_store *store, jobq_slice queue, const char *suffix);
 /* Converts an error reply to a library error, and disconnects if reconnecting could help. */
-int jobq__redis_refused(rds_store *store, const rds_value *value);
-int jobq__redis_nonsense(rds_store *store); /* disconnects and returns JOBQ_EPROTO */
+int jobq__redis_reply_error(rds_store *store, const rds_value *value);
+int jobq__redis_protocol_error(rds_store *store); /* disconnects and returns JOBQ_EPROTO */
 
 /* ---- operations on many queues (queues.c) ---------------------------------------------------- */
 
@@ -303,10 +303,10 @@ typedef struct {
     int (*read_before)(rds_store *store, rds_value **values, void *context);
     int kind; /* RDS_READS, RDS_WRITES */
 } rds_visitor;
-int jobq__redis_visit(rds_store *store, const rds_visitor *visit, const rds_names *queues,
-                      void *context);
+int jobq__redis_visit_queues(rds_store *store, const rds_visitor *visit, const rds_names *queues,
+                             void *context);
 /* A `read` callback that ignores the reply. */
-int jobq__redis_read_nothing(rds_store *store, const jobq_slice *queues, size_t n,
+int jobq__redis_ignore_reply(rds_store *store, const jobq_slice *queues, size_t n,
                              const rds_value *reply, void *context);
 
 /* ---- from a job id to its queue (routes.c) --------------------------------------------------- */
@@ -335,7 +335,7 @@ typedef struct {
 } rds_worker;
 /* NULL if the worker is unknown or cannot be allocated */
 rds_worker *jobq__redis_worker(rds_store *store, jobq_slice id, bool make);
-int jobq__redis_know(rds_store *store, const jobq_slice *queues, size_t n);
+int jobq__redis_track_queues(rds_store *store, const jobq_slice *queues, size_t n);
 void jobq__redis_known_queues(const rds_store *store, rds_names *out); /* borrowed */
 void jobq__redis_known_free(rds_known *known);
 
@@ -350,14 +350,14 @@ void jobq__redis_cluster_free(rds_cluster *cluster);
 /* Loads the slot table if necessary. Masters are connected only when a command needs them. */
 int jobq__redis_cluster_ready(rds_store *store);
 /* Closes all connections and invalidates the slot table. */
-void jobq__redis_cluster_drop(rds_store *store);
+void jobq__redis_cluster_disconnect(rds_store *store);
 bool jobq__redis_cluster_is_up(const rds_store *store);
 /* Sends each pipelined command to the master that owns its key, and collects the replies. */
-int jobq__redis_cluster_converse(rds_store *store, rds_value **values, size_t n);
+int jobq__redis_cluster_round_trip(rds_store *store, rds_value **values, size_t n);
 int jobq__redis_cluster_address(rds_store *store, jobq_slice key, rds_address *out);
 size_t jobq__redis_cluster_masters(const rds_store *store, rds_address *out, size_t max);
 /* If the reply indicates a topology change, invalidates the slot table and returns true. */
-bool jobq__redis_cluster_note(rds_store *store, const rds_value *value);
+bool jobq__redis_cluster_check_redirect(rds_store *store, const rds_value *value);
 
 enum { RDS_SLOTS = 16384 };
 int jobq__redis_slot(const char *key, size_t n);
@@ -371,10 +371,10 @@ typedef struct {
     const rds_value *list;
     size_t at;
 } rds_walk;
-bool jobq__redis_more(const rds_walk *walk);
-int64_t jobq__redis_int(rds_walk *walk);
-jobq_slice jobq__redis_text(rds_walk *walk);
-int64_t jobq__redis_time(rds_walk *walk); /* converts a TIME reply to milliseconds */
+bool jobq__redis_has_next(const rds_walk *walk);
+int64_t jobq__redis_next_int(rds_walk *walk);
+jobq_slice jobq__redis_next_string(rds_walk *walk);
+int64_t jobq__redis_next_time(rds_walk *walk); /* converts a TIME reply to milliseconds */
 
 /* ---- jobs (job.c) ---------------------------------------------------------------------------- */
 
@@ -386,7 +386,7 @@ enum { RDS_HAS_METADATA = 16, RDS_RESCUED = 32 };
 typedef struct {
     uint64_t ms, seq;
 } rds_entry;
-bool jobq__redis_entry(jobq_slice text, rds_entry *out);
+bool jobq__redis_parse_entry_id(jobq_slice text, rds_entry *out);
 
 typedef struct {
     rds_entry entry;
@@ -428,8 +428,8 @@ int64_t jobq__redis_number_of(const rds_value *value); /* 0 if it is not a numbe
 int jobq__redis_push(void *handle, jobq_push *items, size_t n);
 int jobq__redis_exchange(void *handle, jobq_exchange *x);
 int jobq__redis_renew(void *handle, jobq_renewal *r);
-int jobq__redis_leave(void *handle, jobq_slice worker);
-int jobq__redis_held(void *handle, jobq_slice worker, jobq_batch *out);
+int jobq__redis_deregister(void *handle, jobq_slice worker);
+int jobq__redis_list_reserved(void *handle, jobq_slice worker, jobq_batch *out);
 int jobq__redis_workers(void *handle, jobq_batch *out);
 int jobq__redis_wait(void *handle, const jobq_wait *w);
 void jobq__redis_waiter_free(rds_waiter *waiter);
@@ -437,19 +437,19 @@ void jobq__redis_waiter_free(rds_waiter *waiter);
 size_t jobq__redis_end_idle(rds_store *store);
 int jobq__redis_maintain(void *handle, jobq_maintenance *m);
 int jobq__redis_find(void *handle, jobq_slice queue, jobq_slice id, jobq_batch *out);
-int jobq__redis_list(void *handle, jobq_listing *l);
+int jobq__redis_list(void *handle, jobq_list_params *l);
 int jobq__redis_counts(void *handle, jobq_slice queue, jobq_counts *counts_out);
 int jobq__redis_queues(void *handle, jobq_batch *out);
-int jobq__redis_mend(void *handle, jobq_mending *m);
+int jobq__redis_update_dead(void *handle, jobq_update_dead_params *m);
 int jobq__redis_control(void *handle, jobq_control *c);
-int jobq__redis_cancel(void *handle, jobq_cancelling *c);
-int jobq__redis_clear_queue(void *handle, jobq_clearing *c);
-int jobq__redis_capacity(void *handle, jobq_limit *l);
-int jobq__redis_book(void *handle, const jobq_minute *minutes, size_t n);
-int jobq__redis_minutes(void *handle, jobq_minutes *m);
+int jobq__redis_cancel(void *handle, jobq_cancel_params *c);
+int jobq__redis_clear_queue(void *handle, jobq_clear_params *c);
+int jobq__redis_capacity(void *handle, jobq_capacity_params *l);
+int jobq__redis_add_metrics(void *handle, const jobq_metrics_record *minutes, size_t n);
+int jobq__redis_read_metrics(void *handle, jobq_read_metrics_params *m);
 int jobq__redis_audit(void *handle, jobq_audit *a);
-int jobq__redis_examine(void *handle, jobq_examination *e);
-int jobq__redis_effect(void *handle, jobq_effect *e);
+int jobq__redis_diagnose(void *handle, jobq_diagnose_params *e);
+int jobq__redis_execute_fenced(void *handle, jobq_fenced_params *e);
 int jobq__redis_await(rds_store *store, const jobq_wait *w); /* waits for one job to finish */
 int jobq__redis_now(void *handle, int64_t *now_ms_out);
 int jobq__redis_read_clock(rds_store *store, int64_t *now_ms_out); /* requires a connection */

@@ -144,14 +144,14 @@ int jobq__redis_reader_next(void *reader, rds_value **value_out)
 
 /* ---- iterating over a list ------------------------------------------------------------------- */
 
-bool jobq__redis_more(const rds_walk *walk)
+bool jobq__redis_has_next(const rds_walk *walk)
 {
     return walk->list && walk->at < walk->list->count;
 }
 
 static const rds_value *next_item(rds_walk *walk)
 {
-    return jobq__redis_more(walk) ? walk->list->item[walk->at++] : NULL;
+    return jobq__redis_has_next(walk) ? walk->list->item[walk->at++] : NULL;
 }
 
 int64_t jobq__redis_number_of(const rds_value *value)
@@ -167,21 +167,21 @@ int64_t jobq__redis_number_of(const rds_value *value)
     return n <= INT64_MAX ? (int64_t)n : 0; /* out of range counts as invalid */
 }
 
-int64_t jobq__redis_int(rds_walk *walk)
+int64_t jobq__redis_next_int(rds_walk *walk)
 {
     const rds_value *value = next_item(walk);
 
     return value ? jobq__redis_number_of(value) : 0;
 }
 
-int64_t jobq__redis_time(rds_walk *walk)
+int64_t jobq__redis_next_time(rds_walk *walk)
 {
-    const int64_t seconds = jobq__redis_int(walk), us = jobq__redis_int(walk);
+    const int64_t seconds = jobq__redis_next_int(walk), us = jobq__redis_next_int(walk);
 
     return seconds >= 0 && seconds < INT64_MAX / 2000 ? seconds * 1000 + us % 1000000 / 1000 : 0;
 }
 
-jobq_slice jobq__redis_text(rds_walk *walk)
+jobq_slice jobq__redis_next_string(rds_walk *walk)
 {
     const rds_value *value = next_item(walk);
 

@@ -37,8 +37,8 @@ static int accept_entry(rds_reservation *r, size_t queue, const rds_stored *stor
     jobq_record *record;
     int rc;
 
-    if (!jobq__redis_entry(stored->entry, &token.entry))
-        return jobq__redis_nonsense(r->store);
+    if (!jobq__redis_parse_entry_id(stored->entry, &token.entry))
+        return jobq__redis_protocol_error(r->store);
     if (jobq__redis_is_full(r) || !r->has_lease) {
         r->excess[r->excess_count++] = token;
         return 0;
@@ -54,13 +54,13 @@ static int accept_entry(rds_reservation *r, size_t queue, const rds_stored *stor
     record->state = RDS_RESERVED;
     r->count++;
     r->bytes += record->body.n;
-    r->rescued_count += record->taken_back;
+    r->rescued_count += record->was_rescued;
     r->last_queue = queue;
     r->last_priority = stored->priority;
     return record->queue.p ? 0 : jobq__error_nomem();
 }
 
-void jobq__redis_note_due(rds_reservation *r, int64_t now_ms, int64_t due_ms)
+void jobq__redis_record_due(rds_reservation *r, int64_t now_ms, int64_t due_ms)
 {
     if (r->now_ms == 0)
         r->now_ms = now_ms;
@@ -78,27 +78,27 @@ int jobq__redis_read_reserved(rds_reservation *r, const rds_value *value)
     int rc = 0;
 
     if (value->type != RDS_LIST)
-        return jobq__redis_refused(r->store, value);
-    now_ms = jobq__redis_int(&walk);
-    jobq__redis_note_due(r, now_ms, jobq__redis_int(&walk));
-    flags = jobq__redis_int(&walk);
+        return jobq__redis_reply_error(r->store, value);
+    now_ms = jobq__redis_next_int(&walk);
+    jobq__redis_record_due(r, now_ms, jobq__redis_next_int(&walk));
+    flags = jobq__redis_next_int(&walk);
     r->has_lease = true; /* the script creates the lease for the jobs that it reserves */
     r->exhausted = r->exhausted && flags & 2;
     for (size_t i = 0; i < r->span; i++)
-        r->used[r->from + i] = jobq__redis_text(&walk);
-    while (jobq__redis_more(&walk) && rc == 0) {
+        r->used[r->from + i] = jobq__redis_next_string(&walk);
+    while (jobq__redis_has_next(&walk) && rc == 0) {
         rds_stored stored = {0};
-        size_t queue = (size_t)jobq__redis_int(&walk);
+        size_t queue = (size_t)jobq__redis_next_int(&walk);
 
-        stored.priority = (uint8_t)jobq__redis_int(&walk);
-        stored.entry = jobq__redis_text(&walk);
-        stored.count = jobq__redis_int(&walk);
-        stored.j = jobq__redis_text(&walk);
-        stored.s = jobq__redis_text(&walk);
-        stored.mark = jobq__redis_text(&walk);
-        stored.cancel_request = (uint8_t)jobq__redis_int(&walk);
+        stored.priority = (uint8_t)jobq__redis_next_int(&walk);
+        stored.entry = jobq__redis_next_string(&walk);
+        stored.count = jobq__redis_next_int(&walk);
+        stored.j = jobq__redis_next_string(&walk);
+        stored.s = jobq__redis_next_string(&walk);
+        stored.mark = jobq__redis_next_string(&walk);
+        stored.cancel_request = (uint8_t)jobq__redis_next_int(&walk);
         rc = queue < r->span ? accept_entry(r, r->from + queue, &stored)
-                             : jobq__redis_nonsense(r->store);
+                             : jobq__redis_protocol_error(r->store);
     }
     r->has_lease = flags & 1;
     r->script_only = r->script_only || flags & 8;
@@ -129,7 +129,7 @@ static int read_entry(rds_reservation *r, const rds_value *entry)
     rds_stored stored = {.priority = r->store->current.priority, .count = 1};
 
     if (entry->count != 2)
-        return jobq__redis_nonsense(r->store);
+        return jobq__redis_protocol_error(r->store);
     stored.entry = jobq__slice(entry->item[0]->p, entry->item[0]->n);
     read_fields(entry->item[1], &stored);
     return accept_entry(r, r->store->current.queue, &stored);
@@ -145,9 +145,9 @@ int jobq__redis_read_native(rds_reservation *r, const rds_value *value)
         (value->type == RDS_ERROR && strncmp(value->p, "NOGROUP", 7) == 0))
         return 0;
     if (value->type == RDS_ERROR)
-        return jobq__redis_refused(r->store, value);
+        return jobq__redis_reply_error(r->store, value);
     if (value->count != 1 || value->item[0]->count != 2)
-        return jobq__redis_nonsense(r->store);
+        return jobq__redis_protocol_error(r->store);
     entries = value->item[0]->item[1];
     r->excess =
         jobq__arena_alloc(&r->store->arena, (entries->count + r->x->want) * sizeof(rds_token));
@@ -168,21 +168,21 @@ static void add_requeue(rds_store *store, jobq_slice queue, const rds_token *t)
     rds_link *link = &store->link;
     char entry[48];
 
-    jobq__redis_begin(link, 9);
-    jobq__redis_words(link, "XCLAIM");
+    jobq__redis_begin_command(link, 9);
+    jobq__redis_add_string(link, "XCLAIM");
     jobq__buf_reset(&store->scratch);
     jobq__redis_add_base(store, &store->scratch, queue);
     jobq__buf_addf(&store->scratch, ":p%d", t->priority);
-    jobq__redis_word(link, store->scratch.p, store->scratch.n);
-    jobq__redis_words(link, "workers");
-    jobq__redis_words(link, t->flags & RDS_RESCUED ? "taken" : "back");
-    jobq__redis_words(link, "0");
+    jobq__redis_add_arg(link, store->scratch.p, store->scratch.n);
+    jobq__redis_add_string(link, "workers");
+    jobq__redis_add_string(link, t->flags & RDS_RESCUED ? "taken" : "back");
+    jobq__redis_add_string(link, "0");
     snprintf(entry, sizeof(entry), "%llu-%llu", (unsigned long long)t->entry.ms,
              (unsigned long long)t->entry.seq);
-    jobq__redis_words(link, entry);
-    jobq__redis_words(link, "RETRYCOUNT");
-    jobq__redis_number(link, t->count - 1);
-    jobq__redis_words(link, "JUSTID");
+    jobq__redis_add_string(link, entry);
+    jobq__redis_add_string(link, "RETRYCOUNT");
+    jobq__redis_add_int(link, t->count - 1);
+    jobq__redis_add_string(link, "JUSTID");
 }
 
 static void send_requeues(rds_store *store, size_t n)
@@ -192,13 +192,13 @@ static void send_requeues(rds_store *store, size_t n)
 
     jobq__error_save(&cause);
     if (values)
-        jobq__redis_round(store, values, n, RDS_READS);
+        jobq__redis_round_trip(store, values, n, RDS_READS);
     else
-        jobq__redis_drop(store);
+        jobq__redis_disconnect(store);
     jobq__error_restore(&cause);
 }
 
-void jobq__redis_unread_excess(rds_reservation *r)
+void jobq__redis_requeue_excess(rds_reservation *r)
 {
     if (r->excess_count == 0)
         return;
@@ -208,7 +208,7 @@ void jobq__redis_unread_excess(rds_reservation *r)
     r->excess_count = 0;
 }
 
-void jobq__redis_unread_all(rds_reservation *r)
+void jobq__redis_requeue_all(rds_reservation *r)
 {
     jobq_batch *out = r->x->out;
     size_t n = 0;
@@ -219,7 +219,7 @@ void jobq__redis_unread_all(rds_reservation *r)
          record = record->next) {
         rds_token token = jobq__redis_token_parts(record->token);
 
-        if (token.count && jobq__redis_is_up(r->store)) {
+        if (token.count && jobq__redis_is_connected(r->store)) {
             add_requeue(r->store, record->queue, &token);
             n++;
         }

@@ -34,7 +34,8 @@ typedef struct rds_settle_batch rds_settle_batch;
 int jobq__redis_settle_register(rds_store *store, const jobq_exchange *x);
 int jobq__redis_settle_begin(rds_store *store, jobq_exchange *x, rds_settle_batch **batch_out,
                              size_t *scripts_out);
-int jobq__redis_settle_answers(rds_reservation *r, rds_settle_batch *batch, rds_value **values);
+int jobq__redis_read_settle_replies(rds_reservation *r, rds_settle_batch *batch,
+                                    rds_value **values);
 
 /* lease.c: pipelines one script per queue to store the exchange's running list, and returns their
  * number. *complete_out says whether the queue of every listed job is known to this handle. */
@@ -48,13 +49,13 @@ bool jobq__redis_is_full(const rds_reservation *r);
 /* COUNT of the native read. */
 size_t jobq__redis_native_count(const rds_reservation *r);
 /* Records a server's current time and its next due time. */
-void jobq__redis_note_due(rds_reservation *r, int64_t now_ms, int64_t due_ms);
+void jobq__redis_record_due(rds_reservation *r, int64_t now_ms, int64_t due_ms);
 /* Read the replies of reserve.lua and of the native read. */
 int jobq__redis_read_reserved(rds_reservation *r, const rds_value *value);
 int jobq__redis_read_native(rds_reservation *r, const rds_value *value);
 /* Requeues the entries that were read beyond the requested amount. */
-void jobq__redis_unread_excess(rds_reservation *r);
+void jobq__redis_requeue_excess(rds_reservation *r);
 /* After a failure, requeues all reserved jobs and restores the batch. */
-void jobq__redis_unread_all(rds_reservation *r);
+void jobq__redis_requeue_all(rds_reservation *r);
 
 #endif

@@ -17,9 +17,9 @@ int jobq__redis_route(rds_store *store, const jobq_slice *ids, size_t n, rds_rou
     rds_walk walk;
     int rc;
 
-    jobq__redis_script(store, RDS_SCRIPT_ROUTE, NULL, 0, n);
+    jobq__redis_begin_script(store, RDS_SCRIPT_ROUTE, NULL, 0, n);
     for (size_t i = 0; i < n; i++)
-        jobq__redis_word(&store->link, ids[i].p, ids[i].n);
+        jobq__redis_add_arg(&store->link, ids[i].p, ids[i].n);
     rc = jobq__redis_flush(store, &replies, RDS_READS);
     if (rc < 0)
         return rc;
@@ -34,33 +34,33 @@ int jobq__redis_route(rds_store *store, const jobq_slice *ids, size_t n, rds_rou
     for (size_t i = 0; i < out->queues.count; i++) {
         jobq_slice *queue = &out->queues.names[i];
 
-        out->id_index[i] = (size_t)jobq__redis_int(&walk);
-        *queue = jobq__redis_text(&walk);
+        out->id_index[i] = (size_t)jobq__redis_next_int(&walk);
+        *queue = jobq__redis_next_string(&walk);
         queue->p = jobq__arena_copy(&store->arena, queue->p, queue->n);
         if (!queue->p)
             return jobq__error_nomem();
         if (out->id_index[i] >= n)
-            return jobq__redis_nonsense(store);
+            return jobq__redis_protocol_error(store);
     }
     return 0;
 }
 
 void jobq__redis_begin_register(rds_store *store, size_t count)
 {
-    jobq__redis_script(store, RDS_SCRIPT_REGISTER, NULL, 0, 2 * count);
+    jobq__redis_begin_script(store, RDS_SCRIPT_REGISTER, NULL, 0, 2 * count);
 }
 
 void jobq__redis_add_registration(rds_store *store, jobq_slice queue, jobq_slice id)
 {
-    jobq__redis_word(&store->link, queue.p, queue.n);
+    jobq__redis_add_arg(&store->link, queue.p, queue.n);
     if (id.p && !jobq__id_has_queue_tag(id, queue))
-        jobq__redis_word(&store->link, id.p, id.n);
+        jobq__redis_add_arg(&store->link, id.p, id.n);
     else
-        jobq__redis_words(&store->link, "");
+        jobq__redis_add_string(&store->link, "");
 }
 
 void jobq__redis_schedule(rds_store *store, jobq_slice queue)
 {
-    jobq__redis_script(store, RDS_SCRIPT_SCHEDULE, NULL, 0, 1);
-    jobq__redis_word(&store->link, queue.p, queue.n);
+    jobq__redis_begin_script(store, RDS_SCRIPT_SCHEDULE, NULL, 0, 1);
+    jobq__redis_add_arg(&store->link, queue.p, queue.n);
 }

@@ -24,8 +24,8 @@ static int write_version(rds_store *store)
     rds_value *value;
     int rc;
 
-    jobq__redis_script(store, RDS_SCRIPT_SCHEMA, NULL, 0, 1);
-    jobq__redis_number(&store->link, RDS_SCHEMA);
+    jobq__redis_begin_script(store, RDS_SCRIPT_SCHEMA, NULL, 0, 1);
+    jobq__redis_add_int(&store->link, RDS_SCHEMA);
     rc = jobq__redis_call(store, &value, RDS_READS);
     if (rc == 0)
         store->version = jobq__redis_read_version(value);
@@ -42,7 +42,9 @@ static int check_version(int64_t version)
         return jobq__error_set_driver(
             JOBQ_ECONF, JOBQ__FATAL, "redis", 0,
             "redis: the keys under this prefix were created by a pre-release version of jobqueue: delete them or use another prefix");
-    return version == RDS_SCHEMA ? 0 : jobq__refuse_schema("redis", NULL, (int)version, RDS_SCHEMA);
+    return version == RDS_SCHEMA
+               ? 0
+               : jobq__error_schema_version("redis", NULL, (int)version, RDS_SCHEMA);
 }
 
 /* The handshake reads the version only on a single server. */
@@ -51,7 +53,7 @@ static int read_cluster_version(rds_store *store)
     rds_value *value;
     int rc;
 
-    jobq__redis_ask(store, "GET", ":schema");
+    jobq__redis_add_prefix_command(store, "GET", ":schema");
     rc = jobq__redis_call(store, &value, RDS_READS);
     if (rc == 0)
         store->version = jobq__redis_read_version(value);
@@ -60,7 +62,7 @@ static int read_cluster_version(rds_store *store)
 
 static int verify_schema(rds_store *store, bool create)
 {
-    int rc = jobq__redis_ready(store);
+    int rc = jobq__redis_ensure_connected(store);
 
     if (rc == 0 && store->cluster)
         rc = read_cluster_version(store);
@@ -69,7 +71,7 @@ static int verify_schema(rds_store *store, bool create)
     rc = rc ? rc : check_version(store->version);
     store->checked = rc == 0;
     if (rc < 0)
-        jobq__redis_drop(store); /* the next handshake rereads the version */
+        jobq__redis_disconnect(store); /* the next handshake rereads the version */
     return rc;
 }
 
@@ -78,9 +80,9 @@ int jobq__redis_schema(void *handle)
     return verify_schema(handle, true);
 }
 
-int jobq__redis_enter(rds_store *store)
+int jobq__redis_begin_operation(rds_store *store)
 {
     int rc = store->checked ? 0 : verify_schema(store, false);
 
-    return rc ? rc : jobq__redis_ready(store);
+    return rc ? rc : jobq__redis_ensure_connected(store);
 }

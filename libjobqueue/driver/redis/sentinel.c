@@ -77,8 +77,8 @@ static int read_address(const rds_value *value, jobq_slice name, rds_address *ou
     if (value->type == RDS_ERROR)
         return jobq__error_set_driver(JOBQ_EIO, JOBQ__RETRYABLE, "redis", 0,
                                       "redis: the sentinel says: %s", value->p);
-    host = jobq__redis_text(&walk);
-    out->port = (int)jobq__redis_int(&walk);
+    host = jobq__redis_next_string(&walk);
+    out->port = (int)jobq__redis_next_int(&walk);
     if (host.n == 0 || host.n >= sizeof(out->host) || out->port < 1)
         return jobq__error_set_driver(JOBQ_ECONNECT, JOBQ__RETRYABLE, "redis", 0,
                                       "redis: the sentinels know no master \"%.*s\"", (int)name.n,
@@ -111,10 +111,10 @@ void jobq__redis_sentinels_free(rds_sentinels *s)
 
 static void add_command(rds_link *link, const char *subcommand, jobq_slice name)
 {
-    jobq__redis_begin(link, 3);
-    jobq__redis_words(link, "SENTINEL");
-    jobq__redis_words(link, subcommand);
-    jobq__redis_word(link, name.p, name.n);
+    jobq__redis_begin_command(link, 3);
+    jobq__redis_add_string(link, "SENTINEL");
+    jobq__redis_add_string(link, subcommand);
+    jobq__redis_add_arg(link, name.p, name.n);
 }
 
 /* The value of a field in the reply to SENTINEL MASTER, or "". */
@@ -122,9 +122,9 @@ static const char *field(const rds_value *reply, const char *name)
 {
     rds_walk walk = {reply, 0};
 
-    while (jobq__redis_more(&walk)) {
-        const bool found = strcmp(jobq__redis_text(&walk).p, name) == 0;
-        const char *value = jobq__redis_text(&walk).p;
+    while (jobq__redis_has_next(&walk)) {
+        const bool found = strcmp(jobq__redis_next_string(&walk).p, name) == 0;
+        const char *value = jobq__redis_next_string(&walk).p;
 
         if (found)
             return value;
@@ -149,15 +149,15 @@ static int query_one(rds_sentinels *s, size_t index, sentinel_answer *out, int64
     add_command(link, "MASTER", name);
     add_command(link, "GET-MASTER-ADDR-BY-NAME", name);
     for (size_t i = 0; i < EVENTS; i++) {
-        jobq__redis_begin(link, 2);
-        jobq__redis_words(link, "SUBSCRIBE");
-        jobq__redis_words(link, events[i]);
+        jobq__redis_begin_command(link, 2);
+        jobq__redis_add_string(link, "SUBSCRIBE");
+        jobq__redis_add_string(link, events[i]);
     }
     rc = jobq__redis_send(link, deadline_ms);
     rc = rc ? rc : jobq__redis_receive(link, 2 + EVENTS, replies, deadline_ms);
     rc = rc ? rc : read_address(replies[1], name, &out->master);
     if (rc != 0) {
-        jobq__redis_hang_up(link);
+        jobq__redis_close_link(link);
         return rc;
     }
     out->epoch = strtoll(field(replies[0], "config-epoch"), NULL, 10);
@@ -249,8 +249,8 @@ static int check_quorum(const jobq_driver_config *config, const rds_address *sen
 }
 
 /* The first reply decides. The other sentinels are queried only to count the unreachable ones. */
-int jobq__redis_ask_quorum(const jobq_driver_config *config, size_t *asked_out, size_t *silent_out,
-                           char *message, size_t size, int64_t deadline_ms)
+int jobq__redis_check_quorum(const jobq_driver_config *config, size_t *asked_out,
+                             size_t *silent_out, char *message, size_t size, int64_t deadline_ms)
 {
     const char *list = config->host.p, *path = config->path.p;
     const jobq_slice name = {path, strcspn(path, "/")};

@@ -52,7 +52,7 @@ static bool is_mode(const char *info, const char *mode)
     return value.n == strlen(mode) && memcmp(value.p, mode, value.n) == 0;
 }
 
-void jobq__redis_name_server(const char *info, char *out, size_t size)
+void jobq__redis_format_server_name(const char *info, char *out, size_t size)
 {
     const jobq_slice valkey = jobq__redis_info(info, "valkey_version");
     const jobq_slice version = valkey.n ? valkey : jobq__redis_info(info, "redis_version");
@@ -92,13 +92,13 @@ int jobq__redis_check_server(rds_store *store, const rds_value *info, const rds_
     if (info->type != RDS_TEXT)
         return info->type == RDS_ERROR && strncmp(info->p, "NOPERM", 6) == 0
                    ? 0
-                   : jobq__redis_refused(store, info);
+                   : jobq__redis_reply_error(store, info);
     rc = check_kind(info->p, store->cluster != NULL);
     if (rc < 0)
         return rc;
     uptime = number_in(info->p, "uptime_in_seconds");
     micros = number_in(info->p, "server_time_usec");
-    seconds = micros ? micros / 1000000 : jobq__redis_int(&walk); /* sampled with uptime */
+    seconds = micros ? micros / 1000000 : jobq__redis_next_int(&walk); /* sampled with uptime */
     if (!store->cluster || store->started_at_ms < (seconds - uptime) * 1000)
         store->started_at_ms = (seconds - uptime) * 1000; /* on a Cluster, the latest start */
     return 0;

@@ -67,7 +67,7 @@ static void assign_group(rds_settle_batch *s, jobq_settlement *one, size_t i)
     if (entry_precedes(group->high, token.entry))
         group->high = token.entry;
     group->count++;
-    group->hook_count += one->follow != NULL;
+    group->hook_count += one->failure_hook != NULL;
     s->group_of[i] = (int)(group - s->groups);
 }
 
@@ -129,18 +129,18 @@ static void write_op(jobq__buf *out, const jobq_settlement *one, uint8_t flags)
     switch (one->op) {
     case JOBQ_OP_DONE:
         if (one->keep_ms > 0) {
-            jobq__buf_addc(out, one->keep_bare ? 'L' : 'K');
+            jobq__buf_addc(out, one->keep_tombstone ? 'L' : 'K');
             add_changes(out, one, one->keep_ms);
             add_text(out, one->outcome);
         } else {
             add_done(out, one, flags);
         }
         break;
-    case JOBQ_OP_BACK:
+    case JOBQ_OP_RETRY:
         jobq__buf_addc(out, 'B');
         add_changes(out, one, one->delay_ms);
         break;
-    case JOBQ_OP_GIVE_BACK:
+    case JOBQ_OP_REQUEUE:
         jobq__buf_addc(out, flags & RDS_RESCUED ? 'T' : 'G');
         if (has_texts)
             add_changes(out, one, 0);
@@ -175,7 +175,7 @@ static void add_entry(rds_store *store, rds_entry entry)
         if (part == 0)
             text[--at] = '-';
     }
-    jobq__redis_word(&store->link, text + at, sizeof(text) - at);
+    jobq__redis_add_arg(&store->link, text + at, sizeof(text) - at);
 }
 
 static void add_settlement(rds_store *store, const jobq_settlement *one)
@@ -183,10 +183,10 @@ static void add_settlement(rds_store *store, const jobq_settlement *one)
     rds_token token = jobq__redis_token_parts(one->token);
 
     add_entry(store, token.entry);
-    jobq__redis_number(&store->link, token.count);
+    jobq__redis_add_int(&store->link, token.count);
     jobq__buf_reset(&store->scratch);
     write_op(&store->scratch, one, token.flags);
-    jobq__redis_word(&store->link, store->scratch.p, store->scratch.n);
+    jobq__redis_add_arg(&store->link, store->scratch.p, store->scratch.n);
     if (store->scratch.failed)
         store->link.out.failed = true;
 }
@@ -196,10 +196,10 @@ static void add_group(rds_store *store, const jobq_exchange *x, rds_settle_batch
     const settle_group *g = &s->groups[group];
     char priority = (char)('0' + g->priority);
 
-    jobq__redis_word(&store->link, &priority, 1);
+    jobq__redis_add_arg(&store->link, &priority, 1);
     add_entry(store, g->low);
     add_entry(store, g->high);
-    jobq__redis_number(&store->link, (int64_t)g->count);
+    jobq__redis_add_int(&store->link, (int64_t)g->count);
     for (size_t i = 0; i < x->settle_count; i++)
         if (s->group_of[i] == (int)group) {
             add_settlement(store, &x->settle[i]);
@@ -212,11 +212,11 @@ static void add_failure_hooks(rds_store *store, const jobq_exchange *x, const rd
                               size_t start)
 {
     for (size_t i = start; i < s->sent; i++) {
-        const jobq_push *follow = x->settle[s->order[i]].follow;
+        const jobq_push *follow = x->settle[s->order[i]].failure_hook;
 
         if (!follow)
             continue;
-        jobq__redis_number(&store->link, (int64_t)(i - start));
+        jobq__redis_add_int(&store->link, (int64_t)(i - start));
         jobq__redis_add_item(store, follow);
     }
 }
@@ -240,14 +240,14 @@ static void add_script(rds_store *store, const jobq_exchange *x, rds_settle_batc
             groups++;
         }
     s->starts[s->scripts++] = s->sent;
-    jobq__redis_script(store, RDS_SCRIPT_SETTLE, &s->groups[first].queue, 1, argc);
+    jobq__redis_begin_script(store, RDS_SCRIPT_SETTLE, &s->groups[first].queue, 1, argc);
     jobq__buf_reset(&store->scratch);
     jobq__buf_addc(&store->scratch, 'w');
     jobq__buf_add(&store->scratch, x->worker.p, x->worker.n);
-    jobq__redis_word(&store->link, store->scratch.p, store->scratch.n);
+    jobq__redis_add_arg(&store->link, store->scratch.p, store->scratch.n);
     /* Request the next due time only if reserve.lua will not report it. */
-    jobq__redis_words(&store->link, x->queue_count ? "0" : "1");
-    jobq__redis_number(&store->link, (int64_t)groups);
+    jobq__redis_add_string(&store->link, x->queue_count ? "0" : "1");
+    jobq__redis_add_int(&store->link, (int64_t)groups);
     for (size_t i = first; i < s->group_count; i++)
         if (same_queue(&s->groups[i], &s->groups[first]))
             add_group(store, x, s, i);
@@ -261,9 +261,9 @@ int jobq__redis_settle_register(rds_store *store, const jobq_exchange *x)
     for (size_t i = 0; i < x->settle_count && store->cluster; i++) {
         const jobq_settlement *one = &x->settle[i];
 
-        if (one->follow) {
+        if (one->failure_hook) {
             jobq__redis_begin_register(store, 1);
-            jobq__redis_add_registration(store, one->follow->queue, one->follow->id);
+            jobq__redis_add_registration(store, one->failure_hook->queue, one->failure_hook->id);
         }
         if (one->op == JOBQ_OP_DEAD && !jobq__id_has_queue_tag(one->id, one->queue)) {
             jobq__redis_begin_register(store, 1);
@@ -304,7 +304,7 @@ static int settle_error(rds_store *store, const rds_settle_batch *s, rds_value *
                         const rds_value *error_reply)
 {
     struct jobq_error cause;
-    int rc = jobq__redis_refused(store, error_reply);
+    int rc = jobq__redis_reply_error(store, error_reply);
 
     for (size_t i = 0; i < s->scripts; i++)
         if (values[i]->type == RDS_LIST) {
@@ -316,7 +316,7 @@ static int settle_error(rds_store *store, const rds_settle_batch *s, rds_value *
     return rc;
 }
 
-int jobq__redis_settle_answers(rds_reservation *r, rds_settle_batch *s, rds_value **values)
+int jobq__redis_read_settle_replies(rds_reservation *r, rds_settle_batch *s, rds_value **values)
 {
     rds_store *store = r->store;
     jobq_exchange *x = r->x;
@@ -326,15 +326,15 @@ int jobq__redis_settle_answers(rds_reservation *r, rds_settle_batch *s, rds_valu
             return settle_error(store, s, values, values[i]);
     for (size_t i = 0; i < s->scripts; i++) {
         rds_walk walk = {values[i], 0};
-        int64_t now_ms = jobq__redis_int(&walk);
+        int64_t now_ms = jobq__redis_next_int(&walk);
 
-        jobq__redis_note_due(r, now_ms, jobq__redis_int(&walk));
+        jobq__redis_record_due(r, now_ms, jobq__redis_next_int(&walk));
 
-        while (jobq__redis_more(&walk)) {
-            size_t position = s->starts[i] + (size_t)jobq__redis_int(&walk);
+        while (jobq__redis_has_next(&walk)) {
+            size_t position = s->starts[i] + (size_t)jobq__redis_next_int(&walk);
 
             if (position >= s->sent)
-                return jobq__redis_nonsense(store);
+                return jobq__redis_protocol_error(store);
             x->settle[s->order[position]].result = JOBQ_ELEASE;
         }
     }

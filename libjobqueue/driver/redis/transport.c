@@ -132,7 +132,7 @@ int jobq__redis_dial(const jobq_driver_config *config, const rds_address *addres
 {
     int rc;
 
-    jobq__redis_hang_up(link);
+    jobq__redis_close_link(link);
     link->reader = jobq__redis_reader_new(link);
     if (!link->reader)
         return jobq__error_nomem();
@@ -141,11 +141,11 @@ int jobq__redis_dial(const jobq_driver_config *config, const rds_address *addres
     if (rc == 0 && strncmp(config->scheme, "rediss", 6) == 0)
         rc = jobq__redis_tls_start(config, address->host, link, deadline_ms);
     if (rc < 0)
-        jobq__redis_hang_up(link);
+        jobq__redis_close_link(link);
     return rc;
 }
 
-void jobq__redis_hang_up(rds_link *link)
+void jobq__redis_close_link(rds_link *link)
 {
     jobq__redis_tls_end(link->tls);
     link->tls = NULL;
@@ -154,12 +154,12 @@ void jobq__redis_hang_up(rds_link *link)
     link->fd = -1;
     jobq__redis_reader_free(link->reader);
     link->reader = NULL;
-    jobq__redis_clear(link);
+    jobq__redis_reset_pipeline(link);
 }
 
 /* ---- building commands ----------------------------------------------------------------------- */
 
-void jobq__redis_clear(rds_link *link)
+void jobq__redis_reset_pipeline(rds_link *link)
 {
     jobq__buf_reset(&link->out);
     link->out_sent = link->commands = 0;
@@ -180,7 +180,7 @@ static void add_head(jobq__buf *out, char kind, uint64_t n)
     jobq__buf_add(out, text + at, sizeof(text) - at);
 }
 
-void jobq__redis_begin(rds_link *link, size_t argc)
+void jobq__redis_begin_command(rds_link *link, size_t argc)
 {
     if (link->commands == link->commands_capacity) {
         size_t size = link->commands_capacity ? link->commands_capacity * 2 : 16;
@@ -197,24 +197,24 @@ void jobq__redis_begin(rds_link *link, size_t argc)
     add_head(&link->out, '*', argc);
 }
 
-void jobq__redis_word(rds_link *link, const void *p, size_t n)
+void jobq__redis_add_arg(rds_link *link, const void *p, size_t n)
 {
     add_head(&link->out, '$', n);
     jobq__buf_add(&link->out, p, n);
     jobq__buf_add(&link->out, "\r\n", 2);
 }
 
-void jobq__redis_words(rds_link *link, const char *text)
+void jobq__redis_add_string(rds_link *link, const char *text)
 {
-    jobq__redis_word(link, text, strlen(text));
+    jobq__redis_add_arg(link, text, strlen(text));
 }
 
-void jobq__redis_number(rds_link *link, int64_t n)
+void jobq__redis_add_int(rds_link *link, int64_t n)
 {
     char text[24];
     int length = snprintf(text, sizeof(text), "%lld", (long long)n);
 
-    jobq__redis_word(link, text, (size_t)length);
+    jobq__redis_add_arg(link, text, (size_t)length);
 }
 
 /* ---- sending and receiving ------------------------------------------------------------------- */
@@ -346,7 +346,7 @@ int jobq__redis_receive(rds_link *link, size_t n, rds_value **values, int64_t de
     return rc < 0 ? rc : 0;
 }
 
-int jobq__redis_peek(rds_link *link, rds_value **value_out)
+int jobq__redis_try_receive(rds_link *link, rds_value **value_out)
 {
     short events;
     ssize_t n;

@@ -82,7 +82,7 @@ static int create_waiter(rds_store *store)
 static void close_subscriptions(rds_waiter *waiter)
 {
     while (waiter->count > 0)
-        jobq__redis_hang_up(&waiter->subscriptions[--waiter->count].link);
+        jobq__redis_close_link(&waiter->subscriptions[--waiter->count].link);
     waiter->denied = false;
     waiter->poll_at_ms = 0;
 }
@@ -92,14 +92,14 @@ static int open_subscription(rds_store *store, subscription *s, int64_t deadline
     rds_waiter *waiter = store->waiter;
     const jobq__buf *channels[] = {&waiter->channel, &waiter->control_channel};
     rds_value *replies[2];
-    int rc = jobq__redis_greet_at(store, &s->link, false, &s->address, deadline_ms);
+    int rc = jobq__redis_connect_to(store, &s->link, false, &s->address, deadline_ms);
 
     if (rc < 0)
         return rc;
     for (size_t i = 0; i < 2; i++) {
-        jobq__redis_begin(&s->link, 2);
-        jobq__redis_words(&s->link, "SUBSCRIBE");
-        jobq__redis_word(&s->link, channels[i]->p, channels[i]->n);
+        jobq__redis_begin_command(&s->link, 2);
+        jobq__redis_add_string(&s->link, "SUBSCRIBE");
+        jobq__redis_add_arg(&s->link, channels[i]->p, channels[i]->n);
     }
     rc = jobq__redis_send(&s->link, deadline_ms);
     rc = rc ? rc : jobq__redis_receive(&s->link, 2, replies, deadline_ms);
@@ -142,9 +142,9 @@ static bool keep_alive(subscription *s)
         return false;
     s->awaiting_pong = true;
     s->ping_sent_ms = now_ms;
-    jobq__redis_clear(&s->link);
-    jobq__redis_begin(&s->link, 1);
-    jobq__redis_words(&s->link, "PING");
+    jobq__redis_reset_pipeline(&s->link);
+    jobq__redis_begin_command(&s->link, 1);
+    jobq__redis_add_string(&s->link, "PING");
     return jobq__redis_send(&s->link, now_ms + POLL_MS) == 0;
 }
 
@@ -171,7 +171,7 @@ static int ensure_subscriptions(rds_store *store)
         rc = subscribe(store, &store->base);
     if (rc < 0) {
         close_subscriptions(waiter);
-        jobq__redis_drop(store); /* the master may have changed */
+        jobq__redis_disconnect(store); /* the master may have changed */
     }
     return rc;
 }
@@ -186,13 +186,14 @@ static bool read_messages(rds_waiter *waiter)
         rds_value *reply;
         int rc;
 
-        while ((rc = jobq__redis_peek(&s->link, &reply)) > 0) {
+        while ((rc = jobq__redis_try_receive(&s->link, &reply)) > 0) {
             rds_walk payload = {reply, 2}; /* "message", channel, payload */
 
             s->awaiting_pong = false;
-            if (jobq__redis_more(&payload))
+            if (jobq__redis_has_next(&payload))
                 waiter->poll_at_ms = 0;
-            ready |= jobq__slice_equal(jobq__redis_text(&payload), jobq__slice_text("ready"));
+            ready |=
+                jobq__slice_equal(jobq__redis_next_string(&payload), jobq__slice_text("ready"));
             jobq__arena_reset(&s->link.arena);
         }
         if (rc < 0) {
@@ -213,9 +214,9 @@ static size_t add_scripts(rds_store *store, rds_script_id script)
     size_t scripts = 0;
 
     for (size_t i = 0; i < waiter->queues.count; i += step, scripts++) {
-        jobq__redis_script(store, script, &waiter->queues.names[i], step, 2);
-        jobq__redis_number(&store->link, (int64_t)step);
-        jobq__redis_word(&store->link, waiter->channel.p, waiter->channel.n);
+        jobq__redis_begin_script(store, script, &waiter->queues.names[i], step, 2);
+        jobq__redis_add_int(&store->link, (int64_t)step);
+        jobq__redis_add_arg(&store->link, waiter->channel.p, waiter->channel.n);
     }
     return scripts;
 }
@@ -243,7 +244,7 @@ static int change_queues(rds_store *store, const jobq_wait *w)
 {
     rds_waiter *waiter = store->waiter;
     jobq_slice *names;
-    int rc = jobq__redis_enter(store);
+    int rc = jobq__redis_begin_operation(store);
 
     if (rc == 0 && jobq__redis_end_idle(store) > 0)
         rc = jobq__redis_flush(store, NULL, RDS_READS);
@@ -271,14 +272,14 @@ static int poll_queues(rds_store *store)
     rds_value **replies;
     int64_t now_ms;
     size_t scripts;
-    int rc = jobq__redis_enter(store);
+    int rc = jobq__redis_begin_operation(store);
 
     rc = rc ? rc : ensure_subscriptions(store);
     if (rc < 0)
         return rc;
     waiter->idle = true;
     scripts = add_scripts(store, RDS_SCRIPT_POLL);
-    jobq__redis_ask(store, "GET", ":control");
+    jobq__redis_add_prefix_command(store, "GET", ":control");
     rc = jobq__redis_flush(store, &replies, RDS_READS);
     if (rc < 0)
         return rc;
@@ -308,7 +309,7 @@ static int sleep_once(rds_waiter *waiter, int wake_fd, int64_t end_ms)
         fds[1 + i] = (struct pollfd){.fd = waiter->subscriptions[i].link.fd, .events = POLLIN};
     n = poll(fds, 1 + waiter->count, left_ms < 0 ? 0 : (int)left_ms);
     if (n < 0)
-        return jobq__refuse_wait("redis");
+        return jobq__error_wait_failed("redis");
     if (fds[0].revents)
         return JOBQ_WAIT_WOKEN;
     return n > 0 && read_messages(waiter) ? JOBQ_WAIT_JOBS : JOBQ_WAIT_TIMEOUT;

@@ -57,36 +57,36 @@ static jobq_worker_record *find_or_add_row(rds_store *store, worker_list *list, 
 static int read_worker(rds_store *store, worker_list *list, const rds_value *value)
 {
     rds_walk walk = {value, 0};
-    jobq_worker_record *row = find_or_add_row(store, list, jobq__redis_text(&walk));
-    int64_t until_ms = jobq__redis_int(&walk), started_ms;
+    jobq_worker_record *row = find_or_add_row(store, list, jobq__redis_next_string(&walk));
+    int64_t until_ms = jobq__redis_next_int(&walk), started_ms;
 
     if (!row)
         return jobq__error_nomem();
     if (until_ms > row->alive_until_ms)
         row->alive_until_ms = until_ms;
-    row->held += jobq__redis_int(&walk);
-    started_ms = jobq__redis_int(&walk);
+    row->held += jobq__redis_next_int(&walk);
+    started_ms = jobq__redis_next_int(&walk);
     if (row->started_at_ms == 0 || (started_ms > 0 && started_ms < row->started_at_ms))
         row->started_at_ms = started_ms;
     if (row->lease_ms == 0)
-        row->lease_ms = jobq__redis_int(&walk);
+        row->lease_ms = jobq__redis_next_int(&walk);
     else
-        jobq__redis_int(&walk);
-    if (!jobq__redis_more(&walk))
+        jobq__redis_next_int(&walk);
+    if (!jobq__redis_has_next(&walk))
         return 0;
-    row->running = jobq__redis_int(&walk);
-    row->host = copy_optional(list->out, jobq__redis_text(&walk));
-    row->queues = copy_optional(list->out, jobq__redis_text(&walk));
-    row->names = copy_optional(list->out, jobq__redis_text(&walk));
-    row->pid = jobq__redis_int(&walk);
-    row->processes = jobq__redis_int(&walk);
+    row->running = jobq__redis_next_int(&walk);
+    row->host = copy_optional(list->out, jobq__redis_next_string(&walk));
+    row->queues = copy_optional(list->out, jobq__redis_next_string(&walk));
+    row->names = copy_optional(list->out, jobq__redis_next_string(&walk));
+    row->pid = jobq__redis_next_int(&walk);
+    row->processes = jobq__redis_next_int(&walk);
     return 0;
 }
 
 static void add_workers_script(rds_store *store, const jobq_slice *queues, size_t n, void *context)
 {
     (void)context;
-    jobq__redis_script(store, n ? RDS_SCRIPT_WORKERS : RDS_SCRIPT_ENLISTED, queues, n, 0);
+    jobq__redis_begin_script(store, n ? RDS_SCRIPT_WORKERS : RDS_SCRIPT_ENLISTED, queues, n, 0);
 }
 
 static int read_workers(rds_store *store, const jobq_slice *queues, size_t n,
@@ -137,14 +137,14 @@ static int read_queue_workers(rds_store *store, worker_list *list)
 
     if (rc < 0)
         return rc;
-    rc = jobq__redis_visit(store, &visit, &queues, list);
+    rc = jobq__redis_visit_queues(store, &visit, &queues, list);
     if (rc == 0 || !store->cluster || !jobq_error_is_retryable(jobq_error_last()))
         return rc;
     jobq__error_clear();
     for (size_t i = 0; i < list->count; i++)
         list->rows[i]->held = 0;
     jobq__redis_known_queues(store, &queues);
-    return jobq__redis_visit(store, &visit, &queues, list);
+    return jobq__redis_visit_queues(store, &visit, &queues, list);
 }
 
 int jobq__redis_workers(void *handle, jobq_batch *out)
@@ -152,7 +152,7 @@ int jobq__redis_workers(void *handle, jobq_batch *out)
     rds_store *store = handle;
     worker_list list = {.out = out};
     rds_value *value;
-    int rc = jobq__redis_enter(store);
+    int rc = jobq__redis_begin_operation(store);
 
     if (rc < 0)
         return rc;

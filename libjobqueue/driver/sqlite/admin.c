@@ -59,7 +59,7 @@ static void bind_now(const sqlite_store *store, sqlite3_stmt *stmt, int64_t queu
 
 static int count_states(sqlite_store *store, int64_t queue, jobq_counts *counts)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_COUNTS, COUNTS);
+    sqlite3_stmt *stmt = jobq__sqlite_prepare(store, ST_COUNTS, COUNTS);
     int rc;
 
     if (!stmt)
@@ -80,7 +80,7 @@ static int count_states(sqlite_store *store, int64_t queue, jobq_counts *counts)
 
 static int find_oldest(sqlite_store *store, int64_t queue, jobq_counts *counts)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_OLDEST, OLDEST);
+    sqlite3_stmt *stmt = jobq__sqlite_prepare(store, ST_OLDEST, OLDEST);
     int rc;
 
     if (!stmt)
@@ -118,7 +118,7 @@ int jobq__sqlite_counts(void *handle, jobq_slice queue, jobq_counts *counts_out)
 
 static int read_queues(sqlite_store *store, jobq_batch *out)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_QUEUES, SQL_QUEUES);
+    sqlite3_stmt *stmt = jobq__sqlite_prepare(store, ST_QUEUES, SQL_QUEUES);
     int rc = stmt ? 1 : jobq__error_code();
 
     while (rc > 0 && (rc = jobq__sqlite_row(store, stmt)) > 0) {
@@ -149,7 +149,7 @@ typedef struct {
 /* Returns 1 if a live job owns the dead job's unique key. */
 static int is_key_held(sqlite_store *store, int64_t queue, sqlite3_stmt *dead)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_KEY_OWNER, SQL_KEY_OWNER);
+    sqlite3_stmt *stmt = jobq__sqlite_prepare(store, ST_KEY_OWNER, SQL_KEY_OWNER);
     int rc;
 
     if (!stmt)
@@ -169,7 +169,7 @@ static bool is_expired(int64_t keep_until_ms)
 /* *result_out: 0, JOBQ_ENOTFOUND, JOBQ_EEXISTS or JOBQ_ELIMIT. */
 static int find_dead(sqlite_store *store, int what, jobq_slice id, dead_job *job, int *result_out)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_DEAD_GET, DEAD_GET);
+    sqlite3_stmt *stmt = jobq__sqlite_prepare(store, ST_DEAD_GET, DEAD_GET);
     int rc;
 
     if (!stmt)
@@ -180,10 +180,10 @@ static int find_dead(sqlite_store *store, int what, jobq_slice id, dead_job *job
     if (rc > 0) {
         job->seq = sqlite3_column_int64(stmt, 0);
         job->queue = sqlite3_column_int64(stmt, 1);
-        rc = what == JOBQ_MEND_RETRY ? is_key_held(store, job->queue, stmt) : 0;
+        rc = what == JOBQ_UPDATE_DEAD_RETRY ? is_key_held(store, job->queue, stmt) : 0;
         if (rc > 0)
             *result_out = JOBQ_EEXISTS;
-        if (what == JOBQ_MEND_RETRY && is_expired(sqlite3_column_int64(stmt, 3)))
+        if (what == JOBQ_UPDATE_DEAD_RETRY && is_expired(sqlite3_column_int64(stmt, 3)))
             *result_out = JOBQ_ELIMIT;
     }
     sqlite3_reset(stmt);
@@ -192,7 +192,7 @@ static int find_dead(sqlite_store *store, int what, jobq_slice id, dead_job *job
 
 static int retry_job(sqlite_store *store, int64_t seq)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_DEAD_RETRY, DEAD_RETRY);
+    sqlite3_stmt *stmt = jobq__sqlite_prepare(store, ST_DEAD_RETRY, DEAD_RETRY);
     int rc;
 
     if (!stmt)
@@ -200,10 +200,10 @@ static int retry_job(sqlite_store *store, int64_t seq)
     sqlite3_bind_int64(stmt, 1, seq);
     sqlite3_bind_int64(stmt, 2, jobq__clock_wall_ms());
     rc = jobq__sqlite_run(store, stmt);
-    return rc ? rc : jobq__sqlite_line_up(store, seq, false);
+    return rc ? rc : jobq__sqlite_schedule_ready(store, seq, false);
 }
 
-static int update_dead_job(sqlite_store *store, const jobq_mending *m, jobq_slice id,
+static int update_dead_job(sqlite_store *store, const jobq_update_dead_params *m, jobq_slice id,
                            int *result_out)
 {
     dead_job job = {0};
@@ -211,12 +211,12 @@ static int update_dead_job(sqlite_store *store, const jobq_mending *m, jobq_slic
 
     if (rc < 0 || *result_out != 0 || m->dry_run)
         return rc;
-    if (m->what == JOBQ_MEND_RETRY)
+    if (m->what == JOBQ_UPDATE_DEAD_RETRY)
         return retry_job(store, job.seq);
     return jobq__sqlite_drop_job(store, job.seq);
 }
 
-static int update_dead_jobs(sqlite_store *store, const jobq_mending *m)
+static int update_dead_jobs(sqlite_store *store, const jobq_update_dead_params *m)
 {
     int rc = 0;
 
@@ -225,14 +225,14 @@ static int update_dead_jobs(sqlite_store *store, const jobq_mending *m)
     return rc;
 }
 
-static int update_in_transaction(sqlite_store *store, const jobq_mending *m)
+static int update_in_transaction(sqlite_store *store, const jobq_update_dead_params *m)
 {
     int rc = jobq__sqlite_begin(store);
 
     return rc < 0 ? rc : jobq__sqlite_finish(store, update_dead_jobs(store, m));
 }
 
-int jobq__sqlite_mend(void *handle, jobq_mending *m)
+int jobq__sqlite_update_dead(void *handle, jobq_update_dead_params *m)
 {
     sqlite_store *store = handle;
     int rc = jobq__sqlite_enter(store, false);
@@ -240,7 +240,7 @@ int jobq__sqlite_mend(void *handle, jobq_mending *m)
     if (rc < 0)
         return rc;
     rc = m->dry_run ? update_dead_jobs(store, m) : update_in_transaction(store, m);
-    if (rc == 0 && !m->dry_run && m->what == JOBQ_MEND_RETRY)
-        jobq__sqlite_ring(store);
+    if (rc == 0 && !m->dry_run && m->what == JOBQ_UPDATE_DEAD_RETRY)
+        jobq__sqlite_notify(store);
     return jobq__sqlite_leave(store, rc);
 }

@@ -64,7 +64,7 @@ enum { READY = COLUMN_FIRST, RESCUED, IS_DELAYED, SUCCESSOR, IS_RESERVED, HAS_WO
 
 typedef struct {
     jobq_audit *a;
-    jobq_stray **link;
+    jobq_orphan_record **link;
     size_t left; /* rows remaining in this page */
 } audit;
 
@@ -85,7 +85,7 @@ static int add_orphan(audit *v, sqlite3_stmt *stmt, unsigned states, bool ownerl
 
     if (!jobq__sqlite_copy(stmt, COLUMN_ID, v->a->out, &id))
         return jobq__error_nomem();
-    return jobq__stray_add(v->a, &v->link, id, sqlite3_column_int64(stmt, 2), states, ownerless);
+    return jobq__orphan_add(v->a, &v->link, id, sqlite3_column_int64(stmt, 2), states, ownerless);
 }
 
 static int check_job(audit *v, sqlite3_stmt *stmt)
@@ -138,7 +138,7 @@ static void begin_phase(jobq__cursor *cursor, int64_t phase)
 static int scan_phase(sqlite_store *store, audit *v, int64_t queue, jobq__cursor *cursor)
 {
     const int64_t phase = cursor->part[0] / PHASE;
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, phases[phase].which, phases[phase].sql);
+    sqlite3_stmt *stmt = jobq__sqlite_prepare(store, phases[phase].which, phases[phase].sql);
     int rc;
 
     if (!stmt)
@@ -165,13 +165,13 @@ static int scan_phase(sqlite_store *store, audit *v, int64_t queue, jobq__cursor
 
 static int audit_page(sqlite_store *store, jobq_audit *a)
 {
-    audit v = {a, &a->strays, a->limit};
+    audit v = {a, &a->orphans, a->limit};
     jobq__cursor cursor;
     int64_t queue = 0;
     int rc = jobq__cursor_read(a->after, &cursor);
 
     if (rc == 0 && cursor.set && (cursor.part[0] < 0 || cursor.part[0] >= (int64_t)PHASES * PHASE))
-        rc = jobq__refuse_cursor();
+        rc = jobq__error_invalid_cursor();
     rc = rc ? rc : jobq__sqlite_queue_key(store, a->queue, false, &queue);
     if (rc < 0 || queue == 0)
         return rc;
@@ -191,7 +191,7 @@ int jobq__sqlite_audit(void *handle, jobq_audit *a)
 
     if (rc < 0)
         return rc;
-    a->strays = NULL;
+    a->orphans = NULL;
     a->next = jobq__slice(NULL, 0);
     memset(a->seen, 0, sizeof(a->seen));
     return jobq__sqlite_leave(store, audit_page(store, a));

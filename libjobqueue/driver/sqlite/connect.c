@@ -158,9 +158,9 @@ static int check_encoding(sqlite_store *store)
     if (same < 0)
         return jobq__sqlite_fail(store, "opening");
     return same ? 0
-                : jobq__sqlite_refuse(JOBQ_ECONF, JOBQ__FATAL, 0, store,
-                                      "the file's text is UTF-16 (allowed: UTF-8); "
-                                      "give the queue a file of its own");
+                : jobq__sqlite_file_error(JOBQ_ECONF, JOBQ__FATAL, 0, store,
+                                          "the file's text is UTF-16 (allowed: UTF-8); "
+                                          "give the queue a file of its own");
 }
 
 /* Changing the journal mode needs an exclusive lock and does not always call the busy handler. */
@@ -172,7 +172,7 @@ static int set_wal(sqlite_store *store)
         int code = sqlite3_errcode(store->db) & 0xff;
 
         if (code == SQLITE_OK || code == SQLITE_ROW || code == SQLITE_DONE)
-            return jobq__sqlite_refuse(
+            return jobq__sqlite_file_error(
                 JOBQ_ECONF, JOBQ__FATAL, 0, store,
                 "write-ahead logging is not possible here (is it a local disk?)");
         if ((code != SQLITE_BUSY && code != SQLITE_LOCKED) || !wait_for_lock(store, count++))
@@ -260,8 +260,8 @@ static int check_still_there(sqlite_store *store)
     if (!store->db || jobq__sqlite_is_same_file(store))
         return 0;
     jobq__sqlite_disconnect(store);
-    return jobq__sqlite_refuse(JOBQ_EIO, JOBQ__RETRYABLE, 0, store,
-                               "the file was deleted or replaced while it was in use");
+    return jobq__sqlite_file_error(JOBQ_EIO, JOBQ__RETRYABLE, 0, store,
+                                   "the file was deleted or replaced while it was in use");
 }
 
 int jobq__sqlite_enter(sqlite_store *store, bool for_schema)
@@ -311,7 +311,7 @@ int jobq__sqlite_sleep_end(sqlite_store *store)
 
 /* Touches the -shm file, which idle workers watch. Touching the WAL instead would make its next
  * sync write the inode too, which costs a quarter of the push rate with synchronous=full. */
-void jobq__sqlite_ring(const sqlite_store *store)
+void jobq__sqlite_notify(const sqlite_store *store)
 {
     /* a failure only delays workers by milliseconds */
     utimensat(AT_FDCWD, store->shm_path, NULL, 0);
@@ -425,7 +425,7 @@ static int read_now(void *handle, int64_t *now_ms_out)
     if (rc < 0)
         return rc;
     /* Read from the database, because ping uses this operation to check the store. */
-    stmt = jobq__sqlite_use(store, ST_QUEUES, SQL_QUEUES);
+    stmt = jobq__sqlite_prepare(store, ST_QUEUES, SQL_QUEUES);
     rc = stmt ? jobq__sqlite_row(store, stmt) : jobq__error_code();
     if (rc > 0)
         sqlite3_reset(stmt);
@@ -457,38 +457,38 @@ const jobq_driver jobq__sqlite_driver = {
     .schemes = "sqlite",
     .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_WAKE | JOBQ_FEATURE_PRIORITY |
                 JOBQ_FEATURE_DUE_ORDER | JOBQ_FEATURE_HOST_CLOCK | JOBQ_FEATURE_UNIQUE |
-                JOBQ_FEATURE_ATOMIC_BATCH | JOBQ_FEATURE_FILE | JOBQ_FEATURE_EFFECT |
-                JOBQ_FEATURE_REQUEST,
+                JOBQ_FEATURE_ATOMIC_BATCH | JOBQ_FEATURE_FILE | JOBQ_FEATURE_USER_STATEMENT |
+                JOBQ_FEATURE_TX_STATEMENT,
     .max_batch = MAX_BATCH,
     .max_body = MAX_BODY,
     .options = "synchronous",
     .open = open_store,
     .close = close_store,
-    .forget = close_store, /* before_fork has closed the connection */
+    .after_fork = close_store, /* before_fork has closed the connection */
     .schema = migrate_schema,
     .push = jobq__sqlite_push,
     .exchange = jobq__sqlite_exchange,
     .renew = jobq__sqlite_renew,
-    .leave = jobq__sqlite_leave_worker,
-    .held = jobq__sqlite_held,
+    .deregister = jobq__sqlite_deregister,
+    .list_reserved = jobq__sqlite_list_reserved,
     .workers = jobq__sqlite_workers,
     .wait = jobq__sqlite_wait,
     .maintain = jobq__sqlite_maintain,
     .find = jobq__sqlite_find,
     .audit = jobq__sqlite_audit,
-    .examine = jobq__sqlite_examine,
+    .diagnose = jobq__sqlite_diagnose,
     .list = jobq__sqlite_list,
     .counts = jobq__sqlite_counts,
     .queues = jobq__sqlite_queues,
-    .mend = jobq__sqlite_mend,
+    .update_dead = jobq__sqlite_update_dead,
     .control = jobq__sqlite_control,
     .cancel = jobq__sqlite_cancel,
     .clear = jobq__sqlite_clear,
     .capacity = jobq__sqlite_capacity,
-    .book = jobq__sqlite_book,
-    .minutes = jobq__sqlite_minutes,
-    .effect = jobq__sqlite_effect,
-    .request = jobq__sqlite_request,
+    .add_metrics = jobq__sqlite_add_metrics,
+    .read_metrics = jobq__sqlite_read_metrics,
+    .execute_fenced = jobq__sqlite_execute_fenced,
+    .tx_statement = jobq__sqlite_tx_statement,
     .now = read_now,
     .can_persist = can_persist,
 };

@@ -42,7 +42,7 @@
 
 static int run(sqlite_store *store, sqlite_statement which, const char *sql)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, which, sql);
+    sqlite3_stmt *stmt = jobq__sqlite_prepare(store, which, sql);
 
     return stmt ? jobq__sqlite_run(store, stmt) : jobq__error_code();
 }
@@ -51,7 +51,7 @@ static int run(sqlite_store *store, sqlite_statement which, const char *sql)
 
 static int read_values(sqlite_store *store, int64_t *control_out, int64_t *generation_out)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_CONTROL_GET, CONTROL_GET);
+    sqlite3_stmt *stmt = jobq__sqlite_prepare(store, ST_CONTROL_GET, CONTROL_GET);
     int rc;
 
     if (!stmt)
@@ -75,8 +75,8 @@ int jobq__sqlite_read_control(sqlite_store *store, int64_t *control_out)
 static int change_pause(sqlite_store *store, const jobq_control *c)
 {
     const bool set = c->what == JOBQ_CONTROL_PAUSE;
-    sqlite3_stmt *stmt = set ? jobq__sqlite_use(store, ST_PAUSE_SET, PAUSE_SET)
-                             : jobq__sqlite_use(store, ST_PAUSE_END, PAUSE_END);
+    sqlite3_stmt *stmt = set ? jobq__sqlite_prepare(store, ST_PAUSE_SET, PAUSE_SET)
+                             : jobq__sqlite_prepare(store, ST_PAUSE_END, PAUSE_END);
 
     if (!stmt)
         return jobq__error_code();
@@ -110,7 +110,7 @@ static jobq_pause *read_pause(sqlite3_stmt *stmt, jobq_batch *out)
 
 static int read_pauses(sqlite_store *store, jobq_control *c)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_PAUSES, PAUSES);
+    sqlite3_stmt *stmt = jobq__sqlite_prepare(store, ST_PAUSES, PAUSES);
     jobq_pause *first = NULL, **link = &first;
     int rc;
 
@@ -156,14 +156,14 @@ int jobq__sqlite_control(void *handle, jobq_control *c)
         if (rc == 0)
             rc = jobq__sqlite_finish(store, run_control(store, c));
         if (rc == 0)
-            jobq__sqlite_ring(store);
+            jobq__sqlite_notify(store);
     }
     return jobq__sqlite_leave(store, rc);
 }
 
 /* ---- cancel ---------------------------------------------------------------------------------- */
 
-int jobq__sqlite_leave_lines(sqlite_store *store, int64_t seq)
+int jobq__sqlite_unschedule(sqlite_store *store, int64_t seq)
 {
     int rc = jobq__sqlite_run_on(store, ST_DELETE_ENTRY_READY, DELETE_ENTRY("jobqueue_ready"), seq);
 
@@ -173,11 +173,11 @@ int jobq__sqlite_leave_lines(sqlite_store *store, int64_t seq)
     return rc ? rc : jobq__sqlite_run_on(store, ST_DELETE_ENTRY_DELAYED, DELETE_DELAYED, seq);
 }
 
-static int bury(sqlite_store *store, const jobq_cancelling *c, int64_t seq)
+static int bury(sqlite_store *store, const jobq_cancel_params *c, int64_t seq)
 {
     const int64_t now_ms = jobq__clock_wall_ms();
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_CANCEL_BURY, CANCEL_BURY);
-    int rc = stmt ? jobq__sqlite_leave_lines(store, seq) : jobq__error_code();
+    sqlite3_stmt *stmt = jobq__sqlite_prepare(store, ST_CANCEL_BURY, CANCEL_BURY);
+    int rc = stmt ? jobq__sqlite_unschedule(store, seq) : jobq__error_code();
 
     if (rc < 0)
         return rc;
@@ -191,12 +191,12 @@ static int bury(sqlite_store *store, const jobq_cancelling *c, int64_t seq)
         sqlite3_bind_null(stmt, 5);
     rc = jobq__sqlite_run(store, stmt);
     rc = rc ? rc : jobq__sqlite_add_history(store, seq, c->history);
-    return rc ? rc : jobq__sqlite_add_follow(store, c->follow, now_ms);
+    return rc ? rc : jobq__sqlite_add_failure_hook(store, c->failure_hook, now_ms);
 }
 
-static int request_cancel(sqlite_store *store, const jobq_cancelling *c, int64_t seq)
+static int request_cancel(sqlite_store *store, const jobq_cancel_params *c, int64_t seq)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_CANCEL_REQUEST, CANCEL_REQUEST);
+    sqlite3_stmt *stmt = jobq__sqlite_prepare(store, ST_CANCEL_REQUEST, CANCEL_REQUEST);
     int rc;
 
     if (!stmt)
@@ -207,9 +207,9 @@ static int request_cancel(sqlite_store *store, const jobq_cancelling *c, int64_t
     return rc ? rc : run(store, ST_CONTROL_BUMP, CONTROL_BUMP);
 }
 
-static int cancel(sqlite_store *store, jobq_cancelling *c)
+static int cancel(sqlite_store *store, jobq_cancel_params *c)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_CANCEL_GET, CANCEL_GET);
+    sqlite3_stmt *stmt = jobq__sqlite_prepare(store, ST_CANCEL_GET, CANCEL_GET);
     int64_t seq = 0;
     bool held = false;
     int rc;
@@ -232,7 +232,7 @@ static int cancel(sqlite_store *store, jobq_cancelling *c)
     return request_cancel(store, c, seq);
 }
 
-int jobq__sqlite_cancel(void *handle, jobq_cancelling *c)
+int jobq__sqlite_cancel(void *handle, jobq_cancel_params *c)
 {
     sqlite_store *store = handle;
     int rc = jobq__sqlite_enter(store, false);
@@ -243,7 +243,7 @@ int jobq__sqlite_cancel(void *handle, jobq_cancelling *c)
     if (rc == 0)
         rc = jobq__sqlite_finish(store, cancel(store, c));
     if (rc == 0)
-        jobq__sqlite_ring(store);
+        jobq__sqlite_notify(store);
     return jobq__sqlite_leave(store, rc);
 }
 
@@ -252,7 +252,7 @@ int jobq__sqlite_cancel(void *handle, jobq_cancelling *c)
 /* Returns 1 if a job was deleted, or 0 if no waiting job is left. */
 static int clear_one(sqlite_store *store, int64_t queue)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_CLEAR_NEXT, CLEAR_NEXT);
+    sqlite3_stmt *stmt = jobq__sqlite_prepare(store, ST_CLEAR_NEXT, CLEAR_NEXT);
     int64_t seq;
     int rc;
 
@@ -264,12 +264,12 @@ static int clear_one(sqlite_store *store, int64_t queue)
         return rc;
     seq = sqlite3_column_int64(stmt, 0);
     sqlite3_reset(stmt);
-    rc = jobq__sqlite_leave_lines(store, seq);
+    rc = jobq__sqlite_unschedule(store, seq);
     rc = rc ? rc : jobq__sqlite_drop_job(store, seq);
     return rc ? rc : 1;
 }
 
-static int clear_some(sqlite_store *store, jobq_clearing *c)
+static int clear_some(sqlite_store *store, jobq_clear_params *c)
 {
     int64_t queue;
     int rc = jobq__sqlite_queue_key(store, c->queue, false, &queue);
@@ -286,7 +286,7 @@ static int clear_some(sqlite_store *store, jobq_clearing *c)
     return rc < 0 ? rc : 0;
 }
 
-int jobq__sqlite_clear(void *handle, jobq_clearing *c)
+int jobq__sqlite_clear(void *handle, jobq_clear_params *c)
 {
     sqlite_store *store = handle;
     int rc = jobq__sqlite_enter(store, false);

@@ -25,18 +25,19 @@ enum {
 
 /* ---- the file system ------------------------------------------------------------------------- */
 
-static int check_disk(const sqlite_store *store, jobq_examination *e)
+static int check_disk(const sqlite_store *store, jobq_diagnose_params *e)
 {
     const jobq__sqlite_disk *disk = jobq__sqlite_disk_of(store);
 
     if (!disk)
-        return jobq__remark(e, JOBQ_REMARK_PROBLEM, "file", "make the file's folder accessible",
-                            "%s: %s", store->directory, strerror(errno));
-    return jobq__remark(e, disk->grade, "file", disk->advice, "%s lies on %s", store->path,
-                        disk->name ? disk->name : "a local file system of a rare kind");
+        return jobq__add_finding(e, JOBQ_DIAGNOSE_PROBLEM, "file",
+                                 "make the file's folder accessible", "%s: %s", store->directory,
+                                 strerror(errno));
+    return jobq__add_finding(e, disk->grade, "file", disk->advice, "%s lies on %s", store->path,
+                             disk->name ? disk->name : "a local file system of a rare kind");
 }
 
-static int check_free_space(const sqlite_store *store, jobq_examination *e)
+static int check_free_space(const sqlite_store *store, jobq_diagnose_params *e)
 {
     struct statvfs vfs;
     uint64_t free_mb;
@@ -45,64 +46,65 @@ static int check_free_space(const sqlite_store *store, jobq_examination *e)
         return 0;
     free_mb = (uint64_t)vfs.f_bavail * vfs.f_frsize >> 20;
     if (free_mb < MIN_FREE_MB || (vfs.f_blocks && vfs.f_bavail * 50 < vfs.f_blocks))
-        return jobq__remark(e, JOBQ_REMARK_PROBLEM, "room",
-                            "free some: on a full disk nothing can be pushed or settled",
-                            "%" PRIu64 " MB are free on the disk of %s", free_mb, store->path);
-    return jobq__remark(e, JOBQ_REMARK_OK, "room", NULL, "%" PRIu64 " MB are free", free_mb);
+        return jobq__add_finding(e, JOBQ_DIAGNOSE_PROBLEM, "room",
+                                 "free some: on a full disk nothing can be pushed or settled",
+                                 "%" PRIu64 " MB are free on the disk of %s", free_mb, store->path);
+    return jobq__add_finding(e, JOBQ_DIAGNOSE_OK, "room", NULL, "%" PRIu64 " MB are free", free_mb);
 }
 
 /* ---- permissions ----------------------------------------------------------------------------- */
 
-static int check_owner(const char *path, const struct stat *own, jobq_examination *e)
+static int check_owner(const char *path, const struct stat *own, jobq_diagnose_params *e)
 {
     struct stat st;
 
     if (stat(path, &st) != 0)
         return 0;
     if (access(path, R_OK | W_OK) != 0)
-        return jobq__remark(e, JOBQ_REMARK_PROBLEM, "access",
-                            "chown it to the owner of the database file",
-                            "%s cannot be written by this user: %s", path, strerror(errno));
+        return jobq__add_finding(e, JOBQ_DIAGNOSE_PROBLEM, "access",
+                                 "chown it to the owner of the database file",
+                                 "%s cannot be written by this user: %s", path, strerror(errno));
     if (st.st_uid != own->st_uid)
-        return jobq__remark(e, JOBQ_REMARK_NOTE, "access",
-                            "let all programs that use the store run as one user",
-                            "%s belongs to user %u, the database file to user %u", path,
-                            (unsigned)st.st_uid, (unsigned)own->st_uid);
+        return jobq__add_finding(e, JOBQ_DIAGNOSE_NOTE, "access",
+                                 "let all programs that use the store run as one user",
+                                 "%s belongs to user %u, the database file to user %u", path,
+                                 (unsigned)st.st_uid, (unsigned)own->st_uid);
     return 0;
 }
 
 /* Reports the failed access check described by errno. */
-static int report_unwritable(const sqlite_store *store, jobq_examination *e)
+static int report_unwritable(const sqlite_store *store, jobq_diagnose_params *e)
 {
     const bool mount = errno == EROFS;
 
-    return jobq__remark(e, JOBQ_REMARK_PROBLEM, "access",
-                        mount ? "mount its file system for writing, or move the file to another one"
-                              : "give it to the user that programs and workers run as",
-                        "%s cannot be written by this user: %s", store->path, strerror(errno));
+    return jobq__add_finding(
+        e, JOBQ_DIAGNOSE_PROBLEM, "access",
+        mount ? "mount its file system for writing, or move the file to another one"
+              : "give it to the user that programs and workers run as",
+        "%s cannot be written by this user: %s", store->path, strerror(errno));
 }
 
-static int check_access(const sqlite_store *store, jobq_examination *e)
+static int check_access(const sqlite_store *store, jobq_diagnose_params *e)
 {
     struct stat st;
     int rc = 0;
 
     if (stat(store->path, &st) != 0)
-        return errno == ENOENT
-                   ? 0
-                   : jobq__remark(e, JOBQ_REMARK_PROBLEM, "access", "make the file accessible",
-                                  "%s: %s", store->path, strerror(errno));
+        return errno == ENOENT ? 0
+                               : jobq__add_finding(e, JOBQ_DIAGNOSE_PROBLEM, "access",
+                                                   "make the file accessible", "%s: %s",
+                                                   store->path, strerror(errno));
     if (access(store->path, R_OK | W_OK) != 0)
         rc = report_unwritable(store, e);
     else if (access(store->directory, W_OK | X_OK) != 0)
-        rc = jobq__remark(e, JOBQ_REMARK_PROBLEM, "access",
-                          "let that user write the folder: the -wal and -shm files are made there",
-                          "nothing can be made in %s by this user: %s", store->directory,
-                          strerror(errno));
+        rc = jobq__add_finding(
+            e, JOBQ_DIAGNOSE_PROBLEM, "access",
+            "let that user write the folder: the -wal and -shm files are made there",
+            "nothing can be made in %s by this user: %s", store->directory, strerror(errno));
     else if (st.st_mode & (S_IRWXG | S_IRWXO))
-        rc = jobq__remark(e, JOBQ_REMARK_NOTE, "mode", "chmod 0600 it, unless that is meant",
-                          "others than its owner may open %s (mode %04o)", store->path,
-                          (unsigned)st.st_mode & 07777);
+        rc = jobq__add_finding(e, JOBQ_DIAGNOSE_NOTE, "mode", "chmod 0600 it, unless that is meant",
+                               "others than its owner may open %s (mode %04o)", store->path,
+                               (unsigned)st.st_mode & 07777);
     rc = rc ? rc : check_owner(store->wal_path, &st, e);
     return rc ? rc : check_owner(store->shm_path, &st, e);
 }
@@ -126,41 +128,43 @@ static int pragma(sqlite_store *store, const char *sql, int64_t *number_out, cha
     return rc < 0 ? rc : 0;
 }
 
-static int check_settings(sqlite_store *store, jobq_examination *e)
+static int check_settings(sqlite_store *store, jobq_diagnose_params *e)
 {
     char mode[16] = "";
     int64_t unused;
     int rc = pragma(store, "PRAGMA journal_mode", &unused, mode);
 
     if (rc == 0 && strcmp(mode, "wal") != 0)
-        rc = jobq__remark(e, JOBQ_REMARK_PROBLEM, "journal",
-                          "let no program set another journal_mode, and start the workers anew",
-                          "journal_mode is %s: pushes and workers lock each other out", mode);
+        rc =
+            jobq__add_finding(e, JOBQ_DIAGNOSE_PROBLEM, "journal",
+                              "let no program set another journal_mode, and start the workers anew",
+                              "journal_mode is %s: pushes and workers lock each other out", mode);
     if (rc == 0 && store->full_sync)
-        rc = jobq__remark(e, JOBQ_REMARK_OK, "durability", NULL,
-                          "what is confirmed is on the disk (journal_mode %s, synchronous full)",
-                          mode);
+        rc = jobq__add_finding(
+            e, JOBQ_DIAGNOSE_OK, "durability", NULL,
+            "what is confirmed is on the disk (journal_mode %s, synchronous full)", mode);
     else if (rc == 0)
-        rc = jobq__remark(e, JOBQ_REMARK_NOTE, "durability",
-                          "take synchronous=normal out of the dsn if no job may be lost",
-                          "synchronous is normal: a power cut may take the last moments' pushes");
+        rc = jobq__add_finding(
+            e, JOBQ_DIAGNOSE_NOTE, "durability",
+            "take synchronous=normal out of the dsn if no job may be lost",
+            "synchronous is normal: a power cut may take the last moments' pushes");
     return rc;
 }
 
-static int check_wal(const sqlite_store *store, jobq_examination *e)
+static int check_wal(const sqlite_store *store, jobq_diagnose_params *e)
 {
     struct stat st;
 
     if (stat(store->wal_path, &st) != 0 || st.st_size >> 20 <= WAL_LARGE_MB)
         return 0;
-    return jobq__remark(e, JOBQ_REMARK_NOTE, "wal",
-                        "find the program that keeps a read transaction open: until it ends the "
-                        "log cannot be merged",
-                        "%s has grown to %" PRId64 " MB", store->wal_path,
-                        (int64_t)st.st_size >> 20);
+    return jobq__add_finding(
+        e, JOBQ_DIAGNOSE_NOTE, "wal",
+        "find the program that keeps a read transaction open: until it ends the "
+        "log cannot be merged",
+        "%s has grown to %" PRId64 " MB", store->wal_path, (int64_t)st.st_size >> 20);
 }
 
-static int check_pages(sqlite_store *store, jobq_examination *e)
+static int check_pages(sqlite_store *store, jobq_diagnose_params *e)
 {
     int64_t size = 0, count = 0, free_pages = 0, cache = 0;
     char text[16];
@@ -174,8 +178,8 @@ static int check_pages(sqlite_store *store, jobq_examination *e)
         return rc;
     wasteful = free_pages * size >> 20 >= FREELIST_LARGE_MB && free_pages > count / 2;
     small = size < 4096;
-    return jobq__remark(
-        e, wasteful || small ? JOBQ_REMARK_NOTE : JOBQ_REMARK_OK, "pages",
+    return jobq__add_finding(
+        e, wasteful || small ? JOBQ_DIAGNOSE_NOTE : JOBQ_DIAGNOSE_OK, "pages",
         wasteful ? "that room is used again; VACUUM gives it back, while no worker runs"
         : small  ? "pages of 4096 are faster: PRAGMA journal_mode=delete, page_size=4096, VACUUM"
                  : NULL,
@@ -192,7 +196,7 @@ static int check_pages(sqlite_store *store, jobq_examination *e)
 #define FOUND "SELECT sql FROM sqlite_master WHERE type=?1 AND name=?2"
 
 /* Returns advice on recreating the object, including its SQL if that fits. */
-static const char *format_repair_advice(jobq_examination *e, const char *type, const char *name,
+static const char *format_repair_advice(jobq_diagnose_params *e, const char *type, const char *name,
                                         const char *sql, bool missing)
 {
     char text[ADVICE_MAX];
@@ -224,7 +228,7 @@ static bool is_same_definition(const char *actual, const char *expected)
 
 /* Tables are only checked for existence, because ALTER TABLE changes their definition's text. */
 static int compare(sqlite_store *store, sqlite3_stmt *model, sqlite3_stmt *found,
-                   jobq_examination *e, int *wrong)
+                   jobq_diagnose_params *e, int *wrong)
 {
     const char *type = (const char *)sqlite3_column_text(model, 0);
     const char *name = (const char *)sqlite3_column_text(model, 1);
@@ -241,15 +245,15 @@ static int compare(sqlite_store *store, sqlite3_stmt *model, sqlite3_stmt *found
     if (rc >= 0 && !same) {
         *wrong += 1;
         advice = format_repair_advice(e, type, name, sql, has == NULL);
-        rc = advice ? jobq__remark(e, JOBQ_REMARK_PROBLEM, "schema", advice, "the %s %s is %s",
-                                   type, name, has ? "modified" : "missing")
+        rc = advice ? jobq__add_finding(e, JOBQ_DIAGNOSE_PROBLEM, "schema", advice,
+                                        "the %s %s is %s", type, name, has ? "modified" : "missing")
                     : jobq__error_nomem();
     }
     sqlite3_reset(found);
     return rc < 0 ? rc : 0;
 }
 
-static int compare_all(sqlite_store *store, sqlite3 *model, jobq_examination *e)
+static int compare_all(sqlite_store *store, sqlite3 *model, jobq_diagnose_params *e)
 {
     sqlite3_stmt *rows = NULL, *found = NULL;
     int wrong = 0, rc = 0;
@@ -263,13 +267,13 @@ static int compare_all(sqlite_store *store, sqlite3 *model, jobq_examination *e)
     sqlite3_finalize(rows);
     sqlite3_finalize(found);
     if (rc == 0 && wrong == 0)
-        rc = jobq__remark(e, JOBQ_REMARK_OK, "schema", NULL,
-                          "all tables, indexes, triggers and views are there");
+        rc = jobq__add_finding(e, JOBQ_DIAGNOSE_OK, "schema", NULL,
+                               "all tables, indexes, triggers and views are there");
     return rc;
 }
 
 /* Compares the schema with a reference created by running the migrations in memory. */
-static int check_schema(sqlite_store *store, jobq_examination *e)
+static int check_schema(sqlite_store *store, jobq_diagnose_params *e)
 {
     sqlite3 *model = NULL;
     int rc;
@@ -318,7 +322,7 @@ static int check_table(sqlite_store *store, const char *table, char text_out[200
     return text_out[0] == '\0' || strcmp(text_out, "ok") == 0;
 }
 
-static int check_integrity(sqlite_store *store, jobq_examination *e)
+static int check_integrity(sqlite_store *store, jobq_diagnose_params *e)
 {
     static const char *const tables[] = {
         "jobqueue_job",      "jobqueue_ready", "jobqueue_rescued", "jobqueue_delayed",
@@ -332,22 +336,23 @@ static int check_integrity(sqlite_store *store, jobq_examination *e)
         intact = check_table(store, tables[i], text);
     sqlite3_progress_handler(store->db, 0, NULL, NULL);
     if (!intact)
-        return jobq__remark(e, JOBQ_REMARK_PROBLEM, "damage",
-                            "stop everything that uses the file, copy it, and get the jobs out of "
-                            "it with `sqlite3 FILE .recover`",
-                            "the file is damaged: %s", text);
+        return jobq__add_finding(
+            e, JOBQ_DIAGNOSE_PROBLEM, "damage",
+            "stop everything that uses the file, copy it, and get the jobs out of "
+            "it with `sqlite3 FILE .recover`",
+            "the file is damaged: %s", text);
     if (t.stopped)
-        return jobq__remark(e, JOBQ_REMARK_OK, "damage", NULL,
-                            "none was found in %d s (`PRAGMA quick_check` looks to the end)",
-                            CHECK_US / 1000000);
-    return jobq__remark(e, JOBQ_REMARK_OK, "damage", NULL, "none was found");
+        return jobq__add_finding(e, JOBQ_DIAGNOSE_OK, "damage", NULL,
+                                 "none was found in %d s (`PRAGMA quick_check` looks to the end)",
+                                 CHECK_US / 1000000);
+    return jobq__add_finding(e, JOBQ_DIAGNOSE_OK, "damage", NULL, "none was found");
 }
 
 /* ---- entry point ----------------------------------------------------------------------------- */
 
-static int check_open(sqlite_store *store, jobq_examination *e)
+static int check_open(sqlite_store *store, jobq_diagnose_params *e)
 {
-    static int (*const checks[])(sqlite_store *, jobq_examination *) = {
+    static int (*const checks[])(sqlite_store *, jobq_diagnose_params *) = {
         check_settings, check_schema, check_pages, check_integrity};
     int rc = jobq__sqlite_enter(store, false);
 
@@ -359,7 +364,7 @@ static int check_open(sqlite_store *store, jobq_examination *e)
     return jobq__sqlite_leave(store, rc);
 }
 
-int jobq__sqlite_examine(void *handle, jobq_examination *e)
+int jobq__sqlite_diagnose(void *handle, jobq_diagnose_params *e)
 {
     sqlite_store *store = handle;
     int rc = check_disk(store, e);

@@ -67,7 +67,7 @@ static int open_scan(sqlite_store *store, index_scan *l, sqlite_statement which,
                      int64_t queue, size_t limit)
 {
     memset(l, 0, sizeof(*l));
-    l->stmt = jobq__sqlite_use(store, which, sql);
+    l->stmt = jobq__sqlite_prepare(store, which, sql);
     if (!l->stmt)
         return jobq__error_code();
     if (limit == 0)
@@ -100,7 +100,7 @@ static bool read_job(sqlite3_stmt *stmt, jobq_slice queue, uint64_t nonce, bool 
     r->available_at_ms = sqlite3_column_int64(stmt, 1);
     r->version = sqlite3_column_int(stmt, 5);
     r->state = SQL_RESERVED;
-    r->taken_back = from_rescued;
+    r->was_rescued = from_rescued;
     r->cancel = (uint8_t)sqlite3_column_int(stmt, 20);
     jobq__sqlite_read_counters(stmt, 7, true, r);
     r->token.word[0] = (uint64_t)sqlite3_column_int64(stmt, 2);
@@ -163,20 +163,21 @@ static int reserve_ranges(sqlite_store *store, const jobq_exchange *x, const ind
                           const index_scan *rescued, int64_t queue, reservation *r)
 {
     int rc = ready->count + rescued->count
-                 ? jobq__sqlite_keep_worker(store, x->worker, x->lease_ms, r->worker)
+                 ? jobq__sqlite_ensure_worker(store, x->worker, x->lease_ms, r->worker)
                  : 0;
 
     if (rc == 0 && ready->count)
         rc = reserve_range(
             store, ready, queue, r,
-            jobq__sqlite_use(store, ST_INSERT_RESERVED_READY, INSERT_RESERVED("jobqueue_ready")),
-            jobq__sqlite_use(store, ST_DELETE_RANGE_READY, DELETE_RANGE("jobqueue_ready")));
+            jobq__sqlite_prepare(store, ST_INSERT_RESERVED_READY,
+                                 INSERT_RESERVED("jobqueue_ready")),
+            jobq__sqlite_prepare(store, ST_DELETE_RANGE_READY, DELETE_RANGE("jobqueue_ready")));
     if (rc == 0 && rescued->count)
         rc = reserve_range(
             store, rescued, queue, r,
-            jobq__sqlite_use(store, ST_INSERT_RESERVED_RESCUED,
-                             INSERT_RESERVED("jobqueue_rescued")),
-            jobq__sqlite_use(store, ST_DELETE_RANGE_RESCUED, DELETE_RANGE("jobqueue_rescued")));
+            jobq__sqlite_prepare(store, ST_INSERT_RESERVED_RESCUED,
+                                 INSERT_RESERVED("jobqueue_rescued")),
+            jobq__sqlite_prepare(store, ST_DELETE_RANGE_RESCUED, DELETE_RANGE("jobqueue_rescued")));
     r->rescued_count += rescued->count;
     return rc;
 }
@@ -186,7 +187,7 @@ static int reserve_from(sqlite_store *store, const jobq_exchange *x, jobq_slice 
 {
     size_t remaining = x->want - r->count;
     size_t rescued_limit =
-        x->want_taken_back > r->rescued_count ? x->want_taken_back - r->rescued_count : 0;
+        x->want_rescued > r->rescued_count ? x->want_rescued - r->rescued_count : 0;
     index_scan ready = {0}, rescued = {0};
     jobq_slice queue;
     int64_t key;
@@ -230,7 +231,7 @@ static void keep_earliest(int64_t *due, int64_t candidate)
 
 static int next_expiry(sqlite_store *store, int64_t except_worker, int64_t now_ms, int64_t *due)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_NEXT_EXPIRY, NEXT_EXPIRY);
+    sqlite3_stmt *stmt = jobq__sqlite_prepare(store, ST_NEXT_EXPIRY, NEXT_EXPIRY);
     int rc;
 
     if (!stmt)
@@ -247,7 +248,7 @@ static int next_expiry(sqlite_store *store, int64_t except_worker, int64_t now_m
 int jobq__sqlite_next_due(sqlite_store *store, bool with_workers, int64_t except_worker,
                           int64_t now_ms, int64_t *due_out)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_NEXT_DUE, NEXT_DUE);
+    sqlite3_stmt *stmt = jobq__sqlite_prepare(store, ST_NEXT_DUE, NEXT_DUE);
     int64_t due = 0;
     int rc;
 
@@ -272,7 +273,7 @@ static int store_running(sqlite_store *store, const sqlite_worker *worker, jobq_
     x->running_stored = x->running_count > 0 && worker->key && !worker->rescued;
     if (!x->running_stored)
         return 0;
-    stmt = jobq__sqlite_use(store, ST_WORKER_SET_RUNNING, SET_RUNNING);
+    stmt = jobq__sqlite_prepare(store, ST_WORKER_SET_RUNNING, SET_RUNNING);
     if (!stmt)
         return jobq__error_code();
     sqlite3_bind_int64(stmt, 1, worker->key);
@@ -303,7 +304,7 @@ static int needs_write_lock(sqlite_store *store, jobq_exchange *x)
     int64_t due;
     int rc = jobq__exchange_must_persist(x)
                  ? 1
-                 : jobq__sqlite_look(store, x->queues, x->queue_count, &due, &x->control);
+                 : jobq__sqlite_poll(store, x->queues, x->queue_count, &due, &x->control);
     sqlite_worker worker;
 
     if (rc != 0)
@@ -322,7 +323,7 @@ static int exchange(sqlite_store *store, jobq_exchange *x, bool *notify)
     if (rc <= 0)
         return rc;
     rc = jobq__exchange_must_persist(x) ? jobq__sqlite_begin(store)
-                                        : jobq__sqlite_begin_hurried(store, false);
+                                        : jobq__sqlite_begin_low_latency(store, false);
     if (rc == 0)
         rc = jobq__sqlite_finish(store, run_exchange(store, x, notify));
     if (rc < 0 && x->out) {
@@ -359,11 +360,11 @@ int jobq__sqlite_exchange(void *handle, jobq_exchange *x)
     x->now_ms = jobq__clock_wall_ms();
     rc = exchange(store, x, &notify);
     if (is_duplicate_entry(x, rc)) {
-        rc = jobq__sqlite_mend_lines(store, x->queues, x->queue_count);
+        rc = jobq__sqlite_repair_entries(store, x->queues, x->queue_count);
         rc = rc < 0 ? rc : exchange(store, x, &notify);
     }
     x->settled = rc == 0;
     if (rc == 0 && notify)
-        jobq__sqlite_ring(store);
+        jobq__sqlite_notify(store);
     return jobq__sqlite_leave(store, rc);
 }

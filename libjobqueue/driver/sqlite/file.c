@@ -15,8 +15,8 @@
 #include "driver/sqlite/sqlite.h"
 #include "util/error.h"
 
-int jobq__sqlite_refuse(int code, int flags, int native, const sqlite_store *store,
-                        const char *what)
+int jobq__sqlite_file_error(int code, int flags, int native, const sqlite_store *store,
+                            const char *what)
 {
     return jobq__error_set_driver(code, flags, "sqlite", native, "sqlite: %s: %s", store->path,
                                   what);
@@ -27,31 +27,31 @@ static const char network_advice[] =
     "move the file to a local disk, or use a server: locks and shared memory do not hold there";
 static const char memory_advice[] = "it lies in memory: a restart of the host empties it";
 static const jobq__sqlite_disk disks[] = {
-    {"NFS", network_advice, 0x6969, JOBQ_REMARK_PROBLEM},
-    {"SMB", network_advice, 0x517b, JOBQ_REMARK_PROBLEM},
-    {"CIFS", network_advice, 0xff534d42, JOBQ_REMARK_PROBLEM},
-    {"SMB", network_advice, 0xfe534d42, JOBQ_REMARK_PROBLEM},
-    {"AFS", network_advice, 0x5346414f, JOBQ_REMARK_PROBLEM},
-    {"9p", network_advice, 0x01021997, JOBQ_REMARK_PROBLEM},
-    {"Coda", network_advice, 0x73757245, JOBQ_REMARK_PROBLEM},
-    {"Lustre", network_advice, 0x0bd00bd0, JOBQ_REMARK_PROBLEM},
-    {"Ceph", network_advice, 0x00c36400, JOBQ_REMARK_PROBLEM},
-    {"GFS2", network_advice, 0x01161970, JOBQ_REMARK_PROBLEM},
-    {"GPFS", network_advice, 0x47504653, JOBQ_REMARK_PROBLEM},
+    {"NFS", network_advice, 0x6969, JOBQ_DIAGNOSE_PROBLEM},
+    {"SMB", network_advice, 0x517b, JOBQ_DIAGNOSE_PROBLEM},
+    {"CIFS", network_advice, 0xff534d42, JOBQ_DIAGNOSE_PROBLEM},
+    {"SMB", network_advice, 0xfe534d42, JOBQ_DIAGNOSE_PROBLEM},
+    {"AFS", network_advice, 0x5346414f, JOBQ_DIAGNOSE_PROBLEM},
+    {"9p", network_advice, 0x01021997, JOBQ_DIAGNOSE_PROBLEM},
+    {"Coda", network_advice, 0x73757245, JOBQ_DIAGNOSE_PROBLEM},
+    {"Lustre", network_advice, 0x0bd00bd0, JOBQ_DIAGNOSE_PROBLEM},
+    {"Ceph", network_advice, 0x00c36400, JOBQ_DIAGNOSE_PROBLEM},
+    {"GFS2", network_advice, 0x01161970, JOBQ_DIAGNOSE_PROBLEM},
+    {"GPFS", network_advice, 0x47504653, JOBQ_DIAGNOSE_PROBLEM},
     {"FUSE", "make sure that it is a local disk with real locks and shared memory", 0x65735546,
-     JOBQ_REMARK_NOTE},
-    {"tmpfs", memory_advice, 0x01021994, JOBQ_REMARK_NOTE},
-    {"ramfs", memory_advice, 0x858458f6, JOBQ_REMARK_NOTE},
+     JOBQ_DIAGNOSE_NOTE},
+    {"tmpfs", memory_advice, 0x01021994, JOBQ_DIAGNOSE_NOTE},
+    {"ramfs", memory_advice, 0x858458f6, JOBQ_DIAGNOSE_NOTE},
     {"overlayfs", "in a container the jobs go with it: put the file on a volume", 0x794c7630,
-     JOBQ_REMARK_NOTE},
-    {"ext4", NULL, 0xef53, JOBQ_REMARK_OK},
-    {"XFS", NULL, 0x58465342, JOBQ_REMARK_OK},
-    {"Btrfs", NULL, 0x9123683e, JOBQ_REMARK_OK},
-    {"ZFS", NULL, 0x2fc12fc1, JOBQ_REMARK_OK}};
+     JOBQ_DIAGNOSE_NOTE},
+    {"ext4", NULL, 0xef53, JOBQ_DIAGNOSE_OK},
+    {"XFS", NULL, 0x58465342, JOBQ_DIAGNOSE_OK},
+    {"Btrfs", NULL, 0x9123683e, JOBQ_DIAGNOSE_OK},
+    {"ZFS", NULL, 0x2fc12fc1, JOBQ_DIAGNOSE_OK}};
 
 const jobq__sqlite_disk *jobq__sqlite_disk_of(const sqlite_store *store)
 {
-    static const jobq__sqlite_disk other = {NULL, NULL, 0, JOBQ_REMARK_OK};
+    static const jobq__sqlite_disk other = {NULL, NULL, 0, JOBQ_DIAGNOSE_OK};
     struct statfs fs;
 
     if (statfs(store->directory, &fs) != 0)
@@ -70,10 +70,11 @@ static int check_file_system(const sqlite_store *store)
         /* a wrong path: waiting will not help */
         bool missing = errno == ENOENT || errno == ENOTDIR;
 
-        return jobq__sqlite_refuse(JOBQ_ECONNECT, missing ? JOBQ__FATAL : JOBQ__RETRYABLE, errno,
-                                   store, missing ? "the folder does not exist" : strerror(errno));
+        return jobq__sqlite_file_error(JOBQ_ECONNECT, missing ? JOBQ__FATAL : JOBQ__RETRYABLE,
+                                       errno, store,
+                                       missing ? "the folder does not exist" : strerror(errno));
     }
-    if (disk->grade == JOBQ_REMARK_PROBLEM)
+    if (disk->grade == JOBQ_DIAGNOSE_PROBLEM)
         return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, "sqlite", 0,
                                       "sqlite: %s lies on a network file system (%s), where "
                                       "sqlite's locks are not safe: use a local disk, or a "
@@ -89,8 +90,8 @@ static int create_file(const sqlite_store *store)
 
     if (fd < 0)
         return errno == EEXIST ? 0
-                               : jobq__sqlite_refuse(JOBQ_ECONNECT, JOBQ__RETRYABLE, errno, store,
-                                                     strerror(errno));
+                               : jobq__sqlite_file_error(JOBQ_ECONNECT, JOBQ__RETRYABLE, errno,
+                                                         store, strerror(errno));
     close(fd); /* safe: the file is new, so this process has no locks on it */
     return 0;
 }
@@ -107,7 +108,8 @@ static int check_reader(const sqlite_store *store)
     if (has_access(store->path, W_OK) || !has_access(store->path, R_OK) ||
         has_access(store->wal_path, F_OK) || !has_access(store->directory, W_OK))
         return 0;
-    return jobq__sqlite_refuse(JOBQ_EIO, 0, EACCES, store, "the file is read-only for this user");
+    return jobq__sqlite_file_error(JOBQ_EIO, 0, EACCES, store,
+                                   "the file is read-only for this user");
 }
 
 static bool has_orphaned_log(const sqlite_store *store)
@@ -145,18 +147,18 @@ int jobq__sqlite_check_file(sqlite_store *store, bool create)
         remove_orphaned_log(store);
     if (stat(store->path, &st) != 0) {
         if (errno != ENOENT)
-            return jobq__sqlite_refuse(JOBQ_ECONNECT, JOBQ__RETRYABLE, errno, store,
-                                       strerror(errno));
+            return jobq__sqlite_file_error(JOBQ_ECONNECT, JOBQ__RETRYABLE, errno, store,
+                                           strerror(errno));
         if (!create)
-            return jobq__sqlite_refuse(
+            return jobq__sqlite_file_error(
                 JOBQ_ECONF, JOBQ__FATAL, 0, store,
                 "the file does not exist (run `jobqueue migrate`, or allow migrate)");
         return create_file(store);
     }
     if (!S_ISREG(st.st_mode))
-        return jobq__sqlite_refuse(JOBQ_ECONF, JOBQ__FATAL, 0, store,
-                                   S_ISDIR(st.st_mode) ? "is a folder, not a file"
-                                                       : "is not a file");
+        return jobq__sqlite_file_error(JOBQ_ECONF, JOBQ__FATAL, 0, store,
+                                       S_ISDIR(st.st_mode) ? "is a folder, not a file"
+                                                           : "is not a file");
     return check_reader(store);
 }
 
@@ -172,7 +174,8 @@ int jobq__sqlite_remember_file(sqlite_store *store)
     struct stat st;
 
     if (stat(store->path, &st) != 0)
-        return jobq__sqlite_refuse(JOBQ_ECONNECT, JOBQ__RETRYABLE, errno, store, strerror(errno));
+        return jobq__sqlite_file_error(JOBQ_ECONNECT, JOBQ__RETRYABLE, errno, store,
+                                       strerror(errno));
     store->device = st.st_dev;
     store->inode = st.st_ino;
     return 0;

@@ -222,7 +222,7 @@ static bool is_true(sqlite3_stmt *stmt)
     }
 }
 
-int jobq__sqlite_judge_guard(sqlite_store *store, const jobq_statement *guard)
+int jobq__sqlite_evaluate_guard(sqlite_store *store, const jobq_statement *guard)
 {
     sqlite3_stmt *stmt = NULL;
     int code, rc = prepare(store, guard, "guard", &stmt);
@@ -259,7 +259,7 @@ static int read_value(sqlite3_stmt *stmt, jobq_batch *out, jobq_param *value)
     return jobq__sqlite_copy(stmt, 0, out, &value->bytes) ? 0 : jobq__error_nomem();
 }
 
-static int execute_statement(sqlite_store *store, jobq_effect *e)
+static int execute_statement(sqlite_store *store, jobq_fenced_params *e)
 {
     const int64_t before = sqlite3_total_changes(store->db);
     sqlite3_stmt *stmt = NULL;
@@ -283,9 +283,9 @@ static int execute_statement(sqlite_store *store, jobq_effect *e)
     return rc;
 }
 
-static int check_lease(sqlite_store *store, const jobq_effect *e)
+static int check_lease(sqlite_store *store, const jobq_fenced_params *e)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_FENCED_CHECK_LEASE, CHECK_LEASE);
+    sqlite3_stmt *stmt = jobq__sqlite_prepare(store, ST_FENCED_CHECK_LEASE, CHECK_LEASE);
     int rc;
 
     if (!stmt)
@@ -298,7 +298,7 @@ static int check_lease(sqlite_store *store, const jobq_effect *e)
     return rc;
 }
 
-static int run_fenced(sqlite_store *store, jobq_effect *e)
+static int run_fenced(sqlite_store *store, jobq_fenced_params *e)
 {
     int rc = check_lease(store, e);
 
@@ -306,7 +306,7 @@ static int run_fenced(sqlite_store *store, jobq_effect *e)
     return rc > 0 ? execute_statement(store, e) : rc;
 }
 
-int jobq__sqlite_effect(void *handle, jobq_effect *e)
+int jobq__sqlite_execute_fenced(void *handle, jobq_fenced_params *e)
 {
     sqlite_store *store = handle;
     int rc = jobq__sqlite_enter(store, false);
@@ -331,7 +331,7 @@ static jobq_param bytes(int type, jobq_slice s)
     return (jobq_param){.type = s.p ? type : JOBQ_PARAM_NULL, .bytes = s};
 }
 
-static int build_push(jobq_request *r)
+static int build_push(jobq_tx_params *r)
 {
     const jobq_push *item = r->push;
     const jobq_param params[] = {
@@ -347,19 +347,19 @@ static int build_push(jobq_request *r)
         bytes(JOBQ_PARAM_BYTES, item->body),
         number(item->on_duplicate == JOBQ_DUPLICATE_REPLACE),
         number(item->max_wait_ms),
-        number(jobq__promises_remember_ms(item->header)),
+        number(jobq__retention_dedup_ms(item->header)),
         number(item->idempotent),
-        jobq__request_own_id(item),
+        jobq__tx_conflict_id(item),
     };
 
     if (item->guard)
         return jobq__error_set_driver(JOBQ_EUNSUPPORTED, 0, "sqlite", 0,
                                       "sqlite: a push in the caller's transaction takes no guard: "
                                       "ask for it in that transaction");
-    return jobq__request_answer(r, PUSH, params, sizeof(params) / sizeof(params[0]));
+    return jobq__tx_set_statement(r, PUSH, params, sizeof(params) / sizeof(params[0]));
 }
 
-static int build_done(jobq_request *r)
+static int build_done(jobq_tx_params *r)
 {
     const jobq_settlement *s = r->done;
     const jobq_param params[] = {
@@ -368,13 +368,13 @@ static int build_done(jobq_request *r)
         number(s->keep_ms),
         bytes(JOBQ_PARAM_BYTES, s->outcome),
         bytes(JOBQ_PARAM_BYTES, s->history),
-        number(s->keep_bare),
+        number(s->keep_tombstone),
     };
 
-    return jobq__request_answer(r, DONE, params, sizeof(params) / sizeof(params[0]));
+    return jobq__tx_set_statement(r, DONE, params, sizeof(params) / sizeof(params[0]));
 }
 
-int jobq__sqlite_request(void *handle, jobq_request *r)
+int jobq__sqlite_tx_statement(void *handle, jobq_tx_params *r)
 {
     (void)handle;
     return r->push ? build_push(r) : build_done(r);

@@ -45,7 +45,7 @@
 
 int jobq__sqlite_worker(sqlite_store *store, jobq_slice id, sqlite_worker *out)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_WORKER_GET, WORKER_GET);
+    sqlite3_stmt *stmt = jobq__sqlite_prepare(store, ST_WORKER_GET, WORKER_GET);
     int rc;
 
     memset(out, 0, sizeof(*out));
@@ -66,7 +66,7 @@ int jobq__sqlite_worker(sqlite_store *store, jobq_slice id, sqlite_worker *out)
 
 static int add_worker(sqlite_store *store, jobq_slice id, int64_t lease_ms, sqlite_worker *worker)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_WORKER_ADD, WORKER_ADD);
+    sqlite3_stmt *stmt = jobq__sqlite_prepare(store, ST_WORKER_ADD, WORKER_ADD);
     int rc;
 
     if (!stmt)
@@ -85,7 +85,7 @@ static int add_worker(sqlite_store *store, jobq_slice id, int64_t lease_ms, sqli
 static int extend_lease(sqlite_store *store, const sqlite_worker *worker, int64_t lease_ms,
                         const jobq_renewal *r)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_WORKER_RENEW, WORKER_RENEW);
+    sqlite3_stmt *stmt = jobq__sqlite_prepare(store, ST_WORKER_RENEW, WORKER_RENEW);
 
     if (!stmt)
         return jobq__error_code();
@@ -102,8 +102,8 @@ static int extend_lease(sqlite_store *store, const sqlite_worker *worker, int64_
     return jobq__sqlite_run(store, stmt);
 }
 
-int jobq__sqlite_keep_worker(sqlite_store *store, jobq_slice id, int64_t lease_ms,
-                             sqlite_worker *worker)
+int jobq__sqlite_ensure_worker(sqlite_store *store, jobq_slice id, int64_t lease_ms,
+                               sqlite_worker *worker)
 {
     if (worker->key && worker->alive)
         return 0;
@@ -115,7 +115,7 @@ int jobq__sqlite_keep_worker(sqlite_store *store, jobq_slice id, int64_t lease_m
 static int describe(sqlite_store *store, int64_t key, const jobq_renewal *r)
 {
     sqlite3_stmt *stmt =
-        r->host.p ? jobq__sqlite_use(store, ST_WORKER_DESCRIBE, WORKER_DESCRIBE) : NULL;
+        r->host.p ? jobq__sqlite_prepare(store, ST_WORKER_DESCRIBE, WORKER_DESCRIBE) : NULL;
 
     if (!stmt)
         return r->host.p ? jobq__error_code() : 0;
@@ -130,7 +130,7 @@ static int describe(sqlite_store *store, int64_t key, const jobq_renewal *r)
 
 static int count_reserved(sqlite_store *store, int64_t key, int64_t *held_out)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_WORKER_RESERVED, WORKER_RESERVED);
+    sqlite3_stmt *stmt = jobq__sqlite_prepare(store, ST_WORKER_RESERVED, WORKER_RESERVED);
     int rc;
 
     if (!stmt)
@@ -168,11 +168,11 @@ int jobq__sqlite_renew(void *handle, jobq_renewal *r)
         rc = jobq__sqlite_finish(store, renew_record(store, r, &worker));
     r->now_ms = jobq__clock_wall_ms();
     if (rc == 0 && worker.rescued)
-        rc = jobq__refuse_lapsed("sqlite", r->worker);
+        rc = jobq__error_lease_expired("sqlite", r->worker);
     return jobq__sqlite_leave(store, rc);
 }
 
-int jobq__sqlite_leave_worker(void *handle, jobq_slice worker)
+int jobq__sqlite_deregister(void *handle, jobq_slice worker)
 {
     sqlite_store *store = handle;
     sqlite3_stmt *stmt;
@@ -182,7 +182,7 @@ int jobq__sqlite_leave_worker(void *handle, jobq_slice worker)
         return rc;
     rc = jobq__sqlite_begin(store);
     if (rc == 0) {
-        stmt = jobq__sqlite_use(store, ST_WORKER_DEREGISTER, WORKER_DEREGISTER);
+        stmt = jobq__sqlite_prepare(store, ST_WORKER_DEREGISTER, WORKER_DEREGISTER);
         if (stmt)
             jobq__sqlite_bind(stmt, 1, worker);
         rc = jobq__sqlite_finish(store, stmt ? jobq__sqlite_run(store, stmt) : jobq__error_code());
@@ -212,7 +212,7 @@ static int read_reserved(sqlite_store *store, sqlite3_stmt *stmt, jobq_batch *ou
     return rc;
 }
 
-int jobq__sqlite_held(void *handle, jobq_slice worker, jobq_batch *out)
+int jobq__sqlite_list_reserved(void *handle, jobq_slice worker, jobq_batch *out)
 {
     sqlite_store *store = handle;
     sqlite3_stmt *stmt;
@@ -220,7 +220,7 @@ int jobq__sqlite_held(void *handle, jobq_slice worker, jobq_batch *out)
 
     if (rc < 0)
         return rc;
-    stmt = jobq__sqlite_use(store, ST_RESERVED, RESERVED);
+    stmt = jobq__sqlite_prepare(store, ST_RESERVED, RESERVED);
     if (stmt)
         jobq__sqlite_bind(stmt, 1, worker);
     return jobq__sqlite_leave(store, stmt ? read_reserved(store, stmt, out) : jobq__error_code());
@@ -260,7 +260,7 @@ int jobq__sqlite_workers(void *handle, jobq_batch *out)
 
     if (rc < 0)
         return rc;
-    stmt = jobq__sqlite_use(store, ST_WORKERS, WORKERS);
+    stmt = jobq__sqlite_prepare(store, ST_WORKERS, WORKERS);
     if (stmt) {
         jobq__sqlite_bind(stmt, 1, jobq__slice_text(store->boot));
         sqlite3_bind_int64(stmt, 2, jobq__clock_boot_ms());

@@ -43,7 +43,7 @@ static int repair_queue(sqlite_store *store, jobq_slice name)
     return duplicates < 0 ? duplicates : ready + rescued + duplicates;
 }
 
-int jobq__sqlite_mend_lines(sqlite_store *store, const jobq_slice *queues, size_t n)
+int jobq__sqlite_repair_entries(sqlite_store *store, const jobq_slice *queues, size_t n)
 {
     int deleted = 0, rc = jobq__sqlite_begin(store);
 

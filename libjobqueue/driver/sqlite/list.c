@@ -95,7 +95,7 @@ static void read_numeric_fields(sqlite3_stmt *stmt, jobq_record *r, bool held)
     jobq__sqlite_read_counters(stmt, 9, held, r);
     r->died_at_ms = sqlite3_column_int64(stmt, 20);
     r->reason = (uint8_t)sqlite3_column_int(stmt, 21);
-    r->taken_back = sqlite3_column_int(stmt, 22);
+    r->was_rescued = sqlite3_column_int(stmt, 22);
     r->cancel = (uint8_t)sqlite3_column_int(stmt, 30);
     r->keep_until_ms = sqlite3_column_int64(stmt, 31);
 }
@@ -141,7 +141,7 @@ static int read_bytes(sqlite_store *store, sqlite3_stmt *stmt, int64_t seq, jobq
 
 static int read_history(sqlite_store *store, int64_t seq, jobq_batch *out, jobq_record *r)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_GET_HISTORY, GET_HISTORY);
+    sqlite3_stmt *stmt = jobq__sqlite_prepare(store, ST_GET_HISTORY, GET_HISTORY);
     int rc;
 
     if (!stmt)
@@ -179,11 +179,11 @@ static int read_job_info(sqlite_store *store, sqlite3_stmt *stmt, bool keys_only
         !jobq__sqlite_copy(stmt, 29, out, &r->body))
         return jobq__error_nomem();
     if (sqlite3_column_int(stmt, 23)) {
-        rc = read_bytes(store, jobq__sqlite_use(store, ST_GET_ERROR, GET_ERROR), seq, out,
+        rc = read_bytes(store, jobq__sqlite_prepare(store, ST_GET_ERROR, GET_ERROR), seq, out,
                         &r->error);
         rc = rc ? rc
-                : read_bytes(store, jobq__sqlite_use(store, ST_GET_RESULT, GET_RESULT), seq, out,
-                             &r->outcome);
+                : read_bytes(store, jobq__sqlite_prepare(store, ST_GET_RESULT, GET_RESULT), seq,
+                             out, &r->outcome);
         rc = rc ? rc : read_history(store, seq, out, r);
     }
     return rc;
@@ -191,7 +191,7 @@ static int read_job_info(sqlite_store *store, sqlite3_stmt *stmt, bool keys_only
 
 static int find(sqlite_store *store, jobq_slice queue, jobq_slice id, jobq_batch *out)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_FIND, FIND);
+    sqlite3_stmt *stmt = jobq__sqlite_prepare(store, ST_FIND, FIND);
     int rc;
 
     if (!stmt)
@@ -200,7 +200,7 @@ static int find(sqlite_store *store, jobq_slice queue, jobq_slice id, jobq_batch
     jobq__sqlite_bind(stmt, 2, queue);
     rc = jobq__sqlite_row(store, stmt);
     if (rc == 0)
-        return jobq__refuse_id(id);
+        return jobq__error_job_not_found(id);
     if (rc > 0)
         rc = read_job_info(store, stmt, false, out);
     sqlite3_reset(stmt);
@@ -217,25 +217,26 @@ int jobq__sqlite_find(void *handle, jobq_slice queue, jobq_slice id, jobq_batch 
 
 /* ---- lists ----------------------------------------------------------------------------------- */
 
-static sqlite3_stmt *list_statement(sqlite_store *store, const jobq_listing *l)
+static sqlite3_stmt *list_statement(sqlite_store *store, const jobq_list_params *l)
 {
     switch (l->state) {
     case SQL_READY:
-        return jobq__sqlite_use(store, ST_LIST_READY, PAGE(READY_ENTRIES));
+        return jobq__sqlite_prepare(store, ST_LIST_READY, PAGE(READY_ENTRIES));
     case SQL_DELAYED:
-        return jobq__sqlite_use(store, ST_LIST_DELAYED, PAGE(DELAYED_ENTRIES));
+        return jobq__sqlite_prepare(store, ST_LIST_DELAYED, PAGE(DELAYED_ENTRIES));
     case SQL_RESERVED:
-        return jobq__sqlite_use(store, ST_LIST_RESERVED, PAGE(RESERVED_ENTRIES));
+        return jobq__sqlite_prepare(store, ST_LIST_RESERVED, PAGE(RESERVED_ENTRIES));
     case SQL_DONE:
-        return jobq__sqlite_use(store, ST_LIST_DONE, PAGE(DONE_ENTRIES));
+        return jobq__sqlite_prepare(store, ST_LIST_DONE, PAGE(DONE_ENTRIES));
     default:
         if (l->queue.p)
-            return jobq__sqlite_use(store, ST_LIST_QUEUE_DEAD, PAGE(DEAD_ENTRIES("AND queue=?1 ")));
-        return jobq__sqlite_use(store, ST_LIST_DEAD, PAGE(DEAD_ENTRIES("")));
+            return jobq__sqlite_prepare(store, ST_LIST_QUEUE_DEAD,
+                                        PAGE(DEAD_ENTRIES("AND queue=?1 ")));
+        return jobq__sqlite_prepare(store, ST_LIST_DEAD, PAGE(DEAD_ENTRIES("")));
     }
 }
 
-static void bind_list(const sqlite_store *store, sqlite3_stmt *stmt, const jobq_listing *l,
+static void bind_list(const sqlite_store *store, sqlite3_stmt *stmt, const jobq_list_params *l,
                       int64_t queue, const jobq__cursor *cursor)
 {
     int64_t now_ms = jobq__clock_wall_ms();
@@ -256,7 +257,7 @@ static void bind_list(const sqlite_store *store, sqlite3_stmt *stmt, const jobq_
     sqlite3_bind_int64(stmt, 11, l->older_than_ms > 0 ? now_ms - l->older_than_ms : 0);
 }
 
-static int read_page(sqlite_store *store, sqlite3_stmt *stmt, jobq_listing *l)
+static int read_page(sqlite_store *store, sqlite3_stmt *stmt, jobq_list_params *l)
 {
     int64_t sort_key[3] = {0, 0, 0};
     size_t count = 0;
@@ -280,7 +281,7 @@ static int read_page(sqlite_store *store, sqlite3_stmt *stmt, jobq_listing *l)
     return rc;
 }
 
-static int list(sqlite_store *store, jobq_listing *l)
+static int list(sqlite_store *store, jobq_list_params *l)
 {
     jobq__cursor cursor;
     int64_t queue = 0;
@@ -299,7 +300,7 @@ static int list(sqlite_store *store, jobq_listing *l)
     return read_page(store, stmt, l);
 }
 
-int jobq__sqlite_list(void *handle, jobq_listing *l)
+int jobq__sqlite_list(void *handle, jobq_list_params *l)
 {
     sqlite_store *store = handle;
     int rc = jobq__sqlite_enter(store, false);

@@ -88,7 +88,7 @@ static int build_crash_entry(const jobq_maintenance *m, sqlite3_stmt *stmt, jobq
 /* Returns 1 if a worker was found, else 0. The caller must free out->running. */
 static int next_expired(sqlite_store *store, const jobq_maintenance *m, expired_worker *out)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_EXPIRED_NEXT, EXPIRED_NEXT);
+    sqlite3_stmt *stmt = jobq__sqlite_prepare(store, ST_EXPIRED_NEXT, EXPIRED_NEXT);
     int rc;
 
     if (!stmt)
@@ -126,7 +126,7 @@ static bool was_running(const expired_worker *worker, int64_t seq, int64_t nonce
 static int charge_rescue(sqlite_store *store, int64_t seq, bool running, bool has_history,
                          int64_t loss_cap, bool *crash_out)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_RESCUE, RESCUE);
+    sqlite3_stmt *stmt = jobq__sqlite_prepare(store, ST_RESCUE, RESCUE);
     int rc;
 
     if (!stmt)
@@ -151,13 +151,13 @@ static int rescue_job(sqlite_store *store, int64_t seq, bool running, const expi
     if (rc == 0 && crash)
         rc = jobq__sqlite_add_history(store, seq, lost);
     rc = rc ? rc : jobq__sqlite_run_on(store, ST_UNRESERVE_ANY, UNRESERVE_ANY, seq);
-    return rc ? rc : jobq__sqlite_line_up(store, seq, true);
+    return rc ? rc : jobq__sqlite_schedule_ready(store, seq, true);
 }
 
 /* Returns 1 if a job was rescued, or 0 if the worker has none left. */
 static int rescue_next(sqlite_store *store, const expired_worker *worker, int64_t loss_cap)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_EXPIRED_RESERVED, EXPIRED_RESERVED);
+    sqlite3_stmt *stmt = jobq__sqlite_prepare(store, ST_EXPIRED_RESERVED, EXPIRED_RESERVED);
     int64_t seq, nonce;
     int rc;
 
@@ -196,7 +196,7 @@ static int rescue_worker_jobs(sqlite_store *store, const expired_worker *worker,
 
 static int purge_workers(sqlite_store *store)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_WORKER_PURGE, WORKER_PURGE);
+    sqlite3_stmt *stmt = jobq__sqlite_prepare(store, ST_WORKER_PURGE, WORKER_PURGE);
 
     if (!stmt)
         return jobq__error_code();
@@ -238,7 +238,7 @@ static int rescue_expired(sqlite_store *store, jobq_maintenance *m)
 /* Returns 1 if an orphaned reservation was found. */
 static int find_orphan(sqlite_store *store, int64_t *seq_out)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_ORPHANS, ORPHANS);
+    sqlite3_stmt *stmt = jobq__sqlite_prepare(store, ST_ORPHANS, ORPHANS);
     int rc = stmt ? jobq__sqlite_row(store, stmt) : jobq__error_code();
 
     if (rc > 0) {
@@ -300,7 +300,7 @@ static int is_cleanup_due(sqlite_store *store, int64_t now_ms)
     if (store->cleanup_checked_us && now_us - store->cleanup_checked_us < CLEANUP_INTERVAL_US)
         return 0;
     store->cleanup_checked_us = now_us;
-    stmt = jobq__sqlite_use(store, ST_CLEANUP_DUE, CLEANUP_DUE);
+    stmt = jobq__sqlite_prepare(store, ST_CLEANUP_DUE, CLEANUP_DUE);
     if (!stmt)
         return jobq__error_code();
     sqlite3_bind_int64(stmt, 1, now_ms);
@@ -325,14 +325,14 @@ static int clean_up(sqlite_store *store, jobq_maintenance *m)
     if (m->more)
         store->cleanup_checked_us = 0;
     rc = jobq__sqlite_run_on(store, ST_QUEUES_DELETE_UNUSED, QUEUES_DELETE_UNUSED, -1);
-    return rc == 0 && m->take_back ? rescue_orphans(store, m) : rc;
+    return rc == 0 && m->allow_rescue ? rescue_orphans(store, m) : rc;
 }
 
 /* ---- purging expired done and dead jobs ------------------------------------------------------ */
 
 static int purge_expired(sqlite_store *store, jobq_maintenance *m)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_PURGE_NEXT, PURGE_NEXT);
+    sqlite3_stmt *stmt = jobq__sqlite_prepare(store, ST_PURGE_NEXT, PURGE_NEXT);
     int rc = stmt ? 0 : jobq__error_code();
 
     while (rc == 0 && m->handled < m->limit) {
@@ -353,10 +353,10 @@ static int purge_expired(sqlite_store *store, jobq_maintenance *m)
 /* After a stall, expired workers are not due until the grace period ends. */
 static int next_due(sqlite_store *store, jobq_maintenance *m)
 {
-    const int64_t grace_ms = m->take_back ? jobq__sqlite_settles_ms(store) : 0;
+    const int64_t grace_ms = m->allow_rescue ? jobq__sqlite_stall_grace_ms(store) : 0;
     const int64_t again_ms = m->now_ms + grace_ms;
-    int rc =
-        jobq__sqlite_next_due(store, m->take_back && grace_ms == 0, 0, m->now_ms, &m->next_due_ms);
+    int rc = jobq__sqlite_next_due(store, m->allow_rescue && grace_ms == 0, 0, m->now_ms,
+                                   &m->next_due_ms);
 
     if (rc == 0 && grace_ms && (m->next_due_ms == 0 || m->next_due_ms > again_ms))
         m->next_due_ms = again_ms;
@@ -369,7 +369,7 @@ static int run_maintenance(sqlite_store *store, jobq_maintenance *m, bool cleanu
 
     if (rc == 0 && cleanup)
         rc = clean_up(store, m);
-    if (rc == 0 && m->take_back && jobq__sqlite_settles_ms(store) == 0)
+    if (rc == 0 && m->allow_rescue && jobq__sqlite_stall_grace_ms(store) == 0)
         rc = rescue_expired(store, m);
     if (rc == 0)
         rc = purge_expired(store, m);
@@ -389,7 +389,7 @@ static int maintain(sqlite_store *store, jobq_maintenance *m)
     if (rc < 0 || (!cleanup && (m->next_due_ms == 0 || m->next_due_ms > m->now_ms)))
         return rc;
     /* No fsync is needed: if this commit is lost, the next maintenance repeats the work. */
-    rc = jobq__sqlite_begin_hurried(store, false);
+    rc = jobq__sqlite_begin_low_latency(store, false);
     return rc < 0 ? rc : jobq__sqlite_finish(store, run_maintenance(store, m, cleanup));
 }
 
@@ -402,6 +402,6 @@ int jobq__sqlite_maintain(void *handle, jobq_maintenance *m)
         return rc;
     rc = maintain(store, m);
     if (rc == 0 && m->handled)
-        jobq__sqlite_ring(store);
+        jobq__sqlite_notify(store);
     return jobq__sqlite_leave(store, rc);
 }

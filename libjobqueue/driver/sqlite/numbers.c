@@ -24,7 +24,7 @@
 static int read_capacity(sqlite_store *store, int64_t queue, int64_t *capacity_out,
                          int64_t *remaining_out)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_CAPACITY_GET, CAPACITY_GET);
+    sqlite3_stmt *stmt = jobq__sqlite_prepare(store, ST_CAPACITY_GET, CAPACITY_GET);
     int rc;
 
     *capacity_out = -1;
@@ -41,7 +41,7 @@ static int read_capacity(sqlite_store *store, int64_t queue, int64_t *capacity_o
     return rc < 0 ? rc : 0;
 }
 
-static int set_capacity(sqlite_store *store, jobq_limit *l)
+static int set_capacity(sqlite_store *store, jobq_capacity_params *l)
 {
     int64_t queue, remaining;
     int rc = jobq__sqlite_queue_key(store, l->queue, true, &queue);
@@ -53,7 +53,7 @@ static int set_capacity(sqlite_store *store, jobq_limit *l)
     return jobq__sqlite_run_with(store, ST_CAPACITY_SET, CAPACITY_SET, queue, l->value);
 }
 
-static int get_capacity(sqlite_store *store, jobq_limit *l)
+static int get_capacity(sqlite_store *store, jobq_capacity_params *l)
 {
     int64_t queue, remaining;
     int rc = jobq__sqlite_queue_key(store, l->queue, false, &queue);
@@ -63,7 +63,7 @@ static int get_capacity(sqlite_store *store, jobq_limit *l)
     return rc;
 }
 
-int jobq__sqlite_capacity(void *handle, jobq_limit *l)
+int jobq__sqlite_capacity(void *handle, jobq_capacity_params *l)
 {
     sqlite_store *store = handle;
     int rc = jobq__sqlite_enter(store, false);
@@ -81,7 +81,7 @@ int jobq__sqlite_capacity(void *handle, jobq_limit *l)
 
 static int count_all(sqlite_store *store, int64_t queue, int64_t *count_out)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_QUEUE_SIZE, QUEUE_SIZE);
+    sqlite3_stmt *stmt = jobq__sqlite_prepare(store, ST_QUEUE_SIZE, QUEUE_SIZE);
     int rc;
 
     if (!stmt)
@@ -96,7 +96,7 @@ static int count_all(sqlite_store *store, int64_t queue, int64_t *count_out)
 
 /* jobqueue_queue.remaining is a lower bound, so the jobs are counted only when it reaches 0. The
  * count excludes the new job, which is not scheduled yet. */
-int jobq__sqlite_has_room(sqlite_store *store, int64_t queue)
+int jobq__sqlite_claim_capacity(sqlite_store *store, int64_t queue)
 {
     int64_t capacity, remaining, count = 0;
     int rc;
@@ -122,7 +122,7 @@ int jobq__sqlite_has_room(sqlite_store *store, int64_t queue)
 
 static int add_slot(sqlite_store *store, int64_t minute, int64_t queue, int slot, int64_t n)
 {
-    sqlite3_stmt *stmt = n ? jobq__sqlite_use(store, ST_METRIC_ADD, METRIC_ADD) : NULL;
+    sqlite3_stmt *stmt = n ? jobq__sqlite_prepare(store, ST_METRIC_ADD, METRIC_ADD) : NULL;
 
     if (!stmt)
         return n ? jobq__error_code() : 0;
@@ -133,22 +133,22 @@ static int add_slot(sqlite_store *store, int64_t minute, int64_t queue, int slot
     return jobq__sqlite_run(store, stmt);
 }
 
-static int add_minute(sqlite_store *store, const jobq_minute *m)
+static int add_minute(sqlite_store *store, const jobq_metrics_record *m)
 {
     int64_t queue;
     int rc = jobq__sqlite_queue_key(store, m->queue, true, &queue);
 
-    for (int i = 0; i < JOBQ_MINUTE_COUNTS && rc == 0; i++)
+    for (int i = 0; i < JOBQ_METRIC_COUNTERS && rc == 0; i++)
         rc = add_slot(store, m->minute, queue, i, m->counts[i]);
-    for (int i = 0; i < JOBQ_MINUTE_BUCKETS && rc == 0; i++)
-        rc = add_slot(store, m->minute, queue, JOBQ__MINUTE_BUCKETS_AT + i, m->run_ms[i]);
+    for (int i = 0; i < JOBQ_METRIC_BUCKETS && rc == 0; i++)
+        rc = add_slot(store, m->minute, queue, JOBQ__METRIC_BUCKETS_OFFSET + i, m->run_ms[i]);
     return rc;
 }
 
-static int add_metrics(sqlite_store *store, const jobq_minute *minutes, size_t n)
+static int add_metrics(sqlite_store *store, const jobq_metrics_record *minutes, size_t n)
 {
     /* Metrics are not worth an fsync. */
-    int rc = jobq__sqlite_begin_hurried(store, false);
+    int rc = jobq__sqlite_begin_low_latency(store, false);
 
     if (rc < 0)
         return rc;
@@ -157,7 +157,7 @@ static int add_metrics(sqlite_store *store, const jobq_minute *minutes, size_t n
     return jobq__sqlite_finish(store, rc);
 }
 
-int jobq__sqlite_book(void *handle, const jobq_minute *minutes, size_t n)
+int jobq__sqlite_add_metrics(void *handle, const jobq_metrics_record *minutes, size_t n)
 {
     sqlite_store *store = handle;
     int rc = jobq__sqlite_enter(store, false);
@@ -166,28 +166,29 @@ int jobq__sqlite_book(void *handle, const jobq_minute *minutes, size_t n)
 }
 
 /* The rows of one minute are consecutive. */
-static int read_slot(sqlite3_stmt *stmt, jobq_minutes *m, jobq_minute ***link, jobq_minute **last)
+static int read_slot(sqlite3_stmt *stmt, jobq_read_metrics_params *m, jobq_metrics_record ***link,
+                     jobq_metrics_record **last)
 {
     const int64_t minute = sqlite3_column_int64(stmt, 0);
 
     if (!*last || (*last)->minute != minute)
-        *last = jobq__minute_add(m, link, minute);
+        *last = jobq__metrics_record_add(m, link, minute);
     if (!*last)
         return jobq__error_code();
-    jobq__minute_put(*last, sqlite3_column_int64(stmt, 1), sqlite3_column_int64(stmt, 2));
+    jobq__metrics_record_set(*last, sqlite3_column_int64(stmt, 1), sqlite3_column_int64(stmt, 2));
     return 0;
 }
 
-static int read_minutes(sqlite_store *store, jobq_minutes *m)
+static int read_minutes(sqlite_store *store, jobq_read_metrics_params *m)
 {
-    jobq_minute *last = NULL, **link = &m->minutes;
+    jobq_metrics_record *last = NULL, **link = &m->minutes;
     sqlite3_stmt *stmt;
     int64_t queue;
     int rc = jobq__sqlite_queue_key(store, m->queue, false, &queue);
 
     if (rc < 0 || queue == 0)
         return rc;
-    stmt = jobq__sqlite_use(store, ST_READ_METRICS, READ_METRICS);
+    stmt = jobq__sqlite_prepare(store, ST_READ_METRICS, READ_METRICS);
     if (!stmt)
         return jobq__error_code();
     sqlite3_bind_int64(stmt, 1, m->from_minute);
@@ -199,7 +200,7 @@ static int read_minutes(sqlite_store *store, jobq_minutes *m)
     return rc;
 }
 
-int jobq__sqlite_minutes(void *handle, jobq_minutes *m)
+int jobq__sqlite_read_metrics(void *handle, jobq_read_metrics_params *m)
 {
     sqlite_store *store = handle;
     int rc = jobq__sqlite_enter(store, false);

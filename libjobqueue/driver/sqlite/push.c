@@ -32,7 +32,7 @@ enum { ID_FREE, ID_IN_USE, ID_FREED };
 /* Deletes an expired job with this id, so that reuse of the id does not depend on maintenance. */
 static int check_id(sqlite_store *store, jobq_slice id, int64_t now_ms)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_ID_EXISTS, ID_EXISTS);
+    sqlite3_stmt *stmt = jobq__sqlite_prepare(store, ST_ID_EXISTS, ID_EXISTS);
     int64_t expired_seq = 0;
     int rc;
 
@@ -54,7 +54,7 @@ static int check_id(sqlite_store *store, jobq_slice id, int64_t now_ms)
 static int resolve_conflict(sqlite_store *store, jobq_push *item, int64_t queue, int64_t due_ms,
                             int64_t now_ms)
 {
-    sqlite3_stmt *by_key = jobq__sqlite_use(store, ST_KEY_OWNER, SQL_KEY_OWNER);
+    sqlite3_stmt *by_key = jobq__sqlite_prepare(store, ST_KEY_OWNER, SQL_KEY_OWNER);
     int rc = by_key ? check_id(store, item->id, now_ms) : jobq__error_code();
 
     if (rc != ID_FREE) {
@@ -88,7 +88,7 @@ static int64_t due_at(const jobq_push *item, int64_t now_ms)
 int jobq__sqlite_add_job(sqlite_store *store, const jobq_push *item, int64_t queue, int64_t due_ms,
                          int64_t now_ms, bool successor)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_JOB_ADD, JOB_ADD);
+    sqlite3_stmt *stmt = jobq__sqlite_prepare(store, ST_JOB_ADD, JOB_ADD);
     int step;
 
     if (!stmt)
@@ -133,8 +133,8 @@ static int flush_entries(sqlite_store *store, entry_range *pending)
 
     if (pending->first == 0)
         return 0;
-    stmt = jobq__sqlite_use(store, entry_inserts[pending->delayed][many].which,
-                            entry_inserts[pending->delayed][many].sql);
+    stmt = jobq__sqlite_prepare(store, entry_inserts[pending->delayed][many].which,
+                                entry_inserts[pending->delayed][many].sql);
     if (!stmt)
         return jobq__error_code();
     sqlite3_bind_int64(stmt, 1, pending->queue);
@@ -169,7 +169,7 @@ static int schedule_inserted(sqlite_store *store, jobq_push *item, int64_t queue
     const int64_t seq = sqlite3_last_insert_rowid(store->db);
     int rc = queue == store->unlimited ? 0 : flush_entries(store, pending);
 
-    rc = rc < 0 ? rc : jobq__sqlite_has_room(store, queue);
+    rc = rc < 0 ? rc : jobq__sqlite_claim_capacity(store, queue);
     if (rc > 0)
         return append_entry(store, pending,
                             &(entry_range){.queue = queue,
@@ -194,7 +194,7 @@ static int evaluate_guard(sqlite_store *store, jobq_push *item, int64_t now_ms,
     rc = rc < 0 ? rc : check_id(store, item->id, now_ms);
     if (rc == ID_IN_USE)
         return 1; /* the insert reports the duplicate */
-    rc = rc < 0 ? rc : jobq__sqlite_judge_guard(store, item->guard);
+    rc = rc < 0 ? rc : jobq__sqlite_evaluate_guard(store, item->guard);
     if (rc == 0)
         item->result = JOBQ_EGUARD;
     return rc;
@@ -227,15 +227,15 @@ static int push_one(sqlite_store *store, jobq_push *item, int64_t now_ms, entry_
     return rc == ID_FREED ? insert(store, item, queue, now_ms, pending) : rc;
 }
 
-int jobq__sqlite_add_follow(sqlite_store *store, const jobq_push *follow, int64_t now_ms)
+int jobq__sqlite_add_failure_hook(sqlite_store *store, const jobq_push *hook, int64_t now_ms)
 {
     jobq_push item;
     entry_range pending = {0};
     int rc;
 
-    if (!follow)
+    if (!hook)
         return 0;
-    item = *follow;
+    item = *hook;
     rc = push_one(store, &item, now_ms, &pending);
     return rc < 0 ? rc : flush_entries(store, &pending);
 }
@@ -244,7 +244,7 @@ static int push_all(sqlite_store *store, jobq_push *items, size_t n)
 {
     int64_t now_ms = jobq__clock_wall_ms();
     entry_range pending = {0};
-    int rc = jobq__sqlite_begin_hurried(store, true);
+    int rc = jobq__sqlite_begin_low_latency(store, true);
 
     if (rc < 0)
         return rc;
@@ -264,6 +264,6 @@ int jobq__sqlite_push(void *handle, jobq_push *items, size_t n)
         return rc;
     rc = push_all(store, items, n);
     if (rc == 0)
-        jobq__sqlite_ring(store);
+        jobq__sqlite_notify(store);
     return jobq__sqlite_leave(store, rc);
 }

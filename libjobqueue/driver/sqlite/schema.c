@@ -39,15 +39,16 @@ static int read_version(sqlite_store *store)
     int rc = query_integer(store, HAS_TABLE("jobqueue_schema"));
 
     if (rc > 0)
-        return jobq__sqlite_refuse(JOBQ_ECONF, JOBQ__FATAL | JOBQ__SCHEMA, 0, store,
-                                   "the store was created by a pre-release version and cannot be "
-                                   "migrated; drop its jobqueue_ tables or use a new file");
+        return jobq__sqlite_file_error(
+            JOBQ_ECONF, JOBQ__FATAL | JOBQ__SCHEMA, 0, store,
+            "the store was created by a pre-release version and cannot be "
+            "migrated; drop its jobqueue_ tables or use a new file");
     if (rc == 0)
         rc = query_integer(store, HAS_TABLE("jobqueue_job"));
     if (rc > 0)
         rc = query_integer(store, "SELECT max(version, 0) FROM jobqueue_version");
     if (rc > SCHEMA_VERSION)
-        return jobq__refuse_schema("sqlite", store->path, rc, SCHEMA_VERSION);
+        return jobq__error_schema_version("sqlite", store->path, rc, SCHEMA_VERSION);
     return rc;
 }
 
@@ -83,7 +84,7 @@ int jobq__sqlite_check_schema(sqlite_store *store)
 
     if (version < 0 || version == SCHEMA_VERSION)
         return version < 0 ? version : 0;
-    return jobq__refuse_schema("sqlite", store->path, version, SCHEMA_VERSION);
+    return jobq__error_schema_version("sqlite", store->path, version, SCHEMA_VERSION);
 }
 
 /* ---- planner statistics ---------------------------------------------------------------------- */

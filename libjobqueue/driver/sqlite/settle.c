@@ -83,12 +83,12 @@ int jobq__sqlite_drop_job(sqlite_store *store, int64_t seq)
     return rc || sqlite3_changes(store->db) ? rc : delete_with_details(store, seq);
 }
 
-int jobq__sqlite_put_off(sqlite_store *store, int64_t seq)
+int jobq__sqlite_schedule_delayed(sqlite_store *store, int64_t seq)
 {
     return jobq__sqlite_run_on(store, ST_SCHEDULE_DELAYED, SCHEDULE_DELAYED, seq);
 }
 
-int jobq__sqlite_line_up(sqlite_store *store, int64_t seq, bool rescued)
+int jobq__sqlite_schedule_ready(sqlite_store *store, int64_t seq, bool rescued)
 {
     return rescued ? jobq__sqlite_run_on(store, ST_SCHEDULE_RESCUED, SCHEDULE_RESCUED, seq)
                    : jobq__sqlite_run_on(store, ST_SCHEDULE_READY, SCHEDULE_READY, seq);
@@ -99,7 +99,7 @@ int jobq__sqlite_line_up(sqlite_store *store, int64_t seq, bool rescued)
 static int set_bytes(sqlite_store *store, sqlite_statement which, const char *sql, int64_t seq,
                      jobq_slice bytes)
 {
-    sqlite3_stmt *stmt = bytes.p ? jobq__sqlite_use(store, which, sql) : NULL;
+    sqlite3_stmt *stmt = bytes.p ? jobq__sqlite_prepare(store, which, sql) : NULL;
 
     if (!stmt)
         return bytes.p ? jobq__error_code() : 0;
@@ -110,8 +110,9 @@ static int set_bytes(sqlite_store *store, sqlite_statement which, const char *sq
 
 int jobq__sqlite_add_history(sqlite_store *store, int64_t seq, jobq_slice entry)
 {
-    sqlite3_stmt *add = entry.p ? jobq__sqlite_use(store, ST_HISTORY_ADD, HISTORY_ADD) : NULL;
-    sqlite3_stmt *cut = entry.p ? jobq__sqlite_use(store, ST_HISTORY_DELETE, HISTORY_DELETE) : NULL;
+    sqlite3_stmt *add = entry.p ? jobq__sqlite_prepare(store, ST_HISTORY_ADD, HISTORY_ADD) : NULL;
+    sqlite3_stmt *cut =
+        entry.p ? jobq__sqlite_prepare(store, ST_HISTORY_DELETE, HISTORY_DELETE) : NULL;
     int rc;
 
     if (!add || !cut)
@@ -131,7 +132,7 @@ static bool has_detail(const jobq_settlement *s)
 
 static int keep_done(sqlite_store *store, const jobq_settlement *s, int64_t seq, int64_t now_ms)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_JOB_KEEP, JOB_KEEP);
+    sqlite3_stmt *stmt = jobq__sqlite_prepare(store, ST_JOB_KEEP, JOB_KEEP);
     int rc;
 
     if (!stmt)
@@ -140,8 +141,8 @@ static int keep_done(sqlite_store *store, const jobq_settlement *s, int64_t seq,
     sqlite3_bind_int64(stmt, 2, now_ms + s->keep_ms);
     sqlite3_bind_int(stmt, 3, has_detail(s));
     rc = jobq__sqlite_run(store, stmt);
-    return rc == 0 && s->keep_bare ? jobq__sqlite_run_on(store, ST_CLEAR_BODY, CLEAR_BODY, seq)
-                                   : rc;
+    return rc == 0 && s->keep_tombstone ? jobq__sqlite_run_on(store, ST_CLEAR_BODY, CLEAR_BODY, seq)
+                                        : rc;
 }
 
 static void bind_counters(sqlite3_stmt *stmt, const jobq_settlement *s, int64_t seq)
@@ -158,7 +159,7 @@ static void bind_counters(sqlite3_stmt *stmt, const jobq_settlement *s, int64_t 
 static int schedule_retry(sqlite_store *store, const jobq_settlement *s, int64_t seq,
                           int64_t now_ms)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_JOB_RETRY, JOB_RETRY);
+    sqlite3_stmt *stmt = jobq__sqlite_prepare(store, ST_JOB_RETRY, JOB_RETRY);
     bool later = s->delay_ms > 0;
     int rc;
 
@@ -173,12 +174,13 @@ static int schedule_retry(sqlite_store *store, const jobq_settlement *s, int64_t
     sqlite3_reset(stmt);
     if (rc < 0)
         return rc;
-    return later ? jobq__sqlite_put_off(store, seq) : jobq__sqlite_line_up(store, seq, false);
+    return later ? jobq__sqlite_schedule_delayed(store, seq)
+                 : jobq__sqlite_schedule_ready(store, seq, false);
 }
 
 static int bury(sqlite_store *store, const jobq_settlement *s, int64_t seq, int64_t now_ms)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_JOB_DEAD, JOB_DEAD);
+    sqlite3_stmt *stmt = jobq__sqlite_prepare(store, ST_JOB_DEAD, JOB_DEAD);
 
     if (!stmt)
         return jobq__error_code();
@@ -195,7 +197,7 @@ static int bury(sqlite_store *store, const jobq_settlement *s, int64_t seq, int6
 /* The job keeps its position, because available_at is unchanged, and its rescued flag. */
 static int requeue(sqlite_store *store, const jobq_settlement *s, int64_t seq)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_JOB_REQUEUE, JOB_REQUEUE);
+    sqlite3_stmt *stmt = jobq__sqlite_prepare(store, ST_JOB_REQUEUE, JOB_REQUEUE);
     bool rescued;
     int rc;
 
@@ -206,7 +208,7 @@ static int requeue(sqlite_store *store, const jobq_settlement *s, int64_t seq)
     rc = jobq__sqlite_row(store, stmt);
     rescued = rc > 0 && sqlite3_column_int(stmt, 0);
     sqlite3_reset(stmt);
-    return rc < 0 ? rc : jobq__sqlite_line_up(store, seq, rescued);
+    return rc < 0 ? rc : jobq__sqlite_schedule_ready(store, seq, rescued);
 }
 
 static int apply(sqlite_store *store, const jobq_settlement *s, int64_t now_ms, bool *notify)
@@ -217,10 +219,10 @@ static int apply(sqlite_store *store, const jobq_settlement *s, int64_t now_ms, 
     case JOBQ_OP_DONE:
         return s->keep_ms > 0 ? keep_done(store, s, seq, now_ms)
                               : jobq__sqlite_drop_job(store, seq);
-    case JOBQ_OP_BACK:
+    case JOBQ_OP_RETRY:
         *notify = true;
         return schedule_retry(store, s, seq, now_ms);
-    case JOBQ_OP_GIVE_BACK:
+    case JOBQ_OP_REQUEUE:
         *notify = true;
         return requeue(store, s, seq);
     default:
@@ -239,7 +241,7 @@ static void bind_token(sqlite3_stmt *stmt, const jobq_settlement *s, int64_t wor
 static int update_reserved(sqlite_store *store, int64_t worker, jobq_settlement *s)
 {
     const int64_t seq = (int64_t)s->token.word[0];
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_CHECK_LEASE, CHECK_LEASE);
+    sqlite3_stmt *stmt = jobq__sqlite_prepare(store, ST_CHECK_LEASE, CHECK_LEASE);
     int rc;
 
     if (!stmt)
@@ -267,7 +269,7 @@ static int store_details(sqlite_store *store, const jobq_settlement *s, int64_t 
 int jobq__sqlite_settle(sqlite_store *store, int64_t worker, jobq_settlement *s, int64_t now_ms,
                         bool *notify)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_UNRESERVE, UNRESERVE);
+    sqlite3_stmt *stmt = jobq__sqlite_prepare(store, ST_UNRESERVE, UNRESERVE);
     int rc;
 
     if (s->op == JOBQ_OP_FREE_KEY || s->op == JOBQ_OP_PROGRESS)
@@ -283,6 +285,6 @@ int jobq__sqlite_settle(sqlite_store *store, int64_t worker, jobq_settlement *s,
         return 0;
     if (s->op != JOBQ_OP_DONE || s->keep_ms > 0)
         rc = store_details(store, s, (int64_t)s->token.word[0]);
-    rc = rc ? rc : jobq__sqlite_add_follow(store, s->follow, now_ms);
+    rc = rc ? rc : jobq__sqlite_add_failure_hook(store, s->failure_hook, now_ms);
     return rc ? rc : apply(store, s, now_ms, notify);
 }

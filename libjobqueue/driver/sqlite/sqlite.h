@@ -201,7 +201,7 @@ int jobq__sqlite_sleep_end(sqlite_store *store);
 void jobq__sqlite_finalize_statements(sqlite_store *store);
 void jobq__sqlite_disconnect(sqlite_store *store);
 /* Wakes idle workers. Call it after the commit. */
-void jobq__sqlite_ring(const sqlite_store *store);
+void jobq__sqlite_notify(const sqlite_store *store);
 
 /* ---- vfs.c ----------------------------------------------------------------------------------- */
 
@@ -223,13 +223,13 @@ const jobq__sqlite_disk *jobq__sqlite_disk_of(const sqlite_store *store);
 int jobq__sqlite_check_file(sqlite_store *store, bool create);
 int jobq__sqlite_remember_file(sqlite_store *store);
 bool jobq__sqlite_is_same_file(const sqlite_store *store); /* not deleted or replaced since */
-int jobq__sqlite_refuse(int code, int flags, int native, const sqlite_store *store,
-                        const char *what);
+int jobq__sqlite_file_error(int code, int flags, int native, const sqlite_store *store,
+                            const char *what);
 
 /* ---- statement.c ----------------------------------------------------------------------------- */
 
 /* Returns the cached statement, preparing it on first use. Returns NULL with the error set. */
-sqlite3_stmt *jobq__sqlite_use(sqlite_store *store, sqlite_statement which, const char *sql);
+sqlite3_stmt *jobq__sqlite_prepare(sqlite_store *store, sqlite_statement which, const char *sql);
 int jobq__sqlite_run(sqlite_store *store, sqlite3_stmt *stmt); /* executes and resets */
 /* Runs a statement whose only parameter is a number, a job's seq or a worker's key. */
 int jobq__sqlite_run_on(sqlite_store *store, sqlite_statement which, const char *sql, int64_t seq);
@@ -249,7 +249,7 @@ void jobq__sqlite_read_counters(sqlite3_stmt *stmt, int at, bool held, jobq_reco
 int jobq__sqlite_begin(sqlite_store *store);        /* takes the write lock */
 int jobq__sqlite_begin_schema(sqlite_store *store); /* when there may be no tables yet */
 /* Begins a transaction that defers checkpoints. Without `sync`, the commit also skips the fsync. */
-int jobq__sqlite_begin_hurried(sqlite_store *store, bool sync);
+int jobq__sqlite_begin_low_latency(sqlite_store *store, bool sync);
 int jobq__sqlite_set_sync(sqlite_store *store, bool full);
 /* Commits, or rolls back if rc is an error. Returns the final result. */
 int jobq__sqlite_finish(sqlite_store *store, int rc);
@@ -260,11 +260,12 @@ int jobq__sqlite_queue_key(sqlite_store *store, jobq_slice name, bool add, int64
 
 /* ---- stall.c --------------------------------------------------------------------------------- */
 
-void jobq__sqlite_note_refused(sqlite_store *store, int64_t requested_us);
-int jobq__sqlite_note_begun(sqlite_store *store, int64_t requested_us); /* in the transaction */
-int jobq__sqlite_note_held(sqlite_store *store);                        /* before the commit */
+void jobq__sqlite_record_lock_timeout(sqlite_store *store, int64_t requested_us);
+int jobq__sqlite_check_lock_wait(sqlite_store *store,
+                                 int64_t requested_us);    /* in the transaction */
+int jobq__sqlite_check_lock_duration(sqlite_store *store); /* before the commit */
 /* Returns how much longer rescues are suspended after a stall, so that other workers can renew. */
-int64_t jobq__sqlite_settles_ms(const sqlite_store *store);
+int64_t jobq__sqlite_stall_grace_ms(const sqlite_store *store);
 
 /* ---- schema.c -------------------------------------------------------------------------------- */
 
@@ -286,17 +287,17 @@ int jobq__sqlite_next_due(sqlite_store *store, bool with_workers, int64_t except
                           int64_t now_ms, int64_t *due_out);
 int jobq__sqlite_drop_job(sqlite_store *store, int64_t seq);
 /* Removes the job's ready, rescued or delayed entry. */
-int jobq__sqlite_leave_lines(sqlite_store *store, int64_t seq);
+int jobq__sqlite_unschedule(sqlite_store *store, int64_t seq);
 /* Deletes inconsistent ready and rescued entries in a separate transaction. Returns their
  * number. */
-int jobq__sqlite_mend_lines(sqlite_store *store, const jobq_slice *queues, size_t n);
+int jobq__sqlite_repair_entries(sqlite_store *store, const jobq_slice *queues, size_t n);
 /* Does nothing if the entry is absent. */
 int jobq__sqlite_add_history(sqlite_store *store, int64_t seq, jobq_slice entry);
-int jobq__sqlite_line_up(sqlite_store *store, int64_t seq, bool rescued);
-int jobq__sqlite_put_off(sqlite_store *store, int64_t seq); /* until its available_at */
+int jobq__sqlite_schedule_ready(sqlite_store *store, int64_t seq, bool rescued);
+int jobq__sqlite_schedule_delayed(sqlite_store *store, int64_t seq); /* until its available_at */
 int jobq__sqlite_renew(void *handle, jobq_renewal *r);
-int jobq__sqlite_leave_worker(void *handle, jobq_slice worker);
-int jobq__sqlite_held(void *handle, jobq_slice worker, jobq_batch *out);
+int jobq__sqlite_deregister(void *handle, jobq_slice worker);
+int jobq__sqlite_list_reserved(void *handle, jobq_slice worker, jobq_batch *out);
 int jobq__sqlite_workers(void *handle, jobq_batch *out);
 int jobq__sqlite_maintain(void *handle, jobq_maintenance *m);
 typedef struct {
@@ -306,32 +307,32 @@ typedef struct {
 int jobq__sqlite_worker(sqlite_store *store, jobq_slice id, sqlite_worker *out);
 /* Creates the worker's record, or renews it if it has expired. A reservation needs a live
  * record. */
-int jobq__sqlite_keep_worker(sqlite_store *store, jobq_slice id, int64_t lease_ms,
-                             sqlite_worker *worker);
+int jobq__sqlite_ensure_worker(sqlite_store *store, jobq_slice id, int64_t lease_ms,
+                               sqlite_worker *worker);
 int jobq__sqlite_wait(void *handle, const jobq_wait *w);
 /* Returns 1 if a queue has a ready job. *due_out is the next delayed job's due time, or 0. */
-int jobq__sqlite_look(sqlite_store *store, const jobq_slice *queues, size_t count, int64_t *due_out,
+int jobq__sqlite_poll(sqlite_store *store, const jobq_slice *queues, size_t count, int64_t *due_out,
                       int64_t *control_out);
 void jobq__sqlite_wait_close(sqlite_store *store);
 int jobq__sqlite_find(void *handle, jobq_slice queue, jobq_slice id, jobq_batch *out);
-int jobq__sqlite_list(void *handle, jobq_listing *l);
+int jobq__sqlite_list(void *handle, jobq_list_params *l);
 int jobq__sqlite_counts(void *handle, jobq_slice queue, jobq_counts *counts_out);
 int jobq__sqlite_queues(void *handle, jobq_batch *out);
-int jobq__sqlite_mend(void *handle, jobq_mending *m);
+int jobq__sqlite_update_dead(void *handle, jobq_update_dead_params *m);
 int jobq__sqlite_control(void *handle, jobq_control *c);
-int jobq__sqlite_cancel(void *handle, jobq_cancelling *c);
-int jobq__sqlite_clear(void *handle, jobq_clearing *c);
-int jobq__sqlite_capacity(void *handle, jobq_limit *l);
+int jobq__sqlite_cancel(void *handle, jobq_cancel_params *c);
+int jobq__sqlite_clear(void *handle, jobq_clear_params *c);
+int jobq__sqlite_capacity(void *handle, jobq_capacity_params *l);
 /* Takes one unit of the queue's capacity. Returns 1, 0 if the queue is full, or an error. */
-int jobq__sqlite_has_room(sqlite_store *store, int64_t queue);
-int jobq__sqlite_book(void *handle, const jobq_minute *minutes, size_t n);
-int jobq__sqlite_minutes(void *handle, jobq_minutes *m);
+int jobq__sqlite_claim_capacity(sqlite_store *store, int64_t queue);
+int jobq__sqlite_add_metrics(void *handle, const jobq_metrics_record *minutes, size_t n);
+int jobq__sqlite_read_metrics(void *handle, jobq_read_metrics_params *m);
 int jobq__sqlite_audit(void *handle, jobq_audit *a);
-int jobq__sqlite_examine(void *handle, jobq_examination *e);
-int jobq__sqlite_effect(void *handle, jobq_effect *e);
-int jobq__sqlite_request(void *handle, jobq_request *r);
+int jobq__sqlite_diagnose(void *handle, jobq_diagnose_params *e);
+int jobq__sqlite_execute_fenced(void *handle, jobq_fenced_params *e);
+int jobq__sqlite_tx_statement(void *handle, jobq_tx_params *r);
 /* Returns 1 if the guard is true, 0 if it is false, or an error. */
-int jobq__sqlite_judge_guard(sqlite_store *store, const jobq_statement *guard);
+int jobq__sqlite_evaluate_guard(sqlite_store *store, const jobq_statement *guard);
 /* Resolves a key conflict for JOBQ_DUPLICATE_REPLACE. Sets item->result and item->holder. */
 int jobq__sqlite_replace(sqlite_store *store, jobq_push *item, int64_t queue, int64_t due_ms,
                          int64_t now_ms);
@@ -341,6 +342,6 @@ int jobq__sqlite_add_job(sqlite_store *store, const jobq_push *item, int64_t que
 /* Reads the control version. */
 int jobq__sqlite_read_control(sqlite_store *store, int64_t *control_out);
 /* Inserts a failure-hook job in the current transaction. Does nothing for NULL. */
-int jobq__sqlite_add_follow(sqlite_store *store, const jobq_push *follow, int64_t now_ms);
+int jobq__sqlite_add_failure_hook(sqlite_store *store, const jobq_push *hook, int64_t now_ms);
 
 #endif

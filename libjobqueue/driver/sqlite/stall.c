@@ -27,7 +27,7 @@ enum {
 
 static int extend_leases(sqlite_store *store, int64_t stall_us)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_EXTEND_LEASES, EXTEND_LEASES);
+    sqlite3_stmt *stmt = jobq__sqlite_prepare(store, ST_EXTEND_LEASES, EXTEND_LEASES);
 
     if (!stmt)
         return jobq__error_code();
@@ -40,13 +40,13 @@ static int extend_leases(sqlite_store *store, int64_t stall_us)
 
 /* Records a lock timeout, so that the next transaction measures the stall from the first
  * attempt. */
-void jobq__sqlite_note_refused(sqlite_store *store, int64_t requested_us)
+void jobq__sqlite_record_lock_timeout(sqlite_store *store, int64_t requested_us)
 {
     if (store->waiting_us == 0)
         store->waiting_us = requested_us;
 }
 
-int jobq__sqlite_note_begun(sqlite_store *store, int64_t requested_us)
+int jobq__sqlite_check_lock_wait(sqlite_store *store, int64_t requested_us)
 {
     int64_t stall_us;
 
@@ -60,14 +60,14 @@ int jobq__sqlite_note_begun(sqlite_store *store, int64_t requested_us)
     return extend_leases(store, stall_us);
 }
 
-int jobq__sqlite_note_held(sqlite_store *store)
+int jobq__sqlite_check_lock_duration(sqlite_store *store)
 {
     const int64_t held_us = jobq__clock_mono_us() - store->begun_us;
 
     return held_us < STALL_US ? 0 : extend_leases(store, held_us);
 }
 
-int64_t jobq__sqlite_settles_ms(const sqlite_store *store)
+int64_t jobq__sqlite_stall_grace_ms(const sqlite_store *store)
 {
     const int64_t left_us = store->stalled_us + GRACE_US - jobq__clock_mono_us();
 

@@ -94,7 +94,7 @@ int jobq__sqlite_fail(sqlite_store *store, const char *doing)
 
 /* ---- statements ------------------------------------------------------------------------------ */
 
-sqlite3_stmt *jobq__sqlite_use(sqlite_store *store, sqlite_statement which, const char *sql)
+sqlite3_stmt *jobq__sqlite_prepare(sqlite_store *store, sqlite_statement which, const char *sql)
 {
     sqlite3_stmt **slot = &store->statements[which];
 
@@ -133,7 +133,7 @@ int jobq__sqlite_run(sqlite_store *store, sqlite3_stmt *stmt)
 int jobq__sqlite_run_with(sqlite_store *store, sqlite_statement which, const char *sql,
                           int64_t first, int64_t second)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, which, sql);
+    sqlite3_stmt *stmt = jobq__sqlite_prepare(store, which, sql);
 
     if (!stmt)
         return jobq__error_code();
@@ -144,7 +144,7 @@ int jobq__sqlite_run_with(sqlite_store *store, sqlite_statement which, const cha
 
 int jobq__sqlite_run_on(sqlite_store *store, sqlite_statement which, const char *sql, int64_t seq)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, which, sql);
+    sqlite3_stmt *stmt = jobq__sqlite_prepare(store, which, sql);
 
     if (!stmt)
         return jobq__error_code();
@@ -201,7 +201,7 @@ void jobq__sqlite_read_counters(sqlite3_stmt *stmt, int at, bool held, jobq_reco
     };
     r->fence = read_counter(stmt, at + 8) + held;
     r->enqueued_at_ms = read_counter(stmt, at + 9);
-    r->base_at_ms = read_counter(stmt, at + 10);
+    r->deadline_base_ms = read_counter(stmt, at + 10);
 }
 
 /* ---- transactions ---------------------------------------------------------------------------- */
@@ -224,7 +224,7 @@ static void roll_back(sqlite_store *store)
     if (sqlite3_get_autocommit(store->db))
         return;
     jobq__error_save(&saved);
-    stmt = jobq__sqlite_use(store, ST_ROLLBACK, "ROLLBACK");
+    stmt = jobq__sqlite_prepare(store, ST_ROLLBACK, "ROLLBACK");
     if (!stmt || jobq__sqlite_run(store, stmt) < 0)
         store->broken = true;
     jobq__error_restore(&saved);
@@ -233,7 +233,7 @@ static void roll_back(sqlite_store *store)
 static int take_lock(sqlite_store *store, bool full, bool defer_checkpoint)
 {
     int rc = full == store->syncing ? 0 : jobq__sqlite_set_sync(store, full);
-    sqlite3_stmt *stmt = rc ? NULL : jobq__sqlite_use(store, ST_BEGIN, "BEGIN IMMEDIATE");
+    sqlite3_stmt *stmt = rc ? NULL : jobq__sqlite_prepare(store, ST_BEGIN, "BEGIN IMMEDIATE");
 
     store->defer_checkpoint = defer_checkpoint;
     store->begun_us = 0;
@@ -248,10 +248,10 @@ static int begin(sqlite_store *store, bool full, bool defer_checkpoint)
     int rc = take_lock(store, full, defer_checkpoint);
 
     if (rc < 0) {
-        jobq__sqlite_note_refused(store, requested_us);
+        jobq__sqlite_record_lock_timeout(store, requested_us);
         return rc;
     }
-    rc = jobq__sqlite_note_begun(store, requested_us);
+    rc = jobq__sqlite_check_lock_wait(store, requested_us);
     if (rc < 0)
         roll_back(store);
     return rc;
@@ -269,7 +269,7 @@ int jobq__sqlite_begin(sqlite_store *store)
 
 /* A commit without sync can be lost in a power failure. The WAL is sequential, so the next synced
  * commit makes it durable too. */
-int jobq__sqlite_begin_hurried(sqlite_store *store, bool sync)
+int jobq__sqlite_begin_low_latency(sqlite_store *store, bool sync)
 {
     return begin(store, sync && store->full_sync, true);
 }
@@ -279,9 +279,9 @@ int jobq__sqlite_finish(sqlite_store *store, int rc)
     sqlite3_stmt *stmt;
 
     if (rc >= 0 && store->begun_us)
-        rc = jobq__sqlite_note_held(store);
+        rc = jobq__sqlite_check_lock_duration(store);
     if (rc >= 0) {
-        stmt = jobq__sqlite_use(store, ST_COMMIT, "COMMIT");
+        stmt = jobq__sqlite_prepare(store, ST_COMMIT, "COMMIT");
         rc = stmt ? jobq__sqlite_run(store, stmt) : jobq__error_code();
         /* After a failed COMMIT nothing is stored, whether or not the transaction is still open. */
     }
@@ -318,7 +318,7 @@ static int64_t cached_queue(const sqlite_store *store, jobq_slice name)
 static int find_queue(sqlite_store *store, jobq_slice name, int64_t *key_out)
 {
     sqlite3_stmt *stmt =
-        jobq__sqlite_use(store, ST_QUEUE_GET, "SELECT id FROM jobqueue_queue WHERE name=?1");
+        jobq__sqlite_prepare(store, ST_QUEUE_GET, "SELECT id FROM jobqueue_queue WHERE name=?1");
     int rc;
 
     if (!stmt)
@@ -333,7 +333,7 @@ static int find_queue(sqlite_store *store, jobq_slice name, int64_t *key_out)
 static int add_queue(sqlite_store *store, jobq_slice name, int64_t *key_out)
 {
     sqlite3_stmt *stmt =
-        jobq__sqlite_use(store, ST_QUEUE_ADD, "INSERT INTO jobqueue_queue(name) VALUES(?1)");
+        jobq__sqlite_prepare(store, ST_QUEUE_ADD, "INSERT INTO jobqueue_queue(name) VALUES(?1)");
     int rc;
 
     if (!stmt)

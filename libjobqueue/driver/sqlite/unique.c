@@ -39,7 +39,7 @@ typedef struct {
 
 static int find_holder(sqlite_store *store, const jobq_push *item, int64_t queue, key_holder *out)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_SUCCESSOR, SUCCESSOR);
+    sqlite3_stmt *stmt = jobq__sqlite_prepare(store, ST_SUCCESSOR, SUCCESSOR);
     int rc;
 
     if (!stmt)
@@ -63,7 +63,7 @@ static int find_holder(sqlite_store *store, const jobq_push *item, int64_t queue
 static int rewrite(sqlite_store *store, const jobq_push *item, int64_t seq, int64_t due_ms,
                    int64_t now_ms)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_REPLACE, REPLACE);
+    sqlite3_stmt *stmt = jobq__sqlite_prepare(store, ST_REPLACE, REPLACE);
 
     if (!stmt)
         return jobq__error_code();
@@ -80,12 +80,12 @@ static int rewrite(sqlite_store *store, const jobq_push *item, int64_t seq, int6
 
 static int add_alias(sqlite_store *store, const jobq_push *item, const key_holder *holder)
 {
-    const int64_t remember_ms = jobq__promises_remember_ms(item->header);
+    const int64_t remember_ms = jobq__retention_dedup_ms(item->header);
     sqlite3_stmt *stmt;
 
     if (remember_ms <= 0)
         return 0;
-    stmt = jobq__sqlite_use(store, ST_ALIAS_ADD, ALIAS_ADD);
+    stmt = jobq__sqlite_prepare(store, ST_ALIAS_ADD, ALIAS_ADD);
     if (!stmt)
         return jobq__error_code();
     sqlite3_bind_int64(stmt, 1, holder->seq);
@@ -108,15 +108,15 @@ static int64_t cap_due(const jobq_push *item, const key_holder *holder, int64_t 
 static int replace_waiting(sqlite_store *store, jobq_push *item, const key_holder *holder,
                            int64_t due_ms, int64_t now_ms)
 {
-    int rc = holder->successor ? 0 : jobq__sqlite_leave_lines(store, holder->seq);
+    int rc = holder->successor ? 0 : jobq__sqlite_unschedule(store, holder->seq);
 
     due_ms = cap_due(item, holder, due_ms, now_ms);
     rc = rc ? rc : rewrite(store, item, holder->seq, due_ms, now_ms);
     rc = rc ? rc : jobq__sqlite_run_on(store, ST_RESULT_DROP, SQL_RESULT_DROP, holder->seq);
     rc = rc ? rc : add_alias(store, item, holder);
     if (rc == 0 && !holder->successor)
-        rc = due_ms > now_ms ? jobq__sqlite_put_off(store, holder->seq)
-                             : jobq__sqlite_line_up(store, holder->seq, false);
+        rc = due_ms > now_ms ? jobq__sqlite_schedule_delayed(store, holder->seq)
+                             : jobq__sqlite_schedule_ready(store, holder->seq, false);
     memcpy(item->holder, holder->id, sizeof(item->holder));
     item->result = 2;
     return rc;
@@ -126,7 +126,7 @@ static int add_successor(sqlite_store *store, jobq_push *item, int64_t queue, in
                          int64_t now_ms)
 {
     /* before the insert, or the job would count itself */
-    int rc = jobq__sqlite_has_room(store, queue);
+    int rc = jobq__sqlite_claim_capacity(store, queue);
 
     if (rc == 0)
         item->result = JOBQ_EFULL;

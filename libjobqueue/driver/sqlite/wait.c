@@ -45,7 +45,7 @@ enum { LATE_GAP_US = 1000000, LATE_US = 10000000 };
 static int check_queue(sqlite_store *store, jobq_slice queue, int64_t *due_out,
                        int64_t *control_out)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_use(store, ST_POLL, POLL);
+    sqlite3_stmt *stmt = jobq__sqlite_prepare(store, ST_POLL, POLL);
     int rc;
 
     if (!stmt)
@@ -61,7 +61,7 @@ static int check_queue(sqlite_store *store, jobq_slice queue, int64_t *due_out,
     return rc;
 }
 
-int jobq__sqlite_look(sqlite_store *store, const jobq_slice *queues, size_t count, int64_t *due_out,
+int jobq__sqlite_poll(sqlite_store *store, const jobq_slice *queues, size_t count, int64_t *due_out,
                       int64_t *control_out)
 {
     int rc = count ? 0 : check_queue(store, jobq__slice(NULL, 0), due_out, control_out);
@@ -74,7 +74,7 @@ int jobq__sqlite_look(sqlite_store *store, const jobq_slice *queues, size_t coun
 /* Returns 1 if the awaited job has finished or does not exist. Returns 0 if `id` is absent. */
 static int check_job(sqlite_store *store, jobq_slice id)
 {
-    sqlite3_stmt *stmt = id.p ? jobq__sqlite_use(store, ST_JOB_STATE, JOB_STATE) : NULL;
+    sqlite3_stmt *stmt = id.p ? jobq__sqlite_prepare(store, ST_JOB_STATE, JOB_STATE) : NULL;
     int rc;
 
     if (!stmt)
@@ -169,7 +169,7 @@ static int check(sqlite_store *store, wait_state *v)
     int rc;
 
     store->deadline_us = now_us + store->timeout_ms * 1000;
-    rc = jobq__sqlite_look(store, v->w->queues, v->w->queue_count, &due_ms, &control);
+    rc = jobq__sqlite_poll(store, v->w->queues, v->w->queue_count, &due_ms, &control);
     rc = rc ? rc : check_job(store, v->w->job);
     if (rc != 0)
         return rc < 0 ? rc : JOBQ_WAIT_JOBS;
@@ -209,7 +209,7 @@ static void plan_next(const sqlite_store *store, wait_state *v)
     int64_t now_us = jobq__clock_mono_us();
 
     if (store->notify_fd < 0) {
-        v->check_us = now_us + jobq__poll_gap(&v->poll_ms, v->w->poll_ms) * 1000;
+        v->check_us = now_us + jobq__poll_backoff(&v->poll_ms, v->w->poll_ms) * 1000;
         return;
     }
     v->scheduled = v->step < RECHECKS;
@@ -290,7 +290,7 @@ static int wait_round(sqlite_store *store, wait_state *v)
     int polled, rc;
 
     jobq__sqlite_sleep_begin(store);
-    polled = poll_once(store, v, fds) < 0 ? jobq__refuse_wait("sqlite") : 0;
+    polled = poll_once(store, v, fds) < 0 ? jobq__error_wait_failed("sqlite") : 0;
     if ((rc = jobq__sqlite_sleep_end(store)) < 0)
         return rc;
     if (polled < 0)

@@ -35,20 +35,20 @@ JOBQ_API int jobq_queue_restart_workers(jobq_queue *queue);
  * number has increased since its creation. @since 0.1 */
 JOBQ_API int64_t jobq_queue_generation(jobq_queue *queue);
 
-enum { JOBQ_CANCELLED = 0, JOBQ_CANCEL_ASKED = 1 };
+enum { JOBQ_CANCELLED = 0, JOBQ_CANCEL_PENDING = 1 };
 /* Cancels the job `id`. With `hard`, a running handler is interrupted and then killed, as after a
  * timeout.
  *
  * Returns JOBQ_CANCELLED if the job was waiting; it is now dead with the reason "cancelled".
  *
- * Returns JOBQ_CANCEL_ASKED if the job is running. jobq_job_is_cancelled becomes true within a
+ * Returns JOBQ_CANCEL_PENDING if the job is running. jobq_job_is_cancelled becomes true within a
  * second. The job still completes if its handler returns normally, and is dead if it throws.
  *
  * Fails with JOBQ_ENOTFOUND if no waiting or running job has this id. @since 0.1 */
 JOBQ_API int jobq_queue_cancel(jobq_queue *queue, const char *id, size_t n, bool hard);
 
 /* Deletes all ready and delayed jobs of a queue, page by page. Reserved and dead jobs are kept.
- * `progress` is as in jobq_queue_mend. Returns the number of deleted jobs or an error code.
+ * `progress` is as in jobq_queue_resolve_dead. Returns the number of deleted jobs or an error code.
  * @since 0.1 */
 JOBQ_API int64_t jobq_queue_clear(jobq_queue *queue, const char *name, size_t n,
                                   int (*progress)(void *payload, int64_t done), void *payload);

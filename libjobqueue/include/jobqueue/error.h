@@ -67,7 +67,7 @@ JOBQ_API bool jobq_error_is_fatal(const jobq_error *err);     /* retrying cannot
 JOBQ_API const char *jobq_error_subject(const jobq_error *err);
 
 /* Returns the stable name of an error code, such as "lease_lost", or "unknown". @since 0.1 */
-JOBQ_API const char *jobq_error_word(int code);
+JOBQ_API const char *jobq_error_name(int code);
 
 JOBQ_END_DECLS
 #endif

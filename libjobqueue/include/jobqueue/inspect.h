@@ -18,7 +18,7 @@ typedef enum {
     JOBQ_DEAD,
     JOBQ_STATES
 } jobq_state;
-JOBQ_API const char *jobq_state_word(jobq_state state); /* "ready" */
+JOBQ_API const char *jobq_state_name(jobq_state state); /* "ready" */
 /* Parses a state name. Returns 0 or JOBQ_EINVAL. */
 JOBQ_API int jobq_state_parse(const char *word, jobq_state *state_out);
 
@@ -53,7 +53,7 @@ typedef enum {
     JOBQ_INFO_RESERVED_UNTIL_MS,
     JOBQ_INFO_DIED_AT_MS,
     JOBQ_INFO_KEPT_UNTIL_MS, /* when a done or dead job is deleted; 0 = never */
-    JOBQ_INFO_PUT_ASIDE,     /* 1 if postponed because a worker had no handler for it */
+    JOBQ_INFO_SNOOZED,       /* 1 if postponed because a worker had no handler for it */
     JOBQ_INFO_CANCEL         /* pending cancellation: 0 = none, 1 = requested, 2 = hard */
 } jobq_info_number_field;
 
@@ -152,34 +152,35 @@ JOBQ_API int jobq_selection_check(bool has_ids, size_t id_count, bool has_filter
  *     JOBQ_ELIMIT     it cannot be retried because its dead_retention has expired
  *
  * Returns the number of affected jobs or an error code. */
-JOBQ_API int64_t jobq_queue_mend_ids(jobq_queue *queue, int action, const char *const *ids,
-                                     size_t n, bool dry_run, int *results);
-/* Summarises the `results` of jobq_queue_mend_ids as one error, whose message gives the first id
+JOBQ_API int64_t jobq_queue_resolve_dead_ids(jobq_queue *queue, int action, const char *const *ids,
+                                             size_t n, bool dry_run, int *results);
+/* Summarises the `results` of jobq_queue_resolve_dead_ids as one error, whose message gives the first id
  * and the count for each kind of failure. May query the store.
  *
  * Returns 0 if all ids succeeded. Returns JOBQ_EEXISTS if all failures are unique key conflicts;
  * the error's subject is then the owner of the first key, or "" if unknown. Otherwise returns
  * JOBQ_ENOTFOUND. @since 0.1 */
-JOBQ_API int jobq_queue_left_over(jobq_queue *queue, const char *const *ids, size_t n,
-                                  const int *results);
+JOBQ_API int jobq_queue_partial_error(jobq_queue *queue, const char *const *ids, size_t n,
+                                      const int *results);
 /* Retries or deletes the dead jobs that match `filter` (NULL: all), page by page, and returns their
  * number. `skipped_out` receives the number of jobs whose unique key is held or whose retention has
  * expired. If it is NULL, a held key results in JOBQ_EEXISTS after the other jobs were retried.
  * `progress` (may be NULL) is called after each page; a non-zero result stops with
  * JOBQ_ECALLBACK. */
-JOBQ_API int64_t jobq_queue_mend(jobq_queue *queue, int action, const jobq_filter *filter,
-                                 bool dry_run, int64_t *skipped_out,
-                                 int (*progress)(void *payload, int64_t done), void *payload);
+JOBQ_API int64_t jobq_queue_resolve_dead(jobq_queue *queue, int action, const jobq_filter *filter,
+                                         bool dry_run, int64_t *skipped_out,
+                                         int (*progress)(void *payload, int64_t done),
+                                         void *payload);
 
 /* Finds the job that currently owns the unique key of the dead job `id`, and writes its id to
  * `owner_out` (129 bytes). Writes "" if no owner is among the first 100,000 jobs of the queue. Use
  * it only for messages, because the owner can change at any time. Returns 0 or an error code.
  * @since 0.1 */
-JOBQ_API int jobq_queue_key_holder(jobq_queue *queue, const char *id, size_t n, char *owner_out);
+JOBQ_API int jobq_queue_key_owner(jobq_queue *queue, const char *id, size_t n, char *owner_out);
 
 /* Deletes finished jobs whose retention (keep_done) has expired, the dead jobs that match `filter`
  * (NULL: none), and pending failure hooks of deleted jobs. A dry run changes nothing. `progress` is
- * as in jobq_queue_mend. Returns the number of dead jobs. @since 0.1 */
+ * as in jobq_queue_resolve_dead. Returns the number of dead jobs. @since 0.1 */
 JOBQ_API int64_t jobq_queue_prune(jobq_queue *queue, const jobq_filter *filter, bool dry_run,
                                   int (*progress)(void *payload, int64_t done), void *payload);
 
@@ -219,13 +220,13 @@ typedef struct {
      * The last bucket has no upper bound. */
     int64_t runs[JOBQ_RUN_BUCKETS];
 } jobq_minute_stats;
-JOBQ_API const char *jobq_minute_word(jobq_minute_field field); /* "timed_out" */
+JOBQ_API const char *jobq_minute_field_name(jobq_minute_field field); /* "timed_out" */
 /* Reads a queue's metrics for the last `minutes` (1 to 1440), including the current minute, oldest
  * first. Minutes without activity are omitted. Workers write metrics about once a second. Free
- * *list_out with jobq_minutes_free. Returns 0 or an error code. @since 0.1 */
-JOBQ_API int jobq_queue_minutes(jobq_queue *queue, const char *name, size_t n, int64_t minutes,
+ * *list_out with jobq_metrics_free. Returns 0 or an error code. @since 0.1 */
+JOBQ_API int jobq_queue_metrics(jobq_queue *queue, const char *name, size_t n, int64_t minutes,
                                 jobq_minute_stats **list_out, size_t *count_out);
-JOBQ_API void jobq_minutes_free(jobq_minute_stats *list);
+JOBQ_API void jobq_metrics_free(jobq_minute_stats *list);
 
 /* Lists the store's queue names in sorted order. Free *names_out with jobq_names_free. Returns 0 or
  * an error code. */
@@ -246,10 +247,10 @@ typedef enum {
     JOBQ_WORKERS_PID,
     JOBQ_WORKERS_PROCESSES, /* children that run handlers, 0 = inline */
     JOBQ_WORKERS_STARTED_AT_MS,
-    JOBQ_WORKERS_ALIVE_UNTIL_MS, /* when the lease expires unless it is renewed */
+    JOBQ_WORKERS_LEASE_EXPIRES_AT_MS, /* when the lease expires unless it is renewed */
     JOBQ_WORKERS_LEASE_MS,
     JOBQ_WORKERS_RUNNING, /* jobs recorded as running, which are charged if the worker dies */
-    JOBQ_WORKERS_HELD     /* reserved jobs, including running ones */
+    JOBQ_WORKERS_RESERVED /* reserved jobs, including running ones */
 } jobq_workers_number_field;
 
 /* Lists the live workers. Free *workers_out with jobq_workers_free. Returns 0 or an error code.
@@ -274,12 +275,12 @@ typedef enum {
     JOBQ_FINDING_OK,
     JOBQ_FINDING_NOTE,   /* informational */
     JOBQ_FINDING_PROBLEM /* requires action */
-} jobq_finding_grade;
+} jobq_finding_severity;
 
 /* The result of one check. The strings are valid only during the callback and may contain names
  * read from the store. */
 typedef struct {
-    jobq_finding_grade grade;
+    jobq_finding_severity grade;
     const char *check;  /* stable name: "connection", "schema", "clock", ... */
     const char *text;   /* what was observed */
     const char *advice; /* suggested remedy, or NULL */
@@ -296,7 +297,7 @@ JOBQ_API int jobq_queue_doctor(jobq_queue *queue,
 
 /* Checks the consistency of all jobs, page by page. It is safe to run on a live store. Calls
  * `found` with each queue's counts, and for each job that is in several states, in no state, or
- * reserved by an unknown worker. `progress` is as in jobq_queue_mend. Returns the number of
+ * reserved by an unknown worker. `progress` is as in jobq_queue_resolve_dead. Returns the number of
  * problems or an error code. @since 0.1 */
 JOBQ_API int64_t jobq_queue_audit(jobq_queue *queue,
                                   void (*found)(void *payload, const jobq_finding *finding),

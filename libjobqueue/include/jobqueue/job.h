@@ -15,7 +15,7 @@ JOBQ_BEGIN_DECLS
 typedef struct jobq_job jobq_job;
 
 /* The outcome of an attempt. */
-#define JOBQ_ENDING_LIST(X)                                                                        \
+#define JOBQ_OUTCOME_LIST(X)                                                                       \
     X(JOBQ_ENDED_DONE, "done")                           /* the handler returned */                \
     X(JOBQ_ENDED_FAILED, "failed")                       /* failure: the handler threw */          \
     X(JOBQ_ENDED_EXITED, "exited")                       /* failure: the handler called exit */    \
@@ -31,13 +31,13 @@ typedef struct jobq_job jobq_job;
     X(JOBQ_ENDED_UNKNOWN_NAME, "unknown_name")           /* postponed: no handler for the name */  \
     X(JOBQ_ENDED_UNSUPPORTED_VERSION, "unsupported_version") /* postponed: unknown version */      \
     X(JOBQ_ENDED_UNSTARTED, "unstarted")                     /* requeued before it started */
-#define JOBQ__ENDING_ENUM(name, word) name,
-typedef enum { JOBQ_ENDING_LIST(JOBQ__ENDING_ENUM) JOBQ_ENDINGS } jobq_ending;
-JOBQ_API const char *jobq_ending_word(jobq_ending outcome);
+#define JOBQ__OUTCOME_ENUM(name, word) name,
+typedef enum { JOBQ_OUTCOME_LIST(JOBQ__OUTCOME_ENUM) JOBQ_OUTCOMES } jobq_outcome;
+JOBQ_API const char *jobq_outcome_name(jobq_outcome outcome);
 /* Returns the outcome's name as shown in the history, events and logs. FAILED_BY_HANDLER,
  * NOT_RETRYABLE and UNDECODABLE appear as "failed", because the dead job's reason already
  * distinguishes them. @since 0.1 */
-JOBQ_API const char *jobq_outcome_word(jobq_ending outcome);
+JOBQ_API const char *jobq_outcome_display_name(jobq_outcome outcome);
 
 typedef enum {
     JOBQ_JOB_DELIVERIES,
@@ -79,14 +79,14 @@ JOBQ_API void jobq_job_set_error(jobq_job *job, const char *class_name, size_t c
  *
  * Returns 0, JOBQ_EINVAL for invalid arguments or a job that is already settled, JOBQ_ELEASE if the
  * lease was lost, or a store error, after which the call may be repeated. */
-JOBQ_API int jobq_job_settle(jobq_job *job, jobq_ending outcome, int64_t delay_ms);
+JOBQ_API int jobq_job_settle(jobq_job *job, jobq_outcome outcome, int64_t delay_ms);
 
 /* Records the outcome to use if this process dies before it calls jobq_job_settle, which would
  * otherwise count as a crash. The arguments are those of jobq_job_settle, and a later call replaces
  * an earlier one. The record is kept in the worker's memory, so it has no effect outside a pool's
  * child or when the whole worker is killed. Returns 0, or the error that jobq_job_settle gives for
  * invalid arguments or a settled job. */
-JOBQ_API int jobq_job_record_outcome(jobq_job *job, jobq_ending outcome, int64_t delay_ms);
+JOBQ_API int jobq_job_record_outcome(jobq_job *job, jobq_outcome outcome, int64_t delay_ms);
 /* Shorthands for jobq_job_settle with DONE, FAILED, RELEASED and FAILED_BY_HANDLER. */
 JOBQ_API int jobq_job_done(jobq_job *job);
 JOBQ_API int jobq_job_retry(jobq_job *job, int64_t delay_ms);
@@ -123,7 +123,7 @@ JOBQ_API bool jobq_job_is_kept(const jobq_job *job);
 JOBQ_API int jobq_job_set_result(jobq_job *job, int format, const void *body, size_t n);
 /* Records why the handler's result cannot be stored. `text` is copied, and readers of the result
  * receive it as a payload error. @since 0.1 */
-JOBQ_API void jobq_job_refuse_result(jobq_job *job, const char *text, size_t n);
+JOBQ_API void jobq_job_set_result_error(jobq_job *job, const char *text, size_t n);
 
 /* Executes the statement in the store, atomically with a check that the job is still reserved under
  * this lease. An expired lease passes the check until the job has been rescued for another worker.
@@ -132,7 +132,8 @@ JOBQ_API void jobq_job_refuse_result(jobq_job *job, const char *text, size_t n);
  * rows changed; its bytes are borrowed until the job's next call. A child opens its own connection.
  * JOBQ_ELEASE: the lease is lost or the handler was interrupted, and nothing was executed.
  * JOBQ_EUNSUPPORTED on the memory store. @since 0.1 */
-JOBQ_API int jobq_job_effect(jobq_job *job, const jobq_statement *statement, jobq_param *value_out);
+JOBQ_API int jobq_job_execute_fenced(jobq_job *job, const jobq_statement *statement,
+                                     jobq_param *value_out);
 /* Builds a statement that completes the job inside the caller's own transaction (SQL stores only).
  * The statement fails if the lease is lost. `placeholders` is a JOBQ_PLACEHOLDER_*. *statement_out
  * is borrowed until the next call on the job.
@@ -160,7 +161,7 @@ JOBQ_API int jobq_job_interrupted(jobq_job *job);
  * job explicitly. After an interruption DONE, FAILED and EXITED become TIMED_OUT or STOPPED,
  * because a handler that swallows the interruption has not completed its work. jobq_worker_run
  * calls this itself. */
-JOBQ_API jobq_ending jobq_job_resolve_ending(jobq_job *job, jobq_ending outcome);
+JOBQ_API jobq_outcome jobq_job_resolve_outcome(jobq_job *job, jobq_outcome outcome);
 /* Declares that the handler can only have been interrupted at a point where it expects cancellation
  * (such as an `await`) and has left no thread running. The process is then reused, unless one of
  * the job's subprocesses is still running. Call it before jobq_job_settle. */

@@ -37,7 +37,7 @@ typedef struct {
 /* Placeholder styles for generated statements: the store's native style, "?" (PDO, mysqli,
  * sqlite3), "%s" (psycopg, PyMySQL; a literal % is doubled) and "$1" (pg_query_params, libpq). */
 enum {
-    JOBQ_PLACEHOLDER_OWN,
+    JOBQ_PLACEHOLDER_NATIVE,
     JOBQ_PLACEHOLDER_QUESTION,
     JOBQ_PLACEHOLDER_FORMAT,
     JOBQ_PLACEHOLDER_DOLLAR

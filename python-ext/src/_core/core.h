@@ -121,7 +121,7 @@ typedef struct {
     bool used_store; /* HANDLER: it used the queue's handle; see settle() in run.c */
     bool concurrent; /* HANDLER: see core_worker_let_go() */
     int interrupt;   /* the JOBQ_INTERRUPT_* that a concurrent job received */
-    jobq_ending decision;
+    jobq_outcome decision;
     int64_t delay_ms, enqueued_at_ms;
     int64_t numbers[CORE_JOB_NUMBERS];
     PyObject *id, *name, *queue_name, *payload, *context;

@@ -148,8 +148,8 @@ static void raise_partial_error(const dead_request *request)
 {
     int64_t why = 0;
     CORE_CALL(request->queue, why,
-              jobq_queue_left_over(request->queue->queue, request->ids.names, request->ids.count,
-                                   request->results));
+              jobq_queue_partial_error(request->queue->queue, request->ids.names,
+                                       request->ids.count, request->results));
     if (PyErr_Occurred() || why == 0) {
         return;
     }
@@ -174,8 +174,9 @@ static PyObject *apply_to_ids(dead_request *request)
         return PyErr_NoMemory();
     }
     CORE_CALL(request->queue, done,
-              jobq_queue_mend_ids(request->queue->queue, request->action, request->ids.names,
-                                  request->ids.count, request->dry_run.value, request->results));
+              jobq_queue_resolve_dead_ids(request->queue->queue, request->action,
+                                          request->ids.names, request->ids.count,
+                                          request->dry_run.value, request->results));
     if (!PyErr_Occurred() && done < 0) {
         core_raise_last(request->queue->state);
     } else if (!PyErr_Occurred()) {
@@ -198,8 +199,8 @@ static PyObject *apply_to_filter(dead_request *request)
         return NULL;
     }
     CORE_CALL(request->queue, done,
-              jobq_queue_mend(request->queue->queue, request->action, &request->filter,
-                              request->dry_run.value, NULL, NULL, NULL));
+              jobq_queue_resolve_dead(request->queue->queue, request->action, &request->filter,
+                                      request->dry_run.value, NULL, NULL, NULL));
     if (!PyErr_Occurred() && done < 0) {
         core_raise_last(request->queue->state);
     }

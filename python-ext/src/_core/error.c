@@ -74,7 +74,7 @@ static bool set_error_attributes(PyObject *exception, const jobq_error *err, con
     if (subject && strcmp(subject, "path") == 0 && !*about) {
         about = "payload";
     }
-    return set_attribute(exception, "error_code", PyUnicode_FromString(jobq_error_word(code))) &&
+    return set_attribute(exception, "error_code", PyUnicode_FromString(jobq_error_name(code))) &&
            set_attribute(exception, "_retryable", PyBool_FromLong(jobq_error_is_retryable(err))) &&
            (!subject || set_attribute(exception, subject, decode_lossy(about))) &&
            (code != JOBQ_EFULL ||
@@ -152,7 +152,7 @@ static PyObject *make_with_code(core_state *state, core_import which, const char
 static PyObject *raise_about(core_state *state, core_import which, int code, const char *attribute,
                              PyObject *about, PyObject *message)
 {
-    PyObject *exception = make_with_code(state, which, jobq_error_word(code), message);
+    PyObject *exception = make_with_code(state, which, jobq_error_name(code), message);
     if (exception && PyObject_SetAttrString(exception, attribute, about) < 0) {
         Py_CLEAR(exception);
     }
@@ -199,7 +199,7 @@ PyObject *core_raise_interrupt(core_state *state, int kind, jobq_job *job)
 
 PyObject *core_raise_lease_lost(core_state *state)
 {
-    return raise_text(state, CORE_LEASE_LOST, jobq_error_word(JOBQ_ELEASE),
+    return raise_text(state, CORE_LEASE_LOST, jobq_error_name(JOBQ_ELEASE),
                       "the lease of the job is lost: its result will be refused");
 }
 

@@ -34,7 +34,7 @@ static bool add_numbers(PyObject *one, const jobq_workers *workers, size_t i)
     } numbers[] = {{"pid", JOBQ_WORKERS_PID},
                    {"processes", JOBQ_WORKERS_PROCESSES},
                    {"running", JOBQ_WORKERS_RUNNING},
-                   {"held", JOBQ_WORKERS_HELD}};
+                   {"held", JOBQ_WORKERS_RESERVED}};
     for (size_t k = 0; k < sizeof(numbers) / sizeof(numbers[0]); k++) {
         const int64_t value = jobq_workers_number(workers, i, numbers[k].field);
         if (!core_add(one, numbers[k].key, PyLong_FromLongLong(value))) {
@@ -48,7 +48,7 @@ static PyObject *make_worker(core_state *state, const jobq_workers *workers, siz
 {
     PyObject *one = PyDict_New();
     const int64_t started = jobq_workers_number(workers, i, JOBQ_WORKERS_STARTED_AT_MS);
-    const int64_t alive = jobq_workers_number(workers, i, JOBQ_WORKERS_ALIVE_UNTIL_MS);
+    const int64_t alive = jobq_workers_number(workers, i, JOBQ_WORKERS_LEASE_EXPIRES_AT_MS);
     const int64_t lease = jobq_workers_number(workers, i, JOBQ_WORKERS_LEASE_MS);
     if (!one || !core_add_text(one, "id", jobq_workers_text(workers, i, JOBQ_WORKERS_ID)) ||
         !core_add_text(one, "host", jobq_workers_text(workers, i, JOBQ_WORKERS_HOST)) ||

@@ -74,7 +74,7 @@ PyObject *core_counters(core_counter next, const void *of)
 
 PyObject *core_state_make(core_state *state, jobq_state value)
 {
-    return PyObject_CallFunction(core_get(state, CORE_STATE), "s", jobq_state_word(value));
+    return PyObject_CallFunction(core_get(state, CORE_STATE), "s", jobq_state_name(value));
 }
 
 /* ---- fields ---------------------------------------------------------------------------------- */

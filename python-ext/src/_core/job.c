@@ -210,14 +210,14 @@ static PyObject *job_remaining(core_job *self, PyObject *unused)
 
 /* ---- for worker.py --------------------------------------------------------------------------- */
 
-/* _resolve_ending(ending) -> ending: see jobq_job_resolve_ending */
+/* _resolve_ending(ending) -> ending: see jobq_job_resolve_outcome */
 static PyObject *job_resolve_ending(core_job *self, PyObject *value)
 {
     const long outcome = PyLong_AsLong(value);
     if (PyErr_Occurred() || !core_job_check_attached(self)) {
         return NULL;
     }
-    return PyLong_FromLong(jobq_job_resolve_ending(self->job, (jobq_ending)outcome));
+    return PyLong_FromLong(jobq_job_resolve_outcome(self->job, (jobq_outcome)outcome));
 }
 
 static PyObject *job_set_cooperative(core_job *self, PyObject *unused)
@@ -245,7 +245,7 @@ static PyObject *job_seal(core_job *self, PyObject *outcome)
         return NULL;
     }
     self->decided = true;
-    self->decision = (jobq_ending)value;
+    self->decision = (jobq_outcome)value;
     Py_RETURN_NONE;
 }
 

@@ -44,13 +44,13 @@ static bool require_undecided(core_job *self, const char *method)
     }
     if (self->decided) {
         core_raise_logic("%s(): the job's end is decided already (%s)", method,
-                         jobq_ending_word(self->decision));
+                         jobq_outcome_name(self->decision));
         return false;
     }
     return true;
 }
 
-static PyObject *set_outcome(core_job *self, jobq_ending outcome, int64_t delay_ms)
+static PyObject *set_outcome(core_job *self, jobq_outcome outcome, int64_t delay_ms)
 {
     int rc = 0;
     if (self->kind == CORE_RESERVED) {

@@ -66,7 +66,7 @@ PyObject *core_job_effect(core_job *self, PyObject *value)
         return NULL;
     }
     self->used_store = true;
-    CORE_JOB_CALL(self, true, rc, jobq_job_effect(self->job, &statement.statement, &found));
+    CORE_JOB_CALL(self, true, rc, jobq_job_execute_fenced(self->job, &statement.statement, &found));
     core_statement_free(&statement);
     PyObject *none = none_or_raise(self, rc);
     Py_XDECREF(none);
@@ -133,8 +133,8 @@ static void record_result_error(core_job *self, PyObject *error)
     PyObject *text = PyObject_Str(error);
     PyObject *bytes = text ? PyUnicode_AsEncodedString(text, "utf-8", "backslashreplace") : NULL;
     PyErr_Clear();
-    jobq_job_refuse_result(self->job, bytes ? PyBytes_AsString(bytes) : "",
-                           bytes ? (size_t)PyBytes_Size(bytes) : 0);
+    jobq_job_set_result_error(self->job, bytes ? PyBytes_AsString(bytes) : "",
+                              bytes ? (size_t)PyBytes_Size(bytes) : 0);
     Py_XDECREF(text);
     Py_XDECREF(bytes);
 }

@@ -146,7 +146,8 @@ static PyObject *outcome_word(PyObject *module, PyObject *outcome)
 {
     (void)module;
     const long value = PyLong_AsLong(outcome);
-    return PyErr_Occurred() ? NULL : PyUnicode_FromString(jobq_outcome_word((jobq_ending)value));
+    return PyErr_Occurred() ? NULL
+                            : PyUnicode_FromString(jobq_outcome_display_name((jobq_outcome)value));
 }
 
 /* Marks a worker as running in this process. Returns False if one is already running. */
@@ -192,7 +193,7 @@ static const struct {
     const char *name;
     int value;
 } constants[] = {
-    JOBQ_ENDING_LIST(ENDING){"ROLE_MASTER", JOBQ_ROLE_MASTER},
+    JOBQ_OUTCOME_LIST(ENDING){"ROLE_MASTER", JOBQ_ROLE_MASTER},
     {"ROLE_CHILD", JOBQ_ROLE_CHILD},
     {"ROLE_INLINE", JOBQ_ROLE_INLINE},
     {"STEP_STOP", JOBQ_STEP_STOP},

@@ -230,7 +230,7 @@ core_queue *core_queue_clone(core_queue *self)
         return NULL;
     }
     core_queue *copy = (core_queue *)queue_new(self->state->queue_type, NULL, NULL);
-    if (copy && jobq_queue_twin(self->queue, &copy->queue) < 0) {
+    if (copy && jobq_queue_clone(self->queue, &copy->queue) < 0) {
         core_raise_last(self->state);
         Py_CLEAR(copy);
     }

@@ -413,9 +413,9 @@ static int settle(core_worker *self, const core_job *object, jobq_job *job, int 
 {
     int rc = -1;
     if (self->in_pool && object && object->used_store) {
-        CORE_CALL(self->queue, rc, jobq_job_settle(job, (jobq_ending)outcome, delay_ms));
+        CORE_CALL(self->queue, rc, jobq_job_settle(job, (jobq_outcome)outcome, delay_ms));
     } else {
-        WORKER_CALL(self, rc, jobq_job_settle(job, (jobq_ending)outcome, delay_ms));
+        WORKER_CALL(self, rc, jobq_job_settle(job, (jobq_outcome)outcome, delay_ms));
     }
     return rc;
 }

@@ -35,7 +35,7 @@ static PyObject *make_minute(core_state *state, const jobq_minute_stats *minute)
     PyObject *one = PyDict_New();
     bool good = one && core_add(one, "at", core_time_from_ms(state, minute->at_ms));
     for (int i = 0; good && i < JOBQ_MINUTE_FIELDS; i++) {
-        good = core_add(one, jobq_minute_word((jobq_minute_field)i),
+        good = core_add(one, jobq_minute_field_name((jobq_minute_field)i),
                         PyLong_FromLongLong(minute->counts[i]));
     }
     if (!good || !core_add(one, "runs", make_runs(minute))) {
@@ -50,7 +50,7 @@ static PyObject *make_minutes(core_queue *self, const char *name, size_t n, int 
     size_t count = 0;
     int rc = 0;
     if (minutes > 0) {
-        CORE_CALL(self, rc, jobq_queue_minutes(self->queue, name, n, minutes, &list, &count));
+        CORE_CALL(self, rc, jobq_queue_metrics(self->queue, name, n, minutes, &list, &count));
     }
     if (PyErr_Occurred() || rc < 0) {
         return PyErr_Occurred() ? NULL : core_raise_last(self->state);
@@ -63,7 +63,7 @@ static PyObject *make_minutes(core_queue *self, const char *name, size_t n, int 
         }
         Py_XDECREF(one);
     }
-    jobq_minutes_free(list);
+    jobq_metrics_free(list);
     return made;
 }
 

@@ -105,29 +105,32 @@ static void mends_by_ids(void **state)
         const char *const ids[] = {id, "unknown", ""};
 
         assert_int_equal(
-            assert_ok(jobq_queue_mend_ids(queue, JOBQ_DEAD_RETRY, ids, 3, true, results)), 1);
+            assert_ok(jobq_queue_resolve_dead_ids(queue, JOBQ_DEAD_RETRY, ids, 3, true, results)),
+            1);
         assert_int_equal(stat(queue, JOBQ_STAT_DEAD), 1); /* only said */
         assert_int_equal(
-            assert_ok(jobq_queue_mend_ids(queue, JOBQ_DEAD_RETRY, ids, 3, false, results)), 1);
+            assert_ok(jobq_queue_resolve_dead_ids(queue, JOBQ_DEAD_RETRY, ids, 3, false, results)),
+            1);
         assert_int_equal(results[0], 0);
         assert_int_equal(results[1], JOBQ_ENOTFOUND);
         assert_int_equal(results[2], JOBQ_ENOTFOUND);
         assert_int_equal(
-            assert_ok(jobq_queue_mend_ids(queue, JOBQ_DEAD_RETRY, ids, 1, false, results)),
+            assert_ok(jobq_queue_resolve_dead_ids(queue, JOBQ_DEAD_RETRY, ids, 1, false, results)),
             0); /* waits now */
         job = reserve(queue);
         assert_string_equal(jobq_job_id(job), id);
         assert_int_equal(jobq_job_get(job, JOBQ_JOB_FAILURES), 0); /* counters fresh */
         assert_int_equal(
-            assert_ok(jobq_queue_mend_ids(queue, JOBQ_DEAD_FORGET, ids, 1, false, NULL)),
+            assert_ok(jobq_queue_resolve_dead_ids(queue, JOBQ_DEAD_FORGET, ids, 1, false, NULL)),
             0); /* runs */
         assert_ok(jobq_job_fail(job));
         jobq_job_free(job);
         assert_int_equal(
-            assert_ok(jobq_queue_mend_ids(queue, JOBQ_DEAD_FORGET, ids, 1, false, NULL)), 1);
+            assert_ok(jobq_queue_resolve_dead_ids(queue, JOBQ_DEAD_FORGET, ids, 1, false, NULL)),
+            1);
     }
     assert_int_equal(stat(queue, JOBQ_STAT_DEAD), 0);
-    assert_code(jobq_queue_mend_ids(queue, 7, NULL, 0, false, NULL), JOBQ_EINVAL);
+    assert_code(jobq_queue_resolve_dead_ids(queue, 7, NULL, 0, false, NULL), JOBQ_EINVAL);
 }
 
 /* Rule F4: an id given twice is one job, on whatever pages of the list it stands. */
@@ -146,17 +149,17 @@ static void mends_an_id_once(void **state)
         ids[i] = i % 401 == 0 ? id : unknown[i]; /* places 0, 401, 802 */
         results[i] = 7;
     }
-    assert_int_equal(assert_ok(jobq_queue_mend_ids(queue, JOBQ_DEAD_FORGET, ids, N, true, results)),
-                     1);
     assert_int_equal(
-        assert_ok(jobq_queue_mend_ids(queue, JOBQ_DEAD_FORGET, ids, N, false, results)), 1);
+        assert_ok(jobq_queue_resolve_dead_ids(queue, JOBQ_DEAD_FORGET, ids, N, true, results)), 1);
+    assert_int_equal(
+        assert_ok(jobq_queue_resolve_dead_ids(queue, JOBQ_DEAD_FORGET, ids, N, false, results)), 1);
     for (int i = 0; i < N; i++) {
         bool first = i == 0 || (i % 401 != 0 && i < 600) || i == 600 || i == 600 + 401;
 
         assert_int_equal(results[i], i != 0 && first ? JOBQ_ENOTFOUND : 0);
     }
-    assert_int_equal(assert_ok(jobq_queue_mend_ids(queue, JOBQ_DEAD_RETRY, ids, N, false, NULL)),
-                     0);
+    assert_int_equal(
+        assert_ok(jobq_queue_resolve_dead_ids(queue, JOBQ_DEAD_RETRY, ids, N, false, NULL)), 0);
 }
 
 static int stop_at_once(void *payload, int64_t done)
@@ -182,20 +185,23 @@ static void mends_by_filter(void **state)
         jobq_job_free(job);
     }
     push(queue, "n", "unique", "k", NULL);
-    assert_int_equal(
-        assert_ok(jobq_queue_mend(queue, JOBQ_DEAD_RETRY, &filter, true, &skipped, NULL, NULL)), N);
+    assert_int_equal(assert_ok(jobq_queue_resolve_dead(queue, JOBQ_DEAD_RETRY, &filter, true,
+                                                       &skipped, NULL, NULL)),
+                     N);
     assert_int_equal(skipped, 1);
-    assert_code(jobq_queue_mend(queue, JOBQ_DEAD_RETRY, &filter, false, NULL, stop_at_once, NULL),
-                JOBQ_ECALLBACK);
+    assert_code(
+        jobq_queue_resolve_dead(queue, JOBQ_DEAD_RETRY, &filter, false, NULL, stop_at_once, NULL),
+        JOBQ_ECALLBACK);
     assert_int_equal(stat(queue, JOBQ_STAT_DEAD),
                      N + 1 - 499); /* the newest of the page is the held one */
-    assert_int_equal(
-        assert_ok(jobq_queue_mend(queue, JOBQ_DEAD_RETRY, &filter, false, &skipped, NULL, NULL)),
-        N - 499);
+    assert_int_equal(assert_ok(jobq_queue_resolve_dead(queue, JOBQ_DEAD_RETRY, &filter, false,
+                                                       &skipped, NULL, NULL)),
+                     N - 499);
     assert_int_equal(skipped, 1);
     assert_int_equal(stat(queue, JOBQ_STAT_READY), N + 1);
     assert_int_equal(
-        assert_ok(jobq_queue_mend(queue, JOBQ_DEAD_FORGET, NULL, false, NULL, NULL, NULL)), 1);
+        assert_ok(jobq_queue_resolve_dead(queue, JOBQ_DEAD_FORGET, NULL, false, NULL, NULL, NULL)),
+        1);
     assert_int_equal(stat(queue, JOBQ_STAT_DEAD), 0);
 }
 
@@ -233,12 +239,12 @@ static void knows_the_states(void **state)
 
     (void)state;
     for (int i = 0; i < JOBQ_STATES; i++) {
-        assert_ok(jobq_state_parse(jobq_state_word((jobq_state)i), &s));
+        assert_ok(jobq_state_parse(jobq_state_name((jobq_state)i), &s));
         assert_int_equal(s, i);
     }
     assert_code(jobq_state_parse("asleep", &s), JOBQ_EINVAL);
     assert_said("ready, delayed, reserved, done or dead");
-    assert_string_equal(jobq_state_word((jobq_state)9), "unknown");
+    assert_string_equal(jobq_state_name((jobq_state)9), "unknown");
 }
 
 int main(void)

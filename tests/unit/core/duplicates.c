@@ -343,7 +343,7 @@ static void memory_has_no_guard(void **state)
 
     assert_ok(jobq_message_set_guard(m, &guard));
     assert_code(jobq_queue_push(*state, m), JOBQ_EUNSUPPORTED);
-    assert_code(jobq_queue_push_statement(*state, m, JOBQ_PLACEHOLDER_OWN, &given),
+    assert_code(jobq_queue_push_statement(*state, m, JOBQ_PLACEHOLDER_NATIVE, &given),
                 JOBQ_EUNSUPPORTED);
     jobq_message_free(m);
 }
@@ -358,7 +358,7 @@ static void lends_the_statement(void **state)
     size_t params;
 
     assert_code(jobq_queue_push_statement(queue, m, 9, &own), JOBQ_EINVAL);
-    assert_ok(jobq_queue_push_statement(queue, m, JOBQ_PLACEHOLDER_OWN, &own));
+    assert_ok(jobq_queue_push_statement(queue, m, JOBQ_PLACEHOLDER_NATIVE, &own));
     assert_string_equal(jobq_message_id(m), "a");
     params = own->param_count;
     assert_true(params > 3 && memchr(own->text.p, '?', own->text.n));
@@ -392,7 +392,7 @@ static void rewrites_placeholders(void **state)
         const char *const wanted[] = {rows[i].own, rows[i].question, rows[i].format,
                                       rows[i].dollar};
 
-        for (int style = JOBQ_PLACEHOLDER_OWN; style <= JOBQ_PLACEHOLDER_DOLLAR; style++) {
+        for (int style = JOBQ_PLACEHOLDER_NATIVE; style <= JOBQ_PLACEHOLDER_DOLLAR; style++) {
             jobq_statement s = {{rows[i].own, strlen(rows[i].own)}, NULL, rows[i].params};
 
             assert_ok(jobq__statement_adapt(&arena, style, &s));

@@ -19,36 +19,36 @@ static jobq_slice of(const char *s)
 
 static void goes_and_comes(void **state)
 {
-    jobq__fault in = {of("Acme\\Oops"), of("no \xc3\xa9t\xc3\xa9"), {0}, of("#0 main")}, out;
-    jobq__entry entry = {1, -2, of("host:1:ab"), of("failed"), {0}, of("why"), false}, back;
+    jobq__job_error in = {of("Acme\\Oops"), of("no \xc3\xa9t\xc3\xa9"), {0}, of("#0 main")}, out;
+    jobq__history_entry entry = {1, -2, of("host:1:ab"), of("failed"), {0}, of("why"), false}, back;
     jobq__buf buf = {0};
     jobq__arena arena = {0};
 
     (void)state;
-    jobq__fault_write(&buf, &in);
-    assert_true(jobq__fault_read((jobq_slice){buf.p, buf.n}, &arena, &out));
+    jobq__job_error_write(&buf, &in);
+    assert_true(jobq__job_error_read((jobq_slice){buf.p, buf.n}, &arena, &out));
     assert_string_equal(out.class_name.p, "Acme\\Oops");
     assert_string_equal(out.message.p, "no \xc3\xa9t\xc3\xa9");
     assert_null(out.where.p);
     assert_string_equal(out.trace.p, "#0 main");
-    jobq__entry_write(&buf, &entry);
-    assert_true(jobq__entry_read((jobq_slice){buf.p, buf.n}, &arena, &back));
+    jobq__history_entry_write(&buf, &entry);
+    assert_true(jobq__history_entry_read((jobq_slice){buf.p, buf.n}, &arena, &back));
     assert_int_equal(back.started_at_ms, 1);
     assert_int_equal(back.ended_at_ms, -2);
     assert_string_equal(back.outcome.p, "failed");
     assert_null(back.class_name.p);
-    assert_false(jobq__entry_read(of("nonsense"), &arena, &back));
-    assert_false(jobq__fault_read((jobq_slice){0}, &arena, &out));
+    assert_false(jobq__history_entry_read(of("nonsense"), &arena, &back));
+    assert_false(jobq__job_error_read((jobq_slice){0}, &arena, &out));
     for (size_t n = 0; n < buf.n; n++) /* cut anywhere: never read as whole */
-        assert_false(jobq__entry_read((jobq_slice){buf.p, n}, &arena, &back));
+        assert_false(jobq__history_entry_read((jobq_slice){buf.p, n}, &arena, &back));
     assert_false(back.shared);
     entry.shared = true;
-    jobq__entry_write(&buf, &entry);
-    assert_true(jobq__entry_read((jobq_slice){buf.p, buf.n}, &arena, &back));
+    jobq__history_entry_write(&buf, &entry);
+    assert_true(jobq__history_entry_read((jobq_slice){buf.p, buf.n}, &arena, &back));
     assert_true(back.shared);
     assert_string_equal(back.outcome.p, "failed");
     for (size_t n = 0; n < buf.n; n++)
-        assert_false(jobq__entry_read((jobq_slice){buf.p, n}, &arena, &back));
+        assert_false(jobq__history_entry_read((jobq_slice){buf.p, n}, &arena, &back));
     jobq__buf_free(&buf);
     jobq__arena_free(&arena);
 }
@@ -58,7 +58,7 @@ static void lost_with_its_worker(void **state)
 {
     const char id[] = "host:4711:ab";
     jobq__lost_entry lost;
-    jobq__entry back;
+    jobq__history_entry back;
     jobq__buf buf = {0};
     jobq__arena arena = {0};
 
@@ -68,7 +68,7 @@ static void lost_with_its_worker(void **state)
     jobq__buf_addc(&buf, (char)strlen(id));
     jobq__buf_add(&buf, id, strlen(id));
     jobq__buf_add(&buf, lost.tail, lost.tail_n);
-    assert_true(jobq__entry_read((jobq_slice){buf.p, buf.n}, &arena, &back));
+    assert_true(jobq__history_entry_read((jobq_slice){buf.p, buf.n}, &arena, &back));
     assert_int_equal(back.started_at_ms, 1796004964800);
     assert_int_equal(back.ended_at_ms, 1796004964800);
     assert_string_equal(back.worker.p, id);
@@ -86,23 +86,24 @@ static void cuts_huge_texts(void **state)
     size_t n = 20 << 20;
     char *huge = malloc(n);
     jobq_slice text = {huge, n};
-    jobq__fault in = {text, text, text, text}, out;
-    jobq__entry entry = {1, 2, text, text, text, text, false}, back;
+    jobq__job_error in = {text, text, text, text}, out;
+    jobq__history_entry entry = {1, 2, text, text, text, text, false}, back;
     jobq__buf buf = {0};
     jobq__arena arena = {0};
 
     (void)state;
     for (size_t i = 0; i < n; i++)
         huge[i] = "\xe2\x82\xac"[i % 3];
-    jobq__fault_write(&buf, &in);
-    assert_true(buf.n > 60000 && buf.n <= JOBQ__FAULT_MAX);
-    assert_true(jobq__fault_read((jobq_slice){buf.p, buf.n}, &arena, &out));
-    assert_true(out.class_name.n <= JOBQ__FAULT_CLASS && out.where.n <= JOBQ__FAULT_WHERE);
+    jobq__job_error_write(&buf, &in);
+    assert_true(buf.n > 60000 && buf.n <= JOBQ__JOB_ERROR_MAX);
+    assert_true(jobq__job_error_read((jobq_slice){buf.p, buf.n}, &arena, &out));
+    assert_true(out.class_name.n <= JOBQ__JOB_ERROR_CLASS_MAX &&
+                out.where.n <= JOBQ__JOB_ERROR_WHERE_MAX);
     assert_true(jobq__utf8_valid(out.message.p, out.message.n));
     assert_non_null(strstr(out.message.p, "of 20971520 bytes]")); /* both sizes are said */
-    jobq__entry_write(&buf, &entry);
-    assert_true(jobq__entry_read((jobq_slice){buf.p, buf.n}, &arena, &back));
-    assert_true(back.message.n <= JOBQ__ENTRY_MESSAGE);
+    jobq__history_entry_write(&buf, &entry);
+    assert_true(jobq__history_entry_read((jobq_slice){buf.p, buf.n}, &arena, &back));
+    assert_true(back.message.n <= JOBQ__HISTORY_MESSAGE_MAX);
     assert_true(jobq__utf8_valid(back.message.p, back.message.n));
     jobq__buf_free(&buf);
     jobq__arena_free(&arena);
@@ -113,12 +114,13 @@ static void makes_bytes_visible(void **state)
 {
     static const char dirty[] = "a\0b\xff\x1b[31m\ttab\nline";
     char out[128], again[128];
-    size_t n = jobq__fault_tidy(out, sizeof(out) - 1, (jobq_slice){dirty, sizeof(dirty) - 1});
+    size_t n =
+        jobq__job_error_sanitize(out, sizeof(out) - 1, (jobq_slice){dirty, sizeof(dirty) - 1});
 
     (void)state;
     assert_string_equal(out, "a\\x00b\\xff\\x1b[31m\ttab\nline");
     assert_int_equal(n, strlen(out));
-    jobq__fault_tidy(again, sizeof(again) - 1, of(out));
+    jobq__job_error_sanitize(again, sizeof(again) - 1, of(out));
     assert_string_equal(out, again);
 }
 
@@ -130,10 +132,10 @@ static void tidies_to_every_size(void **state)
     for (size_t i = 0; i < sizeof(text); i++)
         text[i] = "\xf0\x9f\x98\x80\x01"[i % 5];
     for (size_t max = 8; max < sizeof(text); max++) {
-        size_t n = jobq__fault_tidy(out, max, (jobq_slice){text, sizeof(text)});
+        size_t n = jobq__job_error_sanitize(out, max, (jobq_slice){text, sizeof(text)});
 
         assert_true(n <= max && strlen(out) == n && jobq__utf8_valid(out, n));
-        assert_int_equal(jobq__fault_tidy(again, max, (jobq_slice){out, n}), n);
+        assert_int_equal(jobq__job_error_sanitize(again, max, (jobq_slice){out, n}), n);
         assert_string_equal(out, again);
     }
 }
@@ -141,20 +143,20 @@ static void tidies_to_every_size(void **state)
 /* Recording cannot fail: without memory a fixed text stands in. */
 static void survives_without_memory(void **state)
 {
-    jobq__fault in = {of("C"), of("message"), of("x:1"), of("t")}, out;
-    jobq__entry entry = {.message = of("m")};
+    jobq__job_error in = {of("C"), of("message"), of("x:1"), of("t")}, out;
+    jobq__history_entry entry = {.message = of("m")};
     jobq__buf buf = {0};
     jobq__arena arena = {0};
 
     (void)state;
     jobq__alloc_fail_at(1, 1);
-    jobq__fault_write(&buf, &in);
+    jobq__job_error_write(&buf, &in);
     jobq__alloc_fail_at(0, 0);
-    assert_true(jobq__fault_read(jobq__fault_bytes(&buf), &arena, &out));
+    assert_true(jobq__job_error_read(jobq__job_error_bytes(&buf), &arena, &out));
     assert_non_null(strstr(out.message.p, "could not be stored"));
     jobq__buf_free(&buf);
     jobq__alloc_fail_at(1, 1);
-    jobq__entry_write(&buf, &entry);
+    jobq__history_entry_write(&buf, &entry);
     jobq__alloc_fail_at(0, 0);
     assert_int_equal(buf.n, 0);
     jobq__buf_free(&buf);

@@ -114,7 +114,7 @@ static void says_why_there_is_none(void **state)
 
     track(queue, id);
     job = reserve(queue);
-    jobq_job_refuse_result(job, "result: a Closure\ncannot be kept", 32);
+    jobq_job_set_result_error(job, "result: a Closure\ncannot be kept", 32);
     assert_ok(jobq_job_done(job));
     jobq_job_free(job);
     info = look(queue, id);
@@ -188,7 +188,7 @@ static void refuses_progress_of_the_lost(void **state)
 
     track(queue, id);
     job = reserve(queue);
-    ((jobq__loan *)(void *)job)->job.token.word[2] += 2; /* somebody else's */
+    ((jobq__reservation *)(void *)job)->job.token.word[2] += 2; /* somebody else's */
     assert_code(jobq_job_progress(job, 5, NULL, 0), JOBQ_ELEASE);
     assert_true(jobq_job_is_lost(job));
     jobq_job_free(job);
@@ -198,29 +198,29 @@ static void reads_any_bytes(void **state)
 {
     static const char *const bad[] = {"", "\xc0", "\x94\xc0\xc0\x00\xc0",
                                       "\x95\xc0\xc0\x05\xc0\xc0", "\x95\x01\xc0\x00\xc0\xc0"};
-    const jobq__outcome full = {.has_percent = true,
-                                .percent = 0.1,
-                                .note = {"n", 1},
-                                .format = JOBQ_FORMAT_JSON,
-                                .body = {"", 0}};
+    const jobq__stored_result full = {.has_percent = true,
+                                      .percent = 0.1,
+                                      .note = {"n", 1},
+                                      .format = JOBQ_FORMAT_JSON,
+                                      .body = {"", 0}};
     jobq__arena arena = {0};
     jobq__buf buf = {0};
-    jobq__outcome out;
+    jobq__stored_result out;
 
     (void)state;
     for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++)
-        assert_false(
-            jobq__outcome_read((jobq_slice){bad[i], i == 2 ? 5 : strlen(bad[i])}, &arena, &out));
-    jobq__outcome_write(&buf, &full);
-    assert_true(jobq__outcome_read((jobq_slice){buf.p, buf.n}, &arena, &out));
+        assert_false(jobq__stored_result_read((jobq_slice){bad[i], i == 2 ? 5 : strlen(bad[i])},
+                                              &arena, &out));
+    jobq__stored_result_write(&buf, &full);
+    assert_true(jobq__stored_result_read((jobq_slice){buf.p, buf.n}, &arena, &out));
     assert_true(out.has_percent && out.percent == 0.1 && out.body.p && out.body.n == 0 &&
                 !out.refusal.p && out.format == JOBQ_FORMAT_JSON);
     assert_string_equal(out.note.p, "n");
     for (size_t n = 0; n < buf.n; n++)
-        assert_false(jobq__outcome_read((jobq_slice){buf.p, n}, &arena, &out));
+        assert_false(jobq__stored_result_read((jobq_slice){buf.p, n}, &arena, &out));
     buf.p[0]++; /* a later version has a sixth value */
     jobq__buf_addc(&buf, '\xc3');
-    assert_true(jobq__outcome_read((jobq_slice){buf.p, buf.n}, &arena, &out));
+    assert_true(jobq__stored_result_read((jobq_slice){buf.p, buf.n}, &arena, &out));
     jobq__arena_free(&arena);
     jobq__buf_free(&buf);
 }
@@ -262,16 +262,16 @@ static void carries_out_effects(void **state)
     push(queue, "n", NULL, NULL, id);
     job = reserve(queue);
     ask(queue, "CREATE TABLE ledger (what, n)");
-    assert_ok(jobq_job_effect(job, &insert, &value));
+    assert_ok(jobq_job_execute_fenced(job, &insert, &value));
     assert_int_equal(value.type, JOBQ_PARAM_INT);
     assert_int_equal(value.integer, 1); /* rows changed */
-    assert_ok(jobq_job_effect(job, &read, &value));
+    assert_ok(jobq_job_execute_fenced(job, &read, &value));
     assert_int_equal(value.type, JOBQ_PARAM_TEXT);
     assert_memory_equal(value.bytes.p, "paid", 4);
-    assert_true(jobq_job_effect(job, &bad, NULL) < 0);
-    assert_ok(jobq_job_effect(job, &insert, NULL)); /* a bad one spoils nothing */
-    ((jobq__loan *)(void *)job)->job.token.word[2] += 2;
-    assert_code(jobq_job_effect(job, &insert, NULL), JOBQ_ELEASE);
+    assert_true(jobq_job_execute_fenced(job, &bad, NULL) < 0);
+    assert_ok(jobq_job_execute_fenced(job, &insert, NULL)); /* a bad one spoils nothing */
+    ((jobq__reservation *)(void *)job)->job.token.word[2] += 2;
+    assert_code(jobq_job_execute_fenced(job, &insert, NULL), JOBQ_ELEASE);
     assert_true(jobq_job_is_lost(job));
     assert_int_equal(ask(queue, "SELECT count(*) FROM ledger"), 2);
     jobq_job_free(job);
@@ -285,8 +285,8 @@ static void has_no_effect_in_memory(void **state)
 
     push(*state, "n", NULL, NULL, NULL);
     job = reserve(*state);
-    assert_code(jobq_job_effect(job, &one, NULL), JOBQ_EUNSUPPORTED);
-    assert_code(jobq_job_done_statement(job, JOBQ_PLACEHOLDER_OWN, &given), JOBQ_EUNSUPPORTED);
+    assert_code(jobq_job_execute_fenced(job, &one, NULL), JOBQ_EUNSUPPORTED);
+    assert_code(jobq_job_done_statement(job, JOBQ_PLACEHOLDER_NATIVE, &given), JOBQ_EUNSUPPORTED);
     assert_ok(jobq_job_done(job));
     jobq_job_free(job);
 }

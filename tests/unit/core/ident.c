@@ -21,7 +21,7 @@ static void has_the_form_of_uuid_7(void **state)
     char hex[13] = {0};
 
     (void)state;
-    jobq__ident_job(id);
+    jobq__id_new_job(id);
     assert_int_equal(strlen(id), 36);
     for (int i = 0; i < 36; i++)
         assert_true(i == 8 || i == 13 || i == 18 || i == 23
@@ -40,11 +40,11 @@ static void ascends(void **state)
     char before[JOBQ__UUID_SIZE], id[JOBQ__UUID_SIZE];
 
     (void)state;
-    jobq__ident_job(before);
+    jobq__id_new_job(before);
     for (int i = 0; i < 200000; i++) {
         if (i == 100000)
             jobq__clock_shift(-5000, 0); /* the clock steps back */
-        jobq__ident_job(id);
+        jobq__id_new_job(id);
         assert_true(strcmp(before, id) < 0);
         memcpy(before, id, sizeof(id));
     }
@@ -59,12 +59,12 @@ static void differs_after_a_fork(void **state)
     pid_t pid;
 
     (void)state;
-    jobq__ident_job(mine[0]);
+    jobq__id_new_job(mine[0]);
     assert_int_equal(pipe(fds), 0);
     pid = fork();
     for (int i = 0; i < N; i++)
-        jobq__ident_job(mine[i]);
-    jobq__ident_worker(worker[0]);
+        jobq__id_new_job(mine[i]);
+    jobq__id_new_worker(worker[0]);
     if (pid == 0) {
         ssize_t n =
             write(fds[1], mine, sizeof(mine)) + write(fds[1], worker[0], JOBQ__WORKER_ID_SIZE);
@@ -93,8 +93,8 @@ static void names_workers(void **state)
     char id[JOBQ__WORKER_ID_SIZE], again[JOBQ__WORKER_ID_SIZE], pid[32];
 
     (void)state;
-    jobq__ident_worker(id);
-    jobq__ident_worker(again);
+    jobq__id_new_worker(id);
+    jobq__id_new_worker(again);
     snprintf(pid, sizeof(pid), ":%ld:", (long)getpid());
     assert_true(strlen(id) <= 64);
     assert_non_null(strstr(id, pid));

@@ -167,9 +167,9 @@ static int64_t watch(fixture *f)
 {
     jobq_minute_stats *list = NULL;
     size_t n;
-    int64_t rc = jobq_queue_minutes(f->queue, "q", 1, 60, &list, &n);
+    int64_t rc = jobq_queue_metrics(f->queue, "q", 1, 60, &list, &n);
 
-    jobq_minutes_free(list);
+    jobq_metrics_free(list);
     return rc < 0 ? rc : jobq_queue_audit(f->queue, ignore, NULL, NULL);
 }
 
@@ -198,7 +198,7 @@ static int64_t look(fixture *f)
 
 static int64_t mend(fixture *f)
 {
-    return jobq_queue_mend(f->queue, JOBQ_DEAD_RETRY, NULL, true, NULL, NULL, NULL);
+    return jobq_queue_resolve_dead(f->queue, JOBQ_DEAD_RETRY, NULL, true, NULL, NULL, NULL);
 }
 
 static const struct {
@@ -234,7 +234,7 @@ static void exhaust(fixture *f, size_t which, int sticky)
         }
         if (rc >= 0 || rc == JOBQ_ENOMEM)
             continue; /* it may do without, as recording an error does */
-        fail_msg("%s, allocation %d: %s (%s)", calls[which].name, n, jobq_error_word((int)rc),
+        fail_msg("%s, allocation %d: %s (%s)", calls[which].name, n, jobq_error_name((int)rc),
                  jobq_error_message(jobq_error_last()));
     }
     fail_msg("%s never ends", calls[which].name);

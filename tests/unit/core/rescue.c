@@ -21,7 +21,7 @@ static void abandon_job(jobq_queue *queue, int64_t lease_ms)
 
     push(queue, "n", NULL, NULL, NULL);
     job = reserve(queue);
-    renewal.worker = jobq__slice_text(((jobq__loan *)(void *)job)->worker);
+    renewal.worker = jobq__slice_text(((jobq__reservation *)(void *)job)->worker);
     assert_ok(jobq__store_renew(queue->store, &renewal));
     jobq_job_free(job);
 }
@@ -79,7 +79,7 @@ static void reserve_does_not_endanger_its_own_lease(void **state)
     abandon_job(*state, 30000);
     abandon_job(*state, 50000);
     jobq__clock_shift(35000, 35000);
-    jobq__clock_hold(false);
+    jobq__clock_freeze(false);
     assert_null(reserve(*state));
 }
 
@@ -87,13 +87,13 @@ static int set_up(void **state)
 {
     const int rc = open_sqlite(state);
 
-    jobq__clock_hold(true);
+    jobq__clock_freeze(true);
     return rc;
 }
 
 static int tear_down(void **state)
 {
-    jobq__clock_hold(false);
+    jobq__clock_freeze(false);
     return close_store(state);
 }
 

@@ -92,7 +92,7 @@ static void releases_and_delays(void **state)
     push(queue, "n", NULL, NULL, id);
     job = reserve(queue);
     assert_code(jobq_job_release(job, -2), JOBQ_EINVAL);
-    assert_code(jobq_job_settle(job, (jobq_ending)99, 0), JOBQ_EINVAL);
+    assert_code(jobq_job_settle(job, (jobq_outcome)99, 0), JOBQ_EINVAL);
     assert_ok(jobq_job_release(job, 0));
     jobq_job_free(job);
     job = reserve(queue);
@@ -241,7 +241,7 @@ static void leaves_no_records(void **state)
     }
     assert_ok(jobq__store_workers(queue->store, &batch));
     assert_int_equal(batch.count, 1);
-    jobq__queue_leave_spare(queue);
+    jobq__queue_release_idle_lease(queue);
     jobq__batch_reset(&batch);
     assert_ok(jobq__store_workers(queue->store, &batch));
     assert_int_equal(batch.count, 0);
@@ -293,7 +293,8 @@ static void cancelled_loans_end(void **state)
     job = reserve(queue);
     snprintf(id, sizeof(id), "%s", jobq_job_id(job));
     assert_false(jobq_job_is_cancelled(job));
-    assert_int_equal(assert_ok(jobq_queue_cancel(queue, id, strlen(id), false)), JOBQ_CANCEL_ASKED);
+    assert_int_equal(assert_ok(jobq_queue_cancel(queue, id, strlen(id), false)),
+                     JOBQ_CANCEL_PENDING);
     jobq__clock_shift(900, 900); /* it asks about once a second */
     assert_true(jobq_job_is_cancelled(job));
     assert_false(jobq_job_is_lost(job));
@@ -318,7 +319,7 @@ static void hooks_are_out_of_reach(void **state)
 {
     jobq_queue *queue = *state;
     jobq_batch hooks = {.count = 0};
-    jobq_listing l = {.queue = jobq__slice("\1q", 2), .limit = 10, .out = &hooks};
+    jobq_list_params l = {.queue = jobq__slice("\1q", 2), .limit = 10, .out = &hooks};
     jobq_info *info = NULL;
     jobq_slice hook;
     char id[129];

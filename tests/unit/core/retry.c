@@ -25,7 +25,7 @@ static const struct {
     const char *rule;
     limits limits;
     jobq_counters before;
-    jobq_ending ending;
+    jobq_outcome ending;
     int64_t asked_ms; /* -1 = none */
     bool announced;
     /* wanted */
@@ -60,7 +60,7 @@ static const struct {
      JOBQ_ENDED_FAILED,
      -1,
      false,
-     JOBQ_OP_BACK,
+     JOBQ_OP_RETRY,
      0,
      10000,
      {.failures = 1, .exceptions = 1}},
@@ -70,7 +70,7 @@ static const struct {
      JOBQ_ENDED_FAILED,
      -1,
      false,
-     JOBQ_OP_BACK,
+     JOBQ_OP_RETRY,
      0,
      60000,
      {.failures = 2, .exceptions = 1}},
@@ -80,7 +80,7 @@ static const struct {
      JOBQ_ENDED_FAILED,
      -1,
      false,
-     JOBQ_OP_BACK,
+     JOBQ_OP_RETRY,
      0,
      300000,
      {.failures = 9, .exceptions = 1}},
@@ -90,7 +90,7 @@ static const struct {
      JOBQ_ENDED_FAILED,
      -1,
      false,
-     JOBQ_OP_BACK,
+     JOBQ_OP_RETRY,
      0,
      10000,
      {.failures = 1, .exceptions = 1, .releases = 50}},
@@ -100,7 +100,7 @@ static const struct {
      JOBQ_ENDED_FAILED,
      -1,
      false,
-     JOBQ_OP_BACK,
+     JOBQ_OP_RETRY,
      0,
      10000,
      {.failures = 1, .crashes = 2, .exceptions = 1}},
@@ -110,7 +110,7 @@ static const struct {
      JOBQ_ENDED_FAILED,
      1234,
      false,
-     JOBQ_OP_BACK,
+     JOBQ_OP_RETRY,
      0,
      1234,
      {.failures = 1, .exceptions = 1}},
@@ -120,7 +120,7 @@ static const struct {
      JOBQ_ENDED_FAILED,
      0,
      false,
-     JOBQ_OP_BACK,
+     JOBQ_OP_RETRY,
      0,
      0,
      {.failures = 1, .exceptions = 1}},
@@ -160,7 +160,7 @@ static const struct {
      JOBQ_ENDED_FAILED,
      -1,
      false,
-     JOBQ_OP_BACK,
+     JOBQ_OP_RETRY,
      0,
      300000,
      {.failures = 1000001, .exceptions = 1}},
@@ -170,7 +170,7 @@ static const struct {
      JOBQ_ENDED_RELEASED,
      0,
      false,
-     JOBQ_OP_BACK,
+     JOBQ_OP_RETRY,
      0,
      0,
      {.releases = 5000000001}},
@@ -180,7 +180,7 @@ static const struct {
      JOBQ_ENDED_EXITED,
      -1,
      false,
-     JOBQ_OP_BACK,
+     JOBQ_OP_RETRY,
      0,
      10000,
      {.failures = 1}},
@@ -190,7 +190,7 @@ static const struct {
      JOBQ_ENDED_CLEANUP_FAILED,
      -1,
      false,
-     JOBQ_OP_BACK,
+     JOBQ_OP_RETRY,
      0,
      10000,
      {.failures = 1, .exceptions = 1}},
@@ -200,7 +200,7 @@ static const struct {
      JOBQ_ENDED_FAILED,
      -1,
      false,
-     JOBQ_OP_BACK,
+     JOBQ_OP_RETRY,
      0,
      10000,
      {.failures = 1, .exceptions = 1}},
@@ -221,7 +221,7 @@ static const struct {
      JOBQ_ENDED_EXITED,
      -1,
      false,
-     JOBQ_OP_BACK,
+     JOBQ_OP_RETRY,
      0,
      60000,
      {.failures = 2, .exceptions = 1}},
@@ -241,7 +241,7 @@ static const struct {
      JOBQ_ENDED_FAILED,
      -1,
      false,
-     JOBQ_OP_BACK,
+     JOBQ_OP_RETRY,
      0,
      10000,
      {.failures = 1, .exceptions = 1}},
@@ -262,7 +262,7 @@ static const struct {
      JOBQ_ENDED_TIMED_OUT,
      -1,
      false,
-     JOBQ_OP_BACK,
+     JOBQ_OP_RETRY,
      0,
      10000,
      {.failures = 1}},
@@ -333,7 +333,7 @@ static const struct {
      JOBQ_ENDED_CRASHED,
      -1,
      false,
-     JOBQ_OP_BACK,
+     JOBQ_OP_RETRY,
      0,
      60000,
      {.failures = 1, .crashes = 1}},
@@ -353,7 +353,7 @@ static const struct {
      JOBQ_ENDED_CRASHED,
      -1,
      false,
-     JOBQ_OP_BACK,
+     JOBQ_OP_RETRY,
      0,
      300000,
      {.crashes = 100}},
@@ -363,7 +363,7 @@ static const struct {
      JOBQ_ENDED_LEASE_LOST,
      -1,
      false,
-     JOBQ_OP_BACK,
+     JOBQ_OP_RETRY,
      0,
      0,
      {.failures = 2, .losses = 4}},
@@ -373,7 +373,7 @@ static const struct {
      JOBQ_ENDED_LEASE_LOST,
      -1,
      false,
-     JOBQ_OP_BACK,
+     JOBQ_OP_RETRY,
      0,
      10000,
      {.crashes = 1}},
@@ -394,7 +394,7 @@ static const struct {
      JOBQ_ENDED_RELEASED,
      45000,
      false,
-     JOBQ_OP_BACK,
+     JOBQ_OP_RETRY,
      0,
      45000,
      {.failures = 2, .releases = 1}},
@@ -404,7 +404,7 @@ static const struct {
      JOBQ_ENDED_RELEASED,
      -1,
      false,
-     JOBQ_OP_BACK,
+     JOBQ_OP_RETRY,
      0,
      0,
      {.releases = 1}},
@@ -414,7 +414,7 @@ static const struct {
      JOBQ_ENDED_RELEASED,
      0,
      false,
-     JOBQ_OP_BACK,
+     JOBQ_OP_RETRY,
      0,
      0,
      {.releases = 2}},
@@ -435,7 +435,7 @@ static const struct {
      JOBQ_ENDED_UNSTARTED,
      -1,
      false,
-     JOBQ_OP_GIVE_BACK,
+     JOBQ_OP_REQUEUE,
      0,
      0,
      {.failures = 2, .losses = 5}},
@@ -445,7 +445,7 @@ static const struct {
      JOBQ_ENDED_STOPPED,
      -1,
      false,
-     JOBQ_OP_GIVE_BACK,
+     JOBQ_OP_REQUEUE,
      0,
      0,
      {.failures = 2}},
@@ -476,7 +476,7 @@ static const struct {
      JOBQ_ENDED_UNKNOWN_NAME,
      -1,
      false,
-     JOBQ_OP_BACK,
+     JOBQ_OP_RETRY,
      0,
      10000,
      {.failures = 2, .parks = 1, .parked_since_ms = NOW}},
@@ -486,7 +486,7 @@ static const struct {
      JOBQ_ENDED_UNKNOWN_NAME,
      -1,
      false,
-     JOBQ_OP_BACK,
+     JOBQ_OP_RETRY,
      0,
      20000,
      {.parks = 2, .parked_since_ms = NOW - 10000}},
@@ -496,7 +496,7 @@ static const struct {
      JOBQ_ENDED_UNSUPPORTED_VERSION,
      -1,
      false,
-     JOBQ_OP_BACK,
+     JOBQ_OP_RETRY,
      0,
      60000,
      {.parks = 71, .parked_since_ms = NOW - 10000}},
@@ -526,7 +526,7 @@ static const struct {
      JOBQ_ENDED_UNKNOWN_NAME,
      -1,
      true,
-     JOBQ_OP_BACK,
+     JOBQ_OP_RETRY,
      0,
      1000,
      {.parks = 3, .parked_since_ms = -500000}},
@@ -536,7 +536,7 @@ static const struct {
      JOBQ_ENDED_UNKNOWN_NAME,
      -1,
      true,
-     JOBQ_OP_BACK,
+     JOBQ_OP_RETRY,
      0,
      1000,
      {.parks = 3, .parked_since_ms = -500000}},
@@ -546,7 +546,7 @@ static const struct {
      JOBQ_ENDED_UNKNOWN_NAME,
      -1,
      false,
-     JOBQ_OP_BACK,
+     JOBQ_OP_RETRY,
      0,
      10000,
      {.parks = 1, .parked_since_ms = NOW - 500000}},
@@ -574,17 +574,17 @@ static void judges(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         jobq__policy policy = policy_of(&cases[i].limits);
-        jobq__end end = {.ending = cases[i].ending,
-                         .delay_ms = cases[i].asked_ms,
-                         .name_is_announced = cases[i].announced};
-        jobq__verdict v;
+        jobq__attempt_end end = {.ending = cases[i].ending,
+                                 .delay_ms = cases[i].asked_ms,
+                                 .handler_exists_elsewhere = cases[i].announced};
+        jobq__disposition v;
 
-        jobq__retry_judge(&policy, &cases[i].before, &end, NOW, 0.999, &v);
+        jobq__retry_decide(&policy, &cases[i].before, &end, NOW, 0.999, &v);
         if (v.op != cases[i].op || v.reason != cases[i].reason || v.delay_ms != cases[i].delay_ms ||
             memcmp(&v.counters, &cases[i].after, sizeof(v.counters)) != 0)
             fail_msg("%s: op %d reason \"%s\" delay %lld failures %lld crashes %lld losses %lld "
                      "parks %lld since %lld",
-                     cases[i].rule, v.op, jobq__reason_word(v.reason), (long long)v.delay_ms,
+                     cases[i].rule, v.op, jobq__reason_name(v.reason), (long long)v.delay_ms,
                      (long long)v.counters.failures, (long long)v.counters.crashes,
                      (long long)v.counters.losses, (long long)v.counters.parks,
                      (long long)v.counters.parked_since_ms);
@@ -595,12 +595,12 @@ static void judges(void **state)
 static void keeps_done_jobs(void **state)
 {
     jobq__policy policy = policy_of(&(limits){.keep_done = 7000});
-    jobq__end end = {.ending = JOBQ_ENDED_DONE, .delay_ms = -1};
+    jobq__attempt_end end = {.ending = JOBQ_ENDED_DONE, .delay_ms = -1};
     jobq_counters c = {0};
-    jobq__verdict v;
+    jobq__disposition v;
 
     (void)state;
-    jobq__retry_judge(&policy, &c, &end, NOW, 0, &v);
+    jobq__retry_decide(&policy, &c, &end, NOW, 0, &v);
     assert_int_equal(v.keep_ms, 7000);
 }
 
@@ -608,25 +608,25 @@ static void keeps_done_jobs(void **state)
 static void adds_jitter_upward(void **state)
 {
     jobq__policy policy = policy_of(&(limits)DEFAULTS);
-    jobq__end end = {.ending = JOBQ_ENDED_FAILED, .delay_ms = -1};
+    jobq__attempt_end end = {.ending = JOBQ_ENDED_FAILED, .delay_ms = -1};
     jobq_counters c = {0};
-    jobq__verdict v;
+    jobq__disposition v;
 
     (void)state;
     policy.jitter = 0.1;
-    jobq__retry_judge(&policy, &c, &end, NOW, 0, &v);
+    jobq__retry_decide(&policy, &c, &end, NOW, 0, &v);
     assert_int_equal(v.delay_ms, 10000);
-    jobq__retry_judge(&policy, &c, &end, NOW, 0.5, &v);
+    jobq__retry_decide(&policy, &c, &end, NOW, 0.5, &v);
     assert_int_equal(v.delay_ms, 10500);
     end.delay_ms = 4000; /* what the caller asked for stays as it is */
-    jobq__retry_judge(&policy, &c, &end, NOW, 0.5, &v);
+    jobq__retry_decide(&policy, &c, &end, NOW, 0.5, &v);
     assert_int_equal(v.delay_ms, 4000);
 
     policy.unknown_for_ms = -1;
     c = (jobq_counters){.parks = 1000000, .parked_since_ms = 1};
-    end = (jobq__end){.ending = JOBQ_ENDED_UNSUPPORTED_VERSION, .delay_ms = -1};
-    jobq__retry_judge(&policy, &c, &end, INT64_MAX / 2, 0.5, &v);
-    assert_int_equal(v.op, JOBQ_OP_BACK);
+    end = (jobq__attempt_end){.ending = JOBQ_ENDED_UNSUPPORTED_VERSION, .delay_ms = -1};
+    jobq__retry_decide(&policy, &c, &end, INT64_MAX / 2, 0.5, &v);
+    assert_int_equal(v.op, JOBQ_OP_RETRY);
     assert_int_equal(v.delay_ms, 60000);
 }
 
@@ -729,7 +729,7 @@ static void judges_before_the_start(void **state)
         p.drop_expired = starts[i].drop;
         got = jobq__retry_may_start(&p, &starts[i].counters, NOW, &reason);
         if (got != starts[i].want || reason != starts[i].reason)
-            fail_msg("%s: %d \"%s\"", starts[i].rule, got, jobq__reason_word(reason));
+            fail_msg("%s: %d \"%s\"", starts[i].rule, got, jobq__reason_name(reason));
     }
 }
 
@@ -802,25 +802,26 @@ static void has_stable_words(void **state)
     (void)state;
     assert_int_equal(jobq__reason_parse("released_too_often"), 12);
     assert_int_equal(jobq__reason_parse("nonsense"), 0);
-    assert_string_equal(jobq__reason_word(0), "");
-    assert_string_equal(jobq__reason_word(99), "");
-    assert_string_equal(jobq_ending_word(JOBQ_ENDED_CRASHED), "crashed");
-    assert_string_equal(jobq_ending_word((jobq_ending)99), "unknown");
+    assert_string_equal(jobq__reason_name(0), "");
+    assert_string_equal(jobq__reason_name(99), "");
+    assert_string_equal(jobq_outcome_name(JOBQ_ENDED_CRASHED), "crashed");
+    assert_string_equal(jobq_outcome_name((jobq_outcome)99), "unknown");
 }
 
 /* Rule L3: a job that was to end is done if it is done, and dead otherwise. */
 static void buries_cancelled_jobs(void **state)
 {
     jobq__policy policy;
-    jobq__verdict v;
+    jobq__disposition v;
 
     (void)state;
     jobq__policy_make(&policy, NULL, NULL, NULL, 0);
-    for (int ending = 0; ending < JOBQ_ENDINGS; ending++) {
-        const jobq__end end = {.ending = (jobq_ending)ending, .delay_ms = -1, .cancelled = true};
+    for (int ending = 0; ending < JOBQ_OUTCOMES; ending++) {
+        const jobq__attempt_end end = {
+            .ending = (jobq_outcome)ending, .delay_ms = -1, .cancelled = true};
         const jobq_counters before = {.failures = 1};
 
-        jobq__retry_judge(&policy, &before, &end, NOW, 0, &v);
+        jobq__retry_decide(&policy, &before, &end, NOW, 0, &v);
         assert_int_equal(v.op, ending == JOBQ_ENDED_DONE ? JOBQ_OP_DONE : JOBQ_OP_DEAD);
         assert_int_equal(v.reason, ending == JOBQ_ENDED_DONE ? 0 : JOBQ__REASON_CANCELLED);
         assert_int_equal(
@@ -866,30 +867,30 @@ static void keeps_what_has_ended(void **state)
         const jobq__header header = {.track = spans[i].track,
                                      .idempotent_for_ms = spans[i].remember};
         const jobq_counters counters = {0};
-        jobq__end end = {.ending = JOBQ_ENDED_DONE, .delay_ms = -1};
+        jobq__attempt_end end = {.ending = JOBQ_ENDED_DONE, .delay_ms = -1};
         jobq__policy p;
-        jobq__verdict v;
+        jobq__disposition v;
 
         print_message("# %s\n", spans[i].rule);
         worker->s.keep_done_ms = spans[i].keep_done;
         worker->s.dead_retention_ms = spans[i].retention;
         jobq__policy_make(&p, worker, NULL, &header, 0);
-        jobq__retry_judge(&p, &counters, &end, NOW, 0, &v);
+        jobq__retry_decide(&p, &counters, &end, NOW, 0, &v);
         assert_int_equal(v.keep_ms, spans[i].done_ms);
-        assert_int_equal(v.keep_bare, spans[i].bare);
+        assert_int_equal(v.keep_tombstone, spans[i].bare);
         end.ending = JOBQ_ENDED_NOT_RETRYABLE;
-        jobq__retry_judge(&p, &counters, &end, NOW, 0, &v);
+        jobq__retry_decide(&p, &counters, &end, NOW, 0, &v);
         assert_int_equal(v.keep_ms, spans[i].dead_ms);
-        assert_false(v.keep_bare);
+        assert_false(v.keep_tombstone);
         end.ending = JOBQ_ENDED_STOPPED;
         end.cancelled = true;
-        jobq__retry_judge(&p, &counters, &end, NOW, 0, &v);
+        jobq__retry_decide(&p, &counters, &end, NOW, 0, &v);
         assert_int_equal(v.keep_ms, spans[i].dead_ms);
         end.cancelled = false;
         end.ending = JOBQ_ENDED_FAILED;
-        jobq__retry_judge(&p, &counters, &end, NOW, 0, &v);
+        jobq__retry_decide(&p, &counters, &end, NOW, 0, &v);
         assert_int_equal(v.keep_ms, 0);
-        jobq__retry_turn_away(&p, &counters, JOBQ__START_DEAD, JOBQ__REASON_EXPIRED, &v);
+        jobq__retry_reject(&p, &counters, JOBQ__START_DEAD, JOBQ__REASON_EXPIRED, &v);
         assert_int_equal(v.op, JOBQ_OP_DEAD);
         assert_int_equal(v.keep_ms, spans[i].dead_ms);
         jobq_conf_free(worker);
@@ -901,20 +902,20 @@ static void drops_expired_jobs(void **state)
 {
     const jobq_counters counters = {.releases = 1};
     jobq__policy p = {.keep_done_ms = 5000};
-    jobq__verdict v;
+    jobq__disposition v;
 
     (void)state;
-    jobq__retry_turn_away(&p, &counters, JOBQ__START_DROP, JOBQ__REASON_EXPIRED, &v);
+    jobq__retry_reject(&p, &counters, JOBQ__START_DROP, JOBQ__REASON_EXPIRED, &v);
     assert_int_equal(v.op, JOBQ_OP_DONE);
     assert_int_equal(v.keep_ms, 0);
     assert_int_equal(v.counters.releases, 1);
     p.tracked = true;
-    jobq__retry_turn_away(&p, &counters, JOBQ__START_DROP, JOBQ__REASON_EXPIRED, &v);
+    jobq__retry_reject(&p, &counters, JOBQ__START_DROP, JOBQ__REASON_EXPIRED, &v);
     assert_int_equal(v.keep_ms, 5000);
     p = (jobq__policy){.remember_ms = 9000};
-    jobq__retry_turn_away(&p, &counters, JOBQ__START_DROP, JOBQ__REASON_EXPIRED, &v);
+    jobq__retry_reject(&p, &counters, JOBQ__START_DROP, JOBQ__REASON_EXPIRED, &v);
     assert_int_equal(v.keep_ms, 9000);
-    assert_true(v.keep_bare);
+    assert_true(v.keep_tombstone);
 }
 
 /* Rule B6: before the first start alone, as far as anybody knows. */

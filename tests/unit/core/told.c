@@ -43,7 +43,7 @@ static int be_away(void *store, jobq_push *items, size_t n)
     return jobq__error_set_driver(JOBQ_EIO, JOBQ__RETRYABLE, "fake", 7, "the store is away");
 }
 
-static void end_next(jobq_queue *queue, jobq_ending ending)
+static void end_next(jobq_queue *queue, jobq_outcome ending)
 {
     jobq_job *job = reserve(queue);
 
@@ -121,7 +121,7 @@ static void a_worker_counts(void **state)
 
 /* Takes the job, compares its first push with `pushed_at`, and ends it. */
 static void expect_pushed_at(jobq_queue *queue, int64_t pushed_at, int64_t age_ms,
-                             jobq_ending ending)
+                             jobq_outcome ending)
 {
     jobq_job *job = reserve(queue);
 
@@ -153,7 +153,8 @@ static void keeps_the_first_push(void **state)
     expect_pushed_at(queue, pushed_at, 120000, JOBQ_ENDED_FAILED_BY_HANDLER);
     ids[0] = id;
     assert_int_equal(
-        assert_ok((int)jobq_queue_mend_ids(queue, JOBQ_DEAD_RETRY, ids, 1, false, NULL)), 1);
+        assert_ok((int)jobq_queue_resolve_dead_ids(queue, JOBQ_DEAD_RETRY, ids, 1, false, NULL)),
+        1);
     expect_pushed_at(queue, pushed_at, 180000, JOBQ_ENDED_DONE);
 }
 

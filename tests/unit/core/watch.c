@@ -13,7 +13,7 @@
 
 /* ---- minutes --------------------------------------------------------------------------------- */
 
-static void ends(jobq_queue *queue, jobq_ending ending)
+static void ends(jobq_queue *queue, jobq_outcome ending)
 {
     jobq_job *job;
 
@@ -33,7 +33,7 @@ static void sum(jobq_queue *queue, int64_t counts[JOBQ_MINUTE_FIELDS], int64_t *
 
     memset(counts, 0, JOBQ_MINUTE_FIELDS * sizeof(*counts));
     *runs = 0;
-    assert_ok(jobq_queue_minutes(queue, "q", 1, 60, &list, &n));
+    assert_ok(jobq_queue_metrics(queue, "q", 1, 60, &list, &n));
     for (size_t i = 0; i < n; i++) {
         assert_true(list[i].at_ms % 60000 == 0 && list[i].at_ms > before);
         before = list[i].at_ms;
@@ -42,7 +42,7 @@ static void sum(jobq_queue *queue, int64_t counts[JOBQ_MINUTE_FIELDS], int64_t *
         for (int k = 0; k < JOBQ_RUN_BUCKETS; k++)
             *runs += list[i].runs[k];
     }
-    jobq_minutes_free(list);
+    jobq_metrics_free(list);
 }
 
 static void counts_by_minute(void **state)
@@ -60,7 +60,7 @@ static void counts_by_minute(void **state)
     ends(queue, JOBQ_ENDED_FAILED_BY_HANDLER);
     sum(queue, counts, &runs);
     assert_int_equal(counts[JOBQ_MINUTE_DONE], 0); /* no write per job */
-    jobq__queue_book_all(queue);
+    jobq__queue_flush_metrics(queue);
     sum(queue, counts, &runs);
     assert_int_equal(counts[JOBQ_MINUTE_PUSHED], 6);
     assert_int_equal(counts[JOBQ_MINUTE_DONE], 2);
@@ -76,12 +76,12 @@ static void counts_by_minute(void **state)
     jobq__clock_shift(0, -1100);
     sum(queue, counts, &runs);
     assert_int_equal(counts[JOBQ_MINUTE_DONE], 3);
-    assert_code(jobq_queue_minutes(queue, "q", 1, 0, &list, &n), JOBQ_EINVAL);
-    assert_code(jobq_queue_minutes(queue, "q", 1, 1441, &list, &n), JOBQ_EINVAL);
+    assert_code(jobq_queue_metrics(queue, "q", 1, 0, &list, &n), JOBQ_EINVAL);
+    assert_code(jobq_queue_metrics(queue, "q", 1, 1441, &list, &n), JOBQ_EINVAL);
     assert_said("minutes must be a whole number from 1 to 1440");
-    assert_code(jobq_queue_minutes(queue, "a,b", 3, 1, &list, &n), JOBQ_EINVAL);
-    assert_string_equal(jobq_minute_word(JOBQ_MINUTE_TIMED_OUT), "timed_out");
-    assert_string_equal(jobq_minute_word((jobq_minute_field)99), "unknown");
+    assert_code(jobq_queue_metrics(queue, "a,b", 3, 1, &list, &n), JOBQ_EINVAL);
+    assert_string_equal(jobq_minute_field_name(JOBQ_MINUTE_TIMED_OUT), "timed_out");
+    assert_string_equal(jobq_minute_field_name((jobq_minute_field)99), "unknown");
 }
 
 /* What a handle has counted is told when it is closed. */

@@ -266,7 +266,7 @@ static void test_which_store(void **state)
     (void)state;
     unsetenv("JOBQUEUE_DSN");
     assert_ok(jobq__store_new(NULL, NULL, &store));
-    assert_string_equal(jobq__store_shown_dsn(store), "sqlite:jobqueue.db");
+    assert_string_equal(jobq__store_masked_dsn(store), "sqlite:jobqueue.db");
     assert_string_equal(jobq__store_connection(store), "default");
     assert_int_equal(jobq__store_file(store)[0], '/'); /* a later chdir leads nowhere else */
     jobq__store_free(store);

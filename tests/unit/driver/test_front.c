@@ -119,7 +119,7 @@ static int fake_maintain(void *store, jobq_maintenance *m)
     return 0;
 }
 
-static int fake_list(void *store, jobq_listing *l)
+static int fake_list(void *store, jobq_list_params *l)
 {
     (void)store;
     (void)l;
@@ -134,7 +134,7 @@ static int fake_counts(void *store, jobq_slice queue, jobq_counts *counts_out)
     return 0;
 }
 
-static int fake_mend(void *store, jobq_mending *m)
+static int fake_mend(void *store, jobq_update_dead_params *m)
 {
     (void)store;
     (void)m;
@@ -148,14 +148,14 @@ static int fake_control(void *store, jobq_control *c)
     return 0;
 }
 
-static int fake_cancel(void *store, jobq_cancelling *c)
+static int fake_cancel(void *store, jobq_cancel_params *c)
 {
     (void)store;
     (void)c;
     return 0;
 }
 
-static int fake_clear(void *store, jobq_clearing *c)
+static int fake_clear(void *store, jobq_clear_params *c)
 {
     (void)store;
     (void)c;
@@ -179,14 +179,14 @@ static int fake_find(void *store, jobq_slice queue, jobq_slice id, jobq_batch *o
         (void)a;                                     \
         return 0;                                    \
     }
-FAKE(capacity, jobq_limit)
-FAKE(minutes, jobq_minutes)
+FAKE(capacity, jobq_capacity_params)
+FAKE(minutes, jobq_read_metrics_params)
 FAKE(audit, jobq_audit)
-FAKE(examine, jobq_examination)
-FAKE(effect, jobq_effect)
-FAKE(request, jobq_request)
+FAKE(examine, jobq_diagnose_params)
+FAKE(effect, jobq_fenced_params)
+FAKE(request, jobq_tx_params)
 
-static int fake_book(void *store, const jobq_minute *minutes, size_t n)
+static int fake_book(void *store, const jobq_metrics_record *minutes, size_t n)
 {
     (void)store;
     (void)minutes;
@@ -211,13 +211,13 @@ static const jobq_driver fake = {
     .options = "",
     .open = fake_open,
     .close = fake_close,
-    .forget = fake_forget,
+    .after_fork = fake_forget,
     .schema = fake_schema,
     .push = fake_push,
     .exchange = fake_exchange,
     .renew = fake_renew,
-    .leave = fake_leave,
-    .held = fake_held,
+    .deregister = fake_leave,
+    .list_reserved = fake_held,
     .workers = fake_all,
     .wait = fake_wait,
     .maintain = fake_maintain,
@@ -225,17 +225,17 @@ static const jobq_driver fake = {
     .list = fake_list,
     .counts = fake_counts,
     .queues = fake_all,
-    .mend = fake_mend,
+    .update_dead = fake_mend,
     .control = fake_control,
     .cancel = fake_cancel,
     .clear = fake_clear,
     .capacity = fake_capacity,
-    .book = fake_book,
-    .minutes = fake_minutes,
+    .add_metrics = fake_book,
+    .read_metrics = fake_minutes,
     .audit = fake_audit,
-    .examine = fake_examine,
-    .effect = fake_effect,
-    .request = fake_request,
+    .diagnose = fake_examine,
+    .execute_fenced = fake_effect,
+    .tx_statement = fake_request,
     .now = fake_now,
 };
 
@@ -396,7 +396,7 @@ static void test_outage_between_single_ones(void **state)
         assert_code(jobq__store_exchange(&store, &x), JOBQ_EIO);
         assert_false(x.settled);
         for (int i = 0; i < 4; i++)
-            assert_int_equal(s[i].result, i >= answered[outage_at - 1] ? JOBQ__UNANSWERED
+            assert_int_equal(s[i].result, i >= answered[outage_at - 1] ? JOBQ__UNCONFIRMED
                                           : i == 0                     ? JOBQ_ELEASE
                                                                        : 0);
     }
@@ -426,7 +426,7 @@ static void test_incoherent_drivers(void **state)
     bad.size = 8;
     assert_code(jobq__driver_check(&bad), JOBQ_EUNSUPPORTED);
     bad = fake;
-    bad.mend = NULL;
+    bad.update_dead = NULL;
     assert_code(jobq__driver_check(&bad), JOBQ_EUNSUPPORTED);
     assert_said("lacks a required operation");
     bad = fake;
@@ -444,7 +444,7 @@ static void test_incoherent_drivers(void **state)
 static void test_arguments(void **state)
 {
     jobq_exchange x = exchange_of(NULL, 0, NULL, 0);
-    jobq_listing l = {.limit = 0};
+    jobq_list_params l = {.limit = 0};
     jobq_renewal r = {.worker = jobq__slice("w", 1)};
 
     (void)state;

@@ -119,7 +119,7 @@ static void expect_known_words(const jobq_driver *driver)
     while (*p) {
         size_t n = strcspn(p, " ");
 
-        if (!jobq__word_listed(words, p, n))
+        if (!jobq__str_list_contains(words, p, n))
             fail_msg("the %s driver claims an option \"%.*s\"", driver->name, (int)n, p);
         p += n;
         p += *p == ' ';
@@ -142,7 +142,7 @@ static void test_tables_of_this_build(void **state)
         expect_known_words(driver);
         assert_true(!(driver->features & JOBQ_FEATURE_FILE) ||
                     driver->features & JOBQ_FEATURE_HOST_CLOCK);
-        assert_true(!driver->takes || !driver->takes("queue"));
+        assert_true(!driver->accepts_option || !driver->accepts_option("queue"));
         for (size_t i = 0; i < n; i++)
             assert_string_not_equal(jobq_driver_name(i), name);
     }

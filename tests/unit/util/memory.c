@@ -70,19 +70,19 @@ static void arenas_keep_one_chunk(void **state)
 
 static void stamps_and_chance_change_with_a_fork(void **state)
 {
-    int64_t stamp = jobq__process_stamp();
+    int64_t stamp = jobq__fork_generation();
     uint64_t mine, theirs;
     int fds[2], status;
     pid_t pid;
 
     (void)state;
-    assert_int_equal(stamp, jobq__process_stamp());
+    assert_int_equal(stamp, jobq__fork_generation());
     jobq__rng_u64();
     assert_int_equal(jobq__fd_pipe(fds), 0);
     pid = fork();
     mine = jobq__rng_u64();
     if (pid == 0)
-        _exit(jobq__process_stamp() != stamp && write(fds[1], &mine, sizeof(mine)) == sizeof(mine)
+        _exit(jobq__fork_generation() != stamp && write(fds[1], &mine, sizeof(mine)) == sizeof(mine)
                   ? 0
                   : 1);
     assert_int_equal(waitpid(pid, &status, 0), pid);
@@ -113,7 +113,7 @@ static void doorbells_ring(void **state)
     assert_int_equal(jobq__fd_pipe(more), 0);
     assert_int_equal(jobq__fd_wait(fds[0], 0), 0);
     for (int i = 0; i < 100000; i++) /* a full pipe is as good as one byte */
-        jobq__fd_ring(fds[1]);
+        jobq__fd_wake(fds[1]);
     assert_int_equal(jobq__fd_wait(fds[0], 1000), 1);
     jobq__fd_drain(fds[0]);
     assert_int_equal(jobq__fd_wait(fds[0], 0), 0);
@@ -152,8 +152,8 @@ static void records_errors(void **state)
     jobq__error_clear();
     assert_null(jobq_error_last());
     assert_string_equal(jobq_error_message(NULL), "");
-    assert_string_equal(jobq_error_word(JOBQ_ELEASE), "lease_lost");
-    assert_string_equal(jobq_error_word(-999), "unknown");
+    assert_string_equal(jobq_error_name(JOBQ_ELEASE), "lease_lost");
+    assert_string_equal(jobq_error_name(-999), "unknown");
 }
 
 static void clocks_can_be_moved(void **state)

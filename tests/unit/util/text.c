@@ -55,8 +55,8 @@ static void cuts_between_characters(void **state)
 
     (void)state;
     for (size_t max = 0; max < 12; max++)
-        assert_int_equal(jobq__utf8_cut(text, 10, max), want[max]);
-    assert_int_equal(jobq__utf8_cut("\x80\x80\x80\x80\x80\x80", 6, 5),
+        assert_int_equal(jobq__utf8_truncate(text, 10, max), want[max]);
+    assert_int_equal(jobq__utf8_truncate("\x80\x80\x80\x80\x80\x80", 6, 5),
                      5); /* no character to save */
 }
 
@@ -89,7 +89,7 @@ static void shows_text(void **state)
         assert_int_equal(jobq__str_one_line(out, shown[i].size, shown[i].in, shown[i].n),
                          strlen(shown[i].line));
         assert_string_equal(out, shown[i].line);
-        assert_int_equal(jobq__str_visible(out, shown[i].size, shown[i].in, shown[i].n),
+        assert_int_equal(jobq__str_escape(out, shown[i].size, shown[i].in, shown[i].n),
                          strlen(shown[i].visible));
         assert_string_equal(out, shown[i].visible);
     }

@@ -10,7 +10,7 @@
 #include "worker/deadline.h"
 
 enum {
-    NONE = JOBQ__WATCH_LEAVE,
+    NONE = JOBQ__WATCH_NONE,
     SOFT = JOBQ__WATCH_SOFT,
     AGAIN = JOBQ__WATCH_AGAIN,
     KILL = JOBQ__WATCH_KILL

@@ -22,8 +22,8 @@ enum { DELIVERIES = 16, LEASE_MS = 30000 };
 typedef struct {
     jobq_queue *queue;
     jobq_worker *worker;
-    jobq__handout *deliveries;
-    jobq__desk *scheduler;
+    jobq__delivery *deliveries;
+    jobq__scheduler *scheduler;
 } fixture;
 
 static fixture the_fixture;
@@ -42,8 +42,8 @@ static int set_up(void **state)
     assert_ok(jobq__shared_new(&f->worker->shared, 0, 1, 0, 0));
     strcpy(f->worker->shared.control_block->worker_id, jobq_worker_id(f->worker));
     f->deliveries = jobq__zalloc(DELIVERIES * sizeof(*f->deliveries));
-    assert_ok(jobq__desk_new(f->worker, f->deliveries, DELIVERIES, &f->scheduler));
-    assert_ok(jobq__desk_renew(f->scheduler, LEASE_MS, NULL, 0));
+    assert_ok(jobq__scheduler_new(f->worker, f->deliveries, DELIVERIES, &f->scheduler));
+    assert_ok(jobq__scheduler_renew(f->scheduler, LEASE_MS, NULL, 0));
     *state = f;
     return 0;
 }
@@ -52,7 +52,7 @@ static int tear_down(void **state)
 {
     fixture *f = *state;
 
-    jobq__desk_free(f->scheduler);
+    jobq__scheduler_free(f->scheduler);
     jobq__free(f->deliveries);
     jobq_worker_free(f->worker);
     jobq_queue_free(f->queue);
@@ -90,8 +90,8 @@ static void finish_held(fixture *f, int n)
 {
     for (; n > 0; n--) {
         assert_non_null(f->scheduler->held.first);
-        jobq__handout_ran(f->scheduler, f->scheduler->held.first);
-        jobq__handout_end(f->scheduler, f->scheduler->held.first, JOBQ_ENDED_DONE);
+        jobq__delivery_ran(f->scheduler, f->scheduler->held.first);
+        jobq__delivery_end(f->scheduler, f->scheduler->held.first, JOBQ_ENDED_DONE);
     }
 }
 
@@ -101,22 +101,22 @@ static void pass_backoff(fixture *f)
     jobq__clock_shift(40000, 40000);
     f->scheduler->now_ms = jobq__clock_mono_ms();
     f->scheduler->s.renew_at_ms = f->scheduler->now_ms; /* others' business here */
-    assert_ok(jobq__desk_renew(f->scheduler, LEASE_MS, NULL, 0));
+    assert_ok(jobq__scheduler_renew(f->scheduler, LEASE_MS, NULL, 0));
 }
 
 /* What one round of the loop says to the store. */
 static void call(fixture *f, int64_t want)
 {
-    jobq__step step = {.exchange = true, .want = want};
+    jobq__actions step = {.exchange = true, .want = want};
 
     f->scheduler->now_ms = jobq__clock_mono_ms();
-    jobq__desk_call(f->scheduler, &step, want);
+    jobq__scheduler_call(f->scheduler, &step, want);
 }
 
 static void take(fixture *f, int n)
 {
     push(f, n);
-    assert_ok(jobq__desk_exchange(f->scheduler, n, 0));
+    assert_ok(jobq__scheduler_exchange(f->scheduler, n, 0));
     assert_int_equal(f->scheduler->held.count, n);
 }
 
@@ -162,7 +162,7 @@ static void test_k2_done_unheard(void **state)
     push(f, 3);
     finish_held(f, 2);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__desk_exchange(f->scheduler, 2, 0), JOBQ_EUNKNOWN);
+    assert_int_equal(jobq__scheduler_exchange(f->scheduler, 2, 0), JOBQ_EUNKNOWN);
     assert_true(f->scheduler->needs_reconcile);
     check(f, 0, 2, 1, 2);
     call(f, 0); /* not before the time has come */
@@ -186,11 +186,11 @@ static void test_k2_never_arrived(void **state)
 
     push(f, 3);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__desk_exchange(f->scheduler, 2, 0), JOBQ_EUNKNOWN);
+    assert_int_equal(jobq__scheduler_exchange(f->scheduler, 2, 0), JOBQ_EUNKNOWN);
     pass_backoff(f);
     call(f, 3);
     check(f, 3, 0, 0, 3);
-    for (const jobq__ticket *t = f->scheduler->held.first; t; t = t->next) {
+    for (const jobq__inflight *t = f->scheduler->held.first; t; t = t->next) {
         assert_int_equal(t->delivery->counters.failures + t->delivery->counters.crashes +
                              t->delivery->counters.losses + t->delivery->counters.releases,
                          0);
@@ -209,7 +209,7 @@ static void test_k2_not_done(void **state)
         take(f, 2);
         finish_held(f, 2);
         scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_BEFORE, code ? JOBQ_EIO : JOBQ_EUNKNOWN);
-        assert_true(jobq__desk_exchange(f->scheduler, 0, 0) < 0);
+        assert_true(jobq__scheduler_exchange(f->scheduler, 0, 0) < 0);
         check(f, 0, 2, 0, 2);
         pass_backoff(f);
         call(f, 0);
@@ -226,7 +226,7 @@ static void test_k2_half_done(void **state)
     take(f, 4);
     finish_held(f, 4);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_HALFWAY, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__desk_exchange(f->scheduler, 0, 0), JOBQ_EUNKNOWN);
+    assert_int_equal(jobq__scheduler_exchange(f->scheduler, 0, 0), JOBQ_EUNKNOWN);
     check(f, 0, 4, 0, 3);
     pass_backoff(f);
     call(f, 0);
@@ -246,11 +246,11 @@ static void test_k2_late(void **state)
 
     take(f, 1);
     finish_held(f, 1);
-    jobq__handout_settlement(f->scheduler, f->scheduler->ended.first, &late);
+    jobq__delivery_settlement(f->scheduler, f->scheduler->ended.first, &late);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_BEFORE, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__desk_exchange(f->scheduler, 0, 0), JOBQ_EUNKNOWN);
+    assert_int_equal(jobq__scheduler_exchange(f->scheduler, 0, 0), JOBQ_EUNKNOWN);
     pass_backoff(f);
-    jobq__desk_reconcile(f->scheduler);
+    jobq__scheduler_reconcile(f->scheduler);
     check(f, 0, 1, 0, 1);
     x.settle_count = 1;
     assert_ok(jobq__store_exchange(f->queue->store, &x)); /* now it arrives */
@@ -267,7 +267,7 @@ static void test_k2_timeout(void **state)
 
     push(f, 2);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_ETIMEOUT);
-    assert_int_equal(jobq__desk_exchange(f->scheduler, 2, 0), JOBQ_ETIMEOUT);
+    assert_int_equal(jobq__scheduler_exchange(f->scheduler, 2, 0), JOBQ_ETIMEOUT);
     check(f, 0, 0, 0, 2);
     pass_backoff(f);
     call(f, 0);
@@ -281,7 +281,7 @@ static void test_k2_asking_fails(void **state)
 
     push(f, 2);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__desk_exchange(f->scheduler, 2, 0), JOBQ_EUNKNOWN);
+    assert_int_equal(jobq__scheduler_exchange(f->scheduler, 2, 0), JOBQ_EUNKNOWN);
     scripted_fail(SCRIPTED_HELD, 1, SCRIPTED_BEFORE, JOBQ_ECONNECT);
     pass_backoff(f);
     call(f, 0);
@@ -303,7 +303,7 @@ static void test_k2_many(void **state)
 
     push(f, 5);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__desk_exchange(f->scheduler, 5, 0), JOBQ_EUNKNOWN);
+    assert_int_equal(jobq__scheduler_exchange(f->scheduler, 5, 0), JOBQ_EUNKNOWN);
     f->scheduler->settle_max = 2;
     pass_backoff(f);
     for (int i = 0; i < 3; i++) {
@@ -323,7 +323,7 @@ static void test_k2_keeps_what_it_has(void **state)
     push(f, 1);
     finish_held(f, 1);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__desk_exchange(f->scheduler, 1, 0), JOBQ_EUNKNOWN);
+    assert_int_equal(jobq__scheduler_exchange(f->scheduler, 1, 0), JOBQ_EUNKNOWN);
     pass_backoff(f);
     call(f, 0);
     check(f, 2, 0, 1, 2);
@@ -340,7 +340,7 @@ static void test_d6_settled_before(void **state)
     push(f, 1);
     finish_held(f, 2);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_SETTLED, JOBQ_ECONNECT);
-    assert_int_equal(jobq__desk_exchange(f->scheduler, 1, 0), JOBQ_ECONNECT);
+    assert_int_equal(jobq__scheduler_exchange(f->scheduler, 1, 0), JOBQ_ECONNECT);
     check(f, 0, 0, 1, 0);
     assert_int_equal(counted(f, JOBQ__COUNT_DONE), 2);
     assert_false(f->scheduler->needs_reconcile);
@@ -356,7 +356,7 @@ static void test_c3_refused_then_busy(void **state)
     finish_held(f, 4);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_REFUSED, 0);
     scripted_then(SCRIPTED_EXCHANGE, 3, SCRIPTED_BEFORE, JOBQ_EBUSY);
-    assert_int_equal(jobq__desk_exchange(f->scheduler, 0, 0), JOBQ_EBUSY);
+    assert_int_equal(jobq__scheduler_exchange(f->scheduler, 0, 0), JOBQ_EBUSY);
     check(f, 0, 2, 0, 2);
     assert_int_equal(counted(f, JOBQ__COUNT_DONE), 2);
     pass_backoff(f);
@@ -373,31 +373,31 @@ static void test_c5_grace(void **state)
 {
     fixture *f = *state;
 
-    jobq__desk_maintain(f->scheduler);
+    jobq__scheduler_maintain(f->scheduler);
     assert_true(scripted_took_back());
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_BEFORE, JOBQ_ECONNECT);
-    assert_int_equal(jobq__desk_exchange(f->scheduler, 1, 0), JOBQ_ECONNECT);
+    assert_int_equal(jobq__scheduler_exchange(f->scheduler, 1, 0), JOBQ_ECONNECT);
     jobq__clock_shift(LEASE_MS - 1000, LEASE_MS - 1000);
     f->scheduler->now_ms = jobq__clock_mono_ms();
-    assert_ok(jobq__desk_renew(f->scheduler, LEASE_MS, NULL, 0));
-    jobq__desk_maintain(f->scheduler);
+    assert_ok(jobq__scheduler_renew(f->scheduler, LEASE_MS, NULL, 0));
+    jobq__scheduler_maintain(f->scheduler);
     assert_false(scripted_took_back());
     jobq__clock_shift(2000, 2000);
     f->scheduler->now_ms = jobq__clock_mono_ms();
-    jobq__desk_maintain(f->scheduler);
+    jobq__scheduler_maintain(f->scheduler);
     assert_true(scripted_took_back());
 }
 
 /* Rule K1: the backoff includes the failed call and is at most a third of the lease. */
 static void test_k1_retry_delay(void **state)
 {
-    jobq__desk *scheduler = ((fixture *)*state)->scheduler;
+    jobq__scheduler *scheduler = ((fixture *)*state)->scheduler;
 
     jobq__clock_shift(5000, 5000);
-    jobq__desk_fail(scheduler, jobq__error_set(JOBQ_ETIMEOUT, "timed out"));
+    jobq__scheduler_fail(scheduler, jobq__error_set(JOBQ_ETIMEOUT, "timed out"));
     assert_in_range(scheduler->s.retry_at_ms - scheduler->now_ms, 1, 50);
     scheduler->s.lease_ms = 900;
-    jobq__desk_fail(scheduler, jobq__error_set(JOBQ_ECONNECT, "refused"));
+    jobq__scheduler_fail(scheduler, jobq__error_set(JOBQ_ECONNECT, "refused"));
     assert_in_range(scheduler->s.retry_at_ms - scheduler->now_ms, 1, 300);
 }
 
@@ -410,29 +410,29 @@ static void test_c5_any_trouble(void **state)
         scripted_fail(which, 1, SCRIPTED_BEFORE, JOBQ_EIO);
         switch (which) {
         case SCRIPTED_EXCHANGE:
-            jobq__desk_exchange(f->scheduler, 1, 0);
+            jobq__scheduler_exchange(f->scheduler, 1, 0);
             break;
         case SCRIPTED_RENEW:
-            jobq__desk_renew(f->scheduler, LEASE_MS, NULL, 0);
+            jobq__scheduler_renew(f->scheduler, LEASE_MS, NULL, 0);
             break;
         case SCRIPTED_HELD:
-            jobq__desk_reconcile(f->scheduler);
+            jobq__scheduler_reconcile(f->scheduler);
             break;
         case SCRIPTED_WAIT:
-            jobq__desk_wait_store(f->scheduler, 0, -1);
+            jobq__scheduler_wait_store(f->scheduler, 0, -1);
             break;
         default:
-            jobq__desk_maintain(f->scheduler);
+            jobq__scheduler_maintain(f->scheduler);
         }
         assert_int_equal(f->scheduler->s.reserve_failures, 1);
-        jobq__desk_maintain(f->scheduler);
+        jobq__scheduler_maintain(f->scheduler);
         assert_false(scripted_took_back());
-        assert_ok(jobq__desk_exchange(f->scheduler, 1, 0));
+        assert_ok(jobq__scheduler_exchange(f->scheduler, 1, 0));
         assert_int_equal(f->scheduler->s.reserve_failures, 0);
         jobq__clock_shift(LEASE_MS + 1, LEASE_MS + 1);
         f->scheduler->now_ms = jobq__clock_mono_ms();
-        assert_ok(jobq__desk_renew(f->scheduler, LEASE_MS, NULL, 0));
-        jobq__desk_maintain(f->scheduler);
+        assert_ok(jobq__scheduler_renew(f->scheduler, LEASE_MS, NULL, 0));
+        jobq__scheduler_maintain(f->scheduler);
         assert_true(scripted_took_back());
     }
 }
@@ -445,10 +445,10 @@ static void test_c5_renewed_late(void **state)
     take(f, 3);
     finish_held(f, 1);
     scripted_away(JOBQ_ECONNECT);
-    assert_int_equal(jobq__desk_exchange(f->scheduler, 0, 0), JOBQ_ECONNECT);
+    assert_int_equal(jobq__scheduler_exchange(f->scheduler, 0, 0), JOBQ_ECONNECT);
     jobq__clock_shift(3 * LEASE_MS, 3 * LEASE_MS);
     f->scheduler->now_ms = jobq__clock_mono_ms();
-    assert_int_equal(jobq__desk_renew(f->scheduler, LEASE_MS, NULL, 0), JOBQ_ECONNECT);
+    assert_int_equal(jobq__scheduler_renew(f->scheduler, LEASE_MS, NULL, 0), JOBQ_ECONNECT);
     scripted_away(0);
     pass_backoff(f);
     call(f, 0);
@@ -461,7 +461,7 @@ static void test_c5_renewed_late(void **state)
 static void test_c5_taken_meanwhile(void **state)
 {
     fixture *f = *state;
-    jobq_maintenance m = {.limit = 100, .take_back = true, .loss_cap = 10};
+    jobq_maintenance m = {.limit = 100, .allow_rescue = true, .loss_cap = 10};
     jobq__lost_entry lost = {0};
 
     take(f, 3);
@@ -472,7 +472,7 @@ static void test_c5_taken_meanwhile(void **state)
     m.lost_tail = jobq__slice(lost.tail, lost.tail_n);
     assert_ok(jobq__store_maintain(f->queue->store, &m));
     f->scheduler->now_ms = jobq__clock_mono_ms();
-    assert_int_equal(jobq__desk_renew(f->scheduler, LEASE_MS, NULL, 0), JOBQ_ELEASE);
+    assert_int_equal(jobq__scheduler_renew(f->scheduler, LEASE_MS, NULL, 0), JOBQ_ELEASE);
     check(f, 0, 1, 3, 0);
     call(f, 0);
     check(f, 0, 0, 3, 0);
@@ -487,7 +487,7 @@ static void test_k2_renewal_unheard(void **state)
 
     take(f, 2);
     scripted_fail(SCRIPTED_RENEW, 1, SCRIPTED_AFTER, JOBQ_ETIMEOUT);
-    assert_int_equal(jobq__desk_renew(f->scheduler, LEASE_MS, NULL, 0), JOBQ_ETIMEOUT);
+    assert_int_equal(jobq__scheduler_renew(f->scheduler, LEASE_MS, NULL, 0), JOBQ_ETIMEOUT);
     pass_backoff(f);
     assert_int_equal(f->scheduler->s.reserve_failures, 0);
     finish_held(f, 2);
@@ -514,10 +514,10 @@ static void test_k2_counts_differ(void **state)
     assert_ok(jobq__store_exchange(f->queue->store, &x)); /* in our name, unknown to us */
     jobq__batch_free(&lost);
     check(f, 0, 0, 0, 1);
-    assert_ok(jobq__desk_renew(f->scheduler, LEASE_MS, NULL, 0));
+    assert_ok(jobq__scheduler_renew(f->scheduler, LEASE_MS, NULL, 0));
     call(f, 0);
     assert_int_equal(scripted_count(SCRIPTED_HELD), 0);
-    assert_ok(jobq__desk_renew(f->scheduler, LEASE_MS, NULL, 0));
+    assert_ok(jobq__scheduler_renew(f->scheduler, LEASE_MS, NULL, 0));
     call(f, 0);
     assert_int_equal(scripted_count(SCRIPTED_HELD), 1);
     check(f, 0, 0, 1, 0);
@@ -531,7 +531,7 @@ static void test_c9_interrupted_wait(void **state)
     fixture *f = *state;
 
     scripted_fail(SCRIPTED_WAIT, 1, SCRIPTED_BEFORE, JOBQ_EINTR);
-    jobq__desk_wait_store(f->scheduler, 0, -1);
+    jobq__scheduler_wait_store(f->scheduler, 0, -1);
     assert_int_equal(f->scheduler->s.reserve_failures, 0);
     assert_int_equal(counted(f, JOBQ__COUNT_STORE_FAILURES), 0);
 }
@@ -540,16 +540,16 @@ static void test_c9_interrupted_wait(void **state)
 static void test_k1_backoff(void **state)
 {
     fixture *f = *state;
-    jobq__step step;
+    jobq__actions step;
 
     scripted_away(JOBQ_ECONNECT);
     for (int i = 1; i <= 40; i++) {
-        jobq__desk_exchange(f->scheduler, 1, 0);
+        jobq__scheduler_exchange(f->scheduler, 1, 0);
         assert_in_range(f->scheduler->s.retry_at_ms - f->scheduler->now_ms, 500, 2000);
-        assert_true(jobq__desk_is_waiting_out(f->scheduler));
+        assert_true(jobq__scheduler_is_backing_off(f->scheduler));
     }
-    jobq__desk_situation(f->scheduler);
-    jobq__step_decide(&f->scheduler->s, &step);
+    jobq__scheduler_update_input(f->scheduler);
+    jobq__policy_decide_actions(&f->scheduler->s, &step);
     assert_int_equal(step.stop_reason, JOBQ__STOP_NONE);
     assert_int_equal(counted(f, JOBQ__COUNT_STORE_FAILURES), 40);
 }
@@ -562,10 +562,10 @@ static void test_k1_given_up(void **state)
     take(f, 3);
     finish_held(f, 1);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__desk_exchange(f->scheduler, 0, 0), JOBQ_EUNKNOWN);
+    assert_int_equal(jobq__scheduler_exchange(f->scheduler, 0, 0), JOBQ_EUNKNOWN);
     finish_held(f, 2);
     scripted_away(JOBQ_ECONNECT);
-    jobq__desk_give_up(f->scheduler);
+    jobq__scheduler_give_up(f->scheduler);
     assert_int_equal(f->scheduler->ended.count, 0);
     assert_int_equal(counted(f, JOBQ__COUNT_RESULTS_LOST), 2);
 }
@@ -577,7 +577,7 @@ static void test_k1_given_up(void **state)
 /* Somebody else finds our lease lapsed and takes what we hold; our record is a new one. */
 static void lose_lease(void)
 {
-    jobq_maintenance m = {.limit = 100, .loss_cap = 10, .take_back = true};
+    jobq_maintenance m = {.limit = 100, .loss_cap = 10, .allow_rescue = true};
     fixture *f = &the_fixture;
 
     jobq__clock_shift(40000, 40000);
@@ -585,7 +585,7 @@ static void lose_lease(void)
     f->scheduler->now_ms = jobq__clock_mono_ms();
 }
 
-static jobq__ticket *take_keyed(fixture *f)
+static jobq__inflight *take_keyed(fixture *f)
 {
     jobq_message *m = jobq_message_new();
     jobq_conf *options = jobq_message_options(m);
@@ -595,7 +595,7 @@ static jobq__ticket *take_keyed(fixture *f)
     assert_ok(jobq_conf_set(options, "unique_scope", "until_started", 13));
     assert_ok(jobq_queue_push(f->queue, m));
     jobq_message_free(m);
-    assert_ok(jobq__desk_exchange(f->scheduler, 1, 0));
+    assert_ok(jobq__scheduler_exchange(f->scheduler, 1, 0));
     assert_non_null(f->scheduler->held.first);
     return f->scheduler->held.first;
 }
@@ -604,18 +604,18 @@ static jobq__ticket *take_keyed(fixture *f)
 static void test_b6_key_in_an_outage(void **state)
 {
     fixture *f = *state;
-    jobq__ticket *inflight = take_keyed(f);
+    jobq__inflight *inflight = take_keyed(f);
 
     for (int moment = SCRIPTED_BEFORE; moment <= SCRIPTED_AFTER; moment++) {
         scripted_fail(SCRIPTED_EXCHANGE, 1, (scripted_moment)moment, JOBQ_EUNKNOWN);
-        assert_false(jobq__told_free_key(f->scheduler, inflight));
-        assert_int_equal(inflight->phase, JOBQ__TICKET_HELD);
+        assert_false(jobq__inflight_free_key(f->scheduler, inflight));
+        assert_int_equal(inflight->phase, JOBQ__INFLIGHT_HELD);
         assert_false(inflight->maybe_settled); /* its end is not what is in doubt */
         pass_backoff(f);
     }
-    assert_true(jobq__told_free_key(f->scheduler, inflight));
+    assert_true(jobq__inflight_free_key(f->scheduler, inflight));
     assert_int_equal(f->scheduler->pending_starts, 0);
-    assert_true(jobq__told_free_key(f->scheduler, inflight)); /* asks no more */
+    assert_true(jobq__inflight_free_key(f->scheduler, inflight)); /* asks no more */
     assert_int_equal(scripted_count(SCRIPTED_EXCHANGE), 4);
     finish_held(f, 1);
     call(f, 0);
@@ -626,10 +626,10 @@ static void test_b6_key_in_an_outage(void **state)
 static void test_b6_key_refused(void **state)
 {
     fixture *f = *state;
-    jobq__ticket *inflight = take_keyed(f);
+    jobq__inflight *inflight = take_keyed(f);
 
     lose_lease();
-    assert_false(jobq__told_free_key(f->scheduler, inflight));
+    assert_false(jobq__inflight_free_key(f->scheduler, inflight));
     check(f, 0, 0, 1, 0);
     assert_int_equal(counted(f, JOBQ__COUNT_LEASE_REJECTED), 1);
     assert_int_equal(counted(f, JOBQ__COUNT_GIVEN_BACK), 0);
@@ -641,7 +641,7 @@ static void test_o1_refusals(void **state)
 {
     static const struct {
         bool asked, lost;
-        jobq_ending outcome;
+        jobq_outcome outcome;
         int done, rejected;
     } cases[] = {
         {true, false, JOBQ_ENDED_DONE, 1, 0},    {true, false, JOBQ_ENDED_FAILED, 1, 0},
@@ -653,7 +653,7 @@ static void test_o1_refusals(void **state)
     int done = 0, rejected = 0;
 
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        jobq__ticket *inflight;
+        jobq__inflight *inflight;
 
         assert_ok(jobq_queue_clear(f->queue, "default", 7, NULL, NULL));
         take(f, 1);
@@ -661,7 +661,7 @@ static void test_o1_refusals(void **state)
         inflight->has_done_statement = cases[i].asked;
         lose_lease(); /* as good as an end by somebody else */
         inflight->lost = cases[i].lost;
-        jobq__handout_end(f->scheduler, inflight, cases[i].outcome);
+        jobq__delivery_end(f->scheduler, inflight, cases[i].outcome);
         call(f, 0);
         assert_int_equal(f->scheduler->ended.count, 0);
         done += cases[i].done;
@@ -669,7 +669,7 @@ static void test_o1_refusals(void **state)
         assert_int_equal(counted(f, JOBQ__COUNT_DONE), done);
         assert_int_equal(counted(f, JOBQ__COUNT_LEASE_REJECTED), rejected);
         f->scheduler->s.renew_at_ms = f->scheduler->now_ms;
-        jobq__desk_renew(f->scheduler, LEASE_MS, NULL, 0);
+        jobq__scheduler_renew(f->scheduler, LEASE_MS, NULL, 0);
     }
     assert_int_equal(counted(f, JOBQ__COUNT_FAILED) + counted(f, JOBQ__COUNT_CRASHED), 0);
 }
@@ -684,19 +684,21 @@ static void test_n1_book(void **state)
     take(f, 3);
     finish_held(f, 3);
     call(f, 0);
-    assert_true(jobq__tally_at(f->scheduler->tally, f->scheduler->now_ms) > 0);
+    assert_true(jobq__metrics_next_flush(f->scheduler->tally, f->scheduler->now_ms) > 0);
     scripted_fail(SCRIPTED_BOOK, 1, SCRIPTED_BEFORE, JOBQ_ECONNECT);
-    assert_int_equal(jobq__tally_book(f->scheduler->tally, f->scheduler->store), JOBQ_ECONNECT);
+    assert_int_equal(jobq__metrics_buffer_flush(f->scheduler->tally, f->scheduler->store),
+                     JOBQ_ECONNECT);
     scripted_fail(SCRIPTED_BOOK, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__tally_book(f->scheduler->tally, f->scheduler->store), JOBQ_EUNKNOWN);
-    assert_ok(jobq__tally_book(f->scheduler->tally, f->scheduler->store));
+    assert_int_equal(jobq__metrics_buffer_flush(f->scheduler->tally, f->scheduler->store),
+                     JOBQ_EUNKNOWN);
+    assert_ok(jobq__metrics_buffer_flush(f->scheduler->tally, f->scheduler->store));
     assert_int_equal(scripted_count(SCRIPTED_BOOK), 2);
-    assert_int_equal(jobq__tally_at(f->scheduler->tally, f->scheduler->now_ms), 0);
-    assert_ok(jobq_queue_minutes(f->queue, "default", 7, 5, &list, &count));
+    assert_int_equal(jobq__metrics_next_flush(f->scheduler->tally, f->scheduler->now_ms), 0);
+    assert_ok(jobq_queue_metrics(f->queue, "default", 7, 5, &list, &count));
     assert_int_equal(count, 1);
     assert_int_equal(list[0].counts[JOBQ_MINUTE_PUSHED], 3);
     assert_int_equal(list[0].counts[JOBQ_MINUTE_DONE], 3);
-    jobq_minutes_free(list);
+    jobq_metrics_free(list);
 }
 
 int main(void)

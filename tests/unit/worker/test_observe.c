@@ -20,9 +20,9 @@
 
 typedef struct {
     jobq_worker worker;
-    jobq__words control_block;
-    jobq__observer *logger;
-    jobq__handout delivery;
+    jobq__control_block control_block;
+    jobq__logger *logger;
+    jobq__delivery delivery;
     int pipe[2];
     char text[1 << 20];
     size_t n;
@@ -40,7 +40,7 @@ static void begin(fixture *f, const char *output)
     f->worker.queue_count = 1;
     f->worker.shared.control_block = &f->control_block;
     strcpy(f->control_block.worker_id, "host:1:abc");
-    assert_ok(jobq__observer_new(&f->worker, &f->logger));
+    assert_ok(jobq__logger_new(&f->worker, &f->logger));
     assert_int_equal(pipe2(f->pipe, O_CLOEXEC), 0);
     jobq__output_init(&f->logger->out, f->pipe[1]);
     jobq__output_init(&f->logger->err, f->pipe[1]);
@@ -58,11 +58,11 @@ static const char *read_all(fixture *f)
 {
     ssize_t n;
 
-    jobq__observer_tick(f->logger, jobq__clock_mono_ms());
+    jobq__logger_tick(f->logger, jobq__clock_mono_ms());
     fcntl(f->pipe[0], F_SETFL, O_NONBLOCK);
     while ((n = read(f->pipe[0], f->text + f->n, sizeof(f->text) - 1 - f->n)) > 0) {
         f->n += (size_t)n;
-        jobq__observer_tick(f->logger, jobq__clock_mono_ms());
+        jobq__logger_tick(f->logger, jobq__clock_mono_ms());
     }
     f->text[f->n] = '\0';
     return f->text;
@@ -77,24 +77,24 @@ static const char *unstamped(fixture *f)
 
 static void end(fixture *f)
 {
-    jobq__observer_free(f->logger);
+    jobq__logger_free(f->logger);
     jobq_conf_free(f->worker.run_conf);
     close(f->pipe[0]);
     close(f->pipe[1]);
 }
 
 typedef struct {
-    jobq_ending outcome;
-    jobq__verdict disposition;
+    jobq_outcome outcome;
+    jobq__disposition disposition;
     int64_t took_ms;
     const char *message;
     int status;
     const char *line;
 } line_case;
 
-#define BACK(ms)                             \
-    {                                        \
-        .op = JOBQ_OP_BACK, .delay_ms = (ms) \
+#define BACK(ms)                              \
+    {                                         \
+        .op = JOBQ_OP_RETRY, .delay_ms = (ms) \
     }
 #define DEAD(why)                                        \
     {                                                    \
@@ -119,7 +119,7 @@ static const line_case lines[] = {
     {JOBQ_ENDED_CRASHED, BACK(10000), 5, "killed by signal 9 (SIGKILL)", 0,
      "Crashed: invoice.send id-1 attempt 1/3, retrying in 10 s: killed by signal 9 (SIGKILL)\n"},
     {JOBQ_ENDED_STOPPED,
-     {.op = JOBQ_OP_GIVE_BACK},
+     {.op = JOBQ_OP_REQUEUE},
      5,
      NULL,
      0,
@@ -145,10 +145,10 @@ static const line_case lines[] = {
 
 static void show(fixture *f, const line_case *c)
 {
-    jobq__fault job_error = {.message = jobq__slice_text(c->message)};
+    jobq__job_error job_error = {.message = jobq__slice_text(c->message)};
 
-    jobq__observer_ended(f->logger, &f->delivery, c->outcome, &c->disposition, c->took_ms,
-                         c->message ? &job_error : NULL, c->status);
+    jobq__logger_ended(f->logger, &f->delivery, c->outcome, &c->disposition, c->took_ms,
+                       c->message ? &job_error : NULL, c->status);
 }
 
 /* Rule G4. */
@@ -196,9 +196,9 @@ static void first_and_last_lines(void **state)
     (void)state;
     begin(&f, "auto");
     assert_ok(jobq_conf_set(f.worker.run_conf, "processes", "2", 1));
-    jobq__observer_starting(f.logger);
-    jobq__observer_stopping(f.logger, "asked to shut down", 12, 0);
-    jobq__observer_error(f.logger, "could not %s", "do\nit");
+    jobq__logger_starting(f.logger);
+    jobq__logger_stopping(f.logger, "asked to shut down", 12, 0);
+    jobq__logger_error(f.logger, "could not %s", "do\nit");
     assert_string_equal(
         read_all(&f),
         "Worker host:1:abc watching mail (2 processes)\nStopping: asked to shut down\nRan 12 jobs\n"
@@ -211,14 +211,14 @@ static void json_is_json(void **state)
 {
     static fixture f;
     static const char name[] = "a\"\\\x1b\n\xc2\x9b\xff\xc3\xa9";
-    jobq__fault job_error = {.message = jobq__slice("x\0y", 3)};
-    jobq__verdict back = BACK(1500);
+    jobq__job_error job_error = {.message = jobq__slice("x\0y", 3)};
+    jobq__disposition back = BACK(1500);
 
     (void)state;
     begin(&f, "json");
     strcpy(f.delivery.name, name);
     f.delivery.name_n = sizeof(name) - 1;
-    jobq__observer_ended(f.logger, &f.delivery, JOBQ_ENDED_FAILED, &back, 7, &job_error, 0);
+    jobq__logger_ended(f.logger, &f.delivery, JOBQ_ENDED_FAILED, &back, 7, &job_error, 0);
     assert_non_null(
         strstr(read_all(&f), "\"name\":\"a\\\"\\\\\\u001b\\u000a\\u009b\xef\xbf\xbd\xc3\xa9\""));
     assert_non_null(strstr(
@@ -239,20 +239,20 @@ static void json_is_json_in_a_comma_locale(void **state)
 static void control_has_its_lines(void **state)
 {
     static fixture f;
-    const jobq__verdict dead = DEAD(CANCELLED);
+    const jobq__disposition dead = DEAD(CANCELLED);
 
     (void)state;
     begin(&f, "auto");
-    jobq__observer_paused(f.logger, true, jobq__slice_text("ma\til"));
+    jobq__logger_paused(f.logger, true, jobq__slice_text("ma\til"));
     assert_string_equal(unstamped(&f), "Paused: ma il\n");
     end(&f);
     begin(&f, "summary");
-    jobq__observer_paused(f.logger, false, jobq__slice_text("mail"));
+    jobq__logger_paused(f.logger, false, jobq__slice_text("mail"));
     assert_string_equal(unstamped(&f), "Resumed: mail\n");
     end(&f);
     begin(&f, "json");
-    jobq__observer_paused(f.logger, true, jobq__slice_text("ma\"il"));
-    jobq__observer_ended(f.logger, &f.delivery, JOBQ_ENDED_STOPPED, &dead, -1, NULL, 0);
+    jobq__logger_paused(f.logger, true, jobq__slice_text("ma\"il"));
+    jobq__logger_ended(f.logger, &f.delivery, JOBQ_ENDED_STOPPED, &dead, -1, NULL, 0);
     assert_non_null(strstr(
         read_all(&f), "\"event\":\"paused\",\"worker\":\"host:1:abc\",\"queue\":\"ma\\\"il\"}\n"));
     assert_non_null(strstr(f.text, "\"event\":\"cancelled\""));
@@ -266,11 +266,11 @@ static void quiet_is_quiet(void **state)
 
     (void)state;
     begin(&f, "quiet");
-    jobq__observer_starting(f.logger);
-    jobq__observer_processing(f.logger, &f.delivery);
+    jobq__logger_starting(f.logger);
+    jobq__logger_processing(f.logger, &f.delivery);
     for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++)
         show(&f, &lines[i]);
-    jobq__observer_stopping(f.logger, "x", 1, 0);
+    jobq__logger_stopping(f.logger, "x", 1, 0);
     assert_string_equal(read_all(&f), "");
     end(&f);
 }
@@ -291,7 +291,7 @@ static void many_are_summed_up(void **state)
 
     (void)state;
     begin(&f, "auto");
-    jobq__observer_tick(f.logger, jobq__clock_mono_ms());
+    jobq__logger_tick(f.logger, jobq__clock_mono_ms());
     for (int i = 0; i < 500; i++) {
         show(&f, &lines[0]);
         if (i % 100 == 50)
@@ -313,7 +313,7 @@ static void released_are_summed_apart(void **state)
 
     (void)state;
     begin(&f, "summary");
-    jobq__observer_tick(f.logger, jobq__clock_mono_ms());
+    jobq__logger_tick(f.logger, jobq__clock_mono_ms());
     for (int i = 0; i < 30; i++)
         show(&f, &lines[i % 3 ? 1 : 0]);
     read_all(&f);
@@ -353,9 +353,9 @@ static void broken_pipe(void **state)
     signal(SIGPIPE, SIG_DFL);
     close(f.pipe[0]);
     show(&f, &lines[0]);
-    jobq__observer_tick(f.logger, 1);
+    jobq__logger_tick(f.logger, 1);
     show(&f, &lines[0]);
-    jobq__observer_tick(f.logger, 2);
+    jobq__logger_tick(f.logger, 2);
     f.pipe[0] = -1;
     end(&f);
 }
@@ -369,7 +369,7 @@ static void full_disk(void **state)
     begin(&f, "jobs");
     jobq__output_init(&f.logger->out, fd);
     show(&f, &lines[0]);
-    jobq__observer_tick(f.logger, 1);
+    jobq__logger_tick(f.logger, 1);
     assert_int_equal(f.logger->out.dropped, 1);
     end(&f);
     close(fd);
@@ -386,7 +386,7 @@ static void full_disk_counts(void **state)
     jobq__output_init(&f.logger->out, fd);
     for (int i = 0; i < 7; i++) {
         show(&f, &lines[0]);
-        jobq__observer_tick(f.logger, i + 1);
+        jobq__logger_tick(f.logger, i + 1);
     }
     f.logger->out.fd = f.pipe[1];
     show(&f, &lines[0]);
@@ -407,14 +407,14 @@ static void rotated_file(void **state)
     snprintf(path, sizeof(path), "%s/log", jobq_test_folder());
     snprintf(old, sizeof(old), "%s.1", path);
     begin(&f, "jobs");
-    jobq__observer_free(f.logger);
+    jobq__logger_free(f.logger);
     assert_ok(jobq_conf_set(f.worker.run_conf, "output", path, strlen(path)));
-    assert_ok(jobq__observer_new(&f.worker, &f.logger));
+    assert_ok(jobq__logger_new(&f.worker, &f.logger));
     show(&f, &lines[0]);
-    jobq__observer_tick(f.logger, 5000);
+    jobq__logger_tick(f.logger, 5000);
     assert_int_equal(rename(path, old), 0);
     show(&f, &lines[0]);
-    jobq__observer_tick(f.logger, 7000);
+    jobq__logger_tick(f.logger, 7000);
     assert_int_equal(access(path, F_OK), 0);
     assert_int_equal(access(old, F_OK), 0);
     end(&f);
@@ -423,11 +423,11 @@ static void rotated_file(void **state)
 static void bad_path(void **state)
 {
     jobq_worker worker = {.run_conf = jobq_conf_new(JOBQ_SCOPE_WORKER, JOBQ_STYLE_SNAKE)};
-    jobq__observer *o = NULL;
+    jobq__logger *o = NULL;
 
     (void)state;
     assert_ok(jobq_conf_set(worker.run_conf, "output", "/nowhere/at/all", 15));
-    assert_code(jobq__observer_new(&worker, &o), JOBQ_EINVAL);
+    assert_code(jobq__logger_new(&worker, &o), JOBQ_EINVAL);
     assert_said("/nowhere/at/all");
     jobq_conf_free(worker.run_conf);
 }
@@ -435,10 +435,10 @@ static void bad_path(void **state)
 /* Events travel: what was written is read. */
 static void events_round_trip(void **state)
 {
-    jobq__handout h = {.counters = {.failures = 1}};
-    jobq__verdict disposition = BACK(2500);
-    jobq__fault job_error = {.class_name = jobq__slice_text("Boom"),
-                             .message = jobq__slice_text("two\nlines")};
+    jobq__delivery h = {.counters = {.failures = 1}};
+    jobq__disposition disposition = BACK(2500);
+    jobq__job_error job_error = {.class_name = jobq__slice_text("Boom"),
+                                 .message = jobq__slice_text("two\nlines")};
     jobq_event event = {0};
     jobq__buf data = {0};
     const char *key, *text;

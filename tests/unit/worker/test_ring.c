@@ -89,7 +89,7 @@ static uint64_t consume(shared_ring *r)
 
     while (i < MESSAGES) {
         size_t n = 0;
-        const void *p = jobq__ring_look(&r->ring, (char *)r, &cursor, &n);
+        const void *p = jobq__ring_peek(&r->ring, (char *)r, &cursor, &n);
 
         if (p) {
             if (n != next_length(&state) || !is_whole(p, n, i))
@@ -131,13 +131,13 @@ static void test_full_and_empty(void **state)
 
     (void)state;
     assert_true(jobq__ring_is_empty(&r->ring));
-    assert_null(jobq__ring_look(&r->ring, (char *)r, &cursor, &n));
+    assert_null(jobq__ring_peek(&r->ring, (char *)r, &cursor, &n));
     while (jobq__ring_reserve(&r->ring, (char *)r, 56)) {
         jobq__ring_publish(&r->ring, 56);
         put++;
     }
     assert_int_equal(put, SIZE / 64);
-    assert_non_null(jobq__ring_look(&r->ring, (char *)r, &cursor, &n));
+    assert_non_null(jobq__ring_peek(&r->ring, (char *)r, &cursor, &n));
     assert_int_equal(n, 56);
     assert_null(jobq__ring_reserve(&r->ring, (char *)r, 56)); /* looking gives no room back */
     jobq__ring_release(&r->ring, cursor);
@@ -157,14 +157,14 @@ static void test_unpublished(void **state)
     for (int i = 0; i < 3; i++) {
         assert_non_null(jobq__ring_reserve(&r->ring, (char *)r, SIZE / 4));
         jobq__ring_publish(&r->ring, SIZE / 4);
-        assert_non_null(jobq__ring_look(&r->ring, (char *)r, &cursor, &n));
+        assert_non_null(jobq__ring_peek(&r->ring, (char *)r, &cursor, &n));
         jobq__ring_release(&r->ring, cursor);
     }
     assert_non_null(jobq__ring_reserve(&r->ring, (char *)r, SIZE / 2 - 16)); /* wraps */
-    assert_null(jobq__ring_look(&r->ring, (char *)r, &cursor, &n));
+    assert_null(jobq__ring_peek(&r->ring, (char *)r, &cursor, &n));
     fill(jobq__ring_reserve(&r->ring, (char *)r, 20), 20, 5);
     jobq__ring_publish(&r->ring, 20);
-    assert_true(is_whole(jobq__ring_look(&r->ring, (char *)r, &cursor, &n), 20, 5));
+    assert_true(is_whole(jobq__ring_peek(&r->ring, (char *)r, &cursor, &n), 20, 5));
     assert_int_equal(n, 20);
     munmap(r, sizeof(*r));
 }
@@ -183,15 +183,15 @@ static void test_garbage(void **state)
         const uint32_t lies[] = {101 * 8, SIZE + 1, UINT32_MAX - 1};
 
         memcpy(r->data, &lies[length], sizeof(lies[length]));
-        assert_null(jobq__ring_look(&r->ring, (char *)r, &cursor, &n));
+        assert_null(jobq__ring_peek(&r->ring, (char *)r, &cursor, &n));
         assert_int_equal(cursor, 0);
     }
     cursor = 4096; /* a head before the tail */
     memset(r->data, 0, SIZE);
     atomic_store(&r->ring.head, 8);
-    assert_null(jobq__ring_look(&r->ring, (char *)r, &cursor, &n));
+    assert_null(jobq__ring_peek(&r->ring, (char *)r, &cursor, &n));
     atomic_store(&r->ring.head, 8 + 4096 + (uint64_t)2 * SIZE); /* more than fits */
-    assert_null(jobq__ring_look(&r->ring, (char *)r, &cursor, &n));
+    assert_null(jobq__ring_peek(&r->ring, (char *)r, &cursor, &n));
     munmap(r, sizeof(*r));
 }
 

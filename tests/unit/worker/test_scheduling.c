@@ -20,7 +20,7 @@ enum { LEASE_MS = 30000, CHILDREN = 2, BIG = 200 * 1024 };
 typedef struct {
     jobq_queue *queue;
     jobq_worker *worker;
-    jobq__desk *scheduler;
+    jobq__scheduler *scheduler;
 } fixture;
 
 static fixture the_fixture;
@@ -37,7 +37,7 @@ static void add_handler(fixture *f, const char *name, const char *option, const 
 /* As the dispatcher's: all children are there and idle. */
 static void make_seats(fixture *f)
 {
-    jobq__desk *scheduler = f->scheduler;
+    jobq__scheduler *scheduler = f->scheduler;
 
     scheduler->child_count = f->worker->shared.control_block->slot_count;
     scheduler->children = jobq__zalloc(scheduler->child_count * sizeof(*scheduler->children));
@@ -53,7 +53,7 @@ static void open_scheduler(fixture *f, const char *several)
     const char *queues[] = {"default"};
 
     memset(f, 0, sizeof(*f));
-    jobq__clock_hold(true);
+    jobq__clock_freeze(true);
     assert_ok(jobq_queue_new("memory:", NULL, &f->queue));
     scripted_make(f->queue);
     assert_ok(jobq_worker_new(f->queue, NULL, &f->worker));
@@ -62,13 +62,13 @@ static void open_scheduler(fixture *f, const char *several)
     add_handler(f, "wide", "async_concurrency", several);
     assert_ok(jobq__worker_prepare(f->worker, queues, 1, NULL));
     f->worker->run_conf->s.processes = CHILDREN; /* processes may not share this store */
-    assert_ok(jobq__shared_new(&f->worker->shared, CHILDREN, jobq__worker_seats(f->worker),
-                               (size_t)1 << 20, 0));
+    assert_ok(jobq__shared_new(&f->worker->shared, CHILDREN,
+                               jobq__worker_max_concurrency(f->worker), (size_t)1 << 20, 0));
     strcpy(f->worker->shared.control_block->worker_id, jobq_worker_id(f->worker));
-    assert_ok(jobq__desk_new(f->worker, f->worker->shared.deliveries,
-                             f->worker->shared.delivery_count, &f->scheduler));
+    assert_ok(jobq__scheduler_new(f->worker, f->worker->shared.deliveries,
+                                  f->worker->shared.delivery_count, &f->scheduler));
     make_seats(f);
-    assert_ok(jobq__desk_renew(f->scheduler, LEASE_MS, NULL, 0));
+    assert_ok(jobq__scheduler_renew(f->scheduler, LEASE_MS, NULL, 0));
 }
 
 static int set_up(void **state)
@@ -82,10 +82,10 @@ static int tear_down(void **state)
 {
     fixture *f = *state;
 
-    jobq__desk_free(f->scheduler);
+    jobq__scheduler_free(f->scheduler);
     jobq_worker_free(f->worker);
     jobq_queue_free(f->queue);
-    jobq__clock_hold(false);
+    jobq__clock_freeze(false);
     return 0;
 }
 
@@ -115,22 +115,22 @@ static void take(fixture *f, int n)
 {
     const size_t before = f->scheduler->held.count;
 
-    assert_ok(jobq__desk_exchange(f->scheduler, n, n));
+    assert_ok(jobq__scheduler_exchange(f->scheduler, n, n));
     assert_int_equal(f->scheduler->held.count, before + (size_t)n);
 }
 
 /* The assignment step of the dispatcher's loop. */
 static void assign(fixture *f)
 {
-    jobq__desk *scheduler = f->scheduler;
+    jobq__scheduler *scheduler = f->scheduler;
 
     scheduler->now_ms = jobq__clock_mono_ms();
-    jobq__room_look(scheduler);
+    jobq__demand_refresh(scheduler);
     jobq__write_ahead_clear_requests(scheduler);
-    jobq__give(scheduler);
-    jobq__room_look(scheduler);
+    jobq__assign_jobs(scheduler);
+    jobq__demand_refresh(scheduler);
     if (scheduler->lists_unstarted_job)
-        assert_ok(jobq__desk_renew(scheduler, LEASE_MS, NULL, 0));
+        assert_ok(jobq__scheduler_renew(scheduler, LEASE_MS, NULL, 0));
 }
 
 static void record_short_jobs(fixture *f, int count)
@@ -150,10 +150,10 @@ static size_t large_result_owner(const fixture *f, int child)
 }
 
 /* That child begins what lies first in its ring. */
-static jobq__ticket *begin(fixture *f, int child)
+static jobq__inflight *begin(fixture *f, int child)
 {
-    jobq__seat *seat = &f->scheduler->children[child];
-    jobq__ticket *inflight = seat->assigned.first;
+    jobq__child_state *seat = &f->scheduler->children[child];
+    jobq__inflight *inflight = seat->assigned.first;
 
     assert_non_null(inflight);
     assert_true(jobq__slot_begin(seat->slot, inflight->delivery->number));
@@ -164,19 +164,19 @@ static jobq__ticket *begin(fixture *f, int child)
 }
 
 /* ... and is through with it; the store has not heard of it. */
-static void end(fixture *f, jobq__ticket *inflight)
+static void end(fixture *f, jobq__inflight *inflight)
 {
     jobq__slot *slot = f->scheduler->children[inflight->delivery->slot].slot;
 
     atomic_store(&slot->run.number, 0);
     jobq__slot_end(slot, inflight->delivery->number);
-    jobq__handout_ran(f->scheduler, inflight);
-    jobq__handout_end(f->scheduler, inflight, JOBQ_ENDED_DONE);
+    jobq__delivery_ran(f->scheduler, inflight);
+    jobq__delivery_end(f->scheduler, inflight, JOBQ_ENDED_DONE);
 }
 
 static void settle(fixture *f)
 {
-    assert_ok(jobq__desk_exchange(f->scheduler, 0, 0));
+    assert_ok(jobq__scheduler_exchange(f->scheduler, 0, 0));
 }
 
 /* ---- what became of them --------------------------------------------------------------------- */
@@ -188,14 +188,14 @@ typedef struct {
 /* The host is gone, its lease runs out, another worker gets what it had. */
 static fates vanish(fixture *f)
 {
-    jobq_maintenance m = {.limit = 1000, .take_back = true, .loss_cap = 10};
+    jobq_maintenance m = {.limit = 1000, .allow_rescue = true, .loss_cap = 10};
     jobq_renewal r = {.worker = jobq__slice_text("next"), .lease_ms = LEASE_MS};
     jobq_exchange x = {.worker = jobq__slice_text("next"),
                        .lease_ms = LEASE_MS,
                        .queues = f->scheduler->queues,
                        .queue_count = 1,
                        .want = 1000,
-                       .want_taken_back = 1000};
+                       .want_rescued = 1000};
     jobq__lost_entry lost = {0};
     jobq_batch got = {0};
     fates sum = {0};
@@ -270,7 +270,7 @@ static void test_c5_finished_job_stays_listed_until_settled(void **state)
     start_final_attempts(f, 20);
     end(f, begin(f, 0));
     assign(f);
-    assert_ok(jobq__desk_renew(f->scheduler, LEASE_MS, NULL, 0));
+    assert_ok(jobq__scheduler_renew(f->scheduler, LEASE_MS, NULL, 0));
     check_fates(f, CHILDREN, 18);
 }
 
@@ -293,7 +293,7 @@ static void test_c5_no_start_after_a_lost_reply(void **state)
     take(f, 2);
     assign(f);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__desk_exchange(f->scheduler, 0, 0), JOBQ_EUNKNOWN);
+    assert_int_equal(jobq__scheduler_exchange(f->scheduler, 0, 0), JOBQ_EUNKNOWN);
     assign(f);
     assert_int_equal(f->scheduler->assigned, 0);
     check_fates(f, 0, 2);
@@ -443,7 +443,7 @@ static void test_c13_large_payloads_stop_prefetching(void **state)
     record_short_jobs(f, 400);
     push(f, "plain", 60, BIG, NULL);
     for (assign(f); f->scheduler->s.demand > (int64_t)f->scheduler->held.count; assign(f)) {
-        assert_ok(jobq__desk_exchange(f->scheduler, f->scheduler->s.demand, 0));
+        assert_ok(jobq__scheduler_exchange(f->scheduler, f->scheduler->s.demand, 0));
         assert_in_range(f->scheduler->held.count * BIG, 1, 2 * JOBQ__PREFETCH_BYTES + BIG);
     }
 }
@@ -451,7 +451,7 @@ static void test_c13_large_payloads_stop_prefetching(void **state)
 static void test_c13_long_job_releases_its_fetch_batch(void **state)
 {
     fixture *f = *state;
-    const jobq__ticket *inflight;
+    const jobq__inflight *inflight;
 
     push(f, "plain", 10, BIG, NULL);
     take(f, 10);
@@ -483,13 +483,13 @@ static void test_g3_waits_once_for_jobs_prefetched_by_a_peer(void **state)
     assert_ok(jobq__store_exchange(f->queue->store, &fetch));
     jobq__batch_free(&batch);
     f->scheduler->s.stop_when_empty = true;
-    assert_ok(jobq__desk_exchange(f->scheduler, 1, 1));
+    assert_ok(jobq__scheduler_exchange(f->scheduler, 1, 1));
     assert_int_equal(f->scheduler->s.confirm_empty_at_ms, f->scheduler->now_ms + 240);
     pass(240);
     assign(f);
-    jobq__desk_situation(f->scheduler);
+    jobq__scheduler_update_input(f->scheduler);
     assert_true(f->scheduler->s.woken);
-    assert_ok(jobq__desk_exchange(f->scheduler, 1, 1));
+    assert_ok(jobq__scheduler_exchange(f->scheduler, 1, 1));
     assert_int_equal(f->scheduler->s.confirm_empty_at_ms, 0);
 }
 

@@ -54,7 +54,7 @@ static void child_loop(game *g)
         const uint32_t seen = atomic_load(&slot->wakeup);
         uint64_t cursor = atomic_load(&slot->jobs.tail), number;
         size_t n;
-        const void *m = jobq__ring_look(&slot->jobs, jobq__slot_base(slot), &cursor, &n);
+        const void *m = jobq__ring_peek(&slot->jobs, jobq__slot_base(slot), &cursor, &n);
         void *demand;
 
         if (!m) {
@@ -102,7 +102,7 @@ static void drain(game *g)
     size_t n;
     const void *m;
 
-    while ((m = jobq__ring_look(&g->slot->results, jobq__slot_base(g->slot), &g->cursor, &n))) {
+    while ((m = jobq__ring_peek(&g->slot->results, jobq__slot_base(g->slot), &g->cursor, &n))) {
         memcpy(&number, m, sizeof(number));
         set_fate(g, number, FATE_RESULT, &g->results);
         jobq__ring_release(&g->slot->results, g->cursor);
@@ -121,7 +121,7 @@ static void give(game *g)
             return;
         memcpy(demand, &g->next, sizeof(g->next));
         atomic_store(&g->slot->records[g->next % JOBQ__RECORDS],
-                     jobq__record_value(g->next, JOBQ__GIVEN));
+                     jobq__record_value(g->next, JOBQ__ASSIGNED));
         jobq__ring_publish(&g->slot->jobs, sizeof(g->next));
         g->next++;
         jobq__slot_wake(g->slot);
@@ -148,7 +148,7 @@ static void decide_death(game *g)
             continue;
         if (jobq__slot_record(g->slot, number) == JOBQ__RUNNING)
             set_fate(g, number, FATE_BLAMED, &blamed);
-        else if (jobq__slot_record(g->slot, number) == JOBQ__GIVEN)
+        else if (jobq__slot_record(g->slot, number) == JOBQ__ASSIGNED)
             set_fate(g, number, FATE_UNSTARTED, &g->unstarted);
         else
             g->wrong++;
@@ -242,13 +242,13 @@ static void test_records(void **state)
     (void)state;
     jobq__slot_clear(slot);
     assert_false(jobq__slot_begin(slot, 7));
-    atomic_store(&slot->records[7], jobq__record_value(7, JOBQ__GIVEN));
-    assert_int_equal(jobq__slot_record(slot, 7), JOBQ__GIVEN);
+    atomic_store(&slot->records[7], jobq__record_value(7, JOBQ__ASSIGNED));
+    assert_int_equal(jobq__slot_record(slot, 7), JOBQ__ASSIGNED);
     assert_true(jobq__slot_begin(slot, 7));
     assert_false(jobq__slot_revoke(slot, 7));
     assert_false(jobq__slot_begin(slot, 7));
     assert_int_equal(jobq__slot_record(slot, 7), JOBQ__RUNNING);
-    atomic_store(&slot->records[8], jobq__record_value(8 + JOBQ__RECORDS, JOBQ__GIVEN));
+    atomic_store(&slot->records[8], jobq__record_value(8 + JOBQ__RECORDS, JOBQ__ASSIGNED));
     assert_false(jobq__slot_begin(slot, 8)); /* the cell is another's */
     assert_int_equal(jobq__slot_record(slot, 8), JOBQ__ENDED);
     assert_true(jobq__slot_revoke(slot, 8 + JOBQ__RECORDS));
@@ -256,7 +256,7 @@ static void test_records(void **state)
     jobq__slot_end(slot, 7);
     assert_int_equal(atomic_load(&slot->records[7]), jobq__record_value(7, JOBQ__ENDED));
     /* Given to another between the result and its end: that one is still to begin. */
-    atomic_store(&slot->records[9], jobq__record_value(9 + JOBQ__RECORDS, JOBQ__GIVEN));
+    atomic_store(&slot->records[9], jobq__record_value(9 + JOBQ__RECORDS, JOBQ__ASSIGNED));
     jobq__slot_end(slot, 9);
     assert_true(jobq__slot_begin(slot, 9 + JOBQ__RECORDS));
     munmap(slot, sizeof(*slot));
@@ -290,13 +290,13 @@ static void test_bell(void **state)
 /* Stops only rise; the first reason stands. */
 static void test_stop(void **state)
 {
-    jobq__words *control_block = map(sizeof(*control_block));
+    jobq__control_block *control_block = map(sizeof(*control_block));
 
     (void)state;
-    assert_true(jobq__words_stop(control_block, JOBQ__DRAIN, JOBQ__STOP_MAX_JOBS, 12));
-    assert_false(jobq__words_stop(control_block, JOBQ__DRAIN, JOBQ__STOP_SIGNAL, 0));
-    assert_true(jobq__words_stop(control_block, JOBQ__HARD, JOBQ__STOP_SIGNAL, 0));
-    assert_false(jobq__words_stop(control_block, JOBQ__DRAIN, JOBQ__STOP_NONE, 0));
+    assert_true(jobq__control_block_stop(control_block, JOBQ__DRAIN, JOBQ__STOP_MAX_JOBS, 12));
+    assert_false(jobq__control_block_stop(control_block, JOBQ__DRAIN, JOBQ__STOP_SIGNAL, 0));
+    assert_true(jobq__control_block_stop(control_block, JOBQ__HARD, JOBQ__STOP_SIGNAL, 0));
+    assert_false(jobq__control_block_stop(control_block, JOBQ__DRAIN, JOBQ__STOP_NONE, 0));
     assert_int_equal(atomic_load(&control_block->stop), JOBQ__HARD);
     assert_int_equal(atomic_load(&control_block->stop_reason), JOBQ__STOP_MAX_JOBS);
     assert_int_equal(atomic_load(&control_block->stop_number), 12);
@@ -340,27 +340,27 @@ static void test_narrow(void **state)
  * leaves nothing, and its successor goes on. */
 static void tell_for_ever(jobq__slot *slot)
 {
-    char bytes[JOBQ__TELL_MAX];
+    char bytes[JOBQ__PROGRESS_CELL_SIZE];
 
     for (unsigned i = 1;; i++) {
         memset(bytes, (int)(i % 251), sizeof(bytes));
-        jobq__slot_tell_write(slot, 1, i, bytes, 1 + i % JOBQ__TELL_MAX);
+        jobq__slot_write_progress(slot, 1, i, bytes, 1 + i % JOBQ__PROGRESS_CELL_SIZE);
     }
 }
 
 static int64_t read_for(jobq__slot *slot, int64_t ms)
 {
     const int64_t end_ms = jobq__clock_mono_ms() + ms;
-    char bytes[JOBQ__TELL_MAX];
+    char bytes[JOBQ__PROGRESS_CELL_SIZE];
     int64_t good = 0;
 
     while (jobq__clock_mono_ms() < end_ms || good == 0) {
         uint64_t number = 0;
-        const size_t n = jobq__slot_tell_read(slot, 1, &number, bytes);
+        const size_t n = jobq__slot_read_progress(slot, 1, &number, bytes);
 
         if (n == 0)
             continue;
-        assert_int_equal(n, 1 + number % JOBQ__TELL_MAX);
+        assert_int_equal(n, 1 + number % JOBQ__PROGRESS_CELL_SIZE);
         for (size_t i = 0; i < n; i++)
             assert_int_equal((unsigned char)bytes[i], number % 251);
         good++;

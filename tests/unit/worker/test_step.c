@@ -12,7 +12,7 @@
 
 enum { NOW = 10000 };
 
-static const jobq__situation quiet = {
+static const jobq__policy_input quiet = {
     .now_ms = NOW,
     .started_ms = 1000,
     .lease_ms = 30000,
@@ -25,14 +25,14 @@ static const jobq__situation quiet = {
 
 typedef struct {
     const char *name;
-    void (*change)(jobq__situation *s);
-    jobq__step want;
+    void (*change)(jobq__policy_input *s);
+    jobq__actions want;
 } step_case;
 
-#define CHANGE(name, ...)                \
-    static void name(jobq__situation *s) \
-    {                                    \
-        __VA_ARGS__;                     \
+#define CHANGE(name, ...)                   \
+    static void name(jobq__policy_input *s) \
+    {                                       \
+        __VA_ARGS__;                        \
     }
 
 CHANGE(nothing, (void)s)
@@ -67,7 +67,7 @@ CHANGE(empty_but_running, s->stop_when_empty = true; s->jobs_assigned = 1;
 CHANGE(empty_but_unsettled, s->stop_when_empty = true; s->unsettled = 1)
 CHANGE(empty_but_due, s->stop_when_empty = true; s->maintain_at_ms = NOW)
 CHANGE(empty_but_unread, s->stop_when_empty = true; s->store_empty = false)
-CHANGE(empty_but_locked, s->stop_when_empty = true; s->passed_by = true)
+CHANGE(empty_but_locked, s->stop_when_empty = true; s->skipped_locked = true)
 CHANGE(empty_but_away, s->stop_when_empty = true; s->reserve_failures = 1;
        s->retry_at_ms = NOW + 500)
 CHANGE(empty_for_not_yet, s->stop_when_empty_for_ms = 3000; s->empty_since_ms = NOW - 2900)
@@ -328,12 +328,12 @@ static const step_case cases[] = {
 
 static int count_mismatches(const step_case *c)
 {
-    jobq__situation s = quiet;
-    jobq__step got;
+    jobq__policy_input s = quiet;
+    jobq__actions got;
     int bad = 0;
 
     c->change(&s);
-    jobq__step_decide(&s, &got);
+    jobq__policy_decide_actions(&s, &got);
     SAME(renew)
     SAME(control)
     SAME(maintain)
@@ -366,11 +366,11 @@ static void table_of_steps(void **state)
 static void waits_between_failures(void **state)
 {
     (void)state;
-    assert_int_equal(jobq__step_backoff_ms(1, 0), 1000);
-    assert_int_equal(jobq__step_backoff_ms(1, 1), 500);
-    assert_int_equal(jobq__step_backoff_ms(2, 0), 2000);
-    assert_int_equal(jobq__step_backoff_ms(INT64_MAX, 0), 2000);
-    assert_int_equal(jobq__step_backoff_ms(INT64_MAX, 1), 1000);
+    assert_int_equal(jobq__outage_backoff_ms(1, 0), 1000);
+    assert_int_equal(jobq__outage_backoff_ms(1, 1), 500);
+    assert_int_equal(jobq__outage_backoff_ms(2, 0), 2000);
+    assert_int_equal(jobq__outage_backoff_ms(INT64_MAX, 0), 2000);
+    assert_int_equal(jobq__outage_backoff_ms(INT64_MAX, 1), 1000);
 }
 
 int main(void)

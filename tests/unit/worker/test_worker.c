@@ -202,7 +202,7 @@ static void test_stop_texts(void **state)
                 {JOBQ__STOP_UNREADABLE, 5, "the queue has been unreadable 5 times running"},
                 {JOBQ__STOP_NONE, 0, ""},
                 {4711, 0, ""}};
-    static jobq__words control_block;
+    static jobq__control_block control_block;
     char text[128];
 
     (void)state;

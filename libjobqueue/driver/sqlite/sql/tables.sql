@@ -155,7 +155,7 @@ CREATE TABLE jobqueue_pause(
 CREATE TABLE jobqueue_metric(
     minute INTEGER NOT NULL,
     queue INTEGER NOT NULL,
-    -- 0 to 6: the counters of jobq_minute. 16 and above: its histogram buckets.
+    -- 0 to 6: the counters of jobq_metrics_record. 16 and above: its histogram buckets.
     slot INTEGER NOT NULL,
     n INTEGER NOT NULL,
     PRIMARY KEY(minute, queue, slot)

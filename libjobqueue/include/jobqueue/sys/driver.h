@@ -38,16 +38,16 @@ typedef struct {
 typedef struct jobq_record {
     struct jobq_record *next;
     jobq_slice id, queue, name, header, body, unique;
-    jobq_lease_token token; /* set only by exchange and held */
+    jobq_lease_token token; /* set only by exchange and list_reserved */
     jobq_counters counters;
     int64_t fence; /* increases with every delivery and is never reset */
     /* Relative deadlines count from base_at_ms: the last enqueue, manual retry or replacement. */
-    int64_t enqueued_at_ms, base_at_ms;
+    int64_t enqueued_at_ms, deadline_base_ms;
     int64_t available_at_ms, reserved_until_ms, died_at_ms;
     int32_t version;
     uint8_t priority, state, reason;
-    bool taken_back; /* the job was rescued from an expired worker */
-    uint8_t cancel;  /* pending JOBQ_CANCEL_* request; set by exchange, held and find */
+    bool was_rescued; /* the job was rescued from an expired worker */
+    uint8_t cancel;   /* pending JOBQ_CANCEL_* request; set by exchange, list_reserved and find */
     /* Set only by find and list: */
     jobq_slice reserved_by; /* worker id */
     jobq_slice error;       /* last error record */
@@ -121,13 +121,13 @@ typedef struct {
     jobq_slice id;
     bool hard;
     uint8_t reason;
-    int64_t keep_ms;                /* see JOBQ_OP_DEAD */
-    jobq_slice history;             /* history entry to append, absent = none */
-    const struct jobq_push *follow; /* see jobq_settlement */
+    int64_t keep_ms;                      /* see JOBQ_OP_DEAD */
+    jobq_slice history;                   /* history entry to append, absent = none */
+    const struct jobq_push *failure_hook; /* see jobq_settlement */
     /* Output: 0 if the job is now dead, JOBQ_EEXISTS if it is reserved and the request was
      * recorded, JOBQ_ENOTFOUND if it is neither waiting nor reserved. */
     int result;
-} jobq_cancelling;
+} jobq_cancel_params;
 
 enum { JOBQ_CONTROL_READ, JOBQ_CONTROL_PAUSE, JOBQ_CONTROL_RESUME, JOBQ_CONTROL_RESTART };
 
@@ -153,9 +153,9 @@ typedef struct {
 /* ---- exchange -------------------------------------------------------------------------------- */
 
 enum {
-    JOBQ_OP_DONE,      /* delete the job, or retain it as done with `outcome` if keep_ms > 0 */
-    JOBQ_OP_BACK,      /* make the job available again after delay_ms, with the given counters */
-    JOBQ_OP_GIVE_BACK, /* undo the reservation; position and counters (except deliveries) stay */
+    JOBQ_OP_DONE,    /* delete the job, or retain it as done with `outcome` if keep_ms > 0 */
+    JOBQ_OP_RETRY,   /* make the job available again after delay_ms, with the given counters */
+    JOBQ_OP_REQUEUE, /* undo the reservation; position and counters (except deliveries) stay */
     /* Mark the job dead with the given reason and release its unique key. If keep_ms > 0, the job
      * can be retried for that long and is then purged by maintenance. */
     JOBQ_OP_DEAD,
@@ -173,9 +173,9 @@ typedef struct {
     jobq_slice outcome;     /* DONE with keep_ms, DEAD, PROGRESS: opaque result or progress */
     /* An optional failure-hook job, inserted atomically with a successful settlement. It is skipped
      * if its id already exists. */
-    const struct jobq_push *follow;
+    const struct jobq_push *failure_hook;
     uint8_t op, reason;
-    bool keep_bare; /* DONE with keep_ms: drop the body and retain the id for deduplication */
+    bool keep_tombstone; /* DONE with keep_ms: drop the body and retain the id for deduplication */
     /* Output: 0, JOBQ_ELEASE (nothing changed) or JOBQ_EINVAL (the store rejected a value). */
     int result;
 } jobq_settlement;
@@ -187,11 +187,11 @@ typedef struct {
     size_t settle_count;
     const jobq_slice *queues; /* in priority order; none = settle only */
     size_t queue_count;
-    size_t want;            /* maximum number of jobs to reserve */
-    size_t want_taken_back; /* maximum number of rescued jobs among them */
-    size_t want_bytes;      /* stop after this many body bytes, but reserve at least one job */
-    jobq_batch *out;        /* receives the reserved jobs in execution order */
-    bool ask_passed_by;     /* compute `skipped_locked` even if that costs another query */
+    size_t want;              /* maximum number of jobs to reserve */
+    size_t want_rescued;      /* maximum number of rescued jobs among them */
+    size_t want_bytes;        /* stop after this many body bytes, but reserve at least one job */
+    jobq_batch *out;          /* receives the reserved jobs in execution order */
+    bool want_skipped_locked; /* compute `skipped_locked` even if that costs another query */
     /* If running_count > 0, replaces the worker's running list (see jobq_renewal) as durably as the
      * settlements. A job that this exchange settles must not leave the stored list before its
      * settlement is stored. The lease is not extended. */
@@ -210,7 +210,7 @@ typedef struct {
     bool exhausted;
     /* Nothing was reserved because another transaction has locked the ready jobs. The caller must
      * not treat the queues as empty. */
-    bool passed_by;
+    bool skipped_locked;
 } jobq_exchange;
 
 /* ---- the worker's lease ---------------------------------------------------------------------- */
@@ -263,9 +263,9 @@ typedef struct {
 } jobq_wait;
 
 typedef struct {
-    size_t limit;     /* maximum number of jobs to process */
-    int64_t loss_cap; /* this many consecutive losses count as one crash */
-    bool take_back;   /* rescue jobs of expired workers; false just after an outage */
+    size_t limit;      /* maximum number of jobs to process */
+    int64_t loss_cap;  /* this many consecutive losses count as one crash */
+    bool allow_rescue; /* rescue jobs of expired workers; false just after an outage */
     /* Template of the history entry for a rescue that counts as a crash: `lost_head`, the length of
      * the worker id as one byte, the id, `lost_tail`. If the head is absent, no entry is
      * written. */
@@ -288,7 +288,7 @@ typedef struct {
     /* Output: `next` is the cursor of the next page and is absent on the last page. `last` is the
      * cursor of the last job returned and is absent if the page is empty. */
     jobq_slice next, last;
-} jobq_listing;
+} jobq_list_params;
 
 /* Reads or sets a queue's capacity, which limits the sum of its ready, delayed, reserved and dead
  * jobs. Internal queues are unlimited. */
@@ -299,28 +299,28 @@ typedef struct {
     bool only_if_none; /* keep the capacity if one was ever set */
     /* Output: the capacity now in effect. */
     int64_t capacity;
-} jobq_limit;
+} jobq_capacity_params;
 
 /* The metrics of one queue for one minute. add_metrics adds them to the stored values. */
-enum { JOBQ_MINUTE_COUNTS = 7, JOBQ_MINUTE_BUCKETS = 24 };
-typedef struct jobq_minute {
-    struct jobq_minute *next;
+enum { JOBQ_METRIC_COUNTERS = 7, JOBQ_METRIC_BUCKETS = 24 };
+typedef struct jobq_metrics_record {
+    struct jobq_metrics_record *next;
     jobq_slice queue;
     int64_t minute; /* minutes since 1970 by the store's clock */
     /* In order: pushed, done, failed, retried, crashed, released, timed out. A push is counted at
      * the job's first delivery, under the minute of its enqueue. */
-    int64_t counts[JOBQ_MINUTE_COUNTS];
-    int64_t run_ms[JOBQ_MINUTE_BUCKETS]; /* run time histogram; bucket i is up to 2^i ms */
-} jobq_minute;
+    int64_t counts[JOBQ_METRIC_COUNTERS];
+    int64_t run_ms[JOBQ_METRIC_BUCKETS]; /* run time histogram; bucket i is up to 2^i ms */
+} jobq_metrics_record;
 
 /* Reads a queue's metrics, oldest first. Stores retain them for 24 hours. */
 typedef struct {
     jobq_slice queue;
     int64_t from_minute;
     jobq_batch *out;
-    jobq_minute *minutes; /* output, allocated in the batch */
+    jobq_metrics_record *minutes; /* output, allocated in the batch */
     int64_t now_ms;
-} jobq_minutes;
+} jobq_read_metrics_params;
 
 typedef struct {
     int64_t ready, delayed, reserved, dead, capacity;
@@ -328,7 +328,7 @@ typedef struct {
     int64_t now_ms;
 } jobq_counts;
 
-enum { JOBQ_MEND_RETRY = 0, JOBQ_MEND_FORGET = 1 };
+enum { JOBQ_UPDATE_DEAD_RETRY = 0, JOBQ_UPDATE_DEAD_DELETE = 1 };
 
 /* Retries or deletes dead jobs, in one transaction if the store supports it. */
 typedef struct {
@@ -339,7 +339,7 @@ typedef struct {
     /* Output, one per id: 0 or JOBQ_ENOTFOUND (no such dead job). A retry can also give
      * JOBQ_EEXISTS (another job owns the unique key) or JOBQ_ELIMIT (the retention has expired). */
     int *results;
-} jobq_mending;
+} jobq_update_dead_params;
 
 /* Deletes the ready and delayed jobs of a queue, oldest first. */
 typedef struct {
@@ -348,18 +348,18 @@ typedef struct {
     /* Output: */
     size_t cleared;
     bool more;
-} jobq_clearing;
+} jobq_clear_params;
 
 /* An inconsistent job found by an audit. The audit verifies that every job is in exactly one state,
  * also in internal queues. Each call reads one page atomically, so concurrent activity causes no
  * false reports. */
-typedef struct jobq_stray {
-    struct jobq_stray *next;
+typedef struct jobq_orphan_record {
+    struct jobq_orphan_record *next;
     jobq_slice id, queue;
     unsigned states; /* bit mask (1 << state) of the states that the job is in */
     /* The job is reserved, but its worker has no record and thus no lease that could expire. */
     bool ownerless;
-} jobq_stray;
+} jobq_orphan_record;
 typedef struct {
     jobq_slice queue;
     size_t limit;     /* approximate number of jobs to check, 1 to 1000 */
@@ -367,24 +367,25 @@ typedef struct {
     jobq_batch *out;
     /* Output, allocated in the batch: */
     int64_t seen[5]; /* number of consistent jobs per state */
-    jobq_stray *strays;
+    jobq_orphan_record *orphans;
     jobq_slice next; /* absent: this was the last page */
 } jobq_audit;
 
 /* Findings about a store's configuration: durability, eviction, versions, indexes and
  * privileges. */
-enum { JOBQ_REMARK_OK, JOBQ_REMARK_NOTE, JOBQ_REMARK_PROBLEM };
-typedef struct jobq_remark {
-    struct jobq_remark *next;
+enum { JOBQ_DIAGNOSE_OK, JOBQ_DIAGNOSE_NOTE, JOBQ_DIAGNOSE_PROBLEM };
+typedef struct jobq_finding_record {
+    struct jobq_finding_record *next;
     int grade;
     /* A stable name such as "durability", a description, and the remedy or NULL. The strings are
      * static or allocated in the batch. */
     const char *check, *text, *advice;
-} jobq_remark;
+} jobq_finding_record;
 typedef struct {
     jobq_batch *out;
-    jobq_remark *remarks, *last; /* output; append with jobq__remark (driver/common.h) */
-} jobq_examination;
+    jobq_finding_record *findings,
+        *last; /* output; append with jobq__add_finding (driver/common.h) */
+} jobq_diagnose_params;
 
 /* ---- application statements ------------------------------------------------------------------ */
 
@@ -399,7 +400,7 @@ typedef struct {
      * number of changed rows if no row was returned. */
     int result;
     jobq_param value;
-} jobq_effect;
+} jobq_fenced_params;
 
 /* Builds a statement that pushes a job or completes a reserved one. The application executes it in
  * its own transaction. Exactly one of `push` and `done` is set. */
@@ -409,7 +410,7 @@ typedef struct {
     jobq_slice worker; /* used with `done` */
     jobq_batch *out;
     jobq_statement statement; /* output, allocated in the batch */
-} jobq_request;
+} jobq_tx_params;
 
 /* ---- opening --------------------------------------------------------------------------------- */
 
@@ -449,9 +450,9 @@ enum {
     JOBQ_FEATURE_FILE = 32,
     /* Retried jobs are ordered by due time, rather than by when they reentered the queue. */
     JOBQ_FEATURE_DUE_ORDER = 64,
-    JOBQ_FEATURE_HOST_CLOCK = 128, /* uses this host's clock (the boot clock for leases) */
-    JOBQ_FEATURE_EFFECT = 256,     /* supports guards and execute_fenced */
-    JOBQ_FEATURE_REQUEST = 512     /* supports tx_statement */
+    JOBQ_FEATURE_HOST_CLOCK = 128,     /* uses this host's clock (the boot clock for leases) */
+    JOBQ_FEATURE_USER_STATEMENT = 256, /* supports guards and execute_fenced */
+    JOBQ_FEATURE_TX_STATEMENT = 512    /* supports tx_statement */
 };
 
 /* A driver's operation table. Operations return 0, or set the last error (jobq__error_set) and
@@ -469,45 +470,46 @@ typedef struct jobq_driver {
      * rejects the others. */
     const char *options;
     /* Returns whether the client library accepts this option. May be NULL. */
-    bool (*takes)(const char *name);
+    bool (*accepts_option)(const char *name);
     /* NULL-terminated list of client library options for spelling suggestions. May be NULL. */
-    const char *const *own;
+    const char *const *client_options;
 
     /* --- required --- */
     int (*open)(const jobq_driver_config *config, void **store_out);
-    void (*close)(void *store);  /* accepts NULL */
-    void (*forget)(void *store); /* after fork: frees the handle without sending anything */
-    int (*schema)(void *store);  /* creates or migrates the schema; safe to run concurrently */
+    void (*close)(void *store);      /* accepts NULL */
+    void (*after_fork)(void *store); /* after fork: frees the handle without sending anything */
+    int (*schema)(void *store);      /* creates or migrates the schema; safe to run concurrently */
     int (*push)(void *store, jobq_push *items, size_t n);
     int (*exchange)(void *store, jobq_exchange *x);
     int (*renew)(void *store, jobq_renewal *r);
     /* Deregisters a worker. Its record is deleted only if it has no reserved jobs. */
-    int (*leave)(void *store, jobq_slice worker);
+    int (*deregister)(void *store, jobq_slice worker);
     /* Lists the id, queue and token of each job that the worker has reserved. */
-    int (*held)(void *store, jobq_slice worker, jobq_batch *out);
+    int (*list_reserved)(void *store, jobq_slice worker, jobq_batch *out);
     /* Lists the workers that are alive or still have reserved jobs (jobq_batch_add_worker). */
     int (*workers)(void *store, jobq_batch *out);
     int (*wait)(void *store, const jobq_wait *w); /* JOBQ_WAIT_* or an error */
     int (*maintain)(void *store, jobq_maintenance *m);
     /* Finds a job in `queue`, or in any queue if that is absent. May return JOBQ_ENOTFOUND. */
     int (*find)(void *store, jobq_slice queue, jobq_slice id, jobq_batch *out);
-    int (*list)(void *store, jobq_listing *l); /* jobs of one queue and state, dead jobs of all */
+    int (*list)(void *store,
+                jobq_list_params *l); /* jobs of one queue and state, dead jobs of all */
     int (*counts)(void *store, jobq_slice queue, jobq_counts *counts_out);
     int (*queues)(void *store, jobq_batch *out); /* sets only `queue`; sorted by name */
-    int (*mend)(void *store, jobq_mending *m);   /* changes nothing on error */
+    int (*update_dead)(void *store, jobq_update_dead_params *m); /* changes nothing on error */
     int (*control)(void *store, jobq_control *c);
-    int (*cancel)(void *store, jobq_cancelling *c);
-    int (*clear)(void *store, jobq_clearing *c);
-    int (*capacity)(void *store, jobq_limit *l);
+    int (*cancel)(void *store, jobq_cancel_params *c);
+    int (*clear)(void *store, jobq_clear_params *c);
+    int (*capacity)(void *store, jobq_capacity_params *l);
     /* Writes the metrics, which may be in any order, in one operation. */
-    int (*book)(void *store, const jobq_minute *minutes, size_t n);
-    int (*minutes)(void *store, jobq_minutes *m);
+    int (*add_metrics)(void *store, const jobq_metrics_record *minutes, size_t n);
+    int (*read_metrics)(void *store, jobq_read_metrics_params *m);
     int (*audit)(void *store, jobq_audit *a);
     /* Reports problems as findings. Fails only if the store cannot be queried at all. */
-    int (*examine)(void *store, jobq_examination *e);
+    int (*diagnose)(void *store, jobq_diagnose_params *e);
     /* These two are called only if the driver has the corresponding feature flag. */
-    int (*effect)(void *store, jobq_effect *e);
-    int (*request)(void *store, jobq_request *r);
+    int (*execute_fenced)(void *store, jobq_fenced_params *e);
+    int (*tx_statement)(void *store, jobq_tx_params *r);
     int (*now)(void *store, int64_t *now_ms_out);
 
     /* --- optional --- */
