@@ -99,16 +99,17 @@ static void print_stores(void)
 
 static void print_configuration(void)
 {
-    puts("# Options\n\n"
-         "<!-- Made by tools/gen-docs from libjobqueue/core/conf_table.c; changes go there. -->\n\n"
-         "One option has one name: `max_time` in C, in a DSN and here, `maxTime` in PHP, "
-         "`--max-time` on the command line.\n"
-         "Times are seconds and may have fractions, down to a millisecond. A value that is "
-         "negative, no number or out of its\n"
-         "range is an error that says what is allowed; an unknown name is an error that gives the "
-         "nearest one (of a connection,\n"
-         "when none is near: those that its store takes); an option in "
-         "the wrong place is an error that says where it belongs.");
+    puts(
+        "# Options\n\n"
+        "<!-- Made by tools/gen-docs from libjobqueue/core/config/conf_table.c; changes go there. -->\n\n"
+        "One option has one name: `max_time` in C, in a DSN and here, `maxTime` in PHP, "
+        "`--max-time` on the command line.\n"
+        "Times are seconds and may have fractions, down to a millisecond. A value that is "
+        "negative, no number or out of its\n"
+        "range is an error that says what is allowed; an unknown name is an error that gives the "
+        "nearest one (of a connection,\n"
+        "when none is near: those that its store takes); an option in "
+        "the wrong place is an error that says where it belongs.");
     print_stores();
     for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
         printf("\n## %s\n\n%s\n\n", parts[i].title, parts[i].text);

@@ -7,8 +7,8 @@
 
 #include <jobqueue/queue.h>
 
-#include "core/ident.h"
-#include "core/minutes.h"
+#include "core/job/id.h"
+#include "core/metrics.h"
 #include "core/rescue.h"
 #include "driver/driver.h"
 

@@ -4,7 +4,7 @@
  */
 #include "core/rescue.h"
 
-#include "core/ident.h"
+#include "core/job/id.h"
 #include "util/clock.h"
 
 /* Covers a connection attempt that times out (5 s by default), the backoff and the next attempt. */

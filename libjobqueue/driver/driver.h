@@ -9,7 +9,7 @@
 
 #include <jobqueue/sys/driver.h>
 
-#include "core/settings.h"
+#include "core/config/settings.h"
 #include "util/buf.h"
 
 /* A zero-initialized batch is empty. */

@@ -8,7 +8,7 @@
 #include <sys/random.h>
 
 #include "util/clock.h"
-#include "util/once.h"
+#include "util/fork_generation.h"
 
 static _Thread_local struct {
     unsigned char bytes[256];

@@ -11,10 +11,10 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "core/follow.h"
+#include "core/job/failure_hook.h"
 #include "util/clock.h"
 #include "util/error.h"
-#include "worker/memory.h"
+#include "worker/common/memory.h"
 
 enum { EXIT_MEMORY = 12 };
 

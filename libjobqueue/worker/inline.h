@@ -8,10 +8,10 @@
 #include <pthread.h>
 #include <time.h>
 
-#include "worker/desk.h"
+#include "worker/common/memory.h"
+#include "worker/common/sd_notify.h"
 #include "worker/heartbeat.h"
-#include "worker/memory.h"
-#include "worker/notify.h"
+#include "worker/scheduler/scheduler.h"
 
 enum { JOBQ__INLINE_MAX_INFLIGHT = 4 };
 

@@ -10,9 +10,9 @@
 
 #include "util/clock.h"
 #include "util/error.h"
-#include "util/once.h"
+#include "util/fork_generation.h"
 #include "util/str.h"
-#include "worker/subprocess.h"
+#include "worker/common/subprocess.h"
 
 enum { REMIND_MS = 500 };
 

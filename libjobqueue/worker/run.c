@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "util/error.h"
-#include "util/once.h"
+#include "util/fork_generation.h"
 #include "worker/worker.h"
 
 /* run_next is one call in the application's own loop, so it does not wait out an outage. */

@@ -13,8 +13,8 @@
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
-#include "util/once.h"
-#include "worker/subprocess.h"
+#include "util/fork_generation.h"
+#include "worker/common/subprocess.h"
 
 /* ---- creation -------------------------------------------------------------------------------- */
 

@@ -10,10 +10,10 @@
 
 #include <jobqueue/inspect.h>
 
-#include "core/job.h"
+#include "core/job/job.h"
 #include "core/queue.h"
-#include "worker/shared.h"
-#include "worker/stdio_guard.h"
+#include "worker/common/stdio_guard.h"
+#include "worker/ipc/shm.h"
 
 typedef struct {
     char *name; /* NUL-terminated */

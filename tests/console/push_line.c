@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-#include "console/push_line.h"
+#include "console/cmd/ndjson.h"
 
 typedef struct {
     const char *line;

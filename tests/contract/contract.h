@@ -91,7 +91,7 @@ jobq_counts count_jobs(const char *queue);
 /* The item with a JSON body (ready), "later" (delayed), "held" (reserved by worker-1) and "dead"
  * (reason 1). */
 void store_one_of_each(jobq_push *json);
-/* rule N6: the words of jobqueue_jobs.reason are those of core/retry.h, and a number without a word
+/* rule N6: the words of jobqueue_jobs.reason are those of core/job/retry.h, and a number without a word
  * stays a number. count_shown: how many rows of the view the condition fits. */
 void expect_reason_words(int64_t (*count_shown)(const char *where));
 

@@ -16,7 +16,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "core/ident.h"
+#include "core/job/id.h"
 
 enum { JOBS = 4000, HELD = 64, WORKERS = 3, KEYS = 4, LEASE_MS = 100000 };
 

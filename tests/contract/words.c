@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/retry.h"
+#include "core/job/retry.h"
 #include "util/clock.h"
 
 jobq__store *store;

@@ -3,9 +3,9 @@
  * Lines of "push -" from anywhere, guards included: taken or refused with a reason, and what was
  * taken is a job that could be stored.
  */
-#include "console/guard.h"
-#include "console/push_line.h"
-#include "core/message.h"
+#include "console/cmd/ndjson.h"
+#include "console/cmd/push_guard.h"
+#include "core/client/message.h"
 #include "driver/driver.h"
 
 #include <stdlib.h>

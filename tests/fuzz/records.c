@@ -4,8 +4,8 @@
  * failed hooks. The first byte chooses. What is readable says the same after it was written and
  * read again.
  */
-#include "core/follow.h"
-#include "core/outcome.h"
+#include "core/job/failure_hook.h"
+#include "core/job/result.h"
 #include "driver/driver.h"
 
 #include <math.h>

@@ -3,7 +3,7 @@
  * Statements from anywhere: judged, copied, and rewritten for each client's placeholders. The first
  * byte is how many values there are said to be.
  */
-#include "core/statement.h"
+#include "core/job/statement.h"
 #include "util/error.h"
 
 #include <stdlib.h>

@@ -12,7 +12,7 @@
 #include <sys/wait.h>
 
 #include "util/clock.h"
-#include "worker/lines.h"
+#include "worker/log/lines.h"
 
 /* ---- reading what was printed ---------------------------------------------------------------- */
 

@@ -3,9 +3,9 @@
  * Audit and diagnostics. A job has a single state field here, so the only possible inconsistency is
  * a reservation without a worker.
  */
-#include "driver/answers.h"
 #include "driver/cursor.h"
 #include "driver/memory/memory.h"
+#include "driver/output.h"
 
 static int check_job(jobq_audit *a, const mem_job *job, jobq_orphan_record ***link)
 {

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "driver/memory/memory.h"
-#include "driver/promises.h"
+#include "driver/retention_flags.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"

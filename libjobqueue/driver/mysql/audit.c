@@ -3,9 +3,9 @@
  * Verifies that every job of a queue is in exactly one state: its columns state_or_worker and due
  * must agree. Each page is read from one snapshot, so concurrent changes cause no false reports.
  */
-#include "driver/answers.h"
 #include "driver/cursor.h"
 #include "driver/mysql/mysql.h"
+#include "driver/output.h"
 #include "util/error.h"
 
 /* Reads ?3 jobs of queue ?1 after the cursor (died_at ?4, seq ?2). */

@@ -8,7 +8,7 @@
 #include <time.h>
 
 #include "driver/mysql/mysql.h"
-#include "driver/promises.h"
+#include "driver/retention_flags.h"
 #include "util/error.h"
 #include "util/rng.h"
 

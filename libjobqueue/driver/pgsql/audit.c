@@ -6,8 +6,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "driver/answers.h"
 #include "driver/cursor.h"
+#include "driver/output.h"
 #include "driver/pgsql/pgsql.h"
 #include "util/error.h"
 

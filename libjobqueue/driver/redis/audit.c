@@ -4,7 +4,7 @@
  */
 #include <string.h>
 
-#include "driver/answers.h"
+#include "driver/output.h"
 #include "driver/redis/redis.h"
 #include "util/error.h"
 

@@ -7,8 +7,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "driver/answers.h"
 #include "driver/cursor.h"
+#include "driver/output.h"
 #include "driver/sqlite/sqlite.h"
 #include "util/error.h"
 

@@ -5,7 +5,7 @@
  */
 #include <string.h>
 
-#include "driver/promises.h"
+#include "driver/retention_flags.h"
 #include "driver/sqlite/sqlite.h"
 #include "util/error.h"
 
@@ -16,7 +16,7 @@
     "WHERE j.queue=?1 AND j.unique_key=?2 AND j.state=0 AND "            \
     "j.key_state<>1 AND j.key_state IN (0, 2) "                          \
     "ORDER BY j.key_state DESC LIMIT 1"
-/* The new header ?5 with the retention flags of the old one (see driver/promises.h). */
+/* The new header ?5 with the retention flags of the old one (see driver/retention_flags.h). */
 #define HEADER                                                                      \
     "CASE WHEN substr(header, 4, 3)=x'a169d3' AND substr(?5, 4, 3)=x'a169d3' THEN " \
     "CAST(substr(?5, 1, 3) || substr(header, 4, 13) || "                            \

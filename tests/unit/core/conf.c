@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/conf_table.h"
+#include "core/config/conf_table.h"
 #include "harness/harness.h"
 
 enum {

@@ -5,7 +5,7 @@
  */
 #include <jobqueue/jobqueue.h>
 
-#include "core/statement.h"
+#include "core/job/statement.h"
 #include "store.h"
 #include "util/clock.h"
 

@@ -2,12 +2,12 @@
  *
  * Recording errors (rule F5, case B118): sizes, boundaries, invalid bytes, and no memory.
  */
-#include "core/fault.h"
+#include "core/job/job_error.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/job.h"
+#include "core/job/job.h"
 #include "harness/harness.h"
 #include "util/alloc.h"
 #include "util/str.h"

@@ -12,8 +12,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "core/loan.h"
-#include "core/outcome.h"
+#include "core/client/reservation.h"
+#include "core/job/result.h"
 #include "store.h"
 #include "util/clock.h"
 #include "util/sha256.h"

@@ -2,7 +2,7 @@
  *
  * Ids: form, order within a process, difference after a fork.
  */
-#include "core/ident.h"
+#include "core/job/id.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -4,7 +4,7 @@
  */
 #include <jobqueue/jobqueue.h>
 
-#include "core/loan.h"
+#include "core/client/reservation.h"
 #include "store.h"
 #include "util/clock.h"
 

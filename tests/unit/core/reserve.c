@@ -4,7 +4,7 @@
  */
 #include <jobqueue/jobqueue.h>
 
-#include "core/job.h"
+#include "core/job/job.h"
 #include "core/queue.h"
 #include "driver/store.h"
 #include "store.h"

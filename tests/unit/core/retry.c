@@ -2,7 +2,7 @@
  *
  * The retry policy as a table of cases: rules B5, B6, C4, C5, D1, D3, D4, E1-E3, F2-F4, I2, N7.
  */
-#include "core/retry.h"
+#include "core/job/retry.h"
 
 #include <string.h>
 

@@ -11,7 +11,7 @@
 
 #include "driver/store.h"
 #include "util/error.h"
-#include "util/once.h"
+#include "util/fork_generation.h"
 
 enum { BATCH = 4 };
 

@@ -14,7 +14,7 @@
 #include "util/clock.h"
 #include "util/error.h"
 #include "util/fd.h"
-#include "util/once.h"
+#include "util/fork_generation.h"
 #include "util/rng.h"
 
 static void grows_and_fails(void **state)

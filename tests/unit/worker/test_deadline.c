@@ -7,7 +7,7 @@
 #include <jobqueue/job.h>
 #include <stdio.h>
 
-#include "worker/deadline.h"
+#include "worker/master/deadline.h"
 
 enum {
     NONE = JOBQ__WATCH_NONE,

@@ -15,7 +15,7 @@
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
-#include "worker/desk.h"
+#include "worker/scheduler/scheduler.h"
 
 enum { DELIVERIES = 16, LEASE_MS = 30000 };
 

@@ -16,7 +16,7 @@
 
 #include "util/alloc.h"
 #include "util/clock.h"
-#include "worker/observe.h"
+#include "worker/log/logger.h"
 
 typedef struct {
     jobq_worker worker;

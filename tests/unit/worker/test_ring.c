@@ -13,7 +13,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "worker/shared.h"
+#include "worker/ipc/shm.h"
 
 enum { SIZE = 16384, MESSAGES = 1000000, AHEAD = 7 };
 

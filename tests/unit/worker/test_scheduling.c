@@ -13,7 +13,7 @@
 #include "harness/scripted.h"
 #include "util/alloc.h"
 #include "util/clock.h"
-#include "worker/desk.h"
+#include "worker/scheduler/scheduler.h"
 
 enum { LEASE_MS = 30000, CHILDREN = 2, BIG = 200 * 1024 };
 

@@ -17,7 +17,7 @@
 #include <unistd.h>
 
 #include "util/clock.h"
-#include "worker/shared.h"
+#include "worker/ipc/shm.h"
 
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
 enum { DELIVERIES = 80000 };

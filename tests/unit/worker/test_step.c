@@ -7,8 +7,8 @@
 
 #include <string.h>
 
-#include "worker/shared.h"
-#include "worker/step.h"
+#include "worker/ipc/shm.h"
+#include "worker/scheduler/policy.h"
 
 enum { NOW = 10000 };
 

@@ -44,7 +44,7 @@ BEGIN
     DECLARE KEY_SUCCESSOR INT DEFAULT 2;
     DECLARE DUE_DONE BIGINT DEFAULT 1 << 61;
     DECLARE MAX_ATTEMPTS INT DEFAULT 5;
-    -- Bytes 4 to 6 of a header that has retention flags (driver/promises.h). Bytes 7 to 14 are then
+    -- Bytes 4 to 6 of a header that has retention flags (driver/retention_flags.h). Bytes 7 to 14 are then
     -- the deduplication window, and byte 17 is the tracking flag.
     DECLARE RETENTION_TAG BINARY(3) DEFAULT X'a169d3';
 

@@ -133,7 +133,7 @@ CREATE UNLOGGED TABLE @.listener (
 ) WITH (fillfactor = 50);
 CREATE INDEX {PREFIX}listener_key ON @.listener (key);
 
--- The epoch changes when a job becomes ready below the workers' low-water marks (floors.c).
+-- The epoch changes when a job becomes ready below the workers' low-water marks (scan_start.c).
 CREATE TABLE @.scan_epoch (queue text COLLATE "C" PRIMARY KEY, epoch bigint NOT NULL)
     WITH (fillfactor = 50);
 

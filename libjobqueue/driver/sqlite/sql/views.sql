@@ -149,7 +149,7 @@ BEGIN
     WHERE seq = (SELECT seq FROM jobqueue_push_result WHERE result = 'replaced');
     UPDATE jobqueue_job SET
         name = new.name, version = new.version, rank = 9 - new.priority, body = new.body,
-        -- Keep the retention flags in bytes 4 to 17 of the old header (see driver/promises.h).
+        -- Keep the retention flags in bytes 4 to 17 of the old header (see driver/retention_flags.h).
         header = CASE
             WHEN substr(header, 4, 3) = x'a169d3' AND substr(new.header, 4, 3) = x'a169d3'
             THEN CAST(substr(new.header, 1, 3) || substr(header, 4, 13)

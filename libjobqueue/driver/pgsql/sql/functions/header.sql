@@ -204,7 +204,7 @@ BEGIN
 END $$;
 
 -- Encodes the protocol version, the body format and the options. NULL is the default header.
--- With a unique key, the retention flags come first and have a fixed size (driver/promises.h).
+-- With a unique key, the retention flags come first and have a fixed size (driver/retention_flags.h).
 CREATE OR REPLACE FUNCTION @.pack_header(is_json boolean, options jsonb)
 RETURNS bytea LANGUAGE plpgsql AS $$
 DECLARE

@@ -6,7 +6,7 @@
 -- owner's row. A concurrent settlement therefore waits and then sees the successor, or fails with
 -- a serialization error.
 
--- The retention flags are at fixed offsets in the header (driver/promises.h): bytes 7 to 14 hold
+-- The retention flags are at fixed offsets in the header (driver/retention_flags.h): bytes 7 to 14 hold
 -- the deduplication window, and byte 17 holds `track`.
 CREATE OR REPLACE FUNCTION @.has_retention_flags(header bytea) RETURNS boolean
 LANGUAGE sql IMMUTABLE AS $$

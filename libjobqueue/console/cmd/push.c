@@ -1,0 +1,142 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The push command for a single job. push_stdin.c handles bulk input.
+ */
+#include <string.h>
+
+#include "console/cmd/push_guard.h"
+#include "console/console.h"
+#include "core/config/settings.h"
+#include "util/error.h"
+
+static int add_contexts(jobq__cli *cli, jobq_message *m)
+{
+    const jobq__arg_list *contexts = &cli->parsed.contexts;
+
+    for (size_t i = 0; i < contexts->count; i++) {
+        const char *pair = contexts->items[i], *sign = strchr(pair, '=');
+
+        if (jobq_message_add_context(m, pair, (size_t)(sign - pair), sign + 1, strlen(sign + 1)) <
+            0)
+            return -1;
+    }
+    return 0;
+}
+
+/* Reads an encoded body from standard input, as written by "show --raw". */
+static int read_body(jobq_message *m)
+{
+    enum { READ_SIZE = 65536 };
+    const size_t max_size = ((size_t)64 << 20) + 1; /* the library rejects oversized bodies */
+    jobq__buf body = {0};
+    int rc, format;
+
+    while (body.n < max_size && jobq__buf_reserve(&body, READ_SIZE)) {
+        size_t n = fread(body.p + body.n, 1, READ_SIZE, stdin);
+
+        body.n += n;
+        if (n == 0)
+            break;
+    }
+    format = jobq_payload_check(JOBQ_FORMAT_MSGPACK, body.p, body.n) == 0 ? JOBQ_FORMAT_MSGPACK
+                                                                          : JOBQ_FORMAT_JSON;
+    if (format == JOBQ_FORMAT_JSON && body.n && body.p[body.n - 1] == '\n')
+        body.n--;
+    rc = body.failed ? jobq__error_nomem() : jobq_message_set_body(m, format, body.p, body.n);
+    jobq__buf_free(&body);
+    return rc;
+}
+
+static int build_message(jobq__cli *cli, jobq_message *m)
+{
+    const jobq__arg_list *args = &cli->parsed.args;
+
+    if (jobq_message_set_name(m, args->items[0], strlen(args->items[0])) < 0 ||
+        add_contexts(cli, m) < 0 || jobq_conf_merge(jobq_message_options(m), cli->conf) < 0)
+        return -1;
+    if (cli->parsed.guard &&
+        jobq__guard_from_args(cli->parsed.guard, cli->parsed.guard_params.items,
+                              cli->parsed.guard_params.count, &cli->arena, m) < 0)
+        return -1;
+    if (cli->parsed.raw)
+        return read_body(m);
+    if (args->count > 1)
+        return jobq_payload_from_json(jobq_message_payload(m), args->items[1],
+                                      strlen(args->items[1]));
+    return 0;
+}
+
+/* Explains a push that replaced a job or was skipped as a duplicate. */
+static const char *explain_result(const jobq__cli *cli, int result)
+{
+    if (result == 2)
+        return "it takes the place of what waits under the same unique key";
+    return jobq__conf_given(cli->conf, idempotent)
+               ? "not stored: a job with this id, or its unique key, is there already"
+               : "not stored: this job with the same unique key is waiting or running";
+}
+
+static void print_result(jobq__cli *cli, const jobq_message *m, int result)
+{
+    jobq__json j;
+
+    if (cli->parsed.quiet)
+        return;
+    if (cli->parsed.json) {
+        jobq__json_begin(&j, stdout);
+        jobq__json_open(&j, NULL, '{');
+        jobq__json_string(&j, "id", jobq_message_id(m));
+        jobq__json_bool(&j, "stored", result != 1);
+        jobq__json_bool(&j, "replaced", result == 2);
+        jobq__json_close(&j, '}');
+        return;
+    }
+    puts(jobq__cli_sanitize(cli, jobq_message_id(m), strlen(jobq_message_id(m))));
+    if (result)
+        jobq__cli_notice(cli, "%s", explain_result(cli, result));
+}
+
+/* If the store's reply was lost, also prints the id so that the user can check for the job. */
+static int report_push_error(jobq__cli *cli, const jobq_message *m)
+{
+    const jobq_error *err = jobq_error_last();
+    bool unknown = jobq_error_code(err) == JOBQ_EUNKNOWN && jobq_message_id(m);
+    int code = jobq__cli_fail(cli);
+
+    if (unknown)
+        jobq__cli_notice(cli, "whether it was stored shows: %s show %s", cli->program,
+                         jobq_message_id(m));
+    return code;
+}
+
+int jobq__cmd_push(jobq__cli *cli)
+{
+    jobq_message *m;
+    int rc, code;
+
+    if (cli->parsed.args.count == 0 && !cli->parsed.raw)
+        return jobq__cli_usage(cli, "push needs NAME [JSON], - or --raw");
+    if (cli->parsed.args.count == 0 || strcmp(cli->parsed.args.items[0], "-") == 0)
+        return jobq__cmd_push_stdin(cli);
+    if (cli->parsed.guard_params.count && !cli->parsed.guard)
+        return jobq__cli_usage(cli, "--guard-param without --guard");
+    if (cli->parsed.raw && cli->parsed.args.count > 1)
+        return jobq__cli_usage(
+            cli, "push --raw reads the payload from standard input, it takes no \"%s\"",
+            cli->parsed.args.items[1]);
+    code = jobq__cli_open(cli);
+    if (code)
+        return code;
+    m = jobq_message_new();
+    if (!m)
+        return jobq__cli_usage(cli, "out of memory");
+    rc = build_message(cli, m);
+    if (rc == 0)
+        rc = jobq_queue_push(cli->queue, m);
+    if (rc < 0)
+        code = report_push_error(cli, m);
+    else
+        print_result(cli, m, rc);
+    jobq_message_free(m);
+    return code;
+}

@@ -1,0 +1,278 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The parent process of `work --reload`. It forwards signals to the child and watches the files
+ * that the child reports. When one changes, it stops the child with SIGTERM and starts a new one.
+ * If the child fails to load its code, the parent waits for the next change.
+ */
+#include "console/reload/reload.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <string.h>
+#include <sys/signalfd.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "util/clock.h"
+
+enum { POLL_MS = 300, PATH_SIZE = 8192, SIGNAL_EXIT_BASE = 128 };
+
+static const int stop_signals[] = {SIGTERM, SIGINT, SIGQUIT, SIGHUP};
+static const int other_signals[] = {SIGUSR1, SIGUSR2, SIGCONT};
+enum {
+    STOP_SIGNALS = sizeof(stop_signals) / sizeof(stop_signals[0]),
+    OTHER_SIGNALS = sizeof(other_signals) / sizeof(other_signals[0])
+};
+
+typedef struct {
+    jobq__cli *cli;
+    jobq__watch_list files;
+    int signals, channel; /* signalfd, and the pipe from the child (or -1) */
+    char line[PATH_SIZE]; /* partially received path */
+    size_t line_n;
+    pid_t child;              /* 0 if no child is running */
+    bool loaded, first;       /* the child has reported a file; it is the first child */
+    bool restarting, exiting; /* a file change or a signal is stopping the child */
+    bool changed;             /* a file changed and may still be being written */
+} reloader;
+
+/* ---- the child ------------------------------------------------------------------------------- */
+
+/* Creates the pipe. The child's end is opened read-write, so that it gets no SIGPIPE if the parent
+ * has exited. */
+static int open_channel(int fds_out[2])
+{
+    char name[64];
+    int fds[2];
+
+    if (pipe2(fds, O_CLOEXEC | O_NONBLOCK) != 0)
+        return -1;
+    snprintf(name, sizeof(name), "/proc/self/fd/%d", fds[1]);
+    fds_out[0] = fds[0];
+    fds_out[1] = open(name, O_RDWR | O_CLOEXEC | O_NONBLOCK);
+    close(fds[1]);
+    if (fds_out[1] < 0)
+        close(fds[0]);
+    return fds_out[1] < 0 ? -1 : 0;
+}
+
+static int report_spawn_error(const reloader *r)
+{
+    jobq__cli_error(r->cli, "--reload: could not start this command again: %s", strerror(errno));
+    return JOBQ__EXIT_FAILED;
+}
+
+static int start_child(reloader *r)
+{
+    const char *path;
+    int fds[2];
+
+    if (open_channel(fds) != 0)
+        return report_spawn_error(r);
+    jobq__watch_list_poll(&r->files, &path); /* earlier changes need no further restart */
+    r->changed = r->loaded = r->restarting = false;
+    r->line_n = 0;
+    fflush(NULL);
+    r->child = jobq__reload_spawn(fds[1]);
+    close(fds[1]);
+    if (r->child < 0) {
+        r->child = 0;
+        close(fds[0]);
+        return report_spawn_error(r);
+    }
+    r->channel = fds[0];
+    return 0;
+}
+
+static void watch_received_paths(reloader *r)
+{
+    char *begin = r->line, *end;
+
+    while ((end = memchr(begin, '\n', r->line_n)) != NULL) {
+        jobq__watch_list_add(&r->files, begin, (size_t)(end - begin));
+        r->loaded = true;
+        r->line_n -= (size_t)(end + 1 - begin);
+        begin = end + 1;
+    }
+    memmove(r->line, begin, r->line_n);
+    if (r->line_n == sizeof(r->line))
+        r->line_n = 0; /* discard an overlong path */
+}
+
+static void read_paths(reloader *r)
+{
+    ssize_t n = 1;
+
+    while (r->channel >= 0 && n > 0) {
+        n = read(r->channel, r->line + r->line_n, sizeof(r->line) - r->line_n);
+        if (n > 0) {
+            r->line_n += (size_t)n;
+            watch_received_paths(r);
+        } else if (n == 0) {
+            close(r->channel); /* all writers have exited */
+            r->channel = -1;
+        }
+    }
+}
+
+static int decode_status(int status)
+{
+    return WIFSIGNALED(status) ? SIGNAL_EXIT_BASE + WTERMSIG(status) : WEXITSTATUS(status);
+}
+
+/* Decides whether the parent exits with the child. It keeps waiting for a fix if the child failed
+ * to load its code, crashed, or had a PHP fatal error. A configuration error is only final on the
+ * first start. */
+static bool is_final(const reloader *r, int code)
+{
+    if (code == JOBQ__EXIT_USAGE)
+        return r->first;
+    return code == JOBQ__EXIT_OK || (r->loaded && code < SIGNAL_EXIT_BASE);
+}
+
+/* Returns the parent's exit code, or -1 to continue. */
+static int handle_child_exit(reloader *r, int status)
+{
+    const int code = decode_status(status);
+
+    read_paths(r);
+    if (r->channel >= 0)
+        close(r->channel);
+    r->channel = -1;
+    r->child = 0;
+    if (r->exiting)
+        return code;
+    if (!r->restarting && is_final(r, code))
+        return code;
+    r->first = false;
+    if (r->restarting)
+        return start_child(r) ? JOBQ__EXIT_FAILED : -1;
+    jobq__cli_notice(r->cli,
+                     "the worker could not go on (exit %d): it is started again when a file "
+                     "changes",
+                     code);
+    return -1;
+}
+
+/* If SIGCHLD was inherited as ignored, the kernel discards the status and waitpid gives ECHILD. */
+static int reap_child(reloader *r)
+{
+    int status = 0;
+    pid_t ended = r->child ? waitpid(r->child, &status, WNOHANG) : 0;
+
+    return ended > 0 || (ended < 0 && errno == ECHILD) ? handle_child_exit(r, status) : -1;
+}
+
+/* ---- signals --------------------------------------------------------------------------------- */
+
+static bool is_stop_signal(int signal)
+{
+    for (size_t i = 0; i < STOP_SIGNALS; i++)
+        if (stop_signals[i] == signal)
+            return true;
+    return false;
+}
+
+/* During a restart the child has already received SIGTERM. The first stop signal is then not
+ * forwarded, because a second one would interrupt running jobs. */
+static void forward_signal(reloader *r, int signal)
+{
+    const bool first_stop = is_stop_signal(signal) && !r->exiting;
+
+    r->exiting = r->exiting || is_stop_signal(signal);
+    if (r->child && !(first_stop && r->restarting))
+        kill(r->child, signal);
+}
+
+/* Returns the parent's exit code, or -1 to continue. */
+static int handle_signals(reloader *r)
+{
+    struct signalfd_siginfo info;
+
+    while (read(r->signals, &info, sizeof(info)) == sizeof(info))
+        if (info.ssi_signo != SIGCHLD)
+            forward_signal(r, (int)info.ssi_signo);
+    return r->exiting && !r->child ? JOBQ__EXIT_OK : reap_child(r);
+}
+
+static int open_signals(sigset_t *before)
+{
+    sigset_t set;
+
+    sigemptyset(&set);
+    sigaddset(&set, SIGCHLD);
+    for (size_t i = 0; i < STOP_SIGNALS; i++)
+        sigaddset(&set, stop_signals[i]);
+    for (size_t i = 0; i < OTHER_SIGNALS; i++)
+        sigaddset(&set, other_signals[i]);
+    pthread_sigmask(SIG_BLOCK, &set, before);
+    return signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
+}
+
+/* ---- changes --------------------------------------------------------------------------------- */
+
+/* Restarts only after a poll finds no further changes, because editors and checkouts write in
+ * several steps. Returns the parent's exit code, or -1 to continue. */
+static int poll_changes(reloader *r)
+{
+    const char *path = NULL;
+
+    if (jobq__watch_list_poll(&r->files, &path)) {
+        if (!r->changed && !r->restarting && !r->exiting)
+            jobq__cli_notice(r->cli, "%s has changed: %s", path,
+                             r->child ? "the worker finishes its jobs and starts anew"
+                                      : "the worker starts anew");
+        r->changed = true;
+        return -1;
+    }
+    if (!r->changed || r->restarting || r->exiting)
+        return -1;
+    if (!r->child)
+        return start_child(r) ? JOBQ__EXIT_FAILED : -1;
+    r->restarting = true;
+    kill(r->child, SIGTERM);
+    return -1;
+}
+
+static int run_loop(reloader *r)
+{
+    int64_t next_poll_ms = jobq__clock_mono_ms() + POLL_MS, left;
+    int code = start_child(r) ? JOBQ__EXIT_FAILED : -1;
+
+    while (code < 0) {
+        struct pollfd fds[] = {{r->signals, POLLIN, 0}, {r->channel, POLLIN, 0}};
+
+        left = next_poll_ms - jobq__clock_mono_ms();
+        if (poll(fds, 2, left > 0 ? (int)left : 0) < 0 && errno != EINTR)
+            return JOBQ__EXIT_FAILED;
+        read_paths(r);
+        code = handle_signals(r);
+        if (code < 0 && jobq__clock_mono_ms() >= next_poll_ms) {
+            code = poll_changes(r);
+            next_poll_ms = jobq__clock_mono_ms() + POLL_MS;
+        }
+    }
+    return code;
+}
+
+int jobq__reload_run(jobq__cli *cli)
+{
+    reloader r = {.cli = cli, .channel = -1, .first = true};
+    const char *const entry_files[] = {cli->program_file, cli->parsed.source};
+    sigset_t before;
+    int code = JOBQ__EXIT_FAILED;
+
+    for (size_t i = 0; i < 2; i++)
+        if (entry_files[i])
+            jobq__watch_list_add(&r.files, entry_files[i], strlen(entry_files[i]));
+    r.signals = open_signals(&before);
+    if (r.signals >= 0) {
+        code = run_loop(&r);
+        close(r.signals);
+    }
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    jobq__watch_list_free(&r.files);
+    return code;
+}

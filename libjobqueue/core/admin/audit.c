@@ -1,0 +1,169 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Checks that every job is in exactly one state. Each page is a consistent snapshot, so concurrent
+ * traffic does not cause false reports.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "core/admin/list.h"
+#include "core/job/failure_hook.h"
+#include "util/error.h"
+#include "util/str.h"
+
+enum { PAGE = 500, STATES_TEXT = 64 };
+
+typedef struct {
+    jobq_queue *queue;
+    void (*found)(void *payload, const jobq_finding *finding);
+    int (*progress)(void *payload, int64_t scanned);
+    void *payload;
+    int64_t scanned, problems;
+    int64_t seen[JOBQ_STATES]; /* counts for the current queue */
+} audit;
+
+static void report_finding(audit *a, jobq_finding_severity severity, const char *text,
+                           const char *advice)
+{
+    const jobq_finding finding = {severity, "audit", text, advice};
+
+    a->problems += severity == JOBQ_FINDING_PROBLEM;
+    a->found(a->payload, &finding);
+}
+
+/* ---- inconsistent jobs ----------------------------------------------------------------------- */
+
+/* Formats a bit mask of states, for example as "ready and dead". */
+static const char *format_states(unsigned states, char out[STATES_TEXT])
+{
+    size_t n = 0;
+
+    out[0] = '\0';
+    for (int i = 0; i < JOBQ_STATES; i++)
+        if (states & 1U << i)
+            n += (size_t)snprintf(out + n, STATES_TEXT - n, "%s%s", n ? " and " : "",
+                                  jobq_state_name((jobq_state)i));
+    return out;
+}
+
+static bool is_single_state(unsigned states)
+{
+    return states && !(states & (states - 1));
+}
+
+static void report_inconsistency(audit *a, const jobq_orphan_record *entry)
+{
+    const jobq_slice queue = jobq__failure_hook_source_queue(entry->queue);
+    const char *kind = jobq__queue_is_internal(entry->queue) ? "the failed hook" : "job";
+    char states[STATES_TEXT], what[STATES_TEXT + 64], text[600];
+    const char *advice = "keep the store as it is and report it with its version and what was done";
+
+    if (entry->ownerless) {
+        snprintf(what, sizeof(what), "is reserved by no worker that is known");
+        advice = "a worker's maintenance takes it back within a minute: start one, and look "
+                 "again";
+    } else if (!entry->states) {
+        snprintf(what, sizeof(what), "stands in no state");
+    } else if (is_single_state(entry->states)) {
+        snprintf(what, sizeof(what), "stands as %s once too often: no job belongs there",
+                 format_states(entry->states, states));
+    } else {
+        snprintf(what, sizeof(what), "stands in more than one state: %s",
+                 format_states(entry->states, states));
+    }
+    snprintf(text, sizeof(text), "%s \"%.*s\" of queue \"%.*s\" %s", kind, (int)entry->id.n,
+             entry->id.p ? (const char *)entry->id.p : "", (int)queue.n, (const char *)queue.p,
+             what);
+    report_finding(a, JOBQ_FINDING_PROBLEM, text, advice);
+}
+
+/* ---- pages ----------------------------------------------------------------------------------- */
+
+static void process_page(audit *a, const jobq_audit *page)
+{
+    for (int i = 0; i < JOBQ_STATES; i++) {
+        a->seen[i] += page->seen[i];
+        a->scanned += page->seen[i];
+    }
+    for (const jobq_orphan_record *entry = page->orphans; entry; entry = entry->next) {
+        a->scanned++;
+        report_inconsistency(a, entry);
+    }
+}
+
+/* Two batches alternate because the cursor points into the previous page. */
+static int audit_queue(audit *a, jobq_slice queue)
+{
+    jobq_batch pages[2] = {{.count = 0}, {.count = 0}};
+    jobq_audit page = {.queue = queue, .limit = PAGE};
+    int rc = 0;
+
+    for (int i = 0; rc == 0; i = !i) {
+        jobq__batch_reset(&pages[i]);
+        /* cppcheck-suppress autoVariables ; read inside of this function only */
+        page.out = &pages[i];
+        page.orphans = NULL;
+        page.next = (jobq_slice){0};
+        memset(page.seen, 0, sizeof(page.seen));
+        rc = jobq__queue_count_error(a->queue, jobq__store_audit(a->queue->store, &page));
+        if (rc == 0)
+            process_page(a, &page);
+        if (rc == 0 && a->progress && a->progress(a->payload, a->scanned) != 0)
+            rc = jobq__error_set(JOBQ_ECALLBACK, "stopped after %" PRId64 " job%s", a->scanned,
+                                 jobq__plural(a->scanned));
+        page.after = page.next;
+        if (!page.after.p)
+            break;
+    }
+    jobq__batch_free(&pages[0]);
+    jobq__batch_free(&pages[1]);
+    return rc;
+}
+
+/* Audits a queue and its internal failure-hook queue. Only the former's counts are reported. */
+static int audit_queue_and_hooks(audit *a, const char *name)
+{
+    const int64_t before = a->problems;
+    char hook_queue[JOBQ__QUEUE_SIZE + 1], text[400];
+    int rc = strlen(name) < JOBQ__QUEUE_SIZE
+                 ? audit_queue(a, jobq__failure_hook_queue(hook_queue, jobq__slice_text(name)))
+                 : 0;
+
+    memset(a->seen, 0, sizeof(a->seen));
+    rc = rc < 0 ? rc : audit_queue(a, jobq__slice_text(name));
+    if (rc < 0)
+        return rc;
+    snprintf(text, sizeof(text),
+             "queue \"%s\": %" PRId64 " ready, %" PRId64 " delayed, %" PRId64 " reserved, %" PRId64
+             " done, %" PRId64 " dead%s",
+             name, a->seen[JOBQ_READY], a->seen[JOBQ_DELAYED], a->seen[JOBQ_RESERVED],
+             a->seen[JOBQ_DONE], a->seen[JOBQ_DEAD],
+             a->problems == before ? "; each in one state" : "");
+    report_finding(a, JOBQ_FINDING_OK, text, NULL);
+    return 0;
+}
+
+int64_t jobq_queue_audit(jobq_queue *queue,
+                         void (*found)(void *payload, const jobq_finding *finding),
+                         int (*progress)(void *payload, int64_t scanned), void *payload)
+{
+    audit a = {.queue = queue, .found = found, .progress = progress, .payload = payload};
+    char **names;
+    size_t count;
+    int rc;
+
+    jobq__error_clear();
+    if (!queue || !found)
+        return jobq__error_set(JOBQ_EINVAL, "a queue and a function for findings are needed");
+    rc = jobq_queue_names(queue, &names, &count);
+    if (rc < 0)
+        return rc;
+    for (size_t i = 0; i < count && rc == 0; i++)
+        rc = audit_queue_and_hooks(&a, names[i]);
+    jobq_names_free(names, count);
+    if (rc < 0)
+        return rc;
+    jobq__error_clear();
+    return a.problems;
+}

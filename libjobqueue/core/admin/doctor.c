@@ -1,0 +1,423 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Diagnostic checks that work on every store. Each driver adds its own checks, such as durability,
+ * eviction and disk space.
+ */
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "core/admin/list.h"
+#include "util/clock.h"
+#include "util/error.h"
+#include "util/str.h"
+
+enum {
+    PINGS = 5,
+    SKEW_NOTE_MS = 1000,
+    SKEW_PROBLEM_MS = 10000,
+    DEFAULT_LEASE_MS = 30000,
+    WAIT_TOO_LONG_MS = 60000, /* age at which a ready job with no worker is a problem */
+    SAMPLE_SIZE = 100,        /* delayed jobs inspected per queue */
+    MIN_ROUND_TRIPS = 10      /* a lease must be at least this many round trips long */
+};
+
+typedef struct {
+    jobq_queue *queue;
+    void (*found)(void *payload, const jobq_finding *finding);
+    void *payload;
+    int problems;
+    int64_t slowest_us, skew_ms, uncertainty_ms;
+    bool connected;
+    bool schema_broken; /* the driver reported missing schema objects */
+    bool incomplete;    /* a check failed while the schema was broken */
+    jobq_workers *workers;
+} doctor;
+
+/* ---- reporting ------------------------------------------------------------------------------- */
+
+JOBQ_PRINTF(5, 6)
+static void report_finding(doctor *d, jobq_finding_severity severity, const char *check,
+                           const char *advice, const char *fmt, ...)
+{
+    char text[1400];
+    jobq_finding finding = {severity, check, text, advice};
+    va_list args;
+
+    va_start(args, fmt);
+    jobq__vformat(text, sizeof(text), fmt, args);
+    va_end(args);
+    d->problems += severity == JOBQ_FINDING_PROBLEM;
+    d->found(d->payload, &finding);
+}
+
+/* Advice about a server or its log does not apply to a file-based store. */
+static bool is_file(const doctor *d)
+{
+    return jobq__store_driver(d->queue->store)->features & JOBQ_FEATURE_FILE;
+}
+
+static const char *advice_for(const doctor *d, const struct jobq_error *error)
+{
+    static const char file[] = "let this user write the file and its folder, on a disk that is "
+                               "neither full nor read-only; a damaged file comes from a backup";
+    static const char correct[] = "correct the dsn or what it names";
+    static const struct {
+        int code;
+        const char *text;
+    } advices[] = {
+        {JOBQ_ECONNECT, "start the store, or correct host, port and firewall of the dsn"},
+        {JOBQ_ECONF, correct},
+        {JOBQ_ETIMEOUT, "see what keeps the store busy, or raise read_timeout"},
+        {JOBQ_EBUSY, "see who holds the store locked, or raise read_timeout"}};
+
+    if (error->flags & JOBQ__SCHEMA)
+        return "older stores are made new by `jobqueue migrate`, older programs by an update";
+    if (error->flags & JOBQ__FATAL)
+        return correct;
+    for (size_t i = 0; i < sizeof(advices) / sizeof(advices[0]); i++)
+        if (advices[i].code == error->code && !(is_file(d) && error->code == JOBQ_ECONNECT))
+            return advices[i].text;
+    return is_file(d) ? file : "read the store's own log";
+}
+
+/* Reports the last error as a finding, preserves it and returns `rc`. If the schema is known to be
+ * broken, reports the check as skipped and returns 0, so that the other checks run. */
+static int report_error(doctor *d, const char *check, int rc)
+{
+    struct jobq_error before;
+
+    if (d->schema_broken) {
+        report_finding(d, JOBQ_FINDING_NOTE, check, "mend the schema first, then look again",
+                       "this could not be looked at: %s", jobq_error_message(jobq_error_last()));
+        d->incomplete = true;
+        return 0;
+    }
+    jobq__error_save(&before);
+    report_finding(d, JOBQ_FINDING_PROBLEM, check, advice_for(d, &before), "%s",
+                   jobq_error_message(jobq_error_last()));
+    jobq__error_restore(&before);
+    return rc;
+}
+
+/* ---- connection, clock ----------------------------------------------------------------------- */
+
+/* Measures latency and clock skew. The fastest round trip gives the tightest bound on the skew. */
+static int measure_round_trips(doctor *d)
+{
+    int64_t best_us = INT64_MAX, started, took, wall, now;
+    int rc;
+
+    for (int i = 0; i < PINGS; i++) {
+        wall = jobq__clock_wall_ms();
+        started = jobq__clock_mono_us();
+        rc = jobq__store_now(d->queue->store, &now);
+        if (rc < 0)
+            return rc;
+        took = jobq__clock_mono_us() - started;
+        d->slowest_us = took > d->slowest_us ? took : d->slowest_us;
+        if (took < best_us) {
+            best_us = took;
+            d->uncertainty_ms = took / 2000 + 1;
+            d->skew_ms = now - wall - took / 2000;
+        }
+    }
+    return 0;
+}
+
+static int check_connection(doctor *d)
+{
+    int64_t now;
+    int rc = jobq__store_now(d->queue->store, &now); /* connects */
+
+    rc = rc < 0 ? rc : measure_round_trips(d);
+    if (rc < 0)
+        return report_error(d, "connection", jobq__queue_count_error(d->queue, rc));
+    d->connected = true;
+    report_finding(d, JOBQ_FINDING_OK, "connection", NULL,
+                   "%s answers, slowest of %d round trips %.3f ms", jobq_queue_dsn(d->queue), PINGS,
+                   (double)d->slowest_us / 1000);
+    return 0;
+}
+
+static int check_clock(doctor *d)
+{
+    int64_t skew = d->skew_ms < 0 ? -d->skew_ms : d->skew_ms;
+    bool far = skew > d->uncertainty_ms + SKEW_NOTE_MS,
+         too_far = skew > d->uncertainty_ms + SKEW_PROBLEM_MS;
+
+    if (jobq__store_driver(d->queue->store)->features & JOBQ_FEATURE_HOST_CLOCK)
+        report_finding(d, JOBQ_FINDING_OK, "clock", NULL, "the store uses this host's clock");
+    else
+        report_finding(
+            d,
+            too_far ? JOBQ_FINDING_PROBLEM
+            : far   ? JOBQ_FINDING_NOTE
+                    : JOBQ_FINDING_OK,
+            "clock",
+            far ? "synchronise both hosts (chrony, systemd-timesyncd): leases are safe, but times "
+                  "given as a date and times shown are off by that much"
+                : NULL,
+            "the store's clock is %" PRId64 " ms %s this host's (known to %" PRId64 " ms)", skew,
+            d->skew_ms < 0 ? "behind" : "ahead of", d->uncertainty_ms);
+    return 0;
+}
+
+/* ---- schema, lease --------------------------------------------------------------------------- */
+
+static int check_schema(doctor *d)
+{
+    int rc = jobq_queue_workers(d->queue, &d->workers);
+
+    if (rc < 0) {
+        report_finding(d, JOBQ_FINDING_PROBLEM, "schema",
+                       "run \"jobqueue migrate\" with a user who may", "%s",
+                       jobq_error_message(jobq_error_last()));
+        return 0;
+    }
+    report_finding(d, JOBQ_FINDING_OK, "schema", NULL, "its version is the one that %s needs",
+                   jobq_version());
+    return 0;
+}
+
+/* A failed renewal must be retried within the remaining two thirds of the lease, on a connection
+ * that also carries all other traffic. */
+static int check_lease(doctor *d)
+{
+    const int64_t timeout = d->queue->conf->s.read_timeout_ms;
+    size_t n = jobq_workers_count(d->workers);
+    int64_t lease = n ? INT64_MAX : DEFAULT_LEASE_MS, worker_lease;
+
+    for (size_t i = 0; i < n; i++) {
+        worker_lease = jobq_workers_number(d->workers, i, JOBQ_WORKERS_LEASE_MS);
+        lease = worker_lease < lease ? worker_lease : lease;
+    }
+    if (d->slowest_us * MIN_ROUND_TRIPS / 1000 > lease)
+        report_finding(
+            d, JOBQ_FINDING_PROBLEM, "lease",
+            "raise the workers' --lease, or bring worker and store nearer together",
+            "%s lease is %.10g s, a round trip took %.3g s: with less than %d of them in a lease "
+            "some will be lost",
+            n ? "the shortest" : "the usual", (double)lease / 1000, (double)d->slowest_us / 1e6,
+            MIN_ROUND_TRIPS);
+    else if (timeout * 2 > lease)
+        report_finding(
+            d, JOBQ_FINDING_NOTE, "lease", "lower read_timeout, or raise the workers' --lease",
+            "%s lease is %.10g s: one call that hangs for read_timeout (%.10g s) may lose it",
+            n ? "the shortest" : "the usual", (double)lease / 1000, (double)timeout / 1000);
+    else
+        report_finding(d, JOBQ_FINDING_OK, "lease", NULL,
+                       "%s lease is %.10g s, renewed every third of it",
+                       n ? "the shortest" : "the usual", (double)lease / 1000);
+    return 0;
+}
+
+/* ---- workers --------------------------------------------------------------------------------- */
+
+/* Returns true if a live worker serves the queue. Manual reservations list no queues, so they count
+ * only if this queue has reserved jobs. */
+static bool is_served(const jobq_workers *workers, const char *queue, bool has_reserved)
+{
+    const char *watched;
+
+    for (size_t i = 0; i < jobq_workers_count(workers); i++) {
+        if (has_reserved && !jobq_workers_queue(workers, i, 0))
+            return true;
+        for (size_t k = 0; (watched = jobq_workers_queue(workers, i, k)) != NULL; k++)
+            if (strcmp(watched, queue) == 0)
+                return true;
+    }
+    return false;
+}
+
+static bool has_handler(const jobq_workers *workers, const char *queue, const jobq_info *info)
+{
+    const char *watched, *name;
+    char wanted[300];
+
+    snprintf(wanted, sizeof(wanted), "%s@%" PRId64, jobq_info_text(info, JOBQ_INFO_NAME, NULL),
+             jobq_info_number(info, JOBQ_INFO_VERSION));
+    for (size_t i = 0; i < jobq_workers_count(workers); i++) {
+        bool serves = false;
+
+        for (size_t k = 0; (watched = jobq_workers_queue(workers, i, k)) != NULL; k++)
+            serves = serves || strcmp(watched, queue) == 0;
+        for (size_t k = 0; serves && (name = jobq_workers_name(workers, i, k)) != NULL; k++)
+            if (strcmp(name, wanted) == 0)
+                return true;
+    }
+    return false;
+}
+
+/* Reports jobs that were snoozed for lack of a handler and that no live worker can run. They are
+ * delayed by at most a minute, so only the first page of delayed jobs is inspected. */
+static int check_handlers(doctor *d, const char *queue)
+{
+    const jobq_info *first = NULL;
+    size_t n = 0;
+    jobq_list *list;
+    int rc =
+        jobq_queue_jobs(d->queue, queue, strlen(queue), JOBQ_DELAYED, SAMPLE_SIZE, NULL, &list);
+
+    if (rc < 0)
+        return report_error(d, "handlers", rc);
+    for (size_t i = 0; i < jobq_list_count(list); i++) {
+        const jobq_info *info = jobq_list_get(list, i);
+
+        if (!jobq_info_number(info, JOBQ_INFO_SNOOZED) || has_handler(d->workers, queue, info))
+            continue;
+        first = first ? first : info;
+        n++;
+    }
+    if (first)
+        report_finding(
+            d, JOBQ_FINDING_PROBLEM, "handlers",
+            "start a worker that has it; after the workers' --unknown-for such jobs are dead",
+            "queue \"%s\" has %zu%s job%s that nobody alive has a handler for, the first one is "
+            "\"%s\" version %" PRId64,
+            queue, n, n == SAMPLE_SIZE ? " or more" : "", jobq__plural((int64_t)n),
+            jobq_info_text(first, JOBQ_INFO_NAME, NULL),
+            jobq_info_number(first, JOBQ_INFO_VERSION));
+    jobq_list_free(list);
+    return 0;
+}
+
+/* A full queue is only a note, because the backpressure may be intended. */
+static void check_capacity(doctor *d, const char *name, const int64_t *v)
+{
+    const int64_t total = v[JOBQ_STAT_BACKLOG] + v[JOBQ_STAT_DEAD];
+
+    if (v[JOBQ_STAT_CAPACITY] && total >= v[JOBQ_STAT_CAPACITY])
+        report_finding(
+            d, JOBQ_FINDING_NOTE, "capacity",
+            "start more workers, forget dead jobs, or raise it with \"jobqueue capacity\"",
+            "queue \"%s\" is full: %" PRId64 " job%s, %" PRId64 " of them dead, of %" PRId64
+            " that it may hold",
+            name, total, jobq__plural(total), v[JOBQ_STAT_DEAD], v[JOBQ_STAT_CAPACITY]);
+}
+
+static int check_queue(doctor *d, const char *name)
+{
+    int64_t v[JOBQ_STATS], age, waiting;
+    int rc = jobq_queue_stats(d->queue, name, strlen(name), v);
+
+    if (rc < 0)
+        return report_error(d, "workers", rc);
+    age = v[JOBQ_STAT_OLDEST_READY_AGE_MS];
+    waiting = v[JOBQ_STAT_READY] + v[JOBQ_STAT_DELAYED];
+    if (v[JOBQ_STAT_PAUSED])
+        report_finding(d, JOBQ_FINDING_NOTE, "paused",
+                       "\"jobqueue resume\" with its name or --all ends that",
+                       "queue \"%s\" is paused, %" PRId64 " job%s in it", name, waiting,
+                       waiting == 1 ? " waits" : "s wait");
+    check_capacity(d, name, v);
+    if (v[JOBQ_STAT_READY] && age > WAIT_TOO_LONG_MS &&
+        !is_served(d->workers, name, v[JOBQ_STAT_RESERVED] > 0))
+        report_finding(d, JOBQ_FINDING_PROBLEM, "workers",
+                       "start one that has it in its --queue list",
+                       "queue \"%s\" has %" PRId64 " ready job%s, the oldest since %" PRId64
+                       " s, and no live worker",
+                       name, v[JOBQ_STAT_READY], jobq__plural(v[JOBQ_STAT_READY]), age / 1000);
+    return v[JOBQ_STAT_DELAYED] ? check_handlers(d, name) : 0;
+}
+
+static int check_workers(doctor *d)
+{
+    const int before = d->problems;
+    char **names;
+    size_t count;
+    int rc = jobq_queue_names(d->queue, &names, &count);
+
+    if (rc < 0)
+        return report_error(d, "workers", rc);
+    for (size_t i = 0; i < count && rc == 0; i++)
+        rc = check_queue(d, names[i]);
+    jobq_names_free(names, count);
+    if (rc == 0 && d->problems == before && !d->incomplete)
+        report_finding(d, JOBQ_FINDING_OK, "workers", NULL,
+                       "%zu live, and no job waits longer than %d s without one",
+                       jobq_workers_count(d->workers), WAIT_TOO_LONG_MS / 1000);
+    return rc;
+}
+
+/* ---- driver-specific checks ------------------------------------------------------------------ */
+
+_Static_assert((int)JOBQ_DIAGNOSE_OK == (int)JOBQ_FINDING_OK &&
+                   (int)JOBQ_DIAGNOSE_NOTE == (int)JOBQ_FINDING_NOTE &&
+                   (int)JOBQ_DIAGNOSE_PROBLEM == (int)JOBQ_FINDING_PROBLEM,
+               "a remark's grade is the finding's");
+
+static bool is_schema_check(const char *check)
+{
+    return strcmp(check, "schema") == 0 || strcmp(check, "index") == 0;
+}
+
+/* This also runs after a failed connection, because the driver may be able to explain the
+ * failure. */
+static int check_store(doctor *d)
+{
+    jobq_batch batch = {0};
+    jobq_diagnose_params e = {.out = &batch};
+    int rc = jobq__store_diagnose(d->queue->store, &e);
+
+    for (const jobq_finding_record *finding = e.findings; finding; finding = finding->next) {
+        report_finding(d, (jobq_finding_severity)finding->grade, finding->check, finding->advice,
+                       "%s", finding->text);
+        d->schema_broken |=
+            finding->grade == JOBQ_DIAGNOSE_PROBLEM && is_schema_check(finding->check);
+    }
+    jobq__batch_free(&batch);
+    return rc;
+}
+
+static int check_store_setup(doctor *d)
+{
+    int rc = check_store(d);
+
+    return rc < 0 ? report_error(d, "store", rc) : 0;
+}
+
+/* ---- the library ----------------------------------------------------------------------------- */
+
+static void check_library(doctor *d)
+{
+    char drivers[256] = "";
+    size_t n = 0;
+
+    for (size_t i = 0; jobq_driver_name(i) && n < sizeof(drivers); i++)
+        n += (size_t)snprintf(drivers + n, sizeof(drivers) - n, "%s%s", i ? ", " : "",
+                              jobq_driver_name(i));
+    report_finding(d, JOBQ_FINDING_OK, "library", NULL, "libjobqueue %s with %s", jobq_version(),
+                   drivers);
+}
+
+/* Runs the driver's checks while preserving the connection error. */
+static void diagnose_connection_failure(doctor *d)
+{
+    struct jobq_error before;
+
+    jobq__error_save(&before);
+    check_store(d);
+    jobq__error_restore(&before);
+}
+
+int jobq_queue_doctor(jobq_queue *queue, void (*found)(void *payload, const jobq_finding *finding),
+                      void *payload)
+{
+    static int (*const checks[])(doctor *) = {check_connection, check_clock,       check_schema,
+                                              check_lease,      check_store_setup, check_workers};
+    doctor d = {.queue = queue, .found = found, .payload = payload};
+    int rc = 0;
+
+    jobq__error_clear();
+    check_library(&d);
+    for (size_t i = 0; i < sizeof(checks) / sizeof(checks[0]) && rc == 0; i++)
+        rc = checks[i](&d);
+    if (rc < 0 && !d.connected)
+        diagnose_connection_failure(&d);
+    jobq_workers_free(d.workers);
+    if (rc == 0)
+        jobq__error_clear();
+    return rc < 0 ? rc : d.problems;
+}

@@ -1,0 +1,294 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Finds and lists jobs. The accessors of the resulting jobq_info objects are in info.c.
+ */
+#include "core/admin/list.h"
+
+#include <string.h>
+
+#include "core/job/failure_hook.h"
+#include "core/job/job_error.h"
+#include "driver/retention_flags.h"
+#include "util/alloc.h"
+#include "util/error.h"
+
+struct jobq_list {
+    jobq__page *page;
+    jobq_info **infos;
+    size_t count;
+    const char *next;
+};
+
+/* ---- allocation ------------------------------------------------------------------------------ */
+
+static void release_page(jobq__page *p)
+{
+    if (!p || --p->refcount > 0)
+        return;
+    jobq__batch_free(&p->batch);
+    jobq__free(p);
+}
+
+static jobq__page *new_page(void)
+{
+    jobq__page *p = jobq__zalloc(sizeof(*p));
+
+    if (p)
+        p->refcount = 1;
+    else
+        jobq__error_nomem();
+    return p;
+}
+
+static jobq_info *new_info(jobq__page *p, const jobq_record *record)
+{
+    jobq_info *info = jobq__zalloc(sizeof(*info));
+
+    if (!info) {
+        jobq__error_nomem();
+        return NULL;
+    }
+    info->page = p;
+    info->record = record;
+    p->refcount++;
+    return info;
+}
+
+void jobq_info_free(jobq_info *info)
+{
+    if (!info)
+        return;
+    release_page(info->page);
+    jobq__arena_free(&info->arena);
+    jobq__free(info);
+}
+
+void jobq_list_free(jobq_list *list)
+{
+    if (!list)
+        return;
+    for (size_t i = 0; i < list->count; i++)
+        jobq_info_free(list->infos[i]);
+    jobq__free(list->infos);
+    release_page(list->page);
+    jobq__free(list);
+}
+
+/* ---- finding --------------------------------------------------------------------------------- */
+
+static int fail_not_found(const char *id, size_t n)
+{
+    return jobq__error_set_subject(JOBQ_ENOTFOUND, id ? id : "", id ? n : 0,
+                                   "no job has the id \"%.*s\"", (int)(n < 128 ? n : 128),
+                                   id ? id : "");
+}
+
+int jobq__info_find(jobq_queue *queue, jobq_slice where, const char *id, size_t n,
+                    jobq_info **info_out)
+{
+    const jobq_record *record = NULL;
+    jobq_info *info = NULL;
+    jobq__page *p;
+    int rc;
+
+    if (jobq__check_id(id, n) < 0) /* no job can have an invalid id */
+        return fail_not_found(id, n);
+    p = new_page();
+    if (!p)
+        return JOBQ_ENOMEM;
+    rc = jobq__store_resolve(queue->store, where, jobq__slice(id, n), &p->batch, &record);
+    rc = jobq__queue_count_error(queue, rc);
+    if (rc == JOBQ_ENOTFOUND || (rc == 0 && jobq__queue_is_internal(record->queue)))
+        rc = fail_not_found(id, n);
+    if (rc == 0 && !(info = new_info(p, record)))
+        rc = JOBQ_ENOMEM;
+    release_page(p);
+    if (rc == 0)
+        *info_out = info;
+    return rc;
+}
+
+int jobq_queue_find(jobq_queue *queue, const char *id, size_t n, jobq_info **info_out)
+{
+    jobq__error_clear();
+    return jobq__info_find(queue, (jobq_slice){0}, id, n, info_out);
+}
+
+/* ---- the dead job of a failure hook ---------------------------------------------------------- */
+
+/* Restores the state, reason and error that the job had when it became dead. */
+static int restore_dead_state(jobq__page *p, jobq_record *record, const jobq__dead_job *dead_job)
+{
+    const jobq__job_error job_error = {.class_name = dead_job->class_name,
+                                       .message = dead_job->message};
+    jobq__buf buf = {0};
+
+    record->state = JOBQ_DEAD;
+    record->reason = (uint8_t)dead_job->reason;
+    record->died_at_ms = dead_job->died_at_ms;
+    record->error = (jobq_slice){0};
+    if (jobq__job_error_is_empty(&job_error))
+        return 0;
+    jobq__job_error_write(&buf, &job_error);
+    if (buf.n)
+        record->error = jobq_batch_copy(&p->batch, buf.p, buf.n);
+    jobq__buf_free(&buf);
+    return record->error.p ? 0 : jobq__error_nomem();
+}
+
+/* Reconstructs the record of a deleted job from its failure hook. */
+static jobq_record *make_record(jobq__page *p, const jobq_record *hook,
+                                const jobq__dead_job *dead_job)
+{
+    jobq_record *record = jobq_batch_add(&p->batch);
+    const jobq_slice queue = jobq__failure_hook_source_queue(hook->queue);
+
+    if (!record)
+        return NULL;
+    record->id = dead_job->id;
+    record->name = jobq_batch_copy(&p->batch, hook->name.p, hook->name.n);
+    record->queue = jobq_batch_copy(&p->batch, queue.p, queue.n);
+    record->version = hook->version;
+    record->enqueued_at_ms = hook->enqueued_at_ms;
+    return record->name.p && record->queue.p ? record : NULL;
+}
+
+static int load_dead_job(jobq_queue *queue, jobq__page *p, const jobq_record *hook, bool *gone)
+{
+    jobq__dead_job dead_job = {0};
+    jobq_record *record;
+    int rc;
+
+    *gone = false;
+    if (!jobq__failure_hook_read(hook->body, &p->batch.arena, &dead_job))
+        return jobq__error_set(JOBQ_EPAYLOAD, "the failed hook \"%.*s\" cannot be read",
+                               (int)hook->id.n, (const char *)hook->id.p);
+    rc = jobq__queue_count_error(
+        queue, jobq__store_find(queue->store, jobq__failure_hook_source_queue(hook->queue),
+                                dead_job.id, &p->batch));
+    record = rc == 0 ? p->batch.first : NULL;
+    if (rc < 0 && rc != JOBQ_ENOTFOUND)
+        return rc;
+    jobq__error_clear();
+    if (record && record->state == JOBQ_DEAD)
+        return 0;
+    *gone = !record;
+    if (!record)
+        record = make_record(p, hook, &dead_job);
+    return record ? restore_dead_state(p, record, &dead_job) : jobq__error_nomem();
+}
+
+int jobq__info_for_failure_hook(jobq_queue *queue, const jobq_record *hook, jobq_info **info_out)
+{
+    jobq__page *p = new_page();
+    jobq_info *info = NULL;
+    bool gone = false;
+    int rc = p ? load_dead_job(queue, p, hook, &gone) : JOBQ_ENOMEM;
+
+    if (rc == 0)
+        info = new_info(p, p->batch.first);
+    release_page(p);
+    if (!info)
+        return rc < 0 ? rc : JOBQ_ENOMEM;
+    info->gone = gone;
+    *info_out = info;
+    return 0;
+}
+
+/* ---- lists ----------------------------------------------------------------------------------- */
+
+static int fill_list(jobq_list *list)
+{
+    size_t n = 0;
+
+    for (const jobq_record *r = list->page->batch.first; r; r = r->next)
+        n++;
+    list->infos = jobq__zalloc((n ? n : 1) * sizeof(jobq_info *));
+    if (!list->infos)
+        return jobq__error_nomem();
+    for (const jobq_record *r = list->page->batch.first; r; r = r->next) {
+        list->infos[list->count] = new_info(list->page, r);
+        if (!list->infos[list->count])
+            return JOBQ_ENOMEM;
+        list->count++;
+    }
+    return 0;
+}
+
+int jobq__list_load(jobq_queue *queue, const jobq_list_params *wanted, jobq_list **list_out)
+{
+    jobq_list_params l = *wanted;
+    jobq_list *list = jobq__zalloc(sizeof(*list));
+    int rc;
+
+    if (!list)
+        return jobq__error_nomem();
+    list->page = new_page();
+    rc = list->page ? 0 : JOBQ_ENOMEM;
+    if (rc == 0) {
+        l.out = &list->page->batch;
+        rc = jobq__queue_count_error(queue, jobq__store_list(queue->store, &l));
+    }
+    if (rc == 0)
+        rc = fill_list(list);
+    if (rc == 0 && l.next.p &&
+        !(list->next = jobq__arena_copy(&list->page->batch.arena, l.next.p, l.next.n)))
+        rc = jobq__error_nomem();
+    if (rc < 0) {
+        jobq_list_free(list);
+        return rc;
+    }
+    *list_out = list;
+    return 0;
+}
+
+int jobq__list_check(size_t limit)
+{
+    if (limit >= 1 && limit <= 1000)
+        return 0;
+    return jobq__error_set_subject(JOBQ_EINVAL, "limit", 5, "limit must be 1 to 1000, got %lld",
+                                   (long long)limit);
+}
+
+int jobq_queue_jobs(jobq_queue *queue, const char *name, size_t n, jobq_state state, size_t limit,
+                    const char *after, jobq_list **list_out)
+{
+    jobq_list_params l = {.queue = jobq__slice(name, n),
+                          .state = (uint8_t)state,
+                          .limit = limit,
+                          .after = jobq__slice_text(after)};
+    int rc;
+
+    jobq__error_clear();
+    if ((unsigned)state >= JOBQ_STATES)
+        return jobq__error_set_subject(
+            JOBQ_EINVAL, "state", 5, "state must be ready, delayed, reserved, done or dead, got %d",
+            (int)state);
+    rc = jobq__check_queue(name, n);
+    rc = rc < 0 ? rc : jobq__list_check(limit);
+    return rc < 0 ? rc : jobq__list_load(queue, &l, list_out);
+}
+
+size_t jobq_list_count(const jobq_list *list)
+{
+    return list ? list->count : 0;
+}
+
+const jobq_info *jobq_list_get(const jobq_list *list, size_t i)
+{
+    return list && i < list->count ? list->infos[i] : NULL;
+}
+
+jobq_info *jobq_list_take(jobq_list *list, size_t i)
+{
+    jobq_info *info = list && i < list->count ? list->infos[i] : NULL;
+
+    if (info)
+        list->infos[i] = NULL;
+    return info;
+}
+
+const char *jobq_list_next(const jobq_list *list)
+{
+    return list ? list->next : NULL;
+}

@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Internals of jobq_info and jobq_list.
+ */
+#ifndef JOBQ_CORE_ADMIN_LIST_H
+#define JOBQ_CORE_ADMIN_LIST_H
+
+#include <jobqueue/inspect.h>
+
+#include "core/job/result.h"
+#include "core/queue.h"
+#include "payload/envelope.h"
+
+/* A reference-counted page of records, shared by the jobq_info objects that point into it. */
+typedef struct {
+    jobq_batch batch;
+    size_t refcount;
+} jobq__page;
+
+typedef struct jobq__info_option jobq__info_option;
+
+struct jobq_info {
+    jobq__page *page;
+    const jobq_record *record;
+    jobq__arena arena; /* owns the decoded fields */
+    bool header_read, options_made, result_read;
+    bool gone; /* the job was deleted and is reconstructed from its failure hook */
+    int header_problem;
+    jobq__header header;
+    jobq__stored_result outcome;
+    jobq__info_option *options;
+    size_t option_count;
+};
+
+/* Loads the dead job that a failure hook refers to. If the job has since been retried or deleted,
+ * the details of the failure come from the hook's body. */
+int jobq__info_for_failure_hook(jobq_queue *queue, const jobq_record *hook, jobq_info **info_out);
+
+/* Like jobq_queue_find, but searches only the queue `where` unless that is absent. */
+int jobq__info_find(jobq_queue *queue, jobq_slice where, const char *id, size_t n,
+                    jobq_info **info_out);
+
+/* Loads one page of jobs. The caller owns *list_out. */
+int jobq__list_load(jobq_queue *queue, const jobq_list_params *wanted, jobq_list **list_out);
+/* Returns 0 if the page size is between 1 and 1000, or JOBQ_EINVAL. */
+int jobq__list_check(size_t limit);
+
+#endif

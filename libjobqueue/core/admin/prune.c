@@ -1,0 +1,132 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Deletes expired results, old dead jobs, and failure-hook jobs that no worker has run.
+ */
+#include "core/admin/prune.h"
+
+#include "core/admin/list.h"
+#include "core/job/failure_hook.h"
+#include "core/job/retry.h"
+#include "util/error.h"
+
+enum { PAGE = 500, EXPIRED_HOOKS_PER_CALL = 10, HOOK_RETENTION_MS = 24 * 3600 * 1000 };
+
+/* Stores delete only dead jobs by id, so the hook is cancelled first. If the second step fails,
+ * maintenance deletes it. */
+static int delete_hook(jobq__store *store, jobq_slice id)
+{
+    int result;
+    jobq_cancel_params cancel = {.id = id, .reason = JOBQ__REASON_CANCELLED, .keep_ms = 1};
+    jobq_update_dead_params forget = {
+        .what = JOBQ_UPDATE_DEAD_DELETE, .ids = &id, .count = 1, .results = &result};
+    const int rc = jobq__store_cancel(store, &cancel);
+
+    return rc < 0 ? rc : jobq__store_update_dead(store, &forget);
+}
+
+static int list_hooks(jobq__store *store, jobq_slice name, jobq_list_params *listing)
+{
+    char *internal_name = jobq_batch_alloc(listing->out, name.n + 2);
+
+    if (!internal_name)
+        return jobq__error_nomem();
+    listing->queue = jobq__failure_hook_queue(internal_name, name);
+    listing->state = JOBQ_READY;
+    return jobq__store_list(store, listing);
+}
+
+void jobq__prune_expired_hooks(jobq_queue *queue, jobq_slice name, int64_t now_ms)
+{
+    jobq_batch hooks = {0};
+    jobq_list_params listing = {.limit = EXPIRED_HOOKS_PER_CALL, .keys_only = true, .out = &hooks};
+    int rc = list_hooks(queue->store, name, &listing);
+
+    for (const jobq_record *hook = hooks.first; hook && rc == 0; hook = hook->next)
+        if (hook->enqueued_at_ms < now_ms - HOOK_RETENTION_MS)
+            rc = delete_hook(queue->store, hook->id);
+    jobq__batch_free(&hooks);
+    jobq__error_clear();
+}
+
+/* A hook contains the error message, which should not outlive a deleted job. */
+static int delete_hook_if_orphaned(jobq__store *store, const jobq_record *hook)
+{
+    jobq_batch found = {0};
+    jobq__dead_job dead_job = {0};
+    int rc = 0;
+
+    if (jobq__failure_hook_read(hook->body, &found.arena, &dead_job))
+        rc = jobq__store_find(store, jobq__failure_hook_source_queue(hook->queue), dead_job.id,
+                              &found);
+    jobq__batch_free(&found);
+    return rc == JOBQ_ENOTFOUND ? delete_hook(store, hook->id) : rc;
+}
+
+static int delete_orphaned_hooks(jobq__store *store, jobq_slice name)
+{
+    jobq_batch previous = {0}; /* owns the cursor */
+    jobq_slice cursor = {0};
+    int rc;
+
+    do {
+        jobq_batch page = {0};
+        jobq_list_params listing = {.limit = PAGE, .after = cursor, .out = &page};
+
+        rc = list_hooks(store, name, &listing);
+        for (const jobq_record *hook = page.first; hook && rc == 0; hook = hook->next)
+            rc = delete_hook_if_orphaned(store, hook);
+        jobq__batch_free(&previous);
+        previous = page;
+        cursor = listing.next;
+    } while (rc == 0 && cursor.p);
+    jobq__batch_free(&previous);
+    return rc;
+}
+
+/* `name` NULL means all queues. */
+static int prune_hooks(jobq__store *store, const char *name)
+{
+    jobq_batch queues = {0};
+    int rc;
+
+    if (name)
+        return delete_orphaned_hooks(store, jobq__slice_text(name));
+    rc = jobq__store_all_queues(store, &queues);
+    for (const jobq_record *r = queues.first; r && rc == 0; r = r->next)
+        rc = delete_orphaned_hooks(store, jobq__failure_hook_source_queue(r->queue));
+    jobq__batch_free(&queues);
+    return rc;
+}
+
+/* Does not rescue the jobs of expired workers: only consumers do that. */
+static int purge_expired(jobq_queue *queue)
+{
+    jobq_maintenance m;
+    int rc;
+
+    do {
+        m = (jobq_maintenance){.limit = PAGE};
+        rc = jobq__queue_count_error(queue, jobq__store_maintain(queue->store, &m));
+    } while (rc == 0 && m.more && m.handled);
+    return rc;
+}
+
+int64_t jobq_queue_prune(jobq_queue *queue, const jobq_filter *filter, bool dry_run,
+                         int (*progress)(void *payload, int64_t done), void *payload)
+{
+    int64_t pruned;
+    int rc;
+
+    jobq__error_clear();
+    pruned = dry_run ? 0 : purge_expired(queue);
+    if (pruned == 0 && filter)
+        pruned = jobq_queue_resolve_dead(queue, JOBQ_DEAD_FORGET, filter, dry_run, NULL, progress,
+                                         payload);
+    if (pruned < 0 || dry_run)
+        return pruned;
+    rc = jobq__queue_count_error(queue, prune_hooks(queue->store, filter ? filter->queue : NULL));
+    if (rc < 0)
+        return rc;
+    jobq__error_clear();
+    return pruned;
+}

@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Queue capacity handling for pushes.
+ */
+#ifndef JOBQ_CORE_CLIENT_CAPACITY_H
+#define JOBQ_CORE_CLIENT_CAPACITY_H
+
+#include "core/queue.h"
+
+#define JOBQ__CAPACITY_MAX 1000000000000
+
+/* Caches the capacity of a full queue during one push call. Zero-initialise it. */
+typedef struct {
+    jobq_slice queue;
+    int64_t capacity;
+} jobq__full_queue;
+
+/* Applies the connection option `capacity`, which must be set, once per handle and queue. The store
+ * ignores it if the queue's capacity was ever set before. */
+int jobq__capacity_apply(jobq_queue *queue, jobq_slice name);
+/* Sets and returns a JOBQ_EFULL error that names the queue and its capacity. */
+int jobq__capacity_error(jobq_queue *queue, jobq_slice name, jobq__full_queue *known);
+
+#endif

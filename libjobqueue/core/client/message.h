@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Internals of jobq_message.
+ */
+#ifndef JOBQ_CORE_CLIENT_MESSAGE_H
+#define JOBQ_CORE_CLIENT_MESSAGE_H
+
+#include "core/config/conf_table.h"
+#include "core/job/id.h"
+#include "core/queue.h"
+#include "payload/envelope.h"
+#include "util/clock.h"
+#include "util/error.h"
+
+struct jobq_message {
+    jobq__buf name, body, header;
+    jobq_writer *writer; /* created on first use */
+    bool body_given;
+    int format;
+    jobq_conf *options; /* scope push */
+    jobq__arena texts;  /* owns the context */
+    jobq__pair *context;
+    size_t context_count, context_capacity, context_bytes;
+    bool guarded;
+    jobq_statement guard; /* points into guard_arena */
+    jobq__arena guard_arena;
+    jobq_batch scratch; /* owns the output of jobq_queue_push_statement */
+    jobq_statement statement;
+    /* The result of the last push. */
+    char id[JOBQ__ID_SIZE];
+    int result;
+    struct jobq_error error;
+};
+
+/* Validates and encodes the message. `item` borrows from it. `queue` is the default queue. */
+int jobq__message_prepare(jobq_message *m, const char *queue, int64_t max_payload, jobq_push *item);
+
+#endif

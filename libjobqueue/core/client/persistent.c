@@ -1,0 +1,182 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The cache of persistent connections. It keeps stores, not queue handles, so that counters and
+ * reservations do not pass from one request to the next.
+ */
+#include <jobqueue/persistent.h>
+
+#include <string.h>
+#include <unistd.h>
+
+#include "core/config/conf_table.h"
+#include "core/queue.h"
+#include "driver/store.h"
+#include "util/alloc.h"
+#include "util/clock.h"
+
+enum {
+    MAX_CONNECTIONS = 8,
+    MAX_IDLE_MS = 60000,      /* NAT gateways and firewalls drop idle connections silently */
+    MAX_LIFETIME_MS = 300000, /* a new connection picks up changed DNS records and certificates */
+};
+
+typedef struct {
+    jobq__store *store;
+    jobq__capacity_cache
+        capacity_applied; /* saves the round trip that applies the option `capacity` */
+} cache_entry;
+
+struct jobq_connection_cache {
+    cache_entry entries[MAX_CONNECTIONS]; /* least recently used first */
+    size_t count;
+};
+
+/* ---- the key --------------------------------------------------------------------------------- */
+
+static void add_string(jobq__buf *key, const char *string)
+{
+    jobq__buf_adds(key, string ? string : "");
+    jobq__buf_addc(key, '\0');
+}
+
+static void add_option(jobq__buf *key, const jobq__option *option, const jobq__settings *settings)
+{
+    const void *field = (const char *)settings + option->offset;
+
+    add_string(key, option->name);
+    if (option->type == JOBQ__TYPE_TEXT || option->type == JOBQ__TYPE_KEYWORD)
+        add_string(key, *(const char *const *)field);
+    else if (option->type == JOBQ__TYPE_BOOL)
+        jobq__buf_add(key, field, sizeof(bool));
+    else /* the remaining connection options are numbers */
+        jobq__buf_add(key, field, option->type == JOBQ__TYPE_ENUM ? sizeof(int) : sizeof(int64_t));
+}
+
+/* Returns false if out of memory. */
+static bool set_key(jobq__store *store, const jobq_conf *conf)
+{
+    jobq__buf key = {0};
+
+    add_string(&key, store->given);
+    add_string(&key, store->file); /* a relative path depends on the working directory */
+    add_string(&key, store->connection);
+    for (size_t i = 0; i < jobq__option_count; i++)
+        if (jobq__conf_given_at(conf, jobq__options[i].offset))
+            add_option(&key, &jobq__options[i], &conf->s);
+    /* libpq completes the DSN from PGHOST, PGDATABASE and others, which a request can set. */
+    if (strcmp(store->driver->name, "postgresql") == 0)
+        for (char **variable = environ; variable && *variable; variable++)
+            if (strncmp(*variable, "PG", 2) == 0)
+                add_string(&key, *variable);
+    if (!key.failed)
+        store->cache.key = jobq__slice(jobq__arena_copy(&store->arena, key.p, key.n), key.n);
+    jobq__buf_free(&key);
+    return store->cache.key.p != NULL;
+}
+
+/* ---- entries --------------------------------------------------------------------------------- */
+
+static cache_entry remove_entry(jobq_connection_cache *cache, size_t i)
+{
+    const cache_entry entry = cache->entries[i];
+
+    cache->count--;
+    memmove(cache->entries + i, cache->entries + i + 1, (cache->count - i) * sizeof(entry));
+    return entry;
+}
+
+static void close_entry(jobq_connection_cache *cache, size_t i)
+{
+    const cache_entry entry = remove_entry(cache, i);
+
+    jobq__store_free(entry.store);
+    jobq__free(entry.capacity_applied.names);
+}
+
+static void close_expired(jobq_connection_cache *cache)
+{
+    const int64_t now_ms = jobq__clock_mono_ms();
+
+    for (size_t i = cache->count; i-- > 0;) {
+        const jobq__store *store = cache->entries[i].store;
+
+        if (!jobq__store_is_open(store) || now_ms >= store->cache.expires_ms ||
+            now_ms - store->cache.idle_since_ms >= MAX_IDLE_MS)
+            close_entry(cache, i);
+    }
+}
+
+/* Returns cache->count if no entry has the key. */
+static size_t find_entry(const jobq_connection_cache *cache, jobq_slice key)
+{
+    size_t i = 0;
+
+    while (i < cache->count && !jobq__slice_equal(cache->entries[i].store->cache.key, key))
+        i++;
+    return i;
+}
+
+static bool can_persist(const jobq__store *store)
+{
+    return store->cache.key.p && jobq__store_is_open(store) &&
+           (!store->driver->can_persist || store->driver->can_persist(store->handle));
+}
+
+/* ---- public functions ------------------------------------------------------------------------ */
+
+jobq_connection_cache *jobq_connection_cache_new(void)
+{
+    return jobq__zalloc(sizeof(jobq_connection_cache));
+}
+
+void jobq_connection_cache_clear(jobq_connection_cache *cache)
+{
+    while (cache && cache->count > 0)
+        close_entry(cache, 0);
+}
+
+void jobq_connection_cache_free(jobq_connection_cache *cache)
+{
+    jobq_connection_cache_clear(cache);
+    jobq__free(cache);
+}
+
+void jobq_connection_cache_acquire(jobq_connection_cache *cache, jobq_queue *queue)
+{
+    cache_entry entry;
+    size_t i;
+
+    if (!cache || !queue || !queue->conf->s.persistent ||
+        !(queue->store->driver->features & JOBQ_FEATURE_SHARED) ||
+        !set_key(queue->store, queue->conf))
+        return;
+    close_expired(cache);
+    i = find_entry(cache, queue->store->cache.key);
+    if (i == cache->count)
+        return;
+    entry = remove_entry(cache, i);
+    jobq__store_free(queue->store);
+    queue->store = entry.store;
+    queue->capacity_applied = entry.capacity_applied;
+}
+
+void jobq_connection_cache_release(jobq_connection_cache *cache, jobq_queue *queue)
+{
+    jobq__store *store = queue ? queue->store : NULL;
+
+    if (cache && store && can_persist(store) &&
+        find_entry(cache, store->cache.key) == cache->count) {
+        jobq__queue_flush_metrics(queue);
+        jobq__queue_release_idle_lease(queue);
+        if (!store->cache.idle_since_ms) /* still set if the handle never used the connection */
+            store->cache.idle_since_ms = jobq__clock_mono_ms();
+        if (!store->cache.expires_ms)
+            store->cache.expires_ms = store->cache.idle_since_ms + MAX_LIFETIME_MS;
+        if (cache->count == MAX_CONNECTIONS)
+            close_entry(cache, 0);
+        cache->entries[cache->count++] = (cache_entry){store, queue->capacity_applied};
+        queue->store = NULL;
+        queue->capacity_applied = (jobq__capacity_cache){0};
+    }
+    jobq_queue_free(queue);
+}

@@ -1,0 +1,261 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Pushes messages. A push allocates no memory once the buffers of the handle and the message have
+ * grown. Messages in a batch are validated individually and stored together.
+ */
+#include <string.h>
+
+#include "core/client/capacity.h"
+#include "core/client/message.h"
+#include "core/job/statement.h"
+#include "util/alloc.h"
+#include "util/str.h"
+
+/* Records the message's result and updates the counters. If rc < 0, the last error must be set. */
+static int record_result(jobq_queue *queue, jobq_message *m, int rc)
+{
+    m->result = rc;
+    if (rc == 0)
+        queue->counters[JOBQ__COUNT_PUSHED]++;
+    if (rc < 0) {
+        queue->counters[JOBQ__COUNT_PUSH_REJECTED]++;
+        jobq__error_save(&m->error);
+    }
+    return rc;
+}
+
+/* ---- rejected messages ----------------------------------------------------------------------- */
+
+static int fail_duplicate_id(const jobq_message *m)
+{
+    return jobq__error_set_subject(JOBQ_EEXISTS, m->id, strlen(m->id),
+                                   "a job with the id \"%s\" exists already", m->id);
+}
+
+/* For on_duplicate=error. m->id has already been replaced by the id of the key's owner. */
+static int fail_duplicate_key(const jobq_message *m, const jobq_push *item)
+{
+    return jobq__error_set_subject(JOBQ_EEXISTS, m->id, strlen(m->id),
+                                   "job \"%s\" of queue \"%.*s\" has the unique key \"%.*s\"",
+                                   m->id, (int)item->queue.n, (const char *)item->queue.p,
+                                   (int)item->unique.n, (const char *)item->unique.p);
+}
+
+static int fail_rejected(jobq_queue *queue, const jobq_message *m, const jobq_push *item,
+                         jobq__full_queue *full)
+{
+    switch (item->result) {
+    case JOBQ_EEXISTS:
+        return fail_duplicate_id(m);
+    case JOBQ_EFULL:
+        return jobq__capacity_error(queue, item->queue, full);
+    case JOBQ_EGUARD:
+        return jobq__error_set_subject(JOBQ_EGUARD, m->id, strlen(m->id),
+                                       "the guard of job \"%s\" was not true; nothing was stored",
+                                       m->id);
+    case JOBQ_ELIMIT:
+        return jobq__error_set(JOBQ_ELIMIT,
+                               "job \"%s\" is too large for the store: its body has %zu byte%s",
+                               m->id, item->body.n, jobq__plural((int64_t)item->body.n));
+    default:
+        return jobq__error_set(item->result, "job \"%s\" was refused by the store", m->id);
+    }
+}
+
+static int record_item_result(jobq_queue *queue, jobq_message *m, const jobq_push *item,
+                              jobq__full_queue *full)
+{
+    const jobq__settings *s = &m->options->s;
+
+    jobq__error_clear();
+    if (item->result == 0)
+        return record_result(queue, m, 0);
+    if (item->result == JOBQ_EEXISTS && s->idempotent)
+        return record_result(queue, m, 1);
+    if (item->result < 0)
+        return record_result(queue, m, fail_rejected(queue, m, item, full));
+    memcpy(m->id, item->holder, sizeof(item->holder));
+    if (item->result == 1 && s->on_duplicate == JOBQ__ON_DUPLICATE_ERROR)
+        return record_result(queue, m, fail_duplicate_key(m, item));
+    return record_result(queue, m, item->result);
+}
+
+/* ---- single push ----------------------------------------------------------------------------- */
+
+/* Records a failed store call. The error's subject is the job id, so that the caller can look the
+ * job up after a lost reply. */
+static int record_failure(jobq_message *m, int rc)
+{
+    jobq__error_save(&m->error);
+    memcpy(m->error.subject, m->id, strlen(m->id) + 1);
+    m->result = rc;
+    return jobq__error_restore(&m->error);
+}
+
+static int prepare_item(jobq_queue *queue, jobq_message *m, jobq_push *item)
+{
+    return jobq__message_prepare(m, jobq_queue_default(queue), queue->conf->s.max_payload, item);
+}
+
+static int apply_capacity(jobq_queue *queue, const jobq_push *item)
+{
+    return queue->conf->s.capacity > 0 ? jobq__capacity_apply(queue, item->queue) : 0;
+}
+
+int jobq_queue_push(jobq_queue *queue, jobq_message *m)
+{
+    jobq__full_queue full = {0};
+    jobq_push item;
+    int rc;
+
+    jobq__error_clear();
+    if (!queue || !m)
+        return jobq__error_set(JOBQ_EINVAL, "a queue and a message are needed, got NULL");
+    rc = prepare_item(queue, m, &item);
+    if (rc < 0)
+        return record_result(queue, m, rc);
+    rc = apply_capacity(queue, &item);
+    rc = jobq__queue_count_error(queue, rc < 0 ? rc : jobq__store_push(queue->store, &item, 1));
+    return rc < 0 ? record_failure(m, rc) : record_item_result(queue, m, &item, &full);
+}
+
+int jobq_queue_push_statement(jobq_queue *queue, jobq_message *m, int placeholders,
+                              const jobq_statement **statement_out)
+{
+    jobq_push item;
+    jobq_tx_params request = {.push = &item};
+    int rc;
+
+    jobq__error_clear();
+    if (!queue || !m || !statement_out)
+        return jobq__error_set(JOBQ_EINVAL,
+                               "a queue, a message and a place for the statement are needed");
+    rc = jobq__placeholders_check(placeholders);
+    if (rc < 0 || (rc = prepare_item(queue, m, &item)) < 0)
+        return record_result(queue, m, rc);
+    jobq__batch_reset(&m->scratch);
+    request.out = &m->scratch;
+    rc = jobq__queue_count_error(queue, jobq__store_tx_statement(queue->store, &request));
+    if (rc == 0)
+        rc = jobq__statement_adapt(&m->scratch.arena, placeholders, &request.statement);
+    if (rc < 0)
+        return record_failure(m, rc);
+    m->statement = request.statement;
+    *statement_out = &m->statement;
+    return 0;
+}
+
+/* ---- batch push ------------------------------------------------------------------------------ */
+
+static int grow_items(jobq_queue *queue, size_t n)
+{
+    jobq_push *items;
+
+    if (n <= queue->item_capacity)
+        return 0;
+    items = n > SIZE_MAX / sizeof(*items) ? NULL : jobq__realloc(queue->items, n * sizeof(*items));
+    if (!items)
+        return jobq__error_nomem();
+    queue->items = items;
+    queue->item_capacity = n;
+    return 0;
+}
+
+/* Fills queue->items with the valid messages and returns their count. Invalid messages receive
+ * their error. */
+static size_t prepare_all(jobq_queue *queue, jobq_message *const *m, size_t n)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < n; i++) {
+        int rc = prepare_item(queue, m[i], &queue->items[count]);
+
+        if (rc < 0)
+            record_result(queue, m[i], rc);
+        else
+            count++;
+    }
+    return count;
+}
+
+static int send_items(jobq_queue *queue, size_t count)
+{
+    int rc = 0;
+
+    for (size_t i = 0; i < count && rc == 0; i++)
+        rc = apply_capacity(queue, &queue->items[i]);
+    if (rc == 0)
+        return jobq__store_push(queue->store, queue->items, count);
+    for (size_t i = 0; i < count; i++)
+        queue->items[i].result = rc;
+    return rc;
+}
+
+/* One invalid item, such as a guard with bad SQL, fails the whole store call. The items are then
+ * pushed individually, so that the valid ones are stored and the right message gets the error. */
+static bool should_push_individually(int rc, size_t n)
+{
+    return rc == JOBQ_EINVAL && n > 1;
+}
+
+static int push_individually(jobq_queue *queue, jobq_message *m, jobq_push *item,
+                             jobq__full_queue *full)
+{
+    int rc;
+
+    jobq__error_clear();
+    rc = jobq__queue_count_error(queue, jobq__store_push(queue->store, item, 1));
+    return rc < 0 ? record_failure(m, rc) : record_item_result(queue, m, item, full);
+}
+
+/* Records each message's result and returns the number of stored jobs. A failed call may have
+ * stored some of them. */
+static int64_t record_batch_results(jobq_queue *queue, jobq_message *const *m, size_t n, int rc)
+{
+    struct jobq_error failure;
+    jobq_push *item = queue->items;
+    jobq__full_queue full = {0};
+    int64_t stored = 0;
+
+    jobq__error_save(&failure);
+    for (size_t i = 0; i < n; i++) {
+        if (m[i]->result < 0)
+            continue;
+        if (should_push_individually(rc, n) && item->result == rc) {
+            stored += push_individually(queue, m[i], item, &full) == 0;
+        } else if (rc < 0 && item->result == rc) {
+            jobq__error_restore(&failure);
+            record_failure(m[i], rc);
+        } else {
+            stored += record_item_result(queue, m[i], item, &full) == 0;
+        }
+        item++;
+    }
+    return stored;
+}
+
+int jobq_queue_push_many(jobq_queue *queue, jobq_message *const *m, size_t n)
+{
+    size_t count;
+    int64_t stored;
+    int rc;
+
+    jobq__error_clear();
+    if (!queue || (n && !m) || n > INT32_MAX)
+        return jobq__error_set(JOBQ_EINVAL, "a queue and 0 to 2147483647 messages are needed");
+    for (size_t i = 0; i < n; i++)
+        if (!m[i])
+            return jobq__error_set(JOBQ_EINVAL, "message %zu is NULL", i);
+    rc = grow_items(queue, n);
+    if (rc < 0)
+        return rc;
+    count = prepare_all(queue, m, n);
+    jobq__error_clear();
+    if (count)
+        rc = jobq__queue_count_error(queue, send_items(queue, count));
+    stored = record_batch_results(queue, m, n, rc);
+    if (rc < 0 && !should_push_individually(rc, n))
+        return rc;
+    jobq__error_clear();
+    return (int)stored;
+}

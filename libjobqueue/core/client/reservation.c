@@ -1,0 +1,376 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The job operations of a manual reservation: renewing its lease, settling it and releasing its
+ * worker record. reserve.c creates the reservation.
+ */
+#include "core/client/reservation.h"
+
+#include <string.h>
+
+#include "core/admin/prune.h"
+#include "core/job/failure_hook.h"
+#include "core/job/result.h"
+#include "util/alloc.h"
+#include "util/clock.h"
+#include "util/error.h"
+#include "util/fork_generation.h"
+#include "util/rng.h"
+
+static jobq__reservation *reservation_of(const jobq_job *job)
+{
+    return (jobq__reservation *)(void *)job;
+}
+
+int jobq__reservation_renew(jobq_queue *queue, const char *id, int64_t lease_ms,
+                            const jobq_lease_token *running)
+{
+    jobq_renewal r = {.worker = jobq__slice_text(id),
+                      .lease_ms = lease_ms,
+                      .running = running,
+                      .running_count = running != NULL};
+
+    return jobq__queue_count_error(queue, jobq__store_renew(queue->store, &r));
+}
+
+/* The handle's counter for each outcome. */
+static const int8_t counter_of[JOBQ_OUTCOMES] = {
+    [JOBQ_ENDED_DONE] = JOBQ__COUNT_DONE,
+    [JOBQ_ENDED_FAILED] = JOBQ__COUNT_FAILED,
+    [JOBQ_ENDED_EXITED] = JOBQ__COUNT_FAILED,
+    [JOBQ_ENDED_TIMED_OUT] = JOBQ__COUNT_TIMED_OUT,
+    [JOBQ_ENDED_CRASHED] = JOBQ__COUNT_CRASHED,
+    [JOBQ_ENDED_LEASE_LOST] = JOBQ__COUNT_LEASE_REJECTED,
+    [JOBQ_ENDED_RELEASED] = JOBQ__COUNT_RELEASED,
+    [JOBQ_ENDED_CLEANUP_FAILED] = JOBQ__COUNT_CLEANUP_FAILED,
+    [JOBQ_ENDED_STOPPED] = JOBQ__COUNT_GIVEN_BACK,
+    [JOBQ_ENDED_FAILED_BY_HANDLER] = JOBQ__COUNT_FAILED,
+    [JOBQ_ENDED_NOT_RETRYABLE] = JOBQ__COUNT_FAILED,
+    [JOBQ_ENDED_UNDECODABLE] = JOBQ__COUNT_FAILED,
+    [JOBQ_ENDED_UNKNOWN_NAME] = JOBQ__COUNT_GIVEN_BACK,
+    [JOBQ_ENDED_UNSUPPORTED_VERSION] = JOBQ__COUNT_GIVEN_BACK,
+    [JOBQ_ENDED_UNSTARTED] = JOBQ__COUNT_GIVEN_BACK,
+};
+
+static void count_outcome(jobq__reservation *res, jobq_outcome outcome,
+                          const jobq__disposition *disposition)
+{
+    const int64_t now_ms = jobq__job_store_now(&res->job);
+    jobq_queue *queue = res->queue;
+
+    jobq__metrics_count_outcome(
+        &queue->tally, res->job.queue, now_ms, outcome, disposition,
+        jobq__outcome_was_started(outcome) ? (now_ms - res->job.taken_at_ms) * 1000 : -1);
+    jobq__queue_flush_due_metrics(queue);
+    queue->counters[counter_of[outcome]]++;
+    if (disposition->op == JOBQ_OP_DEAD)
+        queue->counters[JOBQ__COUNT_DEAD]++;
+    else if (disposition->op == JOBQ_OP_RETRY && jobq__outcome_was_started(outcome) &&
+             outcome != JOBQ_ENDED_RELEASED)
+        queue->counters[JOBQ__COUNT_RETRIED]++;
+}
+
+/* Attaches the failure-hook job if the settlement makes the job dead. */
+static void add_failure_hook(jobq_job *job, jobq_settlement *s)
+{
+    jobq__dead_job dead_job = {.id = s->id,
+                               .queue = job->queue,
+                               .name = job->name,
+                               .header = job->header_bytes,
+                               .version = job->version,
+                               .reason = s->reason,
+                               .died_at_ms = jobq__job_store_now(job),
+                               .class_name = job->fault.class_name,
+                               .message = job->fault.message};
+
+    if (s->op == JOBQ_OP_DEAD)
+        s->failure_hook = jobq__failure_hook_build(&job->arena, &dead_job);
+}
+
+void jobq__reservation_add_history(jobq__reservation *res, const char *worker, jobq_outcome outcome,
+                                   jobq_settlement *s)
+{
+    jobq_job *job = &res->job;
+    jobq__history_entry entry = {
+        .started_at_ms = job->taken_at_ms,
+        .ended_at_ms = jobq__job_store_now(job),
+        .worker = jobq__slice_text(worker),
+        .outcome = jobq__slice_text(jobq_outcome_display_name(outcome)),
+        .class_name = job->fault.class_name,
+        .message = job->fault.message,
+    };
+
+    add_failure_hook(job, s);
+    if (jobq__history_is_recorded(outcome, s)) {
+        jobq__history_entry_write(&res->entry, &entry);
+        s->history = jobq__slice(res->entry.n ? res->entry.p : NULL, res->entry.n);
+    }
+    if (outcome == JOBQ_ENDED_RELEASED ||
+        jobq__job_error_is_empty(&job->fault)) /* keep the previously stored error */
+        return;
+    jobq__job_error_write(&res->error, &job->fault);
+    s->error = jobq__job_error_bytes(&res->error);
+}
+
+void jobq__reservation_add_result(jobq__reservation *res, jobq_settlement *s)
+{
+    if (!res->job.has_outcome || s->op != JOBQ_OP_DONE || s->keep_ms <= 0 || s->keep_tombstone)
+        return;
+    jobq__job_encode_result(&res->job, true, &res->outcome);
+    s->outcome = jobq__slice(res->outcome.n ? res->outcome.p : NULL, res->outcome.n);
+}
+
+/* The store has rejected the result, for example because of its packet size limit. Settling again
+ * with a result error keeps the completed job from running twice. */
+static int settle_without_result(jobq__reservation *res, jobq_exchange *x, jobq_settlement *s)
+{
+    const jobq__stored_result stored = {.refusal = jobq__slice_text(JOBQ__RESULT_REJECTED_TEXT)};
+
+    jobq__buf_reset(&res->outcome);
+    jobq__stored_result_write(&res->outcome, &stored);
+    s->outcome = jobq__slice(res->outcome.n ? res->outcome.p : NULL, res->outcome.n);
+    s->result = 0;
+    return jobq__store_exchange(res->queue->store, x);
+}
+
+int jobq__reservation_error(const jobq_job *job, int result)
+{
+    if (result == JOBQ_ELEASE)
+        return jobq__error_set_subject(JOBQ_ELEASE, job->id, strlen(job->id),
+                                       "the lease of job \"%s\" is lost; nothing was changed",
+                                       job->id);
+    if (result < 0)
+        return jobq__error_set_subject(result, job->id, strlen(job->id),
+                                       "the store refused to settle job \"%s\"", job->id);
+    return 0;
+}
+
+/* Converts the store's reply into an error whose subject is the job id. After a lost reply, a
+ * rejected lease may mean that the earlier settlement succeeded, so it becomes JOBQ_EUNKNOWN. */
+static int map_settle_error(jobq__reservation *res, int rc, int result)
+{
+    const jobq_job *job = &res->job;
+    struct jobq_error error;
+
+    if (rc == 0 && result == JOBQ_ELEASE && res->reply_lost) {
+        res->lost = true;
+        return jobq__error_set_subject(JOBQ_EUNKNOWN, job->id, strlen(job->id),
+                                       "the result of job \"%s\" may or may not have been stored: "
+                                       "its lease is over",
+                                       job->id);
+    }
+    if (rc == 0)
+        return jobq__reservation_error(job, result);
+    res->reply_lost = res->reply_lost || jobq__queue_error_is_ambiguous(rc);
+    jobq__error_save(&error);
+    memcpy(error.subject, job->id, strlen(job->id) + 1);
+    return jobq__error_restore(&error);
+}
+
+/* The store rejects the lease if the caller has already completed the job in its own
+ * transaction. */
+static bool is_done_elsewhere(const jobq__reservation *res, int rc, int result)
+{
+    return res->done_elsewhere && rc == 0 && result == JOBQ_ELEASE;
+}
+
+/* Keeps the worker record as the handle's idle lease, replacing any previous one. */
+static void release_worker_record(jobq__reservation *res)
+{
+    jobq_queue *queue = res->queue;
+
+    if (!res->worker[0])
+        return;
+    jobq__queue_release_idle_lease(queue);
+    memcpy(queue->idle_lease.id, res->worker, sizeof(res->worker));
+    queue->idle_lease.lease_ms = res->lease_ms;
+    queue->idle_lease.until_mono_ms = res->until_mono_ms;
+    queue->idle_lease.stamp = jobq__fork_generation();
+    res->worker[0] = '\0';
+}
+
+/* A job completed in the caller's transaction counts as done, whichever outcome was passed. */
+static void override_as_done(jobq_outcome *outcome, jobq__disposition *disposition)
+{
+    *outcome = JOBQ_ENDED_DONE;
+    disposition->op = JOBQ_OP_DONE;
+}
+
+static int settle_reservation(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
+{
+    jobq__reservation *res = reservation_of(job);
+    jobq__attempt_end end = {
+        .ending = outcome, .delay_ms = delay_ms, .cancelled = res->cancel != JOBQ_CANCEL_NONE};
+    jobq__disposition disposition;
+    jobq_settlement s;
+    jobq_exchange x = {.worker = jobq__slice_text(res->worker),
+                       .lease_ms = res->lease_ms,
+                       .settle = &s,
+                       .settle_count = 1};
+    int rc;
+
+    jobq__retry_decide(&job->policy, &job->counters, &end, jobq__job_store_now(job),
+                       jobq__rng_unit(), &disposition);
+    jobq__job_settlement(job, &disposition, &s);
+    jobq__reservation_add_history(res, res->worker, outcome, &s);
+    jobq__reservation_add_result(res, &s);
+    x.out = &res->queue->batch;
+    rc = jobq__store_exchange(res->queue->store, &x);
+    if (rc == 0 && s.result == JOBQ_EINVAL && s.outcome.p)
+        rc = settle_without_result(res, &x, &s);
+    rc = is_done_elsewhere(res, rc, s.result) ? 0 : map_settle_error(res, rc, s.result);
+    jobq__queue_count_error(res->queue, rc);
+    if (rc == 0) {
+        if (s.result == JOBQ_ELEASE)
+            override_as_done(&outcome, &disposition);
+        count_outcome(res, outcome, &disposition);
+        release_worker_record(res);
+        if (s.failure_hook)
+            jobq__prune_expired_hooks(res->queue, job->queue, x.now_ms);
+    } else if (rc == JOBQ_ELEASE) {
+        res->lost = true;
+    }
+    return rc;
+}
+
+/* If the old worker record is gone, the renewal creates a new one that does not own the job. */
+static int extend_reservation(jobq_job *job)
+{
+    jobq__reservation *res = reservation_of(job);
+    int64_t now = jobq__clock_mono_ms();
+    int rc;
+
+    if (res->lost)
+        return jobq__reservation_error(job, JOBQ_ELEASE);
+    rc = jobq__reservation_renew(res->queue, res->worker, res->lease_ms, &job->token);
+    if (rc == 0)
+        res->until_mono_ms = now + res->lease_ms;
+    if (rc != JOBQ_ELEASE)
+        return rc;
+    res->lost = true;
+    return jobq__reservation_error(job, JOBQ_ELEASE);
+}
+
+static bool is_reservation_lost(const jobq_job *job)
+{
+    return reservation_of(job)->lost;
+}
+
+enum { CANCEL_POLL_MS = 800 };
+
+/* Checks for a cancel request or a lost lease, at a limited rate. Store errors are ignored. */
+static void poll_cancellation(jobq__reservation *res)
+{
+    const int64_t now = jobq__clock_mono_ms();
+    jobq_batch *batch = &res->queue->batch;
+    const jobq_record *record;
+
+    if (res->lost || res->cancel || !res->worker[0] || now - res->polled_mono_ms < CANCEL_POLL_MS)
+        return;
+    res->polled_mono_ms = now;
+    jobq__batch_reset(batch);
+    if (jobq__queue_count_error(
+            res->queue,
+            jobq__store_list_reserved(res->queue->store, jobq__slice_text(res->worker), batch)) < 0)
+        return;
+    for (record = batch->first; record; record = record->next)
+        if (jobq__token_equal(record->token, res->job.token))
+            break;
+    res->lost = !record;
+    res->cancel = record ? record->cancel : JOBQ_CANCEL_NONE;
+}
+
+static bool is_reservation_cancelled(const jobq_job *job)
+{
+    poll_cancellation(reservation_of(job));
+    return reservation_of(job)->lost || reservation_of(job)->cancel;
+}
+
+static void free_reservation(jobq_job *job)
+{
+    jobq__reservation *res = reservation_of(job);
+
+    jobq__job_release_memory(job);
+    jobq__buf_free(&res->error);
+    jobq__buf_free(&res->entry);
+    jobq__buf_free(&res->outcome);
+    jobq__free(res);
+}
+
+/* ---- progress and statements ----------------------------------------------------------------- */
+
+static int send_settlement(jobq__reservation *res, jobq_settlement *s)
+{
+    jobq_exchange x = {.worker = jobq__slice_text(res->worker),
+                       .lease_ms = res->lease_ms,
+                       .settle = s,
+                       .settle_count = 1,
+                       .out = &res->queue->batch};
+    const int rc = jobq__store_exchange(res->queue->store, &x);
+
+    if (rc == 0 && s->result == JOBQ_ELEASE)
+        res->lost = true;
+    return jobq__queue_count_error(res->queue,
+                                   rc < 0 ? rc : jobq__reservation_error(&res->job, s->result));
+}
+
+static int store_progress(jobq_job *job)
+{
+    jobq__reservation *res = reservation_of(job);
+    const jobq__disposition disposition = {.op = JOBQ_OP_PROGRESS, .counters = job->counters};
+    jobq_settlement s;
+
+    if (res->lost)
+        return jobq__reservation_error(job, JOBQ_ELEASE);
+    jobq__job_encode_result(job, false, &res->outcome);
+    if (!res->outcome.n)
+        return jobq__error_nomem();
+    jobq__job_settlement(job, &disposition, &s);
+    s.outcome = jobq__slice(res->outcome.p, res->outcome.n);
+    return send_settlement(res, &s);
+}
+
+static int acquire_store(jobq_job *job, jobq__job_store_access *r, bool for_done)
+{
+    jobq__reservation *res = reservation_of(job);
+
+    (void)for_done;
+    if (res->lost)
+        return jobq__reservation_error(job, JOBQ_ELEASE);
+    r->store = res->queue->store;
+    r->worker = jobq__slice_text(res->worker);
+    return 0;
+}
+
+static void release_store(jobq_job *job, jobq__job_store_access *r, bool for_done)
+{
+    jobq__reservation *res = reservation_of(job);
+
+    jobq__queue_count_error(res->queue, r->result);
+    res->lost = res->lost || r->result == JOBQ_ELEASE;
+    res->done_elsewhere = res->done_elsewhere || (for_done && r->result == 0);
+}
+
+static const jobq__job_ops reservation_ops = {
+    .settle = settle_reservation,
+    .extend = extend_reservation,
+    .is_lost = is_reservation_lost,
+    .is_cancelled = is_reservation_cancelled,
+    .free = free_reservation,
+    .progress = store_progress,
+    .reach = acquire_store,
+    .unreach = release_store,
+};
+
+jobq__reservation *jobq__reservation_new(jobq_queue *queue)
+{
+    jobq__reservation *res = jobq__zalloc(sizeof(*res));
+
+    if (!res) {
+        jobq__error_nomem();
+        return NULL;
+    }
+    res->queue = queue;
+    res->job.ops = &reservation_ops;
+    res->job.max_result = queue->conf->s.max_payload;
+    return res;
+}

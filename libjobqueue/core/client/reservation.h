@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * A manual reservation: a job obtained from jobq_queue_reserve.
+ */
+#ifndef JOBQ_CORE_CLIENT_RESERVATION_H
+#define JOBQ_CORE_CLIENT_RESERVATION_H
+
+#include "core/job/job.h"
+#include "core/queue.h"
+
+/* `job` must be the first member, because a jobq_job pointer is cast to this type. */
+typedef struct {
+    jobq_job job;
+    jobq_queue *queue;
+    char worker[JOBQ__WORKER_ID_SIZE];
+    int64_t lease_ms, until_mono_ms;
+    bool lost;
+    uint8_t cancel;         /* pending cancel request (JOBQ_CANCEL_*) */
+    int64_t polled_mono_ms; /* last check for a cancel request */
+    bool reply_lost;        /* a settlement was sent, but its reply was lost */
+    bool done_elsewhere;    /* the caller may have completed the job in its own transaction */
+    jobq__buf error, entry, outcome;
+} jobq__reservation;
+
+/* Returns NULL if out of memory. Free the reservation by passing its job to jobq_job_free. */
+jobq__reservation *jobq__reservation_new(jobq_queue *queue);
+/* Creates or renews a worker record. `running` (may be NULL) is the delivery to mark as running. */
+int jobq__reservation_renew(jobq_queue *queue, const char *worker, int64_t lease_ms,
+                            const jobq_lease_token *running);
+/* Adds the error, the history entry and, for a dead job, the failure hook to the settlement. The
+ * reservation owns their memory. */
+void jobq__reservation_add_history(jobq__reservation *reservation, const char *worker,
+                                   jobq_outcome outcome, jobq_settlement *s);
+/* Adds the progress and result to the settlement if the job is done and will be retained. */
+void jobq__reservation_add_result(jobq__reservation *reservation, jobq_settlement *s);
+/* Sets the error message for a settlement's result code. Returns 0 or the negative code. */
+int jobq__reservation_error(const jobq_job *job, int result);
+
+#endif

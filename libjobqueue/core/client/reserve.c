@@ -1,0 +1,494 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * jobq_queue_reserve, for callers that run their own loop. Each reservation has a separate worker
+ * record, so that an expired lease affects only that job. An empty poll costs one exchange. A job
+ * costs two more writes: one to mark it as running and one to settle it.
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include "core/admin/prune.h"
+#include "core/client/reservation.h"
+#include "core/config/conf_table.h"
+#include "core/pauses.h"
+#include "util/alloc.h"
+#include "util/clock.h"
+#include "util/error.h"
+#include "util/fd.h"
+#include "util/fork_generation.h"
+#include "util/rng.h"
+
+enum {
+    LEASE_MAX_MS = 86400000,
+    MAINTAIN_LIMIT = 1000,
+    MAINTAIN_EVERY_MS = 1000,
+    MAX_CONTACT_GAP_MS = 2000, /* outages between calls go unnoticed */
+    QUEUES_MAX = 100000
+};
+
+typedef struct {
+    jobq_queue *queue;
+    jobq__reservation *res;
+    const jobq_slice *queues; /* the requested queues */
+    size_t count;
+    jobq_slice *active; /* the requested queues that are not paused */
+    size_t active_count;
+    int64_t lease_ms, next_due_ms, now_ms, control;
+    bool maintained, overdue; /* whether maintenance ran in this call, or else is overdue */
+} reserve_context;
+
+/* Ensures that the handle has an idle worker record with at least half of its lease left. */
+static int ensure_idle_lease(jobq_queue *queue, int64_t lease_ms)
+{
+    jobq__idle_lease *idle_lease = &queue->idle_lease;
+    int64_t stamp = jobq__fork_generation(), now = jobq__clock_mono_ms();
+    int rc;
+
+    if (!idle_lease->id[0] || idle_lease->stamp != stamp) {
+        jobq__id_new_worker(idle_lease->id);
+        idle_lease->stamp = stamp;
+    } else if (idle_lease->lease_ms == lease_ms && idle_lease->until_mono_ms - now > lease_ms / 2) {
+        return 0;
+    }
+    rc = jobq__reservation_renew(queue, idle_lease->id, lease_ms, NULL);
+    if (rc < 0 && rc != JOBQ_ELEASE) { /* an expired idle record is simply recreated */
+        idle_lease->id[0] = '\0';
+        return rc;
+    }
+    idle_lease->lease_ms = lease_ms;
+    idle_lease->until_mono_ms = now + lease_ms;
+    return 0;
+}
+
+/* ---- lost replies ---------------------------------------------------------------------------- */
+
+/* The idle record may now own a job that the caller never received. Stop using the record, so that
+ * the next call can requeue that job. */
+static void mark_lease_in_doubt(jobq_queue *queue)
+{
+    memcpy(queue->in_doubt_worker, queue->idle_lease.id, sizeof(queue->in_doubt_worker));
+    queue->idle_lease.id[0] = '\0';
+}
+
+/* Requeues the jobs of a record that mark_lease_in_doubt has set aside. */
+static int requeue_in_doubt(jobq_queue *queue, int64_t lease_ms)
+{
+    jobq_settlement s[8];
+    jobq_exchange x = {
+        .worker = jobq__slice_text(queue->in_doubt_worker), .lease_ms = lease_ms, .settle = s};
+    int rc;
+
+    if (!queue->in_doubt_worker[0])
+        return 0;
+    jobq__batch_reset(&queue->batch);
+    rc = jobq__store_list_reserved(queue->store, x.worker, &queue->batch);
+    for (const jobq_record *record = queue->batch.first;
+         rc == 0 && record && x.settle_count < sizeof(s) / sizeof(s[0]); record = record->next)
+        s[x.settle_count++] = (jobq_settlement){.token = record->token,
+                                                .id = record->id,
+                                                .queue = record->queue,
+                                                .op = JOBQ_OP_REQUEUE,
+                                                .counters = record->counters};
+    if (rc == 0 && x.settle_count)
+        rc = jobq__store_exchange(queue->store, &x);
+    if (rc < 0)
+        return jobq__queue_count_error(queue, rc);
+    queue->counters[JOBQ__COUNT_GIVEN_BACK] += (int64_t)x.settle_count;
+    jobq__store_deregister(queue->store, x.worker); /* best effort: the record expires anyway */
+    queue->in_doubt_worker[0] = '\0';
+    return 0;
+}
+
+/* ---- maintenance ----------------------------------------------------------------------------- */
+
+/* Waits for the grace period of expired leases, because the caller may never call again. It does
+ * not wait if that would endanger the lease of a job that this process holds, or after a signal. */
+static int await_rescue(reserve_context *ctx, int64_t *store_now_ms, bool *allowed)
+{
+    jobq_queue *queue = ctx->queue;
+    jobq__rescue_decision decision;
+
+    for (int64_t max_gap_ms = MAX_CONTACT_GAP_MS;; max_gap_ms = INT64_MAX) {
+        int rc = jobq__store_now(queue->store, store_now_ms);
+
+        if (rc == 0) {
+            jobq__rescue_record_contact(&queue->rescue, max_gap_ms);
+            rc = jobq__rescue_check(&queue->rescue, queue->store, *store_now_ms, ctx->queues,
+                                    ctx->count, &decision);
+        }
+        if (rc != 0)
+            return jobq__queue_count_error(queue, rc);
+        *allowed = decision.allowed;
+        if (decision.wait_ms == 0 || decision.wait_ms > decision.own_lease_left_ms / 2)
+            return 0;
+        /* This write fails on a read-only store, where the other worker cannot renew either. */
+        rc = ensure_idle_lease(queue, ctx->lease_ms);
+        if (rc < 0 || jobq__fd_wait(-1, JOBQ__RESCUE_POLL_MS) < 0)
+            return rc;
+    }
+}
+
+static int run_maintenance(reserve_context *ctx)
+{
+    jobq_queue *queue = ctx->queue;
+    int64_t now, store_now, wait = MAINTAIN_EVERY_MS;
+    jobq__lost_entry lost = {0};
+    jobq_maintenance m = {.limit = MAINTAIN_LIMIT,
+                          .loss_cap = JOBQ__LOSSES_PER_CRASH,
+                          .lost_head = jobq__slice(lost.head, sizeof(lost.head))};
+    int rc = await_rescue(ctx, &store_now, &m.allow_rescue);
+
+    if (rc < 0)
+        return rc;
+    now = jobq__clock_mono_ms();
+    jobq__lost_entry_make(&lost, store_now);
+    m.lost_tail = jobq__slice(lost.tail, lost.tail_n);
+    rc = jobq__queue_count_error(queue, jobq__store_maintain(queue->store, &m));
+    if (rc < 0)
+        return rc;
+    if (m.next_due_ms && m.next_due_ms - m.now_ms < wait)
+        wait = m.next_due_ms > m.now_ms ? m.next_due_ms - m.now_ms : 0;
+    queue->maintain_at_mono_ms = m.more ? now : now + wait;
+    return 0;
+}
+
+/* ---- reserving ------------------------------------------------------------------------------- */
+
+/* Fetches one job into the reservation. Returns 1, 0 if none is ready, or an error code. */
+static int fetch_job(reserve_context *ctx)
+{
+    jobq_queue *queue = ctx->queue;
+    jobq_exchange x = {.worker = jobq__slice_text(queue->idle_lease.id),
+                       .lease_ms = ctx->lease_ms,
+                       .queues = ctx->active,
+                       .queue_count = ctx->active_count,
+                       .want = 1,
+                       .want_rescued = 1,
+                       .want_bytes = 1,
+                       .out = &queue->batch};
+    int rc;
+
+    jobq__batch_reset(&queue->batch);
+    rc = jobq__queue_count_error(queue, jobq__store_exchange(queue->store, &x));
+    ctx->next_due_ms = x.next_due_ms;
+    ctx->now_ms = x.now_ms;
+    ctx->control = x.control;
+    ctx->overdue = !ctx->maintained && jobq__exchange_is_overdue(&x);
+    if (rc < 0) {
+        if (jobq__queue_error_is_ambiguous(rc))
+            mark_lease_in_doubt(queue);
+        return rc;
+    }
+    if (!queue->batch.first)
+        return 0;
+    ctx->res->cancel = queue->batch.first->cancel;
+    if (queue->batch.first->fence == 1)
+        jobq__metrics_count_push(&queue->tally, queue->batch.first->queue,
+                                 queue->batch.first->enqueued_at_ms, x.now_ms);
+    rc = jobq__job_fill(&ctx->res->job, queue->batch.first, NULL, NULL, x.now_ms);
+    ctx->res->job.policy.max_crashes = queue->conf->s.max_crashes;
+    ctx->res->job.policy.dead_retention_ms = queue->conf->s.dead_retention_ms;
+    if (rc < 0)
+        mark_lease_in_doubt(queue);
+    return rc < 0 ? rc : 1;
+}
+
+/* Transfers the idle worker record to the reservation and marks the job as running. */
+static int mark_running(reserve_context *ctx)
+{
+    jobq__reservation *res = ctx->res;
+    int64_t now = jobq__clock_mono_ms();
+    int rc;
+
+    memcpy(res->worker, ctx->queue->idle_lease.id, sizeof(res->worker));
+    res->lease_ms = ctx->lease_ms;
+    ctx->queue->idle_lease.id[0] = '\0';
+    rc = jobq__reservation_renew(ctx->queue, res->worker, res->lease_ms, &res->job.token);
+    res->until_mono_ms = now + res->lease_ms;
+    if (rc == JOBQ_ELEASE)
+        return jobq__reservation_error(&res->job, rc);
+    return rc;
+}
+
+static void copy_last_error(jobq_job *job)
+{
+    const char *message = jobq_error_message(jobq_error_last());
+
+    jobq_job_set_error(job, NULL, 0, message, strlen(message), NULL, 0, NULL, 0);
+}
+
+/* Builds the disposition of a job that was cancelled before it started. */
+static void decide_cancelled(jobq_job *job, jobq__disposition *disposition, jobq_outcome *outcome)
+{
+    const jobq__attempt_end end = {.ending = JOBQ_ENDED_STOPPED, .delay_ms = -1, .cancelled = true};
+
+    *outcome = end.ending;
+    jobq__retry_decide(&job->policy, &job->counters, &end, jobq__job_store_now(job), 0,
+                       disposition);
+    jobq_job_set_error(job, NULL, 0, JOBQ__CANCELLED_TEXT, strlen(JOBQ__CANCELLED_TEXT), NULL, 0,
+                       NULL, 0);
+}
+
+/* Returns true if the job may be delivered. Otherwise sets the disposition and outcome to settle it
+ * with. */
+static bool may_deliver(jobq__reservation *res, jobq__disposition *disposition,
+                        jobq_outcome *outcome)
+{
+    jobq__attempt_end end = {.delay_ms = -1};
+    int reason = JOBQ__REASON_NONE, start;
+    jobq_job *job = &res->job;
+
+    *outcome = JOBQ_ENDED_UNSTARTED;
+    if (res->cancel) {
+        decide_cancelled(job, disposition, outcome);
+        return false;
+    }
+    if (job->header_problem == JOBQ_EUNSUPPORTED)
+        *outcome = JOBQ_ENDED_UNSUPPORTED_VERSION;
+    else if (job->header_problem ||
+             jobq_payload_check(job->header.format, job->body.p, job->body.n) == JOBQ_EPAYLOAD)
+        *outcome = JOBQ_ENDED_UNDECODABLE;
+    if (*outcome != JOBQ_ENDED_UNSTARTED) {
+        if (*outcome == JOBQ_ENDED_UNDECODABLE)
+            copy_last_error(job);
+        end.ending = *outcome;
+        jobq__retry_decide(&job->policy, &job->counters, &end, jobq__job_store_now(job),
+                           jobq__rng_unit(), disposition);
+        return false;
+    }
+    start = jobq__retry_may_start(&job->policy, &job->counters, jobq__job_store_now(job), &reason);
+    jobq__retry_reject(&job->policy, &job->counters, start, reason, disposition);
+    if (start == JOBQ__START_DROP)
+        jobq_job_set_result_error(job, JOBQ__DROPPED_TEXT, strlen(JOBQ__DROPPED_TEXT));
+    if (reason == JOBQ__REASON_CRASHED)
+        jobq_job_set_error(job, NULL, 0, JOBQ__LOST_TEXT, strlen(JOBQ__LOST_TEXT), NULL, 0, NULL,
+                           0);
+    return start == JOBQ__START_RUN;
+}
+
+/* Sends a settlement under the idle worker record. After an error, the job must not be delivered
+ * and may still be reserved. */
+static int send_settlement(reserve_context *ctx, jobq_settlement *s)
+{
+    jobq_exchange x = {.worker = jobq__slice_text(ctx->queue->idle_lease.id),
+                       .lease_ms = ctx->lease_ms,
+                       .settle = s,
+                       .settle_count = 1,
+                       .out = &ctx->queue->batch};
+    int rc = jobq__queue_count_error(ctx->queue, jobq__store_exchange(ctx->queue->store, &x));
+
+    if (rc < 0)
+        mark_lease_in_doubt(ctx->queue);
+    return rc < 0 ? rc : 0;
+}
+
+/* Releases an until_started unique key before the job runs. Returns 1 if the job may proceed, 0 if
+ * its lease was lost, or an error code. */
+static int release_unique_key(reserve_context *ctx)
+{
+    const jobq_job *job = &ctx->res->job;
+    const jobq__disposition disposition = {.op = JOBQ_OP_FREE_KEY, .counters = job->counters};
+    jobq_settlement s;
+    int rc;
+
+    if (!jobq__retry_frees_key(&job->policy, &job->counters))
+        return 1;
+    jobq__job_settlement(job, &disposition, &s);
+    rc = send_settlement(ctx, &s);
+    if (rc == 0 && s.result < 0 && s.result != JOBQ_ELEASE) {
+        rc = jobq__reservation_error(job, s.result);
+        mark_lease_in_doubt(ctx->queue);
+    }
+    return rc < 0 ? rc : s.result == 0;
+}
+
+/* Settles a job without delivering it. A lost lease is not an error here. */
+static int settle_undelivered(reserve_context *ctx, const jobq__disposition *disposition,
+                              jobq_outcome outcome)
+{
+    jobq__reservation *res = ctx->res;
+    jobq_settlement s;
+    int rc;
+
+    jobq__job_settlement(&res->job, disposition, &s);
+    jobq__reservation_add_history(res, ctx->queue->idle_lease.id, outcome, &s);
+    jobq__reservation_add_result(res, &s);
+    if (disposition->reason == JOBQ__REASON_CANCELLED) /* a cancellation is not an error */
+        s.error = jobq__slice(NULL, 0);
+    rc = send_settlement(ctx, &s);
+    if (rc == 0 && s.result == 0 && disposition->op == JOBQ_OP_DEAD) {
+        ctx->queue->counters[JOBQ__COUNT_DEAD]++;
+        jobq__prune_expired_hooks(ctx->queue, res->job.queue, ctx->now_ms);
+    }
+    return rc;
+}
+
+/* Returns 1 if the caller now owns the job, 0 if its lease was lost, or an error code. */
+static int deliver_job(reserve_context *ctx)
+{
+    int rc = release_unique_key(ctx);
+
+    if (rc > 0 && (rc = mark_running(ctx)) == 0)
+        rc = 1;
+    return rc;
+}
+
+static void exclude_paused(reserve_context *ctx)
+{
+    ctx->active_count = 0;
+    for (size_t i = 0; i < ctx->count; i++)
+        if (!jobq__pauses_apply_to(ctx->queue, ctx->queues[i]))
+            ctx->active[ctx->active_count++] = ctx->queues[i];
+}
+
+/* Selects the queues that are not paused, and returns 1 if there are any. Exchanges normally report
+ * pause changes. If all queues are paused there is no exchange, so the pauses are polled. */
+static int choose_queues(reserve_context *ctx)
+{
+    int rc = jobq__pauses_refresh(ctx->queue, ctx->control);
+
+    exclude_paused(ctx);
+    if (rc == 0 && ctx->active_count == 0) {
+        rc = jobq__pauses_refresh(ctx->queue, -1);
+        exclude_paused(ctx);
+    }
+    return rc < 0 ? rc : ctx->active_count > 0;
+}
+
+/* The exchange that fetched the job may have reported a new pause. In that case, returns 1 and sets
+ * a disposition that requeues the job. */
+static int is_paused_now(reserve_context *ctx, jobq__disposition *disposition)
+{
+    const jobq_job *job = &ctx->res->job;
+    const int rc = jobq__pauses_refresh(ctx->queue, ctx->control);
+
+    if (rc < 0)
+        mark_lease_in_doubt(ctx->queue);
+    if (rc < 0 || !jobq__pauses_apply_to(ctx->queue, job->queue))
+        return rc;
+    *disposition = (jobq__disposition){.op = JOBQ_OP_REQUEUE, .counters = job->counters};
+    return 1;
+}
+
+/* Returns true if the last exchange reported a change that may have resumed a skipped queue. */
+static bool may_have_resumed(const reserve_context *ctx)
+{
+    return ctx->active_count > 0 && ctx->active_count < ctx->count &&
+           ctx->control != ctx->queue->pauses.control;
+}
+
+/* Fetches jobs until one can be delivered or none is ready. */
+static int fetch_deliverable_job(reserve_context *ctx)
+{
+    bool polled_again = false;
+
+    ctx->control = ctx->queue->pauses.control;
+    for (;;) {
+        jobq__disposition disposition = {0};
+        jobq_outcome outcome = JOBQ_ENDED_UNSTARTED;
+        int rc = choose_queues(ctx), paused;
+
+        if (rc > 0 && (rc = ensure_idle_lease(ctx->queue, ctx->lease_ms)) == 0)
+            rc = fetch_job(ctx);
+        if (rc == 0 && !polled_again && may_have_resumed(ctx)) {
+            polled_again = true;
+            continue;
+        }
+        if (rc <= 0)
+            return rc;
+        if (ctx->overdue) /* the caller promotes the due jobs and tries again */
+            return settle_undelivered(
+                ctx,
+                &(jobq__disposition){.op = JOBQ_OP_REQUEUE, .counters = ctx->res->job.counters},
+                outcome);
+        paused = is_paused_now(ctx, &disposition);
+        if (paused < 0)
+            return paused;
+        rc = !paused && may_deliver(ctx->res, &disposition, &outcome)
+                 ? deliver_job(ctx)
+                 : settle_undelivered(ctx, &disposition, outcome);
+        if (rc != 0)
+            return rc;
+    }
+}
+
+static int reserve_job(reserve_context *ctx)
+{
+    int rc = requeue_in_doubt(ctx->queue, ctx->lease_ms);
+
+    jobq__queue_flush_due_metrics(ctx->queue);
+    ctx->maintained = jobq__clock_mono_ms() >= ctx->queue->maintain_at_mono_ms;
+    rc = rc == 0 && ctx->maintained ? run_maintenance(ctx) : rc;
+    rc = rc < 0 ? rc : fetch_deliverable_job(ctx);
+    if (rc == 0 && !ctx->maintained && ctx->next_due_ms != 0 && ctx->next_due_ms <= ctx->now_ms) {
+        ctx->maintained = true;
+        rc = run_maintenance(ctx); /* a job has become due, or a lease has expired */
+        rc = rc < 0 ? rc : fetch_deliverable_job(ctx);
+    }
+    if (rc < 0)
+        jobq__rescue_record_failure(&ctx->queue->rescue, ctx->lease_ms);
+    return rc;
+}
+
+/* ---- public function ------------------------------------------------------------------------- */
+
+static int check_lease(int64_t lease_ms)
+{
+    int64_t min_ms = getenv("JOBQUEUE_TEST_SHORT_LEASE") ? 100 : 1000;
+
+    if (lease_ms >= min_ms && lease_ms <= LEASE_MAX_MS)
+        return 0;
+    return jobq__error_set_subject(JOBQ_EINVAL, "lease", 5,
+                                   "lease must be seconds from 1 to 86400, got %lld ms",
+                                   (long long)lease_ms);
+}
+
+/* Validates the queue names and allocates both queue arrays in one block, which the caller
+ * frees. */
+static int init_queue_list(reserve_context *ctx, const char *const *names, size_t count)
+{
+    jobq_slice *slices = jobq__alloc(2 * (count ? count : 1) * sizeof(*slices));
+    int rc = slices ? 0 : jobq__error_nomem();
+
+    if (!slices)
+        return rc;
+    slices[0] = jobq__slice_text(jobq_queue_default(ctx->queue));
+    for (size_t i = 0; i < count && rc == 0; i++) {
+        slices[i] = jobq__slice_text(names[i]);
+        rc = jobq__check_queue(slices[i].p, slices[i].n);
+    }
+    ctx->queues = slices;
+    ctx->count = count ? count : 1;
+    ctx->active = slices + ctx->count;
+    return rc;
+}
+
+int jobq_queue_reserve(jobq_queue *queue, const char *const *queues, size_t count, int64_t lease_ms,
+                       jobq_job **job_out)
+{
+    reserve_context ctx = {.queue = queue, .lease_ms = lease_ms};
+    int rc;
+
+    jobq__error_clear();
+    if (!queue || !job_out || (count && !queues) || count > QUEUES_MAX)
+        return jobq__error_set(
+            JOBQ_EINVAL, "a queue handle, at most %d names and a place for the job are needed",
+            QUEUES_MAX);
+    rc = check_lease(lease_ms);
+    rc = rc < 0 ? rc : init_queue_list(&ctx, queues, count);
+    ctx.res = rc == 0 ? jobq__reservation_new(queue) : NULL;
+    if (rc == 0)
+        rc = ctx.res ? reserve_job(&ctx) : JOBQ_ENOMEM;
+    jobq__free((void *)ctx.queues);
+    if (rc <= 0 || !ctx.res) {
+        jobq_job_free(ctx.res ? &ctx.res->job : NULL);
+        if (rc == 0)
+            jobq__error_clear();
+        return rc;
+    }
+    queue->counters[JOBQ__COUNT_RECEIVED]++;
+    queue->counters[JOBQ__COUNT_LAST_AGE] = ctx.res->job.taken_at_ms - ctx.res->job.enqueued_at_ms;
+    jobq__error_clear();
+    *job_out = &ctx.res->job;
+    return 1;
+}

@@ -1,0 +1,493 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Option sets: name lookup, error messages, defaults and merging. conf_table.c defines the options,
+ * and conf_parse.c parses their values.
+ */
+#include <pthread.h>
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+
+#include "core/config/conf_table.h"
+#include "util/alloc.h"
+#include "util/error.h"
+#include "util/str.h"
+
+enum { NAME_SIZE = JOBQ__OPTION_NAME_SIZE };
+
+/* ---- names ----------------------------------------------------------------------------------- */
+
+static const char *format_name(int style, const char *snake, char *out, size_t size)
+{
+    size_t used = 0;
+    bool upper = false;
+
+    if (style == JOBQ_STYLE_KEBAB)
+        used = (size_t)snprintf(out, size, "--");
+    for (; *snake && used + 1 < size; snake++) {
+        char c = *snake;
+
+        if (c == '_' && style == JOBQ_STYLE_CAMEL) {
+            upper = true;
+            continue;
+        }
+        if (c == '_' && style == JOBQ_STYLE_KEBAB)
+            c = '-';
+        out[used++] = (char)(upper ? c - 'a' + 'A' : c);
+        upper = false;
+    }
+    out[used] = '\0';
+    return out;
+}
+
+const char *jobq__conf_format_name(const jobq_conf *conf, const char *snake, char *out, size_t size)
+{
+    return format_name(conf->style, snake, out, size);
+}
+
+const char *jobq__conf_format_merged_name(const jobq_conf *conf, const char *snake, char *out,
+                                          size_t size)
+{
+    return format_name(conf->words, snake, out, size);
+}
+
+/* Converts a name in any style to snake_case, truncating it if necessary. */
+static void to_snake(const char *name, char out[NAME_SIZE])
+{
+    size_t used = 0;
+
+    if (strncmp(name, "--", 2) == 0)
+        name += 2;
+    for (; *name && used + 2 < NAME_SIZE; name++) {
+        char c = *name;
+
+        if (c >= 'A' && c <= 'Z') {
+            if (used)
+                out[used++] = '_';
+            c = (char)(c - 'A' + 'a');
+        }
+        out[used++] = (char)(c == '-' ? '_' : c);
+    }
+    out[used] = '\0';
+}
+
+static const jobq__option *find_row(const char *snake)
+{
+    for (size_t i = 0; i < jobq__option_count; i++)
+        if (strcmp(jobq__options[i].name, snake) == 0)
+            return &jobq__options[i];
+    return NULL;
+}
+
+static const jobq__option *find_any_case(const char *name)
+{
+    for (size_t i = 0; i < jobq__option_count; i++)
+        if (strcasecmp(jobq__options[i].name, name) == 0)
+            return &jobq__options[i];
+    return NULL;
+}
+
+bool jobq__conf_is_option(const char *snake)
+{
+    return find_any_case(snake) != NULL;
+}
+
+const char *jobq__conf_next_name(void *payload, size_t i)
+{
+    const jobq_conf *conf = payload;
+
+    for (size_t k = 0; k < jobq__option_count; k++)
+        if ((jobq__options[k].scopes & conf->scope) && i-- == 0)
+            return jobq__options[k].name;
+    return NULL;
+}
+
+static const char *scope_name(int scope)
+{
+    static const char *const words[] = {"the connection", "the worker", "the handler", "push"};
+
+    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
+        if (scope & 1 << i)
+            return words[i];
+    return "nothing";
+}
+
+static int fail_wrong_scope(const jobq_conf *conf, const jobq__option *o)
+{
+    char styled_name[NAME_SIZE];
+
+    jobq__conf_format_name(conf, o->name, styled_name, sizeof(styled_name));
+    return jobq__error_set_subject(JOBQ_ECONF, styled_name, strlen(styled_name),
+                                   "option \"%s\" belongs to %s, not to %s", styled_name,
+                                   scope_name(o->scopes), scope_name(conf->scope));
+}
+
+/* Iterates over option names in the conf's style. `last` stores the current name. */
+struct name_iterator {
+    jobq_conf *conf;
+    char last[NAME_SIZE];
+};
+
+static const char *next_styled_name(void *payload, size_t i)
+{
+    struct name_iterator *s = payload;
+    const char *name = jobq__conf_next_name(s->conf, i);
+
+    return name ? jobq__conf_format_name(s->conf, name, s->last, sizeof(s->last)) : NULL;
+}
+
+/* Reports an unknown option that resembles no known one. Valid names are listed only for the
+ * connection scope, because the bindings add options to the other scopes. */
+static int fail_without_suggestion(jobq_conf *conf, const char *name)
+{
+    struct name_iterator name_iterator = {.conf = conf};
+    char allowed[700];
+
+    jobq__str_list(allowed, sizeof(allowed), next_styled_name, &name_iterator);
+    return conf->scope == JOBQ_SCOPE_CONNECTION
+               ? jobq__error_set_subject(JOBQ_ECONF, name, strlen(name),
+                                         "unknown option \"%.64s\" (allowed: %s)", name, allowed)
+               : jobq__error_set_subject(JOBQ_ECONF, name, strlen(name), "unknown option \"%.64s\"",
+                                         name);
+}
+
+/* Options that the bindings handle themselves. They are listed here for spelling suggestions. */
+static const struct {
+    int scope;
+    const char *name;
+} binding_options[] = {
+    {JOBQ_SCOPE_HANDLER, "failed"}, {JOBQ_SCOPE_PUSH, "context"}, {JOBQ_SCOPE_PUSH, "guard"}};
+
+static const char *next_binding_option(void *payload, size_t i)
+{
+    const jobq_conf *conf = payload;
+
+    for (size_t k = 0; k < sizeof(binding_options) / sizeof(binding_options[0]); k++)
+        if (conf->scope == binding_options[k].scope && i-- == 0)
+            return binding_options[k].name;
+    return NULL;
+}
+
+/* Also matches the original name, because to_snake garbles upper-case names like READ_TIMOUT. */
+static int fail_unknown_option(jobq_conf *conf, const char *name, const char *snake)
+{
+    char styled_name[NAME_SIZE];
+    const jobq__option *elsewhere = find_any_case(name);
+    const char *suggestion = jobq__str_nearest(snake, jobq__conf_next_name, conf);
+
+    if (!suggestion)
+        suggestion = jobq__str_nearest(name, jobq__conf_next_name, conf);
+    if (!suggestion && elsewhere)
+        return fail_wrong_scope(conf, elsewhere);
+    if (!suggestion)
+        suggestion = jobq__str_nearest(name, next_binding_option, conf);
+    if (!suggestion)
+        return fail_without_suggestion(conf, name);
+    return jobq__error_set_subject(
+        JOBQ_ECONF, name, strlen(name), "unknown option \"%.64s\", did you mean \"%s\"?", name,
+        jobq__conf_format_name(conf, suggestion, styled_name, sizeof(styled_name)));
+}
+
+/* A bulk push looks up the same name twice per job: to check the type and to set the value. */
+static void cache_lookup(jobq_conf *conf, const jobq__option *o, const char *name)
+{
+    const size_t n = strlen(name);
+
+    if (n >= sizeof(conf->found_name))
+        return;
+    memcpy(conf->found_name, name, n + 1);
+    conf->found = o;
+}
+
+/* Finds an option by its name in the conf's style. Sets the error and returns NULL on failure. */
+static const jobq__option *find_option(jobq_conf *conf, const char *name)
+{
+    char snake[NAME_SIZE], styled_name[NAME_SIZE];
+    const jobq__option *o;
+    const char *given = name;
+
+    if (conf->found && strcmp(name, conf->found_name) == 0)
+        return conf->found;
+    if (conf->style == JOBQ_STYLE_KEBAB && strncmp(given, "--", 2) == 0)
+        given += 2;
+    to_snake(name, snake);
+    o = find_row(snake);
+    if (o) {
+        const char *expected =
+            jobq__conf_format_name(conf, o->name, styled_name, sizeof(styled_name));
+
+        if (strcmp(given, expected + (conf->style == JOBQ_STYLE_KEBAB ? 2 : 0)) != 0)
+            o = NULL;
+    }
+    if (!o)
+        fail_unknown_option(conf, name, snake);
+    else if (!(o->scopes & conf->scope))
+        fail_wrong_scope(conf, o);
+    else {
+        cache_lookup(conf, o, name);
+        return o;
+    }
+    return NULL;
+}
+
+/* ---- values ---------------------------------------------------------------------------------- */
+
+/* The phrase between "must be" and the option's range in an error message. */
+static const char *const range_prefix[JOBQ__TYPES] = {
+    [JOBQ__TYPE_BOOL] = "",
+    [JOBQ__TYPE_INT] = "a whole number from ",
+    [JOBQ__TYPE_BYTES] = "a whole number of bytes from ",
+    [JOBQ__TYPE_MEGABYTES] = "a whole number of megabytes from ",
+    [JOBQ__TYPE_SECONDS] = "seconds from ",
+    [JOBQ__TYPE_NUMBER] = "a number from ",
+    [JOBQ__TYPE_TEXT] = "",
+    [JOBQ__TYPE_KEYWORD] = "",
+    [JOBQ__TYPE_ENUM] = "",
+    [JOBQ__TYPE_BACKOFF] = "",
+    [JOBQ__TYPE_NAMES] = "",
+    [JOBQ__TYPE_DEADLINE] = "",
+    [JOBQ__TYPE_TIME] = "",
+};
+
+static int fail_invalid_value(const jobq_conf *conf, const jobq__option *o, const char *p, size_t n)
+{
+    char styled_name[NAME_SIZE], printable[80];
+    bool truncated = n >= sizeof(printable);
+
+    jobq__conf_format_name(conf, o->name, styled_name, sizeof(styled_name));
+    jobq__str_one_line(printable, sizeof(printable), p, n);
+    return jobq__error_set_subject(
+        JOBQ_EINVAL, styled_name, strlen(styled_name), "option \"%s\" must be %s%s, got \"%s%s\"",
+        styled_name, o->words && o->type == JOBQ__TYPE_INT ? "" : range_prefix[o->type], o->range,
+        printable, truncated ? "..." : "");
+}
+
+static void mark_given(jobq_conf *conf, const jobq__option *o)
+{
+    if (!conf->given[o->offset])
+        conf->given_rows[conf->given_count++] = (uint8_t)(o - jobq__options);
+    conf->given[o->offset] = 1;
+}
+
+static int finish_set(jobq_conf *conf, const jobq__option *o, int rc, const char *p, size_t n)
+{
+    if (rc == 0)
+        mark_given(conf, o);
+    else if (rc == JOBQ_EINVAL)
+        fail_invalid_value(conf, o, p, n);
+    return rc;
+}
+
+static int check_handle(const jobq_conf *conf, const char *name)
+{
+    jobq__error_clear();
+    if (!conf || !name)
+        return jobq__error_set(JOBQ_EINVAL, "a set of options and a name are needed, got NULL");
+    return 0;
+}
+
+int jobq_conf_check(jobq_conf *conf, const char *name)
+{
+    if (check_handle(conf, name) < 0)
+        return JOBQ_EINVAL;
+    return find_option(conf, name) ? 0 : JOBQ_ECONF;
+}
+
+const char *jobq_conf_expects(jobq_conf *conf, const char *name, int kind, const char *text)
+{
+    const jobq__option *o = check_handle(conf, name) == 0 ? find_option(conf, name) : NULL;
+
+    jobq__error_clear();
+    return o ? jobq__option_expects(o, kind, text) : NULL;
+}
+
+int jobq_conf_set(jobq_conf *conf, const char *name, const char *value, size_t n)
+{
+    const jobq__option *o;
+
+    if (check_handle(conf, name) < 0)
+        return JOBQ_EINVAL;
+    o = find_option(conf, name);
+    if (!o)
+        return JOBQ_ECONF;
+    if (!value)
+        return fail_invalid_value(conf, o, "", 0);
+    return finish_set(conf, o, jobq__option_parse(o, &conf->s, &conf->texts, value, n), value, n);
+}
+
+static int set_number(jobq_conf *conf, const char *name, double value, const char *printable)
+{
+    const jobq__option *o;
+
+    if (check_handle(conf, name) < 0)
+        return JOBQ_EINVAL;
+    o = find_option(conf, name);
+    if (!o)
+        return JOBQ_ECONF;
+    if (o->type == JOBQ__TYPE_BOOL)
+        return finish_set(
+            conf, o, jobq__option_parse(o, &conf->s, &conf->texts, printable, strlen(printable)),
+            printable, strlen(printable));
+    return finish_set(conf, o, jobq__option_number(o, &conf->s, value), printable,
+                      strlen(printable));
+}
+
+int jobq_conf_set_int(jobq_conf *conf, const char *name, int64_t value)
+{
+    char printable[32];
+
+    snprintf(printable, sizeof(printable), "%lld", (long long)value);
+    return set_number(conf, name, (double)value, printable);
+}
+
+int jobq_conf_set_double(jobq_conf *conf, const char *name, double value)
+{
+    char printable[40];
+
+    jobq__str_put_double(printable, 15, value);
+    return set_number(conf, name, value, printable);
+}
+
+int jobq_conf_set_bool(jobq_conf *conf, const char *name, bool value)
+{
+    const char *printable = value ? "true" : "false";
+    const jobq__option *o;
+
+    if (check_handle(conf, name) < 0)
+        return JOBQ_EINVAL;
+    o = find_option(conf, name);
+    if (!o)
+        return JOBQ_ECONF;
+    if (o->type != JOBQ__TYPE_BOOL)
+        return fail_invalid_value(conf, o, printable, strlen(printable));
+    return finish_set(conf, o,
+                      jobq__option_parse(o, &conf->s, &conf->texts, printable, strlen(printable)),
+                      printable, strlen(printable));
+}
+
+int jobq_conf_add(jobq_conf *conf, const char *name, const char *value, size_t n)
+{
+    const jobq__option *o;
+    jobq__settings before;
+    int rc;
+
+    if (check_handle(conf, name) < 0)
+        return JOBQ_EINVAL;
+    o = find_option(conf, name);
+    if (!o)
+        return JOBQ_ECONF;
+    if (o->type != JOBQ__TYPE_BACKOFF && o->type != JOBQ__TYPE_NAMES)
+        return fail_invalid_value(conf, o, "a list", 6);
+    before = conf->s;
+    if (!conf->given[o->offset] && o->type == JOBQ__TYPE_BACKOFF)
+        conf->s.backoff = (jobq__backoff){0}; /* replace the default list */
+    rc = value ? jobq__option_append(o, &conf->s, &conf->texts, value, n) : JOBQ_EINVAL;
+    if (rc < 0)
+        conf->s = before;
+    return finish_set(conf, o, rc, value ? value : "", value ? n : 0);
+}
+
+/* ---- sets ------------------------------------------------------------------------------------ */
+
+static bool owns_strings(const jobq__option *o)
+{
+    return o->type == JOBQ__TYPE_TEXT || o->type == JOBQ__TYPE_KEYWORD ||
+           o->type == JOBQ__TYPE_NAMES;
+}
+
+/* Parsed from the option table on first use. */
+static jobq__settings defaults;
+static pthread_once_t defaults_read = PTHREAD_ONCE_INIT;
+
+static void read_defaults(void)
+{
+    for (size_t i = 0; i < jobq__option_count; i++) {
+        const jobq__option *o = &jobq__options[i];
+
+        if (o->fallback && !owns_strings(o))
+            jobq__option_parse(o, &defaults, NULL, o->fallback, strlen(o->fallback));
+    }
+}
+
+void jobq__settings_default(jobq__settings *s)
+{
+    pthread_once(&defaults_read, read_defaults);
+    *s = defaults;
+}
+
+jobq_conf *jobq_conf_new(int scope, int style)
+{
+    jobq_conf *conf;
+
+    jobq__error_clear();
+    conf = jobq__zalloc(sizeof(*conf));
+    if (!conf) {
+        jobq__error_nomem();
+        return NULL;
+    }
+    conf->scope = scope;
+    conf->style = conf->words = style;
+    jobq__settings_default(&conf->s);
+    return conf;
+}
+
+void jobq_conf_free(jobq_conf *conf)
+{
+    if (!conf)
+        return;
+    jobq__arena_free(&conf->texts);
+    jobq__free(conf);
+}
+
+static void unset_option(jobq_conf *conf, const jobq__option *o)
+{
+    conf->given[o->offset] = 0;
+    jobq__option_restore(o, &conf->s, &defaults);
+}
+
+/* This runs for every push, so it restores only the options that were set. */
+void jobq_conf_reset(jobq_conf *conf)
+{
+    if (!conf)
+        return;
+    conf->words = conf->style;
+    for (size_t i = 0; i < conf->given_count; i++)
+        unset_option(conf, &jobq__options[conf->given_rows[i]]);
+    conf->given_count = 0;
+    jobq__arena_reset(&conf->texts);
+}
+
+int jobq_conf_merge(jobq_conf *conf, const jobq_conf *over)
+{
+    jobq__error_clear();
+    if (!conf || !over || conf->scope != over->scope)
+        return jobq__error_set(JOBQ_EINVAL,
+                               "options of %s can only go over others of the same kind",
+                               over ? scope_name(over->scope) : "nothing");
+    conf->words = over->words;
+    conf->check_queue_names |= over->check_queue_names;
+    for (size_t i = 0; i < over->given_count; i++) {
+        const jobq__option *o = &jobq__options[over->given_rows[i]];
+
+        if (jobq__option_copy(o, &conf->s, &conf->texts, &over->s) < 0)
+            return jobq__error_nomem();
+        mark_given(conf, o);
+    }
+    return 0;
+}
+
+jobq_conf *jobq__conf_copy(const jobq_conf *conf)
+{
+    jobq_conf *copy = jobq_conf_new(conf->scope, conf->style);
+
+    if (copy && jobq_conf_merge(copy, conf) < 0) {
+        jobq_conf_free(copy);
+        return NULL;
+    }
+    return copy;
+}
+
+bool jobq__conf_given_at(const jobq_conf *conf, size_t offset)
+{
+    return conf->given[offset];
+}

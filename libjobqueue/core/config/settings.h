@@ -1,0 +1,106 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Parsed option values. conf_table.c maps each option to one field of jobq__settings.
+ */
+#ifndef JOBQ_CORE_CONFIG_SETTINGS_H
+#define JOBQ_CORE_CONFIG_SETTINGS_H
+
+#include <jobqueue/conf.h>
+
+#include "util/buf.h"
+
+enum { JOBQ__BACKOFF_MAX = 16 };
+
+/* Retry delays: either a list, or a base that doubles after each failure up to a cap. */
+typedef struct {
+    uint8_t count; /* length of list_ms; 0 if exponential */
+    bool exponential;
+    int64_t list_ms[JOBQ__BACKOFF_MAX]; /* list_ms[0] = base, list_ms[1] = cap when exponential */
+} jobq__backoff;
+
+/* A deadline, either absolute or relative to the job's base time. */
+typedef struct {
+    bool set, relative;
+    int64_t ms;
+} jobq__deadline_option;
+
+/* A list of names; owned by the conf. */
+typedef struct {
+    char **names;
+    size_t count;
+} jobq__names;
+
+/* Values of on_duplicate. The first two must match the drivers' JOBQ_DUPLICATE_* values. */
+enum { JOBQ__ON_DUPLICATE_KEEP, JOBQ__ON_DUPLICATE_REPLACE, JOBQ__ON_DUPLICATE_ERROR };
+
+typedef struct {
+    /* connection */
+    char *queue, *synchronous, *prefix, *schema, *ca, *cert, *key;
+    int64_t max_payload, read_timeout_ms, connect_timeout_ms, capacity;
+    bool migrate, persistent, verify, listen;
+    /* worker, handler, push */
+    int64_t tries, timeout_ms, max_crashes, max_exceptions, max_releases, keep_done_ms,
+        dead_retention_ms;
+    bool fail_on_timeout;
+    jobq__backoff backoff;
+    double jitter;
+    jobq__names dont_retry;
+    int maps;                  /* handler: 0 array, 1 object (PHP) */
+    int64_t async_concurrency; /* handler (Python) */
+    /* worker */
+    int64_t processes, timeout_grace_ms, lease_ms, sleep_ms, rest_ms, max_jobs, max_time_ms,
+        memory_mb, recycle_jobs, recycle_time_ms, stop_when_empty_for_ms, drain_ms,
+        max_reserve_failures, unknown_for_ms;
+    int64_t prefetch; /* -1 = auto */
+    bool stop_when_empty, once, verbose, force, record_starts, forward_signals;
+    bool preload, check_connections;
+    char *shared_sockets;
+    int errors; /* 0 full, 1 class */
+    char *name, *output, *ready_file;
+    /* push */
+    int64_t delay_ms, at_ms, priority, version;
+    char *id, *unique;
+    jobq__deadline_option retry_until, expires;
+    int on_expire;    /* 0 dead, 1 drop */
+    int unique_scope; /* 0 until_done, 1 until_started */
+    int on_duplicate; /* JOBQ__ON_DUPLICATE_* */
+    int64_t max_wait_ms, idempotent_for_ms;
+    bool idempotent, track;
+} jobq__settings;
+
+enum { JOBQ__OPTIONS_MAX = 192 };
+
+/* `given` is indexed by field offset and marks the options that were set explicitly. The arena
+ * `texts` owns all strings. */
+struct jobq_conf {
+    int scope, style;
+    int words; /* naming style of the most recently merged set, used in errors */
+    uint8_t given[sizeof(jobq__settings)];
+    uint8_t given_rows[JOBQ__OPTIONS_MAX]; /* table indexes of the explicitly set options */
+    size_t given_count;
+    const struct jobq__option *found; /* cached lookup of found_name, or NULL */
+    char found_name[32];
+    bool check_queue_names; /* set by the console, where queue names are typed by hand */
+    jobq__arena texts;
+    jobq__settings s; /* unset options have their default values */
+};
+
+/* Returns true if the option was set explicitly. `field` is a member of jobq__settings. */
+bool jobq__conf_given_at(const jobq_conf *conf, size_t offset);
+#define jobq__conf_given(conf, field) jobq__conf_given_at((conf), offsetof(jobq__settings, field))
+
+jobq_conf *jobq__conf_copy(const jobq_conf *conf);
+void jobq__settings_default(jobq__settings *s);
+/* Helpers for callers that have additional options. The first checks for an option of any scope.
+ * The second iterates over the options of the conf's scope, for jobq__str_nearest. */
+bool jobq__conf_is_option(const char *snake);
+const char *jobq__conf_next_name(void *conf, size_t i);
+/* Formats an option name in the conf's naming style ("maxTime", "--max-time"). */
+enum { JOBQ__OPTION_NAME_SIZE = 48 };
+const char *jobq__conf_format_name(const jobq_conf *conf, const char *snake, char *out,
+                                   size_t size);
+/* Formats an option name in the style of the last merged set, for errors found after merging. */
+const char *jobq__conf_format_merged_name(const jobq_conf *conf, const char *snake, char *out,
+                                          size_t size);
+
+#endif

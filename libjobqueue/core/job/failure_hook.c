@@ -1,0 +1,201 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Encodes and decodes failure-hook jobs. See failure_hook.h for the format.
+ */
+#include "core/job/failure_hook.h"
+
+#include <string.h>
+
+#include "core/job/id.h"
+#include "core/job/retry.h"
+#include "driver/driver.h"
+#include "driver/queue_tag.h"
+#include "util/str.h"
+
+enum { BODY_MAX = 4096 };
+
+/* ---- writing --------------------------------------------------------------------------------- */
+
+static void put_string(jobq_writer *w, const char *key, jobq_slice text, size_t max)
+{
+    char sanitized[JOBQ__FAILURE_HOOK_MESSAGE_MAX + 1];
+    const size_t n = text.p ? jobq__job_error_sanitize(sanitized, max, text) : 0;
+
+    if (!text.p)
+        return;
+    jobq_writer_str(w, key, strlen(key));
+    jobq_writer_str(w, sanitized, n);
+}
+
+static void put_body(jobq_writer *w, const jobq__dead_job *dead_job)
+{
+    const jobq_slice reason = jobq__slice_text(jobq__reason_name(dead_job->reason));
+
+    jobq_writer_map(w, 3 + (dead_job->class_name.p != NULL) + (dead_job->message.p != NULL));
+    put_string(w, "id", dead_job->id, JOBQ__ID_SIZE);
+    put_string(w, "reason", reason, JOBQ__ID_SIZE);
+    jobq_writer_str(w, "died", 4);
+    jobq_writer_int(w, dead_job->died_at_ms);
+    put_string(w, "class", dead_job->class_name, JOBQ__JOB_ERROR_CLASS_MAX);
+    put_string(w, "message", dead_job->message, JOBQ__FAILURE_HOOK_MESSAGE_MAX);
+}
+
+static jobq_slice copy_slice(jobq__arena *arena, const void *p, size_t n)
+{
+    const void *kept = p ? jobq__arena_copy(arena, p, n) : NULL;
+
+    return jobq__slice(kept, kept ? n : 0);
+}
+
+static jobq_slice make_body(jobq__arena *arena, const jobq__dead_job *dead_job)
+{
+    jobq_writer *w = jobq_writer_new(BODY_MAX);
+    jobq_slice body = {0};
+    const void *p;
+    size_t n;
+
+    if (w)
+        put_body(w, dead_job);
+    if (w && jobq_writer_finish(w, &p, &n) == 0)
+        body = copy_slice(arena, p, n);
+    jobq_writer_free(w);
+    return body;
+}
+
+/* The hook inherits only the timeout from the dead job's header. */
+static jobq_slice make_header(jobq__arena *arena, jobq_slice from)
+{
+    jobq__header dead = {0}, header = {.format = JOBQ_FORMAT_MSGPACK};
+    jobq__buf buf = {0};
+    jobq_slice made = {0};
+
+    if (jobq__envelope_read(from, arena, &dead) == 0 && dead.has_timeout) {
+        header.has_timeout = true;
+        header.timeout_ms = dead.timeout_ms;
+    }
+    if (jobq__envelope_write(&buf, &header) == 0)
+        made = copy_slice(arena, buf.n ? buf.p : "", buf.n); /* a default header has zero length */
+    jobq__buf_free(&buf);
+    return made;
+}
+
+jobq_slice jobq__failure_hook_queue(char *out, jobq_slice queue)
+{
+    out[0] = JOBQ__INTERNAL_QUEUE_MARK;
+    if (queue.n)
+        memcpy(out + 1, queue.p, queue.n);
+    return jobq__slice(out, queue.n + 1);
+}
+
+static jobq_slice make_queue(jobq__arena *arena, jobq_slice queue)
+{
+    char *p = jobq__arena_alloc(arena, queue.n + 1);
+
+    return p ? jobq__failure_hook_queue(p, queue) : (jobq_slice){0};
+}
+
+const jobq_push *jobq__failure_hook_build(jobq__arena *arena, const jobq__dead_job *dead_job)
+{
+    jobq_push *push = jobq__arena_alloc(arena, sizeof(*push));
+    char id[JOBQ__UUID_SIZE];
+
+    if (!push)
+        return NULL;
+    jobq__id_new_job(id);
+    push->queue = make_queue(arena, dead_job->queue);
+    if (push->queue.p)
+        jobq__queue_tag(push->queue, id + JOBQ__TAG_OFFSET);
+    push->id = copy_slice(arena, id, sizeof(id) - 1);
+    push->name = copy_slice(arena, dead_job->name.p, dead_job->name.n);
+    push->header = make_header(arena, dead_job->header);
+    push->body = make_body(arena, dead_job);
+    push->version = dead_job->version;
+    push->fresh_id = true;
+    return push->id.p && push->queue.p && push->name.p && push->header.p && push->body.p ? push
+                                                                                         : NULL;
+}
+
+const jobq_push *jobq__failure_hook_from_error(jobq__arena *arena, jobq__dead_job *dead_job,
+                                               jobq_slice error)
+{
+    jobq__job_error job_error;
+
+    if (!dead_job->class_name.p && !dead_job->message.p && error.p &&
+        jobq__job_error_read(error, arena, &job_error)) {
+        dead_job->class_name = job_error.class_name;
+        dead_job->message = job_error.message;
+    }
+    return jobq__failure_hook_build(arena, dead_job);
+}
+
+/* ---- reading --------------------------------------------------------------------------------- */
+
+static bool is_key(const jobq_token *key, const char *key_name)
+{
+    return key->kind == JOBQ_STR && key->as.text.n == strlen(key_name) &&
+           memcmp(key->as.text.p, key_name, key->as.text.n) == 0;
+}
+
+static void set_string_field(const jobq_token *key, const jobq_token *value, jobq__arena *arena,
+                             jobq__dead_job *out)
+{
+    const jobq_slice text = copy_slice(arena, value->as.text.p, value->as.text.n);
+
+    if (is_key(key, "id"))
+        out->id = text;
+    else if (is_key(key, "class"))
+        out->class_name = text;
+    else if (is_key(key, "message"))
+        out->message = text;
+    else if (is_key(key, "reason") && text.p)
+        out->reason = jobq__reason_parse(text.p);
+}
+
+/* Unknown keys with scalar values are ignored, so that later versions can add fields. */
+static bool read_pairs(jobq_reader *r, jobq__arena *arena, jobq__dead_job *out)
+{
+    jobq_token key, value;
+    int rc = jobq_reader_next(r, &key);
+
+    if (rc != 1 || key.kind != JOBQ_MAP)
+        return false;
+    while ((rc = jobq_reader_next(r, &key)) == 1) {
+        char key_name[16];
+        jobq_token kept = key;
+
+        if (!key.key)
+            return false;
+        if (key.kind == JOBQ_STR &&
+            key.as.text.n < sizeof(key_name)) { /* copy before the next read */
+            memcpy(key_name, key.as.text.p, key.as.text.n);
+            kept.as.text.p = key_name;
+        }
+        if (jobq_reader_next(r, &value) != 1)
+            return false;
+        if (value.kind == JOBQ_STR && kept.as.text.p == key_name)
+            set_string_field(&kept, &value, arena, out);
+        else if (value.kind == JOBQ_INT && is_key(&kept, "died"))
+            out->died_at_ms = value.as.integer;
+    }
+    return rc == 0;
+}
+
+bool jobq__failure_hook_read(jobq_slice body, jobq__arena *arena, jobq__dead_job *out)
+{
+    jobq_reader *r = body.p ? jobq_reader_new() : NULL;
+    bool ok;
+
+    if (!r)
+        return false;
+    jobq_reader_open(r, JOBQ_FORMAT_MSGPACK, body.p, body.n);
+    ok = read_pairs(r, arena, out) && out->id.p;
+    jobq_reader_free(r);
+    return ok;
+}
+
+jobq_slice jobq__failure_hook_source_queue(jobq_slice hook_queue)
+{
+    return jobq__queue_is_internal(hook_queue)
+               ? jobq__slice((const char *)hook_queue.p + 1, hook_queue.n - 1)
+               : hook_queue;
+}

@@ -1,0 +1,107 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * A job id is a UUIDv7 with a 48-bit timestamp, a 26-bit counter (RFC 9562 section 6.2, method 1)
+ * and 48 random bits. The counter is reseeded each millisecond and after a fork. The ids of one
+ * thread increase even if the clock steps back. A push replaces 16 of the random bits with its
+ * queue's tag (driver/queue_tag.h).
+ */
+#include "core/job/id.h"
+
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "util/clock.h"
+#include "util/fork_generation.h"
+#include "util/rng.h"
+
+enum { COUNTER_BITS = 26 };
+
+static _Thread_local struct {
+    int64_t stamp, ms;
+    uint32_t counter;
+} last;
+
+static void step_counter(void)
+{
+    int64_t now = jobq__clock_wall_ms(), stamp = jobq__fork_generation();
+
+    if (stamp != last.stamp || now > last.ms) {
+        last.ms = now > last.ms ? now : last.ms;
+        last.stamp = stamp;
+        last.counter = (uint32_t)(jobq__rng_u64() & ((1u << (COUNTER_BITS - 1)) - 1));
+        return;
+    }
+    if (++last.counter == 1u << COUNTER_BITS) {
+        last.ms++;
+        last.counter = 0;
+    }
+}
+
+static void put_hex(char *out, const unsigned char *bytes, size_t n)
+{
+    static const char digits[] = "0123456789abcdef";
+
+    for (size_t i = 0; i < n; i++) {
+        out[2 * i] = digits[bytes[i] >> 4];
+        out[2 * i + 1] = digits[bytes[i] & 15];
+    }
+}
+
+void jobq__id_new_job(char out[JOBQ__UUID_SIZE])
+{
+    unsigned char b[16];
+    uint32_t high, low;
+
+    step_counter();
+    high = last.counter >> 14;
+    low = last.counter & 0x3fff;
+    for (int i = 0; i < 6; i++)
+        b[i] = (unsigned char)(last.ms >> (40 - 8 * i));
+    b[6] = (unsigned char)(0x70 | high >> 8);
+    b[7] = (unsigned char)high;
+    b[8] = (unsigned char)(0x80 | low >> 8);
+    b[9] = (unsigned char)low;
+    jobq__rng_bytes(b + 10, 6);
+    put_hex(out, b, 4);
+    put_hex(out + 9, b + 4, 2);
+    put_hex(out + 14, b + 6, 2);
+    put_hex(out + 19, b + 8, 2);
+    put_hex(out + 24, b + 10, 6);
+    out[8] = out[13] = out[18] = out[23] = '-';
+    out[36] = '\0';
+}
+
+/* Worker ids are stored and printed, so unusual characters are replaced with '-'. */
+static void sanitize_host(char *host)
+{
+    for (; *host; host++)
+        if (!((*host >= '0' && *host <= '9') || (*host >= 'a' && *host <= 'z') ||
+              (*host >= 'A' && *host <= 'Z') || *host == '.'))
+            *host = '-';
+}
+
+void jobq__id_new_worker(char out[JOBQ__WORKER_ID_SIZE])
+{
+    char host[256] = "";
+    unsigned char random_bytes[6];
+    char hex[sizeof(random_bytes) * 2 + 1] = {0};
+
+    if (gethostname(host, sizeof(host) - 1) != 0 || host[0] == '\0')
+        strcpy(host, "localhost");
+    sanitize_host(host);
+    jobq__rng_bytes(random_bytes, sizeof(random_bytes));
+    put_hex(hex, random_bytes, sizeof(random_bytes));
+    snprintf(out, JOBQ__WORKER_ID_SIZE, "%.36s:%ld:%s", host, (long)getpid(), hex);
+}
+
+bool jobq__id_is_this_process(const char *id, size_t n)
+{
+    char own[JOBQ__WORKER_ID_SIZE];
+    size_t prefix_n;
+
+    jobq__id_new_worker(own);
+    prefix_n = (size_t)(strrchr(own, ':') - own) + 1;
+    return n > prefix_n && memcmp(id, own, prefix_n) == 0;
+}

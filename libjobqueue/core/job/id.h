@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Generates job ids (monotonic UUIDv7, RFC 9562) and worker ids (host:pid:random).
+ */
+#ifndef JOBQ_CORE_JOB_ID_H
+#define JOBQ_CORE_JOB_ID_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+enum { JOBQ__UUID_SIZE = 37, JOBQ__WORKER_ID_SIZE = 65, JOBQ__ID_SIZE = 129 };
+
+void jobq__id_new_job(char out[JOBQ__UUID_SIZE]);
+void jobq__id_new_worker(char out[JOBQ__WORKER_ID_SIZE]);
+/* Whether a worker id has this host's name and this process's pid. */
+bool jobq__id_is_this_process(const char *id, size_t n);
+
+#endif

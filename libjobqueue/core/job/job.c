@@ -1,0 +1,391 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Accessors and settlement of a reserved job. Operations that involve the store are delegated to
+ * the job's owner through jobq__job_ops.
+ */
+#include "core/job/job.h"
+
+#include <string.h>
+
+#include "core/config/conf_table.h"
+#include "core/job/failure_hook.h"
+#include "util/clock.h"
+#include "util/error.h"
+#include "util/str.h"
+
+/* ---- initialisation -------------------------------------------------------------------------- */
+
+void jobq__job_reset(jobq_job *job)
+{
+    jobq__arena arena = job->arena, job_error_arena = job->job_error_arena;
+    jobq__buf note = job->note, result = job->result;
+    jobq_batch scratch = job->scratch;
+    const jobq__job_ops *ops = job->ops;
+    void *owner = job->owner;
+    const int64_t max_result = job->max_result;
+
+    memset(job, 0, sizeof(*job));
+    job->arena = arena;
+    job->job_error_arena = job_error_arena;
+    job->note = note;
+    job->result = result;
+    job->scratch = scratch;
+    job->ops = ops;
+    job->owner = owner;
+    job->max_result = max_result;
+    jobq__arena_reset(&job->arena);
+    jobq__arena_reset(&job->job_error_arena);
+    jobq__buf_reset(&job->note);
+    jobq__buf_reset(&job->result);
+    jobq__batch_reset(&job->scratch);
+}
+
+void jobq__job_release_memory(jobq_job *job)
+{
+    jobq__arena_free(&job->arena);
+    jobq__arena_free(&job->job_error_arena);
+    jobq__buf_free(&job->note);
+    jobq__buf_free(&job->result);
+    jobq__batch_free(&job->scratch);
+}
+
+static bool copy_slice(jobq_job *job, jobq_slice *to, jobq_slice from)
+{
+    *to = jobq__slice(jobq__arena_copy(&job->arena, from.p, from.n), from.n);
+    return to->p != NULL;
+}
+
+static void fill_numbers(jobq_job *job, const jobq_record *record, int64_t now_ms)
+{
+    job->counters = record->counters;
+    job->token = record->token;
+    job->fence = record->fence;
+    job->enqueued_at_ms = record->enqueued_at_ms;
+    job->deadline_base_ms = record->deadline_base_ms;
+    job->version = record->version;
+    job->priority = record->priority;
+    job->taken_at_ms = now_ms;
+    job->taken_mono_ms = jobq__clock_mono_ms();
+}
+
+/* A job with a newer header format waits indefinitely for a worker that can read it. */
+static void read_header(jobq_job *job, const jobq_conf *worker, const jobq_conf *handler)
+{
+    int rc = jobq__envelope_read(job->header_bytes, &job->arena, &job->header);
+
+    job->header_problem = rc;
+    jobq__policy_make(&job->policy, worker, handler, rc ? NULL : &job->header,
+                      job->deadline_base_ms);
+    if (rc == JOBQ_EUNSUPPORTED)
+        job->policy.unknown_for_ms = -1;
+}
+
+int jobq__job_fill(jobq_job *job, const jobq_record *record, const jobq_conf *worker,
+                   const jobq_conf *handler, int64_t now_ms)
+{
+    size_t n = record->id.n < JOBQ__ID_SIZE ? record->id.n : JOBQ__ID_SIZE - 1;
+
+    jobq__job_reset(job);
+    if (n)
+        memcpy(job->id, record->id.p, n);
+    if (!copy_slice(job, &job->queue, record->queue) ||
+        !copy_slice(job, &job->name, record->name) || !copy_slice(job, &job->body, record->body) ||
+        !copy_slice(job, &job->header_bytes, record->header))
+        return jobq__error_nomem();
+    fill_numbers(job, record, now_ms);
+    read_header(job, worker, handler);
+    return job->header_problem == JOBQ_ENOMEM ? JOBQ_ENOMEM : 0;
+}
+
+/* ---- fields ---------------------------------------------------------------------------------- */
+
+static const char *text(jobq_slice s, size_t *n_out)
+{
+    if (n_out)
+        *n_out = s.p ? s.n : 0;
+    return s.p ? s.p : "";
+}
+
+const char *jobq_job_id(const jobq_job *job)
+{
+    return job->id;
+}
+
+const char *jobq_job_name(const jobq_job *job, size_t *n_out)
+{
+    return text(job->name, n_out);
+}
+
+const char *jobq_job_queue(const jobq_job *job, size_t *n_out)
+{
+    return text(jobq__failure_hook_source_queue(job->queue),
+                n_out); /* hide a hook's internal queue name */
+}
+
+int64_t jobq__job_store_now(const jobq_job *job)
+{
+    return job->taken_at_ms + jobq__clock_mono_ms() - job->taken_mono_ms;
+}
+
+static int64_t remaining_ms(const jobq_job *job)
+{
+    int64_t ran = job->started_mono_ms ? jobq__clock_mono_ms() - job->started_mono_ms : 0;
+
+    if (job->policy.timeout_ms == 0)
+        return -1;
+    return ran < job->policy.timeout_ms ? job->policy.timeout_ms - ran : 0;
+}
+
+int64_t jobq_job_get(const jobq_job *job, jobq_job_number which)
+{
+    switch (which) {
+    case JOBQ_JOB_DELIVERIES:
+        return job->counters.deliveries;
+    case JOBQ_JOB_FAILURES:
+        return job->counters.failures;
+    case JOBQ_JOB_CRASHES:
+        return job->counters.crashes;
+    case JOBQ_JOB_RELEASES:
+        return job->counters.releases;
+    case JOBQ_JOB_LOSSES:
+        return job->counters.losses;
+    case JOBQ_JOB_ATTEMPT:
+        return job->counters.failures + job->counters.crashes + 1;
+    case JOBQ_JOB_FENCE:
+        return job->fence;
+    case JOBQ_JOB_VERSION:
+        return job->version;
+    case JOBQ_JOB_PRIORITY:
+        return job->priority;
+    case JOBQ_JOB_ENQUEUED_AT_MS:
+        return job->enqueued_at_ms;
+    case JOBQ_JOB_TRIES:
+        return job->policy.tries;
+    case JOBQ_JOB_TIMEOUT_MS:
+        return job->policy.timeout_ms;
+    case JOBQ_JOB_AGE_MS:
+        return jobq__job_store_now(job) - job->enqueued_at_ms;
+    case JOBQ_JOB_REMAINING_MS:
+        return remaining_ms(job);
+    }
+    return 0;
+}
+
+const void *jobq_job_body(const jobq_job *job, size_t *n_out, int *format_out)
+{
+    if (n_out)
+        *n_out = job->body.n;
+    if (format_out)
+        *format_out = job->header.format;
+    return job->body.p;
+}
+
+bool jobq_job_context(const jobq_job *job, size_t i, const char **key, size_t *key_n,
+                      const char **value, size_t *value_n)
+{
+    const jobq__pair *pair = job->header.context;
+
+    if (i >= job->header.context_count)
+        return false;
+    *key = pair[i].key.p;
+    *key_n = pair[i].key.n;
+    *value = pair[i].value.p;
+    *value_n = pair[i].value.n;
+    return true;
+}
+
+/* ---- the error ------------------------------------------------------------------------------- */
+
+static jobq_slice copy_sanitized(jobq_job *job, const char *p, size_t n, size_t max)
+{
+    static const char missing[] = "error text could not be stored.";
+    jobq_slice given = {p, n};
+    size_t size = n < max / 4 ? n * 4 : max;
+    char *out;
+
+    if (!p)
+        return (jobq_slice){0};
+    out = jobq__arena_alloc(&job->job_error_arena, size + 1);
+    if (!out)
+        return jobq__slice(missing, sizeof(missing) - 1);
+    return jobq__slice(out, jobq__job_error_sanitize(out, size, given));
+}
+
+void jobq_job_set_error(jobq_job *job, const char *class_name, size_t class_n, const char *message,
+                        size_t message_n, const char *where, size_t where_n, const char *trace,
+                        size_t trace_n)
+{
+    jobq__arena_reset(&job->job_error_arena);
+    job->fault.class_name = copy_sanitized(job, class_name, class_n, JOBQ__JOB_ERROR_CLASS_MAX);
+    job->fault.message = copy_sanitized(job, message, message_n, JOBQ__JOB_ERROR_MESSAGE_MAX);
+    job->fault.where = copy_sanitized(job, where, where_n, JOBQ__JOB_ERROR_WHERE_MAX);
+    job->fault.trace = copy_sanitized(job, trace, trace_n, JOBQ__JOB_ERROR_TRACE_MAX);
+}
+
+/* ---- settlement ------------------------------------------------------------------------------ */
+
+int jobq__job_check_open(const jobq_job *job, int code)
+{
+    if (job->refused)
+        return jobq__error_set_subject(
+            JOBQ_ELEASE, job->id, strlen(job->id),
+            "the lease of job \"%s\" is lost; it could not be settled (%s)", job->id,
+            jobq_outcome_name(job->ending));
+    if (job->settled)
+        return jobq__error_set(code, "job \"%s\" is settled already (%s)", job->id,
+                               jobq_outcome_name(job->ending));
+    return 0;
+}
+
+static int check_settle_args(const jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
+{
+    int rc;
+
+    if (!job || !job->ops)
+        return jobq__error_set(JOBQ_EINVAL,
+                               "this job cannot be settled: it is only shown by an event");
+    if ((rc = jobq__job_check_open(job, JOBQ_EINVAL)) < 0)
+        return rc;
+    if ((unsigned)outcome >= JOBQ_OUTCOMES)
+        return jobq__error_set(JOBQ_EINVAL, "ending must be one of JOBQ_ENDED_*, got %d",
+                               (int)outcome);
+    if (delay_ms < -1 || delay_ms > (int64_t)JOBQ__TEN_YEARS_S * 1000)
+        return jobq__error_set(JOBQ_EINVAL, "delay must be 0 to 315619200 seconds, got %lld ms",
+                               (long long)delay_ms);
+    return 0;
+}
+
+int jobq_job_record_outcome(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
+{
+    int rc;
+
+    jobq__error_clear();
+    rc = check_settle_args(job, outcome, delay_ms);
+    if (rc == 0 && job->ops->record_outcome)
+        job->ops->record_outcome(job, outcome, delay_ms);
+    return rc;
+}
+
+int jobq_job_settle(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
+{
+    int rc;
+
+    jobq__error_clear();
+    rc = check_settle_args(job, outcome, delay_ms);
+    if (rc < 0)
+        return rc;
+    rc = job->ops->settle(job, outcome, delay_ms);
+    if (rc == 0 || rc == JOBQ_ELEASE) { /* after other errors the caller may try again */
+        job->settled = true;
+        job->refused = rc == JOBQ_ELEASE;
+        job->ending = outcome;
+    }
+    return rc;
+}
+
+int jobq_job_done(jobq_job *job)
+{
+    return jobq_job_settle(job, JOBQ_ENDED_DONE, -1);
+}
+
+int jobq_job_retry(jobq_job *job, int64_t delay_ms)
+{
+    return jobq_job_settle(job, JOBQ_ENDED_FAILED, delay_ms);
+}
+
+int jobq_job_release(jobq_job *job, int64_t delay_ms)
+{
+    return jobq_job_settle(job, JOBQ_ENDED_RELEASED, delay_ms);
+}
+
+int jobq_job_fail(jobq_job *job)
+{
+    return jobq_job_settle(job, JOBQ_ENDED_FAILED_BY_HANDLER, -1);
+}
+
+int jobq_job_extend(jobq_job *job)
+{
+    int rc;
+
+    jobq__error_clear();
+    if (!job || !job->ops)
+        return jobq__error_set(JOBQ_EINVAL, "this job has no lease: it is only shown by an event");
+    rc = jobq__job_check_open(job, JOBQ_ELEASE);
+    return rc < 0 ? rc : job->ops->extend(job);
+}
+
+bool jobq_job_is_lost(const jobq_job *job)
+{
+    return job && job->ops && job->ops->is_lost && job->ops->is_lost(job);
+}
+
+bool jobq_job_is_cancelled(const jobq_job *job)
+{
+    return jobq_job_is_lost(job) ||
+           (job && job->ops && job->ops->is_cancelled && job->ops->is_cancelled(job));
+}
+
+bool jobq_job_is_stopping(const jobq_job *job)
+{
+    return job && job->ops && job->ops->is_stopping && job->ops->is_stopping(job);
+}
+
+int jobq_job_interrupted(jobq_job *job)
+{
+    return job && job->ops && job->ops->interrupted ? job->ops->interrupted(job)
+                                                    : JOBQ_INTERRUPT_NONE;
+}
+
+int jobq__job_interruption(const jobq_job *job)
+{
+    return job && job->ops && job->ops->interruption ? job->ops->interruption(job)
+                                                     : JOBQ_INTERRUPT_NONE;
+}
+
+jobq_outcome jobq_job_resolve_outcome(jobq_job *job, jobq_outcome outcome)
+{
+    const int interruption = jobq__job_interruption(job);
+    char text[128];
+
+    if (interruption == JOBQ_INTERRUPT_NONE ||
+        (outcome != JOBQ_ENDED_DONE && outcome != JOBQ_ENDED_FAILED &&
+         outcome != JOBQ_ENDED_EXITED))
+        return outcome;
+    if (interruption == JOBQ_INTERRUPT_STOP)
+        return JOBQ_ENDED_STOPPED;
+    if (jobq__job_error_is_empty(&job->fault)) {
+        jobq__format(text, sizeof(text),
+                     "over its time limit of %.6g s; the handler returned too late",
+                     (double)job->policy.timeout_ms / 1000);
+        jobq_job_set_error(job, NULL, 0, text, strlen(text), NULL, 0, NULL, 0);
+    }
+    return JOBQ_ENDED_TIMED_OUT;
+}
+
+void jobq_job_set_cooperative(jobq_job *job)
+{
+    if (job)
+        job->cooperative = true;
+}
+
+void jobq_job_free(jobq_job *job)
+{
+    if (job && job->ops && job->ops->free)
+        job->ops->free(job);
+}
+
+void jobq__job_settlement(const jobq_job *job, const jobq__disposition *disposition,
+                          jobq_settlement *out)
+{
+    *out = (jobq_settlement){
+        .token = job->token,
+        .id = jobq__slice_text(job->id),
+        .queue = job->queue,
+        .op = disposition->op,
+        .reason = disposition->reason,
+        .delay_ms = disposition->delay_ms,
+        .keep_ms = disposition->keep_ms,
+        .keep_tombstone = disposition->keep_tombstone,
+        .counters = disposition->counters,
+    };
+}

@@ -1,0 +1,98 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Internals of jobq_job. The job's owner (a manual reservation, an inline worker or a pool's child)
+ * implements jobq__job_ops. Jobs attached to events have no operations.
+ */
+#ifndef JOBQ_CORE_JOB_JOB_H
+#define JOBQ_CORE_JOB_JOB_H
+
+#include <jobqueue/job.h>
+
+#include "core/job/id.h"
+#include "core/job/job_error.h"
+#include "core/job/result.h"
+#include "core/job/retry.h"
+#include "driver/driver.h"
+
+/* Store access that a job borrows from its owner for one statement. */
+typedef struct {
+    jobq__store *store;
+    jobq_slice worker; /* id of the worker that reserved the job */
+    int result;        /* return code of the operation, set before the access is released */
+} jobq__job_store_access;
+
+typedef struct {
+    int (*settle)(jobq_job *job, jobq_outcome outcome, int64_t delay_ms);
+    void (*record_outcome)(jobq_job *job, jobq_outcome outcome, int64_t delay_ms); /* may be NULL */
+    int (*extend)(jobq_job *job);
+    bool (*is_lost)(const jobq_job *job);
+    bool (*is_cancelled)(const jobq_job *job);
+    bool (*is_stopping)(const jobq_job *job);
+    int (*interrupted)(jobq_job *job); /* JOBQ_INTERRUPT_* */
+    /* JOBQ_INTERRUPT_* that the handler was sent, whether or not it has noticed; may be NULL. */
+    int (*interruption)(const jobq_job *job);
+    void (*free)(jobq_job *job);    /* NULL if the owner frees the job */
+    int (*progress)(jobq_job *job); /* publishes the progress stored in the job */
+    /* Acquire and release store access for a fenced statement or, with `for_done`, a completion
+     * statement. The first returns 0 or an error code. The second may be NULL. */
+    int (*reach)(jobq_job *job, jobq__job_store_access *r, bool for_done);
+    void (*unreach)(jobq_job *job, jobq__job_store_access *r, bool for_done);
+} jobq__job_ops;
+
+struct jobq_job {
+    const jobq__job_ops *ops; /* NULL: cannot be settled (events) */
+    void *owner;
+    int64_t max_result; /* the connection's max_payload; 0 selects the default */
+    jobq__arena arena;  /* owns the strings below, unless they point into a ring */
+    char id[JOBQ__ID_SIZE];
+    jobq_slice queue, name, body, header_bytes; /* queue and name are NUL-terminated */
+    jobq__header header;
+    int header_problem; /* 0, JOBQ_EPAYLOAD, JOBQ_EUNSUPPORTED from reading the header */
+    jobq_counters counters;
+    jobq_lease_token token;
+    int64_t fence, enqueued_at_ms, deadline_base_ms;
+    int32_t version;
+    uint8_t priority;
+    jobq__policy policy;
+    bool has_resolved_options; /* the worker's resolved_conf belongs to this job */
+    int64_t taken_at_ms;       /* delivery time on the store's clock */
+    int64_t taken_mono_ms;     /* delivery time on the monotonic clock */
+    int64_t started_mono_ms;   /* when the handler started, or 0 */
+    uint32_t seat;             /* concurrency slot within a child */
+    jobq__job_error fault;     /* set by jobq_job_set_error; uses the arena below */
+    jobq__arena job_error_arena;
+    /* Progress and result (job_ops.c). */
+    bool has_outcome, has_percent, has_note, has_result, has_refusal;
+    double percent;
+    int result_format;
+    jobq__buf note, result; /* `result` is the body, or the reason why it cannot be stored */
+    jobq_batch scratch;     /* memory that the caller borrows until the next call */
+    char fingerprint[65];   /* computed on first use */
+    bool cooperative;       /* see jobq_job_set_cooperative */
+    bool settled;           /* the attempt has ended with the outcome below */
+    bool refused;           /* the store rejected the settlement because the lease was lost */
+    jobq_outcome ending;
+};
+
+/* Initialises a job from a copy of the record, decodes its header and computes its policy. `worker`
+ * and `handler` may be NULL. A bad header only sets header_problem. Returns 0 or JOBQ_ENOMEM. */
+int jobq__job_fill(jobq_job *job, const jobq_record *record, const jobq_conf *worker,
+                   const jobq_conf *handler, int64_t now_ms);
+/* Returns 0 for an unsettled job, JOBQ_ELEASE after a rejected settlement, and otherwise `code`. */
+int jobq__job_check_open(const jobq_job *job, int code);
+/* JOBQ_INTERRUPT_*. Unlike jobq_job_interrupted, this does not consume the interruption. */
+int jobq__job_interruption(const jobq_job *job);
+/* Encodes the latest progress and, optionally, the result. Call this only if one of them was set.
+ * `out` is empty if there is nothing to store or memory ran out. */
+void jobq__job_encode_result(const jobq_job *job, bool with_result, jobq__buf *out);
+/* Clears the job for reuse, keeping its buffers and its owner. */
+void jobq__job_reset(jobq_job *job);
+void jobq__job_release_memory(jobq_job *job);
+/* Estimates the store's current time from the time elapsed since the delivery. */
+int64_t jobq__job_store_now(const jobq_job *job);
+
+/* Builds a settlement without error or history. It borrows the job's id and queue. */
+void jobq__job_settlement(const jobq_job *job, const jobq__disposition *disposition,
+                          jobq_settlement *out);
+
+#endif

@@ -1,0 +1,240 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Encodes errors and history entries. The MessagePack headers are written directly so that encoding
+ * cannot fail. Decoding uses the validating payload reader.
+ */
+#include "core/job/job_error.h"
+
+#include <jobqueue/payload.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "util/str.h"
+
+enum { WORKER_MAX = 64, OUTCOME_MAX = 32, SUFFIX_MAX = 64 };
+
+/* A pre-encoded error for use when memory runs out. */
+static const char fallback_error[] = "\x94\xc0\xbf"
+                                     "error text could not be stored."
+                                     "\xc0\xc0";
+
+/* ---- truncation ------------------------------------------------------------------------------ */
+
+/* Returns how many input bytes fit into `max` bytes after escaping. */
+static size_t count_fitting_bytes(const char *p, size_t n, size_t max)
+{
+    size_t used = 0, i = 0;
+
+    while (i < n) {
+        size_t step = jobq__utf8_step(p + i, n - i);
+        unsigned char c = (unsigned char)p[i];
+        bool raw = step > 1 || (step == 1 && ((c >= 0x20 && c != 0x7f) || c == '\n' || c == '\t'));
+
+        if (used + (raw ? step : 4) > max)
+            break;
+        used += raw ? step : 4;
+        i += raw ? step : 1;
+    }
+    return i;
+}
+
+size_t jobq__job_error_sanitize(char *out, size_t max, jobq_slice text)
+{
+    size_t kept = count_fitting_bytes(text.p, text.n, max), used;
+
+    if (kept == text.n)
+        return jobq__str_escape(out, max + 1, text.p, text.n);
+    if (max <= (size_t)4 * SUFFIX_MAX) {
+        used = jobq__str_escape(out, max - 3 + 1, text.p,
+                                count_fitting_bytes(text.p, text.n, max - 3));
+        memcpy(out + used, "...", 4);
+        return used + 3;
+    }
+    kept = count_fitting_bytes(text.p, text.n, max - SUFFIX_MAX);
+    used = jobq__str_escape(out, max - SUFFIX_MAX + 1, text.p, kept);
+    return used + (size_t)snprintf(out + used, SUFFIX_MAX, " [cut: the first %zu of %zu bytes]",
+                                   kept, text.n);
+}
+
+/* ---- writing --------------------------------------------------------------------------------- */
+
+static void put_string(jobq__buf *out, jobq_slice text, size_t max)
+{
+    size_t at = out->n, n;
+
+    if (!text.p) {
+        jobq__buf_addc(out, '\xc0');
+        return;
+    }
+    if (!jobq__buf_reserve(out, (text.n < max / 4 ? text.n * 4 : max) + 6))
+        return;
+    n = jobq__job_error_sanitize(out->p + at + 5, max, text); /* writes at most what was reserved */
+    out->p[at] = '\xdb';                                      /* str 32 */
+    for (int i = 0; i < 4; i++)
+        out->p[at + 1 + (size_t)i] = (char)(n >> (24 - 8 * i));
+    out->n = at + 5 + n;
+}
+
+static char *put_time(char *at, int64_t ms)
+{
+    *at++ = '\xd3'; /* int 64 */
+    for (int i = 0; i < 8; i++)
+        *at++ = (char)((uint64_t)ms >> (56 - 8 * i));
+    return at;
+}
+
+static void put_int(jobq__buf *out, int64_t value)
+{
+    char bytes[9];
+
+    put_time(bytes, value);
+    jobq__buf_add(out, bytes, sizeof(bytes));
+}
+
+bool jobq__job_error_is_empty(const jobq__job_error *error)
+{
+    return !error->class_name.p && !error->message.p && !error->where.p && !error->trace.p;
+}
+
+void jobq__job_error_write(jobq__buf *out, const jobq__job_error *error)
+{
+    jobq__buf_reset(out);
+    jobq__buf_addc(out, '\x94');
+    put_string(out, error->class_name, JOBQ__JOB_ERROR_CLASS_MAX);
+    put_string(out, error->message, JOBQ__JOB_ERROR_MESSAGE_MAX);
+    put_string(out, error->where, JOBQ__JOB_ERROR_WHERE_MAX);
+    put_string(out, error->trace, JOBQ__JOB_ERROR_TRACE_MAX);
+    if (!out->failed)
+        return;
+    jobq__buf_reset(out);
+    jobq__buf_add(out, fallback_error, sizeof(fallback_error) - 1);
+}
+
+jobq_slice jobq__job_error_bytes(const jobq__buf *out)
+{
+    jobq_slice bytes = {out->p, out->n};
+
+    return out->n ? bytes : (jobq_slice){fallback_error, sizeof(fallback_error) - 1};
+}
+
+void jobq__history_entry_write(jobq__buf *out, const jobq__history_entry *entry)
+{
+    jobq__buf_reset(out);
+    jobq__buf_addc(out, entry->shared ? '\x97' : '\x96');
+    put_int(out, entry->started_at_ms);
+    put_int(out, entry->ended_at_ms);
+    put_string(out, entry->worker, WORKER_MAX);
+    put_string(out, entry->outcome, OUTCOME_MAX);
+    put_string(out, entry->class_name, JOBQ__JOB_ERROR_CLASS_MAX);
+    put_string(out, entry->message, JOBQ__HISTORY_MESSAGE_MAX);
+    if (entry->shared)
+        jobq__buf_addc(out, '\xc3');
+    if (out->failed)
+        jobq__buf_reset(out);
+}
+
+/* The head is: list of 6, int 64, int 64, and the str 8 tag of the worker id. The tail is: a fixstr
+ * of 10 bytes, nil, str 8. */
+void jobq__lost_entry_make(jobq__lost_entry *out, int64_t found_at_ms)
+{
+    static const char message[] =
+        "the worker's lease ran out while the job was running or about to run";
+    char *at = out->head;
+
+    *at++ = '\x96';
+    at = put_time(put_time(at, found_at_ms), found_at_ms);
+    *at = '\xd9';
+    memcpy(out->tail, "\xaalease_lost\xc0\xd9", 13);
+    out->tail[13] = (char)(sizeof(message) - 1);
+    memcpy(out->tail + 14, message, sizeof(message) - 1);
+    out->tail_n = 14 + sizeof(message) - 1;
+}
+
+/* ---- reading --------------------------------------------------------------------------------- */
+
+static bool read_ints(jobq_reader *r, int64_t *out, size_t n)
+{
+    jobq_token token;
+
+    for (size_t i = 0; i < n; i++) {
+        if (jobq_reader_next(r, &token) != 1 || token.kind != JOBQ_INT)
+            return false;
+        out[i] = token.as.integer;
+    }
+    return true;
+}
+
+static bool read_strings(jobq_reader *r, jobq__arena *arena, jobq_slice *out, size_t n)
+{
+    jobq_token token;
+
+    for (size_t i = 0; i < n; i++) {
+        if (jobq_reader_next(r, &token) != 1 || (token.kind != JOBQ_STR && token.kind != JOBQ_NIL))
+            return false;
+        out[i] = (jobq_slice){0};
+        if (token.kind == JOBQ_NIL)
+            continue;
+        out[i] = (jobq_slice){jobq__arena_copy(arena, token.as.text.p, token.as.text.n),
+                              token.as.text.n};
+        if (!out[i].p)
+            return false;
+    }
+    return true;
+}
+
+/* Reads a list of exactly `int_count` integers and `text_count` strings or nils. If `flag` is not
+ * NULL, an optional boolean may follow. */
+static bool read_list(jobq_reader *r, jobq_slice bytes, jobq__arena *arena, int64_t *ints,
+                      size_t int_count, jobq_slice *texts, size_t text_count, bool *flag)
+{
+    jobq_token token;
+    bool flagged;
+
+    jobq_reader_open(r, JOBQ_FORMAT_MSGPACK, bytes.p, bytes.n);
+    if (jobq_reader_next(r, &token) != 1 || token.kind != JOBQ_LIST)
+        return false;
+    flagged = flag && token.as.count == int_count + text_count + 1;
+    if (token.as.count != int_count + text_count + flagged || !read_ints(r, ints, int_count) ||
+        !read_strings(r, arena, texts, text_count))
+        return false;
+    if (flagged && (jobq_reader_next(r, &token) != 1 || token.kind != JOBQ_BOOL))
+        return false;
+    if (flag)
+        *flag = flagged && token.as.boolean;
+    return jobq_reader_next(r, &token) == 0;
+}
+
+static bool read_record(jobq_slice bytes, jobq__arena *arena, int64_t *ints, size_t int_count,
+                        jobq_slice *texts, size_t text_count, bool *flag)
+{
+    jobq_reader *r = bytes.p ? jobq_reader_new() : NULL;
+    bool ok = r && read_list(r, bytes, arena, ints, int_count, texts, text_count, flag);
+
+    jobq_reader_free(r);
+    return ok;
+}
+
+bool jobq__job_error_read(jobq_slice bytes, jobq__arena *arena, jobq__job_error *out)
+{
+    jobq_slice texts[4];
+
+    memset(out, 0, sizeof(*out));
+    if (!read_record(bytes, arena, NULL, 0, texts, 4, NULL))
+        return false;
+    *out = (jobq__job_error){texts[0], texts[1], texts[2], texts[3]};
+    return true;
+}
+
+bool jobq__history_entry_read(jobq_slice bytes, jobq__arena *arena, jobq__history_entry *out)
+{
+    jobq_slice texts[4];
+    int64_t times[2];
+    bool shared = false;
+
+    memset(out, 0, sizeof(*out));
+    if (!read_record(bytes, arena, times, 2, texts, 4, &shared))
+        return false;
+    *out =
+        (jobq__history_entry){times[0], times[1], texts[0], texts[1], texts[2], texts[3], shared};
+    return true;
+}

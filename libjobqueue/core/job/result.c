@@ -1,0 +1,115 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Encodes and decodes progress and results. See result.h for the format.
+ */
+#include "core/job/result.h"
+
+#include <jobqueue/payload.h>
+#include <string.h>
+
+enum { FIELDS = 5, STR_32 = 0xdb, BIN_32 = 0xc6 };
+
+/* ---- writing --------------------------------------------------------------------------------- */
+
+static void put_number(jobq__buf *out, uint64_t value, int bytes)
+{
+    while (bytes-- > 0)
+        jobq__buf_addc(out, (char)(value >> 8 * bytes));
+}
+
+static void put_slice(jobq__buf *out, int head, jobq_slice s)
+{
+    if (!s.p || s.n > UINT32_MAX) {
+        jobq__buf_addc(out, '\xc0');
+        return;
+    }
+    jobq__buf_addc(out, (char)head);
+    put_number(out, s.n, 4);
+    jobq__buf_add(out, s.p, s.n);
+}
+
+static void put_percent(jobq__buf *out, const jobq__stored_result *result)
+{
+    uint64_t bits;
+
+    if (!result->has_percent) {
+        jobq__buf_addc(out, '\xc0');
+        return;
+    }
+    memcpy(&bits, &result->percent, sizeof(bits));
+    jobq__buf_addc(out, '\xcb');
+    put_number(out, bits, 8);
+}
+
+void jobq__stored_result_write(jobq__buf *out, const jobq__stored_result *result)
+{
+    jobq__buf_reset(out);
+    jobq__buf_addc(out, (char)(0x90 | FIELDS));
+    put_percent(out, result);
+    put_slice(out, STR_32, result->note);
+    jobq__buf_addc(out, (char)result->format);
+    put_slice(out, BIN_32, result->body);
+    put_slice(out, STR_32, result->refusal);
+    if (out->failed)
+        jobq__buf_reset(out);
+}
+
+/* ---- reading --------------------------------------------------------------------------------- */
+
+/* Reads the next value, which must be nil or of the given kind. */
+static bool read_value(jobq_reader *r, jobq_kind kind, jobq_token *token)
+{
+    return jobq_reader_next(r, token) == 1 && (token->kind == kind || token->kind == JOBQ_NIL);
+}
+
+static bool read_slice(jobq_reader *r, jobq_kind kind, jobq__arena *arena, jobq_slice *out)
+{
+    jobq_token token;
+
+    if (!read_value(r, kind, &token))
+        return false;
+    if (token.kind == JOBQ_NIL)
+        return true;
+    *out = (jobq_slice){jobq__arena_copy(arena, token.as.text.p, token.as.text.n), token.as.text.n};
+    return out->p != NULL;
+}
+
+static bool read_fields(jobq_reader *r, jobq__arena *arena, jobq__stored_result *out)
+{
+    jobq_token token;
+    int rc;
+
+    if (jobq_reader_next(r, &token) != 1 || token.kind != JOBQ_LIST || token.as.count < FIELDS)
+        return false;
+    if (!read_value(r, JOBQ_DOUBLE, &token))
+        return false;
+    out->has_percent = token.kind == JOBQ_DOUBLE;
+    out->percent = out->has_percent ? token.as.number : 0;
+    if (!read_slice(r, JOBQ_STR, arena, &out->note) || jobq_reader_next(r, &token) != 1 ||
+        token.kind != JOBQ_INT || token.as.integer < JOBQ_FORMAT_MSGPACK ||
+        token.as.integer > JOBQ_FORMAT_JSON)
+        return false;
+    out->format = (int)token.as.integer;
+    if (!read_slice(r, JOBQ_BYTES, arena, &out->body) ||
+        !read_slice(r, JOBQ_STR, arena, &out->refusal))
+        return false;
+    while ((rc = jobq_reader_next(r, &token)) == 1) {
+    }
+    return rc == 0;
+}
+
+bool jobq__stored_result_read(jobq_slice bytes, jobq__arena *arena, jobq__stored_result *out)
+{
+    jobq_reader *r = bytes.p ? jobq_reader_new() : NULL;
+    bool ok;
+
+    *out = (jobq__stored_result){0};
+    if (!r)
+        return false;
+    jobq_reader_open(r, JOBQ_FORMAT_MSGPACK, bytes.p, bytes.n);
+    ok = read_fields(r, arena, out);
+    jobq_reader_free(r);
+    if (!ok)
+        *out = (jobq__stored_result){0};
+    return ok;
+}

@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The stored encoding of a job's progress and result:
+ *
+ *     msgpack list [percent | nil, note | nil, format, result | nil, refusal | nil]
+ *
+ * `percent` is a double, `note` and `refusal` are strings, and `result` is binary data in `format`
+ * (JOBQ_FORMAT_*). Later versions may append values.
+ */
+#ifndef JOBQ_CORE_JOB_RESULT_H
+#define JOBQ_CORE_JOB_RESULT_H
+
+#include <jobqueue/sys/driver.h>
+
+#include "util/buf.h"
+
+enum { JOBQ__PROGRESS_NOTE_MAX = 1024, JOBQ__RESULT_ERROR_MAX = 1024 };
+
+typedef struct {
+    bool has_percent;
+    double percent;
+    jobq_slice note; /* absent = none */
+    int format;
+    jobq_slice body;    /* absent if there is no result */
+    jobq_slice refusal; /* why the result could not be stored, or absent */
+} jobq__stored_result;
+
+/* Stored instead of a result that the store has rejected. */
+#define JOBQ__RESULT_REJECTED_TEXT "the store refused the result's value"
+
+/* Overwrites the buffer, which is left empty if memory runs out. */
+void jobq__stored_result_write(jobq__buf *out, const jobq__stored_result *result);
+/* Decodes into NUL-terminated strings in the arena. For malformed input, clears *out and returns
+ * false. */
+bool jobq__stored_result_read(jobq_slice bytes, jobq__arena *arena, jobq__stored_result *out);
+
+#endif

@@ -1,0 +1,481 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The retry policy: effective options, limits, retention, backoff, and one decision function for
+ * each outcome.
+ */
+#include "core/job/retry.h"
+
+#include <string.h>
+
+#include "core/config/conf_table.h"
+
+enum {
+    SNOOZE_INITIAL_MS = 10000,
+    SNOOZE_MAX_MS = 60000,
+    SNOOZE_HANDOVER_MS = 1000,
+    TRACKED_MIN_MS = 3600000
+};
+static const int64_t max_delay_ms = (int64_t)JOBQ__TEN_YEARS_S * 1000;
+
+/* ---- names ----------------------------------------------------------------------------------- */
+
+#define ROW(value, name, word) [value] = (word),
+static const char *const reasons[] = {[0] = "", JOBQ__REASON_LIST(ROW)};
+#undef ROW
+enum { REASONS = sizeof(reasons) / sizeof(reasons[0]) };
+
+const char *jobq__reason_name(int reason)
+{
+    return reason > 0 && reason < REASONS ? reasons[reason] : "";
+}
+
+int jobq__reason_parse(const char *word)
+{
+    for (int i = 1; i < REASONS; i++)
+        if (strcmp(reasons[i], word) == 0)
+            return i;
+    return 0;
+}
+
+#define ROW(name, word) [name] = (word),
+static const char *const outcome_names[JOBQ_OUTCOMES] = {JOBQ_OUTCOME_LIST(ROW)};
+#undef ROW
+
+const char *jobq_outcome_name(jobq_outcome outcome)
+{
+    return (unsigned)outcome < JOBQ_OUTCOMES ? outcome_names[outcome] : "unknown";
+}
+
+bool jobq__outcome_was_started(jobq_outcome outcome)
+{
+    return outcome != JOBQ_ENDED_UNSTARTED && outcome != JOBQ_ENDED_UNDECODABLE &&
+           outcome != JOBQ_ENDED_UNKNOWN_NAME && outcome != JOBQ_ENDED_UNSUPPORTED_VERSION;
+}
+
+bool jobq__history_is_recorded(jobq_outcome outcome, const jobq_settlement *settlement)
+{
+    if (outcome == JOBQ_ENDED_DONE)
+        return settlement->keep_ms > 0 && !settlement->keep_tombstone;
+    if (outcome == JOBQ_ENDED_UNKNOWN_NAME || outcome == JOBQ_ENDED_UNSUPPORTED_VERSION)
+        return settlement->op == JOBQ_OP_DEAD;
+    return outcome != JOBQ_ENDED_UNSTARTED;
+}
+
+const char *jobq_outcome_display_name(jobq_outcome outcome)
+{
+    const bool final = outcome == JOBQ_ENDED_FAILED_BY_HANDLER ||
+                       outcome == JOBQ_ENDED_NOT_RETRYABLE || outcome == JOBQ_ENDED_UNDECODABLE;
+
+    return jobq_outcome_name(final ? JOBQ_ENDED_FAILED : outcome);
+}
+
+/* ---- effective options ----------------------------------------------------------------------- */
+
+static const jobq_conf *select_conf(const jobq_conf *worker, const jobq_conf *handler,
+                                    size_t offset)
+{
+    return handler && jobq__conf_given_at(handler, offset) ? handler : worker;
+}
+
+/* Uses the handler's value if it was set explicitly, and otherwise the worker's. */
+#define PICK(field) select_conf(worker, handler, offsetof(jobq__settings, field))->s.field
+
+static void apply_worker_options(jobq__policy *policy, const jobq_conf *worker,
+                                 const jobq_conf *handler)
+{
+    policy->tries = PICK(tries);
+    policy->tries_given =
+        jobq__conf_given(worker, tries) || (handler && jobq__conf_given(handler, tries));
+    policy->timeout_ms = PICK(timeout_ms);
+    policy->backoff = PICK(backoff);
+    policy->max_crashes = PICK(max_crashes);
+    policy->max_exceptions = PICK(max_exceptions);
+    policy->max_releases = PICK(max_releases);
+    policy->keep_done_ms = PICK(keep_done_ms);
+    policy->dead_retention_ms = PICK(dead_retention_ms);
+    policy->fail_on_timeout = PICK(fail_on_timeout);
+    policy->timeout_grace_ms = worker->s.timeout_grace_ms;
+    policy->unknown_for_ms = worker->s.unknown_for_ms;
+    policy->jitter = PICK(jitter);
+}
+
+static void backoff_from_header(jobq__backoff *to, const jobq__header *header)
+{
+    *to = (jobq__backoff){.exponential = header->backoff_exponential};
+    to->count = header->backoff_exponential ? 0 : header->backoff_count;
+    memcpy(to->list_ms, header->backoff_ms, sizeof(to->list_ms));
+}
+
+static int64_t max_ms(int64_t a_ms, int64_t b_ms)
+{
+    return a_ms > b_ms ? a_ms : b_ms;
+}
+
+static int64_t resolve_deadline(int64_t ms, bool relative, int64_t deadline_base_ms)
+{
+    return relative ? deadline_base_ms + ms : ms;
+}
+
+static void apply_push_options(jobq__policy *policy, const jobq__header *header,
+                               int64_t deadline_base_ms)
+{
+    if (header->has_tries) {
+        policy->tries = header->tries;
+        policy->tries_given = true;
+    }
+    if (header->has_timeout)
+        policy->timeout_ms = header->timeout_ms;
+    if (header->has_backoff)
+        backoff_from_header(&policy->backoff, header);
+    if (header->has_retry_until)
+        policy->retry_until_at_ms = resolve_deadline(
+            header->retry_until_ms, header->retry_until_relative, deadline_base_ms);
+    if (header->has_expires)
+        policy->expires_at_ms =
+            resolve_deadline(header->expires_ms, header->expires_relative, deadline_base_ms);
+    policy->drop_expired = header->drop_expired;
+    policy->tracked = header->track;
+    policy->until_started = header->until_started;
+    policy->remember_ms = header->idempotent_for_ms;
+    if (policy->tracked)
+        policy->keep_done_ms = max_ms(policy->keep_done_ms, TRACKED_MIN_MS);
+}
+
+void jobq__policy_make(jobq__policy *policy, const jobq_conf *worker, const jobq_conf *handler,
+                       const jobq__header *header, int64_t deadline_base_ms)
+{
+    memset(policy, 0, sizeof(*policy));
+    if (worker) {
+        apply_worker_options(policy, worker, handler);
+    } else {
+        jobq_conf defaults = {.scope = JOBQ_SCOPE_WORKER};
+
+        jobq__settings_default(&defaults.s);
+        apply_worker_options(policy, &defaults, handler);
+    }
+    jobq__policy_apply_header(policy, header, deadline_base_ms);
+}
+
+void jobq__policy_apply_header(jobq__policy *policy, const jobq__header *header,
+                               int64_t deadline_base_ms)
+{
+    if (header)
+        apply_push_options(policy, header, deadline_base_ms);
+    if (policy->retry_until_at_ms && !policy->tries_given)
+        policy->tries = 0;
+}
+
+/* ---- limits ---------------------------------------------------------------------------------- */
+
+static bool reached(int64_t limit, int64_t count)
+{
+    return limit > 0 && count >= limit;
+}
+
+static bool is_past(int64_t at_ms, int64_t now_ms)
+{
+    return at_ms != 0 && now_ms >= at_ms;
+}
+
+/* Returns the reason why the job is dead, or 0 if no limit is reached. A crash or timeout in the
+ * last attempt determines the reason, whichever limit was reached. */
+static int reached_limit(const jobq__policy *policy, const jobq_counters *c, jobq_outcome last,
+                         int64_t now_ms)
+{
+    bool tries = reached(policy->tries, c->failures + c->crashes),
+         late = is_past(policy->retry_until_at_ms, now_ms);
+
+    if (!tries && !late && !reached(policy->max_crashes, c->crashes) &&
+        !reached(policy->max_exceptions, c->exceptions))
+        return JOBQ__REASON_NONE;
+    if (last == JOBQ_ENDED_CRASHED || last == JOBQ_ENDED_LEASE_LOST)
+        return JOBQ__REASON_CRASHED;
+    if (last == JOBQ_ENDED_TIMED_OUT)
+        return JOBQ__REASON_TIMED_OUT;
+    return late ? JOBQ__REASON_DEADLINE_PASSED : JOBQ__REASON_ATTEMPTS_EXHAUSTED;
+}
+
+int jobq__retry_may_start(const jobq__policy *policy, const jobq_counters *counters, int64_t now_ms,
+                          int *reason_out)
+{
+    bool started = counters->failures || counters->crashes || counters->releases;
+    jobq_outcome last = JOBQ_ENDED_FAILED;
+    int reason;
+
+    if (is_past(policy->expires_at_ms, now_ms) && !started) {
+        *reason_out = JOBQ__REASON_EXPIRED;
+        return policy->drop_expired ? JOBQ__START_DROP : JOBQ__START_DEAD;
+    }
+    if (!started) /* retry_until does not apply to the first attempt */
+        return JOBQ__START_RUN;
+    /* Limits are normally enforced when an attempt is settled. This check catches crashes that the
+     * store counted during a rescue, and limits that have been lowered since. */
+    if (counters->crashes && !is_past(policy->retry_until_at_ms, now_ms))
+        last = JOBQ_ENDED_CRASHED;
+    reason = reached_limit(policy, counters, last, now_ms);
+    if (reason == JOBQ__REASON_NONE)
+        return JOBQ__START_RUN;
+    *reason_out = reason;
+    return JOBQ__START_DEAD;
+}
+
+/* ---- retention ------------------------------------------------------------------------------- */
+
+static void set_done(const jobq__policy *policy, jobq__disposition *out)
+{
+    out->op = JOBQ_OP_DONE;
+    out->keep_ms = max_ms(policy->keep_done_ms, policy->remember_ms);
+    out->keep_tombstone = policy->keep_done_ms == 0 && out->keep_ms > 0;
+}
+
+/* A finite dead_retention is extended to cover the deduplication window and result tracking. */
+static void set_dead(const jobq__policy *policy, int reason, jobq__disposition *out)
+{
+    out->op = JOBQ_OP_DEAD;
+    out->reason = (uint8_t)reason;
+    out->delay_ms = 0;
+    out->keep_tombstone = false;
+    out->keep_ms = policy->dead_retention_ms;
+    if (out->keep_ms > 0)
+        out->keep_ms = max_ms(
+            out->keep_ms, max_ms(policy->remember_ms, policy->tracked ? policy->keep_done_ms : 0));
+}
+
+int64_t jobq__retry_keep_cancelled_ms(const jobq__header *header, int64_t dead_retention_ms)
+{
+    jobq__policy policy = {.dead_retention_ms = dead_retention_ms};
+    jobq__disposition disposition;
+
+    apply_push_options(&policy, header, 0);
+    set_dead(&policy, JOBQ__REASON_CANCELLED, &disposition);
+    return disposition.keep_ms;
+}
+
+void jobq__retry_reject(const jobq__policy *policy, const jobq_counters *counters, int how,
+                        int reason, jobq__disposition *out)
+{
+    *out = (jobq__disposition){.counters = *counters};
+    if (how != JOBQ__START_DROP) {
+        set_dead(policy, reason, out);
+        return;
+    }
+    out->reason = (uint8_t)reason;
+    out->op = JOBQ_OP_DONE;
+    if (policy->tracked || policy->remember_ms > 0)
+        set_done(policy, out);
+}
+
+bool jobq__retry_frees_key(const jobq__policy *policy, const jobq_counters *counters)
+{
+    return policy->until_started &&
+           !(counters->failures || counters->crashes || counters->releases);
+}
+
+bool jobq__retry_must_record_start(const jobq__policy *policy, const jobq_counters *counters)
+{
+    return counters->losses > 0 ||
+           reached(policy->tries, counters->failures + counters->crashes + 1) ||
+           reached(policy->max_crashes, counters->crashes + 1);
+}
+
+/* ---- backoff --------------------------------------------------------------------------------- */
+
+static int64_t exponential_delay(int64_t base_ms, int64_t cap_ms, int64_t times)
+{
+    for (; times > 0 && base_ms < cap_ms; times--)
+        base_ms = base_ms > cap_ms / 2 ? cap_ms : base_ms * 2;
+    return base_ms < cap_ms ? base_ms : cap_ms;
+}
+
+int64_t jobq__backoff_ms(const jobq__backoff *backoff, int64_t k)
+{
+    if (k < 1)
+        k = 1;
+    if (backoff->exponential)
+        return exponential_delay(backoff->list_ms[0], backoff->list_ms[1], k - 1);
+    if (backoff->count == 0)
+        return 0;
+    return backoff->list_ms[k < backoff->count ? k - 1 : backoff->count - 1];
+}
+
+static int64_t backoff_with_jitter(const jobq__policy *policy, int64_t k, double unit)
+{
+    int64_t ms = jobq__backoff_ms(&policy->backoff, k);
+
+    ms += (int64_t)((double)ms * policy->jitter * unit);
+    return ms < max_delay_ms ? ms : max_delay_ms;
+}
+
+/* ---- decisions by outcome -------------------------------------------------------------------- */
+
+typedef struct {
+    const jobq__policy *policy;
+    const jobq__attempt_end *end;
+    int64_t now_ms;
+    double unit;
+    jobq__disposition *out; /* its counters start as a copy of the job's */
+} decision;
+
+static void bury(decision *d, int reason)
+{
+    set_dead(d->policy, reason, d->out);
+}
+
+static void schedule_retry(decision *d, int64_t delay_ms)
+{
+    d->out->op = JOBQ_OP_RETRY;
+    d->out->delay_ms = delay_ms < 0 ? 0 : delay_ms < max_delay_ms ? delay_ms : max_delay_ms;
+}
+
+/* Resets the counts of consecutive lease losses and snoozes. */
+static void reset_streaks(decision *d)
+{
+    d->out->counters.losses = 0;
+    d->out->counters.parks = 0;
+    d->out->counters.parked_since_ms = 0;
+}
+
+static void retry_or_bury(decision *d, int64_t k)
+{
+    int reason = reached_limit(d->policy, &d->out->counters, d->end->ending, d->now_ms);
+
+    if (reason)
+        bury(d, reason);
+    else if (d->end->delay_ms >= 0)
+        schedule_retry(d, d->end->delay_ms);
+    else
+        schedule_retry(d, backoff_with_jitter(d->policy, k, d->unit));
+}
+
+static void decide_done(decision *d)
+{
+    reset_streaks(d);
+    set_done(d->policy, d->out);
+}
+
+static void decide_failure(decision *d)
+{
+    reset_streaks(d);
+    d->out->counters.failures++;
+    retry_or_bury(d, d->out->counters.failures);
+}
+
+static void decide_exception(decision *d)
+{
+    d->out->counters.exceptions++;
+    decide_failure(d);
+}
+
+static void decide_timeout(decision *d)
+{
+    decide_failure(d);
+    if (d->policy->fail_on_timeout)
+        bury(d, JOBQ__REASON_TIMED_OUT);
+}
+
+static void decide_crash(decision *d)
+{
+    reset_streaks(d);
+    d->out->counters.crashes++;
+    retry_or_bury(d, d->out->counters.failures + d->out->counters.crashes);
+}
+
+/* A lost lease is retried immediately without charging an attempt, until consecutive losses add up
+ * to a crash. */
+static void decide_loss(decision *d)
+{
+    d->out->counters.losses++;
+    if (d->out->counters.losses >= JOBQ__LOSSES_PER_CRASH)
+        decide_crash(d);
+    else
+        schedule_retry(d, 0);
+}
+
+static void decide_release(decision *d)
+{
+    reset_streaks(d);
+    d->out->counters.releases++;
+    if (d->policy->max_releases > 0 && d->out->counters.releases > d->policy->max_releases)
+        bury(d, JOBQ__REASON_RELEASED_TOO_OFTEN);
+    else
+        schedule_retry(d, d->end->delay_ms);
+}
+
+static void decide_requeue(decision *d)
+{
+    d->out->op = JOBQ_OP_REQUEUE;
+}
+
+/* These outcomes are never retried. They count as a failure if the handler ran. */
+static void decide_final(decision *d)
+{
+    static const uint8_t reason[JOBQ_OUTCOMES] = {
+        [JOBQ_ENDED_FAILED_BY_HANDLER] = JOBQ__REASON_FAILED_BY_HANDLER,
+        [JOBQ_ENDED_NOT_RETRYABLE] = JOBQ__REASON_NOT_RETRYABLE,
+        [JOBQ_ENDED_UNDECODABLE] = JOBQ__REASON_UNDECODABLE,
+    };
+
+    reset_streaks(d);
+    d->out->counters.failures += d->end->ending != JOBQ_ENDED_UNDECODABLE;
+    d->out->counters.exceptions += d->end->ending == JOBQ_ENDED_NOT_RETRYABLE;
+    bury(d, reason[d->end->ending]);
+}
+
+/* Snoozes a job that this worker has no handler for, until the timeout for unknown jobs expires. A
+ * positive parked_since_ms is the start of that timeout. While another live worker has the handler,
+ * the timeout is suspended and the field stores the negated elapsed time. */
+static void decide_unknown(decision *d)
+{
+    jobq_counters *c = &d->out->counters;
+    int64_t since = c->parked_since_ms, elapsed = since == 0  ? 0
+                                                  : since < 0 ? -since
+                                                              : d->now_ms - since;
+
+    if (d->end->handler_exists_elsewhere) {
+        c->parked_since_ms = elapsed > 0 ? -elapsed : -1;
+        schedule_retry(d, SNOOZE_HANDOVER_MS);
+        return;
+    }
+    if (d->policy->unknown_for_ms >= 0 && elapsed >= d->policy->unknown_for_ms) {
+        bury(d, d->end->ending == JOBQ_ENDED_UNKNOWN_NAME ? JOBQ__REASON_UNKNOWN_NAME
+                                                          : JOBQ__REASON_UNSUPPORTED_VERSION);
+        return;
+    }
+    c->parked_since_ms = d->now_ms - elapsed;
+    schedule_retry(d, exponential_delay(SNOOZE_INITIAL_MS, SNOOZE_MAX_MS, c->parks));
+    c->parks++;
+}
+
+static void (*const deciders[JOBQ_OUTCOMES])(decision *d) = {
+    [JOBQ_ENDED_DONE] = decide_done,
+    [JOBQ_ENDED_FAILED] = decide_exception,
+    [JOBQ_ENDED_EXITED] = decide_failure,
+    [JOBQ_ENDED_TIMED_OUT] = decide_timeout,
+    [JOBQ_ENDED_CRASHED] = decide_crash,
+    [JOBQ_ENDED_LEASE_LOST] = decide_loss,
+    [JOBQ_ENDED_RELEASED] = decide_release,
+    [JOBQ_ENDED_CLEANUP_FAILED] = decide_exception,
+    [JOBQ_ENDED_STOPPED] = decide_requeue,
+    [JOBQ_ENDED_FAILED_BY_HANDLER] = decide_final,
+    [JOBQ_ENDED_NOT_RETRYABLE] = decide_final,
+    [JOBQ_ENDED_UNDECODABLE] = decide_final,
+    [JOBQ_ENDED_UNKNOWN_NAME] = decide_unknown,
+    [JOBQ_ENDED_UNSUPPORTED_VERSION] = decide_unknown,
+    [JOBQ_ENDED_UNSTARTED] = decide_requeue,
+};
+
+void jobq__retry_decide(const jobq__policy *policy, const jobq_counters *counters,
+                        const jobq__attempt_end *end, int64_t now_ms, double unit,
+                        jobq__disposition *out)
+{
+    /* cppcheck-suppress ctuuninitvar ; written, not read */
+    decision d = {policy, end, now_ms, unit, out};
+
+    *out = (jobq__disposition){.counters = *counters};
+    if ((unsigned)end->ending < JOBQ_OUTCOMES)
+        deciders[end->ending](&d);
+    else
+        decide_requeue(&d);
+    if (end->cancelled && out->op != JOBQ_OP_DONE)
+        bury(&d, JOBQ__REASON_CANCELLED);
+}

@@ -1,0 +1,114 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The retry policy, which decides whether a job is completed, retried, requeued or dead. The
+ * functions are pure: the time and random numbers are passed as arguments.
+ */
+#ifndef JOBQ_CORE_JOB_RETRY_H
+#define JOBQ_CORE_JOB_RETRY_H
+
+#include <jobqueue/job.h>
+#include <jobqueue/sys/driver.h>
+
+#include "core/config/settings.h"
+#include "payload/envelope.h"
+
+/* The reasons why a job is dead. The numbers are stored and the names are public, so neither may
+ * change. */
+#define JOBQ__REASON_LIST(X)                         \
+    X(1, ATTEMPTS_EXHAUSTED, "attempts_exhausted")   \
+    X(2, TIMED_OUT, "timed_out")                     \
+    X(3, CRASHED, "crashed")                         \
+    X(4, DEADLINE_PASSED, "deadline_passed")         \
+    X(5, EXPIRED, "expired")                         \
+    X(6, UNDECODABLE, "undecodable")                 \
+    X(7, UNKNOWN_NAME, "unknown_name")               \
+    X(8, UNSUPPORTED_VERSION, "unsupported_version") \
+    X(9, FAILED_BY_HANDLER, "failed_by_handler")     \
+    X(10, NOT_RETRYABLE, "not_retryable")            \
+    X(11, CANCELLED, "cancelled")                    \
+    X(12, RELEASED_TOO_OFTEN, "released_too_often")
+#define JOBQ__REASON_ENUM(value, name, word) JOBQ__REASON_##name = (value),
+enum { JOBQ__REASON_NONE = 0, JOBQ__REASON_LIST(JOBQ__REASON_ENUM) };
+const char *jobq__reason_name(int reason); /* "" for none */
+int jobq__reason_parse(const char *word);  /* 0 for an unknown name */
+
+/* A job's effective options. Push options override handler options, which override worker options.
+ * The struct is kept in shared memory, so it must not contain pointers. */
+typedef struct {
+    int64_t tries, timeout_ms, timeout_grace_ms, max_crashes, max_exceptions, max_releases,
+        unknown_for_ms;
+    int64_t keep_done_ms;      /* retention of a completed job; at least an hour if tracked */
+    int64_t dead_retention_ms; /* 0 = forever */
+    int64_t remember_ms;       /* deduplication window after completion; 0 = none */
+    int64_t retry_until_at_ms, expires_at_ms; /* store clock, 0 = none */
+    bool fail_on_timeout, drop_expired, tries_given;
+    bool tracked, until_started; /* the options track and unique_scope=until_started */
+    bool unresolved; /* provisional: the resolver has yet to report the handler's options */
+    jobq__backoff backoff;
+    double jitter;
+} jobq__policy;
+
+/* Computes a job's policy. `worker`, `handler` and `header` may be NULL. If retry_until is set and
+ * tries is not set explicitly, the number of tries is unlimited. */
+void jobq__policy_make(jobq__policy *policy, const jobq_conf *worker, const jobq_conf *handler,
+                       const jobq__header *header, int64_t deadline_base_ms);
+/* Applies a job's own options (header may be NULL) to a policy that was made without a header. */
+void jobq__policy_apply_header(jobq__policy *policy, const jobq__header *header,
+                               int64_t deadline_base_ms);
+
+typedef struct {
+    uint8_t op, reason; /* JOBQ_OP_*, JOBQ__REASON_* */
+    int64_t delay_ms, keep_ms;
+    bool keep_tombstone;    /* keep only a tombstone, for deduplication */
+    jobq_counters counters; /* the updated counters */
+} jobq__disposition;
+
+/* The history message of a job that was cancelled while waiting. */
+#define JOBQ__CANCELLED_TEXT "cancelled before it started"
+/* Stored as the result error of a tracked job that expired with on_expire=drop. */
+#define JOBQ__DROPPED_TEXT "expired before it started, and dropped"
+/* The error of a job whose limits were exhausted by crashes detected through expired leases. */
+#define JOBQ__LOST_TEXT "the process or the worker that ran the job died"
+enum { JOBQ__START_RUN, JOBQ__START_DEAD, JOBQ__START_DROP };
+/* Checks the job's limits before its handler starts. Returns a JOBQ__START_* value and, unless that
+ * is RUN, sets *reason_out. */
+int jobq__retry_may_start(const jobq__policy *policy, const jobq_counters *counters, int64_t now_ms,
+                          int *reason_out);
+/* Builds the disposition of a job that will not be started. Unless `how` is JOBQ__START_DROP, the
+ * job becomes dead with `reason`. A dropped job is retained only if it is tracked or idempotent. */
+void jobq__retry_reject(const jobq__policy *policy, const jobq_counters *counters, int how,
+                        int reason, jobq__disposition *out);
+/* Returns the retention of a job that is cancelled while waiting, when no worker options apply. */
+int64_t jobq__retry_keep_cancelled_ms(const jobq__header *header, int64_t dead_retention_ms);
+/* Returns true if the unique key must be released before this start. An attempt interrupted by a
+ * shutdown is not counted, so the key may be released twice, which is harmless. */
+bool jobq__retry_frees_key(const jobq__policy *policy, const jobq_counters *counters);
+/* Whether the start must be stored before the handler runs: this is the final attempt, or a worker
+ * has already died while holding the job. */
+bool jobq__retry_must_record_start(const jobq__policy *policy, const jobq_counters *counters);
+
+/* Returns false for outcomes that are determined before the handler starts. */
+bool jobq__outcome_was_started(jobq_outcome outcome);
+/* Whether a delivery with this outcome and settlement adds an entry to the job's history. */
+bool jobq__history_is_recorded(jobq_outcome outcome, const jobq_settlement *settlement);
+
+/* This many consecutive lease losses count as one crash. */
+enum { JOBQ__LOSSES_PER_CRASH = 10 };
+
+/* The input to the retry decision. */
+typedef struct {
+    jobq_outcome ending;
+    int64_t delay_ms;              /* delay requested by the handler, or -1 */
+    bool cancelled;                /* a cancelled job becomes dead unless it has completed */
+    bool handler_exists_elsewhere; /* another live worker of the queue has the missing handler */
+} jobq__attempt_end;
+
+/* Decides what happens to a job after an attempt. `now_ms` is on the store's clock. `unit` is a
+ * random number in [0, 1) for the jitter. */
+void jobq__retry_decide(const jobq__policy *policy, const jobq_counters *counters,
+                        const jobq__attempt_end *end, int64_t now_ms, double unit,
+                        jobq__disposition *out);
+/* Returns the delay after the k-th failure (k >= 1), without jitter. */
+int64_t jobq__backoff_ms(const jobq__backoff *backoff, int64_t k);
+
+#endif

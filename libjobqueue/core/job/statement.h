@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Validates and copies user statements, and converts the placeholders of generated statements.
+ */
+#ifndef JOBQ_CORE_JOB_STATEMENT_H
+#define JOBQ_CORE_JOB_STATEMENT_H
+
+#include <jobqueue/statement.h>
+
+#include "driver/driver.h"
+
+/* Returns 0 or JOBQ_EINVAL. `what` names the option or function in the error message. */
+int jobq__statement_check(const char *what, const jobq_statement *statement);
+/* Makes a deep copy in the arena. Returns 0 or JOBQ_ENOMEM. */
+int jobq__statement_copy(jobq__arena *arena, const jobq_statement *from, jobq_statement *to);
+/* Returns 0 for a JOBQ_PLACEHOLDER_* value, or JOBQ_EINVAL. */
+int jobq__placeholders_check(int placeholders);
+/* Converts native placeholders to the given style, allocating the new SQL in the arena. Each
+ * parameter must be referenced exactly once, in order. */
+int jobq__statement_adapt(jobq__arena *arena, int placeholders, jobq_statement *statement);
+
+#endif

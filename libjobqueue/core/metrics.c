@@ -1,0 +1,204 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The metrics buffer. Counting a job normally takes one comparison and a few additions. Memory is
+ * allocated only for a new queue or minute.
+ */
+#include "core/metrics.h"
+
+#include <string.h>
+
+#include "util/alloc.h"
+#include "util/fork_generation.h"
+
+enum {
+    MINUTE_MS = 60000,
+    KEPT_MINUTES = 24 * 60,
+    CELLS_MAX = 2048,
+    CELLS_INITIAL = 16,
+    FLUSH_MAX_CELLS = 256, /* cells per write; the rest wait for the next flush */
+    FLUSH_INTERVAL_MS = 1000
+};
+
+/* ---- cells ----------------------------------------------------------------------------------- */
+
+static bool cell_matches(const jobq__metrics_buffer *buffer, size_t i, jobq_slice queue,
+                         int64_t minute)
+{
+    return i < buffer->count && buffer->cells[i].minute == minute &&
+           jobq__slice_equal(buffer->cells[i].queue, queue);
+}
+
+static bool grow_cells(jobq__metrics_buffer *buffer)
+{
+    const size_t capacity = buffer->capacity ? buffer->capacity * 2 : CELLS_INITIAL;
+    jobq_metrics_record *cells;
+
+    if (buffer->count < buffer->capacity)
+        return true;
+    cells =
+        buffer->count < CELLS_MAX ? jobq__realloc(buffer->cells, capacity * sizeof(*cells)) : NULL;
+    if (!cells)
+        return false;
+    buffer->cells = cells;
+    buffer->capacity = capacity;
+    return true;
+}
+
+static jobq_slice intern_name(jobq__metrics_buffer *buffer, jobq_slice queue)
+{
+    for (size_t i = 0; i < buffer->count; i++)
+        if (jobq__slice_equal(buffer->cells[i].queue, queue))
+            return buffer->cells[i].queue;
+    return jobq__slice(jobq__arena_copy(&buffer->names, queue.p, queue.n), queue.n);
+}
+
+static jobq_metrics_record *add_cell(jobq__metrics_buffer *buffer, jobq_slice queue, int64_t minute)
+{
+    const jobq_slice name = intern_name(buffer, queue);
+
+    if (!name.p || !grow_cells(buffer))
+        return NULL;
+    buffer->cells[buffer->count] = (jobq_metrics_record){.queue = name, .minute = minute};
+    return &buffer->cells[buffer->count++];
+}
+
+/* A forked child discards inherited counts, because the parent will flush them. */
+static void reset_after_fork(jobq__metrics_buffer *buffer)
+{
+    const int64_t stamp = jobq__fork_generation();
+
+    if (buffer->stamp == stamp)
+        return;
+    buffer->stamp = stamp;
+    buffer->count = 0;
+    buffer->at_ms = 0;
+}
+
+/* Finds or adds a cell, trying index *last first. Returns NULL if the event is not to be
+ * counted. */
+static jobq_metrics_record *find_cell(jobq__metrics_buffer *buffer, size_t *last, jobq_slice queue,
+                                      int64_t at_ms)
+{
+    const int64_t minute = at_ms / MINUTE_MS;
+    jobq_metrics_record *cell;
+
+    reset_after_fork(buffer);
+    if (cell_matches(buffer, *last, queue, minute))
+        return &buffer->cells[*last];
+    if (jobq__queue_is_internal(queue))
+        return NULL;
+    for (*last = buffer->count; *last > 0;)
+        if (cell_matches(buffer, --*last, queue, minute))
+            return &buffer->cells[*last];
+    cell = add_cell(buffer, queue, minute);
+    *last = cell ? buffer->count - 1 : 0;
+    return cell;
+}
+
+/* ---- counting -------------------------------------------------------------------------------- */
+
+void jobq__metrics_count_push(jobq__metrics_buffer *buffer, jobq_slice queue,
+                              int64_t enqueued_at_ms, int64_t now_ms)
+{
+    jobq_metrics_record *cell = now_ms - enqueued_at_ms < (int64_t)KEPT_MINUTES * MINUTE_MS
+                                    ? find_cell(buffer, &buffer->pushed, queue, enqueued_at_ms)
+                                    : NULL;
+
+    if (cell)
+        cell->counts[JOBQ_MINUTE_PUSHED]++;
+}
+
+/* The counters that each outcome increments. Outcomes not listed here increment none. */
+enum { IS_DONE = 1, IS_FAILURE = 2, IS_CRASH = 4, IS_RELEASE = 8, IS_TIMEOUT = 16 };
+static const uint8_t kinds[JOBQ_OUTCOMES] = {
+    [JOBQ_ENDED_DONE] = IS_DONE,
+    [JOBQ_ENDED_FAILED] = IS_FAILURE,
+    [JOBQ_ENDED_EXITED] = IS_FAILURE,
+    [JOBQ_ENDED_TIMED_OUT] = IS_FAILURE | IS_TIMEOUT,
+    [JOBQ_ENDED_CRASHED] = IS_CRASH,
+    [JOBQ_ENDED_RELEASED] = IS_RELEASE,
+    [JOBQ_ENDED_CLEANUP_FAILED] = IS_FAILURE,
+    [JOBQ_ENDED_FAILED_BY_HANDLER] = IS_FAILURE,
+    [JOBQ_ENDED_NOT_RETRYABLE] = IS_FAILURE,
+};
+
+static size_t bucket_of(int64_t ran_us)
+{
+    size_t i = 0;
+
+    while (i + 1 < JOBQ_RUN_BUCKETS && ran_us > (int64_t)1000 << i)
+        i++;
+    return i;
+}
+
+void jobq__metrics_count_outcome(jobq__metrics_buffer *buffer, jobq_slice queue, int64_t now_ms,
+                                 jobq_outcome outcome, const jobq__disposition *disposition,
+                                 int64_t ran_us)
+{
+    const unsigned kind = kinds[outcome];
+    jobq_metrics_record *cell =
+        kind || ran_us >= 0 ? find_cell(buffer, &buffer->ended, queue, now_ms) : NULL;
+
+    if (!cell)
+        return;
+    cell->counts[JOBQ_MINUTE_DONE] += kind == IS_DONE;
+    cell->counts[JOBQ_MINUTE_FAILED] += (kind & IS_FAILURE) != 0;
+    cell->counts[JOBQ_MINUTE_CRASHED] += kind == IS_CRASH;
+    cell->counts[JOBQ_MINUTE_RELEASED] += kind == IS_RELEASE;
+    cell->counts[JOBQ_MINUTE_TIMED_OUT] += (kind & IS_TIMEOUT) != 0;
+    cell->counts[JOBQ_MINUTE_RETRIED] +=
+        (kind & (IS_FAILURE | IS_CRASH)) && disposition->op == JOBQ_OP_RETRY;
+    if (ran_us >= 0)
+        cell->run_ms[bucket_of(ran_us)]++;
+}
+
+/* ---- flushing -------------------------------------------------------------------------------- */
+
+int64_t jobq__metrics_next_flush(jobq__metrics_buffer *buffer, int64_t mono_ms)
+{
+    reset_after_fork(buffer);
+    if (buffer->count == 0)
+        return 0;
+    if (buffer->at_ms == 0)
+        buffer->at_ms = mono_ms + FLUSH_INTERVAL_MS;
+    return buffer->at_ms;
+}
+
+bool jobq__metrics_flush_is_due(jobq__metrics_buffer *buffer, int64_t mono_ms)
+{
+    const int64_t at_ms = jobq__metrics_next_flush(buffer, mono_ms);
+
+    return at_ms > 0 && mono_ms >= at_ms;
+}
+
+static void drop_cells(jobq__metrics_buffer *buffer, size_t n)
+{
+    buffer->count -= n;
+    memmove(buffer->cells, buffer->cells + n, buffer->count * sizeof(*buffer->cells));
+    if (buffer->count == 0)
+        jobq__arena_reset(&buffer->names);
+}
+
+int jobq__metrics_buffer_flush(jobq__metrics_buffer *buffer, jobq__store *store)
+{
+    size_t n;
+    int rc;
+
+    reset_after_fork(buffer);
+    buffer->at_ms = 0;
+    n = buffer->count < FLUSH_MAX_CELLS ? buffer->count : FLUSH_MAX_CELLS;
+    if (n == 0)
+        return 0;
+    rc = jobq__store_add_metrics(store, buffer->cells, n);
+    /* If the write may have been applied, drop the counts rather than risk counting them twice. */
+    if (rc == 0 || rc == JOBQ_EUNKNOWN || rc == JOBQ_EPROTO || rc == JOBQ_EUNSUPPORTED)
+        drop_cells(buffer, n);
+    return rc;
+}
+
+void jobq__metrics_buffer_free(jobq__metrics_buffer *buffer)
+{
+    jobq__free(buffer->cells);
+    jobq__arena_free(&buffer->names);
+    memset(buffer, 0, sizeof(*buffer));
+}

@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Buffers metrics by queue and minute, so that a consumer writes them about once a second instead
+ * of once per job. Metrics are best effort: the buffer is lost if the process dies.
+ */
+#ifndef JOBQ_CORE_METRICS_H
+#define JOBQ_CORE_METRICS_H
+
+#include <jobqueue/inspect.h>
+
+#include "core/job/retry.h"
+#include "driver/driver.h"
+
+typedef struct {
+    jobq_metrics_record *cells; /* one per queue and minute; `names` owns the queue names */
+    size_t count, capacity;
+    size_t pushed, ended; /* indexes of the cells last used for a push and an outcome */
+    int64_t at_ms;        /* time of the next flush; 0 if none is scheduled */
+    int64_t stamp;        /* fork generation, so that a child does not flush its parent's counts */
+    jobq__arena names;
+} jobq__metrics_buffer; /* zero-initialise */
+
+/* Counts a push when the job is first delivered. `now_ms` is on the store's clock. Nothing is
+ * counted for internal queues, if memory runs out, or if 2048 cells are already waiting. */
+void jobq__metrics_count_push(jobq__metrics_buffer *buffer, jobq_slice queue,
+                              int64_t enqueued_at_ms, int64_t now_ms);
+/* Counts an outcome that the store has confirmed. `ran_us` is -1 if the handler never started. */
+void jobq__metrics_count_outcome(jobq__metrics_buffer *buffer, jobq_slice queue, int64_t now_ms,
+                                 jobq_outcome outcome, const jobq__disposition *disposition,
+                                 int64_t ran_us);
+/* Returns the monotonic time of the next flush, or 0 if the buffer is empty. */
+int64_t jobq__metrics_next_flush(jobq__metrics_buffer *buffer, int64_t mono_ms);
+bool jobq__metrics_flush_is_due(jobq__metrics_buffer *buffer, int64_t mono_ms);
+/* Writes one batch to the store. Counts are kept for a retry only if they were not applied. */
+int jobq__metrics_buffer_flush(jobq__metrics_buffer *buffer, jobq__store *store);
+void jobq__metrics_buffer_free(
+    jobq__metrics_buffer *buffer); /* leaves the buffer empty and reusable */
+
+#endif

@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Helpers that build driver output: audit orphans, metrics and transaction statements. All output
+ * is allocated in the batch.
+ */
+#ifndef JOBQ_DRIVER_OUTPUT_H
+#define JOBQ_DRIVER_OUTPUT_H
+
+#include "driver/driver.h"
+
+/* Appends an orphan at *link and advances the link. `id` must already be in the batch. It is absent
+ * for an index entry without a job, which is then named by `seq`, as in "#17". */
+int jobq__orphan_add(jobq_audit *a, jobq_orphan_record ***link, jobq_slice id, int64_t seq,
+                     unsigned states, bool ownerless);
+
+/* Appends an empty minute at *link and advances the link. Returns NULL with the error set. */
+jobq_metrics_record *jobq__metrics_record_add(jobq_read_metrics_params *m,
+                                              jobq_metrics_record ***link, int64_t minute);
+/* For stores that keep metrics in numbered slots: counters start at 0 and histogram buckets at this
+ * offset. Other slots belong to later versions and are ignored. */
+enum { JOBQ__METRIC_BUCKETS_OFFSET = 16 };
+void jobq__metrics_record_set(jobq_metrics_record *minute, int64_t slot, int64_t n);
+
+/* Returns the push's id if its statement must report a key conflict with another job as
+ * "duplicate", and otherwise a NULL parameter. */
+jobq_param jobq__tx_conflict_id(const jobq_push *item);
+/* Copies the SQL and its parameters into r->statement. Returns 0 or JOBQ_ENOMEM. */
+int jobq__tx_set_statement(jobq_tx_params *r, const char *text, const jobq_param *params,
+                           size_t count);
+
+#endif

@@ -1,0 +1,68 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Retention flags and aliases. The drivers' SQL and Lua implement the same rules.
+ */
+#include "driver/retention_flags.h"
+
+#include <jobqueue/inspect.h>
+#include <string.h>
+
+#include "driver/common.h"
+
+enum { MARK_AT = 3, REMEMBER_AT = 6, TRACK_AT = 16 };
+
+static bool has_retention_flags(const unsigned char *header, size_t n)
+{
+    return n > TRACK_AT && memcmp(header + MARK_AT, "\xa1\x69\xd3", REMEMBER_AT - MARK_AT) == 0;
+}
+
+int64_t jobq__retention_dedup_ms(jobq_slice header)
+{
+    const unsigned char *p = header.p;
+    uint64_t ms = 0;
+
+    if (!has_retention_flags(p, header.n))
+        return 0;
+    for (size_t i = 0; i < sizeof(ms); i++)
+        ms = ms << 8 | p[REMEMBER_AT + i];
+    return (int64_t)ms;
+}
+
+void jobq__retention_merge(jobq_slice old, void *header, size_t n)
+{
+    const unsigned char *from = old.p;
+    unsigned char *to = header;
+
+    if (!has_retention_flags(from, old.n) || !has_retention_flags(to, n))
+        return;
+    memcpy(to + MARK_AT, from + MARK_AT, TRACK_AT - MARK_AT);
+    if (from[TRACK_AT] > to[TRACK_AT])
+        to[TRACK_AT] = from[TRACK_AT];
+}
+
+bool jobq__record_is_alias(const jobq_record *record)
+{
+    return record->state == JOBQ_DONE && record->fence == 0;
+}
+
+int jobq__store_resolve(jobq__store *store, jobq_slice queue, jobq_slice id, jobq_batch *out,
+                        const jobq_record **record_out)
+{
+    int rc = jobq__store_find(store, queue, id, out);
+    const jobq_record *found = out->first;
+
+    if (rc == 0 && found && jobq__record_is_alias(found)) {
+        const jobq_record *alias = found;
+
+        rc = jobq__store_find(store, alias->queue, alias->body, out);
+        found = alias->next;
+        if (found && found->enqueued_at_ms != alias->enqueued_at_ms)
+            found = NULL; /* a later job has reused the id */
+    }
+    if (rc < 0)
+        return rc;
+    if (!found)
+        return jobq__error_job_not_found(id);
+    *record_out = found;
+    return 0;
+}

@@ -1,0 +1,540 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Life cycle of a child process: startup, the step API, recycling and exit. The step API returns
+ * each job to the caller, so no library frame is on the stack while a handler runs. Processes
+ * forked by a handler must not touch the child's slot.
+ */
+#include "worker/child/child.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdio_ext.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <unistd.h>
+
+#include "util/alloc.h"
+#include "util/clock.h"
+#include "util/error.h"
+#include "util/fork_generation.h"
+#include "util/process.h"
+#include "util/str.h"
+#include "worker/common/connections.h"
+#include "worker/common/memory.h"
+#include "worker/common/spawn.h"
+
+enum { IDLE_POLL_MS = 1000, OOM_SCORE_MORE = 200 };
+
+/* ---- waking other processes ------------------------------------------------------------------ */
+
+/* A handler may have closed the pipe and reused its descriptor. Skipping the wakeup is safe,
+ * because the dispatcher also polls every 50 ms. */
+static void wake_process(int fd, const jobq__fd_identity *identity)
+{
+    if (jobq__fd_is(fd, identity))
+        jobq__fd_wake(fd);
+}
+
+void jobq__child_wake_dispatcher(const jobq_worker *worker)
+{
+    if (atomic_load(&worker->shared.control_block->dispatcher_sleeping))
+        wake_process(worker->shared.dispatcher_wakeup[1], &worker->shared.dispatcher_wakeup_id);
+}
+
+void jobq__child_wake_master(const jobq_worker *worker)
+{
+    jobq__control_block *control_block = worker->shared.control_block;
+
+    if (atomic_load(&control_block->master_sleeping) &&
+        atomic_exchange(&control_block->master_sleeping, 0))
+        wake_process(worker->shared.master_wakeup[1], &worker->shared.master_wakeup_id);
+}
+
+/* Asks for this child to be replaced after its running jobs. The first reason is logged. */
+JOBQ_PRINTF(2, 3) static void set_retiring(const jobq_worker *worker, const char *reason, ...)
+{
+    jobq__slot *slot = worker->child->slot;
+    va_list args;
+
+    if (atomic_load(&slot->retiring))
+        return;
+    va_start(args, reason);
+    jobq__vformat(slot->retire_reason, sizeof(slot->retire_reason), reason, args);
+    va_end(args);
+    atomic_store(&slot->retiring, 1);
+    jobq__child_wake_dispatcher(worker);
+    jobq__child_wake_master(worker);
+}
+
+static void write_fatal(jobq__slot *slot, const char *text, size_t n)
+{
+    if (!text)
+        return;
+    n = jobq__utf8_truncate(text, n, JOBQ__FATAL_TEXT);
+    memcpy(slot->fatal, text, n);
+    atomic_store(&slot->fatal_n, (uint32_t)n);
+}
+
+void jobq__child_recycle(const jobq_worker *worker, const char *reason)
+{
+    set_retiring(worker, "%s", reason);
+}
+
+void jobq__child_retire(jobq_worker *worker, const char *text, size_t n)
+{
+    write_fatal(worker->child->slot, text, n);
+    if (text && n > 0)
+        set_retiring(worker, "%.*s", (int)n, text);
+    else
+        set_retiring(worker, "application code left the process in an unknown state");
+}
+
+/* ---- recycling ------------------------------------------------------------------------------- */
+
+/* Lets the master fork the replacement before this child exits. */
+static void set_recycle_due(const jobq_worker *worker)
+{
+    if (!atomic_exchange(&worker->child->slot->recycle_due, 1))
+        jobq__child_wake_master(worker);
+}
+
+/* Returns the private memory in MB if it exceeds the limit, otherwise 0. */
+static int64_t measure_memory(const jobq_worker *worker)
+{
+    struct jobq__child *child = worker->child;
+    const int64_t limit_mb = worker->run_conf->s.memory_mb;
+    int64_t kb;
+
+    if (!limit_mb)
+        return 0;
+    kb = jobq__memory_check(&child->memory, limit_mb * 1024);
+    if (kb > limit_mb * 1024 / 20 * 19)
+        set_recycle_due(worker);
+    return kb > limit_mb * 1024 ? (kb + 1023) / 1024 : 0;
+}
+
+/* Retires the child and returns true once it has reached recycle_time. */
+static bool retire_if_old(const jobq_worker *worker, int64_t now_ms)
+{
+    const int64_t limit_ms = worker->run_conf->s.recycle_time_ms;
+
+    if (!limit_ms || now_ms - worker->child->began_ms < limit_ms)
+        return false;
+    set_retiring(worker, "it reached the recycle_time limit of %g s", (double)limit_ms / 1000);
+    return true;
+}
+
+/* Requests a replacement when the child enters the last quarter of recycle_jobs. */
+void jobq__child_check_recycle_due(const jobq_worker *worker)
+{
+    const int64_t max = worker->run_conf->s.recycle_jobs;
+
+    if (max && max - atomic_load(&worker->child->slot->jobs_run) <= (max < 8 ? 1 : max / 4))
+        set_recycle_due(worker);
+}
+
+void jobq__child_check_stdio(jobq_worker *worker)
+{
+    static const char reason[] = "a job closed or redirected standard output or standard error";
+
+    if (!jobq__stdio_guard_restore(&worker->stdio) && !atomic_load(&worker->child->slot->retiring))
+        jobq__child_retire(worker, reason, sizeof(reason) - 1);
+}
+
+void jobq__child_check_limits(jobq_worker *worker, int64_t now_ms)
+{
+    const jobq__settings *limits = &worker->run_conf->s;
+    const int64_t used_mb = measure_memory(worker);
+
+    if (used_mb > 0)
+        set_retiring(worker, "it uses %lld MB, above the memory limit of %lld MB",
+                     (long long)used_mb, (long long)limits->memory_mb);
+    else if (limits->recycle_jobs &&
+             atomic_load(&worker->child->slot->jobs_run) >= limits->recycle_jobs)
+        set_retiring(worker, "it reached the recycle_jobs limit of %lld",
+                     (long long)limits->recycle_jobs);
+    else
+        retire_if_old(worker, now_ms);
+}
+
+/* Runs on the first step, after the child.started listeners. Returns false if the child already
+ * exceeds the memory limit. */
+static bool complete_startup(jobq_worker *worker)
+{
+    struct jobq__child *child = worker->child;
+    uint32_t starting = JOBQ__SLOT_STARTING;
+    const int64_t mb = measure_memory(worker);
+    char text[160];
+
+    if (mb > 0) {
+        int n = snprintf(
+            text, sizeof(text),
+            "the child has %lld MB of private memory before its first job; memory allows %lld",
+            (long long)mb, (long long)worker->run_conf->s.memory_mb);
+
+        jobq__child_retire(worker, text, (size_t)n);
+        return false;
+    }
+    jobq__stdio_guard_init(&worker->stdio);
+    atomic_store(&child->slot->started, 1);
+    atomic_compare_exchange_strong(&child->slot->state, &starting, JOBQ__SLOT_LIVE);
+    jobq__child_wake_dispatcher(worker);
+    return true;
+}
+
+/* ---- the step API ---------------------------------------------------------------------------- */
+
+/* During a shutdown or pause, unstarted jobs stay in the ring until the dispatcher revokes them. */
+static bool may_begin(const jobq_worker *worker)
+{
+    const jobq__control_block *control_block = worker->shared.control_block;
+
+    return atomic_load(&control_block->stop) == JOBQ__GO && !atomic_load(&control_block->paused) &&
+           !atomic_load(&worker->child->slot->leave);
+}
+
+static void skip_message(const jobq_worker *worker)
+{
+    jobq__child_release_message(worker->child);
+    if (jobq__ring_is_empty(&worker->child->slot->jobs))
+        jobq__child_wake_dispatcher(worker);
+}
+
+static void hold_message(struct jobq__child *child, const jobq__job_message *m, uint64_t cursor)
+{
+    child->has_message = true;
+    child->message_has_overflow = m->body_in_overflow;
+    child->message_is_event = m->kind == JOBQ__MSG_EVENT;
+    child->cursor = cursor;
+}
+
+/* Returns 0 if a job may start, JOBQ_STEP_EVENT to emit `looping` first, or -1 after a veto. */
+static int may_loop(jobq_worker *worker, jobq_event **event_out)
+{
+    if (!worker->loop.wants_looping)
+        return 0;
+    if (jobq__loop_before_job(worker, &worker->child->event, jobq__clock_mono_ms(), event_out))
+        return JOBQ_STEP_EVENT;
+    return worker->loop.vetoed ? -1 : 0;
+}
+
+static void publish_veto(const jobq_worker *worker)
+{
+    jobq__slot *slot = worker->child->slot;
+
+    if (worker->loop.wants_looping &&
+        atomic_exchange(&slot->vetoed, worker->loop.vetoed) != (uint32_t)worker->loop.vetoed)
+        jobq__child_wake_dispatcher(worker);
+}
+
+/* Returns JOBQ_STEP_EVENT if the `idle` or the periodic `looping` event is due, otherwise 0. */
+static int next_loop_event(jobq_worker *worker, bool idle, jobq_event **event_out)
+{
+    jobq_event *event = &worker->child->event;
+
+    if (!worker->loop.wants_looping && !worker->loop.wants_idle)
+        return 0;
+    return idle ? jobq__loop_idle(worker, event, event_out)
+                : jobq__loop_by_time(worker, event, jobq__clock_mono_ms(), event_out);
+}
+
+/* Returns a JOBQ_STEP_* value, an error code, or 0 if there is nothing to do. */
+static int take_message(jobq_worker *worker, jobq_job **job_out, jobq_event **event_out)
+{
+    struct jobq__child *child = worker->child;
+    jobq__slot *slot = child->slot;
+    const jobq__job_message *m;
+    uint64_t cursor;
+    size_t n;
+    int rc = 0;
+
+    for (;;) {
+        cursor = atomic_load(&slot->jobs.tail);
+        m = jobq__ring_peek(&slot->jobs, jobq__slot_base(slot), &cursor, &n);
+        if (!m)
+            return 0;
+        if (m->kind == JOBQ__MSG_JOB && jobq__slot_record(slot, m->delivery) == JOBQ__ASSIGNED &&
+            (!may_begin(worker) || !jobq__child_can_start(child, m) ||
+             (!m->policy.unresolved && (rc = may_loop(worker, event_out)) != 0)))
+            return rc > 0 ? rc : 0;
+        hold_message(child, m, cursor);
+        if (m->kind == JOBQ__MSG_EVENT) {
+            if ((rc = jobq__child_open_event(worker, m, event_out)) != 0)
+                return rc;
+        } else if (jobq__slot_begin(slot, m->delivery) &&
+                   (rc = jobq__child_open_job(worker, m, job_out)) != 0) {
+            return rc;
+        }
+        skip_message(worker);
+    }
+}
+
+/* Requests a wakeup through the pipe. Returns true if one has arrived in the meantime. */
+static bool wait_by_fd(jobq_worker *worker, uint32_t seen)
+{
+    jobq__slot *slot = worker->child->slot;
+
+    worker->loop.fresh = false; /* as in sleep_idle */
+    if (worker->child->running == 0 && getppid() != worker->master_pid)
+        _exit(1); /* see sleep_idle */
+    atomic_store(&slot->sleeping, JOBQ__BY_FD);
+    worker->child->polled = true;
+    if (atomic_load(&slot->wakeup) == seen)
+        return false;
+    atomic_store(&slot->sleeping, JOBQ__AWAKE);
+    return true;
+}
+
+/* Always drains the pipe, because a wakeup can be written after the state has changed. */
+static void end_poll(const jobq_worker *worker)
+{
+    const int fd = worker->child->polled ? jobq__child_fd(worker) : -1;
+
+    if (worker->child->polled)
+        atomic_store(&worker->child->slot->sleeping, JOBQ__AWAKE);
+    worker->child->polled = false;
+    if (fd >= 0)
+        jobq__fd_drain(fd);
+}
+
+static bool should_exit(const jobq_worker *worker)
+{
+    return atomic_load(&worker->child->slot->leave) ||
+           atomic_load(&worker->shared.control_block->settled);
+}
+
+static void sleep_idle(jobq_worker *worker, uint32_t seen)
+{
+    const jobq_worker_hooks *hooks = &worker->hooks;
+
+    worker->loop.fresh = false; /* emit `looping` again after the sleep */
+    if (hooks->idle_enter)
+        hooks->idle_enter(hooks->payload);
+    jobq__slot_sleep(worker->child->slot, seen,
+                     jobq__loop_wait_ms(worker,
+                                        worker->loop.wants_looping ? jobq__clock_mono_ms() : 0,
+                                        IDLE_POLL_MS));
+    /* The kernel clears PR_SET_PDEATHSIG when a handler changes the user id, so check the parent
+     * after each sleep that timed out. */
+    if (atomic_load(&worker->child->slot->wakeup) == seen && getppid() != worker->master_pid)
+        _exit(1);
+    if (hooks->idle_leave)
+        hooks->idle_leave(hooks->payload);
+}
+
+/* Checks that the previous step is complete and releases its resources. */
+static int end_step(jobq_worker *worker)
+{
+    struct jobq__child *child = worker->child;
+
+    if (worker->stamp != jobq__fork_generation())
+        return jobq__error_set(
+            JOBQ_EFORKED, "this process was forked by a handler and is no child of the worker");
+    if (child->running && child->exclusive)
+        return jobq__error_set(JOBQ_EINVAL, "job %s is not settled yet", worker->job.id);
+    jobq__hook_close(worker);
+    if (child->has_message && child->message_is_event)
+        skip_message(worker); /* an event has no result to wake the dispatcher */
+    else
+        jobq__child_release_message(child);
+    return 0;
+}
+
+int jobq__child_next(jobq_worker *worker, bool wait, jobq_job **job_out, jobq_event **event_out)
+{
+    struct jobq__child *child = worker->child;
+    jobq__slot *slot = child->slot;
+    uint32_t seen;
+    int rc;
+
+    if ((rc = end_step(worker)) < 0)
+        return rc;
+    end_poll(worker);
+    if (!atomic_load(&slot->started) && (atomic_load(&slot->retiring) || !complete_startup(worker)))
+        return JOBQ_STEP_STOP;
+    publish_veto(worker);
+    for (;;) {
+        seen = atomic_load(&slot->wakeup);
+        if (atomic_load(&slot->retiring))
+            return JOBQ_STEP_STOP;
+        if ((rc = next_loop_event(worker, false, event_out)) != 0 ||
+            (rc = take_message(worker, job_out, event_out)) != 0)
+            return rc;
+        if (should_exit(worker))
+            return JOBQ_STEP_STOP;
+        if (child->running == 0 && (rc = next_loop_event(worker, true, event_out)) != 0)
+            return rc;
+        if (retire_if_old(worker, jobq__clock_mono_ms()))
+            return JOBQ_STEP_STOP;
+        if (wait)
+            sleep_idle(worker, seen);
+        else if (!wait_by_fd(worker, seen))
+            return JOBQ_STEP_WAIT;
+    }
+}
+
+int jobq__child_fd(const jobq_worker *worker)
+{
+    const jobq__shared *shared = &worker->shared;
+
+    if (worker->stamp != jobq__fork_generation() || !shared->slot_wakeups ||
+        !jobq__fd_is(shared->slot_wakeups[worker->slot][0], &worker->child->wakeup_id))
+        return -1;
+    return shared->slot_wakeups[worker->slot][0];
+}
+
+void jobq_worker_abandon_transaction(jobq_worker *worker)
+{
+    if (worker->role != JOBQ_ROLE_CHILD || worker->stamp != jobq__fork_generation())
+        return;
+    worker->abandoned_transaction = true;
+    set_retiring(worker, "a failed job left a database transaction open");
+}
+
+bool jobq_worker_begin_exit(jobq_worker *worker)
+{
+    const bool roll_back = worker->interrupted || worker->abandoned_transaction;
+    const struct jobq__child *child = worker->child;
+    int64_t not_exiting = 0;
+
+    if (worker->role != JOBQ_ROLE_CHILD || worker->stamp != jobq__fork_generation())
+        return false;
+    if (!atomic_compare_exchange_strong(&child->slot->exiting_since_ms, &not_exiting,
+                                        jobq__clock_mono_ms()))
+        return roll_back;
+    jobq__child_wake_master(worker);
+    if (roll_back)
+        jobq__connections_detach(worker);
+    return roll_back;
+}
+
+_Noreturn void jobq__child_finish(jobq_worker *worker)
+{
+    const jobq__slot *slot = worker->child->slot;
+
+    if (worker->stamp != jobq__fork_generation())
+        _exit(0);
+    jobq_worker_begin_exit(worker);
+    fflush(stdout);
+    fflush(stderr);
+    if (worker->stdio_flushed || !worker->run_conf->s.preload)
+        fflush(NULL);
+    if (worker->child->running)
+        _exit(255); /* ends in the middle of a job: the master records a crash */
+    _exit(atomic_load(&slot->started) ? 0 : 1);
+}
+
+/* ---- right after the fork -------------------------------------------------------------------- */
+
+static void raise_oom_score(void)
+{
+    int fd = open("/proc/self/oom_score_adj", O_RDWR | O_CLOEXEC), score;
+    char text[16] = "";
+    ssize_t n = fd < 0 ? -1 : read(fd, text, sizeof(text) - 1);
+    int64_t now = 0;
+
+    if (n > 0 && jobq__str_int(text, strcspn(text, "\n"), &now)) {
+        score = now + OOM_SCORE_MORE > 1000 ? 1000 : (int)now + OOM_SCORE_MORE;
+        n = snprintf(text, sizeof(text), "%d", score);
+        (void)(pwrite(fd, text, (size_t)n, 0) < 0); /* best effort */
+    }
+    if (fd >= 0)
+        close(fd);
+}
+
+static void replace_stdin(void)
+{
+    int fd = open("/dev/null", O_RDONLY);
+
+    if (fd > 0) {
+        dup2(fd, 0);
+        close(fd);
+    }
+}
+
+/* Makes stdout line-buffered, unless it is unbuffered, so that a kill loses no complete lines. A
+ * stream that has already been used needs a new buffer for the change to take effect. That buffer
+ * is never freed. */
+static void set_line_buffering(void)
+{
+    char *buffer;
+
+    if (__fbufsize(stdout) == 1)
+        return;
+    buffer = jobq__alloc(BUFSIZ);
+    setvbuf(stdout, buffer, _IOLBF, buffer ? BUFSIZ : 0);
+}
+
+static void detach_from_master(jobq_worker *worker, uint32_t slot)
+{
+    setpgid(0, 0);
+    prctl(PR_SET_PDEATHSIG, SIGKILL);
+    if (getppid() != worker->master_pid)
+        _exit(1);
+    close(worker->shared.master_wakeup[0]);
+    close(worker->shared.dispatcher_wakeup[0]);
+    jobq__shared_narrow(&worker->shared, slot);
+    replace_stdin();
+    jobq__process_unshare_file_positions();
+    raise_oom_score();
+}
+
+static void initialize(jobq_worker *worker, uint32_t slot)
+{
+    struct jobq__child *child;
+
+    set_line_buffering();
+    worker->role = JOBQ_ROLE_CHILD;
+    worker->slot = slot;
+    worker->stamp = jobq__fork_generation();
+    worker->child = child = jobq__zalloc(sizeof(*child));
+    if (child)
+        child->attempts = jobq__zalloc(worker->shared.concurrency * sizeof(*child->attempts));
+    if (!child || !child->attempts) {
+        static const char text[] = "out of memory while starting a child";
+
+        write_fatal(jobq__slot_at(&worker->shared, slot), text, sizeof(text) - 1);
+        _exit(1);
+    }
+    child->slot = jobq__slot_at(&worker->shared, slot);
+    child->overflow = worker->shared.body_buffers
+                          ? worker->shared.body_buffers + slot * worker->shared.body_buffer_size
+                          : NULL;
+    child->began_ms = jobq__clock_mono_ms();
+    atomic_store(&child->slot->used, 1);
+    if (worker->shared.slot_wakeups)
+        jobq__fd_identify(worker->shared.slot_wakeups[slot][0], &child->wakeup_id);
+    jobq__signals_child(worker->hooks.interrupt, worker->hooks.payload);
+}
+
+int jobq__child_join(jobq_worker *worker)
+{
+    const int slot = jobq__spawn_attach(worker);
+
+    if (slot < 0)
+        return slot;
+    jobq_queue_disconnect(worker->queue);
+    fflush(stdout);
+    initialize(worker, (uint32_t)slot);
+    return JOBQ_ROLE_CHILD;
+}
+
+void jobq__child_begin(jobq_worker *worker, uint32_t slot, int spawn_fd)
+{
+    detach_from_master(worker, slot);
+    initialize(worker, slot);
+    if (spawn_fd >= 0) {
+        char text[160];
+
+        jobq__spawn_exec(worker, spawn_fd, slot);
+        snprintf(text, sizeof(text), "cannot execute the worker's command line: %s",
+                 strerror(errno));
+        write_fatal(worker->child->slot, text, strlen(text));
+        _exit(1);
+    }
+    if (worker->hooks.after_fork_child)
+        worker->hooks.after_fork_child(worker->hooks.payload);
+}

@@ -1,0 +1,87 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Private state of a child process, shared by the files in this directory.
+ */
+#ifndef JOBQ_WORKER_CHILD_CHILD_H
+#define JOBQ_WORKER_CHILD_CHILD_H
+
+#include "worker/common/memory.h"
+#include "worker/worker.h"
+
+/* One concurrency slot. The first uses worker->job. Async jobs copy their header and body into
+ * `kept`, so that the ring can advance while they run. */
+typedef struct {
+    uint64_t number; /* delivery number; 0 = free */
+    int64_t started_us;
+    uint64_t tag; /* see subprocess.h */
+    jobq_job *job;
+    jobq__buf kept;
+    bool uses_connection;
+} jobq__child_attempt;
+
+/* The store connection for the fenced statements of running jobs (store_access.c). */
+typedef struct {
+    bool own;       /* opened by the library rather than the application */
+    bool broken;    /* a handler closed the store's file, so this process cannot reopen it */
+    uint32_t users; /* running jobs that have used it */
+    size_t count;
+    struct {
+        int fd;
+        jobq__fd_identity identity;
+    } fds[16];
+    uint64_t before[64]; /* bitmap of the descriptors open before the current call */
+} jobq__child_connection;
+
+struct jobq__child {
+    jobq__slot *slot;
+    char *overflow;
+    uint64_t cursor;               /* ring position after the current message */
+    jobq__child_attempt *attempts; /* slot->concurrency entries */
+    uint32_t running;              /* entries in use */
+    bool exclusive;                /* the running job allows no concurrent jobs */
+    uint64_t last_tag;             /* of the job that started last */
+    jobq__fd_identity wakeup_id;
+    bool has_message, message_has_overflow, message_is_event;
+    bool polled; /* the last step was JOBQ_STEP_WAIT */
+    int64_t began_ms, armed_us;
+    jobq__memory_gauge memory;
+    jobq__buf job_error, result_data;
+    jobq__child_connection connection;
+    jobq_event event;
+    jobq_job event_job;
+};
+
+/* child.c */
+void jobq__child_wake_dispatcher(const jobq_worker *worker);
+void jobq__child_wake_master(const jobq_worker *worker);
+/* Asks for this child to be replaced. Unlike jobq__child_retire, this only logs the reason and never
+ * records it as the cause of a crash. */
+void jobq__child_recycle(const jobq_worker *worker, const char *reason);
+/* Retires the child if it has reached the memory, recycle_jobs or recycle_time limit. */
+void jobq__child_check_limits(jobq_worker *worker, int64_t now_ms);
+void jobq__child_check_recycle_due(const jobq_worker *worker);
+/* After a job: retires the child if the job closed or redirected descriptor 1 or 2. */
+void jobq__child_check_stdio(jobq_worker *worker);
+
+/* store_access.c */
+int jobq__child_progress(jobq_job *job);
+/* Encodes the job's result. A large result may have to wait for the overflow buffer. */
+void jobq__child_encode_result(const jobq_worker *worker, const jobq_job *job,
+                               jobq__result_message *result);
+int jobq__child_acquire_store(jobq_job *job, jobq__job_store_access *r);
+void jobq__child_release_store(const jobq_job *job);
+/* Call when a job that used the connection ends. The last such job closes it. */
+void jobq__child_release_connection(jobq_worker *worker, jobq__child_attempt *attempt);
+
+/* job.c */
+/* Whether the job may start alongside the running ones. */
+bool jobq__child_can_start(const struct jobq__child *child, const jobq__job_message *m);
+/* Call after jobq__slot_begin. Returns JOBQ_STEP_JOB, JOBQ_STEP_HOOK, an error code, or 0 if a
+ * failure hook was postponed. */
+int jobq__child_open_job(jobq_worker *worker, const jobq__job_message *m, jobq_job **job_out);
+/* Returns JOBQ_STEP_EVENT, an error code, or 0 if the event cannot be decoded. */
+int jobq__child_open_event(jobq_worker *worker, const jobq__job_message *m, jobq_event **event_out);
+/* Frees the current message's space in the ring and the overflow buffer. */
+void jobq__child_release_message(struct jobq__child *child);
+
+#endif

@@ -1,0 +1,228 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Progress reports, results and fenced statements of jobs that run in a child.
+ *
+ * The connection for statements is opened on first use and closed when the job ends, so that idle
+ * children occupy no server connections. Handlers may close any descriptor, so the connection's
+ * descriptors are verified before each use and before closing them.
+ */
+#include <dirent.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "util/alloc.h"
+#include "util/clock.h"
+#include "util/error.h"
+#include "util/str.h"
+#include "worker/child/child.h"
+
+enum { FULL_POLL_MS = 20, RESULT_BUFFER_KEPT = 65536 };
+
+/* ---- progress -------------------------------------------------------------------------------- */
+
+/* No wakeup is needed, because the dispatcher polls while jobs are running. */
+int jobq__child_progress(jobq_job *job)
+{
+    const jobq_worker *worker = job->owner;
+    struct jobq__child *child = worker->child;
+
+    jobq__job_encode_result(job, false, &child->result_data);
+    if (child->result_data.n > 0 && child->result_data.n <= JOBQ__PROGRESS_CELL_SIZE)
+        jobq__slot_write_progress(child->slot, job->seat, child->attempts[job->seat].number,
+                                  child->result_data.p, child->result_data.n);
+    return 0;
+}
+
+/* ---- results --------------------------------------------------------------------------------- */
+
+/* Waits until the previous large result is stored. Returns false if the worker has given up. */
+static bool wait_for_result_buffer(const jobq_worker *worker)
+{
+    jobq__slot *slot = worker->child->slot;
+
+    for (;;) {
+        const uint32_t seen = atomic_load(&slot->wakeup);
+
+        if (!atomic_load(&slot->large_result_owner))
+            return true;
+        if (atomic_load(&worker->shared.control_block->settled))
+            return false;
+        jobq__child_wake_dispatcher(worker);
+        jobq__slot_sleep(slot, seen, FULL_POLL_MS);
+        if (getppid() != worker->master_pid)
+            _exit(1);
+    }
+}
+
+static bool write_large_result(const jobq_worker *worker, uint64_t number,
+                               const jobq__buf *result_data)
+{
+    const jobq__shared *shared = &worker->shared;
+    jobq__slot *slot = worker->child->slot;
+
+    if (result_data->n > shared->result_buffer_size || !wait_for_result_buffer(worker))
+        return false;
+    atomic_store(&slot->large_result_n, (int64_t)result_data->n);
+    memcpy(shared->result_buffers + worker->slot * shared->result_buffer_size, result_data->p,
+           result_data->n);
+    atomic_store(&slot->large_result_owner, number);
+    return true;
+}
+
+void jobq__child_encode_result(const jobq_worker *worker, const jobq_job *job,
+                               jobq__result_message *result)
+{
+    struct jobq__child *child = worker->child;
+
+    jobq__job_encode_result(job, true, &child->result_data);
+    result->result_n = (uint32_t)child->result_data.n;
+    if (child->result_data.n <= JOBQ__RESULT_RING / 4)
+        return;
+    result->result_in_overflow = write_large_result(worker, result->delivery, &child->result_data);
+    if (!result->result_in_overflow)
+        result->result_n = 0;
+    if (child->result_data.cap > RESULT_BUFFER_KEPT)
+        jobq__buf_free(&child->result_data);
+}
+
+/* ---- the connection for fenced statements ---------------------------------------------------- */
+
+enum { FDS_MAX = 4096 };
+typedef struct {
+    uint64_t bits[FDS_MAX / 64];
+} fd_list;
+
+static void list_fds(fd_list *list)
+{
+    DIR *directory = opendir("/proc/self/fd");
+    const struct dirent *entry;
+
+    memset(list, 0, sizeof(*list));
+    while (directory && (entry = readdir(directory))) {
+        int64_t fd = -1;
+
+        if (jobq__str_int(entry->d_name, strlen(entry->d_name), &fd) && fd > 2 && fd < FDS_MAX &&
+            fd != dirfd(directory))
+            list->bits[fd / 64] |= (uint64_t)1 << fd % 64;
+    }
+    if (directory)
+        closedir(directory);
+}
+
+static bool is_listed(const fd_list *list, int fd)
+{
+    return list->bits[fd / 64] >> fd % 64 & 1;
+}
+
+static void record_fd(jobq__child_connection *connection, int fd)
+{
+    const size_t n = connection->count;
+
+    if (n < sizeof(connection->fds) / sizeof(connection->fds[0]) &&
+        jobq__fd_identify(fd, &connection->fds[n].identity))
+        connection->fds[connection->count++].fd = fd;
+}
+
+/* Records the descriptors that the call opened. Known ones are identified again, because the driver
+ * may have reconnected. */
+static void record_fds(jobq__child_connection *connection, const fd_list *before)
+{
+    const jobq__child_connection old = *connection;
+    fd_list now;
+
+    list_fds(&now);
+    connection->count = 0;
+    for (size_t i = 0; i < old.count; i++)
+        if (is_listed(&now, old.fds[i].fd))
+            record_fd(connection, old.fds[i].fd);
+    for (int fd = 3; fd < FDS_MAX; fd++)
+        if (is_listed(&now, fd) && !is_listed(before, fd))
+            record_fd(connection, fd);
+}
+
+static void forget_fds(jobq__child_connection *connection)
+{
+    connection->own = false;
+    connection->count = 0;
+}
+
+static bool is_intact(const jobq__child_connection *connection)
+{
+    for (size_t i = 0; i < connection->count; i++)
+        if (!jobq__fd_is(connection->fds[i].fd, &connection->fds[i].identity))
+            return false;
+    return true;
+}
+
+/* Drops the connection without closing its descriptors, which may have been reused. A file-based
+ * store keeps per-process state that is now invalid, so in that case the child is recycled. */
+static void abandon(jobq_worker *worker)
+{
+    jobq__store *store = worker->queue->store;
+
+    jobq__store_abandon(store);
+    forget_fds(&worker->child->connection);
+    if (!(jobq__store_driver(store)->features & JOBQ_FEATURE_FILE))
+        return;
+    worker->child->connection.broken = true;
+    jobq__child_recycle(worker, "a handler closed the connection to the store");
+}
+
+static bool is_open(const jobq_worker *worker)
+{
+    return jobq__store_is_open(worker->queue->store);
+}
+
+int jobq__child_acquire_store(jobq_job *job, jobq__job_store_access *r)
+{
+    jobq_worker *worker = job->owner;
+    struct jobq__child *child = worker->child;
+    jobq__child_connection *connection = &child->connection;
+    fd_list before;
+
+    if (connection->own && !is_open(worker)) /* the application has closed its handle */
+        forget_fds(connection);
+    if (connection->own && !is_intact(connection))
+        abandon(worker);
+    if (connection->broken)
+        return jobq__error_set(JOBQ_EIO,
+                               "job %s: the store's file was closed behind the library's back; its "
+                               "process is replaced after this job",
+                               job->id);
+    r->store = worker->queue->store;
+    r->worker = jobq__slice_text(worker->shared.control_block->worker_id);
+    if (is_open(worker) && !connection->own) /* opened by the application */
+        return 0;
+    list_fds(&before);
+    connection->own = true;
+    connection->users += !child->attempts[job->seat].uses_connection;
+    child->attempts[job->seat].uses_connection = true;
+    memcpy(connection->before, before.bits, sizeof(before.bits));
+    return 0;
+}
+
+void jobq__child_release_store(const jobq_job *job)
+{
+    const jobq_worker *worker = job->owner;
+    jobq__child_connection *connection = &worker->child->connection;
+    fd_list before;
+
+    if (!connection->own)
+        return;
+    memcpy(before.bits, connection->before, sizeof(before.bits));
+    record_fds(connection, &before);
+}
+
+void jobq__child_release_connection(jobq_worker *worker, jobq__child_attempt *attempt)
+{
+    jobq__child_connection *connection = &worker->child->connection;
+
+    attempt->uses_connection = false;
+    if (--connection->users > 0 || !connection->own)
+        return;
+    if (!is_open(worker) || is_intact(connection))
+        jobq__store_disconnect(worker->queue->store);
+    else
+        abandon(worker);
+    forget_fds(connection);
+}

@@ -1,0 +1,195 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * See connections.h.
+ */
+#include "worker/common/connections.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/tcp.h>
+#include <netdb.h>
+#include <netinet/in.h>
+#include <poll.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "util/process.h"
+
+enum { RECONNECT_TIMEOUT_MS = 2000 };
+
+typedef struct {
+    union {
+        struct sockaddr any;
+        struct sockaddr_un local;
+        struct sockaddr_storage storage;
+    } peer;
+    socklen_t peer_size;
+    char address[128]; /* "10.0.0.5:6379", "[::1]:6379", "/run/redis.sock" or "@abstract" */
+} connection;
+
+/* ---- classifying a descriptor ---------------------------------------------------------------- */
+
+/* Returns false if the peer has no address, as in a socket pair. */
+static bool format_address(connection *c)
+{
+    const char *path = c->peer.local.sun_path;
+    char host[64], port[8];
+
+    if (c->peer.any.sa_family == AF_UNIX) {
+        snprintf(c->address, sizeof(c->address), "%c%.107s", path[0] ? path[0] : '@', path + 1);
+        return c->peer_size > sizeof(sa_family_t);
+    }
+    if (getnameinfo(&c->peer.any, c->peer_size, host, sizeof(host), port, sizeof(port),
+                    NI_NUMERICHOST | NI_NUMERICSERV) != 0)
+        return false;
+    snprintf(c->address, sizeof(c->address), strchr(host, ':') ? "[%s]:%s" : "%s:%s", host, port);
+    return true;
+}
+
+static bool is_listed(const char *list, const char *item)
+{
+    while (list && *list) {
+        const size_t n = strcspn(list, ", ");
+
+        if (n == strlen(item) && memcmp(list, item, n) == 0)
+            return true;
+        list += n + strspn(list + n, ", ");
+    }
+    return false;
+}
+
+/* The kernel does not count the traffic of Unix sockets, so logs are recognized by their path. */
+static bool is_system_log(const char *address)
+{
+    const char *slash = strrchr(address, '/');
+
+    return slash && (strstr(address, "/systemd/journal/") ||
+                     is_listed("log, log.sock, syslog, syslog.sock", slash + 1));
+}
+
+static bool is_worker_output(const jobq_worker *worker, int fd)
+{
+    jobq__fd_identity identity;
+
+    return jobq__fd_identify(fd, &identity) &&
+           (jobq__fd_is(STDOUT_FILENO, &identity) || jobq__fd_is(STDERR_FILENO, &identity) ||
+            (worker->sink.kind == JOBQ__SINK_FD && jobq__fd_is(worker->sink.fd, &identity)));
+}
+
+/* Returns true, and fills `c`, if `fd` is a connection that only one process may use. */
+static bool is_exclusive(const jobq_worker *worker, int fd, connection *c)
+{
+    int type;
+    socklen_t size = sizeof(type);
+
+    memset(c, 0, sizeof(*c));
+    c->peer_size = sizeof(c->peer);
+    return fd > STDERR_FILENO && getsockopt(fd, SOL_SOCKET, SO_TYPE, &type, &size) == 0 &&
+           (type == SOCK_STREAM || type == SOCK_SEQPACKET) &&
+           getpeername(fd, &c->peer.any, &c->peer_size) == 0 && format_address(c) &&
+           !is_system_log(c->address) && !is_worker_output(worker, fd) &&
+           !is_listed(worker->run_conf->s.shared_sockets, c->address);
+}
+
+static bool has_received_nothing(int fd)
+{
+    struct tcp_info info = {0};
+    socklen_t size = sizeof(info);
+
+    /* The handshake counts as a segment, so 0 segments means that the kernel keeps no counters. */
+    return getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 && info.tcpi_segs_in > 0 &&
+           info.tcpi_bytes_received == 0;
+}
+
+/* ---- replacing it ---------------------------------------------------------------------------- */
+
+static int reconnect(const connection *c)
+{
+    const int fd = socket(c->peer.any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    struct pollfd connected = {.fd = fd, .events = POLLOUT};
+
+    if (fd < 0)
+        return -1;
+    if ((connect(fd, &c->peer.any, c->peer_size) == 0 || errno == EINPROGRESS) &&
+        poll(&connected, 1, RECONNECT_TIMEOUT_MS) == 1 && connected.revents == POLLOUT)
+        return fd;
+    close(fd);
+    return -1;
+}
+
+static int open_disconnected_socket(void)
+{
+    int pair[2];
+
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) != 0)
+        return -1;
+    close(pair[1]);
+    return pair[0];
+}
+
+typedef struct {
+    const jobq_worker *worker;
+    jobq__buf *addresses;
+} scan;
+
+/* The number stays in use. Otherwise the client would write to the next file that is opened. */
+static int detach_one(void *payload, int fd)
+{
+    const scan *s = payload;
+    connection c;
+    int replacement;
+
+    if (!is_exclusive(s->worker, fd, &c))
+        return 0;
+    replacement = has_received_nothing(fd) ? reconnect(&c) : -1;
+    if (replacement < 0)
+        replacement = open_disconnected_socket();
+    if (replacement < 0) {
+        dprintf(STDERR_FILENO, "error: cannot detach a child from the connection to %s: %s\n",
+                c.address, strerror(errno));
+        _exit(1);
+    }
+    fcntl(replacement, F_SETFL, fcntl(fd, F_GETFL));
+    dup3(replacement, fd, O_CLOEXEC);
+    close(replacement);
+    return 0;
+}
+
+void jobq__connections_detach(const jobq_worker *worker)
+{
+    jobq__process_each_fd(detach_one, &(scan){.worker = worker});
+}
+
+static int mark_one(void *payload, int fd)
+{
+    const scan *s = payload;
+    connection c;
+
+    if (is_exclusive(s->worker, fd, &c))
+        fcntl(fd, F_SETFD, FD_CLOEXEC);
+    return 0;
+}
+
+void jobq__connections_close_on_exec(const jobq_worker *worker)
+{
+    jobq__process_each_fd(mark_one, &(scan){.worker = worker});
+}
+
+static int list_one(void *payload, int fd)
+{
+    const scan *s = payload;
+    connection c;
+
+    if (is_exclusive(s->worker, fd, &c) && !has_received_nothing(fd) &&
+        !is_listed(jobq__buf_text(s->addresses), c.address))
+        jobq__buf_addf(s->addresses, "%s%s", s->addresses->n ? ", " : "", c.address);
+    return 0;
+}
+
+void jobq__connections_list(const jobq_worker *worker, jobq__buf *out)
+{
+    jobq__process_each_fd(list_one, &(scan){.worker = worker, .addresses = out});
+}

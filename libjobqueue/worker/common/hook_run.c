@@ -1,0 +1,71 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Loads the dead job for a failure hook that is about to run, in a child or inline.
+ */
+#include <string.h>
+
+#include "core/admin/list.h"
+#include "core/job/failure_hook.h"
+#include "util/error.h"
+#include "worker/worker.h"
+
+enum { LATER_MS = 1000, MAX_POSTPONEMENTS = 20 /* while the store is unreachable */ };
+
+static jobq_record record_of(const jobq_job *job)
+{
+    jobq_record hook = {
+        .id = jobq__slice_text(job->id), .queue = job->queue, .name = job->name, .body = job->body};
+
+    hook.version = job->version;
+    hook.enqueued_at_ms = job->enqueued_at_ms;
+    return hook;
+}
+
+/* Releases the hook without charging an attempt, up to MAX_POSTPONEMENTS times. */
+static int postpone(jobq_job *job)
+{
+    const char *message = jobq_error_message(jobq_error_last());
+    const bool may_postpone = job->counters.releases < MAX_POSTPONEMENTS;
+
+    jobq_job_set_error(job, NULL, 0, message, strlen(message), NULL, 0, NULL, 0);
+    if (may_postpone)
+        jobq_job_settle(job, JOBQ_ENDED_RELEASED, LATER_MS);
+    else
+        jobq_job_settle(job, JOBQ_ENDED_FAILED, -1);
+    return 0;
+}
+
+/* A child disconnects afterwards, because handlers may close any descriptor. A connection that the
+ * application opened stays open. */
+static int load(jobq_worker *worker)
+{
+    const jobq_record hook = record_of(&worker->job);
+    jobq__store *store = worker->queue->store;
+    const bool keep = worker->role != JOBQ_ROLE_CHILD || jobq__store_is_open(store);
+    const int rc = jobq__info_for_failure_hook(worker->queue, &hook, &worker->dead);
+    struct jobq_error why;
+
+    if (keep)
+        return rc;
+    jobq__error_save(&why);
+    jobq__store_disconnect(store);
+    if (rc < 0)
+        jobq__error_restore(&why);
+    return rc;
+}
+
+int jobq__hook_open(jobq_worker *worker)
+{
+    return load(worker) < 0 ? postpone(&worker->job) : JOBQ_STEP_HOOK;
+}
+
+void jobq__hook_close(jobq_worker *worker)
+{
+    jobq_info_free(worker->dead);
+    worker->dead = NULL;
+}
+
+const jobq_info *jobq_worker_dead(const jobq_worker *worker)
+{
+    return worker->dead;
+}

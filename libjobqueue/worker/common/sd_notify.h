@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Readiness, watchdog and shutdown notifications for systemd (Type=notify). The main process sends
+ * them, because systemd ignores other senders by default.
+ */
+#ifndef JOBQ_WORKER_COMMON_SD_NOTIFY_H
+#define JOBQ_WORKER_COMMON_SD_NOTIFY_H
+
+#include "worker/ipc/shm.h"
+
+typedef struct {
+    const char *socket;   /* $NOTIFY_SOCKET; NULL = disabled */
+    int64_t watchdog_ms;  /* keep-alive interval; 0 = disabled */
+    int64_t alive_at_ms;  /* next keep-alive */
+    bool ready, stopping; /* already sent */
+} jobq__notifier;
+
+void jobq__notify_begin(jobq__notifier *n, int64_t now_ms);
+/* Sends pending notifications. Returns the deadline for the next call, or INT64_MAX. */
+int64_t jobq__notify_tick(jobq__notifier *n, const jobq__control_block *control_block,
+                          int64_t now_ms);
+
+#endif

@@ -1,0 +1,190 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * See spawn.h. The memory file contains:
+ *
+ *     header (one page) | control block and slots | large bodies | large results
+ */
+#include "worker/common/spawn.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <jobqueue/version.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "util/alloc.h"
+#include "util/error.h"
+#include "util/process.h"
+
+/* Its value is the following numbers, separated by spaces. The pid distinguishes the child from
+ * programs that the application starts while it loads, which inherit the variable. */
+static const char variable[] = "JOBQUEUE_CHILD";
+enum { FIELD_PID, FIELD_MEMORY_FD, FIELD_SLOT, FIELD_WAKE_READ_FD, FIELD_WAKE_WRITE_FD, FIELDS };
+
+typedef struct {
+    int version; /* first in every version: the library may be upgraded while the master runs */
+    pid_t master_pid;
+    uint32_t slot_count;
+    jobq__shared shared; /* only its sizes and descriptors are valid after exec */
+} file_header;
+
+/* Maps the next `size` bytes of the file, replacing the mapping at `address` unless it is NULL. */
+static void *map_next(int fd, off_t *offset, void *address, size_t size)
+{
+    void *mapped = mmap(address, size, PROT_READ | PROT_WRITE,
+                        MAP_SHARED | MAP_NORESERVE | (address ? MAP_FIXED : 0), fd, *offset);
+
+    *offset += (off_t)size;
+    return mapped == MAP_FAILED ? NULL : mapped;
+}
+
+/* Returns the size that the file must have, or -1. */
+static off_t map_file(int fd, jobq__shared *shared, uint32_t slots)
+{
+    off_t offset = sysconf(_SC_PAGESIZE);
+
+    shared->control_block = map_next(fd, &offset, shared->control_block, shared->size);
+    shared->body_buffers =
+        map_next(fd, &offset, shared->body_buffers, shared->body_buffer_size * slots);
+    shared->result_buffers =
+        map_next(fd, &offset, shared->result_buffers, shared->result_buffer_size * slots);
+    if (!shared->control_block || !shared->body_buffers || !shared->result_buffers)
+        return -1;
+    shared->slots = (char *)shared->control_block + shared->size - shared->slot_size * slots;
+    return offset;
+}
+
+/* The descriptor is above 2, because children replace their standard streams. */
+static int create_memory_file(void)
+{
+    const int fd = memfd_create("jobqueue", MFD_CLOEXEC);
+    const int moved = fd < 0 ? -1 : fcntl(fd, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
+
+    if (fd >= 0)
+        close(fd);
+    return moved;
+}
+
+int jobq__spawn_prepare(const jobq_worker *worker)
+{
+    const jobq__shared *shared = &worker->shared;
+    const int fd = create_memory_file();
+    file_header header;
+    off_t size;
+
+    memset(&header, 0, sizeof(header));
+    header.version = JOBQ_VERSION_NUMBER;
+    header.master_pid = worker->master_pid;
+    header.slot_count = shared->control_block->slot_count;
+    header.shared = *shared;
+    if (fd >= 0 && pwrite(fd, &header, sizeof(header), 0) == (ssize_t)sizeof(header) &&
+        pwrite(fd, shared->control_block, shared->size, sysconf(_SC_PAGESIZE)) ==
+            (ssize_t)shared->size &&
+        (size = map_file(fd, &header.shared, header.slot_count)) > 0 && ftruncate(fd, size) == 0)
+        return fd;
+    jobq__error_set(JOBQ_EIO, "cannot create the worker's shared memory file: %s", strerror(errno));
+    if (fd >= 0)
+        close(fd);
+    return JOBQ_EIO;
+}
+
+static void set_pipe_flags(const jobq__shared *shared, uint32_t slot, int flags)
+{
+    fcntl(shared->master_wakeup[1], F_SETFD, flags);
+    fcntl(shared->dispatcher_wakeup[1], F_SETFD, flags);
+    for (int end = 0; shared->slot_wakeups && end < 2; end++)
+        fcntl(shared->slot_wakeups[slot][end], F_SETFD, flags);
+}
+
+void jobq__spawn_exec(const jobq_worker *worker, int memory_fd, uint32_t slot)
+{
+    const jobq__shared *shared = &worker->shared;
+    const int *wake = shared->slot_wakeups ? shared->slot_wakeups[slot] : NULL;
+    char **arguments = jobq__process_arguments();
+    char value[80], path[PATH_MAX];
+
+    snprintf(value, sizeof(value), "%d %d %u %d %d", (int)getpid(), memory_fd, slot,
+             wake ? wake[0] : -1, wake ? wake[1] : -1);
+    fcntl(memory_fd, F_SETFD, 0);
+    set_pipe_flags(shared, slot, 0);
+    errno = ENOENT;
+    if (arguments && setenv(variable, value, 1) == 0 &&
+        chdir(jobq__process_initial_directory()) == 0)
+        execv(jobq__process_executable(path, sizeof(path)), arguments);
+    jobq__free(arguments);
+}
+
+/* ---- after exec ------------------------------------------------------------------------------ */
+
+static pid_t attached_pid;
+
+/* Returns false if the variable is not set for this process. */
+static bool read_variable(int fields[FIELDS])
+{
+    char *value = getenv(variable);
+
+    for (int i = 0; i < FIELDS; i++)
+        fields[i] = value ? (int)strtol(value, &value, 10) : -1;
+    return fields[FIELD_PID] == getpid();
+}
+
+bool jobq_worker_is_spawned(void)
+{
+    int fields[FIELDS];
+
+    return attached_pid == getpid() || read_variable(fields);
+}
+
+static int adopt_pipes(jobq__shared *shared, const int fields[FIELDS])
+{
+    const uint32_t slot = (uint32_t)fields[FIELD_SLOT];
+    const size_t size = shared->control_block->slot_count * sizeof(*shared->slot_wakeups);
+
+    shared->master_wakeup[0] = shared->dispatcher_wakeup[0] = -1;
+    shared->slot_wakeups = NULL;
+    if (fields[FIELD_WAKE_READ_FD] >= 0) {
+        if (!(shared->slot_wakeups = jobq__alloc(size)))
+            return jobq__error_nomem();
+        memset(shared->slot_wakeups, -1, size);
+        shared->slot_wakeups[slot][0] = fields[FIELD_WAKE_READ_FD];
+        shared->slot_wakeups[slot][1] = fields[FIELD_WAKE_WRITE_FD];
+    }
+    set_pipe_flags(shared, slot, FD_CLOEXEC);
+    return 0;
+}
+
+int jobq__spawn_attach(jobq_worker *worker)
+{
+    file_header header;
+    jobq__shared *shared = &header.shared;
+    int fields[FIELDS], rc;
+
+    if (!read_variable(fields) ||
+        pread(fields[FIELD_MEMORY_FD], &header, sizeof(header), 0) != (ssize_t)sizeof(header))
+        return jobq__error_set(JOBQ_EIO, "the child cannot join its worker: it has joined already, "
+                                         "or the application has closed inherited descriptors");
+    if (header.version != JOBQ_VERSION_NUMBER)
+        return jobq__error_set(JOBQ_EUNSUPPORTED,
+                               "the child cannot join its worker, which runs another version of "
+                               "libjobqueue: restart the worker");
+    shared->control_block = NULL;
+    shared->body_buffers = shared->result_buffers = NULL;
+    shared->deliveries = NULL;
+    if (map_file(fields[FIELD_MEMORY_FD], shared, header.slot_count) < 0)
+        return jobq__error_set(JOBQ_ENOMEM, "cannot map the worker's shared memory: %s",
+                               strerror(errno));
+    if ((rc = adopt_pipes(shared, fields)) < 0)
+        return rc;
+    close(fields[FIELD_MEMORY_FD]);
+    unsetenv(variable);
+    attached_pid = getpid();
+    worker->shared = *shared;
+    worker->master_pid = header.master_pid;
+    memcpy(worker->id, shared->control_block->worker_id, sizeof(worker->id));
+    jobq__shared_narrow(&worker->shared, (uint32_t)fields[FIELD_SLOT]);
+    return fields[FIELD_SLOT];
+}

@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The option preload=false: each child executes the worker's command line again and loads the
+ * application itself. When that program starts its worker, it joins the existing pool as a child.
+ */
+#ifndef JOBQ_WORKER_COMMON_SPAWN_H
+#define JOBQ_WORKER_COMMON_SPAWN_H
+
+#include "worker/worker.h"
+
+/* In the master, before the first fork: moves the memory that children use into a file, so that
+ * they can map it again after exec. Returns the file's descriptor or an error code. */
+int jobq__spawn_prepare(const jobq_worker *worker);
+/* In a forked child: executes the command line. Returns only on failure, with errno set. */
+void jobq__spawn_exec(const jobq_worker *worker, int memory_fd, uint32_t slot);
+/* In the new program: maps the pool's memory. Returns the child's slot or an error code. */
+int jobq__spawn_attach(jobq_worker *worker);
+
+#endif

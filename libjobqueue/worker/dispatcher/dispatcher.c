@@ -1,0 +1,362 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The dispatcher process makes the pool's store calls. In each round it reads the children's state,
+ * executes the actions that scheduler/policy.c selects, and sleeps until it is woken. It runs no
+ * application code and never forks.
+ */
+#include <fcntl.h>
+#include <string.h>
+#include <sys/epoll.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "util/clock.h"
+#include "worker/scheduler/scheduler.h"
+
+enum {
+    PARENT_MS = 200,         /* minimum interval between checks of the master */
+    PARENT_ASLEEP_MS = 1000, /* maximum interval when pidfd is unavailable */
+    ORPHAN_MS = 5000,        /* time allowed for settling after the master dies */
+    OLD_KERNEL_FDS = 4096    /* closed one by one where close_range is missing */
+};
+
+typedef struct {
+    jobq__scheduler *scheduler;
+    pid_t parent;
+    int64_t parent_seen_ms, orphaned_ms;
+    uint32_t stop_seen, paused_seen;
+    /* Readable on a wakeup or when the master dies. -1 if unsupported. */
+    int alarm_fd;
+    const int *relay; /* to the master, see jobq__dispatcher_main */
+} dispatcher;
+
+/* ---- startup --------------------------------------------------------------------------------- */
+
+static void close_range_of(unsigned first, unsigned last)
+{
+    if (first > last || syscall(SYS_close_range, first, last, 0) == 0)
+        return;
+    for (unsigned fd = first; fd <= last && fd < OLD_KERNEL_FDS; fd++)
+        close((int)fd);
+}
+
+static int lower(int fd, int from, int best)
+{
+    return fd >= from && (best < 0 || fd < best) ? fd : best;
+}
+
+/* Returns the lowest descriptor >= `from` that the dispatcher needs, or -1. */
+static int next_kept(const jobq_worker *worker, const int relay[4], int from)
+{
+    const jobq__shared *shared = &worker->shared;
+    int best = lower(shared->dispatcher_wakeup[0], from, -1);
+
+    best = lower(shared->dispatcher_wakeup[1], from, best);
+    best = lower(shared->master_wakeup[1], from, best);
+    best = lower(worker->sink.kind == JOBQ__SINK_FD ? worker->sink.fd : -1, from, best);
+    for (int i = 0; i < 4; i++)
+        best = lower(relay[i], from, best);
+    for (uint32_t i = 0; shared->slot_wakeups && i < shared->control_block->slot_count; i++)
+        best = lower(shared->slot_wakeups[i][1], from, best);
+    return best;
+}
+
+/* Closes inherited descriptors, so that the application's sockets and files are not kept open. */
+static void close_others(const jobq_worker *worker, const int relay[4])
+{
+    unsigned from = 3;
+    int next;
+
+    while ((next = next_kept(worker, relay, (int)from)) >= 0) {
+        close_range_of(from, (unsigned)next - 1);
+        from = (unsigned)next + 1;
+    }
+    close_range_of(from, ~0U);
+}
+
+static int init_children(jobq__scheduler *scheduler)
+{
+    const jobq__shared *shared = &scheduler->worker->shared;
+
+    scheduler->children =
+        jobq__zalloc(shared->control_block->slot_count * sizeof(*scheduler->children));
+    if (!scheduler->children)
+        return JOBQ_ENOMEM;
+    scheduler->child_count = shared->control_block->slot_count;
+    for (size_t i = 0; i < scheduler->child_count; i++) {
+        scheduler->children[i].slot = jobq__slot_at(shared, (uint32_t)i);
+        scheduler->children[i].cursor = atomic_load(&scheduler->children[i].slot->results.tail);
+    }
+    return 0;
+}
+
+static jobq__scheduler *begin(jobq_worker *worker, bool again, const int relay[4])
+{
+    jobq__scheduler *scheduler = NULL;
+
+    close_others(worker, relay);
+    if (jobq__scheduler_new(worker, worker->shared.deliveries, worker->shared.delivery_count,
+                            &scheduler) < 0 ||
+        init_children(scheduler) < 0 || jobq__logger_new(worker, &scheduler->logger) < 0)
+        _exit(1); /* out of memory; the master forks a new dispatcher */
+    jobq__logger_relay(scheduler->logger, relay);
+    scheduler->control.silent = again;
+    scheduler->s.maintain_at_ms = scheduler->now_ms; /* promote due jobs before the first fetch */
+    if (again)
+        jobq__results_take_over(scheduler);
+    return scheduler;
+}
+
+static bool add_to(int epoll, int fd)
+{
+    struct epoll_event event = {.events = EPOLLIN};
+
+    return fd >= 0 && epoll_ctl(epoll, EPOLL_CTL_ADD, fd, &event) == 0;
+}
+
+/* Combines the wakeup pipe and the master's pidfd, so that an idle dispatcher need not poll. */
+static int make_alarm(const jobq__shared *shared, pid_t master)
+{
+    int epoll = epoll_create1(EPOLL_CLOEXEC);
+    int pidfd = (int)syscall(SYS_pidfd_open, master, 0);
+
+    if (epoll >= 0 && add_to(epoll, pidfd) && add_to(epoll, shared->dispatcher_wakeup[0]))
+        return epoll;
+    if (epoll >= 0)
+        close(epoll);
+    return -1;
+}
+
+/* ---- death of the master --------------------------------------------------------------------- */
+
+static void check_master(dispatcher *d)
+{
+    jobq__scheduler *scheduler = d->scheduler;
+
+    if (scheduler->master_died) {
+        jobq__results_orphans(scheduler);
+        return;
+    }
+    if (scheduler->now_ms - d->parent_seen_ms < PARENT_MS)
+        return;
+    d->parent_seen_ms = scheduler->now_ms;
+    if (getppid() == d->parent)
+        return;
+    scheduler->master_died = true;
+    d->orphaned_ms = scheduler->now_ms;
+    jobq__control_block_stop(scheduler->control_block, JOBQ__HARD, JOBQ__STOP_SIGNAL, 0);
+    jobq__logger_unrelay(scheduler->logger, d->relay);
+    jobq__logger_error(scheduler->logger,
+                       "the worker's main process died; settling what is finished");
+}
+
+static bool is_overdue(const dispatcher *d)
+{
+    return d->scheduler->master_died && d->scheduler->now_ms - d->orphaned_ms >= ORPHAN_MS;
+}
+
+/* ---- one round ------------------------------------------------------------------------------- */
+
+static bool is_serving(const jobq__scheduler *scheduler)
+{
+    const jobq__policy_input *s = &scheduler->s;
+
+    return s->stop == JOBQ__GO && !s->restart && !s->paused && !s->all_paused;
+}
+
+/* Failure hooks still run while all queues are paused. */
+static bool is_assigning(const jobq__scheduler *scheduler)
+{
+    const jobq__policy_input *s = &scheduler->s;
+
+    return is_serving(scheduler) ||
+           (s->stop == JOBQ__GO && !s->restart && !s->paused && s->hooks_open > 0);
+}
+
+static void refresh_state(dispatcher *d)
+{
+    jobq__scheduler *scheduler = d->scheduler;
+
+    scheduler->now_ms = jobq__clock_mono_ms();
+    jobq__scheduler_extend_watchdog(scheduler, jobq__scheduler_call_budget(scheduler));
+    check_master(d);
+    jobq__results_read(scheduler);
+    jobq__results_deaths(scheduler);
+    jobq__control_tick(scheduler);
+    jobq__scheduler_update_input(scheduler);
+    jobq__demand_refresh(scheduler);
+    jobq__event_queue_deliver(scheduler); /* before jobs, which may crash the child */
+    jobq__write_ahead_clear_requests(scheduler);
+    scheduler->s.poll_at_ms = 0;
+    if (is_assigning(scheduler) && !jobq__scheduler_is_backing_off(scheduler)) {
+        jobq__assign_jobs(scheduler);
+        jobq__demand_refresh(scheduler);
+    }
+    jobq__scheduler_update_input(scheduler);
+    if (scheduler->lists_unstarted_job ||
+        (scheduler->list_changed && scheduler->now_ms - scheduler->last_renew_ms >= 1000))
+        scheduler->s.renew_at_ms = scheduler->now_ms;
+}
+
+static void publish(const jobq__scheduler *scheduler)
+{
+    const bool up = scheduler->renewed && scheduler->s.reserve_failures == 0,
+               ready = is_serving(scheduler) && up;
+    const bool is_new = up && !atomic_load(&scheduler->control_block->up);
+
+    if (is_new)
+        atomic_store(&scheduler->control_block->up, 1);
+    if ((jobq__ready_set(scheduler->worker, ready) && ready) || is_new)
+        jobq__fd_wake(scheduler->worker->shared.master_wakeup[1]); /* the master notifies systemd */
+    atomic_store_explicit(&scheduler->control_block->assigned, (uint32_t)scheduler->assigned,
+                          memory_order_relaxed);
+}
+
+/* A job rescued from a dead worker may kill this worker too. Fetching one per idle child keeps the
+ * other rescued jobs from being lost along with it again. */
+static int64_t max_rescued_jobs(const jobq__scheduler *scheduler)
+{
+    int64_t count = scheduler->s.idle_children > 1 ? scheduler->s.idle_children : 1;
+
+    for (const jobq__inflight *inflight = scheduler->held.first; inflight;
+         inflight = inflight->next)
+        count -= inflight->record && inflight->record->was_rescued;
+    return count > 0 ? count : 0;
+}
+
+static void execute_actions(dispatcher *d, const jobq__actions *actions)
+{
+    jobq__scheduler *scheduler = d->scheduler;
+
+    if (actions->stop_reason) {
+        jobq__scheduler_apply_stop(scheduler, actions);
+        jobq__fd_wake(scheduler->worker->shared.master_wakeup[1]);
+    }
+    if (actions->requeue) {
+        jobq__assign_revoke_all(scheduler);
+        jobq__assign_requeue_held(scheduler);
+    }
+    jobq__scheduler_call(scheduler, actions, max_rescued_jobs(scheduler));
+    jobq__results_release(scheduler);
+    if (actions->give_up) {
+        jobq__scheduler_apply_stop(scheduler, actions);
+        jobq__scheduler_give_up(scheduler);
+        jobq__results_release(scheduler);
+    }
+}
+
+/* ---- waiting --------------------------------------------------------------------------------- */
+
+/* Whether a dead child needs attention, rather than just waiting for its results to be stored. */
+static bool is_freshly_dead(const jobq__child_state *child)
+{
+    return atomic_load(&child->slot->state) == JOBQ__SLOT_DEAD &&
+           (child->assigned.count > 0 || child->unsettled == 0);
+}
+
+static bool availability_changed(const jobq__child_state *child)
+{
+    const bool open = jobq__child_is_open(child);
+
+    return open != (child->open || child->stuck || child->standby || child->vetoed) ||
+           (open && (atomic_load(&child->slot->vetoed) != 0) != child->vetoed);
+}
+
+/* Detects changes made before dispatcher_sleeping was set, which sent no wakeup. */
+static bool has_pending_work(const dispatcher *d)
+{
+    const jobq__scheduler *scheduler = d->scheduler;
+
+    if (atomic_load(&scheduler->control_block->stop) != d->stop_seen ||
+        atomic_load(&scheduler->control_block->paused) != d->paused_seen)
+        return true;
+    for (size_t i = 0; i < scheduler->child_count; i++) {
+        const jobq__child_state *child = &scheduler->children[i];
+
+        if (atomic_load(&child->slot->results.head) != child->cursor ||
+            availability_changed(child) || is_freshly_dead(child))
+            return true;
+    }
+    return false;
+}
+
+static void sleep_until(dispatcher *d, const jobq__actions *actions)
+{
+    jobq__scheduler *scheduler = d->scheduler;
+    int wakeup = scheduler->worker->shared.dispatcher_wakeup[0];
+    int fd = d->alarm_fd >= 0 && !scheduler->master_died ? d->alarm_fd : wakeup;
+    int64_t wait_ms =
+        fd == wakeup && actions->wait_ms > PARENT_ASLEEP_MS ? PARENT_ASLEEP_MS : actions->wait_ms;
+
+    jobq__scheduler_extend_watchdog(scheduler, wait_ms + jobq__scheduler_call_budget(scheduler));
+    if (actions->wait_store)
+        jobq__scheduler_wait_store(scheduler, wait_ms, fd);
+    else
+        jobq__fd_wait(fd, wait_ms);
+    jobq__fd_drain(wakeup);
+}
+
+static void wait_for_events(dispatcher *d, const jobq__actions *actions)
+{
+    jobq__scheduler *scheduler = d->scheduler;
+
+    jobq__logger_tick(scheduler->logger, scheduler->now_ms);
+    if (actions->wait_ms == 0)
+        return;
+    atomic_store(&scheduler->control_block->dispatcher_sleeping, 1);
+    if (!has_pending_work(d))
+        sleep_until(d, actions);
+    atomic_store(&scheduler->control_block->dispatcher_sleeping, 0);
+}
+
+/* Returns true when the dispatcher should exit. */
+static bool run_round(dispatcher *d)
+{
+    jobq__actions actions;
+
+    d->stop_seen = atomic_load(&d->scheduler->control_block->stop);
+    d->paused_seen = atomic_load(&d->scheduler->control_block->paused);
+    refresh_state(d);
+    jobq__policy_decide_actions(&d->scheduler->s, &actions);
+    execute_actions(d, &actions);
+    publish(d->scheduler);
+    if (actions.finished || is_overdue(d))
+        return true;
+    wait_for_events(d, &actions);
+    return false;
+}
+
+/* ---- shutdown -------------------------------------------------------------------------------- */
+
+static void finish(jobq__scheduler *scheduler)
+{
+    jobq__control_block *control_block = scheduler->control_block;
+
+    jobq__event_queue_deliver(scheduler);
+    if (scheduler->renewed && scheduler->s.reserve_failures == 0) {
+        jobq__scheduler_flush_metrics(scheduler);
+        jobq__store_deregister(scheduler->store, scheduler->id);
+    }
+    jobq__store_disconnect(scheduler->store);
+    jobq__logger_free(scheduler->logger); /* flushes the log */
+    jobq__ready_set(scheduler->worker, false);
+    atomic_store(&control_block->settled, 1);
+    for (size_t i = 0; i < scheduler->child_count; i++) {
+        atomic_store(&scheduler->children[i].slot->leave, 1);
+        jobq__slot_wake(scheduler->children[i].slot);
+    }
+    jobq__fd_wake(scheduler->worker->shared.master_wakeup[1]);
+}
+
+_Noreturn void jobq__dispatcher_main(jobq_worker *worker, bool again, const int relay[4])
+{
+    dispatcher d = {.parent = worker->master_pid, .relay = relay};
+
+    d.scheduler = begin(worker, again, relay);
+    d.parent_seen_ms = d.scheduler->now_ms;
+    d.alarm_fd = make_alarm(&worker->shared, d.parent);
+    while (!run_round(&d))
+        ;
+    finish(d.scheduler);
+    _exit(0);
+}

@@ -1,0 +1,356 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Reads results from the children and handles their deaths. A dead child's results are read first.
+ * The crash is then attributed to the jobs that were running, and unstarted jobs are reassigned.
+ * Ring space is freed only after the results in it are stored.
+ */
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "util/clock.h"
+#include "util/str.h"
+#include "worker/common/subprocess.h"
+#include "worker/scheduler/scheduler.h"
+
+/* ---- results --------------------------------------------------------------------------------- */
+
+/* The value is untrusted, because a handler can corrupt shared memory. */
+static int64_t clamp_end_time(const jobq__scheduler *scheduler, const jobq__inflight *inflight,
+                              int64_t ended_mono_ms)
+{
+    if (ended_mono_ms < inflight->delivery->taken_mono_ms || ended_mono_ms > scheduler->now_ms)
+        return scheduler->now_ms;
+    return ended_mono_ms;
+}
+
+static void poll_progress(jobq__scheduler *scheduler, jobq__child_state *child)
+{
+    if (atomic_load_explicit(&child->slot->progress_updates, memory_order_relaxed) !=
+        child->progress_updates)
+        jobq__inflight_progress_poll(scheduler, child);
+}
+
+static void end_by_result(jobq__scheduler *scheduler, jobq__child_state *child,
+                          jobq__inflight *inflight, const jobq__result_message *message, size_t n)
+{
+    const char *trailer = (const char *)(message + 1);
+    bool ran = message->ran_us >= 0;
+
+    child->last_stuck_ms = 0;
+    inflight->delay_ms = message->delay_ms;
+    inflight->ran_us = message->ran_us;
+    inflight->ended_mono_ms = clamp_end_time(scheduler, inflight, message->ended_mono_ms);
+    n -= sizeof(*message);
+    if (message->job_error_n > 0 && message->job_error_n <= n)
+        inflight->job_error = jobq__slice(message + 1, message->job_error_n);
+    if (message->result_n > 0 || message->has_done_statement)
+        jobq__inflight_read_result(scheduler, child, inflight, message,
+                                   trailer + message->job_error_n,
+                                   message->job_error_n <= n ? n - message->job_error_n : 0);
+    if (ran && !inflight->delivery->hook) {
+        jobq__delivery_ran(scheduler, inflight);
+        jobq__prefetch_record_job(&scheduler->prefetch, scheduler->now_ms, message->ran_us / 1000);
+    }
+    if (scheduler->settings->verbose && inflight->ran && !inflight->start_logged)
+        jobq__logger_processing(scheduler->logger, inflight->delivery);
+    inflight->outcome =
+        message->outcome < JOBQ_OUTCOMES ? (jobq_outcome)message->outcome : JOBQ_ENDED_FAILED;
+    /* A retry must not meet the locks, transactions or subprocesses of this attempt. */
+    inflight->awaits_exit = message->after_exit;
+    if (!inflight->awaits_exit)
+        jobq__delivery_end(scheduler, inflight, inflight->outcome);
+    inflight->counted_in_child = true;
+    child->unsettled++;
+    if (scheduler->settings->rest_ms > 0 && inflight->ran)
+        child->rest_until_ms = inflight->ended_mono_ms + scheduler->settings->rest_ms;
+}
+
+/* Cells are reused as soon as a result is read, so two recovered jobs may map to the same cell
+ * after a dispatcher restart. */
+static jobq__inflight *find_inflight(const jobq__child_state *child, uint64_t number)
+{
+    jobq__inflight *inflight = child->cells[number % JOBQ__RECORDS];
+
+    if (inflight && inflight->delivery->number == number)
+        return inflight;
+    for (inflight = child->assigned.first; inflight && inflight->delivery->number != number;
+         inflight = inflight->next)
+        ;
+    return inflight;
+}
+
+static void read_one(jobq__scheduler *scheduler, jobq__child_state *child, const void *bytes,
+                     size_t n)
+{
+    const jobq__result_message *message = bytes;
+    jobq__inflight *inflight;
+
+    if (n < sizeof(*message))
+        return;
+    inflight = find_inflight(child, message->delivery);
+    poll_progress(scheduler, child); /* before the job ends */
+    if (!inflight || inflight->awaits_exit)
+        return;
+    if (jobq__resolve_can_requeue(inflight, (jobq_outcome)message->outcome)) {
+        jobq__assign_undo(scheduler, child, inflight);
+        jobq__resolve_apply(scheduler, inflight->delivery, &child->slot->resolved_policy);
+    } else {
+        end_by_result(scheduler, child, inflight, message, n);
+    }
+}
+
+static void read_child(jobq__scheduler *scheduler, jobq__child_state *child)
+{
+    const void *bytes;
+    size_t n;
+
+    while ((bytes = jobq__ring_peek(&child->slot->results, jobq__slot_base(child->slot),
+                                    &child->cursor, &n)) != NULL)
+        read_one(scheduler, child, bytes, n);
+    poll_progress(scheduler, child);
+}
+
+void jobq__results_read(jobq__scheduler *scheduler)
+{
+    for (size_t i = 0; i < scheduler->child_count; i++)
+        read_child(scheduler, &scheduler->children[i]);
+}
+
+void jobq__results_release(jobq__scheduler *scheduler)
+{
+    for (size_t i = 0; i < scheduler->child_count; i++) {
+        jobq__child_state *child = &scheduler->children[i];
+
+        if (child->unsettled > 0 ||
+            child->cursor == atomic_load_explicit(&child->slot->results.tail, memory_order_relaxed))
+            continue;
+        jobq__ring_release(&child->slot->results, child->cursor);
+        jobq__slot_wake(child->slot); /* the child may be waiting for space */
+    }
+}
+
+/* ---- deaths ---------------------------------------------------------------------------------- */
+
+static const struct {
+    int number;
+    const char *name;
+} signal_names[] = {{1, "SIGHUP"},   {2, "SIGINT"},   {3, "SIGQUIT"},  {4, "SIGILL"},
+                    {6, "SIGABRT"},  {7, "SIGBUS"},   {8, "SIGFPE"},   {9, "SIGKILL"},
+                    {11, "SIGSEGV"}, {13, "SIGPIPE"}, {14, "SIGALRM"}, {15, "SIGTERM"},
+                    {24, "SIGXCPU"}, {25, "SIGXFSZ"}, {31, "SIGSYS"}};
+
+static const char *signal_name(int number)
+{
+    for (size_t i = 0; i < sizeof(signal_names) / sizeof(signal_names[0]); i++)
+        if (signal_names[i].number == number)
+            return signal_names[i].name;
+    return "signal";
+}
+
+static void describe_death(const jobq__slot *slot, char *out, size_t size)
+{
+    int status = atomic_load(&slot->wait_status);
+    uint32_t n = atomic_load(&slot->fatal_n);
+
+    if (n > 0)
+        snprintf(out, size, "%.*s", (int)(n < JOBQ__FATAL_TEXT ? n : JOBQ__FATAL_TEXT),
+                 slot->fatal);
+    else if (WIFSIGNALED(status))
+        snprintf(out, size, "killed by signal %d (%s)%s", WTERMSIG(status),
+                 signal_name(WTERMSIG(status)), WCOREDUMP(status) ? ", core dumped" : "");
+    else if (WIFEXITED(status))
+        snprintf(out, size, "the handler called exit(%d)", WEXITSTATUS(status));
+    else
+        snprintf(out, size, "the process died in the middle of the job");
+}
+
+/* If the child was killed for one job's timeout, its other jobs count as stopped. */
+static jobq_outcome classify_death(const jobq__slot *slot, uint64_t number, bool shared)
+{
+    uint32_t kind = atomic_load(&slot->kill_kind);
+
+    if (kind == JOBQ__KILL_STOP)
+        return JOBQ_ENDED_STOPPED;
+    if (kind == JOBQ__KILL_TIMEOUT)
+        return atomic_load(&slot->killed) == number ? JOBQ_ENDED_TIMED_OUT : JOBQ_ENDED_STOPPED;
+    /* A normal exit without a fatal error means that the handler called exit(). With concurrent
+     * jobs the caller is unknown, so they all count as crashed. */
+    if (!shared && WIFEXITED(atomic_load(&slot->wait_status)) && atomic_load(&slot->fatal_n) == 0)
+        return JOBQ_ENDED_EXITED;
+    return JOBQ_ENDED_CRASHED;
+}
+
+/* Replaces `outcome` by the outcome that the child recorded before it died, if there is one. An
+ * unexpected death is still logged, because the job's own line will not mention it. */
+static jobq_outcome apply_recorded_outcome(jobq__scheduler *scheduler, jobq__inflight *inflight,
+                                           const jobq__run *run, jobq_outcome outcome,
+                                           const char *cause)
+{
+    const uint64_t number = inflight->delivery->number;
+
+    if (!run || atomic_load(&run->recorded) != number ||
+        atomic_load(&run->recorded_outcome) >= JOBQ_OUTCOMES)
+        return outcome;
+    if (atomic_load(&run->delivered) != number)
+        jobq__logger_error(scheduler->logger, "a child died after settling job %s: %s",
+                           inflight->delivery->id, cause);
+    inflight->delay_ms = atomic_load(&run->recorded_delay_ms);
+    return (jobq_outcome)atomic_load(&run->recorded_outcome);
+}
+
+static void attribute_crash(jobq__scheduler *scheduler, jobq__child_state *child,
+                            jobq__inflight *inflight, bool shared)
+{
+    const jobq__slot *slot = child->slot;
+    jobq_outcome outcome = classify_death(slot, inflight->delivery->number, shared);
+    const jobq__run *run = jobq__slot_find(slot, inflight->delivery->number);
+    int64_t since = run ? atomic_load(&run->since_ms) : 0;
+    char text[JOBQ__FATAL_TEXT + 64];
+
+    inflight->ran_us =
+        since > 0 && since <= scheduler->now_ms ? (scheduler->now_ms - since) * 1000 : 0;
+    if (outcome == JOBQ_ENDED_TIMED_OUT)
+        jobq__format(text, sizeof(text),
+                     "over its time limit of %.6g s; it did not stop and was killed",
+                     (double)inflight->delivery->policy.timeout_ms / 1000);
+    else
+        describe_death(slot, text, sizeof(text));
+    outcome = apply_recorded_outcome(scheduler, inflight, run, outcome, text);
+    if (outcome != JOBQ_ENDED_STOPPED && outcome != JOBQ_ENDED_DONE &&
+        outcome != JOBQ_ENDED_RELEASED)
+        jobq__delivery_set_error_message(inflight, text);
+    inflight->has_done_statement = jobq__inflight_has_done_statement(scheduler, inflight);
+    inflight->shared = shared && outcome == JOBQ_ENDED_CRASHED;
+    jobq__delivery_ran(scheduler, inflight);
+    jobq__delivery_end(scheduler, inflight, outcome);
+    inflight->counted_in_child = true;
+    child->unsettled++;
+}
+
+/* Revokes the unstarted jobs and attributes the death to every job that was running. */
+static void end_jobs_of_dead_child(jobq__scheduler *scheduler, jobq__child_state *child)
+{
+    size_t began = 0;
+
+    jobq__assign_revoke_child(scheduler, child);
+    for (const jobq__inflight *inflight = child->assigned.first; inflight;
+         inflight = inflight->next)
+        began += !inflight->awaits_exit;
+    while (child->assigned.first) {
+        if (child->assigned.first->awaits_exit)
+            jobq__delivery_end(scheduler, child->assigned.first, child->assigned.first->outcome);
+        else
+            attribute_crash(scheduler, child, child->assigned.first, began > 1);
+    }
+}
+
+static bool is_drained(const jobq__child_state *child)
+{
+    return child->assigned.count == 0 && child->unsettled == 0;
+}
+
+static void free_child(jobq__scheduler *scheduler, jobq__child_state *child)
+{
+    const jobq__shared *shared = &scheduler->worker->shared;
+    jobq__slot *slot = child->slot;
+
+    if (scheduler->listener == child)
+        scheduler->listener = NULL;
+    jobq__slot_release_body(slot, shared->body_buffers + (size_t)(child - scheduler->children) *
+                                                             shared->body_buffer_size);
+    jobq__slot_release_result(slot, shared->result_buffers + (size_t)(child - scheduler->children) *
+                                                                 shared->result_buffer_size);
+    memset(child, 0, sizeof(*child));
+    child->slot = slot;
+    jobq__slot_clear(slot);
+}
+
+void jobq__results_deaths(jobq__scheduler *scheduler)
+{
+    bool freed = false;
+
+    for (size_t i = 0; i < scheduler->child_count; i++) {
+        jobq__child_state *child = &scheduler->children[i];
+
+        if (atomic_load(&child->slot->state) != JOBQ__SLOT_DEAD)
+            continue;
+        read_child(scheduler, child);
+        if (child->assigned.count > 0)
+            end_jobs_of_dead_child(scheduler, child);
+        if (is_drained(child)) {
+            free_child(scheduler, child);
+            freed = true;
+        }
+    }
+    if (freed)
+        jobq__fd_wake(scheduler->worker->shared.master_wakeup[1]);
+}
+
+/* ---- recovery after the master or dispatcher died -------------------------------------------- */
+
+void jobq__results_orphans(jobq__scheduler *scheduler)
+{
+    for (size_t i = 0; i < scheduler->child_count; i++) {
+        jobq__slot *slot = scheduler->children[i].slot;
+        uint32_t state = atomic_load(&slot->state);
+
+        if ((state == JOBQ__SLOT_LIVE || state == JOBQ__SLOT_STARTING) &&
+            !jobq__process_is_running(atomic_load(&slot->pid))) {
+            if (atomic_load(&slot->interrupted) || jobq__slot_running(slot))
+                jobq__subprocess_kill(atomic_load(&slot->first_tag), atomic_load(&slot->last_tag));
+            atomic_store(&slot->wait_status, SIGKILL);
+            atomic_store(&slot->state, JOBQ__SLOT_DEAD);
+        }
+    }
+}
+
+static void restore_assignment(jobq__scheduler *scheduler, jobq__inflight *inflight)
+{
+    jobq__delivery *delivery = inflight->delivery;
+    jobq__child_state *child = &scheduler->children[delivery->slot % scheduler->child_count];
+
+    inflight->phase = JOBQ__INFLIGHT_ASSIGNED;
+    inflight->listed = true; /* assume that the job is running */
+    if (atomic_load(&child->slot->records[delivery->number % JOBQ__RECORDS]) >> 2 ==
+        delivery->number)
+        child->cells[delivery->number % JOBQ__RECORDS] = inflight;
+    jobq__inflight_list_append(&child->assigned, inflight);
+    scheduler->assigned++;
+}
+
+/* Rebuilds one job from the delivery table. Its body was lost with the previous dispatcher, so the
+ * caller requeues it unless it has started. */
+static void take_over_one(jobq__scheduler *scheduler, jobq__inflight *inflight)
+{
+    uint32_t state = atomic_load(&inflight->delivery->state);
+
+    if (state == JOBQ__DELIVERY_NONE)
+        return;
+    jobq__inflight_list_remove(&scheduler->unused, inflight);
+    scheduler->hooks += inflight->delivery->hook;
+    scheduler->s.hooks_open += inflight->delivery->hook;
+    inflight->delay_ms = inflight->ran_us = -1;
+    inflight->maybe_settled = true; /* it may have been in the exchange that was interrupted */
+    if (state == JOBQ__DELIVERY_ASSIGNED) {
+        restore_assignment(scheduler, inflight);
+        return;
+    }
+    inflight->phase = JOBQ__INFLIGHT_HELD;
+    jobq__inflight_list_append(&scheduler->held, inflight);
+}
+
+void jobq__results_take_over(jobq__scheduler *scheduler)
+{
+    for (size_t i = 0; i < scheduler->inflight_count; i++)
+        take_over_one(scheduler, &scheduler->inflights[i]);
+    jobq__results_read(scheduler);
+    jobq__assign_revoke_all(scheduler);
+    for (size_t i = 0; i < scheduler->child_count; i++)
+        jobq__assign_clear_stale(scheduler, &scheduler->children[i]);
+    jobq__assign_requeue_held(scheduler);
+    jobq__hooks_take_over(scheduler);
+    scheduler->needs_reconcile = true;
+}

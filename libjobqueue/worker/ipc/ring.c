@@ -1,0 +1,85 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Lock-free ring buffer with one producer and one consumer (see shm.h). Each message has an
+ * eight-byte header. If a message does not fit before the end of the buffer, a WRAP marker sends
+ * the reader back to the start.
+ */
+#include "worker/ipc/shm.h"
+
+enum { HEAD = 8 };
+#define WRAP UINT32_MAX /* too large for an enum */
+
+static uint64_t padded(size_t n)
+{
+    return HEAD + (((uint64_t)n + 7) & ~(uint64_t)7);
+}
+
+static char *data_at(const jobq__ring *ring, char *base, uint64_t offset)
+{
+    return base + ring->offset + (offset & (ring->size - 1));
+}
+
+/* Bytes to skip so that `need` fits in one piece. */
+static uint64_t skip_for(const jobq__ring *ring, uint64_t head, uint64_t need)
+{
+    uint64_t rest = ring->size - (head & (ring->size - 1));
+
+    return rest < need ? rest : 0;
+}
+
+void *jobq__ring_reserve(jobq__ring *ring, char *base, size_t n)
+{
+    const uint64_t head = atomic_load_explicit(&ring->head, memory_order_relaxed);
+    const uint64_t tail = atomic_load_explicit(&ring->tail, memory_order_acquire);
+    const uint64_t skip = skip_for(ring, head, padded(n));
+
+    if (n > ring->size || ring->size - (head - tail) < skip + padded(n))
+        return NULL;
+    if (skip)
+        *(uint32_t *)(void *)data_at(ring, base, head) = WRAP;
+    *(uint32_t *)(void *)data_at(ring, base, head + skip) = (uint32_t)n;
+    return data_at(ring, base, head + skip) + HEAD;
+}
+
+void jobq__ring_publish(jobq__ring *ring, size_t n)
+{
+    uint64_t head = atomic_load_explicit(&ring->head, memory_order_relaxed), need = padded(n);
+
+    atomic_store_explicit(&ring->head, head + skip_for(ring, head, need) + need,
+                          memory_order_release);
+}
+
+const void *jobq__ring_peek(const jobq__ring *ring, const char *base, uint64_t *cursor,
+                            size_t *n_out)
+{
+    uint64_t head = atomic_load_explicit(&ring->head, memory_order_acquire);
+    uint64_t at = *cursor, position = at & (ring->size - 1);
+    const char *data = base + ring->offset;
+    uint32_t n;
+
+    if (at == head || head - at > ring->size)
+        return NULL;
+    n = *(const uint32_t *)(const void *)(data + position);
+    if (n == WRAP) {
+        at += ring->size - position;
+        position = 0;
+        n = *(const uint32_t *)(const void *)data;
+    }
+    /* A handler may have corrupted the ring. Treat an invalid length as the end. */
+    if (head - at > ring->size || padded(n) > ring->size - position || padded(n) > head - at)
+        return NULL;
+    *cursor = at + padded(n);
+    *n_out = n;
+    return data + position + HEAD;
+}
+
+void jobq__ring_release(jobq__ring *ring, uint64_t cursor)
+{
+    atomic_store_explicit(&ring->tail, cursor, memory_order_release);
+}
+
+bool jobq__ring_is_empty(const jobq__ring *ring)
+{
+    return atomic_load_explicit(&ring->head, memory_order_acquire) ==
+           atomic_load_explicit(&ring->tail, memory_order_relaxed);
+}

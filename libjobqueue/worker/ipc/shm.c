@@ -1,0 +1,195 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Creates the four shared mappings before the first fork: the control block with the slots, the
+ * overflow buffers for bodies, those for results, and the delivery table. The overflow buffers
+ * occupy only address space until they are used.
+ */
+#include "worker/ipc/shm.h"
+
+#include <errno.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "util/alloc.h"
+#include "util/error.h"
+
+enum { DELIVERIES_PER_PROCESS = 1024, DELIVERIES_MIN = 64 };
+
+static size_t whole_pages(size_t n)
+{
+    size_t page = (size_t)sysconf(_SC_PAGESIZE);
+
+    return (n + page - 1) / page * page;
+}
+
+static size_t control_block_size(void)
+{
+    return whole_pages(sizeof(jobq__control_block));
+}
+
+/* Sets the error and returns NULL on failure. */
+static void *map(size_t n, const char *what)
+{
+    void *p =
+        mmap(NULL, n, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+
+    if (p == MAP_FAILED) {
+        jobq__error_set(JOBQ_ENOMEM, "shared memory for %s (%zu bytes) could not be mapped: %s",
+                        what, n, strerror(errno));
+        return NULL;
+    }
+    return p;
+}
+
+static int open_wakeup(int fds[2], jobq__fd_identity *identity)
+{
+    if (jobq__fd_pipe(fds) != 0 || !jobq__fd_identify(fds[1], identity))
+        return jobq__error_set(JOBQ_EIO, "a pipe could not be made: %s", strerror(errno));
+    return 0;
+}
+
+static int open_slot_wakeups(jobq__shared *shared, uint32_t slots)
+{
+    shared->slot_wakeups = jobq__alloc(slots * sizeof(*shared->slot_wakeups));
+    if (!shared->slot_wakeups)
+        return jobq__error_nomem();
+    for (uint32_t i = 0; i < slots; i++)
+        shared->slot_wakeups[i][0] = shared->slot_wakeups[i][1] = -1;
+    for (uint32_t i = 0; i < slots; i++)
+        if (jobq__fd_pipe(shared->slot_wakeups[i]) != 0)
+            return jobq__error_set(JOBQ_EIO, "a pipe could not be made: %s", strerror(errno));
+    return 0;
+}
+
+static int map_pool(jobq__shared *shared, uint32_t processes, uint32_t concurrency, size_t max_body,
+                    size_t max_result)
+{
+    const uint32_t slots = 2 * processes;
+    const size_t deliveries =
+        (size_t)processes * (DELIVERIES_PER_PROCESS + 2 * (size_t)(concurrency - 1));
+
+    shared->body_buffer_size = whole_pages(max_body);
+    shared->delivery_count = deliveries < DELIVERIES_MIN ? DELIVERIES_MIN : deliveries;
+    shared->result_buffer_size = whole_pages(max_result);
+    if (shared->body_buffer_size &&
+        !(shared->body_buffers = map(shared->body_buffer_size * slots, "large bodies")))
+        return JOBQ_ENOMEM;
+    if (shared->result_buffer_size &&
+        !(shared->result_buffers = map(shared->result_buffer_size * slots, "large results")))
+        return JOBQ_ENOMEM;
+    if (!(shared->deliveries =
+              map(whole_pages(shared->delivery_count * sizeof(jobq__delivery)), "hand-outs")))
+        return JOBQ_ENOMEM;
+    return concurrency > 1 ? open_slot_wakeups(shared, slots) : 0;
+}
+
+static void clear_slots(const jobq__shared *shared)
+{
+    for (uint32_t i = 0; i < shared->control_block->slot_count; i++) {
+        jobq__slot *slot = jobq__slot_at(shared, i);
+
+        slot->concurrency = shared->concurrency;
+        slot->wakeup_fd = shared->slot_wakeups ? shared->slot_wakeups[i][1] : -1;
+        jobq__slot_clear(slot);
+    }
+}
+
+static int fill_shared(jobq__shared *shared, uint32_t processes, uint32_t concurrency,
+                       size_t max_body, size_t max_result)
+{
+    const uint32_t slots = 2 * processes;
+    int rc;
+
+    shared->concurrency = concurrency;
+    shared->slot_size = whole_pages(sizeof(jobq__slot) + 64 + JOBQ__JOB_RING + JOBQ__RESULT_RING +
+                                    (concurrency - 1) * sizeof(jobq__run) +
+                                    concurrency * sizeof(jobq__progress_cell));
+    shared->size = control_block_size() + slots * shared->slot_size;
+    if (!(shared->control_block = map(shared->size, "slots")))
+        return JOBQ_ENOMEM;
+    shared->slots = (char *)shared->control_block + control_block_size();
+    shared->control_block->processes = processes;
+    shared->control_block->slot_count = slots;
+    atomic_store(&shared->control_block->next_delivery, 1);
+    atomic_store(&shared->control_block->generation, -1);
+    if ((rc = open_wakeup(shared->dispatcher_wakeup, &shared->dispatcher_wakeup_id)) < 0 ||
+        (rc = open_wakeup(shared->master_wakeup, &shared->master_wakeup_id)) < 0)
+        return rc;
+    if (processes && (rc = map_pool(shared, processes, concurrency, max_body, max_result)) < 0)
+        return rc;
+    clear_slots(shared);
+    return 0;
+}
+
+int jobq__shared_new(jobq__shared *shared, uint32_t processes, uint32_t concurrency,
+                     size_t max_body, size_t max_result)
+{
+    jobq__shared fresh = {.dispatcher_wakeup = {-1, -1}, .master_wakeup = {-1, -1}};
+    int rc = fill_shared(&fresh, processes, concurrency, max_body, max_result);
+
+    if (rc < 0)
+        jobq__shared_free(&fresh);
+    else
+        *shared = fresh;
+    return rc;
+}
+
+static void close_wakeup(int fds[2])
+{
+    for (int i = 0; i < 2; i++)
+        if (fds[i] >= 0)
+            close(fds[i]);
+    fds[0] = fds[1] = -1;
+}
+
+/* Closes all pipes except that of slot i. Pass slot_count to close all of them. */
+static void close_slot_wakeups(jobq__shared *shared, uint32_t i)
+{
+    for (uint32_t k = 0; shared->slot_wakeups && k < shared->control_block->slot_count; k++)
+        if (k != i)
+            close_wakeup(shared->slot_wakeups[k]);
+}
+
+void jobq__shared_free(jobq__shared *shared)
+{
+    if (shared->body_buffers)
+        munmap(shared->body_buffers, shared->body_buffer_size * shared->control_block->slot_count);
+    if (shared->result_buffers)
+        munmap(shared->result_buffers,
+               shared->result_buffer_size * shared->control_block->slot_count);
+    if (shared->deliveries)
+        munmap(shared->deliveries, whole_pages(shared->delivery_count * sizeof(jobq__delivery)));
+    if (shared->control_block) {
+        close_slot_wakeups(shared, shared->control_block->slot_count);
+        munmap(shared->control_block, shared->size);
+        close_wakeup(shared->dispatcher_wakeup);
+        close_wakeup(shared->master_wakeup);
+    }
+    jobq__free(shared->slot_wakeups);
+    memset(shared, 0, sizeof(*shared));
+}
+
+/* Unmaps all elements of an array but the i-th. */
+static void unmap_others(char *base, size_t size, uint32_t count, uint32_t i)
+{
+    if (i > 0)
+        munmap(base, size * i);
+    if (i + 1 < count)
+        munmap(base + size * (i + 1), size * (count - i - 1));
+}
+
+void jobq__shared_narrow(jobq__shared *shared, uint32_t slot)
+{
+    close_slot_wakeups(shared, slot);
+    if (shared->deliveries)
+        munmap(shared->deliveries, whole_pages(shared->delivery_count * sizeof(jobq__delivery)));
+    shared->deliveries = NULL;
+    unmap_others(shared->slots, shared->slot_size, shared->control_block->slot_count, slot);
+    if (shared->body_buffers)
+        unmap_others(shared->body_buffers, shared->body_buffer_size,
+                     shared->control_block->slot_count, slot);
+    if (shared->result_buffers)
+        unmap_others(shared->result_buffers, shared->result_buffer_size,
+                     shared->control_block->slot_count, slot);
+}

@@ -1,0 +1,223 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Operations on shared memory: delivery states, wakeups, progress cells and the shutdown level.
+ */
+#include "worker/ipc/shm.h"
+
+#include <linux/futex.h>
+#include <stddef.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/syscall.h>
+#include <time.h>
+#include <unistd.h>
+
+static void set_ring(jobq__ring *ring, uint32_t size, uint32_t offset)
+{
+    atomic_store_explicit(&ring->head, 0, memory_order_relaxed);
+    atomic_store_explicit(&ring->tail, 0, memory_order_relaxed);
+    ring->size = size;
+    ring->offset = offset;
+}
+
+void jobq__slot_clear(jobq__slot *slot)
+{
+    const uint32_t start = (uint32_t)((sizeof(jobq__slot) + 63) & ~(size_t)63);
+    const size_t kept = offsetof(jobq__slot, started);
+
+    memset((char *)slot + kept, 0, sizeof(*slot) - kept);
+    set_ring(&slot->jobs, JOBQ__JOB_RING, start);
+    set_ring(&slot->results, JOBQ__RESULT_RING, start + JOBQ__JOB_RING);
+    for (uint32_t i = 1; i < slot->concurrency; i++)
+        memset(jobq__slot_run(slot, i), 0, sizeof(jobq__run));
+    atomic_store(&slot->state, JOBQ__SLOT_FREE);
+}
+
+jobq__run *jobq__slot_run(const jobq__slot *slot, uint32_t i)
+{
+    jobq__slot *mine = (jobq__slot *)slot;
+    char *behind = jobq__slot_base(mine) + slot->results.offset + JOBQ__RESULT_RING;
+
+    return i == 0 ? &mine->run : (jobq__run *)(void *)behind + (i - 1);
+}
+
+jobq__progress_cell *jobq__slot_progress(const jobq__slot *slot, uint32_t i)
+{
+    return (jobq__progress_cell *)(void *)jobq__slot_run(slot, slot->concurrency) + i;
+}
+
+static uint32_t used_runs(const jobq__slot *slot)
+{
+    const uint32_t used = atomic_load_explicit(&slot->used, memory_order_acquire);
+
+    return used < slot->concurrency ? used : slot->concurrency;
+}
+
+jobq__run *jobq__slot_find(const jobq__slot *slot, uint64_t number)
+{
+    for (uint32_t i = 0; i < used_runs(slot); i++)
+        if (atomic_load(&jobq__slot_run(slot, i)->number) == number)
+            return jobq__slot_run(slot, i);
+    return NULL;
+}
+
+uint32_t jobq__slot_running(const jobq__slot *slot)
+{
+    uint32_t n = 0;
+
+    for (uint32_t i = 0; i < used_runs(slot); i++)
+        n += atomic_load(&jobq__slot_run(slot, i)->number) != 0;
+    return n;
+}
+
+uint64_t jobq__slot_oldest(const jobq__slot *slot)
+{
+    uint64_t oldest = 0;
+
+    for (uint32_t i = 0; i < used_runs(slot); i++) {
+        const uint64_t number = atomic_load(&jobq__slot_run(slot, i)->number);
+
+        if (number && (!oldest || number < oldest))
+            oldest = number;
+    }
+    return oldest;
+}
+
+void jobq__slot_wake(jobq__slot *slot)
+{
+    uint32_t by_fd = JOBQ__BY_FD;
+
+    atomic_fetch_add(&slot->wakeup, 1);
+    if (atomic_load(&slot->sleeping) == JOBQ__BY_FD &&
+        atomic_compare_exchange_strong(&slot->sleeping, &by_fd, JOBQ__AWAKE))
+        jobq__fd_wake(slot->wakeup_fd);
+    else if (atomic_load(&slot->sleeping))
+        syscall(SYS_futex, &slot->wakeup, FUTEX_WAKE, 1, NULL, NULL, 0);
+}
+
+void jobq__slot_sleep(jobq__slot *slot, uint32_t seen, int64_t timeout_ms)
+{
+    struct timespec limit = {.tv_sec = timeout_ms / 1000, .tv_nsec = timeout_ms % 1000 * 1000000};
+
+    atomic_store(&slot->sleeping, JOBQ__ASLEEP);
+    /* FUTEX_WAIT compares the value again atomically, so no wakeup is lost. */
+    if (atomic_load(&slot->wakeup) == seen)
+        syscall(SYS_futex, &slot->wakeup, FUTEX_WAIT, seen, timeout_ms < 0 ? NULL : &limit, NULL,
+                0);
+    atomic_store(&slot->sleeping, JOBQ__AWAKE);
+}
+
+static bool move_record(jobq__slot *slot, uint64_t number, unsigned from, unsigned to)
+{
+    uint64_t before = jobq__record_value(number, from);
+
+    return atomic_compare_exchange_strong(&slot->records[number % JOBQ__RECORDS], &before,
+                                          jobq__record_value(number, to));
+}
+
+bool jobq__slot_begin(jobq__slot *slot, uint64_t number)
+{
+    return move_record(slot, number, JOBQ__ASSIGNED, JOBQ__RUNNING);
+}
+
+bool jobq__slot_revoke(jobq__slot *slot, uint64_t number)
+{
+    return move_record(slot, number, JOBQ__ASSIGNED, JOBQ__REVOKED);
+}
+
+/* Uses compare-and-swap, because the dispatcher may already have read the result and reused the
+ * cell. */
+void jobq__slot_end(jobq__slot *slot, uint64_t number)
+{
+    move_record(slot, number, JOBQ__RUNNING, JOBQ__ENDED);
+}
+
+/* A delivery whose cell has been reused has ended. */
+unsigned jobq__slot_record(const jobq__slot *slot, uint64_t number)
+{
+    uint64_t value = atomic_load(&slot->records[number % JOBQ__RECORDS]);
+
+    return value >> 2 == number ? (unsigned)(value & 3) : JOBQ__ENDED;
+}
+
+void jobq__slot_mark(jobq__slot *slot, uint64_t number, unsigned mark)
+{
+    jobq__atomic_u64 *cell = &slot->marks[number % JOBQ__RECORDS];
+    const uint64_t before = atomic_load(cell);
+
+    atomic_store(cell, number << 3 | mark | (before >> 3 == number ? before & 7 : 0));
+}
+
+bool jobq__slot_is_marked(const jobq__slot *slot, uint64_t number, unsigned mark)
+{
+    const uint64_t value = atomic_load(&slot->marks[number % JOBQ__RECORDS]);
+
+    return value >> 3 == number && value & mark;
+}
+
+void jobq__slot_release_body(jobq__slot *slot, char *overflow)
+{
+    const int64_t used = atomic_load(&slot->overflow_used);
+
+    if (used > 0)
+        madvise(overflow, (size_t)used, MADV_REMOVE);
+    atomic_store(&slot->overflow_used, 0);
+}
+
+void jobq__slot_release_result(jobq__slot *slot, char *out)
+{
+    const int64_t used = atomic_load(&slot->large_result_n);
+
+    if (used > 0)
+        madvise(out, (size_t)used, MADV_REMOVE);
+    atomic_store(&slot->large_result_n, 0);
+    atomic_store(&slot->large_result_owner, 0);
+}
+
+/* Seqlock write. `| 1` tolerates an odd sequence left by a dead child. The fence orders the odd
+ * sequence before the data, and the final store orders the data before the even sequence. A reader
+ * that copied partly written data therefore sees a changed sequence and discards the copy. */
+void jobq__slot_write_progress(jobq__slot *slot, uint32_t i, uint64_t number, const void *p,
+                               size_t n)
+{
+    jobq__progress_cell *progress = jobq__slot_progress(slot, i);
+    const uint64_t sequence = atomic_load(&progress->sequence) | 1;
+
+    atomic_store(&progress->sequence, sequence);
+    atomic_thread_fence(memory_order_release);
+    atomic_store(&progress->number, number);
+    atomic_store(&progress->n, (uint32_t)n);
+    memcpy(progress->bytes, p, n);
+    atomic_store(&progress->sequence, sequence + 1);
+    atomic_fetch_add(&slot->progress_updates, 1);
+}
+
+size_t jobq__slot_read_progress(const jobq__slot *slot, uint32_t i, uint64_t *number_out, void *out)
+{
+    const jobq__progress_cell *progress = jobq__slot_progress(slot, i);
+    const uint64_t sequence = atomic_load(&progress->sequence);
+    const size_t n = atomic_load(&progress->n);
+
+    if (sequence % 2 || n > sizeof(progress->bytes))
+        return 0;
+    *number_out = atomic_load(&progress->number);
+    memcpy(out, progress->bytes, n);
+    atomic_thread_fence(memory_order_acquire);
+    return atomic_load(&progress->sequence) == sequence ? n : 0;
+}
+
+bool jobq__control_block_stop(jobq__control_block *control_block, uint32_t level, uint32_t reason,
+                              int64_t number)
+{
+    uint32_t none = JOBQ__STOP_NONE, now = atomic_load(&control_block->stop);
+
+    if (reason == JOBQ__STOP_SIGNAL)
+        atomic_store(&control_block->stop_requested, 1);
+    if (reason != JOBQ__STOP_NONE &&
+        atomic_compare_exchange_strong(&control_block->stop_reason, &none, reason))
+        atomic_store(&control_block->stop_number, number);
+    while (now < level)
+        if (atomic_compare_exchange_weak(&control_block->stop, &now, level))
+            return true;
+    return false;
+}

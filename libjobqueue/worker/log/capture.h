@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Output capture. Each child and the dispatcher send their output and errors to the master through
+ * two pipes. The master writes only complete lines, so that output from different processes is
+ * never mixed within a line.
+ */
+#ifndef JOBQ_WORKER_LOG_CAPTURE_H
+#define JOBQ_WORKER_LOG_CAPTURE_H
+
+#include "worker/worker.h"
+
+typedef struct jobq__capture jobq__capture;
+
+/* The read and write ends of the stdout pipe, then of the stderr pipe. All -1 if there are none. */
+typedef struct {
+    int ends[4];
+} jobq__pipes;
+
+int jobq__capture_new(const jobq__shared *shared, jobq__logger *logger,
+                      jobq__capture **collector_out);
+void jobq__capture_free(jobq__capture *c);
+
+/* Creates pipes before a fork. On failure, which is logged once, the process writes directly. */
+void jobq__capture_open(jobq__capture *c, jobq__pipes *pipes);
+/* In the master after the fork: registers the read ends. Pass pid < 0 if the fork failed. */
+void jobq__capture_keep(jobq__capture *c, const jobq__pipes *pipes, pid_t pid, int64_t slot);
+enum { JOBQ__CAPTURE_DISPATCHER = -1 /* used as a slot number */ };
+/* In a child: redirects stdout and stderr to the pipes and closes all other capture descriptors. */
+void jobq__capture_enter(jobq__capture *c, const jobq__pipes *pipes);
+/* The pipes stay open, because they may hold unread data or be in use by subprocesses. */
+void jobq__capture_process_exited(jobq__capture *c, pid_t pid);
+
+/* Forwards output until one of `fds` is readable or until_ms is reached. Polls at least once. */
+void jobq__capture_wait(jobq__capture *c, const int fds[2], int64_t until_ms);
+/* Forwards the remaining output at shutdown, with a timeout. */
+void jobq__capture_finish(jobq__capture *c);
+
+#endif

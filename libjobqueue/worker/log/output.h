@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * A non-blocking line writer with a bounded buffer. It leaves the descriptor's flags unchanged and
+ * tolerates broken pipes and full disks. Lines that do not fit are dropped and counted.
+ */
+#ifndef JOBQ_WORKER_LOG_OUTPUT_H
+#define JOBQ_WORKER_LOG_OUTPUT_H
+
+#include <jobqueue/worker.h>
+
+#include "util/buf.h"
+#include "util/fd.h"
+
+typedef struct jobq__output {
+    jobq__buf pending; /* complete lines */
+    size_t done;       /* bytes of `pending` already written */
+    int64_t moved_ms;  /* time of the last write, or when the buffer became non-empty */
+    /* The log file, which is reopened after rotation. NULL for a borrowed descriptor. */
+    const char *path;
+    jobq__fd_identity identity;
+    int fd;
+    bool is_file; /* a regular file, so writes may exceed PIPE_BUF */
+    /* If set, receives the lines instead of `fd`. */
+    jobq_line_function line;
+    void *payload;
+    int64_t dropped;        /* dropped lines not yet reported */
+    int64_t reported_drops; /* the count in a buffered drop report; 0 = no report */
+    size_t report_end;      /* offset of that report's end in `pending` */
+    bool is_midline;        /* the last write did not end with a newline */
+    bool is_truncated;      /* the rest of that line was dropped */
+    bool newline_queued;    /* `pending` starts with the missing newline */
+    int64_t checked_ms;     /* last check for log rotation */
+    /* Formats the drop report, including its newline. NULL selects "N lines dropped". */
+    void (*format_dropped)(void *payload, jobq__buf *line, int64_t dropped);
+    void *format_payload;
+} jobq__output;
+
+void jobq__output_init(jobq__output *out, int fd);
+void jobq__output_init_line(jobq__output *out, jobq_line_function line, void *payload);
+int jobq__output_open(jobq__output *out, const char *path); /* path is borrowed */
+/* Appends one line and adds the newline. */
+void jobq__output_line(jobq__output *out, const char *text, size_t n);
+/* Appends complete lines from another process. They are dropped if the buffer is congested, so
+ * check jobq__output_wait_ms first. */
+void jobq__output_pass(jobq__output *out, const char *lines, size_t n);
+/* Returns how long to wait for buffer space before passing more lines. Returns 0 if there is space
+ * or the reader has stalled for too long. */
+int64_t jobq__output_wait_ms(const jobq__output *out, int64_t mono_ms);
+bool jobq__output_is_pending(const jobq__output *out);
+/* Returns true if more than half of the buffer is in use and the reader accepts no more now. */
+bool jobq__output_is_congested(jobq__output *out);
+/* Writes as much as possible without blocking. */
+void jobq__output_flush(jobq__output *out, int64_t mono_ms);
+/* Flushes, waiting briefly for a slow reader, and frees the writer's resources. */
+void jobq__output_close(jobq__output *out);
+
+#endif

@@ -1,0 +1,206 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Human-readable log format.
+ */
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+#include "util/clock.h"
+#include "util/str.h"
+#include "worker/log/logger.h"
+
+/* ---- helpers --------------------------------------------------------------------------------- */
+
+void jobq__text_stamp(jobq__logger *o)
+{
+    int64_t second = jobq__clock_wall_ms() / 1000;
+
+    if (second != o->stamp_second) {
+        time_t t = (time_t)second;
+        struct tm tm;
+
+        localtime_r(&t, &tm);
+        strftime(o->stamp, sizeof(o->stamp), "[%Y-%m-%d %H:%M:%S] ", &tm);
+        o->stamp_second = second;
+    }
+    jobq__buf_adds(&o->line, o->stamp);
+}
+
+void jobq__text_append_sanitized(jobq__buf *line, const char *p, size_t n, size_t max)
+{
+    char text[JOBQ__MESSAGE_SHOWN + 8];
+    size_t cut = jobq__utf8_truncate(p, n, max);
+
+    jobq__str_one_line(text, sizeof(text), p, cut);
+    jobq__buf_adds(line, text);
+    if (cut < n)
+        jobq__buf_adds(line, "...");
+}
+
+static void add_seconds(jobq__buf *line, int64_t ms)
+{
+    if (ms >= 10000)
+        jobq__buf_addf(line, "%lld s", (long long)((ms + 500) / 1000));
+    else
+        jobq__buf_addf(line, "%.3g s", (double)ms / 1000);
+}
+
+static void add_attempt(jobq__buf *line, const jobq__delivery *h)
+{
+    long long attempt = h->counters.failures + h->counters.crashes + 1;
+
+    if (h->policy.tries > 0)
+        jobq__buf_addf(line, " attempt %lld/%lld", attempt, (long long)h->policy.tries);
+    else
+        jobq__buf_addf(line, " attempt %lld", attempt);
+}
+
+static void begin_line(jobq__logger *o, const char *verb, const jobq__delivery *h)
+{
+    jobq__text_stamp(o);
+    jobq__buf_adds(&o->line, verb);
+    jobq__buf_adds(&o->line, ": ");
+    jobq__text_append_sanitized(&o->line, h->name, h->name_n, JOBQ__NAME_SHOWN);
+    jobq__buf_addc(&o->line, ' ');
+    jobq__text_append_sanitized(&o->line, h->id, strlen(h->id), sizeof(h->id));
+}
+
+/* ---- outcomes -------------------------------------------------------------------------------- */
+
+/* Describes a settlement that the store did not confirm. */
+static void add_status(jobq__buf *line, jobq_outcome outcome, int status)
+{
+    const char *what = status == JOBQ_ELEASE     ? "was refused: the job is somebody else's by now"
+                       : status == JOBQ_EUNKNOWN ? "may or may not have been stored"
+                                                 : "could not be stored";
+
+    jobq__buf_addf(line, " its result (%s) %s", jobq_outcome_name(outcome), what);
+}
+
+void jobq__text_error(jobq__buf *line, const jobq__job_error *job_error)
+{
+    if (job_error && job_error->class_name.n > 0) {
+        jobq__buf_adds(line, ": ");
+        jobq__text_append_sanitized(line, job_error->class_name.p, job_error->class_name.n,
+                                    JOBQ__JOB_ERROR_CLASS_MAX);
+    }
+    if (job_error && job_error->message.n > 0) {
+        jobq__buf_adds(line, ": ");
+        jobq__text_append_sanitized(line, job_error->message.p, job_error->message.n,
+                                    JOBQ__MESSAGE_SHOWN);
+    }
+}
+
+/* Every line is indented, so that text from a payload cannot pass for a line of the worker. */
+void jobq__text_trace(jobq__buf *line, const jobq__job_error *job_error)
+{
+    if (!job_error)
+        return;
+    if (job_error->where.n > 0) {
+        jobq__buf_adds(line, "\n    at ");
+        jobq__text_append_sanitized(line, job_error->where.p, job_error->where.n,
+                                    JOBQ__MESSAGE_SHOWN);
+    }
+    for (size_t offset = 0; offset < job_error->trace.n;) {
+        const char *start = (const char *)job_error->trace.p + offset;
+        const char *newline = memchr(start, '\n', job_error->trace.n - offset);
+        const size_t length = newline ? (size_t)(newline - start) : job_error->trace.n - offset;
+
+        jobq__buf_adds(line, "\n    ");
+        jobq__text_append_sanitized(line, start, length, JOBQ__MESSAGE_SHOWN);
+        offset += length + 1;
+    }
+}
+
+static void add_outcome(jobq__buf *line, const jobq__log_attempt *end)
+{
+    const jobq__disposition *disposition = end->disposition;
+
+    if (end->outcome == JOBQ_ENDED_DONE) {
+        jobq__buf_addf(line, " %lld ms", (long long)(end->took_ms < 0 ? 0 : end->took_ms));
+    } else if (disposition->reason == JOBQ__REASON_CANCELLED && end->took_ms < 0) {
+        jobq__buf_adds(line, " before it started");
+    } else if (disposition->reason == JOBQ__REASON_CANCELLED) {
+        jobq__buf_adds(line, " after ");
+        add_seconds(line, end->took_ms);
+        jobq__text_error(line, end->job_error);
+    } else if (disposition->op == JOBQ_OP_DEAD) {
+        jobq__buf_addf(line, " for good (%s)", jobq__reason_name(disposition->reason));
+        jobq__text_error(line, end->job_error);
+    } else if (disposition->op == JOBQ_OP_REQUEUE) {
+        jobq__buf_adds(line, " uncounted: it was stopped");
+    } else if (end->outcome == JOBQ_ENDED_RELEASED) {
+        jobq__buf_adds(line, " back in ");
+        add_seconds(line, disposition->delay_ms);
+    } else {
+        add_attempt(line, end->delivery);
+        jobq__buf_adds(line, ", retrying in ");
+        add_seconds(line, disposition->delay_ms);
+        jobq__text_error(line, end->job_error);
+    }
+}
+
+static void format_end(jobq__logger *o, const jobq__log_attempt *end)
+{
+    begin_line(o, end->verb, end->delivery);
+    if (end->status != 0) {
+        add_status(&o->line, end->outcome, end->status);
+        jobq__text_error(&o->line, end->job_error);
+    } else {
+        add_outcome(&o->line, end);
+    }
+    if (end->with_trace)
+        jobq__text_trace(&o->line, end->job_error);
+}
+
+/* ---- other messages -------------------------------------------------------------------------- */
+
+static void format_start(jobq__logger *o)
+{
+    const jobq_worker *worker = o->worker;
+    long long processes = worker->run_conf->s.processes;
+
+    jobq__buf_addf(&o->line, "Worker %s ", worker->shared.control_block->worker_id);
+    if (worker->run_conf->s.name)
+        jobq__buf_addf(&o->line, "(%s) ", worker->run_conf->s.name);
+    jobq__buf_adds(&o->line, "watching ");
+    for (size_t i = 0; i < worker->queue_count; i++) {
+        jobq__buf_adds(&o->line, i ? ", " : "");
+        jobq__text_append_sanitized(&o->line, worker->queues[i], strlen(worker->queues[i]),
+                                    JOBQ__NAME_SHOWN);
+    }
+    if (processes == 0)
+        jobq__buf_adds(&o->line, " (inline)");
+    else
+        jobq__buf_addf(&o->line, " (%lld %s)", processes, processes == 1 ? "process" : "processes");
+}
+
+static void format_processing(jobq__logger *o, const jobq__delivery *h)
+{
+    begin_line(o, "Processing", h);
+    add_attempt(&o->line, h);
+}
+
+static void format_note(jobq__logger *o, const char *text)
+{
+    jobq__text_stamp(o);
+    jobq__buf_adds(&o->line, text);
+}
+
+static void format_pause(jobq__logger *o, bool paused, jobq_slice queue)
+{
+    jobq__text_stamp(o);
+    jobq__buf_adds(&o->line, paused ? "Paused: " : "Resumed: ");
+    jobq__text_append_sanitized(&o->line, queue.p, queue.n, JOBQ__NAME_SHOWN);
+}
+
+static void format_stop(jobq__logger *o, const char *reason, int64_t jobs_run, int code)
+{
+    (void)code;
+    jobq__buf_addf(&o->line, "Stopping: %s\nRan %lld job%s", reason, (long long)jobs_run,
+                   jobq__plural(jobs_run));
+}
+
+const jobq__log_formatter jobq__log_formatter_text = {format_start, format_processing, format_end,
+                                                      format_note,  format_pause,      format_stop};

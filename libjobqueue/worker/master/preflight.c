@@ -1,0 +1,212 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * See preflight.h. The checks pass if /proc is not mounted.
+ */
+#include "worker/master/preflight.h"
+
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "util/clock.h"
+#include "util/error.h"
+#include "util/fork.h"
+#include "util/lock_fd.h"
+#include "util/process.h"
+#include "util/str.h"
+#include "worker/common/connections.h"
+
+enum { THREAD_WAIT_MS = 250 };
+
+/* ---- database connections -------------------------------------------------------------------- */
+
+static int refuse_connection(const jobq_worker *worker, const char *client, const char *address)
+{
+    char option[64];
+
+    return jobq__error_set(
+        JOBQ_EUNSUPPORTED,
+        "cannot start the worker: a %s connection is open (%s), and forked children cannot share "
+        "it. Close it before the worker runs and connect in the handler or in a child.started "
+        "listener, or set %s to false to load the application in each child",
+        client, address,
+        jobq__conf_format_name(worker->run_conf, "preload", option, sizeof(option)));
+}
+
+static int is_same_file(void *payload, int fd)
+{
+    const struct stat *wanted = payload;
+    struct stat st;
+
+    return fstat(fd, &st) == 0 && st.st_dev == wanted->st_dev && st.st_ino == wanted->st_ino &&
+           !jobq__lock_fd_is_idle(fd);
+}
+
+/* No option disables this check: the dispatcher is always forked, and it would inherit the lock
+ * state of the application's connection. */
+static int check_store_file(const char *file)
+{
+    static const char *const suffixes[] = {"", "-wal", "-shm"};
+    char path[PATH_MAX + 8];
+    struct stat st;
+
+    for (size_t i = 0; file && i < sizeof(suffixes) / sizeof(suffixes[0]); i++) {
+        snprintf(path, sizeof(path), "%s%s", file, suffixes[i]);
+        if (stat(path, &st) == 0 && jobq__process_each_fd(is_same_file, &st))
+            return jobq__error_set(
+                JOBQ_EUNSUPPORTED,
+                "cannot start the worker: this process has the store's file %s open elsewhere "
+                "(PDO, sqlite3). Close that connection before the worker runs and connect in the "
+                "handler or in a child.started listener",
+                path);
+    }
+    return 0;
+}
+
+/* Returns `fd` if it is a SQLite database that is open for writing, otherwise 0. */
+static int match_sqlite_file(void *payload, int fd)
+{
+    static const char magic[] = "SQLite format 3";
+    char header[sizeof(magic)];
+    struct stat st;
+
+    (void)payload;
+    if (fstat(fd, &st) != 0 || !S_ISREG(st.st_mode) || (fcntl(fd, F_GETFL) & O_ACCMODE) != O_RDWR ||
+        pread(fd, header, sizeof(header), 0) != (ssize_t)sizeof(header))
+        return 0;
+    return memcmp(header, magic, sizeof(magic)) == 0 && !jobq__lock_fd_is_idle(fd) ? fd : 0;
+}
+
+static int check_sqlite_files(const void *payload)
+{
+    const jobq_worker *worker = payload;
+    const jobq__settings *settings = &worker->run_conf->s;
+    const int rc = check_store_file(jobq__store_file(worker->queue->store));
+    char link[64], path[PATH_MAX] = "";
+    int fd;
+
+    if (rc < 0 || !settings->preload || !settings->check_connections)
+        return rc;
+    fd = jobq__process_each_fd(match_sqlite_file, NULL);
+    if (!fd)
+        return 0;
+    snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
+    return refuse_connection(worker, "SQLite",
+                             readlink(link, path, sizeof(path) - 1) > 0 ? path : link);
+}
+
+/* Whether descriptor `fd` of a subprocess is a pipe to this process, and not an inherited one. */
+static bool is_piped_to_us(const char *pid, int fd)
+{
+    char path[64];
+    struct stat st;
+
+    snprintf(path, sizeof(path), "/proc/%s/fd/%d", pid, fd);
+    return stat(path, &st) == 0 && S_ISFIFO(st.st_mode) && !is_same_file(&st, fd) &&
+           !is_same_file(&st, STDERR_FILENO) && jobq__process_each_fd(is_same_file, &st);
+}
+
+/* A subprocess that answers requests over its standard input and output is a connection too. */
+static int check_subprocesses(const jobq_worker *worker)
+{
+    FILE *children = fopen("/proc/thread-self/children", "re");
+    char pid[16], description[64];
+    bool found = false;
+
+    if (!children)
+        return 0;
+    while (!found && fscanf(children, "%15s", pid) == 1)
+        found = is_piped_to_us(pid, STDIN_FILENO) && is_piped_to_us(pid, STDOUT_FILENO);
+    fclose(children);
+    if (!found)
+        return 0;
+    snprintf(description, sizeof(description), "pipes to and from process %s", pid);
+    return refuse_connection(worker, "subprocess", description);
+}
+
+int jobq__preflight_check(const jobq_worker *worker)
+{
+    const jobq__settings *settings = &worker->run_conf->s;
+    jobq__buf addresses = {0};
+    char client[128] = "";
+    int rc;
+
+    if (worker->hooks.prepare_pool)
+        worker->hooks.prepare_pool(worker->hooks.payload, client, sizeof(client));
+    if (settings->preload && settings->check_connections && (rc = check_subprocesses(worker)) < 0)
+        return rc;
+    if (!client[0] || !settings->preload || !settings->check_connections)
+        return jobq__fork_inspect(check_sqlite_files, worker);
+    jobq__connections_list(worker, &addresses);
+    rc = refuse_connection(worker, client,
+                           addresses.n ? jobq__buf_text(&addresses) : "address unknown");
+    jobq__buf_free(&addresses);
+    return rc;
+}
+
+/* ---- threads --------------------------------------------------------------------------------- */
+
+static int is_other_running_thread(void *payload, int thread)
+{
+    char path[64], status[128] = ""; /* "ID (NAME) STATE ..." */
+    const char *name_end;
+    int fd;
+
+    snprintf(path, sizeof(path), "/proc/self/task/%d/stat", thread);
+    (void)payload;
+    if (thread == syscall(SYS_gettid) || (fd = open(path, O_RDONLY | O_CLOEXEC)) < 0)
+        return false;
+    name_end = read(fd, status, sizeof(status) - 1) > 0 ? strrchr(status, ')') : NULL;
+    close(fd);
+    return name_end && (name_end[2] == 'R' || name_end[2] == 'D');
+}
+
+void jobq__preflight_wait_for_threads(void)
+{
+    const int64_t deadline_ms = jobq__clock_mono_ms() + THREAD_WAIT_MS;
+    const struct timespec pause = {0, 200000};
+    int idle_passes = 0;
+
+    /* Two passes, because a thread can wake one that the first pass has already visited. */
+    while (idle_passes < 2 && jobq__clock_mono_ms() < deadline_ms) {
+        idle_passes++;
+        if (jobq__process_each_thread(is_other_running_thread, NULL)) {
+            idle_passes = 0;
+            nanosleep(&pause, NULL);
+        }
+    }
+}
+
+/* ---- warnings -------------------------------------------------------------------------------- */
+
+void jobq__preflight_warn(const jobq_worker *worker, jobq__logger *logger)
+{
+    jobq__buf addresses = {0};
+    char buffer[64];
+    const char *option =
+        jobq__conf_format_name(worker->run_conf, "preload", buffer, sizeof(buffer));
+    const int threads = jobq__process_thread_count();
+
+    if (!worker->run_conf->s.preload)
+        return;
+    if (threads > 1)
+        jobq__logger_warning(
+            logger,
+            "the application has started %d thread%s, which forked children do not have. If jobs "
+            "depend on them or use the same locks, set %s to false",
+            threads - 1, jobq__plural(threads - 1), option);
+    if (worker->run_conf->s.check_connections)
+        jobq__connections_list(worker, &addresses);
+    if (addresses.n)
+        jobq__logger_warning(
+            logger,
+            "connections opened before the fork are closed in each child: %s. If a client does not "
+            "reconnect by itself, connect in a child.started listener or set %s to false",
+            jobq__buf_text(&addresses), option);
+    jobq__buf_free(&addresses);
+}

@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Checks whether the application's process can be forked safely.
+ */
+#ifndef JOBQ_WORKER_MASTER_PREFLIGHT_H
+#define JOBQ_WORKER_MASTER_PREFLIGHT_H
+
+#include "worker/worker.h"
+
+/* Before the first fork. Returns JOBQ_EUNSUPPORTED if the application has a database or subprocess connection
+ * open that children could neither share nor reopen. */
+int jobq__preflight_check(const jobq_worker *worker);
+/* Warns about the threads and connections that children will not have. */
+void jobq__preflight_warn(const jobq_worker *worker, jobq__logger *logger);
+/* Waits until every other thread is blocked, for at most 250 ms. A running thread may hold a lock
+ * of the C library (the resolver's, for example), which would stay locked in the child. This is
+ * effective while the caller holds an interpreter lock, because the threads then stop there. */
+void jobq__preflight_wait_for_threads(void);
+
+#endif

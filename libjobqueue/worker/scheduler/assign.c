@@ -1,0 +1,364 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Assigns reserved jobs to children in the order in which they were fetched, revokes jobs that are
+ * waiting in the wrong child, and enforces the prefetch timeout (see prefetch.h).
+ */
+#include "worker/scheduler/scheduler.h"
+
+/* How long a child keeps draining for an exclusive job that has gone back to the store. */
+enum { DRAIN_MS = 1000 };
+
+static void wake_at(jobq__scheduler *scheduler, int64_t at_ms)
+{
+    if (scheduler->s.poll_at_ms == 0 || at_ms < scheduler->s.poll_at_ms)
+        scheduler->s.poll_at_ms = at_ms;
+}
+
+/* ---- assigning ------------------------------------------------------------------------------- */
+
+/* Returns the next delivery number whose cell is free in this child. */
+static uint64_t next_number(jobq__scheduler *scheduler, const jobq__child_state *child)
+{
+    uint64_t number;
+
+    do
+        number = (uint64_t)atomic_fetch_add(&scheduler->control_block->next_delivery, 1);
+    while (child->cells[number % JOBQ__RECORDS]);
+    return number;
+}
+
+/* Returns false if the child's ring or overflow buffer is full. */
+static bool send_to_child(jobq__scheduler *scheduler, jobq__child_state *child,
+                          jobq__inflight *inflight)
+{
+    jobq__delivery *delivery = inflight->delivery;
+
+    if (child->assigned.count >= JOBQ__RECORDS)
+        return false;
+    delivery->number = next_number(scheduler, child);
+    delivery->slot = (uint32_t)(child - scheduler->children);
+    /* Update the table before the ring, so that a replacement dispatcher finds every assigned
+     * job. */
+    atomic_store(&delivery->state, JOBQ__DELIVERY_ASSIGNED);
+    if (!jobq__message_write(scheduler, child, inflight)) {
+        atomic_store(&delivery->state, JOBQ__DELIVERY_HELD);
+        return false;
+    }
+    jobq__inflight_list_remove(&scheduler->held, inflight);
+    inflight->phase = JOBQ__INFLIGHT_ASSIGNED;
+    child->cells[delivery->number % JOBQ__RECORDS] = inflight;
+    jobq__inflight_list_append(&child->assigned, inflight);
+    scheduler->assigned++;
+    if (!child->needs_wakeup)
+        jobq__slot_wake(child->slot);
+    child->needs_wakeup = true;
+    return true;
+}
+
+/* The least loaded child that accepts the job, or NULL. */
+static jobq__child_state *choose_child(jobq__scheduler *scheduler, const jobq__inflight *inflight)
+{
+    jobq__child_state *best = NULL;
+
+    for (size_t i = 0; i < scheduler->child_count; i++) {
+        jobq__child_state *child = &scheduler->children[i];
+
+        if (child->open && !child->full &&
+            (!best || jobq__demand_load(child) < jobq__demand_load(best)) &&
+            jobq__demand_accepts(scheduler, child, inflight))
+            best = child;
+    }
+    return best;
+}
+
+/* Ends the job and returns true if its body was lost with a previous dispatcher or does not fit the
+ * overflow buffer. */
+static bool end_if_undeliverable(jobq__scheduler *scheduler, jobq__inflight *inflight)
+{
+    if (!inflight->record) {
+        jobq__delivery_end(scheduler, inflight, JOBQ_ENDED_UNSTARTED);
+        return true;
+    }
+    if (!jobq__message_is_big(inflight) ||
+        inflight->record->body.n <= scheduler->worker->shared.body_buffer_size)
+        return false;
+    jobq__delivery_set_error_message(inflight, "the body is larger than a worker can hand out");
+    jobq__delivery_end(scheduler, inflight, JOBQ_ENDED_FAILED);
+    return true;
+}
+
+/* Sends the job to a child, or keeps a slot for it until the write-ahead of this job and of the
+ * jobs before it is stored. Returns false if no child accepts the job. */
+static bool assign(jobq__scheduler *scheduler, jobq__inflight *inflight)
+{
+    jobq__child_state *child;
+
+    while ((child = choose_child(scheduler, inflight)) != NULL) {
+        if (jobq__write_ahead_request(scheduler, inflight) || child->planned > 0) {
+            if (child->planned++ == 0)
+                child->planned_concurrency = inflight->delivery->concurrency;
+            return true;
+        }
+        inflight->has_slot = false;
+        if (send_to_child(scheduler, child, inflight))
+            return true;
+        child->full = true;
+        /* A child frees its buffers just after it reports a result, without another wakeup. */
+        if (child->assigned.count < jobq__demand_concurrency(child))
+            wake_at(scheduler, scheduler->now_ms + 1);
+    }
+    return false;
+}
+
+/* An exclusive job needs an empty child. A child with async jobs might never become empty, so the
+ * least loaded one receives no further jobs. */
+static void drain_one_child(jobq__scheduler *scheduler)
+{
+    jobq__child_state *best = NULL;
+
+    for (size_t i = 0; i < scheduler->child_count; i++) {
+        jobq__child_state *child = &scheduler->children[i];
+
+        if (!child->open || jobq__demand_concurrency(child) <= 1)
+            continue;
+        if (jobq__demand_is_draining(scheduler, child)) {
+            best = child;
+            break;
+        }
+        if (!best || child->assigned.count < best->assigned.count)
+            best = child;
+    }
+    scheduler->draining = best;
+    scheduler->draining_until_ms = scheduler->now_ms + DRAIN_MS;
+}
+
+/* Jobs start in order. The only exception is that async jobs continue in the other children while
+ * one child drains for an exclusive job. */
+static void assign_held(jobq__scheduler *scheduler)
+{
+    bool exclusive_waits = false;
+    jobq__inflight *next;
+
+    for (jobq__inflight *inflight = scheduler->held.first; inflight; inflight = next) {
+        const bool exclusive = inflight->delivery->concurrency <= 1;
+
+        next = inflight->next;
+        if (end_if_undeliverable(scheduler, inflight) || (exclusive && exclusive_waits))
+            continue;
+        if (jobq__write_ahead_is_unsafe(scheduler, inflight)) {
+            jobq__assign_requeue_held(scheduler);
+            return;
+        }
+        if (assign(scheduler, inflight)) {
+            if (exclusive)
+                scheduler->draining = NULL;
+            continue;
+        }
+        if (!exclusive || scheduler->worker->shared.concurrency <= 1)
+            return;
+        exclusive_waits = true;
+        drain_one_child(scheduler);
+    }
+}
+
+/* ---- revoking -------------------------------------------------------------------------------- */
+
+void jobq__assign_undo(jobq__scheduler *scheduler, jobq__child_state *child,
+                       jobq__inflight *inflight)
+{
+    jobq__delivery *delivery = inflight->delivery;
+
+    jobq__inflight_list_remove(&child->assigned, inflight);
+    if (child->cells[delivery->number % JOBQ__RECORDS] == inflight)
+        child->cells[delivery->number % JOBQ__RECORDS] = NULL;
+    scheduler->assigned--;
+    jobq__write_ahead_unlist(scheduler, inflight);
+    inflight->phase = JOBQ__INFLIGHT_HELD;
+    jobq__inflight_list_prepend(&scheduler->held, inflight);
+    atomic_store(&delivery->state, JOBQ__DELIVERY_HELD);
+}
+
+/* Does nothing if the child has already started the job. */
+static void revoke_job(jobq__scheduler *scheduler, jobq__child_state *child,
+                       jobq__inflight *inflight)
+{
+    if (jobq__slot_revoke(child->slot, inflight->delivery->number))
+        jobq__assign_undo(scheduler, child, inflight);
+}
+
+/* Undoes assignments that a dead dispatcher had already revoked or had not yet published. */
+void jobq__assign_clear_stale(jobq__scheduler *scheduler, jobq__child_state *child)
+{
+    jobq__inflight *next;
+
+    for (jobq__inflight *inflight = child->assigned.first; inflight; inflight = next) {
+        uint64_t number = inflight->delivery->number,
+                 value = atomic_load(&child->slot->records[number % JOBQ__RECORDS]);
+
+        next = inflight->next;
+        if (value >> 2 != number || (value & 3) == JOBQ__REVOKED)
+            jobq__assign_undo(scheduler, child, inflight);
+    }
+}
+
+static void revoke_newest(jobq__scheduler *scheduler, jobq__child_state *child, size_t max)
+{
+    jobq__inflight *prev;
+
+    for (jobq__inflight *inflight = child->assigned.last; inflight && max > 0;
+         inflight = prev, max--) {
+        prev = inflight->prev;
+        revoke_job(scheduler, child, inflight);
+    }
+}
+
+void jobq__assign_revoke_child(jobq__scheduler *scheduler, jobq__child_state *child)
+{
+    revoke_newest(scheduler, child, child->assigned.count);
+}
+
+void jobq__assign_revoke_all(jobq__scheduler *scheduler)
+{
+    for (size_t i = 0; i < scheduler->child_count; i++)
+        if (scheduler->children[i].assigned.count > 0)
+            jobq__assign_revoke_child(scheduler, &scheduler->children[i]);
+}
+
+void jobq__assign_requeue_held(jobq__scheduler *scheduler)
+{
+    while (scheduler->held.first)
+        jobq__delivery_end(scheduler, scheduler->held.first, JOBQ_ENDED_UNSTARTED);
+}
+
+static bool is_paused(const jobq__scheduler *scheduler, const jobq__inflight *inflight)
+{
+    const jobq__delivery *delivery = inflight->delivery;
+
+    return jobq__control_is_paused(scheduler, jobq__slice(delivery->queue, delivery->queue_n));
+}
+
+void jobq__assign_requeue_paused(jobq__scheduler *scheduler)
+{
+    jobq__inflight *inflight, *other;
+
+    for (size_t i = 0; i < scheduler->child_count; i++)
+        for (inflight = scheduler->children[i].assigned.last; inflight; inflight = other) {
+            other = inflight->prev;
+            if (is_paused(scheduler, inflight))
+                revoke_job(scheduler, &scheduler->children[i], inflight);
+        }
+    for (inflight = scheduler->held.first; inflight; inflight = other) {
+        other = inflight->next;
+        if (is_paused(scheduler, inflight))
+            jobq__delivery_end(scheduler, inflight, JOBQ_ENDED_UNSTARTED);
+    }
+}
+
+/* ---- balancing and the prefetch timeout ------------------------------------------------------ */
+
+static void revoke_from_blocked_children(jobq__scheduler *scheduler)
+{
+    for (size_t i = 0; i < scheduler->child_count; i++) {
+        jobq__child_state *child = &scheduler->children[i];
+
+        if (!child->open)
+            jobq__assign_revoke_child(scheduler, child);
+        else if (jobq__demand_is_slow(scheduler, child))
+            revoke_newest(scheduler, child, jobq__demand_queued(child));
+    }
+}
+
+/* Takes half of the longest backlog for an idle child. Jobs that finish within a clock tick are not
+ * worth moving. */
+static void steal(jobq__scheduler *scheduler)
+{
+    jobq__child_state *from = NULL;
+
+    for (size_t i = 0; i < scheduler->child_count; i++) {
+        jobq__child_state *child = &scheduler->children[i];
+
+        if (child->running_ms > 0 &&
+            (!from || jobq__demand_queued(child) > jobq__demand_queued(from)))
+            from = child;
+    }
+    if (from)
+        revoke_newest(scheduler, from, (jobq__demand_queued(from) + 1) / 2);
+}
+
+typedef struct {
+    int64_t oldest_ms; /* when the oldest job was fetched; 0 if there are no jobs */
+    size_t bytes;
+} prefetched_jobs;
+
+static void add_prefetched(prefetched_jobs *jobs, const jobq__inflight *inflight)
+{
+    if (jobs->oldest_ms == 0 || inflight->delivery->taken_mono_ms < jobs->oldest_ms)
+        jobs->oldest_ms = inflight->delivery->taken_mono_ms;
+    if (inflight->record)
+        jobs->bytes += inflight->record->header.n + inflight->record->body.n;
+}
+
+/* Covers the jobs that have no concurrency slot, whether they wait here or in a child. */
+static prefetched_jobs measure_prefetched(const jobq__scheduler *scheduler)
+{
+    prefetched_jobs jobs = {0};
+    const jobq__inflight *inflight;
+
+    for (inflight = scheduler->held.first; inflight; inflight = inflight->next)
+        if (!inflight->has_slot)
+            add_prefetched(&jobs, inflight);
+    for (size_t i = 0; i < scheduler->child_count; i++) {
+        inflight = scheduler->children[i].assigned.last;
+        for (size_t n = jobq__demand_queued(&scheduler->children[i]); n > 0;
+             n--, inflight = inflight->prev)
+            add_prefetched(&jobs, inflight);
+    }
+    return jobs;
+}
+
+/* Returns all prefetched jobs, because a younger job that stayed would overtake the older ones. */
+static void return_prefetched(jobq__scheduler *scheduler)
+{
+    jobq__inflight *next;
+
+    for (size_t i = 0; i < scheduler->child_count; i++)
+        revoke_newest(scheduler, &scheduler->children[i],
+                      jobq__demand_queued(&scheduler->children[i]));
+    for (jobq__inflight *inflight = scheduler->held.first; inflight; inflight = next) {
+        next = inflight->next;
+        if (!inflight->has_slot)
+            jobq__delivery_end(scheduler, inflight, JOBQ_ENDED_UNSTARTED);
+    }
+    scheduler->prefetched_bytes = 0;
+    scheduler->yield_until_ms = scheduler->now_ms + jobq__prefetch_window_ms(&scheduler->prefetch);
+    jobq__prefetch_reset(&scheduler->prefetch);
+}
+
+static void enforce_prefetch_timeout(jobq__scheduler *scheduler)
+{
+    const prefetched_jobs jobs = measure_prefetched(scheduler);
+    const int64_t deadline_ms = jobs.oldest_ms + jobq__prefetch_timeout_ms(&scheduler->prefetch);
+
+    scheduler->prefetched_bytes = jobs.bytes;
+    if (jobs.oldest_ms == 0)
+        return;
+    if (scheduler->now_ms >= deadline_ms)
+        return_prefetched(scheduler);
+    else
+        wake_at(scheduler, deadline_ms);
+}
+
+void jobq__assign_jobs(jobq__scheduler *scheduler)
+{
+    revoke_from_blocked_children(scheduler);
+    if (scheduler->held.count == 0 && scheduler->s.idle_children > 0)
+        steal(scheduler);
+    assign_held(scheduler);
+    for (size_t i = 0; i < scheduler->child_count; i++)
+        if (scheduler->children[i].needs_wakeup)
+            jobq__slot_wake(scheduler->children[i].slot);
+    for (jobq__inflight *inflight = scheduler->held.first; inflight; inflight = inflight->next)
+        if (!inflight->has_slot)
+            jobq__write_ahead_unlist(scheduler, inflight);
+    enforce_prefetch_timeout(scheduler);
+}

@@ -1,0 +1,331 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Applies pause, restart and cancel requests. Each request changes the store's control version,
+ * which comes back with every exchange and renewal. The worker reads the requests themselves only
+ * when that version changes.
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "core/pauses.h"
+#include "util/clock.h"
+#include "util/error.h"
+#include "util/str.h"
+#include "worker/scheduler/scheduler.h"
+
+enum {
+    POLL_MS = 500,  /* polling interval when no other call returns the version */
+    AGAIN_MS = 100, /* minimum interval between reads of changes */
+    PEEK_MS = 800   /* minimum polling interval inside an inline handler */
+};
+
+/* ---- setup ----------------------------------------------------------------------------------- */
+
+static void update_served_queues(jobq__scheduler *scheduler)
+{
+    jobq__control *control = &scheduler->control;
+    const bool served = !scheduler->s.all_paused;
+
+    control->serve_count = 0;
+    for (size_t i = 0; i < scheduler->worker->queue_count; i++)
+        if (!control->paused[i])
+            control->serve[control->serve_count++] = scheduler->queues[i];
+    scheduler->s.all_paused = control->serve_count == 0 && scheduler->worker->queue_count > 0;
+    if (scheduler->s.all_paused && served)
+        scheduler->s.maintain_at_ms = scheduler->now_ms; /* no exchange will report the due time */
+}
+
+int jobq__control_new(jobq__scheduler *scheduler)
+{
+    jobq__control *control = &scheduler->control;
+    const size_t n = scheduler->worker->queue_count + 1;
+
+    control->seen_version = control->pauses_version = control->cancels_version = -1;
+    control->until_ms = jobq__zalloc(n * sizeof(*control->until_ms));
+    control->paused = jobq__zalloc(n * sizeof(*control->paused));
+    control->serve = jobq__zalloc(n * sizeof(*control->serve));
+    if (!control->until_ms || !control->paused || !control->serve)
+        return jobq__error_nomem();
+    for (size_t i = 0; i < n; i++)
+        control->until_ms[i] = JOBQ__NOT_PAUSED;
+    update_served_queues(scheduler);
+    return 0;
+}
+
+void jobq__control_free(jobq__scheduler *scheduler)
+{
+    jobq__batch_free(&scheduler->control.batch);
+    jobq__free(scheduler->control.until_ms);
+    jobq__free(scheduler->control.paused);
+    jobq__free(scheduler->control.serve);
+}
+
+/* ---- control version ------------------------------------------------------------------------- */
+
+void jobq__control_record_version(jobq__scheduler *scheduler, int64_t number)
+{
+    scheduler->control.seen_version = number;
+    scheduler->control.seen_ms = scheduler->now_ms;
+}
+
+/* Returns when to read the changes, or 0 if there are none. */
+static int64_t next_read_ms(const jobq__scheduler *scheduler)
+{
+    const jobq__control *control = &scheduler->control;
+
+    if (control->woken || control->pauses_version < 0)
+        return 1;
+    return control->seen_version != control->pauses_version ? control->changed_ms + AGAIN_MS : 0;
+}
+
+bool jobq__control_is_due(const jobq__scheduler *scheduler)
+{
+    const int64_t at_ms = next_read_ms(scheduler);
+
+    return at_ms > 0 && scheduler->now_ms >= at_ms;
+}
+
+void jobq__control_update_input(jobq__scheduler *scheduler)
+{
+    scheduler->s.control_changed_at_ms = next_read_ms(scheduler);
+    scheduler->s.control_at_ms =
+        scheduler->control.seen_ms ? scheduler->control.seen_ms + POLL_MS : 0;
+}
+
+/* ---- pauses ---------------------------------------------------------------------------------- */
+
+bool jobq__control_is_paused(const jobq__scheduler *scheduler, jobq_slice queue)
+{
+    for (size_t i = 0; i < scheduler->worker->queue_count; i++)
+        if (scheduler->control.paused[i] && jobq__slice_equal(scheduler->queues[i], queue))
+            return true;
+    return false;
+}
+
+static void record_pauses(jobq__scheduler *scheduler, const jobq_pause *pauses)
+{
+    for (size_t i = 0; i < scheduler->worker->queue_count; i++)
+        scheduler->control.until_ms[i] =
+            jobq__pause_until(pauses, scheduler->queues[i], scheduler->settings->force);
+}
+
+static void report_pause(jobq__scheduler *scheduler, bool paused, jobq_slice queue)
+{
+    jobq__logger_paused(scheduler->logger, paused, queue);
+    jobq__event_queue_add(scheduler, paused ? "queue.paused" : "queue.resumed", queue, NULL, 0);
+}
+
+/* Applies pauses that have begun (or ended, if `paused` is false). Returns true if there were
+ * any. */
+static bool update_paused_queues(jobq__scheduler *scheduler, bool paused)
+{
+    const int64_t store_now_ms = jobq__scheduler_store_now(scheduler);
+    bool turned = false;
+
+    for (size_t i = 0; i < scheduler->worker->queue_count; i++) {
+        if (jobq__pause_is_active(scheduler->control.until_ms[i], store_now_ms) != paused ||
+            scheduler->control.paused[i] == paused)
+            continue;
+        scheduler->control.paused[i] = paused;
+        turned = true;
+        if (!scheduler->control.silent)
+            report_pause(scheduler, paused, scheduler->queues[i]);
+    }
+    return turned;
+}
+
+/* Returns the monotonic time at which the next pause expires, or 0. */
+static int64_t next_end(const jobq__scheduler *scheduler)
+{
+    int64_t next = 0;
+
+    for (size_t i = 0; i < scheduler->worker->queue_count; i++) {
+        const int64_t until_ms = scheduler->control.paused[i] ? scheduler->control.until_ms[i] : 0;
+
+        if (until_ms > 0 && (next == 0 || until_ms < next))
+            next = until_ms;
+    }
+    return next ? scheduler->now_ms + (next - jobq__scheduler_store_now(scheduler)) : 0;
+}
+
+static void apply_pauses(jobq__scheduler *scheduler)
+{
+    const bool ended = update_paused_queues(scheduler, false),
+               begun = update_paused_queues(scheduler, true);
+
+    scheduler->control.silent = false;
+    scheduler->s.pause_end_ms = next_end(scheduler);
+    if (!ended && !begun)
+        return;
+    update_served_queues(scheduler);
+    scheduler->s.woken = true; /* store_empty referred to a different set of queues */
+    if (begun)
+        jobq__assign_requeue_paused(scheduler);
+}
+
+void jobq__control_tick(jobq__scheduler *scheduler)
+{
+    if (scheduler->s.pause_end_ms && scheduler->now_ms >= scheduler->s.pause_end_ms)
+        apply_pauses(scheduler);
+}
+
+/* Appends `head` and the paused (or unpaused) queues, and returns their number. The stop message
+ * lists them because stop_when_empty treats paused and vetoed queues as empty. */
+static size_t list_queues(const jobq__scheduler *scheduler, jobq__buf *text, const char *head,
+                          bool paused)
+{
+    size_t n = 0;
+
+    for (size_t i = 0; i < scheduler->worker->queue_count; i++) {
+        if (scheduler->control.paused[i] != paused)
+            continue;
+        jobq__buf_adds(text, n++ ? ", " : head);
+        jobq__buf_add(text, scheduler->queues[i].p, scheduler->queues[i].n);
+    }
+    return n;
+}
+
+void jobq__control_stop_note(const jobq__scheduler *scheduler, char *out, size_t size)
+{
+    jobq__buf text = {0};
+    size_t n = list_queues(scheduler, &text, " (paused: ", true);
+
+    if (scheduler->s.vetoed)
+        n += list_queues(scheduler, &text, n ? "; vetoed: " : " (vetoed: ", false);
+    if (n && !text.failed && text.n + 2 > size) {
+        text.n = jobq__utf8_truncate(text.p, text.n, size - sizeof("...)"));
+        jobq__buf_adds(&text, "...");
+    }
+    jobq__buf_adds(&text, n ? ")" : "");
+    snprintf(out, size, "%s", text.failed ? "" : jobq__buf_text(&text));
+    jobq__buf_free(&text);
+}
+
+/* ---- restart --------------------------------------------------------------------------------- */
+
+/* A lower counter means that the store was replaced or emptied. Adopt it, so that the next restart
+ * request is noticed. */
+static void compare_generation(jobq__scheduler *scheduler, int64_t generation)
+{
+    const int64_t ours = atomic_load(&scheduler->control_block->generation);
+
+    if (ours < 0 || generation < ours)
+        atomic_store(&scheduler->control_block->generation, generation);
+    else if (generation > ours && !scheduler->control.single_job)
+        scheduler->s.restart = true;
+}
+
+/* ---- cancellation ---------------------------------------------------------------------------- */
+
+/* Ends the job if it can still be revoked. Otherwise marks it for its handler and the master. */
+static void cancel_assigned(jobq__scheduler *scheduler, jobq__inflight *inflight)
+{
+    const uint64_t number = inflight->delivery->number;
+    jobq__slot *slot =
+        scheduler->children ? scheduler->children[inflight->delivery->slot].slot : NULL;
+
+    if (!slot)
+        return; /* inline handlers read inflight->cancel */
+    if (jobq__slot_revoke(slot, number)) {
+        jobq__delivery_end(scheduler, inflight, JOBQ_ENDED_STOPPED);
+        return;
+    }
+    jobq__slot_mark(slot, number, JOBQ__MARK_CANCELLED);
+    if (inflight->cancel != JOBQ_CANCEL_HARD)
+        return;
+    jobq__slot_mark(slot, number, JOBQ__MARK_FORCED);
+    jobq__fd_wake(scheduler->worker->shared.master_wakeup[1]);
+}
+
+void jobq__control_cancel(jobq__scheduler *scheduler, jobq__inflight *inflight, uint8_t cancel)
+{
+    if (cancel <= inflight->cancel)
+        return;
+    inflight->cancel = cancel;
+    if (inflight->phase == JOBQ__INFLIGHT_HELD)
+        jobq__delivery_end(scheduler, inflight, JOBQ_ENDED_STOPPED);
+    else if (inflight->phase == JOBQ__INFLIGHT_ASSIGNED && !inflight->awaits_exit)
+        cancel_assigned(scheduler, inflight);
+}
+
+void jobq__control_apply_cancellations(jobq__scheduler *scheduler, const jobq_batch *held)
+{
+    for (const jobq_record *record = held->first; record; record = record->next) {
+        jobq__inflight *inflight =
+            record->cancel ? jobq__scheduler_find(scheduler, record->token) : NULL;
+
+        if (inflight)
+            jobq__control_cancel(scheduler, inflight, record->cancel);
+    }
+}
+
+static int read_cancellations(jobq__scheduler *scheduler)
+{
+    jobq__control *control = &scheduler->control;
+    const int64_t number = control->seen_version;
+    int rc = 0;
+
+    jobq__batch_reset(&control->batch);
+    if (scheduler->assigned + scheduler->held.count + scheduler->ended.count > 0) {
+        jobq__scheduler_extend_watchdog(scheduler, jobq__scheduler_call_budget(scheduler));
+        rc = jobq__store_list_reserved(scheduler->store, scheduler->id, &control->batch);
+    }
+    if (rc < 0)
+        return rc;
+    jobq__control_apply_cancellations(scheduler, &control->batch);
+    control->cancels_version = number;
+    return 0;
+}
+
+/* ---- reading from the store ------------------------------------------------------------------ */
+
+static int read_control(jobq__scheduler *scheduler, jobq_control *c)
+{
+    *c = (jobq_control){.what = JOBQ_CONTROL_READ, .out = &scheduler->control.batch};
+    jobq__batch_reset(c->out);
+    jobq__scheduler_extend_watchdog(scheduler, jobq__scheduler_call_budget(scheduler));
+    return jobq__store_control(scheduler->store, c);
+}
+
+int jobq__control_read(jobq__scheduler *scheduler)
+{
+    jobq__control *control = &scheduler->control;
+    jobq_control c;
+    int rc = read_control(scheduler, &c);
+
+    if (rc < 0)
+        return jobq__scheduler_fail(scheduler, rc);
+    if (c.now_ms)
+        jobq__scheduler_set_clock(scheduler, c.now_ms);
+    jobq__control_record_version(scheduler, c.control);
+    if (control->pauses_version >= 0 && control->pauses_version != c.control)
+        control->changed_ms = scheduler->now_ms;
+    control->pauses_version = c.control;
+    control->woken = false;
+    compare_generation(scheduler, c.generation);
+    record_pauses(scheduler, c.pauses);
+    apply_pauses(scheduler);
+    rc = control->seen_version == control->cancels_version ? 0 : read_cancellations(scheduler);
+    return rc < 0 ? jobq__scheduler_fail(scheduler, rc) : 0;
+}
+
+/* Ignores store errors; the main loop handles outages. */
+void jobq__control_peek(jobq__scheduler *scheduler)
+{
+    jobq__control *control = &scheduler->control;
+    jobq_control c;
+
+    scheduler->now_ms = jobq__clock_mono_ms();
+    if (!scheduler->renewed || jobq__scheduler_is_backing_off(scheduler) ||
+        (control->seen_version == control->cancels_version &&
+         scheduler->now_ms - control->seen_ms < PEEK_MS))
+        return;
+    if (scheduler->now_ms - control->seen_ms >= PEEK_MS) {
+        control->seen_ms = scheduler->now_ms;
+        if (read_control(scheduler, &c) < 0)
+            return;
+        jobq__control_record_version(scheduler, c.control);
+    }
+    if (control->seen_version != control->cancels_version)
+        read_cancellations(scheduler);
+}

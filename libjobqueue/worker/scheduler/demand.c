@@ -1,0 +1,253 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Reads the state of the children and computes how many jobs each of them, and the worker as a
+ * whole, can accept.
+ */
+#include "worker/scheduler/scheduler.h"
+
+/* A child that leaves a message unread for this long, with a free slot, counts as stuck. */
+enum { STUCK_MS = 100 };
+
+size_t jobq__demand_concurrency(const jobq__child_state *child)
+{
+    if (child->assigned.first)
+        return child->assigned.first->delivery->concurrency;
+    return child->planned > 0 ? child->planned_concurrency : 1;
+}
+
+size_t jobq__demand_load(const jobq__child_state *child)
+{
+    return child->assigned.count + child->planned;
+}
+
+size_t jobq__demand_queued(const jobq__child_state *child)
+{
+    const size_t child_concurrency = jobq__demand_concurrency(child);
+
+    return child->assigned.count > child_concurrency ? child->assigned.count - child_concurrency
+                                                     : 0;
+}
+
+bool jobq__demand_is_slow(const jobq__scheduler *scheduler, const jobq__child_state *child)
+{
+    return child->running_ms >= jobq__prefetch_window_ms(&scheduler->prefetch);
+}
+
+bool jobq__demand_is_draining(const jobq__scheduler *scheduler, const jobq__child_state *child)
+{
+    return scheduler->draining == child && scheduler->now_ms < scheduler->draining_until_ms &&
+           jobq__demand_concurrency(child) > 1;
+}
+
+static bool is_available(const jobq__scheduler *scheduler, const jobq__child_state *child)
+{
+    return child->open && child->rest_until_ms <= scheduler->now_ms &&
+           !jobq__demand_is_draining(scheduler, child);
+}
+
+/* Half of the prefetched jobs wait in the children, to keep them busy during a store call. The rest
+ * stays here for whichever child needs it first. */
+static size_t max_queued(const jobq__scheduler *scheduler)
+{
+    const int64_t shares = 2 * scheduler->settings->processes;
+
+    return (size_t)((scheduler->prefetch_count + shares - 1) / shares);
+}
+
+bool jobq__demand_accepts(const jobq__scheduler *scheduler, const jobq__child_state *child,
+                          const jobq__inflight *inflight)
+{
+    const size_t concurrency = inflight->delivery->concurrency,
+                 child_concurrency = jobq__demand_concurrency(child);
+    const size_t load = jobq__demand_load(child);
+
+    if (!is_available(scheduler, child))
+        return false;
+    if (load < child_concurrency)
+        return load < concurrency;
+    /* An unresolved job comes back unstarted, so a job queued behind it would overtake it. */
+    if (inflight->delivery->policy.unresolved ||
+        (child->assigned.last && child->assigned.last->delivery->policy.unresolved))
+        return false;
+    /* The job would have to wait in the child. Exclusive and async jobs never share a child. */
+    if (inflight->delivery->write_ahead || child->planned > 0 ||
+        (concurrency > 1) != (child_concurrency > 1))
+        return false;
+    return concurrency >= child_concurrency && !jobq__demand_is_slow(scheduler, child) &&
+           load < child_concurrency + max_queued(scheduler);
+}
+
+static void track_running_job(jobq__scheduler *scheduler, jobq__inflight *inflight, int64_t ran_ms)
+{
+    if (inflight->delivery->policy.unresolved) /* only the resolver is running */
+        return;
+    if (ran_ms >= JOBQ__RUNNING_MS && !inflight->listed)
+        inflight->listed = scheduler->list_changed = true;
+    if (ran_ms >= JOBQ__RUNNING_MS)
+        jobq__scheduler_detach_record(scheduler, inflight);
+    if (scheduler->settings->verbose && !inflight->start_logged && !inflight->delivery->hook) {
+        inflight->start_logged = true;
+        jobq__logger_processing(scheduler->logger, inflight->delivery);
+    }
+}
+
+/* Updates running_ms and the running list from the child's run entries. */
+static void scan_running_jobs(jobq__scheduler *scheduler, jobq__child_state *child)
+{
+    const uint32_t used = atomic_load_explicit(&child->slot->used, memory_order_acquire);
+    size_t running = 0;
+
+    for (uint32_t i = 0; i < used && i < scheduler->worker->shared.concurrency; i++) {
+        const jobq__run *run = jobq__slot_run(child->slot, i);
+        const uint64_t number = atomic_load_explicit(&run->number, memory_order_acquire);
+        jobq__inflight *inflight = number ? child->cells[number % JOBQ__RECORDS] : NULL;
+        int64_t ran_ms;
+
+        if (!inflight || inflight->delivery->number != number)
+            continue;
+        ran_ms = scheduler->now_ms - atomic_load(&run->since_ms);
+        child->running_ms = running++ && child->running_ms < ran_ms ? child->running_ms : ran_ms;
+        track_running_job(scheduler, inflight, ran_ms);
+    }
+    if (running < jobq__demand_concurrency(child))
+        child->running_ms = 0;
+}
+
+bool jobq__child_is_open(const jobq__child_state *child)
+{
+    const jobq__slot *slot = child->slot;
+
+    return atomic_load(&slot->state) == JOBQ__SLOT_LIVE && !atomic_load(&slot->retiring) &&
+           !atomic_load(&slot->leave);
+}
+
+/* Whether the child does not start its job, for example because a listener blocks. The next job may
+ * wait twice as long, so that a listener that is always slow cannot starve the jobs. */
+static bool is_stuck(const jobq__scheduler *scheduler, jobq__child_state *child)
+{
+    const jobq__slot *slot = child->slot;
+    const uint64_t tail = atomic_load(&slot->jobs.tail);
+
+    if (tail != child->unread_from || jobq__slot_running(slot) >= jobq__demand_concurrency(child) ||
+        jobq__ring_is_empty(&slot->jobs)) {
+        if (child->stuck)
+            child->last_stuck_ms = scheduler->now_ms - child->unread_since_ms;
+        child->unread_from = tail;
+        child->unread_since_ms = scheduler->now_ms;
+    }
+    return scheduler->now_ms - child->unread_since_ms >= STUCK_MS + 2 * child->last_stuck_ms;
+}
+
+static void refresh_child(jobq__scheduler *scheduler, jobq__child_state *child)
+{
+    const bool open = jobq__child_is_open(child);
+
+    child->full = child->needs_wakeup = false;
+    child->planned = 0;
+    child->running_ms = 0;
+    child->stuck = open && is_stuck(scheduler, child);
+    child->vetoed = open && atomic_load(&child->slot->vetoed);
+    child->open = open && !child->stuck && !child->vetoed;
+    child->standby = false;
+    if (child->assigned.count > 0)
+        scan_running_jobs(scheduler, child);
+}
+
+/* Keeps at most `processes` children active, so a replacement waits for its predecessor. Children
+ * with jobs have priority, followed by those that are due for recycling. */
+static void set_standbys(jobq__scheduler *scheduler)
+{
+    size_t remaining = (size_t)scheduler->settings->processes, open = 0;
+
+    for (size_t i = 0; i < scheduler->child_count; i++)
+        open += scheduler->children[i].open;
+    if (open <= remaining)
+        return;
+    for (int rank = 0; rank < 3; rank++)
+        for (size_t i = 0; i < scheduler->child_count; i++) {
+            jobq__child_state *child = &scheduler->children[i];
+            const int own = child->assigned.count > 0                ? 0
+                            : atomic_load(&child->slot->recycle_due) ? 1
+                                                                     : 2;
+
+            if (!child->open || own != rank)
+                continue;
+            child->standby = remaining == 0;
+            child->open = !child->standby;
+            remaining -= remaining > 0;
+        }
+}
+
+static void record_rest(jobq__scheduler *scheduler, const jobq__child_state *child)
+{
+    jobq__policy_input *s = &scheduler->s;
+
+    if (child->rest_until_ms > scheduler->now_ms &&
+        (s->rest_until_ms == 0 || child->rest_until_ms < s->rest_until_ms))
+        s->rest_until_ms = child->rest_until_ms;
+}
+
+/* How many jobs to fetch for the child's free slots. The next jobs in the store may be exclusive,
+ * so the number of async jobs in a child at most doubles with each fetch. */
+static size_t slots_to_fill(const jobq__child_state *child)
+{
+    const size_t count = child->assigned.count, child_concurrency = jobq__demand_concurrency(child);
+
+    if (count >= child_concurrency)
+        return 0;
+    return child_concurrency - count < count + 1 ? child_concurrency - count : count + 1;
+}
+
+/* Sets `demand`, the number of jobs that the dispatcher should hold, and `idle_children`. */
+static void compute_demand(jobq__scheduler *scheduler)
+{
+    jobq__policy_input *s = &scheduler->s;
+    int64_t credit = scheduler->prefetch_count;
+    bool any_fast = false;
+
+    s->demand = s->idle_children = 0;
+    for (size_t i = 0; i < scheduler->child_count; i++) {
+        const jobq__child_state *child = &scheduler->children[i];
+
+        credit -= (int64_t)jobq__demand_queued(child);
+        if (!is_available(scheduler, child) ||
+            (child->assigned.count > 0 && scheduler->now_ms < scheduler->yield_until_ms))
+            continue;
+        s->demand += (int64_t)slots_to_fill(child);
+        s->idle_children += slots_to_fill(child) > 0;
+        any_fast |= !jobq__demand_is_slow(scheduler, child);
+    }
+    /* Recorded starts take one exchange each: fetch in batches instead of with every exchange. */
+    if (scheduler->pending_starts > 0 && (int64_t)scheduler->held.count > s->demand + credit / 2)
+        return;
+    if (any_fast && credit > 0 && scheduler->prefetched_bytes < JOBQ__PREFETCH_BYTES)
+        s->demand += credit;
+}
+
+/* Whether listeners have vetoed new jobs in every active child. */
+static bool is_vetoed(const jobq__scheduler *scheduler)
+{
+    size_t vetoed = 0, others = 0;
+
+    for (size_t i = 0; i < scheduler->child_count; i++) {
+        vetoed += scheduler->children[i].vetoed;
+        others += scheduler->children[i].open || scheduler->children[i].stuck;
+    }
+    return vetoed > 0 && others == 0;
+}
+
+void jobq__demand_refresh(jobq__scheduler *scheduler)
+{
+    jobq__policy_input *s = &scheduler->s;
+
+    scheduler->prefetch_count = jobq__prefetch_count(&scheduler->prefetch, scheduler->now_ms,
+                                                     scheduler->settings->processes);
+    for (size_t i = 0; i < scheduler->child_count; i++)
+        refresh_child(scheduler, &scheduler->children[i]);
+    set_standbys(scheduler);
+    compute_demand(scheduler);
+    s->vetoed = is_vetoed(scheduler);
+    s->rest_until_ms = 0;
+    for (size_t i = 0; s->demand == 0 && i < scheduler->child_count; i++)
+        record_rest(scheduler, &scheduler->children[i]);
+}

@@ -1,0 +1,108 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Encodes jobs for a child's ring (see ipc/shm.h). Large bodies go into the overflow buffer.
+ */
+#include <string.h>
+
+#include "worker/scheduler/scheduler.h"
+
+static char *put(char *p, const void *bytes, size_t n)
+{
+    if (n > 0)
+        memcpy(p, bytes, n);
+    return p + n;
+}
+
+void jobq__message_fill(jobq__job_message *message, const jobq__inflight *inflight)
+{
+    const jobq__delivery *delivery = inflight->delivery;
+
+    message->kind = JOBQ__MSG_JOB;
+    message->version = delivery->version;
+    message->delivery = delivery->number;
+    message->counters = delivery->counters;
+    message->fence = delivery->fence;
+    message->enqueued_at_ms = delivery->enqueued_at_ms;
+    message->deadline_base_ms = delivery->deadline_base_ms;
+    message->taken_at_ms = delivery->taken_at_ms;
+    message->taken_mono_ms = delivery->taken_mono_ms;
+    message->token = delivery->token;
+    message->policy = delivery->policy;
+    message->priority = delivery->priority;
+    message->concurrency = delivery->concurrency;
+    message->body_in_overflow = 0;
+    message->id_n = (uint32_t)strlen(delivery->id);
+    message->queue_n = delivery->queue_n;
+    message->name_n = delivery->name_n;
+    message->header_n = inflight->record ? (uint32_t)inflight->record->header.n : 0;
+    message->event_n = message->data_n = 0;
+    message->body_n = inflight->record ? inflight->record->body.n : 0;
+}
+
+char *jobq__message_put_texts(char *p, const jobq__job_message *message,
+                              const jobq__inflight *inflight)
+{
+    const jobq__delivery *delivery = inflight->delivery;
+
+    p = put(p, delivery->id, message->id_n);
+    p = put(p, delivery->queue, message->queue_n);
+    p = put(p, delivery->name, message->name_n);
+    return put(p, inflight->record ? inflight->record->header.p : NULL, message->header_n);
+}
+
+bool jobq__message_is_big(const jobq__inflight *inflight)
+{
+    return inflight->record->body.n > JOBQ__JOB_RING / 4;
+}
+
+static bool overflow_is_free(const jobq__child_state *child)
+{
+    return atomic_load(&child->slot->overflow_used) == 0;
+}
+
+static void put_in_overflow(jobq__scheduler *scheduler, jobq__child_state *child,
+                            const jobq_slice *body)
+{
+    const jobq__shared *shared = &scheduler->worker->shared;
+    size_t i = (size_t)(child - scheduler->children);
+
+    memcpy(shared->body_buffers + i * shared->body_buffer_size, body->p, body->n);
+    atomic_store(&child->slot->overflow_used, (int64_t)body->n);
+}
+
+static size_t size_of(const jobq__inflight *inflight)
+{
+    const jobq__delivery *delivery = inflight->delivery;
+    const jobq_record *record = inflight->record;
+
+    return sizeof(jobq__job_message) + strlen(delivery->id) + delivery->queue_n + delivery->name_n +
+           record->header.n + (jobq__message_is_big(inflight) ? 0 : record->body.n);
+}
+
+bool jobq__message_write(jobq__scheduler *scheduler, jobq__child_state *child,
+                         const jobq__inflight *inflight)
+{
+    const jobq_record *record = inflight->record;
+    bool big = jobq__message_is_big(inflight);
+    const size_t n = size_of(inflight);
+    jobq__job_message *message;
+    char *p;
+
+    if (big && !overflow_is_free(child))
+        return false;
+    message = jobq__ring_reserve(&child->slot->jobs, jobq__slot_base(child->slot), n);
+    if (!message)
+        return false;
+    jobq__message_fill(message, inflight);
+    message->body_in_overflow = big;
+    p = jobq__message_put_texts((char *)(message + 1), message, inflight);
+    if (big)
+        put_in_overflow(scheduler, child, &record->body);
+    else
+        put(p, record->body.p, record->body.n);
+    atomic_store_explicit(&child->slot->records[inflight->delivery->number % JOBQ__RECORDS],
+                          jobq__record_value(inflight->delivery->number, JOBQ__ASSIGNED),
+                          memory_order_release);
+    jobq__ring_publish(&child->slot->jobs, n);
+    return true;
+}

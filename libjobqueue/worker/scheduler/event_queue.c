@@ -1,0 +1,175 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * A bounded queue of events for listeners in the children. Events are delivered in order and at
+ * most once.
+ */
+#include <string.h>
+
+#include "worker/scheduler/scheduler.h"
+
+enum { EVENTS_MAX = 256 };
+
+static bool is_listened(const jobq_worker *worker, const char *event)
+{
+    const char *name;
+
+    for (size_t i = 0; worker->listened && (name = jobq_event_list(i)) != NULL; i++)
+        if (strcmp(name, event) == 0)
+            return worker->listened >> i & 1;
+    return false;
+}
+
+static jobq__pending_event *append_event(jobq__scheduler *scheduler)
+{
+    jobq__pending_event *pending =
+        scheduler->event_count < EVENTS_MAX ? jobq__zalloc(sizeof(*pending)) : NULL;
+
+    if (!pending)
+        return NULL;
+    if (scheduler->last_event)
+        scheduler->last_event->next = pending;
+    else
+        scheduler->events = pending;
+    scheduler->last_event = pending;
+    scheduler->event_count++;
+    return pending;
+}
+
+/* The event is dropped if the queue is full. */
+void jobq__event_queue_add_for_job(jobq__scheduler *scheduler, const char *event,
+                                   const jobq__inflight *inflight, int64_t took_ms,
+                                   const jobq__job_error *job_error)
+{
+    jobq__job_message message = {0};
+    jobq__buf data = {0};
+    jobq__pending_event *pending;
+
+    if (!is_listened(scheduler->worker, event) || !(pending = append_event(scheduler)))
+        return;
+    jobq__event_write(&data, inflight->delivery, inflight->outcome, &inflight->disposition, took_ms,
+                      job_error);
+    jobq__message_fill(&message, inflight);
+    message.kind = JOBQ__MSG_EVENT;
+    message.delivery = 0;
+    message.event_n = (uint32_t)strlen(event);
+    message.data_n = (uint32_t)data.n;
+    if (message.body_n > JOBQ__JOB_RING / 4)
+        message.body_n = 0;
+    jobq__buf_add(&pending->bytes, &message, sizeof(message));
+    if (jobq__buf_reserve(&pending->bytes,
+                          message.id_n + message.queue_n + message.name_n + message.header_n))
+        pending->bytes.n = (size_t)(jobq__message_put_texts(pending->bytes.p + pending->bytes.n,
+                                                            &message, inflight) -
+                                    pending->bytes.p);
+    jobq__buf_add(&pending->bytes, event, message.event_n);
+    jobq__buf_add(&pending->bytes, data.p, data.n);
+    jobq__buf_add(&pending->bytes, inflight->record ? inflight->record->body.p : NULL,
+                  (size_t)message.body_n);
+    jobq__buf_free(&data);
+}
+
+void jobq__event_queue_add(jobq__scheduler *scheduler, const char *event, jobq_slice queue,
+                           const jobq__event_field *data, size_t n)
+{
+    jobq__job_message message = {.kind = JOBQ__MSG_EVENT};
+    jobq__buf bytes = {0};
+    jobq__pending_event *pending;
+
+    if (!is_listened(scheduler->worker, event) || !(pending = append_event(scheduler)))
+        return;
+    jobq__event_write_data(&bytes, data, n);
+    message.queue_n = (uint32_t)queue.n;
+    message.event_n = (uint32_t)strlen(event);
+    message.data_n = (uint32_t)bytes.n;
+    jobq__buf_add(&pending->bytes, &message, sizeof(message));
+    jobq__buf_add(&pending->bytes, queue.p, queue.n);
+    jobq__buf_add(&pending->bytes, event, message.event_n);
+    jobq__buf_add(&pending->bytes, bytes.p, bytes.n);
+    jobq__buf_free(&bytes);
+}
+
+/* To preserve order, a child with unread events also receives the next ones. */
+static bool is_still_reading(const jobq__scheduler *scheduler)
+{
+    const jobq__child_state *child = scheduler->listener;
+
+    return child && (child->open || child->stuck || child->vetoed) &&
+           (int64_t)(scheduler->listener_head - atomic_load(&child->slot->jobs.tail)) > 0;
+}
+
+/* Prefers the child with unread events, then the least loaded child without a long-running job. */
+static jobq__child_state *choose_listener(jobq__scheduler *scheduler)
+{
+    jobq__child_state *best = NULL;
+
+    if (is_still_reading(scheduler))
+        return scheduler->listener;
+    for (size_t i = 0; i < scheduler->child_count; i++) {
+        jobq__child_state *child = &scheduler->children[i];
+
+        if ((child->open || child->vetoed) && child->running_ms < JOBQ__LONG_MS &&
+            (!best || child->assigned.count < best->assigned.count))
+            best = child;
+    }
+    return best;
+}
+
+static bool any_retired_its_child(const jobq__inflight_list *list)
+{
+    for (const jobq__inflight *inflight = list->first; inflight; inflight = inflight->next)
+        if (inflight->awaits_exit)
+            return true;
+    return false;
+}
+
+bool jobq__event_queue_pending(const jobq__scheduler *scheduler)
+{
+    if (!scheduler->children || !scheduler->worker->listened)
+        return false;
+    for (size_t i = 0; i < scheduler->child_count; i++)
+        if (scheduler->children[i].unsettled > 0 &&
+            any_retired_its_child(&scheduler->children[i].assigned))
+            return true;
+    return scheduler->events || any_retired_its_child(&scheduler->ended);
+}
+
+void jobq__event_queue_drop(jobq__scheduler *scheduler)
+{
+    jobq__pending_event *pending = scheduler->events;
+
+    scheduler->events = pending->next;
+    if (!scheduler->events)
+        scheduler->last_event = NULL;
+    scheduler->event_count--;
+    jobq__buf_free(&pending->bytes);
+    jobq__free(pending);
+}
+
+static bool send_event(jobq__scheduler *scheduler, jobq__child_state *child, const jobq__buf *bytes)
+{
+    void *p = jobq__ring_reserve(&child->slot->jobs, jobq__slot_base(child->slot), bytes->n);
+
+    if (!p)
+        return false;
+    memcpy(p, bytes->p, bytes->n);
+    jobq__ring_publish(&child->slot->jobs, bytes->n);
+    scheduler->listener = child;
+    scheduler->listener_head = atomic_load(&child->slot->jobs.head);
+    jobq__slot_wake(child->slot);
+    return true;
+}
+
+/* Events wait while the ring is full. An event that could not be encoded is dropped. */
+void jobq__event_queue_deliver(jobq__scheduler *scheduler)
+{
+    while (scheduler->events) {
+        jobq__child_state *child = choose_listener(scheduler);
+
+        if (!child)
+            return;
+        if (!scheduler->events->bytes.failed &&
+            !send_event(scheduler, child, &scheduler->events->bytes))
+            return;
+        jobq__event_queue_drop(scheduler);
+    }
+}

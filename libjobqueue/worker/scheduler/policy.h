@@ -1,0 +1,80 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The scheduling policy: a pure function that selects the next actions of the dispatcher or the
+ * inline loop from a snapshot of its state.
+ */
+#ifndef JOBQ_WORKER_SCHEDULER_POLICY_H
+#define JOBQ_WORKER_SCHEDULER_POLICY_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+/* Times are monotonic milliseconds. */
+typedef struct {
+    int64_t now_ms, started_ms;
+    uint32_t stop;       /* JOBQ__GO, JOBQ__DRAIN or JOBQ__HARD */
+    bool stop_requested; /* by a signal or by stop(), as opposed to a limit such as max_time */
+    bool paused, once, stop_when_empty;
+    bool all_paused; /* every queue is paused */
+    bool restart;    /* a restart was requested */
+    /* When to read a known control change, when to poll for changes, and when the next pause
+     * expires. 0 = not scheduled. */
+    int64_t control_changed_at_ms, control_at_ms, pause_end_ms;
+    int64_t max_jobs, max_time_ms, stop_when_empty_for_ms, max_reserve_failures, lease_ms,
+        rest_until_ms;
+    int64_t jobs_run, jobs_assigned; /* jobs_assigned includes unstarted jobs in children */
+    int64_t unsettled;               /* ended jobs that the store has not confirmed */
+    int64_t results;                 /* `unsettled` without the unstarted jobs */
+    int64_t held;                    /* reserved, in no child */
+    int64_t demand;                  /* jobs that the children could accept now */
+    int64_t idle_children;
+    bool store_empty;            /* the last fetch exhausted the queues */
+    bool skipped_locked;         /* the last fetch skipped locked jobs */
+    int64_t confirm_empty_at_ms; /* stop_when_empty fetches once more at this time; 0 = no */
+    int64_t empty_since_ms;      /* start of the idle period, or 0 */
+    int64_t reserve_failures, retry_at_ms; /* consecutive failures; end of the backoff */
+    bool in_doubt;  /* the store may have reservations that this worker does not know */
+    bool renewable; /* renewals succeed despite the outage */
+    int64_t renew_at_ms, maintain_at_ms; /* maintain_at_ms is 0 if unknown */
+    bool woken;                          /* new jobs may be available */
+    int64_t idle_since_ms;               /* when the children became empty during shutdown, or 0 */
+    bool vetoed;                         /* listeners have vetoed new jobs in every child */
+    bool events_pending;                 /* listeners have yet to be sent an event */
+    bool rescue_deferred; /* another worker's lease is in its grace period (core/rescue.h) */
+    bool awaits_rescue;   /* that worker may hold jobs of our queues */
+    /* failure hooks, which do not count towards job limits */
+    bool poll_hooks;        /* the hook queues may contain jobs */
+    bool hooks_pending;     /* this worker inserted a hook that may not have run yet */
+    bool hooks_coming;      /* an unsettled job will insert a hook */
+    bool fetched_hooks;     /* the last exchange fetched from the hook queues */
+    int64_t hooks_open;     /* hooks included in jobs_assigned and held */
+    int64_t hooks_at_ms;    /* when to poll for a retried hook, or 0 */
+    int64_t pending_starts; /* jobs that start as soon as their write-ahead is stored */
+    /* When to write progress and metrics; 0 = nothing to write. */
+    int64_t progress_at_ms, metrics_at_ms;
+    int64_t poll_at_ms; /* an additional time to check the children, or 0 */
+} jobq__policy_input;
+
+/* The actions to execute now. Several may be set. */
+typedef struct {
+    bool renew, control, maintain, exchange; /* exchange: settle ended jobs and reserve `want` */
+    bool flush_metrics;
+    int64_t want;
+    bool hooks;           /* reserve from the hook queues instead */
+    bool requeue;         /* return all unstarted jobs to the store */
+    uint32_t stop_reason; /* JOBQ__STOP_*; 0 = continue */
+    int64_t stop_number;
+    bool give_up;    /* the outage outlasted the lease: discard unsettled results */
+    bool finished;   /* exit the loop */
+    int exit_code;   /* with finished or stop_reason */
+    bool wait_store; /* wait on the store as well as the wakeup pipe */
+    int64_t wait_ms; /* maximum wait; 0 = do not wait */
+} jobq__actions;
+
+void jobq__policy_decide_actions(const jobq__policy_input *s, jobq__actions *out);
+/* Delay after the given number of consecutive store failures: 1 s after the first, then 2 s. `unit`
+ * (random, 0 to 1) takes off up to half, so that workers do not reconnect at the same moment. */
+int64_t jobq__outage_backoff_ms(int64_t failures, double unit);
+
+#endif

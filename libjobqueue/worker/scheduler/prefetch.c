@@ -1,0 +1,76 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The prefetch allowance and timeout. prefetch.h describes the rule.
+ */
+#include "worker/scheduler/prefetch.h"
+
+enum {
+    WINDOW_MS = 30,
+    /* An urgent job waits for at most two timeouts: one until the worker fetches again, and one
+     * behind the jobs that were fetched before it. The documented bound is 250 ms. */
+    TIMEOUT_MS = 120,
+    FIXED_COUNT_TIMEOUT_MS = 1000
+};
+
+static int64_t min(int64_t a, int64_t b)
+{
+    return a < b ? a : b;
+}
+
+/* Uses the faster of the last two round trips, so that a single stall does not relax the bounds. */
+static int64_t pipeline_ms(const jobq__prefetch *prefetch)
+{
+    return 2 * min(prefetch->round_trips_ms[0], prefetch->round_trips_ms[1]);
+}
+
+int64_t jobq__prefetch_window_ms(const jobq__prefetch *prefetch)
+{
+    return WINDOW_MS + pipeline_ms(prefetch);
+}
+
+int64_t jobq__prefetch_timeout_ms(const jobq__prefetch *prefetch)
+{
+    return (prefetch->fixed_count > 0 ? FIXED_COUNT_TIMEOUT_MS : TIMEOUT_MS) +
+           pipeline_ms(prefetch);
+}
+
+static void advance_window(jobq__prefetch *prefetch, int64_t now_ms)
+{
+    const int64_t window_ms = jobq__prefetch_window_ms(prefetch);
+    const int64_t elapsed_ms = now_ms - prefetch->window_start_ms;
+
+    if (elapsed_ms < window_ms)
+        return;
+    prefetch->finished_before = elapsed_ms < 2 * window_ms ? prefetch->finished : 0;
+    prefetch->finished = 0;
+    prefetch->window_start_ms = now_ms;
+}
+
+void jobq__prefetch_record_job(jobq__prefetch *prefetch, int64_t now_ms, int64_t duration_ms)
+{
+    advance_window(prefetch, now_ms);
+    if (duration_ms < jobq__prefetch_window_ms(prefetch))
+        prefetch->finished++;
+}
+
+void jobq__prefetch_record_round_trip(jobq__prefetch *prefetch, int64_t duration_ms)
+{
+    prefetch->round_trips_ms[1] = prefetch->round_trips_ms[0];
+    prefetch->round_trips_ms[0] = duration_ms;
+}
+
+void jobq__prefetch_reset(jobq__prefetch *prefetch)
+{
+    prefetch->finished = prefetch->finished_before = 0;
+}
+
+int64_t jobq__prefetch_count(jobq__prefetch *prefetch, int64_t now_ms, int64_t processes)
+{
+    int64_t count = prefetch->fixed_count;
+
+    advance_window(prefetch, now_ms);
+    if (count < 0)
+        count = prefetch->finished > prefetch->finished_before ? prefetch->finished
+                                                               : prefetch->finished_before;
+    return min(count, processes * JOBQ__PREFETCH_MAX_PER_CHILD);
+}
