@@ -105,8 +105,8 @@ run --help
 expect '--help lists them too' 0 out '  retry '
 run help queue:work
 expect 'help of a command' 0 out '--exec=PROGRAM' out '--max-time=SECONDS' out 'default 128' nout '--priority'
-expect 'stop_when_empty says what it leaves behind, and what does not (rule G3)' 0 out 'delayed jobs, and retries that wait' \
-    out 'more than the longest backoff'
+expect 'stop_when_empty says what it leaves behind, and what does not (rule G3)' 0 out 'without waiting for delayed jobs or retries' \
+    out 'above the longest backoff'
 run push --help
 expect '--help of a command' 0 out '--priority=N' nout '--max-time'
 usage 'help of what does not exist' 'unknown command "nothing"' help nothing
