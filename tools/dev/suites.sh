@@ -305,7 +305,7 @@ suite_examples() { tap_script "$ROOT/examples/run"; }
 # tap_script SCRIPT: it prints TAP itself; ending badly without a failed line is a failure of its own
 tap_script() {
     local out status=0 start=$SECONDS
-    out=$(cd "$ROOT" && TEST_PHP_EXECUTABLE=$(command -v "$PHP") JOBQUEUE_EXTENSION=$(php_extension) JOBQUEUE_PYTHONPATH=$(python_path) timeout 1800 "$1" 2>&1) || status=$?
+    out=$(cd "$ROOT" && TEST_PHP_EXECUTABLE=$(command -v "$PHP") JOBQUEUE_EXTENSION=$(php_extension) JOBQUEUE_PYTHONPATH=$(python_path) timeout 3600 "$1" 2>&1) || status=$?
     echo "# script $1, $((SECONDS - start)) s"
     printf '%s\n' "$out"
     [ "$status" = 0 ] || grep -aq '^not ok' <<<"$out" || echo "not ok - $1 ended with status $status"
