@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * What the console writes about stored texts never steers a terminal (rule G4): JSON documents and
- * tables.
+ * The console's JSON output escapes terminal control characters in stored strings (rule G4).
  */
 #include "harness/harness.h"
 
@@ -57,14 +56,14 @@ static void check(const text_case *c, bool raw)
     free(out);
 }
 
-static void texts_are_escaped(void **state)
+static void strings_are_escaped(void **state)
 {
     (void)state;
     for (size_t i = 0; i < sizeof(strings) / sizeof(strings[0]); i++)
         check(&strings[i], false);
 }
 
-static void ready_json_is_cleaned(void **state)
+static void raw_json_is_sanitized(void **state)
 {
     (void)state;
     for (size_t i = 0; i < sizeof(raws) / sizeof(raws[0]); i++)
@@ -101,8 +100,8 @@ static void documents_nest(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(texts_are_escaped),
-        cmocka_unit_test(ready_json_is_cleaned),
+        cmocka_unit_test(strings_are_escaped),
+        cmocka_unit_test(raw_json_is_sanitized),
         cmocka_unit_test(documents_nest),
     };
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * What the console asks of the library: the workers of a store (rule N4) and the doctor's findings
- * (rule N5), also when memory is short.
+ * Tests the inspection API that the console uses: the worker list (rule N4), including allocation
+ * failures, and the doctor's findings (rule N5).
  */
 #include "harness/harness.h"
 
@@ -19,7 +19,7 @@ static jobq_queue *open_memory(const char *dsn)
     return queue;
 }
 
-/* A job in somebody's hand, so that the store has a worker. */
+/* Reserves a job so that the store has a worker. */
 static jobq_job *take_job(jobq_queue *queue)
 {
     jobq_message *m = jobq_message_new();
@@ -33,7 +33,7 @@ static jobq_job *take_job(jobq_queue *queue)
     return job;
 }
 
-static void test_n4_somebody_who_reserves_by_hand(void **state)
+static void test_n4_manual_reservation_listed_as_worker(void **state)
 {
     jobq_queue *queue = open_memory("memory:");
     jobq_job *job = take_job(queue);
@@ -54,7 +54,7 @@ static void test_n4_somebody_who_reserves_by_hand(void **state)
     jobq_queue_free(queue);
 }
 
-static void test_workers_memory_short(void **state)
+static void test_workers_out_of_memory(void **state)
 {
     jobq_queue *queue = open_memory("memory:");
     jobq_job *job = take_job(queue);
@@ -80,7 +80,7 @@ typedef struct {
     size_t count, seen;
 } wanted;
 
-static void look_for(void *payload, const jobq_finding *f)
+static void count_matching_finding(void *payload, const jobq_finding *f)
 {
     wanted *w = payload;
 
@@ -110,7 +110,7 @@ static void test_n5_findings(void **state)
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         jobq_queue *queue = open_memory(cases[i].dsn);
         wanted w = {.check = cases[i].check, .grade = cases[i].grade};
-        int rc = jobq_queue_doctor(queue, look_for, &w);
+        int rc = jobq_queue_doctor(queue, count_matching_finding, &w);
 
         if (rc != cases[i].rc || w.seen != 1)
             fail_msg("%s: %s: %d, seen %zu times", cases[i].dsn, cases[i].check, rc, w.seen);
@@ -122,8 +122,8 @@ static void test_n5_findings(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_n4_somebody_who_reserves_by_hand),
-        cmocka_unit_test(test_workers_memory_short),
+        cmocka_unit_test(test_n4_manual_reservation_listed_as_worker),
+        cmocka_unit_test(test_workers_out_of_memory),
         cmocka_unit_test(test_n5_findings),
     };
 

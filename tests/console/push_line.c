@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Lines of `push -` (api section 5; rules A1, A4): what is accepted and what is said about the
- * rest.
+ * Tests valid and invalid input lines of `push -`, and their error messages (rules A1, A4).
  */
 #include "harness/harness.h"
 
@@ -12,7 +11,7 @@
 typedef struct {
     const char *line;
     int code;
-    const char *said; /* part of the message */
+    const char *error_text; /* part of the message */
 } line_case;
 
 static const line_case cases[] = {
@@ -103,13 +102,13 @@ static void accepts_and_refuses(void **state)
             assert_ok(rc);
         else
             assert_code(rc, c->code);
-        if (c->said)
-            assert_said(c->said);
+        if (c->error_text)
+            assert_said(c->error_text);
         jobq_message_free(m);
     }
 }
 
-/* No prefix of a good line is taken for a job, and none reads past its end (rule A6). */
+/* A truncated line is rejected without reading past its end (rule A6). */
 static void refuses_every_prefix(void **state)
 {
     static const char line[] = "{\"name\":\"a\",\"payload\":[{\"k\":\"\\\"v\"},true],\"backoff\":["
@@ -127,7 +126,7 @@ static void refuses_every_prefix(void **state)
     }
 }
 
-/* A NUL byte is an ordinary byte, and not JSON. */
+/* A NUL byte is invalid JSON and does not terminate the line. */
 static void refuses_nul(void **state)
 {
     static const char line[] = "{\"name\":\"a\",\"payload\":\0"
@@ -139,7 +138,8 @@ static void refuses_nul(void **state)
     jobq_message_free(m);
 }
 
-static void given(jobq_queue *queue, const char *line, const jobq_conf *base, const char *wanted)
+static void expect_pushed_to(jobq_queue *queue, const char *line, const jobq_conf *base,
+                             const char *wanted)
 {
     jobq_message *m = jobq_message_new();
     jobq_job *job;
@@ -154,7 +154,7 @@ static void given(jobq_queue *queue, const char *line, const jobq_conf *base, co
     jobq_message_free(m);
 }
 
-static void options_of_a_line_win(void **state)
+static void line_options_override_defaults(void **state)
 {
     jobq_conf *base = jobq_conf_new(JOBQ_SCOPE_PUSH, JOBQ_STYLE_KEBAB);
     jobq_queue *queue;
@@ -162,8 +162,8 @@ static void options_of_a_line_win(void **state)
     (void)state;
     assert_ok(jobq_conf_set(base, "queue", "x", 1));
     assert_ok(jobq_queue_new("memory:", NULL, &queue));
-    given(queue, "{\"name\":\"a\"}", base, "x");
-    given(queue, "{\"name\":\"a\",\"queue\":\"y\"}", base, "y");
+    expect_pushed_to(queue, "{\"name\":\"a\"}", base, "x");
+    expect_pushed_to(queue, "{\"name\":\"a\",\"queue\":\"y\"}", base, "y");
     jobq_queue_free(queue);
     jobq_conf_free(base);
 }
@@ -174,7 +174,7 @@ int main(void)
         cmocka_unit_test(accepts_and_refuses),
         cmocka_unit_test(refuses_every_prefix),
         cmocka_unit_test(refuses_nul),
-        cmocka_unit_test(options_of_a_line_win),
+        cmocka_unit_test(line_options_override_defaults),
     };
 
     return cmocka_run_group_tests_name("console: lines of push - (rule A4)", tests, NULL, NULL);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * What every driver must do. Each test gets a fresh store; time passes by shifting the clock.
+ * Tests that every driver must pass. Each test gets an empty store and simulates time by shifting
+ * the clock.
  */
 #include "contract/contract.h"
 
@@ -36,7 +37,6 @@ void contract_check(void)
         driver->check();
 }
 
-/* Where the store has a clock of its own it has but one: everything goes ahead together. */
 void pass_time(int64_t wall_ms, int64_t boot_ms)
 {
     if (contract_has(JOBQ_FEATURE_HOST_CLOCK))
@@ -47,7 +47,7 @@ void pass_time(int64_t wall_ms, int64_t boot_ms)
         skip_because("nobody can move this store's clock");
 }
 
-/* Takes back every shift of the clocks. */
+/* Undoes all clock shifts. */
 static void reset_clocks(void)
 {
     struct timespec wall, boot;
@@ -105,7 +105,7 @@ static void test_push_keeps_every_field(void **state)
     assert_true(llabs(r->enqueued_at_ms - store_now()) < 60000);
 }
 
-/* An absent part stays absent, an empty one empty. */
+/* The store distinguishes an absent field from an empty one. */
 static void test_push_absent_is_not_empty(void **state)
 {
     jobq_push absent = job_item("absent", "q"), empty = job_item("empty", "q");
@@ -154,8 +154,8 @@ static void test_b5_duplicate_id_in_any_state(void **state)
     assert_int_equal(count_jobs("another").ready, 0);
 }
 
-/* rule B6: while a job with the key waits or runs, a second push is not stored and names the
- * first. */
+/* rule B6: while a job with the key is waiting or running, a second push stores nothing and returns
+ * that job's id. */
 static void test_b6_unique_key(void **state)
 {
     jobq_push first = job_item("first", "q"), second = job_item("second", "q"),
@@ -176,7 +176,8 @@ static void test_b6_unique_key(void **state)
     assert_int_equal(push_item(&second), 0);
 }
 
-/* rule B6, case B120: death frees the key; a replay is refused while somebody else holds it. */
+/* rule B6, case B120: a dead job releases its key and cannot be retried while another job holds the
+ * key. */
 static void test_b6_unique_key_and_death(void **state)
 {
     jobq_push first = job_item("first", "q"), second = job_item("second", "q"),
@@ -199,8 +200,8 @@ static void test_b6_unique_key_and_death(void **state)
     assert_int_equal(push_item(&third), 0);
 }
 
-/* rule B3: items of one call are judged singly, the accepted ones stored together. */
-static void test_b3_push_many_judged_singly(void **state)
+/* rule B3: each item of a batch gets its own result, and the accepted items are stored together. */
+static void test_b3_batch_has_per_item_results(void **state)
 {
     jobq_push items[5] = {job_item("a", "q"), job_item("a", "q"), job_item("b", "q"),
                           job_item("c", "q"), job_item("d", "q")};
@@ -260,7 +261,8 @@ static void test_push_refuses_bad_arguments(void **state)
     assert_code(jobq__store_push(store, &item, 1), JOBQ_ELIMIT);
 }
 
-/* cases B004, B141: names with colons, braces and any script; bodies with NUL and of a mebibyte. */
+/* cases B004, B141: names may contain colons, braces and non-ASCII characters. The next test covers
+ * large binary bodies. */
 static void test_b141_names_do_not_collide(void **state)
 {
     static const char *const queues[] = {
@@ -314,7 +316,7 @@ static void test_a5_large_and_binary_bodies(void **state)
 
 /* ---- reserve: order -------------------------------------------------------------------------- */
 
-/* rule C1: priority, then the time it became available, then push order. */
+/* rule C1: jobs are ordered by priority, then due time, then push order. */
 static void test_c1_order(void **state)
 {
     static const struct {
@@ -337,7 +339,7 @@ static void test_c1_order(void **state)
     expect_ids("a c");
 }
 
-/* rule C1: queues in the order given, the first with a job wins. */
+/* rule C1: queues are read in the order given. */
 static void test_c1_queues_in_order(void **state)
 {
     jobq_slice queues[] = {TEXT("high"), TEXT("none"), TEXT("low")};
@@ -360,8 +362,8 @@ static void test_c1_queues_in_order(void **state)
     assert_true(jobq__slice_equal(got.last->queue, queues[2]));
 }
 
-/* rule C1: given back unstarted = before any job pushed after it; released = by due time. */
-static void test_c1_give_back_keeps_place(void **state)
+/* rule C1: a requeued job keeps its position. A released job is ordered by its new due time. */
+static void test_c1_requeue_keeps_position(void **state)
 {
     jobq_record *r;
 
@@ -422,19 +424,21 @@ static void push_priorities(const char *queue, const char *priorities)
     }
 }
 
-/* Everything of queues "a" and "b" that could still be reserved. */
+/* Reserves the remaining jobs of queues "a" and "b" and returns their number. */
 static size_t reserve_rest(void)
 {
     return reserve_jobs("rest", "a", 20) + reserve_jobs("rest", "b", 20);
 }
 
-/* `exhausted` may be kept quiet about, never be wrong: a worker that believes it goes to sleep. */
+/* Setting `exhausted` is optional. A driver must not set it while jobs remain, because the worker
+ * would go to sleep. */
 static void test_exhausted_is_never_wrong(void **state)
 {
     static const struct {
         const char *a, *b; /* a digit per job: its priority */
         size_t want, want_bytes, want_rescued;
-        bool lost, give_back; /* one of "a" was taken back before; is given back in the same call */
+        /* A job of "a" was rescued earlier (lost), or is requeued in the same call. */
+        bool lost, requeue;
     } rows[] = {{"000", "", 2, 0, 1, false, false}, {"00", "", 2, 0, 1, false, false},
                 {"0", "0", 1, 0, 1, false, false},  {"0", "0", 2, 0, 1, false, false},
                 {"5", "0", 1, 0, 1, false, false},  {"05", "", 1, 0, 1, false, false},
@@ -467,7 +471,7 @@ static void test_exhausted_is_never_wrong(void **state)
             pass_time(0, 3000);
             maintain_all();
         }
-        if (rows[i].give_back) {
+        if (rows[i].requeue) {
             reserve_jobs("w", "a", 1);
             s = settlement(got.first, JOBQ_OP_REQUEUE);
             x.settle = &s;
@@ -483,7 +487,7 @@ static void test_exhausted_is_never_wrong(void **state)
 }
 
 /* case B049: reserving again and again without settling gives distinct jobs. */
-static void test_b049_never_the_same_twice(void **state)
+static void test_b049_reserves_distinct_jobs(void **state)
 {
     char id[8];
 
@@ -501,7 +505,7 @@ static void test_b049_never_the_same_twice(void **state)
 
 /* ---- delay ----------------------------------------------------------------------------------- */
 
-/* rule B9: delay and at by the store's clock; past = now. */
+/* rule B9: `delay` and `at` use the store's clock. A time in the past means now. */
 static void test_b9_delay(void **state)
 {
     jobq_push later = job_item("later", "q"), at = job_item("at", "q"),
@@ -524,7 +528,7 @@ static void test_b9_delay(void **state)
     assert_int_equal(m.handled, 0);
     assert_true(m.next_due_ms > m.now_ms && m.next_due_ms <= at.at_ms);
     pass_time(40000, 0);
-    /* rule N1: due counts as ready before it is promoted. */
+    /* rule N1: a due job counts as ready even before it is promoted. */
     assert_int_equal(find_job("at")->state, 0);
     assert_int_equal(count_jobs("q").ready, 1);
     assert_int_equal(count_jobs("q").delayed, 1);
@@ -533,7 +537,7 @@ static void test_b9_delay(void **state)
     expect_ids("at");
 }
 
-/* rule C8: promotion in bounded steps, in due order. */
+/* rule C8: delayed jobs are promoted in bounded batches, ordered by due time. */
 static void test_c8_promotion_is_bounded(void **state)
 {
     jobq_maintenance m = {.limit = 3, .loss_cap = 10, .allow_rescue = true};
@@ -560,7 +564,7 @@ static void test_c8_promotion_is_bounded(void **state)
     assert_false(m.more);
 }
 
-static void test_back_with_delay(void **state)
+static void test_retry_with_delay(void **state)
 {
     jobq_settlement s;
 
@@ -593,7 +597,7 @@ static void test_next_due_of_exchange(void **state)
     jobq_push item = job_item("a", "other");
 
     (void)state;
-    /* Of all queues, or of those asked for alone. */
+    /* A driver may report the next due time of all queues or only of the requested ones. */
     item.delay_ms = 7000;
     push_item(&item);
     item = job_item("b", "q");
@@ -619,7 +623,7 @@ static void test_c3_stale_tokens(void **state)
     old.queue = TEXT("q");
     s = settlement(&old, JOBQ_OP_REQUEUE);
     assert_int_equal(settle_with("w", &s), 0);
-    for (int pass = 0; pass < 2; pass++) { /* while it waits, and while another hand-out runs */
+    for (int pass = 0; pass < 2; pass++) { /* first while ready, then after redelivery */
         for (int op = 0; op < 4; op++)
             stale[op] = settlement(&old, op);
         assert_ok(jobq__store_exchange(store, &x));
@@ -629,14 +633,14 @@ static void test_c3_stale_tokens(void **state)
             reserve_one("w", "q", "a");
     }
     assert_int_equal(find_job("a")->state, 2);
-    assert_int_equal(settle_op("other", got.first, JOBQ_OP_DONE), JOBQ_ELEASE); /* not its worker */
+    assert_int_equal(settle_op("other", got.first, JOBQ_OP_DONE), JOBQ_ELEASE); /* wrong worker */
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), JOBQ_ELEASE);
     assert_null(find_job("a"));
 }
 
-/* rule C3: nor may an old token reach a later job, whatever the store reuses. */
-static void test_c3_token_of_a_gone_job(void **state)
+/* rule C3: an old token cannot settle a later job, even if the store reuses identifiers. */
+static void test_c3_deleted_job_token_rejected(void **state)
 {
     jobq_record old;
 
@@ -652,7 +656,7 @@ static void test_c3_token_of_a_gone_job(void **state)
     assert_int_equal(find_job("a")->state, 2);
 }
 
-static void test_answers_per_settlement(void **state)
+static void test_result_per_settlement(void **state)
 {
     jobq_settlement s[3];
     jobq_slice q = TEXT("q");
@@ -706,7 +710,7 @@ static void test_b048_late_failure(void **state)
     assert_int_equal(reserve_jobs("w", "q", 1), 0);
 }
 
-/* rule F1, F5: what a dead job keeps. */
+/* rule F1, F5: a dead job keeps its body, counters, last error and recent history. */
 static void test_f1_dead_keeps_everything(void **state)
 {
     const jobq_record *r;
@@ -736,7 +740,8 @@ static void test_f1_dead_keeps_everything(void **state)
     assert_int_equal(r->history_count, 10);
     assert_true(jobq__slice_equal(r->history[0], TEXT("h4")));
     assert_true(jobq__slice_equal(r->history[9], TEXT("h13")));
-    assert_true(jobq__slice_equal(r->error, TEXT("h12"))); /* absent = keep what is there */
+    /* The last settlement had no error, so the previous one is kept. */
+    assert_true(jobq__slice_equal(r->error, TEXT("h12")));
     assert_true(jobq__slice_equal(r->body, TEXT("body")));
     assert_int_equal(reserve_jobs("w", "q", 1), 0);
 }
@@ -796,7 +801,8 @@ static int64_t renew(const char *worker, int64_t lease_ms, const jobq_lease_toke
     return rc;
 }
 
-/* rule C5: listed as running = crash, the rest losses; they come back in their place, marked. */
+/* rule C5: when a lease expires, jobs reported as running count a crash and the others a loss. All
+ * keep their position and are marked as rescued. */
 static void test_c5_crash_and_loss(void **state)
 {
     jobq_lease_token running;
@@ -834,8 +840,8 @@ static void test_c5_crash_and_loss(void **state)
     assert_int_equal(held, 0);
 }
 
-/* case B037, rule F5: which worker lost an attempt stays known, whoever judges the job. */
-static void test_b037_lost_with_its_worker(void **state)
+/* case B037, rule F5: the job's history names the worker that lost the attempt. */
+static void test_b037_history_names_lost_worker(void **state)
 {
     jobq_maintenance m = {.limit = 100,
                           .loss_cap = 10,
@@ -863,7 +869,7 @@ static void test_b037_lost_with_its_worker(void **state)
     assert_null(find_job("a"));
 }
 
-/* rule C12: wall-clock steps change no lease. */
+/* rule C12: wall-clock steps do not affect leases. */
 static void test_c12_wall_clock_steps(void **state)
 {
     (void)state;
@@ -880,8 +886,8 @@ static void test_c12_wall_clock_steps(void **state)
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
 }
 
-/* rule C10: judged by the length its holder asked for. */
-static void test_c10_length_of_the_holder(void **state)
+/* rule C10: each lease expires after the duration that its own worker requested. */
+static void test_c10_lease_duration_per_worker(void **state)
 {
     (void)state;
     begin_worker("long", 100000);
@@ -916,8 +922,8 @@ static void test_losses_in_a_row_are_a_crash(void **state)
     assert_int_equal(got.first->counters.crashes, 1);
 }
 
-/* Settling after the lease lapsed but before anybody took the job is still good; renewing too. */
-static void test_lapsed_but_not_taken(void **state)
+/* A worker with an expired lease can still settle and renew until its jobs are rescued. */
+static void test_expired_lease_usable_until_rescue(void **state)
 {
     int64_t held;
 
@@ -934,7 +940,7 @@ static void test_lapsed_but_not_taken(void **state)
     assert_int_equal(find_job("b")->state, 2);
 }
 
-static void test_grace_leaves_workers_alone(void **state)
+static void test_no_rescue_during_grace_period(void **state)
 {
     jobq_maintenance m = {.limit = 100, .loss_cap = 10, .allow_rescue = false};
 
@@ -948,8 +954,8 @@ static void test_grace_leaves_workers_alone(void **state)
     assert_int_equal(maintain_all().handled, 1);
 }
 
-/* Taken back ones are limited on their own and keep their mark when they are given back. */
-static void test_want_taken_back(void **state)
+/* Rescued jobs have a separate fetch limit and remain marked when they are requeued. */
+static void test_rescued_jobs_fetch_limit(void **state)
 {
     jobq_slice q = TEXT("q");
     jobq_exchange x = {.worker = TEXT("w2"),
@@ -983,7 +989,7 @@ static void test_want_taken_back(void **state)
     assert_true(got.first->was_rescued);
 }
 
-static void test_held_and_leave(void **state)
+static void test_list_reserved_and_deregister(void **state)
 {
     jobq_batch held = {0};
 
@@ -996,9 +1002,9 @@ static void test_held_and_leave(void **state)
     assert_int_equal(held.count, 1);
     assert_true(jobq__slice_equal(held.first->id, TEXT("a")));
     assert_true(jobq__slice_equal(held.first->queue, TEXT("q")));
-    assert_int_equal(settle_op("w", held.first, JOBQ_OP_REQUEUE), 0); /* its tokens settle */
+    assert_int_equal(settle_op("w", held.first, JOBQ_OP_REQUEUE), 0); /* listed tokens are valid */
     reserve_one("w", "q2", "b");
-    assert_ok(jobq__store_deregister(store, TEXT("w"))); /* it holds something: stays */
+    assert_ok(jobq__store_deregister(store, TEXT("w"))); /* no effect while it holds a job */
     jobq__batch_reset(&held);
     assert_ok(jobq__store_workers(store, &held));
     assert_non_null(held.first_worker);
@@ -1060,9 +1066,9 @@ static void test_n4_worker_record(void **state)
     jobq__batch_free(&out);
 }
 
-/* ---- looking --------------------------------------------------------------------------------- */
+/* ---- inspection ------------------------------------------------------------------------------ */
 
-/* case B138, rule N1: the same numbers on every driver. */
+/* case B138, rule N1: every driver reports the same counts. */
 static void test_b138_counts(void **state)
 {
     jobq_counts c;
@@ -1094,7 +1100,7 @@ static void test_b138_counts(void **state)
     assert_int_equal(c.ready + c.delayed + c.reserved + c.dead + c.oldest_ready_at_ms, 0);
 }
 
-static size_t walk(jobq_list_params l, char *text, size_t size)
+static size_t list_all_pages(jobq_list_params l, char *text, size_t size)
 {
     static jobq_batch page;
     char cursor[128];
@@ -1122,7 +1128,7 @@ static size_t walk(jobq_list_params l, char *text, size_t size)
     return pages;
 }
 
-/* The last page has a place behind its last job, too: what comes there later. */
+/* The cursor of the last page can be used to list jobs that are added later. */
 static void check_last(jobq_list_params l)
 {
     jobq_batch first = {0}, second = {0};
@@ -1159,31 +1165,31 @@ static void test_lists_with_cursors(void **state)
         item.delay_ms = 100000 - i * 1000;
         push_item(&item);
     }
-    assert_int_equal(walk(l, text, sizeof(text)), 3);
+    assert_int_equal(list_all_pages(l, text, sizeof(text)), 3);
     assert_string_equal(text, "r1 r3 r0 r2 r4");
     l.state = 1;
     text[0] = '\0';
-    walk(l, text, sizeof(text));
+    list_all_pages(l, text, sizeof(text));
     assert_string_equal(text, "d4 d3 d2 d1 d0");
     l.limit = 5;
-    assert_int_equal(walk(l, text, sizeof(text)), 1); /* exactly full: no further page */
+    assert_int_equal(list_all_pages(l, text, sizeof(text)), 1); /* exactly full: no further page */
     check_last(l);
     begin_worker("w", 60000);
     reserve_jobs("w", "q", 3);
     l.state = 2;
     text[0] = '\0';
-    walk(l, text, sizeof(text));
+    list_all_pages(l, text, sizeof(text));
     assert_string_equal(text, "r0 r1 r3");
     l.after = TEXT("nonsense");
     assert_code(jobq__store_list(store, &l), JOBQ_EINVAL);
     l.after = jobq__slice(NULL, 0);
     l.queue = TEXT("unknown");
     text[0] = '\0';
-    walk(l, text, sizeof(text));
+    list_all_pages(l, text, sizeof(text));
     assert_string_equal(text, "");
 }
 
-static void test_list_of_the_dead(void **state)
+static void test_list_dead_jobs(void **state)
 {
     static const struct {
         const char *id, *queue, *name;
@@ -1204,19 +1210,19 @@ static void test_list_of_the_dead(void **state)
         settle_with("w", &s);
         pass_time(1000, 0);
     }
-    walk(l, text, sizeof(text));
+    list_all_pages(l, text, sizeof(text));
     assert_string_equal(text, "d c b a"); /* newest first, of all queues */
     l.queue = TEXT("q");
-    walk(l, text, sizeof(text));
+    list_all_pages(l, text, sizeof(text));
     assert_string_equal(text, "d b a");
     l.name = TEXT("n1");
-    walk(l, text, sizeof(text));
+    list_all_pages(l, text, sizeof(text));
     assert_string_equal(text, "d a");
     l.reason = 3;
-    walk(l, text, sizeof(text));
+    list_all_pages(l, text, sizeof(text));
     assert_string_equal(text, "d");
     l = (jobq_list_params){.state = 4, .limit = 10, .older_than_ms = 2500};
-    walk(l, text, sizeof(text));
+    list_all_pages(l, text, sizeof(text));
     assert_string_equal(text, "b a");
 }
 
@@ -1236,8 +1242,8 @@ static void test_queues_sorted(void **state)
     jobq__batch_free(&out);
 }
 
-/* rule F4: in place, counters fresh, the fence goes on. */
-static void test_f4_retry_and_forget(void **state)
+/* rule F4: retrying a dead job keeps its id and resets its counters, but not its fence. */
+static void test_f4_retry_and_delete_dead_job(void **state)
 {
     const jobq_record *r;
     int64_t enqueued;
@@ -1296,7 +1302,7 @@ static void test_wait(void **state)
     jobq__fd_wake(fds[1]);
     assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_WOKEN);
     jobq__fd_drain(fds[0]);
-    item.delay_ms = 30; /* its own deadline is the delayed job's time */
+    item.delay_ms = 30; /* the wait ends when this job is due */
     push_item(&item);
     assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_JOBS);
     assert_int_equal(maintain_all().handled, 1);
@@ -1314,9 +1320,9 @@ static void test_now(void **state)
     assert_true(llabs(now_ms - jobq__clock_wall_ms()) < 60000);
 }
 
-/* ---- without memory -------------------------------------------------------------------------- */
+/* ---- allocation failures --------------------------------------------------------------------- */
 
-static int settle_softly(const char *worker, jobq_settlement *s)
+static int try_settle(const char *worker, jobq_settlement *s)
 {
     jobq_exchange x = {.worker = TEXT(worker), .lease_ms = 30000, .settle = s, .settle_count = 1};
     int rc = jobq__store_exchange(store, &x);
@@ -1324,10 +1330,10 @@ static int settle_softly(const char *worker, jobq_settlement *s)
     return rc ? rc : s->result;
 }
 
-/* One of everything; the first error, 0 when all went well. */
-static int one_of_everything(const char *id, const char *queue)
+/* Pushes, reserves, settles, finds and lists a job. Returns the first error, or 0. */
+static int run_basic_operations(const char *id, const char *queue)
 {
-    static jobq_batch out, look;
+    static jobq_batch out, inspected;
     jobq_slice q = TEXT(queue);
     jobq_push item = job_item(id, queue);
     jobq_exchange x = {.worker = TEXT("w"),
@@ -1336,25 +1342,25 @@ static int one_of_everything(const char *id, const char *queue)
                        .queue_count = 1,
                        .want = 1,
                        .out = &out};
-    jobq_list_params l = {.queue = q, .limit = 5, .out = &look};
+    jobq_list_params l = {.queue = q, .limit = 5, .out = &inspected};
     jobq_settlement s;
     int rc = jobq__store_push(store, &item, 1);
 
     jobq__batch_free(&out);
-    jobq__batch_free(&look);
+    jobq__batch_free(&inspected);
     rc = rc ? rc : jobq__store_exchange(store, &x);
     if (rc || !out.first)
         return rc;
     s = settlement(out.first, JOBQ_OP_RETRY);
     s.error = s.history = TEXT("text");
-    rc = settle_softly("w", &s);
-    rc = rc ? rc : jobq__store_find(store, (jobq_slice){0}, item.id, &look);
+    rc = try_settle("w", &s);
+    rc = rc ? rc : jobq__store_find(store, (jobq_slice){0}, item.id, &inspected);
     return rc ? rc : jobq__store_list(store, &l);
 }
 
-/* Each allocation fails once: an error, and afterwards the job stands in one state or was
- * never stored. On a server the store is the same all the time and the connection new; there the
- * memory may also end between a command and its answer. */
+/* Fails each allocation in turn. The call must return an error and leave the job either in exactly
+ * one state or not stored. Server drivers reconnect to the same store in each round. They may
+ * return JOBQ_EUNKNOWN if the allocation fails between a command and its reply. */
 static void test_short_memory(void **state)
 {
     const bool host = contract_has(JOBQ_FEATURE_HOST_CLOCK);
@@ -1371,7 +1377,7 @@ static void test_short_memory(void **state)
         snprintf(id, sizeof(id), "a%lld", (long long)n);
         snprintf(queue, sizeof(queue), "q%lld", (long long)n);
         jobq__alloc_fail_at(n, 0);
-        rc = one_of_everything(id, queue);
+        rc = run_basic_operations(id, queue);
         jobq__alloc_fail_at(0, 0);
         if (rc != 0 && (host || rc != JOBQ_EUNKNOWN))
             assert_int_equal(rc, JOBQ_ENOMEM);
@@ -1398,7 +1404,7 @@ static const struct CMUnitTest shared[] = {
     ROW(test_b5_duplicate_id_in_any_state),
     ROW(test_b6_unique_key),
     ROW(test_b6_unique_key_and_death),
-    ROW(test_b3_push_many_judged_singly),
+    ROW(test_b3_batch_has_per_item_results),
     ROW(test_push_larger_than_a_batch),
     ROW(test_b3_refused_in_a_large_call),
     ROW(test_b3_most_of_a_large_call),
@@ -1410,17 +1416,17 @@ static const struct CMUnitTest shared[] = {
     ROW(test_a5_large_and_binary_bodies),
     ROW(test_c1_order),
     ROW(test_c1_queues_in_order),
-    ROW(test_c1_give_back_keeps_place),
+    ROW(test_c1_requeue_keeps_position),
     ROW(test_reserve_stops_at_bytes),
     ROW(test_exhausted_is_never_wrong),
-    ROW(test_b049_never_the_same_twice),
+    ROW(test_b049_reserves_distinct_jobs),
     ROW(test_b9_delay),
     ROW(test_c8_promotion_is_bounded),
-    ROW(test_back_with_delay),
+    ROW(test_retry_with_delay),
     ROW(test_next_due_of_exchange),
     ROW(test_c3_stale_tokens),
-    ROW(test_c3_token_of_a_gone_job),
-    ROW(test_answers_per_settlement),
+    ROW(test_c3_deleted_job_token_rejected),
+    ROW(test_result_per_settlement),
     ROW(test_c3_stale_amid_neighbours),
     ROW(test_c3_twice_amid_neighbours),
     ROW(test_c5_exchange_stores_running_list),
@@ -1429,21 +1435,21 @@ static const struct CMUnitTest shared[] = {
     ROW(test_done_is_kept),
     ROW(test_b062_large_counters),
     ROW(test_c5_crash_and_loss),
-    ROW(test_b037_lost_with_its_worker),
+    ROW(test_b037_history_names_lost_worker),
     ROW(test_c12_wall_clock_steps),
-    ROW(test_c10_length_of_the_holder),
+    ROW(test_c10_lease_duration_per_worker),
     ROW(test_losses_in_a_row_are_a_crash),
-    ROW(test_lapsed_but_not_taken),
-    ROW(test_grace_leaves_workers_alone),
-    ROW(test_want_taken_back),
-    ROW(test_held_and_leave),
+    ROW(test_expired_lease_usable_until_rescue),
+    ROW(test_no_rescue_during_grace_period),
+    ROW(test_rescued_jobs_fetch_limit),
+    ROW(test_list_reserved_and_deregister),
     ROW(test_n4_worker_record),
     ROW(test_c5_expired_leases_are_listed),
     ROW(test_b138_counts),
     ROW(test_lists_with_cursors),
-    ROW(test_list_of_the_dead),
+    ROW(test_list_dead_jobs),
     ROW(test_queues_sorted),
-    ROW(test_f4_retry_and_forget),
+    ROW(test_f4_retry_and_delete_dead_job),
     ROW(test_l1_pause_and_resume),
     ROW(test_l1_paused_queue_takes_pushes),
     ROW(test_l2_generation),

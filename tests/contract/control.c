@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The contract: pauses, the generation, cancelled jobs, clearing, and jobs that follow another's
- * end (rules L1 to L3, F6).
+ * Contract tests for pausing, restart generations, cancellation, clearing and failure hooks (rules
+ * L1 to L3, F6).
  */
 #include "contract/control.h"
 
@@ -62,7 +62,7 @@ void test_l1_pause_and_resume(void **state)
     assert_int_equal(find_pause(&c, "mail")->until_ms, 0);
     assert_int_equal(find_pause(&c, NULL)->until_ms, 0);
     assert_true(find_pause(&c, "Mail")->until_ms >= c.now_ms + 50000);
-    /* "all" is a pause of its own: the queue's stays. */
+    /* Ending the global pause does not resume individually paused queues. */
     c = control(JOBQ_CONTROL_RESUME, NULL, 0);
     assert_null(find_pause(&c, NULL));
     assert_non_null(find_pause(&c, "mail"));
@@ -80,7 +80,7 @@ void test_l1_paused_queue_takes_pushes(void **state)
     control(JOBQ_CONTROL_PAUSE, "q", 0);
     push_job("a", "q");
     assert_int_equal(count_jobs("q").ready, 1);
-    /* Obeying is the worker's business, not the store's. */
+    /* Workers enforce pauses; the store does not. */
     reserve_one("w", "q", "a");
 }
 
@@ -98,7 +98,7 @@ void test_l2_generation(void **state)
     assert_int_equal(c.generation, generation);
 }
 
-/* Everybody who talks to the store hears of a change. */
+/* The exchange, renew and wait operations all report a change of the control value. */
 void test_control_value_is_told(void **state)
 {
     jobq_slice q = TEXT("q");
@@ -131,7 +131,7 @@ void test_control_value_is_told(void **state)
     assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_CONTROL);
 }
 
-/* L3: what waits is dead at once, wherever it stands. */
+/* L3: cancelling a ready, delayed or rescued job buries it immediately. */
 void test_l3_cancel_what_waits(void **state)
 {
     static const char *const ids[] = {"ready", "delayed", "taken"};
@@ -167,8 +167,7 @@ void test_l3_cancel_what_waits(void **state)
     assert_int_equal(reserve_one("v", "q", "ready")->cancel, JOBQ_CANCEL_NONE);
 }
 
-/* Rule F4: one that was cancelled is kept as long as asked for, and then neither revived nor
- * there. */
+/* Rule F4: after its retention period, a cancelled job cannot be retried and is deleted. */
 void test_f4_cancelled_and_kept(void **state)
 {
     jobq_cancel_params c = {.id = TEXT("waits"), .reason = 11, .keep_ms = 5000};
@@ -188,7 +187,8 @@ void test_f4_cancelled_and_kept(void **state)
     assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "other", false), 0);
 }
 
-/* L3: of a running one the wish is noted; its holder reads it with what it holds. */
+/* L3: cancelling a running job records a request, which the worker sees in its list of reserved
+ * jobs. */
 void test_l3_cancel_what_runs(void **state)
 {
     jobq_batch held = {0};
@@ -210,7 +210,7 @@ void test_l3_cancel_what_runs(void **state)
     assert_int_equal(cancel_job("a", false), JOBQ_ENOTFOUND);
 }
 
-/* The wish outlives a release, a give-back and the loss of the worker, and is not waited with. */
+/* A cancellation request survives a release, a requeue and a rescue. The retry delay is skipped. */
 void test_l3_wish_is_kept(void **state)
 {
     jobq_settlement s;
@@ -273,7 +273,7 @@ void test_clear(void **state)
     assert_int_equal(c.cleared, 0);
 }
 
-/* F6: what follows a death is stored with it, or not at all. */
+/* F6: the failure hook job is stored atomically with burying the job. */
 void test_f6_follow(void **state)
 {
     jobq_push follow = job_item("hook", "\x01q");
@@ -297,7 +297,7 @@ void test_f6_follow(void **state)
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
 }
 
-/* The name of the hidden queue is in no list. */
+/* The internal queue for failure hooks is not listed. */
 void test_f6_hidden_queue(void **state)
 {
     jobq_batch queues = {0};

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The contract: capacity, unique keys that replace, retention of the dead, kept results, numbers
- * per minute (rules B4 to B6, F4, N1, N7).
+ * Contract tests for capacity, replacement by unique key, dead job retention, results and metrics
+ * (rules B4 to B6, F4, N1, N7).
  */
 #include "contract/guarantees.h"
 
@@ -27,7 +27,7 @@ static int push_to(const char *id, const char *queue)
 
 /* ---- capacity -------------------------------------------------------------------------------- */
 
-/* Rule B4: every job that is there counts, dead ones too; nothing is trimmed. */
+/* Rule B4: dead jobs count towards the capacity, and a full queue never evicts jobs. */
 void test_b4_capacity(void **state)
 {
     (void)state;
@@ -46,15 +46,15 @@ void test_b4_capacity(void **state)
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
     assert_int_equal(push_to("more", "q"), 0);
     assert_int_equal(push_to("even more", "q"), JOBQ_EFULL);
-    /* A replay is not blocked (rule F4), nor is a job that comes back. */
+    /* A dead job can be retried in a full queue (rule F4). */
     assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "dead", false), 0);
     assert_int_equal(push_to("even more", "q"), JOBQ_EFULL);
     assert_int_equal(limit_queue("q", 0, false), 0);
     assert_int_equal(push_to("even more", "q"), 0);
 }
 
-/* Rule B4: a follower takes the last place, counted when `room` is used up; the next one finds
- * none, and what is there stays. */
+/* Rule B4: a successor counts towards the capacity. A full queue rejects a new successor and keeps
+ * its existing jobs. */
 void test_b4_room_for_a_follower(void **state)
 {
     jobq_push item = job_item("first", "q");
@@ -76,7 +76,7 @@ void test_b4_room_for_a_follower(void **state)
     assert_ok(jobq__store_push(store, &item, 1)); /* the same again: a duplicate id */
     assert_int_equal(item.result, JOBQ_EEXISTS);
     item.id = TEXT("third");
-    assert_int_equal(push_item(&item), 2); /* it replaces: no further place */
+    assert_int_equal(push_item(&item), 2); /* a replacement needs no capacity */
     limit_queue("p", 2, false);
     push_job("other", "p");
     item = job_item("held", "p");
@@ -109,7 +109,7 @@ void test_b4_capacity_of_a_batch(void **state)
     assert_int_equal(count_jobs("q").ready, 2);
 }
 
-/* A DSN's value does not overrule what was set before. */
+/* A capacity from the DSN does not override an existing setting. */
 void test_b4_only_if_none(void **state)
 {
     jobq_capacity_params l = {.queue = TEXT("q"), .read = true};
@@ -146,8 +146,8 @@ static void assert_body(const char *id, const char *body)
     assert_memory_equal(job->body.p, body, job->body.n);
 }
 
-/* Rule B6, debounce: the first one's id stays, what it carries and when it is due is the last
- * one's. */
+/* Rule B6, debounce: the job keeps the id of the first push and takes the body and due time of the
+ * last. */
 void test_b6_replace_what_waits(void **state)
 {
     (void)state;
@@ -165,7 +165,7 @@ void test_b6_replace_what_waits(void **state)
     assert_memory_equal(got.first->body.p, "3", 1);
 }
 
-/* Replaced after a worker was lost with it: that concerns the new body no more (rules B6, C5). */
+/* Replacing a rescued job resets its rescued flag and its counters (rules B6, C5). */
 void test_b6_replaced_is_not_taken_back(void **state)
 {
     (void)state;
@@ -183,12 +183,13 @@ void test_b6_replaced_is_not_taken_back(void **state)
     assert_int_equal(settle_op("w2", got.first, JOBQ_OP_DONE), 0);
 }
 
-/* Headers of doc/payload.md: remembered 30 s and tracked; 20 s, not tracked, five tries. */
+/* Job headers (see doc/payload.md). The first retains the id for 30 s and is tracked. The second
+ * retains it for 20 s, is untracked and allows five tries. */
 #define REMEMBERED(ms) "\xa1i\xd3\0\0\0\0\0\0" ms "\xa1k"
 static const char tracked[] = "\1m\x82" REMEMBERED("\x75\x30") "\xc3";
 static const char tried[] = "\1j\x83" REMEMBERED("\x4e\x20") "\xc2\xa1t\5";
 
-static int push_promised(const char *id, const char *header, size_t size)
+static int push_with_header(const char *id, const char *header, size_t size)
 {
     jobq_push item = job_item(id, "q");
 
@@ -205,9 +206,9 @@ void test_b6_promises_are_kept(void **state)
     int64_t enqueued_at_ms;
 
     (void)state;
-    assert_int_equal(push_promised("first", tracked, sizeof(tracked)), 0);
+    assert_int_equal(push_with_header("first", tracked, sizeof(tracked)), 0);
     pass_time(1000, 1000);
-    assert_int_equal(push_promised("second", tried, sizeof(tried)), 2);
+    assert_int_equal(push_with_header("second", tried, sizeof(tried)), 2);
     found = find_job("first");
     enqueued_at_ms = found->enqueued_at_ms;
     assert_true(found->deadline_base_ms >= enqueued_at_ms + 1000);
@@ -219,7 +220,7 @@ void test_b6_promises_are_kept(void **state)
     assert_int_equal(found->fence, 0);
     assert_int_equal(found->enqueued_at_ms, enqueued_at_ms);
     assert_int_equal(found->keep_until_ms, found->available_at_ms + 20000);
-    assert_int_equal(push_promised("second", tried, sizeof(tried)), JOBQ_EEXISTS);
+    assert_int_equal(push_with_header("second", tried, sizeof(tried)), JOBQ_EEXISTS);
     assert_int_equal(count_jobs("q").ready, 1);
     assert_string_equal(contract_strays("q"), "");
     pass_time(21000, 21000);
@@ -227,7 +228,7 @@ void test_b6_promises_are_kept(void **state)
     assert_null(find_job("second"));
 }
 
-/* Without maintenance, and for any queue. */
+/* An id can be reused in any queue as soon as its retention ends, even before maintenance runs. */
 void test_b5_free_in_time(void **state)
 {
     jobq_push again[] = {job_item("done", "other"), job_item("dead", "other")};
@@ -265,12 +266,12 @@ void test_b6_max_wait(void **state)
     pass_time(30000, 30000);
     maintain_all();
     assert_int_equal(push_keyed("fourth", "4", 10000, 25000),
-                     2); /* long due: it is ready at once */
+                     2); /* max_wait has passed, so it is ready at once */
     assert_int_equal(count_jobs("q").ready, 1);
     assert_body("first", "4");
 }
 
-/* While the holder runs, one follower is kept for all that come. */
+/* While the key's holder runs, all pushes are merged into one successor. */
 void test_b6_one_follower(void **state)
 {
     (void)state;
@@ -284,7 +285,7 @@ void test_b6_one_follower(void **state)
     assert_int_equal(count_jobs("q").delayed, 1);
     assert_int_equal(count_jobs("q").ready, 0);
     maintain_all();
-    assert_int_equal(reserve_jobs("v", "q", 10), 0); /* nobody gets it while the holder runs */
+    assert_int_equal(reserve_jobs("v", "q", 10), 0); /* blocked while the holder runs */
     assert_int_equal(find_job("second")->state, 1);
 }
 
@@ -309,7 +310,7 @@ void test_b6_follower_takes_over(void **state)
     }
 }
 
-/* A holder that goes back keeps its key; a follower can be cancelled and cleared like any job. */
+/* A retried job keeps its key. A successor can be cancelled and cleared like any other job. */
 void test_b6_follower_can_go(void **state)
 {
     jobq_cancel_params c = {.id = TEXT("second"), .reason = 11};
@@ -334,8 +335,8 @@ void test_b6_follower_can_go(void **state)
     reserve_one("w", "q", "fourth");
 }
 
-/* unique_scope until_started: freed once, for the holder alone, and not taken again by its
- * retry. */
+/* With unique_scope until_started, only the job's worker can release the key, and a retry does not
+ * reacquire it. */
 void test_b6_key_given_up(void **state)
 {
     jobq_push item = job_item("next", "q");
@@ -357,7 +358,7 @@ void test_b6_key_given_up(void **state)
     assert_string_equal(item.holder, "next");
 }
 
-/* ---- what is kept ---------------------------------------------------------------------------- */
+/* ---- retention and results ------------------------------------------------------------------- */
 
 void test_f4_retention(void **state)
 {
@@ -380,10 +381,10 @@ void test_f4_retention(void **state)
     assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "long", false), 0);
     pass_time(100000, 100000);
     maintain_all();
-    assert_non_null(find_job("long")); /* it waits again */
+    assert_non_null(find_job("long")); /* retrying cleared its expiry */
 }
 
-/* Rule N7: progress while it runs, the result after it. */
+/* Rule N7: the store keeps a running job's progress and a finished job's result. */
 void test_n7_outcome(void **state)
 {
     jobq_settlement s;
@@ -409,7 +410,7 @@ void test_n7_outcome(void **state)
     assert_null(find_job("a"));
 }
 
-/* What is noted of a held job changes neither its token nor what its worker holds. */
+/* Reporting progress or releasing the key leaves the job reserved under the same token. */
 void test_n7_token_stays(void **state)
 {
     jobq_batch held = {0};
@@ -447,9 +448,9 @@ void test_b5_kept_bare(void **state)
     assert_int_equal(push_to("a", "q"), JOBQ_EEXISTS);
 }
 
-/* ---- numbers --------------------------------------------------------------------------------- */
+/* ---- metrics --------------------------------------------------------------------------------- */
 
-static size_t read_minutes(const char *queue, int64_t from, jobq_read_metrics_params *m)
+static size_t read_metrics(const char *queue, int64_t from, jobq_read_metrics_params *m)
 {
     size_t n = 0;
 
@@ -464,29 +465,29 @@ static size_t read_minutes(const char *queue, int64_t from, jobq_read_metrics_pa
 void test_n1_minutes(void **state)
 {
     const int64_t now = store_now() / 60000;
-    jobq_metrics_record booked[3] = {{.queue = TEXT("q"), .minute = now, .counts = {5, 4, 0, 1}},
-                                     {.queue = TEXT("q"), .minute = now - 1, .counts = {[6] = 2}},
-                                     {.queue = TEXT("p"), .minute = now, .counts = {[0] = 9}}};
+    jobq_metrics_record metrics[3] = {{.queue = TEXT("q"), .minute = now, .counts = {5, 4, 0, 1}},
+                                      {.queue = TEXT("q"), .minute = now - 1, .counts = {[6] = 2}},
+                                      {.queue = TEXT("p"), .minute = now, .counts = {[0] = 9}}};
     jobq_read_metrics_params m;
 
     (void)state;
-    booked[0].run_ms[3] = 4;
-    assert_ok(jobq__store_add_metrics(store, booked, 3));
-    assert_ok(jobq__store_add_metrics(store, booked, 1));
-    assert_int_equal(read_minutes("q", now - 10, &m), 2);
+    metrics[0].run_ms[3] = 4;
+    assert_ok(jobq__store_add_metrics(store, metrics, 3));
+    assert_ok(jobq__store_add_metrics(store, metrics, 1));
+    assert_int_equal(read_metrics("q", now - 10, &m), 2);
     assert_int_equal(m.minutes->minute, now - 1);
     assert_int_equal(m.minutes->counts[6], 2);
     assert_int_equal(m.minutes->next->counts[0], 10);
     assert_int_equal(m.minutes->next->counts[3], 2);
     assert_int_equal(m.minutes->next->run_ms[3], 8);
-    assert_int_equal(read_minutes("q", now, &m), 1);
-    assert_int_equal(read_minutes("none", 0, &m), 0);
+    assert_int_equal(read_metrics("q", now, &m), 1);
+    assert_int_equal(read_metrics("none", 0, &m), 0);
 }
 
-/* ---- the caller's own statements ------------------------------------------------------------- */
+/* ---- guards and effects ---------------------------------------------------------------------- */
 
-/* The value's place in a statement. */
-static const char *own_place(const char *with_mark, const char *with_number)
+/* Selects the statement that uses this store's placeholder syntax. */
+static const char *select_dialect(const char *with_mark, const char *with_number)
 {
     const bool numbers = strcmp(jobq__store_driver(store)->name, "postgresql") == 0;
 
@@ -498,11 +499,11 @@ static jobq_statement statement_of(const char *text, const jobq_param *params, s
     return (jobq_statement){.text = TEXT(text), .params = params, .param_count = count};
 }
 
-/* Rule B7: judged in the same step; nothing is stored when it is false. */
+/* Rule B7: the guard is evaluated atomically with the push. If it is false, nothing is stored. */
 void test_b7_guard(void **state)
 {
     jobq_param value = {.type = JOBQ_PARAM_INT, .integer = 2};
-    jobq_statement guard = statement_of(own_place("SELECT ? > 1", "SELECT $1 > 1"), &value, 1);
+    jobq_statement guard = statement_of(select_dialect("SELECT ? > 1", "SELECT $1 > 1"), &value, 1);
     jobq_push item = job_item("a", "q");
 
     (void)state;
@@ -520,7 +521,7 @@ void test_b7_guard(void **state)
     assert_null(find_job("b"));
 }
 
-/* Rule O1: only while the lease holds. */
+/* Rule O1: an effect executes only while the attempt owns the job. */
 void test_o1_effect(void **state)
 {
     jobq_fenced_params e = {.worker = TEXT("w"), .queue = TEXT("q"), .out = &shown};
@@ -541,7 +542,7 @@ void test_o1_effect(void **state)
     assert_int_equal(jobq__store_execute_fenced(store, &e), JOBQ_EINVAL);
     e.statement.text = TEXT("SELECT 1; SELECT 2");
     assert_int_equal(jobq__store_execute_fenced(store, &e), JOBQ_EINVAL);
-    e.statement.text = TEXT(own_place("SELECT ?", "SELECT $1"));
+    e.statement.text = TEXT(select_dialect("SELECT ?", "SELECT $1"));
     assert_int_equal(jobq__store_execute_fenced(store, &e), JOBQ_EINVAL);
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_RETRY), 0);
     e.statement.text = TEXT("SELECT 1");
@@ -549,19 +550,19 @@ void test_o1_effect(void **state)
     assert_int_equal(e.result, JOBQ_ELEASE);
 }
 
-/* ---- looking for what is wrong --------------------------------------------------------------- */
+/* ---- audit and diagnostics ------------------------------------------------------------------- */
 
 typedef struct {
     int64_t seen[5], pages;
-    size_t strays;
-    char ids[1000]; /* of the strays: "id/states " */
-} audited;
+    size_t orphan_count;
+    char ids[1000]; /* "id/states " for each orphan */
+} audit_totals;
 
-static audited audit_queue(const char *queue, size_t limit)
+static audit_totals audit_queue(const char *queue, size_t limit)
 {
     jobq_audit a = {.queue = TEXT(queue), .limit = limit, .out = &shown};
     char cursor[200];
-    audited sum = {0};
+    audit_totals sum = {0};
     size_t n = 0;
 
     do {
@@ -569,10 +570,11 @@ static audited audit_queue(const char *queue, size_t limit)
         assert_ok(jobq__store_audit(store, &a));
         for (int i = 0; i < 5; i++)
             sum.seen[i] += a.seen[i];
-        for (const jobq_orphan_record *stray = a.orphans; stray; stray = stray->next, sum.strays++)
-            n += (size_t)snprintf(sum.ids + n, sizeof(sum.ids) - n, "%.*s/%u%s ", (int)stray->id.n,
-                                  (const char *)stray->id.p, stray->states,
-                                  stray->ownerless ? "!" : "");
+        for (const jobq_orphan_record *orphan = a.orphans; orphan;
+             orphan = orphan->next, sum.orphan_count++)
+            n += (size_t)snprintf(sum.ids + n, sizeof(sum.ids) - n, "%.*s/%u%s ", (int)orphan->id.n,
+                                  (const char *)orphan->id.p, orphan->states,
+                                  orphan->ownerless ? "!" : "");
         assert_true(a.next.n < sizeof(cursor));
         if (a.next.p)
             memcpy(cursor, a.next.p, a.next.n);
@@ -584,7 +586,7 @@ static audited audit_queue(const char *queue, size_t limit)
 
 const char *contract_strays(const char *queue)
 {
-    static audited sum;
+    static audit_totals sum;
 
     sum = audit_queue(queue, 1000);
     return sum.ids;
@@ -615,13 +617,12 @@ static void settle_as(const char *id, int op, int64_t keep_ms)
     assert_int_equal(settle_with("w", &s), 0);
 }
 
-/* Rule N5: each job is counted once, in the state it is stored in; other queues are not looked
- * at. */
+/* Rule N5: the audit counts each job once, in its stored state, and ignores other queues. */
 void test_n5_audit(void **state)
 {
     jobq_push later = job_item("later", "q");
     jobq_cancel_params c = {.reason = 11};
-    audited sum;
+    audit_totals sum;
 
     (void)state;
     begin_worker("w", 3600000);
@@ -650,14 +651,14 @@ void test_n5_audit(void **state)
     assert_int_equal(audit_queue("p", 10).seen[0], 1);
     assert_int_equal(audit_queue("nobody's", 10).seen[0], 0);
     c.id = TEXT("follower");
-    assert_ok(jobq__store_cancel(store, &c)); /* dead, and its key is still another's */
+    assert_ok(jobq__store_cancel(store, &c)); /* dead, while another job holds its key */
     assert_string_equal(contract_strays("q"), "");
 }
 
-/* What workers lost stands with them until it is taken back. */
+/* The audit counts a job with an expired lease as reserved until it is rescued. */
 void test_n5_audit_after_a_loss(void **state)
 {
-    audited sum;
+    audit_totals sum;
 
     (void)state;
     push_job("a", "q");
@@ -673,7 +674,7 @@ void test_n5_audit_after_a_loss(void **state)
     assert_int_equal(sum.seen[0], 1);
 }
 
-/* Jobs that follow a death stand in a queue beside it, also beside one with the longest name. */
+/* A failure hook queue can be audited, even if the source queue's name has the maximum length. */
 void test_n5_audit_of_a_hidden_queue(void **state)
 {
     char longest[130] = "\1";
@@ -687,7 +688,7 @@ void test_n5_audit_of_a_hidden_queue(void **state)
     assert_int_equal(audit_queue("q", 10).seen[0], 0);
 }
 
-/* Rule N5: each remark says what it is about. A store as the tests use it has no problem. */
+/* Rule N5: every finding has a check name and a description, and has advice unless it is OK. */
 void test_n5_examine(void **state)
 {
     jobq_diagnose_params e = {.out = &shown};
@@ -706,7 +707,7 @@ void test_n5_examine(void **state)
     assert_true(n > 0);
 }
 
-/* Given a queue a job is looked for there alone. */
+/* If a queue is given, only that queue is searched. */
 void test_find_with_a_queue(void **state)
 {
     jobq_batch out = {0};

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The contract of capacities, unique keys, retention, results and numbers.
+ * Contract tests for capacity, unique keys, retention, results and metrics.
  */
 #ifndef JOBQ_TESTS_GUARANTEES_H
 #define JOBQ_TESTS_GUARANTEES_H
@@ -33,12 +33,11 @@ void test_n5_audit_of_a_hidden_queue(void **state);
 void test_n5_examine(void **state);
 void test_find_with_a_queue(void **state);
 
-/* ---- for the drivers' own tests; the texts stand until the next call ------------------------- */
+/* Helpers for driver-specific tests. The returned strings are valid until the next call. */
 
-/* What the audit finds in that queue, "" = nothing: "id/states " each, with "!" if nobody owns
- * it. */
+/* Audits the queue. Returns "id/states " for each inconsistent job, with "!" if it has no owner. */
 const char *contract_strays(const char *queue);
-/* What the store remarks of that grade (JOBQ_REMARK_*), "" = nothing: "check: text; " each. */
+/* Returns "check: text; " for each finding of the given severity (JOBQ_DIAGNOSE_*). */
 const char *contract_remarks(int grade);
 
 #endif

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Large calls, which drivers send in other ways than small ones: what is refused in the middle of
- * one changes nothing for its neighbours.
+ * Tests for large batches, for which drivers use separate code paths. A rejected item must not
+ * affect the rest of its batch.
  */
 #include "contract/contract.h"
 
@@ -17,7 +17,7 @@ typedef struct {
 
 /* ---- push ------------------------------------------------------------------------------------ */
 
-/* In the middle of the call, one after the other, at both ends: what is refused, and why. */
+/* Indexes of the items that are rejected. */
 enum { STORED_BEFORE = 100, TWICE = 101, HELD = 300, KEY_TWICE = 520, LAST = MANY - 1 };
 
 static int expected_result(size_t i)
@@ -43,7 +43,7 @@ static const char *expected_holder(size_t i)
     return i == HELD ? "holder" : "job-0519";
 }
 
-/* Single ones and blocks, each half of which waits for another moment. */
+/* Delays both isolated items and runs of items, using two different due times. */
 static int64_t delay_of(size_t i)
 {
     return i % 7 == 3 || i / 20 % 5 == 1 ? i / 10 % 2 ? 900000 : 600000 : 0;
@@ -90,8 +90,8 @@ static void push_before(void)
     assert_int_equal(push_item(&holder), 0);
 }
 
-/* rule B3: each item of a large call is judged singly, whatever its neighbours are; what is
- * accepted keeps its fields and stands in the order of the call (rule C1). */
+/* rule B3: each item of a large batch gets its own result. Accepted items keep their fields and
+ * their order (rule C1). */
 void test_b3_refused_in_a_large_call(void **state)
 {
     jobq_push *items = calloc(MANY, sizeof(*items));
@@ -126,7 +126,7 @@ void test_b3_refused_in_a_large_call(void **state)
     free(t);
 }
 
-/* Blocks of one to nine neighbours go to the same line; those of "full" end at its limit. */
+/* The capacity of the queue "full". */
 enum { FULL_AT = 70 };
 
 static const char *queue_of(size_t i)
@@ -141,15 +141,16 @@ static int priority_of(size_t i)
     return i / 50 % 2 ? 7 : 2;
 }
 
-/* Expected of a queue: those of the higher priority first, both in the order of the call. */
-static void expect_line(const char *queue, size_t most)
+/* Expects the queue's jobs in priority order, then in batch order. */
+static void expect_queue_order(const char *queue, size_t limit_count)
 {
     const jobq_record *r = NULL;
     char id[24];
 
     for (int priority = 7; priority >= 2; priority -= 5)
-        for (size_t i = 0, place = 0; i < MANY; i++) {
-            if (strcmp(queue_of(i), queue) != 0 || place++ >= most || priority_of(i) != priority)
+        for (size_t i = 0, position = 0; i < MANY; i++) {
+            if (strcmp(queue_of(i), queue) != 0 || position++ >= limit_count ||
+                priority_of(i) != priority)
                 continue;
             if (!r && reserve_jobs("w", queue, MANY))
                 r = got.first;
@@ -162,7 +163,7 @@ static void expect_line(const char *queue, size_t most)
     assert_int_equal(reserve_jobs("w", queue, MANY), 0);
 }
 
-static void push_into_lines(int64_t delay_ms)
+static void push_to_several_queues(int64_t delay_ms)
 {
     jobq_capacity_params limit = {.queue = TEXT("full"), .value = FULL_AT};
     jobq_push *items = calloc(MANY, sizeof(*items));
@@ -186,43 +187,43 @@ static void push_into_lines(int64_t delay_ms)
     free(t);
 }
 
-static void expect_lines(void)
+static void expect_all_queue_orders(void)
 {
-    expect_line("q", MANY);
-    expect_line("p", MANY);
-    expect_line("full", FULL_AT);
+    expect_queue_order("q", MANY);
+    expect_queue_order("p", MANY);
+    expect_queue_order("full", FULL_AT);
 }
 
-/* rules B4, C1: the jobs of a large call go to several lines in turn, and one of these becomes full
- * on the way; each line has its own in order, and nobody stands in two or none. */
+/* rules B4, C1: a large batch spans several queues and priorities, and one queue fills up partway.
+ * Every accepted job is delivered once, in order. */
 void test_c1_lines_of_a_large_call(void **state)
 {
     (void)state;
     need_feature(JOBQ_FEATURE_PRIORITY, "priorities");
-    push_into_lines(0);
-    expect_lines();
+    push_to_several_queues(0);
+    expect_all_queue_orders();
 }
 
-/* rules B4, C1: the same when they come from a delay. */
+/* rules B4, C1: the same holds for delayed jobs. */
 void test_c1_due_after_a_large_call(void **state)
 {
     (void)state;
     need_feature(JOBQ_FEATURE_PRIORITY, "priorities");
-    push_into_lines(600000);
+    push_to_several_queues(600000);
     assert_int_equal(reserve_jobs("w", "q", 1), 0);
     pass_time(700000, 0);
     maintain_all();
-    maintain_all(); /* one takes up to a thousand */
-    expect_lines();
+    maintain_all(); /* each call promotes at most 1000 jobs */
+    expect_all_queue_orders();
 }
 
-/* rule B6: a job of the same call is replaced as any other that waits, and stands in its line
- * once; the neighbours of before and behind it stay where they are. */
+/* rule B6: an item can replace an earlier job of the same batch. That job is delivered once, and
+ * the others are unaffected. */
 void test_b6_replaced_in_a_large_call(void **state)
 {
     jobq_push *items = calloc(MANY, sizeof(*items));
     texts *t = calloc(MANY, sizeof(*t));
-    size_t n, stood = 0;
+    size_t n, delivered = 0;
 
     (void)state;
     need_feature(JOBQ_FEATURE_UNIQUE, "unique keys");
@@ -247,15 +248,14 @@ void test_b6_replaced_in_a_large_call(void **state)
     assert_int_equal(count_jobs("q").ready, MANY - MANY / 100);
     for (size_t i = 3; i < MANY; i += 100)
         assert_true(jobq__slice_equal(find_job(t[i].id)->body, items[i + 57].body));
-    while (stood < MANY && (n = reserve_jobs("w", "q", MANY)) > 0)
-        stood += n;
-    assert_int_equal(stood, MANY - MANY / 100);
+    while (delivered < MANY && (n = reserve_jobs("w", "q", MANY)) > 0)
+        delivered += n;
+    assert_int_equal(delivered, MANY - MANY / 100);
     free(items);
     free(t);
 }
 
-/* rules B3, B7: a guard sees the jobs before its own of the same call as they are, a delayed one as
- * delayed. */
+/* rules B3, B7: a guard sees the earlier jobs of its batch in their correct states. */
 void expect_guard_amid_a_call(const char *view)
 {
     char text[200];
@@ -273,7 +273,7 @@ void expect_guard_amid_a_call(const char *view)
     assert_int_equal(items[3].result, JOBQ_EGUARD);
 }
 
-/* rule B3: nearly all of a large call are refused, and again all of it. */
+/* rule B3: about half of the batch is rejected as duplicates, and all of it on the second push. */
 void test_b3_most_of_a_large_call(void **state)
 {
     jobq_push *items = calloc(MANY, sizeof(*items));
@@ -301,7 +301,7 @@ void test_b3_most_of_a_large_call(void **state)
 
 /* ---- settle ---------------------------------------------------------------------------------- */
 
-enum { DENSE = 400, GIVEN = 3 };
+enum { DENSE = 400, REQUEUED = 3 };
 
 static void push_dense(void)
 {
@@ -325,8 +325,8 @@ static void settle_many(const char *worker, jobq_settlement *s, size_t n)
     assert_true(x.settled);
 }
 
-/* Takes all of them; `s`: what ends them as done. */
-static void take_dense(jobq_batch *all, jobq_settlement *s)
+/* Pushes and reserves DENSE jobs, and fills `s` with settlements that complete them. */
+static void reserve_dense(jobq_batch *all, jobq_settlement *s)
 {
     size_t n = 0;
 
@@ -340,27 +340,27 @@ static void take_dense(jobq_batch *all, jobq_settlement *s)
     assert_int_equal(n, DENSE);
 }
 
-/* Three in the midst go back, and one worker gets them again: the tokens of before are stale. */
-static void take_again(const jobq_settlement *s, const size_t *where, const char *worker)
+/* Requeues three jobs and reserves them again, which makes their old tokens stale. */
+static void redeliver(const jobq_settlement *s, const size_t *where, const char *worker)
 {
-    jobq_settlement back[GIVEN];
+    jobq_settlement back[REQUEUED];
 
-    for (int i = 0; i < GIVEN; i++) {
+    for (int i = 0; i < REQUEUED; i++) {
         back[i] = s[where[i]];
         back[i].op = JOBQ_OP_REQUEUE;
     }
-    settle_many("w", back, GIVEN);
-    assert_int_equal(reserve_jobs(worker, "q", DENSE), GIVEN);
+    settle_many("w", back, REQUEUED);
+    assert_int_equal(reserve_jobs(worker, "q", DENSE), REQUEUED);
 }
 
-static void expect_stale_amid(const char *worker)
+static void expect_stale_in_batch(const char *worker)
 {
-    static const size_t stale[GIVEN] = {7, 150, DENSE - 1};
+    static const size_t stale[REQUEUED] = {7, 150, DENSE - 1};
     jobq_settlement *s = calloc(DENSE, sizeof(*s));
     jobq_batch all = {0};
 
-    take_dense(&all, s);
-    take_again(s, stale, worker);
+    reserve_dense(&all, s);
+    redeliver(s, stale, worker);
     settle_many("w", s, DENSE);
     for (size_t i = 0; i < DENSE; i++) {
         const bool refused = i == stale[0] || i == stale[1] || i == stale[2];
@@ -368,7 +368,7 @@ static void expect_stale_amid(const char *worker)
         if (s[i].result != (refused ? JOBQ_ELEASE : 0))
             fail_msg("hand-out %zu: %d", i, s[i].result);
     }
-    assert_int_equal(count_jobs("q").reserved, GIVEN);
+    assert_int_equal(count_jobs("q").reserved, REQUEUED);
     for (const jobq_record *r = got.first; r; r = r->next)
         assert_int_equal(settle_op(worker, r, JOBQ_OP_DONE), 0);
     assert_int_equal(count_jobs("q").reserved, 0);
@@ -376,25 +376,25 @@ static void expect_stale_amid(const char *worker)
     free(s);
 }
 
-/* rule C3: a stale token is refused and its job stays with whoever has it now, however many of its
- * neighbours are settled in the same call; whether that is another worker or the same one. */
+/* rule C3: a stale token within a large batch is rejected. Its job stays reserved, whether it was
+ * redelivered to the same worker or another one. */
 void test_c3_stale_amid_neighbours(void **state)
 {
     (void)state;
-    expect_stale_amid("other");
-    expect_stale_amid("w");
+    expect_stale_in_batch("other");
+    expect_stale_in_batch("w");
 }
 
-/* rule C3: of one hand-out settled twice in a call of many, the first wins, and the call leaves the
- * job that stands behind the last one alone. */
+/* rule C3: if a batch settles a delivery twice, the first settlement wins. Adjacent jobs that are
+ * not in the batch stay reserved. */
 void test_c3_twice_amid_neighbours(void **state)
 {
     jobq_settlement *s = calloc(DENSE, sizeof(*s));
     jobq_batch all = {0};
 
     (void)state;
-    take_dense(&all, s);
-    s[200] = s[100]; /* instead of its own */
+    reserve_dense(&all, s);
+    s[200] = s[100]; /* leaves job 200 unsettled */
     s[DENSE - 1] = s[DENSE - 2];
     settle_many("w", s, DENSE);
     for (size_t i = 0; i < DENSE; i++)

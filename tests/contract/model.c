@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Random operations by several workers on the store and on the memory driver, which is the oracle:
- * every answer must be the same. Beside both stands a ledger that knows jobs only by the answers
- * the store gave: nothing is lost, doubled or in two states. The seed is printed and can be given
- * (JOBQUEUE_TEST_SEED), the number of steps too (JOBQUEUE_TEST_STEPS).
+ * Model-based test. Several workers apply random operations to the store under test and to the
+ * memory driver (the oracle), and all results must match. An independent ledger, built from those
+ * results, checks that no job is lost, duplicated or in two states. JOBQUEUE_TEST_SEED and
+ * JOBQUEUE_TEST_STEPS override the seed and the number of steps.
  *
- * A step is ten seconds. Spans end in the middle of a step, each kind in another second, so that
- * nothing falls due between the turns of the two stores and no two jobs at the same moment.
+ * Each step simulates ten seconds. Each kind of duration ends at a different offset within a step,
+ * so no job becomes due between the calls to the two stores, and no two jobs are due at the same
+ * time.
  */
 #include "contract/contract.h"
 
@@ -24,18 +25,18 @@ enum {
     STEP_MS = 10000,
     PUSH_SHORT_MS = 64000,
     PUSH_LONG_MS = 115000,
-    BACK_MS = 86000,
+    RETRY_MS = 86000,
     KEEP_MS = 147000,
     LEASE_MS = 298000
 };
 
-/* What the answers so far say of a job. */
-typedef enum { GONE, WAITING, HELD, KEPT, DEAD } standing;
+/* A job's expected state, derived from the results so far. */
+typedef enum { GONE, WAITING, HELD, KEPT, DEAD } ledger_state;
 
 typedef struct {
-    standing standing;
+    ledger_state ledger_state;
     int queue, unique; /* unique: 0 = no key */
-    int worker;        /* HELD: by whom, under which token */
+    int worker;        /* owner of a HELD job */
     jobq_lease_token token;
 } entry;
 
@@ -49,13 +50,14 @@ typedef struct {
     unsigned seed;
     int64_t wall_ms, boot_ms; /* the model's own time */
     int64_t began_wall_ms, began_mono_us, shifted_ms;
-    int handed_out, was_rescued, settled, stale, mended; /* that it did not run idle */
+    /* Counters that prove each path was exercised. */
+    int delivered, was_rescued, settled, stale, dead_updated;
     bool host_clock, due_order, shared;
 } model;
 
 static const char *const queue_names[QUEUES] = {"qa", "qb"};
 
-static unsigned dice(model *m, unsigned n)
+static unsigned random_below(model *m, unsigned n)
 {
     m->seed = m->seed * 1103515245u + 12345u;
     return (m->seed >> 16) % n;
@@ -98,8 +100,9 @@ static int64_t mono_us(void)
     return (int64_t)ts.tv_sec * 1000000 + ts.tv_nsec / 1000;
 }
 
-/* A server's clock only ever goes ahead: what an operation takes is far below a step. */
-static void move_server(model *m)
+/* The server's clock is only moved forward. This suffices because an operation takes far less than
+ * a step. */
+static void sync_server_clock(model *m)
 {
     const int64_t now_ms = m->began_wall_ms + (mono_us() - m->began_mono_us) / 1000 + m->shifted_ms;
 
@@ -109,18 +112,19 @@ static void move_server(model *m)
     m->shifted_ms += m->wall_ms - now_ms;
 }
 
-static void move_host(const model *m)
+static void sync_host_clock(const model *m)
 {
     jobq__clock_shift(m->wall_ms - jobq__clock_wall_ms(), m->boot_ms - jobq__clock_boot_ms());
 }
 
-/* The store whose turn it is (0 subject, as worker w sees it; 1 oracle), at the model's time. */
-static jobq__store *turn(model *m, int s, unsigned w)
+/* Returns worker w's store (s = 0) or the oracle (s = 1), with its clock set to the model's
+ * time. */
+static jobq__store *store_at_model_time(model *m, int s, unsigned w)
 {
     if (s == 1 || m->host_clock)
-        move_host(m);
+        sync_host_clock(m);
     else
-        move_server(m);
+        sync_server_clock(m);
     return s == 0 ? m->subject[w] : m->oracle;
 }
 
@@ -131,42 +135,42 @@ static bool same_token(const jobq_lease_token *a, const jobq_lease_token *b)
     return memcmp(a, b, sizeof(*a)) == 0;
 }
 
-static void book_push(model *m, unsigned i, int queue, unsigned unique, const jobq_push *item)
+static void record_push(model *m, unsigned i, int queue, unsigned unique, const jobq_push *item)
 {
     entry *e = &m->ledger[i];
 
     if (item->result == JOBQ_EEXISTS) {
-        assert_int_not_equal(e->standing, GONE);
+        assert_int_not_equal(e->ledger_state, GONE);
         return;
     }
     if (item->result == 1) {
         const entry *h = &m->ledger[atoi(item->holder + 1)];
 
-        assert_true(h->standing == WAITING || h->standing == HELD);
+        assert_true(h->ledger_state == WAITING || h->ledger_state == HELD);
         assert_int_equal(h->unique, unique);
         assert_int_equal(h->queue, queue);
         return;
     }
-    assert_true(e->standing == GONE || e->standing == KEPT); /* kept ones go by themselves */
-    *e = (entry){.standing = WAITING, .queue = queue, .unique = (int)unique};
+    assert_true(e->ledger_state == GONE || e->ledger_state == KEPT); /* retained jobs expire */
+    *e = (entry){.ledger_state = WAITING, .queue = queue, .unique = (int)unique};
 }
 
-/* A hand-out comes from those that wait, or from a worker it was taken back from. */
-static void book_reserve(model *m, unsigned i, unsigned w, const jobq_record *r)
+/* A delivered job must have been waiting or rescued. */
+static void record_reserve(model *m, unsigned i, unsigned w, const jobq_record *r)
 {
     entry *e = &m->ledger[i];
 
-    assert_true(e->standing == WAITING || (e->standing == HELD && r->was_rescued));
+    assert_true(e->ledger_state == WAITING || (e->ledger_state == HELD && r->was_rescued));
     assert_string_equal(queue_names[e->queue], r->queue.p);
-    m->handed_out++;
+    m->delivered++;
     m->was_rescued += r->was_rescued;
-    e->standing = HELD;
+    e->ledger_state = HELD;
     e->worker = (int)w;
     e->token = r->token;
 }
 
-/* Only the current hand-out's token is ever accepted. */
-static void book_settle(model *m, unsigned i, unsigned w, const jobq_settlement *s)
+/* Only the current delivery's token may be accepted. */
+static void record_settle(model *m, unsigned i, unsigned w, const jobq_settlement *s)
 {
     entry *e = &m->ledger[i];
 
@@ -174,23 +178,23 @@ static void book_settle(model *m, unsigned i, unsigned w, const jobq_settlement 
     m->stale += s->result != 0;
     if (s->result != 0)
         return;
-    assert_true(e->standing == HELD && e->worker == (int)w && same_token(&e->token, &s->token));
+    assert_true(e->ledger_state == HELD && e->worker == (int)w && same_token(&e->token, &s->token));
     switch (s->op) {
     case JOBQ_OP_DONE:
-        e->standing = s->keep_ms > 0 ? KEPT : GONE;
+        e->ledger_state = s->keep_ms > 0 ? KEPT : GONE;
         break;
     case JOBQ_OP_DEAD:
-        e->standing = DEAD;
+        e->ledger_state = DEAD;
         break;
     default:
-        e->standing = WAITING;
+        e->ledger_state = WAITING;
     }
 }
 
 static void check_entry(const entry *e, const jobq_record *r)
 {
     static const struct {
-        standing standing;
+        ledger_state ledger_state;
         int absent, states[2];
     } rows[] = {{GONE, true, {-1, -1}},
                 {WAITING, false, {0, 1}},
@@ -199,27 +203,27 @@ static void check_entry(const entry *e, const jobq_record *r)
                 {DEAD, false, {4, 4}}};
 
     if (!r)
-        assert_true(rows[e->standing].absent);
+        assert_true(rows[e->ledger_state].absent);
     else
-        assert_true((int)r->state == rows[e->standing].states[0] ||
-                    (int)r->state == rows[e->standing].states[1]);
+        assert_true((int)r->state == rows[e->ledger_state].states[0] ||
+                    (int)r->state == rows[e->ledger_state].states[1]);
 }
 
-/* ---- moves ----------------------------------------------------------------------------------- */
+/* ---- random operations ----------------------------------------------------------------------- */
 
-static void move_push(model *m)
+static void op_push(model *m)
 {
     static const int delays[] = {0, 0, PUSH_SHORT_MS, PUSH_LONG_MS};
-    const unsigned n = 1 + dice(m, 3);
+    const unsigned n = 1 + random_below(m, 3);
     unsigned which[3], unique[3], queue[3], priority[3], delay[3];
     jobq_push items[2][3];
 
     for (unsigned k = 0; k < n; k++) {
-        which[k] = dice(m, JOBS);
-        queue[k] = dice(m, QUEUES);
-        unique[k] = dice(m, 2) ? 0 : 1 + dice(m, 3);
-        priority[k] = dice(m, 3);
-        delay[k] = (unsigned)delays[dice(m, 4)];
+        which[k] = random_below(m, JOBS);
+        queue[k] = random_below(m, QUEUES);
+        unique[k] = random_below(m, 2) ? 0 : 1 + random_below(m, 3);
+        priority[k] = random_below(m, 3);
+        delay[k] = (unsigned)delays[random_below(m, 4)];
     }
     for (int s = 0; s < 2; s++) {
         for (unsigned k = 0; k < n; k++) {
@@ -231,10 +235,10 @@ static void move_push(model *m)
             if (unique[k])
                 item->unique = TEXT(unique_key(unique[k]));
         }
-        assert_ok(jobq__store_push(turn(m, s, which[0] % WORKERS), items[s], n));
+        assert_ok(jobq__store_push(store_at_model_time(m, s, which[0] % WORKERS), items[s], n));
     }
     for (unsigned k = 0; k < n; k++) {
-        book_push(m, which[k], (int)queue[k], unique[k], &items[0][k]);
+        record_push(m, which[k], (int)queue[k], unique[k], &items[0][k]);
         assert_int_equal(items[0][k].result, items[1][k].result);
         if (items[0][k].result == 1)
             assert_string_equal(items[0][k].holder, items[1][k].holder);
@@ -245,13 +249,14 @@ typedef struct {
     unsigned worker;
     size_t settle_count, want, want_rescued;
     jobq_settlement settle[2][4]; /* for the subject, for the oracle */
-} talk;
+} exchange_plan;
 
-/* Any token ever seen: mostly stale ones, often by another worker. At most one goes back without
- * delay, so that no two come back at the same moment. */
-static void add_settlement(model *m, talk *t)
+/* Adds a settlement for a random job, whose token is usually stale or another worker's. At most one
+ * retry per batch has no delay, to avoid equal due times. */
+static void add_settlement(model *m, exchange_plan *t)
 {
-    const unsigned i = dice(m, JOBS), op = dice(m, 4), trace = dice(m, 2), keep = dice(m, 4);
+    const unsigned i = random_below(m, JOBS), op = random_below(m, 4), trace = random_below(m, 2),
+                   keep = random_below(m, 4);
     const size_t k = t->settle_count++;
 
     for (int s = 0; s < 2; s++) {
@@ -262,7 +267,7 @@ static void add_settlement(model *m, talk *t)
                                .queue = TEXT(queue_names[m->ledger[i].queue]),
                                .op = (uint8_t)op,
                                .reason = (uint8_t)(op == JOBQ_OP_DEAD),
-                               .delay_ms = k == 0 && keep < 2 ? 0 : BACK_MS + 7 * (int64_t)k,
+                               .delay_ms = k == 0 && keep < 2 ? 0 : RETRY_MS + 7 * (int64_t)k,
                                .keep_ms =
                                    keep == 0 && op == JOBQ_OP_DONE ? KEEP_MS + 7 * (int64_t)k : 0,
                                .counters = m->counters[i]};
@@ -273,8 +278,8 @@ static void add_settlement(model *m, talk *t)
     }
 }
 
-static void compare_handouts(model *m, const talk *t, const jobq_batch *mine,
-                             const jobq_batch *theirs)
+static void compare_deliveries(model *m, const exchange_plan *t, const jobq_batch *mine,
+                               const jobq_batch *theirs)
 {
     const jobq_record *a = mine->first, *b = theirs->first;
 
@@ -286,7 +291,7 @@ static void compare_handouts(model *m, const talk *t, const jobq_batch *mine,
         assert_int_equal(a->fence, b->fence);
         assert_int_equal(a->was_rescued, b->was_rescued);
         assert_int_equal(a->priority, b->priority);
-        book_reserve(m, i, t->worker, a);
+        record_reserve(m, i, t->worker, a);
         m->tokens[0][i] = a->token;
         m->tokens[1][i] = b->token;
         m->counters[i] = a->counters;
@@ -296,10 +301,10 @@ static void compare_handouts(model *m, const talk *t, const jobq_batch *mine,
         fail_msg("%s was handed out by one only", a ? "more" : (const char *)b->id.p);
 }
 
-static void run_talk(model *m, talk *t)
+static void run_exchange(model *m, exchange_plan *t)
 {
     static jobq_batch out[2];
-    const unsigned first = dice(m, 2);
+    const unsigned first = random_below(m, 2);
     jobq_slice queues[2] = {TEXT(queue_names[first]), TEXT(queue_names[1 - first])};
 
     for (int s = 0; s < 2; s++) {
@@ -314,43 +319,45 @@ static void run_talk(model *m, talk *t)
                            .out = &out[s]};
 
         jobq__batch_reset(&out[s]);
-        assert_ok(jobq__store_exchange(turn(m, s, t->worker), &x));
+        assert_ok(jobq__store_exchange(store_at_model_time(m, s, t->worker), &x));
         assert_true(x.settled || t->settle_count == 0);
     }
     for (size_t k = 0; k < t->settle_count; k++) {
         assert_int_equal(t->settle[0][k].result, t->settle[1][k].result);
-        book_settle(m, (unsigned)atoi((const char *)t->settle[0][k].id.p + 1), t->worker,
-                    &t->settle[0][k]);
+        record_settle(m, (unsigned)atoi((const char *)t->settle[0][k].id.p + 1), t->worker,
+                      &t->settle[0][k]);
     }
-    compare_handouts(m, t, &out[0], &out[1]);
+    compare_deliveries(m, t, &out[0], &out[1]);
 }
 
-static void move_reserve(model *m)
+static void op_reserve(model *m)
 {
-    talk t = {.worker = dice(m, WORKERS), .want = 1 + dice(m, 4), .want_rescued = dice(m, 3)};
+    exchange_plan t = {.worker = random_below(m, WORKERS),
+                       .want = 1 + random_below(m, 4),
+                       .want_rescued = random_below(m, 3)};
 
-    run_talk(m, &t);
+    run_exchange(m, &t);
 }
 
-static void move_settle(model *m)
+static void op_settle(model *m)
 {
-    talk t = {.worker = dice(m, WORKERS)};
-    const unsigned n = 1 + dice(m, 4);
+    exchange_plan t = {.worker = random_below(m, WORKERS)};
+    const unsigned n = 1 + random_below(m, 4);
 
     while (t.settle_count < n)
         add_settlement(m, &t);
-    if (dice(m, 2)) { /* both in one, as a busy worker does */
-        t.want = 1 + dice(m, 3);
-        t.want_rescued = dice(m, 2);
+    if (random_below(m, 2)) { /* settle and reserve in one call, as a busy worker does */
+        t.want = 1 + random_below(m, 3);
+        t.want_rescued = random_below(m, 2);
     }
-    run_talk(m, &t);
+    run_exchange(m, &t);
 }
 
-/* The right worker with a token that is likely current: else hardly anything would ever end. */
-static void move_finish(model *m)
+/* Settles a job with its latest worker and token. Otherwise few jobs would ever finish. */
+static void op_finish(model *m)
 {
-    const unsigned i = dice(m, JOBS);
-    talk t = {.worker = (unsigned)m->holder[i]};
+    const unsigned i = random_below(m, JOBS);
+    exchange_plan t = {.worker = (unsigned)m->holder[i]};
 
     add_settlement(m, &t);
     t.settle[0][0].id = t.settle[1][0].id = TEXT(job_id(i));
@@ -359,7 +366,7 @@ static void move_finish(model *m)
         t.settle[s][0].token = m->tokens[s][i];
         t.settle[s][0].counters = m->counters[i];
     }
-    run_talk(m, &t);
+    run_exchange(m, &t);
 }
 
 static void maintain_both(model *m)
@@ -368,24 +375,26 @@ static void maintain_both(model *m)
 
     for (int s = 0; s < 2; s++) {
         r[s] = (jobq_maintenance){.limit = 1000, .loss_cap = 3, .allow_rescue = true};
-        assert_ok(jobq__store_maintain(turn(m, s, 0), &r[s]));
+        assert_ok(jobq__store_maintain(store_at_model_time(m, s, 0), &r[s]));
     }
     assert_int_equal(r[0].handled, r[1].handled);
     assert_false(r[0].more);
 }
 
-static void move_time(model *m)
+static void op_advance_time(model *m)
 {
-    const int64_t wall = (int64_t)dice(m, 5) * STEP_MS, boot = (int64_t)dice(m, 7) * STEP_MS;
+    const int64_t wall = (int64_t)random_below(m, 5) * STEP_MS,
+                  boot = (int64_t)random_below(m, 7) * STEP_MS;
 
     m->wall_ms += m->host_clock ? wall : boot;
     m->boot_ms += boot;
     maintain_both(m);
 }
 
-static void move_renew(model *m)
+static void op_renew(model *m)
 {
-    const unsigned i = dice(m, JOBS), list = dice(m, 2), w = dice(m, WORKERS);
+    const unsigned i = random_below(m, JOBS), list = random_below(m, 2),
+                   w = random_below(m, WORKERS);
     int rc[2];
     int64_t held[2];
 
@@ -395,68 +404,70 @@ static void move_renew(model *m)
                           .running = &m->tokens[s][i],
                           .running_count = list};
 
-        rc[s] = jobq__store_renew(turn(m, s, w), &r);
+        rc[s] = jobq__store_renew(store_at_model_time(m, s, w), &r);
         held[s] = r.held;
     }
     assert_int_equal(rc[0], rc[1]);
     assert_int_equal(held[0], held[1]);
 }
 
-static void move_leave(model *m)
+static void op_deregister(model *m)
 {
-    const unsigned w = dice(m, WORKERS);
+    const unsigned w = random_below(m, WORKERS);
 
     for (int s = 0; s < 2; s++)
-        assert_ok(jobq__store_deregister(turn(m, s, w), TEXT(worker_id(w))));
+        assert_ok(jobq__store_deregister(store_at_model_time(m, s, w), TEXT(worker_id(w))));
 }
 
-static void move_held(model *m)
+static void op_list_reserved(model *m)
 {
     static jobq_batch out[2];
-    const unsigned w = dice(m, WORKERS);
+    const unsigned w = random_below(m, WORKERS);
 
     for (int s = 0; s < 2; s++) {
         jobq__batch_reset(&out[s]);
-        assert_ok(jobq__store_list_reserved(turn(m, s, w), TEXT(worker_id(w)), &out[s]));
+        assert_ok(
+            jobq__store_list_reserved(store_at_model_time(m, s, w), TEXT(worker_id(w)), &out[s]));
     }
     assert_int_equal(out[0].count, out[1].count);
     for (const jobq_record *r = out[0].first; r;
          r = r->next) { /* its tokens are the current ones */
         const entry *e = &m->ledger[job_number(r)];
 
-        assert_true(e->standing == HELD && e->worker == (int)w && same_token(&e->token, &r->token));
+        assert_true(e->ledger_state == HELD && e->worker == (int)w &&
+                    same_token(&e->token, &r->token));
     }
 }
 
-static void move_mend(model *m)
+static void op_update_dead(model *m)
 {
-    const unsigned i = dice(m, JOBS);
-    const int what = dice(m, 3) ? JOBQ_UPDATE_DEAD_RETRY : JOBQ_UPDATE_DEAD_DELETE;
+    const unsigned i = random_below(m, JOBS);
+    const int what = random_below(m, 3) ? JOBQ_UPDATE_DEAD_RETRY : JOBQ_UPDATE_DEAD_DELETE;
     entry *e = &m->ledger[i];
     int rc[2];
 
     for (int s = 0; s < 2; s++)
-        rc[s] = mend_job(turn(m, s, 0), what, job_id(i), false);
+        rc[s] = mend_job(store_at_model_time(m, s, 0), what, job_id(i), false);
     assert_int_equal(rc[0], rc[1]);
-    assert_int_equal(rc[0] == JOBQ_ENOTFOUND, e->standing != DEAD);
-    m->mended += rc[0] == 0;
+    assert_int_equal(rc[0] == JOBQ_ENOTFOUND, e->ledger_state != DEAD);
+    m->dead_updated += rc[0] == 0;
     if (rc[0] == 0)
-        e->standing = what == JOBQ_UPDATE_DEAD_RETRY ? WAITING : GONE;
+        e->ledger_state = what == JOBQ_UPDATE_DEAD_RETRY ? WAITING : GONE;
 }
 
-static void move_list(model *m)
+static void op_list(model *m)
 {
     static jobq_batch out[2];
     jobq_slice next[2];
-    const uint8_t state = (uint8_t)dice(m, 5);
-    const char *queue = queue_names[dice(m, QUEUES)];
+    const uint8_t state = (uint8_t)random_below(m, 5);
+    const char *queue = queue_names[random_below(m, QUEUES)];
 
     for (int s = 0; s < 2; s++) {
         jobq_list_params l = {
             .queue = TEXT(queue), .state = state, .limit = 3, .out = &out[s], .keys_only = true};
 
         jobq__batch_reset(&out[s]);
-        assert_ok(jobq__store_list(turn(m, s, 0), &l));
+        assert_ok(jobq__store_list(store_at_model_time(m, s, 0), &l));
         next[s] = l.next;
     }
     assert_int_equal(out[0].count, out[1].count);
@@ -484,8 +495,8 @@ static void compare_job(model *m, unsigned i)
 
     for (int s = 0; s < 2; s++) {
         jobq__batch_reset(&out[s]);
-        rc[s] =
-            jobq__store_find(turn(m, s, i % WORKERS), (jobq_slice){0}, TEXT(job_id(i)), &out[s]);
+        rc[s] = jobq__store_find(store_at_model_time(m, s, i % WORKERS), (jobq_slice){0},
+                                 TEXT(job_id(i)), &out[s]);
     }
     assert_int_equal(rc[0], rc[1]);
     assert_true(rc[0] == 0 || rc[0] == JOBQ_ENOTFOUND);
@@ -499,14 +510,14 @@ static void compare_counts(model *m, const char *queue)
     jobq_counts c[2];
 
     for (int s = 0; s < 2; s++)
-        assert_ok(jobq__store_counts(turn(m, s, 0), TEXT(queue), &c[s]));
+        assert_ok(jobq__store_counts(store_at_model_time(m, s, 0), TEXT(queue), &c[s]));
     assert_int_equal(c[0].ready, c[1].ready);
     assert_int_equal(c[0].delayed, c[1].delayed);
     assert_int_equal(c[0].reserved, c[1].reserved);
     assert_int_equal(c[0].dead, c[1].dead);
 }
 
-/* Conservation: both know exactly the same jobs in the same states, and the ledger agrees. */
+/* Both stores and the ledger must have the same jobs in the same states. */
 static void compare_all(model *m)
 {
     for (unsigned i = 0; i < JOBS; i++)
@@ -516,7 +527,7 @@ static void compare_all(model *m)
     contract_check();
 }
 
-/* At the end everything is let go and worked off: as many as the ledger says are there. */
+/* Expires all leases and delays, then checks that the remaining jobs match the ledger. */
 static void drain(model *m)
 {
     static jobq_batch out;
@@ -531,13 +542,13 @@ static void drain(model *m)
                        .out = &out};
 
     for (unsigned i = 0; i < JOBS; i++)
-        expected += m->ledger[i].standing == WAITING || m->ledger[i].standing == HELD;
+        expected += m->ledger[i].ledger_state == WAITING || m->ledger[i].ledger_state == HELD;
     m->wall_ms += 2 * LEASE_MS;
     m->boot_ms += 2 * LEASE_MS;
     maintain_both(m);
-    assert_ok(jobq__store_exchange(turn(m, 0, 0), &x));
+    assert_ok(jobq__store_exchange(store_at_model_time(m, 0, 0), &x));
     for (const jobq_record *r = out.first; r; r = r->next, seen++)
-        book_reserve(m, job_number(r), 0, r);
+        record_reserve(m, job_number(r), 0, r);
     assert_int_equal(seen, expected);
     jobq__batch_reset(&out);
 }
@@ -574,10 +585,10 @@ static void end(model *m)
 
 void test_model(void **state)
 {
-    static void (*const moves[])(model *) = {move_push,    move_push,   move_push,   move_reserve,
-                                             move_reserve, move_settle, move_settle, move_finish,
-                                             move_finish,  move_renew,  move_mend,   move_list,
-                                             move_held,    move_leave,  move_time};
+    static void (*const operations[])(model *) = {
+        op_push,        op_push,   op_push,          op_reserve,    op_reserve,
+        op_settle,      op_settle, op_finish,        op_finish,     op_renew,
+        op_update_dead, op_list,   op_list_reserved, op_deregister, op_advance_time};
     const char *given = getenv("JOBQUEUE_TEST_STEPS");
     const int steps = given ? atoi(given) : 3000;
     model m = {0};
@@ -587,17 +598,17 @@ void test_model(void **state)
     for (int step = 0; step < steps; step++) {
         m.wall_ms += STEP_MS;
         m.boot_ms += STEP_MS;
-        if (!m.due_order) /* promoted before anything else comes, due order is what comes out */
+        if (!m.due_order) /* promoting first makes this driver deliver in due order */
             maintain_both(&m);
-        moves[dice(&m, sizeof(moves) / sizeof(moves[0]))](&m);
+        operations[random_below(&m, sizeof(operations) / sizeof(operations[0]))](&m);
         if (step % 25 == 0)
             compare_all(&m);
     }
     compare_all(&m);
     drain(&m);
     print_message("%d hand-outs (%d taken back), %d settled, %d stale tokens, %d mended\n",
-                  m.handed_out, m.was_rescued, m.settled, m.stale, m.mended);
-    assert_true(m.handed_out > steps / 10 && m.was_rescued > 0 && m.settled > steps / 50 &&
-                m.stale > steps / 20 && m.mended > 0);
+                  m.delivered, m.was_rescued, m.settled, m.stale, m.dead_updated);
+    assert_true(m.delivered > steps / 10 && m.was_rescued > 0 && m.settled > steps / 50 &&
+                m.stale > steps / 20 && m.dead_updated > 0);
     end(&m);
 }

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * A server of the program's own, a schema of each test's own, and another client beside the
- * library.
+ * PostgreSQL fixtures: a private server, one schema per test, and a direct libpq client.
  */
 #ifndef JOBQ_TESTS_ON_PGSQL_H
 #define JOBQ_TESTS_ON_PGSQL_H
@@ -24,7 +23,7 @@ static inline const char *fresh_dsn(void)
 {
     if (!postgres)
         postgres = server_start("postgres", true);
-    if (shifted_ms) /* each store begins with the right time */
+    if (shifted_ms) /* undo the previous test's clock shifts */
         server_shift(postgres, -shifted_ms);
     shifted_ms = 0;
     snprintf(schema, sizeof(schema), "jobqueue_%d", ++schemas);
@@ -38,7 +37,7 @@ static inline void shift(int64_t ms)
     shifted_ms += ms;
 }
 
-/* ---- another client -------------------------------------------------------------------------- */
+/* ---- direct client --------------------------------------------------------------------------- */
 
 static inline PGconn *connect_client(void)
 {
@@ -98,7 +97,7 @@ static inline void execute(const char *sql)
     PQfinish(client);
 }
 
-/* Every live job stands in exactly one place, and every place belongs to a live job. */
+/* Checks that every live job is in exactly one state table and that no rows are orphaned. */
 static inline void check_places(void)
 {
     static const char sql[] =

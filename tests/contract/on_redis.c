@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Tests for one server and for a Cluster.
+ * Tests shared by standalone Redis and Redis Cluster.
  */
 #include "contract/on_redis.h"
 
@@ -28,8 +28,8 @@ typedef struct {
     int out;
 } process;
 
-/* Runs in a child with a store handle of its own; what it returns comes back through a pipe. */
-static process run_beside(int64_t (*run)(int who), int who)
+/* Calls `run` in a child process, which sends the return value through a pipe. */
+static process run_in_child(int64_t (*run)(int child_index), int child_index)
 {
     process p;
     int fds[2];
@@ -38,7 +38,7 @@ static process run_beside(int64_t (*run)(int who), int who)
     p.pid = fork();
     assert_true(p.pid >= 0);
     if (p.pid == 0) {
-        int64_t n = run(who);
+        int64_t n = run(child_index);
 
         _exit(write(fds[1], &n, sizeof(n)) != sizeof(n));
     }
@@ -76,17 +76,17 @@ static void limit_queue(int64_t value)
 
 /* ---- capacity -------------------------------------------------------------------------------- */
 
-static void name_job(char *id, size_t room, int who, int n)
+static void make_job_id(char *id, size_t size, int child_index, int n)
 {
     const int64_t now = jobq__clock_wall_ms();
 
-    snprintf(id, room, "%08llx-%04llx-7000-8000-0000%02x%06x", (unsigned long long)(now >> 16),
-             (unsigned long long)(now & 0xffff), who, n);
+    snprintf(id, size, "%08llx-%04llx-7000-8000-0000%02x%06x", (unsigned long long)(now >> 16),
+             (unsigned long long)(now & 0xffff), child_index, n);
     jobq__queue_tag(TEXT("q"), id + JOBQ__TAG_OFFSET);
 }
 
-/* Every kind of push in turn, one alone or some together; how many were stored. */
-static int64_t push_some(int who, int round)
+/* Pushes one job or a batch, with options that vary by round. Returns the number stored. */
+static int64_t push_some(int child_index, int round)
 {
     static char ids[CHUNK][40], key[40];
     jobq_push items[CHUNK];
@@ -94,7 +94,7 @@ static int64_t push_some(int who, int round)
     int64_t stored = 0;
 
     for (int i = 0; i < n; i++) {
-        name_job(ids[i], sizeof(ids[i]), who, round * CHUNK + i);
+        make_job_id(ids[i], sizeof(ids[i]), child_index, round * CHUNK + i);
         items[i] = job_item(ids[i], "q");
         items[i].fresh_id = round % 4 != 1;
         items[i].delay_ms = round % 4 == 2 ? 3600000 : 0;
@@ -111,13 +111,13 @@ static int64_t push_some(int who, int round)
     return stored;
 }
 
-static int64_t push_until_full(int who)
+static int64_t push_until_full(int child_index)
 {
     int64_t stored = 0;
     int refused = 0;
 
     for (int round = 0; refused < 20 && round < 20000; round++) {
-        const int64_t now = push_some(who, round);
+        const int64_t now = push_some(child_index, round);
 
         refused = now ? 0 : refused + 1;
         stored += now;
@@ -125,7 +125,7 @@ static int64_t push_until_full(int who)
     return refused == 20 ? stored : -1;
 }
 
-/* Rule B4: exact under concurrent pushers, whatever kind of job they push. */
+/* Rule B4: the capacity is exact with concurrent producers, for every kind of push. */
 void test_b4_exact_among_many(void **state)
 {
     process pushers[PUSHERS];
@@ -134,15 +134,14 @@ void test_b4_exact_among_many(void **state)
     (void)state;
     limit_queue(333);
     for (int i = 0; i < PUSHERS; i++)
-        pushers[i] = run_beside(push_until_full, i);
+        pushers[i] = run_in_child(push_until_full, i);
     for (int i = 0; i < PUSHERS; i++)
         stored += result_of(pushers[i]);
     assert_int_equal(stored, 333);
     assert_int_equal(total(), 333);
 }
 
-/* Rule B4: a limit that is set holds from that moment on, for those too that push already, and when
- * it goes they are free again. */
+/* Rule B4: setting or removing a capacity takes effect immediately, even for active producers. */
 void test_b4_set_while_others_push(void **state)
 {
     process pushers[PUSHERS];
@@ -151,9 +150,9 @@ void test_b4_set_while_others_push(void **state)
     (void)state;
     push_job("first", "q");
     for (int i = 0; i < PUSHERS; i++)
-        pushers[i] = run_beside(push_until_full, i);
+        pushers[i] = run_in_child(push_until_full, i);
     wait_until(total() > 500, 60);
-    limit_queue(20); /* far below what is there: nothing comes to it, and nothing is trimmed */
+    limit_queue(20); /* far below the backlog: rejects pushes but evicts nothing */
     const int64_t now = total();
     for (int i = 0; i < PUSHERS; i++)
         stored += result_of(pushers[i]);
@@ -168,17 +167,17 @@ void test_b4_set_while_others_push(void **state)
     assert_int_equal(total(), now + CHUNK + 2);
 }
 
-static int64_t wait_for_job(int who)
+static int64_t wait_for_job(int child_index)
 {
     const jobq_slice q = TEXT("q");
     jobq_wait w = {
         .queues = &q, .queue_count = 1, .timeout_ms = 20000, .poll_ms = 20000, .wake_fd = -1};
 
-    (void)who;
+    (void)child_index;
     return jobq__store_wait(store, &w);
 }
 
-/* Rules B4, C9: what is pushed into a queue with a capacity wakes, stands in order and is found. */
+/* Rules B4, C9: wake-ups, ordering and lookup by id also work in a queue with a capacity. */
 void test_b4_a_full_queue_wakes(void **state)
 {
     const jobq_slice q = TEXT("q");
@@ -192,7 +191,7 @@ void test_b4_a_full_queue_wakes(void **state)
     limit_queue(3);
     assert_int_equal(settle_op("w", reserve_one("w", "q", "a"), JOBQ_OP_RETRY), 0);
     push_job("b", "q");
-    name_job(id, sizeof(id), 1, 1);
+    make_job_id(id, sizeof(id), 1, 1);
     item = job_item(id, "q");
     item.fresh_id = true;
     assert_int_equal(push_item(&item), 0);
@@ -205,7 +204,7 @@ void test_b4_a_full_queue_wakes(void **state)
     for (const jobq_record *r = got.first; r; r = r->next)
         assert_int_equal(settle_op("w", r, JOBQ_OP_DONE), 0);
     assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_TIMEOUT);
-    waiter = run_beside(wait_for_job, 0);
+    waiter = run_in_child(wait_for_job, 0);
     poll(NULL, 0, 200);
     assert_int_equal(push_item(&item), 0);
     assert_int_equal(result_of(waiter), JOBQ_WAIT_JOBS);
@@ -215,9 +214,9 @@ void test_b4_a_full_queue_wakes(void **state)
     expect_ids("d e");
 }
 
-/* ---- followers ------------------------------------------------------------------------------- */
+/* ---- successors ------------------------------------------------------------------------------ */
 
-static char holder[16], follower[16];
+static char holder[16], successor[16];
 
 static int push_keyed(const char *id, int64_t delay_ms)
 {
@@ -276,11 +275,11 @@ static void end_lost(void)
 {
     pass_time(31000, 31000);
     maintain_all();
-    assert_int_equal(find_job(follower)->state, 1); /* it is with nobody, but goes on */
+    assert_int_equal(find_job(successor)->state, 1); /* the rescued holder keeps the key */
     assert_int_equal(settle_op("v", reserve_one("v", "q", holder), JOBQ_OP_DEAD), 0);
 }
 
-/* Rule B6: whatever ends the holder, its follower takes the key over and runs. */
+/* Rule B6: however the key's holder ends, its successor acquires the key and runs. */
 void test_b6_follower_at_every_end(void **state)
 {
     static void (*const ends[])(void) = {end_done, end_kept,      end_dead,
@@ -293,33 +292,33 @@ void test_b6_follower_at_every_end(void **state)
         jobq_settlement first;
 
         snprintf(holder, sizeof(holder), "holder %zu", i);
-        snprintf(follower, sizeof(follower), "follower %zu", i);
+        snprintf(successor, sizeof(successor), "follower %zu", i);
         other.unique = TEXT("key");
         begin_worker("w", 30000);
         assert_int_equal(push_keyed(holder, 0), 0);
         first = settlement(reserve_one("w", "q", holder), JOBQ_OP_DONE);
-        assert_int_equal(push_keyed(follower, 0), 2);
+        assert_int_equal(push_keyed(successor, 0), 2);
         ends[i]();
         assert_int_equal(push_item(&other), 1);
-        assert_string_equal(other.holder, follower);
-        assert_int_equal(find_job(follower)->state, 0);
-        assert_int_equal(settle_op("v", reserve_one("v", "q", follower), JOBQ_OP_DONE), 0);
-        assert_int_equal(push_item(&other), 0); /* the key is nobody's */
+        assert_string_equal(other.holder, successor);
+        assert_int_equal(find_job(successor)->state, 0);
+        assert_int_equal(settle_op("v", reserve_one("v", "q", successor), JOBQ_OP_DONE), 0);
+        assert_int_equal(push_item(&other), 0); /* the key is free */
         assert_int_equal(settle_op("v", reserve_one("v", "q", "other"), JOBQ_OP_DONE), 0);
         if (ends[i] == end_free)
             assert_int_equal(settle_with("w", &first), 0);
     }
-    /* clear takes a waiting holder and its follower, wherever they stand. */
+    /* Clearing deletes a ready or delayed holder together with its successor. */
     for (int delayed = 0; delayed < 2; delayed++) {
         jobq_clear_params c = {.queue = TEXT("q"), .limit = 10};
         jobq_settlement s;
 
         snprintf(holder, sizeof(holder), "next %d", delayed);
-        snprintf(follower, sizeof(follower), "its follower %d", delayed);
+        snprintf(successor, sizeof(successor), "its follower %d", delayed);
         assert_int_equal(push_keyed(holder, 0), 0);
         s = settlement(reserve_one("w", "q", holder), JOBQ_OP_RETRY);
         s.delay_ms = delayed ? 100000 : 0;
-        assert_int_equal(push_keyed(follower, 0), 2);
+        assert_int_equal(push_keyed(successor, 0), 2);
         assert_int_equal(settle_with("w", &s), 0);
         assert_ok(jobq__store_clear(store, &c));
         assert_int_equal(c.cleared, 2);
@@ -329,15 +328,15 @@ void test_b6_follower_at_every_end(void **state)
     }
 }
 
-/* Rule B6: the holder was pushed in the ordinary way, with a generated id. */
+/* Rule B6: replacement also works if the holder was pushed normally, with a generated id. */
 void test_b6_replace_of_a_kept_fresh_id(void **state)
 {
     char id[40], next[40];
     jobq_push item;
 
     (void)state;
-    name_job(id, sizeof(id), 1, 1);
-    name_job(next, sizeof(next), 1, 2);
+    make_job_id(id, sizeof(id), 1, 1);
+    make_job_id(next, sizeof(next), 1, 2);
     item = job_item(id, "q");
     item.fresh_id = true;
     item.unique = TEXT("key");
@@ -357,16 +356,16 @@ void test_b6_replace_of_a_kept_fresh_id(void **state)
     assert_null(find_job(id));
 }
 
-/* ---- outcomes -------------------------------------------------------------------------------- */
+/* ---- results --------------------------------------------------------------------------------- */
 
 enum { END_DONE, END_CANCEL, END_CLEAR };
 
-static char ending[40]; /* the one job of the queue */
+static char awaited_id[40]; /* the one job of the queue */
 
-/* In a child. */
+/* Runs in a child process. */
 static int64_t end_the_job(int how)
 {
-    jobq_cancel_params cancel = {.id = TEXT(ending), .reason = 11};
+    jobq_cancel_params cancel = {.id = TEXT(awaited_id), .reason = 11};
     jobq_clear_params clear = {.queue = TEXT("q"), .limit = 10};
 
     poll(NULL, 0, 300);
@@ -382,8 +381,8 @@ static int64_t end_the_job(int how)
     return settle_op("w", got.first, JOBQ_OP_DONE);
 }
 
-/* Rule N7: the end of a job is heard at once wherever the job stood, however the end came, and
- * though the job became due before. */
+/* Rule N7: a waiting client wakes promptly when the job is completed, cancelled or cleared, but not
+ * when it merely becomes due. */
 void test_n7_every_end_wakes(void **state)
 {
     static const struct {
@@ -393,31 +392,31 @@ void test_n7_every_end_wakes(void **state)
     const jobq_slice q = TEXT("q");
 
     (void)state;
-    for (int i = 0; i < 12;
-         i++) { /* each with an id of the caller's, and with one of the library */
+    for (int i = 0; i < 12; i++) { /* each row with a custom id and a generated id */
         const int how = rows[i / 2].how;
         const int64_t start = jobq__clock_mono_ms();
         jobq_wait w = {.queues = &q, .timeout_ms = 20000, .poll_ms = 1000, .wake_fd = -1};
         jobq_push item;
         process other;
 
-        name_job(ending, sizeof(ending), 1, i);
-        item = job_item(ending, "q");
+        make_job_id(awaited_id, sizeof(awaited_id), 1, i);
+        item = job_item(awaited_id, "q");
         item.fresh_id = i % 2;
         item.delay_ms = rows[i / 2].delay_ms;
         assert_int_equal(push_item(&item), 0);
-        other = run_beside(end_the_job, how);
-        w.job = TEXT(ending);
+        other = run_in_child(end_the_job, how);
+        w.job = TEXT(awaited_id);
         assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_JOBS);
         assert_in_range(jobq__clock_mono_ms() - start, 250, 6000);
         assert_int_equal(result_of(other), 0);
         if (how == END_CANCEL)
-            assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_DELETE, ending, false), 0);
-        assert_null(find_job(ending));
+            assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_DELETE, awaited_id, false), 0);
+        assert_null(find_job(awaited_id));
     }
 }
 
-/* Rule N7: how far it came and how it ended may go in one exchange; a dead job shows it, too. */
+/* Rule N7: one exchange can report progress and settle the job. Dead jobs keep their progress
+ * too. */
 void test_n7_progress_with_the_end(void **state)
 {
     static const int ops[] = {JOBQ_OP_DEAD, JOBQ_OP_DONE, JOBQ_OP_RETRY, JOBQ_OP_REQUEUE};
@@ -458,7 +457,8 @@ static jobq_statement statement_of(const char *text, const jobq_param *params, s
     return (jobq_statement){.text = TEXT(text), .params = params, .param_count = count};
 }
 
-/* Rule B7: id, guard, key; a false guard stores nothing, and a broken one refuses the call. */
+/* Rule B7: a push checks the id, the guard and the key, in that order. A false guard stores
+ * nothing, and an invalid guard fails the call. */
 void test_b7_guard_script(void **state)
 {
     static const struct {
@@ -493,7 +493,7 @@ void test_b7_guard_script(void **state)
         jobq_statement guard = statement_of(rows[i].text, params, 4);
         char id[40];
 
-        name_job(id, sizeof(id), 0, (int)i);
+        make_job_id(id, sizeof(id), 0, (int)i);
         item = job_item(id, "q");
         item.fresh_id = i % 2;
         item.guard = &guard;
@@ -513,8 +513,8 @@ void test_b7_guard_script(void **state)
     }
 }
 
-/* Rule B7: each item is judged for itself, before any is stored; one that cannot be judged refuses
- * all. */
+/* Rule B7: all guards are evaluated before any job is stored. An error in one guard fails the whole
+ * batch. */
 void test_b7_guards_of_a_batch(void **state)
 {
     jobq_statement yes = statement_of("return 1", NULL, 0);
@@ -563,7 +563,7 @@ static jobq_param value_of(jobq_fenced_params *e, const char *text)
 
 #define COUNTER "KEYS[1] .. ':counter'"
 
-/* Rule O1: the text runs while the hand-out is current; with a stale token nothing happens. */
+/* Rule O1: the script executes only with the current delivery's token. */
 void test_o1_effect_script(void **state)
 {
     const jobq_param params[] = {{.type = JOBQ_PARAM_TEXT, .bytes = TEXT("five")}};
@@ -589,7 +589,7 @@ void test_o1_effect_script(void **state)
     e.statement.text = TEXT("return redis.call('GET')");
     assert_code(jobq__store_execute_fenced(store, &e), JOBQ_EINVAL);
     assert_said("effect");
-    /* somebody else's, one that went back, and the next hand-out of the same job */
+    /* The effect is rejected for another worker, after a requeue and after redelivery. */
     e.statement.text = TEXT("return redis.call('INCR', " COUNTER ")");
     e.worker = TEXT("v");
     assert_ok(jobq__store_execute_fenced(store, &e));
@@ -604,7 +604,7 @@ void test_o1_effect_script(void **state)
     e.token = got.first->token;
     assert_int_equal(value_of(&e, "return redis.call('GET', " COUNTER ")").bytes.n, 1);
     assert_memory_equal(e.value.bytes.p, "1", 1);
-    pass_time(31000, 31000); /* taken back from the worker */
+    pass_time(31000, 31000); /* expire the lease */
     maintain_all();
     assert_ok(jobq__store_execute_fenced(store, &e));
     assert_int_equal(e.result, JOBQ_ELEASE);
@@ -629,7 +629,8 @@ void test_o1_in_a_comma_locale(void **state)
 
 /* ---- retention ------------------------------------------------------------------------------- */
 
-/* Rule F4: many dead jobs are collected in steps, and count until then (rule B4). */
+/* Rule F4: expired dead jobs are deleted in batches, and count towards the capacity until then
+ * (rule B4). */
 void test_f4_collected_in_steps(void **state)
 {
     enum { JOBS = 60 };
@@ -671,7 +672,7 @@ void test_f4_collected_in_steps(void **state)
     assert_int_equal(push_item(&item), 0);
 }
 
-/* Rule F4: a worker whose queues are paused asks for none, and still hears when maintenance is
+/* Rule F4: a worker whose queues are paused requests no jobs, but still learns when maintenance is
  * due. */
 void test_f4_due_of_paused_queues(void **state)
 {
@@ -708,7 +709,7 @@ void test_f4_due_of_paused_queues(void **state)
 
 enum { TRAFFIC_MS = 2500, STRAYS_MAX = 100 };
 
-static int64_t work_awhile(int who)
+static int64_t work_awhile(int child_index)
 {
     const int64_t end = jobq__clock_mono_ms() + TRAFFIC_MS;
     static const int ops[] = {JOBQ_OP_DONE, JOBQ_OP_RETRY, JOBQ_OP_DEAD,     JOBQ_OP_REQUEUE,
@@ -716,7 +717,7 @@ static int64_t work_awhile(int who)
     char worker[8];
     int64_t n = 0;
 
-    snprintf(worker, sizeof(worker), "w%d", who);
+    snprintf(worker, sizeof(worker), "w%d", child_index);
     begin_worker(worker, 30000);
     while (jobq__clock_mono_ms() < end) {
         if (reserve_jobs(worker, "q", 5) == 0)
@@ -735,7 +736,7 @@ static int64_t work_awhile(int who)
     return n;
 }
 
-static int64_t push_awhile(int who)
+static int64_t push_awhile(int child_index)
 {
     const int64_t end = jobq__clock_mono_ms() + TRAFFIC_MS;
     int n = 0;
@@ -744,7 +745,7 @@ static int64_t push_awhile(int who)
         char id[40];
         jobq_push item;
 
-        name_job(id, sizeof(id), who, n);
+        make_job_id(id, sizeof(id), child_index, n);
         item = job_item(id, "q");
         item.fresh_id = n % 2;
         item.priority = n % 3;
@@ -759,11 +760,11 @@ static int64_t push_awhile(int who)
     return n;
 }
 
-static size_t audit_all(size_t limit, int64_t *seen, char *said, size_t room)
+static size_t audit_all(size_t limit, int64_t *seen, char *description, size_t size)
 {
     static char cursor[100];
     jobq_audit a = {.queue = TEXT("q"), .limit = limit, .out = &shown};
-    size_t strays = 0;
+    size_t orphan_count = 0;
 
     *seen = 0;
     do {
@@ -771,59 +772,59 @@ static size_t audit_all(size_t limit, int64_t *seen, char *said, size_t room)
         assert_ok(jobq__store_audit(store, &a));
         for (int i = 0; i < 5; i++)
             *seen += a.seen[i];
-        for (const jobq_orphan_record *s = a.orphans; s; s = s->next, strays++)
-            snprintf(said, room, "%.*s %x%s", (int)s->id.n, (const char *)s->id.p, s->states,
+        for (const jobq_orphan_record *s = a.orphans; s; s = s->next, orphan_count++)
+            snprintf(description, size, "%.*s %x%s", (int)s->id.n, (const char *)s->id.p, s->states,
                      s->ownerless ? " nobody's" : "");
         if (a.next.p) {
             memcpy(cursor, a.next.p, a.next.n);
             a.after = jobq__slice(cursor, a.next.n);
         }
     } while (a.next.p);
-    return strays;
+    return orphan_count;
 }
 
-/* Rule N5: traffic does not show. */
+/* Rule N5: concurrent traffic causes no false positives in the audit. */
 void test_n5_audit_while_traffic_flows(void **state)
 {
     const int64_t end = jobq__clock_mono_ms() + TRAFFIC_MS;
     process others[4];
-    char said[200] = "";
+    char description[200] = "";
     int64_t seen;
 
     (void)state;
     for (int i = 0; i < 4; i++)
-        others[i] = run_beside(i < 2 ? push_awhile : work_awhile, i);
+        others[i] = run_in_child(i < 2 ? push_awhile : work_awhile, i);
     for (size_t round = 0; jobq__clock_mono_ms() < end; round++)
-        if (audit_all(round % 2 ? 7 : 200, &seen, said, sizeof(said)))
-            fail_msg("a stray: %s", said);
+        if (audit_all(round % 2 ? 7 : 200, &seen, description, sizeof(description)))
+            fail_msg("a stray: %s", description);
     for (int i = 0; i < 4; i++)
         assert_true(result_of(others[i]) > 20);
-    assert_int_equal(audit_all(50, &seen, said, sizeof(said)), 0);
+    assert_int_equal(audit_all(50, &seen, description, sizeof(description)), 0);
     assert_true(seen > 0);
 }
 
-/* ---- keys under fire ------------------------------------------------------------------------- */
+/* ---- unique keys with worker crashes --------------------------------------------------------- */
 
-enum { KEYS = 6, KEY_PUSHERS = 3, KEY_WORKERS = 3, FIRE_MS = 3000, KEY_LEASE_MS = 400 };
+enum { KEYS = 6, KEY_PUSHERS = 3, KEY_WORKERS = 3, STRESS_MS = 3000, KEY_LEASE_MS = 400 };
 
-/* Of each key: the newest job pushed and the newest one run, as those say who did it. */
+/* The latest job pushed and the latest job run for each key, shared between processes. */
 typedef struct {
     int pushed[KEYS], run[KEYS];
 } key_ledger;
 
 static key_ledger *ledger;
 
-static int64_t push_keys(int who)
+static int64_t push_keys(int child_index)
 {
-    const int64_t end = jobq__clock_mono_ms() + FIRE_MS;
+    const int64_t end = jobq__clock_mono_ms() + STRESS_MS;
     int n = 0;
 
     for (; jobq__clock_mono_ms() < end; n++) {
-        const int key = who + KEY_PUSHERS * (n % (KEYS / KEY_PUSHERS));
+        const int key = child_index + KEY_PUSHERS * (n % (KEYS / KEY_PUSHERS));
         char id[40], text[8], body[32];
         jobq_push item;
 
-        name_job(id, sizeof(id), who, n);
+        make_job_id(id, sizeof(id), child_index, n);
         snprintf(text, sizeof(text), "key %d", key);
         snprintf(body, sizeof(body), "%d %d", key, n + 1);
         item = job_item(id, "q");
@@ -875,7 +876,7 @@ static pid_t start_worker(void)
     }
 }
 
-/* What is left when everybody has gone, as long as anything comes. */
+/* Runs the jobs that remain after all child processes have exited. */
 static void drain(void)
 {
     const int64_t end = jobq__clock_mono_ms() + 30000;
@@ -898,14 +899,14 @@ static void drain(void)
     assert_int_equal(total(), 0);
 }
 
-/* Rule B6: while workers are killed at random, the newest job of each key is run in the end, there
- * are never more than a holder and a follower of it, and nobody keeps a key that has ended. */
+/* Rule B6: although workers are killed at random, the latest job of each key eventually runs. A key
+ * never has more than one holder and one successor, and no key is leaked. */
 void test_b6_keys_under_fire(void **state)
 {
-    const int64_t end = jobq__clock_mono_ms() + FIRE_MS;
+    const int64_t end = jobq__clock_mono_ms() + STRESS_MS;
     process pushers[KEY_PUSHERS];
     pid_t workers[KEY_WORKERS];
-    char said[200] = "";
+    char description[200] = "";
     int64_t seen;
 
     (void)state;
@@ -913,7 +914,7 @@ void test_b6_keys_under_fire(void **state)
     assert_true(ledger != MAP_FAILED);
     push_job("first", "other");
     for (int i = 0; i < KEY_PUSHERS; i++)
-        pushers[i] = run_beside(push_keys, i);
+        pushers[i] = run_in_child(push_keys, i);
     for (int i = 0; i < KEY_WORKERS; i++)
         workers[i] = start_worker();
     for (int round = 0; jobq__clock_mono_ms() < end; round++) {
@@ -931,8 +932,8 @@ void test_b6_keys_under_fire(void **state)
         kill(workers[i], SIGKILL);
         waitpid(workers[i], NULL, 0);
     }
-    if (audit_all(50, &seen, said, sizeof(said)))
-        fail_msg("a stray: %s", said);
+    if (audit_all(50, &seen, description, sizeof(description)))
+        fail_msg("a stray: %s", description);
     drain();
     for (int i = 0; i < KEYS; i++) {
         char text[8];
@@ -973,7 +974,7 @@ void test_every_id_is_found(void **state)
     (void)state;
     use_queues_once(100);
     for (int i = 0; i < JOBS; i++) {
-        name_job(ids[i], sizeof(ids[i]), 1, i);
+        make_job_id(ids[i], sizeof(ids[i]), 1, i);
         items[i] = job_item(ids[i], "q");
         items[i].fresh_id = true;
     }
@@ -993,7 +994,7 @@ void test_unused_queues_are_deleted(void **state)
     jobq_push item;
 
     (void)state;
-    name_job(id, sizeof(id), 1, 1);
+    make_job_id(id, sizeof(id), 1, 1);
     item = job_item(id, "q");
     item.fresh_id = true;
     assert_int_equal(push_item(&item), 0);

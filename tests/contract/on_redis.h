@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * What both Redis drivers must do beyond the contract: capacity, followers, guards, effects, audit.
+ * Additional tests for both Redis drivers: capacity, successors, guards, effects and the audit.
  */
 #ifndef JOBQ_TESTS_ON_REDIS_H
 #define JOBQ_TESTS_ON_REDIS_H

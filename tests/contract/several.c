@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * What only several processes show: wake-ups, forks, races. Children never return into the test
- * runner.
+ * Multi-process tests: wake-ups, forks and races. Child processes never return to the test runner.
  */
 #include "contract/contract.h"
 
@@ -20,7 +19,7 @@ static void need_shared(void)
     need_feature(JOBQ_FEATURE_SHARED, "other processes");
 }
 
-static void expect_good_end(const pid_t *pids, size_t n)
+static void expect_clean_exit(const pid_t *pids, size_t n)
 {
     int bad = 0;
 
@@ -33,7 +32,7 @@ static void expect_good_end(const pid_t *pids, size_t n)
     assert_int_equal(bad, 0);
 }
 
-/* In a child: the library must not fail. */
+/* Assertion for child processes. */
 static void must(bool good)
 {
     if (good)
@@ -50,7 +49,7 @@ static int64_t clock_us(clockid_t which)
     return (int64_t)ts.tv_sec * 1000000 + ts.tv_nsec / 1000;
 }
 
-static void nap_ms(int ms)
+static void sleep_ms(int ms)
 {
     struct timespec ts = {.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000L};
 
@@ -61,7 +60,7 @@ static void nap_ms(int ms)
 
 enum { WAKES = 30 };
 
-/* Pushes jobs 50 ms apart and writes down when each was confirmed. */
+/* Pushes jobs 50 ms apart and writes the time of each confirmation to `fd`. */
 static void push_slowly(int fd)
 {
     for (int i = 0; i < WAKES; i++) {
@@ -71,7 +70,7 @@ static void push_slowly(int fd)
 
         snprintf(id, sizeof(id), "slow-%d", i);
         item = job_item(id, "q");
-        nap_ms(50);
+        sleep_ms(50);
         must(jobq__store_push(store, &item, 1) == 0 && item.result == 0);
         now_us = clock_us(CLOCK_MONOTONIC);
         must(write(fd, &now_us, sizeof(now_us)) == sizeof(now_us));
@@ -79,14 +78,15 @@ static void push_slowly(int fd)
     _exit(0);
 }
 
-static int by_size(const void *a, const void *b)
+static int compare_int64(const void *a, const void *b)
 {
     const int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
 
     return x < y ? -1 : x > y;
 }
 
-/* Rule C7: wide budgets; the figures are printed. Every push is seen: none is slept over. */
+/* Rule C7: no wake-up is missed. The latency limits are generous, and the measurements are
+ * printed. */
 void test_c7_wakes(void **state)
 {
     int64_t taken_us[WAKES];
@@ -109,16 +109,16 @@ void test_c7_wakes(void **state)
 
         assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_JOBS);
         woken_us = clock_us(CLOCK_MONOTONIC);
-        while (reserve_jobs("w", "q", 1) == 0) /* waiting is a hint */
+        while (reserve_jobs("w", "q", 1) == 0) /* wake-ups may be spurious */
             assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_JOBS);
         assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
         assert_int_equal(read(fds[0], &pushed_us, sizeof(pushed_us)), sizeof(pushed_us));
         taken_us[i] = woken_us - pushed_us;
     }
-    expect_good_end(&pid, 1);
+    expect_clean_exit(&pid, 1);
     close(fds[0]);
     close(fds[1]);
-    qsort(taken_us, WAKES, sizeof(taken_us[0]), by_size);
+    qsort(taken_us, WAKES, sizeof(taken_us[0]), compare_int64);
     print_message("wake-up after a push: p50 %lld us, longest %lld us\n",
                   (long long)taken_us[WAKES / 2], (long long)taken_us[WAKES - 1]);
     assert_true(taken_us[WAKES / 2] < (contract_has(JOBQ_FEATURE_WAKE) ? 25000 : 250000));
@@ -126,15 +126,19 @@ void test_c7_wakes(void **state)
 
 /* ---- waiting for one job --------------------------------------------------------------------- */
 
-/* As core asks: no queues to take from, though the place of the job may be known. */
-static jobq_wait wait_for(const char *id, const jobq_slice *place, int64_t timeout_ms)
+/* Builds the request as the core does: queue_count is 0, but the job's queue may be given as a
+ * hint. */
+static jobq_wait wait_for(const char *id, const jobq_slice *queue_hint, int64_t timeout_ms)
 {
-    return (jobq_wait){
-        .queues = place, .timeout_ms = timeout_ms, .poll_ms = 200, .wake_fd = -1, .job = TEXT(id)};
+    return (jobq_wait){.queues = queue_hint,
+                       .timeout_ms = timeout_ms,
+                       .poll_ms = 200,
+                       .wake_fd = -1,
+                       .job = TEXT(id)};
 }
 
-/* Rule N7: ended and unknown jobs end the wait at once; those that live do not, nor does what is
- * due beside them. */
+/* Rule N7: the wait returns immediately for a finished or unknown job. For an unfinished job it
+ * times out, even if other jobs are due. */
 void test_n7_wait_for_a_job(void **state)
 {
     static const int ops[] = {JOBQ_OP_DONE, JOBQ_OP_DEAD};
@@ -175,8 +179,8 @@ static void end_slowly(int fd)
 
         must(reserve_jobs("w", "q", 1) == 1);
         s = settlement(got.first, i % 3 == 1 ? JOBQ_OP_DEAD : JOBQ_OP_DONE);
-        s.keep_ms = 1000000; /* only what is kept is waited for */
-        nap_ms(30);
+        s.keep_ms = 1000000; /* only tracked jobs can be awaited */
+        sleep_ms(30);
         must(settle_with("w", &s) == 0);
         now_us = clock_us(CLOCK_MONOTONIC);
         must(write(fd, &now_us, sizeof(now_us)) == sizeof(now_us));
@@ -184,7 +188,7 @@ static void end_slowly(int fd)
     _exit(0);
 }
 
-/* Rule N7: woken by the end of the job where the store can (as C7). */
+/* Rule N7: finishing a job wakes the waiting client if the store supports wake-ups (as in C7). */
 void test_n7_woken_by_its_end(void **state)
 {
     const jobq_slice q = TEXT("q");
@@ -210,26 +214,26 @@ void test_n7_woken_by_its_end(void **state)
 
         snprintf(id, sizeof(id), "job-%02d", i);
         w = wait_for(id, &q, 20000);
-        do /* waiting is a hint */
+        do /* wake-ups may be spurious */
             assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_JOBS);
         while (find_job(id) && find_job(id)->state < 3);
         late_us[i] = clock_us(CLOCK_MONOTONIC);
         assert_int_equal(read(fds[0], &ended_us, sizeof(ended_us)), sizeof(ended_us));
         late_us[i] -= ended_us;
     }
-    qsort(late_us, ENDS, sizeof(late_us[0]), by_size);
+    qsort(late_us, ENDS, sizeof(late_us[0]), compare_int64);
     print_message("woken by a job's end after %.2f ms (median), %.2f ms (most)\n",
                   (double)late_us[ENDS / 2] / 1000, (double)late_us[ENDS - 1] / 1000);
     if (contract_has(JOBQ_FEATURE_WAKE))
         assert_true(late_us[ENDS / 2] < 25000);
-    expect_good_end(&pid, 1);
+    expect_clean_exit(&pid, 1);
     close(fds[0]);
     close(fds[1]);
 }
 
 /* ---- an idle wait ---------------------------------------------------------------------------- */
 
-/* Pushes, takes and finishes jobs of queue "q" for so long. */
+/* Pushes, reserves and completes jobs in queue "q" for `ms` milliseconds. */
 static void churn(int ms)
 {
     const int64_t end_us = clock_us(CLOCK_MONOTONIC) + ms * 1000LL;
@@ -269,7 +273,7 @@ static int64_t cost_of_waiting(const jobq_wait *w)
     return clock_us(CLOCK_PROCESS_CPUTIME_ID) - before_us;
 }
 
-/* Rule C7: waiting costs little, also while others work on their queues. */
+/* Rule C7: waiting uses little CPU, even while other queues are busy. */
 void test_c7_idle(void **state)
 {
     jobq_slice q = TEXT("idle");
@@ -286,27 +290,27 @@ void test_c7_idle(void **state)
     pid = fork();
     if (pid == 0)
         churn(2500);
-    nap_ms(300);
+    sleep_ms(300);
     busy_us = cost_of_waiting(&w);
-    expect_good_end(&pid, 1);
+    expect_clean_exit(&pid, 1);
     print_message("1.5 s of waiting: %lld us of CPU when quiet, %lld us beside a busy worker\n",
                   (long long)quiet_us, (long long)busy_us);
     assert_true(quiet_us < 15000);
     assert_true(busy_us < 150000);
 }
 
-static void hear_nothing(int number)
+static void ignore_signal(int number)
 {
     (void)number;
 }
 
-/* Rule C9: a signal ends the wait, and nothing else of the conversation. */
+/* Rule C9: a signal interrupts a wait, but no other store operation. */
 void test_c9_wait_hears_signals(void **state)
 {
     jobq_slice q = TEXT("q");
     jobq_wait w = {
         .queues = &q, .queue_count = 1, .timeout_ms = 60000, .poll_ms = 1000, .wake_fd = -1};
-    struct sigaction act = {.sa_handler = hear_nothing}, old;
+    struct sigaction act = {.sa_handler = ignore_signal}, old;
     const struct itimerval often = {{0, 50000}, {0, 50000}}, never = {{0, 0}, {0, 0}};
     int rc;
 
@@ -315,7 +319,7 @@ void test_c9_wait_hears_signals(void **state)
     sigaction(SIGALRM, &act, &old);
     setitimer(ITIMER_REAL, &often, NULL);
     rc = jobq__store_wait(store, &w);
-    for (int i = 0; i < 200; i++) /* operations go through all the same */
+    for (int i = 0; i < 200; i++) /* these must succeed despite the signals */
         assert_ok(jobq__store_now(store, &(int64_t){0}));
     setitimer(ITIMER_REAL, &never, NULL);
     sigaction(SIGALRM, &old, NULL);
@@ -326,7 +330,8 @@ void test_c9_wait_hears_signals(void **state)
 
 /* ---- forks and races ------------------------------------------------------------------------- */
 
-/* Rule K4: a child opens its own, whatever it does with what it inherited; the parent goes on. */
+/* Rule K4: a forked child opens its own connection. Using or freeing the inherited handle does not
+ * affect the parent. */
 void test_k4_fork(void **state)
 {
     pid_t pids[2];
@@ -346,7 +351,7 @@ void test_k4_fork(void **state)
             _exit(0);
         }
     }
-    expect_good_end(pids, 2);
+    expect_clean_exit(pids, 2);
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
     push_job("parent again", "q");
     assert_int_equal(count_jobs("q").ready, 2);
@@ -369,7 +374,7 @@ static void push_chunks(void)
     _exit(0);
 }
 
-/* Rule B3: whoever looks meanwhile sees whole chunks only. */
+/* Rule B3: a concurrent reader never sees a partial batch. */
 void test_b3_stored_together(void **state)
 {
     pid_t pid;
@@ -417,8 +422,8 @@ void test_schema_race(void **state)
             }
         }
         close(gate[0]);
-        close(gate[1]); /* off they go */
-        expect_good_end(pids, RACERS);
+        close(gate[1]); /* starts all children at once */
+        expect_clean_exit(pids, RACERS);
         after = contract_open(fresh);
         assert_ok(jobq__store_counts(after, TEXT("q"), &c));
         assert_int_equal(c.ready, RACERS);
@@ -428,7 +433,7 @@ void test_schema_race(void **state)
 
 enum { CROWD_PUSHERS = 2, CROWD_WORKERS = 4, CROWD_EACH = 300 };
 
-static void push_crowd(int number)
+static void run_producer(int number)
 {
     for (int i = 0; i < CROWD_EACH; i += 10) {
         jobq_push items[10];
@@ -444,8 +449,9 @@ static void push_crowd(int number)
     _exit(0);
 }
 
-/* Every other job is given back once, unstarted; the others go into the ledger and are done. */
-static size_t settle_crowd(const jobq_batch *out, jobq_settlement *s, int ledger)
+/* Requeues odd-numbered jobs on their first delivery. Otherwise writes the id to the ledger and
+ * completes the job. */
+static size_t build_settlements(const jobq_batch *out, jobq_settlement *s, int ledger)
 {
     size_t n = 0;
 
@@ -461,7 +467,7 @@ static size_t settle_crowd(const jobq_batch *out, jobq_settlement *s, int ledger
     return n;
 }
 
-static void work_crowd(int number, int ledger, int gate)
+static void run_worker(int number, int ledger, int gate)
 {
     static jobq_batch out[2];
     jobq_settlement settle[8];
@@ -485,15 +491,15 @@ static void work_crowd(int number, int ledger, int gate)
         must(jobq__store_exchange(store, &x) == 0);
         for (size_t i = 0; i < held; i++)
             must(settle[i].result == 0);
-        held = settle_crowd(&out[turn], settle, ledger);
+        held = build_settlements(&out[turn], settle, ledger);
         if (held == 0)
-            nap_ms(2);
+            sleep_ms(2);
     }
     _exit(0);
 }
 
-/* Reads ids from the ledger until all were there; fails when one comes twice. */
-static void read_crowd(int ledger)
+/* Reads all ids from the ledger and fails on a duplicate. */
+static void check_ledger(int ledger)
 {
     static char seen[CROWD_PUSHERS][CROWD_EACH];
     FILE *f = fdopen(ledger, "r");
@@ -511,7 +517,7 @@ static void read_crowd(int ledger)
     fclose(f);
 }
 
-/* Rules C3, O2: many take from the same queues at the same time, each job comes once. */
+/* Rules C3, O2: with concurrent workers on the same queues, each job completes exactly once. */
 void test_c3_crowd(void **state)
 {
     pid_t pids[CROWD_PUSHERS + CROWD_WORKERS];
@@ -529,15 +535,15 @@ void test_c3_crowd(void **state)
             close(gate[1]);
             close(ledger[0]);
             if (i < CROWD_PUSHERS)
-                push_crowd(i);
-            work_crowd(i, ledger[1], gate[0]);
+                run_producer(i);
+            run_worker(i, ledger[1], gate[0]);
         }
     }
     close(ledger[1]);
     close(gate[0]);
-    read_crowd(ledger[0]);
+    check_ledger(ledger[0]);
     close(gate[1]);
-    expect_good_end(pids, CROWD_PUSHERS + CROWD_WORKERS);
+    expect_clean_exit(pids, CROWD_PUSHERS + CROWD_WORKERS);
     assert_int_equal(count_jobs("q").ready + count_jobs("r").ready, 0);
     assert_int_equal(count_jobs("q").reserved + count_jobs("r").reserved, 0);
     contract_check();

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The contract on the memory driver.
+ * Runs the driver contract suite on the memory driver.
  */
 #include "contract/contract.h"
 

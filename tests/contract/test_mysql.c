@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The contract on MariaDB, and what only a server of its kind can show: collations, sessions set up
- * otherwise, locks and deadlocks, killed connections, packets that are too large, rights.
+ * Runs the driver contract suite on MariaDB or MySQL, plus server-specific tests: collations,
+ * session settings, locks, deadlocks, killed connections, packet limits and privileges.
  */
 #include "contract/contract.h"
 #include "contract/guarantees.h"
@@ -33,7 +33,7 @@ static server *mariadb;
 static char dsn[400], database[64];
 static int64_t shifted_ms;
 
-/* ---- another client's look ------------------------------------------------------------------- */
+/* ---- direct database access ------------------------------------------------------------------ */
 
 static MYSQL *connect_client(const char *db)
 {
@@ -45,7 +45,7 @@ static MYSQL *connect_client(const char *db)
     return client;
 }
 
-static void say(MYSQL *client, const char *sql)
+static void run_sql(MYSQL *client, const char *sql)
 {
     MYSQL_RES *rows;
 
@@ -55,7 +55,7 @@ static void say(MYSQL *client, const char *sql)
     mysql_free_result(rows);
 }
 
-static int64_t ask_client(MYSQL *client, const char *sql)
+static int64_t query_int_on(MYSQL *client, const char *sql)
 {
     MYSQL_RES *rows;
     MYSQL_ROW row;
@@ -71,10 +71,10 @@ static int64_t ask_client(MYSQL *client, const char *sql)
     return value;
 }
 
-static int64_t ask(const char *sql)
+static int64_t query_int(const char *sql)
 {
     MYSQL *client = connect_client(database[0] ? database : NULL);
-    int64_t value = ask_client(client, sql);
+    int64_t value = query_int_on(client, sql);
 
     mysql_close(client);
     return value;
@@ -84,7 +84,7 @@ static void execute(const char *sql)
 {
     MYSQL *client = connect_client(NULL);
 
-    say(client, sql);
+    run_sql(client, sql);
     mysql_close(client);
 }
 
@@ -94,9 +94,9 @@ static void kill_other_sessions(void)
     char sql[64];
     int64_t id;
 
-    while ((id = ask_client(client, "SELECT id FROM information_schema.processlist "
-                                    "WHERE id<>CONNECTION_ID() AND user IN ('jobqueue', 'poor') "
-                                    "ORDER BY RAND()")) > 0) {
+    while ((id = query_int_on(client, "SELECT id FROM information_schema.processlist "
+                                      "WHERE id<>CONNECTION_ID() AND user IN ('jobqueue', 'poor') "
+                                      "ORDER BY RAND()")) > 0) {
         snprintf(sql, sizeof(sql), "KILL %lld", (long long)id);
         mysql_query(client, sql); /* fails if the session has just ended */
     }
@@ -105,7 +105,7 @@ static void kill_other_sessions(void)
 
 static bool is_mariadb(void)
 {
-    return ask("SELECT VERSION() LIKE '%MariaDB%'") == 1;
+    return query_int("SELECT VERSION() LIKE '%MariaDB%'") == 1;
 }
 
 /* The sum of the global status variables that match a LIKE pattern. */
@@ -141,7 +141,7 @@ static const char *fresh_dsn(void)
 
     if (!mariadb)
         mariadb = server_start("mariadb", true);
-    if (shifted_ms) /* each store begins with the right time */
+    if (shifted_ms) /* undo the previous test's clock shift */
         server_shift(mariadb, -shifted_ms);
     shifted_ms = 0;
     if (databases) {
@@ -164,7 +164,7 @@ static void shift(int64_t ms)
     shifted_ms += ms;
 }
 
-/* A store like the one of the test, as another user or with other options. */
+/* Opens another store on the test server with the given user, database and options. */
 static jobq__store *open_other(const char *user, const char *db, const char *options)
 {
     char text[400];
@@ -186,21 +186,21 @@ static void connect_with_privileges(const char *privileges)
     store = open_other("poor", database, "");
 }
 
-/* Every row's columns agree on where the job stands. */
-static void check_places(void)
+/* Checks that the columns of every job row are consistent with its state. */
+static void check_job_states(void)
 {
     static const char sql[] =
         "SELECT COUNT(*) FROM jobqueue_job j LEFT JOIN jobqueue_worker w ON w.worker=j.state_or_worker WHERE (state_or_worker BETWEEN 6 AND 15) OR (state_or_worker>=16 AND w.worker IS NULL) OR (state_or_worker>=16)<>(nonce<>0) OR (state_or_worker=2)<>(IFNULL(due, -1) BETWEEN 0 AND 1<<60) OR (state_or_worker=3)<>(IFNULL(due, -1)>=1<<61) OR (state_or_worker=4)<>(IFNULL(due, 0)<0) OR (state_or_worker=4)<>(died_at<>0) OR (state_or_worker=1 AND j.rescued=0) OR (key_state IS NOT NULL AND (unique_key IS NULL OR state_or_worker IN (3, 4))) OR (IFNULL(key_state, 0)=2)<>(state_or_worker=5) OR (state_or_worker=5 AND NOT EXISTS(SELECT 1 FROM jobqueue_job h WHERE h.queue=j.queue AND h.unique_key=j.unique_key AND h.key_state=1 AND h.has_successor=1)) OR (state_or_worker=4 AND keep_until IS NOT NULL)<>EXISTS(SELECT 1 FROM jobqueue_expiry k WHERE k.seq=j.seq AND k.keep_until=j.keep_until) OR ranking NOT BETWEEN 0 AND 9";
 
-    if (ask("SELECT COUNT(*) FROM information_schema.tables WHERE table_schema=DATABASE() "
-            "AND table_name='jobqueue_job'"))
-        assert_int_equal(ask(sql), 0);
+    if (query_int("SELECT COUNT(*) FROM information_schema.tables WHERE table_schema=DATABASE() "
+                  "AND table_name='jobqueue_job'"))
+        assert_int_equal(query_int(sql), 0);
 }
 
 /* ---- the server's version -------------------------------------------------------------------- */
 
 /* case B102. */
-static void test_b102_versions(void **state)
+static void test_b102_minimum_server_version(void **state)
 {
     static const struct {
         const char *version;
@@ -233,8 +233,8 @@ static void test_b102_versions(void **state)
 
 /* ---- opening --------------------------------------------------------------------------------- */
 
-static void expect_refusal(const char *user, const char *db, const char *options, int code,
-                           const char *text)
+static void expect_connect_error(const char *user, const char *db, const char *options, int code,
+                                 const char *text)
 {
     jobq__store *other = open_other(user, db, options);
     int64_t now_ms;
@@ -247,30 +247,30 @@ static void expect_refusal(const char *user, const char *db, const char *options
     jobq__store_free(other);
 }
 
-/* rule P2, J1: what is wrong in the DSN is said in one line, without the password. */
+/* rule P2, J1: errors name the problem with the DSN and never include the password. */
 static void test_bad_dsns(void **state)
 {
-    static const char nobody[] = "mysql://jobqueue@127.0.0.1:1/x?connect_timeout=1";
+    static const char unreachable_dsn[] = "mysql://jobqueue@127.0.0.1:1/x?connect_timeout=1";
     jobq__store *other;
     int64_t now_ms;
 
     (void)state;
     execute("CREATE USER poor@'%' IDENTIFIED BY 'sesame'");
-    expect_refusal("poor:open-sesame", database, "", JOBQ_ECONF, "Access denied");
-    expect_refusal("poor:sesame", database, "", JOBQ_ECONF, "Access denied");
-    expect_refusal("jobqueue", "no_such_database", "", JOBQ_ECONF, "no_such_database");
-    expect_refusal("jobqueue", "", "", JOBQ_ECONF, "names no database");
+    expect_connect_error("poor:open-sesame", database, "", JOBQ_ECONF, "Access denied");
+    expect_connect_error("poor:sesame", database, "", JOBQ_ECONF, "Access denied");
+    expect_connect_error("jobqueue", "no_such_database", "", JOBQ_ECONF, "no_such_database");
+    expect_connect_error("jobqueue", "", "", JOBQ_ECONF, "names no database");
     assert_code(jobq__store_new("mysql://h/d?tls=perhaps", NULL, &other), JOBQ_ECONF);
     assert_said("tls");
-    expect_refusal("jobqueue", database, "tls=off&verify=true", JOBQ_ECONF, "tls=off");
-    other = contract_open(nobody);
+    expect_connect_error("jobqueue", database, "tls=off&verify=true", JOBQ_ECONF, "tls=off");
+    other = contract_open(unreachable_dsn);
     assert_code(jobq__store_now(other, &now_ms), JOBQ_ECONNECT);
     assert_true(jobq_error_is_retryable(jobq_error_last()));
     jobq__store_free(other);
     assert_int_equal(jobq__store_new("mysql://h/d?colour=red", NULL, &other), JOBQ_ECONF);
 }
 
-static void test_by_socket(void **state)
+static void test_unix_socket(void **state)
 {
     char text[400];
     jobq__store *other;
@@ -284,8 +284,8 @@ static void test_by_socket(void **state)
     jobq__store_free(other);
 }
 
-/* A proxy that takes one client and passes all on, but what the server says of MariaDB's own
- * abilities in its greeting: its plain ones stand behind version, session and salt. */
+/* Proxies one client and removes MariaDB's extended capabilities from the handshake. The standard
+ * capability flags follow the version, connection id and salt. */
 static void relay_without_arrays(int listener)
 {
     struct sockaddr_un to = {.sun_family = AF_UNIX};
@@ -313,9 +313,8 @@ static void relay_without_arrays(int listener)
     }
 }
 
-/* rule B3: a large call goes through where the server's arrays of rows are not to be had, and what
- * is refused in it is refused alone. */
-static void test_b3_without_arrays(void **state)
+/* rule B3: a large batch works without array binding. A duplicate fails only its own item. */
+static void test_b3_batch_without_array_binding(void **state)
 {
     struct sockaddr_in here = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     const int listener = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -349,8 +348,9 @@ static void test_b3_without_arrays(void **state)
     assert_int_equal(waitpid(relay, NULL, 0), relay);
 }
 
-/* A user without the right to make tables, on tables that exist and on none. */
-static void test_rights(void **state)
+/* A user without the CREATE privilege can use existing tables, but gets an error if one is
+ * missing. */
+static void test_required_privileges(void **state)
 {
     char sql[200];
 
@@ -370,7 +370,7 @@ static void test_rights(void **state)
     jobq__store_disconnect(store);
     snprintf(sql, sizeof(sql), "DROP TABLE %s.jobqueue_control", database);
     execute(sql);
-    expect_refusal("poor:sesame", database, "", JOBQ_ECONF, "denied");
+    expect_connect_error("poor:sesame", database, "", JOBQ_ECONF, "denied");
 }
 
 static void test_too_many_connections(void **state)
@@ -387,11 +387,11 @@ static void test_too_many_connections(void **state)
     execute(sql);
     other = open_other("poor", database, "");
     assert_ok(jobq__store_now(other, &now_ms));
-    expect_refusal("poor", database, "", JOBQ_ECONNECT, "max_user_connections");
+    expect_connect_error("poor", database, "", JOBQ_ECONNECT, "max_user_connections");
     jobq__store_free(other);
 }
 
-/* rule K3: a read-only server refuses the push, clearly and for now. */
+/* rule K3: a read-only server rejects a push with a descriptive, temporary error. */
 static void test_k3_read_only(void **state)
 {
     jobq_push item = job_item("b", "q");
@@ -498,7 +498,7 @@ static void test_migrate_false(void **state)
     assert_code(jobq__store_now(other, &now_ms), JOBQ_ECONF);
     assert_said("jobqueue migrate");
     assert_true(jobq_error_is_fatal(jobq_error_last()));
-    assert_ok(jobq__store_schema(other)); /* asked for by name it is made */
+    assert_ok(jobq__store_schema(other)); /* explicit migration still works */
     assert_ok(jobq__store_now(other, &now_ms));
     jobq__store_free(other);
 }
@@ -519,8 +519,8 @@ static void test_newer_schema(void **state)
     assert_true(jobq_error_is_fatal(jobq_error_last()));
 }
 
-/* A migration that broke off in the middle is done again from its beginning. */
-static void test_migration_again(void **state)
+/* An interrupted migration is rerun from the start. */
+static void test_interrupted_migration_is_rerun(void **state)
 {
     char sql[200];
 
@@ -546,9 +546,9 @@ static int cancel_one(const char *id)
 static void test_prerelease_schema_is_rejected(void **state)
 {
     (void)state;
-    ask("CREATE TABLE jobqueue_schema(version INT PRIMARY KEY)");
-    expect_refusal("jobqueue", database, "", JOBQ_ECONF, "pre-release");
-    expect_refusal("jobqueue", database, "migrate=false", JOBQ_ECONF, "pre-release");
+    query_int("CREATE TABLE jobqueue_schema(version INT PRIMARY KEY)");
+    expect_connect_error("jobqueue", database, "", JOBQ_ECONF, "pre-release");
+    expect_connect_error("jobqueue", database, "migrate=false", JOBQ_ECONF, "pre-release");
 }
 
 /* TRUNCATE removes all rows and resets AUTO_INCREMENT, as a schema-only restore does. */
@@ -561,7 +561,7 @@ static void test_truncated_tables(void **state)
     push_job("before", "q");
     for (size_t i = 0; jobq__mysql_table(i); i++) {
         snprintf(sql, sizeof(sql), "TRUNCATE TABLE %s", jobq__mysql_table(i));
-        ask(sql);
+        query_int(sql);
     }
     jobq__store_free(store);
     store = open_other("jobqueue", database, "migrate=false");
@@ -582,15 +582,15 @@ static void test_view_needs_show_view(void **state)
     (void)state;
     connect_with_privileges("SELECT, INSERT, UPDATE, DELETE, CREATE, ALTER, DROP, CREATE VIEW");
     push_job("a", "q");
-    assert_int_equal(ask(views), 0);
-    ask("GRANT SHOW VIEW ON * TO poor@'%'");
+    assert_int_equal(query_int(views), 0);
+    query_int("GRANT SHOW VIEW ON * TO poor@'%'");
     jobq__store_disconnect(store);
     assert_ok(jobq__store_schema(store));
-    assert_int_equal(ask(views), 1);
+    assert_int_equal(query_int(views), 1);
 }
 
-/* Two databases of one server know nothing of each other. */
-static void test_side_by_side(void **state)
+/* Stores in two databases on the same server are independent. */
+static void test_databases_are_independent(void **state)
 {
     jobq_push item = job_item("a", "q");
     jobq__store *other;
@@ -604,18 +604,18 @@ static void test_side_by_side(void **state)
     jobq__store_free(other);
     reserve_one("w", "q", "a");
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
-    assert_int_equal(ask("SELECT COUNT(*) FROM beside.jobqueue_job"), 1);
+    assert_int_equal(query_int("SELECT COUNT(*) FROM beside.jobqueue_job"), 1);
     execute("DROP DATABASE beside");
 }
 
-/* ---- what people see ------------------------------------------------------------------------- */
+/* ---- the jobqueue_jobs view ------------------------------------------------------------------ */
 
-static int64_t count_shown(const char *where)
+static int64_t count_view_rows(const char *where)
 {
     char sql[500];
 
     snprintf(sql, sizeof(sql), "SELECT COUNT(*) FROM jobqueue_jobs WHERE %s", where);
-    return ask(sql);
+    return query_int(sql);
 }
 
 /* rule N6. */
@@ -627,29 +627,29 @@ static void test_n6_view(void **state)
     json.body = TEXT("{\"a\":\"\xf0\x9f\x98\x80\"}");
     json.unique = TEXT("key");
     store_one_of_each(&json);
-    assert_int_equal(count_shown("id='json' AND state='ready' AND queue='mail' AND "
-                                 "JSON_VALUE(payload, '$.a')='\xf0\x9f\x98\x80' AND "
-                                 "enqueued_at > UTC_TIMESTAMP() - INTERVAL 1 MINUTE AND "
-                                 "enqueued_at < UTC_TIMESTAMP() + INTERVAL 1 MINUTE"),
+    assert_int_equal(count_view_rows("id='json' AND state='ready' AND queue='mail' AND "
+                                     "JSON_VALUE(payload, '$.a')='\xf0\x9f\x98\x80' AND "
+                                     "enqueued_at > UTC_TIMESTAMP() - INTERVAL 1 MINUTE AND "
+                                     "enqueued_at < UTC_TIMESTAMP() + INTERVAL 1 MINUTE"),
                      1);
-    assert_int_equal(count_shown("id='later' AND state='delayed' AND payload='626F6479' AND "
-                                 "available_at > UTC_TIMESTAMP() + INTERVAL 1 MINUTE"),
-                     1);
-    assert_int_equal(count_shown("state='reserved' AND reserved_by='worker-1' AND deliveries=1"),
+    assert_int_equal(count_view_rows("id='later' AND state='delayed' AND payload='626F6479' AND "
+                                     "available_at > UTC_TIMESTAMP() + INTERVAL 1 MINUTE"),
                      1);
     assert_int_equal(
-        count_shown("state='dead' AND reason='attempts_exhausted' AND died_at IS NOT NULL"), 1);
-    assert_int_equal(count_shown("queue='Mail'"), 0);
+        count_view_rows("state='reserved' AND reserved_by='worker-1' AND deliveries=1"), 1);
+    assert_int_equal(
+        count_view_rows("state='dead' AND reason='attempts_exhausted' AND died_at IS NOT NULL"), 1);
+    assert_int_equal(count_view_rows("queue='Mail'"), 0);
 }
 
 /* rule N6 */
 static void test_n6_reasons_in_the_view(void **state)
 {
     (void)state;
-    expect_reason_words(count_shown);
+    expect_reason_words(count_view_rows);
 }
 
-/* rules N6, F6: what stands in a hidden queue is not shown, whatever the length of its name. */
+/* rules N6, F6: the view omits hidden queues, even those with the longest possible name. */
 static void test_n6_hidden_queues(void **state)
 {
     char name[129 + 1] = {0};
@@ -661,18 +661,18 @@ static void test_n6_hidden_queues(void **state)
     item = job_item("hook", name);
     assert_int_equal(push_item(&item), 0);
     push_job("a", name + 1);
-    assert_int_equal(ask("SELECT COUNT(*) FROM jobqueue_jobs"), 1);
-    assert_int_equal(count_shown("id='a'"), 1);
+    assert_int_equal(query_int("SELECT COUNT(*) FROM jobqueue_jobs"), 1);
+    assert_int_equal(count_view_rows("id='a'"), 1);
     assert_int_equal(count_jobs(name + 1).ready, 1);
     reserve_one("w", name, "hook");
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
     reserve_one("w", name + 1, "a");
 }
 
-/* ---- texts ----------------------------------------------------------------------------------- */
+/* ---- strings and payloads -------------------------------------------------------------------- */
 
-/* case B006: bytes decide, in names, ids and unique keys alike. */
-static void test_b006_bytes_decide(void **state)
+/* case B006: names, ids and unique keys are compared byte by byte. */
+static void test_b006_strings_compare_bytewise(void **state)
 {
     static const char *const texts[] = {"Mail",
                                         "mail",
@@ -707,7 +707,8 @@ static void test_b006_bytes_decide(void **state)
     assert_int_equal(count_jobs("one").ready, TEXTS);
 }
 
-/* case B115: bodies about the size where another way of fetching them begins. */
+/* case B115: bodies stay intact around the sizes at which the driver changes how it fetches
+ * them. */
 static void test_b115_body_sizes(void **state)
 {
     static const size_t sizes[] = {0, 1, 8191, 8192, 8193, 65535, 65536, 4 << 20};
@@ -733,9 +734,9 @@ static void test_b115_body_sizes(void **state)
     jobq__free(body);
 }
 
-/* case B115, rule B3: what is too large for the server is refused, nothing is cut, and the others
- * of the call are stored. */
-static void test_b115_small_packets(void **state)
+/* case B115, rule B3: a job larger than max_allowed_packet is rejected, never truncated. The rest
+ * of the batch is stored. */
+static void test_b115_oversized_job_is_rejected(void **state)
 {
     size_t n = 1 << 20;
     char *body = jobq__alloc(n);
@@ -764,9 +765,9 @@ static void test_b115_small_packets(void **state)
     jobq__free(body);
 }
 
-/* rule C6: a body that was stored before max_allowed_packet was lowered runs like any other, is
- * shown like any other, and holds up nobody. */
-static void test_c6_packets_lowered_later(void **state)
+/* rule C6: a large job stored before max_allowed_packet was lowered can still be listed and
+ * reserved, and does not block the queue. */
+static void test_c6_job_survives_lower_packet_limit(void **state)
 {
     enum { SIZE = (3 << 20) + 17 };
     char *body = jobq__alloc(SIZE);
@@ -780,7 +781,7 @@ static void test_c6_packets_lowered_later(void **state)
     items[1].body = jobq__slice(body, SIZE);
     assert_ok(jobq__store_push(store, items, 3));
     execute("SET GLOBAL max_allowed_packet=1048576");
-    jobq__store_disconnect(store); /* a session keeps what it began with */
+    jobq__store_disconnect(store); /* only new sessions use the new limit */
     assert_true(jobq__slice_equal(find_job("large")->body, items[1].body));
     jobq__batch_reset(&got);
     assert_ok(jobq__store_list(store, &l));
@@ -796,8 +797,8 @@ static void test_c6_packets_lowered_later(void **state)
 
 /* ---- sessions -------------------------------------------------------------------------------- */
 
-/* rule B9: the store's clock is right whatever the server's configuration makes of a session. */
-static void test_b9_odd_sessions(void **state)
+/* rule B9: the store's clock is correct regardless of the server's session defaults. */
+static void test_b9_unusual_session_defaults(void **state)
 {
     static const char *const odd[] = {
         "time_zone='+05:45'",
@@ -849,8 +850,8 @@ static void test_b9_odd_sessions(void **state)
     assert_int_equal(count_jobs("q").delayed, sizeof(odd) / sizeof(odd[0]));
 }
 
-/* case B096: the server ends a connection that was idle; the next call has another one. */
-static void test_b096_idle_connection_ended(void **state)
+/* case B096: the driver reconnects after the server closes an idle connection. */
+static void test_b096_reconnects_after_idle_disconnect(void **state)
 {
     (void)state;
     push_job("a", "q");
@@ -877,8 +878,8 @@ static void test_k2_server_restarts(void **state)
     push_job("b", "q");
 }
 
-/* rule C5: nothing is taken back before one lease after the server's start. */
-static void test_c5_grace_after_a_start(void **state)
+/* rule C5: no job is rescued until the server has been up for one lease period. */
+static void test_c5_grace_period_after_restart(void **state)
 {
     jobq_maintenance m;
 
@@ -891,34 +892,36 @@ static void test_c5_grace_after_a_start(void **state)
     server_restart(mariadb);
     m = maintain_all();
     assert_int_equal(m.handled, 0);
-    assert_true(m.next_due_ms > m.now_ms + 10000); /* nobody spins meanwhile */
+    assert_true(m.next_due_ms > m.now_ms + 10000); /* prevents busy polling */
     shift(21000);
     assert_int_equal(maintain_all().handled, 1);
 }
 
-/* rule B5: an answer that does not come. */
+/* rule B5: calls time out when the server stops responding. */
 static void test_b5_frozen_server(void **state)
 {
-    jobq__store *hasty = open_other("jobqueue", database, "read_timeout=0.3");
+    jobq__store *short_timeout = open_other("jobqueue", database, "read_timeout=0.3");
     jobq_push item = job_item("b", "q"), more[2] = {job_item("c", "q"), job_item("d", "q")};
     int64_t now_ms, began;
 
     (void)state;
-    assert_ok(jobq__store_now(store, &now_ms)); /* the tables are there */
-    wait_until(jobq__store_now(hasty, &now_ms) == 0, 20);
+    assert_ok(jobq__store_now(store, &now_ms)); /* creates the schema */
+    wait_until(jobq__store_now(short_timeout, &now_ms) == 0, 20);
     server_freeze(mariadb);
     began = jobq__clock_mono_ms();
-    assert_code(jobq__store_push(hasty, &item, 1), JOBQ_EUNKNOWN);
+    assert_code(jobq__store_push(short_timeout, &item, 1), JOBQ_EUNKNOWN);
     server_thaw(mariadb);
     assert_true(jobq__clock_mono_ms() - began < 5000);
-    wait_until(jobq__store_now(hasty, &now_ms) == 0, 20); /* it has to come to its senses */
+    wait_until(jobq__store_now(short_timeout, &now_ms) == 0,
+               20); /* wait for the server to recover */
     server_freeze(mariadb);
-    assert_code(jobq__store_push(hasty, more, 2), JOBQ_ETIMEOUT); /* nothing was committed */
-    assert_code(jobq__store_now(hasty, &now_ms), JOBQ_ECONNECT);
+    assert_code(jobq__store_push(short_timeout, more, 2),
+                JOBQ_ETIMEOUT); /* nothing was committed */
+    assert_code(jobq__store_now(short_timeout, &now_ms), JOBQ_ECONNECT);
     server_thaw(mariadb);
-    wait_until(jobq__store_now(hasty, &now_ms) == 0, 20);
+    wait_until(jobq__store_now(short_timeout, &now_ms) == 0, 20);
     assert_null(find_job("c"));
-    jobq__store_free(hasty);
+    jobq__store_free(short_timeout);
 }
 
 /* ---- locks ----------------------------------------------------------------------------------- */
@@ -927,8 +930,8 @@ static void test_b5_frozen_server(void **state)
     "INSERT INTO jobqueue_job(id, queue, name, body, available_at, enqueued_at, deadline_base) " \
     "VALUES('foreign', 'q', 'test', 'body', 1, 1, 1)"
 
-/* One of everything that writes, beside a transaction of somebody else's. */
-static void do_everything(void)
+/* Runs the common write operations. Callers keep another transaction open meanwhile. */
+static void run_write_operations(void)
 {
     jobq_push item = job_item("later", "q"),
               many[5] = {job_item("m1", "m"), job_item("m2", "m"), job_item("m3", "m"),
@@ -952,13 +955,13 @@ static void do_everything(void)
     begin_worker("gone", 10000);
     assert_int_equal(reserve_jobs("gone", "m", 2), 2);
     shift(15000);
-    assert_int_equal(maintain_all().handled, 4); /* later, a, two taken back */
+    assert_int_equal(maintain_all().handled, 4); /* 1 promoted, 1 expired, 2 rescued */
     assert_int_equal(settle_op("w", reserve_one("w", "q", "later"), JOBQ_OP_DONE), 0);
     assert_int_equal(reserve_jobs("w", "m", 9), 5);
 }
 
-/* A push that stays uncommitted for long holds nobody up, and is seen when it is committed. */
-static void test_foreign_push_open(void **state)
+/* An uncommitted push blocks no other operation and becomes visible on commit. */
+static void test_uncommitted_push_does_not_block(void **state)
 {
     MYSQL *client;
     int64_t began = jobq__clock_mono_ms();
@@ -966,29 +969,29 @@ static void test_foreign_push_open(void **state)
     (void)state;
     push_job("first", "other");
     client = connect_client(database);
-    say(client, "START TRANSACTION");
-    say(client, FOREIGN_PUSH);
-    do_everything();
+    run_sql(client, "START TRANSACTION");
+    run_sql(client, FOREIGN_PUSH);
+    run_write_operations();
     assert_true(jobq__clock_mono_ms() - began < 5000); /* no lock was waited for */
     assert_int_equal(count_jobs("q").ready, 0);
-    say(client, "COMMIT");
+    run_sql(client, "COMMIT");
     mysql_close(client);
     reserve_one("w", "q", "foreign");
 }
 
-/* Closes it and waits until its transaction is rolled back. */
-static void end_client(MYSQL *client)
+/* Closes the client and waits until its transaction is rolled back. */
+static void close_client(MYSQL *client)
 {
     char sql[128];
 
     snprintf(sql, sizeof(sql), "SELECT COUNT(*) FROM information_schema.processlist WHERE id=%lu",
              mysql_thread_id(client));
     mysql_close(client);
-    wait_until(ask(sql) == 0, 10);
+    wait_until(query_int(sql) == 0, 10);
 }
 
-/* The other way round: rows that somebody is reserving are passed by, pushes go on. */
-static void test_foreign_reserve_open(void **state)
+/* Rows that another client is reserving are skipped and do not block pushes. */
+static void test_locked_rows_are_skipped(void **state)
 {
     MYSQL *client;
     int64_t began = jobq__clock_mono_ms();
@@ -997,22 +1000,22 @@ static void test_foreign_reserve_open(void **state)
     push_job("x", "q");
     push_job("y", "q");
     client = connect_client(database);
-    say(client, "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED");
-    say(client, "START TRANSACTION");
-    assert_int_equal(ask_client(client,
-                                "SELECT id='x' FROM jobqueue_job WHERE state_or_worker=0 AND "
-                                "queue='q' ORDER BY ranking, available_at, seq LIMIT 1 "
-                                "FOR UPDATE SKIP LOCKED"),
+    run_sql(client, "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED");
+    run_sql(client, "START TRANSACTION");
+    assert_int_equal(query_int_on(client,
+                                  "SELECT id='x' FROM jobqueue_job WHERE state_or_worker=0 AND "
+                                  "queue='q' ORDER BY ranking, available_at, seq LIMIT 1 "
+                                  "FOR UPDATE SKIP LOCKED"),
                      1);
     settle_op("w", reserve_one("w", "q", "y"), JOBQ_OP_DONE);
-    do_everything();
+    run_write_operations();
     assert_true(jobq__clock_mono_ms() - began < 5000);
-    end_client(client);
+    close_client(client);
     reserve_one("w", "q", "x");
 }
 
-/* rules C6, C7: what somebody has locked is not taken for nothing, and asking for it again has
- * pauses. */
+/* rules C6, C7: a queue whose jobs are all locked is not reported as empty, and polling backs
+ * off. */
 static void test_c6_locked_is_not_empty(void **state)
 {
     const jobq_slice queue = TEXT("q");
@@ -1031,8 +1034,8 @@ static void test_c6_locked_is_not_empty(void **state)
     (void)state;
     push_job("a", "q");
     client = connect_client(database);
-    say(client, "START TRANSACTION");
-    say(client, "SELECT * FROM jobqueue_job FOR UPDATE");
+    run_sql(client, "START TRANSACTION");
+    run_sql(client, "SELECT * FROM jobqueue_job FOR UPDATE");
     for (end_ms = jobq__clock_mono_ms() + 1500; jobq__clock_mono_ms() < end_ms; rounds++) {
         assert_ok(jobq__store_exchange(store, &x));
         assert_true(x.skipped_locked);
@@ -1040,22 +1043,22 @@ static void test_c6_locked_is_not_empty(void **state)
         assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_JOBS);
     }
     assert_true(rounds < 50);
-    end_client(client);
+    close_client(client);
     reserve_one("w", "q", "a");
     assert_ok(jobq__store_exchange(store, &x));
     assert_false(x.skipped_locked);
 }
 
-/* Does somebody wait for a row's lock? */
-static bool is_waited_for(void)
+static bool has_lock_waiter(void)
 {
     return global_status("Innodb_row_lock_current_waits") > 0;
 }
 
-/* A lock that does not go away: said after a while, and for now. */
-static void test_lock_held_for_long(void **state)
+/* A lock wait times out with a retryable error. */
+static void test_lock_wait_times_out(void **state)
 {
-    jobq__store *hasty = open_other("jobqueue", database, "read_timeout=2"), *patient = store;
+    jobq__store *short_timeout = open_other("jobqueue", database, "read_timeout=2"),
+                *original = store;
     MYSQL *client;
     int64_t began;
 
@@ -1063,54 +1066,54 @@ static void test_lock_held_for_long(void **state)
     push_job("a", "q");
     reserve_one("w", "q", "a");
     client = connect_client(database);
-    say(client, "START TRANSACTION");
-    say(client, "SELECT * FROM jobqueue_job FOR UPDATE");
+    run_sql(client, "START TRANSACTION");
+    run_sql(client, "SELECT * FROM jobqueue_job FOR UPDATE");
     {
         jobq_settlement s = settlement(got.first, JOBQ_OP_DONE);
         jobq_exchange x = {.worker = TEXT("w"), .lease_ms = 30000, .settle = &s, .settle_count = 1};
 
         began = jobq__clock_mono_ms();
-        assert_code(jobq__store_exchange(hasty, &x), JOBQ_EBUSY);
+        assert_code(jobq__store_exchange(short_timeout, &x), JOBQ_EBUSY);
         assert_true(jobq_error_is_retryable(jobq_error_last()));
         assert_false(x.settled);
         assert_true(jobq__clock_mono_ms() - began < 10000);
     }
-    end_client(client);
-    assert_ptr_equal(patient, store);
+    close_client(client);
+    assert_ptr_equal(original, store);
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
-    jobq__store_free(hasty);
+    jobq__store_free(short_timeout);
 }
 
-/* In a process of its own: locks b, waits until the store waits for it, and goes for a. Its
- * transaction has written more, so that the store's is the one that is rolled back. */
-static void cross_locks(int ready_fd)
+/* Child process that causes a deadlock: it locks b, waits until the store blocks on b, then locks
+ * a. It writes more rows than the store so that InnoDB rolls back the store's transaction. */
+static void cause_deadlock(int ready_fd)
 {
     MYSQL *client = connect_client(database);
     char sql[100];
 
-    say(client, "CREATE TABLE heavy(n INT)");
-    say(client, "START TRANSACTION");
+    run_sql(client, "CREATE TABLE heavy(n INT)");
+    run_sql(client, "START TRANSACTION");
     for (int i = 0; i < 50; i++) {
         snprintf(sql, sizeof(sql), "INSERT INTO heavy VALUES(%d)", i);
-        say(client, sql);
+        run_sql(client, sql);
     }
-    say(client, "SELECT * FROM jobqueue_job WHERE id='b' FOR UPDATE");
+    run_sql(client, "SELECT * FROM jobqueue_job WHERE id='b' FOR UPDATE");
     if (write(ready_fd, "x", 1) != 1)
         _exit(1);
-    for (int i = 0; !is_waited_for(); i++)
+    for (int i = 0; !has_lock_waiter(); i++)
         if (i > 2000)
             _exit(2);
-    say(client, "SELECT * FROM jobqueue_job WHERE id='a' FOR UPDATE");
-    say(client, "COMMIT");
+    run_sql(client, "SELECT * FROM jobqueue_job WHERE id='a' FOR UPDATE");
+    run_sql(client, "COMMIT");
     _exit(0);
 }
 
-/* rule K2: a deadlock is the driver's own affair. */
+/* rule K2: the driver retries after a deadlock without reporting an error. */
 static void test_k2_deadlock(void **state)
 {
     static const char count[] =
         "SELECT count FROM information_schema.innodb_metrics WHERE name='lock_deadlocks'";
-    int64_t before = ask(count);
+    int64_t before = query_int(count);
     jobq_settlement s[2];
     jobq_exchange x = {.worker = TEXT("w"), .lease_ms = 30000, .settle = s, .settle_count = 2};
     int fds[2], status = -1;
@@ -1126,7 +1129,7 @@ static void test_k2_deadlock(void **state)
     assert_int_equal(pipe(fds), 0);
     pid = fork();
     if (pid == 0)
-        cross_locks(fds[1]);
+        cause_deadlock(fds[1]);
     close(fds[1]);
     assert_int_equal(read(fds[0], &byte, 1), 1);
     assert_ok(jobq__store_exchange(store, &x));
@@ -1135,13 +1138,13 @@ static void test_k2_deadlock(void **state)
     assert_int_equal(waitpid(pid, &status, 0), pid);
     assert_int_equal(status, 0);
     close(fds[0]);
-    assert_true(ask(count) > before);
+    assert_true(query_int(count) > before);
     assert_int_equal(count_jobs("q").ready, 2);
 }
 
-/* The connection is killed in the middle of a call: whether that was before its end or behind it,
- * who can tell; and the next call finds out. */
-static void test_killed_in_the_middle(void **state)
+/* If the connection is killed during a call, the driver may not know whether it committed. The next
+ * call reconnects and sees the actual state. */
+static void test_connection_killed_during_call(void **state)
 {
     MYSQL *client;
     pid_t pid;
@@ -1154,18 +1157,18 @@ static void test_killed_in_the_middle(void **state)
     reserve_one("w", "q", "a");
     s = settlement(got.first, JOBQ_OP_DONE);
     client = connect_client(database);
-    say(client, "START TRANSACTION");
-    say(client, "SELECT * FROM jobqueue_job FOR UPDATE");
+    run_sql(client, "START TRANSACTION");
+    run_sql(client, "SELECT * FROM jobqueue_job FOR UPDATE");
     pid = fork();
     if (pid == 0) {
         char sql[64];
 
-        for (int i = 0; !is_waited_for(); i++)
+        for (int i = 0; !has_lock_waiter(); i++)
             if (i > 2000)
                 _exit(2);
         snprintf(sql, sizeof(sql), "KILL %lld",
-                 (long long)ask("SELECT id FROM information_schema.processlist "
-                                "WHERE command='Execute' AND id<>CONNECTION_ID()"));
+                 (long long)query_int("SELECT id FROM information_schema.processlist "
+                                      "WHERE command='Execute' AND id<>CONNECTION_ID()"));
         execute(sql);
         _exit(0);
     }
@@ -1174,16 +1177,17 @@ static void test_killed_in_the_middle(void **state)
     assert_false(x.settled);
     waitpid(pid, &status, 0);
     assert_int_equal(status, 0);
-    end_client(client);
+    close_client(client);
     assert_int_equal(find_job("a")->state, 2);
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
 }
 
-/* rule K2: an exchange that was given up is over on the server before anything else is asked there:
- * it settles nothing behind the back of whoever asks what he holds. */
-static void test_k2_given_up_exchange(void **state)
+/* rule K2: the driver terminates a timed-out exchange on the server before its next call. Otherwise
+ * the exchange could settle a job after the worker has listed its reservations. */
+static void test_k2_timed_out_exchange_is_terminated(void **state)
 {
-    jobq__store *hasty = open_other("jobqueue", database, "read_timeout=0.5"), *patient = store;
+    jobq__store *short_timeout = open_other("jobqueue", database, "read_timeout=0.5"),
+                *original = store;
     jobq_batch held = {0};
     jobq_settlement s;
     jobq_exchange x = {.worker = TEXT("w"), .lease_ms = 30000, .settle = &s, .settle_count = 1};
@@ -1195,38 +1199,37 @@ static void test_k2_given_up_exchange(void **state)
     reserve_one("w", "q", "a");
     s = settlement(got.first, JOBQ_OP_DONE);
     client = connect_client(database);
-    say(client, "START TRANSACTION");
-    say(client, "SELECT * FROM jobqueue_job FOR UPDATE");
-    assert_code(jobq__store_exchange(hasty, &x), expected);
-    assert_true(is_waited_for()); /* the server goes on with it */
-    assert_ok(jobq__store_list_reserved(hasty, TEXT("w"), &held));
+    run_sql(client, "START TRANSACTION");
+    run_sql(client, "SELECT * FROM jobqueue_job FOR UPDATE");
+    assert_code(jobq__store_exchange(short_timeout, &x), expected);
+    assert_true(has_lock_waiter()); /* the statement is still running */
+    assert_ok(jobq__store_list_reserved(short_timeout, TEXT("w"), &held));
     assert_int_equal(held.count, 1);
     jobq__batch_free(&held);
-    assert_false(is_waited_for());
-    end_client(client);
-    assert_ptr_equal(patient, store);
+    assert_false(has_lock_waiter());
+    close_client(client);
+    assert_ptr_equal(original, store);
     assert_int_equal(find_job("a")->state, 2);
-    assert_ok(jobq__store_exchange(hasty, &x));
+    assert_ok(jobq__store_exchange(short_timeout, &x));
     assert_int_equal(s.result, 0);
-    jobq__store_free(hasty);
+    jobq__store_free(short_timeout);
 }
 
-/* Statements that clients have said so far. */
+/* Returns the number of statements that the server has received. */
 static int64_t count_statements(MYSQL *client)
 {
     return status_of(client, "Questions");
 }
 
-/* One job at a time is two statements: one that takes it, one that settles it; also of one that
- * has a unique key. */
-static void test_one_trip_each(void **state)
+/* On MariaDB, reserving and settling a job take one statement each, even with a unique key. */
+static void test_statements_per_job(void **state)
 {
     /* MySQL has no compound statements outside stored programs. */
     const int expected[2] = {is_mariadb() ? 1 : 5, is_mariadb() ? 1 : 4};
     MYSQL *client = connect_client(database);
 
     (void)state;
-    for (int i = 0; i < 3; i++) { /* the first time makes what the connection keeps */
+    for (int i = 0; i < 3; i++) { /* the first iteration warms up the connection */
         jobq_push item = job_item("a", "q");
         int64_t counts[3];
 
@@ -1238,14 +1241,13 @@ static void test_one_trip_each(void **state)
         assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
         counts[2] = count_statements(client);
         for (int k = 0; k < 2 && i; k++)
-            assert_int_equal(counts[k + 1] - counts[k] - 1, expected[k]); /* our own question */
+            assert_int_equal(counts[k + 1] - counts[k] - 1, expected[k]); /* minus SHOW STATUS */
     }
     mysql_close(client);
 }
 
-/* A worker's record goes an hour after its lease, but not while an exchange stands on it, however
- * long that has stood still. */
-static void test_old_records(void **state)
+/* A worker record is deleted an hour after its lease expires, unless an exchange has it locked. */
+static void test_expired_worker_records_are_deleted(void **state)
 {
     static const char records[] = "SELECT COUNT(*) FROM jobqueue_worker WHERE id='w'";
     jobq_push item = job_item("later", "q");
@@ -1254,43 +1256,43 @@ static void test_old_records(void **state)
     (void)state;
     begin_worker("w", 30000);
     client = connect_client(database);
-    say(client, "START TRANSACTION");
-    say(client, "SELECT * FROM jobqueue_worker LOCK IN SHARE MODE");
-    item.delay_ms = 60000; /* makes maintenance look about */
+    run_sql(client, "START TRANSACTION");
+    run_sql(client, "SELECT * FROM jobqueue_worker LOCK IN SHARE MODE");
+    item.delay_ms = 60000; /* triggers a full maintenance pass */
     push_item(&item);
     shift(7200000);
     assert_int_equal(maintain_all().handled, 1);
-    assert_int_equal(ask(records), 1);
-    end_client(client);
+    assert_int_equal(query_int(records), 1);
+    close_client(client);
     item.id = TEXT("again");
     push_item(&item);
     shift(61000);
     assert_int_equal(maintain_all().handled, 1);
-    assert_int_equal(ask(records), 0);
+    assert_int_equal(query_int(records), 0);
 }
 
-/* In a process of its own: holds up an exchange on job a while the worker's record goes. */
-static void sweep_meanwhile(int ready_fd)
+/* Child process that blocks an exchange on job a and deletes the worker record meanwhile. */
+static void delete_worker_during_exchange(int ready_fd)
 {
     MYSQL *client = connect_client(database), *sweeper = connect_client(database);
 
-    say(client, "START TRANSACTION");
-    say(client, "SELECT * FROM jobqueue_job WHERE id='a' FOR UPDATE");
+    run_sql(client, "START TRANSACTION");
+    run_sql(client, "SELECT * FROM jobqueue_job WHERE id='a' FOR UPDATE");
     if (write(ready_fd, "x", 1) != 1)
         _exit(1);
-    for (int i = 0; !is_waited_for(); i++)
+    for (int i = 0; !has_lock_waiter(); i++)
         if (i > 2000)
             _exit(2);
-    say(sweeper, "DELETE FROM jobqueue_worker WHERE id='w'");
-    say(client, "COMMIT");
+    run_sql(sweeper, "DELETE FROM jobqueue_worker WHERE id='w'");
+    run_sql(client, "COMMIT");
     mysql_close(sweeper);
     mysql_close(client);
     _exit(0);
 }
 
-/* A worker that stood still for so long inside an exchange that its record was swept: what it takes
- * stands on a new one, so that it can be lost to others in time. */
-static void test_swept_meanwhile(void **state)
+/* If the worker record is deleted during a stalled exchange, new reservations must belong to a new
+ * record so that they can be rescued later. */
+static void test_worker_record_deleted_during_exchange(void **state)
 {
     const jobq_slice queue = TEXT("q");
     jobq_batch out = {0}, held = {0};
@@ -1315,7 +1317,7 @@ static void test_swept_meanwhile(void **state)
     assert_int_equal(pipe(fds), 0);
     pid = fork();
     if (pid == 0)
-        sweep_meanwhile(fds[1]);
+        delete_worker_during_exchange(fds[1]);
     close(fds[1]);
     assert_int_equal(read(fds[0], &byte, 1), 1);
     assert_ok(jobq__store_exchange(store, &x));
@@ -1329,11 +1331,11 @@ static void test_swept_meanwhile(void **state)
     assert_memory_equal(held.first->id.p, "b", 1);
     jobq__batch_free(&out);
     jobq__batch_free(&held);
-    ask("DELETE FROM jobqueue_job WHERE id='a'"); /* nobody's: the test's own doing */
+    query_int("DELETE FROM jobqueue_job WHERE id='a'"); /* orphaned by this test */
 }
 
-/* Where a job of the following test stands in the order to serve. */
-static int place_of(const jobq_record *r)
+/* Returns a sort key for the delivery order that the next test expects. */
+static int delivery_order(const jobq_record *r)
 {
     const int n = atoi((const char *)r->id.p + 2);
 
@@ -1341,9 +1343,9 @@ static int place_of(const jobq_record *r)
     return (n % 2) * 1000 + (r->priority ? 0 : 500) + n;
 }
 
-/* Small exchanges over several queues keep order and limits, also where they take more than fits
- * into one statement (rules C1, C3). */
-static void test_short_way_and_long_way(void **state)
+/* rules C1, C3: exchanges over several queues respect order and limits, whether they need one
+ * statement or several. */
+static void test_order_and_limits_across_queues(void **state)
 {
     enum { JOBS = 40, ONE = 2 };
     static char ids[JOBS][16];
@@ -1370,8 +1372,8 @@ static void test_short_way_and_long_way(void **state)
             assert_ok(jobq__store_exchange(store, &x));
             assert_int_equal(got.count, round < ONE ? JOBS : round == 3 || left == 1 ? 1 : 3);
             assert_true(x.exhausted ? left == got.count : round >= ONE);
-            for (const jobq_record *r = got.first; r; last = place_of(r), r = r->next)
-                assert_true(place_of(r) > last);
+            for (const jobq_record *r = got.first; r; last = delivery_order(r), r = r->next)
+                assert_true(delivery_order(r) > last);
             for (const jobq_record *r = got.first; r; r = r->next)
                 assert_int_equal(settle_op("w", r, JOBQ_OP_DONE), 0);
             left -= got.count;
@@ -1379,8 +1381,9 @@ static void test_short_way_and_long_way(void **state)
     }
 }
 
-/* A claim under load starts behind what was taken before, and still loses nothing. */
-static void test_hints_lose_nothing(void **state)
+/* Under load the driver resumes scanning after the last reserved job. This must not skip any
+ * jobs. */
+static void test_resumed_scan_skips_no_jobs(void **state)
 {
     enum { JOBS = 600 };
     static jobq_push items[JOBS];
@@ -1395,7 +1398,7 @@ static void test_hints_lose_nothing(void **state)
     }
     assert_ok(jobq__store_push(store, items, JOBS));
     assert_int_equal(reserve_jobs("w", "q", 100), 100);
-    s = settlement(got.first, JOBQ_OP_REQUEUE); /* its own */
+    s = settlement(got.first, JOBQ_OP_REQUEUE); /* requeued through the same handle */
     assert_int_equal(settle_with("w", &s), 0);
     assert_int_equal(reserve_jobs("w", "q", 100), 100);
     assert_memory_equal(got.first->id.p, "job-000", 7);
@@ -1413,10 +1416,10 @@ static void test_hints_lose_nothing(void **state)
     assert_int_equal(total, JOBS + 2);
 }
 
-/* ---- statements of the store's, said by another client --------------------------------------- */
+/* ---- executing generated statements on another connection ------------------------------------ */
 
 static jobq_batch statements;
-static char answered[300]; /* the row of the last one: its columns with blanks between */
+static char last_row[300]; /* last result row, with columns separated by spaces */
 
 static void bind_param(MYSQL_BIND *bind, const jobq_param *p)
 {
@@ -1432,8 +1435,8 @@ static void bind_param(MYSQL_BIND *bind, const jobq_param *p)
     }
 }
 
-/* NULL, or what the server said against it. */
-static const char *carry_out(MYSQL *client, const jobq_statement *s)
+/* Returns NULL on success, or the server's error message. */
+static const char *execute_statement(MYSQL *client, const jobq_statement *s)
 {
     static char failed[300], columns[2][150];
     MYSQL_STMT *stmt = mysql_stmt_init(client);
@@ -1456,19 +1459,19 @@ static const char *carry_out(MYSQL *client, const jobq_statement *s)
               mysql_stmt_fetch(stmt) != 0;
     if (!bad && mysql_stmt_more_results(stmt))
         bad = mysql_stmt_free_result(stmt) || mysql_stmt_next_result(stmt) > 0;
-    snprintf(answered, sizeof(answered), "%.*s %.*s", (int)lengths[0], columns[0], (int)lengths[1],
+    snprintf(last_row, sizeof(last_row), "%.*s %.*s", (int)lengths[0], columns[0], (int)lengths[1],
              columns[1]);
     snprintf(failed, sizeof(failed), "%s", mysql_stmt_error(stmt));
     mysql_stmt_close(stmt);
     return bad ? failed : NULL;
 }
 
-static void expect_remark(int grade, const char *text)
+static void expect_finding(int grade, const char *text)
 {
-    const char *said = contract_remarks(grade);
+    const char *reported = contract_remarks(grade);
 
-    if (!strstr(said, text))
-        fail_msg("no remark \"%s\" in: %s", text, said);
+    if (!strstr(reported, text))
+        fail_msg("no remark \"%s\" in: %s", text, reported);
 }
 
 /* ---- capacity -------------------------------------------------------------------------------- */
@@ -1480,15 +1483,14 @@ static void limit_queue(const char *queue, int64_t value)
     assert_ok(jobq__store_capacity(store, &l));
 }
 
-/* Longer than a push relies on its last look at the limits (push.c). */
-static void let_a_look_grow_old(void)
+/* Sleeps for longer than the driver caches queue capacities. */
+static void expire_capacity_cache(void)
 {
     usleep(20000);
 }
 
-/* rule B4: a limit that another process has set holds for the next push of this one, and so do its
- * change and its end. */
-static void test_b4_set_elsewhere(void **state)
+/* rule B4: pushes notice when another process sets, changes or removes a capacity. */
+static void test_b4_capacity_set_by_another_client(void **state)
 {
     jobq__store *other = open_other("jobqueue", database, "");
     jobq_capacity_params l = {.queue = TEXT("q"), .value = 2};
@@ -1498,7 +1500,7 @@ static void test_b4_set_elsewhere(void **state)
     push_job("a", "q");
     push_job("b", "q");
     assert_ok(jobq__store_capacity(other, &l));
-    let_a_look_grow_old();
+    expire_capacity_cache();
     assert_int_equal(push_item(&item), JOBQ_EFULL);
     push_job("free", "p");
     l.value = 3;
@@ -1508,13 +1510,14 @@ static void test_b4_set_elsewhere(void **state)
     assert_int_equal(push_item(&item), JOBQ_EFULL);
     l.value = 0;
     assert_ok(jobq__store_capacity(other, &l));
-    let_a_look_grow_old();
+    expire_capacity_cache();
     assert_int_equal(push_item(&item), 0);
     jobq__store_free(other);
 }
 
-/* rules B4, B6: a follower takes room like any other, also where the limit was set elsewhere. */
-static void test_b4_follower_set_elsewhere(void **state)
+/* rules B4, B6: a successor counts towards the capacity, even if another process set that
+ * capacity. */
+static void test_b4_successor_respects_capacity(void **state)
 {
     jobq__store *other = open_other("jobqueue", database, "");
     jobq_capacity_params l = {.queue = TEXT("q"), .value = 1};
@@ -1535,18 +1538,18 @@ static void test_b4_follower_set_elsewhere(void **state)
     jobq__store_free(other);
 }
 
-/* rule B4: queues without one pay nothing: a push is one statement, as it was. */
-static void test_b4_no_limit_no_cost(void **state)
+/* rule B4: a push to a queue without a capacity takes a single statement. */
+static void test_b4_unlimited_push_is_one_statement(void **state)
 {
     MYSQL *client = connect_client(database);
     int64_t before;
 
     (void)state;
     limit_queue("limited", 5);
-    for (int i = 0; i < 3; i++) { /* the first times make what the connection keeps */
+    for (int i = 0; i < 3; i++) { /* the first iterations warm up the connection */
         char id[16];
 
-        let_a_look_grow_old();
+        expire_capacity_cache();
         before = count_statements(client);
         snprintf(id, sizeof(id), "job-%d", i);
         push_job(id, "q");
@@ -1557,7 +1560,7 @@ static void test_b4_no_limit_no_cost(void **state)
 
 enum { PUSHERS = 6, CAPACITY = 150 };
 
-/* In a process of its own: one after the other, or by sevens, until the queue is full. */
+/* Child process that pushes single jobs or batches of seven until the queue is full. */
 static void push_until_full(int me, bool many)
 {
     static char ids[7][32];
@@ -1579,8 +1582,8 @@ static void push_until_full(int me, bool many)
     _exit(0);
 }
 
-/* How many jobs are in the queue after all of them found it full, but one that was killed. */
-static int64_t crowd_queue(bool many)
+/* Fills the queue from several processes, kills one of them, and returns the final job count. */
+static int64_t fill_queue_concurrently(bool many)
 {
     pid_t pids[PUSHERS];
     int status;
@@ -1590,21 +1593,22 @@ static int64_t crowd_queue(bool many)
         if (pids[i] == 0)
             push_until_full(i, many);
     }
-    usleep(1000 * (unsigned)(ask("SELECT COUNT(*) FROM jobqueue_job") % 97)); /* at any moment */
+    usleep(1000 *
+           (unsigned)(query_int("SELECT COUNT(*) FROM jobqueue_job") % 97)); /* vary the timing */
     kill(pids[0], SIGKILL);
     for (int i = 0; i < PUSHERS; i++) {
         assert_int_equal(waitpid(pids[i], &status, 0), pids[i]);
         assert_true(status == 0 || i == 0);
     }
-    wait_until(ask("SELECT COUNT(*) FROM information_schema.processlist "
-                   "WHERE user='jobqueue' AND id<>CONNECTION_ID()") <= 1,
-               20); /* what was under way is stored, or not */
-    return ask("SELECT COUNT(*) FROM jobqueue_job WHERE queue='q'");
+    wait_until(query_int("SELECT COUNT(*) FROM information_schema.processlist "
+                         "WHERE user='jobqueue' AND id<>CONNECTION_ID()") <= 1,
+               20); /* let in-flight pushes finish */
+    return query_int("SELECT COUNT(*) FROM jobqueue_job WHERE queue='q'");
 }
 
-/* rule B4: exact up to the pushes in flight: each of the others may have one under way (seven, when
- * they push by sevens), and again after some have gone. Nobody finds it full before it is. */
-static void test_b4_many_pushers(void **state)
+/* rule B4: the capacity is exceeded by at most one in-flight push or batch per other producer. The
+ * queue is never reported as full too early. */
+static void test_b4_capacity_with_concurrent_producers(void **state)
 {
     int64_t count;
 
@@ -1613,7 +1617,7 @@ static void test_b4_many_pushers(void **state)
     for (int round = 0; round < 4; round++) {
         const int in_flight = (PUSHERS - 1) * (round % 2 ? 7 : 1);
 
-        count = crowd_queue(round % 2);
+        count = fill_queue_concurrently(round % 2);
         if (count < CAPACITY || count > CAPACITY + in_flight)
             fail_msg("%lld jobs in round %d", (long long)count, round);
         assert_int_equal(count_jobs("q").ready, count);
@@ -1624,7 +1628,8 @@ static void test_b4_many_pushers(void **state)
             assert_int_equal(settle_op("w", r, JOBQ_OP_DONE), 0);
         }
     }
-    assert_true(ask("SELECT COUNT(*) FROM jobqueue_size_delta") < 400); /* they are folded */
+    assert_true(query_int("SELECT COUNT(*) FROM jobqueue_size_delta") <
+                400); /* deltas are compacted */
 }
 
 /* ---- unique keys that replace ---------------------------------------------------------------- */
@@ -1639,12 +1644,12 @@ static int push_replacing(const char *id, const char *body)
     return push_item(&item);
 }
 
-static void end_simply(jobq_record *r)
+static void end_done(jobq_record *r)
 {
     assert_int_equal(settle_op("w", r, JOBQ_OP_DONE), 0);
 }
 
-static void end_among_many(jobq_record *r)
+static void end_in_batch(jobq_record *r)
 {
     jobq_settlement s[20];
     jobq_exchange x = {.worker = TEXT("w"), .lease_ms = 30000, .settle = s, .settle_count = 20};
@@ -1664,7 +1669,7 @@ static void end_among_many(jobq_record *r)
     assert_int_equal(s[19].result, 0);
 }
 
-static void end_kept(jobq_record *r)
+static void end_retained(jobq_record *r)
 {
     jobq_settlement s = settlement(r, JOBQ_OP_DONE);
 
@@ -1677,10 +1682,10 @@ static void end_dead(jobq_record *r)
     assert_int_equal(settle_op("w", r, JOBQ_OP_DEAD), 0);
 }
 
-static void end_given_up(jobq_record *r)
+static void end_key_released(jobq_record *r)
 {
     assert_int_equal(settle_op("w", r, JOBQ_OP_FREE_KEY), 0);
-    assert_int_equal(settle_op("w", r, JOBQ_OP_FREE_KEY), 0); /* it may be said again */
+    assert_int_equal(settle_op("w", r, JOBQ_OP_FREE_KEY), 0); /* the operation is idempotent */
 }
 
 static void end_cancelled(jobq_record *r)
@@ -1692,7 +1697,7 @@ static void end_cancelled(jobq_record *r)
     assert_int_equal(cancel_one(id), 0);
 }
 
-/* The oldest goes, which is the holder. */
+/* Clears the oldest job, which is the one that holds the key. */
 static void end_cleared(jobq_record *r)
 {
     jobq_clear_params c = {.queue = TEXT("q"), .limit = 1};
@@ -1710,16 +1715,16 @@ static void end_by_statement(jobq_record *r)
 
     jobq__batch_reset(&statements);
     assert_ok(jobq__store_tx_statement(store, &request));
-    assert_null(carry_out(client, &request.statement));
+    assert_null(execute_statement(client, &request.statement));
     mysql_close(client);
 }
 
-/* rule B6: however the holder ends, in the same step the follower has the key and waits for its
- * own time; the next push sees it as the holder. */
-static void test_b6_every_end(void **state)
+/* rule B6: however the key's holder ends, the successor atomically takes over the key and keeps its
+ * own due time. The next push treats it as the holder. */
+static void test_b6_successor_always_inherits_key(void **state)
 {
-    static void (*const ends[])(jobq_record *) = {end_simply,  end_among_many,  end_kept,
-                                                  end_dead,    end_given_up,    end_cancelled,
+    static void (*const ends[])(jobq_record *) = {end_done,    end_in_batch,     end_retained,
+                                                  end_dead,    end_key_released, end_cancelled,
                                                   end_cleared, end_by_statement};
     enum { ENDS = sizeof(ends) / sizeof(ends[0]) };
 
@@ -1735,17 +1740,17 @@ static void test_b6_every_end(void **state)
         assert_int_equal(push_replacing(second, "2"), 2);
         assert_int_equal(push_replacing("third", "3"), 2);
         ends[i](got.first);
-        check_places();
-        assert_int_equal(ask("SELECT COUNT(*) FROM jobqueue_job WHERE state_or_worker=5"), 0);
+        check_job_states();
+        assert_int_equal(query_int("SELECT COUNT(*) FROM jobqueue_job WHERE state_or_worker=5"), 0);
         assert_int_equal(push_replacing("fourth", "4"), 2);
         maintain_all();
         assert_memory_equal(reserve_one("w", "q", second)->body.p, "4", 1);
-        end_simply(got.first);
+        end_done(got.first);
     }
     assert_string_equal(contract_strays("q"), "");
 }
 
-/* In a process of its own. */
+/* Runs in a child process. */
 static void debounce(int me)
 {
     char id[32], body[32];
@@ -1768,8 +1773,8 @@ static void debounce(int me)
     _exit(0);
 }
 
-/* rule B6: no push is lost, whatever the holder does meanwhile: each process's last one is carried
- * out, or replaced by one that came after it; and nobody waits for a key that nobody has. */
+/* rule B6: each producer's last push is either executed or replaced by a later push. No successor
+ * is left waiting for a key that has no holder. */
 static void test_b6_debounce_race(void **state)
 {
     enum { PROCESSES = 3 };
@@ -1802,10 +1807,10 @@ static void test_b6_debounce_race(void **state)
     }
     assert_true(ran > 1);
     assert_string_equal(last + 2, "119");
-    assert_int_equal(ask("SELECT COUNT(*) FROM jobqueue_job WHERE state_or_worker<>4"), 0);
+    assert_int_equal(query_int("SELECT COUNT(*) FROM jobqueue_job WHERE state_or_worker<>4"), 0);
 }
 
-/* In a process of its own, until it is killed. */
+/* Runs in a child process until killed. */
 static void replace_all_the_time(int me)
 {
     char id[32];
@@ -1825,9 +1830,9 @@ static void replace_all_the_time(int me)
     }
 }
 
-/* rules B6, C6: who replaces a job without a pause does not keep it from being run: due after
- * max_wait at the latest, it is soon taken, although claims pass by what is locked. */
-static void test_b6_replaced_all_the_time(void **state)
+/* rules B6, C6: continuous replacement must not starve a job. It is reserved soon after max_wait,
+ * even though workers skip locked rows. */
+static void test_b6_replacement_does_not_starve_job(void **state)
 {
     enum { PROCESSES = 3, SOON_MS = 5000 };
     pid_t pids[PROCESSES];
@@ -1855,9 +1860,8 @@ static void test_b6_replaced_all_the_time(void **state)
     }
 }
 
-/* rule B6: a holder that went by other hands, those of an older library that is still at work or of
- * somebody with a client: its follower does not wait for ever. */
-static void test_b6_orphans(void **state)
+/* rule B6: maintenance promotes a successor whose key holder was deleted outside the library. */
+static void test_b6_orphaned_successor_is_promoted(void **state)
 {
     MYSQL *client;
 
@@ -1867,7 +1871,7 @@ static void test_b6_orphans(void **state)
     reserve_one("w", "q", "first");
     assert_int_equal(push_replacing("second", "2"), 2);
     client = connect_client(database);
-    say(client, "DELETE FROM jobqueue_job WHERE id='first'");
+    run_sql(client, "DELETE FROM jobqueue_job WHERE id='first'");
     assert_string_equal(contract_strays("q"), "second/0 ");
     maintain_all();
     assert_string_equal(contract_strays("q"), "");
@@ -1877,8 +1881,8 @@ static void test_b6_orphans(void **state)
 
 /* ---- retention ------------------------------------------------------------------------------- */
 
-/* rule N7: an outcome that the server cannot take is refused alone, and the job stays held. */
-static void test_n7_large_outcome(void **state)
+/* rule N7: an oversized result fails only its own settlement, and the job stays reserved. */
+static void test_n7_oversized_result_is_rejected(void **state)
 {
     enum { SIZE = 17 << 20 };
     char *body = calloc(1, SIZE);
@@ -1906,7 +1910,7 @@ static void test_n7_large_outcome(void **state)
     free(body);
 }
 
-/* Nothing stays behind after everything that can happen to jobs, in any order. */
+/* A random workload leaves no rows behind. */
 static void test_traffic_leaves_no_rows(void **state)
 {
     const char *seed = getenv("JOBQUEUE_TEST_SEED");
@@ -1915,32 +1919,32 @@ static void test_traffic_leaves_no_rows(void **state)
     traffic_run(seed ? (unsigned)atoi(seed) : 7, 600);
     pass_time(100000, 100000);
     maintain_all();
-    assert_int_equal(ask("SELECT COUNT(*) FROM jobqueue_job"), 0);
-    assert_int_equal(ask("SELECT COUNT(*) FROM jobqueue_expiry"), 0);
-    assert_true(ask("SELECT COUNT(*) FROM jobqueue_size_delta") <= 200);
+    assert_int_equal(query_int("SELECT COUNT(*) FROM jobqueue_job"), 0);
+    assert_int_equal(query_int("SELECT COUNT(*) FROM jobqueue_expiry"), 0);
+    assert_true(query_int("SELECT COUNT(*) FROM jobqueue_size_delta") <= 200);
 }
 
-/* rule N1: kept for a day, whoever books. */
-static void test_n1_day(void **state)
+/* rule N1: metrics are retained for one day. */
+static void test_n1_metrics_expire_after_a_day(void **state)
 {
     const int64_t now = store_now() / 60000;
-    jobq_metrics_record booked[] = {{.queue = TEXT("q"), .minute = now - 1441, .counts = {1}},
-                                    {.queue = TEXT("q"), .minute = now - 1439, .counts = {2}},
-                                    {.queue = TEXT("q"), .minute = now, .counts = {3}}};
+    jobq_metrics_record recorded[] = {{.queue = TEXT("q"), .minute = now - 1441, .counts = {1}},
+                                      {.queue = TEXT("q"), .minute = now - 1439, .counts = {2}},
+                                      {.queue = TEXT("q"), .minute = now, .counts = {3}}};
     jobq_read_metrics_params m = {.queue = TEXT("q"), .out = &statements};
 
     (void)state;
-    assert_ok(jobq__store_add_metrics(store, booked, 3));
+    assert_ok(jobq__store_add_metrics(store, recorded, 3));
     jobq__batch_reset(&statements);
     assert_ok(jobq__store_read_metrics(store, &m));
     assert_int_equal(m.minutes->counts[0], 2);
     assert_int_equal(m.minutes->next->counts[0], 3);
     assert_null(m.minutes->next->next);
-    assert_int_equal(ask("SELECT COUNT(*) FROM jobqueue_metric"), 2);
+    assert_int_equal(query_int("SELECT COUNT(*) FROM jobqueue_metric"), 2);
 }
 
-/* rule F4: collected in bounded steps, as soon as it is due, and nothing else with it. */
-static void test_f4_collected(void **state)
+/* rule F4: maintenance deletes expired jobs in bounded batches and leaves other jobs alone. */
+static void test_f4_expired_jobs_deleted_in_batches(void **state)
 {
     enum { DEAD = 30 };
     jobq_maintenance m = {.limit = 8, .allow_rescue = true, .loss_cap = 10};
@@ -1967,7 +1971,7 @@ static void test_f4_collected(void **state)
         char sql[200];
 
         snprintf(sql, sizeof(sql), "DELETE FROM %s.jobqueue_job WHERE id='dead-02'", database);
-        execute(sql); /* somebody's own doing: the list must not keep us busy for ever */
+        execute(sql); /* the dangling expiry row must not cause an endless loop */
     }
     shift(11000);
     assert_ok(jobq__store_maintain(store, &m));
@@ -1975,14 +1979,14 @@ static void test_f4_collected(void **state)
     assert_true(m.more);
     while (m.more)
         assert_ok(jobq__store_maintain(store, &m));
-    assert_int_equal(ask("SELECT COUNT(*) FROM jobqueue_job WHERE state_or_worker=4"),
+    assert_int_equal(query_int("SELECT COUNT(*) FROM jobqueue_job WHERE state_or_worker=4"),
                      DEAD / 2 + 1);
     assert_non_null(find_job("dead-01"));
     assert_true(m.next_due_ms > m.now_ms && m.next_due_ms <= m.now_ms + 10000);
     shift(10000);
     assert_int_equal(maintain_all().handled, 1);
     assert_null(find_job("waits"));
-    assert_int_equal(ask("SELECT COUNT(*) FROM jobqueue_expiry"), 0);
+    assert_int_equal(query_int("SELECT COUNT(*) FROM jobqueue_expiry"), 0);
 }
 
 /* ---- guards ---------------------------------------------------------------------------------- */
@@ -1998,8 +2002,9 @@ static int push_guarded(const char *id, const char *sql, const jobq_param *param
     return rc < 0 ? rc : item.result;
 }
 
-/* rule B7: values keep their types, and what is true is as the contract says. */
-static void test_b7_values(void **state)
+/* rule B7: guard parameters keep their types, and results are converted to booleans as
+ * specified. */
+static void test_b7_guard_parameters_and_results(void **state)
 {
     static const struct {
         const char *sql;
@@ -2053,17 +2058,17 @@ static void test_b7_values(void **state)
                      JOBQ_EINVAL);
 }
 
-/* rule B7: a host program's locale with a decimal comma changes nothing. */
+/* rule B7: a locale with a decimal comma does not affect guards. */
 static void test_b7_values_in_a_comma_locale(void **state)
 {
     if (!jobq_test_comma_locale())
         skip();
-    test_b7_values(state);
+    test_b7_guard_parameters_and_results(state);
     setlocale(LC_ALL, "C");
 }
 
-/* In a process of its own. */
-static void push_while_few(int me)
+/* Runs in a child process. */
+static void push_until_guard_rejects(int me)
 {
     char id[32];
     int refused = 0;
@@ -2082,14 +2087,14 @@ static void push_while_few(int me)
     _exit(0);
 }
 
-static void test_b7_guard_amid_a_call(void **state)
+static void test_b7_guard_within_a_batch(void **state)
 {
     (void)state;
     expect_guard_amid_a_call("jobqueue_jobs");
 }
 
-/* rule B7: what the guard has read stays so until the job is stored. */
-static void test_b7_same_step(void **state)
+/* rule B7: evaluating the guard and storing the job are atomic. */
+static void test_b7_guard_and_push_are_atomic(void **state)
 {
     pid_t pids[4];
     int status;
@@ -2099,7 +2104,7 @@ static void test_b7_same_step(void **state)
     for (int i = 0; i < 4; i++) {
         pids[i] = fork();
         if (pids[i] == 0)
-            push_while_few(i);
+            push_until_guard_rejects(i);
     }
     for (int i = 0; i < 4; i++) {
         assert_int_equal(waitpid(pids[i], &status, 0), pids[i]);
@@ -2128,7 +2133,8 @@ static int run_effect(const jobq_record *r, const char *worker, const char *sql,
     return rc < 0 ? rc : e.result;
 }
 
-/* rule O1: with the token that is current, and with no other; what fails leaves nothing. */
+/* rule O1: an effect runs only with the current reservation token, and is rolled back on
+ * failure. */
 static void test_o1_effect_is_fenced(void **state)
 {
     const jobq_param n = {.type = JOBQ_PARAM_INT, .integer = 7};
@@ -2150,7 +2156,7 @@ static void test_o1_effect_is_fenced(void **state)
     assert_int_equal(value.integer, 1);
     assert_int_equal(run_effect(&old, "v", "INSERT INTO work(n) VALUES(8)", NULL, 0, NULL),
                      JOBQ_ELEASE);
-    /* Some rows in, then a refusal: none is left. */
+    /* A statement that fails after inserting some rows is rolled back completely. */
     assert_int_equal(
         run_effect(&old, "w", "INSERT INTO work(n) VALUES(9), (10), (7)", NULL, 0, NULL),
         JOBQ_EINVAL);
@@ -2169,12 +2175,12 @@ static void test_o1_effect_is_fenced(void **state)
     assert_int_equal(run_effect(got.first, "w", "SELECT t, n FROM work", NULL, 0, &value), 0);
     assert_int_equal(value.type, JOBQ_PARAM_TEXT);
     assert_memory_equal(value.bytes.p, "x", 2);
-    assert_int_equal(ask("SELECT GROUP_CONCAT(n) FROM work"), 7);
+    assert_int_equal(query_int("SELECT GROUP_CONCAT(n) FROM work"), 7);
     jobq__batch_free(&first);
 }
 
-/* rule O1: a procedure may do it; one that ends the transaction is told of, and what the
- * connection was left with is not used again. */
+/* rule O1: an effect may call a procedure. If the procedure ends the transaction, the driver
+ * reports an error and does not reuse the session state. */
 static void test_o1_effect_by_procedure(void **state)
 {
     MYSQL *client;
@@ -2183,11 +2189,11 @@ static void test_o1_effect_by_procedure(void **state)
     (void)state;
     push_job("a", "q");
     client = connect_client(database);
-    say(client, "CREATE TABLE work(n INT)");
-    say(client, "CREATE PROCEDURE good(x INT) BEGIN INSERT INTO work VALUES(x); SELECT x+1; "
-                "SELECT 'more'; END");
-    say(client, "CREATE PROCEDURE bad() BEGIN COMMIT; INSERT INTO work VALUES(99); "
-                "SET autocommit=0; END");
+    run_sql(client, "CREATE TABLE work(n INT)");
+    run_sql(client, "CREATE PROCEDURE good(x INT) BEGIN INSERT INTO work VALUES(x); SELECT x+1; "
+                    "SELECT 'more'; END");
+    run_sql(client, "CREATE PROCEDURE bad() BEGIN COMMIT; INSERT INTO work VALUES(99); "
+                    "SET autocommit=0; END");
     begin_worker("w", 30000);
     reserve_one("w", "q", "a");
     assert_int_equal(run_effect(got.first, "w", "CALL good(5)", NULL, 0, &value), 0);
@@ -2195,13 +2201,13 @@ static void test_o1_effect_by_procedure(void **state)
     assert_int_equal(run_effect(got.first, "w", "CALL bad()", NULL, 0, NULL), JOBQ_EINVAL);
     assert_said("has ended its transaction");
     push_job("b", "q");
-    assert_int_equal(ask_client(client, "SELECT COUNT(*) FROM jobqueue_job"), 2);
+    assert_int_equal(query_int_on(client, "SELECT COUNT(*) FROM jobqueue_job"), 2);
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
     mysql_close(client);
 }
 
-/* rule O1: nobody comes between: whoever would take the job away waits until it is done. */
-static void test_o1_nobody_between(void **state)
+/* rule O1: another connection cannot settle a job while its effect is running. */
+static void test_o1_effect_blocks_settlement(void **state)
 {
     MYSQL *client;
     jobq__store *other = open_other("jobqueue", database, "read_timeout=2");
@@ -2213,7 +2219,7 @@ static void test_o1_nobody_between(void **state)
     (void)state;
     push_job("a", "q");
     client = connect_client(database);
-    say(client, "CREATE TABLE work(n INT)");
+    run_sql(client, "CREATE TABLE work(n INT)");
     begin_worker("w", 30000);
     s = settlement(reserve_one("w", "q", "a"), JOBQ_OP_DONE);
     pid = fork();
@@ -2221,15 +2227,15 @@ static void test_o1_nobody_between(void **state)
         store = contract_open(dsn);
         _exit(run_effect(got.first, "w", "INSERT INTO work SELECT SLEEP(3)", NULL, 0, NULL) != 0);
     }
-    wait_until(ask_client(client, "SELECT COUNT(*) FROM information_schema.processlist "
-                                  "WHERE state='User sleep'") == 1,
+    wait_until(query_int_on(client, "SELECT COUNT(*) FROM information_schema.processlist "
+                                    "WHERE state='User sleep'") == 1,
                10);
     assert_code(jobq__store_exchange(other, &x), JOBQ_EBUSY);
     assert_int_equal(waitpid(pid, &status, 0), pid);
     assert_int_equal(status, 0);
     assert_ok(jobq__store_exchange(other, &x));
     assert_int_equal(s.result, 0);
-    assert_int_equal(ask_client(client, "SELECT COUNT(*) FROM work"), 1);
+    assert_int_equal(query_int_on(client, "SELECT COUNT(*) FROM work"), 1);
     mysql_close(client);
     jobq__store_free(other);
 }
@@ -2243,28 +2249,28 @@ static const char *push_by_statement(MYSQL *client, jobq_push *item)
 
     jobq__batch_reset(&statements);
     assert_ok(jobq__store_tx_statement(store, &r));
-    failed = carry_out(client, &r.statement);
-    return failed ? failed : answered;
+    failed = execute_statement(client, &r.statement);
+    return failed ? failed : last_row;
 }
 
 /* rule B8, for each isolation that a client may have. */
 static void push_in_a_transaction(const char *isolation)
 {
     jobq_push item = job_item("a", "q");
-    MYSQL *client = connect_client(NULL); /* of no database, or another one */
+    MYSQL *client = connect_client(NULL); /* no default database */
     char sql[100];
 
     snprintf(sql, sizeof(sql), "SET SESSION TRANSACTION ISOLATION LEVEL %s", isolation);
-    say(client, sql);
+    run_sql(client, sql);
     item.unique = TEXT("key");
     item.delay_ms = 60000;
     item.body = (jobq_slice){"\xff\0\x80'\\", 5};
-    say(client, "START TRANSACTION");
+    run_sql(client, "START TRANSACTION");
     assert_string_equal(push_by_statement(client, &item), "a stored");
     assert_null(find_job("a"));
-    say(client, "ROLLBACK");
+    run_sql(client, "ROLLBACK");
     assert_null(find_job("a"));
-    say(client, "START TRANSACTION");
+    run_sql(client, "START TRANSACTION");
     assert_string_equal(push_by_statement(client, &item), "a stored");
     item.id = TEXT("b");
     assert_string_equal(push_by_statement(client, &item), "a held");
@@ -2280,7 +2286,7 @@ static void push_in_a_transaction(const char *isolation)
     assert_string_equal(push_by_statement(client, &item), "d duplicate");
     item.idempotent = true;
     assert_string_equal(push_by_statement(client, &item), "d held");
-    say(client, "COMMIT");
+    run_sql(client, "COMMIT");
     mysql_close(client);
     assert_int_equal(find_job("a")->state, 1);
     assert_true(find_job("a")->available_at_ms < store_now() + 40000);
@@ -2314,8 +2320,8 @@ static void test_b8_push_in_a_transaction(void **state)
         push_in_a_transaction(isolations[i]);
 }
 
-/* rule B8: while the holder runs the next one follows it, in a queue that never had a capacity, one
- * whose capacity was taken away, and one with room. */
+/* rule B8: a push creates a successor while the key's holder is running. The caller tests this with
+ * no capacity, a removed capacity and spare capacity. */
 static void replace_in_a_transaction(MYSQL *client)
 {
     jobq_push item = job_item("a", "q");
@@ -2324,28 +2330,28 @@ static void replace_in_a_transaction(MYSQL *client)
     item.on_duplicate = JOBQ_DUPLICATE_REPLACE;
     item.delay_ms = 60000;
     item.max_wait_ms = 100000;
-    say(client, "START TRANSACTION");
+    run_sql(client, "START TRANSACTION");
     assert_string_equal(push_by_statement(client, &item), "a stored");
     item.id = TEXT("b");
     item.body = TEXT("later");
     item.delay_ms = 90000000;
     assert_string_equal(push_by_statement(client, &item), "a replaced");
-    say(client, "COMMIT");
+    run_sql(client, "COMMIT");
     assert_memory_equal(find_job("a")->body.p, "later", 5);
     assert_true(find_job("a")->available_at_ms <= find_job("a")->enqueued_at_ms + 100000);
     item.delay_ms = 0;
     assert_string_equal(push_by_statement(client, &item), "a replaced");
     reserve_one("w", "q", "a");
-    say(client, "START TRANSACTION");
+    run_sql(client, "START TRANSACTION");
     assert_string_equal(push_by_statement(client, &item), "b replaced");
-    say(client, "ROLLBACK");
+    run_sql(client, "ROLLBACK");
     assert_null(find_job("b"));
-    say(client, "START TRANSACTION");
+    run_sql(client, "START TRANSACTION");
     assert_string_equal(push_by_statement(client, &item), "b replaced");
     item.id = TEXT("c");
     item.body = TEXT("last");
     assert_string_equal(push_by_statement(client, &item), "b replaced");
-    say(client, "COMMIT");
+    run_sql(client, "COMMIT");
     assert_null(find_job("c"));
     assert_int_equal(count_jobs("q").delayed, 1);
     assert_string_equal(contract_strays("q"), "");
@@ -2370,14 +2376,14 @@ static void test_b8_replace_in_a_transaction(void **state)
     mysql_close(client);
 }
 
-/* MariaDB 11.6.2 and newer, unless told otherwise: what was changed since the snapshot is an error,
- * for which the application begins its transaction anew. */
+/* With snapshot isolation (the default since MariaDB 11.6.2), locking a row that changed after the
+ * snapshot fails, and the application must retry its transaction. */
 static bool isolate_snapshots(MYSQL *client, bool on)
 {
-    if (ask_client(client, "SHOW VARIABLES LIKE 'innodb_snapshot_isolation'") < 0)
+    if (query_int_on(client, "SHOW VARIABLES LIKE 'innodb_snapshot_isolation'") < 0)
         return !on;
-    say(client,
-        on ? "SET SESSION innodb_snapshot_isolation=1" : "SET SESSION innodb_snapshot_isolation=0");
+    run_sql(client, on ? "SET SESSION innodb_snapshot_isolation=1"
+                       : "SET SESSION innodb_snapshot_isolation=0");
     return true;
 }
 
@@ -2392,13 +2398,13 @@ static void push_under_old_snapshot(bool isolated)
     }
     item.unique = TEXT("key");
     assert_int_equal(push_item(&item), 0);
-    say(client, "START TRANSACTION WITH CONSISTENT SNAPSHOT");
+    run_sql(client, "START TRANSACTION WITH CONSISTENT SNAPSHOT");
     assert_int_equal(settle_op("w", reserve_one("w", "q", "new"), JOBQ_OP_DONE), 0);
     item.id = TEXT("next");
     assert_string_equal(push_by_statement(client, &item), "next stored");
-    say(client, "COMMIT");
+    run_sql(client, "COMMIT");
     assert_int_equal(settle_op("w", reserve_one("w", "q", "next"), JOBQ_OP_DONE), 0);
-    say(client, "START TRANSACTION WITH CONSISTENT SNAPSHOT");
+    run_sql(client, "START TRANSACTION WITH CONSISTENT SNAPSHOT");
     assert_int_equal(push_item(&item), 0);
     item.id = TEXT("later");
     if (isolated) {
@@ -2406,16 +2412,16 @@ static void push_under_old_snapshot(bool isolated)
 
         if (!strstr(answer, "Record has changed"))
             fail_msg("expected a snapshot conflict, got: %s", answer);
-        say(client, "ROLLBACK");
-        say(client, "START TRANSACTION WITH CONSISTENT SNAPSHOT");
+        run_sql(client, "ROLLBACK");
+        run_sql(client, "START TRANSACTION WITH CONSISTENT SNAPSHOT");
     }
     assert_string_equal(push_by_statement(client, &item), "next held");
-    say(client, "COMMIT");
+    run_sql(client, "COMMIT");
     assert_int_equal(settle_op("w", reserve_one("w", "q", "next"), JOBQ_OP_DONE), 0);
     mysql_close(client);
 }
 
-/* rule B8: a snapshot that is older than the key's end, or than its beginning, deceives nobody. */
+/* rule B8: uniqueness is correct even if the key was acquired or released after the snapshot. */
 static void test_b8_old_snapshot(void **state)
 {
     (void)state;
@@ -2423,9 +2429,9 @@ static void test_b8_old_snapshot(void **state)
     push_under_old_snapshot(true);
 }
 
-/* rule B8: until it is committed nobody sees it and nobody is held up: not by the push, not by the
- * answer that a key is held. */
-static void test_b8_holds_nobody_up(void **state)
+/* rule B8: an uncommitted push is invisible and blocks no other client, even if it found its key
+ * held. */
+static void test_b8_does_not_block_others(void **state)
 {
     jobq_push item = job_item("mine", "q");
     int64_t began = jobq__clock_mono_ms();
@@ -2435,8 +2441,8 @@ static void test_b8_holds_nobody_up(void **state)
     item.unique = TEXT("key");
     assert_int_equal(push_item(&item), 0);
     client = connect_client(NULL);
-    say(client, "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED");
-    say(client, "START TRANSACTION");
+    run_sql(client, "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED");
+    run_sql(client, "START TRANSACTION");
     item.id = TEXT("other");
     assert_string_equal(push_by_statement(client, &item), "mine held");
     item = job_item("free", "q");
@@ -2444,14 +2450,14 @@ static void test_b8_holds_nobody_up(void **state)
     settle_op("w", reserve_one("w", "q", "mine"), JOBQ_OP_DONE);
     limit_queue("q", 5);
     assert_int_equal(count_jobs("q").ready, 0);
-    do_everything();
+    run_write_operations();
     assert_true(jobq__clock_mono_ms() - began < 8000);
-    say(client, "COMMIT");
+    run_sql(client, "COMMIT");
     mysql_close(client);
     reserve_one("w", "q", "free");
 }
 
-/* rule O1: the application's writes and the job's end commit together, or neither does. */
+/* rule O1: the application's writes and the job's completion commit atomically. */
 static void test_o1_done_in_a_transaction(void **state)
 {
     jobq_settlement s;
@@ -2475,16 +2481,16 @@ static void test_o1_done_in_a_transaction(void **state)
     r.out = &out;
     assert_ok(jobq__store_tx_statement(store, &r));
     client = connect_client(database);
-    say(client, "CREATE TABLE work(n INT)");
-    say(client, "START TRANSACTION");
-    say(client, "INSERT INTO work VALUES(1)");
-    assert_null(carry_out(client, &r.statement));
-    say(client, "ROLLBACK");
+    run_sql(client, "CREATE TABLE work(n INT)");
+    run_sql(client, "START TRANSACTION");
+    run_sql(client, "INSERT INTO work VALUES(1)");
+    assert_null(execute_statement(client, &r.statement));
+    run_sql(client, "ROLLBACK");
     assert_int_equal(find_job("a")->state, 2);
-    say(client, "START TRANSACTION");
-    say(client, "INSERT INTO work VALUES(2)");
-    assert_null(carry_out(client, &r.statement));
-    say(client, "COMMIT");
+    run_sql(client, "START TRANSACTION");
+    run_sql(client, "INSERT INTO work VALUES(2)");
+    assert_null(execute_statement(client, &r.statement));
+    run_sql(client, "COMMIT");
     assert_int_equal(find_job("a")->state, 3);
     assert_memory_equal(find_job("a")->outcome.p, "result", 6);
     assert_int_equal(find_job("a")->body.n, 0);
@@ -2493,56 +2499,58 @@ static void test_o1_done_in_a_transaction(void **state)
     assert_memory_equal(find_job("a")->history[0].p, "later", 5);
     assert_memory_equal(find_job("a")->history[9].p, "eleventh", 8);
     assert_int_equal(settle_with("w", &s), JOBQ_ELEASE);
-    say(client, "START TRANSACTION");
-    say(client, "INSERT INTO work VALUES(3)");
-    assert_non_null(strstr(carry_out(client, &r.statement), "the lease of the job is lost"));
-    say(client, "ROLLBACK");
-    assert_int_equal(ask_client(client, "SELECT SUM(n) FROM work"), 2);
+    run_sql(client, "START TRANSACTION");
+    run_sql(client, "INSERT INTO work VALUES(3)");
+    assert_non_null(
+        strstr(execute_statement(client, &r.statement), "the lease of the job is lost"));
+    run_sql(client, "ROLLBACK");
+    assert_int_equal(query_int_on(client, "SELECT SUM(n) FROM work"), 2);
     mysql_close(client);
     jobq__batch_free(&out);
 }
 
-/* Users who may not make functions: all else goes, and what does not go says what to do. */
-static void test_b8_no_routines(void **state)
+/* Without CREATE ROUTINE, ordinary pushes work. Transactional pushes fail with an error that names
+ * the privilege. */
+static void test_b8_missing_routine_privilege(void **state)
 {
     jobq_push item = job_item("a", "q");
     jobq_tx_params r = {.push = &item, .out = &statements};
-    jobq__store *poor;
+    jobq__store *restricted;
 
     (void)state;
     execute("CREATE USER poor@'%'");
     execute("CREATE DATABASE plain");
     execute("GRANT SELECT, INSERT, UPDATE, DELETE, CREATE, ALTER, INDEX, DROP, CREATE VIEW "
             "ON plain.* TO poor@'%'");
-    poor = open_other("poor", "plain", "");
-    assert_ok(jobq__store_push(poor, &item, 1));
+    restricted = open_other("poor", "plain", "");
+    assert_ok(jobq__store_push(restricted, &item, 1));
     jobq__batch_reset(&statements);
-    assert_code(jobq__store_tx_statement(poor, &r), JOBQ_ECONF);
+    assert_code(jobq__store_tx_statement(restricted, &r), JOBQ_ECONF);
     assert_said("jobqueue_push");
     assert_said("CREATE ROUTINE");
     {
         jobq__store *mine = store;
 
-        store = poor;
+        store = restricted;
         assert_non_null(strstr(contract_remarks(JOBQ_DIAGNOSE_NOTE), "routines: "));
         store = mine;
     }
     execute("GRANT CREATE ROUTINE, ALTER ROUTINE, EXECUTE ON plain.* TO poor@'%'");
-    jobq__store_disconnect(poor);
-    assert_ok(jobq__store_tx_statement(poor, &r)); /* made now that it may be */
-    jobq__store_free(poor);
+    jobq__store_disconnect(restricted);
+    assert_ok(jobq__store_tx_statement(restricted, &r)); /* creates the routine */
+    jobq__store_free(restricted);
     execute("DROP PROCEDURE plain.jobqueue_push");
-    poor = open_other("poor", "plain", "migrate=false");
-    assert_code(jobq__store_tx_statement(poor, &r), JOBQ_ECONF);
-    assert_ok(jobq__store_schema(poor)); /* `jobqueue migrate` */
-    assert_ok(jobq__store_tx_statement(poor, &r));
-    jobq__store_free(poor);
+    restricted = open_other("poor", "plain", "migrate=false");
+    assert_code(jobq__store_tx_statement(restricted, &r), JOBQ_ECONF);
+    assert_ok(jobq__store_schema(restricted)); /* `jobqueue migrate` */
+    assert_ok(jobq__store_tx_statement(restricted, &r));
+    jobq__store_free(restricted);
     execute("DROP DATABASE plain");
 }
 
-/* ---- what is wrong --------------------------------------------------------------------------- */
+/* ---- diagnostics ----------------------------------------------------------------------------- */
 
-/* In a process of its own: jobs come and go until it is killed. */
+/* Child process that pushes and settles jobs until killed. */
 static void make_traffic(int me)
 {
     char worker[16], id[32];
@@ -2574,27 +2582,27 @@ static void make_traffic(int me)
     }
 }
 
-static void delete_records(void)
+static void delete_worker_records(void)
 {
     MYSQL *client = connect_client(database);
 
-    say(client, "DELETE FROM jobqueue_worker");
+    run_sql(client, "DELETE FROM jobqueue_worker");
     mysql_close(client);
 }
 
-static void pass_look(void)
+static void force_orphan_check(void)
 {
-    jobq__store_disconnect(store); /* a new connection looks at once */
+    jobq__store_disconnect(store); /* a new connection checks for orphans immediately */
 }
 
-static void test_c5_ownerless_come_back(void **state)
+static void test_c5_orphaned_jobs_are_rescued(void **state)
 {
     (void)state;
-    expect_ownerless_come_back(delete_records, pass_look);
+    expect_ownerless_come_back(delete_worker_records, force_orphan_check);
 }
 
-/* rule N5: the audit names what is broken, and nothing else, while jobs come and go. */
-static void test_n5_audit_amid_traffic(void **state)
+/* rule N5: under load, the audit reports exactly the corrupted jobs. */
+static void test_n5_audit_under_load(void **state)
 {
     static const char *const breaks[] = {
         "UPDATE jobqueue_job SET state_or_worker=7 WHERE id='none'",
@@ -2623,13 +2631,13 @@ static void test_n5_audit_amid_traffic(void **state)
         if (pids[i] == 0)
             make_traffic(i);
     }
-    wait_until(ask("SELECT COUNT(*) FROM jobqueue_worker") == 3, 20);
+    wait_until(query_int("SELECT COUNT(*) FROM jobqueue_worker") == 3, 20);
     for (int i = 0; i < 40; i++)
         assert_string_equal(contract_strays("q"), "");
     assert_string_equal(contract_strays("p"), "");
     client = connect_client(database);
     for (size_t i = 0; i < sizeof(breaks) / sizeof(breaks[0]); i++)
-        say(client, breaks[i]);
+        run_sql(client, breaks[i]);
     for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++)
         assert_non_null(strstr(contract_strays("p"), wrong[i]));
     assert_null(strstr(contract_strays("p"), "right"));
@@ -2638,18 +2646,18 @@ static void test_n5_audit_amid_traffic(void **state)
         kill(pids[i], SIGKILL);
         waitpid(pids[i], NULL, 0);
     }
-    wait_until(ask("SELECT COUNT(*) FROM information_schema.processlist "
-                   "WHERE user='jobqueue' AND id<>CONNECTION_ID()") <= 2,
+    wait_until(query_int("SELECT COUNT(*) FROM information_schema.processlist "
+                         "WHERE user='jobqueue' AND id<>CONNECTION_ID()") <= 2,
                20);
     assert_string_equal(contract_strays("q"), "");
-    say(client, "DELETE FROM jobqueue_job WHERE queue='p'");
+    run_sql(client, "DELETE FROM jobqueue_job WHERE queue='p'");
     mysql_close(client);
 }
 
-/* rule N5: a server that was set up carelessly, table by table and word by word. */
+/* rule N5: diagnostics name each bad server setting and table definition. */
 static void test_n5_misconfigured(void **state)
 {
-    static const char *const careless[] = {
+    static const char *const bad_settings[] = {
         "SET GLOBAL innodb_flush_log_at_trx_commit=0",
         "SET GLOBAL lock_wait_timeout=1",
         "SET GLOBAL max_allowed_packet=1048576",
@@ -2664,34 +2672,34 @@ static void test_n5_misconfigured(void **state)
     execute("SET GLOBAL innodb_flush_log_at_trx_commit=1");
     assert_string_equal(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "");
     client = connect_client(database);
-    for (size_t i = 0; i < sizeof(careless) / sizeof(careless[0]); i++)
-        say(client, careless[i]);
-    expect_remark(JOBQ_DIAGNOSE_PROBLEM, "durability: innodb_flush_log_at_trx_commit is 0");
-    expect_remark(JOBQ_DIAGNOSE_PROBLEM, "max_allowed_packet: ");
-    expect_remark(JOBQ_DIAGNOSE_PROBLEM, "index: the index jobqueue_job_state of jobqueue_job");
-    expect_remark(JOBQ_DIAGNOSE_PROBLEM, "index: the index jobqueue_worker_id of jobqueue_worker");
-    expect_remark(JOBQ_DIAGNOSE_PROBLEM, "engine: the table jobqueue_metric");
-    expect_remark(JOBQ_DIAGNOSE_NOTE, "charset: the table jobqueue_pause");
-    expect_remark(JOBQ_DIAGNOSE_NOTE, "lock_wait_timeout: ");
-    expect_remark(JOBQ_DIAGNOSE_NOTE, "doublewrite: ");
-    say(client, "SET GLOBAL lock_wait_timeout=DEFAULT");
-    say(client, "SET GLOBAL max_allowed_packet=16777216");
-    /* What it advises mends it. */
-    say(client, "ALTER TABLE jobqueue_job DROP KEY jobqueue_job_state");
-    say(client,
-        "ALTER TABLE jobqueue_job ADD KEY jobqueue_job_state(state_or_worker, queue, ranking, "
-        "available_at, seq)");
-    say(client, "ALTER TABLE jobqueue_worker ADD UNIQUE KEY jobqueue_worker_id(id)");
-    say(client, "ALTER TABLE jobqueue_metric ENGINE=InnoDB");
-    say(client, "SET GLOBAL innodb_flush_log_at_trx_commit=1");
+    for (size_t i = 0; i < sizeof(bad_settings) / sizeof(bad_settings[0]); i++)
+        run_sql(client, bad_settings[i]);
+    expect_finding(JOBQ_DIAGNOSE_PROBLEM, "durability: innodb_flush_log_at_trx_commit is 0");
+    expect_finding(JOBQ_DIAGNOSE_PROBLEM, "max_allowed_packet: ");
+    expect_finding(JOBQ_DIAGNOSE_PROBLEM, "index: the index jobqueue_job_state of jobqueue_job");
+    expect_finding(JOBQ_DIAGNOSE_PROBLEM, "index: the index jobqueue_worker_id of jobqueue_worker");
+    expect_finding(JOBQ_DIAGNOSE_PROBLEM, "engine: the table jobqueue_metric");
+    expect_finding(JOBQ_DIAGNOSE_NOTE, "charset: the table jobqueue_pause");
+    expect_finding(JOBQ_DIAGNOSE_NOTE, "lock_wait_timeout: ");
+    expect_finding(JOBQ_DIAGNOSE_NOTE, "doublewrite: ");
+    run_sql(client, "SET GLOBAL lock_wait_timeout=DEFAULT");
+    run_sql(client, "SET GLOBAL max_allowed_packet=16777216");
+    /* Following the advice fixes the problems. */
+    run_sql(client, "ALTER TABLE jobqueue_job DROP KEY jobqueue_job_state");
+    run_sql(client,
+            "ALTER TABLE jobqueue_job ADD KEY jobqueue_job_state(state_or_worker, queue, ranking, "
+            "available_at, seq)");
+    run_sql(client, "ALTER TABLE jobqueue_worker ADD UNIQUE KEY jobqueue_worker_id(id)");
+    run_sql(client, "ALTER TABLE jobqueue_metric ENGINE=InnoDB");
+    run_sql(client, "SET GLOBAL innodb_flush_log_at_trx_commit=1");
     assert_string_equal(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "");
-    say(client, "SET GLOBAL innodb_flush_log_at_trx_commit=0");
+    run_sql(client, "SET GLOBAL innodb_flush_log_at_trx_commit=0");
     mysql_close(client);
 }
 
-/* Rules N5, N6: tables and the view that are gone are named, without advice for their indexes; what
- * is advised makes them again, and what the jobs tell of them is in them. */
-static void test_n5_lost_tables(void **state)
+/* rules N5, N6: diagnostics report missing tables and the view, but not the indexes of those
+ * tables. Migration recreates them and restores the rows that can be derived from the jobs. */
+static void test_n5_missing_tables(void **state)
 {
     static const char *const lost[] = {"expiry", "metric", "pause", "worker", "size_delta"};
     char text[120];
@@ -2709,22 +2717,22 @@ static void test_n5_lost_tables(void **state)
     client = connect_client(database);
     for (size_t i = 0; i < sizeof(lost) / sizeof(lost[0]); i++) {
         snprintf(text, sizeof(text), "DROP TABLE jobqueue_%s", lost[i]);
-        say(client, text);
+        run_sql(client, text);
     }
-    say(client, "DROP VIEW jobqueue_jobs");
+    run_sql(client, "DROP VIEW jobqueue_jobs");
     jobq__store_free(store);
     store = contract_open(dsn);
     for (size_t i = 0; i < sizeof(lost) / sizeof(lost[0]); i++) {
         snprintf(text, sizeof(text), "schema: the table jobqueue_%s is missing; ", lost[i]);
-        expect_remark(JOBQ_DIAGNOSE_PROBLEM, text);
+        expect_finding(JOBQ_DIAGNOSE_PROBLEM, text);
     }
-    expect_remark(JOBQ_DIAGNOSE_NOTE, "schema: the view jobqueue_jobs is missing; ");
+    expect_finding(JOBQ_DIAGNOSE_NOTE, "schema: the view jobqueue_jobs is missing; ");
     assert_null(strstr(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "index: "));
     assert_ok(jobq__store_schema(store)); /* `jobqueue migrate` */
     assert_null(strstr(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "schema: "));
-    assert_int_equal(ask("SELECT COUNT(*) FROM jobqueue_jobs"), 2);
+    assert_int_equal(query_int("SELECT COUNT(*) FROM jobqueue_jobs"), 2);
     shift(60000);
-    assert_int_equal(maintain_all().handled, 2); /* the dead one goes, the held one comes back */
+    assert_int_equal(maintain_all().handled, 2); /* 1 expired, 1 rescued */
     assert_null(find_job("dead"));
     reserve_one("v", "q", "held");
     mysql_close(client);
@@ -2738,9 +2746,9 @@ static void collect(void *payload, const jobq_finding *f)
     snprintf(all + n, 4000 - n, "%s: %s\n", f->check, f->text);
 }
 
-/* Rule N5: with the index gone by which lists are read the doctor goes on to its end, and says what
- * it could not look at. */
-static void test_n5_lost_index(void **state)
+/* rule N5: without the index used for listing, the doctor still finishes and reports which checks
+ * it could not run. */
+static void test_n5_missing_index(void **state)
 {
     char found[4000] = "";
     jobq_push later = job_item("later", "q");
@@ -2750,29 +2758,29 @@ static void test_n5_lost_index(void **state)
     (void)state;
     later.delay_ms = 600000;
     push_item(&later);
-    say(client, "ALTER TABLE jobqueue_job DROP KEY jobqueue_job_state");
+    run_sql(client, "ALTER TABLE jobqueue_job DROP KEY jobqueue_job_state");
     assert_ok(jobq_queue_new(dsn, NULL, &queue));
     assert_true(jobq_queue_doctor(queue, collect, found) > 0);
     assert_non_null(strstr(found, "index: the index jobqueue_job_state of jobqueue_job"));
     assert_non_null(strstr(found, ": this could not be looked at: "));
     assert_null(strstr(found, "no job waits longer"));
     jobq_queue_free(queue);
-    say(client,
-        "ALTER TABLE jobqueue_job ADD KEY jobqueue_job_state(state_or_worker, queue, ranking, "
-        "available_at, seq)");
+    run_sql(client,
+            "ALTER TABLE jobqueue_job ADD KEY jobqueue_job_state(state_or_worker, queue, ranking, "
+            "available_at, seq)");
     mysql_close(client);
 }
 
-/* Rule N5: of a newer library's tables only an update of this one is advised. */
+/* rule N5: the only advice for a newer schema is to update the library. */
 static void test_n5_newer_tables(void **state)
 {
     jobq_diagnose_params e = {.out = &statements};
     MYSQL *client = connect_client(database);
-    bool said = false;
+    bool reported = false;
 
     (void)state;
     push_job("a", "q");
-    say(client, "ALTER TABLE jobqueue_control COMMENT='jobqueue schema version 2'");
+    run_sql(client, "ALTER TABLE jobqueue_control COMMENT='jobqueue schema version 2'");
     jobq__store_free(store);
     store = contract_open(dsn);
     jobq__batch_reset(&statements);
@@ -2780,17 +2788,17 @@ static void test_n5_newer_tables(void **state)
     for (const jobq_finding_record *r = e.findings; r; r = r->next)
         if (strcmp(r->check, "schema") == 0) {
             assert_string_equal(r->advice, "update the library");
-            said = true;
+            reported = true;
         }
-    assert_true(said);
-    say(client, "ALTER TABLE jobqueue_control COMMENT='jobqueue schema version 1'");
+    assert_true(reported);
+    run_sql(client, "ALTER TABLE jobqueue_control COMMENT='jobqueue schema version 1'");
     mysql_close(client);
 }
 
-/* rule N5: a user who may read only. */
-static void test_n5_rights(void **state)
+/* rule N5: diagnostics name the privileges that a read-only user lacks. */
+static void test_n5_missing_privileges(void **state)
 {
-    jobq__store *poor, *mine = store;
+    jobq__store *restricted, *mine = store;
     char sql[200];
 
     (void)state;
@@ -2798,16 +2806,16 @@ static void test_n5_rights(void **state)
     execute("CREATE USER poor@'%'");
     snprintf(sql, sizeof(sql), "GRANT SELECT ON %s.* TO poor@'%%'", database);
     execute(sql);
-    poor = open_other("poor", database, "");
-    store = poor;
-    expect_remark(JOBQ_DIAGNOSE_PROBLEM, "rights: this user lacks INSERT");
-    expect_remark(JOBQ_DIAGNOSE_PROBLEM, "rights: this user lacks DELETE");
+    restricted = open_other("poor", database, "");
+    store = restricted;
+    expect_finding(JOBQ_DIAGNOSE_PROBLEM, "rights: this user lacks INSERT");
+    expect_finding(JOBQ_DIAGNOSE_PROBLEM, "rights: this user lacks DELETE");
     store = mine;
-    jobq__store_free(poor);
+    jobq__store_free(restricted);
 }
 
-/* rules B8, N5: a server with the binary log, as replicas need it: what a user without all rights
- * may make there, and what is said of its settings. */
+/* rules B8, N5: with binary logging enabled, an ordinary user can still push and complete jobs in a
+ * transaction. Diagnostics report unsafe binlog settings. */
 static void test_n5_binary_log(void **state)
 {
     server *logging =
@@ -2822,9 +2830,9 @@ static void test_n5_binary_log(void **state)
     (void)state;
     assert_non_null(
         mysql_real_connect(client, NULL, "jobqueue", NULL, NULL, 0, server_socket(logging), 0));
-    say(client, "CREATE DATABASE q");
-    say(client, "CREATE USER poor@'%'");
-    say(client, "GRANT ALL ON q.* TO poor@'%'");
+    run_sql(client, "CREATE DATABASE q");
+    run_sql(client, "CREATE USER poor@'%'");
+    run_sql(client, "GRANT ALL ON q.* TO poor@'%'");
     snprintf(text, sizeof(text), "mysql://poor@127.0.0.1:%d/q", server_port(logging));
     store = contract_open(text);
     push_job("a", "q");
@@ -2834,14 +2842,14 @@ static void test_n5_binary_log(void **state)
         mysql_real_connect(application, NULL, "poor", NULL, NULL, 0, server_socket(logging), 0));
     done = settlement(reserve_one("w", "q", "a"), JOBQ_OP_DONE);
     assert_ok(jobq__store_tx_statement(store, &r));
-    say(application, "START TRANSACTION");
-    assert_null(carry_out(application, &r.statement));
+    run_sql(application, "START TRANSACTION");
+    assert_null(execute_statement(application, &r.statement));
     assert_string_equal(push_by_statement(application, &item), "b stored");
-    say(application, "COMMIT");
+    run_sql(application, "COMMIT");
     mysql_close(application);
     assert_null(find_job("a"));
     assert_non_null(find_job("b"));
-    say(client, "SET GLOBAL binlog_format='ROW'");
+    run_sql(client, "SET GLOBAL binlog_format='ROW'");
     assert_push_verb("CALL");
     snprintf(text, sizeof(text), "mysql://jobqueue@127.0.0.1:%d/q?migrate=false",
              server_port(logging));
@@ -2849,12 +2857,12 @@ static void test_n5_binary_log(void **state)
     assert_ok(jobq__store_schema(administrator));
     jobq__store_free(administrator);
     assert_push_verb("SELECT");
-    say(client, "SET GLOBAL binlog_format=MIXED");
+    run_sql(client, "SET GLOBAL binlog_format=MIXED");
     assert_push_verb("CALL");
-    say(client, "SET GLOBAL innodb_flush_log_at_trx_commit=1");
-    expect_remark(JOBQ_DIAGNOSE_NOTE, "durability: sync_binlog is 0");
-    say(client, "SET GLOBAL binlog_format=STATEMENT");
-    expect_remark(JOBQ_DIAGNOSE_PROBLEM, "binlog: ");
+    run_sql(client, "SET GLOBAL innodb_flush_log_at_trx_commit=1");
+    expect_finding(JOBQ_DIAGNOSE_NOTE, "durability: sync_binlog is 0");
+    run_sql(client, "SET GLOBAL binlog_format=STATEMENT");
+    expect_finding(JOBQ_DIAGNOSE_PROBLEM, "binlog: ");
     jobq__store_free(store);
     store = mine;
     mysql_close(client);
@@ -2869,13 +2877,13 @@ static void test_b8_call_is_atomic(void **state)
 
     (void)state;
     limit_queue("limited", 5);
-    ask("ALTER TABLE jobqueue_size_delta ADD CONSTRAINT last_write_fails CHECK (added=0)");
+    query_int("ALTER TABLE jobqueue_size_delta ADD CONSTRAINT last_write_fails CHECK (added=0)");
     assert_non_null(strstr(push_by_statement(client, &bad), "last_write_fails"));
-    say(client, "SET autocommit=0");
+    run_sql(client, "SET autocommit=0");
     assert_string_equal(push_by_statement(client, &good), "good stored");
     assert_non_null(strstr(push_by_statement(client, &bad), "last_write_fails"));
     assert_null(find_job("good"));
-    say(client, "COMMIT");
+    run_sql(client, "COMMIT");
     mysql_close(client);
     assert_non_null(find_job("good"));
     assert_null(find_job("bad"));
@@ -2885,7 +2893,7 @@ static void test_b8_call_is_atomic(void **state)
 static void drop_push_function(void)
 {
     assert_push_verb("SELECT");
-    ask("DROP FUNCTION jobqueue_push");
+    query_int("DROP FUNCTION jobqueue_push");
     assert_push_verb("CALL");
 }
 
@@ -2910,7 +2918,7 @@ static void test_b8_procedure_old_snapshot(void **state)
 static void test_b8_procedure_does_not_block_others(void **state)
 {
     drop_push_function();
-    test_b8_holds_nobody_up(state);
+    test_b8_does_not_block_others(state);
 }
 
 static void test_b8_procedure_call_is_atomic(void **state)
@@ -2924,8 +2932,8 @@ static void test_corrupt_counters_do_not_block_the_queue(void **state)
     (void)state;
     push_job("corrupt", "q");
     push_job("healthy", "q");
-    ask("UPDATE jobqueue_job SET fence=9223372036854775807, deliveries=fence, crashes=fence, "
-        "losses=fence WHERE id='corrupt'");
+    query_int("UPDATE jobqueue_job SET fence=9223372036854775807, deliveries=fence, crashes=fence, "
+              "losses=fence WHERE id='corrupt'");
     begin_worker("w", 10000);
     assert_int_equal(reserve_jobs("w", "q", 2), 2);
     shift(60000);
@@ -2954,7 +2962,7 @@ static void add_unrelated_jobs(void)
         " END "
         "FROM s, d a, d b",
         OLD_QUEUES);
-    ask(sql);
+    query_int(sql);
 }
 
 /* Includes the index entries that a pushed-down condition rejects. */
@@ -3016,12 +3024,12 @@ static void test_cost_is_independent_of_other_queues(void **state)
 {
     (void)state;
     count_jobs("q");
-    ask("ALTER TABLE jobqueue_job STATS_AUTO_RECALC=0");
+    query_int("ALTER TABLE jobqueue_job STATS_AUTO_RECALC=0");
     add_unrelated_jobs();
     for (int round = 0; round < 2; round++) {
         expect_cheap_worker_operations();
         expect_cheap_admin_operations();
-        ask("ANALYZE TABLE jobqueue_job, jobqueue_worker");
+        query_int("ANALYZE TABLE jobqueue_job, jobqueue_worker");
     }
 }
 
@@ -3032,11 +3040,11 @@ static void test_many_queues_take_few_statements(void **state)
 
     (void)state;
     limit_queue("q-5-only-capacity", 1);
-    ask("INSERT INTO jobqueue_job(id, queue, name, enqueued_at, deadline_base, available_at) "
-        "WITH RECURSIVE d(n) AS (SELECT 1 UNION ALL SELECT n+1 FROM d WHERE n<600) "
-        "SELECT n, CONCAT('q-', n), 'test', 1, 1, 1 FROM d");
-    ask("INSERT INTO jobqueue_metric SELECT queue, 1, 0, 1 FROM jobqueue_job "
-        "UNION ALL SELECT CONCAT(queue, '-only-metrics'), 1, 0, 1 FROM jobqueue_job");
+    query_int("INSERT INTO jobqueue_job(id, queue, name, enqueued_at, deadline_base, available_at) "
+              "WITH RECURSIVE d(n) AS (SELECT 1 UNION ALL SELECT n+1 FROM d WHERE n<600) "
+              "SELECT n, CONCAT('q-', n), 'test', 1, 1, 1 FROM d");
+    query_int("INSERT INTO jobqueue_metric SELECT queue, 1, 0, 1 FROM jobqueue_job "
+              "UNION ALL SELECT CONCAT(queue, '-only-metrics'), 1, 0, 1 FROM jobqueue_job");
     jobq__batch_reset(&got);
     before = count_statements(client);
     assert_ok(jobq__store_queues(store, &got));
@@ -3054,79 +3062,79 @@ int main(void)
                     JOBQ_FEATURE_ATOMIC_BATCH | JOBQ_FEATURE_DUE_ORDER |
                     JOBQ_FEATURE_USER_STATEMENT | JOBQ_FEATURE_TX_STATEMENT,
         .shift = shift,
-        .check = check_places,
+        .check = check_job_states,
     };
     static const struct CMUnitTest own[] = {
-        cmocka_unit_test(test_b102_versions),
+        cmocka_unit_test(test_b102_minimum_server_version),
         cmocka_unit_test(test_bad_dsns),
-        cmocka_unit_test(test_by_socket),
-        cmocka_unit_test(test_b3_without_arrays),
-        cmocka_unit_test(test_rights),
+        cmocka_unit_test(test_unix_socket),
+        cmocka_unit_test(test_b3_batch_without_array_binding),
+        cmocka_unit_test(test_required_privileges),
         cmocka_unit_test(test_too_many_connections),
         cmocka_unit_test(test_k3_read_only),
         cmocka_unit_test(test_migrate_false),
         cmocka_unit_test(test_newer_schema),
-        cmocka_unit_test(test_migration_again),
+        cmocka_unit_test(test_interrupted_migration_is_rerun),
         cmocka_unit_test(test_prerelease_schema_is_rejected),
         cmocka_unit_test(test_truncated_tables),
         cmocka_unit_test(test_view_needs_show_view),
-        cmocka_unit_test(test_side_by_side),
+        cmocka_unit_test(test_databases_are_independent),
         cmocka_unit_test(test_n6_view),
         cmocka_unit_test(test_n6_reasons_in_the_view),
         cmocka_unit_test(test_n6_hidden_queues),
-        cmocka_unit_test(test_b006_bytes_decide),
+        cmocka_unit_test(test_b006_strings_compare_bytewise),
         cmocka_unit_test(test_b115_body_sizes),
-        cmocka_unit_test(test_b115_small_packets),
-        cmocka_unit_test(test_c6_packets_lowered_later),
-        cmocka_unit_test(test_b9_odd_sessions),
-        cmocka_unit_test(test_b096_idle_connection_ended),
+        cmocka_unit_test(test_b115_oversized_job_is_rejected),
+        cmocka_unit_test(test_c6_job_survives_lower_packet_limit),
+        cmocka_unit_test(test_b9_unusual_session_defaults),
+        cmocka_unit_test(test_b096_reconnects_after_idle_disconnect),
         cmocka_unit_test(test_k2_server_restarts),
-        cmocka_unit_test(test_c5_grace_after_a_start),
+        cmocka_unit_test(test_c5_grace_period_after_restart),
         cmocka_unit_test(test_b5_frozen_server),
-        cmocka_unit_test(test_foreign_push_open),
-        cmocka_unit_test(test_foreign_reserve_open),
+        cmocka_unit_test(test_uncommitted_push_does_not_block),
+        cmocka_unit_test(test_locked_rows_are_skipped),
         cmocka_unit_test(test_c6_locked_is_not_empty),
-        cmocka_unit_test(test_lock_held_for_long),
+        cmocka_unit_test(test_lock_wait_times_out),
         cmocka_unit_test(test_k2_deadlock),
-        cmocka_unit_test(test_killed_in_the_middle),
-        cmocka_unit_test(test_k2_given_up_exchange),
-        cmocka_unit_test(test_one_trip_each),
-        cmocka_unit_test(test_short_way_and_long_way),
-        cmocka_unit_test(test_old_records),
-        cmocka_unit_test(test_swept_meanwhile),
-        cmocka_unit_test(test_hints_lose_nothing),
-        cmocka_unit_test(test_b4_set_elsewhere),
-        cmocka_unit_test(test_b4_follower_set_elsewhere),
-        cmocka_unit_test(test_b4_no_limit_no_cost),
-        cmocka_unit_test(test_b4_many_pushers),
-        cmocka_unit_test(test_b6_every_end),
+        cmocka_unit_test(test_connection_killed_during_call),
+        cmocka_unit_test(test_k2_timed_out_exchange_is_terminated),
+        cmocka_unit_test(test_statements_per_job),
+        cmocka_unit_test(test_order_and_limits_across_queues),
+        cmocka_unit_test(test_expired_worker_records_are_deleted),
+        cmocka_unit_test(test_worker_record_deleted_during_exchange),
+        cmocka_unit_test(test_resumed_scan_skips_no_jobs),
+        cmocka_unit_test(test_b4_capacity_set_by_another_client),
+        cmocka_unit_test(test_b4_successor_respects_capacity),
+        cmocka_unit_test(test_b4_unlimited_push_is_one_statement),
+        cmocka_unit_test(test_b4_capacity_with_concurrent_producers),
+        cmocka_unit_test(test_b6_successor_always_inherits_key),
         cmocka_unit_test(test_b6_debounce_race),
-        cmocka_unit_test(test_b6_replaced_all_the_time),
-        cmocka_unit_test(test_b6_orphans),
-        cmocka_unit_test(test_n7_large_outcome),
+        cmocka_unit_test(test_b6_replacement_does_not_starve_job),
+        cmocka_unit_test(test_b6_orphaned_successor_is_promoted),
+        cmocka_unit_test(test_n7_oversized_result_is_rejected),
         cmocka_unit_test(test_traffic_leaves_no_rows),
-        cmocka_unit_test(test_n1_day),
-        cmocka_unit_test(test_f4_collected),
-        cmocka_unit_test(test_b7_values),
+        cmocka_unit_test(test_n1_metrics_expire_after_a_day),
+        cmocka_unit_test(test_f4_expired_jobs_deleted_in_batches),
+        cmocka_unit_test(test_b7_guard_parameters_and_results),
         cmocka_unit_test(test_b7_values_in_a_comma_locale),
-        cmocka_unit_test(test_b7_guard_amid_a_call),
-        cmocka_unit_test(test_b7_same_step),
+        cmocka_unit_test(test_b7_guard_within_a_batch),
+        cmocka_unit_test(test_b7_guard_and_push_are_atomic),
         cmocka_unit_test(test_o1_effect_is_fenced),
         cmocka_unit_test(test_o1_effect_by_procedure),
-        cmocka_unit_test(test_o1_nobody_between),
+        cmocka_unit_test(test_o1_effect_blocks_settlement),
         cmocka_unit_test(test_b8_push_in_a_transaction),
         cmocka_unit_test(test_b8_replace_in_a_transaction),
         cmocka_unit_test(test_b8_old_snapshot),
-        cmocka_unit_test(test_b8_holds_nobody_up),
+        cmocka_unit_test(test_b8_does_not_block_others),
         cmocka_unit_test(test_o1_done_in_a_transaction),
-        cmocka_unit_test(test_b8_no_routines),
-        cmocka_unit_test(test_c5_ownerless_come_back),
-        cmocka_unit_test(test_n5_audit_amid_traffic),
+        cmocka_unit_test(test_b8_missing_routine_privilege),
+        cmocka_unit_test(test_c5_orphaned_jobs_are_rescued),
+        cmocka_unit_test(test_n5_audit_under_load),
         cmocka_unit_test(test_n5_misconfigured),
-        cmocka_unit_test(test_n5_lost_tables),
-        cmocka_unit_test(test_n5_lost_index),
+        cmocka_unit_test(test_n5_missing_tables),
+        cmocka_unit_test(test_n5_missing_index),
         cmocka_unit_test(test_n5_newer_tables),
-        cmocka_unit_test(test_n5_rights),
+        cmocka_unit_test(test_n5_missing_privileges),
         cmocka_unit_test(test_n5_binary_log),
         cmocka_unit_test(test_demoted_primary),
         cmocka_unit_test(test_tls_fails_closed),

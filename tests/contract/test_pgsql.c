@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The contract on PostgreSQL, and what only a server of its kind can show: the view, pushes in SQL,
- * rights, terminated backends, poolers, other people's transactions.
+ * Runs the driver contract suite on PostgreSQL, plus server-specific tests: the view, pushing from
+ * SQL, privileges, terminated backends, connection poolers and concurrent transactions.
  */
 #include "contract/on_pgsql.h"
 
@@ -23,7 +23,7 @@
 
 /* ---- the view -------------------------------------------------------------------------------- */
 
-static int64_t count_shown(const char *where)
+static int64_t count_view_rows(const char *where)
 {
     char sql[400];
 
@@ -40,17 +40,17 @@ static void test_n6_view(void **state)
     json.body = TEXT("{\"a\":1}");
     json.unique = TEXT("k\xc3\xa4y");
     store_one_of_each(&json);
-    assert_int_equal(count_shown("id = 'json' AND state = 'ready' AND queue = 'mail' AND "
-                                 "payload->'a' = '1' AND unique_key = 'k\xc3\xa4y' AND "
-                                 "enqueued_at > now() - interval '1 day'"),
+    assert_int_equal(count_view_rows("id = 'json' AND state = 'ready' AND queue = 'mail' AND "
+                                     "payload->'a' = '1' AND unique_key = 'k\xc3\xa4y' AND "
+                                     "enqueued_at > now() - interval '1 day'"),
                      1);
-    assert_int_equal(count_shown("id = 'later' AND state = 'delayed' AND "
-                                 "payload = '\"626f6479\"'"),
+    assert_int_equal(count_view_rows("id = 'later' AND state = 'delayed' AND "
+                                     "payload = '\"626f6479\"'"),
                      1);
     assert_int_equal(
-        count_shown("state = 'reserved' AND reserved_by = 'worker-1' AND deliveries = 1"), 1);
-    assert_int_equal(count_shown("state = 'dead' AND reason = 'attempts_exhausted' AND "
-                                 "died_at IS NOT NULL"),
+        count_view_rows("state = 'reserved' AND reserved_by = 'worker-1' AND deliveries = 1"), 1);
+    assert_int_equal(count_view_rows("state = 'dead' AND reason = 'attempts_exhausted' AND "
+                                     "died_at IS NOT NULL"),
                      1);
 }
 
@@ -58,24 +58,24 @@ static void test_n6_view(void **state)
 static void test_n6_reasons_in_the_view(void **state)
 {
     (void)state;
-    expect_reason_words(count_shown);
+    expect_reason_words(count_view_rows);
 }
 
-/* What follows a death is not shown and not counted (rule F6). */
-static void test_f6_hidden_from_people(void **state)
+/* rule F6: failure hooks appear in neither the view nor the counts. */
+static void test_f6_failure_hooks_are_hidden(void **state)
 {
     (void)state;
     push_job("a", "q");
     push_job("hook", "\x01q");
-    assert_int_equal(count_shown("true"), 1);
-    assert_int_equal(count_shown("id = 'hook'"), 0);
+    assert_int_equal(count_view_rows("true"), 1);
+    assert_int_equal(count_view_rows("id = 'hook'"), 0);
     assert_int_equal(count_jobs("q").ready, 1);
     reserve_one("w", "\x01q", "hook");
-    assert_int_equal(count_shown("true"), 1);
+    assert_int_equal(count_view_rows("true"), 1);
     assert_int_equal(count_jobs("q").reserved, 0);
 }
 
-static void test_b7_guard_amid_a_call(void **state)
+static void test_b7_guard_within_a_batch(void **state)
 {
     char view[100];
 
@@ -86,8 +86,8 @@ static void test_b7_guard_amid_a_call(void **state)
 
 /* ---- pushing in SQL -------------------------------------------------------------------------- */
 
-/* rule B8: what the function writes is what the library writes, byte for byte. */
-static void test_b8_header_is_the_librarys(void **state)
+/* rule B8: the SQL push function encodes the same header as the library. */
+static void test_b8_sql_header_matches_library(void **state)
 {
     jobq__pair context[] = {{TEXT("trace"), TEXT("abc")}, {TEXT("u"), TEXT("\xc3\xa4")}};
     jobq__header h = {.format = JOBQ_FORMAT_JSON,
@@ -119,7 +119,7 @@ static void test_b8_header_is_the_librarys(void **state)
     r = find_job("from-sql");
     assert_non_null(r);
     assert_int_equal(jobq__envelope_write(&bytes, &h), 0);
-    /* the order of two keys of a jsonb object is the server's */
+    /* The server chooses the order of jsonb keys, so compare the decoded fields. */
     assert_int_equal(r->header.n, bytes.n);
     {
         jobq__arena arena = {0};
@@ -145,8 +145,8 @@ static void test_b8_header_is_the_librarys(void **state)
     assert_int_equal(settle_op("w", r, JOBQ_OP_DONE), 0);
 }
 
-/* rule B8, cases B039, B121: rolled back = never existed; a held key is an answer, the transaction
- * goes on. */
+/* rule B8, cases B039, B121: a rollback discards the job. A held key is reported as a result and
+ * does not abort the transaction. */
 static void test_b8_transactions(void **state)
 {
     PGconn *client;
@@ -181,10 +181,10 @@ static void test_b8_transactions(void **state)
                                                        "a\xc0")));
 }
 
-static void test_b8_refusals(void **state)
+static void test_b8_invalid_arguments_are_rejected(void **state)
 {
     static const struct {
-        const char *arguments, *said;
+        const char *arguments, *message;
     } rows[] = {
         {"'q', 'n', '1', '{\"tires\": 3}'", "unknown option \"tires\" (allowed: delay, at"},
         {"'q', 'n', '1', '{\"tries\": -1}'", "tries must be"},
@@ -220,14 +220,14 @@ static void test_b8_refusals(void **state)
         snprintf(sql, sizeof(sql), "SELECT push(%s)", rows[i].arguments);
         if (try_say(client, sql))
             fail_msg("%s was taken", sql);
-        if (!strstr(PQerrorMessage(client), rows[i].said))
+        if (!strstr(PQerrorMessage(client), rows[i].message))
             fail_msg("%s: %s", sql, PQerrorMessage(client));
     }
     PQfinish(client);
     assert_int_equal(count_jobs("q").ready, 0);
 }
 
-/* rule B8: whatever the database's settings are; old applications want their backslashes so. */
+/* rule B8: pushing works with standard_conforming_strings off, as legacy applications require. */
 static void test_b8_backslashes(void **state)
 {
     PGconn *client;
@@ -239,7 +239,7 @@ static void test_b8_backslashes(void **state)
     client = connect_client();
     jobq__store_free(store);
     store = contract_open(dsn);
-    assert_int_equal(count_jobs("q").ready, 0); /* the schema is made under that setting */
+    assert_int_equal(count_jobs("q").ready, 0); /* creates the schema with that setting */
     say(client, "SELECT push('q', 'n', '{\"a\": 1.5}', '{\"tries\": 5, \"delay\": \"0.5\"}')");
     say(client, "SELECT push('q', 'n', decode('c0', 'hex'), '{\"id\": \"b\", \"tries\": 5}')");
     PQfinish(client);
@@ -278,9 +278,9 @@ static void test_b8_commit_wakes(void **state)
     waitpid(pid, NULL, 0);
 }
 
-/* Words that newer servers (16 to 18) keep for themselves are no names of parameters: there the
- * function could not be made. */
-static void test_words_of_newer_servers(void **state)
+/* Parameter names must avoid the keywords added in PostgreSQL 16 to 18, or CREATE FUNCTION
+ * fails. */
+static void test_parameters_avoid_new_keywords(void **state)
 {
     char sql[512];
 
@@ -296,7 +296,7 @@ static void test_words_of_newer_servers(void **state)
     assert_int_equal(ask(sql), 0);
 }
 
-/* Somebody's objects in front of the search path are not reached. */
+/* Objects earlier in the caller's search_path must not shadow those that push() uses. */
 static void test_b8_search_path(void **state)
 {
     PGconn *client;
@@ -324,7 +324,7 @@ static void test_b8_search_path(void **state)
     assert_int_equal(count_jobs("q").ready, 1);
 }
 
-/* ---- schema and rights ----------------------------------------------------------------------- */
+/* ---- schema and privileges ------------------------------------------------------------------- */
 
 static int pause_all(jobq__store *where)
 {
@@ -354,7 +354,7 @@ static void test_migrate_false(void **state)
     assert_code(jobq__store_now(other, &now_ms), JOBQ_ECONF);
     assert_said("jobqueue migrate");
     assert_true(jobq_error_is_fatal(jobq_error_last()));
-    assert_ok(jobq__store_schema(other)); /* asked for by name it is made */
+    assert_ok(jobq__store_schema(other)); /* explicit migration still works */
     assert_ok(jobq__store_now(other, &now_ms));
     jobq__store_free(other);
 }
@@ -392,8 +392,9 @@ static void test_schemas_side_by_side(void **state)
     jobq__store_free(other);
 }
 
-/* A user with the rights that doc/stores/postgresql.md names works; one without is told. */
-static void test_rights(void **state)
+/* The privileges listed in doc/stores/postgresql.md are sufficient. Lacking them is a fatal
+ * error. */
+static void test_required_privileges(void **state)
 {
     static const char *const grants[] = {
         "USAGE ON SCHEMA", "SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA",
@@ -424,14 +425,14 @@ static void test_rights(void **state)
     execute("DROP OWNED BY worker");
 }
 
-/* case B095: what will never work is said at once, in one line, without a password. */
+/* case B095: connection errors name the cause and never include the password. */
 static void test_bad_addresses(void **state)
 {
     static const struct {
-        const char *before; /* of the port; NULL = port 1, where nobody is */
+        const char *before; /* text before the port; NULL selects the unused port 1 */
         const char *after;
         int code;
-        const char *said;
+        const char *message;
     } rows[] = {
         {"", "/nowhere", JOBQ_ECONF, "does not exist"},
         {"", "/jobqueue?user=nobody", JOBQ_ECONF, "does not exist"},
@@ -455,10 +456,10 @@ static void test_bad_addresses(void **state)
         rc = jobq__store_new(text, NULL, &other);
         if (rc == 0)
             rc = jobq__store_now(other, &now_ms);
-        if (rows[i].said ? rc >= 0 : rc < 0)
+        if (rows[i].message ? rc >= 0 : rc < 0)
             fail_msg("%s: %d %s", text, rc, jobq_error_message(jobq_error_last()));
         if (rc < 0) {
-            if (!strstr(jobq_error_message(jobq_error_last()), rows[i].said) ||
+            if (!strstr(jobq_error_message(jobq_error_last()), rows[i].message) ||
                 strstr(jobq_error_message(jobq_error_last()), "secret") ||
                 (rows[i].code && rc != rows[i].code))
                 fail_msg("%s: %d %s", text, rc, jobq_error_message(jobq_error_last()));
@@ -523,11 +524,11 @@ static void test_k2_terminated_while_idle(void **state)
     reserve_one("w", "q", "a");
     execute("SELECT pg_terminate_backend(pid) " OTHERS);
     wait_until(ask("SELECT count(*) " OTHERS) == 0, 10);
-    assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0); /* the token still holds */
+    assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0); /* the token is still valid */
     assert_int_equal(count_jobs("q").ready, 3);
 }
 
-/* Ends the store's connection as soon as it waits for the lock that `client` holds. */
+/* Forks a process that terminates the store's backend as soon as it waits for a lock. */
 static pid_t terminate_when_blocked(void)
 {
     pid_t pid = fork();
@@ -540,8 +541,8 @@ static pid_t terminate_when_blocked(void)
     return pid;
 }
 
-/* rule K2: terminated in the middle of a call: said to be not done, and it is not. */
-static void test_k2_terminated_in_the_middle(void **state)
+/* rule K2: a call whose backend is terminated fails with a retryable error and has no effect. */
+static void test_k2_terminated_during_call(void **state)
 {
     jobq_push item = job_item("b", "q");
     jobq_settlement s;
@@ -572,10 +573,9 @@ static void test_k2_terminated_in_the_middle(void **state)
     assert_int_equal(settle_with("w", &s), 0);
 }
 
-/* rule K2: a call that was given up hands out nothing once the next one has been asked. */
-/* Rule C6: what a foreign transaction has locked does not make the queue look empty, nor a worker
- * spin. */
-static void look_at_locked(jobq__store *where, bool ask)
+/* rule C6: jobs locked by another transaction neither make the queue appear empty nor cause busy
+ * polling. */
+static void poll_locked_queue(jobq__store *where, bool ask)
 {
     const jobq_slice queue = TEXT("q");
     jobq_exchange x = {.worker = TEXT("w"),
@@ -610,20 +610,21 @@ static void test_c6_locked_is_not_empty(void **state)
     client = connect_client();
     say(client, "BEGIN");
     say(client, "SELECT * FROM ready FOR UPDATE");
-    look_at_locked(store, true);
-    look_at_locked(store, false);
-    look_at_locked(pooled, true);
-    look_at_locked(pooled, false);
+    poll_locked_queue(store, true);
+    poll_locked_queue(store, false);
+    poll_locked_queue(pooled, true);
+    poll_locked_queue(pooled, false);
     say(client, "ROLLBACK");
     PQfinish(client);
     jobq__store_free(pooled);
     reserve_one("w", "q", "a");
 }
 
-static void test_k2_given_up_call(void **state)
+/* rule K2: a timed-out exchange cannot reserve jobs once the next call has been made. */
+static void test_k2_timed_out_call_reserves_nothing(void **state)
 {
     jobq_slice q = TEXT("q");
-    jobq__store *hasty;
+    jobq__store *short_timeout;
     jobq_batch held = {0};
     PGconn *client;
     char text[500];
@@ -631,7 +632,7 @@ static void test_k2_given_up_call(void **state)
     (void)state;
     push_job("a", "q");
     snprintf(text, sizeof(text), "%s?schema=%s&read_timeout=1", server_dsn(postgres), schema);
-    hasty = contract_open(text);
+    short_timeout = contract_open(text);
     client = connect_client();
     for (int round = 0; round < 3; round++) {
         jobq_exchange x = {.worker = TEXT("w"),
@@ -642,8 +643,8 @@ static void test_k2_given_up_call(void **state)
                            .out = &got};
 
         say(client, "BEGIN; LOCK TABLE ready IN ACCESS EXCLUSIVE MODE");
-        assert_code(jobq__store_exchange(hasty, &x), JOBQ_ETIMEOUT);
-        assert_ok(jobq__store_list_reserved(hasty, TEXT("w"), &held));
+        assert_code(jobq__store_exchange(short_timeout, &x), JOBQ_ETIMEOUT);
+        assert_ok(jobq__store_list_reserved(short_timeout, TEXT("w"), &held));
         assert_null(held.first);
         say(client, "COMMIT");
         wait_until(ask("SELECT count(*) " OTHERS " AND wait_event_type = 'Lock'") == 0, 10);
@@ -651,11 +652,12 @@ static void test_k2_given_up_call(void **state)
         assert_int_equal(ask("SELECT count(*) FROM reserved"), 0);
     }
     PQfinish(client);
-    jobq__store_free(hasty);
+    jobq__store_free(short_timeout);
     reserve_one("w", "q", "a");
 }
 
-/* case B093: a waiting worker's connection dies; the next wait hears again. */
+/* case B093: after losing its connection, a worker receives notifications again in its next
+ * wait. */
 static void test_b093_listens_again(void **state)
 {
     jobq_slice q = TEXT("q");
@@ -710,7 +712,7 @@ static void test_k3_read_only(void **state)
     assert_int_equal(count_jobs("q").ready, 2);
 }
 
-/* A value that the server refuses concerns that call alone. */
+/* A value that the server rejects does not affect later calls. */
 static void test_refused_value(void **state)
 {
     jobq_push item = job_item("a", "q");
@@ -721,38 +723,39 @@ static void test_refused_value(void **state)
     push_job("a", "q");
 }
 
-static void test_silent_server(void **state)
+static void test_frozen_server_times_out(void **state)
 {
     jobq_push item = job_item("b", "q");
-    jobq__store *hasty;
+    jobq__store *short_timeout;
     char text[500];
     int64_t began, now_ms;
 
     (void)state;
     snprintf(text, sizeof(text), "%s?schema=%s&read_timeout=1&connect_timeout=1",
              server_dsn(postgres), schema);
-    hasty = contract_open(text);
+    short_timeout = contract_open(text);
     assert_ok(jobq__store_schema(store)); /* can take more than a second on a busy machine */
-    assert_ok(jobq__store_push(hasty, &item, 1));
+    assert_ok(jobq__store_push(short_timeout, &item, 1));
     item = job_item("b2", "q");
-    assert_ok(jobq__store_push(hasty, &item, 1)); /* prepared from here on */
+    assert_ok(jobq__store_push(short_timeout, &item, 1)); /* prepared from here on */
     item = job_item("c", "q");
     server_freeze(postgres);
     began = jobq__clock_mono_ms();
-    assert_code(jobq__store_push(hasty, &item, 1), JOBQ_EUNKNOWN);
-    assert_code(jobq__store_push(hasty, &item, 1), JOBQ_ECONNECT);
+    assert_code(jobq__store_push(short_timeout, &item, 1), JOBQ_EUNKNOWN);
+    assert_code(jobq__store_push(short_timeout, &item, 1), JOBQ_ECONNECT);
     assert_true(jobq_error_is_retryable(jobq_error_last()));
     assert_true(jobq__clock_mono_ms() - began < 10000);
     server_thaw(postgres);
-    wait_until(jobq__store_now(hasty, &now_ms) == 0, 20);
-    assert_ok(jobq__store_push(hasty, &item, 1));
-    jobq__store_free(hasty);
+    wait_until(jobq__store_now(short_timeout, &now_ms) == 0, 20);
+    assert_ok(jobq__store_push(short_timeout, &item, 1));
+    jobq__store_free(short_timeout);
 }
 
-/* ---- other people's transactions ------------------------------------------------------------- */
+/* ---- concurrent transactions ----------------------------------------------------------------- */
 
-/* rule C1: what another worker gives back stands before everything that this one has passed. */
-static void test_c1_given_back_by_another(void **state)
+/* rule C1: a job requeued by another worker is delivered first, even if this worker has scanned
+ * past it. */
+static void test_c1_requeued_by_another_worker(void **state)
 {
     jobq__store *mine = store, *other = contract_open(dsn);
     jobq_record first;
@@ -763,7 +766,7 @@ static void test_c1_given_back_by_another(void **state)
 
         push_job(id, "q");
     }
-    shift(5000); /* so that they count as passed */
+    shift(5000); /* lets the scan position advance past these jobs */
     store = other;
     first = *reserve_one("w2", "q", "a");
     first.id = TEXT("a");
@@ -778,7 +781,7 @@ static void test_c1_given_back_by_another(void **state)
     jobq__store_free(other);
 }
 
-/* A push whose transaction committed late is found, although later ones have been passed. */
+/* A push that commits late is delivered even though the worker has scanned past its position. */
 static void test_late_commit(void **state)
 {
     PGconn *client;
@@ -799,7 +802,7 @@ static void test_late_commit(void **state)
     reserve_one("w", "q", "b1");
     say(client, "COMMIT");
     PQfinish(client);
-    usleep(2100000); /* the line is read from its start now and then */
+    usleep(2100000); /* the driver periodically rescans from the start */
     reserve_one("w", "q", "late");
     assert_int_equal(reserve_jobs("w", "q", 9), 2);
     expect_ids("b2 b3");
@@ -807,9 +810,9 @@ static void test_late_commit(void **state)
 
 /* ---- single pushes --------------------------------------------------------------------------- */
 
-/* The short way of a push with an id of its own (rules B1, C1): delays, priorities, order, and what
- * becomes of an id that exists after all. */
-static void test_b1_push_with_a_fresh_id(void **state)
+/* rules B1, C1: the fast path for generated ids handles delays, priorities, ordering and duplicate
+ * ids. */
+static void test_b1_push_with_generated_id(void **state)
 {
     jobq_push item = job_item("a", "q");
     jobq_batch queues = {0};
@@ -850,8 +853,7 @@ static void test_b1_push_with_a_fresh_id(void **state)
 
 /* ---- names of queues ------------------------------------------------------------------------- */
 
-/* rule B8: somebody who pushes to a new queue in a long transaction keeps nobody from pushing to
- * it. */
+/* rule B8: an uncommitted push to a new queue does not block other pushes to that queue. */
 static void test_b8_new_queue_in_a_long_transaction(void **state)
 {
     jobq_push items[2];
@@ -876,8 +878,8 @@ static void test_b8_new_queue_in_a_long_transaction(void **state)
     jobq__batch_free(&queues);
 }
 
-/* Two such in opposite order do not wait for each other. */
-static void test_b8_new_queues_crosswise(void **state)
+/* Two transactions that create the same queues in opposite order do not block each other. */
+static void test_b8_new_queues_do_not_deadlock(void **state)
 {
     jobq_batch queues = {0};
     PGconn *left, *right;
@@ -901,9 +903,9 @@ static void test_b8_new_queues_crosswise(void **state)
     jobq__batch_free(&queues);
 }
 
-/* ---- what people ask of workers -------------------------------------------------------------- */
+/* ---- worker control -------------------------------------------------------------------------- */
 
-/* How long until the wait of `where`, which is under way when another asks, says so. */
+/* Returns how many milliseconds a waiting store takes to notice a pause from another process. */
 static int64_t wait_for_control(jobq__store *where)
 {
     jobq_slice q = TEXT("q");
@@ -924,7 +926,7 @@ static int64_t wait_for_control(jobq__store *where)
     if (pid == 0) {
         jobq__store *mine = contract_open(dsn);
 
-        usleep(500000); /* the wait is under way, behind the looks after its begin */
+        usleep(500000); /* let the parent finish its initial polls */
         _exit(pause_all(mine) < 0);
     }
     began = jobq__clock_mono_ms();
@@ -934,8 +936,9 @@ static int64_t wait_for_control(jobq__store *where)
     return began;
 }
 
-/* rule L1: an idle worker is told at once, and looks within a second where it cannot be told. */
-static void test_l1_idle_worker_is_told(void **state)
+/* rule L1: an idle worker is notified of commands immediately. Without LISTEN it polls every
+ * second. */
+static void test_l1_idle_worker_is_notified(void **state)
 {
     jobq__store *pooled = open_with("listen=false");
 
@@ -947,12 +950,12 @@ static void test_l1_idle_worker_is_told(void **state)
     jobq__store_free(pooled);
 }
 
-/* rule L3: cancelling waits for whoever is just taking the job, and then finds it taken; rule F6:
- * what follows is stored with the death alone. */
-static void test_l3_cancel_and_what_follows(void **state)
+/* rule L3, rule F6: a cancellation waits for a concurrent reservation and then finds the job
+ * reserved. The failure hook is stored only if the job becomes dead. */
+static void test_l3_cancel_race_and_failure_hook(void **state)
 {
-    jobq_push follow = job_item("hook", "\x01q");
-    jobq_cancel_params c = {.id = TEXT("a"), .reason = 11, .failure_hook = &follow};
+    jobq_push hook = job_item("hook", "\x01q");
+    jobq_cancel_params c = {.id = TEXT("a"), .reason = 11, .failure_hook = &hook};
     PGconn *client;
     pid_t pid;
 
@@ -988,9 +991,9 @@ static void test_l3_cancel_and_what_follows(void **state)
     reserve_one("v", "\x01q", "hook");
 }
 
-/* An exchange that found nothing saves the look of the next wait, also when that waits for hidden
- * queues too. */
-static void test_empty_is_trusted(void **state)
+/* After an empty exchange, the next wait skips its initial poll, even if it includes hidden
+ * queues. */
+static void test_wait_skips_poll_after_empty_exchange(void **state)
 {
     const jobq_slice queues[] = {TEXT("q"), TEXT("\x01q")};
     const jobq_wait w = {
@@ -1004,12 +1007,12 @@ static void test_empty_is_trusted(void **state)
                        .out = &got};
 
     (void)state;
-    assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_TIMEOUT); /* it is registered now */
+    assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_TIMEOUT); /* registers the listener */
     assert_ok(jobq__store_exchange(store, &x));
     assert_true(x.exhausted);
     assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_TIMEOUT);
     assert_int_equal(ask("SELECT count(*) " OTHERS " AND query LIKE '%exchange(%'"), 1);
-    push_job("hook", "\x01q"); /* and is heard of all the same */
+    push_job("hook", "\x01q"); /* still wakes the worker */
     assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_JOBS);
 }
 
@@ -1028,19 +1031,19 @@ static int free_port(void)
     return port;
 }
 
-/* PgBouncer in transaction mode; 0: it is not installed. */
+/* Starts PgBouncer in transaction mode. Returns 0 if it is not installed. */
 static pid_t start_pooler(int port)
 {
-    char folder[200], path[256], log[256];
+    char directory[200], path[256], log[256];
     FILE *f;
     pid_t pid;
 
     if (access("/usr/sbin/pgbouncer", X_OK) < 0)
         return 0;
-    snprintf(folder, sizeof(folder), "/tmp/jobqueue-pooler-%d", (int)getpid());
-    mkdir(folder, 0755);
-    snprintf(path, sizeof(path), "%s/pgbouncer.ini", folder);
-    snprintf(log, sizeof(log), "%s/log", folder);
+    snprintf(directory, sizeof(directory), "/tmp/jobqueue-pooler-%d", (int)getpid());
+    mkdir(directory, 0755);
+    snprintf(path, sizeof(path), "%s/pgbouncer.ini", directory);
+    snprintf(log, sizeof(log), "%s/log", directory);
     f = fopen(path, "w");
     assert_non_null(f);
     fprintf(f,
@@ -1070,7 +1073,7 @@ static void stop_pooler(pid_t pid)
         print_message("%s failed\n", command);
 }
 
-/* rules B7, O1: transactions of several statements. */
+/* rules B7, O1: guards and effects need multi-statement transactions. */
 static void work_with_statements(void)
 {
     const jobq_statement guard = {.text =
@@ -1124,7 +1127,7 @@ static void work_through_pooler(const char *address)
         jobq__store_free(stores[i]);
 }
 
-/* Four handles share two connections: detected, so nothing is kept in a session. */
+/* Four handles share two connections. The driver must detect the pooler and avoid session state. */
 static void test_pooler(void **state)
 {
     int port = free_port();
@@ -1172,37 +1175,37 @@ int main(void)
     static const struct CMUnitTest own[] = {
         cmocka_unit_test(test_n6_view),
         cmocka_unit_test(test_n6_reasons_in_the_view),
-        cmocka_unit_test(test_f6_hidden_from_people),
-        cmocka_unit_test(test_b7_guard_amid_a_call),
-        cmocka_unit_test(test_b8_header_is_the_librarys),
+        cmocka_unit_test(test_f6_failure_hooks_are_hidden),
+        cmocka_unit_test(test_b7_guard_within_a_batch),
+        cmocka_unit_test(test_b8_sql_header_matches_library),
         cmocka_unit_test(test_b8_transactions),
-        cmocka_unit_test(test_b8_refusals),
+        cmocka_unit_test(test_b8_invalid_arguments_are_rejected),
         cmocka_unit_test(test_b8_backslashes),
         cmocka_unit_test(test_b8_commit_wakes),
         cmocka_unit_test(test_b8_search_path),
-        cmocka_unit_test(test_words_of_newer_servers),
+        cmocka_unit_test(test_parameters_avoid_new_keywords),
         cmocka_unit_test(test_migrate_false),
         cmocka_unit_test(test_newer_schema),
         cmocka_unit_test(test_schemas_side_by_side),
-        cmocka_unit_test(test_rights),
+        cmocka_unit_test(test_required_privileges),
         cmocka_unit_test(test_bad_addresses),
         cmocka_unit_test(test_refused_password),
         cmocka_unit_test(test_k2_terminated_while_idle),
-        cmocka_unit_test(test_k2_terminated_in_the_middle),
+        cmocka_unit_test(test_k2_terminated_during_call),
         cmocka_unit_test(test_c6_locked_is_not_empty),
-        cmocka_unit_test(test_k2_given_up_call),
+        cmocka_unit_test(test_k2_timed_out_call_reserves_nothing),
         cmocka_unit_test(test_b093_listens_again),
         cmocka_unit_test(test_k3_read_only),
         cmocka_unit_test(test_refused_value),
-        cmocka_unit_test(test_silent_server),
-        cmocka_unit_test(test_c1_given_back_by_another),
+        cmocka_unit_test(test_frozen_server_times_out),
+        cmocka_unit_test(test_c1_requeued_by_another_worker),
         cmocka_unit_test(test_late_commit),
-        cmocka_unit_test(test_b1_push_with_a_fresh_id),
+        cmocka_unit_test(test_b1_push_with_generated_id),
         cmocka_unit_test(test_b8_new_queue_in_a_long_transaction),
-        cmocka_unit_test(test_b8_new_queues_crosswise),
-        cmocka_unit_test(test_l1_idle_worker_is_told),
-        cmocka_unit_test(test_empty_is_trusted),
-        cmocka_unit_test(test_l3_cancel_and_what_follows),
+        cmocka_unit_test(test_b8_new_queues_do_not_deadlock),
+        cmocka_unit_test(test_l1_idle_worker_is_notified),
+        cmocka_unit_test(test_wait_skips_poll_after_empty_exchange),
+        cmocka_unit_test(test_l3_cancel_race_and_failure_hook),
         cmocka_unit_test(test_pooler),
         cmocka_unit_test(test_listen_false),
     };

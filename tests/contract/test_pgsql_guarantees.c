@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * What guarantees mean on PostgreSQL beyond the contract: capacities under many pushers, statements
- * in the application's own transactions, followers of unique keys in every race, looking for what
- * is wrong.
+ * PostgreSQL tests beyond the contract suite: capacity with concurrent producers, statements in
+ * application transactions, races on unique keys, and diagnostics.
  */
 #include "contract/guarantees.h"
 #include "contract/on_pgsql.h"
@@ -17,13 +16,13 @@
 #include "util/alloc.h"
 #include "util/clock.h"
 
-static jobq_batch shown;
+static jobq_batch output;
 
 static int set_up(void **state)
 {
     (void)state;
     store = contract_open(fresh_dsn());
-    assert_int_equal(count_jobs("q").ready, 0); /* the schema is made */
+    assert_int_equal(count_jobs("q").ready, 0); /* creates the schema */
     return 0;
 }
 
@@ -59,7 +58,7 @@ static void reap(const pid_t *pids, size_t n)
     }
 }
 
-/* A push as the library makes most of them: its id was made for it. */
+/* Pushes a job as if the library had generated its id, which is the common case. */
 static int push_fresh(const char *id, const char *queue)
 {
     jobq_push item = job_item(id, queue);
@@ -72,8 +71,8 @@ static int push_fresh(const char *id, const char *queue)
 
 enum { PUSHERS = 8, PUSHES = 60, LIMIT = 200 };
 
-/* Pushes one by one and in batches; how many were stored. */
-static int push_many(int who)
+/* Pushes single jobs and batches. Returns the number of jobs stored. */
+static int push_many(int producer)
 {
     int stored = 0;
 
@@ -84,7 +83,7 @@ static int push_many(int who)
         const size_t n = i % 5 == 4 ? 3 : 1;
 
         for (size_t k = 0; k < n; k++) {
-            snprintf(ids[k], sizeof(ids[k]), "%d-%d-%zu", who, i, k);
+            snprintf(ids[k], sizeof(ids[k]), "%d-%d-%zu", producer, i, k);
             items[k] = job_item(ids[k], "q");
             items[k].fresh_id = true;
         }
@@ -97,8 +96,8 @@ static int push_many(int who)
     return stored;
 }
 
-/* Full, and over it by no more than what was under way at that moment. */
-static void test_b4_many_pushers(void **state)
+/* The queue fills up and exceeds its capacity by no more than the in-flight pushes. */
+static void test_b4_capacity_with_concurrent_producers(void **state)
 {
     pid_t pids[PUSHERS];
     int out[2], stored = 0, counted;
@@ -106,16 +105,16 @@ static void test_b4_many_pushers(void **state)
     (void)state;
     limit_queue("q", LIMIT);
     assert_int_equal(pipe(out), 0);
-    for (int who = 0; who < PUSHERS; who++) {
-        pids[who] = fork();
-        if (pids[who] == 0) {
-            const int n = push_many(who);
+    for (int producer = 0; producer < PUSHERS; producer++) {
+        pids[producer] = fork();
+        if (pids[producer] == 0) {
+            const int n = push_many(producer);
 
             _exit(write(out[1], &n, sizeof(n)) != sizeof(n));
         }
     }
     reap(pids, PUSHERS);
-    for (int who = 0; who < PUSHERS; who++) {
+    for (int producer = 0; producer < PUSHERS; producer++) {
         int n;
 
         assert_int_equal(read(out[0], &n, sizeof(n)), sizeof(n));
@@ -126,16 +125,16 @@ static void test_b4_many_pushers(void **state)
     assert_int_equal(counted, stored);
     assert_true(counted >= LIMIT && counted < LIMIT + 3 * PUSHERS);
     assert_int_equal(push_fresh("more", "q"), JOBQ_EFULL);
-    assert_true(ask("SELECT count(*) FROM size_delta") < 200); /* it is folded */
+    assert_true(ask("SELECT count(*) FROM size_delta") < 200); /* deltas are compacted */
 }
 
-static void push_until(int who, int64_t until_ms)
+static void push_until(int producer, int64_t until_ms)
 {
     store = contract_open(dsn);
     for (int i = 0; jobq__clock_mono_ms() < until_ms; i++) {
         char id[32];
 
-        snprintf(id, sizeof(id), "%d-%d", who, i);
+        snprintf(id, sizeof(id), "%d-%d", producer, i);
         push_fresh(id, "q");
     }
     _exit(0);
@@ -149,7 +148,7 @@ static const char *text_of(jobq_slice s)
     return text;
 }
 
-/* Takes and finishes, in batches and one by one, and sometimes buries and forgets. */
+/* Processes batches of varying size. Some jobs are marked dead and then deleted. */
 static void finish_until(const char *worker, int64_t until_ms)
 {
     store = contract_open(dsn);
@@ -169,9 +168,9 @@ static void finish_until(const char *worker, int64_t until_ms)
     _exit(0);
 }
 
-/* Beside workers that make room, and with pushers and workers that are killed, the queue stays
- * within its capacity, and what is known of it is never too little. */
-static void test_b4_pushers_and_workers(void **state)
+/* The capacity is enforced while producers and workers run or are killed. The size estimate is
+ * never too low. */
+static void test_b4_capacity_with_producers_and_workers(void **state)
 {
     const int64_t until_ms = jobq__clock_mono_ms() + 3000;
     int64_t most = 0, n;
@@ -207,7 +206,7 @@ static void test_b4_pushers_and_workers(void **state)
     assert_true(ask("SELECT sum(delta) - count_jobs('q') FROM size_delta") >= 0);
 }
 
-/* No lock that one pusher holds makes others wait. */
+/* An uncommitted push does not block other producers. */
 static void test_b4_pushes_do_not_wait(void **state)
 {
     PGconn *client;
@@ -217,17 +216,17 @@ static void test_b4_pushes_do_not_wait(void **state)
     client = connect_client();
     say(client, "BEGIN");
     assert_string_equal(ask_text(client, "SELECT result FROM push('q', 'n', '1')"), "stored");
-    assert_int_equal(push_fresh("a", "q"), 0); /* beside one that is under way */
+    assert_int_equal(push_fresh("a", "q"), 0); /* while the first push is uncommitted */
     assert_int_equal(push_fresh("b", "q"), 0);
     assert_string_equal(ask_text(client, "SELECT result FROM push('q', 'n', '1')"), "full");
-    say(client, "COMMIT"); /* a full queue is an answer, the transaction stays usable */
+    say(client, "COMMIT"); /* a full queue does not abort the transaction */
     PQfinish(client);
     assert_int_equal(push_fresh("c", "q"), JOBQ_EFULL);
     assert_int_equal(count_jobs("q").ready, 3);
 }
 
-/* Whoever knew the queue without a capacity hears of it with the next push. */
-static void test_b4_set_by_another(void **state)
+/* A capacity set through another handle applies to the next push. */
+static void test_b4_capacity_set_by_another_client(void **state)
 {
     jobq__store *other = contract_open(dsn), *mine = store;
 
@@ -246,14 +245,14 @@ static void test_b4_set_by_another(void **state)
     jobq__store_free(other);
 }
 
-static void test_b4_through_a_crash(void **state)
+static void test_b4_capacity_survives_a_crash(void **state)
 {
     int64_t now_ms;
 
     (void)state;
     limit_queue("q", 2);
     assert_int_equal(push_fresh("a", "q"), 0);
-    execute("CHECKPOINT"); /* servers of tests do not sync what is confirmed */
+    execute("CHECKPOINT"); /* test servers do not commit durably */
     server_kill(postgres);
     server_restart(postgres);
     wait_until(jobq__store_now(store, &now_ms) == 0, 20);
@@ -265,8 +264,8 @@ static void test_b4_through_a_crash(void **state)
     assert_int_equal(push_fresh("d", "q"), 0);
 }
 
-/* What leaves the queue makes room, however it leaves. */
-static void test_b4_room_again(void **state)
+/* Completing or deleting a job frees capacity. */
+static void test_b4_removed_jobs_free_capacity(void **state)
 {
     jobq_cancel_params c = {.id = TEXT("b"), .reason = 11};
     char id[16];
@@ -280,16 +279,16 @@ static void test_b4_room_again(void **state)
     }
     assert_int_equal(push_fresh("a", "q"), 0);
     assert_int_equal(push_fresh("b", "q"), 0);
-    assert_ok(jobq__store_cancel(store, &c)); /* dead ones count */
+    assert_ok(jobq__store_cancel(store, &c)); /* dead jobs still count */
     assert_int_equal(push_fresh("c", "q"), JOBQ_EFULL);
     assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_DELETE, "b", false), 0);
     assert_int_equal(push_fresh("c", "q"), 0);
     assert_int_equal(push_fresh("d", "q"), JOBQ_EFULL);
 }
 
-/* A large queue that was found full is believed to be so for a while: but not when jobs were
- * finished, forgotten, cleared or collected since. */
-static void test_b4_while_a_count_is_believed(void **state)
+/* The size of a large, full queue is cached. Completed, deleted, cleared and expired jobs must
+ * still free capacity immediately. */
+static void test_b4_cached_size_tracks_removals(void **state)
 {
     jobq_clear_params clearing = {.queue = TEXT("q"), .limit = 1};
     jobq_settlement s;
@@ -299,7 +298,7 @@ static void test_b4_while_a_count_is_believed(void **state)
     limit_queue("q", 2);
     assert_int_equal(push_fresh("a", "q"), 0);
     assert_int_equal(push_fresh("b", "q"), 0);
-    assert_int_equal(push_fresh("more", "q"), JOBQ_EFULL); /* it is counted */
+    assert_int_equal(push_fresh("more", "q"), JOBQ_EFULL); /* triggers an exact count */
     execute("INSERT INTO size_delta VALUES ('q', 0, false, 4000000000000)");
     settle_op("w", reserve_one("w", "q", "a"), JOBQ_OP_DONE);
     assert_int_equal(push_fresh("c", "q"), 0);
@@ -332,7 +331,7 @@ static int push_guarded(const char *id, const char *sql, const jobq_param *param
     return jobq__store_push(store, &item, 1) < 0 ? jobq_error_code(jobq_error_last()) : item.result;
 }
 
-static void test_b7_values(void **state)
+static void test_b7_guard_parameters_and_results(void **state)
 {
     const jobq_param params[] = {{.type = JOBQ_PARAM_INT, .integer = 5},
                                  {.type = JOBQ_PARAM_DOUBLE, .real = 0.5},
@@ -376,18 +375,18 @@ static void test_b7_values(void **state)
     execute("DROP TABLE public.stock");
 }
 
-/* A host program's locale with a decimal comma changes nothing (rules B7, O1). */
+/* rules B7, O1: a locale with a decimal comma does not affect guards or effects. */
 static void test_b7_values_in_a_comma_locale(void **state)
 {
     jobq_fenced_params e = {.worker = TEXT("w"),
                             .queue = TEXT("q"),
                             .statement = {.text = TEXT("SELECT 0.25::float8")},
-                            .out = &shown};
+                            .out = &output};
     const jobq_record *job;
 
     if (!jobq_test_comma_locale())
         skip();
-    test_b7_values(state);
+    test_b7_guard_parameters_and_results(state);
     begin_worker("w", 30000);
     job = reserve_one("w", "q", "job-0");
     e.id = job->id;
@@ -398,8 +397,8 @@ static void test_b7_values_in_a_comma_locale(void **state)
     setlocale(LC_ALL, "C");
 }
 
-/* Nothing stays of what a guard has written that is not true (rule B7); that of a batch's others
- * does. */
+/* rule B7: the writes of a guard that returns false are rolled back. The rest of the batch is
+ * stored. */
 static void test_b7_writing_guard(void **state)
 {
     const jobq_statement guard = {
@@ -421,9 +420,8 @@ static void test_b7_writing_guard(void **state)
 #define OTHERS \
     "FROM pg_stat_activity WHERE pid <> pg_backend_pid() AND application_name = 'jobqueue'"
 
-/* One that fails is a clear error; nothing is stored, no transaction stays open, and what comes
- * next works. */
-static void test_b7_failures(void **state)
+/* A guard error stores nothing, leaves no open transaction and does not affect the next push. */
+static void test_b7_guard_errors(void **state)
 {
     static const char *const bad[] = {"SELECT 1/0",
                                       "SELEC 1",
@@ -450,8 +448,8 @@ static void test_b7_failures(void **state)
     assert_int_equal(push_guarded("a", "SELECT 1", NULL, 0), 0);
 }
 
-/* What a guard has set for the session is set back with the end of its push. */
-static void test_b7_settings(void **state)
+/* Session settings changed by a guard are reset after the push. */
+static void test_b7_guard_settings_are_reset(void **state)
 {
     static const char *const set[] = {
         "SELECT set_config('statement_timeout', '86400000', false)",
@@ -470,7 +468,7 @@ static void test_b7_settings(void **state)
     assert_int_equal(push_fresh("e", "q"), 0);
 }
 
-/* A batch is one: what one guard spoils is not stored at all, what it refuses leaves the others. */
+/* A guard error aborts the whole batch. A guard that returns false rejects only its own job. */
 static void test_b7_batch(void **state)
 {
     const jobq_statement yes = {.text = TEXT("SELECT true")}, no = {.text = TEXT("SELECT false")},
@@ -492,14 +490,14 @@ static void test_b7_batch(void **state)
 
 /* ---- effects (rule O1) ----------------------------------------------------------------------- */
 
-static int carry_out(const jobq_record *job, const char *sql, int64_t *value_out)
+static int run_effect(const jobq_record *job, const char *sql, int64_t *value_out)
 {
     jobq_fenced_params e = {.worker = TEXT("w"),
                             .queue = TEXT("q"),
                             .id = job->id,
                             .token = job->token,
                             .statement = {.text = TEXT(sql)},
-                            .out = &shown};
+                            .out = &output};
     int rc = jobq__store_execute_fenced(store, &e);
 
     if (value_out)
@@ -524,35 +522,34 @@ static void test_o1_effect_and_stale_token(void **state)
     push_job("a", "q");
     begin_worker("w", 30000);
     job = reserve_one("w", "q", "a");
-    assert_int_equal(carry_out(job, "INSERT INTO ledger VALUES (1), (2)", &value), 0);
+    assert_int_equal(run_effect(job, "INSERT INTO ledger VALUES (1), (2)", &value), 0);
     assert_int_equal(value, 2);
-    assert_int_equal(carry_out(job, "UPDATE ledger SET n = n + 10 RETURNING n", &value), 0);
+    assert_int_equal(run_effect(job, "UPDATE ledger SET n = n + 10 RETURNING n", &value), 0);
     assert_int_equal(value, 11);
-    /* What fails is rolled back. */
-    assert_code(carry_out(job, "INSERT INTO ledger VALUES (5), (5)", NULL), JOBQ_EINVAL);
+    /* A failed effect is rolled back. */
+    assert_code(run_effect(job, "INSERT INTO ledger VALUES (5), (5)", NULL), JOBQ_EINVAL);
     assert_said("effect is refused");
     assert_int_equal(ask("SELECT count(*) FROM public.ledger"), 2);
-    /* What it has set is gone with it. */
+    /* Session settings changed by an effect are reset. */
     for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]); i++) {
-        assert_int_equal(carry_out(job, settings[i], NULL), 0);
+        assert_int_equal(run_effect(job, settings[i], NULL), 0);
         value = 0;
-        assert_int_equal(carry_out(job, STILL_OURS, &value), 0);
+        assert_int_equal(run_effect(job, STILL_OURS, &value), 0);
         if (value != 1)
             fail_msg("\"%s\" stays", settings[i]);
     }
     assert_int_equal(push_fresh("b", "q"), 0);
     assert_int_equal(settle_op("w", job, JOBQ_OP_RETRY), 0);
-    assert_int_equal(carry_out(job, "INSERT INTO ledger VALUES (7)", NULL), JOBQ_ELEASE);
+    assert_int_equal(run_effect(job, "INSERT INTO ledger VALUES (7)", NULL), JOBQ_ELEASE);
     job = reserve_one("w", "q", NULL);
     assert_int_equal(settle_op("w", job, JOBQ_OP_DONE), 0);
-    assert_int_equal(carry_out(job, "INSERT INTO ledger VALUES (8)", NULL), JOBQ_ELEASE);
+    assert_int_equal(run_effect(job, "INSERT INTO ledger VALUES (8)", NULL), JOBQ_ELEASE);
     assert_int_equal(ask("SELECT count(*) FROM public.ledger"), 2);
     execute("DROP TABLE public.ledger");
 }
 
-/* While an effect is under way nobody takes its job back or settles it, and maintenance does not
- * wait. */
-static void test_o1_nobody_in_between(void **state)
+/* A job cannot be rescued while its effect is running. Maintenance skips it without blocking. */
+static void test_o1_effect_prevents_rescue(void **state)
 {
     jobq_record *job;
     pid_t pid;
@@ -567,7 +564,7 @@ static void test_o1_nobody_in_between(void **state)
     pid = fork();
     if (pid == 0) {
         store = contract_open(dsn);
-        _exit(carry_out(job, "INSERT INTO ledger SELECT 1 FROM pg_sleep(1.5)", NULL) != 0);
+        _exit(run_effect(job, "INSERT INTO ledger SELECT 1 FROM pg_sleep(1.5)", NULL) != 0);
     }
     wait_until(ask("SELECT count(*) " OTHERS " AND query LIKE '%pg_sleep%'") == 1, 20);
     shift(5000);
@@ -588,7 +585,8 @@ static void test_o1_nobody_in_between(void **state)
 
 /* ---- statements for the caller's own transaction (rules B8, O1) ------------------------------ */
 
-/* As any client sends them: everything is text. The row's last cell but one, and NULL: refused. */
+/* Binds all parameters as text. Returns the result columns separated by a space, or NULL on
+ * error. */
 static const char *run_statement(PGconn *client, const jobq_statement *s)
 {
     static char answer[600];
@@ -621,9 +619,9 @@ static const char *run_statement(PGconn *client, const jobq_statement *s)
 
 static const char *push_by_statement(PGconn *client, const jobq_push *item)
 {
-    jobq_tx_params r = {.push = item, .out = &shown};
+    jobq_tx_params r = {.push = item, .out = &output};
 
-    jobq__batch_reset(&shown);
+    jobq__batch_reset(&output);
     assert_ok(jobq__store_tx_statement(store, &r));
     return run_statement(client, &r.statement);
 }
@@ -646,7 +644,7 @@ static void test_b8_statement_in_a_transaction(void **state)
     say(client, "BEGIN");
     assert_string_equal(push_by_statement(client, &item), "a stored");
     say(client, "ROLLBACK");
-    assert_null(find_job("a")); /* it never existed */
+    assert_null(find_job("a"));
     say(client, "BEGIN");
     assert_string_equal(push_by_statement(client, &item), "a stored");
     assert_string_equal(push_by_statement(client, &item), "a duplicate");
@@ -657,7 +655,7 @@ static void test_b8_statement_in_a_transaction(void **state)
     item.on_duplicate = JOBQ_DUPLICATE_ERROR;
     assert_string_equal(push_by_statement(client, &item), "a duplicate");
     item.id = TEXT("a");
-    assert_string_equal(push_by_statement(client, &item), "a held"); /* its own */
+    assert_string_equal(push_by_statement(client, &item), "a held"); /* same id as the holder */
     item.id = TEXT("b");
     item.on_duplicate = JOBQ_DUPLICATE_REPLACE;
     item.delay_ms = 90000;
@@ -676,7 +674,7 @@ static void test_b8_statement_in_a_transaction(void **state)
     assert_memory_equal(job->unique.p, "k\0\xff", 3);
     assert_null(find_job("c"));
     item.guard = &(jobq_statement){.text = TEXT("SELECT 1")};
-    assert_code(jobq__store_tx_statement(store, &(jobq_tx_params){.push = &item, .out = &shown}),
+    assert_code(jobq__store_tx_statement(store, &(jobq_tx_params){.push = &item, .out = &output}),
                 JOBQ_EUNSUPPORTED);
 }
 
@@ -710,7 +708,7 @@ static void test_b8_statement_wakes(void **state)
     reap(&pid, 1);
 }
 
-static jobq_settlement held_done(const char *id)
+static jobq_settlement reserve_for_completion(const char *id)
 {
     jobq_push item = job_item(id, "q");
 
@@ -719,7 +717,7 @@ static jobq_settlement held_done(const char *id)
     return settlement(reserve_one("w", "q", id), JOBQ_OP_DONE);
 }
 
-static int push_follower(const char *id, const char *key)
+static int push_successor(const char *id, const char *key)
 {
     jobq_push item = job_item(id, "q");
 
@@ -731,25 +729,25 @@ static int push_follower(const char *id, const char *key)
 static void test_o1_done_in_a_transaction(void **state)
 {
     jobq_settlement s;
-    jobq_tx_params r = {.worker = TEXT("w"), .done = &s, .out = &shown};
+    jobq_tx_params r = {.worker = TEXT("w"), .done = &s, .out = &output};
     const jobq_record *job;
     PGconn *client;
 
     (void)state;
     execute("DROP TABLE IF EXISTS public.work; CREATE TABLE public.work(n int)");
     begin_worker("w", 30000);
-    s = held_done("a");
+    s = reserve_for_completion("a");
     s.keep_ms = 100000;
     s.keep_tombstone = true;
     s.outcome = TEXT("it is done");
     s.history = TEXT("entry");
-    assert_int_equal(push_follower("next", "a"), 2);
+    assert_int_equal(push_successor("next", "a"), 2);
     client = connect_client();
-    jobq__batch_reset(&shown);
+    jobq__batch_reset(&output);
     assert_ok(jobq__store_tx_statement(store, &r));
     say(client, "BEGIN; INSERT INTO public.work VALUES (1)");
     assert_string_equal(run_statement(client, &r.statement), "t");
-    say(client, "ROLLBACK"); /* neither the work nor the end */
+    say(client, "ROLLBACK"); /* undoes both the insert and the completion */
     assert_int_equal(find_job("a")->state, 2);
     say(client, "BEGIN; INSERT INTO public.work VALUES (1)");
     assert_string_equal(run_statement(client, &r.statement), "t");
@@ -769,26 +767,25 @@ static void test_o1_done_in_a_transaction(void **state)
     assert_int_equal(ask("SELECT count(*) FROM public.work"), 1);
     PQfinish(client);
     maintain_all();
-    reserve_one("w", "q", "next"); /* whose key it is now */
+    reserve_one("w", "q", "next"); /* the successor now holds the key */
     execute("DROP TABLE public.work");
 }
 
-/* An old snapshot does not see the follower: then it is told to try again, and nobody is orphaned.
- * */
+/* A snapshot that predates the successor causes a serialization failure instead of orphaning it. */
 static void test_o1_done_under_an_old_snapshot(void **state)
 {
     jobq_settlement s;
-    jobq_tx_params r = {.worker = TEXT("w"), .done = &s, .out = &shown};
+    jobq_tx_params r = {.worker = TEXT("w"), .done = &s, .out = &output};
     PGconn *client;
 
     (void)state;
     begin_worker("w", 30000);
-    s = held_done("a");
-    jobq__batch_reset(&shown);
+    s = reserve_for_completion("a");
+    jobq__batch_reset(&output);
     assert_ok(jobq__store_tx_statement(store, &r));
     client = connect_client();
     say(client, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM job");
-    assert_int_equal(push_follower("next", "a"), 2);
+    assert_int_equal(push_successor("next", "a"), 2);
     assert_null(run_statement(client, &r.statement));
     assert_non_null(strstr(PQerrorMessage(client), "could not serialize"));
     say(client, "ROLLBACK");
@@ -845,16 +842,16 @@ static void test_b8_sql_options(void **state)
     assert_true(find_job("a")->available_at_ms <= store_now() + 5000);
     assert_int_equal(jobq__envelope_read(find_job("a")->header, &arena, &h), 0);
     assert_true(h.track && h.until_started);
-    assert_int_equal(h.idempotent_for_ms, 90000); /* as "a" asked, not "b" */
+    assert_int_equal(h.idempotent_for_ms, 90000); /* the value from "a", not "b" */
     jobq__arena_free(&arena);
 }
 
-/* ---- followers (rule B6) --------------------------------------------------------------------- */
+/* ---- successors (rule B6) -------------------------------------------------------------------- */
 
-/* The holder ends in every way there is: its follower takes the key and runs. */
-static void test_b6_follower_on_every_end(void **state)
+/* However the key's holder ends, its successor takes over the key and runs. */
+static void test_b6_successor_always_inherits_key(void **state)
 {
-    enum { DONE, KEPT, DEAD, FREED, STATEMENT, CANCELLED, CLEARED, TAKEN_BACK_AND_DONE, WAYS };
+    enum { DONE, KEPT, DEAD, FREED, STATEMENT, CANCELLED, CLEARED, RESCUED_AND_DONE, WAYS };
     jobq_renewal renewal = {.worker = TEXT("w"), .lease_ms = 30000};
 
     (void)state;
@@ -866,8 +863,8 @@ static void test_b6_follower_on_every_end(void **state)
 
         snprintf(first, sizeof(first), "first-%d", way);
         snprintf(second, sizeof(second), "second-%d", way);
-        s = held_done(first);
-        assert_int_equal(push_follower(second, first), 2);
+        s = reserve_for_completion(first);
+        assert_int_equal(push_successor(second, first), 2);
         s.op = way == DEAD ? JOBQ_OP_DEAD : way == FREED ? JOBQ_OP_FREE_KEY : JOBQ_OP_DONE;
         s.keep_ms = way == KEPT ? 1000 : 0;
         if (way == CANCELLED || way == CLEARED) {
@@ -875,14 +872,14 @@ static void test_b6_follower_on_every_end(void **state)
             s.delay_ms = way == CLEARED ? 60000 : 0;
         }
         if (way == STATEMENT) {
-            jobq_tx_params r = {.worker = TEXT("w"), .done = &s, .out = &shown};
+            jobq_tx_params r = {.worker = TEXT("w"), .done = &s, .out = &output};
             PGconn *client = connect_client();
 
-            jobq__batch_reset(&shown);
+            jobq__batch_reset(&output);
             assert_ok(jobq__store_tx_statement(store, &r));
             assert_non_null(run_statement(client, &r.statement));
             PQfinish(client);
-        } else if (way == TAKEN_BACK_AND_DONE) {
+        } else if (way == RESCUED_AND_DONE) {
             shift(40000);
             maintain_all();
             assert_code(jobq__store_renew(store, &renewal), JOBQ_ELEASE);
@@ -911,14 +908,13 @@ static void test_b6_follower_on_every_end(void **state)
         assert_string_equal(again.holder, second);
         s.op = JOBQ_OP_DONE;
         assert_int_equal(settle_with("w", &s), way == FREED ? 0 : JOBQ_ELEASE);
-        assert_int_equal(push_item(&again),
-                         1); /* the end of one that had given it up takes nothing */
+        assert_int_equal(push_item(&again), 1); /* the successor still holds the key */
         assert_int_equal(settle_op("w", reserve_one("w", "q", second), JOBQ_OP_DONE), 0);
         assert_string_equal(contract_strays("q"), "");
     }
 }
 
-static void replace_for_a_while(int who, int64_t until_ms)
+static void replace_for_a_while(int producer, int64_t until_ms)
 {
     char id[32];
 
@@ -926,9 +922,9 @@ static void replace_for_a_while(int who, int64_t until_ms)
     for (int i = 0; jobq__clock_mono_ms() < until_ms; i++) {
         char key[8];
 
-        snprintf(id, sizeof(id), "%d-%d", who, i);
+        snprintf(id, sizeof(id), "%d-%d", producer, i);
         snprintf(key, sizeof(key), "k%d", i % 3);
-        must(push_follower(id, key) >= 0);
+        must(push_successor(id, key) >= 0);
     }
     _exit(0);
 }
@@ -953,9 +949,9 @@ static void work_for_a_while(const char *worker, int64_t until_ms)
     _exit(0);
 }
 
-/* Three keys, four who replace, three who work: at the end nobody follows one that is gone, and all
- * keys are free once everything is done. */
-static void test_b6_crowd_of_followers(void **state)
+/* Four producers and three workers compete for three keys. No successor is orphaned, and all keys
+ * are free at the end. */
+static void test_b6_concurrent_successors(void **state)
 {
     const int64_t until_ms = jobq__clock_mono_ms() + 3000;
     pid_t pids[7];
@@ -989,7 +985,7 @@ static void test_b6_crowd_of_followers(void **state)
 
 /* ---- retention (rule F4) --------------------------------------------------------------------- */
 
-static void test_f4_collected_in_steps(void **state)
+static void test_f4_expired_jobs_deleted_in_batches(void **state)
 {
     jobq_maintenance m = {.limit = 10, .allow_rescue = true};
     jobq_settlement s;
@@ -1021,10 +1017,10 @@ static void test_f4_collected_in_steps(void **state)
     assert_non_null(find_job("for ever"));
 }
 
-/* ---- looking for what is wrong (rule N5) ----------------------------------------------------- */
+/* ---- diagnostics (rule N5) ------------------------------------------------------------------- */
 
-/* Rule C6: an entry that hands have made of a job that stands elsewhere blocks nobody. */
-static void test_c6_twice_in_line(void **state)
+/* rule C6: a manually inserted duplicate entry does not block the queue. */
+static void test_c6_duplicate_entry_does_not_block(void **state)
 {
     static const char *const twice[] = {
         "INSERT INTO ready(queue, rank, available_at, seq, size) "
@@ -1045,24 +1041,24 @@ static void test_c6_twice_in_line(void **state)
     }
 }
 
-static void delete_records(void)
+static void delete_worker_records(void)
 {
     execute("DELETE FROM worker");
 }
 
-static void pass_look(void)
+static void force_orphan_check(void)
 {
-    jobq__store_disconnect(store); /* a new connection looks at once */
+    jobq__store_disconnect(store); /* a new connection checks for orphans immediately */
 }
 
-static void test_c5_ownerless_come_back(void **state)
+static void test_c5_orphaned_jobs_are_rescued(void **state)
 {
     (void)state;
-    expect_ownerless_come_back(delete_records, pass_look);
+    expect_ownerless_come_back(delete_worker_records, force_orphan_check);
 }
 
-/* What is broken on purpose is found while traffic flows, and nothing else. */
-static void test_n5_audit_finds(void **state)
+/* Under load, the audit reports exactly the corrupted jobs. */
+static void test_n5_audit_finds_inconsistencies(void **state)
 {
     int64_t until_ms;
     char want[400], seq[32];
@@ -1131,20 +1127,20 @@ static void test_n5_audit_finds(void **state)
         "DROP SCHEMA IF EXISTS spare CASCADE; TRUNCATE job, ready, rescued, delayed, reserved, job_detail");
 }
 
-static void test_n5_examine_indexes(void **state)
+static void test_n5_diagnose_indexes(void **state)
 {
     const char *problems;
     char sql[300];
     const char *start;
-    jobq_diagnose_params e = {.out = &shown};
+    jobq_diagnose_params e = {.out = &output};
 
     (void)state;
     execute("DROP INDEX job_expiry; ALTER TABLE reserved DROP CONSTRAINT reserved_pkey");
     problems = contract_remarks(JOBQ_DIAGNOSE_PROBLEM);
     assert_non_null(strstr(problems, "schema: the table job has no valid index on (keep_until)"));
     assert_non_null(strstr(problems, "schema: the table reserved has no valid index on (seq)"));
-    /* What is advised puts it right. */
-    jobq__batch_reset(&shown);
+    /* Following the advice fixes the problems. */
+    jobq__batch_reset(&output);
     assert_ok(jobq__store_diagnose(store, &e));
     for (const jobq_finding_record *r = e.findings; r; r = r->next) {
         start = r->advice ? strstr(r->advice, "carry out: ") : NULL;
@@ -1158,9 +1154,9 @@ static void test_n5_examine_indexes(void **state)
     assert_non_null(strstr(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "the table metric is missing"));
 }
 
-/* Rules N5, N6: each function that is missing, and the view; what is advised makes them again, with
- * the rights that others have on theirs. */
-static void test_n5_examine_functions(void **state)
+/* rules N5, N6: diagnostics report missing functions and the view. Migration recreates them with
+ * the same grants as the remaining functions. */
+static void test_n5_diagnose_functions(void **state)
 {
     static const char *const gone[] = {"exchange", "push_plain", "push", "now_ms"};
     const char *problems;
@@ -1178,7 +1174,7 @@ static void test_n5_examine_functions(void **state)
             "END $$");
     execute("DROP FUNCTION push(text, text, bytea, jsonb)");
     jobq__store_free(store);
-    store = contract_open(dsn); /* looking changes nothing */
+    store = contract_open(dsn); /* diagnostics must not repair the schema */
     problems = contract_remarks(JOBQ_DIAGNOSE_PROBLEM);
     for (size_t i = 0; i < sizeof(gone) / sizeof(gone[0]); i++) {
         snprintf(text, sizeof(text), "schema: the function %s is missing; ", gone[i]);
@@ -1198,7 +1194,7 @@ static void test_n5_examine_functions(void **state)
     execute("DROP OWNED BY pusher");
 }
 
-/* Rule N6: making the view again leaves what others have built on it. */
+/* rule N6: migration preserves user objects that depend on the view. */
 static void test_n5_migrate_keeps_the_view(void **state)
 {
     (void)state;
@@ -1209,7 +1205,7 @@ static void test_n5_migrate_keeps_the_view(void **state)
     assert_int_equal(ask("SELECT count(*) FROM mine"), 0);
 }
 
-static void test_n5_examine_settings(void **state)
+static void test_n5_diagnose_settings(void **state)
 {
     server *mine = postgres;
     jobq__store *owner = store;
@@ -1217,7 +1213,7 @@ static void test_n5_examine_settings(void **state)
     const char *problems = contract_remarks(JOBQ_DIAGNOSE_PROBLEM);
 
     (void)state;
-    /* As servers of tests are: what is confirmed is not on the disk. */
+    /* Test servers run with durability disabled. */
     assert_non_null(strstr(problems, "durability: fsync is off"));
     assert_non_null(strstr(problems, "durability: full_page_writes is off"));
     postgres = server_start_with("postgres", false,
@@ -1241,7 +1237,7 @@ static void test_n5_examine_settings(void **state)
     store = owner;
 }
 
-static void test_n5_examine_rights(void **state)
+static void test_n5_diagnose_privileges(void **state)
 {
     jobq__store *owner = store;
     char sql[200], text[500];
@@ -1263,8 +1259,8 @@ static void test_n5_examine_rights(void **state)
 
 /* ---- outages --------------------------------------------------------------------------------- */
 
-/* rule K2: what only looks leaves nothing unknown when the server is killed under it. */
-static void test_k2_looking_is_no_write(void **state)
+/* rule K2: a server crash during a read-only call gives JOBQ_EIO rather than JOBQ_EUNKNOWN. */
+static void test_k2_interrupted_read_is_retryable(void **state)
 {
     const jobq_wait w = {.timeout_ms = 20000, .poll_ms = 200, .wake_fd = -1, .job = TEXT("a")};
     int64_t now_ms;
@@ -1296,38 +1292,38 @@ static void test_k2_looking_is_no_write(void **state)
 int main(void)
 {
     static const struct CMUnitTest tests[] = {
-        ROW(test_b4_many_pushers),
-        ROW(test_b4_pushers_and_workers),
+        ROW(test_b4_capacity_with_concurrent_producers),
+        ROW(test_b4_capacity_with_producers_and_workers),
         ROW(test_b4_pushes_do_not_wait),
-        ROW(test_b4_set_by_another),
-        ROW(test_b4_through_a_crash),
-        ROW(test_b4_room_again),
-        ROW(test_b4_while_a_count_is_believed),
-        ROW(test_b7_values),
+        ROW(test_b4_capacity_set_by_another_client),
+        ROW(test_b4_capacity_survives_a_crash),
+        ROW(test_b4_removed_jobs_free_capacity),
+        ROW(test_b4_cached_size_tracks_removals),
+        ROW(test_b7_guard_parameters_and_results),
         ROW(test_b7_values_in_a_comma_locale),
-        ROW(test_b7_failures),
+        ROW(test_b7_guard_errors),
         ROW(test_b7_writing_guard),
-        ROW(test_b7_settings),
+        ROW(test_b7_guard_settings_are_reset),
         ROW(test_b7_batch),
         ROW(test_o1_effect_and_stale_token),
-        ROW(test_o1_nobody_in_between),
+        ROW(test_o1_effect_prevents_rescue),
         ROW(test_b8_statement_in_a_transaction),
         ROW(test_b8_statement_wakes),
         ROW(test_o1_done_in_a_transaction),
         ROW(test_o1_done_under_an_old_snapshot),
         ROW(test_b8_sql_options),
-        ROW(test_b6_follower_on_every_end),
-        ROW(test_b6_crowd_of_followers),
-        ROW(test_f4_collected_in_steps),
-        ROW(test_c6_twice_in_line),
-        ROW(test_c5_ownerless_come_back),
-        ROW(test_n5_audit_finds),
-        ROW(test_n5_examine_indexes),
-        ROW(test_n5_examine_functions),
+        ROW(test_b6_successor_always_inherits_key),
+        ROW(test_b6_concurrent_successors),
+        ROW(test_f4_expired_jobs_deleted_in_batches),
+        ROW(test_c6_duplicate_entry_does_not_block),
+        ROW(test_c5_orphaned_jobs_are_rescued),
+        ROW(test_n5_audit_finds_inconsistencies),
+        ROW(test_n5_diagnose_indexes),
+        ROW(test_n5_diagnose_functions),
         ROW(test_n5_migrate_keeps_the_view),
-        ROW(test_n5_examine_settings),
-        ROW(test_n5_examine_rights),
-        ROW(test_k2_looking_is_no_write),
+        ROW(test_n5_diagnose_settings),
+        ROW(test_n5_diagnose_privileges),
+        ROW(test_k2_interrupted_read_is_retryable),
     };
 
     cmocka_set_test_filter(getenv("JOBQUEUE_TEST_ONLY"));

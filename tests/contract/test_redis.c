@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The contract on Redis, and what only a server of its kind can show.
+ * Runs the driver contract suite on Redis, plus Redis-specific tests.
  */
 #include "contract/guarantees.h"
 #include "contract/on_redis.h"
@@ -30,7 +30,7 @@ static const char *fresh_dsn(void)
 {
     if (!redis)
         redis = server_start("redis", true);
-    if (shifted_ms) /* each store begins with the right time */
+    if (shifted_ms) /* undo the previous test's clock shift */
         server_shift(redis, -shifted_ms);
     shifted_ms = 0;
     snprintf(prefix, sizeof(prefix), "test%d", ++prefixes);
@@ -44,9 +44,9 @@ static void shift(int64_t ms)
     shifted_ms += ms;
 }
 
-/* A command in the shell's words; what redis-cli printed. */
-static const char *tell(const char *fmt, ...) JOBQ_PRINTF(1, 2);
-static const char *tell(const char *fmt, ...)
+/* Runs redis-cli with shell-quoted arguments and returns its output. */
+static const char *redis_cli(const char *fmt, ...) JOBQ_PRINTF(1, 2);
+static const char *redis_cli(const char *fmt, ...)
 {
     char text[1024];
     va_list ap;
@@ -75,7 +75,7 @@ static jobq_settlement next_settlement(const char *queue, int op)
     return s;
 }
 
-/* Everything but a push goes on. */
+/* Operations other than push must keep working at maxmemory. */
 static void work_without_memory(void)
 {
     jobq_settlement s;
@@ -95,7 +95,7 @@ static void work_without_memory(void)
     assert_int_equal(settle_op("w", reserve_one("w", "q", "f"), JOBQ_OP_REQUEUE), 0);
     reserve_one("w", "q", "f");
     pass_time(11000, 11000);
-    assert_int_equal(maintain_all().handled, 2); /* promoted, and taken back */
+    assert_int_equal(maintain_all().handled, 2); /* 1 promoted, 1 rescued */
     assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "b", false), 0);
 }
 
@@ -108,9 +108,9 @@ static void test_k3_maxmemory(void **state)
     (void)state;
     for (size_t i = 0; i < 6; i++)
         push_job(ids[i], "q");
-    tell("config set maxmemory 1");
+    redis_cli("config set maxmemory 1");
     items[1].unique = TEXT("key");
-    for (int pass = 0; pass < 2; pass++) { /* by the script and without */
+    for (int pass = 0; pass < 2; pass++) { /* caller-supplied ids, then generated ids */
         items[0].fresh_id = items[1].fresh_id = pass;
         assert_code(jobq__store_push(store, items, 2), JOBQ_EIO);
         assert_said("maxmemory");
@@ -118,7 +118,7 @@ static void test_k3_maxmemory(void **state)
         assert_code(jobq__store_push(store, items, 1), JOBQ_EIO);
     }
     work_without_memory();
-    tell("config set maxmemory 0");
+    redis_cli("config set maxmemory 0");
     assert_int_equal(total("q"), 4); /* b c d f; e is done and kept */
     assert_int_equal(total("other"), 0);
     assert_int_equal(push_item(&items[1]), 0); /* its key was not left behind */
@@ -136,7 +136,7 @@ static int cancel_now(const char *id)
     return c.result;
 }
 
-/* Rule C6: what was cancelled behind the last job handed out does not look like a job. */
+/* rule C6: a cancelled job after the last delivered entry does not wake workers. */
 static void test_l3_cancelled_is_not_ready(void **state)
 {
     jobq_slice q = TEXT("q");
@@ -153,7 +153,7 @@ static void test_l3_cancelled_is_not_ready(void **state)
     assert_int_equal(count_jobs("q").ready, 0);
 }
 
-/* Of what was cleared nothing stays: no index, no unique key, no texts, no due time. */
+/* Clearing a queue also removes its index entries, unique keys, details and due times. */
 static void test_clear_leaves_no_trace(void **state)
 {
     static const char *const gone[] = {":q}:ids'",  ":q}:unique'",  ":q}:detail'",
@@ -179,8 +179,8 @@ static void test_clear_leaves_no_trace(void **state)
     assert_int_equal(c.cleared, 4);
     assert_false(c.more);
     for (size_t i = 0; i < sizeof(gone) / sizeof(gone[0]); i++)
-        assert_int_equal(atoi(tell("exists '{%s%s", prefix, gone[i])), 0);
-    assert_int_equal(atoi(tell("xlen '{%s:q}:p0'", prefix)), 0);
+        assert_int_equal(atoi(redis_cli("exists '{%s%s", prefix, gone[i])), 0);
+    assert_int_equal(atoi(redis_cli("xlen '{%s:q}:p0'", prefix)), 0);
     assert_int_equal(total("q"), 0);
 }
 
@@ -191,17 +191,17 @@ static void test_b091_scripts_are_loaded_again(void **state)
 {
     (void)state;
     push_job("a", "q");
-    tell("script flush");
+    redis_cli("script flush");
     push_job("b", "q");
-    tell("script flush");
+    redis_cli("script flush");
     assert_int_equal(reserve_jobs("w", "q", 2), 2); /* several scripts in one trip */
-    tell("script flush");
+    redis_cli("script flush");
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_RETRY), 0);
     assert_int_equal(total("q"), 2);
 }
 
-/* rule K2, case B096: cut while nothing was under way, it is only opened anew. */
-static void test_k2_cut_when_idle(void **state)
+/* rule K2, case B096: the driver reconnects transparently if an idle connection was closed. */
+static void test_k2_reconnects_after_idle_disconnect(void **state)
 {
     jobq_slice q = TEXT("q");
     jobq_wait w = {.queues = &q, .queue_count = 1, .timeout_ms = 10, .poll_ms = 10, .wake_fd = -1};
@@ -209,20 +209,20 @@ static void test_k2_cut_when_idle(void **state)
     (void)state;
     push_job("a", "q");
     reserve_one("w", "q", "a");
-    tell("client kill type normal");
+    redis_cli("client kill type normal");
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
     assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_TIMEOUT);
-    tell("client kill type normal");
+    redis_cli("client kill type normal");
     w.timeout_ms = 60000;
     push_job("b", "q");
     assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_JOBS);
 }
 
-/* The reasons a server gives that no repetition cures. */
-static void test_refusals_are_fatal(void **state)
+/* Errors that a retry cannot fix are fatal. */
+static void test_configuration_errors_are_fatal(void **state)
 {
     static const struct {
-        const char *scheme, *path, *said;
+        const char *scheme, *path, *message;
     } rows[] = {
         {"redis://user:secret@", "/0", "WRONGPASS"},
         {"redis://:secret@", "/0", "AUTH"},
@@ -247,19 +247,19 @@ static void test_refusals_are_fatal(void **state)
         assert_ok(jobq__store_new(text, NULL, &other));
         assert_code(jobq__store_now(other, &now_ms), JOBQ_ECONF);
         assert_true(jobq_error_is_fatal(jobq_error_last()));
-        assert_said(rows[i].said);
+        assert_said(rows[i].message);
         assert_null(strstr(jobq_error_message(jobq_error_last()), "secret"));
         jobq__store_free(other);
     }
 }
 
-/* An account that lacks a right hears so, and what is needed: nothing looks empty or lost
- * because of it. */
-static void test_missing_rights_are_named(void **state)
+/* A missing ACL permission gives an error that lists the required ones. It must not make the queue
+ * appear empty. */
+static void test_missing_acl_permissions_are_reported(void **state)
 {
     static const struct {
         const char *right;
-        bool push; /* it is the push that lacks it */
+        bool push; /* whether the push, rather than the exchange, fails */
     } rows[] = {{"-xgroup", true}, {"-script|load", true}, {"-xpending", false}, {"-time", false}};
     char text[300];
 
@@ -270,13 +270,13 @@ static void test_missing_rights_are_named(void **state)
             .worker = TEXT("w"), .lease_ms = 10000, .want = 1, .queues = &q, .queue_count = 1};
         jobq_push item = job_item("a", "q");
 
-        tell("flushall");
-        tell("script flush");
+        redis_cli("flushall");
+        redis_cli("script flush");
         if (!rows[i].push)
             push_job("b", "q");
-        tell("acl setuser app reset on nopass '~{%s*' +@read +@write +@scripting +@connection "
-             "+@pubsub +select +info +time '%s'",
-             prefix, rows[i].right);
+        redis_cli("acl setuser app reset on nopass '~{%s*' +@read +@write +@scripting +@connection "
+                  "+@pubsub +select +info +time '%s'",
+                  prefix, rows[i].right);
         snprintf(text, sizeof(text), "redis://app:x@127.0.0.1:%d?prefix=%s", server_port(redis),
                  prefix);
         jobq__store_free(store);
@@ -292,27 +292,27 @@ static void test_missing_rights_are_named(void **state)
         jobq__store_free(store);
         store = contract_open(dsn);
     }
-    tell("acl deluser app");
+    redis_cli("acl deluser app");
 }
 
-/* How servers of all ages say that an account lacks a right, and how scripts say it: without the
- * hash of a script of ours. */
-static void test_refused_in_all_versions(void **state)
+/* ACL errors from all server versions are recognized, and reported without the script hash. */
+static void test_acl_errors_of_all_versions(void **state)
 {
-#define PLACE " script: 4a357d66708b647b92ad1d7c5ecb6788f4387917, on @user_script:1."
+#define SCRIPT_LOCATION " script: 4a357d66708b647b92ad1d7c5ecb6788f4387917, on @user_script:1."
     static const struct {
-        const char *text, *said;
+        const char *text, *message;
     } rows[] = {
         {"NOPERM this user has no permissions to run the 'time' command", "run the 'time' command"},
         {"NOPERM User app has no permissions to run the 'time' command", "run the 'time' command"},
-        {"ERR The user executing the script can't run this command or subcommand" PLACE,
+        {"ERR The user executing the script can't run this command or subcommand" SCRIPT_LOCATION,
          "can't run this command or subcommand ("},
         {"ERR ACL failure in script: User app has no permissions to run the 'xpending' "
-         "command" PLACE,
+         "command" SCRIPT_LOCATION,
          "run the 'xpending' command ("},
         {"ERR Error running script (call to f_4a35): @user_script:1: The user executing the script can't run this command or subcommand",
          "can't run this command"},
-        {"ERR ACL failure in script: No permissions to access a key" PLACE, "access a key ("},
+        {"ERR ACL failure in script: No permissions to access a key" SCRIPT_LOCATION,
+         "access a key ("},
     };
     rds_store fake = {.link = {.fd = -1}};
 
@@ -322,17 +322,17 @@ static void test_refused_in_all_versions(void **state)
 
         assert_code(jobq__redis_reply_error(&fake, &value), JOBQ_ECONF);
         assert_true(jobq_error_is_fatal(jobq_error_last()));
-        assert_said(rows[i].said);
+        assert_said(rows[i].message);
         assert_said("an account needs");
     }
-#undef PLACE
+#undef SCRIPT_LOCATION
 }
 
-/* Servers of this protocol, as each tells of itself: what it is called, and which DSN it wants. */
-static void test_servers_of_the_protocol(void **state)
+/* The driver detects the product, version and mode from INFO output. */
+static void test_server_detection(void **state)
 {
     static const struct {
-        const char *info, *name, *refused; /* by a store of one server; NULL = welcome */
+        const char *info, *name, *refused; /* error in standalone mode; NULL if accepted */
     } rows[] = {
         {"# Server\r\nredis_version:7.0.15\r\nredis_mode:standalone\r\n", "Redis 7.0.15", NULL},
         {"# Server\r\nredis_version:6.0.16\r\nredis_mode:standalone\r\n", "Redis 6.0.16",
@@ -373,11 +373,11 @@ static void test_unix_socket(void **state)
     jobq__store_free(store);
     store = contract_open(text);
     push_job("a", "q");
-    assert_string_equal(tell("-n 3 exists '{x:q}:p0'"), "1\n");
-    tell("-n 3 flushdb");
+    assert_string_equal(redis_cli("-n 3 exists '{x:q}:p0'"), "1\n");
+    redis_cli("-n 3 flushdb");
 }
 
-/* ---- looking at how it is set up ------------------------------------------------------------- */
+/* ---- diagnostics helpers --------------------------------------------------------------------- */
 
 static long long memory_of(const server *s)
 {
@@ -386,7 +386,7 @@ static long long memory_of(const server *s)
     return line ? strtoll(line + strlen("used_memory:"), NULL, 10) : 0;
 }
 
-/* The grade of a check and whether its text has these words; -1: there is no such check. */
+/* Returns the grade of a check, or -1 if it is absent. Fails unless its text contains `words`. */
 static int grade_of(const char *check, const char *words)
 {
     static jobq_batch remarks;
@@ -405,8 +405,8 @@ static int grade_of(const char *check, const char *words)
 
 /* ---- Sentinel -------------------------------------------------------------------------------- */
 
-/* Runs in the folder until it is killed by its pid. */
-static void start_sentinel(const char *folder, int port, int master)
+/* Starts a Sentinel in the background and writes its pid file to the given directory. */
+static void start_sentinel(const char *directory, int port, int master)
 {
     char text[600];
 
@@ -415,19 +415,19 @@ static void start_sentinel(const char *folder, int port, int master)
              "sentinel monitor jobs 127.0.0.1 %d 1\\nsentinel down-after-milliseconds jobs 500\\n"
              "sentinel failover-timeout jobs 3000\\n' >conf && "
              "(timeout -s KILL 120 ${REDIS_SERVER:-redis-server} conf --sentinel >log 2>&1 &)",
-             folder, port, folder, master);
+             directory, port, directory, master);
     assert_int_equal(system(text), 0);
 }
 
-static void end_sentinel(const char *folder)
+static void end_sentinel(const char *directory)
 {
     char text[200];
 
-    snprintf(text, sizeof(text), "kill -9 \"$(cat '%s/pid')\"", folder);
+    snprintf(text, sizeof(text), "kill -9 \"$(cat '%s/pid')\"", directory);
     assert_int_equal(system(text), 0);
 }
 
-/* Rule N7: to be heard of on the new master, through a read that began on the old one. */
+/* rule N7: a wait that began on the old master must notice that the job ended on the new one. */
 static void wait_for_end_of(const char *id, int expected)
 {
     const jobq_slice q = TEXT("q");
@@ -461,8 +461,8 @@ static bool push_works(const char *id)
     return rc == 0;
 }
 
-/* Replication is asynchronous, and Sentinel learns of a replica only by asking: before both are
- * there, a master that dies takes its jobs with it. */
+/* A failover is only safe once the job has reached the replica and Sentinel has discovered that
+ * replica. Both happen asynchronously. */
 static bool is_replicated(server *replica, int sentinel)
 {
     char text[200];
@@ -473,10 +473,10 @@ static bool is_replicated(server *replica, int sentinel)
            strcmp(store_admin(replica, STORE_REDIS, "-n 2 xlen '{jobqueue:q}:p0'"), "1\n") == 0;
 }
 
-/* rule K2: the sentinels are asked for the master; when another one takes over, it is found. */
+/* rule K2: the driver discovers the master through Sentinel and follows a failover. */
 static void test_k2_sentinel(void **state)
 {
-    const char *folder = jobq_test_folder();
+    const char *directory = jobq_test_folder();
     server *first = server_start("redis", false), *second = server_start("redis", false);
     int port = server_free_port();
     char text[300];
@@ -488,7 +488,7 @@ static void test_k2_sentinel(void **state)
     wait_until(strstr(store_admin(second, STORE_REDIS, "info replication"),
                       "master_link_status:up") != NULL,
                30);
-    start_sentinel(folder, port, server_port(first));
+    start_sentinel(directory, port, server_port(first));
     snprintf(text, sizeof(text),
              "redis-sentinel://127.0.0.1:1,127.0.0.1:%d/jobs/2?connect_timeout=2&read_timeout=2",
              port);
@@ -504,15 +504,14 @@ static void test_k2_sentinel(void **state)
     wait_until(push_works("c"), 30);
     assert_true(find_job("a") != NULL);
     wait_for_end_of("a", JOBQ_WAIT_JOBS);
-    end_sentinel(folder);
+    end_sentinel(directory);
     server_remove(first);
     server_remove(second);
 }
 
 /* ---- TLS ------------------------------------------------------------------------------------- */
 
-/* A certificate for "localhost" that vouches for itself. */
-/* 0 when a call over it succeeds, else the code. */
+/* Makes one call over TLS. Returns 0 or the error code. */
 static int try_tls(const char *options, const char *ca, const char *host, int port)
 {
     jobq__store *other = NULL;
@@ -553,19 +552,19 @@ static void test_p2_sni_without_verification(void **state)
 /* rule P2: chain and name are verified by default. */
 static void test_p2_tls(void **state)
 {
-    const char *folder = jobq_test_folder();
+    const char *directory = jobq_test_folder();
     int port = server_free_port();
     char text[512], ca[128];
     server *own;
 
     (void)state;
-    server_make_certificate(folder);
+    server_make_certificate(directory);
     snprintf(text, sizeof(text),
              "--tls-port %d --tls-cert-file %s/cert.pem --tls-key-file %s/key.pem "
              "--tls-ca-cert-file %s/cert.pem --tls-auth-clients no",
-             port, folder, folder, folder);
+             port, directory, directory, directory);
     own = server_start_with("redis", false, text);
-    snprintf(ca, sizeof(ca), "%s/cert.pem", folder);
+    snprintf(ca, sizeof(ca), "%s/cert.pem", directory);
     assert_int_equal(try_tls("", ca, "localhost", port), 0);
     assert_int_equal(try_tls("&verify=false", NULL, "127.0.0.1", port), 0);
     assert_int_equal(try_tls("", NULL, "localhost", port), JOBQ_ECONF);
@@ -576,8 +575,8 @@ static void test_p2_tls(void **state)
     assert_said("none.pem");
     assert_int_equal(
         try_tls("&connect_timeout=1&verify=false", NULL, "127.0.0.1", server_port(own)),
-        JOBQ_ECONNECT); /* it speaks no TLS */
-    snprintf(dsn, sizeof(dsn), "rediss://localhost:%d?ca=%s/cert.pem&prefix=tls", port, folder);
+        JOBQ_ECONNECT); /* this port does not use TLS */
+    snprintf(dsn, sizeof(dsn), "rediss://localhost:%d?ca=%s/cert.pem&prefix=tls", port, directory);
     jobq__store_free(store);
     store = contract_open(dsn);
     for (int i = 0; i < 20; i++) {
@@ -595,8 +594,8 @@ static void test_p2_tls(void **state)
     server_remove(own);
 }
 
-/* rule C5: nothing is taken back before one lease after the server's own start. */
-static void test_c5_grace_after_a_restart(void **state)
+/* rule C5: no job is rescued until the server has been up for one lease period. */
+static void test_c5_grace_period_after_restart(void **state)
 {
     server *own = server_start_with("redis", true, "--appendonly yes --appendfsync always");
     jobq_maintenance m = {.limit = 100, .loss_cap = 10, .allow_rescue = true};
@@ -620,7 +619,7 @@ static void test_c5_grace_after_a_restart(void **state)
 
 /* ---- keys ------------------------------------------------------------------------------------ */
 
-/* case B141: two prefixes side by side, whose names run into each other. */
+/* case B141: stores with overlapping prefixes are independent. */
 static void test_b141_prefixes(void **state)
 {
     static const char *const prefixes_of[] = {"p", "p:a", "{p}", "p%3Aa", "p}:a"};
@@ -649,7 +648,7 @@ static void test_b141_prefixes(void **state)
     store = stores[0];
 }
 
-static void some_of_everything(void)
+static void run_mixed_workload(void)
 {
     jobq_push item = job_item("delayed", "q:}{");
 
@@ -665,21 +664,21 @@ static void some_of_everything(void)
     maintain_all();
 }
 
-/* Nothing outside the prefix is touched, and hardly anything stays of jobs that are gone. */
+/* The driver touches no key outside its prefix and cleans up after deleted jobs. */
 static void test_only_its_own_keys(void **state)
 {
     char *line, *text;
 
     (void)state;
-    tell("flushall");
-    tell("set canary alive");
-    some_of_everything();
-    text = strdup(tell("keys '*'"));
+    redis_cli("flushall");
+    redis_cli("set canary alive");
+    run_mixed_workload();
+    text = strdup(redis_cli("keys '*'"));
     for (line = strtok(text, "\n"); line; line = strtok(NULL, "\n"))
         if (strncmp(line, "{test", 5) != 0)
             assert_string_equal(line, "canary");
     free(text);
-    assert_string_equal(tell("get canary"), "alive\n");
+    assert_string_equal(redis_cli("get canary"), "alive\n");
     assert_int_equal(reserve_jobs("w2", "q:}{", 9), 2);
     for (const jobq_record *r = got.first; r; r = r->next)
         assert_int_equal(settle_op("w2", r, JOBQ_OP_DONE), 0);
@@ -688,17 +687,18 @@ static void test_only_its_own_keys(void **state)
         static const char *const parts[] = {"jobs",    "dead",   "delayed", "unique",
                                             "rescued", "detail", "ids"};
 
-        assert_string_equal(tell("exists '{%s:q%%3A%%7D%%7B}:%s'", prefix, parts[i]), "0\n");
+        assert_string_equal(redis_cli("exists '{%s:q%%3A%%7D%%7B}:%s'", prefix, parts[i]), "0\n");
     }
 }
 
-/* rule C6, case B031: entries that are not ours are kept byte for byte and block nothing. */
+/* rule C6, case B031: stream entries written by other programs are preserved and do not block the
+ * queue. */
 static void test_b031_foreign_entries(void **state)
 {
     (void)state;
     push_job("before", "q");
-    tell("xadd '{%s:q}:p0' '*' hello world", prefix);
-    tell("xadd '{%s:q}:p0' '*' j ''", prefix);
+    redis_cli("xadd '{%s:q}:p0' '*' hello world", prefix);
+    redis_cli("xadd '{%s:q}:p0' '*' j ''", prefix);
     push_job("behind", "q");
     assert_int_equal(reserve_jobs("w", "q", 9), 4);
     assert_string_equal(got.last->id.p, "behind");
@@ -710,26 +710,26 @@ static void test_b031_foreign_entries(void **state)
     assert_int_equal(reserve_jobs("w", "q", 9), 3);
 }
 
-/* case B054: records that somebody has deleted. */
+/* case B054: the driver recovers from deleted worker records and streams. */
 static void test_b054_lost_records(void **state)
 {
     (void)state;
     push_job("a", "q");
     begin_worker("w", 10000);
     reserve_one("w", "q", "a");
-    tell("del '{%s:q}:workers' '{%s:q}:w:w'", prefix, prefix);
+    redis_cli("del '{%s:q}:workers' '{%s:q}:w:w'", prefix, prefix);
     maintain_all();
     pass_time(31000, 31000);
     assert_int_equal(maintain_all().handled, 1);
     assert_int_equal(settle_op("v", reserve_one("v", "q", "a"), JOBQ_OP_RETRY), 0);
-    tell("del '{%s:q}:p0' ", prefix); /* the stream with its group */
+    redis_cli("del '{%s:q}:p0' ", prefix); /* the stream with its group */
     assert_int_equal(reserve_jobs("v", "q", 9), 0);
     push_job("b", "q");
     reserve_one("v", "q", "b");
 }
 
-/* case B054: what lists jobs was deleted, the jobs are still there. */
-static void test_b054_lost_lists(void **state)
+/* case B054: maintenance rebuilds deleted indexes from the remaining jobs. */
+static void test_b054_deleted_indexes_are_rebuilt(void **state)
 {
     jobq_push item = job_item("later", "q");
 
@@ -739,9 +739,9 @@ static void test_b054_lost_lists(void **state)
     push_job("a", "q");
     push_job("d", "q2");
     assert_int_equal(settle_op("w", reserve_one("w", "q2", "d"), JOBQ_OP_DEAD), 0);
-    tell("del '{%s:q}:prios' '{%s:q}:delayed' '{%s:q2}:dead' '{%s:q2}:workers'", prefix, prefix,
-         prefix, prefix);
-    tell("hset '{%s:q}:jobs' foreign bytes", prefix);
+    redis_cli("del '{%s:q}:prios' '{%s:q}:delayed' '{%s:q2}:dead' '{%s:q2}:workers'", prefix,
+              prefix, prefix, prefix);
+    redis_cli("hset '{%s:q}:jobs' foreign bytes", prefix);
     assert_int_equal(count_jobs("q").ready + count_jobs("q").delayed + count_jobs("q2").dead, 0);
     assert_int_equal(reserve_jobs("v", "q", 1), 0); /* a handle repairs the queues that it serves */
     maintain_all();
@@ -754,8 +754,8 @@ static void test_b054_lost_lists(void **state)
     reserve_one("v", "q", "later");
 }
 
-/* case B054: a scan of many jobs goes on where it ended. */
-static void test_b054_lost_list_of_many(void **state)
+/* case B054: the repair scan of a large queue resumes where it stopped. */
+static void test_b054_index_rebuild_resumes(void **state)
 {
     static char ids[2500][8];
 
@@ -768,18 +768,18 @@ static void test_b054_lost_list_of_many(void **state)
         item.delay_ms = 60000;
         assert_int_equal(push_item(&item), 0);
     }
-    tell("del '{%s:q}:delayed'", prefix);
+    redis_cli("del '{%s:q}:delayed'", prefix);
     for (int i = 0; i < 5 && count_jobs("q").delayed < 2500; i++) {
         reserve_jobs("w", "q", 1);
         maintain_all();
         jobq__store_free(store);
-        store = contract_open(dsn); /* looks at once, not after a minute */
+        store = contract_open(dsn); /* a new handle scans immediately */
     }
     assert_int_equal(count_jobs("q").delayed, 2500);
 }
 
-/* rule C5: entries that somebody has deleted hide none of those behind them. */
-static void test_c5_deleted_entries_hide_none(void **state)
+/* rule C5: deleted stream entries do not prevent later entries from being rescued. */
+static void test_c5_rescue_skips_deleted_entries(void **state)
 {
     jobq_maintenance m = {.limit = 1, .loss_cap = 10, .allow_rescue = true};
     int rounds = 0;
@@ -789,9 +789,9 @@ static void test_c5_deleted_entries_hide_none(void **state)
         push_job((char[]){*id, '\0'}, "q");
     begin_worker("w", 10000);
     assert_int_equal(reserve_jobs("w", "q", 4), 4);
-    tell("eval \"local e = redis.call('XRANGE', KEYS[1], '-', '+', 'COUNT', 2) "
-         "return redis.call('XDEL', KEYS[1], e[1][1], e[2][1])\" 1 '{%s:q}:p0'",
-         prefix);
+    redis_cli("eval \"local e = redis.call('XRANGE', KEYS[1], '-', '+', 'COUNT', 2) "
+              "return redis.call('XDEL', KEYS[1], e[1][1], e[2][1])\" 1 '{%s:q}:p0'",
+              prefix);
     pass_time(11000, 11000);
     do
         assert_ok(jobq__store_maintain(store, &m));
@@ -809,7 +809,7 @@ static long calls_of(const char *command)
     const char *line;
 
     snprintf(word, sizeof(word), "cmdstat_%s:calls=", command);
-    line = strstr(tell("info commandstats"), word);
+    line = strstr(redis_cli("info commandstats"), word);
     return line ? strtol(line + strlen(word), NULL, 10) : 0;
 }
 
@@ -835,15 +835,15 @@ static void push_many(int jobs, bool fresh, int64_t at_ms)
     }
 }
 
-/* Jobs of one instant in pages: each is shown once, and a page costs what it shows, wherever it
- * stands. */
+/* Pages through jobs with the same timestamp. Each must appear once, and the cost of a page must
+ * not depend on its offset. */
 static void check_pages(jobq_list_params l, int jobs)
 {
     jobq_batch page = {0};
     char cursor[200], last[40] = "";
     int seen = 0;
 
-    tell("config resetstat");
+    redis_cli("config resetstat");
     do {
         jobq__batch_reset(&page);
         l.out = &page;
@@ -865,7 +865,7 @@ static void check_pages(jobq_list_params l, int jobs)
     assert_true(calls_of("hget") <= 2 * jobs);
 }
 
-static void test_pages_of_one_instant(void **state)
+static void test_pagination_with_equal_timestamps(void **state)
 {
     enum { JOBS = 3000 };
     jobq_list_params l = {.queue = TEXT("q"), .limit = 50, .state = DELAYED};
@@ -874,7 +874,7 @@ static void test_pages_of_one_instant(void **state)
     push_many(JOBS, false, store_now() + 1000000);
     check_pages(l, JOBS);
     pass_time(1000000, 1000000);
-    tell("rename '{%s:q}:delayed' '{%s:q}:dead'", prefix, prefix);
+    redis_cli("rename '{%s:q}:delayed' '{%s:q}:dead'", prefix, prefix);
     l.state = DEAD;
     check_pages(l, JOBS);
 }
@@ -882,7 +882,7 @@ static void test_pages_of_one_instant(void **state)
 /* ---- ids made by the library ----------------------------------------------------------------- */
 
 /* Rule B5: a generated id is found, and cannot be used again in another queue. */
-static void test_b5_fresh_ids_are_found(void **state)
+static void test_b5_generated_ids_are_found(void **state)
 {
     char id[40] = "", old[] = "00000000-0000-7000-8000-000000000001";
     int64_t now = store_now();
@@ -896,7 +896,7 @@ static void test_b5_fresh_ids_are_found(void **state)
     item.fresh_id = true;
     push_job("other", "another");
     assert_int_equal(push_item(&item), 0);
-    assert_string_equal(tell("hlen '{%s:another}:ids'", prefix), "1\n");
+    assert_string_equal(redis_cli("hlen '{%s:another}:ids'", prefix), "1\n");
     assert_int_equal(find_job(id)->state, 0);
     again = item;
     again.fresh_id = false;
@@ -911,7 +911,7 @@ static void test_b5_fresh_ids_are_found(void **state)
     reserve_one("w", "q", id);
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
     assert_null(find_job(id));
-    assert_string_equal(tell("hlen '{%s:another}:ids'", prefix), "2\n");
+    assert_string_equal(redis_cli("hlen '{%s:another}:ids'", prefix), "2\n");
 }
 
 /* ---- costs ----------------------------------------------------------------------------------- */
@@ -943,7 +943,7 @@ static void test_memory_of_a_waiting_job(void **state)
     each = (used_memory() - before) / JOBS - (long long)sizeof(body);
     print_message("%lld bytes for a waiting job beside its body of 120\n", each);
     assert_true(each > 0 && each <= 250);
-    tell("del '{%s:q}:p0'", prefix);
+    redis_cli("del '{%s:q}:p0'", prefix);
 }
 
 /* ---- capacity, keys, retention on this layout ------------------------------------------------ */
@@ -964,7 +964,7 @@ static int push_replacing(const char *id)
     return push_item(&item);
 }
 
-/* Rules K3, B4, B6, N7, F4: without memory a push is refused, and all that ends a job goes on. */
+/* rules K3, B4, B6, N7, F4: at maxmemory, pushes are rejected but jobs can still be settled. */
 static void test_k3_maxmemory_with_guarantees(void **state)
 {
     jobq_push item = job_item("more", "q");
@@ -978,7 +978,7 @@ static void test_k3_maxmemory_with_guarantees(void **state)
     push_job("c", "q");
     assert_int_equal(push_replacing("holder"), 0);
     reserve_one("w", "q", "a");
-    tell("config set maxmemory 1");
+    redis_cli("config set maxmemory 1");
     assert_code(jobq__store_push(store, &item, 1), JOBQ_EIO);
     item.unique = TEXT("key");
     item.on_duplicate = JOBQ_DUPLICATE_REPLACE;
@@ -992,43 +992,44 @@ static void test_k3_maxmemory_with_guarantees(void **state)
     s.keep_ms = 1000;
     assert_int_equal(settle_with("w", &s), 0);
     assert_ok(jobq__store_add_metrics(store, &minute, 1));
-    tell("config set maxmemory 0");
+    redis_cli("config set maxmemory 0");
     assert_int_equal(reserve_jobs("w", "q", 9), 3);
     expect_ids("c holder a");
     assert_int_equal(push_replacing("follower"), 2);
-    tell("config set maxmemory 1");
+    redis_cli("config set maxmemory 1");
     assert_int_equal(settle_op("w", got.first->next, JOBQ_OP_DONE), 0);
     reserve_one("w", "q", "follower");
     assert_memory_equal(find_job("a")->outcome.p, "half", 4);
-    tell("config set maxmemory 0");
+    redis_cli("config set maxmemory 0");
 }
 
-/* case B054: a follower whose key was deleted is found and put back in. */
+/* case B054: maintenance requeues a successor whose unique key was deleted. */
 static void test_b6_lost_key(void **state)
 {
     (void)state;
     push_replacing("holder");
     reserve_one("w", "q", "holder");
     assert_int_equal(push_replacing("follower"), 2);
-    tell("del '{%s:q}:unique'", prefix);
+    redis_cli("del '{%s:q}:unique'", prefix);
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
     maintain_all();
     assert_int_equal(settle_op("w", reserve_one("w", "q", "follower"), JOBQ_OP_DONE), 0);
-    assert_int_equal(atoi(tell("exists '{%s:q}:unique' '{%s:q}:successor'", prefix, prefix)), 0);
+    assert_int_equal(atoi(redis_cli("exists '{%s:q}:unique' '{%s:q}:successor'", prefix, prefix)),
+                     0);
 }
 
-static void test_n5_stranded_follower(void **state)
+static void test_n5_orphaned_successor(void **state)
 {
     (void)state;
     push_replacing("holder");
     reserve_one("w", "q", "holder");
     assert_int_equal(push_replacing("follower"), 2);
     assert_string_equal(contract_strays("q"), "");
-    tell("del '{%s:q}:successor'", prefix);
+    redis_cli("del '{%s:q}:successor'", prefix);
     assert_string_equal(contract_strays("q"), "follower/0 ");
 }
 
-/* Nothing stays of jobs that had a key, a follower, progress, a result, an end of their time. */
+/* Jobs with unique keys, successors, progress or results leave no keys behind after they expire. */
 static void test_guarantees_leave_no_trace(void **state)
 {
     static const char *const parts[] = {"jobs",   "dead",   "delayed", "unique",    "rescued",
@@ -1039,31 +1040,31 @@ static void test_guarantees_leave_no_trace(void **state)
     begin_worker("w", 3600000);
     for (int i = 0; i < 4; i++) {
         static const int ops[] = {JOBQ_OP_DONE, JOBQ_OP_DONE, JOBQ_OP_DEAD, JOBQ_OP_RETRY};
-        char holder[8], follower[8];
+        char holder[8], successor[8];
 
         snprintf(holder, sizeof(holder), "h%d", i);
-        snprintf(follower, sizeof(follower), "f%d", i);
+        snprintf(successor, sizeof(successor), "f%d", i);
         push_replacing(holder);
         s = settlement(reserve_one("w", "q", holder), JOBQ_OP_PROGRESS);
         s.outcome = TEXT("half");
         assert_int_equal(settle_with("w", &s), 0);
-        assert_int_equal(push_replacing(follower), 2);
+        assert_int_equal(push_replacing(successor), 2);
         assert_int_equal(push_replacing("another"), 2);
         s.op = (uint8_t)ops[i];
         s.keep_ms = i ? 1000 : 0;
         assert_int_equal(settle_with("w", &s), 0);
         if (i == 3)
             assert_int_equal(settle_op("w", reserve_one("w", "q", holder), JOBQ_OP_DONE), 0);
-        assert_int_equal(settle_op("w", reserve_one("w", "q", follower), JOBQ_OP_DONE), 0);
+        assert_int_equal(settle_op("w", reserve_one("w", "q", successor), JOBQ_OP_DONE), 0);
     }
     pass_time(2000, 2000);
     maintain_all();
     assert_int_equal(total("q"), 0);
     for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++)
-        assert_string_equal(tell("exists '{%s:q}:%s'", prefix, parts[i]), "0\n");
+        assert_string_equal(redis_cli("exists '{%s:q}:%s'", prefix, parts[i]), "0\n");
 }
 
-/* The same after everything that can happen to jobs, in any order. */
+/* A random workload leaves no job data behind. */
 static void test_traffic_leaves_no_trace(void **state)
 {
     static const char *const parts[] = {"jobs",   "dead",   "delayed", "unique",    "rescued",
@@ -1074,31 +1075,32 @@ static void test_traffic_leaves_no_trace(void **state)
     traffic_run(seed ? (unsigned)atoi(seed) : 7, 600);
     for (size_t q = 0; q < 2; q++)
         for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++)
-            if (atoi(tell("exists '{%s:%s}:%s'", prefix, q ? "qb" : "qa", parts[i])))
+            if (atoi(redis_cli("exists '{%s:%s}:%s'", prefix, q ? "qb" : "qa", parts[i])))
                 fail_msg("%s is left", parts[i]);
-    assert_string_equal(tell("exists '{%s}:routes'", prefix), "0\n");
+    assert_string_equal(redis_cli("exists '{%s}:routes'", prefix), "0\n");
 }
 
-/* Rule N1: the minutes of a day, and no longer. */
-static void test_n1_minutes_go_by_themselves(void **state)
+/* rule N1: metrics expire after one day. */
+static void test_n1_metrics_expire_after_a_day(void **state)
 {
-    jobq_metrics_record booked = {.queue = TEXT("q"), .minute = store_now() / 60000, .counts = {3}};
+    jobq_metrics_record recorded = {
+        .queue = TEXT("q"), .minute = store_now() / 60000, .counts = {3}};
     jobq_read_metrics_params m = {.queue = TEXT("q"), .out = &got};
 
     (void)state;
     jobq__batch_reset(&got);
-    assert_ok(jobq__store_add_metrics(store, &booked, 1));
+    assert_ok(jobq__store_add_metrics(store, &recorded, 1));
     pass_time(23 * 3600000, 23 * 3600000);
     assert_ok(jobq__store_read_metrics(store, &m));
     assert_int_equal(m.minutes->counts[0], 3);
     pass_time(3600000 + 120000, 3600000 + 120000);
     assert_ok(jobq__store_read_metrics(store, &m));
     assert_null(m.minutes);
-    wait_until(strcmp(tell("keys '{%s:q}:metrics:*'", prefix), "\n") == 0, 20);
+    wait_until(strcmp(redis_cli("keys '{%s:q}:metrics:*'", prefix), "\n") == 0, 20);
 }
 
 /* Given its queue, a job is found by one script, however many queues there are. */
-static void test_find_asks_one_queue(void **state)
+static void test_find_queries_one_queue(void **state)
 {
     jobq_batch found = {0};
 
@@ -1109,7 +1111,7 @@ static void test_find_asks_one_queue(void **state)
         snprintf(queue, sizeof(queue), "q%d", i);
         push_job(queue, queue);
     }
-    tell("config resetstat");
+    redis_cli("config resetstat");
     assert_ok(jobq__store_find(store, TEXT("q7"), TEXT("q7"), &found));
     assert_int_equal(found.count, 1);
     jobq__batch_free(&found);
@@ -1117,9 +1119,9 @@ static void test_find_asks_one_queue(void **state)
     assert_int_equal(calls_of("smembers"), 0);
 }
 
-/* Rule N7: who waits for a job that is delayed looks once and then sleeps in one read, on a
- * connection that further waits go on with. */
-static void test_n7_waiting_asks_nothing(void **state)
+/* rule N7: waiting for a delayed job costs one lookup and one blocking read. Later waits reuse that
+ * read. */
+static void test_n7_waiting_does_not_poll(void **state)
 {
     const jobq_slice q = TEXT("q");
     const jobq_wait w = {
@@ -1129,13 +1131,13 @@ static void test_n7_waiting_asks_nothing(void **state)
     (void)state;
     item.delay_ms = 100000;
     assert_int_equal(push_item(&item), 0);
-    tell("config resetstat");
+    redis_cli("config resetstat");
     for (int i = 1; i <= 3; i++) {
         assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_TIMEOUT);
         assert_int_equal(calls_of("evalsha"), i);
         /* Since Redis 7.2 a blocked command is counted only when it returns. */
         assert_in_range(calls_of("xread"), 0, 1);
-        assert_non_null(strstr(tell("client list"), "cmd=xread "));
+        assert_non_null(strstr(redis_cli("client list"), "cmd=xread "));
         assert_int_equal(calls_of("select"), 1); /* one new connection */
     }
 }
@@ -1150,7 +1152,7 @@ static void test_commands_per_plain_job(void **state)
     (void)state;
     push_job("first", "q");
     assert_int_equal(settle_op("w", reserve_one("w", "q", "first"), JOBQ_OP_DONE), 0);
-    tell("config resetstat");
+    redis_cli("config resetstat");
     for (int i = 0; i < JOBS; i++) {
         snprintf(id, sizeof(id), "0190e0a1-0000-7000-8000-%012x", i);
         jobq__queue_tag(TEXT("q"), id + JOBQ__TAG_OFFSET);
@@ -1161,7 +1163,7 @@ static void test_commands_per_plain_job(void **state)
     assert_int_equal(calls_of("xadd"), JOBS);
     assert_int_equal(calls_of("evalsha"), JOBS);
     assert_int_equal(calls_of("hset"), JOBS);
-    tell("config resetstat");
+    redis_cli("config resetstat");
     assert_int_equal(reserve_jobs("w", "q", JOBS), JOBS);
     for (const jobq_record *r = got.first; r; r = r->next)
         assert_int_equal(settle_op("w", r, JOBQ_OP_DONE), 0);
@@ -1179,7 +1181,7 @@ static void test_other_layouts_are_rejected(void **state)
 
     (void)state;
     for (size_t i = 0; i < 2; i++) {
-        tell("set '{%s}:schema' %s", prefix, rows[i][0]);
+        redis_cli("set '{%s}:schema' %s", prefix, rows[i][0]);
         jobq__store_free(store);
         store = contract_open(dsn);
         assert_code(jobq__store_push(store, &item, 1), JOBQ_ECONF);
@@ -1187,8 +1189,8 @@ static void test_other_layouts_are_rejected(void **state)
     }
 }
 
-/* Rule N5: a server that is set up as it should be, and what is wrong with others. */
-static void test_n5_examined(void **state)
+/* rule N5: diagnostics accept a correctly configured server and report each bad setting. */
+static void test_n5_diagnose_server_settings(void **state)
 {
     server *own = server_start_with("redis", false, "--appendonly yes --appendfsync everysec");
     char text[300];
@@ -1201,7 +1203,7 @@ static void test_n5_examined(void **state)
     assert_int_equal(grade_of("durability", "everysec"), JOBQ_DIAGNOSE_OK);
     assert_int_equal(grade_of("memory", "not set"), JOBQ_DIAGNOSE_OK);
     assert_int_equal(
-        grade_of("version", strstr(tell("info server"), "valkey_") ? "Valkey " : "Redis "),
+        grade_of("version", strstr(redis_cli("info server"), "valkey_") ? "Valkey " : "Redis "),
         JOBQ_DIAGNOSE_OK);
     assert_int_equal(grade_of("rights", ""), JOBQ_DIAGNOSE_OK);
     assert_int_equal(grade_of("schema", "1"), JOBQ_DIAGNOSE_OK);
@@ -1235,34 +1237,34 @@ static void test_n5_examined(void **state)
 
 /* ---- the audit ------------------------------------------------------------------------------- */
 
-/* The strays of all pages: "id states" each. */
+/* Runs a full audit and returns "id states" for each inconsistent job. */
 static const char *audit_queue(const char *queue)
 {
-    static char said[400], cursor[100];
+    static char message[400], cursor[100];
     static jobq_batch page;
     jobq_audit a = {.queue = TEXT(queue), .limit = 3, .out = &page};
 
-    said[0] = '\0';
+    message[0] = '\0';
     do {
         jobq__batch_reset(&page);
         assert_ok(jobq__store_audit(store, &a));
         for (const jobq_orphan_record *s = a.orphans; s; s = s->next)
-            snprintf(said + strlen(said), sizeof(said) - strlen(said), "%s%.*s %x%s",
-                     *said ? ", " : "", (int)s->id.n, (const char *)s->id.p, s->states,
+            snprintf(message + strlen(message), sizeof(message) - strlen(message), "%s%.*s %x%s",
+                     *message ? ", " : "", (int)s->id.n, (const char *)s->id.p, s->states,
                      s->ownerless ? " nobody's" : "");
         if (a.next.p) {
             memcpy(cursor, a.next.p, a.next.n);
             a.after = jobq__slice(cursor, a.next.n);
         }
     } while (a.next.p);
-    return said;
+    return message;
 }
 
-static void some_jobs(void)
+static void create_audit_fixture(void)
 {
     jobq_push later = job_item("later", "q");
 
-    tell("flushall");
+    redis_cli("flushall");
     later.delay_ms = 1000000;
     begin_worker("w", 3600000);
     push_job("dead", "q");
@@ -1275,27 +1277,27 @@ static void some_jobs(void)
         push_job((char[]){(char)('a' + i), '\0'}, "q");
 }
 
-/* Rules N5, F1: what hands have broken is found, and nothing else. */
-static void test_n5_audit_finds(void **state)
+/* rules N5, F1: the audit reports exactly the corrupted jobs. */
+static void test_n5_audit_finds_inconsistencies(void **state)
 {
     static const struct {
         const char *script, *strays;
     } rows[] = {
         {"return 1", ""},
-        /* an entry of a job that stands elsewhere; two entries; one of a dead job */
+        /* jobs with duplicate entries or in two states */
         {"local e = c('XRANGE', q .. 'p0', '-', '+') c('XADD', q .. 'p0', '*', 'j', e[2][2][2])",
          "a 1"},
         {"c('ZADD', q .. 'dead', 1, 'later')", "later 12"},
         {"c('ZADD', q .. 'delayed', 1, 'b')", "b 3"},
         {"c('XADD', q .. 'p0', '*', 'j', c('HGET', q .. 'jobs', 'dead'):sub(109))", "dead 11"},
-        /* lists without jobs, jobs without lists */
+        /* index entries without jobs, and jobs without index entries */
         {"c('ZREM', q .. 'delayed', 'later')", "later 0"},
         {"c('HDEL', q .. 'jobs', 'dead')", "dead 10"},
         {"c('XDEL', q .. 'p0', c('HGET', q .. 'ids', 'b'):sub(3))", "b 0"},
-        /* a follower of nobody; a hand-out of nobody */
+        /* a successor without a key holder; a reservation without a worker */
         {"c('HDEL', q .. 'unique', 'key')", "follower 0"},
         {"c('DEL', q .. 'workers', q .. 'w:w')", "holder 4 nobody's"},
-        /* delivered, and with nobody any more */
+        /* delivered, but no longer pending for any worker */
         {"local e = c('XPENDING', q .. 'p0', 'workers', '-', '+', 10)[1] "
          "c('XACK', q .. 'p0', 'workers', e[1])",
          "holder 0"},
@@ -1305,13 +1307,14 @@ static void test_n5_audit_finds(void **state)
 
     (void)state;
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-        some_jobs();
-        tell("eval \"local c, q = redis.call, KEYS[1] %s\" 1 '{%s:q}:'", rows[i].script, prefix);
+        create_audit_fixture();
+        redis_cli("eval \"local c, q = redis.call, KEYS[1] %s\" 1 '{%s:q}:'", rows[i].script,
+                  prefix);
         assert_string_equal(audit_queue("q"), rows[i].strays);
     }
 }
 
-/* A page looks at so many jobs as were asked for, not at the whole queue. */
+/* An audit page reads only the requested number of jobs. */
 static void test_n5_audit_is_bounded(void **state)
 {
     jobq_audit a = {.queue = TEXT("q"), .limit = 100, .out = &got};
@@ -1319,7 +1322,7 @@ static void test_n5_audit_is_bounded(void **state)
     (void)state;
     push_many(10000, true, 0);
     jobq__batch_reset(&got);
-    tell("config resetstat");
+    redis_cli("config resetstat");
     assert_ok(jobq__store_audit(store, &a));
     assert_int_equal(a.seen[0], 100);
     assert_non_null(a.next.p);
@@ -1337,7 +1340,7 @@ static long commands_for_every_operation(const char *name)
 
     jobq__store_free(store);
     store = contract_open(dsn);
-    tell("config resetstat");
+    redis_cli("config resetstat");
     push_job(name, name);
     assert_non_null(find_job(name));
     assert_null(find_job("missing"));
@@ -1349,7 +1352,7 @@ static long commands_for_every_operation(const char *name)
     assert_ok(jobq__store_workers(store, &got));
     maintain_all();
     assert_ok(jobq__store_deregister(store, TEXT(name)));
-    return atol(strstr(tell("info stats"), field) + strlen(field));
+    return atol(strstr(redis_cli("info stats"), field) + strlen(field));
 }
 
 static void test_cost_is_independent_of_other_queues(void **state)
@@ -1368,7 +1371,7 @@ static void test_corrupt_delayed_record_loses_no_other_job(void **state)
     (void)state;
     items[0].delay_ms = items[1].delay_ms = 60000;
     assert_ok(jobq__store_push(store, items, 2));
-    tell("hset '{%s:q}:jobs' a garbage", prefix);
+    redis_cli("hset '{%s:q}:jobs' a garbage", prefix);
     pass_time(61000, 61000);
     maintain_all();
     assert_int_equal(reserve_jobs("w", "q", 9), 2);
@@ -1397,7 +1400,7 @@ static void test_a_job_wakes_one_worker(void **state)
         assert_int_equal(wait_for_jobs(workers[i], 2), JOBQ_WAIT_TIMEOUT);
     }
     jobq__store_free(workers[4]);
-    tell("config resetstat");
+    redis_cli("config resetstat");
     push_job("a", "q");
     assert_int_equal(calls_of("publish"), 2); /* worker 4 has disconnected, so worker 3 is woken */
     assert_ok(jobq__store_exchange(workers[3], &takes_nothing));
@@ -1442,13 +1445,13 @@ static server *start_replica(const server *master)
 /* The old master stays writable during a planned failover, but must receive no further push. */
 static void test_k2_planned_sentinel_failover(void **state)
 {
-    const char *folder = jobq_test_folder();
+    const char *directory = jobq_test_folder();
     server *master = server_start("redis", false), *replica = start_replica(master);
     const int port = server_free_port();
     char text[200];
 
     (void)state;
-    start_sentinel(folder, port, server_port(master));
+    start_sentinel(directory, port, server_port(master));
     snprintf(text, sizeof(text), "redis-sentinel://127.0.0.1:%d/jobs/2", port);
     jobq__store_free(store);
     store = contract_open(text);
@@ -1459,7 +1462,7 @@ static void test_k2_planned_sentinel_failover(void **state)
     wait_until(strstr(store_admin(replica, STORE_REDIS, "role"), "master") != NULL, 30);
     push_job("b", "q");
     assert_string_equal(store_admin(replica, STORE_REDIS, "-n 2 xlen '{jobqueue:q}:p0'"), "2\n");
-    end_sentinel(folder);
+    end_sentinel(directory);
     push_job("c", "q"); /* a working connection does not need the sentinels */
     server_remove(master);
     server_remove(replica);
@@ -1500,38 +1503,38 @@ int main(void)
         cmocka_unit_test(test_l3_cancelled_is_not_ready),
         cmocka_unit_test(test_clear_leaves_no_trace),
         cmocka_unit_test(test_b091_scripts_are_loaded_again),
-        cmocka_unit_test(test_k2_cut_when_idle),
-        cmocka_unit_test(test_refusals_are_fatal),
-        cmocka_unit_test(test_missing_rights_are_named),
-        cmocka_unit_test(test_refused_in_all_versions),
-        cmocka_unit_test(test_servers_of_the_protocol),
+        cmocka_unit_test(test_k2_reconnects_after_idle_disconnect),
+        cmocka_unit_test(test_configuration_errors_are_fatal),
+        cmocka_unit_test(test_missing_acl_permissions_are_reported),
+        cmocka_unit_test(test_acl_errors_of_all_versions),
+        cmocka_unit_test(test_server_detection),
         cmocka_unit_test(test_unix_socket),
         cmocka_unit_test(test_k2_sentinel),
         cmocka_unit_test(test_p2_tls),
         cmocka_unit_test(test_p2_sni_without_verification),
-        cmocka_unit_test(test_c5_grace_after_a_restart),
+        cmocka_unit_test(test_c5_grace_period_after_restart),
         cmocka_unit_test(test_b141_prefixes),
         cmocka_unit_test(test_only_its_own_keys),
         cmocka_unit_test(test_b031_foreign_entries),
         cmocka_unit_test(test_b054_lost_records),
-        cmocka_unit_test(test_b054_lost_lists),
-        cmocka_unit_test(test_b054_lost_list_of_many),
-        cmocka_unit_test(test_c5_deleted_entries_hide_none),
-        cmocka_unit_test(test_pages_of_one_instant),
-        cmocka_unit_test(test_b5_fresh_ids_are_found),
+        cmocka_unit_test(test_b054_deleted_indexes_are_rebuilt),
+        cmocka_unit_test(test_b054_index_rebuild_resumes),
+        cmocka_unit_test(test_c5_rescue_skips_deleted_entries),
+        cmocka_unit_test(test_pagination_with_equal_timestamps),
+        cmocka_unit_test(test_b5_generated_ids_are_found),
         cmocka_unit_test(test_memory_of_a_waiting_job),
         cmocka_unit_test(test_k3_maxmemory_with_guarantees),
         cmocka_unit_test(test_b6_lost_key),
-        cmocka_unit_test(test_n5_stranded_follower),
+        cmocka_unit_test(test_n5_orphaned_successor),
         cmocka_unit_test(test_guarantees_leave_no_trace),
         cmocka_unit_test(test_traffic_leaves_no_trace),
-        cmocka_unit_test(test_n1_minutes_go_by_themselves),
-        cmocka_unit_test(test_find_asks_one_queue),
-        cmocka_unit_test(test_n7_waiting_asks_nothing),
+        cmocka_unit_test(test_n1_metrics_expire_after_a_day),
+        cmocka_unit_test(test_find_queries_one_queue),
+        cmocka_unit_test(test_n7_waiting_does_not_poll),
         cmocka_unit_test(test_commands_per_plain_job),
         cmocka_unit_test(test_other_layouts_are_rejected),
-        cmocka_unit_test(test_n5_examined),
-        cmocka_unit_test(test_n5_audit_finds),
+        cmocka_unit_test(test_n5_diagnose_server_settings),
+        cmocka_unit_test(test_n5_audit_finds_inconsistencies),
         cmocka_unit_test(test_n5_audit_is_bounded),
         cmocka_unit_test(test_cost_is_independent_of_other_queues),
         cmocka_unit_test(test_corrupt_delayed_record_loses_no_other_job),

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The contract on a Redis Cluster of three masters, and what only one can show.
+ * Runs the driver contract suite on a Redis Cluster with three masters, plus cluster-specific
+ * tests.
  */
 #include "contract/on_redis.h"
 
@@ -28,7 +29,7 @@ static const char *fresh_dsn(void)
     if (!started)
         cluster_start(&redis, true, NEVER_MS, "");
     started = true;
-    if (shifted_ms) /* each store begins with the right time */
+    if (shifted_ms) /* undo the previous test's clock shift */
         cluster_shift(&redis, -shifted_ms);
     shifted_ms = 0;
     snprintf(dsn, sizeof(dsn), "%s?read_timeout=20&prefix=test%d", redis.dsn, ++prefixes);
@@ -78,8 +79,8 @@ static size_t owner_of(const char *queue)
     return cluster_owner(&redis, slot_of(queue));
 }
 
-/* A queue that another server has than those of `but` (bits). */
-static const char *queue_elsewhere(unsigned but)
+/* Returns a queue name whose node is not in the given bit mask. */
+static const char *queue_on_other_node(unsigned excluded)
 {
     static char names[8][8];
     static int next;
@@ -87,7 +88,7 @@ static const char *queue_elsewhere(unsigned but)
 
     for (int i = 0; i < 100; i++) {
         snprintf(name, sizeof(names[0]), "s%d", i);
-        if (!(but >> owner_of(name) & 1))
+        if (!(excluded >> owner_of(name) & 1))
             return name;
     }
     fail_msg("every queue is on the same servers");
@@ -95,7 +96,7 @@ static const char *queue_elsewhere(unsigned but)
 }
 
 /* case B143: whatever a queue is called, all its keys share a slot. */
-static void test_b143_names(void **state)
+static void test_b143_queue_keys_share_a_slot(void **state)
 {
     static const char *const names[] = {"default", "{a}b", "x{y", "}z{", "{}", "\xc3\xa4:%7B"};
     char braces[500];
@@ -136,8 +137,8 @@ static void test_b143_names(void **state)
     store = first;
 }
 
-/* rule C1: queues on several servers are served in the order given, as many as are wanted. */
-static void test_c1_over_servers(void **state)
+/* rule C1: an exchange across nodes respects the queue order and the requested job count. */
+static void test_c1_queue_order_across_nodes(void **state)
 {
     const char *names[4];
     jobq_slice queues[4];
@@ -149,9 +150,9 @@ static void test_c1_over_servers(void **state)
                        .out = &got};
 
     (void)state;
-    names[0] = queue_elsewhere(0);
-    names[1] = queue_elsewhere(1u << owner_of(names[0]));
-    names[2] = queue_elsewhere(1u << owner_of(names[0]) | 1u << owner_of(names[1]));
+    names[0] = queue_on_other_node(0);
+    names[1] = queue_on_other_node(1u << owner_of(names[0]));
+    names[2] = queue_on_other_node(1u << owner_of(names[0]) | 1u << owner_of(names[1]));
     names[3] = "last";
     for (int i = 3; i >= 0; i--) {
         char id[2][8];
@@ -176,9 +177,8 @@ static void test_c1_over_servers(void **state)
     assert_true(x.exhausted);
 }
 
-/* rule C7, C9: one wait over queues of several servers, ended by a push into any of them, or by a
- * change of control. */
-static void test_c9_wait_over_servers(void **state)
+/* rule C7, C9: a wait across nodes ends on a push to any of its queues, or on a control command. */
+static void test_c9_wait_across_nodes(void **state)
 {
     const char *names[3];
     jobq_slice queues[3];
@@ -191,9 +191,9 @@ static void test_c9_wait_over_servers(void **state)
                    .control = &control};
 
     (void)state;
-    names[0] = queue_elsewhere(0);
-    names[1] = queue_elsewhere(1u << owner_of(names[0]));
-    names[2] = queue_elsewhere(1u << owner_of(names[0]) | 1u << owner_of(names[1]));
+    names[0] = queue_on_other_node(0);
+    names[1] = queue_on_other_node(1u << owner_of(names[0]));
+    names[2] = queue_on_other_node(1u << owner_of(names[0]) | 1u << owner_of(names[1]));
     for (int i = 0; i < 3; i++)
         queues[i] = TEXT(names[i]);
     for (int i = 0; i < 4; i++) {
@@ -215,12 +215,13 @@ static void test_c9_wait_over_servers(void **state)
     }
 }
 
-/* ---- a slot that moves ----------------------------------------------------------------------- */
+/* ---- slot migration -------------------------------------------------------------------------- */
 
 enum { MOVED_JOBS = 400 };
 
-/* Every second one by a script; a pause after each, so that they go on all the time. */
-static void push_on(void)
+/* Alternates generated and caller-supplied ids. The pauses make the pushes overlap the
+ * migration. */
+static void run_producer(void)
 {
     for (int i = 0; i < MOVED_JOBS; i++) {
         char id[32];
@@ -238,7 +239,7 @@ static void push_on(void)
     _exit(0);
 }
 
-static pid_t begin(void (*run)(void))
+static pid_t start_child(void (*run)(void))
 {
     pid_t pid = fork();
 
@@ -251,7 +252,7 @@ static pid_t begin(void (*run)(void))
 }
 
 /* Reserves and settles until every job was seen; each must come once. */
-static void work_on(void)
+static void run_worker(void)
 {
     static bool seen[MOVED_JOBS];
     jobq_slice q = TEXT("q");
@@ -277,7 +278,7 @@ static void work_on(void)
     _exit(0);
 }
 
-/* Its keys are here and there for a while. */
+/* Migrates a slot slowly, so that its keys are split between two nodes for a while. */
 static void move_slowly(int slot, size_t from, size_t to)
 {
     cluster_announce(&redis, slot, from, to);
@@ -291,7 +292,7 @@ static void move_slowly(int slot, size_t from, size_t to)
     poll(NULL, 0, 200);
 }
 
-static void expect_end(pid_t pid)
+static void expect_clean_exit(pid_t pid)
 {
     int status;
 
@@ -299,8 +300,8 @@ static void expect_end(pid_t pid)
     assert_int_equal(status, 0);
 }
 
-/* rule K2, case B143: MOVED, ASK and TRYAGAIN cost a moment: no call fails, no job is lost or comes
- * twice. */
+/* rule K2, case B143: MOVED, ASK and TRYAGAIN cause no failed calls and no lost or duplicated
+ * jobs. */
 static void test_k2_moving_slot(void **state)
 {
     pid_t pusher, worker;
@@ -310,19 +311,19 @@ static void test_k2_moving_slot(void **state)
     push_job("first", "q");
     assert_int_equal(settle_op("w", reserve_one("w", "q", "first"), JOBQ_OP_DONE), 0);
     slot = slot_of("q");
-    pusher = begin(push_on);
-    worker = begin(work_on);
+    pusher = start_child(run_producer);
+    worker = start_child(run_worker);
     for (int i = 0; i < 4; i++) {
         size_t from = cluster_owner(&redis, slot);
 
         move_slowly(slot, from, (from + 1) % CLUSTER_MASTERS);
     }
-    expect_end(pusher);
-    expect_end(worker);
-    assert_int_equal(count_jobs("q").ready + count_jobs("q").reserved, 0); /* a table of before */
+    expect_clean_exit(pusher);
+    expect_clean_exit(worker);
+    assert_int_equal(count_jobs("q").ready + count_jobs("q").reserved, 0); /* stale slot map */
 }
 
-/* A wait that stands while the slot goes elsewhere hears of what is pushed there. */
+/* A worker that waits during a slot migration must be woken by a push to the new node. */
 static void wait_for_one(void)
 {
     jobq_slice q = TEXT("q");
@@ -346,14 +347,14 @@ static void test_k2_moving_slot_wakes(void **state)
     assert_int_equal(settle_op("w", reserve_one("w", "q", "first"), JOBQ_OP_DONE), 0);
     slot = slot_of("q");
     from = cluster_owner(&redis, slot);
-    waiter = begin(wait_for_one);
+    waiter = start_child(wait_for_one);
     poll(NULL, 0, 300);
     move_slowly(slot, from, (from + 1) % CLUSTER_MASTERS);
     push_job("second", "q");
-    expect_end(waiter);
+    expect_clean_exit(waiter);
 }
 
-/* ---- servers that are gone ------------------------------------------------------------------- */
+/* ---- node failures --------------------------------------------------------------------------- */
 
 static int push_result(const char *id, const char *queue)
 {
@@ -363,8 +364,8 @@ static int push_result(const char *id, const char *queue)
     return rc < 0 ? rc : item.result;
 }
 
-/* rule K2: a master that is killed is an outage for its queues, then CLUSTERDOWN for all; when it
- * is back everything goes on. */
+/* rule K2: killing a master makes its queues unavailable, then all queues (CLUSTERDOWN). The driver
+ * recovers when the master restarts. */
 static void test_k2_lost_master(void **state)
 {
     static cluster own;
@@ -390,23 +391,23 @@ static void test_k2_lost_master(void **state)
         poll(NULL, 0, 50);
     }
     assert_true(down);
-    assert_true(push_result("c", "s1") < 0); /* whoever has it */
+    assert_true(push_result("c", "s1") < 0); /* regardless of the queue's node */
     assert_true(jobq_error_is_retryable(jobq_error_last()));
     server_restart(own.nodes[lost]);
     cluster_await(&own);
     tries = 0;
     while (push_result("b", "q") < 0 && tries++ < 100)
         poll(NULL, 0, 50);
-    assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0); /* its token still holds */
+    assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0); /* the token is still valid */
     reserve_one("w", "q", "b");
     jobq__store_free(store);
     store = first;
     cluster_remove(&own);
 }
 
-/* ---- refusals -------------------------------------------------------------------------------- */
+/* ---- configuration errors -------------------------------------------------------------------- */
 
-static void expect_refusal(const char *where, const char *why)
+static void expect_connect_error(const char *where, const char *why)
 {
     jobq__store *other = contract_open(where);
     int64_t now_ms;
@@ -416,18 +417,18 @@ static void expect_refusal(const char *where, const char *why)
     jobq__store_free(other);
 }
 
-static void test_refusals(void **state)
+static void test_configuration_errors(void **state)
 {
     char where[300];
 
     (void)state;
-    expect_refusal(server_dsn(redis.nodes[0]), "redis-cluster://");
+    expect_connect_error(server_dsn(redis.nodes[0]), "redis-cluster://");
     snprintf(where, sizeof(where), "%s/1", redis.dsn);
-    expect_refusal(where, "no other database than 0");
+    expect_connect_error(where, "no other database than 0");
     for (size_t i = 0; i < CLUSTER_MASTERS; i++)
         cluster_tell(&redis, i, "config set requirepass secret");
     jobq__store_disconnect(store);
-    expect_refusal(redis.dsn, "NOAUTH");
+    expect_connect_error(redis.dsn, "NOAUTH");
     snprintf(where, sizeof(where), "redis-cluster://:secret@%s?prefix=secret",
              redis.dsn + strlen("redis-cluster://"));
     jobq__store *other = contract_open(where);
@@ -439,10 +440,10 @@ static void test_refusals(void **state)
         cluster_tell(&redis, i, "-a secret config set requirepass ''");
 }
 
-/* rule P2: with TLS, to a Cluster of one that knows no name of its own. */
+/* rule P2: TLS works with a single-node cluster that does not announce its address. */
 static void test_p2_tls(void **state)
 {
-    char folder[] = "/tmp/jobqueue-tls-XXXXXX", text[500];
+    char directory[] = "/tmp/jobqueue-tls-XXXXXX", text[500];
     int port = server_free_port(), tries = 0;
     jobq_push item = job_item("a", "q");
     jobq__store *other;
@@ -450,39 +451,39 @@ static void test_p2_tls(void **state)
     server *own;
 
     (void)state;
-    while (port > 50000) /* the nodes' own port is 10000 above */
+    while (port > 50000) /* the cluster bus uses port + 10000 */
         port = server_free_port();
-    assert_non_null(mkdtemp(folder));
-    server_make_certificate(folder);
+    assert_non_null(mkdtemp(directory));
+    server_make_certificate(directory);
     snprintf(text, sizeof(text),
              "--cluster-enabled yes --tls-cluster yes --tls-port %d --tls-cert-file %s/cert.pem "
              "--tls-key-file %s/key.pem --tls-ca-cert-file %s/cert.pem --tls-auth-clients no",
-             port, folder, folder, folder);
+             port, directory, directory, directory);
     own = server_start_with("redis", false, text);
     store_admin(own, STORE_REDIS, "cluster addslots $(seq 0 16383)");
     while (!strstr(store_admin(own, STORE_REDIS, "cluster info"), "cluster_state:ok") &&
            tries++ < 200)
         poll(NULL, 0, 50);
-    snprintf(text, sizeof(text), "rediss-cluster://localhost:%d?ca=%s/cert.pem", port, folder);
+    snprintf(text, sizeof(text), "rediss-cluster://localhost:%d?ca=%s/cert.pem", port, directory);
     other = contract_open(text);
     assert_int_equal(jobq__store_push(other, &item, 1), 0);
     assert_int_equal(item.result, 0);
     jobq__store_free(other);
-    snprintf(text, sizeof(text), "rediss-cluster://127.0.0.1:%d?ca=%s/cert.pem", port, folder);
+    snprintf(text, sizeof(text), "rediss-cluster://127.0.0.1:%d?ca=%s/cert.pem", port, directory);
     other = contract_open(text);
     assert_code(jobq__store_now(other, &now_ms), JOBQ_ECONF);
     assert_said("IP address mismatch");
     jobq__store_free(other);
     server_remove(own);
-    snprintf(text, sizeof(text), "rm -r '%s'", folder);
+    snprintf(text, sizeof(text), "rm -r '%s'", directory);
     assert_int_equal(system(text), 0);
 }
 
-/* ---- the caller's texts ---------------------------------------------------------------------- */
+/* ---- user scripts ---------------------------------------------------------------------------- */
 
-/* Rules B7, O1: keys of the queue's slot only; others are refused before they are touched, even
- * when the same server happens to have them. */
-static void test_b7_keys_of_the_slot(void **state)
+/* rules B7, O1: user scripts may only access keys in the queue's slot, even if other keys are on
+ * the same node. */
+static void test_b7_scripts_are_limited_to_the_slot(void **state)
 {
     static const char *const names[] = {"other", "another", "x", "y", "z"};
     jobq_push item = job_item("a", "q");
@@ -514,8 +515,8 @@ static void test_b7_keys_of_the_slot(void **state)
     assert_said("slot");
 }
 
-/* Rule N5: every master is looked at. */
-static void test_n5_examined(void **state)
+/* rule N5: diagnostics check every master. */
+static void test_n5_diagnose_server_settings(void **state)
 {
     jobq_diagnose_params e = {.out = &got};
     int bad = 0, masters = 0, slots = 0;
@@ -585,7 +586,7 @@ static void test_wait_replicas_asks_the_master_of_the_queue(void **state)
              prefixes);
     other = contract_open(text);
     for (size_t node = 0; node < CLUSTER_MASTERS; node++) {
-        const char *queue = queue_elsewhere(~(1u << node));
+        const char *queue = queue_on_other_node(~(1u << node));
 
         item = job_item(queue, queue);
         assert_code(jobq__store_push(other, &item, 1), JOBQ_EUNKNOWN);
@@ -605,16 +606,16 @@ int main(void)
     };
     static const struct CMUnitTest own[] = {
         cmocka_unit_test(test_slots),
-        cmocka_unit_test(test_b143_names),
-        cmocka_unit_test(test_c1_over_servers),
-        cmocka_unit_test(test_c9_wait_over_servers),
+        cmocka_unit_test(test_b143_queue_keys_share_a_slot),
+        cmocka_unit_test(test_c1_queue_order_across_nodes),
+        cmocka_unit_test(test_c9_wait_across_nodes),
         cmocka_unit_test(test_k2_moving_slot),
         cmocka_unit_test(test_k2_moving_slot_wakes),
         cmocka_unit_test(test_k2_lost_master),
-        cmocka_unit_test(test_refusals),
+        cmocka_unit_test(test_configuration_errors),
         cmocka_unit_test(test_p2_tls),
-        cmocka_unit_test(test_b7_keys_of_the_slot),
-        cmocka_unit_test(test_n5_examined),
+        cmocka_unit_test(test_b7_scripts_are_limited_to_the_slot),
+        cmocka_unit_test(test_n5_diagnose_server_settings),
         cmocka_unit_test(test_k2_unrelated_master_is_not_needed),
         cmocka_unit_test(test_wait_replicas_asks_the_master_of_the_queue),
         ON_REDIS_TESTS,

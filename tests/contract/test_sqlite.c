@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The contract on SQLite, and what only a file can show: modes, locks, full disks, forks,
- * other programs.
+ * Runs the driver contract suite on SQLite, plus file-specific tests: permissions, locks, full
+ * disks, forks and access by other programs.
  */
 #include "contract/contract.h"
 #include "contract/guarantees.h"
@@ -37,8 +37,8 @@ static const char *fresh_dsn(void)
     return dsn;
 }
 
-/* Another program's look at the file. */
-static int64_t ask(const char *sql)
+/* Runs a query on a separate connection. Returns its first value, or -1 if there is no row. */
+static int64_t query_int(const char *sql)
 {
     sqlite3 *db = NULL;
     sqlite3_stmt *stmt = NULL;
@@ -54,8 +54,8 @@ static int64_t ask(const char *sql)
     return value;
 }
 
-/* Every live job stands in exactly one place, and every place belongs to a live job. */
-static void check_places(void)
+/* Checks that each live job is in exactly one state, and that no row refers to a missing job. */
+static void check_job_states(void)
 {
     static const char sql[] =
         "WITH live(seq) AS (SELECT seq FROM jobqueue_job WHERE state=0), "
@@ -70,12 +70,12 @@ static void check_places(void)
         "(SELECT count(*) FROM jobqueue_history WHERE seq NOT IN (SELECT seq FROM jobqueue_job)) + "
         "(SELECT count(*) FROM jobqueue_error WHERE seq NOT IN (SELECT seq FROM jobqueue_job))";
 
-    assert_int_equal(ask(sql), 0);
+    assert_int_equal(query_int(sql), 0);
 }
 
 static bool is_intact(void)
 {
-    return ask("SELECT count(*) FROM pragma_integrity_check WHERE integrity_check='ok'") == 1;
+    return query_int("SELECT count(*) FROM pragma_integrity_check WHERE integrity_check='ok'") == 1;
 }
 
 /* ---- the file -------------------------------------------------------------------------------- */
@@ -146,7 +146,7 @@ static void test_migrate_false(void **state)
     other = contract_open(text);
     assert_code(jobq__store_now(other, &now_ms), JOBQ_ECONF);
     assert_said("jobqueue migrate");
-    assert_ok(jobq__store_schema(other)); /* asked for by name it is made */
+    assert_ok(jobq__store_schema(other)); /* explicit migration still works */
     assert_ok(jobq__store_now(other, &now_ms));
     jobq__store_free(other);
 }
@@ -185,22 +185,22 @@ static void test_a_file_of_utf_16_is_refused(void **state)
     assert_said("UTF-16 (allowed: UTF-8)");
 }
 
-/* The tables live beside an application's own. */
+/* The store can share a database with the application's tables. */
 static void test_in_an_application_database(void **state)
 {
     (void)state;
     execute("CREATE TABLE jobs(id); PRAGMA user_version=42");
     push_job("a", "q");
-    assert_int_equal(ask("PRAGMA user_version"), 42);
-    assert_int_equal(ask("SELECT count(*) FROM jobqueue_jobs"), 1);
+    assert_int_equal(query_int("PRAGMA user_version"), 42);
+    assert_int_equal(query_int("SELECT count(*) FROM jobqueue_jobs"), 1);
 }
 
-static int64_t count_shown(const char *where)
+static int64_t count_view_rows(const char *where)
 {
     char sql[400];
 
     snprintf(sql, sizeof(sql), "SELECT count(*) FROM jobqueue_jobs WHERE %s", where);
-    return ask(sql);
+    return query_int(sql);
 }
 
 /* rule N6. */
@@ -211,31 +211,32 @@ static void test_n6_view(void **state)
     (void)state;
     json.body = TEXT("{\"a\":1}");
     store_one_of_each(&json);
-    assert_int_equal(count_shown("id='json' AND state='ready' AND queue='mail' "
-                                 "AND json_extract(payload, '$.a')=1 "
-                                 "AND enqueued_at LIKE '20__-__-__ __:__:__%'"),
+    assert_int_equal(count_view_rows("id='json' AND state='ready' AND queue='mail' "
+                                     "AND json_extract(payload, '$.a')=1 "
+                                     "AND enqueued_at LIKE '20__-__-__ __:__:__%'"),
                      1);
-    assert_int_equal(count_shown("id='later' AND state='delayed' AND payload='626F6479'"), 1);
-    assert_int_equal(count_shown("state='reserved' AND reserved_by='worker-1' AND deliveries=1"),
+    assert_int_equal(count_view_rows("id='later' AND state='delayed' AND payload='626F6479'"), 1);
+    assert_int_equal(
+        count_view_rows("state='reserved' AND reserved_by='worker-1' AND deliveries=1"), 1);
+    assert_int_equal(count_view_rows("state='dead' AND reason='attempts_exhausted' AND died_at>''"),
                      1);
-    assert_int_equal(count_shown("state='dead' AND reason='attempts_exhausted' AND died_at>''"), 1);
 }
 
-/* rules N6, F6: what follows a death is in no count. */
+/* rules N6, F6: the view omits failure hooks. */
 static void test_n6_no_hooks_in_the_view(void **state)
 {
     (void)state;
     push_job("hook", "\001mail");
     push_job("job", "mail");
-    assert_int_equal(count_shown("1"), 1);
-    assert_int_equal(count_shown("id='job'"), 1);
+    assert_int_equal(count_view_rows("1"), 1);
+    assert_int_equal(count_view_rows("id='job'"), 1);
 }
 
 /* rule N6 */
 static void test_n6_reasons_in_the_view(void **state)
 {
     (void)state;
-    expect_reason_words(count_shown);
+    expect_reason_words(count_view_rows);
 }
 
 /* ---- outages --------------------------------------------------------------------------------- */
@@ -244,34 +245,34 @@ static void test_locked_beyond_the_deadline(void **state)
 {
     jobq_push item = job_item("b", "q");
     sqlite3 *db = NULL;
-    jobq__store *hasty;
+    jobq__store *short_timeout;
     char text[512];
     int64_t began;
 
     (void)state;
     push_job("a", "q");
     snprintf(text, sizeof(text), "sqlite://%s?read_timeout=0.3", path);
-    hasty = contract_open(text);
+    short_timeout = contract_open(text);
     assert_int_equal(sqlite3_open(path, &db), SQLITE_OK);
     assert_int_equal(sqlite3_exec(db, "BEGIN IMMEDIATE", NULL, NULL, NULL), SQLITE_OK);
     began = jobq__clock_mono_ms();
-    assert_code(jobq__store_push(hasty, &item, 1), JOBQ_EBUSY);
+    assert_code(jobq__store_push(short_timeout, &item, 1), JOBQ_EBUSY);
     assert_true(jobq__clock_mono_ms() - began >= 300);
     assert_true(jobq_error_is_retryable(jobq_error_last()));
     assert_said("locked");
     sqlite3_exec(db, "ROLLBACK", NULL, NULL, NULL);
     sqlite3_close(db);
-    assert_ok(jobq__store_push(hasty, &item, 1));
+    assert_ok(jobq__store_push(short_timeout, &item, 1));
     assert_int_equal(item.result, 0);
-    jobq__store_free(hasty);
-    check_places();
+    jobq__store_free(short_timeout);
+    check_job_states();
 }
 
-/* ---- a lock held for long -------------------------------------------------------------------- */
+/* ---- long-held write locks ------------------------------------------------------------------- */
 
 enum { STALL_LEASE_MS = 1500 };
 
-/* Another program has the write lock from now on, for so long. */
+/* Forks a process that holds the write lock for `ms`. Returns once the lock is acquired. */
 static pid_t hold_lock(int ms)
 {
     int ends[2];
@@ -297,7 +298,7 @@ static pid_t hold_lock(int ms)
     return pid;
 }
 
-static void lock_is_free(pid_t pid)
+static void wait_for_lock_holder(pid_t pid)
 {
     int status;
 
@@ -307,7 +308,7 @@ static void lock_is_free(pid_t pid)
 
 static int64_t lease_expires_at(void)
 {
-    return ask("SELECT lease_expires_at FROM jobqueue_worker WHERE id='w'");
+    return query_int("SELECT lease_expires_at FROM jobqueue_worker WHERE id='w'");
 }
 
 static void begin_stall(void)
@@ -318,8 +319,8 @@ static void begin_stall(void)
     reserve_jobs("w", "q", 2);
 }
 
-/* rule C5: after trouble everybody renews before anybody takes back. Nobody could renew while the
- * lock was held, so the first to have it again does not take what lapsed meanwhile. */
+/* rule C5: workers cannot renew leases while the write lock is held. They must get a chance to
+ * renew before their jobs are rescued. */
 static void test_c5_lock_held_beyond_a_lease(void **state)
 {
     jobq_push item = job_item("due", "q");
@@ -331,16 +332,16 @@ static void test_c5_lock_held_beyond_a_lease(void **state)
     pass_time(10, 0);
     begin_stall();
     pid = hold_lock(STALL_LEASE_MS + 500);
-    assert_int_equal(maintain_all().handled, 1); /* what is due makes it ask for the lock */
-    lock_is_free(pid);
+    assert_int_equal(maintain_all().handled, 1); /* the due job makes it wait for the lock */
+    wait_for_lock_holder(pid);
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
-    pass_time(0, 2 * STALL_LEASE_MS); /* "w" is dead indeed */
+    pass_time(0, 2 * STALL_LEASE_MS); /* "w" never renews its lease */
     assert_int_equal(maintain_all().handled, 1);
     assert_int_equal(reserve_jobs("w2", "q", 2), 2);
     expect_ids("due b");
 }
 
-/* The same when somebody else waited, and who takes back came later. */
+/* Leases are also extended when a push, rather than maintenance, waited for the lock. */
 static void test_c5_others_waited_for_the_lock(void **state)
 {
     jobq_push item = job_item("c", "q");
@@ -352,12 +353,12 @@ static void test_c5_others_waited_for_the_lock(void **state)
     before = lease_expires_at();
     pid = hold_lock(STALL_LEASE_MS + 500);
     assert_ok(jobq__store_push(store, &item, 1));
-    lock_is_free(pid);
+    wait_for_lock_holder(pid);
     assert_true(lease_expires_at() > before);
     assert_true(lease_expires_at() <= jobq__clock_boot_ms() + STALL_LEASE_MS / 3);
 }
 
-/* Maintenance that has to wait for the lock, which another program has for so long. */
+/* Runs maintenance while another process holds the write lock for `ms`. */
 static jobq_maintenance maintain_behind_lock(int ms, int64_t *took_ms)
 {
     const pid_t pid = hold_lock(ms);
@@ -365,14 +366,15 @@ static jobq_maintenance maintain_behind_lock(int ms, int64_t *took_ms)
     const jobq_maintenance m = maintain_all();
 
     *took_ms = jobq__clock_mono_ms() - began_ms;
-    lock_is_free(pid);
+    wait_for_lock_holder(pid);
     return m;
 }
 
-enum { MOMENT_MS = 200, NEXT_MOMENT_MS = 1000 };
+enum { GRACE_MS = 200, GRACE_INTERVAL_MS = 1000 };
 
-/* Who waited only a little cannot know who else did: a moment is left to them, once a second. */
-static void test_c5_a_moment_after_a_stall(void **state)
+/* After even a short lock wait, workers may have been blocked for longer. Maintenance grants them a
+ * grace period, at most once per second. */
+static void test_c5_grace_period_after_lock_wait(void **state)
 {
     int64_t stalled_ms, took_ms;
     jobq_maintenance m;
@@ -381,7 +383,7 @@ static void test_c5_a_moment_after_a_stall(void **state)
     begin_stall();
     pass_time(0, 10 * STALL_LEASE_MS);
     m = maintain_behind_lock(1000, &took_ms);
-    if (m.handled > 0 && (took_ms < 100 || took_ms >= 1000 + MOMENT_MS))
+    if (m.handled > 0 && (took_ms < 100 || took_ms >= 1000 + GRACE_MS))
         skip_because("the machine stood still for longer than the lock was held");
     assert_int_equal(m.handled, 0);
     for (int i = 0; m.handled == 0; i++) {
@@ -389,27 +391,27 @@ static void test_c5_a_moment_after_a_stall(void **state)
         stalled_ms = jobq__clock_mono_ms();
         pass_time(0, m.next_due_ms - m.now_ms);
         m = maintain_behind_lock(300, &took_ms);
-        /* a store that is always busy keeps no jobs for ever */
+        /* contention must not prevent rescue */
         assert_true(m.handled == 2 ||
-                    jobq__clock_mono_ms() - stalled_ms >= NEXT_MOMENT_MS - MOMENT_MS);
+                    jobq__clock_mono_ms() - stalled_ms >= GRACE_INTERVAL_MS - GRACE_MS);
         assert_true(i < 20);
     }
     assert_int_equal(m.handled, 2);
 }
 
-/* So many rows that counting them takes about a second of CPU here. */
+/* Estimates how many rows this machine can count in one second of CPU time. */
 static int rows_per_second(void)
 {
     const clock_t began = clock();
 
-    ask("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i<200000) "
-        "SELECT count(*) FROM n");
+    query_int("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i<200000) "
+              "SELECT count(*) FROM n");
     return (int)(200000 * (double)CLOCKS_PER_SEC / (double)(clock() - began + 1));
 }
 
-/* A holder that was stopped in the middle sees it when it goes on, and says so before the commit:
- * here a trigger that counts for long. */
-static void test_c5_holder_was_slow(void **state)
+/* A writer that held the lock for a long time extends the leases before it commits. A slow trigger
+ * simulates the stall. */
+static void test_c5_slow_writer_extends_leases(void **state)
 {
     jobq_push item = job_item("slow", "q");
     int64_t before, began_ms;
@@ -432,7 +434,7 @@ static void test_c5_holder_was_slow(void **state)
     assert_true(lease_expires_at() > before);
 }
 
-/* A file that was deleted or replaced is an outage, not a place where pushes vanish. */
+/* A push to a deleted or replaced file must fail instead of silently losing the job. */
 static void test_file_vanishes(void **state)
 {
     jobq_push item = job_item("b", "q");
@@ -448,7 +450,7 @@ static void test_file_vanishes(void **state)
     assert_code(jobq__store_push(store, &item, 1), JOBQ_EIO);
     assert_said("deleted or replaced");
     assert_true(jobq_error_is_retryable(jobq_error_last()));
-    assert_ok(jobq__store_push(store, &item, 1)); /* made anew */
+    assert_ok(jobq__store_push(store, &item, 1)); /* recreates the file */
     assert_null(find_job("a"));
     assert_non_null(find_job("b"));
 }
@@ -472,41 +474,41 @@ static void test_wait_notices_deletion(void **state)
     waitpid(pid, NULL, 0);
 }
 
-static bool mount_small(const char *folder, const char *options)
+static bool mount_small(const char *directory, const char *options)
 {
-    mkdir(folder, 0700);
-    return geteuid() == 0 && mount("tmpfs", folder, "tmpfs", 0, options) == 0;
+    mkdir(directory, 0700);
+    return geteuid() == 0 && mount("tmpfs", directory, "tmpfs", 0, options) == 0;
 }
 
-static void fill_up(const char *folder)
+static void fill_up(const char *directory)
 {
     static const char zeros[1024];
     char name[300];
     int fd;
 
-    snprintf(name, sizeof(name), "%s/filler", folder);
+    snprintf(name, sizeof(name), "%s/filler", directory);
     fd = open(name, O_CREAT | O_WRONLY, 0600);
     while (write(fd, zeros, sizeof(zeros)) > 0)
         ;
     close(fd);
 }
 
-/* rule K3: a full disk fails clearly, nothing half-done, and goes on when there is room. */
+/* rule K3: a push to a full disk fails atomically, and succeeds once space is available. */
 static void test_k3_disk_full(void **state)
 {
     static char body[100000];
-    char folder[200], text[300], id[16];
+    char directory[200], text[300], id[16];
     jobq_push item;
     int stored = 0, rc = 0;
 
     (void)state;
-    snprintf(folder, sizeof(folder), "%s/small", jobq_test_folder());
-    if (!mount_small(folder, "size=2m")) {
+    snprintf(directory, sizeof(directory), "%s/small", jobq_test_folder());
+    if (!mount_small(directory, "size=2m")) {
         print_message("skipped: a small file system needs root and mount\n");
         skip();
     }
     jobq__store_free(store);
-    snprintf(path, sizeof(path), "%s/q.db", folder);
+    snprintf(path, sizeof(path), "%s/q.db", directory);
     snprintf(text, sizeof(text), "sqlite://%s?synchronous=full", path);
     store = contract_open(text);
     for (int i = 0; i < 100 && rc == 0; i++) {
@@ -520,49 +522,49 @@ static void test_k3_disk_full(void **state)
     assert_said("disk is full");
     assert_true(jobq_error_is_retryable(jobq_error_last()));
     assert_true(stored > 1);
-    fill_up(folder);
+    fill_up(directory);
     jobq__store_disconnect(store);
-    /* Opened anew, and full all the same. */
+    /* The error must be the same after reopening. */
     assert_code(jobq__store_push(store, &item, 1), JOBQ_EIO);
     assert_said("disk is full");
-    assert_int_equal(mount("tmpfs", folder, "tmpfs", MS_REMOUNT, "size=16m"), 0);
+    assert_int_equal(mount("tmpfs", directory, "tmpfs", MS_REMOUNT, "size=16m"), 0);
     assert_int_equal(count_jobs("q").ready, stored);
     assert_ok(jobq__store_push(store, &item, 1));
     assert_int_equal(item.result, 0);
-    check_places();
+    check_job_states();
     assert_true(is_intact());
     jobq__store_free(store);
     store = contract_open("memory:");
-    umount(folder);
+    umount(directory);
 }
 
 static void test_k3_read_only(void **state)
 {
-    char folder[200], text[300];
+    char directory[200], text[300];
     jobq_push item = job_item("b", "q");
 
     (void)state;
-    snprintf(folder, sizeof(folder), "%s/ro", jobq_test_folder());
-    if (!mount_small(folder, "size=4m")) {
+    snprintf(directory, sizeof(directory), "%s/ro", jobq_test_folder());
+    if (!mount_small(directory, "size=4m")) {
         print_message("skipped: a read-only file system needs root and mount\n");
         skip();
     }
     jobq__store_free(store);
-    snprintf(path, sizeof(path), "%s/q.db", folder);
+    snprintf(path, sizeof(path), "%s/q.db", directory);
     snprintf(text, sizeof(text), "sqlite://%s", path);
     store = contract_open(text);
     push_job("a", "q");
     jobq__store_disconnect(store);
-    assert_int_equal(mount("tmpfs", folder, "tmpfs", MS_REMOUNT | MS_RDONLY, NULL), 0);
+    assert_int_equal(mount("tmpfs", directory, "tmpfs", MS_REMOUNT | MS_RDONLY, NULL), 0);
     assert_true(jobq__store_push(store, &item, 1) < 0);
     print_message("read-only: %s\n", jobq_error_message(jobq_error_last()));
     assert_said("read-only");
-    assert_int_equal(mount("tmpfs", folder, "tmpfs", MS_REMOUNT, NULL), 0);
+    assert_int_equal(mount("tmpfs", directory, "tmpfs", MS_REMOUNT, NULL), 0);
     assert_ok(jobq__store_push(store, &item, 1));
     assert_int_equal(count_jobs("q").ready, 2);
     jobq__store_free(store);
     store = contract_open("memory:");
-    umount(folder);
+    umount(directory);
 }
 
 /* ---- several processes ----------------------------------------------------------------------- */
@@ -577,8 +579,7 @@ static void reap(const pid_t *pids, size_t n)
     }
 }
 
-/* What a child of B099 does until it ends: pushes, takes and finishes with the handle it
- * inherited. */
+/* Child process for case B099. It pushes, reserves and completes jobs with the inherited handle. */
 static void churn(int number, int64_t until_ms)
 {
     char id[32], worker[16];
@@ -611,7 +612,8 @@ static void churn(int number, int64_t until_ms)
     }
 }
 
-/* case B099: forks with an open handle; children end in every way; the file stays whole. */
+/* case B099: forking with an open handle does not corrupt the database, however the children
+ * exit. */
 static void test_b099_fork_with_open_handle(void **state)
 {
     int64_t end_ms = jobq__clock_mono_ms() + 4000;
@@ -628,14 +630,14 @@ static void test_b099_fork_with_open_handle(void **state)
             if (pids[i] == 0) {
                 churn(round, jobq__clock_mono_ms() + 150 + 50 * i);
                 if (i == 1)
-                    exit(0); /* with destructors and all; the folder belongs to the parent */
+                    exit(0); /* runs exit handlers; the parent owns the directory */
                 if (i == 2)
                     raise(SIGKILL);
                 _exit(0);
             }
         }
         snprintf(id, sizeof(id), "parent-%d", round);
-        push_job(id, "q"); /* the parent's handle goes on */
+        push_job(id, "q"); /* the parent's handle still works */
         if (round == 3)
             execute("VACUUM");
         if (round % 3 == 2)
@@ -651,7 +653,7 @@ static void test_b099_fork_with_open_handle(void **state)
     }
     assert_int_equal(bad, 0);
     assert_true(is_intact());
-    check_places();
+    check_job_states();
     assert_true(round > 3);
 }
 
@@ -665,7 +667,7 @@ static int64_t wall_us(void)
     return (int64_t)ts.tv_sec * 1000000 + ts.tv_nsec / 1000;
 }
 
-/* A push of another program, which rings nobody. */
+/* A push by another program, which does not notify workers. */
 static const char foreign_push[] =
     "INSERT INTO jobqueue_job(queue, rank, version, available_at, enqueued_at, deadline_base, id, name) "
     "SELECT id, 9, 1, 1, 1, 1, hex(randomblob(8)), 'n' FROM jobqueue_queue WHERE name='q';"
@@ -736,7 +738,8 @@ static int64_t median_latency_us(bool foreign)
     return taken[N / 2];
 }
 
-/* rule C7: also after another program's push; wide budgets, the figures are printed. */
+/* rule C7: workers wake promptly, even after another program's push. The limits are generous, so
+ * the measured latencies are printed. */
 static void test_c7_wakes_at_once(void **state)
 {
     (void)state;
@@ -746,7 +749,7 @@ static void test_c7_wakes_at_once(void **state)
     assert_true(median_latency_us(true) < 20000);
 }
 
-/* Beyond what a disk or a busy machine may put between the write and the moment it is seen. */
+/* Simulates an unusually long delay between a write and the commit becoming visible. */
 static ssize_t slow_write(int fd, const void *bytes, size_t n)
 {
     const ssize_t done = write(fd, bytes, n);
@@ -794,10 +797,10 @@ static void test_c7_slow_commit(void **state)
 
 static jobq_batch statements;
 
-static bool as_text; /* as clients do that know no other type */
+static bool as_text; /* bind all parameters as text, as some clients do */
 
-/* What it answers: "ID stored", "ID held" ...; "" nothing, NULL: refused. */
-static const char *carry_out(sqlite3 *db, const jobq_statement *s)
+/* Returns the result row (such as "ID stored"), "" if there is none, or NULL on error. */
+static const char *execute_statement(sqlite3 *db, const jobq_statement *s)
 {
     static char answer[64];
     sqlite3_stmt *stmt = NULL;
@@ -835,7 +838,7 @@ static const char *push_by_statement(sqlite3 *db, const jobq_push *item)
 
     jobq__batch_reset(&statements);
     assert_ok(jobq__store_tx_statement(store, &r));
-    return carry_out(db, &r.statement);
+    return execute_statement(db, &r.statement);
 }
 
 static sqlite3 *open_application(void)
@@ -891,14 +894,14 @@ static void test_b8_push_in_a_transaction(void **state)
     assert_string_equal(contract_strays("q"), "");
 }
 
-/* A new file cannot be set up while the caller's own transaction has it: the words say what to do
- * before. */
+/* The schema cannot be created while the caller's transaction locks the file. The error advises
+ * migrating first. */
 static void test_b8_locked_new_file(void **state)
 {
     jobq_push item = job_item("a", "q");
     jobq_tx_params r = {.push = &item, .out = &statements};
     sqlite3 *db = NULL;
-    jobq__store *hasty;
+    jobq__store *short_timeout;
     char file[400], text[512];
 
     (void)state;
@@ -909,24 +912,24 @@ static void test_b8_locked_new_file(void **state)
         assert_int_equal(sqlite3_open(file, &db), SQLITE_OK);
         run_sql(db, wal ? "PRAGMA journal_mode=WAL" : "PRAGMA journal_mode=DELETE");
         run_sql(db, "BEGIN IMMEDIATE; CREATE TABLE orders(n)");
-        hasty = contract_open(text);
+        short_timeout = contract_open(text);
         jobq__batch_reset(&statements);
-        assert_code(jobq__store_tx_statement(hasty, &r), JOBQ_EBUSY);
+        assert_code(jobq__store_tx_statement(short_timeout, &r), JOBQ_EBUSY);
         assert_said("migrate before it begins");
         run_sql(db, "COMMIT");
-        assert_ok(jobq__store_tx_statement(hasty, &r));
+        assert_ok(jobq__store_tx_statement(short_timeout, &r));
         run_sql(db, "BEGIN IMMEDIATE");
         jobq__batch_reset(&statements);
-        assert_ok(jobq__store_tx_statement(hasty, &r));
-        assert_string_equal(carry_out(db, &r.statement), "a stored");
+        assert_ok(jobq__store_tx_statement(short_timeout, &r));
+        assert_string_equal(execute_statement(db, &r.statement), "a stored");
         run_sql(db, "COMMIT");
-        jobq__store_free(hasty);
+        jobq__store_free(short_timeout);
         sqlite3_close(db);
     }
 }
 
-/* Rule B6 in the caller's transaction: what waits is replaced; one follower is kept for what
- * runs. */
+/* rule B6: a transactional push replaces a waiting job, or creates a single successor for a running
+ * job. */
 static void test_b8_replace_in_a_transaction(void **state)
 {
     jobq_push item = job_item("a", "q");
@@ -966,7 +969,7 @@ static void test_b8_replace_in_a_transaction(void **state)
     sqlite3_close(db);
 }
 
-/* Rule N7: what is kept of it is kept here, too. */
+/* rule N7: completing a job in a transaction retains its result and history. */
 static void test_o1_done_with_its_result(void **state)
 {
     jobq_settlement s;
@@ -985,7 +988,7 @@ static void test_o1_done_with_its_result(void **state)
         jobq__batch_reset(&statements);
         assert_ok(jobq__store_tx_statement(store, &r));
         db = open_application();
-        assert_non_null(carry_out(db, &r.statement));
+        assert_non_null(execute_statement(db, &r.statement));
         sqlite3_close(db);
     }
     assert_int_equal(find_job("a")->state, 3);
@@ -996,8 +999,8 @@ static void test_o1_done_with_its_result(void **state)
     assert_string_equal(contract_strays("q"), "");
 }
 
-/* The job's traces and key go with it. */
-static void test_o1_done_with_all(void **state)
+/* Completing a job in a transaction deletes its progress and releases its unique key. */
+static void test_o1_done_removes_progress_and_key(void **state)
 {
     jobq_settlement s;
     jobq_tx_params r = {.worker = TEXT("w"), .done = &s, .out = &statements};
@@ -1018,10 +1021,10 @@ static void test_o1_done_with_all(void **state)
     jobq__batch_reset(&statements);
     assert_ok(jobq__store_tx_statement(store, &r));
     db = open_application();
-    assert_non_null(carry_out(db, &r.statement));
+    assert_non_null(execute_statement(db, &r.statement));
     sqlite3_close(db);
     assert_null(find_job("a"));
-    assert_int_equal(ask("SELECT count(*) FROM jobqueue_result"), 0);
+    assert_int_equal(query_int("SELECT count(*) FROM jobqueue_result"), 0);
     maintain_all();
     reserve_one("w", "q", "b");
     assert_string_equal(contract_strays("q"), "");
@@ -1042,15 +1045,15 @@ static void test_o1_done_in_a_transaction(void **state)
     assert_ok(jobq__store_tx_statement(store, &r));
     db = open_application();
     run_sql(db, "CREATE TABLE work(n); BEGIN; INSERT INTO work VALUES(1)");
-    assert_non_null(carry_out(db, &r.statement));
+    assert_non_null(execute_statement(db, &r.statement));
     run_sql(db, "COMMIT");
     assert_null(find_job("a"));
     assert_int_equal(settle_with("w", &s), JOBQ_ELEASE);
     run_sql(db, "BEGIN; INSERT INTO work VALUES(2)");
-    assert_null(carry_out(db, &r.statement));
+    assert_null(execute_statement(db, &r.statement));
     run_sql(db, "ROLLBACK");
     sqlite3_close(db);
-    assert_int_equal(ask("SELECT count(*) FROM work"), 1);
+    assert_int_equal(query_int("SELECT count(*) FROM work"), 1);
 }
 
 static void test_b8_all_as_text(void **state)
@@ -1077,8 +1080,8 @@ static void test_o1_done_as_text(void **state)
     as_text = false;
 }
 
-/* Rule B7: $2 is the second value wherever it stands; other names are refused. */
-static void test_b7_numbered_places(void **state)
+/* rule B7: $2 binds the second value regardless of its position. Named parameters are rejected. */
+static void test_b7_numbered_placeholders(void **state)
 {
     static const struct {
         const char *sql;
@@ -1103,7 +1106,7 @@ static void test_b7_numbered_places(void **state)
     }
 }
 
-/* Rule B7: a guard looks. What it would write could stay though the push was refused. */
+/* rule B7: guards must be read-only, because their writes could persist after a rejected push. */
 static void test_b7_writing_guard(void **state)
 {
     static const char *const writing[] = {"DELETE FROM jobqueue_ready RETURNING 0",
@@ -1124,8 +1127,8 @@ static void test_b7_writing_guard(void **state)
     assert_string_equal(contract_strays("q"), "");
 }
 
-/* Rules B7, O1: what would end the transaction is refused wherever it hides, and the jobs pushed
- * with it are not stored. */
+/* rules B7, O1: transaction control statements are rejected even after comments or whitespace. No
+ * job in the batch is stored. */
 static void test_b7_hidden_commit(void **state)
 {
     static const char *const hidden[] = {"/* x */ COMMIT",
@@ -1161,14 +1164,14 @@ static void test_b7_hidden_commit(void **state)
     assert_int_equal(e.result, 0);
 }
 
-static void test_b7_guard_amid_a_call(void **state)
+static void test_b7_guard_within_a_batch(void **state)
 {
     (void)state;
     expect_guard_amid_a_call("jobqueue_jobs");
 }
 
-/* Rules B7, O1: the caller's statement holds the write lock, so it ends with the call's deadline;
- * nothing of the call is stored, and the connection goes on. */
+/* rules B7, O1: guards and effects hold the write lock, so they are interrupted at read_timeout.
+ * The call is rolled back and the connection stays usable. */
 static void test_o1_slow_statements(void **state)
 {
     static const char slow[] =
@@ -1177,7 +1180,7 @@ static void test_o1_slow_statements(void **state)
     jobq_push items[2] = {job_item("b", "q"), job_item("c", "q")};
     jobq_statement guard = {0};
     char text[512], sql[2][300];
-    jobq__store *hasty;
+    jobq__store *short_timeout;
     int64_t began;
 
     (void)state;
@@ -1188,31 +1191,31 @@ static void test_o1_slow_statements(void **state)
     snprintf(text, sizeof(text), "sqlite://%s?read_timeout=0.3", path);
     snprintf(sql[0], sizeof(sql[0]), "%s SELECT count(*) FROM n", slow);
     snprintf(sql[1], sizeof(sql[1]), "CREATE TABLE own AS %s SELECT i FROM n WHERE i<0", slow);
-    hasty = contract_open(text);
+    short_timeout = contract_open(text);
     guard.text = (jobq_slice){sql[0], strlen(sql[0])};
     items[1].guard = &guard;
     began = jobq__clock_mono_ms();
-    assert_code(jobq__store_push(hasty, items, 2), JOBQ_ETIMEOUT);
+    assert_code(jobq__store_push(short_timeout, items, 2), JOBQ_ETIMEOUT);
     assert_true(jobq__clock_mono_ms() - began >= 250);
     assert_said("the guard took longer than read_timeout (0.3 s");
     assert_true(jobq_error_is_retryable(jobq_error_last()));
     assert_null(find_job("b"));
     e.statement.text = (jobq_slice){sql[1], strlen(sql[1])};
-    assert_code(jobq__store_execute_fenced(hasty, &e), JOBQ_ETIMEOUT);
+    assert_code(jobq__store_execute_fenced(short_timeout, &e), JOBQ_ETIMEOUT);
     assert_said("the effect took longer than read_timeout (0.3 s");
-    assert_int_equal(ask("SELECT count(*) FROM sqlite_schema WHERE name='own'"), 0);
+    assert_int_equal(query_int("SELECT count(*) FROM sqlite_schema WHERE name='own'"), 0);
     e.statement.text = TEXT("CREATE TABLE own(x)");
-    assert_ok(jobq__store_execute_fenced(hasty, &e)); /* its connection and the lock are free */
+    assert_ok(jobq__store_execute_fenced(short_timeout, &e)); /* the lock was released */
     assert_int_equal(e.result, 0);
     items[1].guard = NULL;
-    assert_ok(jobq__store_push(hasty, items, 2));
+    assert_ok(jobq__store_push(short_timeout, items, 2));
     assert_non_null(find_job("c"));
-    jobq__store_free(hasty);
-    check_places();
+    jobq__store_free(short_timeout);
+    check_job_states();
 }
 
-/* Rules K3, O1: trouble of the store is no mistake in the statement. */
-static void test_o1_effect_without_room(void **state)
+/* rules K3, O1: a full disk is reported as an I/O error, not as an invalid statement. */
+static void test_o1_effect_on_full_disk(void **state)
 {
     static const struct {
         const char *sql;
@@ -1221,7 +1224,7 @@ static void test_o1_effect_without_room(void **state)
                  {"INSERT INTO own VALUES(1)", 0},
                  {"INSERT INTO own VALUES(1)", JOBQ_EINVAL},
                  {"INSERT OR ROLLBACK INTO own VALUES(1)", JOBQ_EINVAL},
-                 {"PRAGMA max_page_count=1", 0}, /* as many as there are */
+                 {"PRAGMA max_page_count=1", 0}, /* caps the file at its current size */
                  {"INSERT INTO own VALUES(zeroblob(1000000))", JOBQ_EIO}};
     jobq_fenced_params e = {.worker = TEXT("w"), .queue = TEXT("q"), .out = &statements};
 
@@ -1236,7 +1239,7 @@ static void test_o1_effect_without_room(void **state)
     }
     assert_said("the disk is full");
     assert_true(jobq_error_is_retryable(jobq_error_last()));
-    assert_int_equal(ask("SELECT count(*) FROM own"), 1);
+    assert_int_equal(query_int("SELECT count(*) FROM own"), 1);
 }
 
 /* ---- the schema ------------------------------------------------------------------------------ */
@@ -1299,7 +1302,7 @@ static void test_unused_queues_are_deleted(void **state)
     assert_ok(jobq__store_capacity(store, &limit));
     assert_ok(settle_op("w", reserve_one("w", "unused", "a"), JOBQ_OP_DONE));
     maintain_all();
-    assert_int_equal(ask("SELECT count(*) FROM jobqueue_queue"), 2);
+    assert_int_equal(query_int("SELECT count(*) FROM jobqueue_queue"), 2);
     push_job("c", "unused");
     assert_string_equal(find_job("c")->queue.p, "unused");
 }
@@ -1445,8 +1448,8 @@ static void test_cost_beside_one_large_queue(void **state)
 
 /* ---- inconsistent rows ----------------------------------------------------------------------- */
 
-/* Rule C6: an entry that hands have made of a job that stands elsewhere blocks nobody. */
-static void test_c6_twice_in_line(void **state)
+/* rule C6: a manually inserted duplicate entry does not block the queue. */
+static void test_c6_duplicate_entry_does_not_block(void **state)
 {
     static const char *const twice[] = {
         "INSERT INTO jobqueue_ready SELECT queue, rank, available_at+1, seq FROM jobqueue_job "
@@ -1474,26 +1477,27 @@ static void test_c6_twice_in_line(void **state)
     }
 }
 
-static void delete_records(void)
+static void delete_worker_records(void)
 {
     execute("DELETE FROM jobqueue_worker");
 }
 
-static void pass_look(void)
+static void force_orphan_check(void)
 {
-    jobq__store_disconnect(store); /* a new handle looks at once */
+    jobq__store_disconnect(store); /* a new handle checks for orphans immediately */
 }
 
-static void test_c5_ownerless_come_back(void **state)
+static void test_c5_orphaned_jobs_are_rescued(void **state)
 {
     (void)state;
-    expect_ownerless_come_back(delete_records, pass_look);
+    expect_ownerless_come_back(delete_worker_records, force_orphan_check);
 }
 
-/* ---- self-checks ----------------------------------------------------------------------------- */
+/* ---- diagnostics ----------------------------------------------------------------------------- */
 
-/* Rule N5: what can go wrong between the tables is found, each job with the states it stands in. */
-static void test_n5_audit_finds(void **state)
+/* rule N5: the audit reports inconsistencies between tables, with the states of each affected
+ * job. */
+static void test_n5_audit_finds_inconsistencies(void **state)
 {
     (void)state;
     begin_worker("w", 3600000);
@@ -1525,19 +1529,19 @@ static void test_n5_audit_finds(void **state)
             "DELETE FROM jobqueue_reserved");
 }
 
-static void assert_holds(const char *text, const char *part)
+static void assert_contains(const char *text, const char *part)
 {
     if (!strstr(text, part))
         fail_msg("\"%s\" holds no \"%s\"", text, part);
 }
 
-/* What is advised where the text of a remark holds `part`. */
+/* Returns the advice of the finding whose text contains `part`. */
 static const char *advice_on(const char *part)
 {
     jobq_diagnose_params e = {.out = &statements};
 
     jobq__batch_reset(&statements);
-    (void)jobq__store_diagnose(store, &e); /* what was remarked stays of one that fails */
+    (void)jobq__store_diagnose(store, &e); /* findings are available even on failure */
     for (const jobq_finding_record *r = e.findings; r; r = r->next)
         if (strstr(r->text, part))
             return r->advice;
@@ -1547,8 +1551,8 @@ static const char *advice_on(const char *part)
 
 static char printed[20000];
 
-/* The new store beside the test's that is advised. */
-static void make_beside(void)
+/* Creates the fresh store from which the advice says to copy definitions. */
+static void create_reference_store(void)
 {
     jobq__store *mine = store;
     char text[400];
@@ -1560,7 +1564,7 @@ static void make_beside(void)
     store = mine;
 }
 
-/* Carries out in the file what the advice tells to print out of a new store. */
+/* Runs the advised command on the fresh store and executes its output on the test's database. */
 static void follow_advice(const char *advice)
 {
     char text[800], beside[400];
@@ -1568,7 +1572,7 @@ static void follow_advice(const char *advice)
     FILE *pipe;
     size_t n;
 
-    assert_holds(advice, "jobqueue migrate --dsn sqlite:NEW");
+    assert_contains(advice, "jobqueue migrate --dsn sqlite:NEW");
     at = strstr(advice, "`sqlite3 NEW ");
     assert_non_null(at);
     snprintf(beside, sizeof(beside), "%s.new", path);
@@ -1583,7 +1587,7 @@ static void follow_advice(const char *advice)
     execute(printed);
 }
 
-/* Rule N5: missing and foreign parts of the schema, with what mends them. */
+/* rule N5: diagnostics report missing or altered schema objects, and their advice repairs them. */
 static void test_n5_schema_is_compared(void **state)
 {
     jobq_diagnose_params e = {.out = &statements};
@@ -1607,16 +1611,16 @@ static void test_n5_schema_is_compared(void **state)
     assert_int_equal(seen, 2);
     assert_string_equal(contract_remarks(JOBQ_DIAGNOSE_PROBLEM),
                         "schema: the trigger jobqueue_key_released is missing; ");
-    make_beside();
+    create_reference_store();
     follow_advice(advice_on("jobqueue_key_released"));
     execute("DROP TRIGGER jobqueue_push_insert");
     follow_advice(advice_on("jobqueue_push_insert"));
     assert_string_equal(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "");
 }
 
-static long fake_magic; /* 0: the true one */
+static long fake_magic; /* 0 reports the real file system type */
 
-/* In place of the C library's: what kind of file system a folder lies on. */
+/* Overrides libc's statfs so that tests can fake the file system type. */
 int statfs(const char *name, struct statfs *out)
 {
     long rc = syscall(SYS_statfs, name, out);
@@ -1626,7 +1630,8 @@ int statfs(const char *name, struct statfs *out)
     return (int)rc;
 }
 
-/* Rule N5: network file systems are refused; the remark is there although nothing can be opened. */
+/* rule N5: network file systems are rejected. Diagnostics report this without opening the
+ * database. */
 static void test_n5_network_file_system(void **state)
 {
     jobq_push item = job_item("b", "q");
@@ -1637,9 +1642,9 @@ static void test_n5_network_file_system(void **state)
     fake_magic = 0x6969;
     assert_code(jobq__store_push(store, &item, 1), JOBQ_ECONF);
     assert_said("network file system (NFS)");
-    assert_holds(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "lies on NFS");
+    assert_contains(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "lies on NFS");
     fake_magic = 0x65735546;
-    assert_holds(contract_remarks(JOBQ_DIAGNOSE_NOTE), "lies on FUSE");
+    assert_contains(contract_remarks(JOBQ_DIAGNOSE_NOTE), "lies on FUSE");
     assert_string_equal(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "");
     fake_magic = 0;
     assert_int_equal(push_item(&item), 0);
@@ -1651,14 +1656,14 @@ static void test_n5_settings(void **state)
 
     (void)state;
     push_job("a", "q");
-    assert_holds(contract_remarks(JOBQ_DIAGNOSE_NOTE), "synchronous is normal");
+    assert_contains(contract_remarks(JOBQ_DIAGNOSE_NOTE), "synchronous is normal");
     jobq__store_free(store);
     snprintf(text, sizeof(text), "sqlite://%s", path);
     store = contract_open(text);
-    assert_holds(contract_remarks(JOBQ_DIAGNOSE_OK), "journal_mode wal, synchronous full");
+    assert_contains(contract_remarks(JOBQ_DIAGNOSE_OK), "journal_mode wal, synchronous full");
     assert_string_equal(contract_remarks(JOBQ_DIAGNOSE_NOTE), "");
     assert_int_equal(chmod(path, 0644), 0);
-    assert_holds(contract_remarks(JOBQ_DIAGNOSE_NOTE), "(mode 0644)");
+    assert_contains(contract_remarks(JOBQ_DIAGNOSE_NOTE), "(mode 0644)");
 }
 
 static void collect(void *payload, const jobq_finding *f)
@@ -1669,40 +1674,40 @@ static void collect(void *payload, const jobq_finding *f)
     snprintf(all + n, 4000 - n, "%s: %s -> %s\n", f->check, f->text, f->advice ? f->advice : "");
 }
 
-/* Rule N5: a read-only file is said to be one, and by whom. */
+/* rule N5: diagnostics report that the current user cannot write the file. */
 static void test_n5_read_only(void **state)
 {
-    char folder[200], text[300], found[4000] = "";
+    char directory[200], text[300], found[4000] = "";
     jobq_queue *queue;
 
     (void)state;
-    snprintf(folder, sizeof(folder), "%s/ro-look", jobq_test_folder());
-    if (!mount_small(folder, "size=80m")) {
+    snprintf(directory, sizeof(directory), "%s/ro-look", jobq_test_folder());
+    if (!mount_small(directory, "size=80m")) {
         print_message("skipped: a read-only file system needs root and mount\n");
         skip();
     }
     jobq__store_free(store);
-    snprintf(path, sizeof(path), "%s/q.db", folder);
+    snprintf(path, sizeof(path), "%s/q.db", directory);
     snprintf(text, sizeof(text), "sqlite://%s", path);
     store = contract_open(text);
     push_job("a", "q");
     jobq__store_disconnect(store);
-    assert_int_equal(mount("tmpfs", folder, "tmpfs", MS_REMOUNT | MS_RDONLY, NULL), 0);
-    assert_holds(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "cannot be written by this user");
-    assert_holds(advice_on("cannot be written"), "mount its file system for writing");
+    assert_int_equal(mount("tmpfs", directory, "tmpfs", MS_REMOUNT | MS_RDONLY, NULL), 0);
+    assert_contains(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "cannot be written by this user");
+    assert_contains(advice_on("cannot be written"), "mount its file system for writing");
     assert_ok(jobq_queue_new(text, NULL, &queue));
     assert_true(jobq_queue_doctor(queue, collect, found) < 0);
-    assert_holds(found, "is read-only (opening) -> let this user write the file and its folder");
+    assert_contains(found, "is read-only (opening) -> let this user write the file and its folder");
     jobq_queue_free(queue);
-    assert_int_equal(mount("tmpfs", folder, "tmpfs", MS_REMOUNT, NULL), 0);
+    assert_int_equal(mount("tmpfs", directory, "tmpfs", MS_REMOUNT, NULL), 0);
     assert_string_equal(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "");
     jobq__store_free(store);
     store = contract_open("memory:");
-    umount(folder);
+    umount(directory);
 }
 
 /* A damaged page is found. */
-static void test_n5_damage(void **state)
+static void test_n5_corrupt_page_is_detected(void **state)
 {
     char zeros[4096] = "";
     int64_t root;
@@ -1715,7 +1720,7 @@ static void test_n5_damage(void **state)
         snprintf(id, sizeof(id), "job-%d", i);
         push_job(id, "q");
     }
-    root = ask("SELECT rootpage FROM sqlite_master WHERE name='jobqueue_ready'");
+    root = query_int("SELECT rootpage FROM sqlite_master WHERE name='jobqueue_ready'");
     execute("PRAGMA wal_checkpoint(TRUNCATE)");
     jobq__store_disconnect(store);
     memset(zeros, 0x5a, sizeof(zeros));
@@ -1723,7 +1728,7 @@ static void test_n5_damage(void **state)
     assert_true(fd >= 0);
     assert_int_equal(pwrite(fd, zeros, sizeof(zeros), (root - 1) * 4096), sizeof(zeros));
     close(fd);
-    assert_holds(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "damage: the file is damaged");
+    assert_contains(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "damage: the file is damaged");
     jobq__store_free(store);
     store = contract_open("memory:");
 }
@@ -1737,7 +1742,7 @@ int main(void)
                     JOBQ_FEATURE_UNIQUE | JOBQ_FEATURE_ATOMIC_BATCH | JOBQ_FEATURE_FILE |
                     JOBQ_FEATURE_DUE_ORDER | JOBQ_FEATURE_HOST_CLOCK | JOBQ_FEATURE_USER_STATEMENT |
                     JOBQ_FEATURE_TX_STATEMENT,
-        .check = check_places,
+        .check = check_job_states,
     };
     static const struct CMUnitTest own[] = {
         cmocka_unit_test(test_p2_file_is_private),
@@ -1752,8 +1757,8 @@ int main(void)
         cmocka_unit_test(test_locked_beyond_the_deadline),
         cmocka_unit_test(test_c5_lock_held_beyond_a_lease),
         cmocka_unit_test(test_c5_others_waited_for_the_lock),
-        cmocka_unit_test(test_c5_a_moment_after_a_stall),
-        cmocka_unit_test(test_c5_holder_was_slow),
+        cmocka_unit_test(test_c5_grace_period_after_lock_wait),
+        cmocka_unit_test(test_c5_slow_writer_extends_leases),
         cmocka_unit_test(test_file_vanishes),
         cmocka_unit_test(test_wait_notices_deletion),
         cmocka_unit_test(test_k3_disk_full),
@@ -1765,16 +1770,16 @@ int main(void)
         cmocka_unit_test(test_b8_replace_in_a_transaction),
         cmocka_unit_test(test_o1_done_in_a_transaction),
         cmocka_unit_test(test_o1_done_with_its_result),
-        cmocka_unit_test(test_o1_done_with_all),
+        cmocka_unit_test(test_o1_done_removes_progress_and_key),
         cmocka_unit_test(test_b8_all_as_text),
         cmocka_unit_test(test_b8_replace_as_text),
         cmocka_unit_test(test_o1_done_as_text),
-        cmocka_unit_test(test_b7_numbered_places),
+        cmocka_unit_test(test_b7_numbered_placeholders),
         cmocka_unit_test(test_b7_hidden_commit),
-        cmocka_unit_test(test_b7_guard_amid_a_call),
+        cmocka_unit_test(test_b7_guard_within_a_batch),
         cmocka_unit_test(test_b7_writing_guard),
         cmocka_unit_test(test_b8_locked_new_file),
-        cmocka_unit_test(test_o1_effect_without_room),
+        cmocka_unit_test(test_o1_effect_on_full_disk),
         cmocka_unit_test(test_o1_slow_statements),
         cmocka_unit_test(test_prerelease_schema_is_rejected),
         cmocka_unit_test(test_truncated_and_dropped_tables),
@@ -1783,14 +1788,14 @@ int main(void)
         cmocka_unit_test(test_cost_with_stale_statistics),
         cmocka_unit_test(test_cost_with_fresh_statistics),
         cmocka_unit_test(test_cost_beside_one_large_queue),
-        cmocka_unit_test(test_c6_twice_in_line),
-        cmocka_unit_test(test_c5_ownerless_come_back),
-        cmocka_unit_test(test_n5_audit_finds),
+        cmocka_unit_test(test_c6_duplicate_entry_does_not_block),
+        cmocka_unit_test(test_c5_orphaned_jobs_are_rescued),
+        cmocka_unit_test(test_n5_audit_finds_inconsistencies),
         cmocka_unit_test(test_n5_schema_is_compared),
         cmocka_unit_test(test_n5_network_file_system),
         cmocka_unit_test(test_n5_settings),
         cmocka_unit_test(test_n5_read_only),
-        cmocka_unit_test(test_n5_damage),
+        cmocka_unit_test(test_n5_corrupt_page_is_detected),
     };
 
     return contract_main(&sqlite, own, sizeof(own) / sizeof(own[0]));

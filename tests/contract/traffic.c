@@ -1,13 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Three workers, two queues, four unique keys, a capacity that comes and goes: pushes of every
- * kind, every settlement, lapsed leases, cancelled, cleared, replayed and forgotten jobs. The
- * ledger knows only which jobs were ended: none of them may be handed out again (rule C3). In the
- * end every job is gone, every unique key is free (rule B6) and all of a queue's places are (rule
- * B4).
+ * Randomized test with three workers, two queues, four unique keys and changing capacities. It
+ * mixes all kinds of pushes and settlements with lease expiry and administrative operations. A
+ * finished job must never be delivered again (rule C3). At the end, no jobs may remain, and all
+ * unique keys (rule B6) and all capacity (rule B4) must be free.
  *
- * The seed is printed and can be given (JOBQUEUE_TEST_SEED), the number of steps too
- * (JOBQUEUE_TEST_STEPS).
+ * JOBQUEUE_TEST_SEED and JOBQUEUE_TEST_STEPS override the seed and the number of steps.
  */
 #include "contract/traffic.h"
 
@@ -20,33 +18,33 @@
 
 enum { JOBS = 4000, HELD = 64, WORKERS = 3, KEYS = 4, LEASE_MS = 100000 };
 
-/* DEAD: it may be put back. ENDED: it may not be seen again. */
-typedef enum { NEVER, THERE, DEAD, ENDED } fate;
+/* A DEAD job can be retried. An ENDED job must never reappear. */
+typedef enum { NOT_STORED, STORED, DEAD, ENDED } ledger_state;
 
 typedef struct {
     char id[40];
-    fate fate;
+    ledger_state ledger_state;
 } known_job;
 
 typedef struct {
     char id[40], queue[4];
     jobq_settlement s;
     int worker;
-} handout;
+} delivery;
 
 static struct {
     unsigned seed;
     known_job jobs[JOBS];
     int count, held_count;
-    handout held[HELD];
-    int stored, handed_out, settled, stale, cancelled, replayed, replaced, full;
+    delivery held[HELD];
+    int stored, delivered, settled, stale, cancelled, replayed, replaced, full;
 } t;
 
 static const char *const queues[] = {"qa", "qb"};
 static const char *const workers[WORKERS] = {"w0", "w1", "w2"};
 static const char *const keys[KEYS] = {"k0", "k1", "k2", "k3"};
 
-static unsigned dice(unsigned n)
+static unsigned random_below(unsigned n)
 {
     t.seed = t.seed * 1103515245u + 12345u;
     return (t.seed >> 16) % n;
@@ -60,35 +58,35 @@ static known_job *look_up(jobq_slice id)
     return NULL;
 }
 
-/* One of that fate if a few looks find any. */
-static known_job *any_job(fate wanted)
+/* Picks a random job, trying up to 30 times to find one in the wanted state. */
+static known_job *any_job(ledger_state wanted)
 {
     known_job *job = NULL;
 
-    for (int i = 0; i < 30 && t.count && (!job || job->fate != wanted); i++)
-        job = &t.jobs[dice((unsigned)t.count)];
+    for (int i = 0; i < 30 && t.count && (!job || job->ledger_state != wanted); i++)
+        job = &t.jobs[random_below((unsigned)t.count)];
     return job;
 }
 
-static void mark(const char *id, fate fate_now)
+static void mark(const char *id, ledger_state new_state)
 {
     known_job *job = look_up(jobq__slice_text(id));
 
     if (job)
-        job->fate = fate_now;
+        job->ledger_state = new_state;
 }
 
 /* ---- pushing --------------------------------------------------------------------------------- */
 
 static void set_key(jobq_push *item)
 {
-    if (dice(2))
+    if (random_below(2))
         return;
-    item->unique = TEXT(keys[dice(KEYS)]);
-    if (dice(3) == 0)
+    item->unique = TEXT(keys[random_below(KEYS)]);
+    if (random_below(3) == 0)
         return;
     item->on_duplicate = JOBQ_DUPLICATE_REPLACE;
-    item->max_wait_ms = dice(2) ? 30000 : 0;
+    item->max_wait_ms = random_below(2) ? 30000 : 0;
 }
 
 static void push_new(void)
@@ -99,30 +97,30 @@ static void push_new(void)
 
     if (t.count == JOBS)
         return;
-    if (dice(2))
+    if (random_below(2))
         jobq__id_new_job(job->id);
     else
         snprintf(job->id, sizeof(job->id), "own-%d", t.count);
     t.count++;
-    item = job_item(job->id, queues[dice(2)]);
+    item = job_item(job->id, queues[random_below(2)]);
     item.fresh_id = strncmp(job->id, "own", 3) != 0;
-    item.priority = contract_has(JOBQ_FEATURE_PRIORITY) ? priorities[dice(5)] : 0;
-    item.delay_ms = dice(3) ? 0 : 20000;
+    item.priority = contract_has(JOBQ_FEATURE_PRIORITY) ? priorities[random_below(5)] : 0;
+    item.delay_ms = random_below(3) ? 0 : 20000;
     set_key(&item);
     assert_ok(jobq__store_push(store, &item, 1));
     assert_int_not_equal(item.result, JOBQ_EEXISTS);
     t.replaced += item.result == 2;
     t.full += item.result == JOBQ_EFULL;
     if (item.result == 0 || (item.result == 2 && strcmp(item.holder, job->id) == 0)) {
-        job->fate = THERE;
+        job->ledger_state = STORED;
         t.stored++;
     }
 }
 
-/* ---- handing out and settling ---------------------------------------------------------------- */
+/* ---- reserving and settling ------------------------------------------------------------------ */
 
-/* One whose lease was over begins anew. */
-static void live(const char *worker, int64_t lease_ms)
+/* JOBQ_ELEASE is acceptable: a worker that lost its lease starts a new one. */
+static void renew_lease(const char *worker, int64_t lease_ms)
 {
     jobq_renewal r = {.worker = TEXT(worker), .lease_ms = lease_ms};
     const int rc = jobq__store_renew(store, &r);
@@ -132,22 +130,22 @@ static void live(const char *worker, int64_t lease_ms)
 
 static void reserve_some(void)
 {
-    const int worker = (int)dice(WORKERS);
-    const char *queue = queues[dice(2)];
+    const int worker = (int)random_below(WORKERS);
+    const char *queue = queues[random_below(2)];
 
-    live(workers[worker], LEASE_MS);
-    reserve_jobs(workers[worker], queue, 1 + dice(3));
+    renew_lease(workers[worker], LEASE_MS);
+    reserve_jobs(workers[worker], queue, 1 + random_below(3));
     for (const jobq_record *r = got.first; r; r = r->next) {
-        handout *h = &t.held[t.held_count < HELD ? t.held_count++ : (int)dice(HELD)];
+        delivery *h = &t.held[t.held_count < HELD ? t.held_count++ : (int)random_below(HELD)];
         known_job *job = look_up(r->id);
 
         assert_non_null(job);
-        assert_int_not_equal(job->fate, NEVER);
-        if (job->fate == ENDED)
+        assert_int_not_equal(job->ledger_state, NOT_STORED);
+        if (job->ledger_state == ENDED)
             fail_msg("%s was handed out after its end", job->id);
-        job->fate = THERE;
-        t.handed_out++;
-        *h = (handout){.s = settlement(r, JOBQ_OP_DONE), .worker = worker};
+        job->ledger_state = STORED;
+        t.delivered++;
+        *h = (delivery){.s = settlement(r, JOBQ_OP_DONE), .worker = worker};
         snprintf(h->id, sizeof(h->id), "%s", job->id);
         snprintf(h->queue, sizeof(h->queue), "%s", queue);
     }
@@ -158,29 +156,29 @@ static void choose_op(jobq_settlement *s)
     static const uint8_t ops[] = {JOBQ_OP_DONE, JOBQ_OP_DONE,     JOBQ_OP_RETRY,   JOBQ_OP_REQUEUE,
                                   JOBQ_OP_DEAD, JOBQ_OP_FREE_KEY, JOBQ_OP_PROGRESS};
 
-    s->op = ops[dice(sizeof(ops))];
+    s->op = ops[random_below(sizeof(ops))];
     s->error = s->history = s->outcome = (jobq_slice){0};
     s->keep_ms = s->delay_ms = 0;
     s->keep_tombstone = false;
     s->reason = 1;
     if (s->op == JOBQ_OP_PROGRESS)
         s->outcome = TEXT("half");
-    else if (s->op != JOBQ_OP_FREE_KEY && dice(2))
+    else if (s->op != JOBQ_OP_FREE_KEY && random_below(2))
         s->history = TEXT("entry");
     if (s->op == JOBQ_OP_DEAD)
         s->error = TEXT("error");
     if (s->op == JOBQ_OP_RETRY)
-        s->delay_ms = dice(2) ? 30000 : 0;
-    if ((s->op == JOBQ_OP_DONE || s->op == JOBQ_OP_DEAD) && dice(2))
+        s->delay_ms = random_below(2) ? 30000 : 0;
+    if ((s->op == JOBQ_OP_DONE || s->op == JOBQ_OP_DEAD) && random_below(2))
         s->keep_ms = 60000;
-    s->keep_tombstone = s->op == JOBQ_OP_DONE && s->keep_ms && dice(2);
+    s->keep_tombstone = s->op == JOBQ_OP_DONE && s->keep_ms && random_below(2);
 }
 
 static void settle_any(void)
 {
-    const int i = t.held_count ? (int)dice((unsigned)t.held_count) : -1;
+    const int i = t.held_count ? (int)random_below((unsigned)t.held_count) : -1;
     jobq_settlement s;
-    handout h;
+    delivery h;
     int rc;
 
     if (i < 0)
@@ -202,57 +200,59 @@ static void settle_any(void)
         mark(h.id, DEAD);
 }
 
-/* ---- what people do -------------------------------------------------------------------------- */
+/* ---- administrative operations --------------------------------------------------------------- */
 
 static void cancel_any(void)
 {
-    const known_job *job = any_job(THERE);
-    jobq_cancel_params c = {.reason = 11, .keep_ms = dice(2) ? 60000 : 0, .history = TEXT("entry")};
+    const known_job *job = any_job(STORED);
+    jobq_cancel_params c = {
+        .reason = 11, .keep_ms = random_below(2) ? 60000 : 0, .history = TEXT("entry")};
 
     if (!job)
         return;
     c.id = jobq__slice_text(job->id);
-    c.hard = dice(2);
+    c.hard = random_below(2);
     assert_ok(jobq__store_cancel(store, &c));
     if (c.result != 0)
         return;
-    assert_int_equal(job->fate, THERE);
+    assert_int_equal(job->ledger_state, STORED);
     mark(job->id, DEAD);
     t.cancelled++;
 }
 
-static void mend_any(void)
+static void update_any_dead(void)
 {
     const known_job *job = any_job(DEAD);
-    const int what = dice(3) ? JOBQ_UPDATE_DEAD_RETRY : JOBQ_UPDATE_DEAD_DELETE;
+    const int what = random_below(3) ? JOBQ_UPDATE_DEAD_RETRY : JOBQ_UPDATE_DEAD_DELETE;
 
     if (!job || mend_job(store, what, job->id, false) != 0)
         return;
-    assert_int_equal(job->fate, DEAD);
-    mark(job->id, what == JOBQ_UPDATE_DEAD_RETRY ? THERE : ENDED);
+    assert_int_equal(job->ledger_state, DEAD);
+    mark(job->id, what == JOBQ_UPDATE_DEAD_RETRY ? STORED : ENDED);
     t.replayed += what == JOBQ_UPDATE_DEAD_RETRY;
 }
 
 static void clear_some(void)
 {
-    jobq_clear_params c = {.queue = TEXT(queues[dice(2)]), .limit = 3};
+    jobq_clear_params c = {.queue = TEXT(queues[random_below(2)]), .limit = 3};
 
-    if (dice(8) == 0)
+    if (random_below(8) == 0)
         assert_ok(jobq__store_clear(store, &c));
 }
 
 static void limit_any(void)
 {
     static const int64_t values[] = {0, 0, 3, 40};
-    jobq_capacity_params l = {.queue = TEXT(queues[dice(2)]), .value = values[dice(4)]};
+    jobq_capacity_params l = {.queue = TEXT(queues[random_below(2)]),
+                              .value = values[random_below(4)]};
 
     assert_ok(jobq__store_capacity(store, &l));
 }
 
-/* Leases lapse where nobody renews, delayed jobs become due, kept ones go. */
+/* Advances the clock so that leases, delays and retention periods can expire. */
 static void let_time_pass(void)
 {
-    const int64_t ms = dice(12) ? 25000 : LEASE_MS + 50000;
+    const int64_t ms = random_below(12) ? 25000 : LEASE_MS + 50000;
 
     pass_time(ms, ms);
     maintain_all();
@@ -260,17 +260,17 @@ static void let_time_pass(void)
 
 static void step(void)
 {
-    static void (*const deeds[])(void) = {push_new,     push_new,     push_new,     push_new,
-                                          reserve_some, reserve_some, reserve_some, settle_any,
-                                          settle_any,   settle_any,   settle_any,   cancel_any,
-                                          mend_any,     clear_some,   limit_any,    let_time_pass};
+    static void (*const operations[])(void) = {
+        push_new,        push_new,   push_new,   push_new,     reserve_some, reserve_some,
+        reserve_some,    settle_any, settle_any, settle_any,   settle_any,   cancel_any,
+        update_any_dead, clear_some, limit_any,  let_time_pass};
 
-    deeds[dice(sizeof(deeds) / sizeof(deeds[0]))]();
+    operations[random_below(sizeof(operations) / sizeof(operations[0]))]();
 }
 
-/* ---- the end of everything ------------------------------------------------------------------- */
+/* ---- draining and final checks --------------------------------------------------------------- */
 
-static int forget_dead(void)
+static int delete_dead(void)
 {
     jobq_batch shown = {.count = 0};
     jobq_list_params l = {.state = 4, .limit = 500, .keys_only = true, .out = &shown};
@@ -290,7 +290,7 @@ static void finish_queue(const char *queue)
             jobq_settlement s = settlement(r, JOBQ_OP_DONE);
             const known_job *job = look_up(r->id);
 
-            if (job && job->fate == ENDED)
+            if (job && job->ledger_state == ENDED)
                 fail_msg("%s was handed out after its end", job->id);
             assert_int_equal(settle_with("last", &s), 0);
             if (job)
@@ -311,17 +311,17 @@ static void end_all(void)
         pass_time(LEASE_MS + 100000, LEASE_MS + 100000);
         for (int i = 0; i < 5; i++)
             maintain_all();
-        live("last", 3600000);
+        renew_lease("last", 3600000);
         finish_queue("qa");
         finish_queue("qb");
-        forget_dead();
+        delete_dead();
     }
     assert_int_equal(left_in("qa"), 0);
     assert_int_equal(left_in("qb"), 0);
 }
 
-/* As if nothing had ever been there. */
-static void check_free(const char *queue)
+/* Checks that no unique key was leaked. */
+static void check_keys_free(const char *queue)
 {
     char id[16];
 
@@ -337,7 +337,7 @@ static void check_free(const char *queue)
     finish_queue(queue);
 }
 
-static void check_places(const char *queue)
+static void check_capacity_free(const char *queue)
 {
     jobq_capacity_params l = {.queue = TEXT(queue), .value = 3};
     char id[16];
@@ -363,7 +363,7 @@ void traffic_run(unsigned seed, int steps)
         step();
     print_message("%d stored, %d replaced, %d full, %d handed out, %d settled, %d stale, %d "
                   "cancelled, %d replayed\n",
-                  t.stored, t.replaced, t.full, t.handed_out, t.settled, t.stale, t.cancelled,
+                  t.stored, t.replaced, t.full, t.delivered, t.settled, t.stale, t.cancelled,
                   t.replayed);
     contract_check();
     for (size_t i = 0; i < 2; i++) {
@@ -373,8 +373,8 @@ void traffic_run(unsigned seed, int steps)
     }
     end_all();
     for (size_t i = 0; i < 2; i++) {
-        check_free(queues[i]);
-        check_places(queues[i]);
+        check_keys_free(queues[i]);
+        check_capacity_free(queues[i]);
         assert_int_equal(left_in(queues[i]), 0);
     }
     contract_check();

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The small words the contract's tests are written in.
+ * Helpers for the contract tests, declared in contract.h.
  */
 #include "contract/contract.h"
 #include "contract/guarantees.h"
@@ -248,7 +248,7 @@ void expect_reason_words(int64_t (*count_shown)(const char *where))
     }
 }
 
-/* rule N6: what people look for in a view. */
+/* rule N6: fixture for the tests of the SQL views. */
 void store_one_of_each(jobq_push *json)
 {
     jobq_push later = job_item("later", "mail");

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Options from anywhere: two bytes choose scope and style, the rest is lines "name=value". Every
- * value is taken or refused with a reason.
+ * Fuzzes option parsing. Two bytes select the scope and style, followed by "name=value" lines.
+ * Every rejected value must set an error.
  */
 #include <jobqueue/conf.h>
 

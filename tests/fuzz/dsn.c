@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * DSNs from anywhere: parsed or refused with a reason, and what is shown never holds the password.
+ * Fuzzes DSN parsing. A rejected DSN must set an error, and a masked DSN must hide the password.
  */
 #include "driver/driver.h"
 
@@ -32,7 +32,7 @@ static size_t occurrences(const char *text, const char *word)
     return n;
 }
 
-/* The password's own place is gone from what is shown; the same letters may stand elsewhere. */
+/* Compares occurrence counts, because the same string may also appear elsewhere in the DSN. */
 static void check_hidden(const char *dsn, const char *shown, jobq_slice password)
 {
     char *word = malloc(password.n + 1);
@@ -41,7 +41,7 @@ static void check_hidden(const char *dsn, const char *shown, jobq_slice password
     if (password.n)
         memcpy(word, password.p, password.n);
     word[password.n] = '\0';
-    if (password.n && !strchr(word, '*') && !strchr(dsn, '%')) /* as it stands in the text */
+    if (password.n && !strchr(word, '*') && !strchr(dsn, '%')) /* not percent-encoded */
         must(occurrences(shown, word) < occurrences(dsn, word));
     free(word);
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Headers from anywhere: one that is accepted says the same after it was written and read again.
+ * Fuzzes job header parsing. An accepted header must survive a round trip unchanged.
  */
 #include "payload/envelope.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Lines of "push -" from anywhere, guards included: taken or refused with a reason, and what was
- * taken is a job that could be stored.
+ * Fuzzes the input lines of "push -", including guards. A line must produce either an error or a
+ * valid job.
  */
 #include "console/cmd/ndjson.h"
 #include "console/cmd/push_guard.h"
@@ -19,8 +19,8 @@ static void must(int condition)
         abort();
 }
 
-/* Every param's bytes are read, so that a sanitizer sees one that points nowhere. */
-static void look_at(const jobq_statement *s)
+/* Reads every parameter's bytes so that a sanitizer detects invalid pointers. */
+static void read_params(const jobq_statement *s)
 {
     volatile unsigned sum = 0;
 
@@ -30,7 +30,7 @@ static void look_at(const jobq_statement *s)
             sum += ((const unsigned char *)s->params[i].bytes.p)[k];
 }
 
-static void check_taken(jobq_message *m)
+static void check_accepted(jobq_message *m)
 {
     jobq_push item = {0};
     int rc = jobq__message_prepare(m, "default", 1 << 20, &item);
@@ -41,11 +41,11 @@ static void check_taken(jobq_message *m)
     must(item.id.n > 0 && item.name.n > 0 && item.name.n <= 255 && item.queue.n > 0);
     must(item.priority <= 9 && item.version >= 1);
     if (item.guard)
-        look_at(item.guard);
+        read_params(item.guard);
 }
 
-/* Words of --guard-param: cut at line ends. */
-static void try_words(char *text, jobq_message *m)
+/* Uses the first line as a guard and the others as --guard-param arguments. */
+static void try_guard_args(char *text, jobq_message *m)
 {
     const char *words[8];
     jobq__arena arena = {0};
@@ -72,9 +72,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     rc = jobq__ndjson_parse((const char *)data, size, base, m);
     must(rc == 0 || jobq_error_code(jobq_error_last()) == rc);
     if (rc == 0)
-        check_taken(m);
+        check_accepted(m);
     jobq_message_reset(m);
-    try_words(text, m);
+    try_guard_args(text, m);
     free(text);
     jobq_conf_free(base);
     jobq_message_free(m);

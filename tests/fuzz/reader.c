@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Bodies from anywhere: the first byte chooses the format, the rest is read. What is accepted must
- * come out the same through writer, JSON text and back; what is refused must be refused by every
- * way of reading.
+ * Fuzzes payload decoding. The first byte selects the format. An accepted payload must survive a
+ * round trip through the writer and JSON. A rejected payload must be rejected by every decoding
+ * function.
  */
 #include <jobqueue/payload.h>
 

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * What stores keep beside a job, from anywhere: outcomes, errors, history entries, the bodies of
- * failed hooks. The first byte chooses. What is readable says the same after it was written and
- * read again.
+ * Fuzzes the decoders for results, errors, history entries and failure hook bodies. The first byte
+ * selects the decoder. Accepted input must survive a round trip.
  */
 #include "core/job/failure_hook.h"
 #include "core/job/result.h"
@@ -31,7 +30,7 @@ static jobq_slice bytes_of(const jobq__buf *out)
     return jobq__slice(out->p, out->n);
 }
 
-static void try_outcome(jobq_slice bytes, jobq__arena *arena, jobq__buf *out)
+static void try_result(jobq_slice bytes, jobq__arena *arena, jobq__buf *out)
 {
     jobq__stored_result first, second;
 
@@ -48,8 +47,8 @@ static void try_outcome(jobq_slice bytes, jobq__arena *arena, jobq__buf *out)
     same(first.refusal, second.refusal);
 }
 
-/* Writing tidies texts; what was tidied stays as it is. */
-static void try_fault(jobq_slice bytes, jobq__arena *arena, jobq__buf *out)
+/* Writing sanitizes strings, so only the second round trip must leave them unchanged. */
+static void try_job_error(jobq_slice bytes, jobq__arena *arena, jobq__buf *out)
 {
     jobq__job_error first, second, third;
 
@@ -85,7 +84,7 @@ static void try_entry(jobq_slice bytes, jobq__arena *arena, jobq__buf *out)
     same(second.message, third.message);
 }
 
-static void try_follow(jobq_slice bytes, jobq__arena *arena, jobq__buf *out)
+static void try_failure_hook(jobq_slice bytes, jobq__arena *arena, jobq__buf *out)
 {
     jobq__dead_job death = {0}, again = {0};
     const jobq_push *push;
@@ -105,8 +104,8 @@ static void try_follow(jobq_slice bytes, jobq__arena *arena, jobq__buf *out)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    static void (*const tries[])(jobq_slice, jobq__arena *, jobq__buf *) = {try_outcome, try_fault,
-                                                                            try_entry, try_follow};
+    static void (*const tries[])(jobq_slice, jobq__arena *, jobq__buf *) = {
+        try_result, try_job_error, try_entry, try_failure_hook};
     jobq__arena arena = {0};
     jobq__buf out = {0};
 

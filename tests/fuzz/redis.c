@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * What a Redis server answers, from anywhere and in pieces of any size: values that can be walked
- * over, or no protocol. Texts in them are read as what stores keep: entries, numbers, addresses,
- * stored jobs.
+ * Fuzzes the Redis reply parser with input in chunks of varying size. It must produce valid values
+ * or a protocol error. The values are then parsed as entry ids, numbers, addresses and stored jobs.
  */
 #include "driver/redis/redis.h"
 #include "driver/driver.h"
@@ -68,7 +67,7 @@ static void walk_over(const rds_value *value, int depth)
     }
 }
 
-/* The first byte: how many bytes come at once. */
+/* The first byte selects the chunk size. */
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     const size_t step = size ? (size_t)data[0] + 1 : 1;

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * main for the fuzz targets where no fuzzer drives them: gives every file named, and every file of
- * the folders named, to the target once. Prints TAP with one line a folder or file; a crash ends
- * it.
+ * Runs a fuzz target without a fuzzer, once for each file given and each file in the directories
+ * given. Prints one TAP line per argument.
  */
 #include <dirent.h>
 #include <errno.h>
@@ -14,7 +13,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-/* The input lies in a block of exactly its size, so that a sanitizer sees a read behind it. */
+/* The buffer has exactly the input's size so that a sanitizer detects reads past the end. */
 static int replay_file(const char *path)
 {
     FILE *f = fopen(path, "rb");

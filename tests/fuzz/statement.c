@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Statements from anywhere: judged, copied, and rewritten for each client's placeholders. The first
- * byte is how many values there are said to be.
+ * Fuzzes statement validation, copying and placeholder rewriting. The first byte selects the number
+ * of parameters.
  */
 #include "core/job/statement.h"
 #include "util/error.h"
@@ -11,7 +11,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-enum { MOST = 110 };
+enum { MAX_PARAMS = 110 };
 
 static void must(int condition)
 {
@@ -19,7 +19,7 @@ static void must(int condition)
         abort();
 }
 
-/* As many bytes of values as there are bytes left, dealt out. */
+/* Derives the parameters' types and lengths from the input. */
 static void make_params(jobq_param *params, size_t n, const uint8_t *data, size_t size)
 {
     for (size_t i = 0; i < n; i++) {
@@ -30,7 +30,7 @@ static void make_params(jobq_param *params, size_t n, const uint8_t *data, size_
     }
 }
 
-/* Written once more for the same client nothing changes but what was doubled for it. */
+/* Rewriting must be idempotent, except for the format style, which doubles percent signs. */
 static void try_adapt(jobq__arena *arena, const jobq_statement *s)
 {
     for (int kind = JOBQ_PLACEHOLDER_NATIVE; kind <= JOBQ_PLACEHOLDER_DOLLAR; kind++) {
@@ -48,14 +48,14 @@ static void try_adapt(jobq__arena *arena, const jobq_statement *s)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    jobq_param params[MOST];
+    jobq_param params[MAX_PARAMS];
     jobq__arena arena = {0};
     jobq_statement s = {.params = params}, copy;
     int rc;
 
     if (size < 1)
         return 0;
-    s.param_count = data[0] % MOST;
+    s.param_count = data[0] % MAX_PARAMS;
     s.text = jobq__slice(data + 1, size - 1);
     make_params(params, s.param_count, data + 1, size - 1);
     rc = jobq__statement_check("guard", &s);

@@ -25,7 +25,7 @@ const char *cluster_tell(const cluster *c, size_t node, const char *fmt, ...)
     return store_admin(c->nodes[node], STORE_REDIS, text);
 }
 
-static bool is_well(const cluster *c, size_t node)
+static bool is_healthy(const cluster *c, size_t node)
 {
     const char *info = cluster_tell(c, node, "cluster info");
 
@@ -38,7 +38,7 @@ void cluster_await(const cluster *c)
     for (size_t i = 0; i < CLUSTER_MASTERS; i++) {
         int tries = 0;
 
-        while (!is_well(c, i)) {
+        while (!is_healthy(c, i)) {
             if (++tries > TRIES)
                 fail_msg("the cluster does not come together");
             poll(NULL, 0, 50);
@@ -46,8 +46,8 @@ void cluster_await(const cluster *c)
     }
 }
 
-/* An equal share of the slots each. */
-static void introduce(const cluster *c)
+/* Divides the slots equally and joins the nodes into a cluster. */
+static void form_cluster(const cluster *c)
 {
     for (int i = 0; i < CLUSTER_MASTERS; i++) {
         cluster_tell(c, (size_t)i, "cluster addslots $(seq %d %d)", i * SLOTS / CLUSTER_MASTERS,
@@ -70,7 +70,7 @@ void cluster_start(cluster *c, bool clock, int node_timeout_ms, const char *argu
         at += snprintf(c->dsn + at, sizeof(c->dsn) - (size_t)at, "%s127.0.0.1:%d", i ? "," : "",
                        server_port(c->nodes[i]));
     }
-    introduce(c);
+    form_cluster(c);
     cluster_await(c);
 }
 
@@ -99,7 +99,7 @@ static void id_of(const cluster *c, size_t node, char *out, size_t size)
     out[strcspn(out, "\n")] = '\0';
 }
 
-/* Its own answer, not a redirection: "(error) MOVED" of the others. */
+/* Reads each node's slot ranges from its "myself" line in CLUSTER NODES. */
 size_t cluster_owner(const cluster *c, int slot)
 {
     for (size_t i = 0; i < CLUSTER_MASTERS; i++) {

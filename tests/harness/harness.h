@@ -14,9 +14,9 @@
 #include <cmocka.h>
 #include <jobqueue/error.h>
 
-/* The call succeeds (>= 0) and says so; its result otherwise shown with the error's text. */
+/* Asserts that the result is >= 0 and returns it. Prints the error message on failure. */
 #define assert_ok(expr) jobq_test_ok((int64_t)(expr), #expr, __FILE__, __LINE__)
-/* The call fails with exactly that code, and the thread's record agrees. */
+/* Asserts that the call returns `code` and sets it as the thread's last error. */
 #define assert_code(expr, code) jobq_test_code((int64_t)(expr), (code), #expr, __FILE__, __LINE__)
 /* The last error's message contains the text. */
 #define assert_said(text) jobq_test_said((text), __FILE__, __LINE__)
@@ -25,13 +25,13 @@ int64_t jobq_test_ok(int64_t rc, const char *expr, const char *file, int line);
 void jobq_test_code(int64_t rc, int code, const char *expr, const char *file, int line);
 void jobq_test_said(const char *text, const char *file, int line);
 
-/* A fresh folder under the system's temporary folder, removed with everything in it when the
- * process that asked ends normally. Borrowed. */
+/* Returns the borrowed path of this process's temporary directory, which is removed on normal
+ * exit. */
 const char *jobq_test_folder(void);
-/* Sets a locale whose decimal sign is a comma, as a host program may; one that is not installed is
- * made. False: neither can be had here, and "C" is set. End with setlocale(LC_ALL, "C"). */
+/* Sets a locale with a decimal comma, generating it if necessary. If that fails, sets "C" and
+ * returns false. Call setlocale(LC_ALL, "C") afterwards. */
 bool jobq_test_comma_locale(void);
-/* Waits until the condition holds, at most `seconds`; says what it waited for when it fails. */
+/* Polls until the condition is true. Fails the test after `seconds`. */
 #define wait_until(condition, seconds)                                 \
     do {                                                               \
         int64_t wait_end = jobq_test_deadline(seconds);                \

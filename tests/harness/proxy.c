@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * See proxy.h. The proxy's process is one loop over poll; the test talks to it in records over a
- * socket pair, each answered by the counters.
+ * See proxy.h. The proxy process runs a poll loop. The test sends it commands over a socket pair
+ * and receives the current counters in reply.
  */
 #include "harness/proxy.h"
 
@@ -21,12 +21,12 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { LINKS = 64, PIECE = 32768 };
+enum { LINKS = 64, CHUNK_SIZE = 32768 };
 
-typedef enum { ASK, PASS, DELAY, SWALLOW, CUT, HALF_CLOSE, FREEZE, DROP, REFUSE } order;
+typedef enum { GET_COUNTERS, PASS, DELAY, SWALLOW, CUT, HALF_CLOSE, FREEZE, DROP, REFUSE } opcode;
 
 typedef struct {
-    int order, way;
+    int opcode, way;
     int64_t value;
 } command;
 
@@ -42,16 +42,16 @@ struct proxy {
 
 /* ---- the proxy's process --------------------------------------------------------------------- */
 
-/* What was read from one end and is on its way to the other. */
+/* Buffered data for one direction of a connection. */
 typedef struct {
-    char bytes[PIECE];
+    char bytes[CHUNK_SIZE];
     size_t from, to; /* still to be written */
     int64_t due_ms;
-    bool closed; /* this way was closed: nothing more is read */
+    bool closed; /* this direction is closed */
 } flow;
 
 typedef struct {
-    int fd[2];    /* 0: the server's end, 1: the client's; -1: this place is free */
+    int fd[2];    /* 0: server socket, 1: client socket; both are -1 if unused */
     flow *way[2]; /* TO_SERVER is read from fd[1] and written to fd[0] */
 } link_pair;
 
@@ -91,7 +91,7 @@ static void open_listener(void)
     listen_port = ntohs(address.sin_port);
 }
 
-static int reach_server(void)
+static int connect_to_server(void)
 {
     struct sockaddr_in in = {.sin_family = AF_INET,
                              .sin_addr.s_addr = htonl(INADDR_LOOPBACK),
@@ -132,7 +132,7 @@ static void accept_client(void)
     counts.connections++;
     while (l < links + LINKS && l->fd[0] >= 0)
         l++;
-    server = l < links + LINKS ? reach_server() : -1;
+    server = l < links + LINKS ? connect_to_server() : -1;
     if (server < 0) {
         close(client);
         return;
@@ -145,8 +145,9 @@ static void accept_client(void)
             _exit(1);
 }
 
-/* Of a piece just read: how much goes on. False: the link is gone. */
-static bool account(link_pair *l, int way, flow *f)
+/* Counts the chunk just read and applies the configured faults. Returns false if the connection was
+ * closed. */
+static bool apply_faults(link_pair *l, int way, flow *f)
 {
     const int64_t n = (int64_t)(f->to - f->from);
 
@@ -173,11 +174,11 @@ static bool account(link_pair *l, int way, flow *f)
     return false;
 }
 
-/* False: the link is gone. */
-static bool read_piece(link_pair *l, int way)
+/* Returns false if the connection was closed. */
+static bool read_chunk(link_pair *l, int way)
 {
     flow *f = l->way[way];
-    ssize_t n = read(l->fd[1 - way], f->bytes, PIECE);
+    ssize_t n = read(l->fd[1 - way], f->bytes, CHUNK_SIZE);
 
     if (n < 0 && (errno == EAGAIN || errno == EINTR))
         return true;
@@ -188,10 +189,10 @@ static bool read_piece(link_pair *l, int way)
     f->from = 0;
     f->to = (size_t)n;
     f->due_ms = now_ms() + delay_ms[way];
-    return account(l, way, f);
+    return apply_faults(l, way, f);
 }
 
-static bool write_piece(link_pair *l, int way)
+static bool write_chunk(link_pair *l, int way)
 {
     flow *f = l->way[way];
     ssize_t n = write(l->fd[way], f->bytes + f->from, f->to - f->from);
@@ -223,10 +224,10 @@ static void do_pass(void)
         open_listener();
 }
 
-static void obey(const command *c)
+static void execute_command(const command *c)
 {
-    switch ((order)c->order) {
-    case ASK:
+    switch ((opcode)c->opcode) {
+    case GET_COUNTERS:
         break;
     case PASS:
         do_pass();
@@ -240,7 +241,7 @@ static void obey(const command *c)
     case CUT:
     case HALF_CLOSE:
         cut_after[c->way] = c->value;
-        cut_half[c->way] = c->order == HALF_CLOSE;
+        cut_half[c->way] = c->opcode == HALF_CLOSE;
         break;
     case FREEZE:
         frozen = true;
@@ -255,18 +256,19 @@ static void obey(const command *c)
     }
 }
 
-static void hear_test(void)
+static void handle_command(void)
 {
     command c;
 
     if (read(control, &c, sizeof(c)) != sizeof(c))
         _exit(0); /* the test is gone */
-    obey(&c);
+    execute_command(&c);
     if (write(control, &counts, sizeof(counts)) != sizeof(counts))
         _exit(0);
 }
 
-/* What to wait for on both ends of a link; the shortest wait until a piece is due. */
+/* Sets the poll events for both sockets. Returns the milliseconds until a delayed chunk is due, or
+ * -1. */
 static int watch_link(const link_pair *l, struct pollfd *fds, int64_t now)
 {
     int wait_ms = -1;
@@ -298,9 +300,9 @@ static void serve_link(link_pair *l, const struct pollfd *fds)
         if (f->closed && !(fds[1 - way].revents & (POLLERR | POLLHUP)))
             continue;
         if (f->from != f->to) {
-            if (f->due_ms <= now && !write_piece(l, way))
+            if (f->due_ms <= now && !write_chunk(l, way))
                 return;
-        } else if (fds[1 - way].revents && !read_piece(l, way)) {
+        } else if (fds[1 - way].revents && !read_chunk(l, way)) {
             return;
         }
     }
@@ -330,11 +332,11 @@ static void run_proxy(void)
         if (fds[1].revents)
             accept_client();
         if (fds[0].revents)
-            hear_test();
+            handle_command();
     }
 }
 
-static void be_proxy(int fd, pid_t parent)
+static void proxy_main(int fd, pid_t parent)
 {
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     if (getppid() != parent)
@@ -349,9 +351,9 @@ static void be_proxy(int fd, pid_t parent)
 
 /* ---- the test's side ------------------------------------------------------------------------- */
 
-static report tell(proxy *p, order what, int way, int64_t value)
+static report send_command(proxy *p, opcode what, int way, int64_t value)
 {
-    const command c = {.order = (int)what, .way = way, .value = value};
+    const command c = {.opcode = (int)what, .way = way, .value = value};
     report r = {0};
 
     if (write(p->control, &c, sizeof(c)) != sizeof(c) ||
@@ -377,7 +379,7 @@ proxy *proxy_start(int port, const char *socket_path)
     assert_true(p->pid >= 0);
     if (p->pid == 0) {
         close(ends[0]);
-        be_proxy(ends[1], parent);
+        proxy_main(ends[1], parent);
     }
     close(listener);
     close(ends[1]);
@@ -413,55 +415,55 @@ const char *proxy_dsn(const proxy *p, const char *dsn, int server_port)
 
 void proxy_pass(proxy *p)
 {
-    tell(p, PASS, 0, 0);
+    send_command(p, PASS, 0, 0);
 }
 
 void proxy_delay(proxy *p, proxy_way way, int ms)
 {
-    tell(p, DELAY, (int)way, ms);
+    send_command(p, DELAY, (int)way, ms);
 }
 
 void proxy_swallow(proxy *p, proxy_way way)
 {
-    tell(p, SWALLOW, (int)way, 0);
+    send_command(p, SWALLOW, (int)way, 0);
 }
 
 void proxy_cut(proxy *p, proxy_way way, int64_t bytes)
 {
-    tell(p, CUT, (int)way, bytes);
+    send_command(p, CUT, (int)way, bytes);
 }
 
 void proxy_half_close(proxy *p, proxy_way way, int64_t bytes)
 {
-    tell(p, HALF_CLOSE, (int)way, bytes);
+    send_command(p, HALF_CLOSE, (int)way, bytes);
 }
 
 void proxy_freeze(proxy *p)
 {
-    tell(p, FREEZE, 0, 0);
+    send_command(p, FREEZE, 0, 0);
 }
 
 void proxy_drop(proxy *p)
 {
-    tell(p, DROP, 0, 0);
+    send_command(p, DROP, 0, 0);
 }
 
 void proxy_refuse(proxy *p)
 {
-    tell(p, REFUSE, 0, 0);
+    send_command(p, REFUSE, 0, 0);
 }
 
 int64_t proxy_carried(proxy *p, proxy_way way)
 {
-    return tell(p, ASK, 0, 0).carried[way];
+    return send_command(p, GET_COUNTERS, 0, 0).carried[way];
 }
 
 int proxy_connections(proxy *p)
 {
-    return tell(p, ASK, 0, 0).connections;
+    return send_command(p, GET_COUNTERS, 0, 0).connections;
 }
 
 int proxy_cuts(proxy *p)
 {
-    return tell(p, ASK, 0, 0).cuts;
+    return send_command(p, GET_COUNTERS, 0, 0).cuts;
 }

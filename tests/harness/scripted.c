@@ -14,47 +14,48 @@ typedef struct {
     int left; /* calls until it happens, 0 = never */
     scripted_moment moment;
     int code;
-} accident;
+} fault;
 
 static const jobq_driver *real;
 static jobq_driver scripted;
-static accident accidents[SCRIPTED_CALLS], following[SCRIPTED_CALLS];
-static int counts[SCRIPTED_CALLS], away;
-static bool took_back;
+static fault faults[SCRIPTED_CALLS], following[SCRIPTED_CALLS];
+static int counts[SCRIPTED_CALLS], outage_code;
+static bool rescue_allowed;
 
-static int break_down(int code)
+static int inject_error(int code)
 {
     return jobq__error_set_driver(code, JOBQ__RETRYABLE, "scripted", 0, "scripted: away (%d)",
                                   code);
 }
 
-/* What happens to this call. */
-static accident next(scripted_call call)
+/* Counts the call and returns the fault to inject, if any. */
+static fault next_fault(scripted_call call)
 {
-    accident now = {0};
-    accident *a = &accidents[call];
+    fault now = {0};
+    fault *a = &faults[call];
 
     counts[call]++;
-    if (away)
-        return (accident){1, SCRIPTED_BEFORE, away};
+    if (outage_code)
+        return (fault){1, SCRIPTED_BEFORE, outage_code};
     if (a->left > 0 && --a->left == 0) {
         now = *a;
         *a = following[call];
-        following[call] = (accident){0};
+        following[call] = (fault){0};
     }
     return now;
 }
 
-static int end(const accident *a, int rc)
+static int finish_call(const fault *a, int rc)
 {
-    return a->moment == SCRIPTED_AFTER && rc == 0 ? break_down(a->code) : rc;
+    return a->moment == SCRIPTED_AFTER && rc == 0 ? inject_error(a->code) : rc;
 }
 
 static int push(void *store, jobq_push *items, size_t n)
 {
-    const accident a = next(SCRIPTED_PUSH);
+    const fault a = next_fault(SCRIPTED_PUSH);
 
-    return a.moment == SCRIPTED_BEFORE ? break_down(a.code) : end(&a, real->push(store, items, n));
+    return a.moment == SCRIPTED_BEFORE ? inject_error(a.code)
+                                       : finish_call(&a, real->push(store, items, n));
 }
 
 static int settle_some(void *store, jobq_exchange *x, size_t n)
@@ -67,8 +68,8 @@ static int settle_some(void *store, jobq_exchange *x, size_t n)
     return real->exchange(store, &part);
 }
 
-/* The answer to a reservation is lost with the jobs in it. */
-static int exchange_unheard(void *store, jobq_exchange *x, int code)
+/* Performs the exchange but discards the reply, including the reserved jobs. */
+static int exchange_with_lost_reply(void *store, jobq_exchange *x, int code)
 {
     jobq_exchange done = *x;
     jobq_batch lost = {0};
@@ -77,27 +78,27 @@ static int exchange_unheard(void *store, jobq_exchange *x, int code)
     done.out = &lost;
     rc = real->exchange(store, &done);
     jobq__batch_free(&lost);
-    return rc < 0 ? rc : break_down(code);
+    return rc < 0 ? rc : inject_error(code);
 }
 
 static int exchange(void *store, jobq_exchange *x)
 {
-    const accident a = next(SCRIPTED_EXCHANGE);
+    const fault a = next_fault(SCRIPTED_EXCHANGE);
 
     switch (a.moment) {
     case SCRIPTED_BEFORE:
-        return break_down(a.code);
+        return inject_error(a.code);
     case SCRIPTED_AFTER:
-        return exchange_unheard(store, x, a.code);
+        return exchange_with_lost_reply(store, x, a.code);
     case SCRIPTED_HALFWAY:
         assert_true(settle_some(store, x, 1) == 0);
-        return break_down(a.code);
+        return inject_error(a.code);
     case SCRIPTED_SETTLED:
         assert_true(settle_some(store, x, x->settle_count) == 0);
         x->settled = true;
-        return break_down(a.code);
+        return inject_error(a.code);
     case SCRIPTED_REFUSED:
-        return break_down(JOBQ_EINVAL);
+        return inject_error(JOBQ_EINVAL);
     default:
         return real->exchange(store, x);
     }
@@ -105,47 +106,51 @@ static int exchange(void *store, jobq_exchange *x)
 
 static int renew(void *store, jobq_renewal *r)
 {
-    const accident a = next(SCRIPTED_RENEW);
+    const fault a = next_fault(SCRIPTED_RENEW);
 
-    return a.moment == SCRIPTED_BEFORE ? break_down(a.code) : end(&a, real->renew(store, r));
+    return a.moment == SCRIPTED_BEFORE ? inject_error(a.code)
+                                       : finish_call(&a, real->renew(store, r));
 }
 
 static int held(void *store, jobq_slice worker, jobq_batch *out)
 {
-    const accident a = next(SCRIPTED_HELD);
+    const fault a = next_fault(SCRIPTED_HELD);
 
-    return a.moment == SCRIPTED_BEFORE ? break_down(a.code)
-                                       : end(&a, real->list_reserved(store, worker, out));
+    return a.moment == SCRIPTED_BEFORE ? inject_error(a.code)
+                                       : finish_call(&a, real->list_reserved(store, worker, out));
 }
 
 static int wait_for(void *store, const jobq_wait *w)
 {
-    const accident a = next(SCRIPTED_WAIT);
+    const fault a = next_fault(SCRIPTED_WAIT);
 
-    return a.moment == SCRIPTED_BEFORE ? break_down(a.code) : end(&a, real->wait(store, w));
+    return a.moment == SCRIPTED_BEFORE ? inject_error(a.code)
+                                       : finish_call(&a, real->wait(store, w));
 }
 
 static int maintain(void *store, jobq_maintenance *m)
 {
-    const accident a = next(SCRIPTED_MAINTAIN);
+    const fault a = next_fault(SCRIPTED_MAINTAIN);
 
-    took_back = m->allow_rescue;
-    return a.moment == SCRIPTED_BEFORE ? break_down(a.code) : end(&a, real->maintain(store, m));
+    rescue_allowed = m->allow_rescue;
+    return a.moment == SCRIPTED_BEFORE ? inject_error(a.code)
+                                       : finish_call(&a, real->maintain(store, m));
 }
 
-static int book(void *store, const jobq_metrics_record *minutes, size_t n)
+static int record_metrics(void *store, const jobq_metrics_record *minutes, size_t n)
 {
-    const accident a = next(SCRIPTED_BOOK);
+    const fault a = next_fault(SCRIPTED_BOOK);
 
-    return a.moment == SCRIPTED_BEFORE ? break_down(a.code)
-                                       : end(&a, real->add_metrics(store, minutes, n));
+    return a.moment == SCRIPTED_BEFORE ? inject_error(a.code)
+                                       : finish_call(&a, real->add_metrics(store, minutes, n));
 }
 
 static int capacity(void *store, jobq_capacity_params *l)
 {
-    const accident a = next(SCRIPTED_CAPACITY);
+    const fault a = next_fault(SCRIPTED_CAPACITY);
 
-    return a.moment == SCRIPTED_BEFORE ? break_down(a.code) : end(&a, real->capacity(store, l));
+    return a.moment == SCRIPTED_BEFORE ? inject_error(a.code)
+                                       : finish_call(&a, real->capacity(store, l));
 }
 
 void scripted_make(jobq_queue *queue)
@@ -158,28 +163,28 @@ void scripted_make(jobq_queue *queue)
     scripted.list_reserved = held;
     scripted.wait = wait_for;
     scripted.maintain = maintain;
-    scripted.add_metrics = book;
+    scripted.add_metrics = record_metrics;
     scripted.capacity = capacity;
-    memset(accidents, 0, sizeof(accidents));
+    memset(faults, 0, sizeof(faults));
     memset(following, 0, sizeof(following));
     memset(counts, 0, sizeof(counts));
-    away = 0;
+    outage_code = 0;
     queue->store->driver = &scripted;
 }
 
 void scripted_fail(scripted_call call, int after, scripted_moment moment, int code)
 {
-    accidents[call] = (accident){after, moment, code};
+    faults[call] = (fault){after, moment, code};
 }
 
 void scripted_then(scripted_call call, int after, scripted_moment moment, int code)
 {
-    following[call] = (accident){after, moment, code};
+    following[call] = (fault){after, moment, code};
 }
 
 void scripted_away(int code)
 {
-    away = code;
+    outage_code = code;
 }
 
 int scripted_count(scripted_call call)
@@ -189,5 +194,5 @@ int scripted_count(scripted_call call)
 
 bool scripted_took_back(void)
 {
-    return took_back;
+    return rescue_allowed;
 }

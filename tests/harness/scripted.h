@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * A store with accidents: the memory driver, whose calls fail by a script, either before anything
- * was done or after it, when only the answer is lost. Rules K2, C5, D6.
+ * Fault injection for the memory driver. A call can fail before it executes, or afterwards to
+ * simulate a lost reply. Rules K2, C5, D6.
  */
 #ifndef JOBQ_TESTS_HARNESS_SCRIPTED_H
 #define JOBQ_TESTS_HARNESS_SCRIPTED_H
@@ -22,24 +22,24 @@ typedef enum {
 
 typedef enum {
     SCRIPTED_NEVER,
-    SCRIPTED_BEFORE,  /* nothing was done */
-    SCRIPTED_AFTER,   /* done, its answer is lost */
-    SCRIPTED_HALFWAY, /* exchange: only the first settlement was carried out; others: as BEFORE */
-    SCRIPTED_SETTLED, /* exchange: settled, and it says so; the reservation failed */
-    SCRIPTED_REFUSED  /* exchange of several settlements: JOBQ_EINVAL, whatever the code */
+    SCRIPTED_BEFORE,  /* fails without executing */
+    SCRIPTED_AFTER,   /* executes, but the reply is lost */
+    SCRIPTED_HALFWAY, /* exchange only: fails after the first settlement */
+    SCRIPTED_SETTLED, /* exchange only: confirms the settlements, then fails to reserve */
+    SCRIPTED_REFUSED  /* exchange only: fails with JOBQ_EINVAL regardless of `code` */
 } scripted_moment;
 
-/* Makes the queue's store (a "memory:") one of these. */
+/* Enables fault injection on a queue that uses a "memory:" store. */
 void scripted_make(jobq_queue *queue);
 /* The `after`-th call of that kind from now (1 = the next) fails with that code. */
 void scripted_fail(scripted_call call, int after, scripted_moment moment, int code);
-/* One more of that kind, so many calls behind it. */
+/* Schedules a second failure, `after` calls after the first. */
 void scripted_then(scripted_call call, int after, scripted_moment moment, int code);
-/* All calls of all kinds, until told otherwise: an outage. 0 ends it. */
+/* Simulates an outage: every scripted call fails with `code`. Pass 0 to end it. */
 void scripted_away(int code);
 /* How many calls of that kind there were since scripted_make. */
 int scripted_count(scripted_call call);
-/* Whether the last maintain was asked to take jobs back. */
+/* Returns whether the last maintenance call was allowed to rescue jobs. */
 bool scripted_took_back(void);
 
 #endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Private servers for tests. The work is done by tools/server, which is also what ends them when
- * this program has died.
+ * Private servers for tests. tools/server manages them and stops them if this program dies.
  */
 #include "harness/server.h"
 
@@ -20,7 +19,7 @@ enum { SERVERS = 16, LINE = 512 };
 struct server {
     char kind[16], folder[48], dsn[160], socket[120];
     int64_t shifted_ms;
-    pid_t owner; /* 0 = this place is free */
+    pid_t owner; /* 0 if this entry is unused */
 };
 
 static struct server servers[SERVERS];
@@ -32,7 +31,8 @@ static const char *source_folder(void)
     return folder && folder[0] ? folder : ".";
 }
 
-/* tools/server COMMAND…; the first line it prints, without its end. Its exit status, or -1. */
+/* Runs tools/server and stores its first output line, without the newline. Returns the exit status,
+ * or -1. */
 static int run(char *line, size_t size, const char *command)
 {
     char text[LINE * 2], rest[LINE];
@@ -61,7 +61,7 @@ static void command(server *s, const char *word)
         fail_msg("tools/server %s failed for %s", word, s->kind);
 }
 
-/* Not from a forked child: the servers are its parent's. */
+/* A forked child must not remove its parent's servers. */
 static void remove_all(void)
 {
     char line[LINE], text[LINE];
@@ -75,7 +75,7 @@ static void remove_all(void)
     }
 }
 
-static server *free_place(void)
+static server *find_unused_entry(void)
 {
     static bool registered;
 
@@ -105,7 +105,7 @@ static void read_line(const server *s, const char *file, char *out, size_t size)
 server *server_start_with(const char *kind, bool clock, const char *arguments)
 {
     char text[LINE];
-    server *s = free_place();
+    server *s = find_unused_entry();
 
     memset(s, 0, sizeof(*s));
     snprintf(s->kind, sizeof(s->kind), "%s", kind);
@@ -202,7 +202,7 @@ void server_remove(server *s)
     s->owner = 0;
 }
 
-/* In place: the server has the file mapped. */
+/* The file is overwritten in place because the server has it mapped. */
 void server_shift(server *s, int64_t ms)
 {
     char path[LINE];

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Private servers for tests (tools/server): started with data of their own on loopback, gone with
- * the program, however it ends. A failure fails the test under way.
+ * Private servers for tests (see tools/server). Each listens on loopback, has its own data
+ * directory and is removed when the program exits or crashes. Any error fails the current test.
  */
 #ifndef JOBQ_TESTS_SERVER_H
 #define JOBQ_TESTS_SERVER_H
@@ -21,23 +21,24 @@ const char *server_dsn(const server *s);    /* "redis://127.0.0.1:23309" */
 const char *server_socket(const server *s); /* path of its Unix socket */
 const char *server_folder(const server *s); /* its files: data/ log … */
 int server_port(const server *s);
-/* What `./dev test` started for all suites, or the program's own, started at the first call. */
+/* Returns the DSN of the shared server from `./dev test`. If there is none, starts a private server
+ * on the first call. */
 const char *server_shared_dsn(const char *kind);
 
-void server_stop(server *s);    /* orderly, the data stays */
+void server_stop(server *s);    /* clean shutdown; keeps the data */
 void server_kill(server *s);    /* SIGKILL to all its processes, the data stays */
-void server_restart(server *s); /* starts it again, stops it before when it runs; same port */
+void server_restart(server *s); /* stops it if running, then starts it on the same port */
 void server_freeze(server *s);
 void server_thaw(server *s);
-void server_remove(server *s); /* ends it and forgets its data; s is gone */
+void server_remove(server *s); /* stops it, deletes its data and invalidates s */
 
-/* Its wall clock goes ahead by so many milliseconds at once, backwards when negative. Shifts add up
- * and outlive a restart. Its monotonic clock, and this program's clocks, stay. */
+/* Shifts the server's wall clock by `ms`, which may be negative. Shifts accumulate and survive a
+ * restart. Other clocks are unaffected. */
 void server_shift(server *s, int64_t ms);
 
-/* A port of loopback that nobody has at this moment. */
+/* Returns a loopback port that is currently unused. */
 int server_free_port(void);
-/* A key and a certificate of the name localhost, its own authority: key.pem, cert.pem. */
+/* Creates key.pem and a self-signed cert.pem for localhost. */
 void server_make_certificate(const char *folder);
 
 #endif

@@ -12,7 +12,7 @@
 
 #include "driver/driver.h"
 
-enum { MOST = 64 };
+enum { MAX_TESTS = 64 };
 
 static const struct {
     const char *word, *scheme, *durable;
@@ -43,14 +43,15 @@ server *store_start_durable(store_kind kind, bool clock)
     return server_start_with(kinds[kind].word, clock, kinds[kind].durable);
 }
 
-/* Without TLS: newer clients talk of it, and do not like a certificate of another time. */
+/* TLS is disabled because newer clients print warnings about it and reject the certificate when the
+ * clock is shifted. */
 #define MARIADB "mariadb --no-defaults --skip-ssl "
 
 static void client_command(char *out, size_t size, const server *s, store_kind kind,
                            const char *command)
 {
     switch (kind) {
-    case STORE_REDIS: /* the command's words are the shell's */
+    case STORE_REDIS: /* the shell splits the command into arguments */
         snprintf(out, size, "redis-cli -s '%s' %s 2>&1", server_socket(s), command);
         break;
     case STORE_POSTGRES:
@@ -98,14 +99,14 @@ const char *store_option(const char *dsn, const char *options)
     return text;
 }
 
-/* ---- a store of one's own -------------------------------------------------------------------- */
+/* ---- isolated stores ------------------------------------------------------------------------- */
 
 int store_under_test(void)
 {
     return under_test;
 }
 
-/* "mysql://user@127.0.0.1:3306/jobqueue" with another database, which is created. */
+/* Creates the MariaDB database `name` and writes its DSN to `out`. */
 static void make_database(char *out, size_t size, const char *dsn, const char *name)
 {
     const char *slash = strrchr(dsn, '/'), *colon = strrchr(dsn, ':');
@@ -149,12 +150,12 @@ const char *store_fresh(void)
 static int run_on(store_kind kind, const char *group, const store_test *tests, size_t n,
                   int (*set_up)(void **state), int (*tear_down)(void **state))
 {
-    static char names[MOST][96];
-    struct CMUnitTest all[MOST];
+    static char names[MAX_TESTS][96];
+    struct CMUnitTest all[MAX_TESTS];
     size_t count = 0;
 
     memset(all, 0, sizeof(all));
-    for (size_t i = 0; i < n && count < MOST; i++) {
+    for (size_t i = 0; i < n && count < MAX_TESTS; i++) {
         if (tests[i].without & 1u << kind)
             continue;
         snprintf(names[count], sizeof(names[0]), "%s_%s", tests[i].name, kinds[kind].word);
@@ -168,7 +169,7 @@ static int run_on(store_kind kind, const char *group, const store_test *tests, s
     return _cmocka_run_group_tests(group, all, count, NULL, NULL);
 }
 
-/* The end of a run in a process of its own: what it printed, and its exit code. */
+/* Waits for a child process, prints its output and returns its exit code. */
 static int await(pid_t pid, FILE *output)
 {
     char line[4096];
@@ -185,8 +186,8 @@ static int await(pid_t pid, FILE *output)
     return WIFEXITED(status) ? WEXITSTATUS(status) : 1;
 }
 
-static int run_side_by_side(int kinds_n, const char *group, const store_test *tests, size_t n,
-                            int (*set_up)(void **state), int (*tear_down)(void **state))
+static int run_in_parallel(int kinds_n, const char *group, const store_test *tests, size_t n,
+                           int (*set_up)(void **state), int (*tear_down)(void **state))
 {
     pid_t pids[STORE_KINDS + 1] = {0};
     FILE *outputs[STORE_KINDS + 1];
@@ -214,11 +215,11 @@ static int run_side_by_side(int kinds_n, const char *group, const store_test *te
 int stores_run(const char *group, const store_test *tests, size_t n, int (*set_up)(void **state),
                int (*tear_down)(void **state))
 {
-    return run_side_by_side(STORE_KINDS, group, tests, n, set_up, tear_down);
+    return run_in_parallel(STORE_KINDS, group, tests, n, set_up, tear_down);
 }
 
 int stores_run_all(const char *group, const store_test *tests, size_t n,
                    int (*set_up)(void **state), int (*tear_down)(void **state))
 {
-    return run_side_by_side(STORE_KINDS + 1, group, tests, n, set_up, tear_down);
+    return run_in_parallel(STORE_KINDS + 1, group, tests, n, set_up, tear_down);
 }

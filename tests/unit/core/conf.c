@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Options: every type, every refusal, the three spellings, merging, the table itself.
+ * Tests option parsing: all types, invalid values, the three naming styles, merging and the option
+ * table.
  */
 #include <jobqueue/conf.h>
 #include <math.h>
@@ -18,7 +19,7 @@ enum {
     P = JOBQ_SCOPE_PUSH
 };
 
-/* ---- values that are taken ------------------------------------------------------------------- */
+/* ---- valid values ---------------------------------------------------------------------------- */
 
 #define AT(field) offsetof(jobq__settings, field)
 
@@ -32,7 +33,7 @@ static const struct {
     {W, "tries", "1000000", AT(tries), 1000000},
     {P, "timeout", "1.5", AT(timeout_ms), 1500},
     {P, "timeout", "0", AT(timeout_ms), 0},
-    {P, "timeout", "0.0001", AT(timeout_ms), 1}, /* above zero never becomes "off" */
+    {P, "timeout", "0.0001", AT(timeout_ms), 1}, /* must not round down to 0 (disabled) */
     {P, "delay", "1e3", AT(delay_ms), 1000000},
     {P, "delay", "315619200", AT(delay_ms), 315619200000},
     {P, "priority", "9", AT(priority), 9},
@@ -53,7 +54,7 @@ static const struct {
     {C, "read_timeout", "0.25", AT(read_timeout_ms), 250},
 };
 
-static void takes_values(void **state)
+static void parses_valid_values(void **state)
 {
     (void)state;
     for (size_t i = 0; i < sizeof(good) / sizeof(good[0]); i++) {
@@ -70,7 +71,7 @@ static void takes_values(void **state)
     }
 }
 
-static void takes_truth_values(void **state)
+static void parses_booleans(void **state)
 {
     static const char *const yes[] = {"true", "1", "yes", "on"}, *const no[] = {"false", "0", "no",
                                                                                 "off"};
@@ -91,7 +92,7 @@ static void takes_truth_values(void **state)
     jobq_conf_free(conf);
 }
 
-static void takes_backoffs(void **state)
+static void parses_backoffs(void **state)
 {
     jobq_conf *conf = jobq_conf_new(W, JOBQ_STYLE_SNAKE);
 
@@ -112,7 +113,7 @@ static void takes_backoffs(void **state)
 
     jobq_conf_reset(conf);
     assert_code(jobq_conf_add(conf, "backoff", "x", 1), JOBQ_EINVAL);
-    assert_int_equal(conf->s.backoff.count, 3); /* refused: the default still stands */
+    assert_int_equal(conf->s.backoff.count, 3); /* the default is unchanged */
     assert_ok(jobq_conf_add(conf, "backoff", "1", 1));
     assert_ok(jobq_conf_add(conf, "backoff", "2.5", 3));
     assert_int_equal(conf->s.backoff.count, 2);
@@ -124,14 +125,14 @@ static void takes_backoffs(void **state)
     jobq_conf_free(conf);
 }
 
-static void takes_names_and_moments(void **state)
+static void parses_name_lists_and_times(void **state)
 {
     jobq_conf *conf = jobq_conf_new(W, JOBQ_STYLE_SNAKE),
               *push = jobq_conf_new(P, JOBQ_STYLE_SNAKE);
 
     (void)state;
     assert_ok(jobq_conf_set(conf, "dont_retry", "A\\B,C", 5));
-    assert_ok(jobq_conf_add(conf, "dont_retry", "D,E", 3)); /* one element, whatever is in it */
+    assert_ok(jobq_conf_add(conf, "dont_retry", "D,E", 3)); /* not split at the comma */
     assert_int_equal(conf->s.dont_retry.count, 3);
     assert_string_equal(conf->s.dont_retry.names[0], "A\\B");
     assert_string_equal(conf->s.dont_retry.names[2], "D,E");
@@ -151,11 +152,11 @@ static void takes_names_and_moments(void **state)
     jobq_conf_free(push);
 }
 
-/* ---- values that are refused ----------------------------------------------------------------- */
+/* ---- invalid values -------------------------------------------------------------------------- */
 
 static const struct {
     int scope;
-    const char *name, *value, *said;
+    const char *name, *value, *expected_error;
 } bad[] = {
     {W, "tries", "abc",
      "option \"tries\" must be a whole number from 0 to 1000000 (0 = no limit), got \"abc\""},
@@ -171,7 +172,7 @@ static const struct {
     {P, "timeout", "inf", "seconds"},
     {P, "timeout", "10s", "seconds"},
     {P, "timeout", "1,5", "seconds"},
-    {P, "timeout", "\x1b[31m", "got \" [31m\""}, /* never written raw to a terminal */
+    {P, "timeout", "\x1b[31m", "got \" [31m\""}, /* control characters are replaced */
     {P, "delay", "315619201", "315619200"},      /* rule B9 */
     {P, "priority", "10", "from 0 to 9"},
     {P, "priority", "-1", "from 0 to 9"},
@@ -220,9 +221,9 @@ static void refuses_values(void **state)
 
         assert_code(jobq_conf_set(conf, bad[i].name, bad[i].value, strlen(bad[i].value)),
                     JOBQ_EINVAL);
-        assert_said(bad[i].said);
+        assert_said(bad[i].expected_error);
         assert_string_equal(jobq_error_subject(jobq_error_last()), bad[i].name);
-        assert_memory_equal(&before, &conf->s, sizeof(before)); /* nothing half set */
+        assert_memory_equal(&before, &conf->s, sizeof(before)); /* no partial update */
         jobq_conf_free(conf);
     }
 }
@@ -253,7 +254,7 @@ static void refuses_numbers_of_the_wrong_kind(void **state)
 
 static const struct {
     int scope, style;
-    const char *name, *said;
+    const char *name, *expected_error;
 } unknown[] = {
     {W, JOBQ_STYLE_CAMEL, "maxTme", "unknown option \"maxTme\", did you mean \"maxTime\"?"},
     {W, JOBQ_STYLE_CAMEL, "max_time", "did you mean \"maxTime\"?"},
@@ -283,7 +284,7 @@ static void refuses_names(void **state)
         jobq_conf *conf = jobq_conf_new(unknown[i].scope, unknown[i].style);
 
         assert_code(jobq_conf_set(conf, unknown[i].name, "1", 1), JOBQ_ECONF);
-        assert_said(unknown[i].said);
+        assert_said(unknown[i].expected_error);
         assert_code(jobq_conf_set_int(conf, unknown[i].name, 1), JOBQ_ECONF);
         assert_code(jobq_conf_set_bool(conf, unknown[i].name, true), JOBQ_ECONF);
         assert_code(jobq_conf_add(conf, unknown[i].name, "1", 1), JOBQ_ECONF);
@@ -311,9 +312,9 @@ static void reads_three_spellings(void **state)
     }
 }
 
-/* ---- sets ------------------------------------------------------------------------------------ */
+/* ---- merging and defaults -------------------------------------------------------------------- */
 
-static void merges_what_was_given(void **state)
+static void merges_only_explicit_options(void **state)
 {
     jobq_conf *a = jobq_conf_new(W, JOBQ_STYLE_SNAKE), *b = jobq_conf_new(W, JOBQ_STYLE_KEBAB),
               *p = jobq_conf_new(P, 0);
@@ -322,7 +323,7 @@ static void merges_what_was_given(void **state)
     assert_ok(jobq_conf_set_int(a, "tries", 7));
     assert_ok(jobq_conf_set_int(a, "timeout", 9));
     assert_ok(jobq_conf_set(a, "name", "first", 5));
-    assert_ok(jobq_conf_set_int(b, "timeout", 60)); /* given, although it is the default */
+    assert_ok(jobq_conf_set_int(b, "timeout", 60)); /* explicitly set to the default */
     assert_ok(jobq_conf_set(b, "name", "another one", 11));
     assert_ok(jobq_conf_set(b, "dont-retry", "X,Y", 3));
     assert_ok(jobq_conf_merge(a, b));
@@ -341,7 +342,7 @@ static void merges_what_was_given(void **state)
     jobq_conf_free(p);
 }
 
-static void has_a_sound_table(void **state)
+static void option_table_is_consistent(void **state)
 {
     const char *name, *type, *range, *fallback, *meaning;
     int scopes;
@@ -355,7 +356,7 @@ static void has_a_sound_table(void **state)
         assert_true(strlen(type) && strlen(range) && strlen(meaning));
         for (size_t k = 0; k < n; k++)
             assert_string_not_equal(jobq__options[k].name, name);
-        if (fallback) /* a default is a value that may be given */
+        if (fallback) /* every default must be a valid value */
             assert_ok(jobq_conf_set(conf, name, fallback, strlen(fallback)));
         jobq_conf_free(conf);
     }
@@ -388,8 +389,8 @@ static void has_the_defaults(void **state)
     assert_true(fabs(s.jitter - 0.1) < 1e-9);
 }
 
-/* For values that never come: null in PHP. The name is judged like that of any other. */
-static void checks_names_alone(void **state)
+/* Option names are validated even when there is no value to set (null in PHP). */
+static void validates_names_without_values(void **state)
 {
     static const struct {
         const char *name, *message;
@@ -415,17 +416,17 @@ static void checks_names_alone(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(takes_values),
-        cmocka_unit_test(takes_truth_values),
-        cmocka_unit_test(takes_backoffs),
-        cmocka_unit_test(takes_names_and_moments),
+        cmocka_unit_test(parses_valid_values),
+        cmocka_unit_test(parses_booleans),
+        cmocka_unit_test(parses_backoffs),
+        cmocka_unit_test(parses_name_lists_and_times),
         cmocka_unit_test(refuses_values),
         cmocka_unit_test(refuses_numbers_of_the_wrong_kind),
         cmocka_unit_test(refuses_names),
-        cmocka_unit_test(checks_names_alone),
+        cmocka_unit_test(validates_names_without_values),
         cmocka_unit_test(reads_three_spellings),
-        cmocka_unit_test(merges_what_was_given),
-        cmocka_unit_test(has_a_sound_table),
+        cmocka_unit_test(merges_only_explicit_options),
+        cmocka_unit_test(option_table_is_consistent),
         cmocka_unit_test(has_the_defaults),
     };
 

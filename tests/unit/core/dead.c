@@ -6,7 +6,7 @@
 
 #include "store.h"
 
-static void bury(jobq_queue *queue, const char *name, char id[129])
+static void create_dead_job(jobq_queue *queue, const char *name, char id[129])
 {
     jobq_job *job;
 
@@ -41,8 +41,8 @@ static void lists_by_pages(void **state)
     assert_code(jobq_queue_jobs(queue, "q", 1, (jobq_state)7, 1, NULL, &list), JOBQ_EINVAL);
 }
 
-/* An info that was taken outlives its list. */
-static void gives_infos_away(void **state)
+/* A jobq_info detached with jobq_list_take() stays valid after the list is freed. */
+static void detached_info_outlives_list(void **state)
 {
     jobq_queue *queue = *state;
     jobq_list *list;
@@ -69,8 +69,8 @@ static void filters_dead_jobs(void **state)
     char first[129], last[129];
     jobq_list *list;
 
-    bury(queue, "a", first);
-    bury(queue, "b", last);
+    create_dead_job(queue, "a", first);
+    create_dead_job(queue, "b", last);
     assert_ok(jobq_queue_dead(queue, NULL, 10, NULL, &list));
     assert_int_equal(jobq_list_count(list), 2);
     assert_string_equal(jobq_info_text(jobq_list_get(list, 0), JOBQ_INFO_ID, NULL),
@@ -93,21 +93,21 @@ static void filters_dead_jobs(void **state)
     assert_code(jobq_queue_dead(queue, &filter, 10, NULL, &list), JOBQ_EINVAL);
 }
 
-static void mends_by_ids(void **state)
+static void resolves_dead_jobs_by_id(void **state)
 {
     jobq_queue *queue = *state;
     char id[129];
     int results[3] = {7, 7, 7};
     jobq_job *job;
 
-    bury(queue, "a", id);
+    create_dead_job(queue, "a", id);
     {
         const char *const ids[] = {id, "unknown", ""};
 
         assert_int_equal(
             assert_ok(jobq_queue_resolve_dead_ids(queue, JOBQ_DEAD_RETRY, ids, 3, true, results)),
             1);
-        assert_int_equal(stat(queue, JOBQ_STAT_DEAD), 1); /* only said */
+        assert_int_equal(stat(queue, JOBQ_STAT_DEAD), 1); /* a dry run changes nothing */
         assert_int_equal(
             assert_ok(jobq_queue_resolve_dead_ids(queue, JOBQ_DEAD_RETRY, ids, 3, false, results)),
             1);
@@ -116,13 +116,13 @@ static void mends_by_ids(void **state)
         assert_int_equal(results[2], JOBQ_ENOTFOUND);
         assert_int_equal(
             assert_ok(jobq_queue_resolve_dead_ids(queue, JOBQ_DEAD_RETRY, ids, 1, false, results)),
-            0); /* waits now */
+            0); /* the job is no longer dead */
         job = reserve(queue);
         assert_string_equal(jobq_job_id(job), id);
-        assert_int_equal(jobq_job_get(job, JOBQ_JOB_FAILURES), 0); /* counters fresh */
+        assert_int_equal(jobq_job_get(job, JOBQ_JOB_FAILURES), 0); /* counters were reset */
         assert_int_equal(
             assert_ok(jobq_queue_resolve_dead_ids(queue, JOBQ_DEAD_FORGET, ids, 1, false, NULL)),
-            0); /* runs */
+            0); /* a running job is not deleted */
         assert_ok(jobq_job_fail(job));
         jobq_job_free(job);
         assert_int_equal(
@@ -133,8 +133,8 @@ static void mends_by_ids(void **state)
     assert_code(jobq_queue_resolve_dead_ids(queue, 7, NULL, 0, false, NULL), JOBQ_EINVAL);
 }
 
-/* Rule F4: an id given twice is one job, on whatever pages of the list it stands. */
-static void mends_an_id_once(void **state)
+/* Rule F4: a repeated id is processed once, even if it appears in different batches. */
+static void resolves_repeated_id_once(void **state)
 {
     enum { N = 1203 };
     static const char *ids[N];
@@ -143,10 +143,10 @@ static void mends_an_id_once(void **state)
     jobq_queue *queue = *state;
     char id[129];
 
-    bury(queue, "a", id);
+    create_dead_job(queue, "a", id);
     for (int i = 0; i < N; i++) {
         snprintf(unknown[i], sizeof(unknown[i]), "u%d", i % 600);
-        ids[i] = i % 401 == 0 ? id : unknown[i]; /* places 0, 401, 802 */
+        ids[i] = i % 401 == 0 ? id : unknown[i]; /* indexes 0, 401, 802 */
         results[i] = 7;
     }
     assert_int_equal(
@@ -168,8 +168,8 @@ static int stop_at_once(void *payload, int64_t done)
     return done > 0;
 }
 
-/* More than one page, one whose key is held again, one run cut short and started again. */
-static void mends_by_filter(void **state)
+/* Covers several pages, a job whose unique key is in use again, and resuming an aborted run. */
+static void resolves_dead_jobs_by_filter(void **state)
 {
     enum { N = 620 };
     jobq_queue *queue = *state;
@@ -193,7 +193,7 @@ static void mends_by_filter(void **state)
         jobq_queue_resolve_dead(queue, JOBQ_DEAD_RETRY, &filter, false, NULL, stop_at_once, NULL),
         JOBQ_ECALLBACK);
     assert_int_equal(stat(queue, JOBQ_STAT_DEAD),
-                     N + 1 - 499); /* the newest of the page is the held one */
+                     N + 1 - 499); /* the job with the key conflict was skipped */
     assert_int_equal(assert_ok(jobq_queue_resolve_dead(queue, JOBQ_DEAD_RETRY, &filter, false,
                                                        &skipped, NULL, NULL)),
                      N - 499);
@@ -233,7 +233,7 @@ static void counts(void **state)
     jobq_names_free(NULL, 0);
 }
 
-static void knows_the_states(void **state)
+static void parses_state_names(void **state)
 {
     jobq_state s;
 
@@ -250,9 +250,14 @@ static void knows_the_states(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        on_both(lists_by_pages), on_both(gives_infos_away),          on_both(filters_dead_jobs),
-        on_both(mends_by_ids),   on_both(mends_by_filter),           on_both(mends_an_id_once),
-        on_both(counts),         cmocka_unit_test(knows_the_states),
+        on_both(lists_by_pages),
+        on_both(detached_info_outlives_list),
+        on_both(filters_dead_jobs),
+        on_both(resolves_dead_jobs_by_id),
+        on_both(resolves_dead_jobs_by_filter),
+        on_both(resolves_repeated_id_once),
+        on_both(counts),
+        cmocka_unit_test(parses_state_names),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * What a push may meet: a full queue (B4), its own id (B5), a held key (B6), a guard (B7), somebody
- * else's transaction (B8). On both stores unless one of them cannot do it.
+ * Tests conditional pushes: capacity (B4), duplicate ids (B5), unique keys (B6), guards (B7) and
+ * pushing in the caller's transaction (B8). Tests run on the memory and SQLite stores where
+ * supported.
  */
 #include <jobqueue/jobqueue.h>
 
@@ -9,8 +10,9 @@
 #include "store.h"
 #include "util/clock.h"
 
-/* A message of queue "q" with options in pairs, ended by NULL; its payload is the number. */
-static jobq_message *prepared(int64_t payload, ...)
+/* Builds a message for queue "q" from an integer payload and NULL-terminated option name/value
+ * pairs. */
+static jobq_message *make_message(int64_t payload, ...)
 {
     jobq_message *m = jobq_message_new();
     const char *name, *value;
@@ -46,7 +48,7 @@ static void finish(jobq_queue *queue)
     jobq_job_free(job);
 }
 
-static int64_t counted(const jobq_queue *queue, const char *word)
+static int64_t get_counter(const jobq_queue *queue, const char *word)
 {
     const char *name;
     int64_t value;
@@ -64,7 +66,7 @@ static int64_t counted(const jobq_queue *queue, const char *word)
 static void refuses_above_capacity(void **state)
 {
     jobq_queue *queue = *state;
-    jobq_message *m[3] = {prepared(1, NULL), prepared(2, NULL), prepared(3, NULL)};
+    jobq_message *m[3] = {make_message(1, NULL), make_message(2, NULL), make_message(3, NULL)};
 
     assert_ok(jobq_queue_set_capacity(queue, "q", 1, 2));
     assert_int_equal(stat(queue, JOBQ_STAT_CAPACITY), 2);
@@ -75,7 +77,7 @@ static void refuses_above_capacity(void **state)
     assert_code(jobq_queue_push(queue, m[0]), JOBQ_EFULL);
     assert_said("queue \"q\" is full (capacity 2)");
     assert_true(jobq_error_is_retryable(jobq_error_last()));
-    assert_int_equal(counted(queue, "push_rejected"), 2);
+    assert_int_equal(get_counter(queue, "push_rejected"), 2);
     assert_int_equal(stat(queue, JOBQ_STAT_BACKLOG), 2); /* nothing was trimmed */
     finish(queue);
     assert_int_equal(assert_ok(jobq_queue_push(queue, m[0])), 0);
@@ -106,10 +108,10 @@ static jobq_queue *with_capacity(const char *dsn, const char *capacity)
     return queue;
 }
 
-/* The connection's option is for queues that never had a capacity, and for each of them. */
+/* The connection's capacity option applies to every queue whose capacity was never set. */
 static void applies_the_option_where_none_was_set(void **state)
 {
-    jobq_message *m = prepared(1, NULL);
+    jobq_message *m = make_message(1, NULL);
     jobq_queue *first, *second;
     char dsn[128], name[32];
 
@@ -119,7 +121,7 @@ static void applies_the_option_where_none_was_set(void **state)
     second = with_capacity(dsn, "7");
     assert_ok(jobq_queue_push(first, m));
     assert_code(jobq_queue_push(first, m), JOBQ_EFULL);
-    assert_code(jobq_queue_push(second, m), JOBQ_EFULL); /* its 7 changes nothing */
+    assert_code(jobq_queue_push(second, m), JOBQ_EFULL); /* the capacity is still 1 */
     assert_int_equal(stat(second, JOBQ_STAT_CAPACITY), 1);
     for (int i = 0; i < 40; i++) {
         snprintf(name, sizeof(name), "q%d", i);
@@ -128,7 +130,7 @@ static void applies_the_option_where_none_was_set(void **state)
         assert_code(jobq_queue_push(first, m), JOBQ_EFULL);
     }
     assert_ok(jobq_conf_set(jobq_message_options(m), "queue", "q", 1));
-    assert_ok(jobq_queue_set_capacity(second, "q", 1, 0)); /* set by a person: it stays */
+    assert_ok(jobq_queue_set_capacity(second, "q", 1, 0)); /* overrides the option */
     assert_ok(jobq_queue_push(first, m));
     jobq_queue_free(first);
     first = with_capacity(dsn, "1");
@@ -158,10 +160,10 @@ static int64_t payload_of(jobq_queue *queue, const char *id)
 static void keeps_refuses_or_replaces(void **state)
 {
     jobq_queue *queue = *state;
-    jobq_message *first = prepared(1, "unique", "k", NULL),
-                 *keep = prepared(2, "unique", "k", NULL),
-                 *error = prepared(3, "unique", "k", "on_duplicate", "error", NULL),
-                 *replace = prepared(4, "unique", "k", "on_duplicate", "replace", NULL);
+    jobq_message *first = make_message(1, "unique", "k", NULL),
+                 *keep = make_message(2, "unique", "k", NULL),
+                 *error = make_message(3, "unique", "k", "on_duplicate", "error", NULL),
+                 *replace = make_message(4, "unique", "k", "on_duplicate", "replace", NULL);
     char id[129];
 
     assert_int_equal(assert_ok(jobq_queue_push(queue, first)), 0);
@@ -177,20 +179,21 @@ static void keeps_refuses_or_replaces(void **state)
     assert_string_equal(jobq_message_id(replace), id);
     assert_int_equal(payload_of(queue, id), 4);
     assert_int_equal(stat(queue, JOBQ_STAT_BACKLOG), 1);
-    assert_int_equal(counted(queue, "pushed"), 1);
+    assert_int_equal(get_counter(queue, "pushed"), 1);
     jobq_message_free(first);
     jobq_message_free(keep);
     jobq_message_free(error);
     jobq_message_free(replace);
 }
 
-/* unique_scope=until_started: free before its handler runs, and never taken again by a retry. */
+/* With unique_scope=until_started, the key is freed before the handler runs. A retry does not
+ * reacquire it. */
 static void frees_the_key_at_the_start(void **state)
 {
     jobq_queue *queue = *state;
-    jobq_message *m = prepared(1, "unique", "k", "unique_scope", "until_started", "backoff", "0",
-                               NULL),
-                 *other = prepared(2, "unique", "k", NULL);
+    jobq_message *m = make_message(1, "unique", "k", "unique_scope", "until_started", "backoff",
+                                   "0", NULL),
+                 *other = make_message(2, "unique", "k", NULL);
     jobq_job *job, *second;
     char id[129];
 
@@ -215,11 +218,11 @@ static void frees_the_key_at_the_start(void **state)
     jobq_message_free(other);
 }
 
-/* until_done: it is held through running and retry. */
+/* With unique_scope=until_done, the key stays locked while the job runs or waits for a retry. */
 static void holds_the_key_to_the_end(void **state)
 {
     jobq_queue *queue = *state;
-    jobq_message *m = prepared(1, "unique", "k", "backoff", "0", NULL);
+    jobq_message *m = make_message(1, "unique", "k", "backoff", "0", NULL);
     jobq_job *job;
 
     assert_int_equal(assert_ok(jobq_queue_push(queue, m)), 0);
@@ -233,10 +236,10 @@ static void holds_the_key_to_the_end(void **state)
     jobq_message_free(m);
 }
 
-static void refuses_options_without_their_need(void **state)
+static void rejects_options_missing_a_prerequisite(void **state)
 {
     static const struct {
-        const char *name, *value, *said;
+        const char *name, *value, *expected_error;
     } rows[] = {
         {"unique_scope", "until_done", "option \"unique_scope\" needs option \"unique\""},
         {"on_duplicate", "keep", "option \"on_duplicate\" needs option \"unique\""},
@@ -250,17 +253,17 @@ static void refuses_options_without_their_need(void **state)
     jobq_conf *given;
 
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-        m = prepared(1, rows[i].name, rows[i].value, NULL);
+        m = make_message(1, rows[i].name, rows[i].value, NULL);
         assert_code(jobq_queue_push(queue, m), JOBQ_EINVAL);
-        assert_said(rows[i].said);
+        assert_said(rows[i].expected_error);
         assert_string_equal(jobq_error_subject(jobq_error_last()), rows[i].name);
         jobq_message_free(m);
     }
-    m = prepared(1, "unique", "k", "max_wait", "5", NULL);
+    m = make_message(1, "unique", "k", "max_wait", "5", NULL);
     assert_code(jobq_queue_push(queue, m), JOBQ_EINVAL);
     assert_said("option \"max_wait\" needs option \"on_duplicate\" to be \"replace\"");
     jobq_message_free(m);
-    m = prepared(1, NULL); /* in the words of who gave it */
+    m = make_message(1, NULL); /* errors use the caller's option naming style */
     given = jobq_conf_new(JOBQ_SCOPE_PUSH, JOBQ_STYLE_KEBAB);
     assert_ok(jobq_conf_set(given, "max-wait", "5", 1));
     assert_ok(jobq_conf_merge(jobq_message_options(m), given));
@@ -273,7 +276,7 @@ static void refuses_options_without_their_need(void **state)
 
 /* ---- rule B5 --------------------------------------------------------------------------------- */
 
-static void pass(int64_t ms)
+static void advance_clock(int64_t ms)
 {
     jobq__clock_shift(ms, 0);
 }
@@ -281,9 +284,9 @@ static void pass(int64_t ms)
 static void repeats_a_push_safely(void **state)
 {
     jobq_queue *queue = *state;
-    jobq_message *m = prepared(1, "id", "order-7", "idempotent", "true", "idempotent_for", "60",
-                               NULL),
-                 *plain = prepared(1, "id", "order-7", NULL);
+    jobq_message *m = make_message(1, "id", "order-7", "idempotent", "true", "idempotent_for", "60",
+                                   NULL),
+                 *plain = make_message(1, "id", "order-7", NULL);
     const void *body;
     jobq_info *info;
     size_t n;
@@ -293,32 +296,32 @@ static void repeats_a_push_safely(void **state)
     assert_string_equal(jobq_message_id(m), "order-7");
     assert_code(jobq_queue_push(queue, plain), JOBQ_EEXISTS);
     finish(queue);
-    assert_int_equal(assert_ok(jobq_queue_push(queue, m)), 1); /* it is remembered ... */
+    assert_int_equal(assert_ok(jobq_queue_push(queue, m)), 1); /* the id is retained */
     assert_ok(jobq_queue_find(queue, "order-7", 7, &info));
     assert_int_equal(jobq_info_number(info, JOBQ_INFO_STATE), JOBQ_DONE);
     body = jobq_info_body(info, &n, NULL);
-    assert_true(!body || n == 0); /* ... and nothing more than that */
+    assert_true(!body || n == 0); /* the payload is not retained */
     assert_code(jobq_info_check(info), JOBQ_EPAYLOAD);
     assert_string_equal(jobq_error_message(jobq_error_last()),
                         "the job is done, and only its id was kept");
     assert_true(jobq_info_number(info, JOBQ_INFO_KEPT_UNTIL_MS) > 0);
     jobq_info_free(info);
-    pass(61000);
+    advance_clock(61000);
     assert_ok(jobq_queue_prune(queue, NULL, false, NULL, NULL));
-    assert_int_equal(assert_ok(jobq_queue_push(queue, m)), 0); /* forgotten */
-    pass(-61000);
+    assert_int_equal(assert_ok(jobq_queue_push(queue, m)), 0); /* the id has expired */
+    advance_clock(-61000);
     jobq_message_free(m);
     jobq_message_free(plain);
 }
 
 /* ---- rule B7 --------------------------------------------------------------------------------- */
 
-static void asks_the_guard(void **state)
+static void evaluates_guard(void **state)
 {
     jobq_queue *queue = *state;
     jobq_param params[] = {{.type = JOBQ_PARAM_INT, .integer = 0}};
     jobq_statement guard = {{"SELECT ?1", 9}, params, 1};
-    jobq_message *m = prepared(1, NULL);
+    jobq_message *m = make_message(1, NULL);
 
     assert_ok(jobq_message_set_guard(m, &guard));
     params[0].integer = 5; /* it was copied */
@@ -338,7 +341,7 @@ static void asks_the_guard(void **state)
 static void memory_has_no_guard(void **state)
 {
     const jobq_statement guard = {{"SELECT 1", 8}, NULL, 0};
-    jobq_message *m = prepared(1, NULL);
+    jobq_message *m = make_message(1, NULL);
     const jobq_statement *given;
 
     assert_ok(jobq_message_set_guard(m, &guard));
@@ -350,10 +353,10 @@ static void memory_has_no_guard(void **state)
 
 /* ---- rule B8 --------------------------------------------------------------------------------- */
 
-static void lends_the_statement(void **state)
+static void builds_push_statement(void **state)
 {
     jobq_queue *queue = *state;
-    jobq_message *m = prepared(1, "id", "a", NULL);
+    jobq_message *m = make_message(1, "id", "a", NULL);
     const jobq_statement *own, *format;
     size_t params;
 
@@ -365,12 +368,12 @@ static void lends_the_statement(void **state)
     assert_ok(jobq_queue_push_statement(queue, m, JOBQ_PLACEHOLDER_FORMAT, &format));
     assert_int_equal(format->param_count, params);
     assert_null(memchr(format->text.p, '?', format->text.n));
-    assert_int_equal(stat(queue, JOBQ_STAT_BACKLOG), 0); /* nobody carried it out */
+    assert_int_equal(stat(queue, JOBQ_STAT_BACKLOG), 0); /* the statement was not executed */
     assert_false(exists(queue, "a"));
     jobq_message_free(m);
 }
 
-/* The placeholders of every store, in the words of every client. */
+/* Each database's placeholder syntax can be converted to each client's style. */
 static void rewrites_placeholders(void **state)
 {
     static const struct {
@@ -422,11 +425,11 @@ int main(void)
         on_both(keeps_refuses_or_replaces),
         on_both(frees_the_key_at_the_start),
         on_both(holds_the_key_to_the_end),
-        on_both(refuses_options_without_their_need),
+        on_both(rejects_options_missing_a_prerequisite),
         on_both(repeats_a_push_safely),
-        on_sqlite(asks_the_guard),
+        on_sqlite(evaluates_guard),
         {"memory_has_no_guard", memory_has_no_guard, open_memory, close_store, NULL},
-        on_sqlite(lends_the_statement),
+        on_sqlite(builds_push_statement),
         cmocka_unit_test(rewrites_placeholders),
     };
 

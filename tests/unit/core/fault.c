@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Recording errors (rule F5, case B118): sizes, boundaries, invalid bytes, and no memory.
+ * Tests how job errors are recorded (rule F5, case B118): size limits, truncation, invalid bytes
+ * and allocation failure.
  */
 #include "core/job/job_error.h"
 
@@ -12,15 +13,21 @@
 #include "util/alloc.h"
 #include "util/str.h"
 
-static jobq_slice of(const char *s)
+static jobq_slice slice_of(const char *s)
 {
     return (jobq_slice){s, strlen(s)};
 }
 
-static void goes_and_comes(void **state)
+static void errors_and_history_round_trip(void **state)
 {
-    jobq__job_error in = {of("Acme\\Oops"), of("no \xc3\xa9t\xc3\xa9"), {0}, of("#0 main")}, out;
-    jobq__history_entry entry = {1, -2, of("host:1:ab"), of("failed"), {0}, of("why"), false}, back;
+    jobq__job_error in = {slice_of("Acme\\Oops"),
+                          slice_of("no \xc3\xa9t\xc3\xa9"),
+                          {0},
+                          slice_of("#0 main")},
+                    out;
+    jobq__history_entry
+        entry = {1, -2, slice_of("host:1:ab"), slice_of("failed"), {0}, slice_of("why"), false},
+        back;
     jobq__buf buf = {0};
     jobq__arena arena = {0};
 
@@ -37,9 +44,9 @@ static void goes_and_comes(void **state)
     assert_int_equal(back.ended_at_ms, -2);
     assert_string_equal(back.outcome.p, "failed");
     assert_null(back.class_name.p);
-    assert_false(jobq__history_entry_read(of("nonsense"), &arena, &back));
+    assert_false(jobq__history_entry_read(slice_of("nonsense"), &arena, &back));
     assert_false(jobq__job_error_read((jobq_slice){0}, &arena, &out));
-    for (size_t n = 0; n < buf.n; n++) /* cut anywhere: never read as whole */
+    for (size_t n = 0; n < buf.n; n++) /* every truncated prefix is rejected */
         assert_false(jobq__history_entry_read((jobq_slice){buf.p, n}, &arena, &back));
     assert_false(back.shared);
     entry.shared = true;
@@ -53,8 +60,8 @@ static void goes_and_comes(void **state)
     jobq__arena_free(&arena);
 }
 
-/* case B037: the two parts with a worker's id between them are an entry like any other. */
-static void lost_with_its_worker(void **state)
+/* Covers case B037: the head, a worker id and the tail concatenate to a valid history entry. */
+static void lease_lost_entry_is_readable(void **state)
 {
     const char id[] = "host:4711:ab";
     jobq__lost_entry lost;
@@ -80,8 +87,8 @@ static void lost_with_its_worker(void **state)
     jobq__arena_free(&arena);
 }
 
-/* 20 MiB of three-byte characters in each text. */
-static void cuts_huge_texts(void **state)
+/* Every field contains 20 MiB of three-byte characters. */
+static void truncates_huge_strings(void **state)
 {
     size_t n = 20 << 20;
     char *huge = malloc(n);
@@ -100,7 +107,7 @@ static void cuts_huge_texts(void **state)
     assert_true(out.class_name.n <= JOBQ__JOB_ERROR_CLASS_MAX &&
                 out.where.n <= JOBQ__JOB_ERROR_WHERE_MAX);
     assert_true(jobq__utf8_valid(out.message.p, out.message.n));
-    assert_non_null(strstr(out.message.p, "of 20971520 bytes]")); /* both sizes are said */
+    assert_non_null(strstr(out.message.p, "of 20971520 bytes]")); /* reports the original size */
     jobq__history_entry_write(&buf, &entry);
     assert_true(jobq__history_entry_read((jobq_slice){buf.p, buf.n}, &arena, &back));
     assert_true(back.message.n <= JOBQ__HISTORY_MESSAGE_MAX);
@@ -110,7 +117,7 @@ static void cuts_huge_texts(void **state)
     free(huge);
 }
 
-static void makes_bytes_visible(void **state)
+static void escapes_unprintable_bytes(void **state)
 {
     static const char dirty[] = "a\0b\xff\x1b[31m\ttab\nline";
     char out[128], again[128];
@@ -120,11 +127,11 @@ static void makes_bytes_visible(void **state)
     (void)state;
     assert_string_equal(out, "a\\x00b\\xff\\x1b[31m\ttab\nline");
     assert_int_equal(n, strlen(out));
-    jobq__job_error_sanitize(again, sizeof(again) - 1, of(out));
+    jobq__job_error_sanitize(again, sizeof(again) - 1, slice_of(out));
     assert_string_equal(out, again);
 }
 
-static void tidies_to_every_size(void **state)
+static void sanitizes_within_every_size_limit(void **state)
 {
     char text[2000], out[2001], again[2001];
 
@@ -140,11 +147,11 @@ static void tidies_to_every_size(void **state)
     }
 }
 
-/* Recording cannot fail: without memory a fixed text stands in. */
+/* Recording an error cannot fail. If allocation fails, a fixed message is stored instead. */
 static void survives_without_memory(void **state)
 {
-    jobq__job_error in = {of("C"), of("message"), of("x:1"), of("t")}, out;
-    jobq__history_entry entry = {.message = of("m")};
+    jobq__job_error in = {slice_of("C"), slice_of("message"), slice_of("x:1"), slice_of("t")}, out;
+    jobq__history_entry entry = {.message = slice_of("m")};
     jobq__buf buf = {0};
     jobq__arena arena = {0};
 
@@ -187,9 +194,12 @@ static void a_job_keeps_its_error(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(lost_with_its_worker),  cmocka_unit_test(goes_and_comes),
-        cmocka_unit_test(cuts_huge_texts),       cmocka_unit_test(makes_bytes_visible),
-        cmocka_unit_test(tidies_to_every_size),  cmocka_unit_test(survives_without_memory),
+        cmocka_unit_test(lease_lost_entry_is_readable),
+        cmocka_unit_test(errors_and_history_round_trip),
+        cmocka_unit_test(truncates_huge_strings),
+        cmocka_unit_test(escapes_unprintable_bytes),
+        cmocka_unit_test(sanitizes_within_every_size_limit),
+        cmocka_unit_test(survives_without_memory),
         cmocka_unit_test(a_job_keeps_its_error),
     };
 

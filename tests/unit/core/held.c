@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * What a held job can do: progress and results (N7), effects and the lent end (O1), fingerprints
- * (O2); and waiting for a job (N7).
+ * Tests operations on a reserved job: progress and results (N7), fenced statements and
+ * transactional completion (O1), and fingerprints (O2). Also tests waiting for a job (N7).
  */
 #include <jobqueue/jobqueue.h>
 
@@ -18,7 +18,7 @@
 #include "util/clock.h"
 #include "util/sha256.h"
 
-static jobq_info *look(jobq_queue *queue, const char *id)
+static jobq_info *find_job(jobq_queue *queue, const char *id)
 {
     jobq_info *info = NULL;
 
@@ -26,7 +26,7 @@ static jobq_info *look(jobq_queue *queue, const char *id)
     return info;
 }
 
-static void track(jobq_queue *queue, char id[129])
+static void push_tracked(jobq_queue *queue, char id[129])
 {
     push(queue, "n", "track", "true", id);
 }
@@ -44,25 +44,25 @@ static void shows_progress(void **state)
 
     push(queue, "n", NULL, NULL, id);
     job = reserve(queue);
-    info = look(queue, id);
+    info = find_job(queue, id);
     assert_false(jobq_info_progress(info, &percent, &note));
     jobq_info_free(info);
     assert_code(jobq_job_progress(job, NAN, NULL, 0), JOBQ_EINVAL);
     assert_code(jobq_job_progress(job, -0.5, NULL, 0), JOBQ_EINVAL);
     assert_code(jobq_job_progress(job, 100.5, NULL, 0), JOBQ_EINVAL);
     assert_ok(jobq_job_progress(job, 12.5, "half an \xe2\x82\xac", 11));
-    info = look(queue, id);
+    info = find_job(queue, id);
     assert_true(jobq_info_progress(info, &percent, &note));
     assert_true(percent == 12.5);
     assert_string_equal(note, "half an \xe2\x82\xac");
     jobq_info_free(info);
     memset(big, 'x', sizeof(big));
     assert_ok(jobq_job_progress(job, 100, big, sizeof(big)));
-    info = look(queue, id);
+    info = find_job(queue, id);
     assert_true(jobq_info_progress(info, &percent, &note) && strlen(note) <= 1024);
     jobq_info_free(info);
     assert_ok(jobq_job_progress(job, 0, NULL, 0));
-    info = look(queue, id);
+    info = find_job(queue, id);
     assert_true(jobq_info_progress(info, NULL, &note) && !note);
     jobq_info_free(info);
     assert_ok(jobq_job_done(job));
@@ -81,7 +81,7 @@ static void keeps_a_result(void **state)
     size_t n;
     int format;
 
-    track(queue, id);
+    push_tracked(queue, id);
     job = reserve(queue);
     assert_true(jobq_job_is_kept(job));
     assert_ok(jobq_job_progress(job, 50, "half", 4));
@@ -90,21 +90,21 @@ static void keeps_a_result(void **state)
     assert_code(jobq_job_set_result(job, 5, "7", 1), JOBQ_EINVAL);
     assert_ok(jobq_job_done(job));
     jobq_job_free(job);
-    info = look(queue, id);
+    info = find_job(queue, id);
     assert_int_equal(jobq_info_number(info, JOBQ_INFO_STATE), JOBQ_DONE);
     body = jobq_info_result(info, &n, &format, &refusal);
     assert_int_equal(n, 9);
     assert_memory_equal(body, "{\"sum\":7}", 9);
     assert_int_equal(format, JOBQ_FORMAT_JSON);
     assert_null(refusal);
-    assert_true(jobq_info_progress(info, NULL, &note)); /* the last one is kept beside it */
+    assert_true(jobq_info_progress(info, NULL, &note)); /* the last progress is retained */
     assert_string_equal(note, "half");
     /* at least an hour */
     assert_true(jobq_info_number(info, JOBQ_INFO_KEPT_UNTIL_MS) - jobq__clock_wall_ms() > 3590000);
     jobq_info_free(info);
 }
 
-static void says_why_there_is_none(void **state)
+static void stores_result_error(void **state)
 {
     jobq_queue *queue = *state;
     const char *refusal;
@@ -112,18 +112,18 @@ static void says_why_there_is_none(void **state)
     jobq_job *job;
     char id[129];
 
-    track(queue, id);
+    push_tracked(queue, id);
     job = reserve(queue);
     jobq_job_set_result_error(job, "result: a Closure\ncannot be kept", 32);
     assert_ok(jobq_job_done(job));
     jobq_job_free(job);
-    info = look(queue, id);
+    info = find_job(queue, id);
     assert_null(jobq_info_result(info, NULL, NULL, &refusal));
     assert_string_equal(refusal, "result: a Closure\ncannot be kept");
     jobq_info_free(info);
 }
 
-static void keeps_nothing_of_others(void **state)
+static void discards_untracked_results(void **state)
 {
     jobq_queue *queue = *state;
     jobq_info *info;
@@ -150,7 +150,7 @@ static void bounds_results(void **state)
     assert_ok(jobq_conf_set(conf, "max_payload", "50", 2));
     assert_ok(jobq_queue_new("memory:", conf, &queue));
     jobq_conf_free(conf);
-    track(queue, text);
+    push_tracked(queue, text);
     job = reserve(queue);
     memset(text, '1', 64);
     assert_ok(jobq_job_set_result(job, JOBQ_FORMAT_JSON, text, 18));
@@ -160,8 +160,8 @@ static void bounds_results(void **state)
     jobq_queue_free(queue);
 }
 
-/* Rule E3: who waits for a job that was dropped is told so. */
-static void tells_of_a_dropped_one(void **state)
+/* Rule E3: a tracked job that expired and was dropped reports why it has no result. */
+static void reports_dropped_job(void **state)
 {
     jobq_message *m = message("n", "track", "true");
     const char *refusal;
@@ -171,7 +171,7 @@ static void tells_of_a_dropped_one(void **state)
     assert_ok(jobq_conf_set(jobq_message_options(m), "on_expire", "drop", 4));
     assert_ok(jobq_queue_push(*state, m));
     assert_null(reserve(*state));
-    info = look(*state, jobq_message_id(m));
+    info = find_job(*state, jobq_message_id(m));
     assert_int_equal(jobq_info_number(info, JOBQ_INFO_STATE), JOBQ_DONE);
     assert_null(jobq_info_result(info, NULL, NULL, &refusal));
     assert_string_equal(refusal, "expired before it started, and dropped");
@@ -179,22 +179,22 @@ static void tells_of_a_dropped_one(void **state)
     jobq_message_free(m);
 }
 
-/* A tracked job whose lease is lost shows and keeps nothing. */
-static void refuses_progress_of_the_lost(void **state)
+/* A worker that has lost its lease cannot report progress. */
+static void rejects_progress_after_lease_loss(void **state)
 {
     jobq_queue *queue = *state;
     jobq_job *job;
     char id[129];
 
-    track(queue, id);
+    push_tracked(queue, id);
     job = reserve(queue);
-    ((jobq__reservation *)(void *)job)->job.token.word[2] += 2; /* somebody else's */
+    ((jobq__reservation *)(void *)job)->job.token.word[2] += 2; /* invalidate the token */
     assert_code(jobq_job_progress(job, 5, NULL, 0), JOBQ_ELEASE);
     assert_true(jobq_job_is_lost(job));
     jobq_job_free(job);
 }
 
-static void reads_any_bytes(void **state)
+static void validates_stored_result_encoding(void **state)
 {
     static const char *const bad[] = {"", "\xc0", "\x94\xc0\xc0\x00\xc0",
                                       "\x95\xc0\xc0\x05\xc0\xc0", "\x95\x01\xc0\x00\xc0\xc0"};
@@ -225,14 +225,14 @@ static void reads_any_bytes(void **state)
     jobq__buf_free(&buf);
 }
 
-/* ---- effects (rule O1) ----------------------------------------------------------------------- */
+/* ---- fenced statements (rule O1) ------------------------------------------------------------- */
 
 static const char *file_of(jobq_queue *queue)
 {
     return strchr(jobq_queue_dsn(queue), ':') + 1;
 }
 
-static int64_t ask(jobq_queue *queue, const char *sql)
+static int64_t query_int(jobq_queue *queue, const char *sql)
 {
     sqlite3_stmt *stmt = NULL;
     sqlite3 *db = NULL;
@@ -247,7 +247,7 @@ static int64_t ask(jobq_queue *queue, const char *sql)
     return value;
 }
 
-static void carries_out_effects(void **state)
+static void executes_fenced_statements(void **state)
 {
     const jobq_param params[] = {{.type = JOBQ_PARAM_TEXT, .bytes = {"paid", 4}},
                                  {.type = JOBQ_PARAM_INT, .integer = 5}};
@@ -261,7 +261,7 @@ static void carries_out_effects(void **state)
 
     push(queue, "n", NULL, NULL, id);
     job = reserve(queue);
-    ask(queue, "CREATE TABLE ledger (what, n)");
+    query_int(queue, "CREATE TABLE ledger (what, n)");
     assert_ok(jobq_job_execute_fenced(job, &insert, &value));
     assert_int_equal(value.type, JOBQ_PARAM_INT);
     assert_int_equal(value.integer, 1); /* rows changed */
@@ -269,11 +269,11 @@ static void carries_out_effects(void **state)
     assert_int_equal(value.type, JOBQ_PARAM_TEXT);
     assert_memory_equal(value.bytes.p, "paid", 4);
     assert_true(jobq_job_execute_fenced(job, &bad, NULL) < 0);
-    assert_ok(jobq_job_execute_fenced(job, &insert, NULL)); /* a bad one spoils nothing */
+    assert_ok(jobq_job_execute_fenced(job, &insert, NULL)); /* still usable after an error */
     ((jobq__reservation *)(void *)job)->job.token.word[2] += 2;
     assert_code(jobq_job_execute_fenced(job, &insert, NULL), JOBQ_ELEASE);
     assert_true(jobq_job_is_lost(job));
-    assert_int_equal(ask(queue, "SELECT count(*) FROM ledger"), 2);
+    assert_int_equal(query_int(queue, "SELECT count(*) FROM ledger"), 2);
     jobq_job_free(job);
 }
 
@@ -291,9 +291,9 @@ static void has_no_effect_in_memory(void **state)
     jobq_job_free(job);
 }
 
-/* ---- the end, lent out (rule O1) ------------------------------------------------------------- */
+/* ---- transactional completion (rule O1) ------------------------------------------------------ */
 
-static int carry_out(sqlite3 *db, const jobq_statement *s)
+static int execute_statement(sqlite3 *db, const jobq_statement *s)
 {
     sqlite3_stmt *stmt = NULL;
     int step;
@@ -316,7 +316,8 @@ static int carry_out(sqlite3 *db, const jobq_statement *s)
     return step;
 }
 
-/* The application's writes and the job's end in one transaction; what is refused then is done. */
+/* The job is completed in the application's transaction. A later acknowledgement is rejected by the
+ * store, which counts as success. */
 static void ends_in_the_callers_transaction(void **state)
 {
     jobq_queue *queue = *state;
@@ -327,30 +328,30 @@ static void ends_in_the_callers_transaction(void **state)
     char id[129];
     size_t n;
 
-    track(queue, id);
+    push_tracked(queue, id);
     job = reserve(queue);
     assert_ok(jobq_job_set_result(job, JOBQ_FORMAT_JSON, "42", 2));
     assert_ok(jobq_job_done_statement(job, JOBQ_PLACEHOLDER_QUESTION, &statement));
     assert_int_equal(sqlite3_open(file_of(queue), &db), SQLITE_OK);
     sqlite3_busy_timeout(db, 5000);
     assert_int_equal(sqlite3_exec(db, "BEGIN IMMEDIATE", NULL, NULL, NULL), SQLITE_OK);
-    assert_int_equal(carry_out(db, statement), SQLITE_DONE);
+    assert_int_equal(execute_statement(db, statement), SQLITE_DONE);
     assert_int_equal(sqlite3_exec(db, "ROLLBACK", NULL, NULL, NULL), SQLITE_OK);
-    info = look(queue, id);
+    info = find_job(queue, id);
     assert_int_equal(jobq_info_number(info, JOBQ_INFO_STATE), JOBQ_RESERVED);
     jobq_info_free(info);
     assert_int_equal(sqlite3_exec(db, "BEGIN IMMEDIATE", NULL, NULL, NULL), SQLITE_OK);
-    assert_int_equal(carry_out(db, statement), SQLITE_DONE);
+    assert_int_equal(execute_statement(db, statement), SQLITE_DONE);
     assert_int_equal(sqlite3_exec(db, "COMMIT", NULL, NULL, NULL), SQLITE_OK);
-    info = look(queue, id);
+    info = find_job(queue, id);
     assert_int_equal(jobq_info_number(info, JOBQ_INFO_STATE), JOBQ_DONE);
     assert_non_null(jobq_info_result(info, &n, NULL, NULL));
     assert_int_equal(n, 2);
     jobq_info_free(info);
-    assert_ok(jobq_job_done(job)); /* the refusal means done */
+    assert_ok(jobq_job_done(job)); /* already completed by the statement */
     jobq_job_free(job);
     sqlite3_close(db);
-    push(queue, "n", NULL, NULL, NULL); /* and the handle goes on */
+    push(queue, "n", NULL, NULL, NULL); /* the handle is still usable */
     job = reserve(queue);
     assert_non_null(job);
     assert_ok(jobq_job_done(job));
@@ -359,8 +360,8 @@ static void ends_in_the_callers_transaction(void **state)
 
 /* ---- fingerprints (rule O2) ------------------------------------------------------------------ */
 
-/* The examples of FIPS 180-4's companion, and one of a million. */
-static void hashes_as_the_standard_says(void **state)
+/* Uses the FIPS 180-4 test vectors. NULL stands for one million "a" characters. */
+static void sha256_matches_test_vectors(void **state)
 {
     static const struct {
         const char *text, *sum;
@@ -390,7 +391,7 @@ static void hashes_as_the_standard_says(void **state)
     }
 }
 
-static void tells_equal_work(void **state)
+static void equal_jobs_share_a_fingerprint(void **state)
 {
     jobq_queue *queue = *state;
     char first[65];
@@ -420,7 +421,7 @@ static int wait_for(jobq_queue *queue, const char *id, int64_t ms, jobq_info **i
     return jobq_queue_wait(queue, id, strlen(id), ms, info);
 }
 
-static void waits_for_every_end(void **state)
+static void wait_reports_every_outcome(void **state)
 {
     jobq_queue *queue = *state;
     jobq_info *info;
@@ -431,7 +432,7 @@ static void waits_for_every_end(void **state)
     assert_code(wait_for(queue, "nobody", 0, &info), JOBQ_ENOTFOUND);
     assert_code(wait_for(queue, "\x01", 0, &info), JOBQ_ENOTFOUND);
     assert_code(wait_for(queue, "a", -1, &info), JOBQ_EINVAL);
-    track(queue, id);
+    push_tracked(queue, id);
     assert_code(wait_for(queue, id, 0, &info), JOBQ_EPENDING);
     assert_code(wait_for(queue, id, 30, &info), JOBQ_EPENDING);
     assert_said("had not ended after 0.03 s");
@@ -459,8 +460,8 @@ static void waits_for_every_end(void **state)
     assert_code(wait_for(queue, gone, 60000, &info), JOBQ_ENOTFOUND); /* it was not kept */
 }
 
-/* Another process ends it while we wait; ready jobs of the queue do not end the wait. */
-static void hears_of_the_end(void **state)
+/* The wait returns when another process finishes the job. Other ready jobs do not end the wait. */
+static void wait_sees_completion_by_another_process(void **state)
 {
     jobq_queue *queue = *state;
     int64_t started;
@@ -469,7 +470,7 @@ static void hears_of_the_end(void **state)
     char id[129], other[129];
     int status;
 
-    track(queue, id);
+    push_tracked(queue, id);
     push(queue, "n", NULL, NULL, other);
     child = fork();
     assert_true(child >= 0);
@@ -479,7 +480,7 @@ static void hears_of_the_end(void **state)
         usleep(300000);
         status = job && strcmp(jobq_job_id(job), id) == 0 && jobq_job_done(job) == 0 ? 0 : 1;
         jobq_job_free(job);
-        jobq_queue_disconnect(queue); /* a checker of memory looks at what is left */
+        jobq_queue_disconnect(queue); /* avoids leak reports in the child */
         _exit(status);
     }
     started = jobq__clock_mono_ms();
@@ -491,19 +492,19 @@ static void hears_of_the_end(void **state)
     assert_int_equal(status, 0);
 }
 
-static void heard(int number)
+static void ignore_signal(int number)
 {
     (void)number;
 }
 
-static void hears_signals(void **state)
+static void signal_interrupts_wait(void **state)
 {
     const struct itimerval soon = {.it_value = {.tv_usec = 100000}}, never = {0};
-    struct sigaction action = {.sa_handler = heard}, before;
+    struct sigaction action = {.sa_handler = ignore_signal}, before;
     jobq_info *info;
     char id[129];
 
-    track(*state, id);
+    push_tracked(*state, id);
     sigaction(SIGALRM, &action, &before);
     setitimer(ITIMER_REAL, &soon, NULL);
     assert_code(wait_for(*state, id, 60000, &info), JOBQ_EINTR);
@@ -521,20 +522,20 @@ int main(void)
     static const struct CMUnitTest tests[] = {
         on_both(shows_progress),
         on_both(keeps_a_result),
-        on_both(says_why_there_is_none),
-        on_both(keeps_nothing_of_others),
-        on_both(tells_of_a_dropped_one),
+        on_both(stores_result_error),
+        on_both(discards_untracked_results),
+        on_both(reports_dropped_job),
         cmocka_unit_test(bounds_results),
-        on_both(refuses_progress_of_the_lost),
-        cmocka_unit_test(reads_any_bytes),
-        on_sqlite(carries_out_effects),
+        on_both(rejects_progress_after_lease_loss),
+        cmocka_unit_test(validates_stored_result_encoding),
+        on_sqlite(executes_fenced_statements),
         {"has_no_effect_in_memory", has_no_effect_in_memory, open_memory, close_store, NULL},
         on_sqlite(ends_in_the_callers_transaction),
-        cmocka_unit_test(hashes_as_the_standard_says),
-        on_both(tells_equal_work),
-        on_both(waits_for_every_end),
-        on_sqlite(hears_of_the_end),
-        on_both(hears_signals),
+        cmocka_unit_test(sha256_matches_test_vectors),
+        on_both(equal_jobs_share_a_fingerprint),
+        on_both(wait_reports_every_outcome),
+        on_sqlite(wait_sees_completion_by_another_process),
+        on_both(signal_interrupts_wait),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

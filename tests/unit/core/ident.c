@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Ids: form, order within a process, difference after a fork.
+ * Tests generated ids: format, ordering within a process and uniqueness after a fork.
  */
 #include "core/job/id.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Queue handles over a store whose answers get lost (rules B5, C5, K2, O3): pushes whose outcome is
- * unknown, jobs that were taken and never arrived, results that may have been stored.
+ * Tests queue handles when the store's reply to a push, reservation or acknowledgement is lost
+ * (rules B5, C5, K2, O3).
  */
 #include "store.h"
 
@@ -24,7 +24,8 @@ static int try_reserve(jobq_queue *queue, jobq_job **job_out)
     return jobq_queue_reserve(queue, names, 1, 30000, job_out);
 }
 
-/* Rule B5: the error carries the id, nothing is sent twice, and the id says what became of it. */
+/* Rule B5: the push is not resent. The error contains the job id so that the caller can look the
+ * job up. */
 static void test_b5_push(void **state)
 {
     static const struct {
@@ -47,7 +48,7 @@ static void test_b5_push(void **state)
     }
 }
 
-/* The same for many: each of the call's messages is in doubt under its own id. */
+/* In a batch push, each message reports an unknown outcome with its own id. */
 static void test_b5_push_many(void **state)
 {
     jobq_queue *queue = *state;
@@ -65,8 +66,8 @@ static void test_b5_push_many(void **state)
     assert_int_equal(stat(queue, JOBQ_STAT_READY), 3);
 }
 
-/* Rules B4, B5: the answer to the connection's capacity is lost. No job was sent, so none is in
- * doubt; the next push tells it again. */
+/* Rules B4, B5: the reply to setting the capacity is lost. No job was sent yet, so the error is
+ * retryable. The next push sets the capacity again. */
 static void test_b5_capacity(void **state)
 {
     static const scripted_moment moments[] = {SCRIPTED_BEFORE, SCRIPTED_AFTER};
@@ -95,9 +96,9 @@ static void test_b5_capacity(void **state)
         }
 }
 
-/* Rule K2: taken, never arrived. The next reserve asks, gives it back, and gets it: uncounted, and
- * without waiting for a lease to end. */
-static void test_k2_reserve_unheard(void **state)
+/* Rule K2: a job was reserved but the reply was lost. The next reserve requeues and receives it,
+ * without using an attempt or waiting for the lease to expire. */
+static void test_k2_recovers_job_after_lost_reserve_reply(void **state)
 {
     static const int codes[] = {JOBQ_EUNKNOWN, JOBQ_EIO, JOBQ_ETIMEOUT};
     jobq_queue *queue = *state;
@@ -123,7 +124,7 @@ static void test_k2_reserve_unheard(void **state)
     }
 }
 
-/* Nothing was taken: nothing is given back, and nobody is asked. */
+/* A connection failure reserves nothing, so no reconciliation is needed. */
 static void test_k2_reserve_refused(void **state)
 {
     jobq_queue *queue = *state;
@@ -138,8 +139,8 @@ static void test_k2_reserve_refused(void **state)
     jobq_job_free(job);
 }
 
-/* Rule C5: after trouble the caller takes nothing back for a lease. */
-static void test_c5_grace(void **state)
+/* Rule C5: after a store failure, the handle rescues no jobs for one lease period. */
+static void test_c5_failure_suspends_rescue(void **state)
 {
     jobq_queue *queue = *state;
     jobq_job *job = NULL;
@@ -157,9 +158,9 @@ static void test_c5_grace(void **state)
     assert_true(scripted_took_back());
 }
 
-/* The end was stored, its answer is lost: said so under the job's id, also when it is tried again
- * and refused. */
-static void test_k2_done_unheard(void **state)
+/* The acknowledgement was stored but its reply was lost. Both the call and its rejected retry
+ * report an unknown outcome with the job id. */
+static void test_k2_lost_ack_reply_is_unknown_outcome(void **state)
 {
     jobq_queue *queue = *state;
     jobq_job *job;
@@ -169,15 +170,15 @@ static void test_k2_done_unheard(void **state)
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
     assert_code(jobq_job_done(job), JOBQ_EUNKNOWN);
     assert_string_equal(jobq_error_subject(jobq_error_last()), jobq_job_id(job));
-    assert_code(jobq_job_done(job), JOBQ_EUNKNOWN); /* no lost lease */
+    assert_code(jobq_job_done(job), JOBQ_EUNKNOWN); /* not JOBQ_ELEASE */
     assert_string_equal(jobq_error_subject(jobq_error_last()), jobq_job_id(job));
     assert_said("may or may not have been stored");
     assert_int_equal(stat(queue, JOBQ_STAT_BACKLOG), 0);
     jobq_job_free(job);
 }
 
-/* It was not: trying again settles it, once. */
-static void test_k2_done_again(void **state)
+/* If the acknowledgement never reached the store, a retry settles the job exactly once. */
+static void test_k2_unsent_ack_can_be_retried(void **state)
 {
     jobq_queue *queue = *state;
     jobq_job *job;
@@ -201,11 +202,11 @@ int main(void)
         TEST(test_b5_push),
         TEST(test_b5_push_many),
         cmocka_unit_test(test_b5_capacity),
-        TEST(test_k2_reserve_unheard),
+        TEST(test_k2_recovers_job_after_lost_reserve_reply),
         TEST(test_k2_reserve_refused),
-        TEST(test_c5_grace),
-        TEST(test_k2_done_unheard),
-        TEST(test_k2_done_again),
+        TEST(test_c5_failure_suspends_rescue),
+        TEST(test_k2_lost_ack_reply_is_unknown_outcome),
+        TEST(test_k2_unsent_ack_can_be_retried),
     };
 
     return cmocka_run_group_tests_name("core/lost_answers", tests, NULL, NULL);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Memory running out: every public call of the queue is repeated with its first, second, ...
- * allocation failing until it succeeds. It must answer JOBQ_ENOMEM (or, where the store cannot know
- * better, another code), leak nothing (run under ASan), and leave the handle usable.
+ * Tests allocation failure. Each public queue call is repeated with each of its allocations failing
+ * in turn. It must succeed or return JOBQ_ENOMEM, leak nothing (checked under ASan) and leave the
+ * handle usable.
  */
 #include <jobqueue/jobqueue.h>
 
@@ -163,7 +163,7 @@ static void ignore(void *payload, const jobq_finding *finding)
     (void)finding;
 }
 
-static int64_t watch(fixture *f)
+static int64_t read_metrics_and_audit(fixture *f)
 {
     jobq_minute_stats *list = NULL;
     size_t n;
@@ -173,7 +173,7 @@ static int64_t watch(fixture *f)
     return rc < 0 ? rc : jobq_queue_audit(f->queue, ignore, NULL, NULL);
 }
 
-static int64_t look(fixture *f)
+static int64_t inspect_jobs(fixture *f)
 {
     const char *name, *value;
     jobq_info *info = NULL;
@@ -196,7 +196,7 @@ static int64_t look(fixture *f)
     return rc;
 }
 
-static int64_t mend(fixture *f)
+static int64_t retry_dead_jobs(fixture *f)
 {
     return jobq_queue_resolve_dead(f->queue, JOBQ_DEAD_RETRY, NULL, true, NULL, NULL, NULL);
 }
@@ -210,12 +210,12 @@ static const struct {
     {"push", push_one},
     {"push_many", push_two},
     {"reserve", reserve_and_fail},
-    {"look", look},
-    {"mend", mend},
+    {"look", inspect_jobs},
+    {"mend", retry_dead_jobs},
     {"guard", push_guarded},
     {"capacity", push_limited},
     {"track", track},
-    {"watch", watch},
+    {"watch", read_metrics_and_audit},
 };
 
 static void exhaust(fixture *f, size_t which, int sticky)
@@ -233,7 +233,7 @@ static void exhaust(fixture *f, size_t which, int sticky)
             return;
         }
         if (rc >= 0 || rc == JOBQ_ENOMEM)
-            continue; /* it may do without, as recording an error does */
+            continue; /* some calls have a fallback and still succeed */
         fail_msg("%s, allocation %d: %s (%s)", calls[which].name, n, jobq_error_name((int)rc),
                  jobq_error_message(jobq_error_last()));
     }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Messages and pushing: forms of rule A1, limits of rules A4, A5, A8, and rules B1, B3, B5, B6, B9,
- * N2.
+ * Tests messages and pushing: the name formats of rule A1, the limits of rules A4, A5, A8, and
+ * rules B1, B3, B5, B6, B9, N2.
  */
 #include <jobqueue/jobqueue.h>
 
@@ -11,7 +11,7 @@
 #include "util/alloc.h"
 #include "util/error.h"
 
-/* ---- forms (rule A1, case B059) -------------------------------------------------------------- */
+/* ---- name formats (rule A1, case B059) ------------------------------------------------------- */
 
 #define TEN "0123456789"
 #define HUNDRED TEN TEN TEN TEN TEN TEN TEN TEN TEN TEN
@@ -31,7 +31,7 @@ static const struct {
     {jobq__check_name,
      "a\xc2\x9b"
      "b",
-     false}, /* C1 */
+     false}, /* a C1 control character */
     {jobq__check_name, "a\xff", false},
     {jobq__check_queue, "mail:{high} \xd0\xbf\xd0\xbe\xd1\x87\xd1\x82\xd0\xb0", true},
     {jobq__check_queue, "}x", true},
@@ -56,7 +56,7 @@ static const struct {
     {jobq__check_unique, "", false},
 };
 
-static void checks_forms(void **state)
+static void validates_name_formats(void **state)
 {
     char *huge = malloc(65536);
 
@@ -109,7 +109,7 @@ static void refuses_messages(void **state)
     assert_int_equal(stat(queue, JOBQ_STAT_BACKLOG), 0);
 }
 
-/* rules A4, A5 and A8: what cannot be read again is not stored. */
+/* Covers rules A4, A5 and A8: a payload that cannot be decoded is not stored. */
 static void refuses_bodies(void **state)
 {
     static const struct {
@@ -123,7 +123,7 @@ static void refuses_bodies(void **state)
         {JOBQ_FORMAT_MSGPACK, "\xc1", 1},
         {JOBQ_FORMAT_JSON, "", 0},
         {JOBQ_FORMAT_JSON, "{\"a\":1,}", 8},
-        {JOBQ_FORMAT_MSGPACK, "\x82\x01\x01\x01\x02", 5}, /* a key twice */
+        {JOBQ_FORMAT_MSGPACK, "\x82\x01\x01\x01\x02", 5}, /* duplicate key */
     };
     jobq_queue *queue = *state;
     jobq_message *m = message("n", NULL, NULL);
@@ -147,7 +147,7 @@ static void refuses_bodies(void **state)
 
 /* ---- push ------------------------------------------------------------------------------------ */
 
-static void stores_and_answers(void **state)
+static void stores_job_with_its_options(void **state)
 {
     jobq_queue *queue = *state;
     jobq_message *m = message("mail.send", "id", "order-7");
@@ -192,7 +192,7 @@ static void stores_and_answers(void **state)
     assert_int_equal(jobq_queue_counter(queue, 0, NULL), 1);
     assert_int_equal(jobq_queue_counter(queue, 1, NULL), 1);
 
-    /* once warm, a push allocates nothing of ours */
+    /* After the first push, the library allocates no more memory. */
     m = message("n", NULL, NULL);
     assert_ok(jobq_queue_push(queue, m));
     before = jobq__alloc_count();
@@ -222,12 +222,12 @@ static void holds_unique_keys(void **state)
     assert_int_equal(assert_ok(jobq_queue_push(queue, m)), 1); /* running */
     assert_ok(jobq_job_done(job));
     jobq_job_free(job);
-    assert_int_equal(assert_ok(jobq_queue_push(queue, m)), 0); /* freed with the end */
+    assert_int_equal(assert_ok(jobq_queue_push(queue, m)), 0); /* completion freed the key */
     assert_string_not_equal(jobq_message_id(m), first);
     jobq_message_free(m);
 }
 
-/* rule B3: judged singly, the accepted ones stored together. */
+/* Covers rule B3: messages are validated individually, and the valid ones are stored together. */
 static void pushes_many(void **state)
 {
     enum { N = 1200 };
@@ -266,7 +266,7 @@ static void resolves_due_times(void **state)
     assert_int_equal(stat(queue, JOBQ_STAT_READY), 1);
 }
 
-static void carries_nil(void **state)
+static void payload_defaults_to_nil(void **state)
 {
     jobq_queue *queue = *state;
     jobq_message *m = jobq_message_new();
@@ -274,7 +274,7 @@ static void carries_nil(void **state)
     jobq_job *job;
     size_t n;
 
-    jobq_message_payload(m); /* asked for, not touched */
+    jobq_message_payload(m); /* nothing is written to the payload */
     assert_ok(jobq_message_set_name(m, "n", 1));
     assert_ok(jobq_conf_set(jobq_message_options(m), "queue", "q", 1));
     assert_ok(jobq_queue_push(queue, m));
@@ -297,8 +297,8 @@ static int lose_the_answer(void *store, jobq_push *items, size_t n)
     return jobq__error_set_driver(JOBQ_EUNKNOWN, 0, "fake", 7, "the answer was lost");
 }
 
-/* rule B5: an answer lost on the way carries the id; case B052. */
-static void says_what_is_unknown(void **state)
+/* Covers rule B5 and case B052: when the reply is lost, the error contains the job id. */
+static void reports_ids_after_lost_reply(void **state)
 {
     jobq_queue *queue = *state;
     const jobq_driver *real = queue->store->driver;
@@ -324,7 +324,7 @@ static void says_what_is_unknown(void **state)
     jobq_message_free(m);
 }
 
-static void refuses_handles(void **state)
+static void validates_connection_options(void **state)
 {
     jobq_conf *w = jobq_conf_new(JOBQ_SCOPE_WORKER, 0);
     jobq_queue *queue = NULL;
@@ -349,11 +349,16 @@ static void refuses_handles(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(checks_forms), cmocka_unit_test(refuses_handles),
-        on_both(refuses_messages),      on_both(refuses_bodies),
-        on_both(stores_and_answers),    on_both(holds_unique_keys),
-        on_both(pushes_many),           on_both(resolves_due_times),
-        on_both(carries_nil),           on_both(says_what_is_unknown),
+        cmocka_unit_test(validates_name_formats),
+        cmocka_unit_test(validates_connection_options),
+        on_both(refuses_messages),
+        on_both(refuses_bodies),
+        on_both(stores_job_with_its_options),
+        on_both(holds_unique_keys),
+        on_both(pushes_many),
+        on_both(resolves_due_times),
+        on_both(payload_defaults_to_nil),
+        on_both(reports_ids_after_lost_reply),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reserving by hand (rules O3, G8): every end, tokens, leases, what is turned away.
+ * Tests manual reservation (rules O3, G8): outcomes, tokens, leases and jobs that must not be
+ * delivered.
  */
 #include <jobqueue/jobqueue.h>
 
@@ -31,7 +32,7 @@ static void ends_as_done(void **state)
     assert_int_equal(jobq_job_get(job, JOBQ_JOB_REMAINING_MS), 60000);
     assert_true(jobq_job_get(job, JOBQ_JOB_AGE_MS) >= 0);
     assert_int_equal(stat(queue, JOBQ_STAT_RESERVED), 1);
-    assert_null(reserve(queue)); /* it is taken */
+    assert_null(reserve(queue)); /* already reserved */
     assert_ok(jobq_job_extend(job));
     assert_ok(jobq_job_done(job));
     assert_code(jobq_job_done(job), JOBQ_EINVAL); /* rule D3 */
@@ -81,7 +82,8 @@ static void fails_until_dead(void **state)
     assert_int_equal(stat(queue, JOBQ_STAT_DEAD), 1);
 }
 
-/* rules C4 and D3: a release costs nothing and keeps its delay; RetryAfter carries its own. */
+/* Covers rules C4 and D3: a release does not use an attempt, and a retry respects an explicit
+ * delay. */
 static void releases_and_delays(void **state)
 {
     jobq_queue *queue = *state;
@@ -113,8 +115,9 @@ static void releases_and_delays(void **state)
     assert_int_equal(stat(queue, JOBQ_STAT_DEAD), 1);
 }
 
-/* rule E3: not started by then is dead, or dropped; the next job is handed out in the same call. */
-static void turns_expired_jobs_away(void **state)
+/* Covers rule E3: an expired job is marked dead or dropped, and the same call delivers the next
+ * job. */
+static void skips_expired_jobs(void **state)
 {
     jobq_queue *queue = *state;
     jobq_message *m = message("drop", "expires", "@1");
@@ -152,9 +155,9 @@ static void store_raw(jobq_queue *queue, const char *id, const char *header, siz
     assert_int_equal(item.result, 0);
 }
 
-/* rules A7, A9, C6: what cannot be read is dead with its bytes kept, a later protocol waits, the
- * rest goes on. */
-static void turns_unreadable_jobs_away(void **state)
+/* Covers rules A7, A9, C6: an undecodable job is marked dead with its payload intact. A job with a
+ * newer protocol version is delayed. Neither blocks the queue. */
+static void skips_undecodable_jobs(void **state)
 {
     jobq_queue *queue = *state;
     const char *message;
@@ -189,7 +192,8 @@ static void turns_unreadable_jobs_away(void **state)
     jobq_info_free(info);
 }
 
-/* rules C3 and C11: a hand-out whose lease ended is refused everything and changes nothing. */
+/* Covers rules C3 and C11: after a job is rescued, every operation on the old delivery fails and
+ * has no effect. */
 static void loses_its_lease(void **state)
 {
     static const char *const names[] = {"q"};
@@ -213,7 +217,7 @@ static void loses_its_lease(void **state)
     assert_code(jobq_job_extend(job), JOBQ_ELEASE);
     assert_true(jobq_job_is_cancelled(job));
     assert_code(jobq_job_done(job), JOBQ_ELEASE);
-    assert_code(jobq_job_extend(job), JOBQ_ELEASE); /* still for that reason: it was not settled */
+    assert_code(jobq_job_extend(job), JOBQ_ELEASE); /* lease lost, not "settled already" */
     assert_said("is lost");
     assert_code(jobq_job_fail(job), JOBQ_ELEASE);
     assert_said("is lost");
@@ -223,8 +227,8 @@ static void loses_its_lease(void **state)
     jobq_job_free(again);
 }
 
-/* A handle that never reserves successfully leaves one record at most, and none after it is freed.
- */
+/* Repeated reservations share one worker record, which is deleted when the idle lease is
+ * released. */
 static void leaves_no_records(void **state)
 {
     jobq_queue *queue = *state;
@@ -248,15 +252,14 @@ static void leaves_no_records(void **state)
     jobq__batch_free(&batch);
 }
 
-static int be_away(void *store, jobq_exchange *x)
+static int simulate_outage(void *store, jobq_exchange *x)
 {
     (void)store;
     (void)x;
     return jobq__error_set_driver(JOBQ_EIO, JOBQ__RETRYABLE, "fake", 7, "the store is away");
 }
 
-/* rule D6: what could not be settled may be settled when the store is back, under the same token.
- */
+/* Covers rule D6: a failed settlement can be retried with the same token after an outage. */
 static void settles_when_the_store_is_back(void **state)
 {
     jobq_queue *queue = *state;
@@ -268,7 +271,7 @@ static void settles_when_the_store_is_back(void **state)
     jobq__clock_shift(5000, 0);
     job = reserve(queue);
     assert_in_range(jobq_queue_counter(queue, JOBQ__COUNT_LAST_AGE, NULL), 5000, 60000);
-    fake.exchange = be_away;
+    fake.exchange = simulate_outage;
     queue->store->driver = &fake;
     assert_code(jobq_job_done(job), JOBQ_EIO);
     assert_true(jobq_error_is_retryable(jobq_error_last()));
@@ -281,9 +284,9 @@ static void settles_when_the_store_is_back(void **state)
     assert_int_equal(jobq_queue_counter(queue, JOBQ__COUNT_DONE, NULL), 1);
 }
 
-/* Rule L3: one that is to end is told when it asks, and dead unless it is done; one that was to end
- * before is not handed out. */
-static void cancelled_loans_end(void **state)
+/* Rule L3: a reserved job can poll for its cancellation, and is marked dead unless it completes. A
+ * cancelled job is not delivered again. */
+static void cancels_reserved_jobs(void **state)
 {
     jobq_queue *queue = *state;
     jobq_job *job;
@@ -295,7 +298,7 @@ static void cancelled_loans_end(void **state)
     assert_false(jobq_job_is_cancelled(job));
     assert_int_equal(assert_ok(jobq_queue_cancel(queue, id, strlen(id), false)),
                      JOBQ_CANCEL_PENDING);
-    jobq__clock_shift(900, 900); /* it asks about once a second */
+    jobq__clock_shift(900, 900); /* cancellation is polled about once a second */
     assert_true(jobq_job_is_cancelled(job));
     assert_false(jobq_job_is_lost(job));
     assert_ok(jobq_job_release(job, 60000));
@@ -307,15 +310,15 @@ static void cancelled_loans_end(void **state)
     job = reserve(queue);
     snprintf(id, sizeof(id), "%s", jobq_job_id(job));
     assert_ok(jobq_queue_cancel(queue, id, strlen(id), true));
-    assert_ok(jobq_job_settle(job, JOBQ_ENDED_UNSTARTED, -1)); /* it never asked */
+    assert_ok(jobq_job_settle(job, JOBQ_ENDED_UNSTARTED, -1)); /* without polling */
     jobq_job_free(job);
     assert_null(reserve(queue));
     assert_int_equal(stat(queue, JOBQ_STAT_DEAD), 2);
     assert_int_equal(stat(queue, JOBQ_STAT_BACKLOG), 0);
 }
 
-/* Rule F6: a hook that is owed is no job of people's: neither found nor cancelled. */
-static void hooks_are_out_of_reach(void **state)
+/* Rule F6: a pending failure hook is internal, so users cannot find or cancel it. */
+static void failure_hooks_are_hidden(void **state)
 {
     jobq_queue *queue = *state;
     jobq_batch hooks = {.count = 0};
@@ -357,7 +360,7 @@ static void expired_hooks_are_deleted(void **state)
     assert_int_equal(hooks.dead, 0);
 }
 
-/* Rule L1: a loop of one's own obeys pauses, too. */
+/* Rule L1: manual reservation also respects paused queues. */
 static void takes_nothing_from_paused_queues(void **state)
 {
     static const char *const both[] = {"p", "q"};
@@ -368,13 +371,13 @@ static void takes_nothing_from_paused_queues(void **state)
     assert_ok(jobq_queue_pause(queue, "q", 1, 0));
     assert_null(reserve(queue));
     assert_ok(jobq_queue_resume(queue, "q", 1));
-    jobq__clock_shift(600, 600); /* it looks about twice a second while all are paused */
+    jobq__clock_shift(600, 600); /* polled about twice a second while all queues are paused */
     job = reserve(queue);
     assert_non_null(job);
     assert_ok(jobq_job_settle(job, JOBQ_ENDED_UNSTARTED, -1));
     jobq_job_free(job);
     assert_int_equal(assert_ok(jobq_queue_reserve(queue, both, 1, 1000, &job)), 0);
-    assert_ok(jobq_queue_pause(queue, NULL, 0, 5000)); /* told by the answer that brings a job */
+    assert_ok(jobq_queue_pause(queue, NULL, 0, 5000)); /* detected in the next fetch reply */
     assert_null(reserve(queue));
     assert_int_equal(stat(queue, JOBQ_STAT_READY), 1);
     assert_int_equal(stat(queue, JOBQ_STAT_RESERVED), 0);
@@ -386,7 +389,7 @@ static void takes_nothing_from_paused_queues(void **state)
     jobq_job_free(job);
 }
 
-/* Rule L1: while another queue of the list is open, nothing else looks for the end of a pause. */
+/* Rule L1: a resumed queue is detected even when another queue in the list was never paused. */
 static void takes_from_a_resumed_queue_beside_an_open_one(void **state)
 {
     static const char *const both[] = {"p", "q"};
@@ -423,13 +426,13 @@ int main(void)
         on_both(ends_as_done),
         on_both(fails_until_dead),
         on_both(releases_and_delays),
-        on_both(turns_expired_jobs_away),
-        on_both(turns_unreadable_jobs_away),
+        on_both(skips_expired_jobs),
+        on_both(skips_undecodable_jobs),
         on_both(loses_its_lease),
         on_both(leaves_no_records),
         on_both(settles_when_the_store_is_back),
-        on_both(cancelled_loans_end),
-        on_both(hooks_are_out_of_reach),
+        on_both(cancels_reserved_jobs),
+        on_both(failure_hooks_are_hidden),
         on_both(expired_hooks_are_deleted),
         on_both(takes_nothing_from_paused_queues),
         on_both(takes_from_a_resumed_queue_beside_an_open_one),

@@ -10,7 +10,7 @@
 
 enum { NOW = 1000000 };
 
-/* A policy with the defaults, no jitter, and what the case changes. */
+/* The policy settings that a case can override. Jitter is always disabled. */
 typedef struct {
     int64_t tries, max_crashes, max_exceptions, max_releases, retry_until, keep_done;
     bool fail_on_timeout;
@@ -26,9 +26,9 @@ static const struct {
     limits limits;
     jobq_counters before;
     jobq_outcome ending;
-    int64_t asked_ms; /* -1 = none */
+    int64_t requested_delay_ms; /* -1 = none */
     bool announced;
-    /* wanted */
+    /* expected */
     int op, reason;
     int64_t delay_ms;
     jobq_counters after;
@@ -569,13 +569,13 @@ static jobq__policy policy_of(const limits *l)
     return p;
 }
 
-static void judges(void **state)
+static void decides_disposition(void **state)
 {
     (void)state;
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         jobq__policy policy = policy_of(&cases[i].limits);
         jobq__attempt_end end = {.ending = cases[i].ending,
-                                 .delay_ms = cases[i].asked_ms,
+                                 .delay_ms = cases[i].requested_delay_ms,
                                  .handler_exists_elsewhere = cases[i].announced};
         jobq__disposition v;
 
@@ -591,7 +591,7 @@ static void judges(void **state)
     }
 }
 
-/* rule D1: kept keep_done seconds. */
+/* Covers rule D1: a completed job is retained for keep_done seconds. */
 static void keeps_done_jobs(void **state)
 {
     jobq__policy policy = policy_of(&(limits){.keep_done = 7000});
@@ -604,7 +604,8 @@ static void keeps_done_jobs(void **state)
     assert_int_equal(v.keep_ms, 7000);
 }
 
-/* rule E1: 0 to 10 % upward, never less than asked; rule A9: a later protocol is never dead. */
+/* Jitter adds 0 to 10% to the delay (rule E1). A job with a newer protocol version is never marked
+ * dead (rule A9). */
 static void adds_jitter_upward(void **state)
 {
     jobq__policy policy = policy_of(&(limits)DEFAULTS);
@@ -618,7 +619,7 @@ static void adds_jitter_upward(void **state)
     assert_int_equal(v.delay_ms, 10000);
     jobq__retry_decide(&policy, &c, &end, NOW, 0.5, &v);
     assert_int_equal(v.delay_ms, 10500);
-    end.delay_ms = 4000; /* what the caller asked for stays as it is */
+    end.delay_ms = 4000; /* an explicit delay gets no jitter */
     jobq__retry_decide(&policy, &c, &end, NOW, 0.5, &v);
     assert_int_equal(v.delay_ms, 4000);
 
@@ -716,7 +717,7 @@ static const struct {
     {"C4 releases are no tries", 1, 3, 0, 0, false, {.releases = 100}, JOBQ__START_RUN, 0},
 };
 
-static void judges_before_the_start(void **state)
+static void decides_whether_job_may_start(void **state)
 {
     (void)state;
     for (size_t i = 0; i < sizeof(starts) / sizeof(starts[0]); i++) {
@@ -746,9 +747,10 @@ static void records_start_of_final_attempts(void **state)
     assert_true(jobq__retry_must_record_start(&p, &(jobq_counters){.crashes = 2}));
 }
 
-/* ---- what is in force ------------------------------------------------------------------------ */
+/* ---- option precedence ----------------------------------------------------------------------- */
 
-/* rules B2 and E2: push over handler over worker; retry_until alone lifts the default of tries. */
+/* Covers rules B2 and E2: push options override handler options, which override worker options.
+ * Setting retry_until without tries removes the default attempt limit. */
 static void push_wins_over_handler_over_worker(void **state)
 {
     jobq_conf *w = jobq_conf_new(JOBQ_SCOPE_WORKER, 0), *h = jobq_conf_new(JOBQ_SCOPE_HANDLER, 0);
@@ -797,7 +799,7 @@ static void push_wins_over_handler_over_worker(void **state)
     jobq_conf_free(h);
 }
 
-static void has_stable_words(void **state)
+static void reason_and_outcome_names_are_stable(void **state)
 {
     (void)state;
     assert_int_equal(jobq__reason_parse("released_too_often"), 12);
@@ -808,8 +810,8 @@ static void has_stable_words(void **state)
     assert_string_equal(jobq_outcome_name((jobq_outcome)99), "unknown");
 }
 
-/* Rule L3: a job that was to end is done if it is done, and dead otherwise. */
-static void buries_cancelled_jobs(void **state)
+/* Rule L3: a cancelled job is marked dead unless it completed successfully. */
+static void marks_cancelled_jobs_dead(void **state)
 {
     jobq__policy policy;
     jobq__disposition v;
@@ -832,7 +834,7 @@ static void buries_cancelled_jobs(void **state)
     }
 }
 
-/* ---- how long what has ended is kept (rules B5, F4, N7) -------------------------------------- */
+/* ---- retention of finished jobs (rules B5, F4, N7) ------------------------------------------- */
 
 enum { HOUR = 3600000 };
 
@@ -841,11 +843,11 @@ static const struct {
     int64_t keep_done, retention; /* worker */
     bool track;                   /* push */
     int64_t remember;
-    /* wanted */
+    /* expected */
     int64_t done_ms;
-    bool bare;
+    bool tombstone;
     int64_t dead_ms;
-} spans[] = {
+} retention_cases[] = {
     {"D1 nothing asked for", 0, 0, false, 0, 0, false, 0},
     {"D1 keep_done", 5000, 0, false, 0, 5000, false, 0},
     {"N7 at least an hour", 0, 0, true, 0, HOUR, false, 0},
@@ -859,45 +861,45 @@ static const struct {
     {"F4 for ever is for ever", 0, 0, true, 7000, HOUR, false, 0},
 };
 
-static void keeps_what_has_ended(void **state)
+static void computes_retention(void **state)
 {
     (void)state;
-    for (size_t i = 0; i < sizeof(spans) / sizeof(spans[0]); i++) {
+    for (size_t i = 0; i < sizeof(retention_cases) / sizeof(retention_cases[0]); i++) {
         jobq_conf *worker = jobq_conf_new(JOBQ_SCOPE_WORKER, 0);
-        const jobq__header header = {.track = spans[i].track,
-                                     .idempotent_for_ms = spans[i].remember};
+        const jobq__header header = {.track = retention_cases[i].track,
+                                     .idempotent_for_ms = retention_cases[i].remember};
         const jobq_counters counters = {0};
         jobq__attempt_end end = {.ending = JOBQ_ENDED_DONE, .delay_ms = -1};
         jobq__policy p;
         jobq__disposition v;
 
-        print_message("# %s\n", spans[i].rule);
-        worker->s.keep_done_ms = spans[i].keep_done;
-        worker->s.dead_retention_ms = spans[i].retention;
+        print_message("# %s\n", retention_cases[i].rule);
+        worker->s.keep_done_ms = retention_cases[i].keep_done;
+        worker->s.dead_retention_ms = retention_cases[i].retention;
         jobq__policy_make(&p, worker, NULL, &header, 0);
         jobq__retry_decide(&p, &counters, &end, NOW, 0, &v);
-        assert_int_equal(v.keep_ms, spans[i].done_ms);
-        assert_int_equal(v.keep_tombstone, spans[i].bare);
+        assert_int_equal(v.keep_ms, retention_cases[i].done_ms);
+        assert_int_equal(v.keep_tombstone, retention_cases[i].tombstone);
         end.ending = JOBQ_ENDED_NOT_RETRYABLE;
         jobq__retry_decide(&p, &counters, &end, NOW, 0, &v);
-        assert_int_equal(v.keep_ms, spans[i].dead_ms);
+        assert_int_equal(v.keep_ms, retention_cases[i].dead_ms);
         assert_false(v.keep_tombstone);
         end.ending = JOBQ_ENDED_STOPPED;
         end.cancelled = true;
         jobq__retry_decide(&p, &counters, &end, NOW, 0, &v);
-        assert_int_equal(v.keep_ms, spans[i].dead_ms);
+        assert_int_equal(v.keep_ms, retention_cases[i].dead_ms);
         end.cancelled = false;
         end.ending = JOBQ_ENDED_FAILED;
         jobq__retry_decide(&p, &counters, &end, NOW, 0, &v);
         assert_int_equal(v.keep_ms, 0);
         jobq__retry_reject(&p, &counters, JOBQ__START_DEAD, JOBQ__REASON_EXPIRED, &v);
         assert_int_equal(v.op, JOBQ_OP_DEAD);
-        assert_int_equal(v.keep_ms, spans[i].dead_ms);
+        assert_int_equal(v.keep_ms, retention_cases[i].dead_ms);
         jobq_conf_free(worker);
     }
 }
 
-/* A dropped job leaves nothing behind unless somebody may ask for it. */
+/* A dropped job is retained only if it is tracked or idempotent. */
 static void drops_expired_jobs(void **state)
 {
     const jobq_counters counters = {.releases = 1};
@@ -918,7 +920,7 @@ static void drops_expired_jobs(void **state)
     assert_true(v.keep_tombstone);
 }
 
-/* Rule B6: before the first start alone, as far as anybody knows. */
+/* Rule B6: the unique key is freed only if the counters show no earlier start. */
 static void frees_keys_once(void **state)
 {
     const jobq__policy whole = {0}, started = {.until_started = true};
@@ -936,18 +938,18 @@ static void frees_keys_once(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(judges),
+        cmocka_unit_test(decides_disposition),
         cmocka_unit_test(keeps_done_jobs),
         cmocka_unit_test(adds_jitter_upward),
         cmocka_unit_test(doubles_up_to_the_cap),
-        cmocka_unit_test(judges_before_the_start),
+        cmocka_unit_test(decides_whether_job_may_start),
         cmocka_unit_test(records_start_of_final_attempts),
         cmocka_unit_test(push_wins_over_handler_over_worker),
-        cmocka_unit_test(buries_cancelled_jobs),
-        cmocka_unit_test(keeps_what_has_ended),
+        cmocka_unit_test(marks_cancelled_jobs_dead),
+        cmocka_unit_test(computes_retention),
         cmocka_unit_test(drops_expired_jobs),
         cmocka_unit_test(frees_keys_once),
-        cmocka_unit_test(has_stable_words),
+        cmocka_unit_test(reason_and_outcome_names_are_stable),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

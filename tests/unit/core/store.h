@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * For suites that need a store: one queue on the store of the round, messages in one line.
+ * Fixtures and message helpers for suites that need a store.
  */
 #ifndef JOBQ_TESTS_CORE_STORE_H
 #define JOBQ_TESTS_CORE_STORE_H
@@ -12,7 +12,7 @@
 
 #include "harness/harness.h"
 
-/* Every test of such a suite runs once per round. */
+/* on_both() runs a test once on each of these stores. */
 static const char *const store_rounds[] = {"memory", "sqlite"};
 
 static inline int open_store(void **state, const char *round)
@@ -66,7 +66,7 @@ static inline jobq_message *message(const char *name, const char *option, const 
     return m;
 }
 
-/* Pushes one and leaves its id in `id` (may be NULL). */
+/* Pushes a message and copies its id to `id` (may be NULL). */
 static inline void push(jobq_queue *queue, const char *name, const char *option, const char *value,
                         char id[129])
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * What handles and jobs say of themselves: counters (rule N2), the first push (rule N3), leases in
- * the caller's hands (rules O1, O2).
+ * Tests counters (rule N2), the original enqueue time (rule N3) and manual lease extension (rules
+ * O1, O2).
  */
 #include <jobqueue/jobqueue.h>
 
@@ -14,15 +14,15 @@
 static void assert_counted(int64_t (*counter)(const void *of, size_t i, const char **name),
                            const void *of, const char *wanted)
 {
-    char said[512] = "";
+    char actual[512] = "";
     const char *name;
     size_t n = 0;
 
     for (size_t i = 0; counter(of, i, &name) >= 0 && name; i++)
-        if (counter(of, i, NULL) && !strstr(name, "_ms")) /* a span differs each time */
-            n += (size_t)snprintf(said + n, sizeof(said) - n, "%s=%lld ", name,
+        if (counter(of, i, NULL) && !strstr(name, "_ms")) /* durations are not reproducible */
+            n += (size_t)snprintf(actual + n, sizeof(actual) - n, "%s=%lld ", name,
                                   (long long)counter(of, i, NULL));
-    assert_string_equal(said, wanted);
+    assert_string_equal(actual, wanted);
 }
 
 static int64_t of_queue(const void *queue, size_t i, const char **name)
@@ -35,7 +35,7 @@ static int64_t of_worker(const void *worker, size_t i, const char **name)
     return jobq_worker_counter(worker, i, name);
 }
 
-static int be_away(void *store, jobq_push *items, size_t n)
+static int simulate_outage(void *store, jobq_push *items, size_t n)
 {
     (void)store;
     (void)items;
@@ -52,7 +52,7 @@ static void end_next(jobq_queue *queue, jobq_outcome ending)
     jobq_job_free(job);
 }
 
-/* rule N2: every call counts once, under the name of what came of it. */
+/* Covers rule N2: each call is counted once, according to its outcome. */
 static void a_handle_counts(void **state)
 {
     jobq_queue *queue = *state;
@@ -71,18 +71,18 @@ static void a_handle_counts(void **state)
     end_next(queue, JOBQ_ENDED_DONE);
     end_next(queue, JOBQ_ENDED_FAILED);
     end_next(queue, JOBQ_ENDED_FAILED_BY_HANDLER);
-    fake.push = be_away;
+    fake.push = simulate_outage;
     queue->store->driver = &fake;
     assert_code(jobq_queue_push(queue, m), JOBQ_EIO);
     queue->store->driver = real;
     jobq_message_free(m);
-    jobq_queue_disconnect(queue); /* telling needs no store */
+    jobq_queue_disconnect(queue); /* counters do not need a connection */
     assert_counted(of_queue, queue,
                    "pushed=2 push_rejected=1 store_failures=1 received=4 done=1 failed=2 "
                    "retried=1 released=1 dead=1 ");
 }
 
-/* Takes the next job of "q" in this process; its end comes with finish_one. */
+/* Starts the next job of "q" in an inline worker. Call finish_one() afterwards. */
 static jobq_job *start_one(jobq_queue *queue, jobq_worker **worker_out)
 {
     static const char *const names[] = {"q"};
@@ -105,7 +105,8 @@ static void finish_one(jobq_worker *worker)
     assert_int_equal(assert_ok(jobq_worker_finish(worker)), 0);
 }
 
-/* rule N2, for a worker: what its handle pushed, and what became of the jobs of its last run. */
+/* Covers rule N2: a worker's counters include its handle's pushes and the outcomes of its last
+ * run. */
 static void a_worker_counts(void **state)
 {
     jobq_queue *queue = *state;
@@ -119,7 +120,7 @@ static void a_worker_counts(void **state)
     jobq_worker_free(worker);
 }
 
-/* Takes the job, compares its first push with `pushed_at`, and ends it. */
+/* Reserves the job, checks its enqueue time and age, and settles it. */
 static void expect_pushed_at(jobq_queue *queue, int64_t pushed_at, int64_t age_ms,
                              jobq_outcome ending)
 {
@@ -134,8 +135,9 @@ static void expect_pushed_at(jobq_queue *queue, int64_t pushed_at, int64_t age_m
     jobq__clock_shift(60000, 60000);
 }
 
-/* rule N3: through a retry, a release, a death and a replay the age counts from the first push. */
-static void keeps_the_first_push(void **state)
+/* Covers rule N3: age is measured from the original push, even after a retry, a release or a replay
+ * of the dead job. */
+static void preserves_enqueue_time(void **state)
 {
     jobq_queue *queue = *state;
     jobq_info *info;
@@ -170,7 +172,7 @@ static int64_t reserved_until(jobq_queue *queue, const jobq_job *job)
     return until;
 }
 
-/* Half a lease passes: extend moves its end by as much. */
+/* Advances the clock and checks that extending moves the lease expiry by the same amount. */
 static void expect_extended(jobq_queue *queue, jobq_job *job, int64_t half_ms)
 {
     int64_t before = reserved_until(queue, job);
@@ -181,8 +183,9 @@ static void expect_extended(jobq_queue *queue, jobq_job *job, int64_t half_ms)
     assert_false(jobq_job_is_cancelled(job));
 }
 
-/* rule O1, after a reserve by hand: held for twice its lease. Rule O2: same id, greater fence. */
-static void extends_by_hand(void **state)
+/* A manual reservation can be extended to twice its lease (rule O1). Rule O2: a redelivery has the
+ * same id and a higher fencing token. */
+static void extends_manual_reservation(void **state)
 {
     jobq_queue *queue = *state;
     jobq_job *job;
@@ -224,8 +227,9 @@ static void extends_inline(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        on_both(a_handle_counts), on_both(a_worker_counts), on_both(keeps_the_first_push),
-        on_both(extends_by_hand), on_both(extends_inline),
+        on_both(a_handle_counts),        on_both(a_worker_counts),
+        on_both(preserves_enqueue_time), on_both(extends_manual_reservation),
+        on_both(extends_inline),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

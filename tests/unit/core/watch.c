@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Numbers per minute (N1), the conservation audit (F1, N5), retention (F4), forgiving ids.
+ * Tests per-minute metrics (N1), the consistency audit (F1, N5), retention (F4) and lookups with
+ * invalid ids.
  */
 #include <jobqueue/jobqueue.h>
 
@@ -11,9 +12,9 @@
 #include "util/clock.h"
 #include "util/error.h"
 
-/* ---- minutes --------------------------------------------------------------------------------- */
+/* ---- metrics --------------------------------------------------------------------------------- */
 
-static void ends(jobq_queue *queue, jobq_outcome ending)
+static void run_job(jobq_queue *queue, jobq_outcome ending)
 {
     jobq_job *job;
 
@@ -24,7 +25,7 @@ static void ends(jobq_queue *queue, jobq_outcome ending)
     jobq_job_free(job);
 }
 
-/* What of the last hour, all minutes together. */
+/* Sums the metrics of the last hour. */
 static void sum(jobq_queue *queue, int64_t counts[JOBQ_MINUTE_FIELDS], int64_t *runs)
 {
     jobq_minute_stats *list;
@@ -52,14 +53,14 @@ static void counts_by_minute(void **state)
     jobq_minute_stats *list;
     size_t n;
 
-    ends(queue, JOBQ_ENDED_DONE);
-    ends(queue, JOBQ_ENDED_DONE);
-    ends(queue, JOBQ_ENDED_FAILED);
-    ends(queue, JOBQ_ENDED_TIMED_OUT);
-    ends(queue, JOBQ_ENDED_RELEASED);
-    ends(queue, JOBQ_ENDED_FAILED_BY_HANDLER);
+    run_job(queue, JOBQ_ENDED_DONE);
+    run_job(queue, JOBQ_ENDED_DONE);
+    run_job(queue, JOBQ_ENDED_FAILED);
+    run_job(queue, JOBQ_ENDED_TIMED_OUT);
+    run_job(queue, JOBQ_ENDED_RELEASED);
+    run_job(queue, JOBQ_ENDED_FAILED_BY_HANDLER);
     sum(queue, counts, &runs);
-    assert_int_equal(counts[JOBQ_MINUTE_DONE], 0); /* no write per job */
+    assert_int_equal(counts[JOBQ_MINUTE_DONE], 0); /* still buffered */
     jobq__queue_flush_metrics(queue);
     sum(queue, counts, &runs);
     assert_int_equal(counts[JOBQ_MINUTE_PUSHED], 6);
@@ -70,9 +71,9 @@ static void counts_by_minute(void **state)
     assert_int_equal(counts[JOBQ_MINUTE_RELEASED], 1);
     assert_int_equal(counts[JOBQ_MINUTE_CRASHED], 0);
     assert_int_equal(runs, 6);
-    ends(queue, JOBQ_ENDED_DONE);
+    run_job(queue, JOBQ_ENDED_DONE);
     jobq__clock_shift(0, 1100);
-    assert_null(reserve(queue)); /* a second later it is told with what is done anyway */
+    assert_null(reserve(queue)); /* the first call after one second flushes the metrics */
     jobq__clock_shift(0, -1100);
     sum(queue, counts, &runs);
     assert_int_equal(counts[JOBQ_MINUTE_DONE], 3);
@@ -84,8 +85,8 @@ static void counts_by_minute(void **state)
     assert_string_equal(jobq_minute_field_name((jobq_minute_field)99), "unknown");
 }
 
-/* What a handle has counted is told when it is closed. */
-static void tells_at_the_end(void **state)
+/* Closing a handle flushes its buffered metrics. */
+static void flushes_metrics_on_close(void **state)
 {
     char dsn[160], counted[160];
     int64_t counts[JOBQ_MINUTE_FIELDS], runs;
@@ -94,9 +95,9 @@ static void tells_at_the_end(void **state)
     (void)state;
     snprintf(dsn, sizeof(dsn), "sqlite:%s/end.db", jobq_test_folder());
     assert_ok(jobq_queue_new(dsn, NULL, &queue));
-    ends(queue, JOBQ_ENDED_DONE);
+    run_job(queue, JOBQ_ENDED_DONE);
     jobq_queue_disconnect(queue);
-    ends(queue, JOBQ_ENDED_DONE);
+    run_job(queue, JOBQ_ENDED_DONE);
     jobq_queue_free(queue);
     snprintf(counted, sizeof(counted), "%s", dsn);
     assert_ok(jobq_queue_new(counted, NULL, &queue));
@@ -112,7 +113,7 @@ typedef struct {
     int problems;
 } report;
 
-static void note(void *payload, const jobq_finding *finding)
+static void record_finding(void *payload, const jobq_finding *finding)
 {
     report *r = payload;
     size_t used = strlen(r->text);
@@ -123,10 +124,10 @@ static void note(void *payload, const jobq_finding *finding)
     snprintf(r->text + used, sizeof(r->text) - used, "%s\n", finding->text);
 }
 
-static int stop(void *payload, int64_t looked_at)
+static int stop(void *payload, int64_t examined)
 {
     (void)payload;
-    return looked_at >= 0;
+    return examined >= 0;
 }
 
 static void audits(void **state)
@@ -139,21 +140,21 @@ static void audits(void **state)
         push(queue, "n", NULL, NULL, NULL);
     push(queue, "n", "delay", "60", NULL);
     job = reserve(queue);
-    assert_ok(jobq_job_fail(job)); /* and its hook is a job, too */
+    assert_ok(jobq_job_fail(job)); /* also enqueues a failure hook */
     jobq_job_free(job);
     job = reserve(queue);
-    assert_int_equal(assert_ok(jobq_queue_audit(queue, note, NULL, &r)), 0);
+    assert_int_equal(assert_ok(jobq_queue_audit(queue, record_finding, NULL, &r)), 0);
     if (!strstr(r.text, "queue \"q\": 1201 ready, 1 delayed, 1 reserved, 0 done, 1 dead; each in "
                         "one state"))
         fail_msg("%s", r.text);
-    assert_code(jobq_queue_audit(queue, note, stop, &r), JOBQ_ECALLBACK);
+    assert_code(jobq_queue_audit(queue, record_finding, stop, &r), JOBQ_ECALLBACK);
     assert_code(jobq_queue_audit(queue, NULL, NULL, NULL), JOBQ_EINVAL);
     assert_ok(jobq_job_done(job));
     jobq_job_free(job);
 }
 
-/* A store that was tampered with: a job that stands nowhere is named. */
-static void audit_names_the_strays(void **state)
+/* The audit reports a job that is in no state because the store was corrupted. */
+static void audit_reports_orphaned_jobs(void **state)
 {
     jobq_queue *queue = *state;
     report r = {{0}, 0};
@@ -169,7 +170,7 @@ static void audit_names_the_strays(void **state)
                                   NULL, NULL, NULL),
                      SQLITE_OK);
     sqlite3_close(db);
-    assert_int_equal(assert_ok(jobq_queue_audit(queue, note, NULL, &r)), 1);
+    assert_int_equal(assert_ok(jobq_queue_audit(queue, record_finding, NULL, &r)), 1);
     assert_non_null(strstr(r.text, id));
     assert_non_null(strstr(r.text, "stands in no state"));
     assert_non_null(strstr(r.text, "queue \"q\": 1 ready"));
@@ -178,16 +179,17 @@ static void audit_names_the_strays(void **state)
 
 /* ---- doctor ---------------------------------------------------------------------------------- */
 
-static void note_capacity(void *payload, const jobq_finding *finding)
+static void record_capacity_finding(void *payload, const jobq_finding *finding)
 {
     if (strcmp(finding->check, "capacity") == 0) {
         assert_int_equal(finding->grade, JOBQ_FINDING_NOTE);
-        note(payload, &(jobq_finding){finding->grade, "audit", finding->text, finding->advice});
+        record_finding(payload,
+                       &(jobq_finding){finding->grade, "audit", finding->text, finding->advice});
     }
 }
 
-/* Rules B4 and N5: pushes are being refused, and why. */
-static void says_what_is_full(void **state)
+/* Rules B4 and N5: doctor reports a full queue and how many of its jobs are dead. */
+static void doctor_reports_full_queue(void **state)
 {
     jobq_queue *queue = *state;
     report r = {{0}, 0};
@@ -199,18 +201,18 @@ static void says_what_is_full(void **state)
     assert_ok(jobq_job_fail(job));
     jobq_job_free(job);
     assert_ok(jobq_queue_set_capacity(queue, "q", 1, 3));
-    assert_ok(jobq_queue_doctor(queue, note_capacity, &r));
+    assert_ok(jobq_queue_doctor(queue, record_capacity_finding, &r));
     assert_string_equal(r.text, "");
     assert_ok(jobq_queue_set_capacity(queue, "q", 1, 2));
-    assert_ok(jobq_queue_doctor(queue, note_capacity, &r));
+    assert_ok(jobq_queue_doctor(queue, record_capacity_finding, &r));
     assert_string_equal(r.text,
                         "queue \"q\" is full: 2 jobs, 1 of them dead, of 2 that it may hold\n");
 }
 
 /* ---- retention and ids ----------------------------------------------------------------------- */
 
-/* Rule L3: an id that no job can have is one that no job has. */
-static void finds_nobody_by_a_bad_id(void **state)
+/* Rule L3: an invalid id is reported as not found. */
+static void invalid_id_is_not_found(void **state)
 {
     jobq_info *info;
 
@@ -219,8 +221,8 @@ static void finds_nobody_by_a_bad_id(void **state)
     assert_code(jobq_queue_find(*state, "no such id", 10, &info), JOBQ_ENOTFOUND);
 }
 
-/* The advice of a schema that does not fit is its own, whatever the words are. */
-static void knows_a_schema_refusal(void **state)
+/* A schema mismatch is identified by a flag, so callers need not parse the message. */
+static void flags_schema_mismatch(void **state)
 {
     jobq_queue *queue = *state, *other;
     struct jobq_error error;
@@ -254,12 +256,12 @@ int main(void)
 {
     static const struct CMUnitTest tests[] = {
         on_both(counts_by_minute),
-        cmocka_unit_test(tells_at_the_end),
+        cmocka_unit_test(flushes_metrics_on_close),
         on_both(audits),
-        on_sqlite(audit_names_the_strays),
-        on_both(says_what_is_full),
-        on_both(finds_nobody_by_a_bad_id),
-        on_sqlite(knows_a_schema_refusal),
+        on_sqlite(audit_reports_orphaned_jobs),
+        on_both(doctor_reports_full_queue),
+        on_both(invalid_id_is_not_found),
+        on_sqlite(flags_schema_mismatch),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reading DSNs (rule P2: no password in any message), and which store is meant by what.
+ * Tests DSN parsing and store selection. No message may contain a password (rule P2).
  */
 #include "harness/harness.h"
 
@@ -13,7 +13,7 @@
 static jobq__arena arena;
 static char options[512];
 
-static int note_option(void *payload, const char *name, const char *value, size_t n)
+static int record_option(void *payload, const char *name, const char *value, size_t n)
 {
     size_t used = strlen(options);
 
@@ -82,7 +82,7 @@ static void test_parts(void **state)
         jobq_driver_config config;
 
         options[0] = '\0';
-        assert_ok(jobq__dsn_parse(rows[i].dsn, &arena, &config, note_option, NULL));
+        assert_ok(jobq__dsn_parse(rows[i].dsn, &arena, &config, record_option, NULL));
         assert_string_equal(config.scheme, rows[i].scheme);
         expect_slice(config.user, rows[i].user, rows[i].dsn);
         expect_slice(config.password, rows[i].password, rows[i].dsn);
@@ -96,7 +96,7 @@ static void test_parts(void **state)
 static void test_refused(void **state)
 {
     static const struct {
-        const char *dsn, *said;
+        const char *dsn, *expected_error;
     } rows[] = {
         {"", "no scheme"},
         {":x", "no scheme"},
@@ -122,8 +122,8 @@ static void test_refused(void **state)
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         jobq_driver_config config;
 
-        assert_code(jobq__dsn_parse(rows[i].dsn, &arena, &config, note_option, NULL), JOBQ_ECONF);
-        assert_said(rows[i].said);
+        assert_code(jobq__dsn_parse(rows[i].dsn, &arena, &config, record_option, NULL), JOBQ_ECONF);
+        assert_said(rows[i].expected_error);
         assert_null(strstr(jobq_error_message(jobq_error_last()), "hunter2"));
     }
 }
@@ -157,13 +157,13 @@ static void test_p2_mask(void **state)
         assert_string_equal(jobq__dsn_mask(rows[i][0], &arena), rows[i][1]);
 }
 
-static void expect_refusal(const char *dsn, const char *said)
+static void expect_refusal(const char *dsn, const char *expected_error)
 {
     jobq__store *store = NULL;
 
     assert_code(jobq__store_new(dsn, NULL, &store), JOBQ_ECONF);
-    assert_said(said);
-    assert_string_equal(jobq_error_driver(jobq_error_last()), ""); /* no store has said it */
+    assert_said(expected_error);
+    assert_string_equal(jobq_error_driver(jobq_error_last()), ""); /* not a driver error */
     assert_false(jobq_error_is_retryable(jobq_error_last()));
     assert_null(strstr(jobq_error_message(jobq_error_last()), "hunter2"));
     assert_null(store);
@@ -200,11 +200,11 @@ static bool has_driver(const char *name)
     return false;
 }
 
-/* rule P2: what a server's DSN may be mistyped to; names that other libraries use. */
+/* Covers rule P2 with mistyped server DSNs and option names from other libraries. */
 static void test_p2_servers_refused(void **state)
 {
     static const struct {
-        const char *driver, *dsn, *said;
+        const char *driver, *dsn, *expected_error;
     } rows[] = {
         {"memory", "sentinel://:hunter2@h", "\"redis-sentinel\""},
         {"memory", "mysql+ssl://h/d", "unknown store"},
@@ -233,7 +233,7 @@ static void test_p2_servers_refused(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
         if (has_driver(rows[i].driver))
-            expect_refusal(rows[i].dsn, rows[i].said);
+            expect_refusal(rows[i].dsn, rows[i].expected_error);
 }
 
 static void test_alias_waives_verification_only_by_itself(void **state)
@@ -268,7 +268,7 @@ static void test_which_store(void **state)
     assert_ok(jobq__store_new(NULL, NULL, &store));
     assert_string_equal(jobq__store_masked_dsn(store), "sqlite:jobqueue.db");
     assert_string_equal(jobq__store_connection(store), "default");
-    assert_int_equal(jobq__store_file(store)[0], '/'); /* a later chdir leads nowhere else */
+    assert_int_equal(jobq__store_file(store)[0], '/'); /* absolute, so chdir has no effect */
     jobq__store_free(store);
     setenv("JOBQUEUE_DSN", "memory:", 1);
     assert_ok(jobq__store_new(NULL, NULL, &store));
@@ -282,7 +282,7 @@ static void test_which_store(void **state)
     jobq__store_free(store);
 }
 
-/* Options that were given win over those of the query string. */
+/* Explicit options override those in the query string. */
 static void test_given_options_win(void **state)
 {
     jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_CONNECTION, JOBQ_STYLE_SNAKE);

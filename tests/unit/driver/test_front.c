@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The front of the stores over a driver made for the purpose: opening on first use, forks,
- * splitting, and the repetition of an exchange that was refused because of one value.
+ * Tests the store layer with a fake driver: lazy connection, forks, batch splitting and retrying an
+ * exchange that was rejected because of one value.
  */
 #include "harness/harness.h"
 
@@ -34,7 +34,7 @@ static void fake_close(void *store)
     seen.closed += store != NULL;
 }
 
-static void fake_forget(void *store)
+static void fake_after_fork(void *store)
 {
     seen.forgotten += store != NULL;
 }
@@ -57,8 +57,7 @@ static int fake_push(void *store, jobq_push *items, size_t n)
     return 0;
 }
 
-/* Refuses the whole exchange when an error text says "bad", or an id says "worst" whatever
- * its texts. */
+/* Rejects the whole exchange if any settlement has the error "bad" or the id "worst". */
 static int fake_exchange(void *store, jobq_exchange *x)
 {
     (void)store;
@@ -83,14 +82,14 @@ static int fake_renew(void *store, jobq_renewal *r)
     return 0;
 }
 
-static int fake_leave(void *store, jobq_slice worker)
+static int fake_deregister(void *store, jobq_slice worker)
 {
     (void)store;
     (void)worker;
     return 0;
 }
 
-static int fake_held(void *store, jobq_slice worker, jobq_batch *out)
+static int fake_list_reserved(void *store, jobq_slice worker, jobq_batch *out)
 {
     (void)store;
     (void)worker;
@@ -134,7 +133,7 @@ static int fake_counts(void *store, jobq_slice queue, jobq_counts *counts_out)
     return 0;
 }
 
-static int fake_mend(void *store, jobq_update_dead_params *m)
+static int fake_update_dead(void *store, jobq_update_dead_params *m)
 {
     (void)store;
     (void)m;
@@ -171,7 +170,7 @@ static int fake_find(void *store, jobq_slice queue, jobq_slice id, jobq_batch *o
     return JOBQ_ENOTFOUND;
 }
 
-/* Operations that this suite never gets to. */
+/* Stubs for operations that this suite does not call. */
 #define FAKE(name, argument)                         \
     static int fake_##name(void *store, argument *a) \
     {                                                \
@@ -186,7 +185,7 @@ FAKE(examine, jobq_diagnose_params)
 FAKE(effect, jobq_fenced_params)
 FAKE(request, jobq_tx_params)
 
-static int fake_book(void *store, const jobq_metrics_record *minutes, size_t n)
+static int fake_add_metrics(void *store, const jobq_metrics_record *minutes, size_t n)
 {
     (void)store;
     (void)minutes;
@@ -211,13 +210,13 @@ static const jobq_driver fake = {
     .options = "",
     .open = fake_open,
     .close = fake_close,
-    .after_fork = fake_forget,
+    .after_fork = fake_after_fork,
     .schema = fake_schema,
     .push = fake_push,
     .exchange = fake_exchange,
     .renew = fake_renew,
-    .deregister = fake_leave,
-    .list_reserved = fake_held,
+    .deregister = fake_deregister,
+    .list_reserved = fake_list_reserved,
     .workers = fake_all,
     .wait = fake_wait,
     .maintain = fake_maintain,
@@ -225,12 +224,12 @@ static const jobq_driver fake = {
     .list = fake_list,
     .counts = fake_counts,
     .queues = fake_all,
-    .update_dead = fake_mend,
+    .update_dead = fake_update_dead,
     .control = fake_control,
     .cancel = fake_cancel,
     .clear = fake_clear,
     .capacity = fake_capacity,
-    .add_metrics = fake_book,
+    .add_metrics = fake_add_metrics,
     .read_metrics = fake_minutes,
     .audit = fake_audit,
     .diagnose = fake_examine,
@@ -251,7 +250,7 @@ static int set_up(void **state)
     return 0;
 }
 
-/* A key that a store cannot keep is refused, never dropped (rules B6, C1). */
+/* An unsupported unique key or priority is an error and is never ignored (rules B6, C1). */
 static void test_missing_features(void **state)
 {
     jobq_push item = {.id = jobq__slice_text("a"),
@@ -288,7 +287,7 @@ static void test_opens_once(void **state)
 }
 
 /* rule K4. */
-static void test_k4_child_forgets(void **state)
+static void test_k4_child_reconnects_after_fork(void **state)
 {
     int64_t now_ms;
     int status;
@@ -352,12 +351,13 @@ static void test_exchange_is_split(void **state)
     s[9].token.word[0] = 9;
     assert_ok(jobq__store_exchange(&store, &x));
     assert_int_equal(seen.exchanges, 3);
-    assert_int_equal(x.now_ms, 2); /* what the last part had room for */
+    assert_int_equal(x.now_ms, 2); /* the capacity left in the last batch */
     assert_int_equal(s[9].result, JOBQ_ELEASE);
     assert_true(x.settled);
 }
 
-/* One bad value cannot block a batch: repeated one by one, the last time without the texts. */
+/* One bad value cannot block a batch. Settlements are retried individually, and finally without
+ * their error strings. */
 static void test_one_bad_value(void **state)
 {
     jobq_slice queue = jobq__slice("q", 1);
@@ -374,14 +374,15 @@ static void test_one_bad_value(void **state)
     assert_int_equal(s[2].result, JOBQ_EINVAL);
     assert_int_equal(s[3].result, JOBQ_ELEASE);
     assert_true(x.settled);
-    assert_int_equal(x.now_ms, 0); /* no room was left beside four settlements */
+    assert_int_equal(x.now_ms, 0); /* four settlements fill the batch */
     assert_null(jobq_error_last());
-    assert_int_equal(s[1].error.n, 3); /* the caller's own is untouched */
+    assert_int_equal(s[1].error.n, 3); /* the caller's settlement is unchanged */
 }
 
-/* Rule C3: the store goes away while a refused batch is repeated one by one. What was settled has
- * its answer, so that nobody settles it again and takes the refusal for a lost lease. */
-static void test_outage_between_single_ones(void **state)
+/* Rule C3: an outage starts while settlements are being retried individually. Completed ones keep
+ * their results. Otherwise the caller would resend them and mistake the rejection for a lost
+ * lease. */
+static void test_outage_during_individual_retries(void **state)
 {
     jobq_settlement s[4] = {
         {.token = {{9, 0, 0}}}, {.result = 7}, {.error = jobq__slice("bad", 3)}, {.result = 7}};
@@ -389,7 +390,7 @@ static void test_outage_between_single_ones(void **state)
     (void)state;
     for (int outage_at = 1; outage_at <= 6; outage_at++) {
         jobq_exchange x = exchange_of(s, 4, NULL, 0);
-        const int answered[] = {0, 0, 1, 2, 2, 3}; /* by then; the third one is sent twice */
+        const int answered[] = {0, 0, 1, 2, 2, 3}; /* before the outage; the third is sent twice */
 
         memset(&seen, 0, sizeof(seen));
         seen.outage_at = outage_at;
@@ -414,7 +415,7 @@ static void test_outage_is_passed_up(void **state)
     assert_false(x.settled);
 }
 
-static void test_incoherent_drivers(void **state)
+static void test_rejects_invalid_driver_tables(void **state)
 {
     jobq_driver bad = fake;
 
@@ -461,13 +462,13 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(test_missing_features, set_up),
         cmocka_unit_test_setup(test_opens_once, set_up),
-        cmocka_unit_test_setup(test_k4_child_forgets, set_up),
+        cmocka_unit_test_setup(test_k4_child_reconnects_after_fork, set_up),
         cmocka_unit_test_setup(test_push_is_split, set_up),
         cmocka_unit_test_setup(test_exchange_is_split, set_up),
         cmocka_unit_test_setup(test_one_bad_value, set_up),
-        cmocka_unit_test_setup(test_outage_between_single_ones, set_up),
+        cmocka_unit_test_setup(test_outage_during_individual_retries, set_up),
         cmocka_unit_test_setup(test_outage_is_passed_up, set_up),
-        cmocka_unit_test_setup(test_incoherent_drivers, set_up),
+        cmocka_unit_test_setup(test_rejects_invalid_driver_tables, set_up),
         cmocka_unit_test_setup(test_arguments, set_up),
     };
 

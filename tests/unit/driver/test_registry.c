@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Which stores this build has, what it says about those it lacks, and options that a store does
- * not have. Connects to nothing.
+ * Tests the driver registry: available drivers and the errors for missing drivers and unsupported
+ * options. No connections are opened.
  */
 #include "harness/harness.h"
 
@@ -20,12 +20,12 @@ static bool is_built(const char *name)
     return false;
 }
 
-static void expect_refusal(const char *dsn, const char *said)
+static void expect_refusal(const char *dsn, const char *expected_error)
 {
     jobq__store *store = NULL;
 
     assert_code(jobq__store_new(dsn, NULL, &store), JOBQ_ECONF);
-    assert_said(said);
+    assert_said(expected_error);
     assert_false(jobq_error_is_retryable(jobq_error_last()));
     assert_null(strstr(jobq_error_message(jobq_error_last()), "hunter2"));
     assert_null(store);
@@ -45,13 +45,14 @@ static const struct {
     {"mysql", "mariadb://u:hunter2@h/db", "(Debian: libmariadb-dev)"},
 };
 
-/* A DSN of a driver that is built names it; of one that is not, says what to install. */
+/* A DSN selects its driver. If that driver was not built, the error names the packages to
+ * install. */
 static void test_absent_drivers(void **state)
 {
     (void)state;
     for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++) {
         jobq__store *store = NULL;
-        char said[80];
+        char expected_error[80];
 
         if (is_built(known[i].name)) {
             assert_ok(jobq__store_new(known[i].dsn, NULL, &store));
@@ -59,10 +60,11 @@ static void test_absent_drivers(void **state)
             jobq__store_free(store);
             continue;
         }
-        snprintf(said, sizeof(said), "the %s driver is not part of this build", known[i].name);
-        expect_refusal(known[i].dsn, said);
+        snprintf(expected_error, sizeof(expected_error), "the %s driver is not part of this build",
+                 known[i].name);
+        expect_refusal(known[i].dsn, expected_error);
         assert_said(known[i].packages);
-        assert_said("memory)"); /* and what it has instead */
+        assert_said("memory)"); /* the error lists the available drivers */
     }
 }
 
@@ -81,11 +83,11 @@ static void test_unknown_stores(void **state)
         expect_refusal(rows[i][0], rows[i][1]);
 }
 
-/* What concerns no store of that kind is refused, never ignored. */
+/* An option that belongs to another driver is an error. */
 static void test_options_of_other_stores(void **state)
 {
     static const struct {
-        const char *driver, *dsn, *said;
+        const char *driver, *dsn, *expected_error;
     } rows[] = {
         {"memory", "memory:?synchronous=full", "the memory driver has no option \"synchronous\""},
         {"memory", "memory:?connect_timeout=3", "(of its own it has: none)"},
@@ -106,11 +108,11 @@ static void test_options_of_other_stores(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
         if (is_built(rows[i].driver))
-            expect_refusal(rows[i].dsn, rows[i].said);
+            expect_refusal(rows[i].dsn, rows[i].expected_error);
 }
 
-/* The words of a table's `options` are ones that there are, so that none is misspelt. */
-static void expect_known_words(const jobq_driver *driver)
+/* Catches misspelled names in a driver's `options`. */
+static void expect_known_options(const jobq_driver *driver)
 {
     static const char words[] =
         "synchronous prefix schema ca cert key verify listen connect_timeout";
@@ -136,10 +138,10 @@ static void test_tables_of_this_build(void **state)
         const char *name = jobq_driver_name(n);
         const jobq_driver *driver = jobq__driver_find(name, strlen(name));
 
-        assert_non_null(driver); /* its table is coherent, and its name one of its schemes */
+        assert_non_null(driver); /* the table is valid and the name is also a scheme */
         assert_string_equal(driver->name, name);
         assert_true(driver->max_batch >= 100);
-        expect_known_words(driver);
+        expect_known_options(driver);
         assert_true(!(driver->features & JOBQ_FEATURE_FILE) ||
                     driver->features & JOBQ_FEATURE_HOST_CLOCK);
         assert_true(!driver->accepts_option || !driver->accepts_option("queue"));

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * What the payload suites share: bodies from hex, tokens as text that can be compared.
+ * Helpers for the payload suites: decode hex payloads and format tokens as comparable strings.
  */
 #ifndef JOBQ_TESTS_BODIES_H
 #define JOBQ_TESTS_BODIES_H
@@ -9,11 +9,11 @@
 
 #include "util/buf.h"
 
-/* Appends the bytes of a hex text. */
+/* Decodes a hex string and appends the bytes. */
 void body_from_hex(jobq__buf *out, const char *hex, size_t n);
 
-/* Appends the tokens of a body as text ("[2] i1 \"a\" "), doubles by their bits; returns what ended
- * the reading: 0 or a negative code, the problem in *problem_out. */
+/* Appends a body's tokens as a string such as "[2] i1 s1:a ", with doubles as bit patterns. Returns
+ * 0 or a negative error code, with the cause in *problem_out. */
 int body_tokens(jobq__buf *out, int format, const void *p, size_t n, jobq_problem *problem_out);
 
 /* Hands a token to the matching writer call. */
@@ -21,9 +21,9 @@ int body_write(jobq_writer *w, const jobq_token *t);
 /* Reads a body and writes it again, into a writer that was reset. */
 int body_rewrite(jobq_writer *w, int format, const void *p, size_t n);
 
-/* A file below the source root, whole; fails the test when it is not there. */
+/* Loads a file relative to the source root. Fails the test if the file is missing. */
 void body_load(jobq__buf *out, const char *path);
-/* The seed of a randomised test: JOBQ_TEST_SEED or a fixed one; printed. */
+/* Prints and returns the random seed: JOBQ_TEST_SEED if set, otherwise a constant. */
 uint64_t body_seed(void);
 
 #endif

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * The reader beside msgpack-c's unpacker: random bodies, whole and damaged. Where msgpack-c takes a
- * body and it keeps our stricter rules (checked here by a second, naive reading of its tree), the
- * reader must take it and see the same; everywhere else it must refuse. Bodies with 32-bit counts
- * are left out, since msgpack-c allocates by declared length, and so are those it cannot nest (more
- * than 32).
+ * Compares the reader with msgpack-c on random valid and corrupted bodies. If msgpack-c accepts a
+ * body and it satisfies our stricter rules (checked independently here), the reader must produce
+ * the same values. Otherwise the reader must reject it.
+ *
+ * Bodies with 32-bit counts are skipped because msgpack-c allocates the declared length. Bodies
+ * beyond its nesting limit of 32 are also skipped.
  */
 #include "unit/payload/bodies.h"
 
@@ -134,7 +135,7 @@ static void damage(jobq__buf *body)
     }
 }
 
-/* ---- msgpack-c's reading, in the words of body_tokens ---------------------------------------- */
+/* ---- msgpack-c objects in the format of body_tokens() ---------------------------------------- */
 
 static void add_time(jobq__buf *out, const msgpack_object *o)
 {
@@ -207,7 +208,7 @@ static void add_object(jobq__buf *out, const msgpack_object *o)
     }
 }
 
-/* A key as PHP would see it: text of digits and integer alike. */
+/* Normalizes a key as PHP does, so that "1" and 1 are equal. */
 static bool key_text(const msgpack_object *o, char out[300])
 {
     jobq__buf text = {0};

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The job header: bytes, what is read back, what is refused, versions to come (rules A8, A9).
+ * Tests the job header: encoding, decoding, malformed input and future versions (rules A8, A9).
  */
 #include "payload/envelope.h"
 
@@ -120,7 +120,8 @@ static int read_text(const char *bytes, size_t n, jobq__header *h)
 }
 #define READ(literal, h) read_text((literal), sizeof(literal) - 1, (h))
 
-/* The map may be a JSON object (pushed by SQL), and a newer library may have put more into it. */
+/* The header may be a JSON object (for jobs pushed from SQL) and may contain unknown keys from a
+ * newer library. */
 static void test_json_and_unknown(void **state)
 {
     static const char json[] =
@@ -149,11 +150,11 @@ static void test_json_and_unknown(void **state)
 static const struct {
     const char *bytes;
     size_t n;
-    const char *said;
+    const char *expected_error;
 } refused[] = {
-#define ROW(literal, said)                 \
-    {                                      \
-        literal, sizeof(literal) - 1, said \
+#define ROW(literal, expected_error)                 \
+    {                                                \
+        literal, sizeof(literal) - 1, expected_error \
     }
     ROW("\1", "body's format, is missing"),
     ROW("\0m", "protocol version, is 0"),
@@ -214,12 +215,13 @@ static void test_refused(void **state)
 
         assert_code(read_text(refused[i].bytes, refused[i].n, &h), JOBQ_EPAYLOAD);
         assert_said("job header is malformed: ");
-        assert_said(refused[i].said);
+        assert_said(refused[i].expected_error);
         assert_int_equal(h.tries, 42);
     }
 }
 
-/* Rule A9: a newer version is told apart from damage; the body's format is known all the same. */
+/* Rule A9: a newer version is distinguished from corruption, and the body's format is still
+ * reported. */
 static void test_newer_version(void **state)
 {
     jobq__header h = {.tries = 42};

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Bodies made to hurt (rule A6, case B026): memory stays within 64 x input + 64 KiB, time within
- * reason. Memory is read from the C library's own books, which a sanitizer replaces: then only time
- * is judged.
+ * Tests malicious payloads (rule A6, case B026). Decoding must finish in bounded time and use at
+ * most 64 x input + 64 KiB of memory. Sanitizers bypass mallinfo2(), so only the time is checked
+ * under them.
  */
 #include "unit/payload/bodies.h"
 
@@ -21,7 +21,7 @@ static size_t memory_in_use(void)
     return info.uordblks + info.hblkhd;
 }
 
-/* Reads to the end, looking at the memory now and then and at the last token. */
+/* Reads all tokens and samples memory use periodically and at the end. */
 static int read_measured(int format, const void *p, size_t n, size_t *most_out)
 {
     size_t before = memory_in_use(), most = 0;
@@ -74,8 +74,8 @@ static const struct {
     {"dd00ffffff", 300000, "lists that promise what is there for one"},
 };
 
-/* B026: few bytes ask for gigabytes. */
-static void test_promises(void **state)
+/* B026: a few bytes declare a length of gigabytes. */
+static void test_rejects_huge_declared_lengths(void **state)
 {
     jobq__buf body = {0};
 
@@ -90,8 +90,8 @@ static void test_promises(void **state)
     jobq__buf_free(&body);
 }
 
-/* All containers that are open together never promise more values than there are bytes. */
-static void test_open_promises_add_up(void **state)
+/* The declared lengths of all open containers together cannot exceed the input size. */
+static void test_nested_declared_lengths_are_bounded(void **state)
 {
     jobq__buf body = {0};
     jobq_reader *r = jobq_reader_new();
@@ -179,7 +179,7 @@ static void test_json(void **state)
     jobq__buf_free(&body);
 }
 
-/* A reader that has seen a large body gives the memory back when it is opened again. */
+/* Reopening a reader frees the memory that it allocated for a large body. */
 static void test_reuse_shrinks(void **state)
 {
     size_t before = memory_in_use();
@@ -206,8 +206,10 @@ static void test_reuse_shrinks(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_promises),      cmocka_unit_test(test_open_promises_add_up),
-        cmocka_unit_test(test_many_keys),     cmocka_unit_test(test_json),
+        cmocka_unit_test(test_rejects_huge_declared_lengths),
+        cmocka_unit_test(test_nested_declared_lengths_are_bounded),
+        cmocka_unit_test(test_many_keys),
+        cmocka_unit_test(test_json),
         cmocka_unit_test(test_reuse_shrinks),
     };
 

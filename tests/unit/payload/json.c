@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * JSON bodies and JSON text (rule A8): what is read, what is refused, and that text made from a
- * body gives the same body back.
+ * Tests JSON payloads (rule A8): valid input, invalid input and round trips between msgpack and
+ * JSON.
  */
 #include "unit/payload/bodies.h"
 
@@ -82,7 +82,7 @@ static void test_readable(void **state)
     jobq__buf_free(&tokens);
 }
 
-/* A digit far behind decides a tie: 2^53 + 1 lies between two doubles. */
+/* 2^53 + 1 is halfway between two doubles, so a distant fractional digit decides the rounding. */
 static void test_long_fraction(void **state)
 {
     jobq__buf text = {0}, tokens = {0};
@@ -297,7 +297,7 @@ static void test_printed(void **state)
     jobq__buf_free(&body);
 }
 
-/* Every double comes back from its text, in any locale. */
+/* Doubles survive a round trip through JSON in any locale. */
 static void test_doubles_round_trip(void **state)
 {
     uint64_t x = body_seed() | 1, bits;
@@ -314,7 +314,7 @@ static void test_doubles_round_trip(void **state)
         x ^= x << 13;
         x ^= x >> 7;
         x ^= x << 17;
-        /* every second one of an ordinary size */
+        /* Half of the values have a small exponent. */
         bits = i & 1 ? x : (x & 0x800fffffffffffffu) + 0x3ff0000000000000u + ((x >> 8 & 63) << 52);
         for (int k = 0; k < 8; k++)
             body[1 + k] = (unsigned char)(bits >> (56 - 8 * k));
@@ -331,7 +331,7 @@ static void test_doubles_round_trip(void **state)
     jobq_writer_free(w);
 }
 
-/* Bad text leaves the writer as it was. */
+/* Invalid JSON leaves the writer unchanged. */
 static void test_bad_text_leaves_the_writer(void **state)
 {
     jobq_writer *w = jobq_writer_new(1 << 20);

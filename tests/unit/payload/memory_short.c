@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Every allocation of the payload functions made to fail, one after the other: each call ends with
- * JOBQ_ENOMEM or has done its work; nothing leaks (seen under a sanitizer), outputs are untouched.
+ * Fails each allocation of the payload functions in turn. A call must succeed, or return
+ * JOBQ_ENOMEM and leave its outputs unchanged. Sanitizer builds also check for leaks.
  */
 #include "unit/payload/bodies.h"
 
@@ -134,7 +134,7 @@ static int do_envelope(void)
 static const struct {
     const char *name;
     int (*run)(void);
-} works[] = {
+} operations[] = {
     {"write", do_write},       {"read msgpack", do_read_msgpack}, {"read json", do_read_json},
     {"check", do_check},       {"to json", do_to_json},           {"from json", do_from_json},
     {"envelope", do_envelope},
@@ -143,20 +143,20 @@ static const struct {
 static void test_each_allocation(void **state)
 {
     (void)state;
-    for (size_t i = 0; i < sizeof(works) / sizeof(works[0]); i++) {
+    for (size_t i = 0; i < sizeof(operations) / sizeof(operations[0]); i++) {
         for (int sticky = 0; sticky < 2; sticky++) {
             int64_t n = 0, failed = 0;
             int rc;
 
             do {
                 jobq__alloc_fail_at(++n, sticky);
-                rc = works[i].run();
+                rc = operations[i].run();
                 jobq__alloc_fail_at(0, 0);
                 if (rc != 0)
                     assert_code(rc, JOBQ_ENOMEM);
                 failed += rc != 0;
             } while (rc != 0 && n < 10000);
-            print_message("# %s: %lld allocations\n", works[i].name, (long long)failed);
+            print_message("# %s: %lld allocations\n", operations[i].name, (long long)failed);
             assert_true(failed > 0);
             assert_true(n < 10000);
         }

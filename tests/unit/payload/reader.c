@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The msgpack reader: every kind and width, keys, refusals with their place, reuse (rules A2, A5,
+ * Tests the msgpack reader: all types and widths, map keys, error offsets and reuse (rules A2, A5,
  * A6).
  */
 #include "unit/payload/bodies.h"
@@ -15,7 +15,7 @@
 static const struct {
     const char *hex, *tokens;
 } readable[] = {
-    /* longer forms than needed are read too */
+    /* non-minimal encodings are accepted */
     {"cc05", "i5 "},
     {"cf0000000000000005", "i5 "},
     {"d3ffffffffffffffff", "i-1 "},
@@ -66,7 +66,7 @@ static void test_readable(void **state)
 static const struct {
     const char *hex;
     jobq_problem problem;
-    const char *said;
+    const char *expected_error;
 } unreadable[] = {
     {"", JOBQ_PROBLEM_TRUNCATED, "at byte 0: a value is missing"},
     {"93c0", JOBQ_PROBLEM_TRUNCATED, "promises more values"},
@@ -75,7 +75,7 @@ static const struct {
     {"91dc00", JOBQ_PROBLEM_TRUNCATED, "at byte 1: a number or length"},
     {"91dc0001", JOBQ_PROBLEM_TRUNCATED, "at byte 1: a list or map"},
     {"92dc0001c0", JOBQ_PROBLEM_TRUNCATED,
-     "at byte 1: a list or map"}, /* the outer list is owed one, too */
+     "at byte 1: a list or map"}, /* the outer list also needs another value */
     {"a261", JOBQ_PROBLEM_TRUNCATED, "a string or bytes"},
     {"91c40261", JOBQ_PROBLEM_TRUNCATED, "at byte 1: a string or bytes"},
     {"cb00000000000000", JOBQ_PROBLEM_TRUNCATED, "a number or length"},
@@ -100,7 +100,7 @@ static const struct {
     {"810101ff", JOBQ_PROBLEM_TRAILING, "at byte 3"},
 };
 
-/* Rules A2, A6: refused with kind and place; the refusal sticks. */
+/* Rules A2, A6: the error gives the cause and the offset, and later reads repeat it. */
 static void test_unreadable(void **state)
 {
     jobq__buf body = {0};
@@ -118,18 +118,18 @@ static void test_unreadable(void **state)
             ;
         assert_code(rc, JOBQ_EPAYLOAD);
         assert_int_equal(jobq_reader_problem(r), unreadable[i].problem);
-        assert_said(unreadable[i].said);
+        assert_said(unreadable[i].expected_error);
         assert_code(jobq_reader_next(r, &t), JOBQ_EPAYLOAD);
-        assert_said(unreadable[i].said);
+        assert_said(unreadable[i].expected_error);
         assert_code(jobq_payload_check(JOBQ_FORMAT_MSGPACK, body.p, body.n), JOBQ_EPAYLOAD);
-        assert_said(unreadable[i].said);
+        assert_said(unreadable[i].expected_error);
     }
     jobq_reader_free(r);
     jobq_reader_free(NULL);
     jobq__buf_free(&body);
 }
 
-/* A body of n pairs with string keys of the form KEY(i * step), values 0. */
+/* Writes a map of n nil values with the keys "0", "1", ..., except that the last key is `twin`. */
 static void make_map(jobq_writer *w, size_t n, size_t twin, bool twin_as_int)
 {
     char key[32];
@@ -148,8 +148,7 @@ static void make_map(jobq_writer *w, size_t n, size_t twin, bool twin_as_int)
     }
 }
 
-/* Around the sizes where the search changes: every earlier key is found again, and nothing else is.
- */
+/* Duplicate keys are detected exactly, including at the sizes where the lookup strategy changes. */
 static void test_equal_keys_at_every_size(void **state)
 {
     jobq_writer *w = jobq_writer_new(1 << 20);
@@ -222,7 +221,7 @@ static void test_no_allocation(void **state)
     jobq__buf_free(&body);
 }
 
-/* A body may lie in memory without a byte behind it, and be absent. */
+/* An empty body may be a NULL pointer. */
 static void test_absent_body(void **state)
 {
     (void)state;

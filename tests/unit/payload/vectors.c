@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * The golden bodies of tests/interop/vectors/payload.json (rule A5): each good one is read as
- * exactly its value and the value is written as exactly its bytes; each bad one is refused with its
- * kind of error. The file is pretty-printed one token a line, so its entries are cut out as text; a
- * value is then read with the library's own JSON reader, after {"$int": "N"} became N and the other
- * typed values but "$map" became "@...", which a walk of our own understands.
+ * Tests the vectors in tests/interop/vectors/payload.json (rule A5). A valid vector must decode to
+ * its value and encode to its bytes. An invalid one must fail with the listed error.
+ *
+ * The file has one token per line, so entries are extracted by string search. Values are parsed
+ * with the library's JSON reader after two rewrites: {"$int": "N"} becomes N, and the other type
+ * tags except "$map" become "@...", which this test interprets itself.
  */
 #include "unit/payload/bodies.h"
 
@@ -19,9 +20,9 @@
 #include "payload/json_text.h"
 
 typedef struct {
-    jobq_reader *file;   /* the value as the file tells it */
+    jobq_reader *file;   /* reads the expected value */
     jobq_reader *body;   /* the bytes under test */
-    jobq_writer *writer; /* writes the value as the file tells it */
+    jobq_writer *writer; /* encodes the expected value */
     jobq__buf bytes, value;
     const char *name;
     size_t good, bad;
@@ -180,7 +181,7 @@ static void check_map(vectors *v, size_t n)
     }
 }
 
-/* The file's next value beside the body's. */
+/* Compares the next expected value with the next decoded value. */
 static void check_value(vectors *v)
 {
     jobq_token wanted, t;
@@ -266,7 +267,7 @@ static void check_bad(vectors *v)
     v->bad++;
 }
 
-/* Copies a value of the file; p[n] = 0. */
+/* Copies a value from the file and rewrites its type tags. */
 static void take_value(jobq__buf *out, const char *p, size_t n)
 {
     const char *end = p + n;
@@ -287,7 +288,7 @@ static void take_value(jobq__buf *out, const char *p, size_t n)
     }
 }
 
-/* Cuts out the entry that begins at its name; the end of the value is where the next begins. */
+/* Extracts and checks the entry that starts at `name`. Returns the end of its value. */
 static const char *take_entry(vectors *v, char *name)
 {
     char *hex = strstr(name, "\n\"hex\": \"") + 9, *value, *end;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The writer: bytes in shortest form, counting, sticky errors, limits (rules A2, A4).
+ * Tests the writer: minimal encodings, element counts, sticky errors and limits (rules A2, A4).
  */
 #include "unit/payload/bodies.h"
 
@@ -31,7 +31,7 @@ static void assert_bytes(jobq_writer *w, const char *hex)
     jobq__buf_free(&wanted);
 }
 
-/* B008: a float without a fraction stays one, and so does the sign of zero. */
+/* B008: a float with an integral value stays a float, and zero keeps its sign. */
 static void test_doubles_stay_doubles(void **state)
 {
     static const double values[] = {212.0, 1.0, 0.0, -0.0, -3.0, 1e15, 9007199254740992.0};
@@ -74,7 +74,7 @@ static void test_integers_are_exact(void **state)
     jobq_writer_free(w);
 }
 
-/* B006: text stays byte for byte what it was. */
+/* B006: strings are preserved byte for byte. */
 static void test_text_is_untouched(void **state)
 {
     static const char *const texts[] = {"\xe6\x95\x8f\xe7\x90\xb3\xe5\xbc\xa0",
@@ -131,7 +131,7 @@ static void test_counting(void **state)
     assert_code(jobq_writer_finish(w, &p, &n), JOBQ_EPAYLOAD);
     assert_said("values are missing (1 ");
     assert_int_equal(n, 77);
-    assert_ok(jobq_writer_list(w, 0)); /* an error of finish does not stick */
+    assert_ok(jobq_writer_list(w, 0)); /* an error from finish is not sticky */
     assert_bytes(w, "81a16190");
     assert_code(jobq_writer_nil(w), JOBQ_EPAYLOAD);
     assert_said("second value");
@@ -145,7 +145,7 @@ static void test_counting(void **state)
 }
 
 typedef struct {
-    const char *said;
+    const char *expected_error;
     int code;
     int (*call)(jobq_writer *w);
 } refusal;
@@ -229,7 +229,7 @@ static const refusal refusals[] = {
     {"more than 64", JOBQ_EPAYLOAD, too_deep},
 };
 
-/* Rule A4: refused with a reason; the first error sticks until a reset. */
+/* Rule A4: the error gives the cause, and later calls repeat it until the writer is reset. */
 static void test_refusals(void **state)
 {
     jobq_writer *w = new_writer(100);
@@ -240,11 +240,11 @@ static void test_refusals(void **state)
     for (size_t i = 0; i < sizeof(refusals) / sizeof(refusals[0]); i++) {
         jobq_writer_reset(w);
         assert_code(refusals[i].call(w), refusals[i].code);
-        assert_said(refusals[i].said);
+        assert_said(refusals[i].expected_error);
         assert_code(jobq_writer_int(w, 1), refusals[i].code);
-        assert_said(refusals[i].said);
+        assert_said(refusals[i].expected_error);
         assert_code(jobq_writer_finish(w, &p, &n), refusals[i].code);
-        assert_said(refusals[i].said);
+        assert_said(refusals[i].expected_error);
     }
     jobq_writer_reset(w);
     assert_ok(jobq_writer_nil(w));

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Buffers, arenas, the failing allocator, random bytes, the process stamp, the error record,
- * descriptors.
+ * Tests buffers, arenas, allocation failure injection, random numbers, fork detection, errors and
+ * file descriptors.
  */
 #include <errno.h>
 #include <string.h>
@@ -31,7 +31,7 @@ static void grows_and_fails(void **state)
     jobq__alloc_fail_at(1, 0);
     jobq__buf_adds(&b, "x");
     assert_true(b.failed);
-    jobq__buf_adds(&b, "y"); /* the mark sticks */
+    jobq__buf_adds(&b, "y"); /* the failure flag stays set */
     assert_int_equal(b.n, 0);
     assert_string_equal(jobq__buf_text(&b), "");
     jobq__buf_reset(&b);
@@ -68,7 +68,7 @@ static void arenas_keep_one_chunk(void **state)
     jobq__alloc_fail_at(0, 0);
 }
 
-static void stamps_and_chance_change_with_a_fork(void **state)
+static void fork_changes_generation_and_rng(void **state)
 {
     int64_t stamp = jobq__fork_generation();
     uint64_t mine, theirs;
@@ -103,7 +103,7 @@ static void stamps_and_chance_change_with_a_fork(void **state)
     jobq__rng_seed(0);
 }
 
-static void doorbells_ring(void **state)
+static void wakeup_pipe_signals_reader(void **state)
 {
     jobq__fd_identity is, other;
     int fds[2], more[2];
@@ -112,7 +112,7 @@ static void doorbells_ring(void **state)
     assert_int_equal(jobq__fd_pipe(fds), 0);
     assert_int_equal(jobq__fd_pipe(more), 0);
     assert_int_equal(jobq__fd_wait(fds[0], 0), 0);
-    for (int i = 0; i < 100000; i++) /* a full pipe is as good as one byte */
+    for (int i = 0; i < 100000; i++) /* must not block when the pipe is full */
         jobq__fd_wake(fds[1]);
     assert_int_equal(jobq__fd_wait(fds[0], 1000), 1);
     jobq__fd_drain(fds[0]);
@@ -139,7 +139,8 @@ static void records_errors(void **state)
     assert_string_equal(jobq_error_subject(jobq_error_last()), "id 7");
     jobq__error_save(&saved);
     jobq__error_set(JOBQ_EIO, "%s",
-                    jobq_error_message(jobq_error_last())); /* its own text as argument */
+                    /* the argument aliases the destination */
+                    jobq_error_message(jobq_error_last()));
     assert_string_equal(jobq_error_message(jobq_error_last()), "a b c?");
     assert_string_equal(jobq_error_subject(jobq_error_last()), "");
     jobq__error_restore(&saved);
@@ -175,8 +176,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(grows_and_fails),
         cmocka_unit_test(arenas_keep_one_chunk),
-        cmocka_unit_test(stamps_and_chance_change_with_a_fork),
-        cmocka_unit_test(doorbells_ring),
+        cmocka_unit_test(fork_changes_generation_and_rng),
+        cmocka_unit_test(wakeup_pipe_signals_reader),
         cmocka_unit_test(records_errors),
         cmocka_unit_test(clocks_can_be_moved),
     };

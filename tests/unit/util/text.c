@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Text helpers: UTF-8, cutting, display, strict numbers, nearest names.
+ * Tests string helpers: UTF-8 validation, truncation, escaping, number parsing and spelling
+ * suggestions.
  */
 #include <locale.h>
 #include <math.h>
@@ -35,12 +36,12 @@ static const struct {
     {"\xf5\x80\x80\x80", 4, false},
     {"\x80", 1, false},
     {"\xff", 1, false},
-    {"\xe2\x82", 2, false}, /* cut */
+    {"\xe2\x82", 2, false}, /* truncated */
     {"12345678\xff", 9, false},
     {"1234567\xc3\xa9", 9, true},
 };
 
-static void knows_utf8(void **state)
+static void validates_utf8(void **state)
 {
     (void)state;
     for (size_t i = 0; i < sizeof(utf8) / sizeof(utf8[0]); i++)
@@ -57,7 +58,7 @@ static void cuts_between_characters(void **state)
     for (size_t max = 0; max < 12; max++)
         assert_int_equal(jobq__utf8_truncate(text, 10, max), want[max]);
     assert_int_equal(jobq__utf8_truncate("\x80\x80\x80\x80\x80\x80", 6, 5),
-                     5); /* no character to save */
+                     5); /* no character boundary to preserve */
 }
 
 static const struct {
@@ -80,7 +81,7 @@ static const struct {
     {"abc", 3, 1, "", ""},
 };
 
-static void shows_text(void **state)
+static void escapes_for_display(void **state)
 {
     char out[64];
 
@@ -129,7 +130,7 @@ static const struct {
 
 static void reads_numbers(void **state)
 {
-    /* A host program's locale must not change what is read, when one with a decimal comma is
+    /* Parsing must not depend on the locale. A decimal-comma locale is tested if one is
      * installed. */
     (void)state;
     for (size_t k = 0; k < 2; k++) {
@@ -160,8 +161,8 @@ static void reads_numbers(void **state)
     }
 }
 
-/* Doubles as stores, events and JSON have them, in a locale with a comma too; the host's own stays
- * as it was. */
+/* Doubles are formatted with a decimal point in any locale, without changing the application's
+ * locale. */
 static void writes_doubles(void **state)
 {
     static const struct {
@@ -217,7 +218,7 @@ static const char *candidate(void *payload, size_t i)
     return words[i];
 }
 
-static void finds_the_nearest(void **state)
+static void suggests_nearest_name(void **state)
 {
     static const struct {
         const char *word, *want;
@@ -230,12 +231,12 @@ static void finds_the_nearest(void **state)
         {"rties", "tries"},
         {"TRIES", "tries"},
         {"tpo", "top"},
-        {"nope", NULL}, /* of "top" two letters are left */
+        {"nope", NULL}, /* only two letters match "top" */
         {"stop", NULL}, /* the first letter is seldom the mistyped one */
         {"trys", NULL},
         {"tri", "tries"},
         {"time", "timeout"},
-        {"max", NULL}, /* of which? */
+        {"max", NULL}, /* ambiguous */
         {"timeoutSeconds", "timeout"},
         {"timeout-ms", "timeout"},
         {"topic", NULL},
@@ -257,9 +258,9 @@ static void finds_the_nearest(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(knows_utf8),     cmocka_unit_test(cuts_between_characters),
-        cmocka_unit_test(shows_text),     cmocka_unit_test(reads_numbers),
-        cmocka_unit_test(writes_doubles), cmocka_unit_test(finds_the_nearest),
+        cmocka_unit_test(validates_utf8),      cmocka_unit_test(cuts_between_characters),
+        cmocka_unit_test(escapes_for_display), cmocka_unit_test(reads_numbers),
+        cmocka_unit_test(writes_doubles),      cmocka_unit_test(suggests_nearest_name),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

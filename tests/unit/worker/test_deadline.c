@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Time limits as a table (rules I1, I2, I3, H1).
+ * Table-driven tests of job timeouts (rules I1, I2, I3, H1).
  */
 #include "harness/harness.h"
 
@@ -176,7 +176,7 @@ static void test_table(void **state)
     }
 }
 
-/* Only a hand-out that runs this moment is judged: not one that has ended or is only given. */
+/* Timeouts apply only to a running delivery, not to one that is finished or merely assigned. */
 static void test_read(void **state)
 {
     static jobq__slot slot;

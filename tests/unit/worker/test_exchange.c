@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * What the worker's desk makes of a store that has accidents (rules K1, K2, C3, C5, D6): calls
- * whose outcome is unknown, half-applied batches, outages, leases lost. Real jobs in the memory
- * store, accidents by script, no processes, and time by shifting the clock.
+ * Tests how the scheduler handles store failures (rules K1, K2, C3, C5, D6): unknown outcomes,
+ * partially applied batches, outages and lost leases. The tests run in one process with the memory
+ * store, injected failures and a simulated clock.
  */
 #include "harness/harness.h"
 
@@ -59,7 +59,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-/* ---- steps ----------------------------------------------------------------------------------- */
+/* ---- helpers --------------------------------------------------------------------------------- */
 
 static void push(fixture *f, int n)
 {
@@ -80,12 +80,12 @@ static int64_t stat_of(fixture *f, jobq_stat which)
     return values[which];
 }
 
-static int64_t counted(const fixture *f, int which)
+static int64_t get_counter(const fixture *f, int which)
 {
     return atomic_load(&f->scheduler->control_block->counters[which]);
 }
 
-/* The n that are held end as done. */
+/* Completes the first n held jobs. */
 static void finish_held(fixture *f, int n)
 {
     for (; n > 0; n--) {
@@ -95,17 +95,17 @@ static void finish_held(fixture *f, int n)
     }
 }
 
-/* The time to try again has come. */
+/* Advances the clock past the retry backoff and renews the lease. */
 static void pass_backoff(fixture *f)
 {
     jobq__clock_shift(40000, 40000);
     f->scheduler->now_ms = jobq__clock_mono_ms();
-    f->scheduler->s.renew_at_ms = f->scheduler->now_ms; /* others' business here */
+    f->scheduler->s.renew_at_ms = f->scheduler->now_ms;
     assert_ok(jobq__scheduler_renew(f->scheduler, LEASE_MS, NULL, 0));
 }
 
-/* What one round of the loop says to the store. */
-static void call(fixture *f, int64_t want)
+/* Makes the store calls of one loop iteration. */
+static void call_store(fixture *f, int64_t want)
 {
     jobq__actions step = {.exchange = true, .want = want};
 
@@ -113,14 +113,15 @@ static void call(fixture *f, int64_t want)
     jobq__scheduler_call(f->scheduler, &step, want);
 }
 
-static void take(fixture *f, int n)
+static void push_and_fetch(fixture *f, int n)
 {
     push(f, n);
     assert_ok(jobq__scheduler_exchange(f->scheduler, n, 0));
     assert_int_equal(f->scheduler->held.count, n);
 }
 
-static void check(fixture *f, size_t held, size_t ended, int64_t ready, int64_t reserved)
+static void assert_job_counts(fixture *f, size_t held, size_t ended, int64_t ready,
+                              int64_t reserved)
 {
     assert_int_equal(f->scheduler->held.count, held);
     assert_int_equal(f->scheduler->ended.count, ended);
@@ -128,7 +129,7 @@ static void check(fixture *f, size_t held, size_t ended, int64_t ready, int64_t 
     assert_int_equal(stat_of(f, JOBQ_STAT_RESERVED), reserved);
 }
 
-/* ---- outcomes that are not known ------------------------------------------------------------- */
+/* ---- unknown outcomes ------------------------------------------------------------------------ */
 
 static void test_k2_fetch_executed_after_reconciliation(void **state)
 {
@@ -142,45 +143,45 @@ static void test_k2_fetch_executed_after_reconciliation(void **state)
 
     push(f, 2);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_BEFORE, JOBQ_EUNKNOWN);
-    call(f, 2);
+    call_store(f, 2);
     pass_backoff(f);
-    call(f, 0);
+    call_store(f, 0);
     assert_ok(jobq__store_exchange(f->queue->store, &late));
-    call(f, 2);
+    call_store(f, 2);
     assert_true(f->scheduler->s.woken);
-    call(f, 2);
-    check(f, 2, 0, 0, 2);
+    call_store(f, 2);
+    assert_job_counts(f, 2, 0, 0, 2);
 }
 
-/* Rule K2: it was done, but nobody heard. Two results are in doubt and said to be so, not lost
- * leases; the two jobs that never arrived go back at once, as if never taken. */
-static void test_k2_done_unheard(void **state)
+/* Rule K2: the exchange was applied but its reply was lost. The two results are reported as
+ * unknown, not as lost leases. The two fetched jobs are requeued immediately. */
+static void test_k2_reconciles_after_lost_reply(void **state)
 {
     fixture *f = *state;
 
-    take(f, 2);
+    push_and_fetch(f, 2);
     push(f, 3);
     finish_held(f, 2);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
     assert_int_equal(jobq__scheduler_exchange(f->scheduler, 2, 0), JOBQ_EUNKNOWN);
     assert_true(f->scheduler->needs_reconcile);
-    check(f, 0, 2, 1, 2);
-    call(f, 0); /* not before the time has come */
+    assert_job_counts(f, 0, 2, 1, 2);
+    call_store(f, 0); /* still backing off */
     assert_int_equal(scripted_count(SCRIPTED_HELD), 0);
     pass_backoff(f);
-    call(f, 0);
+    call_store(f, 0);
     assert_int_equal(scripted_count(SCRIPTED_HELD), 1);
-    check(f, 0, 0, 3, 0);
+    assert_job_counts(f, 0, 0, 3, 0);
     assert_false(f->scheduler->needs_reconcile);
-    assert_int_equal(counted(f, JOBQ__COUNT_DONE), 0);
-    assert_int_equal(counted(f, JOBQ__COUNT_LEASE_REJECTED), 0);
-    assert_int_equal(counted(f, JOBQ__COUNT_RESULTS_LOST), 0);
-    assert_int_equal(counted(f, JOBQ__COUNT_GIVEN_BACK), 2);
+    assert_int_equal(get_counter(f, JOBQ__COUNT_DONE), 0);
+    assert_int_equal(get_counter(f, JOBQ__COUNT_LEASE_REJECTED), 0);
+    assert_int_equal(get_counter(f, JOBQ__COUNT_RESULTS_LOST), 0);
+    assert_int_equal(get_counter(f, JOBQ__COUNT_GIVEN_BACK), 2);
     assert_int_equal(atomic_load(&f->scheduler->control_block->jobs_run), 2);
 }
 
-/* Rule C4: a job that never arrived has lost no try and no place. */
-static void test_k2_never_arrived(void **state)
+/* Rule C4: a job whose fetch reply was lost keeps its attempts and its position in the queue. */
+static void test_k2_lost_fetch_keeps_attempts_and_order(void **state)
 {
     fixture *f = *state;
 
@@ -188,79 +189,78 @@ static void test_k2_never_arrived(void **state)
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
     assert_int_equal(jobq__scheduler_exchange(f->scheduler, 2, 0), JOBQ_EUNKNOWN);
     pass_backoff(f);
-    call(f, 3);
-    check(f, 3, 0, 0, 3);
+    call_store(f, 3);
+    assert_job_counts(f, 3, 0, 0, 3);
     for (const jobq__inflight *t = f->scheduler->held.first; t; t = t->next) {
         assert_int_equal(t->delivery->counters.failures + t->delivery->counters.crashes +
                              t->delivery->counters.losses + t->delivery->counters.releases,
                          0);
         if (t->next)
-            assert_true(strcmp(t->delivery->id, t->next->delivery->id) <
-                        0); /* made in this order */
+            assert_true(strcmp(t->delivery->id, t->next->delivery->id) < 0); /* push order */
     }
 }
 
-/* The same code, but it never reached the store: the results are settled by the next exchange. */
-static void test_k2_not_done(void **state)
+/* If the request never reached the store, the next exchange settles the results. */
+static void test_k2_resends_unapplied_settlements(void **state)
 {
     fixture *f = *state;
 
     for (int code = 0; code < 2; code++) {
-        take(f, 2);
+        push_and_fetch(f, 2);
         finish_held(f, 2);
         scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_BEFORE, code ? JOBQ_EIO : JOBQ_EUNKNOWN);
         assert_true(jobq__scheduler_exchange(f->scheduler, 0, 0) < 0);
-        check(f, 0, 2, 0, 2);
+        assert_job_counts(f, 0, 2, 0, 2);
         pass_backoff(f);
-        call(f, 0);
-        check(f, 0, 0, 0, 0);
-        assert_int_equal(counted(f, JOBQ__COUNT_DONE), 2 * (code + 1));
+        call_store(f, 0);
+        assert_job_counts(f, 0, 0, 0, 0);
+        assert_int_equal(get_counter(f, JOBQ__COUNT_DONE), 2 * (code + 1));
     }
 }
 
-/* A store without transactions: one settlement was carried out, three were not. */
-static void test_k2_half_done(void **state)
+/* A store without transactions applies only one of four settlements. */
+static void test_k2_completes_partially_applied_batch(void **state)
 {
     fixture *f = *state;
 
-    take(f, 4);
+    push_and_fetch(f, 4);
     finish_held(f, 4);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_HALFWAY, JOBQ_EUNKNOWN);
     assert_int_equal(jobq__scheduler_exchange(f->scheduler, 0, 0), JOBQ_EUNKNOWN);
-    check(f, 0, 4, 0, 3);
+    assert_job_counts(f, 0, 4, 0, 3);
     pass_backoff(f);
-    call(f, 0);
-    check(f, 0, 0, 0, 0);
-    assert_int_equal(counted(f, JOBQ__COUNT_DONE), 3);
-    assert_int_equal(counted(f, JOBQ__COUNT_LEASE_REJECTED), 0);
+    call_store(f, 0);
+    assert_job_counts(f, 0, 0, 0, 0);
+    assert_int_equal(get_counter(f, JOBQ__COUNT_DONE), 3);
+    assert_int_equal(get_counter(f, JOBQ__COUNT_LEASE_REJECTED), 0);
     assert_int_equal(atomic_load(&f->scheduler->control_block->jobs_run), 4);
 }
 
-/* The answer that comes late: `held` was asked before the lost exchange took effect. A refusal of
- * what was tried before is no lost lease. */
-static void test_k2_late(void **state)
+/* The lost exchange takes effect only after reconciliation. The rejection of the resent settlement
+ * must not count as a lost lease. */
+static void test_k2_late_settlement_is_not_a_lost_lease(void **state)
 {
     fixture *f = *state;
     jobq_settlement late;
     jobq_exchange x = {.worker = f->scheduler->id, .lease_ms = LEASE_MS, .settle = &late};
 
-    take(f, 1);
+    push_and_fetch(f, 1);
     finish_held(f, 1);
     jobq__delivery_settlement(f->scheduler, f->scheduler->ended.first, &late);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_BEFORE, JOBQ_EUNKNOWN);
     assert_int_equal(jobq__scheduler_exchange(f->scheduler, 0, 0), JOBQ_EUNKNOWN);
     pass_backoff(f);
     jobq__scheduler_reconcile(f->scheduler);
-    check(f, 0, 1, 0, 1);
+    assert_job_counts(f, 0, 1, 0, 1);
     x.settle_count = 1;
     assert_ok(jobq__store_exchange(f->queue->store, &x)); /* now it arrives */
-    call(f, 0);
-    check(f, 0, 0, 0, 0);
-    assert_int_equal(counted(f, JOBQ__COUNT_LEASE_REJECTED), 0);
-    assert_int_equal(counted(f, JOBQ__COUNT_DONE), 0);
+    call_store(f, 0);
+    assert_job_counts(f, 0, 0, 0, 0);
+    assert_int_equal(get_counter(f, JOBQ__COUNT_LEASE_REJECTED), 0);
+    assert_int_equal(get_counter(f, JOBQ__COUNT_DONE), 0);
 }
 
-/* A reservation that timed out may have been carried out. */
+/* A reservation that timed out may still have been applied. */
 static void test_k2_timeout(void **state)
 {
     fixture *f = *state;
@@ -268,14 +268,14 @@ static void test_k2_timeout(void **state)
     push(f, 2);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_ETIMEOUT);
     assert_int_equal(jobq__scheduler_exchange(f->scheduler, 2, 0), JOBQ_ETIMEOUT);
-    check(f, 0, 0, 0, 2);
+    assert_job_counts(f, 0, 0, 0, 2);
     pass_backoff(f);
-    call(f, 0);
-    check(f, 0, 0, 2, 0);
+    call_store(f, 0);
+    assert_job_counts(f, 0, 0, 2, 0);
 }
 
-/* Asking fails as well, then giving back does: it is asked again. */
-static void test_k2_asking_fails(void **state)
+/* Reconciliation is repeated if listing or requeueing the reserved jobs fails. */
+static void test_k2_retries_failed_reconciliation(void **state)
 {
     fixture *f = *state;
 
@@ -284,20 +284,20 @@ static void test_k2_asking_fails(void **state)
     assert_int_equal(jobq__scheduler_exchange(f->scheduler, 2, 0), JOBQ_EUNKNOWN);
     scripted_fail(SCRIPTED_HELD, 1, SCRIPTED_BEFORE, JOBQ_ECONNECT);
     pass_backoff(f);
-    call(f, 0);
-    check(f, 0, 0, 0, 2);
+    call_store(f, 0);
+    assert_job_counts(f, 0, 0, 0, 2);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
     pass_backoff(f);
-    call(f, 0); /* given back, unheard */
+    call_store(f, 0); /* requeues the jobs, but the reply is lost */
     assert_true(f->scheduler->needs_reconcile);
     pass_backoff(f);
-    call(f, 0);
-    check(f, 0, 0, 2, 0);
+    call_store(f, 0);
+    assert_job_counts(f, 0, 0, 2, 0);
     assert_false(f->scheduler->needs_reconcile);
 }
 
-/* More that never arrived than one call may settle. */
-static void test_k2_many(void **state)
+/* Reconciliation finds more jobs than one call can requeue. */
+static void test_k2_reconciles_in_batches(void **state)
 {
     fixture *f = *state;
 
@@ -308,68 +308,68 @@ static void test_k2_many(void **state)
     pass_backoff(f);
     for (int i = 0; i < 3; i++) {
         assert_true(f->scheduler->needs_reconcile);
-        call(f, 0);
+        call_store(f, 0);
     }
     assert_false(f->scheduler->needs_reconcile);
-    check(f, 0, 0, 5, 0);
+    assert_job_counts(f, 0, 0, 5, 0);
 }
 
-/* Jobs that were in hand when the outcome got lost stay there. */
-static void test_k2_keeps_what_it_has(void **state)
+/* The worker keeps the jobs that it held before the reply was lost. */
+static void test_k2_keeps_held_jobs(void **state)
 {
     fixture *f = *state;
 
-    take(f, 3);
+    push_and_fetch(f, 3);
     push(f, 1);
     finish_held(f, 1);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
     assert_int_equal(jobq__scheduler_exchange(f->scheduler, 1, 0), JOBQ_EUNKNOWN);
     pass_backoff(f);
-    call(f, 0);
-    check(f, 2, 0, 1, 2);
+    call_store(f, 0);
+    assert_job_counts(f, 2, 0, 1, 2);
 }
 
-/* ---- answers with a failure ------------------------------------------------------------------ */
+/* ---- partial failures ------------------------------------------------------------------------ */
 
-/* Rule D6: durable before the reservation failed: that is an answer. */
+/* Rule D6: settlements committed before the fetch failed count as confirmed. */
 static void test_d6_settled_before(void **state)
 {
     fixture *f = *state;
 
-    take(f, 2);
+    push_and_fetch(f, 2);
     push(f, 1);
     finish_held(f, 2);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_SETTLED, JOBQ_ECONNECT);
     assert_int_equal(jobq__scheduler_exchange(f->scheduler, 1, 0), JOBQ_ECONNECT);
-    check(f, 0, 0, 1, 0);
-    assert_int_equal(counted(f, JOBQ__COUNT_DONE), 2);
+    assert_job_counts(f, 0, 0, 1, 0);
+    assert_int_equal(get_counter(f, JOBQ__COUNT_DONE), 2);
     assert_false(f->scheduler->needs_reconcile);
 }
 
-/* Rule C3: one value refused, then a lock in the middle of the repetition. What was settled is
- * done; it is not settled again and refused as a lost lease. */
+/* Rule C3: a batch is rejected, and the store becomes busy during the individual retries. Completed
+ * settlements are not resent, which would look like a lost lease. */
 static void test_c3_refused_then_busy(void **state)
 {
     fixture *f = *state;
 
-    take(f, 4);
+    push_and_fetch(f, 4);
     finish_held(f, 4);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_REFUSED, 0);
     scripted_then(SCRIPTED_EXCHANGE, 3, SCRIPTED_BEFORE, JOBQ_EBUSY);
     assert_int_equal(jobq__scheduler_exchange(f->scheduler, 0, 0), JOBQ_EBUSY);
-    check(f, 0, 2, 0, 2);
-    assert_int_equal(counted(f, JOBQ__COUNT_DONE), 2);
+    assert_job_counts(f, 0, 2, 0, 2);
+    assert_int_equal(get_counter(f, JOBQ__COUNT_DONE), 2);
     pass_backoff(f);
-    call(f, 0);
-    check(f, 0, 0, 0, 0);
-    assert_int_equal(counted(f, JOBQ__COUNT_DONE), 4);
-    assert_int_equal(counted(f, JOBQ__COUNT_LEASE_REJECTED), 0);
+    call_store(f, 0);
+    assert_job_counts(f, 0, 0, 0, 0);
+    assert_int_equal(get_counter(f, JOBQ__COUNT_DONE), 4);
+    assert_int_equal(get_counter(f, JOBQ__COUNT_LEASE_REJECTED), 0);
 }
 
 /* ---- leases ---------------------------------------------------------------------------------- */
 
-/* Rule C5: whoever had trouble with the store takes nothing back for one lease. */
-static void test_c5_grace(void **state)
+/* Rule C5: after a store failure, a worker rescues no jobs for one lease period. */
+static void test_c5_failure_suspends_rescue(void **state)
 {
     fixture *f = *state;
 
@@ -402,7 +402,7 @@ static void test_k1_retry_delay(void **state)
 }
 
 /* Rule C5: a failure of any call suspends rescues. */
-static void test_c5_any_trouble(void **state)
+static void test_c5_any_failed_call_suspends_rescue(void **state)
 {
     fixture *f = *state;
 
@@ -437,12 +437,12 @@ static void test_c5_any_trouble(void **state)
     }
 }
 
-/* An outage longer than the lease, and nobody took anything: everything goes on. */
+/* A worker keeps its jobs after an outage longer than the lease if they were not rescued. */
 static void test_c5_renewed_late(void **state)
 {
     fixture *f = *state;
 
-    take(f, 3);
+    push_and_fetch(f, 3);
     finish_held(f, 1);
     scripted_away(JOBQ_ECONNECT);
     assert_int_equal(jobq__scheduler_exchange(f->scheduler, 0, 0), JOBQ_ECONNECT);
@@ -451,20 +451,20 @@ static void test_c5_renewed_late(void **state)
     assert_int_equal(jobq__scheduler_renew(f->scheduler, LEASE_MS, NULL, 0), JOBQ_ECONNECT);
     scripted_away(0);
     pass_backoff(f);
-    call(f, 0);
-    check(f, 2, 0, 0, 2);
-    assert_int_equal(counted(f, JOBQ__COUNT_DONE), 1);
+    call_store(f, 0);
+    assert_job_counts(f, 2, 0, 0, 2);
+    assert_int_equal(get_counter(f, JOBQ__COUNT_DONE), 1);
 }
 
-/* The same, but another worker took them: what is held is let go of, and the result that was in
- * hand is refused as what it is. */
-static void test_c5_taken_meanwhile(void **state)
+/* If another worker rescued the jobs, held jobs are dropped and the pending result is rejected as a
+ * lost lease. */
+static void test_c5_drops_jobs_rescued_by_a_peer(void **state)
 {
     fixture *f = *state;
     jobq_maintenance m = {.limit = 100, .allow_rescue = true, .loss_cap = 10};
     jobq__lost_entry lost = {0};
 
-    take(f, 3);
+    push_and_fetch(f, 3);
     finish_held(f, 1);
     jobq__clock_shift(2 * LEASE_MS, 2 * LEASE_MS);
     jobq__lost_entry_make(&lost, jobq__clock_wall_ms());
@@ -473,31 +473,30 @@ static void test_c5_taken_meanwhile(void **state)
     assert_ok(jobq__store_maintain(f->queue->store, &m));
     f->scheduler->now_ms = jobq__clock_mono_ms();
     assert_int_equal(jobq__scheduler_renew(f->scheduler, LEASE_MS, NULL, 0), JOBQ_ELEASE);
-    check(f, 0, 1, 3, 0);
-    call(f, 0);
-    check(f, 0, 0, 3, 0);
-    assert_int_equal(counted(f, JOBQ__COUNT_LEASE_REJECTED), 1);
-    assert_int_equal(counted(f, JOBQ__COUNT_DONE), 0);
+    assert_job_counts(f, 0, 1, 3, 0);
+    call_store(f, 0);
+    assert_job_counts(f, 0, 0, 3, 0);
+    assert_int_equal(get_counter(f, JOBQ__COUNT_LEASE_REJECTED), 1);
+    assert_int_equal(get_counter(f, JOBQ__COUNT_DONE), 0);
 }
 
-/* A renewal whose answer is lost is no reason to ask for jobs, and harms nothing. */
-static void test_k2_renewal_unheard(void **state)
+/* Losing the reply to a renewal does not affect the held jobs. */
+static void test_k2_lost_renewal_reply_is_harmless(void **state)
 {
     fixture *f = *state;
 
-    take(f, 2);
+    push_and_fetch(f, 2);
     scripted_fail(SCRIPTED_RENEW, 1, SCRIPTED_AFTER, JOBQ_ETIMEOUT);
     assert_int_equal(jobq__scheduler_renew(f->scheduler, LEASE_MS, NULL, 0), JOBQ_ETIMEOUT);
     pass_backoff(f);
     assert_int_equal(f->scheduler->s.reserve_failures, 0);
     finish_held(f, 2);
-    call(f, 0);
-    check(f, 0, 0, 0, 0);
-    assert_int_equal(counted(f, JOBQ__COUNT_DONE), 2);
+    call_store(f, 0);
+    assert_job_counts(f, 0, 0, 0, 0);
+    assert_int_equal(get_counter(f, JOBQ__COUNT_DONE), 2);
 }
 
-/* Something got lost without anybody noticing: two renewals that count differently lead to the
- * question. */
+/* Two consecutive renewals that report an unexpected job count trigger reconciliation. */
 static void test_k2_counts_differ(void **state)
 {
     fixture *f = *state;
@@ -511,21 +510,21 @@ static void test_k2_counts_differ(void **state)
                        .out = &lost};
 
     push(f, 1);
-    assert_ok(jobq__store_exchange(f->queue->store, &x)); /* in our name, unknown to us */
+    assert_ok(jobq__store_exchange(f->queue->store, &x)); /* bypasses the scheduler */
     jobq__batch_free(&lost);
-    check(f, 0, 0, 0, 1);
+    assert_job_counts(f, 0, 0, 0, 1);
     assert_ok(jobq__scheduler_renew(f->scheduler, LEASE_MS, NULL, 0));
-    call(f, 0);
+    call_store(f, 0);
     assert_int_equal(scripted_count(SCRIPTED_HELD), 0);
     assert_ok(jobq__scheduler_renew(f->scheduler, LEASE_MS, NULL, 0));
-    call(f, 0);
+    call_store(f, 0);
     assert_int_equal(scripted_count(SCRIPTED_HELD), 1);
-    check(f, 0, 0, 1, 0);
+    assert_job_counts(f, 0, 0, 1, 0);
 }
 
 /* ---- waiting, giving up ---------------------------------------------------------------------- */
 
-/* Rule C9: a signal that ends the wait is no failure. */
+/* Rule C9: a wait interrupted by a signal does not count as a failure. */
 static void test_c9_interrupted_wait(void **state)
 {
     fixture *f = *state;
@@ -533,7 +532,7 @@ static void test_c9_interrupted_wait(void **state)
     scripted_fail(SCRIPTED_WAIT, 1, SCRIPTED_BEFORE, JOBQ_EINTR);
     jobq__scheduler_wait_store(f->scheduler, 0, -1);
     assert_int_equal(f->scheduler->s.reserve_failures, 0);
-    assert_int_equal(counted(f, JOBQ__COUNT_STORE_FAILURES), 0);
+    assert_int_equal(get_counter(f, JOBQ__COUNT_STORE_FAILURES), 0);
 }
 
 /* Rule K1: by default the worker keeps retrying, and counts every failure. */
@@ -551,15 +550,16 @@ static void test_k1_backoff(void **state)
     jobq__scheduler_update_input(f->scheduler);
     jobq__policy_decide_actions(&f->scheduler->s, &step);
     assert_int_equal(step.stop_reason, JOBQ__STOP_NONE);
-    assert_int_equal(counted(f, JOBQ__COUNT_STORE_FAILURES), 40);
+    assert_int_equal(get_counter(f, JOBQ__COUNT_STORE_FAILURES), 40);
 }
 
-/* Rule K1: given up after one lease; what was tried may have been stored all the same. */
+/* Rule K1: when the worker gives up, a result that it already sent may have been stored and is not
+ * counted as lost. */
 static void test_k1_given_up(void **state)
 {
     fixture *f = *state;
 
-    take(f, 3);
+    push_and_fetch(f, 3);
     finish_held(f, 1);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
     assert_int_equal(jobq__scheduler_exchange(f->scheduler, 0, 0), JOBQ_EUNKNOWN);
@@ -567,14 +567,14 @@ static void test_k1_given_up(void **state)
     scripted_away(JOBQ_ECONNECT);
     jobq__scheduler_give_up(f->scheduler);
     assert_int_equal(f->scheduler->ended.count, 0);
-    assert_int_equal(counted(f, JOBQ__COUNT_RESULTS_LOST), 2);
+    assert_int_equal(get_counter(f, JOBQ__COUNT_RESULTS_LOST), 2);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
-/* ---- jobs that go on ------------------------------------------------------------------------- */
+/* ---- unique keys, transactional completion and metrics --------------------------------------- */
 
-/* Somebody else finds our lease lapsed and takes what we hold; our record is a new one. */
+/* Lets the lease expire and rescues the jobs as another worker would. */
 static void lose_lease(void)
 {
     jobq_maintenance m = {.limit = 100, .loss_cap = 10, .allow_rescue = true};
@@ -600,7 +600,8 @@ static jobq__inflight *take_keyed(fixture *f)
     return f->scheduler->held.first;
 }
 
-/* Rule B6: an outage or a lost answer, and it is asked again; nobody starts before. */
+/* Rule B6: freeing the unique key is retried after an outage or a lost reply. The job does not
+ * start until that succeeds. */
 static void test_b6_key_in_an_outage(void **state)
 {
     fixture *f = *state;
@@ -610,19 +611,20 @@ static void test_b6_key_in_an_outage(void **state)
         scripted_fail(SCRIPTED_EXCHANGE, 1, (scripted_moment)moment, JOBQ_EUNKNOWN);
         assert_false(jobq__inflight_free_key(f->scheduler, inflight));
         assert_int_equal(inflight->phase, JOBQ__INFLIGHT_HELD);
-        assert_false(inflight->maybe_settled); /* its end is not what is in doubt */
+        assert_false(inflight->maybe_settled); /* no outcome was sent */
         pass_backoff(f);
     }
     assert_true(jobq__inflight_free_key(f->scheduler, inflight));
     assert_int_equal(f->scheduler->pending_starts, 0);
-    assert_true(jobq__inflight_free_key(f->scheduler, inflight)); /* asks no more */
+    assert_true(jobq__inflight_free_key(f->scheduler, inflight)); /* no store call */
     assert_int_equal(scripted_count(SCRIPTED_EXCHANGE), 4);
     finish_held(f, 1);
-    call(f, 0);
-    check(f, 0, 0, 0, 0);
+    call_store(f, 0);
+    assert_job_counts(f, 0, 0, 0, 0);
 }
 
-/* Rule B6: refused, so the job is somebody else's: it is dropped, not started and not settled. */
+/* Rule B6: if the store refuses to free the key, the lease is lost. The worker drops the job
+ * without starting or settling it. */
 static void test_b6_key_refused(void **state)
 {
     fixture *f = *state;
@@ -630,17 +632,17 @@ static void test_b6_key_refused(void **state)
 
     lose_lease();
     assert_false(jobq__inflight_free_key(f->scheduler, inflight));
-    check(f, 0, 0, 1, 0);
-    assert_int_equal(counted(f, JOBQ__COUNT_LEASE_REJECTED), 1);
-    assert_int_equal(counted(f, JOBQ__COUNT_GIVEN_BACK), 0);
+    assert_job_counts(f, 0, 0, 1, 0);
+    assert_int_equal(get_counter(f, JOBQ__COUNT_LEASE_REJECTED), 1);
+    assert_int_equal(get_counter(f, JOBQ__COUNT_GIVEN_BACK), 0);
 }
 
-/* Rule O1: a refusal means done when the job has its done statement; with a lost lease, only when
- * its handler came through, and never otherwise. */
+/* Rule O1: a rejected settlement counts as done only if the handler requested the done statement.
+ * If the lease is known to be lost, the handler must also have succeeded. */
 static void test_o1_refusals(void **state)
 {
     static const struct {
-        bool asked, lost;
+        bool has_statement, lost;
         jobq_outcome outcome;
         int done, rejected;
     } cases[] = {
@@ -656,34 +658,34 @@ static void test_o1_refusals(void **state)
         jobq__inflight *inflight;
 
         assert_ok(jobq_queue_clear(f->queue, "default", 7, NULL, NULL));
-        take(f, 1);
+        push_and_fetch(f, 1);
         inflight = f->scheduler->held.first;
-        inflight->has_done_statement = cases[i].asked;
-        lose_lease(); /* as good as an end by somebody else */
+        inflight->has_done_statement = cases[i].has_statement;
+        lose_lease(); /* makes the store reject the settlement */
         inflight->lost = cases[i].lost;
         jobq__delivery_end(f->scheduler, inflight, cases[i].outcome);
-        call(f, 0);
+        call_store(f, 0);
         assert_int_equal(f->scheduler->ended.count, 0);
         done += cases[i].done;
         rejected += cases[i].rejected;
-        assert_int_equal(counted(f, JOBQ__COUNT_DONE), done);
-        assert_int_equal(counted(f, JOBQ__COUNT_LEASE_REJECTED), rejected);
+        assert_int_equal(get_counter(f, JOBQ__COUNT_DONE), done);
+        assert_int_equal(get_counter(f, JOBQ__COUNT_LEASE_REJECTED), rejected);
         f->scheduler->s.renew_at_ms = f->scheduler->now_ms;
         jobq__scheduler_renew(f->scheduler, LEASE_MS, NULL, 0);
     }
-    assert_int_equal(counted(f, JOBQ__COUNT_FAILED) + counted(f, JOBQ__COUNT_CRASHED), 0);
+    assert_int_equal(get_counter(f, JOBQ__COUNT_FAILED) + get_counter(f, JOBQ__COUNT_CRASHED), 0);
 }
 
-/* Rule N1: kept through an outage, told once when the answer is lost. */
-static void test_n1_book(void **state)
+/* Rule N1: metrics stay buffered during an outage, but are not resent after a lost reply. */
+static void test_n1_metrics_are_stored_once(void **state)
 {
     fixture *f = *state;
     jobq_minute_stats *list;
     size_t count;
 
-    take(f, 3);
+    push_and_fetch(f, 3);
     finish_held(f, 3);
-    call(f, 0);
+    call_store(f, 0);
     assert_true(jobq__metrics_next_flush(f->scheduler->tally, f->scheduler->now_ms) > 0);
     scripted_fail(SCRIPTED_BOOK, 1, SCRIPTED_BEFORE, JOBQ_ECONNECT);
     assert_int_equal(jobq__metrics_buffer_flush(f->scheduler->tally, f->scheduler->store),
@@ -704,24 +706,24 @@ static void test_n1_book(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(test_k2_done_unheard),
-        TEST(test_k2_never_arrived),
-        TEST(test_k2_not_done),
-        TEST(test_k2_half_done),
-        TEST(test_k2_late),
+        TEST(test_k2_reconciles_after_lost_reply),
+        TEST(test_k2_lost_fetch_keeps_attempts_and_order),
+        TEST(test_k2_resends_unapplied_settlements),
+        TEST(test_k2_completes_partially_applied_batch),
+        TEST(test_k2_late_settlement_is_not_a_lost_lease),
         TEST(test_k2_fetch_executed_after_reconciliation),
         TEST(test_k2_timeout),
-        TEST(test_k2_asking_fails),
-        TEST(test_k2_many),
-        TEST(test_k2_keeps_what_it_has),
+        TEST(test_k2_retries_failed_reconciliation),
+        TEST(test_k2_reconciles_in_batches),
+        TEST(test_k2_keeps_held_jobs),
         TEST(test_d6_settled_before),
         TEST(test_c3_refused_then_busy),
-        TEST(test_c5_grace),
+        TEST(test_c5_failure_suspends_rescue),
         TEST(test_k1_retry_delay),
-        TEST(test_c5_any_trouble),
+        TEST(test_c5_any_failed_call_suspends_rescue),
         TEST(test_c5_renewed_late),
-        TEST(test_c5_taken_meanwhile),
-        TEST(test_k2_renewal_unheard),
+        TEST(test_c5_drops_jobs_rescued_by_a_peer),
+        TEST(test_k2_lost_renewal_reply_is_harmless),
         TEST(test_k2_counts_differ),
         TEST(test_c9_interrupted_wait),
         TEST(test_k1_backoff),
@@ -729,7 +731,7 @@ int main(void)
         TEST(test_b6_key_in_an_outage),
         TEST(test_b6_key_refused),
         TEST(test_o1_refusals),
-        TEST(test_n1_book),
+        TEST(test_n1_metrics_are_stored_once),
     };
 
     return cmocka_run_group_tests_name("worker/exchange", tests, NULL, NULL);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * When `looping` and `idle` are due (rule M1), on a clock of the test's own.
+ * Tests when the `looping` and `idle` events are emitted (rule M1), using a simulated clock.
  */
 #include "harness/harness.h"
 
@@ -11,7 +11,7 @@
 enum { SLEEP_MS = 1000 }; /* the option's default */
 
 static jobq_worker *worker;
-static jobq_event event, *said;
+static jobq_event event, *emitted;
 static int64_t now_ms;
 
 static int set_up(void **state)
@@ -35,80 +35,80 @@ static int tear_down(void **state)
     return 0;
 }
 
-static bool asks_before_job(void)
+static bool emits_looping_before_job(void)
 {
-    return jobq__loop_before_job(worker, &event, now_ms, &said) == JOBQ_STEP_EVENT;
+    return jobq__loop_before_job(worker, &event, now_ms, &emitted) == JOBQ_STEP_EVENT;
 }
 
-static bool asks_by_time(void)
+static bool emits_looping_on_timer(void)
 {
-    return jobq__loop_by_time(worker, &event, now_ms, &said) == JOBQ_STEP_EVENT;
+    return jobq__loop_by_time(worker, &event, now_ms, &emitted) == JOBQ_STEP_EVENT;
 }
 
-static bool tells_idle(void)
+static bool emits_idle(void)
 {
-    return jobq__loop_idle(worker, &event, &said) == JOBQ_STEP_EVENT;
+    return jobq__loop_idle(worker, &event, &emitted) == JOBQ_STEP_EVENT;
 }
 
-/* rule M1: asked before each job, once; what was answered for one is no answer for the next. */
+/* Covers rule M1: `looping` is emitted exactly once before each job. */
 static void test_m1_before_each_job(void **state)
 {
     (void)state;
     for (int i = 0; i < 3; i++) {
-        assert_true(asks_before_job());
-        assert_string_equal(said->name, "looping");
-        assert_false(asks_before_job());
+        assert_true(emits_looping_before_job());
+        assert_string_equal(emitted->name, "looping");
+        assert_false(emits_looping_before_job());
         jobq__loop_begun(worker);
     }
 }
 
-/* rule M1: a job that comes while listeners of idle are busy is one more question: the answer
- * before was about another moment. */
+/* Covers rule M1: `looping` is emitted again for a job that arrives while `idle` listeners run,
+ * because the earlier result may be stale. */
 static void test_m1_after_idle(void **state)
 {
     (void)state;
-    assert_true(asks_by_time());
-    assert_true(tells_idle());
-    assert_string_equal(said->name, "idle");
-    assert_false(tells_idle());
-    assert_true(asks_before_job());
+    assert_true(emits_looping_on_timer());
+    assert_true(emits_idle());
+    assert_string_equal(emitted->name, "idle");
+    assert_false(emits_idle());
+    assert_true(emits_looping_before_job());
     jobq__loop_begun(worker);
-    assert_true(tells_idle());
+    assert_true(emits_idle());
 }
 
-/* rule M1: every `sleep` while there is no job. */
+/* Covers rule M1: an idle worker emits `looping` once per `sleep` interval. */
 static void test_m1_by_time(void **state)
 {
     (void)state;
-    assert_true(asks_by_time());
+    assert_true(emits_looping_on_timer());
     now_ms += SLEEP_MS - 1;
-    assert_false(asks_by_time());
+    assert_false(emits_looping_on_timer());
     assert_int_equal(jobq__loop_wait_ms(worker, now_ms, 60000), 1);
     now_ms++;
-    assert_true(asks_by_time());
+    assert_true(emits_looping_on_timer());
 }
 
-/* rule M1: a veto holds until the next question; nobody is told that there is nothing to do. */
+/* Covers rule M1: a veto lasts until the next `looping` event and suppresses `idle`. */
 static void test_m1_veto(void **state)
 {
     (void)state;
-    assert_true(asks_by_time());
+    assert_true(emits_looping_on_timer());
     jobq_worker_veto(worker);
     assert_true(worker->loop.vetoed);
-    assert_false(tells_idle());
+    assert_false(emits_idle());
     now_ms += SLEEP_MS;
-    assert_true(asks_by_time());
+    assert_true(emits_looping_on_timer());
     assert_false(worker->loop.vetoed);
 }
 
-/* Nobody listens: nothing is asked. */
-static void test_m1_nobody_listens(void **state)
+/* No events are emitted without listeners. */
+static void test_m1_no_events_without_listeners(void **state)
 {
     (void)state;
     worker->loop.wants_looping = worker->loop.wants_idle = false;
-    assert_false(asks_before_job());
-    assert_false(asks_by_time());
-    assert_false(tells_idle());
+    assert_false(emits_looping_before_job());
+    assert_false(emits_looping_on_timer());
+    assert_false(emits_idle());
     assert_int_equal(jobq__loop_wait_ms(worker, now_ms, 60000), 60000);
 }
 
@@ -117,9 +117,11 @@ static void test_m1_nobody_listens(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        ROW(test_m1_before_each_job), ROW(test_m1_after_idle),
-        ROW(test_m1_by_time),         ROW(test_m1_veto),
-        ROW(test_m1_nobody_listens),
+        ROW(test_m1_before_each_job),
+        ROW(test_m1_after_idle),
+        ROW(test_m1_by_time),
+        ROW(test_m1_veto),
+        ROW(test_m1_no_events_without_listeners),
     };
 
     return cmocka_run_group_tests_name("worker/loop", tests, NULL, NULL);

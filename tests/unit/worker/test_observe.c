@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * What people see: the lines of rule G4 as a table, JSON, sums above 100 jobs a second, and a
- * writer that neither blocks on a full pipe nor minds a broken one (cases B118, B149).
+ * Tests the logger: the lines of rule G4, JSON output, summaries above 100 jobs per second, and
+ * writing to a full or broken pipe (cases B118, B149).
  */
 #include "harness/harness.h"
 
@@ -53,7 +53,7 @@ static void begin(fixture *f, const char *output)
     f->delivery.policy.tries = 3;
 }
 
-/* Everything written so far; lines without their time stamp. */
+/* Returns all output written so far. */
 static const char *read_all(fixture *f)
 {
     ssize_t n;
@@ -92,7 +92,7 @@ typedef struct {
     const char *line;
 } line_case;
 
-#define BACK(ms)                              \
+#define RETRY_IN(ms)                          \
     {                                         \
         .op = JOBQ_OP_RETRY, .delay_ms = (ms) \
     }
@@ -102,9 +102,10 @@ typedef struct {
     }
 static const line_case lines[] = {
     {JOBQ_ENDED_DONE, {.op = JOBQ_OP_DONE}, 214, NULL, 0, "Processed: invoice.send id-1 214 ms\n"},
-    {JOBQ_ENDED_RELEASED, BACK(45000), 3, NULL, 0, "Released: invoice.send id-1 back in 45 s\n"},
-    {JOBQ_ENDED_RELEASED, BACK(500), 3, NULL, 0, "Released: invoice.send id-1 back in 0.5 s\n"},
-    {JOBQ_ENDED_FAILED, BACK(10000), 3, "no route", 0,
+    {JOBQ_ENDED_RELEASED, RETRY_IN(45000), 3, NULL, 0,
+     "Released: invoice.send id-1 back in 45 s\n"},
+    {JOBQ_ENDED_RELEASED, RETRY_IN(500), 3, NULL, 0, "Released: invoice.send id-1 back in 0.5 s\n"},
+    {JOBQ_ENDED_FAILED, RETRY_IN(10000), 3, "no route", 0,
      "Failed: invoice.send id-1 attempt 1/3, retrying in 10 s: no route\n"},
     {JOBQ_ENDED_FAILED, DEAD(ATTEMPTS_EXHAUSTED), 3, "no route", 0,
      "Failed: invoice.send id-1 for good (attempts_exhausted): no route\n"},
@@ -114,9 +115,9 @@ static const line_case lines[] = {
      "Cancelled: invoice.send id-1 before it started\n"},
     {JOBQ_ENDED_FAILED, DEAD(CANCELLED), 4200, "no route", 0,
      "Cancelled: invoice.send id-1 after 4.2 s: no route\n"},
-    {JOBQ_ENDED_TIMED_OUT, BACK(10000), 60000, "over its time limit of 60 s", 0,
+    {JOBQ_ENDED_TIMED_OUT, RETRY_IN(10000), 60000, "over its time limit of 60 s", 0,
      "Timed out: invoice.send id-1 attempt 1/3, retrying in 10 s: over its time limit of 60 s\n"},
-    {JOBQ_ENDED_CRASHED, BACK(10000), 5, "killed by signal 9 (SIGKILL)", 0,
+    {JOBQ_ENDED_CRASHED, RETRY_IN(10000), 5, "killed by signal 9 (SIGKILL)", 0,
      "Crashed: invoice.send id-1 attempt 1/3, retrying in 10 s: killed by signal 9 (SIGKILL)\n"},
     {JOBQ_ENDED_STOPPED,
      {.op = JOBQ_OP_REQUEUE},
@@ -137,13 +138,13 @@ static const line_case lines[] = {
      NULL,
      JOBQ_EUNKNOWN,
      "Outcome unknown: invoice.send id-1 its result (done) may or may not have been stored\n"},
-    {JOBQ_ENDED_FAILED, BACK(0), 5, NULL, JOBQ_EIO,
+    {JOBQ_ENDED_FAILED, RETRY_IN(0), 5, NULL, JOBQ_EIO,
      "Result lost: invoice.send id-1 its result (failed) could not be stored\n"},
-    {JOBQ_ENDED_FAILED, BACK(0), 5, "a\x1b[31mb\nc\x00", 0,
+    {JOBQ_ENDED_FAILED, RETRY_IN(0), 5, "a\x1b[31mb\nc\x00", 0,
      "Failed: invoice.send id-1 attempt 1/3, retrying in 0 s: a [31mb c\n"},
 };
 
-static void show(fixture *f, const line_case *c)
+static void log_case(fixture *f, const line_case *c)
 {
     jobq__job_error job_error = {.message = jobq__slice_text(c->message)};
 
@@ -159,7 +160,7 @@ static void table_of_lines(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++) {
         begin(&f, "jobs");
-        show(&f, &lines[i]);
+        log_case(&f, &lines[i]);
         assert_string_equal(unstamped(&f), lines[i].line);
         end(&f);
     }
@@ -176,14 +177,14 @@ static void time_is_local(void **state)
     tzset();
     jobq__clock_shift(1796032801000 - wall, 0); /* 2026-11-30 10:00:01 UTC */
     begin(&f, "jobs");
-    show(&f, &lines[0]);
+    log_case(&f, &lines[0]);
     assert_int_equal(
         sscanf(read_all(&f), "[%d-%d-%d %d:%d:%d] ", &year, &month, &day, &hour, &minute, &second),
         6);
     assert_int_equal(hour * 60 + minute, 15 * 60 + 30);
     end(&f);
     begin(&f, "json");
-    show(&f, &lines[0]);
+    log_case(&f, &lines[0]);
     assert_non_null(strstr(read_all(&f), "\"time\":\"2026-11-30T10:00:"));
     end(&f);
     jobq__clock_shift(wall - 1796032801000, 0);
@@ -206,13 +207,13 @@ static void first_and_last_lines(void **state)
     end(&f);
 }
 
-/* Names come from strangers: nothing in them steers a terminal or breaks the JSON. */
-static void json_is_json(void **state)
+/* Job names are untrusted. They must not inject terminal escapes or break the JSON. */
+static void json_output_is_escaped(void **state)
 {
     static fixture f;
     static const char name[] = "a\"\\\x1b\n\xc2\x9b\xff\xc3\xa9";
     jobq__job_error job_error = {.message = jobq__slice("x\0y", 3)};
-    jobq__disposition back = BACK(1500);
+    jobq__disposition back = RETRY_IN(1500);
 
     (void)state;
     begin(&f, "json");
@@ -227,16 +228,16 @@ static void json_is_json(void **state)
     end(&f);
 }
 
-static void json_is_json_in_a_comma_locale(void **state)
+static void json_output_ignores_locale(void **state)
 {
     if (!jobq_test_comma_locale())
         skip();
-    json_is_json(state);
+    json_output_is_escaped(state);
     setlocale(LC_ALL, "C");
 }
 
 /* Rules L1, L3: a line when a pause begins or ends, and for a job that was cancelled. */
-static void control_has_its_lines(void **state)
+static void logs_pause_resume_and_cancel(void **state)
 {
     static fixture f;
     const jobq__disposition dead = DEAD(CANCELLED);
@@ -260,7 +261,7 @@ static void control_has_its_lines(void **state)
     end(&f);
 }
 
-static void quiet_is_quiet(void **state)
+static void quiet_mode_logs_nothing(void **state)
 {
     static fixture f;
 
@@ -269,7 +270,7 @@ static void quiet_is_quiet(void **state)
     jobq__logger_starting(f.logger);
     jobq__logger_processing(f.logger, &f.delivery);
     for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++)
-        show(&f, &lines[i]);
+        log_case(&f, &lines[i]);
     jobq__logger_stopping(f.logger, "x", 1, 0);
     assert_string_equal(read_all(&f), "");
     end(&f);
@@ -284,8 +285,9 @@ static int count(const char *text, const char *part)
     return n;
 }
 
-/* Above 100 a second one line stands for all, but failures are shown. */
-static void many_are_summed_up(void **state)
+/* Above 100 jobs per second, successes are summarized but failures are still logged
+ * individually. */
+static void summarizes_at_high_rates(void **state)
 {
     static fixture f;
 
@@ -293,9 +295,9 @@ static void many_are_summed_up(void **state)
     begin(&f, "auto");
     jobq__logger_tick(f.logger, jobq__clock_mono_ms());
     for (int i = 0; i < 500; i++) {
-        show(&f, &lines[0]);
+        log_case(&f, &lines[0]);
         if (i % 100 == 50)
-            show(&f, &lines[3]);
+            log_case(&f, &lines[3]);
     }
     read_all(&f);
     jobq__clock_shift(0, 1100);
@@ -306,8 +308,8 @@ static void many_are_summed_up(void **state)
     end(&f);
 }
 
-/* Rule G4: a job that goes round releasing itself is no work done. */
-static void released_are_summed_apart(void **state)
+/* Rule G4: released jobs are not counted as processed. */
+static void summarizes_releases_separately(void **state)
 {
     static fixture f;
 
@@ -315,7 +317,7 @@ static void released_are_summed_apart(void **state)
     begin(&f, "summary");
     jobq__logger_tick(f.logger, jobq__clock_mono_ms());
     for (int i = 0; i < 30; i++)
-        show(&f, &lines[i % 3 ? 1 : 0]);
+        log_case(&f, &lines[i % 3 ? 1 : 0]);
     read_all(&f);
     jobq__clock_shift(0, 1100);
     read_all(&f);
@@ -324,7 +326,7 @@ static void released_are_summed_apart(void **state)
     end(&f);
 }
 
-/* Never blocks: what a stopped reader does not take is dropped and counted. */
+/* The logger never blocks. Lines that do not fit in the pipe are dropped and counted. */
 static void full_pipe(void **state)
 {
     static fixture f;
@@ -332,12 +334,12 @@ static void full_pipe(void **state)
     (void)state;
     begin(&f, "jobs");
     for (int i = 0; i < 20000; i++) {
-        show(&f, &lines[0]);
+        log_case(&f, &lines[0]);
         jobq__output_flush(&f.logger->out, i);
     }
     assert_true(f.logger->out.dropped > 1000);
     read_all(&f);
-    show(&f, &lines[0]);
+    log_case(&f, &lines[0]);
     read_all(&f);
     assert_int_equal(count(f.text, " lines dropped\n"), 1);
     assert_int_equal(f.text[f.n - 1], '\n');
@@ -352,9 +354,9 @@ static void broken_pipe(void **state)
     begin(&f, "jobs");
     signal(SIGPIPE, SIG_DFL);
     close(f.pipe[0]);
-    show(&f, &lines[0]);
+    log_case(&f, &lines[0]);
     jobq__logger_tick(f.logger, 1);
-    show(&f, &lines[0]);
+    log_case(&f, &lines[0]);
     jobq__logger_tick(f.logger, 2);
     f.pipe[0] = -1;
     end(&f);
@@ -368,14 +370,14 @@ static void full_disk(void **state)
     (void)state;
     begin(&f, "jobs");
     jobq__output_init(&f.logger->out, fd);
-    show(&f, &lines[0]);
+    log_case(&f, &lines[0]);
     jobq__logger_tick(f.logger, 1);
     assert_int_equal(f.logger->out.dropped, 1);
     end(&f);
     close(fd);
 }
 
-/* ... and when there is room again, all that were lost are counted. */
+/* When writing succeeds again, the logger reports the number of dropped lines. */
 static void full_disk_counts(void **state)
 {
     static fixture f;
@@ -385,11 +387,11 @@ static void full_disk_counts(void **state)
     begin(&f, "jobs");
     jobq__output_init(&f.logger->out, fd);
     for (int i = 0; i < 7; i++) {
-        show(&f, &lines[0]);
+        log_case(&f, &lines[0]);
         jobq__logger_tick(f.logger, i + 1);
     }
     f.logger->out.fd = f.pipe[1];
-    show(&f, &lines[0]);
+    log_case(&f, &lines[0]);
     read_all(&f);
     assert_int_equal(count(f.text, "7 lines dropped\n["), 1);
     assert_int_equal(count(f.text, "Processed: "), 1);
@@ -397,7 +399,7 @@ static void full_disk_counts(void **state)
     close(fd);
 }
 
-/* A log file that was renamed is begun anew. */
+/* The log file is recreated after rotation. */
 static void rotated_file(void **state)
 {
     static fixture f;
@@ -410,10 +412,10 @@ static void rotated_file(void **state)
     jobq__logger_free(f.logger);
     assert_ok(jobq_conf_set(f.worker.run_conf, "output", path, strlen(path)));
     assert_ok(jobq__logger_new(&f.worker, &f.logger));
-    show(&f, &lines[0]);
+    log_case(&f, &lines[0]);
     jobq__logger_tick(f.logger, 5000);
     assert_int_equal(rename(path, old), 0);
-    show(&f, &lines[0]);
+    log_case(&f, &lines[0]);
     jobq__logger_tick(f.logger, 7000);
     assert_int_equal(access(path, F_OK), 0);
     assert_int_equal(access(old, F_OK), 0);
@@ -432,11 +434,10 @@ static void bad_path(void **state)
     jobq_conf_free(worker.run_conf);
 }
 
-/* Events travel: what was written is read. */
 static void events_round_trip(void **state)
 {
     jobq__delivery h = {.counters = {.failures = 1}};
-    jobq__disposition disposition = BACK(2500);
+    jobq__disposition disposition = RETRY_IN(2500);
     jobq__job_error job_error = {.class_name = jobq__slice_text("Boom"),
                                  .message = jobq__slice_text("two\nlines")};
     jobq_event event = {0};
@@ -456,7 +457,7 @@ static void events_round_trip(void **state)
     assert_true(strcmp(key, "message") == 0 && !is_number);
     assert_string_equal(text, "two lines");
     assert_false(jobq_event_data(&event, 6, &key, &text, &number, &is_number));
-    for (size_t n = 0; n < data.n; n++) /* cut anywhere: never read past the end */
+    for (size_t n = 0; n < data.n; n++) /* truncated input must not cause an overread */
         jobq__event_read(&event, "x", 1, data.p, n);
     jobq__buf_free(&data);
     jobq__arena_free(&event.arena);
@@ -468,12 +469,12 @@ int main(void)
         cmocka_unit_test(table_of_lines),
         cmocka_unit_test(time_is_local),
         cmocka_unit_test(first_and_last_lines),
-        cmocka_unit_test(json_is_json),
-        cmocka_unit_test(json_is_json_in_a_comma_locale),
-        cmocka_unit_test(control_has_its_lines),
-        cmocka_unit_test(quiet_is_quiet),
-        cmocka_unit_test(many_are_summed_up),
-        cmocka_unit_test(released_are_summed_apart),
+        cmocka_unit_test(json_output_is_escaped),
+        cmocka_unit_test(json_output_ignores_locale),
+        cmocka_unit_test(logs_pause_resume_and_cancel),
+        cmocka_unit_test(quiet_mode_logs_nothing),
+        cmocka_unit_test(summarizes_at_high_rates),
+        cmocka_unit_test(summarizes_releases_separately),
         cmocka_unit_test(full_pipe),
         cmocka_unit_test(broken_pipe),
         cmocka_unit_test(full_disk),

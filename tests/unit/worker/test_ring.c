@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The rings between dispatcher and children: one process writes, another reads, everything arrives
- * once, whole and in order.
+ * Tests the ring buffers between the dispatcher and its children. Every message must arrive exactly
+ * once, intact and in order.
  */
 #include "harness/harness.h"
 
@@ -57,7 +57,7 @@ static void fill(unsigned char *p, size_t n, uint64_t i)
         memcpy(p, &i, sizeof(i));
 }
 
-static bool is_whole(const unsigned char *p, size_t n, uint64_t i)
+static bool is_intact(const unsigned char *p, size_t n, uint64_t i)
 {
     const unsigned char mark = (unsigned char)(i & 0xff);
 
@@ -81,8 +81,8 @@ static void produce(shared_ring *r)
     }
 }
 
-/* Reads up to AHEAD messages beyond the tail before giving room back. 0 or the number of the bad
- * one + 1. */
+/* Reads all messages, releasing space after about AHEAD at a time. Returns 0, or the index of the
+ * first bad message plus 1. */
 static uint64_t consume(shared_ring *r)
 {
     uint64_t state = 88172645463325252u, cursor = 0, i = 0, pauses = 1;
@@ -92,7 +92,7 @@ static uint64_t consume(shared_ring *r)
         const void *p = jobq__ring_peek(&r->ring, (char *)r, &cursor, &n);
 
         if (p) {
-            if (n != next_length(&state) || !is_whole(p, n, i))
+            if (n != next_length(&state) || !is_intact(p, n, i))
                 return i + 1;
             i++;
         }
@@ -139,7 +139,7 @@ static void test_full_and_empty(void **state)
     assert_int_equal(put, SIZE / 64);
     assert_non_null(jobq__ring_peek(&r->ring, (char *)r, &cursor, &n));
     assert_int_equal(n, 56);
-    assert_null(jobq__ring_reserve(&r->ring, (char *)r, 56)); /* looking gives no room back */
+    assert_null(jobq__ring_reserve(&r->ring, (char *)r, 56)); /* peeking frees no space */
     jobq__ring_release(&r->ring, cursor);
     assert_non_null(jobq__ring_reserve(&r->ring, (char *)r, 56));
     assert_null(jobq__ring_reserve(&r->ring, (char *)r, SIZE * 2));
@@ -164,12 +164,12 @@ static void test_unpublished(void **state)
     assert_null(jobq__ring_peek(&r->ring, (char *)r, &cursor, &n));
     fill(jobq__ring_reserve(&r->ring, (char *)r, 20), 20, 5);
     jobq__ring_publish(&r->ring, 20);
-    assert_true(is_whole(jobq__ring_peek(&r->ring, (char *)r, &cursor, &n), 20, 5));
+    assert_true(is_intact(jobq__ring_peek(&r->ring, (char *)r, &cursor, &n), 20, 5));
     assert_int_equal(n, 20);
     munmap(r, sizeof(*r));
 }
 
-/* Rule D7: a handler that wrote over its ring does not take the reader with it. */
+/* Rule D7: a handler that corrupts its ring cannot crash the reader. */
 static void test_garbage(void **state)
 {
     shared_ring *r = make_ring();
@@ -180,9 +180,9 @@ static void test_garbage(void **state)
     assert_non_null(jobq__ring_reserve(&r->ring, (char *)r, 100));
     jobq__ring_publish(&r->ring, 100);
     for (uint32_t length = 0; length < 3; length++) {
-        const uint32_t lies[] = {101 * 8, SIZE + 1, UINT32_MAX - 1};
+        const uint32_t bad_lengths[] = {101 * 8, SIZE + 1, UINT32_MAX - 1};
 
-        memcpy(r->data, &lies[length], sizeof(lies[length]));
+        memcpy(r->data, &bad_lengths[length], sizeof(bad_lengths[length]));
         assert_null(jobq__ring_peek(&r->ring, (char *)r, &cursor, &n));
         assert_int_equal(cursor, 0);
     }

@@ -34,8 +34,8 @@ static void add_handler(fixture *f, const char *name, const char *option, const 
     jobq_conf_free(conf);
 }
 
-/* As the dispatcher's: all children are there and idle. */
-static void make_seats(fixture *f)
+/* Sets up the child states as the dispatcher does, with all children alive and idle. */
+static void create_children(fixture *f)
 {
     jobq__scheduler *scheduler = f->scheduler;
 
@@ -47,8 +47,8 @@ static void make_seats(fixture *f)
         atomic_store(&scheduler->children[i].slot->state, JOBQ__SLOT_LIVE);
 }
 
-/* several: of the name "wide" so many may run in a child at once. */
-static void open_scheduler(fixture *f, const char *several)
+/* `concurrency` is the async_concurrency of the "wide" handler. */
+static void open_scheduler(fixture *f, const char *concurrency)
 {
     const char *queues[] = {"default"};
 
@@ -59,15 +59,15 @@ static void open_scheduler(fixture *f, const char *several)
     assert_ok(jobq_worker_new(f->queue, NULL, &f->worker));
     add_handler(f, "last", "tries", "1");
     add_handler(f, "plain", "tries", "5");
-    add_handler(f, "wide", "async_concurrency", several);
+    add_handler(f, "wide", "async_concurrency", concurrency);
     assert_ok(jobq__worker_prepare(f->worker, queues, 1, NULL));
-    f->worker->run_conf->s.processes = CHILDREN; /* processes may not share this store */
+    f->worker->run_conf->s.processes = CHILDREN; /* bypasses the memory store's check */
     assert_ok(jobq__shared_new(&f->worker->shared, CHILDREN,
                                jobq__worker_max_concurrency(f->worker), (size_t)1 << 20, 0));
     strcpy(f->worker->shared.control_block->worker_id, jobq_worker_id(f->worker));
     assert_ok(jobq__scheduler_new(f->worker, f->worker->shared.deliveries,
                                   f->worker->shared.delivery_count, &f->scheduler));
-    make_seats(f);
+    create_children(f);
     assert_ok(jobq__scheduler_renew(f->scheduler, LEASE_MS, NULL, 0));
 }
 
@@ -89,7 +89,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-/* ---- steps ----------------------------------------------------------------------------------- */
+/* ---- helpers --------------------------------------------------------------------------------- */
 
 static void push(fixture *f, const char *name, int n, size_t bytes, const char *unique)
 {
@@ -139,31 +139,31 @@ static void record_short_jobs(fixture *f, int count)
         jobq__prefetch_record_job(&f->scheduler->prefetch, jobq__clock_mono_ms(), 0);
 }
 
-static void pass(int64_t ms)
+static void advance_clock(int64_t ms)
 {
     jobq__clock_shift(ms, ms);
 }
 
-static size_t large_result_owner(const fixture *f, int child)
+static size_t assigned_count(const fixture *f, int child)
 {
     return f->scheduler->children[child].assigned.count;
 }
 
-/* That child begins what lies first in its ring. */
+/* Simulates the child starting its first assigned job. */
 static jobq__inflight *begin(fixture *f, int child)
 {
-    jobq__child_state *seat = &f->scheduler->children[child];
-    jobq__inflight *inflight = seat->assigned.first;
+    jobq__child_state *child_state = &f->scheduler->children[child];
+    jobq__inflight *inflight = child_state->assigned.first;
 
     assert_non_null(inflight);
-    assert_true(jobq__slot_begin(seat->slot, inflight->delivery->number));
-    atomic_store(&seat->slot->used, 1);
-    atomic_store(&seat->slot->run.since_ms, jobq__clock_mono_ms());
-    atomic_store(&seat->slot->run.number, inflight->delivery->number);
+    assert_true(jobq__slot_begin(child_state->slot, inflight->delivery->number));
+    atomic_store(&child_state->slot->used, 1);
+    atomic_store(&child_state->slot->run.since_ms, jobq__clock_mono_ms());
+    atomic_store(&child_state->slot->run.number, inflight->delivery->number);
     return inflight;
 }
 
-/* ... and is through with it; the store has not heard of it. */
+/* Simulates the child finishing the job. The result is not yet sent to the store. */
 static void end(fixture *f, jobq__inflight *inflight)
 {
     jobq__slot *slot = f->scheduler->children[inflight->delivery->slot].slot;
@@ -179,14 +179,14 @@ static void settle(fixture *f)
     assert_ok(jobq__scheduler_exchange(f->scheduler, 0, 0));
 }
 
-/* ---- what became of them --------------------------------------------------------------------- */
+/* ---- crash accounting ------------------------------------------------------------------------ */
 
 typedef struct {
-    int blamed, others;
-} fates;
+    int crashed, others;
+} rescue_counts;
 
-/* The host is gone, its lease runs out, another worker gets what it had. */
-static fates vanish(fixture *f)
+/* Simulates a host failure: the lease expires and another worker rescues the jobs. */
+static rescue_counts simulate_host_failure(fixture *f)
 {
     jobq_maintenance m = {.limit = 1000, .allow_rescue = true, .loss_cap = 10};
     jobq_renewal r = {.worker = jobq__slice_text("next"), .lease_ms = LEASE_MS};
@@ -198,9 +198,9 @@ static fates vanish(fixture *f)
                        .want_rescued = 1000};
     jobq__lost_entry lost = {0};
     jobq_batch got = {0};
-    fates sum = {0};
+    rescue_counts sum = {0};
 
-    pass(2 * LEASE_MS);
+    advance_clock(2 * LEASE_MS);
     jobq__lost_entry_make(&lost, jobq__clock_wall_ms());
     m.lost_head = jobq__slice(lost.head, sizeof(lost.head));
     m.lost_tail = jobq__slice(lost.tail, lost.tail_n);
@@ -209,16 +209,16 @@ static fates vanish(fixture *f)
     x.out = &got;
     assert_ok(jobq__store_exchange(f->queue->store, &x));
     for (const jobq_record *record = got.first; record; record = record->next)
-        ++*(record->counters.crashes > 0 ? &sum.blamed : &sum.others);
+        ++*(record->counters.crashes > 0 ? &sum.crashed : &sum.others);
     jobq__batch_free(&got);
     return sum;
 }
 
-static void check_fates(fixture *f, int blamed, int others)
+static void assert_rescue_counts(fixture *f, int crashed, int others)
 {
-    const fates sum = vanish(f);
+    const rescue_counts sum = simulate_host_failure(f);
 
-    assert_int_equal(sum.blamed, blamed);
+    assert_int_equal(sum.crashed, crashed);
     assert_int_equal(sum.others, others);
 }
 
@@ -241,7 +241,7 @@ static void test_c5_lists_one_job_per_slot(void **state)
 
     start_final_attempts(f, 20);
     assert_int_equal(f->scheduler->assigned, CHILDREN);
-    check_fates(f, CHILDREN, 18);
+    assert_rescue_counts(f, CHILDREN, 18);
 }
 
 static void test_c5_one_exchange_settles_and_starts(void **state)
@@ -260,7 +260,7 @@ static void test_c5_one_exchange_settles_and_starts(void **state)
     assert_int_equal(f->scheduler->assigned, CHILDREN);
     assert_int_equal(scripted_count(SCRIPTED_EXCHANGE), exchanges + 1);
     assert_int_equal(scripted_count(SCRIPTED_RENEW), renewals);
-    check_fates(f, CHILDREN, 16);
+    assert_rescue_counts(f, CHILDREN, 16);
 }
 
 static void test_c5_finished_job_stays_listed_until_settled(void **state)
@@ -271,7 +271,7 @@ static void test_c5_finished_job_stays_listed_until_settled(void **state)
     end(f, begin(f, 0));
     assign(f);
     assert_ok(jobq__scheduler_renew(f->scheduler, LEASE_MS, NULL, 0));
-    check_fates(f, CHILDREN, 18);
+    assert_rescue_counts(f, CHILDREN, 18);
 }
 
 static void test_c5_revoked_job_is_unlisted(void **state)
@@ -282,7 +282,7 @@ static void test_c5_revoked_job_is_unlisted(void **state)
     begin(f, 0);
     atomic_store(&f->scheduler->children[1].slot->vetoed, 1);
     assign(f);
-    check_fates(f, 1, 1);
+    assert_rescue_counts(f, 1, 1);
 }
 
 static void test_c5_no_start_after_a_lost_reply(void **state)
@@ -296,7 +296,7 @@ static void test_c5_no_start_after_a_lost_reply(void **state)
     assert_int_equal(jobq__scheduler_exchange(f->scheduler, 0, 0), JOBQ_EUNKNOWN);
     assign(f);
     assert_int_equal(f->scheduler->assigned, 0);
-    check_fates(f, 0, 2);
+    assert_rescue_counts(f, 0, 2);
 }
 
 static void test_c5_no_start_after_a_rescue(void **state)
@@ -306,7 +306,7 @@ static void test_c5_no_start_after_a_rescue(void **state)
     push(f, "last", 2, 0, NULL);
     take(f, 2);
     assign(f);
-    check_fates(f, 0, 2);
+    assert_rescue_counts(f, 0, 2);
     settle(f);
     assert_int_equal(f->scheduler->held.count, 0);
     assert_int_equal(f->scheduler->assigned, 0);
@@ -321,7 +321,7 @@ static void test_c5_record_starts_covers_every_attempt(void **state)
     take(f, 5);
     assign(f);
     settle(f);
-    check_fates(f, CHILDREN, 3);
+    assert_rescue_counts(f, CHILDREN, 3);
 }
 
 static void test_c5_lists_one_job_per_async_slot(void **state)
@@ -338,7 +338,7 @@ static void test_c5_lists_one_job_per_async_slot(void **state)
     settle(f);
     assign(f);
     assert_int_equal(f->scheduler->assigned, 8);
-    check_fates(f, 8, 12);
+    assert_rescue_counts(f, 8, 12);
 }
 
 static void test_b6_key_is_freed_only_for_a_free_slot(void **state)
@@ -354,11 +354,11 @@ static void test_b6_key_is_freed_only_for_a_free_slot(void **state)
     end(f, begin(f, 0));
     assign(f);
     assert_int_equal(f->scheduler->pending_starts, 1);
-    assert_int_equal(large_result_owner(f, 0), 0);
+    assert_int_equal(assigned_count(f, 0), 0);
     settle(f);
     assign(f);
-    assert_int_equal(large_result_owner(f, 0), 1);
-    check_fates(f, 0, 2);
+    assert_int_equal(assigned_count(f, 0), 1);
+    assert_rescue_counts(f, 0, 2);
 }
 
 /* ---- order ----------------------------------------------------------------------------------- */
@@ -392,8 +392,8 @@ static void test_g1_one_child_drains_for_an_exclusive_job(void **state)
     push(f, "wide", 3, 0, NULL);
     take(f, 6);
     assign(f);
-    assert_int_equal(large_result_owner(f, 0), 1);
-    assert_int_equal(large_result_owner(f, 1), 4);
+    assert_int_equal(assigned_count(f, 0), 1);
+    assert_int_equal(assigned_count(f, 1), 4);
     end(f, begin(f, 0));
     assign(f);
     assert_string_equal(begin(f, 0)->delivery->name, "plain");
@@ -411,7 +411,7 @@ static void test_c13_allowance_follows_recent_jobs(void **state)
     record_short_jobs(f, 20);
     assign(f);
     assert_int_equal(f->scheduler->s.demand, CHILDREN + 20);
-    pass(100);
+    advance_clock(100);
     assign(f);
     assert_int_equal(f->scheduler->s.demand, CHILDREN);
 }
@@ -426,11 +426,11 @@ static void test_c13_timeout_returns_all_unstarted_jobs(void **state)
     assign(f);
     begin(f, 0);
     begin(f, 1);
-    pass(119);
+    advance_clock(119);
     take(f, 10);
     assign(f);
     assert_int_equal(f->scheduler->ended.count, 0);
-    pass(1);
+    advance_clock(1);
     assign(f);
     assert_int_equal(f->scheduler->ended.count, 28);
     assert_int_equal(f->scheduler->s.demand, 0);
@@ -457,7 +457,7 @@ static void test_c13_long_job_releases_its_fetch_batch(void **state)
     take(f, 10);
     assign(f);
     inflight = begin(f, 0);
-    pass(1000);
+    advance_clock(1000);
     assign(f);
     assert_int_equal(inflight->fetch->batch.count, 1);
     assert_int_equal(inflight->record->body.n, BIG + 2);
@@ -485,7 +485,7 @@ static void test_g3_waits_once_for_jobs_prefetched_by_a_peer(void **state)
     f->scheduler->s.stop_when_empty = true;
     assert_ok(jobq__scheduler_exchange(f->scheduler, 1, 1));
     assert_int_equal(f->scheduler->s.confirm_empty_at_ms, f->scheduler->now_ms + 240);
-    pass(240);
+    advance_clock(240);
     assign(f);
     jobq__scheduler_update_input(f->scheduler);
     assert_true(f->scheduler->s.woken);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Hand-out records: child and dispatcher race for each one, the child is killed at random moments,
- * and still every hand-out has exactly one fate, and nobody but the running one is blamed (rule C5,
- * case B074).
+ * Tests delivery records while the child and the dispatcher race for them and the child is killed
+ * at random. Every delivery must have exactly one outcome, and only the running job may be charged
+ * with a crash (rule C5, case B074).
  */
 #include "harness/harness.h"
 
@@ -26,7 +26,7 @@ enum { DELIVERIES = 400000 };
 #endif
 enum { KILL_AFTER_MAX = 8000, REVOKE_ONE_IN = 12, HELD_MAX = 64 };
 
-/* What really happened to each number: the child's notes, which a kill cannot take back. */
+/* The child's log of each delivery. It is in shared memory, so it survives a kill. */
 typedef struct {
     unsigned char begun[DELIVERIES + 1], published[DELIVERIES + 1];
 } ledger;
@@ -36,17 +36,17 @@ enum { FATE_NONE, FATE_RESULT, FATE_REVOKED, FATE_BLAMED, FATE_UNSTARTED };
 typedef struct {
     jobq__shared shared;
     jobq__slot *slot;
-    ledger *notes;
+    ledger *child_log;
     unsigned char *fate;
-    uint64_t next, oldest; /* given: oldest <= number < next */
+    uint64_t next, oldest; /* assigned: oldest <= number < next */
     uint64_t cursor;
     pid_t child;
     int64_t kills, revoked, blamed, unstarted, results, wrong;
-    int64_t kill_at; /* when so many results are there */
+    int64_t kill_at; /* result count that triggers the next kill */
     unsigned seed;
-} game;
+} race_state;
 
-static void child_loop(game *g)
+static void child_loop(race_state *g)
 {
     jobq__slot *slot = g->slot;
 
@@ -55,7 +55,7 @@ static void child_loop(game *g)
         uint64_t cursor = atomic_load(&slot->jobs.tail), number;
         size_t n;
         const void *m = jobq__ring_peek(&slot->jobs, jobq__slot_base(slot), &cursor, &n);
-        void *demand;
+        void *buffer;
 
         if (!m) {
             jobq__slot_sleep(slot, seen, 1000);
@@ -63,40 +63,39 @@ static void child_loop(game *g)
         }
         memcpy(&number, m, sizeof(number));
         if (jobq__slot_begin(slot, number)) {
-            g->notes->begun[number]++;
+            g->child_log->begun[number]++;
             if (number % 16 == 0)
                 sched_yield(); /* some run longer */
-            while (!(demand =
+            while (!(buffer =
                          jobq__ring_reserve(&slot->results, jobq__slot_base(slot), sizeof(number))))
                 sched_yield();
-            memcpy(demand, &number, sizeof(number));
+            memcpy(buffer, &number, sizeof(number));
             jobq__ring_publish(&slot->results, sizeof(number));
-            g->notes->published[number]++;
+            g->child_log->published[number]++;
             jobq__slot_end(slot, number);
         }
         jobq__ring_release(&slot->jobs, cursor);
     }
 }
 
-static void start_child(game *g)
+static void start_child(race_state *g)
 {
     g->child = fork();
     assert_true(g->child >= 0);
     if (g->child == 0) {
-        prctl(PR_SET_PDEATHSIG,
-              SIGKILL); /* a failed test leaves nobody who holds its output open */
+        prctl(PR_SET_PDEATHSIG, SIGKILL); /* an orphan would keep the test's output open */
         child_loop(g);
     }
 }
 
-static void set_fate(game *g, uint64_t number, unsigned char fate, int64_t *count)
+static void set_fate(race_state *g, uint64_t number, unsigned char fate, int64_t *count)
 {
     g->wrong += g->fate[number] != FATE_NONE;
     g->fate[number] = fate;
     ++*count;
 }
 
-static void drain(game *g)
+static void drain(race_state *g)
 {
     uint64_t number;
     size_t n;
@@ -111,15 +110,15 @@ static void drain(game *g)
         g->oldest++;
 }
 
-static void give(game *g)
+static void assign_jobs(race_state *g)
 {
-    void *demand;
+    void *buffer;
 
     while (g->next <= DELIVERIES && g->next - g->oldest < HELD_MAX) {
-        demand = jobq__ring_reserve(&g->slot->jobs, jobq__slot_base(g->slot), sizeof(g->next));
-        if (!demand)
+        buffer = jobq__ring_reserve(&g->slot->jobs, jobq__slot_base(g->slot), sizeof(g->next));
+        if (!buffer)
             return;
-        memcpy(demand, &g->next, sizeof(g->next));
+        memcpy(buffer, &g->next, sizeof(g->next));
         atomic_store(&g->slot->records[g->next % JOBQ__RECORDS],
                      jobq__record_value(g->next, JOBQ__ASSIGNED));
         jobq__ring_publish(&g->slot->jobs, sizeof(g->next));
@@ -128,7 +127,7 @@ static void give(game *g)
     }
 }
 
-static void revoke_some(game *g)
+static void revoke_some(race_state *g)
 {
     const uint64_t number = g->next - 1;
 
@@ -137,8 +136,9 @@ static void revoke_some(game *g)
         set_fate(g, number, FATE_REVOKED, &g->revoked);
 }
 
-/* Results first; a record that is RUNNING then is the one to blame, GIVEN ones never started. */
-static void decide_death(game *g)
+/* Reads pending results first. Of the remaining records, a RUNNING one crashed and ASSIGNED ones
+ * never started. */
+static void classify_after_crash(race_state *g)
 {
     int64_t blamed = 0;
 
@@ -158,25 +158,25 @@ static void decide_death(game *g)
     g->oldest = g->next;
 }
 
-static void kill_child(game *g)
+static void kill_child(race_state *g)
 {
     kill(g->child, SIGKILL);
     waitpid(g->child, NULL, 0);
     g->kills++;
-    decide_death(g);
+    classify_after_crash(g);
     jobq__slot_clear(g->slot);
     g->cursor = 0;
 }
 
-static int64_t count_wrong_fates(const game *g)
+static int64_t count_wrong_fates(const race_state *g)
 {
     int64_t wrong = 0;
 
     for (uint64_t i = 1; i <= DELIVERIES; i++) {
-        const int begun = g->notes->begun[i], published = g->notes->published[i];
+        const int begun = g->child_log->begun[i], published = g->child_log->published[i];
 
         switch (g->fate[i]) {
-        case FATE_RESULT: /* the note may be missing when the kill came right behind the result */
+        case FATE_RESULT: /* `published` may be 0 if the kill came just after the result */
             wrong += begun > 1;
             break;
         case FATE_BLAMED:
@@ -203,17 +203,17 @@ static void *map(size_t n)
 
 static void test_race_and_kills(void **state)
 {
-    game g = {.next = 1, .oldest = 1, .seed = 12345, .kill_at = 1000};
+    race_state g = {.next = 1, .oldest = 1, .seed = 12345, .kill_at = 1000};
     const int64_t end_ms = jobq__clock_mono_ms() + (getenv("JOBQUEUE_TEST_SLOW") ? 550000 : 120000);
 
     (void)state;
     assert_ok(jobq__shared_new(&g.shared, 1, 1, 0, 0));
     g.slot = jobq__slot_at(&g.shared, 0);
-    g.notes = map(sizeof(ledger));
+    g.child_log = map(sizeof(ledger));
     g.fate = calloc(1, DELIVERIES + 1);
     start_child(&g);
     while (g.oldest <= DELIVERIES && jobq__clock_mono_ms() < end_ms) {
-        give(&g);
+        assign_jobs(&g);
         revoke_some(&g);
         drain(&g);
         if (g.results >= g.kill_at) {
@@ -231,7 +231,7 @@ static void test_race_and_kills(void **state)
     assert_int_equal(count_wrong_fates(&g), 0);
     assert_true(g.kills > 5 && g.revoked > 100 && g.results > DELIVERIES / 4);
     free(g.fate);
-    munmap(g.notes, sizeof(ledger));
+    munmap(g.child_log, sizeof(ledger));
     jobq__shared_free(&g.shared);
 }
 
@@ -249,21 +249,21 @@ static void test_records(void **state)
     assert_false(jobq__slot_begin(slot, 7));
     assert_int_equal(jobq__slot_record(slot, 7), JOBQ__RUNNING);
     atomic_store(&slot->records[8], jobq__record_value(8 + JOBQ__RECORDS, JOBQ__ASSIGNED));
-    assert_false(jobq__slot_begin(slot, 8)); /* the cell is another's */
+    assert_false(jobq__slot_begin(slot, 8)); /* the record belongs to another delivery */
     assert_int_equal(jobq__slot_record(slot, 8), JOBQ__ENDED);
     assert_true(jobq__slot_revoke(slot, 8 + JOBQ__RECORDS));
     assert_false(jobq__slot_begin(slot, 8 + JOBQ__RECORDS));
     jobq__slot_end(slot, 7);
     assert_int_equal(atomic_load(&slot->records[7]), jobq__record_value(7, JOBQ__ENDED));
-    /* Given to another between the result and its end: that one is still to begin. */
+    /* Ending a delivery must not affect a newer one that has already reused its record. */
     atomic_store(&slot->records[9], jobq__record_value(9 + JOBQ__RECORDS, JOBQ__ASSIGNED));
     jobq__slot_end(slot, 9);
     assert_true(jobq__slot_begin(slot, 9 + JOBQ__RECORDS));
     munmap(slot, sizeof(*slot));
 }
 
-/* A bell raised before the sleep is not slept through; one raised during it ends it. */
-static void test_bell(void **state)
+/* A wakeup is never missed, whether it is sent before or during the sleep. */
+static void test_wakeup_is_never_missed(void **state)
 {
     jobq__slot *slot = map(sizeof(*slot));
     const int64_t start_ms = jobq__clock_mono_ms();
@@ -287,7 +287,7 @@ static void test_bell(void **state)
     munmap(slot, sizeof(*slot));
 }
 
-/* Stops only rise; the first reason stands. */
+/* The stop level can only increase, and the first reason is kept. */
 static void test_stop(void **state)
 {
     jobq__control_block *control_block = map(sizeof(*control_block));
@@ -310,8 +310,8 @@ static bool is_mapped(const void *p)
     return mincore((void *)((uintptr_t)p & ~(uintptr_t)4095), 1, &vec) == 0;
 }
 
-/* A child sees the words and its own slot, not its neighbours' nor the tokens. */
-static void test_narrow(void **state)
+/* A child maps the control block and its own slot, but not other slots or the lease tokens. */
+static void test_child_maps_only_its_own_slot(void **state)
 {
     jobq__shared shared, before;
 
@@ -331,14 +331,14 @@ static void test_narrow(void **state)
     }
     assert_int_equal(shared.control_block->processes, 2);
     jobq__shared_free(&shared);
-    assert_ok(jobq__shared_new(&shared, 0, 1, 0, 0)); /* inline: words only */
+    assert_ok(jobq__shared_new(&shared, 0, 1, 0, 0)); /* inline mode: control block only */
     assert_null(shared.deliveries);
     jobq__shared_free(&shared);
 }
 
-/* Rule N7: the child never waits, and what is read is whole; one that died in the middle of it
- * leaves nothing, and its successor goes on. */
-static void tell_for_ever(jobq__slot *slot)
+/* Rule N7: writing progress never blocks and reads are never torn, even if the writer is killed and
+ * replaced. */
+static void write_progress_forever(jobq__slot *slot)
 {
     char bytes[JOBQ__PROGRESS_CELL_SIZE];
 
@@ -368,7 +368,7 @@ static int64_t read_for(jobq__slot *slot, int64_t ms)
     return good;
 }
 
-static void test_tell(void **state)
+static void test_progress_reads_are_never_torn(void **state)
 {
     jobq__shared shared;
     jobq__slot *slot;
@@ -381,7 +381,7 @@ static void test_tell(void **state)
         const pid_t pid = fork();
 
         if (pid == 0)
-            tell_for_ever(slot);
+            write_progress_forever(slot);
         good += read_for(slot, 20);
         assert_int_equal(kill(pid, SIGKILL), 0);
         assert_int_equal(waitpid(pid, NULL, 0), pid);
@@ -394,9 +394,9 @@ static void test_tell(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_records),        cmocka_unit_test(test_bell),
-        cmocka_unit_test(test_stop),           cmocka_unit_test(test_narrow),
-        cmocka_unit_test(test_race_and_kills), cmocka_unit_test(test_tell),
+        cmocka_unit_test(test_records),        cmocka_unit_test(test_wakeup_is_never_missed),
+        cmocka_unit_test(test_stop),           cmocka_unit_test(test_child_maps_only_its_own_slot),
+        cmocka_unit_test(test_race_and_kills), cmocka_unit_test(test_progress_reads_are_never_torn),
     };
 
     return cmocka_run_group_tests_name("worker/slot", tests, NULL, NULL);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The loop's policy as a table of cases: rules C9, G3, H1, H2, J1, J2, K1. Each row changes a
- * quiet, connected worker in its tenth second and says what the loop must do.
+ * Table-driven tests of the worker loop's policy: rules C9, G3, H1, H2, J1, J2, K1. Each case
+ * modifies the state of an idle, connected worker and lists the expected actions.
  */
 #include "harness/harness.h"
 
@@ -40,7 +40,7 @@ CHANGE(woken, s->woken = true)
 CHANGE(more_there, s->store_empty = false)
 CHANGE(prefetch, s->store_empty = false; s->demand = 200; s->held = 50)
 CHANGE(full, s->store_empty = false; s->demand = 0; s->idle_children = 0; s->jobs_assigned = 2)
-CHANGE(room_behind, s->demand = 5; s->idle_children = 0; s->jobs_assigned = 2)
+CHANGE(prefetch_demand_only, s->demand = 5; s->idle_children = 0; s->jobs_assigned = 2)
 CHANGE(results, s->unsettled = 3; s->jobs_assigned = 1)
 CHANGE(lease_due, s->renew_at_ms = NOW)
 CHANGE(due_soon, s->maintain_at_ms = NOW + 120)
@@ -59,7 +59,8 @@ CHANGE(max_held, s->max_jobs = 10; s->jobs_run = 7; s->jobs_assigned = 2; s->hel
 CHANGE(max_reached, s->max_jobs = 10; s->jobs_run = 10)
 CHANGE(time_up, s->max_time_ms = 9000)
 CHANGE(time_near, s->max_time_ms = 9040)
-CHANGE(time_up_away, s->max_time_ms = 9000; s->reserve_failures = 2; s->retry_at_ms = NOW + 3000)
+CHANGE(time_up_in_outage, s->max_time_ms = 9000; s->reserve_failures = 2;
+       s->retry_at_ms = NOW + 3000)
 CHANGE(both_limits, s->max_time_ms = 9000; s->max_jobs = 3; s->jobs_run = 3)
 CHANGE(empty, s->stop_when_empty = true)
 CHANGE(empty_but_running, s->stop_when_empty = true; s->jobs_assigned = 1;
@@ -68,7 +69,7 @@ CHANGE(empty_but_unsettled, s->stop_when_empty = true; s->unsettled = 1)
 CHANGE(empty_but_due, s->stop_when_empty = true; s->maintain_at_ms = NOW)
 CHANGE(empty_but_unread, s->stop_when_empty = true; s->store_empty = false)
 CHANGE(empty_but_locked, s->stop_when_empty = true; s->skipped_locked = true)
-CHANGE(empty_but_away, s->stop_when_empty = true; s->reserve_failures = 1;
+CHANGE(empty_in_outage, s->stop_when_empty = true; s->reserve_failures = 1;
        s->retry_at_ms = NOW + 500)
 CHANGE(empty_for_not_yet, s->stop_when_empty_for_ms = 3000; s->empty_since_ms = NOW - 2900)
 CHANGE(empty_for_both, s->stop_when_empty = true; s->stop_when_empty_for_ms = 3000;
@@ -91,40 +92,41 @@ CHANGE(paused_held, s->paused = true; s->held = 3; s->jobs_assigned = 1)
 CHANGE(paused_empty, s->paused = true; s->stop_when_empty = true)
 
 CHANGE(all_paused, s->all_paused = true; s->store_empty = false; s->control_at_ms = NOW + 300)
-CHANGE(all_paused_look, s->all_paused = true; s->control_at_ms = NOW)
+CHANGE(all_paused_poll_due, s->all_paused = true; s->control_at_ms = NOW)
 CHANGE(all_paused_empty, s->all_paused = true; s->store_empty = false; s->stop_when_empty = true)
-CHANGE(asked_and_empty, s->control_changed_at_ms = 1; s->stop_when_empty = true)
+CHANGE(control_changed_and_empty, s->control_changed_at_ms = 1; s->stop_when_empty = true)
 CHANGE(pause_ends, s->all_paused = true; s->pause_end_ms = NOW + 30)
-CHANGE(progress_updates, s->control_changed_at_ms = 1)
-CHANGE(told_again, s->control_changed_at_ms = NOW + 60)
-CHANGE(told_away, s->control_changed_at_ms = 1; s->reserve_failures = 1; s->retry_at_ms = NOW + 700)
-CHANGE(busy_look, s->jobs_assigned = 2; s->demand = s->idle_children = 0;
+CHANGE(control_changed, s->control_changed_at_ms = 1)
+CHANGE(control_changed_again, s->control_changed_at_ms = NOW + 60)
+CHANGE(control_changed_in_outage, s->control_changed_at_ms = 1; s->reserve_failures = 1;
+       s->retry_at_ms = NOW + 700)
+CHANGE(busy_poll_due, s->jobs_assigned = 2; s->demand = s->idle_children = 0;
        s->control_at_ms = NOW - 1)
-CHANGE(busy_look_soon, s->jobs_assigned = 2; s->demand = s->idle_children = 0;
+CHANGE(busy_poll_soon, s->jobs_assigned = 2; s->demand = s->idle_children = 0;
        s->control_at_ms = NOW + 20)
 CHANGE(busy_and_exchange, s->jobs_assigned = 2; s->unsettled = 2; s->control_at_ms = NOW - 1)
-CHANGE(idle_hears, s->control_at_ms = NOW - 1)
-CHANGE(draining_look, s->stop = JOBQ__DRAIN; s->jobs_assigned = 1; s->control_at_ms = NOW - 1)
+CHANGE(idle_poll_due, s->control_at_ms = NOW - 1)
+CHANGE(draining_poll_due, s->stop = JOBQ__DRAIN; s->jobs_assigned = 1; s->control_at_ms = NOW - 1)
 CHANGE(drained, s->stop = JOBQ__DRAIN; s->unsettled = 1; s->control_at_ms = NOW - 1;
        s->control_changed_at_ms = 1)
 CHANGE(restart, s->restart = true; s->max_jobs = 1; s->jobs_run = 1; s->jobs_assigned = 1)
 
-CHANGE(away, s->reserve_failures = 1; s->retry_at_ms = NOW + 700; s->store_empty = false)
-CHANGE(away_results, s->reserve_failures = 1; s->retry_at_ms = NOW + 700;
+CHANGE(outage, s->reserve_failures = 1; s->retry_at_ms = NOW + 700; s->store_empty = false)
+CHANGE(outage_results, s->reserve_failures = 1; s->retry_at_ms = NOW + 700;
        s->unsettled = s->results = 2)
-CHANGE(away_retry, s->reserve_failures = 1; s->retry_at_ms = NOW; s->store_empty = false)
-CHANGE(away_lease, s->reserve_failures = 1; s->retry_at_ms = NOW + 700; s->renew_at_ms = NOW - 1)
-CHANGE(away_renewable, s->reserve_failures = 1; s->retry_at_ms = NOW + 700;
+CHANGE(outage_retry, s->reserve_failures = 1; s->retry_at_ms = NOW; s->store_empty = false)
+CHANGE(outage_lease, s->reserve_failures = 1; s->retry_at_ms = NOW + 700; s->renew_at_ms = NOW - 1)
+CHANGE(outage_renewable, s->reserve_failures = 1; s->retry_at_ms = NOW + 700;
        s->renew_at_ms = NOW - 1; s->renewable = true)
-CHANGE(away_renewable_soon, s->reserve_failures = 1; s->retry_at_ms = NOW + 700;
+CHANGE(outage_renewable_soon, s->reserve_failures = 1; s->retry_at_ms = NOW + 700;
        s->renew_at_ms = NOW + 300; s->renewable = true)
-CHANGE(away_over, s->reserve_failures = 1; s->retry_at_ms = NOW - 700; s->jobs_assigned = 2;
+CHANGE(outage_over, s->reserve_failures = 1; s->retry_at_ms = NOW - 700; s->jobs_assigned = 2;
        s->demand = s->idle_children = 0; s->woken = true)
-CHANGE(away_five, s->reserve_failures = 5; s->retry_at_ms = NOW + 700)
-CHANGE(away_for_ever, s->reserve_failures = 500; s->max_reserve_failures = 0;
+CHANGE(outage_five_failures, s->reserve_failures = 5; s->retry_at_ms = NOW + 700)
+CHANGE(outage_no_failure_limit, s->reserve_failures = 500; s->max_reserve_failures = 0;
        s->retry_at_ms = NOW + 700)
-CHANGE(stopped_away, s->stop = JOBQ__DRAIN; s->reserve_failures = 5; s->retry_at_ms = NOW + 700;
-       s->idle_since_ms = NOW)
+CHANGE(stopped_in_outage, s->stop = JOBQ__DRAIN; s->reserve_failures = 5;
+       s->retry_at_ms = NOW + 700; s->idle_since_ms = NOW)
 CHANGE(stopped_hiccup, s->stop = JOBQ__DRAIN; s->reserve_failures = 1; s->retry_at_ms = NOW + 700;
        s->idle_since_ms = NOW - 100; s->unsettled = 1)
 CHANGE(stopped_long_wait, s->stop = JOBQ__DRAIN; s->reserve_failures = 3;
@@ -138,71 +140,79 @@ CHANGE(stopped_lost, s->stop = JOBQ__DRAIN; s->reserve_failures = 9; s->retry_at
 CHANGE(limit_in_outage, stopped_lost(s); s->max_reserve_failures = 0)
 CHANGE(signal_in_outage, limit_in_outage(s); s->stop_requested = true)
 
-CHANGE(hooks_to_look_for, s->poll_hooks = true)
+CHANGE(hooks_poll_due, s->poll_hooks = true)
 CHANGE(hooks_by_turns, s->poll_hooks = s->fetched_hooks = true; s->store_empty = false)
 CHANGE(hooks_first, s->poll_hooks = true; s->store_empty = false)
-CHANGE(hooks_no_room, s->poll_hooks = true; s->demand = s->idle_children = 0; s->jobs_assigned = 2)
+CHANGE(hooks_no_demand, s->poll_hooks = true; s->demand = s->idle_children = 0;
+       s->jobs_assigned = 2)
 CHANGE(hooks_stopped, s->stop = JOBQ__DRAIN; s->poll_hooks = true)
 CHANGE(hooks_paused, s->paused = s->poll_hooks = true)
 CHANGE(hooks_all_paused, s->all_paused = s->poll_hooks = true)
-CHANGE(hooks_owed_once, s->once = s->hooks_pending = s->poll_hooks = true; s->jobs_run = 1)
-CHANGE(hooks_owed_running, s->max_jobs = s->jobs_run = 3; s->hooks_pending = true;
+CHANGE(hooks_pending_once, s->once = s->hooks_pending = s->poll_hooks = true; s->jobs_run = 1)
+CHANGE(hooks_pending_running, s->max_jobs = s->jobs_run = 3; s->hooks_pending = true;
        s->jobs_assigned = s->hooks_open = 1; s->idle_children = s->demand = 1)
 CHANGE(hooks_coming, s->max_jobs = s->jobs_run = 3; s->hooks_coming = true; s->unsettled = 1)
-CHANGE(hooks_owed_empty, s->stop_when_empty = s->hooks_pending = true; s->hooks_at_ms = NOW + 70)
+CHANGE(hooks_pending_empty, s->stop_when_empty = s->hooks_pending = true; s->hooks_at_ms = NOW + 70)
 CHANGE(hooks_beside_the_last, s->max_jobs = 3; s->jobs_run = 2;
        s->jobs_assigned = s->hooks_open = 1; s->idle_children = s->demand = 1;
        s->store_empty = false)
-CHANGE(hooks_owed_away, s->once = s->hooks_pending = true; s->jobs_run = 1; s->reserve_failures = 1;
-       s->retry_at_ms = NOW + 700)
+CHANGE(hooks_pending_in_outage, s->once = s->hooks_pending = true; s->jobs_run = 1;
+       s->reserve_failures = 1; s->retry_at_ms = NOW + 700)
 CHANGE(vetoed, s->vetoed = true; s->demand = s->idle_children = 0; s->store_empty = false)
 CHANGE(vetoed_empty, s->vetoed = s->stop_when_empty = true; s->demand = s->idle_children = 0;
        s->store_empty = false)
 
 CHANGE(keys, s->pending_starts = 1; s->held = 1; s->demand = s->idle_children = 1)
-CHANGE(keys_away, s->pending_starts = 1; s->held = 1; s->reserve_failures = 1;
+CHANGE(keys_in_outage, s->pending_starts = 1; s->held = 1; s->reserve_failures = 1;
        s->retry_at_ms = NOW + 30)
-CHANGE(said, s->progress_at_ms = NOW - 5; s->jobs_assigned = 2; s->demand = s->idle_children = 0)
-CHANGE(said_soon, s->progress_at_ms = NOW + 20; s->jobs_assigned = 2;
+CHANGE(progress_due, s->progress_at_ms = NOW - 5; s->jobs_assigned = 2;
        s->demand = s->idle_children = 0)
-CHANGE(look_soon, s->poll_at_ms = NOW + 7; s->jobs_assigned = 2; s->demand = s->idle_children = 0)
-CHANGE(said_draining, s->stop = JOBQ__DRAIN; s->progress_at_ms = NOW; s->jobs_assigned = 1)
-CHANGE(to_book, s->metrics_at_ms = NOW)
-CHANGE(to_book_soon, s->metrics_at_ms = NOW + 600)
-CHANGE(to_book_away, s->metrics_at_ms = NOW; s->reserve_failures = 1; s->retry_at_ms = NOW + 700)
+CHANGE(progress_due_soon, s->progress_at_ms = NOW + 20; s->jobs_assigned = 2;
+       s->demand = s->idle_children = 0)
+CHANGE(child_poll_soon, s->poll_at_ms = NOW + 7; s->jobs_assigned = 2;
+       s->demand = s->idle_children = 0)
+CHANGE(progress_due_draining, s->stop = JOBQ__DRAIN; s->progress_at_ms = NOW; s->jobs_assigned = 1)
+CHANGE(metrics_due, s->metrics_at_ms = NOW)
+CHANGE(metrics_due_soon, s->metrics_at_ms = NOW + 600)
+CHANGE(metrics_due_in_outage, s->metrics_at_ms = NOW; s->reserve_failures = 1;
+       s->retry_at_ms = NOW + 700)
 
 static const step_case cases[] = {
     {"rule B6: a key is freed before its job starts", keys, {.exchange = true}},
-    {"rule B6: ... when the store is back", keys_away, {.wait_ms = 30}},
-    {"rule N7: the store hears of progress when nothing else is due", said, {.exchange = true}},
-    {"rule N7: about once a second", said_soon, {.wait_ms = 20}},
-    {"rule C5: children that are to be looked at soon", look_soon, {.wait_ms = 7}},
-    {"rule N7: also while draining", said_draining, {.exchange = true, .requeue = true}},
-    {"rule N1: minutes are told in time", to_book, {.flush_metrics = true, .wait_store = true}},
-    {"rule N1: an idle worker wakes up for it", to_book_soon, {.wait_store = true, .wait_ms = 600}},
-    {"rule N1: not while the store is away", to_book_away, {.wait_ms = 700}},
+    {"rule B6: ... when the store is back", keys_in_outage, {.wait_ms = 30}},
+    {"rule N7: the store hears of progress when nothing else is due",
+     progress_due,
+     {.exchange = true}},
+    {"rule N7: about once a second", progress_due_soon, {.wait_ms = 20}},
+    {"rule C5: children that are to be looked at soon", child_poll_soon, {.wait_ms = 7}},
+    {"rule N7: also while draining", progress_due_draining, {.exchange = true, .requeue = true}},
+    {"rule N1: minutes are told in time", metrics_due, {.flush_metrics = true, .wait_store = true}},
+    {"rule N1: an idle worker wakes up for it",
+     metrics_due_soon,
+     {.wait_store = true, .wait_ms = 600}},
+    {"rule N1: not while the store is away", metrics_due_in_outage, {.wait_ms = 700}},
     {"rule F6: hidden queues are asked when told to",
-     hooks_to_look_for,
+     hooks_poll_due,
      {.exchange = true, .hooks = true, .want = 2, .wait_store = true}},
     {"rule F6: they and the others by turns", hooks_by_turns, {.exchange = true, .want = 2}},
     {"rule F6: ... beginning with them", hooks_first, {.exchange = true, .hooks = true, .want = 2}},
-    {"rule F6: not without room", hooks_no_room, {.wait_ms = 50}},
+    {"rule F6: not without room", hooks_no_demand, {.wait_ms = 50}},
     {"rule F6: not after a stop request", hooks_stopped, {.finished = true}},
     {"rule F6: nor while the worker is paused", hooks_paused, {.wait_ms = 8000}},
     {"rule F6: but while all of its queues are",
      hooks_all_paused,
      {.exchange = true, .hooks = true, .want = 2}},
     {"rule F6: once waits for the hook of its job",
-     hooks_owed_once,
+     hooks_pending_once,
      {.exchange = true, .hooks = true, .want = 2}},
-    {"rule F6: max_jobs too, without another job", hooks_owed_running, {.wait_ms = 50}},
+    {"rule F6: max_jobs too, without another job", hooks_pending_running, {.wait_ms = 50}},
     {"rule F6: ... also before the death is stored", hooks_coming, {.exchange = true}},
     {"rule F6: stop_when_empty waits for one that was put back",
-     hooks_owed_empty,
+     hooks_pending_empty,
      {.wait_store = true, .wait_ms = 70}},
     {"rule F6: a hook is no job of max_jobs", hooks_beside_the_last, {.exchange = true, .want = 1}},
     {"rule F6: in an outage nothing waits for hooks",
-     hooks_owed_away,
+     hooks_pending_in_outage,
      {.stop_reason = JOBQ__STOP_ONCE}},
     {"rule M1: a veto of all is no end by itself", vetoed, {.wait_ms = 8000}},
     {"rules M1, G3: for stop_when_empty it counts as empty",
@@ -213,7 +223,7 @@ static const step_case cases[] = {
     {"there was more last time", more_there, {.exchange = true, .want = 2}},
     {"with prefetch what there is room for", prefetch, {.exchange = true, .want = 150}},
     {"no room: the doorbell alone", full, {.wait_ms = 50}},
-    {"nobody idle: no wait on the store", room_behind, {.wait_ms = 50}},
+    {"nobody idle: no wait on the store", prefetch_demand_only, {.wait_ms = 50}},
     {"results are settled and the next reserved in one exchange",
      results,
      {.exchange = true, .want = 2}},
@@ -237,7 +247,7 @@ static const step_case cases[] = {
      {.stop_reason = JOBQ__STOP_MAX_TIME, .stop_number = 9, .wait_store = true}},
     {"never sleeps past max_time", time_near, {.wait_store = true, .wait_ms = 40}},
     {"rule J2: max_time while the store is unreadable",
-     time_up_away,
+     time_up_in_outage,
      {.stop_reason = JOBQ__STOP_MAX_TIME, .stop_number = 9}},
     {"rule G4: of two reasons the first in the list",
      both_limits,
@@ -252,7 +262,7 @@ static const step_case cases[] = {
     {"rule C6: nor is one whose jobs somebody has locked",
      empty_but_locked,
      {.wait_store = true, .wait_ms = 8000}},
-    {"B151: an unreadable store is not empty", empty_but_away, {.wait_ms = 500}},
+    {"B151: an unreadable store is not empty", empty_in_outage, {.wait_ms = 500}},
     {"stop_when_empty_for: not yet", empty_for_not_yet, {.wait_store = true, .wait_ms = 100}},
     {"stop_when_empty_for: with stop_when_empty too",
      empty_for_both,
@@ -276,36 +286,38 @@ static const step_case cases[] = {
     {"rule H2: paused gives unstarted jobs back", paused_held, {.requeue = true}},
     {"a paused worker is not out of work", paused_empty, {.wait_ms = 8000}},
     {"rule L1: of paused queues nothing is taken", all_paused, {.wait_ms = 300}},
-    {"rule L1: it asks whether they still are", all_paused_look, {.control = true}},
+    {"rule L1: it asks whether they still are", all_paused_poll_due, {.control = true}},
     {"rule G3: paused queues count as empty", all_paused_empty, {.stop_reason = JOBQ__STOP_EMPTY}},
     {"rule G3: not before it is known which are",
-     asked_and_empty,
+     control_changed_and_empty,
      {.control = true, .wait_store = true}},
     {"rule L1: wakes up when a pause runs out", pause_ends, {.wait_ms = 30}},
-    {"rule L1: something has changed", progress_updates, {.control = true, .wait_store = true}},
-    {"... again and again: a little later", told_again, {.wait_store = true, .wait_ms = 60}},
-    {"... while the store is away", told_away, {.wait_ms = 700}},
-    {"rule L3: a busy worker asks by itself", busy_look, {.control = true}},
-    {"rule L3: wakes up for it", busy_look_soon, {.wait_ms = 20}},
+    {"rule L1: something has changed", control_changed, {.control = true, .wait_store = true}},
+    {"... again and again: a little later",
+     control_changed_again,
+     {.wait_store = true, .wait_ms = 60}},
+    {"... while the store is away", control_changed_in_outage, {.wait_ms = 700}},
+    {"rule L3: a busy worker asks by itself", busy_poll_due, {.control = true}},
+    {"rule L3: wakes up for it", busy_poll_soon, {.wait_ms = 20}},
     {"... not when an exchange tells it", busy_and_exchange, {.exchange = true, .want = 2}},
-    {"... nor when it waits on the store", idle_hears, {.wait_store = true, .wait_ms = 8000}},
-    {"rule L3: also while draining", draining_look, {.control = true, .requeue = true}},
+    {"... nor when it waits on the store", idle_poll_due, {.wait_store = true, .wait_ms = 8000}},
+    {"rule L3: also while draining", draining_poll_due, {.control = true, .requeue = true}},
     {"... not when nothing runs any more", drained, {.exchange = true}},
     {"rule L2: a restart goes before other limits", restart, {.stop_reason = JOBQ__STOP_RESTART}},
-    {"rule K1: waits before it tries again", away, {.wait_ms = 700}},
-    {"rule D6: results are kept meanwhile", away_results, {.wait_ms = 700}},
-    {"rule K1: tries again", away_retry, {.exchange = true, .want = 2}},
-    {"no renewal while waiting", away_lease, {.wait_ms = 700}},
+    {"rule K1: waits before it tries again", outage, {.wait_ms = 700}},
+    {"rule D6: results are kept meanwhile", outage_results, {.wait_ms = 700}},
+    {"rule K1: tries again", outage_retry, {.exchange = true, .want = 2}},
+    {"no renewal while waiting", outage_lease, {.wait_ms = 700}},
     {"rule C2: but when only reserving fails leases are renewed in time",
-     away_renewable,
+     outage_renewable,
      {.renew = true}},
-    {"rule C2: wakes up for it", away_renewable_soon, {.wait_ms = 300}},
-    {"rule K1: a busy worker notices the end of an outage", away_over, {.exchange = true}},
+    {"rule C2: wakes up for it", outage_renewable_soon, {.wait_ms = 300}},
+    {"rule K1: a busy worker notices the end of an outage", outage_over, {.exchange = true}},
     {"rule K1: five failures in a row",
-     away_five,
+     outage_five_failures,
      {.stop_reason = JOBQ__STOP_UNREADABLE, .stop_number = 5, .exit_code = 1}},
-    {"rule K1: 0 never gives up", away_for_ever, {.wait_ms = 700}},
-    {"rule K1: with empty hands it ends at once", stopped_away, {.finished = true}},
+    {"rule K1: 0 never gives up", outage_no_failure_limit, {.wait_ms = 700}},
+    {"rule K1: with empty hands it ends at once", stopped_in_outage, {.finished = true}},
     {"rule H2: nor does an outage when there is nothing to lose", stopped_idle, {.finished = true}},
     {"a stop during a hiccup tries once more", stopped_hiccup, {.wait_ms = 700}},
     {"rule H2: a long wait for the store does not hold up the end",

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The worker's public face before a start: handlers, options, queues, names (rules G2, G6).
+ * Tests the public API of a worker that has not started: handlers, options, queues and names (rules
+ * G2, G6).
  */
 #include "harness/harness.h"
 
@@ -83,7 +84,8 @@ static void test_names(void **state)
                 JOBQ_EINVAL);
 }
 
-/* A store that only this process sees: inline, and another number is a usage error. */
+/* The memory store is private to one process, so the worker runs inline and rejects child
+ * processes. */
 static void test_memory_is_inline(void **state)
 {
     fixture *f = *state;
@@ -96,7 +98,7 @@ static void test_memory_is_inline(void **state)
     jobq_conf_free(two);
 }
 
-/* What is said for one run goes over what the constructor said. */
+/* Options for one run override those given to the constructor. */
 static void test_options(void **state)
 {
     fixture *f = *state;
@@ -115,7 +117,7 @@ static void test_options(void **state)
     jobq_conf_free(over);
 }
 
-/* Handler over worker. */
+/* The handler's option overrides the worker's. */
 static void test_dont_retry(void **state)
 {
     fixture *f = *state;
@@ -169,7 +171,8 @@ static void test_listen(void **state)
     assert_said("job.krashed");
 }
 
-/* Rule L2: the store is asked when the worker is made, and that it cannot be is no error then. */
+/* Rule L2: creating a worker reads the restart generation, but succeeds even if the store is
+ * unreachable. */
 static void test_without_a_store(void **state)
 {
     jobq_queue *queue;
@@ -221,8 +224,8 @@ static void test_stop_texts(void **state)
     assert_string_equal(text, "asked to shut down");
 }
 
-/* Rule H3: a pipe has room for 65536 bytes, and however often threads wake an idle worker before it
- * comes to read them, there is room for a signal's. */
+/* Rule H3: repeated wakeups from threads must not fill the 65536-byte pipe, or a signal would be
+ * lost. */
 static void test_wakes_leave_room_for_signals(void **state)
 {
     (void)state;
