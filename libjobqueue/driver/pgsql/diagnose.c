@@ -208,7 +208,7 @@ static const index_model indexes[] = {
     {"job", "keep_until", false, "(keep_until IS NOT NULL)",
      "CREATE INDEX {PREFIX}job_expiry ON @.job(keep_until) WHERE (keep_until IS NOT NULL)"},
     {"job", "queue, seq", false, "(state = 3)",
-     "CREATE INDEX {PREFIX}job_done ON @.job(queue, seq) WHERE (state = 3)"},
+     "CREATE INDEX {PREFIX}job_done_by_queue ON @.job(queue, seq) WHERE (state = 3)"},
     {"job", "queue, died_at, seq", false, "(died_at IS NOT NULL)",
      "CREATE INDEX {PREFIX}job_queue_dead ON @.job(queue, died_at, seq) WHERE (died_at IS NOT NULL)"},
     {"job", "died_at, seq", false, "((died_at IS NOT NULL) AND (state = 4))",

@@ -59,7 +59,7 @@ CREATE UNIQUE INDEX {PREFIX}job_id ON @.job (id);
 CREATE UNIQUE INDEX {PREFIX}job_unique ON @.job (queue, unique_key)
     WHERE unique_key IS NOT NULL AND state = {LIVE} AND predecessor IS NULL;
 CREATE INDEX {PREFIX}job_expiry ON @.job (keep_until) WHERE keep_until IS NOT NULL;
-CREATE INDEX {PREFIX}job_done ON @.job (queue, seq) WHERE state = {DONE};
+CREATE INDEX {PREFIX}job_done_by_queue ON @.job (queue, seq) WHERE state = {DONE};
 CREATE INDEX {PREFIX}job_queue_dead ON @.job (queue, died_at, seq) WHERE died_at IS NOT NULL;
 -- The redundant conditions restrict these two indexes to the queries that repeat them.
 CREATE INDEX {PREFIX}job_dead ON @.job (died_at, seq) WHERE died_at IS NOT NULL AND state = {DEAD};
