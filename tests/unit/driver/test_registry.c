@@ -74,7 +74,7 @@ static void test_unknown_stores(void **state)
         {"sqlit:x", "unknown store \"sqlit\" in the dsn, did you mean \"sqlite\"?"},
         {"rediss+unix://x", "did you mean \"redis+unix\"?"},
         {"postgre://u:hunter2@h/db", "did you mean \"postgres\"?"},
-        {"mysqli://u:hunter2@h/db", "did you mean \"mysql\"?"},
+        {"mysqll://u:hunter2@h/db", "did you mean \"mysql\"?"},
         {"zebra:x", "unknown store \"zebra\" in the dsn (built in: "},
     };
 
