@@ -89,7 +89,7 @@ function look(Queue $queue, string $id): string
         $said .= $minute['at']->format('H:i') . ($minute['done'] + $minute['failed']);
     }
     foreach ($queue->dead(reason: 'timed_out') as $dead) {
-        $said .= $dead->id . ($dead->progress['percent'] ?? 0.0);
+        $said .= $dead->id . (string) ($dead->progress['percent'] ?? 0.0);
     }
     foreach ($queue->workers() as $worker) {
         $said .= implode(',', $worker['queues']) . $worker['pid'];
@@ -113,7 +113,7 @@ function work(Queue $queue): int
         return $next($job, $payload);
     }, fn (Job $job, mixed $payload, callable $next): mixed => $next());
     $worker->on('job.failed', function (Event $event): void {
-        echo $event->name, $event->job->id ?? '', json_encode($event->data) ?: '';
+        echo $event->name, $event->job->id ?? '', json_encode($event->data, JSON_THROW_ON_ERROR);
     });
     $worker->resolver(fn (string $name): ?object => $name === Trim::class ? new Trim() : null);
 
