@@ -89,12 +89,16 @@ static PHP_GINIT_FUNCTION(jobqueue)
     ZEND_TSRMLS_CACHE_UPDATE();
 #endif
     memset(jobqueue_globals, 0, sizeof(*jobqueue_globals));
-    jobqueue_globals->connections = jobq_connection_cache_new();
+    if (jobq_version_number() >= JOBQ_VERSION_NUMBER) { /* otherwise MINIT fails next */
+        jobqueue_globals->connections = jobq_connection_cache_new();
+    }
 }
 
 static PHP_GSHUTDOWN_FUNCTION(jobqueue)
 {
-    jobq_connection_cache_free(jobqueue_globals->connections);
+    if (jobqueue_globals->connections) {
+        jobq_connection_cache_free(jobqueue_globals->connections);
+    }
 }
 
 static PHP_RINIT_FUNCTION(jobqueue)

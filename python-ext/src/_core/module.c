@@ -312,7 +312,8 @@ static struct PyModuleDef definition = {
 PyMODINIT_FUNC PyInit__core(void);
 PyMODINIT_FUNC PyInit__core(void)
 {
-    if (jobq_worker_is_spawned()) { /* do not wait until the application has loaded */
+    /* Mask before the application loads. An older library is rejected later in the import. */
+    if (jobq_version_number() >= JOBQ_VERSION_NUMBER && jobq_worker_is_spawned()) {
         jobq_mask_process_title();
     }
     return PyModuleDef_Init(&definition);
