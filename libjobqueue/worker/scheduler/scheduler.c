@@ -81,10 +81,10 @@ static void unlink_inflight(jobq__scheduler *scheduler, jobq__inflight *inflight
         jobq__inflight_list_remove(&scheduler->held, inflight);
     else if (inflight->phase == JOBQ__INFLIGHT_ASSIGNED)
         remove_from_child(scheduler, inflight);
-    if (inflight->progress_dirty)
-        jobq__inflight_progress_end(scheduler, inflight);
     else if (inflight->phase == JOBQ__INFLIGHT_ENDED)
         jobq__inflight_list_remove(&scheduler->ended, inflight);
+    if (inflight->progress_dirty)
+        jobq__inflight_progress_end(scheduler, inflight);
     if (inflight->delivery->hook &&
         (inflight->phase == JOBQ__INFLIGHT_HELD || inflight->phase == JOBQ__INFLIGHT_ASSIGNED))
         scheduler->s.hooks_open--;
