@@ -58,7 +58,7 @@ struct jobq_job {
     int64_t taken_at_ms;       /* delivery time on the store's clock */
     int64_t taken_mono_ms;     /* delivery time on the monotonic clock */
     int64_t started_mono_ms;   /* when the handler started, or 0 */
-    uint32_t seat;             /* concurrency slot within a child */
+    uint32_t concurrency_slot; /* concurrency slot within a child */
     jobq__job_error fault;     /* set by jobq_job_set_error; uses the arena below */
     jobq__arena job_error_arena;
     /* Progress and result (job_ops.c). */

@@ -35,7 +35,7 @@ static jobq__child_attempt *attempt_of(const jobq_job *job)
 {
     const jobq_worker *worker = job->owner;
 
-    return &worker->child->attempts[job->seat];
+    return &worker->child->attempts[job->concurrency_slot];
 }
 
 static uint64_t number_of(const jobq_job *job)
@@ -47,7 +47,7 @@ static jobq__run *run_of(const jobq_job *job)
 {
     const jobq_worker *worker = job->owner;
 
-    return jobq__slot_run(worker->child->slot, job->seat);
+    return jobq__slot_run(worker->child->slot, job->concurrency_slot);
 }
 
 /* ---- running and settling -------------------------------------------------------------------- */
@@ -398,7 +398,7 @@ static bool fill_attempt(jobq_worker *worker, const jobq__job_message *m, uint32
         return false;
     job->ops = &job_ops;
     job->owner = worker;
-    job->seat = i;
+    job->concurrency_slot = i;
     job->max_result = worker->queue->conf->s.max_payload;
     job->started_mono_ms = now_ms;
     if (m->concurrency > 1)

@@ -28,7 +28,8 @@ int jobq__child_progress(jobq_job *job)
 
     jobq__job_encode_result(job, false, &child->result_data);
     if (child->result_data.n > 0 && child->result_data.n <= JOBQ__PROGRESS_CELL_SIZE)
-        jobq__slot_write_progress(child->slot, job->seat, child->attempts[job->seat].number,
+        jobq__slot_write_progress(child->slot, job->concurrency_slot,
+                                  child->attempts[job->concurrency_slot].number,
                                   child->result_data.p, child->result_data.n);
     return 0;
 }
@@ -195,8 +196,8 @@ int jobq__child_acquire_store(jobq_job *job, jobq__job_store_access *r)
         return 0;
     list_fds(&before);
     connection->own = true;
-    connection->users += !child->attempts[job->seat].uses_connection;
-    child->attempts[job->seat].uses_connection = true;
+    connection->users += !child->attempts[job->concurrency_slot].uses_connection;
+    child->attempts[job->concurrency_slot].uses_connection = true;
     memcpy(connection->before, before.bits, sizeof(before.bits));
     return 0;
 }

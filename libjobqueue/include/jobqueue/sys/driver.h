@@ -41,7 +41,7 @@ typedef struct jobq_record {
     jobq_lease_token token; /* set only by exchange and list_reserved */
     jobq_counters counters;
     int64_t fence; /* increases with every delivery and is never reset */
-    /* Relative deadlines count from base_at_ms: the last enqueue, manual retry or replacement. */
+    /* Relative deadlines count from deadline_base_ms: the last enqueue, manual retry or replacement. */
     int64_t enqueued_at_ms, deadline_base_ms;
     int64_t available_at_ms, reserved_until_ms, died_at_ms;
     int32_t version;
