@@ -1,5 +1,5 @@
 --TEST--
-What a handler can do and what becomes of it: throws, exit, fatal errors, signals (rules D2 - D5, E2; case B067)
+Outcomes of exceptions, exit, fatal errors and signals in a handler (rules D2 - D5, E2; case B067)
 --EXTENSIONS--
 jobqueue
 --INI--

@@ -1,5 +1,5 @@
 --TEST--
-Errors: a malformed DSN is a mistake in the call, not a failed connection, and an unknown option gives what is allowed (rule J1; api: errors)
+A malformed DSN is a usage error, not a connection error; an unknown option lists the valid ones (rule J1; api: errors)
 --EXTENSIONS--
 jobqueue
 --FILE--

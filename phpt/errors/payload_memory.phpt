@@ -1,5 +1,5 @@
 --TEST--
-A payload beyond memory_limit is a crash of its job, in any case not "undecodable"; the worker goes on (rules A7, C5, D5)
+A payload that exceeds memory_limit crashes its job rather than being "undecodable"; the worker continues (rules A7, C5, D5)
 --EXTENSIONS--
 jobqueue
 --SKIPIF--

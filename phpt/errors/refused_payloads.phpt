@@ -1,5 +1,5 @@
 --TEST--
-What cannot travel is refused with the path, and nothing is stored (rule A4; case B020)
+Unserializable values are rejected with their path, and nothing is stored (rule A4; case B020)
 --EXTENSIONS--
 jobqueue
 --FILE--

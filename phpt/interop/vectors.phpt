@@ -1,5 +1,5 @@
 --TEST--
-Golden payload bytes: read to exactly their values, written from them, malformed ones kept and named (rules A5, A6, A7)
+Golden payloads decode and encode exactly; malformed payloads are kept and reported (rules A5, A6, A7)
 --EXTENSIONS--
 jobqueue
 sqlite3

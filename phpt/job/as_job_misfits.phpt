@@ -1,5 +1,5 @@
 --TEST--
-Job classes: a scalar is never bent to the declared type, maps fit stdClass, no payload = no arguments (rules A5, A7; api 2)
+Job classes: scalars are not coerced, maps convert to stdClass, and no payload means no arguments (rules A5, A7; api 2)
 --EXTENSIONS--
 jobqueue
 --INI--

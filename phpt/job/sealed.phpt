@@ -1,5 +1,5 @@
 --TEST--
-After the handler's end nobody decides it again: a LogicException says so; the outcome of fail() is "failed" (rules D3, F2)
+Settling a job after its handler has ended throws LogicException; the outcome of fail() is "failed" (rules D3, F2)
 --EXTENSIONS--
 jobqueue
 --INI--

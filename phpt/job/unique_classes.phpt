@@ -1,5 +1,5 @@
 --TEST--
-Job classes with equal values of their unique parameters do not get into each other's way (rule B6)
+Different job classes with equal unique parameters do not conflict (rule B6)
 --EXTENSIONS--
 jobqueue
 --FILE--

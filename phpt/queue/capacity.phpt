@@ -1,5 +1,5 @@
 --TEST--
-A queue's capacity: QueueFull, what counts, who sets it (rules B4, F4)
+Queue capacity: QueueFull, which jobs count, and how the limit is set (rules B4, F4)
 --EXTENSIONS--
 jobqueue
 --FILE--

@@ -1,5 +1,5 @@
 --TEST--
-dead, retry, forget: pages, filters, what cannot be done (rules F1, F4)
+dead, retry, forget: pagination, filters and invalid requests (rules F1, F4)
 --EXTENSIONS--
 jobqueue
 --FILE--

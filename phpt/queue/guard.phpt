@@ -1,5 +1,5 @@
 --TEST--
-A push with a guard is stored only where the store finds it true (rule B7)
+A guarded push is stored only if the guard is true (rule B7)
 --EXTENSIONS--
 jobqueue
 --FILE--

@@ -1,5 +1,5 @@
 --TEST--
-An attempt lost with its worker is in the history, and a death by it has an error (rule F5; cases B037, B065)
+An attempt lost with its worker appears in the history, and a resulting dead job has an error (rule F5; cases B037, B065)
 --EXTENSIONS--
 jobqueue
 --ENV--

@@ -1,5 +1,5 @@
 --TEST--
-Counts per minute, and the audit (rules N1, N5)
+Per-minute metrics and the audit (rules N1, N5)
 --EXTENSIONS--
 jobqueue
 --FILE--

@@ -1,5 +1,5 @@
 --TEST--
-Options: a wrong name is an error whatever its value, a list is no number, a past date is now (rules B9, G1, G6; api: an option in the wrong place names the right one)
+Options: unknown names are always rejected, a list is not a number, and a past date means now (rules B9, G1, G6; api: an option in the wrong place names the right one)
 --EXTENSIONS--
 jobqueue
 --FILE--

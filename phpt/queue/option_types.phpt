@@ -1,5 +1,5 @@
 --TEST--
-Options of a wrong type are refused, not guessed at: the message names the option, what it takes and what was given (rule G1)
+Options of the wrong type are rejected with the option name, the expected type and the given value (rule G1)
 --EXTENSIONS--
 jobqueue
 --FILE--

@@ -1,5 +1,5 @@
 --TEST--
-Pages go on behind a job that has left the list meanwhile (rules N1, F4)
+Pagination continues after the job at the cursor has been removed (rules N1, F4)
 --EXTENSIONS--
 jobqueue
 --FILE--

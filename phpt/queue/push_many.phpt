@@ -1,5 +1,5 @@
 --TEST--
-pushMany: results in order, bad items judged singly, generators in constant memory (rule B3)
+pushMany: results in order, invalid items fail individually, generators in constant memory (rule B3)
 --EXTENSIONS--
 jobqueue
 --FILE--

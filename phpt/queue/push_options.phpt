@@ -1,5 +1,5 @@
 --TEST--
-Push options: what they do, and wrong ones (rules A1, B2, B6, B9; case B141)
+Push options: behaviour and validation (rules A1, B2, B6, B9; case B141)
 --EXTENSIONS--
 jobqueue
 --FILE--

@@ -1,5 +1,5 @@
 --TEST--
-Payloads come back with value and type (rules A2, A3; cases B016, B020)
+Payloads keep their values and types in a round trip (rules A2, A3; cases B016, B020)
 --EXTENSIONS--
 jobqueue
 --INI--

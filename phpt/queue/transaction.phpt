@@ -1,5 +1,5 @@
 --TEST--
-Push and end of a job inside the application's own transaction (rules B8, O1)
+Pushing and completing a job inside the application's transaction (rules B8, O1)
 --EXTENSIONS--
 jobqueue
 pdo

@@ -1,5 +1,5 @@
 --TEST--
-Statements of the queue through mysqli, ext-pgsql and SQLite3: rolled back, committed, the end of a job (rules B8, O1)
+Queue statements through mysqli, ext-pgsql and SQLite3: rollback, commit and job completion (rules B8, O1)
 --EXTENSIONS--
 jobqueue
 --SKIPIF--

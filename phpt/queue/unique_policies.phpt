@@ -1,5 +1,5 @@
 --TEST--
-Unique keys: keep, replace with one follower, error, until_started; idempotent pushes (rules B5, B6)
+Unique keys: keep, replace with one successor, error, until_started; idempotent pushes (rules B5, B6)
 --EXTENSIONS--
 jobqueue
 --FILE--

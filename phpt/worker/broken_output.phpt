@@ -1,5 +1,5 @@
 --TEST--
-Output that nobody takes any more ends no handler (case B149, rule D7)
+A handler keeps running when its output has no reader (case B149, rule D7)
 --EXTENSIONS--
 jobqueue
 --FILE--

@@ -1,5 +1,5 @@
 --TEST--
-A cancelled job: isCancelled(), checkpoint(), a return is done, a throw is dead, by force (rule L3)
+Cancellation: isCancelled(), checkpoint(), force; returning completes the job and throwing buries it (rule L3)
 --EXTENSIONS--
 jobqueue
 posix

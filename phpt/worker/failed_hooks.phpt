@@ -1,5 +1,5 @@
 --TEST--
-The failed hook: every kind of handler, every kind of death, what it is given, the line and the event (rule F6, M1, M2)
+The failure hook: all handler types and causes of death, its arguments, log line and event (rule F6, M1, M2)
 --EXTENSIONS--
 jobqueue
 --FILE--

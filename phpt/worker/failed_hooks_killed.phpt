@@ -1,5 +1,5 @@
 --TEST--
-A failed hook whose process is killed keeps its payload at the next try; the last of three does without (rule F6)
+A killed failure hook is retried with its payload, except on the third and last try (rule F6)
 --EXTENSIONS--
 jobqueue
 posix

@@ -1,5 +1,5 @@
 --TEST--
-Folder: a handler's chdir() ends with its job, also with the handler thrown out or inline (rule D7, case B146)
+The working directory is restored after a job, including interrupted and inline jobs (rule D7, case B146)
 --EXTENSIONS--
 jobqueue
 --INI--

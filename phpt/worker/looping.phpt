@@ -1,5 +1,5 @@
 --TEST--
-looping before each job and while idle, its veto, idle, and what a worker is told of its store's control (rules M1, M2, L1, G3)
+The looping and idle events, vetoing from looping, and notification of control changes in the store (rules M1, M2, L1, G3)
 --EXTENSIONS--
 jobqueue
 --FILE--

@@ -1,5 +1,5 @@
 --TEST--
-Security: a message reaches only what was registered: no class, function or file by its name or payload (rule P1); extend in a child (rule O1)
+Security: a job's name or payload cannot reach unregistered classes, functions or files (rule P1); extend in a child (rule O1)
 --EXTENSIONS--
 jobqueue
 --FILE--

@@ -1,5 +1,5 @@
 --TEST--
-Output: buffers neither lost nor doubled, state of one child stays there, random numbers differ (rule D7; cases B146, B149)
+Output buffers are neither lost nor duplicated; children have separate state and random numbers (rule D7; cases B146, B149)
 --EXTENSIONS--
 jobqueue
 --INI--

@@ -1,5 +1,5 @@
 --TEST--
-Whose option wins: push, handler, command line, run(), constructor, default (rules B2, G1; api 1)
+Option precedence: push, handler, command line, run(), constructor, default (rules B2, G1; api 1)
 --EXTENSIONS--
 jobqueue
 --INI--

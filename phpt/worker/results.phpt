@@ -1,5 +1,5 @@
 --TEST--
-track: progress, result, wait; what cannot be kept (rules N7, D1)
+track: progress, result, wait; results that cannot be stored (rules N7, D1)
 --EXTENSIONS--
 jobqueue
 --FILE--

@@ -1,5 +1,5 @@
 --TEST--
-delete(), release() and fail() stand when the child dies afterwards
+delete(), release() and fail() still apply when the child dies afterwards
 --EXTENSIONS--
 jobqueue
 posix

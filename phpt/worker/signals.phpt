@@ -1,5 +1,5 @@
 --TEST--
-TERM: a job finishes and sees it; a second TERM throws StopException, uncounted (rules C11, H1)
+SIGTERM is visible to the job and lets it finish; a second SIGTERM throws StopException without using a try (rules C11, H1)
 --EXTENSIONS--
 jobqueue
 posix

@@ -1,5 +1,5 @@
 --TEST--
-Time limits: an exception out of sleep and loops, the kill when it is swallowed (rules I1, I2, D1)
+Timeouts interrupt sleeps and loops with an exception; the child is killed if it swallows the exception (rules I1, I2, D1)
 --EXTENSIONS--
 jobqueue
 --INI--

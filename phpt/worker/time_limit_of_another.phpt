@@ -1,5 +1,5 @@
 --TEST--
-set_time_limit() of one handler does not reach the next one (rules C5, D7)
+set_time_limit() of one handler does not affect the next one (rules C5, D7)
 --EXTENSIONS--
 jobqueue
 --FILE--

@@ -1,5 +1,5 @@
 --TEST--
-What handlers print: whole lines, in order, before the job's own line, nothing lost (rules D7, G4; case B149)
+Handler output is complete, in whole lines, in order, and precedes the job's log line (rules D7, G4; case B149)
 --EXTENSIONS--
 jobqueue
 --SKIPIF--

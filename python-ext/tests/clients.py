@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""The application's own database, which is the one that the queue lies in, through its usual client."""
+"""Application-side database clients, connected to the database that holds the queue."""
 from __future__ import annotations
 
 import sqlite3
@@ -10,9 +10,9 @@ import pytest
 
 
 class Database:
-    """One connection of the application's, with transactions of its own, and a table `app (n int)`."""
+    """An application connection with its own transactions and a table `app (n int)`."""
 
-    word = "%s"  # how its client writes a placeholder
+    word = "%s"  # the client's placeholder syntax
 
     def __init__(self, dsn: str) -> None:
         self.connection = self.connect(dsn)
@@ -23,7 +23,7 @@ class Database:
         raise NotImplementedError
 
     def one(self, sql: str, params: Any = ()) -> Any:
-        """The first row of a statement's answer, None without one; in the open transaction."""
+        """Executes a statement in the open transaction and returns the first row, or None."""
         cursor = self.connection.cursor()
         try:
             cursor.execute(sql, params)
@@ -35,7 +35,7 @@ class Database:
         self.one(f"INSERT INTO app (n) VALUES ({self.word})", (n,))
 
     def numbers(self) -> list[int]:
-        """What is committed."""
+        """Reads the committed data."""
         self.connection.rollback()
         cursor = self.connection.cursor()
         cursor.execute("SELECT n FROM app ORDER BY n")

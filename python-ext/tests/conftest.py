@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""What the tests share: a store of their own, worker programs in processes of their own, TAP."""
+"""Shared fixtures: private stores, worker subprocesses and TAP output."""
 from __future__ import annotations
 
 import asyncio
@@ -27,7 +27,7 @@ ROOT = Path(os.environ.get("JOBQ_SRCDIR") or Path(__file__).resolve().parents[2]
 
 @pytest.fixture(autouse=True)
 def no_loop_is_left() -> Iterator[None]:
-    """pytest-asyncio leaves an open one behind after each of its tests."""
+    """pytest-asyncio leaves an event loop open after each test."""
     yield
     try:
         loop = asyncio.get_event_loop_policy().get_event_loop()
@@ -40,7 +40,7 @@ def no_loop_is_left() -> Iterator[None]:
 
 @pytest.fixture
 def folder() -> Iterator[Path]:
-    """A folder in memory where there is one: nothing here is about the disk."""
+    """A temporary directory, in memory if possible, since these tests do not need a disk."""
     base = "/dev/shm" if os.access("/dev/shm", os.W_OK) else None
     path = Path(tempfile.mkdtemp(prefix="jobqueue-", dir=base))
     yield path
@@ -58,7 +58,7 @@ def queue(dsn: str) -> Queue:
 
 
 class Ended:
-    """A worker program that has run, and what it left in the store."""
+    """The result of running a worker program, including the state of its store."""
 
     def __init__(self, code: int, out: str, err: str, queue: Queue, folder: Path) -> None:
         self.code = code
@@ -99,7 +99,7 @@ if __name__ == "__main__":
 
 
 class Program:
-    """A worker program: its text goes between HEAD and TAIL."""
+    """A worker program whose source is inserted between HEAD and TAIL."""
 
     def __init__(self, folder: Path, dsn: str) -> None:
         self.folder = folder
@@ -143,7 +143,7 @@ def program(folder: Path, dsn: str) -> Program:
 
 
 def wait_for(what: Callable[[], Any], text: str, budget: float = 30) -> Any:
-    """Until it is true; says what it waited for when it never is."""
+    """Waits until the condition is true. On timeout, reports what it was waiting for."""
     end = time.monotonic() + budget
     while not (found := what()):
         assert time.monotonic() < end, f"waited {budget} s for {text}"
@@ -154,7 +154,7 @@ def wait_for(what: Callable[[], Any], text: str, budget: float = 30) -> Any:
 def run_one(
     queue: Queue, handler: Callable[..., Any], payload: Any = None, **options: Any
 ) -> JobInfo | None:
-    """Pushes a job, runs it here, and gives back what is left of it."""
+    """Pushes a job, runs it inline and returns its final record."""
     name = re.sub(r"\W", "", getattr(handler, "__name__", "handler")) or "handler"
     worker = Worker(queue, processes=0, tries=1)
     worker.handle(name, handler, **options)

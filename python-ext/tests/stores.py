@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Stores that nobody has used before: SQLite, and each server that JOBQUEUE_TEST_REDIS, _POSTGRES and
-_MARIADB name (./dev test starts them)."""
+"""Fresh stores on SQLite and on the servers named by JOBQUEUE_TEST_REDIS, _POSTGRES and _MARIADB
+(./dev test starts them)."""
 from __future__ import annotations
 
 import os
@@ -25,7 +25,7 @@ def with_option(dsn: str, option: str) -> str:
 
 
 def fresh(kind: str, folder: Path) -> Iterator[str]:
-    """Its DSN; what was made for it is removed afterwards."""
+    """Provides the DSN of a fresh store and removes the store afterwards."""
     name = "t" + secrets.token_hex(6)
     if kind == "sqlite":
         yield f"sqlite://{folder}/queue.db?synchronous=normal"

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""One TAP line a test, when ./dev test reads us (JOBQUEUE_TAP); conftest.py of each suite has it."""
+"""Prints one TAP line per test if JOBQUEUE_TAP is set. Each suite's conftest.py loads this."""
 from __future__ import annotations
 
 import os

@@ -45,7 +45,7 @@ async def test_many_at_once(queue: Queue) -> None:
 
 
 async def test_the_loop_goes_on_meanwhile() -> None:
-    """A store that does not answer keeps nobody waiting but who asked it."""
+    """An unresponsive store blocks only the caller that is using it."""
     with socket.create_server(("127.0.0.1", 0)) as silent:
         port = silent.getsockname()[1]
         queue = Queue(f"redis://127.0.0.1:{port}/0", read_timeout=0.5, connect_timeout=0.5)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""python -m jobqueue: the same command line as the program's."""
+"""python -m jobqueue offers the same commands as the jobqueue program."""
 from __future__ import annotations
 
 import os
@@ -112,7 +112,7 @@ def test_work_on_a_connection_of_the_command_line(folder: Path, dsn: str) -> Non
 
 
 def test_reload_starts_anew_when_a_module_changes(folder: Path, dsn: str) -> None:
-    """Also a module that was loaded by the application."""
+    """This includes modules that the application imported."""
     queue = Queue(dsn)
     console(folder, dsn, "ping")
     (folder / "words.py").write_text("WORD = 'before'\n")
@@ -161,7 +161,7 @@ def test_a_program_brings_its_own_worker(folder: Path, dsn: str) -> None:
 
 
 def test_signals_of_the_command_line(folder: Path, dsn: str) -> None:
-    """Ctrl-C ends a watching command like any program in C, and `work` in peace."""
+    """Ctrl-C terminates a watching command as it would a C program, and stops `work` gracefully."""
     console(folder, dsn, "push", "greet", '{"to": "Ada"}')
     env = {**os.environ, "JOBQUEUE_DSN": dsn, "PYTHONUNBUFFERED": "1"}
     process = subprocess.Popen(

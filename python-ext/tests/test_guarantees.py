@@ -34,14 +34,14 @@ from jobqueue import (
 )
 from stores import KINDS, fresh
 
-# name of the driver -> a statement that says whether its parameter is above five
+# driver name -> a statement that tests whether its parameter is greater than five
 ABOVE_FIVE = {
     "sqlite": "SELECT ? > 5",
     "postgresql": "SELECT $1::bigint > 5",
     "mysql": "SELECT ? > 5",
     "redis": "return tonumber(ARGV[1]) > 5",
 }
-# one that writes its parameter down, one that reads the sum of what was written
+# One statement stores its parameter, and the other reads the sum of the stored values.
 WRITE = {
     "sqlite": "INSERT INTO app (n) VALUES (?)",
     "postgresql": "INSERT INTO {schema}.app (n) VALUES ($1::int)",
@@ -63,7 +63,7 @@ def dsn(request: pytest.FixtureRequest, folder: Path) -> Iterator[str]:
 
 @pytest.fixture
 def app(dsn: str, queue: Queue) -> Callable[[dict[str, str]], str]:
-    """Which of these statements is for that store; it has the table they use."""
+    """Selects the statement for this store and makes sure that its table exists."""
     from clients import open_database
 
     if queue.driver != "redis":
@@ -73,7 +73,7 @@ def app(dsn: str, queue: Queue) -> Callable[[dict[str, str]], str]:
 
 
 def work(queue: Queue, handler: Any, name: str = "a", **options: Any) -> None:
-    """One job, here."""
+    """Runs one job inline."""
     assert Worker(queue, processes=0, tries=1).handle(name, handler, **options).run_next()
 
 
@@ -103,7 +103,7 @@ def test_capacity(queue: Queue) -> None:
     def fits() -> bool:
         try:
             return bool(queue.push("a", queue="mail"))
-        except QueueFull:  # PostgreSQL may believe a slow count for a second
+        except QueueFull:  # PostgreSQL may cache a slow count for a second
             return False
 
     wait_for(fits, "room")
@@ -123,7 +123,7 @@ def test_capacity_of_a_connection_sets_it_where_none_is(dsn: str) -> None:
 
 
 def test_capacity_holds_against_many(dsn: str) -> None:
-    """Rule B4: exact, but for the pushes in flight on PostgreSQL and MariaDB."""
+    """Rule B4: the limit is exact, except for concurrent pushes on PostgreSQL and MariaDB."""
     queue = Queue(dsn)
     queue.capacity("default", 50)
     refused: list[Exception] = []
@@ -179,7 +179,7 @@ def test_debounced_jobs_wait_no_longer_than_max_wait(queue: Queue) -> None:
 
 
 def test_a_key_until_started(program: Program) -> None:
-    """Rule B6: a job of that scope that runs does not stand in the way of the next one."""
+    """Rule B6: with this scope, a running job does not block the next push."""
     first = program.queue.push("a", 1, unique="k", unique_scope="until_started")
     assert program.queue.push("a", 1, unique="k", unique_scope="until_started") == first
     ended = program.run(
@@ -197,7 +197,8 @@ def test_a_key_until_started(program: Program) -> None:
 
 
 def test_idempotent_pushes(queue: Queue) -> None:
-    """Rule B5: a second one returns the id, also when the job has ended; others are duplicates."""
+    """Rule B5: an idempotent repeat returns the id, even after the job has ended. Other repeats are
+    duplicates."""
     for _ in range(2):
         assert queue.push("a", 1, id="order-7", idempotent=True, idempotent_for=60) == "order-7"
     assert queue.stats("default").ready == 1
@@ -209,7 +210,7 @@ def test_idempotent_pushes(queue: Queue) -> None:
 
 
 def test_guards(queue: Queue) -> None:
-    """Rule B7: not true: GuardRefused, and nothing is stored."""
+    """Rule B7: a false guard raises GuardRefused, and nothing is stored."""
     text = ABOVE_FIVE[queue.driver]
     with pytest.raises(GuardRefused) as caught:
         queue.push("a", guard=[text, [5]])
@@ -266,7 +267,7 @@ def test_options_that_mean_nothing_alone(folder: Path, options: dict[str, Any], 
 
 
 def test_results_and_progress(program: Program) -> None:
-    """Rule N7: what a tracked job returned can be waited for and read by its id."""
+    """Rule N7: a tracked job's result can be awaited and read by job id."""
     ids = {
         name: program.queue.push(name, track=True) for name in ("value", "nothing", "odd", "big")
     }
@@ -319,7 +320,8 @@ def test_results_and_progress(program: Program) -> None:
 
 
 def test_a_result_that_the_server_does_not_take(folder: Path) -> None:
-    """Rules D1, N7, case B115: larger than MariaDB's packet, it does not keep the job from ending."""
+    """Rules D1, N7, case B115: a result above MariaDB's packet limit does not prevent the job from
+    ending."""
     for dsn in fresh("mariadb", folder):
         queue = Queue(dsn, max_payload=64 << 20)
         id = queue.push("a", track=True)
@@ -340,7 +342,7 @@ def test_waiting_ends_in_time(queue: Queue) -> None:
             queue.wait(id, timeout)
         assert time.monotonic() - start < 20
         assert caught.value.id == id and isinstance(caught.value, TimeoutError)
-        assert caught.value.is_retryable()  # it may end yet
+        assert caught.value.is_retryable()  # the job may still finish
     assert queue.cancel(id)
     with pytest.raises(JobDead) as died:
         queue.wait(id, 5)
@@ -351,13 +353,14 @@ def test_waiting_ends_in_time(queue: Queue) -> None:
 
 
 def test_ctrl_c_ends_a_wait_whatever_it_hits(queue: Queue) -> None:
-    """Rule N7: also a signal that does not wake the system call, as one just before it does not."""
+    """Rule N7: this includes a signal that does not interrupt the system call, such as one that
+    arrives just before it."""
     queue.push("a", track=True, id="never")
     before = signal.signal(signal.SIGINT, signal.default_int_handler)
 
     def hit() -> None:
-        time.sleep(0.3)  # until wait() sleeps; when it does not yet, the test says less
-        signal.pthread_kill(threading.get_ident(), signal.SIGINT)  # not to the thread that waits
+        time.sleep(0.3)  # let wait() block; otherwise the test is weaker
+        signal.pthread_kill(threading.get_ident(), signal.SIGINT)  # not to the waiting thread
 
     thread = threading.Thread(target=hit)
     begin = time.monotonic()
@@ -372,7 +375,7 @@ def test_ctrl_c_ends_a_wait_whatever_it_hits(queue: Queue) -> None:
 
 
 def test_others_use_the_queue_while_one_waits(queue: Queue) -> None:
-    """Rule N7: the one that is waited for is done by another thread through the same object."""
+    """Rule N7: another thread completes the awaited job through the same Queue."""
     id = queue.push("a", track=True)
     found: list[Any] = []
     waiter = threading.Thread(target=lambda: found.append(queue.wait(id, 30)))
@@ -406,7 +409,7 @@ def test_a_memory_store_is_waited_for_by_looking() -> None:
 
 @pytest.mark.asyncio
 async def test_await(queue: Queue) -> None:
-    """The loop goes on, many may wait at once, and the executor of the loop stays free."""
+    """Concurrent waits block neither the event loop nor its executor."""
     ids = [await queue.apush("a", n, track=True) for n in range(12)]
     waits = [asyncio.create_task(queue.await_(id, 30)) for id in ids]
     gone = asyncio.create_task(queue.await_(ids[0], 30))
@@ -436,7 +439,7 @@ def test_results_of_jobs_that_are_kept_by_the_worker(queue: Queue) -> None:
 
 
 def test_what_release_and_middleware_make_of_results(queue: Queue) -> None:
-    """What the outermost middleware returns is the result; a decision has none."""
+    """The outermost middleware's return value is the result. An explicit outcome has no result."""
     id = queue.push("a", track=True)
     worker = Worker(queue, processes=0).middleware(lambda job, payload, go: {"in": go()})
     worker.handle("a", lambda job, payload: 5)
@@ -452,7 +455,7 @@ def test_what_release_and_middleware_make_of_results(queue: Queue) -> None:
 
 
 def test_a_result_that_cannot_be_is_told_to_who_gives_it(queue: Queue) -> None:
-    """After reserve(): done() refuses it and the job can still be ended."""
+    """After reserve(), done() rejects the result, and the job can still be settled."""
     id = queue.push("a", track=True)
     job = queue.reserve()
     assert job is not None
@@ -550,7 +553,8 @@ def test_effects(program: Program, app: Callable[[dict[str, str]], str]) -> None
 def test_threads_push_while_a_handler_has_effects(
     program: Program, app: Callable[[dict[str, str]], str], kind: str
 ) -> None:
-    """Rule O1: a Queue is every thread's, also the one that effects and the job's end go over."""
+    """Rule O1: any thread may use a Queue, even the one used for effects and for settling the
+    job."""
     queue = program.queue
     for n in range(30):
         queue.push(kind, track=True, id=f"job-{n}")
@@ -608,7 +612,7 @@ def test_threads_push_while_a_handler_has_effects(
 def test_effects_of_a_stale_token_are_refused(
     dsn: str, queue: Queue, app: Callable[[dict[str, str]], str]
 ) -> None:
-    """Rules O1, C3: the lease is over: nothing is done."""
+    """Rules O1, C3: an effect is not executed after the lease has expired."""
     queue.push("a")
     job = queue.reserve(lease=1)
     assert job is not None
@@ -640,7 +644,7 @@ def test_bad_effects(queue: Queue) -> None:
 
 
 def test_fingerprints(queue: Queue) -> None:
-    """Rule O2: of name, version and payload, whatever the id."""
+    """Rule O2: the fingerprint depends on name, version and payload, but not on the id."""
     for _ in range(2):
         queue.push("a", {"n": 1}, version=2)
     prints = []
@@ -670,7 +674,7 @@ def test_dead_jobs_are_kept_for_a_time(queue: Queue) -> None:
     work(queue, fails, dead_retention=0.05)
 
     def over() -> bool:
-        info = queue.find(id)  # None: collected already
+        info = queue.find(id)  # None: already pruned
         return info is None or (info.kept_until or info.enqueued_at) < datetime.now(timezone.utc)
 
     wait_for(over, "the end of its retention")
@@ -680,7 +684,7 @@ def test_dead_jobs_are_kept_for_a_time(queue: Queue) -> None:
 
 
 def test_minutes(queue: Queue) -> None:
-    """Rule N1: what happened in each minute, alike on every store."""
+    """Rule N1: per-minute metrics are the same on every store."""
 
     def odd(job: Job, payload: Any) -> None:
         if payload % 2:
@@ -708,7 +712,7 @@ def test_minutes(queue: Queue) -> None:
 
 
 def test_the_audit_finds_nothing_wrong(queue: Queue, dsn: str) -> None:
-    """Rule N5: every job by its id, while others push."""
+    """Rule N5: the audit accounts for every job by id during concurrent pushes."""
     queue.push_many([("a", n) for n in range(50)])
     stop = threading.Event()
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""A program whose locale has a comma for a decimal sign: no message and no line has it (rule G4)."""
+"""Messages and log lines use a decimal point even if the locale uses a comma (rule G4)."""
 from __future__ import annotations
 
 import os

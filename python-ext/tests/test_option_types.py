@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Options of a wrong type are refused, not guessed at: the message names the option, what it takes and
-what was given (G1: never silently a default)."""
+"""Options of the wrong type are rejected with the option name, the expected type and the given
+value (G1: never fall back to a default silently)."""
 from __future__ import annotations
 
 from typing import Any
@@ -48,7 +48,7 @@ def test_of_push(queue: Queue, option: str, value: Any, expected: str, given: st
         "at",
         "id",
         "idempotent",
-    ):  # a task's push options are judged by the decorator
+    ):  # a task's push options are validated by the decorator
         with pytest.raises(TypeError, match=option):
             made: Task[..., Any] = task("never", **options)(lambda: None)
             made.push(queue)
@@ -97,7 +97,7 @@ def test_what_they_take(queue: Queue) -> None:
 
 
 def test_flags_of_methods(queue: Queue) -> None:
-    """retry(all="no") would have put everything back."""
+    """Without type checks, retry(all="no") would retry every dead job."""
     calls: list[tuple[str, Any]] = [
         ("all", lambda: queue.retry(all="no")),  # type: ignore[arg-type]
         ("all", lambda: queue.forget(all="no")),  # type: ignore[arg-type]

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Values to bytes and back (rules A2 to A7)."""
+"""Payload encoding and decoding (rules A2 to A7)."""
 from __future__ import annotations
 
 import base64
@@ -48,7 +48,7 @@ def value(form: Any) -> Any:
 
 
 def same(a: Any, b: Any) -> bool:
-    """Equal with kinds and order: 1 is not 1.0, -0.0 is not 0.0, NaN is NaN."""
+    """Compares values, types and order: 1 is not 1.0, -0.0 is not 0.0, and NaN equals NaN."""
     if type(a) is not type(b):
         return False
     if isinstance(a, dict):
@@ -72,7 +72,7 @@ def test_golden_bytes_are_read_and_written(vector: dict[str, Any]) -> None:
 
 @pytest.mark.parametrize("vector", vectors["bad"], ids=lambda v: v["name"])
 def test_malformed_bytes_are_refused(vector: dict[str, Any]) -> None:
-    """Rule A6; the kind of error stands in the message."""
+    """Rule A6: the message names the kind of error."""
     with pytest.raises(PayloadError):
         _core.decode(bytes.fromhex(vector["hex"]))
 
@@ -103,7 +103,7 @@ Point = namedtuple("Point", "x y")
 
 
 def test_kinds_of_python(queue: Queue) -> None:
-    """Rule A3: what is no plain value travels as one."""
+    """Rule A3: other supported types are encoded as plain values."""
     when = datetime(2026, 11, 30, 12, 0, 0, 250, timezone(timedelta(hours=2)))
     queue.push(
         "kinds",
@@ -233,7 +233,7 @@ def test_depth_64_and_the_size_limit(dsn: str) -> None:
 
 
 def test_a_body_that_no_datetime_holds(queue: Queue) -> None:
-    """A timestamp of the year 20000 is fine on the wire: here it is undecodable (rule A7)."""
+    """A timestamp in the year 20000 is valid in a payload, but undecodable in Python (rule A7)."""
     seconds = 568971820800
     body = b"\xc7\x0c\xff" + (0).to_bytes(4, "big") + seconds.to_bytes(8, "big")
     with pytest.raises(PayloadError, match="9999"):

@@ -122,8 +122,8 @@ def test_async_handlers_are_cancelled(program: Program) -> None:
 
 
 def test_hard_time_limits(program: Program) -> None:
-    """Rules I1, I2: one that swallows the exception, one long C call, a coroutine that never
-    yields: killed, and the record says so."""
+    """Rules I1, I2: a handler is killed, and recorded as killed, if it swallows the exception,
+    stays in a long C call or never yields to the event loop."""
     for name in ("swallows", "c_call", "busy"):
         program.queue.push(name)
     program.queue.push("next")
@@ -154,7 +154,7 @@ def test_hard_time_limits(program: Program) -> None:
 
 
 def test_exits_and_crashes(program: Program) -> None:
-    """Rules D4, D5: exactly the job that did it is blamed, its neighbours run."""
+    """Rules D4, D5: only the responsible job fails, and the other jobs run."""
     names = ["exits", "os_exit", "segv", "kill", "abort", "async_exit"]
     for name in names:
         program.queue.push(name)
@@ -330,7 +330,7 @@ def test_output_of_a_killed_child_is_not_lost(program: Program) -> None:
 
 
 def test_events_of_a_pool(program: Program) -> None:
-    """Rule M1: in which process, and with what."""
+    """Rule M1: each event fires in the right process with the right arguments."""
     program.queue.push("crash")
     program.queue.push("slow")
     program.queue.push("again")
@@ -367,7 +367,7 @@ def test_events_of_a_pool(program: Program) -> None:
 
 
 def test_the_failed_hook_of_a_job_that_died_with_its_process(program: Program) -> None:
-    """Rule F6: in a living child."""
+    """Rule F6: the failure hook runs in a live child."""
     program.queue.push("crash", {"n": 1})
     program.queue.push("slow")
     ended = program.run(
@@ -427,7 +427,7 @@ def test_ctrl_c_ends_an_idle_worker_at_once(program: Program) -> None:
 
 
 def test_a_second_stop_raises_job_stop(program: Program) -> None:
-    """Rule H1: given back uncounted."""
+    """Rule H1: the job is requeued without using a try."""
     program.queue.push("plain")
     program.queue.push("later")
     process = program.start(
@@ -481,7 +481,7 @@ def test_stop_ready_statistics_from_a_handler(program: Program) -> None:
 
 
 def test_threads_of_the_program_go_on_in_the_master(program: Program) -> None:
-    """The master gives the interpreter's lock up while the pool runs, also round its forks."""
+    """The master releases the GIL while the pool runs, including around forks."""
     for _ in range(3):
         program.queue.push("a")
     ended = program.run(
@@ -518,7 +518,7 @@ def test_random_numbers_differ_between_children(program: Program) -> None:
 
 
 def test_a_refused_start_is_an_exception(program: Program) -> None:
-    """Rule J1 for programs: a usage error raises, and the process is as before."""
+    """Rule J1 for programs: a usage error raises, and the process is unchanged."""
     path = program.write(
         """
         before = signal.getsignal(signal.SIGURG), signal.getsignal(signal.SIGTERM)

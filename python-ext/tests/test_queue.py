@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Queue: pushing, taking, looking, mending."""
+"""Queue: pushing, reserving, inspection and administration."""
 from __future__ import annotations
 
 import os
@@ -95,7 +95,7 @@ def test_at_is_a_moment_with_a_zone(queue: Queue) -> None:
 def test_usage_errors(
     queue: Queue, options: dict[str, Any], error: type[Exception], word: str
 ) -> None:
-    """A wrong option is an error that names it and what is allowed, never a default."""
+    """An invalid option raises an error that names it and the allowed values."""
     with pytest.raises(error, match=word):
         queue.push("a", None, **options)
     with pytest.raises(TypeError):
@@ -159,7 +159,7 @@ def test_a_mistake_is_the_same_class_in_push_many(queue: Queue, options: dict[st
 
 
 def test_push_many_refuses_what_is_no_job(queue: Queue) -> None:
-    """Rule B3: 20,000 failed results would not be looked at."""
+    """Rule B3: a caller would be unlikely to inspect 20,000 failed results."""
     wrong: list[Any] = [{"name": "a", "payload": i} for i in range(20_000)]
     given: list[Any] = [(wrong, "dict"), ([["a", 1]], "list"), ("text", "str"), ([()], "tuple")]
     for jobs, kind in given:
@@ -174,7 +174,8 @@ def test_push_many_refuses_what_is_no_job(queue: Queue) -> None:
 
 
 def test_push_many_from_a_generator_in_constant_memory(queue: Queue) -> None:
-    """Rule B3: chunks go out while the generator runs; what came before its error is stored."""
+    """Rule B3: chunks are sent while the generator runs. Items yielded before an error are
+    stored."""
     seen: list[int] = []
 
     def jobs() -> Iterator[tuple[str, int]]:
@@ -191,7 +192,8 @@ def test_push_many_from_a_generator_in_constant_memory(queue: Queue) -> None:
 
 
 def test_listeners_hear_of_pushes(queue: Queue, caplog: pytest.LogCaptureFixture) -> None:
-    """Rules M1, M2: once per stored job; a raise changes nothing."""
+    """Rules M1, M2: the event fires once per stored job, and a listener's exception has no
+    effect."""
     heard: list[Event] = []
 
     def fails(event: Event) -> None:
@@ -309,7 +311,7 @@ def test_an_unreadable_body_is_buried_and_the_next_job_served(queue: Queue, fold
     assert info.payload_error and info.last_error and "c1" in str(info.last_error["message"])
 
 
-# ---- looking and mending -------------------------------------------------------------------------
+# ---- inspection and administration ---------------------------------------------------------------
 
 
 def bury(queue: Queue, n: int, name: str = "a", to: str = "default") -> list[str]:
@@ -353,7 +355,7 @@ def test_lists_page_by_cursor(queue: Queue) -> None:
 
 
 def test_doctor_and_who_reserves_by_hand(queue: Queue, dsn: str) -> None:
-    """Rule N5: who reserves from one queue serves no other."""
+    """Rule N5: reserving from one queue does not count as serving the others."""
 
     def problems() -> list[str]:
         return [
@@ -402,7 +404,7 @@ def test_dead_jobs_are_mended(queue: Queue) -> None:
 
 
 def test_dead_jobs_whose_key_is_held(queue: Queue) -> None:
-    """Rules B6, F4: skipped, and the error names who has the key."""
+    """Rules B6, F4: the job is skipped, and the error names the job that holds the key."""
     dead = queue.push("a", unique="key")
     job = queue.reserve()
     assert job is not None
@@ -427,7 +429,7 @@ def test_control(queue: Queue) -> None:
     assert queue.stats("other").paused
     queue.resume()
     assert not queue.stats("default").paused
-    queue.pause("default", ttl=0.0001)  # short, not without an end as 0
+    queue.pause("default", ttl=0.0001)  # a short time, unlike 0, which means no limit
     for _ in range(400):
         if not queue.stats("default").paused:
             break
@@ -453,7 +455,7 @@ def test_control(queue: Queue) -> None:
 
 
 def test_a_cancelled_job_is_told(queue: Queue) -> None:
-    """Rule L3: checkpoint raises, the throw is dead as cancelled."""
+    """Rule L3: checkpoint raises, and the job is buried as cancelled."""
     from jobqueue import JobStop
 
     seen: list[Any] = []
@@ -503,11 +505,11 @@ def test_bad_connections(dsn: str, options: dict[str, Any], word: str) -> None:
 def test_a_context_manager_closes(dsn: str) -> None:
     with Queue(dsn) as queue:
         queue.push("a")
-    assert queue.stats("default").ready == 1  # opens again
+    assert queue.stats("default").ready == 1  # reconnects
 
 
 def test_threads_share_a_queue(queue: Queue) -> None:
-    """A handle is one thread's at a time; the others wait without the interpreter's lock."""
+    """One thread uses a handle at a time. The others wait without holding the GIL."""
     errors: list[BaseException] = []
 
     def push() -> None:
@@ -526,7 +528,7 @@ def test_threads_share_a_queue(queue: Queue) -> None:
 
 
 def test_other_threads_run_while_the_store_is_slow() -> None:
-    """The interpreter's lock is given up: a store that does not answer stops nobody else."""
+    """The GIL is released, so an unresponsive store does not block other threads."""
     with socket.create_server(("127.0.0.1", 0)) as silent:
         port = silent.getsockname()[1]
         queue = Queue(f"redis://127.0.0.1:{port}/0", read_timeout=0.5, connect_timeout=0.5)
@@ -555,7 +557,7 @@ def test_a_forked_child_may_push(queue: Queue) -> None:
 
 
 def test_objects_are_freed(dsn: str) -> None:
-    """No cycle of ours keeps a connection open."""
+    """No reference cycle in the package keeps a connection open."""
     import gc
     import weakref
 

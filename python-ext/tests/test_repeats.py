@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""What a push was promised holds whatever is pushed later, and no longer than was asked (rules B5, B6, N7):
-on every store, by each way to push."""
+"""A push's guarantees survive later pushes and expire when requested (rules B5, B6, N7). Tested on
+every store with every push method."""
 from __future__ import annotations
 
 import json
@@ -38,7 +38,7 @@ def queue(dsn: str) -> Queue:
 
 @pytest.fixture
 def push(way: str, dsn: str, queue: Queue) -> Iterator[Push]:
-    """push(payload, **options): the id that was answered."""
+    """push(payload, **options) returns the job id."""
 
     def in_transaction(payload: Any, **options: Any) -> str:
         if way == "statement":
@@ -64,7 +64,7 @@ def push(way: str, dsn: str, queue: Queue) -> Iterator[Push]:
 
 
 def drain(queue: Queue) -> list[Any]:
-    """The payloads of all that is ready; each is its job's result."""
+    """Completes each ready job with its payload as the result, and returns the payloads."""
     ran = []
     while job := queue.reserve():
         ran.append(job.payload)
@@ -84,7 +84,7 @@ def test_a_job_is_tracked_when_one_of_its_pushes_was(
 
 @every_way
 def test_a_replaced_job_is_remembered_as_it_asked(queue: Queue, push: Push) -> None:
-    """Its other options are those of the last push."""
+    """The job's other options come from the last push."""
     first: dict[str, Any] = dict(id="first", idempotent=True, idempotent_for=86400, unique="k")
     queue.push("a", 1, tries=7, timeout=9, **first)
     assert push(2, tries=4, context={"trace": "t"}, **DEBOUNCED) == "first"
@@ -114,7 +114,8 @@ def test_a_follower_keeps_its_promises(queue: Queue, push: Push) -> None:
 
 @every_way
 def test_a_push_that_replaced_can_be_repeated(queue: Queue, push: Push) -> None:
-    """It neither overwrites a later push nor runs again, takes no room, and its id leads to the job."""
+    """A repeated push does not overwrite a later push, run again or use capacity. Its id resolves
+    to the job."""
     again = dict(id="again", idempotent=True, track=True, **DEBOUNCED)
     queue.capacity("default", 2)
     holder = push(1, **DEBOUNCED)
@@ -170,7 +171,7 @@ def test_nothing_is_kept_that_nobody_asked_for(queue: Queue, push: Push) -> None
 def test_an_id_is_free_when_its_time_is_over(
     queue: Queue, push: Push, then: dict[str, Any]
 ) -> None:
-    """Also while no worker runs that would collect it; the new job has nothing of the old one."""
+    """This holds even if no worker has pruned the old job. The new job inherits nothing from it."""
     hourly = dict(id="hourly", idempotent=True, idempotent_for=0.05)
     push(1, **hourly)
     failing = queue.reserve()
@@ -206,7 +207,7 @@ def test_so_is_that_of_a_dead_job(queue: Queue, push: Push, becomes: str) -> Non
 
 @pytest.mark.parametrize(("kind", "way"), [("sqlite", "statement"), ("mariadb", "statement")])
 def test_deadlines_count_from_the_push_that_gave_them(dsn: str, queue: Queue, push: Push) -> None:
-    """Rule E3, where statements have SQL of their own; the drivers' contract has the rest."""
+    """Rule E3 for statements that have their own SQL. The driver contract suite covers the rest."""
     push(1, **DEBOUNCED)
     with closing(open_database(dsn)) as db:
         db.one("UPDATE jobqueue_job SET deadline_base = deadline_base - 3600000")
@@ -246,7 +247,7 @@ def test_a_cancelled_job_is_kept_as_long_as_promised(queue: Queue) -> None:
 @pytest.mark.parametrize("kind", ["postgres", "mariadb"])
 @pytest.mark.parametrize("end", ["done", "fail"])
 def test_an_open_transaction_holds_up_nobody(dsn: str, queue: Queue, end: str) -> None:
-    """Rule B8: neither by a key that is new, nor by one it replaces, nor by an id it uses again."""
+    """Rule B8: covers a new unique key, a replaced key and a reused id."""
     hourly: dict[str, Any] = dict(id="hourly", idempotent=True, idempotent_for=0.05)
     queue.push("a", **hourly)
     getattr(queue.reserve(), end)("so it ended")

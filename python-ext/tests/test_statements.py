@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Guards and effects that are wrong in themselves (rules B7, O1): the caller's mistake, in the server's
-words; nothing is stored, and the Queue goes on."""
+"""Invalid guard and effect statements (rules B7, O1) raise a usage error with the server's message.
+Nothing is stored, and the Queue remains usable."""
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -13,7 +13,7 @@ from stores import KINDS, fresh
 
 from jobqueue import Job, Queue, StoreError, Worker
 
-# what is wrong -> what the server says of it
+# mistake -> the server's error message
 MISTAKES: dict[str, dict[str, str]] = {
     "sqlite": {
         "SELECT nowhere": "no such column: nowhere",
@@ -82,7 +82,7 @@ def test_a_mistake_in_an_effect_is_the_handlers(store: tuple[str, Queue]) -> Non
 
 
 def test_values_that_the_server_cannot_take_at_once(folder: Path) -> None:
-    """MariaDB ends the connection of who sends more than max_allowed_packet: it is not sent."""
+    """A statement above max_allowed_packet is not sent, because MariaDB would disconnect."""
     for dsn in fresh("mariadb", folder):
         queue = Queue(dsn)
         queue.push("first")
@@ -96,7 +96,7 @@ def test_values_that_the_server_cannot_take_at_once(folder: Path) -> None:
 
 
 def test_a_mistake_in_one_of_many(store: tuple[str, Queue]) -> None:
-    """Rule B3: the others are stored, and each error is about its own."""
+    """Rule B3: the other items are stored, and each error describes its own item."""
     kind, queue = store
     (first, said), (second, also_said) = list(MISTAKES[kind].items())[:2]
     good = "return 1" if kind == "redis" else "SELECT 1"

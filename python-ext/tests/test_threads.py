@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Threads and the Queue of an inline worker: whatever they do with it meets nothing of the
-worker's. Each of these lost jobs, hung or crashed while the worker ran on the Queue's own handle."""
+"""Threads can use an inline worker's Queue without interfering with the worker. Each of these cases
+lost jobs, hung or crashed when the worker shared the Queue's handle."""
 from __future__ import annotations
 
 import os
@@ -46,7 +46,7 @@ def join(threads: list[threading.Thread]) -> None:
 
 
 def test_threads_and_handlers_push_while_the_worker_runs(place: str) -> None:
-    """Rules B1, G8: every job that was pushed ran once, whoever pushed it through the one Queue."""
+    """Rules B1, G8: every job runs once, whichever thread pushed it through the shared Queue."""
     queue, ran, failed = Queue(place), Counter[str](), list[BaseException]()
     worker = Worker(queue, processes=0, memory=0, output="quiet", sleep=0.01)
 
@@ -88,7 +88,8 @@ def test_threads_and_handlers_push_while_the_worker_runs(place: str) -> None:
 
 
 def test_a_push_by_a_thread_wakes_an_idle_worker(place: str) -> None:
-    """Rules C7, C9: the thread does not wait for the worker's wait, nor the job for `sleep`."""
+    """Rules C7, C9: an idle worker does not block the thread, and the job does not wait for
+    `sleep`."""
     queue, took = Queue(place), list[float]()
     worker = Worker(queue, processes=0, memory=0, output="quiet", sleep=0.2)
     worker.handle("note", lambda job, at: took.append(time.monotonic() - at))
@@ -96,7 +97,7 @@ def test_a_push_by_a_thread_wakes_an_idle_worker(place: str) -> None:
 
     def push(_: int) -> None:
         for _ in range(3):
-            time.sleep(0.3)  # the worker is idle by then: what is timed begins after it
+            time.sleep(0.3)  # let the worker become idle before timing starts
             begun = time.monotonic()
             queue.push("note", begun)
             calls.append(time.monotonic() - begun)
@@ -107,12 +108,12 @@ def test_a_push_by_a_thread_wakes_an_idle_worker(place: str) -> None:
     begun = time.monotonic()
     assert worker.run(max_time=60) == 0
     join(threads)
-    assert len(took) == 3 and time.monotonic() - begun < 8  # an idle worker looks every 10 s
+    assert len(took) == 3 and time.monotonic() - begun < 8  # an idle worker polls every 10 s
     assert min(calls) < 1, f"a push took {calls} s"
 
 
 def test_a_thread_stops_an_idle_worker(place: str) -> None:
-    """Rule H1: at once, though it waits for jobs, and with `drain` it ends the running handler."""
+    """Rule H1: an idle worker stops immediately, and `drain` interrupts a running handler."""
     queue = Queue(place)
     worker = Worker(queue, processes=0, memory=0, output="quiet")
 
@@ -125,13 +126,13 @@ def test_a_thread_stops_an_idle_worker(place: str) -> None:
     begun = time.monotonic()
     assert worker.run(max_time=60) == 0
     join(threads)
-    assert time.monotonic() - begun < 8  # an idle worker looks every 10 s
+    assert time.monotonic() - begun < 8  # an idle worker polls every 10 s
 
 
 @pytest.mark.parametrize("processes", [0, 1])
 def test_a_thread_stops_a_worker_that_is_just_starting(folder: Path, processes: int) -> None:
-    """Rule H1: at any moment of a run, and of the next one's beginning; it ends, and nothing
-    crashes over what is being made (inline it did within a few runs)."""
+    """Rule H1: stopping is safe at any time, including during startup. (Inline workers used to
+    crash within a few runs.)"""
     queue, over = Queue(f"sqlite:{folder}/queue.db"), threading.Event()
     worker = Worker(queue, processes=processes, output="quiet", drain=5)
 
@@ -156,7 +157,7 @@ def test_a_thread_stops_a_worker_that_is_just_starting(folder: Path, processes: 
 
 
 def test_a_thread_that_stops_the_worker_begins_the_drain(queue: Queue) -> None:
-    """Rule H1: `drain` seconds after that the handler gets its exception."""
+    """Rule H1: the handler is interrupted `drain` seconds after the stop request."""
     worker = Worker(queue, processes=0, memory=0, output="quiet", drain=0.2)
     began = threading.Event()
 
@@ -180,7 +181,7 @@ def test_a_thread_that_stops_the_worker_begins_the_drain(queue: Queue) -> None:
 
 
 def test_what_hears_the_lines_may_push(place: str) -> None:
-    """Rule B1: lines come from inside of the worker's calls."""
+    """Rule B1: log lines are emitted from inside the worker's calls."""
     queue, lines = Queue(place), list[str]()
     ran: list[Any] = []
 
@@ -197,7 +198,7 @@ def test_what_hears_the_lines_may_push(place: str) -> None:
 
 
 def test_a_thread_outlives_its_handler(place: str) -> None:
-    """Rules C11, D3: its calls of the ended job are errors of that thread, and nobody else's."""
+    """Rules C11, D3: using a finished job raises an error only in the calling thread."""
     queue, errors, ran = Queue(place), list[BaseException](), list[Any]()
     worker = Worker(queue, processes=0, memory=0, output="quiet")
     threads: list[threading.Thread] = []
@@ -227,8 +228,8 @@ def test_a_thread_outlives_its_handler(place: str) -> None:
 
 @pytest.mark.parametrize("kind", [kind for kind in KINDS if kind != "sqlite"])
 def test_a_handlers_fork_uses_the_queue(kind: str, folder: Path) -> None:
-    """Rule D7: though a thread of the parent's holds the handle when it forks. (SQLite has locks of
-    its own that do not survive this.)"""
+    """Rule D7: this holds even if another thread holds the handle during the fork. (SQLite's own
+    locks do not survive this.)"""
     for place in fresh(kind, folder):
         fork_beside_threads(Queue(place))
 
@@ -269,7 +270,7 @@ def fork_beside_threads(queue: Queue) -> None:
 
 
 def test_the_worker_is_where_its_queue_is(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A Queue's place is fixed when it is made: for its worker and for wait() too."""
+    """A Queue's location is resolved at construction and also applies to its worker and wait()."""
     monkeypatch.chdir(folder)
     monkeypatch.setenv("JOBQUEUE_DSN_MAIL", "sqlite:one.db")
     queue = Queue("mail")

@@ -52,8 +52,8 @@ def lines(program: Program) -> list[Any]:
 
 
 def test_many_at_once(program: Program) -> None:
-    """Rule G1: a hundred sleeps of 0.2 s in one child, fifty at a time, each with a context, an
-    order of its own and its own end."""
+    """Rule G1: one child runs a hundred 0.2 s sleeps, fifty at a time. Each job has its own
+    context, order of steps and outcome."""
     program.queue.push_many([("naps", {"n": i}) for i in range(100)])
     started = time.monotonic()
     ended = program.run(
@@ -74,7 +74,7 @@ def test_many_at_once(program: Program) -> None:
         """
     )
     assert ended.code == 0, ended.err
-    assert time.monotonic() - started < 12  # one after the other: 20 s and the start
+    assert time.monotonic() - started < 12  # running them serially would take over 20 s
     ran = ended.ledger()
     assert sorted(row[0] for row in ran) == list(range(100))
     assert len({row[1] for row in ran}) == 1
@@ -82,8 +82,8 @@ def test_many_at_once(program: Program) -> None:
 
 
 def test_everything_of_an_attempt(program: Program) -> None:
-    """Rules D1 to D3, M1: middleware, listeners, decisions, cleanups and errors of jobs that run
-    beside each other."""
+    """Rules D1 to D3, M1: middleware, listeners, outcomes, cleanups and errors of concurrent
+    jobs."""
     names = ["done", "fails", "hopeless", "lets_go", "gives_up", "cleans", "cancels"]
     ids = {name: program.queue.push("each", {"how": name}) for name in names}
     ended = program.run(
@@ -137,8 +137,8 @@ def test_everything_of_an_attempt(program: Program) -> None:
 
 
 def test_a_time_limit_hits_one(program: Program) -> None:
-    """Rule I1: the task of the one that is over its time is cancelled; its neighbours go on in the
-    same child, and so does what each of them awaits."""
+    """Rule I1: only the task that timed out is cancelled. The child's other jobs, and whatever they
+    await, keep running."""
     late = program.queue.push("naps", {"s": 60}, timeout=0.5)
     program.queue.push_many([("naps", {"s": 1.5})] * 5)
     ended = program.run(
@@ -165,8 +165,8 @@ def test_a_time_limit_hits_one(program: Program) -> None:
 
 
 def test_one_that_does_not_stop(program: Program) -> None:
-    """Rule I1: it swallows the cancellation and is killed after the grace time; the others are
-    given back, uncounted, and run again."""
+    """Rule I1: a job that swallows the cancellation is killed after the grace period. The others
+    are requeued without using a try, and run again."""
     deaf = program.queue.push("swallows", timeout=0.5)
     program.queue.push_many([("naps", None)] * 3)
     ended = program.run(
@@ -192,7 +192,7 @@ def test_one_that_does_not_stop(program: Program) -> None:
 
 @pytest.mark.parametrize("how", ["os._exit(3)", "os.kill(os.getpid(), 9)"])
 def test_the_process_dies(program: Program, how: str) -> None:
-    """Rule C5: a crash for each of those that ran, marked as shared."""
+    """Rule C5: each running job records a crash, marked as shared."""
     ids = program.queue.push_many([("naps", None)] * 3)
     process = program.start(
         f"""
@@ -219,7 +219,8 @@ def test_the_process_dies(program: Program, how: str) -> None:
 
 
 def test_sys_exit_lets_others_end(program: Program) -> None:
-    """Rule D4: the one that exits has; the others end in that child, later ones run in another."""
+    """Rule D4: only the job that exits is affected. Running jobs finish in the same child, and
+    later jobs run in a new one."""
     program.queue.push_many([("naps", None)] * 3 + [("exits", None)])
     ended = program.run(
         """
@@ -246,8 +247,8 @@ def test_sys_exit_lets_others_end(program: Program) -> None:
 
 
 def test_plain_handlers_run_alone(program: Program) -> None:
-    """A plain handler blocks the loop, so it never runs beside others; its time limit is thrown
-    into it as ever, and async ones without the option run one at a time."""
+    """A synchronous handler blocks the loop, so it runs alone and gets the usual timeout exception.
+    Without the option, async handlers also run one at a time."""
     for i in range(30):
         program.queue.push(("naps", "plain", "single")[i % 3], timeout=20)
     late = program.queue.push("late", timeout=0.5)
@@ -281,7 +282,7 @@ def test_plain_handlers_run_alone(program: Program) -> None:
 
 
 def test_drain(program: Program) -> None:
-    """Rule H1: TERM waits for all that run."""
+    """Rule H1: after SIGTERM, the worker waits for all running jobs."""
     program.queue.push_many([("naps", None)] * 20)
     process = program.start(
         """
@@ -301,7 +302,7 @@ def test_drain(program: Program) -> None:
 
 
 def test_a_death_has_its_hook(program: Program) -> None:
-    """Rule F6: the failed hook runs in such a child, too, and once."""
+    """Rule F6: the failure hook also runs exactly once in a child with concurrent jobs."""
     program.queue.push_many([("fails", None)] * 3)
     ended = program.run(
         """
@@ -320,7 +321,7 @@ def test_a_death_has_its_hook(program: Program) -> None:
 
 
 def test_payloads_stay_their_own(program: Program) -> None:
-    """Small and large bodies, as many at once as there are: nobody sees another's."""
+    """Concurrent jobs with small and large payloads never see each other's data."""
     for i in range(60):
         size = (10, 3000, 300_000)[i % 3]
         program.queue.push(

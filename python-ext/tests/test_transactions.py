@@ -30,14 +30,14 @@ def db(dsn: str, queue: Queue) -> Iterator[Database]:
 
 
 def push(db: Database, queue: Queue, /, *args: Any, **options: Any) -> tuple[str, str]:
-    """Inside of the open transaction: (id, what became of it)."""
+    """Pushes inside the open transaction and returns (id, push result)."""
     row = db.one(*queue.push_statement(*args, **options))
     assert row is not None
     return row[0], row[1]
 
 
 def test_a_push_is_part_of_the_transaction(db: Database, queue: Queue) -> None:
-    """Rolled back = never existed; committed = there, with all its options."""
+    """A rollback leaves no job. A commit stores the job with all its options."""
     db.add(1)
     id, result = push(db, queue, "a", {"n": [1, "é", b"\xff", 2.5, None]}, id="order-1")
     assert (id, result) == ("order-1", "stored")
@@ -135,7 +135,7 @@ def test_placeholders_as_other_clients_have_them(queue: Queue) -> None:
 
 
 def test_the_end_of_a_job_is_part_of_the_transaction(db: Database, queue: Queue) -> None:
-    """Rule O1: the application's writes and the job's end commit together."""
+    """Rule O1: the application's writes and the job's completion commit together."""
     queue.push("a", id="first")
     job = queue.reserve()
     assert job is not None
@@ -149,7 +149,7 @@ def test_the_end_of_a_job_is_part_of_the_transaction(db: Database, queue: Queue)
     db.one(*job.done_statement())
     db.connection.commit()
     assert queue.find("first") is None and db.numbers() == [2]
-    job.done()  # what it is already
+    job.done()  # the job is already in this state
 
 
 def test_the_statement_carries_the_result(db: Database, program: Program, dsn: str) -> None:
@@ -192,7 +192,8 @@ def test_the_statement_carries_the_result(db: Database, program: Program, dsn: s
 def test_a_rolled_back_statement_leaves_no_result(
     db: Database, queue: Queue, returned: Any
 ) -> None:
-    """Rules N7, O1: its result is the statement's alone; then what the handler returns counts."""
+    """Rules N7, O1: a rollback discards the statement's result, so the handler's return value is
+    used."""
 
     def rolls_back(job: Any, payload: Any) -> Any:
         db.one(*job.done_statement(result="never"))
@@ -235,7 +236,8 @@ def test_a_stale_token_makes_the_transaction_fail(db: Database, dsn: str, queue:
 
 
 def test_handlers_end_their_jobs_themselves(db: Database, program: Program, dsn: str) -> None:
-    """Rule O1: in a pool and inline; the handler's return afterwards is no failure and no loss."""
+    """Rule O1: returning from the handler afterwards is neither a failure nor a lost job, in a pool
+    or inline."""
     program.queue.push_many([("a", n, {"id": f"job-{n}"}) for n in range(5)])
     ended = program.run(
         f"""

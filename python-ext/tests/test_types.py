@@ -48,7 +48,7 @@ BAD = {
 
 
 def where_it_is() -> dict[str, str]:
-    """mypy finds what is installed by itself, and refuses to be told of it."""
+    """mypy finds an installed package by itself and rejects an explicit path to it."""
     package = Path(jobqueue.__file__).parents[1]
     return os.environ | ({} if package.name.endswith("-packages") else {"MYPYPATH": str(package)})
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Handlers, middleware, events and ends, inline in this process."""
+"""Handlers, middleware, events and outcomes, tested with an inline worker."""
 from __future__ import annotations
 
 import asyncio
@@ -75,7 +75,7 @@ def test_the_error_is_kept(queue: Queue) -> None:
 
 
 def test_passwords_stay_out_of_traces(queue: Queue) -> None:
-    """Rule P2: also those in the application's source text."""
+    """Rule P2: this includes secrets in the application's source code."""
 
     def fails(job: Job, payload: Any) -> None:
         int("no number" if Queue("redis://user:hunter2@127.0.0.1:1/0") else "1")
@@ -133,7 +133,7 @@ def test_a_recursion_error_is_a_failure(queue: Queue) -> None:
 
 @pytest.mark.parametrize(("code", "status"), [(None, 0), (3, 3), ("bye", 1)])
 def test_system_exit_inline(queue: Queue, code: Any, status: int) -> None:
-    """Rule D4: recorded, then the process ends as the handler wanted."""
+    """Rule D4: the outcome is recorded, and then the process exits as the handler requested."""
     worker = Worker(queue, processes=0, tries=1)
 
     def leaves(job: Job, payload: Any) -> None:
@@ -169,7 +169,8 @@ def test_retry_after(queue: Queue) -> None:
 
 
 def test_release_fail_delete(queue: Queue) -> None:
-    """Rule D3: they take effect at the end, the first wins, a raise after them is reported."""
+    """Rule D3: explicit outcomes apply when the handler ends. The first one wins, and a later
+    exception is reported."""
     said: list[str] = []
 
     def decides(job: Job, payload: Any) -> None:
@@ -190,7 +191,7 @@ def test_release_fail_delete(queue: Queue) -> None:
 
 
 def test_cleanups(queue: Queue) -> None:
-    """Rule D1: reverse order, after any end; one that raises makes the job a failure."""
+    """Rule D1: cleanups run in reverse order after any outcome. One that raises fails the job."""
     order: list[int] = []
 
     def handler(job: Job, payload: Any) -> None:
@@ -277,7 +278,8 @@ def test_callables_of_every_kind(queue: Queue, handler: Callable[..., Any], want
 
 
 def test_a_task_without_its_name_is_refused() -> None:
-    """Others write @task alone: here the name is what travels."""
+    """Other libraries allow a bare @task. Here the name is required, because it identifies the
+    job."""
     with pytest.raises(TypeError, match="needs the job's name"):
         task(print)  # type: ignore[arg-type]
 
@@ -290,7 +292,7 @@ def test_a_misspelled_event_is_named(queue: Queue) -> None:
 
 
 def test_an_event_in_the_wrong_place_says_whose_it_is(queue: Queue) -> None:
-    """Rule M1; the words are PHP's."""
+    """Rule M1: the wording matches the PHP extension."""
     with pytest.raises(ValueError, match='^"job.pushed" is an event of a Queue, not of a Worker$'):
         Worker(queue, processes=0).on("job.pushed", never)
     with pytest.raises(ValueError, match='^"job.failed" is an event of a Worker, not of a Queue$'):
@@ -629,7 +631,8 @@ def test_events_of_a_job(queue: Queue, caplog: pytest.LogCaptureFixture) -> None
 
 
 def test_the_failed_hook(queue: Queue, caplog: pytest.LogCaptureFixture) -> None:
-    """Rule F6: after the record is durable, with what is known; one line in the log; tried again."""
+    """Rule F6: the failure hook runs after the dead job is stored, receives its details, logs one
+    line and is retried."""
     told: list[Any] = []
 
     def fails(job: Job, payload: Any) -> None:
@@ -668,7 +671,8 @@ def test_the_failed_hook(queue: Queue, caplog: pytest.LogCaptureFixture) -> None
 
 
 def test_job_failed_and_looping(queue: Queue) -> None:
-    """Rules F6, M1: what they tell; a listener of looping that returns False lets no job begin."""
+    """Rules F6, M1: event contents. A looping listener that returns False prevents jobs from
+    starting."""
     heard: list[Event] = []
     open_: list[bool] = [False]
     worker = Worker(queue, processes=0, tries=1, output="quiet")
@@ -768,7 +772,7 @@ def test_a_worker_runs_not_in_a_loop_and_not_in_a_worker(queue: Queue) -> None:
 
 
 def test_ctrl_c_during_run_next(queue: Queue) -> None:
-    """Rule H1: the job ends, then the caller's own loop does."""
+    """Rule H1: the job finishes, and then the caller's loop ends."""
     worker = Worker(queue, processes=0)
     done: list[str] = []
 
@@ -806,7 +810,7 @@ def test_inline_output_goes_to_a_callable(queue: Queue) -> None:
 
 
 def test_statistics_of_all_runs(queue: Queue) -> None:
-    """Rule N2: what a worker did, however often it ran."""
+    """Rule N2: a worker's counters cover all of its runs."""
     worker = Worker(queue, output="quiet").handle("a", lambda job, payload: None)
     for n in range(1, 4):
         queue.push("a")
@@ -830,7 +834,7 @@ def test_run_options_go_over_the_constructors(queue: Queue) -> None:
 
 
 def test_nothing_is_leaked_by_jobs(queue: Queue) -> None:
-    """Memory of a long-lived child stays where it is: whatever jobs do and however they end."""
+    """A long-lived child's memory use stays flat for all kinds of jobs and outcomes."""
     import gc
     import logging
     import sys
@@ -862,6 +866,6 @@ def test_nothing_is_leaked_by_jobs(queue: Queue) -> None:
     try:
         rounds(150)
         before = rounds(150)
-        assert rounds(400) - before < 800  # one object a job would be 1600
+        assert rounds(400) - before < 800  # leaking one object per job would give 1600
     finally:
         logging.disable(logging.NOTSET)

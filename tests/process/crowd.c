@@ -11,7 +11,7 @@
 
 /* ---- processes ------------------------------------------------------------------------------- */
 
-/* cmocka's failure would go on with the next test; this way it is an abort. */
+/* Makes failures abort. Otherwise cmocka would run the remaining tests in the forked process. */
 static void leave_cmocka(void)
 {
     static const int numbers[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGSYS, SIGABRT};
@@ -30,7 +30,7 @@ static void start_one(crowd *c, int number)
     if (c->pids[number] > 0)
         return;
     leave_cmocka();
-    prctl(PR_SET_PDEATHSIG, SIGKILL); /* a failed test stops nobody */
+    prctl(PR_SET_PDEATHSIG, SIGKILL); /* a failed test does not stop its clients */
     c->run(c->pool, number);
     fflush(NULL);
     _exit(0);
@@ -110,7 +110,7 @@ int64_t crowd_must(int64_t rc)
     abort();
 }
 
-/* ---- what they do ---------------------------------------------------------------------------- */
+/* ---- client operations ----------------------------------------------------------------------- */
 
 int crowd_push(pool *p, const char *name, int arg, const char *options, char *id_out)
 {
@@ -138,15 +138,15 @@ static bool is_alive(pool *p, const char *id, bool fresh_only)
            (fresh || !fresh_only);
 }
 
-/* Pages of three states; what stands in two of them has moved meanwhile. */
+/* Unique jobs listed from three states. A job appears twice if it changed state meanwhile. */
 typedef struct {
     struct {
         char id[129], key[64];
     } jobs[600];
     int count;
-} living;
+} live_jobs;
 
-static void look_at_state(pool *p, jobq_state state, living *l)
+static void collect_unique_jobs(pool *p, jobq_state state, live_jobs *l)
 {
     jobq_list *list;
 
@@ -163,9 +163,9 @@ static void look_at_state(pool *p, jobq_state state, living *l)
     jobq_list_free(list);
 }
 
-/* The first before and after the second: both lived at once, unless a replay deceives us, which it
- * does not twice. */
-static bool live_at_once(pool *p, const char *a, const char *b, bool fresh_only)
+/* If a is alive both before and after b is, their lifetimes overlap. A retry of a dead job could
+ * cause a false positive, so the check is repeated. */
+static bool lifetimes_overlap(pool *p, const char *a, const char *b, bool fresh_only)
 {
     for (int i = 0; i < 3; i++)
         if (!is_alive(p, a, fresh_only) || !is_alive(p, b, fresh_only) ||
@@ -176,18 +176,18 @@ static bool live_at_once(pool *p, const char *a, const char *b, bool fresh_only)
 
 int crowd_count_pairs(pool *p, bool fresh_only)
 {
-    static living l;
+    static live_jobs l;
     int pairs = 0;
 
     l.count = 0;
-    look_at_state(p, JOBQ_READY, &l);
-    look_at_state(p, JOBQ_DELAYED, &l);
-    look_at_state(p, JOBQ_RESERVED, &l);
+    collect_unique_jobs(p, JOBQ_READY, &l);
+    collect_unique_jobs(p, JOBQ_DELAYED, &l);
+    collect_unique_jobs(p, JOBQ_RESERVED, &l);
     for (int i = 0; i < l.count; i++)
         for (int k = i + 1; k < l.count; k++)
             if (strcmp(l.jobs[i].key, l.jobs[k].key) == 0 &&
                 strcmp(l.jobs[i].id, l.jobs[k].id) != 0 &&
-                live_at_once(p, l.jobs[i].id, l.jobs[k].id, fresh_only)) {
+                lifetimes_overlap(p, l.jobs[i].id, l.jobs[k].id, fresh_only)) {
                 print_message("%s and %s both have %s\n", l.jobs[i].id, l.jobs[k].id,
                               l.jobs[i].key);
                 pairs++;
@@ -195,7 +195,7 @@ int crowd_count_pairs(pool *p, bool fresh_only)
     return pairs;
 }
 
-static void say_finding(void *payload, const jobq_finding *finding)
+static void print_finding(void *payload, const jobq_finding *finding)
 {
     (void)payload;
     if (finding->grade == JOBQ_FINDING_PROBLEM)
@@ -204,7 +204,7 @@ static void say_finding(void *payload, const jobq_finding *finding)
 
 int64_t crowd_audit(pool *p)
 {
-    return assert_ok(jobq_queue_audit(p->queue, say_finding, NULL, NULL));
+    return assert_ok(jobq_queue_audit(p->queue, print_finding, NULL, NULL));
 }
 
 int crowd_count_ids(const pool *p, const char *prefix)

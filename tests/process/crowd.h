@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Many processes on one store beside a worker: they push, mend and look, and write into the pool's
- * ledger what they were told.
+ * A group of client processes that push, modify and inspect jobs while a worker runs. They record
+ * their results in the pool's ledger.
  */
 #ifndef JOBQ_TESTS_PROCESS_CROWD_H
 #define JOBQ_TESTS_PROCESS_CROWD_H
@@ -16,32 +16,31 @@ typedef struct {
     void (*run)(pool *p, int number);
 } crowd;
 
-/* Starts n processes that run it with their number and end; a failed assertion there fails
- * crowd_wait. `queue` of the pool is the process's own. */
+/* Forks n processes that each call run() with their index and their own store connection. A failed
+ * assertion in any of them makes crowd_wait() fail. */
 void crowd_start(crowd *c, pool *p, int n, void (*run)(pool *p, int number));
 void crowd_wait(crowd *c, int seconds);
-/* Kills one of them at random, and starts another with its number. */
+/* Kills a random client and starts a replacement with the same index. */
 void crowd_kill_one(crowd *c, unsigned *seed);
 
-/* The pool's ledger gets "said stop"; is it there? For those that go on until then. */
+/* Set and check the stop flag, which is the line "said stop" in the ledger. */
 void crowd_stop(pool *p);
 bool crowd_is_stopped(const pool *p);
 
-/* Kills children of the pool at random, now and then its dispatcher, one each `ms`, until so many
- * milliseconds have passed; how many children it was. */
+/* Kills a random child every `ms` for `for_ms`. If `dispatcher` is set, every fifth kill hits the
+ * dispatcher instead. Returns the number of children killed. */
 int crowd_kill_children(pool *p, unsigned seed, int64_t for_ms, int ms, bool dispatcher);
 
-/* Pushes name with options as pool_push does; the result, and the id into id_out (129 bytes, may be
- * NULL). */
+/* Like pool_push(), but returns the result code. Copies the id to id_out (129 bytes, or NULL). */
 int crowd_push(pool *p, const char *name, int arg, const char *options, char *id_out);
 
-/* In a process of the crowd: ends it with the error's text when rc says so; returns rc. */
+/* Returns rc, or prints the last error and aborts if rc is negative. */
 int64_t crowd_must(int64_t rc);
-/* How many pairs of jobs that wait or run have one unique key at once; fresh_only: of those that
- * nobody was given yet. */
+/* Counts pairs of waiting or running jobs that share a unique key. With fresh_only, jobs that have
+ * already been delivered are ignored. */
 int crowd_count_pairs(pool *p, bool fresh_only);
-/* Different ids in the ledger's lines that start so ("done 3 ID PID": "done"). */
+/* Counts the distinct job ids (third column) in ledger lines with this prefix. */
 int crowd_count_ids(const pool *p, const char *prefix);
-int64_t crowd_audit(pool *p); /* problems that an audit finds */
+int64_t crowd_audit(pool *p); /* runs an audit and returns the number of problems */
 
 #endif

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * See own.h. Each client library where the driver is built.
+ * See own.h. A client library is used only if the corresponding driver is built.
  */
 #include "process/own.h"
 
@@ -33,10 +33,10 @@ struct own {
     PGconn *pg;
     MYSQL *my;
     bool failed;    /* since the transaction began */
-    int64_t number; /* of the last statement */
+    int64_t number; /* result of the last statement */
 };
 
-static void refuse(const char *what, const char *text)
+static void abort_with_error(const char *what, const char *text)
 {
     fprintf(stderr, "own client: %s: %s\n", what, text);
     abort();
@@ -50,7 +50,7 @@ static void open_file(own *o, const char *dsn)
 
     snprintf(path, sizeof(path), "%.*s", (int)strcspn(dsn, "?"), dsn);
     if (sqlite3_open(path, &o->file) != SQLITE_OK)
-        refuse(path, "cannot be opened");
+        abort_with_error(path, "cannot be opened");
     sqlite3_busy_timeout(o->file, 20000);
 }
 
@@ -99,7 +99,7 @@ static void open_pg(own *o, const char *dsn)
     snprintf(uri, sizeof(uri), "%.*s", (int)strcspn(dsn, "?"), dsn);
     o->pg = PQconnectdb(uri);
     if (PQstatus(o->pg) != CONNECTION_OK)
-        refuse(uri, PQerrorMessage(o->pg));
+        abort_with_error(uri, PQerrorMessage(o->pg));
 }
 
 static bool run_pg(own *o, const jobq_statement *s)
@@ -142,12 +142,12 @@ static void open_my(own *o, const char *dsn)
     char name[64];
 
     if (!slash)
-        refuse(dsn, "no port and database");
+        abort_with_error(dsn, "no port and database");
     snprintf(name, sizeof(name), "%.*s", (int)strcspn(slash + 1, "?"), slash + 1);
     o->my = mysql_init(NULL);
     if (!mysql_real_connect(o->my, "127.0.0.1", "jobqueue", NULL, name, (unsigned)atoi(colon + 1),
                             NULL, 0))
-        refuse(dsn, mysql_error(o->my));
+        abort_with_error(dsn, mysql_error(o->my));
 }
 
 static bool run_my(own *o, const jobq_statement *s)
@@ -187,7 +187,7 @@ static bool run_my(own *o, const jobq_statement *s)
 }
 #endif
 
-/* ---- all ------------------------------------------------------------------------------------- */
+/* ---- common interface ------------------------------------------------------------------------ */
 
 own *own_open(const char *dsn)
 {
@@ -204,7 +204,7 @@ own *own_open(const char *dsn)
         open_my(o, dsn);
 #endif
     else
-        refuse(dsn, "no client for that");
+        abort_with_error(dsn, "no client for that");
     return o;
 }
 
@@ -240,7 +240,7 @@ void own_execute(own *o, const char *sql)
     const jobq_statement s = {.text = {sql, strlen(sql)}};
 
     if (!own_run(o, &s))
-        refuse(sql, o->file ? sqlite3_errmsg(o->file) : "failed");
+        abort_with_error(sql, o->file ? sqlite3_errmsg(o->file) : "failed");
 }
 
 int64_t own_number(own *o, const char *sql)

@@ -23,9 +23,8 @@ static const char *ledger_path, *pool_dsn = "";
 static const pool *running_pool;
 static jobq_worker *running_worker;
 
-/* One write per line, on a descriptor of its own: nothing a handler does to descriptors loses
- * it. */
-static void note(const char *what, const char *name, const char *id)
+/* Opens the ledger for each line, so that handlers which close descriptors cannot break it. */
+static void append_to_ledger(const char *what, const char *name, const char *id)
 {
     char line[512];
     int n = snprintf(line, sizeof(line), "%s %s %s %d\n", what, name, id, (int)getpid());
@@ -57,7 +56,7 @@ void pool_write(const pool *p, const char *line)
 
 void pool_note(const char *what, const char *name, const char *id)
 {
-    note(what, name, id);
+    append_to_ledger(what, name, id);
 }
 
 int pool_argument(const jobq_job *job)
@@ -94,23 +93,23 @@ static int do_note(jobq_job *job, int arg)
 static int do_nap(jobq_job *job, int arg)
 {
     const int64_t end_ms = jobq__clock_mono_ms() + arg;
-    int ending = JOBQ_ENDED_DONE;
+    int outcome = JOBQ_ENDED_DONE;
 
-    while (ending == JOBQ_ENDED_DONE && jobq__clock_mono_ms() < end_ms) {
+    while (outcome == JOBQ_ENDED_DONE && jobq__clock_mono_ms() < end_ms) {
         pause_ms(5);
-        ending = interrupted(job);
+        outcome = interrupted(job);
     }
-    return ending;
+    return outcome;
 }
 
 static int do_waits(jobq_job *job, int arg)
 {
-    int ending = JOBQ_ENDED_DONE;
+    int outcome = JOBQ_ENDED_DONE;
 
     (void)arg;
-    while (ending == JOBQ_ENDED_DONE && pool_ledger(running_pool, "said go") == 0)
-        ending = do_nap(job, 5);
-    return ending;
+    while (outcome == JOBQ_ENDED_DONE && pool_ledger(running_pool, "said go") == 0)
+        outcome = do_nap(job, 5);
+    return outcome;
 }
 
 static int do_sleepy(jobq_job *job, int arg)
@@ -136,7 +135,7 @@ static int do_stubborn(jobq_job *job, int arg)
     while (jobq__clock_mono_ms() < end_ms) {
         pause_ms(2);
         if (interrupted(job) != JOBQ_ENDED_DONE)
-            note("swallowed", jobq_job_name(job, NULL), jobq_job_id(job));
+            append_to_ledger("swallowed", jobq_job_name(job, NULL), jobq_job_id(job));
     }
     return JOBQ_ENDED_DONE;
 }
@@ -165,7 +164,6 @@ static int do_fail(jobq_job *job, int arg)
     return JOBQ_ENDED_FAILED;
 }
 
-/* Releases itself so often, then it is done. */
 static int do_lets_go(jobq_job *job, int arg)
 {
     if (jobq_job_get(job, JOBQ_JOB_RELEASES) >= arg)
@@ -174,7 +172,6 @@ static int do_lets_go(jobq_job *job, int arg)
     return JOBQ_ENDED_RELEASED;
 }
 
-/* A failure that brings its own delay. */
 static int do_later(jobq_job *job, int arg)
 {
     jobq_job_set_error(job, "Later", 5, "busy", 4, NULL, 0, NULL, 0);
@@ -204,13 +201,12 @@ static int do_soils(jobq_job *job, int arg)
     return JOBQ_ENDED_CLEANUP_FAILED;
 }
 
-/* Each hand-out ends in another way; the ledger gets "attempt K ID PID". */
 static int do_varies(jobq_job *job, int arg)
 {
     char attempt[24];
 
     snprintf(attempt, sizeof(attempt), "%lld", (long long)jobq_job_get(job, JOBQ_JOB_ATTEMPT));
-    note("attempt", attempt, jobq_job_id(job));
+    append_to_ledger("attempt", attempt, jobq_job_id(job));
     switch (jobq_job_get(job, JOBQ_JOB_DELIVERIES)) {
     case 1:
         return do_fail(job, arg);
@@ -223,15 +219,14 @@ static int do_varies(jobq_job *job, int arg)
     }
 }
 
-/* Works for so long, then fails. */
 static int do_spoil(jobq_job *job, int arg)
 {
-    const int ending = do_nap(job, arg);
+    const int outcome = do_nap(job, arg);
 
-    return ending == JOBQ_ENDED_DONE ? do_fail(job, arg) : ending;
+    return outcome == JOBQ_ENDED_DONE ? do_fail(job, arg) : outcome;
 }
 
-/* Case B052: the three forked ones come back from the handler, too. */
+/* Case B052: the three forked processes also return from the handler. */
 static int do_forks(jobq_job *job, int arg)
 {
     pid_t made[3];
@@ -245,12 +240,12 @@ static int do_forks(jobq_job *job, int arg)
     }
     for (int i = 0; i < 3; i++)
         waitpid(made[i], NULL, 0);
-    note("waited", jobq_job_name(job, NULL), jobq_job_id(job));
+    append_to_ledger("waited", jobq_job_name(job, NULL), jobq_job_id(job));
     pause_ms(arg);
     return JOBQ_ENDED_DONE;
 }
 
-/* Rule D7: whatever number the library's pipes had is now this file. */
+/* Rule D7: reuses the descriptor numbers of the library's pipes for a regular file. */
 static int do_closes(jobq_job *job, int arg)
 {
     char path[300];
@@ -276,16 +271,16 @@ static int do_program(jobq_job *job, int arg)
         execl("/bin/sleep", "sleep", seconds, (char *)NULL);
         _exit(127);
     }
-    note("program", jobq_job_name(job, NULL), jobq_job_id(job));
+    append_to_ledger("program", jobq_job_name(job, NULL), jobq_job_id(job));
     int status = -1;
     while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
         ;
     if (status != 0)
-        note("broken", jobq_job_name(job, NULL), jobq_job_id(job));
+        append_to_ledger("broken", jobq_job_name(job, NULL), jobq_job_id(job));
     return JOBQ_ENDED_DONE;
 }
 
-/* Touches so many MB, which stay. */
+/* Touches every page so that the leaked memory is resident. */
 static int do_grow(jobq_job *job, int arg)
 {
     const size_t n = (size_t)arg << 20;
@@ -297,7 +292,7 @@ static int do_grow(jobq_job *job, int arg)
     return JOBQ_ENDED_DONE;
 }
 
-/* Rule A5: the body is what was pushed, byte i = i * 7 of as many as the argument says. */
+/* Rule A5: checks that the body matches the pattern written by add_body(). */
 static int do_body(jobq_job *job, int arg)
 {
     int format;
@@ -320,7 +315,6 @@ static int do_stops(jobq_job *job, int arg)
     return JOBQ_ENDED_DONE;
 }
 
-/* Leaves SIGURG ignored and blocked behind. */
 static int do_mutes(jobq_job *job, int arg)
 {
     sigset_t urgent;
@@ -353,7 +347,6 @@ static void put_text(int fd, const char *text)
     put(fd, text, strlen(text));
 }
 
-/* So many lines "<ID 7 ID>", each in five pieces; every third one goes to stderr, too. */
 static int do_prints(jobq_job *job, int arg)
 {
     char number[32];
@@ -373,7 +366,6 @@ static int do_prints(jobq_job *job, int arg)
     return JOBQ_ENDED_DONE;
 }
 
-/* Through stdio, and the last line has no end. */
 static int do_says(jobq_job *job, int arg)
 {
     (void)arg;
@@ -381,18 +373,16 @@ static int do_says(jobq_job *job, int arg)
     return JOBQ_ENDED_DONE;
 }
 
-/* A line without an end, then nothing for so long. */
 static int do_halts(jobq_job *job, int arg)
 {
     printf("before %s", jobq_job_id(job));
     putchar('\n');
     put_text(1, "half a line of ");
     put_text(1, jobq_job_id(job));
-    note("halted", jobq_job_name(job, NULL), jobq_job_id(job));
+    append_to_ledger("halted", jobq_job_name(job, NULL), jobq_job_id(job));
     return do_deaf(job, arg);
 }
 
-/* So many KB in lines of 1000 bytes. */
 static int do_floods(jobq_job *job, int arg)
 {
     char lines[16000];
@@ -406,7 +396,6 @@ static int do_floods(jobq_job *job, int arg)
     return JOBQ_ENDED_DONE;
 }
 
-/* One line of so many bytes, no UTF-8 in it. */
 static int do_long(jobq_job *job, int arg)
 {
     char *p = malloc((size_t)arg);
@@ -429,7 +418,7 @@ static int do_leaves(jobq_job *job, int arg)
     pid = fork();
     if (pid == 0) {
         setsid();
-        note("left", jobq_job_name(job, NULL), jobq_job_id(job));
+        append_to_ledger("left", jobq_job_name(job, NULL), jobq_job_id(job));
         pause_ms(arg);
         put_text(1, "ended by what it left\n");
         pause_ms(60000);
@@ -438,7 +427,7 @@ static int do_leaves(jobq_job *job, int arg)
     return JOBQ_ENDED_DONE;
 }
 
-/* Rule D7: does as it likes with descriptors 1 and 2. */
+/* Rule D7: a handler may redirect or close stdout and stderr. */
 static int do_replaces(jobq_job *job, int arg)
 {
     char path[300];
@@ -455,40 +444,40 @@ static int do_replaces(jobq_job *job, int arg)
     return JOBQ_ENDED_DONE;
 }
 
-/* Takes so long; how it ends when it hears that it is cancelled, DONE: it goes on. */
-static int listen_for(jobq_job *job, int arg, int ending)
+/* Sleeps for arg ms. On cancellation it returns `outcome` early, unless that is JOBQ_ENDED_DONE. */
+static int poll_cancellation(jobq_job *job, int arg, int outcome)
 {
     const int64_t end_ms = jobq__clock_mono_ms() + arg;
-    bool told = false;
+    bool cancelled = false;
 
-    while (jobq__clock_mono_ms() < end_ms && !(told && ending != JOBQ_ENDED_DONE)) {
+    while (jobq__clock_mono_ms() < end_ms && !(cancelled && outcome != JOBQ_ENDED_DONE)) {
         pause_ms(5);
-        if (!told && jobq_job_is_cancelled(job)) {
-            note("told", jobq_job_name(job, NULL), jobq_job_id(job));
-            told = true;
-            pause_ms(ending == JOBQ_ENDED_DONE ? 0 : 1000);
+        if (!cancelled && jobq_job_is_cancelled(job)) {
+            append_to_ledger("told", jobq_job_name(job, NULL), jobq_job_id(job));
+            cancelled = true;
+            pause_ms(outcome == JOBQ_ENDED_DONE ? 0 : 1000);
         }
     }
-    return told ? ending : JOBQ_ENDED_DONE;
+    return cancelled ? outcome : JOBQ_ENDED_DONE;
 }
 
 static int do_told(jobq_job *job, int arg)
 {
-    return listen_for(job, arg, JOBQ_ENDED_DONE);
+    return poll_cancellation(job, arg, JOBQ_ENDED_DONE);
 }
 
 static int do_heeds(jobq_job *job, int arg)
 {
     jobq_job_set_error(job, "Trouble", 7, "nobody wants it", 15, NULL, 0, NULL, 0);
-    return listen_for(job, arg, JOBQ_ENDED_FAILED);
+    return poll_cancellation(job, arg, JOBQ_ENDED_FAILED);
 }
 
 static int do_frees(jobq_job *job, int arg)
 {
-    return listen_for(job, arg, JOBQ_ENDED_RELEASED);
+    return poll_cancellation(job, arg, JOBQ_ENDED_RELEASED);
 }
 
-/* Progress, an effect, a result. A store that cannot be reached now changes nothing. */
+/* Errors from the progress update and the statement are ignored: the store may be unavailable. */
 static int do_shows(jobq_job *job, int arg)
 {
     static const char sql[] = "SELECT 1", lua[] = "return 1";
@@ -505,7 +494,7 @@ static int do_shows(jobq_job *job, int arg)
     return do_deaf(job, arg);
 }
 
-/* So many processes that outlive their parent: whoever is process 1 gets them. */
+/* Creates processes that outlive their parent and are adopted by PID 1. */
 static int do_orphans(jobq_job *job, int arg)
 {
     pid_t pid = fork();
@@ -514,7 +503,7 @@ static int do_orphans(jobq_job *job, int arg)
         for (int i = 0; i < arg; i++)
             if (fork() == 0) {
                 pause_ms(20 * i);
-                note("orphan", jobq_job_name(job, NULL), jobq_job_id(job));
+                append_to_ledger("orphan", jobq_job_name(job, NULL), jobq_job_id(job));
                 _exit(i);
             }
         _exit(0);
@@ -545,19 +534,19 @@ enum { HANDLERS = sizeof(handlers) / sizeof(handlers[0]) };
 static int handle(jobq_job *job, void *payload)
 {
     const char *name = jobq_job_name(job, NULL);
-    int ending = JOBQ_ENDED_UNKNOWN_NAME;
+    int outcome = JOBQ_ENDED_UNKNOWN_NAME;
 
     (void)payload;
-    note("begin", name, jobq_job_id(job));
+    append_to_ledger("begin", name, jobq_job_id(job));
     for (size_t i = 0; i < HANDLERS; i++)
         if (strcmp(handlers[i].name, name) == 0)
-            ending = handlers[i].run(job, argument(job));
-    if (ending == JOBQ_ENDED_DONE)
-        note("end", name, jobq_job_id(job));
-    return ending;
+            outcome = handlers[i].run(job, argument(job));
+    if (outcome == JOBQ_ENDED_DONE)
+        append_to_ledger("end", name, jobq_job_id(job));
+    return outcome;
 }
 
-/* What a failed hook does besides standing in the ledger: by the dead job's argument. */
+/* The dead job's argument selects the behaviour of the failure hook. */
 static int run_hook(jobq_job *job, const jobq_info *dead)
 {
     const char *key = "", *value = "", *id = jobq_info_text(dead, JOBQ_INFO_ID, NULL);
@@ -566,7 +555,7 @@ static int run_hook(jobq_job *job, const jobq_info *dead)
 
     if (jobq_info_context(dead, 0, &key, &key_n, &value, &value_n))
         arg = atoi(value);
-    note("hook", jobq_info_text(dead, JOBQ_INFO_REASON, NULL), id);
+    append_to_ledger("hook", jobq_info_text(dead, JOBQ_INFO_REASON, NULL), id);
     switch (arg) {
     case POOL_HOOK_FAILS:
         return do_fail(job, 0);
@@ -589,19 +578,19 @@ static int run_hook(jobq_job *job, const jobq_info *dead)
     default:
         break;
     }
-    note("hooked", jobq_job_queue(job, NULL), id);
+    append_to_ledger("hooked", jobq_job_queue(job, NULL), id);
     return JOBQ_ENDED_DONE;
 }
 
-/* Of a job named "exit" it takes the listener long. */
-static void hear(const char *name, const jobq_job *job)
+/* Simulates a slow listener for jobs named "exit". */
+static void record_event(const char *name, const jobq_job *job)
 {
-    note("event", name, jobq_job_id(job));
+    append_to_ledger("event", name, jobq_job_id(job));
     if (strcmp(jobq_job_name(job, NULL), "exit") == 0)
         pause_ms(60000);
 }
 
-/* The loop over the step API, for the events that jobq_worker_run does not pass on. */
+/* Uses the step API, because jobq_worker_run() does not expose events. */
 static int run_with_events(jobq_worker *worker)
 {
     int code = 0, rc = jobq_worker_start(worker, NULL, 0, NULL, &code);
@@ -616,7 +605,7 @@ static int run_with_events(jobq_worker *worker)
         else if (rc == JOBQ_STEP_HOOK)
             jobq_job_settle(job, (jobq_outcome)run_hook(job, jobq_worker_dead(worker)), -1);
         else if ((job = jobq_event_job(event)))
-            hear(jobq_event_name(event), job);
+            record_event(jobq_event_name(event), job);
     }
     return jobq_worker_finish(worker);
 }
@@ -642,7 +631,6 @@ static void exit_at_start(void *payload)
     _exit(7);
 }
 
-/* 40 MB of its own. */
 static void grow_at_start(void *payload)
 {
     const size_t n = (size_t)40 << 20;
@@ -661,7 +649,7 @@ static void retire_at_start(void *payload)
     jobq_worker_retire(running_worker, text, sizeof(text) - 1);
 }
 
-/* Comes through its start and dies as soon as it has nothing to do, while the file is there. */
+/* Kills the child as soon as it is idle, if the marker file exists. */
 static void die_idle(void *payload)
 {
     char path[300];
@@ -670,7 +658,7 @@ static void die_idle(void *payload)
     snprintf(path, sizeof(path), "%s.deadly", ledger_path);
     if (access(path, F_OK) != 0)
         return;
-    note("died", "child", "-");
+    append_to_ledger("died", "child", "-");
     raise(SIGKILL);
 }
 
@@ -685,10 +673,10 @@ static void linger_at_start(void *payload)
 
     (void)payload;
     nanosleep(&pause, NULL);
-    note("born", "child", "-");
+    append_to_ledger("born", "child", "-");
 }
 
-/* What a child does first of all in this mode; NULL = nothing. */
+/* Returns the child startup hook for the pool's start_mode, or NULL. */
 static void (*at_start(const pool *p))(void *payload)
 {
     static const struct {
@@ -724,11 +712,10 @@ static void write_to_ledger(const pool *p)
 
     if (jobq_worker_set_output_fd(running_worker, fd) < 0)
         _exit(98);
-    close(fd); /* the worker has its own */
+    close(fd); /* the worker keeps a duplicate */
 }
 
-/* All handlers but the one that is left out; each gets the same options. */
-static void announce(const pool *p)
+static void register_handlers(const pool *p)
 {
     jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_HANDLER, JOBQ_STYLE_SNAKE);
 
@@ -740,7 +727,7 @@ static void announce(const pool *p)
     jobq_conf_free(conf);
 }
 
-static int be_worker(const pool *p, const char *options)
+static int run_worker(const pool *p, const char *options)
 {
     jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_WORKER, JOBQ_STYLE_SNAKE);
     jobq_worker_hooks hooks = {.size = sizeof(hooks), .after_fork_child = at_start(p)};
@@ -763,7 +750,7 @@ static int be_worker(const pool *p, const char *options)
         return 99;
     if (jobq_worker_new(queue, conf, &running_worker) < 0)
         return 99;
-    announce(p);
+    register_handlers(p);
     if (is_mode(p, "dies"))
         hooks.idle_enter = die_idle;
     if (hooks.after_fork_child || hooks.idle_enter)
@@ -790,7 +777,7 @@ static int be_worker(const pool *p, const char *options)
     return code < 0 ? 100 - code : code;
 }
 
-/* ---- the test's side ------------------------------------------------------------------------- */
+/* ---- functions called by tests --------------------------------------------------------------- */
 
 void pool_open_at(pool *p, const char *dsn, const char *worker_dsn)
 {
@@ -893,8 +880,7 @@ void pool_push_many(pool *p, const char *name, int arg, const char *options, int
     assert_int_equal(assert_ok(pool_try_push_many(p, name, arg, options, n)), n);
 }
 
-/* Process 1 of a namespace of its own, as in a container; our process stays outside and ends as it
- * does. */
+/* Forks and returns as PID 1 of a new namespace. The parent waits and forwards the exit status. */
 static void become_init(void)
 {
     int status;
@@ -911,7 +897,7 @@ static void become_init(void)
     _exit(WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status));
 }
 
-/* cmocka's would go on with the next test, in a process of the worker. */
+/* cmocka's signal handlers would run the remaining tests inside a worker process. */
 static void restore_signals(void)
 {
     static const int numbers[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGSYS};
@@ -932,7 +918,7 @@ void pool_start(pool *p, const char *options)
         redirect(p);
         if (is_mode(p, "pid1"))
             become_init();
-        exit(be_worker(p, options));
+        exit(run_worker(p, options));
     }
     setpgid(p->pid, p->pid);
 }
@@ -943,7 +929,7 @@ int pool_wait(pool *p, int seconds)
     int status = 0;
 
     while (waitpid(p->pid, &status, WNOHANG) == 0) {
-        pool_dispatcher(p); /* remembers who is there */
+        pool_dispatcher(p); /* updates p->known */
         if (jobq__clock_mono_ms() > end_ms) {
             pool_show(p);
             fail_msg("the worker did not end within %d s", seconds);
@@ -1045,7 +1031,8 @@ void pool_show(const pool *p)
 {
     char *output = read_whole(p->output), *ledger = read_whole(p->ledger);
 
-    fprintf(stderr, "--- output\n%s--- ledger\n%s---\n", output, ledger); /* print_message cuts */
+    /* print_message truncates */
+    fprintf(stderr, "--- output\n%s--- ledger\n%s---\n", output, ledger);
     free(output);
     free(ledger);
 }
@@ -1074,9 +1061,9 @@ const char *pool_job(pool *p, const char *id)
     return text;
 }
 
-/* ---- who is there ---------------------------------------------------------------------------- */
+/* ---- process discovery ----------------------------------------------------------------------- */
 
-static void remember(pool *p, pid_t pid)
+static void record_pid(pool *p, pid_t pid)
 {
     for (size_t i = 0; i < p->known_count; i++)
         if (p->known[i] == pid)
@@ -1085,14 +1072,14 @@ static void remember(pool *p, pid_t pid)
         p->known[p->known_count++] = pid;
 }
 
-/* Living processes whose parent is the master, by what `want` says of them. */
+/* Lists the dispatcher or the children. Only the dispatcher shares the master's process group. */
 static size_t find_processes(pool *p, bool want_dispatcher, pid_t *out, size_t max)
 {
-    DIR *folder = opendir("/proc");
+    DIR *directory = opendir("/proc");
     const struct dirent *entry;
     size_t n = 0;
 
-    while (folder && (entry = readdir(folder))) {
+    while (directory && (entry = readdir(directory))) {
         char path[64], state;
         int pid, parent, group;
         FILE *f;
@@ -1102,14 +1089,14 @@ static size_t find_processes(pool *p, bool want_dispatcher, pid_t *out, size_t m
             continue;
         if (fscanf(f, "%d (%*[^)]) %c %d %d", &pid, &state, &parent, &group) == 4 &&
             parent == p->pid && state != 'Z') {
-            remember(p, pid);
+            record_pid(p, pid);
             if ((group == p->pid) == want_dispatcher && n < max)
                 out[n++] = pid;
         }
         fclose(f);
     }
-    if (folder)
-        closedir(folder);
+    if (directory)
+        closedir(directory);
     return n;
 }
 

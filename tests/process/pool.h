@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * A worker in a process of its own, on the store under test, with C handlers that do good and bad
- * things. What they really did stands in a ledger outside of the store.
+ * Test fixture that runs a worker in a separate process, with handlers that succeed or misbehave in
+ * various ways. The handlers record what they do in the ledger, a text file outside the store.
  */
 #ifndef JOBQ_TESTS_PROCESS_POOL_H
 #define JOBQ_TESTS_PROCESS_POOL_H
@@ -18,77 +18,83 @@
 
 typedef struct {
     char db[256], ledger[256], output[256]; /* db: the file of a fresh SQLite store */
-    char dsn[512], worker_dsn[512];         /* worker_dsn: "" = the same */
+    char dsn[512], worker_dsn[512];         /* an empty worker_dsn means: use dsn */
     jobq_queue *queue;                      /* the test's own handle */
-    int64_t clock_wrong_ms;                 /* the worker's host's clock is so much ahead */
-    const char *queues[4];                  /* served; none = "default" */
+    int64_t clock_wrong_ms;                 /* offset added to the worker's wall clock */
+    const char *queues[4];                  /* queues to serve; "default" if empty */
     pid_t pid;                              /* the master; leads a process group of its own */
     pid_t known[64];                        /* every process of the pool seen so far */
     size_t known_count;
-    /* "exit", "fat", "slow", "retire": children at their start; "dies": as soon as they are idle,
-     * while the file LEDGER.deadly is there; "ignore-hup"; "listen"; "hooks": it runs failed hooks,
-     * see pool_push;
-     * "descriptor": the worker's lines go to the ledger; "pid1": it is process 1 of its namespace,
-     * as in a container, and pid is a process outside that ends with it; NULL */
+    /* Special worker behaviour, or NULL:
+     *   "exit", "retire"  children exit, or ask to be replaced, at startup
+     *   "fat", "slow"     children allocate 40 MB, or sleep 700 ms, at startup
+     *   "dies"            children die when idle, as long as the file LEDGER.deadly exists
+     *   "ignore-hup"      SIGHUP is ignored, as under nohup
+     *   "listen"          job.crashed and job.retrying events are recorded in the ledger
+     *   "hooks"           failure hooks are run (see pool_push)
+     *   "descriptor"      the worker logs to the ledger
+     *   "pid1"            the master is PID 1 of a namespace, and `pid` is its parent */
     const char *start_mode;
-    const char *handler_options; /* of every handler: "tries=5"; NULL = none */
-    const char *plain;           /* a name whose handler gets none of them */
-    /* what children do instead of jobq_worker_run's loop */
+    const char *handler_options; /* for all handlers, such as "tries=5"; may be NULL */
+    const char *plain;           /* a handler that is exempt from handler_options */
+    /* Optional replacement for jobq_worker_run(). */
     int (*loop)(jobq_worker *worker);
-    const char *without; /* a name that this worker has no handler for; NULL = knows all */
-    /* the worker's 1 and 2; 0 = both are the file `output`, -1 = closed */
+    const char *without; /* a handler to leave unregistered, or NULL */
+    /* The worker's stdout and stderr: 0 selects the file `output`, and -1 closes the stream. */
     int stdout_fd, stderr_fd;
 } pool;
 
-/* A fresh store of the kind under test (harness/stores.h): SQLite unless stores_run_all runs. */
+/* Creates a store of the kind under test. Outside stores_run_all(), that is SQLite. */
 void pool_open(pool *p);
-/* On a store that is there (NULL: a fresh one); the worker may reach it by another way. */
+/* Opens an existing store, or a new one if dsn is NULL. The worker uses worker_dsn if given. */
 void pool_open_at(pool *p, const char *dsn, const char *worker_dsn);
-/* Kills what is left of the worker and closes the store. */
+/* Kills the worker if it is still running, and closes the store. */
 void pool_close(pool *p);
 /* For cmocka: *state is a pool on a fresh store. */
 int pool_set_up(void **state);
 int pool_tear_down(void **state);
 
-/* Pushes a job; options as text: "timeout=0.5 tries=1". The id is borrowed until the next push.
- * Names:
+/* Pushes a job with options such as "timeout=0.5 tries=1". The returned id is valid until the next
+ * push. The handlers and their arguments are:
  *   note            does nothing
- *   nap MS          sleeps politely: gives in to an interrupt (ends timed_out or stopped)
- *   waits           naps until the ledger has "said go"
- *   sleepy S        one sleep(S); an interrupt ends it
- *   deaf MS         burns time and hears nothing
- *   stubborn MS     takes the interrupt and goes on
- *   exit N, crash SIGNAL, fail
- *   spoil MS        naps and then fails
- *   lets_go N       releases itself N times and is done then
- *   later MS        fails and says when it wants to be tried again
- *   hopeless, gives_up   not to be retried; failed by its own word
- *   soils           its clean-up fails
- *   varies          fails, is killed, releases itself, is done; the ledger gets "attempt K ID PID"
- *   forks MS        forks three processes that return from the handler, waits for them and MS more
- *   closes          closes all descriptors and writes to what it opens instead
- *   program MS      starts `sleep` as a process of its own and naps
- *   grow MB         keeps so much memory
- *   body N          was pushed with a body of N bytes and compares it
- *   mutes MS        leaves SIGURG ignored and blocked, and takes so long
- *   stops           asks the whole worker to stop
- *   prints N        N lines "<ID i ID>" in pieces, a third of them to stderr, too
- *   says            by stdio "said ID" and, without an end, "tail ID"
- *   halts MS        "half a line of ID", then like deaf; the ledger gets "halted"
- *   floods KB       lines of 1000 bytes
- *   long N          one line of N bytes that are no text
- *   leaves MS       a process that holds the output and prints to it so much later; the ledger gets
- *                   "left"
- *   orphans N       leaves N short-lived processes to whoever is process 1; the ledger gets
- *                   "orphan"
- *   told MS         takes so long; the ledger gets "told" when it hears that it is cancelled
- *   heeds MS        takes so long, or fails a second after it was cancelled
- *   frees MS        the same, but releases itself
- *   shows MS        shows progress, carries out a statement now and then; its result is its id
- *   replaces        prints "still ours", points 1 elsewhere, closes 2
- * The ledger gets "begin NAME ID PID" and, when the handler comes through, "end NAME ID PID".
- * In the mode "hooks" the failed hook of a dead job writes "hook REASON ID PID" and, when it comes
- * through, "hooked QUEUE ID PID"; what it does in between is said by the dead job's argument. */
+ *   nap MS          sleeps, and ends as timed out or stopped when interrupted
+ *   waits           like nap, until the ledger contains "said go"
+ *   sleepy S        calls sleep(S) once; an interrupt wakes it
+ *   deaf MS         sleeps without checking for interrupts
+ *   stubborn MS     receives interrupts but ignores them
+ *   exit N          calls exit(N)
+ *   crash SIGNAL    raises the signal
+ *   fail            fails immediately
+ *   spoil MS        like nap, then fails
+ *   lets_go N       releases the job N times, then succeeds
+ *   later MS        fails with an explicit retry delay
+ *   hopeless        fails with an error that is not retryable
+ *   gives_up        calls jobq_job_fail()
+ *   soils           reports a failed cleanup
+ *   varies          fails, crashes, releases and succeeds in turn; records "attempt K ID PID"
+ *   forks MS        forks three processes that return from the handler, reaps them, then sleeps
+ *   closes          closes descriptors from 3 up and reuses their numbers
+ *   program MS      runs /bin/sleep and waits for it
+ *   grow MB         leaks memory
+ *   body N          verifies its body of N bytes
+ *   mutes MS        ignores and blocks SIGURG, then sleeps
+ *   stops MS        asks the worker to stop, then sleeps
+ *   prints N        prints N lines "<ID i ID>" in fragments, every third also to stderr
+ *   says            prints "said ID" and an unterminated "tail ID" through stdio
+ *   halts MS        prints "half a line of ID", records "halted", then acts like deaf
+ *   floods KB       prints lines of 1000 bytes
+ *   long N          prints one line of N binary bytes
+ *   leaves MS       detaches a process that records "left" and prints after MS
+ *   orphans N       creates N short-lived orphans, each of which records "orphan"
+ *   told MS         sleeps, and records "told" when it notices a cancellation
+ *   heeds MS        like told, but fails one second after the cancellation
+ *   frees MS        like heeds, but releases the job
+ *   shows MS        reports progress, may execute a fenced statement, and returns its id
+ *   replaces        prints "still ours", redirects stdout and closes stderr
+ * Each handler records "begin NAME ID PID" and, on success, "end NAME ID PID".
+ *
+ * In "hooks" mode, the failure hook records "hook REASON ID PID" and, on success, "hooked QUEUE ID
+ * PID". Pass one of these constants as the job's argument to change its behaviour. */
 enum {
     POOL_HOOK_FAILS = 101,
     POOL_HOOK_CRASHES,
@@ -96,44 +102,44 @@ enum {
     POOL_HOOK_IS_DEAF,
     POOL_HOOK_CLOSES,
     POOL_HOOK_NAPS,
-    POOL_HOOK_RECOVERS /* naps and fails, and comes through at its second try */
+    POOL_HOOK_RECOVERS /* fails on the first attempt and succeeds on the second */
 };
 const char *pool_push(pool *p, const char *name, int arg, const char *options);
 void pool_push_many(pool *p, const char *name, int arg, const char *options, int n);
-/* The same, for stores that may refuse all of them: what jobq_queue_push_many answers. */
+/* Like pool_push_many(), but returns the result of jobq_queue_push_many() without asserting. */
 int pool_try_push_many(pool *p, const char *name, int arg, const char *options, int n);
 
-/* The message of such a push. */
+/* Builds the message that pool_push() would push. */
 jobq_message *pool_message(const char *name, int arg, const char *options);
-/* A line of the test's own for the ledger; one write. */
+/* Appends a line to the ledger in a single write. */
 void pool_write(const pool *p, const char *line);
 
-/* For `loop`: a line for the ledger, and the number that the job was pushed with. */
+/* For use in `loop`: append a line to the ledger, and get the job's argument. */
 void pool_note(const char *what, const char *name, const char *id);
 int pool_argument(const jobq_job *job);
 
 /* Starts the worker with these options ("processes=2 once=1") on queue "default". */
 void pool_start(pool *p, const char *options);
-/* Waits for the master's end; its exit code, or 1000 + the signal that killed it. */
+/* Waits for the master and returns its exit code, or 1000 plus the signal that killed it. */
 int pool_wait(pool *p, int seconds);
-int pool_run(pool *p, const char *options); /* both */
+int pool_run(pool *p, const char *options); /* pool_start(), then pool_wait() */
 void pool_signal(pool *p, int number);
 
-int pool_ledger(const pool *p, const char *prefix); /* lines that start so */
-bool pool_said(const pool *p, const char *text);    /* stdout or stderr contains it */
-char *pool_output(const pool *p);                   /* all of it; free() */
-void pool_show(const pool *p);                      /* output and ledger, for failures */
+int pool_ledger(const pool *p, const char *prefix); /* counts ledger lines with this prefix */
+bool pool_said(const pool *p, const char *text);    /* searches stdout and stderr */
+char *pool_output(const pool *p);                   /* the caller frees the result */
+void pool_show(const pool *p);                      /* prints the output and the ledger */
 int64_t pool_stat(pool *p, jobq_stat which);        /* of queue "default" */
-/* "state failures crashes deliveries" of one job, "gone" when it is no more. Borrowed. */
+/* Returns "state failures crashes deliveries" in a static buffer, or "gone" if not found. */
 const char *pool_job(pool *p, const char *id);
 
-pid_t pool_dispatcher(pool *p); /* 0 = none now */
-/* With SIGKILL; false: it is none, or gone (kill(0) would be the end of the test's own group). */
+pid_t pool_dispatcher(pool *p); /* 0 if no dispatcher is running */
+/* Sends SIGKILL and returns whether that succeeded. Rejects pid 0, which would kill the test. */
 bool pool_kill(pid_t pid);
 size_t pool_children(pool *p, pid_t *out, size_t max);
-/* pid in the first ledger line that starts so; 0 = none */
+/* Returns the pid in the first ledger line with this prefix, or 0. */
 pid_t pool_runner(const pool *p, const char *prefix);
-int pool_runners(const pool *p, const char *prefix); /* different pids in such lines */
+int pool_runners(const pool *p, const char *prefix); /* counts distinct pids in such lines */
 bool pool_is_all_gone(const pool *p);                /* every process ever seen has ended */
 
 #endif

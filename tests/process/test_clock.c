@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Hosts whose clocks are wrong: only the store's clock counts (rules B9, C10, C12, E3, N3; case of
- * five jobs that each take as long as their delay and then throw, worked by two hosts).
+ * Clock skew between hosts: only the store's clock matters (rules B9, C10, C12, E3, N3).
  */
 #include "harness/stores.h"
 #include "process/pool.h"
@@ -13,12 +12,12 @@ enum { HOUR_MS = 3600000 };
 typedef struct {
     store_kind kind;
     server *server;
-    pool ahead, behind; /* two hosts, an hour each from the right time, in opposite directions */
-} site;
+    pool ahead, behind; /* workers whose clocks are one hour fast and one hour slow */
+} fixture;
 
 static int set_up(void **state)
 {
-    static site s;
+    static fixture s;
 
     setenv("JOBQUEUE_TEST_SHORT_LEASE", "1", 1);
     s.kind = *(store_kind *)*state;
@@ -33,7 +32,7 @@ static int set_up(void **state)
 
 static int tear_down(void **state)
 {
-    site *s = *state;
+    fixture *s = *state;
 
     pool_close(&s->ahead);
     pool_close(&s->behind);
@@ -41,7 +40,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-static int both(const site *s, const char *prefix)
+static int count_in_both_ledgers(const fixture *s, const char *prefix)
 {
     return pool_ledger(&s->ahead, prefix) + pool_ledger(&s->behind, prefix);
 }
@@ -52,12 +51,12 @@ static void stop(pool *p)
     assert_int_equal(pool_wait(p, 20), 0);
 }
 
-/* Delay, run time and backoff are as long as each other (a second here), the lease shorter than
- * all of them together: what one host thinks of the time must not make the other take anything. */
-static void test_two_hosts(void **state)
+/* Delay, run time and backoff are one second each, and together exceed the lease. Skew must not
+ * make either worker rescue the other's jobs. */
+static void test_retries_across_skewed_hosts(void **state)
 {
     enum { JOBS = 5, TRIES = 3 };
-    site *s = *state;
+    fixture *s = *state;
     char ids[JOBS][129], line[800];
     const int64_t began_ms = jobq__clock_mono_ms();
 
@@ -66,7 +65,7 @@ static void test_two_hosts(void **state)
     for (int i = 0; i < JOBS; i++)
         strcpy(ids[i], pool_push(&s->ahead, "spoil", 1000, "delay=1 tries=3 backoff=1"));
     assert_int_equal(pool_stat(&s->ahead, JOBQ_STAT_DELAYED), JOBS);
-    wait_until(both(s, "begin spoil") > 0, 10);
+    wait_until(count_in_both_ledgers(s, "begin spoil") > 0, 10);
     assert_true(jobq__clock_mono_ms() - began_ms >= 1000);
     wait_until(pool_stat(&s->ahead, JOBQ_STAT_DEAD) == JOBS, 40);
     print_message("%lld ms (nothing in the way: 6000 to 12000)\n",
@@ -75,15 +74,15 @@ static void test_two_hosts(void **state)
     stop(&s->behind);
     for (int i = 0; i < JOBS; i++) {
         snprintf(line, sizeof(line), "begin spoil %s", ids[i]);
-        assert_int_equal(both(s, line), TRIES);
+        assert_int_equal(count_in_both_ledgers(s, line), TRIES);
         assert_string_equal(pool_job(&s->ahead, ids[i]), "dead 3 0 3");
     }
     assert_int_equal(pool_stat(&s->ahead, JOBQ_STAT_BACKLOG), 0);
     assert_false(pool_said(&s->ahead, "Lease lost") || pool_said(&s->behind, "Lease lost"));
 }
 
-/* One worker with a wrong clock: nothing expires early, nothing is delayed. */
-static void check_wrong_worker(site *s, pool *p)
+/* A worker with a skewed clock neither expires jobs early nor runs them late. */
+static void check_skewed_worker(fixture *s, pool *p)
 {
     int64_t pushed_ms;
     char retried[129];
@@ -91,8 +90,9 @@ static void check_wrong_worker(site *s, pool *p)
     pool_start(p, "processes=2");
     pool_push(p, "note", 0, "expires=60");
     strcpy(retried, pool_push(p, "fail", 0, "retry_until=60 tries=2 backoff=0"));
-    wait_until(pool_ledger(p, "end note") == 1, 5);                  /* at once, and not expired */
-    wait_until(strncmp(pool_job(p, retried), "dead 2", 6) == 0, 10); /* tried again, in its time */
+    wait_until(pool_ledger(p, "end note") == 1, 5); /* at once, and not expired */
+    /* retried before the deadline */
+    wait_until(strncmp(pool_job(p, retried), "dead 2", 6) == 0, 10);
     pushed_ms = jobq__clock_mono_ms();
     pool_push(p, "deaf", 1, "delay=1");
     wait_until(pool_ledger(p, "begin deaf") == 1, 10);
@@ -105,38 +105,39 @@ static void check_wrong_worker(site *s, pool *p)
 
 static void test_clock_ahead(void **state)
 {
-    site *s = *state;
+    fixture *s = *state;
 
-    check_wrong_worker(s, &s->ahead);
+    check_skewed_worker(s, &s->ahead);
 }
 
 static void test_clock_behind(void **state)
 {
-    site *s = *state;
+    fixture *s = *state;
 
-    check_wrong_worker(s, &s->behind);
+    check_skewed_worker(s, &s->behind);
 }
 
-/* Rule C10, case B127: neither takes from the other what runs longer than a lease. */
+/* Rule C10, case B127: jobs that run longer than a lease are not rescued by the other worker. */
 static void test_leases_between_clocks(void **state)
 {
-    site *s = *state;
+    fixture *s = *state;
 
     pool_push_many(&s->ahead, "nap", 4000, NULL, 2);
     pool_start(&s->ahead, "processes=1 lease=2 prefetch=0");
     wait_until(pool_ledger(&s->ahead, "begin nap") == 1, 10);
     pool_start(&s->behind, "processes=2 lease=2 prefetch=0");
-    wait_until(both(s, "end nap") == 2, 20);
+    wait_until(count_in_both_ledgers(s, "end nap") == 2, 20);
     wait_until(pool_stat(&s->ahead, JOBQ_STAT_BACKLOG) == 0, 10);
     stop(&s->ahead);
     stop(&s->behind);
-    assert_int_equal(both(s, "begin nap"), 2);
+    assert_int_equal(count_in_both_ledgers(s, "begin nap"), 2);
 }
 
-/* Rules A1, B9, N3, case B127: a producer with a wrong clock, which its ids carry. */
-static void test_wrong_producer(void **state)
+/* Rules A1, B9, N3, case B127: a producer's skew shows in its ids but does not affect
+ * scheduling. */
+static void test_skewed_producer(void **state)
 {
-    site *s = *state;
+    fixture *s = *state;
     char id[129], delayed[129];
 
     for (int way = -1; way <= 1; way += 2) {
@@ -156,9 +157,11 @@ static void test_wrong_producer(void **state)
 int main(void)
 {
     static const store_test tests[] = {
-        STORE_TEST(test_two_hosts),      STORE_TEST(test_clock_ahead),
-        STORE_TEST(test_clock_behind),   STORE_TEST(test_leases_between_clocks),
-        STORE_TEST(test_wrong_producer),
+        STORE_TEST(test_retries_across_skewed_hosts),
+        STORE_TEST(test_clock_ahead),
+        STORE_TEST(test_clock_behind),
+        STORE_TEST(test_leases_between_clocks),
+        STORE_TEST(test_skewed_producer),
     };
 
     return stores_run("process/clock", tests, sizeof(tests) / sizeof(tests[0]), set_up, tear_down);

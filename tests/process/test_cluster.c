@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * A worker with children on a Redis Cluster whose slots move and whose masters go (rules C5, D6,
- * K2; case B143).
+ * A worker on Redis Cluster during slot migration and node failure (rules C5, D6, K2; case B143).
  */
 #include "harness/cluster.h"
 #include "process/pool.h"
@@ -16,11 +15,11 @@ typedef struct {
     cluster redis;
     pool pool;
     int slot; /* of the queue "default" */
-} site;
+} fixture;
 
 static int set_up(void **state)
 {
-    static site s;
+    static fixture s;
     char dsn[300];
 
     memset(&s, 0, sizeof(s));
@@ -34,17 +33,17 @@ static int set_up(void **state)
 
 static int tear_down(void **state)
 {
-    site *s = *state;
+    fixture *s = *state;
 
     pool_close(&s->pool);
     cluster_remove(&s->redis);
     return 0;
 }
 
-/* Each job runs once, and the worker has nothing to complain about. */
+/* Each job runs once, and the worker logs no errors. */
 static void test_k2_moving_slot(void **state)
 {
-    site *s = *state;
+    fixture *s = *state;
     pool *p = &s->pool;
 
     pool_push_many(p, "nap", 5, NULL, 600);
@@ -62,7 +61,7 @@ static void test_k2_moving_slot(void **state)
         poll(NULL, 0, 100);
     }
     wait_until(pool_ledger(p, "end nap") == 600, 60);
-    pool_push(p, "note", 0, NULL); /* to a worker that waits */
+    pool_push(p, "note", 0, NULL); /* the worker is idle by now */
     wait_until(pool_ledger(p, "end note") == 1, 20);
     pool_signal(p, SIGTERM);
     assert_int_equal(pool_wait(p, 20), 0);
@@ -71,10 +70,10 @@ static void test_k2_moving_slot(void **state)
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
 }
 
-/* The server of the queue is killed and comes back with what it had confirmed. */
+/* The node that owns the queue is killed and restarts with all acknowledged writes. */
 static void test_k2_lost_master(void **state)
 {
-    site *s = *state;
+    fixture *s = *state;
     pool *p = &s->pool;
     server *owner = s->redis.nodes[cluster_owner(&s->redis, s->slot)];
 
@@ -93,10 +92,10 @@ static void test_k2_lost_master(void **state)
     assert_int_equal(pool_stat(p, JOBQ_STAT_DEAD), 0);
 }
 
-/* rule L1, L3: what people ask is heard, wherever its key and the queue's lie. */
-static void test_l3_asked_of_workers(void **state)
+/* Rule L1, L3: cancel, pause and restart reach the worker, whichever nodes hold their keys. */
+static void test_l3_control_reaches_workers(void **state)
 {
-    site *s = *state;
+    fixture *s = *state;
     pool *p = &s->pool;
     char id[64];
 
@@ -117,7 +116,7 @@ int main(void)
     static const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_k2_moving_slot, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_k2_lost_master, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_l3_asked_of_workers, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_l3_control_reaches_workers, set_up, tear_down),
     };
 
     if (!JOBQ_WITH_REDIS)

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * A worker in a container: it is process 1 (case B085), and the kernel ends what takes too much
- * memory (case B056).
+ * A worker in a container: running as PID 1 (case B085) and the OOM killer (case B056).
  */
 #include "process/pool.h"
 
@@ -21,7 +20,7 @@ static bool may_unshare(void)
     return waitpid(pid, &status, 0) == pid && status == 0;
 }
 
-/* The one child of the process outside. */
+/* The master is the only child of the wrapper process outside the namespace. */
 static pid_t master_of(pool *p)
 {
     return pool_dispatcher(p);
@@ -29,11 +28,11 @@ static pid_t master_of(pool *p)
 
 static int count_zombies(pid_t parent)
 {
-    DIR *folder = opendir("/proc");
+    DIR *directory = opendir("/proc");
     const struct dirent *entry;
     int n = 0;
 
-    while (folder && (entry = readdir(folder))) {
+    while (directory && (entry = readdir(directory))) {
         char path[300], state;
         int pid, its_parent;
         FILE *f;
@@ -45,8 +44,8 @@ static int count_zombies(pid_t parent)
              its_parent == (int)parent && state == 'Z';
         fclose(f);
     }
-    if (folder)
-        closedir(folder);
+    if (directory)
+        closedir(directory);
     return n;
 }
 
@@ -58,9 +57,8 @@ static void need_namespace(void)
     skip();
 }
 
-/* Case B085: TERM reaches it although the kernel shields process 1 from signals without a handler;
- * what handlers leave behind is waited for. */
-static void test_b085_process_one(void **state)
+/* Case B085: SIGTERM works although PID 1 has no default signal actions, and orphans are reaped. */
+static void test_b085_pid1_reaps_and_stops(void **state)
 {
     pool *p = *state;
     pid_t master;
@@ -83,8 +81,8 @@ static void test_b085_process_one(void **state)
     assert_true(pool_said(p, "Stopping: asked to shut down"));
 }
 
-/* Rule H1: the second TERM works there, too. */
-static void test_h1_process_one(void **state)
+/* Rule H1: a second stop signal interrupts running jobs. */
+static void test_h1_pid1_second_signal(void **state)
 {
     pool *p = *state;
     char id[129];
@@ -102,8 +100,8 @@ static void test_h1_process_one(void **state)
     assert_int_equal(strncmp(pool_job(p, id), "ready 0 0", 9), 0);
 }
 
-/* Rule C5: a child that dies is replaced there as anywhere. */
-static void test_c5_process_one(void **state)
+/* Rule C5: a child that dies is replaced. */
+static void test_c5_pid1_replaces_child(void **state)
 {
     pool *p = *state;
 
@@ -133,8 +131,8 @@ static int oom_score(pid_t pid)
     return score;
 }
 
-/* Case B056: when memory runs out the kernel takes a child and not the supervisor ... */
-static void test_b056_who_is_taken(void **state)
+/* Case B056: the OOM killer prefers children to the master and the dispatcher. */
+static void test_b056_oom_prefers_children(void **state)
 {
     pool *p = *state;
     pid_t children[2];
@@ -148,12 +146,11 @@ static void test_b056_who_is_taken(void **state)
         assert_true(oom_score(children[i]) > oom_score(pool_dispatcher(p)));
     }
     pool_signal(p, SIGTERM);
-    pool_signal(p, SIGINT); /* two of the same kind might arrive as one */
+    pool_signal(p, SIGINT); /* two identical signals could be merged */
     assert_int_equal(pool_wait(p, 20), JOBQ_EXIT_INTERRUPTED);
 }
 
-/* ... and a job that is ended so each time is buried, however many tries it has, while healthy ones
- * go on. */
+/* A job that is killed on every attempt is buried despite unlimited tries. Other jobs still run. */
 static void test_b056_buried(void **state)
 {
     pool *p = *state;
@@ -173,8 +170,11 @@ static void test_b056_buried(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(test_b085_process_one),  TEST(test_h1_process_one), TEST(test_c5_process_one),
-        TEST(test_b056_who_is_taken), TEST(test_b056_buried),
+        TEST(test_b085_pid1_reaps_and_stops),
+        TEST(test_h1_pid1_second_signal),
+        TEST(test_c5_pid1_replaces_child),
+        TEST(test_b056_oom_prefers_children),
+        TEST(test_b056_buried),
     };
 
     return cmocka_run_group_tests_name("process/container", tests, NULL, NULL);

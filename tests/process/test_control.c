@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * What people ask of running workers through the store (rules L1 to L3, H2, G3, G5): pauses, a
- * restart, cancelled jobs; on SQLite and on each server store, with real children.
+ * Controlling running workers through the store: pause, restart and cancel (rules L1 to L3, H2, G3,
+ * G5).
  */
 #include "harness/stores.h"
 #include "process/pool.h"
@@ -9,15 +9,15 @@
 #include "util/clock.h"
 
 typedef struct {
-    server *server; /* its own, NULL = none */
+    server *server; /* dedicated server, or NULL */
     pool pool, other;
-} site;
+} fixture;
 
-enum { SOON = 5 /* seconds; without a word from the store it takes ten and more */ };
+enum { SOON = 5 /* seconds; without a notification, a worker needs at least ten */ };
 
 static int set_up(void **state)
 {
-    static site s;
+    static fixture s;
 
     memset(&s, 0, sizeof(s));
     pool_open(&s.pool);
@@ -27,7 +27,7 @@ static int set_up(void **state)
 
 static int set_up_server(void **state)
 {
-    static site s;
+    static fixture s;
 
     memset(&s, 0, sizeof(s));
     s.server = store_start_durable(*(store_kind *)*state, false);
@@ -39,7 +39,7 @@ static int set_up_server(void **state)
 
 static int tear_down(void **state)
 {
-    site *s = *state;
+    fixture *s = *state;
 
     pool_close(&s->pool);
     if (s->other.queue)
@@ -49,7 +49,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-/* ---- steps ----------------------------------------------------------------------------------- */
+/* ---- helpers --------------------------------------------------------------------------------- */
 
 static void pause_queue(pool *p, const char *name, int64_t ttl_ms)
 {
@@ -76,7 +76,7 @@ static void end_worker(pool *p)
 static void end_worker_at_once(pool *p)
 {
     pool_signal(p, SIGTERM);
-    usleep(300000); /* two of one instant count once */
+    usleep(300000); /* simultaneous signals count as one */
     pool_signal(p, SIGTERM);
     assert_int_equal(pool_wait(p, 30), JOBQ_EXIT_INTERRUPTED);
 }
@@ -86,7 +86,7 @@ static bool is_idle(pool *p)
     return pool_ledger(p, "end note") >= 1 && pool_stat(p, JOBQ_STAT_RESERVED) == 0;
 }
 
-/* Up, and waiting for something to do. */
+/* Starts a worker and waits until it is idle. */
 static void start_idle(pool *p, const char *options)
 {
     pool_push(p, "note", 0, NULL);
@@ -107,7 +107,7 @@ static bool begins_within(const pool *p, const char *prefix, int n, int64_t ms)
 }
 
 /* "dead cancelled", "ready", "gone": state and reason. */
-static const char *fate(pool *p, const char *id)
+static const char *state_and_reason(pool *p, const char *id)
 {
     static char text[128];
     jobq_info *info = NULL;
@@ -125,7 +125,7 @@ static const char *fate(pool *p, const char *id)
 
 static bool is_cancelled(pool *p, const char *id)
 {
-    return strcmp(fate(p, id), "dead cancelled") == 0;
+    return strcmp(state_and_reason(p, id), "dead cancelled") == 0;
 }
 
 /* Outcome of its last attempt, "" = none. */
@@ -145,11 +145,11 @@ static const char *outcome(pool *p, const char *id)
 
 /* ---- pause (rule L1) ------------------------------------------------------------------------- */
 
-/* Nothing more is taken, what has not begun goes back uncounted, what runs may finish; pushes are
- * stored as ever. */
+/* A pause stops fetching and requeues unstarted jobs without using a try. Running jobs finish, and
+ * pushes still succeed. */
 static void test_l1_pause_while_two_work(void **state)
 {
-    pool *p = &((site *)*state)->pool;
+    pool *p = &((fixture *)*state)->pool;
     char last[129];
 
     pool_push_many(p, "nap", 7000, NULL, 2);
@@ -172,11 +172,10 @@ static void test_l1_pause_while_two_work(void **state)
     end_worker(p);
 }
 
-/* What a child holds behind its running job goes back while that still runs, and does not begin
- * after it. */
-static void test_l1_prefetched_are_given_back(void **state)
+/* Prefetched jobs are requeued while the current job is still running, and never start. */
+static void test_l1_pause_requeues_prefetched(void **state)
 {
-    pool *p = &((site *)*state)->pool;
+    pool *p = &((fixture *)*state)->pool;
     int begun;
 
     pool_push(p, "nap", 800, NULL);
@@ -187,7 +186,7 @@ static void test_l1_prefetched_are_given_back(void **state)
     wait_until(pool_said(p, "Paused: "), SOON);
     wait_until(pool_stat(p, JOBQ_STAT_READY) >= 4, SOON);
     begun = pool_ledger(p, "begin nap");
-    assert_in_range(begun, 1, 2); /* on a busy machine the first was through before the pause */
+    assert_in_range(begun, 1, 2); /* under load, the first job may finish before the pause */
     assert_true(pool_ledger(p, "end nap") <= 1);
     wait_until(pool_ledger(p, "end nap") >= 1, 20);
     assert_false(begins_within(p, "begin nap", begun + 1, 500));
@@ -195,10 +194,10 @@ static void test_l1_prefetched_are_given_back(void **state)
     resume_queue(p, NULL);
 }
 
-/* Rule H2: the same for USR2. */
-static void test_h2_signal_gives_back(void **state)
+/* Rule H2: SIGUSR2 also requeues prefetched jobs. */
+static void test_h2_usr2_requeues_prefetched(void **state)
 {
-    pool *p = &((site *)*state)->pool;
+    pool *p = &((fixture *)*state)->pool;
 
     pool_push_many(p, "nap", 8000, NULL, 6);
     pool_start(p, "processes=1 prefetch=20");
@@ -213,7 +212,7 @@ static void test_h2_signal_gives_back(void **state)
 /* An idle worker waits for the queues that are not paused. */
 static void test_l1_idle_beside_a_paused_queue(void **state)
 {
-    pool *p = &((site *)*state)->pool;
+    pool *p = &((fixture *)*state)->pool;
 
     p->queues[0] = "mail";
     p->queues[1] = "default";
@@ -225,10 +224,10 @@ static void test_l1_idle_beside_a_paused_queue(void **state)
     end_worker(p);
 }
 
-/* It ends by the store's clock, though nobody does anything. */
+/* A pause with a TTL expires by the store's clock. */
 static void test_l1_ttl(void **state)
 {
-    pool *p = &((site *)*state)->pool;
+    pool *p = &((fixture *)*state)->pool;
     int64_t begin_ms;
 
     start_idle(p, "processes=1");
@@ -242,10 +241,10 @@ static void test_l1_ttl(void **state)
     end_worker(p);
 }
 
-/* Renewals make it look for failed hooks (rule F6); there are none, and it counts as idle. */
+/* Checking for failure hooks at each heartbeat (rule F6) does not reset the idle time. */
 static void test_g3_all_paused_for_long(void **state)
 {
-    pool *p = &((site *)*state)->pool;
+    pool *p = &((fixture *)*state)->pool;
 
     pause_queue(p, NULL, 0);
     pool_push(p, "note", 0, NULL);
@@ -254,10 +253,10 @@ static void test_g3_all_paused_for_long(void **state)
     assert_int_equal(pool_ledger(p, "begin note"), 0);
 }
 
-/* `force` ignores "all", not the pause of a queue; a pause outlives the workers. */
+/* `force` ignores a global pause but not a queue's pause. Pauses survive worker restarts. */
 static void test_l1_all_and_force(void **state)
 {
-    site *s = *state;
+    fixture *s = *state;
     pool *p = &s->pool;
 
     pause_queue(p, NULL, 0);
@@ -288,7 +287,7 @@ static void test_l1_all_and_force(void **state)
 /* Rule G3: a paused queue counts as empty, and the last line names it. */
 static void test_g3_paused_is_empty(void **state)
 {
-    pool *p = &((site *)*state)->pool;
+    pool *p = &((fixture *)*state)->pool;
 
     p->queues[0] = "mail";
     p->queues[1] = "default";
@@ -311,7 +310,7 @@ static void test_g3_paused_is_empty(void **state)
 /* Rule G5: ready as long as one queue is served. */
 static void test_g5_not_ready_while_all_are_paused(void **state)
 {
-    pool *p = &((site *)*state)->pool;
+    pool *p = &((fixture *)*state)->pool;
     char file[300], options[400];
 
     snprintf(file, sizeof(file), "%s.ready", p->ledger);
@@ -332,10 +331,10 @@ static void test_g5_not_ready_while_all_are_paused(void **state)
 
 /* ---- restart (rule L2) ----------------------------------------------------------------------- */
 
-/* Running jobs finish, the rest goes back, exit 0; whoever starts afterwards is not concerned. */
+/* Workers finish running jobs, requeue the rest and exit with 0. Later workers are unaffected. */
 static void test_l2_restart(void **state)
 {
-    site *s = *state;
+    fixture *s = *state;
     pool *p = &s->pool, *idle = &s->other;
 
     pool_open_at(idle, p->dsn, NULL);
@@ -363,10 +362,10 @@ static void test_l2_restart(void **state)
     assert_int_equal(pool_ledger(p, "end note"), 1);
 }
 
-/* Idle ones within a second. */
-static void test_l2_idle(void **state)
+/* An idle worker reacts to a restart promptly. */
+static void test_l2_restart_idle_worker(void **state)
 {
-    pool *p = &((site *)*state)->pool;
+    pool *p = &((fixture *)*state)->pool;
     int64_t begin_ms;
 
     start_idle(p, "processes=2");
@@ -379,17 +378,17 @@ static void test_l2_idle(void **state)
 
 /* ---- cancel (rule L3) ------------------------------------------------------------------------ */
 
-static void test_l3_waiting(void **state)
+static void test_l3_cancel_waiting_job(void **state)
 {
-    pool *p = &((site *)*state)->pool;
+    pool *p = &((fixture *)*state)->pool;
     char ready[129], delayed[129];
 
     strcpy(ready, pool_push(p, "note", 0, NULL));
     strcpy(delayed, pool_push(p, "note", 0, "delay=3600"));
     assert_int_equal(cancel_job(p, ready, false), JOBQ_CANCELLED);
     assert_int_equal(cancel_job(p, delayed, true), JOBQ_CANCELLED);
-    assert_string_equal(fate(p, ready), "dead cancelled");
-    assert_string_equal(fate(p, delayed), "dead cancelled");
+    assert_string_equal(state_and_reason(p, ready), "dead cancelled");
+    assert_string_equal(state_and_reason(p, delayed), "dead cancelled");
     assert_string_equal(outcome(p, ready), "stopped");
     assert_code(jobq_queue_cancel(p->queue, ready, strlen(ready), false), JOBQ_ENOTFOUND);
     pool_push(p, "note", 0, NULL);
@@ -397,10 +396,10 @@ static void test_l3_waiting(void **state)
     assert_int_equal(pool_ledger(p, "begin note"), 1);
 }
 
-/* Given to a child, but not begun: it never begins, and its neighbours do. */
+/* A cancelled job that was prefetched never starts, but the other prefetched jobs do. */
 static void test_l3_not_started(void **state)
 {
-    pool *p = &((site *)*state)->pool;
+    pool *p = &((fixture *)*state)->pool;
     char id[129];
 
     pool_push(p, "nap", 800, NULL);
@@ -418,17 +417,18 @@ static void test_l3_not_started(void **state)
     assert_int_equal(strncmp(pool_job(p, id), "dead 0 0", 8), 0);
 }
 
-/* It is told; a normal return is done all the same. */
+/* The handler sees the cancellation. If it returns normally, the job still succeeds. */
 static void test_l3_running_returns(void **state)
 {
-    pool *p = &((site *)*state)->pool;
+    pool *p = &((fixture *)*state)->pool;
     char id[129];
 
     strcpy(id, pool_push(p, "told", 10000, NULL));
     pool_push(p, "told", 10000, NULL);
     pool_start(p, "processes=2");
     wait_until(pool_ledger(p, "begin told") == 2, 20);
-    usleep(2500000); /* the renewal that lists them as running is over: nothing else tells it */
+    /* wait out the heartbeat, so only a notification can deliver the cancellation */
+    usleep(2500000);
     assert_int_equal(cancel_job(p, id, false), JOBQ_CANCEL_PENDING);
     wait_until(pool_ledger(p, "told") == 1, SOON);
     assert_int_equal(pool_ledger(p, "end told"), 0);
@@ -439,10 +439,10 @@ static void test_l3_running_returns(void **state)
     end_worker(p);
 }
 
-/* A throw is dead, and so is a release; retries that were left do not count. */
+/* A cancelled job that fails or is released becomes dead, even if it has tries left. */
 static void test_l3_running_throws(void **state)
 {
-    pool *p = &((site *)*state)->pool;
+    pool *p = &((fixture *)*state)->pool;
     char heeds[129], frees[129];
 
     strcpy(heeds, pool_push(p, "heeds", 60000, NULL));
@@ -461,11 +461,10 @@ static void test_l3_running_throws(void **state)
     end_worker(p);
 }
 
-/* By force: the exception, and the kill for a handler that does not hear it; the job beside it is
- * not touched. */
-static void test_l3_hard(void **state)
+/* A forced cancellation interrupts the handler, and kills it if necessary. Other jobs continue. */
+static void test_l3_forced_cancel(void **state)
 {
-    pool *p = &((site *)*state)->pool;
+    pool *p = &((fixture *)*state)->pool;
     char nap[129], deaf[129], stubborn[129];
 
     strcpy(nap, pool_push(p, "nap", 60000, NULL));
@@ -490,10 +489,10 @@ static void test_l3_hard(void **state)
     assert_true(pool_said(p, "Cancelled: deaf"));
 }
 
-/* The dispatcher that knew of it dies; its successor asks again. */
+/* A replacement dispatcher reads the pending cancellation from the store. */
 static void test_l3_survives_the_dispatcher(void **state)
 {
-    pool *p = &((site *)*state)->pool;
+    pool *p = &((fixture *)*state)->pool;
     char id[129];
 
     strcpy(id, pool_push(p, "heeds", 60000, NULL));
@@ -507,10 +506,10 @@ static void test_l3_survives_the_dispatcher(void **state)
     end_worker(p);
 }
 
-/* Nor does it get lost with the whole worker: who takes the job next buries it before it starts. */
+/* If the whole worker dies, the next worker buries the cancelled job without starting it. */
 static void test_l3_outlives_the_worker(void **state)
 {
-    pool *p = &((site *)*state)->pool;
+    pool *p = &((fixture *)*state)->pool;
     char id[129];
 
     strcpy(id, pool_push(p, "deaf", 60000, NULL));
@@ -527,10 +526,10 @@ static void test_l3_outlives_the_worker(void **state)
     end_worker(p);
 }
 
-/* The store is away when a cancelled job fails: it is dead when that is back. */
-static void test_l3_store_away(void **state)
+/* A cancelled job that fails during an outage is buried when the store recovers. */
+static void test_l3_cancel_survives_outage(void **state)
 {
-    site *s = *state;
+    fixture *s = *state;
     pool *p = &s->pool;
     char id[129];
 
@@ -551,8 +550,8 @@ int main(void)
 {
     static const store_test tests[] = {
         STORE_TEST(test_l1_pause_while_two_work),
-        STORE_TEST(test_l1_prefetched_are_given_back),
-        STORE_TEST(test_h2_signal_gives_back),
+        STORE_TEST(test_l1_pause_requeues_prefetched),
+        STORE_TEST(test_h2_usr2_requeues_prefetched),
         STORE_TEST(test_l1_idle_beside_a_paused_queue),
         STORE_TEST(test_l1_ttl),
         STORE_TEST(test_l1_all_and_force),
@@ -560,16 +559,16 @@ int main(void)
         STORE_TEST(test_g3_all_paused_for_long),
         STORE_TEST(test_g5_not_ready_while_all_are_paused),
         STORE_TEST(test_l2_restart),
-        STORE_TEST(test_l2_idle),
-        STORE_TEST(test_l3_waiting),
+        STORE_TEST(test_l2_restart_idle_worker),
+        STORE_TEST(test_l3_cancel_waiting_job),
         STORE_TEST(test_l3_not_started),
         STORE_TEST(test_l3_running_returns),
         STORE_TEST(test_l3_running_throws),
-        STORE_TEST(test_l3_hard),
+        STORE_TEST(test_l3_forced_cancel),
         STORE_TEST(test_l3_survives_the_dispatcher),
         STORE_TEST(test_l3_outlives_the_worker),
     };
-    static const store_test servers[] = {STORE_TEST(test_l3_store_away)};
+    static const store_test servers[] = {STORE_TEST(test_l3_cancel_survives_outage)};
     const int bad = stores_run_all("process/control", tests, sizeof(tests) / sizeof(tests[0]),
                                    set_up, tear_down);
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Conversations with a server that are interrupted at any byte, delayed, frozen or refused: what
- * the call says is what became of the data, the connection is never read on half-way, the next call
- * works (rules B5, K2).
+ * Network faults: connections are cut at arbitrary bytes, delayed, frozen or refused. A call's
+ * result must match the stored data, a partly read connection must not be reused, and the next call
+ * must succeed (rules B5, K2).
  */
 #include "harness/proxy.h"
 #include "harness/stores.h"
@@ -22,8 +22,8 @@ typedef struct {
     store_kind kind;
     server *server;
     proxy *proxy;
-    jobq__store *direct, *via; /* past the proxy and through it */
-} bench;
+    jobq__store *direct, *via; /* `via` connects through the proxy */
+} fixture;
 
 static jobq__store *open_store(const char *dsn)
 {
@@ -35,7 +35,7 @@ static jobq__store *open_store(const char *dsn)
 
 static int set_up(void **state)
 {
-    static bench b;
+    static fixture b;
     const char *dsn;
 
     b.kind = *(store_kind *)*state;
@@ -52,7 +52,7 @@ static int set_up(void **state)
 
 static int tear_down(void **state)
 {
-    bench *b = *state;
+    fixture *b = *state;
 
     jobq__store_free(b->direct);
     jobq__store_free(b->via);
@@ -61,7 +61,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-/* ---- small words ----------------------------------------------------------------------------- */
+/* ---- helpers --------------------------------------------------------------------------------- */
 
 static jobq_push job(const char *id, const char *queue)
 {
@@ -80,8 +80,8 @@ static void push(jobq__store *store, const char *id, const char *queue)
     assert_int_equal(item.result, 0);
 }
 
-/* State of a job, -1: there is none. */
-static int state_of(bench *b, const char *id)
+/* Returns the job's state, or -1 if it does not exist. */
+static int state_of(fixture *b, const char *id)
 {
     jobq_batch out = {0};
     const int rc = jobq__store_find(b->direct, (jobq_slice){0}, TEXT(id), &out);
@@ -117,8 +117,7 @@ static bool is_outage(int rc)
     return rc == JOBQ_EIO || rc == JOBQ_ECONNECT || rc == JOBQ_ETIMEOUT;
 }
 
-/* A clear failure, which may be tried again, or an answer that was lost, after which nothing may be
- * sent again blindly (rule B5); never about jobs. */
+/* The error must be a retryable outage, or an unknown outcome that is not retryable (rule B5). */
 static void check_failure(int rc)
 {
     if (!is_outage(rc) && rc != JOBQ_EUNKNOWN)
@@ -138,7 +137,7 @@ typedef struct {
 
 enum { POINTS = 7, CUTS = 2 * POINTS * 2 };
 
-/* The k-th of all cuts of a conversation that carries so many bytes each way. */
+/* Returns the k-th cut for an operation that transfers carried[] bytes in each direction. */
 static cut nth_cut(int k, const int64_t carried[2])
 {
     const proxy_way way = k % 2 ? TO_CLIENT : TO_SERVER;
@@ -147,7 +146,7 @@ static cut nth_cut(int k, const int64_t carried[2])
     return (cut){.way = way, .half = k / 2 / POINTS, .at = carried[way] * point / POINTS};
 }
 
-static void arm(bench *b, const cut *c)
+static void arm(fixture *b, const cut *c)
 {
     if (c->half)
         proxy_half_close(b->proxy, c->way, c->at);
@@ -155,8 +154,8 @@ static void arm(bench *b, const cut *c)
         proxy_cut(b->proxy, c->way, c->at);
 }
 
-/* Bytes of both ways that `act` takes on a warm connection. */
-static void measure(bench *b, int (*act)(bench *, int), int64_t carried[2])
+/* Measures the bytes that `act` transfers in each direction on a warm connection. */
+static void measure(fixture *b, int (*act)(fixture *, int), int64_t carried[2])
 {
     int64_t before[2];
 
@@ -170,7 +169,7 @@ static void measure(bench *b, int (*act)(bench *, int), int64_t carried[2])
     }
 }
 
-static int push_numbered(bench *b, int k)
+static int push_numbered(fixture *b, int k)
 {
     char id[16];
     jobq_push item;
@@ -183,10 +182,10 @@ static int push_numbered(bench *b, int k)
     return rc;
 }
 
-/* Rule B5, case B045: stored, not stored, or unknown; never the wrong one of them. */
+/* Rule B5, case B045: a push correctly reports stored, not stored or unknown. */
 static void test_b5_push_cut(void **state)
 {
-    bench *b = *state;
+    fixture *b = *state;
     int64_t carried[2];
     int rc[CUTS], unknown = 0, clear = 0;
     char id[16];
@@ -202,7 +201,7 @@ static void test_b5_push_cut(void **state)
             check_failure(rc[k]);
         proxy_pass(b->proxy);
     }
-    usleep(100000); /* what the server had in hand when it was cut off */
+    usleep(100000); /* let the server finish requests it has already received */
     for (int k = 0; k < CUTS; k++) {
         snprintf(id, sizeof(id), "push-%d", k);
         unknown += rc[k] == JOBQ_EUNKNOWN;
@@ -218,7 +217,7 @@ static void test_b5_push_cut(void **state)
 }
 
 /* Settles job done-K, reserved before, and reserves job next-K. */
-static int exchange_numbered(bench *b, int k)
+static int exchange_numbered(fixture *b, int k)
 {
     static jobq_batch held, out;
     char id[2][16], queue[2][16];
@@ -246,7 +245,7 @@ static int exchange_numbered(bench *b, int k)
                            .out = &out};
 
         rc = jobq__store_exchange(b->via, &x);
-        assert_int_equal(out.count, rc == 0); /* a failed call hands out nothing */
+        assert_int_equal(out.count, rc == 0); /* a failed call delivers no jobs */
         if (rc < 0)
             check_failure(rc);
         usleep(is_outage(rc) ? 20000 : 0);
@@ -260,8 +259,8 @@ static int exchange_numbered(bench *b, int k)
     return rc;
 }
 
-/* What the store holds for a worker that does not know of it is given back with its tokens. */
-static int give_back_all(bench *b, const char *worker)
+/* Requeues all jobs that the store lists as reserved by the worker, and returns their number. */
+static int requeue_all(fixture *b, const char *worker)
 {
     jobq_batch held = {0};
     int n = 0;
@@ -280,17 +279,17 @@ static int give_back_all(bench *b, const char *worker)
     return n;
 }
 
-/* Rules K2, D6: the exchange is cut anywhere; afterwards the store says what it holds, and all of
- * it can be given back: no job is lost, none is in two states. */
+/* Rules K2, D6: after an interrupted exchange, all reserved jobs can be listed and requeued. No job
+ * is lost or left in two states. */
 static void test_k2_exchange_cut(void **state)
 {
-    bench *b = *state;
+    fixture *b = *state;
     int64_t carried[2];
     int unknown = 0, failed = 0;
     char id[16];
 
     measure(b, exchange_numbered, carried);
-    give_back_all(b, "w");
+    requeue_all(b, "w");
     for (int k = 0; k < CUTS; k++) {
         const cut c = nth_cut(k, carried);
         int rc;
@@ -303,7 +302,7 @@ static void test_k2_exchange_cut(void **state)
         failed += rc < 0;
     }
     usleep(100000);
-    give_back_all(b, "w");
+    requeue_all(b, "w");
     for (int k = 0; k < CUTS; k++) {
         int done;
 
@@ -313,13 +312,13 @@ static void test_k2_exchange_cut(void **state)
         snprintf(id, sizeof(id), "next-%d", k);
         assert_int_equal(state_of(b, id), 0);
     }
-    assert_int_equal(give_back_all(b, "w"), 0);
+    assert_int_equal(requeue_all(b, "w"), 0);
     print_message("%d cuts: %d failed, %d of them unknown\n", proxy_cuts(b->proxy), failed,
                   unknown);
     assert_true(proxy_cuts(b->proxy) >= CUTS / 2);
 }
 
-/* ---- everything else ------------------------------------------------------------------------- */
+/* ---- other operations ------------------------------------------------------------------------ */
 
 static int act_now(jobq__store *s)
 {
@@ -407,12 +406,12 @@ static int act_workers(jobq__store *s)
     return rc;
 }
 
-static int act_leave(jobq__store *s)
+static int act_deregister(jobq__store *s)
 {
     return jobq__store_deregister(s, TEXT("nobody"));
 }
 
-static int act_mend(jobq__store *s)
+static int act_update_dead(jobq__store *s)
 {
     jobq_slice id = TEXT("waiting");
     int result = 0;
@@ -440,15 +439,15 @@ static const struct {
     const char *name;
     int (*run)(jobq__store *s);
 } acts[] = {
-    {"now", act_now},       {"renew", act_renew}, {"maintain", act_maintain},
-    {"find", act_find},     {"list", act_list},   {"counts", act_counts},
-    {"queues", act_queues}, {"held", act_held},   {"workers", act_workers},
-    {"leave", act_leave},   {"mend", act_mend},   {"reserve", act_settle_nothing},
+    {"now", act_now},          {"renew", act_renew},      {"maintain", act_maintain},
+    {"find", act_find},        {"list", act_list},        {"counts", act_counts},
+    {"queues", act_queues},    {"held", act_held},        {"workers", act_workers},
+    {"leave", act_deregister}, {"mend", act_update_dead}, {"reserve", act_settle_nothing},
 };
 enum { ACTS = sizeof(acts) / sizeof(acts[0]) };
 
 /* Job "waiting" on queue "calm", another one held by worker "holder". */
-static void furnish(bench *b)
+static void seed_jobs(fixture *b)
 {
     jobq_batch out = {0};
 
@@ -458,13 +457,13 @@ static void furnish(bench *b)
     jobq__batch_free(&out);
 }
 
-/* An outage is never "no job", "no worker" or half of a list; the next call works. */
+/* An outage never looks like an empty or partial result, and the next call succeeds. */
 static void test_k2_every_operation_cut(void **state)
 {
-    bench *b = *state;
+    fixture *b = *state;
     int failed = 0;
 
-    furnish(b);
+    seed_jobs(b);
     for (size_t a = 0; a < ACTS; a++) {
         int64_t before = 0, length;
 
@@ -494,8 +493,8 @@ static void test_k2_every_operation_cut(void **state)
     assert_true(failed > ACTS);
 }
 
-/* Each call ends by its deadlines (connect and read: half a second each), for the right reason. */
-static void expect_late(bench *b, const char *what)
+/* Every call must fail within its connect and read timeouts (0.5 s each). */
+static void expect_timeouts(fixture *b, const char *what)
 {
     for (size_t a = 0; a < ACTS; a++) {
         const int64_t began_ms = jobq__clock_mono_ms();
@@ -510,7 +509,7 @@ static void expect_late(bench *b, const char *what)
     }
 }
 
-static void expect_well(bench *b)
+static void expect_success(fixture *b)
 {
     for (size_t a = 0; a < ACTS; a++)
         if (acts[a].run(b->via) != 0)
@@ -519,52 +518,52 @@ static void expect_well(bench *b)
 
 static void test_k2_frozen_server(void **state)
 {
-    bench *b = *state;
+    fixture *b = *state;
 
-    furnish(b);
-    expect_well(b);
+    seed_jobs(b);
+    expect_success(b);
     server_freeze(b->server);
-    expect_late(b, "frozen");
+    expect_timeouts(b, "frozen");
     server_thaw(b->server);
-    expect_well(b);
+    expect_success(b);
     assert_int_equal(state_of(b, "waiting"), 0);
 }
 
-static void test_k2_network_swallows(void **state)
+static void test_k2_dropped_replies(void **state)
 {
-    bench *b = *state;
+    fixture *b = *state;
 
-    furnish(b);
-    expect_well(b);
+    seed_jobs(b);
+    expect_success(b);
     proxy_swallow(b->proxy, TO_CLIENT);
-    expect_late(b, "not to be heard");
+    expect_timeouts(b, "not to be heard");
     proxy_pass(b->proxy);
-    expect_well(b);
+    expect_success(b);
 }
 
 static void test_k2_refused(void **state)
 {
-    bench *b = *state;
+    fixture *b = *state;
 
-    furnish(b);
-    expect_well(b);
+    seed_jobs(b);
+    expect_success(b);
     proxy_refuse(b->proxy);
-    acts[0].run(b->via); /* the old connection's end */
+    acts[0].run(b->via); /* detects that the old connection is closed */
     for (size_t a = 0; a < ACTS; a++)
         assert_code(acts[a].run(b->via), JOBQ_ECONNECT);
     assert_true(jobq_error_is_retryable(jobq_error_last()));
     assert_false(jobq_error_is_fatal(jobq_error_last()));
     proxy_pass(b->proxy);
-    expect_well(b);
+    expect_success(b);
 }
 
-/* Rule K2: an idle connection that a firewall has forgotten costs no failure of a read, and a write
- * is either done or says what it is. */
+/* Rule K2: after a firewall drops an idle connection, reads succeed, and writes either succeed or
+ * report an accurate error. */
 static void test_k2_idle_connection_reset(void **state)
 {
-    bench *b = *state;
+    fixture *b = *state;
 
-    furnish(b);
+    seed_jobs(b);
     for (int i = 0; i < 3; i++) {
         int rc;
 
@@ -577,27 +576,27 @@ static void test_k2_idle_connection_reset(void **state)
     }
 }
 
-/* Answers that come in slow pieces are put together; with the usual deadline, for several trips
- * through such a network on a busy machine may take longer than half a second. */
+/* Slow, fragmented replies are reassembled. This uses the default timeouts, because several round
+ * trips can exceed 0.5 s under load. */
 static void test_k2_slow_network(void **state)
 {
-    bench *b = *state;
+    fixture *b = *state;
     const char *dsn = proxy_dsn(b->proxy, server_dsn(b->server), server_port(b->server));
 
     jobq__store_free(b->via);
     b->via = open_store(dsn);
-    furnish(b);
+    seed_jobs(b);
     proxy_delay(b->proxy, TO_SERVER, 20);
     proxy_delay(b->proxy, TO_CLIENT, 20);
-    expect_well(b);
+    expect_success(b);
     assert_ok(push_numbered(b, 1));
     assert_int_equal(state_of(b, "push-1"), 0);
 }
 
-/* An answer that comes after its call was given up is never taken for the next call's. */
+/* A reply that arrives after its call timed out is not mistaken for the next reply. */
 static void test_k2_late_answer(void **state)
 {
-    bench *b = *state;
+    fixture *b = *state;
     jobq_batch out = {0};
     char id[16];
 
@@ -620,10 +619,10 @@ static void test_k2_late_answer(void **state)
     jobq__batch_free(&out);
 }
 
-/* The wait ends when its connection does; a server that says nothing does not make it spin. */
+/* A wait returns when its connection closes, and does not spin while the server is silent. */
 static void test_wait_cut(void **state)
 {
-    bench *b = *state;
+    fixture *b = *state;
     jobq_slice q = TEXT("q");
     jobq_wait w = {
         .queues = &q, .queue_count = 1, .timeout_ms = 20000, .poll_ms = 500, .wake_fd = -1};
@@ -647,7 +646,7 @@ static void test_wait_cut(void **state)
     wait_until(waitpid(pid, NULL, WNOHANG) == pid, 10);
     proxy_pass(b->proxy);
     push(b->direct, "now", "q");
-    if ((rc = jobq__store_wait(b->via, &w)) < 0) /* the first call may learn of the end */
+    if ((rc = jobq__store_wait(b->via, &w)) < 0) /* may detect the closed connection */
         rc = jobq__store_wait(b->via, &w);
     assert_int_equal(rc, JOBQ_WAIT_JOBS);
 }
@@ -659,7 +658,7 @@ int main(void)
         STORE_TEST(test_k2_exchange_cut),
         STORE_TEST(test_k2_every_operation_cut),
         STORE_TEST(test_k2_frozen_server),
-        STORE_TEST(test_k2_network_swallows),
+        STORE_TEST(test_k2_dropped_replies),
         STORE_TEST(test_k2_refused),
         STORE_TEST(test_k2_idle_connection_reset),
         STORE_TEST(test_k2_slow_network),

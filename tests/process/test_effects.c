@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * What a job leaves behind and does in the store while it runs: progress, results and those who
- * wait for them (rule N7); statements that hold with its lease, and its end in the application's
- * own transaction, through kills and lost leases (rule O1); pushes that may be repeated (rule B5).
- * On SQLite and on each server store.
+ * Progress, results and waiting (rule N7), fenced statements and transactional completion under
+ * kills and lost leases (rule O1), and idempotent pushes (rule B5), on every store.
  */
 #include "harness/proxy.h"
 #include "harness/stores.h"
@@ -14,7 +12,7 @@
 
 #include "util/clock.h"
 
-static const pool *site; /* in the worker's processes */
+static const pool *current_pool; /* in the worker's processes */
 
 static int set_up(void **state)
 {
@@ -44,13 +42,13 @@ static char *make_result(int n)
     return text;
 }
 
-/* Says how far it is, and leaves a result of so many bytes; waits for the ledger's word. */
+/* Reports progress until the ledger contains "said go", then sets a result of arg bytes. */
 static int do_works(jobq_job *job, int arg)
 {
     char *result;
     int rc;
 
-    for (int i = 1; i < 3000 && (i == 1 || pool_ledger(site, "said go") == 0); i++) {
+    for (int i = 1; i < 3000 && (i == 1 || pool_ledger(current_pool, "said go") == 0); i++) {
         if (jobq_job_progress(job, i < 100 ? i : 100, "under way", 9) < 0)
             return JOBQ_ENDED_FAILED;
         usleep(10000);
@@ -94,7 +92,7 @@ static int insert_effect(jobq_job *job)
     return jobq_job_execute_fenced(job, &s, NULL);
 }
 
-/* Rule D7: whatever numbers the library's connection had are sockets of the handler's own now. */
+/* Rule D7: the handler reuses the library's descriptor numbers for its own sockets. */
 enum { SOCKETS = 24 };
 static int sockets[SOCKETS][2];
 
@@ -117,12 +115,12 @@ static void check_descriptors(const jobq_job *job)
                 pool_note("touched", "socket", jobq_job_id(job));
 }
 
-/* Waits until the test lets it go, and has the store do something then: once, if it may. */
+/* Waits for "said go", then executes a fenced statement. */
 static int do_affects(jobq_job *job, int arg)
 {
     int rc;
 
-    for (int i = 0; i < 2000 && pool_ledger(site, "said go") == 0; i++)
+    for (int i = 0; i < 2000 && pool_ledger(current_pool, "said go") == 0; i++)
         usleep(10000);
     if (arg == 1) {
         insert_effect(job);
@@ -140,7 +138,7 @@ static int do_affects(jobq_job *job, int arg)
 
 enum { COMMITS, DIES_BEFORE, DIES_AFTER, ROLLS_BACK, FAILS_AFTER, WAYS, GOES_ON = 100 };
 
-/* An effect and the end of the job in the application's own transaction. */
+/* Inserts a row and completes the job in the application's transaction. */
 static int do_ends(jobq_job *job, int arg)
 {
     const jobq_param param = text_param(jobq_job_id(job));
@@ -148,7 +146,7 @@ static int do_ends(jobq_job *job, int arg)
         .text = {insert_text(), strlen(insert_text())}, .params = &param, .param_count = 1};
     const int way = arg == GOES_ON ? arg : arg % WAYS;
     const jobq_statement *done;
-    own *o = own_open(site->dsn);
+    own *o = own_open(current_pool->dsn);
     bool good;
 
     own_execute(o, store_under_test() == STORE_SQLITE ? "BEGIN IMMEDIATE" : "BEGIN");
@@ -200,18 +198,18 @@ enum { HANDLERS = sizeof(handlers) / sizeof(handlers[0]) };
 static int handle(jobq_job *job, void *payload)
 {
     const char *name = jobq_job_name(job, NULL);
-    int ending = JOBQ_ENDED_FAILED;
+    int outcome = JOBQ_ENDED_FAILED;
 
     (void)payload;
     pool_note("begin", name, jobq_job_id(job));
     for (size_t i = 0; i < HANDLERS; i++)
         if (strcmp(handlers[i].name, name) == 0)
-            ending = handlers[i].run(job, pool_argument(job));
-    pool_note(jobq_outcome_name((jobq_outcome)ending), name, jobq_job_id(job));
-    return ending;
+            outcome = handlers[i].run(job, pool_argument(job));
+    pool_note(jobq_outcome_name((jobq_outcome)outcome), name, jobq_job_id(job));
+    return outcome;
 }
 
-static void note_idle(void *payload)
+static void record_idle(void *payload)
 {
     (void)payload;
     pool_note("idle", "child", "-");
@@ -219,7 +217,7 @@ static void note_idle(void *payload)
 
 static int loop(jobq_worker *worker)
 {
-    const jobq_worker_hooks hooks = {.size = sizeof(hooks), .idle_enter = note_idle};
+    const jobq_worker_hooks hooks = {.size = sizeof(hooks), .idle_enter = record_idle};
 
     for (size_t i = 0; i < HANDLERS; i++)
         if (jobq_worker_handle(worker, handlers[i].name, strlen(handlers[i].name), 1, NULL) < 0)
@@ -231,14 +229,14 @@ static int loop(jobq_worker *worker)
 
 static void start(pool *p, const char *options)
 {
-    site = p;
+    current_pool = p;
     p->loop = loop;
     pool_start(p, options);
 }
 
-/* ---- results and those who wait (rule N7) ---------------------------------------------------- */
+/* ---- results and waiting (rule N7) ----------------------------------------------------------- */
 
-/* Larger than what a ring holds, than a quarter of it, than nothing; names are ids. */
+/* Result sizes from tiny to larger than the ring buffer. */
 static const int sizes[] = {12, 70000, 300000, 1000000};
 enum { SIZES = sizeof(sizes) / sizeof(sizes[0]) };
 
@@ -278,8 +276,8 @@ static double progress_of(pool *p, const char *id)
     return percent;
 }
 
-/* Several wait for each of several results of each size, before and after their ends; while they
- * run everybody can see how far they are, and it moves. */
+/* Several clients wait for each result, before and after the job finishes. Progress is visible and
+ * advances while the job runs. */
 static void test_n7_results(void **state)
 {
     pool *p = *state;
@@ -305,8 +303,8 @@ static void test_n7_results(void **state)
     }
 }
 
-/* What waiters hear of jobs that leave no result. */
-static void test_n7_other_ends(void **state)
+/* Checks what jobq_queue_wait() returns for jobs without a result. */
+static void test_n7_wait_without_result(void **state)
 {
     pool *p = *state;
     const char *refusal = NULL;
@@ -320,7 +318,7 @@ static void test_n7_other_ends(void **state)
     start(p, "processes=1");
     assert_code(jobq_queue_wait(p->queue, "dead", 4, 30000, &info), JOBQ_EDEAD);
     jobq_info_free(info);
-    assert_true(progress_of(p, "dead") == 50); /* however soon after that it died */
+    assert_true(progress_of(p, "dead") == 50); /* kept although the job failed right afterwards */
     assert_ok(jobq_queue_wait(p->queue, "refused", 7, 30000, &info));
     assert_null(jobq_info_result(info, NULL, NULL, &refusal));
     assert_string_equal(refusal, "a closure cannot be kept");
@@ -330,7 +328,7 @@ static void test_n7_other_ends(void **state)
     end_worker(p);
 }
 
-/* Rule D6: a result lies where neither its child's nor a dispatcher's death takes it. */
+/* Rule D6: a submitted result survives the death of both the child and the dispatcher. */
 static void test_n7_result_of_a_dead_child(void **state)
 {
     pool *p = *state;
@@ -348,7 +346,7 @@ static void test_n7_result_of_a_dead_child(void **state)
     assert_int_equal(kill(dispatcher, SIGSTOP), 0);
     idle = pool_ledger(p, "idle");
     pool_write(p, "said go");
-    wait_until(pool_ledger(p, "idle") > idle, 20); /* it has handed its result over */
+    wait_until(pool_ledger(p, "idle") > idle, 20); /* the child has submitted its result */
     assert_int_equal(kill(child, SIGKILL), 0);
     assert_int_equal(kill(dispatcher, SIGKILL), 0);
     assert_ok(jobq_queue_wait(p->queue, "orphan", 6, 30000, &info));
@@ -362,7 +360,7 @@ static void test_n7_result_of_a_dead_child(void **state)
 
 /* ---- effects (rule O1) ----------------------------------------------------------------------- */
 
-/* By a job of our own: on each store its statement counts. */
+/* Counts through a fenced statement on a temporary job, which works on every store. */
 static int64_t count_effects(pool *p)
 {
     static const char sql[] = "SELECT count(*) FROM effects",
@@ -402,8 +400,8 @@ static void signal_all(pool *p, const pid_t *children, size_t n, pid_t dispatche
         kill(children[i], number);
 }
 
-/* A worker that stood still for longer than its lease: its handler's statement is refused, and so
- * is its end; only the new owner's has happened. */
+/* A worker that was suspended past its lease can neither execute a statement nor settle the job.
+ * Only the new owner's statement takes effect. */
 static void test_o1_effect_of_a_lost_lease(void **state)
 {
     pool *p = *state, other;
@@ -432,9 +430,8 @@ static void test_o1_effect_of_a_lost_lease(void **state)
     assert_int_equal(count_effects(p), 1);
 }
 
-/* Rule D7: statements go on after a handler has closed every descriptor and reused their numbers:
- * on the servers in the same job, on SQLite in the process that follows. Nobody writes
- * elsewhere. */
+/* Rule D7: statements still work after a handler closes and reuses all descriptors: in the same job
+ * on server stores, and in the next child on SQLite. The reused descriptors are untouched. */
 static void test_d7_effect_without_descriptors(void **state)
 {
     pool *p = *state;
@@ -475,8 +472,8 @@ static int64_t count_done(pool *p)
     return n;
 }
 
-/* The application's write and the job's end commit together, whatever dies when: one effect of each
- * job whose transaction was committed, none of those that rolled back, all of them done once. */
+/* The application's write and the job's completion are atomic under kills. Each committed job has
+ * one effect, each rolled-back job has none, and all jobs complete once. */
 static void test_o1_done_statement_under_kills(void **state)
 {
     pool *p = *state;
@@ -499,7 +496,7 @@ static void test_o1_done_statement_under_kills(void **state)
     assert_false(pool_said(p, "Lease lost"));
 }
 
-/* Rule G8: the same in one process. */
+/* Rule G8: results and effects also work in an inline worker. */
 static void test_g8_inline(void **state)
 {
     pool *p = *state;
@@ -526,7 +523,7 @@ static void test_g8_inline(void **state)
     assert_int_equal(count_effects(p), sql ? 3 : 1);
 }
 
-/* The store no longer knows the hand-out, and the worker finds that out: no lease is lost by it. */
+/* A handler that continues after committing its completion is not reported as losing its lease. */
 static void test_o1_work_after_the_commit(void **state)
 {
     pool *p = *state;
@@ -542,25 +539,25 @@ static void test_o1_work_after_the_commit(void **state)
     assert_false(pool_said(p, "Outcome unknown"));
 }
 
-/* ---- several at once in one child ------------------------------------------------------------ */
+/* ---- concurrent jobs in one child ------------------------------------------------------------ */
 
-enum { BESIDE = 6, BESIDE_SIZE = 150000 };
+enum { CONCURRENT_JOBS = 6, RESULT_SIZE = 150000 };
 
-static void say_and_affect(jobq_job *job, int number)
+static void write_progress_effect_result(jobq_job *job, int number)
 {
-    char *result = make_result(BESIDE_SIZE + number);
+    char *result = make_result(RESULT_SIZE + number);
 
     if (jobq_job_progress(job, number, NULL, 0) < 0 || insert_effect(job) != 0 ||
-        jobq_job_set_result(job, JOBQ_FORMAT_JSON, result, (size_t)(BESIDE_SIZE + number)) < 0)
+        jobq_job_set_result(job, JOBQ_FORMAT_JSON, result, (size_t)(RESULT_SIZE + number)) < 0)
         pool_note("trouble", jobq_error_message(jobq_error_last()), jobq_job_id(job));
     free(result);
 }
 
-/* Takes all of them before it ends any. */
-static int loop_beside(jobq_worker *worker)
+/* Starts all jobs before settling any. */
+static int loop_concurrent(jobq_worker *worker)
 {
     jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_HANDLER, JOBQ_STYLE_SNAKE);
-    jobq_job *open[BESIDE], *job;
+    jobq_job *open[CONCURRENT_JOBS], *job;
     int code = 0, rc, n = 0;
     jobq_event *event;
 
@@ -574,30 +571,30 @@ static int loop_beside(jobq_worker *worker)
             usleep(2000);
             continue;
         }
-        say_and_affect(job, pool_argument(job));
+        write_progress_effect_result(job, pool_argument(job));
         open[n++] = job;
-        for (int i = 0; n == BESIDE && i < BESIDE; i++)
+        for (int i = 0; n == CONCURRENT_JOBS && i < CONCURRENT_JOBS; i++)
             jobq_job_settle(open[i], JOBQ_ENDED_DONE, -1);
-        n = n == BESIDE ? 0 : n;
+        n = n == CONCURRENT_JOBS ? 0 : n;
     }
     return jobq_worker_finish(worker);
 }
 
-/* Each says and leaves its own, and shares the connection and the place for large results. */
-static void test_n7_side_by_side(void **state)
+/* Concurrent jobs keep separate progress and results despite sharing a connection and a buffer. */
+static void test_n7_concurrent_results(void **state)
 {
     pool *p = *state;
     char id[32];
 
     make_table(p);
-    for (int i = 0; i < BESIDE; i++) {
+    for (int i = 0; i < CONCURRENT_JOBS; i++) {
         snprintf(id, sizeof(id), "id=beside-%d track=true", i);
         assert_int_equal(crowd_push(p, "beside", i, id, NULL), 0);
     }
-    site = p;
-    p->loop = loop_beside;
+    current_pool = p;
+    p->loop = loop_concurrent;
     pool_start(p, "processes=1");
-    for (int i = 0; i < BESIDE; i++) {
+    for (int i = 0; i < CONCURRENT_JOBS; i++) {
         double percent = -1;
         jobq_info *info;
         size_t n = 0;
@@ -605,20 +602,20 @@ static void test_n7_side_by_side(void **state)
         snprintf(id, sizeof(id), "beside-%d", i);
         assert_ok(jobq_queue_wait(p->queue, id, strlen(id), 30000, &info));
         assert_non_null(jobq_info_result(info, &n, NULL, NULL));
-        assert_int_equal(n, BESIDE_SIZE + i);
+        assert_int_equal(n, RESULT_SIZE + i);
         assert_true(jobq_info_progress(info, &percent, NULL) && percent == i);
         jobq_info_free(info);
     }
     end_worker(p);
     assert_int_equal(pool_ledger(p, "trouble"), 0);
-    assert_int_equal(count_effects(p), BESIDE);
+    assert_int_equal(count_effects(p), CONCURRENT_JOBS);
 }
 
-/* ---- pushes that are repeated (rule B5) ------------------------------------------------------ */
+/* ---- idempotent pushes (rule B5) ------------------------------------------------------------- */
 
 enum { PUSHES = 60, CUTS = 12 };
 
-/* Until an answer comes, and once more. */
+/* Repeats each push until it succeeds, and then once more. */
 static void push_until_known(pool *p, int number)
 {
     char options[64], want[32], id[129];
@@ -635,8 +632,8 @@ static void push_until_known(pool *p, int number)
     }
 }
 
-/* Cut at any byte, either way, while they push: a push whose answer was lost is simply repeated,
- * also when its job has ended, and no job runs twice. */
+/* Connections are cut at random during pushes. Repeating a push never runs a job twice, even if the
+ * job has already finished. */
 static void test_b5_repeated_pushes(void **state)
 {
     const bool is_file = store_under_test() == STORE_SQLITE;
@@ -669,14 +666,14 @@ int main(void)
     enum { NO_SQL = 1u << STORE_REDIS };
     static const store_test tests[] = {
         STORE_TEST(test_n7_results),
-        STORE_TEST(test_n7_other_ends),
+        STORE_TEST(test_n7_wait_without_result),
         STORE_TEST(test_n7_result_of_a_dead_child),
         STORE_TEST(test_o1_effect_of_a_lost_lease),
         STORE_TEST(test_d7_effect_without_descriptors),
         STORE_TEST_WITHOUT(test_o1_done_statement_under_kills, NO_SQL),
         STORE_TEST_WITHOUT(test_o1_work_after_the_commit, NO_SQL),
         STORE_TEST(test_g8_inline),
-        STORE_TEST(test_n7_side_by_side),
+        STORE_TEST(test_n7_concurrent_results),
         STORE_TEST(test_b5_repeated_pushes),
     };
 

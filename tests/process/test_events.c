@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Events that are decided outside of the child that ran the job (rule M1): they reach the next free
- * child once, with the job and what is known, also for a job that took its process with it.
+ * Events raised outside the child that ran the job (rule M1). Each is delivered once to the next
+ * idle child, even if the job crashed its process.
  */
 #include "harness/stores.h"
 
@@ -20,7 +20,7 @@ typedef struct {
     char dsn[256], ledger[256], closed[300];
     jobq_queue *queue;
     int fd;
-    const char *const *events; /* listened to, ended by NULL */
+    const char *const *events; /* NULL-terminated list of events to subscribe to */
 } fixture;
 
 static const char *const ends[] = {"job.retrying", "job.crashed", NULL};
@@ -62,7 +62,7 @@ static void push(fixture *f, const char *name)
     jobq_message_free(m);
 }
 
-static const char *datum(const jobq_event *event, const char *wanted)
+static const char *event_field(const jobq_event *event, const char *wanted)
 {
     const char *key, *text;
 
@@ -86,39 +86,39 @@ static void run_job(const fixture *f, jobq_job *job)
     jobq_job_settle(job, JOBQ_ENDED_FAILED, -1);
 }
 
-/* Those about no job. */
-static bool note_other(const fixture *f, const jobq_event *event)
+/* Records an event that has no job. Returns false for job events. */
+static bool record_worker_event(const fixture *f, const jobq_event *event)
 {
     const char *queue = jobq_event_queue(event, NULL);
 
     if (jobq_event_job((jobq_event *)(uintptr_t)event))
         return false;
     dprintf(f->fd, "%s %s%s %s\n", jobq_event_name(event), queue ? queue : "-",
-            strcmp(datum(event, "message"), "-") != 0 ? " with a message" : "",
-            datum(event, "failures"));
+            strcmp(event_field(event, "message"), "-") != 0 ? " with a message" : "",
+            event_field(event, "failures"));
     return true;
 }
 
-static void note_event(const fixture *f, const jobq_event *event)
+static void record_job_event(const fixture *f, const jobq_event *event)
 {
     char line[512];
     int n = snprintf(line, sizeof(line), "%s %s attempt %s: %s\n", jobq_event_name(event),
                      jobq_job_name(jobq_event_job((jobq_event *)(uintptr_t)event), NULL),
-                     datum(event, "attempt"), datum(event, "message"));
+                     event_field(event, "attempt"), event_field(event, "message"));
 
     if (write(f->fd, line, (size_t)n) != n)
         abort();
 }
 
-static void take_event(const fixture *f, jobq_worker *worker, const jobq_event *event)
+static void handle_event(const fixture *f, jobq_worker *worker, const jobq_event *event)
 {
     if (strcmp(jobq_event_name(event), "looping") == 0 && access(f->closed, F_OK) == 0)
         jobq_worker_veto(worker);
-    if (!note_other(f, event))
-        note_event(f, event);
+    if (!record_worker_event(f, event))
+        record_job_event(f, event);
 }
 
-static int be_worker(fixture *f, const char *processes)
+static int run_worker(fixture *f, const char *processes)
 {
     jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_WORKER, JOBQ_STYLE_SNAKE);
     jobq_worker *worker;
@@ -144,7 +144,7 @@ static int be_worker(fixture *f, const char *processes)
         if (step == JOBQ_STEP_JOB)
             run_job(f, job);
         else
-            take_event(f, worker, event);
+            handle_event(f, worker, event);
     }
     return jobq_worker_finish(worker);
 }
@@ -169,8 +169,8 @@ static pid_t start_worker(fixture *f, const char *processes)
     jobq_queue_disconnect(f->queue);
     pid = fork();
     if (pid == 0) {
-        signal(SIGSEGV, SIG_DFL); /* cmocka's would go on with the next test */
-        _exit(be_worker(f, processes));
+        signal(SIGSEGV, SIG_DFL); /* cmocka's handler would run the remaining tests */
+        _exit(run_worker(f, processes));
     }
     return pid;
 }
@@ -251,8 +251,8 @@ static sqlite3 *open_file(const fixture *f)
     return db;
 }
 
-/* Each failure in a row and then the recovery, in order (rule M1). */
-static void test_store_away(void **state)
+/* Each consecutive failure is reported in order, followed by the recovery (rule M1). */
+static void test_outage_and_recovery_events(void **state)
 {
     static const char *const events[] = {"store.error", "store.recovered", NULL};
     fixture *f = *state;
@@ -277,7 +277,7 @@ static void test_store_away(void **state)
     assert_true(starts_with_line(f, "store.error - with a message 1"));
 }
 
-/* Told of its own queue, once for each (rules L1, M1). */
+/* Pause and resume are each reported once, and only for the worker's queues (rules L1, M1). */
 static void test_paused(void **state)
 {
     static const char *const events[] = {"queue.paused", "queue.resumed", NULL};
@@ -304,8 +304,7 @@ static bool holds_nothing(fixture *f, int64_t *values)
     return values[JOBQ_STAT_RESERVED] == 0;
 }
 
-/* A veto: what the child holds unstarted is given back, and nothing begins until it is lifted
- * (rules H2, M1). */
+/* A veto requeues the child's unstarted jobs, and no job starts until it ends (rules H2, M1). */
 static void test_veto(void **state)
 {
     static const char *const events[] = {"looping", "idle", NULL};
@@ -324,7 +323,7 @@ static void test_veto(void **state)
     ran = lines_of(f, "nap");
     assert_true(ran < 200);
     assert_int_equal(values[JOBQ_STAT_READY], 200 - ran);
-    wait_until(lines_of(f, "looping") > ran + 5, 20); /* it goes on asking */
+    wait_until(lines_of(f, "looping") > ran + 5, 20); /* the event keeps firing */
     assert_int_equal(lines_of(f, "nap"), ran);
     unlink(f->closed);
     wait_until(lines_of(f, "nap") == 200, 30);
@@ -342,7 +341,7 @@ int main(void)
         STORE_TEST(test_crashed),
         STORE_TEST(test_paused),
         STORE_TEST(test_veto),
-        STORE_TEST_WITHOUT(test_store_away, SERVERS),
+        STORE_TEST_WITHOUT(test_outage_and_recovery_events, SERVERS),
     };
 
     return stores_run_all("process/events", tests, sizeof(tests) / sizeof(tests[0]), set_up,

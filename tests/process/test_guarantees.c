@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * What a careful owner relies on, with many processes at it and kills among them; a ledger outside
- * of the store is the judge (rules B4 to B6, N1, N5). On SQLite and on each server store.
+ * Queue guarantees under concurrency and random kills, verified against the ledger on every store
+ * (rules B4 to B6, N1, N5).
  */
 #include "harness/stores.h"
 #include "process/crowd.h"
@@ -21,7 +21,8 @@ static int set_up(void **state)
     return 0;
 }
 
-/* Counted, not locked: pushes that are under way may pass (rule B4). */
+/* The other stores count without locking, so concurrent pushes can exceed the capacity (rule
+ * B4). */
 static bool is_exact(void)
 {
     return store_under_test() == STORE_SQLITE || store_under_test() == STORE_REDIS;
@@ -35,23 +36,23 @@ static void end_worker(pool *p)
 
 /* ---- handlers -------------------------------------------------------------------------------- */
 
-static const pool *site; /* in the worker's processes */
+static const pool *current_pool; /* in the worker's processes */
 
-/* Held while the handler of that key runs, and let go by whatever ends its process. */
+/* Detects concurrent runs for one key with a file lock, which is released if the process dies. */
 static int take_lock(const jobq_job *job)
 {
     char path[300];
     int fd;
 
-    snprintf(path, sizeof(path), "%s.key%d", site->ledger, pool_argument(job));
+    snprintf(path, sizeof(path), "%s.key%d", current_pool->ledger, pool_argument(job));
     fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (fd < 0 || flock(fd, LOCK_EX | LOCK_NB) != 0)
         pool_note("clash", jobq_job_name(job, NULL), jobq_job_id(job));
     return fd;
 }
 
-/* By the job's name; "any" ends in each way, by its id. */
-static int end_of(jobq_job *job)
+/* Jobs named "any" derive their outcome from their id and delivery count. Others succeed. */
+static int choose_outcome(jobq_job *job)
 {
     const char *name = jobq_job_name(job, NULL), *id = jobq_job_id(job);
     const int way = (int)(id[strlen(id) - 1] + jobq_job_get(job, JOBQ_JOB_DELIVERIES)) % 6;
@@ -69,12 +70,12 @@ static int end_of(jobq_job *job)
     return JOBQ_ENDED_DONE;
 }
 
-/* Rule B6, until_started: its key is free when it starts, at the first time and at each retry. */
+/* Rule B6, until_started: the job must not hold its key during any attempt. */
 static int push_again(const jobq_job *job)
 {
     const int left = pool_argument(job);
     char id[129], options[64];
-    pool here = *site;
+    pool here = *current_pool;
     int rc;
 
     if (left > 0) {
@@ -91,19 +92,19 @@ static int push_again(const jobq_job *job)
 static int handle(jobq_job *job, void *payload)
 {
     const bool again = strcmp(jobq_job_name(job, NULL), "again") == 0;
-    const int fd = again ? -1 : take_lock(job); /* of these several may run */
+    const int fd = again ? -1 : take_lock(job); /* "again" jobs may overlap */
     char value[16];
-    int ending;
+    int outcome;
 
     (void)payload;
     snprintf(value, sizeof(value), "%d", pool_argument(job));
     pool_note("run", value, jobq_job_id(job));
     usleep(2000 + 1000 * (useconds_t)(jobq_job_get(job, JOBQ_JOB_FENCE) % 5));
-    ending = again ? push_again(job) : end_of(job);
+    outcome = again ? push_again(job) : choose_outcome(job);
     if (fd >= 0)
         close(fd);
-    pool_note(jobq_outcome_name((jobq_outcome)ending), value, jobq_job_id(job));
-    return ending;
+    pool_note(jobq_outcome_name((jobq_outcome)outcome), value, jobq_job_id(job));
+    return outcome;
 }
 
 static int loop(jobq_worker *worker)
@@ -118,7 +119,7 @@ static int loop(jobq_worker *worker)
 
 static void start(pool *p, const char *options)
 {
-    site = p;
+    current_pool = p;
     p->loop = loop;
     pool_start(p, options);
 }
@@ -150,7 +151,7 @@ static int64_t count_all(pool *p)
     return values[JOBQ_STAT_BACKLOG] + values[JOBQ_STAT_DEAD];
 }
 
-/* Nobody drains: exactly as many fit in as are allowed. Then a worker drains while they go on. */
+/* Producers fill the queue to its capacity, then keep pushing while a worker consumes jobs. */
 static void test_b4_capacity(void **state)
 {
     const int64_t most = CAPACITY + (is_exact() ? 0 : PUSHERS);
@@ -162,7 +163,7 @@ static void test_b4_capacity(void **state)
     crowd_start(&c, p, PUSHERS, push_until_stopped);
     wait_until(pool_ledger(p, "full") >= 20, 30);
     assert_in_range(count_all(p), CAPACITY, most);
-    wait_until(pool_ledger(p, "accepted") == count_all(p), 30); /* they write it after the push */
+    wait_until(pool_ledger(p, "accepted") == count_all(p), 30); /* the ledger lags behind */
     start(p, "processes=2");
     for (int i = 0; pool_ledger(p, "done") < 10 * CAPACITY; i++) {
         const int64_t now = count_all(p);
@@ -176,7 +177,7 @@ static void test_b4_capacity(void **state)
     wait_until(count_all(p) == 0, 30);
     end_worker(p);
     assert_true(seen <= most);
-    /* nothing was trimmed, nothing stored that was refused */
+    /* Every accepted job ran, and no rejected job did. */
     assert_int_equal(crowd_count_ids(p, "done"), pool_ledger(p, "accepted"));
     assert_int_equal(crowd_push(p, "plain", 0, NULL, NULL), 0);
 }
@@ -213,8 +214,8 @@ static void cancel_one(pool *p, jobq_state state)
     jobq_list_free(list);
 }
 
-/* Everything by which people end and revive jobs. */
-static void mend(pool *p, int number)
+/* Cancels, clears, forgets and retries jobs at random. */
+static void run_admin_operations(pool *p, int number)
 {
     unsigned seed = 200u + (unsigned)number;
     int64_t skipped;
@@ -242,7 +243,7 @@ static void mend(pool *p, int number)
     }
 }
 
-/* Rule N5: while all that goes on, every job stands in one state and no key is two's. */
+/* Rule N5: every job is always in exactly one state, and no two jobs share a key. */
 static void watch(pool *p, int number)
 {
     while (!crowd_is_stopped(p)) {
@@ -260,20 +261,19 @@ static void run_chaos_process(pool *p, int number)
     if (number < 2)
         push_keyed(p, number);
     else if (number == 2)
-        mend(p, number);
+        run_admin_operations(p, number);
     else
         watch(p, 0);
 }
 
-/* Each key can be had again when all is over: none has leaked. */
+/* Checks that no unique key has leaked. */
 static void check_keys_are_free(pool *p, const char *const *keys)
 {
     for (int i = 0; keys[i]; i++)
         assert_int_equal(crowd_push(p, "plain", 90 + i, keys[i], NULL), 0);
 }
 
-/* Kills, retries, releases, deaths, cancels, clears, forgets and replays, and pushes of the same
- * keys all the time. */
+/* Keys stay unique under continuous pushes, kills, failures and administrative operations. */
 static void test_b6_unique_under_kills(void **state)
 {
     static const char *const keys[] = {"unique=k0", "unique=k1", "unique=k2",
@@ -312,7 +312,7 @@ static void replace_until_stopped(pool *p, int number)
     }
 }
 
-/* Whoever comes last is run last, with its own payload; one waits at most, one runs. */
+/* The last payload pushed runs last. At most one job waits and one runs. */
 static void test_b6_debounce(void **state)
 {
     const int64_t end_ms = jobq__clock_mono_ms() + 30000;
@@ -322,7 +322,7 @@ static void test_b6_debounce(void **state)
 
     start(p, "processes=2 max_crashes=0");
     crowd_start(&c, p, 3, replace_until_stopped);
-    /* max_wait: not put off for ever */
+    /* max_wait prevents the job from being postponed forever. */
     while (crowd_count_ids(p, "done") < 4 && jobq__clock_mono_ms() < end_ms) {
         const int64_t now = pool_stat(p, JOBQ_STAT_BACKLOG);
 
@@ -346,7 +346,7 @@ static void test_b6_debounce(void **state)
 
 enum { REPEATED = 200 };
 
-/* All make the same pushes at the same time, every other one as a debounce. */
+/* All clients make the same pushes concurrently. Every second push is debounced. */
 static void push_the_same(pool *p, int number)
 {
     char options[160], line[64];
@@ -362,8 +362,8 @@ static void push_the_same(pool *p, int number)
     }
 }
 
-/* Each push takes effect once, before its job's end and after it, and runs in one job at most. Who
- * asked for a result gets one, whatever has replaced his payload (rule N7). */
+/* A repeated push takes effect once, even after its job has finished. A tracked push gets a result
+ * even if its payload was replaced (rule N7). */
 static void test_b5_repeated_under_kills(void **state)
 {
     pool *p = *state;
@@ -403,8 +403,8 @@ static void watch_fresh(pool *p, int number)
     watch(p, number + 1);
 }
 
-/* Freed before the first start, by a write that holds: the handler itself finds it free. A retry
- * does not take it from the one that has it by then. */
+/* The key is durably released before the handler starts. A retry does not take the key from its new
+ * holder. */
 static void test_b6_until_started(void **state)
 {
     pool *p = *state;
@@ -423,7 +423,7 @@ static void test_b6_until_started(void **state)
         crowd_kill_children(p, 7 + (unsigned)i, 100, 50, false);
         if (i % 4 == 3)
             pool_kill(pool_dispatcher(p));
-        /* also on a busy machine, where none would begin between two kills */
+        /* Wait for progress. Under load, no job might otherwise start between two kills. */
         wait_until(pool_ledger(p, "stored") > stored || pool_ledger(p, "done 0 ") > 0 ||
                        pool_ledger(p, "held") > 0,
                    30);
@@ -439,9 +439,9 @@ static void test_b6_until_started(void **state)
     check_keys_are_free(p, (const char *const[]){"unique=again", NULL});
 }
 
-/* ---- minutes (rule N1) ----------------------------------------------------------------------- */
+/* ---- metrics (rule N1) ----------------------------------------------------------------------- */
 
-static void add_minutes(pool *p, jobq_minute_stats *sum)
+static void sum_metrics(pool *p, jobq_minute_stats *sum)
 {
     jobq_minute_stats *list;
     size_t count;
@@ -477,9 +477,8 @@ static void push_some(pool *p, int number)
     pool_push_many(p, "plain", 1, NULL, PLAIN / 2);
 }
 
-/* They add up to what really happened, and are told while the worker runs and at its end. Hidden
- * hooks count nowhere. */
-static void test_n1_minutes(void **state)
+/* Metrics match the ledger and are flushed periodically and at shutdown. They exclude hooks. */
+static void test_n1_metrics_match_ledger(void **state)
 {
     pool *p = *state;
     jobq_minute_stats sum;
@@ -489,11 +488,11 @@ static void test_n1_minutes(void **state)
     start(p, "processes=3");
     crowd_start(&c, p, 2, push_some);
     crowd_wait(&c, 30);
-    wait_until((add_minutes(p, &sum), sum.counts[JOBQ_MINUTE_DONE] > 0), 30);
-    pool_push_many(p, "plain", 1, NULL, LATE); /* told at the end */
+    wait_until((sum_metrics(p, &sum), sum.counts[JOBQ_MINUTE_DONE] > 0), 30);
+    pool_push_many(p, "plain", 1, NULL, LATE); /* flushed at shutdown */
     wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 30);
     end_worker(p);
-    add_minutes(p, &sum);
+    sum_metrics(p, &sum);
     crashed = pool_ledger(p, "run") - pool_ledger(p, "done") - pool_ledger(p, "failed") -
               pool_ledger(p, "released");
     assert_int_equal(sum.counts[JOBQ_MINUTE_PUSHED], ANY + PLAIN + LATE);
@@ -523,8 +522,8 @@ static void check_kept(jobq_queue *queue, const char *id, const char *reason, in
     jobq_info_free(info);
 }
 
-/* Stamped by whoever buries, whatever it died of. */
-static void test_f4_stamped(void **state)
+/* The retention deadline is set when a job is buried, for every failure reason. */
+static void test_f4_retention_set_on_burial(void **state)
 {
     static const struct {
         const char *name, *options, *reason;
@@ -552,9 +551,9 @@ static void test_f4_stamped(void **state)
         check_kept(p->queue, ids[i], deaths[i].reason, KEPT_S);
 }
 
-/* A connection's own: for what is cancelled by it, for jobs it took itself, and for workers that
- * have no other. */
-static void test_f4_of_a_connection(void **state)
+/* A connection's dead_retention applies to jobs that it cancels or reserves, and is the default for
+ * its workers. */
+static void test_f4_connection_retention(void **state)
 {
     pool *p = *state, other;
     char waits[129], taken[129], fails[129], own[129];
@@ -578,7 +577,7 @@ static void test_f4_of_a_connection(void **state)
     pool_close(&other);
 }
 
-/* When it is over workers collect them, and make room under a capacity. */
+/* Workers delete dead jobs after the retention period, which frees capacity. */
 static void test_f4_collected(void **state)
 {
     pool *p = *state;
@@ -596,7 +595,7 @@ static void test_f4_collected(void **state)
     end_worker(p);
 }
 
-/* Also by a worker that starts while its only queue is paused. */
+/* Dead jobs are also deleted by a worker whose only queue is paused. */
 static void test_f4_collected_while_paused(void **state)
 {
     pool *p = *state;
@@ -610,7 +609,7 @@ static void test_f4_collected_while_paused(void **state)
     end_worker(p);
 }
 
-/* Puts it back so long after the end of its retention, or before; was that taken? */
+/* Retries a dead job at its retention deadline plus after_ms. Returns whether that succeeded. */
 static bool replay_at(pool *p, const char *id, int64_t after_ms)
 {
     char line[160];
@@ -648,7 +647,7 @@ static void replay_until_stopped(pool *p, int number)
     }
 }
 
-/* Replays race with collection: one that was taken runs, none is taken late or refused early. */
+/* Retries race with deletion. An accepted retry runs, and the deadline is enforced exactly. */
 static void test_f4_replays_under_kills(void **state)
 {
     pool *p = *state;
@@ -672,11 +671,11 @@ int main(void)
         STORE_TEST(test_b6_unique_under_kills),
         STORE_TEST(test_b6_debounce),
         STORE_TEST(test_b6_until_started),
-        STORE_TEST(test_n1_minutes),
-        STORE_TEST(test_f4_stamped),
+        STORE_TEST(test_n1_metrics_match_ledger),
+        STORE_TEST(test_f4_retention_set_on_burial),
         STORE_TEST(test_f4_collected),
         STORE_TEST(test_f4_collected_while_paused),
-        STORE_TEST(test_f4_of_a_connection),
+        STORE_TEST(test_f4_connection_retention),
         STORE_TEST(test_b5_repeated_under_kills),
         STORE_TEST(test_f4_replays_under_kills),
     };

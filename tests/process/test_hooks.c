@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Failed hooks (rule F6): however a job dies, its hook runs after the death is stored, in a living
- * child of a worker that knows its name, normally once, within the job's time limit, and counts
- * nowhere. What ran stands in a ledger outside of the store.
+ * Failure hooks (rule F6). A hook runs after the job is stored as dead, on a worker that has a
+ * handler for the job's name. It normally runs once, uses the job's timeout and is not counted as a
+ * job.
  */
 #include "harness/stores.h"
 #include "process/pool.h"
@@ -48,7 +48,7 @@ static void check_one(const pool *p, const char *reason, const char *id)
     assert_int_equal(pool_ledger(p, "hooked default "), 1);
 }
 
-/* Dies in a worker that stops when it is empty: which waits for the hook. */
+/* Runs a job that dies. A worker with stop_when_empty must run the hook before it exits. */
 static void check_death(pool *p, const char *name, int arg, const char *options, const char *reason)
 {
     const char *id = pool_push(p, name, arg, options);
@@ -65,7 +65,7 @@ static void test_exhausted(void **state)
     assert_true(pool_said(*state, "Ran 1 job\n"));
 }
 
-/* The record is durable before the hook runs, and two tries are one death. */
+/* The hook runs once, after the final failure is stored. */
 static void test_last_of_two_tries(void **state)
 {
     check_death(*state, "fail", 0, "tries=2 backoff=0", "attempts_exhausted");
@@ -99,7 +99,7 @@ static void test_expired(void **state)
     assert_true(pool_said(*state, "Ran 0 jobs\n"));
 }
 
-/* What is dropped does not die. */
+/* A dropped job does not become dead, so no hook runs. */
 static void test_dropped(void **state)
 {
     pool *p = *state;
@@ -109,7 +109,7 @@ static void test_dropped(void **state)
     assert_int_equal(pool_ledger(p, "hook"), 0);
 }
 
-/* Nobody but a worker is there: the next one runs it. */
+/* If a job is cancelled while no worker is running, the next worker runs its hook. */
 static void test_cancelled(void **state)
 {
     pool *p = *state;
@@ -120,8 +120,8 @@ static void test_cancelled(void **state)
     check_one(p, "cancelled", id);
 }
 
-/* An idle worker is woken by the death of a job that somebody else had. */
-static void test_reserved_by_hand(void **state)
+/* An idle worker wakes up to run the hook of a job that was reserved and failed manually. */
+static void test_manually_failed_job(void **state)
 {
     pool *p = *state;
     const char *id = pool_push(p, "note", 0, NULL);
@@ -142,7 +142,7 @@ static void test_reserved_by_hand(void **state)
     check_one(p, "failed_by_handler", id);
 }
 
-/* The worker's host is gone in the job's last try: the death is found by who takes the job over. */
+/* The worker dies during the final attempt. The worker that rescues the job runs the hook. */
 static void test_killed_worker(void **state)
 {
     pool *p = *state;
@@ -161,7 +161,7 @@ static void test_killed_worker(void **state)
     assert_int_equal(pool_ledger(p, "begin"), 1);
 }
 
-/* The worker is gone while the hook runs: another one runs it again when the lease is over. */
+/* If the worker dies during the hook, another worker reruns it after the lease expires. */
 static void test_killed_in_the_hook(void **state)
 {
     pool *p = *state;
@@ -178,7 +178,7 @@ static void test_killed_in_the_hook(void **state)
     assert_int_equal(hooks_of(p, "attempts_exhausted", id), 2);
 }
 
-/* Three tries, then it is given up with an error line, and none of it is counted. */
+/* A failing hook is abandoned with an error after three tries. Job counts are unaffected. */
 static void test_hook_that_fails(void **state)
 {
     pool *p = *state;
@@ -209,7 +209,7 @@ static void test_hook_that_crashes(void **state)
     assert_false(pool_said(p, "Crashed:"));
 }
 
-/* The dead job's time limit, which was pushed with it, is the hook's. */
+/* The hook inherits the timeout that the job was pushed with. */
 static void test_hook_over_its_limit(void **state)
 {
     pool *p = *state;
@@ -220,20 +220,19 @@ static void test_hook_over_its_limit(void **state)
     assert_true(pool_said(p, "is given up after 3 tries: "));
 }
 
-/* Killed each time, and waited for all the same. */
+/* The worker waits for all tries of a hook that is killed each time. */
 static void test_hook_that_is_killed(void **state)
 {
     pool *p = *state;
 
-    pool_push(p, "fail", POOL_HOOK_IS_DEAF, "tries=1 timeout=0.8"); /* it is to begin, too */
+    pool_push(p, "fail", POOL_HOOK_IS_DEAF, "tries=1 timeout=0.8"); /* allow time to start */
     assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1 timeout_grace=0.2"), 0);
     assert_int_equal(pool_ledger(p, "hook "), 3);
     assert_true(pool_said(p, "is given up after 3 tries: over its time limit of 0.8 s"));
 }
 
-/* Of several that were put back at different times each is waited for, not only the first to
- * come. */
-static void check_each(pool *p, const char *options)
+/* The worker waits for all pending hook retries, not only the earliest. */
+static void check_hook_retries(pool *p, const char *options)
 {
     enum { HOOKS = 5 };
 
@@ -248,17 +247,17 @@ static void check_each(pool *p, const char *options)
 
 static void test_hooks_that_recover(void **state)
 {
-    check_each(*state, "processes=1 stop_when_empty=1");
+    check_hook_retries(*state, "processes=1 stop_when_empty=1");
 }
 
 static void test_hooks_that_recover_in_time(void **state)
 {
-    check_each(*state, "processes=1 stop_when_empty_for=0.1");
+    check_hook_retries(*state, "processes=1 stop_when_empty_for=0.1");
 }
 
 static void test_hooks_that_recover_after_the_last(void **state)
 {
-    check_each(*state, "processes=1 max_jobs=5");
+    check_hook_retries(*state, "processes=1 max_jobs=5");
 }
 
 /* Rule D7: a handler or hook that closes its child's descriptors does not disturb the next hook. */
@@ -277,7 +276,7 @@ static void test_closed_descriptors(void **state)
     assert_int_equal(pool_ledger(p, "hook "), 3);
 }
 
-/* `once` and max_jobs: the one job's hook is waited for, and is no job. */
+/* With `once` or max_jobs, the worker waits for hooks and does not count them as jobs. */
 static void test_once(void **state)
 {
     pool *p = *state;
@@ -291,7 +290,7 @@ static void test_once(void **state)
     assert_int_equal(pool_stat(p, JOBQ_STAT_READY), 1);
 }
 
-/* Rule D1: its death is stored when its process is gone, after it was counted. */
+/* Rule D1: the job is counted first, and only buried after its child has exited. */
 static void test_once_with_a_failed_cleanup(void **state)
 {
     pool *p = *state;
@@ -314,8 +313,8 @@ static void test_max_jobs(void **state)
     assert_true(pool_said(p, "Ran 3 jobs\n"));
 }
 
-/* Many deaths: one hook each, though everybody is busy with jobs all the time. */
-static void test_many(void **state)
+/* Every dead job gets one hook, even while all children are busy. */
+static void test_one_hook_per_dead_job(void **state)
 {
     pool *p = *state;
 
@@ -327,13 +326,13 @@ static void test_many(void **state)
     assert_true(pool_said(p, "Ran 3300 jobs\n"));
 }
 
-/* After TERM it stays in the store, for the next worker. */
+/* A hook interrupted by shutdown stays in the store for the next worker. */
 static void test_stopped(void **state)
 {
     pool *p = *state;
     const char *id = pool_push(p, "fail", POOL_HOOK_HANGS, "tries=1 timeout=0");
 
-    for (int i = 1; i <= 4; i++) { /* oftener than it has tries: none is counted */
+    for (int i = 1; i <= 4; i++) { /* more than its three tries: a shutdown uses none */
         pool_start(p, "processes=1 drain=0.1");
         wait_until(hooks_of(p, "attempts_exhausted", id) == i, 20);
         pool_signal(p, SIGTERM);
@@ -342,7 +341,7 @@ static void test_stopped(void **state)
     assert_false(pool_said(p, "given up"));
 }
 
-/* A pause is for jobs: hooks run all the same, while the only queue is paused. */
+/* Hooks run even while the only queue is paused. */
 static void test_paused_queue(void **state)
 {
     pool *p = *state;
@@ -360,8 +359,8 @@ static void test_paused_queue(void **state)
     assert_int_equal(pool_ledger(p, "begin"), 0);
 }
 
-/* Put back by hand before the hook came: it still hears of the death. */
-static void test_put_back_meanwhile(void **state)
+/* The hook still runs if the dead job has been retried manually in the meantime. */
+static void test_hook_runs_after_manual_retry(void **state)
 {
     pool *p = *state;
     char id[129];
@@ -379,7 +378,7 @@ static void test_put_back_meanwhile(void **state)
     assert_int_equal(pool_ledger(p, "end note"), 1);
 }
 
-static void test_forgotten_meanwhile(void **state)
+static void test_hook_runs_after_forget(void **state)
 {
     pool *p = *state;
     char id[129];
@@ -396,7 +395,7 @@ static void test_forgotten_meanwhile(void **state)
     check_one(p, "failed_by_handler", id);
 }
 
-/* A name that this worker does not know: put aside like a job, and given up after unknown_for. */
+/* The hook for an unknown name is postponed like a job, and abandoned after unknown_for. */
 static void test_unknown_name(void **state)
 {
     pool *p = *state;
@@ -414,7 +413,7 @@ static void test_unknown_name(void **state)
     assert_int_equal(pool_ledger(p, "hook"), 0);
 }
 
-/* Rule F6: whoever knows the name runs it, also for a version that nobody knew. */
+/* Rule F6: any worker that handles the name runs the hook, even for an unsupported version. */
 static void test_unsupported_version(void **state)
 {
     pool *p = *state;
@@ -425,7 +424,7 @@ static void test_unsupported_version(void **state)
     check_one(p, "unsupported_version", id);
 }
 
-/* A C program that runs none: nothing is left behind for the next one. */
+/* A worker without failure hooks leaves no pending hooks for the next worker. */
 static void test_no_hooks(void **state)
 {
     pool *p = *state;
@@ -440,7 +439,7 @@ static void test_no_hooks(void **state)
     assert_int_equal(pool_ledger(p, "hook"), 0);
 }
 
-/* Inline (G8): in the same process, one after the other, and no counter moves for a hook. */
+/* An inline worker (G8) runs the hook after the job, without changing any counter. */
 static void test_inline(void **state)
 {
     pool *p = *state;
@@ -451,7 +450,7 @@ static void test_inline(void **state)
     jobq_event *event;
     jobq_job *job;
 
-    assert_ok(jobq_conf_set(conf, "memory", "0", 1)); /* a sanitizer needs more than a worker may */
+    assert_ok(jobq_conf_set(conf, "memory", "0", 1)); /* sanitizers exceed the default limit */
     assert_ok(jobq_worker_new(p->queue, conf, &worker));
     assert_ok(jobq_worker_handle(worker, "fail", 4, 1, NULL));
     jobq_worker_set_failed(worker, true);
@@ -493,7 +492,7 @@ int main(void)
         STORE_TEST(test_expired),
         STORE_TEST(test_dropped),
         STORE_TEST(test_cancelled),
-        STORE_TEST(test_reserved_by_hand),
+        STORE_TEST(test_manually_failed_job),
         STORE_TEST(test_killed_worker),
         STORE_TEST(test_killed_in_the_hook),
         STORE_TEST(test_hook_that_fails),
@@ -507,11 +506,11 @@ int main(void)
         STORE_TEST(test_once),
         STORE_TEST(test_once_with_a_failed_cleanup),
         STORE_TEST(test_max_jobs),
-        STORE_TEST(test_many),
+        STORE_TEST(test_one_hook_per_dead_job),
         STORE_TEST(test_stopped),
         STORE_TEST(test_paused_queue),
-        STORE_TEST(test_put_back_meanwhile),
-        STORE_TEST(test_forgotten_meanwhile),
+        STORE_TEST(test_hook_runs_after_manual_retry),
+        STORE_TEST(test_hook_runs_after_forget),
         STORE_TEST(test_unknown_name),
         STORE_TEST(test_unsupported_version),
         STORE_TEST(test_no_hooks),

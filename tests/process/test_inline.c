@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Inline mode: the worker in the calling process (rules D3, D4, E, F3, G3, G8, I1) on the reference
- * store. The clock is moved, never waited for.
+ * Inline workers on the memory store (rules D3, D4, E, F3, G3, G8, I1). Most tests advance the
+ * clock instead of sleeping.
  */
 #include "harness/harness.h"
 
@@ -134,8 +134,8 @@ static int64_t number_of(fixture *f, const char *id, jobq_info_number_field whic
     return value;
 }
 
-/* Rule D1: the handler returns, the job is gone; rule G3: stop_when_empty. */
-static void done_is_gone(void **state)
+/* Rule D1: a completed job is deleted. Rule G3: stop_when_empty stops the worker. */
+static void completed_job_is_deleted(void **state)
 {
     fixture *f = *state;
 
@@ -182,8 +182,8 @@ static void age_of_the_last_job(void **state)
     assert_int_equal(jobq_worker_finish(f->worker), 0);
 }
 
-/* Rules H1, N2: `drain` seconds after the first stop signal. */
-static void drain_ends_patience(void **state)
+/* Rules H1, N2: the job is interrupted `drain` seconds after the first stop signal. */
+static void drain_timeout_interrupts_job(void **state)
 {
     fixture *f = *state;
     jobq_job *job;
@@ -236,7 +236,7 @@ static void count_interrupt(void *payload)
     interrupts++;
 }
 
-/* ... and the handler hears of it without asking: the timer's signal comes. */
+/* The drain timer interrupts the handler by signal, so the handler need not poll. */
 static void own_stop_starts_the_timer(void **state)
 {
     fixture *f = *state;
@@ -258,7 +258,7 @@ static void own_stop_starts_the_timer(void **state)
     assert_int_equal(jobq_worker_finish(f->worker), JOBQ_EXIT_INTERRUPTED);
 }
 
-/* Rules E1, F2: failures wait, the last one kills. */
+/* Rules E1, F2: a failure delays the job, and the final failure buries it. */
 static void fails_until_dead(void **state)
 {
     fixture *f = *state;
@@ -287,8 +287,8 @@ static void fails_until_dead(void **state)
     assert_string_equal(reason_of(f, f->id), "attempts_exhausted");
 }
 
-/* Rule D3, case B140: a release costs nothing. */
-static void release_is_free(void **state)
+/* Rule D3, case B140: a release does not use a try. */
+static void release_uses_no_try(void **state)
 {
     fixture *f = *state;
 
@@ -327,7 +327,7 @@ static void expired_never_starts(void **state)
     assert_int_equal(jobq_worker_jobs_run(f->worker), 0);
 }
 
-/* Rule F3, case B059: put aside, and dead after unknown_for; the job behind it runs. */
+/* Rule F3, case B059: an unknown job is postponed, and buried after unknown_for. Other jobs run. */
 static void unknown_names_wait(void **state)
 {
     fixture *f = *state;
@@ -365,7 +365,7 @@ static void fatal_is_settled_at_once(void **state)
     assert_int_equal(jobq_worker_finish(f->worker), 0);
 }
 
-static void left_without_a_word(void **state)
+static void unsettled_job_fails_at_finish(void **state)
 {
     fixture *f = *state;
 
@@ -393,7 +393,7 @@ static void set_interrupt(fixture *f)
     assert_ok(jobq_worker_set_hooks(f->worker, &hooks));
 }
 
-/* Rule I1 inline: the time limit interrupts and is told once. */
+/* Rule I1 inline: a timeout interrupts the handler and is reported once. */
 static void time_limit_interrupts(void **state)
 {
     fixture *f = *state;
@@ -415,8 +415,7 @@ static void time_limit_interrupts(void **state)
     assert_string_equal(reason_of(f, f->id), "timed_out");
 }
 
-/* Rule H1: the first TERM lets the job finish, the second ends it; stopped is given back
- * uncounted. */
+/* Rule H1: the first SIGTERM lets the job continue. The second requeues it without using a try. */
 static void second_term_stops(void **state)
 {
     fixture *f = *state;
@@ -463,7 +462,7 @@ static void signal_ends_the_wait(void **state)
     assert_true(jobq__clock_mono_ms() - before < 5000);
 }
 
-/* Rules C11, G8: the lease covers the time limit; past it extend says that it is lost. */
+/* Rules C11, G8: the lease stays valid for the duration of the job's timeout. */
 static void lease_covers_the_limit(void **state)
 {
     fixture *f = *state;
@@ -502,7 +501,7 @@ static void one_at_a_time(void **state)
     assert_int_equal(jobq_worker_jobs_run(f->worker), 0);
 }
 
-/* Rule M1: what is decided after the handler reaches listeners as events of their own. */
+/* Rule M1: decisions made after the handler returns reach listeners as separate events. */
 static void events_arrive(void **state)
 {
     fixture *f = *state;
@@ -534,7 +533,7 @@ static void events_arrive(void **state)
     assert_int_equal(jobq_worker_finish(f->worker), 0);
 }
 
-/* Rule L3, inline: noticed when the handler asks; force is the exception alone. */
+/* Rule L3, inline: the handler must poll for cancellation. Forcing interrupts but does not kill. */
 static void cancel_is_noticed(void **state)
 {
     fixture *f = *state;
@@ -556,7 +555,7 @@ static void cancel_is_noticed(void **state)
     job = next_job(f);
     assert_string_equal(reason_of(f, soft), "cancelled");
     assert_ok(jobq_queue_cancel(f->queue, hard, strlen(hard), true));
-    assert_int_equal(jobq_job_interrupted(job), JOBQ_INTERRUPT_NONE); /* not yet asked again */
+    assert_int_equal(jobq_job_interrupted(job), JOBQ_INTERRUPT_NONE); /* not polled yet */
     jobq__clock_shift(1000, 1000);
     assert_ok(jobq_job_extend(job));
     assert_int_equal(jobq_job_interrupted(job), JOBQ_INTERRUPT_STOP);
@@ -570,8 +569,9 @@ static void cancel_is_noticed(void **state)
     assert_string_equal(reason_of(f, waits), "cancelled");
 }
 
-/* Rule L2: by the number that was read when the worker was made; run_next is its caller's loop. */
-static void restart_ends_it(void **state)
+/* Rule L2: a restart is detected against the generation read when the worker was created. run_next
+ * ignores restarts. */
+static void restart_stops_worker(void **state)
 {
     fixture *f = *state;
     jobq_job *job;
@@ -587,7 +587,7 @@ static void restart_ends_it(void **state)
     assert_int_equal(jobq_worker_finish(f->worker), 0);
     assert_string_equal(jobq_worker_stop_reason(f->worker), "restart requested");
     assert_int_equal(stat_of(f, JOBQ_STAT_READY), 1);
-    start(f); /* the same old code */
+    start(f); /* still the old generation */
     assert_int_equal(next_step(f), JOBQ_STEP_STOP);
     assert_int_equal(jobq_worker_finish(f->worker), 0);
     assert_string_equal(jobq_worker_stop_reason(f->worker), "restart requested");
@@ -597,7 +597,7 @@ static void restart_ends_it(void **state)
     assert_int_equal(jobq_worker_finish(f->worker), 0);
     jobq_worker_free(f->worker);
     push(f, "a", "");
-    make_worker(f, "a"); /* made afterwards */
+    make_worker(f, "a"); /* created after the restart */
     start(f);
     assert_ok(jobq_job_done(next_job(f)));
     jobq_worker_stop(f->worker);
@@ -611,7 +611,7 @@ static void restart_ends_it(void **state)
     assert_string_equal(jobq_worker_stop_reason(f->worker), "restart requested");
 }
 
-/* Rule L2: a store that was emptied begins anew; its next restart is heard all the same. */
+/* Rule L2: a restart is detected even after wiping the store has reset the generation. */
 static void restart_after_the_store_was_emptied(void **state)
 {
     fixture *f = *state;
@@ -654,11 +654,11 @@ static void paused_is_empty(void **state)
 typedef struct {
     jobq_worker *worker;
     char text[512];
-} heard;
+} captured_output;
 
-static void hear(void *payload, const char *text, size_t n)
+static void capture_line(void *payload, const char *text, size_t n)
 {
-    heard *h = payload;
+    captured_output *h = payload;
 
     strncat(h->text, text, n < 9 ? n : 9);
     strcat(h->text, "\n");
@@ -666,25 +666,25 @@ static void hear(void *payload, const char *text, size_t n)
         jobq_worker_stop(h->worker);
 }
 
-/* Rule G4: inline a function gets each line, whatever the options say but those of the start; it
- * may stop the worker. */
-static void lines_to_a_function(void **state)
+/* Rule G4: an output callback receives every line unless the start options override `output`. The
+ * callback may stop the worker. */
+static void output_callback_receives_lines(void **state)
 {
     fixture *f = *state;
     jobq_conf *over = jobq_conf_new(JOBQ_SCOPE_WORKER, JOBQ_STYLE_SNAKE);
-    heard h = {0};
+    captured_output h = {0};
     int code;
 
     make_worker(f, "a");
     h.worker = f->worker;
-    assert_ok(jobq_worker_set_output_line(f->worker, hear, &h, NULL));
+    assert_ok(jobq_worker_set_output_line(f->worker, capture_line, &h, NULL));
     push(f, "a", "");
     start(f);
     assert_memory_equal(h.text, "Worker ", 7); /* the first line, at once */
     assert_code(jobq_worker_set_output_fd(f->worker, 1), JOBQ_EINVAL);
     assert_said("while the worker runs");
     assert_ok(jobq_job_done(next_job(f)));
-    assert_int_equal(next_step(f), JOBQ_STEP_STOP); /* the line about it asked for it */
+    assert_int_equal(next_step(f), JOBQ_STEP_STOP); /* the callback stopped the worker */
     assert_int_equal(jobq_worker_finish(f->worker), 0);
     assert_non_null(strstr(h.text, "Stopping:\nRan 1 job\n"));
 
@@ -704,28 +704,28 @@ static void lines_to_a_function(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(done_is_gone),
+        TEST(completed_job_is_deleted),
         TEST(age_of_the_last_job),
-        TEST(drain_ends_patience),
+        TEST(drain_timeout_interrupts_job),
         TEST(drain_after_own_stop),
         TEST(own_stop_starts_the_timer),
         TEST(fails_until_dead),
-        TEST(release_is_free),
+        TEST(release_uses_no_try),
         TEST(expired_never_starts),
         TEST(unknown_names_wait),
         TEST(fatal_is_settled_at_once),
-        TEST(left_without_a_word),
+        TEST(unsettled_job_fails_at_finish),
         TEST(time_limit_interrupts),
         TEST(second_term_stops),
         TEST(signal_ends_the_wait),
         TEST(lease_covers_the_limit),
         TEST(one_at_a_time),
         TEST(cancel_is_noticed),
-        TEST(restart_ends_it),
+        TEST(restart_stops_worker),
         TEST(restart_after_the_store_was_emptied),
         TEST(paused_is_empty),
         TEST(events_arrive),
-        TEST(lines_to_a_function),
+        TEST(output_callback_receives_lines),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Kill -9 of each kind of process, and handlers that take their own down: exactly the running job
- * is blamed, nothing is lost, nothing runs twice (rules C5, D4, D5, D7, H3; cases B052, B072,
+ * SIGKILL for each kind of process, and handlers that crash. Only the running job is charged with
+ * the crash, and no other job is lost or repeated (rules C5, D4, D5, D7, H3; cases B052, B072,
  * B074).
  */
 #include "harness/stores.h"
@@ -19,7 +19,7 @@ static int set_up(void **state)
     return 0;
 }
 
-/* Rule C5: the running one is a crash, its neighbours run elsewhere, uncounted. */
+/* Rule C5: the running job counts as crashed. Prefetched jobs run elsewhere without penalty. */
 static void test_child_killed(void **state)
 {
     pool *p = *state;
@@ -38,8 +38,8 @@ static void test_child_killed(void **state)
     assert_true(pool_said(p, "by signal 9"));
 }
 
-/* Rule G3: jobs that went back to the store for want of a living child are work left. */
-static void test_empty_after_give_back(void **state)
+/* Rule G3: stop_when_empty waits for jobs that were requeued because no child was available. */
+static void test_stop_when_empty_runs_requeued(void **state)
 {
     pool *p = *state;
 
@@ -51,7 +51,7 @@ static void test_empty_after_give_back(void **state)
     assert_int_equal(pool_stat(p, JOBQ_STAT_READY), 0);
 }
 
-/* An idle child is killed: nobody is blamed, the pool is filled up again (case B074). */
+/* A killed idle child is replaced, and no job is charged with a crash (case B074). */
 static void test_idle_child_killed(void **state)
 {
     pool *p = *state;
@@ -62,7 +62,7 @@ static void test_idle_child_killed(void **state)
     for (int i = 0; i < 3; i++) {
         pool_push(p, "note", 0, NULL);
         wait_until(pool_ledger(p, "end note") == i + 1, 10);
-        wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 10); /* the child is through with it */
+        wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 10); /* the child is idle again */
         assert_int_equal(kill(children[0], SIGKILL), 0);
         wait_until(kill(children[0], 0) != 0, 10);
         wait_until(pool_children(p, children, 8) == 2, 10);
@@ -75,7 +75,7 @@ static void test_idle_child_killed(void **state)
     assert_int_equal(pool_ledger(p, "begin note"), 13);
 }
 
-/* Another dispatcher takes over what the first had handed out: nothing lost, nothing doubled. */
+/* A replacement dispatcher adopts the in-flight jobs without losing or repeating any. */
 static void test_dispatcher_killed(void **state)
 {
     pool *p = *state;
@@ -94,25 +94,26 @@ static void test_dispatcher_killed(void **state)
     assert_true(pool_said(p, "the dispatcher died (killed by signal 9"));
 }
 
-/* A stopped dispatcher breaks its promise and is replaced. */
+/* A suspended dispatcher misses its deadline and is replaced. */
 static void test_dispatcher_hangs(void **state)
 {
     pool *p = *state;
-    const char *patience = strstr(p->dsn, "read_timeout=10");
+    const char *timeout_option = strstr(p->dsn, "read_timeout=10");
     pid_t first;
 
-    /* The longer a call may take, the later a dispatcher is held to hang. */
-    if (patience)
+    /* Hang detection depends on read_timeout, so shorten it. */
+    if (timeout_option)
         snprintf(p->worker_dsn, sizeof(p->worker_dsn), "%.*sread_timeout=1%s",
-                 (int)(patience - p->dsn), p->dsn, patience + strlen("read_timeout=10"));
+                 (int)(timeout_option - p->dsn), p->dsn,
+                 timeout_option + strlen("read_timeout=10"));
     pool_push_many(p, "nap", 5, NULL, 10);
     pool_start(p, "processes=1");
     wait_until(pool_ledger(p, "end nap") == 10, 20);
     first = pool_dispatcher(p);
     assert_int_equal(kill(first, SIGSTOP), 0);
-    /* It may have been stopped while it had SQLite's lock: then nobody pushes until it is gone. */
+    /* If the suspended dispatcher holds SQLite's lock, pushes fail until it is killed. */
     wait_until(pool_try_push_many(p, "nap", 5, NULL, 10) == 10, 60);
-    wait_until(pool_ledger(p, "end nap") == 20, 120); /* twice the time a call may take, and more */
+    wait_until(pool_ledger(p, "end nap") == 20, 120); /* well over twice the call timeout */
     assert_int_not_equal(pool_dispatcher(p), first);
     pool_signal(p, SIGTERM);
     assert_int_equal(pool_wait(p, 20), 0);
@@ -120,7 +121,7 @@ static void test_dispatcher_hangs(void **state)
     assert_true(pool_said(p, "the dispatcher hangs"));
 }
 
-/* Rule H3: everybody dies with the master, the jobs come back by lease. */
+/* Rule H3: all processes exit with the master, and the jobs are rescued when the lease expires. */
 static void test_master_killed(void **state)
 {
     pool *p = *state;
@@ -145,8 +146,7 @@ static void test_master_killed(void **state)
     wait_until(pool_is_all_gone(p), 10);
 }
 
-/* Kills at random, of children and of the dispatcher: every job comes through, and only as many
- * begin again as were hit. */
+/* Every job completes despite random kills, with at most one extra start per killed child. */
 static void test_random_kills(void **state)
 {
     pool *p = *state;
@@ -160,7 +160,7 @@ static void test_random_kills(void **state)
         pid_t children[8];
         size_t n;
 
-        /* on a busy machine they may be through before the kills are */
+        /* Under load, the jobs may finish before the last kill. */
         wait_until(pool_ledger(p, "end nap") >= (ended + 15 < 300 ? ended + 15 : 300), 30);
         n = pool_children(p, children, 8);
         if (n && rand_r(&seed) % 3)
@@ -175,8 +175,7 @@ static void test_random_kills(void **state)
     assert_true(pool_ledger(p, "begin nap") <= 300 + kills);
 }
 
-/* How often it was handed out until it began is not what is asked: on a busy machine, where it
- * takes long until a child is there again, it may have gone back. */
+/* Ignores the delivery count: under load, a job may be requeued while a child is being replaced. */
 static void check_job(pool *p, const char *id, const char *state_and_counts)
 {
     char text[64];
@@ -185,7 +184,7 @@ static void check_job(pool *p, const char *id, const char *state_and_counts)
     assert_string_equal(text, state_and_counts);
 }
 
-/* Rule D4, D5, case B072: what is known stands in the record; the worker goes on. */
+/* Rule D4, D5, case B072: the cause of death is recorded, and the worker continues. */
 static void test_handlers_that_die(void **state)
 {
     static const int signals[] = {SIGABRT, SIGSEGV, SIGBUS, SIGKILL, SIGXCPU};
@@ -209,7 +208,7 @@ static void test_handlers_that_die(void **state)
     assert_true(pool_said(p, "the handler called exit(3)"));
 }
 
-/* Rule M1: in the next free child, once, with the job it is about. */
+/* Rule M1: the event and its job are delivered once, to the next idle child. */
 static void test_events(void **state)
 {
     pool *p = *state;
@@ -229,7 +228,7 @@ static void test_events(void **state)
     assert_int_equal(pool_ledger(p, "begin"), 2);
 }
 
-/* Rule C5: a poison job does not circle for ever, also when tries is unlimited. */
+/* Rule C5: a poison job is eventually buried, even with unlimited tries. */
 static void test_poison(void **state)
 {
     pool *p = *state;
@@ -242,7 +241,7 @@ static void test_poison(void **state)
     assert_int_equal(pool_wait(p, 20), 0);
 }
 
-/* Case B052: completed when the parent's handler returns, once; the forked ones disturb nobody. */
+/* Case B052: the job completes once, when the handler returns in the parent process. */
 static void test_handler_forks(void **state)
 {
     pool *p = *state;
@@ -257,8 +256,8 @@ static void test_handler_forks(void **state)
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
 }
 
-/* Rule D7: all descriptors closed, their numbers used by the handler's own file. */
-static void test_handler_closes(void **state)
+/* Rule D7: the handler closes all descriptors and reuses their numbers for its own file. */
+static void test_handler_closes_descriptors(void **state)
 {
     pool *p = *state;
     char path[300];
@@ -272,12 +271,12 @@ static void test_handler_closes(void **state)
     snprintf(path, sizeof(path), "%s.reused", p->ledger);
     f = fopen(path, "r");
     assert_non_null(f);
-    assert_int_equal(fgetc(f), EOF); /* nobody wrote into it */
+    assert_int_equal(fgetc(f), EOF); /* the library did not write to the file */
     fclose(f);
 }
 
-/* Rule D7: a handler that takes the soft stop's signal away does it to itself only. */
-static void test_handler_mutes(void **state)
+/* Rule D7: a handler that blocks the interrupt signal does not affect the next job's timeout. */
+static void test_handler_blocks_sigurg(void **state)
 {
     pool *p = *state;
     char id[129];
@@ -292,8 +291,7 @@ static void test_handler_mutes(void **state)
     assert_false(pool_said(p, "was killed"));
 }
 
-/* Rule C5: what a child does not begin runs elsewhere, whatever keeps the child (stopped from
- * outside here): within 50 ms of being noticed. */
+/* Rule C5: jobs that a stalled child does not start are reassigned within 50 ms of detection. */
 static void test_idle_child_stopped(void **state)
 {
     pool *p = *state;
@@ -316,8 +314,8 @@ static void test_idle_child_stopped(void **state)
     assert_int_equal(pool_ledger(p, "begin note"), 25);
 }
 
-/* Rules M1, C5, H1: a listener that takes long holds up no job, and no end for longer than
- * patience. */
+/* Rules M1, C5, H1: a slow listener blocks no jobs, and delays shutdown only by the grace
+ * period. */
 static void test_slow_listener(void **state)
 {
     pool *p = *state;
@@ -338,7 +336,7 @@ int main(void)
 {
     static const store_test tests[] = {
         STORE_TEST(test_child_killed),
-        STORE_TEST(test_empty_after_give_back),
+        STORE_TEST(test_stop_when_empty_runs_requeued),
         STORE_TEST(test_idle_child_killed),
         STORE_TEST(test_dispatcher_killed),
         STORE_TEST(test_dispatcher_hangs),
@@ -351,10 +349,10 @@ int main(void)
         STORE_TEST(test_idle_child_stopped),
         STORE_TEST(test_slow_listener),
     };
-    /* the store plays no part in these */
+    /* These tests do not depend on the store. */
     const struct CMUnitTest others[] = {
-        cmocka_unit_test_setup_teardown(test_handler_closes, set_up, pool_tear_down),
-        cmocka_unit_test_setup_teardown(test_handler_mutes, set_up, pool_tear_down),
+        cmocka_unit_test_setup_teardown(test_handler_closes_descriptors, set_up, pool_tear_down),
+        cmocka_unit_test_setup_teardown(test_handler_blocks_sigurg, set_up, pool_tear_down),
     };
     const int failed = stores_run_all("process/kill", tests, sizeof(tests) / sizeof(tests[0]),
                                       set_up, pool_tear_down);

@@ -16,12 +16,12 @@ static int set_up(void **state)
     return 0;
 }
 
-/* ---- what can be seen afterwards ------------------------------------------------------------- */
+/* ---- helpers --------------------------------------------------------------------------------- */
 
 enum { DEAD_MOST = 5000 };
 
 typedef struct {
-    int count, crashed, begun; /* dead ones; for a crash; whose handler had begun */
+    int count, crashed, begun; /* dead jobs: total, crashed and started */
 } dead_sum;
 
 static void add_one(const pool *p, const jobq_info *info, const char *name, dead_sum *sum)
@@ -34,8 +34,8 @@ static void add_one(const pool *p, const jobq_info *info, const char *name, dead
     sum->begun += p && pool_ledger(p, line) > 0;
 }
 
-/* p NULL: nobody asks whether they began. */
-static dead_sum add_dead(jobq_queue *queue, const pool *p, const char *name)
+/* Summarizes the dead jobs with this name. If p is NULL, `begun` is not counted. */
+static dead_sum summarize_dead(jobq_queue *queue, const pool *p, const char *name)
 {
     const char *next = NULL;
     dead_sum sum = {0};
@@ -55,7 +55,7 @@ static dead_sum add_dead(jobq_queue *queue, const pool *p, const char *name)
     return sum;
 }
 
-/* How many stand as running in the record of the one worker there is. */
+/* Returns the number of running jobs in the only worker's heartbeat. */
 static int64_t count_listed(pool *p)
 {
     jobq_workers *list;
@@ -68,7 +68,7 @@ static int64_t count_listed(pool *p)
     return n;
 }
 
-/* The host is gone: nobody is left to settle anything. */
+/* Simulates a host failure: no process gets a chance to settle jobs. */
 static void kill_all(pool *p)
 {
     const pid_t dispatcher = pool_dispatcher(p);
@@ -92,7 +92,7 @@ enum { MANY = 500 };
 static void run_all_once(pool *p, const char *options, const char *name, int jobs)
 {
     assert_int_equal(pool_run(p, options), 0);
-    assert_int_equal(add_dead(p->queue, NULL, name).count, jobs);
+    assert_int_equal(summarize_dead(p->queue, NULL, name).count, jobs);
     assert_int_equal(pool_ledger(p, "begin"), jobs);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
 }
@@ -105,7 +105,7 @@ static void test_c5_runs_once(void **state)
     run_all_once(p, "processes=1 stop_when_empty=1", "fail", MANY);
 }
 
-static void test_c5_runs_once_by_four(void **state)
+static void test_c5_runs_once_with_four_children(void **state)
 {
     pool *p = *state;
 
@@ -114,7 +114,7 @@ static void test_c5_runs_once_by_four(void **state)
 }
 
 /* Slower handlers, and more prefetched than they run in a quarter of a second. */
-static void test_c5_slow_ones(void **state)
+static void test_c5_slow_jobs_run_once(void **state)
 {
     pool *p = *state;
 
@@ -122,7 +122,7 @@ static void test_c5_slow_ones(void **state)
     run_all_once(p, "processes=1 prefetch=100 stop_when_empty=1", "spoil", 200);
 }
 
-/* The last crash that is allowed goes the same way. */
+/* The last attempt allowed by max_crashes is also a final attempt. */
 static void test_c5_last_crash(void **state)
 {
     pool *p = *state;
@@ -131,7 +131,7 @@ static void test_c5_last_crash(void **state)
     run_all_once(p, "processes=2 max_crashes=1 stop_when_empty=1", "gives_up", MANY);
 }
 
-/* Beside others, which are not held up by them. */
+/* Final attempts do not block other jobs. */
 static void test_c5_mixed(void **state)
 {
     pool *p = *state;
@@ -146,9 +146,9 @@ static void test_c5_mixed(void **state)
     assert_int_equal(pool_ledger(p, "begin fail"), 500);
 }
 
-/* ---- blame ----------------------------------------------------------------------------------- */
+/* ---- crash attribution ----------------------------------------------------------------------- */
 
-/* A child's death is its job's, however many waited in that child. */
+/* When a child dies, only its running job is charged, not the prefetched jobs. */
 static void test_c5_child_dies(void **state)
 {
     pool *p = *state;
@@ -162,7 +162,7 @@ static void test_c5_child_dies(void **state)
     assert_int_equal(pool_ledger(p, "end note"), 500);
     assert_int_equal(pool_ledger(p, "begin note"), 500);
     assert_int_equal(pool_stat(p, JOBQ_STAT_DEAD), 4);
-    assert_int_equal(add_dead(p->queue, NULL, "crash").crashed, 4);
+    assert_int_equal(summarize_dead(p->queue, NULL, "crash").crashed, 4);
 }
 
 /* When the whole worker dies, only the running jobs are charged. */
@@ -183,7 +183,7 @@ static void test_c5_worker_vanishes(void **state)
     wait_until(pool_stat(p, JOBQ_STAT_DEAD) == 2, 30);
     assert_int_equal(pool_ledger(p, "begin note"), 600);
     assert_int_equal(pool_ledger(p, "begin deaf"), 2);
-    sum = add_dead(p->queue, p, "deaf");
+    sum = summarize_dead(p->queue, p, "deaf");
     assert_int_equal(sum.crashed, 2);
     assert_int_equal(sum.begun, 2);
     pool_signal(p, SIGTERM);
@@ -200,15 +200,14 @@ static void test_c5_slow_worker_vanishes(void **state)
     wait_until(pool_ledger(p, "end nap") >= 10, 30);
     kill_all(p);
     assert_int_equal(pool_run(p, "processes=4 lease=1 stop_when_empty_for=2.5"), 0);
-    sum = add_dead(p->queue, p, "nap");
+    sum = summarize_dead(p->queue, p, "nap");
     assert_int_equal(pool_ledger(p, "begin nap"), 60 - (sum.count - sum.begun));
-    assert_in_range(sum.count, 0,
-                    2); /* what ran; what had just been told of and did not come to it */
+    assert_in_range(sum.count, 0, 2); /* jobs that were running, or recorded as about to start */
     assert_int_equal(sum.crashed, sum.count);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
 }
 
-/* Never twice: whatever is killed whenever, none of them begins again. */
+/* A final attempt never starts twice, regardless of when processes are killed. */
 static void test_c5_never_twice(void **state)
 {
     enum { JOBS = 1500, KILLS = 4 };
@@ -227,7 +226,7 @@ static void test_c5_never_twice(void **state)
         kill_all(p);
     }
     assert_int_equal(pool_run(p, "processes=2 lease=1 stop_when_empty_for=2.5"), 0);
-    sum = add_dead(p->queue, NULL, "note");
+    sum = summarize_dead(p->queue, NULL, "note");
     print_message("%d dead of %d, of which %d did not begin\n", sum.count, JOBS,
                   JOBS - pool_ledger(p, "begin note"));
     assert_int_equal(crowd_count_ids(p, "begin"), pool_ledger(p, "begin note"));
@@ -240,10 +239,14 @@ static void test_c5_never_twice(void **state)
 int main(void)
 {
     static const store_test tests[] = {
-        STORE_TEST(test_c5_runs_once),       STORE_TEST(test_c5_runs_once_by_four),
-        STORE_TEST(test_c5_slow_ones),       STORE_TEST(test_c5_last_crash),
-        STORE_TEST(test_c5_mixed),           STORE_TEST(test_c5_child_dies),
-        STORE_TEST(test_c5_worker_vanishes), STORE_TEST(test_c5_slow_worker_vanishes),
+        STORE_TEST(test_c5_runs_once),
+        STORE_TEST(test_c5_runs_once_with_four_children),
+        STORE_TEST(test_c5_slow_jobs_run_once),
+        STORE_TEST(test_c5_last_crash),
+        STORE_TEST(test_c5_mixed),
+        STORE_TEST(test_c5_child_dies),
+        STORE_TEST(test_c5_worker_vanishes),
+        STORE_TEST(test_c5_slow_worker_vanishes),
         STORE_TEST(test_c5_never_twice),
     };
 

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Time limits from outside (rules I1, I2; cases B050, B074, B078).
+ * Enforcement of job timeouts (rules I1, I2; cases B050, B074, B078).
  */
 #include "harness/stores.h"
 #include "process/pool.h"
 
 #include "util/clock.h"
 
-/* The exception comes at T, also out of a sleep: SIGURG ends it. */
-static void test_soft(void **state)
+/* The handler is interrupted at its timeout. SIGURG also wakes it from sleep(). */
+static void test_timeout_interrupts_handler(void **state)
 {
     pool *p = *state;
     const int64_t start_ms = jobq__clock_mono_ms();
@@ -24,8 +24,9 @@ static void test_soft(void **state)
     assert_false(pool_said(p, "by signal"));
 }
 
-/* Deaf: killed when it could not be delivered within min(1 s, grace); the next job runs. */
-static void test_hard(void **state)
+/* A handler that does not receive the interrupt within min(1 s, grace) is killed. Later jobs
+ * run. */
+static void test_unresponsive_handler_is_killed(void **state)
 {
     pool *p = *state;
     const int64_t start_ms = jobq__clock_mono_ms();
@@ -41,8 +42,8 @@ static void test_hard(void **state)
     assert_true(pool_said(p, "Timed out: "));
 }
 
-/* Delivered and swallowed: the full grace, then the kill. */
-static void test_swallowed(void **state)
+/* A handler that receives but ignores the interrupt is killed after the full grace period. */
+static void test_killed_after_grace_period(void **state)
 {
     pool *p = *state;
     const int64_t start_ms = jobq__clock_mono_ms();
@@ -51,7 +52,7 @@ static void test_swallowed(void **state)
     strcpy(id, pool_push(p, "stubborn", 60000, "timeout=0.2 backoff=100"));
     assert_int_equal(pool_run(p, "stop_when_empty=1 timeout_grace=1.5"), 0);
     assert_true(jobq__clock_mono_ms() - start_ms >= 1700);
-    assert_int_equal(pool_ledger(p, "swallowed"), 1); /* asked once */
+    assert_int_equal(pool_ledger(p, "swallowed"), 1); /* interrupted only once */
     assert_string_equal(pool_job(p, id), "delayed 1 0 1");
 }
 
@@ -69,7 +70,7 @@ static void test_ignored_timeout(void **state)
     assert_int_equal(pool_ledger(p, "end stubborn"), 1);
 }
 
-/* Case B050: the processes it started go with it, before the job can run again. */
+/* Case B050: the handler's subprocesses are killed with it, before the job can run again. */
 static void test_group_is_killed(void **state)
 {
     pool *p = *state;
@@ -77,7 +78,7 @@ static void test_group_is_killed(void **state)
     pool_push(p, "program", 60000, "timeout=0.3 backoff=100");
     assert_int_equal(pool_run(p, "stop_when_empty=1 timeout_grace=0.2"), 0);
     assert_int_equal(pool_ledger(p, "end program"), 0);
-    wait_until(kill(-pool_runner(p, "program program"), 0) != 0, 10); /* nobody left in its group */
+    wait_until(kill(-pool_runner(p, "program program"), 0) != 0, 10); /* the group is empty */
 }
 
 static void test_fail_on_timeout(void **state)
@@ -90,7 +91,7 @@ static void test_fail_on_timeout(void **state)
     assert_string_equal(pool_job(p, id), "dead 1 0 1");
 }
 
-/* Case B074, short: a pool of four whose jobs all overrun keeps its size and ends. */
+/* Case B074, shortened: a pool keeps replacing its children when every job times out. */
 static void test_all_overrun(void **state)
 {
     pool *p = *state;
@@ -107,14 +108,14 @@ static void test_all_overrun(void **state)
 int main(void)
 {
     static const store_test tests[] = {
-        STORE_TEST(test_soft),
-        STORE_TEST(test_hard),
-        STORE_TEST(test_swallowed),
+        STORE_TEST(test_timeout_interrupts_handler),
+        STORE_TEST(test_unresponsive_handler_is_killed),
+        STORE_TEST(test_killed_after_grace_period),
         STORE_TEST(test_ignored_timeout),
         STORE_TEST(test_group_is_killed),
         STORE_TEST(test_fail_on_timeout),
     };
-    /* the store plays no part in these */
+    /* These tests do not depend on the store. */
     const struct CMUnitTest others[] = {
         cmocka_unit_test_setup_teardown(test_all_overrun, pool_set_up, pool_tear_down),
     };

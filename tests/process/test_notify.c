@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * What a service manager hears (rule G5): ready once jobs are taken, alive while the worker runs,
- * stopping from the first request on; from the process that it started, and from no other.
+ * systemd notifications (rule G5): READY when the worker accepts jobs, WATCHDOG while it runs and
+ * STOPPING at the first stop request. All must come from the main process.
  */
 #include "process/pool.h"
 
@@ -12,7 +12,7 @@
 typedef struct {
     pool pool;
     int fd;
-    char heard[8192]; /* "READY=1|..." */
+    char received[8192]; /* "READY=1|..." */
     pid_t main_pid;
 } fixture;
 
@@ -56,7 +56,7 @@ static int tear_down(void **state)
 }
 
 /* Takes one message; every one must come from the worker's main process. */
-static bool take_one(fixture *f)
+static bool receive_message(fixture *f)
 {
     char text[128], control[256];
     struct iovec part = {text, sizeof(text) - 1};
@@ -66,28 +66,28 @@ static bool take_one(fixture *f)
                        .msg_controllen = sizeof(control)};
     const ssize_t n = recvmsg(f->fd, &m, 0);
     const struct cmsghdr *c = n > 0 ? CMSG_FIRSTHDR(&m) : NULL;
-    struct ucred who;
+    struct ucred sender;
 
     if (n <= 0)
         return false;
     assert_non_null(c);
-    memcpy(&who, CMSG_DATA(c), sizeof(who));
+    memcpy(&sender, CMSG_DATA(c), sizeof(sender));
     if (f->pool.pid)
         f->main_pid = f->pool.pid;
-    assert_int_equal(who.pid, f->main_pid);
+    assert_int_equal(sender.pid, f->main_pid);
     text[n] = '\0';
-    assert_true(strlen(f->heard) + (size_t)n + 2 < sizeof(f->heard));
-    strcat(strcat(f->heard, text), "|");
+    assert_true(strlen(f->received) + (size_t)n + 2 < sizeof(f->received));
+    strcat(strcat(f->received, text), "|");
     return true;
 }
 
-static int heard(fixture *f, const char *word)
+static int received(fixture *f, const char *word)
 {
     int n = 0;
 
-    while (take_one(f))
+    while (receive_message(f))
         ;
-    for (const char *p = f->heard; (p = strstr(p, word)); p++)
+    for (const char *p = f->received; (p = strstr(p, word)); p++)
         n++;
     return n;
 }
@@ -98,15 +98,15 @@ static void check_service(fixture *f, const char *options)
 {
     pool_push(&f->pool, "note", 0, NULL);
     pool_start(&f->pool, options);
-    wait_until(heard(f, "READY=1|") == 1, 20);
+    wait_until(received(f, "READY=1|") == 1, 20);
     wait_until(pool_ledger(&f->pool, "end note") == 1, 20);
-    assert_int_equal(heard(f, "STOPPING=1|"), 0);
+    assert_int_equal(received(f, "STOPPING=1|"), 0);
     pool_signal(&f->pool, SIGTERM);
     assert_int_equal(pool_wait(&f->pool, 20), 0);
-    assert_int_equal(heard(f, "STOPPING=1|"), 1);
-    assert_int_equal(heard(f, "READY=1|"), 1);
-    assert_int_equal(heard(f, "WATCHDOG=1|"), 0);
-    assert_non_null(strstr(f->heard, "READY=1|STOPPING=1|"));
+    assert_int_equal(received(f, "STOPPING=1|"), 1);
+    assert_int_equal(received(f, "READY=1|"), 1);
+    assert_int_equal(received(f, "WATCHDOG=1|"), 0);
+    assert_non_null(strstr(f->received, "READY=1|STOPPING=1|"));
 }
 
 static void test_g5_socket(void **state)
@@ -132,7 +132,7 @@ static void test_g5_inline(void **state)
     check_service(f, "processes=0");
 }
 
-/* Alive twice per interval, whatever the handlers do, and while it drains. */
+/* The worker pings twice per watchdog interval, even while a handler blocks or during a drain. */
 static void test_g5_watchdog(void **state)
 {
     fixture *f = *state;
@@ -144,16 +144,16 @@ static void test_g5_watchdog(void **state)
     setenv("WATCHDOG_USEC", "200000", 1);
     pool_push(&f->pool, "deaf", 60000, NULL);
     pool_start(&f->pool, "processes=1");
-    wait_until(heard(f, "WATCHDOG=1|") >= 3, 20);
+    wait_until(received(f, "WATCHDOG=1|") >= 3, 20);
     pool_signal(&f->pool, SIGTERM);
-    wait_until(heard(f, "STOPPING=1|") == 1, 20);
-    before = heard(f, "WATCHDOG=1|");
-    wait_until(heard(f, "WATCHDOG=1|") >= before + 2, 20);
+    wait_until(received(f, "STOPPING=1|") == 1, 20);
+    before = received(f, "WATCHDOG=1|");
+    wait_until(received(f, "WATCHDOG=1|") >= before + 2, 20);
     pool_signal(&f->pool, SIGTERM);
     assert_int_equal(pool_wait(&f->pool, 20), 13); /* the second signal interrupted the job */
 }
 
-/* Idle for long, too: nothing else wakes the worker then. */
+/* An idle worker must wake up to send watchdog pings. */
 static void test_g5_idle_watchdog(void **state)
 {
     fixture *f = *state;
@@ -163,18 +163,17 @@ static void test_g5_idle_watchdog(void **state)
     listen_at(f, name);
     setenv("WATCHDOG_USEC", "400000", 1);
     for (int processes = 0; processes < 2; processes++) {
-        f->heard[0] = '\0';
+        f->received[0] = '\0';
         pool_start(&f->pool, processes ? "processes=1" : "processes=0");
-        wait_until(heard(f, "WATCHDOG=1|") >= 5, 20);
+        wait_until(received(f, "WATCHDOG=1|") >= 5, 20);
         pool_signal(&f->pool, SIGTERM);
         assert_int_equal(pool_wait(&f->pool, 20), 0);
-        heard(f, "the rest");
+        received(f, "the rest");
     }
 }
 
-/* The watchdog's variables may be another process's; no socket, or one that is gone, disturbs
- * nobody. */
-static void test_g5_not_for_us(void **state)
+/* The worker ignores a watchdog meant for another process, and a missing or invalid socket. */
+static void test_g5_ignores_unusable_settings(void **state)
 {
     fixture *f = *state;
     char name[64];
@@ -188,7 +187,7 @@ static void test_g5_not_for_us(void **state)
     f->pool.pid = 0;
     close(f->fd);
     f->fd = -1;
-    assert_null(strstr(f->heard, "WATCHDOG"));
+    assert_null(strstr(f->received, "WATCHDOG"));
     pool_push(&f->pool, "note", 0, NULL);
     assert_int_equal(pool_run(&f->pool, "processes=1 stop_when_empty=1"), 0);
     setenv("NOTIFY_SOCKET", "relative", 1);
@@ -200,8 +199,11 @@ static void test_g5_not_for_us(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(test_g5_socket),        TEST(test_g5_inline),     TEST(test_g5_watchdog),
-        TEST(test_g5_idle_watchdog), TEST(test_g5_not_for_us),
+        TEST(test_g5_socket),
+        TEST(test_g5_inline),
+        TEST(test_g5_watchdog),
+        TEST(test_g5_idle_watchdog),
+        TEST(test_g5_ignores_unusable_settings),
     };
 
     return cmocka_run_group_tests_name("process/notify", tests, NULL, NULL);

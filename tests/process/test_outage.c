@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The store is away or somebody else's: rules K1, K2, D6, J1; and what the dispatcher does with a
- * child that is free (C5), with what it holds while paused (H2) and with large bodies.
+ * A locked or broken SQLite store (rules K1, K2, D6, J1), and the scheduling of prefetched jobs
+ * when a child is idle (C5) or the worker is paused (H2).
  */
 #include "process/pool.h"
 
@@ -23,7 +23,7 @@ static void unlock_store(sqlite3 *db)
     sqlite3_close(db);
 }
 
-/* Rules D6, K1: the store is locked when jobs end; their results are settled when it is back. */
+/* Rules D6, K1: jobs that finish while the store is locked are settled when it recovers. */
 static void test_results_survive_an_outage(void **state)
 {
     pool *p = *state;
@@ -53,9 +53,9 @@ static void break_store(const pool *p)
     sqlite3_close(db);
 }
 
-/* Rule K1: a store that renews leases but hands out nothing is unreadable: with a short lease there
- * is a renewal between any two attempts. */
-static void test_renewals_are_no_comfort(void **state)
+/* Rule K1: successful heartbeats do not reset the count of failed fetches. The short lease puts a
+ * heartbeat between any two fetches. */
+static void test_heartbeats_do_not_reset_failures(void **state)
 {
     pool *p = *state;
 
@@ -67,9 +67,9 @@ static void test_renewals_are_no_comfort(void **state)
     assert_true(pool_said(p, "Stopping: the queue has been unreadable 3 times running"));
 }
 
-/* Rule K1: given up after so many failures, exit 1; lost results are said and come back by
- * lease. */
-static void test_gives_up(void **state)
+/* Rule K1: the worker exits with 1 after max_reserve_failures and logs the lost results. Their jobs
+ * stay in the store until they are rescued. */
+static void test_exits_after_max_failures(void **state)
 {
     pool *p = *state;
     sqlite3 *db;
@@ -86,8 +86,8 @@ static void test_gives_up(void **state)
     assert_int_equal(pool_stat(p, JOBQ_STAT_RESERVED) + pool_stat(p, JOBQ_STAT_READY), 1);
 }
 
-/* Rules H1, J2: a stop request is heard while the store is unreadable. */
-static void test_term_while_away(void **state)
+/* Rules H1, J2: the worker accepts a stop request during an outage. */
+static void test_sigterm_during_outage(void **state)
 {
     pool *p = *state;
     sqlite3 *db;
@@ -107,8 +107,8 @@ static void test_term_while_away(void **state)
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
 }
 
-/* Architecture: short jobs do not wait behind a long one while a child is free. */
-static void test_short_beside_long(void **state)
+/* Short jobs do not wait behind a long one while another child is idle. */
+static void test_long_job_does_not_block_others(void **state)
 {
     pool *p = *state;
 
@@ -123,7 +123,7 @@ static void test_short_beside_long(void **state)
 }
 
 /* Jobs prefetched behind a long one go back to the store, for other workers. */
-static void test_nothing_hoarded_behind_long(void **state)
+static void test_requeues_jobs_behind_long_job(void **state)
 {
     pool *p = *state;
 
@@ -139,7 +139,7 @@ static void test_nothing_hoarded_behind_long(void **state)
     assert_int_equal(pool_ledger(p, "begin note") + (int)pool_stat(p, JOBQ_STAT_READY), 150);
 }
 
-/* Mechanisms, blame: every job on its last try is announced first; all of them run all the same. */
+/* Final attempts must be recorded in the store before they start. All of them still run. */
 static void test_last_tries(void **state)
 {
     pool *p = *state;
@@ -151,7 +151,7 @@ static void test_last_tries(void **state)
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
 }
 
-/* Architecture: a killed dispatcher is replaced, nothing is lost or run twice. */
+/* A killed dispatcher is replaced, and no job is lost or run twice. */
 static void test_dispatcher_killed_under_load(void **state)
 {
     pool *p = *state;
@@ -181,8 +181,8 @@ static pid_t stop_dispatcher(pool *p)
     return dispatcher;
 }
 
-/* Rules C3, C5, C11: a worker that slept through its lease loses its jobs; its result is
- * refused. */
+/* Rules C3, C5, C11: a worker suspended past its lease loses its job, and its result is
+ * rejected. */
 static void test_lease_lost(void **state)
 {
     pool *p = *state;
@@ -205,7 +205,7 @@ static void test_lease_lost(void **state)
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
 }
 
-static void make_anew(pool *p)
+static void delete_database(pool *p)
 {
     char wal[300], shm[300];
 
@@ -217,7 +217,7 @@ static void make_anew(pool *p)
     unlink(shm);
 }
 
-/* Rule K2: an idle worker whose file vanished finds the new one, not only at its next renewal. */
+/* Rule K2: an idle worker notices a replaced database file before its next heartbeat. */
 static void test_file_replaced(void **state)
 {
     pool *p = *state;
@@ -226,7 +226,7 @@ static void test_file_replaced(void **state)
     pool_start(p, "processes=1 lease=600");
     wait_until(pool_ledger(p, "end note") == 1, 10);
     wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 10);
-    make_anew(p);
+    delete_database(p);
     pool_push(p, "note", 0, NULL);
     wait_until(pool_ledger(p, "end note") == 2, 20);
     pool_signal(p, SIGTERM);
@@ -234,7 +234,7 @@ static void test_file_replaced(void **state)
 }
 
 /* Rule H2. */
-static void test_pause_gives_back(void **state)
+static void test_pause_requeues_prefetched(void **state)
 {
     pool *p = *state;
 
@@ -257,15 +257,15 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_results_survive_an_outage),
-        TEST(test_gives_up),
-        TEST(test_renewals_are_no_comfort),
-        TEST(test_term_while_away),
-        TEST(test_short_beside_long),
-        TEST(test_nothing_hoarded_behind_long),
+        TEST(test_exits_after_max_failures),
+        TEST(test_heartbeats_do_not_reset_failures),
+        TEST(test_sigterm_during_outage),
+        TEST(test_long_job_does_not_block_others),
+        TEST(test_requeues_jobs_behind_long_job),
         TEST(test_last_tries),
         TEST(test_dispatcher_killed_under_load),
         TEST(test_lease_lost),
-        TEST(test_pause_gives_back),
+        TEST(test_pause_requeues_prefetched),
         TEST(test_file_replaced),
     };
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * What handlers print (rules D7, G4; case B149): whole lines that nobody else's share, in order,
- * nothing lost at a kill, and output that nobody takes ends no handler and holds nobody up.
+ * Handler output (rules D7, G4; case B149). Lines stay intact and in order, and survive a kill. An
+ * unwritable destination neither fails handlers nor blocks the worker.
  */
 #include "process/pool.h"
 
@@ -25,7 +25,8 @@ static int count(const char *text, const char *part)
     return n;
 }
 
-/* Where that stands first; it must. */
+/* Returns the offset of the first match of the formatted string. Fails the test if there is
+ * none. */
 JOBQ_PRINTF(2, 3) static int position(const char *text, const char *format, ...)
 {
     char part[300];
@@ -46,7 +47,7 @@ static bool begins(const char *line, const char *with)
     return strncmp(line, with, strlen(with)) == 0;
 }
 
-static bool is_own_line(const char *line)
+static bool is_worker_line(const char *line)
 {
     static const char *const starts[] = {"[20", "Worker ", "Stopping: ", "Ran "};
 
@@ -56,7 +57,7 @@ static bool is_own_line(const char *line)
     return false;
 }
 
-/* "<ID 7 ID>", on stderr with "!": a line of "prints", its number; -1: it is none. */
+/* Returns N from a line "<ID N ID>" (followed by "!" on stderr), or -1 for any other line. */
 static int number_of(const char *line)
 {
     char first[64], last[64];
@@ -68,7 +69,7 @@ static int number_of(const char *line)
     return number;
 }
 
-/* Every line is one of the worker's or a whole one of "prints"; how many of these. */
+/* Checks that every line is intact, and returns the number written by the "prints" handler. */
 static int check_lines(char *text)
 {
     char *rest = text, *line;
@@ -77,7 +78,7 @@ static int check_lines(char *text)
     while ((line = strsep(&rest, "\n")) && (rest || *line)) {
         if (number_of(line) >= 0)
             n++;
-        else if (!is_own_line(line))
+        else if (!is_worker_line(line))
             fail_msg("no whole line: \"%s\"", line);
     }
     return n;
@@ -87,7 +88,7 @@ static int check_lines(char *text)
 
 enum { JOBS = 60, LINES = 30 };
 
-/* Rule D7: one after the other, before the worker's line about the job. */
+/* Rule D7: a job's lines appear in order, before the worker's log line for that job. */
 static void check_order(const char *text, const char *id)
 {
     int last = -1;
@@ -130,7 +131,7 @@ static int read_file(const char *path, char *text, size_t size)
     return (int)n;
 }
 
-/* Standard error stays there. */
+/* Standard error is kept separate from standard output. */
 static void test_d7_two_streams(void **state)
 {
     static char err[1 << 20];
@@ -159,8 +160,8 @@ static void check_tail_order(pool *p, const char *id)
     free(text);
 }
 
-/* Text left in stdio's buffer, and a last line without its end. */
-static void test_g4_before_its_line(void **state)
+/* Buffered text and an unterminated last line are flushed before the job's log line. */
+static void test_g4_output_precedes_log_line(void **state)
 {
     pool *p = *state;
     char id[129];
@@ -170,8 +171,8 @@ static void test_g4_before_its_line(void **state)
     check_tail_order(p, id);
 }
 
-/* The same on a machine so busy that both come to the main process at once. */
-static void test_g4_before_its_line_late(void **state)
+/* The order also holds when the master receives the output and the log line together. */
+static void test_g4_order_with_delayed_master(void **state)
 {
     pool *p = *state;
     char id[129];
@@ -182,7 +183,7 @@ static void test_g4_before_its_line_late(void **state)
     pool_signal(p, SIGSTOP);
     strcpy(id, pool_push(p, "says", 0, NULL));
     wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 20);
-    usleep(100000); /* the dispatcher has said so, too */
+    usleep(100000); /* let the dispatcher send its log line */
     pool_signal(p, SIGCONT);
     wait_until(pool_said(p, id), 20);
     pool_signal(p, SIGTERM);
@@ -190,7 +191,7 @@ static void test_g4_before_its_line_late(void **state)
     check_tail_order(p, id);
 }
 
-/* Case B149: an idle child's line without an end does not wait for the child's end. */
+/* Case B149: an unterminated line is flushed when the child is idle, not only when it exits. */
 static void test_b149_tail_of_idle_child(void **state)
 {
     pool *p = *state;
@@ -203,7 +204,7 @@ static void test_b149_tail_of_idle_child(void **state)
     assert_int_equal(pool_wait(p, 20), 0);
 }
 
-/* Bytes of any kind pass; a line without end passes in pieces. */
+/* Binary data passes through unchanged, and overlong lines are split. */
 static void test_d7_long_and_binary(void **state)
 {
     enum { N = 300000 };
@@ -225,11 +226,11 @@ static void test_d7_long_and_binary(void **state)
             assert_int_equal(bytes % JOBQ__LINE_MAX, 0);
         }
     assert_int_equal(*at, '\n');
-    assert_true(is_own_line(strtok(at + 1, "\n")));
+    assert_true(is_worker_line(strtok(at + 1, "\n")));
 }
 
-/* Rule D7: it is the handler's own affair what its descriptors are. */
-static void test_d7_replaced(void **state)
+/* Rule D7: a handler may redirect or close stdout and stderr. */
+static void test_d7_handler_redirects_output(void **state)
 {
     pool *p = *state;
 
@@ -259,7 +260,7 @@ static void test_g4_json(void **state)
     pool_push_many(p, "prints", 9, NULL, 2);
     p->stderr_fd = open("/dev/null", O_WRONLY | O_CLOEXEC);
     assert_int_equal(pool_run(p, "processes=2 stop_when_empty=1 output=json"), 0);
-    strcpy(id, pool_push(p, "says", 0, NULL)); /* nothing is printed right behind its text */
+    strcpy(id, pool_push(p, "says", 0, NULL)); /* no other output follows its last line */
     assert_int_equal(pool_run(p, "stop_when_empty=1 output=json"), 0);
     close(p->stderr_fd);
     rest = text = pool_output(p);
@@ -276,7 +277,7 @@ static void test_g4_json(void **state)
 
 /* ---- kills ----------------------------------------------------------------------------------- */
 
-/* Case B149: killed in the middle of a line, by anybody or by its time limit. */
+/* Case B149: a partial line is preserved when the child is killed externally or by a timeout. */
 static void check_killed(pool *p, const char *id, const char *word)
 {
     char *text = pool_output(p);
@@ -310,7 +311,7 @@ static void test_b149_time_limit(void **state)
     check_killed(p, id, "Timed out");
 }
 
-/* Rule C5: another dispatcher takes over; what children print meanwhile comes through. */
+/* Rule C5: no output is lost while the dispatcher is being replaced. */
 static void test_dispatcher_killed(void **state)
 {
     pool *p = *state;
@@ -323,13 +324,13 @@ static void test_dispatcher_killed(void **state)
     assert_int_equal(pool_wait(p, 60), 0);
     text = pool_output(p);
     assert_int_equal(count(text, "error: the dispatcher died"), 1);
-    memcpy(strstr(text, "error:"), "[20", 3); /* all others are the usual ones */
+    memcpy(strstr(text, "error:"), "[20", 3); /* make check_lines() accept this line */
     assert_int_equal(check_lines(text), 100 * (LINES + LINES / 3));
     free(text);
     assert_int_equal(pool_ledger(p, "end prints"), 100);
 }
 
-/* Rule H3: the master is gone; the dispatcher's last lines go out all the same. */
+/* Rule H3: the dispatcher's last log lines are written even if the master has died. */
 static void test_master_killed(void **state)
 {
     pool *p = *state;
@@ -344,7 +345,7 @@ static void test_master_killed(void **state)
     assert_true(pool_said(p, "Crashed: nap"));
 }
 
-/* ---- nobody takes it ------------------------------------------------------------------------- */
+/* ---- unwritable output ----------------------------------------------------------------------- */
 
 static void test_b149_closed(void **state)
 {
@@ -399,7 +400,7 @@ static void fill_up(const char *path)
     close(fd);
 }
 
-/* Lines of the log that are whole; those that are not fail. Adds up what was dropped. */
+/* Counts the intact "processed" lines, and sums the reported number of dropped lines. */
 static int count_whole_lines(const char *path, int *dropped)
 {
     FILE *f = fopen(path, "r");
@@ -412,7 +413,7 @@ static int count_whole_lines(const char *path, int *dropped)
         const size_t length = strlen(line);
 
         if (length < 2 || line[0] != '{' || strcmp(line + length - 2, "}\n") != 0)
-            continue; /* the one that was torn */
+            continue; /* truncated by the full disk */
         n += event && strncmp(event + 9, "processed\"", 10) == 0;
         if (strstr(line, "\"event\":\"dropped\"") &&
             sscanf(strstr(line, "\"lines\":"), "\"lines\":%d", &lost) == 1)
@@ -423,22 +424,22 @@ static int count_whole_lines(const char *path, int *dropped)
     return n;
 }
 
-/* Rules G4, J1, case B149: the disk of the log fills up under the worker and is cleared again: it
- * works on, what comes after is whole lines, and what was lost is counted to the line. */
+/* Rules G4, J1, case B149: the worker keeps running while the log disk is full. Afterwards it
+ * writes intact lines again and reports exactly how many it dropped. */
 static void test_g4_full_log_disk(void **state)
 {
     pool *p = *state;
-    char folder[200], log[256], filler[256];
+    char directory[200], log[256], filler[256];
     int dropped = 0, logged;
 
-    snprintf(folder, sizeof(folder), "%s/disk", jobq_test_folder());
-    mkdir(folder, 0700);
-    if (geteuid() != 0 || mount("tmpfs", folder, "tmpfs", 0, "size=256k") != 0) {
+    snprintf(directory, sizeof(directory), "%s/disk", jobq_test_folder());
+    mkdir(directory, 0700);
+    if (geteuid() != 0 || mount("tmpfs", directory, "tmpfs", 0, "size=256k") != 0) {
         print_message("skipped: a small disk needs root and mount\n");
         skip();
     }
-    snprintf(log, sizeof(log), "%s/log", folder);
-    snprintf(filler, sizeof(filler), "%s/filler", folder);
+    snprintf(log, sizeof(log), "%s/log", directory);
+    snprintf(filler, sizeof(filler), "%s/filler", directory);
     p->stdout_fd = open(log, O_CREAT | O_WRONLY | O_APPEND | O_CLOEXEC, 0600);
     pool_push_many(p, "nap", 1, NULL, 50);
     pool_start(p, "processes=2 output=json");
@@ -457,10 +458,10 @@ static void test_g4_full_log_disk(void **state)
     print_message("%d of 250 in the log, %d dropped\n", logged, dropped);
     assert_true(dropped > 50 && logged >= 100);
     assert_int_equal(logged + dropped, 250);
-    umount2(folder, MNT_DETACH);
+    umount2(directory, MNT_DETACH);
 }
 
-/* A pipe that nobody reads: the first handler waits a second, then everything goes on. */
+/* A pipe that is never read blocks the first handler for one second. Jobs then continue. */
 static void test_b149_full_pipe(void **state)
 {
     static char text[1 << 20];
@@ -484,7 +485,7 @@ static void test_b149_full_pipe(void **state)
     close(fds[1]);
 }
 
-/* The part of a JSON line behind "KEY": (up to the next , or }); NULL: it has none. */
+/* Returns the raw value of a field in a JSON line, or NULL if the field is missing. */
 static const char *field_of(const char *line, const char *key)
 {
     static char value[256];
@@ -527,8 +528,8 @@ static void check_fields(const char *line)
     }
 }
 
-/* Rules G4, D7, case B149: children are killed while all of them print. Every line is an object of
- * its own with its fields, and what a job had printed when it ended is all there. */
+/* Rules G4, D7, case B149: children are killed while printing. Every line is still a complete JSON
+ * object, and no output of a completed job is lost. */
 static void test_g4_json_and_kills(void **state)
 {
     enum { MANY = 400 };
@@ -562,18 +563,18 @@ static void test_g4_json_and_kills(void **state)
     }
     print_message("%d lines printed, %d jobs, %d kills\n", printed, processed, kills);
     assert_int_equal(processed, MANY + 3);
-    assert_true(printed >= MANY * LINES); /* and those of attempts that were killed */
+    assert_true(printed >= MANY * LINES); /* killed attempts add more lines */
     assert_null(strstr(text, "\"event\":\"dropped\""));
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
     free(text);
 }
 
-/* ---- very much of it ------------------------------------------------------------------------- */
+/* ---- high volume ----------------------------------------------------------------------------- */
 
 enum { FLOOD_KB = 100000, FLOODED = FLOOD_KB * 1000 };
 
-/* Reads so many bytes of the flood; how many newlines. */
-static size_t take(int fd, size_t most, size_t *lines)
+/* Reads about `most` bytes and returns the number read. Adds the newline count to *lines. */
+static size_t read_output(int fd, size_t most, size_t *lines)
 {
     static char bytes[1 << 16];
     struct pollfd p = {.fd = fd, .events = POLLIN};
@@ -591,8 +592,8 @@ static size_t take(int fd, size_t most, size_t *lines)
     return taken;
 }
 
-/* Rule D7: a handler prints 100 MB, slowed by its reader. Nothing is lost, the lease of a second is
- * renewed all the time, and the other child's jobs are done as if nothing was. */
+/* Rule D7: a handler prints 100 MB to a slow reader. No output is lost, the one-second lease does
+ * not expire, and the other child keeps running jobs. */
 static void test_d7_flood(void **state)
 {
     pool *p = *state;
@@ -606,7 +607,7 @@ static void test_d7_flood(void **state)
     pool_start(p, "processes=2 lease=1 output=quiet");
     close(fds[1]);
     while (taken < FLOODED) {
-        const size_t n = take(fds[0], 10000000, &lines);
+        const size_t n = read_output(fds[0], 10000000, &lines);
         const int64_t start_ms = jobq__clock_mono_ms();
 
         if (n == 0)
@@ -614,14 +615,14 @@ static void test_d7_flood(void **state)
         taken += n;
         pool_push(p, "note", 0, NULL);
         notes++;
-        wait_until(pool_ledger(p, "end note") == notes, 20); /* the flood waits in its pipe */
+        wait_until(pool_ledger(p, "end note") == notes, 20); /* the pipe is not read meanwhile */
         if (jobq__clock_mono_ms() - start_ms > slowest_ms)
             slowest_ms = jobq__clock_mono_ms() - start_ms;
     }
     wait_until(pool_ledger(p, "end floods") == 1, 20);
     pool_signal(p, SIGTERM);
     assert_int_equal(pool_wait(p, 20), 0);
-    assert_int_equal(taken + take(fds[0], 1000, &lines), FLOODED);
+    assert_int_equal(taken + read_output(fds[0], 1000, &lines), FLOODED);
     assert_int_equal(lines, FLOOD_KB);
     assert_true(slowest_ms < 5000);
     assert_false(pool_said(p, "dropped"));
@@ -629,16 +630,16 @@ static void test_d7_flood(void **state)
     close(fds[0]);
 }
 
-/* ---- what children leave behind -------------------------------------------------------------- */
+/* ---- detached subprocesses ------------------------------------------------------------------- */
 
 static bool is_alive(pid_t pid)
 {
     return kill(pid, 0) == 0;
 }
 
-/* A process that holds the pipe of a child that is gone holds nobody up, and is not harmed while
- * the worker lives. */
-static void test_d7_left_behind(void **state)
+/* A detached process that holds an exited child's pipe is not killed and does not block the
+ * worker. */
+static void test_d7_detached_process_holds_pipe(void **state)
 {
     pool *p = *state;
     pid_t left;
@@ -658,7 +659,7 @@ static void test_d7_left_behind(void **state)
     kill(left, SIGKILL);
 }
 
-/* ---- cutting --------------------------------------------------------------------------------- */
+/* ---- line splitting -------------------------------------------------------------------------- */
 
 static void append(void *payload, const char *lines, size_t n)
 {
@@ -668,8 +669,8 @@ static void append(void *payload, const char *lines, size_t n)
     jobq__buf_add(b, lines, n);
 }
 
-/* Whatever the pieces: the same lines. */
-static void test_d7_cutting(void **state)
+/* The resulting lines do not depend on how the input is fragmented. */
+static void test_d7_line_splitting(void **state)
 {
     static const char text[] = "a\nbc\n\n\ndef\nx";
 
@@ -691,7 +692,7 @@ static void test_d7_cutting(void **state)
     }
 }
 
-/* A line of exactly the longest length stays one; one byte more makes two. */
+/* A line of the maximum length stays intact. One more byte splits it. */
 static void test_d7_longest_line(void **state)
 {
     static char text[JOBQ__LINE_MAX + 2];
@@ -707,7 +708,7 @@ static void test_d7_longest_line(void **state)
             for (size_t i = 0; i <= n; i += step)
                 jobq__lines_add(&lines, text + i, n + 1 - i < step ? n + 1 - i : step, append,
                                 &out);
-            if (step > n && n > JOBQ__LINE_MAX) /* came as a whole: need not be kept */
+            if (step > n && n > JOBQ__LINE_MAX) /* arrived whole, so it was not buffered */
                 assert_int_equal(out.n, n + 1);
             else
                 assert_int_equal(out.n, n + 1 + (n > JOBQ__LINE_MAX));
@@ -722,15 +723,15 @@ static void test_d7_longest_line(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_d7_cutting),
+        cmocka_unit_test(test_d7_line_splitting),
         cmocka_unit_test(test_d7_longest_line),
         TEST(test_d7_whole_lines),
         TEST(test_d7_two_streams),
-        TEST(test_g4_before_its_line),
-        TEST(test_g4_before_its_line_late),
+        TEST(test_g4_output_precedes_log_line),
+        TEST(test_g4_order_with_delayed_master),
         TEST(test_b149_tail_of_idle_child),
         TEST(test_d7_long_and_binary),
-        TEST(test_d7_replaced),
+        TEST(test_d7_handler_redirects_output),
         TEST(test_g4_json),
         TEST(test_b149_killed),
         TEST(test_g4_json_and_kills),
@@ -743,7 +744,7 @@ int main(void)
         TEST(test_g4_full_log_disk),
         TEST(test_b149_full_pipe),
         TEST(test_d7_flood),
-        TEST(test_d7_left_behind),
+        TEST(test_d7_detached_process_holds_pipe),
     };
 
     return cmocka_run_group_tests_name("process/output", tests, NULL, NULL);

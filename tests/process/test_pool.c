@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * A pool at work: everything runs once, limits end it exactly, children are replaced without a gap.
+ * Basic pool behaviour: each job runs once, stop limits are exact, and children are recycled.
  */
 #include "harness/stores.h"
 #include "process/pool.h"
@@ -36,7 +36,7 @@ static void test_once(void **state)
     assert_int_equal(pool_stat(p, JOBQ_STAT_RESERVED), 0);
 }
 
-static void test_once_waits_for_none(void **state)
+static void test_once_exits_on_empty_queue(void **state)
 {
     pool *p = *state;
 
@@ -44,7 +44,7 @@ static void test_once_waits_for_none(void **state)
     assert_int_equal(pool_ledger(p, "begin"), 0);
 }
 
-/* Rule G3: never exceeded, with children enough to run many at once. */
+/* Rule G3: max_jobs is not exceeded, even with several children running concurrently. */
 static void test_max_jobs_exact(void **state)
 {
     pool *p = *state;
@@ -68,7 +68,7 @@ static void test_max_time(void **state)
     assert_true(pool_said(p, "Stopping: been going for 1s"));
 }
 
-/* Rule G7: each child runs three jobs; while one leaves its successor is there already. */
+/* Rule G7: each child is replaced after three jobs. */
 static void test_recycle(void **state)
 {
     pool *p = *state;
@@ -93,7 +93,7 @@ static void test_recycle_time(void **state)
     assert_true(pool_said(p, "it reached the recycle_time limit of 0.1 s"));
 }
 
-/* What the ledger's lines say, in their order: "begin note", "born child", ... */
+/* Reads the first two words and the pid of each ledger line. */
 static int read_ledger(const pool *p, char lines[][32], pid_t *pids, int most)
 {
     FILE *f = fopen(p->ledger, "r");
@@ -109,9 +109,9 @@ static int read_ledger(const pool *p, char lines[][32], pid_t *pids, int most)
     return n;
 }
 
-/* Rule G7: children take 700 ms to start. The successor is there when the fourth job ends, which is
- * the last one of the first child, and waits for that: with one process no two jobs run at once. */
-static void test_g7_no_gap(void **state)
+/* Rule G7: children take 700 ms to start. The replacement starts during the old child's last job,
+ * but runs nothing until that job ends, so processes=1 is respected. */
+static void test_g7_replacement_starts_early(void **state)
 {
     static const char *const order[] = {"born child", "begin note", "end note",   "begin note",
                                         "end note",   "begin note", "end note",   "begin deaf",
@@ -134,7 +134,7 @@ static void test_g7_no_gap(void **state)
     assert_int_not_equal(pids[10], pids[7]);
 }
 
-/* Rule G1: however short the jobs are, no child runs more of them than it may. */
+/* Rule G1: no child exceeds recycle_jobs, however short the jobs are. */
 static void test_g1_recycle_exactly(void **state)
 {
     pool *p = *state;
@@ -155,7 +155,7 @@ static void test_g1_recycle_exactly(void **state)
     }
 }
 
-/* Rules G1, G7: an idle child is replaced, too, when its time is over. */
+/* Rules G1, G7: recycle_time also applies to idle children. */
 static void test_g1_recycle_idle(void **state)
 {
     pool *p = *state;
@@ -187,8 +187,7 @@ static void test_recycle_memory(void **state)
     assert_int_equal(pool_stat(p, JOBQ_STAT_DEAD), 0);
 }
 
-/* Rule A5: small bodies travel in the ring, large ones by the slot's area; both arrive as they
- * were. */
+/* Rule A5: bodies arrive unchanged, both through the ring buffer and the area for large bodies. */
 static void test_bodies(void **state)
 {
     static const int sizes[] = {3, 100, 65535, 65536, 65537, 70000, 300000, 1000000};
@@ -204,8 +203,8 @@ static void test_bodies(void **state)
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
 }
 
-/* A job on its last try waits for an idle child; one that waited too long behind a long job goes
- * back to the store and must come out again when the child is free. */
+/* A final attempt waits for an idle child. If it is requeued while waiting behind a long job, it
+ * must be fetched again later. */
 static void test_last_try_behind_long_job(void **state)
 {
     pool *p = *state;
@@ -218,7 +217,7 @@ static void test_last_try_behind_long_job(void **state)
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
 }
 
-/* Rule G7, J1: the reason is told and the code is 1. */
+/* Rule G7, J1: if every child dies at startup, the worker logs the reason and exits with 1. */
 static void test_no_child_survives(void **state)
 {
     pool *p = *state;
@@ -232,7 +231,7 @@ static void test_no_child_survives(void **state)
     assert_true(pool_is_all_gone(p));
 }
 
-/* Rule G7: nor does one that asks to be replaced at its start, again and again. */
+/* Rule G7: repeatedly asking to be replaced at startup also counts as a startup failure. */
 static void test_retired_at_start(void **state)
 {
     pool *p = *state;
@@ -244,8 +243,8 @@ static void test_retired_at_start(void **state)
     assert_int_equal(pool_stat(p, JOBQ_STAT_READY), 1);
 }
 
-/* Rule G7: children that come through their start and die before their first job follow each other
- * ever more slowly; when the cause is gone the pool works. */
+/* Rule G7: children that start but die before their first job are respawned with backoff. The pool
+ * recovers when the cause is removed. */
 static void test_g7_crash_loop(void **state)
 {
     pool *p = *state;
@@ -269,7 +268,7 @@ static void test_g7_crash_loop(void **state)
     assert_true(pool_said(p, "Ran 1 job"));
 }
 
-/* Rule G1: over its memory before its first job is an error of the start. */
+/* Rule G1: exceeding the memory limit before the first job is a startup failure. */
 static void test_memory_at_start(void **state)
 {
     pool *p = *state;
@@ -279,8 +278,7 @@ static void test_memory_at_start(void **state)
     assert_true(pool_said(p, "MB of private memory before its first job; memory allows 10"));
 }
 
-/* Case B083, rule G5: a handler asks through the API; it and its neighbours finish, nothing more
- * begins. */
+/* Case B083, rule G5: when a handler stops the worker, running jobs finish and no more start. */
 static void test_stop_from_handler(void **state)
 {
     pool *p = *state;
@@ -317,7 +315,7 @@ static void test_second_run(void **state)
     }
 }
 
-/* Rule G4: a descriptor as output, for the master, the dispatcher and the one that replaces it. */
+/* Rule G4: the master, the dispatcher and its replacement all log to the configured descriptor. */
 static void test_output_descriptor(void **state)
 {
     pool *p = *state;
@@ -337,7 +335,7 @@ static void test_output_descriptor(void **state)
     assert_false(pool_said(p, "Processed") || pool_said(p, "Ran "));
 }
 
-static void take_line(void *payload, const char *text, size_t n)
+static void discard_line(void *payload, const char *text, size_t n)
 {
     (void)payload, (void)text, (void)n;
 }
@@ -357,10 +355,10 @@ static void test_output_function_payload(void **state)
 
     assert_ok(jobq_conf_set(conf, "processes", "1", 1));
     assert_ok(jobq_worker_new(p->queue, conf, &worker));
-    assert_ok(jobq_worker_set_output_line(worker, take_line, &destroyed, count_destroy));
+    assert_ok(jobq_worker_set_output_line(worker, discard_line, &destroyed, count_destroy));
     assert_int_equal(destroyed, 0);
     assert_code(jobq_worker_set_output_line(worker, NULL, &destroyed, count_destroy), JOBQ_EINVAL);
-    assert_int_equal(destroyed, 1); /* the refused one's */
+    assert_int_equal(destroyed, 1); /* the rejected call destroyed its payload */
     assert_int_equal(pipe(fds), 0);
     assert_code(jobq_worker_set_output_fd(worker, fds[0]), JOBQ_EINVAL);
     assert_said("not open for writing");
@@ -370,7 +368,7 @@ static void test_output_function_payload(void **state)
     close(fds[1]);
     assert_code(jobq_worker_set_output_fd(worker, fds[1]), JOBQ_EINVAL);
     assert_said("output: descriptor");
-    assert_ok(jobq_worker_set_output_line(worker, take_line, &destroyed, count_destroy));
+    assert_ok(jobq_worker_set_output_line(worker, discard_line, &destroyed, count_destroy));
     jobq_worker_free(worker);
     assert_int_equal(destroyed, 3);
     jobq_conf_free(conf);
@@ -381,11 +379,11 @@ int main(void)
     static const store_test tests[] = {
         STORE_TEST(test_every_job_once),
         STORE_TEST(test_once),
-        STORE_TEST(test_once_waits_for_none),
+        STORE_TEST(test_once_exits_on_empty_queue),
         STORE_TEST(test_max_jobs_exact),
         STORE_TEST(test_max_time),
         STORE_TEST(test_recycle),
-        STORE_TEST(test_g7_no_gap),
+        STORE_TEST(test_g7_replacement_starts_early),
         STORE_TEST(test_g1_recycle_exactly),
         STORE_TEST(test_g1_recycle_idle),
         STORE_TEST(test_recycle_time),
@@ -395,7 +393,7 @@ int main(void)
         STORE_TEST(test_stop_from_handler),
         STORE_TEST(test_second_run),
     };
-    /* the store plays no part in these */
+    /* These tests do not depend on the store. */
     const struct CMUnitTest others[] = {
         cmocka_unit_test_setup_teardown(test_open_file_refused, pool_set_up, pool_tear_down),
         cmocka_unit_test_setup_teardown(test_output_descriptor, pool_set_up, pool_tear_down),

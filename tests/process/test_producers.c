@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pushes that depend on the application's own data, by many producers that are killed at random:
- * guards (rule B7) and pushes inside its transactions (rule B8).
+ * Guarded pushes (rule B7) and pushes in the application's transaction (rule B8), from concurrent
+ * producers that are killed at random.
  */
 #include "harness/stores.h"
 #include "process/crowd.h"
@@ -49,12 +49,12 @@ static void push_guarded(pool *p, int number)
         if (rc != JOBQ_EGUARD)
             crowd_must(rc);
         pool_write(p, rc == 0 ? "accepted" : "refused");
-        usleep(2000); /* who wants to move the gate gets its lock */
+        usleep(2000); /* give set_gate() a chance to get the lock */
     }
     jobq_message_free(m);
 }
 
-static void move_gate(jobq_job *keeper, bool open)
+static void set_gate(jobq_job *keeper, bool open)
 {
     char text[64];
     jobq_statement s;
@@ -67,7 +67,7 @@ static void move_gate(jobq_job *keeper, bool open)
     assert_ok(jobq_job_execute_fenced(keeper, &s, NULL));
 }
 
-/* Guard and push are one step: once the gate is shut, nobody who saw it open is still to come. */
+/* The guard and the push are atomic: no job is stored after the gate has closed. */
 static void test_b7_guards_under_kills(void **state)
 {
     pool *p = *state;
@@ -82,10 +82,10 @@ static void test_b7_guards_under_kills(void **state)
         execute(p, "CREATE TABLE gate AS SELECT 0 AS is_open");
     crowd_start(&c, p, PRODUCERS, push_guarded);
     for (int i = 0; i < ROUNDS; i++) {
-        move_gate(keeper, true);
+        set_gate(keeper, true);
         wait_for_more(p, "accepted", 2 * PRODUCERS);
         crowd_kill_one(&c, &seed);
-        move_gate(keeper, false);
+        set_gate(keeper, false);
         stored = pool_stat(p, JOBQ_STAT_READY);
         wait_for_more(p, "refused", 2 * PRODUCERS);
         assert_int_equal(pool_stat(p, JOBQ_STAT_READY), stored);
@@ -93,7 +93,7 @@ static void test_b7_guards_under_kills(void **state)
     crowd_stop(p);
     crowd_wait(&c, 30);
     assert_int_equal(pool_stat(p, JOBQ_STAT_READY), stored);
-    /* who was killed may not have written it down */
+    /* A killed producer may not have recorded its last push. */
     assert_in_range(stored, pool_ledger(p, "accepted"), pool_ledger(p, "accepted") + ROUNDS);
     assert_ok(jobq_job_done(keeper));
     jobq_job_free(keeper);
@@ -111,7 +111,7 @@ static void order(pool *p, own *o, bool commit)
     snprintf(sql, sizeof(sql), "INSERT INTO orders VALUES('%s')", jobq_message_id(m));
     own_execute(o, store_under_test() == STORE_SQLITE ? "BEGIN IMMEDIATE" : "BEGIN");
     assert_true(own_run(o, push));
-    usleep(1000); /* for kills to fall between the two */
+    usleep(1000); /* widen the window for a kill between the two writes */
     own_execute(o, sql);
     own_execute(o, commit ? "COMMIT" : "ROLLBACK");
     pool_write(p, commit ? "committed" : "rolled back");
@@ -129,7 +129,7 @@ static void order_until_stopped(pool *p, int number)
     own_close(o);
 }
 
-/* As many jobs have run as there are orders, and each of them is an order's. */
+/* Checks that the jobs that ran match the committed orders one to one. */
 static void compare_with_orders(const pool *p)
 {
     FILE *ledger = fopen(p->ledger, "r");

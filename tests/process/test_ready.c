@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Alive is not ready (rule G5): the file of `ready_file` exists exactly while the worker is ready.
+ * Readiness (rule G5): `ready_file` exists exactly while the worker is ready.
  */
 #include "harness/stores.h"
 #include "process/pool.h"
@@ -32,32 +32,32 @@ static const char *with_file(const char *more)
     return options;
 }
 
-static bool is_there(void)
+static bool ready_file_exists(void)
 {
     return access(file, F_OK) == 0;
 }
 
-/* What happened to the file's name so far: "+" made, "-" removed, in order. */
-static const char *happened(int watch)
+/* Returns the file's inotify events in order: "+" for created and "-" for deleted. */
+static const char *read_file_events(int watch)
 {
-    static char story[64];
+    static char history[64];
     _Alignas(struct inotify_event) char bytes[16384];
     const char *name = strrchr(file, '/') + 1;
-    size_t told = 0;
+    size_t length = 0;
     ssize_t n = read(watch, bytes, sizeof(bytes));
 
     for (ssize_t at = 0; at < n;) {
         const struct inotify_event *event = (const void *)(bytes + at);
 
-        if (event->len && strcmp(event->name, name) == 0 && told + 1 < sizeof(story))
-            story[told++] = event->mask & IN_CREATE ? '+' : '-';
+        if (event->len && strcmp(event->name, name) == 0 && length + 1 < sizeof(history))
+            history[length++] = event->mask & IN_CREATE ? '+' : '-';
         at += (ssize_t)(sizeof(*event) + event->len);
     }
-    story[told] = '\0';
-    return story;
+    history[length] = '\0';
+    return history;
 }
 
-/* Rule G5: exactly while ready, so the start must not show it for a moment either. */
+/* Rule G5: the file must not appear, even briefly, before the worker is ready. */
 static void test_not_before_ready(void **state)
 {
     pool *p = *state;
@@ -65,58 +65,58 @@ static void test_not_before_ready(void **state)
 
     assert_true(inotify_add_watch(watch, jobq_test_folder(), IN_CREATE | IN_DELETE) >= 0);
     pool_start(p, with_file("processes=0"));
-    wait_until(is_there(), 10);
+    wait_until(ready_file_exists(), 10);
     pool_push(p, "note", 0, "");
     wait_until(pool_ledger(p, "end note") == 1, 10);
     pool_signal(p, SIGTERM);
     assert_int_equal(pool_wait(p, 30), 0);
-    assert_string_equal(happened(watch), "+-");
+    assert_string_equal(read_file_events(watch), "+-");
     close(watch);
 }
 
-/* Rules G5, H2: gone while paused and while draining. */
-static void test_follows_the_worker(void **state, const char *more)
+/* Rules G5, H2: the file is removed on pause and on shutdown. */
+static void check_file_tracks_readiness(void **state, const char *more)
 {
     pool *p = *state;
 
     pool_start(p, with_file(more));
-    wait_until(is_there(), 10);
+    wait_until(ready_file_exists(), 10);
     pool_signal(p, SIGUSR2);
-    wait_until(!is_there(), 10);
+    wait_until(!ready_file_exists(), 10);
     pool_signal(p, SIGCONT);
-    wait_until(is_there(), 10);
+    wait_until(ready_file_exists(), 10);
     pool_push(p, "nap", 2000, "");
     wait_until(pool_ledger(p, "begin nap") == 1, 10);
-    assert_true(is_there());
+    assert_true(ready_file_exists());
     pool_signal(p, SIGTERM);
     assert_int_equal(pool_wait(p, 30), 0);
-    assert_false(is_there());
+    assert_false(ready_file_exists());
 }
 
 static void test_pool_file(void **state)
 {
-    test_follows_the_worker(state, "processes=1");
+    check_file_tracks_readiness(state, "processes=1");
 }
 
 static void test_inline_file(void **state)
 {
-    test_follows_the_worker(state, "processes=0");
+    check_file_tracks_readiness(state, "processes=0");
 }
 
-/* The master takes it away for a dispatcher that was killed; the next one puts it back. */
+/* The master removes the file when the dispatcher dies, and the replacement recreates it. */
 static void test_killed_dispatcher(void **state)
 {
     pool *p = *state;
     pid_t first;
 
     pool_start(p, with_file("processes=1"));
-    wait_until(is_there(), 10);
+    wait_until(ready_file_exists(), 10);
     first = pool_dispatcher(p);
     kill(first, SIGKILL);
-    wait_until(pool_dispatcher(p) > 0 && pool_dispatcher(p) != first && is_there(), 20);
+    wait_until(pool_dispatcher(p) > 0 && pool_dispatcher(p) != first && ready_file_exists(), 20);
     pool_signal(p, SIGTERM);
     assert_int_equal(pool_wait(p, 30), 0);
-    assert_false(is_there());
+    assert_false(ready_file_exists());
 }
 
 /* Rule H3: the dispatcher outlives a killed master for a moment and cleans up. */
@@ -125,13 +125,13 @@ static void test_killed_master(void **state)
     pool *p = *state;
 
     pool_start(p, with_file("processes=1"));
-    wait_until(is_there(), 10);
+    wait_until(ready_file_exists(), 10);
     kill(p->pid, SIGKILL);
-    wait_until(!is_there(), 20);
+    wait_until(!ready_file_exists(), 20);
     assert_int_equal(pool_wait(p, 30), 1000 + SIGKILL);
 }
 
-static void test_refused(void **state)
+static void test_invalid_path_is_rejected(void **state)
 {
     pool *p = *state;
     jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_WORKER, JOBQ_STYLE_SNAKE);
@@ -151,7 +151,7 @@ int main(void)
     static const store_test tests[] = {
         STORE_TEST(test_not_before_ready), STORE_TEST(test_pool_file),
         STORE_TEST(test_inline_file),      STORE_TEST(test_killed_dispatcher),
-        STORE_TEST(test_killed_master),    STORE_TEST(test_refused),
+        STORE_TEST(test_killed_master),    STORE_TEST(test_invalid_path_is_rejected),
     };
 
     return stores_run_all("process/ready", tests, sizeof(tests) / sizeof(tests[0]), set_up,

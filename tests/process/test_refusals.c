@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Servers that refuse: read-only, full, loading, busy, not what they seem, or not there at all. For
- * real where that can be had, by a scripted peer otherwise (rules J1, K2, K3, P2).
+ * Servers that are read-only, full, loading, locked, unreachable or speak the wrong protocol. The
+ * tests use real servers where possible, and a scripted peer otherwise (rules J1, K2, K3, P2).
  */
 #include "harness/harness.h"
 #include "harness/stores.h"
@@ -28,7 +28,7 @@ typedef struct {
     store_kind kind;
     server *server;
     jobq__store *store;
-} bench;
+} fixture;
 
 static jobq__store *open_store(const char *dsn)
 {
@@ -40,7 +40,7 @@ static jobq__store *open_store(const char *dsn)
 
 static int set_up(void **state)
 {
-    static bench b;
+    static fixture b;
 
     b.kind = *(store_kind *)*state;
     b.server = server_start(store_word(b.kind), false);
@@ -54,7 +54,7 @@ static int set_up(void **state)
 
 static int tear_down(void **state)
 {
-    bench *b = *state;
+    fixture *b = *state;
 
     jobq__store_free(b->store);
     server_remove(b->server);
@@ -121,10 +121,10 @@ static const char *const make_writable[STORE_KINDS] = {
     "BEGIN READ WRITE; ALTER DATABASE jobqueue RESET default_transaction_read_only; COMMIT",
     "SET GLOBAL read_only = 0"};
 
-/* Rules K2, K3: what has become a replica is an outage: nothing is lost, and it goes on. */
+/* Rules K2, K3: a read-only server counts as a temporary outage, and no jobs are lost. */
 static void test_k2_read_only(void **state)
 {
-    bench *b = *state;
+    fixture *b = *state;
     jobq_batch out = {0};
 
     assert_int_equal(push(b->store, "a", "q"), 0);
@@ -144,10 +144,10 @@ static void test_k2_read_only(void **state)
     jobq__batch_free(&out);
 }
 
-/* Rule K3: out of memory; what is held is settled, also into death, and nothing is lost. */
+/* Rule K3: reserved jobs can still be completed or buried when Redis is out of memory. */
 static void test_k3_out_of_memory(void **state)
 {
-    bench *b = *state;
+    fixture *b = *state;
     jobq_batch out = {0};
     jobq_settlement s[2];
 
@@ -169,8 +169,8 @@ static void test_k3_out_of_memory(void **state)
     jobq__batch_free(&out);
 }
 
-/* A session of somebody else that keeps what this SQL locks for so long. */
-static pid_t hold_lock(const bench *b, const char *sql, int seconds)
+/* Forks a session that holds the locks taken by `sql` for the given time. */
+static pid_t hold_lock(const fixture *b, const char *sql, int seconds)
 {
     const pid_t pid = fork();
     char text[512];
@@ -188,11 +188,11 @@ static const char *const lock_all[STORE_KINDS] = {
     NULL, "LOCK TABLE jobqueue.job IN ACCESS EXCLUSIVE MODE",
     "SELECT * FROM jobqueue_job FOR UPDATE"};
 
-/* Rule K2, 1205 and its kin: while somebody holds the locks each call ends by its deadline, done,
- * with nothing changed, or unknown; afterwards all jobs are there. */
+/* Rule K2, lock timeouts such as MySQL error 1205: while another session holds locks, each call
+ * returns by its deadline with success, no change or an unknown outcome. No job is lost. */
 static void test_k2_locks_of_others(void **state)
 {
-    bench *b = *state;
+    fixture *b = *state;
     jobq_batch out = {0}, held = {0};
     int64_t began_ms, ready;
     int pushed, reserved, status;
@@ -211,7 +211,7 @@ static void test_k2_locks_of_others(void **state)
     assert_true(jobq__clock_mono_ms() - began_ms < 8000);
     waitpid(pid, &status, 0);
     assert_int_equal(status, 0);
-    usleep(100000); /* what the server still had in hand */
+    usleep(100000); /* let the server finish requests it has already received */
     assert_ok(jobq__store_list_reserved(b->store, TEXT("w"), &held));
     ready = count_ready(b->store, "q");
     if (reserved == 0)
@@ -225,13 +225,13 @@ static void test_k2_locks_of_others(void **state)
 /* ---- a scripted peer ------------------------------------------------------------------------- */
 
 typedef enum {
-    GREETS,     /* says it at once, and again whenever something comes */
-    SAYS_BYE,   /* says it and closes */
-    ANSWERS_ALL /* says it to each command of a Redis client */
-} manner;
+    GREETS,             /* sends the reply on connect and after every read */
+    REPLIES_AND_CLOSES, /* sends the reply and closes the connection */
+    ANSWERS_ALL         /* sends the reply once per Redis command */
+} peer_mode;
 
-/* How many times it is to be said after so many bytes were read. */
-static int count_answers(manner how, const char *bytes, ssize_t n)
+/* Returns the number of replies to send for this input. */
+static int count_answers(peer_mode how, const char *bytes, ssize_t n)
 {
     int answers = 0;
 
@@ -240,20 +240,20 @@ static int count_answers(manner how, const char *bytes, ssize_t n)
     return how == ANSWERS_ALL ? answers : 1;
 }
 
-static void talk(int client, const char *words, size_t words_n, manner how)
+static void serve_client(int client, const char *reply, size_t reply_length, peer_mode how)
 {
     char buffer[4096];
     ssize_t n = 0;
 
     do {
         for (int i = n || how != ANSWERS_ALL ? count_answers(how, buffer, n) : 0; i > 0; i--)
-            if (write(client, words, words_n) < 0)
+            if (write(client, reply, reply_length) < 0)
                 return;
-    } while (how != SAYS_BYE && (n = read(client, buffer, sizeof(buffer))) > 0);
+    } while (how != REPLIES_AND_CLOSES && (n = read(client, buffer, sizeof(buffer))) > 0);
 }
 
-/* A server of one sentence. */
-static pid_t start_peer(const char *words, size_t n, manner how, int *port_out)
+/* Starts a server that only ever sends one fixed reply. */
+static pid_t start_peer(const char *reply, size_t n, peer_mode how, int *port_out)
 {
     struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     socklen_t length = sizeof(address);
@@ -274,12 +274,12 @@ static pid_t start_peer(const char *words, size_t n, manner how, int *port_out)
     signal(SIGPIPE, SIG_IGN);
     signal(SIGCHLD, SIG_IGN);
     for (int client; getppid() == parent && (client = accept(listener, NULL, NULL)) >= 0;) {
-        if (fork() != 0) { /* one process each: a silent client holds nobody up */
+        if (fork() != 0) { /* so that a silent client does not block the others */
             close(client);
             continue;
         }
         prctl(PR_SET_PDEATHSIG, SIGKILL);
-        talk(client, words, n, how);
+        serve_client(client, reply, n, how);
         _exit(0);
     }
     _exit(0);
@@ -302,11 +302,11 @@ static const char *peer_dsn(store_kind kind, int port)
     return store_option(text, "read_timeout=0.5&connect_timeout=0.5");
 }
 
-/* Asks a peer that answers everything with these words; the code. */
-static int ask_peer(store_kind kind, const char *words, size_t n, manner how)
+/* Pushes a job to a scripted peer and returns the error code. */
+static int push_to_peer(store_kind kind, const char *reply, size_t n, peer_mode how)
 {
     int port, rc;
-    const pid_t pid = start_peer(words, n, how, &port);
+    const pid_t pid = start_peer(reply, n, how, &port);
     jobq__store *store = open_store(peer_dsn(kind, port));
     const int64_t began_ms = jobq__clock_mono_ms();
 
@@ -321,11 +321,11 @@ static int ask_peer(store_kind kind, const char *words, size_t n, manner how)
     return rc;
 }
 
-/* Rule K2: what passes by itself is retryable, what never will is fatal. */
-static void test_k2_redis_says_no(void **state)
+/* Rule K2: transient errors are retryable, and permanent errors are fatal. */
+static void test_k2_redis_error_classes(void **state)
 {
     static const struct {
-        const char *words;
+        const char *reply;
         bool fatal;
     } rows[] = {
         {"-LOADING Redis is loading the dataset in memory\r\n", false},
@@ -342,19 +342,19 @@ static void test_k2_redis_says_no(void **state)
         {"-NOAUTH Authentication required.\r\n", true},
         {"-WRONGPASS invalid username-password pair or user is disabled.\r\n", true},
     };
-    bench *b = *state;
+    fixture *b = *state;
 
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-        const int rc = ask_peer(b->kind, rows[i].words, strlen(rows[i].words), ANSWERS_ALL);
+        const int rc = push_to_peer(b->kind, rows[i].reply, strlen(rows[i].reply), ANSWERS_ALL);
 
         if (jobq_error_is_fatal(jobq_error_last()) != rows[i].fatal ||
             jobq_error_is_retryable(jobq_error_last()) == rows[i].fatal)
-            fail_msg("%s -> %s: %s", rows[i].words, jobq_error_name(rc),
+            fail_msg("%s -> %s: %s", rows[i].reply, jobq_error_name(rc),
                      jobq_error_message(jobq_error_last()));
     }
 }
 
-/* What the last call must have said, and that it is an outage. */
+/* Checks that the last error is retryable and that its message contains `word`. */
 static void check_outage(int rc, const char *word)
 {
     check_retryable(rc);
@@ -362,10 +362,10 @@ static void check_outage(int rc, const char *word)
         fail_msg("no %s: %s", word, jobq_error_message(jobq_error_last()));
 }
 
-/* Rule K2: a replica without its master, for real. */
+/* Rule K2: a real replica that has lost its master. */
 static void test_k2_redis_masterdown(void **state)
 {
-    bench *b = *state;
+    fixture *b = *state;
     jobq_counts c;
 
     assert_int_equal(push(b->store, "a", "q"), 0);
@@ -378,7 +378,7 @@ static void test_k2_redis_masterdown(void **state)
     assert_int_equal(count_ready(b->store, "q"), 2);
 }
 
-static pid_t restart_aside(server *s)
+static pid_t restart_in_background(server *s)
 {
     const pid_t pid = fork();
 
@@ -391,8 +391,7 @@ static pid_t restart_aside(server *s)
     return pid;
 }
 
-/* Rule K2: a server that has begun to read its data answers LOADING for a while, for real: a slow
- * disk is played by Redis itself. */
+/* Rule K2: a real server replies LOADING at startup. key-load-delay simulates a slow disk. */
 static void test_k2_redis_loading(void **state)
 {
     server *slow = server_start_with(
@@ -412,8 +411,8 @@ static void test_k2_redis_loading(void **state)
         "EVAL \"for i = 1, 600 do redis.call('SET', 'foreign:' .. i, ('x'):rep(64)) end\" 0");
     store_admin(slow, STORE_REDIS, "SAVE");
     server_kill(slow);
-    jobq__store_disconnect(store); /* what breaks on the old connection is unknown, not refused */
-    pid = restart_aside(slow);
+    jobq__store_disconnect(store); /* the old connection would report an unknown outcome */
+    pid = restart_in_background(slow);
     while ((rc = push(store, "b", "q")) < 0 && jobq__clock_mono_ms() < deadline_ms) {
         check_retryable(rc);
         refused = refused || strstr(jobq_error_message(jobq_error_last()), "LOADING") != NULL;
@@ -444,12 +443,12 @@ static void limit_memory(const struct rlimit *before, rlim_t bytes)
 }
 #endif
 
-/* A port where something else listens, or an enemy: an error by the deadline, never a crash, and no
- * memory by a number somebody sent. */
-static void test_strange_peers(void **state)
+/* A wrong or hostile server causes an error by the deadline. It must not cause a crash or an
+ * allocation sized by an untrusted length. */
+static void test_malformed_replies(void **state)
 {
     static const struct {
-        const char *words;
+        const char *reply;
         size_t n;
     } rows[] = {
 #define ROW(s) {s, sizeof(s) - 1}
@@ -472,7 +471,7 @@ static void test_strange_peers(void **state)
         ROW("\x17\0\0\0\xff\x10\x04Too many connections"),
 #undef ROW
     };
-    bench *b = *state;
+    fixture *b = *state;
     struct rlimit before;
     struct rusage used;
 
@@ -481,7 +480,7 @@ static void test_strange_peers(void **state)
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
         for (int how = GREETS; how <= ANSWERS_ALL; how++)
             if (how != ANSWERS_ALL || b->kind == STORE_REDIS)
-                ask_peer(b->kind, rows[i].words, rows[i].n, (manner)how);
+                push_to_peer(b->kind, rows[i].reply, rows[i].n, (peer_mode)how);
     getrusage(RUSAGE_SELF, &used);
     limit_memory(&before, before.rlim_cur);
     print_message("%ld KB resident at most\n", used.ru_maxrss);
@@ -492,7 +491,7 @@ static void test_strange_peers(void **state)
 
 #define SECRET "S3cretPw"
 
-/* `jobqueue COMMAND --dsn=DSN`: its exit code; both outputs into `text`. */
+/* Runs `jobqueue COMMAND --dsn=DSN`, captures stdout and stderr, and returns the exit code. */
 static int run_console(const char *command, const char *dsn, char *text, size_t size)
 {
     const char *program = getenv("JOBQUEUE_BIN");
@@ -513,9 +512,9 @@ static int run_console(const char *command, const char *dsn, char *text, size_t 
 
 static const struct {
     store_kind kind;
-    const char *dsn; /* PORT: the server's */
+    const char *dsn; /* PORT is replaced with the server's port */
     int code;
-    const char *says;
+    const char *expected;
 } bad_dsns[] = {
     {STORE_REDIS, "redis://joe:" SECRET "@127.0.0.1:1", 1, "127.0.0.1"},
     {STORE_REDIS, "redis://joe:" SECRET "@no-such-host.invalid", 1, "no-such-host.invalid"},
@@ -524,7 +523,7 @@ static const struct {
     {STORE_REDIS, "redis://joe:" SECRET "@127.0.0.1:99999", 2, "port"},
     {STORE_REDIS, "redis://joe:" SECRET "@127.0.0.1:PORT?colour=red", 2, "colour"},
     {STORE_REDIS, "rediss://joe:" SECRET "@127.0.0.1:1?ca=/no/ca.pem", 2, "/no/ca.pem"},
-    {STORE_REDIS, "redis://joe:@127.0.0.1:PORT", 2, "joe"}, /* never as somebody else */
+    {STORE_REDIS, "redis://joe:@127.0.0.1:PORT", 2, "joe"}, /* must not fall back to another user */
     {STORE_POSTGRES, "postgresql://joe:" SECRET "@127.0.0.1:1/jobqueue", 1, "127.0.0.1"},
     {STORE_POSTGRES, "postgresql://joe:" SECRET "@127.0.0.1:1/d?ca=/no/ca.pem", 2, "/no/ca.pem"},
     {STORE_POSTGRES, "postgresql://joe:" SECRET "@127.0.0.1:1/d?sslmode=odd", 2, "odd"},
@@ -554,16 +553,16 @@ static int count_lines(const char *text, const char *prefix)
     return n;
 }
 
-/* Rules J1, P2: one clear line, the password nowhere, the exit code of its kind. */
-static void check_dsn(const char *command, const char *dsn, int code, const char *says)
+/* Rules J1, P2: expects one error line, the given exit code and no password in the output. */
+static void check_dsn(const char *command, const char *dsn, int code, const char *expected)
 {
     char text[8192];
     const int got = run_console(command, dsn, text, sizeof(text));
 
-    if (got != code || !strstr(text, says) || strstr(text, SECRET) ||
+    if (got != code || !strstr(text, expected) || strstr(text, SECRET) ||
         count_lines(text, "error: ") != 1)
         fail_msg("jobqueue %s --dsn=%s: exit %d, wanted %d and \"%s\" once:\n%s", command, dsn, got,
-                 code, says, text);
+                 code, expected, text);
 }
 
 static void put_port(char *out, size_t size, const char *dsn, int port)
@@ -578,7 +577,7 @@ static void put_port(char *out, size_t size, const char *dsn, int port)
 
 static void test_j1_bad_dsns(void **state)
 {
-    bench *b = *state;
+    fixture *b = *state;
     char dsn[256];
 
     if (!getenv("JOBQUEUE_BIN")) {
@@ -589,9 +588,9 @@ static void test_j1_bad_dsns(void **state)
         if (bad_dsns[i].kind != b->kind)
             continue;
         put_port(dsn, sizeof(dsn), bad_dsns[i].dsn, server_port(b->server));
-        check_dsn("ping", dsn, bad_dsns[i].code, bad_dsns[i].says);
+        check_dsn("ping", dsn, bad_dsns[i].code, bad_dsns[i].expected);
         check_dsn("work --once --max-reserve-failures=1 --exec=/bin/true", dsn, bad_dsns[i].code,
-                  bad_dsns[i].says);
+                  bad_dsns[i].expected);
     }
 }
 
@@ -601,10 +600,10 @@ int main(void)
         STORE_TEST(test_k2_read_only),
         STORE_TEST_WITHOUT(test_k3_out_of_memory, ONLY(STORE_REDIS)),
         STORE_TEST_WITHOUT(test_k2_locks_of_others, 1u << STORE_REDIS),
-        STORE_TEST_WITHOUT(test_k2_redis_says_no, ONLY(STORE_REDIS)),
+        STORE_TEST_WITHOUT(test_k2_redis_error_classes, ONLY(STORE_REDIS)),
         STORE_TEST_WITHOUT(test_k2_redis_masterdown, ONLY(STORE_REDIS)),
         STORE_TEST_WITHOUT(test_k2_redis_loading, ONLY(STORE_REDIS)),
-        STORE_TEST(test_strange_peers),
+        STORE_TEST(test_malformed_replies),
         STORE_TEST(test_j1_bad_dsns),
     };
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * What becomes of a job, end to end on every store: a push, a worker with children, and the job as
- * the store has it afterwards (rules A7, A9, B2, C4, C5, D1, D3, D4, E1-E3, F2-F5, G1, I2, J1, N3).
+ * End-to-end tests on every store: push a job, run a worker and check the job's stored state (rules
+ * A7, A9, B2, C4, C5, D1, D3, D4, E1-E3, F2-F5, G1, I2, J1, N3).
  */
 #include "harness/stores.h"
 #include "process/pool.h"
@@ -9,7 +9,7 @@
 #include "core/queue.h"
 #include "util/clock.h"
 
-/* ---- how a job stands ------------------------------------------------------------------------ */
+/* ---- job inspection -------------------------------------------------------------------------- */
 
 static int64_t number_of(pool *p, const char *id, jobq_info_number_field which)
 {
@@ -22,9 +22,9 @@ static int64_t number_of(pool *p, const char *id, jobq_info_number_field which)
     return n;
 }
 
-/* "dead crashed 0 3 1: crashed crashed": state, reason, failures, crashes, releases, what the
- * attempts did. "gone" when there is no such job. */
-static const char *story_of(pool *p, const char *id)
+/* Returns "STATE REASON FAILURES CRASHES RELEASES: OUTCOME...", or "gone" if the job is not
+ * found. */
+static const char *summarize_job(pool *p, const char *id)
 {
     static char text[512];
     const char *reason, *outcome;
@@ -51,23 +51,23 @@ typedef struct {
     const char *rule;
     const char *name;
     int arg;
-    const char *push, *handler, *worker; /* options of each, of which the first one wins */
-    int begun;                           /* how often the handler began */
-    const char *story;
+    const char *push, *handler, *worker; /* options, in order of precedence */
+    int begun;                           /* expected number of handler calls */
+    const char *summary;
 } row;
 
 static const row rows[] = {
-    /* rule C4: tries limits failures and crashes; a release costs nothing and has its own cap */
+    /* rule C4: tries limits failures and crashes; releases have a separate limit */
     {"C4", "fail", 0, "tries=2", "", "", 2, "dead attempts_exhausted 2 0 0: failed failed"},
     {"C4", "lets_go", 5, "tries=1", "", "", 6, "gone"},
     {"C4", "lets_go", 9, "tries=1", "", "max_releases=2", 3,
      "dead released_too_often 0 0 3: released released released"},
     {"C4", "varies", 0, "tries=3", "", "", 4, "gone"},
-    /* rule C5: a job that kills its process does not circle for ever */
+    /* rule C5: a job that keeps crashing is buried */
     {"C5", "crash", 9, "tries=0", "", "", 3, "dead crashed 0 3 0: crashed crashed crashed"},
     {"C5", "crash", 11, "tries=0", "max_crashes=1", "max_crashes=5", 1,
      "dead crashed 0 1 0: crashed"},
-    /* rule B2: what is given at push wins, then the handler's word, then the worker's */
+    /* rule B2: push options override handler options, which override worker options */
     {"B2", "fail", 0, "tries=1", "tries=3", "tries=5", 1, "dead attempts_exhausted 1 0 0: failed"},
     {"B2", "fail", 0, "", "tries=2", "tries=5", 2, "dead attempts_exhausted 2 0 0: failed failed"},
     {"B2", "fail", 0, "", "", "tries=1", 1, "dead attempts_exhausted 1 0 0: failed"},
@@ -99,17 +99,17 @@ static const row rows[] = {
      "dead attempts_exhausted 2 0 0: exited exited"},
     {"E2", "fail", 0, "tries=2 retry_until=300", "", "", 2,
      "dead attempts_exhausted 2 0 0: failed failed"},
-    /* it stops retries, not the first attempt */
+    /* retry_until does not prevent the first attempt */
     {"E2", "fail", 0, "retry_until=0.001", "", "", 1, "dead deadline_passed 1 0 0: failed"},
     /* rule E3 */
     {"E3", "note", 0, "expires=0.001", "", "", 0, "dead expired 0 0 0:"},
     {"E3", "note", 0, "expires=0.001 on_expire=drop", "", "", 0, "gone"},
     {"E3", "fail", 0, "expires=300 tries=1", "", "", 1, "dead attempts_exhausted 1 0 0: failed"},
-    /* rule F2: of several limits the last attempt decides */
+    /* rule F2: if several limits are reached, the last attempt determines the reason */
     {"F2", "crash", 9, "tries=1", "", "max_crashes=1", 1, "dead crashed 0 1 0: crashed"},
     {"F2", "deaf", 60000, "tries=1 timeout=0.1", "", "timeout_grace=0.1", 1,
      "dead timed_out 1 0 0: timed_out"},
-    /* rule F3: without patience it is dead at once */
+    /* rule F3: with unknown_for=0, an unknown job is buried immediately */
     {"F3", "nobody", 0, "", "", "unknown_for=0", 0, "dead unknown_name 0 0 0: unknown_name"},
     {"F3", "note", 0, "version=7", "", "unknown_for=0", 0,
      "dead unsupported_version 0 0 0: unsupported_version"},
@@ -124,8 +124,8 @@ static const row rows[] = {
     {"G1", "note", 0, "", "keep_done=0", "keep_done=60", 1, "gone"},
 };
 
-/* Each job with a worker of its own; backoff is 0 where nothing is said. A failed job never changes
- * the exit code (rule J1). */
+/* Runs the row's job in a new worker, with a default backoff of 0. A failed job never changes the
+ * exit code (rule J1). */
 static void check_row(pool *p, const row *r)
 {
     const int before = pool_ledger(p, "begin");
@@ -135,16 +135,16 @@ static void check_row(pool *p, const row *r)
     snprintf(worker, sizeof(worker), "backoff=0 %s stop_when_empty=1", r->worker);
     strcpy(id, pool_push(p, r->name, r->arg, r->push));
     if (pool_run(p, worker) == 0 && pool_ledger(p, "begin") - before == r->begun &&
-        strcmp(story_of(p, id), r->story) == 0)
+        strcmp(summarize_job(p, id), r->summary) == 0)
         return;
     pool_show(p);
     fail_msg("rule %s: %s %d push(%s) handler(%s) worker(%s): \"%s\" after %d beginnings, wanted "
              "\"%s\" after %d",
-             r->rule, r->name, r->arg, r->push, r->handler, r->worker, story_of(p, id),
-             pool_ledger(p, "begin") - before, r->story, r->begun);
+             r->rule, r->name, r->arg, r->push, r->handler, r->worker, summarize_job(p, id),
+             pool_ledger(p, "begin") - before, r->summary, r->begun);
 }
 
-static void test_rows(void **state)
+static void test_outcome_table(void **state)
 {
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
         check_row(*state, &rows[i]);
@@ -164,7 +164,7 @@ static void test_c4_attempt(void **state)
     assert_int_equal(pool_ledger(p, "attempt 3"), 2); /* before and after its release */
 }
 
-/* Rule E1: the k-th wait is the k-th entry, the last one repeats, and none is shorter. */
+/* Rule E1: retry k waits at least as long as backoff entry k. The last entry repeats. */
 static void test_e1_backoff(void **state)
 {
     static const int64_t waits_ms[] = {200, 400, 400};
@@ -181,14 +181,14 @@ static void test_e1_backoff(void **state)
     assert_ok(jobq_queue_find(p->queue, id, strlen(id), &info));
     for (size_t i = 0; i < 4; i++) {
         assert_true(jobq_info_attempt(info, i, &started, &ended, NULL, NULL, NULL, NULL));
-        if (i > 0) /* whole milliseconds on both sides */
+        if (i > 0) /* both timestamps are rounded to milliseconds */
             assert_in_range(started - before, waits_ms[i - 1] - 2, waits_ms[i - 1] + 1500);
         before = ended;
     }
     jobq_info_free(info);
 }
 
-/* Rule E2: retry_until alone is the only limit: more than the three tries there would be. */
+/* Rule E2: retry_until without tries lifts the default limit of three tries. */
 static void test_e2_retry_until_alone(void **state)
 {
     pool *p = *state;
@@ -199,15 +199,15 @@ static void test_e2_retry_until_alone(void **state)
     wait_until(pool_stat(p, JOBQ_STAT_DEAD) == 1, 20);
     pool_signal(p, SIGTERM);
     assert_int_equal(pool_wait(p, 20), 0);
-    assert_int_equal(strncmp(story_of(p, id), "dead deadline_passed ", 21), 0);
+    assert_int_equal(strncmp(summarize_job(p, id), "dead deadline_passed ", 21), 0);
     assert_true(number_of(p, id, JOBQ_INFO_FAILURES) > 3);
 }
 
-/* ---- what is kept ---------------------------------------------------------------------------- */
+/* ---- stored job data ------------------------------------------------------------------------- */
 
-/* Rules F1, F4, F5, N3: a dead job is put back as it was pushed, its counters fresh, its enqueue
- * time kept; of twelve attempts the last ten are told. */
-static void test_f4_put_back(void **state)
+/* Rules F1, F4, F5, N3: retrying a dead job resets its counters and keeps its enqueue time. The
+ * history holds the last ten attempts. */
+static void test_f4_retry_dead_job(void **state)
 {
     pool *p = *state;
     const char *ids[1], *class_name, *message;
@@ -232,12 +232,12 @@ static void test_f4_put_back(void **state)
         jobq_info_free(info);
         assert_int_equal(
             jobq_queue_resolve_dead_ids(p->queue, JOBQ_DEAD_RETRY, ids, 1, false, NULL), 1);
-        assert_int_equal(strncmp(story_of(p, id), "ready - 0 0 0:", 14), 0);
+        assert_int_equal(strncmp(summarize_job(p, id), "ready - 0 0 0:", 14), 0);
         assert_int_equal(number_of(p, id, JOBQ_INFO_ENQUEUED_AT_MS), enqueued_ms);
     }
 }
 
-/* Rule F5: errors=class keeps the class name and nothing that a message might give away. */
+/* Rule F5: errors=class stores the class name but not the message, which may be sensitive. */
 static void test_f5_class_only(void **state)
 {
     pool *p = *state;
@@ -257,8 +257,8 @@ static void test_f5_class_only(void **state)
     jobq_info_free(info);
 }
 
-/* Rules A7, C6, F2: a job that nobody can read is dead, its bytes as they were; the ones behind it
- * run, and putting it back does not make it readable. */
+/* Rules A7, C6, F2: an undecodable job is buried unchanged, and buried again if it is retried.
+ * Other jobs still run. */
 static void test_a7_undecodable(void **state)
 {
     static const char *const ids[] = {"broken"};
@@ -277,9 +277,9 @@ static void test_a7_undecodable(void **state)
     pool_push(p, "note", 0, NULL);
     for (int round = 1; round <= 2; round++) {
         assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1"), 0);
-        assert_string_equal(story_of(p, "broken"), round == 1
-                                                       ? "dead undecodable 0 0 0: failed"
-                                                       : "dead undecodable 0 0 0: failed failed");
+        assert_string_equal(summarize_job(p, "broken"),
+                            round == 1 ? "dead undecodable 0 0 0: failed"
+                                       : "dead undecodable 0 0 0: failed failed");
         assert_int_equal(pool_ledger(p, "begin"), 1);
         assert_true(pool_said(p, "Failed: note broken for good (undecodable): "));
         assert_ok(jobq_queue_find(p->queue, "broken", 6, &info));
@@ -293,8 +293,8 @@ static void test_a7_undecodable(void **state)
     }
 }
 
-/* Rule A9: what a later library wrote waits for a newer worker; it never dies of it. */
-static void test_a9_newer(void **state)
+/* Rule A9: a job written in a newer format waits for a newer worker instead of being buried. */
+static void test_a9_newer_format_waits(void **state)
 {
     pool *p = *state;
     jobq_push item = {.id = jobq__slice_text("newer"),
@@ -307,21 +307,21 @@ static void test_a9_newer(void **state)
     assert_ok(jobq__store_push(p->queue->store, &item, 1));
     pool_push(p, "note", 0, NULL);
     assert_int_equal(pool_run(p, "stop_when_empty=1 unknown_for=0"), 0);
-    assert_string_equal(story_of(p, "newer"), "delayed - 0 0 0:");
+    assert_string_equal(summarize_job(p, "newer"), "delayed - 0 0 0:");
     assert_int_equal(pool_ledger(p, "end note"), 1);
     assert_true(pool_said(p, "error: job newer (\"note\") was written by a newer version"));
 }
 
-/* ---- names that nobody knows ----------------------------------------------------------------- */
+/* ---- unknown job names ----------------------------------------------------------------------- */
 
-static void note_finding(void *payload, const jobq_finding *finding)
+static void capture_finding(void *payload, const jobq_finding *finding)
 {
     if (finding->grade == JOBQ_FINDING_PROBLEM && strcmp(finding->check, "handlers") == 0)
         snprintf(payload, 256, "%s", finding->text);
 }
 
-/* Rule F3: put aside for ten seconds, uncounted, and said once, though there are three of them. */
-static void test_f3_put_aside(void **state)
+/* Rule F3: unknown jobs are postponed for ten seconds without using a try, and logged only once. */
+static void test_f3_unknown_is_postponed(void **state)
 {
     pool *p = *state;
     char *output, id[129], found[256] = "";
@@ -330,16 +330,16 @@ static void test_f3_put_aside(void **state)
     pool_push(p, "nobody", 0, NULL);
     pool_push(p, "nobody", 0, NULL);
     strcpy(id, pool_push(p, "nobody", 0, NULL));
-    pool_push(p, "note", 0, NULL); /* those behind it run */
+    pool_push(p, "note", 0, NULL); /* must not be blocked by the unknown jobs */
     assert_int_equal(pool_run(p, "stop_when_empty=1"), 0);
     assert_int_equal(pool_ledger(p, "end note"), 1);
     assert_int_equal(pool_stat(p, JOBQ_STAT_DELAYED), 3);
-    assert_string_equal(story_of(p, id), "delayed - 0 0 0:");
+    assert_string_equal(summarize_job(p, id), "delayed - 0 0 0:");
     assert_in_range(number_of(p, id, JOBQ_INFO_AVAILABLE_AT_MS) -
                         number_of(p, id, JOBQ_INFO_ENQUEUED_AT_MS),
                     10000, 30000);
     assert_int_equal(number_of(p, id, JOBQ_INFO_SNOOZED), 1);
-    assert_ok(jobq_queue_doctor(p->queue, note_finding, found)); /* rule N5: and it is found */
+    assert_ok(jobq_queue_doctor(p->queue, capture_finding, found)); /* rule N5 */
     assert_string_equal(found, "queue \"default\" has 3 jobs that nobody alive has a handler for, "
                                "the first one is \"nobody\" version 1");
     output = pool_output(p);
@@ -349,36 +349,35 @@ static void test_f3_put_aside(void **state)
     free(output);
 }
 
-/* Rule F3: while a live worker of that queue announces the name, the job comes back every second
- * and the time allowed does not run, so that a deploy in steps harms nothing. */
+/* Rule F3: while another live worker on the queue handles the name, the job is postponed by one
+ * second and unknown_for does not elapse. This makes rolling deployments safe. */
 static void test_f3_live_worker(void **state)
 {
-    pool *old = *state, knows;
+    pool *old = *state, upgraded;
     char id[129];
 
-    pool_open_at(&knows, old->dsn, NULL);
+    pool_open_at(&upgraded, old->dsn, NULL);
     pool_push(old, "deaf", 4000, NULL);
-    pool_start(&knows, "processes=1 prefetch=0");
-    wait_until(pool_ledger(&knows, "begin deaf") == 1, 20); /* it takes nothing more for now */
+    pool_start(&upgraded, "processes=1 prefetch=0");
+    wait_until(pool_ledger(&upgraded, "begin deaf") == 1, 20); /* this worker is now busy */
     old->without = "note";
     pool_start(old, "processes=1 unknown_for=1");
     strcpy(id, pool_push(old, "note", 0, NULL));
-    wait_until(pool_ledger(&knows, "end deaf") == 1, 20);
-    wait_until(pool_ledger(&knows, "end note") == 1, 20);
+    wait_until(pool_ledger(&upgraded, "end deaf") == 1, 20);
+    wait_until(pool_ledger(&upgraded, "end note") == 1, 20);
     wait_until(pool_stat(old, JOBQ_STAT_BACKLOG) == 0, 20);
     assert_int_equal(pool_stat(old, JOBQ_STAT_DEAD), 0);
     assert_int_equal(pool_ledger(old, "begin"), 0);
     assert_true(pool_said(old, "no handler here for \"note\" version 1"));
     assert_true(pool_said(old, "postponed for 1 s"));
     pool_signal(old, SIGTERM);
-    pool_signal(&knows, SIGTERM);
+    pool_signal(&upgraded, SIGTERM);
     assert_int_equal(pool_wait(old, 20), 0);
-    assert_int_equal(pool_wait(&knows, 20), 0);
-    pool_close(&knows);
+    assert_int_equal(pool_wait(&upgraded, 20), 0);
+    pool_close(&upgraded);
 }
 
-/* Rules G1, N4: the name that a worker was given stands beside its id, in its first line and in the
- * store. */
+/* Rules G1, N4: the worker's name appears in its first log line and in the store. */
 static void test_n4_worker_name(void **state)
 {
     pool *p = *state;
@@ -410,12 +409,12 @@ static void test_g1_rest(void **state)
     began_ms = jobq__clock_mono_ms();
     assert_int_equal(pool_wait(p, 30), 0);
     assert_int_equal(pool_ledger(p, "end note"), 4);
-    assert_true(jobq__clock_mono_ms() - began_ms >= 1000); /* three rests; we may have seen late */
+    assert_true(jobq__clock_mono_ms() - began_ms >= 1000); /* three rests, with a margin */
 }
 
-/* ---- empty for so long ----------------------------------------------------------------------- */
+/* ---- stop_when_empty_for --------------------------------------------------------------------- */
 
-/* Rule G3: a job in between starts the time anew; delayed ones do not hold it. */
+/* Rule G3: running a job resets the idle time. Delayed jobs do not keep the worker running. */
 static void test_g3_empty_for(void **state)
 {
     pool *p = *state;
@@ -433,12 +432,18 @@ static void test_g3_empty_for(void **state)
 int main(void)
 {
     static const store_test tests[] = {
-        STORE_TEST(test_rows),           STORE_TEST(test_c4_attempt),
-        STORE_TEST(test_e1_backoff),     STORE_TEST(test_e2_retry_until_alone),
-        STORE_TEST(test_f4_put_back),    STORE_TEST(test_f5_class_only),
-        STORE_TEST(test_a7_undecodable), STORE_TEST(test_a9_newer),
-        STORE_TEST(test_f3_put_aside),   STORE_TEST(test_n4_worker_name),
-        STORE_TEST(test_g1_rest),        STORE_TEST(test_f3_live_worker),
+        STORE_TEST(test_outcome_table),
+        STORE_TEST(test_c4_attempt),
+        STORE_TEST(test_e1_backoff),
+        STORE_TEST(test_e2_retry_until_alone),
+        STORE_TEST(test_f4_retry_dead_job),
+        STORE_TEST(test_f5_class_only),
+        STORE_TEST(test_a7_undecodable),
+        STORE_TEST(test_a9_newer_format_waits),
+        STORE_TEST(test_f3_unknown_is_postponed),
+        STORE_TEST(test_n4_worker_name),
+        STORE_TEST(test_g1_rest),
+        STORE_TEST(test_f3_live_worker),
         STORE_TEST(test_g3_empty_for),
     };
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Several running jobs in one child (rules C5, D1, G1, H1, I1): a child's loop over the step API
- * that has many open at once, as an event loop has. On SQLite and on each server store.
+ * Concurrent jobs in one child (rules C5, D1, G1, H1, I1), on every store. The child uses the step
+ * API the way an event loop would.
  */
 #include "harness/stores.h"
 #include "process/pool.h"
@@ -14,12 +14,12 @@
 
 enum { OPEN_MAX_JOBS = 300 };
 
-/* nap: ends done, or as an interrupt says. stubborn: hears none. soils, fail: ends so. */
+/* A running job. "nap" obeys interrupts, "stubborn" ignores them, and "soils" and "fail" fail. */
 typedef struct {
     jobq_job *job; /* NULL = free */
     int64_t end_ms;
-    bool hears;
-    jobq_outcome ending;
+    bool interruptible;
+    jobq_outcome outcome;
 } open_job;
 
 static open_job jobs[OPEN_MAX_JOBS];
@@ -30,8 +30,8 @@ static bool is_named(const jobq_job *job, const char *name)
     return strcmp(jobq_job_name(job, NULL), name) == 0;
 }
 
-/* What happens at once, and to all that are open. */
-static void do_harm(const jobq_job *job)
+/* Injects the faults that affect every job in the child. */
+static void inject_fault(const jobq_job *job)
 {
     if (is_named(job, "crash"))
         raise(pool_argument(job));
@@ -41,7 +41,7 @@ static void do_harm(const jobq_job *job)
         usleep((useconds_t)pool_argument(job) * 1000);
 }
 
-static void open_one(jobq_job *job)
+static void start_job(jobq_job *job)
 {
     char count[16];
     int i = 0;
@@ -50,51 +50,51 @@ static void open_one(jobq_job *job)
         i++;
     jobs[i] = (open_job){.job = job,
                          .end_ms = jobq__clock_mono_ms() + pool_argument(job),
-                         .hears = is_named(job, "nap"),
-                         .ending = is_named(job, "soils")  ? JOBQ_ENDED_CLEANUP_FAILED
-                                   : is_named(job, "fail") ? JOBQ_ENDED_FAILED
-                                                           : JOBQ_ENDED_DONE};
+                         .interruptible = is_named(job, "nap"),
+                         .outcome = is_named(job, "soils")  ? JOBQ_ENDED_CLEANUP_FAILED
+                                    : is_named(job, "fail") ? JOBQ_ENDED_FAILED
+                                                            : JOBQ_ENDED_DONE};
     if (!is_named(job, "nap") && !is_named(job, "stubborn"))
         jobs[i].end_ms = 0;
     snprintf(count, sizeof(count), "%d", ++open_count);
     pool_note("begin", jobq_job_name(job, NULL), jobq_job_id(job));
     pool_note("open", count, jobq_job_id(job));
-    do_harm(job);
+    inject_fault(job);
 }
 
-static void close_one(open_job *one, jobq_outcome ending)
+static void finish_job(open_job *one, jobq_outcome outcome)
 {
     jobq_job *job = one->job;
 
-    if (ending == JOBQ_ENDED_DONE)
+    if (outcome == JOBQ_ENDED_DONE)
         pool_note("end", jobq_job_name(job, NULL), jobq_job_id(job));
-    if (ending == JOBQ_ENDED_TIMED_OUT)
+    if (outcome == JOBQ_ENDED_TIMED_OUT)
         pool_note("overdue", jobq_job_name(job, NULL), jobq_job_id(job));
     one->job = NULL;
     open_count--;
-    jobq_job_settle(job, ending, -1);
+    jobq_job_settle(job, outcome, -1);
 }
 
-static void look_at(open_job *one)
+static void poll_job(open_job *one)
 {
-    const int kind = one->hears ? jobq_job_interrupted(one->job) : JOBQ_INTERRUPT_NONE;
+    const int kind = one->interruptible ? jobq_job_interrupted(one->job) : JOBQ_INTERRUPT_NONE;
 
     if (kind == JOBQ_INTERRUPT_TIMEOUT)
-        close_one(one, JOBQ_ENDED_TIMED_OUT);
+        finish_job(one, JOBQ_ENDED_TIMED_OUT);
     else if (kind == JOBQ_INTERRUPT_STOP)
-        close_one(one, JOBQ_ENDED_STOPPED);
+        finish_job(one, JOBQ_ENDED_STOPPED);
     else if (jobq__clock_mono_ms() >= one->end_ms)
-        close_one(one, one->ending);
+        finish_job(one, one->outcome);
 }
 
-static void look_at_all(void)
+static void poll_jobs(void)
 {
     for (int i = 0; i < OPEN_MAX_JOBS; i++)
         if (jobs[i].job)
-            look_at(&jobs[i]);
+            poll_job(&jobs[i]);
 }
 
-/* Idle it is woken by the descriptor alone. */
+/* An idle child relies on the worker's descriptor to wake it. */
 static void wait_for(jobq_worker *worker)
 {
     struct pollfd fd = {.fd = jobq_worker_fd(worker), .events = POLLIN};
@@ -115,17 +115,17 @@ static int loop(jobq_worker *worker)
         return rc < 0 ? rc : code;
     while ((rc = jobq_worker_poll(worker, &job, &event)) > 0 || (rc == 0 && open_count > 0)) {
         if (rc == JOBQ_STEP_JOB)
-            open_one(job);
+            start_job(job);
         else
             wait_for(worker);
-        look_at_all();
+        poll_jobs();
     }
     if (rc < 0)
         pool_note("refused", jobq_error_message(jobq_error_last()), "-");
     return jobq_worker_finish(worker);
 }
 
-/* ---- the test's side ------------------------------------------------------------------------- */
+/* ---- tests ----------------------------------------------------------------------------------- */
 
 static int set_up(void **state)
 {
@@ -150,7 +150,7 @@ static void end_worker(pool *p)
     assert_int_equal(pool_wait(p, 30), 0);
 }
 
-/* "crashed shared", "timed_out": how its i-th attempt ended. */
+/* Returns the outcome of attempt i, such as "timed_out" or "crashed shared". */
 static const char *attempt(pool *p, const char *id, size_t i)
 {
     static char text[64];
@@ -172,7 +172,7 @@ static int64_t took_ms(pool *p, const char *options)
     return jobq__clock_mono_ms() - start_ms;
 }
 
-/* 100 naps of half a second: one after the other 50 s, 50 at a time one or two. */
+/* 100 jobs of 0.5 s would take 50 s sequentially, but only 1 to 2 s with 50 slots. */
 static void test_g1_fifty_at_once(void **state)
 {
     pool *p = *state;
@@ -186,7 +186,7 @@ static void test_g1_fifty_at_once(void **state)
     assert_int_equal(pool_stat(p, JOBQ_STAT_READY) + pool_stat(p, JOBQ_STAT_RESERVED), 0);
 }
 
-/* The last try of each, which the store is told of before: still many at once. */
+/* Final attempts also run concurrently, although each is recorded in the store before it starts. */
 static void test_g1_last_tries(void **state)
 {
     pool *p = *state;
@@ -197,8 +197,8 @@ static void test_g1_last_tries(void **state)
     assert_true(pool_ledger(p, "open 20 ") >= 1);
 }
 
-/* An idle child, and one that has some open, is woken by its descriptor. */
-static void test_g1_woken(void **state)
+/* The descriptor wakes the child both when it is idle and while it has running jobs. */
+static void test_g1_descriptor_wakes_child(void **state)
 {
     pool *p = *state;
     const int64_t start_ms = jobq__clock_mono_ms();
@@ -218,8 +218,8 @@ static void test_g1_woken(void **state)
     assert_int_equal(pool_ledger(p, "slept long"), 0);
 }
 
-/* A handler without the option runs alone in its child, and none is kept from running. */
-static void test_g1_alone(void **state)
+/* A handler without async_concurrency runs alone in its child, and no job starves. */
+static void test_g1_sync_handler_runs_alone(void **state)
 {
     pool *p = *state;
 
@@ -233,8 +233,8 @@ static void test_g1_alone(void **state)
     assert_true(pool_ledger(p, "open 2 ") >= 1);
 }
 
-/* The widest only: each handler's own number holds. */
-static void test_g1_own_number(void **state)
+/* A child does not exceed the handler's async_concurrency. */
+static void test_g1_concurrency_limit(void **state)
 {
     pool *p = *state;
 
@@ -247,7 +247,7 @@ static void test_g1_own_number(void **state)
     assert_int_equal(pool_runners(p, "begin nap"), 2);
 }
 
-/* Rule C5: the child dies; each that ran has crashed, and says that it was not alone. */
+/* Rule C5: when the child dies, each running job records a shared crash. */
 static void test_c5_crash_is_shared(void **state)
 {
     pool *p = *state;
@@ -265,7 +265,7 @@ static void test_c5_crash_is_shared(void **state)
     end_worker(p);
 }
 
-/* Rule D4 does not hold: whose _exit it was nobody knows. */
+/* Rule D4 does not apply, because the _exit() call cannot be attributed to one job. */
 static void test_c5_exit_is_shared(void **state)
 {
     pool *p = *state;
@@ -280,7 +280,7 @@ static void test_c5_exit_is_shared(void **state)
     end_worker(p);
 }
 
-/* Alone in its child it is as ever. */
+/* The crash of a job that runs alone is not marked as shared. */
 static void test_c5_crash_alone(void **state)
 {
     pool *p = *state;
@@ -292,8 +292,8 @@ static void test_c5_crash_alone(void **state)
     end_worker(p);
 }
 
-/* Rule I1: one is over its limit and gives in; the others go on. */
-static void test_i1_one_gives_in(void **state)
+/* Rule I1: one job times out and stops, while the others continue. */
+static void test_i1_timeout_affects_one_job(void **state)
 {
     pool *p = *state;
     char id[64];
@@ -309,8 +309,7 @@ static void test_i1_one_gives_in(void **state)
     end_worker(p);
 }
 
-/* It hears nothing and is killed; the others are given back, and nothing is counted against
- * them. */
+/* When an unresponsive job gets its child killed, the other jobs are requeued without penalty. */
 static void test_i1_kill_spares_others(void **state)
 {
     pool *p = *state;
@@ -327,7 +326,7 @@ static void test_i1_kill_spares_others(void **state)
     end_worker(p);
 }
 
-/* Rule H1: what runs is waited for, nothing else begins. */
+/* Rule H1: running jobs finish, and no more start. */
 static void test_h1_drain(void **state)
 {
     pool *p = *state;
@@ -343,7 +342,7 @@ static void test_h1_drain(void **state)
     assert_int_equal(pool_stat(p, JOBQ_STAT_RESERVED), 0);
 }
 
-/* Rule H1: patience over, all of them are given back. */
+/* Rule H1: all running jobs are requeued when the drain timeout expires. */
 static void test_h1_hard_stop(void **state)
 {
     pool *p = *state;
@@ -357,8 +356,8 @@ static void test_h1_hard_stop(void **state)
     assert_int_equal(pool_ledger(p, "end nap"), 0);
 }
 
-/* Rule D1: a child whose cleanup failed lets the others end and takes nothing more; the job waits
- * until it is gone. */
+/* Rule D1: after a failed cleanup, the child finishes its other jobs and accepts no more. The
+ * failed job is retried only after that child has exited. */
 static void test_d1_retiring_child(void **state)
 {
     pool *p = *state;
@@ -373,7 +372,7 @@ static void test_d1_retiring_child(void **state)
     end_worker(p);
 }
 
-/* A loop that one of them blocks is given nothing more; what it has not begun goes elsewhere. */
+/* A child with a blocked event loop gets no more jobs, and its unstarted jobs are reassigned. */
 static void test_blocked_loop(void **state)
 {
     pool *p = *state;
@@ -387,7 +386,7 @@ static void test_blocked_loop(void **state)
     end_worker(p);
 }
 
-/* What is listed as running is renewed for each of them. */
+/* The heartbeat covers all concurrent jobs that run longer than the lease. */
 static void test_long_runs_are_listed(void **state)
 {
     pool *p = *state;
@@ -399,7 +398,7 @@ static void test_long_runs_are_listed(void **state)
     end_worker(p);
 }
 
-/* Rule C5: the next dispatcher knows of each of them. */
+/* Rule C5: a replacement dispatcher adopts all running jobs. */
 static void test_dispatcher_dies(void **state)
 {
     pool *p = *state;
@@ -419,7 +418,7 @@ static void test_dispatcher_dies(void **state)
     end_worker(p);
 }
 
-/* Rule L3: one of them is cancelled by force; its neighbours do not hear of it. */
+/* Rule L3: a forced cancellation does not affect the other jobs in the child. */
 static void test_l3_cancels_one(void **state)
 {
     pool *p = *state;
@@ -442,13 +441,13 @@ int main(void)
     static const store_test tests[] = {
         STORE_TEST(test_g1_fifty_at_once),
         STORE_TEST(test_g1_last_tries),
-        STORE_TEST(test_g1_woken),
-        STORE_TEST(test_g1_alone),
-        STORE_TEST(test_g1_own_number),
+        STORE_TEST(test_g1_descriptor_wakes_child),
+        STORE_TEST(test_g1_sync_handler_runs_alone),
+        STORE_TEST(test_g1_concurrency_limit),
         STORE_TEST(test_c5_crash_is_shared),
         STORE_TEST(test_c5_exit_is_shared),
         STORE_TEST(test_c5_crash_alone),
-        STORE_TEST(test_i1_one_gives_in),
+        STORE_TEST(test_i1_timeout_affects_one_job),
         STORE_TEST(test_i1_kill_spares_others),
         STORE_TEST(test_h1_drain),
         STORE_TEST(test_h1_hard_stop),

@@ -20,7 +20,7 @@ static void start_idle(pool *p, const char *options)
     wait_until(pool_ledger(p, "end note") == 1, 20);
 }
 
-static void test_idle(void **state)
+static void test_signal_stops_idle_worker(void **state)
 {
     static const int numbers[] = {SIGTERM, SIGINT, SIGQUIT, SIGHUP};
 
@@ -41,8 +41,8 @@ static void test_idle(void **state)
     }
 }
 
-/* Case B083: the first TERM lets running jobs finish and gives back the rest uncounted. */
-static void test_during_job(void **state)
+/* Case B083: the first SIGTERM lets running jobs finish and requeues the rest without penalty. */
+static void test_running_jobs_finish(void **state)
 {
     pool *p = *state;
     char last[129];
@@ -60,8 +60,8 @@ static void test_during_job(void **state)
     assert_int_equal(strncmp(pool_job(p, last), "ready 0 0", 9), 0);
 }
 
-/* What a child holds behind its running job, it has not begun: given back, whole and uncounted. */
-static void test_prefetched_are_given_back(void **state)
+/* Prefetched jobs are requeued at shutdown without being started. */
+static void test_prefetched_are_requeued(void **state)
 {
     pool *p = *state;
 
@@ -77,8 +77,8 @@ static void test_prefetched_are_given_back(void **state)
     assert_int_equal(pool_stat(p, JOBQ_STAT_RESERVED), 0);
 }
 
-/* The second one ends them: StopException, given back uncounted. */
-static void test_twice(void **state)
+/* A second stop signal interrupts running jobs and requeues them without using a try. */
+static void test_second_signal_interrupts(void **state)
 {
     pool *p = *state;
     char nap[129], deaf[129];
@@ -95,7 +95,7 @@ static void test_twice(void **state)
     assert_int_equal(strncmp(pool_job(p, deaf), "ready 0 0", 9), 0);
 }
 
-/* Rule H1: `drain` seconds after taking jobs ended. */
+/* Rule H1: running jobs are interrupted `drain` seconds after fetching stops. */
 static void test_drain(void **state)
 {
     pool *p = *state;
@@ -111,9 +111,9 @@ static void test_drain(void **state)
     assert_int_equal(strncmp(pool_job(p, deaf), "ready 0 0", 9), 0);
 }
 
-/* Case B085: everybody in the pool gets TERM, several times even; the result is as if only the
- * master did, and a program that a handler started is not touched by us. */
-static void test_everybody(void **state)
+/* Case B085: sending SIGTERM to every process has the same effect as sending it to the master. The
+ * worker does not signal a handler's subprocess. */
+static void test_sigterm_to_all_processes(void **state)
 {
     pool *p = *state;
     pid_t children[8];
@@ -138,7 +138,7 @@ static void test_everybody(void **state)
     assert_true(pool_is_all_gone(p));
 }
 
-/* Rule H2: USR2 pauses and gives back, CONT resumes, USR1 shows every child. */
+/* Rule H2: SIGUSR2 pauses, SIGCONT resumes and SIGUSR1 prints the status of each child. */
 static void test_pause_and_show(void **state)
 {
     pool *p = *state;
@@ -161,9 +161,9 @@ static void test_pause_and_show(void **state)
     assert_int_equal(pool_wait(p, 20), 0);
 }
 
-/* Rule H2: USR1 says of every child what it runs, for how long and how long it may, and why nothing
- * is taken; a pause gives back within a second what no child has begun. */
-static void test_h2_every_child(void **state)
+/* Rule H2: SIGUSR1 prints each child's job, run time and timeout, and why fetching is paused. A
+ * pause promptly requeues unstarted jobs. */
+static void test_h2_status_lists_children(void **state)
 {
     pool *p = *state;
     int64_t paused_ms;
@@ -187,7 +187,7 @@ static void test_h2_every_child(void **state)
     paused_ms = jobq__clock_mono_ms();
     wait_until(pool_stat(p, JOBQ_STAT_READY) == 4 && pool_stat(p, JOBQ_STAT_RESERVED) == 3, 10);
     assert_true(jobq__clock_mono_ms() - paused_ms < 4500);
-    /* the dispatcher hears of it a moment later */
+    /* The pause reaches the dispatcher asynchronously. */
     wait_until((pool_signal(p, SIGUSR1), pool_said(p, ": paused by USR2, 3 jobs in children")), 10);
     pool_signal(p, SIGTERM);
     assert_int_equal(pool_wait(p, 20), 0);
@@ -195,7 +195,7 @@ static void test_h2_every_child(void **state)
     assert_int_equal(pool_ledger(p, "begin note"), 0);
 }
 
-/* A worker started under nohup goes on without its terminal. */
+/* A worker started under nohup keeps ignoring SIGHUP. */
 static void test_nohup(void **state)
 {
     pool *p = *state;
@@ -216,7 +216,7 @@ static void count(int number)
     seen = number;
 }
 
-/* Rule H3: our handlers are gone afterwards, the old ones and the mask are back. */
+/* Rule H3: the previous signal handlers and mask are restored. */
 static void test_restored(void **state)
 {
     sigset_t mask, after;
@@ -248,8 +248,7 @@ static void test_restored(void **state)
     sigprocmask(SIG_SETMASK, &mask, NULL);
 }
 
-/* Rule D7: what a handler forked is no part of the worker: a signal does to it what it does to
- * anybody. */
+/* Rule D7: signals have their default effect in a process forked by a handler. */
 static void test_forked_by_handler(void **state)
 {
     pid_t pid;
@@ -270,17 +269,17 @@ static void test_forked_by_handler(void **state)
 int main(void)
 {
     static const store_test tests[] = {
-        STORE_TEST(test_idle),
-        STORE_TEST(test_during_job),
-        STORE_TEST(test_prefetched_are_given_back),
-        STORE_TEST(test_twice),
+        STORE_TEST(test_signal_stops_idle_worker),
+        STORE_TEST(test_running_jobs_finish),
+        STORE_TEST(test_prefetched_are_requeued),
+        STORE_TEST(test_second_signal_interrupts),
         STORE_TEST(test_drain),
-        STORE_TEST(test_everybody),
+        STORE_TEST(test_sigterm_to_all_processes),
         STORE_TEST(test_pause_and_show),
         STORE_TEST(test_nohup),
-        STORE_TEST(test_h2_every_child),
+        STORE_TEST(test_h2_status_lists_children),
     };
-    /* the store plays no part in these */
+    /* These tests do not depend on the store. */
     const struct CMUnitTest others[] = {
         cmocka_unit_test(test_restored),
         cmocka_unit_test(test_forked_by_handler),

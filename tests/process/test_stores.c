@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * A worker with children on each server store while that is stopped, killed, frozen, cut off and
- * thrown out: a ledger outside of the store says that nothing is lost and nothing done twice but
- * what was reported (rules C2, C5, D6, H2, J1, K1, K2).
+ * A worker whose store is stopped, killed, frozen or disconnected. The ledger must show that no job
+ * is lost, and that a job runs twice only if the worker logged a reason (rules C2, C5, D6, H2, J1,
+ * K1, K2).
  */
 #include "harness/proxy.h"
 #include "harness/stores.h"
@@ -17,14 +17,14 @@ typedef struct {
     server *server;
     proxy *proxy;
     pool pool;
-} site;
+} fixture;
 
 /* Short deadlines, so that an outage is noticed while the test runs. */
-#define HASTY "read_timeout=1&connect_timeout=1"
+#define SHORT_TIMEOUTS "read_timeout=1&connect_timeout=1"
 
 static int set_up(void **state)
 {
-    static site s;
+    static fixture s;
     const char *dsn;
 
     setenv("JOBQUEUE_TEST_SHORT_LEASE", "1", 1);
@@ -32,14 +32,14 @@ static int set_up(void **state)
     s.server = store_start_durable(s.kind, true);
     s.proxy = proxy_start(server_port(s.server), NULL);
     dsn = proxy_dsn(s.proxy, server_dsn(s.server), server_port(s.server));
-    pool_open_at(&s.pool, server_dsn(s.server), store_option(dsn, HASTY));
+    pool_open_at(&s.pool, server_dsn(s.server), store_option(dsn, SHORT_TIMEOUTS));
     *state = &s;
     return 0;
 }
 
 static int tear_down(void **state)
 {
-    site *s = *state;
+    fixture *s = *state;
 
     pool_close(&s->pool);
     proxy_stop(s->proxy);
@@ -49,7 +49,7 @@ static int tear_down(void **state)
 
 /* ---- the ledger ------------------------------------------------------------------------------ */
 
-static int count_said(const pool *p, const char *text)
+static int count_log_lines(const pool *p, const char *text)
 {
     FILE *f = fopen(p->output, "r");
     char line[1024];
@@ -62,8 +62,8 @@ static int count_said(const pool *p, const char *text)
     return n;
 }
 
-/* What the worker said of anything but jobs done, and which jobs began twice. */
-static void show_trouble(const pool *p)
+/* Prints the worker's unusual log lines and the jobs that started twice. */
+static void print_diagnostics(const pool *p)
 {
     char line[1200];
 
@@ -75,17 +75,17 @@ static void show_trouble(const pool *p)
         fprintf(stderr, "no shell\n");
 }
 
-/* All of so many jobs ran, and a second time only those that the worker said it lost hold of. */
+/* Checks that all jobs ran, with at most one rerun per logged lost lease or lost outcome. */
 static void check_ledger(pool *p, const char *name, int jobs)
 {
     char begin[64], end[64];
-    int reported = count_said(p, "Outcome unknown: ") + count_said(p, "Lease lost: ") +
-                   count_said(p, "Result lost: ");
+    int reported = count_log_lines(p, "Outcome unknown: ") + count_log_lines(p, "Lease lost: ") +
+                   count_log_lines(p, "Result lost: ");
 
     snprintf(begin, sizeof(begin), "begin %s", name);
     snprintf(end, sizeof(end), "end %s", name);
     if (pool_ledger(p, end) < jobs || pool_ledger(p, begin) > jobs + reported) {
-        show_trouble(p);
+        print_diagnostics(p);
         fail_msg("%d jobs, %d begun, %d ended, %d reported", jobs, pool_ledger(p, begin),
                  pool_ledger(p, end), reported);
     }
@@ -96,11 +96,11 @@ static void check_ledger(pool *p, const char *name, int jobs)
 
 /* ---- stopped --------------------------------------------------------------------------------- */
 
-/* Rules D6, K1, K2: jobs end while the store is away; settled when it is back, under their
+/* Rules D6, K1, K2: jobs that finish during an outage are settled later with their original
  * tokens. */
 static void test_d6_results_survive(void **state)
 {
-    site *s = *state;
+    fixture *s = *state;
     pool *p = &s->pool;
 
     pool_push_many(p, "waits", 0, NULL, 2);
@@ -116,7 +116,7 @@ static void test_d6_results_survive(void **state)
     check_ledger(p, "waits", 2);
 }
 
-/* Leaves a result larger than a ring when the test lets it go. */
+/* The handler below waits for "said go", then sets a result that may exceed the ring buffer. */
 static const pool *outage_pool;
 static int leave_result(jobq_job *job, void *payload)
 {
@@ -157,7 +157,7 @@ static void check_result(pool *p, const char *id, size_t size)
 /* Rules D6, N7: results of any size are kept during an outage. */
 static void test_d6_large_results_survive(void **state)
 {
-    site *s = *state;
+    fixture *s = *state;
     pool *p = &s->pool;
 
     outage_pool = p;
@@ -180,10 +180,10 @@ static void test_d6_large_results_survive(void **state)
     assert_int_equal(pool_ledger(p, "begin leaves_result"), 3);
 }
 
-/* Rules K1, J1: given up after so many failures in a row; what is lost with it is said. */
-static void test_k1_gives_up(void **state)
+/* Rules K1, J1: the worker exits after max_reserve_failures and logs the lost results. */
+static void test_k1_exits_after_max_failures(void **state)
 {
-    site *s = *state;
+    fixture *s = *state;
     pool *p = &s->pool;
 
     pool_push(p, "waits", 0, NULL);
@@ -192,16 +192,16 @@ static void test_k1_gives_up(void **state)
     server_stop(s->server);
     pool_write(p, "said go");
     assert_int_equal(pool_wait(p, 60), 1);
-    assert_true(count_said(p, "error: could not reserve a job: ") >= 1);
+    assert_true(count_log_lines(p, "error: could not reserve a job: ") >= 1);
     assert_true(pool_said(p, "Stopping: the queue has been unreadable 2 times running"));
-    /* on a connection that broke under the exchange nobody can know */
+    /* The outcome is unknown if the connection broke during the exchange. */
     assert_true(pool_said(p, "Result lost: waits") || pool_said(p, "Outcome unknown: waits"));
     server_restart(s->server);
     assert_int_equal(pool_stat(p, JOBQ_STAT_RESERVED) + pool_stat(p, JOBQ_STAT_READY), 1);
 }
 
-/* The worker has nothing to do and says nothing: it sleeps in its wait. */
-static void wait_until_idle(site *s)
+/* Waits until the worker has sent nothing to the store for 300 ms. */
+static void wait_until_idle(fixture *s)
 {
     int64_t before = -1, since_ms = 0;
     const int64_t end_ms = jobq__clock_mono_ms() + 30000;
@@ -226,32 +226,32 @@ static int64_t ms_to_end(pool *p)
     return jobq__clock_mono_ms() - began_ms;
 }
 
-/* Rule H2: in an outage, refused or silent, a stop request is heard, and what is left to do does
- * not wait for the store's return. Wide budgets; the figures are printed. */
+/* Rule H2: shutdown does not wait for a store that refuses connections or does not respond. The
+ * time limits are generous, and the measured times are printed. */
 static void test_h2_term_in_an_outage(void **state)
 {
-    site *s = *state;
+    fixture *s = *state;
     pool *p = &s->pool;
     int64_t refused_ms, silent_ms;
 
     pool_push(p, "note", 0, NULL);
     pool_start(p, "processes=1 max_reserve_failures=0");
-    wait_until(count_said(p, "Processed: note") == 1, 20);
-    wait_until_idle(s); /* in an exchange it would not know what it was given */
+    wait_until(count_log_lines(p, "Processed: note") == 1, 20);
+    wait_until_idle(s); /* an interrupted exchange would leave reservations in doubt */
     proxy_refuse(s->proxy);
     wait_until(pool_said(p, "error: could not reserve a job: "), 30);
     refused_ms = ms_to_end(p);
     proxy_pass(s->proxy);
     pool_start(p, "processes=1 max_reserve_failures=0");
     pool_push(p, "note", 0, NULL);
-    wait_until(count_said(p, "Processed: note") == 2, 20);
+    wait_until(count_log_lines(p, "Processed: note") == 2, 20);
     wait_until_idle(s);
     proxy_freeze(s->proxy);
     silent_ms = ms_to_end(p);
     proxy_pass(s->proxy);
     print_message("ended %lld ms after TERM when refused, %lld ms when silent\n",
                   (long long)refused_ms, (long long)silent_ms);
-    assert_true(refused_ms < 4000); /* there is nothing to lose, and nothing to give back */
+    assert_true(refused_ms < 4000); /* there are no jobs to settle or requeue */
     assert_true(silent_ms < 9000);
 }
 
@@ -265,7 +265,7 @@ static void start_load(pool *p)
     pool_start(p, "processes=3 stop_when_empty=1 max_reserve_failures=0");
 }
 
-/* More jobs have ended: the worker has got over what was done to it. */
+/* Waits until `share` percent of the jobs have finished. */
 static void wait_for_progress(pool *p, int share)
 {
     wait_until(pool_ledger(p, "end nap") >= LOAD * share / 100, 60);
@@ -273,7 +273,7 @@ static void wait_for_progress(pool *p, int share)
 
 static void test_k2_restarts(void **state)
 {
-    site *s = *state;
+    fixture *s = *state;
 
     start_load(&s->pool);
     for (int i = 1; i <= 2; i++) {
@@ -284,10 +284,10 @@ static void test_k2_restarts(void **state)
     check_ledger(&s->pool, "nap", LOAD);
 }
 
-/* SIGKILL: what was confirmed is on the disk. */
+/* Acknowledged writes survive a SIGKILL of the server. */
 static void test_k2_killed(void **state)
 {
-    site *s = *state;
+    fixture *s = *state;
 
     start_load(&s->pool);
     wait_for_progress(&s->pool, 40);
@@ -299,7 +299,7 @@ static void test_k2_killed(void **state)
 
 static void test_k2_frozen(void **state)
 {
-    site *s = *state;
+    fixture *s = *state;
 
     pool_push(&s->pool, "waits", 0, NULL); /* keeps the worker running until the server is frozen */
     start_load(&s->pool);
@@ -312,10 +312,10 @@ static void test_k2_frozen(void **state)
     check_ledger(&s->pool, "nap", LOAD);
 }
 
-/* Cut after a random number of bytes, either way, again and again. */
+/* Connections are cut repeatedly, in either direction, after a random number of bytes. */
 static void test_k2_cut(void **state)
 {
-    site *s = *state;
+    fixture *s = *state;
     unsigned seed = (unsigned)time(NULL);
 
     print_message("seed %u\n", seed);
@@ -334,10 +334,10 @@ static void test_k2_cut(void **state)
     assert_true(proxy_cuts(s->proxy) >= 2);
 }
 
-/* An answer that never comes: the call's deadline, not a reset, is what ends it. */
-static void test_k2_answers_swallowed(void **state)
+/* When replies are dropped, the call ends by timeout rather than by a connection reset. */
+static void test_k2_replies_dropped(void **state)
 {
-    site *s = *state;
+    fixture *s = *state;
 
     start_load(&s->pool);
     wait_for_progress(&s->pool, 30);
@@ -349,8 +349,8 @@ static void test_k2_answers_swallowed(void **state)
     check_ledger(&s->pool, "nap", LOAD);
 }
 
-/* `FATAL: terminating connection`, 2006 and 2013, CLIENT KILL, and scripts that are gone. */
-static void throw_everybody_out(const site *s)
+/* Closes all client connections from the server side. On Redis, also flushes the script cache. */
+static void kill_connections(const fixture *s)
 {
     char text[64], *rest, *id;
 
@@ -371,29 +371,29 @@ static void throw_everybody_out(const site *s)
                                   "WHERE user = 'jobqueue' AND id <> connection_id()"));
         for (char *list = rest; (id = strtok_r(list, "\n", &list));) {
             snprintf(text, sizeof(text), "KILL SOFT %s", id);
-            store_admin_try(s->server, s->kind, text); /* it may have gone by itself meanwhile */
+            store_admin_try(s->server, s->kind, text); /* the session may have ended already */
         }
         free(rest);
     }
 }
 
-static void test_k2_thrown_out(void **state)
+static void test_k2_connections_killed(void **state)
 {
-    site *s = *state;
+    fixture *s = *state;
 
     start_load(&s->pool);
     for (int i = 1; i <= 2; i++) {
         wait_for_progress(&s->pool, 30 * i);
-        throw_everybody_out(s);
+        kill_connections(s);
     }
     assert_int_equal(pool_wait(&s->pool, 60), 0);
     check_ledger(&s->pool, "nap", LOAD);
 }
 
-/* Thrown out while it waits: it is back before the next job, and no failure ends it. */
-static void test_k2_thrown_out_idle(void **state)
+/* An idle worker reconnects each time, without reaching max_reserve_failures. */
+static void test_k2_idle_connections_killed(void **state)
 {
-    site *s = *state;
+    fixture *s = *state;
     pool *p = &s->pool;
 
     pool_start(p, "processes=1 max_reserve_failures=3");
@@ -401,7 +401,7 @@ static void test_k2_thrown_out_idle(void **state)
         pool_push(p, "note", 0, NULL);
         wait_until(pool_ledger(p, "end note") == i, 30);
         wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 10);
-        throw_everybody_out(s);
+        kill_connections(s);
         jobq_queue_disconnect(p->queue);
     }
     pool_signal(p, SIGTERM);
@@ -411,11 +411,10 @@ static void test_k2_thrown_out_idle(void **state)
 
 /* ---- leases ---------------------------------------------------------------------------------- */
 
-/* Rule C2, case B104: renewals that hang for less than a lease lose nothing, whoever else is
- * looking. */
+/* Rule C2, case B104: heartbeats that stall for less than a lease lose no job to another worker. */
 static void test_c2_heartbeat_through_a_freeze(void **state)
 {
-    site *s = *state;
+    fixture *s = *state;
     pool *p = &s->pool, other;
 
     pool_open_at(&other, p->dsn, NULL);
@@ -424,7 +423,7 @@ static void test_c2_heartbeat_through_a_freeze(void **state)
     wait_until(pool_ledger(p, "begin nap") == 1, 20);
     pool_start(&other, "processes=1 lease=4 max_reserve_failures=0");
     usleep(500000);
-    proxy_freeze(s->proxy); /* of the first one only */
+    proxy_freeze(s->proxy); /* affects only the first worker */
     usleep(1500000);
     proxy_pass(s->proxy);
     proxy_drop(s->proxy);
@@ -447,7 +446,7 @@ static void end_other(pool *other)
 /* Rule C5: no jobs are rescued for one lease after the store has started. */
 static void test_c5_grace_after_start(void **state)
 {
-    site *s = *state;
+    fixture *s = *state;
     jobq_job *job = NULL;
     pool other;
 
@@ -469,7 +468,7 @@ static void test_c5_grace_after_start(void **state)
 /* Rules C3, C5: a worker that alone is disconnected loses its job, and its result is rejected. */
 static void test_c5_disconnected_worker(void **state)
 {
-    site *s = *state;
+    fixture *s = *state;
     pool *p = &s->pool, other;
 
     pool_open_at(&other, p->dsn, NULL);
@@ -493,15 +492,15 @@ int main(void)
     static const store_test tests[] = {
         STORE_TEST(test_d6_results_survive),
         STORE_TEST(test_d6_large_results_survive),
-        STORE_TEST(test_k1_gives_up),
+        STORE_TEST(test_k1_exits_after_max_failures),
         STORE_TEST(test_h2_term_in_an_outage),
         STORE_TEST(test_k2_restarts),
         STORE_TEST(test_k2_killed),
         STORE_TEST(test_k2_frozen),
         STORE_TEST(test_k2_cut),
-        STORE_TEST(test_k2_answers_swallowed),
-        STORE_TEST(test_k2_thrown_out),
-        STORE_TEST(test_k2_thrown_out_idle),
+        STORE_TEST(test_k2_replies_dropped),
+        STORE_TEST(test_k2_connections_killed),
+        STORE_TEST(test_k2_idle_connections_killed),
         STORE_TEST(test_c2_heartbeat_through_a_freeze),
         STORE_TEST(test_c5_grace_after_start),
         STORE_TEST(test_c5_disconnected_worker),
