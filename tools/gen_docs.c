@@ -27,7 +27,7 @@ static const struct {
      "and worker say."},
 };
 
-/* A cell: `|` would end it. */
+/* Prints a table cell, escaping `|`. */
 static void print_cell(const char *text)
 {
     fputs("| ", stdout);
@@ -58,7 +58,7 @@ static void print_part(int scope)
     }
 }
 
-/* driver/registry.c says which of them a build has. */
+/* driver/registry.c determines which stores a build supports. */
 static void print_stores(void)
 {
     static const char *const rows[][3] = {
@@ -117,8 +117,8 @@ static void print_configuration(void)
     }
 }
 
-/* What php-ext/error.c and python-ext/src/_core/error.c make of a code; of others QueueException
- * and QueueError. */
+/* The exception for each error code, as in php-ext/error.c and python-ext/src/_core/error.c.
+ * Other codes map to QueueException and QueueError. */
 static const struct {
     int code;
     const char *php, *python;

@@ -1,14 +1,14 @@
 <?php
 /* SPDX-License-Identifier: MIT
  *
- * Part of tools/gen-arginfo: reads the classes' stubs and writes them with every option as a parameter of its own where the
- * extension has `mixed ...$options`, so that IDEs complete the names and PHPStan and Psalm refuse what is none. The options,
- * their kinds and meanings are those of doc/configuration.md, which tools/gen-docs makes from the library's table.
+ * Part of tools/gen-arginfo. Expands `mixed ...$options` in the class stubs into one parameter per option, so that IDEs
+ * can complete the names and PHPStan and Psalm can reject unknown ones. Names, types and descriptions come from
+ * doc/configuration.md, which tools/gen-docs generates from the library's option table.
  */
 
-/* not in the table, since it is no single value */
+/* Not in the option table, because a guard is not a scalar. */
 const GUARD = ['array|string|null', 'array{0: string, 1?: list<int|float|string|bool|null>}|string|null', 'a statement, or [statement, [parameter, ...]]: stored only when it is true'];
-/* method => [part of configuration.md, parameters that no option of the library is] */
+/* method => [section of configuration.md, parameters that are not library options] */
 const METHODS = [
     'Worker::__construct' => ['Worker', []],
     'Worker::run' => ['Worker', []],
@@ -16,9 +16,9 @@ const METHODS = [
     'Queue::push' => ['Push', ['guard' => GUARD]],
     'Queue::pushStatement' => ['Push', ['guard' => GUARD, 'placeholders' => ['string', "'?'|'$'", '"?" (PDO, mysqli, SQLite3) or "$" (pg_query_params)', '"?"']]],
 ];
-/* what PHP takes beyond the table */
+/* Options that accept additional types in PHP. */
 const WIDER = ['output' => ['mixed', 'string|resource|(callable(string): mixed)|null']];
-/* kind in the table => [PHP's type, the checkers' type] */
+/* type in the table => [PHP type, static analysis type] */
 const KINDS = [
     'text' => ['?string', '?string'],
     'word' => ['?string', '?string'],
@@ -85,7 +85,7 @@ function expand(string $class, string $comment, string $signature, string $file)
     return $comment . str_replace(', mixed ...$options', $parameters, $signature);
 }
 
-/* What a job of pushMany may say behind name and payload. */
+/* The options that a pushMany item accepts after its name and payload. */
 function item(string $file): string
 {
     $shape = 'array{0: string, 1?: mixed';
@@ -100,7 +100,7 @@ $comment = '';
 while (($line = fgets(STDIN)) !== false) {
     if (preg_match('/^(?:final )?class (\w+)/', $line, $m)) {
         $class = $m[1];
-        /* The extension says so in C. */
+        /* The extension declares this attribute in C. */
         echo $class === 'AsJob' ? "#[\Attribute(\Attribute::TARGET_CLASS)]\n" : '';
     }
     if (str_starts_with($line, '    /**') || ($comment !== '' && str_starts_with($line, '     *'))) {

@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* {"invoice": NUMBER}, up to five tries; errors stick in the writer and come out at the push. */
+/* Builds {"invoice": NUMBER} with up to five tries. The push reports any writer error. */
 static int fill(jobq_message *message, int64_t number)
 {
     jobq_writer *w = jobq_message_payload(message);

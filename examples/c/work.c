@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * A worker in C with two processes: work DSN. Ends when the queue is empty.
+ * A C worker with two processes. It exits when the queue is empty. Usage: work DSN
  */
 #include <jobqueue/jobqueue.h>
 #include <stdio.h>
 #include <string.h>
 
-/* The number behind the key "invoice" of a flat map, -1 when there is none. */
+/* Returns the value of "invoice" in a flat map, or -1 if the key is missing. */
 static int64_t invoice_of(jobq_job *job)
 {
     jobq_reader *reader = jobq_reader_new();

@@ -23,7 +23,7 @@ RUN ldconfig
 USER www-data
 WORKDIR /srv/app
 
-# The worker is process 1: it takes TERM, and reaps what its jobs leave behind.
+# The worker runs as PID 1. It handles SIGTERM and reaps processes orphaned by its jobs.
 STOPSIGNAL SIGTERM
 HEALTHCHECK --interval=30s --timeout=10s CMD ["jobqueue", "ping", "--quiet"]
 ENTRYPOINT ["jobqueue"]

@@ -13,7 +13,7 @@ spec:
     metadata:
       labels: {app: jobqueue-worker}
     spec:
-      # drain + timeout-grace and something for the store; then the pod is killed.
+      # drain + timeout-grace plus a margin for the store. After this time the pod is killed.
       terminationGracePeriodSeconds: 75
       containers:
         - name: worker
@@ -33,7 +33,7 @@ spec:
             - name: JOBQUEUE_DSN
               valueFrom:
                 secretKeyRef: {name: jobqueue, key: dsn}
-          # The store can be reached from here: else the roll-out stops before old workers are gone.
+          # If the store is unreachable, the rollout stops before the old workers are removed.
           startupProbe:
             exec: {command: [jobqueue, ping, --quiet]}
             timeoutSeconds: 10
@@ -41,8 +41,8 @@ spec:
           # Not ready while draining, paused, or without a readable store.
           readinessProbe:
             exec: {command: [test, -e, /run/jobqueue/ready]}
-          # No liveness probe that asks the store: in an outage it would kill every worker, and with them the results
-          # that wait to be settled. A worker that has given up ends by itself.
+          # Do not add a liveness probe that queries the store. During an outage it would kill every worker and lose
+          # the outcomes not yet recorded. A worker exits by itself if the outage lasts too long.
           resources:
             # processes x (memory + what one job may add) + 64 MB for the supervisor
             limits: {memory: 1Gi}

@@ -1,7 +1,7 @@
 <?php
 /* SPDX-License-Identifier: MIT
  *
- * Pushes a few jobs into $JOBQUEUE_DSN (else sqlite:jobqueue.db).
+ * Pushes a few jobs into $JOBQUEUE_DSN (default: sqlite:jobqueue.db).
  */
 use JobQueue\Queue;
 

@@ -1,7 +1,7 @@
 <?php
 /* SPDX-License-Identifier: MIT
  *
- * Returns the application's worker: what `work --bootstrap=worker.php` loads, and what the artisan file runs.
+ * Returns the application's worker. Both `work --bootstrap=worker.php` and the artisan script load this file.
  */
 use JobQueue\Job;
 use JobQueue\Queue;

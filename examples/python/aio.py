@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""A producer under asyncio: pushing does not block its loop. Takes the number of jobs."""
+"""Pushes jobs without blocking the asyncio event loop. The argument is the number of jobs."""
 import asyncio
 import sys
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""A producer behind WSGI: POST /invoices/17 pushes a job, GET /jobs/ID says how it stands.
+"""A producer behind WSGI: POST /invoices/17 pushes a job, GET /jobs/ID returns its state.
 
-Any WSGI server runs it (gunicorn web:app); python web.py [PORT] serves it by itself.
+Any WSGI server runs it (gunicorn web:app); python web.py [PORT] runs it standalone.
 """
 from __future__ import annotations
 

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: MIT
-# Building out of the tree into build/ (or a folder below it), only what is out of date. build/configure-options may hold
-# more options for configure, one a line: --without-redis.
-# shellcheck shell=bash disable=SC2034,SC2164 # read by the other parts; set -e is on
+# Incremental out-of-tree builds into build/ or a subdirectory. build/configure-options may list extra configure
+# options, one per line, such as --without-redis.
+# shellcheck shell=bash disable=SC2034,SC2164 # used by the other scripts; set -e is on
 
-# They may be installed only after this is read: then they have these names.
+# The interpreters may not be installed yet, so fall back to their expected names.
 PHP=${PHP:-$(command -v php8.2 || command -v php || echo php8.2)}
 export PHP_CONFIG=${PHP_CONFIG:-$(command -v php-config8.2 || command -v php-config || echo php-config8.2)}
 export PHPIZE=${PHPIZE:-$(command -v phpize8.2 || command -v phpize || echo phpize8.2)}
@@ -31,7 +31,7 @@ configure_tree() {
     local options=("${CONFIGURE_OPTIONS[@]}") own=() wanted
     mapfile -t own < <(cat "$ROOT/build/configure-options" 2>/dev/null)
     options+=("${own[@]}")
-    # Optional libraries are part of it: configure takes those it finds, and the suites install more.
+    # Reconfigure when the optional libraries change, since the test suites may install more of them.
     wanted="${options[*]} $(optional_libraries)"
     [ -f "$BUILD/Makefile" ] && [ "$(cat "$BUILD/.configured" 2>/dev/null)" = "$wanted" ] && return
     (
@@ -49,13 +49,13 @@ optional_libraries() {
     done | xargs
 }
 
-# make_value VARIABLE...: what configure found
+# make_value VARIABLE...: prints values set by configure
 make_value() {
     local name
     for name; do sed -n "s/^$name = //p" "$BUILD/Makefile"; done | xargs
 }
 
-# built_drivers: those of the tree that is built, by their folders' names
+# built_drivers: prints the directory names of the drivers in this build
 built_drivers() {
     local driver
     for driver in sqlite redis pgsql mysql; do
@@ -65,7 +65,7 @@ built_drivers() {
 
 make_targets() {
     configure_tree
-    cd "$BUILD"   # make -C would go by the folder's real name, see plain_name
+    cd "$BUILD"   # make -C would resolve the symbolic link; see plain_name.
     make -q "$@" >/dev/null 2>&1 </dev/null ||
         step "building $*" "$BUILD/logs/make-$1.log" make -j"$(nproc)" "$@"
 }
@@ -96,12 +96,12 @@ build_all() {
     locked make_python
 }
 
-# php_exec ARGUMENT...: becomes PHP with the built extension; the system's ini files stay in force
+# php_exec ARGUMENT...: execs PHP with the built extension; the system's ini files stay in force
 php_exec() {
     LD_LIBRARY_PATH=$(library_path) exec "$PHP" -d "extension=$(php_extension)" "$@"
 }
 
-# python_exec ARGUMENT...: becomes Python with the built module
+# python_exec ARGUMENT...: execs Python with the built module
 python_exec() {
     PYTHONPATH=$(python_path) LD_LIBRARY_PATH=$(library_path) exec "$PYTHON" "$@"
 }

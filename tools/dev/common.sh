@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-# What every part of ./dev uses: messages, steps with a log, nearest names. Progress goes to stderr, so that
-# the output of a program started by ./dev stays its own.
+# Shared helpers of ./dev: messages, logged steps and spelling suggestions. Progress goes to stderr so that it does not
+# mix with the output of programs that ./dev runs.
 # shellcheck shell=bash
 
 say() { echo "$*"; }
@@ -14,7 +14,7 @@ die_usage() {
     exit 2
 }
 
-# one_of WHAT LIST WORD...: each word is one of the list, or the call was a mistake
+# one_of WHAT LIST WORD...: exits with a usage error unless every word is in the list
 one_of() {
     local what=$1 allowed=$2 word
     shift 2
@@ -23,7 +23,7 @@ one_of() {
     done
 }
 
-# need_clone: what git tracks is what a release is made of
+# need_clone: requires a git clone, because releases are built from the tracked files
 need_clone() {
     local said
     [ -e "$ROOT/.git" ] ||
@@ -31,7 +31,7 @@ need_clone() {
     said=$(git -C "$ROOT" log -1 --format=%ct 2>&1) || die "git cannot read $ROOT: $said"
 }
 
-# step TEXT LOG COMMAND...: says what is done, keeps its output in the log, shows the end of it on failure
+# step TEXT LOG COMMAND...: prints TEXT, logs the command's output and shows the end of the log on failure
 step() {
     local text=$1 log=$2
     shift 2
@@ -42,9 +42,9 @@ step() {
     die "failed: $text (all of it: $log)"
 }
 
-# plain_name FOLDER: the folder, or a link to it when its path has a blank or another character that configure, phpize
-# or LD_LIBRARY_PATH cannot take. The link's name stands in build/, since what is built refers to it; when the link
-# is gone or the folder has moved, everything is built anew.
+# plain_name FOLDER: prints the directory, or a symbolic link to it if its path contains a character (such as a space)
+# that configure, phpize or LD_LIBRARY_PATH cannot handle. The link's path is saved in build/ because build products
+# refer to it. If the link is missing or the directory has moved, everything is rebuilt.
 plain_name() {
     local link noted=$1/build/.link
     [[ $1 == *[[:space:]\"\#\$\&\'\`\\:\;]* ]] || { echo "$1"; return; }

@@ -2,7 +2,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * The PHP half of ./dev demo: demo.php push DSN | work DSN LEDGER | left DSN. The ledger gets a line for each job
- * that ended well.
+ * that succeeded.
  */
 use JobQueue\{Job, Queue, Worker};
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""The Python half of ./dev demo: demo.py push DSN | work DSN LEDGER. The ledger gets a line for each job that ended well."""
+"""The Python half of ./dev demo: demo.py push DSN | work DSN LEDGER. The ledger gets a line for each job that succeeded."""
 import asyncio
 import os
 import sys

@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: MIT
-# ./dev demo: jobs pushed from PHP and C into one SQLite file and worked off by Python, then the reverse.
+# ./dev demo: jobs pushed from PHP and C into one SQLite file and processed by Python, then the reverse.
 # shellcheck shell=bash
 
 demo() {
     local folder dsn php python pushed=11 runs jobs left
     folder=$(mktemp -d)
-    # shellcheck disable=SC2064 # the folder's name is wanted now
+    # shellcheck disable=SC2064 # expand the directory name now
     trap "rm -rf '$folder'" EXIT
     dsn=sqlite:$folder/demo.db
     php=("$PHP" -d "extension=$(php_extension)" "$ROOT/tools/dev/demo.php")

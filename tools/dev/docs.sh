@@ -2,7 +2,7 @@
 # The documentation as a site (MkDocs), from doc/ and from the sources.
 # shellcheck shell=bash
 
-# Any broken link, heading or warning ends it.
+# Fails on any broken link, missing heading or warning.
 make_site() {
     rm -rf "$BUILD/site"
     PYTHONPATH=$(python_path) LD_LIBRARY_PATH=$(library_path) "$PYTHON" "$ROOT/tools/gen-site" "$BUILD/site/src" &&

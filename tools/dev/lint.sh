@@ -35,13 +35,13 @@ lint_flags() {
 }
 
 # One file at a time: clang-tidy 14 carries findings about va_list from one file to the next.
-# shellcheck disable=SC2046 # flags are words
+# shellcheck disable=SC2046 # word splitting is intended
 tidy() {
     find "$ROOT/libjobqueue" "$ROOT/cli" -name '*.c' -print0 |
         xargs -0 -I FILE -P "$(nproc)" clang-tidy --quiet --warnings-as-errors='*' FILE -- $(lint_flags)
 }
 
-# lint_step NAME COMMAND...: runs on after a failure, remembers it
+# lint_step NAME COMMAND...: records a failure and continues
 lint_step() {
     local name=$1 log=$BUILD/logs/lint-$1.log
     shift
@@ -54,7 +54,7 @@ lint_step() {
     fi
 }
 
-# shellcheck disable=SC2046 # lists of files and flags are words
+# shellcheck disable=SC2046 # word splitting is intended
 lint() {
     local tool
     LINT_FAILED=0

@@ -1,16 +1,19 @@
 # SPDX-License-Identifier: MIT
-# ./dev matrix [RELEASE… | zts | blanks]: releases as people get them. In a fresh root of each Debian release (bookworm: PHP 8.2 and
-# Python 3.11; trixie: PHP 8.4 and Python 3.13) the Debian packages are built, installed by apt and used; PHP's and Python's
-# suites run on what apt, pecl and pip have installed; then everything is built from the source release by hand. "zts" is a
-# thread-safe PHP (tools/dev/zts.sh), "blanks" a clone in a folder with blanks in its name. Slow (tens of minutes), so not part of `./dev test`.
-# "servers" is described in tools/dev/matrix_servers.sh.
+# ./dev matrix [RELEASE… | zts | blanks]: tests the releases as users install them.
+#
+# In a fresh root file system for each Debian release (bookworm: PHP 8.2, Python 3.11; trixie: PHP 8.4, Python 3.13),
+# it builds and installs the Debian packages, runs the PHP and Python suites against the apt, pecl and pip
+# installations, and builds the source release. This takes tens of minutes, so it is not part of `./dev test`.
+#
+# "zts" tests thread-safe PHP (tools/dev/zts.sh). "blanks" tests a clone whose path contains spaces. "servers" is
+# described in tools/dev/matrix_servers.sh.
 # shellcheck shell=bash disable=SC2034,SC1091
 
 . "$ROOT/tools/dev/matrix_servers.sh"
 
 MATRIX=(bookworm trixie zts blanks servers)
 
-# "WHAT | FUNCTION of tools/dev/matrix_steps.sh [ARGUMENT]"; a step that fails ends its release
+# "DESCRIPTION | FUNCTION of tools/dev/matrix_steps.sh [ARGUMENT]"; a failure skips the release's remaining steps
 MATRIX_STEPS='
 Debian packages are built                                | build_debs
 apt installs them                                        | install_debs
@@ -33,17 +36,17 @@ the source release is built and installed                | source_install
 the suites of ./dev pass on its compilers and servers    | own_suites
 '
 
-# Where this machine installs from: the mirror, and the one of security updates, if any.
+# Prints this machine's apt mirror and its security mirror, if any.
 mirrors() { apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' 'Origin: Debian' | sort -u; }
 mirror() { mirrors | grep -v security | head -n 1; }
 security_mirror() { mirrors | grep security | head -n 1; }
 
-# matrix_tree FOLDER: what belongs to the project, nothing that was built
+# matrix_tree FOLDER: copies the project's files without build products
 matrix_tree() {
     (cd "$ROOT" && git ls-files -co --exclude-standard -z | tar --null -T - --ignore-failed-read -cf -) | tar xf - -C "$1"
 }
 
-# matrix_root RELEASE FOLDER: the tree as a release would have it, without anything built, and the releases beside it
+# matrix_root RELEASE FOLDER: prepares a root file system with a clean source tree and the release archives
 matrix_root() {
     debootstrap --variant=minbase "$1" "$2" "$(mirror)" && cp /etc/resolv.conf "$2/etc/" &&
         cp /etc/apt/apt.conf.d/* "$2/etc/apt/apt.conf.d/" && mkdir -p "$2/src/jobqueue" "$2/src/libraries" || return
@@ -51,7 +54,7 @@ matrix_root() {
     matrix_tree "$2/src/jobqueue" && cp -R "$ROOT/dist" "$2/src/" && wheel_libraries "$2/src/libraries"
 }
 
-# wheel_libraries FOLDER: copies of the client libraries that the wheel needs, for a root whose own have other numbers
+# wheel_libraries FOLDER: copies the client libraries that the wheel needs, for a root that has other versions
 wheel_libraries() {
     local unpacked
     unpacked=$(mktemp -d)
@@ -60,7 +63,7 @@ wheel_libraries() {
     rm -rf "$unpacked"
 }
 
-# inside FOLDER STEP…: in the root, in namespaces of its own, so that its mounts and processes end with it
+# inside FOLDER STEP…: runs a step in the root, in new namespaces so that its mounts and processes are cleaned up
 inside() {
     local root=$1
     shift
@@ -71,7 +74,7 @@ inside() {
         'mount -t proc proc /proc; mount -t tmpfs tmpfs /dev/shm; cd /src/jobqueue; . tools/dev/matrix_steps.sh; "$@"' step "$@"
 }
 
-# matrix_step NAME LOG COMMAND…: a TAP line, with the time and what a suite counted
+# matrix_step NAME LOG COMMAND…: runs the command and prints a TAP line with its duration and test counts
 matrix_step() {
     local name=$1 log=$2 said start=$SECONDS status=0
     shift 2
@@ -109,7 +112,7 @@ matrix_release() {
     rm -rf --one-file-system "$root"
 }
 
-# Configure, make and the tools of ./dev, all of them.
+# Checks that configure, make and ./dev work in a path with spaces.
 matrix_blanks() {
     local folder
     folder="$(mktemp -d)/a clone"
@@ -130,7 +133,7 @@ matrix() {
             zts | blanks | servers) ("matrix_$part") || failed=1 ;;
             *-*) (matrix_server "$part") || failed=1 ;;
             *)
-                # Once for all releases: what they get, and the servers of the host.
+                # Prepare the packages and the host's servers once for all releases.
                 [ -n "$prepared" ] || { command_package && build_library && servers_for_tests && prepared=1; }
                 matrix_release "$part" || failed=1
                 ;;

@@ -32,7 +32,7 @@ matrix_server() {
     install_server "$prefix" "$package=${1##*-}"
 
     . "$ROOT/tools/dev/suites.sh"
-    # shellcheck disable=SC2046 # a list of words
+    # shellcheck disable=SC2046 # word splitting is intended
     build_target all $(words "${driver^^}_TESTS") || return
     kind=${SERVER_OF[$driver]}
     dsn=$("$ROOT/tools/server" start "$kind" "$(mktemp -d)" --owner "$owner") || die "cannot start $1"

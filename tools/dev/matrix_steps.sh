@@ -1,23 +1,23 @@
 # SPDX-License-Identifier: MIT
-# What ./dev matrix does inside a fresh root, a function a step: the working folder is the tree without anything built, the
-# releases lie in ../dist. Stores on servers are those of the host, whose names JOBQUEUE_TEST_… say.
+# The steps that ./dev matrix runs inside a fresh root, one function per step. The working directory is a clean source
+# tree, and the release archives are in ../dist. The JOBQUEUE_TEST_… variables point to servers on the host.
 # shellcheck shell=bash disable=SC2317,SC2164 # called by name; set -e is on
 
-# What people of a release build with, then what the suites use.
+# Build dependencies, followed by test dependencies.
 MATRIX_PACKAGES='build-essential debhelper dh-php chrpath autoconf-archive automake libtool pkg-config libmsgpack-dev libsqlite3-dev
     libhiredis-dev libssl-dev libpq-dev libmariadb-dev php-dev php-cli php-pear php-sqlite3 dh-python python3-dev python3-setuptools
     procps ca-certificates
     python3-venv python3-wheel python3-pytest python3-pytest-asyncio python3-mypy python3-msgpack python3-psycopg python3-pymysql
     redis-server mariadb-client-core psmisc'
 
-# set -e passes over a failed `!`
+# set -e ignores a command negated with `!`.
 fails() { if "$@"; then return 1; fi; }
 
 prepare() {
     printf '#!/bin/sh\nexit 101\n' >/usr/sbin/policy-rc.d
     chmod 755 /usr/sbin/policy-rc.d
     apt-get -qq update
-    # shellcheck disable=SC2086 # a list of words
+    # shellcheck disable=SC2086 # word splitting is intended
     apt-get -qq -y --no-install-recommends install $MATRIX_PACKAGES
 }
 
@@ -25,7 +25,7 @@ prepare() {
 
 build_debs() { dpkg-buildpackage -us -uc -b; }
 
-# Their own dependencies are enough: what they were built with is not looked at by apt.
+# apt installs only the runtime dependencies, which must be sufficient.
 install_debs() {
     apt-get -qq -y install ../libjobqueue0_*.deb ../libjobqueue-dev_*.deb ../jobqueue_*.deb ../php-jobqueue_*.deb ../python3-jobqueue_*.deb
     apt-get -qq -y check
@@ -38,14 +38,14 @@ use_program() {
     man -w jobqueue
 }
 
-# A job of every kind of program is worked off by another, in each store there is.
+# On every store, push jobs from each language and process them in another.
 use_stores() {
     local dsn
     round "sqlite:/tmp/round.db"
     for dsn in $(store_names); do round "$dsn"; done
 }
 
-# store_names: nobody has used these before
+# store_names: prints the DSNs of fresh stores
 store_names() {
     local name
     name=matrix$(date +%s)
@@ -57,7 +57,7 @@ store_names() {
     }
 }
 
-# round DSN: what ./dev demo does, with the installed programs: eleven jobs, each worked off once
+# round DSN: repeats ./dev demo with the installed programs; each of the eleven jobs must run once
 round() {
     local demo=$PWD/tools/dev ledger
     ledger=$(mktemp)
@@ -74,7 +74,7 @@ round() {
 use_readme() {
     local tree=$PWD language
     cd "$(mktemp -d)"
-    # block LANGUAGE: the first of its blocks
+    # block LANGUAGE: prints the first code block in that language
     block() { sed -n "/^\`\`\`$1\$/,/^\`\`\`\$/p" "$tree/README.md" | sed '/^```$/q' | sed '/^```/d'; }
     block text >expected
     for language in php python; do
@@ -89,7 +89,7 @@ use_library() {
     local program
     cd "$(mktemp -d)"
     for program in push work; do
-        # shellcheck disable=SC2046 # flags are words
+        # shellcheck disable=SC2046 # word splitting is intended
         cc -Wall -Werror "$OLDPWD/examples/c/$program.c" -o $program $(pkg-config --cflags --libs libjobqueue)
     done
     ./push sqlite:c.db 7
@@ -126,7 +126,7 @@ pecl_install() {
 
 pecl_suite() { phpt_suite -d extension=jobqueue.so; }
 
-# The folder php-ext of the source release by hand, as `pecl` did it before.
+# Builds php-ext from the source release with phpize instead of pecl.
 phpize_install() {
     local folder
     pecl uninstall jobqueue
@@ -140,13 +140,13 @@ phpize_install() {
 
 # ---- Python ----------------------------------------------------------------------------------------
 
-# environment NAME FILE: pip installs the file without a network and without leaving Debian's setuptools
+# environment NAME FILE: installs the file offline with pip, using Debian's setuptools
 environment() {
     python3 -m venv --system-site-packages "/opt/$1"
     "/opt/$1/bin/pip" install --no-build-isolation --no-index --no-deps "$2"
 }
 
-# python_suite NAME [TEST…]: the tests of the source release, without its sources, on the package of the environment
+# python_suite NAME [TEST…]: runs the source release's tests against the package installed in the environment
 python_suite() {
     local name=$1 folder
     shift
@@ -162,13 +162,13 @@ python_suite() {
 
 sdist_install() { environment sdist ../dist/python/jobqueue-*.tar.gz; }
 
-# The wheel of this release's own Python …
+# Installs the wheel built with this release's Python.
 wheel_install() {
     "/opt/sdist/bin/pip" wheel --no-build-isolation --no-index --no-deps -w ../wheel ../dist/python/jobqueue-*.tar.gz
     environment wheel ../wheel/jobqueue-*-abi3-*.whl
 }
 
-# … and the wheel of another Python's, with those of its client libraries that are not here: the interface is one.
+# Tests the stable ABI with a wheel built by another Python version, supplying any missing client libraries.
 foreign_wheel() {
     local library
     environment foreign ../dist/python/jobqueue-*-abi3-*.whl
@@ -189,7 +189,7 @@ source_install() {
     use_library
 }
 
-# What nobody has installed yet is installed by ./dev itself, also the release's Redis, PostgreSQL and MariaDB.
+# ./dev installs any missing packages itself, including this release's Redis, PostgreSQL and MariaDB.
 own_suites() (
     unset JOBQUEUE_TEST_REDIS JOBQUEUE_TEST_POSTGRES JOBQUEUE_TEST_MARIADB
     ./dev test unit contract process

@@ -31,12 +31,12 @@ missing_packages() {
     done
 }
 
-# apt-get without questions; a file of /etc that is there stays as it is
+# Runs apt-get non-interactively and keeps existing configuration files.
 apt_quiet() {
     DEBIAN_FRONTEND=noninteractive apt-get -qq -y -o Dpkg::Use-Pty=0 -o Dpkg::Options::=--force-confold "$@"
 }
 
-# hold_services: until release_services no package starts a service, and PostgreSQL makes no cluster of its own
+# hold_services: until release_services, prevents packages from starting services or creating a PostgreSQL cluster
 POLICY=/usr/sbin/policy-rc.d
 hold_services() {
     [ ! -e $POLICY ] || mv $POLICY $POLICY.jobqueue

@@ -1,20 +1,20 @@
 # SPDX-License-Identifier: MIT
-# ./dev asan, tsan, valgrind, fuzz, chaos: the suites again, with somebody watching or shooting.
-# shellcheck shell=bash disable=SC2034 # read by the other parts
+# ./dev asan, tsan, valgrind, fuzz, chaos: testing with sanitizers, fuzzers and fault injection.
+# shellcheck shell=bash disable=SC2034 # used by the other scripts
 
-# in_tree FOLDER CONFIGURE-OPTION SUITE...: the suites from a build of their own; without -Werror, since a
-# sanitizer's instructions make the compiler see paths that do not exist
+# in_tree FOLDER CONFIGURE-OPTION SUITE...: runs the suites in a separate build. -Werror is off because sanitizer
+# instrumentation causes false compiler warnings.
 in_tree() {
     BUILD=$ROOT/build/$1
     CONFIGURE_OPTIONS=("$2")
     shift 2
     mkdir -p "$BUILD/logs"
     . "$ROOT/tools/dev/suites.sh"
-    AT_ONCE=1   # what is slowed down so much computes more than it waits
+    AT_ONCE=1   # instrumented suites are CPU-bound
     run_suites "$@"
 }
 
-# PHP itself is not built with the sanitizer: its runtime is loaded first, and PHP's own memory is not judged.
+# PHP itself is not instrumented, so the sanitizer runtime is preloaded and PHP's own memory is not checked.
 run_asan() {
     export CFLAGS='-O1 -g'
     export ASAN_OPTIONS=detect_leaks=0:abort_on_error=1:verify_asan_link_order=0
@@ -49,8 +49,8 @@ run_valgrind() {
     run_suites "$@"
 }
 
-# fuzz_one TARGET SECONDS: new inputs and what makes it crash are kept in build/fuzz/TARGET
-# shellcheck disable=SC2046 # flags are words
+# fuzz_one TARGET SECONDS: new inputs and crashing inputs are kept in build/fuzz/TARGET
+# shellcheck disable=SC2046 # word splitting is intended
 fuzz_one() {
     local name=${1##*/} folder=$BUILD/${1##*/} log=$BUILD/logs/run-${1##*/}.log
     mkdir -p "$folder/corpus"
@@ -71,7 +71,7 @@ check_seconds() {
     [[ $2 =~ ^[1-9][0-9]*$ ]] || die "$1: SECONDS is a whole number above 0, not \"$2\""
 }
 
-# The program prints its seed; JOBQUEUE_TEST_SEED repeats it.
+# The program prints its seed; JOBQUEUE_TEST_SEED reproduces the run.
 run_chaos() {
     local seconds=${1:-60}
     check_seconds chaos "$seconds"

@@ -1,13 +1,13 @@
 # SPDX-License-Identifier: MIT
-# Private servers (tools/server): those of ./dev up, which stay until ./dev down, and those of a run of the suites.
+# Manages private servers (tools/server) for test runs and for ./dev up. The latter keep running until ./dev down.
 # shellcheck shell=bash
 
 SERVERS='redis postgres mariadb'
 
-# The folder's name is noted in build/up/NAME.
+# Each server's directory is recorded in build/up/NAME.
 servers_up() {
     local name folder
-    # shellcheck disable=SC2086 # a list of words
+    # shellcheck disable=SC2086 # word splitting is intended
     [ $# -gt 0 ] || set -- $SERVERS
     mkdir -p "$ROOT/build/up"
     for name; do
@@ -25,7 +25,7 @@ servers_up() {
 
 servers_down() {
     local name folder
-    # shellcheck disable=SC2086 # a list of words
+    # shellcheck disable=SC2086 # word splitting is intended
     [ $# -gt 0 ] || set -- $SERVERS
     for name; do
         folder=$(cat "$ROOT/build/up/$name" 2>/dev/null || true)
@@ -34,7 +34,7 @@ servers_down() {
     done
 }
 
-# One server for each driver that is built, for all suites; they end with this process, whatever ends it.
+# All suites share one server per built driver. The servers stop when this process exits for any reason.
 declare -A SERVER_OF=([redis]=redis [pgsql]=postgres [mysql]=mariadb)
 TEST_SERVERS=()
 
@@ -59,10 +59,10 @@ descendants() {
     done
 }
 
-# A suite that is still running when this process is told to end goes with it.
+# Also terminates any suite that is still running.
 remove_test_servers() {
     local folder
-    # shellcheck disable=SC2046 # words
+    # shellcheck disable=SC2046 # word splitting is intended
     kill $(descendants $$) 2>/dev/null || true
     for folder in "${TEST_SERVERS[@]}"; do "$ROOT/tools/server" remove "$folder" || true; done
 }

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Preloaded into a server (tools/server --clock) or a worker: its wall clock is the host's plus the
- * nanoseconds that stand in the file SHIFT_CLOCK_FILE names (8 bytes, this machine's order). The
- * file is mapped, so a write to it moves the clock of every process at once. The monotonic clock
- * stays what it is, and waits until a wall time end when they would have ended.
+ * Preloaded into a server (tools/server --clock) or a worker to shift its wall clock. The file
+ * named by SHIFT_CLOCK_FILE holds the offset in nanoseconds (8 bytes, native byte order). It is
+ * memory-mapped, so a write affects every process at once. The monotonic clock is unchanged, and
+ * waits with a wall-clock deadline keep their real duration.
  */
 #define _GNU_SOURCE 1
 #include <dlfcn.h>
@@ -19,7 +19,7 @@
 #include <unistd.h>
 
 #define SECOND 1000000000LL
-/* No wall time is that early, and no machine that long up: smaller times are monotonic ones. */
+/* Timestamps below this value are assumed to come from the monotonic clock. */
 #define EARLIEST_WALL 1000000000
 
 static const volatile int64_t *shift;
@@ -49,7 +49,7 @@ static void move(struct timespec *ts, int sign)
     ts->tv_nsec = ns;
 }
 
-/* The system call itself: memory allocators ask for the time before anything can be looked up. */
+/* Uses the raw system call, because allocators read the clock before dlsym() is usable. */
 int clock_gettime(clockid_t clock, struct timespec *ts)
 {
     int rc = (int)syscall(SYS_clock_gettime, clock, ts);

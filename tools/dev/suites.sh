@@ -1,14 +1,14 @@
 # SPDX-License-Identifier: MIT
-# The suites of ./dev test. A suite is a function that prints TAP; its log stands in build/logs/SUITE.log.
+# The suites of ./dev test. A suite is a function that prints TAP; its log is build/logs/SUITE.log.
 # shellcheck shell=bash
 
 SUITES=(tools docs unit contract process console fuzz install package phpt python interop fpm laravel examples)
 
-# So many suites run at a time: most of their time they wait, for a signal, a lease, a server. Those that compile or judge what
-# tools say give way to those that watch a clock.
+# The number of suites to run in parallel. They mostly wait for signals, leases or servers. Suites that compile or run
+# tools have lower priority than timing-sensitive ones.
 AT_ONCE=${JOBQUEUE_TEST_AT_ONCE:-2}
 PATIENT=' package docs install tools laravel examples '
-# What takes longest begins first: suites, programs and scripts by their names, by how long they took when last looked at.
+# The slowest suites, programs and scripts, ordered by their last measured duration. These start first.
 LONG='process package python contract phpt console
     test_stores test_cuts test_control test_hooks test_last_tries test_clock test_kill test_outage test_seats test_rules
     test_mysql test_pgsql test_redis test_redis_cluster test_pgsql_guarantees
@@ -17,7 +17,7 @@ LONG='process package python contract phpt console
 
 # ---- running ---------------------------------------------------------------------------------------
 
-# check NAME COMMAND...: one TAP line for a command that fails with a non-zero status, and behind it what it said
+# check NAME COMMAND...: prints a TAP line based on the command's exit status, followed by its output
 check() {
     local name=$1 out status=0
     shift
@@ -26,7 +26,7 @@ check() {
     [ -z "$out" ] || printf '%s\n' "$out" | sed 's/^/# /'
 }
 
-# programs LIST: the cmocka programs of a list, from the repository root; one that dies is a failure of its own
+# programs LIST: runs the listed cmocka programs from the repository root; a crash counts as an extra failure
 programs() {
     local program
     for program in $(words "$1"); do run_program "$program"; done
@@ -41,7 +41,7 @@ run_program() {
     [ "$status" = 0 ] || grep -aq '^not ok' <<<"$out" || echo "not ok - $program ended with status $status"
 }
 
-# side_by_side N COMMAND WORD...: the command with each word, N at a time; what they print is in the order of the words
+# side_by_side N COMMAND WORD...: runs the command once per word, N at a time, and prints the output in argument order
 side_by_side() {
     local most=$1 command=$2 folder word order i=0
     shift 2
@@ -57,7 +57,7 @@ side_by_side() {
     rm -rf "$folder"
 }
 
-# longest_first WORD...: those that LONG names come first, in its order
+# longest_first WORD...: sorts the words listed in LONG first, in that order
 longest_first() {
     local name word
     for name in $LONG; do
@@ -66,10 +66,10 @@ longest_first() {
     for word; do [[ " ${LONG//$'\n'/ } " == *" ${word##*/} "* ]] || echo "$word"; done
 }
 
-# words VARIABLE: a list of sources.am
+# words VARIABLE: prints a list from sources.am
 words() { sed -n "/^$1 =/,/^\$/p" "$ROOT/sources.am" | sed '1d;s/\\$//' | xargs; }
 
-# fuzz_targets: those that the built drivers have
+# fuzz_targets: prints the targets available with the built drivers
 fuzz_targets() {
     local driver
     words FUZZ_TARGETS
@@ -82,7 +82,7 @@ count() {
          END { print p + 0, f + 0, s + 0 }' "$1"
 }
 
-# Each failed line with what says why: the last lines since the result before it, and the "# " lines behind it.
+# Prints each failed test with the last output before it and the "# " diagnostics after it.
 show_failure() {
     awk '/^not ok/ && !/# SKIP/ && ++failed <= 20 {
              print "    " $0
@@ -96,7 +96,7 @@ show_failure() {
     echo "    … all of it: $1"
 }
 
-# run_suite NAME: prints its line, in one piece with what failed, and leaves "passed failed skipped" beside its log
+# run_suite NAME: prints the summary and failures together, and saves "passed failed skipped" next to the log
 run_suite() {
     local name=$1 log=$BUILD/logs/$1.log passed failed skipped line start=$SECONDS status=0
     [[ $PATIENT != *" $name "* ]] || renice -n $(($(nice) + 5)) "$BASHPID" >/dev/null 2>&1 || true
@@ -121,7 +121,7 @@ run_suite() {
     printf '%s\n' "$line"
 }
 
-# tally SUITE...: adds to PASSED FAILED SKIPPED; a suite that left no counts was ended
+# tally SUITE...: adds to PASSED FAILED SKIPPED; a suite that left no counts was killed
 tally() {
     local suite passed failed skipped
     for suite; do
@@ -192,10 +192,10 @@ suite_contract() {
     local driver programs
     programs=$(words CONTRACT_TESTS)
     for driver in $(built_drivers); do programs+=" $(words "${driver^^}_TESTS")"; done
-    # shellcheck disable=SC2086 # a list of words
+    # shellcheck disable=SC2086 # word splitting is intended
     side_by_side 3 run_program $programs
 }
-# shellcheck disable=SC2046 # a list of words
+# shellcheck disable=SC2046 # word splitting is intended
 suite_process() { side_by_side 4 run_program $(words PROCESS_TESTS); }
 
 suite_console() {
@@ -221,13 +221,13 @@ suite_install() {
     check "the soname is libjobqueue.so.0" test -e "$prefix/lib/libjobqueue.so.0"
 }
 
-# Made and installed as people do it.
+# Builds and installs the packages as a user would.
 suite_package() {
     rm -rf "$BUILD/packages"
     JOBQUEUE_TEST_PACKAGES=$BUILD/packages side_by_side 3 tap_script "$ROOT"/tests/package/*.sh
 }
 
-# All tests once, and those that take a store of util.inc on each server store, side by side from copies.
+# Runs all tests once, and repeats those that get their store from util.inc on each server, in parallel from copies.
 suite_phpt() {
     local driver name names=(all) pids=() i mark failed=0
     for driver in $(built_drivers); do
@@ -246,7 +246,7 @@ suite_phpt() {
     return $failed
 }
 
-# phpt_on all|SERVER: on a server those that say store() and open no file of SQLite's themselves
+# phpt_on all|SERVER: for a server, selects the tests that call store() and do not open an SQLite file directly
 phpt_on() {
     local name=$1 copy=$BUILD/phpt/$1 test
     if [ "$name" = all ]; then
@@ -272,7 +272,7 @@ run_phpt() {
         timeout 900 env "${PHP_ENVIRONMENT[@]}" "$PHP" "$run_tests" -q --offline --no-color --show-diff \
         -d "extension=$(php_extension)" . >"$out" 2>&1 || status=$?
     phpt_to_tap <"$out"
-    # 1 says that tests failed, and they say so themselves; without its summary the runner has not come to the end
+    # Status 1 means test failures, which are already reported. A missing summary means that the runner did not finish.
     [ "$status" -le 1 ] && grep -q '^Tests passed' "$out" && return
     tail -n 20 "$out"
     return 1
@@ -288,7 +288,7 @@ suite_python() { side_by_side 3 run_pytest "$ROOT"/python-ext/tests/test_*.py; }
 suite_fpm() { run_pytest "$ROOT/tests/fpm/test_persistent.py"; }
 suite_interop() { side_by_side 1 run_pytest "$ROOT"/tests/interop/test_*.py; }
 
-# run_pytest FILE: it ends with 1 when tests failed, and they say so themselves
+# run_pytest FILE: status 1 means test failures, which are already reported
 run_pytest() {
     local status=0 start=$SECONDS
     cd "${1%/*}" || return
@@ -302,7 +302,7 @@ suite_examples() { tap_script "$ROOT/examples/run"; }
 
 # ---- helpers of the suites -------------------------------------------------------------------------
 
-# tap_script SCRIPT: it prints TAP itself; ending badly without a failed line is a failure of its own
+# tap_script SCRIPT: runs a script that prints TAP; a non-zero exit without a failed test counts as a failure
 tap_script() {
     local out status=0 start=$SECONDS
     out=$(cd "$ROOT" && TEST_PHP_EXECUTABLE=$(command -v "$PHP") JOBQUEUE_EXTENSION=$(php_extension) JOBQUEUE_PYTHONPATH=$(python_path) timeout 3600 "$1" 2>&1) || status=$?
@@ -311,7 +311,7 @@ tap_script() {
     [ "$status" = 0 ] || grep -aq '^not ok' <<<"$out" || echo "not ok - $1 ended with status $status"
 }
 
-# Results only, and of those that failed the difference: it stands before the line of its test, here it follows.
+# Converts the results to TAP, moving each failure's diff after its result line.
 phpt_to_tap() {
     sed -E -e 's/^.*\r//' -e 's/^(PASS|XFAIL) /ok - /' -e 's/^SKIP (.*)/ok - \1 # SKIP/' \
         -e 's/^(FAIL|BORK|LEAK|XLEAK|WARN|FAIL&LEAK|WARN&FAIL) /not ok - /' |
@@ -345,7 +345,7 @@ build_with_pkg_config() {
     echo '#include <jobqueue/jobqueue.h>
 #include <stdio.h>
 int main(void) { return puts(jobq_version()) < 0; }' >"$program.c"
-    # shellcheck disable=SC2046 # flags are words
+    # shellcheck disable=SC2046 # word splitting is intended
     cc "$program.c" -o "$program" $(PKG_CONFIG_PATH=$prefix/lib/pkgconfig pkg-config --cflags --libs libjobqueue) &&
         LD_LIBRARY_PATH=$prefix/lib "$program"
 }

@@ -4,11 +4,11 @@
 # errors, the PHP suite runs on it, and several threads run jobs at once.
 # shellcheck shell=bash
 
-# What the suite uses, no more; its own code is not what is measured here, so it is compiled the quick way.
+# Enable only what the suite needs, and favour build time over PHP's own speed.
 ZTS_OPTIONS=(--enable-zts --disable-all --enable-cli --enable-embed=static --enable-pcntl --enable-posix --with-sqlite3 --enable-pdo
     --with-pdo-sqlite --enable-opcache --disable-cgi --disable-phpdbg CFLAGS=-O0)
 
-# zts_source FOLDER: unpacks PHP as its authors release it, without Debian's changes, which are about Debian's folders
+# zts_source FOLDER: unpacks upstream PHP without Debian's patches, which assume Debian's directory layout
 zts_source() (
     local release version state=$1/apt
     release=$(. /etc/os-release && echo "$VERSION_CODENAME")
@@ -29,16 +29,16 @@ zts_php() (
         echo "${ZTS_OPTIONS[*]}" >"$1/made" && rm -rf "$1/build" "$1/source" "$1/fetched" "$1/apt"
 )
 
-# The threads' program is a host of its own, as an application server is: it exports PHP's names to the extension.
+# The test program embeds PHP like an application server, so it must export PHP's symbols to the extension.
 zts_threads() {
     local config=$1/php/bin/php-config folder
     folder=$(mktemp -d)
-    # shellcheck disable=SC2046 # flags are words
+    # shellcheck disable=SC2046 # word splitting is intended
     cc -std=gnu11 -Wall -Werror -Wno-unused-parameter -g -pthread "$ROOT/tests/package/threads.c" -o "$1/threads" -rdynamic \
         $("$config" --includes) "$1/php/lib/libphp.a" $("$config" --libs) &&
         echo "extension=$1/php-ext-bundled/modules/jobqueue.so" >"$folder/jobqueue.ini" &&
         THREADS_FOLDER=$folder PHP_INI_SCAN_DIR=$folder timeout 120 "$1/threads" "$ROOT/tests/package/threads.php" &&
-        # 6 threads, 5 requests, 20 jobs that any of them may have run
+        # 6 threads x 5 requests x 20 jobs; any thread may run any job
         [ "$(sort -u "$folder/notes" | wc -l)" = 600 ] && [ "$(wc -l <"$folder/notes")" = 600 ] && rm -rf "$folder"
 }
 

@@ -1,7 +1,7 @@
 <?php
 /* SPDX-License-Identifier: MIT
  *
- * A job class: pushed as an object, its constructor parameters travel, handle() runs in the worker.
+ * A job class. Pushing an instance stores its constructor parameters as the payload. The worker calls handle().
  */
 namespace Shop;
 

@@ -1,11 +1,12 @@
 <?php
 /* SPDX-License-Identifier: MIT
  *
- * What web page and worker share: the database, in which the queue lives too, and where mails and pictures go.
+ * Shared by the web page and the worker: the database, which also holds the queue, and the paths for emails and
+ * pictures.
  */
 use JobQueue\Queue;
 
-const FOLDER = 'SIGNUP_FOLDER'; // the environment says where everything lies; the current folder otherwise
+const FOLDER = 'SIGNUP_FOLDER'; // The data directory comes from the environment and defaults to the current directory.
 
 function place(string $name): string
 {
@@ -28,7 +29,7 @@ function queue(): Queue
     return $queue ??= new Queue('sqlite:' . place('signup.db'));
 }
 
-/** Runs a statement of the queue's inside the transaction of the caller; the job's id. */
+/** Pushes a job inside the caller's transaction and returns its id. */
 function push_in_transaction(string $name, array $payload, mixed ...$options): string
 {
     [$sql, $params] = queue()->pushStatement($name, $payload, ...$options);
@@ -38,10 +39,10 @@ function push_in_transaction(string $name, array $payload, mixed ...$options): s
     return $id;
 }
 
-/** User, welcome mail and picture are there together or not at all. */
+/** Creates the user and pushes the email and picture jobs in one transaction. */
 function sign_up(string $email, string $picture): int
 {
-    queue()->migrate(); // once; a transaction of the application's cannot do it
+    queue()->migrate(); // needed once; cannot run inside the application's transaction
     $pdo = database();
     $pdo->beginTransaction();
     try {

@@ -1,12 +1,13 @@
 <?php
 /* SPDX-License-Identifier: MIT
  *
- * The web page: php -S 127.0.0.1:8000 web.php. POST /users signs up (email, picture), GET / shows who is there and how their jobs
- * stand, GET /jobs/ID is for scripts that wait.
+ * The web page. Run it with: php -S 127.0.0.1:8000 web.php
+ * POST /users signs up a user (email, picture). GET / lists the users and the state of their jobs. GET /jobs/ID lets
+ * scripts poll a job.
  */
 require_once __DIR__ . '/app.php';
 
-/** One word for people. */
+/** Returns the job's state for display. */
 function state_of(?string $id): string
 {
     $info = $id ? queue()->find($id) : null;

@@ -11,7 +11,7 @@ final class NoPicture extends RuntimeException implements NotRetryable
 {
 }
 
-/** A picture in the PPM format at half its size: each pixel is the mean of four. Progress is told row by row. */
+/** Halves the size of a PPM image by averaging blocks of four pixels. Reports progress after each row. */
 function shrink(string $ppm, Job $job): string
 {
     if (!preg_match('/^P6\s+(\d+)\s+(\d+)\s+255\s/', $ppm, $head) || strlen($ppm) < strlen($head[0]) + 3 * $head[1] * $head[2]) {
@@ -28,14 +28,15 @@ function shrink(string $ppm, Job $job): string
             }
         }
         $job->progress(100 * $y / $height, "row $y of $height");
-        $job->checkpoint(); // cancelled, or the lease is lost: nobody wants it any more
+        $job->checkpoint(); // stop if the job was cancelled or its lease was lost
     }
     return $small;
 }
 
 $worker = new Worker(queue(), tries: 3, timeout: 60);
 
-// A mail is a file that a mail program takes from the outbox: its name is the job's, so that a second run sends no second mail.
+// Each email is written to the outbox for a mail program to send. The file is named after the job, so running the job
+// twice does not create a second email.
 $worker->handle('mail.welcome', function (Job $job, array $payload): void {
     $user = database()->query('SELECT email FROM users WHERE id = ' . (int) $payload['user'])->fetchColumn();
     @mkdir(place('outbox'));

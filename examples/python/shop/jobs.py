@@ -11,7 +11,7 @@ from jobqueue import Job, NotRetryable, Queue, RetryAfter, Worker, task
 
 
 class NoSuchCustomer(NotRetryable):
-    """Trying again would not find one either."""
+    """A permanent error: retrying would not help."""
 
 
 @task("invoice.send", queue="mail", tries=5, timeout=30, backoff=[10, 60, 300], unique="invoice")
@@ -35,7 +35,7 @@ async def rate(currency: str) -> float:
     return len(currency) / 2
 
 
-# a plain handler, as in PHP: jobs of either language's producers
+# a plain handler; accepts jobs from PHP or Python
 def make_thumbnail(job: Job, payload: Any) -> None:
     print(f"thumbnail of {payload['file']}, {payload['width']} pixels wide")
 

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""What web page and worker share: the database, in which the queue lives too, and where mails and pictures go."""
+"""Shared by the web page and the worker: the database, which also holds the queue, and the paths
+for emails and pictures."""
 from __future__ import annotations
 
 import os
@@ -9,14 +10,14 @@ from typing import Any
 
 from jobqueue import Queue
 
-FOLDER = Path(os.environ.get("SIGNUP_FOLDER", "."))  # the environment says where everything lies
+FOLDER = Path(os.environ.get("SIGNUP_FOLDER", "."))  # the data directory
 FILE = FOLDER / "signup.db"
 
 queue = Queue(f"sqlite:{FILE}")
 
 
 def database() -> sqlite3.Connection:
-    """A connection of the caller's own; nobody may hold one open while the worker forks."""
+    """Opens a new connection. No connection may be open while the worker forks."""
     connection = sqlite3.connect(FILE, timeout=10, isolation_level=None)
     connection.execute(
         "CREATE TABLE IF NOT EXISTS users "
@@ -26,15 +27,15 @@ def database() -> sqlite3.Connection:
 
 
 def push_in(connection: sqlite3.Connection, name: str, payload: Any, **options: Any) -> str:
-    """Pushes inside the connection's transaction; the job's id."""
+    """Pushes a job inside the caller's transaction and returns its id."""
     sql, params = queue.push_statement(name, payload, **options)
     job, _result = connection.execute(sql, params).fetchone()
     return str(job)
 
 
 def sign_up(email: str, picture: bytes) -> int:
-    """User, welcome mail and picture are there together or not at all."""
-    queue.migrate()  # once; a transaction of the application's cannot do it
+    """Creates the user and pushes the email and picture jobs in one transaction."""
+    queue.migrate()  # needed once; cannot run inside the application's transaction
     connection = database()
     try:
         connection.execute("BEGIN IMMEDIATE")
@@ -48,6 +49,6 @@ def sign_up(email: str, picture: bytes) -> int:
         )
         connection.execute("COMMIT")
     finally:
-        connection.close()  # without COMMIT nothing has been
+        connection.close()  # rolls back unless committed
     assert user is not None
     return user

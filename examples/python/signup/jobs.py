@@ -11,11 +11,11 @@ from signup.app import FOLDER, database, queue
 
 
 class NoPicture(NotRetryable):
-    """Trying again would not make one of it."""
+    """A permanent error: retrying would not help."""
 
 
 def shrink(ppm: bytes, job: Job) -> bytes:
-    """A picture in the PPM format at half its size: each pixel is the mean of four."""
+    """Halves the size of a PPM image by averaging blocks of four pixels."""
     head = re.match(rb"P6\s+(\d+)\s+(\d+)\s+255\s", ppm)
     if not head or len(ppm) < head.end() + 3 * int(head[1]) * int(head[2]):
         raise NoPicture("this is no PPM picture")
@@ -28,11 +28,12 @@ def shrink(ppm: bytes, job: Job) -> bytes:
                 total = ppm[upper + c] + ppm[upper + c + 3] + ppm[lower + c] + ppm[lower + c + 3]
                 small.append(total // 4)
         job.progress(100 * y / height, f"row {y} of {height}")
-        job.checkpoint()  # cancelled, or the lease is lost: nobody wants it any more
+        job.checkpoint()  # stop if the job was cancelled or its lease was lost
     return bytes(small)
 
 
-# A mail is a file that a mail program takes from the outbox: its name is the job's, so that a second run sends no second mail.
+# Each email is written to the outbox for a mail program to send. The file is named after the job,
+# so running the job twice does not create a second email.
 @task("mail.welcome", queue="mail")
 def welcome(job: Job, user: int) -> None:
     connection = database()

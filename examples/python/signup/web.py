@@ -1,9 +1,8 @@
 # SPDX-License-Identifier: MIT
-"""The web page, behind any WSGI server; python -m signup.web [PORT] serves it by itself.
+"""A WSGI application. To run it standalone: python -m signup.web [PORT]
 
-POST /users?email=… signs up with the picture in its body, GET / shows who is there and how their jobs stand, GET /jobs/ID
-is for scripts that wait.
-"""
+POST /users?email=… signs up a user, with the picture as the request body. GET / lists the users and
+the state of their jobs. GET /jobs/ID lets scripts poll a job."""
 from __future__ import annotations
 
 import json
@@ -21,7 +20,7 @@ from signup.app import database, queue, sign_up
 
 
 def state_of(job: str) -> str:
-    """One phrase for people."""
+    """Returns the job's state for display."""
     info = queue.find(job)
     if info is None:
         return "done"
@@ -47,7 +46,7 @@ def page() -> str:
 
 
 def answer(environ: dict[str, Any]) -> tuple[str, str, str]:
-    """Status, type and text."""
+    """Returns the status, content type and body."""
     method, path = environ["REQUEST_METHOD"], environ["PATH_INFO"]
     if method == "POST" and path == "/users":
         picture = environ["wsgi.input"].read(int(environ.get("CONTENT_LENGTH") or 0))
