@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 79425e95610ced8bc0f1744a1e4b29e827afaabb */
+ * Stub hash: 701c60123baa3842fe93d8bfdda7c4e4bda72327 */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_AsJob___construct, 0, 0, 1)
 	ZEND_ARG_TYPE_INFO(0, name, IS_STRING, 0)

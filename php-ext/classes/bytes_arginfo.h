@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: df5ec2546b95ee9317c13c1056001cc81ccf6fc4 */
+ * Stub hash: b71e7079d3cf63427f52a0fdbaa37b019928fec7 */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Bytes___construct, 0, 0, 1)
 	ZEND_ARG_TYPE_INFO(0, value, IS_STRING, 0)

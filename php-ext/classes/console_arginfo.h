@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: c8896a5fb1fb3ab2196a6e2b3864a88ac464dbd1 */
+ * Stub hash: 18bfa142b74913efe528398482fb902fe5e27742 */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Console___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()

@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: d883133a7f9021807538b591b4c69929af42cf80 */
+ * Stub hash: 6ae2bd78625eec60c00dc8f736b82fd9884b0634 */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Event___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()

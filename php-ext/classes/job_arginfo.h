@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 4a0084714e31657c4c7042ab5cd7264b721c9dcf */
+ * Stub hash: ab5bb01fba0daca81728e1c7f4466e613247a88b */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Job___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()

@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 8f332bba9ce641d4ad79aa3ed87f47b660e890a6 */
+ * Stub hash: 56a55313e5a6456c93d24ce35c7afd2624d4b5f5 */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_JobInfo___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()

@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 969454ddb8584c5862c033f6a7da6403315cf913 */
+ * Stub hash: b2907b4acbd77c0e99813d1b0259bdd99c7168ba */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Next___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()

@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 3c8df962b6d633f249a999891438c1cd819c3df9 */
+ * Stub hash: c7f43b0460b7c7accb52c097639006efb8749a16 */
 
 
 

@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 13ca49bc3c4ab68a2803090931c30579245b5a7b */
+ * Stub hash: e98f23e0b11cdda708ab18b20b26550da882be10 */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Stats___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()

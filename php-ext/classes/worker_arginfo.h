@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: d17b6ef062aae7e74158cd059cc453fc73e351c0 */
+ * Stub hash: b583a9bf7798e65d6008c583f642b72f9ee7b127 */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Worker___construct, 0, 0, 1)
 	ZEND_ARG_OBJ_INFO(0, queue, JobQueue\\Queue, 0)

@@ -5,9 +5,12 @@
 namespace JobQueue;
 
 /**
- * Makes a class a job: its constructor parameters are the payload, read from the properties of the same names. name is what
- * travels, never the class; unique names the parameter whose value makes the key NAME:VALUE. queue, priority, delay, expires and
- * version are fixed when it is pushed, the others are read when it runs.
+ * Marks a class as a job. Its constructor parameters form the payload and are read from the
+ * properties with the same names. The job is stored under $name; the class name is never stored.
+ * $unique names the parameter whose value forms the unique key NAME:VALUE.
+ *
+ * queue, priority, delay, expires and version are fixed when the job is pushed. tries, timeout and
+ * backoff are read when it runs.
  *
  * @strict-properties
  */
@@ -31,7 +34,7 @@ final class AsJob
 }
 
 /**
- * An integer as text, for those above PHP_INT_MAX.
+ * An integer represented as a string, for payload values above PHP_INT_MAX.
  *
  * @strict-properties
  */
@@ -45,7 +48,7 @@ final class BigInt implements \Stringable
 }
 
 /**
- * A string that travels as bytes, whatever it holds.
+ * Marks a payload string as binary data, even if it is valid UTF-8.
  *
  * @strict-properties
  */
@@ -67,13 +70,14 @@ final class Console
      * Runs one command of the jobqueue console (work, push, stats ...) and returns its exit code.
      *
      * @phpstan-param list<string> $argv
-     * @param Worker|null $worker what `work` runs; without one it needs --bootstrap
+     * @param Worker|null $worker the worker for the `work` command; if null, that command needs --bootstrap
      */
     public static function run(#[\SensitiveParameter] array $argv, ?Worker $worker = null): int {}
 }
 
 /**
- * What a listener gets. job is set for events of a job, data holds what the event adds (doc/behaviour.md, M1).
+ * The argument passed to listeners. $job is set for job events, and $data holds event-specific
+ * values. The events are listed in doc/behaviour.md.
  *
  * @strict-properties
  * @not-serializable
@@ -94,18 +98,20 @@ interface ExceptionInterface extends \Throwable
 {
 }
 
-/** For the application's own exceptions: thrown from a handler, the job is dead at once. */
+/**
+ * Implement this on an exception to make the job dead, without retries, when a handler throws it.
+ */
 interface NotRetryable
 {
 }
 
 class QueueException extends \RuntimeException implements ExceptionInterface
 {
-    /** Stable word for programs. */
+    /** A stable, machine-readable error code. */
     public string $errorCode = "queue";
     protected bool $retryable = false;
 
-    /** May the same call succeed later? */
+    /** Returns whether the same call may succeed later. */
     public function isRetryable(): bool {}
 }
 
@@ -123,14 +129,14 @@ final class DuplicateJob extends QueueException
     public string $id = "";
 }
 
-/** The queue holds as many jobs as its capacity allows. */
+/** The queue has reached its capacity. */
 final class QueueFull extends QueueException
 {
     public string $queue = "";
     public int $capacity = 0;
 }
 
-/** The guard of the push was not true; nothing was stored. */
+/** The guard condition of a push was not met, so the job was not stored. */
 final class GuardRefused extends QueueException
 {
 }
@@ -143,7 +149,7 @@ final class JobDead extends QueueException
     public ?JobInfo $info = null;
 }
 
-/** The job had not ended when the time of Queue::wait() was over. */
+/** Queue::wait() timed out before the job finished. */
 final class WaitTimeout extends QueueException
 {
     public string $id = "";
@@ -172,10 +178,10 @@ final class StopException extends QueueException
 {
 }
 
-/** What is kept of a dead job's last error, as its failed hook gets it: never thrown. */
+/** The last stored error of a dead job. It is passed to the failure hook and is never thrown. */
 final class RecordedException extends QueueException
 {
-    /** Class of what was thrown; null: nothing was (a crash, a time limit that had to be enforced). */
+    /** The original exception class, or null if the process crashed or was killed. */
     public readonly ?string $className;
     /** "file:line" */
     public readonly ?string $place;
@@ -190,8 +196,11 @@ class RetryAfter extends QueueException
 }
 
 /**
- * A job in hand: given to the handler, or by Queue::reserve(). In a handler release, fail and delete take effect when it has
- * ended; after reserve at once. The first of them wins, a second is a \LogicException.
+ * A reserved job, passed to a handler or returned by Queue::reserve().
+ *
+ * In a handler, release(), fail() and delete() take effect when the handler ends. After
+ * Queue::reserve() they take effect immediately. Only one of them may be called; a second call
+ * throws \LogicException.
  *
  * @strict-properties
  * @not-serializable
@@ -203,7 +212,7 @@ final class Job
     public readonly string $name;
     public readonly string $queue;
     public readonly int $version;
-    /** Failures and crashes so far, and this one. */
+    /** The number of this attempt: failures + crashes + 1. */
     public readonly int $attempt;
     public readonly int $failures;
     public readonly int $crashes;
@@ -219,18 +228,18 @@ final class Job
 
     private function __construct() {}
 
-    /** Back on the queue after so many seconds; costs no try. */
+    /** Returns the job to the queue after $delay seconds without using up a try. */
     public function release(int|float $delay = 0): void {}
 
-    /** Dead at once, with that reason as its last error. */
+    /** Marks the job as dead without retrying it, and stores $reason as its last error. */
     public function fail(string|\Throwable $reason): void {}
 
-    /** Done, whatever the handler does from now on. */
+    /** Marks the job as done, even if the handler throws afterwards. */
     public function delete(): void {}
 
     /**
-     * Runs when the handler has ended, however it did, in reverse order and before the job is settled. One that throws makes the
-     * attempt a failure.
+     * Registers a cleanup that runs after the handler returns or throws, before the outcome is
+     * stored. Cleanups run in reverse order. If one throws, the attempt fails.
      *
      * @phpstan-param callable(): mixed $cleanup
      */
@@ -248,20 +257,21 @@ final class Job
     public function onInterrupt(callable $callback): void {}
 
     /**
-     * Inline and after Queue::reserve: the lease begins anew. In a pool, where the worker renews it: only a check.
+     * Renews the lease of a job that runs inline or came from Queue::reserve(). A pool renews
+     * leases automatically, so there this method only checks the lease.
      *
      * @throws LeaseLost
      */
     public function extend(): void {}
 
-    /** Nobody waits for it any more: its lease is lost or it was cancelled. */
+    /** Returns whether the job was cancelled or its lease was lost. */
     public function isCancelled(): bool {}
 
-    /** The worker was asked to stop. */
+    /** Returns whether the worker was asked to stop. */
     public function isStopping(): bool {}
 
     /**
-     * Throws what there is to be thrown: for handlers that want to end early.
+     * Throws if the job should not continue. Call it where a long handler can safely stop.
      *
      * @throws LeaseLost
      * @throws TimeoutException
@@ -272,14 +282,14 @@ final class Job
     /** Seconds since the first enqueue, by the store's clock. */
     public function age(): float {}
 
-    /** Seconds until its time limit; null: it has none. */
+    /** Returns the seconds until the timeout, or null if the job has no timeout. */
     public function remaining(): ?float {}
 
-    /** SHA-256 of name, version and body in hexadecimal: equal for equal work, whatever the id. */
+    /** Returns the hexadecimal SHA-256 of the name, version and payload. The id is not included. */
     public function fingerprint(): string {}
 
     /**
-     * How far it is, for Queue::find() and those who look; told to the store about once a second.
+     * Reports progress, which Queue::find() returns. A worker stores it about once a second.
      *
      * @param int|float $percent 0 to 100
      * @param string|null $note at most 1024 bytes are kept
@@ -294,16 +304,17 @@ final class Job
      * @param array $statement [text, [parameter, ...]] with the store's own placeholders; a script finds them in ARGV
      * @phpstan-param array{0: string, 1?: list<int|float|string|bool|Bytes|BigInt|null>} $statement
      * @return mixed first column of the first row, else the number of rows changed
-     * @throws LeaseLost nothing was done
+     * @throws LeaseLost the statement was not executed
      */
     public function effect(array $statement): mixed {}
 
     /**
-     * The statement that ends the job, for a transaction of the caller's own (PostgreSQL, MariaDB, SQLite): it fails when the lease
-     * is lost. After the commit the handler returns as ever.
+     * Returns the SQL and parameters that complete this job inside your own transaction
+     * (PostgreSQL, MariaDB, SQLite). The statement fails if the lease was lost. After the commit,
+     * return from the handler as usual.
      *
      * @param string $placeholders "?" (PDO, mysqli, SQLite3) or "$" (pg_query_params)
-     * @param mixed $result kept when the job is tracked or kept; what the handler returns comes too late
+     * @param mixed $result stored if track or keepDone is set; the handler's return value is ignored
      * @throws PayloadException the result cannot be stored
      * @return array
      * @phpstan-return array{string, list<int|float|string|null>}
@@ -311,25 +322,26 @@ final class Job
     public function doneStatement(string $placeholders = "?", mixed $result = null): array {}
 
     /**
-     * After Queue::reserve: done.
+     * Completes a job obtained from Queue::reserve().
      *
-     * @param mixed $result kept when the job is tracked or kept
+     * @param mixed $result stored if track or keepDone is set
      * @throws LeaseLost
-     * @throws PayloadException the result cannot be kept; the job is as it was
+     * @throws PayloadException the result cannot be stored; the job stays reserved
      */
     public function done(mixed $result = null): void {}
 
     /**
-     * After Queue::reserve: a failure.
+     * Records a failed attempt of a job obtained from Queue::reserve(). The job is retried if it
+     * has tries left.
      *
-     * @param int|float|null $delay seconds; null: what the backoff says
+     * @param int|float|null $delay seconds; null uses the backoff
      * @throws LeaseLost
      */
     public function retry(int|float|null $delay = null, ?\Throwable $error = null): void {}
 }
 
 /**
- * A job as it stands in the store.
+ * A read-only snapshot of a stored job.
  *
  * @strict-properties
  * @not-serializable
@@ -368,9 +380,9 @@ final class JobInfo
     /** @var array{percent: float, note: ?string}|null */
     public readonly ?array $progress;
     public readonly mixed $result;
-    /** Why there is none though the job gave one. */
+    /** The reason why the job's result could not be stored or decoded. */
     public readonly ?string $resultError;
-    /** Done and dead jobs: when it is collected. */
+    /** The end of the retention period of a done or dead job. */
     public readonly ?\DateTimeImmutable $keptUntil;
     /** Set by Queue::jobs() and dead(). Pass it as $after to get the following jobs, also in a later request. */
     public readonly ?string $cursor;
@@ -379,7 +391,7 @@ final class JobInfo
 }
 
 /**
- * What stands behind the $next of a middleware; never made by hand.
+ * The $next callable that the worker passes to a middleware.
  *
  * @internal
  * @strict-properties
@@ -393,12 +405,13 @@ final class Next
 }
 
 /**
- * One store. Constructing it connects to nothing: the first call does, and creates or migrates the schema unless the option
- * migrate is false. After a fork the child may go on using it; it opens a connection of its own. Every method that asks the
- * store may throw ConnectionException; values of the wrong form are a \ValueError or \TypeError and nothing is sent.
+ * A client for a job store. It connects on first use, and then creates or migrates the schema
+ * unless the migrate option is false. A forked child can keep using the object and gets its own
+ * connection. Any method that accesses the store can throw ConnectionException. Invalid arguments
+ * throw \ValueError or \TypeError before anything is sent.
  *
- * The connection outlives the object and the request: the next Queue with the same DSN and options in this process (under ZTS,
- * this thread) reuses it. The option persistent: false turns this off.
+ * The connection outlives the object and the request: the next Queue with the same DSN and options
+ * in this process (under ZTS, this thread) reuses it. The option persistent: false turns this off.
  *
  * @strict-properties
  * @not-serializable
@@ -408,47 +421,48 @@ final class Queue
 {
     /**
      * @param string|null $dsn sqlite:FILE, redis://, rediss://, redis+unix://, redis-sentinel://, redis-cluster://,
-     *     postgresql://, mysql://, memory:, or a word that names $JOBQUEUE_DSN_WORD; null: $JOBQUEUE_DSN, else
+     *     postgresql://, mysql://, memory:, or a NAME to use $JOBQUEUE_DSN_NAME; defaults to $JOBQUEUE_DSN, then
      *     sqlite:jobqueue.db
      * @param array $options connection options by name (queue, prefix, schema, capacity, maxPayload, migrate, readTimeout ...);
-     *     they win over those of the DSN
+     *     they override those of the DSN
      * @phpstan-param array<string, mixed> $options
-     * @throws \ValueError unknown scheme or option; a driver that is not built in is named with its package
+     * @throws \ValueError unknown scheme or option, or the driver is not built in
      */
     public function __construct(#[\SensitiveParameter] ?string $dsn = null, array $options = []) {}
 
     /**
-     * Stores a job and returns its id after the store has confirmed. Times are seconds. What is not given is what #[AsJob]
-     * says, else queue "default", no delay, priority 0, version 1.
+     * Pushes a job and returns its id once the store has confirmed it. Durations are in seconds.
+     * Omitted options come from #[AsJob], or default to queue "default", no delay, priority 0 and
+     * version 1.
      *
      * @param string|object $job the job's name, or an object of a class with #[AsJob]
      * @param mixed $payload null, bool, int, float, string, array, stdClass, DateTimeInterface, backed enum, BigInt, Bytes
-     * @param int|float|null $delay wait before it is ready
+     * @param int|float|null $delay seconds until the job is ready
      * @param int|null $priority 0 to 9, higher first within its queue
-     * @param string|null $unique key that one waiting or running job of the queue may have; while it is held the id of its
-     *     holder is returned and nothing is stored (see onDuplicate)
-     * @param array $context texts that travel along, for trace ids and the like
+     * @param string|null $unique deduplication key; if a waiting or running job in the queue has the same key,
+     *     its id is returned and nothing is stored (see onDuplicate)
+     * @param array $context string metadata stored with the job, such as trace ids
      * @phpstan-param array<string, string> $context
      * @phpstan-param int|float|non-empty-list<int|float>|string|null $backoff
-     * @param ?string $uniqueScope how long the unique key is held: to the job's end, or until its handler first starts (default until_done)
+     * @param ?string $uniqueScope release the unique key when the job finishes, or when it first starts (default until_done)
      * @phpstan-param 'until_done'|'until_started'|null $uniqueScope
-     * @param ?string $onDuplicate the unique key is held: keep that job, put this one in its place, or refuse the push (default keep)
+     * @param ?string $onDuplicate if the unique key is in use: keep the existing job, replace it, or fail the push (default keep)
      * @phpstan-param 'keep'|'replace'|'error'|null $onDuplicate
-     * @param int|float|null $maxWait on_duplicate=replace: due at most so long after the first push of the key (default 0)
-     * @param ?bool $idempotent a push whose id exists changes nothing and is no error; needs an id (default false)
-     * @param int|float|null $idempotentFor idempotent: how long the id is remembered after the job has ended (default 3600)
-     * @param ?bool $track the job's result can be read for keep_done seconds, at least 3600, after its end (default false)
-     * @param \DateTimeInterface|int|float|string|null $retryUntil no retry after that; given without tries it is the only limit
-     * @param \DateTimeInterface|int|float|string|null $expires a job that has not started by then is not run
-     * @param ?string $onExpire what becomes of an expired job (default dead)
+     * @param int|float|null $maxWait with on_duplicate=replace: maximum delay since the first push with this key (default 0)
+     * @param ?bool $idempotent ignore the push if a job with this id already exists; requires an id (default false)
+     * @param int|float|null $idempotentFor how long an idempotent id is remembered after the job has finished (default 3600)
+     * @param ?bool $track retain the result for keep_done seconds, and for at least one hour (default false)
+     * @param \DateTimeInterface|int|float|string|null $retryUntil deadline for retries; attempts are unlimited until then unless tries is set
+     * @param \DateTimeInterface|int|float|string|null $expires deadline for starting the job; an expired job is not run
+     * @param ?string $onExpire whether an expired job is marked dead or dropped (default dead)
      * @phpstan-param 'dead'|'drop'|null $onExpire
      * @param array|string|null $guard a statement, or [statement, [parameter, ...]]: stored only when it is true
      * @phpstan-param array{0: string, 1?: list<int|float|string|bool|null>}|string|null $guard
-     * @throws PayloadException a value cannot travel; path says which
+     * @throws PayloadException a value cannot be serialized; the exception's path locates it
      * @throws DuplicateJob the id, or with onDuplicate: "error" the unique key, is taken
      * @throws QueueFull the queue's capacity is reached
-     * @throws GuardRefused the guard was not true
-     * @throws OutcomeUnknown the answer was lost: it may have been stored under the exception's id
+     * @throws GuardRefused the guard condition was not met
+     * @throws OutcomeUnknown the store's reply was lost; the job may have been stored under the exception's id
      */
     public function push(string|object $job, mixed $payload = null, ?string $queue = null, int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?string $id = null, ?int $version = null, ?string $unique = null, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, array $context = [], ?string $uniqueScope = null, ?string $onDuplicate = null, int|float|null $maxWait = null, ?bool $idempotent = null, int|float|null $idempotentFor = null, ?bool $track = null, \DateTimeInterface|int|float|string|null $retryUntil = null, \DateTimeInterface|int|float|string|null $expires = null, ?string $onExpire = null, array|string|null $guard = null): string {}
 
@@ -460,17 +474,17 @@ final class Queue
      *
      * @phpstan-param array<string, string> $context
      * @phpstan-param int|float|non-empty-list<int|float>|string|null $backoff
-     * @param ?string $uniqueScope how long the unique key is held: to the job's end, or until its handler first starts (default until_done)
+     * @param ?string $uniqueScope release the unique key when the job finishes, or when it first starts (default until_done)
      * @phpstan-param 'until_done'|'until_started'|null $uniqueScope
-     * @param ?string $onDuplicate the unique key is held: keep that job, put this one in its place, or refuse the push (default keep)
+     * @param ?string $onDuplicate if the unique key is in use: keep the existing job, replace it, or fail the push (default keep)
      * @phpstan-param 'keep'|'replace'|'error'|null $onDuplicate
-     * @param int|float|null $maxWait on_duplicate=replace: due at most so long after the first push of the key (default 0)
-     * @param ?bool $idempotent a push whose id exists changes nothing and is no error; needs an id (default false)
-     * @param int|float|null $idempotentFor idempotent: how long the id is remembered after the job has ended (default 3600)
-     * @param ?bool $track the job's result can be read for keep_done seconds, at least 3600, after its end (default false)
-     * @param \DateTimeInterface|int|float|string|null $retryUntil no retry after that; given without tries it is the only limit
-     * @param \DateTimeInterface|int|float|string|null $expires a job that has not started by then is not run
-     * @param ?string $onExpire what becomes of an expired job (default dead)
+     * @param int|float|null $maxWait with on_duplicate=replace: maximum delay since the first push with this key (default 0)
+     * @param ?bool $idempotent ignore the push if a job with this id already exists; requires an id (default false)
+     * @param int|float|null $idempotentFor how long an idempotent id is remembered after the job has finished (default 3600)
+     * @param ?bool $track retain the result for keep_done seconds, and for at least one hour (default false)
+     * @param \DateTimeInterface|int|float|string|null $retryUntil deadline for retries; attempts are unlimited until then unless tries is set
+     * @param \DateTimeInterface|int|float|string|null $expires deadline for starting the job; an expired job is not run
+     * @param ?string $onExpire whether an expired job is marked dead or dropped (default dead)
      * @phpstan-param 'dead'|'drop'|null $onExpire
      * @param array|string|null $guard a statement, or [statement, [parameter, ...]]: stored only when it is true
      * @phpstan-param array{0: string, 1?: list<int|float|string|bool|null>}|string|null $guard
@@ -482,14 +496,16 @@ final class Queue
     public function pushStatement(string|object $job, mixed $payload = null, ?string $queue = null, int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?string $id = null, ?int $version = null, ?string $unique = null, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, array $context = [], ?string $uniqueScope = null, ?string $onDuplicate = null, int|float|null $maxWait = null, ?bool $idempotent = null, int|float|null $idempotentFor = null, ?bool $track = null, \DateTimeInterface|int|float|string|null $retryUntil = null, \DateTimeInterface|int|float|string|null $expires = null, ?string $onExpire = null, array|string|null $guard = null, string $placeholders = "?"): array {}
 
     /**
-     * Pushes any number of jobs in bounded chunks; each is judged singly, those of a chunk that are accepted are stored
-     * together.
-     * jobs: each [name, payload, option: value ...] or a job object. onChunk gets each chunk's list of results, and [] is
-     * returned: a generator needs constant memory. What is neither is a TypeError at once.
+     * Pushes any number of jobs in chunks. Each job is accepted or rejected individually, and the
+     * accepted jobs of a chunk are stored together.
+     *
+     * Each item is [name, payload, option => value, ...] or a job object; anything else throws a
+     * TypeError. If $onChunk is given, it receives the results of each chunk and the method returns
+     * [], so that pushing from a generator uses constant memory.
      *
      * @phpstan-param iterable<array{0: string, 1?: mixed, queue?: ?string, tries?: ?int, timeout?: int|float|null, backoff?: int|float|non-empty-list<int|float>|string|null, delay?: int|float|null, at?: ?\DateTimeInterface, priority?: ?int, id?: ?string, version?: ?int, unique?: ?string, uniqueScope?: 'until_done'|'until_started'|null, onDuplicate?: 'keep'|'replace'|'error'|null, maxWait?: int|float|null, idempotent?: ?bool, idempotentFor?: int|float|null, track?: ?bool, retryUntil?: \DateTimeInterface|int|float|string|null, expires?: \DateTimeInterface|int|float|string|null, onExpire?: 'dead'|'drop'|null, context?: array<string, string>, guard?: array{0: string, 1?: list<int|float|string|bool|null>}|string|null}|object> $jobs
      * @phpstan-param (callable(list<string|\Throwable>): mixed)|null $onChunk
-     * @phpstan-return list<string|\Throwable> ids or what befell that job, in the order of the input
+     * @phpstan-return list<string|\Throwable> the id or exception of each job, in input order
      */
     public function pushMany(iterable $jobs, ?callable $onChunk = null): array {}
 
@@ -498,27 +514,28 @@ final class Queue
      * its lease with extend(). The call also promotes due jobs and rescues the jobs of dead workers. Before a rescue it can
      * block for up to ten seconds, so that a healthy worker can renew its lease after an outage.
      *
-     * @param array|string $queues in the order to serve, "high,default" or a list; none: the connection's
+     * @param array|string $queues in priority order, "high,default" or a list; defaults to the connection's queue
      * @phpstan-param list<string>|string $queues
-     * @param int|float $lease seconds after which it counts as lost
+     * @param int|float $lease seconds until the reservation expires
      */
     public function reserve(array|string $queues = [], int|float $lease = 30): ?Job {}
 
     /**
-     * Counts of one queue; one that nobody ever used counts 0.
+     * Returns the statistics of one queue. All counts are 0 for an unknown queue.
      *
-     * @param int $minutes perMinute covers so many, 0 to 1440
+     * @param int $minutes the number of minutes that perMinute covers, 0 to 1440
      */
     public function stats(string $queue, int $minutes = 60): Stats {}
 
     /**
      * @return array
-     * @phpstan-return array<string, Stats> by the queues' names
+     * @phpstan-return array<string, Stats> keyed by queue name
      */
     public function allStats(int $minutes = 0): array {}
 
     /**
-     * Counters of this object, no store involved: pushed, pushRejected, storeFailures, received, done, ...
+     * Returns this object's local counters: pushed, pushRejected, storeFailures, received, done and
+     * others.
      *
      * @return array
      * @phpstan-return array<string, int>
@@ -531,17 +548,18 @@ final class Queue
      */
     public function queues(): array {}
 
-    /** The job as it stands, whatever its state; null when there is none of that id. */
+    /** Returns the job with this id, in any state, or null if it does not exist. */
     public function find(string $id): ?JobInfo {}
 
     /**
-     * The result of a tracked job, once it is done; woken by the store where it can.
+     * Waits for a tracked job to finish and returns its result. Uses notifications if the store
+     * supports them.
      *
-     * @param int|float $timeout seconds, 0: look once
-     * @throws JobDead it is dead
-     * @throws WaitTimeout it has not ended
-     * @throws NotFound there is no such job, or it ended and was not kept (push it with track: true)
-     * @throws PayloadException its result could not be kept
+     * @param int|float $timeout seconds; 0 checks once without waiting
+     * @throws JobDead the job is dead
+     * @throws WaitTimeout the job did not finish in time
+     * @throws NotFound the job does not exist or was not retained (push it with track: true)
+     * @throws PayloadException the result could not be stored
      */
     public function wait(string $id, int|float $timeout): mixed {}
 
@@ -559,66 +577,76 @@ final class Queue
      * A page of dead jobs, newest first.
      *
      * @param string|null $reason attempts_exhausted, timed_out, crashed, ...
-     * @param int|float|null $olderThan seconds since it died, at least
+     * @param int|float|null $olderThan minimum number of seconds since the job died
      * @return array
      * @phpstan-return list<JobInfo>
      */
     public function dead(?string $queue = null, ?string $name = null, ?string $reason = null, int|float|null $olderThan = null, int $limit = 50, ?string $after = null): array {}
 
     /**
-     * Puts dead jobs back in place with fresh counters, by ids or by a filter.
+     * Requeues dead jobs, selected by id or by filter, and resets their counters.
      *
-     * @param array|string|null $ids one, or a list; an empty one is refused, so that it never stands for all
+     * @param array|string|null $ids one id or a non-empty list of ids
      * @phpstan-param non-empty-list<string>|string|null $ids
      * @param bool $all needed when neither ids nor a filter are given
-     * @return int how many
-     * @throws NotFound ids that no dead job has (or whose retention is over), after the others are done
+     * @return int the number of jobs requeued
+     * @throws NotFound if some ids do not belong to a retained dead job, after the others were retried
      * @throws DuplicateJob if another job holds the unique key of a selected job, after the others were retried
      */
     public function retry(array|string|null $ids = null, ?string $queue = null, ?string $name = null, ?string $reason = null, int|float|null $olderThan = null, bool $all = false, bool $dryRun = false): int {}
 
     /**
-     * Removes dead jobs; arguments as retry.
+     * Deletes dead jobs and returns their number. Takes the same arguments as retry().
      *
      * @phpstan-param non-empty-list<string>|string|null $ids
      */
     public function forget(array|string|null $ids = null, ?string $queue = null, ?string $name = null, ?string $reason = null, int|float|null $olderThan = null, bool $all = false, bool $dryRun = false): int {}
 
     /**
-     * Removes all dead jobs, or those that the filter fits.
+     * Deletes all dead jobs, or those that match the filter, and returns their number.
      *
      * @phpstan-param non-empty-list<string>|string|null $ids
      */
     public function flush(array|string|null $ids = null, ?string $queue = null, ?string $name = null, ?string $reason = null, int|float|null $olderThan = null, bool $all = false, bool $dryRun = false): int {}
 
-    /** Removes what was only kept and whose time is over, and dead jobs older than olderThan seconds; the number of dead ones. */
+    /**
+     * Deletes finished jobs whose retention has expired, and dead jobs older than $olderThan
+     * seconds. Returns the number of dead jobs deleted.
+     */
     public function prune(bool $dryRun = false, int|float|null $olderThan = null): int {}
 
     /**
-     * A waiting job is dead with the reason "cancelled"; a running one is told so.
+     * Cancels a job. A waiting job becomes dead with the reason "cancelled". For a running job,
+     * Job::isCancelled() starts to return true.
      *
-     * @param bool $hard end a running one by exception and kill, as at its time limit
-     * @return bool false: no waiting or running job has that id
+     * @param bool $hard also interrupt a running job, in the same way as a timeout
+     * @return bool false if no waiting or running job has this id
      */
     public function cancel(string $id, bool $hard = false): bool {}
 
-    /** Removes every waiting job of the queue; the number. */
+    /** Deletes all waiting jobs of the queue and returns their number. */
     public function clear(string $queue): int {}
 
-    /** How many jobs the queue may hold, dead ones too; 0: no limit. Kept in the store, judged at each push. */
+    /**
+     * Limits the queue to $n jobs, including dead ones; 0 removes the limit. The limit is saved in
+     * the store and checked on every push.
+     */
     public function capacity(string $queue, int $n): void {}
 
     /**
-     * Workers take no jobs of the queue until it is resumed; pushes are stored as ever.
+     * Stops workers from reserving jobs of the queue. Jobs can still be pushed.
      *
-     * @param string|null $queue null: all, which is a pause of its own
-     * @param int|float $ttl seconds, 0: until it is resumed
+     * @param string|null $queue null sets a global pause, independent of per-queue pauses
+     * @param int|float $ttl seconds; 0 pauses until resume() is called
      */
     public function pause(?string $queue = null, int|float $ttl = 0): void {}
 
     public function resume(?string $queue = null): void {}
 
-    /** Every worker that runs finishes its jobs and ends with code 0, to be started anew by whoever watches over it. */
+    /**
+     * Makes all running workers finish their jobs and exit with code 0, so that their process
+     * manager restarts them.
+     */
     public function restartWorkers(): void {}
 
     /**
@@ -630,9 +658,9 @@ final class Queue
     public function workers(): array {}
 
     /**
-     * Looks the store, the way to it and the workers over.
+     * Checks the store's configuration, the connection and the workers.
      *
-     * @param bool $audit look at every job, too: does it stand in exactly one state?
+     * @param bool $audit also verify that every job is in exactly one state
      * @return array
      * @phpstan-return list<array{grade: 'ok'|'note'|'problem', check: string, text: string, advice: ?string}>
      */
@@ -645,14 +673,14 @@ final class Queue
      */
     public function on(string $event, callable $listener): static {}
 
-    /** Creates or updates what the store needs; nothing to do is fine. */
+    /** Creates or updates the schema. Does nothing if it is up to date. */
     public function migrate(): void {}
 
-    /** Seconds of a round trip to the store. */
+    /** Returns the round-trip time to the store in seconds. */
     public function ping(): float {}
 }
 
-/** Where a job stands. */
+/** The state of a job. */
 enum State: string
 {
     case Ready = "ready";
@@ -663,9 +691,11 @@ enum State: string
 }
 
 /**
- * Counts of one queue. oldestReadyAge: seconds, null when nothing is ready; capacity 0: no limit. perMinute: oldest first,
- * minutes in which nothing happened left out, each {at, pushed, done, failed, retried, crashed, released, timedOut, runs}; runs
- * are handlers by how long they ran, {upTo: seconds, null behind the last; count}.
+ * Job counts and metrics of one queue.
+ *
+ * $oldestReadyAge is in seconds, or null if no job is ready. A $capacity of 0 means unlimited.
+ * $perMinute lists the minutes with activity, oldest first. Its "runs" entry is a histogram of run
+ * times: "upTo" is a bucket's upper bound in seconds, or null for the last bucket.
  *
  * @strict-properties
  */
@@ -702,76 +732,77 @@ final class Stats implements \JsonSerializable
 final class Worker
 {
     /**
-     * @param ?int $tries failures and crashes after which the job is dead (default 3)
-     * @param int|float|null $timeout longest run of the handler (default 60)
-     * @param int|float|array|string|null $backoff wait after the first, second, ... failure; the last entry repeats (default 10,60,300)
+     * @param ?int $tries maximum number of attempts; both failures and crashes count (default 3)
+     * @param int|float|null $timeout maximum run time of one attempt (default 60)
+     * @param int|float|array|string|null $backoff delay before each retry; the last entry of a list repeats (default 10,60,300)
      * @phpstan-param int|float|non-empty-list<int|float>|string|null $backoff
-     * @param ?int $maxCrashes deaths of its process after which the job is dead (default 3)
-     * @param ?int $maxExceptions throws of the handler after which the job is dead (default 0)
-     * @param ?int $maxReleases how often a job may release itself (default 0)
-     * @param array|string|null $dontRetry exception classes after which the job is dead at once
+     * @param ?int $maxCrashes number of process crashes after which the job is marked dead (default 3)
+     * @param ?int $maxExceptions number of exceptions after which the job is marked dead (default 0)
+     * @param ?int $maxReleases maximum number of times a job may release itself (default 0)
+     * @param array|string|null $dontRetry exception classes that mark the job dead without a retry
      * @phpstan-param non-empty-list<string>|string|null $dontRetry
-     * @param ?bool $failOnTimeout a job over its time limit is dead at once (default false)
-     * @param int|float|null $keepDone how long a finished job can still be found (default 0)
-     * @param int|float|null $deadRetention how long a job that becomes dead is kept and can be put back (default 0)
-     * @param int|float|null $jitter share of the backoff that chance adds at most, so that retries do not come in step (default 0.1)
-     * @param ?int $processes children that run handlers (default 1)
-     * @param int|float|null $timeoutGrace time from the exception at the time limit to the kill (default 5)
-     * @param int|float|null $lease how long a worker that fell silent keeps its jobs; renewed every third of it (default 30)
-     * @param int|float|null $sleep longest wait between looks where the store cannot wake the worker (default 1)
+     * @param ?bool $failOnTimeout mark a job dead after a timeout instead of retrying it (default false)
+     * @param int|float|null $keepDone how long completed jobs are retained (default 0)
+     * @param int|float|null $deadRetention how long dead jobs are retained and can be retried (default 0)
+     * @param int|float|null $jitter maximum random fraction added to the backoff to spread out retries (default 0.1)
+     * @param ?int $processes number of child processes that run jobs (default 1)
+     * @param int|float|null $timeoutGrace time between the timeout exception and killing the process (default 5)
+     * @param int|float|null $lease how long an unresponsive worker keeps its jobs; renewed after a third of this time (default 30)
+     * @param int|float|null $sleep maximum polling interval when the store cannot notify the worker (default 1)
      * @param int|float|null $rest pause after each job (default 0)
-     * @param ?int $maxJobs stop after so many jobs (default 0)
-     * @param int|float|null $maxTime stop after so long, idle time included (default 0)
-     * @param ?int $memory private memory of a child above which it is replaced after its job (default 128)
-     * @param ?int $recycleJobs replace a child after so many jobs (default 0)
-     * @param int|float|null $recycleTime replace a child after so long (default 0)
-     * @param ?bool $stopWhenEmpty stop when nothing is ready and nothing runs here; delayed jobs, and retries that wait for their backoff, are left to later runs (default false)
-     * @param int|float|null $stopWhenEmptyFor stop when it has been empty for so long, with stop_when_empty or alone; with more than the longest backoff retries are run, too (default 0)
-     * @param ?bool $once run at most one job and wait for none (default false)
-     * @param int|float|null $drain how long running jobs may go on after a stop request (default 0)
+     * @param ?int $maxJobs stop after this many jobs (default 0)
+     * @param int|float|null $maxTime stop after running for this long, including idle time (default 0)
+     * @param ?int $memory replace a child after its current job if its private memory exceeds this limit (default 128)
+     * @param ?int $recycleJobs replace a child after this many jobs (default 0)
+     * @param int|float|null $recycleTime replace a child after it has run for this long (default 0)
+     * @param ?bool $stopWhenEmpty stop when no job is ready or running in this worker, without waiting for delayed jobs or retries (default false)
+     * @param int|float|null $stopWhenEmptyFor stop after being idle for this long; set it above the longest backoff to include retries (default 0)
+     * @param ?bool $once run at most one job, and exit immediately if none is ready (default false)
+     * @param int|float|null $drain how long running jobs may continue after a stop request (default 0)
      * @param ?int $maxReserveFailures consecutive failed store calls after which the worker stops (default 0)
-     * @param int|float|null $unknownFor how long a job waits for a worker that knows its name before it is dead (default 3600)
-     * @param ?string $errors what is kept of a handler's error: all of it, or its class name only (default full)
+     * @param int|float|null $unknownFor how long a job waits for a worker with a matching handler before it is marked dead (default 3600)
+     * @param ?string $errors store the full exception of a failed job, or only its class name (default full)
      * @phpstan-param 'full'|'class'|null $errors
-     * @param ?string $name a name for this worker, shown beside its id
+     * @param ?string $name worker name, shown next to its id
      * @param ?bool $forwardSignals pass TERM, INT, QUIT, USR2 and CONT on to the children, for their own signal handlers (default false)
-     * @param ?bool $force go on while all queues are paused; a queue's own pause still holds (default false)
-     * @param int|string|null $prefetch jobs reserved ahead of time; auto holds about 30 ms of work (default auto)
+     * @param ?bool $force ignore the global pause; individually paused queues stay paused (default false)
+     * @param int|string|null $prefetch number of jobs to reserve in advance; auto reserves about 30 ms of work (default auto)
      * @phpstan-param int|'auto'|null $prefetch
      * @param ?bool $recordStarts store the start of every attempt before it runs, not only of final attempts (default false)
-     * @param mixed $output what the worker prints about its jobs (default auto)
+     * @param mixed $output log format, or the path of a log file (default auto)
      * @phpstan-param string|resource|(callable(string): mixed)|null $output
-     * @param ?bool $verbose also print when a job starts (default false)
+     * @param ?bool $verbose also log the start of each job (default false)
      * @param ?bool $preload fork children from the loaded application; if false, each child loads it itself (default true)
      * @param ?bool $checkConnections refuse to fork while the application has a database connection open (default true)
      * @param ?string $sharedSockets write-only connections that stay open in forked children
-     * @param ?string $readyFile a file that exists exactly while the worker takes jobs
+     * @param ?string $readyFile file that exists only while the worker accepts jobs, for readiness probes
      * @throws \ValueError an option that is unknown, misplaced or out of its range
      */
     public function __construct(Queue $queue, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?int $maxCrashes = null, ?int $maxExceptions = null, ?int $maxReleases = null, array|string|null $dontRetry = null, ?bool $failOnTimeout = null, int|float|null $keepDone = null, int|float|null $deadRetention = null, int|float|null $jitter = null, ?int $processes = null, int|float|null $timeoutGrace = null, int|float|null $lease = null, int|float|null $sleep = null, int|float|null $rest = null, ?int $maxJobs = null, int|float|null $maxTime = null, ?int $memory = null, ?int $recycleJobs = null, int|float|null $recycleTime = null, ?bool $stopWhenEmpty = null, int|float|null $stopWhenEmptyFor = null, ?bool $once = null, int|float|null $drain = null, ?int $maxReserveFailures = null, int|float|null $unknownFor = null, ?string $errors = null, ?string $name = null, ?bool $forwardSignals = null, ?bool $force = null, int|string|null $prefetch = null, ?bool $recordStarts = null, mixed $output = null, ?bool $verbose = null, ?bool $preload = null, ?bool $checkConnections = null, ?string $sharedSockets = null, ?string $readyFile = null) {}
 
     /**
-     * Announces a handler.
+     * Registers the handler for a job name and version.
      *
-     * handler: called with (Job $job, mixed $payload); a class's name: from the resolver, else made anew for
-     *     each job, its handle() or __invoke() is called
+     * The handler is called with (Job $job, mixed $payload). For a class name, the worker gets an
+     * instance from the resolver or creates one per job, and calls handle() or __invoke().
+     *
      * @template TPayload
      * @phpstan-param (callable(Job, TPayload): mixed)|class-string $handler
-     * @param ?int $tries failures and crashes after which the job is dead (default 3)
-     * @param int|float|null $timeout longest run of the handler (default 60)
-     * @param int|float|array|string|null $backoff wait after the first, second, ... failure; the last entry repeats (default 10,60,300)
+     * @param ?int $tries maximum number of attempts; both failures and crashes count (default 3)
+     * @param int|float|null $timeout maximum run time of one attempt (default 60)
+     * @param int|float|array|string|null $backoff delay before each retry; the last entry of a list repeats (default 10,60,300)
      * @phpstan-param int|float|non-empty-list<int|float>|string|null $backoff
-     * @param ?int $maxCrashes deaths of its process after which the job is dead (default 3)
-     * @param ?int $maxExceptions throws of the handler after which the job is dead (default 0)
-     * @param ?int $maxReleases how often a job may release itself (default 0)
-     * @param array|string|null $dontRetry exception classes after which the job is dead at once
+     * @param ?int $maxCrashes number of process crashes after which the job is marked dead (default 3)
+     * @param ?int $maxExceptions number of exceptions after which the job is marked dead (default 0)
+     * @param ?int $maxReleases maximum number of times a job may release itself (default 0)
+     * @param array|string|null $dontRetry exception classes that mark the job dead without a retry
      * @phpstan-param non-empty-list<string>|string|null $dontRetry
-     * @param ?bool $failOnTimeout a job over its time limit is dead at once (default false)
-     * @param int|float|null $keepDone how long a finished job can still be found (default 0)
-     * @param int|float|null $deadRetention how long a job that becomes dead is kept and can be put back (default 0)
-     * @param ?string $maps PHP: what a map of the payload becomes (default array)
+     * @param ?bool $failOnTimeout mark a job dead after a timeout instead of retrying it (default false)
+     * @param int|float|null $keepDone how long completed jobs are retained (default 0)
+     * @param int|float|null $deadRetention how long dead jobs are retained and can be retried (default 0)
+     * @param ?string $maps PHP: decode payload maps as arrays or as objects (default array)
      * @phpstan-param 'array'|'object'|null $maps
-     * @param int|float|null $jitter share of the backoff that chance adds at most, so that retries do not come in step (default 0.1)
+     * @param int|float|null $jitter maximum random fraction added to the backoff to spread out retries (default 0.1)
      * @param ?callable $failed runs when a job of it has died
      * @phpstan-param (callable(JobInfo, ?\Throwable): mixed)|null $failed
      * @throws \ValueError the name and version are registered already, or the worker has started
@@ -779,87 +810,88 @@ final class Worker
     public function handle(string $name, callable|string $handler, int $version = 1, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?int $maxCrashes = null, ?int $maxExceptions = null, ?int $maxReleases = null, array|string|null $dontRetry = null, ?bool $failOnTimeout = null, int|float|null $keepDone = null, int|float|null $deadRetention = null, ?string $maps = null, int|float|null $jitter = null, ?callable $failed = null): static {}
 
     /**
-     * Announces classes with #[AsJob].
+     * Registers job classes that have the #[AsJob] attribute.
      *
      * @phpstan-param class-string ...$classes
      */
     public function register(string ...$classes): static {}
 
     /**
-     * Asked for handlers that are classes and for names that nobody registered.
+     * Sets the resolver, which supplies instances of handler classes and handlers for unregistered
+     * job names. It is a callable or a PSR-11 container.
      *
-     * resolver: fn (string $name): callable|object|null, or a PSR-11 container
      * @phpstan-param (callable(string): (callable|object|null))|\Psr\Container\ContainerInterface $resolver
      */
     public function resolver(callable|object $resolver): static {}
 
     /**
-     * Wraps every handler, outermost first; not calling $next and returning is done.
+     * Adds middleware around every handler, outermost first. If a middleware returns without
+     * calling $next, the job counts as done.
      *
      * @phpstan-param callable(Job, mixed, Next): mixed ...$middleware
      */
     public function middleware(callable ...$middleware): static {}
 
     /**
-     * Adds a listener, called with an Event (doc/behaviour.md, M1).
+     * Adds an event listener. The events are listed in doc/behaviour.md.
      *
      * @phpstan-param callable(Event): mixed $listener
-     * @throws \ValueError an unknown event; the nearest is named
+     * @throws \ValueError the event is unknown
      */
     public function on(string $event, callable $listener): static {}
 
     /**
-     * Works until a limit, a signal or an empty queue ends it; the exit code.
+     * Processes jobs until the worker is stopped or reaches a limit, and returns the exit code.
      *
-     * With stopWhenEmpty delayed jobs, and retries that wait for their backoff, are left to later runs;
-     * stopWhenEmptyFor, with more than the longest backoff, runs those retries, too.
+     * stopWhenEmpty does not wait for delayed jobs or for retries in backoff. To include retries,
+     * set stopWhenEmptyFor to more than the longest backoff.
      *
-     * @param array|string $queues in the order to serve; none: the connection's
+     * @param array|string $queues in priority order; defaults to the connection's queue
      * @phpstan-param list<string>|string $queues
-     * @param ?int $tries failures and crashes after which the job is dead (default 3)
-     * @param int|float|null $timeout longest run of the handler (default 60)
-     * @param int|float|array|string|null $backoff wait after the first, second, ... failure; the last entry repeats (default 10,60,300)
+     * @param ?int $tries maximum number of attempts; both failures and crashes count (default 3)
+     * @param int|float|null $timeout maximum run time of one attempt (default 60)
+     * @param int|float|array|string|null $backoff delay before each retry; the last entry of a list repeats (default 10,60,300)
      * @phpstan-param int|float|non-empty-list<int|float>|string|null $backoff
-     * @param ?int $maxCrashes deaths of its process after which the job is dead (default 3)
-     * @param ?int $maxExceptions throws of the handler after which the job is dead (default 0)
-     * @param ?int $maxReleases how often a job may release itself (default 0)
-     * @param array|string|null $dontRetry exception classes after which the job is dead at once
+     * @param ?int $maxCrashes number of process crashes after which the job is marked dead (default 3)
+     * @param ?int $maxExceptions number of exceptions after which the job is marked dead (default 0)
+     * @param ?int $maxReleases maximum number of times a job may release itself (default 0)
+     * @param array|string|null $dontRetry exception classes that mark the job dead without a retry
      * @phpstan-param non-empty-list<string>|string|null $dontRetry
-     * @param ?bool $failOnTimeout a job over its time limit is dead at once (default false)
-     * @param int|float|null $keepDone how long a finished job can still be found (default 0)
-     * @param int|float|null $deadRetention how long a job that becomes dead is kept and can be put back (default 0)
-     * @param int|float|null $jitter share of the backoff that chance adds at most, so that retries do not come in step (default 0.1)
-     * @param ?int $processes children that run handlers (default 1)
-     * @param int|float|null $timeoutGrace time from the exception at the time limit to the kill (default 5)
-     * @param int|float|null $lease how long a worker that fell silent keeps its jobs; renewed every third of it (default 30)
-     * @param int|float|null $sleep longest wait between looks where the store cannot wake the worker (default 1)
+     * @param ?bool $failOnTimeout mark a job dead after a timeout instead of retrying it (default false)
+     * @param int|float|null $keepDone how long completed jobs are retained (default 0)
+     * @param int|float|null $deadRetention how long dead jobs are retained and can be retried (default 0)
+     * @param int|float|null $jitter maximum random fraction added to the backoff to spread out retries (default 0.1)
+     * @param ?int $processes number of child processes that run jobs (default 1)
+     * @param int|float|null $timeoutGrace time between the timeout exception and killing the process (default 5)
+     * @param int|float|null $lease how long an unresponsive worker keeps its jobs; renewed after a third of this time (default 30)
+     * @param int|float|null $sleep maximum polling interval when the store cannot notify the worker (default 1)
      * @param int|float|null $rest pause after each job (default 0)
-     * @param ?int $maxJobs stop after so many jobs (default 0)
-     * @param int|float|null $maxTime stop after so long, idle time included (default 0)
-     * @param ?int $memory private memory of a child above which it is replaced after its job (default 128)
-     * @param ?int $recycleJobs replace a child after so many jobs (default 0)
-     * @param int|float|null $recycleTime replace a child after so long (default 0)
-     * @param ?bool $stopWhenEmpty stop when nothing is ready and nothing runs here; delayed jobs, and retries that wait for their backoff, are left to later runs (default false)
-     * @param int|float|null $stopWhenEmptyFor stop when it has been empty for so long, with stop_when_empty or alone; with more than the longest backoff retries are run, too (default 0)
-     * @param ?bool $once run at most one job and wait for none (default false)
-     * @param int|float|null $drain how long running jobs may go on after a stop request (default 0)
+     * @param ?int $maxJobs stop after this many jobs (default 0)
+     * @param int|float|null $maxTime stop after running for this long, including idle time (default 0)
+     * @param ?int $memory replace a child after its current job if its private memory exceeds this limit (default 128)
+     * @param ?int $recycleJobs replace a child after this many jobs (default 0)
+     * @param int|float|null $recycleTime replace a child after it has run for this long (default 0)
+     * @param ?bool $stopWhenEmpty stop when no job is ready or running in this worker, without waiting for delayed jobs or retries (default false)
+     * @param int|float|null $stopWhenEmptyFor stop after being idle for this long; set it above the longest backoff to include retries (default 0)
+     * @param ?bool $once run at most one job, and exit immediately if none is ready (default false)
+     * @param int|float|null $drain how long running jobs may continue after a stop request (default 0)
      * @param ?int $maxReserveFailures consecutive failed store calls after which the worker stops (default 0)
-     * @param int|float|null $unknownFor how long a job waits for a worker that knows its name before it is dead (default 3600)
-     * @param ?string $errors what is kept of a handler's error: all of it, or its class name only (default full)
+     * @param int|float|null $unknownFor how long a job waits for a worker with a matching handler before it is marked dead (default 3600)
+     * @param ?string $errors store the full exception of a failed job, or only its class name (default full)
      * @phpstan-param 'full'|'class'|null $errors
-     * @param ?string $name a name for this worker, shown beside its id
+     * @param ?string $name worker name, shown next to its id
      * @param ?bool $forwardSignals pass TERM, INT, QUIT, USR2 and CONT on to the children, for their own signal handlers (default false)
-     * @param ?bool $force go on while all queues are paused; a queue's own pause still holds (default false)
-     * @param int|string|null $prefetch jobs reserved ahead of time; auto holds about 30 ms of work (default auto)
+     * @param ?bool $force ignore the global pause; individually paused queues stay paused (default false)
+     * @param int|string|null $prefetch number of jobs to reserve in advance; auto reserves about 30 ms of work (default auto)
      * @phpstan-param int|'auto'|null $prefetch
      * @param ?bool $recordStarts store the start of every attempt before it runs, not only of final attempts (default false)
-     * @param mixed $output what the worker prints about its jobs (default auto)
+     * @param mixed $output log format, or the path of a log file (default auto)
      * @phpstan-param string|resource|(callable(string): mixed)|null $output
-     * @param ?bool $verbose also print when a job starts (default false)
+     * @param ?bool $verbose also log the start of each job (default false)
      * @param ?bool $preload fork children from the loaded application; if false, each child loads it itself (default true)
      * @param ?bool $checkConnections refuse to fork while the application has a database connection open (default true)
      * @param ?string $sharedSockets write-only connections that stay open in forked children
-     * @param ?string $readyFile a file that exists exactly while the worker takes jobs
+     * @param ?string $readyFile file that exists only while the worker accepts jobs, for readiness probes
      */
     public function run(array|string $queues = [], ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?int $maxCrashes = null, ?int $maxExceptions = null, ?int $maxReleases = null, array|string|null $dontRetry = null, ?bool $failOnTimeout = null, int|float|null $keepDone = null, int|float|null $deadRetention = null, int|float|null $jitter = null, ?int $processes = null, int|float|null $timeoutGrace = null, int|float|null $lease = null, int|float|null $sleep = null, int|float|null $rest = null, ?int $maxJobs = null, int|float|null $maxTime = null, ?int $memory = null, ?int $recycleJobs = null, int|float|null $recycleTime = null, ?bool $stopWhenEmpty = null, int|float|null $stopWhenEmptyFor = null, ?bool $once = null, int|float|null $drain = null, ?int $maxReserveFailures = null, int|float|null $unknownFor = null, ?string $errors = null, ?string $name = null, ?bool $forwardSignals = null, ?bool $force = null, int|string|null $prefetch = null, ?bool $recordStarts = null, mixed $output = null, ?bool $verbose = null, ?bool $preload = null, ?bool $checkConnections = null, ?string $sharedSockets = null, ?string $readyFile = null): int {}
 
@@ -880,7 +912,7 @@ final class Worker
      */
     public function stop(int $exitCode = 0): void {}
 
-    /** Does it take jobs just now? */
+    /** Returns whether the worker is currently accepting jobs. */
     public function ready(): bool {}
 
     /** "host:pid:random", at most 64 characters. */
