@@ -14,49 +14,50 @@ markdown_extensions:
       permalink: true
 nav:
   - Overview: index.md
-  - Start:
+  - Getting started:
       - PHP in two minutes: start/php.md
       - Python in two minutes: start/python.md
       - C in two minutes: start/c.md
-      - The words: concepts.md
+      - Concepts: concepts.md
       - Guarantees: guarantees.md
       - Coming from another queue: coming-from.md
-      - Laravel: laravel.md
-      - Composer: composer.md
+      - Building the PHP extension: install-php.md
+      - Building the Python package: install-python.md
       - All pages: contents.md
-  - Use:
+  - Guides:
       - PHP: php.md
       - Python: python.md
-      - Forking: forking.md
+      - Laravel: laravel.md
+      - Composer: composer.md
       - Command line: console.md
-      - Job states: job-states.md
+      - Forking: forking.md
       - Making a job take effect once: exactly-once.md
-      - Payloads: payload.md
-  - Operate:
-      - Deploying: deploy.md
+  - Operations:
+      - Deployment: deploy.md
+      - Troubleshooting: trouble.md
+      - Worker output: output.md
       - Failover and outages: failover.md
-      - Trouble: trouble.md
-      - Output: output.md
       - SQLite: stores/sqlite.md
       - Redis: stores/redis.md
       - PostgreSQL: stores/postgresql.md
-      - MariaDB: stores/mariadb.md
+      - MariaDB and MySQL: stores/mariadb.md
       - Security: security.md
-      - Changes: changelog.md
-  - Look up:
+  - Reference:
+      - Glossary: glossary.md
       - Commands: commands.md
       - Options: configuration.md
       - DSNs: dsn.md
       - Errors: errors.md
-      - Rules: behaviour.md
-      - PHP: reference/php.md
-      - Python: reference/python.md
-      - C: reference/c.md
-  - Inside:
+      - Job states: job-states.md
+      - Payloads: payload.md
+      - Behaviour: behaviour.md
+      - PHP API: reference/php.md
+      - Python API: reference/python.md
+      - C API: reference/c.md
+      - Changelog: changelog.md
+  - Internals:
       - Architecture: architecture.md
       - Mechanisms: mechanisms.md
       - Writing a driver: driver-contract.md
-      - Failures met elsewhere: cases.md
+      - Failure cases: cases.md
       - Performance: performance.md
-      - The PHP extension: install-php.md
-      - The Python package: install-python.md
