@@ -75,7 +75,7 @@ use_readme() {
     local tree=$PWD language
     cd "$(mktemp -d)"
     # block LANGUAGE: prints the first code block in that language
-    block() { sed -n "/^\`\`\`$1\$/,/^\`\`\`\$/p" "$tree/README.md" | sed '/^```$/q' | sed '/^```/d'; }
+    block() { sed -n "/^\`\`\`$1\\b/,/^\`\`\`\$/p" "$tree/README.md" | sed '/^```$/q' | sed '/^```/d'; }
     block text >expected
     for language in php python; do
         block $language >first.$language
