@@ -83,10 +83,10 @@ int jobq_queue_select(jobq_queue *queue, const char *connection)
         return jobq__error_set(JOBQ_EINVAL,
                                "selecting a connection needs a queue and a name or DSN");
     if (!queue->base_conf)
-        return jobq__error_set(
-            JOBQ_EINVAL,
-            "cannot select another connection: the application created its queue with its own connection, %s; create it without a DSN",
-            jobq_queue_dsn(queue));
+        return jobq__error_set(JOBQ_EINVAL,
+                               "cannot select another connection: the application created its "
+                               "queue with its own connection, %s; create it without a DSN",
+                               jobq_queue_dsn(queue));
     if ((rc = jobq_queue_new(connection, queue->base_conf, &other)) < 0)
         return rc;
     other->base_conf = queue->base_conf;

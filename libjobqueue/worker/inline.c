@@ -357,7 +357,8 @@ int jobq__inline_restart_error(const jobq_worker *worker)
 {
     return jobq__error_set(
         JOBQ_ERESTART,
-        "job %s timed out or was stopped in this process and may have left a transaction or lock open; restart the process before running another job",
+        "job %s timed out or was stopped in this process and may have left a transaction or lock "
+        "open; restart the process before running another job",
         worker->job.id);
 }
 

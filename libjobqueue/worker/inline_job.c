@@ -395,10 +395,10 @@ static void start_heartbeat(struct jobq__inline *inl, const jobq__delivery *deli
     inl->heartbeat = jobq__heartbeat_start(scheduler->worker->queue, scheduler->id, delivery->token,
                                            scheduler->settings->lease_ms);
     if (!inl->heartbeat)
-        jobq__logger_error(
-            scheduler->logger,
-            "could not start a thread to renew the lease of job %s; it may run twice unless its handler calls extend()",
-            delivery->id);
+        jobq__logger_error(scheduler->logger,
+                           "could not start a thread to renew the lease of job %s; it may run "
+                           "twice unless its handler calls extend()",
+                           delivery->id);
 }
 
 void jobq__inline_start_job(jobq_worker *worker, jobq__inflight *inflight)

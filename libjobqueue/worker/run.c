@@ -102,7 +102,8 @@ static void run_job(jobq_job *job, jobq_handler handler, void *payload)
 }
 
 /* exit() runs the newest handlers first. In a forked child, leave_by_exit ends the process before
- * it reaches the master's. After an interruption none run: they could commit a SQLite transaction. */
+ * it reaches the master's. After an interruption none run: they could commit a SQLite transaction.
+ */
 static void run_exit_handlers(jobq_worker *worker)
 {
     if (worker->role != JOBQ_ROLE_CHILD || worker->stamp != jobq__fork_generation() ||

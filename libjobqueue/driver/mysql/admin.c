@@ -65,9 +65,10 @@
 #define KEY_IN_USE                                      \
     "SELECT 1 FROM jobqueue_job d JOIN jobqueue_job h " \
     "ON h.queue=d.queue AND h.unique_key=d.unique_key AND h.key_state=1 WHERE d.seq=?1"
-#define RETRY                                                                                                                                                                                                                                                           \
-    "UPDATE jobqueue_job SET state_or_worker=0, due=NULL, key_state=IF(unique_key IS NULL, NULL, 1), reason=0, died_at=0, rescued=0, cancel=0, deliveries=0, failures=0, crashes=0, releases=0, losses=0, exceptions=0, parks=0, parked_since=0, deadline_base=" NOW_MS \
-    ", "                                                                                                                                                                                                                                                                \
+#define RETRY                                                                                      \
+    "UPDATE jobqueue_job SET state_or_worker=0, due=NULL, key_state=IF(unique_key IS NULL, NULL, " \
+    "1), reason=0, died_at=0, rescued=0, cancel=0, deliveries=0, failures=0, crashes=0, "          \
+    "releases=0, losses=0, exceptions=0, parks=0, parked_since=0, deadline_base=" NOW_MS ", "      \
     "available_at=deadline_base, keep_until=NULL WHERE seq=?1"
 #define FORGET "DELETE FROM jobqueue_job WHERE seq=?1"
 

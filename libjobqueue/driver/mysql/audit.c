@@ -9,8 +9,14 @@
 #include "util/error.h"
 
 /* Reads ?3 jobs of queue ?1 after the cursor (died_at ?4, seq ?2). */
-#define PAGE \
-    "SELECT j.seq, j.died_at, j.state_or_worker, j.due, w.worker IS NOT NULL, j.state_or_worker<>5 OR (j.key_state=2 AND (SELECT 1 FROM jobqueue_job h FORCE INDEX (jobqueue_job_unique) WHERE h.queue=j.queue AND h.unique_key=j.unique_key AND h.key_state=1) IS NOT NULL), j.id FROM (SELECT seq FROM jobqueue_job FORCE INDEX (jobqueue_job_queue) WHERE queue=?1 AND (died_at>?4 OR (died_at=?4 AND seq>?2)) ORDER BY died_at, seq LIMIT ?3) p STRAIGHT_JOIN jobqueue_job j FORCE INDEX (PRIMARY) ON j.seq=p.seq LEFT JOIN jobqueue_worker w ON w.worker=j.state_or_worker ORDER BY j.died_at, j.seq"
+#define PAGE                                                                                      \
+    "SELECT j.seq, j.died_at, j.state_or_worker, j.due, w.worker IS NOT NULL, "                   \
+    "j.state_or_worker<>5 OR (j.key_state=2 AND (SELECT 1 FROM jobqueue_job h FORCE INDEX "       \
+    "(jobqueue_job_unique) WHERE h.queue=j.queue AND h.unique_key=j.unique_key AND "              \
+    "h.key_state=1) IS NOT NULL), j.id FROM (SELECT seq FROM jobqueue_job FORCE INDEX "           \
+    "(jobqueue_job_queue) WHERE queue=?1 AND (died_at>?4 OR (died_at=?4 AND seq>?2)) ORDER BY "   \
+    "died_at, seq LIMIT ?3) p STRAIGHT_JOIN jobqueue_job j FORCE INDEX (PRIMARY) ON j.seq=p.seq " \
+    "LEFT JOIN jobqueue_worker w ON w.worker=j.state_or_worker ORDER BY j.died_at, j.seq"
 enum { SEQ, DIED_AT, STATE, DUE, OWNED, KEY_OK, ID };
 enum { READY = 1 << 0, DELAYED = 1 << 1, RESERVED = 1 << 2, DONE = 1 << 3, DEAD = 1 << 4 };
 

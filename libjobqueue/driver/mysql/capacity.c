@@ -27,8 +27,10 @@
 #define SET_LIMIT                                                    \
     "INSERT INTO jobqueue_capacity(queue, capacity) VALUES(?1, ?2) " \
     "ON DUPLICATE KEY UPDATE capacity=?2, remaining=0"
-#define REMAINING \
-    "SELECT capacity, remaining-(SELECT IFNULL(SUM(added), 0) FROM jobqueue_size_delta WHERE queue=?1), (SELECT COUNT(*) FROM jobqueue_size_delta WHERE queue=?1) FROM jobqueue_capacity WHERE queue=?1"
+#define REMAINING                                                                                  \
+    "SELECT capacity, remaining-(SELECT IFNULL(SUM(added), 0) FROM jobqueue_size_delta WHERE "     \
+    "queue=?1), (SELECT COUNT(*) FROM jobqueue_size_delta WHERE queue=?1) FROM jobqueue_capacity " \
+    "WHERE queue=?1"
 #define COUNT_JOBS "(SELECT COUNT(*) FROM jobqueue_job FORCE INDEX (jobqueue_job_state) "
 #define ALL_JOBS                                                                        \
     "(" COUNT_JOBS "WHERE queue=?1 AND state_or_worker IN (0, 1, 2, 4, 5))+" COUNT_JOBS \

@@ -22,8 +22,10 @@ enum { NOW, CONTROL, GENERATION, QUEUE, UNTIL };
     "ON DUPLICATE KEY UPDATE control=control+1, generation=generation+" more
 #define CHANGED INCREMENT_CONTROL("0")
 #define RESTART INCREMENT_CONTROL("1")
-#define FIND \
-    "SELECT seq, state_or_worker, history, IF(has_successor, queue, NULL), IF(has_successor, unique_key, NULL) FROM jobqueue_job WHERE id=?1 AND (state_or_worker<=2 OR state_or_worker=5 OR state_or_worker>=16) FOR UPDATE"
+#define FIND                                                                                   \
+    "SELECT seq, state_or_worker, history, IF(has_successor, queue, NULL), IF(has_successor, " \
+    "unique_key, NULL) FROM jobqueue_job WHERE id=?1 AND (state_or_worker<=2 OR "              \
+    "state_or_worker=5 OR state_or_worker>=16) FOR UPDATE"
 #define BURY \
     "UPDATE jobqueue_job SET " SET_DEAD("?2", "?5") ", history=IF(?3, ?4, history) WHERE seq=?1"
 #define REQUEST_CANCEL "UPDATE jobqueue_job SET cancel=GREATEST(cancel, ?2) WHERE seq=?1"

@@ -171,7 +171,8 @@ static const struct {
     {"jobqueue_job", "jobqueue_job_unique", "queue,unique_key,key_state",
      "ALTER TABLE jobqueue_job ADD UNIQUE KEY jobqueue_job_unique(queue, unique_key, key_state)"},
     {"jobqueue_job", "jobqueue_job_state", "state_or_worker,queue,ranking,available_at,seq",
-     "ALTER TABLE jobqueue_job ADD KEY jobqueue_job_state(state_or_worker, queue, ranking, available_at, seq)"},
+     "ALTER TABLE jobqueue_job ADD KEY jobqueue_job_state(state_or_worker, queue, ranking, "
+     "available_at, seq)"},
     {"jobqueue_job", "jobqueue_job_due", "due,seq",
      "ALTER TABLE jobqueue_job ADD KEY jobqueue_job_due(due, seq)"},
     {"jobqueue_job", "jobqueue_job_queue", "queue,died_at,seq",

@@ -25,8 +25,10 @@ enum { CODE = 10 };
     " INTO " VARIABLES RECORD "; "                                                 \
     "SET v_room=?3, @jobqueue_list='', @jobqueue_bytes=0; "                        \
     "IF v_control=-1 OR v_room>0 AND (v_taken OR v_alive=0) THEN SET v_code=2; "
-#define SETTLE \
-    "DELETE j FROM jobqueue_job j FORCE INDEX (PRIMARY) WHERE seq IN ({?}) AND nonce IN ({?}) AND state_or_worker=v_worker AND state_or_worker>=16 AND has_successor=0; IF ROW_COUNT()<>?6 THEN SET v_code=1; END IF; "
+#define SETTLE                                                                                  \
+    "DELETE j FROM jobqueue_job j FORCE INDEX (PRIMARY) WHERE seq IN ({?}) AND nonce IN ({?}) " \
+    "AND state_or_worker=v_worker AND state_or_worker>=16 AND has_successor=0; IF "             \
+    "ROW_COUNT()<>?6 THEN SET v_code=1; END IF; "
 #define WITH_BODY "IF(@jobqueue_bytes<?4, body, NULL), OCTET_LENGTH(body)"
 /* Adds the row to the list of reserved jobs. Evaluates to 0 if the byte limit has been reached. */
 #define ADD_TO_LIST                                                                              \

@@ -17,9 +17,10 @@
     "host=IF(?4, ?5, host), pid=IF(?4, ?6, pid), queues=IF(?4, ?7, queues), "                      \
     "handlers=IF(?4, ?8, handlers), processes=IF(?4, ?9, processes) WHERE id=?1"
 #define RENEW_UNLESS_RESCUED RENEW " AND rescued=0"
-#define ADD                                                                                                                                         \
-    "INSERT INTO jobqueue_worker(worker, id, lease_expires_at, lease, running, host, pid, queues, handlers, processes, started_at) VALUES(" NEW_KEY \
-    ", ?1, " NOW_MS "+?2, ?2, ?3, ?5, ?6, ?7, ?8, ?9, " NOW_MS ")"
+#define ADD                                                                                 \
+    "INSERT INTO jobqueue_worker(worker, id, lease_expires_at, lease, running, host, pid, " \
+    "queues, handlers, processes, started_at) VALUES(" NEW_KEY ", ?1, " NOW_MS              \
+    "+?2, ?2, ?3, ?5, ?6, ?7, ?8, ?9, " NOW_MS ")"
 #define GET "SELECT rescued FROM jobqueue_worker WHERE id=?1 FOR UPDATE"
 #define COUNT_RESERVED                                                            \
     "SELECT " NOW_MS ", (SELECT COUNT(*) FROM jobqueue_job j " BY_STATE           \
@@ -37,10 +38,11 @@
     "SELECT j.id, j.queue, j.seq, j.fence, j.nonce, j.cancel FROM jobqueue_worker w " \
     "STRAIGHT_JOIN jobqueue_job j " BY_STATE                                          \
     "ON j.state_or_worker=w.worker WHERE w.id=?1 ORDER BY j.seq"
-#define WORKERS                                                                                                                                                                         \
-    "SELECT w.id, w.host, w.queues, w.handlers, w.pid, w.processes, w.started_at, w.lease_expires_at, w.lease, OCTET_LENGTH(w.running), (SELECT COUNT(*) FROM jobqueue_job j " BY_STATE \
-    "WHERE j.state_or_worker=w.worker) "                                                                                                                                                \
-    "FROM jobqueue_worker w WHERE w.lease_expires_at>" NOW_MS                                                                                                                           \
+#define WORKERS                                                                                 \
+    "SELECT w.id, w.host, w.queues, w.handlers, w.pid, w.processes, w.started_at, "             \
+    "w.lease_expires_at, w.lease, OCTET_LENGTH(w.running), (SELECT COUNT(*) FROM jobqueue_job " \
+    "j " BY_STATE "WHERE j.state_or_worker=w.worker) "                                          \
+    "FROM jobqueue_worker w WHERE w.lease_expires_at>" NOW_MS                                   \
     " OR " HAS_JOBS("w.worker") " ORDER BY w.worker"
 
 /* Runs in the transaction of an exchange. */

@@ -53,8 +53,9 @@ enum { REPAIR_INTERVAL_US = 5000000 };
         "crashes") ", "                                                                    \
                    "history=IF(?2, ?3, history) WHERE seq=?1"
 /* Jobs whose worker record was deleted by hand have no lease that could expire. */
-#define WITHOUT_OWNER \
-    "state_or_worker>=16 AND NOT EXISTS(SELECT 1 FROM jobqueue_worker w WHERE w.worker=jobqueue_job.state_or_worker)"
+#define WITHOUT_OWNER                                                           \
+    "state_or_worker>=16 AND NOT EXISTS(SELECT 1 FROM jobqueue_worker w WHERE " \
+    "w.worker=jobqueue_job.state_or_worker)"
 #define OWNERLESS                                                    \
     "SELECT seq FROM jobqueue_job FORCE INDEX (jobqueue_job_state) " \
     "WHERE " WITHOUT_OWNER " LIMIT ?1"

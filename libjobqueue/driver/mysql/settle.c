@@ -23,8 +23,9 @@
 #define DELETE_RANGE                                                                               \
     "DELETE FROM jobqueue_job WHERE seq BETWEEN ?2 AND ?3 AND nonce=seq+?4 AND state_or_worker=?1" \
     " AND has_successor=0 ORDER BY seq LIMIT ?5"
-#define REQUEUE_LIST \
-    "UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET state_or_worker=rescued, nonce=0 WHERE " MATCH_TOKENS
+#define REQUEUE_LIST                                                                  \
+    "UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET state_or_worker=rescued, nonce=0 " \
+    "WHERE " MATCH_TOKENS
 #define CHECK                                                                       \
     "SELECT seq, state_or_worker, nonce, history, IF(has_successor, queue, NULL), " \
     "IF(has_successor, unique_key, NULL) FROM jobqueue_job FORCE INDEX (PRIMARY) "  \

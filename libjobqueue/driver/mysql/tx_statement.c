@@ -20,7 +20,8 @@
     "AND routine_type='FUNCTION' AND routine_name='jobqueue_push' "                     \
     "AND (NOT @@log_bin OR @@global.binlog_format='ROW')"
 
-/* Creates missing procedures if allowed: the privilege may have been granted after the migration. */
+/* Creates missing procedures if allowed: the privilege may have been granted after the migration.
+ */
 static int find_routines(mysql_store *store, void *payload)
 {
     int64_t count = 0, usable = 0;

@@ -40,10 +40,11 @@
 #define REPLACE_WAITING \
     REPLACE ", " SET_WAITING_STATE "WHERE seq=?1 AND key_state=1 AND state_or_worker<3"
 /* Like any other push, this fails if the cached capacities are stale. */
-#define ADD_SUCCESSOR                                                                                                                                                                                               \
-    "INSERT INTO jobqueue_job(id, queue, name, version, ranking, unique_key, header, body, key_state, enqueued_at, deadline_base, available_at, state_or_worker) VALUES(?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, 2, " NOW_MS \
-    ", enqueued_at, "                                                                                                                                                                                               \
-    "GREATEST(enqueued_at, IF(?9>0, ?9, enqueued_at+?a)), "                                                                                                                                                         \
+#define ADD_SUCCESSOR                                                                           \
+    "INSERT INTO jobqueue_job(id, queue, name, version, ranking, unique_key, header, body, "    \
+    "key_state, enqueued_at, deadline_base, available_at, state_or_worker) VALUES(?1, ?2, ?3, " \
+    "?4, ?5, ?6, ?7, ?8, 2, " NOW_MS ", enqueued_at, "                                          \
+    "GREATEST(enqueued_at, IF(?9>0, ?9, enqueued_at+?a)), "                                     \
     "IF(" CAPACITY_VERSION "=?b, 5, NULL))"
 #define MARK "UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET has_successor=1 WHERE seq=?1"
 #define FIND_SUCCESSOR                                                              \
@@ -52,8 +53,10 @@
 #define PASS                                                                        \
     "UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET key_state=1, " SET_WAITING_STATE \
     "WHERE seq=?1 AND key_state=2"
-#define ORPHANS \
-    "SELECT f.queue, f.unique_key FROM jobqueue_job f FORCE INDEX (jobqueue_job_state) WHERE f.state_or_worker=5 AND (SELECT 1 FROM jobqueue_job h FORCE INDEX (jobqueue_job_unique) WHERE h.queue=f.queue AND h.unique_key=f.unique_key AND h.key_state=1) IS NULL LIMIT 32"
+#define ORPHANS                                                                                \
+    "SELECT f.queue, f.unique_key FROM jobqueue_job f FORCE INDEX (jobqueue_job_state) WHERE " \
+    "f.state_or_worker=5 AND (SELECT 1 FROM jobqueue_job h FORCE INDEX (jobqueue_job_unique) " \
+    "WHERE h.queue=f.queue AND h.unique_key=f.unique_key AND h.key_state=1) IS NULL LIMIT 32"
 
 enum { MAX_LOOKUPS = 8, ORPHANS_MAX = 32, MAX_YIELD_MS = 20 };
 

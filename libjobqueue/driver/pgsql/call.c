@@ -216,9 +216,8 @@ static int call_once(pgsql_store *store, pgsql_statement which, const pgsql_para
         *res_out = res;
         return 0;
     }
-    last |=
-        store
-            ->in_transaction; /* the whole transaction is aborted, so a retry is not possible here */
+    last |= store->in_transaction; /* the whole transaction is aborted, so a retry is not possible
+                                      here */
     rc = !last && jobq__pgsql_is_transient(res)
              ? AGAIN
              : jobq__pgsql_server_error(store, res, write && store->sent);

@@ -204,15 +204,18 @@ static const index_model indexes[] = {
     {"job", "id", true, NULL, "CREATE UNIQUE INDEX {PREFIX}job_id ON @.job(id)"},
     {"job", "queue, unique_key", true,
      "((unique_key IS NOT NULL) AND (state = 0) AND (predecessor IS NULL))",
-     "CREATE UNIQUE INDEX {PREFIX}job_unique ON @.job(queue, unique_key) WHERE ((unique_key IS NOT NULL) AND (state = 0) AND (predecessor IS NULL))"},
+     "CREATE UNIQUE INDEX {PREFIX}job_unique ON @.job(queue, unique_key) WHERE ((unique_key IS NOT "
+     "NULL) AND (state = 0) AND (predecessor IS NULL))"},
     {"job", "keep_until", false, "(keep_until IS NOT NULL)",
      "CREATE INDEX {PREFIX}job_expiry ON @.job(keep_until) WHERE (keep_until IS NOT NULL)"},
     {"job", "queue, seq", false, "(state = 3)",
      "CREATE INDEX {PREFIX}job_done_by_queue ON @.job(queue, seq) WHERE (state = 3)"},
     {"job", "queue, died_at, seq", false, "(died_at IS NOT NULL)",
-     "CREATE INDEX {PREFIX}job_queue_dead ON @.job(queue, died_at, seq) WHERE (died_at IS NOT NULL)"},
+     "CREATE INDEX {PREFIX}job_queue_dead ON @.job(queue, died_at, seq) WHERE (died_at IS NOT "
+     "NULL)"},
     {"job", "died_at, seq", false, "((died_at IS NOT NULL) AND (state = 4))",
-     "CREATE INDEX {PREFIX}job_dead ON @.job(died_at, seq) WHERE ((died_at IS NOT NULL) AND (state = 4))"},
+     "CREATE INDEX {PREFIX}job_dead ON @.job(died_at, seq) WHERE ((died_at IS NOT NULL) AND (state "
+     "= 4))"},
     {"job", "queue, seq", false, "(rank >= 0)",
      "CREATE INDEX {PREFIX}job_queue ON @.job(queue, seq) WHERE (rank >= 0)"},
     {"job_detail", "seq", true, NULL, "ALTER TABLE @.job_detail ADD PRIMARY KEY (seq)"},

@@ -103,10 +103,10 @@ static int check_sslmode(const jobq_driver_config *config)
     if (!sslmode || !required_sslmode(config) ||
         jobq__str_list_contains("require verify-ca verify-full", sslmode, strlen(sslmode)))
         return 0;
-    return jobq__error_set_driver(
-        JOBQ_ECONF, JOBQ__FATAL, "postgresql", 0,
-        "postgresql: sslmode=%s contradicts ca, cert or verify, which require TLS (allowed: require, verify-ca, verify-full)",
-        sslmode);
+    return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, "postgresql", 0,
+                                  "postgresql: sslmode=%s contradicts ca, cert or verify, which "
+                                  "require TLS (allowed: require, verify-ca, verify-full)",
+                                  sslmode);
 }
 
 static void add_tls(options *o, const jobq_driver_config *config)

@@ -127,9 +127,10 @@ int jobq__pgsql_connection_error(pgsql_store *store, bool in_doubt)
 
     store->broken = true;
     if (store->unreplicated)
-        return jobq__error_set_driver(
-            in_doubt ? JOBQ_EUNKNOWN : JOBQ_EIO, in_doubt ? 0 : JOBQ__RETRYABLE, "postgresql", 0,
-            "postgresql: no synchronous standby confirmed the commit: whether it will survive a failover is unknown");
+        return jobq__error_set_driver(in_doubt ? JOBQ_EUNKNOWN : JOBQ_EIO,
+                                      in_doubt ? 0 : JOBQ__RETRYABLE, "postgresql", 0,
+                                      "postgresql: no synchronous standby confirmed the commit: "
+                                      "whether it will survive a failover is unknown");
     if (in_doubt)
         return jobq__error_set_driver(JOBQ_EUNKNOWN, 0, "postgresql", 0,
                                       "postgresql: the connection ended before the answer came: "

@@ -88,7 +88,8 @@ static int read_state(pgsql_store *store, schema_state *state)
     if (pre_release)
         return jobq__error_set_driver(
             JOBQ_ECONF, JOBQ__FATAL, "postgresql", 0,
-            "postgresql: the schema %s was created by a pre-release version and cannot be upgraded: drop its jobqueue objects or use another schema",
+            "postgresql: the schema %s was created by a pre-release version and cannot be "
+            "upgraded: drop its jobqueue objects or use another schema",
             store->schema);
     if (state->version < 0 || state->version > SCHEMA_VERSION)
         return jobq__error_schema_version("postgresql", store->schema, state->version,

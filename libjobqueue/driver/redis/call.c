@@ -15,8 +15,9 @@
 /* ACL errors inside a script, as worded by Redis up to 7.0 and by later versions. */
 #define NOT_ALLOWED "The user executing the script can't"
 #define ACL_FAILURE "ERR ACL failure in script"
-#define ACL_ADVICE                                                                                   \
-    " (an account needs +@read +@write +@scripting +@connection +@pubsub +select +info +time, on a " \
+#define ACL_ADVICE                                                                                 \
+    " (an account needs +@read +@write +@scripting +@connection +@pubsub +select +info +time, on " \
+    "a "                                                                                           \
     "Cluster +cluster, the keys ~{PREFIX* and the channels &{PREFIX*)"
 
 /* The prefix that run.lua gives to errors in a user statement. */

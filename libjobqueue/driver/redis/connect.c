@@ -88,8 +88,8 @@ static int check_scheme(const jobq_driver_config *config)
     if (config->prefix && !config->prefix[0])
         return config_error("the prefix is empty (allowed: 1 byte and more)");
     if (has_tls_options(config) && strncmp(config->scheme, "rediss", 6) != 0)
-        return config_error(
-            "TLS options were given, but the scheme of the dsn is unencrypted: use rediss://, rediss-sentinel:// or rediss-cluster://");
+        return config_error("TLS options were given, but the scheme of the dsn is unencrypted: use "
+                            "rediss://, rediss-sentinel:// or rediss-cluster://");
     if (is_sentinel(config))
         return jobq__redis_check_sentinels(config);
     if (!is_cluster(config) && config->host.p && memchr(config->host.p, ',', config->host.n))

@@ -52,7 +52,8 @@ size_t jobq__redis_set_running(rds_store *store, const jobq_exchange *x, bool *c
         jobq__redis_add_arg(&store->link, x->worker.p, x->worker.n);
         jobq__buf_reset(&store->scratch);
         format_tokens(store, x->running, x->running_count, queue);
-        /* A pipeline is not a transaction: finished jobs stay listed in case settling them fails. */
+        /* A pipeline is not a transaction: finished jobs stay listed in case settling them fails.
+         */
         for (size_t i = 0; i < x->settle_count; i++)
             if (x->settle[i].op != JOBQ_OP_REQUEUE)
                 format_tokens(store, &x->settle[i].token, 1, queue);

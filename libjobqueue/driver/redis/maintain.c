@@ -341,8 +341,8 @@ int jobq__redis_maintain(void *handle, jobq_maintenance *m)
         return rc;
     for (int i = 0; i < SCHEDULES && rc == 0; i++)
         rc = run_tasks(store, m, &tasks, i);
-    /* The master of another queue may be down. That must not stop this worker; the tasks are claimed
-     * again in a minute. */
+    /* The master of another queue may be down. That must not stop this worker; the tasks are
+     * claimed again in a minute. */
     if (rc < 0 && store->cluster && jobq_error_is_retryable(jobq_error_last())) {
         jobq__error_clear();
         m->more = false;

@@ -3,9 +3,10 @@
  * Finds the queue of a job id. A generated id carries its queue's tag (driver/queue_tag.h), which
  * {prefix}:tags resolves. Every other id has an entry in {prefix}:routes.
  *
- * On a single server the scripts update both hashes atomically with the job. On a Cluster the hashes
- * are in another slot, so the client writes an entry before it stores the job, and maintenance removes
- * the entry after the job is gone. An entry can therefore be stale, but not missing.
+ * On a single server the scripts update both hashes atomically with the job. On a Cluster the
+ * hashes are in another slot, so the client writes an entry before it stores the job, and
+ * maintenance removes the entry after the job is gone. An entry can therefore be stale, but not
+ * missing.
  */
 #include "driver/redis/redis.h"
 #include "util/error.h"

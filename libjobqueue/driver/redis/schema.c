@@ -41,7 +41,8 @@ static int check_version(int64_t version)
     if (version == RDS_SCHEMA_UNKNOWN)
         return jobq__error_set_driver(
             JOBQ_ECONF, JOBQ__FATAL, "redis", 0,
-            "redis: the keys under this prefix were created by a pre-release version of jobqueue: delete them or use another prefix");
+            "redis: the keys under this prefix were created by a pre-release version of jobqueue: "
+            "delete them or use another prefix");
     return version == RDS_SCHEMA
                ? 0
                : jobq__error_schema_version("redis", NULL, (int)version, RDS_SCHEMA);

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds the master through Sentinel. In a planned failover the old master keeps accepting writes for
- * about ten seconds and then discards them, so waiting for a connection error is not enough. The
- * handle subscribes to the failover events of every sentinel (only the one that leads a failover
- * announces its start) and checks for an event before each operation.
+ * Finds the master through Sentinel. In a planned failover the old master keeps accepting writes
+ * for about ten seconds and then discards them, so waiting for a connection error is not enough.
+ * The handle subscribes to the failover events of every sentinel (only the one that leads a
+ * failover announces its start) and checks for an event before each operation.
  */
 #include <errno.h>
 #include <poll.h>

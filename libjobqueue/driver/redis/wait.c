@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Waiting for jobs. An idle handle subscribes to a channel of its own and lists that channel in each
- * of its queues (poll.lua). A script that makes a job ready publishes to one listed channel, so a job
- * wakes one worker. The handle's next exchange takes it off the lists (end_idle.lua).
+ * Waiting for jobs. An idle handle subscribes to a channel of its own and lists that channel in
+ * each of its queues (poll.lua). A script that makes a job ready publishes to one listed channel,
+ * so a job wakes one worker. The handle's next exchange takes it off the lists (end_idle.lua).
  *
  * Messages are only hints. A waiting handle also polls every POLL_MS, which bounds the delay when
  * the chosen worker is frozen or a subscription is half-open.

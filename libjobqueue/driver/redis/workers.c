@@ -126,8 +126,8 @@ static int output_workers(worker_list *list)
     return 0;
 }
 
-/* Workers call this before they rescue jobs, so on a Cluster the unreachable master of another queue
- * must not make it fail. It then reads only the queues that this handle serves. */
+/* Workers call this before they rescue jobs, so on a Cluster the unreachable master of another
+ * queue must not make it fail. It then reads only the queues that this handle serves. */
 static int read_queue_workers(rds_store *store, worker_list *list)
 {
     static const rds_visitor visit = {

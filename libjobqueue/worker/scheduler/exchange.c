@@ -32,7 +32,8 @@ static bool is_outcome_known(int rc)
 }
 
 /* A permanent error before the first successful call is a configuration error: exit with 2. Later
- * the same errors (authentication, missing database) also occur during a failover and are retried. */
+ * the same errors (authentication, missing database) also occur during a failover and are retried.
+ */
 static void detect_configuration_error(jobq__scheduler *scheduler)
 {
     if (scheduler->ever_connected || !jobq_error_is_fatal(jobq_error_last()))
