@@ -33,7 +33,7 @@ static int fail_with_status(jobq_job *job, const program_result *result, jobq_ou
     const char *class_name = WIFSIGNALED(result->status) ? "Signal" : "ExitStatus";
     int n = 0;
 
-    if (outcome == JOBQ_ENDED_TIMED_OUT)
+    if (outcome == JOBQ_OUTCOME_TIMED_OUT)
         n = snprintf(message, sizeof(message), "over its time limit of %g s: ",
                      (double)jobq_job_get(job, JOBQ_JOB_TIMEOUT_MS) / 1000);
     if (WIFSIGNALED(result->status))
@@ -59,17 +59,17 @@ static int classify_exit(jobq_job *job, const exec_program *program, const progr
     if (result->start_errno) {
         n = snprintf(message, sizeof(message), "could not start %s: %s", program->path,
                      strerror(result->start_errno));
-        return fail_with(job, JOBQ_ENDED_FAILED, "StartError", message, (size_t)n);
+        return fail_with(job, JOBQ_OUTCOME_FAILED, "StartError", message, (size_t)n);
     }
     if (result->interrupt == JOBQ_INTERRUPT_STOP)
-        return JOBQ_ENDED_STOPPED;
+        return JOBQ_OUTCOME_STOPPED;
     if (result->interrupt == JOBQ_INTERRUPT_TIMEOUT)
-        return fail_with_status(job, result, JOBQ_ENDED_TIMED_OUT);
+        return fail_with_status(job, result, JOBQ_OUTCOME_TIMED_OUT);
     if (WIFEXITED(result->status) && WEXITSTATUS(result->status) == 0)
-        return JOBQ_ENDED_DONE;
+        return JOBQ_OUTCOME_DONE;
     if (WIFEXITED(result->status) && WEXITSTATUS(result->status) == STATUS_RELEASE)
-        return JOBQ_ENDED_RELEASED;
-    return fail_with_status(job, result, JOBQ_ENDED_FAILED);
+        return JOBQ_OUTCOME_RELEASED;
+    return fail_with_status(job, result, JOBQ_OUTCOME_FAILED);
 }
 
 static int run_job(jobq_job *job, void *payload)
@@ -84,7 +84,7 @@ static int run_job(jobq_job *job, void *payload)
     if (jobq_payload_to_json(format, body, body_n, &json, &n) < 0) {
         const char *message = jobq_error_message(jobq_error_last());
 
-        return fail_with(job, JOBQ_ENDED_UNDECODABLE, "PayloadError", message, strlen(message));
+        return fail_with(job, JOBQ_OUTCOME_UNDECODABLE, "PayloadError", message, strlen(message));
     }
     env = job_env_new(job);
     if (env) {
@@ -93,7 +93,7 @@ static int run_job(jobq_job *job, void *payload)
     }
     jobq_text_free(json);
     return env ? classify_exit(job, program, &result)
-               : fail_with(job, JOBQ_ENDED_FAILED, "StartError", "out of memory", 13);
+               : fail_with(job, JOBQ_OUTCOME_FAILED, "StartError", "out of memory", 13);
 }
 
 static int run_worker(jobq_queue *queue, exec_program *program, const char *const *queues,

@@ -68,17 +68,17 @@ static int64_t retry_after(zend_object *exception)
 static void classify_exception(php_jobq_attempt *a, zend_object *exception)
 {
     if (a->mismatch) {
-        set_outcome(a, JOBQ_ENDED_UNDECODABLE, -1);
+        set_outcome(a, JOBQ_OUTCOME_UNDECODABLE, -1);
     } else if (a->interrupt == JOBQ_INTERRUPT_TIMEOUT && is_timeout(exception)) {
-        set_outcome(a, JOBQ_ENDED_TIMED_OUT, -1);
+        set_outcome(a, JOBQ_OUTCOME_TIMED_OUT, -1);
     } else if (a->interrupt == JOBQ_INTERRUPT_STOP && exception->ce == php_jobq_ce_stop) {
-        set_outcome(a, JOBQ_ENDED_STOPPED, -1);
+        set_outcome(a, JOBQ_OUTCOME_STOPPED, -1);
     } else if (is_not_retryable(a, exception->ce)) {
-        set_outcome(a, JOBQ_ENDED_NOT_RETRYABLE, -1);
+        set_outcome(a, JOBQ_OUTCOME_NOT_RETRYABLE, -1);
     } else if (instanceof_function(exception->ce, php_jobq_ce_retry_after)) {
-        set_outcome(a, JOBQ_ENDED_FAILED, retry_after(exception));
+        set_outcome(a, JOBQ_OUTCOME_FAILED, retry_after(exception));
     } else {
-        set_outcome(a, JOBQ_ENDED_FAILED, -1);
+        set_outcome(a, JOBQ_OUTCOME_FAILED, -1);
     }
 }
 
@@ -120,7 +120,7 @@ static void handle_exit(php_jobq_attempt *a, int status)
     jobq_worker_retire(a->worker->worker, text, (size_t)n);
     if (!apply_explicit_outcome(a)) {
         php_jobq_record_error(a->job, NULL, text, (size_t)n);
-        set_outcome(a, JOBQ_ENDED_EXITED, -1);
+        set_outcome(a, JOBQ_OUTCOME_EXITED, -1);
     }
 }
 
@@ -183,7 +183,7 @@ static bool decode(php_jobq_attempt *a)
     char copy[1024]; /* jobq_job_set_error() invalidates `text` */
     snprintf(copy, sizeof(copy), "%s", text);
     php_jobq_record_error(a->job, "JobQueue\\PayloadException", copy, strlen(copy));
-    set_outcome(a, a->decoded == JOBQ_ENOMEM ? JOBQ_ENDED_FAILED : JOBQ_ENDED_UNDECODABLE, -1);
+    set_outcome(a, a->decoded == JOBQ_ENOMEM ? JOBQ_OUTCOME_FAILED : JOBQ_OUTCOME_UNDECODABLE, -1);
     return false;
 }
 
@@ -250,8 +250,8 @@ static void finalize_outcome(php_jobq_attempt *a)
 static void fire_outcome_event(php_jobq_attempt *a)
 {
     zval data;
-    const char *name = a->outcome == JOBQ_ENDED_RELEASED ? "job.released"
-                       : a->outcome == JOBQ_ENDED_DONE   ? "job.processed"
+    const char *name = a->outcome == JOBQ_OUTCOME_RELEASED ? "job.released"
+                       : a->outcome == JOBQ_OUTCOME_DONE   ? "job.processed"
                                                          : NULL;
     if (Z_TYPE(a->worker->listeners) != IS_ARRAY) {
         return;
@@ -266,7 +266,7 @@ static void fire_outcome_event(php_jobq_attempt *a)
         add_assoc_zval(&data, "exception", &a->exception);
         add_assoc_string(&data, "outcome", jobq_outcome_display_name(a->outcome));
     }
-    if (a->outcome == JOBQ_ENDED_RELEASED) {
+    if (a->outcome == JOBQ_OUTCOME_RELEASED) {
         add_assoc_double(&data, "delay", (double)MAX(a->delay_ms, 0) / 1000.0);
     }
     int status = 0;
@@ -306,9 +306,9 @@ static void handle_cleanup_failure(php_jobq_attempt *a, php_jobq_call_status cal
     a->exited |= call_status == PHP_JOBQ_EXITED;
     a->worker->exit_status = status;
     jobq_worker_retire(a->worker->worker, ZEND_STRL("a deferred cleanup failed"));
-    if (a->outcome == JOBQ_ENDED_DONE || a->outcome == JOBQ_ENDED_RELEASED ||
-        a->outcome == JOBQ_ENDED_FAILED) {
-        set_outcome(a, JOBQ_ENDED_CLEANUP_FAILED, -1);
+    if (a->outcome == JOBQ_OUTCOME_DONE || a->outcome == JOBQ_OUTCOME_RELEASED ||
+        a->outcome == JOBQ_OUTCOME_FAILED) {
+        set_outcome(a, JOBQ_OUTCOME_CLEANUP_FAILED, -1);
     }
 }
 
@@ -397,7 +397,7 @@ void php_jobq_attempt_begin(php_jobq_attempt *a, php_jobq_worker *worker, jobq_j
     *a = (php_jobq_attempt){.worker = worker, .job = job, .outer = JQG(attempt)};
     a->output_level = php_output_get_level();
     a->time_limit = EG(timeout_seconds);
-    set_outcome(a, JOBQ_ENDED_DONE, -1);
+    set_outcome(a, JOBQ_OUTCOME_DONE, -1);
     JQG(attempt) = a;
 }
 
@@ -442,7 +442,7 @@ static void call_on_interrupt(php_jobq_attempt *a, bool timed_out)
         return;
     }
     if (!job->decided) {
-        jobq_job_record_outcome(a->job, timed_out ? JOBQ_ENDED_TIMED_OUT : JOBQ_ENDED_STOPPED, -1);
+        jobq_job_record_outcome(a->job, timed_out ? JOBQ_OUTCOME_TIMED_OUT : JOBQ_OUTCOME_STOPPED, -1);
     }
     ZVAL_COPY_VALUE(&callback, &job->on_interrupt);
     ZVAL_UNDEF(&job->on_interrupt);

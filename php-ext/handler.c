@@ -76,7 +76,7 @@ static zend_result use_resolved(php_jobq_attempt *a)
     const bool is_failure_hook = jobq_worker_dead(worker) != NULL;
     if (entry && !is_failure_hook &&
         php_jobq_as_job_version(entry) != jobq_job_get(a->job, JOBQ_JOB_VERSION)) {
-        a->outcome = JOBQ_ENDED_UNSUPPORTED_VERSION;
+        a->outcome = JOBQ_OUTCOME_UNSUPPORTED_VERSION;
         return SUCCESS;
     }
     jobq_conf *conf = entry ? php_jobq_as_job_options(entry) : NULL;
@@ -88,7 +88,7 @@ static zend_result use_resolved(php_jobq_attempt *a)
     if (rc < 0) {
         php_jobq_throw_last();
     } else if (rc > 0) {
-        a->outcome = JOBQ_ENDED_UNSTARTED;
+        a->outcome = JOBQ_OUTCOME_UNSTARTED;
     }
     jobq_conf_free(conf);
     a->has_handler = rc == 0;
@@ -117,8 +117,8 @@ zend_result php_jobq_handler_find(php_jobq_attempt *a)
     if (Z_TYPE(a->spec) != IS_NULL) {
         return use_resolved(a);
     }
-    a->outcome = is_registered_name(worker, a->job) ? JOBQ_ENDED_UNSUPPORTED_VERSION
-                                                    : JOBQ_ENDED_UNKNOWN_NAME;
+    a->outcome = is_registered_name(worker, a->job) ? JOBQ_OUTCOME_UNSUPPORTED_VERSION
+                                                    : JOBQ_OUTCOME_UNKNOWN_NAME;
     return SUCCESS;
 }
 

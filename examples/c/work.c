@@ -37,11 +37,11 @@ static int send_invoice(jobq_job *job, void *payload)
     (void)payload;
     if (number < 0) {
         jobq_job_set_error(job, NULL, 0, "the payload names no invoice", 28, NULL, 0, NULL, 0);
-        return JOBQ_ENDED_FAILED_BY_HANDLER;
+        return JOBQ_OUTCOME_FAILED_BY_HANDLER;
     }
     printf("sending invoice %lld\n", (long long)number);
     fflush(stdout);
-    return JOBQ_ENDED_DONE;
+    return JOBQ_OUTCOME_DONE;
 }
 
 int main(int argc, char **argv)

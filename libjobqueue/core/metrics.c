@@ -111,15 +111,15 @@ void jobq__metrics_count_push(jobq__metrics_buffer *buffer, jobq_slice queue,
 /* The counters that each outcome increments. Outcomes not listed here increment none. */
 enum { IS_DONE = 1, IS_FAILURE = 2, IS_CRASH = 4, IS_RELEASE = 8, IS_TIMEOUT = 16 };
 static const uint8_t kinds[JOBQ_OUTCOMES] = {
-    [JOBQ_ENDED_DONE] = IS_DONE,
-    [JOBQ_ENDED_FAILED] = IS_FAILURE,
-    [JOBQ_ENDED_EXITED] = IS_FAILURE,
-    [JOBQ_ENDED_TIMED_OUT] = IS_FAILURE | IS_TIMEOUT,
-    [JOBQ_ENDED_CRASHED] = IS_CRASH,
-    [JOBQ_ENDED_RELEASED] = IS_RELEASE,
-    [JOBQ_ENDED_CLEANUP_FAILED] = IS_FAILURE,
-    [JOBQ_ENDED_FAILED_BY_HANDLER] = IS_FAILURE,
-    [JOBQ_ENDED_NOT_RETRYABLE] = IS_FAILURE,
+    [JOBQ_OUTCOME_DONE] = IS_DONE,
+    [JOBQ_OUTCOME_FAILED] = IS_FAILURE,
+    [JOBQ_OUTCOME_EXITED] = IS_FAILURE,
+    [JOBQ_OUTCOME_TIMED_OUT] = IS_FAILURE | IS_TIMEOUT,
+    [JOBQ_OUTCOME_CRASHED] = IS_CRASH,
+    [JOBQ_OUTCOME_RELEASED] = IS_RELEASE,
+    [JOBQ_OUTCOME_CLEANUP_FAILED] = IS_FAILURE,
+    [JOBQ_OUTCOME_FAILED_BY_HANDLER] = IS_FAILURE,
+    [JOBQ_OUTCOME_NOT_RETRYABLE] = IS_FAILURE,
 };
 
 static size_t bucket_of(int64_t ran_us)

@@ -261,7 +261,7 @@ void jobq__inline_fatal(jobq_worker *worker, const char *text, size_t n)
     if (!inl->current)
         return;
     jobq__delivery_set_error(inl->current, &job_error);
-    jobq__inline_end_current(inl, JOBQ_ENDED_CRASHED, -1);
+    jobq__inline_end_current(inl, JOBQ_OUTCOME_CRASHED, -1);
     jobq__scheduler_exchange(inl->scheduler, 0, 0);
     jobq__logger_tick(inl->scheduler->logger, inl->scheduler->now_ms);
 }
@@ -346,7 +346,7 @@ int jobq__inline_begin(jobq_worker *worker, bool silent)
 static void settle_the_rest(struct jobq__inline *inl)
 {
     if (inl->current)
-        jobq__inline_end_current(inl, JOBQ_ENDED_EXITED, -1);
+        jobq__inline_end_current(inl, JOBQ_OUTCOME_EXITED, -1);
     jobq__control_block_stop(inl->scheduler->control_block, JOBQ__DRAIN, JOBQ__STOP_SIGNAL, 0);
     while (!run_round(inl))
         while (inl->scheduler->events)

@@ -148,11 +148,11 @@ static void stop_if_unsafe(const struct jobq__inline *inl, jobq_outcome outcome)
         return; /* forked by the handler: the tagged processes include the worker itself */
     worker->interrupted = jobq__worker_needs_restart(&worker->job, inl->tag, inl->tag);
     jobq__subprocess_untag();
-    if (worker->interrupted || outcome == JOBQ_ENDED_CRASHED)
+    if (worker->interrupted || outcome == JOBQ_OUTCOME_CRASHED)
         jobq__subprocess_kill(inl->tag, inl->tag);
     if (worker->interrupted)
         stop_interrupted(inl, JOBQ__STOP_INTERRUPTED);
-    else if (outcome == JOBQ_ENDED_EXITED)
+    else if (outcome == JOBQ_OUTCOME_EXITED)
         stop_interrupted(inl, JOBQ__STOP_EXITED);
 }
 
@@ -215,7 +215,7 @@ static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
     jobq__stdio_guard_restore(&worker->stdio);
     outcome = jobq__worker_adjust_outcome(worker, job, outcome);
     keep_job_error(worker->inl->current, job);
-    if (job->has_outcome && outcome == JOBQ_ENDED_DONE && jobq_job_is_kept(job)) {
+    if (job->has_outcome && outcome == JOBQ_OUTCOME_DONE && jobq_job_is_kept(job)) {
         jobq__job_encode_result(job, true, &worker->inl->result_data);
         jobq__inflight_copy_result(worker->inl->scheduler, worker->inl->current,
                                    &worker->inl->result_data);

@@ -40,7 +40,7 @@ static void leave_by_exit(int status, void *payload)
     current.job = NULL;
     jobq_job_set_error(job, "exit", 4, text, (size_t)n, NULL, 0, NULL, 0);
     jobq_worker_retire(current.worker, NULL, 0);
-    if (jobq_job_settle(job, jobq_job_resolve_outcome(job, JOBQ_ENDED_EXITED), -1) < 0)
+    if (jobq_job_settle(job, jobq_job_resolve_outcome(job, JOBQ_OUTCOME_EXITED), -1) < 0)
         return;
     jobq_worker_finish(current.worker);
     if (status == 0) { /* inline: a supervisor would take 0 for an orderly stop */
@@ -67,7 +67,7 @@ static jobq_outcome record_failure(jobq_job *job, int rc)
     if (err.code != rc)
         snprintf(err.message, sizeof(err.message), "the handler returned %d (%s)", rc, name);
     jobq_job_set_error(job, name, strlen(name), err.message, strlen(err.message), NULL, 0, NULL, 0);
-    return JOBQ_ENDED_FAILED;
+    return JOBQ_OUTCOME_FAILED;
 }
 
 static jobq_outcome outcome_of_return(jobq_job *job, int rc)
@@ -98,7 +98,7 @@ static void run_job(jobq_job *job, jobq_handler handler, void *payload)
     current.job = NULL;
     flush_output();
     if (!job->settled)
-        jobq_job_settle(job, outcome, outcome == JOBQ_ENDED_RELEASED ? 0 : -1);
+        jobq_job_settle(job, outcome, outcome == JOBQ_OUTCOME_RELEASED ? 0 : -1);
 }
 
 /* exit() runs the newest handlers first. In a forked child, leave_by_exit ends the process before

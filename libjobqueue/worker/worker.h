@@ -88,7 +88,7 @@ const jobq_conf *jobq__worker_handler_conf(const jobq_worker *worker, int index)
  * registered handlers. */
 uint16_t jobq__handler_concurrency(const jobq_conf *conf);
 uint32_t jobq__worker_max_concurrency(const jobq_worker *worker);
-/* Turns a failure into JOBQ_ENDED_NOT_RETRYABLE if its class is listed in dont_retry. */
+/* Turns a failure into JOBQ_OUTCOME_NOT_RETRYABLE if its class is listed in dont_retry. */
 jobq_outcome jobq__worker_adjust_outcome(const jobq_worker *worker, const jobq_job *job,
                                          jobq_outcome outcome);
 /* Whether the job's interruption makes this process unfit for further jobs. The tags are those of

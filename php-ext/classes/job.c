@@ -183,7 +183,7 @@ ZEND_METHOD(JobQueue_Job, release)
     }
     php_jobq_job *job = require_undecided(ZEND_THIS, "release");
     if (job) {
-        set_outcome(job, JOBQ_ENDED_RELEASED, ms);
+        set_outcome(job, JOBQ_OUTCOME_RELEASED, ms);
     }
 }
 
@@ -203,7 +203,7 @@ ZEND_METHOD(JobQueue_Job, fail)
     } else {
         php_jobq_record_error(job->job, NULL, ZSTR_VAL(reason), ZSTR_LEN(reason));
     }
-    set_outcome(job, JOBQ_ENDED_FAILED_BY_HANDLER, -1);
+    set_outcome(job, JOBQ_OUTCOME_FAILED_BY_HANDLER, -1);
 }
 
 ZEND_METHOD(JobQueue_Job, delete)
@@ -211,7 +211,7 @@ ZEND_METHOD(JobQueue_Job, delete)
     ZEND_PARSE_PARAMETERS_NONE();
     php_jobq_job *job = require_undecided(ZEND_THIS, "delete");
     if (job) {
-        set_outcome(job, JOBQ_ENDED_DONE, -1);
+        set_outcome(job, JOBQ_OUTCOME_DONE, -1);
     }
 }
 
@@ -236,7 +236,7 @@ ZEND_METHOD(JobQueue_Job, done)
     ZEND_PARSE_PARAMETERS_END();
     php_jobq_job *job = require_reserved(ZEND_THIS, "done");
     if (job && (!result || php_jobq_result_set(job->job, result) == SUCCESS)) {
-        set_outcome(job, JOBQ_ENDED_DONE, -1);
+        set_outcome(job, JOBQ_OUTCOME_DONE, -1);
     }
 }
 
@@ -261,7 +261,7 @@ ZEND_METHOD(JobQueue_Job, retry)
     if (error) {
         php_jobq_record_exception(job->job, Z_OBJ_P(error));
     }
-    set_outcome(job, JOBQ_ENDED_FAILED, no_delay ? -1 : ms);
+    set_outcome(job, JOBQ_OUTCOME_FAILED, no_delay ? -1 : ms);
 }
 
 /* ---- while it runs --------------------------------------------------------------------------- */

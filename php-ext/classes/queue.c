@@ -118,7 +118,7 @@ static zend_result decode_reserved(jobq_job *job, zval *payload)
     char copy[1024];
     size_t length = (size_t)snprintf(copy, sizeof(copy), "%s", text);
     php_jobq_record_error(job, "JobQueue\\PayloadException", copy, MIN(length, sizeof(copy) - 1));
-    jobq_job_settle(job, JOBQ_ENDED_UNDECODABLE, -1);
+    jobq_job_settle(job, JOBQ_OUTCOME_UNDECODABLE, -1);
     jobq_job_free(job);
     return FAILURE;
 }

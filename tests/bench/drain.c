@@ -74,7 +74,7 @@ static int handle(jobq_job *job, void *payload)
     atomic_compare_exchange_strong(&t->first_us, &zero, now);
     atomic_store(&t->last_us, now);
     atomic_fetch_add(&t->count, 1);
-    return JOBQ_ENDED_DONE;
+    return JOBQ_OUTCOME_DONE;
 }
 
 static void set_options(jobq_conf *conf, int n, char **options)

@@ -75,11 +75,11 @@ static int interrupted(jobq_job *job)
 {
     switch (jobq_job_interrupted(job)) {
     case JOBQ_INTERRUPT_TIMEOUT:
-        return JOBQ_ENDED_TIMED_OUT;
+        return JOBQ_OUTCOME_TIMED_OUT;
     case JOBQ_INTERRUPT_STOP:
-        return JOBQ_ENDED_STOPPED;
+        return JOBQ_OUTCOME_STOPPED;
     default:
-        return JOBQ_ENDED_DONE;
+        return JOBQ_OUTCOME_DONE;
     }
 }
 
@@ -87,15 +87,15 @@ static int do_note(jobq_job *job, int arg)
 {
     (void)job;
     (void)arg;
-    return JOBQ_ENDED_DONE;
+    return JOBQ_OUTCOME_DONE;
 }
 
 static int do_nap(jobq_job *job, int arg)
 {
     const int64_t end_ms = jobq__clock_mono_ms() + arg;
-    int outcome = JOBQ_ENDED_DONE;
+    int outcome = JOBQ_OUTCOME_DONE;
 
-    while (outcome == JOBQ_ENDED_DONE && jobq__clock_mono_ms() < end_ms) {
+    while (outcome == JOBQ_OUTCOME_DONE && jobq__clock_mono_ms() < end_ms) {
         pause_ms(5);
         outcome = interrupted(job);
     }
@@ -104,10 +104,10 @@ static int do_nap(jobq_job *job, int arg)
 
 static int do_waits(jobq_job *job, int arg)
 {
-    int outcome = JOBQ_ENDED_DONE;
+    int outcome = JOBQ_OUTCOME_DONE;
 
     (void)arg;
-    while (outcome == JOBQ_ENDED_DONE && pool_ledger(running_pool, "said go") == 0)
+    while (outcome == JOBQ_OUTCOME_DONE && pool_ledger(running_pool, "said go") == 0)
         outcome = do_nap(job, 5);
     return outcome;
 }
@@ -125,7 +125,7 @@ static int do_deaf(jobq_job *job, int arg)
     (void)job;
     while (jobq__clock_mono_ms() < end_ms)
         pause_ms(2);
-    return JOBQ_ENDED_DONE;
+    return JOBQ_OUTCOME_DONE;
 }
 
 static int do_stubborn(jobq_job *job, int arg)
@@ -134,10 +134,10 @@ static int do_stubborn(jobq_job *job, int arg)
 
     while (jobq__clock_mono_ms() < end_ms) {
         pause_ms(2);
-        if (interrupted(job) != JOBQ_ENDED_DONE)
+        if (interrupted(job) != JOBQ_OUTCOME_DONE)
             append_to_ledger("swallowed", jobq_job_name(job, NULL), jobq_job_id(job));
     }
-    return JOBQ_ENDED_DONE;
+    return JOBQ_OUTCOME_DONE;
 }
 
 static int do_exit(jobq_job *job, int arg)
@@ -154,36 +154,36 @@ static int do_crash(jobq_job *job, int arg)
     setrlimit(RLIMIT_CORE, &no_core);
     signal(arg, SIG_DFL);
     raise(arg);
-    return JOBQ_ENDED_DONE;
+    return JOBQ_OUTCOME_DONE;
 }
 
 static int do_fail(jobq_job *job, int arg)
 {
     (void)arg;
     jobq_job_set_error(job, "Trouble", 7, "it went wrong", 13, NULL, 0, NULL, 0);
-    return JOBQ_ENDED_FAILED;
+    return JOBQ_OUTCOME_FAILED;
 }
 
 static int do_lets_go(jobq_job *job, int arg)
 {
     if (jobq_job_get(job, JOBQ_JOB_RELEASES) >= arg)
-        return JOBQ_ENDED_DONE;
+        return JOBQ_OUTCOME_DONE;
     jobq_job_release(job, 0);
-    return JOBQ_ENDED_RELEASED;
+    return JOBQ_OUTCOME_RELEASED;
 }
 
 static int do_later(jobq_job *job, int arg)
 {
     jobq_job_set_error(job, "Later", 5, "busy", 4, NULL, 0, NULL, 0);
-    jobq_job_settle(job, JOBQ_ENDED_FAILED, arg);
-    return JOBQ_ENDED_FAILED;
+    jobq_job_settle(job, JOBQ_OUTCOME_FAILED, arg);
+    return JOBQ_OUTCOME_FAILED;
 }
 
 static int do_hopeless(jobq_job *job, int arg)
 {
     (void)arg;
     jobq_job_set_error(job, "Hopeless", 8, "never", 5, NULL, 0, NULL, 0);
-    return JOBQ_ENDED_NOT_RETRYABLE;
+    return JOBQ_OUTCOME_NOT_RETRYABLE;
 }
 
 static int do_gives_up(jobq_job *job, int arg)
@@ -191,14 +191,14 @@ static int do_gives_up(jobq_job *job, int arg)
     (void)arg;
     jobq_job_set_error(job, NULL, 0, "by hand", 7, NULL, 0, NULL, 0);
     jobq_job_fail(job);
-    return JOBQ_ENDED_FAILED_BY_HANDLER;
+    return JOBQ_OUTCOME_FAILED_BY_HANDLER;
 }
 
 static int do_soils(jobq_job *job, int arg)
 {
     (void)arg;
     jobq_job_set_error(job, NULL, 0, "dirty", 5, NULL, 0, NULL, 0);
-    return JOBQ_ENDED_CLEANUP_FAILED;
+    return JOBQ_OUTCOME_CLEANUP_FAILED;
 }
 
 static int do_varies(jobq_job *job, int arg)
@@ -215,7 +215,7 @@ static int do_varies(jobq_job *job, int arg)
     case 3:
         return do_lets_go(job, 1);
     default:
-        return JOBQ_ENDED_DONE;
+        return JOBQ_OUTCOME_DONE;
     }
 }
 
@@ -223,7 +223,7 @@ static int do_spoil(jobq_job *job, int arg)
 {
     const int outcome = do_nap(job, arg);
 
-    return outcome == JOBQ_ENDED_DONE ? do_fail(job, arg) : outcome;
+    return outcome == JOBQ_OUTCOME_DONE ? do_fail(job, arg) : outcome;
 }
 
 /* Case B052: the three forked processes also return from the handler. */
@@ -235,14 +235,14 @@ static int do_forks(jobq_job *job, int arg)
         made[i] = fork();
         if (made[i] == 0) {
             pause_ms(20 * i);
-            return JOBQ_ENDED_DONE;
+            return JOBQ_OUTCOME_DONE;
         }
     }
     for (int i = 0; i < 3; i++)
         waitpid(made[i], NULL, 0);
     append_to_ledger("waited", jobq_job_name(job, NULL), jobq_job_id(job));
     pause_ms(arg);
-    return JOBQ_ENDED_DONE;
+    return JOBQ_OUTCOME_DONE;
 }
 
 /* Rule D7: reuses the descriptor numbers of the library's pipes for a regular file. */
@@ -258,7 +258,7 @@ static int do_closes(jobq_job *job, int arg)
     for (int i = 0; i < 64; i++)
         if (open(path, O_WRONLY | O_CREAT | O_APPEND, 0600) < 0)
             abort();
-    return JOBQ_ENDED_DONE;
+    return JOBQ_OUTCOME_DONE;
 }
 
 static int do_program(jobq_job *job, int arg)
@@ -277,7 +277,7 @@ static int do_program(jobq_job *job, int arg)
         ;
     if (status != 0)
         append_to_ledger("broken", jobq_job_name(job, NULL), jobq_job_id(job));
-    return JOBQ_ENDED_DONE;
+    return JOBQ_OUTCOME_DONE;
 }
 
 /* Touches every page so that the leaked memory is resident. */
@@ -289,7 +289,7 @@ static int do_grow(jobq_job *job, int arg)
     (void)job;
     for (size_t i = 0; p && i < n; i += 4096)
         ((volatile char *)p)[i] = 1;
-    return JOBQ_ENDED_DONE;
+    return JOBQ_OUTCOME_DONE;
 }
 
 /* Rule A5: checks that the body matches the pattern written by add_body(). */
@@ -300,11 +300,11 @@ static int do_body(jobq_job *job, int arg)
     const unsigned char *p = jobq_job_body(job, &n, &format);
 
     if (format != JOBQ_FORMAT_JSON || n != (size_t)arg || p[0] != '"' || p[n - 1] != '"')
-        return JOBQ_ENDED_FAILED_BY_HANDLER;
+        return JOBQ_OUTCOME_FAILED_BY_HANDLER;
     for (size_t i = 1; i + 1 < n; i++)
         if (p[i] != 'a' + i * 7 % 26)
-            return JOBQ_ENDED_FAILED_BY_HANDLER;
-    return JOBQ_ENDED_DONE;
+            return JOBQ_OUTCOME_FAILED_BY_HANDLER;
+    return JOBQ_OUTCOME_DONE;
 }
 
 static int do_stops(jobq_job *job, int arg)
@@ -312,7 +312,7 @@ static int do_stops(jobq_job *job, int arg)
     (void)job;
     jobq_worker_stop(running_worker);
     pause_ms(arg);
-    return JOBQ_ENDED_DONE;
+    return JOBQ_OUTCOME_DONE;
 }
 
 static int do_mutes(jobq_job *job, int arg)
@@ -325,7 +325,7 @@ static int do_mutes(jobq_job *job, int arg)
     sigaddset(&urgent, SIGURG);
     sigprocmask(SIG_BLOCK, &urgent, NULL);
     pause_ms(arg);
-    return JOBQ_ENDED_DONE;
+    return JOBQ_OUTCOME_DONE;
 }
 
 /* ---- handlers that print --------------------------------------------------------------------- */
@@ -363,14 +363,14 @@ static int do_prints(jobq_job *job, int arg)
         if (i % 10 == 0)
             pause_ms(1);
     }
-    return JOBQ_ENDED_DONE;
+    return JOBQ_OUTCOME_DONE;
 }
 
 static int do_says(jobq_job *job, int arg)
 {
     (void)arg;
     printf("said %s\ntail %s", jobq_job_id(job), jobq_job_id(job));
-    return JOBQ_ENDED_DONE;
+    return JOBQ_OUTCOME_DONE;
 }
 
 static int do_halts(jobq_job *job, int arg)
@@ -393,7 +393,7 @@ static int do_floods(jobq_job *job, int arg)
         lines[i] = '\n';
     for (int done = 0; done < arg; done += 16)
         put(1, lines, arg - done < 16 ? (size_t)(arg - done) * 1000 : sizeof(lines));
-    return JOBQ_ENDED_DONE;
+    return JOBQ_OUTCOME_DONE;
 }
 
 static int do_long(jobq_job *job, int arg)
@@ -406,7 +406,7 @@ static int do_long(jobq_job *job, int arg)
     put(1, p, (size_t)arg);
     put_text(1, "\n");
     free(p);
-    return JOBQ_ENDED_DONE;
+    return JOBQ_OUTCOME_DONE;
 }
 
 /* Leaves a process behind that holds its output open. */
@@ -424,7 +424,7 @@ static int do_leaves(jobq_job *job, int arg)
         pause_ms(60000);
         _exit(0);
     }
-    return JOBQ_ENDED_DONE;
+    return JOBQ_OUTCOME_DONE;
 }
 
 /* Rule D7: a handler may redirect or close stdout and stderr. */
@@ -441,40 +441,40 @@ static int do_replaces(jobq_job *job, int arg)
     close(fd);
     close(2);
     printf("not ours %s\n", jobq_job_id(job));
-    return JOBQ_ENDED_DONE;
+    return JOBQ_OUTCOME_DONE;
 }
 
-/* Sleeps for arg ms. On cancellation it returns `outcome` early, unless that is JOBQ_ENDED_DONE. */
+/* Sleeps for arg ms. On cancellation it returns `outcome` early, unless that is JOBQ_OUTCOME_DONE. */
 static int poll_cancellation(jobq_job *job, int arg, int outcome)
 {
     const int64_t end_ms = jobq__clock_mono_ms() + arg;
     bool cancelled = false;
 
-    while (jobq__clock_mono_ms() < end_ms && !(cancelled && outcome != JOBQ_ENDED_DONE)) {
+    while (jobq__clock_mono_ms() < end_ms && !(cancelled && outcome != JOBQ_OUTCOME_DONE)) {
         pause_ms(5);
         if (!cancelled && jobq_job_is_cancelled(job)) {
             append_to_ledger("told", jobq_job_name(job, NULL), jobq_job_id(job));
             cancelled = true;
-            pause_ms(outcome == JOBQ_ENDED_DONE ? 0 : 1000);
+            pause_ms(outcome == JOBQ_OUTCOME_DONE ? 0 : 1000);
         }
     }
-    return cancelled ? outcome : JOBQ_ENDED_DONE;
+    return cancelled ? outcome : JOBQ_OUTCOME_DONE;
 }
 
 static int do_told(jobq_job *job, int arg)
 {
-    return poll_cancellation(job, arg, JOBQ_ENDED_DONE);
+    return poll_cancellation(job, arg, JOBQ_OUTCOME_DONE);
 }
 
 static int do_heeds(jobq_job *job, int arg)
 {
     jobq_job_set_error(job, "Trouble", 7, "nobody wants it", 15, NULL, 0, NULL, 0);
-    return poll_cancellation(job, arg, JOBQ_ENDED_FAILED);
+    return poll_cancellation(job, arg, JOBQ_OUTCOME_FAILED);
 }
 
 static int do_frees(jobq_job *job, int arg)
 {
-    return poll_cancellation(job, arg, JOBQ_ENDED_RELEASED);
+    return poll_cancellation(job, arg, JOBQ_OUTCOME_RELEASED);
 }
 
 /* Errors from the progress update and the statement are ignored: the store may be unavailable. */
@@ -490,7 +490,7 @@ static int do_shows(jobq_job *job, int arg)
     if (arg % 4 == 0)
         jobq_job_execute_fenced(job, &statement, NULL);
     if (jobq_job_is_kept(job) && jobq_job_set_result(job, JOBQ_FORMAT_JSON, result, (size_t)n) < 0)
-        return JOBQ_ENDED_FAILED_BY_HANDLER;
+        return JOBQ_OUTCOME_FAILED_BY_HANDLER;
     return do_deaf(job, arg);
 }
 
@@ -509,7 +509,7 @@ static int do_orphans(jobq_job *job, int arg)
         _exit(0);
     }
     waitpid(pid, NULL, 0);
-    return JOBQ_ENDED_DONE;
+    return JOBQ_OUTCOME_DONE;
 }
 
 static const struct {
@@ -534,14 +534,14 @@ enum { HANDLERS = sizeof(handlers) / sizeof(handlers[0]) };
 static int handle(jobq_job *job, void *payload)
 {
     const char *name = jobq_job_name(job, NULL);
-    int outcome = JOBQ_ENDED_UNKNOWN_NAME;
+    int outcome = JOBQ_OUTCOME_UNKNOWN_NAME;
 
     (void)payload;
     append_to_ledger("begin", name, jobq_job_id(job));
     for (size_t i = 0; i < HANDLERS; i++)
         if (strcmp(handlers[i].name, name) == 0)
             outcome = handlers[i].run(job, argument(job));
-    if (outcome == JOBQ_ENDED_DONE)
+    if (outcome == JOBQ_OUTCOME_DONE)
         append_to_ledger("end", name, jobq_job_id(job));
     return outcome;
 }
@@ -579,7 +579,7 @@ static int run_hook(jobq_job *job, const jobq_info *dead)
         break;
     }
     append_to_ledger("hooked", jobq_job_queue(job, NULL), id);
-    return JOBQ_ENDED_DONE;
+    return JOBQ_OUTCOME_DONE;
 }
 
 /* Simulates a slow listener for jobs named "exit". */

@@ -22,7 +22,7 @@ static int write_buffered(jobq_job *job, void *payload)
     (void)job;
     (void)payload;
     fputs("job\n", buffered);
-    return atexit(exit_handler_of_job) == 0 ? JOBQ_ENDED_DONE : JOBQ_ENDED_FAILED;
+    return atexit(exit_handler_of_job) == 0 ? JOBQ_OUTCOME_DONE : JOBQ_OUTCOME_FAILED;
 }
 
 static void test_flushes_stdio_and_runs_own_handlers(void **state)

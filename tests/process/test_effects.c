@@ -50,20 +50,20 @@ static int do_works(jobq_job *job, int arg)
 
     for (int i = 1; i < 3000 && (i == 1 || pool_ledger(current_pool, "said go") == 0); i++) {
         if (jobq_job_progress(job, i < 100 ? i : 100, "under way", 9) < 0)
-            return JOBQ_ENDED_FAILED;
+            return JOBQ_OUTCOME_FAILED;
         usleep(10000);
     }
     result = make_result(arg);
     rc = jobq_job_set_result(job, JOBQ_FORMAT_JSON, result, (size_t)arg);
     free(result);
-    return rc < 0 ? JOBQ_ENDED_FAILED : JOBQ_ENDED_DONE;
+    return rc < 0 ? JOBQ_OUTCOME_FAILED : JOBQ_OUTCOME_DONE;
 }
 
 static int do_refuses(jobq_job *job, int arg)
 {
     (void)arg;
     jobq_job_set_result_error(job, "a closure cannot be kept", 24);
-    return JOBQ_ENDED_DONE;
+    return JOBQ_OUTCOME_DONE;
 }
 
 static jobq_param text_param(const char *text)
@@ -133,7 +133,7 @@ static int do_affects(jobq_job *job, int arg)
               : rc == JOBQ_ELEASE ? "refused"
                                   : jobq_error_message(jobq_error_last()),
               "affects", jobq_job_id(job));
-    return rc == 0 ? JOBQ_ENDED_DONE : JOBQ_ENDED_FAILED;
+    return rc == 0 ? JOBQ_OUTCOME_DONE : JOBQ_OUTCOME_FAILED;
 }
 
 enum { COMMITS, DIES_BEFORE, DIES_AFTER, ROLLS_BACK, FAILS_AFTER, WAYS, GOES_ON = 100 };
@@ -168,7 +168,7 @@ static int do_ends(jobq_job *job, int arg)
     }
     if (good)
         pool_note(way == ROLLS_BACK ? "rolled" : "committed", "ends", jobq_job_id(job));
-    return good && way != FAILS_AFTER ? JOBQ_ENDED_DONE : JOBQ_ENDED_FAILED;
+    return good && way != FAILS_AFTER ? JOBQ_OUTCOME_DONE : JOBQ_OUTCOME_FAILED;
 }
 
 static int do_hopeless(jobq_job *job, int arg)
@@ -176,14 +176,14 @@ static int do_hopeless(jobq_job *job, int arg)
     (void)arg;
     jobq_job_progress(job, 50, "under way", 9);
     jobq_job_set_error(job, "Hopeless", 8, "never", 5, NULL, 0, NULL, 0);
-    return JOBQ_ENDED_NOT_RETRYABLE;
+    return JOBQ_OUTCOME_NOT_RETRYABLE;
 }
 
 static int do_once(jobq_job *job, int arg)
 {
     (void)job;
     (void)arg;
-    return JOBQ_ENDED_DONE;
+    return JOBQ_OUTCOME_DONE;
 }
 
 static const struct {
@@ -198,7 +198,7 @@ enum { HANDLERS = sizeof(handlers) / sizeof(handlers[0]) };
 static int handle(jobq_job *job, void *payload)
 {
     const char *name = jobq_job_name(job, NULL);
-    int outcome = JOBQ_ENDED_FAILED;
+    int outcome = JOBQ_OUTCOME_FAILED;
 
     (void)payload;
     pool_note("begin", name, jobq_job_id(job));
@@ -574,7 +574,7 @@ static int loop_concurrent(jobq_worker *worker)
         write_progress_effect_result(job, pool_argument(job));
         open[n++] = job;
         for (int i = 0; n == CONCURRENT_JOBS && i < CONCURRENT_JOBS; i++)
-            jobq_job_settle(open[i], JOBQ_ENDED_DONE, -1);
+            jobq_job_settle(open[i], JOBQ_OUTCOME_DONE, -1);
         n = n == CONCURRENT_JOBS ? 0 : n;
     }
     return jobq_worker_finish(worker);

@@ -77,13 +77,13 @@ static void run_job(const fixture *f, jobq_job *job)
     if (strcmp(jobq_job_name(job, NULL), "nap") == 0) {
         usleep(20000);
         dprintf(f->fd, "nap\n");
-        jobq_job_settle(job, JOBQ_ENDED_DONE, -1);
+        jobq_job_settle(job, JOBQ_OUTCOME_DONE, -1);
         return;
     }
     if (strcmp(jobq_job_name(job, NULL), "crash") == 0)
         kill(getpid(), SIGKILL);
     jobq_job_set_error(job, "Boom", 4, "no route", 8, NULL, 0, NULL, 0);
-    jobq_job_settle(job, JOBQ_ENDED_FAILED, -1);
+    jobq_job_settle(job, JOBQ_OUTCOME_FAILED, -1);
 }
 
 /* Records an event that has no job. Returns false for job events. */

@@ -58,16 +58,16 @@ static int choose_outcome(jobq_job *job)
     const int way = (int)(id[strlen(id) - 1] + jobq_job_get(job, JOBQ_JOB_DELIVERIES)) % 6;
 
     if (strcmp(name, "any") != 0)
-        return JOBQ_ENDED_DONE;
+        return JOBQ_OUTCOME_DONE;
     if (way == 0)
-        return JOBQ_ENDED_FAILED;
+        return JOBQ_OUTCOME_FAILED;
     if (way == 1)
-        return JOBQ_ENDED_RELEASED;
+        return JOBQ_OUTCOME_RELEASED;
     if (way == 2)
-        return JOBQ_ENDED_FAILED_BY_HANDLER;
+        return JOBQ_OUTCOME_FAILED_BY_HANDLER;
     if (way == 3)
         raise(SIGKILL);
-    return JOBQ_ENDED_DONE;
+    return JOBQ_OUTCOME_DONE;
 }
 
 /* Rule B6, until_started: the job must not hold its key during any attempt. */
@@ -85,8 +85,8 @@ static int push_again(const jobq_job *job)
             pool_note("held", "again", jobq_job_id(job));
         pool_note(rc == 0 ? "stored" : "kept", "again", id);
     }
-    return jobq_job_get(job, JOBQ_JOB_FAILURES) == 0 && left % 3 == 0 ? JOBQ_ENDED_FAILED
-                                                                      : JOBQ_ENDED_DONE;
+    return jobq_job_get(job, JOBQ_JOB_FAILURES) == 0 && left % 3 == 0 ? JOBQ_OUTCOME_FAILED
+                                                                      : JOBQ_OUTCOME_DONE;
 }
 
 static int handle(jobq_job *job, void *payload)

@@ -464,7 +464,7 @@ static void test_inline(void **state)
                              JOBQ_DEAD);
             assert_string_equal(jobq_job_queue(job, NULL), "default");
         }
-        assert_ok(jobq_job_settle(job, hooks == 1 ? JOBQ_ENDED_DONE : JOBQ_ENDED_FAILED, -1));
+        assert_ok(jobq_job_settle(job, hooks == 1 ? JOBQ_OUTCOME_DONE : JOBQ_OUTCOME_FAILED, -1));
     }
     assert_int_equal(rc, JOBQ_STEP_STOP);
     assert_null(jobq_worker_dead(worker));

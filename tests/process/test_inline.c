@@ -198,7 +198,7 @@ static void drain_timeout_interrupts_job(void **state)
     assert_int_equal(counter_of(f, "drain_expired"), 0);
     jobq__clock_shift(600, 600);
     assert_int_equal(jobq_job_interrupted(job), JOBQ_INTERRUPT_STOP);
-    assert_ok(jobq_job_settle(job, JOBQ_ENDED_STOPPED, -1));
+    assert_ok(jobq_job_settle(job, JOBQ_OUTCOME_STOPPED, -1));
     assert_int_equal(next_step(f), JOBQ_STEP_STOP);
     assert_int_equal(jobq_worker_finish(f->worker), JOBQ_EXIT_INTERRUPTED);
     assert_int_equal(counter_of(f, "drain_expired"), 1);
@@ -221,7 +221,7 @@ static void drain_after_own_stop(void **state)
     assert_int_equal(jobq_job_interrupted(job), JOBQ_INTERRUPT_NONE);
     jobq__clock_shift(600, 600);
     assert_int_equal(jobq_job_interrupted(job), JOBQ_INTERRUPT_STOP);
-    assert_ok(jobq_job_settle(job, JOBQ_ENDED_STOPPED, -1));
+    assert_ok(jobq_job_settle(job, JOBQ_OUTCOME_STOPPED, -1));
     assert_int_equal(next_step(f), JOBQ_STEP_STOP);
     assert_int_equal(jobq_worker_finish(f->worker), JOBQ_EXIT_INTERRUPTED);
     assert_int_equal(counter_of(f, "drain_expired"), 1);
@@ -253,7 +253,7 @@ static void own_stop_starts_the_timer(void **state)
     jobq_worker_stop(f->worker);
     wait_until(interrupts > 0, 10);
     assert_int_equal(jobq_job_interrupted(job), JOBQ_INTERRUPT_STOP);
-    assert_ok(jobq_job_settle(job, JOBQ_ENDED_STOPPED, -1));
+    assert_ok(jobq_job_settle(job, JOBQ_OUTCOME_STOPPED, -1));
     assert_int_equal(next_step(f), JOBQ_STEP_STOP);
     assert_int_equal(jobq_worker_finish(f->worker), JOBQ_EXIT_INTERRUPTED);
 }
@@ -272,7 +272,7 @@ static void fails_until_dead(void **state)
     job = next_job(f);
     assert_int_equal(jobq_job_get(job, JOBQ_JOB_ATTEMPT), 1);
     jobq_job_set_error(job, "Boom", 4, "no\0pe", 5, "x.php:1", 7, NULL, 0);
-    assert_ok(jobq_job_settle(job, JOBQ_ENDED_FAILED, -1));
+    assert_ok(jobq_job_settle(job, JOBQ_OUTCOME_FAILED, -1));
     assert_code(jobq_job_done(job), JOBQ_EINVAL);
     assert_int_equal(next_step(f), JOBQ_STEP_STOP);
     assert_int_equal(jobq_worker_finish(f->worker), 0);
@@ -281,7 +281,7 @@ static void fails_until_dead(void **state)
     start(f);
     job = next_job(f);
     assert_int_equal(jobq_job_get(job, JOBQ_JOB_ATTEMPT), 2);
-    assert_ok(jobq_job_settle(job, JOBQ_ENDED_FAILED, -1));
+    assert_ok(jobq_job_settle(job, JOBQ_OUTCOME_FAILED, -1));
     assert_int_equal(next_step(f), JOBQ_STEP_STOP);
     assert_int_equal(jobq_worker_finish(f->worker), 0);
     assert_string_equal(reason_of(f, f->id), "attempts_exhausted");
@@ -409,7 +409,7 @@ static void time_limit_interrupts(void **state)
     wait_until(interrupts > 0, 10);
     assert_int_equal(jobq_job_interrupted(job), JOBQ_INTERRUPT_TIMEOUT);
     assert_int_equal(jobq_job_interrupted(job), JOBQ_INTERRUPT_NONE);
-    assert_ok(jobq_job_settle(job, JOBQ_ENDED_TIMED_OUT, -1));
+    assert_ok(jobq_job_settle(job, JOBQ_OUTCOME_TIMED_OUT, -1));
     assert_int_equal(next_step(f), JOBQ_STEP_STOP);
     assert_int_equal(jobq_worker_finish(f->worker), JOBQ_EXIT_INTERRUPTED);
     assert_string_equal(reason_of(f, f->id), "timed_out");
@@ -432,7 +432,7 @@ static void second_term_stops(void **state)
     assert_true(jobq_job_is_stopping(job));
     raise(SIGTERM);
     assert_int_equal(jobq_job_interrupted(job), JOBQ_INTERRUPT_STOP);
-    assert_ok(jobq_job_settle(job, JOBQ_ENDED_STOPPED, -1));
+    assert_ok(jobq_job_settle(job, JOBQ_OUTCOME_STOPPED, -1));
     assert_int_equal(next_step(f), JOBQ_STEP_STOP);
     assert_int_equal(jobq_worker_finish(f->worker), JOBQ_EXIT_INTERRUPTED);
     assert_int_equal(stat_of(f, JOBQ_STAT_READY), 1);
@@ -518,7 +518,7 @@ static void events_arrive(void **state)
     assert_ok(jobq_worker_listen(f->worker, "job.retrying"));
     assert_code(jobq_worker_listen(f->worker, "job.vanished"), JOBQ_EINVAL);
     start(f);
-    assert_ok(jobq_job_settle(next_job(f), JOBQ_ENDED_FAILED, -1));
+    assert_ok(jobq_job_settle(next_job(f), JOBQ_OUTCOME_FAILED, -1));
     assert_int_equal(assert_ok(jobq_worker_next(f->worker, &job, &event)), JOBQ_STEP_EVENT);
     assert_string_equal(jobq_event_name(event), "job.retrying");
     assert_string_equal(jobq_job_id(jobq_event_job(event)), f->id);
@@ -551,7 +551,7 @@ static void cancel_is_noticed(void **state)
     jobq__clock_shift(1000, 1000);
     assert_true(jobq_job_is_cancelled(job));
     assert_int_equal(jobq_job_interrupted(job), JOBQ_INTERRUPT_NONE);
-    assert_ok(jobq_job_settle(job, JOBQ_ENDED_FAILED, -1));
+    assert_ok(jobq_job_settle(job, JOBQ_OUTCOME_FAILED, -1));
     job = next_job(f);
     assert_string_equal(reason_of(f, soft), "cancelled");
     assert_ok(jobq_queue_cancel(f->queue, hard, strlen(hard), true));
@@ -560,7 +560,7 @@ static void cancel_is_noticed(void **state)
     assert_ok(jobq_job_extend(job));
     assert_int_equal(jobq_job_interrupted(job), JOBQ_INTERRUPT_STOP);
     assert_int_equal(jobq_job_interrupted(job), JOBQ_INTERRUPT_NONE); /* once */
-    assert_ok(jobq_job_settle(job, JOBQ_ENDED_STOPPED, -1));
+    assert_ok(jobq_job_settle(job, JOBQ_OUTCOME_STOPPED, -1));
     assert_ok(jobq_queue_cancel(f->queue, waits, strlen(waits), false));
     jobq_worker_stop(f->worker);
     assert_int_equal(next_step(f), JOBQ_STEP_STOP);

@@ -51,9 +51,9 @@ static void start_job(jobq_job *job)
     jobs[i] = (open_job){.job = job,
                          .end_ms = jobq__clock_mono_ms() + pool_argument(job),
                          .interruptible = is_named(job, "nap"),
-                         .outcome = is_named(job, "soils")  ? JOBQ_ENDED_CLEANUP_FAILED
-                                    : is_named(job, "fail") ? JOBQ_ENDED_FAILED
-                                                            : JOBQ_ENDED_DONE};
+                         .outcome = is_named(job, "soils")  ? JOBQ_OUTCOME_CLEANUP_FAILED
+                                    : is_named(job, "fail") ? JOBQ_OUTCOME_FAILED
+                                                            : JOBQ_OUTCOME_DONE};
     if (!is_named(job, "nap") && !is_named(job, "stubborn"))
         jobs[i].end_ms = 0;
     snprintf(count, sizeof(count), "%d", ++open_count);
@@ -66,9 +66,9 @@ static void finish_job(open_job *one, jobq_outcome outcome)
 {
     jobq_job *job = one->job;
 
-    if (outcome == JOBQ_ENDED_DONE)
+    if (outcome == JOBQ_OUTCOME_DONE)
         pool_note("end", jobq_job_name(job, NULL), jobq_job_id(job));
-    if (outcome == JOBQ_ENDED_TIMED_OUT)
+    if (outcome == JOBQ_OUTCOME_TIMED_OUT)
         pool_note("overdue", jobq_job_name(job, NULL), jobq_job_id(job));
     one->job = NULL;
     open_count--;
@@ -80,9 +80,9 @@ static void poll_job(open_job *one)
     const int kind = one->interruptible ? jobq_job_interrupted(one->job) : JOBQ_INTERRUPT_NONE;
 
     if (kind == JOBQ_INTERRUPT_TIMEOUT)
-        finish_job(one, JOBQ_ENDED_TIMED_OUT);
+        finish_job(one, JOBQ_OUTCOME_TIMED_OUT);
     else if (kind == JOBQ_INTERRUPT_STOP)
-        finish_job(one, JOBQ_ENDED_STOPPED);
+        finish_job(one, JOBQ_OUTCOME_STOPPED);
     else if (jobq__clock_mono_ms() >= one->end_ms)
         finish_job(one, one->outcome);
 }

@@ -133,7 +133,7 @@ static int leave_result(jobq_job *job, void *payload)
     rc = jobq_job_set_result(job, JOBQ_FORMAT_JSON, body, n);
     free(body);
     pool_note("end", "leaves_result", jobq_job_id(job));
-    return rc < 0 ? rc : JOBQ_ENDED_DONE;
+    return rc < 0 ? rc : JOBQ_OUTCOME_DONE;
 }
 
 static int leave_results(jobq_worker *worker)

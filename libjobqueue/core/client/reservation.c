@@ -34,21 +34,21 @@ int jobq__reservation_renew(jobq_queue *queue, const char *id, int64_t lease_ms,
 
 /* The handle's counter for each outcome. */
 static const int8_t counter_of[JOBQ_OUTCOMES] = {
-    [JOBQ_ENDED_DONE] = JOBQ__COUNT_DONE,
-    [JOBQ_ENDED_FAILED] = JOBQ__COUNT_FAILED,
-    [JOBQ_ENDED_EXITED] = JOBQ__COUNT_FAILED,
-    [JOBQ_ENDED_TIMED_OUT] = JOBQ__COUNT_TIMED_OUT,
-    [JOBQ_ENDED_CRASHED] = JOBQ__COUNT_CRASHED,
-    [JOBQ_ENDED_LEASE_LOST] = JOBQ__COUNT_LEASE_REJECTED,
-    [JOBQ_ENDED_RELEASED] = JOBQ__COUNT_RELEASED,
-    [JOBQ_ENDED_CLEANUP_FAILED] = JOBQ__COUNT_CLEANUP_FAILED,
-    [JOBQ_ENDED_STOPPED] = JOBQ__COUNT_GIVEN_BACK,
-    [JOBQ_ENDED_FAILED_BY_HANDLER] = JOBQ__COUNT_FAILED,
-    [JOBQ_ENDED_NOT_RETRYABLE] = JOBQ__COUNT_FAILED,
-    [JOBQ_ENDED_UNDECODABLE] = JOBQ__COUNT_FAILED,
-    [JOBQ_ENDED_UNKNOWN_NAME] = JOBQ__COUNT_GIVEN_BACK,
-    [JOBQ_ENDED_UNSUPPORTED_VERSION] = JOBQ__COUNT_GIVEN_BACK,
-    [JOBQ_ENDED_UNSTARTED] = JOBQ__COUNT_GIVEN_BACK,
+    [JOBQ_OUTCOME_DONE] = JOBQ__COUNT_DONE,
+    [JOBQ_OUTCOME_FAILED] = JOBQ__COUNT_FAILED,
+    [JOBQ_OUTCOME_EXITED] = JOBQ__COUNT_FAILED,
+    [JOBQ_OUTCOME_TIMED_OUT] = JOBQ__COUNT_TIMED_OUT,
+    [JOBQ_OUTCOME_CRASHED] = JOBQ__COUNT_CRASHED,
+    [JOBQ_OUTCOME_LEASE_LOST] = JOBQ__COUNT_LEASE_REJECTED,
+    [JOBQ_OUTCOME_RELEASED] = JOBQ__COUNT_RELEASED,
+    [JOBQ_OUTCOME_CLEANUP_FAILED] = JOBQ__COUNT_CLEANUP_FAILED,
+    [JOBQ_OUTCOME_STOPPED] = JOBQ__COUNT_GIVEN_BACK,
+    [JOBQ_OUTCOME_FAILED_BY_HANDLER] = JOBQ__COUNT_FAILED,
+    [JOBQ_OUTCOME_NOT_RETRYABLE] = JOBQ__COUNT_FAILED,
+    [JOBQ_OUTCOME_UNDECODABLE] = JOBQ__COUNT_FAILED,
+    [JOBQ_OUTCOME_UNKNOWN_NAME] = JOBQ__COUNT_GIVEN_BACK,
+    [JOBQ_OUTCOME_UNSUPPORTED_VERSION] = JOBQ__COUNT_GIVEN_BACK,
+    [JOBQ_OUTCOME_UNSTARTED] = JOBQ__COUNT_GIVEN_BACK,
 };
 
 static void count_outcome(jobq__reservation *res, jobq_outcome outcome,
@@ -65,7 +65,7 @@ static void count_outcome(jobq__reservation *res, jobq_outcome outcome,
     if (disposition->op == JOBQ_OP_DEAD)
         queue->counters[JOBQ__COUNT_DEAD]++;
     else if (disposition->op == JOBQ_OP_RETRY && jobq__outcome_was_started(outcome) &&
-             outcome != JOBQ_ENDED_RELEASED)
+             outcome != JOBQ_OUTCOME_RELEASED)
         queue->counters[JOBQ__COUNT_RETRIED]++;
 }
 
@@ -104,7 +104,7 @@ void jobq__reservation_add_history(jobq__reservation *res, const char *worker, j
         jobq__history_entry_write(&res->entry, &entry);
         s->history = jobq__slice(res->entry.n ? res->entry.p : NULL, res->entry.n);
     }
-    if (outcome == JOBQ_ENDED_RELEASED ||
+    if (outcome == JOBQ_OUTCOME_RELEASED ||
         jobq__job_error_is_empty(&job->fault)) /* keep the previously stored error */
         return;
     jobq__job_error_write(&res->error, &job->fault);
@@ -191,7 +191,7 @@ static void release_worker_record(jobq__reservation *res)
 /* A job completed in the caller's transaction counts as done, whichever outcome was passed. */
 static void override_as_done(jobq_outcome *outcome, jobq__disposition *disposition)
 {
-    *outcome = JOBQ_ENDED_DONE;
+    *outcome = JOBQ_OUTCOME_DONE;
     disposition->op = JOBQ_OP_DONE;
 }
 

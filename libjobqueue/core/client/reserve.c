@@ -220,7 +220,7 @@ static void copy_last_error(jobq_job *job)
 /* Builds the disposition of a job that was cancelled before it started. */
 static void decide_cancelled(jobq_job *job, jobq__disposition *disposition, jobq_outcome *outcome)
 {
-    const jobq__attempt_end end = {.ending = JOBQ_ENDED_STOPPED, .delay_ms = -1, .cancelled = true};
+    const jobq__attempt_end end = {.ending = JOBQ_OUTCOME_STOPPED, .delay_ms = -1, .cancelled = true};
 
     *outcome = end.ending;
     jobq__retry_decide(&job->policy, &job->counters, &end, jobq__job_store_now(job), 0,
@@ -238,18 +238,18 @@ static bool may_deliver(jobq__reservation *res, jobq__disposition *disposition,
     int reason = JOBQ__REASON_NONE, start;
     jobq_job *job = &res->job;
 
-    *outcome = JOBQ_ENDED_UNSTARTED;
+    *outcome = JOBQ_OUTCOME_UNSTARTED;
     if (res->cancel) {
         decide_cancelled(job, disposition, outcome);
         return false;
     }
     if (job->header_problem == JOBQ_EUNSUPPORTED)
-        *outcome = JOBQ_ENDED_UNSUPPORTED_VERSION;
+        *outcome = JOBQ_OUTCOME_UNSUPPORTED_VERSION;
     else if (job->header_problem ||
              jobq_payload_check(job->header.format, job->body.p, job->body.n) == JOBQ_EPAYLOAD)
-        *outcome = JOBQ_ENDED_UNDECODABLE;
-    if (*outcome != JOBQ_ENDED_UNSTARTED) {
-        if (*outcome == JOBQ_ENDED_UNDECODABLE)
+        *outcome = JOBQ_OUTCOME_UNDECODABLE;
+    if (*outcome != JOBQ_OUTCOME_UNSTARTED) {
+        if (*outcome == JOBQ_OUTCOME_UNDECODABLE)
             copy_last_error(job);
         end.ending = *outcome;
         jobq__retry_decide(&job->policy, &job->counters, &end, jobq__job_store_now(job),
@@ -385,7 +385,7 @@ static int fetch_deliverable_job(reserve_context *ctx)
     ctx->control = ctx->queue->pauses.control;
     for (;;) {
         jobq__disposition disposition = {0};
-        jobq_outcome outcome = JOBQ_ENDED_UNSTARTED;
+        jobq_outcome outcome = JOBQ_OUTCOME_UNSTARTED;
         int rc = choose_queues(ctx), paused;
 
         if (rc > 0 && (rc = ensure_idle_lease(ctx->queue, ctx->lease_ms)) == 0)

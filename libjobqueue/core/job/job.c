@@ -247,7 +247,7 @@ static int check_settle_args(const jobq_job *job, jobq_outcome outcome, int64_t 
     if ((rc = jobq__job_check_open(job, JOBQ_EINVAL)) < 0)
         return rc;
     if ((unsigned)outcome >= JOBQ_OUTCOMES)
-        return jobq__error_set(JOBQ_EINVAL, "ending must be one of JOBQ_ENDED_*, got %d",
+        return jobq__error_set(JOBQ_EINVAL, "ending must be one of JOBQ_OUTCOME_*, got %d",
                                (int)outcome);
     if (delay_ms < -1 || delay_ms > (int64_t)JOBQ__TEN_YEARS_S * 1000)
         return jobq__error_set(JOBQ_EINVAL, "delay must be 0 to 315619200 seconds, got %lld ms",
@@ -285,22 +285,22 @@ int jobq_job_settle(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
 
 int jobq_job_done(jobq_job *job)
 {
-    return jobq_job_settle(job, JOBQ_ENDED_DONE, -1);
+    return jobq_job_settle(job, JOBQ_OUTCOME_DONE, -1);
 }
 
 int jobq_job_retry(jobq_job *job, int64_t delay_ms)
 {
-    return jobq_job_settle(job, JOBQ_ENDED_FAILED, delay_ms);
+    return jobq_job_settle(job, JOBQ_OUTCOME_FAILED, delay_ms);
 }
 
 int jobq_job_release(jobq_job *job, int64_t delay_ms)
 {
-    return jobq_job_settle(job, JOBQ_ENDED_RELEASED, delay_ms);
+    return jobq_job_settle(job, JOBQ_OUTCOME_RELEASED, delay_ms);
 }
 
 int jobq_job_fail(jobq_job *job)
 {
-    return jobq_job_settle(job, JOBQ_ENDED_FAILED_BY_HANDLER, -1);
+    return jobq_job_settle(job, JOBQ_OUTCOME_FAILED_BY_HANDLER, -1);
 }
 
 int jobq_job_extend(jobq_job *job)
@@ -348,18 +348,18 @@ jobq_outcome jobq_job_resolve_outcome(jobq_job *job, jobq_outcome outcome)
     char text[128];
 
     if (interruption == JOBQ_INTERRUPT_NONE ||
-        (outcome != JOBQ_ENDED_DONE && outcome != JOBQ_ENDED_FAILED &&
-         outcome != JOBQ_ENDED_EXITED))
+        (outcome != JOBQ_OUTCOME_DONE && outcome != JOBQ_OUTCOME_FAILED &&
+         outcome != JOBQ_OUTCOME_EXITED))
         return outcome;
     if (interruption == JOBQ_INTERRUPT_STOP)
-        return JOBQ_ENDED_STOPPED;
+        return JOBQ_OUTCOME_STOPPED;
     if (jobq__job_error_is_empty(&job->fault)) {
         jobq__format(text, sizeof(text),
                      "over its time limit of %.6g s; the handler returned too late",
                      (double)job->policy.timeout_ms / 1000);
         jobq_job_set_error(job, NULL, 0, text, strlen(text), NULL, 0, NULL, 0);
     }
-    return JOBQ_ENDED_TIMED_OUT;
+    return JOBQ_OUTCOME_TIMED_OUT;
 }
 
 void jobq_job_set_cooperative(jobq_job *job)

@@ -185,7 +185,7 @@ int jobq_job_execute_fenced(jobq_job *job, const jobq_statement *statement, jobq
  * job->scratch. */
 static void build_done_settlement(jobq_job *job, jobq_settlement *s)
 {
-    const jobq__attempt_end end = {.ending = JOBQ_ENDED_DONE, .delay_ms = -1};
+    const jobq__attempt_end end = {.ending = JOBQ_OUTCOME_DONE, .delay_ms = -1};
     jobq__disposition disposition;
     jobq__buf buf = {0};
 

@@ -48,25 +48,25 @@ const char *jobq_outcome_name(jobq_outcome outcome)
 
 bool jobq__outcome_was_started(jobq_outcome outcome)
 {
-    return outcome != JOBQ_ENDED_UNSTARTED && outcome != JOBQ_ENDED_UNDECODABLE &&
-           outcome != JOBQ_ENDED_UNKNOWN_NAME && outcome != JOBQ_ENDED_UNSUPPORTED_VERSION;
+    return outcome != JOBQ_OUTCOME_UNSTARTED && outcome != JOBQ_OUTCOME_UNDECODABLE &&
+           outcome != JOBQ_OUTCOME_UNKNOWN_NAME && outcome != JOBQ_OUTCOME_UNSUPPORTED_VERSION;
 }
 
 bool jobq__history_is_recorded(jobq_outcome outcome, const jobq_settlement *settlement)
 {
-    if (outcome == JOBQ_ENDED_DONE)
+    if (outcome == JOBQ_OUTCOME_DONE)
         return settlement->keep_ms > 0 && !settlement->keep_tombstone;
-    if (outcome == JOBQ_ENDED_UNKNOWN_NAME || outcome == JOBQ_ENDED_UNSUPPORTED_VERSION)
+    if (outcome == JOBQ_OUTCOME_UNKNOWN_NAME || outcome == JOBQ_OUTCOME_UNSUPPORTED_VERSION)
         return settlement->op == JOBQ_OP_DEAD;
-    return outcome != JOBQ_ENDED_UNSTARTED;
+    return outcome != JOBQ_OUTCOME_UNSTARTED;
 }
 
 const char *jobq_outcome_display_name(jobq_outcome outcome)
 {
-    const bool final = outcome == JOBQ_ENDED_FAILED_BY_HANDLER ||
-                       outcome == JOBQ_ENDED_NOT_RETRYABLE || outcome == JOBQ_ENDED_UNDECODABLE;
+    const bool final = outcome == JOBQ_OUTCOME_FAILED_BY_HANDLER ||
+                       outcome == JOBQ_OUTCOME_NOT_RETRYABLE || outcome == JOBQ_OUTCOME_UNDECODABLE;
 
-    return jobq_outcome_name(final ? JOBQ_ENDED_FAILED : outcome);
+    return jobq_outcome_name(final ? JOBQ_OUTCOME_FAILED : outcome);
 }
 
 /* ---- effective options ----------------------------------------------------------------------- */
@@ -188,9 +188,9 @@ static int reached_limit(const jobq__policy *policy, const jobq_counters *c, job
     if (!tries && !late && !reached(policy->max_crashes, c->crashes) &&
         !reached(policy->max_exceptions, c->exceptions))
         return JOBQ__REASON_NONE;
-    if (last == JOBQ_ENDED_CRASHED || last == JOBQ_ENDED_LEASE_LOST)
+    if (last == JOBQ_OUTCOME_CRASHED || last == JOBQ_OUTCOME_LEASE_LOST)
         return JOBQ__REASON_CRASHED;
-    if (last == JOBQ_ENDED_TIMED_OUT)
+    if (last == JOBQ_OUTCOME_TIMED_OUT)
         return JOBQ__REASON_TIMED_OUT;
     return late ? JOBQ__REASON_DEADLINE_PASSED : JOBQ__REASON_ATTEMPTS_EXHAUSTED;
 }
@@ -199,7 +199,7 @@ int jobq__retry_may_start(const jobq__policy *policy, const jobq_counters *count
                           int *reason_out)
 {
     bool started = counters->failures || counters->crashes || counters->releases;
-    jobq_outcome last = JOBQ_ENDED_FAILED;
+    jobq_outcome last = JOBQ_OUTCOME_FAILED;
     int reason;
 
     if (is_past(policy->expires_at_ms, now_ms) && !started) {
@@ -211,7 +211,7 @@ int jobq__retry_may_start(const jobq__policy *policy, const jobq_counters *count
     /* Limits are normally enforced when an attempt is settled. This check catches crashes that the
      * store counted during a rescue, and limits that have been lowered since. */
     if (counters->crashes && !is_past(policy->retry_until_at_ms, now_ms))
-        last = JOBQ_ENDED_CRASHED;
+        last = JOBQ_OUTCOME_CRASHED;
     reason = reached_limit(policy, counters, last, now_ms);
     if (reason == JOBQ__REASON_NONE)
         return JOBQ__START_RUN;
@@ -410,14 +410,14 @@ static void decide_requeue(decision *d)
 static void decide_final(decision *d)
 {
     static const uint8_t reason[JOBQ_OUTCOMES] = {
-        [JOBQ_ENDED_FAILED_BY_HANDLER] = JOBQ__REASON_FAILED_BY_HANDLER,
-        [JOBQ_ENDED_NOT_RETRYABLE] = JOBQ__REASON_NOT_RETRYABLE,
-        [JOBQ_ENDED_UNDECODABLE] = JOBQ__REASON_UNDECODABLE,
+        [JOBQ_OUTCOME_FAILED_BY_HANDLER] = JOBQ__REASON_FAILED_BY_HANDLER,
+        [JOBQ_OUTCOME_NOT_RETRYABLE] = JOBQ__REASON_NOT_RETRYABLE,
+        [JOBQ_OUTCOME_UNDECODABLE] = JOBQ__REASON_UNDECODABLE,
     };
 
     reset_streaks(d);
-    d->out->counters.failures += d->end->ending != JOBQ_ENDED_UNDECODABLE;
-    d->out->counters.exceptions += d->end->ending == JOBQ_ENDED_NOT_RETRYABLE;
+    d->out->counters.failures += d->end->ending != JOBQ_OUTCOME_UNDECODABLE;
+    d->out->counters.exceptions += d->end->ending == JOBQ_OUTCOME_NOT_RETRYABLE;
     bury(d, reason[d->end->ending]);
 }
 
@@ -437,7 +437,7 @@ static void decide_unknown(decision *d)
         return;
     }
     if (d->policy->unknown_for_ms >= 0 && elapsed >= d->policy->unknown_for_ms) {
-        bury(d, d->end->ending == JOBQ_ENDED_UNKNOWN_NAME ? JOBQ__REASON_UNKNOWN_NAME
+        bury(d, d->end->ending == JOBQ_OUTCOME_UNKNOWN_NAME ? JOBQ__REASON_UNKNOWN_NAME
                                                           : JOBQ__REASON_UNSUPPORTED_VERSION);
         return;
     }
@@ -447,21 +447,21 @@ static void decide_unknown(decision *d)
 }
 
 static void (*const deciders[JOBQ_OUTCOMES])(decision *d) = {
-    [JOBQ_ENDED_DONE] = decide_done,
-    [JOBQ_ENDED_FAILED] = decide_exception,
-    [JOBQ_ENDED_EXITED] = decide_failure,
-    [JOBQ_ENDED_TIMED_OUT] = decide_timeout,
-    [JOBQ_ENDED_CRASHED] = decide_crash,
-    [JOBQ_ENDED_LEASE_LOST] = decide_loss,
-    [JOBQ_ENDED_RELEASED] = decide_release,
-    [JOBQ_ENDED_CLEANUP_FAILED] = decide_exception,
-    [JOBQ_ENDED_STOPPED] = decide_requeue,
-    [JOBQ_ENDED_FAILED_BY_HANDLER] = decide_final,
-    [JOBQ_ENDED_NOT_RETRYABLE] = decide_final,
-    [JOBQ_ENDED_UNDECODABLE] = decide_final,
-    [JOBQ_ENDED_UNKNOWN_NAME] = decide_unknown,
-    [JOBQ_ENDED_UNSUPPORTED_VERSION] = decide_unknown,
-    [JOBQ_ENDED_UNSTARTED] = decide_requeue,
+    [JOBQ_OUTCOME_DONE] = decide_done,
+    [JOBQ_OUTCOME_FAILED] = decide_exception,
+    [JOBQ_OUTCOME_EXITED] = decide_failure,
+    [JOBQ_OUTCOME_TIMED_OUT] = decide_timeout,
+    [JOBQ_OUTCOME_CRASHED] = decide_crash,
+    [JOBQ_OUTCOME_LEASE_LOST] = decide_loss,
+    [JOBQ_OUTCOME_RELEASED] = decide_release,
+    [JOBQ_OUTCOME_CLEANUP_FAILED] = decide_exception,
+    [JOBQ_OUTCOME_STOPPED] = decide_requeue,
+    [JOBQ_OUTCOME_FAILED_BY_HANDLER] = decide_final,
+    [JOBQ_OUTCOME_NOT_RETRYABLE] = decide_final,
+    [JOBQ_OUTCOME_UNDECODABLE] = decide_final,
+    [JOBQ_OUTCOME_UNKNOWN_NAME] = decide_unknown,
+    [JOBQ_OUTCOME_UNSUPPORTED_VERSION] = decide_unknown,
+    [JOBQ_OUTCOME_UNSTARTED] = decide_requeue,
 };
 
 void jobq__retry_decide(const jobq__policy *policy, const jobq_counters *counters,

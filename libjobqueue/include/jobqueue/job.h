@@ -16,21 +16,21 @@ typedef struct jobq_job jobq_job;
 
 /* The outcome of an attempt. */
 #define JOBQ_OUTCOME_LIST(X)                                                                       \
-    X(JOBQ_ENDED_DONE, "done")                           /* the handler returned */                \
-    X(JOBQ_ENDED_FAILED, "failed")                       /* failure: the handler threw */          \
-    X(JOBQ_ENDED_EXITED, "exited")                       /* failure: the handler called exit */    \
-    X(JOBQ_ENDED_TIMED_OUT, "timed_out")                 /* failure: the timeout expired */        \
-    X(JOBQ_ENDED_CRASHED, "crashed")                     /* crash: the process died */             \
-    X(JOBQ_ENDED_LEASE_LOST, "lease_lost")               /* loss: the worker's lease expired */    \
-    X(JOBQ_ENDED_RELEASED, "released")                   /* released; no attempt is charged */     \
-    X(JOBQ_ENDED_CLEANUP_FAILED, "cleanup_failed")       /* failure: a deferred cleanup threw */   \
-    X(JOBQ_ENDED_STOPPED, "stopped")                     /* requeued because of a shutdown */      \
-    X(JOBQ_ENDED_FAILED_BY_HANDLER, "failed_by_handler") /* dead: fail() was called */             \
-    X(JOBQ_ENDED_NOT_RETRYABLE, "not_retryable")         /* dead: non-retryable exception */       \
-    X(JOBQ_ENDED_UNDECODABLE, "undecodable")             /* dead: the payload cannot be decoded */ \
-    X(JOBQ_ENDED_UNKNOWN_NAME, "unknown_name")           /* postponed: no handler for the name */  \
-    X(JOBQ_ENDED_UNSUPPORTED_VERSION, "unsupported_version") /* postponed: unknown version */      \
-    X(JOBQ_ENDED_UNSTARTED, "unstarted")                     /* requeued before it started */
+    X(JOBQ_OUTCOME_DONE, "done")                           /* the handler returned */                \
+    X(JOBQ_OUTCOME_FAILED, "failed")                       /* failure: the handler threw */          \
+    X(JOBQ_OUTCOME_EXITED, "exited")                       /* failure: the handler called exit */    \
+    X(JOBQ_OUTCOME_TIMED_OUT, "timed_out")                 /* failure: the timeout expired */        \
+    X(JOBQ_OUTCOME_CRASHED, "crashed")                     /* crash: the process died */             \
+    X(JOBQ_OUTCOME_LEASE_LOST, "lease_lost")               /* loss: the worker's lease expired */    \
+    X(JOBQ_OUTCOME_RELEASED, "released")                   /* released; no attempt is charged */     \
+    X(JOBQ_OUTCOME_CLEANUP_FAILED, "cleanup_failed")       /* failure: a deferred cleanup threw */   \
+    X(JOBQ_OUTCOME_STOPPED, "stopped")                     /* requeued because of a shutdown */      \
+    X(JOBQ_OUTCOME_FAILED_BY_HANDLER, "failed_by_handler") /* dead: fail() was called */             \
+    X(JOBQ_OUTCOME_NOT_RETRYABLE, "not_retryable")         /* dead: non-retryable exception */       \
+    X(JOBQ_OUTCOME_UNDECODABLE, "undecodable")             /* dead: the payload cannot be decoded */ \
+    X(JOBQ_OUTCOME_UNKNOWN_NAME, "unknown_name")           /* postponed: no handler for the name */  \
+    X(JOBQ_OUTCOME_UNSUPPORTED_VERSION, "unsupported_version") /* postponed: unknown version */      \
+    X(JOBQ_OUTCOME_UNSTARTED, "unstarted")                     /* requeued before it started */
 #define JOBQ__OUTCOME_ENUM(name, word) name,
 typedef enum { JOBQ_OUTCOME_LIST(JOBQ__OUTCOME_ENUM) JOBQ_OUTCOMES } jobq_outcome;
 JOBQ_API const char *jobq_outcome_name(jobq_outcome outcome);

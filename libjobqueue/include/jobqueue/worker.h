@@ -50,7 +50,7 @@ JOBQ_API void jobq_worker_expect_resolved_options(jobq_worker *worker);
  * async_concurrency has no effect.
  *
  * Returns 0 if the handler may run. Returns 1 if the worker did not know the options yet: settle
- * the job as JOBQ_ENDED_UNSTARTED without running it, and it is delivered again in its original
+ * the job as JOBQ_OUTCOME_UNSTARTED without running it, and it is delivered again in its original
  * order. Errors: JOBQ_EINVAL, JOBQ_ENOMEM. @since 0.1 */
 JOBQ_API int jobq_worker_set_resolved_options(jobq_worker *worker, const jobq_job *job,
                                               const jobq_conf *conf);
@@ -209,7 +209,7 @@ JOBQ_API int64_t jobq_worker_counter(const jobq_worker *worker, size_t i, const 
 JOBQ_API const char *jobq_worker_stop_reason(const jobq_worker *worker);
 JOBQ_API int64_t jobq_worker_jobs_run(const jobq_worker *worker);
 
-/* jobq_worker_run implements the worker loop for C programs. The handler returns a JOBQ_ENDED_*
+/* jobq_worker_run implements the worker loop for C programs. The handler returns a JOBQ_OUTCOME_*
  * outcome, or a negative code to fail the attempt with jobq_error_last. A released job is ready
  * again immediately. The return value is ignored if the handler has settled the job.
  *

@@ -136,9 +136,9 @@ static bool retire_if_unsafe(jobq_worker *worker, const jobq_job *job, jobq_outc
         jobq__child_recycle(worker, "a job was interrupted");
         return true;
     }
-    if (outcome == JOBQ_ENDED_CLEANUP_FAILED)
+    if (outcome == JOBQ_OUTCOME_CLEANUP_FAILED)
         jobq__child_recycle(worker, "a deferred cleanup failed");
-    return outcome == JOBQ_ENDED_CLEANUP_FAILED;
+    return outcome == JOBQ_OUTCOME_CLEANUP_FAILED;
 }
 
 /* The order matters. The run entry is cleared first, so that a timeout cannot kill a finished job.
@@ -173,7 +173,7 @@ static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
     jobq__child_check_stdio(worker);
     jobq__child_check_limits(worker, result.ended_mono_ms);
     encode_job_error(child, job, &result);
-    if (job->has_outcome && outcome == JOBQ_ENDED_DONE && jobq_job_is_kept(job))
+    if (job->has_outcome && outcome == JOBQ_OUTCOME_DONE && jobq_job_is_kept(job))
         jobq__child_encode_result(worker, job, &result);
     write_result(worker, &result);
     jobq__slot_end(slot, number);

@@ -87,11 +87,11 @@ jobq_outcome jobq__worker_adjust_outcome(const jobq_worker *worker, const jobq_j
     const jobq_slice thrown = job->fault.class_name;
     const char *name;
 
-    for (size_t i = 0; outcome == JOBQ_ENDED_FAILED && thrown.n > 0 &&
+    for (size_t i = 0; outcome == JOBQ_OUTCOME_FAILED && thrown.n > 0 &&
                        (name = jobq_worker_dont_retry(worker, job, i)) != NULL;
          i++)
         if (jobq__slice_equal(thrown, jobq__slice_text(name)))
-            return JOBQ_ENDED_NOT_RETRYABLE;
+            return JOBQ_OUTCOME_NOT_RETRYABLE;
     return outcome;
 }
 

@@ -29,9 +29,9 @@ static int postpone(jobq_job *job)
 
     jobq_job_set_error(job, NULL, 0, message, strlen(message), NULL, 0, NULL, 0);
     if (may_postpone)
-        jobq_job_settle(job, JOBQ_ENDED_RELEASED, LATER_MS);
+        jobq_job_settle(job, JOBQ_OUTCOME_RELEASED, LATER_MS);
     else
-        jobq_job_settle(job, JOBQ_ENDED_FAILED, -1);
+        jobq_job_settle(job, JOBQ_OUTCOME_FAILED, -1);
     return 0;
 }
 

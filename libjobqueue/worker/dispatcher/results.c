@@ -57,7 +57,7 @@ static void end_by_result(jobq__scheduler *scheduler, jobq__child_state *child,
     if (scheduler->settings->verbose && inflight->ran && !inflight->start_logged)
         jobq__logger_processing(scheduler->logger, inflight->delivery);
     inflight->outcome =
-        message->outcome < JOBQ_OUTCOMES ? (jobq_outcome)message->outcome : JOBQ_ENDED_FAILED;
+        message->outcome < JOBQ_OUTCOMES ? (jobq_outcome)message->outcome : JOBQ_OUTCOME_FAILED;
     /* A retry must not meet the locks, transactions or subprocesses of this attempt. */
     inflight->awaits_exit = message->after_exit;
     if (!inflight->awaits_exit)
@@ -173,14 +173,14 @@ static jobq_outcome classify_death(const jobq__slot *slot, uint64_t number, bool
     uint32_t kind = atomic_load(&slot->kill_kind);
 
     if (kind == JOBQ__KILL_STOP)
-        return JOBQ_ENDED_STOPPED;
+        return JOBQ_OUTCOME_STOPPED;
     if (kind == JOBQ__KILL_TIMEOUT)
-        return atomic_load(&slot->killed) == number ? JOBQ_ENDED_TIMED_OUT : JOBQ_ENDED_STOPPED;
+        return atomic_load(&slot->killed) == number ? JOBQ_OUTCOME_TIMED_OUT : JOBQ_OUTCOME_STOPPED;
     /* A normal exit without a fatal error means that the handler called exit(). With concurrent
      * jobs the caller is unknown, so they all count as crashed. */
     if (!shared && WIFEXITED(atomic_load(&slot->wait_status)) && atomic_load(&slot->fatal_n) == 0)
-        return JOBQ_ENDED_EXITED;
-    return JOBQ_ENDED_CRASHED;
+        return JOBQ_OUTCOME_EXITED;
+    return JOBQ_OUTCOME_CRASHED;
 }
 
 /* Replaces `outcome` by the outcome that the child recorded before it died, if there is one. An
@@ -212,18 +212,18 @@ static void attribute_crash(jobq__scheduler *scheduler, jobq__child_state *child
 
     inflight->ran_us =
         since > 0 && since <= scheduler->now_ms ? (scheduler->now_ms - since) * 1000 : 0;
-    if (outcome == JOBQ_ENDED_TIMED_OUT)
+    if (outcome == JOBQ_OUTCOME_TIMED_OUT)
         jobq__format(text, sizeof(text),
                      "over its time limit of %.6g s; it did not stop and was killed",
                      (double)inflight->delivery->policy.timeout_ms / 1000);
     else
         describe_death(slot, text, sizeof(text));
     outcome = apply_recorded_outcome(scheduler, inflight, run, outcome, text);
-    if (outcome != JOBQ_ENDED_STOPPED && outcome != JOBQ_ENDED_DONE &&
-        outcome != JOBQ_ENDED_RELEASED)
+    if (outcome != JOBQ_OUTCOME_STOPPED && outcome != JOBQ_OUTCOME_DONE &&
+        outcome != JOBQ_OUTCOME_RELEASED)
         jobq__delivery_set_error_message(inflight, text);
     inflight->has_done_statement = jobq__inflight_has_done_statement(scheduler, inflight);
-    inflight->shared = shared && outcome == JOBQ_ENDED_CRASHED;
+    inflight->shared = shared && outcome == JOBQ_OUTCOME_CRASHED;
     jobq__delivery_ran(scheduler, inflight);
     jobq__delivery_end(scheduler, inflight, outcome);
     inflight->counted_in_child = true;

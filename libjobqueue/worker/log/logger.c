@@ -172,21 +172,21 @@ typedef struct {
 } row;
 
 static const row outcomes[JOBQ_OUTCOMES] = {
-    [JOBQ_ENDED_DONE] = {"Processed", "processed", false},
-    [JOBQ_ENDED_FAILED] = {"Failed", "failed", true},
-    [JOBQ_ENDED_EXITED] = {"Failed", "failed", true},
-    [JOBQ_ENDED_TIMED_OUT] = {"Timed out", "timed_out", true},
-    [JOBQ_ENDED_CRASHED] = {"Crashed", "crashed", true},
-    [JOBQ_ENDED_LEASE_LOST] = {"Lease lost", "lease_lost", true},
-    [JOBQ_ENDED_RELEASED] = {"Released", "released", false},
-    [JOBQ_ENDED_CLEANUP_FAILED] = {"Failed", "failed", true},
-    [JOBQ_ENDED_STOPPED] = {"Given back", "given_back", true},
-    [JOBQ_ENDED_FAILED_BY_HANDLER] = {"Failed", "failed", true},
-    [JOBQ_ENDED_NOT_RETRYABLE] = {"Failed", "failed", true},
-    [JOBQ_ENDED_UNDECODABLE] = {"Failed", "failed", true},
-    [JOBQ_ENDED_UNKNOWN_NAME] = {"Failed", "failed", true},
-    [JOBQ_ENDED_UNSUPPORTED_VERSION] = {"Failed", "failed", true},
-    [JOBQ_ENDED_UNSTARTED] = {"Failed", "failed", true},
+    [JOBQ_OUTCOME_DONE] = {"Processed", "processed", false},
+    [JOBQ_OUTCOME_FAILED] = {"Failed", "failed", true},
+    [JOBQ_OUTCOME_EXITED] = {"Failed", "failed", true},
+    [JOBQ_OUTCOME_TIMED_OUT] = {"Timed out", "timed_out", true},
+    [JOBQ_OUTCOME_CRASHED] = {"Crashed", "crashed", true},
+    [JOBQ_OUTCOME_LEASE_LOST] = {"Lease lost", "lease_lost", true},
+    [JOBQ_OUTCOME_RELEASED] = {"Released", "released", false},
+    [JOBQ_OUTCOME_CLEANUP_FAILED] = {"Failed", "failed", true},
+    [JOBQ_OUTCOME_STOPPED] = {"Given back", "given_back", true},
+    [JOBQ_OUTCOME_FAILED_BY_HANDLER] = {"Failed", "failed", true},
+    [JOBQ_OUTCOME_NOT_RETRYABLE] = {"Failed", "failed", true},
+    [JOBQ_OUTCOME_UNDECODABLE] = {"Failed", "failed", true},
+    [JOBQ_OUTCOME_UNKNOWN_NAME] = {"Failed", "failed", true},
+    [JOBQ_OUTCOME_UNSUPPORTED_VERSION] = {"Failed", "failed", true},
+    [JOBQ_OUTCOME_UNSTARTED] = {"Failed", "failed", true},
 };
 
 static const row cancelled = {"Cancelled", "cancelled", true};
@@ -223,7 +223,7 @@ static bool is_summed(jobq__logger *o, const row *as)
     o->window_jobs++;
     if (o->mode == JOBQ__LOG_SUMMARY ||
         (o->mode == JOBQ__LOG_AUTO && (o->busy || o->window_jobs > BUSY_LINES))) {
-        *(as == &outcomes[JOBQ_ENDED_RELEASED] ? &o->summed_released : &o->summed) += 1;
+        *(as == &outcomes[JOBQ_OUTCOME_RELEASED] ? &o->summed_released : &o->summed) += 1;
         return true;
     }
     return false;
@@ -240,7 +240,7 @@ void jobq__logger_ended(jobq__logger *o, const jobq__delivery *h, jobq_outcome o
     if (!o || o->mode == JOBQ__LOG_QUIET || is_summed(o, as))
         return;
     /* In a burst of failures, stack traces must not crowd out the lines of later jobs. */
-    end.with_trace = job_error && as->failure && outcome != JOBQ_ENDED_STOPPED &&
+    end.with_trace = job_error && as->failure && outcome != JOBQ_OUTCOME_STOPPED &&
                      !jobq__output_is_congested(&o->out);
     jobq__buf_reset(&o->line);
     o->formatter->ended(o, &end);
@@ -264,8 +264,8 @@ static void end_window(jobq__logger *o, int64_t mono_ms)
 {
     const int64_t span_ms = mono_ms - o->window_ms;
 
-    sum_up(o, &outcomes[JOBQ_ENDED_DONE], o->summed, span_ms);
-    sum_up(o, &outcomes[JOBQ_ENDED_RELEASED], o->summed_released, span_ms);
+    sum_up(o, &outcomes[JOBQ_OUTCOME_DONE], o->summed, span_ms);
+    sum_up(o, &outcomes[JOBQ_OUTCOME_RELEASED], o->summed_released, span_ms);
     o->busy = o->window_jobs > BUSY_LINES;
     o->summed = o->summed_released = o->window_jobs = 0;
     o->window_ms = mono_ms;

@@ -117,7 +117,7 @@ static void add_outcome(jobq__buf *line, const jobq__log_attempt *end)
 {
     const jobq__disposition *disposition = end->disposition;
 
-    if (end->outcome == JOBQ_ENDED_DONE) {
+    if (end->outcome == JOBQ_OUTCOME_DONE) {
         jobq__buf_addf(line, " %lld ms", (long long)(end->took_ms < 0 ? 0 : end->took_ms));
     } else if (disposition->reason == JOBQ__REASON_CANCELLED && end->took_ms < 0) {
         jobq__buf_adds(line, " before it started");
@@ -130,7 +130,7 @@ static void add_outcome(jobq__buf *line, const jobq__log_attempt *end)
         jobq__text_error(line, end->job_error);
     } else if (disposition->op == JOBQ_OP_REQUEUE) {
         jobq__buf_adds(line, " uncounted: it was stopped");
-    } else if (end->outcome == JOBQ_ENDED_RELEASED) {
+    } else if (end->outcome == JOBQ_OUTCOME_RELEASED) {
         jobq__buf_adds(line, " back in ");
         add_seconds(line, disposition->delay_ms);
     } else {

@@ -76,14 +76,14 @@ static jobq__child_state *choose_child(jobq__scheduler *scheduler, const jobq__i
 static bool end_if_undeliverable(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     if (!inflight->record) {
-        jobq__delivery_end(scheduler, inflight, JOBQ_ENDED_UNSTARTED);
+        jobq__delivery_end(scheduler, inflight, JOBQ_OUTCOME_UNSTARTED);
         return true;
     }
     if (!jobq__message_is_big(inflight) ||
         inflight->record->body.n <= scheduler->worker->shared.body_buffer_size)
         return false;
     jobq__delivery_set_error_message(inflight, "the body is larger than a worker can hand out");
-    jobq__delivery_end(scheduler, inflight, JOBQ_ENDED_FAILED);
+    jobq__delivery_end(scheduler, inflight, JOBQ_OUTCOME_FAILED);
     return true;
 }
 
@@ -227,7 +227,7 @@ void jobq__assign_revoke_all(jobq__scheduler *scheduler)
 void jobq__assign_requeue_held(jobq__scheduler *scheduler)
 {
     while (scheduler->held.first)
-        jobq__delivery_end(scheduler, scheduler->held.first, JOBQ_ENDED_UNSTARTED);
+        jobq__delivery_end(scheduler, scheduler->held.first, JOBQ_OUTCOME_UNSTARTED);
 }
 
 static bool is_paused(const jobq__scheduler *scheduler, const jobq__inflight *inflight)
@@ -250,7 +250,7 @@ void jobq__assign_requeue_paused(jobq__scheduler *scheduler)
     for (inflight = scheduler->held.first; inflight; inflight = other) {
         other = inflight->next;
         if (is_paused(scheduler, inflight))
-            jobq__delivery_end(scheduler, inflight, JOBQ_ENDED_UNSTARTED);
+            jobq__delivery_end(scheduler, inflight, JOBQ_OUTCOME_UNSTARTED);
     }
 }
 
@@ -327,7 +327,7 @@ static void return_prefetched(jobq__scheduler *scheduler)
     for (jobq__inflight *inflight = scheduler->held.first; inflight; inflight = next) {
         next = inflight->next;
         if (!inflight->has_slot)
-            jobq__delivery_end(scheduler, inflight, JOBQ_ENDED_UNSTARTED);
+            jobq__delivery_end(scheduler, inflight, JOBQ_OUTCOME_UNSTARTED);
     }
     scheduler->prefetched_bytes = 0;
     scheduler->yield_until_ms = scheduler->now_ms + jobq__prefetch_window_ms(&scheduler->prefetch);

@@ -227,7 +227,7 @@ static void cancel_assigned(jobq__scheduler *scheduler, jobq__inflight *inflight
     if (!slot)
         return; /* inline handlers read inflight->cancel */
     if (jobq__slot_revoke(slot, number)) {
-        jobq__delivery_end(scheduler, inflight, JOBQ_ENDED_STOPPED);
+        jobq__delivery_end(scheduler, inflight, JOBQ_OUTCOME_STOPPED);
         return;
     }
     jobq__slot_mark(slot, number, JOBQ__MARK_CANCELLED);
@@ -243,7 +243,7 @@ void jobq__control_cancel(jobq__scheduler *scheduler, jobq__inflight *inflight, 
         return;
     inflight->cancel = cancel;
     if (inflight->phase == JOBQ__INFLIGHT_HELD)
-        jobq__delivery_end(scheduler, inflight, JOBQ_ENDED_STOPPED);
+        jobq__delivery_end(scheduler, inflight, JOBQ_OUTCOME_STOPPED);
     else if (inflight->phase == JOBQ__INFLIGHT_ASSIGNED && !inflight->awaits_exit)
         cancel_assigned(scheduler, inflight);
 }

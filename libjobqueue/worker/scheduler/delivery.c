@@ -58,8 +58,8 @@ static jobq_outcome missing_handler_outcome(const jobq__scheduler *scheduler,
     for (size_t i = 0; i < worker->handler_count; i++)
         if (jobq__slice_equal(jobq__slice(worker->handlers[i].name, worker->handlers[i].name_n),
                               name_of(delivery)))
-            return JOBQ_ENDED_UNSUPPORTED_VERSION;
-    return JOBQ_ENDED_UNKNOWN_NAME;
+            return JOBQ_OUTCOME_UNSUPPORTED_VERSION;
+    return JOBQ_OUTCOME_UNKNOWN_NAME;
 }
 
 /* A job written by a newer library is snoozed without a time limit, until a newer worker takes
@@ -76,7 +76,7 @@ static void snooze_newer_format(jobq__scheduler *scheduler, jobq__inflight *infl
                            delivery->id, delivery->name);
     jobq__delivery_set_error_message(inflight,
                                      "the job was written by a newer version of the library");
-    jobq__delivery_end(scheduler, inflight, JOBQ_ENDED_UNSUPPORTED_VERSION);
+    jobq__delivery_end(scheduler, inflight, JOBQ_OUTCOME_UNSUPPORTED_VERSION);
 }
 
 /* Lets clients that wait for the result see why there is none. */
@@ -98,7 +98,7 @@ static void bury_at_start(jobq__scheduler *scheduler, jobq__inflight *inflight, 
         set_result_error(scheduler, inflight, JOBQ__DROPPED_TEXT);
     if (reason == JOBQ__REASON_CRASHED)
         jobq__delivery_set_error_message(inflight, JOBQ__LOST_TEXT);
-    jobq__delivery_end(scheduler, inflight, JOBQ_ENDED_UNSTARTED);
+    jobq__delivery_end(scheduler, inflight, JOBQ_OUTCOME_UNSTARTED);
 }
 
 /* The resolver's handler may allow more attempts than the worker does. The worker's crash limit
@@ -125,13 +125,13 @@ static void decide_start(jobq__scheduler *scheduler, jobq__inflight *inflight, i
         snooze_newer_format(scheduler, inflight);
     } else if (header_problem != 0) {
         jobq__delivery_set_error_message(inflight, jobq_error_message(jobq_error_last()));
-        jobq__delivery_end(scheduler, inflight, JOBQ_ENDED_UNDECODABLE);
+        jobq__delivery_end(scheduler, inflight, JOBQ_OUTCOME_UNDECODABLE);
     } else if (how != JOBQ__START_RUN && !awaits_handler_limits(inflight, reason)) {
         bury_at_start(scheduler, inflight, how, reason);
     } else if (delivery->handler < 0 && !scheduler->worker->has_resolver) {
         jobq__delivery_end(scheduler, inflight, missing_handler_outcome(scheduler, delivery));
     } else if (!jobq__hooks_are_run(scheduler, delivery)) {
-        jobq__delivery_end(scheduler, inflight, JOBQ_ENDED_DONE);
+        jobq__delivery_end(scheduler, inflight, JOBQ_OUTCOME_DONE);
     }
 }
 
@@ -238,12 +238,12 @@ void jobq__delivery_decide(jobq__scheduler *scheduler, jobq__inflight *inflight)
 
     if (inflight->decided)
         return;
-    if (inflight->outcome == JOBQ_ENDED_UNKNOWN_NAME ||
-        inflight->outcome == JOBQ_ENDED_UNSUPPORTED_VERSION)
+    if (inflight->outcome == JOBQ_OUTCOME_UNKNOWN_NAME ||
+        inflight->outcome == JOBQ_OUTCOME_UNSUPPORTED_VERSION)
         end.handler_exists_elsewhere = jobq__scheduler_peer_has_handler(scheduler, delivery);
     jobq__retry_decide(
         &delivery->policy, &delivery->counters, &end, jobq__scheduler_store_now(scheduler),
-        inflight->outcome == JOBQ_ENDED_DONE ? 0 : jobq__rng_unit(), &inflight->disposition);
+        inflight->outcome == JOBQ_OUTCOME_DONE ? 0 : jobq__rng_unit(), &inflight->disposition);
     inflight->decided = true;
 }
 
@@ -301,9 +301,9 @@ static void set_missing_handler_error(jobq__inflight *inflight)
 {
     if (inflight->job_error.n > 0 || inflight->disposition.op != JOBQ_OP_DEAD)
         return;
-    if (inflight->outcome == JOBQ_ENDED_UNKNOWN_NAME)
+    if (inflight->outcome == JOBQ_OUTCOME_UNKNOWN_NAME)
         jobq__delivery_set_error_message(inflight, "no handler of that name was found in time");
-    else if (inflight->outcome == JOBQ_ENDED_UNSUPPORTED_VERSION)
+    else if (inflight->outcome == JOBQ_OUTCOME_UNSUPPORTED_VERSION)
         jobq__delivery_set_error_message(inflight, "no handler of that version was found in time");
 }
 
@@ -358,27 +358,27 @@ void jobq__delivery_settlement(jobq__scheduler *scheduler, jobq__inflight *infli
 
 /* The counter that each outcome increments; -1 = none. */
 static const int counter_of[JOBQ_OUTCOMES] = {
-    [JOBQ_ENDED_DONE] = JOBQ__COUNT_DONE,
-    [JOBQ_ENDED_FAILED] = JOBQ__COUNT_FAILED,
-    [JOBQ_ENDED_EXITED] = JOBQ__COUNT_FAILED,
-    [JOBQ_ENDED_TIMED_OUT] = JOBQ__COUNT_TIMED_OUT,
-    [JOBQ_ENDED_CRASHED] = JOBQ__COUNT_CRASHED,
-    [JOBQ_ENDED_LEASE_LOST] = -1,
-    [JOBQ_ENDED_RELEASED] = JOBQ__COUNT_RELEASED,
-    [JOBQ_ENDED_CLEANUP_FAILED] = JOBQ__COUNT_CLEANUP_FAILED,
-    [JOBQ_ENDED_STOPPED] = -1, /* the master counts drain timeouts */
-    [JOBQ_ENDED_FAILED_BY_HANDLER] = JOBQ__COUNT_FAILED,
-    [JOBQ_ENDED_NOT_RETRYABLE] = JOBQ__COUNT_FAILED,
-    [JOBQ_ENDED_UNDECODABLE] = JOBQ__COUNT_FAILED,
-    [JOBQ_ENDED_UNKNOWN_NAME] = -1,
-    [JOBQ_ENDED_UNSUPPORTED_VERSION] = -1,
-    [JOBQ_ENDED_UNSTARTED] = -1,
+    [JOBQ_OUTCOME_DONE] = JOBQ__COUNT_DONE,
+    [JOBQ_OUTCOME_FAILED] = JOBQ__COUNT_FAILED,
+    [JOBQ_OUTCOME_EXITED] = JOBQ__COUNT_FAILED,
+    [JOBQ_OUTCOME_TIMED_OUT] = JOBQ__COUNT_TIMED_OUT,
+    [JOBQ_OUTCOME_CRASHED] = JOBQ__COUNT_CRASHED,
+    [JOBQ_OUTCOME_LEASE_LOST] = -1,
+    [JOBQ_OUTCOME_RELEASED] = JOBQ__COUNT_RELEASED,
+    [JOBQ_OUTCOME_CLEANUP_FAILED] = JOBQ__COUNT_CLEANUP_FAILED,
+    [JOBQ_OUTCOME_STOPPED] = -1, /* the master counts drain timeouts */
+    [JOBQ_OUTCOME_FAILED_BY_HANDLER] = JOBQ__COUNT_FAILED,
+    [JOBQ_OUTCOME_NOT_RETRYABLE] = JOBQ__COUNT_FAILED,
+    [JOBQ_OUTCOME_UNDECODABLE] = JOBQ__COUNT_FAILED,
+    [JOBQ_OUTCOME_UNKNOWN_NAME] = -1,
+    [JOBQ_OUTCOME_UNSUPPORTED_VERSION] = -1,
+    [JOBQ_OUTCOME_UNSTARTED] = -1,
 };
 
 static bool is_failure(jobq_outcome outcome)
 {
-    return outcome <= JOBQ_ENDED_CRASHED ? outcome != JOBQ_ENDED_DONE
-                                         : outcome == JOBQ_ENDED_CLEANUP_FAILED;
+    return outcome <= JOBQ_OUTCOME_CRASHED ? outcome != JOBQ_OUTCOME_DONE
+                                         : outcome == JOBQ_OUTCOME_CLEANUP_FAILED;
 }
 
 static void count(jobq__scheduler *scheduler, const jobq__inflight *inflight)
@@ -406,9 +406,9 @@ static void emit_events(jobq__scheduler *scheduler, const jobq__inflight *inflig
         jobq__event_queue_add_for_job(scheduler, "job.lease_lost", inflight, took_ms, job_error);
         return;
     }
-    if (inflight->outcome == JOBQ_ENDED_TIMED_OUT)
+    if (inflight->outcome == JOBQ_OUTCOME_TIMED_OUT)
         jobq__event_queue_add_for_job(scheduler, "job.timed_out", inflight, took_ms, job_error);
-    else if (inflight->outcome == JOBQ_ENDED_CRASHED)
+    else if (inflight->outcome == JOBQ_OUTCOME_CRASHED)
         jobq__event_queue_add_for_job(scheduler, "job.crashed", inflight, took_ms, job_error);
     if (inflight->disposition.op == JOBQ_OP_RETRY && is_failure(inflight->outcome))
         jobq__event_queue_add_for_job(scheduler, "job.retrying", inflight, took_ms, job_error);
@@ -417,7 +417,7 @@ static void emit_events(jobq__scheduler *scheduler, const jobq__inflight *inflig
 static void log_snoozed(jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     const jobq__delivery *delivery = inflight->delivery;
-    bool version = inflight->outcome == JOBQ_ENDED_UNSUPPORTED_VERSION;
+    bool version = inflight->outcome == JOBQ_OUTCOME_UNSUPPORTED_VERSION;
 
     if (inflight->disposition.op != JOBQ_OP_RETRY || inflight->job_error.n > 0 ||
         !jobq__scheduler_should_log(scheduler, version ? "version" : "unknown", name_of(delivery)))
@@ -432,8 +432,8 @@ static void log_snoozed(jobq__scheduler *scheduler, const jobq__inflight *inflig
 static void report_outcome(jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     int64_t took_ms = inflight->ran_us < 0 ? -1 : inflight->ran_us / 1000;
-    bool snoozed = inflight->outcome == JOBQ_ENDED_UNKNOWN_NAME ||
-                   inflight->outcome == JOBQ_ENDED_UNSUPPORTED_VERSION;
+    bool snoozed = inflight->outcome == JOBQ_OUTCOME_UNKNOWN_NAME ||
+                   inflight->outcome == JOBQ_OUTCOME_UNSUPPORTED_VERSION;
     jobq__job_error job_error = read_job_error(scheduler, inflight);
 
     if (snoozed && inflight->status == 0)
@@ -457,7 +457,7 @@ static bool retry_without_details(jobq__inflight *inflight)
 /* Jobs that never started are reported only if they died. */
 static bool is_silent(const jobq__inflight *inflight)
 {
-    return inflight->outcome == JOBQ_ENDED_UNSTARTED && inflight->disposition.op != JOBQ_OP_DEAD;
+    return inflight->outcome == JOBQ_OUTCOME_UNSTARTED && inflight->disposition.op != JOBQ_OP_DEAD;
 }
 
 static void count_settlement(jobq__scheduler *scheduler, const jobq__inflight *inflight)
@@ -484,14 +484,14 @@ static void report_settlement(jobq__scheduler *scheduler, const jobq__inflight *
  * outcome. */
 static void mark_done(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
-    if (inflight->outcome != JOBQ_ENDED_DONE)
+    if (inflight->outcome != JOBQ_OUTCOME_DONE)
         jobq__logger_error(scheduler->logger,
                            "job %s (\"%s\") was ended as done by its own statement; that its "
                            "attempt ended as %s changes nothing",
                            inflight->delivery->id, inflight->delivery->name,
                            jobq_outcome_display_name(inflight->outcome));
     inflight->status = 0;
-    inflight->outcome = JOBQ_ENDED_DONE;
+    inflight->outcome = JOBQ_OUTCOME_DONE;
     inflight->job_error = jobq__slice(NULL, 0);
     inflight->disposition =
         (jobq__disposition){.op = JOBQ_OP_DONE, .counters = inflight->delivery->counters};

@@ -116,8 +116,8 @@ void jobq__hooks_died(jobq__scheduler *scheduler, const jobq__inflight *inflight
 
 static bool is_snoozed(const jobq__inflight *inflight)
 {
-    return inflight->outcome == JOBQ_ENDED_UNKNOWN_NAME ||
-           inflight->outcome == JOBQ_ENDED_UNSUPPORTED_VERSION;
+    return inflight->outcome == JOBQ_OUTCOME_UNKNOWN_NAME ||
+           inflight->outcome == JOBQ_OUTCOME_UNSUPPORTED_VERSION;
 }
 
 /* ---- running hooks --------------------------------------------------------------------------- */
@@ -185,7 +185,7 @@ void jobq__hooks_record_poll(jobq__scheduler *scheduler, const jobq_exchange *x,
 
 static bool will_need_hook(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
-    if (inflight->delivery->hook || inflight->outcome == JOBQ_ENDED_DONE || is_snoozed(inflight))
+    if (inflight->delivery->hook || inflight->outcome == JOBQ_OUTCOME_DONE || is_snoozed(inflight))
         return false;
     jobq__delivery_decide(scheduler, inflight);
     return needs_hook(scheduler, inflight);
@@ -309,7 +309,7 @@ static void record_retry(jobq__scheduler *scheduler, const jobq__inflight *infli
     if (is_snoozed(inflight)) /* this worker cannot run it */
         return;
     expect(scheduler, inflight->disposition.delay_ms);
-    if (inflight->status == 0 && inflight->outcome != JOBQ_ENDED_RELEASED)
+    if (inflight->status == 0 && inflight->outcome != JOBQ_OUTCOME_RELEASED)
         log_retry(scheduler, inflight);
 }
 

@@ -186,7 +186,7 @@ void jobq__interim_complete(jobq__scheduler *scheduler, jobq__inflight *inflight
         if (is_key || !jobq__inflight_has_done_statement(scheduler, inflight))
             jobq__scheduler_lose(scheduler, inflight);
     } else if (is_key) {
-        jobq__delivery_end(scheduler, inflight, JOBQ_ENDED_UNSTARTED);
+        jobq__delivery_end(scheduler, inflight, JOBQ_OUTCOME_UNSTARTED);
     }
 }
 
@@ -258,7 +258,7 @@ bool jobq__inflight_has_done_statement(const jobq__scheduler *scheduler,
 bool jobq__inflight_done_by_statement(const jobq__inflight *inflight)
 {
     return inflight->has_done_statement && inflight->status == JOBQ_ELEASE &&
-           (inflight->outcome == JOBQ_ENDED_DONE || (!inflight->lost && !inflight->maybe_settled));
+           (inflight->outcome == JOBQ_OUTCOME_DONE || (!inflight->lost && !inflight->maybe_settled));
 }
 
 /* ---- metrics --------------------------------------------------------------------------------- */

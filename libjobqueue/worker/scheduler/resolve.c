@@ -75,7 +75,7 @@ static void cache_policy(jobq__scheduler *scheduler, const jobq__delivery *deliv
 
 bool jobq__resolve_can_requeue(const jobq__inflight *inflight, jobq_outcome outcome)
 {
-    return inflight->delivery->policy.unresolved && outcome == JOBQ_ENDED_UNSTARTED &&
+    return inflight->delivery->policy.unresolved && outcome == JOBQ_OUTCOME_UNSTARTED &&
            inflight->record && !inflight->lost && inflight->cancel == JOBQ_CANCEL_NONE;
 }
 

@@ -403,7 +403,7 @@ static int64_t count_results(const jobq__scheduler *scheduler)
 
     for (const jobq__inflight *inflight = scheduler->ended.first; inflight;
          inflight = inflight->next)
-        n += inflight->outcome != JOBQ_ENDED_UNSTARTED;
+        n += inflight->outcome != JOBQ_OUTCOME_UNSTARTED;
     return n;
 }
 

@@ -81,7 +81,7 @@ PyObject *core_job_release(core_job *self, PyObject *args, PyObject *kwargs)
         (delay && !core_seconds(delay, "delay", &ms)) || !require_undecided(self, "release")) {
         return NULL;
     }
-    return set_outcome(self, JOBQ_ENDED_RELEASED, ms);
+    return set_outcome(self, JOBQ_OUTCOME_RELEASED, ms);
 }
 
 /* Records an exception or a plain message as the job's error. */
@@ -142,13 +142,13 @@ PyObject *core_job_fail(core_job *self, PyObject *args, PyObject *kwargs)
     if (!require_undecided(self, "fail") || !record_error(self, reason)) {
         return NULL;
     }
-    return set_outcome(self, JOBQ_ENDED_FAILED_BY_HANDLER, -1);
+    return set_outcome(self, JOBQ_OUTCOME_FAILED_BY_HANDLER, -1);
 }
 
 PyObject *core_job_delete(core_job *self, PyObject *unused)
 {
     (void)unused;
-    return require_undecided(self, "delete") ? set_outcome(self, JOBQ_ENDED_DONE, -1) : NULL;
+    return require_undecided(self, "delete") ? set_outcome(self, JOBQ_OUTCOME_DONE, -1) : NULL;
 }
 
 static bool require_reserved(core_job *self, const char *method)
@@ -173,7 +173,7 @@ PyObject *core_job_done(core_job *self, PyObject *args, PyObject *kwargs)
         !require_reserved(self, "done") || !core_job_keep_result(self, result)) {
         return NULL;
     }
-    return set_outcome(self, JOBQ_ENDED_DONE, -1);
+    return set_outcome(self, JOBQ_OUTCOME_DONE, -1);
 }
 
 PyObject *core_job_retry(core_job *self, PyObject *args, PyObject *kwargs)
@@ -191,5 +191,5 @@ PyObject *core_job_retry(core_job *self, PyObject *args, PyObject *kwargs)
     if (!require_reserved(self, "retry") || (error != Py_None && !record_error(self, error))) {
         return NULL;
     }
-    return set_outcome(self, JOBQ_ENDED_FAILED, ms);
+    return set_outcome(self, JOBQ_OUTCOME_FAILED, ms);
 }

@@ -23,7 +23,7 @@ static bool bury(core_queue *self, jobq_job *job)
         static const char name[] = "jobqueue.PayloadError";
         jobq_job_set_error(job, name, sizeof(name) - 1, PyBytes_AsString(bytes),
                            (size_t)PyBytes_Size(bytes), NULL, 0, NULL, 0);
-        CORE_CALL(self, rc, jobq_job_settle(job, JOBQ_ENDED_UNDECODABLE, -1));
+        CORE_CALL(self, rc, jobq_job_settle(job, JOBQ_OUTCOME_UNDECODABLE, -1));
         (void)rc; /* if the lease was lost, the next owner buries the job */
     }
     Py_XDECREF(bytes);

@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 
 Call = Callable[..., Any]
 _MISSING: Any = object()
-_EVENT_OF_END = {_core.ENDED_RELEASED: "job.released", _core.ENDED_DONE: "job.processed"}
+_EVENT_OF_END = {_core.OUTCOME_RELEASED: "job.released", _core.OUTCOME_DONE: "job.processed"}
 
 
 def _is_awaitable(value: Any) -> bool:
@@ -213,7 +213,7 @@ class Attempt:
         self.problem = problem
         self.handler: Call | None = None
         self.failure_hook: Call | None = None
-        self.ending = _core.ENDED_DONE
+        self.ending = _core.OUTCOME_DONE
         self.delay_ms = -1
         self.error: BaseException | None = None
         self.decided = False
@@ -300,17 +300,17 @@ class Attempt:
 
     def _end_by(self, error: BaseException, kind: int) -> None:
         if isinstance(error, PayloadError) and error.misfit:
-            self._end(_core.ENDED_UNDECODABLE)
+            self._end(_core.OUTCOME_UNDECODABLE)
         elif kind == _core.INTERRUPT_TIMEOUT and self._is_ours(error, JobTimeout):
-            self._end(_core.ENDED_TIMED_OUT)
+            self._end(_core.OUTCOME_TIMED_OUT)
         elif kind == _core.INTERRUPT_STOP and self._is_ours(error, JobStop):
-            self._end(_core.ENDED_STOPPED)
+            self._end(_core.OUTCOME_STOPPED)
         elif self._is_not_retryable(error):
-            self._end(_core.ENDED_NOT_RETRYABLE)
+            self._end(_core.OUTCOME_NOT_RETRYABLE)
         elif isinstance(error, RetryAfter):
-            self._end(_core.ENDED_FAILED, int(error.seconds * 1000 + 0.5))
+            self._end(_core.OUTCOME_FAILED, int(error.seconds * 1000 + 0.5))
         else:
-            self._end(_core.ENDED_FAILED)
+            self._end(_core.OUTCOME_FAILED)
 
     @staticmethod
     def _is_ours(error: BaseException, kind: type[BaseException]) -> bool:
@@ -346,7 +346,7 @@ class Attempt:
         if not self._take_decision():
             said = f": {error.code}" if isinstance(error.code, str) and error.code else ""
             self.job._set_error(text + said)
-            self._end(_core.ENDED_EXITED)
+            self._end(_core.OUTCOME_EXITED)
 
     # ---- steps -------------------------------------------------------------------------------
 
@@ -356,7 +356,7 @@ class Attempt:
             return True
         self.job._set_error(self.problem)
         memory = isinstance(self.problem, MemoryError)
-        self._end(_core.ENDED_FAILED if memory else _core.ENDED_UNDECODABLE)
+        self._end(_core.OUTCOME_FAILED if memory else _core.OUTCOME_UNDECODABLE)
         return False
 
     def _find(self) -> bool:
@@ -373,7 +373,7 @@ class Attempt:
                 done, may_run = self.runner.call(self._use_resolved, found)
                 return self._conclude(done, may_run) and bool(may_run)
         known = any(handler.name == self.job.name for handler in worker._handlers)
-        self._end(_core.ENDED_UNSUPPORTED_VERSION if known else _core.ENDED_UNKNOWN_NAME)
+        self._end(_core.OUTCOME_UNSUPPORTED_VERSION if known else _core.OUTCOME_UNKNOWN_NAME)
         return False
 
     def _use_resolved(self, handler: Any) -> bool:
@@ -383,7 +383,7 @@ class Attempt:
         options: dict[str, Any] = {}
         if isinstance(handler, Task):
             if handler.version != self.job.version and not isinstance(self, Hook):
-                self._end(_core.ENDED_UNSUPPORTED_VERSION)
+                self._end(_core.OUTCOME_UNSUPPORTED_VERSION)
                 return False
             self.failure_hook, concurrent, options = split_options(
                 handler.name, handler.function, handler.options
@@ -396,7 +396,7 @@ class Attempt:
                 "register the task to use async_concurrency",
                 self.job.name,
             )
-        self._end(_core.ENDED_UNSTARTED)
+        self._end(_core.OUTCOME_UNSTARTED)
         return False
 
     def _event(self, name: str, data: dict[str, Any] | None = None) -> Event:
@@ -485,7 +485,7 @@ class Attempt:
         listeners = self.worker._listeners.get(name or "", ())
         if not name or not listeners:
             return (), None
-        if self.ending == _core.ENDED_RELEASED:
+        if self.ending == _core.OUTCOME_RELEASED:
             data["delay"] = max(self.delay_ms, 0) / 1000
         return listeners, self._event(name, data)
 
@@ -512,8 +512,8 @@ class Attempt:
             self.job._set_error(error)
             report("a deferred cleanup", error)
         self._retire("a deferred cleanup failed")
-        if self.ending in (_core.ENDED_DONE, _core.ENDED_RELEASED, _core.ENDED_FAILED):
-            self._end(_core.ENDED_CLEANUP_FAILED)
+        if self.ending in (_core.OUTCOME_DONE, _core.OUTCOME_RELEASED, _core.OUTCOME_FAILED):
+            self._end(_core.OUTCOME_CLEANUP_FAILED)
 
     def _go_back(self, folder: str | None) -> None:
         """Restores the working directory, so that chdir() does not affect the next job."""

@@ -84,7 +84,7 @@ static int64_t reserve_and_fail(fixture *f)
         rc = jobq_job_retry(job, 0);
         if (rc < 0) {
             jobq__alloc_fail_at(0, 0);
-            jobq_job_settle(job, JOBQ_ENDED_UNSTARTED, -1);
+            jobq_job_settle(job, JOBQ_OUTCOME_UNSTARTED, -1);
         }
     }
     jobq_job_free(job);
@@ -150,7 +150,7 @@ static int64_t track(fixture *f)
     jobq_info_free(info);
     if (rc < 0 && job) {
         jobq__alloc_fail_at(0, 0);
-        jobq_job_settle(job, JOBQ_ENDED_UNSTARTED, -1);
+        jobq_job_settle(job, JOBQ_OUTCOME_UNSTARTED, -1);
     }
     jobq_job_free(job);
     jobq_message_free(m);

@@ -310,7 +310,7 @@ static void cancels_reserved_jobs(void **state)
     job = reserve(queue);
     snprintf(id, sizeof(id), "%s", jobq_job_id(job));
     assert_ok(jobq_queue_cancel(queue, id, strlen(id), true));
-    assert_ok(jobq_job_settle(job, JOBQ_ENDED_UNSTARTED, -1)); /* without polling */
+    assert_ok(jobq_job_settle(job, JOBQ_OUTCOME_UNSTARTED, -1)); /* without polling */
     jobq_job_free(job);
     assert_null(reserve(queue));
     assert_int_equal(stat(queue, JOBQ_STAT_DEAD), 2);
@@ -374,7 +374,7 @@ static void takes_nothing_from_paused_queues(void **state)
     jobq__clock_shift(600, 600); /* polled about twice a second while all queues are paused */
     job = reserve(queue);
     assert_non_null(job);
-    assert_ok(jobq_job_settle(job, JOBQ_ENDED_UNSTARTED, -1));
+    assert_ok(jobq_job_settle(job, JOBQ_OUTCOME_UNSTARTED, -1));
     jobq_job_free(job);
     assert_int_equal(assert_ok(jobq_queue_reserve(queue, both, 1, 1000, &job)), 0);
     assert_ok(jobq_queue_pause(queue, NULL, 0, 5000)); /* detected in the next fetch reply */

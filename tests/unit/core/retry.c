@@ -36,7 +36,7 @@ static const struct {
     {"D1 done",
      DEFAULTS,
      {.failures = 2},
-     JOBQ_ENDED_DONE,
+     JOBQ_OUTCOME_DONE,
      -1,
      false,
      JOBQ_OP_DONE,
@@ -46,7 +46,7 @@ static const struct {
     {"C4 done resets losses",
      DEFAULTS,
      {.losses = 4},
-     JOBQ_ENDED_DONE,
+     JOBQ_OUTCOME_DONE,
      -1,
      false,
      JOBQ_OP_DONE,
@@ -57,7 +57,7 @@ static const struct {
     {"E1 first failure waits 10",
      DEFAULTS,
      {0},
-     JOBQ_ENDED_FAILED,
+     JOBQ_OUTCOME_FAILED,
      -1,
      false,
      JOBQ_OP_RETRY,
@@ -67,7 +67,7 @@ static const struct {
     {"E1 second failure waits 60",
      DEFAULTS,
      {.failures = 1},
-     JOBQ_ENDED_FAILED,
+     JOBQ_OUTCOME_FAILED,
      -1,
      false,
      JOBQ_OP_RETRY,
@@ -77,7 +77,7 @@ static const struct {
     {"E1 last entry repeats",
      {0, 0, 0, 0, 0, 0, false},
      {.failures = 8},
-     JOBQ_ENDED_FAILED,
+     JOBQ_OUTCOME_FAILED,
      -1,
      false,
      JOBQ_OP_RETRY,
@@ -87,7 +87,7 @@ static const struct {
     {"E1 not indexed by releases",
      DEFAULTS,
      {.releases = 50},
-     JOBQ_ENDED_FAILED,
+     JOBQ_OUTCOME_FAILED,
      -1,
      false,
      JOBQ_OP_RETRY,
@@ -97,7 +97,7 @@ static const struct {
     {"E1 not indexed by crashes when it throws",
      {9, 9, 0, 0, 0, 0, false},
      {.crashes = 2},
-     JOBQ_ENDED_FAILED,
+     JOBQ_OUTCOME_FAILED,
      -1,
      false,
      JOBQ_OP_RETRY,
@@ -107,7 +107,7 @@ static const struct {
     {"E2 RetryAfter carries its delay",
      DEFAULTS,
      {0},
-     JOBQ_ENDED_FAILED,
+     JOBQ_OUTCOME_FAILED,
      1234,
      false,
      JOBQ_OP_RETRY,
@@ -117,7 +117,7 @@ static const struct {
     {"E2 RetryAfter of zero",
      DEFAULTS,
      {0},
-     JOBQ_ENDED_FAILED,
+     JOBQ_OUTCOME_FAILED,
      0,
      false,
      JOBQ_OP_RETRY,
@@ -127,7 +127,7 @@ static const struct {
     {"C4 tries reached",
      DEFAULTS,
      {.failures = 2},
-     JOBQ_ENDED_FAILED,
+     JOBQ_OUTCOME_FAILED,
      -1,
      false,
      JOBQ_OP_DEAD,
@@ -137,7 +137,7 @@ static const struct {
     {"C4 tries count crashes too",
      DEFAULTS,
      {.failures = 1, .crashes = 1},
-     JOBQ_ENDED_FAILED,
+     JOBQ_OUTCOME_FAILED,
      -1,
      false,
      JOBQ_OP_DEAD,
@@ -147,7 +147,7 @@ static const struct {
     {"C4 tries 1",
      {1, 3, 0, 0, 0, 0, false},
      {0},
-     JOBQ_ENDED_FAILED,
+     JOBQ_OUTCOME_FAILED,
      5,
      false,
      JOBQ_OP_DEAD,
@@ -157,7 +157,7 @@ static const struct {
     {"C4 tries 0 is no limit",
      {0, 0, 0, 0, 0, 0, false},
      {.failures = 1000000},
-     JOBQ_ENDED_FAILED,
+     JOBQ_OUTCOME_FAILED,
      -1,
      false,
      JOBQ_OP_RETRY,
@@ -167,7 +167,7 @@ static const struct {
     {"B062 counters far beyond 32 bits",
      {0, 0, 0, 0, 0, 0, false},
      {.releases = 5000000000},
-     JOBQ_ENDED_RELEASED,
+     JOBQ_OUTCOME_RELEASED,
      0,
      false,
      JOBQ_OP_RETRY,
@@ -177,7 +177,7 @@ static const struct {
     {"D4 exit is a failure, no throw",
      DEFAULTS,
      {0},
-     JOBQ_ENDED_EXITED,
+     JOBQ_OUTCOME_EXITED,
      -1,
      false,
      JOBQ_OP_RETRY,
@@ -187,7 +187,7 @@ static const struct {
     {"D1 failed cleanup is a failure",
      DEFAULTS,
      {0},
-     JOBQ_ENDED_CLEANUP_FAILED,
+     JOBQ_OUTCOME_CLEANUP_FAILED,
      -1,
      false,
      JOBQ_OP_RETRY,
@@ -197,7 +197,7 @@ static const struct {
     {"C4 a failure resets losses and parks",
      DEFAULTS,
      {.losses = 3, .parks = 2, .parked_since_ms = 5},
-     JOBQ_ENDED_FAILED,
+     JOBQ_OUTCOME_FAILED,
      -1,
      false,
      JOBQ_OP_RETRY,
@@ -208,7 +208,7 @@ static const struct {
     {"E2 max_exceptions reached",
      {9, 3, 2, 0, 0, 0, false},
      {.failures = 4, .exceptions = 1},
-     JOBQ_ENDED_FAILED,
+     JOBQ_OUTCOME_FAILED,
      -1,
      false,
      JOBQ_OP_DEAD,
@@ -218,7 +218,7 @@ static const struct {
     {"E2 max_exceptions counts throws only",
      {9, 3, 2, 0, 0, 0, false},
      {.failures = 1, .exceptions = 1},
-     JOBQ_ENDED_EXITED,
+     JOBQ_OUTCOME_EXITED,
      -1,
      false,
      JOBQ_OP_RETRY,
@@ -228,7 +228,7 @@ static const struct {
     {"E2 retry_until passed",
      {0, 3, 0, 0, NOW, 0, false},
      {0},
-     JOBQ_ENDED_FAILED,
+     JOBQ_OUTCOME_FAILED,
      -1,
      false,
      JOBQ_OP_DEAD,
@@ -238,7 +238,7 @@ static const struct {
     {"E2 retry_until not yet",
      {0, 3, 0, 0, NOW + 1, 0, false},
      {0},
-     JOBQ_ENDED_FAILED,
+     JOBQ_OUTCOME_FAILED,
      -1,
      false,
      JOBQ_OP_RETRY,
@@ -248,7 +248,7 @@ static const struct {
     {"E2 not retryable",
      DEFAULTS,
      {0},
-     JOBQ_ENDED_NOT_RETRYABLE,
+     JOBQ_OUTCOME_NOT_RETRYABLE,
      -1,
      false,
      JOBQ_OP_DEAD,
@@ -259,7 +259,7 @@ static const struct {
     {"I2 time limit is a failure",
      DEFAULTS,
      {0},
-     JOBQ_ENDED_TIMED_OUT,
+     JOBQ_OUTCOME_TIMED_OUT,
      -1,
      false,
      JOBQ_OP_RETRY,
@@ -269,7 +269,7 @@ static const struct {
     {"I2 fail_on_timeout",
      {3, 3, 0, 0, 0, 0, true},
      {0},
-     JOBQ_ENDED_TIMED_OUT,
+     JOBQ_OUTCOME_TIMED_OUT,
      -1,
      false,
      JOBQ_OP_DEAD,
@@ -279,7 +279,7 @@ static const struct {
     {"F2 last attempt timed out",
      DEFAULTS,
      {.failures = 2},
-     JOBQ_ENDED_TIMED_OUT,
+     JOBQ_OUTCOME_TIMED_OUT,
      -1,
      false,
      JOBQ_OP_DEAD,
@@ -289,7 +289,7 @@ static const struct {
     {"F2 last attempt crashed",
      DEFAULTS,
      {.failures = 2},
-     JOBQ_ENDED_CRASHED,
+     JOBQ_OUTCOME_CRASHED,
      -1,
      false,
      JOBQ_OP_DEAD,
@@ -299,7 +299,7 @@ static const struct {
     {"F2 crash beats retry_until",
      {3, 3, 0, 0, 1, 0, false},
      {.failures = 2},
-     JOBQ_ENDED_CRASHED,
+     JOBQ_OUTCOME_CRASHED,
      -1,
      false,
      JOBQ_OP_DEAD,
@@ -309,7 +309,7 @@ static const struct {
     {"F2 time limit beats retry_until",
      {3, 3, 0, 0, 1, 0, false},
      {.failures = 2},
-     JOBQ_ENDED_TIMED_OUT,
+     JOBQ_OUTCOME_TIMED_OUT,
      -1,
      false,
      JOBQ_OP_DEAD,
@@ -319,7 +319,7 @@ static const struct {
     {"F2 retry_until beats tries",
      {3, 3, 0, 0, 1, 0, false},
      {.failures = 2},
-     JOBQ_ENDED_FAILED,
+     JOBQ_OUTCOME_FAILED,
      -1,
      false,
      JOBQ_OP_DEAD,
@@ -330,7 +330,7 @@ static const struct {
     {"C5 crash waits the entry of failures + crashes",
      DEFAULTS,
      {.failures = 1},
-     JOBQ_ENDED_CRASHED,
+     JOBQ_OUTCOME_CRASHED,
      -1,
      false,
      JOBQ_OP_RETRY,
@@ -340,7 +340,7 @@ static const struct {
     {"C5 max_crashes also when tries is unlimited",
      {0, 3, 0, 0, 0, 0, false},
      {.crashes = 2},
-     JOBQ_ENDED_CRASHED,
+     JOBQ_OUTCOME_CRASHED,
      -1,
      false,
      JOBQ_OP_DEAD,
@@ -350,7 +350,7 @@ static const struct {
     {"C5 max_crashes 0 is no limit",
      {0, 0, 0, 0, 0, 0, false},
      {.crashes = 99},
-     JOBQ_ENDED_CRASHED,
+     JOBQ_OUTCOME_CRASHED,
      -1,
      false,
      JOBQ_OP_RETRY,
@@ -360,7 +360,7 @@ static const struct {
     {"C5 a loss is not counted",
      DEFAULTS,
      {.failures = 2, .losses = 3},
-     JOBQ_ENDED_LEASE_LOST,
+     JOBQ_OUTCOME_LEASE_LOST,
      -1,
      false,
      JOBQ_OP_RETRY,
@@ -370,7 +370,7 @@ static const struct {
     {"C5 ten losses in a row count",
      DEFAULTS,
      {.losses = 9},
-     JOBQ_ENDED_LEASE_LOST,
+     JOBQ_OUTCOME_LEASE_LOST,
      -1,
      false,
      JOBQ_OP_RETRY,
@@ -380,7 +380,7 @@ static const struct {
     {"C5 ten losses may end it",
      DEFAULTS,
      {.crashes = 2, .losses = 9},
-     JOBQ_ENDED_LEASE_LOST,
+     JOBQ_OUTCOME_LEASE_LOST,
      -1,
      false,
      JOBQ_OP_DEAD,
@@ -391,7 +391,7 @@ static const struct {
     {"C4 release costs nothing",
      DEFAULTS,
      {.failures = 2, .losses = 1},
-     JOBQ_ENDED_RELEASED,
+     JOBQ_OUTCOME_RELEASED,
      45000,
      false,
      JOBQ_OP_RETRY,
@@ -401,7 +401,7 @@ static const struct {
     {"D3 release without a delay",
      DEFAULTS,
      {0},
-     JOBQ_ENDED_RELEASED,
+     JOBQ_OUTCOME_RELEASED,
      -1,
      false,
      JOBQ_OP_RETRY,
@@ -411,7 +411,7 @@ static const struct {
     {"C4 the last release allowed",
      {3, 3, 0, 2, 0, 0, false},
      {.releases = 1},
-     JOBQ_ENDED_RELEASED,
+     JOBQ_OUTCOME_RELEASED,
      0,
      false,
      JOBQ_OP_RETRY,
@@ -421,7 +421,7 @@ static const struct {
     {"F2 released too often",
      {3, 3, 0, 2, 0, 0, false},
      {.releases = 2},
-     JOBQ_ENDED_RELEASED,
+     JOBQ_OUTCOME_RELEASED,
      0,
      false,
      JOBQ_OP_DEAD,
@@ -432,7 +432,7 @@ static const struct {
     {"C4 given back unstarted",
      DEFAULTS,
      {.failures = 2, .losses = 5},
-     JOBQ_ENDED_UNSTARTED,
+     JOBQ_OUTCOME_UNSTARTED,
      -1,
      false,
      JOBQ_OP_REQUEUE,
@@ -442,7 +442,7 @@ static const struct {
     {"H1 ended by a stop",
      DEFAULTS,
      {.failures = 2},
-     JOBQ_ENDED_STOPPED,
+     JOBQ_OUTCOME_STOPPED,
      -1,
      false,
      JOBQ_OP_REQUEUE,
@@ -452,7 +452,7 @@ static const struct {
     {"D3 fail()",
      DEFAULTS,
      {0},
-     JOBQ_ENDED_FAILED_BY_HANDLER,
+     JOBQ_OUTCOME_FAILED_BY_HANDLER,
      -1,
      false,
      JOBQ_OP_DEAD,
@@ -462,7 +462,7 @@ static const struct {
     {"A7 undecodable",
      DEFAULTS,
      {0},
-     JOBQ_ENDED_UNDECODABLE,
+     JOBQ_OUTCOME_UNDECODABLE,
      -1,
      false,
      JOBQ_OP_DEAD,
@@ -473,7 +473,7 @@ static const struct {
     {"F3 parked first 10 s",
      DEFAULTS,
      {.failures = 2},
-     JOBQ_ENDED_UNKNOWN_NAME,
+     JOBQ_OUTCOME_UNKNOWN_NAME,
      -1,
      false,
      JOBQ_OP_RETRY,
@@ -483,7 +483,7 @@ static const struct {
     {"F3 growing",
      DEFAULTS,
      {.parks = 1, .parked_since_ms = NOW - 10000},
-     JOBQ_ENDED_UNKNOWN_NAME,
+     JOBQ_OUTCOME_UNKNOWN_NAME,
      -1,
      false,
      JOBQ_OP_RETRY,
@@ -493,7 +493,7 @@ static const struct {
     {"F3 to 60 s",
      DEFAULTS,
      {.parks = 70, .parked_since_ms = NOW - 10000},
-     JOBQ_ENDED_UNSUPPORTED_VERSION,
+     JOBQ_OUTCOME_UNSUPPORTED_VERSION,
      -1,
      false,
      JOBQ_OP_RETRY,
@@ -503,7 +503,7 @@ static const struct {
     {"F3 dead after unknown_for",
      DEFAULTS,
      {.parks = 70, .parked_since_ms = NOW - 600000},
-     JOBQ_ENDED_UNKNOWN_NAME,
+     JOBQ_OUTCOME_UNKNOWN_NAME,
      -1,
      false,
      JOBQ_OP_DEAD,
@@ -513,7 +513,7 @@ static const struct {
     {"F3 dead by its version",
      DEFAULTS,
      {.parks = 1, .parked_since_ms = NOW - 600000},
-     JOBQ_ENDED_UNSUPPORTED_VERSION,
+     JOBQ_OUTCOME_UNSUPPORTED_VERSION,
      -1,
      false,
      JOBQ_OP_DEAD,
@@ -523,7 +523,7 @@ static const struct {
     {"F3 announced: 1 s and the hour stands still",
      DEFAULTS,
      {.parks = 3, .parked_since_ms = NOW - 500000},
-     JOBQ_ENDED_UNKNOWN_NAME,
+     JOBQ_OUTCOME_UNKNOWN_NAME,
      -1,
      true,
      JOBQ_OP_RETRY,
@@ -533,7 +533,7 @@ static const struct {
     {"F3 announced stays so",
      DEFAULTS,
      {.parks = 3, .parked_since_ms = -500000},
-     JOBQ_ENDED_UNKNOWN_NAME,
+     JOBQ_OUTCOME_UNKNOWN_NAME,
      -1,
      true,
      JOBQ_OP_RETRY,
@@ -543,7 +543,7 @@ static const struct {
     {"F3 the hour goes on where it stood",
      DEFAULTS,
      {.parks = 0, .parked_since_ms = -500000},
-     JOBQ_ENDED_UNKNOWN_NAME,
+     JOBQ_OUTCOME_UNKNOWN_NAME,
      -1,
      false,
      JOBQ_OP_RETRY,
@@ -595,7 +595,7 @@ static void decides_disposition(void **state)
 static void keeps_done_jobs(void **state)
 {
     jobq__policy policy = policy_of(&(limits){.keep_done = 7000});
-    jobq__attempt_end end = {.ending = JOBQ_ENDED_DONE, .delay_ms = -1};
+    jobq__attempt_end end = {.ending = JOBQ_OUTCOME_DONE, .delay_ms = -1};
     jobq_counters c = {0};
     jobq__disposition v;
 
@@ -609,7 +609,7 @@ static void keeps_done_jobs(void **state)
 static void adds_jitter_upward(void **state)
 {
     jobq__policy policy = policy_of(&(limits)DEFAULTS);
-    jobq__attempt_end end = {.ending = JOBQ_ENDED_FAILED, .delay_ms = -1};
+    jobq__attempt_end end = {.ending = JOBQ_OUTCOME_FAILED, .delay_ms = -1};
     jobq_counters c = {0};
     jobq__disposition v;
 
@@ -625,7 +625,7 @@ static void adds_jitter_upward(void **state)
 
     policy.unknown_for_ms = -1;
     c = (jobq_counters){.parks = 1000000, .parked_since_ms = 1};
-    end = (jobq__attempt_end){.ending = JOBQ_ENDED_UNSUPPORTED_VERSION, .delay_ms = -1};
+    end = (jobq__attempt_end){.ending = JOBQ_OUTCOME_UNSUPPORTED_VERSION, .delay_ms = -1};
     jobq__retry_decide(&policy, &c, &end, INT64_MAX / 2, 0.5, &v);
     assert_int_equal(v.op, JOBQ_OP_RETRY);
     assert_int_equal(v.delay_ms, 60000);
@@ -806,7 +806,7 @@ static void reason_and_outcome_names_are_stable(void **state)
     assert_int_equal(jobq__reason_parse("nonsense"), 0);
     assert_string_equal(jobq__reason_name(0), "");
     assert_string_equal(jobq__reason_name(99), "");
-    assert_string_equal(jobq_outcome_name(JOBQ_ENDED_CRASHED), "crashed");
+    assert_string_equal(jobq_outcome_name(JOBQ_OUTCOME_CRASHED), "crashed");
     assert_string_equal(jobq_outcome_name((jobq_outcome)99), "unknown");
 }
 
@@ -824,13 +824,13 @@ static void marks_cancelled_jobs_dead(void **state)
         const jobq_counters before = {.failures = 1};
 
         jobq__retry_decide(&policy, &before, &end, NOW, 0, &v);
-        assert_int_equal(v.op, ending == JOBQ_ENDED_DONE ? JOBQ_OP_DONE : JOBQ_OP_DEAD);
-        assert_int_equal(v.reason, ending == JOBQ_ENDED_DONE ? 0 : JOBQ__REASON_CANCELLED);
+        assert_int_equal(v.op, ending == JOBQ_OUTCOME_DONE ? JOBQ_OP_DONE : JOBQ_OP_DEAD);
+        assert_int_equal(v.reason, ending == JOBQ_OUTCOME_DONE ? 0 : JOBQ__REASON_CANCELLED);
         assert_int_equal(
             v.counters.failures,
-            1 + (ending == JOBQ_ENDED_FAILED || ending == JOBQ_ENDED_EXITED ||
-                 ending == JOBQ_ENDED_TIMED_OUT || ending == JOBQ_ENDED_CLEANUP_FAILED ||
-                 ending == JOBQ_ENDED_FAILED_BY_HANDLER || ending == JOBQ_ENDED_NOT_RETRYABLE));
+            1 + (ending == JOBQ_OUTCOME_FAILED || ending == JOBQ_OUTCOME_EXITED ||
+                 ending == JOBQ_OUTCOME_TIMED_OUT || ending == JOBQ_OUTCOME_CLEANUP_FAILED ||
+                 ending == JOBQ_OUTCOME_FAILED_BY_HANDLER || ending == JOBQ_OUTCOME_NOT_RETRYABLE));
     }
 }
 
@@ -869,7 +869,7 @@ static void computes_retention(void **state)
         const jobq__header header = {.track = retention_cases[i].track,
                                      .idempotent_for_ms = retention_cases[i].remember};
         const jobq_counters counters = {0};
-        jobq__attempt_end end = {.ending = JOBQ_ENDED_DONE, .delay_ms = -1};
+        jobq__attempt_end end = {.ending = JOBQ_OUTCOME_DONE, .delay_ms = -1};
         jobq__policy p;
         jobq__disposition v;
 
@@ -880,16 +880,16 @@ static void computes_retention(void **state)
         jobq__retry_decide(&p, &counters, &end, NOW, 0, &v);
         assert_int_equal(v.keep_ms, retention_cases[i].done_ms);
         assert_int_equal(v.keep_tombstone, retention_cases[i].tombstone);
-        end.ending = JOBQ_ENDED_NOT_RETRYABLE;
+        end.ending = JOBQ_OUTCOME_NOT_RETRYABLE;
         jobq__retry_decide(&p, &counters, &end, NOW, 0, &v);
         assert_int_equal(v.keep_ms, retention_cases[i].dead_ms);
         assert_false(v.keep_tombstone);
-        end.ending = JOBQ_ENDED_STOPPED;
+        end.ending = JOBQ_OUTCOME_STOPPED;
         end.cancelled = true;
         jobq__retry_decide(&p, &counters, &end, NOW, 0, &v);
         assert_int_equal(v.keep_ms, retention_cases[i].dead_ms);
         end.cancelled = false;
-        end.ending = JOBQ_ENDED_FAILED;
+        end.ending = JOBQ_OUTCOME_FAILED;
         jobq__retry_decide(&p, &counters, &end, NOW, 0, &v);
         assert_int_equal(v.keep_ms, 0);
         jobq__retry_reject(&p, &counters, JOBQ__START_DEAD, JOBQ__REASON_EXPIRED, &v);

@@ -67,10 +67,10 @@ static void a_handle_counts(void **state)
     assert_code(jobq_queue_push(queue, m), JOBQ_EEXISTS);
     push(queue, "n", NULL, NULL, NULL);
     assert_counted(of_queue, queue, "pushed=2 push_rejected=1 ");
-    end_next(queue, JOBQ_ENDED_RELEASED);
-    end_next(queue, JOBQ_ENDED_DONE);
-    end_next(queue, JOBQ_ENDED_FAILED);
-    end_next(queue, JOBQ_ENDED_FAILED_BY_HANDLER);
+    end_next(queue, JOBQ_OUTCOME_RELEASED);
+    end_next(queue, JOBQ_OUTCOME_DONE);
+    end_next(queue, JOBQ_OUTCOME_FAILED);
+    end_next(queue, JOBQ_OUTCOME_FAILED_BY_HANDLER);
     fake.push = simulate_outage;
     queue->store->driver = &fake;
     assert_code(jobq_queue_push(queue, m), JOBQ_EIO);
@@ -150,14 +150,14 @@ static void preserves_enqueue_time(void **state)
     pushed_at = jobq_info_number(info, JOBQ_INFO_ENQUEUED_AT_MS);
     jobq_info_free(info);
     assert_true(pushed_at > 0);
-    expect_pushed_at(queue, pushed_at, 0, JOBQ_ENDED_FAILED);
-    expect_pushed_at(queue, pushed_at, 60000, JOBQ_ENDED_RELEASED);
-    expect_pushed_at(queue, pushed_at, 120000, JOBQ_ENDED_FAILED_BY_HANDLER);
+    expect_pushed_at(queue, pushed_at, 0, JOBQ_OUTCOME_FAILED);
+    expect_pushed_at(queue, pushed_at, 60000, JOBQ_OUTCOME_RELEASED);
+    expect_pushed_at(queue, pushed_at, 120000, JOBQ_OUTCOME_FAILED_BY_HANDLER);
     ids[0] = id;
     assert_int_equal(
         assert_ok((int)jobq_queue_resolve_dead_ids(queue, JOBQ_DEAD_RETRY, ids, 1, false, NULL)),
         1);
-    expect_pushed_at(queue, pushed_at, 180000, JOBQ_ENDED_DONE);
+    expect_pushed_at(queue, pushed_at, 180000, JOBQ_OUTCOME_DONE);
 }
 
 static int64_t reserved_until(jobq_queue *queue, const jobq_job *job)

@@ -21,7 +21,7 @@ static void run_job(jobq_queue *queue, jobq_outcome ending)
     push(queue, "n", "tries", "9", NULL);
     job = reserve(queue);
     assert_non_null(job);
-    assert_ok(jobq_job_settle(job, ending, ending == JOBQ_ENDED_RELEASED ? 60000 : 600000));
+    assert_ok(jobq_job_settle(job, ending, ending == JOBQ_OUTCOME_RELEASED ? 60000 : 600000));
     jobq_job_free(job);
 }
 
@@ -53,12 +53,12 @@ static void counts_by_minute(void **state)
     jobq_minute_stats *list;
     size_t n;
 
-    run_job(queue, JOBQ_ENDED_DONE);
-    run_job(queue, JOBQ_ENDED_DONE);
-    run_job(queue, JOBQ_ENDED_FAILED);
-    run_job(queue, JOBQ_ENDED_TIMED_OUT);
-    run_job(queue, JOBQ_ENDED_RELEASED);
-    run_job(queue, JOBQ_ENDED_FAILED_BY_HANDLER);
+    run_job(queue, JOBQ_OUTCOME_DONE);
+    run_job(queue, JOBQ_OUTCOME_DONE);
+    run_job(queue, JOBQ_OUTCOME_FAILED);
+    run_job(queue, JOBQ_OUTCOME_TIMED_OUT);
+    run_job(queue, JOBQ_OUTCOME_RELEASED);
+    run_job(queue, JOBQ_OUTCOME_FAILED_BY_HANDLER);
     sum(queue, counts, &runs);
     assert_int_equal(counts[JOBQ_MINUTE_DONE], 0); /* still buffered */
     jobq__queue_flush_metrics(queue);
@@ -71,7 +71,7 @@ static void counts_by_minute(void **state)
     assert_int_equal(counts[JOBQ_MINUTE_RELEASED], 1);
     assert_int_equal(counts[JOBQ_MINUTE_CRASHED], 0);
     assert_int_equal(runs, 6);
-    run_job(queue, JOBQ_ENDED_DONE);
+    run_job(queue, JOBQ_OUTCOME_DONE);
     jobq__clock_shift(0, 1100);
     assert_null(reserve(queue)); /* the first call after one second flushes the metrics */
     jobq__clock_shift(0, -1100);
@@ -95,9 +95,9 @@ static void flushes_metrics_on_close(void **state)
     (void)state;
     snprintf(dsn, sizeof(dsn), "sqlite:%s/end.db", jobq_test_folder());
     assert_ok(jobq_queue_new(dsn, NULL, &queue));
-    run_job(queue, JOBQ_ENDED_DONE);
+    run_job(queue, JOBQ_OUTCOME_DONE);
     jobq_queue_disconnect(queue);
-    run_job(queue, JOBQ_ENDED_DONE);
+    run_job(queue, JOBQ_OUTCOME_DONE);
     jobq_queue_free(queue);
     snprintf(counted, sizeof(counted), "%s", dsn);
     assert_ok(jobq_queue_new(counted, NULL, &queue));

@@ -91,7 +91,7 @@ static void finish_held(fixture *f, int n)
     for (; n > 0; n--) {
         assert_non_null(f->scheduler->held.first);
         jobq__delivery_ran(f->scheduler, f->scheduler->held.first);
-        jobq__delivery_end(f->scheduler, f->scheduler->held.first, JOBQ_ENDED_DONE);
+        jobq__delivery_end(f->scheduler, f->scheduler->held.first, JOBQ_OUTCOME_DONE);
     }
 }
 
@@ -646,10 +646,10 @@ static void test_o1_refusals(void **state)
         jobq_outcome outcome;
         int done, rejected;
     } cases[] = {
-        {true, false, JOBQ_ENDED_DONE, 1, 0},    {true, false, JOBQ_ENDED_FAILED, 1, 0},
-        {true, false, JOBQ_ENDED_CRASHED, 1, 0}, {true, true, JOBQ_ENDED_DONE, 1, 0},
-        {true, true, JOBQ_ENDED_FAILED, 0, 1},   {false, false, JOBQ_ENDED_DONE, 0, 1},
-        {false, false, JOBQ_ENDED_FAILED, 0, 1},
+        {true, false, JOBQ_OUTCOME_DONE, 1, 0},    {true, false, JOBQ_OUTCOME_FAILED, 1, 0},
+        {true, false, JOBQ_OUTCOME_CRASHED, 1, 0}, {true, true, JOBQ_OUTCOME_DONE, 1, 0},
+        {true, true, JOBQ_OUTCOME_FAILED, 0, 1},   {false, false, JOBQ_OUTCOME_DONE, 0, 1},
+        {false, false, JOBQ_OUTCOME_FAILED, 0, 1},
     };
     fixture *f = *state;
     int done = 0, rejected = 0;

@@ -101,46 +101,46 @@ typedef struct {
         .op = JOBQ_OP_DEAD, .reason = JOBQ__REASON_##why \
     }
 static const line_case lines[] = {
-    {JOBQ_ENDED_DONE, {.op = JOBQ_OP_DONE}, 214, NULL, 0, "Processed: invoice.send id-1 214 ms\n"},
-    {JOBQ_ENDED_RELEASED, RETRY_IN(45000), 3, NULL, 0,
+    {JOBQ_OUTCOME_DONE, {.op = JOBQ_OP_DONE}, 214, NULL, 0, "Processed: invoice.send id-1 214 ms\n"},
+    {JOBQ_OUTCOME_RELEASED, RETRY_IN(45000), 3, NULL, 0,
      "Released: invoice.send id-1 back in 45 s\n"},
-    {JOBQ_ENDED_RELEASED, RETRY_IN(500), 3, NULL, 0, "Released: invoice.send id-1 back in 0.5 s\n"},
-    {JOBQ_ENDED_FAILED, RETRY_IN(10000), 3, "no route", 0,
+    {JOBQ_OUTCOME_RELEASED, RETRY_IN(500), 3, NULL, 0, "Released: invoice.send id-1 back in 0.5 s\n"},
+    {JOBQ_OUTCOME_FAILED, RETRY_IN(10000), 3, "no route", 0,
      "Failed: invoice.send id-1 attempt 1/3, retrying in 10 s: no route\n"},
-    {JOBQ_ENDED_FAILED, DEAD(ATTEMPTS_EXHAUSTED), 3, "no route", 0,
+    {JOBQ_OUTCOME_FAILED, DEAD(ATTEMPTS_EXHAUSTED), 3, "no route", 0,
      "Failed: invoice.send id-1 for good (attempts_exhausted): no route\n"},
-    {JOBQ_ENDED_UNSTARTED, DEAD(EXPIRED), -1, NULL, 0,
+    {JOBQ_OUTCOME_UNSTARTED, DEAD(EXPIRED), -1, NULL, 0,
      "Failed: invoice.send id-1 for good (expired)\n"},
-    {JOBQ_ENDED_STOPPED, DEAD(CANCELLED), -1, NULL, 0,
+    {JOBQ_OUTCOME_STOPPED, DEAD(CANCELLED), -1, NULL, 0,
      "Cancelled: invoice.send id-1 before it started\n"},
-    {JOBQ_ENDED_FAILED, DEAD(CANCELLED), 4200, "no route", 0,
+    {JOBQ_OUTCOME_FAILED, DEAD(CANCELLED), 4200, "no route", 0,
      "Cancelled: invoice.send id-1 after 4.2 s: no route\n"},
-    {JOBQ_ENDED_TIMED_OUT, RETRY_IN(10000), 60000, "over its time limit of 60 s", 0,
+    {JOBQ_OUTCOME_TIMED_OUT, RETRY_IN(10000), 60000, "over its time limit of 60 s", 0,
      "Timed out: invoice.send id-1 attempt 1/3, retrying in 10 s: over its time limit of 60 s\n"},
-    {JOBQ_ENDED_CRASHED, RETRY_IN(10000), 5, "killed by signal 9 (SIGKILL)", 0,
+    {JOBQ_OUTCOME_CRASHED, RETRY_IN(10000), 5, "killed by signal 9 (SIGKILL)", 0,
      "Crashed: invoice.send id-1 attempt 1/3, retrying in 10 s: killed by signal 9 (SIGKILL)\n"},
-    {JOBQ_ENDED_STOPPED,
+    {JOBQ_OUTCOME_STOPPED,
      {.op = JOBQ_OP_REQUEUE},
      5,
      NULL,
      0,
      "Given back: invoice.send id-1 uncounted: it was stopped\n"},
-    {JOBQ_ENDED_DONE,
+    {JOBQ_OUTCOME_DONE,
      {.op = JOBQ_OP_DONE},
      5,
      NULL,
      JOBQ_ELEASE,
      "Lease lost: invoice.send id-1 its result (done) was refused: the job is somebody else's by "
      "now\n"},
-    {JOBQ_ENDED_DONE,
+    {JOBQ_OUTCOME_DONE,
      {.op = JOBQ_OP_DONE},
      5,
      NULL,
      JOBQ_EUNKNOWN,
      "Outcome unknown: invoice.send id-1 its result (done) may or may not have been stored\n"},
-    {JOBQ_ENDED_FAILED, RETRY_IN(0), 5, NULL, JOBQ_EIO,
+    {JOBQ_OUTCOME_FAILED, RETRY_IN(0), 5, NULL, JOBQ_EIO,
      "Result lost: invoice.send id-1 its result (failed) could not be stored\n"},
-    {JOBQ_ENDED_FAILED, RETRY_IN(0), 5, "a\x1b[31mb\nc\x00", 0,
+    {JOBQ_OUTCOME_FAILED, RETRY_IN(0), 5, "a\x1b[31mb\nc\x00", 0,
      "Failed: invoice.send id-1 attempt 1/3, retrying in 0 s: a [31mb c\n"},
 };
 
@@ -219,7 +219,7 @@ static void json_output_is_escaped(void **state)
     begin(&f, "json");
     strcpy(f.delivery.name, name);
     f.delivery.name_n = sizeof(name) - 1;
-    jobq__logger_ended(f.logger, &f.delivery, JOBQ_ENDED_FAILED, &back, 7, &job_error, 0);
+    jobq__logger_ended(f.logger, &f.delivery, JOBQ_OUTCOME_FAILED, &back, 7, &job_error, 0);
     assert_non_null(
         strstr(read_all(&f), "\"name\":\"a\\\"\\\\\\u001b\\u000a\\u009b\xef\xbf\xbd\xc3\xa9\""));
     assert_non_null(strstr(
@@ -253,7 +253,7 @@ static void logs_pause_resume_and_cancel(void **state)
     end(&f);
     begin(&f, "json");
     jobq__logger_paused(f.logger, true, jobq__slice_text("ma\"il"));
-    jobq__logger_ended(f.logger, &f.delivery, JOBQ_ENDED_STOPPED, &dead, -1, NULL, 0);
+    jobq__logger_ended(f.logger, &f.delivery, JOBQ_OUTCOME_STOPPED, &dead, -1, NULL, 0);
     assert_non_null(strstr(
         read_all(&f), "\"event\":\"paused\",\"worker\":\"host:1:abc\",\"queue\":\"ma\\\"il\"}\n"));
     assert_non_null(strstr(f.text, "\"event\":\"cancelled\""));
@@ -447,7 +447,7 @@ static void events_round_trip(void **state)
     bool is_number;
 
     (void)state;
-    jobq__event_write(&data, &h, JOBQ_ENDED_FAILED, &disposition, 1500, &job_error);
+    jobq__event_write(&data, &h, JOBQ_OUTCOME_FAILED, &disposition, 1500, &job_error);
     assert_true(jobq__event_read(&event, "job.retrying", 12, data.p, data.n));
     assert_string_equal(jobq_event_name(&event), "job.retrying");
     assert_int_equal(event.data_count, 6);

@@ -171,7 +171,7 @@ static void end(fixture *f, jobq__inflight *inflight)
     atomic_store(&slot->run.number, 0);
     jobq__slot_end(slot, inflight->delivery->number);
     jobq__delivery_ran(f->scheduler, inflight);
-    jobq__delivery_end(f->scheduler, inflight, JOBQ_ENDED_DONE);
+    jobq__delivery_end(f->scheduler, inflight, JOBQ_OUTCOME_DONE);
 }
 
 static void settle(fixture *f)
