@@ -80,7 +80,7 @@ int64_t jobq__poll_backoff(int64_t *gap_ms, int64_t max_ms)
     return gap;
 }
 
-int jobq__add_finding(jobq_diagnose_params *e, int grade, const char *check, const char *advice,
+int jobq__add_finding(jobq_diagnose_params *e, int severity, const char *check, const char *advice,
                       const char *fmt, ...)
 {
     jobq_finding_record *finding = jobq_batch_alloc(e->out, sizeof(*finding));
@@ -92,7 +92,7 @@ int jobq__add_finding(jobq_diagnose_params *e, int grade, const char *check, con
     va_start(args, fmt);
     jobq__vformat(text, sizeof(text), fmt, args);
     va_end(args);
-    finding->grade = grade;
+    finding->severity = severity;
     finding->check = check;
     finding->text = jobq_batch_copy(e->out, text, strlen(text) + 1).p;
     finding->advice = advice;

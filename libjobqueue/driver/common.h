@@ -25,7 +25,7 @@ int jobq__error_wait_failed(
 
 /* Appends a finding, truncated to 1000 bytes. Returns 0 or JOBQ_ENOMEM. */
 JOBQ_PRINTF(5, 6)
-int jobq__add_finding(jobq_diagnose_params *e, int grade, const char *check, const char *advice,
+int jobq__add_finding(jobq_diagnose_params *e, int severity, const char *check, const char *advice,
                       const char *fmt, ...);
 
 /* poll() with a timeout in microseconds. Does not block if the timeout is zero or negative. */

@@ -93,10 +93,10 @@ typedef struct {
 
 static void add_finding(zval *list, const jobq_finding *finding)
 {
-    static const char *const grades[] = {"ok", "note", "problem"};
+    static const char *const severities[] = {"ok", "note", "problem"};
     zval one;
     array_init(&one);
-    add_assoc_string(&one, "grade", grades[finding->grade]);
+    add_assoc_string(&one, "severity", severities[finding->severity]);
     add_assoc_string(&one, "check", finding->check);
     add_assoc_string(&one, "text", finding->text);
     add_text(&one, "advice", finding->advice);

@@ -235,7 +235,7 @@ final class Queue
      *
      * @param bool $audit also verify that every job is in exactly one state
      * @return array
-     * @phpstan-return list<array{grade: 'ok'|'note'|'problem', check: string, text: string, advice: ?string}>
+     * @phpstan-return list<array{severity: 'ok'|'note'|'problem', check: string, text: string, advice: ?string}>
      */
     public function doctor(bool $audit = false): array {}
 

@@ -36,9 +36,9 @@ echo "flush: ", $queue->flush(dryRun: true), ' ', $queue->flush(queue: 'other'),
 refused(fn () => $queue->flush(reason: 'because'));
 
 $findings = array_values(array_filter($queue->doctor(), fn ($finding) => $finding['check'] !== 'durability')); // servers of tests may have none
-echo json_encode(array_keys($findings[0])), ' ', in_array('problem', array_column($findings, 'grade'), true) ? 'unwell' : 'well', "\n";
+echo json_encode(array_keys($findings[0])), ' ', in_array('problem', array_column($findings, 'severity'), true) ? 'unwell' : 'well', "\n";
 $away = new Queue('sqlite:///nowhere/at/all.db');
-$problems = array_filter($away->doctor(), fn ($finding) => $finding['grade'] === 'problem');
+$problems = array_filter($away->doctor(), fn ($finding) => $finding['severity'] === 'problem');
 echo count($problems), ' ', str_contains(json_encode($problems, JSON_UNESCAPED_SLASHES), '/nowhere/at/all.db') ? 'named' : 'unnamed', "\n";
 refused(fn () => $away->workers());
 ?>
@@ -52,6 +52,6 @@ array(0) {
 }
 flush: 5 2 0 0 3 0
 ValueError: reason must be %s, got "because"
-["grade","check","text","advice"] well
+["severity","check","text","advice"] well
 2 named
 JobQueue\ConnectionException: sqlite: /nowhere/at/all.db: %s

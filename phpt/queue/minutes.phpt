@@ -39,7 +39,7 @@ echo $total('hand', 'pushed'), ' ', $total('hand', 'done'), ' ', json_encode($qu
 refused(fn () => $queue->stats('hand', 1441));
 
 $checks = array_filter($queue->doctor(audit: true), fn ($finding) => $finding['check'] === 'audit');
-echo count($checks) > 0 ? 'audited' : 'not audited', ' ', in_array('problem', array_column($checks, 'grade'), true) ? 'unwell' : 'well', "\n";
+echo count($checks) > 0 ? 'audited' : 'not audited', ' ', in_array('problem', array_column($checks, 'severity'), true) ? 'unwell' : 'well', "\n";
 ?>
 --EXPECTF--
 pushed 5

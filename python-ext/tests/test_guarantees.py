@@ -731,7 +731,7 @@ def test_the_audit_finds_nothing_wrong(queue: Queue, dsn: str) -> None:
     finally:
         stop.set()
         thread.join()
-    assert found and [one for one in found if one["grade"] == "problem"] == []
+    assert found and [one for one in found if one["severity"] == "problem"] == []
     assert "audit" not in {one["check"] for one in queue.doctor()}
 
 

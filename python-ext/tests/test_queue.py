@@ -361,7 +361,7 @@ def test_doctor_and_who_reserves_by_hand(queue: Queue, dsn: str) -> None:
         return [
             str(f["text"])
             for f in queue.doctor()
-            if (f["grade"], f["check"]) == ("problem", "workers")
+            if (f["severity"], f["check"]) == ("problem", "workers")
         ]
 
     queue.push_many([("a", n, {"queue": "lonely"}) for n in range(2)])
@@ -578,7 +578,7 @@ def test_doctor_workers_ping_migrate(queue: Queue) -> None:
     assert queue.ping() >= 0
     findings = queue.doctor()
     assert {"connection", "schema"} <= {finding["check"] for finding in findings}
-    assert all(finding["grade"] in ("ok", "note", "problem") for finding in findings)
+    assert all(finding["severity"] in ("ok", "note", "problem") for finding in findings)
     assert queue.workers() == []
     queue.push("a")
     job = queue.reserve()

@@ -13,4 +13,4 @@ def test_doctor_accepts_a_restored_schema(tmp_path: Path) -> None:
     dump = subprocess.check_output(["sqlite3", tmp_path / "original.db", command])
     subprocess.run(["sqlite3", tmp_path / "copy.db"], input=dump, check=True)
     with Queue(f"sqlite:{tmp_path}/copy.db") as queue:
-        assert {row["grade"] for row in queue.doctor() if row["check"] == "schema"} == {"ok"}
+        assert {row["severity"] for row in queue.doctor() if row["check"] == "schema"} == {"ok"}

@@ -153,7 +153,7 @@ audit_of() {
     wait $pusher
     wait
     run doctor --audit --json
-    report "$([[ $out == *'"check":"audit","text":"queue'* && $out != *'"grade":"problem","check":"audit"'* ]] && echo 1)" \
+    report "$([[ $out == *'"check":"audit","text":"queue'* && $out != *'"severity":"problem","check":"audit"'* ]] && echo 1)" \
         "$driver: doctor --audit --json" "$out"
 }
 
@@ -199,7 +199,7 @@ finds() {
     line=$(grep "^problem  $check .*$text" "$folder/.out")
     report "$([ "$code" = 3 ] && [ -n "$line" ] && [[ ${line#*"$text"} == *": "* ]] && echo 1)" "$name" "wanted a problem \"$check\": $text, with what to do"
     run doctor "$@" --json
-    report "$([ "$code" = 3 ] && [[ $out == *"\"grade\":\"problem\",\"check\":\"$check\""* && $out == *'"healthy":false'* ]] && echo 1)" "$name: JSON" ''
+    report "$([ "$code" = 3 ] && [[ $out == *"\"severity\":\"problem\",\"check\":\"$check\""* && $out == *'"healthy":false'* ]] && echo 1)" "$name: JSON" ''
 }
 
 # SQLite: parts of the schema that are gone; a file and a folder that this user may not write; a network's disk.

@@ -76,7 +76,7 @@ static void test_workers_out_of_memory(void **state)
 
 typedef struct {
     const char *check;
-    jobq_finding_severity grade;
+    jobq_finding_severity severity;
     size_t count, seen;
 } wanted;
 
@@ -86,8 +86,8 @@ static void count_matching_finding(void *payload, const jobq_finding *f)
 
     w->count++;
     assert_true(f->check && f->text && *f->text);
-    assert_true((f->grade == JOBQ_FINDING_OK) == (f->advice == NULL));
-    if (strcmp(f->check, w->check) == 0 && f->grade == w->grade)
+    assert_true((f->severity == JOBQ_FINDING_OK) == (f->advice == NULL));
+    if (strcmp(f->check, w->check) == 0 && f->severity == w->severity)
         w->seen++;
 }
 
@@ -95,7 +95,7 @@ static void test_n5_findings(void **state)
 {
     static const struct {
         const char *dsn, *check;
-        jobq_finding_severity grade;
+        jobq_finding_severity severity;
         int rc; /* problems, or an error */
     } cases[] = {{"memory:", "connection", JOBQ_FINDING_OK, 0},
                  {"memory:", "clock", JOBQ_FINDING_OK, 0},
@@ -109,7 +109,7 @@ static void test_n5_findings(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         jobq_queue *queue = open_memory(cases[i].dsn);
-        wanted w = {.check = cases[i].check, .grade = cases[i].grade};
+        wanted w = {.check = cases[i].check, .severity = cases[i].severity};
         int rc = jobq_queue_doctor(queue, count_matching_finding, &w);
 
         if (rc != cases[i].rc || w.seen != 1)

@@ -199,7 +199,7 @@ run doctor
 expect 'doctor on a healthy store (rule N5)' 0 out 'ok       connection' out 'round trips' out 'ok       clock' out "this host's clock" \
     out 'ok       schema' out 'ok       lease' out 'library' out 'libjobqueue 0.' out "file        $folder/store" nout 'problem' err ''
 run doctor --json
-expect 'doctor --json' 0 out '{"findings":[{"grade":"ok","check":"library","text":"' out '"advice":null}' out '],"healthy":true}'
+expect 'doctor --json' 0 out '{"findings":[{"severity":"ok","check":"library","text":"' out '"advice":null}' out '],"healthy":true}'
 run doctor --quiet
 expect 'doctor --quiet' 0 is '' err ''
 run doctor --dsn=memory:
@@ -212,7 +212,7 @@ expect 'doctor: a call that may outlast the lease is a note' 0 out 'note     lea
 run doctor --dsn="sqlite:$folder/no/such/x.db"
 expect 'doctor: a store that cannot be used has its own exit code (rule J1)' 2 out 'problem  connection' err 'error: '
 run doctor --dsn="sqlite:$folder/no/such/x.db" --json
-expect 'doctor: and is still one JSON document' 2 out '"grade":"problem","check":"connection"' out '"advice":"' out '],"healthy":false}'
+expect 'doctor: and is still one JSON document' 2 out '"severity":"problem","check":"connection"' out '"advice":"' out '],"healthy":false}'
 if command -v sqlite3 >/dev/null; then
     run push old --queue=lonely
     sqlite3 "${JOBQUEUE_DSN#sqlite:}" 'UPDATE jobqueue_ready SET available_at = available_at - 120000;
@@ -220,7 +220,7 @@ if command -v sqlite3 >/dev/null; then
     run doctor
     expect 'doctor: a queue that waits and has no worker (rule J1)' 3 out 'problem  workers' out 'queue "lonely" has 1 ready job,' out 'no live worker'
     run doctor --json
-    expect 'doctor: the same as JSON' 3 out '"grade":"problem","check":"workers"' out '"healthy":false'
+    expect 'doctor: the same as JSON' 3 out '"severity":"problem","check":"workers"' out '"healthy":false'
 fi
 
 # ---- completion -------------------------------------------------------------------------------------------

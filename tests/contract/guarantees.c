@@ -592,7 +592,7 @@ const char *contract_strays(const char *queue)
     return sum.ids;
 }
 
-const char *contract_remarks(int grade)
+const char *contract_remarks(int severity)
 {
     static char words[2000];
     jobq_diagnose_params e = {.out = &shown};
@@ -602,7 +602,7 @@ const char *contract_remarks(int grade)
     jobq__batch_reset(&shown);
     jobq__store_diagnose(store, &e);
     for (const jobq_finding_record *r = e.findings; r; r = r->next)
-        if (r->grade == grade && n < sizeof(words))
+        if (r->severity == severity && n < sizeof(words))
             n += (size_t)snprintf(words + n, sizeof(words) - n, "%s: %s; ", r->check, r->text);
     return words;
 }
@@ -699,10 +699,10 @@ void test_n5_examine(void **state)
     jobq__batch_reset(&shown);
     assert_ok(jobq__store_diagnose(store, &e));
     for (const jobq_finding_record *r = e.findings; r; r = r->next, n++) {
-        print_message("%d %s: %s%s%s\n", r->grade, r->check, r->text, r->advice ? " -> " : "",
+        print_message("%d %s: %s%s%s\n", r->severity, r->check, r->text, r->advice ? " -> " : "",
                       r->advice ? r->advice : "");
         assert_true(r->check && *r->check && r->text && *r->text);
-        assert_true(r->grade == JOBQ_DIAGNOSE_OK || r->advice);
+        assert_true(r->severity == JOBQ_DIAGNOSE_OK || r->advice);
     }
     assert_true(n > 0);
 }

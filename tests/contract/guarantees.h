@@ -38,6 +38,6 @@ void test_find_with_a_queue(void **state);
 /* Audits the queue. Returns "id/states " for each inconsistent job, with "!" if it has no owner. */
 const char *contract_strays(const char *queue);
 /* Returns "check: text; " for each finding of the given severity (JOBQ_DIAGNOSE_*). */
-const char *contract_remarks(int grade);
+const char *contract_remarks(int severity);
 
 #endif

@@ -1466,9 +1466,9 @@ static const char *execute_statement(MYSQL *client, const jobq_statement *s)
     return bad ? failed : NULL;
 }
 
-static void expect_finding(int grade, const char *text)
+static void expect_finding(int severity, const char *text)
 {
-    const char *reported = contract_remarks(grade);
+    const char *reported = contract_remarks(severity);
 
     if (!strstr(reported, text))
         fail_msg("no remark \"%s\" in: %s", text, reported);

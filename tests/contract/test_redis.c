@@ -386,8 +386,8 @@ static long long memory_of(const server *s)
     return line ? strtoll(line + strlen("used_memory:"), NULL, 10) : 0;
 }
 
-/* Returns the grade of a check, or -1 if it is absent. Fails unless its text contains `words`. */
-static int grade_of(const char *check, const char *words)
+/* Returns the severity of a check, or -1 if it is absent. Fails unless its text contains `words`. */
+static int severity_of(const char *check, const char *words)
 {
     static jobq_batch remarks;
     jobq_diagnose_params e = {.out = &remarks};
@@ -398,7 +398,7 @@ static int grade_of(const char *check, const char *words)
         if (strcmp(r->check, check) == 0) {
             if (!strstr(r->text, words))
                 fail_msg("%s: \"%s\" has no \"%s\"", check, r->text, words);
-            return r->grade;
+            return r->severity;
         }
     return -1;
 }
@@ -496,8 +496,8 @@ static void test_k2_sentinel(void **state)
     wait_until(push_works("a"), 20);
     assert_string_equal(store_admin(first, STORE_REDIS, "-n 2 xlen '{jobqueue:q}:p0'"), "1\n");
     wait_until(is_replicated(second, port), 30);
-    assert_int_equal(grade_of("sentinel", "1 of 2"), JOBQ_DIAGNOSE_NOTE); /* rule N5 */
-    assert_int_equal(grade_of("replicas", "min-replicas-to-write"), JOBQ_DIAGNOSE_NOTE);
+    assert_int_equal(severity_of("sentinel", "1 of 2"), JOBQ_DIAGNOSE_NOTE); /* rule N5 */
+    assert_int_equal(severity_of("replicas", "min-replicas-to-write"), JOBQ_DIAGNOSE_NOTE);
     wait_for_end_of("a", JOBQ_WAIT_TIMEOUT);
     server_kill(first);
     assert_false(push_works("b"));
@@ -1199,28 +1199,28 @@ static void test_n5_diagnose_server_settings(void **state)
     jobq__store_free(store);
     store = contract_open(server_dsn(own));
     push_job("a", "q");
-    assert_int_equal(grade_of("eviction", "noeviction"), JOBQ_DIAGNOSE_OK);
-    assert_int_equal(grade_of("durability", "everysec"), JOBQ_DIAGNOSE_OK);
-    assert_int_equal(grade_of("memory", "not set"), JOBQ_DIAGNOSE_OK);
+    assert_int_equal(severity_of("eviction", "noeviction"), JOBQ_DIAGNOSE_OK);
+    assert_int_equal(severity_of("durability", "everysec"), JOBQ_DIAGNOSE_OK);
+    assert_int_equal(severity_of("memory", "not set"), JOBQ_DIAGNOSE_OK);
     assert_int_equal(
-        grade_of("version", strstr(redis_cli("info server"), "valkey_") ? "Valkey " : "Redis "),
+        severity_of("version", strstr(redis_cli("info server"), "valkey_") ? "Valkey " : "Redis "),
         JOBQ_DIAGNOSE_OK);
-    assert_int_equal(grade_of("rights", ""), JOBQ_DIAGNOSE_OK);
-    assert_int_equal(grade_of("schema", "1"), JOBQ_DIAGNOSE_OK);
-    assert_int_equal(grade_of("replicas", "no replica"), JOBQ_DIAGNOSE_OK);
-    assert_int_equal(grade_of("sentinel", ""), -1);
+    assert_int_equal(severity_of("rights", ""), JOBQ_DIAGNOSE_OK);
+    assert_int_equal(severity_of("schema", "1"), JOBQ_DIAGNOSE_OK);
+    assert_int_equal(severity_of("replicas", "no replica"), JOBQ_DIAGNOSE_OK);
+    assert_int_equal(severity_of("sentinel", ""), -1);
     store_admin(own, STORE_REDIS, "config set maxmemory-policy allkeys-lru");
-    assert_int_equal(grade_of("eviction", "allkeys-lru"), JOBQ_DIAGNOSE_PROBLEM);
+    assert_int_equal(severity_of("eviction", "allkeys-lru"), JOBQ_DIAGNOSE_PROBLEM);
     store_admin(own, STORE_REDIS, "config set maxmemory-policy noeviction");
     store_admin(own, STORE_REDIS, "config set appendfsync no");
-    assert_int_equal(grade_of("durability", "power cut"), JOBQ_DIAGNOSE_NOTE);
+    assert_int_equal(severity_of("durability", "power cut"), JOBQ_DIAGNOSE_NOTE);
     store_admin(own, STORE_REDIS, "config set appendonly no");
-    assert_int_equal(grade_of("durability", "append-only"), JOBQ_DIAGNOSE_PROBLEM);
+    assert_int_equal(severity_of("durability", "append-only"), JOBQ_DIAGNOSE_PROBLEM);
     store_admin(own, STORE_REDIS, "config set maxmemory 1");
-    assert_int_equal(grade_of("memory", "is reached"), JOBQ_DIAGNOSE_PROBLEM);
+    assert_int_equal(severity_of("memory", "is reached"), JOBQ_DIAGNOSE_PROBLEM);
     snprintf(text, sizeof(text), "config set maxmemory %lld", memory_of(own) * 106 / 100);
     store_admin(own, STORE_REDIS, text);
-    assert_int_equal(grade_of("memory", "soon"), JOBQ_DIAGNOSE_NOTE);
+    assert_int_equal(severity_of("memory", "soon"), JOBQ_DIAGNOSE_NOTE);
     store_admin(own, STORE_REDIS, "config set maxmemory 0");
     store_admin(own, STORE_REDIS,
                 "acl setuser app reset on nopass '~{*' +@read +@write +@scripting +@connection "
@@ -1228,10 +1228,10 @@ static void test_n5_diagnose_server_settings(void **state)
     snprintf(text, sizeof(text), "redis://app:x@127.0.0.1:%d", server_port(own));
     jobq__store_free(store);
     store = contract_open(text);
-    assert_int_equal(grade_of("rights", "ZPOPMAX"), JOBQ_DIAGNOSE_PROBLEM);
-    assert_int_equal(grade_of("rights", "HSCAN"), JOBQ_DIAGNOSE_PROBLEM);
+    assert_int_equal(severity_of("rights", "ZPOPMAX"), JOBQ_DIAGNOSE_PROBLEM);
+    assert_int_equal(severity_of("rights", "HSCAN"), JOBQ_DIAGNOSE_PROBLEM);
     store_admin(own, STORE_REDIS, "replicaof 127.0.0.1 1");
-    assert_int_equal(grade_of("replicas", "replica"), JOBQ_DIAGNOSE_PROBLEM);
+    assert_int_equal(severity_of("replicas", "replica"), JOBQ_DIAGNOSE_PROBLEM);
     server_remove(own);
 }
 

@@ -529,8 +529,8 @@ static void test_n5_diagnose_server_settings(void **state)
     cluster_tell(&redis, 1, "config set maxmemory-policy noeviction");
     for (const jobq_finding_record *r = e.findings; r; r = r->next) {
         masters += strcmp(r->check, "eviction") == 0;
-        slots += strcmp(r->check, "cluster") == 0 && r->grade == JOBQ_DIAGNOSE_OK;
-        bad += strcmp(r->check, "eviction") == 0 && r->grade == JOBQ_DIAGNOSE_PROBLEM;
+        slots += strcmp(r->check, "cluster") == 0 && r->severity == JOBQ_DIAGNOSE_OK;
+        bad += strcmp(r->check, "eviction") == 0 && r->severity == JOBQ_DIAGNOSE_PROBLEM;
     }
     assert_int_equal(masters, CLUSTER_MASTERS);
     assert_int_equal(slots, CLUSTER_MASTERS);

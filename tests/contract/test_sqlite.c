@@ -1602,7 +1602,7 @@ static void test_n5_schema_is_compared(void **state)
     jobq__batch_reset(&statements);
     assert_ok(jobq__store_diagnose(store, &e));
     for (const jobq_finding_record *r = e.findings; r; r = r->next)
-        if (r->grade == JOBQ_DIAGNOSE_PROBLEM && strstr(r->text, "index")) {
+        if (r->severity == JOBQ_DIAGNOSE_PROBLEM && strstr(r->text, "index")) {
             print_message("%s: %s\n", r->text, r->advice);
             execute(strstr(r->text, "expiry") ? "DROP INDEX jobqueue_job_expiry" : "");
             execute(strstr(r->advice, "CREATE"));

@@ -198,7 +198,7 @@ int crowd_count_pairs(pool *p, bool fresh_only)
 static void print_finding(void *payload, const jobq_finding *finding)
 {
     (void)payload;
-    if (finding->grade == JOBQ_FINDING_PROBLEM)
+    if (finding->severity == JOBQ_FINDING_PROBLEM)
         print_message("audit: %s\n", finding->text);
 }
 

@@ -316,7 +316,7 @@ static void test_a9_newer_format_waits(void **state)
 
 static void capture_finding(void *payload, const jobq_finding *finding)
 {
-    if (finding->grade == JOBQ_FINDING_PROBLEM && strcmp(finding->check, "handlers") == 0)
+    if (finding->severity == JOBQ_FINDING_PROBLEM && strcmp(finding->check, "handlers") == 0)
         snprintf(payload, 256, "%s", finding->text);
 }
 

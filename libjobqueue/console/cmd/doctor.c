@@ -19,7 +19,7 @@ static void print_finding_json(void *payload, const jobq_finding *f)
     report *r = payload;
 
     jobq__json_open(&r->json, NULL, '{');
-    jobq__json_string(&r->json, "grade", severities[f->grade]);
+    jobq__json_string(&r->json, "severity", severities[f->severity]);
     jobq__json_string(&r->json, "check", f->check);
     jobq__json_string(&r->json, "text", f->text);
     jobq__json_string(&r->json, "advice", f->advice);
@@ -31,12 +31,12 @@ static void print_finding(void *payload, const jobq_finding *f)
 {
     report *r = payload;
     jobq__cli *cli = r->cli;
-    bool color = cli->terminal.color_out && f->grade == JOBQ_FINDING_PROBLEM;
+    bool color = cli->terminal.color_out && f->severity == JOBQ_FINDING_PROBLEM;
 
     if (!jobq__cli_prints_text(cli))
         return;
     jobq__progress_end(&r->progress);
-    printf("%s%-8s%s %-11s %s", jobq__terminal_style(color, JOBQ__STYLE_RED), severities[f->grade],
+    printf("%s%-8s%s %-11s %s", jobq__terminal_style(color, JOBQ__STYLE_RED), severities[f->severity],
            jobq__terminal_style(color, JOBQ__STYLE_OFF), f->check,
            jobq__cli_sanitize(cli, f->text, strlen(f->text)));
     if (f->advice)

@@ -346,7 +346,7 @@ static int check_workers(doctor *d)
 _Static_assert((int)JOBQ_DIAGNOSE_OK == (int)JOBQ_FINDING_OK &&
                    (int)JOBQ_DIAGNOSE_NOTE == (int)JOBQ_FINDING_NOTE &&
                    (int)JOBQ_DIAGNOSE_PROBLEM == (int)JOBQ_FINDING_PROBLEM,
-               "a remark's grade is the finding's");
+               "a remark's severity is the finding's");
 
 static bool is_schema_check(const char *check)
 {
@@ -362,10 +362,10 @@ static int check_store(doctor *d)
     int rc = jobq__store_diagnose(d->queue->store, &e);
 
     for (const jobq_finding_record *finding = e.findings; finding; finding = finding->next) {
-        report_finding(d, (jobq_finding_severity)finding->grade, finding->check, finding->advice,
+        report_finding(d, (jobq_finding_severity)finding->severity, finding->check, finding->advice,
                        "%s", finding->text);
         d->schema_broken |=
-            finding->grade == JOBQ_DIAGNOSE_PROBLEM && is_schema_check(finding->check);
+            finding->severity == JOBQ_DIAGNOSE_PROBLEM && is_schema_check(finding->check);
     }
     jobq__batch_free(&batch);
     return rc;

@@ -33,7 +33,7 @@ static int check_disk(const sqlite_store *store, jobq_diagnose_params *e)
         return jobq__add_finding(e, JOBQ_DIAGNOSE_PROBLEM, "file",
                                  "make the file's folder accessible", "%s: %s", store->directory,
                                  strerror(errno));
-    return jobq__add_finding(e, disk->grade, "file", disk->advice, "%s lies on %s", store->path,
+    return jobq__add_finding(e, disk->severity, "file", disk->advice, "%s lies on %s", store->path,
                              disk->name ? disk->name : "a local file system of a rare kind");
 }
 

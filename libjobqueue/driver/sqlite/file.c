@@ -74,7 +74,7 @@ static int check_file_system(const sqlite_store *store)
                                        errno, store,
                                        missing ? "the folder does not exist" : strerror(errno));
     }
-    if (disk->grade == JOBQ_DIAGNOSE_PROBLEM)
+    if (disk->severity == JOBQ_DIAGNOSE_PROBLEM)
         return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, "sqlite", 0,
                                       "sqlite: %s lies on a network file system (%s), where "
                                       "sqlite's locks are not safe: use a local disk, or a "

@@ -214,7 +214,7 @@ const char *jobq__sqlite_vfs(void);
 typedef struct {
     const char *name, *advice; /* either may be NULL */
     uint32_t magic;
-    int grade; /* severity of the finding; a problem prevents opening the store */
+    int severity; /* severity of the finding; a problem prevents opening the store */
 } jobq__sqlite_disk;
 /* Returns the file system of the database's directory, or NULL with errno set. */
 const jobq__sqlite_disk *jobq__sqlite_disk_of(const sqlite_store *store);

@@ -280,7 +280,7 @@ typedef enum {
 /* The result of one check. The strings are valid only during the callback and may contain names
  * read from the store. */
 typedef struct {
-    jobq_finding_severity grade;
+    jobq_finding_severity severity;
     const char *check;  /* stable name: "connection", "schema", "clock", ... */
     const char *text;   /* what was observed */
     const char *advice; /* suggested remedy, or NULL */

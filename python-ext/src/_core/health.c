@@ -89,11 +89,11 @@ PyObject *core_queue_workers(core_queue *self, PyObject *unused)
 /* Called without the GIL. */
 static void take_finding(void *list, const jobq_finding *finding)
 {
-    static const char *const grades[] = {"ok", "note", "problem"};
+    static const char *const severities[] = {"ok", "note", "problem"};
     PyGILState_STATE gil = PyGILState_Ensure();
     if (!PyErr_Occurred()) {
         PyObject *one = PyDict_New();
-        if (one && core_add_text(one, "grade", grades[finding->grade]) &&
+        if (one && core_add_text(one, "severity", severities[finding->severity]) &&
             core_add_text(one, "check", finding->check) &&
             core_add_text(one, "text", finding->text) &&
             core_add_text(one, "advice", finding->advice)) {

@@ -128,7 +128,7 @@
 #define DOC_DOCTOR                                                                         \
     "doctor($self, /, audit=False)\n--\n\n"                                                \
     "Checks the store's configuration, the connection and the workers.\n\n"                \
-    "Returns a dict per finding with grade ('ok', 'note' or 'problem'), check (a stable\n" \
+    "Returns a dict per finding with severity ('ok', 'note' or 'problem'), check (a stable\n" \
     "name), text and advice (or None). An unusable store is reported as a finding.\n"      \
     "audit=True also verifies that every job is in exactly one state; workers can keep\n"  \
     "running."

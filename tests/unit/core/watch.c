@@ -119,8 +119,8 @@ static void record_finding(void *payload, const jobq_finding *finding)
     size_t used = strlen(r->text);
 
     assert_string_equal(finding->check, "audit");
-    assert_true(finding->grade != JOBQ_FINDING_PROBLEM || finding->advice);
-    r->problems += finding->grade == JOBQ_FINDING_PROBLEM;
+    assert_true(finding->severity != JOBQ_FINDING_PROBLEM || finding->advice);
+    r->problems += finding->severity == JOBQ_FINDING_PROBLEM;
     snprintf(r->text + used, sizeof(r->text) - used, "%s\n", finding->text);
 }
 
@@ -182,9 +182,9 @@ static void audit_reports_orphaned_jobs(void **state)
 static void record_capacity_finding(void *payload, const jobq_finding *finding)
 {
     if (strcmp(finding->check, "capacity") == 0) {
-        assert_int_equal(finding->grade, JOBQ_FINDING_NOTE);
+        assert_int_equal(finding->severity, JOBQ_FINDING_NOTE);
         record_finding(payload,
-                       &(jobq_finding){finding->grade, "audit", finding->text, finding->advice});
+                       &(jobq_finding){finding->severity, "audit", finding->text, finding->advice});
     }
 }
 

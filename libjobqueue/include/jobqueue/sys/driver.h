@@ -376,7 +376,7 @@ typedef struct {
 enum { JOBQ_DIAGNOSE_OK, JOBQ_DIAGNOSE_NOTE, JOBQ_DIAGNOSE_PROBLEM };
 typedef struct jobq_finding_record {
     struct jobq_finding_record *next;
-    int grade;
+    int severity;
     /* A stable name such as "durability", a description, and the remedy or NULL. The strings are
      * static or allocated in the batch. */
     const char *check, *text, *advice;
