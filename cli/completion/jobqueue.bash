@@ -12,7 +12,7 @@ _jobqueue() {
     done
     case ${command#queue:} in
         work|listen)
-            options=' --exec= --queue= --reload --daemon --dsn= --json --quiet --no-color --help --tries= --timeout= --backoff= --max-crashes= --max-exceptions= --max-releases= --dont-retry= --fail-on-timeout --keep-done= --dead-retention= --jitter= --processes= --timeout-grace= --lease= --sleep= --rest= --max-jobs= --max-time= --memory= --recycle-jobs= --recycle-time= --stop-when-empty --stop-when-empty-for= --once --drain= --max-reserve-failures= --unknown-for= --errors= --name= --forward-signals --force --prefetch= --record-starts --output= --verbose --preload --check-connections --shared-sockets= --ready-file='
+            options=' --exec= --queue= --reload --daemon --dsn= --json --quiet --no-color --help --tries= --timeout= --backoff= --max-crashes= --max-exceptions= --max-releases= --dont-retry= --fail-on-timeout --keep-done= --dead-retention= --jitter= --processes= --timeout-grace= --lease= --sleep= --rest= --max-jobs= --max-time= --memory= --recycle-jobs= --recycle-time= --stop-when-empty --stop-when-empty-for= --once --drain= --max-reserve-failures= --unknown-handler-timeout= --errors= --name= --forward-signals --force --prefetch= --record-starts --output= --verbose --preload --check-connections --shared-sockets= --ready-file='
             values=' --errors=full --errors=class --output=auto --output=jobs --output=summary --output=json --output=quiet'
             ;;
         push)

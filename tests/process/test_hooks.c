@@ -395,7 +395,7 @@ static void test_hook_runs_after_forget(void **state)
     check_one(p, "failed_by_handler", id);
 }
 
-/* The hook for an unknown name is postponed like a job, and abandoned after unknown_for. */
+/* The hook for an unknown name is postponed like a job, and abandoned after unknown_handler_timeout. */
 static void test_unknown_name(void **state)
 {
     pool *p = *state;
@@ -408,7 +408,7 @@ static void test_unknown_name(void **state)
     jobq_job_free(job);
     snprintf(line, sizeof(line), "the failed hook of job %s (\"stranger\") is given up: no worker",
              id);
-    assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1 unknown_for=0"), 0);
+    assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1 unknown_handler_timeout=0"), 0);
     assert_true(pool_said(p, line));
     assert_int_equal(pool_ledger(p, "hook"), 0);
 }
@@ -420,7 +420,7 @@ static void test_unsupported_version(void **state)
     char id[129];
 
     snprintf(id, sizeof(id), "%s", pool_push(p, "note", 0, "version=2"));
-    assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1 unknown_for=0"), 0);
+    assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1 unknown_handler_timeout=0"), 0);
     check_one(p, "unsupported_version", id);
 }
 

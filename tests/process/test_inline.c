@@ -327,7 +327,7 @@ static void expired_never_starts(void **state)
     assert_int_equal(jobq_worker_jobs_run(f->worker), 0);
 }
 
-/* Rule F3, case B059: an unknown job is postponed, and buried after unknown_for. Other jobs run. */
+/* Rule F3, case B059: an unknown job is postponed, and buried after unknown_handler_timeout. Other jobs run. */
 static void unknown_names_wait(void **state)
 {
     fixture *f = *state;
@@ -336,7 +336,7 @@ static void unknown_names_wait(void **state)
     snprintf(id, sizeof(id), "%s", push(f, "App\\Jobs\\Gone", ""));
     push(f, "a", "");
     option(f, "stop_when_empty", "1");
-    option(f, "unknown_for", "60");
+    option(f, "unknown_handler_timeout", "60");
     make_worker(f, "a");
     start(f);
     assert_ok(jobq_job_done(next_job(f)));

@@ -109,9 +109,9 @@ static const row rows[] = {
     {"F2", "crash", 9, "tries=1", "", "max_crashes=1", 1, "dead crashed 0 1 0: crashed"},
     {"F2", "deaf", 60000, "tries=1 timeout=0.1", "", "timeout_grace=0.1", 1,
      "dead timed_out 1 0 0: timed_out"},
-    /* rule F3: with unknown_for=0, an unknown job is buried immediately */
-    {"F3", "nobody", 0, "", "", "unknown_for=0", 0, "dead unknown_name 0 0 0: unknown_name"},
-    {"F3", "note", 0, "version=7", "", "unknown_for=0", 0,
+    /* rule F3: with unknown_handler_timeout=0, an unknown job is buried immediately */
+    {"F3", "nobody", 0, "", "", "unknown_handler_timeout=0", 0, "dead unknown_name 0 0 0: unknown_name"},
+    {"F3", "note", 0, "version=7", "", "unknown_handler_timeout=0", 0,
      "dead unsupported_version 0 0 0: unsupported_version"},
     {"F3", "nobody", 0, "", "", "", 0, "delayed - 0 0 0:"},
     /* rule I2 */
@@ -306,7 +306,7 @@ static void test_a9_newer_format_waits(void **state)
 
     assert_ok(jobq__store_push(p->queue->store, &item, 1));
     pool_push(p, "note", 0, NULL);
-    assert_int_equal(pool_run(p, "stop_when_empty=1 unknown_for=0"), 0);
+    assert_int_equal(pool_run(p, "stop_when_empty=1 unknown_handler_timeout=0"), 0);
     assert_string_equal(summarize_job(p, "newer"), "delayed - 0 0 0:");
     assert_int_equal(pool_ledger(p, "end note"), 1);
     assert_true(pool_said(p, "error: job newer (\"note\") was written by a newer version"));
@@ -350,7 +350,7 @@ static void test_f3_unknown_is_postponed(void **state)
 }
 
 /* Rule F3: while another live worker on the queue handles the name, the job is postponed by one
- * second and unknown_for does not elapse. This makes rolling deployments safe. */
+ * second and unknown_handler_timeout does not elapse. This makes rolling deployments safe. */
 static void test_f3_live_worker(void **state)
 {
     pool *old = *state, upgraded;
@@ -361,7 +361,7 @@ static void test_f3_live_worker(void **state)
     pool_start(&upgraded, "processes=1 prefetch=0");
     wait_until(pool_ledger(&upgraded, "begin deaf") == 1, 20); /* this worker is now busy */
     old->without = "note";
-    pool_start(old, "processes=1 unknown_for=1");
+    pool_start(old, "processes=1 unknown_handler_timeout=1");
     strcpy(id, pool_push(old, "note", 0, NULL));
     wait_until(pool_ledger(&upgraded, "end deaf") == 1, 20);
     wait_until(pool_ledger(&upgraded, "end note") == 1, 20);

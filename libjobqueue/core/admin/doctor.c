@@ -273,7 +273,7 @@ static int check_handlers(doctor *d, const char *queue)
     if (first)
         report_finding(
             d, JOBQ_FINDING_PROBLEM, "handlers",
-            "start a worker that has it; after the workers' --unknown-for such jobs are dead",
+            "start a worker that has it; after the workers' --unknown-handler-timeout such jobs are dead",
             "queue \"%s\" has %zu%s job%s that nobody alive has a handler for, the first one is "
             "\"%s\" version %" PRId64,
             queue, n, n == SAMPLE_SIZE ? " or more" : "", jobq__plural((int64_t)n),

@@ -136,7 +136,7 @@ const jobq__option jobq__options[] = {
     {"max_reserve_failures", JOBQ__TYPE_INT, W, AT(max_reserve_failures),
      RANGE_0(0, 1000000, "never give up"), "0", NULL, NULL,
      "consecutive failed store calls after which the worker stops"},
-    {"unknown_for", JOBQ__TYPE_SECONDS, W, AT(unknown_for_ms), RANGE_0(0, 315619200, "not at all"),
+    {"unknown_handler_timeout", JOBQ__TYPE_SECONDS, W, AT(unknown_handler_timeout_ms), RANGE_0(0, 315619200, "not at all"),
      "3600", NULL, NULL,
      "how long a job waits for a worker with a matching handler before it is marked dead"},
     {"errors", JOBQ__TYPE_ENUM, W, AT(errors), FORM("full or class"), "full", error_keywords, NULL,

@@ -50,7 +50,7 @@ typedef struct {
     /* worker */
     int64_t processes, timeout_grace_ms, lease_ms, sleep_ms, rest_ms, max_jobs, max_time_ms,
         memory_mb, recycle_jobs, recycle_time_ms, stop_when_empty_for_ms, drain_ms,
-        max_reserve_failures, unknown_for_ms;
+        max_reserve_failures, unknown_handler_timeout_ms;
     int64_t prefetch; /* -1 = auto */
     bool stop_when_empty, once, verbose, force, record_starts, forward_signals;
     bool preload, check_connections;

@@ -77,7 +77,7 @@ static void read_header(jobq_job *job, const jobq_conf *worker, const jobq_conf 
     jobq__policy_make(&job->policy, worker, handler, rc ? NULL : &job->header,
                       job->deadline_base_ms);
     if (rc == JOBQ_EUNSUPPORTED)
-        job->policy.unknown_for_ms = -1;
+        job->policy.unknown_handler_timeout_ms = -1;
 }
 
 int jobq__job_fill(jobq_job *job, const jobq_record *record, const jobq_conf *worker,

@@ -95,7 +95,7 @@ static void apply_worker_options(jobq__policy *policy, const jobq_conf *worker,
     policy->dead_retention_ms = PICK(dead_retention_ms);
     policy->fail_on_timeout = PICK(fail_on_timeout);
     policy->timeout_grace_ms = worker->s.timeout_grace_ms;
-    policy->unknown_for_ms = worker->s.unknown_for_ms;
+    policy->unknown_handler_timeout_ms = worker->s.unknown_handler_timeout_ms;
     policy->jitter = PICK(jitter);
 }
 
@@ -436,7 +436,7 @@ static void decide_unknown(decision *d)
         schedule_retry(d, SNOOZE_HANDOVER_MS);
         return;
     }
-    if (d->policy->unknown_for_ms >= 0 && elapsed >= d->policy->unknown_for_ms) {
+    if (d->policy->unknown_handler_timeout_ms >= 0 && elapsed >= d->policy->unknown_handler_timeout_ms) {
         bury(d, d->end->ending == JOBQ_OUTCOME_UNKNOWN_NAME ? JOBQ__REASON_UNKNOWN_NAME
                                                           : JOBQ__REASON_UNSUPPORTED_VERSION);
         return;

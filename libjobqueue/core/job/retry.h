@@ -36,7 +36,7 @@ int jobq__reason_parse(const char *word);  /* 0 for an unknown name */
  * The struct is kept in shared memory, so it must not contain pointers. */
 typedef struct {
     int64_t tries, timeout_ms, timeout_grace_ms, max_crashes, max_exceptions, max_releases,
-        unknown_for_ms;
+        unknown_handler_timeout_ms;
     int64_t keep_done_ms;      /* retention of a completed job; at least an hour if tracked */
     int64_t dead_retention_ms; /* 0 = forever */
     int64_t remember_ms;       /* deduplication window after completion; 0 = none */

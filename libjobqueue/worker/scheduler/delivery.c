@@ -68,7 +68,7 @@ static void snooze_newer_format(jobq__scheduler *scheduler, jobq__inflight *infl
 {
     const jobq__delivery *delivery = inflight->delivery;
 
-    inflight->delivery->policy.unknown_for_ms = -1;
+    inflight->delivery->policy.unknown_handler_timeout_ms = -1;
     if (jobq__scheduler_should_log(scheduler, "newer", name_of(delivery)))
         jobq__logger_error(scheduler->logger,
                            "job %s (\"%s\") was written by a newer version of the library; it "

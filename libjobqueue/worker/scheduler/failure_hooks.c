@@ -129,7 +129,7 @@ void jobq__hooks_limit(jobq__policy *policy)
                                .unresolved = policy->unresolved,
                                .timeout_ms = policy->timeout_ms,
                                .timeout_grace_ms = policy->timeout_grace_ms,
-                               .unknown_for_ms = policy->unknown_for_ms,
+                               .unknown_handler_timeout_ms = policy->unknown_handler_timeout_ms,
                                .backoff = {.count = 2, .list_ms = {FIRST_MS, SECOND_MS}}};
 
     *policy = hook;

@@ -381,7 +381,7 @@ static void has_the_defaults(void **state)
     assert_int_equal(s.memory_mb, 128);
     assert_int_equal(s.max_reserve_failures, 0);
     assert_int_equal(s.max_crashes, 3);
-    assert_int_equal(s.unknown_for_ms, 3600000);
+    assert_int_equal(s.unknown_handler_timeout_ms, 3600000);
     assert_int_equal(s.prefetch, -1);
     assert_int_equal(s.max_payload, 1048576);
     assert_int_equal(s.version, 1);

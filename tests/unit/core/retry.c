@@ -500,7 +500,7 @@ static const struct {
      0,
      60000,
      {.parks = 71, .parked_since_ms = NOW - 10000}},
-    {"F3 dead after unknown_for",
+    {"F3 dead after unknown_handler_timeout",
      DEFAULTS,
      {.parks = 70, .parked_since_ms = NOW - 600000},
      JOBQ_OUTCOME_UNKNOWN_NAME,
@@ -558,7 +558,7 @@ static jobq__policy policy_of(const limits *l)
 
     jobq__policy_make(&p, NULL, NULL, NULL, 0);
     p.jitter = 0;
-    p.unknown_for_ms = 600000;
+    p.unknown_handler_timeout_ms = 600000;
     p.tries = l->tries;
     p.max_crashes = l->max_crashes;
     p.max_exceptions = l->max_exceptions;
@@ -623,7 +623,7 @@ static void adds_jitter_upward(void **state)
     jobq__retry_decide(&policy, &c, &end, NOW, 0.5, &v);
     assert_int_equal(v.delay_ms, 4000);
 
-    policy.unknown_for_ms = -1;
+    policy.unknown_handler_timeout_ms = -1;
     c = (jobq_counters){.parks = 1000000, .parked_since_ms = 1};
     end = (jobq__attempt_end){.ending = JOBQ_OUTCOME_UNSUPPORTED_VERSION, .delay_ms = -1};
     jobq__retry_decide(&policy, &c, &end, INT64_MAX / 2, 0.5, &v);
