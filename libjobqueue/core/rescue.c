@@ -39,7 +39,7 @@ static int64_t own_lease_left_ms(const jobq_batch *workers, int64_t store_now_ms
     int64_t shortest_ms = INT64_MAX;
 
     for (const jobq_worker_record *w = workers->first_worker; w; w = w->next) {
-        const int64_t left_ms = w->alive_until_ms - store_now_ms;
+        const int64_t left_ms = w->lease_expires_at_ms - store_now_ms;
 
         if (w->held > 0 && left_ms > 0 && left_ms < shortest_ms &&
             jobq__id_is_this_process(w->id.p, w->id.n))
@@ -65,7 +65,7 @@ int jobq__rescue_check(const jobq__rescue *rescue, jobq__store *store, int64_t s
     for (const jobq_worker_record *w = workers.first_worker; rc == 0 && w; w = w->next) {
         const int64_t grace_ms = w->lease_ms < MAX_GRACE_MS ? w->lease_ms : MAX_GRACE_MS;
         const int64_t grace_left_ms = grace_ms - contact_ms;
-        const int64_t lease_left_ms = w->alive_until_ms - store_now_ms;
+        const int64_t lease_left_ms = w->lease_expires_at_ms - store_now_ms;
 
         if (w->held == 0)
             continue;

@@ -383,7 +383,7 @@ int jobq__store_workers(jobq__store *store, jobq_batch *out)
         return rc;
     out->last_worker = NULL;
     for (jobq_worker_record *worker = *link; worker; worker = worker->next) {
-        if (worker->alive_until_ms <= now_ms) {
+        if (worker->lease_expires_at_ms <= now_ms) {
             out->count--;
             continue;
         }

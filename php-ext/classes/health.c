@@ -59,7 +59,7 @@ static void add_worker(zval *list, const jobq_workers *workers, size_t i)
                        (zend_long)jobq_workers_number(workers, i, numbers[k].field));
     }
     add_time(&one, "startedAt", jobq_workers_number(workers, i, JOBQ_WORKERS_STARTED_AT_MS));
-    add_time(&one, "aliveUntil", jobq_workers_number(workers, i, JOBQ_WORKERS_LEASE_EXPIRES_AT_MS));
+    add_time(&one, "leaseExpiresAt", jobq_workers_number(workers, i, JOBQ_WORKERS_LEASE_EXPIRES_AT_MS));
     add_assoc_double(&one, "lease",
                      (double)jobq_workers_number(workers, i, JOBQ_WORKERS_LEASE_MS) / 1000.0);
     add_next_index_zval(list, &one);

@@ -20,7 +20,7 @@ $worker->handle('looks', function (Job $job) use ($dsn) {
     note($dsn, implode(' ', array_keys($one)));
     $now = time();
     note($dsn, json_encode([$one['id'] === $job->id ? 'the job' : substr_count($one['id'], ':'), $one['held'],
-        $one['startedAt']->getTimestamp() <= $now, $one['aliveUntil']->getTimestamp() >= $now, $one['pid'] !== getmypid()]));
+        $one['startedAt']->getTimestamp() <= $now, $one['leaseExpiresAt']->getTimestamp() >= $now, $one['pid'] !== getmypid()]));
 });
 $worker->handle('fails', fn () => throw new Exception('no'), version: 2);
 $queue->push('looks');
@@ -46,7 +46,7 @@ refused(fn () => $away->workers());
 array(0) {
 }
 1 [true,"mailer 1",["default","other"],["looks@1","fails@2"],1,30]
-id host name queues names pid processes running held startedAt aliveUntil lease
+id host name queues names pid processes running held startedAt leaseExpiresAt lease
 [2,%d,true,true,true]
 array(0) {
 }

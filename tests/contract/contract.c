@@ -1036,7 +1036,7 @@ static void test_c5_expired_leases_are_listed(void **state)
     assert_true(jobq__slice_equal(out.first_worker->id, TEXT("busy")));
     assert_int_equal(out.first_worker->held, 1);
     assert_int_equal(out.first_worker->lease_ms, 10000);
-    assert_true(out.first_worker->alive_until_ms < store_now());
+    assert_true(out.first_worker->lease_expires_at_ms < store_now());
     jobq__batch_reset(&out);
     assert_ok(jobq__store_workers(store, &out));
     assert_int_equal(out.count, 0);
@@ -1058,7 +1058,7 @@ static void test_n4_worker_record(void **state)
     assert_true(jobq__slice_equal(w->names, TEXT("test@1\n")));
     assert_true(jobq__slice_equal(w->queues, TEXT("q\n")));
     assert_int_equal(w->lease_ms, 10000);
-    assert_true(w->alive_until_ms > store_now());
+    assert_true(w->lease_expires_at_ms > store_now());
     pass_time(0, 20000);
     jobq__batch_reset(&out);
     assert_ok(jobq__store_workers(store, &out));

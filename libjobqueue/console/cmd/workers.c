@@ -45,7 +45,7 @@ static void put_worker(jobq__json *j, const jobq_workers *w, size_t i, const job
     put_list(j, "names", w, i, jobq_workers_name);
     jobq__json_int(j, "processes", jobq_workers_number(w, i, JOBQ_WORKERS_PROCESSES));
     jobq__json_time(j, "started_at", jobq_workers_number(w, i, JOBQ_WORKERS_STARTED_AT_MS));
-    jobq__json_time(j, "alive_until", jobq_workers_number(w, i, JOBQ_WORKERS_LEASE_EXPIRES_AT_MS));
+    jobq__json_time(j, "lease_expires_at", jobq_workers_number(w, i, JOBQ_WORKERS_LEASE_EXPIRES_AT_MS));
     jobq__json_real(j, "lease", (double)jobq_workers_number(w, i, JOBQ_WORKERS_LEASE_MS) / 1000);
     jobq__json_int(j, "running", jobq_workers_number(w, i, JOBQ_WORKERS_RUNNING));
     jobq__json_int(j, "held", jobq_workers_number(w, i, JOBQ_WORKERS_RESERVED));

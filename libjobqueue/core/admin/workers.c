@@ -137,7 +137,7 @@ int64_t jobq_workers_number(const jobq_workers *workers, size_t i, jobq_workers_
     case JOBQ_WORKERS_STARTED_AT_MS:
         return r->started_at_ms;
     case JOBQ_WORKERS_LEASE_EXPIRES_AT_MS:
-        return r->alive_until_ms;
+        return r->lease_expires_at_ms;
     case JOBQ_WORKERS_LEASE_MS:
         return r->lease_ms;
     case JOBQ_WORKERS_RUNNING:

@@ -74,7 +74,7 @@ static int copy_job(const mem_job *job, jobq_batch *out, bool keys_only, int64_t
     r->cancel = job->cancel;
     r->state = reported_state(job, now_ms);
     if (r->state == MEM_RESERVED) {
-        r->reserved_until_ms = job->worker->alive_until_boot_ms + now_ms - jobq__clock_boot_ms();
+        r->reserved_until_ms = job->worker->lease_expires_at_boot_ms + now_ms - jobq__clock_boot_ms();
         if (!copy_slice(out, &r->reserved_by, job->worker->id))
             return jobq__error_nomem();
     }

@@ -46,7 +46,7 @@ static void close_store(void *handle)
     while (store->first)
         jobq__memory_remove(store, store->first);
     while (store->workers) {
-        store->workers->alive_until_boot_ms = 0;
+        store->workers->lease_expires_at_boot_ms = 0;
         jobq__memory_deregister(store, store->workers->id);
     }
     jobq__memory_drop_pauses(store);
@@ -106,7 +106,7 @@ int64_t jobq__memory_next_due(const mem_store *store, bool with_workers, const m
     }
     for (const mem_worker *worker = store->workers; worker && with_workers; worker = worker->next)
         if (worker != except && !worker->rescued)
-            keep_earliest(&due, worker->alive_until_boot_ms + wall_minus_boot);
+            keep_earliest(&due, worker->lease_expires_at_boot_ms + wall_minus_boot);
     return due;
 }
 

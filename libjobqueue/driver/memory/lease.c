@@ -12,7 +12,7 @@
 
 bool jobq__memory_expired(const mem_worker *worker)
 {
-    return worker->alive_until_boot_ms <= jobq__clock_boot_ms();
+    return worker->lease_expires_at_boot_ms <= jobq__clock_boot_ms();
 }
 
 mem_worker *jobq__memory_worker(const mem_store *store, jobq_slice id)
@@ -78,7 +78,7 @@ mem_worker *jobq__memory_ensure_worker(mem_store *store, jobq_slice id, int64_t 
         worker = make_worker(store, id);
     if (worker) {
         worker->lease_ms = lease_ms;
-        worker->alive_until_boot_ms = jobq__clock_boot_ms() + lease_ms;
+        worker->lease_expires_at_boot_ms = jobq__clock_boot_ms() + lease_ms;
     }
     return worker;
 }
@@ -124,7 +124,7 @@ int jobq__memory_renew(void *handle, jobq_renewal *r)
     rescued = worker->rescued;
     worker->rescued = false;
     worker->lease_ms = r->lease_ms;
-    worker->alive_until_boot_ms = jobq__clock_boot_ms() + r->lease_ms;
+    worker->lease_expires_at_boot_ms = jobq__clock_boot_ms() + r->lease_ms;
     r->now_ms = jobq__clock_wall_ms();
     r->held = count_reserved(store, worker);
     r->control = store->control;
@@ -194,7 +194,7 @@ int jobq__memory_workers(void *handle, jobq_batch *out)
         r->pid = worker->pid;
         r->processes = worker->processes;
         r->started_at_ms = worker->started_at_ms;
-        r->alive_until_ms = worker->alive_until_boot_ms + wall_minus_boot;
+        r->lease_expires_at_ms = worker->lease_expires_at_boot_ms + wall_minus_boot;
         r->lease_ms = worker->lease_ms;
         r->running = (int64_t)worker->running_count;
         r->held = count_reserved(store, worker);

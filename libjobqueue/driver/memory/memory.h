@@ -15,7 +15,7 @@ typedef struct mem_worker {
     struct mem_worker *next;
     jobq_slice id, host, queues, names;
     int64_t pid, processes, started_at_ms, lease_ms;
-    int64_t alive_until_boot_ms; /* on the boot clock, so wall-clock jumps do not affect it */
+    int64_t lease_expires_at_boot_ms; /* on the boot clock, so wall-clock jumps do not affect it */
     bool rescued;                /* the lease expired and jobs were rescued */
     jobq_lease_token *running;
     size_t running_count;

@@ -214,7 +214,7 @@ static int read_workers(mysql_statement *rows, jobq_batch *out)
         r->pid = jobq__mysql_number(rows, 4);
         r->processes = jobq__mysql_number(rows, 5);
         r->started_at_ms = jobq__mysql_number(rows, 6);
-        r->alive_until_ms = jobq__mysql_number(rows, 7);
+        r->lease_expires_at_ms = jobq__mysql_number(rows, 7);
         r->lease_ms = jobq__mysql_number(rows, 8);
         r->running = jobq__mysql_number(rows, 9) / (int64_t)sizeof(jobq_lease_token);
         r->held = jobq__mysql_number(rows, 10);

@@ -138,7 +138,7 @@ static int read_workers(const PGresult *res, jobq_batch *out)
         r->pid = jobq__pgsql_get(res, row, 4);
         r->processes = jobq__pgsql_get(res, row, 5);
         r->started_at_ms = jobq__pgsql_get(res, row, 6);
-        r->alive_until_ms = jobq__pgsql_get(res, row, 7);
+        r->lease_expires_at_ms = jobq__pgsql_get(res, row, 7);
         r->lease_ms = jobq__pgsql_get(res, row, 8);
         r->running = jobq__pgsql_get(res, row, 9);
         r->held = jobq__pgsql_get(res, row, 10);

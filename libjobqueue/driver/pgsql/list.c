@@ -33,7 +33,7 @@ enum {
     S_REASON,
     S_RESCUED,
     S_WORKER,
-    S_ALIVE_UNTIL,
+    S_LEASE_EXPIRES_AT,
     S_CANCEL,
     S_HEADER,
     S_BODY,
@@ -67,7 +67,7 @@ static void read_numeric_fields(const PGresult *res, int row, jobq_record *r)
     r->cancel = (uint8_t)jobq__pgsql_get(res, row, S_CANCEL);
     r->keep_until_ms = jobq__pgsql_get(res, row, S_KEEP_UNTIL);
     r->state = (uint8_t)jobq__pgsql_get(res, row, S_STATE);
-    r->reserved_until_ms = jobq__pgsql_get(res, row, S_ALIVE_UNTIL);
+    r->reserved_until_ms = jobq__pgsql_get(res, row, S_LEASE_EXPIRES_AT);
 }
 
 static int read_history(const PGresult *res, int row, jobq_batch *out, jobq_record *r)

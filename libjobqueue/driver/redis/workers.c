@@ -62,8 +62,8 @@ static int read_worker(rds_store *store, worker_list *list, const rds_value *val
 
     if (!row)
         return jobq__error_nomem();
-    if (until_ms > row->alive_until_ms)
-        row->alive_until_ms = until_ms;
+    if (until_ms > row->lease_expires_at_ms)
+        row->lease_expires_at_ms = until_ms;
     row->held += jobq__redis_next_int(&walk);
     started_ms = jobq__redis_next_int(&walk);
     if (row->started_at_ms == 0 || (started_ms > 0 && started_ms < row->started_at_ms))

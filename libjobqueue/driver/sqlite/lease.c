@@ -244,7 +244,7 @@ static int read_workers(sqlite_store *store, sqlite3_stmt *stmt, jobq_batch *out
         r->pid = sqlite3_column_int64(stmt, 4);
         r->processes = sqlite3_column_int64(stmt, 5);
         r->started_at_ms = sqlite3_column_int64(stmt, 6);
-        r->alive_until_ms = sqlite3_column_int64(stmt, 7) + wall_minus_boot;
+        r->lease_expires_at_ms = sqlite3_column_int64(stmt, 7) + wall_minus_boot;
         r->lease_ms = sqlite3_column_int64(stmt, 8);
         r->running = sqlite3_column_int64(stmt, 9) / (int64_t)sizeof(jobq_lease_token);
         r->held = sqlite3_column_int64(stmt, 10);

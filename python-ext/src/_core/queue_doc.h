@@ -124,7 +124,7 @@
 #define DOC_WORKERS                                                                          \
     "workers($self, /)\n--\n\n"                                                              \
     "The live workers of the store, a dict each: id, host, pid, queues, names, processes,\n" \
-    "running, held, started_at, alive_until (datetimes), lease (seconds)."
+    "running, held, started_at, lease_expires_at (datetimes), lease (seconds)."
 #define DOC_DOCTOR                                                                         \
     "doctor($self, /, audit=False)\n--\n\n"                                                \
     "Checks the store's configuration, the connection and the workers.\n\n"                \

@@ -236,7 +236,7 @@ typedef struct {
 typedef struct jobq_worker_record {
     struct jobq_worker_record *next;
     jobq_slice id, host, queues, names;
-    int64_t pid, processes, started_at_ms, alive_until_ms, lease_ms, running, held;
+    int64_t pid, processes, started_at_ms, lease_expires_at_ms, lease_ms, running, held;
 } jobq_worker_record;
 JOBQ_API jobq_worker_record *jobq_batch_add_worker(jobq_batch *batch);
 
