@@ -19,7 +19,7 @@ static const number_field numbers[] = {
     {"VERSION", JOBQ_JOB_VERSION},       {"PRIORITY", JOBQ_JOB_PRIORITY},
     {"ATTEMPT", JOBQ_JOB_ATTEMPT},       {"FAILURES", JOBQ_JOB_FAILURES},
     {"CRASHES", JOBQ_JOB_CRASHES},       {"RELEASES", JOBQ_JOB_RELEASES},
-    {"DELIVERIES", JOBQ_JOB_DELIVERIES}, {"LOSSES", JOBQ_JOB_LOSSES},
+    {"DELIVERIES", JOBQ_JOB_DELIVERIES}, {"STALLS", JOBQ_JOB_STALLS},
     {"FENCE", JOBQ_JOB_FENCE},           {"TRIES", JOBQ_JOB_TRIES}};
 static const number_field times[] = {{"TIMEOUT", JOBQ_JOB_TIMEOUT_MS},
                                      {"ENQUEUED_AT", JOBQ_JOB_ENQUEUED_AT_MS}};

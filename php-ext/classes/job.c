@@ -21,7 +21,7 @@ enum {
     P_CRASHES,
     P_RELEASES,
     P_DELIVERIES,
-    P_LOSSES,
+    P_STALLS,
     P_FENCE,
     P_PAYLOAD,
     P_CONTEXT,
@@ -29,7 +29,7 @@ enum {
 };
 static const jobq_job_number numbers[] = {JOBQ_JOB_VERSION, JOBQ_JOB_ATTEMPT,  JOBQ_JOB_FAILURES,
                                           JOBQ_JOB_CRASHES, JOBQ_JOB_RELEASES, JOBQ_JOB_DELIVERIES,
-                                          JOBQ_JOB_LOSSES,  JOBQ_JOB_FENCE};
+                                          JOBQ_JOB_STALLS,  JOBQ_JOB_FENCE};
 
 /* ---- the object ------------------------------------------------------------------------------ */
 

@@ -27,7 +27,7 @@ final class Job
     public readonly int $crashes;
     public readonly int $releases;
     public readonly int $deliveries;
-    public readonly int $losses;
+    public readonly int $stalls;
     /** Increases with each delivery of this job. Not comparable between jobs. */
     public readonly int $fence;
     public readonly mixed $payload;

@@ -169,11 +169,11 @@ static zend_class_entry *register_class_JobQueue_Job(void)
 	zend_declare_typed_property(class_entry, property_deliveries_name, &property_deliveries_default_value, ZEND_ACC_PUBLIC|ZEND_ACC_READONLY, NULL, (zend_type) ZEND_TYPE_INIT_MASK(MAY_BE_LONG));
 	zend_string_release(property_deliveries_name);
 
-	zval property_losses_default_value;
-	ZVAL_UNDEF(&property_losses_default_value);
-	zend_string *property_losses_name = zend_string_init("losses", sizeof("losses") - 1, 1);
-	zend_declare_typed_property(class_entry, property_losses_name, &property_losses_default_value, ZEND_ACC_PUBLIC|ZEND_ACC_READONLY, NULL, (zend_type) ZEND_TYPE_INIT_MASK(MAY_BE_LONG));
-	zend_string_release(property_losses_name);
+	zval property_stalls_default_value;
+	ZVAL_UNDEF(&property_stalls_default_value);
+	zend_string *property_stalls_name = zend_string_init("stalls", sizeof("stalls") - 1, 1);
+	zend_declare_typed_property(class_entry, property_stalls_name, &property_stalls_default_value, ZEND_ACC_PUBLIC|ZEND_ACC_READONLY, NULL, (zend_type) ZEND_TYPE_INIT_MASK(MAY_BE_LONG));
+	zend_string_release(property_stalls_name);
 
 	zval property_fence_default_value;
 	ZVAL_UNDEF(&property_fence_default_value);

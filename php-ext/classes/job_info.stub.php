@@ -22,7 +22,7 @@ final class JobInfo
     public readonly int $crashes;
     public readonly int $releases;
     public readonly int $deliveries;
-    public readonly int $losses;
+    public readonly int $stalls;
     public readonly int $priority;
     public readonly ?string $unique;
     public readonly mixed $payload;

@@ -540,7 +540,7 @@ static void test_b9_delay(void **state)
 /* rule C8: delayed jobs are promoted in bounded batches, ordered by due time. */
 static void test_c8_promotion_is_bounded(void **state)
 {
-    jobq_maintenance m = {.limit = 3, .loss_cap = 10, .allow_rescue = true};
+    jobq_maintenance m = {.limit = 3, .stalls_per_crash = 10, .allow_rescue = true};
     char id[8];
 
     (void)state;
@@ -775,7 +775,7 @@ static void test_b062_large_counters(void **state)
     s.counters = (jobq_counters){.failures = big,
                                  .crashes = big + 1,
                                  .releases = big + 2,
-                                 .losses = big + 3,
+                                 .stalls = big + 3,
                                  .exceptions = big + 4,
                                  .parks = big + 5,
                                  .parked_since_ms = big + 6};
@@ -829,11 +829,11 @@ static void test_c5_crash_and_loss(void **state)
     expect_ids("a b c");
     assert_true(got.first->was_rescued);
     assert_int_equal(got.first->counters.crashes, 1);
-    assert_int_equal(got.first->counters.losses, 0);
+    assert_int_equal(got.first->counters.stalls, 0);
     assert_int_equal(got.first->counters.deliveries, 2);
     assert_true(got.first->next->was_rescued);
     assert_int_equal(got.first->next->counters.crashes, 0);
-    assert_int_equal(got.first->next->counters.losses, 1);
+    assert_int_equal(got.first->next->counters.stalls, 1);
     assert_false(got.last->was_rescued);
     assert_code(renew("w", 10000, NULL, 0, &held), JOBQ_ELEASE);
     assert_ok(renew("w", 10000, NULL, 0, &held));
@@ -844,7 +844,7 @@ static void test_c5_crash_and_loss(void **state)
 static void test_b037_history_names_lost_worker(void **state)
 {
     jobq_maintenance m = {.limit = 100,
-                          .loss_cap = 10,
+                          .stalls_per_crash = 10,
                           .allow_rescue = true,
                           .lost_head = TEXT("lost "),
                           .lost_tail = TEXT(" at night")};
@@ -902,23 +902,23 @@ static void test_c10_lease_duration_per_worker(void **state)
     assert_int_equal(find_job("b")->state, 0);
 }
 
-static void test_losses_in_a_row_are_a_crash(void **state)
+static void test_stalls_in_a_row_are_a_crash(void **state)
 {
-    jobq_maintenance m = {.limit = 100, .loss_cap = 3, .allow_rescue = true};
+    jobq_maintenance m = {.limit = 100, .stalls_per_crash = 3, .allow_rescue = true};
 
     (void)state;
     push_job("a", "q");
     for (int i = 1; i <= 3; i++) {
         begin_worker("w", 1000);
         reserve_one("w", "q", "a");
-        assert_int_equal(got.first->counters.losses, i - 1);
+        assert_int_equal(got.first->counters.stalls, i - 1);
         pass_time(0, 2000);
         assert_ok(jobq__store_maintain(store, &m));
         assert_int_equal(m.handled, 1);
         jobq__store_deregister(store, TEXT("w"));
     }
     reserve_one("w2", "q", "a");
-    assert_int_equal(got.first->counters.losses, 0);
+    assert_int_equal(got.first->counters.stalls, 0);
     assert_int_equal(got.first->counters.crashes, 1);
 }
 
@@ -942,7 +942,7 @@ static void test_expired_lease_usable_until_rescue(void **state)
 
 static void test_no_rescue_during_grace_period(void **state)
 {
-    jobq_maintenance m = {.limit = 100, .loss_cap = 10, .allow_rescue = false};
+    jobq_maintenance m = {.limit = 100, .stalls_per_crash = 10, .allow_rescue = false};
 
     (void)state;
     begin_worker("w", 1000);
@@ -1438,7 +1438,7 @@ static const struct CMUnitTest shared[] = {
     ROW(test_b037_history_names_lost_worker),
     ROW(test_c12_wall_clock_steps),
     ROW(test_c10_lease_duration_per_worker),
-    ROW(test_losses_in_a_row_are_a_crash),
+    ROW(test_stalls_in_a_row_are_a_crash),
     ROW(test_expired_lease_usable_until_rescue),
     ROW(test_no_rescue_during_grace_period),
     ROW(test_rescued_jobs_fetch_limit),

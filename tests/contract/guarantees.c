@@ -178,7 +178,7 @@ void test_b6_replaced_is_not_taken_back(void **state)
     begin_worker("w2", 30000);
     reserve_one("w2", "q", "first");
     assert_false(got.first->was_rescued);
-    assert_int_equal(got.first->counters.losses, 0);
+    assert_int_equal(got.first->counters.stalls, 0);
     assert_int_equal(got.first->counters.crashes, 0);
     assert_int_equal(settle_op("w2", got.first, JOBQ_OP_DONE), 0);
 }

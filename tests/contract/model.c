@@ -272,7 +272,7 @@ static void add_settlement(model *m, exchange_plan *t)
                                    keep == 0 && op == JOBQ_OP_DONE ? KEEP_MS + 7 * (int64_t)k : 0,
                                .counters = m->counters[i]};
         x->counters.failures++;
-        x->counters.losses = 0;
+        x->counters.stalls = 0;
         if (trace)
             x->error = x->history = TEXT(job_id(i));
     }
@@ -374,7 +374,7 @@ static void maintain_both(model *m)
     jobq_maintenance r[2];
 
     for (int s = 0; s < 2; s++) {
-        r[s] = (jobq_maintenance){.limit = 1000, .loss_cap = 3, .allow_rescue = true};
+        r[s] = (jobq_maintenance){.limit = 1000, .stalls_per_crash = 3, .allow_rescue = true};
         assert_ok(jobq__store_maintain(store_at_model_time(m, s, 0), &r[s]));
     }
     assert_int_equal(r[0].handled, r[1].handled);

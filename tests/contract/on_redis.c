@@ -634,7 +634,7 @@ void test_o1_in_a_comma_locale(void **state)
 void test_f4_collected_in_steps(void **state)
 {
     enum { JOBS = 60 };
-    jobq_maintenance m = {.limit = 25, .loss_cap = 10, .allow_rescue = true};
+    jobq_maintenance m = {.limit = 25, .stalls_per_crash = 10, .allow_rescue = true};
     jobq_push item = job_item("more", "q");
     size_t steps = 0, handled = 0;
 

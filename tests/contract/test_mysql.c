@@ -1947,7 +1947,7 @@ static void test_n1_metrics_expire_after_a_day(void **state)
 static void test_f4_expired_jobs_deleted_in_batches(void **state)
 {
     enum { DEAD = 30 };
-    jobq_maintenance m = {.limit = 8, .allow_rescue = true, .loss_cap = 10};
+    jobq_maintenance m = {.limit = 8, .allow_rescue = true, .stalls_per_crash = 10};
     jobq_cancel_params c = {.id = TEXT("waits"), .reason = 11, .keep_ms = 20000};
     char id[16];
 
@@ -2933,7 +2933,7 @@ static void test_corrupt_counters_do_not_block_the_queue(void **state)
     push_job("corrupt", "q");
     push_job("healthy", "q");
     query_int("UPDATE jobqueue_job SET fence=9223372036854775807, deliveries=fence, crashes=fence, "
-              "losses=fence WHERE id='corrupt'");
+              "stalls=fence WHERE id='corrupt'");
     begin_worker("w", 10000);
     assert_int_equal(reserve_jobs("w", "q", 2), 2);
     shift(60000);

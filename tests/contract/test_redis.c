@@ -598,7 +598,7 @@ static void test_p2_tls(void **state)
 static void test_c5_grace_period_after_restart(void **state)
 {
     server *own = server_start_with("redis", true, "--appendonly yes --appendfsync always");
-    jobq_maintenance m = {.limit = 100, .loss_cap = 10, .allow_rescue = true};
+    jobq_maintenance m = {.limit = 100, .stalls_per_crash = 10, .allow_rescue = true};
 
     (void)state;
     jobq__store_free(store);
@@ -781,7 +781,7 @@ static void test_b054_index_rebuild_resumes(void **state)
 /* rule C5: deleted stream entries do not prevent later entries from being rescued. */
 static void test_c5_rescue_skips_deleted_entries(void **state)
 {
-    jobq_maintenance m = {.limit = 1, .loss_cap = 10, .allow_rescue = true};
+    jobq_maintenance m = {.limit = 1, .stalls_per_crash = 10, .allow_rescue = true};
     int rounds = 0;
 
     (void)state;

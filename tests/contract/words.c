@@ -149,7 +149,7 @@ void expect_ids(const char *ids)
 
 jobq_maintenance maintain_all(void)
 {
-    jobq_maintenance m = {.limit = 1000, .loss_cap = 10, .allow_rescue = true};
+    jobq_maintenance m = {.limit = 1000, .stalls_per_crash = 10, .allow_rescue = true};
 
     assert_ok(jobq__store_maintain(store, &m));
     return m;
@@ -183,7 +183,7 @@ void expect_ownerless_come_back(void (*delete_records)(void), void (*pass_look)(
     assert_string_equal(contract_strays("q"), "");
     assert_int_equal(settle_with("w", &s), JOBQ_ELEASE);
     assert_int_equal(reserve_jobs("v", "q", 9), 2);
-    assert_int_equal(got.first->counters.losses, 1);
+    assert_int_equal(got.first->counters.stalls, 1);
     assert_int_equal(settle_op("v", got.first->next, JOBQ_OP_DONE), 0);
     item.id = TEXT("c");
     assert_int_equal(push_item(&item), 0); /* its key is free */

@@ -334,7 +334,7 @@ static int act_renew(jobq__store *s)
 
 static int act_maintain(jobq__store *s)
 {
-    jobq_maintenance m = {.limit = 100, .loss_cap = 10, .allow_rescue = true};
+    jobq_maintenance m = {.limit = 100, .stalls_per_crash = 10, .allow_rescue = true};
 
     return jobq__store_maintain(s, &m);
 }

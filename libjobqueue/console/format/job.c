@@ -60,7 +60,7 @@ static const struct {
                 {"failures", "failure", JOBQ_INFO_FAILURES},
                 {"crashes", "crash", JOBQ_INFO_CRASHES},
                 {"releases", "release", JOBQ_INFO_RELEASES},
-                {"losses", "loss", JOBQ_INFO_LOSSES}};
+                {"stalls", "loss", JOBQ_INFO_STALLS}};
 enum { COUNTERS = sizeof(counters) / sizeof(counters[0]) };
 
 static void put_text(jobq__json *j, const char *key, const jobq_info *info,

@@ -64,7 +64,7 @@ int64_t jobq_info_number(const jobq_info *info, jobq_info_number_field which)
         [JOBQ_INFO_FAILURES] = r->counters.failures,
         [JOBQ_INFO_CRASHES] = r->counters.crashes,
         [JOBQ_INFO_RELEASES] = r->counters.releases,
-        [JOBQ_INFO_LOSSES] = r->counters.losses,
+        [JOBQ_INFO_STALLS] = r->counters.stalls,
         [JOBQ_INFO_FENCE] = r->fence,
         [JOBQ_INFO_ENQUEUED_AT_MS] = r->enqueued_at_ms,
         [JOBQ_INFO_AVAILABLE_AT_MS] = r->available_at_ms,

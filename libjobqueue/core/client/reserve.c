@@ -134,7 +134,7 @@ static int run_maintenance(reserve_context *ctx)
     int64_t now, store_now, wait = MAINTAIN_EVERY_MS;
     jobq__lost_entry lost = {0};
     jobq_maintenance m = {.limit = MAINTAIN_LIMIT,
-                          .loss_cap = JOBQ__LOSSES_PER_CRASH,
+                          .stalls_per_crash = JOBQ__STALLS_PER_CRASH,
                           .lost_head = jobq__slice(lost.head, sizeof(lost.head))};
     int rc = await_rescue(ctx, &store_now, &m.allow_rescue);
 

@@ -147,8 +147,8 @@ int64_t jobq_job_get(const jobq_job *job, jobq_job_number which)
         return job->counters.crashes;
     case JOBQ_JOB_RELEASES:
         return job->counters.releases;
-    case JOBQ_JOB_LOSSES:
-        return job->counters.losses;
+    case JOBQ_JOB_STALLS:
+        return job->counters.stalls;
     case JOBQ_JOB_ATTEMPT:
         return job->counters.failures + job->counters.crashes + 1;
     case JOBQ_JOB_FENCE:

@@ -273,7 +273,7 @@ bool jobq__retry_frees_key(const jobq__policy *policy, const jobq_counters *coun
 
 bool jobq__retry_must_record_start(const jobq__policy *policy, const jobq_counters *counters)
 {
-    return counters->losses > 0 ||
+    return counters->stalls > 0 ||
            reached(policy->tries, counters->failures + counters->crashes + 1) ||
            reached(policy->max_crashes, counters->crashes + 1);
 }
@@ -327,10 +327,10 @@ static void schedule_retry(decision *d, int64_t delay_ms)
     d->out->delay_ms = delay_ms < 0 ? 0 : delay_ms < max_delay_ms ? delay_ms : max_delay_ms;
 }
 
-/* Resets the counts of consecutive lease losses and snoozes. */
+/* Resets the counts of consecutive lease stalls and snoozes. */
 static void reset_streaks(decision *d)
 {
-    d->out->counters.losses = 0;
+    d->out->counters.stalls = 0;
     d->out->counters.parks = 0;
     d->out->counters.parked_since_ms = 0;
 }
@@ -380,12 +380,12 @@ static void decide_crash(decision *d)
     retry_or_bury(d, d->out->counters.failures + d->out->counters.crashes);
 }
 
-/* A lost lease is retried immediately without charging an attempt, until consecutive losses add up
+/* A lost lease is retried immediately without charging an attempt, until consecutive stalls add up
  * to a crash. */
 static void decide_loss(decision *d)
 {
-    d->out->counters.losses++;
-    if (d->out->counters.losses >= JOBQ__LOSSES_PER_CRASH)
+    d->out->counters.stalls++;
+    if (d->out->counters.stalls >= JOBQ__STALLS_PER_CRASH)
         decide_crash(d);
     else
         schedule_retry(d, 0);

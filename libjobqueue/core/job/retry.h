@@ -92,8 +92,8 @@ bool jobq__outcome_was_started(jobq_outcome outcome);
 /* Whether a delivery with this outcome and settlement adds an entry to the job's history. */
 bool jobq__history_is_recorded(jobq_outcome outcome, const jobq_settlement *settlement);
 
-/* This many consecutive lease losses count as one crash. */
-enum { JOBQ__LOSSES_PER_CRASH = 10 };
+/* This many consecutive lease stalls count as one crash. */
+enum { JOBQ__STALLS_PER_CRASH = 10 };
 
 /* The input to the retry decision. */
 typedef struct {

@@ -239,18 +239,18 @@ static void add_crash_entry(mem_job *job, const jobq_maintenance *m)
     jobq__buf_free(&entry);
 }
 
-/* A job in the running list is charged a crash, and any other job a loss. `loss_cap` consecutive
- * losses also count as a crash. */
+/* A job in the running list is charged a crash, and any other job a loss. `stalls_per_crash` consecutive
+ * stalls also count as a crash. */
 static void rescue_job(mem_job *job, const jobq_maintenance *m)
 {
     mem_worker *worker = job->worker;
 
-    if (was_running(worker, job) || (m->loss_cap > 0 && job->counters.losses + 1 >= m->loss_cap)) {
+    if (was_running(worker, job) || (m->stalls_per_crash > 0 && job->counters.stalls + 1 >= m->stalls_per_crash)) {
         job->counters.crashes++;
-        job->counters.losses = 0;
+        job->counters.stalls = 0;
         add_crash_entry(job, m);
     } else {
-        job->counters.losses++;
+        job->counters.stalls++;
     }
     job->state = MEM_READY;
     job->was_rescued = true;

@@ -43,13 +43,13 @@ enum { REPAIR_INTERVAL_US = 5000000 };
     "SELECT w.running, w.id FROM jobqueue_worker w " \
     "WHERE w.worker=?2 AND " LEASE_EXPIRY_OF_W "<=" NOW_MS " FOR UPDATE SKIP LOCKED"
 #define LOCK_RESERVED                                                                        \
-    "SELECT seq, nonce, losses, history FROM jobqueue_job FORCE INDEX (jobqueue_job_state) " \
+    "SELECT seq, nonce, stalls, history FROM jobqueue_job FORCE INDEX (jobqueue_job_state) " \
     "WHERE state_or_worker=?1 ORDER BY seq LIMIT ?2 FOR UPDATE SKIP LOCKED"
 #define LOSE                                     \
     "UPDATE jobqueue_job FORCE INDEX (PRIMARY) " \
-    "SET state_or_worker=1, rescued=1, nonce=0, " INCREMENT("losses") " WHERE seq IN ({?})"
+    "SET state_or_worker=1, rescued=1, nonce=0, " INCREMENT("stalls") " WHERE seq IN ({?})"
 #define CRASH                                                                              \
-    "UPDATE jobqueue_job SET state_or_worker=1, rescued=1, nonce=0, losses=0, " INCREMENT( \
+    "UPDATE jobqueue_job SET state_or_worker=1, rescued=1, nonce=0, stalls=0, " INCREMENT( \
         "crashes") ", "                                                                    \
                    "history=IF(?2, ?3, history) WHERE seq=?1"
 /* Jobs whose worker record was deleted by hand have no lease that could expire. */
@@ -179,7 +179,7 @@ typedef struct {
     jobq_slice history;
 } crash;
 
-/* An expired worker's jobs, divided into losses and crashes. */
+/* An expired worker's jobs, divided into stalls and crashes. */
 typedef struct {
     mysql_arg *lost;
     size_t lost_count;
@@ -188,16 +188,16 @@ typedef struct {
 } rescue_plan;
 
 /* A job in the worker's running list counts as a crash. Any other job counts as a loss, which uses
- * up no attempt, until loss_cap losses add up to a crash. */
+ * up no attempt, until stalls_per_crash stalls add up to a crash. */
 static int classify_jobs(mysql_statement *rows, const jobq_maintenance *m, expired_worker *w,
                          rescue_plan *v)
 {
     while (jobq__mysql_next_row(rows)) {
         int64_t seq = jobq__mysql_number(rows, 0),
-                losses = saturating_increment(jobq__mysql_number(rows, 2));
+                stalls = saturating_increment(jobq__mysql_number(rows, 2));
 
         if (!was_running(w, seq, jobq__mysql_number(rows, 1)) &&
-            (m->loss_cap <= 0 || losses < m->loss_cap)) {
+            (m->stalls_per_crash <= 0 || stalls < m->stalls_per_crash)) {
             v->lost[v->lost_count++] = number_arg(seq);
             continue;
         }

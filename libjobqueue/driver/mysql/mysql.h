@@ -39,7 +39,7 @@ enum { MYSQL_MAX_BATCH = 1024 };
 #define IS_EXPIRED "(IF(state_or_worker=3, due-" DUE_DONE ", keep_until)<=" NOW_MS " IS TRUE)"
 /* Assignments that reset a job when its payload is replaced. */
 #define RESET_JOB                                                                           \
-    "deadline_base=" NOW_MS ", deliveries=0, failures=0, crashes=0, releases=0, losses=0, " \
+    "deadline_base=" NOW_MS ", deliveries=0, failures=0, crashes=0, releases=0, stalls=0, " \
     "exceptions=0, parks=0, parked_since=0, rescued=0, cancel=0, result=NULL"
 /* The header `pushed`, with the retention flags of the existing row carried over. */
 #define MERGED_HEADER(pushed)                                                          \
@@ -307,7 +307,7 @@ int jobq__mysql_select_int(mysql_store *store, const char *sql, const mysql_arg 
                            bool *found_out, int64_t *number_out);
 /* The columns that jobq__mysql_read_counters() expects, starting at column `at`. */
 #define COUNTER_COLUMNS                                                                  \
-    "deliveries, failures, crashes, releases, losses, exceptions, parks, parked_since, " \
+    "deliveries, failures, crashes, releases, stalls, exceptions, parks, parked_since, " \
     "fence, enqueued_at, deadline_base"
 void jobq__mysql_read_counters(const mysql_statement *rows, unsigned int at, jobq_record *r);
 void jobq__mysql_free_statements(mysql_store *store);

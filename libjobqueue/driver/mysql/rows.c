@@ -159,7 +159,7 @@ void jobq__mysql_read_counters(const mysql_statement *rows, unsigned int at, job
 {
     int64_t *const to[] = {
         &r->counters.deliveries, &r->counters.failures,        &r->counters.crashes,
-        &r->counters.releases,   &r->counters.losses,          &r->counters.exceptions,
+        &r->counters.releases,   &r->counters.stalls,          &r->counters.exceptions,
         &r->counters.parks,      &r->counters.parked_since_ms, &r->fence,
         &r->enqueued_at_ms,      &r->deadline_base_ms};
 

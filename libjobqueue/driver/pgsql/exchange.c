@@ -31,7 +31,7 @@ enum {
     C_FAILURES,
     C_CRASHES,
     C_RELEASES,
-    C_LOSSES,
+    C_STALLS,
     C_EXCEPTIONS,
     C_PARKS,
     C_PARKED_SINCE,
@@ -84,7 +84,7 @@ static void read_numeric_fields(const PGresult *res, int row, int64_t nonce, job
 {
     int64_t *const counters[] = {&r->counters.deliveries, &r->counters.failures,
                                  &r->counters.crashes,    &r->counters.releases,
-                                 &r->counters.losses,     &r->counters.exceptions,
+                                 &r->counters.stalls,     &r->counters.exceptions,
                                  &r->counters.parks,      &r->counters.parked_since_ms};
 
     for (int i = 0; i < 8; i++)

@@ -41,7 +41,7 @@ static int maintain(pgsql_store *store, jobq_maintenance *m)
     int rc;
 
     jobq__pgsql_int(&p, (int64_t)m->limit);
-    jobq__pgsql_int(&p, m->loss_cap);
+    jobq__pgsql_int(&p, m->stalls_per_crash);
     jobq__pgsql_bool(&p, m->allow_rescue);
     jobq__pgsql_bytes(&p, m->lost_head);
     jobq__pgsql_bytes(&p, m->lost_tail);

@@ -61,7 +61,7 @@ static void put_other(pgsql_params *p, const jobq_settlement *s)
                                c->failures,
                                c->crashes,
                                c->releases,
-                               c->losses,
+                               c->stalls,
                                c->exceptions,
                                c->parks,
                                c->parked_since_ms,

@@ -144,7 +144,7 @@ static void read_metadata(const rds_stored *stored, jobq_record *r)
     r->counters.failures = (int64_t)read_le(s + 41, 8);
     r->counters.crashes = (int64_t)read_le(s + 49, 8);
     r->counters.releases = (int64_t)read_le(s + 57, 8);
-    r->counters.losses = (int64_t)read_le(s + 65, 8);
+    r->counters.stalls = (int64_t)read_le(s + 65, 8);
     r->counters.exceptions = (int64_t)read_le(s + 73, 8);
     r->counters.parks = (int64_t)read_le(s + 81, 8);
     r->counters.parked_since_ms = (int64_t)read_le(s + 89, 8);
@@ -165,7 +165,7 @@ int jobq__redis_read_job(const rds_stored *stored, bool keys_only, jobq_batch *o
         flags |= RDS_HAS_METADATA;
     if (stored->mark.n == RESCUE_COUNTERS_SIZE) {
         r->counters.crashes = (int64_t)read_le(stored->mark.p, 8);
-        r->counters.losses = (int64_t)read_le((const char *)stored->mark.p + 8, 8);
+        r->counters.stalls = (int64_t)read_le((const char *)stored->mark.p + 8, 8);
         r->was_rescued = true;
         flags |= RDS_RESCUED;
     }

@@ -154,7 +154,7 @@ static int rescue_jobs(rds_store *store, jobq_maintenance *m, jobq_slice queue, 
         jobq__redis_begin_script(store, RDS_SCRIPT_RESCUE, &queue, 1, 5);
         jobq__redis_add_arg(&store->link, worker.p, worker.n);
         jobq__redis_add_int(&store->link, (int64_t)requested);
-        jobq__redis_add_int(&store->link, m->loss_cap);
+        jobq__redis_add_int(&store->link, m->stalls_per_crash);
         jobq__redis_add_int(&store->link, store->started_at_ms);
         add_crash_history(store, m, worker);
         rc = run_step(store, m, &done);

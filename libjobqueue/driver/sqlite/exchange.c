@@ -13,7 +13,7 @@
 
 #define SELECT_HEAD(table)                                                                 \
     "SELECT l.rank, l.available_at, l.seq, j.id, j.name, j.version, j.unique_key, "        \
-    "j.deliveries, j.failures, j.crashes, j.releases, j.losses, j.exceptions, "            \
+    "j.deliveries, j.failures, j.crashes, j.releases, j.stalls, j.exceptions, "            \
     "j.parks, j.parked_since, j.fence, j.enqueued_at, j.deadline_base, j.header, j.body, " \
     "j.cancel "                                                                            \
     "FROM " table " l "                                                                    \

@@ -32,14 +32,14 @@ enum { FORGET_WORKER_MS = 3600000 }; /* retention of a worker record after a res
     "SELECT seq, nonce FROM jobqueue_reserved " \
     "WHERE worker=?1 "                          \
     "ORDER BY queue, seq LIMIT 1"
-#define IS_CRASH "(?2 OR (?3>0 AND losses+1>=?3))"
+#define IS_CRASH "(?2 OR (?3>0 AND stalls+1>=?3))"
 #define RESCUE                                                                              \
     "UPDATE jobqueue_job "                                                                  \
     "SET fence=fence+1, deliveries=deliveries+1, rescued=1, crashes=crashes+" IS_CRASH ", " \
-    "losses=CASE WHEN " IS_CRASH " THEN 0 ELSE losses+1 END, "                              \
+    "stalls=CASE WHEN " IS_CRASH " THEN 0 ELSE stalls+1 END, "                              \
     "has_detail=has_detail OR (?4 AND " IS_CRASH ") "                                       \
     "WHERE seq=?1 "                                                                         \
-    "RETURNING losses=0"
+    "RETURNING stalls=0"
 #define UNRESERVE_ANY "DELETE FROM jobqueue_reserved WHERE seq=?1"
 #define WORKER_RESCUED "UPDATE jobqueue_worker SET rescued=1 WHERE key=?1"
 #define WORKER_DROP "DELETE FROM jobqueue_worker WHERE key=?1 AND rescued=0"
@@ -121,10 +121,10 @@ static bool was_running(const expired_worker *worker, int64_t seq, int64_t nonce
     return false;
 }
 
-/* A job in the running list is charged a crash, and any other job a loss. `loss_cap` consecutive
- * losses also count as a crash. */
+/* A job in the running list is charged a crash, and any other job a loss. `stalls_per_crash` consecutive
+ * stalls also count as a crash. */
 static int charge_rescue(sqlite_store *store, int64_t seq, bool running, bool has_history,
-                         int64_t loss_cap, bool *crash_out)
+                         int64_t stalls_per_crash, bool *crash_out)
 {
     sqlite3_stmt *stmt = jobq__sqlite_prepare(store, ST_RESCUE, RESCUE);
     int rc;
@@ -133,7 +133,7 @@ static int charge_rescue(sqlite_store *store, int64_t seq, bool running, bool ha
         return jobq__error_code();
     sqlite3_bind_int64(stmt, 1, seq);
     sqlite3_bind_int(stmt, 2, running);
-    sqlite3_bind_int64(stmt, 3, loss_cap);
+    sqlite3_bind_int64(stmt, 3, stalls_per_crash);
     sqlite3_bind_int(stmt, 4, has_history);
     rc = jobq__sqlite_row(store, stmt);
     *crash_out = rc > 0 && sqlite3_column_int(stmt, 0);
@@ -142,11 +142,11 @@ static int charge_rescue(sqlite_store *store, int64_t seq, bool running, bool ha
 }
 
 static int rescue_job(sqlite_store *store, int64_t seq, bool running, const expired_worker *worker,
-                      int64_t loss_cap)
+                      int64_t stalls_per_crash)
 {
     const jobq_slice lost = {worker->lost.n ? worker->lost.p : NULL, worker->lost.n};
     bool crash = false;
-    int rc = charge_rescue(store, seq, running, lost.p != NULL, loss_cap, &crash);
+    int rc = charge_rescue(store, seq, running, lost.p != NULL, stalls_per_crash, &crash);
 
     if (rc == 0 && crash)
         rc = jobq__sqlite_add_history(store, seq, lost);
@@ -155,7 +155,7 @@ static int rescue_job(sqlite_store *store, int64_t seq, bool running, const expi
 }
 
 /* Returns 1 if a job was rescued, or 0 if the worker has none left. */
-static int rescue_next(sqlite_store *store, const expired_worker *worker, int64_t loss_cap)
+static int rescue_next(sqlite_store *store, const expired_worker *worker, int64_t stalls_per_crash)
 {
     sqlite3_stmt *stmt = jobq__sqlite_prepare(store, ST_EXPIRED_RESERVED, EXPIRED_RESERVED);
     int64_t seq, nonce;
@@ -170,7 +170,7 @@ static int rescue_next(sqlite_store *store, const expired_worker *worker, int64_
     seq = sqlite3_column_int64(stmt, 0);
     nonce = sqlite3_column_int64(stmt, 1);
     sqlite3_reset(stmt);
-    rc = rescue_job(store, seq, was_running(worker, seq, nonce), worker, loss_cap);
+    rc = rescue_job(store, seq, was_running(worker, seq, nonce), worker, stalls_per_crash);
     return rc ? rc : 1;
 }
 
@@ -181,7 +181,7 @@ static int rescue_worker_jobs(sqlite_store *store, const expired_worker *worker,
     bool any = false;
 
     while (rc > 0 && m->handled < m->limit) {
-        rc = rescue_next(store, worker, m->loss_cap);
+        rc = rescue_next(store, worker, m->stalls_per_crash);
         if (rc > 0) {
             m->handled++;
             any = true;
@@ -258,7 +258,7 @@ static int rescue_orphans(sqlite_store *store, jobq_maintenance *m)
         rc = find_orphan(store, &seq);
         if (rc <= 0)
             return rc;
-        rc = rescue_job(store, seq, false, &no_worker, m->loss_cap);
+        rc = rescue_job(store, seq, false, &no_worker, m->stalls_per_crash);
         m->handled++;
     }
     return rc;

@@ -194,7 +194,7 @@ void jobq__sqlite_read_counters(sqlite3_stmt *stmt, int at, bool held, jobq_reco
         .failures = read_counter(stmt, at + 1),
         .crashes = read_counter(stmt, at + 2),
         .releases = read_counter(stmt, at + 3),
-        .losses = read_counter(stmt, at + 4),
+        .stalls = read_counter(stmt, at + 4),
         .exceptions = read_counter(stmt, at + 5),
         .parks = read_counter(stmt, at + 6),
         .parked_since_ms = read_counter(stmt, at + 7),

@@ -28,7 +28,7 @@
     "available_at + ?3, ?2, name, CAST(id AS BLOB) FROM jobqueue_job WHERE seq=?1"
 #define REPLACE                                                                               \
     "UPDATE jobqueue_job SET name=?2, version=?3, rank=?4, header=" HEADER ", body=?6, "      \
-    "available_at=?7, rescued=0, deliveries=0, failures=0, crashes=0, releases=0, losses=0, " \
+    "available_at=?7, rescued=0, deliveries=0, failures=0, crashes=0, releases=0, stalls=0, " \
     "exceptions=0, parks=0, parked_since=0, cancel=0, deadline_base=?8 WHERE seq=?1"
 
 typedef struct {

@@ -44,7 +44,7 @@ typedef enum {
     JOBQ_JOB_FAILURES,
     JOBQ_JOB_CRASHES,
     JOBQ_JOB_RELEASES,
-    JOBQ_JOB_LOSSES,
+    JOBQ_JOB_STALLS,
     JOBQ_JOB_ATTEMPT /* failures + crashes + 1 */,
     JOBQ_JOB_FENCE,
     JOBQ_JOB_VERSION,

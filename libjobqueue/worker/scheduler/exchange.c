@@ -524,7 +524,7 @@ static int check_rescue(jobq__scheduler *scheduler, bool *allowed)
 size_t jobq__scheduler_maintain(jobq__scheduler *scheduler)
 {
     jobq__lost_entry lost = {0};
-    jobq_maintenance m = {.limit = MAINTAIN_LIMIT, .loss_cap = JOBQ__LOSSES_PER_CRASH};
+    jobq_maintenance m = {.limit = MAINTAIN_LIMIT, .stalls_per_crash = JOBQ__STALLS_PER_CRASH};
     int rc = check_rescue(scheduler, &m.allow_rescue);
 
     jobq__lost_entry_make(&lost, jobq__scheduler_store_now(scheduler));

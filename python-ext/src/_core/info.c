@@ -25,7 +25,7 @@ static const struct {
     {"crashes", JOBQ_INFO_CRASHES, false},
     {"releases", JOBQ_INFO_RELEASES, false},
     {"deliveries", JOBQ_INFO_DELIVERIES, false},
-    {"losses", JOBQ_INFO_LOSSES, false},
+    {"stalls", JOBQ_INFO_STALLS, false},
     {"priority", JOBQ_INFO_PRIORITY, false},
     {"enqueued_at", JOBQ_INFO_ENQUEUED_AT_MS, true},
     {"available_at", JOBQ_INFO_AVAILABLE_AT_MS, true},

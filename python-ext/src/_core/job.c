@@ -10,7 +10,7 @@
 
 static const jobq_job_number numbers[CORE_JOB_NUMBERS] = {
     JOBQ_JOB_VERSION,  JOBQ_JOB_ATTEMPT,    JOBQ_JOB_FAILURES, JOBQ_JOB_CRASHES,
-    JOBQ_JOB_RELEASES, JOBQ_JOB_DELIVERIES, JOBQ_JOB_LOSSES,   JOBQ_JOB_FENCE};
+    JOBQ_JOB_RELEASES, JOBQ_JOB_DELIVERIES, JOBQ_JOB_STALLS,   JOBQ_JOB_FENCE};
 
 /* ---- the object ------------------------------------------------------------------------------ */
 
@@ -371,7 +371,7 @@ static PyGetSetDef getters[] = {
     {"crashes", (getter)job_number, NULL, "attempts in which the process died", NUMBER(3)},
     {"releases", (getter)job_number, NULL, "times it released itself", NUMBER(4)},
     {"deliveries", (getter)job_number, NULL, "times it was reserved", NUMBER(5)},
-    {"losses", (getter)job_number, NULL, "leases lost in a row", NUMBER(6)},
+    {"stalls", (getter)job_number, NULL, "leases lost in a row", NUMBER(6)},
     {"fence", (getter)job_number, NULL,
      "increases with each delivery of this job; not comparable between jobs", NUMBER(7)},
     {"enqueued_at", (getter)job_enqueued_at, NULL, "when it was first pushed", NULL},

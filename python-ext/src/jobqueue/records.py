@@ -38,7 +38,7 @@ class JobInfo:
     crashes: int
     releases: int
     deliveries: int
-    losses: int
+    stalls: int
     priority: int
     payload: Any
     payload_error: str | None

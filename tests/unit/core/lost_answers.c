@@ -116,7 +116,7 @@ static void test_k2_recovers_job_after_lost_reserve_reply(void **state)
         assert_int_equal(try_reserve(queue, &job), 1);
         assert_string_equal(jobq_job_id(job), id);
         assert_int_equal(jobq_job_get(job, JOBQ_JOB_DELIVERIES), 2);
-        assert_int_equal(jobq_job_get(job, JOBQ_JOB_LOSSES), 0);
+        assert_int_equal(jobq_job_get(job, JOBQ_JOB_STALLS), 0);
         assert_int_equal(jobq_job_get(job, JOBQ_JOB_ATTEMPT), 1);
         assert_ok(jobq_job_done(job));
         jobq_job_free(job);

@@ -43,9 +43,9 @@ static const struct {
      0,
      0,
      {.failures = 2}},
-    {"C4 done resets losses",
+    {"C4 done resets stalls",
      DEFAULTS,
-     {.losses = 4},
+     {.stalls = 4},
      JOBQ_OUTCOME_DONE,
      -1,
      false,
@@ -194,9 +194,9 @@ static const struct {
      0,
      10000,
      {.failures = 1, .exceptions = 1}},
-    {"C4 a failure resets losses and parks",
+    {"C4 a failure resets stalls and parks",
      DEFAULTS,
-     {.losses = 3, .parks = 2, .parked_since_ms = 5},
+     {.stalls = 3, .parks = 2, .parked_since_ms = 5},
      JOBQ_OUTCOME_FAILED,
      -1,
      false,
@@ -359,17 +359,17 @@ static const struct {
      {.crashes = 100}},
     {"C5 a loss is not counted",
      DEFAULTS,
-     {.failures = 2, .losses = 3},
+     {.failures = 2, .stalls = 3},
      JOBQ_OUTCOME_LEASE_LOST,
      -1,
      false,
      JOBQ_OP_RETRY,
      0,
      0,
-     {.failures = 2, .losses = 4}},
-    {"C5 ten losses in a row count",
+     {.failures = 2, .stalls = 4}},
+    {"C5 ten stalls in a row count",
      DEFAULTS,
-     {.losses = 9},
+     {.stalls = 9},
      JOBQ_OUTCOME_LEASE_LOST,
      -1,
      false,
@@ -377,9 +377,9 @@ static const struct {
      0,
      10000,
      {.crashes = 1}},
-    {"C5 ten losses may end it",
+    {"C5 ten stalls may end it",
      DEFAULTS,
-     {.crashes = 2, .losses = 9},
+     {.crashes = 2, .stalls = 9},
      JOBQ_OUTCOME_LEASE_LOST,
      -1,
      false,
@@ -390,7 +390,7 @@ static const struct {
 
     {"C4 release costs nothing",
      DEFAULTS,
-     {.failures = 2, .losses = 1},
+     {.failures = 2, .stalls = 1},
      JOBQ_OUTCOME_RELEASED,
      45000,
      false,
@@ -431,14 +431,14 @@ static const struct {
 
     {"C4 given back unstarted",
      DEFAULTS,
-     {.failures = 2, .losses = 5},
+     {.failures = 2, .stalls = 5},
      JOBQ_OUTCOME_UNSTARTED,
      -1,
      false,
      JOBQ_OP_REQUEUE,
      0,
      0,
-     {.failures = 2, .losses = 5}},
+     {.failures = 2, .stalls = 5}},
     {"H1 ended by a stop",
      DEFAULTS,
      {.failures = 2},
@@ -582,11 +582,11 @@ static void decides_disposition(void **state)
         jobq__retry_decide(&policy, &cases[i].before, &end, NOW, 0.999, &v);
         if (v.op != cases[i].op || v.reason != cases[i].reason || v.delay_ms != cases[i].delay_ms ||
             memcmp(&v.counters, &cases[i].after, sizeof(v.counters)) != 0)
-            fail_msg("%s: op %d reason \"%s\" delay %lld failures %lld crashes %lld losses %lld "
+            fail_msg("%s: op %d reason \"%s\" delay %lld failures %lld crashes %lld stalls %lld "
                      "parks %lld since %lld",
                      cases[i].rule, v.op, jobq__reason_name(v.reason), (long long)v.delay_ms,
                      (long long)v.counters.failures, (long long)v.counters.crashes,
-                     (long long)v.counters.losses, (long long)v.counters.parks,
+                     (long long)v.counters.stalls, (long long)v.counters.parks,
                      (long long)v.counters.parked_since_ms);
     }
 }
@@ -665,7 +665,7 @@ static const struct {
      0,
      NOW - 1,
      false,
-     {.losses = 1},
+     {.stalls = 1},
      JOBQ__START_DEAD,
      JOBQ__REASON_EXPIRED},
     {"E2 a first attempt is no retry", 0, 3, 1, 0, false, {0}, JOBQ__START_RUN, 0},
@@ -741,7 +741,7 @@ static void records_start_of_final_attempts(void **state)
     (void)state;
     assert_false(jobq__retry_must_record_start(&p, &(jobq_counters){.failures = 1}));
     assert_true(jobq__retry_must_record_start(&p, &(jobq_counters){.failures = 1, .crashes = 1}));
-    assert_true(jobq__retry_must_record_start(&p, &(jobq_counters){.losses = 1}));
+    assert_true(jobq__retry_must_record_start(&p, &(jobq_counters){.stalls = 1}));
     p.tries = 0;
     assert_false(jobq__retry_must_record_start(&p, &(jobq_counters){.failures = 100}));
     assert_true(jobq__retry_must_record_start(&p, &(jobq_counters){.crashes = 2}));
@@ -924,7 +924,7 @@ static void drops_expired_jobs(void **state)
 static void frees_keys_once(void **state)
 {
     const jobq__policy whole = {0}, started = {.until_started = true};
-    const jobq_counters fresh = {.deliveries = 3, .losses = 2}, failed = {.failures = 1},
+    const jobq_counters fresh = {.deliveries = 3, .stalls = 2}, failed = {.failures = 1},
                         crashed = {.crashes = 1}, released = {.releases = 1};
 
     (void)state;

@@ -193,7 +193,7 @@ static void test_k2_lost_fetch_keeps_attempts_and_order(void **state)
     assert_job_counts(f, 3, 0, 0, 3);
     for (const jobq__inflight *t = f->scheduler->held.first; t; t = t->next) {
         assert_int_equal(t->delivery->counters.failures + t->delivery->counters.crashes +
-                             t->delivery->counters.losses + t->delivery->counters.releases,
+                             t->delivery->counters.stalls + t->delivery->counters.releases,
                          0);
         if (t->next)
             assert_true(strcmp(t->delivery->id, t->next->delivery->id) < 0); /* push order */
@@ -461,7 +461,7 @@ static void test_c5_renewed_late(void **state)
 static void test_c5_drops_jobs_rescued_by_a_peer(void **state)
 {
     fixture *f = *state;
-    jobq_maintenance m = {.limit = 100, .allow_rescue = true, .loss_cap = 10};
+    jobq_maintenance m = {.limit = 100, .allow_rescue = true, .stalls_per_crash = 10};
     jobq__lost_entry lost = {0};
 
     push_and_fetch(f, 3);
@@ -577,7 +577,7 @@ static void test_k1_given_up(void **state)
 /* Lets the lease expire and rescues the jobs as another worker would. */
 static void lose_lease(void)
 {
-    jobq_maintenance m = {.limit = 100, .loss_cap = 10, .allow_rescue = true};
+    jobq_maintenance m = {.limit = 100, .stalls_per_crash = 10, .allow_rescue = true};
     fixture *f = &the_fixture;
 
     jobq__clock_shift(40000, 40000);

@@ -188,7 +188,7 @@ typedef struct {
 /* Simulates a host failure: the lease expires and another worker rescues the jobs. */
 static rescue_counts simulate_host_failure(fixture *f)
 {
-    jobq_maintenance m = {.limit = 1000, .allow_rescue = true, .loss_cap = 10};
+    jobq_maintenance m = {.limit = 1000, .allow_rescue = true, .stalls_per_crash = 10};
     jobq_renewal r = {.worker = jobq__slice_text("next"), .lease_ms = LEASE_MS};
     jobq_exchange x = {.worker = jobq__slice_text("next"),
                        .lease_ms = LEASE_MS,

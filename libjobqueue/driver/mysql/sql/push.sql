@@ -192,7 +192,7 @@ BEGIN
                     enqueued_at = v_enqueued_at, available_at = v_available_at, deadline_base = v_now,
                     unique_key = IF(v_overwrite, NULL, p_key), header = IF(v_overwrite, NULL, p_header),
                     body = IF(v_overwrite, v_other_id, p_body),
-                    deliveries = 0, failures = 0, crashes = 0, releases = 0, losses = 0, exceptions = 0,
+                    deliveries = 0, failures = 0, crashes = 0, releases = 0, stalls = 0, exceptions = 0,
                     parks = 0, parked_since = 0, rescued = 0, cancel = 0, result = NULL,
                     fence = 0, nonce = 0, reason = 0, has_successor = 0, died_at = 0,
                     keep_until = NULL, error = NULL, history = NULL
@@ -222,7 +222,7 @@ BEGIN
                                        ELSE STATE_READY END,
                 due = IF(state_or_worker = STATE_DELAYED, v_available_at, NULL),
                 available_at = v_available_at, deadline_base = v_now,
-                deliveries = 0, failures = 0, crashes = 0, releases = 0, losses = 0, exceptions = 0,
+                deliveries = 0, failures = 0, crashes = 0, releases = 0, stalls = 0, exceptions = 0,
                 parks = 0, parked_since = 0, rescued = 0, cancel = 0, result = NULL
             WHERE seq = v_other_seq;
             SET v_id = v_other_id;

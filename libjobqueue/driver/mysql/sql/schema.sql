@@ -29,7 +29,7 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     failures        BIGINT NOT NULL DEFAULT 0,
     crashes         BIGINT NOT NULL DEFAULT 0,
     releases        BIGINT NOT NULL DEFAULT 0,
-    losses          BIGINT NOT NULL DEFAULT 0,
+    stalls          BIGINT NOT NULL DEFAULT 0,
     exceptions      BIGINT NOT NULL DEFAULT 0,
     parks           BIGINT NOT NULL DEFAULT 0,
     parked_since    BIGINT NOT NULL DEFAULT 0,

@@ -19,7 +19,7 @@ SELECT
     9 - j.ranking AS priority,
     j.version,
     j.failures + j.crashes + 1 AS attempt,
-    j.deliveries, j.failures, j.crashes, j.releases, j.losses, j.fence,
+    j.deliveries, j.failures, j.crashes, j.releases, j.stalls, j.fence,
     CAST('1970-01-01' AS DATETIME(3)) + INTERVAL j.enqueued_at * 1000 MICROSECOND AS enqueued_at,
     CAST('1970-01-01' AS DATETIME(3)) + INTERVAL j.available_at * 1000 MICROSECOND AS available_at,
     CAST('1970-01-01' AS DATETIME(3)) + INTERVAL NULLIF(j.died_at, 0) * 1000 MICROSECOND AS died_at,

@@ -34,7 +34,7 @@ CREATE TABLE @.job (
     failures bigint,
     crashes bigint,
     releases bigint,
-    losses bigint,
+    stalls bigint,
     exceptions bigint,
     parks bigint,
     parked_since bigint,

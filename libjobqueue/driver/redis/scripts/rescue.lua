@@ -27,24 +27,24 @@ local function judge(p, entry, count)
         call('XACK', stream, GROUP, entry)
         return
     end
-    local crashes, losses = 0, 0
+    local crashes, stalls = 0, 0
     local before = call('HGET', q .. ':rescued', field)
     if before then
-        crashes, losses = struct.unpack('<i8i8', before)
+        crashes, stalls = struct.unpack('<i8i8', before)
     elseif s ~= '' then
         local _, c, _, l = struct.unpack('<i8i8i8i8', s, 42)
-        crashes, losses = c, l
+        crashes, stalls = c, l
     end
-    if running[p .. ':' .. entry .. ':' .. count] or (cap > 0 and losses + 1 >= cap) then
-        crashes, losses = crashes + 1, 0
+    if running[p .. ':' .. entry .. ':' .. count] or (cap > 0 and stalls + 1 >= cap) then
+        crashes, stalls = crashes + 1, 0
         if lost ~= '' then
             add_history(q, (identity(j, p .. '-' .. entry)), lost)
         end
     else
-        losses = losses + 1
+        stalls = stalls + 1
     end
     call('XCLAIM', stream, GROUP, TAKEN, 0, entry, 'JUSTID')
-    call('HSET', q .. ':rescued', field, struct.pack('<i8i8', crashes, losses))
+    call('HSET', q .. ':rescued', field, struct.pack('<i8i8', crashes, stalls))
 end
 
 for _, p in ipairs(priorities(q)) do

@@ -30,7 +30,7 @@ SELECT j.id, q.name AS queue, j.name,
     w.id AS reserved_by, 9 - j.rank AS priority, j.version,
     j.failures + j.crashes + 1 AS attempt,
     j.deliveries + (r.seq IS NOT NULL) AS deliveries,
-    j.failures, j.crashes, j.releases, j.losses,
+    j.failures, j.crashes, j.releases, j.stalls,
     j.fence + (r.seq IS NOT NULL) AS fence,
     strftime('%Y-%m-%d %H:%M:%f', j.enqueued_at / 1000.0, 'unixepoch') AS enqueued_at,
     strftime('%Y-%m-%d %H:%M:%f', j.available_at / 1000.0, 'unixepoch') AS available_at,
@@ -157,7 +157,7 @@ BEGIN
                 || substr(new.header, 18) AS BLOB)
             ELSE new.header
         END,
-        rescued = 0, deliveries = 0, failures = 0, crashes = 0, releases = 0, losses = 0,
+        rescued = 0, deliveries = 0, failures = 0, crashes = 0, releases = 0, stalls = 0,
         exceptions = 0, parks = 0, parked_since = 0, cancel = 0,
         deadline_base = (SELECT now FROM jobqueue_clock),
         available_at = (SELECT due FROM jobqueue_push_result)

@@ -28,7 +28,7 @@ typedef struct {
 
 typedef struct {
     int64_t deliveries; /* incremented by the store at each reservation */
-    int64_t failures, crashes, releases, losses;
+    int64_t failures, crashes, releases, stalls;
     int64_t exceptions;      /* failures caused by an exception (for max_exceptions) */
     int64_t parks;           /* times postponed because no handler was registered */
     int64_t parked_since_ms; /* store time of the first such postponement, 0 = none */
@@ -264,7 +264,7 @@ typedef struct {
 
 typedef struct {
     size_t limit;      /* maximum number of jobs to process */
-    int64_t loss_cap;  /* this many consecutive losses count as one crash */
+    int64_t stalls_per_crash;  /* this many consecutive stalls count as one crash */
     bool allow_rescue; /* rescue jobs of expired workers; false just after an outage */
     /* Template of the history entry for a rescue that counts as a crash: `lost_head`, the length of
      * the worker id as one byte, the id, `lost_tail`. If the head is absent, no entry is

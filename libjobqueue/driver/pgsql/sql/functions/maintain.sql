@@ -55,9 +55,9 @@ BEGIN
 END $$;
 
 -- Makes a worker's jobs ready again and returns their number. A job counts as crashed if it was
--- running, or if it has now been lost max_losses times in a row (0 for no limit).
+-- running, or if it has now been lost max_stalls times in a row (0 for no limit).
 CREATE OR REPLACE FUNCTION @.rescue(
-    worker_key int, max_jobs bigint, max_losses bigint, crash_entry bytea, now_ms bigint
+    worker_key int, max_jobs bigint, max_stalls bigint, crash_entry bytea, now_ms bigint
 ) RETURNS bigint LANGUAGE plpgsql AS $$
 DECLARE
     worker record;
@@ -74,7 +74,7 @@ BEGIN
             ORDER BY x.seq + 0 LIMIT max_jobs FOR UPDATE SKIP LOCKED))
         RETURNING r.seq, r.nonce
     LOOP
-        SELECT (max_losses > 0 AND @.increment(j.losses) >= max_losses) OR EXISTS (
+        SELECT (max_stalls > 0 AND @.increment(j.stalls) >= max_stalls) OR EXISTS (
             SELECT FROM unnest(worker.running_seq, worker.running_nonce) running(seq, nonce)
             WHERE running.seq = reservation.seq AND running.nonce = reservation.nonce)
         INTO crashed FROM @.job j WHERE j.seq = reservation.seq AND j.state = {LIVE};
@@ -83,7 +83,7 @@ BEGIN
         UPDATE @.job j SET
             rescued = true, fence = @.increment(j.fence), deliveries = @.increment(j.deliveries),
             crashes = CASE WHEN crashed THEN @.increment(j.crashes) ELSE j.crashes END,
-            losses = CASE WHEN crashed THEN 0 ELSE @.increment(j.losses) END,
+            stalls = CASE WHEN crashed THEN 0 ELSE @.increment(j.stalls) END,
             has_detail = j.has_detail OR (crashed AND crash_entry IS NOT NULL)
         WHERE j.seq = reservation.seq
         RETURNING j.queue, j.rank, j.available_at, coalesce(length(j.body), 0) AS size INTO job;
@@ -145,7 +145,7 @@ END $$;
 
 -- The history entry of a crash is entry_head, the length-prefixed worker id, and entry_tail.
 CREATE OR REPLACE FUNCTION @.maintain(
-    max_jobs bigint, max_losses bigint, may_rescue boolean, entry_head bytea, entry_tail bytea,
+    max_jobs bigint, max_stalls bigint, may_rescue boolean, entry_head bytea, entry_tail bytea,
     due_mark bigint,
     OUT now_ms bigint, OUT handled bigint, OUT next_due bigint, OUT elapsed_us bigint
 ) LANGUAGE plpgsql {ENTRY_POINT} AS $$
@@ -172,7 +172,7 @@ BEGIN
         ORDER BY w.key FOR UPDATE SKIP LOCKED
     LOOP
         EXIT WHEN handled >= max_jobs;
-        handled := handled + @.rescue(worker.key, max_jobs - handled, max_losses,
+        handled := handled + @.rescue(worker.key, max_jobs - handled, max_stalls,
             entry_head || substr(int4send(length(worker.id)), 4) || worker.id
                 || coalesce(entry_tail, ''),
             now_ms);

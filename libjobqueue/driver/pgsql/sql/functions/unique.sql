@@ -32,7 +32,7 @@ BEGIN
         available_at = CASE WHEN max_wait > 0
             THEN least(due_at, greatest(j.enqueued_at + max_wait, now_ms)) ELSE due_at END,
         deadline_base = @.now_ms(), rescued = false, cancel = NULL,
-        deliveries = NULL, failures = NULL, crashes = NULL, releases = NULL, losses = NULL,
+        deliveries = NULL, failures = NULL, crashes = NULL, releases = NULL, stalls = NULL,
         exceptions = NULL, parks = NULL, parked_since = NULL
     WHERE j.seq = job_seq
     RETURNING j.id, j.queue, j.available_at, j.enqueued_at, j.predecessor INTO job;
