@@ -573,7 +573,7 @@ static void test_retry_with_delay(void **state)
     s = settlement(reserve_one("w", "q", "a"), JOBQ_OP_RETRY);
     s.delay_ms = 5000;
     s.counters.failures = 1;
-    s.counters.parked_since_ms = 12345;
+    s.counters.snoozed_since_ms = 12345;
     assert_int_equal(settle_with("w", &s), 0);
     assert_int_equal(find_job("a")->state, 1);
     assert_int_equal(reserve_jobs("w", "q", 1), 0);
@@ -581,7 +581,7 @@ static void test_retry_with_delay(void **state)
     maintain_all();
     reserve_one("w", "q", "a");
     assert_int_equal(got.first->counters.failures, 1);
-    assert_int_equal(got.first->counters.parked_since_ms, 12345);
+    assert_int_equal(got.first->counters.snoozed_since_ms, 12345);
     assert_int_equal(got.first->counters.deliveries, 2);
 }
 
@@ -777,8 +777,8 @@ static void test_b062_large_counters(void **state)
                                  .releases = big + 2,
                                  .stalls = big + 3,
                                  .exceptions = big + 4,
-                                 .parks = big + 5,
-                                 .parked_since_ms = big + 6};
+                                 .snoozes = big + 5,
+                                 .snoozed_since_ms = big + 6};
     pass_time(5, 0);
     assert_int_equal(settle_with("w", &s), 0);
     assert_int_equal(reserve_jobs("w", "q", 2), 2);

@@ -71,7 +71,7 @@ int64_t jobq_info_number(const jobq_info *info, jobq_info_number_field which)
         [JOBQ_INFO_RESERVED_UNTIL_MS] = r->reserved_until_ms,
         [JOBQ_INFO_DIED_AT_MS] = r->died_at_ms,
         [JOBQ_INFO_KEPT_UNTIL_MS] = r->state >= JOBQ_DONE ? r->keep_until_ms : 0,
-        [JOBQ_INFO_SNOOZED] = r->state <= JOBQ_DELAYED && r->counters.parked_since_ms != 0,
+        [JOBQ_INFO_SNOOZED] = r->state <= JOBQ_DELAYED && r->counters.snoozed_since_ms != 0,
         [JOBQ_INFO_CANCEL] = r->cancel,
     };
 

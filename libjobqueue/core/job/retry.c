@@ -331,8 +331,8 @@ static void schedule_retry(decision *d, int64_t delay_ms)
 static void reset_streaks(decision *d)
 {
     d->out->counters.stalls = 0;
-    d->out->counters.parks = 0;
-    d->out->counters.parked_since_ms = 0;
+    d->out->counters.snoozes = 0;
+    d->out->counters.snoozed_since_ms = 0;
 }
 
 static void retry_or_bury(decision *d, int64_t k)
@@ -422,17 +422,17 @@ static void decide_final(decision *d)
 }
 
 /* Snoozes a job that this worker has no handler for, until the timeout for unknown jobs expires. A
- * positive parked_since_ms is the start of that timeout. While another live worker has the handler,
+ * positive snoozed_since_ms is the start of that timeout. While another live worker has the handler,
  * the timeout is suspended and the field stores the negated elapsed time. */
 static void decide_unknown(decision *d)
 {
     jobq_counters *c = &d->out->counters;
-    int64_t since = c->parked_since_ms, elapsed = since == 0  ? 0
+    int64_t since = c->snoozed_since_ms, elapsed = since == 0  ? 0
                                                   : since < 0 ? -since
                                                               : d->now_ms - since;
 
     if (d->end->handler_exists_elsewhere) {
-        c->parked_since_ms = elapsed > 0 ? -elapsed : -1;
+        c->snoozed_since_ms = elapsed > 0 ? -elapsed : -1;
         schedule_retry(d, SNOOZE_HANDOVER_MS);
         return;
     }
@@ -441,9 +441,9 @@ static void decide_unknown(decision *d)
                                                           : JOBQ__REASON_UNSUPPORTED_VERSION);
         return;
     }
-    c->parked_since_ms = d->now_ms - elapsed;
-    schedule_retry(d, exponential_delay(SNOOZE_INITIAL_MS, SNOOZE_MAX_MS, c->parks));
-    c->parks++;
+    c->snoozed_since_ms = d->now_ms - elapsed;
+    schedule_retry(d, exponential_delay(SNOOZE_INITIAL_MS, SNOOZE_MAX_MS, c->snoozes));
+    c->snoozes++;
 }
 
 static void (*const deciders[JOBQ_OUTCOMES])(decision *d) = {

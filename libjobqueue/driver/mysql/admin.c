@@ -68,7 +68,7 @@
 #define RETRY                                                                                      \
     "UPDATE jobqueue_job SET state_or_worker=0, due=NULL, key_state=IF(unique_key IS NULL, NULL, " \
     "1), reason=0, died_at=0, rescued=0, cancel=0, deliveries=0, failures=0, crashes=0, "          \
-    "releases=0, stalls=0, exceptions=0, parks=0, parked_since=0, deadline_base=" NOW_MS ", "      \
+    "releases=0, stalls=0, exceptions=0, snoozes=0, snoozed_since=0, deadline_base=" NOW_MS ", "      \
     "available_at=deadline_base, keep_until=NULL WHERE seq=?1"
 #define FORGET "DELETE FROM jobqueue_job WHERE seq=?1"
 

@@ -40,7 +40,7 @@ enum { MYSQL_MAX_BATCH = 1024 };
 /* Assignments that reset a job when its payload is replaced. */
 #define RESET_JOB                                                                           \
     "deadline_base=" NOW_MS ", deliveries=0, failures=0, crashes=0, releases=0, stalls=0, " \
-    "exceptions=0, parks=0, parked_since=0, rescued=0, cancel=0, result=NULL"
+    "exceptions=0, snoozes=0, snoozed_since=0, rescued=0, cancel=0, result=NULL"
 /* The header `pushed`, with the retention flags of the existing row carried over. */
 #define MERGED_HEADER(pushed)                                                          \
     "IF(SUBSTRING(header, 4, 3)=X'a169d3' AND SUBSTRING(" pushed ", 4, 3)=X'a169d3', " \
@@ -307,7 +307,7 @@ int jobq__mysql_select_int(mysql_store *store, const char *sql, const mysql_arg 
                            bool *found_out, int64_t *number_out);
 /* The columns that jobq__mysql_read_counters() expects, starting at column `at`. */
 #define COUNTER_COLUMNS                                                                  \
-    "deliveries, failures, crashes, releases, stalls, exceptions, parks, parked_since, " \
+    "deliveries, failures, crashes, releases, stalls, exceptions, snoozes, snoozed_since, " \
     "fence, enqueued_at, deadline_base"
 void jobq__mysql_read_counters(const mysql_statement *rows, unsigned int at, jobq_record *r);
 void jobq__mysql_free_statements(mysql_store *store);

@@ -160,7 +160,7 @@ void jobq__mysql_read_counters(const mysql_statement *rows, unsigned int at, job
     int64_t *const to[] = {
         &r->counters.deliveries, &r->counters.failures,        &r->counters.crashes,
         &r->counters.releases,   &r->counters.stalls,          &r->counters.exceptions,
-        &r->counters.parks,      &r->counters.parked_since_ms, &r->fence,
+        &r->counters.snoozes,      &r->counters.snoozed_since_ms, &r->fence,
         &r->enqueued_at_ms,      &r->deadline_base_ms};
 
     for (unsigned int i = 0; i < sizeof(to) / sizeof(to[0]); i++)

@@ -42,8 +42,8 @@
 #define FREE_KEY "UPDATE jobqueue_job SET key_state=NULL, has_successor=0 WHERE seq=?1"
 #define PROGRESS "UPDATE jobqueue_job SET result=?2 WHERE seq=?1"
 #define COUNTERS                                                                 \
-    "failures=?6, crashes=?7, releases=?8, stalls=?9, exceptions=?a, parks=?b, " \
-    "parked_since=?c, " SET_DETAIL
+    "failures=?6, crashes=?7, releases=?8, stalls=?9, exceptions=?a, snoozes=?b, " \
+    "snoozed_since=?c, " SET_DETAIL
 /* A job with a cancel request skips the delay, so that it is cancelled promptly. */
 #define LATER "?d>0 AND cancel=0"
 #define RELEASE                                                                              \
@@ -291,8 +291,8 @@ static void fill_args(const jobq_settlement *s, const jobq__buf *history, mysql_
         number_arg(c->releases),
         number_arg(c->stalls),
         number_arg(c->exceptions),
-        number_arg(c->parks),
-        number_arg(c->parked_since_ms),
+        number_arg(c->snoozes),
+        number_arg(c->snoozed_since_ms),
         number_arg(s->op == JOBQ_OP_DEAD ? s->reason
                    : s->delay_ms > 0     ? s->delay_ms
                                          : 0),

@@ -33,8 +33,8 @@ enum {
     C_RELEASES,
     C_STALLS,
     C_EXCEPTIONS,
-    C_PARKS,
-    C_PARKED_SINCE,
+    C_SNOOZES,
+    C_SNOOZED_SINCE,
     C_FENCE,
     C_ENQUEUED,
     C_BASE,
@@ -85,7 +85,7 @@ static void read_numeric_fields(const PGresult *res, int row, int64_t nonce, job
     int64_t *const counters[] = {&r->counters.deliveries, &r->counters.failures,
                                  &r->counters.crashes,    &r->counters.releases,
                                  &r->counters.stalls,     &r->counters.exceptions,
-                                 &r->counters.parks,      &r->counters.parked_since_ms};
+                                 &r->counters.snoozes,      &r->counters.snoozed_since_ms};
 
     for (int i = 0; i < 8; i++)
         *counters[i] = jobq__pgsql_get(res, row, C_DELIVERIES + i);

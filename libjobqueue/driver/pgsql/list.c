@@ -51,7 +51,7 @@ static void read_numeric_fields(const PGresult *res, int row, jobq_record *r)
     int64_t *const counters[] = {&r->counters.deliveries, &r->counters.failures,
                                  &r->counters.crashes,    &r->counters.releases,
                                  &r->counters.stalls,     &r->counters.exceptions,
-                                 &r->counters.parks,      &r->counters.parked_since_ms};
+                                 &r->counters.snoozes,      &r->counters.snoozed_since_ms};
 
     for (int i = 0; i < 8; i++)
         *counters[i] = jobq__pgsql_get(res, row, S_DELIVERIES + i);

@@ -63,8 +63,8 @@ static void put_other(pgsql_params *p, const jobq_settlement *s)
                                c->releases,
                                c->stalls,
                                c->exceptions,
-                               c->parks,
-                               c->parked_since_ms,
+                               c->snoozes,
+                               c->snoozed_since_ms,
                                s->keep_tombstone};
 
     _Static_assert(sizeof(numbers) / sizeof(numbers[0]) == OTHER_NUMBERS, "as the function reads");

@@ -146,8 +146,8 @@ static void read_metadata(const rds_stored *stored, jobq_record *r)
     r->counters.releases = (int64_t)read_le(s + 57, 8);
     r->counters.stalls = (int64_t)read_le(s + 65, 8);
     r->counters.exceptions = (int64_t)read_le(s + 73, 8);
-    r->counters.parks = (int64_t)read_le(s + 81, 8);
-    r->counters.parked_since_ms = (int64_t)read_le(s + 89, 8);
+    r->counters.snoozes = (int64_t)read_le(s + 81, 8);
+    r->counters.snoozed_since_ms = (int64_t)read_le(s + 89, 8);
 }
 
 int jobq__redis_read_job(const rds_stored *stored, bool keys_only, jobq_batch *out, jobq_record *r,

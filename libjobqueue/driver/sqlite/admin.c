@@ -44,7 +44,7 @@
     "UPDATE jobqueue_job "                                                      \
     "SET state=0, key_state=0, reason=0, died_at=NULL, keep_until=NULL, "       \
     "rescued=0, deliveries=0, failures=0, crashes=0, releases=0, stalls=0, "    \
-    "exceptions=0, parks=0, parked_since=0, deadline_base=?2, available_at=?2 " \
+    "exceptions=0, snoozes=0, snoozed_since=0, deadline_base=?2, available_at=?2 " \
     "WHERE seq=?1"
 
 /* ---- counts ---------------------------------------------------------------------------------- */

@@ -14,7 +14,7 @@
 #define SELECT_HEAD(table)                                                                 \
     "SELECT l.rank, l.available_at, l.seq, j.id, j.name, j.version, j.unique_key, "        \
     "j.deliveries, j.failures, j.crashes, j.releases, j.stalls, j.exceptions, "            \
-    "j.parks, j.parked_since, j.fence, j.enqueued_at, j.deadline_base, j.header, j.body, " \
+    "j.snoozes, j.snoozed_since, j.fence, j.enqueued_at, j.deadline_base, j.header, j.body, " \
     "j.cancel "                                                                            \
     "FROM " table " l "                                                                    \
     "CROSS JOIN jobqueue_job j ON j.seq=l.seq "                                            \

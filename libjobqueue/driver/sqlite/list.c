@@ -20,8 +20,8 @@
     "ELSE 0 END"
 #define JOB_COLUMNS                                                                             \
     "j.seq, q.name, j.state, j.rank, j.available_at, j.id, j.name, j.version, j.unique_key, "   \
-    "j.deliveries, j.failures, j.crashes, j.releases, j.stalls, j.exceptions, j.parks, "        \
-    "j.parked_since, j.fence, j.enqueued_at, j.deadline_base, ifnull(j.died_at, 0), j.reason, " \
+    "j.deliveries, j.failures, j.crashes, j.releases, j.stalls, j.exceptions, j.snoozes, "        \
+    "j.snoozed_since, j.fence, j.enqueued_at, j.deadline_base, ifnull(j.died_at, 0), j.reason, " \
     "j.rescued, j.has_detail, " LIVE_STATE                                                      \
     ", w.id, w.lease_expires_at, w.boot, j.header, j.body, "                                    \
     "j.cancel, ifnull(j.keep_until, 0)"

@@ -23,7 +23,7 @@
     "has_detail=max(has_detail, ?3) "                                                           \
     "WHERE seq=?1"
 #define COUNTERS                                                                                  \
-    "failures=?2, crashes=?3, releases=?4, stalls=?5, exceptions=?6, parks=?7, parked_since=?8, " \
+    "failures=?2, crashes=?3, releases=?4, stalls=?5, exceptions=?6, snoozes=?7, snoozed_since=?8, " \
     "rescued=0, has_detail=max(has_detail, ?9), fence=fence+1, deliveries=deliveries+1"
 #define JOB_RETRY                                                                \
     "UPDATE jobqueue_job "                                                       \
@@ -149,7 +149,7 @@ static void bind_counters(sqlite3_stmt *stmt, const jobq_settlement *s, int64_t 
 {
     const jobq_counters *c = &s->counters;
     const int64_t values[] = {seq,       c->failures,   c->crashes, c->releases,
-                              c->stalls, c->exceptions, c->parks,   c->parked_since_ms};
+                              c->stalls, c->exceptions, c->snoozes,   c->snoozed_since_ms};
 
     for (int i = 0; i < 8; i++)
         sqlite3_bind_int64(stmt, i + 1, values[i]);

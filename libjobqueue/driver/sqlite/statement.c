@@ -196,8 +196,8 @@ void jobq__sqlite_read_counters(sqlite3_stmt *stmt, int at, bool held, jobq_reco
         .releases = read_counter(stmt, at + 3),
         .stalls = read_counter(stmt, at + 4),
         .exceptions = read_counter(stmt, at + 5),
-        .parks = read_counter(stmt, at + 6),
-        .parked_since_ms = read_counter(stmt, at + 7),
+        .snoozes = read_counter(stmt, at + 6),
+        .snoozed_since_ms = read_counter(stmt, at + 7),
     };
     r->fence = read_counter(stmt, at + 8) + held;
     r->enqueued_at_ms = read_counter(stmt, at + 9);

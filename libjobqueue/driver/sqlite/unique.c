@@ -29,7 +29,7 @@
 #define REPLACE                                                                               \
     "UPDATE jobqueue_job SET name=?2, version=?3, rank=?4, header=" HEADER ", body=?6, "      \
     "available_at=?7, rescued=0, deliveries=0, failures=0, crashes=0, releases=0, stalls=0, " \
-    "exceptions=0, parks=0, parked_since=0, cancel=0, deadline_base=?8 WHERE seq=?1"
+    "exceptions=0, snoozes=0, snoozed_since=0, cancel=0, deadline_base=?8 WHERE seq=?1"
 
 typedef struct {
     int64_t seq, enqueued_at_ms;

@@ -193,7 +193,7 @@ BEGIN
                     unique_key = IF(v_overwrite, NULL, p_key), header = IF(v_overwrite, NULL, p_header),
                     body = IF(v_overwrite, v_other_id, p_body),
                     deliveries = 0, failures = 0, crashes = 0, releases = 0, stalls = 0, exceptions = 0,
-                    parks = 0, parked_since = 0, rescued = 0, cancel = 0, result = NULL,
+                    snoozes = 0, snoozed_since = 0, rescued = 0, cancel = 0, result = NULL,
                     fence = 0, nonce = 0, reason = 0, has_successor = 0, died_at = 0,
                     keep_until = NULL, error = NULL, history = NULL
                 WHERE seq = v_old_seq;
@@ -223,7 +223,7 @@ BEGIN
                 due = IF(state_or_worker = STATE_DELAYED, v_available_at, NULL),
                 available_at = v_available_at, deadline_base = v_now,
                 deliveries = 0, failures = 0, crashes = 0, releases = 0, stalls = 0, exceptions = 0,
-                parks = 0, parked_since = 0, rescued = 0, cancel = 0, result = NULL
+                snoozes = 0, snoozed_since = 0, rescued = 0, cancel = 0, result = NULL
             WHERE seq = v_other_seq;
             SET v_id = v_other_id;
         ELSEIF v_other_seq IS NOT NULL THEN

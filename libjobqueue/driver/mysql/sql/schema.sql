@@ -31,8 +31,8 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     releases        BIGINT NOT NULL DEFAULT 0,
     stalls          BIGINT NOT NULL DEFAULT 0,
     exceptions      BIGINT NOT NULL DEFAULT 0,
-    parks           BIGINT NOT NULL DEFAULT 0,
-    parked_since    BIGINT NOT NULL DEFAULT 0,
+    snoozes           BIGINT NOT NULL DEFAULT 0,
+    snoozed_since    BIGINT NOT NULL DEFAULT 0,
     available_at    BIGINT NOT NULL,
     enqueued_at     BIGINT NOT NULL,
     -- The time that relative deadlines are measured from.

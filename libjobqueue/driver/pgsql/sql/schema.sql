@@ -36,8 +36,8 @@ CREATE TABLE @.job (
     releases bigint,
     stalls bigint,
     exceptions bigint,
-    parks bigint,
-    parked_since bigint,
+    snoozes bigint,
+    snoozed_since bigint,
     fence bigint,
     -- Set if and only if the job is dead.
     died_at bigint,

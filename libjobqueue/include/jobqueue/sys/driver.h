@@ -30,8 +30,8 @@ typedef struct {
     int64_t deliveries; /* incremented by the store at each reservation */
     int64_t failures, crashes, releases, stalls;
     int64_t exceptions;      /* failures caused by an exception (for max_exceptions) */
-    int64_t parks;           /* times postponed because no handler was registered */
-    int64_t parked_since_ms; /* store time of the first such postponement, 0 = none */
+    int64_t snoozes;           /* times postponed because no handler was registered */
+    int64_t snoozed_since_ms; /* store time of the first such postponement, 0 = none */
 } jobq_counters;
 
 /* A job as read from a store. `state` is a jobq_state. */

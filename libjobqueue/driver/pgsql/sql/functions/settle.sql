@@ -20,8 +20,8 @@ CREATE OR REPLACE FUNCTION @.settle_one(
     job_error bytea DEFAULT NULL, dead_reason bigint DEFAULT NULL, delay_ms bigint DEFAULT NULL,
     new_failures bigint DEFAULT NULL, new_crashes bigint DEFAULT NULL,
     new_releases bigint DEFAULT NULL, new_stalls bigint DEFAULT NULL,
-    new_exceptions bigint DEFAULT NULL, new_parks bigint DEFAULT NULL,
-    new_parked_since bigint DEFAULT NULL
+    new_exceptions bigint DEFAULT NULL, new_snoozes bigint DEFAULT NULL,
+    new_snoozed_since bigint DEFAULT NULL
 ) RETURNS boolean LANGUAGE plpgsql AS $$
 DECLARE
     adds_detail boolean := num_nonnulls(history_entry, job_error, job_result) > 0;
@@ -72,8 +72,8 @@ BEGIN
             state = {DEAD}, reason = dead_reason, died_at = now_ms, cancel = NULL, rescued = false,
             keep_until = CASE WHEN keep_ms > 0 THEN now_ms + keep_ms END,
             failures = new_failures, crashes = new_crashes, releases = new_releases,
-            stalls = new_stalls, exceptions = new_exceptions, parks = new_parks,
-            parked_since = new_parked_since,
+            stalls = new_stalls, exceptions = new_exceptions, snoozes = new_snoozes,
+            snoozed_since = new_snoozed_since,
             fence = @.increment(j.fence), deliveries = @.increment(j.deliveries),
             has_detail = j.has_detail OR adds_detail
         WHERE j.seq = job_seq RETURNING j.id, j.successor INTO job;
@@ -84,8 +84,8 @@ BEGIN
             available_at =
                 now_ms + CASE WHEN j.cancel IS NULL THEN greatest(delay_ms, 0) ELSE 0 END,
             failures = new_failures, crashes = new_crashes, releases = new_releases,
-            stalls = new_stalls, exceptions = new_exceptions, parks = new_parks,
-            parked_since = new_parked_since, rescued = false,
+            stalls = new_stalls, exceptions = new_exceptions, snoozes = new_snoozes,
+            snoozed_since = new_snoozed_since, rescued = false,
             fence = @.increment(j.fence), deliveries = @.increment(j.deliveries),
             has_detail = j.has_detail OR adds_detail
         WHERE j.seq = job_seq
@@ -144,8 +144,8 @@ BEGIN
         CONTINUE WHEN NOT @.settle_one(worker_key, now_ms, job_seq, job_nonce, op,
             dead_reason => fields[4], delay_ms => fields[5], keep_ms => fields[6],
             new_failures => fields[7], new_crashes => fields[8], new_releases => fields[9],
-            new_stalls => fields[10], new_exceptions => fields[11], new_parks => fields[12],
-            new_parked_since => fields[13], drop_body => fields[14] <> 0,
+            new_stalls => fields[10], new_exceptions => fields[11], new_snoozes => fields[12],
+            new_snoozed_since => fields[13], drop_body => fields[14] <> 0,
             job_error => errors[i], history_entry => history_entries[i], job_result => results[i]);
         PERFORM @.push_failure_hook(i, hook_numbers, hook_strings);
         seqs := seqs || job_seq;
