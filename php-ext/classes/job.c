@@ -416,7 +416,7 @@ ZEND_METHOD(JobQueue_Job, progress)
     }
 }
 
-ZEND_METHOD(JobQueue_Job, effect)
+ZEND_METHOD(JobQueue_Job, executeFenced)
 {
     zval *array;
     php_jobq_statement statement;
@@ -424,8 +424,8 @@ ZEND_METHOD(JobQueue_Job, effect)
     ZEND_PARSE_PARAMETERS_START(1, 1)
         Z_PARAM_ARRAY(array)
     ZEND_PARSE_PARAMETERS_END();
-    php_jobq_job *job = require_active(ZEND_THIS, "effect");
-    if (!job || php_jobq_statement_read("effect", false, array, &statement) == FAILURE) {
+    php_jobq_job *job = require_active(ZEND_THIS, "executeFenced");
+    if (!job || php_jobq_statement_read("executeFenced", false, array, &statement) == FAILURE) {
         RETURN_THROWS();
     }
     int rc = jobq_job_execute_fenced(job->job, &statement.statement, &value);

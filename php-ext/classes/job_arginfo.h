@@ -46,7 +46,7 @@ ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Job_progress, 0, 
 	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, note, IS_STRING, 1, "null")
 ZEND_END_ARG_INFO()
 
-ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Job_effect, 0, 1, IS_MIXED, 0)
+ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Job_executeFenced, 0, 1, IS_MIXED, 0)
 	ZEND_ARG_TYPE_INFO(0, statement, IS_ARRAY, 0)
 ZEND_END_ARG_INFO()
 
@@ -79,7 +79,7 @@ ZEND_METHOD(JobQueue_Job, age);
 ZEND_METHOD(JobQueue_Job, remaining);
 ZEND_METHOD(JobQueue_Job, fingerprint);
 ZEND_METHOD(JobQueue_Job, progress);
-ZEND_METHOD(JobQueue_Job, effect);
+ZEND_METHOD(JobQueue_Job, executeFenced);
 ZEND_METHOD(JobQueue_Job, doneStatement);
 ZEND_METHOD(JobQueue_Job, done);
 ZEND_METHOD(JobQueue_Job, retry);
@@ -100,7 +100,7 @@ static const zend_function_entry class_JobQueue_Job_methods[] = {
 	ZEND_ME(JobQueue_Job, remaining, arginfo_class_JobQueue_Job_remaining, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Job, fingerprint, arginfo_class_JobQueue_Job_fingerprint, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Job, progress, arginfo_class_JobQueue_Job_progress, ZEND_ACC_PUBLIC)
-	ZEND_ME(JobQueue_Job, effect, arginfo_class_JobQueue_Job_effect, ZEND_ACC_PUBLIC)
+	ZEND_ME(JobQueue_Job, executeFenced, arginfo_class_JobQueue_Job_executeFenced, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Job, doneStatement, arginfo_class_JobQueue_Job_doneStatement, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Job, done, arginfo_class_JobQueue_Job_done, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Job, retry, arginfo_class_JobQueue_Job_retry, ZEND_ACC_PUBLIC)

@@ -306,7 +306,7 @@ final class Job
      * @return mixed first column of the first row, else the number of rows changed
      * @throws LeaseLost the statement was not executed
      */
-    public function effect(array $statement): mixed {}
+    public function executeFenced(array $statement): mixed {}
 
     /**
      * Returns the SQL and parameters that complete this job inside your own transaction

@@ -20,7 +20,7 @@ $sum = statement("SELECT coalesce(sum(n), 0) FROM $table", "local s = 0 for _, n
 foreach ([0, 1] as $processes) {
     $worker = new Worker($queue, processes: $processes, output: 'quiet');
     $worker->handle('book', function (Job $job, $n) use ($add, $sum, $dsn) {
-        note($dsn, json_encode([$job->effect($add($n)), (int) $job->effect($sum)]));
+        note($dsn, json_encode([$job->executeFenced($add($n)), (int) $job->executeFenced($sum)]));
     });
     $queue->push('book', 5);
     $queue->push('book', 6);
@@ -33,10 +33,10 @@ putenv('JOBQUEUE_TEST_SHORT_LEASE=1');
 $queue->push('fenced', ['a' => 1], queue: 'fence', id: 'one');
 $stale = $queue->reserve('fence', lease: 1);
 wait_until(function () use ($queue, &$fresh) { return $fresh = $queue->reserve('fence'); }, 'the lease to lapse');
-echo refused_as(fn () => $stale->effect($add(1000))), "\n";
-echo refused_as(fn () => $fresh->effect(['neither SQL nor Lua'])), "\n";
-var_dump((int) $fresh->effect($sum));
-refused(fn () => $fresh->effect(['SELECT 1', 'x']));
+echo refused_as(fn () => $stale->executeFenced($add(1000))), "\n";
+echo refused_as(fn () => $fresh->executeFenced(['neither SQL nor Lua'])), "\n";
+var_dump((int) $fresh->executeFenced($sum));
+refused(fn () => $fresh->executeFenced(['SELECT 1', 'x']));
 $same = $fresh->fingerprint();
 var_dump(strlen($same), $stale->fingerprint() === $same);
 $fresh->done();

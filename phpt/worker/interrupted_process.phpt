@@ -16,7 +16,7 @@ $worker = new Worker($queue, processes: 1, tries: 1);
 $worker->handle('slow', function (Job $job) use ($dsn, &$state) {
     $state = 'dirty';
     try { sleep(60); } catch (Exception) { }
-    try { $job->effect(['SELECT 1', []]); } catch (LeaseLost) { note($dsn, 'effect refused'); }
+    try { $job->executeFenced(['SELECT 1', []]); } catch (LeaseLost) { note($dsn, 'effect refused'); }
 }, timeout: 0.3);
 $worker->handle('next', function () use ($dsn, &$state) { note($dsn, "next job: $state"); });
 $worker->on('child.stopping', function () use ($dsn, &$state) { note($dsn, "stopping: $state"); });

@@ -530,13 +530,13 @@ def test_effects(program: Program, app: Callable[[dict[str, str]], str]) -> None
         write, read = {write!r}, {read!r}
         @on("plain")
         def plain(job, payload):
-            job.effect([write, [7]])
+            job.execute_fenced([write, [7]])
             return job.fingerprint()
         @on("side", async_concurrency=5)
         async def side(job, payload):
-            job.effect((write, (30,)))
+            job.execute_fenced((write, (30,)))
             await asyncio.sleep(0)
-            return job.effect(read)
+            return job.execute_fenced(read)
         """
     )
     assert ended.code == 0, ended.err
@@ -545,7 +545,7 @@ def test_effects(program: Program, app: Callable[[dict[str, str]], str]) -> None
         and queue.wait("plain", 0) == hashlib.sha256(b"plain\x001\x00" + b"\xc0").hexdigest()
     )
     queue.push("look", track=True, id="look")
-    work(queue, lambda job, payload: job.effect([read]), "look")
+    work(queue, lambda job, payload: job.execute_fenced([read]), "look")
     assert queue.wait("look", 0) == 37
 
 
@@ -576,7 +576,7 @@ def test_threads_push_while_a_handler_has_effects(
             for thread in threads:
                 thread.join()
             queue.close()  # the effect opens it, and the job's end closes it below the thread
-            job.effect([write, [1]])
+            job.execute_fenced([write, [1]])
             begun.clear()
             going.set()
             threads[:] = [threading.Thread(target=push, daemon=True)]
@@ -589,13 +589,13 @@ def test_threads_push_while_a_handler_has_effects(
         def plain(job, payload):
             begin(job)
             for n in range(9):
-                job.effect([write, [1]])
+                job.execute_fenced([write, [1]])
             return end()
         @on("side", async_concurrency=1, timeout=60)
         async def side(job, payload):
             begin(job)
             for n in range(9):
-                job.effect([write, [1]])
+                job.execute_fenced([write, [1]])
                 await asyncio.sleep(0)
             return end()
         """,
@@ -605,7 +605,7 @@ def test_threads_push_while_a_handler_has_effects(
     pushed = max(queue.wait(f"job-{n}", 0) for n in range(30))
     assert queue.stats("others").ready >= pushed > 0
     queue.push("look", track=True, id="look")
-    work(queue, lambda job, payload: job.effect(app(READ)), "look")
+    work(queue, lambda job, payload: job.execute_fenced(app(READ)), "look")
     assert queue.wait("look", 0) == 300
 
 
@@ -616,17 +616,17 @@ def test_effects_of_a_stale_token_are_refused(
     queue.push("a")
     job = queue.reserve(lease=1)
     assert job is not None
-    assert job.effect([app(WRITE), [1]]) == 1
+    assert job.execute_fenced([app(WRITE), [1]]) == 1
 
     def taken() -> Job | None:
         return Queue(dsn).reserve(lease=60)
 
     other = wait_for(taken, "the lease to end", 60)
     with pytest.raises(LeaseLost):
-        job.effect([app(WRITE), [100]])
+        job.execute_fenced([app(WRITE), [100]])
     with pytest.raises(LeaseLost):
         job.progress(50)
-    assert other.effect(app(READ)) == 1
+    assert other.execute_fenced(app(READ)) == 1
     other.done()
 
 
@@ -635,12 +635,12 @@ def test_bad_effects(queue: Queue) -> None:
     job = queue.reserve()
     assert job is not None
     with pytest.raises(TypeError, match="effect: parameter 2"):
-        job.effect(["SELECT 1", [1, []]])
+        job.execute_fenced(["SELECT 1", [1, []]])
     with pytest.raises((QueueError, ValueError)):
-        job.effect("nonsense")
+        job.execute_fenced("nonsense")
     job.done()
     with pytest.raises(RuntimeError, match="ended"):
-        job.effect("SELECT 1")
+        job.execute_fenced("SELECT 1")
 
 
 def test_fingerprints(queue: Queue) -> None:

@@ -110,7 +110,7 @@ def test_swallowed_timeout(program: Program, processes: int, then: str) -> None:
                 time.sleep(60)
             except Exception:
                 pass
-            for statement in (lambda: job.effect(("SELECT 1", [])), job.done_statement):
+            for statement in (lambda: job.execute_fenced(("SELECT 1", [])), job.done_statement):
                 try:
                     statement()
                 except LeaseLost:

@@ -67,7 +67,7 @@ def test_a_mistake_in_an_effect_is_the_handlers(store: tuple[str, Queue]) -> Non
 
     def handler(job: Job, text: Any) -> int:
         try:
-            job.effect([text, []])
+            job.execute_fenced([text, []])
         except ValueError as error:
             seen.append(error)
         return 1

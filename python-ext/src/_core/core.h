@@ -318,7 +318,7 @@ PyObject *core_job_delete(core_job *self, PyObject *unused);
 PyObject *core_job_done(core_job *self, PyObject *args, PyObject *kwargs);
 PyObject *core_job_retry(core_job *self, PyObject *args, PyObject *kwargs);
 PyObject *core_job_progress(core_job *self, PyObject *args, PyObject *kwargs);
-PyObject *core_job_effect(core_job *self, PyObject *statement);
+PyObject *core_job_execute_fenced(core_job *self, PyObject *statement);
 PyObject *core_job_done_statement(core_job *self, PyObject *args, PyObject *kwargs);
 PyObject *core_job_fingerprint(core_job *self, PyObject *unused);
 PyObject *core_job_take_result(core_job *self, PyObject *value);

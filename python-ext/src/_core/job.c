@@ -329,8 +329,8 @@ static PyMethodDef methods[] = {
      "Reports progress (0 to 100) and a note of up to 1024 bytes, which Queue.find()\n"
      "returns. A worker stores the latest value about once a second. For a job from\n"
      "Queue.reserve(), this can raise LeaseLost."},
-    {"effect", (PyCFunction)core_job_effect, METH_O,
-     "effect($self, statement, /)\n--\n\n"
+    {"execute_fenced", (PyCFunction)core_job_execute_fenced, METH_O,
+     "execute_fenced($self, statement, /)\n--\n\n"
      "Executes [SQL or script, parameters] atomically with a check that this attempt still\n"
      "owns the job. If it does not, raises LeaseLost and executes nothing.\n\n"
      "Returns the first column of the first row, or else the number of rows changed.\n"

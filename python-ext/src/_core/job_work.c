@@ -57,12 +57,12 @@ PyObject *core_job_progress(core_job *self, PyObject *args, PyObject *kwargs)
     return none_or_raise(self, rc);
 }
 
-PyObject *core_job_effect(core_job *self, PyObject *value)
+PyObject *core_job_execute_fenced(core_job *self, PyObject *value)
 {
     core_statement statement;
     jobq_param found = {.type = JOBQ_PARAM_NULL};
     int rc = 0;
-    if (!require_active(self, "effect") || !core_statement_read(&statement, value, "effect")) {
+    if (!require_active(self, "execute_fenced") || !core_statement_read(&statement, value, "execute_fenced")) {
         return NULL;
     }
     self->used_store = true;
