@@ -377,7 +377,7 @@ ZEND_METHOD(JobQueue_Queue, wait)
     jobq_info_free(info);
 }
 
-ZEND_METHOD(JobQueue_Queue, capacity)
+ZEND_METHOD(JobQueue_Queue, setCapacity)
 {
     zend_string *name;
     zval *capacity;

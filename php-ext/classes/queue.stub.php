@@ -204,7 +204,7 @@ final class Queue
      * Limits the queue to $n jobs, including dead ones; 0 removes the limit. The limit is saved in
      * the store and checked on every push.
      */
-    public function capacity(string $queue, int $n): void {}
+    public function setCapacity(string $queue, int $n): void {}
 
     /**
      * Stops workers from reserving jobs of the queue. Jobs can still be pushed.

@@ -117,7 +117,7 @@ ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Queue_clear, 0, 1
 	ZEND_ARG_TYPE_INFO(0, queue, IS_STRING, 0)
 ZEND_END_ARG_INFO()
 
-ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Queue_capacity, 0, 2, IS_VOID, 0)
+ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Queue_setCapacity, 0, 2, IS_VOID, 0)
 	ZEND_ARG_TYPE_INFO(0, queue, IS_STRING, 0)
 	ZEND_ARG_TYPE_INFO(0, n, IS_LONG, 0)
 ZEND_END_ARG_INFO()
@@ -170,7 +170,7 @@ ZEND_METHOD(JobQueue_Queue, flush);
 ZEND_METHOD(JobQueue_Queue, prune);
 ZEND_METHOD(JobQueue_Queue, cancel);
 ZEND_METHOD(JobQueue_Queue, clear);
-ZEND_METHOD(JobQueue_Queue, capacity);
+ZEND_METHOD(JobQueue_Queue, setCapacity);
 ZEND_METHOD(JobQueue_Queue, pause);
 ZEND_METHOD(JobQueue_Queue, resume);
 ZEND_METHOD(JobQueue_Queue, restartWorkers);
@@ -201,7 +201,7 @@ static const zend_function_entry class_JobQueue_Queue_methods[] = {
 	ZEND_ME(JobQueue_Queue, prune, arginfo_class_JobQueue_Queue_prune, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, cancel, arginfo_class_JobQueue_Queue_cancel, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, clear, arginfo_class_JobQueue_Queue_clear, ZEND_ACC_PUBLIC)
-	ZEND_ME(JobQueue_Queue, capacity, arginfo_class_JobQueue_Queue_capacity, ZEND_ACC_PUBLIC)
+	ZEND_ME(JobQueue_Queue, setCapacity, arginfo_class_JobQueue_Queue_setCapacity, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, pause, arginfo_class_JobQueue_Queue_pause, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, resume, arginfo_class_JobQueue_Queue_resume, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, restartWorkers, arginfo_class_JobQueue_Queue_restartWorkers, ZEND_ACC_PUBLIC)

@@ -8,7 +8,7 @@ require __DIR__ . '/../_util/util.inc';
 use JobQueue\{Queue, QueueFull};
 
 $queue = new Queue($dsn = store());
-$queue->capacity('small', 3);
+$queue->setCapacity('small', 3);
 $queue->push('a', null, queue: 'small', tries: 1);
 $queue->push('b', null, queue: 'small', delay: 60);
 $queue->push('c', null, queue: 'small');
@@ -29,10 +29,10 @@ echo refused_as(fn () => $queue->push('e', null, queue: 'small')), "\n";
 echo $queue->retry(name: 'a'), ' ', $queue->stats('small')->capacity, ' ', $queue->stats('other')->capacity, "\n";
 
 // of many, those that fit are stored
-$queue->capacity('bulk', 2);
+$queue->setCapacity('bulk', 2);
 $results = $queue->pushMany(array_map(fn ($i) => ['n', $i, 'queue' => 'bulk'], range(1, 4)));
 echo implode(' ', array_map(fn ($r) => is_string($r) ? 'stored' : $r::class, $results)), "\n";
-$queue->capacity('bulk', 0);
+$queue->setCapacity('bulk', 0);
 echo strlen($queue->push('n', 5, queue: 'bulk')), "\n";
 
 // a connection's value holds where none was ever set
@@ -41,10 +41,10 @@ $limited->push('x', null, queue: 'fresh');
 echo refused_as(fn () => $limited->push('x', null, queue: 'fresh')), ' ', $queue->stats('fresh')->capacity, "\n";
 $limited->push('n', 6, queue: 'bulk');
 echo $queue->stats('bulk')->ready, ' ', $queue->stats('bulk')->capacity, "\n";
-refused(fn () => $queue->capacity('small', -1));
-refused(fn () => $queue->capacity('', 1));
+refused(fn () => $queue->setCapacity('small', -1));
+refused(fn () => $queue->setCapacity('', 1));
 foreach ([0.9, '5', true, null] as $odd) {
-    refused(fn () => $queue->capacity('small', $odd)); // never 0, which is no limit
+    refused(fn () => $queue->setCapacity('small', $odd)); // never 0, which is no limit
 }
 echo $queue->stats('small')->capacity, "\n";
 ?>

@@ -16,7 +16,7 @@ require __DIR__ . '/../_util/util.inc';
 use JobQueue\{LeaseLost, Queue};
 
 $queue = new Queue($dsn = store());
-$queue->capacity('full', 1);
+$queue->setCapacity('full', 1);
 $queue->push('there', null, queue: 'full');
 $pdo = pdo($dsn);
 $pdo->exec('CREATE TABLE orders (id INTEGER PRIMARY KEY)');

@@ -82,7 +82,7 @@ def work(queue: Queue, handler: Any, name: str = "a", **options: Any) -> None:
 
 def test_capacity(queue: Queue) -> None:
     """Rule B4: at capacity a push is refused and nothing is stored; dead jobs count; 0 lifts it."""
-    queue.capacity("mail", 3)
+    queue.set_capacity("mail", 3)
     assert queue.stats("mail").capacity == 3
     for _ in range(2):
         queue.push("a", queue="mail")
@@ -107,7 +107,7 @@ def test_capacity(queue: Queue) -> None:
             return False
 
     wait_for(fits, "room")
-    queue.capacity("mail", 0)
+    queue.set_capacity("mail", 0)
     assert queue.push("a", queue="mail") and queue.stats("mail").capacity == 0
 
 
@@ -117,7 +117,7 @@ def test_capacity_of_a_connection_sets_it_where_none_is(dsn: str) -> None:
     queue = Queue(dsn + option)
     queue.push("a")
     assert queue.stats("default").capacity == 2
-    queue.capacity("default", 5)
+    queue.set_capacity("default", 5)
     Queue(dsn + option).push("a")
     assert queue.stats("default").capacity == 5
 
@@ -125,7 +125,7 @@ def test_capacity_of_a_connection_sets_it_where_none_is(dsn: str) -> None:
 def test_capacity_holds_against_many(dsn: str) -> None:
     """Rule B4: the limit is exact, except for concurrent pushes on PostgreSQL and MariaDB."""
     queue = Queue(dsn)
-    queue.capacity("default", 50)
+    queue.set_capacity("default", 50)
     refused: list[Exception] = []
 
     def push() -> None:
@@ -151,7 +151,7 @@ def test_capacity_holds_against_many(dsn: str) -> None:
 )
 def test_bad_capacities(n: Any, error: type[Exception]) -> None:
     with pytest.raises(error, match="n(: a whole number| must be)"):
-        Queue("memory:").capacity("a", n)
+        Queue("memory:").set_capacity("a", n)
 
 
 def test_unique_policies(queue: Queue) -> None:

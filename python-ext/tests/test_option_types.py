@@ -125,7 +125,7 @@ WORDS = "a string or an iterable of strings"
         (lambda q: q.pause(5), "queue", WORD),
         (lambda q: q.resume(5), "queue", WORD),
         (lambda q: q.clear(5), "queue", WORD),
-        (lambda q: q.capacity(5, 1), "queue", WORD),
+        (lambda q: q.set_capacity(5, 1), "queue", WORD),
         (lambda q: q.jobs(5, "ready"), "queue", WORD),
         (lambda q: q.jobs("a", 5), "state", WORD),
         (lambda q: q.jobs("a", "ready", after=5), "after", WORD),
@@ -156,7 +156,7 @@ def test_of_arguments(queue: Queue, call: Any, argument: str, expected: str) -> 
     [
         (lambda q: q.stats("a", minutes="x"), "minutes"),
         (lambda q: q.all_stats("x"), "minutes"),
-        (lambda q: q.capacity("a", "x"), "n"),
+        (lambda q: q.set_capacity("a", "x"), "n"),
         (lambda q: q.jobs("a", "ready", "x"), "limit"),
         (lambda q: q.dead(limit="x"), "limit"),
         (lambda q: Worker(q).handle("a", lambda job, payload: None, "x"), "version"),
@@ -176,8 +176,8 @@ def test_no_internal_name_is_shown() -> None:
 def test_whole_numbers_out_of_range(queue: Queue) -> None:
     for call in (
         lambda: queue.stats("a", 10**30),
-        lambda: queue.capacity("a", 10**30),
-        lambda: queue.capacity("a", -(10**30)),
+        lambda: queue.set_capacity("a", 10**30),
+        lambda: queue.set_capacity("a", -(10**30)),
         lambda: queue.jobs("a", "ready", 10**30),
         lambda: Worker(queue).handle("a", lambda job, payload: None, 2**31),
     ):

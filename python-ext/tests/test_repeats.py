@@ -117,7 +117,7 @@ def test_a_push_that_replaced_can_be_repeated(queue: Queue, push: Push) -> None:
     """A repeated push does not overwrite a later push, run again or use capacity. Its id resolves
     to the job."""
     again = dict(id="again", idempotent=True, track=True, **DEBOUNCED)
-    queue.capacity("default", 2)
+    queue.set_capacity("default", 2)
     holder = push(1, **DEBOUNCED)
     assert push(2, **again) == holder
     assert push(3, **DEBOUNCED) == holder

@@ -58,7 +58,7 @@ def test_a_push_is_part_of_the_transaction(db: Database, queue: Queue) -> None:
 def test_refusals_are_rows(db: Database, queue: Queue) -> None:
     """A held key, a full queue or a known id leave the transaction usable."""
     first = queue.push("a", unique="k", id="first")
-    queue.capacity("small", 1)
+    queue.set_capacity("small", 1)
     queue.push("a", queue="small")
     db.add(1)
     assert push(db, queue, "a", unique="k") == (first, "held")

@@ -293,7 +293,7 @@ static PyMethodDef methods[] = {
     {"reserve", F(core_queue_reserve), NAMED, DOC_RESERVE},
     {"stats", F(core_queue_stats), NAMED, DOC_STATS},
     {"all_stats", F(core_queue_all_stats), NAMED, DOC_ALL_STATS},
-    {"capacity", F(core_queue_capacity), NAMED, DOC_CAPACITY},
+    {"set_capacity", F(core_queue_set_capacity), NAMED, DOC_CAPACITY},
     {"queues", F(core_queue_queues), METH_NOARGS, DOC_QUEUES},
     {"counters", F(core_queue_counters), METH_NOARGS, DOC_COUNTERS},
     {"find", F(core_queue_find), NAMED, DOC_FIND},

@@ -68,7 +68,7 @@
     "all_stats($self, /, minutes=0)\n--\n\n" \
     "Returns the Stats of every queue, keyed by name. See stats()."
 #define DOC_CAPACITY                                                                           \
-    "capacity($self, /, queue, n)\n--\n\n"                                                     \
+    "set_capacity($self, /, queue, n)\n--\n\n"                                                     \
     "Limits the queue to n waiting, running and dead jobs in total; 0 removes the limit. A\n"  \
     "push beyond the limit raises QueueFull. Existing jobs are not removed. stats() reports\n" \
     "the limit."

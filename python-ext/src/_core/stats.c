@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Queue.stats(), all_stats(), queues() and capacity().
+ * Queue.stats(), all_stats(), queues() and set_capacity().
  */
 #include "core.h"
 
@@ -166,18 +166,18 @@ PyObject *core_queue_queues(core_queue *self, PyObject *unused)
 
 /* ---- capacity -------------------------------------------------------------------------------- */
 
-PyObject *core_queue_capacity(core_queue *self, PyObject *args, PyObject *kwargs)
+PyObject *core_queue_set_capacity(core_queue *self, PyObject *args, PyObject *kwargs)
 {
     static char *keys[] = {"queue", "n", NULL};
     core_str_arg name = {.name = "queue"};
     core_int_arg n = {"n", 0};
     int rc = 0;
-    if (!PyArg_ParseTupleAndKeywords(args, kwargs, "O&O&:capacity", keys, core_str_arg_read, &name,
+    if (!PyArg_ParseTupleAndKeywords(args, kwargs, "O&O&:set_capacity", keys, core_str_arg_read, &name,
                                      core_int_arg_read, &n)) {
         return NULL;
     }
     if (n.value < 0 || n.value == LLONG_MAX) {
-        return core_raise_usage("capacity(): n must be 0 (no limit) or more");
+        return core_raise_usage("set_capacity(): n must be 0 (no limit) or more");
     }
     CORE_CALL(self, rc, jobq_queue_set_capacity(self->queue, name.p, name.n, n.value));
     if (PyErr_Occurred() || rc < 0) {

@@ -284,9 +284,9 @@ class Queue(_core.Queue):
         """all_stats() for asyncio."""
         return await asyncio.to_thread(self.all_stats, minutes)
 
-    async def acapacity(self, queue: str, n: int) -> None:
-        """capacity() for asyncio."""
-        await asyncio.to_thread(self.capacity, queue, n)
+    async def aset_capacity(self, queue: str, n: int) -> None:
+        """set_capacity() for asyncio."""
+        await asyncio.to_thread(self.set_capacity, queue, n)
 
     async def aqueues(self) -> list[str]:
         """queues() for asyncio."""
