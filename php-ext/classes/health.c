@@ -46,7 +46,7 @@ static void add_worker(zval *list, const jobq_workers *workers, size_t i)
     } numbers[] = {{"pid", JOBQ_WORKERS_PID},
                    {"processes", JOBQ_WORKERS_PROCESSES},
                    {"running", JOBQ_WORKERS_RUNNING},
-                   {"held", JOBQ_WORKERS_RESERVED}};
+                   {"reserved", JOBQ_WORKERS_RESERVED}};
     zval one;
     array_init(&one);
     add_text(&one, "id", jobq_workers_text(workers, i, JOBQ_WORKERS_ID));

@@ -19,7 +19,7 @@ $worker->handle('looks', function (Job $job) use ($dsn) {
     note($dsn, count($all) . ' ' . json_encode([$one['host'] === gethostname(), $one['name'], $one['queues'], $one['names'], $one['processes'], $one['lease']]));
     note($dsn, implode(' ', array_keys($one)));
     $now = time();
-    note($dsn, json_encode([$one['id'] === $job->id ? 'the job' : substr_count($one['id'], ':'), $one['held'],
+    note($dsn, json_encode([$one['id'] === $job->id ? 'the job' : substr_count($one['id'], ':'), $one['reserved'],
         $one['startedAt']->getTimestamp() <= $now, $one['leaseExpiresAt']->getTimestamp() >= $now, $one['pid'] !== getmypid()]));
 });
 $worker->handle('fails', fn () => throw new Exception('no'), version: 2);

@@ -582,7 +582,7 @@ def test_doctor_workers_ping_migrate(queue: Queue) -> None:
     assert queue.workers() == []
     queue.push("a")
     job = queue.reserve()
-    assert len(queue.workers()) == 1 and queue.workers()[0]["held"] == 1
+    assert len(queue.workers()) == 1 and queue.workers()[0]["reserved"] == 1
     assert job is not None
     job.done()
 

@@ -61,8 +61,8 @@ def test_refusals_are_rows(db: Database, queue: Queue) -> None:
     queue.set_capacity("small", 1)
     queue.push("a", queue="small")
     db.add(1)
-    assert push(db, queue, "a", unique="k") == (first, "held")
-    assert push(db, queue, "a", id="first", idempotent=True) == (first, "held")
+    assert push(db, queue, "a", unique="k") == (first, "conflict")
+    assert push(db, queue, "a", id="first", idempotent=True) == (first, "conflict")
     assert push(db, queue, "a", id="first")[1] == "duplicate"
     assert push(db, queue, "a", queue="small")[1] == "full"
     assert push(db, queue, "a", 5, unique="k", on_duplicate="replace") == (first, "replaced")

@@ -167,7 +167,7 @@ run jobs line --limit=4 --json --after="$cursor"
 expect 'pages: the second' 0 out '"name":"n5"' out '"name":"last"' out '"next":null' nout '"name":"n4"'
 head -5 lines >good
 run push - --json --tries=9 <good
-expect 'push - --json' 0 out '{"results":[{"line":1,"id":"' out '],"pushed":5,"replaced":0,"held":0,"refused":0}'
+expect 'push - --json' 0 out '{"results":[{"line":1,"id":"' out '],"pushed":5,"replaced":0,"conflict":0,"refused":0}'
 usage 'push - takes no payload' 'each line has its own' push - '{}'
 run push - </dev/null
 expect 'push - of nothing' 0 is ''

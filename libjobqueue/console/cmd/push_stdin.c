@@ -233,7 +233,7 @@ static int print_summary(push_run *run)
         jobq__json_close(&run->json, ']');
         jobq__json_int(&run->json, "pushed", run->pushed);
         jobq__json_int(&run->json, "replaced", run->replaced);
-        jobq__json_int(&run->json, "held", run->duplicates);
+        jobq__json_int(&run->json, "conflict", run->duplicates);
         jobq__json_int(&run->json, "refused", run->rejected);
         jobq__json_close(&run->json, '}');
     }

@@ -48,7 +48,7 @@ static void put_worker(jobq__json *j, const jobq_workers *w, size_t i, const job
     jobq__json_time(j, "lease_expires_at", jobq_workers_number(w, i, JOBQ_WORKERS_LEASE_EXPIRES_AT_MS));
     jobq__json_real(j, "lease", (double)jobq_workers_number(w, i, JOBQ_WORKERS_LEASE_MS) / 1000);
     jobq__json_int(j, "running", jobq_workers_number(w, i, JOBQ_WORKERS_RUNNING));
-    jobq__json_int(j, "held", jobq_workers_number(w, i, JOBQ_WORKERS_RESERVED));
+    jobq__json_int(j, "reserved", jobq_workers_number(w, i, JOBQ_WORKERS_RESERVED));
     put_paused(j, w, i, pauses);
     jobq__json_close(j, '}');
 }

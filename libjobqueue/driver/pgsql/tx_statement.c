@@ -12,7 +12,7 @@
 #include "util/error.h"
 
 #define PUSH                                                                                   \
-    "SELECT id, CASE WHEN result = 'held' AND id <> $1::text THEN 'duplicate' ELSE result END" \
+    "SELECT id, CASE WHEN result = 'conflict' AND id <> $1::text THEN 'duplicate' ELSE result END" \
     " AS result FROM @.push_message($2::text, $3::text, $4::text, $5::bigint, $6::bigint, "    \
     "$7::bigint, $8::bytea, $9::bytea, $10::bytea, $11::bigint, $12::bigint)"
 #define DONE                                                                             \

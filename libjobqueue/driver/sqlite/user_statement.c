@@ -24,8 +24,8 @@
 #define IDEMPOTENT NUMBER(14)
 #define OWN_ID TEXT(15) /* set if a key conflict with another job is an error */
 #define PUSH_RESULT                                                \
-    "CASE WHEN " IDEMPOTENT " AND result='duplicate' THEN 'held' " \
-    "WHEN result='held' AND job_id<>" OWN_ID " THEN 'duplicate' ELSE result END"
+    "CASE WHEN " IDEMPOTENT " AND result='duplicate' THEN 'conflict' " \
+    "WHEN result='conflict' AND job_id<>" OWN_ID " THEN 'duplicate' ELSE result END"
 #define PUSH                                                                    \
     "INSERT INTO jobqueue_push(id, queue, name, version, priority, delay_ms, "  \
     "at_ms, unique_key, header, body, on_duplicate, max_wait_ms, remember_ms) " \

@@ -120,7 +120,7 @@ JOBQ_API int jobq_queue_push_many(jobq_queue *queue, jobq_message *const *m, siz
  * `id` (as in jobq_message_id) and `result`:
  *
  *     stored     the job was stored
- *     held       the unique key or idempotent id already exists
+ *     conflict   the unique key or idempotent id already exists
  *     replaced   the job replaced a waiting job
  *     full       the queue is at its capacity
  *     duplicate  the id already exists

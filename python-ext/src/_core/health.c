@@ -34,7 +34,7 @@ static bool add_numbers(PyObject *one, const jobq_workers *workers, size_t i)
     } numbers[] = {{"pid", JOBQ_WORKERS_PID},
                    {"processes", JOBQ_WORKERS_PROCESSES},
                    {"running", JOBQ_WORKERS_RUNNING},
-                   {"held", JOBQ_WORKERS_RESERVED}};
+                   {"reserved", JOBQ_WORKERS_RESERVED}};
     for (size_t k = 0; k < sizeof(numbers) / sizeof(numbers[0]); k++) {
         const int64_t value = jobq_workers_number(workers, i, numbers[k].field);
         if (!core_add(one, numbers[k].key, PyLong_FromLongLong(value))) {

@@ -46,7 +46,7 @@
     "Returns the (SQL, parameters) that push a job inside your own transaction (PostgreSQL,\n" \
     "MariaDB, SQLite). Takes the same options as push().\n\n"                                  \
     "The statement returns one row (id, result) and does not fail for a rejected job.\n"       \
-    "result is 'stored', 'held' (the job with that id has the key), 'replaced', 'full' or\n"   \
+    "result is 'stored', 'conflict' (the job with that id has the key), 'replaced', 'full' or\n"   \
     "'duplicate'.\n\n"                                                                         \
     "paramstyle is 'qmark' (?), 'format' (%s) or 'numeric' ($1). The default is 'qmark' for\n" \
     "SQLite and 'format' otherwise. Call migrate() first, because the statement cannot\n"      \

@@ -28,7 +28,7 @@ CREATE PROCEDURE jobqueue_store_job(
     p_body LONGBLOB,
     -- p_id, or the id of the job that has the same unique key.
     OUT p_job_id VARBINARY(128),
-    -- 'stored', 'held', 'replaced', 'full' or 'duplicate'.
+    -- 'stored', 'conflict', 'replaced', 'full' or 'duplicate'.
     OUT p_result VARBINARY(16)
 )
 SQL SECURITY INVOKER MODIFIES SQL DATA
@@ -54,7 +54,7 @@ BEGIN
         IF(v_has_retention, CAST(CONV(HEX(SUBSTRING(p_header, 7, 8)), 16, 10) AS SIGNED), 0);
     -- The output. The defaults apply if the id already exists.
     DECLARE v_id VARBINARY(128) DEFAULT p_id;
-    DECLARE v_result VARBINARY(16) DEFAULT IF(p_idempotent, 'held', 'duplicate');
+    DECLARE v_result VARBINARY(16) DEFAULT IF(p_idempotent, 'conflict', 'duplicate');
     -- The row that has the same id.
     DECLARE v_old_seq, v_old_keep_until, v_old_expires_at BIGINT;
     -- The job that has the same unique key.
@@ -132,7 +132,7 @@ BEGIN
                 LOCK IN SHARE MODE;
             END IF;
             IF v_other_id IS NOT NULL THEN
-                SET v_id = v_other_id, v_result = IF(p_reject AND v_id <> p_id, 'duplicate', 'held');
+                SET v_id = v_other_id, v_result = IF(p_reject AND v_id <> p_id, 'duplicate', 'conflict');
                 LEAVE attempts;
             END IF;
         END IF;

@@ -108,7 +108,7 @@ BEGIN
         END,
         CASE
             WHEN EXISTS(SELECT 1 FROM jobqueue_job WHERE id = new.id) THEN 'duplicate'
-            WHEN owner.seq IS NOT NULL AND new.on_duplicate = 0 THEN 'held'
+            WHEN owner.seq IS NOT NULL AND new.on_duplicate = 0 THEN 'conflict'
             WHEN successor.seq IS NOT NULL THEN 'replaced'
             WHEN owner.seq IS NOT NULL AND reserved.seq IS NULL THEN 'replaced'
             WHEN q.capacity > 0

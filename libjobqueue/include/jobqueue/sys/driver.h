@@ -79,7 +79,7 @@ enum {
      *
      * The retention flags of both pushes are preserved (doc/driver-contract.md). */
     JOBQ_DUPLICATE_REPLACE,
-    JOBQ_DUPLICATE_ERROR /* like KEEP, but a tx_statement reports "duplicate" instead of "held" */
+    JOBQ_DUPLICATE_ERROR /* like KEEP, but a tx_statement reports "duplicate" instead of "conflict" */
 };
 
 typedef struct jobq_push {
@@ -95,7 +95,7 @@ typedef struct jobq_push {
     const jobq_statement *guard;
     /* The id was generated for this push, so the driver may skip the duplicate check. */
     bool fresh_id;
-    /* tx_statement only: report an existing id as "held" instead of "duplicate". */
+    /* tx_statement only: report an existing id as "conflict" instead of "duplicate". */
     bool idempotent;
     int64_t delay_ms; /* relative to the store's clock; <= 0 means ready now */
     int64_t at_ms;    /* absolute, 0 = use delay_ms; a past time = now */

@@ -250,8 +250,8 @@ BEGIN
     id := coalesce(pushed.owner_id, message_id);
     result := CASE pushed.result
         WHEN {PUSH_STORED} THEN 'stored'
-        WHEN {PUSH_CONFLICT} THEN 'held'
-        WHEN {PUSH_ID_EXISTS} THEN CASE WHEN idempotent = 1 THEN 'held' ELSE 'duplicate' END
+        WHEN {PUSH_CONFLICT} THEN 'conflict'
+        WHEN {PUSH_ID_EXISTS} THEN CASE WHEN idempotent = 1 THEN 'conflict' ELSE 'duplicate' END
         WHEN {PUSH_FULL} THEN 'full'
         WHEN {PUSH_REPLACED} THEN 'replaced' END;
 END $$;

@@ -134,7 +134,7 @@ BEGIN
             THEN @.parse_integer('priority', options->'priority', 0, 9) ELSE 0 END,
         due, convert_to(key, 'UTF8'), @.pack_header(is_json, options), body,
         @.check_unique(options), @.parse_boolean('idempotent', options)::int::bigint);
-    result := CASE WHEN r.result = 'held' AND r.id <> id AND options->>'on_duplicate' = 'error'
+    result := CASE WHEN r.result = 'conflict' AND r.id <> id AND options->>'on_duplicate' = 'error'
         THEN 'duplicate' ELSE r.result END;
     id := r.id;
 END $$;
