@@ -103,7 +103,7 @@ static void accepts_and_refuses(void **state)
         else
             assert_code(rc, c->code);
         if (c->error_text)
-            assert_said(c->error_text);
+            assert_error_contains(c->error_text);
         jobq_message_free(m);
     }
 }

@@ -189,14 +189,14 @@ static void test_b6_unique_key_and_death(void **state)
     push_item(&first);
     settle_op("w", reserve_one("w", "q", "first"), JOBQ_OP_DEAD);
     assert_int_equal(push_item(&second), 0);
-    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "first", true), JOBQ_EEXISTS);
-    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "first", false), JOBQ_EEXISTS);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "first", true), JOBQ_EEXISTS);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "first", false), JOBQ_EEXISTS);
     assert_int_equal(find_job("first")->state, 4);
     settle_op("w", reserve_one("w", "q", "second"), JOBQ_OP_DONE);
-    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "first", false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "first", false), 0);
     assert_int_equal(push_item(&third), 1);
     settle_op("w", reserve_one("w", "q", "first"), JOBQ_OP_DEAD);
-    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_DELETE, "first", false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, "first", false), 0);
     assert_int_equal(push_item(&third), 0);
 }
 
@@ -244,15 +244,15 @@ static void test_push_refuses_bad_arguments(void **state)
     (void)state;
     memset(long_text, 'x', sizeof(long_text));
     assert_code(jobq__store_push(store, &item, 1), JOBQ_EINVAL);
-    assert_said("id");
+    assert_error_contains("id");
     item = job_item("a", "q");
     item.queue = jobq__slice(long_text, 129);
     assert_code(jobq__store_push(store, &item, 1), JOBQ_EINVAL);
-    assert_said("queue");
+    assert_error_contains("queue");
     item = job_item("a", "q");
     item.priority = 10;
     assert_code(jobq__store_push(store, &item, 1), JOBQ_EINVAL);
-    assert_said("0 to 9");
+    assert_error_contains("0 to 9");
     item = job_item("a", "q");
     item.version = 0;
     assert_code(jobq__store_push(store, &item, 1), JOBQ_EINVAL);
@@ -309,7 +309,7 @@ static void test_a5_large_and_binary_bodies(void **state)
         assert_true(jobq__slice_equal(r->body, item.body));
         assert_int_equal(settle_op("w", r, round == 1 ? JOBQ_OP_DEAD : JOBQ_OP_RETRY), 0);
         if (round == 1)
-            assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, item.id.p, false), 0);
+            assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, item.id.p, false), 0);
     }
     jobq__free(body);
 }
@@ -1258,12 +1258,12 @@ static void test_f4_retry_and_delete_dead_job(void **state)
     settle_with("w", &s);
     enqueued = find_job("a")->enqueued_at_ms;
     pass_time(60000, 60000);
-    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "waiting", false), JOBQ_ENOTFOUND);
-    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_DELETE, "waiting", false), JOBQ_ENOTFOUND);
-    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "unknown", false), JOBQ_ENOTFOUND);
-    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "a", true), 0); /* dry run */
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "waiting", false), JOBQ_ENOTFOUND);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, "waiting", false), JOBQ_ENOTFOUND);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "unknown", false), JOBQ_ENOTFOUND);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "a", true), 0); /* dry run */
     assert_int_equal(find_job("a")->state, 4);
-    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "a", false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "a", false), 0);
     r = find_job("a");
     assert_int_equal(r->state, 0);
     assert_int_equal(r->counters.failures, 0);
@@ -1277,7 +1277,7 @@ static void test_f4_retry_and_delete_dead_job(void **state)
     expect_ids("waiting a");
     assert_int_equal(got.last->fence, 2);
     settle_op("w", got.last, JOBQ_OP_DEAD);
-    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_DELETE, "a", false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, "a", false), 0);
     assert_null(find_job("a"));
     push_job("a", "q"); /* the id is free again, without the old one's history */
     assert_int_equal(find_job("a")->history_count, 0);

@@ -78,7 +78,7 @@ jobq_record *reserve_one(const char *worker, const char *queue, const char *id);
 jobq_settlement settlement(const jobq_record *record, int op);
 int settle_with(const char *worker, jobq_settlement *s); /* returns s->result */
 /* Retries or deletes one dead job and returns its result code. */
-int mend_job(jobq__store *where, int what, const char *id, bool dry_run);
+int update_dead_job(jobq__store *where, int what, const char *id, bool dry_run);
 int settle_op(const char *worker, const jobq_record *record, int op);
 void expect_ids(const char *ids);    /* of `got`, in order: "a b c" */
 jobq_maintenance maintain_all(void); /* limit 1000, rescue enabled, loss cap 10 */

@@ -163,7 +163,7 @@ void test_l3_cancel_what_waits(void **state)
     assert_int_equal(count_jobs("q").delayed, 0);
     delayed.id = TEXT("again"); /* the key is free */
     assert_int_equal(push_item(&delayed), 0);
-    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "ready", false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "ready", false), 0);
     assert_int_equal(reserve_one("v", "q", "ready")->cancel, JOBQ_CANCEL_NONE);
 }
 
@@ -181,10 +181,10 @@ void test_f4_cancelled_and_kept(void **state)
     assert_int_equal(cancel_job("other", false), 0);
     assert_int_equal(find_job("other")->keep_until_ms, 0);
     pass_time(6000, 6000);
-    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "waits", false), JOBQ_ELIMIT);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "waits", false), JOBQ_ELIMIT);
     maintain_all();
     assert_int_equal(count_jobs("q").dead, 1);
-    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "other", false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "other", false), 0);
 }
 
 /* L3: cancelling a running job records a request, which the worker sees in its list of reserved
@@ -232,7 +232,7 @@ void test_l3_wish_is_kept(void **state)
     s = settlement(got.first, JOBQ_OP_DEAD);
     s.reason = 11;
     assert_int_equal(settle_with("v", &s), 0);
-    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "a", false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "a", false), 0);
     assert_int_equal(reserve_one("v", "q", "a")->cancel, JOBQ_CANCEL_NONE);
 }
 

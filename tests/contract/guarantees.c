@@ -47,7 +47,7 @@ void test_b4_capacity(void **state)
     assert_int_equal(push_to("more", "q"), 0);
     assert_int_equal(push_to("even more", "q"), JOBQ_EFULL);
     /* A dead job can be retried in a full queue (rule F4). */
-    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "dead", false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "dead", false), 0);
     assert_int_equal(push_to("even more", "q"), JOBQ_EFULL);
     assert_int_equal(limit_queue("q", 0, false), 0);
     assert_int_equal(push_to("even more", "q"), 0);
@@ -374,11 +374,11 @@ void test_f4_retention(void **state)
     }
     assert_true(find_job("short")->keep_until_ms > store_now());
     pass_time(11000, 11000);
-    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "short", false), JOBQ_ELIMIT);
-    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "long", true), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "short", false), JOBQ_ELIMIT);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "long", true), 0);
     maintain_all();
     assert_null(find_job("short"));
-    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "long", false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "long", false), 0);
     pass_time(100000, 100000);
     maintain_all();
     assert_non_null(find_job("long")); /* retrying cleared its expiry */

@@ -447,7 +447,7 @@ static void op_update_dead(model *m)
     int rc[2];
 
     for (int s = 0; s < 2; s++)
-        rc[s] = mend_job(store_at_model_time(m, s, 0), what, job_id(i), false);
+        rc[s] = update_dead_job(store_at_model_time(m, s, 0), what, job_id(i), false);
     assert_int_equal(rc[0], rc[1]);
     assert_int_equal(rc[0] == JOBQ_ENOTFOUND, e->ledger_state != DEAD);
     m->dead_updated += rc[0] == 0;

@@ -410,7 +410,7 @@ void test_n7_every_end_wakes(void **state)
         assert_in_range(jobq__clock_mono_ms() - start, 250, 6000);
         assert_int_equal(result_of(other), 0);
         if (how == END_CANCEL)
-            assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_DELETE, awaited_id, false), 0);
+            assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, awaited_id, false), 0);
         assert_null(find_job(awaited_id));
     }
 }
@@ -508,7 +508,7 @@ void test_b7_guard_script(void **state)
         item = job_item("broken", "q");
         item.guard = &guard;
         assert_code(jobq__store_push(store, &item, 1), JOBQ_EINVAL);
-        assert_said("guard");
+        assert_error_contains("guard");
         assert_null(find_job("broken"));
     }
 }
@@ -588,7 +588,7 @@ void test_o1_effect_script(void **state)
     assert_true(v.type == JOBQ_PARAM_DOUBLE && v.real == 0.25);
     e.statement.text = TEXT("return redis.call('GET')");
     assert_code(jobq__store_execute_fenced(store, &e), JOBQ_EINVAL);
-    assert_said("effect");
+    assert_error_contains("effect");
     /* The effect is rejected for another worker, after a requeue and after redelivery. */
     e.statement.text = TEXT("return redis.call('INCR', " COUNTER ")");
     e.worker = TEXT("v");
@@ -652,11 +652,11 @@ void test_f4_collected_in_steps(void **state)
     }
     limit_queue(JOBS);
     assert_int_equal(push_item(&item), JOBQ_EFULL);
-    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "j1", false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "j1", false), 0);
     assert_int_equal(settle_op("w", reserve_one("w", "q", "j1"), JOBQ_OP_DEAD), 0); /* for ever */
     pass_time(11000, 11000);
-    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "j2", true), JOBQ_ELIMIT);
-    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_DELETE, "j2", false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "j2", true), JOBQ_ELIMIT);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, "j2", false), 0);
     limit_queue(JOBS - 1);
     assert_int_equal(push_item(&item), JOBQ_EFULL);
     do {

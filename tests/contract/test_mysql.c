@@ -227,7 +227,7 @@ static void test_b102_minimum_server_version(void **state)
         if (jobq__mysql_is_new_enough(rows[i].version) != rows[i].enough)
             fail_msg("version \"%s\"", rows[i].version);
     assert_code(jobq__mysql_check_server("5.7.44"), JOBQ_ECONF);
-    assert_said("SKIP LOCKED");
+    assert_error_contains("SKIP LOCKED");
     assert_true(jobq_error_is_fatal(jobq_error_last()));
 }
 
@@ -240,7 +240,7 @@ static void expect_connect_error(const char *user, const char *db, const char *o
     int64_t now_ms;
 
     assert_code(jobq__store_now(other, &now_ms), code);
-    assert_said(text);
+    assert_error_contains(text);
     assert_int_equal(jobq_error_is_fatal(jobq_error_last()), code == JOBQ_ECONF);
     assert_int_equal(jobq_error_is_retryable(jobq_error_last()), code != JOBQ_ECONF);
     assert_null(strstr(jobq_error_message(jobq_error_last()), "sesame"));
@@ -261,7 +261,7 @@ static void test_bad_dsns(void **state)
     expect_connect_error("jobqueue", "no_such_database", "", JOBQ_ECONF, "no_such_database");
     expect_connect_error("jobqueue", "", "", JOBQ_ECONF, "names no database");
     assert_code(jobq__store_new("mysql://h/d?tls=perhaps", NULL, &other), JOBQ_ECONF);
-    assert_said("tls");
+    assert_error_contains("tls");
     expect_connect_error("jobqueue", database, "tls=off&verify=true", JOBQ_ECONF, "tls=off");
     other = contract_open(unreachable_dsn);
     assert_code(jobq__store_now(other, &now_ms), JOBQ_ECONNECT);
@@ -280,7 +280,7 @@ static void test_unix_socket(void **state)
     snprintf(text, sizeof(text), "mariadb://jobqueue@/%s?socket=%s", database,
              server_socket(mariadb));
     other = contract_open(text);
-    assert_int_equal(mend_job(other, JOBQ_UPDATE_DEAD_DELETE, "a", true), JOBQ_ENOTFOUND);
+    assert_int_equal(update_dead_job(other, JOBQ_UPDATE_DEAD_DELETE, "a", true), JOBQ_ENOTFOUND);
     jobq__store_free(other);
 }
 
@@ -407,7 +407,7 @@ static void test_k3_read_only(void **state)
     execute("SET GLOBAL read_only=1");
     assert_code(jobq__store_push(other, &item, 1), JOBQ_EIO);
     execute("SET GLOBAL read_only=0");
-    assert_said("read-only");
+    assert_error_contains("read-only");
     assert_ok(jobq__store_push(other, &item, 1));
     jobq__store_free(other);
     assert_int_equal(count_jobs("q").ready, 2);
@@ -443,7 +443,7 @@ static void expect_reconnects_when_read_only(const char *user)
                          : jobq__store_exchange(store, &x);
         execute("SET GLOBAL read_only=0");
         assert_code(rc, JOBQ_EIO);
-        assert_said("read-only");
+        assert_error_contains("read-only");
         assert_int_equal(proxy_connections(address), connections + 1);
     }
     assert_null(find_job("a"));
@@ -478,7 +478,7 @@ static void test_tls_fails_closed(void **state)
                  options[i]);
         other = contract_open(text);
         assert_code(jobq__store_now(other, &now_ms), JOBQ_ECONF);
-        assert_said("requires TLS");
+        assert_error_contains("requires TLS");
         jobq__store_free(other);
     }
     assert_int_equal(proxy_carried(tap, TO_SERVER), 0);
@@ -496,7 +496,7 @@ static void test_migrate_false(void **state)
     (void)state;
     other = open_other("jobqueue", database, "migrate=false");
     assert_code(jobq__store_now(other, &now_ms), JOBQ_ECONF);
-    assert_said("jobqueue migrate");
+    assert_error_contains("jobqueue migrate");
     assert_true(jobq_error_is_fatal(jobq_error_last()));
     assert_ok(jobq__store_schema(other)); /* explicit migration still works */
     assert_ok(jobq__store_now(other, &now_ms));
@@ -515,7 +515,7 @@ static void test_newer_schema(void **state)
              "ALTER TABLE %s.jobqueue_control COMMENT='jobqueue schema version 999'", database);
     execute(sql);
     assert_code(jobq__store_push(store, &item, 1), JOBQ_ECONF);
-    assert_said("schema version 999 is newer than this library's");
+    assert_error_contains("schema version 999 is newer than this library's");
     assert_true(jobq_error_is_fatal(jobq_error_last()));
 }
 
@@ -747,8 +747,8 @@ static void test_b115_oversized_job_is_rejected(void **state)
     execute("SET GLOBAL max_allowed_packet=1048576");
     items[1].body = jobq__slice(body, n - 1000);
     assert_code(jobq__store_push(store, items + 1, 1), JOBQ_ELIMIT);
-    assert_said("max_allowed_packet");
-    assert_said("1047576 bytes");
+    assert_error_contains("max_allowed_packet");
+    assert_error_contains("1047576 bytes");
     assert_false(jobq_error_is_retryable(jobq_error_last()));
     assert_ok(jobq__store_push(store, items, 3));
     execute("SET GLOBAL max_allowed_packet=16777216");
@@ -948,7 +948,7 @@ static void run_write_operations(void)
     s = settlement(reserve_one("w", "q", "a"), JOBQ_OP_DEAD);
     s.error = s.history = TEXT("text");
     assert_int_equal(settle_with("w", &s), 0);
-    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "a", false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "a", false), 0);
     s = settlement(reserve_one("w", "q", "a"), JOBQ_OP_DONE);
     s.keep_ms = 1000;
     assert_int_equal(settle_with("w", &s), 0);
@@ -1965,8 +1965,8 @@ static void test_f4_expired_jobs_deleted_in_batches(void **state)
     push_job("waits", "q");
     assert_ok(jobq__store_cancel(store, &c));
     assert_int_equal(find_job("waits")->keep_until_ms, find_job("waits")->died_at_ms + 20000);
-    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_DELETE, "dead-00", false), 0);
-    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "dead-01", false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, "dead-00", false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "dead-01", false), 0);
     {
         char sql[200];
 
@@ -2044,14 +2044,14 @@ static void test_b7_guard_parameters_and_results(void **state)
                                   params, 6),
                      0);
     assert_int_equal(push_guarded("few", "SELECT ? AND ?", params, 1), JOBQ_EINVAL);
-    assert_said("takes 2 values, got 1");
+    assert_error_contains("takes 2 values, got 1");
     assert_int_equal(push_guarded("ddl", "DROP TABLE jobqueue_job", NULL, 0), JOBQ_EINVAL);
-    assert_said("SELECT, WITH, VALUES");
+    assert_error_contains("SELECT, WITH, VALUES");
     assert_int_equal(push_guarded("two", "SELECT 1; DELETE FROM jobqueue_job", NULL, 0),
                      JOBQ_EINVAL);
     assert_int_equal(push_guarded("none", "SELECT x FROM no_such_table", NULL, 0), JOBQ_EINVAL);
-    assert_said("the guard is refused");
-    assert_said("no_such_table");
+    assert_error_contains("the guard is refused");
+    assert_error_contains("no_such_table");
     assert_null(strstr(jobq_error_message(jobq_error_last()), "migrate"));
     assert_null(find_job("none"));
     assert_int_equal(push_guarded("more", "SELECT (SELECT 1 UNION SELECT 2)", NULL, 0),
@@ -2160,7 +2160,7 @@ static void test_o1_effect_is_fenced(void **state)
     assert_int_equal(
         run_effect(&old, "w", "INSERT INTO work(n) VALUES(9), (10), (7)", NULL, 0, NULL),
         JOBQ_EINVAL);
-    assert_said("the effect is refused");
+    assert_error_contains("the effect is refused");
     assert_int_equal(run_effect(&old, "w", "ALTER TABLE work ADD COLUMN x INT", NULL, 0, NULL),
                      JOBQ_EINVAL);
     assert_int_equal(settle_op("w", &old, JOBQ_OP_RETRY), 0);
@@ -2199,7 +2199,7 @@ static void test_o1_effect_by_procedure(void **state)
     assert_int_equal(run_effect(got.first, "w", "CALL good(5)", NULL, 0, &value), 0);
     assert_int_equal(value.integer, 6);
     assert_int_equal(run_effect(got.first, "w", "CALL bad()", NULL, 0, NULL), JOBQ_EINVAL);
-    assert_said("has ended its transaction");
+    assert_error_contains("has ended its transaction");
     push_job("b", "q");
     assert_int_equal(query_int_on(client, "SELECT COUNT(*) FROM jobqueue_job"), 2);
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
@@ -2295,7 +2295,7 @@ static void push_in_a_transaction(const char *isolation)
     assert_null(find_job("c"));
     assert_int_equal(settle_op("w", reserve_one("w", "q", "d"), JOBQ_OP_DONE), 0);
     assert_int_equal(cancel_one("a"), 0);
-    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_DELETE, "a", false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, "a", false), 0);
 }
 
 static void assert_push_verb(const char *verb)
@@ -2526,8 +2526,8 @@ static void test_b8_missing_routine_privilege(void **state)
     assert_ok(jobq__store_push(restricted, &item, 1));
     jobq__batch_reset(&statements);
     assert_code(jobq__store_tx_statement(restricted, &r), JOBQ_ECONF);
-    assert_said("jobqueue_push");
-    assert_said("CREATE ROUTINE");
+    assert_error_contains("jobqueue_push");
+    assert_error_contains("CREATE ROUTINE");
     {
         jobq__store *mine = store;
 
@@ -3012,7 +3012,7 @@ static void expect_cheap_admin_operations(void)
         assert_reads_few_rows(assert_ok(jobq__store_list(store, &l)));
     }
     assert_reads_few_rows(contract_strays("q"));
-    assert_reads_few_rows(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "a", false));
+    assert_reads_few_rows(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "a", false));
     assert_reads_few_rows(assert_ok(jobq__store_clear(store, &clear)));
     jobq__batch_reset(&got);
     assert_reads_few_rows(assert_ok(jobq__store_queues(store, &got)));

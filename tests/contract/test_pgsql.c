@@ -352,7 +352,7 @@ static void test_migrate_false(void **state)
     (void)state;
     other = open_with("migrate=false");
     assert_code(jobq__store_now(other, &now_ms), JOBQ_ECONF);
-    assert_said("jobqueue migrate");
+    assert_error_contains("jobqueue migrate");
     assert_true(jobq_error_is_fatal(jobq_error_last()));
     assert_ok(jobq__store_schema(other)); /* explicit migration still works */
     assert_ok(jobq__store_now(other, &now_ms));
@@ -368,7 +368,7 @@ static void test_newer_schema(void **state)
     jobq__store_disconnect(store);
     execute("ALTER TABLE meta ALTER schema_version SET DEFAULT 999");
     assert_code(jobq__store_push(store, &item, 1), JOBQ_ECONF);
-    assert_said("schema version 999 is newer than this library's");
+    assert_error_contains("schema version 999 is newer than this library's");
     assert_true(jobq_error_is_fatal(jobq_error_last()));
     execute("ALTER TABLE meta ALTER schema_version SET DEFAULT 1");
     assert_ok(jobq__store_push(store, &item, 1));
@@ -409,7 +409,7 @@ static void test_required_privileges(void **state)
     snprintf(text, sizeof(text), "%s&user=worker&migrate=false", dsn);
     other = contract_open(text);
     assert_code(jobq__store_push(other, &item, 1), JOBQ_ECONF);
-    assert_said("permission denied");
+    assert_error_contains("permission denied");
     assert_true(jobq_error_is_fatal(jobq_error_last()));
     for (size_t i = 0; i < sizeof(grants) / sizeof(grants[0]); i++) {
         snprintf(sql, sizeof(sql), "GRANT %s %s TO worker", grants[i], schema);
@@ -420,7 +420,7 @@ static void test_required_privileges(void **state)
     jobq__store_free(store);
     store = other;
     assert_int_equal(settle_op("w", reserve_one("w", "q", "a"), JOBQ_OP_DEAD), 0);
-    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_DELETE, "a", false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, "a", false), 0);
     maintain_all();
     execute("DROP OWNED BY worker");
 }
@@ -561,7 +561,7 @@ static void test_k2_terminated_during_call(void **state)
         assert_code(round ? jobq__store_exchange(store, &x) : jobq__store_push(store, &item, 1),
                     JOBQ_EIO);
         assert_true(jobq_error_is_retryable(jobq_error_last()));
-        assert_said("57P01");
+        assert_error_contains("57P01");
         say(client, "COMMIT");
         waitpid(pid, NULL, 0);
         if (round == 0)
@@ -702,7 +702,7 @@ static void test_k3_read_only(void **state)
     execute("ALTER DATABASE jobqueue SET default_transaction_read_only = on");
     jobq__store_disconnect(store);
     assert_code(jobq__store_push(store, &item, 1), JOBQ_EIO);
-    assert_said("read-only");
+    assert_error_contains("read-only");
     assert_true(jobq_error_is_retryable(jobq_error_last()));
     client = connect_client();
     say(client, "SET default_transaction_read_only = off");

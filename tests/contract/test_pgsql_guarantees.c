@@ -163,7 +163,7 @@ static void finish_until(const char *worker, int64_t until_ms)
             s[x.settle_count++] = settlement(r, i % 7 == 0 ? JOBQ_OP_DEAD : JOBQ_OP_DONE);
         must(jobq__store_exchange(store, &x) == 0);
         for (jobq_record *r = got.first; r && i % 7 == 0; r = r->next)
-            mend_job(store, JOBQ_UPDATE_DEAD_DELETE, text_of(r->id), false);
+            update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, text_of(r->id), false);
     }
     _exit(0);
 }
@@ -281,7 +281,7 @@ static void test_b4_removed_jobs_free_capacity(void **state)
     assert_int_equal(push_fresh("b", "q"), 0);
     assert_ok(jobq__store_cancel(store, &c)); /* dead jobs still count */
     assert_int_equal(push_fresh("c", "q"), JOBQ_EFULL);
-    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_DELETE, "b", false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, "b", false), 0);
     assert_int_equal(push_fresh("c", "q"), 0);
     assert_int_equal(push_fresh("d", "q"), JOBQ_EFULL);
 }
@@ -305,7 +305,7 @@ static void test_b4_cached_size_tracks_removals(void **state)
     assert_int_equal(push_fresh("more", "q"), JOBQ_EFULL);
     settle_op("w", reserve_one("w", "q", "b"), JOBQ_OP_DEAD);
     assert_int_equal(push_fresh("more", "q"), JOBQ_EFULL);
-    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_DELETE, "b", false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, "b", false), 0);
     assert_int_equal(push_fresh("d", "q"), 0);
     assert_ok(jobq__store_clear(store, &clearing));
     assert_int_equal(push_fresh("e", "q"), 0);
@@ -441,7 +441,7 @@ static void test_b7_guard_errors(void **state)
 
         if (rc != JOBQ_EINVAL)
             fail_msg("%s: %d %s", bad[i], rc, jobq_error_message(jobq_error_last()));
-        assert_said("guard");
+        assert_error_contains("guard");
         assert_int_equal(ask("SELECT count(*) " OTHERS " AND state LIKE 'idle in%'"), 0);
         assert_null(find_job("a"));
     }
@@ -528,7 +528,7 @@ static void test_o1_effect_and_stale_token(void **state)
     assert_int_equal(value, 11);
     /* A failed effect is rolled back. */
     assert_code(run_effect(job, "INSERT INTO ledger VALUES (5), (5)", NULL), JOBQ_EINVAL);
-    assert_said("effect is refused");
+    assert_error_contains("effect is refused");
     assert_int_equal(ask("SELECT count(*) FROM public.ledger"), 2);
     /* Session settings changed by an effect are reset. */
     for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]); i++) {
@@ -1006,7 +1006,7 @@ static void test_f4_expired_jobs_deleted_in_batches(void **state)
     assert_int_equal(settle_op("w", reserve_one("w", "q", "for ever"), JOBQ_OP_DEAD), 0);
     assert_true(maintain_all().next_due_ms > store_now());
     shift(11000);
-    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "d0", true), JOBQ_ELIMIT);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "d0", true), JOBQ_ELIMIT);
     for (int i = 0; i < 3; i++) {
         assert_ok(jobq__store_maintain(store, &m));
         assert_int_equal(m.handled, i < 2 ? 10 : 5);

@@ -95,7 +95,7 @@ static void test_pre_release_schema(void **state)
     execute("DROP TABLE meta; CREATE TABLE meta (version int); CREATE TABLE held ()");
     reopen("read_timeout=20");
     assert_code(jobq__store_schema(store), JOBQ_ECONF);
-    assert_said("pre-release");
+    assert_error_contains("pre-release");
 }
 
 /* Every common operator is shadowed by one that fails. */
@@ -126,7 +126,7 @@ static void test_tls_options_never_allow_clear_text(void **state)
     for (size_t i = 0; i < sizeof(options) / sizeof(options[0]); i++) {
         reopen(options[i]);
         assert_true(jobq__store_schema(store) < 0);
-        assert_said(strstr(options[i], "sslmode") ? "contradicts" : "SSL");
+        assert_error_contains(strstr(options[i], "sslmode") ? "contradicts" : "SSL");
     }
 }
 
@@ -192,7 +192,7 @@ static void test_unreplicated_push_is_never_confirmed(void **state)
             _exit(0);
         }
         assert_code(jobq__store_push(store, &item, 1), JOBQ_EUNKNOWN);
-        assert_said("standby");
+        assert_error_contains("standby");
         waitpid(canceller, NULL, 0);
     }
     execute("ALTER SYSTEM RESET synchronous_standby_names");

@@ -96,7 +96,7 @@ static void work_without_memory(void)
     reserve_one("w", "q", "f");
     pass_time(11000, 11000);
     assert_int_equal(maintain_all().handled, 2); /* 1 promoted, 1 rescued */
-    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "b", false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "b", false), 0);
 }
 
 /* rule K3, case B030. */
@@ -113,7 +113,7 @@ static void test_k3_maxmemory(void **state)
     for (int pass = 0; pass < 2; pass++) { /* caller-supplied ids, then generated ids */
         items[0].fresh_id = items[1].fresh_id = pass;
         assert_code(jobq__store_push(store, items, 2), JOBQ_EIO);
-        assert_said("maxmemory");
+        assert_error_contains("maxmemory");
         assert_true(jobq_error_is_retryable(jobq_error_last()));
         assert_code(jobq__store_push(store, items, 1), JOBQ_EIO);
     }
@@ -247,7 +247,7 @@ static void test_configuration_errors_are_fatal(void **state)
         assert_ok(jobq__store_new(text, NULL, &other));
         assert_code(jobq__store_now(other, &now_ms), JOBQ_ECONF);
         assert_true(jobq_error_is_fatal(jobq_error_last()));
-        assert_said(rows[i].message);
+        assert_error_contains(rows[i].message);
         assert_null(strstr(jobq_error_message(jobq_error_last()), "secret"));
         jobq__store_free(other);
     }
@@ -287,7 +287,7 @@ static void test_missing_acl_permissions_are_reported(void **state)
         assert_code(rows[i].push ? jobq__store_push(store, &item, 1)
                                  : jobq__store_exchange(store, &x),
                     JOBQ_ECONF);
-        assert_said("an account needs");
+        assert_error_contains("an account needs");
         assert_true(jobq_error_is_fatal(jobq_error_last()));
         jobq__store_free(store);
         store = contract_open(dsn);
@@ -322,8 +322,8 @@ static void test_acl_errors_of_all_versions(void **state)
 
         assert_code(jobq__redis_reply_error(&fake, &value), JOBQ_ECONF);
         assert_true(jobq_error_is_fatal(jobq_error_last()));
-        assert_said(rows[i].message);
-        assert_said("an account needs");
+        assert_error_contains(rows[i].message);
+        assert_error_contains("an account needs");
     }
 #undef SCRIPT_LOCATION
 }
@@ -360,7 +360,7 @@ static void test_server_detection(void **state)
         assert_string_equal(name, rows[i].name);
         assert_int_equal(rc, rows[i].refused ? JOBQ_ECONF : 0);
         if (rows[i].refused)
-            assert_said(rows[i].refused);
+            assert_error_contains(rows[i].refused);
     }
 }
 
@@ -568,11 +568,11 @@ static void test_p2_tls(void **state)
     assert_int_equal(try_tls("", ca, "localhost", port), 0);
     assert_int_equal(try_tls("&verify=false", NULL, "127.0.0.1", port), 0);
     assert_int_equal(try_tls("", NULL, "localhost", port), JOBQ_ECONF);
-    assert_said("not trusted");
+    assert_error_contains("not trusted");
     assert_int_equal(try_tls("", ca, "127.0.0.1", port), JOBQ_ECONF);
-    assert_said("IP address mismatch");
+    assert_error_contains("IP address mismatch");
     assert_int_equal(try_tls("", "/no/such/none.pem", "localhost", port), JOBQ_ECONF);
-    assert_said("none.pem");
+    assert_error_contains("none.pem");
     assert_int_equal(
         try_tls("&connect_timeout=1&verify=false", NULL, "127.0.0.1", server_port(own)),
         JOBQ_ECONNECT); /* this port does not use TLS */
@@ -682,7 +682,7 @@ static void test_only_its_own_keys(void **state)
     assert_int_equal(reserve_jobs("w2", "q:}{", 9), 2);
     for (const jobq_record *r = got.first; r; r = r->next)
         assert_int_equal(settle_op("w2", r, JOBQ_OP_DONE), 0);
-    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_DELETE, "a", false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, "a", false), 0);
     for (int i = 0; i < 7; i++) {
         static const char *const parts[] = {"jobs",    "dead",   "delayed", "unique",
                                             "rescued", "detail", "ids"};
@@ -1185,7 +1185,7 @@ static void test_other_layouts_are_rejected(void **state)
         jobq__store_free(store);
         store = contract_open(dsn);
         assert_code(jobq__store_push(store, &item, 1), JOBQ_ECONF);
-        assert_said(rows[i][1]);
+        assert_error_contains(rows[i][1]);
     }
 }
 
@@ -1345,7 +1345,7 @@ static long commands_for_every_operation(const char *name)
     assert_non_null(find_job(name));
     assert_null(find_job("missing"));
     assert_ok(jobq__store_cancel(store, &c));
-    assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, name, false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, name, false), 0);
     begin_worker(name, 3600000);
     assert_int_equal(settle_op(name, reserve_one(name, name, name), JOBQ_OP_DONE), 0);
     assert_ok(jobq__store_list_reserved(store, TEXT(name), &got));
@@ -1480,7 +1480,7 @@ static void test_wait_replicas(void **state)
     store = contract_open(text);
     for (int attempt = 0; attempt < 2; attempt++) { /* a retry that finds the id must wait too */
         assert_code(jobq__store_push(store, &item, 1), JOBQ_EUNKNOWN);
-        assert_said("0 of 1 replicas");
+        assert_error_contains("0 of 1 replicas");
     }
     replica = start_replica(master);
     wait_until(push_works("b"), 30);

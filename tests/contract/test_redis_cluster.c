@@ -130,7 +130,7 @@ static void test_b143_queue_keys_share_a_slot(void **state)
         assert_int_equal(count_jobs(names[i]).delayed, 1);
         assert_ok(jobq__store_clear(store, &c));
         assert_int_equal(c.cleared, 3);
-        assert_int_equal(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, ids[1], false), 0);
+        assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, ids[1], false), 0);
         reserve_one("w", names[i], ids[1]);
     }
     jobq__store_free(store);
@@ -413,7 +413,7 @@ static void expect_connect_error(const char *where, const char *why)
     int64_t now_ms;
 
     assert_code(jobq__store_now(other, &now_ms), JOBQ_ECONF);
-    assert_said(why);
+    assert_error_contains(why);
     jobq__store_free(other);
 }
 
@@ -472,7 +472,7 @@ static void test_p2_tls(void **state)
     snprintf(text, sizeof(text), "rediss-cluster://127.0.0.1:%d?ca=%s/cert.pem", port, directory);
     other = contract_open(text);
     assert_code(jobq__store_now(other, &now_ms), JOBQ_ECONF);
-    assert_said("IP address mismatch");
+    assert_error_contains("IP address mismatch");
     jobq__store_free(other);
     server_remove(own);
     snprintf(text, sizeof(text), "rm -r '%s'", directory);
@@ -499,7 +499,7 @@ static void test_b7_scripts_are_limited_to_the_slot(void **state)
     for (size_t i = 0; i < 5; i++) {
         params[0].bytes = TEXT(names[i]);
         assert_code(jobq__store_push(store, &item, 1), JOBQ_EINVAL);
-        assert_said("slot");
+        assert_error_contains("slot");
         assert_null(find_job("a"));
     }
     params[0].bytes = TEXT(own);
@@ -512,7 +512,7 @@ static void test_b7_scripts_are_limited_to_the_slot(void **state)
     assert_int_equal(e.result, 0);
     params[0].bytes = TEXT("other");
     assert_code(jobq__store_execute_fenced(store, &e), JOBQ_EINVAL);
-    assert_said("slot");
+    assert_error_contains("slot");
 }
 
 /* rule N5: diagnostics check every master. */

@@ -114,12 +114,12 @@ static void test_bad_files(void **state)
     snprintf(text, sizeof(text), "sqlite://%s", jobq_test_folder());
     other = contract_open(text);
     assert_code(jobq__store_now(other, &now_ms), JOBQ_ECONF);
-    assert_said("folder");
+    assert_error_contains("folder");
     jobq__store_free(other);
     snprintf(text, sizeof(text), "sqlite://%s/none/q.db", jobq_test_folder());
     other = contract_open(text);
     assert_code(jobq__store_now(other, &now_ms), JOBQ_ECONNECT);
-    assert_said("folder does not exist");
+    assert_error_contains("folder does not exist");
     assert_true(jobq_error_is_fatal(jobq_error_last())); /* a wrong path: waiting will not help */
     jobq__store_free(other);
     snprintf(text, sizeof(text), "%s/text.db", jobq_test_folder());
@@ -130,7 +130,7 @@ static void test_bad_files(void **state)
     snprintf(text, sizeof(text), "sqlite://%s/text.db", jobq_test_folder());
     other = contract_open(text);
     assert_code(jobq__store_now(other, &now_ms), JOBQ_ECONF);
-    assert_said("not an sqlite database");
+    assert_error_contains("not an sqlite database");
     assert_true(jobq_error_is_fatal(jobq_error_last()));
     jobq__store_free(other);
 }
@@ -145,7 +145,7 @@ static void test_migrate_false(void **state)
     snprintf(text, sizeof(text), "sqlite://%s/absent.db?migrate=false", jobq_test_folder());
     other = contract_open(text);
     assert_code(jobq__store_now(other, &now_ms), JOBQ_ECONF);
-    assert_said("jobqueue migrate");
+    assert_error_contains("jobqueue migrate");
     assert_ok(jobq__store_schema(other)); /* explicit migration still works */
     assert_ok(jobq__store_now(other, &now_ms));
     jobq__store_free(other);
@@ -171,7 +171,7 @@ static void test_newer_schema(void **state)
     jobq__store_disconnect(store);
     execute("DROP VIEW jobqueue_version; CREATE VIEW jobqueue_version AS SELECT 999 AS version");
     assert_code(jobq__store_push(store, &item, 1), JOBQ_ECONF);
-    assert_said("schema version 999 is newer than this library's");
+    assert_error_contains("schema version 999 is newer than this library's");
     assert_true(jobq_error_is_fatal(jobq_error_last()));
 }
 
@@ -182,7 +182,7 @@ static void test_a_file_of_utf_16_is_refused(void **state)
     (void)state;
     execute("PRAGMA encoding='UTF-16'; CREATE TABLE orders(id)");
     assert_code(jobq__store_push(store, &item, 1), JOBQ_ECONF);
-    assert_said("UTF-16 (allowed: UTF-8)");
+    assert_error_contains("UTF-16 (allowed: UTF-8)");
 }
 
 /* The store can share a database with the application's tables. */
@@ -259,7 +259,7 @@ static void test_locked_beyond_the_deadline(void **state)
     assert_code(jobq__store_push(short_timeout, &item, 1), JOBQ_EBUSY);
     assert_true(jobq__clock_mono_ms() - began >= 300);
     assert_true(jobq_error_is_retryable(jobq_error_last()));
-    assert_said("locked");
+    assert_error_contains("locked");
     sqlite3_exec(db, "ROLLBACK", NULL, NULL, NULL);
     sqlite3_close(db);
     assert_ok(jobq__store_push(short_timeout, &item, 1));
@@ -448,7 +448,7 @@ static void test_file_vanishes(void **state)
     snprintf(side, sizeof(side), "%s-shm", path);
     unlink(side);
     assert_code(jobq__store_push(store, &item, 1), JOBQ_EIO);
-    assert_said("deleted or replaced");
+    assert_error_contains("deleted or replaced");
     assert_true(jobq_error_is_retryable(jobq_error_last()));
     assert_ok(jobq__store_push(store, &item, 1)); /* recreates the file */
     assert_null(find_job("a"));
@@ -519,14 +519,14 @@ static void test_k3_disk_full(void **state)
         stored += rc == 0;
     }
     assert_code(rc, JOBQ_EIO);
-    assert_said("disk is full");
+    assert_error_contains("disk is full");
     assert_true(jobq_error_is_retryable(jobq_error_last()));
     assert_true(stored > 1);
     fill_up(directory);
     jobq__store_disconnect(store);
     /* The error must be the same after reopening. */
     assert_code(jobq__store_push(store, &item, 1), JOBQ_EIO);
-    assert_said("disk is full");
+    assert_error_contains("disk is full");
     assert_int_equal(mount("tmpfs", directory, "tmpfs", MS_REMOUNT, "size=16m"), 0);
     assert_int_equal(count_jobs("q").ready, stored);
     assert_ok(jobq__store_push(store, &item, 1));
@@ -558,7 +558,7 @@ static void test_k3_read_only(void **state)
     assert_int_equal(mount("tmpfs", directory, "tmpfs", MS_REMOUNT | MS_RDONLY, NULL), 0);
     assert_true(jobq__store_push(store, &item, 1) < 0);
     print_message("read-only: %s\n", jobq_error_message(jobq_error_last()));
-    assert_said("read-only");
+    assert_error_contains("read-only");
     assert_int_equal(mount("tmpfs", directory, "tmpfs", MS_REMOUNT, NULL), 0);
     assert_ok(jobq__store_push(store, &item, 1));
     assert_int_equal(count_jobs("q").ready, 2);
@@ -915,7 +915,7 @@ static void test_b8_locked_new_file(void **state)
         short_timeout = contract_open(text);
         jobq__batch_reset(&statements);
         assert_code(jobq__store_tx_statement(short_timeout, &r), JOBQ_EBUSY);
-        assert_said("migrate before it begins");
+        assert_error_contains("migrate before it begins");
         run_sql(db, "COMMIT");
         assert_ok(jobq__store_tx_statement(short_timeout, &r));
         run_sql(db, "BEGIN IMMEDIATE");
@@ -1121,7 +1121,7 @@ static void test_b7_writing_guard(void **state)
 
         item.guard = &guard;
         assert_code(jobq__store_push(store, &item, 1), JOBQ_EINVAL);
-        assert_said("the guard writes");
+        assert_error_contains("the guard writes");
     }
     assert_int_equal(count_jobs("q").ready, 1);
     assert_string_equal(contract_strays("q"), "");
@@ -1153,11 +1153,11 @@ static void test_b7_hidden_commit(void **state)
 
         items[1].guard = &guard;
         assert_code(jobq__store_push(store, items, 2), JOBQ_EINVAL);
-        assert_said("the guard may not contain");
+        assert_error_contains("the guard may not contain");
         assert_null(find_job("a"));
         e.statement = guard;
         assert_code(jobq__store_execute_fenced(store, &e), JOBQ_EINVAL);
-        assert_said("the effect may not contain");
+        assert_error_contains("the effect may not contain");
     }
     e.statement.text = TEXT("/* COMMIT */ SELECT 1 -- COMMIT");
     assert_ok(jobq__store_execute_fenced(store, &e));
@@ -1197,12 +1197,12 @@ static void test_o1_slow_statements(void **state)
     began = jobq__clock_mono_ms();
     assert_code(jobq__store_push(short_timeout, items, 2), JOBQ_ETIMEOUT);
     assert_true(jobq__clock_mono_ms() - began >= 250);
-    assert_said("the guard took longer than read_timeout (0.3 s");
+    assert_error_contains("the guard took longer than read_timeout (0.3 s");
     assert_true(jobq_error_is_retryable(jobq_error_last()));
     assert_null(find_job("b"));
     e.statement.text = (jobq_slice){sql[1], strlen(sql[1])};
     assert_code(jobq__store_execute_fenced(short_timeout, &e), JOBQ_ETIMEOUT);
-    assert_said("the effect took longer than read_timeout (0.3 s");
+    assert_error_contains("the effect took longer than read_timeout (0.3 s");
     assert_int_equal(query_int("SELECT count(*) FROM sqlite_schema WHERE name='own'"), 0);
     e.statement.text = TEXT("CREATE TABLE own(x)");
     assert_ok(jobq__store_execute_fenced(short_timeout, &e)); /* the lock was released */
@@ -1237,7 +1237,7 @@ static void test_o1_effect_on_full_disk(void **state)
         e.statement = (jobq_statement){.text = TEXT(steps[i].sql)};
         assert_int_equal(jobq__store_execute_fenced(store, &e), steps[i].rc);
     }
-    assert_said("the disk is full");
+    assert_error_contains("the disk is full");
     assert_true(jobq_error_is_retryable(jobq_error_last()));
     assert_int_equal(query_int("SELECT count(*) FROM own"), 1);
 }
@@ -1251,7 +1251,7 @@ static void test_prerelease_schema_is_rejected(void **state)
     (void)state;
     execute("CREATE TABLE jobqueue_schema(version)");
     assert_code(jobq__store_push(store, &item, 1), JOBQ_ECONF);
-    assert_said("pre-release");
+    assert_error_contains("pre-release");
 }
 
 /* Runs `command` on every table, like a test suite that resets its database. */
@@ -1394,7 +1394,7 @@ static void run_every_operation(void)
     }
     assert_ok(jobq__store_list(store, &dead));
     assert_string_equal(contract_strays("q"), "");
-    assert_ok(mend_job(store, JOBQ_UPDATE_DEAD_RETRY, "b", false));
+    assert_ok(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "b", false));
     assert_int_equal(count_jobs("q").reserved, 1);
     assert_ok(jobq__store_read_metrics(store, &metrics));
     pass_time(120000, 120000);
@@ -1641,7 +1641,7 @@ static void test_n5_network_file_system(void **state)
     jobq__store_disconnect(store);
     fake_magic = 0x6969;
     assert_code(jobq__store_push(store, &item, 1), JOBQ_ECONF);
-    assert_said("network file system (NFS)");
+    assert_error_contains("network file system (NFS)");
     assert_contains(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "lies on NFS");
     fake_magic = 0x65735546;
     assert_contains(contract_remarks(JOBQ_DIAGNOSE_NOTE), "lies on FUSE");

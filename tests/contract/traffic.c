@@ -225,7 +225,7 @@ static void update_any_dead(void)
     const known_job *job = any_job(DEAD);
     const int what = random_below(3) ? JOBQ_UPDATE_DEAD_RETRY : JOBQ_UPDATE_DEAD_DELETE;
 
-    if (!job || mend_job(store, what, job->id, false) != 0)
+    if (!job || update_dead_job(store, what, job->id, false) != 0)
         return;
     assert_int_equal(job->ledger_state, DEAD);
     mark(job->id, what == JOBQ_UPDATE_DEAD_RETRY ? STORED : ENDED);
@@ -278,7 +278,7 @@ static int delete_dead(void)
 
     assert_ok(jobq__store_list(store, &l));
     for (const jobq_record *r = shown.first; r; r = r->next)
-        n += mend_job(store, JOBQ_UPDATE_DEAD_DELETE, (const char *)r->id.p, false) == 0;
+        n += update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, (const char *)r->id.p, false) == 0;
     jobq__batch_free(&shown);
     return n;
 }

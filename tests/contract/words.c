@@ -209,7 +209,7 @@ jobq_counts count_jobs(const char *queue)
     return counts;
 }
 
-int mend_job(jobq__store *where, int what, const char *id, bool dry_run)
+int update_dead_job(jobq__store *where, int what, const char *id, bool dry_run)
 {
     jobq_slice ids[] = {TEXT(id)};
     int result = JOBQ_EBUG;

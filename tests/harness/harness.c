@@ -34,7 +34,7 @@ void jobq_test_code(int64_t rc, int code, const char *expr, const char *file, in
     }
 }
 
-void jobq_test_said(const char *text, const char *file, int line)
+void jobq_test_error_contains(const char *text, const char *file, int line)
 {
     const char *message = jobq_error_message(jobq_error_last());
 

@@ -19,11 +19,11 @@
 /* Asserts that the call returns `code` and sets it as the thread's last error. */
 #define assert_code(expr, code) jobq_test_code((int64_t)(expr), (code), #expr, __FILE__, __LINE__)
 /* The last error's message contains the text. */
-#define assert_said(text) jobq_test_said((text), __FILE__, __LINE__)
+#define assert_error_contains(text) jobq_test_error_contains((text), __FILE__, __LINE__)
 
 int64_t jobq_test_ok(int64_t rc, const char *expr, const char *file, int line);
 void jobq_test_code(int64_t rc, int code, const char *expr, const char *file, int line);
-void jobq_test_said(const char *text, const char *file, int line);
+void jobq_test_error_contains(const char *text, const char *file, int line);
 
 /* Returns the borrowed path of this process's temporary directory, which is removed on normal
  * exit. */

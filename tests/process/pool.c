@@ -1018,7 +1018,7 @@ char *pool_output(const pool *p)
     return read_whole(p->output);
 }
 
-bool pool_said(const pool *p, const char *text)
+bool pool_output_contains(const pool *p, const char *text)
 {
     char *all = read_whole(p->output);
     const bool found = strstr(all, text) != NULL;

@@ -126,7 +126,7 @@ int pool_run(pool *p, const char *options); /* pool_start(), then pool_wait() */
 void pool_signal(pool *p, int number);
 
 int pool_ledger(const pool *p, const char *prefix); /* counts ledger lines with this prefix */
-bool pool_said(const pool *p, const char *text);    /* searches stdout and stderr */
+bool pool_output_contains(const pool *p, const char *text);    /* searches stdout and stderr */
 char *pool_output(const pool *p);                   /* the caller frees the result */
 void pool_show(const pool *p);                      /* prints the output and the ledger */
 int64_t pool_stat(pool *p, jobq_stat which);        /* of queue "default" */

@@ -78,7 +78,7 @@ static void test_retries_across_skewed_hosts(void **state)
         assert_string_equal(pool_job(&s->ahead, ids[i]), "dead 3 0 3");
     }
     assert_int_equal(pool_stat(&s->ahead, JOBQ_STAT_BACKLOG), 0);
-    assert_false(pool_said(&s->ahead, "Lease lost") || pool_said(&s->behind, "Lease lost"));
+    assert_false(pool_output_contains(&s->ahead, "Lease lost") || pool_output_contains(&s->behind, "Lease lost"));
 }
 
 /* A worker with a skewed clock neither expires jobs early nor runs them late. */
@@ -99,7 +99,7 @@ static void check_skewed_worker(fixture *s, pool *p)
     assert_in_range(jobq__clock_mono_ms() - pushed_ms, 1000, 4000);
     wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 10);
     stop(p);
-    assert_false(pool_said(p, "expired"));
+    assert_false(pool_output_contains(p, "expired"));
     (void)s;
 }
 

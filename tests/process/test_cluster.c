@@ -66,7 +66,7 @@ static void test_k2_moving_slot(void **state)
     pool_signal(p, SIGTERM);
     assert_int_equal(pool_wait(p, 20), 0);
     assert_int_equal(pool_ledger(p, "begin nap"), 600);
-    assert_false(pool_said(p, "error:"));
+    assert_false(pool_output_contains(p, "error:"));
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
 }
 
@@ -81,7 +81,7 @@ static void test_k2_lost_master(void **state)
     pool_start(p, "processes=2 max_reserve_failures=0");
     wait_until(pool_ledger(p, "end nap") > 20, 20);
     server_kill(owner);
-    wait_until(pool_said(p, "error:"), 20);
+    wait_until(pool_output_contains(p, "error:"), 20);
     server_restart(owner);
     wait_until(pool_ledger(p, "end nap") >= 200, 60);
     pool_signal(p, SIGTERM);
@@ -105,10 +105,10 @@ static void test_l3_control_reaches_workers(void **state)
     assert_int_equal(jobq_queue_cancel(p->queue, id, strlen(id), false), JOBQ_CANCEL_PENDING);
     wait_until(pool_ledger(p, "told") == 1, 5);
     assert_ok(jobq_queue_pause(p->queue, "default", 7, 0));
-    wait_until(pool_said(p, "Paused"), 5);
+    wait_until(pool_output_contains(p, "Paused"), 5);
     assert_ok(jobq_queue_restart_workers(p->queue));
     assert_int_equal(pool_wait(p, 40), 0);
-    assert_true(pool_said(p, "restart requested"));
+    assert_true(pool_output_contains(p, "restart requested"));
 }
 
 int main(void)

@@ -78,7 +78,7 @@ static void test_b085_pid1_reaps_and_stops(void **state)
     assert_int_equal(pool_wait(p, 20), 0);
     assert_int_equal(pool_ledger(p, "end nap"), 1);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
-    assert_true(pool_said(p, "Stopping: asked to shut down"));
+    assert_true(pool_output_contains(p, "Stopping: asked to shut down"));
 }
 
 /* Rule H1: a second stop signal interrupts running jobs. */
@@ -112,7 +112,7 @@ static void test_c5_pid1_replaces_child(void **state)
     pool_start(p, "processes=1 stop_when_empty=1");
     assert_int_equal(pool_wait(p, 20), 0);
     assert_int_equal(pool_ledger(p, "end note"), 10);
-    assert_true(pool_said(p, "Crashed: crash"));
+    assert_true(pool_output_contains(p, "Crashed: crash"));
 }
 
 /* ---- memory ---------------------------------------------------------------------------------- */
@@ -162,7 +162,7 @@ static void test_b056_buried(void **state)
     assert_string_equal(pool_job(p, id), "dead 0 3 3");
     assert_int_equal(pool_ledger(p, "begin crash"), 3);
     assert_int_equal(pool_ledger(p, "end note"), 20);
-    assert_true(pool_said(p, "for good (crashed): killed by signal 9"));
+    assert_true(pool_output_contains(p, "for good (crashed): killed by signal 9"));
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, pool_set_up, pool_tear_down)

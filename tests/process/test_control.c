@@ -158,7 +158,7 @@ static void test_l1_pause_while_two_work(void **state)
     pool_push_many(p, "note", 0, NULL, 9);
     strcpy(last, pool_push(p, "note", 0, NULL));
     pause_queue(p, "default", 0);
-    wait_until(pool_said(p, "Paused: default"), SOON);
+    wait_until(pool_output_contains(p, "Paused: default"), SOON);
     wait_until(pool_stat(p, JOBQ_STAT_READY) == 10, SOON);
     assert_int_equal(pool_ledger(p, "end nap"), 0);
     assert_int_equal(strncmp(pool_job(p, last), "ready 0 0", 9), 0);
@@ -167,7 +167,7 @@ static void test_l1_pause_while_two_work(void **state)
     assert_false(begins_within(p, "begin note", 1, 1000));
     assert_int_equal(pool_stat(p, JOBQ_STAT_READY), 11);
     resume_queue(p, "default");
-    wait_until(pool_said(p, "Resumed: default"), SOON);
+    wait_until(pool_output_contains(p, "Resumed: default"), SOON);
     wait_until(pool_ledger(p, "end note") == 11, 20);
     end_worker(p);
 }
@@ -183,7 +183,7 @@ static void test_l1_pause_requeues_prefetched(void **state)
     pool_start(p, "processes=1 prefetch=20");
     wait_until(pool_ledger(p, "begin nap") >= 1, 20);
     pause_queue(p, NULL, 0);
-    wait_until(pool_said(p, "Paused: "), SOON);
+    wait_until(pool_output_contains(p, "Paused: "), SOON);
     wait_until(pool_stat(p, JOBQ_STAT_READY) >= 4, SOON);
     begun = pool_ledger(p, "begin nap");
     assert_in_range(begun, 1, 2); /* under load, the first job may finish before the pause */
@@ -218,7 +218,7 @@ static void test_l1_idle_beside_a_paused_queue(void **state)
     p->queues[1] = "default";
     pause_queue(p, "mail", 0);
     start_idle(p, "processes=1 sleep=30");
-    wait_until(pool_said(p, "Paused: mail"), SOON);
+    wait_until(pool_output_contains(p, "Paused: mail"), SOON);
     pool_push(p, "note", 0, NULL);
     wait_until(pool_ledger(p, "end note") == 2, SOON);
     end_worker(p);
@@ -233,11 +233,11 @@ static void test_l1_ttl(void **state)
     start_idle(p, "processes=1");
     begin_ms = jobq__clock_mono_ms();
     pause_queue(p, "default", 2500);
-    wait_until(pool_said(p, "Paused: default"), SOON);
+    wait_until(pool_output_contains(p, "Paused: default"), SOON);
     pool_push(p, "note", 0, NULL);
     wait_until(pool_ledger(p, "end note") == 2, 2 + SOON);
     assert_true(jobq__clock_mono_ms() - begin_ms >= 2400);
-    wait_until(pool_said(p, "Resumed: default"), SOON);
+    wait_until(pool_output_contains(p, "Resumed: default"), SOON);
     end_worker(p);
 }
 
@@ -271,7 +271,7 @@ static void test_l1_all_and_force(void **state)
     wait_until(pool_ledger(&s->other, "end note") == 1, 20);
     assert_int_equal(pool_ledger(p, "begin note"), 0);
     pause_queue(p, "default", 0);
-    wait_until(pool_said(&s->other, "Paused: default"), SOON);
+    wait_until(pool_output_contains(&s->other, "Paused: default"), SOON);
     pool_push(p, "note", 0, NULL);
     assert_false(begins_within(&s->other, "begin note", 2, 1000));
     resume_queue(p, "default");
@@ -296,10 +296,10 @@ static void test_g3_paused_is_empty(void **state)
     pool_push(p, "note", 0, NULL);
     assert_int_equal(pool_run(p, "processes=2 stop_when_empty=1"), 0);
     assert_int_equal(pool_ledger(p, "end note"), 1);
-    assert_true(pool_said(p, "Stopping: Nothing left to do (paused: mail)"));
+    assert_true(pool_output_contains(p, "Stopping: Nothing left to do (paused: mail)"));
     pause_queue(p, NULL, 0);
     assert_int_equal(pool_run(p, "processes=2 stop_when_empty=1"), 0);
-    assert_true(pool_said(p, "Stopping: Nothing left to do (paused: mail, default)"));
+    assert_true(pool_output_contains(p, "Stopping: Nothing left to do (paused: mail, default)"));
     assert_int_equal(pool_run(p, "processes=0 once=1"), 0);
     resume_queue(p, "mail");
     resume_queue(p, NULL);
@@ -320,7 +320,7 @@ static void test_g5_not_ready_while_all_are_paused(void **state)
     pool_start(p, options);
     wait_until(access(file, F_OK) == 0, 20);
     pause_queue(p, "mail", 0);
-    wait_until(pool_said(p, "Paused: mail"), SOON);
+    wait_until(pool_output_contains(p, "Paused: mail"), SOON);
     assert_int_equal(access(file, F_OK), 0);
     pause_queue(p, "default", 0);
     wait_until(access(file, F_OK) != 0, SOON);
@@ -342,18 +342,18 @@ static void test_l2_restart(void **state)
     pool_push(p, "nap", 1, NULL);
     wait_until(pool_ledger(idle, "end nap") == 1, 20);
     pool_signal(idle, SIGUSR2); /* so that the other one gets the work */
-    wait_until(pool_said(idle, "Paused"), 20);
+    wait_until(pool_output_contains(idle, "Paused"), 20);
     pool_push_many(p, "nap", 5000, NULL, 4);
     pool_start(p, "processes=1 prefetch=20");
     wait_until(pool_ledger(p, "begin nap") == 1, 20);
     pool_signal(idle, SIGCONT);
-    wait_until(pool_said(idle, "Resumed"), 20);
+    wait_until(pool_output_contains(idle, "Resumed"), 20);
     pool_signal(idle, SIGUSR2);
     assert_ok(jobq_queue_restart_workers(p->queue));
     assert_int_equal(pool_wait(p, 30), 0);
     assert_int_equal(pool_wait(idle, 30), 0);
-    assert_true(pool_said(p, "Stopping: restart requested"));
-    assert_true(pool_said(idle, "Stopping: restart requested"));
+    assert_true(pool_output_contains(p, "Stopping: restart requested"));
+    assert_true(pool_output_contains(idle, "Stopping: restart requested"));
     assert_int_equal(pool_ledger(p, "begin nap"), 1);
     assert_int_equal(pool_ledger(p, "end nap"), 1);
     assert_int_equal(pool_stat(p, JOBQ_STAT_RESERVED), 0);
@@ -373,7 +373,7 @@ static void test_l2_restart_idle_worker(void **state)
     assert_ok(jobq_queue_restart_workers(p->queue));
     assert_int_equal(pool_wait(p, 30), 0);
     assert_true(jobq__clock_mono_ms() - begin_ms < SOON * 1000);
-    assert_true(pool_said(p, "Stopping: restart requested"));
+    assert_true(pool_output_contains(p, "Stopping: restart requested"));
 }
 
 /* ---- cancel (rule L3) ------------------------------------------------------------------------ */
@@ -455,9 +455,9 @@ static void test_l3_running_throws(void **state)
     wait_until(is_cancelled(p, frees), SOON);
     assert_string_equal(outcome(p, heeds), "failed");
     assert_string_equal(outcome(p, frees), "released");
-    wait_until(pool_said(p, "Cancelled: heeds"), 10);
-    assert_true(pool_said(p, ": nobody wants it"));
-    assert_true(pool_said(p, "Cancelled: frees"));
+    wait_until(pool_output_contains(p, "Cancelled: heeds"), 10);
+    assert_true(pool_output_contains(p, ": nobody wants it"));
+    assert_true(pool_output_contains(p, "Cancelled: frees"));
     end_worker(p);
 }
 
@@ -486,7 +486,7 @@ static void test_l3_forced_cancel(void **state)
     wait_until(pool_ledger(p, "end told") == 1, 20);
     assert_int_equal(pool_ledger(p, "told"), 0);
     end_worker(p);
-    assert_true(pool_said(p, "Cancelled: deaf"));
+    assert_true(pool_output_contains(p, "Cancelled: deaf"));
 }
 
 /* A replacement dispatcher reads the pending cancellation from the store. */
@@ -522,7 +522,7 @@ static void test_l3_outlives_the_worker(void **state)
     pool_start(p, "processes=1 lease=2");
     wait_until(is_cancelled(p, id), 40);
     assert_int_equal(pool_ledger(p, "begin deaf"), 1);
-    wait_until(pool_said(p, "Cancelled: deaf"), SOON);
+    wait_until(pool_output_contains(p, "Cancelled: deaf"), SOON);
     end_worker(p);
 }
 
@@ -539,7 +539,7 @@ static void test_l3_cancel_survives_outage(void **state)
     cancel_job(p, id, false);
     usleep(1500000);
     server_stop(s->server);
-    wait_until(pool_said(p, "error: could not reserve a job"), 40);
+    wait_until(pool_output_contains(p, "error: could not reserve a job"), 40);
     usleep(5000000);
     server_restart(s->server);
     wait_until(is_cancelled(p, id), 60);

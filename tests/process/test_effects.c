@@ -493,7 +493,7 @@ static void test_o1_done_statement_under_kills(void **state)
     assert_int_equal(count_effects(p), ENDS - rolled);
     assert_int_equal(count_distinct(p), ENDS - rolled);
     assert_int_equal(pool_stat(p, JOBQ_STAT_DEAD), 0);
-    assert_false(pool_said(p, "Lease lost"));
+    assert_false(pool_output_contains(p, "Lease lost"));
 }
 
 /* Rule G8: results and effects also work in an inline worker. */
@@ -535,8 +535,8 @@ static void test_o1_work_after_the_commit(void **state)
     end_worker(p);
     assert_int_equal(pool_ledger(p, "lost"), 0);
     assert_int_equal(count_done(p), 1);
-    assert_false(pool_said(p, "Lease lost"));
-    assert_false(pool_said(p, "Outcome unknown"));
+    assert_false(pool_output_contains(p, "Lease lost"));
+    assert_false(pool_output_contains(p, "Outcome unknown"));
 }
 
 /* ---- concurrent jobs in one child ------------------------------------------------------------ */

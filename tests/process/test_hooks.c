@@ -56,20 +56,20 @@ static void check_death(pool *p, const char *name, int arg, const char *options,
     if (pool_run(p, "processes=2 stop_when_empty=1 timeout_grace=0.5") != 0)
         pool_show(p);
     check_one(p, reason, id);
-    assert_true(pool_said(p, "Nothing left to do"));
+    assert_true(pool_output_contains(p, "Nothing left to do"));
 }
 
 static void test_exhausted(void **state)
 {
     check_death(*state, "fail", 0, "tries=1", "attempts_exhausted");
-    assert_true(pool_said(*state, "Ran 1 job\n"));
+    assert_true(pool_output_contains(*state, "Ran 1 job\n"));
 }
 
 /* The hook runs once, after the final failure is stored. */
 static void test_last_of_two_tries(void **state)
 {
     check_death(*state, "fail", 0, "tries=2 backoff=0", "attempts_exhausted");
-    assert_true(pool_said(*state, "Ran 2 jobs\n"));
+    assert_true(pool_output_contains(*state, "Ran 2 jobs\n"));
 }
 
 static void test_crashed(void **state)
@@ -96,7 +96,7 @@ static void test_expired(void **state)
 {
     check_death(*state, "note", 0, "expires=@1", "expired");
     assert_int_equal(pool_ledger(*state, "begin"), 0);
-    assert_true(pool_said(*state, "Ran 0 jobs\n"));
+    assert_true(pool_output_contains(*state, "Ran 0 jobs\n"));
 }
 
 /* A dropped job does not become dead, so no hook runs. */
@@ -130,7 +130,7 @@ static void test_manually_failed_job(void **state)
 
     assert_int_equal(assert_ok(jobq_queue_reserve(p->queue, NULL, 0, 30000, &job)), 1);
     pool_start(p, "processes=1");
-    wait_until(pool_said(p, "Worker"), 10);
+    wait_until(pool_output_contains(p, "Worker"), 10);
     jobq_job_set_error(job, "Trouble", 7, "by hand", 7, NULL, 0, NULL, 0);
     assert_ok(jobq_job_fail(job));
     at_ms = jobq__clock_mono_ms();
@@ -191,9 +191,9 @@ static void test_hook_that_fails(void **state)
         id);
     assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1"), 0);
     assert_int_equal(hooks_of(p, "attempts_exhausted", id), 3);
-    assert_true(pool_said(p, line));
-    assert_true(pool_said(p, "Ran 1 job\n"));
-    assert_false(pool_said(p, "Processed"));
+    assert_true(pool_output_contains(p, line));
+    assert_true(pool_output_contains(p, "Ran 1 job\n"));
+    assert_false(pool_output_contains(p, "Processed"));
     assert_int_equal(pool_stat(p, JOBQ_STAT_DEAD), 1);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
 }
@@ -205,8 +205,8 @@ static void test_hook_that_crashes(void **state)
 
     assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1"), 0);
     assert_int_equal(hooks_of(p, "attempts_exhausted", id), 3);
-    assert_true(pool_said(p, "is given up after 3 tries: killed by signal 11"));
-    assert_false(pool_said(p, "Crashed:"));
+    assert_true(pool_output_contains(p, "is given up after 3 tries: killed by signal 11"));
+    assert_false(pool_output_contains(p, "Crashed:"));
 }
 
 /* The hook inherits the timeout that the job was pushed with. */
@@ -217,7 +217,7 @@ static void test_hook_over_its_limit(void **state)
     pool_push(p, "fail", POOL_HOOK_HANGS, "tries=1 timeout=0.3");
     assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1 timeout_grace=0.5"), 0);
     assert_int_equal(pool_ledger(p, "hook "), 3);
-    assert_true(pool_said(p, "is given up after 3 tries: "));
+    assert_true(pool_output_contains(p, "is given up after 3 tries: "));
 }
 
 /* The worker waits for all tries of a hook that is killed each time. */
@@ -228,7 +228,7 @@ static void test_hook_that_is_killed(void **state)
     pool_push(p, "fail", POOL_HOOK_IS_DEAF, "tries=1 timeout=0.8"); /* allow time to start */
     assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1 timeout_grace=0.2"), 0);
     assert_int_equal(pool_ledger(p, "hook "), 3);
-    assert_true(pool_said(p, "is given up after 3 tries: over its time limit of 0.8 s"));
+    assert_true(pool_output_contains(p, "is given up after 3 tries: over its time limit of 0.8 s"));
 }
 
 /* The worker waits for all pending hook retries, not only the earliest. */
@@ -286,7 +286,7 @@ static void test_once(void **state)
     pool_push(p, "note", 0, NULL);
     assert_int_equal(pool_run(p, "processes=1 once=1"), 0);
     check_one(p, "attempts_exhausted", id);
-    assert_true(pool_said(p, "Ran 1 job\n"));
+    assert_true(pool_output_contains(p, "Ran 1 job\n"));
     assert_int_equal(pool_stat(p, JOBQ_STAT_READY), 1);
 }
 
@@ -310,7 +310,7 @@ static void test_max_jobs(void **state)
     assert_int_equal(pool_run(p, "processes=2 max_jobs=3"), 0);
     assert_int_equal(pool_ledger(p, "hooked"), 3);
     assert_int_equal(pool_ledger(p, "begin"), 3);
-    assert_true(pool_said(p, "Ran 3 jobs\n"));
+    assert_true(pool_output_contains(p, "Ran 3 jobs\n"));
 }
 
 /* Every dead job gets one hook, even while all children are busy. */
@@ -323,7 +323,7 @@ static void test_one_hook_per_dead_job(void **state)
     assert_int_equal(pool_run(p, "processes=2 stop_when_empty=1"), 0);
     assert_int_equal(pool_ledger(p, "hooked"), 300);
     assert_int_equal(pool_ledger(p, "end note"), 3000);
-    assert_true(pool_said(p, "Ran 3300 jobs\n"));
+    assert_true(pool_output_contains(p, "Ran 3300 jobs\n"));
 }
 
 /* A hook interrupted by shutdown stays in the store for the next worker. */
@@ -338,7 +338,7 @@ static void test_stopped(void **state)
         pool_signal(p, SIGTERM);
         assert_int_equal(pool_wait(p, 20), JOBQ_EXIT_INTERRUPTED);
     }
-    assert_false(pool_said(p, "given up"));
+    assert_false(pool_output_contains(p, "given up"));
 }
 
 /* Hooks run even while the only queue is paused. */
@@ -409,7 +409,7 @@ static void test_unknown_name(void **state)
     snprintf(line, sizeof(line), "the failed hook of job %s (\"stranger\") is given up: no worker",
              id);
     assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1 unknown_handler_timeout=0"), 0);
-    assert_true(pool_said(p, line));
+    assert_true(pool_output_contains(p, line));
     assert_int_equal(pool_ledger(p, "hook"), 0);
 }
 

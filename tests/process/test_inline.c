@@ -682,7 +682,7 @@ static void output_callback_receives_lines(void **state)
     start(f);
     assert_memory_equal(h.text, "Worker ", 7); /* the first line, at once */
     assert_code(jobq_worker_set_output_fd(f->worker, 1), JOBQ_EINVAL);
-    assert_said("while the worker runs");
+    assert_error_contains("while the worker runs");
     assert_ok(jobq_job_done(next_job(f)));
     assert_int_equal(next_step(f), JOBQ_STEP_STOP); /* the callback stopped the worker */
     assert_int_equal(jobq_worker_finish(f->worker), 0);

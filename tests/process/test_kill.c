@@ -34,8 +34,8 @@ static void test_child_killed(void **state)
     assert_string_equal(pool_job(p, victim), "delayed 0 1 1");
     assert_int_equal(pool_ledger(p, "begin nap"), 20);
     assert_int_equal(pool_ledger(p, "end nap"), 20);
-    assert_true(pool_said(p, "Crashed: "));
-    assert_true(pool_said(p, "by signal 9"));
+    assert_true(pool_output_contains(p, "Crashed: "));
+    assert_true(pool_output_contains(p, "by signal 9"));
 }
 
 /* Rule G3: stop_when_empty waits for jobs that were requeued because no child was available. */
@@ -91,7 +91,7 @@ static void test_dispatcher_killed(void **state)
     assert_int_equal(pool_ledger(p, "end nap"), 100);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
     assert_int_equal(pool_stat(p, JOBQ_STAT_DEAD), 0);
-    assert_true(pool_said(p, "the dispatcher died (killed by signal 9"));
+    assert_true(pool_output_contains(p, "the dispatcher died (killed by signal 9"));
 }
 
 /* A suspended dispatcher misses its deadline and is replaced. */
@@ -118,7 +118,7 @@ static void test_dispatcher_hangs(void **state)
     pool_signal(p, SIGTERM);
     assert_int_equal(pool_wait(p, 20), 0);
     assert_int_equal(pool_ledger(p, "begin nap"), 20);
-    assert_true(pool_said(p, "the dispatcher hangs"));
+    assert_true(pool_output_contains(p, "the dispatcher hangs"));
 }
 
 /* Rule H3: all processes exit with the master, and the jobs are rescued when the lease expires. */
@@ -202,10 +202,10 @@ static void test_handlers_that_die(void **state)
     for (int i = 0; i < 5; i++) {
         check_job(p, ids[i], "dead 0 1 ");
         snprintf(text, sizeof(text), "by signal %d", signals[i]);
-        assert_true(pool_said(p, text));
+        assert_true(pool_output_contains(p, text));
     }
     check_job(p, exits, "delayed 1 0 "); /* a failure, no crash */
-    assert_true(pool_said(p, "the handler called exit(3)"));
+    assert_true(pool_output_contains(p, "the handler called exit(3)"));
 }
 
 /* Rule M1: the event and its job are delivered once, to the next idle child. */
@@ -252,7 +252,7 @@ static void test_handler_forks(void **state)
     assert_int_equal(pool_ledger(p, "waited forks"), 10);
     assert_int_equal(pool_ledger(p, "end note"), 20);
     assert_int_equal(pool_ledger(p, "begin forks"), 10);
-    assert_true(pool_said(p, "Ran 30 jobs"));
+    assert_true(pool_output_contains(p, "Ran 30 jobs"));
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
 }
 
@@ -287,8 +287,8 @@ static void test_handler_blocks_sigurg(void **state)
     assert_int_equal(pool_ledger(p, "end mutes"), 1);
     assert_int_equal(pool_runners(p, "begin"), 1); /* no other child was needed */
     assert_string_equal(pool_job(p, id), "delayed 1 0 1");
-    assert_true(pool_said(p, "Timed out: sleepy"));
-    assert_false(pool_said(p, "was killed"));
+    assert_true(pool_output_contains(p, "Timed out: sleepy"));
+    assert_false(pool_output_contains(p, "was killed"));
 }
 
 /* Rule C5: jobs that a stalled child does not start are reassigned within 50 ms of detection. */

@@ -20,8 +20,8 @@ static void test_timeout_interrupts_handler(void **state)
     assert_true(jobq__clock_mono_ms() - start_ms < 15000);
     assert_string_equal(pool_job(p, nap), "delayed 1 0 1");
     assert_string_equal(pool_job(p, sleepy), "delayed 1 0 1");
-    assert_true(pool_said(p, "Timed out: "));
-    assert_false(pool_said(p, "by signal"));
+    assert_true(pool_output_contains(p, "Timed out: "));
+    assert_false(pool_output_contains(p, "by signal"));
 }
 
 /* A handler that does not receive the interrupt within min(1 s, grace) is killed. Later jobs
@@ -39,7 +39,7 @@ static void test_unresponsive_handler_is_killed(void **state)
     assert_true(jobq__clock_mono_ms() - start_ms < 20000);
     assert_string_equal(pool_job(p, deaf), "delayed 1 0 1");
     assert_int_equal(pool_ledger(p, "end note"), 5);
-    assert_true(pool_said(p, "Timed out: "));
+    assert_true(pool_output_contains(p, "Timed out: "));
 }
 
 /* A handler that receives but ignores the interrupt is killed after the full grace period. */

@@ -35,10 +35,10 @@ static void test_results_survive_an_outage(void **state)
     db = lock_store(p);
     pool_write(p, "said go");
     wait_until(pool_ledger(p, "end waits") == 2, 10);
-    wait_until(pool_said(p, "error: could not reserve a job: "), 30);
+    wait_until(pool_output_contains(p, "error: could not reserve a job: "), 30);
     unlock_store(db);
     assert_int_equal(pool_wait(p, 60), 0);
-    assert_true(pool_said(p, "The store is available again"));
+    assert_true(pool_output_contains(p, "The store is available again"));
     assert_int_equal(pool_ledger(p, "begin waits"), 2);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
 }
@@ -64,7 +64,7 @@ static void test_heartbeats_do_not_reset_failures(void **state)
     wait_until(pool_ledger(p, "end nap") >= 4, 10);
     break_store(p);
     assert_int_equal(pool_wait(p, 60), 1);
-    assert_true(pool_said(p, "Stopping: the queue has been unreadable 3 times running"));
+    assert_true(pool_output_contains(p, "Stopping: the queue has been unreadable 3 times running"));
 }
 
 /* Rule K1: the worker exits with 1 after max_reserve_failures and logs the lost results. Their jobs
@@ -80,8 +80,8 @@ static void test_exits_after_max_failures(void **state)
     db = lock_store(p);
     pool_write(p, "said go");
     assert_int_equal(pool_wait(p, 60), 1);
-    assert_true(pool_said(p, "Stopping: the queue has been unreadable 1 time running"));
-    assert_true(pool_said(p, "Result lost: waits"));
+    assert_true(pool_output_contains(p, "Stopping: the queue has been unreadable 1 time running"));
+    assert_true(pool_output_contains(p, "Result lost: waits"));
     unlock_store(db);
     assert_int_equal(pool_stat(p, JOBQ_STAT_RESERVED) + pool_stat(p, JOBQ_STAT_READY), 1);
 }
@@ -100,7 +100,7 @@ static void test_sigterm_during_outage(void **state)
     wait_until(pool_ledger(p, "begin waits") == 1, 10);
     db = lock_store(p);
     pool_write(p, "said go");
-    wait_until(pool_said(p, "error: could not reserve a job: "), 30);
+    wait_until(pool_output_contains(p, "error: could not reserve a job: "), 30);
     pool_signal(p, SIGTERM);
     unlock_store(db);
     assert_int_equal(pool_wait(p, 20), 0);
@@ -197,7 +197,7 @@ static void test_lease_lost(void **state)
     wait_until(assert_ok(jobq_queue_reserve(p->queue, NULL, 0, 30000, &job)) == 1, 15);
     assert_int_equal(jobq_job_get(job, JOBQ_JOB_CRASHES), 1);
     kill(dispatcher, SIGCONT);
-    wait_until(pool_said(p, "Lease lost: nap"), 15);
+    wait_until(pool_output_contains(p, "Lease lost: nap"), 15);
     assert_ok(jobq_job_done(job));
     jobq_job_free(job);
     pool_signal(p, SIGTERM);

@@ -179,13 +179,13 @@ static void test_g4_order_with_delayed_master(void **state)
 
     pool_push(p, "says", 0, NULL);
     pool_start(p, "processes=1");
-    wait_until(pool_said(p, "Processed: says"), 20);
+    wait_until(pool_output_contains(p, "Processed: says"), 20);
     pool_signal(p, SIGSTOP);
     strcpy(id, pool_push(p, "says", 0, NULL));
     wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 20);
     usleep(100000); /* let the dispatcher send its log line */
     pool_signal(p, SIGCONT);
-    wait_until(pool_said(p, id), 20);
+    wait_until(pool_output_contains(p, id), 20);
     pool_signal(p, SIGTERM);
     assert_int_equal(pool_wait(p, 30), 0);
     check_tail_order(p, id);
@@ -199,7 +199,7 @@ static void test_b149_tail_of_idle_child(void **state)
 
     snprintf(line, sizeof(line), "tail %s\n", pool_push(p, "says", 0, NULL));
     pool_start(p, NULL);
-    wait_until(pool_said(p, line), 10);
+    wait_until(pool_output_contains(p, line), 10);
     pool_signal(p, SIGTERM);
     assert_int_equal(pool_wait(p, 20), 0);
 }
@@ -239,9 +239,9 @@ static void test_d7_handler_redirects_output(void **state)
     pool_push_many(p, "note", 0, NULL, 20);
     assert_int_equal(pool_run(p, "processes=2 stop_when_empty=1"), 0);
     assert_int_equal(pool_ledger(p, "end note"), 20);
-    assert_true(pool_said(p, "still ours\n"));
-    assert_false(pool_said(p, "not ours"));
-    assert_true(pool_said(p, "Ran 23 jobs"));
+    assert_true(pool_output_contains(p, "still ours\n"));
+    assert_false(pool_output_contains(p, "not ours"));
+    assert_true(pool_output_contains(p, "Ran 23 jobs"));
 }
 
 static bool is_object(const char *line)
@@ -341,8 +341,8 @@ static void test_master_killed(void **state)
     pool_signal(p, SIGKILL);
     assert_int_equal(pool_wait(p, 20), 1000 + SIGKILL);
     wait_until(pool_is_all_gone(p), 20);
-    assert_true(pool_said(p, "error: the worker's main process died"));
-    assert_true(pool_said(p, "Crashed: nap"));
+    assert_true(pool_output_contains(p, "error: the worker's main process died"));
+    assert_true(pool_output_contains(p, "Crashed: nap"));
 }
 
 /* ---- unwritable output ----------------------------------------------------------------------- */
@@ -476,7 +476,7 @@ static void test_b149_full_pipe(void **state)
     pool_start(p, "processes=2 stop_when_empty=1");
     assert_int_equal(pool_wait(p, 30), 0);
     assert_int_equal(pool_ledger(p, "end"), 24);
-    assert_false(pool_said(p, "Timed out"));
+    assert_false(pool_output_contains(p, "Timed out"));
     fcntl(fds[0], F_SETFL, O_NONBLOCK);
     n = read(fds[0], text, sizeof(text) - 1);
     assert_true(n > 4096);
@@ -625,8 +625,8 @@ static void test_d7_flood(void **state)
     assert_int_equal(taken + read_output(fds[0], 1000, &lines), FLOODED);
     assert_int_equal(lines, FLOOD_KB);
     assert_true(slowest_ms < 5000);
-    assert_false(pool_said(p, "dropped"));
-    assert_false(pool_said(p, "lease"));
+    assert_false(pool_output_contains(p, "dropped"));
+    assert_false(pool_output_contains(p, "lease"));
     close(fds[0]);
 }
 
@@ -648,8 +648,8 @@ static void test_d7_detached_process_holds_pipe(void **state)
     pool_start(p, "processes=1 recycle_jobs=1");
     wait_until(pool_ledger(p, "left") == 1, 20);
     left = pool_runner(p, "left");
-    wait_until(pool_said(p, "ended by what it left\n"), 20);
-    assert_true(pool_said(p, "begun by the child, \n"));
+    wait_until(pool_output_contains(p, "ended by what it left\n"), 20);
+    assert_true(pool_output_contains(p, "begun by the child, \n"));
     pool_push_many(p, "note", 0, NULL, 3);
     wait_until(pool_ledger(p, "end note") == 3, 20);
     assert_true(is_alive(left));

@@ -18,9 +18,9 @@ static void test_every_job_once(void **state)
     assert_int_equal(pool_ledger(p, "begin note"), 500);
     assert_int_equal(pool_ledger(p, "end note"), 500);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
-    assert_true(pool_said(p, "watching default (3 processes)"));
-    assert_true(pool_said(p, "Stopping: Nothing left to do"));
-    assert_true(pool_said(p, "Ran 500 jobs"));
+    assert_true(pool_output_contains(p, "watching default (3 processes)"));
+    assert_true(pool_output_contains(p, "Stopping: Nothing left to do"));
+    assert_true(pool_output_contains(p, "Ran 500 jobs"));
     assert_true(pool_is_all_gone(p));
 }
 
@@ -54,8 +54,8 @@ static void test_max_jobs_exact(void **state)
     assert_int_equal(pool_ledger(p, "begin nap"), 17);
     assert_int_equal(pool_ledger(p, "end nap"), 17);
     assert_int_equal(pool_stat(p, JOBQ_STAT_READY), 43);
-    assert_true(pool_said(p, "Stopping: ran 17 jobs"));
-    assert_true(pool_said(p, "Ran 17 jobs"));
+    assert_true(pool_output_contains(p, "Stopping: ran 17 jobs"));
+    assert_true(pool_output_contains(p, "Ran 17 jobs"));
 }
 
 static void test_max_time(void **state)
@@ -65,7 +65,7 @@ static void test_max_time(void **state)
 
     assert_int_equal(pool_run(p, "processes=2 max_time=1"), 0);
     assert_true(jobq__clock_mono_ms() - start_ms >= 1000);
-    assert_true(pool_said(p, "Stopping: been going for 1s"));
+    assert_true(pool_output_contains(p, "Stopping: been going for 1s"));
 }
 
 /* Rule G7: each child is replaced after three jobs. */
@@ -78,7 +78,7 @@ static void test_recycle(void **state)
     assert_int_equal(pool_ledger(p, "begin nap"), 60);
     assert_int_equal(pool_ledger(p, "end nap"), 60);
     assert_true(pool_runners(p, "begin nap") >= 20);
-    assert_true(pool_said(p, "it reached the recycle_jobs limit of 3"));
+    assert_true(pool_output_contains(p, "it reached the recycle_jobs limit of 3"));
     assert_int_equal(pool_stat(p, JOBQ_STAT_DEAD), 0);
 }
 
@@ -90,7 +90,7 @@ static void test_recycle_time(void **state)
     assert_int_equal(pool_run(p, "recycle_time=0.1 stop_when_empty=1"), 0);
     assert_int_equal(pool_ledger(p, "end nap"), 10);
     assert_true(pool_runners(p, "begin nap") >= 4);
-    assert_true(pool_said(p, "it reached the recycle_time limit of 0.1 s"));
+    assert_true(pool_output_contains(p, "it reached the recycle_time limit of 0.1 s"));
 }
 
 /* Reads the first two words and the pid of each ledger line. */
@@ -168,7 +168,7 @@ static void test_g1_recycle_idle(void **state)
     wait_until(pool_ledger(p, "end note") == 1, 10);
     pool_signal(p, SIGTERM);
     assert_int_equal(pool_wait(p, 20), 0);
-    assert_false(pool_said(p, "error: "));
+    assert_false(pool_output_contains(p, "error: "));
 }
 
 /* Rule G1: a child that exceeds the memory limit is replaced after its job. */
@@ -225,8 +225,8 @@ static void test_no_child_survives(void **state)
     p->start_mode = "exit";
     pool_push(p, "note", 0, NULL);
     assert_int_equal(pool_run(p, "processes=2"), 1);
-    assert_true(pool_said(p, "Stopping: no child survives its start"));
-    assert_true(pool_said(p, "error: no child survives its start: exit status 7"));
+    assert_true(pool_output_contains(p, "Stopping: no child survives its start"));
+    assert_true(pool_output_contains(p, "error: no child survives its start: exit status 7"));
     assert_int_equal(pool_stat(p, JOBQ_STAT_READY), 1);
     assert_true(pool_is_all_gone(p));
 }
@@ -239,7 +239,7 @@ static void test_retired_at_start(void **state)
     p->start_mode = "retire";
     pool_push(p, "note", 0, NULL);
     assert_int_equal(pool_run(p, "processes=2"), 1);
-    assert_true(pool_said(p, "error: no child survives its start: a listener gave up"));
+    assert_true(pool_output_contains(p, "error: no child survives its start: a listener gave up"));
     assert_int_equal(pool_stat(p, JOBQ_STAT_READY), 1);
 }
 
@@ -259,13 +259,13 @@ static void test_g7_crash_loop(void **state)
     wait_until(pool_ledger(p, "died child") >= 6, 30);
     took_ms = jobq__clock_mono_ms() - began_ms;
     assert_true(took_ms >= 50 + 100 + 200 + 400 + 800);
-    assert_true(pool_said(p, "error: a child died before its first job: killed by signal 9"));
+    assert_true(pool_output_contains(p, "error: a child died before its first job: killed by signal 9"));
     unlink(path);
     pool_push(p, "note", 0, NULL);
     wait_until(pool_ledger(p, "end note") == 1, 20);
     pool_signal(p, SIGTERM);
     assert_int_equal(pool_wait(p, 20), 0);
-    assert_true(pool_said(p, "Ran 1 job"));
+    assert_true(pool_output_contains(p, "Ran 1 job"));
 }
 
 /* Rule G1: exceeding the memory limit before the first job is a startup failure. */
@@ -275,7 +275,7 @@ static void test_memory_at_start(void **state)
 
     p->start_mode = "fat";
     assert_int_equal(pool_run(p, "memory=10"), 1);
-    assert_true(pool_said(p, "MB of private memory before its first job; memory allows 10"));
+    assert_true(pool_output_contains(p, "MB of private memory before its first job; memory allows 10"));
 }
 
 /* Case B083, rule G5: when a handler stops the worker, running jobs finish and no more start. */
@@ -290,7 +290,7 @@ static void test_stop_from_handler(void **state)
     assert_int_equal(pool_ledger(p, "begin nap"), pool_ledger(p, "end nap"));
     assert_true(pool_ledger(p, "begin nap") <= 2);
     assert_int_equal(pool_stat(p, JOBQ_STAT_RESERVED), 0);
-    assert_true(pool_said(p, "Stopping: asked to shut down"));
+    assert_true(pool_output_contains(p, "Stopping: asked to shut down"));
 }
 
 /* Case B099: the file is open elsewhere in this process. */
@@ -300,7 +300,7 @@ static void test_open_file_refused(void **state)
     int fd = open(p->db, O_RDWR);
 
     assert_int_equal(pool_run(p, "once=1"), 100 - JOBQ_EUNSUPPORTED);
-    assert_true(pool_said(p, "open elsewhere"));
+    assert_true(pool_output_contains(p, "open elsewhere"));
     close(fd);
 }
 
@@ -325,14 +325,14 @@ static void test_output_descriptor(void **state)
     pool_push(p, "note", 0, NULL);
     wait_until(pool_ledger(p, "[") == 1, 20); /* "[time] Processed: ..." */
     wait_until(pool_kill(pool_dispatcher(p)), 10);
-    wait_until(pool_said(p, "another takes over"), 20); /* errors stay on stderr */
+    wait_until(pool_output_contains(p, "another takes over"), 20); /* errors stay on stderr */
     pool_push(p, "note", 0, NULL);
     assert_int_equal(pool_wait(p, 20), 0);
     assert_int_equal(pool_ledger(p, "["), 2);
     assert_int_equal(pool_ledger(p, "Worker "), 1);
     assert_int_equal(pool_ledger(p, "Stopping: ran 2 jobs"), 1);
     assert_int_equal(pool_ledger(p, "Ran 2 jobs"), 1);
-    assert_false(pool_said(p, "Processed") || pool_said(p, "Ran "));
+    assert_false(pool_output_contains(p, "Processed") || pool_output_contains(p, "Ran "));
 }
 
 static void discard_line(void *payload, const char *text, size_t n)
@@ -361,13 +361,13 @@ static void test_output_function_payload(void **state)
     assert_int_equal(destroyed, 1); /* the rejected call destroyed its payload */
     assert_int_equal(pipe(fds), 0);
     assert_code(jobq_worker_set_output_fd(worker, fds[0]), JOBQ_EINVAL);
-    assert_said("not open for writing");
+    assert_error_contains("not open for writing");
     assert_ok(jobq_worker_set_output_fd(worker, fds[1]));
     assert_int_equal(destroyed, 2);
     close(fds[0]);
     close(fds[1]);
     assert_code(jobq_worker_set_output_fd(worker, fds[1]), JOBQ_EINVAL);
-    assert_said("output: descriptor");
+    assert_error_contains("output: descriptor");
     assert_ok(jobq_worker_set_output_line(worker, discard_line, &destroyed, count_destroy));
     jobq_worker_free(worker);
     assert_int_equal(destroyed, 3);

@@ -132,7 +132,7 @@ static void test_k2_read_only(void **state)
     store_admin(b->server, b->kind, make_read_only[b->kind]);
     jobq__store_disconnect(b->store);
     check_retryable(push(b->store, "c", "q"));
-    assert_said("read");
+    assert_error_contains("read");
     check_retryable(exchange(b->store, "q", NULL, 0, &out));
     assert_int_equal(out.count, 0);
     store_admin(b->server, b->kind, make_writable[b->kind]);
@@ -157,7 +157,7 @@ static void test_k3_out_of_memory(void **state)
     assert_int_equal(out.count, 2);
     store_admin(b->server, b->kind, "CONFIG SET maxmemory 1");
     check_retryable(push(b->store, "e", "q"));
-    assert_said("OOM");
+    assert_error_contains("OOM");
     s[0] = settlement(out.first, JOBQ_OP_DONE);
     s[1] = settlement(out.first->next, JOBQ_OP_DEAD);
     assert_ok(exchange(b->store, "q", s, 2, NULL));

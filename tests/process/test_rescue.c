@@ -85,7 +85,7 @@ static void assert_owner_keeps_its_job(pool *owner, const char *options, newcome
     pool_write(owner, "said go");
     wait_until(pool_stat(owner, JOBQ_STAT_BACKLOG) == 0, 20);
     assert_int_equal(pool_ledger(owner, "begin waits"), 1);
-    assert_false(pool_said(owner, "Lease lost"));
+    assert_false(pool_output_contains(owner, "Lease lost"));
 }
 
 static void test_new_pool_spares_a_live_worker(void **state)

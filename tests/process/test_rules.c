@@ -281,7 +281,7 @@ static void test_a7_undecodable(void **state)
                             round == 1 ? "dead undecodable 0 0 0: failed"
                                        : "dead undecodable 0 0 0: failed failed");
         assert_int_equal(pool_ledger(p, "begin"), 1);
-        assert_true(pool_said(p, "Failed: note broken for good (undecodable): "));
+        assert_true(pool_output_contains(p, "Failed: note broken for good (undecodable): "));
         assert_ok(jobq_queue_find(p->queue, "broken", 6, &info));
         body = jobq_info_body(info, &n, NULL);
         assert_int_equal(n, 2);
@@ -309,7 +309,7 @@ static void test_a9_newer_format_waits(void **state)
     assert_int_equal(pool_run(p, "stop_when_empty=1 unknown_handler_timeout=0"), 0);
     assert_string_equal(summarize_job(p, "newer"), "delayed - 0 0 0:");
     assert_int_equal(pool_ledger(p, "end note"), 1);
-    assert_true(pool_said(p, "error: job newer (\"note\") was written by a newer version"));
+    assert_true(pool_output_contains(p, "error: job newer (\"note\") was written by a newer version"));
 }
 
 /* ---- unknown job names ----------------------------------------------------------------------- */
@@ -368,8 +368,8 @@ static void test_f3_live_worker(void **state)
     wait_until(pool_stat(old, JOBQ_STAT_BACKLOG) == 0, 20);
     assert_int_equal(pool_stat(old, JOBQ_STAT_DEAD), 0);
     assert_int_equal(pool_ledger(old, "begin"), 0);
-    assert_true(pool_said(old, "no handler here for \"note\" version 1"));
-    assert_true(pool_said(old, "postponed for 1 s"));
+    assert_true(pool_output_contains(old, "no handler here for \"note\" version 1"));
+    assert_true(pool_output_contains(old, "postponed for 1 s"));
     pool_signal(old, SIGTERM);
     pool_signal(&upgraded, SIGTERM);
     assert_int_equal(pool_wait(old, 20), 0);
@@ -386,7 +386,7 @@ static void test_n4_worker_name(void **state)
     pool_push(p, "deaf", 3000, NULL);
     pool_start(p, "name=nightly\xc3\xa4");
     wait_until(pool_ledger(p, "begin deaf") == 1, 20);
-    assert_true(pool_said(p, " (nightly\xc3\xa4) watching default (1 process)"));
+    assert_true(pool_output_contains(p, " (nightly\xc3\xa4) watching default (1 process)"));
     assert_ok(jobq_queue_workers(p->queue, &w));
     assert_int_equal(jobq_workers_count(w), 1);
     assert_string_equal(jobq_workers_text(w, 0, JOBQ_WORKERS_LABEL), "nightly\xc3\xa4");
@@ -425,8 +425,8 @@ static void test_g3_empty_for(void **state)
     assert_int_equal(pool_run(p, "stop_when_empty_for=1"), 0);
     assert_true(jobq__clock_mono_ms() - began_ms >= 1500);
     assert_int_equal(pool_ledger(p, "end note"), 1);
-    assert_true(pool_said(p, "Stopping: Nothing left to do"));
-    assert_true(pool_said(p, "Ran 1 job"));
+    assert_true(pool_output_contains(p, "Stopping: Nothing left to do"));
+    assert_true(pool_output_contains(p, "Ran 1 job"));
 }
 
 int main(void)

@@ -35,7 +35,7 @@ static void test_signal_stops_idle_worker(void **state)
         pool_signal(&p, numbers[i]);
         assert_int_equal(pool_wait(&p, 20), 0);
         assert_true(jobq__clock_mono_ms() - start_ms < 8000);
-        assert_true(pool_said(&p, "Stopping: asked to shut down"));
+        assert_true(pool_output_contains(&p, "Stopping: asked to shut down"));
         assert_true(pool_is_all_gone(&p));
         pool_close(&p);
     }
@@ -146,10 +146,10 @@ static void test_pause_and_show(void **state)
     pool_push(p, "nap", 700, NULL);
     start_idle(p, "processes=2");
     pool_signal(p, SIGUSR1);
-    wait_until(pool_said(p, "child "), 10);
+    wait_until(pool_output_contains(p, "child "), 10);
     pool_signal(p, SIGUSR2);
     wait_until(pool_ledger(p, "end nap") == 1, 20);
-    wait_until(pool_said(p, "Paused"), 10);
+    wait_until(pool_output_contains(p, "Paused"), 10);
     pool_push_many(p, "note", 0, NULL, 5);
     for (int i = 0; i < 30; i++) {
         usleep(10000);
@@ -176,10 +176,10 @@ static void test_h2_status_lists_children(void **state)
     snprintf(line, sizeof(line), "child %d: runs deaf ", (int)pool_runner(p, "begin deaf"));
     /* the third child may still be starting */
     wait_until(
-        (pool_signal(p, SIGUSR1), pool_said(p, ": idle; 0 jobs so far") && pool_said(p, line)), 10);
-    assert_true(pool_said(p, " s, no limit; 0 jobs before"));
-    assert_true(pool_said(p, " s, limit 30.0 s; 0 jobs before"));
-    assert_true(pool_said(p, ": ready, 2 jobs in children, 0 jobs run"));
+        (pool_signal(p, SIGUSR1), pool_output_contains(p, ": idle; 0 jobs so far") && pool_output_contains(p, line)), 10);
+    assert_true(pool_output_contains(p, " s, no limit; 0 jobs before"));
+    assert_true(pool_output_contains(p, " s, limit 30.0 s; 0 jobs before"));
+    assert_true(pool_output_contains(p, ": ready, 2 jobs in children, 0 jobs run"));
     pool_push(p, "deaf", 5000, NULL);
     wait_until(pool_ledger(p, "begin deaf") == 3, 20);
     pool_push_many(p, "note", 0, NULL, 4);
@@ -188,7 +188,7 @@ static void test_h2_status_lists_children(void **state)
     wait_until(pool_stat(p, JOBQ_STAT_READY) == 4 && pool_stat(p, JOBQ_STAT_RESERVED) == 3, 10);
     assert_true(jobq__clock_mono_ms() - paused_ms < 4500);
     /* The pause reaches the dispatcher asynchronously. */
-    wait_until((pool_signal(p, SIGUSR1), pool_said(p, ": paused by USR2, 3 jobs in children")), 10);
+    wait_until((pool_signal(p, SIGUSR1), pool_output_contains(p, ": paused by USR2, 3 jobs in children")), 10);
     pool_signal(p, SIGTERM);
     assert_int_equal(pool_wait(p, 20), 0);
     assert_int_equal(pool_ledger(p, "end deaf"), 3);

@@ -121,7 +121,7 @@ static void parses_backoffs(void **state)
     for (int i = 2; i < 16; i++)
         assert_ok(jobq_conf_add(conf, "backoff", "3", 1));
     assert_code(jobq_conf_add(conf, "backoff", "3", 1), JOBQ_EINVAL);
-    assert_said("at most 16");
+    assert_error_contains("at most 16");
     jobq_conf_free(conf);
 }
 
@@ -221,7 +221,7 @@ static void refuses_values(void **state)
 
         assert_code(jobq_conf_set(conf, bad[i].name, bad[i].value, strlen(bad[i].value)),
                     JOBQ_EINVAL);
-        assert_said(bad[i].expected_error);
+        assert_error_contains(bad[i].expected_error);
         assert_string_equal(jobq_error_subject(jobq_error_last()), bad[i].name);
         assert_memory_equal(&before, &conf->s, sizeof(before)); /* no partial update */
         jobq_conf_free(conf);
@@ -241,7 +241,7 @@ static void refuses_numbers_of_the_wrong_kind(void **state)
     assert_code(jobq_conf_set_int(w, "tries", INT64_MIN), JOBQ_EINVAL);
     assert_code(jobq_conf_set_int(w, "tries", INT64_MAX), JOBQ_EINVAL);
     assert_code(jobq_conf_set_bool(w, "tries", true), JOBQ_EINVAL);
-    assert_said("got \"true\"");
+    assert_error_contains("got \"true\"");
     assert_code(jobq_conf_set_int(p, "id", 7), JOBQ_EINVAL);
     assert_code(jobq_conf_set_int(p, "on_expire", 1), JOBQ_EINVAL);
     assert_code(jobq_conf_add(w, "tries", "1", 1), JOBQ_EINVAL);
@@ -284,7 +284,7 @@ static void refuses_names(void **state)
         jobq_conf *conf = jobq_conf_new(unknown[i].scope, unknown[i].style);
 
         assert_code(jobq_conf_set(conf, unknown[i].name, "1", 1), JOBQ_ECONF);
-        assert_said(unknown[i].expected_error);
+        assert_error_contains(unknown[i].expected_error);
         assert_code(jobq_conf_set_int(conf, unknown[i].name, 1), JOBQ_ECONF);
         assert_code(jobq_conf_set_bool(conf, unknown[i].name, true), JOBQ_ECONF);
         assert_code(jobq_conf_add(conf, unknown[i].name, "1", 1), JOBQ_ECONF);

@@ -86,7 +86,7 @@ static void filters_dead_jobs(void **state)
     jobq_list_free(list);
     filter.reason = "bored";
     assert_code(jobq_queue_dead(queue, &filter, 10, NULL, &list), JOBQ_EINVAL);
-    assert_said("attempts_exhausted");
+    assert_error_contains("attempts_exhausted");
     filter = (jobq_filter){.size = sizeof(filter), .older_than_ms = -1};
     assert_code(jobq_queue_dead(queue, &filter, 10, NULL, &list), JOBQ_EINVAL);
     filter.size = 0;
@@ -243,7 +243,7 @@ static void parses_state_names(void **state)
         assert_int_equal(s, i);
     }
     assert_code(jobq_state_parse("asleep", &s), JOBQ_EINVAL);
-    assert_said("ready, delayed, reserved, done or dead");
+    assert_error_contains("ready, delayed, reserved, done or dead");
     assert_string_equal(jobq_state_name((jobq_state)9), "unknown");
 }
 

@@ -75,7 +75,7 @@ static void refuses_above_capacity(void **state)
     assert_string_equal(jobq_error_subject(jobq_message_error(m[2])), "q");
     assert_int_equal(jobq_error_native(jobq_message_error(m[2])), 2);
     assert_code(jobq_queue_push(queue, m[0]), JOBQ_EFULL);
-    assert_said("queue \"q\" is full (capacity 2)");
+    assert_error_contains("queue \"q\" is full (capacity 2)");
     assert_true(jobq_error_is_retryable(jobq_error_last()));
     assert_int_equal(get_counter(queue, "push_rejected"), 2);
     assert_int_equal(stat(queue, JOBQ_STAT_BACKLOG), 2); /* nothing was trimmed */
@@ -92,7 +92,7 @@ static void refuses_bad_capacities(void **state)
     jobq_queue *queue = *state;
 
     assert_code(jobq_queue_set_capacity(queue, "q", 1, -1), JOBQ_EINVAL);
-    assert_said("capacity must be a whole number from 0");
+    assert_error_contains("capacity must be a whole number from 0");
     assert_code(jobq_queue_set_capacity(queue, "a,b", 3, 1), JOBQ_EINVAL);
     assert_int_equal(stat(queue, JOBQ_STAT_CAPACITY), 0);
 }
@@ -171,7 +171,7 @@ static void keeps_refuses_or_replaces(void **state)
     assert_int_equal(assert_ok(jobq_queue_push(queue, keep)), 1);
     assert_string_equal(jobq_message_id(keep), id);
     assert_code(jobq_queue_push(queue, error), JOBQ_EEXISTS);
-    assert_said("has the unique key \"k\"");
+    assert_error_contains("has the unique key \"k\"");
     assert_string_equal(jobq_error_subject(jobq_error_last()), id);
     assert_string_equal(jobq_message_id(error), id);
     assert_int_equal(payload_of(queue, id), 1);
@@ -255,20 +255,20 @@ static void rejects_options_missing_a_prerequisite(void **state)
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         m = make_message(1, rows[i].name, rows[i].value, NULL);
         assert_code(jobq_queue_push(queue, m), JOBQ_EINVAL);
-        assert_said(rows[i].expected_error);
+        assert_error_contains(rows[i].expected_error);
         assert_string_equal(jobq_error_subject(jobq_error_last()), rows[i].name);
         jobq_message_free(m);
     }
     m = make_message(1, "unique", "k", "max_wait", "5", NULL);
     assert_code(jobq_queue_push(queue, m), JOBQ_EINVAL);
-    assert_said("option \"max_wait\" needs option \"on_duplicate\" to be \"replace\"");
+    assert_error_contains("option \"max_wait\" needs option \"on_duplicate\" to be \"replace\"");
     jobq_message_free(m);
     m = make_message(1, NULL); /* errors use the caller's option naming style */
     given = jobq_conf_new(JOBQ_SCOPE_PUSH, JOBQ_STYLE_KEBAB);
     assert_ok(jobq_conf_set(given, "max-wait", "5", 1));
     assert_ok(jobq_conf_merge(jobq_message_options(m), given));
     assert_code(jobq_queue_push(queue, m), JOBQ_EINVAL);
-    assert_said("option \"--max-wait\" needs option \"--unique\"");
+    assert_error_contains("option \"--max-wait\" needs option \"--unique\"");
     jobq_conf_free(given);
     jobq_message_free(m);
     assert_int_equal(stat(queue, JOBQ_STAT_BACKLOG), 0);
@@ -332,7 +332,7 @@ static void evaluates_guard(void **state)
     assert_int_equal(assert_ok(jobq_queue_push(queue, m)), 0);
     guard.text.n = 0;
     assert_code(jobq_message_set_guard(m, &guard), JOBQ_EINVAL);
-    assert_said("guard: a statement must have 1 to 65536 bytes");
+    assert_error_contains("guard: a statement must have 1 to 65536 bytes");
     assert_ok(jobq_message_set_guard(m, NULL));
     assert_int_equal(assert_ok(jobq_queue_push(queue, m)), 0);
     jobq_message_free(m);

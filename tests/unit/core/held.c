@@ -155,7 +155,7 @@ static void bounds_results(void **state)
     memset(text, '1', 64);
     assert_ok(jobq_job_set_result(job, JOBQ_FORMAT_JSON, text, 18));
     assert_code(jobq_job_set_result(job, JOBQ_FORMAT_JSON, text, 51), JOBQ_ELIMIT);
-    assert_said("max_payload allows 50");
+    assert_error_contains("max_payload allows 50");
     jobq_job_free(job);
     jobq_queue_free(queue);
 }
@@ -435,7 +435,7 @@ static void wait_reports_every_outcome(void **state)
     push_tracked(queue, id);
     assert_code(wait_for(queue, id, 0, &info), JOBQ_EPENDING);
     assert_code(wait_for(queue, id, 30, &info), JOBQ_EPENDING);
-    assert_said("had not ended after 0.03 s");
+    assert_error_contains("had not ended after 0.03 s");
     assert_string_equal(jobq_error_subject(jobq_error_last()), id);
     job = reserve(queue);
     assert_code(wait_for(queue, id, 30, &info), JOBQ_EPENDING);
@@ -450,7 +450,7 @@ static void wait_reports_every_outcome(void **state)
     assert_ok(jobq_job_fail(job));
     jobq_job_free(job);
     assert_code(wait_for(queue, dead, 60000, &info), JOBQ_EDEAD);
-    assert_said("is dead (failed_by_handler)");
+    assert_error_contains("is dead (failed_by_handler)");
     assert_string_equal(jobq_info_text(info, JOBQ_INFO_REASON, NULL), "failed_by_handler");
     jobq_info_free(info);
     push(queue, "n", NULL, NULL, gone);

@@ -172,7 +172,7 @@ static void test_k2_lost_ack_reply_is_unknown_outcome(void **state)
     assert_string_equal(jobq_error_subject(jobq_error_last()), jobq_job_id(job));
     assert_code(jobq_job_done(job), JOBQ_EUNKNOWN); /* not JOBQ_ELEASE */
     assert_string_equal(jobq_error_subject(jobq_error_last()), jobq_job_id(job));
-    assert_said("may or may not have been stored");
+    assert_error_contains("may or may not have been stored");
     assert_int_equal(stat(queue, JOBQ_STAT_BACKLOG), 0);
     jobq_job_free(job);
 }

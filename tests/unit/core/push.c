@@ -66,7 +66,7 @@ static void validates_name_formats(void **state)
             fail_msg("row %zu: \"%s\"", i, forms[i].text);
     memset(huge, 'x', 65536);
     assert_code(jobq__check_name(huge, 65536), JOBQ_EINVAL);
-    assert_said("65536 bytes");
+    assert_error_contains("65536 bytes");
     assert_code(jobq__check_name(NULL, 0), JOBQ_EINVAL);
     assert_code(jobq__check_name("a\0b", 3), JOBQ_EINVAL);
     free(huge);
@@ -81,13 +81,13 @@ static void refuses_messages(void **state)
     char big[8193];
 
     assert_code(jobq_queue_push(queue, m), JOBQ_EINVAL);
-    assert_said("no name");
+    assert_error_contains("no name");
     assert_code(jobq_message_set_name(m, "", 0), JOBQ_EINVAL);
     assert_ok(jobq_message_set_name(m, "n", 1));
     assert_code(jobq_message_set_body(m, 7, "x", 1), JOBQ_EINVAL);
     memset(big, 'c', sizeof(big));
     assert_code(jobq_message_add_context(m, "k", 1, big, sizeof(big)), JOBQ_EINVAL);
-    assert_said("8192");
+    assert_error_contains("8192");
     assert_ok(jobq_message_add_context(m, "k", 1, big, 8191));
     assert_code(jobq_message_add_context(m, "l", 1, "", 0), JOBQ_EINVAL);
     assert_code(jobq_message_add_context(m, "k", 1, "", 0), JOBQ_EINVAL);
@@ -95,11 +95,11 @@ static void refuses_messages(void **state)
     assert_code(jobq_message_add_context(m, "\xff", 1, "v", 1), JOBQ_EINVAL);
     assert_ok(jobq_conf_set(jobq_message_options(m), "at", "@4000000000", 11));
     assert_code(jobq_queue_push(queue, m), JOBQ_EINVAL); /* rule B9 */
-    assert_said("ten years");
+    assert_error_contains("ten years");
     assert_ok(jobq_conf_set(jobq_message_options(m), "at", "@5", 2));
     assert_ok(jobq_conf_set(jobq_message_options(m), "delay", "5", 1));
     assert_code(jobq_queue_push(queue, m), JOBQ_EINVAL);
-    assert_said("cannot both");
+    assert_error_contains("cannot both");
     assert_null(jobq_message_id(m));
     assert_int_equal(jobq_message_result(m), JOBQ_EINVAL);
     assert_non_null(strstr(jobq_error_message(jobq_message_error(m)), "cannot both"));
@@ -135,7 +135,7 @@ static void refuses_bodies(void **state)
     }
     assert_ok(jobq_message_set_body(m, JOBQ_FORMAT_MSGPACK, big, 1048577));
     assert_code(jobq_queue_push(queue, m), JOBQ_EPAYLOAD);
-    assert_said("the payload has 1048577 bytes, max_payload allows 1048576");
+    assert_error_contains("the payload has 1048577 bytes, max_payload allows 1048576");
     jobq_message_reset(m);
     assert_ok(jobq_message_set_name(m, "n", 1));
     assert_ok(jobq_writer_list(jobq_message_payload(m), 2));
@@ -333,7 +333,7 @@ static void validates_connection_options(void **state)
     assert_code(jobq_queue_new("nonsense://x", NULL, &queue), JOBQ_ECONF);
     assert_code(jobq_queue_new("memory:", w, &queue), JOBQ_EINVAL);
     assert_code(jobq_queue_new("memory:?quue=x", NULL, &queue), JOBQ_ECONF);
-    assert_said("queue");
+    assert_error_contains("queue");
     assert_code(jobq_queue_new("memory:?max_payload=0", NULL, &queue), JOBQ_EINVAL);
     assert_null(queue);
     assert_ok(jobq_queue_new("memory:?queue=mail&max_payload=10", NULL, &queue));

@@ -36,7 +36,7 @@ static void ends_as_done(void **state)
     assert_ok(jobq_job_extend(job));
     assert_ok(jobq_job_done(job));
     assert_code(jobq_job_done(job), JOBQ_EINVAL); /* rule D3 */
-    assert_said("settled already (done)");
+    assert_error_contains("settled already (done)");
     assert_code(jobq_job_extend(job), JOBQ_ELEASE);
     assert_int_equal(stat(queue, JOBQ_STAT_BACKLOG), 0);
     jobq_job_free(job);
@@ -218,9 +218,9 @@ static void loses_its_lease(void **state)
     assert_true(jobq_job_is_cancelled(job));
     assert_code(jobq_job_done(job), JOBQ_ELEASE);
     assert_code(jobq_job_extend(job), JOBQ_ELEASE); /* lease lost, not "settled already" */
-    assert_said("is lost");
+    assert_error_contains("is lost");
     assert_code(jobq_job_fail(job), JOBQ_ELEASE);
-    assert_said("is lost");
+    assert_error_contains("is lost");
     assert_int_equal(stat(queue, JOBQ_STAT_RESERVED), 1);
     assert_ok(jobq_job_done(again));
     jobq_job_free(job);
@@ -334,7 +334,7 @@ static void failure_hooks_are_hidden(void **state)
     hook = hooks.first->id;
     assert_code(jobq_queue_find(queue, hook.p, hook.n, &info), JOBQ_ENOTFOUND);
     assert_code(jobq_queue_cancel(queue, hook.p, hook.n, true), JOBQ_ENOTFOUND);
-    assert_said("no waiting or running job has the id");
+    assert_error_contains("no waiting or running job has the id");
     assert_int_equal(stat(queue, JOBQ_STAT_DEAD), 1);
     jobq__batch_free(&hooks);
 }
@@ -413,7 +413,7 @@ static void refuses_arguments(void **state)
     jobq_job *job = NULL;
 
     assert_code(jobq_queue_reserve(queue, names, 1, 999, &job), JOBQ_EINVAL);
-    assert_said("lease must be seconds from 1 to 86400");
+    assert_error_contains("lease must be seconds from 1 to 86400");
     assert_code(jobq_queue_reserve(queue, names, 1, 0, &job), JOBQ_EINVAL);
     assert_code(jobq_queue_reserve(queue, names, 2, 1000, &job), JOBQ_EINVAL);
     assert_code(jobq_queue_reserve(queue, names, 1, 1000, NULL), JOBQ_EINVAL);

@@ -79,7 +79,7 @@ static void counts_by_minute(void **state)
     assert_int_equal(counts[JOBQ_MINUTE_DONE], 3);
     assert_code(jobq_queue_metrics(queue, "q", 1, 0, &list, &n), JOBQ_EINVAL);
     assert_code(jobq_queue_metrics(queue, "q", 1, 1441, &list, &n), JOBQ_EINVAL);
-    assert_said("minutes must be a whole number from 1 to 1440");
+    assert_error_contains("minutes must be a whole number from 1 to 1440");
     assert_code(jobq_queue_metrics(queue, "a,b", 3, 1, &list, &n), JOBQ_EINVAL);
     assert_string_equal(jobq_minute_field_name(JOBQ_MINUTE_TIMED_OUT), "timed_out");
     assert_string_equal(jobq_minute_field_name((jobq_minute_field)99), "unknown");

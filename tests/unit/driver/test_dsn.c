@@ -123,7 +123,7 @@ static void test_refused(void **state)
         jobq_driver_config config;
 
         assert_code(jobq__dsn_parse(rows[i].dsn, &arena, &config, record_option, NULL), JOBQ_ECONF);
-        assert_said(rows[i].expected_error);
+        assert_error_contains(rows[i].expected_error);
         assert_null(strstr(jobq_error_message(jobq_error_last()), "hunter2"));
     }
 }
@@ -162,7 +162,7 @@ static void expect_refusal(const char *dsn, const char *expected_error)
     jobq__store *store = NULL;
 
     assert_code(jobq__store_new(dsn, NULL, &store), JOBQ_ECONF);
-    assert_said(expected_error);
+    assert_error_contains(expected_error);
     assert_string_equal(jobq_error_driver(jobq_error_last()), ""); /* not a driver error */
     assert_false(jobq_error_is_retryable(jobq_error_last()));
     assert_null(strstr(jobq_error_message(jobq_error_last()), "hunter2"));

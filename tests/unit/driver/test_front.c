@@ -261,11 +261,11 @@ static void test_missing_features(void **state)
     (void)state;
     item.unique = jobq__slice_text("key");
     assert_code(jobq__store_push(&store, &item, 1), JOBQ_EUNSUPPORTED);
-    assert_said("the fake store has no unique keys");
+    assert_error_contains("the fake store has no unique keys");
     item.unique = jobq__slice_text(NULL);
     item.priority = 5;
     assert_code(jobq__store_push(&store, &item, 1), JOBQ_EUNSUPPORTED);
-    assert_said("the fake store has no priorities");
+    assert_error_contains("the fake store has no priorities");
     assert_int_equal(seen.pushes, 0);
     item.priority = 0;
     assert_ok(jobq__store_push(&store, &item, 1));
@@ -429,7 +429,7 @@ static void test_rejects_invalid_driver_tables(void **state)
     bad = fake;
     bad.update_dead = NULL;
     assert_code(jobq__driver_check(&bad), JOBQ_EUNSUPPORTED);
-    assert_said("lacks a required operation");
+    assert_error_contains("lacks a required operation");
     bad = fake;
     bad.open = NULL;
     assert_code(jobq__driver_check(&bad), JOBQ_EUNSUPPORTED);
@@ -439,7 +439,7 @@ static void test_rejects_invalid_driver_tables(void **state)
     bad = fake;
     bad.options = NULL;
     assert_code(jobq__driver_check(&bad), JOBQ_EUNSUPPORTED);
-    assert_said("does not say its options");
+    assert_error_contains("does not say its options");
 }
 
 static void test_arguments(void **state)
@@ -451,7 +451,7 @@ static void test_arguments(void **state)
     (void)state;
     x.lease_ms = 0;
     assert_code(jobq__store_exchange(&store, &x), JOBQ_EINVAL);
-    assert_said("lease");
+    assert_error_contains("lease");
     assert_code(jobq__store_renew(&store, &r), JOBQ_EINVAL);
     assert_code(jobq__store_list(&store, &l), JOBQ_EINVAL);
     assert_int_equal(seen.opened, 0);

@@ -25,7 +25,7 @@ static void expect_refusal(const char *dsn, const char *expected_error)
     jobq__store *store = NULL;
 
     assert_code(jobq__store_new(dsn, NULL, &store), JOBQ_ECONF);
-    assert_said(expected_error);
+    assert_error_contains(expected_error);
     assert_false(jobq_error_is_retryable(jobq_error_last()));
     assert_null(strstr(jobq_error_message(jobq_error_last()), "hunter2"));
     assert_null(store);
@@ -63,8 +63,8 @@ static void test_absent_drivers(void **state)
         snprintf(expected_error, sizeof(expected_error), "the %s driver is not part of this build",
                  known[i].name);
         expect_refusal(known[i].dsn, expected_error);
-        assert_said(known[i].packages);
-        assert_said("memory)"); /* the error lists the available drivers */
+        assert_error_contains(known[i].packages);
+        assert_error_contains("memory)"); /* the error lists the available drivers */
     }
 }
 

@@ -214,8 +214,8 @@ static void test_refused(void **state)
         jobq__header h = {.tries = 42};
 
         assert_code(read_text(refused[i].bytes, refused[i].n, &h), JOBQ_EPAYLOAD);
-        assert_said("job header is malformed: ");
-        assert_said(refused[i].expected_error);
+        assert_error_contains("job header is malformed: ");
+        assert_error_contains(refused[i].expected_error);
         assert_int_equal(h.tries, 42);
     }
 }
@@ -228,7 +228,7 @@ static void test_newer_version(void **state)
 
     (void)state;
     assert_code(READ("\2j\xc1", &h), JOBQ_EUNSUPPORTED);
-    assert_said("protocol version 2");
+    assert_error_contains("protocol version 2");
     assert_int_equal(h.format, JOBQ_FORMAT_JSON);
     assert_int_equal(h.tries, 42);
     assert_code(READ("\xff", &h), JOBQ_EUNSUPPORTED);

@@ -118,11 +118,11 @@ static void test_unreadable(void **state)
             ;
         assert_code(rc, JOBQ_EPAYLOAD);
         assert_int_equal(jobq_reader_problem(r), unreadable[i].problem);
-        assert_said(unreadable[i].expected_error);
+        assert_error_contains(unreadable[i].expected_error);
         assert_code(jobq_reader_next(r, &t), JOBQ_EPAYLOAD);
-        assert_said(unreadable[i].expected_error);
+        assert_error_contains(unreadable[i].expected_error);
         assert_code(jobq_payload_check(JOBQ_FORMAT_MSGPACK, body.p, body.n), JOBQ_EPAYLOAD);
-        assert_said(unreadable[i].expected_error);
+        assert_error_contains(unreadable[i].expected_error);
     }
     jobq_reader_free(r);
     jobq_reader_free(NULL);

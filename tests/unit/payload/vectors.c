@@ -255,7 +255,7 @@ static void check_bad(vectors *v)
 
     assert_code(body_tokens(&tokens, JOBQ_FORMAT_MSGPACK, v->bytes.p, v->bytes.n, &problem),
                 JOBQ_EPAYLOAD);
-    assert_said("at byte ");
+    assert_error_contains("at byte ");
     snprintf(wanted, sizeof(wanted), "\"%s\"", kinds[problem]);
     if (v->value.n != strlen(wanted) || memcmp(v->value.p, wanted, v->value.n) != 0)
         print_error("%.40s: refused as %s, wanted %s\n", v->name, wanted,

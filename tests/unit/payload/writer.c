@@ -125,16 +125,16 @@ static void test_counting(void **state)
 
     (void)state;
     assert_code(jobq_writer_finish(w, &p, &n), JOBQ_EPAYLOAD);
-    assert_said("no value was written");
+    assert_error_contains("no value was written");
     assert_ok(jobq_writer_map(w, 1));
     assert_ok(jobq_writer_str(w, "a", 1));
     assert_code(jobq_writer_finish(w, &p, &n), JOBQ_EPAYLOAD);
-    assert_said("values are missing (1 ");
+    assert_error_contains("values are missing (1 ");
     assert_int_equal(n, 77);
     assert_ok(jobq_writer_list(w, 0)); /* an error from finish is not sticky */
     assert_bytes(w, "81a16190");
     assert_code(jobq_writer_nil(w), JOBQ_EPAYLOAD);
-    assert_said("second value");
+    assert_error_contains("second value");
     jobq_writer_reset(w);
     assert_ok(jobq_writer_list(w, 2));
     assert_ok(jobq_writer_list(w, 1));
@@ -240,11 +240,11 @@ static void test_refusals(void **state)
     for (size_t i = 0; i < sizeof(refusals) / sizeof(refusals[0]); i++) {
         jobq_writer_reset(w);
         assert_code(refusals[i].call(w), refusals[i].code);
-        assert_said(refusals[i].expected_error);
+        assert_error_contains(refusals[i].expected_error);
         assert_code(jobq_writer_int(w, 1), refusals[i].code);
-        assert_said(refusals[i].expected_error);
+        assert_error_contains(refusals[i].expected_error);
         assert_code(jobq_writer_finish(w, &p, &n), refusals[i].code);
-        assert_said(refusals[i].expected_error);
+        assert_error_contains(refusals[i].expected_error);
     }
     jobq_writer_reset(w);
     assert_ok(jobq_writer_nil(w));

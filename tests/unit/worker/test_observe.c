@@ -430,7 +430,7 @@ static void bad_path(void **state)
     (void)state;
     assert_ok(jobq_conf_set(worker.run_conf, "output", "/nowhere/at/all", 15));
     assert_code(jobq__logger_new(&worker, &o), JOBQ_EINVAL);
-    assert_said("/nowhere/at/all");
+    assert_error_contains("/nowhere/at/all");
     jobq_conf_free(worker.run_conf);
 }
 

@@ -54,7 +54,7 @@ static void test_handlers(void **state)
     assert_ok(jobq_worker_handle(f->worker, "a", 1, 2, NULL));
     assert_ok(jobq_worker_handle(f->worker, "ab", 2, 1, NULL));
     assert_code(jobq_worker_handle(f->worker, "a", 1, 2, NULL), JOBQ_EINVAL);
-    assert_said("a handler for \"a\" version 2 is registered already");
+    assert_error_contains("a handler for \"a\" version 2 is registered already");
     assert_code(jobq_worker_handle(f->worker, "b", 1, 0, NULL), JOBQ_EINVAL);
     assert_code(jobq_worker_handle(f->worker, "", 0, 1, NULL), JOBQ_EINVAL);
     assert_code(jobq_worker_handle(f->worker, "b", 1, 1, wrong), JOBQ_EINVAL);
@@ -94,7 +94,7 @@ static void test_memory_is_inline(void **state)
     assert_ok(jobq__worker_prepare(f->worker, NULL, 0, NULL));
     assert_int_equal(f->worker->run_conf->s.processes, 0);
     assert_code(jobq__worker_prepare(f->worker, NULL, 0, two), JOBQ_EINVAL);
-    assert_said("processes must be 0");
+    assert_error_contains("processes must be 0");
     jobq_conf_free(two);
 }
 
@@ -168,7 +168,7 @@ static void test_listen(void **state)
 
     assert_ok(jobq_worker_listen(f->worker, "job.crashed"));
     assert_code(jobq_worker_listen(f->worker, "job.krashed"), JOBQ_EINVAL);
-    assert_said("job.krashed");
+    assert_error_contains("job.krashed");
 }
 
 /* Rule L2: creating a worker reads the restart generation, but succeeds even if the store is
