@@ -15,49 +15,49 @@ markdown_extensions:
 nav:
   - Overview: index.md
   - Getting started:
-      - PHP in two minutes: start/php.md
-      - Python in two minutes: start/python.md
-      - C in two minutes: start/c.md
-      - Concepts: concepts.md
-      - Guarantees: guarantees.md
-      - Coming from another queue: coming-from.md
+      - PHP in two minutes: getting-started/php.md
+      - Python in two minutes: getting-started/python.md
+      - C in two minutes: getting-started/c.md
+      - Concepts: getting-started/concepts.md
+      - Guarantees: getting-started/guarantees.md
+      - Coming from another queue: getting-started/coming-from.md
       - Building the PHP extension: install-php.md
       - Building the Python package: install-python.md
       - All pages: contents.md
   - Guides:
-      - PHP: php.md
-      - Python: python.md
+      - PHP: guides/php.md
+      - Python: guides/python.md
       - Laravel: laravel.md
       - Composer: composer.md
-      - Command line: console.md
-      - Forking: forking.md
-      - Making a job take effect once: exactly-once.md
+      - Command line: guides/command-line.md
+      - Forking: guides/forking.md
+      - Making a job take effect once: guides/exactly-once.md
   - Operations:
-      - Deployment: deploy.md
-      - Troubleshooting: trouble.md
-      - Worker output: output.md
-      - Failover and outages: failover.md
-      - SQLite: stores/sqlite.md
-      - Redis: stores/redis.md
-      - PostgreSQL: stores/postgresql.md
-      - MariaDB and MySQL: stores/mariadb.md
+      - Deployment: operations/deployment.md
+      - Troubleshooting: operations/troubleshooting.md
+      - Worker output: operations/logging.md
+      - Failover and outages: operations/failover.md
+      - SQLite: operations/sqlite.md
+      - Redis: operations/redis.md
+      - PostgreSQL: operations/postgresql.md
+      - MariaDB and MySQL: operations/mariadb.md
       - Security: security.md
   - Reference:
-      - Glossary: glossary.md
-      - Commands: commands.md
-      - Options: configuration.md
-      - DSNs: dsn.md
-      - Errors: errors.md
-      - Job states: job-states.md
-      - Payloads: payload.md
-      - Behaviour: behaviour.md
+      - Glossary: reference/glossary.md
+      - Commands: reference/commands.md
+      - Options: reference/configuration.md
+      - DSNs: reference/dsn.md
+      - Errors: reference/errors.md
+      - Job states: reference/job-states.md
+      - Payloads: reference/payload.md
+      - Behaviour: reference/behaviour.md
       - PHP API: reference/php.md
       - Python API: reference/python.md
       - C API: reference/c.md
       - Changelog: changelog.md
   - Internals:
-      - Architecture: architecture.md
-      - Mechanisms: mechanisms.md
-      - Writing a driver: driver-contract.md
-      - Failure cases: cases.md
-      - Performance: performance.md
+      - Architecture: internals/architecture.md
+      - Mechanisms: internals/mechanisms.md
+      - Writing a driver: internals/driver-contract.md
+      - Failure cases: internals/cases.md
+      - Performance: internals/performance.md

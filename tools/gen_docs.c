@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Prints doc/configuration.md ("configuration") or doc/errors.md ("errors") from the tables that
+ * Prints doc/reference/configuration.md ("configuration") or doc/reference/errors.md ("errors") from the tables that
  * the library itself uses. Run by tools/gen-docs.
  */
 #include <jobqueue/conf.h>

@@ -3,7 +3,7 @@
  *
  * Part of tools/gen-arginfo. Expands `mixed ...$options` in the class stubs into one parameter per option, so that IDEs
  * can complete the names and PHPStan and Psalm can reject unknown ones. Names, types and descriptions come from
- * doc/configuration.md, which tools/gen-docs generates from the library's option table.
+ * doc/reference/configuration.md, which tools/gen-docs generates from the library's option table.
  */
 
 /* Not in the option table, because a guard is not a scalar. */

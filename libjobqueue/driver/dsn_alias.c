@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Translates the DSNs of frameworks and hosting providers, so that DATABASE_URL and REDIS_URL work
- * unchanged. doc/dsn.md lists the aliases.
+ * unchanged. doc/reference/dsn.md lists the aliases.
  *
  * TLS parameters fail closed: a mode without an equivalent becomes the next stricter one, and
  * unknown values and contradictions are errors.

@@ -58,7 +58,7 @@ final class Queue
      * Returns the SQL and parameters that push this job inside your own transaction (PostgreSQL, MariaDB, MySQL, SQLite).
      * The statement returns one row: id, and result (stored, held, replaced, full or duplicate). For held, id names the job
      * that has the unique key or idempotent id. On MariaDB and MySQL with binary logging, the statement can be a CALL,
-     * after which PDO needs closeCursor() (see doc/stores/mariadb.md).
+     * after which PDO needs closeCursor() (see doc/operations/mariadb.md).
      *
      * @phpstan-param array<string, string> $context
      * @phpstan-param int|float|non-empty-list<int|float>|string|null $backoff

@@ -14,7 +14,7 @@ namespace JobQueue;
 final class Worker
 {
     /**
-     * @param mixed $options worker options by name: processes, tries, timeout, backoff, lease, memory ... (doc/configuration.md)
+     * @param mixed $options worker options by name: processes, tries, timeout, backoff, lease, memory ... (doc/reference/configuration.md)
      * @throws \ValueError an option that is unknown, misplaced or out of its range
      */
     public function __construct(Queue $queue, mixed ...$options) {}
@@ -56,7 +56,7 @@ final class Worker
     public function middleware(callable ...$middleware): static {}
 
     /**
-     * Adds an event listener. The events are listed in doc/behaviour.md.
+     * Adds an event listener. The events are listed in doc/reference/behaviour.md.
      *
      * @phpstan-param callable(Event): mixed $listener
      * @throws \ValueError the event is unknown

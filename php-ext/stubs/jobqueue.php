@@ -77,7 +77,7 @@ final class Console
 
 /**
  * The argument passed to listeners. $job is set for job events, and $data holds event-specific
- * values. The events are listed in doc/behaviour.md.
+ * values. The events are listed in doc/reference/behaviour.md.
  *
  * @strict-properties
  * @not-serializable
@@ -470,7 +470,7 @@ final class Queue
      * Returns the SQL and parameters that push this job inside your own transaction (PostgreSQL, MariaDB, MySQL, SQLite).
      * The statement returns one row: id, and result (stored, held, replaced, full or duplicate). For held, id names the job
      * that has the unique key or idempotent id. On MariaDB and MySQL with binary logging, the statement can be a CALL,
-     * after which PDO needs closeCursor() (see doc/stores/mariadb.md).
+     * after which PDO needs closeCursor() (see doc/operations/mariadb.md).
      *
      * @phpstan-param array<string, string> $context
      * @phpstan-param int|float|non-empty-list<int|float>|string|null $backoff
@@ -833,7 +833,7 @@ final class Worker
     public function middleware(callable ...$middleware): static {}
 
     /**
-     * Adds an event listener. The events are listed in doc/behaviour.md.
+     * Adds an event listener. The events are listed in doc/reference/behaviour.md.
      *
      * @phpstan-param callable(Event): mixed $listener
      * @throws \ValueError the event is unknown

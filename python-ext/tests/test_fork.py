@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""What a child inherits from the application, and what runs when it exits (doc/forking.md)."""
+"""What a child inherits from the application, and what runs when it exits (doc/guides/forking.md)."""
 from __future__ import annotations
 
 import os

@@ -2,7 +2,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * jobqueue:work against queue:work with Laravel's own driver, on the same server and in the same skeleton application.
- * doc/performance.md describes the rows.
+ * doc/internals/performance.md describes the rows.
  */
 final class Laravel extends Lab
 {

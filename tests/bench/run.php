@@ -2,7 +2,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * ./dev bench [STORE...]: the product beside a bare C loop of the same promise, in one run on one machine; the targets
- * stand in TARGETS. `--json` prints everything as JSON, `--write` puts the tables into doc/performance.md with the
+ * stand in TARGETS. `--json` prints everything as JSON, `--write` puts the tables into doc/internals/performance.md with the
  * reasons of reasons.php below what is not met, `--quick` takes a tenth of the jobs (for trying, not for figures).
  * `--against=TREE` compares with the build of another tree instead (./dev build was run there).
  * `./dev bench GROUP [STORE...]` runs only one of GROUPS.
@@ -193,7 +193,7 @@ function reasons(string $store, array $rows): string
     return $text === '' ? '' : "\n$text";
 }
 
-/* Puts the text between the marks of that store in doc/performance.md. */
+/* Puts the text between the marks of that store in doc/internals/performance.md. */
 function write_document(string $path, string $store, string $text): void
 {
     $document = file_get_contents($path);
@@ -289,7 +289,7 @@ function report(string $build, string $name, array $options, array $groups): arr
     if (!array_key_exists('--json', $options))
         printf("%s%s\n\n%s\n", about($result), $quick ? '; --quick: a tenth of the jobs, no figures to keep' : '', table($result['figures']));
     if (array_key_exists('--write', $options))
-        write_document(dirname(__DIR__, 2) . '/doc/performance.md', $name,
+        write_document(dirname(__DIR__, 2) . '/doc/internals/performance.md', $name,
             about($result) . ".\n\n" . markdown($result['figures']) . reasons($name, $result['figures']));
     return $result;
 }

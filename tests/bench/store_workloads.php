@@ -1,7 +1,7 @@
 <?php
 /* SPDX-License-Identifier: MIT
  *
- * Store workloads: planner statistics, old data, many workers and web requests. doc/performance.md describes each row.
+ * Store workloads: planner statistics, old data, many workers and web requests. doc/internals/performance.md describes each row.
  */
 final class StoreWorkloads extends Lab
 {

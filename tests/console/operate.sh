@@ -262,10 +262,10 @@ fi
 # ---- what the documentation names -------------------------------------------------------------------------
 
 # The right column of the tables of coming-from.md: each option of ours that it names is one.
-if [ -e "$source_folder/doc/coming-from.md" ]; then
+if [ -e "$source_folder/doc/getting-started/coming-from.md" ]; then
     for name in $("$bin" help | sed -n '/^Commands/,/^$/s/^  \([a-z]*\) .*/\1/p'); do "$bin" help "$name"; done |
         grep -oE '^  --[a-z-]+' | tr -d ' ' | sort -u >known
-    awk -F'|' '/^\|/ { print $3 }' "$source_folder/doc/coming-from.md" | grep -oE -e '--[a-z][a-z-]+' | sort -u >named
+    awk -F'|' '/^\|/ { print $3 }' "$source_folder/doc/getting-started/coming-from.md" | grep -oE -e '--[a-z][a-z-]+' | sort -u >named
     run version
     report "$([ -s named ] && [ -z "$(comm -23 named known)" ] && echo 1)" 'coming-from.md names only options that exist' "$(comm -23 named known)"
 fi

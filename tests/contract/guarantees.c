@@ -183,7 +183,7 @@ void test_b6_replaced_is_not_taken_back(void **state)
     assert_int_equal(settle_op("w2", got.first, JOBQ_OP_DONE), 0);
 }
 
-/* Job headers (see doc/payload.md). The first retains the id for 30 s and is tracked. The second
+/* Job headers (see doc/reference/payload.md). The first retains the id for 30 s and is tracked. The second
  * retains it for 20 s, is untracked and allows five tries. */
 #define REMEMBERED(ms) "\xa1i\xd3\0\0\0\0\0\0" ms "\xa1k"
 static const char tracked[] = "\1m\x82" REMEMBERED("\x75\x30") "\xc3";

@@ -392,7 +392,7 @@ static void test_schemas_side_by_side(void **state)
     jobq__store_free(other);
 }
 
-/* The privileges listed in doc/stores/postgresql.md are sufficient. Lacking them is a fatal
+/* The privileges listed in doc/operations/postgresql.md are sufficient. Lacking them is a fatal
  * error. */
 static void test_required_privileges(void **state)
 {

@@ -16,7 +16,7 @@ from servers import OWN_SESSION
 
 HERE = Path(__file__).resolve().parent
 LOGS = HERE.parents[1] / "build/logs/failover"
-PAGE = HERE.parents[1] / "doc/failover.md"
+PAGE = HERE.parents[1] / "doc/operations/failover.md"
 TABLE_BEGIN, TABLE_END = "<!-- results: begin -->\n", "<!-- results: end -->\n"
 START_INTERVAL_SECONDS = 6  # starting servers is the only part that needs much CPU
 TIMEOUT_SECONDS = 360
@@ -61,7 +61,7 @@ def parse_arguments():
     names = [scenario.name for scenario in SCENARIOS]
     parser = argparse.ArgumentParser(prog="./dev failover", description=__doc__)
     parser.add_argument("names", nargs="*", metavar="SCENARIO", help=", ".join(names))
-    parser.add_argument("--write", action="store_true", help="update the table in doc/failover.md")
+    parser.add_argument("--write", action="store_true", help="update the table in doc/operations/failover.md")
     arguments = parser.parse_args()
     for name in arguments.names:
         if name not in names:

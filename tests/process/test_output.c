@@ -501,7 +501,7 @@ static const char *field_of(const char *line, const char *key)
     return value;
 }
 
-/* Every event has the fields that doc/output.md says it has. */
+/* Every event has the fields that doc/operations/logging.md says it has. */
 static void check_fields(const char *line)
 {
     static const struct {

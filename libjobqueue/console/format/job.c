@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Prints a job as text or as JSON (see doc/console.md for the fields). If the body cannot be
+ * Prints a job as text or as JSON (see doc/guides/command-line.md for the fields). If the body cannot be
  * decoded, the other fields are still printed.
  */
 #include <string.h>

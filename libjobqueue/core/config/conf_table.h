@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The option table, which drives parsing, validation, help and doc/configuration.md.
+ * The option table, which drives parsing, validation, help and doc/reference/configuration.md.
  */
 #ifndef JOBQ_CORE_CONFIG_CONF_TABLE_H
 #define JOBQ_CORE_CONFIG_CONF_TABLE_H

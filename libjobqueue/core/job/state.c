@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The names of the job states. doc/job-states.md describes the transitions.
+ * The names of the job states. doc/reference/job-states.md describes the transitions.
  */
 #include <jobqueue/inspect.h>
 

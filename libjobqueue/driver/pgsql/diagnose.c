@@ -328,7 +328,7 @@ static int report_objects(const pgsql_store *store, const PGresult *res, jobq_di
         return rc;
     return jobq__add_finding(
         e, JOBQ_DIAGNOSE_PROBLEM, "rights",
-        "see doc/stores/postgresql.md (Privileges), or connect as the schema's owner",
+        "see doc/operations/postgresql.md (Privileges), or connect as the schema's owner",
         "this role may not read and write all tables of %s", store->schema);
 }
 

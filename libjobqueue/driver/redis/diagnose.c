@@ -270,7 +270,7 @@ static int check_privileges(server_view *v)
         return rc;
     if (value->type == RDS_ERROR) {
         jobq__redis_reply_error(store, value);
-        return jobq__add_finding(v->e, PROBLEM, "rights", "doc/stores/redis.md says what it needs",
+        return jobq__add_finding(v->e, PROBLEM, "rights", "doc/operations/redis.md says what it needs",
                                  "%s", jobq_error_message(jobq_error_last()));
     }
     if (value->count == 0)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Internal interface of the Redis driver. Jobs are stored in streams, one per queue and priority,
- * each with one consumer group; doc/stores/redis.md lists the keys. Jobs are reserved with a plain
+ * each with one consumer group; doc/operations/redis.md lists the keys. Jobs are reserved with a plain
  * XREADGROUP (the "native read") where possible. Operations that must be atomic are Lua scripts
  * (scripts/). On a Cluster all keys of a queue are in one slot.
  *

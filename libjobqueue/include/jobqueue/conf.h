@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Sets of named options. doc/configuration.md lists the type, range, default and scope of each
+ * Sets of named options. doc/reference/configuration.md lists the type, range, default and scope of each
  * option.
  */
 #ifndef JOBQUEUE_CONF_H

@@ -34,7 +34,7 @@ typedef struct {
 } jobq_console;
 
 /* Runs the command in `argv`, where argv[0] is the program name. Writes to stdout and stderr and
- * returns the exit code (see doc/console.md). Does not return in a worker's child process.
+ * returns the exit code (see doc/guides/command-line.md). Does not return in a worker's child process.
  * @since 0.1 */
 JOBQ_API int jobq_console_main(const jobq_console *console, int argc, char *const *argv);
 

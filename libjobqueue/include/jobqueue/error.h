@@ -12,7 +12,7 @@
 
 JOBQ_BEGIN_DECLS
 
-/* Columns: constant, value, stable name, description for doc/errors.md. Unused values are
+/* Columns: constant, value, stable name, description for doc/reference/errors.md. Unused values are
  * reserved. */
 #define JOBQ_ERROR_LIST(X)                                                                         \
     X(JOBQ_EINVAL, -1, "invalid_argument", "a value is of the wrong form or out of its range")     \

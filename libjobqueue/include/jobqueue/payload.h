@@ -2,7 +2,7 @@
  *
  * A streaming writer and reader for payloads. The writer produces MessagePack in its shortest
  * encoding. The reader also accepts JSON, which external producers such as SQL statements use. See
- * doc/payload.md.
+ * doc/reference/payload.md.
  */
 #ifndef JOBQUEUE_PAYLOAD_H
 #define JOBQUEUE_PAYLOAD_H
@@ -109,7 +109,7 @@ JOBQ_API jobq_problem jobq_reader_problem(const jobq_reader *r);
 /* Validates a body encoded in `format`. Returns 0, JOBQ_EPAYLOAD or JOBQ_ENOMEM. */
 JOBQ_API int jobq_payload_check(int format, const void *p, size_t n);
 
-/* ---- JSON conversion (see doc/payload.md) ---------------------------------------------------- */
+/* ---- JSON conversion (see doc/reference/payload.md) ---------------------------------------------------- */
 
 /* Converts a body to NUL-terminated JSON. Free *text_out with jobq_text_free. Returns 0 or an error
  * code. */

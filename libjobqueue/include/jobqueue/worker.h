@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * The worker, which runs as a pool (master, dispatcher and children) or inline in the calling
- * process. See doc/architecture.md. A language binding runs its handlers in this loop:
+ * process. See doc/internals/architecture.md. A language binding runs its handlers in this loop:
  *
  *     role = jobq_worker_start(worker, queues, n, NULL, &code);
  *     if (role == JOBQ_ROLE_MASTER) return code;             // the pool has exited
@@ -128,7 +128,7 @@ enum {
  *     JOBQ_ROLE_INLINE  in the calling process, if the option `processes` is 0
  *
  * After an error, nothing was started. JOBQ_EUNSUPPORTED means that the process has a database
- * connection open that children cannot share (see doc/forking.md). */
+ * connection open that children cannot share (see doc/guides/forking.md). */
 JOBQ_API int jobq_worker_start(jobq_worker *worker, const char *const *queues, size_t count,
                                const jobq_conf *over, int *code_out);
 /* Waits for the next step and returns its JOBQ_STEP_*. Sets *job_out for JOB and HOOK, and

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * JSON log format, with one object per line. doc/output.md lists the fields.
+ * JSON log format, with one object per line. doc/operations/logging.md lists the fields.
  */
 #include <stdio.h>
 #include <string.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * The worker's log: a line per job, a summary per second at high rates, or JSON (see
- * doc/output.md). output.c does the buffering and writing.
+ * doc/operations/logging.md). output.c does the buffering and writing.
  */
 #include "worker/log/logger.h"
 

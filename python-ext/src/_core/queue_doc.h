@@ -19,7 +19,7 @@
     "Queue(dsn=None, **options)\n--\n\n"                                           \
     "A client for a job store, which connects on first use. The DSN defaults to\n" \
     "$JOBQUEUE_DSN, then to sqlite:jobqueue.db. See the connection options in\n"   \
-    "doc/configuration.md."
+    "doc/reference/configuration.md."
 
 #define DOC_PUSH                                                                               \
     "push($self, /, name, payload=None, *, queue=None, delay=None, at=None, priority=None,\n"  \

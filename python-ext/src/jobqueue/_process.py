@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
 """The application's state in a child process: what the child inherits, and what runs at its exit.
 
-See doc/forking.md. Optional libraries are looked up in sys.modules and never imported.
+See doc/guides/forking.md. Optional libraries are looked up in sys.modules and never imported.
 """
 from __future__ import annotations
 

@@ -33,7 +33,7 @@ class _Handler(NamedTuple):
 class Worker:
     """Runs jobs: Worker(queue, tasks=[send_invoice], processes=4).run(["high", "default"]).
 
-    Options are those of doc/configuration.md; run() may override them.
+    Options are those of doc/reference/configuration.md; run() may override them.
     """
 
     def __init__(
@@ -118,7 +118,7 @@ class Worker:
         return self
 
     def on(self, event: str, listener: Listener) -> Worker:
-        """Adds listener(Event) for an event. The events are listed in doc/behaviour.md."""
+        """Adds listener(Event) for an event. The events are listed in doc/reference/behaviour.md."""
         if event == "job.pushed":
             raise ValueError('"job.pushed" is an event of a Queue, not of a Worker')
         if event not in _core.events():

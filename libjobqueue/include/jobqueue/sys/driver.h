@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The interface that a store driver implements. doc/driver-contract.md specifies the guarantees of
+ * The interface that a store driver implements. doc/internals/driver-contract.md specifies the guarantees of
  * each operation, and tests/contract/ verifies them.
  *
  * A driver contains no policy. It does not count tries, and it treats headers and bodies as opaque
@@ -77,7 +77,7 @@ enum {
      * successor counts as delayed and cannot be reserved. It takes over the key atomically when the
      * owner releases it, and then waits for its own due time.
      *
-     * The retention flags of both pushes are preserved (doc/driver-contract.md). */
+     * The retention flags of both pushes are preserved (doc/internals/driver-contract.md). */
     JOBQ_DUPLICATE_REPLACE,
     JOBQ_DUPLICATE_ERROR /* like KEEP, but a tx_statement reports "duplicate" instead of "conflict" */
 };

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Validating the options of push() and encoding them as a job header (doc/payload.md).
+-- Validating the options of push() and encoding them as a job header (doc/reference/payload.md).
 
 -- The subset of MessagePack that headers use.
 CREATE OR REPLACE FUNCTION @.pack_int(n bigint)

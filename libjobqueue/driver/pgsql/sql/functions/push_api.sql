@@ -139,7 +139,7 @@ BEGIN
     id := r.id;
 END $$;
 
--- `result` is stored, held, replaced, full or duplicate. See doc/stores/postgresql.md.
+-- `result` is stored, held, replaced, full or duplicate. See doc/operations/postgresql.md.
 CREATE OR REPLACE FUNCTION @.push(
     queue text, name text, payload jsonb, options jsonb DEFAULT '{}', OUT id text, OUT result text
 ) LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET standard_conforming_strings = on AS $$
