@@ -124,7 +124,7 @@ tests_libreplay_la_SOURCES = tests/fuzz/replay.c
 if HAVE_CMOCKA
 check_LTLIBRARIES += tests/libharness.la
 tests_libharness_la_SOURCES = $(HELPER_C)
-TESTS = $(UNIT_TESTS) $(CONTRACT_TESTS) $(DRIVER_TESTS) $(PROCESS_TESTS) $(CONSOLE_TESTS)
+TESTS = $(UNIT_TESTS) $(CONTRACT_TESTS) $(DRIVER_TESTS) $(INTEGRATION_TESTS) $(CLI_TESTS)
 check_PROGRAMS += $(TESTS)
 endif
 AM_TESTS_ENVIRONMENT = JOBQ_SRCDIR='$(abs_srcdir)' JOBQUEUE_BIN='$(abs_builddir)/jobqueue'; \

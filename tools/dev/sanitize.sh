@@ -76,10 +76,10 @@ run_chaos() {
     local seconds=${1:-60}
     check_seconds chaos "$seconds"
     build_all
-    build_target tests/process/test_chaos
+    build_target tests/integration/test_chaos
     cd "$ROOT" || return
     exec env JOBQ_SRCDIR="$ROOT" JOBQUEUE_BIN="$BUILD/.libs/jobqueue" LD_LIBRARY_PATH="$(library_path)" \
-        JOBQUEUE_CHAOS_SECONDS="$seconds" JOBQUEUE_CHAOS_WORKERS="${JOBQUEUE_CHAOS_WORKERS:-20}" "$BUILD/tests/process/test_chaos"
+        JOBQUEUE_CHAOS_SECONDS="$seconds" JOBQUEUE_CHAOS_WORKERS="${JOBQUEUE_CHAOS_WORKERS:-20}" "$BUILD/tests/integration/test_chaos"
 }
 
 run_fuzz() {

@@ -44,6 +44,8 @@ servers_for_tests() {
     for driver in $(built_drivers); do
         name=${SERVER_OF[$driver]:-}
         [ -n "$name" ] || continue
+        # The caller may provide a running server, such as one from ./dev up.
+        [ -z "$(printenv "JOBQUEUE_TEST_${name^^}")" ] || continue
         folder=$(mktemp -d)
         dsn=$("$ROOT/tools/server" start "$name" "$folder" --owner $$) || die "$name does not start"
         TEST_SERVERS+=("$folder")

@@ -2,14 +2,14 @@
 # The suites of ./dev test. A suite is a function that prints TAP; its log is build/logs/SUITE.log.
 # shellcheck shell=bash
 
-SUITES=(tools docs unit contract process console fuzz install package phpt python interop fpm laravel examples)
+SUITES=(tools docs unit contract integration cli fuzz install package phpt python interop fpm laravel examples)
 
 # The number of suites to run in parallel. They mostly wait for signals, leases or servers. Suites that compile or run
 # tools have lower priority than timing-sensitive ones.
 AT_ONCE=${JOBQUEUE_TEST_AT_ONCE:-2}
 PATIENT=' package docs install tools laravel examples '
 # The slowest suites, programs and scripts, ordered by their last measured duration. These start first.
-LONG='process package python contract phpt console
+LONG='integration package python contract phpt cli
     test_stores test_cuts test_control test_hooks test_last_tries test_clock test_kill test_outage test_seats test_rules
     test_mysql test_pgsql test_redis test_redis_cluster test_pgsql_guarantees
     source.sh docs.sh php.sh python.sh missing.sh
@@ -196,11 +196,11 @@ suite_contract() {
     side_by_side 3 run_program $programs
 }
 # shellcheck disable=SC2046 # word splitting is intended
-suite_process() { side_by_side 4 run_program $(words PROCESS_TESTS); }
+suite_integration() { side_by_side 4 run_program $(words INTEGRATION_TESTS); }
 
-suite_console() {
-    programs CONSOLE_TESTS
-    side_by_side 3 tap_script "$ROOT"/tests/console/*.sh
+suite_cli() {
+    programs CLI_TESTS
+    side_by_side 3 tap_script "$ROOT"/tests/cli/*.sh
 }
 
 suite_fuzz() {

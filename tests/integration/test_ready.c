@@ -3,7 +3,7 @@
  * Readiness (rule G5): `ready_file` exists exactly while the worker is ready.
  */
 #include "harness/stores.h"
-#include "process/pool.h"
+#include "integration/pool.h"
 
 #include <sys/inotify.h>
 

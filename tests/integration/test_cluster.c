@@ -3,7 +3,7 @@
  * A worker on Redis Cluster during slot migration and node failure (rules C5, D6, K2; case B143).
  */
 #include "harness/cluster.h"
-#include "process/pool.h"
+#include "integration/pool.h"
 
 #include <poll.h>
 

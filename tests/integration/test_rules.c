@@ -4,7 +4,7 @@
  * A7, A9, B2, C4, C5, D1, D3, D4, E1-E3, F2-F5, G1, I2, J1, N3).
  */
 #include "harness/stores.h"
-#include "process/pool.h"
+#include "integration/pool.h"
 
 #include "core/queue.h"
 #include "util/clock.h"

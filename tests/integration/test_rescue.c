@@ -5,7 +5,7 @@
  * so these tests suspend the worker and leave the server alone.
  */
 #include "harness/stores.h"
-#include "process/pool.h"
+#include "integration/pool.h"
 
 #include <pthread.h>
 #include <sqlite3.h>

@@ -6,7 +6,7 @@
  */
 #include "harness/proxy.h"
 #include "harness/stores.h"
-#include "process/pool.h"
+#include "integration/pool.h"
 
 #include <time.h>
 

@@ -4,8 +4,8 @@
  * producers that are killed at random.
  */
 #include "harness/stores.h"
-#include "process/crowd.h"
-#include "process/own.h"
+#include "integration/crowd.h"
+#include "integration/own.h"
 
 enum { PRODUCERS = 4, ROUNDS = 15 };
 

@@ -12,8 +12,8 @@
  * number of workers and JOBQUEUE_TEST_SEED the random seed.
  */
 #include "harness/stores.h"
-#include "process/crowd.h"
-#include "process/pool.h"
+#include "integration/crowd.h"
+#include "integration/pool.h"
 
 #include <sys/wait.h>
 #include <time.h>

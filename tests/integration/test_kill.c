@@ -5,7 +5,7 @@
  * B074).
  */
 #include "harness/stores.h"
-#include "process/pool.h"
+#include "integration/pool.h"
 
 #include "util/clock.h"
 

@@ -3,7 +3,7 @@
  * Signals (rules H1, H2, H3; cases B083, B085).
  */
 #include "harness/stores.h"
-#include "process/pool.h"
+#include "integration/pool.h"
 
 #include <sys/wait.h>
 

@@ -5,7 +5,7 @@
  * job.
  */
 #include "harness/stores.h"
-#include "process/pool.h"
+#include "integration/pool.h"
 
 #include <sys/wait.h>
 

@@ -3,7 +3,7 @@
  * A locked or broken SQLite store (rules K1, K2, D6, J1), and the scheduling of prefetched jobs
  * when a child is idle (C5) or the worker is paused (H2).
  */
-#include "process/pool.h"
+#include "integration/pool.h"
 
 #include <sqlite3.h>
 

@@ -2,7 +2,7 @@
  *
  * See crowd.h.
  */
-#include "process/crowd.h"
+#include "integration/crowd.h"
 
 #include <sys/prctl.h>
 #include <sys/wait.h>

@@ -3,7 +3,7 @@
  * Clock skew between hosts: only the store's clock matters (rules B9, C10, C12, E3, N3).
  */
 #include "harness/stores.h"
-#include "process/pool.h"
+#include "integration/pool.h"
 
 #include "util/clock.h"
 

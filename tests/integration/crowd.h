@@ -6,7 +6,7 @@
 #ifndef JOBQ_TESTS_PROCESS_CROWD_H
 #define JOBQ_TESTS_PROCESS_CROWD_H
 
-#include "process/pool.h"
+#include "integration/pool.h"
 
 enum { CROWD_MAX = 16 };
 typedef struct {

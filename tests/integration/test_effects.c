@@ -5,8 +5,8 @@
  */
 #include "harness/proxy.h"
 #include "harness/stores.h"
-#include "process/crowd.h"
-#include "process/own.h"
+#include "integration/crowd.h"
+#include "integration/own.h"
 
 #include <sys/socket.h>
 

@@ -4,7 +4,7 @@
  * concurrency slot is in doubt when a whole worker dies.
  */
 #include "harness/stores.h"
-#include "process/crowd.h"
+#include "integration/crowd.h"
 
 static int set_up(void **state)
 {

@@ -3,7 +3,7 @@
  * systemd notifications (rule G5): READY when the worker accepts jobs, WATCHDOG while it runs and
  * STOPPING at the first stop request. All must come from the main process.
  */
-#include "process/pool.h"
+#include "integration/pool.h"
 
 #include <stddef.h>
 #include <sys/socket.h>

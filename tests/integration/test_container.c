@@ -2,7 +2,7 @@
  *
  * A worker in a container: running as PID 1 (case B085) and the OOM killer (case B056).
  */
-#include "process/pool.h"
+#include "integration/pool.h"
 
 #include <dirent.h>
 #include <sched.h>

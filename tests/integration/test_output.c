@@ -3,7 +3,7 @@
  * Handler output (rules D7, G4; case B149). Lines stay intact and in order, and survive a kill. An
  * unwritable destination neither fails handlers nor blocks the worker.
  */
-#include "process/pool.h"
+#include "integration/pool.h"
 
 #include <fcntl.h>
 #include <poll.h>

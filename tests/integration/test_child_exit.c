@@ -2,7 +2,7 @@
  *
  * The exit of a child in a C program (rule K7).
  */
-#include "process/pool.h"
+#include "integration/pool.h"
 
 static FILE *buffered;
 

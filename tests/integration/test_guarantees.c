@@ -4,7 +4,7 @@
  * (rules B4 to B6, N1, N5).
  */
 #include "harness/stores.h"
-#include "process/crowd.h"
+#include "integration/crowd.h"
 
 #include <fcntl.h>
 #include <sys/file.h>

@@ -2,7 +2,7 @@
  *
  * See own.h. A client library is used only if the corresponding driver is built.
  */
-#include "process/own.h"
+#include "integration/own.h"
 
 #include <sqlite3.h>
 #include <stdio.h>

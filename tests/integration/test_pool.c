@@ -3,7 +3,7 @@
  * Basic pool behaviour: each job runs once, stop limits are exact, and children are recycled.
  */
 #include "harness/stores.h"
-#include "process/pool.h"
+#include "integration/pool.h"
 
 #include <fcntl.h>
 

@@ -2,7 +2,7 @@
  *
  * See pool.h. The handlers at the top run in children of the worker, the rest in the test.
  */
-#include "process/pool.h"
+#include "integration/pool.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -4,7 +4,7 @@
  * API the way an event loop would.
  */
 #include "harness/stores.h"
-#include "process/pool.h"
+#include "integration/pool.h"
 
 #include <poll.h>
 

@@ -4,7 +4,7 @@
  * G5).
  */
 #include "harness/stores.h"
-#include "process/pool.h"
+#include "integration/pool.h"
 
 #include "util/clock.h"
 

@@ -3,7 +3,7 @@
  * Enforcement of job timeouts (rules I1, I2; cases B050, B074, B078).
  */
 #include "harness/stores.h"
-#include "process/pool.h"
+#include "integration/pool.h"
 
 #include "util/clock.h"
 
