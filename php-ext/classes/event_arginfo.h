@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 6ae2bd78625eec60c00dc8f736b82fd9884b0634 */
+ * Stub hash: a563103a53ae2d9ceb5ffb8eba7453d870aff3b9 */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Event___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()

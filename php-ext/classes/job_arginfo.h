@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: ab5bb01fba0daca81728e1c7f4466e613247a88b */
+ * Stub hash: fc7c7de9f57d189d0903f6adee60e9f9b0f1cbe9 */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Job___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()

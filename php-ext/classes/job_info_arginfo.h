@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 56a55313e5a6456c93d24ce35c7afd2624d4b5f5 */
+ * Stub hash: 64841dbd0753955a7009e3abcc45d57822cc3019 */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_JobInfo___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()

@@ -3361,7 +3361,7 @@ const rds_script jobq__redis_scripts[RDS_SCRIPTS] = {
      "call('PERSIST', key)\n"
      "return {now, held, taken and 1 or 0, 1}\n"},
     [RDS_SCRIPT_RESCUE] =
-    {"rescue", "0e0dd8f93abca6b3cd382122274d1daa4bd3d230", 4424,
+    {"rescue", "bc78eee393f163fd19fa7129e7993794f102b80b", 4424,
      "local call = redis.call\n"
      "local GROUP, BACK, TAKEN = 'workers', 'back', 'taken'\n"
      "local function try(...)\n"
