@@ -138,7 +138,7 @@ static const struct {
     {JOBQ_ELEASE, "LeaseLost", "LeaseLost"},
     {JOBQ_ELIMIT, "PayloadException (path)", "PayloadError (path)"},
     {JOBQ_EFULL, "QueueFull (queue)", "QueueFull (queue)"},
-    {JOBQ_EGUARD, "GuardRefused", "GuardRefused"},
+    {JOBQ_EGUARD, "GuardFailed", "GuardFailed"},
     {JOBQ_EPAYLOAD, "PayloadException (path)", "PayloadError (path)"},
     {JOBQ_EUNKNOWN, "OutcomeUnknown (id)", "OutcomeUnknown (id)"},
     {JOBQ_EPENDING, "WaitTimeout (id)", "WaitTimeout (id)"},

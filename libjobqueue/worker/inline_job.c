@@ -123,8 +123,8 @@ int64_t jobq__inline_lease(const jobq__scheduler *scheduler, const jobq__policy 
 
 static void keep_job_error(jobq__inflight *inflight, const jobq_job *job)
 {
-    if (!jobq__job_error_is_empty(&job->fault))
-        jobq__delivery_set_error(inflight, &job->fault);
+    if (!jobq__job_error_is_empty(&job->job_error))
+        jobq__delivery_set_error(inflight, &job->job_error);
 }
 
 /* Counts as a stop request, so that the worker does not wait forever for a store that the job's own

@@ -181,10 +181,10 @@ void jobq__logger_starting(jobq__logger *o);              /* "Worker ID watching
 void jobq__logger_processing(jobq__logger *o, const jobq__delivery *h);
 /* Warns about queues from the command line that the store does not list. Connects to the store. */
 void jobq__logger_check_queues(jobq__logger *o);
-/* Logs a settled attempt. took_ms is -1 if it never ran, `job_error` may be NULL, and `status` is
+/* Logs a settled attempt. duration_ms is -1 if it never ran, `job_error` may be NULL, and `status` is
  * the settlement's result code. */
 void jobq__logger_ended(jobq__logger *o, const jobq__delivery *h, jobq_outcome outcome,
-                        const jobq__disposition *disposition, int64_t took_ms,
+                        const jobq__disposition *disposition, int64_t duration_ms,
                         const jobq__job_error *job_error, int status);
 /* In the dispatcher: routes the log through the master, or stops doing so after the master died. */
 void jobq__logger_relay(jobq__logger *o, const int relay[4]);
@@ -217,7 +217,7 @@ struct jobq_event {
     size_t data_count;
 };
 void jobq__event_write(jobq__buf *out, const jobq__delivery *h, jobq_outcome outcome,
-                       const jobq__disposition *disposition, int64_t took_ms,
+                       const jobq__disposition *disposition, int64_t duration_ms,
                        const jobq__job_error *job_error); /* data part only */
 /* An event field. Its value is `number` if `text` is NULL. */
 typedef struct {

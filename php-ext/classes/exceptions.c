@@ -76,7 +76,7 @@ void php_jobq_recorded_make(zval *out, const jobq_info *info)
     zend_update_property_ex(zend_ce_exception, self, ZSTR_KNOWN(ZEND_STR_MESSAGE), &text);
     zval_ptr_dtor(&text);
     set_text(self, ZEND_STRL("className"), class_name);
-    set_text(self, ZEND_STRL("place"), where);
+    set_text(self, ZEND_STRL("location"), where);
     set_text(self, ZEND_STRL("recordedTrace"), trace);
     php_jobq_error_code(self, "recorded");
 }
@@ -93,7 +93,7 @@ void php_jobq_register_exceptions(void)
         register_class_JobQueue_OutcomeUnknown(php_jobq_ce_queue_exception);
     php_jobq_ce_duplicate = register_class_JobQueue_DuplicateJob(php_jobq_ce_queue_exception);
     php_jobq_ce_full = register_class_JobQueue_QueueFull(php_jobq_ce_queue_exception);
-    php_jobq_ce_guard = register_class_JobQueue_GuardRefused(php_jobq_ce_queue_exception);
+    php_jobq_ce_guard = register_class_JobQueue_GuardFailed(php_jobq_ce_queue_exception);
     php_jobq_ce_dead = register_class_JobQueue_JobDead(php_jobq_ce_queue_exception);
     php_jobq_ce_wait = register_class_JobQueue_WaitTimeout(php_jobq_ce_queue_exception);
     php_jobq_ce_lease_lost = register_class_JobQueue_LeaseLost(php_jobq_ce_queue_exception);

@@ -47,7 +47,7 @@ final class QueueFull extends QueueException
 }
 
 /** The guard condition of a push was not met, so the job was not stored. */
-final class GuardRefused extends QueueException
+final class GuardFailed extends QueueException
 {
 }
 
@@ -94,7 +94,7 @@ final class RecordedException extends QueueException
     /** The original exception class, or null if the process crashed or was killed. */
     public readonly ?string $className;
     /** "file:line" */
-    public readonly ?string $place;
+    public readonly ?string $location;
     public readonly ?string $recordedTrace;
 }
 

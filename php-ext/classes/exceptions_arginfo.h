@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 9322c66f09f141c2aad92bb7090884040f5f7566 */
+ * Stub hash: 8d1d20370181c4e6058cfa435fd1ef6e14cf022c */
 
 ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_QueueException_isRetryable, 0, 0, _IS_BOOL, 0)
 ZEND_END_ARG_INFO()
@@ -51,7 +51,7 @@ static const zend_function_entry class_JobQueue_QueueFull_methods[] = {
 };
 
 
-static const zend_function_entry class_JobQueue_GuardRefused_methods[] = {
+static const zend_function_entry class_JobQueue_GuardFailed_methods[] = {
 	ZEND_FE_END
 };
 
@@ -214,11 +214,11 @@ static zend_class_entry *register_class_JobQueue_QueueFull(zend_class_entry *cla
 	return class_entry;
 }
 
-static zend_class_entry *register_class_JobQueue_GuardRefused(zend_class_entry *class_entry_JobQueue_QueueException)
+static zend_class_entry *register_class_JobQueue_GuardFailed(zend_class_entry *class_entry_JobQueue_QueueException)
 {
 	zend_class_entry ce, *class_entry;
 
-	INIT_NS_CLASS_ENTRY(ce, "JobQueue", "GuardRefused", class_JobQueue_GuardRefused_methods);
+	INIT_NS_CLASS_ENTRY(ce, "JobQueue", "GuardFailed", class_JobQueue_GuardFailed_methods);
 	class_entry = zend_register_internal_class_ex(&ce, class_entry_JobQueue_QueueException);
 	class_entry->ce_flags |= ZEND_ACC_FINAL;
 
@@ -353,11 +353,11 @@ static zend_class_entry *register_class_JobQueue_RecordedException(zend_class_en
 	zend_declare_typed_property(class_entry, property_className_name, &property_className_default_value, ZEND_ACC_PUBLIC|ZEND_ACC_READONLY, NULL, (zend_type) ZEND_TYPE_INIT_MASK(MAY_BE_STRING|MAY_BE_NULL));
 	zend_string_release(property_className_name);
 
-	zval property_place_default_value;
-	ZVAL_UNDEF(&property_place_default_value);
-	zend_string *property_place_name = zend_string_init("place", sizeof("place") - 1, 1);
-	zend_declare_typed_property(class_entry, property_place_name, &property_place_default_value, ZEND_ACC_PUBLIC|ZEND_ACC_READONLY, NULL, (zend_type) ZEND_TYPE_INIT_MASK(MAY_BE_STRING|MAY_BE_NULL));
-	zend_string_release(property_place_name);
+	zval property_location_default_value;
+	ZVAL_UNDEF(&property_location_default_value);
+	zend_string *property_location_name = zend_string_init("location", sizeof("location") - 1, 1);
+	zend_declare_typed_property(class_entry, property_location_name, &property_location_default_value, ZEND_ACC_PUBLIC|ZEND_ACC_READONLY, NULL, (zend_type) ZEND_TYPE_INIT_MASK(MAY_BE_STRING|MAY_BE_NULL));
+	zend_string_release(property_location_name);
 
 	zval property_recordedTrace_default_value;
 	ZVAL_UNDEF(&property_recordedTrace_default_value);

@@ -187,7 +187,7 @@ static void init_last_error(zend_object *object, const jobq_info *info)
         array_init_size(&error, 4);
         add_text(&error, "class", class_name);
         add_text(&error, "message", message);
-        add_text(&error, "where", where);
+        add_text(&error, "location", where);
         add_text(&error, "trace", trace);
     }
     php_jobq_init_property(object, P_LAST_ERROR, &error);

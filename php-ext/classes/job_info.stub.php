@@ -37,7 +37,7 @@ final class JobInfo
     public readonly ?string $reservedBy;
     public readonly ?\DateTimeImmutable $diedAt;
     public readonly ?string $reason;
-    /** @var array{class: ?string, message: ?string, where: ?string, trace: ?string}|null */
+    /** @var array{class: ?string, message: ?string, location: ?string, trace: ?string}|null */
     public readonly ?array $lastError;
     /** @var list<array{started: \DateTimeImmutable, ended: \DateTimeImmutable, worker: ?string, outcome: ?string, class: ?string, message: ?string, shared?: true}> */
     public readonly array $history;

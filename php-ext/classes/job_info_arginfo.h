@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 64841dbd0753955a7009e3abcc45d57822cc3019 */
+ * Stub hash: 11613c1dcf9e745e6a808edf4316bc52fca7a3d1 */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_JobInfo___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()

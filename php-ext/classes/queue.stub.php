@@ -49,7 +49,7 @@ final class Queue
      * @throws PayloadException a value cannot be serialized; the exception's path locates it
      * @throws DuplicateJob the id, or with onDuplicate: "error" the unique key, is taken
      * @throws QueueFull the queue's capacity is reached
-     * @throws GuardRefused the guard condition was not met
+     * @throws GuardFailed the guard condition was not met
      * @throws OutcomeUnknown the store's reply was lost; the job may have been stored under the exception's id
      */
     public function push(string|object $job, mixed $payload = null, ?string $queue = null, int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?string $id = null, ?int $version = null, ?string $unique = null, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, array $context = [], mixed ...$options): string {}
@@ -226,7 +226,7 @@ final class Queue
      * The live workers of the store.
      *
      * @return array
-     * @phpstan-return list<array{id: string, host: string, name: ?string, queues: list<string>, names: list<string>, pid: int, processes: int, running: int, reserved: int, startedAt: ?\DateTimeImmutable, leaseExpiresAt: ?\DateTimeImmutable, lease: float}>
+     * @phpstan-return list<array{id: string, host: string, name: ?string, queues: list<string>, handlers: list<string>, pid: int, processes: int, running: int, reserved: int, startedAt: ?\DateTimeImmutable, leaseExpiresAt: ?\DateTimeImmutable, lease: float}>
      */
     public function workers(): array {}
 

@@ -137,7 +137,7 @@ final class QueueFull extends QueueException
 }
 
 /** The guard condition of a push was not met, so the job was not stored. */
-final class GuardRefused extends QueueException
+final class GuardFailed extends QueueException
 {
 }
 
@@ -184,7 +184,7 @@ final class RecordedException extends QueueException
     /** The original exception class, or null if the process crashed or was killed. */
     public readonly ?string $className;
     /** "file:line" */
-    public readonly ?string $place;
+    public readonly ?string $location;
     public readonly ?string $recordedTrace;
 }
 
@@ -373,7 +373,7 @@ final class JobInfo
     public readonly ?string $reservedBy;
     public readonly ?\DateTimeImmutable $diedAt;
     public readonly ?string $reason;
-    /** @var array{class: ?string, message: ?string, where: ?string, trace: ?string}|null */
+    /** @var array{class: ?string, message: ?string, location: ?string, trace: ?string}|null */
     public readonly ?array $lastError;
     /** @var list<array{started: \DateTimeImmutable, ended: \DateTimeImmutable, worker: ?string, outcome: ?string, class: ?string, message: ?string, shared?: true}> */
     public readonly array $history;
@@ -461,7 +461,7 @@ final class Queue
      * @throws PayloadException a value cannot be serialized; the exception's path locates it
      * @throws DuplicateJob the id, or with onDuplicate: "error" the unique key, is taken
      * @throws QueueFull the queue's capacity is reached
-     * @throws GuardRefused the guard condition was not met
+     * @throws GuardFailed the guard condition was not met
      * @throws OutcomeUnknown the store's reply was lost; the job may have been stored under the exception's id
      */
     public function push(string|object $job, mixed $payload = null, ?string $queue = null, int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?string $id = null, ?int $version = null, ?string $unique = null, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, array $context = [], ?string $uniqueScope = null, ?string $onDuplicate = null, int|float|null $maxWait = null, ?bool $idempotent = null, int|float|null $idempotentFor = null, ?bool $track = null, \DateTimeInterface|int|float|string|null $retryUntil = null, \DateTimeInterface|int|float|string|null $expires = null, ?string $onExpire = null, array|string|null $guard = null): string {}
@@ -653,7 +653,7 @@ final class Queue
      * The live workers of the store.
      *
      * @return array
-     * @phpstan-return list<array{id: string, host: string, name: ?string, queues: list<string>, names: list<string>, pid: int, processes: int, running: int, reserved: int, startedAt: ?\DateTimeImmutable, leaseExpiresAt: ?\DateTimeImmutable, lease: float}>
+     * @phpstan-return list<array{id: string, host: string, name: ?string, queues: list<string>, handlers: list<string>, pid: int, processes: int, running: int, reserved: int, startedAt: ?\DateTimeImmutable, leaseExpiresAt: ?\DateTimeImmutable, lease: float}>
      */
     public function workers(): array {}
 

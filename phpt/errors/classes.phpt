@@ -6,7 +6,7 @@ jobqueue
 <?php
 require __DIR__ . '/../_util/util.inc';
 
-foreach (['ConnectionException', 'OutcomeUnknown', 'DuplicateJob', 'QueueFull', 'GuardRefused', 'JobDead', 'WaitTimeout', 'LeaseLost', 'PayloadException', 'NotFound', 'TimeoutException', 'StopException', 'RetryAfter'] as $name) {
+foreach (['ConnectionException', 'OutcomeUnknown', 'DuplicateJob', 'QueueFull', 'GuardFailed', 'JobDead', 'WaitTimeout', 'LeaseLost', 'PayloadException', 'NotFound', 'TimeoutException', 'StopException', 'RetryAfter'] as $name) {
     $class = "JobQueue\\$name";
     echo $name, ' ', is_subclass_of($class, JobQueue\QueueException::class) && is_subclass_of($class, RuntimeException::class)
         && is_subclass_of($class, JobQueue\ExceptionInterface::class) ? 'ok' : 'no', "\n";
@@ -34,7 +34,7 @@ ConnectionException ok
 OutcomeUnknown ok
 DuplicateJob ok
 QueueFull ok
-GuardRefused ok
+GuardFailed ok
 JobDead ok
 WaitTimeout ok
 LeaseLost ok

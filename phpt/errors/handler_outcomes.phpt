@@ -82,7 +82,7 @@ foreach ($ids as $name => $id) {
     echo str_pad($name, 18), ' ', $info ? substr(line($info), strlen($info->name) + 1) : 'gone', ' | ', $error ? trim("{$error['class']} " . preg_replace(['~ in /.*| at /.*~', '~\n~'], ['', '\n'], $error['message'])) : '', "\n";
 }
 $error = $queue->find($ids['throws'])->lastError;
-var_dump((bool) preg_match('/^.+handler_outcomes\.php:\d+$/', $error['where']), str_contains($error['trace'], 'Previous: LogicException: inner'));
+var_dump((bool) preg_match('/^.+handler_outcomes\.php:\d+$/', $error['location']), str_contains($error['trace'], 'Previous: LogicException: inner'));
 $later = $queue->find($ids['later']);
 $due = $later->availableAt->getTimestamp(); // 120 s after the attempt, and up to a tenth more
 var_dump($due >= $started + 120 && $due <= time() + 133);

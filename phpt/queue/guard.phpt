@@ -5,14 +5,14 @@ jobqueue
 --FILE--
 <?php
 require __DIR__ . '/../_util/util.inc';
-use JobQueue\{GuardRefused, Queue};
+use JobQueue\{GuardFailed, Queue};
 
 $queue = new Queue($dsn = store());
 $over = fn (int $n) => statement('SELECT ? > ?', 'return tonumber(ARGV[1]) > tonumber(ARGV[2])', $n, 5);
 var_dump(strlen($queue->push('a', null, guard: $over(6))));
 try {
     $queue->push('b', null, guard: $over(5));
-} catch (GuardRefused $e) {
+} catch (GuardFailed $e) {
     echo $e->errorCode, "\n";
 }
 $results = $queue->pushMany([['c', 1, 'guard' => $over(1)], ['d', 2, 'guard' => $over(9)], ['e', 3]]);
@@ -30,9 +30,9 @@ echo refused_as(fn () => $queue->push('g', null, guard: ['this is neither SQL no
 ?>
 --EXPECTF--
 int(36)
-guard_refused
-JobQueue\GuardRefused stored stored 3
-36 JobQueue\GuardRefused
+guard_failed
+JobQueue\GuardFailed stored stored 3
+36 JobQueue\GuardFailed
 TypeError: guard: a text or [text of the statement, [parameter, ...]] is expected
 TypeError: guard: a text or [text of the statement, [parameter, ...]] is expected
 TypeError: guard: a text or [text of the statement, [parameter, ...]] is expected

@@ -16,7 +16,7 @@ $worker = new Worker($queue, processes: 1, tries: 1, name: 'mailer 1');
 $worker->handle('looks', function (Job $job) use ($dsn) {
     $all = (new Queue($dsn))->workers();
     $one = $all[0];
-    note($dsn, count($all) . ' ' . json_encode([$one['host'] === gethostname(), $one['name'], $one['queues'], $one['names'], $one['processes'], $one['lease']]));
+    note($dsn, count($all) . ' ' . json_encode([$one['host'] === gethostname(), $one['name'], $one['queues'], $one['handlers'], $one['processes'], $one['lease']]));
     note($dsn, implode(' ', array_keys($one)));
     $now = time();
     note($dsn, json_encode([$one['id'] === $job->id ? 'the job' : substr_count($one['id'], ':'), $one['reserved'],

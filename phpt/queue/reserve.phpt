@@ -29,7 +29,7 @@ echo line($info), ' ', $info->lastError['class'], ' ', $info->lastError['message
 $job = $queue->reserve('work');
 $job->fail(new LogicException('never', 0, new RuntimeException('deeper')));
 echo line($info = $queue->find($job->id)), "\n";
-var_dump(str_contains($info->lastError['trace'], 'Previous: RuntimeException: deeper'), basename($info->lastError['where']));
+var_dump(str_contains($info->lastError['trace'], 'Previous: RuntimeException: deeper'), basename($info->lastError['location']));
 
 wait_until(fn () => ($job = $queue->reserve('work')) !== null, 'the retried job is due');
 refused(fn () => $queue->reserve('a', -1));

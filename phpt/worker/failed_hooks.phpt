@@ -13,7 +13,7 @@ final class Mailer
     public function handle(Job $job, mixed $payload): void { throw new DomainException("no route to $payload[to]"); }
     public function failed(JobInfo $info, ?Throwable $e): void
     {
-        note($GLOBALS['dsn'], "Mailer::failed {$info->payload['to']} " . get_class($e) . " {$e->className} {$e->getMessage()} " . basename(explode(':', $e->place)[0]));
+        note($GLOBALS['dsn'], "Mailer::failed {$info->payload['to']} " . get_class($e) . " {$e->className} {$e->getMessage()} " . basename(explode(':', $e->location)[0]));
     }
 }
 final class Silent

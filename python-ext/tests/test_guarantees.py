@@ -17,7 +17,7 @@ import pytest
 from conftest import Program, wait_for
 from jobqueue import (
     DuplicateJob,
-    GuardRefused,
+    GuardFailed,
     Job,
     JobDead,
     LeaseLost,
@@ -210,15 +210,15 @@ def test_idempotent_pushes(queue: Queue) -> None:
 
 
 def test_guards(queue: Queue) -> None:
-    """Rule B7: a false guard raises GuardRefused, and nothing is stored."""
+    """Rule B7: a false guard raises GuardFailed, and nothing is stored."""
     text = ABOVE_FIVE[queue.driver]
-    with pytest.raises(GuardRefused) as caught:
+    with pytest.raises(GuardFailed) as caught:
         queue.push("a", guard=[text, [5]])
-    assert caught.value.error_code == "guard_refused"
+    assert caught.value.error_code == "guard_failed"
     assert queue.stats("default").ready == 0
     assert queue.push("a", guard=(text, (6,))) and queue.push("a", guard=[text, [2**40]])
     results = queue.push_many([("a", None, {"guard": [text, [n]]}) for n in (1, 9)])
-    assert isinstance(results[0], GuardRefused) and isinstance(results[1], str)
+    assert isinstance(results[0], GuardFailed) and isinstance(results[1], str)
 
 
 @pytest.mark.parametrize(

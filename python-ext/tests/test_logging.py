@@ -28,7 +28,7 @@ def test_json_failure_stays_one_object_however_large(program: Program) -> None:
     program.queue.push("a")
     ended = program.run("""worker.handle("a", lambda job, p: {}['"' * 40000])""", output="json")
     (failure,) = (o for o in map(json.loads, ended.out.splitlines()) if o["event"] == "failed")
-    assert failure["class"] == "KeyError" and "program.py:" in failure["where"]
+    assert failure["class"] == "KeyError" and "program.py:" in failure["location"]
     assert failure["trace"].startswith("Traceback")
 
 

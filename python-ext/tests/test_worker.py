@@ -67,7 +67,7 @@ def test_the_error_is_kept(queue: Queue) -> None:
     assert str(info.last_error["class"]).endswith("Odd") and "café" in str(
         info.last_error["message"]
     )
-    assert str(info.last_error["where"]).startswith(__file__ + ":")
+    assert str(info.last_error["location"]).startswith(__file__ + ":")
     trace = str(info.last_error["trace"])
     assert "LookupError: no row" in trace and "in fails" in trace and "direct cause" in trace
     assert "hunter2-in-a-variable" not in trace.replace('secret = "hunter2-in-a-variable"', "")

@@ -90,7 +90,7 @@ guards_of() { # guards_of DRIVER QUEUE TRUE-OF-3 NONSENSE: a statement that find
     expect "$driver: a guard that cannot be asked" 2 is '' err 'guard'
     printf '{"name":"a","queue":"%s","guard":["%s",[%s]]}\n' "$q" "$guard" 3 "$q" "$guard" 1 >lines
     run push - --json <lines
-    expect "$driver: guards of lines" 1 out '"line":2,"code":"guard_refused"' out '"pushed":1,'
+    expect "$driver: guards of lines" 1 out '"line":2,"code":"guard_failed"' out '"pushed":1,'
     run push - --guard="$guard" <lines
     expect "$driver: one guard for all lines is refused" 2 is '' err 'takes no --guard'
     run stats "$q" --json

@@ -166,7 +166,7 @@ static void test_b6_unique_key(void **state)
     first.unique = second.unique = other.unique = TEXT("x:y");
     assert_int_equal(push_item(&first), 0);
     assert_int_equal(push_item(&second), 1);
-    assert_string_equal(second.holder, "first");
+    assert_string_equal(second.key_owner, "first");
     assert_int_equal(push_item(&other), 0); /* unique within its queue */
     reserve_one("w", "q", "first");
     assert_int_equal(push_item(&second), 1);
@@ -213,7 +213,7 @@ static void test_b3_batch_has_per_item_results(void **state)
     assert_int_equal(items[1].result, JOBQ_EEXISTS);
     assert_int_equal(items[2].result, 0);
     assert_int_equal(items[3].result, 1);
-    assert_string_equal(items[3].holder, "b");
+    assert_string_equal(items[3].key_owner, "b");
     assert_int_equal(items[4].result, 0);
     reserve_jobs("w", "q", 10);
     expect_ids("a b d");

@@ -71,7 +71,7 @@ void test_b4_room_for_a_follower(void **state)
     reserve_one("w", "q", "first");
     item.id = TEXT("second");
     assert_int_equal(push_item(&item), 2);
-    assert_string_equal(item.holder, "second");
+    assert_string_equal(item.key_owner, "second");
     assert_int_equal(push_to("more", "q"), JOBQ_EFULL);
     assert_ok(jobq__store_push(store, &item, 1)); /* the same again: a duplicate id */
     assert_int_equal(item.result, JOBQ_EEXISTS);
@@ -355,7 +355,7 @@ void test_b6_key_given_up(void **state)
     assert_int_equal(settle_op("w", job, JOBQ_OP_RETRY), 0);
     item.id = TEXT("third");
     assert_int_equal(push_item(&item), 1);
-    assert_string_equal(item.holder, "next");
+    assert_string_equal(item.key_owner, "next");
 }
 
 /* ---- retention and results ------------------------------------------------------------------- */

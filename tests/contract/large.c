@@ -106,7 +106,7 @@ void test_b3_refused_in_a_large_call(void **state)
     for (size_t i = 0; i < MANY; i++) {
         if (items[i].result != expected_result(i))
             fail_msg("item %zu: %d, expected %d", i, items[i].result, expected_result(i));
-        assert_string_equal(items[i].holder, expected_holder(i));
+        assert_string_equal(items[i].key_owner, expected_holder(i));
         if (items[i].result)
             continue;
         expect_stored(&items[i], i);
@@ -243,7 +243,7 @@ void test_b6_replaced_in_a_large_call(void **state)
         const bool replaces = i % 100 == 60;
 
         assert_int_equal(items[i].result, replaces ? 2 : 0);
-        assert_string_equal(items[i].holder, replaces ? t[i - 57].id : "");
+        assert_string_equal(items[i].key_owner, replaces ? t[i - 57].id : "");
     }
     assert_int_equal(count_jobs("q").ready, MANY - MANY / 100);
     for (size_t i = 3; i < MANY; i += 100)

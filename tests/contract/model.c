@@ -45,7 +45,7 @@ typedef struct {
     jobq__store *oracle;
     jobq_lease_token tokens[2][JOBS]; /* the last ones seen: 0 subject, 1 oracle */
     jobq_counters counters[JOBS];
-    int holder[JOBS]; /* the worker that got them */
+    int key_owner[JOBS]; /* the worker that got them */
     entry ledger[JOBS];
     unsigned seed;
     int64_t wall_ms, boot_ms; /* the model's own time */
@@ -144,7 +144,7 @@ static void record_push(model *m, unsigned i, int queue, unsigned unique, const 
         return;
     }
     if (item->result == 1) {
-        const entry *h = &m->ledger[atoi(item->holder + 1)];
+        const entry *h = &m->ledger[atoi(item->key_owner + 1)];
 
         assert_true(h->ledger_state == WAITING || h->ledger_state == HELD);
         assert_int_equal(h->unique, unique);
@@ -241,7 +241,7 @@ static void op_push(model *m)
         record_push(m, which[k], (int)queue[k], unique[k], &items[0][k]);
         assert_int_equal(items[0][k].result, items[1][k].result);
         if (items[0][k].result == 1)
-            assert_string_equal(items[0][k].holder, items[1][k].holder);
+            assert_string_equal(items[0][k].key_owner, items[1][k].key_owner);
     }
 }
 
@@ -295,7 +295,7 @@ static void compare_deliveries(model *m, const exchange_plan *t, const jobq_batc
         m->tokens[0][i] = a->token;
         m->tokens[1][i] = b->token;
         m->counters[i] = a->counters;
-        m->holder[i] = (int)t->worker;
+        m->key_owner[i] = (int)t->worker;
     }
     if (a || b)
         fail_msg("%s was handed out by one only", a ? "more" : (const char *)b->id.p);
@@ -357,7 +357,7 @@ static void op_settle(model *m)
 static void op_finish(model *m)
 {
     const unsigned i = random_below(m, JOBS);
-    exchange_plan t = {.worker = (unsigned)m->holder[i]};
+    exchange_plan t = {.worker = (unsigned)m->key_owner[i]};
 
     add_settlement(m, &t);
     t.settle[0][0].id = t.settle[1][0].id = TEXT(job_id(i));

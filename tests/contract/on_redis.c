@@ -300,7 +300,7 @@ void test_b6_follower_at_every_end(void **state)
         assert_int_equal(push_keyed(successor, 0), 2);
         ends[i]();
         assert_int_equal(push_item(&other), 1);
-        assert_string_equal(other.holder, successor);
+        assert_string_equal(other.key_owner, successor);
         assert_int_equal(find_job(successor)->state, 0);
         assert_int_equal(settle_op("v", reserve_one("v", "q", successor), JOBQ_OP_DONE), 0);
         assert_int_equal(push_item(&other), 0); /* the key is free */
@@ -346,7 +346,7 @@ void test_b6_replace_of_a_kept_fresh_id(void **state)
     item.priority = 7;
     item.on_duplicate = JOBQ_DUPLICATE_REPLACE;
     assert_int_equal(push_item(&item), 2);
-    assert_string_equal(item.holder, id);
+    assert_string_equal(item.key_owner, id);
     assert_null(find_job(next));
     assert_int_equal(total(), 1);
     reserve_one("w", "q", id);

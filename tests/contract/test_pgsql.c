@@ -838,7 +838,7 @@ static void test_b1_push_with_generated_id(void **state)
     assert_int_equal(push_item(&item), 0);
     item.id = TEXT("other");
     assert_int_equal(push_item(&item), 1);
-    assert_string_equal(item.holder, "key");
+    assert_string_equal(item.key_owner, "key");
     assert_int_equal(count_jobs("q").ready, 3);
     assert_int_equal(count_jobs("q").delayed, 1);
     assert_int_equal(reserve_one("w", "q", "past")->version, 3);

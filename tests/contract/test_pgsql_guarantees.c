@@ -905,7 +905,7 @@ static void test_b6_successor_always_inherits_key(void **state)
         again = job_item("again", "q");
         again.unique = TEXT(first);
         assert_int_equal(push_item(&again), 1);
-        assert_string_equal(again.holder, second);
+        assert_string_equal(again.key_owner, second);
         s.op = JOBQ_OP_DONE;
         assert_int_equal(settle_with("w", &s), way == FREED ? 0 : JOBQ_ELEASE);
         assert_int_equal(push_item(&again), 1); /* the successor still holds the key */

@@ -359,13 +359,13 @@ static void test_c5_others_waited_for_the_lock(void **state)
 }
 
 /* Runs maintenance while another process holds the write lock for `ms`. */
-static jobq_maintenance maintain_behind_lock(int ms, int64_t *took_ms)
+static jobq_maintenance maintain_behind_lock(int ms, int64_t *duration_ms)
 {
     const pid_t pid = hold_lock(ms);
     const int64_t began_ms = jobq__clock_mono_ms();
     const jobq_maintenance m = maintain_all();
 
-    *took_ms = jobq__clock_mono_ms() - began_ms;
+    *duration_ms = jobq__clock_mono_ms() - began_ms;
     wait_for_lock_holder(pid);
     return m;
 }
@@ -376,21 +376,21 @@ enum { GRACE_MS = 200, GRACE_INTERVAL_MS = 1000 };
  * grace period, at most once per second. */
 static void test_c5_grace_period_after_lock_wait(void **state)
 {
-    int64_t stalled_ms, took_ms;
+    int64_t stalled_ms, duration_ms;
     jobq_maintenance m;
 
     (void)state;
     begin_stall();
     pass_time(0, 10 * STALL_LEASE_MS);
-    m = maintain_behind_lock(1000, &took_ms);
-    if (m.handled > 0 && (took_ms < 100 || took_ms >= 1000 + GRACE_MS))
+    m = maintain_behind_lock(1000, &duration_ms);
+    if (m.handled > 0 && (duration_ms < 100 || duration_ms >= 1000 + GRACE_MS))
         skip_because("the machine stood still for longer than the lock was held");
     assert_int_equal(m.handled, 0);
     for (int i = 0; m.handled == 0; i++) {
         assert_in_range(m.next_due_ms, m.now_ms + 1, m.now_ms + 1000);
         stalled_ms = jobq__clock_mono_ms();
         pass_time(0, m.next_due_ms - m.now_ms);
-        m = maintain_behind_lock(300, &took_ms);
+        m = maintain_behind_lock(300, &duration_ms);
         /* contention must not prevent rescue */
         assert_true(m.handled == 2 ||
                     jobq__clock_mono_ms() - stalled_ms >= GRACE_INTERVAL_MS - GRACE_MS);

@@ -111,7 +111,7 @@ static void push_new(void)
     assert_int_not_equal(item.result, JOBQ_EEXISTS);
     t.replaced += item.result == 2;
     t.full += item.result == JOBQ_EFULL;
-    if (item.result == 0 || (item.result == 2 && strcmp(item.holder, job->id) == 0)) {
+    if (item.result == 0 || (item.result == 2 && strcmp(item.key_owner, job->id) == 0)) {
         job->ledger_state = STORED;
         t.stored++;
     }
@@ -332,7 +332,7 @@ static void check_keys_free(const char *queue)
         item = job_item(id, queue);
         item.unique = TEXT(keys[i]);
         if (push_item(&item) != 0)
-            fail_msg("the key %s of %s is held by \"%s\"", keys[i], queue, item.holder);
+            fail_msg("the key %s of %s is held by \"%s\"", keys[i], queue, item.key_owner);
     }
     finish_queue(queue);
 }

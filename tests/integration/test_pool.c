@@ -250,15 +250,15 @@ static void test_g7_crash_loop(void **state)
     pool *p = *state;
     const int64_t began_ms = jobq__clock_mono_ms();
     char path[300];
-    int64_t took_ms;
+    int64_t duration_ms;
 
     p->start_mode = "dies";
     snprintf(path, sizeof(path), "%s.deadly", p->ledger);
     close(open(path, O_CREAT | O_WRONLY, 0600));
     pool_start(p, "processes=1");
     wait_until(pool_ledger(p, "died child") >= 6, 30);
-    took_ms = jobq__clock_mono_ms() - began_ms;
-    assert_true(took_ms >= 50 + 100 + 200 + 400 + 800);
+    duration_ms = jobq__clock_mono_ms() - began_ms;
+    assert_true(duration_ms >= 50 + 100 + 200 + 400 + 800);
     assert_true(pool_output_contains(p, "error: a child died before its first job: killed by signal 9"));
     unlink(path);
     pool_push(p, "note", 0, NULL);

@@ -164,7 +164,7 @@ static const char *attempt(pool *p, const char *id, size_t i)
     return text;
 }
 
-static int64_t took_ms(pool *p, const char *options)
+static int64_t duration_ms(pool *p, const char *options)
 {
     const int64_t start_ms = jobq__clock_mono_ms();
 
@@ -178,7 +178,7 @@ static void test_g1_fifty_at_once(void **state)
     pool *p = *state;
 
     pool_push_many(p, "nap", 500, NULL, 100);
-    assert_true(took_ms(p, "processes=1 stop_when_empty=1") < 10000);
+    assert_true(duration_ms(p, "processes=1 stop_when_empty=1") < 10000);
     assert_int_equal(pool_ledger(p, "end nap"), 100);
     assert_true(pool_ledger(p, "open 50 ") >= 1);
     assert_int_equal(pool_ledger(p, "open 51 "), 0);
@@ -192,7 +192,7 @@ static void test_g1_last_tries(void **state)
     pool *p = *state;
 
     pool_push_many(p, "nap", 300, "tries=1", 60);
-    assert_true(took_ms(p, "processes=1 stop_when_empty=1") < 10000);
+    assert_true(duration_ms(p, "processes=1 stop_when_empty=1") < 10000);
     assert_int_equal(pool_ledger(p, "end nap"), 60);
     assert_true(pool_ledger(p, "open 20 ") >= 1);
 }

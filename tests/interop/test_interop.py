@@ -299,7 +299,7 @@ def test_an_error_of_php_is_read_by_python(dsn: str) -> None:
     assert info.id == id and info.reason == "attempts_exhausted" and info.payload == {"n": 1}
     assert info.last_error and info.last_error["class"] == "DomainException"
     assert info.last_error["message"] == "no such invoice \U0001f4a5"
-    assert "side.php:" in str(info.last_error["where"]) and "side.php(" in str(
+    assert "side.php:" in str(info.last_error["location"]) and "side.php(" in str(
         info.last_error["trace"]
     )
     assert info.history[0]["outcome"] == "failed" and info.history[0]["class"] == "DomainException"
@@ -326,4 +326,4 @@ def test_an_error_of_python_is_read_by_php(dsn: str) -> None:
     assert told["error"]["class"] == "LookupError" and told["error"]["message"].startswith(
         "no such invoice \U0001f4a5"
     )
-    assert "test_interop.py:" in told["error"]["where"] and "in raises" in told["error"]["trace"]
+    assert "test_interop.py:" in told["error"]["location"] and "in raises" in told["error"]["trace"]

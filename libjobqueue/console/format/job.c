@@ -137,7 +137,7 @@ static void put_error(jobq__json *j, const jobq_info *info)
     jobq__json_open(j, "last_error", '{');
     jobq__json_string(j, "class", class_name);
     jobq__json_string(j, "message", message);
-    jobq__json_string(j, "where", where);
+    jobq__json_string(j, "location", where);
     jobq__json_string(j, "trace", trace);
     jobq__json_close(j, '}');
 }

@@ -326,8 +326,8 @@ static void fill_item(jobq_message *m, const char *queue, jobq_push *item)
 {
     const jobq__settings *s = &m->options->s;
 
-    memset(item, 0, offsetof(jobq_push, holder));
-    item->holder[0] = '\0';
+    memset(item, 0, offsetof(jobq_push, key_owner));
+    item->key_owner[0] = '\0';
     item->id = jobq__slice_text(m->id);
     item->queue = jobq__slice_text(s->queue ? s->queue : queue);
     item->name = jobq__slice(m->name.p, m->name.n);

@@ -74,7 +74,7 @@ static int record_item_result(jobq_queue *queue, jobq_message *m, const jobq_pus
         return record_result(queue, m, 1);
     if (item->result < 0)
         return record_result(queue, m, fail_rejected(queue, m, item, full));
-    memcpy(m->id, item->holder, sizeof(item->holder));
+    memcpy(m->id, item->key_owner, sizeof(item->key_owner));
     if (item->result == 1 && s->on_duplicate == JOBQ__ON_DUPLICATE_ERROR)
         return record_result(queue, m, fail_duplicate_key(m, item));
     return record_result(queue, m, item->result);

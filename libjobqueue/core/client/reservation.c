@@ -79,8 +79,8 @@ static void add_failure_hook(jobq_job *job, jobq_settlement *s)
                                .version = job->version,
                                .reason = s->reason,
                                .died_at_ms = jobq__job_store_now(job),
-                               .class_name = job->fault.class_name,
-                               .message = job->fault.message};
+                               .class_name = job->job_error.class_name,
+                               .message = job->job_error.message};
 
     if (s->op == JOBQ_OP_DEAD)
         s->failure_hook = jobq__failure_hook_build(&job->arena, &dead_job);
@@ -95,8 +95,8 @@ void jobq__reservation_add_history(jobq__reservation *res, const char *worker, j
         .ended_at_ms = jobq__job_store_now(job),
         .worker = jobq__slice_text(worker),
         .outcome = jobq__slice_text(jobq_outcome_display_name(outcome)),
-        .class_name = job->fault.class_name,
-        .message = job->fault.message,
+        .class_name = job->job_error.class_name,
+        .message = job->job_error.message,
     };
 
     add_failure_hook(job, s);
@@ -105,9 +105,9 @@ void jobq__reservation_add_history(jobq__reservation *res, const char *worker, j
         s->history = jobq__slice(res->entry.n ? res->entry.p : NULL, res->entry.n);
     }
     if (outcome == JOBQ_OUTCOME_RELEASED ||
-        jobq__job_error_is_empty(&job->fault)) /* keep the previously stored error */
+        jobq__job_error_is_empty(&job->job_error)) /* keep the previously stored error */
         return;
-    jobq__job_error_write(&res->error, &job->fault);
+    jobq__job_error_write(&res->error, &job->job_error);
     s->error = jobq__job_error_bytes(&res->error);
 }
 

@@ -216,10 +216,10 @@ void jobq_job_set_error(jobq_job *job, const char *class_name, size_t class_n, c
                         size_t trace_n)
 {
     jobq__arena_reset(&job->job_error_arena);
-    job->fault.class_name = copy_sanitized(job, class_name, class_n, JOBQ__JOB_ERROR_CLASS_MAX);
-    job->fault.message = copy_sanitized(job, message, message_n, JOBQ__JOB_ERROR_MESSAGE_MAX);
-    job->fault.where = copy_sanitized(job, where, where_n, JOBQ__JOB_ERROR_WHERE_MAX);
-    job->fault.trace = copy_sanitized(job, trace, trace_n, JOBQ__JOB_ERROR_TRACE_MAX);
+    job->job_error.class_name = copy_sanitized(job, class_name, class_n, JOBQ__JOB_ERROR_CLASS_MAX);
+    job->job_error.message = copy_sanitized(job, message, message_n, JOBQ__JOB_ERROR_MESSAGE_MAX);
+    job->job_error.where = copy_sanitized(job, where, where_n, JOBQ__JOB_ERROR_WHERE_MAX);
+    job->job_error.trace = copy_sanitized(job, trace, trace_n, JOBQ__JOB_ERROR_TRACE_MAX);
 }
 
 /* ---- settlement ------------------------------------------------------------------------------ */
@@ -353,7 +353,7 @@ jobq_outcome jobq_job_resolve_outcome(jobq_job *job, jobq_outcome outcome)
         return outcome;
     if (interruption == JOBQ_INTERRUPT_STOP)
         return JOBQ_OUTCOME_STOPPED;
-    if (jobq__job_error_is_empty(&job->fault)) {
+    if (jobq__job_error_is_empty(&job->job_error)) {
         jobq__format(text, sizeof(text),
                      "over its time limit of %.6g s; the handler returned too late",
                      (double)job->policy.timeout_ms / 1000);

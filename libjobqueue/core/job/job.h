@@ -59,7 +59,7 @@ struct jobq_job {
     int64_t taken_mono_ms;     /* delivery time on the monotonic clock */
     int64_t started_mono_ms;   /* when the handler started, or 0 */
     uint32_t concurrency_slot; /* concurrency slot within a child */
-    jobq__job_error fault;     /* set by jobq_job_set_error; uses the arena below */
+    jobq__job_error job_error;     /* set by jobq_job_set_error; uses the arena below */
     jobq__arena job_error_arena;
     /* Progress and result (job_ops.c). */
     bool has_outcome, has_percent, has_note, has_result, has_refusal;

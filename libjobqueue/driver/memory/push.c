@@ -237,7 +237,7 @@ static int replace(mem_store *store, mem_job *job, jobq_push *item, int64_t now_
     job->deadline_base_ms = now_ms;
     job->available_at_ms = due_ms;
     job->state = job->successor || due_ms > now_ms ? MEM_DELAYED : MEM_READY;
-    memcpy(item->holder, job->id.p, job->id.n + 1);
+    memcpy(item->key_owner, job->id.p, job->id.n + 1);
     item->result = 2;
     return add_alias(store, job, item);
 }
@@ -249,7 +249,7 @@ static int resolve_key_conflict(mem_store *store, mem_job *holder, jobq_push *it
     int rc;
 
     if (item->on_duplicate != JOBQ_DUPLICATE_REPLACE) {
-        memcpy(item->holder, holder->id.p, holder->id.n + 1);
+        memcpy(item->key_owner, holder->id.p, holder->id.n + 1);
         item->result = 1;
         return 0;
     }
@@ -257,8 +257,8 @@ static int resolve_key_conflict(mem_store *store, mem_job *holder, jobq_push *it
         return replace(store, successor ? successor : holder, item, now_ms);
     rc = store_new(store, item, now_ms, true);
     if (rc == 0 && item->result == 2) {
-        memcpy(item->holder, item->id.p, item->id.n);
-        item->holder[item->id.n] = '\0';
+        memcpy(item->key_owner, item->id.p, item->id.n);
+        item->key_owner[item->id.n] = '\0';
     }
     return rc;
 }

@@ -222,9 +222,9 @@ static int find_key_owner(mysql_store *store, jobq_push *item, bool *found_out)
     *found_out = jobq__mysql_next_row(rows);
     if (*found_out) {
         n = jobq__mysql_length(rows, 0);
-        n = n < sizeof(item->holder) ? n : sizeof(item->holder) - 1;
-        jobq__mysql_read(rows, 0, item->holder, n);
-        item->holder[n] = '\0';
+        n = n < sizeof(item->key_owner) ? n : sizeof(item->key_owner) - 1;
+        jobq__mysql_read(rows, 0, item->key_owner, n);
+        item->key_owner[n] = '\0';
         item->result = 1;
     }
     jobq__mysql_free_rows(rows);
@@ -314,7 +314,7 @@ static void charge_quotas(const push_params *p, const jobq_push *items, size_t n
         mysql_quota *quota = find_quota(p, items[i].queue);
         const bool stored = items[i].result == 0 ||
                             (items[i].result == 2 &&
-                             jobq__slice_equal(items[i].id, jobq__slice_text(items[i].holder)));
+                             jobq__slice_equal(items[i].id, jobq__slice_text(items[i].key_owner)));
 
         if (!quota || !stored)
             continue;

@@ -151,7 +151,7 @@ static int rewrite(mysql_store *store, jobq_push *item, const keyed_job *k, cons
         rc = add_alias(store, item, k, remember_ms);
     if (rc <= 0)
         return (int)rc;
-    memcpy(item->holder, k->id, sizeof(item->holder));
+    memcpy(item->key_owner, k->id, sizeof(item->key_owner));
     item->result = 2;
     return 1;
 }
@@ -203,8 +203,8 @@ static int add_successor(mysql_store *store, jobq_push *item, const keyed_job *o
     rc = jobq__mysql_run(store, MARK, &seq);
     if (rc < 0)
         return (int)rc;
-    memcpy(item->holder, item->id.p, item->id.n);
-    item->holder[item->id.n] = '\0';
+    memcpy(item->key_owner, item->id.p, item->id.n);
+    item->key_owner[item->id.n] = '\0';
     item->result = 2;
     return 1;
 }

@@ -148,9 +148,9 @@ static void read_item_result(const PGresult *res, int row, int column, jobq_push
     size_t length = (size_t)PQgetlength(res, row, column + 1);
 
     item->result = (int)jobq__pgsql_get(res, row, column);
-    if (item->result > 0 && length < sizeof(item->holder)) {
-        memcpy(item->holder, PQgetvalue(res, row, column + 1), length);
-        item->holder[length] = '\0';
+    if (item->result > 0 && length < sizeof(item->key_owner)) {
+        memcpy(item->key_owner, PQgetvalue(res, row, column + 1), length);
+        item->key_owner[length] = '\0';
     }
 }
 

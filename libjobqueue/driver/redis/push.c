@@ -121,11 +121,11 @@ static int read_push_reply(rds_store *store, const rds_value *reply, const push_
         jobq_slice holder = jobq__redis_next_string(&walk);
         jobq_push *item = position < group->count ? group->items[position] : NULL;
 
-        if (!item || holder.n >= sizeof(item->holder) || result > 5)
+        if (!item || holder.n >= sizeof(item->key_owner) || result > 5)
             return jobq__redis_protocol_error(store);
         item->result = results[result];
-        memcpy(item->holder, holder.p, holder.n);
-        item->holder[holder.n] = '\0';
+        memcpy(item->key_owner, holder.p, holder.n);
+        item->key_owner[holder.n] = '\0';
     }
     return 0;
 }

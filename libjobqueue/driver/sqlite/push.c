@@ -68,7 +68,7 @@ static int resolve_conflict(sqlite_store *store, jobq_push *item, int64_t queue,
     rc = jobq__sqlite_row(store, by_key);
     if (rc > 0) {
         item->result = 1;
-        sqlite3_snprintf(sizeof(item->holder), item->holder, "%s", sqlite3_column_text(by_key, 0));
+        sqlite3_snprintf(sizeof(item->key_owner), item->key_owner, "%s", sqlite3_column_text(by_key, 0));
     }
     sqlite3_reset(by_key);
     if (rc == 0)

@@ -333,7 +333,7 @@ int jobq__sqlite_execute_fenced(void *handle, jobq_fenced_params *e);
 int jobq__sqlite_tx_statement(void *handle, jobq_tx_params *r);
 /* Returns 1 if the guard is true, 0 if it is false, or an error. */
 int jobq__sqlite_evaluate_guard(sqlite_store *store, const jobq_statement *guard);
-/* Resolves a key conflict for JOBQ_DUPLICATE_REPLACE. Sets item->result and item->holder. */
+/* Resolves a key conflict for JOBQ_DUPLICATE_REPLACE. Sets item->result and item->key_owner. */
 int jobq__sqlite_replace(sqlite_store *store, jobq_push *item, int64_t queue, int64_t due_ms,
                          int64_t now_ms);
 /* Inserts the job's row without scheduling it. Returns 1, 0 on a unique violation, or an error. */

@@ -117,7 +117,7 @@ static int replace_waiting(sqlite_store *store, jobq_push *item, const key_holde
     if (rc == 0 && !holder->successor)
         rc = due_ms > now_ms ? jobq__sqlite_schedule_delayed(store, holder->seq)
                              : jobq__sqlite_schedule_ready(store, holder->seq, false);
-    memcpy(item->holder, holder->id, sizeof(item->holder));
+    memcpy(item->key_owner, holder->id, sizeof(item->key_owner));
     item->result = 2;
     return rc;
 }
@@ -137,8 +137,8 @@ static int add_successor(sqlite_store *store, jobq_push *item, int64_t queue, in
         return rc;
     if (rc == 0)
         return jobq__error_set_driver(JOBQ_EINVAL, 0, "sqlite", 0, "sqlite: the job was refused");
-    memcpy(item->holder, item->id.p, item->id.n);
-    item->holder[item->id.n] = '\0';
+    memcpy(item->key_owner, item->id.p, item->id.n);
+    item->key_owner[item->id.n] = '\0';
     item->result = 2;
     return 0;
 }

@@ -32,7 +32,7 @@ JOBQ_BEGIN_DECLS
     X(JOBQ_ELEASE, -13, "lease_lost", "the lease token is no longer current; nothing was changed") \
     X(JOBQ_ELIMIT, -14, "limit", "a size or count is above its limit")                             \
     X(JOBQ_EFULL, -15, "queue_full", "the queue holds as many jobs as its capacity allows")        \
-    X(JOBQ_EGUARD, -16, "guard_refused", "the guard of the push was not true; nothing was stored") \
+    X(JOBQ_EGUARD, -16, "guard_failed", "the guard of the push was not true; nothing was stored") \
     X(JOBQ_EPAYLOAD, -17, "payload", "the payload cannot be queued or cannot be read")             \
     X(JOBQ_EUNKNOWN, -18, "outcome_unknown", "the answer was lost: it may have happened or not")   \
     X(JOBQ_ECALLBACK, -19, "callback", "the caller's own function failed; its error is passed up") \

@@ -9,16 +9,16 @@
  *     event             job   data
  *     looping           -     none; before each job and every `sleep`, see jobq_worker_veto
  *     idle              -     none; once each time a child runs out of jobs
- *     job.retrying      yes   attempt, outcome, delay, took, class, message
- *     job.timed_out     yes   attempt, outcome, took, message; delay or reason
- *     job.crashed       yes   attempt, outcome, took, message; delay or reason
- *     job.lease_lost    yes   attempt, outcome, took, class, message
+ *     job.retrying      yes   attempt, outcome, delay, duration, class, message
+ *     job.timed_out     yes   attempt, outcome, duration, message; delay or reason
+ *     job.crashed       yes   attempt, outcome, duration, message; delay or reason
+ *     job.lease_lost    yes   attempt, outcome, duration, class, message
  *     store.error       -     message, failures (consecutive), retry
- *     store.recovered   -     failures, away (length of the outage)
+ *     store.recovered   -     failures, downtime (length of the outage)
  *     queue.paused      -     none; see jobq_event_queue
  *     queue.resumed     -     none; see jobq_event_queue
  *
- * delay, took, retry and away are in seconds; attempt and failures are counts. Fields with unknown
+ * delay, duration, retry and downtime are in seconds; attempt and failures are counts. Fields with unknown
  * values are omitted.
  */
 #ifndef JOBQUEUE_EVENTS_H

@@ -119,9 +119,9 @@ static void write_result(const jobq_worker *worker, jobq__result_message *result
 static void encode_job_error(struct jobq__child *child, const jobq_job *job,
                              jobq__result_message *result)
 {
-    if (jobq__job_error_is_empty(&job->fault))
+    if (jobq__job_error_is_empty(&job->job_error))
         return;
-    jobq__job_error_write(&child->job_error, &job->fault);
+    jobq__job_error_write(&child->job_error, &job->job_error);
     result->job_error_n = (uint32_t)child->job_error.n;
 }
 

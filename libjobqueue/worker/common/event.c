@@ -106,7 +106,7 @@ void jobq__event_write_data(jobq__buf *out, const jobq__event_field *data, size_
 }
 
 void jobq__event_write(jobq__buf *out, const jobq__delivery *h, jobq_outcome outcome,
-                       const jobq__disposition *disposition, int64_t took_ms,
+                       const jobq__disposition *disposition, int64_t duration_ms,
                        const jobq__job_error *job_error)
 {
     jobq__buf_reset(out);
@@ -116,8 +116,8 @@ void jobq__event_write(jobq__buf *out, const jobq__delivery *h, jobq_outcome out
         add_number(out, "delay", (double)disposition->delay_ms / 1000);
     if (disposition && disposition->op == JOBQ_OP_DEAD)
         add_text(out, "reason", jobq__slice_text(jobq__reason_name(disposition->reason)));
-    if (took_ms >= 0)
-        add_number(out, "took", (double)took_ms / 1000);
+    if (duration_ms >= 0)
+        add_number(out, "duration", (double)duration_ms / 1000);
     if (job_error) {
         add_text(out, "class", job_error->class_name);
         add_text(out, "message", job_error->message);

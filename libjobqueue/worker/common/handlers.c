@@ -84,7 +84,7 @@ const char *jobq_worker_dont_retry(const jobq_worker *worker, const jobq_job *jo
 jobq_outcome jobq__worker_adjust_outcome(const jobq_worker *worker, const jobq_job *job,
                                          jobq_outcome outcome)
 {
-    const jobq_slice thrown = job->fault.class_name;
+    const jobq_slice thrown = job->job_error.class_name;
     const char *name;
 
     for (size_t i = 0; outcome == JOBQ_OUTCOME_FAILED && thrown.n > 0 &&

@@ -132,8 +132,8 @@ static void format_end(jobq__logger *o, const jobq__log_attempt *seen)
     begin(o, b, seen->event);
     add_job(b, seen->delivery);
     add_field_text(b, "outcome", jobq_outcome_display_name(seen->outcome));
-    if (seen->took_ms >= 0)
-        add_seconds(b, "took", seen->took_ms);
+    if (seen->duration_ms >= 0)
+        add_seconds(b, "duration", seen->duration_ms);
     if (disposition->op == JOBQ_OP_RETRY)
         add_seconds(b, "delay", disposition->delay_ms);
     if (disposition->op == JOBQ_OP_DEAD)
@@ -141,7 +141,7 @@ static void format_end(jobq__logger *o, const jobq__log_attempt *seen)
     if (seen->job_error) {
         add_error_field(b, "class", seen->job_error->class_name);
         add_error_field(b, "message", seen->job_error->message);
-        add_error_field(b, "where", seen->job_error->where);
+        add_error_field(b, "location", seen->job_error->where);
         if (seen->with_trace)
             add_error_field(b, "trace", seen->job_error->trace);
     }

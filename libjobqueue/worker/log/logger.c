@@ -230,12 +230,12 @@ static bool is_summed(jobq__logger *o, const row *as)
 }
 
 void jobq__logger_ended(jobq__logger *o, const jobq__delivery *h, jobq_outcome outcome,
-                        const jobq__disposition *disposition, int64_t took_ms,
+                        const jobq__disposition *disposition, int64_t duration_ms,
                         const jobq__job_error *job_error, int status)
 {
     const row *as = row_of(outcome, disposition, status);
     jobq__log_attempt end = {as->verb, as->event, h,      outcome, disposition,
-                             took_ms,  job_error, status, false};
+                             duration_ms,  job_error, status, false};
 
     if (!o || o->mode == JOBQ__LOG_QUIET || is_summed(o, as))
         return;

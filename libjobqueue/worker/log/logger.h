@@ -17,7 +17,7 @@ typedef struct {
     const jobq__delivery *delivery;
     jobq_outcome outcome;
     const jobq__disposition *disposition;
-    int64_t took_ms; /* -1 = never ran */
+    int64_t duration_ms; /* -1 = never ran */
     const jobq__job_error *job_error;
     int status;
     bool with_trace; /* include the location and stack trace of `job_error` */

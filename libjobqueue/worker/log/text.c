@@ -118,12 +118,12 @@ static void add_outcome(jobq__buf *line, const jobq__log_attempt *end)
     const jobq__disposition *disposition = end->disposition;
 
     if (end->outcome == JOBQ_OUTCOME_DONE) {
-        jobq__buf_addf(line, " %lld ms", (long long)(end->took_ms < 0 ? 0 : end->took_ms));
-    } else if (disposition->reason == JOBQ__REASON_CANCELLED && end->took_ms < 0) {
+        jobq__buf_addf(line, " %lld ms", (long long)(end->duration_ms < 0 ? 0 : end->duration_ms));
+    } else if (disposition->reason == JOBQ__REASON_CANCELLED && end->duration_ms < 0) {
         jobq__buf_adds(line, " before it started");
     } else if (disposition->reason == JOBQ__REASON_CANCELLED) {
         jobq__buf_adds(line, " after ");
-        add_seconds(line, end->took_ms);
+        add_seconds(line, end->duration_ms);
         jobq__text_error(line, end->job_error);
     } else if (disposition->op == JOBQ_OP_DEAD) {
         jobq__buf_addf(line, " for good (%s)", jobq__reason_name(disposition->reason));

@@ -399,19 +399,19 @@ static void count(jobq__scheduler *scheduler, const jobq__inflight *inflight)
         jobq__scheduler_count(scheduler, JOBQ__COUNT_RETRIED, 1);
 }
 
-static void emit_events(jobq__scheduler *scheduler, const jobq__inflight *inflight, int64_t took_ms,
+static void emit_events(jobq__scheduler *scheduler, const jobq__inflight *inflight, int64_t duration_ms,
                         const jobq__job_error *job_error)
 {
     if (inflight->status != 0) {
-        jobq__event_queue_add_for_job(scheduler, "job.lease_lost", inflight, took_ms, job_error);
+        jobq__event_queue_add_for_job(scheduler, "job.lease_lost", inflight, duration_ms, job_error);
         return;
     }
     if (inflight->outcome == JOBQ_OUTCOME_TIMED_OUT)
-        jobq__event_queue_add_for_job(scheduler, "job.timed_out", inflight, took_ms, job_error);
+        jobq__event_queue_add_for_job(scheduler, "job.timed_out", inflight, duration_ms, job_error);
     else if (inflight->outcome == JOBQ_OUTCOME_CRASHED)
-        jobq__event_queue_add_for_job(scheduler, "job.crashed", inflight, took_ms, job_error);
+        jobq__event_queue_add_for_job(scheduler, "job.crashed", inflight, duration_ms, job_error);
     if (inflight->disposition.op == JOBQ_OP_RETRY && is_failure(inflight->outcome))
-        jobq__event_queue_add_for_job(scheduler, "job.retrying", inflight, took_ms, job_error);
+        jobq__event_queue_add_for_job(scheduler, "job.retrying", inflight, duration_ms, job_error);
 }
 
 static void log_snoozed(jobq__scheduler *scheduler, const jobq__inflight *inflight)
@@ -431,7 +431,7 @@ static void log_snoozed(jobq__scheduler *scheduler, const jobq__inflight *inflig
 
 static void report_outcome(jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
-    int64_t took_ms = inflight->ran_us < 0 ? -1 : inflight->ran_us / 1000;
+    int64_t duration_ms = inflight->ran_us < 0 ? -1 : inflight->ran_us / 1000;
     bool snoozed = inflight->outcome == JOBQ_OUTCOME_UNKNOWN_NAME ||
                    inflight->outcome == JOBQ_OUTCOME_UNSUPPORTED_VERSION;
     jobq__job_error job_error = read_job_error(scheduler, inflight);
@@ -440,9 +440,9 @@ static void report_outcome(jobq__scheduler *scheduler, const jobq__inflight *inf
         log_snoozed(scheduler, inflight);
     if (!snoozed || inflight->disposition.op == JOBQ_OP_DEAD)
         jobq__logger_ended(scheduler->logger, inflight->delivery, inflight->outcome,
-                           &inflight->disposition, took_ms,
+                           &inflight->disposition, duration_ms,
                            inflight->job_error.n > 0 ? &job_error : NULL, inflight->status);
-    emit_events(scheduler, inflight, took_ms, &job_error);
+    emit_events(scheduler, inflight, duration_ms, &job_error);
 }
 
 /* If the store rejected a value, the settlement is retried once without the error and result. */

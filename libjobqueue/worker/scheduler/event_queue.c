@@ -37,7 +37,7 @@ static jobq__pending_event *append_event(jobq__scheduler *scheduler)
 
 /* The event is dropped if the queue is full. */
 void jobq__event_queue_add_for_job(jobq__scheduler *scheduler, const char *event,
-                                   const jobq__inflight *inflight, int64_t took_ms,
+                                   const jobq__inflight *inflight, int64_t duration_ms,
                                    const jobq__job_error *job_error)
 {
     jobq__job_message message = {0};
@@ -46,7 +46,7 @@ void jobq__event_queue_add_for_job(jobq__scheduler *scheduler, const char *event
 
     if (!is_listened(scheduler->worker, event) || !(pending = append_event(scheduler)))
         return;
-    jobq__event_write(&data, inflight->delivery, inflight->outcome, &inflight->disposition, took_ms,
+    jobq__event_write(&data, inflight->delivery, inflight->outcome, &inflight->disposition, duration_ms,
                       job_error);
     jobq__message_fill(&message, inflight);
     message.kind = JOBQ__MSG_EVENT;

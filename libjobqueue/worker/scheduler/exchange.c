@@ -72,7 +72,7 @@ static void report_recovery(jobq__scheduler *scheduler)
 {
     const jobq__event_field data[] = {
         {.key = "failures", .number = (double)scheduler->s.reserve_failures},
-        {.key = "away", .number = (double)(scheduler->now_ms - scheduler->outage_since_ms) / 1000}};
+        {.key = "downtime", .number = (double)(scheduler->now_ms - scheduler->outage_since_ms) / 1000}};
 
     if (scheduler->s.reserve_failures > 0)
         jobq__event_queue_add(scheduler, "store.recovered", jobq__slice(NULL, 0), data, 2);

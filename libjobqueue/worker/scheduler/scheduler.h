@@ -417,7 +417,7 @@ void jobq__event_queue_deliver(jobq__scheduler *scheduler);
 bool jobq__event_queue_pending(const jobq__scheduler *scheduler);
 void jobq__event_queue_drop(jobq__scheduler *scheduler); /* removes the oldest event */
 void jobq__event_queue_add_for_job(jobq__scheduler *scheduler, const char *event,
-                                   const jobq__inflight *inflight, int64_t took_ms,
+                                   const jobq__inflight *inflight, int64_t duration_ms,
                                    const jobq__job_error *job_error);
 
 /* Queues an event that has no job. `queue` may be empty. */

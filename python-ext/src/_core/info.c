@@ -244,7 +244,7 @@ static bool add_last_error(PyObject *fields, const jobq_info *info)
     }
     PyObject *error = PyDict_New();
     if (!error || !core_add_text(error, "class", class_name) ||
-        !core_add_text(error, "message", message) || !core_add_text(error, "where", where) ||
+        !core_add_text(error, "message", message) || !core_add_text(error, "location", where) ||
         !core_add_text(error, "trace", trace)) {
         Py_CLEAR(error);
     }

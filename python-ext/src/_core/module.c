@@ -21,7 +21,7 @@ static const struct {
     [CORE_PAYLOAD_ERROR] = {"jobqueue.errors", "PayloadError"},
     [CORE_NOT_FOUND] = {"jobqueue.errors", "NotFound"},
     [CORE_QUEUE_FULL] = {"jobqueue.errors", "QueueFull"},
-    [CORE_GUARD_REFUSED] = {"jobqueue.errors", "GuardRefused"},
+    [CORE_GUARD_FAILED] = {"jobqueue.errors", "GuardFailed"},
     [CORE_JOB_DEAD] = {"jobqueue.errors", "JobDead"},
     [CORE_WAIT_TIMEOUT] = {"jobqueue.errors", "WaitTimeout"},
     [CORE_JOB_TIMEOUT] = {"jobqueue.errors", "JobTimeout"},

@@ -37,7 +37,7 @@
     "max_wait ('replace'), or raises DuplicateJob ('error'). With idempotent, pushing an\n"    \
     "existing id is not an error. guard is a condition, [SQL or script, parameters], that\n"   \
     "the store checks atomically with the push.\n\n"                                           \
-    "Raises PayloadError, QueueFull, GuardRefused, DuplicateJob or StoreError, and\n"          \
+    "Raises PayloadError, QueueFull, GuardFailed, DuplicateJob or StoreError, and\n"          \
     "ValueError or TypeError for an invalid option; the job is then not stored.\n"             \
     "OutcomeUnknown means that the reply was lost and the job may have been stored."
 

@@ -13,7 +13,7 @@ from . import console
 from ._core import Job, version as __version__
 from .errors import (
     DuplicateJob,
-    GuardRefused,
+    GuardFailed,
     JobDead,
     JobStop,
     JobTimeout,
@@ -37,7 +37,7 @@ from .worker import Worker
 __all__ = [
     "DuplicateJob",
     "Event",
-    "GuardRefused",
+    "GuardFailed",
     "Job",
     "JobDead",
     "JobInfo",

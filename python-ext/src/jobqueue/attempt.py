@@ -574,7 +574,7 @@ class Hook(Attempt):
         if last is None:
             return None
         error = RecordedError(last["message"] or "")
-        error.class_name, error.place = last["class"], last["where"]
+        error.class_name, error.location = last["class"], last["location"]
         error.recorded_trace = last["trace"]
         return error
 

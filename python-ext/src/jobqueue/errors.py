@@ -42,7 +42,7 @@ class QueueFull(QueueError):
     capacity: int = 0
 
 
-class GuardRefused(QueueError):
+class GuardFailed(QueueError):
     """The guard condition of a push was not met, so the job was not stored."""
 
 
@@ -93,7 +93,7 @@ class RecordedError(QueueError):
 
     error_code = "recorded"
     class_name: str | None = None
-    place: str | None = None
+    location: str | None = None
     recorded_trace: str | None = None
 
 

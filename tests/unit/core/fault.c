@@ -178,15 +178,15 @@ static void a_job_keeps_its_error(void **state)
     (void)state;
     memset(huge, 'x', 1 << 20);
     jobq_job_set_error(&job, "C\0D", 3, huge, 1 << 20, NULL, 0, "t", 1);
-    assert_string_equal(job.fault.class_name.p, "C\\x00D");
-    assert_true(job.fault.message.n <= 32768);
-    assert_null(job.fault.where.p);
+    assert_string_equal(job.job_error.class_name.p, "C\\x00D");
+    assert_true(job.job_error.message.n <= 32768);
+    assert_null(job.job_error.where.p);
     jobq__job_release_memory(&job);
     memset(&job, 0, sizeof(job));
     jobq__alloc_fail_at(1, 1);
     jobq_job_set_error(&job, NULL, 0, huge, 1 << 20, NULL, 0, NULL, 0);
     jobq__alloc_fail_at(0, 0);
-    assert_memory_equal(job.fault.message.p, "error text", 10);
+    assert_memory_equal(job.job_error.message.p, "error text", 10);
     jobq__job_release_memory(&job);
     free(huge);
 }

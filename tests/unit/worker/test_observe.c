@@ -86,7 +86,7 @@ static void end(fixture *f)
 typedef struct {
     jobq_outcome outcome;
     jobq__disposition disposition;
-    int64_t took_ms;
+    int64_t duration_ms;
     const char *message;
     int status;
     const char *line;
@@ -148,7 +148,7 @@ static void log_case(fixture *f, const line_case *c)
 {
     jobq__job_error job_error = {.message = jobq__slice_text(c->message)};
 
-    jobq__logger_ended(f->logger, &f->delivery, c->outcome, &c->disposition, c->took_ms,
+    jobq__logger_ended(f->logger, &f->delivery, c->outcome, &c->disposition, c->duration_ms,
                        c->message ? &job_error : NULL, c->status);
 }
 
@@ -223,7 +223,7 @@ static void json_output_is_escaped(void **state)
     assert_non_null(
         strstr(read_all(&f), "\"name\":\"a\\\"\\\\\\u001b\\u000a\\u009b\xef\xbf\xbd\xc3\xa9\""));
     assert_non_null(strstr(
-        f.text, "\"attempt\":1,\"tries\":3,\"outcome\":\"failed\",\"took\":0.007,\"delay\":1.500,"
+        f.text, "\"attempt\":1,\"tries\":3,\"outcome\":\"failed\",\"duration\":0.007,\"delay\":1.500,"
                 "\"message\":\"x\\u0000y\"}"));
     end(&f);
 }

@@ -102,13 +102,13 @@ typedef struct jobq_push {
     /* Output: */
     /* The driver checks the id, the guard, the unique key and the capacity, in that order.
      *   0             stored
-     *   1             key conflict; `holder` is the id of the key's owner
-     *   2             replaced; `holder` is the id of the replaced job or the new successor
+     *   1             key conflict; `key_owner` is the id of the key's owner
+     *   2             replaced; `key_owner` is the id of the replaced job or the new successor
      *   JOBQ_EEXISTS  the id exists
      *   JOBQ_EGUARD   the guard is false
      *   JOBQ_EFULL    the queue is at its capacity */
     int result;
-    char holder[129];
+    char key_owner[129];
 } jobq_push;
 
 /* ---- cancellation and control ---------------------------------------------------------------- */
