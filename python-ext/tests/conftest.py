@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Shared fixtures: private stores, worker subprocesses and TAP output."""
+"""Shared fixtures: private stores and worker subprocesses."""
 from __future__ import annotations
 
 import asyncio
@@ -20,7 +20,6 @@ from typing import Any
 import pytest
 
 from jobqueue import Job, JobInfo, Queue, Worker
-from tap import pytest_configure, pytest_runtest_logreport  # noqa: F401
 
 ROOT = Path(os.environ.get("JOBQ_SRCDIR") or Path(__file__).resolve().parents[2])
 

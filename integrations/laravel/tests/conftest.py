@@ -2,19 +2,14 @@
 """Fixtures of the Laravel suite. The README of the bridge lists the environment variables."""
 import os
 import subprocess
-import sys
 from pathlib import Path
 
 import pytest
 
 HERE = Path(__file__).resolve().parent
-sys.path.append(str(HERE.parents[2] / "python-ext" / "tests"))
 pytest.register_assert_rewrite("application")
 
 from application import POOL, Application  # noqa: E402
-
-if "PYTEST_XDIST_WORKER" not in os.environ:
-    from tap import pytest_configure, pytest_runtest_logreport  # noqa: F401
 
 
 @pytest.fixture(scope="session")
