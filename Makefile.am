@@ -42,6 +42,8 @@ endif
 # The drivers include their SQL files as string literals.
 EMBEDDED_SQL = $(LIBRARY_SQL:libjobqueue/%=embedded/%.inc)
 $(libjobqueue_core_la_OBJECTS): | $(EMBEDDED_SQL)
+# A query file also depends on the common.sql beside it.
+$(EMBEDDED_SQL): $(LIBRARY_SQL)
 embedded/%.sql.inc: $(srcdir)/libjobqueue/%.sql $(srcdir)/libjobqueue/embed-sql.sh
 	$(AM_V_GEN)$(SHELL) $(srcdir)/libjobqueue/embed-sql.sh embedded $*.sql
 
