@@ -200,8 +200,9 @@ setup(
     ext_modules=[
         Extension(
             "jobqueue._core",
-            sources=sorted(str(p.relative_to(HERE)) for p in HERE.glob("src/_core/*.c")),
-            depends=sorted(str(p.relative_to(HERE)) for p in HERE.glob("src/_core/*.h")),
+            sources=sorted(str(p.relative_to(HERE)) for p in HERE.glob("src/_core/**/*.c")),
+            depends=sorted(str(p.relative_to(HERE)) for p in HERE.glob("src/_core/**/*.h")),
+            include_dirs=["src/_core"],
             define_macros=[("Py_LIMITED_API", "0x030b0000")],
             extra_compile_args=[
                 "-std=gnu11",

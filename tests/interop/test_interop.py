@@ -2,7 +2,7 @@
 """PHP and Python on one store: every kind of value, mixed pools, each other's errors.
 
 Runs on SQLite and on each server that JOBQUEUE_TEST_REDIS, _POSTGRES and _MARIADB name. PHP is
-TEST_PHP_EXECUTABLE with the extension JOBQUEUE_EXTENSION; side.php is its half.
+TEST_PHP_EXECUTABLE with the extension JOBQUEUE_EXTENSION; peer.php is its half.
 """
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def php_command(*arguments: str) -> list[str]:
     program, extension = os.environ.get("TEST_PHP_EXECUTABLE"), os.environ.get("JOBQUEUE_EXTENSION")
     if not program or not extension:
         pytest.skip("PHP is not here (TEST_PHP_EXECUTABLE, JOBQUEUE_EXTENSION)")
-    return [program, "-d", f"extension={extension}", str(HERE / "side.php"), *arguments]
+    return [program, "-d", f"extension={extension}", str(HERE / "peer.php"), *arguments]
 
 
 def php(*arguments: str, given: str | None = None) -> Any:
@@ -299,7 +299,7 @@ def test_an_error_of_php_is_read_by_python(dsn: str) -> None:
     assert info.id == id and info.reason == "attempts_exhausted" and info.payload == {"n": 1}
     assert info.last_error and info.last_error["class"] == "DomainException"
     assert info.last_error["message"] == "no such invoice \U0001f4a5"
-    assert "side.php:" in str(info.last_error["location"]) and "side.php(" in str(
+    assert "peer.php:" in str(info.last_error["location"]) and "peer.php(" in str(
         info.last_error["trace"]
     )
     assert info.history[0]["outcome"] == "failed" and info.history[0]["class"] == "DomainException"

@@ -13,7 +13,7 @@ LONG='integration package python contract phpt cli
     test_stores test_cuts test_control test_hooks test_last_tries test_clock test_kill test_outage test_seats test_rules
     test_mysql test_pgsql test_redis test_redis_cluster test_pgsql_guarantees
     source.sh docs.sh php.sh python.sh missing.sh
-    test_guarantees.py test_worker.py test_threads.py test_types.py test_together.py'
+    test_guarantees.py test_worker.py test_threads.py test_types.py test_async_concurrency.py'
 
 # ---- running ---------------------------------------------------------------------------------------
 

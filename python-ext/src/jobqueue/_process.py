@@ -18,7 +18,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from typing import Any
 
-from .faults import flush_output, report
+from ._reporting import flush_output, report
 
 # Clients that do not reconnect: (module, connection class, test for an open connection).
 _DATABASE_CLIENTS: list[tuple[str, str, Callable[[Any], Any]]] = [

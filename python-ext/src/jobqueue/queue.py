@@ -15,9 +15,9 @@ from typing import Any, Union
 
 from . import _core
 from ._core import Job
-from .callbacks import synchronous
+from ._callbacks import synchronous
 from .errors import WaitTimeout
-from .faults import report
+from ._reporting import report
 from .records import Event, JobInfo, State, Stats
 
 Seconds = Union[int, float, timedelta]

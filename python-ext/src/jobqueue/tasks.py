@@ -11,7 +11,7 @@ from typing import Any, Concatenate, Generic, ParamSpec, TypeVar, overload
 
 from . import _core
 from ._core import Job
-from .callbacks import is_async, refuse_generator
+from ._callbacks import is_async, refuse_generator
 from .errors import PayloadError
 from .queue import Message, Queue, Value
 

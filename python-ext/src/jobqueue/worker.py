@@ -12,13 +12,13 @@ from collections.abc import Callable, Iterable
 from typing import Any, NamedTuple, NoReturn
 
 from . import _core, _process
-from .attempt import Attempt, Hook, Runner
-from .callbacks import is_async, refuse_generator, synchronous
-from .faults import exit_status, flush_output, report
+from ._attempt import Attempt, Hook, Runner
+from ._callbacks import is_async, refuse_generator, synchronous
+from ._reporting import exit_status, flush_output, report
 from .queue import Listener, Queue
 from .records import Event
 from .tasks import Task, split_options
-from .together import Together
+from ._concurrent import Together
 
 Handler = Callable[..., Any]
 

@@ -1,7 +1,7 @@
 <?php
 /* SPDX-License-Identifier: MIT
  *
- * The PHP half of tests/interop: side.php COMMAND DSN [ARGUMENT…]; what it has to say goes to standard output as JSON.
+ * The PHP half of tests/interop: peer.php COMMAND DSN [ARGUMENT…]; what it has to say goes to standard output as JSON.
  *
  *   push           pushes each golden value that PHP can hold as a job "echo" and says how many
  *   echo MAPS      a worker that pushes each "echo" back as "back" on the queue "answers", until there are none;

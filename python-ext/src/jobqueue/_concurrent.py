@@ -17,9 +17,9 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
 from . import _core, _process
-from .attempt import Attempt, Call, Hook, _is_awaitable, firing
-from .callbacks import await_result, check_result
-from .faults import flush_output, leave_fork, report
+from ._attempt import Attempt, Call, Hook, _is_awaitable, firing
+from ._callbacks import await_result, check_result
+from ._reporting import flush_output, leave_fork, report
 from .records import Event
 
 if TYPE_CHECKING:

@@ -3,7 +3,7 @@
 
     find handler -> job.processing -> middleware, handler -> outcome event -> cleanups -> settle
 
-Application code runs in protected calls (src/_core/guard.c), and a timeout is raised only inside
+Application code runs in protected calls (src/_core/worker/interrupt.c), and a timeout is raised only inside
 those calls. Attempt._conclude turns the result of a call into the job's outcome.
 """
 from __future__ import annotations
@@ -21,9 +21,9 @@ from typing import TYPE_CHECKING, Any
 
 from . import _core, _process
 from ._core import Job
-from .callbacks import await_result, check_result, generator_error
+from ._callbacks import await_result, check_result, generator_error
 from .errors import JobStop, JobTimeout, NotRetryable, PayloadError, RecordedError, RetryAfter
-from .faults import chain, class_name, exit_status, flush_output, log, report
+from ._reporting import chain, class_name, exit_status, flush_output, log, report
 from .records import Event, JobInfo
 from .tasks import Task, split_options
 
