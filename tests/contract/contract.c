@@ -7,7 +7,7 @@
 
 #include "contract/control.h"
 #include "contract/guarantees.h"
-#include "contract/traffic.h"
+#include "contract/random_workload.h"
 
 #include <stdio.h>
 #include <stdlib.h>

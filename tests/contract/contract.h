@@ -85,20 +85,20 @@ jobq_maintenance maintain_all(void); /* limit 1000, rescue enabled, loss cap 10 
 /* Runs maintenance without rescuing jobs. */
 jobq_maintenance maintain_without_workers(void);
 /* Rule C5, case B054: a reserved job is rescued after its worker's record was deleted manually.
- * `delete_records` deletes the record, and `pass_look` makes the next scan for orphaned jobs
+ * `delete_records` deletes the record, and `make_scan_due` makes the next scan for orphaned jobs
  * due. */
-void expect_ownerless_come_back(void (*delete_records)(void), void (*pass_look)(void));
+void expect_ownerless_jobs_rescued(void (*delete_records)(void), void (*make_scan_due)(void));
 const jobq_record *find_job(const char *id); /* NULL: not found */
 jobq_counts count_jobs(const char *queue);
 /* Stores `json` (ready, with a JSON body), "later" (delayed), "held" (reserved by worker-1) and
  * "dead" (reason 1). */
 void store_one_of_each(jobq_push *json);
 /* rule N6: jobqueue_jobs.reason shows the names from core/job/retry.h, and unknown reasons as
- * numbers. `count_shown` counts the view's rows that match a condition. */
-void expect_reason_words(int64_t (*count_shown)(const char *where));
+ * numbers. `count_rows` counts the view's rows that match a condition. */
+void expect_reason_names(int64_t (*count_rows)(const char *where));
 
 /* rules B3, B7: a guard sees the earlier jobs of its batch. `view` is the store's SQL name for
  * jobqueue_jobs. */
-void expect_guard_amid_a_call(const char *view);
+void expect_guard_sees_its_batch(const char *view);
 
 #endif

@@ -222,7 +222,7 @@ void test_b6_promises_are_kept(void **state)
     assert_int_equal(found->keep_until_ms, found->available_at_ms + 20000);
     assert_int_equal(push_with_header("second", tried, sizeof(tried)), JOBQ_EEXISTS);
     assert_int_equal(count_jobs("q").ready, 1);
-    assert_string_equal(contract_strays("q"), "");
+    assert_string_equal(audit_orphans("q"), "");
     pass_time(21000, 21000);
     maintain_all();
     assert_null(find_job("second"));
@@ -250,7 +250,7 @@ void test_b5_free_in_time(void **state)
     assert_int_equal(push_item(&again[1]), 0);
     assert_int_equal(count_jobs("q").dead, 0);
     maintain_all();
-    assert_string_equal(contract_strays("q"), "");
+    assert_string_equal(audit_orphans("q"), "");
     assert_int_equal(reserve_jobs("w", "other", 3), 2);
 }
 
@@ -584,7 +584,7 @@ static audit_totals audit_queue(const char *queue, size_t limit)
     return sum;
 }
 
-const char *contract_strays(const char *queue)
+const char *audit_orphans(const char *queue)
 {
     static audit_totals sum;
 
@@ -592,7 +592,7 @@ const char *contract_strays(const char *queue)
     return sum.ids;
 }
 
-const char *contract_remarks(int severity)
+const char *diagnose_findings(int severity)
 {
     static char words[2000];
     jobq_diagnose_params e = {.out = &shown};
@@ -652,7 +652,7 @@ void test_n5_audit(void **state)
     assert_int_equal(audit_queue("nobody's", 10).seen[0], 0);
     c.id = TEXT("follower");
     assert_ok(jobq__store_cancel(store, &c)); /* dead, while another job holds its key */
-    assert_string_equal(contract_strays("q"), "");
+    assert_string_equal(audit_orphans("q"), "");
 }
 
 /* The audit counts a job with an expired lease as reserved until it is rescued. */

@@ -36,8 +36,8 @@ void test_find_with_a_queue(void **state);
 /* Helpers for driver-specific tests. The returned strings are valid until the next call. */
 
 /* Audits the queue. Returns "id/states " for each inconsistent job, with "!" if it has no owner. */
-const char *contract_strays(const char *queue);
+const char *audit_orphans(const char *queue);
 /* Returns "check: text; " for each finding of the given severity (JOBQ_DIAGNOSE_*). */
-const char *contract_remarks(int severity);
+const char *diagnose_findings(int severity);
 
 #endif

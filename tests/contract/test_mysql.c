@@ -5,7 +5,7 @@
  */
 #include "contract/contract.h"
 #include "contract/guarantees.h"
-#include "contract/traffic.h"
+#include "contract/random_workload.h"
 
 #include <arpa/inet.h>
 #include <jobqueue/inspect.h>
@@ -646,7 +646,7 @@ static void test_n6_view(void **state)
 static void test_n6_reasons_in_the_view(void **state)
 {
     (void)state;
-    expect_reason_words(count_view_rows);
+    expect_reason_names(count_view_rows);
 }
 
 /* rules N6, F6: the view omits hidden queues, even those with the longest possible name. */
@@ -1468,7 +1468,7 @@ static const char *execute_statement(MYSQL *client, const jobq_statement *s)
 
 static void expect_finding(int severity, const char *text)
 {
-    const char *reported = contract_remarks(severity);
+    const char *reported = diagnose_findings(severity);
 
     if (!strstr(reported, text))
         fail_msg("no remark \"%s\" in: %s", text, reported);
@@ -1747,7 +1747,7 @@ static void test_b6_successor_always_inherits_key(void **state)
         assert_memory_equal(reserve_one("w", "q", second)->body.p, "4", 1);
         end_done(got.first);
     }
-    assert_string_equal(contract_strays("q"), "");
+    assert_string_equal(audit_orphans("q"), "");
 }
 
 /* Runs in a child process. */
@@ -1872,9 +1872,9 @@ static void test_b6_orphaned_successor_is_promoted(void **state)
     assert_int_equal(push_replacing("second", "2"), 2);
     client = connect_client(database);
     run_sql(client, "DELETE FROM jobqueue_job WHERE id='first'");
-    assert_string_equal(contract_strays("q"), "second/0 ");
+    assert_string_equal(audit_orphans("q"), "second/0 ");
     maintain_all();
-    assert_string_equal(contract_strays("q"), "");
+    assert_string_equal(audit_orphans("q"), "");
     reserve_one("w", "q", "second");
     mysql_close(client);
 }
@@ -1916,7 +1916,7 @@ static void test_traffic_leaves_no_rows(void **state)
     const char *seed = getenv("JOBQUEUE_TEST_SEED");
 
     (void)state;
-    traffic_run(seed ? (unsigned)atoi(seed) : 7, 600);
+    run_random_workload(seed ? (unsigned)atoi(seed) : 7, 600);
     pass_time(100000, 100000);
     maintain_all();
     assert_int_equal(query_int("SELECT COUNT(*) FROM jobqueue_job"), 0);
@@ -2090,7 +2090,7 @@ static void push_until_guard_rejects(int me)
 static void test_b7_guard_within_a_batch(void **state)
 {
     (void)state;
-    expect_guard_amid_a_call("jobqueue_jobs");
+    expect_guard_sees_its_batch("jobqueue_jobs");
 }
 
 /* rule B7: evaluating the guard and storing the job are atomic. */
@@ -2354,7 +2354,7 @@ static void replace_in_a_transaction(MYSQL *client)
     run_sql(client, "COMMIT");
     assert_null(find_job("c"));
     assert_int_equal(count_jobs("q").delayed, 1);
-    assert_string_equal(contract_strays("q"), "");
+    assert_string_equal(audit_orphans("q"), "");
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
     maintain_all();
     assert_memory_equal(reserve_one("w", "q", "b")->body.p, "last", 4);
@@ -2532,7 +2532,7 @@ static void test_b8_missing_routine_privilege(void **state)
         jobq__store *mine = store;
 
         store = restricted;
-        assert_non_null(strstr(contract_remarks(JOBQ_DIAGNOSE_NOTE), "routines: "));
+        assert_non_null(strstr(diagnose_findings(JOBQ_DIAGNOSE_NOTE), "routines: "));
         store = mine;
     }
     execute("GRANT CREATE ROUTINE, ALTER ROUTINE, EXECUTE ON plain.* TO poor@'%'");
@@ -2598,7 +2598,7 @@ static void force_orphan_check(void)
 static void test_c5_orphaned_jobs_are_rescued(void **state)
 {
     (void)state;
-    expect_ownerless_come_back(delete_worker_records, force_orphan_check);
+    expect_ownerless_jobs_rescued(delete_worker_records, force_orphan_check);
 }
 
 /* rule N5: under load, the audit reports exactly the corrupted jobs. */
@@ -2633,15 +2633,15 @@ static void test_n5_audit_under_load(void **state)
     }
     wait_until(query_int("SELECT COUNT(*) FROM jobqueue_worker") == 3, 20);
     for (int i = 0; i < 40; i++)
-        assert_string_equal(contract_strays("q"), "");
-    assert_string_equal(contract_strays("p"), "");
+        assert_string_equal(audit_orphans("q"), "");
+    assert_string_equal(audit_orphans("p"), "");
     client = connect_client(database);
     for (size_t i = 0; i < sizeof(breaks) / sizeof(breaks[0]); i++)
         run_sql(client, breaks[i]);
     for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++)
-        assert_non_null(strstr(contract_strays("p"), wrong[i]));
-    assert_null(strstr(contract_strays("p"), "right"));
-    assert_string_equal(contract_strays("q"), "");
+        assert_non_null(strstr(audit_orphans("p"), wrong[i]));
+    assert_null(strstr(audit_orphans("p"), "right"));
+    assert_string_equal(audit_orphans("q"), "");
     for (int i = 0; i < 3; i++) {
         kill(pids[i], SIGKILL);
         waitpid(pids[i], NULL, 0);
@@ -2649,7 +2649,7 @@ static void test_n5_audit_under_load(void **state)
     wait_until(query_int("SELECT COUNT(*) FROM information_schema.processlist "
                          "WHERE user='jobqueue' AND id<>CONNECTION_ID()") <= 2,
                20);
-    assert_string_equal(contract_strays("q"), "");
+    assert_string_equal(audit_orphans("q"), "");
     run_sql(client, "DELETE FROM jobqueue_job WHERE queue='p'");
     mysql_close(client);
 }
@@ -2670,7 +2670,7 @@ static void test_n5_misconfigured(void **state)
     (void)state;
     push_job("a", "q");
     execute("SET GLOBAL innodb_flush_log_at_trx_commit=1");
-    assert_string_equal(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "");
+    assert_string_equal(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "");
     client = connect_client(database);
     for (size_t i = 0; i < sizeof(bad_settings) / sizeof(bad_settings[0]); i++)
         run_sql(client, bad_settings[i]);
@@ -2692,7 +2692,7 @@ static void test_n5_misconfigured(void **state)
     run_sql(client, "ALTER TABLE jobqueue_worker ADD UNIQUE KEY jobqueue_worker_id(id)");
     run_sql(client, "ALTER TABLE jobqueue_metric ENGINE=InnoDB");
     run_sql(client, "SET GLOBAL innodb_flush_log_at_trx_commit=1");
-    assert_string_equal(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "");
+    assert_string_equal(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "");
     run_sql(client, "SET GLOBAL innodb_flush_log_at_trx_commit=0");
     mysql_close(client);
 }
@@ -2727,9 +2727,9 @@ static void test_n5_missing_tables(void **state)
         expect_finding(JOBQ_DIAGNOSE_PROBLEM, text);
     }
     expect_finding(JOBQ_DIAGNOSE_NOTE, "schema: the view jobqueue_jobs is missing; ");
-    assert_null(strstr(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "index: "));
+    assert_null(strstr(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "index: "));
     assert_ok(jobq__store_schema(store)); /* `jobqueue migrate` */
-    assert_null(strstr(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "schema: "));
+    assert_null(strstr(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "schema: "));
     assert_int_equal(query_int("SELECT COUNT(*) FROM jobqueue_jobs"), 2);
     shift(60000);
     assert_int_equal(maintain_all().handled, 2); /* 1 expired, 1 rescued */
@@ -3011,7 +3011,7 @@ static void expect_cheap_admin_operations(void)
 
         assert_reads_few_rows(assert_ok(jobq__store_list(store, &l)));
     }
-    assert_reads_few_rows(contract_strays("q"));
+    assert_reads_few_rows(audit_orphans("q"));
     assert_reads_few_rows(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "a", false));
     assert_reads_few_rows(assert_ok(jobq__store_clear(store, &clear)));
     jobq__batch_reset(&got);

@@ -58,7 +58,7 @@ static void test_n6_view(void **state)
 static void test_n6_reasons_in_the_view(void **state)
 {
     (void)state;
-    expect_reason_words(count_view_rows);
+    expect_reason_names(count_view_rows);
 }
 
 /* rule F6: failure hooks appear in neither the view nor the counts. */
@@ -81,7 +81,7 @@ static void test_b7_guard_within_a_batch(void **state)
 
     (void)state;
     snprintf(view, sizeof(view), "%s.jobqueue_jobs", schema);
-    expect_guard_amid_a_call(view);
+    expect_guard_sees_its_batch(view);
 }
 
 /* ---- pushing in SQL -------------------------------------------------------------------------- */

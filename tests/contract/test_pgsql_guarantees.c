@@ -910,7 +910,7 @@ static void test_b6_successor_always_inherits_key(void **state)
         assert_int_equal(settle_with("w", &s), way == FREED ? 0 : JOBQ_ELEASE);
         assert_int_equal(push_item(&again), 1); /* the successor still holds the key */
         assert_int_equal(settle_op("w", reserve_one("w", "q", second), JOBQ_OP_DONE), 0);
-        assert_string_equal(contract_strays("q"), "");
+        assert_string_equal(audit_orphans("q"), "");
     }
 }
 
@@ -968,9 +968,9 @@ static void test_b6_concurrent_successors(void **state)
             work_for_a_while(worker, until_ms);
     }
     while (jobq__clock_mono_ms() < until_ms)
-        assert_string_equal(contract_strays("q"), "");
+        assert_string_equal(audit_orphans("q"), "");
     reap(pids, 7);
-    assert_string_equal(contract_strays("q"), "");
+    assert_string_equal(audit_orphans("q"), "");
     begin_worker("w", 30000);
     for (int empty = 0; empty < 2;) {
         maintain_all();
@@ -1037,7 +1037,7 @@ static void test_c6_duplicate_entry_does_not_block(void **state)
         assert_int_equal(reserve_jobs("w", "q", 9), 2);
         for (const jobq_record *r = got.first; r; r = r->next)
             assert_int_equal(settle_op("w", r, JOBQ_OP_DONE), 0);
-        assert_string_equal(contract_strays("q"), "");
+        assert_string_equal(audit_orphans("q"), "");
     }
 }
 
@@ -1054,7 +1054,7 @@ static void force_orphan_check(void)
 static void test_c5_orphaned_jobs_are_rescued(void **state)
 {
     (void)state;
-    expect_ownerless_come_back(delete_worker_records, force_orphan_check);
+    expect_ownerless_jobs_rescued(delete_worker_records, force_orphan_check);
 }
 
 /* Under load, the audit reports exactly the corrupted jobs. */
@@ -1082,7 +1082,7 @@ static void test_n5_audit_finds_inconsistencies(void **state)
     later = job_item("also ready", "q");
     later.delay_ms = 3600000;
     assert_int_equal(push_item(&later), 0);
-    assert_string_equal(contract_strays("q"), "");
+    assert_string_equal(audit_orphans("q"), "");
     execute("DELETE FROM delayed WHERE seq = (SELECT seq FROM job WHERE id = 'none'); "
             "INSERT INTO ready(queue, rank, available_at, seq, size) "
             "SELECT queue, 0, 4000000000000, seq, 1 FROM job WHERE id = 'two'; "
@@ -1114,7 +1114,7 @@ static void test_n5_audit_finds_inconsistencies(void **state)
     snprintf(seq, sizeof(seq), "#999999999");
     snprintf(want, sizeof(want), "none/0 ownerless/4! two/17 %s/2 also ready/3 ", seq);
     while (jobq__clock_mono_ms() < until_ms) {
-        const char *found = contract_strays("q");
+        const char *found = audit_orphans("q");
 
         if (!strstr(found, "none/0 ") || !strstr(found, "ownerless/4! ") ||
             !strstr(found, "two/17 ") || !strstr(found, "#999999999/2 ") ||
@@ -1136,7 +1136,7 @@ static void test_n5_diagnose_indexes(void **state)
 
     (void)state;
     execute("DROP INDEX job_expiry; ALTER TABLE reserved DROP CONSTRAINT reserved_pkey");
-    problems = contract_remarks(JOBQ_DIAGNOSE_PROBLEM);
+    problems = diagnose_findings(JOBQ_DIAGNOSE_PROBLEM);
     assert_non_null(strstr(problems, "schema: the table job has no valid index on (keep_until)"));
     assert_non_null(strstr(problems, "schema: the table reserved has no valid index on (seq)"));
     /* Following the advice fixes the problems. */
@@ -1149,9 +1149,9 @@ static void test_n5_diagnose_indexes(void **state)
         snprintf(sql, sizeof(sql), "%s", start + strlen("carry out: "));
         execute(sql);
     }
-    assert_null(strstr(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "schema:"));
+    assert_null(strstr(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "schema:"));
     execute("DROP TABLE metric");
-    assert_non_null(strstr(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "the table metric is missing"));
+    assert_non_null(strstr(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "the table metric is missing"));
 }
 
 /* rules N5, N6: diagnostics report missing functions and the view. Migration recreates them with
@@ -1164,7 +1164,7 @@ static void test_n5_diagnose_functions(void **state)
     char text[120];
 
     (void)state;
-    assert_null(strstr(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "schema:"));
+    assert_null(strstr(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "schema:"));
     execute("DO $$ BEGIN CREATE ROLE pusher; EXCEPTION WHEN duplicate_object THEN END $$");
     snprintf(text, sizeof(text), "GRANT EXECUTE ON ALL FUNCTIONS IN SCHEMA %s TO pusher", schema);
     execute(text);
@@ -1175,7 +1175,7 @@ static void test_n5_diagnose_functions(void **state)
     execute("DROP FUNCTION push(text, text, bytea, jsonb)");
     jobq__store_free(store);
     store = contract_open(dsn); /* diagnostics must not repair the schema */
-    problems = contract_remarks(JOBQ_DIAGNOSE_PROBLEM);
+    problems = diagnose_findings(JOBQ_DIAGNOSE_PROBLEM);
     for (size_t i = 0; i < sizeof(gone) / sizeof(gone[0]); i++) {
         snprintf(text, sizeof(text), "schema: the function %s is missing; ", gone[i]);
         assert_non_null(strstr(problems, text));
@@ -1183,7 +1183,7 @@ static void test_n5_diagnose_functions(void **state)
     assert_non_null(strstr(problems, "schema: the view jobqueue_jobs is missing; "));
     assert_null(strstr(problems, "the function push_single"));
     assert_ok(jobq__store_schema(store)); /* `jobqueue migrate` */
-    assert_null(strstr(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "schema:"));
+    assert_null(strstr(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "schema:"));
     assert_int_equal(push_item(&item), 0);
     assert_int_equal(settle_op("w", reserve_one("w", "q", "a"), JOBQ_OP_DONE), 0);
     assert_int_equal(ask("SELECT count(*) FROM jobqueue_jobs"), 0);
@@ -1201,7 +1201,7 @@ static void test_n5_migrate_keeps_the_view(void **state)
     execute("CREATE VIEW mine AS SELECT id FROM jobqueue_jobs; "
             "DROP FUNCTION deregister(text, bigint)");
     assert_ok(jobq__store_schema(store));
-    assert_null(strstr(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "schema:"));
+    assert_null(strstr(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "schema:"));
     assert_int_equal(ask("SELECT count(*) FROM mine"), 0);
 }
 
@@ -1210,7 +1210,7 @@ static void test_n5_diagnose_settings(void **state)
     server *mine = postgres;
     jobq__store *owner = store;
     char text[500];
-    const char *problems = contract_remarks(JOBQ_DIAGNOSE_PROBLEM);
+    const char *problems = diagnose_findings(JOBQ_DIAGNOSE_PROBLEM);
 
     (void)state;
     /* Test servers run with durability disabled. */
@@ -1221,16 +1221,16 @@ static void test_n5_diagnose_settings(void **state)
                                  "-c autovacuum=off -c idle_in_transaction_session_timeout=600000");
     snprintf(text, sizeof(text), "%s?schema=%s", server_dsn(postgres), schema);
     store = contract_open(text);
-    assert_string_equal(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "vacuum: autovacuum is off; ");
-    assert_string_equal(contract_remarks(JOBQ_DIAGNOSE_NOTE), "");
+    assert_string_equal(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "vacuum: autovacuum is off; ");
+    assert_string_equal(diagnose_findings(JOBQ_DIAGNOSE_NOTE), "");
     execute("ALTER ROLE jobqueue SET synchronous_commit = off");
     execute("ALTER ROLE jobqueue SET statement_timeout = 1000");
     jobq__store_free(store);
     snprintf(text, sizeof(text), "%s?schema=%s&listen=false", server_dsn(postgres), schema);
     store = contract_open(text);
-    assert_non_null(strstr(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "synchronous_commit is off"));
-    assert_non_null(strstr(contract_remarks(JOBQ_DIAGNOSE_NOTE), "listen: listen=false"));
-    assert_non_null(strstr(contract_remarks(JOBQ_DIAGNOSE_NOTE), "statement_timeout is 1000 ms"));
+    assert_non_null(strstr(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "synchronous_commit is off"));
+    assert_non_null(strstr(diagnose_findings(JOBQ_DIAGNOSE_NOTE), "listen: listen=false"));
+    assert_non_null(strstr(diagnose_findings(JOBQ_DIAGNOSE_NOTE), "statement_timeout is 1000 ms"));
     jobq__store_free(store);
     server_remove(postgres);
     postgres = mine;
@@ -1251,7 +1251,7 @@ static void test_n5_diagnose_privileges(void **state)
     execute(sql);
     snprintf(text, sizeof(text), "%s&user=reader&migrate=false", dsn);
     store = contract_open(text);
-    assert_non_null(strstr(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "rights: this role may not"));
+    assert_non_null(strstr(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "rights: this role may not"));
     jobq__store_free(store);
     store = owner;
     execute("DROP OWNED BY reader");

@@ -40,8 +40,8 @@ static void exercise_store(void)
     push_job("a", "q");
     assert_non_null(find_job("a"));
     assert_int_equal(count_jobs("q").ready, 1);
-    assert_string_equal(contract_strays("q"), "");
-    assert_null(strstr(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "schema:"));
+    assert_string_equal(audit_orphans("q"), "");
+    assert_null(strstr(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "schema:"));
     assert_int_equal(settle_op("w", reserve_one("w", "q", "a"), JOBQ_OP_DONE), 0);
     maintain_all();
     assert_ok(jobq__store_control(store, &restart));

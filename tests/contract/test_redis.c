@@ -3,8 +3,8 @@
  * Runs the driver contract suite on Redis, plus Redis-specific tests.
  */
 #include "contract/guarantees.h"
-#include "contract/on_redis.h"
-#include "contract/traffic.h"
+#include "contract/redis_common.h"
+#include "contract/random_workload.h"
 
 #include <netinet/in.h>
 #include <poll.h>
@@ -1024,9 +1024,9 @@ static void test_n5_orphaned_successor(void **state)
     push_replacing("holder");
     reserve_one("w", "q", "holder");
     assert_int_equal(push_replacing("follower"), 2);
-    assert_string_equal(contract_strays("q"), "");
+    assert_string_equal(audit_orphans("q"), "");
     redis_cli("del '{%s:q}:successor'", prefix);
-    assert_string_equal(contract_strays("q"), "follower/0 ");
+    assert_string_equal(audit_orphans("q"), "follower/0 ");
 }
 
 /* Jobs with unique keys, successors, progress or results leave no keys behind after they expire. */
@@ -1072,7 +1072,7 @@ static void test_traffic_leaves_no_trace(void **state)
     const char *seed = getenv("JOBQUEUE_TEST_SEED");
 
     (void)state;
-    traffic_run(seed ? (unsigned)atoi(seed) : 7, 600);
+    run_random_workload(seed ? (unsigned)atoi(seed) : 7, 600);
     for (size_t q = 0; q < 2; q++)
         for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++)
             if (atoi(redis_cli("exists '{%s:%s}:%s'", prefix, q ? "qb" : "qa", parts[i])))
@@ -1542,7 +1542,7 @@ int main(void)
         cmocka_unit_test(test_a_lost_wakeup_only_delays_the_job),
         cmocka_unit_test(test_k2_planned_sentinel_failover),
         cmocka_unit_test(test_wait_replicas),
-        ON_REDIS_TESTS,
+        REDIS_COMMON_TESTS,
     };
 
     return contract_main(&driver, own, sizeof(own) / sizeof(own[0]));

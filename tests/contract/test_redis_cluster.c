@@ -3,7 +3,7 @@
  * Runs the driver contract suite on a Redis Cluster with three masters, plus cluster-specific
  * tests.
  */
-#include "contract/on_redis.h"
+#include "contract/redis_common.h"
 
 #include <poll.h>
 #include <stdio.h>
@@ -618,7 +618,7 @@ int main(void)
         cmocka_unit_test(test_n5_diagnose_server_settings),
         cmocka_unit_test(test_k2_unrelated_master_is_not_needed),
         cmocka_unit_test(test_wait_replicas_asks_the_master_of_the_queue),
-        ON_REDIS_TESTS,
+        REDIS_COMMON_TESTS,
     };
 
     return contract_main(&driver, own, sizeof(own) / sizeof(own[0]));

@@ -236,7 +236,7 @@ static void test_n6_no_hooks_in_the_view(void **state)
 static void test_n6_reasons_in_the_view(void **state)
 {
     (void)state;
-    expect_reason_words(count_view_rows);
+    expect_reason_names(count_view_rows);
 }
 
 /* ---- outages --------------------------------------------------------------------------------- */
@@ -891,7 +891,7 @@ static void test_b8_push_in_a_transaction(void **state)
     assert_null(find_job("c"));
     reserve_one("w", "q", "d");
     assert_memory_equal(got.first->body.p, item.body.p, item.body.n);
-    assert_string_equal(contract_strays("q"), "");
+    assert_string_equal(audit_orphans("q"), "");
 }
 
 /* The schema cannot be created while the caller's transaction locks the file. The error advises
@@ -955,14 +955,14 @@ static void test_b8_replace_in_a_transaction(void **state)
     item.delay_ms = 0;
     assert_string_equal(push_by_statement(db, &item), "a replaced");
     assert_int_equal(count_jobs("q").ready, 1);
-    assert_string_equal(contract_strays("q"), "");
+    assert_string_equal(audit_orphans("q"), "");
     reserve_one("w", "q", "a");
     assert_string_equal(push_by_statement(db, &item), "b replaced");
     item.id = TEXT("c");
     item.body = TEXT("last");
     assert_string_equal(push_by_statement(db, &item), "b replaced");
     assert_int_equal(count_jobs("q").delayed, 1);
-    assert_string_equal(contract_strays("q"), "");
+    assert_string_equal(audit_orphans("q"), "");
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
     maintain_all();
     assert_memory_equal(reserve_one("w", "q", "b")->body.p, "last", 4);
@@ -996,7 +996,7 @@ static void test_o1_done_with_its_result(void **state)
     assert_int_equal(find_job("a")->history_count, 1);
     assert_true(find_job("a")->body.n > 0);
     assert_int_equal(find_job("bare")->body.n, 0);
-    assert_string_equal(contract_strays("q"), "");
+    assert_string_equal(audit_orphans("q"), "");
 }
 
 /* Completing a job in a transaction deletes its progress and releases its unique key. */
@@ -1027,7 +1027,7 @@ static void test_o1_done_removes_progress_and_key(void **state)
     assert_int_equal(query_int("SELECT count(*) FROM jobqueue_result"), 0);
     maintain_all();
     reserve_one("w", "q", "b");
-    assert_string_equal(contract_strays("q"), "");
+    assert_string_equal(audit_orphans("q"), "");
 }
 
 /* A stale token makes the application's transaction fail. */
@@ -1124,7 +1124,7 @@ static void test_b7_writing_guard(void **state)
         assert_error_contains("the guard writes");
     }
     assert_int_equal(count_jobs("q").ready, 1);
-    assert_string_equal(contract_strays("q"), "");
+    assert_string_equal(audit_orphans("q"), "");
 }
 
 /* rules B7, O1: transaction control statements are rejected even after comments or whitespace. No
@@ -1167,7 +1167,7 @@ static void test_b7_hidden_commit(void **state)
 static void test_b7_guard_within_a_batch(void **state)
 {
     (void)state;
-    expect_guard_amid_a_call("jobqueue_jobs");
+    expect_guard_sees_its_batch("jobqueue_jobs");
 }
 
 /* rules B7, O1: guards and effects hold the write lock, so they are interrupted at read_timeout.
@@ -1393,7 +1393,7 @@ static void run_every_operation(void)
         assert_ok(jobq__store_list(store, &page));
     }
     assert_ok(jobq__store_list(store, &dead));
-    assert_string_equal(contract_strays("q"), "");
+    assert_string_equal(audit_orphans("q"), "");
     assert_ok(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "b", false));
     assert_int_equal(count_jobs("q").reserved, 1);
     assert_ok(jobq__store_read_metrics(store, &metrics));
@@ -1473,7 +1473,7 @@ static void test_c6_duplicate_entry_does_not_block(void **state)
         if (i == 2)
             execute("DELETE FROM jobqueue_reserved");
         execute("DELETE FROM jobqueue_job");
-        assert_string_equal(contract_strays("q"), "");
+        assert_string_equal(audit_orphans("q"), "");
     }
 }
 
@@ -1490,7 +1490,7 @@ static void force_orphan_check(void)
 static void test_c5_orphaned_jobs_are_rescued(void **state)
 {
     (void)state;
-    expect_ownerless_come_back(delete_worker_records, force_orphan_check);
+    expect_ownerless_jobs_rescued(delete_worker_records, force_orphan_check);
 }
 
 /* ---- diagnostics ----------------------------------------------------------------------------- */
@@ -1508,7 +1508,7 @@ static void test_n5_audit_finds_inconsistencies(void **state)
     push_job("dead and ready", "q");
     push_job("follower", "q");
     push_job("also later", "q");
-    assert_string_equal(contract_strays("q"), "");
+    assert_string_equal(audit_orphans("q"), "");
     execute(
         "CREATE TEMP TABLE s AS SELECT seq, id FROM jobqueue_job;"
         "DELETE FROM jobqueue_ready WHERE seq=(SELECT seq FROM s WHERE id='nowhere');"
@@ -1522,7 +1522,7 @@ static void test_n5_audit_finds_inconsistencies(void **state)
         "INSERT INTO jobqueue_ready VALUES(1, 9, 1, 4711);"
         "INSERT INTO jobqueue_delayed VALUES(1, 4712, 1, 9);"
         "INSERT INTO jobqueue_delayed SELECT 2, seq, 1, 9 FROM s WHERE id='also later';");
-    assert_string_equal(contract_strays("q"),
+    assert_string_equal(audit_orphans("q"),
                         "nowhere/0 twice/5 ownerless/4! dead and ready/17 follower/0 "
                         "#4711/1 dead and ready/17 #4712/2 also later/3 ");
     execute("DELETE FROM jobqueue_job; DELETE FROM jobqueue_ready; DELETE FROM jobqueue_delayed; "
@@ -1595,7 +1595,7 @@ static void test_n5_schema_is_compared(void **state)
 
     (void)state;
     push_job("a", "q");
-    assert_string_equal(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "");
+    assert_string_equal(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "");
     execute(
         "DROP INDEX jobqueue_job_dead; DROP TRIGGER jobqueue_key_released; "
         "DROP INDEX jobqueue_job_expiry; CREATE INDEX jobqueue_job_expiry ON jobqueue_job(seq)");
@@ -1609,13 +1609,13 @@ static void test_n5_schema_is_compared(void **state)
             seen++;
         }
     assert_int_equal(seen, 2);
-    assert_string_equal(contract_remarks(JOBQ_DIAGNOSE_PROBLEM),
+    assert_string_equal(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM),
                         "schema: the trigger jobqueue_key_released is missing; ");
     create_reference_store();
     follow_advice(advice_on("jobqueue_key_released"));
     execute("DROP TRIGGER jobqueue_push_insert");
     follow_advice(advice_on("jobqueue_push_insert"));
-    assert_string_equal(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "");
+    assert_string_equal(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "");
 }
 
 static long fake_magic; /* 0 reports the real file system type */
@@ -1642,10 +1642,10 @@ static void test_n5_network_file_system(void **state)
     fake_magic = 0x6969;
     assert_code(jobq__store_push(store, &item, 1), JOBQ_ECONF);
     assert_error_contains("network file system (NFS)");
-    assert_contains(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "lies on NFS");
+    assert_contains(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "lies on NFS");
     fake_magic = 0x65735546;
-    assert_contains(contract_remarks(JOBQ_DIAGNOSE_NOTE), "lies on FUSE");
-    assert_string_equal(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "");
+    assert_contains(diagnose_findings(JOBQ_DIAGNOSE_NOTE), "lies on FUSE");
+    assert_string_equal(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "");
     fake_magic = 0;
     assert_int_equal(push_item(&item), 0);
 }
@@ -1656,14 +1656,14 @@ static void test_n5_settings(void **state)
 
     (void)state;
     push_job("a", "q");
-    assert_contains(contract_remarks(JOBQ_DIAGNOSE_NOTE), "synchronous is normal");
+    assert_contains(diagnose_findings(JOBQ_DIAGNOSE_NOTE), "synchronous is normal");
     jobq__store_free(store);
     snprintf(text, sizeof(text), "sqlite://%s", path);
     store = contract_open(text);
-    assert_contains(contract_remarks(JOBQ_DIAGNOSE_OK), "journal_mode wal, synchronous full");
-    assert_string_equal(contract_remarks(JOBQ_DIAGNOSE_NOTE), "");
+    assert_contains(diagnose_findings(JOBQ_DIAGNOSE_OK), "journal_mode wal, synchronous full");
+    assert_string_equal(diagnose_findings(JOBQ_DIAGNOSE_NOTE), "");
     assert_int_equal(chmod(path, 0644), 0);
-    assert_contains(contract_remarks(JOBQ_DIAGNOSE_NOTE), "(mode 0644)");
+    assert_contains(diagnose_findings(JOBQ_DIAGNOSE_NOTE), "(mode 0644)");
 }
 
 static void collect(void *payload, const jobq_finding *f)
@@ -1693,14 +1693,14 @@ static void test_n5_read_only(void **state)
     push_job("a", "q");
     jobq__store_disconnect(store);
     assert_int_equal(mount("tmpfs", directory, "tmpfs", MS_REMOUNT | MS_RDONLY, NULL), 0);
-    assert_contains(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "cannot be written by this user");
+    assert_contains(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "cannot be written by this user");
     assert_contains(advice_on("cannot be written"), "mount its file system for writing");
     assert_ok(jobq_queue_new(text, NULL, &queue));
     assert_true(jobq_queue_doctor(queue, collect, found) < 0);
     assert_contains(found, "is read-only (opening) -> let this user write the file and its folder");
     jobq_queue_free(queue);
     assert_int_equal(mount("tmpfs", directory, "tmpfs", MS_REMOUNT, NULL), 0);
-    assert_string_equal(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "");
+    assert_string_equal(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "");
     jobq__store_free(store);
     store = contract_open("memory:");
     umount(directory);
@@ -1728,7 +1728,7 @@ static void test_n5_corrupt_page_is_detected(void **state)
     assert_true(fd >= 0);
     assert_int_equal(pwrite(fd, zeros, sizeof(zeros), (root - 1) * 4096), sizeof(zeros));
     close(fd);
-    assert_contains(contract_remarks(JOBQ_DIAGNOSE_PROBLEM), "damage: the file is damaged");
+    assert_contains(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "damage: the file is damaged");
     jobq__store_free(store);
     store = contract_open("memory:");
 }

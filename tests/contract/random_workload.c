@@ -7,7 +7,7 @@
  *
  * JOBQUEUE_TEST_SEED and JOBQUEUE_TEST_STEPS override the seed and the number of steps.
  */
-#include "contract/traffic.h"
+#include "contract/random_workload.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -355,7 +355,7 @@ static void check_capacity_free(const char *queue)
     assert_ok(jobq__store_capacity(store, &l));
 }
 
-void traffic_run(unsigned seed, int steps)
+void run_random_workload(unsigned seed, int steps)
 {
     memset(&t, 0, sizeof(t));
     t.seed = seed;
@@ -394,5 +394,5 @@ void test_nothing_is_left(void **state)
 
     (void)state;
     print_message("seed %u (JOBQUEUE_TEST_SEED)\n", seed);
-    traffic_run(seed, number_of("JOBQUEUE_TEST_STEPS", 600));
+    run_random_workload(seed, number_of("JOBQUEUE_TEST_STEPS", 600));
 }

@@ -163,7 +163,7 @@ jobq_maintenance maintain_without_workers(void)
     return m;
 }
 
-void expect_ownerless_come_back(void (*delete_records)(void), void (*pass_look)(void))
+void expect_ownerless_jobs_rescued(void (*delete_records)(void), void (*make_scan_due)(void))
 {
     jobq_push item = job_item("b", "q");
     jobq_settlement s;
@@ -175,12 +175,12 @@ void expect_ownerless_come_back(void (*delete_records)(void), void (*pass_look)(
     assert_int_equal(reserve_jobs("w", "q", 2), 2);
     s = settlement(got.first, JOBQ_OP_DONE);
     delete_records();
-    assert_string_equal(contract_strays("q"), "a/4! b/4! ");
-    pass_look();
+    assert_string_equal(audit_orphans("q"), "a/4! b/4! ");
+    make_scan_due();
     assert_int_equal(maintain_without_workers().handled, 0);
-    pass_look();
+    make_scan_due();
     assert_int_equal(maintain_all().handled, 2);
-    assert_string_equal(contract_strays("q"), "");
+    assert_string_equal(audit_orphans("q"), "");
     assert_int_equal(settle_with("w", &s), JOBQ_ELEASE);
     assert_int_equal(reserve_jobs("v", "q", 9), 2);
     assert_int_equal(got.first->counters.stalls, 1);
@@ -220,7 +220,7 @@ int update_dead_job(jobq__store *where, int what, const char *id, bool dry_run)
     return result;
 }
 
-void expect_reason_words(int64_t (*count_shown)(const char *where))
+void expect_reason_names(int64_t (*count_rows)(const char *where))
 {
 #define COUNT_REASON(value, name, word) +1
     static const int reasons = JOBQ__REASON_LIST(COUNT_REASON);
@@ -242,7 +242,7 @@ void expect_reason_words(int64_t (*count_shown)(const char *where))
             snprintf(where, sizeof(where), "id='%s' AND reason='%d'", id, reason);
         else
             snprintf(where, sizeof(where), "id='%s' AND reason='%s'", id, word);
-        if (count_shown(where) != 1)
+        if (count_rows(where) != 1)
             fail_msg("the view's word of reason %d is not \"%s\"", reason, word);
         assert_int_equal(word[0] != '\0', reason > 0 && reason <= reasons);
     }

@@ -2,7 +2,7 @@
  *
  * Tests shared by standalone Redis and Redis Cluster.
  */
-#include "contract/on_redis.h"
+#include "contract/redis_common.h"
 
 #include <locale.h>
 #include <poll.h>

@@ -2,8 +2,8 @@
  *
  * Additional tests for both Redis drivers: capacity, successors, guards, effects and the audit.
  */
-#ifndef JOBQ_TESTS_ON_REDIS_H
-#define JOBQ_TESTS_ON_REDIS_H
+#ifndef JOBQ_TESTS_REDIS_COMMON_H
+#define JOBQ_TESTS_REDIS_COMMON_H
 
 #include "contract/contract.h"
 
@@ -29,7 +29,7 @@ void test_unused_queues_are_deleted(void **state);
 /* Pushes a job to each of `count` queues and clears them. */
 void use_queues_once(int count);
 
-#define ON_REDIS_TESTS                                                                            \
+#define REDIS_COMMON_TESTS                                                                            \
     cmocka_unit_test(test_b4_exact_among_many), cmocka_unit_test(test_b4_set_while_others_push),  \
         cmocka_unit_test(test_b4_a_full_queue_wakes),                                             \
         cmocka_unit_test(test_b6_follower_at_every_end),                                          \

@@ -3,14 +3,14 @@
  * Runs random operations, drains the store, and checks that no jobs, unique keys or capacity were
  * leaked.
  */
-#ifndef JOBQ_TESTS_TRAFFIC_H
-#define JOBQ_TESTS_TRAFFIC_H
+#ifndef JOBQ_TESTS_RANDOM_WORKLOAD_H
+#define JOBQ_TESTS_RANDOM_WORKLOAD_H
 
 #include "contract/contract.h"
 
 /* Part of the contract. */
 void test_nothing_is_left(void **state);
 /* Runs `steps` random operations on the current store, then drains it. */
-void traffic_run(unsigned seed, int steps);
+void run_random_workload(unsigned seed, int steps);
 
 #endif

@@ -256,7 +256,7 @@ void test_b6_replaced_in_a_large_call(void **state)
 }
 
 /* rules B3, B7: a guard sees the earlier jobs of its batch in their correct states. */
-void expect_guard_amid_a_call(const char *view)
+void expect_guard_sees_its_batch(const char *view)
 {
     char text[200];
     jobq_statement guard = {0};
