@@ -80,11 +80,15 @@ if test "$PHP_JOBQUEUE" != "no"; then
     AC_MSG_ERROR([jobqueue: pkg-config is missing, so no library can be found (Debian: apt-get install pkg-config)])
   fi
   command -v "${MAKE:-make}" >/dev/null 2>&1 || AC_MSG_ERROR([jobqueue: make is missing (Debian: apt-get install make)])
-  jobqueue_sources="jobqueue.c conf.c error.c value_write.c value_read.c callback.c events.c handler.c \
-    attempt.c failed.c run.c output.c fault.c folder.c result.c lists.c reload.c process.c \
-    classes/queue.c classes/statement.c classes/push.c classes/push_many.c classes/dead.c classes/control.c classes/health.c classes/worker.c classes/next.c classes/job.c \
-    classes/job_info.c classes/stats.c classes/event.c classes/console.c classes/numbers.c \
-    classes/as_job.c classes/as_job_build.c classes/state.c classes/exceptions.c"
+  jobqueue_sources="jobqueue.c error.c options.c \
+    classes/as_job.c classes/as_job_build.c classes/console.c classes/event.c classes/exceptions.c \
+    classes/job.c classes/job_info.c classes/next.c classes/queue.c classes/queue_control.c \
+    classes/queue_dead.c classes/queue_health.c classes/queue_push.c classes/queue_push_many.c \
+    classes/state.c classes/stats.c classes/value_types.c classes/worker.c \
+    codec/fields.c codec/result.c codec/statement.c codec/value_read.c codec/value_write.c \
+    worker/attempt.c worker/callback.c worker/cwd.c worker/events.c worker/failure_hook.c \
+    worker/handler.c worker/job_error.c worker/output.c worker/process.c worker/reload.c \
+    worker/run.c"
   jobqueue_cflags="-std=gnu11 -fvisibility=hidden -Wall -Wno-unused-parameter -Wno-maybe-uninitialized -DZEND_ENABLE_STATIC_TSRMLS_CACHE=1"
 
   if test "$PHP_LIBJOBQUEUE" != "no"; then
@@ -163,6 +167,8 @@ if test "$PHP_JOBQUEUE" != "no"; then
   fi
 
   PHP_ADD_BUILD_DIR([$ext_builddir/classes])
+  PHP_ADD_BUILD_DIR([$ext_builddir/codec])
+  PHP_ADD_BUILD_DIR([$ext_builddir/worker])
   PHP_ADD_INCLUDE([PHP_EXT_SRCDIR()])
   PHP_NEW_EXTENSION([jobqueue], [$jobqueue_sources], [$ext_shared],, [$jobqueue_cflags])
   PHP_ADD_EXTENSION_DEP([jobqueue], [date])
