@@ -131,7 +131,7 @@ void php_jobq_job_info_make_without_payload(zval *out, const jobq_info *info);
 void php_jobq_recorded_make(zval *out, const jobq_info *info);
 /* `minutes` may be NULL if minute_count is 0. */
 void php_jobq_stats_make(zval *out, const char *name, size_t n, const int64_t *values,
-                         const jobq_minute_stats *minutes, size_t minute_count);
+                         const jobq_metrics *minutes, size_t minute_count);
 /* `job` and `data` are borrowed and may be NULL. */
 void php_jobq_event_make(zval *out, const char *name, zval *job, const char *queue, size_t queue_n,
                          const char *connection, zval *data);

@@ -313,7 +313,7 @@ void jobq__job_export(jobq__cli *cli, FILE *out, const jobq_info *info);
 /* ---- format/metrics.c ------------------------------------------------------------------------ */
 
 typedef struct {
-    jobq_minute_stats *list; /* free with jobq_metrics_free */
+    jobq_metrics *list; /* free with jobq_metrics_free */
     size_t count;
 } jobq__cli_metrics;
 

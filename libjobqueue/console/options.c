@@ -269,7 +269,7 @@ static void view_row(const struct jobq__cli_option *row, jobq__option_view *out)
  * with a placeholder, as in "PROGRAM: ...". */
 static void view_source(const jobq_console *binding, jobq__option_view *out)
 {
-    const char *description = binding->source_meaning ? binding->source_meaning : "";
+    const char *description = binding->source_help ? binding->source_help : "";
     size_t n = strspn(description, "ABCDEFGHIJKLMNOPQRSTUVWXYZ:");
 
     view_row(&source_row, out);

@@ -67,9 +67,9 @@ static void reset_after_fork(jobq__metrics_buffer *buffer)
 {
     const int64_t stamp = jobq__fork_generation();
 
-    if (buffer->stamp == stamp)
+    if (buffer->fork_generation == stamp)
         return;
-    buffer->stamp = stamp;
+    buffer->fork_generation = stamp;
     buffer->count = 0;
     buffer->at_ms = 0;
 }
@@ -105,7 +105,7 @@ void jobq__metrics_count_push(jobq__metrics_buffer *buffer, jobq_slice queue,
                                     : NULL;
 
     if (cell)
-        cell->counts[JOBQ_MINUTE_PUSHED]++;
+        cell->counts[JOBQ_METRIC_PUSHED]++;
 }
 
 /* The counters that each outcome increments. Outcomes not listed here increment none. */
@@ -141,12 +141,12 @@ void jobq__metrics_count_outcome(jobq__metrics_buffer *buffer, jobq_slice queue,
 
     if (!cell)
         return;
-    cell->counts[JOBQ_MINUTE_DONE] += kind == IS_DONE;
-    cell->counts[JOBQ_MINUTE_FAILED] += (kind & IS_FAILURE) != 0;
-    cell->counts[JOBQ_MINUTE_CRASHED] += kind == IS_CRASH;
-    cell->counts[JOBQ_MINUTE_RELEASED] += kind == IS_RELEASE;
-    cell->counts[JOBQ_MINUTE_TIMED_OUT] += (kind & IS_TIMEOUT) != 0;
-    cell->counts[JOBQ_MINUTE_RETRIED] +=
+    cell->counts[JOBQ_METRIC_DONE] += kind == IS_DONE;
+    cell->counts[JOBQ_METRIC_FAILED] += (kind & IS_FAILURE) != 0;
+    cell->counts[JOBQ_METRIC_CRASHED] += kind == IS_CRASH;
+    cell->counts[JOBQ_METRIC_RELEASED] += kind == IS_RELEASE;
+    cell->counts[JOBQ_METRIC_TIMED_OUT] += (kind & IS_TIMEOUT) != 0;
+    cell->counts[JOBQ_METRIC_RETRIED] +=
         (kind & (IS_FAILURE | IS_CRASH)) && disposition->op == JOBQ_OP_RETRY;
     if (ran_us >= 0)
         cell->run_ms[bucket_of(ran_us)]++;

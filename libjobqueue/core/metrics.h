@@ -16,7 +16,7 @@ typedef struct {
     size_t count, capacity;
     size_t pushed, ended; /* indexes of the cells last used for a push and an outcome */
     int64_t at_ms;        /* time of the next flush; 0 if none is scheduled */
-    int64_t stamp;        /* fork generation, so that a child does not flush its parent's counts */
+    int64_t fork_generation;        /* fork generation, so that a child does not flush its parent's counts */
     jobq__arena names;
 } jobq__metrics_buffer; /* zero-initialise */
 

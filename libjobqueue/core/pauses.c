@@ -27,12 +27,12 @@ int64_t jobq__pause_until(const jobq_pause *pauses, jobq_slice queue, bool force
 int jobq__pauses_refresh(jobq_queue *queue, int64_t control)
 {
     jobq__pause_cache *pauses = &queue->pauses;
-    jobq_control c = {.what = JOBQ_CONTROL_READ, .out = &pauses->batch};
+    jobq_control c = {.action = JOBQ_CONTROL_READ, .out = &pauses->batch};
     const int64_t now = jobq__clock_mono_ms();
     int rc;
 
     if (pauses->known &&
-        (control < 0 ? now - pauses->read_mono_ms < POLL_MS : control == pauses->control))
+        (control < 0 ? now - pauses->read_mono_ms < POLL_MS : control == pauses->control_version))
         return 0;
     pauses->known = false;
     pauses->first = NULL;
@@ -42,7 +42,7 @@ int jobq__pauses_refresh(jobq_queue *queue, int64_t control)
         return rc;
     *pauses = (jobq__pause_cache){.batch = pauses->batch,
                                   .first = c.pauses,
-                                  .control = c.control,
+                                  .control_version = c.control_version,
                                   .known = true,
                                   .read_mono_ms = jobq__clock_mono_ms(),
                                   .store_ms = c.now_ms};

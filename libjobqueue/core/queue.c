@@ -107,7 +107,7 @@ void jobq_queue_free(jobq_queue *queue)
         jobq__queue_release_idle_lease(queue);
     }
     jobq__store_free(queue->store);
-    jobq__metrics_buffer_free(&queue->tally);
+    jobq__metrics_buffer_free(&queue->metrics);
     jobq__free(queue->capacity_applied.names);
     jobq_conf_free(queue->conf);
     jobq_conf_free(queue->base_conf);
@@ -126,21 +126,21 @@ static bool flush_metrics(jobq_queue *queue)
     if (!jobq__store_is_open(queue->store))
         return false;
     jobq__error_save(&saved);
-    rc = jobq__metrics_buffer_flush(&queue->tally, queue->store);
+    rc = jobq__metrics_buffer_flush(&queue->metrics, queue->store);
     jobq__error_restore(&saved);
     return rc == 0;
 }
 
 void jobq__queue_flush_due_metrics(jobq_queue *queue)
 {
-    if (jobq__metrics_flush_is_due(&queue->tally, jobq__clock_mono_ms()))
+    if (jobq__metrics_flush_is_due(&queue->metrics, jobq__clock_mono_ms()))
         flush_metrics(queue);
 }
 
 /* Loops because each write is limited in size. */
 void jobq__queue_flush_metrics(jobq_queue *queue)
 {
-    while (jobq__metrics_next_flush(&queue->tally, jobq__clock_mono_ms()) && flush_metrics(queue)) {
+    while (jobq__metrics_next_flush(&queue->metrics, jobq__clock_mono_ms()) && flush_metrics(queue)) {
     }
 }
 
@@ -149,7 +149,7 @@ void jobq__queue_release_idle_lease(jobq_queue *queue)
 {
     struct jobq_error saved;
 
-    if (queue->idle_lease.id[0] && queue->idle_lease.stamp == jobq__fork_generation() &&
+    if (queue->idle_lease.id[0] && queue->idle_lease.fork_generation == jobq__fork_generation() &&
         jobq__clock_mono_ms() < queue->idle_lease.until_mono_ms) {
         jobq__error_save(&saved);
         jobq__store_deregister(queue->store, jobq__slice_text(queue->idle_lease.id));

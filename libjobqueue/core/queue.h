@@ -25,7 +25,7 @@
     X(RELEASED, "released")             \
     X(TIMED_OUT, "timed_out")           \
     X(CRASHED, "crashed")               \
-    X(GIVEN_BACK, "given_back")         \
+    X(REQUEUED, "requeued")             \
     X(CLEANUP_FAILED, "cleanup_failed") \
     X(DRAIN_EXPIRED, "drain_expired")   \
     X(RESULTS_LOST, "results_lost")     \
@@ -41,14 +41,14 @@ enum { JOBQ__QUEUE_SIZE = 129 };
 typedef struct {
     char id[JOBQ__WORKER_ID_SIZE]; /* "" = none */
     int64_t lease_ms, until_mono_ms;
-    int64_t stamp; /* fork generation of the process that created it */
+    int64_t fork_generation; /* fork generation of the process that created it */
 } jobq__idle_lease;
 
 /* The pause cache of jobq_queue_reserve (see pauses.h). */
 typedef struct {
     jobq_batch batch;
     const jobq_pause *first;
-    int64_t control; /* control version at the time of the read */
+    int64_t control_version; /* control version at the time of the read */
     bool known;
     int64_t read_mono_ms, store_ms; /* time of the read on the monotonic and store clocks */
 } jobq__pause_cache;
@@ -70,7 +70,7 @@ struct jobq_queue {
     size_t item_capacity;
     jobq__idle_lease idle_lease;
     jobq__pause_cache pauses;
-    jobq__metrics_buffer tally; /* metrics that have not been written yet */
+    jobq__metrics_buffer metrics; /* metrics that have not been written yet */
     jobq__capacity_cache capacity_applied;
     /* The id of a worker record that may have reserved a job in an exchange whose reply was lost,
      * or "". */

@@ -41,7 +41,7 @@ static int64_t own_lease_left_ms(const jobq_batch *workers, int64_t store_now_ms
     for (const jobq_worker_record *w = workers->first_worker; w; w = w->next) {
         const int64_t left_ms = w->lease_expires_at_ms - store_now_ms;
 
-        if (w->held > 0 && left_ms > 0 && left_ms < shortest_ms &&
+        if (w->reserved > 0 && left_ms > 0 && left_ms < shortest_ms &&
             jobq__id_is_this_process(w->id.p, w->id.n))
             shortest_ms = left_ms;
     }
@@ -67,7 +67,7 @@ int jobq__rescue_check(const jobq__rescue *rescue, jobq__store *store, int64_t s
         const int64_t grace_left_ms = grace_ms - contact_ms;
         const int64_t lease_left_ms = w->lease_expires_at_ms - store_now_ms;
 
-        if (w->held == 0)
+        if (w->reserved == 0)
             continue;
         /* The margin covers a lease that expires between this check and the maintenance call. */
         if (grace_left_ms > 0 && lease_left_ms <= grace_ms / 10)

@@ -17,7 +17,7 @@ struct jobq__store {
     const char *shown;      /* the DSN with passwords masked */
     const char *file;       /* full path, NULL: no file */
     void *handle;           /* driver handle, NULL if not open */
-    int64_t stamp;          /* fork generation in which the handle was opened */
+    int64_t fork_generation;          /* fork generation in which the handle was opened */
     bool schema_done;       /* this handle has checked the schema */
     struct {
         jobq_slice key;        /* absent: the store must not be cached */

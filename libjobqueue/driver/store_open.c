@@ -202,7 +202,7 @@ static int unsupported_option_error(const jobq_driver *driver, const char *name)
 static int check_options(const jobq_driver *driver, const jobq_conf *conf)
 {
     for (size_t i = 0; i < sizeof(driver_options) / sizeof(driver_options[0]); i++)
-        if (jobq__conf_given_at(conf, driver_options[i].setting) &&
+        if (jobq__conf_is_set_at(conf, driver_options[i].setting) &&
             !jobq__str_list_contains(driver->options, driver_options[i].name,
                                      strlen(driver_options[i].name)))
             return unsupported_option_error(driver, driver_options[i].name);
@@ -216,9 +216,9 @@ static int read_conf(jobq__store *store, const jobq_conf *conf)
 
     config->migrate = s->migrate;
     /* An alias such as ssl-mode=REQUIRED waives verification only if nothing else asks for it. */
-    if (s->ca || jobq__conf_given(conf, verify))
+    if (s->ca || jobq__conf_is_set(conf, verify))
         config->verify = s->verify;
-    config->verify_explicit = jobq__conf_given(conf, verify);
+    config->verify_explicit = jobq__conf_is_set(conf, verify);
     config->listen = s->listen;
     config->read_timeout_ms = s->read_timeout_ms;
     config->connect_timeout_ms = s->connect_timeout_ms;

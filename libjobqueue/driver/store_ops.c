@@ -35,7 +35,7 @@ void jobq__store_disconnect(jobq__store *store)
 {
     if (!store->handle)
         return;
-    if (store->stamp == jobq__fork_generation())
+    if (store->fork_generation == jobq__fork_generation())
         store->driver->close(store->handle);
     else
         store->driver->after_fork(store->handle); /* the parent still uses the connection */
@@ -51,7 +51,7 @@ void jobq__store_abandon(jobq__store *store)
 
 bool jobq__store_is_open(const jobq__store *store)
 {
-    return store->handle && store->stamp == jobq__fork_generation();
+    return store->handle && store->fork_generation == jobq__fork_generation();
 }
 
 void jobq__store_free(jobq__store *store)
@@ -97,14 +97,14 @@ static int open_handle(jobq__store *store)
 
     if (store->cache.idle_since_ms)
         validate_cached(store);
-    if (store->handle && store->stamp == jobq__fork_generation())
+    if (store->handle && store->fork_generation == jobq__fork_generation())
         return 0;
     jobq__store_disconnect(store);
     rc = check_files(store);
     rc = rc ? rc : store->driver->open(&store->config, &store->handle);
     if (rc < 0)
         return rc;
-    store->stamp = jobq__fork_generation();
+    store->fork_generation = jobq__fork_generation();
     return 0;
 }
 
@@ -249,7 +249,7 @@ static int exchange_part(jobq__store *store, jobq_exchange *x, jobq_settlement *
     x->running_stored = rc == 0 && part.running_stored;
     x->now_ms = part.now_ms;
     x->next_due_ms = part.next_due_ms;
-    x->control = part.control;
+    x->control_version = part.control_version;
     x->settled = part.settled;
     x->exhausted = part.exhausted;
     x->skipped_locked = part.skipped_locked;

@@ -164,7 +164,7 @@ static void requeue_resolved(jobq__scheduler *scheduler, jobq__inflight *infligh
     scheduler->assigned--;
     inflight->phase = JOBQ__INFLIGHT_HELD;
     jobq__inflight_list_prepend(&scheduler->held, inflight);
-    jobq__policy_make(&policy, scheduler->worker->run_conf, scheduler->worker->resolved_conf, NULL,
+    jobq__policy_init(&policy, scheduler->worker->run_conf, scheduler->worker->resolved_conf, NULL,
                       0);
     jobq__resolve_apply(scheduler, inflight->delivery, &policy);
 }
@@ -215,7 +215,7 @@ static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
     jobq__stdio_guard_restore(&worker->stdio);
     outcome = jobq__worker_adjust_outcome(worker, job, outcome);
     keep_job_error(worker->inl->current, job);
-    if (job->has_outcome && outcome == JOBQ_OUTCOME_DONE && jobq_job_is_kept(job)) {
+    if (job->has_progress_or_result && outcome == JOBQ_OUTCOME_DONE && jobq_job_is_kept(job)) {
         jobq__job_encode_result(job, true, &worker->inl->result_data);
         jobq__inflight_copy_result(worker->inl->scheduler, worker->inl->current,
                                    &worker->inl->result_data);
@@ -381,8 +381,8 @@ static const jobq__job_ops job_ops = {
     .interrupted = take_interrupt,
     .interruption = get_interruption,
     .progress = report_progress,
-    .reach = acquire_store,
-    .unreach = release_store,
+    .acquire_store = acquire_store,
+    .release_store = release_store,
 };
 
 static void start_heartbeat(struct jobq__inline *inl, const jobq__delivery *delivery)

@@ -140,7 +140,7 @@ int jobq_worker_start_one(jobq_worker *worker, const char *const *queues, size_t
         return rc;
     worker->run_conf->s.processes = 0;
     worker->run_conf->s.once = true;
-    if (!jobq__conf_given(worker->run_conf, max_reserve_failures))
+    if (!jobq__conf_is_set(worker->run_conf, max_reserve_failures))
         worker->run_conf->s.max_reserve_failures = RUN_NEXT_MAX_FAILURES;
     if ((rc = jobq__signals_install(false)) < 0)
         return rc;

@@ -34,7 +34,7 @@ static int check_scope(const jobq_conf *conf, int scope, const char *what)
  * is unreachable, the number is read when the run begins. */
 static void read_generation(jobq_worker *worker)
 {
-    jobq_control c = {.what = JOBQ_CONTROL_READ, .out = &worker->queue->batch};
+    jobq_control c = {.action = JOBQ_CONTROL_READ, .out = &worker->queue->batch};
     const char *file = jobq__store_file(worker->queue->store);
 
     /* Do not create the default database: `work CONNECTION` may still select another store. */
@@ -170,7 +170,7 @@ void jobq_worker_set_resolver(jobq_worker *worker, bool has_resolver)
     worker->has_resolver = has_resolver;
 }
 
-void jobq_worker_set_failed(jobq_worker *worker, bool runs_hooks)
+void jobq_worker_set_failure_hooks(jobq_worker *worker, bool runs_hooks)
 {
     worker->runs_hooks = runs_hooks;
 }
@@ -250,9 +250,9 @@ static int set_run_conf(jobq_worker *worker, const jobq_conf *over)
         return jobq__error_nomem();
     if (over && jobq_conf_merge(worker->run_conf, over) < 0)
         return jobq__error_code();
-    if (!jobq__conf_given(worker->run_conf, max_crashes))
+    if (!jobq__conf_is_set(worker->run_conf, max_crashes))
         worker->run_conf->s.max_crashes = connection->s.max_crashes;
-    if (!jobq__conf_given(worker->run_conf, dead_retention_ms))
+    if (!jobq__conf_is_set(worker->run_conf, dead_retention_ms))
         worker->run_conf->s.dead_retention_ms = connection->s.dead_retention_ms;
     return 0;
 }
@@ -265,7 +265,7 @@ static int choose_mode(jobq_worker *worker)
 
     if (jobq__store_driver(worker->queue->store)->features & JOBQ_FEATURE_SHARED)
         return 0;
-    if (s->processes && jobq__conf_given(worker->run_conf, processes))
+    if (s->processes && jobq__conf_is_set(worker->run_conf, processes))
         return jobq__error_set_subject(
             JOBQ_EINVAL, "processes", 9,
             "%s must be 0 with \"%s\", whose jobs live in this process only",
@@ -309,7 +309,7 @@ int jobq__worker_prepare(jobq_worker *worker, const char *const *queues, size_t 
         (rc = set_run_conf(worker, over)) < 0 || (rc = set_queues(worker, queues, count)) < 0 ||
         (rc = choose_mode(worker)) < 0)
         return rc;
-    worker->sink_overridden = over && jobq__conf_given(over, output);
+    worker->sink_overridden = over && jobq__conf_is_set(over, output);
     renew_identity(worker);
     keep_counters(worker);
     jobq__shared_free(&worker->shared);

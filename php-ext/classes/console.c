@@ -239,7 +239,7 @@ ZEND_METHOD(JobQueue_Console, run)
         .program = program_name(argc, argv),
         .payload = ready,
         .source_option = ready ? NULL : "bootstrap",
-        .source_meaning = ready ? NULL : "FILE: a PHP file that returns a JobQueue\\Worker",
+        .source_help = ready ? NULL : "FILE: a PHP file that returns a JobQueue\\Worker",
         .ready_worker = worker ? worker->worker : NULL,
         .work = work,
         .runtime = "php " PHP_VERSION,

@@ -185,7 +185,7 @@ static zend_result make_stats(php_jobq_queue *queue, const char *name, size_t n,
                               zval *out)
 {
     int64_t values[JOBQ_STATS];
-    jobq_minute_stats *list = NULL;
+    jobq_metrics *list = NULL;
     size_t count = 0;
     if (jobq_queue_stats(queue->queue, name, n, values) < 0 ||
         (minutes > 0 && jobq_queue_metrics(queue->queue, name, n, minutes, &list, &count) < 0)) {

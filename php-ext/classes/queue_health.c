@@ -53,7 +53,7 @@ static void add_worker(zval *list, const jobq_workers *workers, size_t i)
     add_text(&one, "host", jobq_workers_text(workers, i, JOBQ_WORKERS_HOST));
     add_text(&one, "name", jobq_workers_text(workers, i, JOBQ_WORKERS_LABEL));
     add_texts(&one, "queues", workers, i, jobq_workers_queue);
-    add_texts(&one, "handlers", workers, i, jobq_workers_name);
+    add_texts(&one, "handlers", workers, i, jobq_workers_handler);
     for (size_t k = 0; k < sizeof(numbers) / sizeof(numbers[0]); k++) {
         add_assoc_long(&one, numbers[k].key,
                        (zend_long)jobq_workers_number(workers, i, numbers[k].field));

@@ -83,7 +83,7 @@ ZEND_METHOD(JobQueue_Stats, jsonSerialize)
 
 /* ---- per-minute metrics ---------------------------------------------------------------------- */
 
-static void add_runs(zval *to, const jobq_minute_stats *minute)
+static void add_runs(zval *to, const jobq_metrics *minute)
 {
     zval list;
     array_init(&list);
@@ -104,15 +104,15 @@ static void add_runs(zval *to, const jobq_minute_stats *minute)
     add_assoc_zval(to, "runs", &list);
 }
 
-static void add_minute(zval *list, const jobq_minute_stats *minute)
+static void add_minute(zval *list, const jobq_metrics *minute)
 {
     zval one, at;
-    array_init_size(&one, JOBQ_MINUTE_FIELDS + 2);
+    array_init_size(&one, JOBQ_METRICS + 2);
     php_jobq_time_from_ms(&at, minute->at_ms);
     add_assoc_zval(&one, "at", &at);
-    for (int i = 0; i < JOBQ_MINUTE_FIELDS; i++) {
+    for (int i = 0; i < JOBQ_METRICS; i++) {
         char camel_name[32];
-        php_jobq_camel(jobq_minute_field_name((jobq_minute_field)i), camel_name,
+        php_jobq_camel(jobq_metric_name((jobq_metric)i), camel_name,
                        sizeof(camel_name));
         add_assoc_long(&one, camel_name, (zend_long)minute->counts[i]);
     }
@@ -121,7 +121,7 @@ static void add_minute(zval *list, const jobq_minute_stats *minute)
 }
 
 void php_jobq_stats_make(zval *out, const char *name, size_t n, const int64_t *values,
-                         const jobq_minute_stats *minutes, size_t minute_count)
+                         const jobq_metrics *minutes, size_t minute_count)
 {
     zval value;
     object_init_ex(out, php_jobq_ce_stats);

@@ -44,7 +44,7 @@ zend_result php_jobq_run_hooks(jobq_worker *worker)
         php_jobq_throw_last();
         return FAILURE;
     }
-    jobq_worker_set_failed(worker, true);
+    jobq_worker_set_failure_hooks(worker, true);
     return SUCCESS;
 }
 

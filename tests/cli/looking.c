@@ -46,7 +46,7 @@ static void test_n4_manual_reservation_listed_as_worker(void **state)
     assert_int_equal(jobq_workers_number(w, 0, JOBQ_WORKERS_RESERVED), 1);
     assert_int_equal(jobq_workers_number(w, 0, JOBQ_WORKERS_LEASE_MS), 30000);
     assert_null(jobq_workers_queue(w, 0, 0));
-    assert_null(jobq_workers_name(w, 0, 0));
+    assert_null(jobq_workers_handler(w, 0, 0));
     assert_null(jobq_workers_text(w, 1, JOBQ_WORKERS_ID)); /* past the end */
     assert_int_equal(jobq_workers_number(w, 1, JOBQ_WORKERS_PID), 0);
     jobq_workers_free(w);

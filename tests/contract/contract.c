@@ -797,7 +797,7 @@ static int64_t renew(const char *worker, int64_t lease_ms, const jobq_lease_toke
         .worker = TEXT(worker), .lease_ms = lease_ms, .running = running, .running_count = n};
     int rc = jobq__store_renew(store, &r);
 
-    *held = r.held;
+    *held = r.reserved;
     return rc;
 }
 
@@ -846,8 +846,8 @@ static void test_b037_history_names_lost_worker(void **state)
     jobq_maintenance m = {.limit = 100,
                           .stalls_per_crash = 10,
                           .allow_rescue = true,
-                          .lost_head = TEXT("lost "),
-                          .lost_tail = TEXT(" at night")};
+                          .crash_entry_head = TEXT("lost "),
+                          .crash_entry_tail = TEXT(" at night")};
     jobq_lease_token running;
     int64_t held;
 
@@ -1008,7 +1008,7 @@ static void test_list_reserved_and_deregister(void **state)
     jobq__batch_reset(&held);
     assert_ok(jobq__store_workers(store, &held));
     assert_non_null(held.first_worker);
-    assert_int_equal(held.first_worker->held, 1);
+    assert_int_equal(held.first_worker->reserved, 1);
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
     assert_ok(jobq__store_deregister(store, TEXT("w")));
     jobq__batch_reset(&held);
@@ -1034,7 +1034,7 @@ static void test_c5_expired_leases_are_listed(void **state)
     assert_ok(jobq__store_leases(store, &out));
     assert_int_equal(out.count, 1);
     assert_true(jobq__slice_equal(out.first_worker->id, TEXT("busy")));
-    assert_int_equal(out.first_worker->held, 1);
+    assert_int_equal(out.first_worker->reserved, 1);
     assert_int_equal(out.first_worker->lease_ms, 10000);
     assert_true(out.first_worker->lease_expires_at_ms < store_now());
     jobq__batch_reset(&out);
@@ -1055,7 +1055,7 @@ static void test_n4_worker_record(void **state)
     w = out.first_worker;
     assert_non_null(w);
     assert_true(jobq__slice_equal(w->id, TEXT("host:1:abc")));
-    assert_true(jobq__slice_equal(w->names, TEXT("test@1\n")));
+    assert_true(jobq__slice_equal(w->handlers, TEXT("test@1\n")));
     assert_true(jobq__slice_equal(w->queues, TEXT("q\n")));
     assert_int_equal(w->lease_ms, 10000);
     assert_true(w->lease_expires_at_ms > store_now());

@@ -11,7 +11,7 @@ static jobq_batch shown;
 
 static jobq_control control(int what, const char *queue, int64_t ttl_ms)
 {
-    jobq_control c = {.what = what, .ttl_ms = ttl_ms, .out = &shown};
+    jobq_control c = {.action = what, .ttl_ms = ttl_ms, .out = &shown};
 
     if (queue)
         c.queue = TEXT(queue);
@@ -50,12 +50,12 @@ static int cancel_job(const char *id, bool hard)
 void test_l1_pause_and_resume(void **state)
 {
     jobq_control c = control(JOBQ_CONTROL_READ, NULL, 0);
-    int64_t before = c.control;
+    int64_t before = c.control_version;
 
     (void)state;
     assert_int_equal(count_pauses(&c), 0);
     c = control(JOBQ_CONTROL_PAUSE, "mail", 0);
-    assert_int_not_equal(c.control, before);
+    assert_int_not_equal(c.control_version, before);
     c = control(JOBQ_CONTROL_PAUSE, "Mail", 60000);
     c = control(JOBQ_CONTROL_PAUSE, NULL, 0);
     assert_int_equal(count_pauses(&c), 3);
@@ -87,12 +87,12 @@ void test_l1_paused_queue_takes_pushes(void **state)
 void test_l2_generation(void **state)
 {
     jobq_control c = control(JOBQ_CONTROL_READ, NULL, 0);
-    int64_t generation = c.generation, before = c.control;
+    int64_t generation = c.generation, before = c.control_version;
 
     (void)state;
     c = control(JOBQ_CONTROL_RESTART, NULL, 0);
     assert_true(c.generation > generation);
-    assert_int_not_equal(c.control, before);
+    assert_int_not_equal(c.control_version, before);
     generation = c.generation;
     c = control(JOBQ_CONTROL_READ, NULL, 0);
     assert_int_equal(c.generation, generation);
@@ -115,19 +115,19 @@ void test_control_value_is_told(void **state)
                    .timeout_ms = 20,
                    .poll_ms = 10,
                    .wake_fd = -1,
-                   .control = &c.control};
+                   .control_version = &c.control_version};
 
     (void)state;
     assert_ok(jobq__store_exchange(store, &x)); /* finds nothing */
-    assert_int_equal(x.control, c.control);
+    assert_int_equal(x.control_version, c.control_version);
     push_job("a", "q");
     assert_ok(jobq__store_exchange(store, &x));
-    assert_int_equal(x.control, c.control);
+    assert_int_equal(x.control_version, c.control_version);
     assert_ok(jobq__store_renew(store, &r));
-    assert_int_equal(r.control, c.control);
+    assert_int_equal(r.control_version, c.control_version);
     assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_TIMEOUT);
     control(JOBQ_CONTROL_PAUSE, "other", 0);
-    c.control = x.control;
+    c.control_version = x.control_version;
     assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_CONTROL);
 }
 

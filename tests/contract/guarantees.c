@@ -394,17 +394,17 @@ void test_n7_outcome(void **state)
     begin_worker("w", 30000);
     reserve_one("w", "q", "a");
     s = settlement(got.first, JOBQ_OP_PROGRESS);
-    s.outcome = TEXT("half");
+    s.stored_result = TEXT("half");
     assert_int_equal(settle_with("w", &s), 0);
-    assert_memory_equal(find_job("a")->outcome.p, "half", 4);
+    assert_memory_equal(find_job("a")->stored_result.p, "half", 4);
     assert_int_equal(find_job("a")->state, 2);
     assert_int_equal(settle_with("v", &s), JOBQ_ELEASE);
     s.op = JOBQ_OP_DONE;
     s.keep_ms = 10000;
-    s.outcome = TEXT("whole");
+    s.stored_result = TEXT("whole");
     assert_int_equal(settle_with("w", &s), 0);
     assert_int_equal(find_job("a")->state, 3);
-    assert_memory_equal(find_job("a")->outcome.p, "whole", 5);
+    assert_memory_equal(find_job("a")->stored_result.p, "whole", 5);
     pass_time(11000, 11000);
     maintain_all();
     assert_null(find_job("a"));
@@ -420,7 +420,7 @@ void test_n7_token_stays(void **state)
     assert_int_equal(push_keyed("a", "1", 0, 0), 0);
     begin_worker("w", 30000);
     s = settlement(reserve_one("w", "q", "a"), JOBQ_OP_PROGRESS);
-    s.outcome = TEXT("half");
+    s.stored_result = TEXT("half");
     for (int i = 0; i < 2; i++) {
         assert_int_equal(settle_with("w", &s), 0);
         assert_int_equal(settle_op("w", got.first, JOBQ_OP_FREE_KEY), 0);
@@ -457,7 +457,7 @@ static size_t read_metrics(const char *queue, int64_t from, jobq_read_metrics_pa
     *m = (jobq_read_metrics_params){.queue = TEXT(queue), .from_minute = from, .out = &shown};
     jobq__batch_reset(&shown);
     assert_ok(jobq__store_read_metrics(store, m));
-    for (const jobq_metrics_record *minute = m->minutes; minute; minute = minute->next)
+    for (const jobq_metrics_record *minute = m->records; minute; minute = minute->next)
         n++;
     return n;
 }
@@ -475,11 +475,11 @@ void test_n1_minutes(void **state)
     assert_ok(jobq__store_add_metrics(store, metrics, 3));
     assert_ok(jobq__store_add_metrics(store, metrics, 1));
     assert_int_equal(read_metrics("q", now - 10, &m), 2);
-    assert_int_equal(m.minutes->minute, now - 1);
-    assert_int_equal(m.minutes->counts[6], 2);
-    assert_int_equal(m.minutes->next->counts[0], 10);
-    assert_int_equal(m.minutes->next->counts[3], 2);
-    assert_int_equal(m.minutes->next->run_ms[3], 8);
+    assert_int_equal(m.records->minute, now - 1);
+    assert_int_equal(m.records->counts[6], 2);
+    assert_int_equal(m.records->next->counts[0], 10);
+    assert_int_equal(m.records->next->counts[3], 2);
+    assert_int_equal(m.records->next->run_ms[3], 8);
     assert_int_equal(read_metrics("q", now, &m), 1);
     assert_int_equal(read_metrics("none", 0, &m), 0);
 }

@@ -77,7 +77,7 @@ void begin_worker(const char *worker, int64_t lease_ms)
                       .lease_ms = lease_ms,
                       .host = TEXT("host"),
                       .queues = TEXT("q\n"),
-                      .names = TEXT("test@1\n"),
+                      .handlers = TEXT("test@1\n"),
                       .pid = 1,
                       .processes = 1};
 
@@ -214,7 +214,7 @@ int update_dead_job(jobq__store *where, int what, const char *id, bool dry_run)
     jobq_slice ids[] = {TEXT(id)};
     int result = JOBQ_EBUG;
     jobq_update_dead_params m = {
-        .what = what, .dry_run = dry_run, .ids = ids, .count = 1, .results = &result};
+        .action = what, .dry_run = dry_run, .ids = ids, .count = 1, .results = &result};
 
     assert_ok(jobq__store_update_dead(where, &m));
     return result;

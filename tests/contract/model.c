@@ -405,7 +405,7 @@ static void op_renew(model *m)
                           .running_count = list};
 
         rc[s] = jobq__store_renew(store_at_model_time(m, s, w), &r);
-        held[s] = r.held;
+        held[s] = r.reserved;
     }
     assert_int_equal(rc[0], rc[1]);
     assert_int_equal(held[0], held[1]);

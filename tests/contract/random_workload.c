@@ -157,12 +157,12 @@ static void choose_op(jobq_settlement *s)
                                   JOBQ_OP_DEAD, JOBQ_OP_FREE_KEY, JOBQ_OP_PROGRESS};
 
     s->op = ops[random_below(sizeof(ops))];
-    s->error = s->history = s->outcome = (jobq_slice){0};
+    s->error = s->history = s->stored_result = (jobq_slice){0};
     s->keep_ms = s->delay_ms = 0;
     s->keep_tombstone = false;
     s->reason = 1;
     if (s->op == JOBQ_OP_PROGRESS)
-        s->outcome = TEXT("half");
+        s->stored_result = TEXT("half");
     else if (s->op != JOBQ_OP_FREE_KEY && random_below(2))
         s->history = TEXT("entry");
     if (s->op == JOBQ_OP_DEAD)

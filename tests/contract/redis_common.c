@@ -431,23 +431,23 @@ void test_n7_progress_with_the_end(void **state)
         snprintf(id, sizeof(id), "j%zu", i);
         push_job(id, "q");
         s[0] = settlement(reserve_one("w", "q", id), JOBQ_OP_PROGRESS);
-        s[0].outcome = TEXT("half");
+        s[0].stored_result = TEXT("half");
         s[1] = settlement(got.first, ops[i]);
         s[1].keep_ms = 60000;
         assert_ok(jobq__store_exchange(store, &x));
         assert_int_equal(s[0].result, 0);
         assert_int_equal(s[1].result, 0);
-        assert_int_equal(find_job(id)->outcome.n, 4);
-        assert_memory_equal(find_job(id)->outcome.p, "half", 4);
+        assert_int_equal(find_job(id)->stored_result.n, 4);
+        assert_memory_equal(find_job(id)->stored_result.p, "half", 4);
         if (i >= 2)
             assert_int_equal(settle_op("w", reserve_one("w", "q", id), JOBQ_OP_DONE), 0);
     }
     push_job("last", "q");
     jobq_settlement s = settlement(reserve_one("w", "q", "last"), JOBQ_OP_DEAD);
 
-    s.outcome = TEXT("said at the end");
+    s.stored_result = TEXT("said at the end");
     assert_int_equal(settle_with("w", &s), 0);
-    assert_int_equal(find_job("last")->outcome.n, strlen("said at the end"));
+    assert_int_equal(find_job("last")->stored_result.n, strlen("said at the end"));
 }
 
 /* ---- guards and effects ---------------------------------------------------------------------- */

@@ -554,7 +554,7 @@ static void test_prerelease_schema_is_rejected(void **state)
 /* TRUNCATE removes all rows and resets AUTO_INCREMENT, as a schema-only restore does. */
 static void test_truncated_tables(void **state)
 {
-    jobq_control restart = {.what = JOBQ_CONTROL_RESTART, .out = &got};
+    jobq_control restart = {.action = JOBQ_CONTROL_RESTART, .out = &got};
     char sql[100];
 
     (void)state;
@@ -1898,15 +1898,15 @@ static void test_n7_oversized_result_is_rejected(void **state)
     s[0] = settlement(got.first, JOBQ_OP_DONE);
     s[1] = settlement(got.last, JOBQ_OP_DONE);
     s[0].keep_ms = s[1].keep_ms = 60000;
-    s[0].outcome = jobq__slice(body, SIZE);
-    s[1].outcome = TEXT("small");
+    s[0].stored_result = jobq__slice(body, SIZE);
+    s[1].stored_result = TEXT("small");
     assert_ok(jobq__store_exchange(store, &x));
     assert_int_equal(s[0].result, JOBQ_EINVAL);
     assert_int_equal(s[1].result, 0);
     assert_int_equal(find_job("a")->state, 2);
-    s[0].outcome.n = 12 << 20;
+    s[0].stored_result.n = 12 << 20;
     assert_int_equal(settle_with("w", s), 0);
-    assert_int_equal(find_job("a")->outcome.n, 12 << 20);
+    assert_int_equal(find_job("a")->stored_result.n, 12 << 20);
     free(body);
 }
 
@@ -1937,9 +1937,9 @@ static void test_n1_metrics_expire_after_a_day(void **state)
     assert_ok(jobq__store_add_metrics(store, recorded, 3));
     jobq__batch_reset(&statements);
     assert_ok(jobq__store_read_metrics(store, &m));
-    assert_int_equal(m.minutes->counts[0], 2);
-    assert_int_equal(m.minutes->next->counts[0], 3);
-    assert_null(m.minutes->next->next);
+    assert_int_equal(m.records->counts[0], 2);
+    assert_int_equal(m.records->next->counts[0], 3);
+    assert_null(m.records->next->next);
     assert_int_equal(query_int("SELECT COUNT(*) FROM jobqueue_metric"), 2);
 }
 
@@ -2475,7 +2475,7 @@ static void test_o1_done_in_a_transaction(void **state)
     }
     s = settlement(reserve_one("w", "q", "a"), JOBQ_OP_DONE);
     s.keep_ms = 60000;
-    s.outcome = TEXT("result");
+    s.stored_result = TEXT("result");
     s.keep_tombstone = true;
     s.history = TEXT("eleventh");
     r.out = &out;
@@ -2492,7 +2492,7 @@ static void test_o1_done_in_a_transaction(void **state)
     assert_null(execute_statement(client, &r.statement));
     run_sql(client, "COMMIT");
     assert_int_equal(find_job("a")->state, 3);
-    assert_memory_equal(find_job("a")->outcome.p, "result", 6);
+    assert_memory_equal(find_job("a")->stored_result.p, "result", 6);
     assert_int_equal(find_job("a")->body.n, 0);
     assert_true(find_job("a")->keep_until_ms > store_now());
     assert_int_equal(find_job("a")->history_count, 10);

@@ -329,7 +329,7 @@ static void test_b8_search_path(void **state)
 static int pause_all(jobq__store *where)
 {
     jobq_batch out = {0};
-    jobq_control c = {.what = JOBQ_CONTROL_PAUSE, .out = &out};
+    jobq_control c = {.action = JOBQ_CONTROL_PAUSE, .out = &out};
     int rc = jobq__store_control(where, &c);
 
     jobq__batch_free(&out);
@@ -910,13 +910,13 @@ static int64_t wait_for_control(jobq__store *where)
 {
     jobq_slice q = TEXT("q");
     jobq_batch out = {0};
-    jobq_control c = {.what = JOBQ_CONTROL_READ, .out = &out};
+    jobq_control c = {.action = JOBQ_CONTROL_READ, .out = &out};
     jobq_wait w = {.queues = &q,
                    .queue_count = 1,
                    .timeout_ms = 20000,
                    .poll_ms = 20000,
                    .wake_fd = -1,
-                   .control = &c.control};
+                   .control_version = &c.control_version};
     int64_t began;
     pid_t pid;
 

@@ -739,7 +739,7 @@ static void test_o1_done_in_a_transaction(void **state)
     s = reserve_for_completion("a");
     s.keep_ms = 100000;
     s.keep_tombstone = true;
-    s.outcome = TEXT("it is done");
+    s.stored_result = TEXT("it is done");
     s.history = TEXT("entry");
     assert_int_equal(push_successor("next", "a"), 2);
     client = connect_client();
@@ -755,7 +755,7 @@ static void test_o1_done_in_a_transaction(void **state)
     job = find_job("a");
     assert_int_equal(job->state, 3);
     assert_int_equal(job->body.n, 0);
-    assert_memory_equal(job->outcome.p, "it is done", 10);
+    assert_memory_equal(job->stored_result.p, "it is done", 10);
     assert_int_equal(job->history_count, 1);
     assert_int_equal(settle_with("w", &s), JOBQ_ELEASE);
     /* The token is stale now: the application's transaction fails. */

@@ -35,7 +35,7 @@ static void reopen(const char *options)
 static void exercise_store(void)
 {
     jobq_batch out = {0};
-    jobq_control restart = {.what = JOBQ_CONTROL_RESTART, .out = &out};
+    jobq_control restart = {.action = JOBQ_CONTROL_RESTART, .out = &out};
 
     push_job("a", "q");
     assert_non_null(find_job("a"));

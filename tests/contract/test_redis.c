@@ -985,7 +985,7 @@ static void test_k3_maxmemory_with_guarantees(void **state)
     assert_code(jobq__store_push(store, &item, 1), JOBQ_EIO);
     assert_true(jobq_error_is_retryable(jobq_error_last()));
     s = settlement(got.first, JOBQ_OP_PROGRESS);
-    s.outcome = TEXT("half");
+    s.stored_result = TEXT("half");
     assert_int_equal(settle_with("w", &s), 0);
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_RETRY), 0);
     s = settlement(reserve_one("w", "q", "b"), JOBQ_OP_DEAD);
@@ -999,7 +999,7 @@ static void test_k3_maxmemory_with_guarantees(void **state)
     redis_cli("config set maxmemory 1");
     assert_int_equal(settle_op("w", got.first->next, JOBQ_OP_DONE), 0);
     reserve_one("w", "q", "follower");
-    assert_memory_equal(find_job("a")->outcome.p, "half", 4);
+    assert_memory_equal(find_job("a")->stored_result.p, "half", 4);
     redis_cli("config set maxmemory 0");
 }
 
@@ -1046,7 +1046,7 @@ static void test_guarantees_leave_no_trace(void **state)
         snprintf(successor, sizeof(successor), "f%d", i);
         push_replacing(holder);
         s = settlement(reserve_one("w", "q", holder), JOBQ_OP_PROGRESS);
-        s.outcome = TEXT("half");
+        s.stored_result = TEXT("half");
         assert_int_equal(settle_with("w", &s), 0);
         assert_int_equal(push_replacing(successor), 2);
         assert_int_equal(push_replacing("another"), 2);
@@ -1092,10 +1092,10 @@ static void test_n1_metrics_expire_after_a_day(void **state)
     assert_ok(jobq__store_add_metrics(store, &recorded, 1));
     pass_time(23 * 3600000, 23 * 3600000);
     assert_ok(jobq__store_read_metrics(store, &m));
-    assert_int_equal(m.minutes->counts[0], 3);
+    assert_int_equal(m.records->counts[0], 3);
     pass_time(3600000 + 120000, 3600000 + 120000);
     assert_ok(jobq__store_read_metrics(store, &m));
-    assert_null(m.minutes);
+    assert_null(m.records);
     wait_until(strcmp(redis_cli("keys '{%s:q}:metrics:*'", prefix), "\n") == 0, 20);
 }
 

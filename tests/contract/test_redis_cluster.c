@@ -188,7 +188,7 @@ static void test_c9_wait_across_nodes(void **state)
                    .timeout_ms = 20000,
                    .poll_ms = 20000,
                    .wake_fd = -1,
-                   .control = &control};
+                   .control_version = &control};
 
     (void)state;
     names[0] = queue_on_other_node(0);
@@ -197,7 +197,7 @@ static void test_c9_wait_across_nodes(void **state)
     for (int i = 0; i < 3; i++)
         queues[i] = TEXT(names[i]);
     for (int i = 0; i < 4; i++) {
-        jobq_control c = {.what = JOBQ_CONTROL_RESTART, .out = &got};
+        jobq_control c = {.action = JOBQ_CONTROL_RESTART, .out = &got};
         pid_t pid = fork();
         int status;
 

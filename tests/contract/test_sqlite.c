@@ -983,7 +983,7 @@ static void test_o1_done_with_its_result(void **state)
         s = settlement(reserve_one("w", "q", bare ? "bare" : "a"), JOBQ_OP_DONE);
         s.keep_ms = 1000000;
         s.keep_tombstone = bare;
-        s.outcome = TEXT("result");
+        s.stored_result = TEXT("result");
         s.history = TEXT("attempt");
         jobq__batch_reset(&statements);
         assert_ok(jobq__store_tx_statement(store, &r));
@@ -992,7 +992,7 @@ static void test_o1_done_with_its_result(void **state)
         sqlite3_close(db);
     }
     assert_int_equal(find_job("a")->state, 3);
-    assert_memory_equal(find_job("a")->outcome.p, "result", 6);
+    assert_memory_equal(find_job("a")->stored_result.p, "result", 6);
     assert_int_equal(find_job("a")->history_count, 1);
     assert_true(find_job("a")->body.n > 0);
     assert_int_equal(find_job("bare")->body.n, 0);
@@ -1013,7 +1013,7 @@ static void test_o1_done_removes_progress_and_key(void **state)
     push_item(&item);
     begin_worker("w", 3600000);
     s = settlement(reserve_one("w", "q", "a"), JOBQ_OP_PROGRESS);
-    s.outcome = TEXT("half");
+    s.stored_result = TEXT("half");
     assert_int_equal(settle_with("w", &s), 0);
     item.id = TEXT("b");
     assert_int_equal(push_item(&item), 2);
@@ -1275,7 +1275,7 @@ static void for_each_table(const char *command)
 
 static void test_truncated_and_dropped_tables(void **state)
 {
-    jobq_control restart = {.what = JOBQ_CONTROL_RESTART, .out = &statements};
+    jobq_control restart = {.action = JOBQ_CONTROL_RESTART, .out = &statements};
 
     (void)state;
     push_job("a", "q");

@@ -35,7 +35,7 @@ static void try_result(jobq_slice bytes, jobq__arena *arena, jobq__buf *out)
     jobq__stored_result first, second;
 
     if (!jobq__stored_result_read(bytes, arena, &first)) {
-        must(!first.has_percent && !first.note.p && !first.body.p && !first.refusal.p);
+        must(!first.has_percent && !first.note.p && !first.body.p && !first.error.p);
         return;
     }
     jobq__stored_result_write(out, &first);
@@ -44,7 +44,7 @@ static void try_result(jobq_slice bytes, jobq__arena *arena, jobq__buf *out)
     must(first.percent == second.percent || (isnan(first.percent) && isnan(second.percent)));
     same(first.note, second.note);
     same(first.body, second.body);
-    same(first.refusal, second.refusal);
+    same(first.error, second.error);
 }
 
 /* Writing sanitizes strings, so only the second round trip must leave them unchanged. */

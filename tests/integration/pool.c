@@ -760,7 +760,7 @@ static int run_worker(const pool *p, const char *options)
     if (is_mode(p, "ignore-hup"))
         signal(SIGHUP, SIG_IGN);
     if (is_mode(p, "hooks")) {
-        jobq_worker_set_failed(running_worker, true);
+        jobq_worker_set_failure_hooks(running_worker, true);
         code = run_with_events(running_worker);
     } else if (is_mode(p, "listen")) {
         jobq_worker_listen(running_worker, "job.crashed");

@@ -416,7 +416,7 @@ static int act_update_dead(jobq__store *s)
     jobq_slice id = TEXT("waiting");
     int result = 0;
     jobq_update_dead_params m = {
-        .what = JOBQ_UPDATE_DEAD_RETRY, .ids = &id, .count = 1, .results = &result};
+        .action = JOBQ_UPDATE_DEAD_RETRY, .ids = &id, .count = 1, .results = &result};
 
     return jobq__store_update_dead(s, &m);
 }

@@ -461,13 +461,13 @@ static int64_t count_distinct(const pool *p)
 
 static int64_t count_done(pool *p)
 {
-    jobq_minute_stats *list;
+    jobq_metrics *list;
     size_t count;
     int64_t n = 0;
 
     assert_ok(jobq_queue_metrics(p->queue, "default", 7, 10, &list, &count));
     for (size_t i = 0; i < count; i++)
-        n += list[i].counts[JOBQ_MINUTE_DONE];
+        n += list[i].counts[JOBQ_METRIC_DONE];
     jobq_metrics_free(list);
     return n;
 }

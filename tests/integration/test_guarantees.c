@@ -441,16 +441,16 @@ static void test_b6_until_started(void **state)
 
 /* ---- metrics (rule N1) ----------------------------------------------------------------------- */
 
-static void sum_metrics(pool *p, jobq_minute_stats *sum)
+static void sum_metrics(pool *p, jobq_metrics *sum)
 {
-    jobq_minute_stats *list;
+    jobq_metrics *list;
     size_t count;
 
     assert_ok(jobq_queue_metrics(p->queue, "default", 7, 10, &list, &count));
     memset(sum, 0, sizeof(*sum));
     for (size_t i = 0; i < count; i++) {
         assert_int_equal(list[i].at_ms % 60000, 0);
-        for (int k = 0; k < JOBQ_MINUTE_FIELDS; k++)
+        for (int k = 0; k < JOBQ_METRICS; k++)
             sum->counts[k] += list[i].counts[k];
         for (int k = 0; k < JOBQ_RUN_BUCKETS; k++)
             sum->runs[k] += list[i].runs[k];
@@ -458,7 +458,7 @@ static void sum_metrics(pool *p, jobq_minute_stats *sum)
     jobq_metrics_free(list);
 }
 
-static int64_t add_runs(const jobq_minute_stats *sum)
+static int64_t add_runs(const jobq_metrics *sum)
 {
     int64_t n = 0;
 
@@ -481,31 +481,31 @@ static void push_some(pool *p, int number)
 static void test_n1_metrics_match_ledger(void **state)
 {
     pool *p = *state;
-    jobq_minute_stats sum;
+    jobq_metrics sum;
     int crashed;
     crowd c;
 
     start(p, "processes=3");
     crowd_start(&c, p, 2, push_some);
     crowd_wait(&c, 30);
-    wait_until((sum_metrics(p, &sum), sum.counts[JOBQ_MINUTE_DONE] > 0), 30);
+    wait_until((sum_metrics(p, &sum), sum.counts[JOBQ_METRIC_DONE] > 0), 30);
     pool_push_many(p, "plain", 1, NULL, LATE); /* flushed at shutdown */
     wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 30);
     end_worker(p);
     sum_metrics(p, &sum);
     crashed = pool_ledger(p, "run") - pool_ledger(p, "done") - pool_ledger(p, "failed") -
               pool_ledger(p, "released");
-    assert_int_equal(sum.counts[JOBQ_MINUTE_PUSHED], ANY + PLAIN + LATE);
-    assert_int_equal(sum.counts[JOBQ_MINUTE_DONE], pool_ledger(p, "done"));
-    assert_int_equal(sum.counts[JOBQ_MINUTE_FAILED], pool_ledger(p, "failed"));
-    assert_int_equal(sum.counts[JOBQ_MINUTE_RELEASED], pool_ledger(p, "released"));
-    assert_int_equal(sum.counts[JOBQ_MINUTE_CRASHED], crashed);
-    assert_int_equal(sum.counts[JOBQ_MINUTE_TIMED_OUT], 0);
+    assert_int_equal(sum.counts[JOBQ_METRIC_PUSHED], ANY + PLAIN + LATE);
+    assert_int_equal(sum.counts[JOBQ_METRIC_DONE], pool_ledger(p, "done"));
+    assert_int_equal(sum.counts[JOBQ_METRIC_FAILED], pool_ledger(p, "failed"));
+    assert_int_equal(sum.counts[JOBQ_METRIC_RELEASED], pool_ledger(p, "released"));
+    assert_int_equal(sum.counts[JOBQ_METRIC_CRASHED], crashed);
+    assert_int_equal(sum.counts[JOBQ_METRIC_TIMED_OUT], 0);
     assert_int_equal(add_runs(&sum), pool_ledger(p, "run"));
-    assert_true(sum.counts[JOBQ_MINUTE_RETRIED] > 0);
+    assert_true(sum.counts[JOBQ_METRIC_RETRIED] > 0);
     assert_true(crashed > 0);
-    assert_int_equal(sum.counts[JOBQ_MINUTE_FAILED] + crashed,
-                     sum.counts[JOBQ_MINUTE_RETRIED] + pool_stat(p, JOBQ_STAT_DEAD));
+    assert_int_equal(sum.counts[JOBQ_METRIC_FAILED] + crashed,
+                     sum.counts[JOBQ_METRIC_RETRIED] + pool_stat(p, JOBQ_STAT_DEAD));
 }
 
 /* ---- retention (rule F4) --------------------------------------------------------------------- */

@@ -453,7 +453,7 @@ static void test_inline(void **state)
     assert_ok(jobq_conf_set(conf, "memory", "0", 1)); /* sanitizers exceed the default limit */
     assert_ok(jobq_worker_new(p->queue, conf, &worker));
     assert_ok(jobq_worker_handle(worker, "fail", 4, 1, NULL));
-    jobq_worker_set_failed(worker, true);
+    jobq_worker_set_failure_hooks(worker, true);
     assert_int_equal(assert_ok(jobq_worker_start_one(worker, NULL, 0)), JOBQ_ROLE_INLINE);
     while ((rc = jobq_worker_next(worker, &job, &event)) > 0) {
         runs += rc == JOBQ_STEP_JOB;

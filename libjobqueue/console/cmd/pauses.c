@@ -9,7 +9,7 @@
 int jobq__pauses_fetch(jobq__cli *cli, jobq__pauses *out)
 {
     jobq_batch *batch = jobq__arena_alloc(&cli->arena, sizeof(*batch));
-    jobq_control c = {.what = JOBQ_CONTROL_READ, .out = batch};
+    jobq_control c = {.action = JOBQ_CONTROL_READ, .out = batch};
     int rc;
 
     *out = (jobq__pauses){.batch = batch};

@@ -71,7 +71,7 @@ static const char *explain_result(const jobq__cli *cli, int result)
 {
     if (result == 2)
         return "it takes the place of what waits under the same unique key";
-    return jobq__conf_given(cli->conf, idempotent)
+    return jobq__conf_is_set(cli->conf, idempotent)
                ? "not stored: a job with this id, or its unique key, is there already"
                : "not stored: this job with the same unique key is waiting or running";
 }

@@ -41,7 +41,7 @@ static int work_output(jobq__cli *cli)
 
     if (!g->json && !g->quiet)
         return 0;
-    if ((g->json && g->quiet) || jobq__conf_given(cli->conf, output))
+    if ((g->json && g->quiet) || jobq__conf_is_set(cli->conf, output))
         return jobq__cli_usage(cli, "only one of --json, --quiet and --output can be given");
     return jobq_conf_set(cli->conf, "output", output, strlen(output)) < 0 ? jobq__cli_fail(cli) : 0;
 }

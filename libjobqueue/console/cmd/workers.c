@@ -42,7 +42,7 @@ static void put_worker(jobq__json *j, const jobq_workers *w, size_t i, const job
     jobq__json_string(j, "name", jobq_workers_text(w, i, JOBQ_WORKERS_LABEL));
     jobq__json_int(j, "pid", jobq_workers_number(w, i, JOBQ_WORKERS_PID));
     put_list(j, "queues", w, i, jobq_workers_queue);
-    put_list(j, "handlers", w, i, jobq_workers_name);
+    put_list(j, "handlers", w, i, jobq_workers_handler);
     jobq__json_int(j, "processes", jobq_workers_number(w, i, JOBQ_WORKERS_PROCESSES));
     jobq__json_time(j, "started_at", jobq_workers_number(w, i, JOBQ_WORKERS_STARTED_AT_MS));
     jobq__json_time(j, "lease_expires_at", jobq_workers_number(w, i, JOBQ_WORKERS_LEASE_EXPIRES_AT_MS));
@@ -117,7 +117,7 @@ static void print_workers(jobq__cli *cli, const jobq_workers *w, const jobq__pau
         jobq__table_add(&t,
                         jobq__cli_time(cli, jobq_workers_number(w, i, JOBQ_WORKERS_STARTED_AT_MS)));
         jobq__table_add(&t, format_list(cli, w, i, jobq_workers_queue, pauses));
-        jobq__table_add(&t, format_list(cli, w, i, jobq_workers_name, NULL));
+        jobq__table_add(&t, format_list(cli, w, i, jobq_workers_handler, NULL));
     }
     jobq__table_end(&t);
 }

@@ -7,7 +7,7 @@
 #include "console/console.h"
 
 /* Writes the run time histogram. Bucket i ends at 2^i ms, and the last bucket is unbounded. */
-static void put_histogram(jobq__json *j, const jobq_minute_stats *m)
+static void put_histogram(jobq__json *j, const jobq_metrics *m)
 {
     jobq__json_open(j, "runs", '[');
     for (int i = 0; i < JOBQ_RUN_BUCKETS; i++) {
@@ -28,12 +28,12 @@ void jobq__cli_metrics_json(jobq__json *j, const jobq__cli_metrics *metrics)
 {
     jobq__json_open(j, "per_minute", '[');
     for (size_t i = 0; i < metrics->count; i++) {
-        const jobq_minute_stats *m = &metrics->list[i];
+        const jobq_metrics *m = &metrics->list[i];
 
         jobq__json_open(j, NULL, '{');
         jobq__json_time(j, "at", m->at_ms);
-        for (int k = 0; k < JOBQ_MINUTE_FIELDS; k++)
-            jobq__json_int(j, jobq_minute_field_name((jobq_minute_field)k), m->counts[k]);
+        for (int k = 0; k < JOBQ_METRICS; k++)
+            jobq__json_int(j, jobq_metric_name((jobq_metric)k), m->counts[k]);
         put_histogram(j, m);
         jobq__json_close(j, '}');
     }
@@ -42,12 +42,12 @@ void jobq__cli_metrics_json(jobq__json *j, const jobq__cli_metrics *metrics)
 
 /* ---- table ----------------------------------------------------------------------------------- */
 
-static jobq_minute_stats sum_metrics(const jobq__cli_metrics *metrics)
+static jobq_metrics sum_metrics(const jobq__cli_metrics *metrics)
 {
-    jobq_minute_stats sum = {0};
+    jobq_metrics sum = {0};
 
     for (size_t i = 0; i < metrics->count; i++) {
-        for (int k = 0; k < JOBQ_MINUTE_FIELDS; k++)
+        for (int k = 0; k < JOBQ_METRICS; k++)
             sum.counts[k] += metrics->list[i].counts[k];
         for (int k = 0; k < JOBQ_RUN_BUCKETS; k++)
             sum.runs[k] += metrics->list[i].runs[k];
@@ -56,7 +56,7 @@ static jobq_minute_stats sum_metrics(const jobq__cli_metrics *metrics)
 }
 
 /* Formats the bucket that contains the quantile, such as "<= 64 ms", or "-" if no job ran. */
-static const char *format_quantile(jobq__cli *cli, const jobq_minute_stats *m, double quantile)
+static const char *format_quantile(jobq__cli *cli, const jobq_metrics *m, double quantile)
 {
     int64_t all = 0, below = 0;
     int i;
@@ -85,10 +85,10 @@ void jobq__cli_metrics_titles(jobq__cli *cli, jobq__table *t)
 void jobq__cli_metrics_row(jobq__cli *cli, jobq__table *t, const char *queue,
                            const jobq__cli_metrics *metrics)
 {
-    const jobq_minute_stats sum = sum_metrics(metrics);
+    const jobq_metrics sum = sum_metrics(metrics);
 
     jobq__table_add(t, jobq__cli_sanitize(cli, queue, strlen(queue)));
-    for (int k = 0; k < JOBQ_MINUTE_FIELDS; k++)
+    for (int k = 0; k < JOBQ_METRICS; k++)
         jobq__table_addf(t, "%lld", (long long)sum.counts[k]);
     jobq__table_add(t, format_quantile(cli, &sum, 0.5));
     jobq__table_add(t, format_quantile(cli, &sum, 0.95));

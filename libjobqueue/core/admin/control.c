@@ -35,7 +35,7 @@ static int send_control(jobq_queue *queue, jobq_control *c)
 int jobq_queue_pause(jobq_queue *queue, const char *name, size_t n, int64_t ttl_ms)
 {
     jobq_control c = {
-        .what = JOBQ_CONTROL_PAUSE, .queue = jobq__slice(name, name ? n : 0), .ttl_ms = ttl_ms};
+        .action = JOBQ_CONTROL_PAUSE, .queue = jobq__slice(name, name ? n : 0), .ttl_ms = ttl_ms};
 
     jobq__error_clear();
     if (ttl_ms < 0 || ttl_ms > (int64_t)JOBQ__TEN_YEARS_S * 1000)
@@ -48,7 +48,7 @@ int jobq_queue_pause(jobq_queue *queue, const char *name, size_t n, int64_t ttl_
 
 int jobq_queue_resume(jobq_queue *queue, const char *name, size_t n)
 {
-    jobq_control c = {.what = JOBQ_CONTROL_RESUME, .queue = jobq__slice(name, name ? n : 0)};
+    jobq_control c = {.action = JOBQ_CONTROL_RESUME, .queue = jobq__slice(name, name ? n : 0)};
 
     jobq__error_clear();
     return send_control(queue, &c);
@@ -56,7 +56,7 @@ int jobq_queue_resume(jobq_queue *queue, const char *name, size_t n)
 
 int jobq_queue_is_paused(jobq_queue *queue, const char *name, size_t n, int64_t *until_ms_out)
 {
-    jobq_control c = {.what = JOBQ_CONTROL_READ, .queue = jobq__slice(name, n)};
+    jobq_control c = {.action = JOBQ_CONTROL_READ, .queue = jobq__slice(name, n)};
     int64_t until_ms;
     int rc;
 
@@ -72,7 +72,7 @@ int jobq_queue_is_paused(jobq_queue *queue, const char *name, size_t n, int64_t 
 
 int jobq_queue_restart_workers(jobq_queue *queue)
 {
-    jobq_control c = {.what = JOBQ_CONTROL_RESTART};
+    jobq_control c = {.action = JOBQ_CONTROL_RESTART};
 
     jobq__error_clear();
     return send_control(queue, &c);
@@ -80,7 +80,7 @@ int jobq_queue_restart_workers(jobq_queue *queue)
 
 int64_t jobq_queue_generation(jobq_queue *queue)
 {
-    jobq_control c = {.what = JOBQ_CONTROL_READ};
+    jobq_control c = {.action = JOBQ_CONTROL_READ};
     int rc;
 
     jobq__error_clear();

@@ -116,7 +116,7 @@ static int check_action(int action)
 static int apply_to_ids(jobq_queue *queue, int action, const jobq_slice *ids, size_t n,
                         bool dry_run, int *results)
 {
-    jobq_update_dead_params m = {.what = action == JOBQ_DEAD_RETRY ? JOBQ_UPDATE_DEAD_RETRY
+    jobq_update_dead_params m = {.action = action == JOBQ_DEAD_RETRY ? JOBQ_UPDATE_DEAD_RETRY
                                                                    : JOBQ_UPDATE_DEAD_DELETE,
                                  .dry_run = dry_run,
                                  .ids = ids,

@@ -243,7 +243,7 @@ static bool has_handler(const jobq_workers *workers, const char *queue, const jo
 
         for (size_t k = 0; (watched = jobq_workers_queue(workers, i, k)) != NULL; k++)
             serves = serves || strcmp(watched, queue) == 0;
-        for (size_t k = 0; serves && (name = jobq_workers_name(workers, i, k)) != NULL; k++)
+        for (size_t k = 0; serves && (name = jobq_workers_handler(workers, i, k)) != NULL; k++)
             if (strcmp(name, wanted) == 0)
                 return true;
     }

@@ -244,8 +244,8 @@ static const jobq__stored_result *decode_result(const jobq_info *const_info)
 {
     jobq_info *info = (jobq_info *)const_info;
 
-    if (!info->result_read && info->record->outcome.p)
-        jobq__stored_result_read(info->record->outcome, &info->arena, &info->outcome);
+    if (!info->result_read && info->record->stored_result.p)
+        jobq__stored_result_read(info->record->stored_result, &info->arena, &info->outcome);
     info->result_read = true;
     return &info->outcome;
 }
@@ -271,7 +271,7 @@ const void *jobq_info_result(const jobq_info *info, size_t *n_out, int *format_o
     if (format_out)
         *format_out = o->format;
     if (refusal_out)
-        *refusal_out = o->refusal.p;
+        *refusal_out = o->error.p;
     return o->body.p;
 }
 

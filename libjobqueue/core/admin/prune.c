@@ -18,7 +18,7 @@ static int delete_hook(jobq__store *store, jobq_slice id)
     int result;
     jobq_cancel_params cancel = {.id = id, .reason = JOBQ__REASON_CANCELLED, .keep_ms = 1};
     jobq_update_dead_params forget = {
-        .what = JOBQ_UPDATE_DEAD_DELETE, .ids = &id, .count = 1, .results = &result};
+        .action = JOBQ_UPDATE_DEAD_DELETE, .ids = &id, .count = 1, .results = &result};
     const int rc = jobq__store_cancel(store, &cancel);
 
     return rc < 0 ? rc : jobq__store_update_dead(store, &forget);

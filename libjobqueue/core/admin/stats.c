@@ -39,30 +39,30 @@ int jobq_queue_stats(jobq_queue *queue, const char *name, size_t n, int64_t *val
 
 enum { MINUTE_MS = 60000, MINUTES_MAX = 1440 };
 
-const char *jobq_minute_field_name(jobq_minute_field field)
+const char *jobq_metric_name(jobq_metric field)
 {
-    static const char *const names[JOBQ_MINUTE_FIELDS] = {
-        [JOBQ_MINUTE_PUSHED] = "pushed",      [JOBQ_MINUTE_DONE] = "done",
-        [JOBQ_MINUTE_FAILED] = "failed",      [JOBQ_MINUTE_RETRIED] = "retried",
-        [JOBQ_MINUTE_CRASHED] = "crashed",    [JOBQ_MINUTE_RELEASED] = "released",
-        [JOBQ_MINUTE_TIMED_OUT] = "timed_out"};
+    static const char *const names[JOBQ_METRICS] = {
+        [JOBQ_METRIC_PUSHED] = "pushed",      [JOBQ_METRIC_DONE] = "done",
+        [JOBQ_METRIC_FAILED] = "failed",      [JOBQ_METRIC_RETRIED] = "retried",
+        [JOBQ_METRIC_CRASHED] = "crashed",    [JOBQ_METRIC_RELEASED] = "released",
+        [JOBQ_METRIC_TIMED_OUT] = "timed_out"};
 
-    return (unsigned)field < JOBQ_MINUTE_FIELDS ? names[field] : "unknown";
+    return (unsigned)field < JOBQ_METRICS ? names[field] : "unknown";
 }
 
 static int copy_metrics(const jobq_read_metrics_params *m, int64_t from,
-                        jobq_minute_stats **list_out, size_t *count_out)
+                        jobq_metrics **list_out, size_t *count_out)
 {
-    jobq_minute_stats *list;
+    jobq_metrics *list;
     size_t n = 0;
 
-    for (const jobq_metrics_record *cell = m->minutes; cell; cell = cell->next)
+    for (const jobq_metrics_record *cell = m->records; cell; cell = cell->next)
         n++;
     list = jobq__zalloc((n + 1) * sizeof(*list));
     if (!list)
         return jobq__error_nomem();
     n = 0;
-    for (const jobq_metrics_record *cell = m->minutes; cell; cell = cell->next) {
+    for (const jobq_metrics_record *cell = m->records; cell; cell = cell->next) {
         if (cell->minute < from)
             continue;
         list[n].at_ms = cell->minute * MINUTE_MS;
@@ -75,14 +75,14 @@ static int copy_metrics(const jobq_read_metrics_params *m, int64_t from,
 }
 
 int jobq_queue_metrics(jobq_queue *queue, const char *name, size_t n, int64_t minutes,
-                       jobq_minute_stats **list_out, size_t *count_out)
+                       jobq_metrics **list_out, size_t *count_out)
 {
     jobq_batch batch = {0};
     jobq_read_metrics_params m = {.queue = jobq__slice(name, n), .out = &batch};
     int64_t now_ms;
     int rc;
 
-    _Static_assert((int)JOBQ_METRIC_COUNTERS == JOBQ_MINUTE_FIELDS &&
+    _Static_assert((int)JOBQ_METRIC_COUNTERS == JOBQ_METRICS &&
                        (int)JOBQ_METRIC_BUCKETS == JOBQ_RUN_BUCKETS,
                    "as in the contract");
     jobq__error_clear();
@@ -101,7 +101,7 @@ int jobq_queue_metrics(jobq_queue *queue, const char *name, size_t n, int64_t mi
     return rc;
 }
 
-void jobq_metrics_free(jobq_minute_stats *list)
+void jobq_metrics_free(jobq_metrics *list)
 {
     jobq__free(list);
 }

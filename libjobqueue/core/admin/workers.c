@@ -71,7 +71,7 @@ static int fill_row(jobq_workers *w, row *r, const jobq_worker_record *record)
     rc = copy_string(w, &r->id, record->id);
     rc = rc ? rc : split_host(w, r, record->host);
     rc = rc ? rc : split_lines(w, &r->queues, record->queues);
-    return rc ? rc : split_lines(w, &r->names, record->names);
+    return rc ? rc : split_lines(w, &r->names, record->handlers);
 }
 
 static int fill_rows(jobq_workers *w)
@@ -143,7 +143,7 @@ int64_t jobq_workers_number(const jobq_workers *workers, size_t i, jobq_workers_
     case JOBQ_WORKERS_RUNNING:
         return r->running;
     case JOBQ_WORKERS_RESERVED:
-        return r->held;
+        return r->reserved;
     }
     return 0;
 }
@@ -158,7 +158,7 @@ const char *jobq_workers_queue(const jobq_workers *workers, size_t i, size_t k)
     return i < jobq_workers_count(workers) ? line_at(&workers->rows[i].queues, k) : NULL;
 }
 
-const char *jobq_workers_name(const jobq_workers *workers, size_t i, size_t k)
+const char *jobq_workers_handler(const jobq_workers *workers, size_t i, size_t k)
 {
     return i < jobq_workers_count(workers) ? line_at(&workers->rows[i].names, k) : NULL;
 }

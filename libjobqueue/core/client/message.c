@@ -251,18 +251,18 @@ static void fill_header(const jobq_message *m, int format, jobq__header *h)
     const jobq_conf *o = m->options;
 
     *h = (jobq__header){.format = format, .context = m->context, .context_count = m->context_count};
-    h->has_tries = jobq__conf_given(o, tries);
+    h->has_tries = jobq__conf_is_set(o, tries);
     h->tries = o->s.tries;
-    h->has_timeout = jobq__conf_given(o, timeout_ms);
+    h->has_timeout = jobq__conf_is_set(o, timeout_ms);
     h->timeout_ms = o->s.timeout_ms;
-    h->has_backoff = jobq__conf_given(o, backoff);
+    h->has_backoff = jobq__conf_is_set(o, backoff);
     h->backoff_exponential = o->s.backoff.exponential;
     h->backoff_count = o->s.backoff.exponential ? 2 : o->s.backoff.count;
     memcpy(h->backoff_ms, o->s.backoff.list_ms, sizeof(h->backoff_ms));
-    h->has_retry_until = jobq__conf_given(o, retry_until);
+    h->has_retry_until = jobq__conf_is_set(o, retry_until);
     h->retry_until_relative = o->s.retry_until.relative;
     h->retry_until_ms = o->s.retry_until.ms;
-    h->has_expires = jobq__conf_given(o, expires);
+    h->has_expires = jobq__conf_is_set(o, expires);
     h->expires_relative = o->s.expires.relative;
     h->expires_ms = o->s.expires.ms;
     h->drop_expired = o->s.on_expire == 1;
@@ -275,7 +275,7 @@ static void fill_header(const jobq_message *m, int format, jobq__header *h)
 /* The store's clock decides when `at` is due. The local clock only checks the ten-year limit. */
 static int check_due(const jobq_conf *o)
 {
-    if (jobq__conf_given(o, at_ms) && jobq__conf_given(o, delay_ms))
+    if (jobq__conf_is_set(o, at_ms) && jobq__conf_is_set(o, delay_ms))
         return jobq__error_set_subject(JOBQ_EINVAL, "at", 2,
                                        "options \"at\" and \"delay\" cannot both be given");
     if (o->s.at_ms > 0 && o->s.at_ms - jobq__clock_wall_ms() > (int64_t)JOBQ__TEN_YEARS_S * 1000)
@@ -287,9 +287,9 @@ static int check_due(const jobq_conf *o)
 /* Returns true if an option is set that requires another option. */
 static bool has_dependent_options(const jobq_conf *o)
 {
-    return o->s.idempotent || jobq__conf_given(o, idempotent_for_ms) ||
-           jobq__conf_given(o, unique_scope) || jobq__conf_given(o, on_duplicate) ||
-           jobq__conf_given(o, max_wait_ms) || jobq__conf_given(o, on_expire);
+    return o->s.idempotent || jobq__conf_is_set(o, idempotent_for_ms) ||
+           jobq__conf_is_set(o, unique_scope) || jobq__conf_is_set(o, on_duplicate) ||
+           jobq__conf_is_set(o, max_wait_ms) || jobq__conf_is_set(o, on_expire);
 }
 
 static int check_dependent_options(const jobq_conf *o)
@@ -298,14 +298,14 @@ static int check_dependent_options(const jobq_conf *o)
         bool wrong;
         const char *name, *needs;
     } rules[] = {
-        {!o->s.unique && jobq__conf_given(o, unique_scope), "unique_scope", "unique"},
-        {!o->s.unique && jobq__conf_given(o, on_duplicate), "on_duplicate", "unique"},
-        {!o->s.unique && jobq__conf_given(o, max_wait_ms), "max_wait", "unique"},
+        {!o->s.unique && jobq__conf_is_set(o, unique_scope), "unique_scope", "unique"},
+        {!o->s.unique && jobq__conf_is_set(o, on_duplicate), "on_duplicate", "unique"},
+        {!o->s.unique && jobq__conf_is_set(o, max_wait_ms), "max_wait", "unique"},
         {o->s.max_wait_ms > 0 && o->s.on_duplicate != JOBQ__ON_DUPLICATE_REPLACE, "max_wait",
          "on_duplicate"},
-        {jobq__conf_given(o, on_expire) && !jobq__conf_given(o, expires), "on_expire", "expires"},
+        {jobq__conf_is_set(o, on_expire) && !jobq__conf_is_set(o, expires), "on_expire", "expires"},
         {o->s.idempotent && !o->s.id, "idempotent", "id"},
-        {!o->s.idempotent && jobq__conf_given(o, idempotent_for_ms), "idempotent_for",
+        {!o->s.idempotent && jobq__conf_is_set(o, idempotent_for_ms), "idempotent_for",
          "idempotent"},
     };
     char name[JOBQ__OPTION_NAME_SIZE], needs[JOBQ__OPTION_NAME_SIZE];

@@ -42,13 +42,13 @@ static const int8_t counter_of[JOBQ_OUTCOMES] = {
     [JOBQ_OUTCOME_LEASE_LOST] = JOBQ__COUNT_LEASE_REJECTED,
     [JOBQ_OUTCOME_RELEASED] = JOBQ__COUNT_RELEASED,
     [JOBQ_OUTCOME_CLEANUP_FAILED] = JOBQ__COUNT_CLEANUP_FAILED,
-    [JOBQ_OUTCOME_STOPPED] = JOBQ__COUNT_GIVEN_BACK,
+    [JOBQ_OUTCOME_STOPPED] = JOBQ__COUNT_REQUEUED,
     [JOBQ_OUTCOME_FAILED_BY_HANDLER] = JOBQ__COUNT_FAILED,
     [JOBQ_OUTCOME_NOT_RETRYABLE] = JOBQ__COUNT_FAILED,
     [JOBQ_OUTCOME_UNDECODABLE] = JOBQ__COUNT_FAILED,
-    [JOBQ_OUTCOME_UNKNOWN_NAME] = JOBQ__COUNT_GIVEN_BACK,
-    [JOBQ_OUTCOME_UNSUPPORTED_VERSION] = JOBQ__COUNT_GIVEN_BACK,
-    [JOBQ_OUTCOME_UNSTARTED] = JOBQ__COUNT_GIVEN_BACK,
+    [JOBQ_OUTCOME_UNKNOWN_NAME] = JOBQ__COUNT_REQUEUED,
+    [JOBQ_OUTCOME_UNSUPPORTED_VERSION] = JOBQ__COUNT_REQUEUED,
+    [JOBQ_OUTCOME_UNSTARTED] = JOBQ__COUNT_REQUEUED,
 };
 
 static void count_outcome(jobq__reservation *res, jobq_outcome outcome,
@@ -58,8 +58,8 @@ static void count_outcome(jobq__reservation *res, jobq_outcome outcome,
     jobq_queue *queue = res->queue;
 
     jobq__metrics_count_outcome(
-        &queue->tally, res->job.queue, now_ms, outcome, disposition,
-        jobq__outcome_was_started(outcome) ? (now_ms - res->job.taken_at_ms) * 1000 : -1);
+        &queue->metrics, res->job.queue, now_ms, outcome, disposition,
+        jobq__outcome_was_started(outcome) ? (now_ms - res->job.delivered_at_ms) * 1000 : -1);
     jobq__queue_flush_due_metrics(queue);
     queue->counters[counter_of[outcome]]++;
     if (disposition->op == JOBQ_OP_DEAD)
@@ -91,7 +91,7 @@ void jobq__reservation_add_history(jobq__reservation *res, const char *worker, j
 {
     jobq_job *job = &res->job;
     jobq__history_entry entry = {
-        .started_at_ms = job->taken_at_ms,
+        .started_at_ms = job->delivered_at_ms,
         .ended_at_ms = jobq__job_store_now(job),
         .worker = jobq__slice_text(worker),
         .outcome = jobq__slice_text(jobq_outcome_display_name(outcome)),
@@ -113,21 +113,21 @@ void jobq__reservation_add_history(jobq__reservation *res, const char *worker, j
 
 void jobq__reservation_add_result(jobq__reservation *res, jobq_settlement *s)
 {
-    if (!res->job.has_outcome || s->op != JOBQ_OP_DONE || s->keep_ms <= 0 || s->keep_tombstone)
+    if (!res->job.has_progress_or_result || s->op != JOBQ_OP_DONE || s->keep_ms <= 0 || s->keep_tombstone)
         return;
     jobq__job_encode_result(&res->job, true, &res->outcome);
-    s->outcome = jobq__slice(res->outcome.n ? res->outcome.p : NULL, res->outcome.n);
+    s->stored_result = jobq__slice(res->outcome.n ? res->outcome.p : NULL, res->outcome.n);
 }
 
 /* The store has rejected the result, for example because of its packet size limit. Settling again
  * with a result error keeps the completed job from running twice. */
 static int settle_without_result(jobq__reservation *res, jobq_exchange *x, jobq_settlement *s)
 {
-    const jobq__stored_result stored = {.refusal = jobq__slice_text(JOBQ__RESULT_REJECTED_TEXT)};
+    const jobq__stored_result stored = {.error = jobq__slice_text(JOBQ__RESULT_REJECTED_TEXT)};
 
     jobq__buf_reset(&res->outcome);
     jobq__stored_result_write(&res->outcome, &stored);
-    s->outcome = jobq__slice(res->outcome.n ? res->outcome.p : NULL, res->outcome.n);
+    s->stored_result = jobq__slice(res->outcome.n ? res->outcome.p : NULL, res->outcome.n);
     s->result = 0;
     return jobq__store_exchange(res->queue->store, x);
 }
@@ -184,7 +184,7 @@ static void release_worker_record(jobq__reservation *res)
     memcpy(queue->idle_lease.id, res->worker, sizeof(res->worker));
     queue->idle_lease.lease_ms = res->lease_ms;
     queue->idle_lease.until_mono_ms = res->until_mono_ms;
-    queue->idle_lease.stamp = jobq__fork_generation();
+    queue->idle_lease.fork_generation = jobq__fork_generation();
     res->worker[0] = '\0';
 }
 
@@ -199,7 +199,7 @@ static int settle_reservation(jobq_job *job, jobq_outcome outcome, int64_t delay
 {
     jobq__reservation *res = reservation_of(job);
     jobq__attempt_end end = {
-        .ending = outcome, .delay_ms = delay_ms, .cancelled = res->cancel != JOBQ_CANCEL_NONE};
+        .outcome = outcome, .delay_ms = delay_ms, .cancelled = res->cancel != JOBQ_CANCEL_NONE};
     jobq__disposition disposition;
     jobq_settlement s;
     jobq_exchange x = {.worker = jobq__slice_text(res->worker),
@@ -215,7 +215,7 @@ static int settle_reservation(jobq_job *job, jobq_outcome outcome, int64_t delay
     jobq__reservation_add_result(res, &s);
     x.out = &res->queue->batch;
     rc = jobq__store_exchange(res->queue->store, &x);
-    if (rc == 0 && s.result == JOBQ_EINVAL && s.outcome.p)
+    if (rc == 0 && s.result == JOBQ_EINVAL && s.stored_result.p)
         rc = settle_without_result(res, &x, &s);
     rc = is_done_elsewhere(res, rc, s.result) ? 0 : map_settle_error(res, rc, s.result);
     jobq__queue_count_error(res->queue, rc);
@@ -325,7 +325,7 @@ static int store_progress(jobq_job *job)
     if (!res->outcome.n)
         return jobq__error_nomem();
     jobq__job_settlement(job, &disposition, &s);
-    s.outcome = jobq__slice(res->outcome.p, res->outcome.n);
+    s.stored_result = jobq__slice(res->outcome.p, res->outcome.n);
     return send_settlement(res, &s);
 }
 
@@ -357,8 +357,8 @@ static const jobq__job_ops reservation_ops = {
     .is_cancelled = is_reservation_cancelled,
     .free = free_reservation,
     .progress = store_progress,
-    .reach = acquire_store,
-    .unreach = release_store,
+    .acquire_store = acquire_store,
+    .release_store = release_store,
 };
 
 jobq__reservation *jobq__reservation_new(jobq_queue *queue)

@@ -44,9 +44,9 @@ static int ensure_idle_lease(jobq_queue *queue, int64_t lease_ms)
     int64_t stamp = jobq__fork_generation(), now = jobq__clock_mono_ms();
     int rc;
 
-    if (!idle_lease->id[0] || idle_lease->stamp != stamp) {
+    if (!idle_lease->id[0] || idle_lease->fork_generation != stamp) {
         jobq__id_new_worker(idle_lease->id);
-        idle_lease->stamp = stamp;
+        idle_lease->fork_generation = stamp;
     } else if (idle_lease->lease_ms == lease_ms && idle_lease->until_mono_ms - now > lease_ms / 2) {
         return 0;
     }
@@ -93,7 +93,7 @@ static int requeue_in_doubt(jobq_queue *queue, int64_t lease_ms)
         rc = jobq__store_exchange(queue->store, &x);
     if (rc < 0)
         return jobq__queue_count_error(queue, rc);
-    queue->counters[JOBQ__COUNT_GIVEN_BACK] += (int64_t)x.settle_count;
+    queue->counters[JOBQ__COUNT_REQUEUED] += (int64_t)x.settle_count;
     jobq__store_deregister(queue->store, x.worker); /* best effort: the record expires anyway */
     queue->in_doubt_worker[0] = '\0';
     return 0;
@@ -132,17 +132,17 @@ static int run_maintenance(reserve_context *ctx)
 {
     jobq_queue *queue = ctx->queue;
     int64_t now, store_now, wait = MAINTAIN_EVERY_MS;
-    jobq__lost_entry lost = {0};
+    jobq__crash_entry lost = {0};
     jobq_maintenance m = {.limit = MAINTAIN_LIMIT,
                           .stalls_per_crash = JOBQ__STALLS_PER_CRASH,
-                          .lost_head = jobq__slice(lost.head, sizeof(lost.head))};
+                          .crash_entry_head = jobq__slice(lost.head, sizeof(lost.head))};
     int rc = await_rescue(ctx, &store_now, &m.allow_rescue);
 
     if (rc < 0)
         return rc;
     now = jobq__clock_mono_ms();
-    jobq__lost_entry_make(&lost, store_now);
-    m.lost_tail = jobq__slice(lost.tail, lost.tail_n);
+    jobq__crash_entry_init(&lost, store_now);
+    m.crash_entry_tail = jobq__slice(lost.tail, lost.tail_n);
     rc = jobq__queue_count_error(queue, jobq__store_maintain(queue->store, &m));
     if (rc < 0)
         return rc;
@@ -172,7 +172,7 @@ static int fetch_job(reserve_context *ctx)
     rc = jobq__queue_count_error(queue, jobq__store_exchange(queue->store, &x));
     ctx->next_due_ms = x.next_due_ms;
     ctx->now_ms = x.now_ms;
-    ctx->control = x.control;
+    ctx->control = x.control_version;
     ctx->overdue = !ctx->maintained && jobq__exchange_is_overdue(&x);
     if (rc < 0) {
         if (jobq__queue_error_is_ambiguous(rc))
@@ -183,7 +183,7 @@ static int fetch_job(reserve_context *ctx)
         return 0;
     ctx->res->cancel = queue->batch.first->cancel;
     if (queue->batch.first->fence == 1)
-        jobq__metrics_count_push(&queue->tally, queue->batch.first->queue,
+        jobq__metrics_count_push(&queue->metrics, queue->batch.first->queue,
                                  queue->batch.first->enqueued_at_ms, x.now_ms);
     rc = jobq__job_fill(&ctx->res->job, queue->batch.first, NULL, NULL, x.now_ms);
     ctx->res->job.policy.max_crashes = queue->conf->s.max_crashes;
@@ -220,9 +220,9 @@ static void copy_last_error(jobq_job *job)
 /* Builds the disposition of a job that was cancelled before it started. */
 static void decide_cancelled(jobq_job *job, jobq__disposition *disposition, jobq_outcome *outcome)
 {
-    const jobq__attempt_end end = {.ending = JOBQ_OUTCOME_STOPPED, .delay_ms = -1, .cancelled = true};
+    const jobq__attempt_end end = {.outcome = JOBQ_OUTCOME_STOPPED, .delay_ms = -1, .cancelled = true};
 
-    *outcome = end.ending;
+    *outcome = end.outcome;
     jobq__retry_decide(&job->policy, &job->counters, &end, jobq__job_store_now(job), 0,
                        disposition);
     jobq_job_set_error(job, NULL, 0, JOBQ__CANCELLED_TEXT, strlen(JOBQ__CANCELLED_TEXT), NULL, 0,
@@ -243,15 +243,15 @@ static bool may_deliver(jobq__reservation *res, jobq__disposition *disposition,
         decide_cancelled(job, disposition, outcome);
         return false;
     }
-    if (job->header_problem == JOBQ_EUNSUPPORTED)
+    if (job->header_error == JOBQ_EUNSUPPORTED)
         *outcome = JOBQ_OUTCOME_UNSUPPORTED_VERSION;
-    else if (job->header_problem ||
+    else if (job->header_error ||
              jobq_payload_check(job->header.format, job->body.p, job->body.n) == JOBQ_EPAYLOAD)
         *outcome = JOBQ_OUTCOME_UNDECODABLE;
     if (*outcome != JOBQ_OUTCOME_UNSTARTED) {
         if (*outcome == JOBQ_OUTCOME_UNDECODABLE)
             copy_last_error(job);
-        end.ending = *outcome;
+        end.outcome = *outcome;
         jobq__retry_decide(&job->policy, &job->counters, &end, jobq__job_store_now(job),
                            jobq__rng_unit(), disposition);
         return false;
@@ -374,7 +374,7 @@ static int is_paused_now(reserve_context *ctx, jobq__disposition *disposition)
 static bool may_have_resumed(const reserve_context *ctx)
 {
     return ctx->active_count > 0 && ctx->active_count < ctx->count &&
-           ctx->control != ctx->queue->pauses.control;
+           ctx->control != ctx->queue->pauses.control_version;
 }
 
 /* Fetches jobs until one can be delivered or none is ready. */
@@ -382,7 +382,7 @@ static int fetch_deliverable_job(reserve_context *ctx)
 {
     bool polled_again = false;
 
-    ctx->control = ctx->queue->pauses.control;
+    ctx->control = ctx->queue->pauses.control_version;
     for (;;) {
         jobq__disposition disposition = {0};
         jobq_outcome outcome = JOBQ_OUTCOME_UNSTARTED;
@@ -487,7 +487,7 @@ int jobq_queue_reserve(jobq_queue *queue, const char *const *queues, size_t coun
         return rc;
     }
     queue->counters[JOBQ__COUNT_RECEIVED]++;
-    queue->counters[JOBQ__COUNT_LAST_AGE] = ctx.res->job.taken_at_ms - ctx.res->job.enqueued_at_ms;
+    queue->counters[JOBQ__COUNT_LAST_AGE] = ctx.res->job.delivered_at_ms - ctx.res->job.enqueued_at_ms;
     jobq__error_clear();
     *job_out = &ctx.res->job;
     return 1;

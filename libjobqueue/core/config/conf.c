@@ -487,7 +487,7 @@ jobq_conf *jobq__conf_copy(const jobq_conf *conf)
     return copy;
 }
 
-bool jobq__conf_given_at(const jobq_conf *conf, size_t offset)
+bool jobq__conf_is_set_at(const jobq_conf *conf, size_t offset)
 {
     return conf->given[offset];
 }

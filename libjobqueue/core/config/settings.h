@@ -86,8 +86,8 @@ struct jobq_conf {
 };
 
 /* Returns true if the option was set explicitly. `field` is a member of jobq__settings. */
-bool jobq__conf_given_at(const jobq_conf *conf, size_t offset);
-#define jobq__conf_given(conf, field) jobq__conf_given_at((conf), offsetof(jobq__settings, field))
+bool jobq__conf_is_set_at(const jobq_conf *conf, size_t offset);
+#define jobq__conf_is_set(conf, field) jobq__conf_is_set_at((conf), offsetof(jobq__settings, field))
 
 jobq_conf *jobq__conf_copy(const jobq_conf *conf);
 void jobq__settings_default(jobq__settings *s);

@@ -64,8 +64,8 @@ static void fill_numbers(jobq_job *job, const jobq_record *record, int64_t now_m
     job->deadline_base_ms = record->deadline_base_ms;
     job->version = record->version;
     job->priority = record->priority;
-    job->taken_at_ms = now_ms;
-    job->taken_mono_ms = jobq__clock_mono_ms();
+    job->delivered_at_ms = now_ms;
+    job->delivered_mono_ms = jobq__clock_mono_ms();
 }
 
 /* A job with a newer header format waits indefinitely for a worker that can read it. */
@@ -73,8 +73,8 @@ static void read_header(jobq_job *job, const jobq_conf *worker, const jobq_conf 
 {
     int rc = jobq__envelope_read(job->header_bytes, &job->arena, &job->header);
 
-    job->header_problem = rc;
-    jobq__policy_make(&job->policy, worker, handler, rc ? NULL : &job->header,
+    job->header_error = rc;
+    jobq__policy_init(&job->policy, worker, handler, rc ? NULL : &job->header,
                       job->deadline_base_ms);
     if (rc == JOBQ_EUNSUPPORTED)
         job->policy.unknown_handler_timeout_ms = -1;
@@ -94,7 +94,7 @@ int jobq__job_fill(jobq_job *job, const jobq_record *record, const jobq_conf *wo
         return jobq__error_nomem();
     fill_numbers(job, record, now_ms);
     read_header(job, worker, handler);
-    return job->header_problem == JOBQ_ENOMEM ? JOBQ_ENOMEM : 0;
+    return job->header_error == JOBQ_ENOMEM ? JOBQ_ENOMEM : 0;
 }
 
 /* ---- fields ---------------------------------------------------------------------------------- */
@@ -124,7 +124,7 @@ const char *jobq_job_queue(const jobq_job *job, size_t *n_out)
 
 int64_t jobq__job_store_now(const jobq_job *job)
 {
-    return job->taken_at_ms + jobq__clock_mono_ms() - job->taken_mono_ms;
+    return job->delivered_at_ms + jobq__clock_mono_ms() - job->delivered_mono_ms;
 }
 
 static int64_t remaining_ms(const jobq_job *job)
@@ -226,14 +226,14 @@ void jobq_job_set_error(jobq_job *job, const char *class_name, size_t class_n, c
 
 int jobq__job_check_open(const jobq_job *job, int code)
 {
-    if (job->refused)
+    if (job->lease_lost)
         return jobq__error_set_subject(
             JOBQ_ELEASE, job->id, strlen(job->id),
             "the lease of job \"%s\" is lost; it could not be settled (%s)", job->id,
-            jobq_outcome_name(job->ending));
+            jobq_outcome_name(job->outcome));
     if (job->settled)
         return jobq__error_set(code, "job \"%s\" is settled already (%s)", job->id,
-                               jobq_outcome_name(job->ending));
+                               jobq_outcome_name(job->outcome));
     return 0;
 }
 
@@ -277,8 +277,8 @@ int jobq_job_settle(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
     rc = job->ops->settle(job, outcome, delay_ms);
     if (rc == 0 || rc == JOBQ_ELEASE) { /* after other errors the caller may try again */
         job->settled = true;
-        job->refused = rc == JOBQ_ELEASE;
-        job->ending = outcome;
+        job->lease_lost = rc == JOBQ_ELEASE;
+        job->outcome = outcome;
     }
     return rc;
 }

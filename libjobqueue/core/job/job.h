@@ -35,8 +35,8 @@ typedef struct {
     int (*progress)(jobq_job *job); /* publishes the progress stored in the job */
     /* Acquire and release store access for a fenced statement or, with `for_done`, a completion
      * statement. The first returns 0 or an error code. The second may be NULL. */
-    int (*reach)(jobq_job *job, jobq__job_store_access *r, bool for_done);
-    void (*unreach)(jobq_job *job, jobq__job_store_access *r, bool for_done);
+    int (*acquire_store)(jobq_job *job, jobq__job_store_access *r, bool for_done);
+    void (*release_store)(jobq_job *job, jobq__job_store_access *r, bool for_done);
 } jobq__job_ops;
 
 struct jobq_job {
@@ -47,7 +47,7 @@ struct jobq_job {
     char id[JOBQ__ID_SIZE];
     jobq_slice queue, name, body, header_bytes; /* queue and name are NUL-terminated */
     jobq__header header;
-    int header_problem; /* 0, JOBQ_EPAYLOAD, JOBQ_EUNSUPPORTED from reading the header */
+    int header_error; /* 0, JOBQ_EPAYLOAD, JOBQ_EUNSUPPORTED from reading the header */
     jobq_counters counters;
     jobq_lease_token token;
     int64_t fence, enqueued_at_ms, deadline_base_ms;
@@ -55,14 +55,14 @@ struct jobq_job {
     uint8_t priority;
     jobq__policy policy;
     bool has_resolved_options; /* the worker's resolved_conf belongs to this job */
-    int64_t taken_at_ms;       /* delivery time on the store's clock */
-    int64_t taken_mono_ms;     /* delivery time on the monotonic clock */
+    int64_t delivered_at_ms;       /* delivery time on the store's clock */
+    int64_t delivered_mono_ms;     /* delivery time on the monotonic clock */
     int64_t started_mono_ms;   /* when the handler started, or 0 */
     uint32_t concurrency_slot; /* concurrency slot within a child */
     jobq__job_error job_error;     /* set by jobq_job_set_error; uses the arena below */
     jobq__arena job_error_arena;
     /* Progress and result (job_ops.c). */
-    bool has_outcome, has_percent, has_note, has_result, has_refusal;
+    bool has_progress_or_result, has_percent, has_note, has_result, has_result_error;
     double percent;
     int result_format;
     jobq__buf note, result; /* `result` is the body, or the reason why it cannot be stored */
@@ -70,8 +70,8 @@ struct jobq_job {
     char fingerprint[65];   /* computed on first use */
     bool cooperative;       /* see jobq_job_set_cooperative */
     bool settled;           /* the attempt has ended with the outcome below */
-    bool refused;           /* the store rejected the settlement because the lease was lost */
-    jobq_outcome ending;
+    bool lease_lost;           /* the store rejected the settlement because the lease was lost */
+    jobq_outcome outcome;
 };
 
 /* Initialises a job from a copy of the record, decodes its header and computes its policy. `worker`

@@ -135,7 +135,7 @@ void jobq__history_entry_write(jobq__buf *out, const jobq__history_entry *entry)
 
 /* The head is: list of 6, int 64, int 64, and the str 8 tag of the worker id. The tail is: a fixstr
  * of 10 bytes, nil, str 8. */
-void jobq__lost_entry_make(jobq__lost_entry *out, int64_t found_at_ms)
+void jobq__crash_entry_init(jobq__crash_entry *out, int64_t found_at_ms)
 {
     static const char message[] =
         "the worker's lease ran out while the job was running or about to run";

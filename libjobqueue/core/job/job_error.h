@@ -45,8 +45,8 @@ void jobq__history_entry_write(jobq__buf *out, const jobq__history_entry *entry)
 typedef struct {
     char head[20], tail[96];
     size_t tail_n;
-} jobq__lost_entry;
-void jobq__lost_entry_make(jobq__lost_entry *out, int64_t found_at_ms);
+} jobq__crash_entry;
+void jobq__crash_entry_init(jobq__crash_entry *out, int64_t found_at_ms);
 /* Returns the output of jobq__job_error_write, or a fixed error if it ran out of memory. */
 jobq_slice jobq__job_error_bytes(const jobq__buf *out);
 /* Escapes unprintable bytes, truncates the string to `max` bytes and marks any truncation. `out`

@@ -52,7 +52,7 @@ int jobq_job_progress(jobq_job *job, double percent, const char *note, size_t n)
     if ((rc = put_note(job, note, n)) < 0)
         return rc;
     job->percent = percent;
-    job->has_percent = job->has_outcome = true;
+    job->has_percent = job->has_progress_or_result = true;
     return job->ops->progress(job);
 }
 
@@ -68,9 +68,9 @@ static int put_result(jobq_job *job, bool refusal, const void *p, size_t n)
 {
     jobq__buf_reset(&job->result);
     jobq__buf_add(&job->result, p, n);
-    job->has_outcome = true;
+    job->has_progress_or_result = true;
     job->has_result = !refusal && !job->result.failed;
-    job->has_refusal = refusal && !job->result.failed;
+    job->has_result_error = refusal && !job->result.failed;
     return job->result.failed ? jobq__error_nomem() : 0;
 }
 
@@ -115,10 +115,10 @@ void jobq__job_encode_result(const jobq_job *job, bool with_result, jobq__buf *o
         stored.note = jobq__slice(job->note.n ? job->note.p : "", job->note.n);
     if (with_result && job->has_result)
         stored.body = result;
-    if (with_result && job->has_refusal)
-        stored.refusal = result;
+    if (with_result && job->has_result_error)
+        stored.error = result;
     jobq__buf_reset(out);
-    if (stored.has_percent || stored.body.p || stored.refusal.p)
+    if (stored.has_percent || stored.body.p || stored.error.p)
         jobq__stored_result_write(out, &stored);
 }
 
@@ -140,17 +140,17 @@ static int acquire_store(jobq_job *job, jobq__job_store_access *r, bool for_done
         return jobq__error_set_subject(
             JOBQ_ELEASE, job->id, strlen(job->id),
             "job \"%s\" has timed out or was stopped and cannot start a statement", job->id);
-    if (!job->ops->reach)
+    if (!job->ops->acquire_store)
         return jobq__error_set(JOBQ_EUNSUPPORTED, "this job cannot reach its store");
     jobq__batch_reset(&job->scratch);
-    return job->ops->reach(job, r, for_done);
+    return job->ops->acquire_store(job, r, for_done);
 }
 
 static int release_store(jobq_job *job, jobq__job_store_access *r, bool for_done, int rc)
 {
     r->result = rc;
-    if (job->ops->unreach)
-        job->ops->unreach(job, r, for_done);
+    if (job->ops->release_store)
+        job->ops->release_store(job, r, for_done);
     return rc;
 }
 
@@ -185,18 +185,18 @@ int jobq_job_execute_fenced(jobq_job *job, const jobq_statement *statement, jobq
  * job->scratch. */
 static void build_done_settlement(jobq_job *job, jobq_settlement *s)
 {
-    const jobq__attempt_end end = {.ending = JOBQ_OUTCOME_DONE, .delay_ms = -1};
+    const jobq__attempt_end end = {.outcome = JOBQ_OUTCOME_DONE, .delay_ms = -1};
     jobq__disposition disposition;
     jobq__buf buf = {0};
 
     jobq__retry_decide(&job->policy, &job->counters, &end, jobq__job_store_now(job), 0,
                        &disposition);
     jobq__job_settlement(job, &disposition, s);
-    if (!job->has_outcome || s->keep_ms <= 0 || s->keep_tombstone)
+    if (!job->has_progress_or_result || s->keep_ms <= 0 || s->keep_tombstone)
         return;
     jobq__job_encode_result(job, true, &buf);
     if (buf.n)
-        s->outcome = jobq_batch_copy(&job->scratch, buf.p, buf.n);
+        s->stored_result = jobq_batch_copy(&job->scratch, buf.p, buf.n);
     jobq__buf_free(&buf);
 }
 
@@ -246,7 +246,7 @@ int jobq_job_done_statement(jobq_job *job, int placeholders, const jobq_statemen
         return jobq__error_set(JOBQ_EINVAL, "there is no place for the statement");
     rc = get_done_statement(job, placeholders, statement_out);
     if (job)
-        job->has_result = job->has_refusal = false;
+        job->has_result = job->has_result_error = false;
     return rc;
 }
 

@@ -49,7 +49,7 @@ void jobq__stored_result_write(jobq__buf *out, const jobq__stored_result *result
     put_slice(out, STR_32, result->note);
     jobq__buf_addc(out, (char)result->format);
     put_slice(out, BIN_32, result->body);
-    put_slice(out, STR_32, result->refusal);
+    put_slice(out, STR_32, result->error);
     if (out->failed)
         jobq__buf_reset(out);
 }
@@ -91,7 +91,7 @@ static bool read_fields(jobq_reader *r, jobq__arena *arena, jobq__stored_result 
         return false;
     out->format = (int)token.as.integer;
     if (!read_slice(r, JOBQ_BYTES, arena, &out->body) ||
-        !read_slice(r, JOBQ_STR, arena, &out->refusal))
+        !read_slice(r, JOBQ_STR, arena, &out->error))
         return false;
     while ((rc = jobq_reader_next(r, &token)) == 1) {
     }

@@ -4,7 +4,7 @@
  *
  *     msgpack list [percent | nil, note | nil, format, result | nil, refusal | nil]
  *
- * `percent` is a double, `note` and `refusal` are strings, and `result` is binary data in `format`
+ * `percent` is a double, `note` and `error` are strings, and `result` is binary data in `format`
  * (JOBQ_FORMAT_*). Later versions may append values.
  */
 #ifndef JOBQ_CORE_JOB_RESULT_H
@@ -22,7 +22,7 @@ typedef struct {
     jobq_slice note; /* absent = none */
     int format;
     jobq_slice body;    /* absent if there is no result */
-    jobq_slice refusal; /* why the result could not be stored, or absent */
+    jobq_slice error; /* why the result could not be stored, or absent */
 } jobq__stored_result;
 
 /* Stored instead of a result that the store has rejected. */

@@ -74,7 +74,7 @@ const char *jobq_outcome_display_name(jobq_outcome outcome)
 static const jobq_conf *select_conf(const jobq_conf *worker, const jobq_conf *handler,
                                     size_t offset)
 {
-    return handler && jobq__conf_given_at(handler, offset) ? handler : worker;
+    return handler && jobq__conf_is_set_at(handler, offset) ? handler : worker;
 }
 
 /* Uses the handler's value if it was set explicitly, and otherwise the worker's. */
@@ -85,7 +85,7 @@ static void apply_worker_options(jobq__policy *policy, const jobq_conf *worker,
 {
     policy->tries = PICK(tries);
     policy->tries_given =
-        jobq__conf_given(worker, tries) || (handler && jobq__conf_given(handler, tries));
+        jobq__conf_is_set(worker, tries) || (handler && jobq__conf_is_set(handler, tries));
     policy->timeout_ms = PICK(timeout_ms);
     policy->backoff = PICK(backoff);
     policy->max_crashes = PICK(max_crashes);
@@ -136,12 +136,12 @@ static void apply_push_options(jobq__policy *policy, const jobq__header *header,
     policy->drop_expired = header->drop_expired;
     policy->tracked = header->track;
     policy->until_started = header->until_started;
-    policy->remember_ms = header->idempotent_for_ms;
+    policy->dedup_ms = header->idempotent_for_ms;
     if (policy->tracked)
         policy->keep_done_ms = max_ms(policy->keep_done_ms, TRACKED_MIN_MS);
 }
 
-void jobq__policy_make(jobq__policy *policy, const jobq_conf *worker, const jobq_conf *handler,
+void jobq__policy_init(jobq__policy *policy, const jobq_conf *worker, const jobq_conf *handler,
                        const jobq__header *header, int64_t deadline_base_ms)
 {
     memset(policy, 0, sizeof(*policy));
@@ -224,7 +224,7 @@ int jobq__retry_may_start(const jobq__policy *policy, const jobq_counters *count
 static void set_done(const jobq__policy *policy, jobq__disposition *out)
 {
     out->op = JOBQ_OP_DONE;
-    out->keep_ms = max_ms(policy->keep_done_ms, policy->remember_ms);
+    out->keep_ms = max_ms(policy->keep_done_ms, policy->dedup_ms);
     out->keep_tombstone = policy->keep_done_ms == 0 && out->keep_ms > 0;
 }
 
@@ -238,7 +238,7 @@ static void set_dead(const jobq__policy *policy, int reason, jobq__disposition *
     out->keep_ms = policy->dead_retention_ms;
     if (out->keep_ms > 0)
         out->keep_ms = max_ms(
-            out->keep_ms, max_ms(policy->remember_ms, policy->tracked ? policy->keep_done_ms : 0));
+            out->keep_ms, max_ms(policy->dedup_ms, policy->tracked ? policy->keep_done_ms : 0));
 }
 
 int64_t jobq__retry_keep_cancelled_ms(const jobq__header *header, int64_t dead_retention_ms)
@@ -261,7 +261,7 @@ void jobq__retry_reject(const jobq__policy *policy, const jobq_counters *counter
     }
     out->reason = (uint8_t)reason;
     out->op = JOBQ_OP_DONE;
-    if (policy->tracked || policy->remember_ms > 0)
+    if (policy->tracked || policy->dedup_ms > 0)
         set_done(policy, out);
 }
 
@@ -337,7 +337,7 @@ static void reset_streaks(decision *d)
 
 static void retry_or_bury(decision *d, int64_t k)
 {
-    int reason = reached_limit(d->policy, &d->out->counters, d->end->ending, d->now_ms);
+    int reason = reached_limit(d->policy, &d->out->counters, d->end->outcome, d->now_ms);
 
     if (reason)
         bury(d, reason);
@@ -416,9 +416,9 @@ static void decide_final(decision *d)
     };
 
     reset_streaks(d);
-    d->out->counters.failures += d->end->ending != JOBQ_OUTCOME_UNDECODABLE;
-    d->out->counters.exceptions += d->end->ending == JOBQ_OUTCOME_NOT_RETRYABLE;
-    bury(d, reason[d->end->ending]);
+    d->out->counters.failures += d->end->outcome != JOBQ_OUTCOME_UNDECODABLE;
+    d->out->counters.exceptions += d->end->outcome == JOBQ_OUTCOME_NOT_RETRYABLE;
+    bury(d, reason[d->end->outcome]);
 }
 
 /* Snoozes a job that this worker has no handler for, until the timeout for unknown jobs expires. A
@@ -437,7 +437,7 @@ static void decide_unknown(decision *d)
         return;
     }
     if (d->policy->unknown_handler_timeout_ms >= 0 && elapsed >= d->policy->unknown_handler_timeout_ms) {
-        bury(d, d->end->ending == JOBQ_OUTCOME_UNKNOWN_NAME ? JOBQ__REASON_UNKNOWN_NAME
+        bury(d, d->end->outcome == JOBQ_OUTCOME_UNKNOWN_NAME ? JOBQ__REASON_UNKNOWN_NAME
                                                           : JOBQ__REASON_UNSUPPORTED_VERSION);
         return;
     }
@@ -472,8 +472,8 @@ void jobq__retry_decide(const jobq__policy *policy, const jobq_counters *counter
     decision d = {policy, end, now_ms, unit, out};
 
     *out = (jobq__disposition){.counters = *counters};
-    if ((unsigned)end->ending < JOBQ_OUTCOMES)
-        deciders[end->ending](&d);
+    if ((unsigned)end->outcome < JOBQ_OUTCOMES)
+        deciders[end->outcome](&d);
     else
         decide_requeue(&d);
     if (end->cancelled && out->op != JOBQ_OP_DONE)

@@ -39,7 +39,7 @@ typedef struct {
         unknown_handler_timeout_ms;
     int64_t keep_done_ms;      /* retention of a completed job; at least an hour if tracked */
     int64_t dead_retention_ms; /* 0 = forever */
-    int64_t remember_ms;       /* deduplication window after completion; 0 = none */
+    int64_t dedup_ms;       /* deduplication window after completion; 0 = none */
     int64_t retry_until_at_ms, expires_at_ms; /* store clock, 0 = none */
     bool fail_on_timeout, drop_expired, tries_given;
     bool tracked, until_started; /* the options track and unique_scope=until_started */
@@ -50,7 +50,7 @@ typedef struct {
 
 /* Computes a job's policy. `worker`, `handler` and `header` may be NULL. If retry_until is set and
  * tries is not set explicitly, the number of tries is unlimited. */
-void jobq__policy_make(jobq__policy *policy, const jobq_conf *worker, const jobq_conf *handler,
+void jobq__policy_init(jobq__policy *policy, const jobq_conf *worker, const jobq_conf *handler,
                        const jobq__header *header, int64_t deadline_base_ms);
 /* Applies a job's own options (header may be NULL) to a policy that was made without a header. */
 void jobq__policy_apply_header(jobq__policy *policy, const jobq__header *header,
@@ -97,7 +97,7 @@ enum { JOBQ__STALLS_PER_CRASH = 10 };
 
 /* The input to the retry decision. */
 typedef struct {
-    jobq_outcome ending;
+    jobq_outcome outcome;
     int64_t delay_ms;              /* delay requested by the handler, or -1 */
     bool cancelled;                /* a cancelled job becomes dead unless it has completed */
     bool handler_exists_elsewhere; /* another live worker of the queue has the missing handler */

@@ -50,7 +50,7 @@ static bool copy_slices(const mem_job *job, jobq_batch *out, jobq_record *r, boo
     if (keys_only)
         return true;
     return copy_slice(out, &r->header, job->header) && copy_slice(out, &r->body, job->body) &&
-           copy_slice(out, &r->error, job->error) && copy_slice(out, &r->outcome, job->outcome) &&
+           copy_slice(out, &r->error, job->error) && copy_slice(out, &r->stored_result, job->outcome) &&
            copy_history(job, out, r);
 }
 
@@ -241,14 +241,14 @@ static int update_dead_job(mem_store *store, const jobq_update_dead_params *m, j
 
     if (!job || job->state != MEM_DEAD)
         return JOBQ_ENOTFOUND;
-    if (m->what == JOBQ_UPDATE_DEAD_RETRY && job->keep_until_ms > 0 &&
+    if (m->action == JOBQ_UPDATE_DEAD_RETRY && job->keep_until_ms > 0 &&
         job->keep_until_ms <= jobq__clock_wall_ms())
         return JOBQ_ELIMIT;
-    if (m->what == JOBQ_UPDATE_DEAD_RETRY && jobq__memory_key_owner(store, job->queue, job->unique))
+    if (m->action == JOBQ_UPDATE_DEAD_RETRY && jobq__memory_key_owner(store, job->queue, job->unique))
         return JOBQ_EEXISTS;
     if (m->dry_run)
         return 0;
-    if (m->what == JOBQ_UPDATE_DEAD_RETRY)
+    if (m->action == JOBQ_UPDATE_DEAD_RETRY)
         retry_job(job);
     else
         jobq__memory_remove(store, job);

@@ -95,17 +95,17 @@ int jobq__memory_control(void *handle, jobq_control *c)
     mem_store *store = handle;
     int rc = 0;
 
-    if (c->what == JOBQ_CONTROL_PAUSE)
+    if (c->action == JOBQ_CONTROL_PAUSE)
         rc = add_pause(store, c);
-    else if (c->what == JOBQ_CONTROL_RESUME)
+    else if (c->action == JOBQ_CONTROL_RESUME)
         rc = end_pause(store, c);
-    else if (c->what == JOBQ_CONTROL_RESTART)
+    else if (c->action == JOBQ_CONTROL_RESTART)
         store->generation = ++store->control;
     if (rc < 0)
         return rc;
     c->now_ms = jobq__clock_wall_ms();
     c->generation = store->generation;
-    c->control = store->control;
+    c->control_version = store->control;
     return copy_pauses(store, c);
 }
 

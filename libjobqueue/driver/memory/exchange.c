@@ -102,7 +102,7 @@ static int settle_one(mem_store *store, const mem_worker *worker, jobq_settlemen
     if (!job || job->state != MEM_RESERVED || job->worker != worker ||
         !jobq__token_equal(jobq__memory_token(job), s->token))
         return 0;
-    if (!replace_slice(&job->error, s->error) || !replace_slice(&job->outcome, s->outcome) ||
+    if (!replace_slice(&job->error, s->error) || !replace_slice(&job->outcome, s->stored_result) ||
         !jobq__memory_add_history(job, s->history) ||
         !jobq__memory_add_failure_hook(store, s->failure_hook))
         return jobq__error_nomem();
@@ -249,7 +249,7 @@ int jobq__memory_exchange(void *handle, jobq_exchange *x)
     if (x->want > 0 && x->queue_count > 0)
         rc = reserve(store, x);
     x->now_ms = now_ms;
-    x->control = store->control;
+    x->control_version = store->control;
     x->next_due_ms = jobq__memory_next_due(store, true, jobq__memory_worker(store, x->worker));
     return rc;
 }

@@ -94,7 +94,7 @@ static bool describe(mem_worker *worker, const jobq_renewal *r)
     worker->processes = r->processes;
     return jobq__memory_copy(&worker->host, r->host) &&
            jobq__memory_copy(&worker->queues, r->queues) &&
-           jobq__memory_copy(&worker->names, r->names);
+           jobq__memory_copy(&worker->names, r->handlers);
 }
 
 bool jobq__memory_set_running(mem_worker *worker, const jobq_lease_token *running, size_t count)
@@ -126,8 +126,8 @@ int jobq__memory_renew(void *handle, jobq_renewal *r)
     worker->lease_ms = r->lease_ms;
     worker->lease_expires_at_boot_ms = jobq__clock_boot_ms() + r->lease_ms;
     r->now_ms = jobq__clock_wall_ms();
-    r->held = count_reserved(store, worker);
-    r->control = store->control;
+    r->reserved = count_reserved(store, worker);
+    r->control_version = store->control;
     if (rescued)
         return jobq__error_lease_expired("memory", r->worker);
     return 0;
@@ -190,14 +190,14 @@ int jobq__memory_workers(void *handle, jobq_batch *out)
         copy_slice(out, &r->id, worker->id);
         copy_slice(out, &r->host, worker->host);
         copy_slice(out, &r->queues, worker->queues);
-        copy_slice(out, &r->names, worker->names);
+        copy_slice(out, &r->handlers, worker->names);
         r->pid = worker->pid;
         r->processes = worker->processes;
         r->started_at_ms = worker->started_at_ms;
         r->lease_expires_at_ms = worker->lease_expires_at_boot_ms + wall_minus_boot;
         r->lease_ms = worker->lease_ms;
         r->running = (int64_t)worker->running_count;
-        r->held = count_reserved(store, worker);
+        r->reserved = count_reserved(store, worker);
     }
     return 0;
 }
@@ -228,12 +228,12 @@ static void add_crash_entry(mem_job *job, const jobq_maintenance *m)
 {
     jobq__buf entry = {0};
 
-    if (!m->lost_head.p)
+    if (!m->crash_entry_head.p)
         return;
-    jobq__buf_add(&entry, m->lost_head.p, m->lost_head.n);
+    jobq__buf_add(&entry, m->crash_entry_head.p, m->crash_entry_head.n);
     jobq__buf_addc(&entry, (char)job->worker->id.n);
     jobq__buf_add(&entry, job->worker->id.p, job->worker->id.n);
-    jobq__buf_add(&entry, m->lost_tail.p, m->lost_tail.n);
+    jobq__buf_add(&entry, m->crash_entry_tail.p, m->crash_entry_tail.n);
     if (!entry.failed)
         jobq__memory_add_history(job, jobq__slice(entry.p, entry.n));
     jobq__buf_free(&entry);

@@ -62,9 +62,9 @@ int jobq__memory_add_metrics(void *handle, const jobq_metrics_record *minutes, s
 int jobq__memory_read_metrics(void *handle, jobq_read_metrics_params *m)
 {
     const mem_store *store = handle;
-    jobq_metrics_record **link = &m->minutes;
+    jobq_metrics_record **link = &m->records;
 
-    m->minutes = NULL;
+    m->records = NULL;
     m->now_ms = jobq__clock_wall_ms();
     for (const mem_minute *minute = store->minutes; minute; minute = minute->next) {
         jobq_metrics_record *copy;

@@ -35,7 +35,7 @@ int jobq__memory_wait(void *handle, const jobq_wait *w)
 
     if (has_ready(store, w) || has_ended(store, w->job) || (due > 0 && left <= 0))
         return JOBQ_WAIT_JOBS;
-    if (w->control && *w->control != store->control)
+    if (w->control_version && *w->control_version != store->control)
         return JOBQ_WAIT_CONTROL;
     rc = jobq__fd_wait(w->wake_fd, due_first ? left : w->timeout_ms);
     if (rc < 0)

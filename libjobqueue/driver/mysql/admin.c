@@ -178,7 +178,7 @@ static int find_dead(mysql_store *store, const jobq_update_dead_params *m, jobq_
 
     *result_out = JOBQ_ENOTFOUND;
     if (rc == 0 && jobq__mysql_next_row(rows)) {
-        const bool expired = jobq__mysql_number(rows, 1) && m->what == JOBQ_UPDATE_DEAD_RETRY;
+        const bool expired = jobq__mysql_number(rows, 1) && m->action == JOBQ_UPDATE_DEAD_RETRY;
 
         job->seq = jobq__mysql_number(rows, 0);
         job->keep_until = jobq__mysql_number(rows, 2);
@@ -203,7 +203,7 @@ static int check_unique_key(mysql_store *store, const dead_job *job, int *result
 static int update_dead_job(mysql_store *store, const jobq_update_dead_params *m, jobq_slice id,
                            int *result_out)
 {
-    const bool retry = m->what == JOBQ_UPDATE_DEAD_RETRY;
+    const bool retry = m->action == JOBQ_UPDATE_DEAD_RETRY;
     dead_job job = {0, 0};
     int rc = find_dead(store, m, id, &job, result_out);
     const mysql_arg args[] = {number_arg(job.seq), number_arg(job.keep_until)};

@@ -61,7 +61,7 @@ static int read_control(mysql_store *store, jobq_control *c)
 
     while (rc == 0 && jobq__mysql_next_row(rows)) {
         c->now_ms = jobq__mysql_number(rows, NOW);
-        c->control = jobq__mysql_number(rows, CONTROL);
+        c->control_version = jobq__mysql_number(rows, CONTROL);
         c->generation = jobq__mysql_number(rows, GENERATION);
         if (!jobq__mysql_is_null(rows, QUEUE))
             rc = read_pause(rows, c->out, &link);
@@ -80,18 +80,18 @@ static int run_control(mysql_store *store, void *payload)
                               number_arg(c->ttl_ms)};
     int64_t rc = 0;
 
-    if (c->what == JOBQ_CONTROL_PAUSE)
+    if (c->action == JOBQ_CONTROL_PAUSE)
         rc = jobq__mysql_run(store, PAUSE, args);
-    else if (c->what == JOBQ_CONTROL_RESUME)
+    else if (c->action == JOBQ_CONTROL_RESUME)
         rc = jobq__mysql_run(store, RESUME, args);
-    if (rc >= 0 && c->what != JOBQ_CONTROL_READ)
-        rc = jobq__mysql_run(store, c->what == JOBQ_CONTROL_RESTART ? RESTART : CHANGED, NULL);
+    if (rc >= 0 && c->action != JOBQ_CONTROL_READ)
+        rc = jobq__mysql_run(store, c->action == JOBQ_CONTROL_RESTART ? RESTART : CHANGED, NULL);
     return rc < 0 ? (int)rc : read_control(store, c);
 }
 
 int jobq__mysql_control(void *handle, jobq_control *c)
 {
-    int flags = c->what == JOBQ_CONTROL_READ ? 0 : MYSQL_TRANSACTION | MYSQL_REPORT_UNKNOWN;
+    int flags = c->action == JOBQ_CONTROL_READ ? 0 : MYSQL_TRANSACTION | MYSQL_REPORT_UNKNOWN;
 
     return jobq__mysql_run_operation(handle, flags, run_control, c);
 }

@@ -41,7 +41,7 @@ static void keep_earliest(int64_t *due, int64_t candidate)
 static void set_next_due(jobq_exchange *x, const mysql_state *state)
 {
     x->now_ms = state->now_ms;
-    x->control = state->control;
+    x->control_version = state->control;
     x->next_due_ms = state->next_due;
     if (state->next_lease_expiry)
         keep_earliest(&x->next_due_ms, state->next_lease_expiry);

@@ -84,7 +84,7 @@ static void fill_args(renew_params *w)
                                  bytes_arg(r->host),
                                  number_arg(r->pid),
                                  bytes_arg(r->queues),
-                                 bytes_arg(r->names),
+                                 bytes_arg(r->handlers),
                                  number_arg(r->processes)};
 
     memcpy(w->args, filled, sizeof(filled));
@@ -98,8 +98,8 @@ static int read_reserved_count(mysql_store *store, jobq_renewal *r)
 
     if (rc == 0 && jobq__mysql_next_row(rows)) {
         r->now_ms = jobq__mysql_number(rows, 0);
-        r->held = jobq__mysql_number(rows, 1);
-        r->control = jobq__mysql_number(rows, 2);
+        r->reserved = jobq__mysql_number(rows, 1);
+        r->control_version = jobq__mysql_number(rows, 2);
     }
     jobq__mysql_free_rows(rows);
     return rc;
@@ -209,7 +209,7 @@ static int read_workers(mysql_statement *rows, jobq_batch *out)
         if (!r || !jobq__mysql_copy(rows, 0, out, &r->id) ||
             !jobq__mysql_copy(rows, 1, out, &r->host) ||
             !jobq__mysql_copy(rows, 2, out, &r->queues) ||
-            !jobq__mysql_copy(rows, 3, out, &r->names))
+            !jobq__mysql_copy(rows, 3, out, &r->handlers))
             return jobq__error_nomem();
         r->pid = jobq__mysql_number(rows, 4);
         r->processes = jobq__mysql_number(rows, 5);
@@ -217,7 +217,7 @@ static int read_workers(mysql_statement *rows, jobq_batch *out)
         r->lease_expires_at_ms = jobq__mysql_number(rows, 7);
         r->lease_ms = jobq__mysql_number(rows, 8);
         r->running = jobq__mysql_number(rows, 9) / (int64_t)sizeof(jobq_lease_token);
-        r->held = jobq__mysql_number(rows, 10);
+        r->reserved = jobq__mysql_number(rows, 10);
     }
     return 0;
 }

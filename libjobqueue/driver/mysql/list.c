@@ -190,7 +190,7 @@ static int read_job_info(const mysql_statement *rows, jobq_batch *out)
         !jobq__mysql_copy(rows, HEADER, out, &r->header) ||
         !jobq__mysql_copy(rows, BODY, out, &r->body) ||
         !jobq__mysql_copy(rows, ERROR, out, &r->error) ||
-        !jobq__mysql_copy(rows, RESULT, out, &r->outcome) ||
+        !jobq__mysql_copy(rows, RESULT, out, &r->stored_result) ||
         !jobq__mysql_copy(rows, HISTORY, out, &history) || !split_history(history, out, r))
         return jobq__error_nomem();
     return 0;

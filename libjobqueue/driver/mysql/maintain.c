@@ -136,15 +136,15 @@ static int format_crash_history(const jobq_maintenance *m, mysql_statement *rows
 {
     size_t n = jobq__mysql_length(rows, 1);
 
-    if (!m->lost_head.p)
+    if (!m->crash_entry_head.p)
         return 0;
-    jobq__buf_add(out, m->lost_head.p, m->lost_head.n);
+    jobq__buf_add(out, m->crash_entry_head.p, m->crash_entry_head.n);
     jobq__buf_addc(out, (char)n);
     if (jobq__buf_reserve(out, n)) {
         jobq__mysql_read(rows, 1, out->p + out->n, n);
         out->n += n;
     }
-    jobq__buf_add(out, m->lost_tail.p, m->lost_tail.n);
+    jobq__buf_add(out, m->crash_entry_tail.p, m->crash_entry_tail.n);
     return out->failed ? jobq__error_nomem() : 0;
 }
 

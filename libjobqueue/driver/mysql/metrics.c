@@ -158,13 +158,13 @@ static int read_slot(const mysql_statement *rows, jobq_read_metrics_params *m,
 static int query_metrics(mysql_store *store, void *payload)
 {
     jobq_read_metrics_params *m = payload;
-    jobq_metrics_record *last = NULL, **link = &m->minutes;
+    jobq_metrics_record *last = NULL, **link = &m->records;
     mysql_statement *rows = NULL;
     mysql_arg args[3] = {bytes_arg(m->queue), number_arg(m->from_minute)};
     bool found = false;
     int rc = jobq__mysql_select_int(store, NOW, NULL, &found, &m->now_ms);
 
-    m->minutes = NULL;
+    m->records = NULL;
     args[2] = number_arg(m->now_ms / 60000 - DAY + 1);
     rc = rc ? rc : jobq__mysql_select(store, SHOW, args, &rows);
     while (rc == 0 && jobq__mysql_next_row(rows))

@@ -297,7 +297,7 @@ static void fill_args(const jobq_settlement *s, const jobq__buf *history, mysql_
                    : s->delay_ms > 0     ? s->delay_ms
                                          : 0),
         number_arg(s->keep_ms),
-        bytes_arg(s->outcome)};
+        bytes_arg(s->stored_result)};
 
     memcpy(args, filled, sizeof(filled));
 }
@@ -305,8 +305,8 @@ static void fill_args(const jobq_settlement *s, const jobq__buf *history, mysql_
 static void fill_keep(const jobq_settlement *s, mysql_arg args[ARGS])
 {
     args[5] = number_arg(s->keep_ms);
-    args[6] = number_arg(s->outcome.p != NULL);
-    args[7] = bytes_arg(s->outcome);
+    args[6] = number_arg(s->stored_result.p != NULL);
+    args[7] = bytes_arg(s->stored_result);
     args[8] = number_arg(s->keep_tombstone);
 }
 
@@ -326,7 +326,7 @@ static int apply(mysql_store *store, const jobq_settlement *s, const jobq__buf *
     if (s->op == JOBQ_OP_DONE && s->keep_ms <= 0)
         sql = DROP;
     if (s->op == JOBQ_OP_PROGRESS)
-        args[1] = bytes_arg(s->outcome);
+        args[1] = bytes_arg(s->stored_result);
     rc = jobq__mysql_run(store, sql, args);
     if (rc >= 0 && s->op == JOBQ_OP_DEAD && s->keep_ms > 0)
         rc = jobq__mysql_add_expiry(store, args[0].number);
@@ -358,10 +358,10 @@ static int settle_one(mysql_store *store, jobq_settlement *s, const locked_jobs 
     s->result = JOBQ_ELEASE;
     if (!is_current(row, s, worker))
         return 0;
-    if ((int64_t)s->outcome.n > jobq__mysql_row_limit(store))
+    if ((int64_t)s->stored_result.n > jobq__mysql_row_limit(store))
         return jobq__error_set_driver(JOBQ_EINVAL, 0, "mysql", 0,
                                       "mysql: the outcome has %zu bytes, the server takes %lld",
-                                      s->outcome.n, (long long)jobq__mysql_row_limit(store));
+                                      s->stored_result.n, (long long)jobq__mysql_row_limit(store));
     if (s->history.p && !jobq__mysql_add_history(row->history, s->history, &history))
         rc = jobq__error_nomem();
     rc = rc ? rc : apply(store, s, &history);

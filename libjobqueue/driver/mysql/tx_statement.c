@@ -124,7 +124,7 @@ static int build_done(const mysql_store *store, jobq_tx_params *r)
         number((int64_t)s->token.word[0]),
         number((int64_t)s->token.word[2]),
         number(s->keep_ms),
-        bytes(s->outcome),
+        bytes(s->stored_result),
         bytes(s->history),
         number(s->keep_tombstone),
     };

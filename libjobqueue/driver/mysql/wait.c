@@ -38,7 +38,7 @@ static int poll_once(mysql_store *store, void *payload)
     l->result = JOBQ_WAIT_TIMEOUT;
     if (rc > 0 || l->due_in_ms == 0 || !unfinished)
         l->result = JOBQ_WAIT_JOBS;
-    else if (l->w->control && control != *l->w->control)
+    else if (l->w->control_version && control != *l->w->control_version)
         l->result = JOBQ_WAIT_CONTROL;
     return rc < 0 ? rc : 0;
 }
@@ -72,7 +72,7 @@ void jobq__mysql_record_exchange(mysql_store *store, const jobq_exchange *x, int
     store->found_empty.at_us = now_us;
     store->found_empty.queues = hash_queues(x->queues, x->queue_count);
     store->found_empty.due_in_ms = x->next_due_ms ? x->next_due_ms - x->now_ms : -1;
-    store->found_empty.control = x->control;
+    store->found_empty.control = x->control_version;
 }
 
 /* Whether an exchange has just found the same queues empty. */
@@ -82,7 +82,7 @@ static bool is_known_empty(const mysql_store *store, const jobq_wait *w)
 
     return !w->job.p && store->found_empty.at_us != 0 && age_us <= JUST_NOW_US &&
            store->found_empty.queues == hash_queues(w->queues, w->queue_count) &&
-           (!w->control || *w->control == store->found_empty.control);
+           (!w->control_version || *w->control_version == store->found_empty.control);
 }
 
 /* ---- the wait -------------------------------------------------------------------------------- */
@@ -118,7 +118,7 @@ static int64_t next_poll_us(mysql_store *store, const poll_state *l, int64_t end
 {
     int64_t now_us = jobq__clock_mono_us();
     int64_t max_ms =
-        l->w->control && l->w->poll_ms > CONTROL_POLL_MS ? CONTROL_POLL_MS : l->w->poll_ms;
+        l->w->control_version && l->w->poll_ms > CONTROL_POLL_MS ? CONTROL_POLL_MS : l->w->poll_ms;
     int64_t until_us = now_us + jobq__poll_backoff(&store->gap_ms, max_ms) * 1000;
 
     if (l->due_in_ms > 0 && l->due_in_ms < FAR_MS && now_us + l->due_in_ms * 1000 < until_us)

@@ -95,7 +95,7 @@ static int update_dead(pgsql_store *store, jobq_update_dead_params *m)
     int rc;
 
     jobq__pgsql_texts(&p, m->ids, m->count);
-    jobq__pgsql_bool(&p, m->what == JOBQ_UPDATE_DEAD_DELETE);
+    jobq__pgsql_bool(&p, m->action == JOBQ_UPDATE_DEAD_DELETE);
     jobq__pgsql_bool(&p, m->dry_run);
     rc = jobq__pgsql_run(store, ST_UPDATE_DEAD, UPDATE_DEAD, &p, !m->dry_run, &res);
     if (rc < 0)

@@ -40,14 +40,14 @@ static int control(pgsql_store *store, jobq_control *c)
     PGresult *res;
     int rc;
 
-    jobq__pgsql_int(&p, c->what);
+    jobq__pgsql_int(&p, c->action);
     jobq__pgsql_text(&p, c->queue.p ? c->queue : jobq__slice("", 0));
     jobq__pgsql_int(&p, c->ttl_ms);
-    rc = jobq__pgsql_run(store, ST_CONTROL, CONTROL, &p, c->what != JOBQ_CONTROL_READ, &res);
+    rc = jobq__pgsql_run(store, ST_CONTROL, CONTROL, &p, c->action != JOBQ_CONTROL_READ, &res);
     if (rc < 0)
         return rc;
     c->now_ms = jobq__pgsql_get(res, 0, 0);
-    c->control = jobq__pgsql_get(res, 0, 1);
+    c->control_version = jobq__pgsql_get(res, 0, 1);
     c->generation = jobq__pgsql_get(res, 0, 2);
     rc = read_pauses(res, c);
     PQclear(res);

@@ -187,7 +187,7 @@ static int read_result(pgsql_store *store, const PGresult *res, jobq_exchange *x
     x->now_ms = jobq__pgsql_array_int(&meta);
     x->next_due_ms = jobq__pgsql_array_int(&meta);
     delayed_ms = jobq__pgsql_array_int(&meta);
-    x->control = store->control = jobq__pgsql_array_int(&meta);
+    x->control_version = store->control = jobq__pgsql_array_int(&meta);
     x->running_stored = jobq__pgsql_array_int(&meta) != 0;
     rc = read_queues(store, res, &meta, queues, x, nonce);
     x->exhausted = queues > 0 && is_exhausted(res, x);

@@ -42,15 +42,15 @@ static int renew(pgsql_store *store, jobq_renewal *r)
     jobq__pgsql_text(&p, r->host);
     jobq__pgsql_int(&p, r->pid);
     jobq__pgsql_text(&p, r->queues);
-    jobq__pgsql_text(&p, r->names);
+    jobq__pgsql_text(&p, r->handlers);
     jobq__pgsql_int(&p, r->processes);
     rc = jobq__pgsql_run(store, ST_RENEW, RENEW, &p, false, &res);
     if (rc < 0)
         return rc;
     r->now_ms = jobq__pgsql_get(res, 0, 0);
-    r->held = jobq__pgsql_get(res, 0, 1);
+    r->reserved = jobq__pgsql_get(res, 0, 1);
     rescued = jobq__pgsql_get(res, 0, 2);
-    r->control = jobq__pgsql_get(res, 0, 3);
+    r->control_version = jobq__pgsql_get(res, 0, 3);
     PQclear(res);
     if (rescued)
         return jobq__error_lease_expired("postgresql", r->worker);
@@ -133,7 +133,7 @@ static int read_workers(const PGresult *res, jobq_batch *out)
         if (!r || !jobq__pgsql_copy(res, row, 0, out, &r->id) ||
             !jobq__pgsql_copy(res, row, 1, out, &r->host) ||
             !jobq__pgsql_copy(res, row, 2, out, &r->queues) ||
-            !jobq__pgsql_copy(res, row, 3, out, &r->names))
+            !jobq__pgsql_copy(res, row, 3, out, &r->handlers))
             return jobq__error_nomem();
         r->pid = jobq__pgsql_get(res, row, 4);
         r->processes = jobq__pgsql_get(res, row, 5);
@@ -141,7 +141,7 @@ static int read_workers(const PGresult *res, jobq_batch *out)
         r->lease_expires_at_ms = jobq__pgsql_get(res, row, 7);
         r->lease_ms = jobq__pgsql_get(res, row, 8);
         r->running = jobq__pgsql_get(res, row, 9);
-        r->held = jobq__pgsql_get(res, row, 10);
+        r->reserved = jobq__pgsql_get(res, row, 10);
     }
     return 0;
 }

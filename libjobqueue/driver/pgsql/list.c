@@ -99,7 +99,7 @@ static int read_job_info(const PGresult *res, int row, jobq_batch *out)
         !jobq__pgsql_copy(res, row, S_HEADER, out, &r->header) ||
         !jobq__pgsql_copy(res, row, S_BODY, out, &r->body) ||
         !jobq__pgsql_copy(res, row, S_ERROR, out, &r->error) ||
-        !jobq__pgsql_copy(res, row, S_RESULT, out, &r->outcome) ||
+        !jobq__pgsql_copy(res, row, S_RESULT, out, &r->stored_result) ||
         !jobq__pgsql_copy(res, row, S_WORKER, out, &r->reserved_by))
         return jobq__error_nomem();
     read_numeric_fields(res, row, r);

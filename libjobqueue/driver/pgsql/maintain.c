@@ -43,8 +43,8 @@ static int maintain(pgsql_store *store, jobq_maintenance *m)
     jobq__pgsql_int(&p, (int64_t)m->limit);
     jobq__pgsql_int(&p, m->stalls_per_crash);
     jobq__pgsql_bool(&p, m->allow_rescue);
-    jobq__pgsql_bytes(&p, m->lost_head);
-    jobq__pgsql_bytes(&p, m->lost_tail);
+    jobq__pgsql_bytes(&p, m->crash_entry_head);
+    jobq__pgsql_bytes(&p, m->crash_entry_tail);
     jobq__pgsql_int(&p, mark);
     rc = jobq__pgsql_run(store, ST_MAINTAIN, MAINTAIN, &p, false, &res);
     if (rc < 0)

@@ -95,9 +95,9 @@ static void read_numeric_fields(const PGresult *res, int row, jobq_metrics_recor
 
 static int read_minutes(const PGresult *res, jobq_read_metrics_params *m)
 {
-    jobq_metrics_record **link = &m->minutes;
+    jobq_metrics_record **link = &m->records;
 
-    m->minutes = NULL;
+    m->records = NULL;
     m->now_ms = jobq__pgsql_get(res, 0, 0);
     for (int row = 0; row < PQntuples(res) && !PQgetisnull(res, row, 1); row++) {
         jobq_metrics_record *entry =

@@ -124,7 +124,7 @@ void jobq__pgsql_put_results(pgsql_params *p, const jobq_settlement *s, size_t n
     bool any = false;
 
     for (size_t i = 0; i < n; i++)
-        any |= s[i].outcome.p != NULL;
+        any |= s[i].stored_result.p != NULL;
     if (!any) {
         jobq__pgsql_null(p, PG_BYTEA_ARRAY);
         return;
@@ -132,7 +132,7 @@ void jobq__pgsql_put_results(pgsql_params *p, const jobq_settlement *s, size_t n
     jobq__pgsql_array(p, PG_BYTEA, others);
     for (size_t i = 0; i < n; i++)
         if (others == n || !is_plain(&s[i]))
-            jobq__pgsql_put_slice(p, s[i].outcome);
+            jobq__pgsql_put_slice(p, s[i].stored_result);
     jobq__pgsql_end(p);
 }
 

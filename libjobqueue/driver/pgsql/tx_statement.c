@@ -94,7 +94,7 @@ static int build_done(pgsql_store *store, jobq_tx_params *r)
         number((int64_t)s->token.word[2]),
         number(s->keep_ms > 0 ? s->keep_ms : 0),
         number(s->keep_tombstone),
-        hex(r->out, s->outcome),
+        hex(r->out, s->stored_result),
         hex(r->out, s->history),
     };
 

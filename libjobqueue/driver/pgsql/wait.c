@@ -102,7 +102,7 @@ static void record_registration(pgsql_store *store, wait_state *v)
 
 static bool has_control_changed(const pgsql_store *store, const jobq_wait *w)
 {
-    return w->control && *w->control != store->control;
+    return w->control_version && *w->control_version != store->control;
 }
 
 /* Returns JOBQ_WAIT_JOBS if the awaited job has finished or does not exist. */
@@ -252,7 +252,7 @@ static notifications drain(pgsql_store *store, const wait_state *v)
 
 static int64_t longest_gap_ms(const jobq_wait *w)
 {
-    return w->control && w->poll_ms > CONTROL_MS ? CONTROL_MS : w->poll_ms;
+    return w->control_version && w->poll_ms > CONTROL_MS ? CONTROL_MS : w->poll_ms;
 }
 
 static void plan_next(const pgsql_store *store, wait_state *v)
@@ -306,7 +306,7 @@ static int wait_round(pgsql_store *store, const wait_state *v)
     seen.ready |= now_us >= jobq__pgsql_wakeup_next_us(store);
     if (seen.ready || now_us >= v->due_us)
         return ROUND_JOBS;
-    if (seen.control && v->w->control)
+    if (seen.control && v->w->control_version)
         return ROUND_CONTROL;
     if (seen.earlier || now_us >= v->check_us)
         return ROUND_CHECK;

@@ -177,7 +177,7 @@ static int64_t next_deadline(const awaited_job *a, const rds_finished_reader *en
     const int64_t now = jobq__clock_mono_ms();
     int64_t end = ends->until_ms < end_ms ? ends->until_ms : end_ms;
 
-    return a->w->control && now + CONTROL_MS < end ? now + CONTROL_MS : end;
+    return a->w->control_version && now + CONTROL_MS < end ? now + CONTROL_MS : end;
 }
 
 /* Sleeps until a reply (JOBQ_WAIT_JOBS), a wake-up or the deadline. */
@@ -279,7 +279,7 @@ int jobq__redis_await(rds_store *store, const jobq_wait *w)
             return rc;
         if (a.ended)
             return JOBQ_WAIT_JOBS;
-        if (w->control && *w->control != store->control)
+        if (w->control_version && *w->control_version != store->control)
             return JOBQ_WAIT_CONTROL;
         rc = wait_for_events(store, &a, ends, end);
     }

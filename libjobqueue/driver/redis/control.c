@@ -44,13 +44,13 @@ int jobq__redis_control(void *handle, jobq_control *c)
 
     if (rc < 0)
         return rc;
-    add_control_script(store, c->what, c->queue, c->ttl_ms);
-    rc = jobq__redis_call(store, &value, c->what == JOBQ_CONTROL_READ ? RDS_READS : RDS_WRITES);
+    add_control_script(store, c->action, c->queue, c->ttl_ms);
+    rc = jobq__redis_call(store, &value, c->action == JOBQ_CONTROL_READ ? RDS_READS : RDS_WRITES);
     if (rc < 0)
         return rc;
     walk = (rds_walk){value, 0};
     c->now_ms = jobq__redis_next_int(&walk);
-    c->control = store->control = jobq__redis_next_int(&walk);
+    c->control_version = store->control = jobq__redis_next_int(&walk);
     c->generation = jobq__redis_next_int(&walk);
     c->pauses = NULL;
     while (jobq__redis_has_next(&walk)) {

@@ -387,7 +387,7 @@ int jobq__redis_exchange(void *handle, jobq_exchange *x)
         return rc;
     }
     x->now_ms = r.now_ms;
-    x->control = store->control;
+    x->control_version = store->control;
     x->next_due_ms = next_due(&r);
     x->exhausted = r.exhausted && x->want > 0 && x->queue_count > 0;
     return 0;

@@ -108,7 +108,7 @@ static int load_worker_queues(rds_store *store, jobq_slice worker)
 
 static void add_worker_description(rds_store *store, const jobq_renewal *r)
 {
-    const jobq_slice texts[] = {r->host, r->queues, r->names};
+    const jobq_slice texts[] = {r->host, r->queues, r->handlers};
     rds_link *link = &store->link;
 
     jobq__redis_begin_script(store, RDS_SCRIPT_ENLIST, NULL, 0, r->host.p ? 8 : 3);
@@ -147,8 +147,8 @@ static int read_description(rds_store *store, rds_value **values, void *context)
     rds_walk walk = {values[0], 0};
 
     state->r->now_ms = jobq__redis_next_int(&walk);
-    state->r->control = store->control = jobq__redis_next_int(&walk);
-    state->r->held = 0;
+    state->r->control_version = store->control = jobq__redis_next_int(&walk);
+    state->r->reserved = 0;
     store->tasks_overdue = values[1]->integer != 0;
     return 0;
 }
@@ -159,7 +159,7 @@ static int read_queue(rds_store *store, const jobq_slice *queues, size_t n, cons
     renewal_state *state = context;
     rds_walk walk = {reply, 1};
 
-    state->r->held += jobq__redis_next_int(&walk);
+    state->r->reserved += jobq__redis_next_int(&walk);
     state->expired = jobq__redis_next_int(&walk) || state->expired;
     return jobq__redis_next_int(&walk) ? jobq__redis_track_queues(store, queues, n) : 0;
 }

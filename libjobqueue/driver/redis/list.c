@@ -99,7 +99,7 @@ static int read_job_info(const rds_value *value, bool keys_only, jobq_batch *out
     }
     if (r->state != RDS_DEAD)
         r->died_at_ms = 0; /* the stored field has other meanings in other states */
-    rc = rc ? rc : read_optional_string(outcome, out, &r->outcome);
+    rc = rc ? rc : read_optional_string(outcome, out, &r->stored_result);
     return rc ? rc : read_detail(&detail, out, r);
 }
 

@@ -133,11 +133,11 @@ static void add_crash_history(rds_store *store, const jobq_maintenance *m, jobq_
     jobq__buf *out = &store->scratch;
 
     jobq__buf_reset(out);
-    if (m->lost_head.p) {
-        jobq__buf_add(out, m->lost_head.p, m->lost_head.n);
+    if (m->crash_entry_head.p) {
+        jobq__buf_add(out, m->crash_entry_head.p, m->crash_entry_head.n);
         jobq__buf_addc(out, (char)worker.n);
         jobq__buf_add(out, worker.p, worker.n);
-        jobq__buf_add(out, m->lost_tail.p, m->lost_tail.n);
+        jobq__buf_add(out, m->crash_entry_tail.p, m->crash_entry_tail.n);
     }
     if (out->failed)
         store->link.out.failed = true;

@@ -106,11 +106,11 @@ static int read_minute(const rds_value *value, jobq_read_metrics_params *m,
 int jobq__redis_read_metrics(void *handle, jobq_read_metrics_params *m)
 {
     rds_store *store = handle;
-    jobq_metrics_record **link = &m->minutes;
+    jobq_metrics_record **link = &m->records;
     rds_value *value;
     int rc = jobq__redis_begin_operation(store);
 
-    m->minutes = NULL;
+    m->records = NULL;
     if (rc < 0)
         return rc;
     jobq__redis_begin_script(store, RDS_SCRIPT_METRICS, &m->queue, 1, 1);

@@ -131,7 +131,7 @@ static void write_op(jobq__buf *out, const jobq_settlement *one, uint8_t flags)
         if (one->keep_ms > 0) {
             jobq__buf_addc(out, one->keep_tombstone ? 'L' : 'K');
             add_changes(out, one, one->keep_ms);
-            add_text(out, one->outcome);
+            add_text(out, one->stored_result);
         } else {
             add_done(out, one, flags);
         }
@@ -150,13 +150,13 @@ static void write_op(jobq__buf *out, const jobq_settlement *one, uint8_t flags)
         break;
     case JOBQ_OP_PROGRESS:
         jobq__buf_addc(out, 'P');
-        jobq__buf_add(out, one->outcome.p, one->outcome.n);
+        jobq__buf_add(out, one->stored_result.p, one->stored_result.n);
         break;
     default:
         jobq__buf_addc(out, 'X');
         add_changes(out, one, one->reason + REASONS * retention_ms(one));
-        if (one->outcome.p)
-            add_text(out, one->outcome);
+        if (one->stored_result.p)
+            add_text(out, one->stored_result);
     }
 }
 

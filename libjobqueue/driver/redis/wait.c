@@ -322,7 +322,7 @@ static int wait_once(rds_store *store, const jobq_wait *w, int64_t end_ms)
 
     if (rc < 0)
         return rc;
-    if (w->control && *w->control != store->control)
+    if (w->control_version && *w->control_version != store->control)
         return JOBQ_WAIT_CONTROL;
     if (waiter->due_ms > 0 && waiter->due_ms <= jobq__clock_mono_ms()) {
         waiter->poll_at_ms = 0;

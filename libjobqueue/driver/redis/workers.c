@@ -64,7 +64,7 @@ static int read_worker(rds_store *store, worker_list *list, const rds_value *val
         return jobq__error_nomem();
     if (until_ms > row->lease_expires_at_ms)
         row->lease_expires_at_ms = until_ms;
-    row->held += jobq__redis_next_int(&walk);
+    row->reserved += jobq__redis_next_int(&walk);
     started_ms = jobq__redis_next_int(&walk);
     if (row->started_at_ms == 0 || (started_ms > 0 && started_ms < row->started_at_ms))
         row->started_at_ms = started_ms;
@@ -77,7 +77,7 @@ static int read_worker(rds_store *store, worker_list *list, const rds_value *val
     row->running = jobq__redis_next_int(&walk);
     row->host = copy_optional(list->out, jobq__redis_next_string(&walk));
     row->queues = copy_optional(list->out, jobq__redis_next_string(&walk));
-    row->names = copy_optional(list->out, jobq__redis_next_string(&walk));
+    row->handlers = copy_optional(list->out, jobq__redis_next_string(&walk));
     row->pid = jobq__redis_next_int(&walk);
     row->processes = jobq__redis_next_int(&walk);
     return 0;
@@ -142,7 +142,7 @@ static int read_queue_workers(rds_store *store, worker_list *list)
         return rc;
     jobq__error_clear();
     for (size_t i = 0; i < list->count; i++)
-        list->rows[i]->held = 0;
+        list->rows[i]->reserved = 0;
     jobq__redis_known_queues(store, &queues);
     return jobq__redis_visit_queues(store, &visit, &queues, list);
 }

@@ -207,11 +207,11 @@ static int update_dead_job(sqlite_store *store, const jobq_update_dead_params *m
                            int *result_out)
 {
     dead_job job = {0};
-    int rc = find_dead(store, m->what, id, &job, result_out);
+    int rc = find_dead(store, m->action, id, &job, result_out);
 
     if (rc < 0 || *result_out != 0 || m->dry_run)
         return rc;
-    if (m->what == JOBQ_UPDATE_DEAD_RETRY)
+    if (m->action == JOBQ_UPDATE_DEAD_RETRY)
         return retry_job(store, job.seq);
     return jobq__sqlite_drop_job(store, job.seq);
 }
@@ -240,7 +240,7 @@ int jobq__sqlite_update_dead(void *handle, jobq_update_dead_params *m)
     if (rc < 0)
         return rc;
     rc = m->dry_run ? update_dead_jobs(store, m) : update_in_transaction(store, m);
-    if (rc == 0 && !m->dry_run && m->what == JOBQ_UPDATE_DEAD_RETRY)
+    if (rc == 0 && !m->dry_run && m->action == JOBQ_UPDATE_DEAD_RETRY)
         jobq__sqlite_notify(store);
     return jobq__sqlite_leave(store, rc);
 }

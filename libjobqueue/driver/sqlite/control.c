@@ -74,7 +74,7 @@ int jobq__sqlite_read_control(sqlite_store *store, int64_t *control_out)
 
 static int change_pause(sqlite_store *store, const jobq_control *c)
 {
-    const bool set = c->what == JOBQ_CONTROL_PAUSE;
+    const bool set = c->action == JOBQ_CONTROL_PAUSE;
     sqlite3_stmt *stmt = set ? jobq__sqlite_prepare(store, ST_PAUSE_SET, PAUSE_SET)
                              : jobq__sqlite_prepare(store, ST_PAUSE_END, PAUSE_END);
 
@@ -88,7 +88,7 @@ static int change_pause(sqlite_store *store, const jobq_control *c)
 
 static int apply_control(sqlite_store *store, const jobq_control *c)
 {
-    int rc = c->what == JOBQ_CONTROL_RESTART ? run(store, ST_GENERATION_BUMP, GENERATION_BUMP)
+    int rc = c->action == JOBQ_CONTROL_RESTART ? run(store, ST_GENERATION_BUMP, GENERATION_BUMP)
                                              : change_pause(store, c);
 
     return rc ? rc : run(store, ST_CONTROL_BUMP, CONTROL_BUMP);
@@ -135,9 +135,9 @@ static int read_pauses(sqlite_store *store, jobq_control *c)
 
 static int run_control(sqlite_store *store, jobq_control *c)
 {
-    int rc = c->what == JOBQ_CONTROL_READ ? 0 : apply_control(store, c);
+    int rc = c->action == JOBQ_CONTROL_READ ? 0 : apply_control(store, c);
 
-    rc = rc ? rc : read_values(store, &c->control, &c->generation);
+    rc = rc ? rc : read_values(store, &c->control_version, &c->generation);
     return rc ? rc : read_pauses(store, c);
 }
 
@@ -149,7 +149,7 @@ int jobq__sqlite_control(void *handle, jobq_control *c)
     if (rc < 0)
         return rc;
     c->now_ms = jobq__clock_wall_ms();
-    if (c->what == JOBQ_CONTROL_READ) {
+    if (c->action == JOBQ_CONTROL_READ) {
         rc = run_control(store, c);
     } else {
         rc = jobq__sqlite_begin(store);

@@ -294,7 +294,7 @@ static int run_exchange(sqlite_store *store, jobq_exchange *x, bool *notify)
         rc = reserve(store, x, &worker);
     if (rc == 0)
         rc = jobq__sqlite_next_due(store, true, worker.key, x->now_ms, &x->next_due_ms);
-    return rc ? rc : jobq__sqlite_read_control(store, &x->control);
+    return rc ? rc : jobq__sqlite_read_control(store, &x->control_version);
 }
 
 /* Returns 1 if the exchange needs the write lock. If nothing is ready and nothing must be written,
@@ -304,7 +304,7 @@ static int needs_write_lock(sqlite_store *store, jobq_exchange *x)
     int64_t due;
     int rc = jobq__exchange_must_persist(x)
                  ? 1
-                 : jobq__sqlite_poll(store, x->queues, x->queue_count, &due, &x->control);
+                 : jobq__sqlite_poll(store, x->queues, x->queue_count, &due, &x->control_version);
     sqlite_worker worker;
 
     if (rc != 0)

@@ -123,7 +123,7 @@ static int describe(sqlite_store *store, int64_t key, const jobq_renewal *r)
     jobq__sqlite_bind(stmt, 2, r->host);
     sqlite3_bind_int64(stmt, 3, r->pid);
     jobq__sqlite_bind(stmt, 4, r->queues);
-    jobq__sqlite_bind(stmt, 5, r->names);
+    jobq__sqlite_bind(stmt, 5, r->handlers);
     sqlite3_bind_int64(stmt, 6, r->processes);
     return jobq__sqlite_run(store, stmt);
 }
@@ -151,8 +151,8 @@ static int renew_record(sqlite_store *store, jobq_renewal *r, sqlite_worker *wor
         rc = add_worker(store, r->worker, r->lease_ms, worker);
     rc = rc ? rc : extend_lease(store, worker, r->lease_ms, r);
     rc = rc ? rc : describe(store, worker->key, r);
-    rc = rc ? rc : jobq__sqlite_read_control(store, &r->control);
-    return rc ? rc : count_reserved(store, worker->key, &r->held);
+    rc = rc ? rc : jobq__sqlite_read_control(store, &r->control_version);
+    return rc ? rc : count_reserved(store, worker->key, &r->reserved);
 }
 
 int jobq__sqlite_renew(void *handle, jobq_renewal *r)
@@ -237,7 +237,7 @@ static int read_workers(sqlite_store *store, sqlite3_stmt *stmt, jobq_batch *out
         if (!r || !jobq__sqlite_copy(stmt, 0, out, &r->id) ||
             !jobq__sqlite_copy(stmt, 1, out, &r->host) ||
             !jobq__sqlite_copy(stmt, 2, out, &r->queues) ||
-            !jobq__sqlite_copy(stmt, 3, out, &r->names)) {
+            !jobq__sqlite_copy(stmt, 3, out, &r->handlers)) {
             sqlite3_reset(stmt);
             return jobq__error_nomem();
         }
@@ -247,7 +247,7 @@ static int read_workers(sqlite_store *store, sqlite3_stmt *stmt, jobq_batch *out
         r->lease_expires_at_ms = sqlite3_column_int64(stmt, 7) + wall_minus_boot;
         r->lease_ms = sqlite3_column_int64(stmt, 8);
         r->running = sqlite3_column_int64(stmt, 9) / (int64_t)sizeof(jobq_lease_token);
-        r->held = sqlite3_column_int64(stmt, 10);
+        r->reserved = sqlite3_column_int64(stmt, 10);
     }
     return rc;
 }

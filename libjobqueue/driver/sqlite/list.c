@@ -183,7 +183,7 @@ static int read_job_info(sqlite_store *store, sqlite3_stmt *stmt, bool keys_only
                         &r->error);
         rc = rc ? rc
                 : read_bytes(store, jobq__sqlite_prepare(store, ST_GET_RESULT, GET_RESULT), seq,
-                             out, &r->outcome);
+                             out, &r->stored_result);
         rc = rc ? rc : read_history(store, seq, out, r);
     }
     return rc;

@@ -76,12 +76,12 @@ static int build_crash_entry(const jobq_maintenance *m, sqlite3_stmt *stmt, jobq
     size_t n = (size_t)sqlite3_column_bytes(stmt, 2);
 
     jobq__buf_reset(out);
-    if (!m->lost_head.p)
+    if (!m->crash_entry_head.p)
         return 0;
-    jobq__buf_add(out, m->lost_head.p, m->lost_head.n);
+    jobq__buf_add(out, m->crash_entry_head.p, m->crash_entry_head.n);
     jobq__buf_addc(out, (char)n);
     jobq__buf_add(out, sqlite3_column_blob(stmt, 2), n);
-    jobq__buf_add(out, m->lost_tail.p, m->lost_tail.n);
+    jobq__buf_add(out, m->crash_entry_tail.p, m->crash_entry_tail.n);
     return out->failed ? jobq__error_nomem() : 0;
 }
 

@@ -181,7 +181,7 @@ static int read_slot(sqlite3_stmt *stmt, jobq_read_metrics_params *m, jobq_metri
 
 static int read_minutes(sqlite_store *store, jobq_read_metrics_params *m)
 {
-    jobq_metrics_record *last = NULL, **link = &m->minutes;
+    jobq_metrics_record *last = NULL, **link = &m->records;
     sqlite3_stmt *stmt;
     int64_t queue;
     int rc = jobq__sqlite_queue_key(store, m->queue, false, &queue);
@@ -205,7 +205,7 @@ int jobq__sqlite_read_metrics(void *handle, jobq_read_metrics_params *m)
     sqlite_store *store = handle;
     int rc = jobq__sqlite_enter(store, false);
 
-    m->minutes = NULL;
+    m->records = NULL;
     m->now_ms = jobq__clock_wall_ms();
     return rc < 0 ? rc : jobq__sqlite_leave(store, read_minutes(store, m));
 }

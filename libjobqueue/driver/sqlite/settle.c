@@ -127,7 +127,7 @@ int jobq__sqlite_add_history(sqlite_store *store, int64_t seq, jobq_slice entry)
 
 static bool has_detail(const jobq_settlement *s)
 {
-    return s->error.p || s->history.p || s->outcome.p;
+    return s->error.p || s->history.p || s->stored_result.p;
 }
 
 static int keep_done(sqlite_store *store, const jobq_settlement *s, int64_t seq, int64_t now_ms)
@@ -254,7 +254,7 @@ static int update_reserved(sqlite_store *store, int64_t worker, jobq_settlement 
         return rc;
     if (s->op == JOBQ_OP_FREE_KEY)
         return jobq__sqlite_run_on(store, ST_KEY_FREE, KEY_FREE, seq);
-    rc = set_bytes(store, ST_RESULT_SET, RESULT_SET, seq, s->outcome);
+    rc = set_bytes(store, ST_RESULT_SET, RESULT_SET, seq, s->stored_result);
     return rc ? rc : jobq__sqlite_run_on(store, ST_SET_HAS_DETAIL, SET_HAS_DETAIL, seq);
 }
 
@@ -262,7 +262,7 @@ static int store_details(sqlite_store *store, const jobq_settlement *s, int64_t 
 {
     int rc = set_bytes(store, ST_ERROR_SET, ERROR_SET, seq, s->error);
 
-    rc = rc ? rc : set_bytes(store, ST_RESULT_SET, RESULT_SET, seq, s->outcome);
+    rc = rc ? rc : set_bytes(store, ST_RESULT_SET, RESULT_SET, seq, s->stored_result);
     return rc ? rc : jobq__sqlite_add_history(store, seq, s->history);
 }
 

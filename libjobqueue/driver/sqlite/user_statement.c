@@ -366,7 +366,7 @@ static int build_done(jobq_tx_params *r)
         number((int64_t)s->token.word[0]),
         number((int64_t)s->token.word[2]),
         number(s->keep_ms),
-        bytes(JOBQ_PARAM_BYTES, s->outcome),
+        bytes(JOBQ_PARAM_BYTES, s->stored_result),
         bytes(JOBQ_PARAM_BYTES, s->history),
         number(s->keep_tombstone),
     };

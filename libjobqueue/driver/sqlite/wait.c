@@ -177,7 +177,7 @@ static int check(sqlite_store *store, wait_state *v)
         due_ms = 0; /* a caller that waits for one job ignores other due jobs */
     if (due_ms > 0 && due_ms <= now_ms)
         return JOBQ_WAIT_JOBS;
-    if (v->w->control && control != *v->w->control)
+    if (v->w->control_version && control != *v->w->control_version)
         return JOBQ_WAIT_CONTROL;
     v->due_us =
         due_ms > 0 && due_ms - now_ms < FAR_MS ? now_us + (due_ms - now_ms) * 1000 : INT64_MAX;

@@ -16,12 +16,12 @@ typedef struct {
     const char *program; /* program name in usage messages, such as "jobqueue" */
     void *payload;
     /* `source_option` names the option from which `work` loads the application ("bootstrap",
-     * "exec"). `source_meaning` is its help text, which may start with a placeholder ("FILE: a PHP
+     * "exec"). `source_help` is its help text, which may start with a placeholder ("FILE: a PHP
      * file ...").
      *
      * Set `ready_worker` if the application has already created a worker. --dsn is then a usage
      * error, and `work CONNECTION` calls jobq_queue_select on the worker's queue. */
-    const char *source_option, *source_meaning;
+    const char *source_option, *source_help;
     jobq_worker *ready_worker;
     /* Implements the `work` command; NULL if the program has none. `source` is the value of
      * `source_option`, and `over` contains the worker options from the command line. `source` and

@@ -203,30 +203,30 @@ JOBQ_API int jobq_queue_stats(jobq_queue *queue, const char *name, size_t n, int
 
 /* Per-minute counters of a queue. The store keeps them for 24 hours. */
 typedef enum {
-    JOBQ_MINUTE_PUSHED, /* counted on first delivery, in the minute of the push */
-    JOBQ_MINUTE_DONE,
-    JOBQ_MINUTE_FAILED,   /* failed attempts, whether or not they were retried */
-    JOBQ_MINUTE_RETRIED,  /* retries scheduled after a failure or crash */
-    JOBQ_MINUTE_CRASHED,  /* crashed attempts */
-    JOBQ_MINUTE_RELEASED, /* jobs released by their handler */
-    JOBQ_MINUTE_TIMED_OUT,
-    JOBQ_MINUTE_FIELDS
-} jobq_minute_field;
+    JOBQ_METRIC_PUSHED, /* counted on first delivery, in the minute of the push */
+    JOBQ_METRIC_DONE,
+    JOBQ_METRIC_FAILED,   /* failed attempts, whether or not they were retried */
+    JOBQ_METRIC_RETRIED,  /* retries scheduled after a failure or crash */
+    JOBQ_METRIC_CRASHED,  /* crashed attempts */
+    JOBQ_METRIC_RELEASED, /* jobs released by their handler */
+    JOBQ_METRIC_TIMED_OUT,
+    JOBQ_METRICS
+} jobq_metric;
 #define JOBQ_RUN_BUCKETS 24
 typedef struct {
     int64_t at_ms; /* start of the minute */
-    int64_t counts[JOBQ_MINUTE_FIELDS];
+    int64_t counts[JOBQ_METRICS];
     /* Histogram of handler run times. Bucket i counts runs longer than 2^(i-1) ms and up to 2^i ms.
      * The last bucket has no upper bound. */
     int64_t runs[JOBQ_RUN_BUCKETS];
-} jobq_minute_stats;
-JOBQ_API const char *jobq_minute_field_name(jobq_minute_field field); /* "timed_out" */
+} jobq_metrics;
+JOBQ_API const char *jobq_metric_name(jobq_metric field); /* "timed_out" */
 /* Reads a queue's metrics for the last `minutes` (1 to 1440), including the current minute, oldest
  * first. Minutes without activity are omitted. Workers write metrics about once a second. Free
  * *list_out with jobq_metrics_free. Returns 0 or an error code. @since 0.1 */
 JOBQ_API int jobq_queue_metrics(jobq_queue *queue, const char *name, size_t n, int64_t minutes,
-                                jobq_minute_stats **list_out, size_t *count_out);
-JOBQ_API void jobq_metrics_free(jobq_minute_stats *list);
+                                jobq_metrics **list_out, size_t *count_out);
+JOBQ_API void jobq_metrics_free(jobq_metrics *list);
 
 /* Lists the store's queue names in sorted order. Free *names_out with jobq_names_free. Returns 0 or
  * an error code. */
@@ -266,7 +266,7 @@ JOBQ_API int64_t jobq_workers_number(const jobq_workers *workers, size_t i,
 /* These accessors return the i-th worker's k-th queue and k-th handler ("mail.send@1"), or NULL if
  * an index is out of range. */
 JOBQ_API const char *jobq_workers_queue(const jobq_workers *workers, size_t i, size_t k);
-JOBQ_API const char *jobq_workers_name(const jobq_workers *workers, size_t i, size_t k);
+JOBQ_API const char *jobq_workers_handler(const jobq_workers *workers, size_t i, size_t k);
 JOBQ_API void jobq_workers_free(jobq_workers *workers);
 
 /* ---- doctor ---------------------------------------------------------------------------------- */

@@ -65,7 +65,7 @@ JOBQ_API const char *jobq_worker_dont_retry(const jobq_worker *worker, const job
 JOBQ_API bool jobq_worker_maps_as_objects(const jobq_worker *worker, const jobq_job *job);
 /* Enables JOBQ_STEP_HOOK steps for the failure hooks of dead jobs. Otherwise the worker discards
  * the hooks. Call this before the worker starts. @since 0.1 */
-JOBQ_API void jobq_worker_set_failed(jobq_worker *worker, bool runs_hooks);
+JOBQ_API void jobq_worker_set_failure_hooks(jobq_worker *worker, bool runs_hooks);
 /* Subscribes to an event. Only subscribed events are delivered to the children. */
 JOBQ_API int jobq_worker_listen(jobq_worker *worker, const char *event);
 /* Call this while handling the `looping` event to keep this process from starting jobs until the

@@ -173,7 +173,7 @@ static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
     jobq__child_check_stdio(worker);
     jobq__child_check_limits(worker, result.ended_mono_ms);
     encode_job_error(child, job, &result);
-    if (job->has_outcome && outcome == JOBQ_OUTCOME_DONE && jobq_job_is_kept(job))
+    if (job->has_progress_or_result && outcome == JOBQ_OUTCOME_DONE && jobq_job_is_kept(job))
         jobq__child_encode_result(worker, job, &result);
     write_result(worker, &result);
     jobq__slot_end(slot, number);
@@ -283,8 +283,8 @@ static const jobq__job_ops job_ops = {
     .interrupted = take_interrupt,
     .interruption = get_interruption,
     .progress = report_progress,
-    .reach = acquire_store,
-    .unreach = release_store,
+    .acquire_store = acquire_store,
+    .release_store = release_store,
 };
 
 /* ---- messages -------------------------------------------------------------------------------- */
@@ -336,14 +336,14 @@ static bool fill_job(jobq_job *job, const jobq__job_message *m, const char **tex
     job->fence = m->fence;
     job->enqueued_at_ms = m->enqueued_at_ms;
     job->deadline_base_ms = m->deadline_base_ms;
-    job->taken_at_ms = m->taken_at_ms;
-    job->taken_mono_ms = m->taken_mono_ms;
+    job->delivered_at_ms = m->taken_at_ms;
+    job->delivered_mono_ms = m->taken_mono_ms;
     job->token = m->token;
     job->version = m->version;
     job->priority = m->priority;
     job->policy = m->policy;
-    job->header_problem = jobq__envelope_read(job->header_bytes, &job->arena, &job->header);
-    return job->header_problem != JOBQ_ENOMEM;
+    job->header_error = jobq__envelope_read(job->header_bytes, &job->arena, &job->header);
+    return job->header_error != JOBQ_ENOMEM;
 }
 
 void jobq__child_release_message(struct jobq__child *child)

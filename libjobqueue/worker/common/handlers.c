@@ -76,7 +76,7 @@ const char *jobq_worker_dont_retry(const jobq_worker *worker, const jobq_job *jo
 {
     const jobq_conf *conf = conf_for(worker, job);
 
-    if (!conf || !jobq__conf_given(conf, dont_retry))
+    if (!conf || !jobq__conf_is_set(conf, dont_retry))
         conf = worker->run_conf ? worker->run_conf : worker->conf;
     return i < conf->s.dont_retry.count ? conf->s.dont_retry.names[i] : NULL;
 }

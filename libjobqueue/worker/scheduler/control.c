@@ -281,7 +281,7 @@ static int read_cancellations(jobq__scheduler *scheduler)
 
 static int read_control(jobq__scheduler *scheduler, jobq_control *c)
 {
-    *c = (jobq_control){.what = JOBQ_CONTROL_READ, .out = &scheduler->control.batch};
+    *c = (jobq_control){.action = JOBQ_CONTROL_READ, .out = &scheduler->control.batch};
     jobq__batch_reset(c->out);
     jobq__scheduler_extend_watchdog(scheduler, jobq__scheduler_call_budget(scheduler));
     return jobq__store_control(scheduler->store, c);
@@ -297,10 +297,10 @@ int jobq__control_read(jobq__scheduler *scheduler)
         return jobq__scheduler_fail(scheduler, rc);
     if (c.now_ms)
         jobq__scheduler_set_clock(scheduler, c.now_ms);
-    jobq__control_record_version(scheduler, c.control);
-    if (control->pauses_version >= 0 && control->pauses_version != c.control)
+    jobq__control_record_version(scheduler, c.control_version);
+    if (control->pauses_version >= 0 && control->pauses_version != c.control_version)
         control->changed_ms = scheduler->now_ms;
-    control->pauses_version = c.control;
+    control->pauses_version = c.control_version;
     control->woken = false;
     compare_generation(scheduler, c.generation);
     record_pauses(scheduler, c.pauses);
@@ -324,7 +324,7 @@ void jobq__control_peek(jobq__scheduler *scheduler)
         control->seen_ms = scheduler->now_ms;
         if (read_control(scheduler, &c) < 0)
             return;
-        jobq__control_record_version(scheduler, c.control);
+        jobq__control_record_version(scheduler, c.control_version);
     }
     if (control->seen_version != control->cancels_version)
         read_cancellations(scheduler);

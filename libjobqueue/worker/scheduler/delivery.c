@@ -82,7 +82,7 @@ static void snooze_newer_format(jobq__scheduler *scheduler, jobq__inflight *infl
 /* Lets clients that wait for the result see why there is none. */
 static void set_result_error(jobq__scheduler *scheduler, jobq__inflight *inflight, const char *text)
 {
-    const jobq__stored_result result_data = {.refusal = jobq__slice_text(text)};
+    const jobq__stored_result result_data = {.error = jobq__slice_text(text)};
 
     jobq__stored_result_write(&scheduler->buf, &result_data);
     jobq__inflight_copy_result(scheduler, inflight, &scheduler->buf);
@@ -200,7 +200,7 @@ jobq__inflight *jobq__delivery_accept(jobq__scheduler *scheduler, const jobq_rec
     conf = jobq__worker_handler_conf(scheduler->worker, delivery->handler);
     delivery->concurrency = delivery->hook ? 1 : jobq__handler_concurrency(conf);
     resolved = conf ? NULL : jobq__resolve_lookup(scheduler, delivery->name);
-    jobq__policy_make(&policy, scheduler->worker->run_conf, conf, NULL, 0);
+    jobq__policy_init(&policy, scheduler->worker->run_conf, conf, NULL, 0);
     policy.unresolved =
         !conf && scheduler->worker->has_resolver && scheduler->worker->expects_resolved_options;
     hold(scheduler, inflight);
@@ -232,7 +232,7 @@ void jobq__delivery_set_error_message(jobq__inflight *inflight, const char *mess
 void jobq__delivery_decide(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     const jobq__delivery *delivery = inflight->delivery;
-    jobq__attempt_end end = {.ending = inflight->outcome,
+    jobq__attempt_end end = {.outcome = inflight->outcome,
                              .delay_ms = inflight->delay_ms,
                              .cancelled = inflight->cancel != JOBQ_CANCEL_NONE};
 
@@ -310,7 +310,7 @@ static void set_missing_handler_error(jobq__inflight *inflight)
 /* Returns the placeholder for a result that the store rejected. */
 static jobq_slice encode_rejected_result(jobq__scheduler *scheduler)
 {
-    const jobq__stored_result result_data = {.refusal =
+    const jobq__stored_result result_data = {.error =
                                                  jobq__slice_text(JOBQ__RESULT_REJECTED_TEXT)};
 
     jobq__stored_result_write(&scheduler->buf, &result_data);
@@ -337,10 +337,10 @@ void jobq__delivery_settlement(jobq__scheduler *scheduler, jobq__inflight *infli
     out->counters = inflight->disposition.counters;
     if (out->op == JOBQ_OP_DONE && out->keep_ms > 0 && !out->keep_tombstone &&
         inflight->result_data.n > 0)
-        out->outcome =
+        out->stored_result =
             inflight->omit_details ? encode_rejected_result(scheduler) : inflight->result_data;
     if (out->op == JOBQ_OP_DEAD && inflight->progress_unsaved && !inflight->omit_details)
-        out->outcome = jobq__slice(inflight->progress.p, inflight->progress.n);
+        out->stored_result = jobq__slice(inflight->progress.p, inflight->progress.n);
     set_missing_handler_error(inflight);
     job_error = read_job_error(scheduler, inflight);
     out->failure_hook = jobq__hooks_build_push(scheduler, inflight, &job_error);
@@ -394,7 +394,7 @@ static void count(jobq__scheduler *scheduler, const jobq__inflight *inflight)
     if (inflight->disposition.op == JOBQ_OP_DEAD)
         jobq__scheduler_count(scheduler, JOBQ__COUNT_DEAD, 1);
     else if (inflight->disposition.op == JOBQ_OP_REQUEUE)
-        jobq__scheduler_count(scheduler, JOBQ__COUNT_GIVEN_BACK, 1);
+        jobq__scheduler_count(scheduler, JOBQ__COUNT_REQUEUED, 1);
     else if (inflight->disposition.op == JOBQ_OP_RETRY && is_failure(inflight->outcome))
         jobq__scheduler_count(scheduler, JOBQ__COUNT_RETRIED, 1);
 }

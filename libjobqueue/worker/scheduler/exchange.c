@@ -185,7 +185,7 @@ static bool peer_may_return_jobs(jobq__scheduler *scheduler)
     scheduler->peers_read_at_ms = 0;
     refresh_peers(scheduler);
     for (const jobq_worker_record *w = scheduler->peers.first_worker; w; w = w->next)
-        for (size_t i = 0; w->held > w->running && i < scheduler->worker->queue_count; i++)
+        for (size_t i = 0; w->reserved > w->running && i < scheduler->worker->queue_count; i++)
             if (jobq__lines_contain(w->queues, scheduler->queues[i].p, scheduler->queues[i].n))
                 return true;
     return false;
@@ -366,7 +366,7 @@ int jobq__scheduler_exchange(jobq__scheduler *scheduler, int64_t want, int64_t w
     if (rc < 0)
         return fail_exchange(scheduler, &x, fetch, rc);
     succeed(scheduler, x.now_ms);
-    jobq__control_record_version(scheduler, x.control);
+    jobq__control_record_version(scheduler, x.control_version);
     back = complete_settlements(scheduler, x.settle_count);
     got = accept_all(scheduler, fetch);
     jobq__write_ahead_complete(scheduler, &x);
@@ -475,7 +475,7 @@ int jobq__scheduler_renew(jobq__scheduler *scheduler, int64_t lease_ms, jobq__in
     r.host = jobq__slice_text(scheduler->host);
     r.queues = jobq__slice(scheduler->queue_names.p ? scheduler->queue_names.p : "",
                            scheduler->queue_names.n);
-    r.names = jobq__slice(scheduler->names.p ? scheduler->names.p : "", scheduler->names.n);
+    r.handlers = jobq__slice(scheduler->names.p ? scheduler->names.p : "", scheduler->names.n);
     r.pid = scheduler->children ? scheduler->worker->master_pid : getpid();
     r.processes = scheduler->settings->processes;
     jobq__scheduler_extend_watchdog(scheduler, jobq__scheduler_call_budget(scheduler));
@@ -484,7 +484,7 @@ int jobq__scheduler_renew(jobq__scheduler *scheduler, int64_t lease_ms, jobq__in
         return fail_renewal(scheduler, rc);
     succeed_renewal(scheduler, r.now_ms);
     if (rc == 0)
-        jobq__control_record_version(scheduler, r.control);
+        jobq__control_record_version(scheduler, r.control_version);
     scheduler->renewed = true;
     scheduler->list_changed = scheduler->lists_unstarted_job = false;
     scheduler->last_renew_ms = scheduler->now_ms;
@@ -494,7 +494,7 @@ int jobq__scheduler_renew(jobq__scheduler *scheduler, int64_t lease_ms, jobq__in
     if (rc == JOBQ_ELEASE && !first)
         lose_all(scheduler);
     else if (rc == 0)
-        compare_counts(scheduler, r.held);
+        compare_counts(scheduler, r.reserved);
     return rc;
 }
 
@@ -523,13 +523,13 @@ static int check_rescue(jobq__scheduler *scheduler, bool *allowed)
 
 size_t jobq__scheduler_maintain(jobq__scheduler *scheduler)
 {
-    jobq__lost_entry lost = {0};
+    jobq__crash_entry lost = {0};
     jobq_maintenance m = {.limit = MAINTAIN_LIMIT, .stalls_per_crash = JOBQ__STALLS_PER_CRASH};
     int rc = check_rescue(scheduler, &m.allow_rescue);
 
-    jobq__lost_entry_make(&lost, jobq__scheduler_store_now(scheduler));
-    m.lost_head = jobq__slice(lost.head, sizeof(lost.head));
-    m.lost_tail = jobq__slice(lost.tail, lost.tail_n);
+    jobq__crash_entry_init(&lost, jobq__scheduler_store_now(scheduler));
+    m.crash_entry_head = jobq__slice(lost.head, sizeof(lost.head));
+    m.crash_entry_tail = jobq__slice(lost.tail, lost.tail_n);
     jobq__scheduler_extend_watchdog(scheduler, jobq__scheduler_call_budget(scheduler));
     rc = rc ? rc : jobq__store_maintain(scheduler->store, &m);
     if (rc < 0) {
@@ -559,7 +559,7 @@ void jobq__scheduler_wait_store(jobq__scheduler *scheduler, int64_t timeout_ms, 
         .queue_count = scheduler->control.serve_count,
         .timeout_ms = timeout_ms,
         .wake_fd = wake_fd,
-        .control = scheduler->control.seen_version < 0 ? NULL : &scheduler->control.seen_version};
+        .control_version = scheduler->control.seen_version < 0 ? NULL : &scheduler->control.seen_version};
     int rc;
 
     w.queues = jobq__hooks_watch(scheduler, scheduler->control.serve, &w.queue_count);
@@ -632,6 +632,6 @@ bool jobq__scheduler_peer_has_handler(jobq__scheduler *scheduler, const jobq__de
     jobq__buf_addf(&scheduler->buf, "%s@%d", delivery->name, (int)delivery->version);
     for (const jobq_worker_record *w = scheduler->peers.first_worker; w && !found; w = w->next)
         found = jobq__lines_contain(w->queues, queue.p, queue.n) &&
-                jobq__lines_contain(w->names, scheduler->buf.p, scheduler->buf.n);
+                jobq__lines_contain(w->handlers, scheduler->buf.p, scheduler->buf.n);
     return found;
 }

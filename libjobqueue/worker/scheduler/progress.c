@@ -130,7 +130,7 @@ static void add_settlement(jobq__scheduler *scheduler, size_t n, jobq__inflight 
     out->id = jobq__slice(delivery->id, strlen(delivery->id));
     out->queue = jobq__slice(delivery->queue, delivery->queue_n);
     if (op == JOBQ_OP_PROGRESS)
-        out->outcome = jobq__slice(inflight->progress.p, inflight->progress.n);
+        out->stored_result = jobq__slice(inflight->progress.p, inflight->progress.n);
     scheduler->settling[n] = inflight;
 }
 
@@ -222,7 +222,7 @@ int jobq__inflight_progress_flush(jobq__scheduler *scheduler, jobq__inflight *in
     jobq__batch_reset(&scheduler->scratch);
     if (jobq__store_exchange(scheduler->store, &x) < 0)
         return 0;
-    jobq__control_record_version(scheduler, x.control);
+    jobq__control_record_version(scheduler, x.control_version);
     jobq__interim_complete(scheduler, inflight, scheduler->settlements);
     return scheduler->settlements[0].result == JOBQ_ELEASE ? JOBQ_ELEASE : 0;
 }

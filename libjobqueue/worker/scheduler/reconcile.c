@@ -48,7 +48,7 @@ static int requeue_orphans(jobq__scheduler *scheduler)
     if (rc < 0)
         return jobq__scheduler_fail(scheduler, rc);
     scheduler->s.woken = scheduler->s.poll_hooks = true;
-    jobq__scheduler_count(scheduler, JOBQ__COUNT_GIVEN_BACK, (int64_t)x.settle_count);
+    jobq__scheduler_count(scheduler, JOBQ__COUNT_REQUEUED, (int64_t)x.settle_count);
     return x.settle_count == scheduler->settle_max;
 }
 

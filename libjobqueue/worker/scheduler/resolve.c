@@ -43,7 +43,7 @@ int jobq_worker_set_resolved_options(jobq_worker *worker, const jobq_job *job,
     if (!job->policy.unresolved)
         return 0;
     if (worker->child)
-        jobq__policy_make(&worker->child->slot->resolved_policy, worker->run_conf, conf, NULL, 0);
+        jobq__policy_init(&worker->child->slot->resolved_policy, worker->run_conf, conf, NULL, 0);
     return 1;
 }
 

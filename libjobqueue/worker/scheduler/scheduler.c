@@ -263,7 +263,7 @@ int jobq__scheduler_new(jobq_worker *worker, jobq__delivery *deliveries, size_t 
     scheduler->worker = worker;
     scheduler->store = worker->queue->store;
     scheduler->control_block = worker->shared.control_block;
-    scheduler->tally = &worker->queue->tally;
+    scheduler->tally = &worker->queue->metrics;
     scheduler->settings = &worker->run_conf->s;
     scheduler->id = jobq__slice_text(scheduler->control_block->worker_id);
     scheduler->prefetch.fixed_count = scheduler->settings->rest_ms > 0 || scheduler->settings->once

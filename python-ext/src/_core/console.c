@@ -82,7 +82,7 @@ static bool set_ready(core_state *state, PyObject *worker, jobq_console *console
 {
     if (worker == Py_None) {
         console->source_option = "app";
-        console->source_meaning = "MODULE:ATTR: where a jobqueue.Worker is, like shop.jobs:worker";
+        console->source_help = "MODULE:ATTR: where a jobqueue.Worker is, like shop.jobs:worker";
         return true;
     }
     if (PyObject_IsInstance(worker, (PyObject *)state->worker_type) != 1) {

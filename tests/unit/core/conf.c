@@ -66,7 +66,7 @@ static void parses_valid_values(void **state)
         if (got != good[i].want)
             fail_msg("%s=%s gives %lld, wanted %lld", good[i].name, good[i].value, (long long)got,
                      (long long)good[i].want);
-        assert_true(jobq__conf_given_at(conf, good[i].offset));
+        assert_true(jobq__conf_is_set_at(conf, good[i].offset));
         jobq_conf_free(conf);
     }
 }
@@ -332,10 +332,10 @@ static void merges_only_explicit_options(void **state)
     assert_int_equal(a->s.timeout_ms, 60000);
     assert_string_equal(a->s.name, "another one");
     assert_string_equal(a->s.dont_retry.names[1], "Y");
-    assert_false(jobq__conf_given(a, lease_ms));
+    assert_false(jobq__conf_is_set(a, lease_ms));
     assert_code(jobq_conf_merge(a, p), JOBQ_EINVAL);
     jobq_conf_reset(a);
-    assert_false(jobq__conf_given(a, tries));
+    assert_false(jobq__conf_is_set(a, tries));
     assert_int_equal(a->s.tries, 3);
     assert_null(a->s.name);
     jobq_conf_free(a);
@@ -403,7 +403,7 @@ static void validates_names_without_values(void **state)
 
     (void)state;
     assert_ok(jobq_conf_check(conf, "timeout"));
-    assert_false(jobq__conf_given(conf, timeout_ms));
+    assert_false(jobq__conf_is_set(conf, timeout_ms));
     for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
         assert_code(jobq_conf_check(conf, wrong[i].name), JOBQ_ECONF);
         assert_string_equal(jobq_error_message(jobq_error_last()), wrong[i].message);

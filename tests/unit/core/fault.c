@@ -64,13 +64,13 @@ static void errors_and_history_round_trip(void **state)
 static void lease_lost_entry_is_readable(void **state)
 {
     const char id[] = "host:4711:ab";
-    jobq__lost_entry lost;
+    jobq__crash_entry lost;
     jobq__history_entry back;
     jobq__buf buf = {0};
     jobq__arena arena = {0};
 
     (void)state;
-    jobq__lost_entry_make(&lost, 1796004964800);
+    jobq__crash_entry_init(&lost, 1796004964800);
     jobq__buf_add(&buf, lost.head, sizeof(lost.head));
     jobq__buf_addc(&buf, (char)strlen(id));
     jobq__buf_add(&buf, id, strlen(id));

@@ -214,7 +214,7 @@ static void validates_stored_result_encoding(void **state)
     jobq__stored_result_write(&buf, &full);
     assert_true(jobq__stored_result_read((jobq_slice){buf.p, buf.n}, &arena, &out));
     assert_true(out.has_percent && out.percent == 0.1 && out.body.p && out.body.n == 0 &&
-                !out.refusal.p && out.format == JOBQ_FORMAT_JSON);
+                !out.error.p && out.format == JOBQ_FORMAT_JSON);
     assert_string_equal(out.note.p, "n");
     for (size_t n = 0; n < buf.n; n++)
         assert_false(jobq__stored_result_read((jobq_slice){buf.p, n}, &arena, &out));

@@ -165,7 +165,7 @@ static void ignore(void *payload, const jobq_finding *finding)
 
 static int64_t read_metrics_and_audit(fixture *f)
 {
-    jobq_minute_stats *list = NULL;
+    jobq_metrics *list = NULL;
     size_t n;
     int64_t rc = jobq_queue_metrics(f->queue, "q", 1, 60, &list, &n);
 

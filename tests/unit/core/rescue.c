@@ -16,7 +16,7 @@ static void abandon_job(jobq_queue *queue, int64_t lease_ms)
     jobq_renewal renewal = {.lease_ms = lease_ms,
                             .host = jobq__slice_text("host"),
                             .queues = jobq__slice_text("q\n"),
-                            .names = jobq__slice_text("")};
+                            .handlers = jobq__slice_text("")};
     jobq_job *job;
 
     push(queue, "n", NULL, NULL, NULL);

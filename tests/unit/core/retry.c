@@ -556,7 +556,7 @@ static jobq__policy policy_of(const limits *l)
 {
     jobq__policy p;
 
-    jobq__policy_make(&p, NULL, NULL, NULL, 0);
+    jobq__policy_init(&p, NULL, NULL, NULL, 0);
     p.jitter = 0;
     p.unknown_handler_timeout_ms = 600000;
     p.tries = l->tries;
@@ -574,7 +574,7 @@ static void decides_disposition(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         jobq__policy policy = policy_of(&cases[i].limits);
-        jobq__attempt_end end = {.ending = cases[i].ending,
+        jobq__attempt_end end = {.outcome = cases[i].ending,
                                  .delay_ms = cases[i].requested_delay_ms,
                                  .handler_exists_elsewhere = cases[i].announced};
         jobq__disposition v;
@@ -595,7 +595,7 @@ static void decides_disposition(void **state)
 static void keeps_done_jobs(void **state)
 {
     jobq__policy policy = policy_of(&(limits){.keep_done = 7000});
-    jobq__attempt_end end = {.ending = JOBQ_OUTCOME_DONE, .delay_ms = -1};
+    jobq__attempt_end end = {.outcome = JOBQ_OUTCOME_DONE, .delay_ms = -1};
     jobq_counters c = {0};
     jobq__disposition v;
 
@@ -609,7 +609,7 @@ static void keeps_done_jobs(void **state)
 static void adds_jitter_upward(void **state)
 {
     jobq__policy policy = policy_of(&(limits)DEFAULTS);
-    jobq__attempt_end end = {.ending = JOBQ_OUTCOME_FAILED, .delay_ms = -1};
+    jobq__attempt_end end = {.outcome = JOBQ_OUTCOME_FAILED, .delay_ms = -1};
     jobq_counters c = {0};
     jobq__disposition v;
 
@@ -625,7 +625,7 @@ static void adds_jitter_upward(void **state)
 
     policy.unknown_handler_timeout_ms = -1;
     c = (jobq_counters){.snoozes = 1000000, .snoozed_since_ms = 1};
-    end = (jobq__attempt_end){.ending = JOBQ_OUTCOME_UNSUPPORTED_VERSION, .delay_ms = -1};
+    end = (jobq__attempt_end){.outcome = JOBQ_OUTCOME_UNSUPPORTED_VERSION, .delay_ms = -1};
     jobq__retry_decide(&policy, &c, &end, INT64_MAX / 2, 0.5, &v);
     assert_int_equal(v.op, JOBQ_OP_RETRY);
     assert_int_equal(v.delay_ms, 60000);
@@ -768,21 +768,21 @@ static void push_wins_over_handler_over_worker(void **state)
     jobq__policy p;
 
     (void)state;
-    jobq__policy_make(&p, w, h, NULL, 0);
+    jobq__policy_init(&p, w, h, NULL, 0);
     assert_int_equal(p.tries, 3);
     assert_ok(jobq_conf_set_int(w, "tries", 5));
     assert_ok(jobq_conf_set_int(w, "max_crashes", 8));
-    jobq__policy_make(&p, w, h, NULL, 0);
+    jobq__policy_init(&p, w, h, NULL, 0);
     assert_int_equal(p.tries, 5);
     assert_ok(jobq_conf_set_int(h, "tries", 7));
     assert_ok(jobq_conf_set_bool(h, "fail_on_timeout", true));
     assert_ok(jobq_conf_set_double(h, "jitter", 0.5));
-    jobq__policy_make(&p, w, h, NULL, 0);
+    jobq__policy_init(&p, w, h, NULL, 0);
     assert_int_equal(p.tries, 7);
     assert_int_equal(p.max_crashes, 8);
     assert_true(p.fail_on_timeout);
     assert_true(p.jitter == 0.5);
-    jobq__policy_make(&p, w, h, &header, 1000);
+    jobq__policy_init(&p, w, h, &header, 1000);
     assert_int_equal(p.tries, 9);
     assert_int_equal(p.timeout_ms, 5);
     assert_int_equal(p.expires_at_ms, 1050);
@@ -790,10 +790,10 @@ static void push_wins_over_handler_over_worker(void **state)
     assert_int_equal(jobq__backoff_ms(&p.backoff, 3), 77);
 
     header = (jobq__header){.has_retry_until = true, .retry_until_ms = 123456};
-    jobq__policy_make(&p, NULL, NULL, &header, 1000);
+    jobq__policy_init(&p, NULL, NULL, &header, 1000);
     assert_int_equal(p.tries, 0);
     assert_int_equal(p.retry_until_at_ms, 123456);
-    jobq__policy_make(&p, w, NULL, &header, 1000); /* both given: both apply (B062) */
+    jobq__policy_init(&p, w, NULL, &header, 1000); /* both given: both apply (B062) */
     assert_int_equal(p.tries, 5);
     jobq_conf_free(w);
     jobq_conf_free(h);
@@ -817,10 +817,10 @@ static void marks_cancelled_jobs_dead(void **state)
     jobq__disposition v;
 
     (void)state;
-    jobq__policy_make(&policy, NULL, NULL, NULL, 0);
+    jobq__policy_init(&policy, NULL, NULL, NULL, 0);
     for (int ending = 0; ending < JOBQ_OUTCOMES; ending++) {
         const jobq__attempt_end end = {
-            .ending = (jobq_outcome)ending, .delay_ms = -1, .cancelled = true};
+            .outcome = (jobq_outcome)ending, .delay_ms = -1, .cancelled = true};
         const jobq_counters before = {.failures = 1};
 
         jobq__retry_decide(&policy, &before, &end, NOW, 0, &v);
@@ -869,27 +869,27 @@ static void computes_retention(void **state)
         const jobq__header header = {.track = retention_cases[i].track,
                                      .idempotent_for_ms = retention_cases[i].remember};
         const jobq_counters counters = {0};
-        jobq__attempt_end end = {.ending = JOBQ_OUTCOME_DONE, .delay_ms = -1};
+        jobq__attempt_end end = {.outcome = JOBQ_OUTCOME_DONE, .delay_ms = -1};
         jobq__policy p;
         jobq__disposition v;
 
         print_message("# %s\n", retention_cases[i].rule);
         worker->s.keep_done_ms = retention_cases[i].keep_done;
         worker->s.dead_retention_ms = retention_cases[i].retention;
-        jobq__policy_make(&p, worker, NULL, &header, 0);
+        jobq__policy_init(&p, worker, NULL, &header, 0);
         jobq__retry_decide(&p, &counters, &end, NOW, 0, &v);
         assert_int_equal(v.keep_ms, retention_cases[i].done_ms);
         assert_int_equal(v.keep_tombstone, retention_cases[i].tombstone);
-        end.ending = JOBQ_OUTCOME_NOT_RETRYABLE;
+        end.outcome = JOBQ_OUTCOME_NOT_RETRYABLE;
         jobq__retry_decide(&p, &counters, &end, NOW, 0, &v);
         assert_int_equal(v.keep_ms, retention_cases[i].dead_ms);
         assert_false(v.keep_tombstone);
-        end.ending = JOBQ_OUTCOME_STOPPED;
+        end.outcome = JOBQ_OUTCOME_STOPPED;
         end.cancelled = true;
         jobq__retry_decide(&p, &counters, &end, NOW, 0, &v);
         assert_int_equal(v.keep_ms, retention_cases[i].dead_ms);
         end.cancelled = false;
-        end.ending = JOBQ_OUTCOME_FAILED;
+        end.outcome = JOBQ_OUTCOME_FAILED;
         jobq__retry_decide(&p, &counters, &end, NOW, 0, &v);
         assert_int_equal(v.keep_ms, 0);
         jobq__retry_reject(&p, &counters, JOBQ__START_DEAD, JOBQ__REASON_EXPIRED, &v);
@@ -914,7 +914,7 @@ static void drops_expired_jobs(void **state)
     p.tracked = true;
     jobq__retry_reject(&p, &counters, JOBQ__START_DROP, JOBQ__REASON_EXPIRED, &v);
     assert_int_equal(v.keep_ms, 5000);
-    p = (jobq__policy){.remember_ms = 9000};
+    p = (jobq__policy){.dedup_ms = 9000};
     jobq__retry_reject(&p, &counters, JOBQ__START_DROP, JOBQ__REASON_EXPIRED, &v);
     assert_int_equal(v.keep_ms, 9000);
     assert_true(v.keep_tombstone);

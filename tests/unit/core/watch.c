@@ -26,19 +26,19 @@ static void run_job(jobq_queue *queue, jobq_outcome ending)
 }
 
 /* Sums the metrics of the last hour. */
-static void sum(jobq_queue *queue, int64_t counts[JOBQ_MINUTE_FIELDS], int64_t *runs)
+static void sum(jobq_queue *queue, int64_t counts[JOBQ_METRICS], int64_t *runs)
 {
-    jobq_minute_stats *list;
+    jobq_metrics *list;
     int64_t before = 0;
     size_t n;
 
-    memset(counts, 0, JOBQ_MINUTE_FIELDS * sizeof(*counts));
+    memset(counts, 0, JOBQ_METRICS * sizeof(*counts));
     *runs = 0;
     assert_ok(jobq_queue_metrics(queue, "q", 1, 60, &list, &n));
     for (size_t i = 0; i < n; i++) {
         assert_true(list[i].at_ms % 60000 == 0 && list[i].at_ms > before);
         before = list[i].at_ms;
-        for (int k = 0; k < JOBQ_MINUTE_FIELDS; k++)
+        for (int k = 0; k < JOBQ_METRICS; k++)
             counts[k] += list[i].counts[k];
         for (int k = 0; k < JOBQ_RUN_BUCKETS; k++)
             *runs += list[i].runs[k];
@@ -49,8 +49,8 @@ static void sum(jobq_queue *queue, int64_t counts[JOBQ_MINUTE_FIELDS], int64_t *
 static void counts_by_minute(void **state)
 {
     jobq_queue *queue = *state;
-    int64_t counts[JOBQ_MINUTE_FIELDS], runs;
-    jobq_minute_stats *list;
+    int64_t counts[JOBQ_METRICS], runs;
+    jobq_metrics *list;
     size_t n;
 
     run_job(queue, JOBQ_OUTCOME_DONE);
@@ -60,36 +60,36 @@ static void counts_by_minute(void **state)
     run_job(queue, JOBQ_OUTCOME_RELEASED);
     run_job(queue, JOBQ_OUTCOME_FAILED_BY_HANDLER);
     sum(queue, counts, &runs);
-    assert_int_equal(counts[JOBQ_MINUTE_DONE], 0); /* still buffered */
+    assert_int_equal(counts[JOBQ_METRIC_DONE], 0); /* still buffered */
     jobq__queue_flush_metrics(queue);
     sum(queue, counts, &runs);
-    assert_int_equal(counts[JOBQ_MINUTE_PUSHED], 6);
-    assert_int_equal(counts[JOBQ_MINUTE_DONE], 2);
-    assert_int_equal(counts[JOBQ_MINUTE_FAILED], 3);
-    assert_int_equal(counts[JOBQ_MINUTE_RETRIED], 2);
-    assert_int_equal(counts[JOBQ_MINUTE_TIMED_OUT], 1);
-    assert_int_equal(counts[JOBQ_MINUTE_RELEASED], 1);
-    assert_int_equal(counts[JOBQ_MINUTE_CRASHED], 0);
+    assert_int_equal(counts[JOBQ_METRIC_PUSHED], 6);
+    assert_int_equal(counts[JOBQ_METRIC_DONE], 2);
+    assert_int_equal(counts[JOBQ_METRIC_FAILED], 3);
+    assert_int_equal(counts[JOBQ_METRIC_RETRIED], 2);
+    assert_int_equal(counts[JOBQ_METRIC_TIMED_OUT], 1);
+    assert_int_equal(counts[JOBQ_METRIC_RELEASED], 1);
+    assert_int_equal(counts[JOBQ_METRIC_CRASHED], 0);
     assert_int_equal(runs, 6);
     run_job(queue, JOBQ_OUTCOME_DONE);
     jobq__clock_shift(0, 1100);
     assert_null(reserve(queue)); /* the first call after one second flushes the metrics */
     jobq__clock_shift(0, -1100);
     sum(queue, counts, &runs);
-    assert_int_equal(counts[JOBQ_MINUTE_DONE], 3);
+    assert_int_equal(counts[JOBQ_METRIC_DONE], 3);
     assert_code(jobq_queue_metrics(queue, "q", 1, 0, &list, &n), JOBQ_EINVAL);
     assert_code(jobq_queue_metrics(queue, "q", 1, 1441, &list, &n), JOBQ_EINVAL);
     assert_error_contains("minutes must be a whole number from 1 to 1440");
     assert_code(jobq_queue_metrics(queue, "a,b", 3, 1, &list, &n), JOBQ_EINVAL);
-    assert_string_equal(jobq_minute_field_name(JOBQ_MINUTE_TIMED_OUT), "timed_out");
-    assert_string_equal(jobq_minute_field_name((jobq_minute_field)99), "unknown");
+    assert_string_equal(jobq_metric_name(JOBQ_METRIC_TIMED_OUT), "timed_out");
+    assert_string_equal(jobq_metric_name((jobq_metric)99), "unknown");
 }
 
 /* Closing a handle flushes its buffered metrics. */
 static void flushes_metrics_on_close(void **state)
 {
     char dsn[160], counted[160];
-    int64_t counts[JOBQ_MINUTE_FIELDS], runs;
+    int64_t counts[JOBQ_METRICS], runs;
     jobq_queue *queue;
 
     (void)state;
@@ -102,7 +102,7 @@ static void flushes_metrics_on_close(void **state)
     snprintf(counted, sizeof(counted), "%s", dsn);
     assert_ok(jobq_queue_new(counted, NULL, &queue));
     sum(queue, counts, &runs);
-    assert_int_equal(counts[JOBQ_MINUTE_DONE], 2);
+    assert_int_equal(counts[JOBQ_METRIC_DONE], 2);
     jobq_queue_free(queue);
 }
 

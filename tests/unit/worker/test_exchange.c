@@ -176,7 +176,7 @@ static void test_k2_reconciles_after_lost_reply(void **state)
     assert_int_equal(get_counter(f, JOBQ__COUNT_DONE), 0);
     assert_int_equal(get_counter(f, JOBQ__COUNT_LEASE_REJECTED), 0);
     assert_int_equal(get_counter(f, JOBQ__COUNT_RESULTS_LOST), 0);
-    assert_int_equal(get_counter(f, JOBQ__COUNT_GIVEN_BACK), 2);
+    assert_int_equal(get_counter(f, JOBQ__COUNT_REQUEUED), 2);
     assert_int_equal(atomic_load(&f->scheduler->control_block->jobs_run), 2);
 }
 
@@ -462,14 +462,14 @@ static void test_c5_drops_jobs_rescued_by_a_peer(void **state)
 {
     fixture *f = *state;
     jobq_maintenance m = {.limit = 100, .allow_rescue = true, .stalls_per_crash = 10};
-    jobq__lost_entry lost = {0};
+    jobq__crash_entry lost = {0};
 
     push_and_fetch(f, 3);
     finish_held(f, 1);
     jobq__clock_shift(2 * LEASE_MS, 2 * LEASE_MS);
-    jobq__lost_entry_make(&lost, jobq__clock_wall_ms());
-    m.lost_head = jobq__slice(lost.head, sizeof(lost.head));
-    m.lost_tail = jobq__slice(lost.tail, lost.tail_n);
+    jobq__crash_entry_init(&lost, jobq__clock_wall_ms());
+    m.crash_entry_head = jobq__slice(lost.head, sizeof(lost.head));
+    m.crash_entry_tail = jobq__slice(lost.tail, lost.tail_n);
     assert_ok(jobq__store_maintain(f->queue->store, &m));
     f->scheduler->now_ms = jobq__clock_mono_ms();
     assert_int_equal(jobq__scheduler_renew(f->scheduler, LEASE_MS, NULL, 0), JOBQ_ELEASE);
@@ -634,7 +634,7 @@ static void test_b6_key_refused(void **state)
     assert_false(jobq__inflight_free_key(f->scheduler, inflight));
     assert_job_counts(f, 0, 0, 1, 0);
     assert_int_equal(get_counter(f, JOBQ__COUNT_LEASE_REJECTED), 1);
-    assert_int_equal(get_counter(f, JOBQ__COUNT_GIVEN_BACK), 0);
+    assert_int_equal(get_counter(f, JOBQ__COUNT_REQUEUED), 0);
 }
 
 /* Rule O1: a rejected settlement counts as done only if the handler requested the done statement.
@@ -680,7 +680,7 @@ static void test_o1_refusals(void **state)
 static void test_n1_metrics_are_stored_once(void **state)
 {
     fixture *f = *state;
-    jobq_minute_stats *list;
+    jobq_metrics *list;
     size_t count;
 
     push_and_fetch(f, 3);
@@ -698,8 +698,8 @@ static void test_n1_metrics_are_stored_once(void **state)
     assert_int_equal(jobq__metrics_next_flush(f->scheduler->tally, f->scheduler->now_ms), 0);
     assert_ok(jobq_queue_metrics(f->queue, "default", 7, 5, &list, &count));
     assert_int_equal(count, 1);
-    assert_int_equal(list[0].counts[JOBQ_MINUTE_PUSHED], 3);
-    assert_int_equal(list[0].counts[JOBQ_MINUTE_DONE], 3);
+    assert_int_equal(list[0].counts[JOBQ_METRIC_PUSHED], 3);
+    assert_int_equal(list[0].counts[JOBQ_METRIC_DONE], 3);
     jobq_metrics_free(list);
 }
 

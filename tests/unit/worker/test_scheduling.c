@@ -196,14 +196,14 @@ static rescue_counts simulate_host_failure(fixture *f)
                        .queue_count = 1,
                        .want = 1000,
                        .want_rescued = 1000};
-    jobq__lost_entry lost = {0};
+    jobq__crash_entry lost = {0};
     jobq_batch got = {0};
     rescue_counts sum = {0};
 
     advance_clock(2 * LEASE_MS);
-    jobq__lost_entry_make(&lost, jobq__clock_wall_ms());
-    m.lost_head = jobq__slice(lost.head, sizeof(lost.head));
-    m.lost_tail = jobq__slice(lost.tail, lost.tail_n);
+    jobq__crash_entry_init(&lost, jobq__clock_wall_ms());
+    m.crash_entry_head = jobq__slice(lost.head, sizeof(lost.head));
+    m.crash_entry_tail = jobq__slice(lost.tail, lost.tail_n);
     assert_ok(jobq__store_maintain(f->queue->store, &m));
     assert_ok(jobq__store_renew(f->queue->store, &r));
     x.out = &got;

@@ -51,7 +51,7 @@ typedef struct jobq_record {
     /* Set only by find and list: */
     jobq_slice reserved_by; /* worker id */
     jobq_slice error;       /* last error record */
-    jobq_slice outcome;     /* the latest progress while reserved, then the result */
+    jobq_slice stored_result;     /* the latest progress while reserved, then the result */
     int64_t keep_until_ms;  /* when a done or dead job is purged, 0 = never */
     jobq_slice *history;    /* entries, oldest first */
     size_t history_count;
@@ -139,28 +139,28 @@ typedef struct jobq_pause {
 
 /* Reads or changes pauses and restart requests. The output describes the state after the change. */
 typedef struct {
-    int what;         /* JOBQ_CONTROL_* */
+    int action;         /* JOBQ_CONTROL_* */
     jobq_slice queue; /* PAUSE, RESUME: absent = the global pause, separate from per-queue ones */
     int64_t ttl_ms;   /* PAUSE: 0 = until resumed */
     jobq_batch *out;
     /* Output: */
     jobq_pause *pauses; /* unexpired pauses, allocated in the batch */
     int64_t generation; /* grows with every RESTART, 0 = never */
-    int64_t control;    /* see jobq_exchange */
+    int64_t control_version;    /* see jobq_exchange */
     int64_t now_ms;
 } jobq_control;
 
 /* ---- exchange -------------------------------------------------------------------------------- */
 
 enum {
-    JOBQ_OP_DONE,    /* delete the job, or retain it as done with `outcome` if keep_ms > 0 */
+    JOBQ_OP_DONE,    /* delete the job, or retain it as done with `stored_result` if keep_ms > 0 */
     JOBQ_OP_RETRY,   /* make the job available again after delay_ms, with the given counters */
     JOBQ_OP_REQUEUE, /* undo the reservation; position and counters (except deliveries) stay */
     /* Mark the job dead with the given reason and release its unique key. If keep_ms > 0, the job
      * can be retried for that long and is then purged by maintenance. */
     JOBQ_OP_DEAD,
     JOBQ_OP_FREE_KEY, /* release the unique key; the job stays reserved under the same token */
-    JOBQ_OP_PROGRESS  /* store `outcome` as progress; the job stays reserved */
+    JOBQ_OP_PROGRESS  /* store `stored_result` as progress; the job stays reserved */
 };
 
 typedef struct {
@@ -170,7 +170,7 @@ typedef struct {
     jobq_counters counters; /* RETRY, DEAD: the new values (deliveries is ignored) */
     jobq_slice error;       /* replaces the last error; absent = keep what is there */
     jobq_slice history;     /* appended, the last 10 are kept; absent = none */
-    jobq_slice outcome;     /* DONE with keep_ms, DEAD, PROGRESS: opaque result or progress */
+    jobq_slice stored_result;     /* DONE with keep_ms, DEAD, PROGRESS: opaque result or progress */
     /* An optional failure-hook job, inserted atomically with a successful settlement. It is skipped
      * if its id already exists. */
     const struct jobq_push *failure_hook;
@@ -203,8 +203,8 @@ typedef struct {
     bool running_stored;
     int64_t now_ms;      /* store clock */
     int64_t next_due_ms; /* store time at which maintenance is next due, 0 = unknown */
-    /* control version; changes with each pause, resume, restart and cancel request */
-    int64_t control;
+    /* changes with each pause, resume, restart and cancel request */
+    int64_t control_version;
     bool settled; /* after an error: whether the settlements were committed anyway */
     /* The queues are known to have no more ready jobs, which saves the caller a poll. */
     bool exhausted;
@@ -224,19 +224,19 @@ typedef struct {
     const jobq_lease_token *running;
     size_t running_count;
     /* Describes the worker. If `host` is absent, the stored description is kept. Each entry in
-     * `queues` and `names` (the handlers, as "name@version") ends with a newline. */
-    jobq_slice host, queues, names;
+     * `queues` and `handlers` (the handlers, as "name@version") ends with a newline. */
+    jobq_slice host, queues, handlers;
     int64_t pid, processes;
     /* Output: */
     int64_t now_ms;
-    int64_t held;    /* number of jobs reserved by this worker */
-    int64_t control; /* as in jobq_exchange */
+    int64_t reserved;    /* number of jobs reserved by this worker */
+    int64_t control_version; /* as in jobq_exchange */
 } jobq_renewal;
 
 typedef struct jobq_worker_record {
     struct jobq_worker_record *next;
-    jobq_slice id, host, queues, names;
-    int64_t pid, processes, started_at_ms, lease_expires_at_ms, lease_ms, running, held;
+    jobq_slice id, host, queues, handlers;
+    int64_t pid, processes, started_at_ms, lease_expires_at_ms, lease_ms, running, reserved;
 } jobq_worker_record;
 JOBQ_API jobq_worker_record *jobq_batch_add_worker(jobq_batch *batch);
 
@@ -255,7 +255,7 @@ typedef struct {
     int64_t timeout_ms;     /* -1 = no limit */
     int64_t poll_ms;        /* maximum polling interval if the store has no notifications */
     int wake_fd;            /* -1 = none; the driver polls it and does not read it */
-    const int64_t *control; /* last seen control version; a change ends the wait. NULL = ignore */
+    const int64_t *control_version; /* last seen control version; a change ends the wait. NULL = ignore */
     /* An optional job id. The wait also returns JOBQ_WAIT_JOBS when this job may have finished. If
      * queue_count is 0, other jobs do not end the wait, and `queues` points to this job's queue or
      * is NULL if that is unknown. */
@@ -266,10 +266,10 @@ typedef struct {
     size_t limit;      /* maximum number of jobs to process */
     int64_t stalls_per_crash;  /* this many consecutive stalls count as one crash */
     bool allow_rescue; /* rescue jobs of expired workers; false just after an outage */
-    /* Template of the history entry for a rescue that counts as a crash: `lost_head`, the length of
-     * the worker id as one byte, the id, `lost_tail`. If the head is absent, no entry is
+    /* Template of the history entry for a rescue that counts as a crash: `crash_entry_head`, the length of
+     * the worker id as one byte, the id, `crash_entry_tail`. If the head is absent, no entry is
      * written. */
-    jobq_slice lost_head, lost_tail;
+    jobq_slice crash_entry_head, crash_entry_tail;
     /* Output: */
     size_t handled;
     bool more; /* the limit was reached: call again soon */
@@ -318,7 +318,7 @@ typedef struct {
     jobq_slice queue;
     int64_t from_minute;
     jobq_batch *out;
-    jobq_metrics_record *minutes; /* output, allocated in the batch */
+    jobq_metrics_record *records; /* output, allocated in the batch */
     int64_t now_ms;
 } jobq_read_metrics_params;
 
@@ -332,7 +332,7 @@ enum { JOBQ_UPDATE_DEAD_RETRY = 0, JOBQ_UPDATE_DEAD_DELETE = 1 };
 
 /* Retries or deletes dead jobs, in one transaction if the store supports it. */
 typedef struct {
-    int what;     /* the action: one of the constants above */
+    int action;     /* JOBQ_UPDATE_DEAD_* */
     bool dry_run; /* compute the results without changing anything */
     const jobq_slice *ids;
     size_t count; /* at most max_batch */
@@ -502,7 +502,7 @@ typedef struct jobq_driver {
     int (*clear)(void *store, jobq_clear_params *c);
     int (*capacity)(void *store, jobq_capacity_params *l);
     /* Writes the metrics, which may be in any order, in one operation. */
-    int (*add_metrics)(void *store, const jobq_metrics_record *minutes, size_t n);
+    int (*add_metrics)(void *store, const jobq_metrics_record *records, size_t n);
     int (*read_metrics)(void *store, jobq_read_metrics_params *m);
     int (*audit)(void *store, jobq_audit *a);
     /* Reports problems as findings. Fails only if the store cannot be queried at all. */

@@ -54,7 +54,7 @@ static PyObject *make_worker(core_state *state, const jobq_workers *workers, siz
         !core_add_text(one, "host", jobq_workers_text(workers, i, JOBQ_WORKERS_HOST)) ||
         !core_add_text(one, "name", jobq_workers_text(workers, i, JOBQ_WORKERS_LABEL)) ||
         !core_add(one, "queues", make_texts(workers, i, jobq_workers_queue)) ||
-        !core_add(one, "handlers", make_texts(workers, i, jobq_workers_name)) ||
+        !core_add(one, "handlers", make_texts(workers, i, jobq_workers_handler)) ||
         !add_numbers(one, workers, i) || !core_add(one, "started_at", make_time(state, started)) ||
         !core_add(one, "lease_expires_at", make_time(state, alive)) ||
         !core_add(one, "lease", PyFloat_FromDouble((double)lease / 1000.0))) {

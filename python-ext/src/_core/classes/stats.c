@@ -9,7 +9,7 @@
 /* ---- per-minute metrics ---------------------------------------------------------------------- */
 
 /* Lists the non-empty histogram buckets as {"up_to": seconds or None, "count": n}. */
-static PyObject *make_runs(const jobq_minute_stats *minute)
+static PyObject *make_runs(const jobq_metrics *minute)
 {
     PyObject *runs = PyList_New(0);
     for (int i = 0; runs && i < JOBQ_RUN_BUCKETS; i++) {
@@ -30,12 +30,12 @@ static PyObject *make_runs(const jobq_minute_stats *minute)
     return runs;
 }
 
-static PyObject *make_minute(core_state *state, const jobq_minute_stats *minute)
+static PyObject *make_minute(core_state *state, const jobq_metrics *minute)
 {
     PyObject *one = PyDict_New();
     bool good = one && core_add(one, "at", core_time_from_ms(state, minute->at_ms));
-    for (int i = 0; good && i < JOBQ_MINUTE_FIELDS; i++) {
-        good = core_add(one, jobq_minute_field_name((jobq_minute_field)i),
+    for (int i = 0; good && i < JOBQ_METRICS; i++) {
+        good = core_add(one, jobq_metric_name((jobq_metric)i),
                         PyLong_FromLongLong(minute->counts[i]));
     }
     if (!good || !core_add(one, "runs", make_runs(minute))) {
@@ -46,7 +46,7 @@ static PyObject *make_minute(core_state *state, const jobq_minute_stats *minute)
 
 static PyObject *make_minutes(core_queue *self, const char *name, size_t n, int minutes)
 {
-    jobq_minute_stats *list = NULL;
+    jobq_metrics *list = NULL;
     size_t count = 0;
     int rc = 0;
     if (minutes > 0) {

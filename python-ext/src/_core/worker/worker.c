@@ -42,7 +42,7 @@ static void create_worker(core_worker *self, core_queue *queue, const jobq_conf 
         }
         return;
     }
-    jobq_worker_set_failed(self->worker, true);
+    jobq_worker_set_failure_hooks(self->worker, true);
     core_run_hooks(self);
 }
 
