@@ -1,0 +1,84 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Pages through the phases of an audit and collects the inconsistent jobs.
+ */
+#include <string.h>
+
+#include "driver/cursor.h"
+#include "driver/output.h"
+#include "driver/sql/sql.h"
+#include "util/error.h"
+
+/* A cursor has only three parts, so the first one is phase * PHASE_STEP + rank + 1. */
+enum { PHASE_STEP = 100 };
+
+static const jobq__sql_sort_key phase_start = {-1, -1, -1};
+
+int jobq__sql_read_audit(jobq__sql_rows *rows, jobq__sql_audit *audit)
+{
+    enum { RANK, TIME, SEQ, ID, IS_VALID, STATE_MASK, IS_OWNERLESS };
+    jobq_audit *params = audit->params;
+    int rc;
+
+    while ((rc = rows->next(rows)) > 0) {
+        const unsigned states = (unsigned)rows->integer(rows, STATE_MASK);
+        jobq_slice id = {0};
+
+        audit->remaining--;
+        audit->after = (jobq__sql_sort_key){rows->integer(rows, RANK), rows->integer(rows, TIME),
+                                            rows->integer(rows, SEQ)};
+        if (rows->integer(rows, IS_VALID)) {
+            for (int state = 0; state <= JOBQ__SQL_DEAD && audit->phase == 0; state++)
+                params->seen[state] += states >> state & 1;
+            continue;
+        }
+        if (!rows->copy(rows, ID, params->out, &id))
+            return jobq__error_nomem();
+        rc = jobq__orphan_add(params, &audit->next_orphan, id, audit->after.seq, states,
+                              rows->integer(rows, IS_OWNERLESS));
+        if (rc < 0)
+            break;
+    }
+    return rc;
+}
+
+static int read_cursor(jobq__sql_audit *audit, int phase_count)
+{
+    jobq__cursor cursor;
+    const int rc = jobq__cursor_read(audit->params->after, &cursor);
+
+    if (rc < 0 || !cursor.set)
+        return rc;
+    if (cursor.part[0] < 0 || cursor.part[0] / PHASE_STEP >= phase_count)
+        return jobq__error_invalid_cursor();
+    audit->phase = (int)(cursor.part[0] / PHASE_STEP);
+    audit->after =
+        (jobq__sql_sort_key){cursor.part[0] % PHASE_STEP - 1, cursor.part[1], cursor.part[2]};
+    return 0;
+}
+
+static int write_cursor(const jobq__sql_audit *audit)
+{
+    const int64_t parts[] = {(int64_t)audit->phase * PHASE_STEP + audit->after.rank + 1,
+                             audit->after.time, audit->after.seq};
+
+    return jobq__cursor_write(parts, audit->params->out, &audit->params->next);
+}
+
+int jobq__sql_audit_page(jobq_audit *params, int phase_count,
+                         int (*scan)(void *store, jobq__sql_audit *audit), void *store)
+{
+    jobq__sql_audit audit = {params, 0, phase_start, params->limit, &params->orphans};
+    int rc = read_cursor(&audit, phase_count);
+
+    params->orphans = NULL;
+    params->next = jobq__slice(NULL, 0);
+    memset(params->seen, 0, sizeof(params->seen));
+    for (; rc == 0 && audit.phase < phase_count; audit.phase++) {
+        rc = scan(store, &audit);
+        if (rc == 0 && audit.remaining == 0)
+            return write_cursor(&audit);
+        audit.after = phase_start;
+    }
+    return rc;
+}

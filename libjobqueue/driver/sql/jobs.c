@@ -1,0 +1,135 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Converts rows to job records, and pages through listings.
+ */
+#include "driver/cursor.h"
+#include "driver/sql/sql.h"
+#include "util/error.h"
+
+/* The columns of a job in a lookup or listing. */
+enum {
+    JOB_QUEUE,
+    JOB_STATE,
+    JOB_RANK,
+    JOB_AVAILABLE_AT,
+    JOB_ID,
+    JOB_NAME,
+    JOB_VERSION,
+    JOB_UNIQUE_KEY,
+    JOB_COUNTERS,
+    JOB_DIED_AT = JOB_COUNTERS + JOBQ__SQL_COUNTER_COLUMNS,
+    JOB_REASON,
+    JOB_RESCUED,
+    JOB_RESERVED_BY,
+    JOB_RESERVED_UNTIL,
+    JOB_CANCEL,
+    JOB_HEADER,
+    JOB_BODY,
+    JOB_ERROR,
+    JOB_HISTORY,
+    JOB_RESULT,
+    JOB_KEEP_UNTIL,
+    JOB_SORT_KEY
+};
+
+void jobq__sql_read_counters(const jobq__sql_rows *rows, int first_column, jobq_record *job)
+{
+    int64_t *const fields[JOBQ__SQL_COUNTER_COLUMNS] = {
+        &job->counters.deliveries, &job->counters.failures,         &job->counters.crashes,
+        &job->counters.releases,   &job->counters.stalls,           &job->counters.exceptions,
+        &job->counters.snoozes,    &job->counters.snoozed_since_ms, &job->fence,
+        &job->enqueued_at_ms,      &job->deadline_base_ms};
+
+    for (int i = 0; i < JOBQ__SQL_COUNTER_COLUMNS; i++)
+        *fields[i] = rows->integer(rows, first_column + i);
+}
+
+/* Appends the job in the current row to the batch. */
+static int add_job(const jobq__sql_rows *rows, jobq_batch *out)
+{
+    jobq_record *job = jobq_batch_add(out);
+
+    if (!job || !rows->copy(rows, JOB_QUEUE, out, &job->queue) ||
+        !rows->copy(rows, JOB_ID, out, &job->id) || !rows->copy(rows, JOB_NAME, out, &job->name) ||
+        !rows->copy(rows, JOB_UNIQUE_KEY, out, &job->unique) ||
+        !rows->copy(rows, JOB_RESERVED_BY, out, &job->reserved_by) ||
+        !rows->copy(rows, JOB_HEADER, out, &job->header) ||
+        !rows->copy(rows, JOB_BODY, out, &job->body) ||
+        !rows->copy(rows, JOB_ERROR, out, &job->error) ||
+        !rows->copy(rows, JOB_RESULT, out, &job->outcome))
+        return jobq__error_nomem();
+    job->state = (uint8_t)rows->integer(rows, JOB_STATE);
+    job->priority = (uint8_t)(JOBQ__TOP_PRIORITY - rows->integer(rows, JOB_RANK));
+    job->available_at_ms = rows->integer(rows, JOB_AVAILABLE_AT);
+    job->version = (int32_t)rows->integer(rows, JOB_VERSION);
+    jobq__sql_read_counters(rows, JOB_COUNTERS, job);
+    job->died_at_ms = rows->integer(rows, JOB_DIED_AT);
+    job->reason = (uint8_t)rows->integer(rows, JOB_REASON);
+    job->was_rescued = rows->integer(rows, JOB_RESCUED) != 0;
+    job->reserved_until_ms = rows->integer(rows, JOB_RESERVED_UNTIL);
+    job->cancel = (uint8_t)rows->integer(rows, JOB_CANCEL);
+    job->keep_until_ms = rows->integer(rows, JOB_KEEP_UNTIL);
+    return rows->history(rows, JOB_HISTORY, out, job);
+}
+
+int jobq__sql_read_job(jobq__sql_rows *rows, jobq_slice id, jobq_batch *out)
+{
+    const int rc = rows->next(rows);
+
+    if (rc == 0)
+        return jobq__error_job_not_found(id);
+    return rc < 0 ? rc : add_job(rows, out);
+}
+
+int jobq__sql_begin_page(jobq_list_params *list, jobq__sql_sort_key *after_out)
+{
+    const int64_t lowest = INT64_C(-4000000000000000000);
+    jobq__cursor cursor;
+    const int rc = jobq__cursor_read(list->after, &cursor);
+
+    list->next = list->last = jobq__slice(NULL, 0);
+    *after_out = cursor.set ? (jobq__sql_sort_key){cursor.part[0], cursor.part[1], cursor.part[2]}
+                            : (jobq__sql_sort_key){lowest, lowest, lowest};
+    return rc;
+}
+
+int jobq__sql_read_page(jobq__sql_rows *rows, jobq_list_params *list)
+{
+    int rc;
+
+    for (size_t count = 0; (rc = rows->next(rows)) > 0; count++) {
+        int64_t sort_key[3];
+
+        if (count == list->limit) {
+            list->next = list->last;
+            return 0;
+        }
+        for (int i = 0; i < 3; i++)
+            sort_key[i] = rows->integer(rows, JOB_SORT_KEY + i);
+        rc = add_job(rows, list->out);
+        rc = rc ? rc : jobq__cursor_set(sort_key, list);
+        if (rc < 0)
+            break;
+    }
+    return rc;
+}
+
+int jobq__sql_read_reserved_jobs(jobq__sql_rows *rows, jobq_batch *out)
+{
+    enum { ID, QUEUE, SEQ, FENCE, NONCE, CANCEL };
+    int rc;
+
+    while ((rc = rows->next(rows)) > 0) {
+        jobq_record *job = jobq_batch_add(out);
+
+        if (!job || !rows->copy(rows, ID, out, &job->id) ||
+            !rows->copy(rows, QUEUE, out, &job->queue))
+            return jobq__error_nomem();
+        job->state = JOBQ__SQL_RESERVED;
+        job->fence = rows->integer(rows, FENCE);
+        job->cancel = (uint8_t)rows->integer(rows, CANCEL);
+        job->token =
+            jobq__sql_token(rows->integer(rows, SEQ), job->fence, rows->integer(rows, NONCE));
+    }
+    return rc;
+}

@@ -1,0 +1,160 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Code shared by the SQLite, PostgreSQL and MySQL drivers. The drivers have different schemas and
+ * therefore different SQL, but their administrative queries return the same columns. A driver runs
+ * its own query, wraps the result in a jobq__sql_rows, and passes it to one of the readers below.
+ * Pushing, reserving and settling stay in each driver.
+ *
+ * Each reader lists the columns that it expects, in order. NULL is read as 0 or as an absent slice.
+ * Times are milliseconds since 1970 on the store's clock. Unless stated otherwise, a function
+ * returns 0, or sets the last error and returns its code. The driver frees the result.
+ */
+#ifndef JOBQ_DRIVER_SQL_H
+#define JOBQ_DRIVER_SQL_H
+
+#include "driver/common.h"
+
+/* The values of jobq_record.state. */
+enum { JOBQ__SQL_READY, JOBQ__SQL_DELAYED, JOBQ__SQL_RESERVED, JOBQ__SQL_DONE, JOBQ__SQL_DEAD };
+
+/* ---- lease tokens ---------------------------------------------------------------------------- */
+
+/* `seq` is the job's primary key. `nonce` is a random number chosen for each reservation. */
+static inline jobq_lease_token jobq__sql_token(int64_t seq, int64_t fence, int64_t nonce)
+{
+    return (jobq_lease_token){{(uint64_t)seq, (uint64_t)fence, (uint64_t)nonce}};
+}
+
+static inline int64_t jobq__sql_token_seq(jobq_lease_token token)
+{
+    return (int64_t)token.word[0];
+}
+
+static inline int64_t jobq__sql_token_nonce(jobq_lease_token token)
+{
+    return (int64_t)token.word[2];
+}
+
+/* ---- query results --------------------------------------------------------------------------- */
+
+/* A query result, positioned before its first row. A driver can make this the first member of a
+ * larger struct. Columns are numbered from 0. */
+typedef struct jobq__sql_rows jobq__sql_rows;
+struct jobq__sql_rows {
+    /* Advances to the next row. Returns 1, 0 after the last row, or an error. */
+    int (*next)(jobq__sql_rows *rows);
+    int64_t (*integer)(const jobq__sql_rows *rows, int column); /* also reads booleans */
+    /* Copies a string or blob into the batch. Returns false if out of memory. */
+    bool (*copy)(const jobq__sql_rows *rows, int column, jobq_batch *out, jobq_slice *to);
+    /* Sets job->history from a job's `history` column, whose format is up to the driver. */
+    int (*history)(const jobq__sql_rows *rows, int column, jobq_batch *out, jobq_record *job);
+};
+
+/* ---- jobs.c ---------------------------------------------------------------------------------- */
+
+/* Reads these columns of the current row, starting at `first_column`: deliveries, failures,
+ * crashes, releases, stalls, exceptions, snoozes, snoozed_since, fence, enqueued_at,
+ * deadline_base. */
+enum { JOBQ__SQL_COUNTER_COLUMNS = 11 };
+void jobq__sql_read_counters(const jobq__sql_rows *rows, int first_column, jobq_record *job);
+
+/* Reads the result of a lookup by id. Returns JOBQ_ENOTFOUND if it has no row.
+ *
+ * Columns: queue, state (JOBQ__SQL_READY, ...), rank (9 minus the priority), available_at, id,
+ * name, version, unique_key, the columns of jobq__sql_read_counters, died_at, reason, rescued,
+ * reserved_by, reserved_until, cancel, header, body, error, history, result, keep_until. */
+int jobq__sql_read_job(jobq__sql_rows *rows, jobq_slice id, jobq_batch *out);
+
+/* Listings and audits are paged by this key, in ascending order. Unused parts are 0. */
+typedef struct {
+    int64_t rank, time, seq;
+} jobq__sql_sort_key;
+
+/* Resets the output of a listing and decodes its cursor. The driver then selects up to
+ * list->limit + 1 jobs whose key is greater than *after_out; the extra job reveals a next page. The
+ * parts of the first page's key can be negated without overflow. */
+int jobq__sql_begin_page(jobq_list_params *list, jobq__sql_sort_key *after_out);
+/* Columns: those of jobq__sql_read_job, then the three parts of the sort key. */
+int jobq__sql_read_page(jobq__sql_rows *rows, jobq_list_params *list);
+
+/* Reads a worker's reservations. Columns: id, queue, seq, fence, nonce, cancel. */
+int jobq__sql_read_reserved_jobs(jobq__sql_rows *rows, jobq_batch *out);
+
+/* ---- stats.c --------------------------------------------------------------------------------- */
+
+/* Column: name. */
+int jobq__sql_read_queue_names(jobq__sql_rows *rows, jobq_batch *out);
+
+/* One row. Columns: now, ready, delayed, reserved, dead, oldest_ready_at, capacity. */
+int jobq__sql_read_counts(jobq__sql_rows *rows, jobq_counts *counts_out);
+
+/* Columns: id, host, queues, handlers, pid, processes, started_at, lease_expires_at, lease,
+ * running_count, reserved_count. */
+int jobq__sql_read_workers(jobq__sql_rows *rows, jobq_batch *out);
+
+/* One row per active pause, or one row with a NULL queue if there is none. The empty queue name
+ * means all queues. Columns: now, control_version, generation, queue, until. */
+int jobq__sql_read_control(jobq__sql_rows *rows, jobq_control *control);
+
+/* Metrics are stored as numbered slots per queue and minute (see driver/output.h). Returns the
+ * value of a slot, or 0 if the slot is not in use. */
+enum { JOBQ__SQL_METRIC_SLOTS = 16 + JOBQ_METRIC_BUCKETS };
+int64_t jobq__sql_metric_slot(const jobq_metrics_record *metrics, int slot);
+/* The rows must be sorted by minute. Columns: minute, slot, value. Does not set params->now_ms. */
+int jobq__sql_read_metrics(jobq__sql_rows *rows, jobq_read_metrics_params *params);
+
+/* ---- audit.c --------------------------------------------------------------------------------- */
+
+/* An audit has one phase per table. Phase 0 checks the jobs; later phases check the entries of the
+ * tables that index them. */
+typedef struct {
+    jobq_audit *params;
+    int phase;
+    jobq__sql_sort_key after; /* the last row checked; all parts are -1 at the start of a phase */
+    size_t remaining;         /* the number of rows that still fit into this page */
+    jobq_orphan_record **next_orphan;
+} jobq__sql_audit;
+
+/* Audits one page. `scan` must select up to audit->remaining rows of the current phase that follow
+ * audit->after, and pass them to jobq__sql_read_audit. */
+int jobq__sql_audit_page(jobq_audit *params, int phase_count,
+                         int (*scan)(void *store, jobq__sql_audit *audit), void *store);
+/* Columns: the three parts of the sort key, id (NULL for an entry without a job), is_valid,
+ * state_mask (1 << state for each state that the job is in), is_ownerless. */
+int jobq__sql_read_audit(jobq__sql_rows *rows, jobq__sql_audit *audit);
+
+/* ---- statement.c: SQL from and for the application ------------------------------------------- */
+
+static inline jobq_param jobq__sql_integer(int64_t value)
+{
+    return (jobq_param){.type = JOBQ_PARAM_INT, .integer = value};
+}
+
+/* An absent slice becomes NULL. */
+static inline jobq_param jobq__sql_string(jobq_slice value)
+{
+    return (jobq_param){.type = value.p ? JOBQ_PARAM_TEXT : JOBQ_PARAM_NULL, .bytes = value};
+}
+
+static inline jobq_param jobq__sql_blob(jobq_slice value)
+{
+    return (jobq_param){.type = value.p ? JOBQ_PARAM_BYTES : JOBQ_PARAM_NULL, .bytes = value};
+}
+
+/* Whether a guard's result lets the push proceed: it is not NULL, zero or empty. */
+bool jobq__sql_is_true(const jobq_param *value);
+
+/* The kinds of application statement, as named in error messages. */
+#define JOBQ__SQL_GUARD "guard"
+#define JOBQ__SQL_FENCED "fenced statement"
+
+/* JOBQ_EINVAL with the message "DRIVER: the KIND ...", which `format` completes. */
+JOBQ_PRINTF(3, 4)
+int jobq__sql_statement_error(const char *driver, const char *kind, const char *format, ...);
+/* JOBQ_EINVAL: the number of values differs from the number of placeholders. */
+int jobq__sql_parameter_count_error(const char *driver, const char *kind, size_t expected,
+                                    size_t given);
+/* JOBQ_EUNSUPPORTED: a push in the application's transaction has a guard. */
+int jobq__sql_tx_guard_error(const char *driver);
+
+#endif

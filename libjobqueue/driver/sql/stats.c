@@ -1,0 +1,114 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Converts rows to queue names, counts, worker records, pauses and metrics.
+ */
+#include "driver/output.h"
+#include "driver/sql/sql.h"
+#include "util/error.h"
+
+int jobq__sql_read_queue_names(jobq__sql_rows *rows, jobq_batch *out)
+{
+    int rc;
+
+    while ((rc = rows->next(rows)) > 0) {
+        jobq_record *record = jobq_batch_add(out);
+
+        if (!record || !rows->copy(rows, 0, out, &record->queue))
+            return jobq__error_nomem();
+    }
+    return rc;
+}
+
+int jobq__sql_read_counts(jobq__sql_rows *rows, jobq_counts *counts_out)
+{
+    enum { NOW, READY, DELAYED, RESERVED, DEAD, OLDEST_READY_AT, CAPACITY };
+    const int rc = rows->next(rows);
+
+    if (rc <= 0)
+        return rc;
+    *counts_out = (jobq_counts){.now_ms = rows->integer(rows, NOW),
+                                .ready = rows->integer(rows, READY),
+                                .delayed = rows->integer(rows, DELAYED),
+                                .reserved = rows->integer(rows, RESERVED),
+                                .dead = rows->integer(rows, DEAD),
+                                .oldest_ready_at_ms = rows->integer(rows, OLDEST_READY_AT),
+                                .capacity = rows->integer(rows, CAPACITY)};
+    return 0;
+}
+
+int jobq__sql_read_workers(jobq__sql_rows *rows, jobq_batch *out)
+{
+    enum { ID, HOST, QUEUES, HANDLERS, PID, PROCESSES, STARTED, EXPIRES, LEASE, RUNNING, RESERVED };
+    int rc;
+
+    while ((rc = rows->next(rows)) > 0) {
+        jobq_worker_record *worker = jobq_batch_add_worker(out);
+
+        if (!worker || !rows->copy(rows, ID, out, &worker->id) ||
+            !rows->copy(rows, HOST, out, &worker->host) ||
+            !rows->copy(rows, QUEUES, out, &worker->queues) ||
+            !rows->copy(rows, HANDLERS, out, &worker->names))
+            return jobq__error_nomem();
+        worker->pid = rows->integer(rows, PID);
+        worker->processes = rows->integer(rows, PROCESSES);
+        worker->started_at_ms = rows->integer(rows, STARTED);
+        worker->lease_expires_at_ms = rows->integer(rows, EXPIRES);
+        worker->lease_ms = rows->integer(rows, LEASE);
+        worker->running = rows->integer(rows, RUNNING);
+        worker->held = rows->integer(rows, RESERVED);
+    }
+    return rc;
+}
+
+int jobq__sql_read_control(jobq__sql_rows *rows, jobq_control *control)
+{
+    enum { NOW, CONTROL_VERSION, GENERATION, QUEUE, UNTIL };
+    jobq_pause *first = NULL, **link = &first;
+    int rc;
+
+    while ((rc = rows->next(rows)) > 0) {
+        jobq_pause *pause = jobq_batch_alloc(control->out, sizeof(*pause));
+
+        if (!pause || !rows->copy(rows, QUEUE, control->out, &pause->queue))
+            return jobq__error_nomem();
+        control->now_ms = rows->integer(rows, NOW);
+        control->control = rows->integer(rows, CONTROL_VERSION);
+        control->generation = rows->integer(rows, GENERATION);
+        if (!pause->queue.p)
+            continue;
+        if (pause->queue.n == 0)
+            pause->queue.p = NULL;
+        pause->until_ms = rows->integer(rows, UNTIL);
+        *link = pause;
+        link = &pause->next;
+    }
+    if (rc == 0)
+        control->pauses = first;
+    return rc;
+}
+
+int64_t jobq__sql_metric_slot(const jobq_metrics_record *metrics, int slot)
+{
+    if (slot >= JOBQ__METRIC_BUCKETS_OFFSET)
+        return metrics->run_ms[slot - JOBQ__METRIC_BUCKETS_OFFSET];
+    return slot < JOBQ_METRIC_COUNTERS ? metrics->counts[slot] : 0;
+}
+
+int jobq__sql_read_metrics(jobq__sql_rows *rows, jobq_read_metrics_params *params)
+{
+    enum { MINUTE, SLOT, VALUE };
+    jobq_metrics_record *last = NULL, **link = &params->minutes;
+    int rc;
+
+    params->minutes = NULL;
+    while ((rc = rows->next(rows)) > 0) {
+        const int64_t minute = rows->integer(rows, MINUTE);
+
+        if (!last || last->minute != minute)
+            last = jobq__metrics_record_add(params, &link, minute);
+        if (!last)
+            return jobq__error_code();
+        jobq__metrics_record_set(last, rows->integer(rows, SLOT), rows->integer(rows, VALUE));
+    }
+    return rc;
+}
