@@ -14,25 +14,25 @@ static const char schema_sql[] =
 #include "driver/mysql/sql/schema.sql.inc"
     ;
 static const char view_sql[] =
-#include "driver/mysql/sql/view.sql.inc"
+#include "driver/mysql/sql/views.sql.inc"
     ;
 static const char begin_sql[] =
-#include "driver/mysql/sql/begin.sql.inc"
+#include "driver/mysql/sql/routines/begin.sql.inc"
     ;
 static const char end_sql[] =
-#include "driver/mysql/sql/end.sql.inc"
+#include "driver/mysql/sql/routines/end.sql.inc"
     ;
 static const char push_sql[] =
-#include "driver/mysql/sql/push.sql.inc"
+#include "driver/mysql/sql/routines/store_job.sql.inc"
     ;
 static const char push_function_sql[] =
-#include "driver/mysql/sql/push_function.sql.inc"
+#include "driver/mysql/sql/routines/push_function.sql.inc"
     ;
 static const char push_procedure_sql[] =
-#include "driver/mysql/sql/push_procedure.sql.inc"
+#include "driver/mysql/sql/routines/push_procedure.sql.inc"
     ;
 static const char done_sql[] =
-#include "driver/mysql/sql/done.sql.inc"
+#include "driver/mysql/sql/routines/done.sql.inc"
     ;
 
 /* migrations[i] upgrades version i to i + 1. A migration that changes a routine or the view only

@@ -5,7 +5,7 @@
  */
 #include <string.h>
 
-#include "driver/mysql/statement.h"
+#include "driver/mysql/client/statement.h"
 #include "util/alloc.h"
 #include "util/buf.h"
 #include "util/error.h"

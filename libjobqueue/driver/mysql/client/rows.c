@@ -2,7 +2,7 @@
  *
  * Reads the results of prepared statements.
  */
-#include "driver/mysql/statement.h"
+#include "driver/mysql/client/statement.h"
 #include "util/alloc.h"
 #include "util/error.h"
 

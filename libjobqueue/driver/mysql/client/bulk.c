@@ -6,7 +6,7 @@
  *
  * https://mariadb.com/kb/en/com_stmt_bulk_execute/
  */
-#include "driver/mysql/statement.h"
+#include "driver/mysql/client/statement.h"
 #include "util/alloc.h"
 #include "util/error.h"
 
