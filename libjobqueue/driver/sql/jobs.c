@@ -56,7 +56,7 @@ static int add_job(const jobq__sql_rows *rows, jobq_batch *out)
         !rows->copy(rows, JOB_HEADER, out, &job->header) ||
         !rows->copy(rows, JOB_BODY, out, &job->body) ||
         !rows->copy(rows, JOB_ERROR, out, &job->error) ||
-        !rows->copy(rows, JOB_RESULT, out, &job->outcome))
+        !rows->copy(rows, JOB_RESULT, out, &job->stored_result))
         return jobq__error_nomem();
     job->state = (uint8_t)rows->integer(rows, JOB_STATE);
     job->priority = (uint8_t)(JOBQ__TOP_PRIORITY - rows->integer(rows, JOB_RANK));

@@ -47,7 +47,7 @@ int jobq__sql_read_workers(jobq__sql_rows *rows, jobq_batch *out)
         if (!worker || !rows->copy(rows, ID, out, &worker->id) ||
             !rows->copy(rows, HOST, out, &worker->host) ||
             !rows->copy(rows, QUEUES, out, &worker->queues) ||
-            !rows->copy(rows, HANDLERS, out, &worker->names))
+            !rows->copy(rows, HANDLERS, out, &worker->handlers))
             return jobq__error_nomem();
         worker->pid = rows->integer(rows, PID);
         worker->processes = rows->integer(rows, PROCESSES);
@@ -55,7 +55,7 @@ int jobq__sql_read_workers(jobq__sql_rows *rows, jobq_batch *out)
         worker->lease_expires_at_ms = rows->integer(rows, EXPIRES);
         worker->lease_ms = rows->integer(rows, LEASE);
         worker->running = rows->integer(rows, RUNNING);
-        worker->held = rows->integer(rows, RESERVED);
+        worker->reserved = rows->integer(rows, RESERVED);
     }
     return rc;
 }
@@ -72,7 +72,7 @@ int jobq__sql_read_control(jobq__sql_rows *rows, jobq_control *control)
         if (!pause || !rows->copy(rows, QUEUE, control->out, &pause->queue))
             return jobq__error_nomem();
         control->now_ms = rows->integer(rows, NOW);
-        control->control = rows->integer(rows, CONTROL_VERSION);
+        control->control_version = rows->integer(rows, CONTROL_VERSION);
         control->generation = rows->integer(rows, GENERATION);
         if (!pause->queue.p)
             continue;
@@ -97,10 +97,10 @@ int64_t jobq__sql_metric_slot(const jobq_metrics_record *metrics, int slot)
 int jobq__sql_read_metrics(jobq__sql_rows *rows, jobq_read_metrics_params *params)
 {
     enum { MINUTE, SLOT, VALUE };
-    jobq_metrics_record *last = NULL, **link = &params->minutes;
+    jobq_metrics_record *last = NULL, **link = &params->records;
     int rc;
 
-    params->minutes = NULL;
+    params->records = NULL;
     while ((rc = rows->next(rows)) > 0) {
         const int64_t minute = rows->integer(rows, MINUTE);
 
