@@ -20,18 +20,18 @@ const METHODS = [
 const WIDER = ['output' => ['mixed', 'string|resource|(callable(string): mixed)|null']];
 /* type in the table => [PHP type, static analysis type] */
 const KINDS = [
-    'text' => ['?string', '?string'],
-    'word' => ['?string', '?string'],
+    'string' => ['?string', '?string'],
+    'keyword' => ['?string', '?string'],
     'bytes' => ['?int', '?int'],
     'megabytes' => ['?int', '?int'],
-    'whole number' => ['?int', '?int'],
+    'integer' => ['?int', '?int'],
     'number' => ['int|float|null', 'int|float|null'],
     'seconds' => ['int|float|null', 'int|float|null'],
-    'true or false' => ['?bool', '?bool'],
+    'boolean' => ['?bool', '?bool'],
     'backoff' => ['int|float|array|string|null', 'int|float|non-empty-list<int|float>|string|null'],
     'names' => ['array|string|null', 'non-empty-list<string>|string|null'],
     'time' => ['?\DateTimeInterface', '?\DateTimeInterface'],
-    'moment' => ['\DateTimeInterface|int|float|string|null', '\DateTimeInterface|int|float|string|null'],
+    'deadline' => ['\DateTimeInterface|int|float|string|null', '\DateTimeInterface|int|float|string|null'],
 ];
 
 function fail(string $message): never
@@ -56,9 +56,9 @@ function options(string $file, string $part): array
         if (str_starts_with($meaning, 'Python:'))
             continue;
         [$type, $checked] = WIDER[$name] ?? [$type, $checked];
-        if ($kind === 'word' && preg_match('/^\w+(, \w+)*( or \w+)$/', $allowed)) {
+        if ($kind === 'keyword' && preg_match('/^\w+(, \w+)*( or \w+)$/', $allowed)) {
             $checked = "'" . implode("'|'", preg_split('/, | or /', $allowed)) . "'|null";
-        } elseif ($kind === 'whole number' && str_starts_with($allowed, 'auto')) {
+        } elseif ($kind === 'integer' && str_starts_with($allowed, 'auto')) {
             [$type, $checked] = ['int|string|null', "int|'auto'|null"];
         }
         $options[camel($name)] = [$type, $checked, str_replace('\|', '|', $meaning) . ($default === '' ? '' : " (default $default)")];

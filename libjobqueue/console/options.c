@@ -290,7 +290,7 @@ static void type_placeholder(const char *type, char *out, size_t size)
     static const struct {
         const char *type, *placeholder;
     } placeholders[] = {
-        {"true or false", ""}, {"whole number", "N"}, {"megabytes", "MB"}, {"names", "NAME,..."}};
+        {"boolean", ""}, {"integer", "N"}, {"megabytes", "MB"}, {"names", "NAME,..."}};
 
     for (size_t i = 0; i < sizeof(placeholders) / sizeof(placeholders[0]); i++)
         if (strcmp(type, placeholders[i].type) == 0) {

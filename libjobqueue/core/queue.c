@@ -21,8 +21,7 @@ const char *const jobq__counter_names[JOBQ__COUNTERS] = {JOBQ__COUNTER_LIST(ROW)
 static int init_queue(jobq_queue *queue, const char *dsn, const jobq_conf *conf)
 {
     if (conf && conf->scope != JOBQ_SCOPE_CONNECTION)
-        return jobq__error_set(JOBQ_EINVAL,
-                               "the options of a queue must be options of the connection");
+        return jobq__error_set(JOBQ_EINVAL, "the options of a queue must have connection scope");
     queue->conf =
         conf ? jobq__conf_copy(conf) : jobq_conf_new(JOBQ_SCOPE_CONNECTION, JOBQ_STYLE_SNAKE);
     if (!queue->conf)
@@ -39,7 +38,7 @@ int jobq_queue_new(const char *dsn, const jobq_conf *conf, jobq_queue **queue_ou
 
     jobq__error_clear();
     if (!queue_out)
-        return jobq__error_set(JOBQ_EINVAL, "there is no place for the queue: queue_out is NULL");
+        return jobq__error_set(JOBQ_EINVAL, "queue_out must not be NULL");
     queue = jobq__zalloc(sizeof(*queue));
     rc = queue ? init_queue(queue, dsn, conf) : jobq__error_nomem();
     if (rc < 0) {
@@ -57,7 +56,7 @@ int jobq_queue_clone(const jobq_queue *queue, jobq_queue **clone_out)
 
     jobq__error_clear();
     if (!queue || !clone_out)
-        return jobq__error_set(JOBQ_EINVAL, "a twin needs a queue and a place for itself");
+        return jobq__error_set(JOBQ_EINVAL, "queue and clone_out must not be NULL");
     copy = jobq__zalloc(sizeof(*copy));
     if (copy)
         copy->conf = jobq__conf_copy(queue->conf);
@@ -80,8 +79,7 @@ int jobq_queue_select(jobq_queue *queue, const char *connection)
 
     jobq__error_clear();
     if (!queue || !connection)
-        return jobq__error_set(JOBQ_EINVAL,
-                               "selecting a connection needs a queue and a name or DSN");
+        return jobq__error_set(JOBQ_EINVAL, "queue and connection must not be NULL");
     if (!queue->base_conf)
         return jobq__error_set(JOBQ_EINVAL,
                                "cannot select another connection: the application created its "
@@ -140,7 +138,8 @@ void jobq__queue_flush_due_metrics(jobq_queue *queue)
 /* Loops because each write is limited in size. */
 void jobq__queue_flush_metrics(jobq_queue *queue)
 {
-    while (jobq__metrics_next_flush(&queue->metrics, jobq__clock_mono_ms()) && flush_metrics(queue)) {
+    while (jobq__metrics_next_flush(&queue->metrics, jobq__clock_mono_ms()) &&
+           flush_metrics(queue)) {
     }
 }
 

@@ -20,7 +20,7 @@ enum { SCHEME_MAX = 48, PORT_MAX = 65535 };
 
 static int dsn_error(const char *scheme, const char *what)
 {
-    return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, NULL, 0, "the %s dsn %s", scheme, what);
+    return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, NULL, 0, "the %s DSN %s", scheme, what);
 }
 
 size_t jobq__dsn_scheme_length(const char *dsn)
@@ -192,7 +192,7 @@ static int read_option(const char *p, size_t n, const char *scheme, jobq__arena 
         return dsn_error(scheme, "has a malformed %XX in an option");
     for (size_t i = 0; i < options->count; i++)
         if (strcmp(options->items[i].name, name.p) == 0)
-            return dsn_error(scheme, "has an option twice");
+            return dsn_error(scheme, "has a duplicate option");
     if (options->count == JOBQ__DSN_MAX_OPTIONS)
         return dsn_error(scheme, "has more than 64 options");
     options->items[options->count++] = (jobq_driver_option){name.p, value.p};
@@ -250,7 +250,7 @@ int jobq__dsn_parse(const char *dsn, jobq__arena *arena, jobq_driver_config *con
 
     if (scheme_n == 0)
         return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, NULL, 0,
-                                      "the dsn has no scheme (allowed: sqlite:FILE, "
+                                      "the DSN has no scheme (allowed: sqlite:FILE, "
                                       "sqlite:///PATH, memory:, SCHEME://HOST/...)");
     memset(&parsed, 0, sizeof(parsed));
     split(dsn, scheme_n, &parts);
@@ -261,7 +261,7 @@ int jobq__dsn_parse(const char *dsn, jobq__arena *arena, jobq_driver_config *con
         return misplaced_at_error(parsed.scheme);
     rc = split_port(&parts, &parsed.port)
              ? decode_parts(&parts, parsed.scheme, arena, &parsed)
-             : dsn_error(parsed.scheme, "has a bad port (allowed: 1 to 65535)");
+             : dsn_error(parsed.scheme, "has an invalid port (allowed: 1 to 65535)");
     rc = rc ? rc : read_query(parts.query, &parsed, arena, option, payload);
     if (rc < 0 && parts.host && parts.query && strchr(parts.query, '@'))
         return misplaced_at_error(parsed.scheme);

@@ -145,7 +145,7 @@ static const scheme_alias *find_scheme(const char *name)
 static int conflict_error(const translation *t, const char *option)
 {
     return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, NULL, 0,
-                                  "the %s dsn has contradictory settings for \"%s\"; remove one",
+                                  "the %s DSN has contradictory settings for \"%s\"; remove one",
                                   t->config->scheme, option);
 }
 
@@ -204,7 +204,7 @@ static int apply_tls(translation *t)
         t->config->scheme = scheme->tls_scheme;
     else if (required)
         rc = jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, NULL, 0,
-                                    "the %s dsn cannot use TLS; use rediss://", scheme->scheme);
+                                    "the %s DSN cannot use TLS; use rediss://", scheme->scheme);
     if (t->tls & TLS_VERIFY)
         return rc ? rc : add_option(t, "verify", "true");
     t->config->verify = !(t->tls & TLS_NO_VERIFY);

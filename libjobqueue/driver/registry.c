@@ -57,9 +57,9 @@ enum { DRIVERS = sizeof(drivers) / sizeof(drivers[0]) };
 /* Why a driver was not built. Only builds that use configure record the reason. */
 enum { UNSPECIFIED, NOT_FOUND, DISABLED };
 static const char *const reasons[] = {
-    [UNSPECIFIED] = "it was switched off, or the build found no ",
-    [NOT_FOUND] = "configure found no ",
-    [DISABLED] = "it was switched off when configured (--without-...); it needs ",
+    [UNSPECIFIED] = "it was disabled, or the build did not find ",
+    [NOT_FOUND] = "configure did not find ",
+    [DISABLED] = "it was disabled with configure --without-...; it needs ",
 };
 
 #ifdef JOBQ_LEFT_OUT /* one bit per driver disabled with --without-NAME */
@@ -123,10 +123,10 @@ static int unknown_scheme_error(const char *scheme, size_t n)
     if (suggestion)
         return jobq__error_set_driver(
             JOBQ_ECONF, JOBQ__FATAL, NULL, 0,
-            "unknown store \"%s\" in the dsn, did you mean \"%s\"? (built in: %s)", name,
+            "unknown store \"%s\" in the DSN, did you mean \"%s\"? (built in: %s)", name,
             suggestion, built);
     return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, NULL, 0,
-                                  "unknown store \"%s\" in the dsn (built in: %s)", name, built);
+                                  "unknown store \"%s\" in the DSN (built in: %s)", name, built);
 }
 
 const jobq_driver *jobq__driver_find(const char *scheme, size_t n)
@@ -156,20 +156,21 @@ int jobq__driver_check(const jobq_driver *driver)
     const char *name = driver->name ? driver->name : "?";
 
     if (driver->abi != JOBQ_DRIVER_ABI)
-        return jobq__error_set(JOBQ_EUNSUPPORTED,
-                               "the %s driver has interface %u, this library has %d", name,
-                               (unsigned)driver->abi, JOBQ_DRIVER_ABI);
+        return jobq__error_set(JOBQ_EUNSUPPORTED, "the %s driver has ABI version %u, expected %d",
+                               name, (unsigned)driver->abi, JOBQ_DRIVER_ABI);
     if (driver->size < sizeof(jobq_driver))
         return jobq__error_set(JOBQ_EUNSUPPORTED,
-                               "the %s driver's table has %zu bytes, this library needs %zu", name,
+                               "the %s driver's operation table has %zu bytes, expected %zu", name,
                                driver->size, sizeof(jobq_driver));
     if (!driver->name || !driver->name[0] || !driver->schemes || !driver->schemes[0])
-        return jobq__error_set(JOBQ_EUNSUPPORTED, "a driver without a name or scheme");
+        return jobq__error_set(JOBQ_EUNSUPPORTED, "a driver must have a name and a scheme");
     if (!driver->options)
-        return jobq__error_set(JOBQ_EUNSUPPORTED, "the %s driver does not say its options", name);
+        return jobq__error_set(JOBQ_EUNSUPPORTED, "the %s driver does not declare its options",
+                               name);
     if (!has_functions(driver))
         return jobq__error_set(JOBQ_EUNSUPPORTED, "the %s driver lacks a required operation", name);
     if (driver->max_batch < 1 || driver->max_body < 1)
-        return jobq__error_set(JOBQ_EUNSUPPORTED, "the %s driver has a limit of zero", name);
+        return jobq__error_set(JOBQ_EUNSUPPORTED, "the %s driver's max_batch or max_body is 0",
+                               name);
     return 0;
 }

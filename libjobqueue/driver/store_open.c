@@ -40,7 +40,7 @@ static int resolve_connection_name(const char *name, const char **dsn_out)
     if (!value || !*value)
         return jobq__error_set_driver(
             JOBQ_ECONF, JOBQ__FATAL, NULL, 0,
-            "connection \"%s\" is not configured: set %s, or give a dsn such as sqlite:FILE", name,
+            "connection \"%s\" is not configured: set %s, or pass a DSN such as sqlite:FILE", name,
             variable);
     *dsn_out = value;
     return 0;
@@ -192,10 +192,10 @@ static int read_dsn(jobq__store *store, const char *dsn, jobq_conf *conf, jobq_c
 
 static int unsupported_option_error(const jobq_driver *driver, const char *name)
 {
-    return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, NULL, 0,
-                                  "the %s driver has no option \"%s\" (of its own it has: %s)",
-                                  driver->name, name,
-                                  driver->options[0] ? driver->options : "none");
+    return jobq__error_set_driver(
+        JOBQ_ECONF, JOBQ__FATAL, NULL, 0,
+        "the %s driver has no option \"%s\" (driver-specific options: %s)", driver->name, name,
+        driver->options[0] ? driver->options : "none");
 }
 
 /* Rejects options that the driver does not support, rather than ignoring them. */
@@ -238,8 +238,8 @@ static int read_conf(jobq__store *store, const jobq_conf *conf)
 static int file_dsn_error(const jobq_driver *driver, const char *what)
 {
     return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, NULL, 0,
-                                  "%s: %s: write %s:FILE or %s:///ABSOLUTE/FILE", driver->name,
-                                  what, driver->name, driver->name);
+                                  "%s: %s; use %s:FILE or %s:///ABSOLUTE/FILE", driver->name, what,
+                                  driver->name, driver->name);
 }
 
 /* Makes the path absolute, so that a later chdir does not select another file. */
@@ -253,19 +253,19 @@ static int resolve_file(jobq__store *store)
     if (!(driver->features & JOBQ_FEATURE_FILE))
         return 0;
     if (config->host.n || config->user.n)
-        return file_dsn_error(driver, "the dsn names a host");
+        return file_dsn_error(driver, "the DSN must not contain a host");
     if (config->path.n == 0)
-        return file_dsn_error(driver, "the dsn names no file");
+        return file_dsn_error(driver, "the DSN has no file name");
     if (strcmp(config->path.p, ":memory:") == 0 || strcmp(config->path.p, "/:memory:") == 0)
-        return file_dsn_error(driver,
-                              "a database in memory is not shared (the dsn memory: is meant "
-                              "for that)");
+        return file_dsn_error(
+            driver,
+            "in-memory databases are not supported (the DSN memory: selects an in-process store)");
     if (((const char *)config->path.p)[0] == '/') {
         store->file = config->path.p;
         return 0;
     }
     if (!getcwd(cwd, sizeof(cwd)))
-        return file_dsn_error(driver, "the current folder is gone");
+        return file_dsn_error(driver, "cannot determine the working directory");
     n = strlen(cwd);
     full = jobq__arena_alloc(&store->arena, n + config->path.n + 2);
     if (full) {
@@ -288,7 +288,7 @@ static int check_form(const jobq__store *store)
         (store->driver->features & JOBQ_FEATURE_FILE) || config->host.p)
         return 0;
     return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, NULL, 0,
-                                  "the %s dsn lacks \"//\": write %s://HOST/...", config->scheme,
+                                  "the %s DSN lacks \"//\"; use %s://HOST/...", config->scheme,
                                   config->scheme);
 }
 
@@ -352,7 +352,8 @@ int jobq__store_clone(const jobq__store *store, jobq_conf *conf, jobq__store **c
     int rc;
 
     if (!(store->driver->features & JOBQ_FEATURE_SHARED))
-        return jobq__error_set(JOBQ_EUNSUPPORTED, "the %s store is its handle's alone",
+        return jobq__error_set(JOBQ_EUNSUPPORTED,
+                               "the %s store cannot be shared between queue handles",
                                store->driver->name);
     rc = jobq__store_new(store->given, conf, &copy);
     rc = rc ? rc : copy_location(copy, store);

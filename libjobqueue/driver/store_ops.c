@@ -152,11 +152,14 @@ static int check_length(const char *what, jobq_slice s, size_t min, size_t max)
 static int check_features(const jobq_driver *driver, const jobq_push *item)
 {
     if (item->unique.p && !(driver->features & JOBQ_FEATURE_UNIQUE))
-        return jobq__error_set(JOBQ_EUNSUPPORTED, "the %s store has no unique keys", driver->name);
+        return jobq__error_set(JOBQ_EUNSUPPORTED, "the %s store does not support unique keys",
+                               driver->name);
     if (item->guard && !(driver->features & JOBQ_FEATURE_USER_STATEMENT))
-        return jobq__error_set(JOBQ_EUNSUPPORTED, "the %s store has no guards", driver->name);
+        return jobq__error_set(JOBQ_EUNSUPPORTED, "the %s store does not support guards",
+                               driver->name);
     if (item->priority && !(driver->features & JOBQ_FEATURE_PRIORITY))
-        return jobq__error_set(JOBQ_EUNSUPPORTED, "the %s store has no priorities", driver->name);
+        return jobq__error_set(JOBQ_EUNSUPPORTED, "the %s store does not support priorities",
+                               driver->name);
     return 0;
 }
 
@@ -183,7 +186,7 @@ static int check_push(const jobq_driver *driver, const jobq_push *item)
                                (int)item->version);
     if (item->body.n > driver->max_body || item->header.n > driver->max_body)
         return jobq__error_set(
-            JOBQ_ELIMIT, "the body has %zu byte%s, the %s driver takes at most %zu", item->body.n,
+            JOBQ_ELIMIT, "the body has %zu byte%s, the %s driver accepts at most %zu", item->body.n,
             jobq__plural((int64_t)item->body.n), driver->name, driver->max_body);
     return 0;
 }
@@ -422,12 +425,12 @@ int jobq__store_list(jobq__store *store, jobq_list_params *l)
     int rc = 0;
 
     if (l->limit < 1 || l->state > 4)
-        rc = jobq__error_set(JOBQ_EINVAL,
-                             "a list of limit %zu and state %d "
-                             "(allowed: limit 1 and above, state 0 to 4)",
-                             l->limit, l->state);
+        rc = jobq__error_set(
+            JOBQ_EINVAL,
+            "cannot list jobs with limit %zu and state %d (allowed: limit 1 and above, state 0 to 4)",
+            l->limit, l->state);
     else if (l->state != 4 && !l->queue.p)
-        rc = jobq__error_set(JOBQ_EINVAL, "a list of jobs that are not dead needs a queue");
+        rc = jobq__error_set(JOBQ_EINVAL, "a queue is required to list jobs that are not dead");
     rc = rc ? rc : ensure_ready(store);
     return rc ? rc : store->driver->list(store->handle, l);
 }
@@ -536,8 +539,8 @@ int jobq__store_audit(jobq__store *store, jobq_audit *a)
     int rc = check_queue(a->queue);
 
     if (rc == 0 && (a->limit < 1 || a->limit > AUDIT_MAX))
-        rc = jobq__error_set(JOBQ_EINVAL, "an audit of limit %zu (allowed: 1 to %d)", a->limit,
-                             AUDIT_MAX);
+        rc = jobq__error_set(JOBQ_EINVAL, "audit limit %zu is out of range (allowed: 1 to %d)",
+                             a->limit, AUDIT_MAX);
     rc = rc ? rc : ensure_ready(store);
     return rc ? rc : store->driver->audit(store->handle, a);
 }
@@ -551,10 +554,10 @@ int jobq__store_diagnose(jobq__store *store, jobq_diagnose_params *e)
 
 int jobq__store_execute_fenced(jobq__store *store, jobq_fenced_params *e)
 {
-    int rc = check_length("effect", e->statement.text, 1, STATEMENT_MAX);
+    int rc = check_length("execute_fenced", e->statement.text, 1, STATEMENT_MAX);
 
     if (rc == 0 && !(store->driver->features & JOBQ_FEATURE_USER_STATEMENT))
-        rc = jobq__error_set(JOBQ_EUNSUPPORTED, "the %s store carries out no statements",
+        rc = jobq__error_set(JOBQ_EUNSUPPORTED, "the %s store does not support fenced statements",
                              store->driver->name);
     rc = rc ? rc : ensure_ready(store);
     return rc ? rc : store->driver->execute_fenced(store->handle, e);
@@ -566,7 +569,7 @@ int jobq__store_tx_statement(jobq__store *store, jobq_tx_params *r)
 
     if (rc == 0 && !(store->driver->features & JOBQ_FEATURE_TX_STATEMENT))
         rc = jobq__error_set(JOBQ_EUNSUPPORTED,
-                             "the %s store has no statements for transactions of others",
+                             "the %s store does not support transaction statements",
                              store->driver->name);
     rc = rc ? rc : ensure_ready(store);
     return rc ? rc : store->driver->tx_statement(store->handle, r);

@@ -43,7 +43,8 @@ typedef enum {
     F_CONTEXT,
     F_COUNT
 } field;
-_Static_assert(F_COUNT < 16, "stores find the promises behind a map's head of one byte");
+_Static_assert(F_COUNT < 16,
+               "the fixed position of the retention flags requires a one-byte map header");
 
 /* ---- writing --------------------------------------------------------------------------------- */
 

@@ -36,7 +36,7 @@ static int open_bracket(jobq_reader *r, bracket_frame *stack, int *depth, size_t
         stack[*depth - 1].has_value = true;
     if (*depth == BRACKETS_MAX)
         return jobq__reader_fail(r, JOBQ_PROBLEM_TOO_DEEP, at,
-                                 "more than 64 lists and maps inside one another");
+                                 "more than 64 levels of nested lists and maps");
     stack[*depth] = (bracket_frame){.bracket = (uint32_t)(r->counts.n / sizeof(uint32_t)),
                                     .closer = r->p[at] == '{' ? '}' : ']'};
     ++*depth;
@@ -50,9 +50,9 @@ static int close_bracket(jobq_reader *r, const bracket_frame *stack, int *depth,
     uint32_t count;
 
     if (*depth == 0 || top->closer != r->p[at])
-        return jobq__json_malformed(r, at, "a closing bracket without its opening one");
+        return jobq__json_malformed(r, at, "unmatched closing bracket");
     if (top->commas > 0 && !top->has_value)
-        return jobq__json_malformed(r, at, "a value is missing behind a ','");
+        return jobq__json_malformed(r, at, "a value is missing after a ','");
     count = top->commas + top->has_value;
     memcpy(r->counts.p + top->bracket * sizeof(count), &count, sizeof(count));
     --*depth;

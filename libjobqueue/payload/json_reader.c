@@ -55,8 +55,7 @@ static int decode_string(jobq_reader *r, jobq__buf *buf, size_t from, size_t to)
             break;
         len = jobq__json_unescape(buf, escape, to - from);
         if (len == 0)
-            return jobq__json_malformed(r, from,
-                                        "an escape that is none, or half of a surrogate pair");
+            return jobq__json_malformed(r, from, "invalid escape sequence or unpaired surrogate");
         from += len;
     }
     return buf->failed ? jobq__reader_nomem(r) : 0;
@@ -71,12 +70,11 @@ static int read_string(jobq_reader *r, jobq__buf *buf, text_value *out)
 
     for (size_t i = from; i < to; i++) {
         if ((unsigned char)r->p[i] < 0x20)
-            return jobq__json_malformed(r, i,
-                                        "a control character in a string (write it as an escape)");
+            return jobq__json_malformed(r, i, "unescaped control character in a string");
         escapes |= r->p[i] == '\\';
     }
     if (!jobq__utf8_valid(r->p + from, to - from))
-        return jobq__json_malformed(r, from, "a string is not valid utf-8");
+        return jobq__json_malformed(r, from, "a string is not valid UTF-8");
     if (escapes) {
         rc = decode_string(r, buf, from, to);
         if (rc < 0)
@@ -113,13 +111,13 @@ static int parse_literal(jobq_reader *r, jobq_token *t)
         if (memcmp(r->p + r->at, words[i].word, have) != 0)
             continue;
         if (have < len)
-            return jobq__json_truncated(r, "a word is cut short");
+            return jobq__json_truncated(r, "incomplete literal");
         t->kind = words[i].kind;
         t->as.boolean = words[i].value;
         r->at += len;
         return 0;
     }
-    return jobq__json_malformed(r, r->at, "something that is no json value");
+    return jobq__json_malformed(r, r->at, "expected a JSON value");
 }
 
 static int parse_number(jobq_reader *r, jobq_token *t)
@@ -128,15 +126,15 @@ static int parse_number(jobq_reader *r, jobq_token *t)
     size_t at = r->at, len = jobq__json_number(r->p + at, r->n - at, &is_integer, &truncated);
 
     if (len == 0)
-        return truncated ? jobq__json_truncated(r, "a number is cut short")
-                         : jobq__json_malformed(r, at, "a number that is not json's");
+        return truncated ? jobq__json_truncated(r, "incomplete number")
+                         : jobq__json_malformed(r, at, "invalid number");
     if (is_integer && !jobq__json_integer(r->p + at, len, t))
         return jobq__json_malformed(
             r, at, "an integer outside -9223372036854775808 to 18446744073709551615");
     if (!is_integer) {
         t->kind = JOBQ_DOUBLE;
         if (!jobq__json_double(r->p + at, len, &t->as.number))
-            return jobq__json_malformed(r, at, "a number beyond what a double holds");
+            return jobq__json_malformed(r, at, "a number outside the range of a double");
     }
     r->at += len;
     return 0;
@@ -167,7 +165,7 @@ static int decode_time(jobq_reader *r, const text_value *text, jobq_token *t, si
     t->kind = JOBQ_TIME;
     if (!jobq__rfc3339_parse(text->p, text->n, &t->as.time.seconds, &t->as.time.nanoseconds))
         return jobq__json_malformed(
-            r, at, "\"$time\" needs an rfc 3339 time such as \"2026-11-30T10:00:00.123456Z\"");
+            r, at, "\"$time\" needs an RFC 3339 time such as \"2026-11-30T10:00:00.123456Z\"");
     return 0;
 }
 
@@ -194,7 +192,7 @@ static int parse_tagged_string(jobq_reader *r, jobq_token *t, int form)
 {
     text_value text = {0};
     size_t at;
-    int rc = expect(r, ':', "a ':' is missing behind an object's key");
+    int rc = expect(r, ':', "a ':' is missing after an object's key");
 
     if (rc < 0)
         return rc;
@@ -213,7 +211,7 @@ static int parse_tagged_string(jobq_reader *r, jobq_token *t, int form)
 /* Opens {"$map": [[k, v], ...]} after its key has been read. */
 static int parse_pairs(jobq_reader *r, jobq_token *t, size_t at)
 {
-    int rc = expect(r, ':', "a ':' is missing behind an object's key");
+    int rc = expect(r, ':', "a ':' is missing after an object's key");
 
     if (rc == 0)
         rc = expect(r, '[', "\"$map\" needs a list of [key, value] pairs");
@@ -282,7 +280,7 @@ static int parse_value(jobq_reader *r, jobq_token *t)
 /* Closes the previous pair, if any, and opens the next, which must have two elements. */
 static int begin_pair(jobq_reader *r, bool first)
 {
-    int rc = first ? 0 : expect(r, ']', "a \"$map\" pair has a key and a value");
+    int rc = first ? 0 : expect(r, ']', "a \"$map\" pair must have exactly a key and a value");
     size_t at;
 
     if (rc == 0 && !first)
@@ -292,7 +290,7 @@ static int begin_pair(jobq_reader *r, bool first)
     if (rc == 0)
         rc = expect(r, '[', "\"$map\" needs a list of [key, value] pairs");
     if (rc == 0 && next_count(r) != 2)
-        return jobq__json_malformed(r, at, "a \"$map\" pair has a key and a value");
+        return jobq__json_malformed(r, at, "a \"$map\" pair must have exactly a key and a value");
     return rc;
 }
 
@@ -328,7 +326,7 @@ static int parse_item(jobq_reader *r, jobq__frame *f, jobq_token *t)
     int rc = 0;
 
     if (f->kind == JOBQ__FRAME_MAP)
-        rc = expect(r, ':', "a ':' is missing behind an object's key");
+        rc = expect(r, ':', "a ':' is missing after an object's key");
     else if (f->kind == JOBQ__FRAME_PAIRS || f->begun)
         rc = expect(r, ',', "a ',' is missing between two values");
     return rc < 0 ? rc : parse_value(r, t);
@@ -339,7 +337,7 @@ static int leave_container(jobq_reader *r, const jobq__frame *f)
     int rc = 0;
 
     if (f->kind == JOBQ__FRAME_PAIRS && f->begun)
-        rc = expect(r, ']', "a \"$map\" pair has a key and a value");
+        rc = expect(r, ']', "a \"$map\" pair must have exactly a key and a value");
     if (rc == 0)
         rc = expect(r, f->kind == JOBQ__FRAME_MAP ? '}' : ']',
                     "a ',' or closing bracket is missing");
@@ -354,7 +352,8 @@ static int finish(jobq_reader *r)
 {
     skip_whitespace(r);
     if (r->at < r->n)
-        return jobq__reader_fail(r, JOBQ_PROBLEM_TRAILING, r->at, "text follows the value");
+        return jobq__reader_fail(r, JOBQ_PROBLEM_TRAILING, r->at,
+                                 "unexpected characters after the value");
     return 0;
 }
 

@@ -87,7 +87,7 @@ jobq_problem jobq_reader_problem(const jobq_reader *r)
 static int report_error(const jobq_reader *r)
 {
     static const char *const names[] = {
-        [JOBQ_PROBLEM_NONE] = "refused",      [JOBQ_PROBLEM_TRUNCATED] = "truncated",
+        [JOBQ_PROBLEM_NONE] = "invalid",      [JOBQ_PROBLEM_TRUNCATED] = "truncated",
         [JOBQ_PROBLEM_TRAILING] = "too long", [JOBQ_PROBLEM_MALFORMED] = "malformed",
         [JOBQ_PROBLEM_TOO_DEEP] = "too deep",
     };
@@ -132,9 +132,9 @@ int jobq__reader_enter(jobq_reader *r, int kind, uint64_t count, size_t at)
 
     if (r->depth == JOBQ_MAX_DEPTH)
         return jobq__reader_fail(r, JOBQ_PROBLEM_TOO_DEEP, at,
-                                 "more than 64 lists and maps inside one another");
+                                 "more than 64 levels of nested lists and maps");
     if (r->format == JOBQ_FORMAT_MSGPACK && r->pending + values > r->n - r->at)
-        return truncated(r, at, "a list or map promises more values than there are bytes");
+        return truncated(r, at, "a list or map declares more values than there are bytes left");
     r->pending += values;
     f = &r->frames[r->depth++];
     f->left = values;
@@ -166,8 +166,7 @@ int jobq__reader_key(jobq_reader *r, jobq_token *key, int base, size_t offset, s
     if (rc < 0)
         return jobq__reader_nomem(r);
     if (rc > 0)
-        return malformed(r, at,
-                         "a map has two equal keys (an integer equals the string of its digits)");
+        return malformed(r, at, "a map has a duplicate key (1 and \"1\" count as the same key)");
     key->key = true;
     return 0;
 }
@@ -249,12 +248,12 @@ static void put_float(jobq_token *t, uint64_t bits, size_t width)
 static int parse_string(jobq_reader *r, jobq_token *t, jobq_kind kind, uint64_t n, size_t at)
 {
     if (n > r->n - r->at)
-        return truncated(r, at, "a string or bytes go on past the end");
+        return truncated(r, at, "a string or binary value extends past the end of the input");
     t->kind = kind;
     t->as.text.p = r->p + r->at;
     t->as.text.n = (size_t)n;
     if (kind == JOBQ_STR && !jobq__utf8_valid(t->as.text.p, t->as.text.n))
-        return malformed(r, at, "a string is not valid utf-8");
+        return malformed(r, at, "a string is not valid UTF-8");
     r->at += (size_t)n;
     return 0;
 }
@@ -266,11 +265,11 @@ static int parse_ext(jobq_reader *r, jobq_token *t, uint64_t n, size_t at)
     uint64_t word;
 
     if (n >= r->n - r->at)
-        return truncated(r, at, "an extension goes on past the end");
+        return truncated(r, at, "an extension extends past the end of the input");
     if ((signed char)p[-1] != -1)
-        return malformed(r, at, "an extension of a type that is not the timestamp (-1)");
+        return malformed(r, at, "unsupported extension type (only the timestamp, -1, is allowed)");
     if (n != 4 && n != 8 && n != 12)
-        return malformed(r, at, "a timestamp has neither 4, 8 nor 12 bytes");
+        return malformed(r, at, "a timestamp must have 4, 8 or 12 bytes");
     word = big_endian(p, n == 12 ? 4 : (size_t)n);
     t->kind = JOBQ_TIME;
     t->as.time.nanoseconds = n == 4 ? 0 : n == 8 ? (uint32_t)(word >> 34) : (uint32_t)word;
@@ -299,7 +298,7 @@ static int parse_typed(jobq_reader *r, jobq_token *t, unsigned head, size_t at)
     if (op == OP_FIXEXT)
         return parse_ext(r, t, width, at);
     if (width > r->n - r->at)
-        return truncated(r, at, "a number or length goes on past the end");
+        return truncated(r, at, "a number or length extends past the end of the input");
     number = big_endian(r->p + r->at, width);
     r->at += width;
     switch (op) {
@@ -330,7 +329,7 @@ static int parse_typed(jobq_reader *r, jobq_token *t, unsigned head, size_t at)
     case OP_MAP:
         return parse_container(r, t, JOBQ_MAP, number);
     default:
-        return malformed(r, at, "the byte c1 stands for nothing");
+        return malformed(r, at, "reserved type byte 0xc1");
     }
 }
 
@@ -387,9 +386,9 @@ static int next_msgpack(jobq_reader *r, jobq_token *token)
         jobq__reader_leave(r);
     at = r->at;
     if (r->begun && r->depth == 0)
-        return at == r->n
-                   ? 0
-                   : jobq__reader_fail(r, JOBQ_PROBLEM_TRAILING, at, "bytes follow the value");
+        return at == r->n ? 0
+                          : jobq__reader_fail(r, JOBQ_PROBLEM_TRAILING, at,
+                                              "unexpected bytes after the value");
     rc = parse_value(r, &t);
     if (rc >= 0)
         rc = accept_value(r, &t, rc, at);

@@ -113,7 +113,7 @@ static int begin_value(jobq_writer *w, int allowed_as)
     close_completed(w);
     if (w->depth == 0) {
         if (w->begun)
-            return fail_payload(w, "a second value after the first was complete");
+            return fail_payload(w, "cannot write a second top-level value");
         w->begun = true;
         return 0;
     }
@@ -174,7 +174,7 @@ int jobq_writer_str(jobq_writer *w, const char *p, size_t n)
     if (too_long(w, n))
         return fail_size(w);
     if (!jobq__utf8_valid(p, n))
-        return fail_payload(w, "a string is not valid utf-8");
+        return fail_payload(w, "a string is not valid UTF-8");
     msgpack_pack_str(&w->packer, n);
     if (n)
         msgpack_pack_str_body(&w->packer, p, n);
@@ -204,7 +204,7 @@ static int begin_container(jobq_writer *w, size_t n, bool map)
     if (too_long(w, n))
         return fail_size(w);
     if (w->depth == JOBQ_MAX_DEPTH)
-        return fail_payload(w, "more than 64 lists and maps inside one another");
+        return fail_payload(w, "more than 64 levels of nested lists and maps");
     w->open[w->depth].left = map ? (uint64_t)n * 2 : n;
     w->open[w->depth].map = map;
     w->depth++;

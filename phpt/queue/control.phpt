@@ -81,7 +81,7 @@ paused paused paused
 paused paused paused
 open open open
 run out: open open open
-ValueError: queue must be 1 to 128 bytes of UTF-8 without commas, control characters, leading or trailing blanks, got 3 bytes "a,b"
+ValueError: queue must be 1 to 128 bytes of UTF-8 without commas, control characters, or leading or trailing spaces, got 3 bytes "a,b"
 ValueError: ttl must be a number of seconds, 0 or more
 ValueError: ttl must be a number of seconds, 0 or more
 ValueError: ttl must be 0 (until resumed) to 315619200 seconds, got 1000000000000000 ms

@@ -41,13 +41,13 @@ $holder = $queue->push('u', null, queue: 'two', unique: 'key');
 try {
     $queue->retry($ids[4]);
 } catch (JobQueue\DuplicateJob $e) {
-    var_dump($e->id === $holder, $e->getMessage() === "job \"$ids[4]\" skipped: its unique key is held by job \"$holder\"");
+    var_dump($e->id === $holder, $e->getMessage() === "job \"$ids[4]\" skipped: its unique key is in use by job \"$holder\"");
 }
 try {
     $queue->retry([$ids[4], 'unknown']);
 } catch (JobQueue\NotFound $e) {
     var_dump($e->ids === [$ids[4], 'unknown'], $e->getMessage()
-        === "no dead job has the id \"unknown\"; job \"$ids[4]\" skipped: its unique key is held by job \"$holder\"");
+        === "no dead job has the id \"unknown\"; job \"$ids[4]\" skipped: its unique key is in use by job \"$holder\"");
 }
 echo refused_as(fn () => $queue->retry(all: true)), "\n";
 var_dump($queue->forget(all: true), count($queue->jobs('two', State::Ready)));
@@ -60,7 +60,7 @@ wait_until(function () use ($queue, $over) {
         $queue->retry($over, dryRun: true);
         return false;
     } catch (JobQueue\NotFound $e) {
-        return $e->ids === [$over] && preg_match('/retention .* is over|no dead job/', $e->getMessage());
+        return $e->ids === [$over] && preg_match('/retention .* has expired|no dead job/', $e->getMessage());
     }
 }, 'the end of its retention');
 // pages by cursor, on this handle and on another
@@ -85,11 +85,11 @@ echo refused_as(fn () => $queue->dead(reason: 'whatever')), "\n";
 --EXPECT--
 u c b a a | b a a | a a | u c | 
 3 2
-ValueError: give ids, a filter (queue, name, reason or age), or the option "all"
+ValueError: specify ids, a filter (queue, name, reason or age), or the option "all"
 ValueError: ids: the list is empty; omit it to select by a filter
 ValueError: ids: the list is empty; omit it to select by a filter
 ValueError: ids: the list is empty; omit it to select by a filter
-ValueError: give either ids or a filter, not both
+ValueError: specify either ids or a filter, not both
 int(2)
 int(0)
 int(2)

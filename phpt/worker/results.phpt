@@ -33,7 +33,7 @@ foreach (['report', 'untracked'] as $name) {
     try {
         $queue->wait($ids[$name], 0.25);
     } catch (WaitTimeout $e) {
-        var_dump($e->id === $ids[$name] && str_ends_with($e->getMessage(), ' had not ended after 0.25 s'));
+        var_dump($e->id === $ids[$name] && str_ends_with($e->getMessage(), ' did not finish within 0.25 s'));
     }
 }
 var_dump(work($worker));

@@ -329,7 +329,7 @@ def test_a_result_that_the_server_does_not_take(folder: Path) -> None:
         assert job is not None
         job.done("r" * (17 << 20))
         assert queue.stats("default").reserved == 0
-        with pytest.raises(PayloadError, match="the store refused the result's value"):
+        with pytest.raises(PayloadError, match="the store rejected the result"):
             queue.wait(id, 5)
 
 
@@ -425,7 +425,7 @@ async def test_await(queue: Queue) -> None:
     with pytest.raises(NotFound):
         await queue.await_("nobody", 1)
     waiting = await queue.apush("b", track=True)
-    with pytest.raises(WaitTimeout, match="had not ended after 0.1 s"):  # as asked
+    with pytest.raises(WaitTimeout, match="did not finish within 0.1 s"):  # as asked
         await queue.await_(waiting, 0.1)
 
 
@@ -678,7 +678,7 @@ def test_dead_jobs_are_kept_for_a_time(queue: Queue) -> None:
         return info is None or (info.kept_until or info.enqueued_at) < datetime.now(timezone.utc)
 
     wait_for(over, "the end of its retention")
-    with pytest.raises(NotFound, match="retention .* is over|no dead job") as caught:
+    with pytest.raises(NotFound, match="retention .* has expired|no dead job") as caught:
         queue.retry(id)
     assert caught.value.ids == [id] and queue.stats("default").ready == 0
 

@@ -52,7 +52,7 @@ def test_numbers_follow_no_locale(folder: Path) -> None:
         "retrying in 1.5 s: ",
         "JobTimeout: the job is over its time limit of 0.25 s",
         "\nthe job is over its time limit of 0.25 s\n",
-        "had not ended after 0.25 s",
+        "did not finish within 0.25 s",
         "round trips 0.",
     ):
         assert said in ended.stdout, ended.stdout

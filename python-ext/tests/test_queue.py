@@ -410,11 +410,11 @@ def test_dead_jobs_whose_key_is_held(queue: Queue) -> None:
     assert job is not None
     job.fail("no")
     holder = queue.push("a", unique="key")
-    with pytest.raises(DuplicateJob, match="its unique key is held by job") as caught:
+    with pytest.raises(DuplicateJob, match="its unique key is in use by job") as caught:
         queue.retry(dead)
     assert caught.value.id == holder and caught.value.error_code == "duplicate"
     others = bury(queue, 2, "b", "other")
-    with pytest.raises(NotFound, match='no dead job has the id "x".*held by job') as missed:
+    with pytest.raises(NotFound, match='no dead job has the id "x".*in use by job') as missed:
         queue.retry([dead, others[0], "x", others[1]])
     assert missed.value.ids == [dead, "x"] and queue.stats("other").ready == 2
 

@@ -48,7 +48,7 @@ expect 'monitor --json shows it' 0 out '"paused":true'
 run monitor mail:5
 expect 'monitor shows it' 0 out '; paused'
 run doctor
-expect 'doctor names a paused queue' 0 out 'note     paused' out 'queue "mail" is paused, 1 job waits in it' out 'jobqueue resume'
+expect 'doctor names a paused queue' 0 out 'note     paused' out 'queue "mail" is paused with 1 waiting job' out 'jobqueue resume'
 run pause --all
 expect 'pause --all' 0 is 'all queues: paused'
 run resume mail
@@ -178,7 +178,7 @@ run push u --id=u1 --unique=key --tries=1
 work false
 run push u --id=u2 --unique=key --delay=60
 run retry u1
-expect 'retry: a held key is named with its holder (rule B6)' 1 is '0 retried, 1 skipped (unique key held)' err 'job "u1" skipped: its unique key is held by job "u2"'
+expect 'retry: a held key is named with its holder (rule B6)' 1 is '0 retried, 1 skipped (unique key held)' err 'job "u1" skipped: its unique key is in use by job "u2"'
 run retry all
 expect 'retry all is retry --all' 1 is '0 retried, 1 skipped (unique key held, or retention over)'
 

@@ -85,7 +85,7 @@ guards_of() { # guards_of DRIVER QUEUE TRUE-OF-3 NONSENSE: a statement that find
     run push a --queue="$q" --guard="$guard" --guard-param=3
     expect "$driver: a guard that is true (rule B7)" 0 err ''
     run push a --queue="$q" --guard="$guard" --guard-param=1
-    expect "$driver: a guard that is not (rule B7)" 1 is '' err 'guard of job' err 'was not true'
+    expect "$driver: a guard that is not (rule B7)" 1 is '' err 'guard of job' err 'was false'
     run push a --queue="$q" --guard="$nonsense"
     expect "$driver: a guard that cannot be asked" 2 is '' err 'guard'
     printf '{"name":"a","queue":"%s","guard":["%s",[%s]]}\n' "$q" "$guard" 3 "$q" "$guard" 1 >lines
@@ -103,7 +103,7 @@ results_of() {
     local driver=$1 q=$2 waiter
     run push a '{"n":1}' --queue="$q" --track --id="t$q"
     run wait "t$q" --timeout=0.1
-    expect "$driver: wait: not in time (rule N7)" 1 is '' err "job \"t$q\" had not ended after 0.1 s"
+    expect "$driver: wait: not in time (rule N7)" 1 is '' err "job \"t$q\" did not finish within 0.1 s"
     timeout 60 "$bin" wait "t$q" --timeout=50 >waited 2>waited.err &
     waiter=$!
     work ./ok --queue="$q"
@@ -148,7 +148,7 @@ audit_of() {
     for _ in 1 2 3; do
         run doctor --audit
         code=$((code == 3 ? 0 : code)) # a server that syncs nothing is a problem of its own
-        expect "$driver: doctor --audit while traffic flows (rule N5)" 0 out "queue \"$q\": " out 'each in one state' nout 'problem  audit'
+        expect "$driver: doctor --audit while traffic flows (rule N5)" 0 out "queue \"$q\": " out 'all consistent' nout 'problem  audit'
     done
     wait $pusher
     wait

@@ -208,7 +208,7 @@ chmod 0644 "${JOBQUEUE_DSN#sqlite:}"
 run doctor
 expect 'doctor: a file that others may read is a note (rule P2)' 0 out 'note     mode' out 'chmod 0600' out '0644'
 run doctor --dsn="$JOBQUEUE_DSN?read_timeout=20"
-expect 'doctor: a call that may outlast the lease is a note' 0 out 'note     lease' out 'lower read_timeout'
+expect 'doctor: a call that may outlast the lease is a note' 0 out 'note     lease' out 'decrease read_timeout'
 run doctor --dsn="sqlite:$folder/no/such/x.db"
 expect 'doctor: a store that cannot be used has its own exit code (rule J1)' 2 out 'problem  connection' err 'error: '
 run doctor --dsn="sqlite:$folder/no/such/x.db" --json

@@ -66,7 +66,7 @@ usage 'the source of another front end' 'no option --app here: it belongs to pyt
 usage 'two connections' 'not both' work redis --dsn=memory: --exec=true
 usage 'json and output' 'only one of' work --exec=true --json --output=quiet
 usage 'ids and a filter' 'not both' retry a --queue=b
-usage 'neither ids nor a filter' 'give ids, a filter' forget
+usage 'neither ids nor a filter' 'specify ids, a filter' forget
 
 run push a --json --delay=1.5 --tries 5 -- '{"x":1}'
 expect 'both forms of options, and -- ends them' 0 out '"stored":true'

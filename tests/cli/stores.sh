@@ -59,9 +59,9 @@ any        | sqlite:x.db?read_timeout=soon                                | 2 | 
 any        | sqlite:x.db?raed_timeout=1                                   | 2 | read_timeout
 any        | sqlite:x.db?processes=1                                      | 2 | processes
 any        | sqlite:x.db?prefix=a                                         | 2 | no option "prefix"
-any        | sqlite:                                                      | 2 | names no file
+any        | sqlite:                                                      | 2 | has no file name
 any        | sqlite::memory:                                              | 2 | memory:
-any        | sqlite://u:$secret@h/x.db                                    | 2 | names a host
+any        | sqlite://u:$secret@h/x.db                                    | 2 | must not contain a host
 any        | sqlite:no/such/folder/x.db                                   | 2 | does not exist
 any        | sqlite:$folder/folder.db                                     | 2 | folder.db
 any        | sqlite:$folder/text.db                                       | 2 | not an sqlite database
@@ -263,7 +263,7 @@ control_of() {
     work false --queue="$q-u"
     run push u --queue="$q-u" --unique=k --id="held$q" --delay=3600
     run retry "dies$q"
-    expect "$driver: retry names who holds the key (rule B6)" 1 err "held by job \"held$q\""
+    expect "$driver: retry names who holds the key (rule B6)" 1 err "in use by job \"held$q\""
     run prune --queue="$q" --older-than=3600
     expect "$driver: prune: none is that old" 1 is '0 pruned'
     run prune --queue="$q" --older-than=0 --reason=cancelled

@@ -2762,8 +2762,8 @@ static void test_n5_missing_index(void **state)
     assert_ok(jobq_queue_new(dsn, NULL, &queue));
     assert_true(jobq_queue_doctor(queue, collect, found) > 0);
     assert_non_null(strstr(found, "index: the index jobqueue_job_state of jobqueue_job"));
-    assert_non_null(strstr(found, ": this could not be looked at: "));
-    assert_null(strstr(found, "no job waits longer"));
+    assert_non_null(strstr(found, ": check skipped: "));
+    assert_null(strstr(found, "no job has waited"));
     jobq_queue_free(queue);
     run_sql(client,
             "ALTER TABLE jobqueue_job ADD KEY jobqueue_job_state(state_or_worker, queue, ranking, "

@@ -1697,7 +1697,7 @@ static void test_n5_read_only(void **state)
     assert_contains(advice_on("cannot be written"), "mount its file system for writing");
     assert_ok(jobq_queue_new(text, NULL, &queue));
     assert_true(jobq_queue_doctor(queue, collect, found) < 0);
-    assert_contains(found, "is read-only (opening) -> let this user write the file and its folder");
+    assert_contains(found, "is read-only (opening) -> make the file and its directory writable");
     jobq_queue_free(queue);
     assert_int_equal(mount("tmpfs", directory, "tmpfs", MS_REMOUNT, NULL), 0);
     assert_string_equal(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "");

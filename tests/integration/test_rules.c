@@ -340,8 +340,8 @@ static void test_f3_unknown_is_postponed(void **state)
                     10000, 30000);
     assert_int_equal(number_of(p, id, JOBQ_INFO_SNOOZED), 1);
     assert_ok(jobq_queue_doctor(p->queue, capture_finding, found)); /* rule N5 */
-    assert_string_equal(found, "queue \"default\" has 3 jobs that nobody alive has a handler for, "
-                               "the first one is \"nobody\" version 1");
+    assert_string_equal(found, "queue \"default\" has 3 jobs for which no live worker has a handler; "
+                               "the first is \"nobody\" version 1");
     output = pool_output(p);
     line = strstr(output, "error: no handler here for \"nobody\" version 1");
     assert_non_null(line);

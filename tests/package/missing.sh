@@ -138,7 +138,7 @@ switched_off() {
     "$root/configure" --without-sqlite --without-redis --without-pgsql --without-mysql CFLAGS=-O0 && make -s -j"$(nproc)" libjobqueue.la jobqueue || return
     for dsn in sqlite:x.db redis://h postgresql://h/d mysql://h/d; do
         ./jobqueue ping --dsn="$dsn" 2>&1 | tee "$folder/out"
-        grep -q 'is not part of this build: it was switched off when configured' "$folder/out" || return
+        grep -q 'is not part of this build: it was disabled with configure' "$folder/out" || return
     done
 }
 

@@ -242,7 +242,7 @@ static bool is_text_option(const char *name)
 
     for (size_t i = 0; jobq_conf_describe(i, &known, &type, NULL, NULL, NULL, NULL); i++)
         if (strcmp(known, name) == 0)
-            return strcmp(type, "text") == 0;
+            return strcmp(type, "string") == 0;
     return false;
 }
 

@@ -55,21 +55,21 @@ static bool is_single_state(unsigned states)
 static void report_inconsistency(audit *a, const jobq_orphan_record *entry)
 {
     const jobq_slice queue = jobq__failure_hook_source_queue(entry->queue);
-    const char *kind = jobq__queue_is_internal(entry->queue) ? "the failed hook" : "job";
+    const char *kind = jobq__queue_is_internal(entry->queue) ? "failure hook" : "job";
     char states[STATES_TEXT], what[STATES_TEXT + 64], text[600];
-    const char *advice = "keep the store as it is and report it with its version and what was done";
+    const char *advice =
+        "leave the store unchanged and report a bug, with the library version and recent operations";
 
     if (entry->ownerless) {
-        snprintf(what, sizeof(what), "is reserved by no worker that is known");
-        advice = "a worker's maintenance takes it back within a minute: start one, and look "
-                 "again";
+        snprintf(what, sizeof(what), "is reserved by an unknown worker");
+        advice = "start a worker, which rescues the job within a minute, then run the audit again";
     } else if (!entry->states) {
-        snprintf(what, sizeof(what), "stands in no state");
+        snprintf(what, sizeof(what), "is not in any state");
     } else if (is_single_state(entry->states)) {
-        snprintf(what, sizeof(what), "stands as %s once too often: no job belongs there",
+        snprintf(what, sizeof(what), "has a stale %s index entry",
                  format_states(entry->states, states));
     } else {
-        snprintf(what, sizeof(what), "stands in more than one state: %s",
+        snprintf(what, sizeof(what), "is in more than one state: %s",
                  format_states(entry->states, states));
     }
     snprintf(text, sizeof(text), "%s \"%.*s\" of queue \"%.*s\" %s", kind, (int)entry->id.n,
@@ -139,7 +139,7 @@ static int audit_queue_and_hooks(audit *a, const char *name)
              " done, %" PRId64 " dead%s",
              name, a->seen[JOBQ_READY], a->seen[JOBQ_DELAYED], a->seen[JOBQ_RESERVED],
              a->seen[JOBQ_DONE], a->seen[JOBQ_DEAD],
-             a->problems == before ? "; each in one state" : "");
+             a->problems == before ? "; all consistent" : "");
     report_finding(a, JOBQ_FINDING_OK, text, NULL);
     return 0;
 }
@@ -155,7 +155,7 @@ int64_t jobq_queue_audit(jobq_queue *queue,
 
     jobq__error_clear();
     if (!queue || !found)
-        return jobq__error_set(JOBQ_EINVAL, "a queue and a function for findings are needed");
+        return jobq__error_set(JOBQ_EINVAL, "queue and found must not be NULL");
     rc = jobq_queue_names(queue, &names, &count);
     if (rc < 0)
         return rc;

@@ -97,10 +97,11 @@ int jobq_selection_check(bool has_ids, size_t id_count, bool has_filter)
         return jobq__error_set(JOBQ_EINVAL,
                                "ids: the list is empty; omit it to select by a filter");
     if (has_ids && has_filter)
-        return jobq__error_set(JOBQ_EINVAL, "give either ids or a filter, not both");
+        return jobq__error_set(JOBQ_EINVAL, "specify either ids or a filter, not both");
     if (!has_ids && !has_filter)
         return jobq__error_set(
-            JOBQ_EINVAL, "give ids, a filter (queue, name, reason or age), or the option \"all\"");
+            JOBQ_EINVAL,
+            "specify ids, a filter (queue, name, reason or age), or the option \"all\"");
     return 0;
 }
 
@@ -108,8 +109,8 @@ static int check_action(int action)
 {
     if (action == JOBQ_DEAD_RETRY || action == JOBQ_DEAD_FORGET)
         return 0;
-    return jobq__error_set(
-        JOBQ_EINVAL, "what to do must be JOBQ_DEAD_RETRY or JOBQ_DEAD_FORGET, got %d", action);
+    return jobq__error_set(JOBQ_EINVAL,
+                           "action must be JOBQ_DEAD_RETRY or JOBQ_DEAD_FORGET, got %d", action);
 }
 
 /* Applies the action to a page of ids in one store call, writing one code per id to `results`. */
@@ -117,7 +118,7 @@ static int apply_to_ids(jobq_queue *queue, int action, const jobq_slice *ids, si
                         bool dry_run, int *results)
 {
     jobq_update_dead_params m = {.action = action == JOBQ_DEAD_RETRY ? JOBQ_UPDATE_DEAD_RETRY
-                                                                   : JOBQ_UPDATE_DEAD_DELETE,
+                                                                     : JOBQ_UPDATE_DEAD_DELETE,
                                  .dry_run = dry_run,
                                  .ids = ids,
                                  .count = n,

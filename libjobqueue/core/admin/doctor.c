@@ -60,26 +60,28 @@ static bool is_file(const doctor *d)
 
 static const char *advice_for(const doctor *d, const struct jobq_error *error)
 {
-    static const char file[] = "let this user write the file and its folder, on a disk that is "
-                               "neither full nor read-only; a damaged file comes from a backup";
-    static const char correct[] = "correct the dsn or what it names";
+    static const char file[] =
+        "make the file and its directory writable, check that the disk is not full or read-only, and restore a corrupt file from a backup";
+    static const char correct[] =
+        "check the DSN and the database, files and credentials that it refers to";
     static const struct {
         int code;
         const char *text;
     } advices[] = {
-        {JOBQ_ECONNECT, "start the store, or correct host, port and firewall of the dsn"},
+        {JOBQ_ECONNECT,
+         "check that the store is running, that the DSN's host and port are correct, and that no firewall blocks them"},
         {JOBQ_ECONF, correct},
-        {JOBQ_ETIMEOUT, "see what keeps the store busy, or raise read_timeout"},
-        {JOBQ_EBUSY, "see who holds the store locked, or raise read_timeout"}};
+        {JOBQ_ETIMEOUT, "check the load on the store, or increase read_timeout"},
+        {JOBQ_EBUSY, "find the process that holds the lock, or increase read_timeout"}};
 
     if (error->flags & JOBQ__SCHEMA)
-        return "older stores are made new by `jobqueue migrate`, older programs by an update";
+        return "upgrade an older store with `jobqueue migrate`, or update an older library";
     if (error->flags & JOBQ__FATAL)
         return correct;
     for (size_t i = 0; i < sizeof(advices) / sizeof(advices[0]); i++)
         if (advices[i].code == error->code && !(is_file(d) && error->code == JOBQ_ECONNECT))
             return advices[i].text;
-    return is_file(d) ? file : "read the store's own log";
+    return is_file(d) ? file : "check the server's log";
 }
 
 /* Reports the last error as a finding, preserves it and returns `rc`. If the schema is known to be
@@ -89,8 +91,8 @@ static int report_error(doctor *d, const char *check, int rc)
     struct jobq_error before;
 
     if (d->schema_broken) {
-        report_finding(d, JOBQ_FINDING_NOTE, check, "mend the schema first, then look again",
-                       "this could not be looked at: %s", jobq_error_message(jobq_error_last()));
+        report_finding(d, JOBQ_FINDING_NOTE, check, "repair the schema, then run doctor again",
+                       "check skipped: %s", jobq_error_message(jobq_error_last()));
         d->incomplete = true;
         return 0;
     }
@@ -136,8 +138,8 @@ static int check_connection(doctor *d)
         return report_error(d, "connection", jobq__queue_count_error(d->queue, rc));
     d->connected = true;
     report_finding(d, JOBQ_FINDING_OK, "connection", NULL,
-                   "%s answers, slowest of %d round trips %.3f ms", jobq_queue_dsn(d->queue), PINGS,
-                   (double)d->slowest_us / 1000);
+                   "%s is reachable; the slowest of %d round trips took %.3f ms",
+                   jobq_queue_dsn(d->queue), PINGS, (double)d->slowest_us / 1000);
     return 0;
 }
 
@@ -156,10 +158,9 @@ static int check_clock(doctor *d)
             : far   ? JOBQ_FINDING_NOTE
                     : JOBQ_FINDING_OK,
             "clock",
-            far ? "synchronise both hosts (chrony, systemd-timesyncd): leases are safe, but times "
-                  "given as a date and times shown are off by that much"
+            far ? "synchronise the clocks (chrony, systemd-timesyncd); leases are not affected, but absolute times and displayed timestamps are"
                 : NULL,
-            "the store's clock is %" PRId64 " ms %s this host's (known to %" PRId64 " ms)", skew,
+            "the store's clock is %" PRId64 " ms %s this host's (+/- %" PRId64 " ms)", skew,
             d->skew_ms < 0 ? "behind" : "ahead of", d->uncertainty_ms);
     return 0;
 }
@@ -172,12 +173,12 @@ static int check_schema(doctor *d)
 
     if (rc < 0) {
         report_finding(d, JOBQ_FINDING_PROBLEM, "schema",
-                       "run \"jobqueue migrate\" with a user who may", "%s",
-                       jobq_error_message(jobq_error_last()));
+                       "run \"jobqueue migrate\" as a user who is allowed to change the schema",
+                       "%s", jobq_error_message(jobq_error_last()));
         return 0;
     }
-    report_finding(d, JOBQ_FINDING_OK, "schema", NULL, "its version is the one that %s needs",
-                   jobq_version());
+    report_finding(d, JOBQ_FINDING_OK, "schema", NULL,
+                   "the schema is up to date for libjobqueue %s", jobq_version());
     return 0;
 }
 
@@ -196,20 +197,20 @@ static int check_lease(doctor *d)
     if (d->slowest_us * MIN_ROUND_TRIPS / 1000 > lease)
         report_finding(
             d, JOBQ_FINDING_PROBLEM, "lease",
-            "raise the workers' --lease, or bring worker and store nearer together",
-            "%s lease is %.10g s, a round trip took %.3g s: with less than %d of them in a lease "
-            "some will be lost",
-            n ? "the shortest" : "the usual", (double)lease / 1000, (double)d->slowest_us / 1e6,
+            "increase the workers' --lease, or reduce the latency between workers and store",
+            "%s lease is %.10g s and a round trip took %.3g s; a lease shorter than %d round trips is likely to expire",
+            n ? "the shortest" : "the default", (double)lease / 1000, (double)d->slowest_us / 1e6,
             MIN_ROUND_TRIPS);
     else if (timeout * 2 > lease)
         report_finding(
-            d, JOBQ_FINDING_NOTE, "lease", "lower read_timeout, or raise the workers' --lease",
-            "%s lease is %.10g s: one call that hangs for read_timeout (%.10g s) may lose it",
-            n ? "the shortest" : "the usual", (double)lease / 1000, (double)timeout / 1000);
+            d, JOBQ_FINDING_NOTE, "lease",
+            "decrease read_timeout, or increase the workers' --lease",
+            "%s lease is %.10g s; it may expire if one call blocks for read_timeout (%.10g s)",
+            n ? "the shortest" : "the default", (double)lease / 1000, (double)timeout / 1000);
     else
         report_finding(d, JOBQ_FINDING_OK, "lease", NULL,
-                       "%s lease is %.10g s, renewed every third of it",
-                       n ? "the shortest" : "the usual", (double)lease / 1000);
+                       "%s lease is %.10g s and is renewed after a third of that time",
+                       n ? "the shortest" : "the default", (double)lease / 1000);
     return 0;
 }
 
@@ -273,8 +274,8 @@ static int check_handlers(doctor *d, const char *queue)
     if (first)
         report_finding(
             d, JOBQ_FINDING_PROBLEM, "handlers",
-            "start a worker that has it; after the workers' --unknown-handler-timeout such jobs are dead",
-            "queue \"%s\" has %zu%s job%s that nobody alive has a handler for, the first one is "
+            "start a worker with that handler; the jobs are marked dead after --unknown-handler-timeout",
+            "queue \"%s\" has %zu%s job%s for which no live worker has a handler; the first is "
             "\"%s\" version %" PRId64,
             queue, n, n == SAMPLE_SIZE ? " or more" : "", jobq__plural((int64_t)n),
             jobq_info_text(first, JOBQ_INFO_NAME, NULL),
@@ -291,10 +292,9 @@ static void check_capacity(doctor *d, const char *name, const int64_t *v)
     if (v[JOBQ_STAT_CAPACITY] && total >= v[JOBQ_STAT_CAPACITY])
         report_finding(
             d, JOBQ_FINDING_NOTE, "capacity",
-            "start more workers, forget dead jobs, or raise it with \"jobqueue capacity\"",
-            "queue \"%s\" is full: %" PRId64 " job%s, %" PRId64 " of them dead, of %" PRId64
-            " that it may hold",
-            name, total, jobq__plural(total), v[JOBQ_STAT_DEAD], v[JOBQ_STAT_CAPACITY]);
+            "start more workers, delete dead jobs, or increase the limit with \"jobqueue capacity\"",
+            "queue \"%s\" is full: %" PRId64 " job%s (%" PRId64 " dead), capacity %" PRId64, name,
+            total, jobq__plural(total), v[JOBQ_STAT_DEAD], v[JOBQ_STAT_CAPACITY]);
 }
 
 static int check_queue(doctor *d, const char *name)
@@ -308,16 +308,16 @@ static int check_queue(doctor *d, const char *name)
     waiting = v[JOBQ_STAT_READY] + v[JOBQ_STAT_DELAYED];
     if (v[JOBQ_STAT_PAUSED])
         report_finding(d, JOBQ_FINDING_NOTE, "paused",
-                       "\"jobqueue resume\" with its name or --all ends that",
-                       "queue \"%s\" is paused, %" PRId64 " job%s in it", name, waiting,
-                       waiting == 1 ? " waits" : "s wait");
+                       "run \"jobqueue resume\" with the queue's name or with --all",
+                       "queue \"%s\" is paused with %" PRId64 " waiting job%s", name, waiting,
+                       jobq__plural(waiting));
     check_capacity(d, name, v);
     if (v[JOBQ_STAT_READY] && age > WAIT_TOO_LONG_MS &&
         !is_served(d->workers, name, v[JOBQ_STAT_RESERVED] > 0))
         report_finding(d, JOBQ_FINDING_PROBLEM, "workers",
-                       "start one that has it in its --queue list",
-                       "queue \"%s\" has %" PRId64 " ready job%s, the oldest since %" PRId64
-                       " s, and no live worker",
+                       "start a worker with this queue in its --queue list",
+                       "queue \"%s\" has %" PRId64
+                       " ready job%s and no live worker; the oldest has waited %" PRId64 " s",
                        name, v[JOBQ_STAT_READY], jobq__plural(v[JOBQ_STAT_READY]), age / 1000);
     return v[JOBQ_STAT_DELAYED] ? check_handlers(d, name) : 0;
 }
@@ -336,7 +336,7 @@ static int check_workers(doctor *d)
     jobq_names_free(names, count);
     if (rc == 0 && d->problems == before && !d->incomplete)
         report_finding(d, JOBQ_FINDING_OK, "workers", NULL,
-                       "%zu live, and no job waits longer than %d s without one",
+                       "%zu live; no job has waited more than %d s in a queue without a worker",
                        jobq_workers_count(d->workers), WAIT_TOO_LONG_MS / 1000);
     return rc;
 }
@@ -346,7 +346,7 @@ static int check_workers(doctor *d)
 _Static_assert((int)JOBQ_DIAGNOSE_OK == (int)JOBQ_FINDING_OK &&
                    (int)JOBQ_DIAGNOSE_NOTE == (int)JOBQ_FINDING_NOTE &&
                    (int)JOBQ_DIAGNOSE_PROBLEM == (int)JOBQ_FINDING_PROBLEM,
-               "a remark's severity is the finding's");
+               "driver severities must match the public ones");
 
 static bool is_schema_check(const char *check)
 {

@@ -130,7 +130,8 @@ int jobq_info_check(const jobq_info *info)
 
     jobq__error_clear();
     if (info->gone)
-        return jobq__error_set(JOBQ_EPAYLOAD, "the job is gone, and its payload with it");
+        return jobq__error_set(JOBQ_EPAYLOAD,
+                               "the payload is unavailable because the job was deleted");
     if (jobq__record_is_alias(r))
         return jobq__error_set(JOBQ_EPAYLOAD,
                                "this push replaced job \"%.*s\", and only its id was kept",
@@ -292,7 +293,8 @@ bool jobq_info_error(const jobq_info *info, const char **class_name, const char 
     if (!info->record->error.p)
         return false;
     if (!jobq__job_error_read(info->record->error, &mutable_info->arena, &error))
-        error = (jobq__job_error){.message = jobq__slice_text("error text could not be read")};
+        error =
+            (jobq__job_error){.message = jobq__slice_text("the stored error cannot be decoded")};
     set_output(class_name, error.class_name);
     set_output(message, error.message);
     set_output(where, error.where);

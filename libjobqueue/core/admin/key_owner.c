@@ -127,9 +127,9 @@ int jobq_queue_partial_error(jobq_queue *queue, const char *const *ids, size_t n
         owner[0] = '\0';
     jobq__error_clear();
     append_clause(text, &unknown, "no dead job has the id \"%s\"", unknown.first);
-    append_clause(text, &expired, "job \"%s\" skipped: its retention (dead_retention) is over",
+    append_clause(text, &expired, "job \"%s\" skipped: its retention (dead_retention) has expired",
                   expired.first);
-    append_clause(text, &conflicts, "job \"%s\" skipped: its unique key is held by %s%s%s",
+    append_clause(text, &conflicts, "job \"%s\" skipped: its unique key is in use by %s%s%s",
                   conflicts.first, *owner ? "job \"" : "another job", owner, *owner ? "\"" : "");
     if (unknown.first || expired.first)
         return jobq__error_set(JOBQ_ENOTFOUND, "%s", text);

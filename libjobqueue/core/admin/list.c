@@ -161,7 +161,7 @@ static int load_dead_job(jobq_queue *queue, jobq__page *p, const jobq_record *ho
 
     *gone = false;
     if (!jobq__failure_hook_read(hook->body, &p->batch.arena, &dead_job))
-        return jobq__error_set(JOBQ_EPAYLOAD, "the failed hook \"%.*s\" cannot be read",
+        return jobq__error_set(JOBQ_EPAYLOAD, "cannot decode failure hook \"%.*s\"",
                                (int)hook->id.n, (const char *)hook->id.p);
     rc = jobq__queue_count_error(
         queue, jobq__store_find(queue->store, jobq__failure_hook_source_queue(hook->queue),

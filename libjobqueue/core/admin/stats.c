@@ -50,8 +50,8 @@ const char *jobq_metric_name(jobq_metric field)
     return (unsigned)field < JOBQ_METRICS ? names[field] : "unknown";
 }
 
-static int copy_metrics(const jobq_read_metrics_params *m, int64_t from,
-                        jobq_metrics **list_out, size_t *count_out)
+static int copy_metrics(const jobq_read_metrics_params *m, int64_t from, jobq_metrics **list_out,
+                        size_t *count_out)
 {
     jobq_metrics *list;
     size_t n = 0;
@@ -84,12 +84,12 @@ int jobq_queue_metrics(jobq_queue *queue, const char *name, size_t n, int64_t mi
 
     _Static_assert((int)JOBQ_METRIC_COUNTERS == JOBQ_METRICS &&
                        (int)JOBQ_METRIC_BUCKETS == JOBQ_RUN_BUCKETS,
-                   "as in the contract");
+                   "the driver's metrics layout must match the public one");
     jobq__error_clear();
     rc = jobq__check_queue(name, n);
     if (rc == 0 && (minutes < 1 || minutes > MINUTES_MAX))
         rc = jobq__error_set_subject(JOBQ_EINVAL, "minutes", 7,
-                                     "minutes must be a whole number from 1 to 1440, got %lld",
+                                     "minutes must be an integer from 1 to 1440, got %lld",
                                      (long long)minutes);
     rc = rc < 0 ? rc : jobq__queue_count_error(queue, jobq__store_now(queue->store, &now_ms));
     if (rc < 0)

@@ -86,8 +86,9 @@ static int fail_pending(const wait_context *w, int64_t timeout_ms)
 {
     struct jobq_error error;
 
-    jobq__error_set_subject(JOBQ_EPENDING, w->id, w->n, "job \"%.*s\" had not ended after %.10g s",
-                            (int)w->n, w->id, (double)timeout_ms / 1000);
+    jobq__error_set_subject(JOBQ_EPENDING, w->id, w->n,
+                            "job \"%.*s\" did not finish within %.10g s", (int)w->n, w->id,
+                            (double)timeout_ms / 1000);
     jobq__error_save(&error);
     error.flags |= JOBQ__RETRYABLE;
     return jobq__error_restore(&error);
@@ -110,8 +111,7 @@ static int fail_not_found(const wait_context *w)
 {
     return jobq__error_set_subject(
         JOBQ_ENOTFOUND, w->id, w->n,
-        "no job has the id \"%.*s\"%s; what has ended is kept only if it "
-        "was pushed with track, or keep_done is set",
+        "no job has the id \"%.*s\"%s; a finished job is retained only if it was pushed with track or if keep_done is set",
         (int)(w->n < 128 ? w->n : 128), w->id, w->queue_name[0] ? " any more" : "");
 }
 
@@ -136,7 +136,7 @@ int jobq_queue_wait(jobq_queue *queue, const char *id, size_t n, int64_t timeout
 
     jobq__error_clear();
     if (!queue || !info_out)
-        return jobq__error_set(JOBQ_EINVAL, "a queue and a place for the job are needed, got NULL");
+        return jobq__error_set(JOBQ_EINVAL, "queue and info_out must not be NULL");
     if (timeout_ms < 0 || timeout_ms > (int64_t)JOBQ__TEN_YEARS_S * 1000)
         return jobq__error_set_subject(JOBQ_EINVAL, "timeout", 7,
                                        "timeout must be 0 to 315619200 seconds, got %lld ms",

@@ -18,7 +18,7 @@ int jobq_queue_set_capacity(jobq_queue *queue, const char *name, size_t n, int64
     rc = jobq__check_queue(name, n);
     if (rc == 0 && (capacity < 0 || capacity > JOBQ__CAPACITY_MAX))
         rc = jobq__error_set_subject(JOBQ_EINVAL, "capacity", 8,
-                                     "capacity must be a whole number from 0 (no limit) to "
+                                     "capacity must be an integer from 0 (no limit) to "
                                      "1000000000000, got %lld",
                                      (long long)capacity);
     return rc < 0 ? rc : jobq__queue_count_error(queue, jobq__store_capacity(queue->store, &l));
@@ -60,10 +60,10 @@ static int fail_unconfirmed(jobq_slice name)
     struct jobq_error e;
 
     jobq__error_save(&e);
-    return jobq__error_set_driver(JOBQ_EIO, JOBQ__RETRYABLE, e.driver, e.native,
-                                  "the capacity of queue \"%.*s\" was not confirmed, no job was "
-                                  "sent: %s",
-                                  (int)name.n, (const char *)name.p, e.message);
+    return jobq__error_set_driver(
+        JOBQ_EIO, JOBQ__RETRYABLE, e.driver, e.native,
+        "cannot set the capacity of queue \"%.*s\", so no job was pushed: %s", (int)name.n,
+        (const char *)name.p, e.message);
 }
 
 int jobq__capacity_apply(jobq_queue *queue, jobq_slice name)

@@ -92,7 +92,7 @@ int jobq_message_set_body(jobq_message *m, int format, const void *p, size_t n)
                                format);
     if (n > PAYLOAD_CEILING)
         return jobq__error_set(JOBQ_EPAYLOAD,
-                               "the payload has %zu bytes, more than %d are never allowed", n,
+                               "the payload has %zu bytes, which exceeds the hard limit of %d", n,
                                PAYLOAD_CEILING);
     jobq__buf_reset(&m->body);
     jobq__buf_add(&m->body, p, n);
@@ -128,10 +128,10 @@ static int check_pair(const jobq_message *m, const char *key, size_t key_n, cons
         return fail_context(key, key_n, "a value must be UTF-8");
     for (size_t i = 0; i < m->context_count; i++)
         if (m->context[i].key.n == key_n && memcmp(m->context[i].key.p, key, key_n) == 0)
-            return fail_context(key, key_n, "given twice");
+            return fail_context(key, key_n, "duplicate key");
     if (key_n > JOBQ__CONTEXT_MAX || value_n > JOBQ__CONTEXT_MAX ||
         m->context_bytes + key_n + value_n > JOBQ__CONTEXT_MAX)
-        return fail_context(key, key_n, "all keys and values together may have 8192 bytes");
+        return fail_context(key, key_n, "the context is limited to 8192 bytes in total");
     return 0;
 }
 
@@ -277,7 +277,7 @@ static int check_due(const jobq_conf *o)
 {
     if (jobq__conf_is_set(o, at_ms) && jobq__conf_is_set(o, delay_ms))
         return jobq__error_set_subject(JOBQ_EINVAL, "at", 2,
-                                       "options \"at\" and \"delay\" cannot both be given");
+                                       "options \"at\" and \"delay\" cannot both be set");
     if (o->s.at_ms > 0 && o->s.at_ms - jobq__clock_wall_ms() > (int64_t)JOBQ__TEN_YEARS_S * 1000)
         return jobq__error_set_subject(JOBQ_EINVAL, "at", 2,
                                        "option \"at\" must be within ten years from now");
@@ -378,7 +378,7 @@ int jobq__message_prepare(jobq_message *m, const char *queue, int64_t max_payloa
     m->error.code = 0;
     if (m->name.n == 0)
         return jobq__error_set(JOBQ_EINVAL,
-                               "the job has no name: 1 to 255 bytes of UTF-8 are needed");
+                               "the job has no name (expected 1 to 255 bytes of UTF-8)");
     rc = check_due(m->options);
     if (rc == 0 && has_dependent_options(m->options))
         rc = check_dependent_options(m->options);

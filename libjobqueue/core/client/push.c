@@ -29,7 +29,7 @@ static int record_result(jobq_queue *queue, jobq_message *m, int rc)
 static int fail_duplicate_id(const jobq_message *m)
 {
     return jobq__error_set_subject(JOBQ_EEXISTS, m->id, strlen(m->id),
-                                   "a job with the id \"%s\" exists already", m->id);
+                                   "a job with the id \"%s\" already exists", m->id);
 }
 
 /* For on_duplicate=error. m->id has already been replaced by the id of the key's owner. */
@@ -51,14 +51,14 @@ static int fail_rejected(jobq_queue *queue, const jobq_message *m, const jobq_pu
         return jobq__capacity_error(queue, item->queue, full);
     case JOBQ_EGUARD:
         return jobq__error_set_subject(JOBQ_EGUARD, m->id, strlen(m->id),
-                                       "the guard of job \"%s\" was not true; nothing was stored",
+                                       "the guard of job \"%s\" was false; nothing was stored",
                                        m->id);
     case JOBQ_ELIMIT:
         return jobq__error_set(JOBQ_ELIMIT,
                                "job \"%s\" is too large for the store: its body has %zu byte%s",
                                m->id, item->body.n, jobq__plural((int64_t)item->body.n));
     default:
-        return jobq__error_set(item->result, "job \"%s\" was refused by the store", m->id);
+        return jobq__error_set(item->result, "job \"%s\" was rejected by the store", m->id);
     }
 }
 
@@ -110,7 +110,7 @@ int jobq_queue_push(jobq_queue *queue, jobq_message *m)
 
     jobq__error_clear();
     if (!queue || !m)
-        return jobq__error_set(JOBQ_EINVAL, "a queue and a message are needed, got NULL");
+        return jobq__error_set(JOBQ_EINVAL, "queue and message must not be NULL");
     rc = prepare_item(queue, m, &item);
     if (rc < 0)
         return record_result(queue, m, rc);
@@ -128,8 +128,7 @@ int jobq_queue_push_statement(jobq_queue *queue, jobq_message *m, int placeholde
 
     jobq__error_clear();
     if (!queue || !m || !statement_out)
-        return jobq__error_set(JOBQ_EINVAL,
-                               "a queue, a message and a place for the statement are needed");
+        return jobq__error_set(JOBQ_EINVAL, "queue, message and statement_out must not be NULL");
     rc = jobq__placeholders_check(placeholders);
     if (rc < 0 || (rc = prepare_item(queue, m, &item)) < 0)
         return record_result(queue, m, rc);
@@ -242,7 +241,7 @@ int jobq_queue_push_many(jobq_queue *queue, jobq_message *const *m, size_t n)
 
     jobq__error_clear();
     if (!queue || (n && !m) || n > INT32_MAX)
-        return jobq__error_set(JOBQ_EINVAL, "a queue and 0 to 2147483647 messages are needed");
+        return jobq__error_set(JOBQ_EINVAL, "expected a queue and 0 to 2147483647 messages");
     for (size_t i = 0; i < n; i++)
         if (!m[i])
             return jobq__error_set(JOBQ_EINVAL, "message %zu is NULL", i);

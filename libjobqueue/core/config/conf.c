@@ -235,10 +235,10 @@ static const jobq__option *find_option(jobq_conf *conf, const char *name)
 /* The phrase between "must be" and the option's range in an error message. */
 static const char *const range_prefix[JOBQ__TYPES] = {
     [JOBQ__TYPE_BOOL] = "",
-    [JOBQ__TYPE_INT] = "a whole number from ",
-    [JOBQ__TYPE_BYTES] = "a whole number of bytes from ",
-    [JOBQ__TYPE_MEGABYTES] = "a whole number of megabytes from ",
-    [JOBQ__TYPE_SECONDS] = "seconds from ",
+    [JOBQ__TYPE_INT] = "an integer from ",
+    [JOBQ__TYPE_BYTES] = "a number of bytes from ",
+    [JOBQ__TYPE_MEGABYTES] = "a number of megabytes from ",
+    [JOBQ__TYPE_SECONDS] = "a number of seconds from ",
     [JOBQ__TYPE_NUMBER] = "a number from ",
     [JOBQ__TYPE_TEXT] = "",
     [JOBQ__TYPE_KEYWORD] = "",
@@ -282,7 +282,7 @@ static int check_handle(const jobq_conf *conf, const char *name)
 {
     jobq__error_clear();
     if (!conf || !name)
-        return jobq__error_set(JOBQ_EINVAL, "a set of options and a name are needed, got NULL");
+        return jobq__error_set(JOBQ_EINVAL, "conf and name must not be NULL");
     return 0;
 }
 
@@ -462,8 +462,7 @@ int jobq_conf_merge(jobq_conf *conf, const jobq_conf *over)
     jobq__error_clear();
     if (!conf || !over || conf->scope != over->scope)
         return jobq__error_set(JOBQ_EINVAL,
-                               "options of %s can only go over others of the same kind",
-                               over ? scope_name(over->scope) : "nothing");
+                               "cannot merge option sets that are NULL or differ in scope");
     conf->words = over->words;
     conf->check_queue_names |= over->check_queue_names;
     for (size_t i = 0; i < over->given_count; i++) {

@@ -29,15 +29,16 @@ static const char *const synchronous_keywords[] = {"full", "normal", NULL};
 
 #define BACKOFF_FORM \
     "seconds, a list like 10,60,300 (at most 16), or exponential:BASE,CAP; each 0 to 315619200"
-#define DEADLINE_FORM                                                                             \
-    "seconds from the enqueue (above 0, at most 315619200), an RFC 3339 time, or @SECONDS since " \
+#define DEADLINE_FORM                                                                           \
+    "seconds after the push (above 0, at most 315619200), an RFC 3339 time, or @SECONDS since " \
     "1970"
 
 /* name, type, scopes, field, range, default, keywords, validator, description */
 const jobq__option jobq__options[] = {
     /* connection */
     {"queue", JOBQ__TYPE_TEXT, C | P, AT(queue),
-     FORM("1 to 128 bytes of UTF-8 without commas, control characters, leading or trailing blanks"),
+     FORM(
+         "1 to 128 bytes of UTF-8 without commas, control characters, or leading or trailing spaces"),
      "default", NULL, jobq__check_queue, "default queue for pushing and processing jobs"},
     {"max_payload", JOBQ__TYPE_BYTES, C, AT(max_payload), RANGE(1, 67108864), "1048576", NULL, NULL,
      "maximum payload size in bytes"},
@@ -88,10 +89,10 @@ const jobq__option jobq__options[] = {
      NULL, NULL, NULL, "exception classes that mark the job dead without a retry"},
     {"fail_on_timeout", JOBQ__TYPE_BOOL, W | H, AT(fail_on_timeout), FORM("true or false"), "false",
      NULL, NULL, "mark a job dead after a timeout instead of retrying it"},
-    {"keep_done", JOBQ__TYPE_SECONDS, W | H, AT(keep_done_ms), RANGE_0(0, 315619200, "not at all"),
-     "0", NULL, NULL, "how long completed jobs are retained"},
+    {"keep_done", JOBQ__TYPE_SECONDS, W | H, AT(keep_done_ms), RANGE_0(0, 315619200, "none"), "0",
+     NULL, NULL, "how long completed jobs are retained"},
     {"dead_retention", JOBQ__TYPE_SECONDS, C | W | H, AT(dead_retention_ms),
-     RANGE_0(0, 315619200, "for ever"), "0", NULL, NULL,
+     RANGE_0(0, 315619200, "forever"), "0", NULL, NULL,
      "how long dead jobs are retained and can be retried"},
     {"maps", JOBQ__TYPE_ENUM, H, AT(maps), FORM("array or object"), "array", map_keywords, NULL,
      "PHP: decode payload maps as arrays or as objects"},
@@ -104,7 +105,7 @@ const jobq__option jobq__options[] = {
     {"processes", JOBQ__TYPE_INT, W, AT(processes), RANGE_0(0, 1024, "inline, without a fork"), "1",
      NULL, NULL, "number of child processes that run jobs"},
     {"timeout_grace", JOBQ__TYPE_SECONDS, W, AT(timeout_grace_ms),
-     RANGE_0(0, 86400, "killed with the exception"), "5", NULL, NULL,
+     RANGE_0(0, 86400, "kill immediately"), "5", NULL, NULL,
      "time between the timeout exception and killing the process"},
     {"lease", JOBQ__TYPE_SECONDS, W, AT(lease_ms), RANGE(1, 86400), "30", NULL, NULL,
      "how long an unresponsive worker keeps its jobs; renewed after a third of this time"},
@@ -134,10 +135,10 @@ const jobq__option jobq__options[] = {
     {"drain", JOBQ__TYPE_SECONDS, W, AT(drain_ms), RANGE_0(0, 315619200, "no limit"), "0", NULL,
      NULL, "how long running jobs may continue after a stop request"},
     {"max_reserve_failures", JOBQ__TYPE_INT, W, AT(max_reserve_failures),
-     RANGE_0(0, 1000000, "never give up"), "0", NULL, NULL,
+     RANGE_0(0, 1000000, "no limit"), "0", NULL, NULL,
      "consecutive failed store calls after which the worker stops"},
-    {"unknown_handler_timeout", JOBQ__TYPE_SECONDS, W, AT(unknown_handler_timeout_ms), RANGE_0(0, 315619200, "not at all"),
-     "3600", NULL, NULL,
+    {"unknown_handler_timeout", JOBQ__TYPE_SECONDS, W, AT(unknown_handler_timeout_ms),
+     RANGE_0(0, 315619200, "none"), "3600", NULL, NULL,
      "how long a job waits for a worker with a matching handler before it is marked dead"},
     {"errors", JOBQ__TYPE_ENUM, W, AT(errors), FORM("full or class"), "full", error_keywords, NULL,
      "store the full exception of a failed job, or only its class name"},
@@ -171,7 +172,7 @@ const jobq__option jobq__options[] = {
      "file that exists only while the worker accepts jobs, for readiness probes"},
 
     /* push */
-    {"delay", JOBQ__TYPE_SECONDS, P, AT(delay_ms), RANGE_0(0, 315619200, "at once"), "0", NULL,
+    {"delay", JOBQ__TYPE_SECONDS, P, AT(delay_ms), RANGE_0(0, 315619200, "immediately"), "0", NULL,
      NULL, "delay before the job becomes ready, measured by the store"},
     {"at", JOBQ__TYPE_TIME, P, AT(at_ms), FORM("an RFC 3339 time or @SECONDS since 1970"), NULL,
      NULL, NULL,
@@ -179,8 +180,8 @@ const jobq__option jobq__options[] = {
     {"priority", JOBQ__TYPE_INT, P, AT(priority), RANGE(0, 9), "0", NULL, NULL,
      "jobs with a higher priority run first within their queue"},
     {"id", JOBQ__TYPE_TEXT, P, AT(id),
-     FORM("1 to 128 of A-Z a-z 0-9 _ . : - and begin with a letter or digit"), NULL, NULL,
-     jobq__check_id, "job id; a UUIDv7 is generated by default"},
+     FORM("1 to 128 characters of A-Z a-z 0-9 _ . : - and begin with a letter or digit"), NULL,
+     NULL, jobq__check_id, "job id; a UUIDv7 is generated by default"},
     {"version", JOBQ__TYPE_INT, P, AT(version), RANGE(1, 2147483647), "1", NULL, NULL,
      "version of the payload format, used to select the handler"},
     {"unique", JOBQ__TYPE_TEXT, P, AT(unique), FORM("1 to 255 bytes of UTF-8 without NUL"), NULL,
@@ -196,9 +197,8 @@ const jobq__option jobq__options[] = {
      NULL, NULL, "with on_duplicate=replace: maximum delay since the first push with this key"},
     {"idempotent", JOBQ__TYPE_BOOL, P, AT(idempotent), FORM("true or false"), "false", NULL, NULL,
      "ignore the push if a job with this id already exists; requires an id"},
-    {"idempotent_for", JOBQ__TYPE_SECONDS, P, AT(idempotent_for_ms),
-     RANGE_0(0, 315619200, "not at all"), "3600", NULL, NULL,
-     "how long an idempotent id is remembered after the job has finished"},
+    {"idempotent_for", JOBQ__TYPE_SECONDS, P, AT(idempotent_for_ms), RANGE_0(0, 315619200, "none"),
+     "3600", NULL, NULL, "how long an idempotent id is remembered after the job has finished"},
     {"track", JOBQ__TYPE_BOOL, P, AT(track), FORM("true or false"), "false", NULL, NULL,
      "retain the result for keep_done seconds, and for at least one hour"},
     {"retry_until", JOBQ__TYPE_DEADLINE, P, AT(retry_until), FORM(DEADLINE_FORM), NULL, NULL, NULL,
@@ -210,13 +210,13 @@ const jobq__option jobq__options[] = {
 };
 const size_t jobq__option_count = sizeof(jobq__options) / sizeof(jobq__options[0]);
 _Static_assert(sizeof(jobq__options) / sizeof(jobq__options[0]) <= JOBQ__OPTIONS_MAX,
-               "a set of options notes which of them were given");
+               "increase JOBQ__OPTIONS_MAX");
 
 const char *jobq__type_name(jobq__type type)
 {
     static const char *const words[JOBQ__TYPES] = {
-        "true or false", "whole number", "bytes",   "megabytes", "seconds", "number", "text",
-        "word",          "word",         "backoff", "names",     "moment",  "time",
+        "boolean", "integer", "bytes",   "megabytes", "seconds",  "number", "string",
+        "keyword", "keyword", "backoff", "names",     "deadline", "time",
     };
     return words[type];
 }

@@ -63,8 +63,8 @@ int jobq__check_queue(const char *p, size_t n)
         return 0;
     return fail_validation(
         "queue",
-        "1 to 128 bytes of UTF-8 without commas, control characters, leading or trailing blanks", p,
-        n);
+        "1 to 128 bytes of UTF-8 without commas, control characters, or leading or trailing spaces",
+        p, n);
 }
 
 static bool is_id_char(char c, bool first)
@@ -82,9 +82,10 @@ int jobq__check_id(const char *p, size_t n)
         valid = is_id_char(p[i], i == 0);
     return valid
                ? 0
-               : fail_validation("id",
-                                 "1 to 128 of A-Z a-z 0-9 _ . : - and begin with a letter or digit",
-                                 p, n);
+               : fail_validation(
+                     "id",
+                     "1 to 128 characters of A-Z a-z 0-9 _ . : - and begin with a letter or digit",
+                     p, n);
 }
 
 int jobq__check_unique(const char *p, size_t n)

@@ -198,7 +198,7 @@ bool jobq_job_context(const jobq_job *job, size_t i, const char **key, size_t *k
 
 static jobq_slice copy_sanitized(jobq_job *job, const char *p, size_t n, size_t max)
 {
-    static const char missing[] = "error text could not be stored.";
+    static const char missing[] = "the error could not be stored.";
     jobq_slice given = {p, n};
     size_t size = n < max / 4 ? n * 4 : max;
     char *out;
@@ -232,7 +232,7 @@ int jobq__job_check_open(const jobq_job *job, int code)
             "the lease of job \"%s\" is lost; it could not be settled (%s)", job->id,
             jobq_outcome_name(job->outcome));
     if (job->settled)
-        return jobq__error_set(code, "job \"%s\" is settled already (%s)", job->id,
+        return jobq__error_set(code, "job \"%s\" is already settled (%s)", job->id,
                                jobq_outcome_name(job->outcome));
     return 0;
 }
@@ -242,12 +242,11 @@ static int check_settle_args(const jobq_job *job, jobq_outcome outcome, int64_t 
     int rc;
 
     if (!job || !job->ops)
-        return jobq__error_set(JOBQ_EINVAL,
-                               "this job cannot be settled: it is only shown by an event");
+        return jobq__error_set(JOBQ_EINVAL, "cannot settle a job that is attached to an event");
     if ((rc = jobq__job_check_open(job, JOBQ_EINVAL)) < 0)
         return rc;
     if ((unsigned)outcome >= JOBQ_OUTCOMES)
-        return jobq__error_set(JOBQ_EINVAL, "ending must be one of JOBQ_OUTCOME_*, got %d",
+        return jobq__error_set(JOBQ_EINVAL, "outcome must be one of JOBQ_OUTCOME_*, got %d",
                                (int)outcome);
     if (delay_ms < -1 || delay_ms > (int64_t)JOBQ__TEN_YEARS_S * 1000)
         return jobq__error_set(JOBQ_EINVAL, "delay must be 0 to 315619200 seconds, got %lld ms",
@@ -309,7 +308,8 @@ int jobq_job_extend(jobq_job *job)
 
     jobq__error_clear();
     if (!job || !job->ops)
-        return jobq__error_set(JOBQ_EINVAL, "this job has no lease: it is only shown by an event");
+        return jobq__error_set(JOBQ_EINVAL,
+                               "cannot extend the lease of a job that is attached to an event");
     rc = jobq__job_check_open(job, JOBQ_ELEASE);
     return rc < 0 ? rc : job->ops->extend(job);
 }
@@ -355,7 +355,7 @@ jobq_outcome jobq_job_resolve_outcome(jobq_job *job, jobq_outcome outcome)
         return JOBQ_OUTCOME_STOPPED;
     if (jobq__job_error_is_empty(&job->job_error)) {
         jobq__format(text, sizeof(text),
-                     "over its time limit of %.6g s; the handler returned too late",
+                     "the handler returned after its timeout of %.6g s had expired",
                      (double)job->policy.timeout_ms / 1000);
         jobq_job_set_error(job, NULL, 0, text, strlen(text), NULL, 0, NULL, 0);
     }

@@ -14,8 +14,8 @@
 enum { WORKER_MAX = 64, OUTCOME_MAX = 32, SUFFIX_MAX = 64 };
 
 /* A pre-encoded error for use when memory runs out. */
-static const char fallback_error[] = "\x94\xc0\xbf"
-                                     "error text could not be stored."
+static const char fallback_error[] = "\x94\xc0\xbe" /* list of 4, nil, string of 30 bytes */
+                                     "the error could not be stored."
                                      "\xc0\xc0";
 
 /* ---- truncation ------------------------------------------------------------------------------ */
@@ -52,8 +52,8 @@ size_t jobq__job_error_sanitize(char *out, size_t max, jobq_slice text)
     }
     kept = count_fitting_bytes(text.p, text.n, max - SUFFIX_MAX);
     used = jobq__str_escape(out, max - SUFFIX_MAX + 1, text.p, kept);
-    return used + (size_t)snprintf(out + used, SUFFIX_MAX, " [cut: the first %zu of %zu bytes]",
-                                   kept, text.n);
+    return used + (size_t)snprintf(out + used, SUFFIX_MAX, " [truncated to %zu of %zu bytes]", kept,
+                                   text.n);
 }
 
 /* ---- writing --------------------------------------------------------------------------------- */
@@ -138,7 +138,7 @@ void jobq__history_entry_write(jobq__buf *out, const jobq__history_entry *entry)
 void jobq__crash_entry_init(jobq__crash_entry *out, int64_t found_at_ms)
 {
     static const char message[] =
-        "the worker's lease ran out while the job was running or about to run";
+        "the worker's lease expired while the job was running or about to run";
     char *at = out->head;
 
     *at++ = '\x96';

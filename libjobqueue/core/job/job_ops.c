@@ -17,7 +17,7 @@ enum { MAX_RESULT = 1048576 };
 static int check_reserved(const jobq_job *job)
 {
     if (!job || !job->ops)
-        return jobq__error_set(JOBQ_EINVAL, "this job is not held: it is only shown by an event");
+        return jobq__error_set(JOBQ_EINVAL, "a job that is attached to an event is read-only");
     return jobq__job_check_open(job, JOBQ_ELEASE);
 }
 
@@ -48,7 +48,7 @@ int jobq_job_progress(jobq_job *job, double percent, const char *note, size_t n)
     if ((rc = check_reserved(job)) < 0)
         return rc;
     if (!job->ops->progress)
-        return jobq__error_set(JOBQ_EUNSUPPORTED, "this job can show no progress");
+        return jobq__error_set(JOBQ_EUNSUPPORTED, "this job does not support progress reports");
     if ((rc = put_note(job, note, n)) < 0)
         return rc;
     job->percent = percent;
@@ -81,8 +81,9 @@ int jobq_job_set_result(jobq_job *job, int format, const void *body, size_t n)
 
     jobq__error_clear();
     if (!job || !body || (format != JOBQ_FORMAT_MSGPACK && format != JOBQ_FORMAT_JSON))
-        return jobq__error_set(JOBQ_EINVAL,
-                               "a job, a body and its format, msgpack (0) or json (1), are needed");
+        return jobq__error_set(
+            JOBQ_EINVAL,
+            "job and body must not be NULL, and format must be msgpack (0) or json (1)");
     if (!jobq_job_is_kept(job))
         return 0;
     if (n > (size_t)max_size)
@@ -127,7 +128,8 @@ void jobq__job_encode_result(const jobq_job *job, bool with_result, jobq__buf *o
 static int fail_lease_lost(const jobq_job *job)
 {
     return jobq__error_set_subject(JOBQ_ELEASE, job->id, strlen(job->id),
-                                   "the lease of job \"%s\" is lost; nothing was done", job->id);
+                                   "the lease of job \"%s\" is lost; nothing was executed",
+                                   job->id);
 }
 
 static int acquire_store(jobq_job *job, jobq__job_store_access *r, bool for_done)
@@ -141,7 +143,7 @@ static int acquire_store(jobq_job *job, jobq__job_store_access *r, bool for_done
             JOBQ_ELEASE, job->id, strlen(job->id),
             "job \"%s\" has timed out or was stopped and cannot start a statement", job->id);
     if (!job->ops->acquire_store)
-        return jobq__error_set(JOBQ_EUNSUPPORTED, "this job cannot reach its store");
+        return jobq__error_set(JOBQ_EUNSUPPORTED, "this job has no access to the store");
     jobq__batch_reset(&job->scratch);
     return job->ops->acquire_store(job, r, for_done);
 }
@@ -162,8 +164,8 @@ int jobq_job_execute_fenced(jobq_job *job, const jobq_statement *statement, jobq
 
     jobq__error_clear();
     if (!statement)
-        return jobq__error_set(JOBQ_EINVAL, "a statement is needed, got NULL");
-    if ((rc = jobq__statement_check("effect", statement)) < 0 ||
+        return jobq__error_set(JOBQ_EINVAL, "statement must not be NULL");
+    if ((rc = jobq__statement_check("execute_fenced", statement)) < 0 ||
         (rc = acquire_store(job, &r, false)) < 0)
         return rc;
     e = (jobq_fenced_params){.worker = r.worker,
@@ -243,7 +245,7 @@ int jobq_job_done_statement(jobq_job *job, int placeholders, const jobq_statemen
 
     jobq__error_clear();
     if (!statement_out)
-        return jobq__error_set(JOBQ_EINVAL, "there is no place for the statement");
+        return jobq__error_set(JOBQ_EINVAL, "statement_out must not be NULL");
     rc = get_done_statement(job, placeholders, statement_out);
     if (job)
         job->has_result = job->has_result_error = false;

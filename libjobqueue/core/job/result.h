@@ -21,12 +21,12 @@ typedef struct {
     double percent;
     jobq_slice note; /* absent = none */
     int format;
-    jobq_slice body;    /* absent if there is no result */
+    jobq_slice body;  /* absent if there is no result */
     jobq_slice error; /* why the result could not be stored, or absent */
 } jobq__stored_result;
 
 /* Stored instead of a result that the store has rejected. */
-#define JOBQ__RESULT_REJECTED_TEXT "the store refused the result's value"
+#define JOBQ__RESULT_REJECTED_TEXT "the store rejected the result"
 
 /* Overwrites the buffer, which is left empty if memory runs out. */
 void jobq__stored_result_write(jobq__buf *out, const jobq__stored_result *result);

@@ -39,7 +39,7 @@ typedef struct {
         unknown_handler_timeout_ms;
     int64_t keep_done_ms;      /* retention of a completed job; at least an hour if tracked */
     int64_t dead_retention_ms; /* 0 = forever */
-    int64_t dedup_ms;       /* deduplication window after completion; 0 = none */
+    int64_t dedup_ms;          /* deduplication window after completion; 0 = none */
     int64_t retry_until_at_ms, expires_at_ms; /* store clock, 0 = none */
     bool fail_on_timeout, drop_expired, tries_given;
     bool tracked, until_started; /* the options track and unique_scope=until_started */
@@ -66,7 +66,7 @@ typedef struct {
 /* The history message of a job that was cancelled while waiting. */
 #define JOBQ__CANCELLED_TEXT "cancelled before it started"
 /* Stored as the result error of a tracked job that expired with on_expire=drop. */
-#define JOBQ__DROPPED_TEXT "expired before it started, and dropped"
+#define JOBQ__DROPPED_TEXT "the job expired before it started and was dropped"
 /* The error of a job whose limits were exhausted by crashes detected through expired leases. */
 #define JOBQ__LOST_TEXT "the process or the worker that ran the job died"
 enum { JOBQ__START_RUN, JOBQ__START_DEAD, JOBQ__START_DROP };

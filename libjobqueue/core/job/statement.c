@@ -23,14 +23,14 @@ int jobq__statement_check(const char *what, const jobq_statement *statement)
         memchr(statement->text.p, '\0', statement->text.n))
         return fail_statement(what, "a statement must have 1 to 65536 bytes without NUL");
     if (statement->param_count > PARAMS_MAX || (statement->param_count && !statement->params))
-        return fail_statement(what, "a statement may have at most 100 params");
+        return fail_statement(what, "a statement may have at most 100 parameters");
     for (size_t i = 0; i < statement->param_count; i++) {
         const jobq_param *p = &statement->params[i];
 
         if (p->type < JOBQ_PARAM_NULL || p->type > JOBQ_PARAM_BYTES)
-            return fail_statement(what, "a param's type must be one of JOBQ_PARAM_*");
+            return fail_statement(what, "a parameter's type must be one of JOBQ_PARAM_*");
         if (p->type >= JOBQ_PARAM_TEXT && !p->bytes.p && p->bytes.n)
-            return fail_statement(what, "a param's bytes are missing");
+            return fail_statement(what, "a parameter has a length but a NULL pointer");
     }
     return 0;
 }
@@ -144,8 +144,9 @@ int jobq__statement_adapt(jobq__arena *arena, int placeholders, jobq_statement *
         return 0;
     found = rewrite_placeholders(&buf, placeholders, statement->text.p, statement->text.n);
     if (found != statement->param_count)
-        rc = jobq__error_set(JOBQ_EBUG, "the store's statement has %zu placeholders, %zu params",
-                             found, statement->param_count);
+        rc = jobq__error_set(JOBQ_EBUG,
+                             "the store's statement has %zu placeholders but %zu parameters", found,
+                             statement->param_count);
     else if (buf.failed ||
              !(statement->text.p = jobq__arena_copy(arena, jobq__buf_text(&buf), buf.n)))
         rc = jobq__error_nomem();

@@ -45,6 +45,6 @@ int jobq__memory_diagnose(void *handle, jobq_diagnose_params *e)
 {
     (void)handle;
     return jobq__add_finding(e, JOBQ_DIAGNOSE_NOTE, "durability",
-                             "use a file (sqlite:) or a server for jobs that must not be lost",
-                             "jobs live in the memory of this one process and end with it");
+                             "use SQLite or a database server for jobs that must not be lost",
+                             "jobs are stored in this process's memory and are lost when it exits");
 }

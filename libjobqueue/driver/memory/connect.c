@@ -29,7 +29,7 @@ static int open_store(const jobq_driver_config *config, void **store_out)
 
     if (config->path.n || config->host.n)
         return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, NULL, 0,
-                                      "memory: the dsn takes neither host nor path");
+                                      "memory: the DSN must not have a host or a path");
     store = jobq__zalloc(sizeof(*store));
     if (!store)
         return jobq__error_nomem();
@@ -78,14 +78,16 @@ static int reject_fenced_statement(void *handle, jobq_fenced_params *e)
 {
     (void)handle;
     (void)e;
-    return jobq__error_set(JOBQ_EUNSUPPORTED, "the memory store carries out no statements");
+    return jobq__error_set(JOBQ_EUNSUPPORTED,
+                           "the memory store does not support fenced statements");
 }
 
 static int reject_tx_statement(void *handle, jobq_tx_params *r)
 {
     (void)handle;
     (void)r;
-    return jobq__error_set(JOBQ_EUNSUPPORTED, "the memory store has no statements");
+    return jobq__error_set(JOBQ_EUNSUPPORTED,
+                           "the memory store does not support transaction statements");
 }
 
 static void keep_earliest(int64_t *due, int64_t candidate)

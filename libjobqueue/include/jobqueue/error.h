@@ -14,34 +14,36 @@ JOBQ_BEGIN_DECLS
 
 /* Columns: constant, value, stable name, description for doc/reference/errors.md. Unused values are
  * reserved. */
-#define JOBQ_ERROR_LIST(X)                                                                         \
-    X(JOBQ_EINVAL, -1, "invalid_argument", "a value is of the wrong form or out of its range")     \
-    X(JOBQ_ENOMEM, -2, "out_of_memory", "memory could not be had")                                 \
-    X(JOBQ_ECONF, -3, "configuration",                                                             \
-      "an option or DSN is unknown, misplaced or not usable here")                                 \
-    X(JOBQ_EUNSUPPORTED, -4, "unsupported", "the store or this build cannot do that")              \
-    X(JOBQ_ECONNECT, -5, "connect", "the store could not be reached")                              \
-    X(JOBQ_EIO, -6, "io", "the store failed while doing it; nothing was changed")                  \
-    X(JOBQ_ETIMEOUT, -7, "timeout", "the store did not answer in time; nothing was changed")       \
-    X(JOBQ_EINTR, -8, "interrupted", "a signal ended the wait")                                    \
-    X(JOBQ_EPROTO, -9, "protocol", "the store answered something that makes no sense")             \
-    X(JOBQ_EBUSY, -10, "busy",                                                                     \
-      "somebody else held the store until the deadline; nothing was changed")                      \
-    X(JOBQ_EEXISTS, -11, "duplicate", "a job with that id, or that unique key, exists already")    \
-    X(JOBQ_ENOTFOUND, -12, "not_found", "no such job, queue or command")                           \
-    X(JOBQ_ELEASE, -13, "lease_lost", "the lease token is no longer current; nothing was changed") \
-    X(JOBQ_ELIMIT, -14, "limit", "a size or count is above its limit")                             \
-    X(JOBQ_EFULL, -15, "queue_full", "the queue holds as many jobs as its capacity allows")        \
-    X(JOBQ_EGUARD, -16, "guard_failed", "the guard of the push was not true; nothing was stored") \
-    X(JOBQ_EPAYLOAD, -17, "payload", "the payload cannot be queued or cannot be read")             \
-    X(JOBQ_EUNKNOWN, -18, "outcome_unknown", "the answer was lost: it may have happened or not")   \
-    X(JOBQ_ECALLBACK, -19, "callback", "the caller's own function failed; its error is passed up") \
-    X(JOBQ_EFORKED, -20, "forked", "the object belongs to the process that made it")               \
-    X(JOBQ_EPENDING, -23, "pending", "the job had not ended when the wait for it was over")        \
-    X(JOBQ_EDEAD, -24, "job_dead", "the job that was waited for is dead")                          \
-    X(JOBQ_ERESTART, -25, "restart_required",                                                      \
-      "an inline job was interrupted; restart the process")                                        \
-    X(JOBQ_EBUG, -22, "bug", "an internal rule was broken; please report it")
+#define JOBQ_ERROR_LIST(X)                                                                       \
+    X(JOBQ_EINVAL, -1, "invalid_argument", "an argument is malformed or out of range")           \
+    X(JOBQ_ENOMEM, -2, "out_of_memory", "memory allocation failed")                              \
+    X(JOBQ_ECONF, -3, "configuration",                                                           \
+      "an option or DSN is unknown, invalid or used in the wrong scope")                         \
+    X(JOBQ_EUNSUPPORTED, -4, "unsupported",                                                      \
+      "the store or this build does not support the operation")                                  \
+    X(JOBQ_ECONNECT, -5, "connect", "the store could not be reached")                            \
+    X(JOBQ_EIO, -6, "io", "the store operation failed; nothing was changed")                     \
+    X(JOBQ_ETIMEOUT, -7, "timeout", "the store operation timed out; nothing was changed")        \
+    X(JOBQ_EINTR, -8, "interrupted", "a signal interrupted the wait")                            \
+    X(JOBQ_EPROTO, -9, "protocol", "the store sent an invalid reply")                            \
+    X(JOBQ_EBUSY, -10, "busy", "timed out waiting for a lock in the store; nothing was changed") \
+    X(JOBQ_EEXISTS, -11, "duplicate", "a job with the same id or unique key already exists")     \
+    X(JOBQ_ENOTFOUND, -12, "not_found", "no such job, queue or command")                         \
+    X(JOBQ_ELEASE, -13, "lease_lost", "the job's lease was lost; nothing was changed")           \
+    X(JOBQ_ELIMIT, -14, "limit", "a size or count exceeds its limit")                            \
+    X(JOBQ_EFULL, -15, "queue_full", "the queue has reached its capacity")                       \
+    X(JOBQ_EGUARD, -16, "guard_failed",                                                          \
+      "the push's guard condition was false; nothing was stored")                                \
+    X(JOBQ_EPAYLOAD, -17, "payload", "the payload cannot be encoded or decoded")                 \
+    X(JOBQ_EUNKNOWN, -18, "outcome_unknown",                                                     \
+      "the store's reply was lost; the operation may have taken effect")                         \
+    X(JOBQ_ECALLBACK, -19, "callback", "a callback failed or aborted the operation")             \
+    X(JOBQ_EFORKED, -20, "forked", "the object cannot be used in a forked child process")        \
+    X(JOBQ_EPENDING, -23, "pending", "the job did not finish before the wait timed out")         \
+    X(JOBQ_EDEAD, -24, "job_dead", "the awaited job is dead")                                    \
+    X(JOBQ_ERESTART, -25, "restart_required",                                                    \
+      "an inline job was interrupted; restart the process")                                      \
+    X(JOBQ_EBUG, -22, "bug", "internal error; please report it as a bug")
 
 #define JOBQ__ERROR_ENUM(name, value, word, meaning) name = (value),
 enum { JOBQ_OK = 0, JOBQ_ERROR_LIST(JOBQ__ERROR_ENUM) };

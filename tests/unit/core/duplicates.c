@@ -92,7 +92,7 @@ static void refuses_bad_capacities(void **state)
     jobq_queue *queue = *state;
 
     assert_code(jobq_queue_set_capacity(queue, "q", 1, -1), JOBQ_EINVAL);
-    assert_error_contains("capacity must be a whole number from 0");
+    assert_error_contains("capacity must be an integer from 0");
     assert_code(jobq_queue_set_capacity(queue, "a,b", 3, 1), JOBQ_EINVAL);
     assert_int_equal(stat(queue, JOBQ_STAT_CAPACITY), 0);
 }

@@ -82,7 +82,7 @@ static void lease_lost_entry_is_readable(void **state)
     assert_string_equal(back.outcome.p, "lease_lost");
     assert_null(back.class_name.p);
     assert_string_equal(back.message.p,
-                        "the worker's lease ran out while the job was running or about to run");
+                        "the worker's lease expired while the job was running or about to run");
     jobq__buf_free(&buf);
     jobq__arena_free(&arena);
 }
@@ -186,7 +186,7 @@ static void a_job_keeps_its_error(void **state)
     jobq__alloc_fail_at(1, 1);
     jobq_job_set_error(&job, NULL, 0, huge, 1 << 20, NULL, 0, NULL, 0);
     jobq__alloc_fail_at(0, 0);
-    assert_memory_equal(job.job_error.message.p, "error text", 10);
+    assert_memory_equal(job.job_error.message.p, "the error ", 10);
     jobq__job_release_memory(&job);
     free(huge);
 }

@@ -174,7 +174,7 @@ static void reports_dropped_job(void **state)
     info = find_job(*state, jobq_message_id(m));
     assert_int_equal(jobq_info_number(info, JOBQ_INFO_STATE), JOBQ_DONE);
     assert_null(jobq_info_result(info, NULL, NULL, &refusal));
-    assert_string_equal(refusal, "expired before it started, and dropped");
+    assert_string_equal(refusal, "the job expired before it started and was dropped");
     jobq_info_free(info);
     jobq_message_free(m);
 }
@@ -435,7 +435,7 @@ static void wait_reports_every_outcome(void **state)
     push_tracked(queue, id);
     assert_code(wait_for(queue, id, 0, &info), JOBQ_EPENDING);
     assert_code(wait_for(queue, id, 30, &info), JOBQ_EPENDING);
-    assert_error_contains("had not ended after 0.03 s");
+    assert_error_contains("did not finish within 0.03 s");
     assert_string_equal(jobq_error_subject(jobq_error_last()), id);
     job = reserve(queue);
     assert_code(wait_for(queue, id, 30, &info), JOBQ_EPENDING);

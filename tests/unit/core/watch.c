@@ -79,7 +79,7 @@ static void counts_by_minute(void **state)
     assert_int_equal(counts[JOBQ_METRIC_DONE], 3);
     assert_code(jobq_queue_metrics(queue, "q", 1, 0, &list, &n), JOBQ_EINVAL);
     assert_code(jobq_queue_metrics(queue, "q", 1, 1441, &list, &n), JOBQ_EINVAL);
-    assert_error_contains("minutes must be a whole number from 1 to 1440");
+    assert_error_contains("minutes must be an integer from 1 to 1440");
     assert_code(jobq_queue_metrics(queue, "a,b", 3, 1, &list, &n), JOBQ_EINVAL);
     assert_string_equal(jobq_metric_name(JOBQ_METRIC_TIMED_OUT), "timed_out");
     assert_string_equal(jobq_metric_name((jobq_metric)99), "unknown");
@@ -172,9 +172,9 @@ static void audit_reports_orphaned_jobs(void **state)
     sqlite3_close(db);
     assert_int_equal(assert_ok(jobq_queue_audit(queue, record_finding, NULL, &r)), 1);
     assert_non_null(strstr(r.text, id));
-    assert_non_null(strstr(r.text, "stands in no state"));
+    assert_non_null(strstr(r.text, "is not in any state"));
     assert_non_null(strstr(r.text, "queue \"q\": 1 ready"));
-    assert_null(strstr(r.text, "each in one state"));
+    assert_null(strstr(r.text, "all consistent"));
 }
 
 /* ---- doctor ---------------------------------------------------------------------------------- */
@@ -206,7 +206,7 @@ static void doctor_reports_full_queue(void **state)
     assert_ok(jobq_queue_set_capacity(queue, "q", 1, 2));
     assert_ok(jobq_queue_doctor(queue, record_capacity_finding, &r));
     assert_string_equal(r.text,
-                        "queue \"q\" is full: 2 jobs, 1 of them dead, of 2 that it may hold\n");
+                        "queue \"q\" is full: 2 jobs (1 dead), capacity 2\n");
 }
 
 /* ---- retention and ids ----------------------------------------------------------------------- */

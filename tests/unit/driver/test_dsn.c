@@ -114,8 +114,8 @@ static void test_refused(void **state)
         {"sqlite:x?y", "name=value"},
         {"sqlite:x?=1", "name=value"},
         {"sqlite:x?a=%f", "%XX"},
-        {"sqlite:x?a=1&a=1", "twice"},
-        {"sqlite:x?a=1&ab=2&b=3&a=4", "twice"},
+        {"sqlite:x?a=1&a=1", "duplicate option"},
+        {"sqlite:x?a=1&ab=2&b=3&a=4", "duplicate option"},
     };
 
     (void)state;
@@ -174,8 +174,8 @@ static void test_stores_refused(void **state)
     (void)state;
     unsetenv("JOBQUEUE_DSN_REDIS");
     expect_refusal("redis", "JOBQUEUE_DSN_REDIS");
-    expect_refusal("sqlite:", "names no file");
-    expect_refusal("sqlite://relative.db", "names a host");
+    expect_refusal("sqlite:", "has no file name");
+    expect_refusal("sqlite://relative.db", "must not contain a host");
     expect_refusal("sqlite::memory:", "memory:");
     expect_refusal("sqlite:///:memory:", "memory:");
     expect_refusal("sqlite:q.db?synchronus=full", "synchronous");

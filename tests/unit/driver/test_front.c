@@ -261,11 +261,11 @@ static void test_missing_features(void **state)
     (void)state;
     item.unique = jobq__slice_text("key");
     assert_code(jobq__store_push(&store, &item, 1), JOBQ_EUNSUPPORTED);
-    assert_error_contains("the fake store has no unique keys");
+    assert_error_contains("the fake store does not support unique keys");
     item.unique = jobq__slice_text(NULL);
     item.priority = 5;
     assert_code(jobq__store_push(&store, &item, 1), JOBQ_EUNSUPPORTED);
-    assert_error_contains("the fake store has no priorities");
+    assert_error_contains("the fake store does not support priorities");
     assert_int_equal(seen.pushes, 0);
     item.priority = 0;
     assert_ok(jobq__store_push(&store, &item, 1));
@@ -439,7 +439,7 @@ static void test_rejects_invalid_driver_tables(void **state)
     bad = fake;
     bad.options = NULL;
     assert_code(jobq__driver_check(&bad), JOBQ_EUNSUPPORTED);
-    assert_error_contains("does not say its options");
+    assert_error_contains("does not declare its options");
 }
 
 static void test_arguments(void **state)

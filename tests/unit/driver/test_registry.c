@@ -71,11 +71,11 @@ static void test_absent_drivers(void **state)
 static void test_unknown_stores(void **state)
 {
     static const char *const rows[][2] = {
-        {"sqlit:x", "unknown store \"sqlit\" in the dsn, did you mean \"sqlite\"?"},
+        {"sqlit:x", "unknown store \"sqlit\" in the DSN, did you mean \"sqlite\"?"},
         {"rediss+unix://x", "did you mean \"redis+unix\"?"},
         {"postgre://u:hunter2@h/db", "did you mean \"postgres\"?"},
         {"mysqll://u:hunter2@h/db", "did you mean \"mysql\"?"},
-        {"zebra:x", "unknown store \"zebra\" in the dsn (built in: "},
+        {"zebra:x", "unknown store \"zebra\" in the DSN (built in: "},
     };
 
     (void)state;
@@ -90,7 +90,7 @@ static void test_options_of_other_stores(void **state)
         const char *driver, *dsn, *expected_error;
     } rows[] = {
         {"memory", "memory:?synchronous=full", "the memory driver has no option \"synchronous\""},
-        {"memory", "memory:?connect_timeout=3", "(of its own it has: none)"},
+        {"memory", "memory:?connect_timeout=3", "(driver-specific options: none)"},
         {"sqlite", "sqlite:q.db?prefix=x", "the sqlite driver has no option \"prefix\""},
         {"sqlite", "sqlite:q.db?schema=x", "\"schema\""},
         {"sqlite", "sqlite:q.db?verify=false", "\"verify\""},

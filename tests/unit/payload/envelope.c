@@ -163,7 +163,7 @@ static const struct {
     ROW("\1m\xc0", "not a map"),
     ROW("\1m\x81", "truncated"),
     ROW("\1m\x81\xa1t", "truncated"),
-    ROW("\1m\x80\xc0", "bytes follow"),
+    ROW("\1m\x80\xc0", "unexpected bytes"),
     ROW("\1m\x81\xa1t\xff", "\"t\" (tries)"),
     ROW("\1m\x81\xa1t\xa1"
         "5",
@@ -202,7 +202,7 @@ static const struct {
     ROW("\1m\x81\xa1"
         "c\x81\xa1x\x90",
         "\"c\" (context)"),
-    ROW("\1m\x82\xa1t\x01\xa1t\x02", "two equal keys"),
+    ROW("\1m\x82\xa1t\x01\xa1t\x02", "a duplicate key"),
     ROW("\1j{\"t\":1", "truncated"),
 #undef ROW
 };

@@ -134,7 +134,7 @@ static void test_counting(void **state)
     assert_ok(jobq_writer_list(w, 0)); /* an error from finish is not sticky */
     assert_bytes(w, "81a16190");
     assert_code(jobq_writer_nil(w), JOBQ_EPAYLOAD);
-    assert_error_contains("second value");
+    assert_error_contains("second top-level value");
     jobq_writer_reset(w);
     assert_ok(jobq_writer_list(w, 2));
     assert_ok(jobq_writer_list(w, 1));
@@ -220,8 +220,8 @@ static const refusal refusals[] = {
     {"key must be a string or an integer", JOBQ_EPAYLOAD, double_key},
     {"key must be a string or an integer", JOBQ_EPAYLOAD, bytes_key},
     {"key must be a string or an integer", JOBQ_EPAYLOAD, list_key},
-    {"not valid utf-8", JOBQ_EPAYLOAD, bad_text},
-    {"not valid utf-8", JOBQ_EPAYLOAD, surrogate},
+    {"not valid UTF-8", JOBQ_EPAYLOAD, bad_text},
+    {"not valid UTF-8", JOBQ_EPAYLOAD, surrogate},
     {"nanoseconds", JOBQ_EPAYLOAD, nanoseconds},
     {"more than 100 bytes", JOBQ_ELIMIT, too_many_bytes},
     {"more than 100 bytes", JOBQ_ELIMIT, head_does_not_fit},
