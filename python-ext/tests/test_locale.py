@@ -53,6 +53,6 @@ def test_numbers_follow_no_locale(folder: Path) -> None:
         "JobTimeout: the job is over its time limit of 0.25 s",
         "\nthe job is over its time limit of 0.25 s\n",
         "did not finish within 0.25 s",
-        "round trips 0.",
+        "round trips took 0.",
     ):
         assert said in ended.stdout, ended.stdout
