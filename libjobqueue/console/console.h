@@ -7,7 +7,7 @@
 #define JOBQ_CONSOLE_CONSOLE_H
 
 #include <jobqueue/console.h>
-#include <jobqueue/inspect.h>
+#include <jobqueue/fields.h>
 #include <stdio.h>
 
 #include "util/buf.h"
@@ -280,6 +280,9 @@ void jobq__json_int(jobq__json *j, const char *key, int64_t value);
 void jobq__json_real(jobq__json *j, const char *key, double value);
 void jobq__json_bool(jobq__json *j, const char *key, bool value);
 void jobq__json_null(jobq__json *j, const char *key);
+/* Writes one field of a library record. JOBQ__JSON_FIELDS(j) is a visitor that writes them all. */
+void jobq__json_field(void *j, const jobq_field *field);
+#define JOBQ__JSON_FIELDS(j) (&(const jobq_field_visitor){jobq__json_field, (j)})
 void jobq__json_limit(jobq__json *j, const char *key, int64_t value); /* null for 0 */
 void jobq__json_time(jobq__json *j, const char *key,
                      int64_t at_ms); /* RFC 3339 in UTC, null for 0 */
@@ -305,8 +308,8 @@ char *jobq__job_result(jobq__cli *cli, const jobq_info *info, size_t *n_out,
 
 /* Writes the "context" member. */
 void jobq__job_context_json(jobq__json *j, const jobq_info *info);
-/* Writes one member per push option. Idempotency options are omitted unless `with_id` is set. */
-void jobq__job_options_json(jobq__json *j, const jobq_info *info, bool with_id);
+/* Writes one member per push option. Idempotency options are omitted. */
+void jobq__job_options_json(jobq__json *j, const jobq_info *info);
 /* Writes a line of JSON from which "push -" recreates the job with an identical body. */
 void jobq__job_export(jobq__cli *cli, FILE *out, const jobq_info *info);
 
@@ -317,8 +320,6 @@ typedef struct {
     size_t count;
 } jobq__cli_metrics;
 
-void jobq__cli_metrics_json(jobq__json *j,
-                            const jobq__cli_metrics *metrics); /* writes "per_minute" */
 /* Build a table with one row per queue, summing the metrics over the whole period. */
 void jobq__cli_metrics_titles(jobq__cli *cli, jobq__table *t);
 void jobq__cli_metrics_row(jobq__cli *cli, jobq__table *t, const char *queue,

@@ -12,17 +12,12 @@ typedef struct {
     jobq__progress progress;
 } report;
 
-static const char *const severities[] = {"ok", "note", "problem"};
-
 static void print_finding_json(void *payload, const jobq_finding *f)
 {
     report *r = payload;
 
     jobq__json_open(&r->json, NULL, '{');
-    jobq__json_string(&r->json, "severity", severities[f->severity]);
-    jobq__json_string(&r->json, "check", f->check);
-    jobq__json_string(&r->json, "text", f->text);
-    jobq__json_string(&r->json, "advice", f->advice);
+    jobq_finding_fields(f, JOBQ__JSON_FIELDS(&r->json));
     jobq__json_close(&r->json, '}');
 }
 
@@ -36,9 +31,9 @@ static void print_finding(void *payload, const jobq_finding *f)
     if (!jobq__cli_prints_text(cli))
         return;
     jobq__progress_end(&r->progress);
-    printf("%s%-8s%s %-11s %s", jobq__terminal_style(color, JOBQ__STYLE_RED), severities[f->severity],
-           jobq__terminal_style(color, JOBQ__STYLE_OFF), f->check,
-           jobq__cli_sanitize(cli, f->text, strlen(f->text)));
+    printf("%s%-8s%s %-11s %s", jobq__terminal_style(color, JOBQ__STYLE_RED),
+           jobq_finding_severity_name(f->severity), jobq__terminal_style(color, JOBQ__STYLE_OFF),
+           f->check, jobq__cli_sanitize(cli, f->text, strlen(f->text)));
     if (f->advice)
         printf(": %s", jobq__cli_sanitize(cli, f->advice, strlen(f->advice)));
     putchar('\n');

@@ -19,14 +19,8 @@ typedef struct {
     jobq__cli_metrics metrics; /* only with --minutes */
 } stats_row;
 
-static const struct {
-    const char *key;
-    jobq_stat field;
-} columns[] = {{"ready", JOBQ_STAT_READY},
-               {"delayed", JOBQ_STAT_DELAYED},
-               {"reserved", JOBQ_STAT_RESERVED},
-               {"dead", JOBQ_STAT_DEAD},
-               {"backlog", JOBQ_STAT_BACKLOG}};
+static const jobq_stat columns[] = {JOBQ_STAT_READY, JOBQ_STAT_DELAYED, JOBQ_STAT_RESERVED,
+                                    JOBQ_STAT_DEAD, JOBQ_STAT_BACKLOG};
 enum { COLUMNS = sizeof(columns) / sizeof(columns[0]) };
 
 /* ---- snapshot -------------------------------------------------------------------------------- */
@@ -82,21 +76,13 @@ static void print_json(const jobq__cli *cli, const stats_row *rows, size_t n)
         jobq__json_time(&j, "time", jobq__clock_wall_ms());
     jobq__json_open(&j, "queues", '[');
     for (size_t i = 0; i < n; i++) {
-        int64_t oldest = rows[i].values[JOBQ_STAT_OLDEST_READY_AGE_MS];
+        const stats_row *row = &rows[i];
 
         jobq__json_open(&j, NULL, '{');
-        jobq__json_string(&j, "queue", rows[i].queue);
-        for (size_t k = 0; k < COLUMNS; k++)
-            jobq__json_int(&j, columns[k].key, rows[i].values[columns[k].field]);
-        if (oldest < 0)
-            jobq__json_null(&j, "oldest_ready_age");
-        else
-            jobq__json_real(&j, "oldest_ready_age", (double)oldest / 1000);
-        jobq__json_bool(&j, "paused", rows[i].values[JOBQ_STAT_PAUSED]);
-        jobq__json_time(&j, "paused_until", rows[i].paused_until_ms);
-        jobq__json_limit(&j, "capacity", rows[i].values[JOBQ_STAT_CAPACITY]);
+        jobq_stats_fields(row->queue, strlen(row->queue), row->values, JOBQ__JSON_FIELDS(&j));
+        jobq__json_time(&j, "paused_until", row->paused_until_ms);
         if (cli->parsed.minutes)
-            jobq__cli_metrics_json(&j, &rows[i].metrics);
+            jobq_metrics_fields(row->metrics.list, row->metrics.count, JOBQ__JSON_FIELDS(&j));
         jobq__json_close(&j, '}');
     }
     jobq__json_close(&j, ']');
@@ -138,7 +124,7 @@ static void print_table(jobq__cli *cli, const stats_row *rows, size_t n)
 
         jobq__table_add(&t, jobq__cli_sanitize(cli, rows[i].queue, strlen(rows[i].queue)));
         for (size_t k = 0; k < COLUMNS; k++)
-            jobq__table_addf(&t, "%lld", (long long)rows[i].values[columns[k].field]);
+            jobq__table_addf(&t, "%lld", (long long)rows[i].values[columns[k]]);
         if (limited)
             jobq__table_add(&t, jobq__cli_limit(cli, rows[i].values[JOBQ_STAT_CAPACITY]));
         jobq__table_add(&t, oldest < 0 ? "-" : jobq__cli_duration(cli, oldest));

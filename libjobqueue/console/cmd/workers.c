@@ -11,17 +11,6 @@
 
 typedef const char *(*item_getter)(const jobq_workers *workers, size_t i, size_t k);
 
-static void put_list(jobq__json *j, const char *key, const jobq_workers *w, size_t i,
-                     item_getter at)
-{
-    const char *text;
-
-    jobq__json_open(j, key, '[');
-    for (size_t k = 0; (text = at(w, i, k)) != NULL; k++)
-        jobq__json_string(j, NULL, text);
-    jobq__json_close(j, ']');
-}
-
 /* Lists the worker's queues that are paused. */
 static void put_paused(jobq__json *j, const jobq_workers *w, size_t i, const jobq__pauses *pauses)
 {
@@ -37,18 +26,7 @@ static void put_paused(jobq__json *j, const jobq_workers *w, size_t i, const job
 static void put_worker(jobq__json *j, const jobq_workers *w, size_t i, const jobq__pauses *pauses)
 {
     jobq__json_open(j, NULL, '{');
-    jobq__json_string(j, "id", jobq_workers_text(w, i, JOBQ_WORKERS_ID));
-    jobq__json_string(j, "host", jobq_workers_text(w, i, JOBQ_WORKERS_HOST));
-    jobq__json_string(j, "name", jobq_workers_text(w, i, JOBQ_WORKERS_LABEL));
-    jobq__json_int(j, "pid", jobq_workers_number(w, i, JOBQ_WORKERS_PID));
-    put_list(j, "queues", w, i, jobq_workers_queue);
-    put_list(j, "handlers", w, i, jobq_workers_handler);
-    jobq__json_int(j, "processes", jobq_workers_number(w, i, JOBQ_WORKERS_PROCESSES));
-    jobq__json_time(j, "started_at", jobq_workers_number(w, i, JOBQ_WORKERS_STARTED_AT_MS));
-    jobq__json_time(j, "lease_expires_at", jobq_workers_number(w, i, JOBQ_WORKERS_LEASE_EXPIRES_AT_MS));
-    jobq__json_real(j, "lease", (double)jobq_workers_number(w, i, JOBQ_WORKERS_LEASE_MS) / 1000);
-    jobq__json_int(j, "running", jobq_workers_number(w, i, JOBQ_WORKERS_RUNNING));
-    jobq__json_int(j, "reserved", jobq_workers_number(w, i, JOBQ_WORKERS_RESERVED));
+    jobq_workers_fields(w, i, JOBQ__JSON_FIELDS(j));
     put_paused(j, w, i, pauses);
     jobq__json_close(j, '}');
 }

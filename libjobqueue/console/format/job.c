@@ -63,15 +63,6 @@ static const struct {
                 {"stalls", "loss", JOBQ_INFO_STALLS}};
 enum { COUNTERS = sizeof(counters) / sizeof(counters[0]) };
 
-static void put_text(jobq__json *j, const char *key, const jobq_info *info,
-                     jobq_info_text_field which)
-{
-    size_t n = 0;
-    const char *p = jobq_info_text(info, which, &n);
-
-    jobq__json_text(j, key, p, n);
-}
-
 /* Writes a payload or result together with its error member, and frees `text`. */
 static void put_body(jobq__json *j, const char *key, char *text, size_t n, const char *problem_key,
                      const char *problem)
@@ -109,13 +100,13 @@ void jobq__job_context_json(jobq__json *j, const jobq_info *info)
 }
 
 /* Option values are strings. Numbers and "true" are converted to their JSON types. */
-void jobq__job_options_json(jobq__json *j, const jobq_info *info, bool with_id)
+void jobq__job_options_json(jobq__json *j, const jobq_info *info)
 {
     const char *name, *value;
     double number;
 
     for (size_t i = 0; jobq_info_option(info, i, &name, &value); i++) {
-        if (!with_id && strncmp(name, "idempotent", strlen("idempotent")) == 0)
+        if (strncmp(name, "idempotent", strlen("idempotent")) == 0)
             continue;
         if (jobq__str_double(value, strlen(value), &number))
             jobq__json_real(j, name, number);
@@ -126,63 +117,9 @@ void jobq__job_options_json(jobq__json *j, const jobq_info *info, bool with_id)
     }
 }
 
-static void put_error(jobq__json *j, const jobq_info *info)
-{
-    const char *class_name, *message, *where, *trace;
-
-    if (!jobq_info_error(info, &class_name, &message, &where, &trace)) {
-        jobq__json_null(j, "last_error");
-        return;
-    }
-    jobq__json_open(j, "last_error", '{');
-    jobq__json_string(j, "class", class_name);
-    jobq__json_string(j, "message", message);
-    jobq__json_string(j, "location", where);
-    jobq__json_string(j, "trace", trace);
-    jobq__json_close(j, '}');
-}
-
-static void put_history(jobq__json *j, const jobq_info *info)
-{
-    const char *worker, *outcome, *class_name, *message;
-    int64_t started, ended;
-
-    jobq__json_open(j, "history", '[');
-    for (size_t i = 0;
-         jobq_info_attempt(info, i, &started, &ended, &worker, &outcome, &class_name, &message);
-         i++) {
-        jobq__json_open(j, NULL, '{');
-        jobq__json_time(j, "started", started);
-        jobq__json_time(j, "ended", ended);
-        jobq__json_string(j, "worker", worker);
-        jobq__json_string(j, "outcome", outcome);
-        jobq__json_string(j, "class", class_name);
-        jobq__json_string(j, "message", message);
-        if (jobq_info_attempt_shared(info, i))
-            jobq__json_bool(j, "shared", true);
-        jobq__json_close(j, '}');
-    }
-    jobq__json_close(j, ']');
-}
-
 static const char *state_name(const jobq_info *info)
 {
     return jobq_state_name((jobq_state)jobq_info_number(info, JOBQ_INFO_STATE));
-}
-
-static void put_progress(jobq__json *j, const jobq_info *info)
-{
-    double percent;
-    const char *note;
-
-    if (!jobq_info_progress(info, &percent, &note)) {
-        jobq__json_null(j, "progress");
-        return;
-    }
-    jobq__json_open(j, "progress", '{');
-    jobq__json_real(j, "percent", percent);
-    jobq__json_string(j, "note", note);
-    jobq__json_close(j, '}');
 }
 
 static void put_result(jobq__cli *cli, jobq__json *j, const jobq_info *info)
@@ -205,42 +142,13 @@ static const char *cancel_name(const jobq_info *info)
 
 void jobq__job_json(jobq__cli *cli, jobq__json *j, const char *key, const jobq_info *info)
 {
-    static const struct {
-        const char *key;
-        jobq_info_number_field field;
-    } times[] = {{"enqueued_at", JOBQ_INFO_ENQUEUED_AT_MS},
-                 {"available_at", JOBQ_INFO_AVAILABLE_AT_MS},
-                 {"reserved_until", JOBQ_INFO_RESERVED_UNTIL_MS},
-                 {"died_at", JOBQ_INFO_DIED_AT_MS},
-                 {"kept_until", JOBQ_INFO_KEPT_UNTIL_MS}};
-
     jobq__json_open(j, key, '{');
-    put_text(j, "id", info, JOBQ_INFO_ID);
-    put_text(j, "name", info, JOBQ_INFO_NAME);
-    put_text(j, "queue", info, JOBQ_INFO_QUEUE);
-    jobq__json_int(j, "version", jobq_info_number(info, JOBQ_INFO_VERSION));
-    jobq__json_string(j, "state", state_name(info));
-    jobq__json_int(j, "priority", jobq_info_number(info, JOBQ_INFO_PRIORITY));
-    jobq__json_int(j, "attempt", jobq_info_number(info, JOBQ_INFO_ATTEMPT));
-    for (size_t i = 0; i < COUNTERS; i++)
-        jobq__json_int(j, counters[i].key, jobq_info_number(info, counters[i].field));
-    put_text(j, "unique", info, JOBQ_INFO_UNIQUE);
+    jobq_info_fields(info, JOBQ__JSON_FIELDS(j));
     put_payload(cli, j, info);
     jobq__job_context_json(j, info);
-    jobq__json_open(j, "options", '{');
-    jobq__job_options_json(j, info, true);
-    jobq__json_close(j, '}');
-    for (size_t i = 0; i < sizeof(times) / sizeof(times[0]); i++)
-        jobq__json_time(j, times[i].key, jobq_info_number(info, times[i].field));
-    put_text(j, "reserved_by", info, JOBQ_INFO_RESERVED_BY);
     jobq__json_bool(j, "put_aside", jobq_info_number(info, JOBQ_INFO_SNOOZED) != 0);
     jobq__json_string(j, "cancel", cancel_name(info));
-    put_text(j, "reason", info, JOBQ_INFO_REASON);
-    put_progress(j, info);
     put_result(cli, j, info);
-    put_error(j, info);
-    put_history(j, info);
-    put_text(j, "cursor", info, JOBQ_INFO_CURSOR);
     jobq__json_close(j, '}');
 }
 

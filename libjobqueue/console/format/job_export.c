@@ -46,7 +46,7 @@ void jobq__job_export(jobq__cli *cli, FILE *out, const jobq_info *info)
     jobq__json_int(&j, "version", jobq_info_number(info, JOBQ_INFO_VERSION));
     jobq__json_int(&j, "priority", jobq_info_number(info, JOBQ_INFO_PRIORITY));
     put_if_set(&j, "unique", info, JOBQ_INFO_UNIQUE);
-    jobq__job_options_json(&j, info, false);
+    jobq__job_options_json(&j, info);
     jobq__job_context_json(&j, info);
     put_body(cli, &j, info);
     jobq__json_close(&j, '}');

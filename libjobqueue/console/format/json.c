@@ -165,3 +165,36 @@ void jobq__json_raw(jobq__json *j, const char *key, const char *p, size_t n)
     begin_value(j, key);
     jobq__json_print_safe(j->out, p, n);
 }
+
+void jobq__json_field(void *j, const jobq_field *field)
+{
+    switch (field->type) {
+    case JOBQ_FIELD_NULL:
+    case JOBQ_FIELD_STRING:
+        jobq__json_text(j, field->name, field->string, field->length);
+        break;
+    case JOBQ_FIELD_BOOL:
+        jobq__json_bool(j, field->name, field->integer);
+        break;
+    case JOBQ_FIELD_INT:
+        jobq__json_int(j, field->name, field->integer);
+        break;
+    case JOBQ_FIELD_LIMIT:
+        jobq__json_limit(j, field->name, field->integer);
+        break;
+    case JOBQ_FIELD_TIME:
+        jobq__json_time(j, field->name, field->integer);
+        break;
+    case JOBQ_FIELD_REAL:
+        jobq__json_real(j, field->name, field->real);
+        break;
+    case JOBQ_FIELD_LIST:
+    case JOBQ_FIELD_MAP:
+        jobq__json_open(j, field->name, field->type == JOBQ_FIELD_LIST ? '[' : '{');
+        break;
+    case JOBQ_FIELD_LIST_END:
+    case JOBQ_FIELD_MAP_END:
+        jobq__json_close(j, field->type == JOBQ_FIELD_LIST_END ? ']' : '}');
+        break;
+    }
+}

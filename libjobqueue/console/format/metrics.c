@@ -1,46 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Prints a queue's per-minute metrics as JSON, or their totals as a table row.
+ * Prints the totals of a queue's per-minute metrics as a table row.
  */
 #include <string.h>
 
 #include "console/console.h"
-
-/* Writes the run time histogram. Bucket i ends at 2^i ms, and the last bucket is unbounded. */
-static void put_histogram(jobq__json *j, const jobq_metrics *m)
-{
-    jobq__json_open(j, "runs", '[');
-    for (int i = 0; i < JOBQ_RUN_BUCKETS; i++) {
-        if (m->runs[i] == 0)
-            continue;
-        jobq__json_open(j, NULL, '{');
-        if (i + 1 < JOBQ_RUN_BUCKETS)
-            jobq__json_real(j, "up_to", (double)(INT64_C(1) << i) / 1000);
-        else
-            jobq__json_null(j, "up_to");
-        jobq__json_int(j, "count", m->runs[i]);
-        jobq__json_close(j, '}');
-    }
-    jobq__json_close(j, ']');
-}
-
-void jobq__cli_metrics_json(jobq__json *j, const jobq__cli_metrics *metrics)
-{
-    jobq__json_open(j, "per_minute", '[');
-    for (size_t i = 0; i < metrics->count; i++) {
-        const jobq_metrics *m = &metrics->list[i];
-
-        jobq__json_open(j, NULL, '{');
-        jobq__json_time(j, "at", m->at_ms);
-        for (int k = 0; k < JOBQ_METRICS; k++)
-            jobq__json_int(j, jobq_metric_name((jobq_metric)k), m->counts[k]);
-        put_histogram(j, m);
-        jobq__json_close(j, '}');
-    }
-    jobq__json_close(j, ']');
-}
-
-/* ---- table ----------------------------------------------------------------------------------- */
 
 static jobq_metrics sum_metrics(const jobq__cli_metrics *metrics)
 {

@@ -10,6 +10,7 @@
 #include <jobqueue/control.h>
 #include <jobqueue/error.h>
 #include <jobqueue/events.h>
+#include <jobqueue/fields.h>
 #include <jobqueue/inspect.h>
 #include <jobqueue/job.h>
 #include <jobqueue/payload.h>

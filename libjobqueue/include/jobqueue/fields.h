@@ -1,0 +1,74 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Enumerates the fields of the records in inspect.h by name. Language bindings and the command
+ * line's JSON output use it, so that they all expose the same names and units.
+ *
+ * These functions cannot fail and hold no resources while they call the visitor, so a visitor may
+ * leave them with longjmp.
+ */
+#ifndef JOBQUEUE_FIELDS_H
+#define JOBQUEUE_FIELDS_H
+
+#include <jobqueue/inspect.h>
+
+JOBQ_BEGIN_DECLS
+
+typedef enum {
+    JOBQ_FIELD_NULL,     /* the field is not set */
+    JOBQ_FIELD_BOOL,     /* `integer` is 0 or 1 */
+    JOBQ_FIELD_INT,      /* `integer` */
+    JOBQ_FIELD_LIMIT,    /* `integer`, where 0 means unlimited */
+    JOBQ_FIELD_TIME,     /* `integer`: milliseconds since the Unix epoch */
+    JOBQ_FIELD_REAL,     /* `real`; durations are in seconds */
+    JOBQ_FIELD_STRING,   /* `string` and `length`; may be invalid UTF-8 */
+    JOBQ_FIELD_LIST,     /* unnamed fields follow, up to the matching JOBQ_FIELD_LIST_END */
+    JOBQ_FIELD_LIST_END, /* has no name or value */
+    JOBQ_FIELD_MAP,      /* named fields follow, up to the matching JOBQ_FIELD_MAP_END */
+    JOBQ_FIELD_MAP_END   /* has no name or value */
+} jobq_field_type;
+
+/* The maximum number of lists and maps that are open at the same time. */
+#define JOBQ_FIELD_MAX_DEPTH 4
+
+/* One field. It is valid only during the call of the visitor. */
+typedef struct {
+    const char *name; /* in snake_case; NULL inside a list */
+    jobq_field_type type;
+    int64_t integer;
+    double real;
+    const char *string;
+    size_t length;
+} jobq_field;
+
+/* Receives the fields in order. The record itself is not enclosed in a JOBQ_FIELD_MAP, so that the
+ * caller can add fields of its own. */
+typedef struct {
+    void (*visit)(void *payload, const jobq_field *field);
+    void *payload;
+} jobq_field_visitor;
+
+/* Visits a job's fields. `state` is the state's name. The payload, result and context are user
+ * data and are omitted; read them with their accessors. @since 0.1 */
+JOBQ_API void jobq_info_fields(const jobq_info *info, const jobq_field_visitor *visitor);
+
+/* Visits `queue` (the name, `n` bytes) and the `values` read by jobq_queue_stats. @since 0.1 */
+JOBQ_API void jobq_stats_fields(const char *name, size_t n, const int64_t *values,
+                                const jobq_field_visitor *visitor);
+
+/* Visits the list `per_minute`, with one map for each element read by jobq_queue_metrics. `list`
+ * may be NULL if `count` is 0. @since 0.1 */
+JOBQ_API void jobq_metrics_fields(const jobq_metrics *list, size_t count,
+                                  const jobq_field_visitor *visitor);
+
+/* Visits the fields of the i-th worker. @since 0.1 */
+JOBQ_API void jobq_workers_fields(const jobq_workers *workers, size_t i,
+                                  const jobq_field_visitor *visitor);
+
+/* Visits the fields of a finding. `severity` is the severity's name. @since 0.1 */
+JOBQ_API void jobq_finding_fields(const jobq_finding *finding, const jobq_field_visitor *visitor);
+
+/* Returns "ok", "note" or "problem". @since 0.1 */
+JOBQ_API const char *jobq_finding_severity_name(jobq_finding_severity severity);
+
+JOBQ_END_DECLS
+#endif
