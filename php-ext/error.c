@@ -119,7 +119,7 @@ void php_jobq_throw_wait(int rc, const char *id, const jobq_info *info)
         const char *reason = jobq_info_text(info, JOBQ_INFO_REASON, NULL);
         zend_update_property_string(php_jobq_ce_dead, Z_OBJ(exception), ZEND_STRL("reason"),
                                     reason ? reason : "");
-        php_jobq_job_info_make(&value, info);
+        php_jobq_job_info_make(&value, info, true);
         zend_update_property(php_jobq_ce_dead, Z_OBJ(exception), ZEND_STRL("info"), &value);
         zval_ptr_dtor(&value);
     } else if (rc == JOBQ_ENOTFOUND) {

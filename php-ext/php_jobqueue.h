@@ -125,8 +125,7 @@ void php_jobq_queues_disconnect(void);
 void php_jobq_job_make(zval *out, jobq_job *job, int kind, zval *payload);
 /* Invalidates the object after its job has ended. User code may still hold a reference. */
 void php_jobq_job_detach(php_jobq_job *job);
-void php_jobq_job_info_make(zval *out, const jobq_info *info);
-void php_jobq_job_info_make_without_payload(zval *out, const jobq_info *info);
+void php_jobq_job_info_make(zval *out, const jobq_info *info, bool with_payload);
 /* Creates a RecordedException from a dead job's last error, or null if there is none. */
 void php_jobq_recorded_make(zval *out, const jobq_info *info);
 /* `minutes` may be NULL if minute_count is 0. */
@@ -205,7 +204,7 @@ bool php_jobq_time_read(zval *object, int64_t *seconds_out, uint32_t *microsecon
 /* Returns 0 or a negative library error code. Never throws. */
 int php_jobq_decode(int format, const void *p, size_t n, bool maps_as_objects, zval *out);
 void php_jobq_time_make(zval *out, int64_t seconds, uint32_t microseconds);
-void php_jobq_time_from_ms(zval *out, int64_t ms); /* 0 = null */
+void php_jobq_time_from_ms(zval *out, int64_t ms);
 void php_jobq_bigint_make(zval *out, uint64_t value);
 
 /* ---- callback.c: protected calls ------------------------------------------------------------- */
@@ -400,20 +399,33 @@ zend_result php_jobq_output_apply(php_jobq_worker *worker, zval *output);
 void php_jobq_output_release(php_jobq_worker *worker);
 void php_jobq_output_reopen(void);
 
-/* ---- lists.c --------------------------------------------------------------------------------- */
+/* ---- codec/fields.c -------------------------------------------------------------------------- */
+
+/* Collects the fields of a library record (see jobqueue/fields.h) in `array`. */
+typedef struct {
+    zval array;
+    HashTable *arrays[JOBQ_FIELD_MAX_DEPTH + 1]; /* `array` and the open arrays nested in it */
+    int depth;
+    jobq_field_visitor visitor;
+} php_jobq_record;
+
+/* Creates the array and returns a visitor that fills it. The caller owns the array. */
+const jobq_field_visitor *php_jobq_record_begin(php_jobq_record *record);
+/* Creates an object with the record's fields as properties, and frees the array. */
+void php_jobq_record_to_object(php_jobq_record *record, zend_class_entry *ce, zval *out);
 
 /* Returns the i-th counter and sets *name. Leaves *name unchanged if i is out of range. */
-typedef int64_t (*php_jobq_counter)(const void *of, size_t i, const char **name);
-void php_jobq_counters(zval *out, php_jobq_counter next, const void *of);
+typedef int64_t (*php_jobq_counter)(const void *source, size_t i, const char **name);
+void php_jobq_counters(zval *out, php_jobq_counter get, const void *source);
 
 typedef struct {
     const char *key, *value;
     size_t key_n, value_n;
 } php_jobq_pair;
 
-/* Builds a context array. `next` returns false after the last pair. */
-void php_jobq_context(zval *out, bool (*next)(const void *of, size_t i, php_jobq_pair *pair),
-                      const void *of);
+/* Builds a context array. `get` returns false after the last pair. */
+void php_jobq_context(zval *out, bool (*get)(const void *source, size_t i, php_jobq_pair *pair),
+                      const void *source);
 
 /* ---- run.c ----------------------------------------------------------------------------------- */
 

@@ -110,8 +110,7 @@ void php_jobq_job_make(zval *out, jobq_job *job, int kind, zval *payload)
     php_jobq_init_property(object, P_PAYLOAD, payload);
     php_jobq_context(&value, context_pair, job);
     php_jobq_init_property(object, P_CONTEXT, &value);
-    int64_t enqueued = jobq_job_get(job, JOBQ_JOB_ENQUEUED_AT_MS);
-    php_jobq_time_from_ms(&value, enqueued ? enqueued : 1);
+    php_jobq_time_from_ms(&value, jobq_job_get(job, JOBQ_JOB_ENQUEUED_AT_MS));
     php_jobq_init_property(object, P_ENQUEUED_AT, &value);
 }
 

@@ -291,7 +291,7 @@ ZEND_METHOD(JobQueue_Queue, find)
         php_jobq_throw_last();
         RETURN_THROWS();
     }
-    php_jobq_job_info_make(return_value, info);
+    php_jobq_job_info_make(return_value, info, true);
     jobq_info_free(info);
 }
 

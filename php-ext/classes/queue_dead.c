@@ -29,7 +29,7 @@ static void return_page(const list_query *s, zend_long limit, const char *after,
     array_init(return_value);
     for (size_t i = 0; i < jobq_list_count(list); i++) {
         zval info;
-        php_jobq_job_info_make(&info, jobq_list_get(list, i));
+        php_jobq_job_info_make(&info, jobq_list_get(list, i), true);
         add_next_index_zval(return_value, &info);
     }
     jobq_list_free(list);

@@ -46,10 +46,6 @@ void php_jobq_time_make(zval *out, int64_t seconds, uint32_t microseconds)
 
 void php_jobq_time_from_ms(zval *out, int64_t ms)
 {
-    if (ms == 0) {
-        ZVAL_NULL(out);
-        return;
-    }
     int64_t seconds = ms / 1000 - (ms % 1000 < 0);
     php_jobq_time_make(out, seconds, (uint32_t)(ms - seconds * 1000) * 1000);
 }

@@ -20,11 +20,9 @@ typedef struct {
 static void make_values(void *argument)
 {
     hook *h = argument;
-    if (jobq_job_get(h->attempt.job, JOBQ_JOB_CRASHES) < MAX_PAYLOAD_CRASHES) {
-        php_jobq_job_info_make(&h->info, h->dead);
-    } else { /* last try: decoding the payload may have caused the crashes */
-        php_jobq_job_info_make_without_payload(&h->info, h->dead);
-    }
+    /* On the last try, omit the payload, because decoding it may have caused the crashes. */
+    php_jobq_job_info_make(&h->info, h->dead,
+                           jobq_job_get(h->attempt.job, JOBQ_JOB_CRASHES) < MAX_PAYLOAD_CRASHES);
     php_jobq_recorded_make(&h->exception, h->dead);
 }
 
