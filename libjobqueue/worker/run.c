@@ -9,7 +9,8 @@
 #include <unistd.h>
 
 #include "util/error.h"
-#include "util/fork_generation.h"
+#include "worker/common/signals.h"
+#include "worker/inline/inline.h"
 #include "worker/worker.h"
 
 /* run_next is one call in the application's own loop, so it does not wait out an outage. */
@@ -26,7 +27,7 @@ static struct {
 /* Settles a job whose handler called exit(). This runs before the exit handlers inherited from the
  * master, and ends a child without running them. In a process forked by the handler, settling fails
  * and the exit continues normally. */
-static void leave_by_exit(int status, void *payload)
+static void settle_on_exit(int status, void *payload)
 {
     jobq_job *job = current.job;
     char text[64];
@@ -49,12 +50,12 @@ static void leave_by_exit(int status, void *payload)
     }
 }
 
-static void expect_exit(jobq_worker *worker)
+static void register_exit_handler(jobq_worker *worker)
 {
     current.worker = worker;
     current.job = NULL;
     if (!current.registered || worker->role == JOBQ_ROLE_CHILD)
-        current.registered = on_exit(leave_by_exit, NULL) == 0;
+        current.registered = on_exit(settle_on_exit, NULL) == 0;
 }
 
 /* Uses the thread's last error as the job's error. */
@@ -84,7 +85,7 @@ static jobq_outcome outcome_of_return(jobq_job *job, int rc)
  * forked by the handler skips this, because it has a copy of the same buffer. */
 static void flush_output(void)
 {
-    if (current.worker->stamp == jobq__fork_generation())
+    if (!jobq__worker_is_forked(current.worker))
         fflush(stdout);
 }
 
@@ -101,13 +102,13 @@ static void run_job(jobq_job *job, jobq_handler handler, void *payload)
         jobq_job_settle(job, outcome, outcome == JOBQ_OUTCOME_RELEASED ? 0 : -1);
 }
 
-/* exit() runs the newest handlers first. In a forked child, leave_by_exit ends the process before
+/* exit() runs the newest handlers first. In a forked child, settle_on_exit ends the process before
  * it reaches the master's. After an interruption none run: they could commit a SQLite transaction.
  */
 static void run_exit_handlers(jobq_worker *worker)
 {
-    if (worker->role != JOBQ_ROLE_CHILD || worker->stamp != jobq__fork_generation() ||
-        !current.registered || jobq_worker_begin_exit(worker))
+    if (worker->role != JOBQ_ROLE_CHILD || jobq__worker_is_forked(worker) || !current.registered ||
+        jobq_worker_begin_exit(worker))
         return;
     current.finishing = worker->run_conf->s.preload;
     exit(0);
@@ -122,7 +123,7 @@ int jobq_worker_run(jobq_worker *worker, const char *const *queues, size_t count
 
     if (rc < 0 || rc == JOBQ_ROLE_MASTER)
         return rc < 0 ? rc : code;
-    expect_exit(worker);
+    register_exit_handler(worker);
     while ((rc = jobq_worker_next(worker, &job, &event)) > 0)
         if (rc == JOBQ_STEP_JOB)
             run_job(job, handler, payload);
@@ -144,10 +145,7 @@ int jobq_worker_start_one(jobq_worker *worker, const char *const *queues, size_t
         worker->run_conf->s.max_reserve_failures = RUN_NEXT_MAX_FAILURES;
     if ((rc = jobq__signals_install(false)) < 0)
         return rc;
-    if ((rc = jobq__inline_begin(worker, true)) < 0) {
+    if ((rc = jobq__inline_begin(worker, true)) < 0)
         jobq__signals_restore();
-        return rc;
-    }
-    worker->role = JOBQ_ROLE_INLINE;
-    return JOBQ_ROLE_INLINE;
+    return rc;
 }

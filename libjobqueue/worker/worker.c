@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * The public worker API: configuration, the choice of pool or inline mode, and the step API, which
- * delegates to child/child.c or inline.c.
+ * delegates to child/child.c or inline/inline.c.
  */
 #include "worker/worker.h"
 
@@ -14,7 +14,14 @@
 #include "util/clock.h"
 #include "util/error.h"
 #include "util/fork_generation.h"
-#include "worker/common/subprocess.h"
+#include "worker/child/child.h"
+#include "worker/common/handlers.h"
+#include "worker/common/hook_run.h"
+#include "worker/common/readiness.h"
+#include "worker/common/signals.h"
+#include "worker/inline/inline.h"
+#include "worker/log/sink.h"
+#include "worker/master/master.h"
 
 /* ---- creation -------------------------------------------------------------------------------- */
 
@@ -23,10 +30,11 @@ static jobq_conf *copy_conf(const jobq_conf *conf, int scope)
     return conf ? jobq__conf_copy(conf) : jobq_conf_new(scope, JOBQ_STYLE_SNAKE);
 }
 
-static int check_scope(const jobq_conf *conf, int scope, const char *what)
+static int check_scope(const jobq_conf *conf, int scope, const char *operation)
 {
     if (conf && conf->scope != scope)
-        return jobq__error_set(JOBQ_EINVAL, "%s: these options were made for something else", what);
+        return jobq__error_set(JOBQ_EINVAL, "%s: these options were made for something else",
+                               operation);
     return 0;
 }
 
@@ -34,7 +42,7 @@ static int check_scope(const jobq_conf *conf, int scope, const char *what)
  * is unreachable, the number is read when the run begins. */
 static void read_generation(jobq_worker *worker)
 {
-    jobq_control c = {.action = JOBQ_CONTROL_READ, .out = &worker->queue->batch};
+    jobq_control params = {.action = JOBQ_CONTROL_READ, .out = &worker->queue->batch};
     const char *file = jobq__store_file(worker->queue->store);
 
     /* Do not create the default database: `work CONNECTION` may still select another store. */
@@ -42,8 +50,9 @@ static void read_generation(jobq_worker *worker)
         worker->generation = 0;
         return;
     }
-    jobq__batch_reset(c.out);
-    worker->generation = jobq__store_control(worker->queue->store, &c) < 0 ? -1 : c.generation;
+    jobq__batch_reset(params.out);
+    worker->generation =
+        jobq__store_control(worker->queue->store, &params) < 0 ? -1 : params.generation;
     jobq__error_clear();
 }
 
@@ -67,7 +76,7 @@ int jobq_worker_new(jobq_queue *queue, const jobq_conf *conf, jobq_worker **work
         return jobq__error_nomem();
     worker->queue = queue;
     worker->role = -1;
-    worker->stamp = jobq__fork_generation();
+    worker->fork_generation = jobq__fork_generation();
     jobq__id_new_worker(worker->id);
     worker->conf = copy_conf(conf, JOBQ_SCOPE_WORKER);
     if (!worker->conf) {
@@ -94,7 +103,7 @@ void jobq_worker_free(jobq_worker *worker)
 {
     if (!worker)
         return;
-    if (worker->inl && worker->stamp == jobq__fork_generation())
+    if (worker->inline_state && !jobq__worker_is_forked(worker))
         jobq_worker_finish(worker);
     for (size_t i = 0; i < worker->handler_count; i++) {
         jobq__free(worker->handlers[i].name);
@@ -116,11 +125,11 @@ void jobq_worker_free(jobq_worker *worker)
 
 /* ---- configuration --------------------------------------------------------------------------- */
 
-static int check_open(const jobq_worker *worker, const char *what)
+static int check_not_started(const jobq_worker *worker, const char *operation)
 {
     return worker->role < 0
                ? 0
-               : jobq__error_set(JOBQ_EINVAL, "%s must come before the worker's start", what);
+               : jobq__error_set(JOBQ_EINVAL, "%s must come before the worker's start", operation);
 }
 
 static int check_handler(const jobq_worker *worker, const char *name, size_t n, int version,
@@ -128,7 +137,7 @@ static int check_handler(const jobq_worker *worker, const char *name, size_t n, 
 {
     int rc;
 
-    if ((rc = check_open(worker, "handlers")) < 0 || (rc = jobq__check_name(name, n)) < 0 ||
+    if ((rc = check_not_started(worker, "handlers")) < 0 || (rc = jobq__check_name(name, n)) < 0 ||
         (rc = check_scope(conf, JOBQ_SCOPE_HANDLER, "handler")) < 0)
         return rc;
     if (version < 1)
@@ -182,7 +191,7 @@ int jobq_worker_listen(jobq_worker *worker, const char *event)
     jobq__error_clear();
     for (size_t i = 0; (name = jobq_event_list(i)); i++) {
         if (strcmp(name, event) == 0) {
-            worker->listened |= (uint32_t)1 << i;
+            worker->listened_events |= (uint32_t)1 << i;
             jobq__loop_listen(worker, event);
             return 0;
         }
@@ -198,7 +207,7 @@ int jobq_worker_set_hooks(jobq_worker *worker, const jobq_worker_hooks *hooks)
     int rc;
 
     jobq__error_clear();
-    if ((rc = check_open(worker, "hooks")) < 0)
+    if ((rc = check_not_started(worker, "hooks")) < 0)
         return rc;
     if (hooks->size != sizeof(*hooks))
         return jobq__error_set(JOBQ_EINVAL, "hooks of %zu bytes: this library knows %zu",
@@ -224,12 +233,12 @@ static int add_queue(jobq_worker *worker, const char *name)
 
 static int set_queues(jobq_worker *worker, const char *const *queues, size_t count)
 {
-    const char *const by_default = jobq_queue_default(worker->queue);
+    const char *const default_queue = jobq_queue_default(worker->queue);
     int rc = 0;
 
     free_queues(worker);
     if (!count) {
-        queues = &by_default;
+        queues = &default_queue;
         count = 1;
     }
     worker->queues = jobq__zalloc(count * sizeof(*worker->queues));
@@ -240,7 +249,7 @@ static int set_queues(jobq_worker *worker, const char *const *queues, size_t cou
     return rc;
 }
 
-static int set_run_conf(jobq_worker *worker, const jobq_conf *over)
+static int set_run_conf(jobq_worker *worker, const jobq_conf *overrides)
 {
     const jobq_conf *connection = worker->queue->conf;
 
@@ -248,7 +257,7 @@ static int set_run_conf(jobq_worker *worker, const jobq_conf *over)
     worker->run_conf = jobq__conf_copy(worker->conf);
     if (!worker->run_conf)
         return jobq__error_nomem();
-    if (over && jobq_conf_merge(worker->run_conf, over) < 0)
+    if (overrides && jobq_conf_merge(worker->run_conf, overrides) < 0)
         return jobq__error_code();
     if (!jobq__conf_is_set(worker->run_conf, max_crashes))
         worker->run_conf->s.max_crashes = connection->s.max_crashes;
@@ -278,66 +287,56 @@ static int choose_mode(jobq_worker *worker)
 /* Generates a new id if the application has forked, so that two workers never share one. */
 static void renew_identity(jobq_worker *worker)
 {
-    if (worker->stamp == jobq__fork_generation())
+    if (!jobq__worker_is_forked(worker))
         return;
-    worker->stamp = jobq__fork_generation();
+    worker->fork_generation = jobq__fork_generation();
     jobq__id_new_worker(worker->id);
 }
 
 /* Accumulates the counters of the previous run. */
-static void keep_counters(jobq_worker *worker)
+static void accumulate_counters(jobq_worker *worker)
 {
     const jobq__control_block *control_block = worker->shared.control_block;
 
     for (size_t i = 0; control_block && i < JOBQ__COUNTERS; i++)
         if (i != JOBQ__COUNT_LAST_AGE)
-            worker->counted[i] += atomic_load(&control_block->counters[i]);
+            worker->previous_counters[i] += atomic_load(&control_block->counters[i]);
         else if (atomic_load(&control_block->counters[JOBQ__COUNT_RECEIVED]))
-            worker->counted[i] = atomic_load(&control_block->counters[i]);
+            worker->previous_counters[i] = atomic_load(&control_block->counters[i]);
 }
 
 int jobq__worker_prepare(jobq_worker *worker, const char *const *queues, size_t count,
-                         const jobq_conf *over)
+                         const jobq_conf *overrides)
 {
     int rc;
 
-    if (worker->role == JOBQ_ROLE_CHILD || worker->inl)
+    if (worker->role == JOBQ_ROLE_CHILD || worker->inline_state)
         return jobq__error_set(JOBQ_EINVAL, "this worker is running already");
     if (worker->interrupted)
         return jobq__inline_restart_error(worker);
-    if ((rc = check_scope(over, JOBQ_SCOPE_WORKER, "run")) < 0 ||
-        (rc = set_run_conf(worker, over)) < 0 || (rc = set_queues(worker, queues, count)) < 0 ||
-        (rc = choose_mode(worker)) < 0)
+    if ((rc = check_scope(overrides, JOBQ_SCOPE_WORKER, "run")) < 0 ||
+        (rc = set_run_conf(worker, overrides)) < 0 ||
+        (rc = set_queues(worker, queues, count)) < 0 || (rc = choose_mode(worker)) < 0)
         return rc;
-    worker->sink_overridden = over && jobq__conf_is_set(over, output);
+    worker->sink_overridden = overrides && jobq__conf_is_set(overrides, output);
     renew_identity(worker);
-    keep_counters(worker);
+    accumulate_counters(worker);
     jobq__shared_free(&worker->shared);
-    worker->stop_text[0] = '\0';
+    worker->stop_message[0] = '\0';
     worker->loop = (jobq__loop){.wants_looping = worker->loop.wants_looping,
                                 .wants_idle = worker->loop.wants_idle};
     worker->started_mono_ms = jobq__clock_mono_ms();
     return jobq_worker_is_spawned() ? 0 : jobq__ready_begin(worker); /* the master owns the file */
 }
 
-static int run_inline(jobq_worker *worker)
-{
-    const int rc = jobq__inline_begin(worker, false);
-
-    if (rc < 0)
-        return rc;
-    worker->role = JOBQ_ROLE_INLINE;
-    return JOBQ_ROLE_INLINE;
-}
-
 int jobq_worker_start(jobq_worker *worker, const char *const *queues, size_t count,
-                      const jobq_conf *over, int *code_out)
+                      const jobq_conf *overrides, int *code_out)
 {
     bool pool;
     int rc;
 
     jobq__error_clear();
-    if ((rc = jobq__worker_prepare(worker, queues, count, over)) < 0)
+    if ((rc = jobq__worker_prepare(worker, queues, count, overrides)) < 0)
         return rc;
     pool = worker->run_conf->s.processes > 0;
     if ((rc = jobq__signals_install(pool)) < 0)
@@ -345,7 +344,7 @@ int jobq_worker_start(jobq_worker *worker, const char *const *queues, size_t cou
     if (pool && jobq_worker_is_spawned())
         rc = jobq__child_join(worker);
     else
-        rc = pool ? jobq__master_run(worker, code_out) : run_inline(worker);
+        rc = pool ? jobq__master_run(worker, code_out) : jobq__inline_begin(worker, false);
     if (rc == JOBQ_ROLE_MASTER)
         worker->role = JOBQ_ROLE_MASTER;
     if (rc < 0 || rc == JOBQ_ROLE_MASTER)
@@ -360,9 +359,9 @@ static int next_step(jobq_worker *worker, bool wait, jobq_job **job_out, jobq_ev
     jobq__error_clear();
     if (worker->role == JOBQ_ROLE_CHILD)
         return jobq__child_next(worker, wait, job_out, event_out);
-    if (worker->role != JOBQ_ROLE_INLINE || !worker->inl)
+    if (worker->role != JOBQ_ROLE_INLINE || !worker->inline_state)
         return jobq__error_set(JOBQ_EINVAL, "the worker was not started");
-    if (worker->stamp != jobq__fork_generation())
+    if (jobq__worker_is_forked(worker))
         return jobq__error_set(JOBQ_EFORKED,
                                "this process was forked by a handler: the worker is its parent's");
     return jobq__inline_next(worker, job_out, event_out);
@@ -390,22 +389,13 @@ int jobq_worker_finish(jobq_worker *worker)
     jobq__error_clear();
     if (worker->role == JOBQ_ROLE_CHILD)
         jobq__child_finish(worker);
-    if (worker->role != JOBQ_ROLE_INLINE || !worker->inl)
+    if (worker->role != JOBQ_ROLE_INLINE || !worker->inline_state)
         return jobq__error_set(JOBQ_EINVAL, "the worker was not started");
-    if (worker->stamp != jobq__fork_generation())
+    if (jobq__worker_is_forked(worker))
         _exit(0); /* forked by a handler; the worker belongs to the parent */
     code = jobq__inline_finish(worker);
-    if (worker->shared.control_block)
-        jobq__worker_stop_text(worker->shared.control_block, worker->stop_text,
-                               sizeof(worker->stop_text));
     jobq__signals_restore();
     return code;
-}
-
-bool jobq__worker_needs_restart(const jobq_job *job, uint64_t first_tag, uint64_t last_tag)
-{
-    return jobq__job_interruption(job) != JOBQ_INTERRUPT_NONE &&
-           (!job->cooperative || jobq__subprocess_exists(first_tag, last_tag));
 }
 
 bool jobq_worker_is_interrupted(const jobq_worker *worker)
@@ -415,27 +405,21 @@ bool jobq_worker_is_interrupted(const jobq_worker *worker)
 
 void jobq_worker_retire(jobq_worker *worker, const char *text, size_t n)
 {
-    if (worker->role == JOBQ_ROLE_CHILD && worker->stamp == jobq__fork_generation())
+    if (worker->role == JOBQ_ROLE_CHILD && !jobq__worker_is_forked(worker))
         jobq__child_retire(worker, text, n);
 }
 
 void jobq_worker_fatal(jobq_worker *worker, const char *text, size_t n)
 {
-    if (worker->stamp != jobq__fork_generation())
+    if (jobq__worker_is_forked(worker))
         return;
     if (worker->role == JOBQ_ROLE_CHILD)
         jobq__child_retire(worker, text, n);
-    else if (worker->inl)
+    else if (worker->inline_state)
         jobq__inline_fatal(worker, text, n);
 }
 
 /* ---- callable from any process of the worker ------------------------------------------------- */
-
-static void wake_if_valid(const int wakeup[2], const jobq__fd_identity *identity)
-{
-    if (jobq__fd_is(wakeup[1], identity))
-        jobq__fd_wake(wakeup[1]);
-}
 
 void jobq_worker_stop(jobq_worker *worker)
 {
@@ -443,25 +427,23 @@ void jobq_worker_stop(jobq_worker *worker)
 
     if (!shared->control_block)
         return;
-    jobq__control_block_stop(shared->control_block, JOBQ__DRAIN, JOBQ__STOP_SIGNAL, 0);
-    if (worker->inl && worker->stamp == jobq__fork_generation())
+    jobq__control_block_stop(shared->control_block, JOBQ__SHUTDOWN_DRAIN, JOBQ__STOP_SIGNAL, 0);
+    if (worker->inline_state && !jobq__worker_is_forked(worker))
         jobq__inline_stop(worker);
-    wake_if_valid(shared->dispatcher_wakeup, &shared->dispatcher_wakeup_id);
-    wake_if_valid(shared->master_wakeup, &shared->master_wakeup_id);
+    jobq__shared_wake(shared->dispatcher_wakeup, &shared->dispatcher_wakeup_id);
+    jobq__shared_wake(shared->master_wakeup, &shared->master_wakeup_id);
 }
 
 void jobq_worker_stop_with_code(jobq_worker *worker, uint8_t exit_code)
 {
-    int32_t none = 0;
-
     if (worker->shared.control_block)
-        atomic_compare_exchange_strong(&worker->shared.control_block->exit_code, &none, exit_code);
+        jobq__control_block_set_exit_code(worker->shared.control_block, exit_code);
     jobq_worker_stop(worker);
 }
 
 void jobq_worker_wake(jobq_worker *worker)
 {
-    if (worker->role == JOBQ_ROLE_INLINE && worker->stamp == jobq__fork_generation())
+    if (worker->role == JOBQ_ROLE_INLINE && !jobq__worker_is_forked(worker))
         jobq__signals_wake();
 }
 
@@ -487,15 +469,15 @@ int64_t jobq_worker_counter(const jobq_worker *worker, size_t i, const char **na
     if (i == JOBQ__COUNT_LAST_AGE && control_block &&
         atomic_load(&control_block->counters[JOBQ__COUNT_RECEIVED]))
         return atomic_load(&control_block->counters[i]);
-    if (i == JOBQ__COUNT_LAST_AGE && worker->counted[JOBQ__COUNT_RECEIVED])
-        return worker->counted[i];
-    return worker->queue->counters[i] + worker->counted[i] +
+    if (i == JOBQ__COUNT_LAST_AGE && worker->previous_counters[JOBQ__COUNT_RECEIVED])
+        return worker->previous_counters[i];
+    return worker->queue->counters[i] + worker->previous_counters[i] +
            (control_block ? atomic_load(&control_block->counters[i]) : 0);
 }
 
 const char *jobq_worker_stop_reason(const jobq_worker *worker)
 {
-    return worker->stop_text;
+    return worker->stop_message;
 }
 
 int64_t jobq_worker_jobs_run(const jobq_worker *worker)

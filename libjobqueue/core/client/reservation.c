@@ -113,7 +113,8 @@ void jobq__reservation_add_history(jobq__reservation *res, const char *worker, j
 
 void jobq__reservation_add_result(jobq__reservation *res, jobq_settlement *s)
 {
-    if (!res->job.has_progress_or_result || s->op != JOBQ_OP_DONE || s->keep_ms <= 0 || s->keep_tombstone)
+    if (!res->job.has_progress_or_result || s->op != JOBQ_OP_DONE || s->keep_ms <= 0 ||
+        s->keep_tombstone)
         return;
     jobq__job_encode_result(&res->job, true, &res->outcome);
     s->stored_result = jobq__slice(res->outcome.n ? res->outcome.p : NULL, res->outcome.n);

@@ -220,7 +220,8 @@ static void copy_last_error(jobq_job *job)
 /* Builds the disposition of a job that was cancelled before it started. */
 static void decide_cancelled(jobq_job *job, jobq__disposition *disposition, jobq_outcome *outcome)
 {
-    const jobq__attempt_end end = {.outcome = JOBQ_OUTCOME_STOPPED, .delay_ms = -1, .cancelled = true};
+    const jobq__attempt_end end = {
+        .outcome = JOBQ_OUTCOME_STOPPED, .delay_ms = -1, .cancelled = true};
 
     *outcome = end.outcome;
     jobq__retry_decide(&job->policy, &job->counters, &end, jobq__job_store_now(job), 0,
@@ -487,7 +488,8 @@ int jobq_queue_reserve(jobq_queue *queue, const char *const *queues, size_t coun
         return rc;
     }
     queue->counters[JOBQ__COUNT_RECEIVED]++;
-    queue->counters[JOBQ__COUNT_LAST_AGE] = ctx.res->job.delivered_at_ms - ctx.res->job.enqueued_at_ms;
+    queue->counters[JOBQ__COUNT_LAST_AGE] =
+        ctx.res->job.delivered_at_ms - ctx.res->job.enqueued_at_ms;
     jobq__error_clear();
     *job_out = &ctx.res->job;
     return 1;

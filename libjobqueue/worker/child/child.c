@@ -23,25 +23,18 @@
 #include "util/process.h"
 #include "util/str.h"
 #include "worker/common/connections.h"
-#include "worker/common/memory.h"
+#include "worker/common/hook_run.h"
+#include "worker/common/signals.h"
 #include "worker/common/spawn.h"
 
-enum { IDLE_POLL_MS = 1000, OOM_SCORE_MORE = 200 };
+enum { IDLE_POLL_MS = 1000, FULL_POLL_MS = 20, OOM_SCORE_INCREASE = 200 };
 
 /* ---- waking other processes ------------------------------------------------------------------ */
-
-/* A handler may have closed the pipe and reused its descriptor. Skipping the wakeup is safe,
- * because the dispatcher also polls every 50 ms. */
-static void wake_process(int fd, const jobq__fd_identity *identity)
-{
-    if (jobq__fd_is(fd, identity))
-        jobq__fd_wake(fd);
-}
 
 void jobq__child_wake_dispatcher(const jobq_worker *worker)
 {
     if (atomic_load(&worker->shared.control_block->dispatcher_sleeping))
-        wake_process(worker->shared.dispatcher_wakeup[1], &worker->shared.dispatcher_wakeup_id);
+        jobq__shared_wake(worker->shared.dispatcher_wakeup, &worker->shared.dispatcher_wakeup_id);
 }
 
 void jobq__child_wake_master(const jobq_worker *worker)
@@ -50,11 +43,21 @@ void jobq__child_wake_master(const jobq_worker *worker)
 
     if (atomic_load(&control_block->master_sleeping) &&
         atomic_exchange(&control_block->master_sleeping, 0))
-        wake_process(worker->shared.master_wakeup[1], &worker->shared.master_wakeup_id);
+        jobq__shared_wake(worker->shared.master_wakeup, &worker->shared.master_wakeup_id);
 }
 
-/* Asks for this child to be replaced after its running jobs. The first reason is logged. */
-JOBQ_PRINTF(2, 3) static void set_retiring(const jobq_worker *worker, const char *reason, ...)
+bool jobq__child_wait_for_dispatcher(const jobq_worker *worker, uint32_t seen)
+{
+    if (atomic_load(&worker->shared.control_block->settled))
+        return false;
+    jobq__child_wake_dispatcher(worker);
+    jobq__slot_sleep(worker->child->slot, seen, FULL_POLL_MS);
+    if (getppid() != worker->master_pid)
+        _exit(1);
+    return true;
+}
+
+void jobq__child_recycle(const jobq_worker *worker, const char *reason, ...)
 {
     jobq__slot *slot = worker->child->slot;
     va_list args;
@@ -73,23 +76,18 @@ static void write_fatal(jobq__slot *slot, const char *text, size_t n)
 {
     if (!text)
         return;
-    n = jobq__utf8_truncate(text, n, JOBQ__FATAL_TEXT);
+    n = jobq__utf8_truncate(text, n, JOBQ__FATAL_SIZE);
     memcpy(slot->fatal, text, n);
     atomic_store(&slot->fatal_n, (uint32_t)n);
-}
-
-void jobq__child_recycle(const jobq_worker *worker, const char *reason)
-{
-    set_retiring(worker, "%s", reason);
 }
 
 void jobq__child_retire(jobq_worker *worker, const char *text, size_t n)
 {
     write_fatal(worker->child->slot, text, n);
     if (text && n > 0)
-        set_retiring(worker, "%.*s", (int)n, text);
+        jobq__child_recycle(worker, "%.*s", (int)n, text);
     else
-        set_retiring(worker, "application code left the process in an unknown state");
+        jobq__child_recycle(worker, "application code left the process in an unknown state");
 }
 
 /* ---- recycling ------------------------------------------------------------------------------- */
@@ -121,9 +119,10 @@ static bool retire_if_old(const jobq_worker *worker, int64_t now_ms)
 {
     const int64_t limit_ms = worker->run_conf->s.recycle_time_ms;
 
-    if (!limit_ms || now_ms - worker->child->began_ms < limit_ms)
+    if (!limit_ms || now_ms - worker->child->started_ms < limit_ms)
         return false;
-    set_retiring(worker, "it reached the recycle_time limit of %g s", (double)limit_ms / 1000);
+    jobq__child_recycle(worker, "it reached the recycle_time limit of %g s",
+                        (double)limit_ms / 1000);
     return true;
 }
 
@@ -150,12 +149,12 @@ void jobq__child_check_limits(jobq_worker *worker, int64_t now_ms)
     const int64_t used_mb = measure_memory(worker);
 
     if (used_mb > 0)
-        set_retiring(worker, "it uses %lld MB, above the memory limit of %lld MB",
-                     (long long)used_mb, (long long)limits->memory_mb);
+        jobq__child_recycle(worker, "it uses %lld MB, above the memory limit of %lld MB",
+                            (long long)used_mb, (long long)limits->memory_mb);
     else if (limits->recycle_jobs &&
              atomic_load(&worker->child->slot->jobs_run) >= limits->recycle_jobs)
-        set_retiring(worker, "it reached the recycle_jobs limit of %lld",
-                     (long long)limits->recycle_jobs);
+        jobq__child_recycle(worker, "it reached the recycle_jobs limit of %lld",
+                            (long long)limits->recycle_jobs);
     else
         retire_if_old(worker, now_ms);
 }
@@ -192,8 +191,9 @@ static bool may_begin(const jobq_worker *worker)
 {
     const jobq__control_block *control_block = worker->shared.control_block;
 
-    return atomic_load(&control_block->stop) == JOBQ__GO && !atomic_load(&control_block->paused) &&
-           !atomic_load(&worker->child->slot->leave);
+    return atomic_load(&control_block->stop) == JOBQ__SHUTDOWN_NONE &&
+           !atomic_load(&control_block->paused) &&
+           !atomic_load(&worker->child->slot->exit_requested);
 }
 
 static void skip_message(const jobq_worker *worker)
@@ -203,16 +203,17 @@ static void skip_message(const jobq_worker *worker)
         jobq__child_wake_dispatcher(worker);
 }
 
-static void hold_message(struct jobq__child *child, const jobq__job_message *m, uint64_t cursor)
+static void set_current_message(struct jobq__child *child, const jobq__job_message *message,
+                                uint64_t cursor)
 {
     child->has_message = true;
-    child->message_has_overflow = m->body_in_overflow;
-    child->message_is_event = m->kind == JOBQ__MSG_EVENT;
+    child->message_has_overflow = message->body_in_overflow;
+    child->message_is_event = message->kind == JOBQ__MSG_EVENT;
     child->cursor = cursor;
 }
 
 /* Returns 0 if a job may start, JOBQ_STEP_EVENT to emit `looping` first, or -1 after a veto. */
-static int may_loop(jobq_worker *worker, jobq_event **event_out)
+static int emit_looping_before_job(jobq_worker *worker, jobq_event **event_out)
 {
     if (!worker->loop.wants_looping)
         return 0;
@@ -238,34 +239,36 @@ static int next_loop_event(jobq_worker *worker, bool idle, jobq_event **event_ou
     if (!worker->loop.wants_looping && !worker->loop.wants_idle)
         return 0;
     return idle ? jobq__loop_idle(worker, event, event_out)
-                : jobq__loop_by_time(worker, event, jobq__clock_mono_ms(), event_out);
+                : jobq__loop_on_timer(worker, event, jobq__clock_mono_ms(), event_out);
 }
 
 /* Returns a JOBQ_STEP_* value, an error code, or 0 if there is nothing to do. */
-static int take_message(jobq_worker *worker, jobq_job **job_out, jobq_event **event_out)
+static int next_message(jobq_worker *worker, jobq_job **job_out, jobq_event **event_out)
 {
     struct jobq__child *child = worker->child;
     jobq__slot *slot = child->slot;
-    const jobq__job_message *m;
+    const jobq__job_message *message;
     uint64_t cursor;
     size_t n;
     int rc = 0;
 
     for (;;) {
         cursor = atomic_load(&slot->jobs.tail);
-        m = jobq__ring_peek(&slot->jobs, jobq__slot_base(slot), &cursor, &n);
-        if (!m)
+        message = jobq__ring_peek(&slot->jobs, jobq__slot_base(slot), &cursor, &n);
+        if (!message)
             return 0;
-        if (m->kind == JOBQ__MSG_JOB && jobq__slot_record(slot, m->delivery) == JOBQ__ASSIGNED &&
-            (!may_begin(worker) || !jobq__child_can_start(child, m) ||
-             (!m->policy.unresolved && (rc = may_loop(worker, event_out)) != 0)))
+        if (message->kind == JOBQ__MSG_JOB &&
+            jobq__slot_delivery_state(slot, message->delivery) == JOBQ__ASSIGNED &&
+            (!may_begin(worker) || !jobq__child_can_start(child, message) ||
+             (!message->policy.unresolved &&
+              (rc = emit_looping_before_job(worker, event_out)) != 0)))
             return rc > 0 ? rc : 0;
-        hold_message(child, m, cursor);
-        if (m->kind == JOBQ__MSG_EVENT) {
-            if ((rc = jobq__child_open_event(worker, m, event_out)) != 0)
+        set_current_message(child, message, cursor);
+        if (message->kind == JOBQ__MSG_EVENT) {
+            if ((rc = jobq__child_open_event(worker, message, event_out)) != 0)
                 return rc;
-        } else if (jobq__slot_begin(slot, m->delivery) &&
-                   (rc = jobq__child_open_job(worker, m, job_out)) != 0) {
+        } else if (jobq__slot_begin(slot, message->delivery) &&
+                   (rc = jobq__child_open_job(worker, message, job_out)) != 0) {
             return rc;
         }
         skip_message(worker);
@@ -277,10 +280,10 @@ static bool wait_by_fd(jobq_worker *worker, uint32_t seen)
 {
     jobq__slot *slot = worker->child->slot;
 
-    worker->loop.fresh = false; /* as in sleep_idle */
+    worker->loop.looping_emitted = false; /* as in sleep_idle */
     if (worker->child->running == 0 && getppid() != worker->master_pid)
         _exit(1); /* see sleep_idle */
-    atomic_store(&slot->sleeping, JOBQ__BY_FD);
+    atomic_store(&slot->sleeping, JOBQ__ASLEEP_ON_FD);
     worker->child->polled = true;
     if (atomic_load(&slot->wakeup) == seen)
         return false;
@@ -302,7 +305,7 @@ static void end_poll(const jobq_worker *worker)
 
 static bool should_exit(const jobq_worker *worker)
 {
-    return atomic_load(&worker->child->slot->leave) ||
+    return atomic_load(&worker->child->slot->exit_requested) ||
            atomic_load(&worker->shared.control_block->settled);
 }
 
@@ -310,7 +313,7 @@ static void sleep_idle(jobq_worker *worker, uint32_t seen)
 {
     const jobq_worker_hooks *hooks = &worker->hooks;
 
-    worker->loop.fresh = false; /* emit `looping` again after the sleep */
+    worker->loop.looping_emitted = false; /* emit `looping` again after the sleep */
     if (hooks->idle_enter)
         hooks->idle_enter(hooks->payload);
     jobq__slot_sleep(worker->child->slot, seen,
@@ -330,7 +333,7 @@ static int end_step(jobq_worker *worker)
 {
     struct jobq__child *child = worker->child;
 
-    if (worker->stamp != jobq__fork_generation())
+    if (jobq__worker_is_forked(worker))
         return jobq__error_set(
             JOBQ_EFORKED, "this process was forked by a handler and is no child of the worker");
     if (child->running && child->exclusive)
@@ -361,7 +364,7 @@ int jobq__child_next(jobq_worker *worker, bool wait, jobq_job **job_out, jobq_ev
         if (atomic_load(&slot->retiring))
             return JOBQ_STEP_STOP;
         if ((rc = next_loop_event(worker, false, event_out)) != 0 ||
-            (rc = take_message(worker, job_out, event_out)) != 0)
+            (rc = next_message(worker, job_out, event_out)) != 0)
             return rc;
         if (should_exit(worker))
             return JOBQ_STEP_STOP;
@@ -380,7 +383,7 @@ int jobq__child_fd(const jobq_worker *worker)
 {
     const jobq__shared *shared = &worker->shared;
 
-    if (worker->stamp != jobq__fork_generation() || !shared->slot_wakeups ||
+    if (jobq__worker_is_forked(worker) || !shared->slot_wakeups ||
         !jobq__fd_is(shared->slot_wakeups[worker->slot][0], &worker->child->wakeup_id))
         return -1;
     return shared->slot_wakeups[worker->slot][0];
@@ -388,10 +391,10 @@ int jobq__child_fd(const jobq_worker *worker)
 
 void jobq_worker_abandon_transaction(jobq_worker *worker)
 {
-    if (worker->role != JOBQ_ROLE_CHILD || worker->stamp != jobq__fork_generation())
+    if (worker->role != JOBQ_ROLE_CHILD || jobq__worker_is_forked(worker))
         return;
     worker->abandoned_transaction = true;
-    set_retiring(worker, "a failed job left a database transaction open");
+    jobq__child_recycle(worker, "a failed job left a database transaction open");
 }
 
 bool jobq_worker_begin_exit(jobq_worker *worker)
@@ -400,7 +403,7 @@ bool jobq_worker_begin_exit(jobq_worker *worker)
     const struct jobq__child *child = worker->child;
     int64_t not_exiting = 0;
 
-    if (worker->role != JOBQ_ROLE_CHILD || worker->stamp != jobq__fork_generation())
+    if (worker->role != JOBQ_ROLE_CHILD || jobq__worker_is_forked(worker))
         return false;
     if (!atomic_compare_exchange_strong(&child->slot->exiting_since_ms, &not_exiting,
                                         jobq__clock_mono_ms()))
@@ -415,7 +418,7 @@ _Noreturn void jobq__child_finish(jobq_worker *worker)
 {
     const jobq__slot *slot = worker->child->slot;
 
-    if (worker->stamp != jobq__fork_generation())
+    if (jobq__worker_is_forked(worker))
         _exit(0);
     jobq_worker_begin_exit(worker);
     fflush(stdout);
@@ -437,7 +440,7 @@ static void raise_oom_score(void)
     int64_t now = 0;
 
     if (n > 0 && jobq__str_int(text, strcspn(text, "\n"), &now)) {
-        score = now + OOM_SCORE_MORE > 1000 ? 1000 : (int)now + OOM_SCORE_MORE;
+        score = now + OOM_SCORE_INCREASE > 1000 ? 1000 : (int)now + OOM_SCORE_INCREASE;
         n = snprintf(text, sizeof(text), "%d", score);
         (void)(pwrite(fd, text, (size_t)n, 0) < 0); /* best effort */
     }
@@ -476,7 +479,7 @@ static void detach_from_master(jobq_worker *worker, uint32_t slot)
         _exit(1);
     close(worker->shared.master_wakeup[0]);
     close(worker->shared.dispatcher_wakeup[0]);
-    jobq__shared_narrow(&worker->shared, slot);
+    jobq__shared_restrict_to_slot(&worker->shared, slot);
     replace_stdin();
     jobq__process_unshare_file_positions();
     raise_oom_score();
@@ -489,7 +492,7 @@ static void initialize(jobq_worker *worker, uint32_t slot)
     set_line_buffering();
     worker->role = JOBQ_ROLE_CHILD;
     worker->slot = slot;
-    worker->stamp = jobq__fork_generation();
+    worker->fork_generation = jobq__fork_generation();
     worker->child = child = jobq__zalloc(sizeof(*child));
     if (child)
         child->attempts = jobq__zalloc(worker->shared.concurrency * sizeof(*child->attempts));
@@ -500,10 +503,8 @@ static void initialize(jobq_worker *worker, uint32_t slot)
         _exit(1);
     }
     child->slot = jobq__slot_at(&worker->shared, slot);
-    child->overflow = worker->shared.body_buffers
-                          ? worker->shared.body_buffers + slot * worker->shared.body_buffer_size
-                          : NULL;
-    child->began_ms = jobq__clock_mono_ms();
+    child->overflow = jobq__slot_body_buffer(&worker->shared, slot);
+    child->started_ms = jobq__clock_mono_ms();
     atomic_store(&child->slot->used, 1);
     if (worker->shared.slot_wakeups)
         jobq__fd_identify(worker->shared.slot_wakeups[slot][0], &child->wakeup_id);

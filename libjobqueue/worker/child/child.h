@@ -5,23 +5,28 @@
 #ifndef JOBQ_WORKER_CHILD_CHILD_H
 #define JOBQ_WORKER_CHILD_CHILD_H
 
+#include "worker/common/event.h"
 #include "worker/common/memory.h"
-#include "worker/worker.h"
 
 /* One concurrency slot. The first uses worker->job. Async jobs copy their header and body into
- * `kept`, so that the ring can advance while they run. */
+ * `payload`, so that the ring can advance while they run. */
 typedef struct {
     uint64_t number; /* delivery number; 0 = free */
     int64_t started_us;
     uint64_t tag; /* see subprocess.h */
     jobq_job *job;
-    jobq__buf kept;
+    jobq__buf payload;
     bool uses_connection;
 } jobq__child_attempt;
 
+enum { JOBQ__FD_SET_SIZE = 4096 };
+typedef struct {
+    uint64_t bits[JOBQ__FD_SET_SIZE / 64];
+} jobq__fd_set;
+
 /* The store connection for the fenced statements of running jobs (store_access.c). */
 typedef struct {
-    bool own;       /* opened by the library rather than the application */
+    bool opened_by_library; /* opened by the library rather than the application */
     bool broken;    /* a handler closed the store's file, so this process cannot reopen it */
     uint32_t users; /* running jobs that have used it */
     size_t count;
@@ -29,7 +34,7 @@ typedef struct {
         int fd;
         jobq__fd_identity identity;
     } fds[16];
-    uint64_t before[64]; /* bitmap of the descriptors open before the current call */
+    jobq__fd_set before; /* the descriptors open before the current call */
 } jobq__child_connection;
 
 struct jobq__child {
@@ -43,7 +48,7 @@ struct jobq__child {
     jobq__fd_identity wakeup_id;
     bool has_message, message_has_overflow, message_is_event;
     bool polled; /* the last step was JOBQ_STEP_WAIT */
-    int64_t began_ms, armed_us;
+    int64_t started_ms, armed_us;
     jobq__memory_gauge memory;
     jobq__buf job_error, result_data;
     jobq__child_connection connection;
@@ -51,12 +56,26 @@ struct jobq__child {
     jobq_job event_job;
 };
 
-/* child.c */
+/* child.c, for worker.c and the master */
+/* Right after the fork. With a spawn_fd >= 0 (preload=false) it executes the command line. */
+void jobq__child_begin(jobq_worker *worker, uint32_t slot, int spawn_fd);
+/* In the program executed that way. Returns JOBQ_ROLE_CHILD or an error code. */
+int jobq__child_join(jobq_worker *worker);
+/* If `wait` is false, returns JOBQ_STEP_WAIT instead of sleeping. */
+int jobq__child_next(jobq_worker *worker, bool wait, jobq_job **job_out, jobq_event **event_out);
+int jobq__child_fd(const jobq_worker *worker);
+_Noreturn void jobq__child_finish(jobq_worker *worker);
+void jobq__child_retire(jobq_worker *worker, const char *text, size_t n);
+
+/* child.c, for this directory */
 void jobq__child_wake_dispatcher(const jobq_worker *worker);
 void jobq__child_wake_master(const jobq_worker *worker);
-/* Asks for this child to be replaced. Unlike jobq__child_retire, this only logs the reason and never
- * records it as the cause of a crash. */
-void jobq__child_recycle(const jobq_worker *worker, const char *reason);
+/* Sleeps briefly while a buffer is full. `seen` is the value of slot->wakeup from before the
+ * buffer was checked. Returns false if the worker has abandoned its results. */
+bool jobq__child_wait_for_dispatcher(const jobq_worker *worker, uint32_t seen);
+/* Asks for this child to be replaced after its running jobs. The first reason is logged. Unlike
+ * jobq__child_retire, this never records the reason as the cause of a crash. */
+void jobq__child_recycle(const jobq_worker *worker, const char *reason, ...) JOBQ_PRINTF(2, 3);
 /* Retires the child if it has reached the memory, recycle_jobs or recycle_time limit. */
 void jobq__child_check_limits(jobq_worker *worker, int64_t now_ms);
 void jobq__child_check_recycle_due(const jobq_worker *worker);
@@ -68,19 +87,20 @@ int jobq__child_progress(jobq_job *job);
 /* Encodes the job's result. A large result may have to wait for the overflow buffer. */
 void jobq__child_encode_result(const jobq_worker *worker, const jobq_job *job,
                                jobq__result_message *result);
-int jobq__child_acquire_store(jobq_job *job, jobq__job_store_access *r);
+int jobq__child_acquire_store(jobq_job *job, jobq__job_store_access *access);
 void jobq__child_release_store(const jobq_job *job);
 /* Call when a job that used the connection ends. The last such job closes it. */
 void jobq__child_release_connection(jobq_worker *worker, jobq__child_attempt *attempt);
 
 /* job.c */
 /* Whether the job may start alongside the running ones. */
-bool jobq__child_can_start(const struct jobq__child *child, const jobq__job_message *m);
+bool jobq__child_can_start(const struct jobq__child *child, const jobq__job_message *message);
 /* Call after jobq__slot_begin. Returns JOBQ_STEP_JOB, JOBQ_STEP_HOOK, an error code, or 0 if a
  * failure hook was postponed. */
-int jobq__child_open_job(jobq_worker *worker, const jobq__job_message *m, jobq_job **job_out);
+int jobq__child_open_job(jobq_worker *worker, const jobq__job_message *message, jobq_job **job_out);
 /* Returns JOBQ_STEP_EVENT, an error code, or 0 if the event cannot be decoded. */
-int jobq__child_open_event(jobq_worker *worker, const jobq__job_message *m, jobq_event **event_out);
+int jobq__child_open_event(jobq_worker *worker, const jobq__job_message *message,
+                           jobq_event **event_out);
 /* Frees the current message's space in the ring and the overflow buffer. */
 void jobq__child_release_message(struct jobq__child *child);
 

@@ -1,29 +1,30 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decodes jobs and events from a child's job ring, implements the operations on a running job, and
- * writes its result to the result ring.
+ * Starts the jobs from a child's job ring, implements the operations on a running job, and writes
+ * its result to the result ring.
  */
-#include "worker/child/child.h"
-
 #include <string.h>
 #include <unistd.h>
 
-#include "core/job/failure_hook.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
-#include "util/fork_generation.h"
+#include "worker/child/child.h"
+#include "worker/common/decode.h"
+#include "worker/common/handlers.h"
+#include "worker/common/hook_run.h"
+#include "worker/common/signals.h"
 #include "worker/common/subprocess.h"
 
-enum { FULL_POLL_MS = 20, KEPT_MAX = 65536 };
+enum { PAYLOAD_RETAINED_MAX = 65536 };
 
 /* ---- one job --------------------------------------------------------------------------------- */
 
-static bool is_own_process(const jobq_job *job)
+static int check_process(const jobq_job *job)
 {
-    const jobq_worker *worker = job->owner;
-
-    return worker->stamp == jobq__fork_generation();
+    if (jobq__worker_is_forked(job->owner))
+        return jobq__error_set(JOBQ_EFORKED, "job %s belongs to the process that took it", job->id);
+    return 0;
 }
 
 static bool is_hook(const jobq_job *job)
@@ -52,15 +53,15 @@ static jobq__run *run_of(const jobq_job *job)
 
 /* ---- running and settling -------------------------------------------------------------------- */
 
-bool jobq__child_can_start(const struct jobq__child *child, const jobq__job_message *m)
+bool jobq__child_can_start(const struct jobq__child *child, const jobq__job_message *message)
 {
     return child->running == 0 ||
-           (!child->exclusive && m->concurrency > 1 && child->running < child->slot->concurrency &&
-            child->running < m->concurrency);
+           (!child->exclusive && message->concurrency > 1 &&
+            child->running < child->slot->concurrency && child->running < message->concurrency);
 }
 
 /* Returns the first free entry, which is always 0 for an exclusive job. */
-static uint32_t allocate_attempt(struct jobq__child *child, const jobq__job_message *m)
+static uint32_t allocate_attempt(struct jobq__child *child, const jobq__job_message *message)
 {
     uint32_t i = 0;
 
@@ -68,7 +69,7 @@ static uint32_t allocate_attempt(struct jobq__child *child, const jobq__job_mess
         i++;
     if (i >= atomic_load_explicit(&child->slot->used, memory_order_relaxed))
         atomic_store(&child->slot->used, i + 1);
-    child->exclusive = m->concurrency <= 1;
+    child->exclusive = message->concurrency <= 1;
     child->running++;
     return i;
 }
@@ -77,8 +78,8 @@ static void release_attempt(struct jobq__child *child, jobq__child_attempt *atte
 {
     attempt->number = 0;
     child->running--;
-    if (attempt->kept.n > KEPT_MAX) /* bounds memory use at high concurrency */
-        jobq__buf_free(&attempt->kept);
+    if (attempt->payload.n > PAYLOAD_RETAINED_MAX) /* bounds memory use at high concurrency */
+        jobq__buf_free(&attempt->payload);
 }
 
 /* The ring can stay full throughout a store outage. Returns NULL if the worker has given up. */
@@ -90,20 +91,16 @@ static void *wait_for_ring_space(const jobq_worker *worker, size_t n)
         uint32_t seen = atomic_load(&slot->wakeup);
         void *buffer = jobq__ring_reserve(&slot->results, jobq__slot_base(slot), n);
 
-        if (buffer || atomic_load(&worker->shared.control_block->settled))
+        if (buffer || !jobq__child_wait_for_dispatcher(worker, seen))
             return buffer;
-        jobq__child_wake_dispatcher(worker);
-        jobq__slot_sleep(slot, seen, FULL_POLL_MS);
-        if (getppid() != worker->master_pid)
-            _exit(1);
     }
 }
 
 static void write_result(const jobq_worker *worker, jobq__result_message *result)
 {
     struct jobq__child *child = worker->child;
-    const size_t behind = result->result_in_overflow ? 0 : result->result_n;
-    const size_t n = sizeof(*result) + result->job_error_n + behind;
+    const size_t inline_result_n = result->result_in_overflow ? 0 : result->result_n;
+    const size_t n = sizeof(*result) + result->job_error_n + inline_result_n;
     char *buffer = wait_for_ring_space(worker, n);
 
     if (!buffer)
@@ -111,8 +108,9 @@ static void write_result(const jobq_worker *worker, jobq__result_message *result
     memcpy(buffer, result, sizeof(*result));
     if (result->job_error_n)
         memcpy(buffer + sizeof(*result), child->job_error.p, result->job_error_n);
-    if (behind)
-        memcpy(buffer + sizeof(*result) + result->job_error_n, child->result_data.p, behind);
+    if (inline_result_n)
+        memcpy(buffer + sizeof(*result) + result->job_error_n, child->result_data.p,
+               inline_result_n);
     jobq__ring_publish(&child->slot->results, n);
 }
 
@@ -156,8 +154,8 @@ static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
                                    .ran_us = -1,
                                    .ended_mono_ms = now_us / 1000};
 
-    if (!is_own_process(job))
-        return jobq__error_set(JOBQ_EFORKED, "job %s belongs to the process that took it", job->id);
+    if (check_process(job) < 0)
+        return JOBQ_EFORKED;
     if (!number)
         return jobq__error_set(JOBQ_EINVAL, "job %s is settled already", job->id);
     atomic_store(&run_of(job)->number, 0);
@@ -186,7 +184,7 @@ static void record_outcome(jobq_job *job, jobq_outcome outcome, int64_t delay_ms
 {
     jobq__run *run = run_of(job);
 
-    if (!is_own_process(job))
+    if (jobq__worker_is_forked(job->owner))
         return;
     atomic_store(&run->recorded_outcome, outcome);
     atomic_store(&run->recorded_delay_ms, delay_ms);
@@ -212,8 +210,8 @@ static bool is_job_cancelled(const jobq_job *job)
 /* The dispatcher renews the lease, so this only checks that it has not been lost. */
 static int extend_job(jobq_job *job)
 {
-    if (!is_own_process(job))
-        return jobq__error_set(JOBQ_EFORKED, "job %s belongs to the process that took it", job->id);
+    if (check_process(job) < 0)
+        return JOBQ_EFORKED;
     if (is_job_lost(job))
         return jobq__error_set_subject(JOBQ_ELEASE, job->id, strlen(job->id),
                                        "the lease of job %s is lost", job->id);
@@ -228,18 +226,18 @@ static int report_progress(jobq_job *job)
 }
 
 /* The lease is not checked here, because the store checks it with the statement. */
-static int acquire_store(jobq_job *job, jobq__job_store_access *r, bool for_done)
+static int acquire_store(jobq_job *job, jobq__job_store_access *access, bool for_done)
 {
     (void)for_done;
-    if (!is_own_process(job))
-        return jobq__error_set(JOBQ_EFORKED, "job %s belongs to the process that took it", job->id);
-    return jobq__child_acquire_store(job, r);
+    if (check_process(job) < 0)
+        return JOBQ_EFORKED;
+    return jobq__child_acquire_store(job, access);
 }
 
 /* The dispatcher must know of a done statement before the application can execute it. */
-static void release_store(jobq_job *job, jobq__job_store_access *r, bool for_done)
+static void release_store(jobq_job *job, jobq__job_store_access *access, bool for_done)
 {
-    if (for_done && r->result == 0)
+    if (for_done && access->result == 0)
         atomic_store(&run_of(job)->has_done_statement, number_of(job));
     jobq__child_release_store(job);
 }
@@ -248,20 +246,21 @@ static bool is_job_stopping(const jobq_job *job)
 {
     const jobq_worker *worker = job->owner;
 
-    return atomic_load(&worker->shared.control_block->stop) != JOBQ__GO;
+    return atomic_load(&worker->shared.control_block->stop) != JOBQ__SHUTDOWN_NONE;
 }
 
-static int take_interrupt(jobq_job *job)
+static int receive_interrupt(jobq_job *job)
 {
     jobq__run *run = run_of(job);
     const uint64_t number = number_of(job);
 
-    if (!number || !is_own_process(job) || atomic_load(&run->number) != number ||
-        atomic_load(&run->soft_stop) != number || atomic_load(&run->delivered) == number)
+    if (!number || jobq__worker_is_forked(job->owner) || atomic_load(&run->number) != number ||
+        atomic_load(&run->interrupt_sent) != number ||
+        atomic_load(&run->interrupt_received) == number)
         return JOBQ_INTERRUPT_NONE;
-    atomic_store(&run->delivered_at_ms, jobq__clock_mono_ms());
-    atomic_store(&run->delivered, number);
-    return (int)atomic_load(&run->soft_kind);
+    atomic_store(&run->interrupt_received_ms, jobq__clock_mono_ms());
+    atomic_store(&run->interrupt_received, number);
+    return (int)atomic_load(&run->interrupt_kind);
 }
 
 static int get_interruption(const jobq_job *job)
@@ -269,8 +268,9 @@ static int get_interruption(const jobq_job *job)
     const jobq__run *run = run_of(job);
     const uint64_t number = number_of(job);
 
-    return number && atomic_load(&run->soft_stop) == number ? (int)atomic_load(&run->soft_kind)
-                                                            : JOBQ_INTERRUPT_NONE;
+    return number && atomic_load(&run->interrupt_sent) == number
+               ? (int)atomic_load(&run->interrupt_kind)
+               : JOBQ_INTERRUPT_NONE;
 }
 
 static const jobq__job_ops job_ops = {
@@ -280,7 +280,7 @@ static const jobq__job_ops job_ops = {
     .is_lost = is_job_lost,
     .is_cancelled = is_job_cancelled,
     .is_stopping = is_job_stopping,
-    .interrupted = take_interrupt,
+    .interrupted = receive_interrupt,
     .interruption = get_interruption,
     .progress = report_progress,
     .acquire_store = acquire_store,
@@ -288,63 +288,6 @@ static const jobq__job_ops job_ops = {
 };
 
 /* ---- messages -------------------------------------------------------------------------------- */
-
-/* A copy in the arena, NUL-terminated. */
-static bool keep_text(jobq__arena *arena, jobq_slice from, jobq_slice *out)
-{
-    out->p = jobq__arena_copy(arena, from.p, from.n);
-    out->n = from.n;
-    return out->p != NULL;
-}
-
-/* Copies the header and body out of the ring, which other jobs use while this one runs. */
-static bool keep_bytes(jobq__buf *kept, jobq_job *job)
-{
-    const size_t header_n = job->header_bytes.n, body_n = job->body.n;
-
-    jobq__buf_reset(kept);
-    jobq__buf_add(kept, job->header_bytes.p, header_n);
-    jobq__buf_add(kept, job->body.p, body_n);
-    if (kept->failed || !jobq__buf_reserve(kept, 1))
-        return false;
-    job->header_bytes = jobq__slice(kept->p, header_n);
-    job->body = jobq__slice(kept->p + header_n, body_n);
-    return true;
-}
-
-/* Without `kept`, the header and body point into shared memory and are valid until the next
- * step. */
-static bool fill_job(jobq_job *job, const jobq__job_message *m, const char **texts,
-                     const char *overflow, jobq__buf *kept)
-{
-    jobq_slice id = jobq__message_text(texts, m->id_n),
-               queue = jobq__message_text(texts, m->queue_n),
-               name = jobq__message_text(texts, m->name_n);
-
-    jobq__job_reset(job);
-    job->header_bytes = jobq__message_text(texts, m->header_n);
-    job->body =
-        jobq__slice(m->body_in_overflow ? overflow : *texts + m->event_n + m->data_n, m->body_n);
-    if (kept && !keep_bytes(kept, job))
-        return false;
-    if (id.n >= sizeof(job->id) || !keep_text(&job->arena, queue, &job->queue) ||
-        !keep_text(&job->arena, name, &job->name))
-        return false;
-    memcpy(job->id, id.p, id.n);
-    job->id[id.n] = '\0';
-    job->counters = m->counters;
-    job->fence = m->fence;
-    job->enqueued_at_ms = m->enqueued_at_ms;
-    job->deadline_base_ms = m->deadline_base_ms;
-    job->delivered_at_ms = m->taken_at_ms;
-    job->delivered_mono_ms = m->taken_mono_ms;
-    job->token = m->token;
-    job->version = m->version;
-    job->priority = m->priority;
-    job->policy = m->policy;
-    job->header_error = jobq__envelope_read(job->header_bytes, &job->arena, &job->header);
-    return job->header_error != JOBQ_ENOMEM;
-}
 
 void jobq__child_release_message(struct jobq__child *child)
 {
@@ -364,13 +307,13 @@ static int fail_memory(jobq_worker *worker)
     return jobq__error_nomem();
 }
 
-enum { ARMED_US = 5000, BACKLOG_BYTES = 1024 };
+enum { REARM_INTERVAL_US = 5000, BACKLOG_BYTES = 1024 };
 
 /* Reinstalling the signal handler takes two system calls, so it is rate-limited while the ring has
  * a backlog. */
 static void rearm(struct jobq__child *child, int64_t now_us)
 {
-    if (now_us - child->armed_us < ARMED_US &&
+    if (now_us - child->armed_us < REARM_INTERVAL_US &&
         atomic_load(&child->slot->jobs.head) - child->cursor > BACKLOG_BYTES)
         return;
     child->armed_us = now_us;
@@ -386,22 +329,22 @@ static jobq_job *job_of_attempt(jobq_worker *worker, uint32_t i)
     return attempt->job;
 }
 
-static bool fill_attempt(jobq_worker *worker, const jobq__job_message *m, uint32_t i,
+static bool fill_attempt(jobq_worker *worker, const jobq__job_message *message, uint32_t i,
                          int64_t now_ms)
 {
     struct jobq__child *child = worker->child;
-    const char *texts = (const char *)(m + 1);
     jobq_job *job = job_of_attempt(worker, i);
 
-    if (!job || !fill_job(job, m, &texts, child->overflow,
-                          m->concurrency > 1 ? &child->attempts[i].kept : NULL))
+    if (!job ||
+        !jobq__decode_job(message, child->overflow,
+                          message->concurrency > 1 ? &child->attempts[i].payload : NULL, job))
         return false;
     job->ops = &job_ops;
     job->owner = worker;
     job->concurrency_slot = i;
     job->max_result = worker->queue->conf->s.max_payload;
     job->started_mono_ms = now_ms;
-    if (m->concurrency > 1)
+    if (message->concurrency > 1)
         jobq__child_release_message(child);
     return true;
 }
@@ -414,26 +357,26 @@ static void tag_subprocesses(struct jobq__child *child, jobq__child_attempt *att
     atomic_store(&child->slot->last_tag, attempt->tag);
 }
 
-int jobq__child_open_job(jobq_worker *worker, const jobq__job_message *m, jobq_job **job_out)
+int jobq__child_open_job(jobq_worker *worker, const jobq__job_message *message, jobq_job **job_out)
 {
     struct jobq__child *child = worker->child;
-    const uint32_t i = allocate_attempt(child, m);
+    const uint32_t i = allocate_attempt(child, message);
     jobq__run *run = jobq__slot_run(child->slot, i);
     const int64_t now_us = jobq__clock_mono_us(), now_ms = now_us / 1000;
-    const int64_t timeout_ms = m->policy.timeout_ms;
-    const uint64_t number = m->delivery;
+    const int64_t timeout_ms = message->policy.timeout_ms;
+    const uint64_t number = message->delivery;
 
-    if (!m->policy.unresolved)
-        jobq__loop_begun(worker);
+    if (!message->policy.unresolved)
+        jobq__loop_job_started(worker);
     child->attempts[i].number = number;
     child->attempts[i].started_us = now_us;
-    atomic_store(&run->since_ms, now_ms);
+    atomic_store(&run->started_ms, now_ms);
     atomic_store(&run->deadline_ms, timeout_ms ? now_ms + timeout_ms : 0);
-    atomic_store(&run->grace_ms, m->policy.timeout_grace_ms);
+    atomic_store(&run->grace_ms, message->policy.timeout_grace_ms);
     rearm(child, now_us);
     tag_subprocesses(child, &child->attempts[i]);
     jobq__child_check_recycle_due(worker);
-    if (!fill_attempt(worker, m, i, now_ms)) /* may release `m` */
+    if (!fill_attempt(worker, message, i, now_ms)) /* may release `message` */
         return fail_memory(worker);
     atomic_store(&run->number, number);
     if (timeout_ms)
@@ -442,19 +385,12 @@ int jobq__child_open_job(jobq_worker *worker, const jobq__job_message *m, jobq_j
     return is_hook(*job_out) ? jobq__hook_open(worker) : JOBQ_STEP_JOB;
 }
 
-int jobq__child_open_event(jobq_worker *worker, const jobq__job_message *m, jobq_event **event_out)
+int jobq__child_open_event(jobq_worker *worker, const jobq__job_message *message,
+                           jobq_event **event_out)
 {
-    struct jobq__child *child = worker->child;
-    const char *texts = (const char *)(m + 1);
+    const int rc =
+        jobq__decode_event(message, NULL, &worker->child->event_job, &worker->child->event);
 
-    child->event.job = NULL;
-    if (!fill_job(&child->event_job, m, &texts, child->overflow, NULL))
-        return fail_memory(worker);
-    if (!jobq__event_read(&child->event, texts, m->event_n, texts + m->event_n, m->data_n))
-        return 0;
-    child->event.queue = jobq__failure_hook_source_queue(child->event_job.queue);
-    if (m->id_n)
-        child->event.job = &child->event_job;
-    *event_out = &child->event;
-    return JOBQ_STEP_EVENT;
+    *event_out = &worker->child->event;
+    return rc < 0 ? fail_memory(worker) : rc;
 }

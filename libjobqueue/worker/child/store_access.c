@@ -10,13 +10,11 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "util/alloc.h"
-#include "util/clock.h"
 #include "util/error.h"
 #include "util/str.h"
 #include "worker/child/child.h"
 
-enum { FULL_POLL_MS = 20, RESULT_BUFFER_KEPT = 65536 };
+enum { RESULT_RETAINED_MAX = 65536 };
 
 /* ---- progress -------------------------------------------------------------------------------- */
 
@@ -27,7 +25,7 @@ int jobq__child_progress(jobq_job *job)
     struct jobq__child *child = worker->child;
 
     jobq__job_encode_result(job, false, &child->result_data);
-    if (child->result_data.n > 0 && child->result_data.n <= JOBQ__PROGRESS_CELL_SIZE)
+    if (child->result_data.n > 0 && child->result_data.n <= JOBQ__PROGRESS_SIZE)
         jobq__slot_write_progress(child->slot, job->concurrency_slot,
                                   child->attempts[job->concurrency_slot].number,
                                   child->result_data.p, child->result_data.n);
@@ -46,12 +44,8 @@ static bool wait_for_result_buffer(const jobq_worker *worker)
 
         if (!atomic_load(&slot->large_result_owner))
             return true;
-        if (atomic_load(&worker->shared.control_block->settled))
+        if (!jobq__child_wait_for_dispatcher(worker, seen))
             return false;
-        jobq__child_wake_dispatcher(worker);
-        jobq__slot_sleep(slot, seen, FULL_POLL_MS);
-        if (getppid() != worker->master_pid)
-            _exit(1);
     }
 }
 
@@ -64,8 +58,7 @@ static bool write_large_result(const jobq_worker *worker, uint64_t number,
     if (result_data->n > shared->result_buffer_size || !wait_for_result_buffer(worker))
         return false;
     atomic_store(&slot->large_result_n, (int64_t)result_data->n);
-    memcpy(shared->result_buffers + worker->slot * shared->result_buffer_size, result_data->p,
-           result_data->n);
+    memcpy(jobq__slot_result_buffer(shared, worker->slot), result_data->p, result_data->n);
     atomic_store(&slot->large_result_owner, number);
     return true;
 }
@@ -82,37 +75,32 @@ void jobq__child_encode_result(const jobq_worker *worker, const jobq_job *job,
     result->result_in_overflow = write_large_result(worker, result->delivery, &child->result_data);
     if (!result->result_in_overflow)
         result->result_n = 0;
-    if (child->result_data.cap > RESULT_BUFFER_KEPT)
+    if (child->result_data.cap > RESULT_RETAINED_MAX)
         jobq__buf_free(&child->result_data);
 }
 
 /* ---- the connection for fenced statements ---------------------------------------------------- */
 
-enum { FDS_MAX = 4096 };
-typedef struct {
-    uint64_t bits[FDS_MAX / 64];
-} fd_list;
-
-static void list_fds(fd_list *list)
+static void list_fds(jobq__fd_set *set)
 {
     DIR *directory = opendir("/proc/self/fd");
     const struct dirent *entry;
 
-    memset(list, 0, sizeof(*list));
+    memset(set, 0, sizeof(*set));
     while (directory && (entry = readdir(directory))) {
         int64_t fd = -1;
 
-        if (jobq__str_int(entry->d_name, strlen(entry->d_name), &fd) && fd > 2 && fd < FDS_MAX &&
-            fd != dirfd(directory))
-            list->bits[fd / 64] |= (uint64_t)1 << fd % 64;
+        if (jobq__str_int(entry->d_name, strlen(entry->d_name), &fd) && fd > 2 &&
+            fd < JOBQ__FD_SET_SIZE && fd != dirfd(directory))
+            set->bits[fd / 64] |= (uint64_t)1 << fd % 64;
     }
     if (directory)
         closedir(directory);
 }
 
-static bool is_listed(const fd_list *list, int fd)
+static bool contains_fd(const jobq__fd_set *set, int fd)
 {
-    return list->bits[fd / 64] >> fd % 64 & 1;
+    return set->bits[fd / 64] >> fd % 64 & 1;
 }
 
 static void record_fd(jobq__child_connection *connection, int fd)
@@ -126,24 +114,24 @@ static void record_fd(jobq__child_connection *connection, int fd)
 
 /* Records the descriptors that the call opened. Known ones are identified again, because the driver
  * may have reconnected. */
-static void record_fds(jobq__child_connection *connection, const fd_list *before)
+static void record_fds(jobq__child_connection *connection)
 {
     const jobq__child_connection old = *connection;
-    fd_list now;
+    jobq__fd_set now;
 
     list_fds(&now);
     connection->count = 0;
     for (size_t i = 0; i < old.count; i++)
-        if (is_listed(&now, old.fds[i].fd))
+        if (contains_fd(&now, old.fds[i].fd))
             record_fd(connection, old.fds[i].fd);
-    for (int fd = 3; fd < FDS_MAX; fd++)
-        if (is_listed(&now, fd) && !is_listed(before, fd))
+    for (int fd = 3; fd < JOBQ__FD_SET_SIZE; fd++)
+        if (contains_fd(&now, fd) && !contains_fd(&old.before, fd))
             record_fd(connection, fd);
 }
 
-static void forget_fds(jobq__child_connection *connection)
+static void clear_fds(jobq__child_connection *connection)
 {
-    connection->own = false;
+    connection->opened_by_library = false;
     connection->count = 0;
 }
 
@@ -162,7 +150,7 @@ static void abandon(jobq_worker *worker)
     jobq__store *store = worker->queue->store;
 
     jobq__store_abandon(store);
-    forget_fds(&worker->child->connection);
+    clear_fds(&worker->child->connection);
     if (!(jobq__store_driver(store)->features & JOBQ_FEATURE_FILE))
         return;
     worker->child->connection.broken = true;
@@ -174,31 +162,30 @@ static bool is_open(const jobq_worker *worker)
     return jobq__store_is_open(worker->queue->store);
 }
 
-int jobq__child_acquire_store(jobq_job *job, jobq__job_store_access *r)
+int jobq__child_acquire_store(jobq_job *job, jobq__job_store_access *access)
 {
     jobq_worker *worker = job->owner;
     struct jobq__child *child = worker->child;
     jobq__child_connection *connection = &child->connection;
-    fd_list before;
 
-    if (connection->own && !is_open(worker)) /* the application has closed its handle */
-        forget_fds(connection);
-    if (connection->own && !is_intact(connection))
+    if (connection->opened_by_library &&
+        !is_open(worker)) /* the application has closed its handle */
+        clear_fds(connection);
+    if (connection->opened_by_library && !is_intact(connection))
         abandon(worker);
     if (connection->broken)
         return jobq__error_set(JOBQ_EIO,
                                "job %s: the store's file was closed behind the library's back; its "
                                "process is replaced after this job",
                                job->id);
-    r->store = worker->queue->store;
-    r->worker = jobq__slice_text(worker->shared.control_block->worker_id);
-    if (is_open(worker) && !connection->own) /* opened by the application */
+    access->store = worker->queue->store;
+    access->worker = jobq__slice_text(worker->shared.control_block->worker_id);
+    if (is_open(worker) && !connection->opened_by_library) /* opened by the application */
         return 0;
-    list_fds(&before);
-    connection->own = true;
+    list_fds(&connection->before);
+    connection->opened_by_library = true;
     connection->users += !child->attempts[job->concurrency_slot].uses_connection;
     child->attempts[job->concurrency_slot].uses_connection = true;
-    memcpy(connection->before, before.bits, sizeof(before.bits));
     return 0;
 }
 
@@ -206,12 +193,9 @@ void jobq__child_release_store(const jobq_job *job)
 {
     const jobq_worker *worker = job->owner;
     jobq__child_connection *connection = &worker->child->connection;
-    fd_list before;
 
-    if (!connection->own)
-        return;
-    memcpy(before.bits, connection->before, sizeof(before.bits));
-    record_fds(connection, &before);
+    if (connection->opened_by_library)
+        record_fds(connection);
 }
 
 void jobq__child_release_connection(jobq_worker *worker, jobq__child_attempt *attempt)
@@ -219,11 +203,11 @@ void jobq__child_release_connection(jobq_worker *worker, jobq__child_attempt *at
     jobq__child_connection *connection = &worker->child->connection;
 
     attempt->uses_connection = false;
-    if (--connection->users > 0 || !connection->own)
+    if (--connection->users > 0 || !connection->opened_by_library)
         return;
     if (!is_open(worker) || is_intact(connection))
         jobq__store_disconnect(worker->queue->store);
     else
         abandon(worker);
-    forget_fds(connection);
+    clear_fds(connection);
 }

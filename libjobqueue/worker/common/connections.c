@@ -49,7 +49,7 @@ static bool format_address(connection *c)
     return true;
 }
 
-static bool is_listed(const char *list, const char *item)
+static bool contains(const char *list, const char *item)
 {
     while (list && *list) {
         const size_t n = strcspn(list, ", ");
@@ -67,7 +67,7 @@ static bool is_system_log(const char *address)
     const char *slash = strrchr(address, '/');
 
     return slash && (strstr(address, "/systemd/journal/") ||
-                     is_listed("log, log.sock, syslog, syslog.sock", slash + 1));
+                     contains("log, log.sock, syslog, syslog.sock", slash + 1));
 }
 
 static bool is_worker_output(const jobq_worker *worker, int fd)
@@ -91,7 +91,7 @@ static bool is_exclusive(const jobq_worker *worker, int fd, connection *c)
            (type == SOCK_STREAM || type == SOCK_SEQPACKET) &&
            getpeername(fd, &c->peer.any, &c->peer_size) == 0 && format_address(c) &&
            !is_system_log(c->address) && !is_worker_output(worker, fd) &&
-           !is_listed(worker->run_conf->s.shared_sockets, c->address);
+           !contains(worker->run_conf->s.shared_sockets, c->address);
 }
 
 static bool has_received_nothing(int fd)
@@ -184,7 +184,7 @@ static int list_one(void *payload, int fd)
     connection c;
 
     if (is_exclusive(s->worker, fd, &c) && !has_received_nothing(fd) &&
-        !is_listed(jobq__buf_text(s->addresses), c.address))
+        !contains(jobq__buf_text(s->addresses), c.address))
         jobq__buf_addf(s->addresses, "%s%s", s->addresses->n ? ", " : "", c.address);
     return 0;
 }

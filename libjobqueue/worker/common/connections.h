@@ -7,7 +7,7 @@
 #define JOBQ_WORKER_COMMON_CONNECTIONS_H
 
 #include "util/buf.h"
-#include "worker/worker.h"
+#include "worker/common/worker_state.h"
 
 /* Replaces each stream connection of this process by a socket whose peer has closed, without
  * sending anything. Clients react as they do to a server restart. A TCP connection that has never

@@ -3,10 +3,11 @@
  * Event accessors, and the encoding of event fields for the job ring. Each field is a type byte, a
  * NUL-terminated key, a NUL-terminated string and a native double.
  */
+#include "worker/common/event.h"
+
 #include <string.h>
 
 #include "util/str.h"
-#include "worker/worker.h"
 
 enum { FIELD_TEXT = 't', FIELD_NUMBER = 'n', MESSAGE_MAX = 1024 };
 
@@ -105,12 +106,13 @@ void jobq__event_write_data(jobq__buf *out, const jobq__event_field *data, size_
     }
 }
 
-void jobq__event_write(jobq__buf *out, const jobq__delivery *h, jobq_outcome outcome,
+void jobq__event_write(jobq__buf *out, const jobq__delivery *delivery, jobq_outcome outcome,
                        const jobq__disposition *disposition, int64_t duration_ms,
                        const jobq__job_error *job_error)
 {
     jobq__buf_reset(out);
-    add_number(out, "attempt", (double)(h->counters.failures + h->counters.crashes + 1));
+    add_number(out, "attempt",
+               (double)(delivery->counters.failures + delivery->counters.crashes + 1));
     add_text(out, "outcome", jobq__slice_text(jobq_outcome_display_name(outcome)));
     if (disposition && disposition->op == JOBQ_OP_RETRY)
         add_number(out, "delay", (double)disposition->delay_ms / 1000);

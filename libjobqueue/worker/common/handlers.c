@@ -1,32 +1,34 @@
 /* SPDX-License-Identifier: MIT
  *
- * Handler lookup, handler options, and the strings for the worker's record and stop reason.
+ * See handlers.h. Also implements the public functions that read or set the options of a handler.
  */
+#include "worker/common/handlers.h"
+
 #include <stdio.h>
 #include <string.h>
 
-#include "util/str.h"
-#include "worker/worker.h"
+#include "util/error.h"
+#include "worker/common/subprocess.h"
 
-static bool has_name(const jobq__handler *h, jobq_slice name)
+static bool has_name(const jobq__handler *handler, jobq_slice name)
 {
-    return h->name_n == name.n && memcmp(h->name, name.p, name.n) == 0;
+    return handler->name_n == name.n && memcmp(handler->name, name.p, name.n) == 0;
 }
 
 int jobq__worker_find_handler(const jobq_worker *worker, jobq_slice name, int32_t version)
 {
     for (size_t i = 0; i < worker->handler_count; i++) {
-        const jobq__handler *h = &worker->handlers[i];
+        const jobq__handler *handler = &worker->handlers[i];
 
-        if (h->version == version && has_name(h, name))
+        if (handler->version == version && has_name(handler, name))
             return (int)i;
     }
     return -1;
 }
 
 /* Failure hooks match any version, because the job may have died of an unsupported version. */
-int jobq__worker_find_for(const jobq_worker *worker, jobq_slice queue, jobq_slice name,
-                          int32_t version)
+int jobq__worker_match_handler(const jobq_worker *worker, jobq_slice queue, jobq_slice name,
+                               int32_t version)
 {
     int best = jobq__worker_find_handler(worker, name, version);
 
@@ -60,7 +62,7 @@ uint32_t jobq__worker_max_concurrency(const jobq_worker *worker)
 
 int jobq_worker_find(const jobq_worker *worker, const jobq_job *job)
 {
-    return jobq__worker_find_for(worker, job->queue, job->name, job->version);
+    return jobq__worker_match_handler(worker, job->queue, job->name, job->version);
 }
 
 static const jobq_conf *conf_for(const jobq_worker *worker, const jobq_job *job)
@@ -102,7 +104,7 @@ bool jobq_worker_maps_as_objects(const jobq_worker *worker, const jobq_job *job)
     return conf && conf->s.maps == 1;
 }
 
-void jobq__worker_names(const jobq_worker *worker, jobq__buf *out)
+void jobq__worker_list_handlers(const jobq_worker *worker, jobq__buf *out)
 {
     for (size_t i = 0; i < worker->handler_count; i++) {
         jobq__buf_add(out, worker->handlers[i].name, worker->handlers[i].name_n);
@@ -110,7 +112,7 @@ void jobq__worker_names(const jobq_worker *worker, jobq__buf *out)
     }
 }
 
-void jobq__worker_queues(const jobq_worker *worker, jobq__buf *out)
+void jobq__worker_list_queues(const jobq_worker *worker, jobq__buf *out)
 {
     for (size_t i = 0; i < worker->queue_count; i++) {
         jobq__buf_adds(out, worker->queues[i]);
@@ -118,22 +120,33 @@ void jobq__worker_queues(const jobq_worker *worker, jobq__buf *out)
     }
 }
 
-#define STOP_TEXT(name, text) text,
-static const char *const stop_texts[] = {JOBQ__STOP_LIST(STOP_TEXT)};
-
-void jobq__worker_stop_text(const jobq__control_block *control_block, char *out, size_t size)
+bool jobq__worker_needs_restart(const jobq_job *job, uint64_t first_tag, uint64_t last_tag)
 {
-    const uint32_t reason = atomic_load(&control_block->stop_reason);
-    const char *text = stop_texts[reason < JOBQ__STOPS ? reason : JOBQ__STOP_NONE];
-    const int64_t number = atomic_load(&control_block->stop_number);
-    const char *note = reason == JOBQ__STOP_EMPTY ? control_block->stop_note : "";
-    const char *gap = strstr(text, "%lld"), *end = gap ? strstr(gap + 4, "%s") : NULL;
+    return jobq__job_interruption(job) != JOBQ_INTERRUPT_NONE &&
+           (!job->cooperative || jobq__subprocess_exists(first_tag, last_tag));
+}
 
-    if (!gap)
-        snprintf(out, size, "%s%s", text, note);
-    else if (!end)
-        snprintf(out, size, "%.*s%lld%s", (int)(gap - text), text, (long long)number, gap + 4);
-    else
-        snprintf(out, size, "%.*s%lld%.*s%s%s", (int)(gap - text), text, (long long)number,
-                 (int)(end - gap - 4), gap + 4, jobq__plural(number), end + 2);
+void jobq_worker_expect_resolved_options(jobq_worker *worker)
+{
+    worker->expects_resolved_options = true;
+}
+
+int jobq_worker_set_resolved_options(jobq_worker *worker, const jobq_job *job,
+                                     const jobq_conf *conf)
+{
+    jobq__error_clear();
+    if (!job || job != &worker->job || (conf && conf->scope != JOBQ_SCOPE_HANDLER))
+        return jobq__error_set(
+            JOBQ_EINVAL, "resolved options must be handler options for the worker's current job");
+    jobq_conf_free(worker->resolved_conf);
+    worker->resolved_conf = conf ? jobq__conf_copy(conf) : NULL;
+    if (conf && !worker->resolved_conf)
+        return jobq__error_nomem();
+    worker->job.has_resolved_options = true;
+    if (!job->policy.unresolved)
+        return 0;
+    if (worker->role == JOBQ_ROLE_CHILD)
+        jobq__policy_init(&jobq__slot_at(&worker->shared, worker->slot)->resolved_policy,
+                          worker->run_conf, conf, NULL, 0);
+    return 1;
 }

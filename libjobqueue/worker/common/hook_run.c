@@ -2,14 +2,15 @@
  *
  * Loads the dead job for a failure hook that is about to run, in a child or inline.
  */
+#include "worker/common/hook_run.h"
+
 #include <string.h>
 
 #include "core/admin/list.h"
-#include "core/job/failure_hook.h"
 #include "util/error.h"
-#include "worker/worker.h"
+#include "worker/common/worker_state.h"
 
-enum { LATER_MS = 1000, MAX_POSTPONEMENTS = 20 /* while the store is unreachable */ };
+enum { RETRY_MS = 1000, MAX_POSTPONEMENTS = 20 /* while the store is unreachable */ };
 
 static jobq_record record_of(const jobq_job *job)
 {
@@ -29,7 +30,7 @@ static int postpone(jobq_job *job)
 
     jobq_job_set_error(job, NULL, 0, message, strlen(message), NULL, 0, NULL, 0);
     if (may_postpone)
-        jobq_job_settle(job, JOBQ_OUTCOME_RELEASED, LATER_MS);
+        jobq_job_settle(job, JOBQ_OUTCOME_RELEASED, RETRY_MS);
     else
         jobq_job_settle(job, JOBQ_OUTCOME_FAILED, -1);
     return 0;
@@ -43,14 +44,14 @@ static int load(jobq_worker *worker)
     jobq__store *store = worker->queue->store;
     const bool keep = worker->role != JOBQ_ROLE_CHILD || jobq__store_is_open(store);
     const int rc = jobq__info_for_failure_hook(worker->queue, &hook, &worker->dead);
-    struct jobq_error why;
+    struct jobq_error error;
 
     if (keep)
         return rc;
-    jobq__error_save(&why);
+    jobq__error_save(&error);
     jobq__store_disconnect(store);
     if (rc < 0)
-        jobq__error_restore(&why);
+        jobq__error_restore(&error);
     return rc;
 }
 

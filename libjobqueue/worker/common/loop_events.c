@@ -6,9 +6,11 @@
  * vetoes, no job starts until the next `looping` event. `idle` is emitted once each time the
  * process runs out of jobs.
  */
+#include "worker/common/loop_events.h"
+
 #include <string.h>
 
-#include "worker/worker.h"
+#include "worker/common/event.h"
 
 enum { SLEEP_MIN_MS = 10 };
 
@@ -38,7 +40,7 @@ static int64_t sleep_ms(const jobq_worker *worker)
 static int emit_looping(jobq_worker *worker, jobq_event *event, int64_t now_ms,
                         jobq_event **event_out)
 {
-    worker->loop.fresh = true;
+    worker->loop.looping_emitted = true;
     worker->loop.vetoed = false;
     worker->loop.at_ms = now_ms + sleep_ms(worker);
     return emit_event(event, "looping", event_out);
@@ -47,13 +49,13 @@ static int emit_looping(jobq_worker *worker, jobq_event *event, int64_t now_ms,
 int jobq__loop_before_job(jobq_worker *worker, jobq_event *event, int64_t now_ms,
                           jobq_event **event_out)
 {
-    if (!worker->loop.wants_looping || worker->loop.fresh)
+    if (!worker->loop.wants_looping || worker->loop.looping_emitted)
         return 0;
     return emit_looping(worker, event, now_ms, event_out);
 }
 
-int jobq__loop_by_time(jobq_worker *worker, jobq_event *event, int64_t now_ms,
-                       jobq_event **event_out)
+int jobq__loop_on_timer(jobq_worker *worker, jobq_event *event, int64_t now_ms,
+                        jobq_event **event_out)
 {
     if (!worker->loop.wants_looping || now_ms < worker->loop.at_ms)
         return 0;
@@ -65,13 +67,13 @@ int jobq__loop_idle(jobq_worker *worker, jobq_event *event, jobq_event **event_o
     if (!worker->loop.wants_idle || worker->loop.idle_emitted || worker->loop.vetoed)
         return 0;
     worker->loop.idle_emitted = true;
-    worker->loop.fresh = false; /* emit `looping` again before the next job */
+    worker->loop.looping_emitted = false; /* emit `looping` again before the next job */
     return emit_event(event, "idle", event_out);
 }
 
-void jobq__loop_begun(jobq_worker *worker)
+void jobq__loop_job_started(jobq_worker *worker)
 {
-    worker->loop.fresh = worker->loop.idle_emitted = false;
+    worker->loop.looping_emitted = worker->loop.idle_emitted = false;
 }
 
 int64_t jobq__loop_wait_ms(const jobq_worker *worker, int64_t now_ms, int64_t wait_ms)
@@ -85,5 +87,5 @@ int64_t jobq__loop_wait_ms(const jobq_worker *worker, int64_t now_ms, int64_t wa
 
 void jobq_worker_veto(jobq_worker *worker)
 {
-    worker->loop.vetoed = worker->loop.fresh;
+    worker->loop.vetoed = worker->loop.looping_emitted;
 }

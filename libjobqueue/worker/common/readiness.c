@@ -3,6 +3,8 @@
  * Readiness: the flag behind jobq_worker_ready, and the ready_file that exists while it is set. The
  * dispatcher or the inline loop updates both. The master clears them if the dispatcher dies.
  */
+#include "worker/common/readiness.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -11,25 +13,25 @@
 
 #include "util/alloc.h"
 #include "util/error.h"
-#include "worker/worker.h"
+#include "worker/common/worker_state.h"
 
 /* An inline handler may change the working directory. */
 static char *absolute(const char *path)
 {
     char directory[4096];
     size_t size;
-    char *whole;
+    char *result;
 
     if (*path == '/' || !getcwd(directory, sizeof(directory)))
         return jobq__strdup(path);
     size = strlen(directory) + strlen(path) + 2;
-    whole = jobq__alloc(size);
-    if (whole)
-        snprintf(whole, size, "%s/%s", directory, path);
-    return whole;
+    result = jobq__alloc(size);
+    if (result)
+        snprintf(result, size, "%s/%s", directory, path);
+    return result;
 }
 
-static int make_file(const char *path)
+static int create_file(const char *path)
 {
     int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
 
@@ -41,21 +43,21 @@ static int make_file(const char *path)
 
 /* Checks that the file can be created, under a temporary name so that no probe sees it early. Also
  * removes a stale file left by a killed worker. */
-static int try_file(const char *path)
+static int check_file(const char *path)
 {
     const size_t size = strlen(path) + 32;
-    char *other = jobq__alloc(size);
+    char *temporary = jobq__alloc(size);
     int rc;
 
-    if (!other) {
+    if (!temporary) {
         errno = ENOMEM;
         return -1;
     }
-    snprintf(other, size, "%s.%ld", path, (long)getpid());
-    rc = make_file(other);
+    snprintf(temporary, size, "%s.%ld", path, (long)getpid());
+    rc = create_file(temporary);
     if (rc == 0)
-        unlink(other);
-    jobq__free(other);
+        unlink(temporary);
+    jobq__free(temporary);
     return rc == 0 && unlink(path) < 0 && errno != ENOENT ? -1 : rc;
 }
 
@@ -71,7 +73,7 @@ int jobq__ready_begin(jobq_worker *worker)
     worker->ready_file = absolute(path);
     if (!worker->ready_file)
         return jobq__error_nomem();
-    if (try_file(worker->ready_file) < 0)
+    if (check_file(worker->ready_file) < 0)
         return jobq__error_set_subject(
             JOBQ_EINVAL, "ready_file", 10, "%s \"%s\" could not be made: %s",
             jobq__conf_format_name(worker->run_conf, "ready_file", option, sizeof(option)), path,
@@ -84,7 +86,7 @@ bool jobq__ready_set(jobq_worker *worker, bool ready)
     if (atomic_exchange(&worker->shared.control_block->ready, ready) == (uint32_t)ready)
         return false;
     if (worker->ready_file && ready)
-        make_file(worker->ready_file);
+        create_file(worker->ready_file);
     else if (worker->ready_file)
         unlink(worker->ready_file);
     return true;

@@ -14,16 +14,16 @@
 
 #include "util/str.h"
 
-static void send_state(const jobq__notifier *n, const char *state)
+static void send_state(const jobq__notifier *notifier, const char *state)
 {
     struct sockaddr_un to = {.sun_family = AF_UNIX};
-    const size_t length = strlen(n->socket);
+    const size_t length = strlen(notifier->socket);
     const socklen_t size = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + length);
     int fd;
 
     if (length >= sizeof(to.sun_path))
         return;
-    memcpy(to.sun_path, n->socket, length);
+    memcpy(to.sun_path, notifier->socket, length);
     if (to.sun_path[0] == '@')
         to.sun_path[0] = '\0';
     fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
@@ -43,38 +43,39 @@ static int64_t number_of(const char *name)
 }
 
 /* Keep-alives are sent at half the watchdog interval, unless WATCHDOG_PID names another process. */
-void jobq__notify_begin(jobq__notifier *n, int64_t now_ms)
+void jobq__notify_begin(jobq__notifier *notifier, int64_t now_ms)
 {
     const int64_t pid = number_of("WATCHDOG_PID");
 
-    memset(n, 0, sizeof(*n));
-    n->socket = getenv("NOTIFY_SOCKET");
-    if (n->socket && n->socket[0] != '/' && n->socket[0] != '@')
-        n->socket = NULL;
-    if (!n->socket || (pid && pid != getpid()))
+    memset(notifier, 0, sizeof(*notifier));
+    notifier->socket = getenv("NOTIFY_SOCKET");
+    if (notifier->socket && notifier->socket[0] != '/' && notifier->socket[0] != '@')
+        notifier->socket = NULL;
+    if (!notifier->socket || (pid && pid != getpid()))
         return;
-    n->watchdog_ms = number_of("WATCHDOG_USEC") / 2000;
-    n->alive_at_ms = now_ms + n->watchdog_ms;
+    notifier->watchdog_ms = number_of("WATCHDOG_USEC") / 2000;
+    notifier->alive_at_ms = now_ms + notifier->watchdog_ms;
 }
 
-int64_t jobq__notify_tick(jobq__notifier *n, const jobq__control_block *control_block,
+int64_t jobq__notify_tick(jobq__notifier *notifier, const jobq__control_block *control_block,
                           int64_t now_ms)
 {
-    if (!n->socket)
+    if (!notifier->socket)
         return INT64_MAX;
-    if (!n->ready && atomic_load(&control_block->up)) { /* a paused worker has started too */
-        n->ready = true;
-        send_state(n, "READY=1");
+    if (!notifier->ready &&
+        atomic_load(&control_block->registered)) { /* a paused worker has started too */
+        notifier->ready = true;
+        send_state(notifier, "READY=1");
     }
-    if (!n->stopping && atomic_load(&control_block->stop) != JOBQ__GO) {
-        n->stopping = true;
-        send_state(n, "STOPPING=1");
+    if (!notifier->stopping && atomic_load(&control_block->stop) != JOBQ__SHUTDOWN_NONE) {
+        notifier->stopping = true;
+        send_state(notifier, "STOPPING=1");
     }
-    if (!n->watchdog_ms)
+    if (!notifier->watchdog_ms)
         return INT64_MAX;
-    if (now_ms >= n->alive_at_ms) {
-        n->alive_at_ms = now_ms + n->watchdog_ms;
-        send_state(n, "WATCHDOG=1");
+    if (now_ms >= notifier->alive_at_ms) {
+        notifier->alive_at_ms = now_ms + notifier->watchdog_ms;
+        send_state(notifier, "WATCHDOG=1");
     }
-    return n->alive_at_ms;
+    return notifier->alive_at_ms;
 }

@@ -6,7 +6,7 @@
 #ifndef JOBQ_WORKER_COMMON_SD_NOTIFY_H
 #define JOBQ_WORKER_COMMON_SD_NOTIFY_H
 
-#include "worker/ipc/shm.h"
+#include "worker/ipc/control_block.h"
 
 typedef struct {
     const char *socket;   /* $NOTIFY_SOCKET; NULL = disabled */
@@ -15,9 +15,9 @@ typedef struct {
     bool ready, stopping; /* already sent */
 } jobq__notifier;
 
-void jobq__notify_begin(jobq__notifier *n, int64_t now_ms);
+void jobq__notify_begin(jobq__notifier *notifier, int64_t now_ms);
 /* Sends pending notifications. Returns the deadline for the next call, or INT64_MAX. */
-int64_t jobq__notify_tick(jobq__notifier *n, const jobq__control_block *control_block,
+int64_t jobq__notify_tick(jobq__notifier *notifier, const jobq__control_block *control_block,
                           int64_t now_ms);
 
 #endif

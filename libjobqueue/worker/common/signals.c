@@ -7,6 +7,8 @@
  * Unlike SIG_IGN, these handlers are reset by exec. In a process forked by a job they perform the
  * default action.
  */
+#include "worker/common/signals.h"
+
 #include <errno.h>
 #include <pthread.h>
 #include <signal.h>
@@ -16,7 +18,6 @@
 
 #include "util/error.h"
 #include "util/fd.h"
-#include "worker/worker.h"
 
 enum { INLINE = 1, POOL = 2 };
 
@@ -49,7 +50,7 @@ static void (*interrupt_hook)(void *payload);
 static void *interrupt_payload;
 
 /* Performs the signal's default action, in a process forked by a job. */
-static void act_by_default(int number)
+static void run_default_action(int number)
 {
     struct sigaction sa = {.sa_handler = SIG_DFL};
     sigset_t one;
@@ -68,7 +69,7 @@ static void queue_signal(int number)
     ssize_t n = 0;
 
     if (getpid() != installed.owner)
-        act_by_default(number);
+        run_default_action(number);
     else
         n = write(installed.pipe[1], &byte, 1);
     (void)n; /* the signal is dropped if the pipe is full */
@@ -83,7 +84,7 @@ static void ignore_signal(int number)
     const int saved = errno;
 
     if (getpid() != installed.owner)
-        act_by_default(number);
+        run_default_action(number);
     errno = saved;
 }
 
@@ -207,12 +208,12 @@ void jobq__signals_child(void (*interrupt)(void *payload), void *payload)
 /* The previous job may have replaced the signal handlers or blocked the signals. */
 void jobq__signals_rearm(void)
 {
-    sigset_t mine;
+    sigset_t unblock;
 
-    sigemptyset(&mine);
+    sigemptyset(&unblock);
     if (installed.mode == 0 || installed.has_urgent) {
         set_handler(SIGURG, on_interrupt, 0, NULL);
-        sigaddset(&mine, SIGURG);
+        sigaddset(&unblock, SIGURG);
     }
     for (size_t i = 0; i < WATCHED; i++) {
         if (installed.mode != INLINE || !is_ours(i) || watched[i].number == SIGPIPE)
@@ -220,9 +221,9 @@ void jobq__signals_rearm(void)
         if (watched[i].keep_ignored && installed.old[i].sa_handler == SIG_IGN)
             continue;
         set_handler(watched[i].number, queue_signal, SA_RESTART, NULL);
-        sigaddset(&mine, watched[i].number);
+        sigaddset(&unblock, watched[i].number);
     }
-    pthread_sigmask(SIG_UNBLOCK, &mine, NULL);
+    pthread_sigmask(SIG_UNBLOCK, &unblock, NULL);
 }
 
 void jobq__signals_dispatcher(void)

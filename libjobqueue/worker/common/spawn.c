@@ -185,6 +185,6 @@ int jobq__spawn_attach(jobq_worker *worker)
     worker->shared = *shared;
     worker->master_pid = header.master_pid;
     memcpy(worker->id, shared->control_block->worker_id, sizeof(worker->id));
-    jobq__shared_narrow(&worker->shared, (uint32_t)fields[FIELD_SLOT]);
+    jobq__shared_restrict_to_slot(&worker->shared, (uint32_t)fields[FIELD_SLOT]);
     return fields[FIELD_SLOT];
 }

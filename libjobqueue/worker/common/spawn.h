@@ -6,7 +6,7 @@
 #ifndef JOBQ_WORKER_COMMON_SPAWN_H
 #define JOBQ_WORKER_COMMON_SPAWN_H
 
-#include "worker/worker.h"
+#include "worker/common/worker_state.h"
 
 /* In the master, before the first fork: moves the memory that children use into a file, so that
  * they can map it again after exec. Returns the file's descriptor or an error code. */

@@ -4,13 +4,17 @@
  * executes the actions that scheduler/policy.c selects, and sleeps until it is woken. It runs no
  * application code and never forks.
  */
+#include "worker/dispatcher/dispatcher.h"
+
 #include <fcntl.h>
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "util/alloc.h"
 #include "util/clock.h"
+#include "worker/common/readiness.h"
 #include "worker/scheduler/scheduler.h"
 
 enum {
@@ -26,9 +30,9 @@ typedef struct {
     int64_t parent_seen_ms, orphaned_ms;
     uint32_t stop_seen, paused_seen;
     /* Readable on a wakeup or when the master dies. -1 if unsupported. */
-    int alarm_fd;
+    int epoll_fd;
     const int *relay; /* to the master, see jobq__dispatcher_main */
-} dispatcher;
+} dispatcher_state;
 
 /* ---- startup --------------------------------------------------------------------------------- */
 
@@ -46,7 +50,7 @@ static int lower(int fd, int from, int best)
 }
 
 /* Returns the lowest descriptor >= `from` that the dispatcher needs, or -1. */
-static int next_kept(const jobq_worker *worker, const int relay[4], int from)
+static int next_needed_fd(const jobq_worker *worker, const int relay[4], int from)
 {
     const jobq__shared *shared = &worker->shared;
     int best = lower(shared->dispatcher_wakeup[0], from, -1);
@@ -67,7 +71,7 @@ static void close_others(const jobq_worker *worker, const int relay[4])
     unsigned from = 3;
     int next;
 
-    while ((next = next_kept(worker, relay, (int)from)) >= 0) {
+    while ((next = next_needed_fd(worker, relay, (int)from)) >= 0) {
         close_range_of(from, (unsigned)next - 1);
         from = (unsigned)next + 1;
     }
@@ -90,7 +94,7 @@ static int init_children(jobq__scheduler *scheduler)
     return 0;
 }
 
-static jobq__scheduler *begin(jobq_worker *worker, bool again, const int relay[4])
+static jobq__scheduler *begin(jobq_worker *worker, bool restarted, const int relay[4])
 {
     jobq__scheduler *scheduler = NULL;
 
@@ -100,10 +104,10 @@ static jobq__scheduler *begin(jobq_worker *worker, bool again, const int relay[4
         init_children(scheduler) < 0 || jobq__logger_new(worker, &scheduler->logger) < 0)
         _exit(1); /* out of memory; the master forks a new dispatcher */
     jobq__logger_relay(scheduler->logger, relay);
-    scheduler->control.silent = again;
+    scheduler->control.silent = restarted;
     scheduler->s.maintain_at_ms = scheduler->now_ms; /* promote due jobs before the first fetch */
-    if (again)
-        jobq__results_take_over(scheduler);
+    if (restarted)
+        jobq__results_recover(scheduler);
     return scheduler;
 }
 
@@ -115,7 +119,7 @@ static bool add_to(int epoll, int fd)
 }
 
 /* Combines the wakeup pipe and the master's pidfd, so that an idle dispatcher need not poll. */
-static int make_alarm(const jobq__shared *shared, pid_t master)
+static int create_wakeup_epoll(const jobq__shared *shared, pid_t master)
 {
     int epoll = epoll_create1(EPOLL_CLOEXEC);
     int pidfd = (int)syscall(SYS_pidfd_open, master, 0);
@@ -129,30 +133,31 @@ static int make_alarm(const jobq__shared *shared, pid_t master)
 
 /* ---- death of the master --------------------------------------------------------------------- */
 
-static void check_master(dispatcher *d)
+static void check_master(dispatcher_state *dispatcher)
 {
-    jobq__scheduler *scheduler = d->scheduler;
+    jobq__scheduler *scheduler = dispatcher->scheduler;
 
     if (scheduler->master_died) {
-        jobq__results_orphans(scheduler);
+        jobq__results_detect_deaths(scheduler);
         return;
     }
-    if (scheduler->now_ms - d->parent_seen_ms < PARENT_MS)
+    if (scheduler->now_ms - dispatcher->parent_seen_ms < PARENT_MS)
         return;
-    d->parent_seen_ms = scheduler->now_ms;
-    if (getppid() == d->parent)
+    dispatcher->parent_seen_ms = scheduler->now_ms;
+    if (getppid() == dispatcher->parent)
         return;
     scheduler->master_died = true;
-    d->orphaned_ms = scheduler->now_ms;
-    jobq__control_block_stop(scheduler->control_block, JOBQ__HARD, JOBQ__STOP_SIGNAL, 0);
-    jobq__logger_unrelay(scheduler->logger, d->relay);
+    dispatcher->orphaned_ms = scheduler->now_ms;
+    jobq__control_block_stop(scheduler->control_block, JOBQ__SHUTDOWN_HARD, JOBQ__STOP_SIGNAL, 0);
+    jobq__logger_unrelay(scheduler->logger, dispatcher->relay);
     jobq__logger_error(scheduler->logger,
                        "the worker's main process died; settling what is finished");
 }
 
-static bool is_overdue(const dispatcher *d)
+static bool is_overdue(const dispatcher_state *dispatcher)
 {
-    return d->scheduler->master_died && d->scheduler->now_ms - d->orphaned_ms >= ORPHAN_MS;
+    return dispatcher->scheduler->master_died &&
+           dispatcher->scheduler->now_ms - dispatcher->orphaned_ms >= ORPHAN_MS;
 }
 
 /* ---- one round ------------------------------------------------------------------------------- */
@@ -161,7 +166,7 @@ static bool is_serving(const jobq__scheduler *scheduler)
 {
     const jobq__policy_input *s = &scheduler->s;
 
-    return s->stop == JOBQ__GO && !s->restart && !s->paused && !s->all_paused;
+    return s->stop == JOBQ__SHUTDOWN_NONE && !s->restart && !s->paused && !s->all_paused;
 }
 
 /* Failure hooks still run while all queues are paused. */
@@ -170,18 +175,18 @@ static bool is_assigning(const jobq__scheduler *scheduler)
     const jobq__policy_input *s = &scheduler->s;
 
     return is_serving(scheduler) ||
-           (s->stop == JOBQ__GO && !s->restart && !s->paused && s->hooks_open > 0);
+           (s->stop == JOBQ__SHUTDOWN_NONE && !s->restart && !s->paused && s->hooks_open > 0);
 }
 
-static void refresh_state(dispatcher *d)
+static void refresh_state(dispatcher_state *dispatcher)
 {
-    jobq__scheduler *scheduler = d->scheduler;
+    jobq__scheduler *scheduler = dispatcher->scheduler;
 
     scheduler->now_ms = jobq__clock_mono_ms();
     jobq__scheduler_extend_watchdog(scheduler, jobq__scheduler_call_budget(scheduler));
-    check_master(d);
+    check_master(dispatcher);
     jobq__results_read(scheduler);
-    jobq__results_deaths(scheduler);
+    jobq__results_handle_deaths(scheduler);
     jobq__control_tick(scheduler);
     jobq__scheduler_update_input(scheduler);
     jobq__demand_refresh(scheduler);
@@ -200,12 +205,12 @@ static void refresh_state(dispatcher *d)
 
 static void publish(const jobq__scheduler *scheduler)
 {
-    const bool up = scheduler->renewed && scheduler->s.reserve_failures == 0,
-               ready = is_serving(scheduler) && up;
-    const bool is_new = up && !atomic_load(&scheduler->control_block->up);
+    const bool connected = scheduler->renewed && scheduler->s.reserve_failures == 0,
+               ready = is_serving(scheduler) && connected;
+    const bool is_new = connected && !atomic_load(&scheduler->control_block->registered);
 
     if (is_new)
-        atomic_store(&scheduler->control_block->up, 1);
+        atomic_store(&scheduler->control_block->registered, 1);
     if ((jobq__ready_set(scheduler->worker, ready) && ready) || is_new)
         jobq__fd_wake(scheduler->worker->shared.master_wakeup[1]); /* the master notifies systemd */
     atomic_store_explicit(&scheduler->control_block->assigned, (uint32_t)scheduler->assigned,
@@ -224,9 +229,9 @@ static int64_t max_rescued_jobs(const jobq__scheduler *scheduler)
     return count > 0 ? count : 0;
 }
 
-static void execute_actions(dispatcher *d, const jobq__actions *actions)
+static void execute_actions(dispatcher_state *dispatcher, const jobq__actions *actions)
 {
-    jobq__scheduler *scheduler = d->scheduler;
+    jobq__scheduler *scheduler = dispatcher->scheduler;
 
     if (actions->stop_reason) {
         jobq__scheduler_apply_stop(scheduler, actions);
@@ -263,12 +268,12 @@ static bool availability_changed(const jobq__child_state *child)
 }
 
 /* Detects changes made before dispatcher_sleeping was set, which sent no wakeup. */
-static bool has_pending_work(const dispatcher *d)
+static bool has_pending_work(const dispatcher_state *dispatcher)
 {
-    const jobq__scheduler *scheduler = d->scheduler;
+    const jobq__scheduler *scheduler = dispatcher->scheduler;
 
-    if (atomic_load(&scheduler->control_block->stop) != d->stop_seen ||
-        atomic_load(&scheduler->control_block->paused) != d->paused_seen)
+    if (atomic_load(&scheduler->control_block->stop) != dispatcher->stop_seen ||
+        atomic_load(&scheduler->control_block->paused) != dispatcher->paused_seen)
         return true;
     for (size_t i = 0; i < scheduler->child_count; i++) {
         const jobq__child_state *child = &scheduler->children[i];
@@ -280,11 +285,11 @@ static bool has_pending_work(const dispatcher *d)
     return false;
 }
 
-static void sleep_until(dispatcher *d, const jobq__actions *actions)
+static void sleep_until(dispatcher_state *dispatcher, const jobq__actions *actions)
 {
-    jobq__scheduler *scheduler = d->scheduler;
+    jobq__scheduler *scheduler = dispatcher->scheduler;
     int wakeup = scheduler->worker->shared.dispatcher_wakeup[0];
-    int fd = d->alarm_fd >= 0 && !scheduler->master_died ? d->alarm_fd : wakeup;
+    int fd = dispatcher->epoll_fd >= 0 && !scheduler->master_died ? dispatcher->epoll_fd : wakeup;
     int64_t wait_ms =
         fd == wakeup && actions->wait_ms > PARENT_ASLEEP_MS ? PARENT_ASLEEP_MS : actions->wait_ms;
 
@@ -296,33 +301,33 @@ static void sleep_until(dispatcher *d, const jobq__actions *actions)
     jobq__fd_drain(wakeup);
 }
 
-static void wait_for_events(dispatcher *d, const jobq__actions *actions)
+static void wait_for_events(dispatcher_state *dispatcher, const jobq__actions *actions)
 {
-    jobq__scheduler *scheduler = d->scheduler;
+    jobq__scheduler *scheduler = dispatcher->scheduler;
 
     jobq__logger_tick(scheduler->logger, scheduler->now_ms);
     if (actions->wait_ms == 0)
         return;
     atomic_store(&scheduler->control_block->dispatcher_sleeping, 1);
-    if (!has_pending_work(d))
-        sleep_until(d, actions);
+    if (!has_pending_work(dispatcher))
+        sleep_until(dispatcher, actions);
     atomic_store(&scheduler->control_block->dispatcher_sleeping, 0);
 }
 
 /* Returns true when the dispatcher should exit. */
-static bool run_round(dispatcher *d)
+static bool run_round(dispatcher_state *dispatcher)
 {
     jobq__actions actions;
 
-    d->stop_seen = atomic_load(&d->scheduler->control_block->stop);
-    d->paused_seen = atomic_load(&d->scheduler->control_block->paused);
-    refresh_state(d);
-    jobq__policy_decide_actions(&d->scheduler->s, &actions);
-    execute_actions(d, &actions);
-    publish(d->scheduler);
-    if (actions.finished || is_overdue(d))
+    dispatcher->stop_seen = atomic_load(&dispatcher->scheduler->control_block->stop);
+    dispatcher->paused_seen = atomic_load(&dispatcher->scheduler->control_block->paused);
+    refresh_state(dispatcher);
+    jobq__policy_decide_actions(&dispatcher->scheduler->s, &actions);
+    execute_actions(dispatcher, &actions);
+    publish(dispatcher->scheduler);
+    if (actions.finished || is_overdue(dispatcher))
         return true;
-    wait_for_events(d, &actions);
+    wait_for_events(dispatcher, &actions);
     return false;
 }
 
@@ -342,21 +347,21 @@ static void finish(jobq__scheduler *scheduler)
     jobq__ready_set(scheduler->worker, false);
     atomic_store(&control_block->settled, 1);
     for (size_t i = 0; i < scheduler->child_count; i++) {
-        atomic_store(&scheduler->children[i].slot->leave, 1);
+        atomic_store(&scheduler->children[i].slot->exit_requested, 1);
         jobq__slot_wake(scheduler->children[i].slot);
     }
     jobq__fd_wake(scheduler->worker->shared.master_wakeup[1]);
 }
 
-_Noreturn void jobq__dispatcher_main(jobq_worker *worker, bool again, const int relay[4])
+_Noreturn void jobq__dispatcher_main(jobq_worker *worker, bool restarted, const int relay[4])
 {
-    dispatcher d = {.parent = worker->master_pid, .relay = relay};
+    dispatcher_state dispatcher = {.parent = worker->master_pid, .relay = relay};
 
-    d.scheduler = begin(worker, again, relay);
-    d.parent_seen_ms = d.scheduler->now_ms;
-    d.alarm_fd = make_alarm(&worker->shared, d.parent);
-    while (!run_round(&d))
+    dispatcher.scheduler = begin(worker, restarted, relay);
+    dispatcher.parent_seen_ms = dispatcher.scheduler->now_ms;
+    dispatcher.epoll_fd = create_wakeup_epoll(&worker->shared, dispatcher.parent);
+    while (!run_round(&dispatcher))
         ;
-    finish(d.scheduler);
+    finish(dispatcher.scheduler);
     _exit(0);
 }

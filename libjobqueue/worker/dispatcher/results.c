@@ -10,7 +10,6 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "util/clock.h"
 #include "util/str.h"
 #include "worker/common/subprocess.h"
 #include "worker/scheduler/scheduler.h"
@@ -21,7 +20,7 @@
 static int64_t clamp_end_time(const jobq__scheduler *scheduler, const jobq__inflight *inflight,
                               int64_t ended_mono_ms)
 {
-    if (ended_mono_ms < inflight->delivery->taken_mono_ms || ended_mono_ms > scheduler->now_ms)
+    if (ended_mono_ms < inflight->delivery->delivered_mono_ms || ended_mono_ms > scheduler->now_ms)
         return scheduler->now_ms;
     return ended_mono_ms;
 }
@@ -72,7 +71,7 @@ static void end_by_result(jobq__scheduler *scheduler, jobq__child_state *child,
  * after a dispatcher restart. */
 static jobq__inflight *find_inflight(const jobq__child_state *child, uint64_t number)
 {
-    jobq__inflight *inflight = child->cells[number % JOBQ__RECORDS];
+    jobq__inflight *inflight = child->by_number[number % JOBQ__SLOT_CAPACITY];
 
     if (inflight && inflight->delivery->number == number)
         return inflight;
@@ -156,7 +155,7 @@ static void describe_death(const jobq__slot *slot, char *out, size_t size)
     uint32_t n = atomic_load(&slot->fatal_n);
 
     if (n > 0)
-        snprintf(out, size, "%.*s", (int)(n < JOBQ__FATAL_TEXT ? n : JOBQ__FATAL_TEXT),
+        snprintf(out, size, "%.*s", (int)(n < JOBQ__FATAL_SIZE ? n : JOBQ__FATAL_SIZE),
                  slot->fatal);
     else if (WIFSIGNALED(status))
         snprintf(out, size, "killed by signal %d (%s)%s", WTERMSIG(status),
@@ -194,7 +193,7 @@ static jobq_outcome apply_recorded_outcome(jobq__scheduler *scheduler, jobq__inf
     if (!run || atomic_load(&run->recorded) != number ||
         atomic_load(&run->recorded_outcome) >= JOBQ_OUTCOMES)
         return outcome;
-    if (atomic_load(&run->delivered) != number)
+    if (atomic_load(&run->interrupt_received) != number)
         jobq__logger_error(scheduler->logger, "a child died after settling job %s: %s",
                            inflight->delivery->id, cause);
     inflight->delay_ms = atomic_load(&run->recorded_delay_ms);
@@ -207,8 +206,8 @@ static void attribute_crash(jobq__scheduler *scheduler, jobq__child_state *child
     const jobq__slot *slot = child->slot;
     jobq_outcome outcome = classify_death(slot, inflight->delivery->number, shared);
     const jobq__run *run = jobq__slot_find(slot, inflight->delivery->number);
-    int64_t since = run ? atomic_load(&run->since_ms) : 0;
-    char text[JOBQ__FATAL_TEXT + 64];
+    int64_t since = run ? atomic_load(&run->started_ms) : 0;
+    char text[JOBQ__FATAL_SIZE + 64];
 
     inflight->ran_us =
         since > 0 && since <= scheduler->now_ms ? (scheduler->now_ms - since) * 1000 : 0;
@@ -268,7 +267,7 @@ static void free_child(jobq__scheduler *scheduler, jobq__child_state *child)
     jobq__slot_clear(slot);
 }
 
-void jobq__results_deaths(jobq__scheduler *scheduler)
+void jobq__results_handle_deaths(jobq__scheduler *scheduler)
 {
     bool freed = false;
 
@@ -291,7 +290,7 @@ void jobq__results_deaths(jobq__scheduler *scheduler)
 
 /* ---- recovery after the master or dispatcher died -------------------------------------------- */
 
-void jobq__results_orphans(jobq__scheduler *scheduler)
+void jobq__results_detect_deaths(jobq__scheduler *scheduler)
 {
     for (size_t i = 0; i < scheduler->child_count; i++) {
         jobq__slot *slot = scheduler->children[i].slot;
@@ -314,16 +313,16 @@ static void restore_assignment(jobq__scheduler *scheduler, jobq__inflight *infli
 
     inflight->phase = JOBQ__INFLIGHT_ASSIGNED;
     inflight->listed = true; /* assume that the job is running */
-    if (atomic_load(&child->slot->records[delivery->number % JOBQ__RECORDS]) >> 2 ==
+    if (atomic_load(&child->slot->states[delivery->number % JOBQ__SLOT_CAPACITY]) >> 2 ==
         delivery->number)
-        child->cells[delivery->number % JOBQ__RECORDS] = inflight;
+        child->by_number[delivery->number % JOBQ__SLOT_CAPACITY] = inflight;
     jobq__inflight_list_append(&child->assigned, inflight);
     scheduler->assigned++;
 }
 
 /* Rebuilds one job from the delivery table. Its body was lost with the previous dispatcher, so the
  * caller requeues it unless it has started. */
-static void take_over_one(jobq__scheduler *scheduler, jobq__inflight *inflight)
+static void recover_job(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     uint32_t state = atomic_load(&inflight->delivery->state);
 
@@ -338,14 +337,14 @@ static void take_over_one(jobq__scheduler *scheduler, jobq__inflight *inflight)
         restore_assignment(scheduler, inflight);
         return;
     }
-    inflight->phase = JOBQ__INFLIGHT_HELD;
+    inflight->phase = JOBQ__INFLIGHT_PREFETCHED;
     jobq__inflight_list_append(&scheduler->held, inflight);
 }
 
-void jobq__results_take_over(jobq__scheduler *scheduler)
+void jobq__results_recover(jobq__scheduler *scheduler)
 {
     for (size_t i = 0; i < scheduler->inflight_count; i++)
-        take_over_one(scheduler, &scheduler->inflights[i]);
+        recover_job(scheduler, &scheduler->inflights[i]);
     jobq__results_read(scheduler);
     jobq__assign_revoke_all(scheduler);
     for (size_t i = 0; i < scheduler->child_count; i++)

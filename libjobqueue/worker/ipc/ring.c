@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Lock-free ring buffer with one producer and one consumer (see shm.h). Each message has an
+ * Lock-free ring buffer with one producer and one consumer (see ring.h). Each message has an
  * eight-byte header. If a message does not fit before the end of the buffer, a WRAP marker sends
  * the reader back to the start.
  */
-#include "worker/ipc/shm.h"
+#include "worker/ipc/ring.h"
 
 enum { HEAD = 8 };
 #define WRAP UINT32_MAX /* too large for an enum */

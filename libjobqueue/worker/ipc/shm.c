@@ -16,7 +16,7 @@
 
 enum { DELIVERIES_PER_PROCESS = 1024, DELIVERIES_MIN = 64 };
 
-static size_t whole_pages(size_t n)
+static size_t round_to_pages(size_t n)
 {
     size_t page = (size_t)sysconf(_SC_PAGESIZE);
 
@@ -25,18 +25,18 @@ static size_t whole_pages(size_t n)
 
 static size_t control_block_size(void)
 {
-    return whole_pages(sizeof(jobq__control_block));
+    return round_to_pages(sizeof(jobq__control_block));
 }
 
 /* Sets the error and returns NULL on failure. */
-static void *map(size_t n, const char *what)
+static void *map(size_t n, const char *purpose)
 {
     void *p =
         mmap(NULL, n, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
 
     if (p == MAP_FAILED) {
         jobq__error_set(JOBQ_ENOMEM, "shared memory for %s (%zu bytes) could not be mapped: %s",
-                        what, n, strerror(errno));
+                        purpose, n, strerror(errno));
         return NULL;
     }
     return p;
@@ -69,9 +69,9 @@ static int map_pool(jobq__shared *shared, uint32_t processes, uint32_t concurren
     const size_t deliveries =
         (size_t)processes * (DELIVERIES_PER_PROCESS + 2 * (size_t)(concurrency - 1));
 
-    shared->body_buffer_size = whole_pages(max_body);
+    shared->body_buffer_size = round_to_pages(max_body);
     shared->delivery_count = deliveries < DELIVERIES_MIN ? DELIVERIES_MIN : deliveries;
-    shared->result_buffer_size = whole_pages(max_result);
+    shared->result_buffer_size = round_to_pages(max_result);
     if (shared->body_buffer_size &&
         !(shared->body_buffers = map(shared->body_buffer_size * slots, "large bodies")))
         return JOBQ_ENOMEM;
@@ -79,7 +79,7 @@ static int map_pool(jobq__shared *shared, uint32_t processes, uint32_t concurren
         !(shared->result_buffers = map(shared->result_buffer_size * slots, "large results")))
         return JOBQ_ENOMEM;
     if (!(shared->deliveries =
-              map(whole_pages(shared->delivery_count * sizeof(jobq__delivery)), "hand-outs")))
+              map(round_to_pages(shared->delivery_count * sizeof(jobq__delivery)), "hand-outs")))
         return JOBQ_ENOMEM;
     return concurrency > 1 ? open_slot_wakeups(shared, slots) : 0;
 }
@@ -102,9 +102,9 @@ static int fill_shared(jobq__shared *shared, uint32_t processes, uint32_t concur
     int rc;
 
     shared->concurrency = concurrency;
-    shared->slot_size = whole_pages(sizeof(jobq__slot) + 64 + JOBQ__JOB_RING + JOBQ__RESULT_RING +
-                                    (concurrency - 1) * sizeof(jobq__run) +
-                                    concurrency * sizeof(jobq__progress_cell));
+    shared->slot_size = round_to_pages(sizeof(jobq__slot) + 64 + JOBQ__JOB_RING +
+                                       JOBQ__RESULT_RING + (concurrency - 1) * sizeof(jobq__run) +
+                                       concurrency * sizeof(jobq__progress_report));
     shared->size = control_block_size() + slots * shared->slot_size;
     if (!(shared->control_block = map(shared->size, "slots")))
         return JOBQ_ENOMEM;
@@ -125,13 +125,13 @@ static int fill_shared(jobq__shared *shared, uint32_t processes, uint32_t concur
 int jobq__shared_new(jobq__shared *shared, uint32_t processes, uint32_t concurrency,
                      size_t max_body, size_t max_result)
 {
-    jobq__shared fresh = {.dispatcher_wakeup = {-1, -1}, .master_wakeup = {-1, -1}};
-    int rc = fill_shared(&fresh, processes, concurrency, max_body, max_result);
+    jobq__shared created = {.dispatcher_wakeup = {-1, -1}, .master_wakeup = {-1, -1}};
+    int rc = fill_shared(&created, processes, concurrency, max_body, max_result);
 
     if (rc < 0)
-        jobq__shared_free(&fresh);
+        jobq__shared_free(&created);
     else
-        *shared = fresh;
+        *shared = created;
     return rc;
 }
 
@@ -159,7 +159,7 @@ void jobq__shared_free(jobq__shared *shared)
         munmap(shared->result_buffers,
                shared->result_buffer_size * shared->control_block->slot_count);
     if (shared->deliveries)
-        munmap(shared->deliveries, whole_pages(shared->delivery_count * sizeof(jobq__delivery)));
+        munmap(shared->deliveries, round_to_pages(shared->delivery_count * sizeof(jobq__delivery)));
     if (shared->control_block) {
         close_slot_wakeups(shared, shared->control_block->slot_count);
         munmap(shared->control_block, shared->size);
@@ -179,11 +179,11 @@ static void unmap_others(char *base, size_t size, uint32_t count, uint32_t i)
         munmap(base + size * (i + 1), size * (count - i - 1));
 }
 
-void jobq__shared_narrow(jobq__shared *shared, uint32_t slot)
+void jobq__shared_restrict_to_slot(jobq__shared *shared, uint32_t slot)
 {
     close_slot_wakeups(shared, slot);
     if (shared->deliveries)
-        munmap(shared->deliveries, whole_pages(shared->delivery_count * sizeof(jobq__delivery)));
+        munmap(shared->deliveries, round_to_pages(shared->delivery_count * sizeof(jobq__delivery)));
     shared->deliveries = NULL;
     unmap_others(shared->slots, shared->slot_size, shared->control_block->slot_count, slot);
     if (shared->body_buffers)
@@ -192,4 +192,10 @@ void jobq__shared_narrow(jobq__shared *shared, uint32_t slot)
     if (shared->result_buffers)
         unmap_others(shared->result_buffers, shared->result_buffer_size,
                      shared->control_block->slot_count, slot);
+}
+
+void jobq__shared_wake(const int wakeup[2], const jobq__fd_identity *identity)
+{
+    if (jobq__fd_is(wakeup[1], identity))
+        jobq__fd_wake(wakeup[1]);
 }

@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Operations on shared memory: delivery states, wakeups, progress cells and the shutdown level.
+ * Operations on a child's slot (see shm.h): delivery states, wakeups and progress reports.
  */
-#include "worker/ipc/shm.h"
-
 #include <linux/futex.h>
 #include <stddef.h>
 #include <string.h>
@@ -11,6 +9,8 @@
 #include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
+
+#include "worker/ipc/shm.h"
 
 static void set_ring(jobq__ring *ring, uint32_t size, uint32_t offset)
 {
@@ -23,9 +23,9 @@ static void set_ring(jobq__ring *ring, uint32_t size, uint32_t offset)
 void jobq__slot_clear(jobq__slot *slot)
 {
     const uint32_t start = (uint32_t)((sizeof(jobq__slot) + 63) & ~(size_t)63);
-    const size_t kept = offsetof(jobq__slot, started);
+    const size_t preserved = offsetof(jobq__slot, started);
 
-    memset((char *)slot + kept, 0, sizeof(*slot) - kept);
+    memset((char *)slot + preserved, 0, sizeof(*slot) - preserved);
     set_ring(&slot->jobs, JOBQ__JOB_RING, start);
     set_ring(&slot->results, JOBQ__RESULT_RING, start + JOBQ__JOB_RING);
     for (uint32_t i = 1; i < slot->concurrency; i++)
@@ -35,15 +35,15 @@ void jobq__slot_clear(jobq__slot *slot)
 
 jobq__run *jobq__slot_run(const jobq__slot *slot, uint32_t i)
 {
-    jobq__slot *mine = (jobq__slot *)slot;
-    char *behind = jobq__slot_base(mine) + slot->results.offset + JOBQ__RESULT_RING;
+    jobq__slot *writable = (jobq__slot *)slot;
+    char *after_rings = jobq__slot_base(writable) + slot->results.offset + JOBQ__RESULT_RING;
 
-    return i == 0 ? &mine->run : (jobq__run *)(void *)behind + (i - 1);
+    return i == 0 ? &writable->run : (jobq__run *)(void *)after_rings + (i - 1);
 }
 
-jobq__progress_cell *jobq__slot_progress(const jobq__slot *slot, uint32_t i)
+jobq__progress_report *jobq__slot_progress(const jobq__slot *slot, uint32_t i)
 {
-    return (jobq__progress_cell *)(void *)jobq__slot_run(slot, slot->concurrency) + i;
+    return (jobq__progress_report *)(void *)jobq__slot_run(slot, slot->concurrency) + i;
 }
 
 static uint32_t used_runs(const jobq__slot *slot)
@@ -85,10 +85,10 @@ uint64_t jobq__slot_oldest(const jobq__slot *slot)
 
 void jobq__slot_wake(jobq__slot *slot)
 {
-    uint32_t by_fd = JOBQ__BY_FD;
+    uint32_t by_fd = JOBQ__ASLEEP_ON_FD;
 
     atomic_fetch_add(&slot->wakeup, 1);
-    if (atomic_load(&slot->sleeping) == JOBQ__BY_FD &&
+    if (atomic_load(&slot->sleeping) == JOBQ__ASLEEP_ON_FD &&
         atomic_compare_exchange_strong(&slot->sleeping, &by_fd, JOBQ__AWAKE))
         jobq__fd_wake(slot->wakeup_fd);
     else if (atomic_load(&slot->sleeping))
@@ -107,50 +107,50 @@ void jobq__slot_sleep(jobq__slot *slot, uint32_t seen, int64_t timeout_ms)
     atomic_store(&slot->sleeping, JOBQ__AWAKE);
 }
 
-static bool move_record(jobq__slot *slot, uint64_t number, unsigned from, unsigned to)
+static bool change_state(jobq__slot *slot, uint64_t number, unsigned from, unsigned to)
 {
-    uint64_t before = jobq__record_value(number, from);
+    uint64_t before = jobq__packed_state(number, from);
 
-    return atomic_compare_exchange_strong(&slot->records[number % JOBQ__RECORDS], &before,
-                                          jobq__record_value(number, to));
+    return atomic_compare_exchange_strong(&slot->states[number % JOBQ__SLOT_CAPACITY], &before,
+                                          jobq__packed_state(number, to));
 }
 
 bool jobq__slot_begin(jobq__slot *slot, uint64_t number)
 {
-    return move_record(slot, number, JOBQ__ASSIGNED, JOBQ__RUNNING);
+    return change_state(slot, number, JOBQ__ASSIGNED, JOBQ__RUNNING);
 }
 
 bool jobq__slot_revoke(jobq__slot *slot, uint64_t number)
 {
-    return move_record(slot, number, JOBQ__ASSIGNED, JOBQ__REVOKED);
+    return change_state(slot, number, JOBQ__ASSIGNED, JOBQ__REVOKED);
 }
 
 /* Uses compare-and-swap, because the dispatcher may already have read the result and reused the
- * cell. */
+ * entry. */
 void jobq__slot_end(jobq__slot *slot, uint64_t number)
 {
-    move_record(slot, number, JOBQ__RUNNING, JOBQ__ENDED);
+    change_state(slot, number, JOBQ__RUNNING, JOBQ__ENDED);
 }
 
-/* A delivery whose cell has been reused has ended. */
-unsigned jobq__slot_record(const jobq__slot *slot, uint64_t number)
+/* A delivery whose entry has been reused has ended. */
+unsigned jobq__slot_delivery_state(const jobq__slot *slot, uint64_t number)
 {
-    uint64_t value = atomic_load(&slot->records[number % JOBQ__RECORDS]);
+    uint64_t value = atomic_load(&slot->states[number % JOBQ__SLOT_CAPACITY]);
 
     return value >> 2 == number ? (unsigned)(value & 3) : JOBQ__ENDED;
 }
 
 void jobq__slot_mark(jobq__slot *slot, uint64_t number, unsigned mark)
 {
-    jobq__atomic_u64 *cell = &slot->marks[number % JOBQ__RECORDS];
-    const uint64_t before = atomic_load(cell);
+    jobq__atomic_u64 *entry = &slot->marks[number % JOBQ__SLOT_CAPACITY];
+    const uint64_t before = atomic_load(entry);
 
-    atomic_store(cell, number << 3 | mark | (before >> 3 == number ? before & 7 : 0));
+    atomic_store(entry, number << 3 | mark | (before >> 3 == number ? before & 7 : 0));
 }
 
 bool jobq__slot_is_marked(const jobq__slot *slot, uint64_t number, unsigned mark)
 {
-    const uint64_t value = atomic_load(&slot->marks[number % JOBQ__RECORDS]);
+    const uint64_t value = atomic_load(&slot->marks[number % JOBQ__SLOT_CAPACITY]);
 
     return value >> 3 == number && value & mark;
 }
@@ -180,7 +180,7 @@ void jobq__slot_release_result(jobq__slot *slot, char *out)
 void jobq__slot_write_progress(jobq__slot *slot, uint32_t i, uint64_t number, const void *p,
                                size_t n)
 {
-    jobq__progress_cell *progress = jobq__slot_progress(slot, i);
+    jobq__progress_report *progress = jobq__slot_progress(slot, i);
     const uint64_t sequence = atomic_load(&progress->sequence) | 1;
 
     atomic_store(&progress->sequence, sequence);
@@ -194,7 +194,7 @@ void jobq__slot_write_progress(jobq__slot *slot, uint32_t i, uint64_t number, co
 
 size_t jobq__slot_read_progress(const jobq__slot *slot, uint32_t i, uint64_t *number_out, void *out)
 {
-    const jobq__progress_cell *progress = jobq__slot_progress(slot, i);
+    const jobq__progress_report *progress = jobq__slot_progress(slot, i);
     const uint64_t sequence = atomic_load(&progress->sequence);
     const size_t n = atomic_load(&progress->n);
 
@@ -204,20 +204,4 @@ size_t jobq__slot_read_progress(const jobq__slot *slot, uint32_t i, uint64_t *nu
     memcpy(out, progress->bytes, n);
     atomic_thread_fence(memory_order_acquire);
     return atomic_load(&progress->sequence) == sequence ? n : 0;
-}
-
-bool jobq__control_block_stop(jobq__control_block *control_block, uint32_t level, uint32_t reason,
-                              int64_t number)
-{
-    uint32_t none = JOBQ__STOP_NONE, now = atomic_load(&control_block->stop);
-
-    if (reason == JOBQ__STOP_SIGNAL)
-        atomic_store(&control_block->stop_requested, 1);
-    if (reason != JOBQ__STOP_NONE &&
-        atomic_compare_exchange_strong(&control_block->stop_reason, &none, reason))
-        atomic_store(&control_block->stop_number, number);
-    while (now < level)
-        if (atomic_compare_exchange_weak(&control_block->stop, &now, level))
-            return true;
-    return false;
 }

@@ -7,7 +7,7 @@
 #ifndef JOBQ_WORKER_LOG_CAPTURE_H
 #define JOBQ_WORKER_LOG_CAPTURE_H
 
-#include "worker/worker.h"
+#include "worker/log/logger.h"
 
 typedef struct jobq__capture jobq__capture;
 
@@ -17,22 +17,23 @@ typedef struct {
 } jobq__pipes;
 
 int jobq__capture_new(const jobq__shared *shared, jobq__logger *logger,
-                      jobq__capture **collector_out);
-void jobq__capture_free(jobq__capture *c);
+                      jobq__capture **capture_out);
+void jobq__capture_free(jobq__capture *capture);
 
 /* Creates pipes before a fork. On failure, which is logged once, the process writes directly. */
-void jobq__capture_open(jobq__capture *c, jobq__pipes *pipes);
+void jobq__capture_open(jobq__capture *capture, jobq__pipes *pipes);
 /* In the master after the fork: registers the read ends. Pass pid < 0 if the fork failed. */
-void jobq__capture_keep(jobq__capture *c, const jobq__pipes *pipes, pid_t pid, int64_t slot);
+void jobq__capture_register(jobq__capture *capture, const jobq__pipes *pipes, pid_t pid,
+                            int64_t slot);
 enum { JOBQ__CAPTURE_DISPATCHER = -1 /* used as a slot number */ };
 /* In a child: redirects stdout and stderr to the pipes and closes all other capture descriptors. */
-void jobq__capture_enter(jobq__capture *c, const jobq__pipes *pipes);
+void jobq__capture_redirect(jobq__capture *capture, const jobq__pipes *pipes);
 /* The pipes stay open, because they may hold unread data or be in use by subprocesses. */
-void jobq__capture_process_exited(jobq__capture *c, pid_t pid);
+void jobq__capture_process_exited(jobq__capture *capture, pid_t pid);
 
 /* Forwards output until one of `fds` is readable or until_ms is reached. Polls at least once. */
-void jobq__capture_wait(jobq__capture *c, const int fds[2], int64_t until_ms);
+void jobq__capture_wait(jobq__capture *capture, const int fds[2], int64_t until_ms);
 /* Forwards the remaining output at shutdown, with a timeout. */
-void jobq__capture_finish(jobq__capture *c);
+void jobq__capture_finish(jobq__capture *capture);
 
 #endif

@@ -8,7 +8,7 @@
 
 #include "util/clock.h"
 #include "util/str.h"
-#include "worker/log/logger.h"
+#include "worker/log/formatter.h"
 
 enum { TEXT_MAX = 32 * 1024 /* per object, before escaping (up to 6 times more) */ };
 
@@ -64,57 +64,58 @@ static void add_field_text(jobq__buf *b, const char *key, const char *text)
     add_field(b, key, text, text ? strlen(text) : 0);
 }
 
-static void begin(const jobq__logger *o, jobq__buf *b, const char *event)
+static void begin(const jobq__logger *logger, jobq__buf *b, const char *event)
 {
     int64_t ms = jobq__clock_wall_ms();
     time_t t = (time_t)(ms / 1000);
-    char stamp[32];
+    char timestamp[32];
     struct tm tm;
 
     gmtime_r(&t, &tm);
-    strftime(stamp, sizeof(stamp), "%Y-%m-%dT%H:%M:%S", &tm);
-    jobq__buf_addf(b, "{\"time\":\"%s.%03dZ\",\"event\":\"%s\"", stamp, (int)(ms % 1000), event);
-    add_field_text(b, "worker", o->worker->shared.control_block->worker_id);
+    strftime(timestamp, sizeof(timestamp), "%Y-%m-%dT%H:%M:%S", &tm);
+    jobq__buf_addf(b, "{\"time\":\"%s.%03dZ\",\"event\":\"%s\"", timestamp, (int)(ms % 1000),
+                   event);
+    add_field_text(b, "worker", logger->worker->shared.control_block->worker_id);
 }
 
-static void end(jobq__logger *o)
+static void end(jobq__logger *logger)
 {
-    jobq__buf_addc(&o->line, '}');
+    jobq__buf_addc(&logger->line, '}');
 }
 
-static void add_job(jobq__buf *b, const jobq__delivery *h)
+static void add_job(jobq__buf *b, const jobq__delivery *delivery)
 {
-    add_field_text(b, "id", h->id);
-    add_field(b, "name", h->name, h->name_n);
-    add_field(b, "queue", h->queue, h->queue_n);
+    add_field_text(b, "id", delivery->id);
+    add_field(b, "name", delivery->name, delivery->name_n);
+    add_field(b, "queue", delivery->queue, delivery->queue_n);
     jobq__buf_addf(b, ",\"attempt\":%lld,\"tries\":%lld",
-                   (long long)(h->counters.failures + h->counters.crashes + 1),
-                   (long long)h->policy.tries);
+                   (long long)(delivery->counters.failures + delivery->counters.crashes + 1),
+                   (long long)delivery->policy.tries);
 }
 
 /* ---- the formatter --------------------------------------------------------------------------- */
 
-static void format_start(jobq__logger *o)
+static void format_start(jobq__logger *logger)
 {
-    const jobq_worker *worker = o->worker;
+    const jobq_worker *worker = logger->worker;
 
-    begin(o, &o->line, "starting");
+    begin(logger, &logger->line, "starting");
     if (worker->run_conf->s.name)
-        add_field_text(&o->line, "name", worker->run_conf->s.name);
-    jobq__buf_adds(&o->line, ",\"queues\":[");
+        add_field_text(&logger->line, "name", worker->run_conf->s.name);
+    jobq__buf_adds(&logger->line, ",\"queues\":[");
     for (size_t i = 0; i < worker->queue_count; i++) {
-        jobq__buf_adds(&o->line, i ? "," : "");
-        add_text(&o->line, worker->queues[i], strlen(worker->queues[i]), SIZE_MAX);
+        jobq__buf_adds(&logger->line, i ? "," : "");
+        add_text(&logger->line, worker->queues[i], strlen(worker->queues[i]), SIZE_MAX);
     }
-    jobq__buf_addf(&o->line, "],\"processes\":%lld", (long long)worker->run_conf->s.processes);
-    end(o);
+    jobq__buf_addf(&logger->line, "],\"processes\":%lld", (long long)worker->run_conf->s.processes);
+    end(logger);
 }
 
-static void format_processing(jobq__logger *o, const jobq__delivery *h)
+static void format_processing(jobq__logger *logger, const jobq__delivery *delivery)
 {
-    begin(o, &o->line, "processing");
-    add_job(&o->line, h);
-    end(o);
+    begin(logger, &logger->line, "processing");
+    add_job(&logger->line, delivery);
+    end(logger);
 }
 
 /* Formats integers, so that the decimal point does not depend on the locale. */
@@ -124,70 +125,70 @@ static void add_seconds(jobq__buf *b, const char *key, int64_t ms)
     jobq__buf_addf(b, ",\"%s\":%lld.%03d", key, (long long)(ms / 1000), (int)(ms % 1000));
 }
 
-static void format_end(jobq__logger *o, const jobq__log_attempt *seen)
+static void format_end(jobq__logger *logger, const jobq__log_attempt *attempt)
 {
-    const jobq__disposition *disposition = seen->disposition;
-    jobq__buf *b = &o->line;
+    const jobq__disposition *disposition = attempt->disposition;
+    jobq__buf *b = &logger->line;
 
-    begin(o, b, seen->event);
-    add_job(b, seen->delivery);
-    add_field_text(b, "outcome", jobq_outcome_display_name(seen->outcome));
-    if (seen->duration_ms >= 0)
-        add_seconds(b, "duration", seen->duration_ms);
+    begin(logger, b, attempt->event);
+    add_job(b, attempt->delivery);
+    add_field_text(b, "outcome", jobq_outcome_display_name(attempt->outcome));
+    if (attempt->duration_ms >= 0)
+        add_seconds(b, "duration", attempt->duration_ms);
     if (disposition->op == JOBQ_OP_RETRY)
         add_seconds(b, "delay", disposition->delay_ms);
     if (disposition->op == JOBQ_OP_DEAD)
         add_field_text(b, "reason", jobq__reason_name(disposition->reason));
-    if (seen->job_error) {
-        add_error_field(b, "class", seen->job_error->class_name);
-        add_error_field(b, "message", seen->job_error->message);
-        add_error_field(b, "location", seen->job_error->where);
-        if (seen->with_trace)
-            add_error_field(b, "trace", seen->job_error->trace);
+    if (attempt->job_error) {
+        add_error_field(b, "class", attempt->job_error->class_name);
+        add_error_field(b, "message", attempt->job_error->message);
+        add_error_field(b, "location", attempt->job_error->where);
+        if (attempt->with_trace)
+            add_error_field(b, "trace", attempt->job_error->trace);
     }
-    end(o);
+    end(logger);
 }
 
-static void format_note(jobq__logger *o, const char *text)
+static void format_info(jobq__logger *logger, const char *text)
 {
-    begin(o, &o->line, "note");
-    add_field_text(&o->line, "message", text);
-    end(o);
+    begin(logger, &logger->line, "note");
+    add_field_text(&logger->line, "message", text);
+    end(logger);
 }
 
-static void format_pause(jobq__logger *o, bool paused, jobq_slice queue)
+static void format_pause(jobq__logger *logger, bool paused, jobq_slice queue)
 {
-    begin(o, &o->line, paused ? "paused" : "resumed");
-    add_field(&o->line, "queue", queue.p, queue.n);
-    end(o);
+    begin(logger, &logger->line, paused ? "paused" : "resumed");
+    add_field(&logger->line, "queue", queue.p, queue.n);
+    end(logger);
 }
 
-static void format_stop(jobq__logger *o, const char *reason, int64_t jobs_run, int code)
+static void format_stop(jobq__logger *logger, const char *reason, int64_t jobs_run, int code)
 {
-    begin(o, &o->line, "stopping");
-    add_field_text(&o->line, "reason", reason);
-    jobq__buf_addf(&o->line, ",\"jobs\":%lld,\"code\":%d", (long long)jobs_run, code);
-    end(o);
+    begin(logger, &logger->line, "stopping");
+    add_field_text(&logger->line, "reason", reason);
+    jobq__buf_addf(&logger->line, ",\"jobs\":%lld,\"code\":%d", (long long)jobs_run, code);
+    end(logger);
 }
 
 const jobq__log_formatter jobq__log_formatter_json = {format_start, format_processing, format_end,
-                                                      format_note,  format_pause,      format_stop};
+                                                      format_info,  format_pause,      format_stop};
 
 /* ---- captured output and dropped lines ------------------------------------------------------- */
 
-void jobq__json_output(jobq__logger *o, pid_t child, const char *p, size_t n)
+void jobq__json_output(jobq__logger *logger, pid_t child, const char *p, size_t n)
 {
     do {
         const size_t cut = jobq__utf8_truncate(p, n, TEXT_MAX);
 
-        jobq__buf_reset(&o->line);
-        begin(o, &o->line, "output");
-        jobq__buf_addf(&o->line, ",\"child\":%lld", (long long)child);
-        add_field(&o->line, "text", p, cut);
-        end(o);
-        jobq__buf_addc(&o->line, '\n');
-        if (!o->line.failed)
-            jobq__output_pass(&o->out, o->line.p, o->line.n);
+        begin(logger, &logger->line, "output");
+        jobq__buf_addf(&logger->line, ",\"child\":%lld", (long long)child);
+        add_field(&logger->line, "text", p, cut);
+        end(logger);
+        jobq__buf_addc(&logger->line, '\n');
+        if (!logger->line.failed)
+            jobq__output_forward(&logger->out, logger->line.p, logger->line.n);
+        jobq__buf_reset(&logger->line);
         p += cut;
         n -= cut;
     } while (n > 0);

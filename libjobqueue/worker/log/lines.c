@@ -7,51 +7,51 @@
 #include <string.h>
 
 /* When memory runs out, the line is split rather than lost. */
-static void give_up_keeping(jobq__lines *lines, const char *p, size_t n, jobq__lines_callback take,
-                            void *payload)
+static void emit_without_buffering(jobq__lines *lines, const char *p, size_t n,
+                                   jobq__lines_callback emit, void *payload)
 {
     lines->partial.failed = false;
     if (lines->partial.n)
-        take(payload, lines->partial.p, lines->partial.n);
+        emit(payload, lines->partial.p, lines->partial.n);
     if (n)
-        take(payload, p, n);
-    take(payload, "\n", 1);
+        emit(payload, p, n);
+    emit(payload, "\n", 1);
     jobq__buf_reset(&lines->partial);
 }
 
-static void keep(jobq__lines *lines, const char *p, size_t n, jobq__lines_callback take,
-                 void *payload)
+static void buffer_partial(jobq__lines *lines, const char *p, size_t n, jobq__lines_callback emit,
+                           void *payload)
 {
     if (jobq__buf_reserve(&lines->partial, n + 1)) /* + 1 for the newline */
         jobq__buf_add(&lines->partial, p, n);
     else
-        give_up_keeping(lines, p, n, take, payload);
+        emit_without_buffering(lines, p, n, emit, payload);
 }
 
-void jobq__lines_end(jobq__lines *lines, jobq__lines_callback take, void *payload)
+void jobq__lines_end(jobq__lines *lines, jobq__lines_callback emit, void *payload)
 {
     if (lines->partial.n == 0)
         return;
     jobq__buf_addc(&lines->partial, '\n');
-    take(payload, lines->partial.p, lines->partial.n);
+    emit(payload, lines->partial.p, lines->partial.n);
     jobq__buf_reset(&lines->partial);
 }
 
 /* Extends the partial line. Returns the number of bytes consumed. */
-static size_t continue_line(jobq__lines *lines, const char *p, size_t n, jobq__lines_callback take,
+static size_t continue_line(jobq__lines *lines, const char *p, size_t n, jobq__lines_callback emit,
                             void *payload)
 {
     const size_t remaining = JOBQ__LINE_MAX - lines->partial.n;
     const char *end = memchr(p, '\n', n > remaining ? remaining + 1 : n);
     size_t step = end ? (size_t)(end - p) : n > remaining ? remaining : n;
 
-    keep(lines, p, step, take, payload);
+    buffer_partial(lines, p, step, emit, payload);
     if (end || n > remaining)
-        jobq__lines_end(lines, take, payload);
+        jobq__lines_end(lines, emit, payload);
     return end ? step + 1 : step;
 }
 
-void jobq__lines_add(jobq__lines *lines, const char *p, size_t n, jobq__lines_callback take,
+void jobq__lines_add(jobq__lines *lines, const char *p, size_t n, jobq__lines_callback emit,
                      void *payload)
 {
     while (n > 0) {
@@ -60,9 +60,9 @@ void jobq__lines_add(jobq__lines *lines, const char *p, size_t n, jobq__lines_ca
 
         if (last) {
             step = (size_t)(last - p) + 1;
-            take(payload, p, step);
+            emit(payload, p, step);
         } else {
-            step = continue_line(lines, p, n, take, payload);
+            step = continue_line(lines, p, n, emit, payload);
         }
         p += step;
         n -= step;

@@ -17,10 +17,10 @@ typedef struct {
 /* Receives one or more complete lines, including their newlines. */
 typedef void (*jobq__lines_callback)(void *payload, const char *lines, size_t n);
 
-void jobq__lines_add(jobq__lines *lines, const char *p, size_t n, jobq__lines_callback take,
+void jobq__lines_add(jobq__lines *lines, const char *p, size_t n, jobq__lines_callback emit,
                      void *payload);
 /* Terminates and emits the buffered partial line, if any. */
-void jobq__lines_end(jobq__lines *lines, jobq__lines_callback take, void *payload);
+void jobq__lines_end(jobq__lines *lines, jobq__lines_callback emit, void *payload);
 void jobq__lines_free(jobq__lines *lines);
 
 #endif

@@ -14,6 +14,8 @@
 #include "util/clock.h"
 #include "util/error.h"
 #include "util/str.h"
+#include "worker/log/formatter.h"
+#include "worker/log/sink.h"
 
 enum { BUSY_LINES = 100 /* per second, before summarizing */, WINDOW_MS = 1000 };
 
@@ -29,29 +31,29 @@ static int find_mode(const char *output)
     return -1;
 }
 
-static void use_sink(jobq__logger *o, const jobq__sink *sink)
+static void use_sink(jobq__logger *logger, const jobq__sink *sink)
 {
-    o->mode = JOBQ__LOG_JOBS;
+    logger->mode = JOBQ__LOG_JOBS;
     if (sink->kind == JOBQ__SINK_LINE)
-        jobq__output_init_line(&o->out, sink->line, sink->payload);
+        jobq__output_init_line(&logger->out, sink->line, sink->payload);
     else
-        jobq__output_init(&o->out, sink->fd);
+        jobq__output_init(&logger->out, sink->fd);
 }
 
-static int open_out(jobq__logger *o)
+static int open_out(jobq__logger *logger)
 {
-    const char *output = o->worker->run_conf->s.output;
+    const char *output = logger->worker->run_conf->s.output;
 
-    if (jobq__sink_in_force(o->worker)) {
-        use_sink(o, &o->worker->sink);
+    if (jobq__sink_is_active(logger->worker)) {
+        use_sink(logger, &logger->worker->sink);
         return 0;
     }
-    o->mode = output ? find_mode(output) : JOBQ__LOG_AUTO;
-    jobq__output_init(&o->out, STDOUT_FILENO);
-    if (o->mode >= 0)
+    logger->mode = output ? find_mode(output) : JOBQ__LOG_AUTO;
+    jobq__output_init(&logger->out, STDOUT_FILENO);
+    if (logger->mode >= 0)
         return 0;
-    o->mode = JOBQ__LOG_JOBS;
-    return jobq__output_open(&o->out, output);
+    logger->mode = JOBQ__LOG_JOBS;
+    return jobq__output_open(&logger->out, output);
 }
 
 static bool is_same(const jobq__output *a, const jobq__output *b)
@@ -61,59 +63,50 @@ static bool is_same(const jobq__output *a, const jobq__output *b)
 }
 
 /* Outputs to the same file share a writer, so that long lines are not interleaved. */
-static void join_outputs(jobq__logger *o)
+static void join_outputs(jobq__logger *logger)
 {
-    o->pass_to = is_same(&o->pass, &o->out) ? &o->out : &o->pass;
-    o->err_to = is_same(&o->err, &o->out)    ? &o->out
-                : is_same(&o->err, &o->pass) ? o->pass_to
-                                             : &o->err;
+    logger->children_to =
+        is_same(&logger->children, &logger->out) ? &logger->out : &logger->children;
+    logger->err_to = is_same(&logger->err, &logger->out)        ? &logger->out
+                     : is_same(&logger->err, &logger->children) ? logger->children_to
+                                                                : &logger->err;
 }
 
 int jobq__logger_new(const jobq_worker *worker, jobq__logger **out)
 {
-    jobq__logger *o = jobq__zalloc(sizeof(*o));
+    jobq__logger *logger = jobq__zalloc(sizeof(*logger));
     int rc;
 
-    if (!o)
+    if (!logger)
         return jobq__error_nomem();
-    o->worker = worker;
-    jobq__output_init(&o->err, STDERR_FILENO);
-    jobq__output_init(&o->pass, STDOUT_FILENO);
-    if ((rc = open_out(o)) < 0) {
-        jobq__free(o);
+    logger->worker = worker;
+    jobq__output_init(&logger->err, STDERR_FILENO);
+    jobq__output_init(&logger->children, STDOUT_FILENO);
+    if ((rc = open_out(logger)) < 0) {
+        jobq__free(logger);
         return rc;
     }
-    o->formatter =
-        o->mode == JOBQ__LOG_JSON ? &jobq__log_formatter_json : &jobq__log_formatter_text;
-    if (o->mode == JOBQ__LOG_JSON) {
-        o->out.format_dropped = jobq__json_dropped;
-        o->out.format_payload = o;
+    logger->formatter =
+        logger->mode == JOBQ__LOG_JSON ? &jobq__log_formatter_json : &jobq__log_formatter_text;
+    if (logger->mode == JOBQ__LOG_JSON) {
+        logger->out.format_dropped = jobq__json_dropped;
+        logger->out.format_payload = logger;
     }
-    join_outputs(o);
-    *out = o;
+    join_outputs(logger);
+    *out = logger;
     return 0;
 }
 
-jobq__output *jobq__logger_own(jobq__logger *o, bool err)
+bool jobq__logger_is_json(const jobq__logger *logger)
 {
-    return err ? o->err_to : &o->out;
+    return logger->mode == JOBQ__LOG_JSON;
 }
 
-jobq__output *jobq__logger_children(jobq__logger *o, bool err)
+void jobq__logger_flush(jobq__logger *logger, int64_t mono_ms)
 {
-    return err ? o->err_to : o->pass_to;
-}
-
-bool jobq__logger_wraps(const jobq__logger *o)
-{
-    return o->mode == JOBQ__LOG_JSON;
-}
-
-void jobq__logger_flush(jobq__logger *o, int64_t mono_ms)
-{
-    jobq__output_flush(&o->out, mono_ms);
-    jobq__output_flush(&o->err, mono_ms);
-    jobq__output_flush(&o->pass, mono_ms);
+    jobq__output_flush(&logger->out, mono_ms);
+    jobq__output_flush(&logger->err, mono_ms);
+    jobq__output_flush(&logger->children, mono_ms);
 }
 
 /* ---- relaying through the master ------------------------------------------------------------- */
@@ -126,17 +119,17 @@ static void relay_one(jobq__output *out, jobq__output *direct, int fd)
     out->format_payload = direct->format_payload;
 }
 
-void jobq__logger_relay(jobq__logger *o, const int relay[4])
+void jobq__logger_relay(jobq__logger *logger, const int relay[4])
 {
     /* The dispatcher cannot run application code: only the master calls an output function. */
-    if (o && o->out.line)
-        jobq__output_init(&o->out, STDOUT_FILENO);
-    if (!o || relay[1] < 0)
+    if (logger && logger->out.line)
+        jobq__output_init(&logger->out, STDOUT_FILENO);
+    if (!logger || relay[1] < 0)
         return;
-    relay_one(&o->out, &o->direct_out, relay[1]);
-    relay_one(&o->err, &o->direct_err, relay[3]);
-    o->err_to = &o->err;
-    o->relayed = true;
+    relay_one(&logger->out, &logger->direct_out, relay[1]);
+    relay_one(&logger->err, &logger->direct_err, relay[3]);
+    logger->err_to = &logger->err;
+    logger->relayed = true;
 }
 
 /* Recovers the output that the master left unread in the pipe, ahead of the buffered output. */
@@ -149,19 +142,20 @@ static void unrelay_one(jobq__output *out, const jobq__output *direct, int fd)
     *out = *direct;
     out->dropped = relayed.dropped;
     while ((n = read(fd, bytes, sizeof(bytes))) > 0)
-        jobq__output_pass(out, bytes, (size_t)n);
-    jobq__output_pass(out, relayed.pending.p + relayed.done, relayed.pending.n - relayed.done);
+        jobq__output_forward(out, bytes, (size_t)n);
+    jobq__output_forward(out, relayed.pending.p + relayed.written,
+                         relayed.pending.n - relayed.written);
     jobq__buf_free(&relayed.pending);
 }
 
-void jobq__logger_unrelay(jobq__logger *o, const int relay[4])
+void jobq__logger_unrelay(jobq__logger *logger, const int relay[4])
 {
-    if (!o || !o->relayed)
+    if (!logger || !logger->relayed)
         return;
-    o->relayed = false;
-    unrelay_one(&o->out, &o->direct_out, relay[0]);
-    unrelay_one(&o->err, &o->direct_err, relay[2]);
-    join_outputs(o);
+    logger->relayed = false;
+    unrelay_one(&logger->out, &logger->direct_out, relay[0]);
+    unrelay_one(&logger->err, &logger->direct_err, relay[2]);
+    join_outputs(logger);
 }
 
 /* ---- lines about jobs ------------------------------------------------------------------------ */
@@ -169,9 +163,9 @@ void jobq__logger_unrelay(jobq__logger *o, const int relay[4])
 typedef struct {
     const char *verb, *event; /* labels for text and JSON output */
     bool failure;             /* never summarized */
-} row;
+} label;
 
-static const row outcomes[JOBQ_OUTCOMES] = {
+static const label outcomes[JOBQ_OUTCOMES] = {
     [JOBQ_OUTCOME_DONE] = {"Processed", "processed", false},
     [JOBQ_OUTCOME_FAILED] = {"Failed", "failed", true},
     [JOBQ_OUTCOME_EXITED] = {"Failed", "failed", true},
@@ -189,141 +183,150 @@ static const row outcomes[JOBQ_OUTCOMES] = {
     [JOBQ_OUTCOME_UNSTARTED] = {"Failed", "failed", true},
 };
 
-static const row cancelled = {"Cancelled", "cancelled", true};
-static const row lease_lost = {"Lease lost", "lease_lost", true};
-static const row unknown = {"Outcome unknown", "outcome_unknown", true};
-static const row lost = {"Result lost", "result_lost", true};
+static const label cancelled = {"Cancelled", "cancelled", true};
+static const label lease_lost = {"Lease lost", "lease_lost", true};
+static const label unknown = {"Outcome unknown", "outcome_unknown", true};
+static const label lost = {"Result lost", "result_lost", true};
 
-static const row *row_of(jobq_outcome outcome, const jobq__disposition *disposition, int status)
+static const label *label_of(jobq_outcome outcome, const jobq__disposition *disposition, int status)
 {
     if (status == 0)
         return disposition->reason == JOBQ__REASON_CANCELLED ? &cancelled : &outcomes[outcome];
     return status == JOBQ_ELEASE ? &lease_lost : status == JOBQ_EUNKNOWN ? &unknown : &lost;
 }
 
-static void end_line(jobq__logger *o)
+static bool is_enabled(const jobq__logger *logger)
 {
-    jobq__output_line(&o->out, jobq__buf_text(&o->line), o->line.n);
+    return logger && logger->mode != JOBQ__LOG_QUIET;
 }
 
-void jobq__logger_processing(jobq__logger *o, const jobq__delivery *h)
+/* Moves the formatted message to the output buffer. */
+static void write_line(jobq__logger *logger, jobq__output *out)
 {
-    if (!o || o->mode == JOBQ__LOG_QUIET || o->mode == JOBQ__LOG_SUMMARY)
+    jobq__output_line(out, jobq__buf_text(&logger->line), logger->line.n);
+    jobq__buf_reset(&logger->line);
+}
+
+static void write_line_now(jobq__logger *logger, jobq__output *out)
+{
+    write_line(logger, out);
+    jobq__output_flush(out, jobq__clock_mono_ms());
+}
+
+void jobq__logger_processing(jobq__logger *logger, const jobq__delivery *delivery)
+{
+    if (!is_enabled(logger) || logger->mode == JOBQ__LOG_SUMMARY)
         return;
-    jobq__buf_reset(&o->line);
-    o->formatter->processing(o, h);
-    end_line(o);
+    logger->formatter->processing(logger, delivery);
+    write_line(logger, &logger->out);
 }
 
 /* Counts the job, and returns true if it goes into the summary instead of its own line. */
-static bool is_summed(jobq__logger *o, const row *as)
+static bool add_to_summary(jobq__logger *logger, const label *kind)
 {
-    if (as->failure)
+    if (kind->failure)
         return false;
-    o->window_jobs++;
-    if (o->mode == JOBQ__LOG_SUMMARY ||
-        (o->mode == JOBQ__LOG_AUTO && (o->busy || o->window_jobs > BUSY_LINES))) {
-        *(as == &outcomes[JOBQ_OUTCOME_RELEASED] ? &o->summed_released : &o->summed) += 1;
+    logger->window_jobs++;
+    if (logger->mode == JOBQ__LOG_SUMMARY ||
+        (logger->mode == JOBQ__LOG_AUTO && (logger->busy || logger->window_jobs > BUSY_LINES))) {
+        *(kind == &outcomes[JOBQ_OUTCOME_RELEASED] ? &logger->summarized_released
+                                                   : &logger->summarized) += 1;
         return true;
     }
     return false;
 }
 
-void jobq__logger_ended(jobq__logger *o, const jobq__delivery *h, jobq_outcome outcome,
+void jobq__logger_ended(jobq__logger *logger, const jobq__delivery *delivery, jobq_outcome outcome,
                         const jobq__disposition *disposition, int64_t duration_ms,
                         const jobq__job_error *job_error, int status)
 {
-    const row *as = row_of(outcome, disposition, status);
-    jobq__log_attempt end = {as->verb, as->event, h,      outcome, disposition,
-                             duration_ms,  job_error, status, false};
+    const label *kind = label_of(outcome, disposition, status);
+    jobq__log_attempt end = {kind->verb,  kind->event, delivery, outcome, disposition,
+                             duration_ms, job_error,   status,   false};
 
-    if (!o || o->mode == JOBQ__LOG_QUIET || is_summed(o, as))
+    if (!is_enabled(logger) || add_to_summary(logger, kind))
         return;
     /* In a burst of failures, stack traces must not crowd out the lines of later jobs. */
-    end.with_trace = job_error && as->failure && outcome != JOBQ_OUTCOME_STOPPED &&
-                     !jobq__output_is_congested(&o->out);
-    jobq__buf_reset(&o->line);
-    o->formatter->ended(o, &end);
-    end_line(o);
+    end.with_trace = job_error && kind->failure && outcome != JOBQ_OUTCOME_STOPPED &&
+                     !jobq__output_is_congested(&logger->out);
+    logger->formatter->ended(logger, &end);
+    write_line(logger, &logger->out);
 }
 
 /* Released jobs get a separate summary, so that a release loop does not look like progress. */
-static void sum_up(jobq__logger *o, const row *as, int64_t n, int64_t span_ms)
+static void log_summary(jobq__logger *logger, const label *kind, int64_t n, int64_t span_ms)
 {
     if (n == 0)
         return;
-    jobq__buf_reset(&o->line);
-    jobq__text_stamp(o);
-    jobq__buf_addf(&o->line, "%s: %lld %sjob%s in %.1f s", as->verb, (long long)n,
-                   o->summed + o->summed_released < o->window_jobs ? "more " : "", jobq__plural(n),
-                   (double)(span_ms < 1 ? 1 : span_ms) / 1000);
-    end_line(o);
+    jobq__text_timestamp(logger);
+    jobq__buf_addf(&logger->line, "%s: %lld %sjob%s in %.1f s", kind->verb, (long long)n,
+                   logger->summarized + logger->summarized_released < logger->window_jobs ? "more "
+                                                                                          : "",
+                   jobq__plural(n), (double)(span_ms < 1 ? 1 : span_ms) / 1000);
+    write_line(logger, &logger->out);
 }
 
-static void end_window(jobq__logger *o, int64_t mono_ms)
+static void end_window(jobq__logger *logger, int64_t mono_ms)
 {
-    const int64_t span_ms = mono_ms - o->window_ms;
+    const int64_t span_ms = mono_ms - logger->window_ms;
 
-    sum_up(o, &outcomes[JOBQ_OUTCOME_DONE], o->summed, span_ms);
-    sum_up(o, &outcomes[JOBQ_OUTCOME_RELEASED], o->summed_released, span_ms);
-    o->busy = o->window_jobs > BUSY_LINES;
-    o->summed = o->summed_released = o->window_jobs = 0;
-    o->window_ms = mono_ms;
+    log_summary(logger, &outcomes[JOBQ_OUTCOME_DONE], logger->summarized, span_ms);
+    log_summary(logger, &outcomes[JOBQ_OUTCOME_RELEASED], logger->summarized_released, span_ms);
+    logger->busy = logger->window_jobs > BUSY_LINES;
+    logger->summarized = logger->summarized_released = logger->window_jobs = 0;
+    logger->window_ms = mono_ms;
 }
 
-void jobq__logger_tick(jobq__logger *o, int64_t mono_ms)
+void jobq__logger_tick(jobq__logger *logger, int64_t mono_ms)
 {
-    if (!o)
+    if (!logger)
         return;
-    if (o->window_ms == 0)
-        o->window_ms = mono_ms;
-    if (mono_ms - o->window_ms >= WINDOW_MS)
-        end_window(o, mono_ms);
-    jobq__logger_flush(o, mono_ms);
+    if (logger->window_ms == 0)
+        logger->window_ms = mono_ms;
+    if (mono_ms - logger->window_ms >= WINDOW_MS)
+        end_window(logger, mono_ms);
+    jobq__logger_flush(logger, mono_ms);
 }
 
-void jobq__logger_free(jobq__logger *o)
+void jobq__logger_free(jobq__logger *logger)
 {
-    if (!o)
+    if (!logger)
         return;
-    end_window(o, jobq__clock_mono_ms());
-    jobq__output_close(&o->out);
-    jobq__output_close(&o->err);
-    jobq__output_close(&o->pass);
-    jobq__buf_free(&o->line);
-    jobq__free(o);
+    end_window(logger, jobq__clock_mono_ms());
+    jobq__output_close(&logger->out);
+    jobq__output_close(&logger->err);
+    jobq__output_close(&logger->children);
+    jobq__buf_free(&logger->line);
+    jobq__free(logger);
 }
 
 /* ---- lines about the worker ------------------------------------------------------------------ */
 
-static void print_queue_note(void *logger, const char *message)
+static void log_unknown_queue(void *payload, const char *message)
 {
-    jobq__logger *o = logger;
+    jobq__logger *logger = payload;
 
-    jobq__buf_reset(&o->line);
-    jobq__buf_adds(&o->line, "note: ");
-    jobq__text_append_sanitized(&o->line, message, strlen(message), JOBQ__MESSAGE_SHOWN);
-    jobq__output_line(o->err_to, jobq__buf_text(&o->line), o->line.n);
+    jobq__buf_adds(&logger->line, "note: ");
+    jobq__text_append_sanitized(&logger->line, message, strlen(message), JOBQ__LOG_MESSAGE_MAX);
+    write_line(logger, logger->err_to);
 }
 
-void jobq__logger_check_queues(jobq__logger *o)
+void jobq__logger_check_queues(jobq__logger *logger)
 {
-    if (!o || o->mode == JOBQ__LOG_QUIET || !o->worker->run_conf->check_queue_names)
+    if (!is_enabled(logger) || !logger->worker->run_conf->check_queue_names)
         return;
-    if (o->worker->generation < 0) /* the store was unreachable: do not wait for it again */
+    if (logger->worker->generation < 0) /* the store was unreachable: do not wait for it again */
         return;
-    jobq__queue_warn_unknown(o->worker->queue, (const char *const *)o->worker->queues,
-                             o->worker->queue_count, print_queue_note, o);
+    jobq__queue_warn_unknown(logger->worker->queue, (const char *const *)logger->worker->queues,
+                             logger->worker->queue_count, log_unknown_queue, logger);
 }
 
-void jobq__logger_starting(jobq__logger *o)
+void jobq__logger_starting(jobq__logger *logger)
 {
-    if (!o || o->mode == JOBQ__LOG_QUIET)
+    if (!is_enabled(logger))
         return;
-    jobq__buf_reset(&o->line);
-    o->formatter->starting(o);
-    end_line(o);
-    jobq__output_flush(&o->out, jobq__clock_mono_ms());
+    logger->formatter->starting(logger);
+    write_line_now(logger, &logger->out);
 }
 
 static void format(jobq__buf *b, const char *fmt, va_list ap)
@@ -331,91 +334,84 @@ static void format(jobq__buf *b, const char *fmt, va_list ap)
     char text[2048];
 
     jobq__vformat(text, sizeof(text), fmt, ap);
-    jobq__text_append_sanitized(b, text, strlen(text), JOBQ__MESSAGE_SHOWN);
+    jobq__text_append_sanitized(b, text, strlen(text), JOBQ__LOG_MESSAGE_MAX);
 }
 
-static void log_to_stderr(jobq__logger *o, const char *prefix, const jobq__job_error *job_error,
-                          const char *fmt, va_list ap)
+static void log_to_stderr(jobq__logger *logger, const char *prefix,
+                          const jobq__job_error *job_error, const char *fmt, va_list ap)
 {
-    if (!o)
+    if (!logger)
         return;
-    jobq__buf_reset(&o->line);
-    jobq__buf_adds(&o->line, prefix);
-    format(&o->line, fmt, ap);
-    jobq__text_error(&o->line, job_error);
-    jobq__text_trace(&o->line, job_error);
-    jobq__output_line(o->err_to, jobq__buf_text(&o->line), o->line.n);
-    jobq__output_flush(o->err_to, jobq__clock_mono_ms());
+    jobq__buf_adds(&logger->line, prefix);
+    format(&logger->line, fmt, ap);
+    jobq__text_error(&logger->line, job_error);
+    jobq__text_trace(&logger->line, job_error);
+    write_line_now(logger, logger->err_to);
 }
 
-void jobq__logger_error(jobq__logger *o, const char *fmt, ...)
+void jobq__logger_error(jobq__logger *logger, const char *fmt, ...)
 {
     va_list ap;
 
     va_start(ap, fmt);
-    log_to_stderr(o, "error: ", NULL, fmt, ap);
+    log_to_stderr(logger, "error: ", NULL, fmt, ap);
     va_end(ap);
 }
 
-void jobq__logger_exception(jobq__logger *o, const jobq__job_error *job_error, const char *fmt, ...)
+void jobq__logger_exception(jobq__logger *logger, const jobq__job_error *job_error, const char *fmt,
+                            ...)
 {
     va_list ap;
 
     va_start(ap, fmt);
-    log_to_stderr(o, "error: ", job_error, fmt, ap);
+    log_to_stderr(logger, "error: ", job_error, fmt, ap);
     va_end(ap);
 }
 
-void jobq__logger_warning(jobq__logger *o, const char *fmt, ...)
+void jobq__logger_warning(jobq__logger *logger, const char *fmt, ...)
 {
     va_list ap;
 
     va_start(ap, fmt);
-    log_to_stderr(o, "warning: ", NULL, fmt, ap);
+    log_to_stderr(logger, "warning: ", NULL, fmt, ap);
     va_end(ap);
 }
 
-void jobq__logger_note(jobq__logger *o, const char *fmt, ...)
+void jobq__logger_info(jobq__logger *logger, const char *fmt, ...)
 {
     jobq__buf text = {0};
     va_list ap;
 
-    if (!o || o->mode == JOBQ__LOG_QUIET)
+    if (!is_enabled(logger))
         return;
     va_start(ap, fmt);
     format(&text, fmt, ap);
     va_end(ap);
-    jobq__buf_reset(&o->line);
-    o->formatter->note(o, jobq__buf_text(&text));
-    end_line(o);
+    logger->formatter->info(logger, jobq__buf_text(&text));
+    write_line_now(logger, &logger->out);
     jobq__buf_free(&text);
-    jobq__output_flush(&o->out, jobq__clock_mono_ms());
 }
 
-void jobq__logger_draining(jobq__logger *o, uint32_t running)
+void jobq__logger_draining(jobq__logger *logger, uint32_t running)
 {
     if (running > 0)
-        jobq__logger_note(o,
+        jobq__logger_info(logger,
                           "Waiting for %u running job%s; a second Ctrl-C or SIGTERM stops at once",
                           running, running == 1 ? "" : "s");
 }
 
-void jobq__logger_paused(jobq__logger *o, bool paused, jobq_slice queue)
+void jobq__logger_paused(jobq__logger *logger, bool paused, jobq_slice queue)
 {
-    if (!o || o->mode == JOBQ__LOG_QUIET)
+    if (!is_enabled(logger))
         return;
-    jobq__buf_reset(&o->line);
-    o->formatter->paused(o, paused, queue);
-    end_line(o);
-    jobq__output_flush(&o->out, jobq__clock_mono_ms());
+    logger->formatter->paused(logger, paused, queue);
+    write_line_now(logger, &logger->out);
 }
 
-void jobq__logger_stopping(jobq__logger *o, const char *reason, int64_t jobs_run, int code)
+void jobq__logger_stopping(jobq__logger *logger, const char *reason, int64_t jobs_run, int code)
 {
-    if (!o || o->mode == JOBQ__LOG_QUIET)
+    if (!is_enabled(logger))
         return;
-    jobq__buf_reset(&o->line);
-    o->formatter->stopping(o, reason, jobs_run, code);
-    end_line(o);
-    jobq__output_flush(&o->out, jobq__clock_mono_ms());
+    logger->formatter->stopping(logger, reason, jobs_run, code);
+    write_line_now(logger, &logger->out);
 }

@@ -22,8 +22,8 @@
 
 enum {
     PENDING_MAX = 256 * 1024,
-    PASS_MAX = PENDING_MAX / 2, /* leaves space for the worker's own lines */
-    MAX_STALL_MS = 1000,        /* how long a stalled reader may block children */
+    FORWARD_MAX = PENDING_MAX / 2, /* leaves space for the worker's own lines */
+    MAX_STALL_MS = 1000,           /* how long a stalled reader may block children */
     POLL_MS = 1000,
     LAST_WAIT_MS = 200
 };
@@ -96,37 +96,37 @@ static ssize_t write_quietly(int fd, const char *p, size_t n)
 {
     static const struct timespec now;
     sigset_t pipe_set, before, pending;
-    ssize_t done;
+    ssize_t written;
     int saved;
 
     sigemptyset(&pipe_set);
     sigaddset(&pipe_set, SIGPIPE);
     sigpending(&pending);
     pthread_sigmask(SIG_BLOCK, &pipe_set, &before);
-    done = write(fd, p, n);
+    written = write(fd, p, n);
     saved = errno;
-    if (done < 0 && saved == EPIPE && !sigismember(&pending, SIGPIPE))
+    if (written < 0 && saved == EPIPE && !sigismember(&pending, SIGPIPE))
         while (sigtimedwait(&pipe_set, NULL, &now) < 0 && errno == EINTR)
             ;
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     errno = saved;
-    return done;
+    return written;
 }
 
-static size_t left(const jobq__output *out)
+static size_t pending_bytes(const jobq__output *out)
 {
-    return out->pending.n - out->done;
+    return out->pending.n - out->written;
 }
 
 /* Returns the size of the next write, ending at a line boundary if possible. */
-static size_t piece(const jobq__output *out)
+static size_t next_write_size(const jobq__output *out)
 {
-    const char *p = out->pending.p + out->done;
-    size_t n = left(out) < PIPE_BUF ? left(out) : PIPE_BUF;
+    const char *p = out->pending.p + out->written;
+    size_t n = pending_bytes(out) < PIPE_BUF ? pending_bytes(out) : PIPE_BUF;
     const char *end = memrchr(p, '\n', n);
 
     if (out->is_file)
-        return left(out);
+        return pending_bytes(out);
     return end ? (size_t)(end - p) + 1 : n;
 }
 
@@ -142,40 +142,40 @@ static int64_t count_lines(const char *p, size_t n)
 /* A buffered drop report is replaced by its count and is not counted as a line itself. */
 static void drop_all(jobq__output *out)
 {
-    out->dropped += count_lines(out->pending.p + out->done, left(out));
+    out->dropped += count_lines(out->pending.p + out->written, pending_bytes(out));
     if (out->reported_drops > 0)
         out->dropped += out->reported_drops - 1;
     out->dropped -= out->newline_queued;
     out->is_truncated = out->is_truncated || out->is_midline;
     out->reported_drops = 0;
     out->newline_queued = false;
-    out->done = 0;
+    out->written = 0;
     jobq__buf_reset(&out->pending);
 }
 
 static void record_write(jobq__output *out, size_t n)
 {
-    out->done += n;
-    out->moved_ms = jobq__clock_mono_ms();
-    out->is_midline = out->pending.p[out->done - 1] != '\n';
+    out->written += n;
+    out->last_progress_ms = jobq__clock_mono_ms();
+    out->is_midline = out->pending.p[out->written - 1] != '\n';
     if (out->newline_queued)
         out->is_truncated = out->newline_queued = false;
-    if (out->reported_drops > 0 && out->done >= out->report_end)
+    if (out->reported_drops > 0 && out->written >= out->report_end)
         out->reported_drops = 0;
-    if (left(out) == 0) {
-        out->done = 0;
+    if (pending_bytes(out) == 0) {
+        out->written = 0;
         jobq__buf_reset(&out->pending);
     }
 }
 
 static void compact_buffer(jobq__output *out)
 {
-    if (out->done == 0)
+    if (out->written == 0)
         return;
-    out->pending.n -= out->done;
-    memmove(out->pending.p, out->pending.p + out->done, out->pending.n);
-    out->report_end -= out->reported_drops > 0 ? out->done : 0;
-    out->done = 0;
+    out->pending.n -= out->written;
+    memmove(out->pending.p, out->pending.p + out->written, out->pending.n);
+    out->report_end -= out->reported_drops > 0 ? out->written : 0;
+    out->written = 0;
 }
 
 /* Lines that are logged during the callback wait for the next flush. */
@@ -186,9 +186,10 @@ static void flush_to_callback(jobq__output *out)
 
     memset(&out->pending, 0, sizeof(out->pending));
     out->reported_drops = 0;
-    for (size_t left = lines.n; left && (end = memchr(p, '\n', left)); p = end + 1) {
+    for (size_t pending_bytes = lines.n; pending_bytes && (end = memchr(p, '\n', pending_bytes));
+         p = end + 1) {
         out->line(out->payload, p, (size_t)(end - p));
-        left -= (size_t)(end + 1 - p);
+        pending_bytes -= (size_t)(end + 1 - p);
     }
     jobq__buf_free(&lines);
 }
@@ -197,12 +198,12 @@ static void write_pending(jobq__output *out, int wait_ms)
 {
     struct pollfd p = {.fd = out->fd, .events = POLLOUT};
 
-    while (left(out) > 0) {
+    while (pending_bytes(out) > 0) {
         ssize_t n;
 
         if (poll(&p, 1, wait_ms) <= 0 || !(p.revents & (POLLOUT | POLLERR | POLLHUP | POLLNVAL)))
             return;
-        n = write_quietly(out->fd, out->pending.p + out->done, piece(out));
+        n = write_quietly(out->fd, out->pending.p + out->written, next_write_size(out));
         if (n < 0 && (errno == EINTR || errno == EAGAIN))
             return;
         /* Broken pipe or full disk: drop the buffer, but try again with later lines. */
@@ -224,7 +225,7 @@ static void end_truncated_line(jobq__output *out)
 
 static void report_drops(jobq__output *out)
 {
-    if (out->dropped == 0 || out->reported_drops > 0 || left(out) > PENDING_MAX / 2)
+    if (out->dropped == 0 || out->reported_drops > 0 || pending_bytes(out) > PENDING_MAX / 2)
         return;
     if (out->format_dropped)
         out->format_dropped(out->format_payload, &out->pending, out->dropped);
@@ -241,8 +242,8 @@ static void report_drops(jobq__output *out)
 /* Returns false if memory runs out. */
 static bool reserve_space(jobq__output *out, size_t n)
 {
-    if (left(out) == 0)
-        out->moved_ms = jobq__clock_mono_ms();
+    if (pending_bytes(out) == 0)
+        out->last_progress_ms = jobq__clock_mono_ms();
     end_truncated_line(out);
     report_drops(out);
     compact_buffer(out);
@@ -254,9 +255,9 @@ static bool reserve_space(jobq__output *out, size_t n)
 
 void jobq__output_line(jobq__output *out, const char *text, size_t n)
 {
-    if (left(out) + n + 1 > PENDING_MAX && !out->line)
+    if (pending_bytes(out) + n + 1 > PENDING_MAX && !out->line)
         write_pending(out, 0);
-    if (left(out) + n + 1 > PENDING_MAX || !reserve_space(out, n + 1)) {
+    if (pending_bytes(out) + n + 1 > PENDING_MAX || !reserve_space(out, n + 1)) {
         out->dropped++;
         return;
     }
@@ -264,9 +265,9 @@ void jobq__output_line(jobq__output *out, const char *text, size_t n)
     jobq__buf_addc(&out->pending, '\n');
 }
 
-void jobq__output_pass(jobq__output *out, const char *lines, size_t n)
+void jobq__output_forward(jobq__output *out, const char *lines, size_t n)
 {
-    if (left(out) > PASS_MAX || !reserve_space(out, n)) {
+    if (pending_bytes(out) > FORWARD_MAX || !reserve_space(out, n)) {
         out->dropped += count_lines(lines, n);
         return;
     }
@@ -275,26 +276,26 @@ void jobq__output_pass(jobq__output *out, const char *lines, size_t n)
 
 int64_t jobq__output_wait_ms(const jobq__output *out, int64_t mono_ms)
 {
-    const int64_t wait_ms = out->moved_ms + MAX_STALL_MS - mono_ms;
+    const int64_t wait_ms = out->last_progress_ms + MAX_STALL_MS - mono_ms;
 
-    return left(out) <= PASS_MAX || wait_ms < 0 ? 0 : wait_ms;
+    return pending_bytes(out) <= FORWARD_MAX || wait_ms < 0 ? 0 : wait_ms;
 }
 
 bool jobq__output_is_pending(const jobq__output *out)
 {
-    return left(out) > 0;
+    return pending_bytes(out) > 0;
 }
 
 bool jobq__output_is_congested(jobq__output *out)
 {
-    if (left(out) > PASS_MAX && !out->line)
+    if (pending_bytes(out) > FORWARD_MAX && !out->line)
         write_pending(out, 0);
-    return left(out) > PASS_MAX;
+    return pending_bytes(out) > FORWARD_MAX;
 }
 
 void jobq__output_flush(jobq__output *out, int64_t mono_ms)
 {
-    if (left(out) == 0)
+    if (pending_bytes(out) == 0)
         return;
     if (out->line) {
         flush_to_callback(out);
@@ -311,7 +312,7 @@ void jobq__output_close(jobq__output *out)
     else
         write_pending(out, LAST_WAIT_MS);
     jobq__buf_free(&out->pending);
-    out->done = 0;
+    out->written = 0;
     if (out->path)
         close(out->fd);
 }

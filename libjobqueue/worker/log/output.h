@@ -12,9 +12,9 @@
 #include "util/fd.h"
 
 typedef struct jobq__output {
-    jobq__buf pending; /* complete lines */
-    size_t done;       /* bytes of `pending` already written */
-    int64_t moved_ms;  /* time of the last write, or when the buffer became non-empty */
+    jobq__buf pending;        /* complete lines */
+    size_t written;           /* bytes of `pending` already written */
+    int64_t last_progress_ms; /* time of the last write, or when the buffer became non-empty */
     /* The log file, which is reopened after rotation. NULL for a borrowed descriptor. */
     const char *path;
     jobq__fd_identity identity;
@@ -42,7 +42,7 @@ int jobq__output_open(jobq__output *out, const char *path); /* path is borrowed 
 void jobq__output_line(jobq__output *out, const char *text, size_t n);
 /* Appends complete lines from another process. They are dropped if the buffer is congested, so
  * check jobq__output_wait_ms first. */
-void jobq__output_pass(jobq__output *out, const char *lines, size_t n);
+void jobq__output_forward(jobq__output *out, const char *lines, size_t n);
 /* Returns how long to wait for buffer space before passing more lines. Returns 0 if there is space
  * or the reader has stalled for too long. */
 int64_t jobq__output_wait_ms(const jobq__output *out, int64_t mono_ms);

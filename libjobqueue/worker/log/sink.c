@@ -2,17 +2,19 @@
  *
  * Log destinations that the `output` option cannot express: a descriptor or a callback.
  */
+#include "worker/log/sink.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "util/error.h"
-#include "worker/worker.h"
+#include "worker/common/worker_state.h"
 
 static int check_idle(const jobq_worker *worker)
 {
-    if (worker->role != JOBQ_ROLE_CHILD && !worker->inl)
+    if (worker->role != JOBQ_ROLE_CHILD && !worker->inline_state)
         return 0;
     return jobq__error_set(JOBQ_EINVAL, "output cannot be changed while the worker runs");
 }
@@ -28,7 +30,7 @@ void jobq__sink_clear(jobq_worker *worker)
         old.destroy(old.payload);
 }
 
-bool jobq__sink_in_force(const jobq_worker *worker)
+bool jobq__sink_is_active(const jobq_worker *worker)
 {
     return worker->sink.kind != JOBQ__SINK_OPTION && !worker->sink_overridden;
 }

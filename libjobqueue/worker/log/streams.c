@@ -13,62 +13,61 @@
 #include "util/error.h"
 
 enum {
-    CHUNK_WRAPPED = 4 * 1024, /* smaller, because JSON adds about 150 bytes per line */
-    LEFT_BEHIND = 64          /* pipes that subprocesses of dead children keep open */
+    CHUNK_JSON = 4 * 1024, /* smaller, because JSON adds about 150 bytes per line */
+    ORPHANED_PIPES = 64    /* pipes that subprocesses of dead children keep open */
 };
 
 /* ---- setup and teardown ---------------------------------------------------------------------- */
 
-int jobq__capture_new(const jobq__shared *shared, jobq__logger *logger,
-                      jobq__capture **collector_out)
+int jobq__capture_new(const jobq__shared *shared, jobq__logger *logger, jobq__capture **capture_out)
 {
-    jobq__capture *c = jobq__zalloc(sizeof(*c));
+    jobq__capture *capture = jobq__zalloc(sizeof(*capture));
 
-    if (!c)
+    if (!capture)
         return jobq__error_nomem();
-    c->shared = shared;
-    c->logger = logger;
-    c->chunk_size = jobq__logger_wraps(logger) ? CHUNK_WRAPPED : JOBQ__CHUNK;
-    c->count = 2 * (shared->control_block->slot_count + 1) + LEFT_BEHIND;
-    c->streams = jobq__zalloc(c->count * sizeof(*c->streams));
-    c->polls = jobq__zalloc((2 + c->count + JOBQ__OUTPUTS) * sizeof(*c->polls));
-    c->child_polls = jobq__zalloc(c->count * sizeof(*c->child_polls));
-    if (!c->streams || !c->polls || !c->child_polls) {
-        jobq__capture_free(c);
+    capture->shared = shared;
+    capture->logger = logger;
+    capture->chunk_size = jobq__logger_is_json(logger) ? CHUNK_JSON : JOBQ__CHUNK;
+    capture->count = 2 * (shared->control_block->slot_count + 1) + ORPHANED_PIPES;
+    capture->streams = jobq__zalloc(capture->count * sizeof(*capture->streams));
+    capture->polls = jobq__zalloc((2 + capture->count + JOBQ__OUTPUTS) * sizeof(*capture->polls));
+    capture->child_polls = jobq__zalloc(capture->count * sizeof(*capture->child_polls));
+    if (!capture->streams || !capture->polls || !capture->child_polls) {
+        jobq__capture_free(capture);
         return jobq__error_nomem();
     }
-    for (size_t i = 0; i < c->count; i++)
-        c->streams[i].fd = -1;
-    *collector_out = c;
+    for (size_t i = 0; i < capture->count; i++)
+        capture->streams[i].fd = -1;
+    *capture_out = capture;
     return 0;
 }
 
-void jobq__stream_close(jobq__stream *s)
+void jobq__stream_close(jobq__stream *stream)
 {
-    close(s->fd);
-    s->fd = -1;
-    s->backlog = 0;
-    jobq__lines_free(&s->lines);
-    jobq__buf_free(&s->held);
+    close(stream->fd);
+    stream->fd = -1;
+    stream->backlog = 0;
+    jobq__lines_free(&stream->lines);
+    jobq__buf_free(&stream->deferred);
 }
 
-void jobq__streams_close_all(jobq__capture *c)
+void jobq__streams_close_all(jobq__capture *capture)
 {
-    for (size_t i = 0; i < c->count; i++)
-        if (c->streams[i].fd >= 0)
-            jobq__stream_close(&c->streams[i]);
+    for (size_t i = 0; i < capture->count; i++)
+        if (capture->streams[i].fd >= 0)
+            jobq__stream_close(&capture->streams[i]);
 }
 
-void jobq__capture_free(jobq__capture *c)
+void jobq__capture_free(jobq__capture *capture)
 {
-    if (!c)
+    if (!capture)
         return;
-    if (c->streams)
-        jobq__streams_close_all(c);
-    jobq__free(c->streams);
-    jobq__free(c->polls);
-    jobq__free(c->child_polls);
-    jobq__free(c);
+    if (capture->streams)
+        jobq__streams_close_all(capture);
+    jobq__free(capture->streams);
+    jobq__free(capture->polls);
+    jobq__free(capture->child_polls);
+    jobq__free(capture);
 }
 
 /* ---- before and after a fork ----------------------------------------------------------------- */
@@ -91,55 +90,57 @@ static int open_pipe(int ends[2])
     return flags < 0 ? -1 : fcntl(ends[1], F_SETFL, flags & ~O_NONBLOCK);
 }
 
-void jobq__capture_open(jobq__capture *c, jobq__pipes *pipes)
+void jobq__capture_open(jobq__capture *capture, jobq__pipes *pipes)
 {
-    int problem;
+    int saved_errno;
 
     *pipes = (jobq__pipes){{-1, -1, -1, -1}};
     if (open_pipe(pipes->ends) == 0 && open_pipe(pipes->ends + 2) == 0)
         return;
-    problem = errno;
+    saved_errno = errno;
     close_pipes(pipes);
     *pipes = (jobq__pipes){{-1, -1, -1, -1}};
-    if (!c->warned)
-        jobq__logger_error(c->logger,
+    if (!capture->warned)
+        jobq__logger_error(capture->logger,
                            "no pipes for what children print (%s): it goes out as it comes",
-                           strerror(problem));
-    c->warned = true;
+                           strerror(saved_errno));
+    capture->warned = true;
 }
 
 /* Returns a free entry, evicting the oldest pipe of a dead process if necessary. */
-static jobq__stream *allocate_stream(jobq__capture *c)
+static jobq__stream *allocate_stream(jobq__capture *capture)
 {
     jobq__stream *oldest = NULL;
 
-    for (size_t i = 0; i < c->count; i++) {
-        jobq__stream *s = &c->streams[i];
+    for (size_t i = 0; i < capture->count; i++) {
+        jobq__stream *stream = &capture->streams[i];
 
-        if (s->fd < 0)
-            return s;
-        if (s->gone && (!oldest || s->age < oldest->age))
-            oldest = s;
+        if (stream->fd < 0)
+            return stream;
+        if (stream->exited && (!oldest || stream->age < oldest->age))
+            oldest = stream;
     }
     if (oldest) {
-        jobq__stream_end_line(c, oldest);
+        jobq__stream_end_line(capture, oldest);
         jobq__stream_close(oldest);
     }
     return oldest;
 }
 
-static void keep_one(jobq__capture *c, int fd, pid_t pid, int64_t slot, bool err)
+static void register_pipe(jobq__capture *capture, int fd, pid_t pid, int64_t slot, bool err)
 {
-    jobq__stream *s = allocate_stream(c);
+    jobq__stream *stream = allocate_stream(capture);
 
-    if (!s) {
+    if (!stream) {
         close(fd);
         return;
     }
-    *s = (jobq__stream){.fd = fd, .pid = pid, .slot = slot, .err = err, .age = c->next_age++};
+    *stream =
+        (jobq__stream){.fd = fd, .pid = pid, .slot = slot, .err = err, .age = capture->next_age++};
 }
 
-void jobq__capture_keep(jobq__capture *c, const jobq__pipes *pipes, pid_t pid, int64_t slot)
+void jobq__capture_register(jobq__capture *capture, const jobq__pipes *pipes, pid_t pid,
+                            int64_t slot)
 {
     if (pid < 0 || pipes->ends[0] < 0) {
         close_pipes(pipes);
@@ -147,13 +148,13 @@ void jobq__capture_keep(jobq__capture *c, const jobq__pipes *pipes, pid_t pid, i
     }
     close(pipes->ends[1]);
     close(pipes->ends[3]);
-    keep_one(c, pipes->ends[0], pid, slot, false);
-    keep_one(c, pipes->ends[2], pid, slot, true);
+    register_pipe(capture, pipes->ends[0], pid, slot, false);
+    register_pipe(capture, pipes->ends[2], pid, slot, true);
 }
 
-void jobq__capture_enter(jobq__capture *c, const jobq__pipes *pipes)
+void jobq__capture_redirect(jobq__capture *capture, const jobq__pipes *pipes)
 {
-    jobq__streams_close_all(c);
+    jobq__streams_close_all(capture);
     if (pipes->ends[0] < 0)
         return;
     dup2(pipes->ends[1], STDOUT_FILENO);
@@ -161,9 +162,9 @@ void jobq__capture_enter(jobq__capture *c, const jobq__pipes *pipes)
     close_pipes(pipes);
 }
 
-void jobq__capture_process_exited(jobq__capture *c, pid_t pid)
+void jobq__capture_process_exited(jobq__capture *capture, pid_t pid)
 {
-    for (size_t i = 0; i < c->count; i++)
-        if (c->streams[i].fd >= 0 && c->streams[i].pid == pid)
-            c->streams[i].gone = true;
+    for (size_t i = 0; i < capture->count; i++)
+        if (capture->streams[i].fd >= 0 && capture->streams[i].pid == pid)
+            capture->streams[i].exited = true;
 }

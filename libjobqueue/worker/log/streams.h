@@ -8,8 +8,8 @@
 #include <poll.h>
 
 #include "worker/log/capture.h"
+#include "worker/log/formatter.h"
 #include "worker/log/lines.h"
-#include "worker/log/logger.h"
 
 enum { JOBQ__CHUNK = 64 * 1024, JOBQ__OUTPUTS = 3 };
 
@@ -17,14 +17,14 @@ typedef struct {
     int fd; /* -1 = unused entry */
     pid_t pid;
     int64_t slot; /* a child's slot, or JOBQ__CAPTURE_DISPATCHER */
-    bool err, gone;
+    bool err, exited;
     uint64_t age;                   /* creation order */
     uint64_t running;               /* the child's oldest running delivery before the main poll */
     uint64_t running_at_child_poll; /* the same, before poll_children() */
     uint64_t newest;                /* the last delivery that may have written the partial line */
-    size_t backlog;                 /* bytes to forward before the dispatcher's held output */
+    size_t backlog;                 /* bytes to forward before the dispatcher's deferred output */
     jobq__lines lines;
-    jobq__buf held; /* dispatcher output waiting for the children's backlog */
+    jobq__buf deferred; /* dispatcher output waiting for the children's backlog */
 } jobq__stream;
 
 struct jobq__capture {
@@ -35,15 +35,15 @@ struct jobq__capture {
     struct pollfd *child_polls; /* one per stream */
     size_t count;
     uint64_t next_age;
-    bool holds;  /* some dispatcher output is held */
-    bool warned; /* a failure to create pipes has been logged */
+    bool has_deferred; /* some dispatcher output is deferred */
+    bool warned;       /* a failure to create pipes has been logged */
     size_t chunk_size;
     char chunk[JOBQ__CHUNK];
 };
 
-void jobq__stream_close(jobq__stream *s);
-void jobq__streams_close_all(jobq__capture *c);
+void jobq__stream_close(jobq__stream *stream);
+void jobq__streams_close_all(jobq__capture *capture);
 /* capture.c: terminates and forwards the partial line. */
-void jobq__stream_end_line(jobq__capture *c, jobq__stream *s);
+void jobq__stream_end_line(jobq__capture *capture, jobq__stream *stream);
 
 #endif

@@ -8,28 +8,28 @@
 
 #include "util/clock.h"
 #include "util/str.h"
-#include "worker/log/logger.h"
+#include "worker/log/formatter.h"
 
 /* ---- helpers --------------------------------------------------------------------------------- */
 
-void jobq__text_stamp(jobq__logger *o)
+void jobq__text_timestamp(jobq__logger *logger)
 {
     int64_t second = jobq__clock_wall_ms() / 1000;
 
-    if (second != o->stamp_second) {
+    if (second != logger->timestamp_second) {
         time_t t = (time_t)second;
         struct tm tm;
 
         localtime_r(&t, &tm);
-        strftime(o->stamp, sizeof(o->stamp), "[%Y-%m-%d %H:%M:%S] ", &tm);
-        o->stamp_second = second;
+        strftime(logger->timestamp, sizeof(logger->timestamp), "[%Y-%m-%d %H:%M:%S] ", &tm);
+        logger->timestamp_second = second;
     }
-    jobq__buf_adds(&o->line, o->stamp);
+    jobq__buf_adds(&logger->line, logger->timestamp);
 }
 
 void jobq__text_append_sanitized(jobq__buf *line, const char *p, size_t n, size_t max)
 {
-    char text[JOBQ__MESSAGE_SHOWN + 8];
+    char text[JOBQ__LOG_MESSAGE_MAX + 8];
     size_t cut = jobq__utf8_truncate(p, n, max);
 
     jobq__str_one_line(text, sizeof(text), p, cut);
@@ -46,24 +46,26 @@ static void add_seconds(jobq__buf *line, int64_t ms)
         jobq__buf_addf(line, "%.3g s", (double)ms / 1000);
 }
 
-static void add_attempt(jobq__buf *line, const jobq__delivery *h)
+static void add_attempt(jobq__buf *line, const jobq__delivery *delivery)
 {
-    long long attempt = h->counters.failures + h->counters.crashes + 1;
+    long long attempt = delivery->counters.failures + delivery->counters.crashes + 1;
 
-    if (h->policy.tries > 0)
-        jobq__buf_addf(line, " attempt %lld/%lld", attempt, (long long)h->policy.tries);
+    if (delivery->policy.tries > 0)
+        jobq__buf_addf(line, " attempt %lld/%lld", attempt, (long long)delivery->policy.tries);
     else
         jobq__buf_addf(line, " attempt %lld", attempt);
 }
 
-static void begin_line(jobq__logger *o, const char *verb, const jobq__delivery *h)
+static void begin_line(jobq__logger *logger, const char *verb, const jobq__delivery *delivery)
 {
-    jobq__text_stamp(o);
-    jobq__buf_adds(&o->line, verb);
-    jobq__buf_adds(&o->line, ": ");
-    jobq__text_append_sanitized(&o->line, h->name, h->name_n, JOBQ__NAME_SHOWN);
-    jobq__buf_addc(&o->line, ' ');
-    jobq__text_append_sanitized(&o->line, h->id, strlen(h->id), sizeof(h->id));
+    jobq__text_timestamp(logger);
+    jobq__buf_adds(&logger->line, verb);
+    jobq__buf_adds(&logger->line, ": ");
+    jobq__text_append_sanitized(&logger->line, delivery->name, delivery->name_n,
+                                JOBQ__LOG_NAME_MAX);
+    jobq__buf_addc(&logger->line, ' ');
+    jobq__text_append_sanitized(&logger->line, delivery->id, strlen(delivery->id),
+                                sizeof(delivery->id));
 }
 
 /* ---- outcomes -------------------------------------------------------------------------------- */
@@ -71,11 +73,11 @@ static void begin_line(jobq__logger *o, const char *verb, const jobq__delivery *
 /* Describes a settlement that the store did not confirm. */
 static void add_status(jobq__buf *line, jobq_outcome outcome, int status)
 {
-    const char *what = status == JOBQ_ELEASE     ? "was refused: the job is somebody else's by now"
-                       : status == JOBQ_EUNKNOWN ? "may or may not have been stored"
-                                                 : "could not be stored";
+    const char *problem = status == JOBQ_ELEASE ? "was refused: the job is somebody else's by now"
+                          : status == JOBQ_EUNKNOWN ? "may or may not have been stored"
+                                                    : "could not be stored";
 
-    jobq__buf_addf(line, " its result (%s) %s", jobq_outcome_name(outcome), what);
+    jobq__buf_addf(line, " its result (%s) %s", jobq_outcome_name(outcome), problem);
 }
 
 void jobq__text_error(jobq__buf *line, const jobq__job_error *job_error)
@@ -88,7 +90,7 @@ void jobq__text_error(jobq__buf *line, const jobq__job_error *job_error)
     if (job_error && job_error->message.n > 0) {
         jobq__buf_adds(line, ": ");
         jobq__text_append_sanitized(line, job_error->message.p, job_error->message.n,
-                                    JOBQ__MESSAGE_SHOWN);
+                                    JOBQ__LOG_MESSAGE_MAX);
     }
 }
 
@@ -100,7 +102,7 @@ void jobq__text_trace(jobq__buf *line, const jobq__job_error *job_error)
     if (job_error->where.n > 0) {
         jobq__buf_adds(line, "\n    at ");
         jobq__text_append_sanitized(line, job_error->where.p, job_error->where.n,
-                                    JOBQ__MESSAGE_SHOWN);
+                                    JOBQ__LOG_MESSAGE_MAX);
     }
     for (size_t offset = 0; offset < job_error->trace.n;) {
         const char *start = (const char *)job_error->trace.p + offset;
@@ -108,7 +110,7 @@ void jobq__text_trace(jobq__buf *line, const jobq__job_error *job_error)
         const size_t length = newline ? (size_t)(newline - start) : job_error->trace.n - offset;
 
         jobq__buf_adds(line, "\n    ");
-        jobq__text_append_sanitized(line, start, length, JOBQ__MESSAGE_SHOWN);
+        jobq__text_append_sanitized(line, start, length, JOBQ__LOG_MESSAGE_MAX);
         offset += length + 1;
     }
 }
@@ -141,66 +143,67 @@ static void add_outcome(jobq__buf *line, const jobq__log_attempt *end)
     }
 }
 
-static void format_end(jobq__logger *o, const jobq__log_attempt *end)
+static void format_end(jobq__logger *logger, const jobq__log_attempt *end)
 {
-    begin_line(o, end->verb, end->delivery);
+    begin_line(logger, end->verb, end->delivery);
     if (end->status != 0) {
-        add_status(&o->line, end->outcome, end->status);
-        jobq__text_error(&o->line, end->job_error);
+        add_status(&logger->line, end->outcome, end->status);
+        jobq__text_error(&logger->line, end->job_error);
     } else {
-        add_outcome(&o->line, end);
+        add_outcome(&logger->line, end);
     }
     if (end->with_trace)
-        jobq__text_trace(&o->line, end->job_error);
+        jobq__text_trace(&logger->line, end->job_error);
 }
 
 /* ---- other messages -------------------------------------------------------------------------- */
 
-static void format_start(jobq__logger *o)
+static void format_start(jobq__logger *logger)
 {
-    const jobq_worker *worker = o->worker;
+    const jobq_worker *worker = logger->worker;
     long long processes = worker->run_conf->s.processes;
 
-    jobq__buf_addf(&o->line, "Worker %s ", worker->shared.control_block->worker_id);
+    jobq__buf_addf(&logger->line, "Worker %s ", worker->shared.control_block->worker_id);
     if (worker->run_conf->s.name)
-        jobq__buf_addf(&o->line, "(%s) ", worker->run_conf->s.name);
-    jobq__buf_adds(&o->line, "watching ");
+        jobq__buf_addf(&logger->line, "(%s) ", worker->run_conf->s.name);
+    jobq__buf_adds(&logger->line, "watching ");
     for (size_t i = 0; i < worker->queue_count; i++) {
-        jobq__buf_adds(&o->line, i ? ", " : "");
-        jobq__text_append_sanitized(&o->line, worker->queues[i], strlen(worker->queues[i]),
-                                    JOBQ__NAME_SHOWN);
+        jobq__buf_adds(&logger->line, i ? ", " : "");
+        jobq__text_append_sanitized(&logger->line, worker->queues[i], strlen(worker->queues[i]),
+                                    JOBQ__LOG_NAME_MAX);
     }
     if (processes == 0)
-        jobq__buf_adds(&o->line, " (inline)");
+        jobq__buf_adds(&logger->line, " (inline)");
     else
-        jobq__buf_addf(&o->line, " (%lld %s)", processes, processes == 1 ? "process" : "processes");
+        jobq__buf_addf(&logger->line, " (%lld %s)", processes,
+                       processes == 1 ? "process" : "processes");
 }
 
-static void format_processing(jobq__logger *o, const jobq__delivery *h)
+static void format_processing(jobq__logger *logger, const jobq__delivery *delivery)
 {
-    begin_line(o, "Processing", h);
-    add_attempt(&o->line, h);
+    begin_line(logger, "Processing", delivery);
+    add_attempt(&logger->line, delivery);
 }
 
-static void format_note(jobq__logger *o, const char *text)
+static void format_info(jobq__logger *logger, const char *text)
 {
-    jobq__text_stamp(o);
-    jobq__buf_adds(&o->line, text);
+    jobq__text_timestamp(logger);
+    jobq__buf_adds(&logger->line, text);
 }
 
-static void format_pause(jobq__logger *o, bool paused, jobq_slice queue)
+static void format_pause(jobq__logger *logger, bool paused, jobq_slice queue)
 {
-    jobq__text_stamp(o);
-    jobq__buf_adds(&o->line, paused ? "Paused: " : "Resumed: ");
-    jobq__text_append_sanitized(&o->line, queue.p, queue.n, JOBQ__NAME_SHOWN);
+    jobq__text_timestamp(logger);
+    jobq__buf_adds(&logger->line, paused ? "Paused: " : "Resumed: ");
+    jobq__text_append_sanitized(&logger->line, queue.p, queue.n, JOBQ__LOG_NAME_MAX);
 }
 
-static void format_stop(jobq__logger *o, const char *reason, int64_t jobs_run, int code)
+static void format_stop(jobq__logger *logger, const char *reason, int64_t jobs_run, int code)
 {
     (void)code;
-    jobq__buf_addf(&o->line, "Stopping: %s\nRan %lld job%s", reason, (long long)jobs_run,
+    jobq__buf_addf(&logger->line, "Stopping: %s\nRan %lld job%s", reason, (long long)jobs_run,
                    jobq__plural(jobs_run));
 }
 
 const jobq__log_formatter jobq__log_formatter_text = {format_start, format_processing, format_end,
-                                                      format_note,  format_pause,      format_stop};
+                                                      format_info,  format_pause,      format_stop};

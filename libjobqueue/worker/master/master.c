@@ -19,8 +19,12 @@
 #include "util/error.h"
 #include "util/fork_generation.h"
 #include "util/process.h"
+#include "worker/child/child.h"
 #include "worker/common/connections.h"
+#include "worker/common/handlers.h"
+#include "worker/common/signals.h"
 #include "worker/common/spawn.h"
+#include "worker/dispatcher/dispatcher.h"
 #include "worker/master/preflight.h"
 
 enum {
@@ -33,29 +37,22 @@ enum {
 
 /* ---- shared helpers -------------------------------------------------------------------------- */
 
-void jobq__master_wake_dispatcher(const jobq__master *m)
+void jobq__master_wake_dispatcher(const jobq__master *master)
 {
-    jobq__fd_wake(m->shared->dispatcher_wakeup[1]);
+    jobq__fd_wake(master->shared->dispatcher_wakeup[1]);
 }
 
-void jobq__master_fail(jobq__master *m, int code)
+void jobq__master_stop(jobq__master *master, uint32_t level, uint32_t reason)
 {
-    int32_t none = 0;
-
-    atomic_compare_exchange_strong(&m->control_block->exit_code, &none, code);
+    jobq__control_block_stop(master->control_block, level, reason, 0);
+    jobq__master_wake_dispatcher(master);
+    jobq__master_wake_by(master, master->now_ms);
 }
 
-void jobq__master_stop(jobq__master *m, uint32_t level, uint32_t reason)
+bool jobq__master_has_children(const jobq__master *master)
 {
-    jobq__control_block_stop(m->control_block, level, reason, 0);
-    jobq__master_wake_dispatcher(m);
-    jobq__master_wake_by(m, m->now_ms);
-}
-
-bool jobq__master_has_children(const jobq__master *m)
-{
-    for (uint32_t i = 0; i < m->control_block->slot_count; i++)
-        if (m->children[i].pid)
+    for (uint32_t i = 0; i < master->control_block->slot_count; i++)
+        if (master->children[i].pid)
             return true;
     return false;
 }
@@ -92,170 +89,172 @@ static pid_t fork_blocked(jobq_worker *worker)
     return pid;
 }
 
-static int fork_dispatcher(jobq__master *m)
+static int fork_dispatcher(jobq__master *master)
 {
-    const bool again = atomic_fetch_add(&m->control_block->dispatcher_starts, 1) > 0;
+    const bool restarted = atomic_fetch_add(&master->control_block->dispatcher_starts, 1) > 0;
     jobq__pipes pipes;
     pid_t pid;
     int saved;
 
-    m->dispatcher_forked_ms = m->now_ms;
-    m->first_watchdog_ms = m->now_ms + FIRST_WATCHDOG_MS;
-    m->dispatcher_killed = false;
-    atomic_store(&m->control_block->watchdog_deadline_ms, m->first_watchdog_ms);
-    jobq__capture_open(m->collector, &pipes);
-    pid = fork_blocked(m->worker);
+    master->dispatcher_forked_ms = master->now_ms;
+    master->first_watchdog_ms = master->now_ms + FIRST_WATCHDOG_MS;
+    master->dispatcher_killed = false;
+    atomic_store(&master->control_block->watchdog_deadline_ms, master->first_watchdog_ms);
+    jobq__capture_open(master->capture, &pipes);
+    pid = fork_blocked(master->worker);
     if (pid == 0) {
-        m->worker->stamp = jobq__fork_generation();
+        master->worker->fork_generation = jobq__fork_generation();
         jobq__signals_dispatcher();
-        jobq__dispatcher_main(m->worker, again, pipes.ends);
+        jobq__dispatcher_main(master->worker, restarted, pipes.ends);
     }
     saved = errno;
-    jobq__capture_keep(m->collector, &pipes, pid, JOBQ__CAPTURE_DISPATCHER);
+    jobq__capture_register(master->capture, &pipes, pid, JOBQ__CAPTURE_DISPATCHER);
     if (pid < 0)
         return jobq__error_set(JOBQ_EIO, "the dispatcher could not be forked: %s", strerror(saved));
-    m->dispatcher = pid;
+    master->dispatcher = pid;
     return 0;
 }
 
-static void refork_dispatcher(jobq__master *m)
+static void refork_dispatcher(jobq__master *master)
 {
-    if (m->dispatcher || atomic_load(&m->control_block->settled))
+    if (master->dispatcher || atomic_load(&master->control_block->settled))
         return;
-    jobq__master_wake_by(m, m->dispatcher_at_ms);
-    if (m->now_ms < m->dispatcher_at_ms)
+    jobq__master_wake_by(master, master->dispatcher_at_ms);
+    if (master->now_ms < master->dispatcher_at_ms)
         return;
-    if (fork_dispatcher(m) < 0) {
-        jobq__logger_error(m->logger, "%s", jobq_error_message(jobq_error_last()));
-        m->dispatcher_at_ms = m->now_ms + JOBQ__IDLE_TICK_MS;
+    if (fork_dispatcher(master) < 0) {
+        jobq__logger_error(master->logger, "%s", jobq_error_message(jobq_error_last()));
+        master->dispatcher_at_ms = master->now_ms + JOBQ__IDLE_TICK_MS;
     }
 }
 
 /* Returns JOBQ_ROLE_CHILD in the child and JOBQ_ROLE_MASTER in the parent. */
-static int fork_child(jobq__master *m, uint32_t i)
+static int fork_child(jobq__master *master, uint32_t i)
 {
-    jobq__slot *slot = jobq__master_slot(m, i);
+    jobq__slot *slot = jobq__master_slot(master, i);
     jobq__pipes pipes;
     pid_t pid;
     int saved;
 
     atomic_store(&slot->state, JOBQ__SLOT_STARTING);
-    jobq__capture_open(m->collector, &pipes);
-    pid = fork_blocked(m->worker);
+    jobq__capture_open(master->capture, &pipes);
+    pid = fork_blocked(master->worker);
     if (pid == 0) {
-        if (m->worker->run_conf->s.preload)
-            jobq__connections_detach(m->worker);
+        if (master->worker->run_conf->s.preload)
+            jobq__connections_detach(master->worker);
         else
-            jobq__connections_close_on_exec(m->worker);
-        jobq__capture_enter(m->collector, &pipes);
-        jobq__child_begin(m->worker, i, m->spawn_fd);
+            jobq__connections_close_on_exec(master->worker);
+        jobq__capture_redirect(master->capture, &pipes);
+        jobq__child_begin(master->worker, i, master->spawn_fd);
         return JOBQ_ROLE_CHILD;
     }
     saved = errno;
-    jobq__capture_keep(m->collector, &pipes, pid, i);
+    jobq__capture_register(master->capture, &pipes, pid, i);
     if (pid < 0) {
-        snprintf(m->last_death, sizeof(m->last_death), "fork: %s", strerror(saved));
+        snprintf(master->last_death, sizeof(master->last_death), "fork: %s", strerror(saved));
         atomic_store(&slot->state, JOBQ__SLOT_FREE);
-        jobq__master_record_failed_start(m);
+        jobq__master_record_failed_start(master);
         return JOBQ_ROLE_MASTER;
     }
     setpgid(pid, pid); /* the child does this too, to avoid a race */
-    m->children[i] = (jobq__child_process){.pid = pid, .forked_ms = m->now_ms};
+    master->children[i] = (jobq__child_process){.pid = pid, .forked_ms = master->now_ms};
     atomic_store(&slot->pid, pid);
     return JOBQ_ROLE_MASTER;
 }
 
 /* Counts the children that are not killed, retiring or due for recycling. */
-static uint32_t count_staying(const jobq__master *m)
+static uint32_t count_active_children(const jobq__master *master)
 {
     uint32_t n = 0;
 
-    for (uint32_t i = 0; i < m->control_block->slot_count; i++)
-        n += m->children[i].pid && !m->children[i].killed &&
-             !atomic_load(&jobq__master_slot(m, i)->retiring) &&
-             !atomic_load(&jobq__master_slot(m, i)->recycle_due);
+    for (uint32_t i = 0; i < master->control_block->slot_count; i++)
+        n += master->children[i].pid && !master->children[i].killed &&
+             !atomic_load(&jobq__master_slot(master, i)->retiring) &&
+             !atomic_load(&jobq__master_slot(master, i)->recycle_due);
     return n;
 }
 
 /* Spare slots let a replacement start while the old child is still working. */
-static int fork_missing_children(jobq__master *m)
+static int fork_missing_children(jobq__master *master)
 {
-    uint32_t staying = count_staying(m);
+    uint32_t active = count_active_children(master);
 
-    for (uint32_t i = 0; i < m->control_block->slot_count && staying < m->control_block->processes;
-         i++) {
-        if (atomic_load(&m->control_block->stop) != JOBQ__GO)
+    for (uint32_t i = 0;
+         i < master->control_block->slot_count && active < master->control_block->processes; i++) {
+        if (atomic_load(&master->control_block->stop) != JOBQ__SHUTDOWN_NONE)
             break;
-        if (m->now_ms < m->fork_at_ms) {
-            jobq__master_wake_by(m, m->fork_at_ms);
+        if (master->now_ms < master->fork_at_ms) {
+            jobq__master_wake_by(master, master->fork_at_ms);
             break;
         }
-        if (m->children[i].pid || atomic_load(&jobq__master_slot(m, i)->state) != JOBQ__SLOT_FREE)
+        if (master->children[i].pid ||
+            atomic_load(&jobq__master_slot(master, i)->state) != JOBQ__SLOT_FREE)
             continue;
-        if (fork_child(m, i) == JOBQ_ROLE_CHILD)
+        if (fork_child(master, i) == JOBQ_ROLE_CHILD)
             return JOBQ_ROLE_CHILD;
-        staying++;
+        active++;
     }
     return JOBQ_ROLE_MASTER;
 }
 
 /* ---- the loop -------------------------------------------------------------------------------- */
 
-static bool is_busy(const jobq__master *m)
+static bool is_busy(const jobq__master *master)
 {
-    if (atomic_load(&m->control_block->stop) != JOBQ__GO ||
-        atomic_load(&m->control_block->assigned))
+    if (atomic_load(&master->control_block->stop) != JOBQ__SHUTDOWN_NONE ||
+        atomic_load(&master->control_block->assigned))
         return true;
-    for (uint32_t i = 0; i < m->control_block->slot_count; i++)
-        if (m->children[i].pid && jobq__slot_running(jobq__master_slot(m, i)))
+    for (uint32_t i = 0; i < master->control_block->slot_count; i++)
+        if (master->children[i].pid && jobq__slot_running(jobq__master_slot(master, i)))
             return true;
     return false;
 }
 
 /* Polls every 50 ms while jobs run. Otherwise a child wakes the master when a timeout begins. */
-static void wait_for_events(jobq__master *m)
+static void wait_for_events(jobq__master *master)
 {
-    const int fds[] = {jobq__signals_fd(), m->shared->master_wakeup[0]};
+    const int fds[] = {jobq__signals_fd(), master->shared->master_wakeup[0]};
     const int64_t now_ms = jobq__clock_mono_ms();
-    int64_t wait_ms = m->wake_ms - now_ms;
+    int64_t wait_ms = master->wake_ms - now_ms;
 
-    atomic_store(&m->control_block->master_sleeping, wait_ms > JOBQ__TICK_MS);
-    if (wait_ms > JOBQ__TICK_MS && is_busy(m)) {
-        atomic_store(&m->control_block->master_sleeping, 0);
+    atomic_store(&master->control_block->master_sleeping, wait_ms > JOBQ__TICK_MS);
+    if (wait_ms > JOBQ__TICK_MS && is_busy(master)) {
+        atomic_store(&master->control_block->master_sleeping, 0);
         wait_ms = JOBQ__TICK_MS;
     }
-    jobq__capture_wait(m->collector, fds, now_ms + wait_ms);
-    atomic_store(&m->control_block->master_sleeping, 0);
-    jobq__fd_drain(m->shared->master_wakeup[0]);
+    jobq__capture_wait(master->capture, fds, now_ms + wait_ms);
+    atomic_store(&master->control_block->master_sleeping, 0);
+    jobq__fd_drain(master->shared->master_wakeup[0]);
 }
 
-static void update_clock(jobq__master *m)
+static void update_clock(jobq__master *master)
 {
     const int64_t now_ms = jobq__clock_mono_ms();
 
-    if (m->now_ms && now_ms - m->now_ms > SUSPENDED_MS)
-        m->trust_from_ms = now_ms + RESUME_GRACE_MS;
-    m->now_ms = now_ms;
-    m->wake_ms = now_ms + JOBQ__IDLE_TICK_MS;
+    if (master->now_ms && now_ms - master->now_ms > SUSPENDED_MS)
+        master->watchdog_resumes_ms = now_ms + RESUME_GRACE_MS;
+    master->now_ms = now_ms;
+    master->wake_ms = now_ms + JOBQ__IDLE_TICK_MS;
 }
 
-static int loop(jobq__master *m)
+static int loop(jobq__master *master)
 {
     for (;;) {
-        update_clock(m);
-        jobq__master_reap(m);
-        jobq__master_take_signals(m);
-        jobq__master_watch(m);
-        jobq__master_check_dispatcher(m);
-        jobq__master_supervise_exit(m);
-        jobq__master_wake_by(m, jobq__notify_tick(&m->notifier, m->control_block, m->now_ms));
-        refork_dispatcher(m);
-        if (!m->dispatcher && atomic_load(&m->control_block->settled) &&
-            !jobq__master_has_children(m))
+        update_clock(master);
+        jobq__master_reap(master);
+        jobq__master_handle_signals(master);
+        jobq__master_enforce_limits(master);
+        jobq__master_check_dispatcher(master);
+        jobq__master_supervise_exit(master);
+        jobq__master_wake_by(
+            master, jobq__notify_tick(&master->notifier, master->control_block, master->now_ms));
+        refork_dispatcher(master);
+        if (!master->dispatcher && atomic_load(&master->control_block->settled) &&
+            !jobq__master_has_children(master))
             return JOBQ_ROLE_MASTER;
-        if (fork_missing_children(m) == JOBQ_ROLE_CHILD)
+        if (fork_missing_children(master) == JOBQ_ROLE_CHILD)
             return JOBQ_ROLE_CHILD;
-        wait_for_events(m);
+        wait_for_events(master);
     }
 }
 
@@ -287,74 +286,75 @@ static size_t max_result(const jobq_worker *worker)
     return (size_t)worker->queue->conf->s.max_payload + RESULT_OVERHEAD;
 }
 
-static int prepare(jobq__master *m)
+static int prepare(jobq__master *master)
 {
-    jobq_worker *worker = m->worker;
+    jobq_worker *worker = master->worker;
     int rc = jobq__shared_new(&worker->shared, (uint32_t)worker->run_conf->s.processes,
                               jobq__worker_max_concurrency(worker), max_body(worker),
                               max_result(worker));
 
     if (rc < 0)
         return rc;
-    m->shared = &worker->shared;
-    m->control_block = worker->shared.control_block;
-    memcpy(m->control_block->worker_id, worker->id, sizeof(worker->id));
-    atomic_store(&m->control_block->generation, worker->generation);
-    m->children = jobq__zalloc(m->control_block->slot_count * sizeof(*m->children));
-    if (!m->children)
+    master->shared = &worker->shared;
+    master->control_block = worker->shared.control_block;
+    memcpy(master->control_block->worker_id, worker->id, sizeof(worker->id));
+    atomic_store(&master->control_block->generation, worker->generation);
+    master->children = jobq__zalloc(master->control_block->slot_count * sizeof(*master->children));
+    if (!master->children)
         return jobq__error_nomem();
-    if ((rc = jobq__logger_new(worker, &m->logger)) < 0)
+    if ((rc = jobq__logger_new(worker, &master->logger)) < 0)
         return rc;
-    jobq__logger_check_queues(m->logger);
-    if ((rc = jobq__capture_new(m->shared, m->logger, &m->collector)) < 0)
+    jobq__logger_check_queues(master->logger);
+    if ((rc = jobq__capture_new(master->shared, master->logger, &master->capture)) < 0)
         return rc;
     jobq_queue_disconnect(worker->queue);
     if ((rc = jobq__preflight_check(worker)) < 0)
         return rc;
     worker->master_pid = getpid();
-    if (!worker->run_conf->s.preload && (m->spawn_fd = jobq__spawn_prepare(worker)) < 0)
-        return m->spawn_fd;
-    update_clock(m);
-    jobq__notify_begin(&m->notifier, m->now_ms);
-    jobq__logger_starting(m->logger);
-    return fork_dispatcher(m);
+    if (!worker->run_conf->s.preload && (master->spawn_fd = jobq__spawn_prepare(worker)) < 0)
+        return master->spawn_fd;
+    update_clock(master);
+    jobq__notify_begin(&master->notifier, master->now_ms);
+    jobq__logger_starting(master->logger);
+    return fork_dispatcher(master);
 }
 
-static void print_end(jobq__master *m, int *code_out)
+static void log_shutdown(jobq__master *master, int *code_out)
 {
-    jobq_worker *worker = m->worker;
+    jobq_worker *worker = master->worker;
 
-    jobq__capture_finish(m->collector);
-    *code_out = atomic_load(&m->control_block->exit_code);
-    jobq__worker_stop_text(m->control_block, worker->stop_text, sizeof(worker->stop_text));
-    jobq__logger_stopping(m->logger, worker->stop_text, atomic_load(&m->control_block->jobs_run),
-                          *code_out);
-    jobq__logger_tick(m->logger, jobq__clock_mono_ms());
+    jobq__capture_finish(master->capture);
+    *code_out = atomic_load(&master->control_block->exit_code);
+    jobq__control_block_stop_message(master->control_block, worker->stop_message,
+                                     sizeof(worker->stop_message));
+    jobq__logger_stopping(master->logger, worker->stop_message,
+                          atomic_load(&master->control_block->jobs_run), *code_out);
+    jobq__logger_tick(master->logger, jobq__clock_mono_ms());
 }
 
-static void clean_up(jobq__master *m)
+static void clean_up(jobq__master *master)
 {
-    jobq__capture_free(m->collector);
-    jobq__logger_free(m->logger);
-    jobq__free(m->children);
-    if (m->spawn_fd >= 0)
-        close(m->spawn_fd);
+    jobq__capture_free(master->capture);
+    jobq__logger_free(master->logger);
+    jobq__free(master->children);
+    if (master->spawn_fd >= 0)
+        close(master->spawn_fd);
 }
 
 /* A child does not free the master's allocations, because that would only copy shared pages. */
 int jobq__master_run(jobq_worker *worker, int *code_out)
 {
-    jobq__master m = {.worker = worker, .spawn_fd = -1};
-    int rc = prepare(&m);
+    jobq__master master = {.worker = worker, .spawn_fd = -1};
+    int rc = prepare(&master);
 
     if (rc < 0) {
-        clean_up(&m);
+        clean_up(&master);
         return rc;
     }
-    jobq__preflight_warn(worker, m.logger);
-    if (loop(&m) == JOBQ_ROLE_CHILD)
+    jobq__preflight_warn(worker, master.logger);
+    if (loop(&master) == JOBQ_ROLE_CHILD)
         return JOBQ_ROLE_CHILD;
-    print_end(&m, code_out);
-    clean_up(&m);
+    log_shutdown(&master, code_out);
+    clean_up(&master);
     return JOBQ_ROLE_MASTER;
 }

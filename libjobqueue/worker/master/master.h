@@ -7,7 +7,6 @@
 
 #include "worker/common/sd_notify.h"
 #include "worker/log/capture.h"
-#include "worker/worker.h"
 
 enum { JOBQ__TICK_MS = 50, JOBQ__IDLE_TICK_MS = 1000 };
 
@@ -23,17 +22,17 @@ typedef struct {
     jobq__shared *shared;
     jobq__control_block *control_block;
     jobq__logger *logger;
-    jobq__capture *collector;
+    jobq__capture *capture;
     jobq__notifier notifier;
     jobq__child_process *children; /* one per slot */
     int64_t now_ms;                /* of this round */
     int64_t wake_ms;               /* latest start of the next round */
     int spawn_fd; /* the shared memory file with preload=false, otherwise negative */
     int stop_signals;
-    int64_t stopping_since_ms, leaving_since_ms; /* 0 = not yet */
+    int64_t stopping_since_ms, exit_requested_ms; /* 0 = not yet */
     /* Consecutive children that died during startup. */
-    int start_deaths;
-    unsigned short_lives; /* consecutive children that started but died before a job */
+    int failed_starts;
+    unsigned early_exits; /* consecutive children that started but died before a job */
     int64_t fork_at_ms, fork_backoff_ms;
     char last_death[512];
     /* dispatcher */
@@ -43,35 +42,41 @@ typedef struct {
     int64_t first_watchdog_ms;                      /* the watchdog deadline set at the fork */
     /* consecutive deaths before the first watchdog update */
     int dispatcher_failures;
-    int64_t trust_from_ms; /* after the master was suspended, the watchdog is off until then */
+    int64_t
+        watchdog_resumes_ms; /* after the master was suspended, the watchdog is off until then */
 } jobq__master;
 
-static inline void jobq__master_wake_by(jobq__master *m, int64_t at_ms)
+/* Runs the pool. Returns JOBQ_ROLE_CHILD in a new child, and JOBQ_ROLE_MASTER after shutdown. */
+int jobq__master_run(jobq_worker *worker, int *code_out);
+
+static inline void jobq__master_wake_by(jobq__master *master, int64_t at_ms)
 {
-    if (at_ms < m->wake_ms)
-        m->wake_ms = at_ms;
+    if (at_ms < master->wake_ms)
+        master->wake_ms = at_ms;
 }
-static inline jobq__slot *jobq__master_slot(const jobq__master *m, uint32_t i)
+static inline jobq__slot *jobq__master_slot(const jobq__master *master, uint32_t i)
 {
-    return jobq__slot_at(m->shared, i);
+    return jobq__slot_at(master->shared, i);
 }
-void jobq__master_wake_dispatcher(const jobq__master *m);
+void jobq__master_wake_dispatcher(const jobq__master *master);
 /* Raises the shutdown level and wakes the dispatcher. */
-void jobq__master_stop(jobq__master *m, uint32_t level, uint32_t reason);
-void jobq__master_fail(jobq__master *m, int code); /* sets the exit code if unset */
-bool jobq__master_has_children(const jobq__master *m);
+void jobq__master_stop(jobq__master *master, uint32_t level, uint32_t reason);
+bool jobq__master_has_children(const jobq__master *master);
 
 /* reap.c */
-void jobq__master_reap(jobq__master *m);
+void jobq__master_reap(jobq__master *master);
 /* Records a failed fork or a child that died during startup. */
-void jobq__master_record_failed_start(jobq__master *m);
-void jobq__master_check_dispatcher(jobq__master *m); /* kills it if it hangs */
+void jobq__master_record_failed_start(jobq__master *master);
+void jobq__master_check_dispatcher(jobq__master *master); /* kills it if it hangs */
+
+/* timeout.c: interrupts or kills the overdue jobs of child i, or all of its jobs if `hard`. */
+void jobq__master_enforce_timeouts(jobq__master *master, uint32_t i, bool hard);
 
 /* supervise.c */
-void jobq__master_take_signals(jobq__master *m);
-void jobq__master_watch(jobq__master *m); /* time limits, drain, hard stop */
+void jobq__master_handle_signals(jobq__master *master);
+void jobq__master_enforce_limits(jobq__master *master); /* timeouts, drain and recycle_time */
 /* Asks the children to exit once all jobs are settled, and kills those that take too long. */
-void jobq__master_supervise_exit(jobq__master *m);
-void jobq__master_kill_child(jobq__master *m, uint32_t i);
+void jobq__master_supervise_exit(jobq__master *master);
+void jobq__master_kill_child(jobq__master *master, uint32_t i);
 
 #endif

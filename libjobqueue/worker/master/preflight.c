@@ -20,12 +20,13 @@
 #include "util/process.h"
 #include "util/str.h"
 #include "worker/common/connections.h"
+#include "worker/log/formatter.h"
 
 enum { THREAD_WAIT_MS = 250 };
 
 /* ---- database connections -------------------------------------------------------------------- */
 
-static int refuse_connection(const jobq_worker *worker, const char *client, const char *address)
+static int fail_open_connection(const jobq_worker *worker, const char *client, const char *address)
 {
     char option[64];
 
@@ -96,8 +97,8 @@ static int check_sqlite_files(const void *payload)
     if (!fd)
         return 0;
     snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
-    return refuse_connection(worker, "SQLite",
-                             readlink(link, path, sizeof(path) - 1) > 0 ? path : link);
+    return fail_open_connection(worker, "SQLite",
+                                readlink(link, path, sizeof(path) - 1) > 0 ? path : link);
 }
 
 /* Whether descriptor `fd` of a subprocess is a pipe to this process, and not an inherited one. */
@@ -126,7 +127,7 @@ static int check_subprocesses(const jobq_worker *worker)
     if (!found)
         return 0;
     snprintf(description, sizeof(description), "pipes to and from process %s", pid);
-    return refuse_connection(worker, "subprocess", description);
+    return fail_open_connection(worker, "subprocess", description);
 }
 
 int jobq__preflight_check(const jobq_worker *worker)
@@ -143,8 +144,8 @@ int jobq__preflight_check(const jobq_worker *worker)
     if (!client[0] || !settings->preload || !settings->check_connections)
         return jobq__fork_inspect(check_sqlite_files, worker);
     jobq__connections_list(worker, &addresses);
-    rc = refuse_connection(worker, client,
-                           addresses.n ? jobq__buf_text(&addresses) : "address unknown");
+    rc = fail_open_connection(worker, client,
+                              addresses.n ? jobq__buf_text(&addresses) : "address unknown");
     jobq__buf_free(&addresses);
     return rc;
 }

@@ -5,7 +5,7 @@
 #ifndef JOBQ_WORKER_MASTER_PREFLIGHT_H
 #define JOBQ_WORKER_MASTER_PREFLIGHT_H
 
-#include "worker/worker.h"
+#include "worker/log/logger.h"
 
 /* Before the first fork. Returns JOBQ_EUNSUPPORTED if the application has a database or subprocess connection
  * open that children could neither share nor reopen. */

@@ -23,7 +23,7 @@ static uint64_t next_number(jobq__scheduler *scheduler, const jobq__child_state 
 
     do
         number = (uint64_t)atomic_fetch_add(&scheduler->control_block->next_delivery, 1);
-    while (child->cells[number % JOBQ__RECORDS]);
+    while (child->by_number[number % JOBQ__SLOT_CAPACITY]);
     return number;
 }
 
@@ -33,7 +33,7 @@ static bool send_to_child(jobq__scheduler *scheduler, jobq__child_state *child,
 {
     jobq__delivery *delivery = inflight->delivery;
 
-    if (child->assigned.count >= JOBQ__RECORDS)
+    if (child->assigned.count >= JOBQ__SLOT_CAPACITY)
         return false;
     delivery->number = next_number(scheduler, child);
     delivery->slot = (uint32_t)(child - scheduler->children);
@@ -41,12 +41,12 @@ static bool send_to_child(jobq__scheduler *scheduler, jobq__child_state *child,
      * job. */
     atomic_store(&delivery->state, JOBQ__DELIVERY_ASSIGNED);
     if (!jobq__message_write(scheduler, child, inflight)) {
-        atomic_store(&delivery->state, JOBQ__DELIVERY_HELD);
+        atomic_store(&delivery->state, JOBQ__DELIVERY_PREFETCHED);
         return false;
     }
     jobq__inflight_list_remove(&scheduler->held, inflight);
     inflight->phase = JOBQ__INFLIGHT_ASSIGNED;
-    child->cells[delivery->number % JOBQ__RECORDS] = inflight;
+    child->by_number[delivery->number % JOBQ__SLOT_CAPACITY] = inflight;
     jobq__inflight_list_append(&child->assigned, inflight);
     scheduler->assigned++;
     if (!child->needs_wakeup)
@@ -169,13 +169,13 @@ void jobq__assign_undo(jobq__scheduler *scheduler, jobq__child_state *child,
     jobq__delivery *delivery = inflight->delivery;
 
     jobq__inflight_list_remove(&child->assigned, inflight);
-    if (child->cells[delivery->number % JOBQ__RECORDS] == inflight)
-        child->cells[delivery->number % JOBQ__RECORDS] = NULL;
+    if (child->by_number[delivery->number % JOBQ__SLOT_CAPACITY] == inflight)
+        child->by_number[delivery->number % JOBQ__SLOT_CAPACITY] = NULL;
     scheduler->assigned--;
     jobq__write_ahead_unlist(scheduler, inflight);
-    inflight->phase = JOBQ__INFLIGHT_HELD;
+    inflight->phase = JOBQ__INFLIGHT_PREFETCHED;
     jobq__inflight_list_prepend(&scheduler->held, inflight);
-    atomic_store(&delivery->state, JOBQ__DELIVERY_HELD);
+    atomic_store(&delivery->state, JOBQ__DELIVERY_PREFETCHED);
 }
 
 /* Does nothing if the child has already started the job. */
@@ -193,7 +193,7 @@ void jobq__assign_clear_stale(jobq__scheduler *scheduler, jobq__child_state *chi
 
     for (jobq__inflight *inflight = child->assigned.first; inflight; inflight = next) {
         uint64_t number = inflight->delivery->number,
-                 value = atomic_load(&child->slot->records[number % JOBQ__RECORDS]);
+                 value = atomic_load(&child->slot->states[number % JOBQ__SLOT_CAPACITY]);
 
         next = inflight->next;
         if (value >> 2 != number || (value & 3) == JOBQ__REVOKED)
@@ -292,8 +292,8 @@ typedef struct {
 
 static void add_prefetched(prefetched_jobs *jobs, const jobq__inflight *inflight)
 {
-    if (jobs->oldest_ms == 0 || inflight->delivery->taken_mono_ms < jobs->oldest_ms)
-        jobs->oldest_ms = inflight->delivery->taken_mono_ms;
+    if (jobs->oldest_ms == 0 || inflight->delivery->delivered_mono_ms < jobs->oldest_ms)
+        jobs->oldest_ms = inflight->delivery->delivered_mono_ms;
     if (inflight->record)
         jobs->bytes += inflight->record->header.n + inflight->record->body.n;
 }

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "core/pauses.h"
+#include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
 #include "util/str.h"
@@ -242,7 +243,7 @@ void jobq__control_cancel(jobq__scheduler *scheduler, jobq__inflight *inflight, 
     if (cancel <= inflight->cancel)
         return;
     inflight->cancel = cancel;
-    if (inflight->phase == JOBQ__INFLIGHT_HELD)
+    if (inflight->phase == JOBQ__INFLIGHT_PREFETCHED)
         jobq__delivery_end(scheduler, inflight, JOBQ_OUTCOME_STOPPED);
     else if (inflight->phase == JOBQ__INFLIGHT_ASSIGNED && !inflight->awaits_exit)
         cancel_assigned(scheduler, inflight);

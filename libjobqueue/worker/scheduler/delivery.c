@@ -5,7 +5,9 @@
  */
 #include <string.h>
 
+#include "util/alloc.h"
 #include "util/rng.h"
+#include "worker/common/handlers.h"
 #include "worker/scheduler/scheduler.h"
 
 /* ---- accept ---------------------------------------------------------------------------------- */
@@ -39,8 +41,8 @@ static void copy_numbers(jobq__scheduler *scheduler, jobq__delivery *delivery,
     delivery->version = record->version;
     delivery->hook = jobq__queue_is_internal(record->queue);
     delivery->priority = record->priority;
-    delivery->taken_at_ms = jobq__scheduler_store_now(scheduler);
-    delivery->taken_mono_ms = scheduler->now_ms;
+    delivery->delivered_at_ms = jobq__scheduler_store_now(scheduler);
+    delivery->delivered_mono_ms = scheduler->now_ms;
     delivery->number = 0;
     delivery->slot = 0;
 }
@@ -117,7 +119,7 @@ static void decide_start(jobq__scheduler *scheduler, jobq__inflight *inflight, i
 {
     jobq__delivery *delivery = inflight->delivery;
     int reason = 0, how = jobq__retry_may_start(&delivery->policy, &delivery->counters,
-                                                delivery->taken_at_ms, &reason);
+                                                delivery->delivered_at_ms, &reason);
 
     if (inflight->record->cancel) {
         jobq__control_cancel(scheduler, inflight, inflight->record->cancel);
@@ -137,14 +139,14 @@ static void decide_start(jobq__scheduler *scheduler, jobq__inflight *inflight, i
 
 static void hold(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
-    inflight->phase = JOBQ__INFLIGHT_HELD;
+    inflight->phase = JOBQ__INFLIGHT_PREFETCHED;
     scheduler->hooks += inflight->delivery->hook;
     scheduler->s.hooks_open += inflight->delivery->hook;
     if (inflight->delivery->hook) /* hooks are rare and run first */
         jobq__inflight_list_prepend(&scheduler->held, inflight);
     else
         jobq__inflight_list_append(&scheduler->held, inflight);
-    atomic_store(&inflight->delivery->state, JOBQ__DELIVERY_HELD);
+    atomic_store(&inflight->delivery->state, JOBQ__DELIVERY_PREFETCHED);
 }
 
 static void count_received(jobq__scheduler *scheduler, const jobq__delivery *delivery)
@@ -153,10 +155,11 @@ static void count_received(jobq__scheduler *scheduler, const jobq__delivery *del
         return;
     jobq__scheduler_count(scheduler, JOBQ__COUNT_RECEIVED, 1);
     atomic_store_explicit(&scheduler->control_block->counters[JOBQ__COUNT_LAST_AGE],
-                          delivery->taken_at_ms - delivery->enqueued_at_ms, memory_order_relaxed);
+                          delivery->delivered_at_ms - delivery->enqueued_at_ms,
+                          memory_order_relaxed);
     if (delivery->fence == 1) /* count only the first delivery */
         jobq__metrics_count_push(scheduler->tally, jobq__slice(delivery->queue, delivery->queue_n),
-                                 delivery->enqueued_at_ms, delivery->taken_at_ms);
+                                 delivery->enqueued_at_ms, delivery->delivered_at_ms);
 }
 
 void jobq__delivery_apply_policy(jobq__scheduler *scheduler, jobq__inflight *inflight,
@@ -196,7 +199,7 @@ jobq__inflight *jobq__delivery_accept(jobq__scheduler *scheduler, const jobq_rec
     copy_texts(delivery, record);
     copy_numbers(scheduler, delivery, record);
     delivery->handler =
-        jobq__worker_find_for(scheduler->worker, record->queue, record->name, record->version);
+        jobq__worker_match_handler(scheduler->worker, record->queue, record->name, record->version);
     conf = jobq__worker_handler_conf(scheduler->worker, delivery->handler);
     delivery->concurrency = delivery->hook ? 1 : jobq__handler_concurrency(conf);
     resolved = conf ? NULL : jobq__resolve_lookup(scheduler, delivery->name);
@@ -260,7 +263,8 @@ static jobq_slice write_entry(jobq__scheduler *scheduler, const jobq__inflight *
                               const jobq__job_error *job_error)
 {
     const jobq__delivery *delivery = inflight->delivery;
-    int64_t ended = delivery->taken_at_ms + (inflight->ended_mono_ms - delivery->taken_mono_ms);
+    int64_t ended =
+        delivery->delivered_at_ms + (inflight->ended_mono_ms - delivery->delivered_mono_ms);
     jobq__history_entry entry = {.ended_at_ms = ended, .worker = scheduler->id};
 
     entry.started_at_ms = inflight->ran_us < 0 ? ended : ended - inflight->ran_us / 1000;
@@ -310,8 +314,7 @@ static void set_missing_handler_error(jobq__inflight *inflight)
 /* Returns the placeholder for a result that the store rejected. */
 static jobq_slice encode_rejected_result(jobq__scheduler *scheduler)
 {
-    const jobq__stored_result result_data = {.error =
-                                                 jobq__slice_text(JOBQ__RESULT_REJECTED_TEXT)};
+    const jobq__stored_result result_data = {.error = jobq__slice_text(JOBQ__RESULT_REJECTED_TEXT)};
 
     jobq__stored_result_write(&scheduler->buf, &result_data);
     return copy_to_arena(scheduler);
@@ -378,7 +381,7 @@ static const int counter_of[JOBQ_OUTCOMES] = {
 static bool is_failure(jobq_outcome outcome)
 {
     return outcome <= JOBQ_OUTCOME_CRASHED ? outcome != JOBQ_OUTCOME_DONE
-                                         : outcome == JOBQ_OUTCOME_CLEANUP_FAILED;
+                                           : outcome == JOBQ_OUTCOME_CLEANUP_FAILED;
 }
 
 static void count(jobq__scheduler *scheduler, const jobq__inflight *inflight)
@@ -399,11 +402,12 @@ static void count(jobq__scheduler *scheduler, const jobq__inflight *inflight)
         jobq__scheduler_count(scheduler, JOBQ__COUNT_RETRIED, 1);
 }
 
-static void emit_events(jobq__scheduler *scheduler, const jobq__inflight *inflight, int64_t duration_ms,
-                        const jobq__job_error *job_error)
+static void emit_events(jobq__scheduler *scheduler, const jobq__inflight *inflight,
+                        int64_t duration_ms, const jobq__job_error *job_error)
 {
     if (inflight->status != 0) {
-        jobq__event_queue_add_for_job(scheduler, "job.lease_lost", inflight, duration_ms, job_error);
+        jobq__event_queue_add_for_job(scheduler, "job.lease_lost", inflight, duration_ms,
+                                      job_error);
         return;
     }
     if (inflight->outcome == JOBQ_OUTCOME_TIMED_OUT)

@@ -100,12 +100,12 @@ static void scan_running_jobs(jobq__scheduler *scheduler, jobq__child_state *chi
     for (uint32_t i = 0; i < used && i < scheduler->worker->shared.concurrency; i++) {
         const jobq__run *run = jobq__slot_run(child->slot, i);
         const uint64_t number = atomic_load_explicit(&run->number, memory_order_acquire);
-        jobq__inflight *inflight = number ? child->cells[number % JOBQ__RECORDS] : NULL;
+        jobq__inflight *inflight = number ? child->by_number[number % JOBQ__SLOT_CAPACITY] : NULL;
         int64_t ran_ms;
 
         if (!inflight || inflight->delivery->number != number)
             continue;
-        ran_ms = scheduler->now_ms - atomic_load(&run->since_ms);
+        ran_ms = scheduler->now_ms - atomic_load(&run->started_ms);
         child->running_ms = running++ && child->running_ms < ran_ms ? child->running_ms : ran_ms;
         track_running_job(scheduler, inflight, ran_ms);
     }
@@ -118,7 +118,7 @@ bool jobq__child_is_open(const jobq__child_state *child)
     const jobq__slot *slot = child->slot;
 
     return atomic_load(&slot->state) == JOBQ__SLOT_LIVE && !atomic_load(&slot->retiring) &&
-           !atomic_load(&slot->leave);
+           !atomic_load(&slot->exit_requested);
 }
 
 /* Whether the child does not start its job, for example because a listener blocks. The next job may

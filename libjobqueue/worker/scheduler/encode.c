@@ -24,8 +24,8 @@ void jobq__message_fill(jobq__job_message *message, const jobq__inflight *inflig
     message->fence = delivery->fence;
     message->enqueued_at_ms = delivery->enqueued_at_ms;
     message->deadline_base_ms = delivery->deadline_base_ms;
-    message->taken_at_ms = delivery->taken_at_ms;
-    message->taken_mono_ms = delivery->taken_mono_ms;
+    message->delivered_at_ms = delivery->delivered_at_ms;
+    message->delivered_mono_ms = delivery->delivered_mono_ms;
     message->token = delivery->token;
     message->policy = delivery->policy;
     message->priority = delivery->priority;
@@ -39,8 +39,8 @@ void jobq__message_fill(jobq__job_message *message, const jobq__inflight *inflig
     message->body_n = inflight->record ? inflight->record->body.n : 0;
 }
 
-char *jobq__message_put_texts(char *p, const jobq__job_message *message,
-                              const jobq__inflight *inflight)
+char *jobq__message_put_strings(char *p, const jobq__job_message *message,
+                                const jobq__inflight *inflight)
 {
     const jobq__delivery *delivery = inflight->delivery;
 
@@ -95,13 +95,13 @@ bool jobq__message_write(jobq__scheduler *scheduler, jobq__child_state *child,
         return false;
     jobq__message_fill(message, inflight);
     message->body_in_overflow = big;
-    p = jobq__message_put_texts((char *)(message + 1), message, inflight);
+    p = jobq__message_put_strings((char *)(message + 1), message, inflight);
     if (big)
         put_in_overflow(scheduler, child, &record->body);
     else
         put(p, record->body.p, record->body.n);
-    atomic_store_explicit(&child->slot->records[inflight->delivery->number % JOBQ__RECORDS],
-                          jobq__record_value(inflight->delivery->number, JOBQ__ASSIGNED),
+    atomic_store_explicit(&child->slot->states[inflight->delivery->number % JOBQ__SLOT_CAPACITY],
+                          jobq__packed_state(inflight->delivery->number, JOBQ__ASSIGNED),
                           memory_order_release);
     jobq__ring_publish(&child->slot->jobs, n);
     return true;

@@ -5,6 +5,7 @@
  */
 #include <string.h>
 
+#include "util/alloc.h"
 #include "worker/scheduler/scheduler.h"
 
 enum { EVENTS_MAX = 256 };
@@ -13,9 +14,9 @@ static bool is_listened(const jobq_worker *worker, const char *event)
 {
     const char *name;
 
-    for (size_t i = 0; worker->listened && (name = jobq_event_list(i)) != NULL; i++)
+    for (size_t i = 0; worker->listened_events && (name = jobq_event_list(i)) != NULL; i++)
         if (strcmp(name, event) == 0)
-            return worker->listened >> i & 1;
+            return worker->listened_events >> i & 1;
     return false;
 }
 
@@ -46,8 +47,8 @@ void jobq__event_queue_add_for_job(jobq__scheduler *scheduler, const char *event
 
     if (!is_listened(scheduler->worker, event) || !(pending = append_event(scheduler)))
         return;
-    jobq__event_write(&data, inflight->delivery, inflight->outcome, &inflight->disposition, duration_ms,
-                      job_error);
+    jobq__event_write(&data, inflight->delivery, inflight->outcome, &inflight->disposition,
+                      duration_ms, job_error);
     jobq__message_fill(&message, inflight);
     message.kind = JOBQ__MSG_EVENT;
     message.delivery = 0;
@@ -58,8 +59,8 @@ void jobq__event_queue_add_for_job(jobq__scheduler *scheduler, const char *event
     jobq__buf_add(&pending->bytes, &message, sizeof(message));
     if (jobq__buf_reserve(&pending->bytes,
                           message.id_n + message.queue_n + message.name_n + message.header_n))
-        pending->bytes.n = (size_t)(jobq__message_put_texts(pending->bytes.p + pending->bytes.n,
-                                                            &message, inflight) -
+        pending->bytes.n = (size_t)(jobq__message_put_strings(pending->bytes.p + pending->bytes.n,
+                                                              &message, inflight) -
                                     pending->bytes.p);
     jobq__buf_add(&pending->bytes, event, message.event_n);
     jobq__buf_add(&pending->bytes, data.p, data.n);
@@ -124,7 +125,7 @@ static bool any_retired_its_child(const jobq__inflight_list *list)
 
 bool jobq__event_queue_pending(const jobq__scheduler *scheduler)
 {
-    if (!scheduler->children || !scheduler->worker->listened)
+    if (!scheduler->children || !scheduler->worker->listened_events)
         return false;
     for (size_t i = 0; i < scheduler->child_count; i++)
         if (scheduler->children[i].unsettled > 0 &&

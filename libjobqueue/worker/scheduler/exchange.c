@@ -72,12 +72,13 @@ static void report_recovery(jobq__scheduler *scheduler)
 {
     const jobq__event_field data[] = {
         {.key = "failures", .number = (double)scheduler->s.reserve_failures},
-        {.key = "downtime", .number = (double)(scheduler->now_ms - scheduler->outage_since_ms) / 1000}};
+        {.key = "downtime",
+         .number = (double)(scheduler->now_ms - scheduler->outage_since_ms) / 1000}};
 
     if (scheduler->s.reserve_failures > 0)
         jobq__event_queue_add(scheduler, "store.recovered", jobq__slice(NULL, 0), data, 2);
     if (scheduler->outage_logged)
-        jobq__logger_note(scheduler->logger, "The store is available again after %.1f s",
+        jobq__logger_info(scheduler->logger, "The store is available again after %.1f s",
                           data[1].number);
     scheduler->outage_logged = false;
 }
@@ -403,7 +404,7 @@ void jobq__scheduler_lose(jobq__scheduler *scheduler, jobq__inflight *inflight)
 
     inflight->lost = true;
     scheduler->s.poll_hooks |= inflight->delivery->hook; /* it may be ready again */
-    if (inflight->phase == JOBQ__INFLIGHT_HELD) {
+    if (inflight->phase == JOBQ__INFLIGHT_PREFETCHED) {
         jobq__scheduler_drop(scheduler, inflight);
     } else if (inflight->phase == JOBQ__INFLIGHT_ASSIGNED && child) {
         if (jobq__slot_revoke(child->slot, inflight->delivery->number))
@@ -555,11 +556,12 @@ enum { POLL_MIN_MS = 10 };
 
 void jobq__scheduler_wait_store(jobq__scheduler *scheduler, int64_t timeout_ms, int wake_fd)
 {
-    jobq_wait w = {
-        .queue_count = scheduler->control.serve_count,
-        .timeout_ms = timeout_ms,
-        .wake_fd = wake_fd,
-        .control_version = scheduler->control.seen_version < 0 ? NULL : &scheduler->control.seen_version};
+    jobq_wait w = {.queue_count = scheduler->control.serve_count,
+                   .timeout_ms = timeout_ms,
+                   .wake_fd = wake_fd,
+                   .control_version = scheduler->control.seen_version < 0
+                                          ? NULL
+                                          : &scheduler->control.seen_version};
     int rc;
 
     w.queues = jobq__hooks_watch(scheduler, scheduler->control.serve, &w.queue_count);

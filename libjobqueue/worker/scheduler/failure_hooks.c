@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "core/job/failure_hook.h"
+#include "util/alloc.h"
 #include "util/error.h"
 #include "worker/scheduler/scheduler.h"
 

@@ -5,7 +5,7 @@
  */
 #include "worker/scheduler/policy.h"
 
-#include "worker/ipc/shm.h"
+#include "worker/ipc/control_block.h"
 
 enum {
     POLL_MS = 50 /* while jobs are in flight */,
@@ -119,12 +119,13 @@ static const struct {
     {JOBQ__STOP_MAX_TIME, 0, over_max_time, number_of_seconds},
     {JOBQ__STOP_EMPTY, 0, has_nothing_left, NULL},
     {JOBQ__STOP_ONCE, 0, ran_the_one, NULL},
-    {JOBQ__STOP_UNREADABLE, 1, is_unreadable, number_of_failures},
+    {JOBQ__STOP_STORE_FAILURES, 1, is_unreadable, number_of_failures},
 };
 
 static void decide_limits(const jobq__policy_input *s, jobq__actions *out)
 {
-    for (size_t i = 0; s->stop == JOBQ__GO && i < sizeof(limits) / sizeof(limits[0]); i++) {
+    for (size_t i = 0; s->stop == JOBQ__SHUTDOWN_NONE && i < sizeof(limits) / sizeof(limits[0]);
+         i++) {
         if (!limits[i].reached(s))
             continue;
         /* Otherwise a series of short-lived workers would never rescue a dead worker's jobs. */
@@ -158,7 +159,8 @@ static int64_t wanted(const jobq__policy_input *s)
     int64_t max = allowed(s);
     int64_t want = unmet_demand(s);
 
-    if (s->stop != JOBQ__GO || s->paused || s->all_paused || s->now_ms < s->rest_until_ms)
+    if (s->stop != JOBQ__SHUTDOWN_NONE || s->paused || s->all_paused ||
+        s->now_ms < s->rest_until_ms)
         return 0;
     return want < max ? want : max;
 }
@@ -167,7 +169,7 @@ static int64_t wanted_hooks(const jobq__policy_input *s)
 {
     int64_t want = unmet_demand(s);
 
-    if (!s->poll_hooks || s->stop != JOBQ__GO || s->paused)
+    if (!s->poll_hooks || s->stop != JOBQ__SHUTDOWN_NONE || s->paused)
         return 0;
     return want < HOOKS_AT_ONCE ? want : HOOKS_AT_ONCE;
 }
@@ -179,7 +181,7 @@ static void decide_renewal(const jobq__policy_input *s, jobq__actions *out)
 
 static void decide_maintenance(const jobq__policy_input *s, jobq__actions *out)
 {
-    out->maintain = s->stop == JOBQ__GO && is_maintenance_due(s) && !is_retrying(s);
+    out->maintain = s->stop == JOBQ__SHUTDOWN_NONE && is_maintenance_due(s) && !is_retrying(s);
 }
 
 static void decide_exchange(const jobq__policy_input *s, jobq__actions *out)
@@ -188,7 +190,7 @@ static void decide_exchange(const jobq__policy_input *s, jobq__actions *out)
     bool fetch = want > 0 && (!s->store_empty || s->woken);
     bool settle = s->unsettled > 0;
     /* Only an exchange ends an outage, so a busy or paused worker sends an empty one. */
-    bool probe = s->reserve_failures > 0 && s->stop == JOBQ__GO;
+    bool probe = s->reserve_failures > 0 && s->stop == JOBQ__SHUTDOWN_NONE;
 
     if (is_retrying(s))
         return;
@@ -210,7 +212,7 @@ static bool waits_on_store(const jobq__policy_input *s)
  * wait reports control changes. */
 static bool must_poll_control(const jobq__policy_input *s)
 {
-    return s->jobs_assigned > 0 || (s->stop == JOBQ__GO && !waits_on_store(s));
+    return s->jobs_assigned > 0 || (s->stop == JOBQ__SHUTDOWN_NONE && !waits_on_store(s));
 }
 
 static void decide_control(const jobq__policy_input *s, jobq__actions *out)
@@ -219,7 +221,7 @@ static void decide_control(const jobq__policy_input *s, jobq__actions *out)
     bool due = s->control_at_ms > 0 && s->now_ms >= s->control_at_ms && !out->renew &&
                !out->exchange && must_poll_control(s);
 
-    if (is_retrying(s) || (s->stop != JOBQ__GO && s->jobs_assigned == 0))
+    if (is_retrying(s) || (s->stop != JOBQ__SHUTDOWN_NONE && s->jobs_assigned == 0))
         return;
     out->control = changed || due;
 }
@@ -231,7 +233,8 @@ static void decide_metrics(const jobq__policy_input *s, jobq__actions *out)
 
 static void decide_requeue(const jobq__policy_input *s, jobq__actions *out)
 {
-    out->requeue = (s->stop != JOBQ__GO || s->paused) && (s->held > 0 || s->jobs_assigned > 0);
+    out->requeue =
+        (s->stop != JOBQ__SHUTDOWN_NONE || s->paused) && (s->held > 0 || s->jobs_assigned > 0);
 }
 
 /* Unstarted jobs are rescued when the lease expires, so they delay a shutdown only briefly. */
@@ -252,7 +255,7 @@ static void decide_end(const jobq__policy_input *s, jobq__actions *out)
     bool outage = s->reserve_failures > 0;
     int64_t idle_ms = s->idle_since_ms > 0 ? s->now_ms - s->idle_since_ms : 0;
 
-    if (s->stop == JOBQ__GO || s->jobs_assigned > 0)
+    if (s->stop == JOBQ__SHUTDOWN_NONE || s->jobs_assigned > 0)
         return;
     if (outage && s->results > 0)
         out->give_up = may_abandon_results(s) && idle_ms >= s->lease_ms;
@@ -288,11 +291,11 @@ static void wait_for_calls(const jobq__policy_input *s, int64_t *wait)
         sooner(wait, s, s->renew_at_ms);
     if (is_retrying(s))
         return;
-    if (s->stop == JOBQ__GO) {
+    if (s->stop == JOBQ__SHUTDOWN_NONE) {
         sooner(wait, s, s->maintain_at_ms);
         sooner(wait, s, s->hooks_at_ms);
     }
-    if (s->stop == JOBQ__GO || s->jobs_assigned > 0)
+    if (s->stop == JOBQ__SHUTDOWN_NONE || s->jobs_assigned > 0)
         sooner(wait, s, s->control_changed_at_ms);
     if (must_poll_control(s))
         sooner(wait, s, s->control_at_ms);
@@ -305,14 +308,14 @@ static void wait_for_end(const jobq__policy_input *s, int64_t *wait)
 {
     if (s->results > 0 && !may_abandon_results(s))
         return;
-    if (s->stop != JOBQ__GO && s->reserve_failures > 0 && s->idle_since_ms > 0)
+    if (s->stop != JOBQ__SHUTDOWN_NONE && s->reserve_failures > 0 && s->idle_since_ms > 0)
         sooner(wait, s, s->idle_since_ms + (s->results > 0 ? s->lease_ms : REQUEUE_TIMEOUT_MS));
 }
 
 /* Limits the wait to the next time-based stop condition or the end of a pause. */
 static void wait_for_limits(const jobq__policy_input *s, int64_t *wait)
 {
-    if (s->stop != JOBQ__GO)
+    if (s->stop != JOBQ__SHUTDOWN_NONE)
         return;
     sooner(wait, s, s->pause_end_ms);
     sooner(wait, s, s->confirm_empty_at_ms);

@@ -13,7 +13,7 @@
 /* Times are monotonic milliseconds. */
 typedef struct {
     int64_t now_ms, started_ms;
-    uint32_t stop;       /* JOBQ__GO, JOBQ__DRAIN or JOBQ__HARD */
+    uint32_t stop;       /* JOBQ__SHUTDOWN_NONE, JOBQ__SHUTDOWN_DRAIN or JOBQ__SHUTDOWN_HARD */
     bool stop_requested; /* by a signal or by stop(), as opposed to a limit such as max_time */
     bool paused, once, stop_when_empty;
     bool all_paused; /* every queue is paused */

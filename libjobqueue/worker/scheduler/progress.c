@@ -6,8 +6,8 @@
  */
 #include <string.h>
 
+#include "util/alloc.h"
 #include "util/clock.h"
-#include "util/error.h"
 #include "worker/scheduler/scheduler.h"
 
 enum { PROGRESS_INTERVAL_MS = 1000 /* minimum interval between writes */ };
@@ -104,13 +104,13 @@ void jobq__inflight_progress_end(jobq__scheduler *scheduler, jobq__inflight *inf
 void jobq__inflight_progress_poll(jobq__scheduler *scheduler, jobq__child_state *child)
 {
     const uint32_t used = atomic_load_explicit(&child->slot->used, memory_order_acquire);
-    char bytes[JOBQ__PROGRESS_CELL_SIZE];
+    char bytes[JOBQ__PROGRESS_SIZE];
 
     child->progress_updates = atomic_load(&child->slot->progress_updates);
     for (uint32_t i = 0; i < used && i < scheduler->worker->shared.concurrency; i++) {
         uint64_t number = 0;
         const size_t n = jobq__slot_read_progress(child->slot, i, &number, bytes);
-        jobq__inflight *inflight = n ? child->cells[number % JOBQ__RECORDS] : NULL;
+        jobq__inflight *inflight = n ? child->by_number[number % JOBQ__SLOT_CAPACITY] : NULL;
 
         if (inflight && inflight->delivery->number == number &&
             inflight->phase == JOBQ__INFLIGHT_ASSIGNED)
@@ -201,7 +201,7 @@ bool jobq__inflight_free_key(jobq__scheduler *scheduler, jobq__inflight *infligh
     scheduler->pending_starts = 1;
     jobq__scheduler_exchange(scheduler, 0, 0);
     jobq__write_ahead_clear_requests(scheduler);
-    return inflight->phase == JOBQ__INFLIGHT_HELD && inflight->key_freed;
+    return inflight->phase == JOBQ__INFLIGHT_PREFETCHED && inflight->key_freed;
 }
 
 int jobq__inflight_progress_flush(jobq__scheduler *scheduler, jobq__inflight *inflight)
@@ -258,7 +258,8 @@ bool jobq__inflight_has_done_statement(const jobq__scheduler *scheduler,
 bool jobq__inflight_done_by_statement(const jobq__inflight *inflight)
 {
     return inflight->has_done_statement && inflight->status == JOBQ_ELEASE &&
-           (inflight->outcome == JOBQ_OUTCOME_DONE || (!inflight->lost && !inflight->maybe_settled));
+           (inflight->outcome == JOBQ_OUTCOME_DONE ||
+            (!inflight->lost && !inflight->maybe_settled));
 }
 
 /* ---- metrics --------------------------------------------------------------------------------- */

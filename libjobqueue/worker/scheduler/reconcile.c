@@ -15,7 +15,7 @@ jobq__inflight *jobq__scheduler_find(jobq__scheduler *scheduler, jobq_lease_toke
     return NULL;
 }
 
-static bool is_listed(const jobq_batch *batch, jobq_lease_token token)
+static bool contains(const jobq_batch *batch, jobq_lease_token token)
 {
     for (const jobq_record *record = batch->first; record; record = record->next)
         if (jobq__token_equal(record->token, token))
@@ -58,7 +58,7 @@ static void forget_missing(jobq__scheduler *scheduler)
         jobq__inflight *inflight = &scheduler->inflights[i];
 
         if (inflight->phase == JOBQ__INFLIGHT_FREE || inflight->lost ||
-            is_listed(&scheduler->scratch, inflight->delivery->token))
+            contains(&scheduler->scratch, inflight->delivery->token))
             continue;
         if (inflight->phase != JOBQ__INFLIGHT_ENDED) {
             if (!jobq__inflight_has_done_statement(scheduler,

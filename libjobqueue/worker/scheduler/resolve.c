@@ -9,8 +9,7 @@
  */
 #include <string.h>
 
-#include "util/error.h"
-#include "worker/child/child.h"
+#include "util/alloc.h"
 #include "worker/scheduler/scheduler.h"
 
 /* Producers choose the names, so the cache is bounded. It is emptied when it is full. */
@@ -20,34 +19,6 @@ struct jobq__resolved_handler {
     char name[sizeof(((jobq__delivery *)NULL)->name)];
     jobq__policy policy;
 };
-
-/* ---- in the process that runs handlers ------------------------------------------------------- */
-
-void jobq_worker_expect_resolved_options(jobq_worker *worker)
-{
-    worker->expects_resolved_options = true;
-}
-
-int jobq_worker_set_resolved_options(jobq_worker *worker, const jobq_job *job,
-                                     const jobq_conf *conf)
-{
-    jobq__error_clear();
-    if (!job || job != &worker->job || (conf && conf->scope != JOBQ_SCOPE_HANDLER))
-        return jobq__error_set(
-            JOBQ_EINVAL, "resolved options must be handler options for the worker's current job");
-    jobq_conf_free(worker->resolved_conf);
-    worker->resolved_conf = conf ? jobq__conf_copy(conf) : NULL;
-    if (conf && !worker->resolved_conf)
-        return jobq__error_nomem();
-    worker->job.has_resolved_options = true;
-    if (!job->policy.unresolved)
-        return 0;
-    if (worker->child)
-        jobq__policy_init(&worker->child->slot->resolved_policy, worker->run_conf, conf, NULL, 0);
-    return 1;
-}
-
-/* ---- in the scheduler ------------------------------------------------------------------------ */
 
 const jobq__policy *jobq__resolve_lookup(const jobq__scheduler *scheduler, const char *name)
 {

@@ -8,9 +8,11 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
 #include "util/str.h"
+#include "worker/common/handlers.h"
 
 /* ---- lists ----------------------------------------------------------------------------------- */
 
@@ -70,14 +72,14 @@ static void remove_from_child(jobq__scheduler *scheduler, jobq__inflight *inflig
     if (!child)
         return;
     jobq__inflight_list_remove(&child->assigned, inflight);
-    if (child->cells[inflight->delivery->number % JOBQ__RECORDS] == inflight)
-        child->cells[inflight->delivery->number % JOBQ__RECORDS] = NULL;
+    if (child->by_number[inflight->delivery->number % JOBQ__SLOT_CAPACITY] == inflight)
+        child->by_number[inflight->delivery->number % JOBQ__SLOT_CAPACITY] = NULL;
 }
 
 /* Removes the job from the list for its phase. */
 static void unlink_inflight(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
-    if (inflight->phase == JOBQ__INFLIGHT_HELD)
+    if (inflight->phase == JOBQ__INFLIGHT_PREFETCHED)
         jobq__inflight_list_remove(&scheduler->held, inflight);
     else if (inflight->phase == JOBQ__INFLIGHT_ASSIGNED)
         remove_from_child(scheduler, inflight);
@@ -85,8 +87,8 @@ static void unlink_inflight(jobq__scheduler *scheduler, jobq__inflight *inflight
         jobq__inflight_list_remove(&scheduler->ended, inflight);
     if (inflight->progress_dirty)
         jobq__inflight_progress_end(scheduler, inflight);
-    if (inflight->delivery->hook &&
-        (inflight->phase == JOBQ__INFLIGHT_HELD || inflight->phase == JOBQ__INFLIGHT_ASSIGNED))
+    if (inflight->delivery->hook && (inflight->phase == JOBQ__INFLIGHT_PREFETCHED ||
+                                     inflight->phase == JOBQ__INFLIGHT_ASSIGNED))
         scheduler->s.hooks_open--;
     if (inflight->phase == JOBQ__INFLIGHT_ENDED && inflight->counted_in_child)
         scheduler->children[inflight->delivery->slot].unsettled--;
@@ -233,8 +235,8 @@ static void describe(jobq__scheduler *scheduler)
         name ? (int)jobq__utf8_truncate(name, strlen(name), sizeof(scheduler->host) - HOST_MAX - 4)
              : 0,
         name);
-    jobq__worker_names(scheduler->worker, &scheduler->names);
-    jobq__worker_queues(scheduler->worker, &scheduler->queue_names);
+    jobq__worker_list_handlers(scheduler->worker, &scheduler->names);
+    jobq__worker_list_queues(scheduler->worker, &scheduler->queue_names);
 }
 
 static void set_limits(jobq__scheduler *scheduler)
@@ -271,7 +273,7 @@ int jobq__scheduler_new(jobq_worker *worker, jobq__delivery *deliveries, size_t 
                                           : scheduler->settings->prefetch;
     scheduler->failure_exit = 1;
     scheduler->ever_connected =
-        atomic_load(&scheduler->control_block->up) != 0; /* by an earlier dispatcher */
+        atomic_load(&scheduler->control_block->registered) != 0; /* by an earlier dispatcher */
     scheduler->now_ms = jobq__clock_mono_ms();
     set_limits(scheduler);
     rc = make_queues(scheduler);
@@ -433,7 +435,7 @@ void jobq__scheduler_update_input(jobq__scheduler *scheduler)
         s->empty_since_ms = 0;
     else if (s->empty_since_ms == 0)
         s->empty_since_ms = s->now_ms;
-    if (s->stop == JOBQ__GO || s->jobs_assigned > 0)
+    if (s->stop == JOBQ__SHUTDOWN_NONE || s->jobs_assigned > 0)
         s->idle_since_ms = 0;
     else if (s->idle_since_ms == 0)
         s->idle_since_ms = s->now_ms;
@@ -442,19 +444,18 @@ void jobq__scheduler_update_input(jobq__scheduler *scheduler)
 void jobq__scheduler_apply_stop(jobq__scheduler *scheduler, const jobq__actions *actions)
 {
     uint32_t reason = actions->stop_reason;
-    int32_t none = 0;
     int code = actions->exit_code;
 
-    if (reason == JOBQ__STOP_UNREADABLE)
+    if (reason == JOBQ__STOP_STORE_FAILURES)
         code = scheduler->failure_exit;
-    if (reason == JOBQ__STOP_UNREADABLE && code == 2) /* a configuration error */
-        reason = JOBQ__STOP_UNUSABLE;
+    if (reason == JOBQ__STOP_STORE_FAILURES && code == 2) /* a configuration error */
+        reason = JOBQ__STOP_BAD_CONFIGURATION;
     if (code != 0)
-        atomic_compare_exchange_strong(&scheduler->control_block->exit_code, &none, code);
+        jobq__control_block_set_exit_code(scheduler->control_block, code);
     if (actions->stop_reason == JOBQ__STOP_EMPTY)
-        jobq__control_stop_note(scheduler, scheduler->control_block->stop_note,
-                                sizeof(scheduler->control_block->stop_note));
+        jobq__control_stop_note(scheduler, scheduler->control_block->stop_detail,
+                                sizeof(scheduler->control_block->stop_detail));
     if (actions->stop_reason)
-        jobq__control_block_stop(scheduler->control_block, JOBQ__DRAIN, reason,
+        jobq__control_block_stop(scheduler->control_block, JOBQ__SHUTDOWN_DRAIN, reason,
                                  actions->stop_number);
 }

@@ -14,9 +14,10 @@
 #include "core/metrics.h"
 #include "util/alloc.h"
 #include "util/error.h"
+#include "worker/common/event.h"
+#include "worker/log/logger.h"
 #include "worker/scheduler/policy.h"
 #include "worker/scheduler/prefetch.h"
-#include "worker/worker.h"
 
 /* The records of one fetch. Reference-counted, because jobs point into it for their bodies. */
 typedef struct jobq__fetch_batch {
@@ -30,7 +31,12 @@ enum { JOBQ__LONG_MS = 100 };
 /* Jobs running longer than this are reported in the heartbeat. */
 enum { JOBQ__RUNNING_MS = 1000 };
 
-enum { JOBQ__INFLIGHT_FREE, JOBQ__INFLIGHT_HELD, JOBQ__INFLIGHT_ASSIGNED, JOBQ__INFLIGHT_ENDED };
+enum {
+    JOBQ__INFLIGHT_FREE,
+    JOBQ__INFLIGHT_PREFETCHED,
+    JOBQ__INFLIGHT_ASSIGNED,
+    JOBQ__INFLIGHT_ENDED
+};
 
 typedef struct jobq__inflight {
     struct jobq__inflight *next, *prev;
@@ -80,11 +86,11 @@ void jobq__inflight_list_remove(jobq__inflight_list *list, jobq__inflight *infli
 
 typedef struct {
     jobq__slot *slot;
-    jobq__inflight_list assigned;         /* in assignment order */
-    jobq__inflight *cells[JOBQ__RECORDS]; /* by number % JOBQ__RECORDS */
-    uint64_t cursor;                      /* read position in the result ring */
-    uint32_t progress_updates;            /* last value seen of the slot's counter */
-    size_t unsettled;                     /* results read but not yet stored */
+    jobq__inflight_list assigned;                   /* in assignment order */
+    jobq__inflight *by_number[JOBQ__SLOT_CAPACITY]; /* by number % JOBQ__SLOT_CAPACITY */
+    uint64_t cursor;                                /* read position in the result ring */
+    uint32_t progress_updates;                      /* last value seen of the slot's counter */
+    size_t unsettled;                               /* results read but not yet stored */
     int64_t rest_until_ms;
     /* How long all concurrency slots have been busy; 0 if one is free. */
     int64_t running_ms;
@@ -404,8 +410,8 @@ void jobq__write_ahead_complete(jobq__scheduler *scheduler, const jobq_exchange 
 
 /* encode.c */
 void jobq__message_fill(jobq__job_message *message, const jobq__inflight *inflight);
-char *jobq__message_put_texts(char *p, const jobq__job_message *message,
-                              const jobq__inflight *inflight);
+char *jobq__message_put_strings(char *p, const jobq__job_message *message,
+                                const jobq__inflight *inflight);
 bool jobq__message_is_big(const jobq__inflight *inflight); /* needs the overflow buffer */
 /* Returns false if the ring or the overflow buffer is full. */
 bool jobq__message_write(jobq__scheduler *scheduler, jobq__child_state *child,
@@ -427,9 +433,9 @@ void jobq__event_queue_add(jobq__scheduler *scheduler, const char *event, jobq_s
 /* dispatcher/results.c */
 void jobq__results_read(jobq__scheduler *scheduler);
 void jobq__results_release(jobq__scheduler *scheduler); /* frees ring space of stored results */
-void jobq__results_deaths(jobq__scheduler *scheduler);
-void jobq__results_take_over(jobq__scheduler *scheduler); /* recovers a dead dispatcher's jobs */
+void jobq__results_handle_deaths(jobq__scheduler *scheduler);
+void jobq__results_recover(jobq__scheduler *scheduler); /* recovers a dead dispatcher's jobs */
 /* Detects dead children after the master has died. */
-void jobq__results_orphans(jobq__scheduler *scheduler);
+void jobq__results_detect_deaths(jobq__scheduler *scheduler);
 
 #endif

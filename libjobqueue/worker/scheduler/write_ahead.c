@@ -32,7 +32,7 @@ static bool records_start(const jobq__inflight *inflight)
 bool jobq__write_ahead_is_unsafe(const jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     return records_start(inflight) &&
-           inflight->delivery->taken_mono_ms <= scheduler->last_failure_ms;
+           inflight->delivery->delivered_mono_ms <= scheduler->last_failure_ms;
 }
 
 bool jobq__write_ahead_request(jobq__scheduler *scheduler, jobq__inflight *inflight)

@@ -6,16 +6,16 @@
  */
 #include "harness/harness.h"
 
+#include <jobqueue/jobqueue.h>
 #include <stdio.h>
 #include <string.h>
-
-#include <jobqueue/jobqueue.h>
 
 #include "harness/scripted.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
 #include "worker/scheduler/scheduler.h"
+#include "worker/worker.h"
 
 enum { DELIVERIES = 16, LEASE_MS = 30000 };
 
@@ -610,7 +610,7 @@ static void test_b6_key_in_an_outage(void **state)
     for (int moment = SCRIPTED_BEFORE; moment <= SCRIPTED_AFTER; moment++) {
         scripted_fail(SCRIPTED_EXCHANGE, 1, (scripted_moment)moment, JOBQ_EUNKNOWN);
         assert_false(jobq__inflight_free_key(f->scheduler, inflight));
-        assert_int_equal(inflight->phase, JOBQ__INFLIGHT_HELD);
+        assert_int_equal(inflight->phase, JOBQ__INFLIGHT_PREFETCHED);
         assert_false(inflight->maybe_settled); /* no outcome was sent */
         pass_backoff(f);
     }

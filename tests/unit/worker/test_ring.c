@@ -13,7 +13,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "worker/ipc/shm.h"
+#include "worker/ipc/ring.h"
 
 enum { SIZE = 16384, MESSAGES = 1000000, AHEAD = 7 };
 

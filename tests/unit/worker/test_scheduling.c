@@ -5,15 +5,16 @@
  */
 #include "harness/harness.h"
 
+#include <jobqueue/jobqueue.h>
 #include <stdlib.h>
 #include <string.h>
-
-#include <jobqueue/jobqueue.h>
 
 #include "harness/scripted.h"
 #include "util/alloc.h"
 #include "util/clock.h"
+#include "worker/common/handlers.h"
 #include "worker/scheduler/scheduler.h"
+#include "worker/worker.h"
 
 enum { LEASE_MS = 30000, CHILDREN = 2, BIG = 200 * 1024 };
 
@@ -158,7 +159,7 @@ static jobq__inflight *begin(fixture *f, int child)
     assert_non_null(inflight);
     assert_true(jobq__slot_begin(child_state->slot, inflight->delivery->number));
     atomic_store(&child_state->slot->used, 1);
-    atomic_store(&child_state->slot->run.since_ms, jobq__clock_mono_ms());
+    atomic_store(&child_state->slot->run.started_ms, jobq__clock_mono_ms());
     atomic_store(&child_state->slot->run.number, inflight->delivery->number);
     return inflight;
 }

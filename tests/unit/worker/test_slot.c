@@ -119,8 +119,8 @@ static void assign_jobs(race_state *g)
         if (!buffer)
             return;
         memcpy(buffer, &g->next, sizeof(g->next));
-        atomic_store(&g->slot->records[g->next % JOBQ__RECORDS],
-                     jobq__record_value(g->next, JOBQ__ASSIGNED));
+        atomic_store(&g->slot->states[g->next % JOBQ__SLOT_CAPACITY],
+                     jobq__packed_state(g->next, JOBQ__ASSIGNED));
         jobq__ring_publish(&g->slot->jobs, sizeof(g->next));
         g->next++;
         jobq__slot_wake(g->slot);
@@ -146,9 +146,9 @@ static void classify_after_crash(race_state *g)
     for (uint64_t number = g->oldest; number < g->next; number++) {
         if (g->fate[number])
             continue;
-        if (jobq__slot_record(g->slot, number) == JOBQ__RUNNING)
+        if (jobq__slot_delivery_state(g->slot, number) == JOBQ__RUNNING)
             set_fate(g, number, FATE_BLAMED, &blamed);
-        else if (jobq__slot_record(g->slot, number) == JOBQ__ASSIGNED)
+        else if (jobq__slot_delivery_state(g->slot, number) == JOBQ__ASSIGNED)
             set_fate(g, number, FATE_UNSTARTED, &g->unstarted);
         else
             g->wrong++;
@@ -242,23 +242,23 @@ static void test_records(void **state)
     (void)state;
     jobq__slot_clear(slot);
     assert_false(jobq__slot_begin(slot, 7));
-    atomic_store(&slot->records[7], jobq__record_value(7, JOBQ__ASSIGNED));
-    assert_int_equal(jobq__slot_record(slot, 7), JOBQ__ASSIGNED);
+    atomic_store(&slot->states[7], jobq__packed_state(7, JOBQ__ASSIGNED));
+    assert_int_equal(jobq__slot_delivery_state(slot, 7), JOBQ__ASSIGNED);
     assert_true(jobq__slot_begin(slot, 7));
     assert_false(jobq__slot_revoke(slot, 7));
     assert_false(jobq__slot_begin(slot, 7));
-    assert_int_equal(jobq__slot_record(slot, 7), JOBQ__RUNNING);
-    atomic_store(&slot->records[8], jobq__record_value(8 + JOBQ__RECORDS, JOBQ__ASSIGNED));
+    assert_int_equal(jobq__slot_delivery_state(slot, 7), JOBQ__RUNNING);
+    atomic_store(&slot->states[8], jobq__packed_state(8 + JOBQ__SLOT_CAPACITY, JOBQ__ASSIGNED));
     assert_false(jobq__slot_begin(slot, 8)); /* the record belongs to another delivery */
-    assert_int_equal(jobq__slot_record(slot, 8), JOBQ__ENDED);
-    assert_true(jobq__slot_revoke(slot, 8 + JOBQ__RECORDS));
-    assert_false(jobq__slot_begin(slot, 8 + JOBQ__RECORDS));
+    assert_int_equal(jobq__slot_delivery_state(slot, 8), JOBQ__ENDED);
+    assert_true(jobq__slot_revoke(slot, 8 + JOBQ__SLOT_CAPACITY));
+    assert_false(jobq__slot_begin(slot, 8 + JOBQ__SLOT_CAPACITY));
     jobq__slot_end(slot, 7);
-    assert_int_equal(atomic_load(&slot->records[7]), jobq__record_value(7, JOBQ__ENDED));
+    assert_int_equal(atomic_load(&slot->states[7]), jobq__packed_state(7, JOBQ__ENDED));
     /* Ending a delivery must not affect a newer one that has already reused its record. */
-    atomic_store(&slot->records[9], jobq__record_value(9 + JOBQ__RECORDS, JOBQ__ASSIGNED));
+    atomic_store(&slot->states[9], jobq__packed_state(9 + JOBQ__SLOT_CAPACITY, JOBQ__ASSIGNED));
     jobq__slot_end(slot, 9);
-    assert_true(jobq__slot_begin(slot, 9 + JOBQ__RECORDS));
+    assert_true(jobq__slot_begin(slot, 9 + JOBQ__SLOT_CAPACITY));
     munmap(slot, sizeof(*slot));
 }
 
@@ -293,11 +293,13 @@ static void test_stop(void **state)
     jobq__control_block *control_block = map(sizeof(*control_block));
 
     (void)state;
-    assert_true(jobq__control_block_stop(control_block, JOBQ__DRAIN, JOBQ__STOP_MAX_JOBS, 12));
-    assert_false(jobq__control_block_stop(control_block, JOBQ__DRAIN, JOBQ__STOP_SIGNAL, 0));
-    assert_true(jobq__control_block_stop(control_block, JOBQ__HARD, JOBQ__STOP_SIGNAL, 0));
-    assert_false(jobq__control_block_stop(control_block, JOBQ__DRAIN, JOBQ__STOP_NONE, 0));
-    assert_int_equal(atomic_load(&control_block->stop), JOBQ__HARD);
+    assert_true(
+        jobq__control_block_stop(control_block, JOBQ__SHUTDOWN_DRAIN, JOBQ__STOP_MAX_JOBS, 12));
+    assert_false(
+        jobq__control_block_stop(control_block, JOBQ__SHUTDOWN_DRAIN, JOBQ__STOP_SIGNAL, 0));
+    assert_true(jobq__control_block_stop(control_block, JOBQ__SHUTDOWN_HARD, JOBQ__STOP_SIGNAL, 0));
+    assert_false(jobq__control_block_stop(control_block, JOBQ__SHUTDOWN_DRAIN, JOBQ__STOP_NONE, 0));
+    assert_int_equal(atomic_load(&control_block->stop), JOBQ__SHUTDOWN_HARD);
     assert_int_equal(atomic_load(&control_block->stop_reason), JOBQ__STOP_MAX_JOBS);
     assert_int_equal(atomic_load(&control_block->stop_number), 12);
     munmap(control_block, sizeof(*control_block));
@@ -321,7 +323,7 @@ static void test_child_maps_only_its_own_slot(void **state)
     assert_int_equal(shared.control_block->slot_count, 4);
     for (uint32_t i = 0; i < 4; i++)
         assert_int_equal(atomic_load(&jobq__slot_at(&shared, i)->state), JOBQ__SLOT_FREE);
-    jobq__shared_narrow(&shared, 2);
+    jobq__shared_restrict_to_slot(&shared, 2);
     assert_null(shared.deliveries);
     assert_false(is_mapped(before.deliveries));
     for (uint32_t i = 0; i < 4; i++) {
@@ -340,18 +342,18 @@ static void test_child_maps_only_its_own_slot(void **state)
  * replaced. */
 static void write_progress_forever(jobq__slot *slot)
 {
-    char bytes[JOBQ__PROGRESS_CELL_SIZE];
+    char bytes[JOBQ__PROGRESS_SIZE];
 
     for (unsigned i = 1;; i++) {
         memset(bytes, (int)(i % 251), sizeof(bytes));
-        jobq__slot_write_progress(slot, 1, i, bytes, 1 + i % JOBQ__PROGRESS_CELL_SIZE);
+        jobq__slot_write_progress(slot, 1, i, bytes, 1 + i % JOBQ__PROGRESS_SIZE);
     }
 }
 
 static int64_t read_for(jobq__slot *slot, int64_t ms)
 {
     const int64_t end_ms = jobq__clock_mono_ms() + ms;
-    char bytes[JOBQ__PROGRESS_CELL_SIZE];
+    char bytes[JOBQ__PROGRESS_SIZE];
     int64_t good = 0;
 
     while (jobq__clock_mono_ms() < end_ms || good == 0) {
@@ -360,7 +362,7 @@ static int64_t read_for(jobq__slot *slot, int64_t ms)
 
         if (n == 0)
             continue;
-        assert_int_equal(n, 1 + number % JOBQ__PROGRESS_CELL_SIZE);
+        assert_int_equal(n, 1 + number % JOBQ__PROGRESS_SIZE);
         for (size_t i = 0; i < n; i++)
             assert_int_equal((unsigned char)bytes[i], number % 251);
         good++;

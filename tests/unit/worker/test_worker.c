@@ -10,6 +10,8 @@
 #include <string.h>
 
 #include "util/fd.h"
+#include "worker/common/handlers.h"
+#include "worker/common/signals.h"
 #include "worker/worker.h"
 
 typedef struct {
@@ -73,8 +75,8 @@ static void test_names(void **state)
 
     assert_ok(jobq_worker_handle(f->worker, "mail.send", 9, 3, NULL));
     assert_ok(jobq__worker_prepare(f->worker, queues, 3, NULL));
-    jobq__worker_names(f->worker, &buf);
-    jobq__worker_queues(f->worker, &buf);
+    jobq__worker_list_handlers(f->worker, &buf);
+    jobq__worker_list_queues(f->worker, &buf);
     assert_string_equal(jobq__buf_text(&buf), "mail.send@3\nhigh\ndefault\n");
     jobq__buf_free(&buf);
     assert_ok(jobq__worker_prepare(f->worker, NULL, 0, NULL));
@@ -199,10 +201,10 @@ static void test_stop_texts(void **state)
                 {JOBQ__STOP_RESTART, 0, "restart requested"},
                 {JOBQ__STOP_MAX_JOBS, 12, "ran 12 jobs"},
                 {JOBQ__STOP_MAX_JOBS, 1, "ran 1 job"},
-                {JOBQ__STOP_UNREADABLE, 1, "the queue has been unreadable 1 time running"},
+                {JOBQ__STOP_STORE_FAILURES, 1, "the queue has been unreadable 1 time running"},
                 {JOBQ__STOP_MAX_TIME, 55, "been going for 55s"},
                 {JOBQ__STOP_EMPTY, 0, "Nothing left to do"},
-                {JOBQ__STOP_UNREADABLE, 5, "the queue has been unreadable 5 times running"},
+                {JOBQ__STOP_STORE_FAILURES, 5, "the queue has been unreadable 5 times running"},
                 {JOBQ__STOP_NONE, 0, ""},
                 {4711, 0, ""}};
     static jobq__control_block control_block;
@@ -212,15 +214,15 @@ static void test_stop_texts(void **state)
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         atomic_store(&control_block.stop_reason, rows[i].reason);
         atomic_store(&control_block.stop_number, rows[i].number);
-        jobq__worker_stop_text(&control_block, text, sizeof(text));
+        jobq__control_block_stop_message(&control_block, text, sizeof(text));
         assert_string_equal(text, rows[i].want);
     }
-    strcpy(control_block.stop_note, " (paused: mail)"); /* rule G3 */
+    strcpy(control_block.stop_detail, " (paused: mail)"); /* rule G3 */
     atomic_store(&control_block.stop_reason, JOBQ__STOP_EMPTY);
-    jobq__worker_stop_text(&control_block, text, sizeof(text));
+    jobq__control_block_stop_message(&control_block, text, sizeof(text));
     assert_string_equal(text, "Nothing left to do (paused: mail)");
     atomic_store(&control_block.stop_reason, JOBQ__STOP_SIGNAL);
-    jobq__worker_stop_text(&control_block, text, sizeof(text));
+    jobq__control_block_stop_message(&control_block, text, sizeof(text));
     assert_string_equal(text, "asked to shut down");
 }
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The thread that renews an inline worker's lease. See heartbeat.h.
+ * The thread that renews an inline worker's lease. See heartbeat_thread.h.
  */
-#include "worker/heartbeat.h"
+#include "worker/inline/heartbeat_thread.h"
 
 #include <pthread.h>
 #include <signal.h>
@@ -15,12 +15,12 @@
 
 enum { RETRY_MS = 1000, NS_PER_MS = 1000000, NS_PER_S = 1000000000 };
 
-struct jobq__heartbeat {
+struct jobq__heartbeat_thread {
     const jobq_queue *queue;
     jobq_slice worker_id;
     jobq_lease_token token;
     int64_t lease_ms;
-    int64_t process_stamp;
+    int64_t fork_generation;
     pthread_t thread;
     pthread_mutex_t lock;
     pthread_cond_t wake;
@@ -29,7 +29,7 @@ struct jobq__heartbeat {
 };
 
 /* Returns false if the heartbeat was stopped before the delay had passed. */
-static bool sleep_for(jobq__heartbeat *heartbeat, int64_t delay_ms)
+static bool sleep_for(jobq__heartbeat_thread *heartbeat, int64_t delay_ms)
 {
     struct timespec until;
     int64_t ns;
@@ -50,7 +50,7 @@ static bool sleep_for(jobq__heartbeat *heartbeat, int64_t delay_ms)
 
 static void *renew_until_stopped(void *argument)
 {
-    jobq__heartbeat *heartbeat = argument;
+    jobq__heartbeat_thread *heartbeat = argument;
     const int64_t interval_ms = heartbeat->lease_ms / 3 + 1;
     const int64_t retry_ms = interval_ms < RETRY_MS ? interval_ms : RETRY_MS;
     jobq_queue *connection = NULL;
@@ -72,17 +72,17 @@ static void *renew_until_stopped(void *argument)
     return NULL;
 }
 
-static void free_heartbeat(jobq__heartbeat *heartbeat)
+static void free_heartbeat(jobq__heartbeat_thread *heartbeat)
 {
     pthread_cond_destroy(&heartbeat->wake);
     pthread_mutex_destroy(&heartbeat->lock);
     jobq__free(heartbeat);
 }
 
-jobq__heartbeat *jobq__heartbeat_start(const jobq_queue *queue, jobq_slice worker_id,
-                                       jobq_lease_token token, int64_t lease_ms)
+jobq__heartbeat_thread *jobq__heartbeat_thread_start(const jobq_queue *queue, jobq_slice worker_id,
+                                                     jobq_lease_token token, int64_t lease_ms)
 {
-    jobq__heartbeat *heartbeat = jobq__zalloc(sizeof(*heartbeat));
+    jobq__heartbeat_thread *heartbeat = jobq__zalloc(sizeof(*heartbeat));
     pthread_condattr_t monotonic;
     sigset_t all, previous;
     int rc;
@@ -93,7 +93,7 @@ jobq__heartbeat *jobq__heartbeat_start(const jobq_queue *queue, jobq_slice worke
     heartbeat->worker_id = worker_id;
     heartbeat->token = token;
     heartbeat->lease_ms = lease_ms;
-    heartbeat->process_stamp = jobq__fork_generation();
+    heartbeat->fork_generation = jobq__fork_generation();
     pthread_mutex_init(&heartbeat->lock, NULL);
     pthread_condattr_init(&monotonic);
     pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
@@ -110,14 +110,14 @@ jobq__heartbeat *jobq__heartbeat_start(const jobq_queue *queue, jobq_slice worke
     return NULL;
 }
 
-bool jobq__heartbeat_lost_lease(const jobq__heartbeat *heartbeat)
+bool jobq__heartbeat_thread_lost_lease(const jobq__heartbeat_thread *heartbeat)
 {
     return heartbeat && atomic_load(&heartbeat->lost_lease);
 }
 
-void jobq__heartbeat_stop(jobq__heartbeat *heartbeat)
+void jobq__heartbeat_thread_stop(jobq__heartbeat_thread *heartbeat)
 {
-    if (!heartbeat || heartbeat->process_stamp != jobq__fork_generation())
+    if (!heartbeat || heartbeat->fork_generation != jobq__fork_generation())
         return;
     pthread_mutex_lock(&heartbeat->lock);
     heartbeat->stopping = true;

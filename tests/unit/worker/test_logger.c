@@ -14,9 +14,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "util/alloc.h"
 #include "util/clock.h"
-#include "worker/log/logger.h"
+#include "worker/common/event.h"
+#include "worker/log/formatter.h"
 
 typedef struct {
     jobq_worker worker;
@@ -101,10 +101,16 @@ typedef struct {
         .op = JOBQ_OP_DEAD, .reason = JOBQ__REASON_##why \
     }
 static const line_case lines[] = {
-    {JOBQ_OUTCOME_DONE, {.op = JOBQ_OP_DONE}, 214, NULL, 0, "Processed: invoice.send id-1 214 ms\n"},
+    {JOBQ_OUTCOME_DONE,
+     {.op = JOBQ_OP_DONE},
+     214,
+     NULL,
+     0,
+     "Processed: invoice.send id-1 214 ms\n"},
     {JOBQ_OUTCOME_RELEASED, RETRY_IN(45000), 3, NULL, 0,
      "Released: invoice.send id-1 back in 45 s\n"},
-    {JOBQ_OUTCOME_RELEASED, RETRY_IN(500), 3, NULL, 0, "Released: invoice.send id-1 back in 0.5 s\n"},
+    {JOBQ_OUTCOME_RELEASED, RETRY_IN(500), 3, NULL, 0,
+     "Released: invoice.send id-1 back in 0.5 s\n"},
     {JOBQ_OUTCOME_FAILED, RETRY_IN(10000), 3, "no route", 0,
      "Failed: invoice.send id-1 attempt 1/3, retrying in 10 s: no route\n"},
     {JOBQ_OUTCOME_FAILED, DEAD(ATTEMPTS_EXHAUSTED), 3, "no route", 0,
@@ -223,8 +229,9 @@ static void json_output_is_escaped(void **state)
     assert_non_null(
         strstr(read_all(&f), "\"name\":\"a\\\"\\\\\\u001b\\u000a\\u009b\xef\xbf\xbd\xc3\xa9\""));
     assert_non_null(strstr(
-        f.text, "\"attempt\":1,\"tries\":3,\"outcome\":\"failed\",\"duration\":0.007,\"delay\":1.500,"
-                "\"message\":\"x\\u0000y\"}"));
+        f.text,
+        "\"attempt\":1,\"tries\":3,\"outcome\":\"failed\",\"duration\":0.007,\"delay\":1.500,"
+        "\"message\":\"x\\u0000y\"}"));
     end(&f);
 }
 
@@ -425,18 +432,18 @@ static void rotated_file(void **state)
 static void bad_path(void **state)
 {
     jobq_worker worker = {.run_conf = jobq_conf_new(JOBQ_SCOPE_WORKER, JOBQ_STYLE_SNAKE)};
-    jobq__logger *o = NULL;
+    jobq__logger *logger = NULL;
 
     (void)state;
     assert_ok(jobq_conf_set(worker.run_conf, "output", "/nowhere/at/all", 15));
-    assert_code(jobq__logger_new(&worker, &o), JOBQ_EINVAL);
+    assert_code(jobq__logger_new(&worker, &logger), JOBQ_EINVAL);
     assert_error_contains("/nowhere/at/all");
     jobq_conf_free(worker.run_conf);
 }
 
 static void events_round_trip(void **state)
 {
-    jobq__delivery h = {.counters = {.failures = 1}};
+    jobq__delivery delivery = {.counters = {.failures = 1}};
     jobq__disposition disposition = RETRY_IN(2500);
     jobq__job_error job_error = {.class_name = jobq__slice_text("Boom"),
                                  .message = jobq__slice_text("two\nlines")};
@@ -447,7 +454,7 @@ static void events_round_trip(void **state)
     bool is_number;
 
     (void)state;
-    jobq__event_write(&data, &h, JOBQ_OUTCOME_FAILED, &disposition, 1500, &job_error);
+    jobq__event_write(&data, &delivery, JOBQ_OUTCOME_FAILED, &disposition, 1500, &job_error);
     assert_true(jobq__event_read(&event, "job.retrying", 12, data.p, data.n));
     assert_string_equal(jobq_event_name(&event), "job.retrying");
     assert_int_equal(event.data_count, 6);

@@ -6,7 +6,7 @@
 
 #include <jobqueue/jobqueue.h>
 
-#include "worker/worker.h"
+#include "worker/common/event.h"
 
 enum { SLEEP_MS = 1000 }; /* the option's default */
 
@@ -42,7 +42,7 @@ static bool emits_looping_before_job(void)
 
 static bool emits_looping_on_timer(void)
 {
-    return jobq__loop_by_time(worker, &event, now_ms, &emitted) == JOBQ_STEP_EVENT;
+    return jobq__loop_on_timer(worker, &event, now_ms, &emitted) == JOBQ_STEP_EVENT;
 }
 
 static bool emits_idle(void)
@@ -58,7 +58,7 @@ static void test_m1_before_each_job(void **state)
         assert_true(emits_looping_before_job());
         assert_string_equal(emitted->name, "looping");
         assert_false(emits_looping_before_job());
-        jobq__loop_begun(worker);
+        jobq__loop_job_started(worker);
     }
 }
 
@@ -72,7 +72,7 @@ static void test_m1_after_idle(void **state)
     assert_string_equal(emitted->name, "idle");
     assert_false(emits_idle());
     assert_true(emits_looping_before_job());
-    jobq__loop_begun(worker);
+    jobq__loop_job_started(worker);
     assert_true(emits_idle());
 }
 
@@ -124,5 +124,5 @@ int main(void)
         ROW(test_m1_no_events_without_listeners),
     };
 
-    return cmocka_run_group_tests_name("worker/loop", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("worker/loop_events", tests, NULL, NULL);
 }

@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-#include "worker/ipc/shm.h"
+#include "worker/ipc/control_block.h"
 #include "worker/scheduler/policy.h"
 
 enum { NOW = 10000 };
@@ -76,16 +76,16 @@ CHANGE(empty_for_both, s->stop_when_empty = true; s->stop_when_empty_for_ms = 30
        s->empty_since_ms = NOW - 2900)
 CHANGE(empty_for, s->stop_when_empty_for_ms = 3000; s->empty_since_ms = NOW - 3000)
 
-CHANGE(term_idle, s->stop = JOBQ__DRAIN)
-CHANGE(term_running, s->stop = JOBQ__DRAIN; s->jobs_assigned = 2; s->demand = s->idle_children = 0;
-       s->store_empty = false)
-CHANGE(term_held, s->stop = JOBQ__DRAIN; s->held = 4)
+CHANGE(term_idle, s->stop = JOBQ__SHUTDOWN_DRAIN)
+CHANGE(term_running, s->stop = JOBQ__SHUTDOWN_DRAIN; s->jobs_assigned = 2;
+       s->demand = s->idle_children = 0; s->store_empty = false)
+CHANGE(term_held, s->stop = JOBQ__SHUTDOWN_DRAIN; s->held = 4)
 CHANGE(held_alone, s->held = 3; s->demand = s->idle_children = 0)
-CHANGE(term_results, s->stop = JOBQ__DRAIN; s->unsettled = 4)
-CHANGE(term_twice, s->stop = JOBQ__HARD; s->jobs_assigned = 1)
-CHANGE(term_no_maintenance, s->stop = JOBQ__DRAIN; s->jobs_assigned = 1;
+CHANGE(term_results, s->stop = JOBQ__SHUTDOWN_DRAIN; s->unsettled = 4)
+CHANGE(term_twice, s->stop = JOBQ__SHUTDOWN_HARD; s->jobs_assigned = 1)
+CHANGE(term_no_maintenance, s->stop = JOBQ__SHUTDOWN_DRAIN; s->jobs_assigned = 1;
        s->maintain_at_ms = NOW - 5)
-CHANGE(term_limits, s->stop = JOBQ__DRAIN; s->jobs_assigned = 1; s->max_time_ms = 1;
+CHANGE(term_limits, s->stop = JOBQ__SHUTDOWN_DRAIN; s->jobs_assigned = 1; s->max_time_ms = 1;
        s->stop_when_empty = true)
 CHANGE(paused_idle, s->paused = true; s->store_empty = false)
 CHANGE(paused_held, s->paused = true; s->held = 3; s->jobs_assigned = 1)
@@ -106,8 +106,9 @@ CHANGE(busy_poll_soon, s->jobs_assigned = 2; s->demand = s->idle_children = 0;
        s->control_at_ms = NOW + 20)
 CHANGE(busy_and_exchange, s->jobs_assigned = 2; s->unsettled = 2; s->control_at_ms = NOW - 1)
 CHANGE(idle_poll_due, s->control_at_ms = NOW - 1)
-CHANGE(draining_poll_due, s->stop = JOBQ__DRAIN; s->jobs_assigned = 1; s->control_at_ms = NOW - 1)
-CHANGE(drained, s->stop = JOBQ__DRAIN; s->unsettled = 1; s->control_at_ms = NOW - 1;
+CHANGE(draining_poll_due, s->stop = JOBQ__SHUTDOWN_DRAIN; s->jobs_assigned = 1;
+       s->control_at_ms = NOW - 1)
+CHANGE(drained, s->stop = JOBQ__SHUTDOWN_DRAIN; s->unsettled = 1; s->control_at_ms = NOW - 1;
        s->control_changed_at_ms = 1)
 CHANGE(restart, s->restart = true; s->max_jobs = 1; s->jobs_run = 1; s->jobs_assigned = 1)
 
@@ -125,18 +126,19 @@ CHANGE(outage_over, s->reserve_failures = 1; s->retry_at_ms = NOW - 700; s->jobs
 CHANGE(outage_five_failures, s->reserve_failures = 5; s->retry_at_ms = NOW + 700)
 CHANGE(outage_no_failure_limit, s->reserve_failures = 500; s->max_reserve_failures = 0;
        s->retry_at_ms = NOW + 700)
-CHANGE(stopped_in_outage, s->stop = JOBQ__DRAIN; s->reserve_failures = 5;
+CHANGE(stopped_in_outage, s->stop = JOBQ__SHUTDOWN_DRAIN; s->reserve_failures = 5;
        s->retry_at_ms = NOW + 700; s->idle_since_ms = NOW)
-CHANGE(stopped_hiccup, s->stop = JOBQ__DRAIN; s->reserve_failures = 1; s->retry_at_ms = NOW + 700;
-       s->idle_since_ms = NOW - 100; s->unsettled = 1)
-CHANGE(stopped_long_wait, s->stop = JOBQ__DRAIN; s->reserve_failures = 3;
+CHANGE(stopped_hiccup, s->stop = JOBQ__SHUTDOWN_DRAIN; s->reserve_failures = 1;
+       s->retry_at_ms = NOW + 700; s->idle_since_ms = NOW - 100; s->unsettled = 1)
+CHANGE(stopped_long_wait, s->stop = JOBQ__SHUTDOWN_DRAIN; s->reserve_failures = 3;
        s->retry_at_ms = NOW + 30000; s->idle_since_ms = NOW - 1000; s->in_doubt = true)
-CHANGE(stopped_idle, s->stop = JOBQ__DRAIN; s->reserve_failures = 1; s->retry_at_ms = NOW + 700;
-       s->idle_since_ms = NOW)
-CHANGE(stopped_results, s->stop = JOBQ__DRAIN; s->reserve_failures = 5; s->retry_at_ms = NOW + 700;
-       s->unsettled = s->results = 2; s->idle_since_ms = 1)
-CHANGE(stopped_lost, s->stop = JOBQ__DRAIN; s->reserve_failures = 9; s->retry_at_ms = NOW + 700;
-       s->unsettled = s->results = 2; s->idle_since_ms = 1000; s->lease_ms = 9000)
+CHANGE(stopped_idle, s->stop = JOBQ__SHUTDOWN_DRAIN; s->reserve_failures = 1;
+       s->retry_at_ms = NOW + 700; s->idle_since_ms = NOW)
+CHANGE(stopped_results, s->stop = JOBQ__SHUTDOWN_DRAIN; s->reserve_failures = 5;
+       s->retry_at_ms = NOW + 700; s->unsettled = s->results = 2; s->idle_since_ms = 1)
+CHANGE(stopped_lost, s->stop = JOBQ__SHUTDOWN_DRAIN; s->reserve_failures = 9;
+       s->retry_at_ms = NOW + 700; s->unsettled = s->results = 2; s->idle_since_ms = 1000;
+       s->lease_ms = 9000)
 CHANGE(limit_in_outage, stopped_lost(s); s->max_reserve_failures = 0)
 CHANGE(signal_in_outage, limit_in_outage(s); s->stop_requested = true)
 
@@ -145,7 +147,7 @@ CHANGE(hooks_by_turns, s->poll_hooks = s->fetched_hooks = true; s->store_empty =
 CHANGE(hooks_first, s->poll_hooks = true; s->store_empty = false)
 CHANGE(hooks_no_demand, s->poll_hooks = true; s->demand = s->idle_children = 0;
        s->jobs_assigned = 2)
-CHANGE(hooks_stopped, s->stop = JOBQ__DRAIN; s->poll_hooks = true)
+CHANGE(hooks_stopped, s->stop = JOBQ__SHUTDOWN_DRAIN; s->poll_hooks = true)
 CHANGE(hooks_paused, s->paused = s->poll_hooks = true)
 CHANGE(hooks_all_paused, s->all_paused = s->poll_hooks = true)
 CHANGE(hooks_pending_once, s->once = s->hooks_pending = s->poll_hooks = true; s->jobs_run = 1)
@@ -171,7 +173,8 @@ CHANGE(progress_due_soon, s->progress_at_ms = NOW + 20; s->jobs_assigned = 2;
        s->demand = s->idle_children = 0)
 CHANGE(child_poll_soon, s->poll_at_ms = NOW + 7; s->jobs_assigned = 2;
        s->demand = s->idle_children = 0)
-CHANGE(progress_due_draining, s->stop = JOBQ__DRAIN; s->progress_at_ms = NOW; s->jobs_assigned = 1)
+CHANGE(progress_due_draining, s->stop = JOBQ__SHUTDOWN_DRAIN; s->progress_at_ms = NOW;
+       s->jobs_assigned = 1)
 CHANGE(metrics_due, s->metrics_at_ms = NOW)
 CHANGE(metrics_due_soon, s->metrics_at_ms = NOW + 600)
 CHANGE(metrics_due_in_outage, s->metrics_at_ms = NOW; s->reserve_failures = 1;
@@ -315,7 +318,7 @@ static const step_case cases[] = {
     {"rule K1: a busy worker notices the end of an outage", outage_over, {.exchange = true}},
     {"rule K1: five failures in a row",
      outage_five_failures,
-     {.stop_reason = JOBQ__STOP_UNREADABLE, .stop_number = 5, .exit_code = 1}},
+     {.stop_reason = JOBQ__STOP_STORE_FAILURES, .stop_number = 5, .exit_code = 1}},
     {"rule K1: 0 never gives up", outage_no_failure_limit, {.wait_ms = 700}},
     {"rule K1: with empty hands it ends at once", stopped_in_outage, {.finished = true}},
     {"rule H2: nor does an outage when there is nothing to lose", stopped_idle, {.finished = true}},

@@ -1,0 +1,88 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * See decode.h.
+ */
+#include "worker/common/decode.h"
+
+#include <string.h>
+
+#include "core/job/failure_hook.h"
+
+/* Consumes the next n bytes of a message. */
+static jobq_slice next_string(const char **p, size_t n)
+{
+    jobq_slice string = {*p, n};
+
+    *p += n;
+    return string;
+}
+
+/* A copy in the arena, NUL-terminated. */
+static bool copy_string(jobq__arena *arena, jobq_slice from, jobq_slice *out)
+{
+    out->p = jobq__arena_copy(arena, from.p, from.n);
+    out->n = from.n;
+    return out->p != NULL;
+}
+
+static bool copy_payload(jobq__buf *copy, jobq_job *job)
+{
+    const size_t header_n = job->header_bytes.n, body_n = job->body.n;
+
+    jobq__buf_reset(copy);
+    jobq__buf_add(copy, job->header_bytes.p, header_n);
+    jobq__buf_add(copy, job->body.p, body_n);
+    if (copy->failed || !jobq__buf_reserve(copy, 1))
+        return false;
+    job->header_bytes = jobq__slice(copy->p, header_n);
+    job->body = jobq__slice(copy->p + header_n, body_n);
+    return true;
+}
+
+bool jobq__decode_job(const jobq__job_message *message, const char *overflow, jobq__buf *copy,
+                      jobq_job *job)
+{
+    const char *p = (const char *)(message + 1);
+    jobq_slice id = next_string(&p, message->id_n), queue = next_string(&p, message->queue_n),
+               name = next_string(&p, message->name_n);
+
+    jobq__job_reset(job);
+    job->header_bytes = next_string(&p, message->header_n);
+    job->body =
+        jobq__slice(message->body_in_overflow ? overflow : p + message->event_n + message->data_n,
+                    message->body_n);
+    if (copy && !copy_payload(copy, job))
+        return false;
+    if (id.n >= sizeof(job->id) || !copy_string(&job->arena, queue, &job->queue) ||
+        !copy_string(&job->arena, name, &job->name))
+        return false;
+    memcpy(job->id, id.p, id.n);
+    job->id[id.n] = '\0';
+    job->counters = message->counters;
+    job->fence = message->fence;
+    job->enqueued_at_ms = message->enqueued_at_ms;
+    job->deadline_base_ms = message->deadline_base_ms;
+    job->delivered_at_ms = message->delivered_at_ms;
+    job->delivered_mono_ms = message->delivered_mono_ms;
+    job->token = message->token;
+    job->version = message->version;
+    job->priority = message->priority;
+    job->policy = message->policy;
+    job->header_error = jobq__envelope_read(job->header_bytes, &job->arena, &job->header);
+    return job->header_error != JOBQ_ENOMEM;
+}
+
+int jobq__decode_event(const jobq__job_message *message, jobq__buf *copy, jobq_job *job,
+                       jobq_event *event)
+{
+    const char *name = (const char *)(message + 1) + message->id_n + message->queue_n +
+                       message->name_n + message->header_n;
+
+    if (!jobq__decode_job(message, NULL, copy, job))
+        return JOBQ_ENOMEM;
+    event->job = message->id_n ? job : NULL;
+    event->queue = jobq__failure_hook_source_queue(job->queue);
+    return jobq__event_read(event, name, message->event_n, name + message->event_n, message->data_n)
+               ? JOBQ_STEP_EVENT
+               : 0;
+}

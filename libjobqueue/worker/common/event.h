@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Events for listeners, and the encoding of their fields.
+ */
+#ifndef JOBQ_WORKER_COMMON_EVENT_H
+#define JOBQ_WORKER_COMMON_EVENT_H
+
+#include "worker/common/worker_state.h"
+
+struct jobq_event {
+    const char *name;
+    jobq_job *job;
+    jobq_slice queue; /* NUL-terminated; absent: none */
+    jobq__arena arena;
+    struct {
+        const char *key, *text;
+        double number;
+        bool is_number;
+    } data[8];
+    size_t data_count;
+};
+void jobq__event_write(jobq__buf *out, const jobq__delivery *delivery, jobq_outcome outcome,
+                       const jobq__disposition *disposition, int64_t duration_ms,
+                       const jobq__job_error *job_error); /* data part only */
+/* An event field. Its value is `number` if `text` is NULL. */
+typedef struct {
+    const char *key, *text;
+    double number;
+} jobq__event_field;
+void jobq__event_write_data(jobq__buf *out, const jobq__event_field *data, size_t n);
+bool jobq__event_read(jobq_event *event, const char *name, size_t name_n, const void *data,
+                      size_t data_n);
+
+#endif

@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Signal handling for every process of a worker.
+ */
+#ifndef JOBQ_WORKER_COMMON_SIGNALS_H
+#define JOBQ_WORKER_COMMON_SIGNALS_H
+
+#include <stdbool.h>
+
+int jobq__signals_install(bool pool); /* remembers the old handlers */
+void jobq__signals_restore(void);
+/* In a child: installs no-op handlers, and calls `interrupt` on SIGURG. */
+void jobq__signals_child(void (*interrupt)(void *payload), void *payload);
+/* Inline, after install: calls `interrupt` on SIGURG and on stop signals. */
+void jobq__signals_inline(void (*interrupt)(void *payload), void *payload);
+void jobq__signals_rearm(void);      /* before a job, in a child and inline */
+void jobq__signals_dispatcher(void); /* ignores the signals that the master handles */
+int jobq__signals_fd(void);          /* readable when a signal is pending */
+/* Returns the next pending signal, or 0. */
+int jobq__signals_next(void);
+/* Inline: makes the signal descriptor readable. Thread-safe. */
+void jobq__signals_wake(void);
+
+#endif

@@ -1,0 +1,76 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The process-local state of a worker. After a fork, each process has its own copy.
+ */
+#ifndef JOBQ_WORKER_COMMON_WORKER_STATE_H
+#define JOBQ_WORKER_COMMON_WORKER_STATE_H
+
+#include <jobqueue/inspect.h>
+#include <sys/types.h>
+
+#include "core/job/job.h"
+#include "util/fork_generation.h"
+#include "worker/common/loop_events.h"
+#include "worker/common/stdio_guard.h"
+#include "worker/ipc/shm.h"
+
+typedef struct {
+    char *name; /* NUL-terminated */
+    size_t name_n;
+    int32_t version;
+    jobq_conf *conf; /* handler options */
+} jobq__handler;
+
+enum { JOBQ__SINK_OPTION, JOBQ__SINK_FD, JOBQ__SINK_LINE };
+
+typedef struct {
+    int kind, fd; /* SINK_OPTION uses the `output` option; fd is a duplicate */
+    jobq_line_function line;
+    void *payload;
+    void (*destroy)(void *payload);
+} jobq__sink;
+
+struct jobq_worker {
+    jobq_queue *queue;
+    jobq_conf *conf;     /* constructor's options */
+    jobq_conf *run_conf; /* effective options: `conf` with run()'s overrides */
+    jobq__handler *handlers;
+    size_t handler_count;
+    bool expects_resolved_options;
+    jobq_conf *resolved_conf; /* options of the handler that the resolver found last, or NULL */
+    bool has_resolver, runs_hooks; /* runs_hooks: the binding handles JOBQ_STEP_HOOK */
+    uint32_t listened_events;      /* bit i: jobq_event_list(i) has a listener */
+    bool abandoned_transaction;    /* see jobq_worker_abandon_transaction */
+    bool interrupted;              /* see jobq_worker_is_interrupted */
+    jobq__loop loop;
+    jobq_info *dead; /* the dead job whose failure hook is running */
+    jobq_worker_hooks hooks;
+    jobq__sink sink;
+    bool sink_overridden; /* run() was given an `output` option */
+    char **queues;        /* being served */
+    size_t queue_count;
+    jobq__shared shared; /* inline mode uses only the control block */
+    int role;            /* JOBQ_ROLE_* once started, -1 before */
+    uint32_t slot;       /* child: its slot number */
+    jobq_job job;        /* child and inline: the current job */
+    int64_t started_mono_ms;
+    int64_t generation;                /* restart counter at creation; -1 = unknown */
+    int64_t fork_generation;           /* of the owning process */
+    pid_t master_pid;                  /* pool mode only */
+    struct jobq__inline *inline_state; /* inline/inline.c */
+    struct jobq__child *child;         /* child/child.c */
+    char *ready_file;                  /* absolute, NULL = none */
+    jobq__stdio_guard stdio;           /* child and inline */
+    bool stdio_flushed; /* no C stream held unwritten data of the master at the last fork */
+    char stop_message[512];
+    int64_t previous_counters[JOBQ__COUNTERS]; /* totals of previous runs */
+    char id[JOBQ__WORKER_ID_SIZE];             /* copied into the control block at startup */
+};
+
+/* Whether the calling process is a fork of the one that owns this copy of the worker. */
+static inline bool jobq__worker_is_forked(const jobq_worker *worker)
+{
+    return worker->fork_generation != jobq__fork_generation();
+}
+
+#endif

@@ -1,0 +1,437 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Starts and settles an inline worker's current job, implements the operations on it, and
+ * interrupts its handler on a timeout or shutdown.
+ */
+#include <signal.h>
+#include <string.h>
+
+#include "util/clock.h"
+#include "util/error.h"
+#include "util/str.h"
+#include "worker/common/handlers.h"
+#include "worker/common/readiness.h"
+#include "worker/common/signals.h"
+#include "worker/common/subprocess.h"
+#include "worker/inline/inline.h"
+
+enum { REPEAT_MS = 500 };
+
+/* ---- signals and the timer ------------------------------------------------------------------- */
+
+static void set_timer(struct jobq__inline *state, int64_t at_ms)
+{
+    int64_t left = at_ms - jobq__clock_mono_ms();
+    struct itimerspec spec = {.it_interval = {.tv_nsec = REPEAT_MS * 1000000L}};
+
+    if (!state->has_timer)
+        return;
+    if (at_ms == 0)
+        memset(&spec, 0, sizeof(spec));
+    else if (left > 0)
+        spec.it_value = (struct timespec){left / 1000, left % 1000 * 1000000L};
+    else
+        spec.it_value.tv_nsec = 1;
+    timer_settime(state->timer, 0, &spec, NULL);
+}
+
+/* Returns the time of the next interrupt, or 0. */
+static int64_t next_interrupt(const struct jobq__inline *state)
+{
+    int64_t timeout = state->timeout_delivered ? 0 : state->deadline_ms,
+            drain = state->stop_delivered ? 0 : state->drain_at_ms;
+
+    if (!state->current)
+        return 0;
+    return timeout && drain ? (timeout < drain ? timeout : drain) : timeout ? timeout : drain;
+}
+
+/* Starts the `drain` timeout at the first stop request. */
+static void begin_drain(struct jobq__inline *state)
+{
+    int64_t drain_ms = state->scheduler->settings->drain_ms;
+
+    if (drain_ms > 0 && state->drain_at_ms == 0) {
+        state->drain_at_ms = jobq__clock_mono_ms() + drain_ms;
+        set_timer(state, next_interrupt(state));
+    }
+}
+
+static void request_stop(struct jobq__inline *state, int number)
+{
+    bool repeated = state->stop_signals++ > 0 && (number == SIGTERM || number == SIGINT);
+
+    jobq__control_block_stop(state->scheduler->control_block,
+                             repeated ? JOBQ__SHUTDOWN_HARD : JOBQ__SHUTDOWN_DRAIN,
+                             JOBQ__STOP_SIGNAL, 0);
+    if (state->stop_signals == 1)
+        jobq__logger_draining(state->scheduler->logger, state->current != NULL);
+}
+
+static void log_status(const struct jobq__inline *state)
+{
+    jobq__scheduler *scheduler = state->scheduler;
+    const jobq__delivery *delivery = state->current ? state->current->delivery : NULL;
+    const long long ran = (long long)atomic_load(&scheduler->control_block->jobs_run);
+
+    if (delivery)
+        jobq__logger_info(scheduler->logger, "runs %s %s for %.1f s; %lld job%s before",
+                          delivery->name, delivery->id,
+                          (double)(jobq__clock_mono_us() - state->started_us) / 1e6, ran,
+                          jobq__plural(ran));
+    else
+        jobq__logger_info(scheduler->logger, "idle; %lld job%s so far", ran, jobq__plural(ran));
+}
+
+void jobq__inline_handle_signals(struct jobq__inline *state)
+{
+    int number;
+
+    while ((number = jobq__signals_next()) != 0) {
+        if (number == SIGUSR1)
+            log_status(state);
+        else if (number == SIGUSR2 || number == SIGCONT)
+            atomic_store(&state->scheduler->control_block->paused, number == SIGUSR2);
+        else if (number == SIGTERM || number == SIGINT || number == SIGQUIT || number == SIGHUP)
+            request_stop(state, number);
+    }
+    if (atomic_load(&state->scheduler->control_block->stop) != JOBQ__SHUTDOWN_NONE)
+        begin_drain(state);
+}
+
+/* Another thread must not change the loop's state. It wakes the loop and fires the timer instead,
+ * so that the worker's thread notices the request even while a handler runs. */
+void jobq__inline_stop(jobq_worker *worker)
+{
+    struct jobq__inline *state = worker->inline_state;
+
+    if (pthread_equal(state->thread, pthread_self())) {
+        begin_drain(state);
+        return;
+    }
+    jobq__signals_wake();
+    if (state->scheduler->settings->drain_ms > 0)
+        set_timer(state, 1);
+}
+
+/* ---- the current job ------------------------------------------------------------------------- */
+
+int64_t jobq__inline_lease(const jobq__scheduler *scheduler, const jobq__policy *policy)
+{
+    return policy->timeout_ms > 0
+               ? policy->timeout_ms + policy->timeout_grace_ms + scheduler->settings->lease_ms
+               : scheduler->settings->lease_ms;
+}
+
+static void copy_job_error(jobq__inflight *inflight, const jobq_job *job)
+{
+    if (!jobq__job_error_is_empty(&job->job_error))
+        jobq__delivery_set_error(inflight, &job->job_error);
+}
+
+/* Counts as a stop request, so that the worker does not wait forever for a store that the job's own
+ * open transaction has locked. */
+static void stop_interrupted(const struct jobq__inline *state, uint32_t reason)
+{
+    jobq__control_block *control_block = state->scheduler->control_block;
+
+    jobq__control_block_stop(control_block, JOBQ__SHUTDOWN_DRAIN, reason, 0);
+    atomic_store(&control_block->stop_requested, 1);
+    jobq__control_block_set_exit_code(control_block, JOBQ_EXIT_INTERRUPTED);
+}
+
+/* An inline worker cannot replace its process, so it stops and leaves that to its supervisor. */
+static void stop_if_unsafe(const struct jobq__inline *state, jobq_outcome outcome)
+{
+    jobq_worker *worker = state->scheduler->worker;
+
+    if (jobq__worker_is_forked(worker))
+        return; /* forked by the handler: the tagged processes include the worker itself */
+    worker->interrupted = jobq__worker_needs_restart(&worker->job, state->tag, state->tag);
+    jobq__subprocess_untag();
+    if (worker->interrupted || outcome == JOBQ_OUTCOME_CRASHED)
+        jobq__subprocess_kill(state->tag, state->tag);
+    if (worker->interrupted)
+        stop_interrupted(state, JOBQ__STOP_INTERRUPTED);
+    else if (outcome == JOBQ_OUTCOME_EXITED)
+        stop_interrupted(state, JOBQ__STOP_EXITED);
+}
+
+/* Schedules the job again, now with the options that its resolver reported. */
+static void requeue_resolved(jobq__scheduler *scheduler, jobq__inflight *inflight)
+{
+    jobq__policy policy;
+
+    scheduler->assigned--;
+    inflight->phase = JOBQ__INFLIGHT_PREFETCHED;
+    jobq__inflight_list_prepend(&scheduler->held, inflight);
+    jobq__policy_init(&policy, scheduler->worker->run_conf, scheduler->worker->resolved_conf, NULL,
+                      0);
+    jobq__resolve_apply(scheduler, inflight->delivery, &policy);
+}
+
+void jobq__inline_end_current(struct jobq__inline *state, jobq_outcome outcome, int64_t delay_ms)
+{
+    jobq__scheduler *scheduler = state->scheduler;
+    jobq__inflight *inflight = state->current;
+
+    set_timer(state, 0);
+    stop_if_unsafe(state, outcome);
+    jobq__heartbeat_thread_stop(state->heartbeat);
+    state->heartbeat = NULL;
+    state->current = NULL;
+    scheduler->now_ms = jobq__clock_mono_ms();
+    if (jobq__resolve_can_requeue(inflight, outcome)) {
+        requeue_resolved(scheduler, inflight);
+        return;
+    }
+    inflight->delay_ms = delay_ms;
+    if (jobq__outcome_was_started(outcome)) {
+        inflight->ran_us = jobq__clock_mono_us() - state->started_us;
+        jobq__delivery_ran(scheduler, inflight);
+        scheduler->s.rest_until_ms = scheduler->settings->rest_ms > 0 && inflight->ran
+                                         ? scheduler->now_ms + scheduler->settings->rest_ms
+                                         : 0;
+    }
+    jobq__delivery_end(scheduler, inflight, outcome);
+}
+
+static int check_current(const jobq_job *job)
+{
+    const jobq_worker *worker = job->owner;
+
+    if (!worker->inline_state || !worker->inline_state->current)
+        return jobq__error_set_subject(JOBQ_EINVAL, job->id, strlen(job->id),
+                                       "job %s is settled already", job->id);
+    return 0;
+}
+
+static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
+{
+    jobq_worker *worker = job->owner;
+    int rc = check_current(job);
+
+    if (rc < 0)
+        return rc;
+    jobq__stdio_guard_restore(&worker->stdio);
+    outcome = jobq__worker_adjust_outcome(worker, job, outcome);
+    copy_job_error(worker->inline_state->current, job);
+    if (job->has_progress_or_result && outcome == JOBQ_OUTCOME_DONE && jobq_job_is_kept(job)) {
+        jobq__job_encode_result(job, true, &worker->inline_state->result_data);
+        jobq__inflight_copy_result(worker->inline_state->scheduler, worker->inline_state->current,
+                                   &worker->inline_state->result_data);
+    }
+    jobq__inline_end_current(worker->inline_state, outcome, delay_ms);
+    return 0;
+}
+
+static int lease_lost_error(const jobq_job *job)
+{
+    return jobq__error_set_subject(JOBQ_ELEASE, job->id, strlen(job->id),
+                                   "the lease of job %s is lost", job->id);
+}
+
+static bool is_job_lost(const jobq_job *job)
+{
+    const jobq_worker *worker = job->owner;
+    const struct jobq__inline *state = worker->inline_state;
+
+    return state && state->current &&
+           (state->current->lost || jobq__heartbeat_thread_lost_lease(state->heartbeat));
+}
+
+static int extend_job(jobq_job *job)
+{
+    const jobq_worker *worker = job->owner;
+    jobq__inflight *inflight;
+    int rc = check_current(job);
+
+    if (rc < 0)
+        return rc;
+    inflight = worker->inline_state->current;
+    if (!is_job_lost(job))
+        rc = jobq__scheduler_renew(
+            worker->inline_state->scheduler,
+            jobq__inline_lease(worker->inline_state->scheduler, &job->policy), &inflight, 1);
+    if (is_job_lost(job))
+        return lease_lost_error(job);
+    if (rc == 0)
+        jobq__control_peek(worker->inline_state->scheduler);
+    return rc;
+}
+
+/* Polls the store, because the loop does not run while the handler does. */
+static bool is_job_cancelled(const jobq_job *job)
+{
+    const jobq_worker *worker = job->owner;
+    const jobq__inflight *inflight = worker->inline_state ? worker->inline_state->current : NULL;
+
+    if (inflight && !inflight->lost && inflight->cancel != JOBQ_CANCEL_HARD)
+        jobq__control_peek(worker->inline_state->scheduler);
+    return inflight && inflight->cancel != JOBQ_CANCEL_NONE;
+}
+
+static int report_progress(jobq_job *job)
+{
+    const jobq_worker *worker = job->owner;
+    struct jobq__inline *state = worker->inline_state;
+    int rc = check_current(job);
+
+    if (rc < 0)
+        return rc;
+    if (is_job_lost(job))
+        return lease_lost_error(job);
+    jobq__job_encode_result(job, false, &state->result_data);
+    if (state->result_data.n > 0)
+        jobq__inflight_progress_record(state->scheduler, state->current, state->result_data.p,
+                                       state->result_data.n);
+    rc = jobq__inflight_progress_flush(state->scheduler, state->current);
+    jobq__error_clear();
+    return rc == JOBQ_ELEASE ? lease_lost_error(job) : 0;
+}
+
+static int acquire_store(jobq_job *job, jobq__job_store_access *access, bool for_done)
+{
+    const jobq_worker *worker = job->owner;
+    const int rc = check_current(job);
+
+    (void)for_done;
+    if (rc < 0)
+        return rc;
+    access->store = worker->inline_state->scheduler->store;
+    access->worker = worker->inline_state->scheduler->id;
+    return 0;
+}
+
+static void release_store(jobq_job *job, jobq__job_store_access *access, bool for_done)
+{
+    const jobq_worker *worker = job->owner;
+
+    if (for_done && access->result == 0)
+        worker->inline_state->current->has_done_statement = true;
+}
+
+static bool is_job_stopping(const jobq_job *job)
+{
+    const jobq_worker *worker = job->owner;
+
+    if (!worker->inline_state)
+        return true;
+    jobq__inline_handle_signals(worker->inline_state);
+    return atomic_load(&worker->inline_state->scheduler->control_block->stop) !=
+           JOBQ__SHUTDOWN_NONE;
+}
+
+static bool is_stop_due(const struct jobq__inline *state, int64_t now_ms)
+{
+    return state->current->cancel == JOBQ_CANCEL_HARD ||
+           atomic_load(&state->scheduler->control_block->stop) == JOBQ__SHUTDOWN_HARD ||
+           (state->drain_at_ms > 0 && now_ms >= state->drain_at_ms);
+}
+
+static int receive_interrupt(jobq_job *job)
+{
+    const jobq_worker *worker = job->owner;
+    struct jobq__inline *state = worker->inline_state;
+    int64_t now_ms = jobq__clock_mono_ms();
+    int kind = JOBQ_INTERRUPT_NONE;
+
+    if (!state || !state->current)
+        return kind;
+    jobq__inline_handle_signals(state);
+    is_job_cancelled(job);
+    if (!state->stop_delivered && is_stop_due(state, now_ms)) {
+        state->stop_delivered = true;
+        if (state->current->cancel != JOBQ_CANCEL_HARD &&
+            atomic_load(&state->scheduler->control_block->stop) != JOBQ__SHUTDOWN_HARD)
+            jobq__scheduler_count(state->scheduler, JOBQ__COUNT_DRAIN_EXPIRED, 1);
+        if (state->current->cancel != JOBQ_CANCEL_HARD)
+            stop_interrupted(state, JOBQ__STOP_NONE);
+        kind = JOBQ_INTERRUPT_STOP;
+    } else if (!state->timeout_delivered && state->deadline_ms > 0 &&
+               now_ms >= state->deadline_ms) {
+        state->timeout_delivered = true;
+        kind = JOBQ_INTERRUPT_TIMEOUT;
+    }
+    if (kind != JOBQ_INTERRUPT_NONE)
+        set_timer(state, next_interrupt(state));
+    return kind;
+}
+
+static int get_interruption(const jobq_job *job)
+{
+    const jobq_worker *worker = job->owner;
+    const struct jobq__inline *state = worker->inline_state;
+
+    if (!state || !state->current)
+        return JOBQ_INTERRUPT_NONE;
+    if (state->timeout_delivered)
+        return JOBQ_INTERRUPT_TIMEOUT;
+    if (state->stop_delivered)
+        return JOBQ_INTERRUPT_STOP;
+    /* The timer's signal may have aborted a system call without the handler asking why. */
+    return state->has_timer && state->deadline_ms > 0 && jobq__clock_mono_ms() >= state->deadline_ms
+               ? JOBQ_INTERRUPT_TIMEOUT
+               : JOBQ_INTERRUPT_NONE;
+}
+
+static const jobq__job_ops job_ops = {
+    .settle = settle_job,
+    .extend = extend_job,
+    .is_lost = is_job_lost,
+    .is_cancelled = is_job_cancelled,
+    .is_stopping = is_job_stopping,
+    .interrupted = receive_interrupt,
+    .interruption = get_interruption,
+    .progress = report_progress,
+    .acquire_store = acquire_store,
+    .release_store = release_store,
+};
+
+static void start_heartbeat(struct jobq__inline *state, const jobq__delivery *delivery)
+{
+    const jobq__scheduler *scheduler = state->scheduler;
+
+    if (delivery->policy.timeout_ms > 0 ||
+        !(jobq__store_driver(scheduler->store)->features & JOBQ_FEATURE_SHARED))
+        return;
+    state->heartbeat = jobq__heartbeat_thread_start(scheduler->worker->queue, scheduler->id,
+                                                    delivery->token, scheduler->settings->lease_ms);
+    if (!state->heartbeat)
+        jobq__logger_error(scheduler->logger,
+                           "could not start a thread to renew the lease of job %s; it may run "
+                           "twice unless its handler calls extend()",
+                           delivery->id);
+}
+
+void jobq__inline_start_job(jobq_worker *worker, jobq__inflight *inflight)
+{
+    struct jobq__inline *state = worker->inline_state;
+    jobq__scheduler *scheduler = state->scheduler;
+
+    jobq__inflight_list_remove(&scheduler->held, inflight);
+    inflight->phase = JOBQ__INFLIGHT_ASSIGNED;
+    scheduler->assigned++;
+    state->current = inflight;
+    state->tag = jobq__subprocess_tag(state->tag);
+    state->started_us = jobq__clock_mono_us();
+    state->timeout_delivered = state->stop_delivered = false;
+    state->deadline_ms = inflight->delivery->policy.timeout_ms > 0
+                             ? state->started_us / 1000 + inflight->delivery->policy.timeout_ms
+                             : 0;
+    start_heartbeat(state, inflight->delivery);
+    jobq__signals_rearm();
+    set_timer(state, next_interrupt(state));
+    atomic_store(&scheduler->control_block->registered, 1);
+    jobq__ready_set(scheduler->worker, true); /* the handler may query readiness */
+    jobq__notify_tick(&state->notifier, scheduler->control_block, state->started_us / 1000);
+    if (scheduler->settings->verbose && !inflight->delivery->hook &&
+        !inflight->delivery->policy.unresolved)
+        jobq__logger_processing(scheduler->logger, inflight->delivery);
+    worker->job.ops = &job_ops;
+    worker->job.owner = worker;
+    worker->job.started_mono_ms = state->started_us / 1000;
+    /* just requested by another thread */
+    if (atomic_load(&scheduler->control_block->stop) != JOBQ__SHUTDOWN_NONE)
+        begin_drain(state);
+}

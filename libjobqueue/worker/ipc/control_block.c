@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Shutdown requests, the exit code and the stop message.
+ */
+#include "worker/ipc/control_block.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "util/str.h"
+
+bool jobq__control_block_stop(jobq__control_block *control_block, uint32_t level, uint32_t reason,
+                              int64_t number)
+{
+    uint32_t none = JOBQ__STOP_NONE, now = atomic_load(&control_block->stop);
+
+    if (reason == JOBQ__STOP_SIGNAL)
+        atomic_store(&control_block->stop_requested, 1);
+    if (reason != JOBQ__STOP_NONE &&
+        atomic_compare_exchange_strong(&control_block->stop_reason, &none, reason))
+        atomic_store(&control_block->stop_number, number);
+    while (now < level)
+        if (atomic_compare_exchange_weak(&control_block->stop, &now, level))
+            return true;
+    return false;
+}
+
+void jobq__control_block_set_exit_code(jobq__control_block *control_block, int32_t code)
+{
+    int32_t none = 0;
+
+    atomic_compare_exchange_strong(&control_block->exit_code, &none, code);
+}
+
+#define STOP_FORMAT(name, format) format,
+static const char *const stop_formats[] = {JOBQ__STOP_LIST(STOP_FORMAT)};
+
+void jobq__control_block_stop_message(const jobq__control_block *control_block, char *out,
+                                      size_t size)
+{
+    const uint32_t reason = atomic_load(&control_block->stop_reason);
+    const char *format = stop_formats[reason < JOBQ__STOPS ? reason : JOBQ__STOP_NONE];
+    const int64_t number = atomic_load(&control_block->stop_number);
+    const char *detail = reason == JOBQ__STOP_EMPTY ? control_block->stop_detail : "";
+    const char *placeholder = strstr(format, "%lld"),
+               *plural = placeholder ? strstr(placeholder + 4, "%s") : NULL;
+
+    if (!placeholder)
+        snprintf(out, size, "%s%s", format, detail);
+    else if (!plural)
+        snprintf(out, size, "%.*s%lld%s", (int)(placeholder - format), format, (long long)number,
+                 placeholder + 4);
+    else
+        snprintf(out, size, "%.*s%lld%.*s%s%s", (int)(placeholder - format), format,
+                 (long long)number, (int)(plural - placeholder - 4), placeholder + 4,
+                 jobq__plural(number), plural + 2);
+}

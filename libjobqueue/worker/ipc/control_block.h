@@ -1,0 +1,78 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The state that all processes of a worker share: shutdown, pause, readiness and counters. shm.h
+ * describes the conventions.
+ */
+#ifndef JOBQ_WORKER_IPC_CONTROL_BLOCK_H
+#define JOBQ_WORKER_IPC_CONTROL_BLOCK_H
+
+#include "core/queue.h"
+#include "worker/ipc/ring.h"
+
+/* Shutdown levels. */
+enum {
+    JOBQ__SHUTDOWN_NONE,
+    JOBQ__SHUTDOWN_DRAIN /* running jobs finish */,
+    JOBQ__SHUTDOWN_HARD /* running jobs are interrupted, then killed */
+};
+
+/* Stop reasons, in order of precedence. The first reason that is set is kept. */
+#define JOBQ__STOP_LIST(X)                                                     \
+    X(NONE, "")                                                                \
+    X(SIGNAL, "asked to shut down")                                            \
+    X(RESTART, "restart requested")                                            \
+    X(MAX_JOBS, "ran %lld job%s")                                              \
+    X(MAX_TIME, "been going for %llds")                                        \
+    X(MEMORY, "using %lldMB")                                                  \
+    X(EMPTY, "Nothing left to do")                                             \
+    X(ONCE, "ran one job")                                                     \
+    X(STORE_FAILURES, "the queue has been unreadable %lld time%s running")     \
+    X(BAD_CONFIGURATION, "the store cannot be used")                           \
+    X(INTERRUPTED, "a job was interrupted, so this process must be restarted") \
+    X(EXITED, "a handler called exit")                                         \
+    X(NO_CHILD, "no child survives its start")
+#define JOBQ__STOP_ENUM(name, format) JOBQ__STOP_##name,
+enum { JOBQ__STOP_LIST(JOBQ__STOP_ENUM) JOBQ__STOPS };
+
+typedef struct {
+    /* master, signals, handlers (jobq_worker_stop): compare-and-swap upwards only */
+    jobq__atomic_u32 stop; /* JOBQ__SHUTDOWN_* */
+    /* Set by a signal or by stop(), even if a limit was reached first. */
+    jobq__atomic_u32 stop_requested;
+    jobq__atomic_u32 stop_reason; /* JOBQ__STOP_* */
+    jobq__atomic_i64 stop_number; /* the %lld of the reason */
+    jobq__atomic_u32 paused;      /* master: set by SIGUSR2, cleared by SIGCONT */
+    jobq__atomic_i64 generation;  /* restart counter at startup; -1 = unknown */
+    /* dispatcher */
+    jobq__atomic_u32 ready;      /* serving: connected, not draining, not paused */
+    jobq__atomic_u32 registered; /* the worker has registered in the store */
+    char stop_detail[384];       /* suffix for the stop message, written before stop_reason */
+    jobq__atomic_u32 settled;    /* all jobs are settled or abandoned; children may exit */
+    _Atomic int32_t exit_code;   /* the first non-zero code is kept */
+    /* The dispatcher counts as hung after this monotonic time. It is extended before blocking
+     * calls. */
+    jobq__atomic_i64 watchdog_deadline_ms;
+    /* Other processes need to wake the dispatcher only while this is set. */
+    jobq__atomic_u32 dispatcher_sleeping;
+    jobq__atomic_u32 assigned; /* jobs in children */
+    jobq__atomic_i64 next_delivery;
+    jobq__atomic_i64 counters[JOBQ__COUNTERS];
+    jobq__atomic_i64 jobs_run; /* handlers that ran (max_jobs counts these) */
+    /* master */
+    jobq__atomic_u32 dispatcher_starts;
+    /* Set during long waits. A child clears it and wakes the master. */
+    jobq__atomic_u32 master_sleeping;
+    char worker_id[JOBQ__WORKER_ID_SIZE];
+    uint32_t processes, slot_count;
+} jobq__control_block;
+
+/* Requests a shutdown. Returns true if this call raised the level. */
+bool jobq__control_block_stop(jobq__control_block *control_block, uint32_t level, uint32_t reason,
+                              int64_t number);
+/* Does nothing if an exit code has been set already. */
+void jobq__control_block_set_exit_code(jobq__control_block *control_block, int32_t code);
+/* Formats the stop reason, for example "ran 12 jobs". */
+void jobq__control_block_stop_message(const jobq__control_block *control_block, char *out,
+                                      size_t size);
+
+#endif

@@ -1,0 +1,144 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Enforces job timeouts in pool mode. (inline/job.c does so in inline mode.)
+ *
+ * A timeout, hard shutdown or forced cancellation first interrupts the job with SIGURG. The child
+ * is killed if the handler does not receive the interrupt within min(1 s, grace), or is still
+ * running a full grace period after receiving it.
+ */
+#include "worker/master/timeout.h"
+
+#include <signal.h>
+
+#include "worker/master/master.h"
+
+void jobq__timeout_read(const jobq__slot *slot, const jobq__run *run, jobq__timeout_input *out)
+{
+    const uint64_t number = atomic_load(&run->number);
+
+    *out = (jobq__timeout_input){
+        .running = number,
+        .deadline_ms = atomic_load(&run->deadline_ms),
+        .grace_ms = atomic_load(&run->grace_ms),
+        .interrupt_sent = atomic_load(&run->interrupt_sent),
+        .interrupt_kind = atomic_load(&run->interrupt_kind),
+        .interrupt_sent_ms = atomic_load(&run->interrupt_sent_ms),
+        .interrupt_received = atomic_load(&run->interrupt_received),
+        .interrupt_received_ms = atomic_load(&run->interrupt_received_ms),
+        .cancelled = number && jobq__slot_is_marked(slot, number, JOBQ__MARK_FORCED),
+    };
+    /* If the job has ended meanwhile, the fields may belong to the next job. */
+    if (jobq__slot_delivery_state(slot, number) != JOBQ__RUNNING ||
+        atomic_load(&run->number) != number)
+        out->running = 0;
+}
+
+static int64_t earlier(int64_t a, int64_t b)
+{
+    return a < b ? a : b;
+}
+
+static void decide_first_interrupt(const jobq__timeout_input *input, int64_t now_ms, bool hard,
+                                   jobq__timeout_decision *out)
+{
+    const bool overdue = input->deadline_ms && now_ms >= input->deadline_ms;
+
+    if (overdue || hard) {
+        out->action = JOBQ__TIMEOUT_INTERRUPT;
+        out->kind = overdue ? JOBQ_INTERRUPT_TIMEOUT : JOBQ_INTERRUPT_STOP;
+        out->next_ms = now_ms + earlier(JOBQ__INTERRUPT_LIMIT_MS, input->grace_ms);
+    } else if (input->deadline_ms) {
+        out->next_ms = input->deadline_ms;
+    }
+}
+
+void jobq__timeout_decide(const jobq__timeout_input *input, int64_t now_ms, bool hard,
+                          jobq__timeout_decision *out)
+{
+    const bool received = input->running && input->interrupt_received == input->running;
+    int64_t kill_at_ms;
+
+    *out = (jobq__timeout_decision){.action = JOBQ__TIMEOUT_WAIT, .next_ms = INT64_MAX};
+    if (!input->running)
+        return;
+    if (input->interrupt_sent != input->running) {
+        decide_first_interrupt(input, now_ms, hard || input->cancelled, out);
+        return;
+    }
+    kill_at_ms =
+        received ? input->interrupt_received_ms + input->grace_ms
+                 : input->interrupt_sent_ms + earlier(JOBQ__INTERRUPT_LIMIT_MS, input->grace_ms);
+    if (now_ms >= kill_at_ms) {
+        out->action = JOBQ__TIMEOUT_KILL;
+        out->kind =
+            input->interrupt_kind == JOBQ_INTERRUPT_STOP ? JOBQ__KILL_STOP : JOBQ__KILL_TIMEOUT;
+        return;
+    }
+    out->action = received ? JOBQ__TIMEOUT_WAIT : JOBQ__TIMEOUT_REPEAT;
+    out->next_ms = kill_at_ms;
+}
+
+/* ---- enforcement ----------------------------------------------------------------------------- */
+
+static void interrupt_child(const jobq__master *master, uint32_t i, jobq__run *run,
+                            const jobq__timeout_input *input, uint32_t kind)
+{
+    atomic_store(&run->interrupt_kind, kind);
+    atomic_store(&run->interrupt_sent_ms, master->now_ms);
+    atomic_store(&run->interrupt_sent, input->running);
+    kill(master->children[i].pid, SIGURG);
+}
+
+/* Checks again just before the kill, because the job may have finished in the meantime. */
+static void kill_overdue(jobq__master *master, uint32_t i, const jobq__run *run,
+                         const jobq__timeout_input *input, uint32_t kind)
+{
+    jobq__slot *slot = jobq__master_slot(master, i);
+
+    if (master->children[i].killed)
+        return;
+    atomic_store(&slot->kill_kind, kind);
+    atomic_store(&slot->killed, input->running);
+    if (atomic_load(&run->number) == input->running &&
+        jobq__slot_delivery_state(slot, input->running) == JOBQ__RUNNING) {
+        jobq__master_kill_child(master, i);
+    } else {
+        atomic_store(&slot->killed, 0);
+        atomic_store(&slot->kill_kind, JOBQ__KILL_NONE);
+    }
+}
+
+static void enforce_timeout(jobq__master *master, uint32_t i, jobq__run *run, bool hard)
+{
+    jobq__timeout_input input;
+    jobq__timeout_decision decision;
+
+    jobq__timeout_read(jobq__master_slot(master, i), run, &input);
+    jobq__timeout_decide(&input, master->now_ms, hard, &decision);
+    jobq__master_wake_by(master, decision.next_ms);
+    switch (decision.action) {
+    case JOBQ__TIMEOUT_INTERRUPT:
+        if (hard && decision.kind == JOBQ_INTERRUPT_STOP)
+            jobq__control_block_set_exit_code(master->control_block, JOBQ_EXIT_INTERRUPTED);
+        interrupt_child(master, i, run, &input, decision.kind);
+        break;
+    case JOBQ__TIMEOUT_REPEAT:
+        kill(master->children[i].pid, SIGURG);
+        break;
+    case JOBQ__TIMEOUT_KILL:
+        kill_overdue(master, i, run, &input, decision.kind);
+        break;
+    default:
+        break;
+    }
+}
+
+/* Killing the child for one job also ends its concurrent jobs. */
+void jobq__master_enforce_timeouts(jobq__master *master, uint32_t i, bool hard)
+{
+    jobq__slot *slot = jobq__master_slot(master, i);
+    const uint32_t used = atomic_load(&slot->used);
+
+    for (uint32_t k = 0; k < used && k < slot->concurrency; k++)
+        enforce_timeout(master, i, jobq__slot_run(slot, k), hard);
+}

@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Decides when the master interrupts or kills a running job. The decision is a pure function of a
+ * snapshot of the child's slot.
+ */
+#ifndef JOBQ_WORKER_MASTER_TIMEOUT_H
+#define JOBQ_WORKER_MASTER_TIMEOUT_H
+
+#include "worker/ipc/shm.h"
+
+/* A handler that has not received its interrupt after this long is assumed to be blocked. */
+enum { JOBQ__INTERRUPT_LIMIT_MS = 1000 };
+
+typedef struct {
+    uint64_t running; /* number of the running delivery; 0 = none */
+    int64_t deadline_ms, grace_ms;
+    uint64_t interrupt_sent; /* the delivery that was last sent an interrupt */
+    uint32_t interrupt_kind; /* JOBQ_INTERRUPT_* */
+    int64_t interrupt_sent_ms;
+    uint64_t interrupt_received; /* the delivery that last received one */
+    int64_t interrupt_received_ms;
+    bool cancelled; /* forced cancellation was requested */
+} jobq__timeout_input;
+
+enum {
+    JOBQ__TIMEOUT_WAIT,      /* nothing to do */
+    JOBQ__TIMEOUT_INTERRUPT, /* send an interrupt; kind is JOBQ_INTERRUPT_* */
+    JOBQ__TIMEOUT_REPEAT,    /* repeat the signal */
+    JOBQ__TIMEOUT_KILL       /* kind JOBQ__KILL_* */
+};
+
+typedef struct {
+    int action; /* JOBQ__WATCH_* */
+    uint32_t kind;
+    int64_t next_ms; /* next check; INT64_MAX = none */
+} jobq__timeout_decision;
+
+/* Takes a snapshot of a run entry. `running` is 0 if the entry has no running job. */
+void jobq__timeout_read(const jobq__slot *slot, const jobq__run *run, jobq__timeout_input *out);
+/* `hard` means that a hard shutdown is in progress. */
+void jobq__timeout_decide(const jobq__timeout_input *input, int64_t now_ms, bool hard,
+                          jobq__timeout_decision *out);
+
+#endif
