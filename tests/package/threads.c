@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * A host of PHP with threads, as application servers are: threads SCRIPT. Each of the threads runs
- * the script as several requests, all threads at once. 0: every request came to its end.
+ * Usage: threads SCRIPT
+ * Embeds a thread-safe PHP like an application server does. Each thread runs the script in several
+ * consecutive requests. Exits with 0 if every request succeeded.
  */
 #include <main/SAPI.h>
 #include <main/php.h>
@@ -35,7 +36,7 @@ static void run_script(void)
     zend_destroy_file_handle(&file);
 }
 
-static void *requests(void *unused)
+static void *serve_requests(void *unused)
 {
     ts_resource(0);
     for (int i = 0; i < REQUESTS; i++) {
@@ -64,7 +65,7 @@ int main(int argc, char **argv)
     if (php_embed_init(0, NULL) == FAILURE)
         return 1;
     for (int i = 0; i < THREADS; i++) {
-        if (pthread_create(&threads[i], NULL, requests, NULL))
+        if (pthread_create(&threads[i], NULL, serve_requests, NULL))
             return 1;
     }
     for (int i = 0; i < THREADS; i++)

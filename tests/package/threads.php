@@ -1,27 +1,27 @@
 <?php
-/* What each thread of threads.c runs as a request of its own: jobs pushed to a store of its own and to one that all share,
- * and worked off here by Queue::reserve, in the thread. Exit code 0: every job of its own came back as it was pushed. */
+/* The request that each thread of threads.c runs. It pushes and reserves jobs in a private store and in a store that all
+ * threads share, and exits with 1 if it sees a job or an error message of another thread. */
 use JobQueue\Queue;
 
-$folder = getenv('THREADS_FOLDER');
-$me = bin2hex(random_bytes(8));
-$own = new Queue("sqlite://$folder/$me.db?synchronous=normal");
-$shared = new Queue("sqlite://$folder/shared.db?synchronous=normal");
+$directory = getenv('THREADS_DIRECTORY');
+$requestId = bin2hex(random_bytes(8));
+$private = new Queue("sqlite://$directory/$requestId.db?synchronous=normal");
+$shared = new Queue("sqlite://$directory/shared.db?synchronous=normal");
 
-function wrong(string $what): never
+function fail(string $message): never
 {
-    echo "$what\n";
+    echo "$message\n";
     exit(1);
 }
 
 for ($n = 0; $n < 30; $n++)
-    $own->push('add', ['n' => $n, 'text' => str_repeat($me, 50)], tries: 2);
+    $private->push('add', ['n' => $n, 'text' => str_repeat($requestId, 50)], tries: 2);
 $ran = [];
-while ($job = $own->reserve()) {
-    if ($job->payload['text'] !== str_repeat($me, 50))
-        wrong("$me: a payload of another's");
+while ($job = $private->reserve()) {
+    if ($job->payload['text'] !== str_repeat($requestId, 50))
+        fail("$requestId: received another thread's payload");
     if ($job->payload['n'] % 10 === 3 && $job->attempt === 1) {
-        $job->retry(0, new RuntimeException("not yet, $me"));
+        $job->retry(0, new RuntimeException("not yet, $requestId"));
         continue;
     }
     $ran[] = $job->payload['n'];
@@ -29,20 +29,20 @@ while ($job = $own->reserve()) {
 }
 sort($ran);
 if ($ran !== range(0, 29))
-    wrong("$me: of 30 jobs ran " . json_encode($ran));
+    fail("$requestId: expected jobs 0 to 29, got " . json_encode($ran));
 
-/* A mistake is an exception of this thread's, with its own words. */
+/* Error messages are thread-local. */
 try {
-    (new Queue("nostore$me://x"))->stats('default');
-    wrong("$me: an unknown store was taken");
+    (new Queue("nostore$requestId://x"))->stats('default');
+    fail("$requestId: an unknown DSN scheme was accepted");
 } catch (Exception | ValueError $e) {
-    if (!str_contains($e->getMessage(), "nostore$me"))
-        wrong("$me: another thread's words: {$e->getMessage()}");
+    if (!str_contains($e->getMessage(), "nostore$requestId"))
+        fail("$requestId: received another thread's error: {$e->getMessage()}");
 }
 
-$shared->pushMany(array_map(fn ($n) => ['note', ['by' => $me, 'n' => $n]], range(1, 20)));
+$shared->pushMany(array_map(fn ($n) => ['record', ['by' => $requestId, 'n' => $n]], range(1, 20)));
 while ($job = $shared->reserve()) {
     ['by' => $by, 'n' => $n] = $job->payload;
-    file_put_contents("$folder/notes", "$by $n\n", FILE_APPEND | LOCK_EX);
+    file_put_contents("$directory/completed", "$by $n\n", FILE_APPEND | LOCK_EX);
     $job->done();
 }

@@ -1,6 +1,6 @@
 <?php
 
-// What PHPStan (level max) and Psalm must find nothing wrong with.
+// Correct uses of the API. PHPStan (level max) and Psalm must report nothing here.
 
 declare(strict_types=1);
 
@@ -75,27 +75,27 @@ function consume(Queue $queue): void
     }
 }
 
-function look(Queue $queue, string $id): string
+function describe(Queue $queue, string $id): string
 {
     $info = $queue->find($id);
     if ($info === null || $info->state === State::Done) {
         return '';
     }
-    $said = $info->lastError['message'] ?? 'nothing';
+    $summary = $info->lastError['message'] ?? 'nothing';
     foreach ($info->history as $attempt) {
-        $said .= $attempt['started']->format('c') . ($attempt['outcome'] ?? '');
+        $summary .= $attempt['started']->format('c') . ($attempt['outcome'] ?? '');
     }
     foreach ($queue->stats('mail', minutes: 5)->perMinute as $minute) {
-        $said .= $minute['at']->format('H:i') . ($minute['done'] + $minute['failed']);
+        $summary .= $minute['at']->format('H:i') . ($minute['done'] + $minute['failed']);
     }
     foreach ($queue->dead(reason: 'timed_out') as $dead) {
-        $said .= $dead->id . (string) ($dead->progress['percent'] ?? 0.0);
+        $summary .= $dead->id . (string) ($dead->progress['percent'] ?? 0.0);
     }
     foreach ($queue->workers() as $worker) {
-        $said .= implode(',', $worker['queues']) . $worker['pid'];
+        $summary .= implode(',', $worker['queues']) . $worker['pid'];
     }
 
-    return $said . $queue->retry([$id]) . implode(',', $info->context);
+    return $summary . $queue->retry([$id]) . implode(',', $info->context);
 }
 
 function work(Queue $queue): int

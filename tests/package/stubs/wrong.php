@@ -1,6 +1,6 @@
 <?php
 
-// Each line that ends with "// wrong" must be refused, by PHPStan and by Psalm.
+// PHPStan and Psalm must report each line that is marked as wrong.
 
 declare(strict_types=1);
 

@@ -1,0 +1,18 @@
+# SPDX-License-Identifier: MIT
+# Follows the getting-started guides on a simulated new account: installs the release packages with the guides' own
+# commands, then runs their samples against that installation.
+load helpers
+
+@test "the getting-started guides work with the release packages" {
+    mkdir "$SHARED/packages"
+    for kind in source php python; do cp "$(release_dir $kind)"/* "$SHARED/packages/"; done
+    private_pecl "$SHARED"
+    # This PHP has no jobqueue extension until the guide has installed it.
+    write_script "$SHARED/bin/php" \
+        "[ ! -f '$SHARED/ext/jobqueue.so' ] || set -- -d 'extension=$SHARED/ext/jobqueue.so' \"\$@\"" \
+        "exec '$PHP' -n \"\$@\""
+    write_script "$SHARED/bin/python3" "exec '$PYTHON' \"\$@\""
+
+    CFLAGS=-O0 JOBQUEUE_PACKAGES=$SHARED/packages JOBQUEUE_INSTALL_BIN=$SHARED/bin \
+        "$PYTHON" -B -m pytest -q -p no:cacheprovider "$ROOT/tests/docs/test_samples.py"
+}

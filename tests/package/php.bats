@@ -1,0 +1,79 @@
+# SPDX-License-Identifier: MIT
+# The PECL package is reproducible and valid, installs offline, and works in a PHP without other extensions.
+load helpers
+
+INSTALLED=$SHARED/ext/jobqueue.so
+
+setup_file() {
+    PACKAGE=$(echo "$(release_dir php)"/*.tgz)
+    export PACKAGE
+    private_pecl "$SHARED"
+    MAKEFLAGS=-j$(nproc) "$SHARED/bin/pecl" install --offline -n "$PACKAGE"
+}
+
+setup() { cd "$BATS_TEST_TMPDIR"; }
+
+bare_php() { "$PHP" -n -d "extension=$INSTALLED" "$@"; }
+
+@test "the package is reproducible" {
+    TZ=Asia/Tokyo "$ROOT/tools/package-php" .
+    cmp "$PACKAGE" ./*.tgz
+}
+
+@test "the package contains every source file" {
+    tar tzf "$PACKAGE" | sed 's,^[^/]*/,,' | grep '\.[ch]$' | sort >packaged
+    git -C "$ROOT" ls-files -co --exclude-standard 'php-ext/*.[ch]' 'libjobqueue/*.[ch]' |
+        sed 's,^php-ext/,,' | sort | diff packaged -
+}
+
+# The release date is that of the last commit, so PEAR warns about it on any later day.
+@test "PEAR validates the package" {
+    run -0 pecl package-validate "$PACKAGE"
+    date_warnings=$(grep -c 'Release Date ".*" is not today' <<<"$output" || true)
+    output_matches "^Validation: 0 error\(s\), $date_warnings warning\(s\)$"
+}
+
+@test "Composer validates composer.json" {
+    composer --no-interaction --quiet validate --no-check-all --no-check-publish "$ROOT/composer.json"
+}
+
+@test "php --ri and phpinfo() list the drivers" {
+    run -0 bare_php --ri jobqueue
+    output_matches '^Drivers => sqlite'
+    run -0 bare_php -r 'phpinfo();'
+    output_matches '^Drivers => sqlite'
+}
+
+@test "a job runs without pcntl or any other extension" {
+    run -0 bare_php -r '
+        $queue = new JobQueue\Queue("sqlite:queue.db");
+        $queue->push("greet", ["name" => "Ada"]);
+        exit((new JobQueue\Worker($queue, output: "quiet"))
+            ->handle("greet", function ($job, $payload) { echo "hello $payload[name]\n"; })
+            ->run(once: true));'
+    output_matches '^hello Ada$'
+}
+
+@test "the extension exports only get_module" {
+    [ "$(nm -D --defined-only "$INSTALLED" | awk '{ print $NF }')" = get_module ]
+}
+
+@test "loading the extension twice is harmless" {
+    run -0 bare_php -d "extension=$INSTALLED" -r 'echo (new JobQueue\Queue("memory:"))->push("x") ? "works" : "";'
+    output_matches 'already loaded'
+    output_matches 'works'
+}
+
+@test "jobs run with the opcache JIT enabled" {
+    run -0 bare_php -d zend_extension=opcache -d opcache.enable_cli=1 -d opcache.jit=tracing -d opcache.jit_buffer_size=16M -r '
+        if (!opcache_get_status()["jit"]["on"]) exit(3);
+        $queue = new JobQueue\Queue("sqlite:jit.db");
+        foreach (range(1, 300) as $n) $queue->push("add", ["n" => $n]);
+        $sum = 0;
+        (new JobQueue\Worker($queue, processes: 0, output: "quiet"))
+            ->handle("add", function ($job, $payload) use (&$sum) { $sum += $payload["n"]; })
+            ->run(stopWhenEmpty: true);
+        echo $sum, "\n";
+        exit((new JobQueue\Worker($queue, processes: 2, output: "quiet"))->handle("add", fn () => null)->run(stopWhenEmpty: true));'
+    output_matches '^45150$'
+}

@@ -1,0 +1,82 @@
+# SPDX-License-Identifier: MIT
+# The Python package installs offline into new virtual environments: from the source distribution, the wheel and a clone.
+load helpers
+
+export CFLAGS=-O0
+
+setup_file() {
+    release=$(release_dir python)
+    SDIST=$(echo "$release"/*.tar.gz) WHEEL=$(echo "$release"/*.whl)
+    export SDIST WHEEL
+}
+
+setup() { cd "$BATS_TEST_TMPDIR"; }
+
+# pip_install SOURCE: installs into ./venv, building with the system's setuptools and wheel.
+pip_install() {
+    "$PYTHON" -m venv --system-site-packages venv
+    venv/bin/pip install --no-build-isolation --no-deps "$1"
+}
+
+assert_runs_a_job() {
+    run -0 venv/bin/python -c '
+import sys
+from jobqueue import Queue, Worker, task
+@task("greet")
+def greet(name: str) -> None:
+    print("hello", name)
+queue = Queue("sqlite:queue.db")
+greet.push(queue, name="Ada")
+sys.exit(Worker(queue, tasks=[greet], output="quiet").run(once=True))'
+    output_matches '^hello Ada$'
+}
+
+@test "the source distribution records no file owners" {
+    [ "$(tar tvzf "$SDIST" | awk '{ print $2 }' | sort -u)" = 0/0 ]
+}
+
+@test "the source distribution contains every source file" {
+    tar tzf "$SDIST" | sed 's,^[^/]*/,,' | grep -E '\.([ch]|py|pyi)$' | sort >packaged
+    git -C "$ROOT" ls-files -co --exclude-standard python-ext libjobqueue | grep -E '\.([ch]|py|pyi)$' |
+        sed 's,^python-ext/,,' | sort | diff packaged -
+}
+
+@test "the wheel supports Python 3.11 and later and declares its types" {
+    [[ $WHEEL == *jobqueue-*-cp311-abi3-linux_*.whl ]]
+    run -0 "$PYTHON" -m zipfile -l "$WHEEL"
+    output_matches 'jobqueue/py.typed'
+}
+
+@test "the source distribution installs and passes its own tests" {
+    pip_install "$SDIST"
+    assert_runs_a_job
+    run -0 venv/bin/python -m jobqueue version
+    output_matches 'python 3'
+
+    mkdir unpacked
+    tar xzf "$SDIST" --strip-components=1 -C unpacked
+    cd unpacked
+    rm -rf src
+    JOBQ_SRCDIR='' ../venv/bin/python -m pytest -q -p no:cacheprovider tests/test_payload.py tests/test_worker.py
+}
+
+@test "the wheel installs without a compiler" {
+    CC=false pip_install "$WHEEL"
+    assert_runs_a_job
+}
+
+@test "a clone installs, also through a compiler wrapper such as ccache" {
+    mkdir clone
+    cp -R "$ROOT/libjobqueue" "$ROOT/python-ext" clone/
+    rm -rf clone/python-ext/build
+    CC='env cc' pip_install ./clone/python-ext
+    assert_runs_a_job
+}
+
+@test "the module exports only PyInit__core and uses only the stable ABI" {
+    "$PYTHON" -m zipfile -e "$WHEEL" .
+    [ "$(nm -D --defined-only jobqueue/_core*.so | awk '{ print $NF }')" = PyInit__core ]
+    # Python's own headers use these private names under the limited API.
+    nm -D --undefined-only jobqueue/_core*.so | awk '$NF ~ /^_Py/ { print $NF }' >private
+    run -1 grep -vE '_SizeT$|^_Py(_NoneStruct|_TrueStruct|_FalseStruct|_Dealloc|Object_GC_New|Object_New)$' private
+}

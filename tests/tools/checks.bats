@@ -1,0 +1,29 @@
+# SPDX-License-Identifier: MIT
+# Consistency of the source tree: file lists, layering, generated files and the library's public interface.
+load ../helpers
+
+@test "sources.am lists every source file" { "$ROOT/tools/check-lists"; }
+@test "includes respect the layers" { "$ROOT/tools/check-includes"; }
+@test "functions stay within the length and complexity limits" { "$ROOT/tools/check-budgets"; }
+@test "every copy of the version number agrees with version.h" { "$ROOT/tools/check-version"; }
+@test "the option and error references are up to date" { "$ROOT/tools/gen-docs" --check; }
+@test "the command reference is up to date" { "$ROOT/tools/gen-commands" --check; }
+
+@test "the arginfo headers and IDE stubs are up to date" {
+    [[ $("$PHP_CONFIG" --version) == 8.2.* ]] || skip "these files are generated with PHP 8.2"
+    "$ROOT/tools/check-arginfo"
+}
+
+@test "each public header compiles on its own, as C and as C++" {
+    cd "$ROOT/libjobqueue/include"
+    for header in jobqueue/*.h jobqueue/sys/*.h; do
+        source=$(printf '#include <%s>\ntypedef int unused;' "$header")
+        cc -x c -std=c11 -Wall -Wextra -Werror -pedantic -I. -fsyntax-only - <<<"$source"
+        c++ -x c++ -std=c++11 -Wall -Wextra -Werror -I. -fsyntax-only - <<<"$source"
+    done
+}
+
+@test "the shared library exports only the public API" {
+    nm -D --defined-only "$BUILD/.libs/libjobqueue.so" | awk '{ print $NF }' >"$BATS_TEST_TMPDIR/symbols"
+    run -1 grep -vE '^(jobq_[a-z][a-z0-9_]*(@@JOBQUEUE_0)?|JOBQUEUE_0)$' "$BATS_TEST_TMPDIR/symbols"
+}

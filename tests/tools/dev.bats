@@ -1,0 +1,49 @@
+# SPDX-License-Identifier: MIT
+# ./dev rejects invalid arguments before it installs, builds or removes anything.
+load ../helpers
+
+# Runs each test in a copy of the scripts that is not a git clone.
+setup() {
+    cd "$BATS_TEST_TMPDIR"
+    mkdir tools dist
+    cp "$ROOT/dev" .
+    cp -R "$ROOT/tools/dev" "$ROOT/tools/package-source" tools/
+    touch dist/existing-release
+}
+
+teardown() { [ -e "$BATS_TEST_TMPDIR/dist/existing-release" ]; }
+
+@test "building a release requires a git clone" {
+    for command in './dev package' './dev matrix zts' 'tools/package-source dist'; do
+        run -1 $command
+        output_matches 'is not a git clone'
+        [[ $output != *fatal:* ]]
+    done
+}
+
+@test "an unknown matrix environment is reported with the allowed ones" {
+    run -2 ./dev matrix nope
+    output_matches 'unknown environment "nope" \(allowed: bookworm trixie zts spaces servers mysql-8.4'
+}
+
+@test "an unknown suite is reported with the allowed ones" {
+    run -2 ./dev test nope
+    output_matches 'unknown suite "nope" \(allowed: .*unit .*--all'
+}
+
+@test "an unknown server is reported with the allowed ones" {
+    for command in up down; do
+        run -2 ./dev $command nope
+        output_matches 'unknown server "nope" \(allowed: redis postgres mariadb\)'
+    done
+}
+
+# The test suites may install a client library that the first build did not find.
+@test "./dev watches every optional library of configure.ac" {
+    . "$ROOT/tools/dev/build.sh"
+    watched=$(optional_libraries)
+    for module in $(sed -n -e 's/^JOBQ_DRIVER(.*\[\(.*\)\], \[.*\])$/\1/p' \
+        -e 's/^PKG_CHECK_MODULES(.*, \[\(.*\)\], \[.*=yes\], \[.*=no\])$/\1/p' "$ROOT/configure.ac"); do
+        [[ $module != [a-z]* || " $watched" == *" $module="* ]]
+    done
+}
