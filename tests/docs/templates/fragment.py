@@ -1,0 +1,13 @@
+# SPDX-License-Identifier: MIT
+# The default template: provides a queue and the application's tables.
+import asyncio, os, sys
+import jobqueue
+from jobqueue import *
+
+sys.path.insert(0, os.environ["JOBQ_DOCS"])
+from application import *
+
+create_sqlite_tables()
+queue = Queue()
+doc, n, order, total, amount, account = {"title": "Lamps"}, 8, 8, 120, 5, 1
+# SAMPLE

@@ -1,0 +1,15 @@
+<?php
+// SPDX-License-Identifier: MIT
+// Template for a sample that is the body of a handler. The job must complete.
+use JobQueue\{AsJob, Bytes, DuplicateJob, Event, Job, JobInfo, NotRetryable, Queue, RetryAfter, State, Worker};
+
+require getenv('JOBQ_DOCS') . '/start.php';
+$pdo = tables(database($dsn));
+$worker = new Worker($queue, processes: 0, tries: 1, output: "quiet");
+$worker->handle("sample", function (Job $job, array $payload) use ($pdo, $amount, $account): void {
+    // SAMPLE
+});
+$queue->push("sample", ["id" => 1]);
+run_all($worker, $queue);
+check($pdo->query("SELECT balance FROM accounts")->fetchColumn() == 95, "the balance was updated");
+check($pdo->query("SELECT count(*) FROM payments")->fetchColumn() == 1, "the payment was inserted");

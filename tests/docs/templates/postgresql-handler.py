@@ -1,0 +1,28 @@
+# SPDX-License-Identifier: MIT
+# Template for a sample that is the body of a handler. The job must complete.
+import asyncio, os, sys
+import jobqueue
+from jobqueue import *
+
+sys.path.insert(0, os.environ["JOBQ_DOCS"])
+from application import *
+
+import psycopg
+
+address = create_database()
+queue, amount, account = Queue(), 5, 1
+worker = Worker(queue, processes=0, tries=1, output="quiet")
+
+
+def handler(job, payload):
+    # SAMPLE
+    pass
+
+
+worker.handle("sample", handler)
+queue.push("sample", {"id": 1})
+run_all(worker, queue)
+rows = psycopg.connect(address).execute(
+    "SELECT balance, (SELECT count(*) FROM payments) FROM accounts"
+)
+assert rows.fetchone() == (95, 1)

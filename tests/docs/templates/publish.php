@@ -1,0 +1,17 @@
+<?php
+// SPDX-License-Identifier: MIT
+// Template for the versioning sample: updates of one record are redelivered, repeated and out of order.
+use JobQueue\Worker;
+
+require getenv('JOBQ_DOCS') . '/start.php';
+require getenv('JOBQ_DOCS') . '/versioned-service.php';
+$search = new VersionedService();
+$worker = new Worker($queue, processes: 0, tries: 1, output: "quiet");
+// SAMPLE
+$queue->push("profile.publish", ["id" => 3, "version" => 1]);
+$queue->reserve()->release(0); // the oldest update now has the highest fence
+foreach ([3, 3, 2] as $version) {
+    $queue->push("profile.publish", ["id" => 3, "version" => $version]);
+}
+run_all($worker, $queue);
+check($search->documents["profiles/3"]["version"] === 3, "the service has the newest update");

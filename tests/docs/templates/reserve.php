@@ -1,0 +1,10 @@
+<?php
+// SPDX-License-Identifier: MIT
+// Template for a sample that reserves jobs itself. It must complete the jobs pushed here.
+use JobQueue\{AsJob, Bytes, DuplicateJob, Event, Job, JobInfo, NotRetryable, Queue, RetryAfter, State, Worker};
+
+require getenv('JOBQ_DOCS') . '/start.php';
+$queue->push("mail.send", ["to" => 7], queue: "mail");
+$queue->push("mail.send", ["to" => 8], queue: "mail");
+// SAMPLE
+check($queue->stats("mail")->backlog === 0 && !$queue->dead(), "all jobs are done");

@@ -1,0 +1,19 @@
+# SPDX-License-Identifier: MIT
+# Template for a sample that reserves jobs itself. It must complete the jobs pushed here.
+import asyncio, os, sys
+import jobqueue
+from jobqueue import *
+
+sys.path.insert(0, os.environ["JOBQ_DOCS"])
+from application import *
+
+
+def deliver(payload):
+    pass
+
+
+queue = Queue()
+queue.push("mail.send", {"to": 7}, queue="mail")
+queue.push("mail.send", {"to": 8}, queue="mail")
+# SAMPLE
+assert queue.stats("mail").backlog == 0 and not list(queue.dead())

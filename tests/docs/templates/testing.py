@@ -1,0 +1,17 @@
+# SPDX-License-Identifier: MIT
+# Template for a sample that defines a unit test, which is called at the end.
+import asyncio, os, sys
+import jobqueue
+from jobqueue import *
+
+sys.path.insert(0, os.environ["JOBQ_DOCS"])
+from application import *
+
+
+@task("invoice.send", queue="mail")
+def send_invoice(job: Job, invoice: int) -> None:
+    print("invoice", invoice)
+
+
+# SAMPLE
+test_invoice_is_sent()

@@ -1,0 +1,46 @@
+# SPDX-License-Identifier: MIT
+"""Every code sample in the documentation works as shown. samples.py describes the annotations."""
+import functools
+import os
+import re
+
+import pytest
+
+from samples import FENCE, PACKAGES, ROOT, PageRun, pages, samples_of, write_development_commands
+
+PAGES = [
+    page
+    for page in pages()
+    if not PACKAGES or any("install" in sample.options for sample in samples_of(page))
+]
+INDENTED_COMMAND = re.compile(
+    r"^ {4,}(?:\./dev|jobqueue|php|python3?|pip3?|pecl|composer|make|cc|apt\S*) \S.*", re.M
+)
+
+
+@pytest.fixture(scope="module")
+def run_page(tmp_path_factory):
+    """Runs each page once, because its samples depend on the files and jobs of earlier ones."""
+    commands = os.environ.get("JOBQUEUE_INSTALL_BIN")
+    if not commands:
+        commands = tmp_path_factory.mktemp("bin")
+        write_development_commands(commands)
+    return functools.cache(lambda page: PageRun(page, commands, tmp_path_factory.mktemp("page")))
+
+
+@pytest.mark.parametrize(
+    "sample", [sample for page in PAGES for sample in samples_of(page)], ids=lambda s: s.name
+)
+def test_sample(sample, run_page):
+    if sample.skip_reason:
+        pytest.skip(sample.skip_reason)
+    error = run_page(sample.page).errors.get(sample.line)
+    if error:
+        pytest.fail(error[-4000:], pytrace=False)
+
+
+def test_every_command_is_in_a_code_fence():
+    """A command in an indented block would not be tested."""
+    for page in PAGES:
+        prose = FENCE.sub("", page.read_text(encoding="utf-8"))
+        assert not INDENTED_COMMAND.findall(prose), page.relative_to(ROOT)
