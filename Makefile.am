@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-# One plain Makefile for library, program and tests. The file lists stand in sources.am.
+# Builds the library, the program and the C tests without recursive make. sources.am has the file lists.
 include sources.am
 
 ACLOCAL_AMFLAGS = -I m4
@@ -10,20 +10,21 @@ AM_CPPFLAGS = -D_GNU_SOURCE $(JOBQ_CPPFLAGS) \
     "-DJOBQ_LEFT_OUT=($(JOBQ_LEFT_OUT))" \
     -I$(srcdir)/libjobqueue -I$(srcdir)/libjobqueue/include -I$(srcdir)/tests \
     $(MSGPACK_CFLAGS) $(CLIENT_CFLAGS) $(CMOCKA_CFLAGS)
-# The client libraries of the stores built in.
+# The client libraries of the enabled drivers.
 CLIENT_CFLAGS = $(SQLITE_CFLAGS) $(REDIS_CFLAGS) $(PGSQL_CFLAGS) $(MYSQL_CFLAGS)
 CLIENT_LIBS = $(SQLITE_LIBS) $(REDIS_LIBS) $(PGSQL_LIBS) $(MYSQL_LIBS)
 AM_LDFLAGS = $(JOBQ_LDFLAGS)
 
 # ---- library -----------------------------------------------------------------------------------
-# Everything is compiled once into a convenience archive: the shared library exports the public part of
-# it, the tests link the whole and so reach what is inside.
+# The sources are compiled once into a convenience archive. The shared library exports its public
+# symbols. The tests link the archive, so that they can call internal functions.
 noinst_LTLIBRARIES = libjobqueue-core.la
 libjobqueue_core_la_SOURCES = $(LIBRARY_C) $(LIBRARY_H)
 libjobqueue_core_la_CPPFLAGS = $(AM_CPPFLAGS) -DJOBQ_BUILDING -Iembedded
 libjobqueue_core_la_CFLAGS = $(AM_CFLAGS) -fvisibility=hidden
 libjobqueue_core_la_LIBADD = $(MSGPACK_LIBS) $(CLIENT_LIBS)
-# It knows which drivers there are, which configure decides. By a variable: automake leaves out its own rule for a name.
+# The driver registry depends on configure's choices. The target is named through a variable, because
+# Automake would otherwise omit its own rule for it.
 registry_object = libjobqueue/driver/core_la-registry.lo
 $(registry_object): Makefile
 if WITH_SQLITE
@@ -61,7 +62,7 @@ jobqueuesysdir = $(includedir)/jobqueue/sys
 jobqueuesys_HEADERS = $(PUBLIC_SYS_H)
 pkgconfig_DATA = libjobqueue.pc
 
-# What a program outside sees, and nothing else.
+# The program and the examples see only the public headers.
 USER_CPPFLAGS = -D_GNU_SOURCE $(JOBQ_CPPFLAGS) -I$(srcdir)/libjobqueue/include
 
 # ---- program -----------------------------------------------------------------------------------
@@ -75,17 +76,18 @@ dist_bashcompletion_DATA = cli/completion/jobqueue.bash
 zshcompletiondir = $(datadir)/zsh/site-functions
 dist_zshcompletion_DATA = cli/completion/_jobqueue
 
-# bash looks for a file of the program's own name. The prefix may be another one than configure was told.
+# bash-completion expects a file named after the program. The .pc file is rewritten because
+# `make install prefix=...` may override the configured prefix.
 install-data-hook:
 	cd '$(DESTDIR)$(bashcompletiondir)' && mv -f jobqueue.bash jobqueue
 	sed 's|^prefix=.*|prefix=$(prefix)|' libjobqueue.pc >'$(DESTDIR)$(pkgconfigdir)/libjobqueue.pc'
-# libtool takes a folder with a blank in its name for two when it removes.
+# libtool cannot uninstall from a directory whose name contains a space.
 uninstall-hook:
 	rm -f '$(DESTDIR)$(bashcompletiondir)/jobqueue'
 	rm -f '$(DESTDIR)$(libdir)'/libjobqueue.la '$(DESTDIR)$(libdir)'/libjobqueue.so*
 
-# ---- tests, fuzz targets, floor loops, examples ------------------------------------------------
-# A program is one file and has the name of its file, which automake assumes by itself.
+# ---- tests, fuzz targets, benchmarks -, examples ------------------------------------------------
+# Each program is built from the .c file of the same name, which is Automake's default.
 LDADD = tests/libharness.la libjobqueue-core.la $(CMOCKA_LIBS)
 FUZZ_LIBS = tests/libreplay.la libjobqueue-core.la
 BENCH_LIBS = libjobqueue-core.la $(CLIENT_LIBS)
@@ -129,15 +131,26 @@ tests_libharness_la_SOURCES = $(HELPER_C)
 TESTS = $(UNIT_TESTS) $(CONTRACT_TESTS) $(DRIVER_TESTS) $(INTEGRATION_TESTS) $(CLI_TESTS)
 check_PROGRAMS += $(TESTS)
 endif
-AM_TESTS_ENVIRONMENT = JOBQ_SRCDIR='$(abs_srcdir)' JOBQUEUE_BIN='$(abs_builddir)/jobqueue'; \
+AM_TESTS_ENVIRONMENT = : $${JOBQ_SRCDIR='$(abs_srcdir)'} $${JOBQUEUE_BIN='$(abs_builddir)/jobqueue'}; \
     export JOBQ_SRCDIR JOBQUEUE_BIN;
+
+# `make check` runs the C tests. ./dev test adds the bats, pytest and phpt tests by overriding TESTS.
+TEST_EXTENSIONS = .bats .py .store
+LOG_COMPILER = $(srcdir)/tests/run-test
+BATS_LOG_COMPILER = $(LOG_COMPILER)
+PY_LOG_COMPILER = $(LOG_COMPILER)
+STORE_LOG_COMPILER = $(LOG_COMPILER)
+# An empty file such as phpt/redis.store stands for a run of the phpt tests on that store.
+phpt/%.store:
+	@$(MKDIR_P) phpt && touch $@
+.PRECIOUS: phpt/%.store
 
 CLEANFILES = $(EXTRA_PROGRAMS) $(EMBEDDED_SQL)
 DISTCLEANFILES = .srcdir
 EXTRA_DIST = autogen.sh dev .ci README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md LICENSE composer.json mkdocs.yml sources.am \
     libjobqueue/libjobqueue.sym libjobqueue/embed-sql.sh $(LIBRARY_SQL)
 
-# Whole folders, from the source tree alone: EXTRA_DIST would take the build's folder of the same name along.
+# Copies whole directories. EXTRA_DIST would also include the build directories of the same names.
 dist-hook:
 	(cd $(srcdir) && tar cf - --exclude='*.o' --exclude='*.lo' --exclude='*.la' --exclude='*.dep' --exclude=.libs \
 	    --exclude=.deps --exclude=.dirstamp --exclude=__pycache__ debian doc examples integrations php-ext phpt python-ext tests tools) | (cd $(distdir) && tar xf -)

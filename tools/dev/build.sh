@@ -8,16 +8,14 @@ PHP=${PHP:-$(command -v php8.2 || command -v php || echo php8.2)}
 export PHP_CONFIG=${PHP_CONFIG:-$(command -v php-config8.2 || command -v php-config || echo php-config8.2)}
 export PHPIZE=${PHPIZE:-$(command -v phpize8.2 || command -v phpize || echo phpize8.2)}
 CONFIGURE_OPTIONS=(--enable-werror)
-PHP_ENVIRONMENT=()   # for the suites' PHP, NAME=VALUE
-PYTHON_ENVIRONMENT=()
 EXTENSION_CFLAGS=${CFLAGS:-}
-export PYTHON=${PYTHON:-/usr/bin/python3}   # Debian's, which has the packages; another may come first on PATH
+export PYTHON=${PYTHON:-/usr/bin/python3}   # Debian's Python has the test dependencies; the first one on PATH may not
 
 library_path() { echo "$BUILD/.libs${LD_LIBRARY_PATH:+:$LD_LIBRARY_PATH}"; }
 php_extension() { echo "$BUILD/php-ext/modules/jobqueue.so"; }
 python_path() { echo "$BUILD/python-ext/lib${PYTHONPATH:+:$PYTHONPATH}"; }
 
-# One build at a time; the lock is held by descriptor 9 of the subshell alone.
+# locked COMMAND...: serializes builds. The command does not inherit the lock's descriptor.
 locked() (
     mkdir -p "$ROOT/build/logs"
     exec 9>"$ROOT/build/.lock"
@@ -28,9 +26,9 @@ locked() (
 configure_tree() {
     [ -x "$ROOT/configure" ] && [ -f "$ROOT/Makefile.in" ] ||
         step "preparing configure" "$BUILD/logs/autogen.log" "$ROOT/autogen.sh"
-    local options=("${CONFIGURE_OPTIONS[@]}") own=() wanted
-    mapfile -t own < <(cat "$ROOT/build/configure-options" 2>/dev/null)
-    options+=("${own[@]}")
+    local options=("${CONFIGURE_OPTIONS[@]}") extra=() wanted
+    mapfile -t extra < <(cat "$ROOT/build/configure-options" 2>/dev/null)
+    options+=("${extra[@]}")
     # Reconfigure when the optional libraries change, since the test suites may install more of them.
     wanted="${options[*]} $(optional_libraries)"
     [ -f "$BUILD/Makefile" ] && [ "$(cat "$BUILD/.configured" 2>/dev/null)" = "$wanted" ] && return
@@ -65,21 +63,21 @@ built_drivers() {
 
 make_targets() {
     configure_tree
-    cd "$BUILD"   # make -C would resolve the symbolic link; see plain_name.
+    cd "$BUILD"   # make -C would resolve the symbolic link; see safe_path.
     make -q "$@" >/dev/null 2>&1 </dev/null ||
-        step "building $*" "$BUILD/logs/make-$1.log" make -j"$(nproc)" "$@"
+        step "building ${1##*/}" "$BUILD/logs/make-${1##*/}.log" make -j"$(nproc)" "$@"
 }
 
 build_target() { locked make_targets "$@"; }
 build_library() { locked make_targets all; }
 
-# Quiet when there is nothing to do: the script compiles only what is out of date.
+# Prints nothing if the extension is up to date.
 make_extension() {
     local log=$BUILD/logs/php-ext.log
     [ -f "$(php_extension)" ] || note "building the PHP extension"
     CFLAGS=$EXTENSION_CFLAGS "$ROOT/tools/build-php-ext" "$BUILD" >"$log" 2>&1 </dev/null && return
     grep -v "^libtool: " "$log" | tail -n 40 >&2
-    die "failed: building the PHP extension (all of it: $log)"
+    die "failed: building the PHP extension (complete log: $log)"
 }
 
 make_python() {
@@ -87,7 +85,7 @@ make_python() {
     [ -d "$BUILD/python-ext/lib" ] || note "building the Python module"
     CFLAGS=$EXTENSION_CFLAGS "$ROOT/tools/build-python-ext" "$BUILD" >"$log" 2>&1 </dev/null && return
     tail -n 40 "$log" >&2
-    die "failed: building the Python module (all of it: $log)"
+    die "failed: building the Python module (complete log: $log)"
 }
 
 build_all() {
@@ -96,7 +94,7 @@ build_all() {
     locked make_python
 }
 
-# php_exec ARGUMENT...: execs PHP with the built extension; the system's ini files stay in force
+# php_exec ARGUMENT...: execs PHP with the built extension; the system's ini files still apply
 php_exec() {
     LD_LIBRARY_PATH=$(library_path) exec "$PHP" -d "extension=$(php_extension)" "$@"
 }

@@ -14,47 +14,47 @@ die_usage() {
     exit 2
 }
 
-# one_of WHAT LIST WORD...: exits with a usage error unless every word is in the list
+# one_of KIND LIST ARGUMENT...: exits with a usage error unless every argument is in the list
 one_of() {
-    local what=$1 allowed=$2 word
+    local kind=$1 allowed=$2 word
     shift 2
     for word; do
-        [[ " $allowed " == *" $word "* ]] || die_usage "unknown $what \"$word\" (allowed: $allowed)"
+        [[ " $allowed " == *" $word "* ]] || die_usage "unknown $kind \"$word\" (allowed: $allowed)"
     done
 }
 
 # need_clone: requires a git clone, because releases are built from the tracked files
 need_clone() {
-    local said
+    local error
     [ -e "$ROOT/.git" ] ||
-        die "$ROOT is no git clone, and a release is made of what git tracks: run this in a clone of the repository (a source release is built by ./configure && make)"
-    said=$(git -C "$ROOT" log -1 --format=%ct 2>&1) || die "git cannot read $ROOT: $said"
+        die "$ROOT is not a git clone; releases are built from the files that git tracks (to build a source release, run ./configure && make)"
+    error=$(git -C "$ROOT" log -1 --format=%ct 2>&1) || die "git cannot read $ROOT: $error"
 }
 
-# step TEXT LOG COMMAND...: prints TEXT, logs the command's output and shows the end of the log on failure
+# step DESCRIPTION LOG COMMAND...: prints DESCRIPTION, logs the command's output and shows the end of the log on failure
 step() {
-    local text=$1 log=$2
+    local description=$1 log=$2
     shift 2
-    note "$text"
+    note "$description"
     mkdir -p "$(dirname "$log")"
     "$@" >"$log" 2>&1 </dev/null && return
     tail -n 40 "$log" >&2
-    die "failed: $text (all of it: $log)"
+    die "failed: $description (complete log: $log)"
 }
 
-# plain_name FOLDER: prints the directory, or a symbolic link to it if its path contains a character (such as a space)
+# safe_path DIRECTORY: prints the directory, or a symbolic link to it if its path contains a character (such as a space)
 # that configure, phpize or LD_LIBRARY_PATH cannot handle. The link's path is saved in build/ because build products
 # refer to it. If the link is missing or the directory has moved, everything is rebuilt.
-plain_name() {
-    local link noted=$1/build/.link
+safe_path() {
+    local link record=$1/build/.link
     [[ $1 == *[[:space:]\"\#\$\&\'\`\\:\;]* ]] || { echo "$1"; return; }
-    link=$(cat "$noted" 2>/dev/null || true)
+    link=$(cat "$record" 2>/dev/null || true)
     if [ -z "$link" ] || [ "$(readlink "$link")" != "$1" ]; then
         rm -rf "$1/build"
         mkdir -p "$1/build"
         link=$(mktemp -d)/jobqueue
         ln -s "$1" "$link"
-        echo "$link" >"$noted"
+        echo "$link" >"$record"
     fi
     echo "$link"
 }

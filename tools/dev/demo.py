@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: MIT
-"""The Python half of ./dev demo: demo.py push DSN | work DSN LEDGER. The ledger gets a line for each job that succeeded."""
+"""The Python half of ./dev demo: demo.py push DSN | work DSN LEDGER.
+
+The ledger is a file that gets a line for each job that succeeded.
+"""
 import asyncio
 import os
 import sys
@@ -12,9 +15,9 @@ queue = Queue(dsn)
 
 @task("greeting")
 async def greet(job: Job, to: str) -> None:
-    """Waits a while, so that both processes get something to do."""
+    """Sleeps briefly, so that both processes receive jobs."""
     if to == "a flaky service" and job.attempt == 1:
-        raise RuntimeError("the service did not answer")
+        raise RuntimeError("the service did not respond")
     await asyncio.sleep(0.03)
     print(f"  Python process {os.getpid()} says hello to {to} (attempt {job.attempt})")
     ledger = os.open(sys.argv[3], os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o600)
@@ -25,6 +28,6 @@ async def greet(job: Job, to: str) -> None:
 if command == "push":
     print(" ", greet.push(queue, to="Guido"))
     for id in queue.push_many(greet.message(to=name) for name in ("Margaret", "Frances", "Hedy")):
-        print(" ", id, "in one step")
+        print(" ", id, "(bulk push)")
 else:
     sys.exit(Worker(queue, tasks=[greet], processes=2).run(stop_when_empty_for=1.5))

@@ -21,7 +21,7 @@ install_server() {
 # matrix_server NAME-VERSION: call it in a subshell; the server is removed when that exits.
 matrix_server() {
     local base=${JOBQUEUE_MATRIX_DIR:-/var/tmp/jobqueue-servers-$UID} name=${1%-*} log=$BUILD/logs/matrix-$1.log
-    local prefix=$base/$1 package=$name-server owner=$BASHPID driver kind dsn passed failed skipped
+    local prefix=$base/$1 package=$name-server owner=$BASHPID driver kind dsn
     mkdir -p "$base"
     [ -O "$base" ] || die "$base belongs to another user: set JOBQUEUE_MATRIX_DIR to a directory of your own"
     case $name in
@@ -32,20 +32,13 @@ matrix_server() {
     install_server "$prefix" "$package=${1##*-}"
 
     . "$ROOT/tools/dev/suites.sh"
-    # shellcheck disable=SC2046 # word splitting is intended
-    build_target all $(words "${driver^^}_TESTS") || return
     kind=${SERVER_OF[$driver]}
     dsn=$("$ROOT/tools/server" start "$kind" "$(mktemp -d)" --owner "$owner") || die "cannot start $1"
-    export "JOBQUEUE_TEST_${kind^^}=$dsn" JOBQ_SRCDIR=$ROOT JOBQUEUE_BIN=$BUILD/.libs/jobqueue
-    LD_LIBRARY_PATH=$(library_path) programs "${driver^^}_TESTS" >"$log"
-
-    read -r passed failed skipped < <(count "$log")
-    if [ "$failed" != 0 ] || [ "$passed" = 0 ]; then
-        echo "not ok - $1: $passed passed, $failed failed"
-        show_failure "$log" >&2
-        return 1
-    fi
-    echo "ok - $1: $passed passed, $skipped skipped"
+    export "JOBQUEUE_TEST_${kind^^}=$dsn"
+    # Run only this driver's tests.
+    # shellcheck disable=SC2317 # called by run_suites
+    built_drivers() { echo "$driver"; }
+    matrix_step "$1: the contract suite passes" "$log" run_suites contract
 }
 
 matrix_servers() {

@@ -31,7 +31,7 @@ install_debs() {
     apt-get -qq -y check
 }
 
-use_program() {
+check_program() {
     [ "$(jobqueue version | head -n 1)" = "jobqueue $(version)" ]
     jobqueue --dsn=sqlite:/tmp/program.db push greet '{"to": "Ada"}'
     jobqueue --dsn=sqlite:/tmp/program.db stats | grep -q '^default  *1 '
@@ -39,14 +39,14 @@ use_program() {
 }
 
 # On every store, push jobs from each language and process them in another.
-use_stores() {
+check_stores() {
     local dsn
-    round "sqlite:/tmp/round.db"
-    for dsn in $(store_names); do round "$dsn"; done
+    run_demo "sqlite:/tmp/demo.db"
+    for dsn in $(fresh_dsns); do run_demo "$dsn"; done
 }
 
-# store_names: prints the DSNs of fresh stores
-store_names() {
+# fresh_dsns: prints the DSNs of fresh stores
+fresh_dsns() {
     local name
     name=matrix$(date +%s)
     [ -z "${JOBQUEUE_TEST_REDIS:-}" ] || echo "$JOBQUEUE_TEST_REDIS?prefix=$name"
@@ -57,8 +57,8 @@ store_names() {
     }
 }
 
-# round DSN: repeats ./dev demo with the installed programs; each of the eleven jobs must run once
-round() {
+# run_demo DSN: repeats ./dev demo with the installed programs; each of the eleven jobs must run once
+run_demo() {
     local demo=$PWD/tools/dev ledger
     ledger=$(mktemp)
     echo "$1"
@@ -67,11 +67,11 @@ round() {
     python3 -B "$demo/demo.py" work "$1" "$ledger"
     python3 -B "$demo/demo.py" push "$1"
     php "$demo/demo.php" work "$1" "$ledger"
-    [ "$(wc -l <"$ledger")" = 11 ] && [ "$(sort -u "$ledger" | wc -l)" = 11 ] && [ "$(php "$demo/demo.php" left "$1")" = 0 ]
+    [ "$(wc -l <"$ledger")" = 11 ] && [ "$(sort -u "$ledger" | wc -l)" = 11 ] && [ "$(php "$demo/demo.php" remaining "$1")" = 0 ]
 }
 
-# The first programs of README.md, as a reader copies them.
-use_readme() {
+# Runs the first PHP and Python programs of README.md.
+check_readme() {
     local tree=$PWD language
     cd "$(mktemp -d)"
     # block LANGUAGE: prints the first code block in that language
@@ -79,13 +79,13 @@ use_readme() {
     block text >expected
     for language in php python; do
         block $language >first.$language
-        "$(command -v $language || command -v ${language}3)" first.$language >said
-        fails grep -vFxf said expected
+        "$(command -v $language || command -v ${language}3)" first.$language >actual
+        fails grep -vFxf actual expected
         rm -f first.db*
     done
 }
 
-use_library() {
+check_library() {
     local program
     cd "$(mktemp -d)"
     for program in push work; do
@@ -116,62 +116,62 @@ phpt_suite() {
         php "$run_tests" -q --offline --no-color --show-diff -g FAIL,SKIP "$@" phpt
 }
 
-use_extension() { php "$@" --ri jobqueue | grep -q '^Drivers => sqlite, redis, redis-cluster, postgresql, mysql, memory'; }
+check_extension() { php "$@" --ri jobqueue | grep -q '^Drivers => sqlite, redis, redis-cluster, postgresql, mysql, memory'; }
 
 pecl_install() {
     no_extension
     pecl install --offline -n ../dist/jobqueue-*.tgz
-    use_extension -d extension=jobqueue.so
+    check_extension -d extension=jobqueue.so
 }
 
 pecl_suite() { phpt_suite -d extension=jobqueue.so; }
 
 # Builds php-ext from the source release with phpize instead of pecl.
 phpize_install() {
-    local folder
+    local directory
     pecl uninstall jobqueue
-    fails use_extension -d extension=jobqueue.so
-    folder=$(mktemp -d)
-    tar xzf ../dist/libjobqueue-*.tar.gz --strip-components=1 -C "$folder"
-    cd "$folder/php-ext"
+    fails check_extension -d extension=jobqueue.so
+    directory=$(mktemp -d)
+    tar xzf ../dist/libjobqueue-*.tar.gz --strip-components=1 -C "$directory"
+    cd "$directory/php-ext"
     phpize && ./configure && make && make install
-    use_extension -d extension=jobqueue.so
+    check_extension -d extension=jobqueue.so
 }
 
 # ---- Python ----------------------------------------------------------------------------------------
 
-# environment NAME FILE: installs the file offline with pip, using Debian's setuptools
-environment() {
+# install_in_venv NAME FILE: installs the file offline with pip, using Debian's setuptools
+install_in_venv() {
     python3 -m venv --system-site-packages "/opt/$1"
     "/opt/$1/bin/pip" install --no-build-isolation --no-index --no-deps "$2"
 }
 
 # python_suite NAME [TEST…]: runs the source release's tests against the package installed in the environment
 python_suite() {
-    local name=$1 folder
+    local name=$1 directory
     shift
     [ $# -gt 0 ] || set -- tests
-    folder=$(mktemp -d)
-    tar xzf ../dist/python/jobqueue-*.tar.gz --strip-components=1 -C "$folder"
-    rm -rf "$folder/src" "$folder/libjobqueue" "$folder/setup.py"
+    directory=$(mktemp -d)
+    tar xzf ../dist/python/jobqueue-*.tar.gz --strip-components=1 -C "$directory"
+    rm -rf "$directory/src" "$directory/libjobqueue" "$directory/setup.py"
     export JOBQ_SRCDIR=$PWD
-    cd "$folder"
+    cd "$directory"
     "/opt/$name/bin/python" -c "import jobqueue._core as core; assert core.__file__.startswith('/opt/$name/'), core.__file__"
     "/opt/$name/bin/python" -m pytest -q --tb=short -p no:cacheprovider "$@"
 }
 
-sdist_install() { environment sdist ../dist/python/jobqueue-*.tar.gz; }
+sdist_install() { install_in_venv sdist ../dist/python/jobqueue-*.tar.gz; }
 
 # Installs the wheel built with this release's Python.
 wheel_install() {
     "/opt/sdist/bin/pip" wheel --no-build-isolation --no-index --no-deps -w ../wheel ../dist/python/jobqueue-*.tar.gz
-    environment wheel ../wheel/jobqueue-*-abi3-*.whl
+    install_in_venv wheel ../wheel/jobqueue-*-abi3-*.whl
 }
 
 # Tests the stable ABI with a wheel built by another Python version, supplying any missing client libraries.
 foreign_wheel() {
     local library
-    environment foreign ../dist/python/jobqueue-*-abi3-*.whl
+    install_in_venv foreign ../dist/python/jobqueue-*-abi3-*.whl
     for library in ../libraries/*; do ! ldconfig -p | grep -qF "${library##*/} " || rm "$library"; done
     export LD_LIBRARY_PATH=$PWD/../libraries
     python_suite foreign tests/test_payload.py tests/test_queue.py tests/test_worker.py
@@ -180,19 +180,19 @@ foreign_wheel() {
 # ---- C ---------------------------------------------------------------------------------------------
 
 source_install() {
-    local folder
-    folder=$(mktemp -d)
-    tar xzf ../dist/libjobqueue-*.tar.gz --strip-components=1 -C "$folder"
-    (cd "$folder" && ./configure --prefix=/opt/c --enable-werror && make && make install)
+    local directory
+    directory=$(mktemp -d)
+    tar xzf ../dist/libjobqueue-*.tar.gz --strip-components=1 -C "$directory"
+    (cd "$directory" && ./configure --prefix=/opt/c --enable-werror && make && make install)
     export PKG_CONFIG_PATH=/opt/c/lib/pkgconfig LD_LIBRARY_PATH=/opt/c/lib
     [ "$(/opt/c/bin/jobqueue version | head -n 1)" = "jobqueue $(version)" ]
-    use_library
+    check_library
 }
 
 # ./dev installs any missing packages itself, including this release's Redis, PostgreSQL and MariaDB.
-own_suites() (
+c_suites() (
     unset JOBQUEUE_TEST_REDIS JOBQUEUE_TEST_POSTGRES JOBQUEUE_TEST_MARIADB
-    ./dev test unit contract process
+    ./dev test unit contract integration
 )
 
 version() { sed -n 's/^#define JOBQ_VERSION "\(.*\)"/\1/p' libjobqueue/include/jobqueue/version.h; }

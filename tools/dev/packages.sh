@@ -1,18 +1,18 @@
 # SPDX-License-Identifier: MIT
-# The Debian packages each kind of work needs; installed only when missing.
+# The Debian packages that each ./dev command needs. Only missing ones are installed.
 # shellcheck shell=bash
 
 declare -A PACKAGES=(
     [build]='build-essential autoconf automake libtool autoconf-archive pkg-config libmsgpack-dev
         libsqlite3-dev libhiredis-dev libssl-dev libpq-dev libmariadb-dev php-cli php-dev php-parser procps
         python3 python3-dev python3-setuptools python3-wheel'
-    [test]='libcmocka-dev locales sqlite3 psmisc php-sqlite3 php-pgsql php-mysql universal-ctags pmccabe
+    [test]='bats curl libcmocka-dev locales sqlite3 psmisc php-sqlite3 php-pgsql php-mysql universal-ctags pmccabe
         python3-venv python3-pip python3-pytest python3-pytest-asyncio python3-mypy python3-msgpack python3-psycopg python3-pymysql
         python3-django python3-numpy python3-sentry-sdk php-fpm php-monolog php-redis'
     [servers]='redis-server redis-sentinel postgresql mariadb-server-core mariadb-client-core pgbouncer openssl'
-    [console]='zsh bash-completion mandoc supervisor systemd tmux python3-yaml'
-    [docs]='mkdocs'
-    [package]='php-pear composer php-mbstring php-xml unzip php-redis python3-pytest-xdist'
+    [cli]='zsh bash-completion mandoc supervisor systemd tmux python3-yaml'
+    [docs]='mkdocs mkdocs-material python3-pymdownx'
+    [package]='php-pear composer php-mbstring php-xml unzip php-redis'
     [matrix]='debootstrap util-linux'
     [lint]='black python3-mypy clang-format clang-tidy cppcheck shellcheck'
     [valgrind]='valgrind'
@@ -36,9 +36,9 @@ apt_quiet() {
     DEBIAN_FRONTEND=noninteractive apt-get -qq -y -o Dpkg::Use-Pty=0 -o Dpkg::Options::=--force-confold "$@"
 }
 
-# hold_services: until release_services, prevents packages from starting services or creating a PostgreSQL cluster
+# block_services: until unblock_services, prevents packages from starting services or creating a PostgreSQL cluster
 POLICY=/usr/sbin/policy-rc.d
-hold_services() {
+block_services() {
     [ ! -e $POLICY ] || mv $POLICY $POLICY.jobqueue
     printf '#!/bin/sh\nexit 101\n' >$POLICY
     chmod 755 $POLICY
@@ -47,16 +47,16 @@ hold_services() {
         echo 'create_main_cluster = false' >/etc/postgresql-common/createcluster.conf
     }
 }
-release_services() {
+unblock_services() {
     rm -f $POLICY
     [ ! -e $POLICY.jobqueue ] || mv $POLICY.jobqueue $POLICY
 }
 
 # A fresh machine has no package lists, or ones that have gone stale.
 install_packages() (
-    trap release_services EXIT
+    trap unblock_services EXIT
     trap 'exit 130' INT TERM
-    hold_services
+    block_services
     apt_quiet --no-install-recommends install "$@" ||
         { apt_quiet update && apt_quiet --no-install-recommends install "$@"; }
 )

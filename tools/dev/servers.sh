@@ -6,31 +6,31 @@ SERVERS='redis postgres mariadb'
 
 # Each server's directory is recorded in build/up/NAME.
 servers_up() {
-    local name folder
+    local name directory
     # shellcheck disable=SC2086 # word splitting is intended
     [ $# -gt 0 ] || set -- $SERVERS
     mkdir -p "$ROOT/build/up"
     for name; do
-        folder=$(cat "$ROOT/build/up/$name" 2>/dev/null || true)
-        if [ -z "$folder" ] || [ ! -e "$folder/kind" ]; then
-            folder=$(mktemp -d)
-            echo "$folder" >"$ROOT/build/up/$name"
-            "$ROOT/tools/server" start "$name" "$folder" --owner none >/dev/null
+        directory=$(cat "$ROOT/build/up/$name" 2>/dev/null || true)
+        if [ -z "$directory" ] || [ ! -e "$directory/kind" ]; then
+            directory=$(mktemp -d)
+            echo "$directory" >"$ROOT/build/up/$name"
+            "$ROOT/tools/server" start "$name" "$directory" --owner none >/dev/null
         else
-            "$ROOT/tools/server" ensure "$folder"
+            "$ROOT/tools/server" ensure "$directory"
         fi
-        say "$name $(cat "$folder/dsn")"
+        say "$name $(cat "$directory/dsn")"
     done
 }
 
 servers_down() {
-    local name folder
+    local name directory
     # shellcheck disable=SC2086 # word splitting is intended
     [ $# -gt 0 ] || set -- $SERVERS
     for name; do
-        folder=$(cat "$ROOT/build/up/$name" 2>/dev/null || true)
+        directory=$(cat "$ROOT/build/up/$name" 2>/dev/null || true)
         rm -f "$ROOT/build/up/$name"
-        [ -z "$folder" ] || [ ! -e "$folder/kind" ] || "$ROOT/tools/server" remove "$folder"
+        [ -z "$directory" ] || [ ! -e "$directory/kind" ] || "$ROOT/tools/server" remove "$directory"
     done
 }
 
@@ -39,16 +39,16 @@ declare -A SERVER_OF=([redis]=redis [pgsql]=postgres [mysql]=mariadb)
 TEST_SERVERS=()
 
 servers_for_tests() {
-    local driver name folder dsn
+    local driver name directory dsn
     trap remove_test_servers EXIT
     for driver in $(built_drivers); do
         name=${SERVER_OF[$driver]:-}
         [ -n "$name" ] || continue
         # The caller may provide a running server, such as one from ./dev up.
         [ -z "$(printenv "JOBQUEUE_TEST_${name^^}")" ] || continue
-        folder=$(mktemp -d)
-        dsn=$("$ROOT/tools/server" start "$name" "$folder" --owner $$) || die "$name does not start"
-        TEST_SERVERS+=("$folder")
+        directory=$(mktemp -d)
+        dsn=$("$ROOT/tools/server" start "$name" "$directory" --owner $$) || die "cannot start $name"
+        TEST_SERVERS+=("$directory")
         export "JOBQUEUE_TEST_${name^^}=$dsn"
     done
 }
@@ -63,8 +63,8 @@ descendants() {
 
 # Also terminates any suite that is still running.
 remove_test_servers() {
-    local folder
+    local directory
     # shellcheck disable=SC2046 # word splitting is intended
     kill $(descendants $$) 2>/dev/null || true
-    for folder in "${TEST_SERVERS[@]}"; do "$ROOT/tools/server" remove "$folder" || true; done
+    for directory in "${TEST_SERVERS[@]}"; do "$ROOT/tools/server" remove "$directory" || true; done
 }

@@ -1,14 +1,14 @@
 # SPDX-License-Identifier: MIT
-# ./dev matrix zts: the extension in a thread-safe PHP. Debian has none, so a small one is built from Debian's source package
-# of the same version, once, into build/zts/ (some minutes). Then the extension is compiled with its phpize, warnings being
-# errors, the PHP suite runs on it, and several threads run jobs at once.
+# ./dev matrix zts: tests the extension in a thread-safe PHP. Debian does not package one, so the first run builds a
+# minimal one from Debian's source package into build/zts/. The extension is then compiled against it and runs the
+# phpt tests and a multi-threaded program.
 # shellcheck shell=bash
 
 # Enable only what the suite needs, and favour build time over PHP's own speed.
 ZTS_OPTIONS=(--enable-zts --disable-all --enable-cli --enable-embed=static --enable-pcntl --enable-posix --with-sqlite3 --enable-pdo
     --with-pdo-sqlite --enable-opcache --disable-cgi --disable-phpdbg CFLAGS=-O0)
 
-# zts_source FOLDER: unpacks upstream PHP without Debian's patches, which assume Debian's directory layout
+# zts_source DIRECTORY: unpacks upstream PHP without Debian's patches, which assume Debian's directory layout
 zts_source() (
     local release version state=$1/apt
     release=$(. /etc/os-release && echo "$VERSION_CODENAME")
@@ -16,35 +16,35 @@ zts_source() (
     mkdir -p "$state/lists/partial" "$state/cache/archives/partial" "$1/fetched"
     echo "deb-src $(mirror) $release main" >"$state/sources.list"
     cd "$1/fetched" || return
-    apt_at() {
+    private_apt() {
         apt-get -o Dir::Etc::SourceList="$state/sources.list" -o Dir::Etc::SourceParts=- -o Dir::State::Lists="$state/lists" \
             -o Dir::Cache="$state/cache" -o APT::Sandbox::User=root "$@"
     }
-    apt_at update && apt_at source --download-only "php$version" && rm -rf ../source && dpkg-source --skip-patches -x ./*.dsc ../source
+    private_apt update && private_apt source --download-only "php$version" && rm -rf ../source && dpkg-source --skip-patches -x ./*.dsc ../source
 )
 
 zts_php() (
     zts_source "$1" && mkdir -p "$1/build" && cd "$1/build" &&
         ../source/configure --prefix="$1/php" "${ZTS_OPTIONS[@]}" && make -j"$(nproc)" && make install &&
-        echo "${ZTS_OPTIONS[*]}" >"$1/made" && rm -rf "$1/build" "$1/source" "$1/fetched" "$1/apt"
+        echo "${ZTS_OPTIONS[*]}" >"$1/options" && rm -rf "$1/build" "$1/source" "$1/fetched" "$1/apt"
 )
 
 # The test program embeds PHP like an application server, so it must export PHP's symbols to the extension.
 zts_threads() {
-    local config=$1/php/bin/php-config folder
-    folder=$(mktemp -d)
+    local config=$1/php/bin/php-config directory
+    directory=$(mktemp -d)
     # shellcheck disable=SC2046 # word splitting is intended
     cc -std=gnu11 -Wall -Werror -Wno-unused-parameter -g -pthread "$ROOT/tests/package/threads.c" -o "$1/threads" -rdynamic \
         $("$config" --includes) "$1/php/lib/libphp.a" $("$config" --libs) &&
-        echo "extension=$1/php-ext-bundled/modules/jobqueue.so" >"$folder/jobqueue.ini" &&
-        THREADS_FOLDER=$folder PHP_INI_SCAN_DIR=$folder timeout 120 "$1/threads" "$ROOT/tests/package/threads.php" &&
+        echo "extension=$1/php-ext-bundled/modules/jobqueue.so" >"$directory/jobqueue.ini" &&
+        THREADS_DIRECTORY=$directory PHP_INI_SCAN_DIR=$directory timeout 120 "$1/threads" "$ROOT/tests/package/threads.php" &&
         # 6 threads x 5 requests x 20 jobs; any thread may run any job
-        [ "$(sort -u "$folder/notes" | wc -l)" = 600 ] && [ "$(wc -l <"$folder/notes")" = 600 ] && rm -rf "$folder"
+        [ "$(sort -u "$directory/completed" | wc -l)" = 600 ] && [ "$(wc -l <"$directory/completed")" = 600 ] && rm -rf "$directory"
 }
 
 matrix_zts() {
     local zts=$ROOT/build/zts PHP=$PHP log=$BUILD/logs/matrix-zts.log
-    [ "$(cat "$zts/made" 2>/dev/null)" = "${ZTS_OPTIONS[*]}" ] || {
+    [ "$(cat "$zts/options" 2>/dev/null)" = "${ZTS_OPTIONS[*]}" ] || {
         rm -rf "$zts"
         step "building a thread-safe PHP (some minutes, once)" "$BUILD/logs/zts-php.log" zts_php "$zts"
     }
@@ -54,7 +54,7 @@ matrix_zts() {
     matrix_step "zts: it compiles without a warning" "$log" env CFLAGS="-O1 -g -Werror" MAKEFLAGS=-j"$(nproc)" \
         "$ROOT/tools/build-php-ext" "$zts" --bundled || return 1
     matrix_step "zts: the PHP suite passes" "$log" zts_suite "$zts/php-ext-bundled/modules/jobqueue.so" || return 1
-    matrix_step "zts: threads run jobs side by side" "$log" zts_threads "$zts"
+    matrix_step "zts: threads run jobs concurrently" "$log" zts_threads "$zts"
 }
 
 zts_suite() {
