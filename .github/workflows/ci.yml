@@ -1,0 +1,47 @@
+# Runs the commands of .ci/run, one per job. ./dev installs the Debian packages that each command needs.
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: true
+
+jobs:
+  actionlint:
+    runs-on: ubuntu-latest
+    steps:
+      - uses: actions/checkout@v4
+      - uses: docker://rhysd/actionlint:1.7.7
+
+  check:
+    name: ./dev ${{ matrix.command }}
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    container:
+      image: debian:12
+      # The tests create orphaned processes, which need an init process to reap them.
+      options: --init
+    strategy:
+      fail-fast: false
+      matrix:
+        command: [test, test --slow, lint, asan unit contract]
+    steps:
+      - name: Install git, which the checkout and the packaging tests need
+        run: |
+          apt-get update
+          apt-get install -y --no-install-recommends git ca-certificates
+          git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/checkout@v4
+      - run: ./dev ${{ matrix.command }}
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: logs-${{ strategy.job-index }}
+          path: build/**/*.log
