@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Prints doc/reference/configuration.md ("configuration") or doc/reference/errors.md ("errors") from the tables that
- * the library itself uses. Run by tools/gen-docs.
+ * Prints the option reference ("configuration") or the error reference ("errors") as Markdown, from
+ * the library's own tables. tools/gen-docs builds and runs this program.
  */
 #include <jobqueue/conf.h>
 #include <stdio.h>
@@ -9,41 +9,40 @@
 
 static const struct {
     int scope;
-    const char *title, *text;
-} parts[] = {
+    const char *title, *introduction;
+} sections[] = {
     {JOBQ_SCOPE_CONNECTION, "Connection",
-     "In the DSN's query string (`sqlite:queue.db?synchronous=normal`) or given to the queue's "
-     "constructor, which wins.\n"
-     "What only some stores have is refused by the others."},
+     "Set these in the DSN's query string (`sqlite:queue.db?synchronous=normal`) or in the queue's "
+     "constructor, which takes precedence.\n"
+     "A store rejects options that it does not support."},
     {JOBQ_SCOPE_WORKER, "Worker",
-     "Given to the worker's constructor, to `run`, or on the command line of `work`; the later one "
-     "wins."},
+     "Set these in the worker's constructor, in `run`, or on the command line of `work`. Later "
+     "settings in this list take precedence."},
     {JOBQ_SCOPE_HANDLER, "Handler",
-     "Given where a handler is registered. They go over the worker's and are read when a job runs, "
-     "so a change reaches jobs "
-     "that are queued already."},
+     "Set these when registering a handler. They override the worker's options. They are read "
+     "when a job runs, so a change also affects\njobs that are already queued."},
     {JOBQ_SCOPE_PUSH, "Push",
-     "Given with a job. `tries`, `timeout` and `backoff` travel with it and go over what handler "
-     "and worker say."},
+     "Set these when pushing a job. `tries`, `timeout` and `backoff` are stored with the job and "
+     "override the options of the handler and the worker."},
 };
 
 /* Prints a table cell, escaping `|`. */
-static void print_cell(const char *text)
+static void print_cell(const char *string)
 {
     fputs("| ", stdout);
-    for (; *text; text++)
-        printf(*text == '|' ? "\\|" : "%c", *text);
+    for (; *string; string++)
+        printf(*string == '|' ? "\\|" : "%c", *string);
     putchar(' ');
 }
 
-static void print_part(int scope)
+static void print_options(int scope)
 {
-    const char *name, *type, *range, *fallback, *meaning;
+    const char *name, *type, *range, *default_value, *meaning;
     int scopes;
 
-    fputs("| option | type | allowed | default | meaning |\n|---|---|---|---|---|\n", stdout);
-    for (size_t i = 0; jobq_conf_describe(i, &name, &type, &range, &fallback, &scopes, &meaning);
-         i++) {
+    fputs("| Option | Type | Allowed | Default | Meaning |\n|---|---|---|---|---|\n", stdout);
+    for (size_t i = 0;
+         jobq_conf_describe(i, &name, &type, &range, &default_value, &scopes, &meaning); i++) {
         char code[64];
 
         if (!(scopes & scope))
@@ -52,7 +51,7 @@ static void print_part(int scope)
         print_cell(code);
         print_cell(type);
         print_cell(range);
-        print_cell(fallback ? fallback : "");
+        print_cell(default_value ? default_value : "");
         print_cell(meaning);
         puts("|");
     }
@@ -63,61 +62,58 @@ static void print_stores(void)
 {
     static const char *const rows[][3] = {
         {"SQLite", "sqlite:queue.db, sqlite:///var/lib/app/queue.db",
-         "a file, relative to the current folder or absolute"},
+         "a relative or absolute file path"},
         {"Redis", "redis://[user[:password]@]host[:6379][/database]", "rediss:// with TLS"},
         {"Redis", "redis+unix:///run/redis.sock", "through a Unix socket"},
         {"Redis", "redis-sentinel://host[:26379][,host2:26379]/MASTER[/database]",
-         "whoever is the master now"},
+         "connects to the current master"},
         {"Redis", "redis-cluster://[[user]:password@]host[:6379][,host2:6379]",
-         "a Cluster; rediss-cluster:// with TLS"},
+         "Redis Cluster; rediss-cluster:// with TLS"},
         {"PostgreSQL", "postgresql://[user[:password]@]host[:5432]/database",
          "also postgres://; several hosts: h1:5432,h2:5432"},
         {"PostgreSQL", "postgresql:///database?host=/run/postgresql", "through a Unix socket"},
         {"MariaDB, MySQL", "mysql://[user[:password]@]host[:3306]/database", "also mariadb://"},
         {"MariaDB, MySQL", "mysql://user[:password]@/database?socket=/run/mysqld/mysqld.sock",
          "through a Unix socket"},
-        {"memory", "memory:", "this process only, gone with it: for tests"},
+        {"memory", "memory:", "stored in this process; for tests"},
     };
 
-    puts("\n## Which store\n\n"
-         "One text, the DSN, names the store. A library says with `jobqueue version` (PHP: `php "
-         "--ri jobqueue`) which of them it was built with.\n"
-         "`%` and two hexadecimal digits stand for a byte that would mean something else: "
-         "a password `a@b` is written `a%40b`.\n\n"
-         "| store | DSN | |\n|---|---|---|");
+    puts("\n## Selecting a store\n\n"
+         "A DSN (connection string) selects the store. `jobqueue version` and `php --ri jobqueue` "
+         "list the drivers in your build.\n"
+         "Percent-encode special characters: the password `a@b` is written `a%40b`.\n\n"
+         "| Store | DSN | Notes |\n|---|---|---|");
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
         printf("| %s | `%s` | %s |\n", rows[i][0], rows[i][1], rows[i][2]);
     puts("\n"
-         "Without a DSN the environment's `JOBQUEUE_DSN` is meant, and without that "
-         "`sqlite:jobqueue.db`. A plain word instead of a DSN is\n"
-         "a connection by name: `my-redis` is `JOBQUEUE_DSN_MY_REDIS`. Options stand behind a "
-         "`?`, separated by `&`. PostgreSQL also takes\n"
-         "libpq's own keywords there (`sslmode`, `target_session_attrs`, …). Messages, "
-         "statistics and lists show a DSN without its password.\n"
-         "The [DSNs of frameworks and hosting providers](dsn.md) are accepted, too.");
+         "The default DSN is `$JOBQUEUE_DSN`, or `sqlite:jobqueue.db` if that is not set. A name "
+         "without a scheme refers to another\n"
+         "environment variable: `my-redis` means `$JOBQUEUE_DSN_MY_REDIS`. Options follow a `?` "
+         "and are separated by `&`. PostgreSQL also\n"
+         "accepts libpq's keywords there, such as `sslmode`. Passwords are masked wherever a DSN "
+         "is printed.\n"
+         "The [DSNs of frameworks and hosting providers](dsn.md) are also accepted.");
 }
 
 static void print_configuration(void)
 {
-    puts(
-        "# Options\n\n"
-        "<!-- Made by tools/gen-docs from libjobqueue/core/config/conf_table.c; changes go there. -->\n\n"
-        "One option has one name: `max_time` in C, in a DSN and here, `maxTime` in PHP, "
-        "`--max-time` on the command line.\n"
-        "Times are seconds and may have fractions, down to a millisecond. A value that is "
-        "negative, no number or out of its\n"
-        "range is an error that says what is allowed; an unknown name is an error that gives the "
-        "nearest one (of a connection,\n"
-        "when none is near: those that its store takes); an option in "
-        "the wrong place is an error that says where it belongs.");
+    puts("# Options\n\n"
+         "<!-- Generated by tools/gen-docs from the option table in libjobqueue/core/config. -->\n"
+         "\n"
+         "This page lists options by their names in C, Python and DSNs, such as `max_time`. The "
+         "same option is `maxTime` in PHP and\n"
+         "`--max-time` on the command line. Durations are in seconds, with millisecond "
+         "precision.\n\n"
+         "An invalid value is reported with the allowed range, and an unknown option with the "
+         "closest known name.");
     print_stores();
-    for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
-        printf("\n## %s\n\n%s\n\n", parts[i].title, parts[i].text);
-        print_part(parts[i].scope);
+    for (size_t i = 0; i < sizeof(sections) / sizeof(sections[0]); i++) {
+        printf("\n## %s\n\n%s\n\n", sections[i].title, sections[i].introduction);
+        print_options(sections[i].scope);
     }
 }
 
-/* The exception for each error code, as in php-ext/error.c and python-ext/src/_core/error.c.
+/* The exception for each error code, as in error.c of the PHP and Python extensions.
  * Other codes map to QueueException and QueueError. */
 static const struct {
     int code;
@@ -125,8 +121,8 @@ static const struct {
 } classes[] = {
     {JOBQ_EINVAL, "\\ValueError", "ValueError"},
     {JOBQ_ENOMEM, NULL, "MemoryError"},
-    {JOBQ_ECONF, "\\ValueError; ConnectionException when the store says it",
-     "ValueError; StoreError when the store says it"},
+    {JOBQ_ECONF, "\\ValueError; ConnectionException if the store reports it",
+     "ValueError; StoreError if the store reports it"},
     {JOBQ_ECONNECT, "ConnectionException", "StoreError"},
     {JOBQ_EIO, "ConnectionException", "StoreError"},
     {JOBQ_ETIMEOUT, "ConnectionException", "StoreError"},
@@ -160,27 +156,27 @@ static void print_classes(int code)
 
 static void print_errors(void)
 {
-#define ROW(name, value, word, meaning) {#name, value, word, meaning},
+#define ROW(name, value, error_name, meaning) {#name, value, error_name, meaning},
     static const struct {
         const char *name;
         int value;
-        const char *word, *meaning;
+        const char *error_name, *meaning;
     } rows[] = {JOBQ_ERROR_LIST(ROW)};
 #undef ROW
 
     puts("# Error codes\n\n"
-         "<!-- Made by tools/gen-docs from libjobqueue/include/jobqueue/error.h; changes go there. "
-         "-->\n\n"
-         "C functions return the code; `jobq_error_last()` has the message, the driver, the "
-         "store's own code and what the\n"
-         "error is about. The word is stable and meant for programs: exceptions carry it as "
-         "`errorCode` (PHP) or `error_code` (Python),\n"
-         "and say whether the same call may succeed later: `isRetryable()`, `is_retryable()`. All "
-         "of them extend `QueueException` or `QueueError`\n"
-         "but PHP's and Python's own; in brackets stands what they say beside.\n\n"
-         "| code | number | word | meaning | PHP | Python |\n|---|---|---|---|---|---|");
+         "<!-- Generated by tools/gen-docs from libjobqueue/include/jobqueue/error.h. -->\n\n"
+         "C functions return the code, and `jobq_error_last()` provides the message, the driver "
+         "and the store's own error code.\n\n"
+         "PHP and Python raise the exception in the table. Except for the languages' built-in "
+         "classes, they extend `QueueException` (PHP)\n"
+         "or `QueueError` (Python). Additional properties are shown in parentheses. The error's "
+         "name is stable and is available as\n"
+         "`errorCode` or `error_code`. `isRetryable()` and `is_retryable()` report whether the "
+         "same call may succeed later.\n\n"
+         "| Code | Value | Name | Meaning | PHP | Python |\n|---|---|---|---|---|---|");
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-        printf("| `%s` | %d | `%s` | %s |", rows[i].name, rows[i].value, rows[i].word,
+        printf("| `%s` | %d | `%s` | %s |", rows[i].name, rows[i].value, rows[i].error_name,
                rows[i].meaning);
         print_classes(rows[i].value);
     }
