@@ -1,12 +1,12 @@
 #!/bin/sh
 # SPDX-License-Identifier: MIT
-# Makes `configure` and `Makefile.in` from configure.ac and Makefile.am.
+# Generates `configure` and `Makefile.in` from configure.ac and Makefile.am.
 set -eu
 cd "$(dirname "$0")"
 mkdir -p m4 build-aux
 autoreconf --install --force
 
-# libtool installs into a folder with a blank in its name only when the name is quoted.
+# Add the quotes that libtool needs to install into a directory whose name contains a space.
 sed -e 's|"$install_shared_prog $dir/$srcname $destdir/$realname"|"$install_shared_prog \\"\\$dir/\\$srcname\\" \\"\\$destdir/\\$realname\\""|' \
     -e 's|"$striplib $destdir/$realname"|"$striplib \\"\\$destdir/\\$realname\\""|' \
     -e 's|"(cd $destdir &&|"(cd \\"\\$destdir\\" \&\&|' \

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-# The library, its program and its tests. The version stands in include/jobqueue/version.h alone.
+# Configures the library, the jobqueue program and the C tests. The version is read from version.h.
 AC_PREREQ([2.71])
 AC_INIT([jobqueue],
     m4_esyscmd_s([sed -n 's/^#define JOBQ_VERSION "\(.*\)"/\1/p' libjobqueue/include/jobqueue/version.h]),
@@ -7,14 +7,14 @@ AC_INIT([jobqueue],
 AC_CONFIG_SRCDIR([libjobqueue/include/jobqueue/jobqueue.h])
 AC_CONFIG_AUX_DIR([build-aux])
 AC_CONFIG_MACRO_DIRS([m4])
-# Rules of make cannot name a folder with a blank; a link without one, in the build folder, they can.
+# make cannot handle a source directory whose name contains a space, so use a symbolic link to it.
 AS_CASE([$srcdir], [*[[\ \	]]*],
     [rm -f .srcdir && ln -s "`cd "$srcdir" && pwd`" .srcdir && srcdir=.srcdir])
 AM_INIT_AUTOMAKE([foreign no-define subdir-objects tar-ustar -Wall -Wno-portability])
 AM_SILENT_RULES([yes])
 
 AC_CHECK_PROGS([jobq_cc], [gcc cc clang])
-AS_IF([test -z "$CC$jobq_cc"], [AC_MSG_ERROR([no C compiler is here (Debian: apt-get install build-essential)])])
+AS_IF([test -z "$CC$jobq_cc"], [AC_MSG_ERROR([no C compiler was found (Debian: apt-get install build-essential)])])
 AC_PROG_CC
 AM_PROG_AR
 LT_INIT([disable-static])
@@ -24,17 +24,17 @@ AS_IF([test -z "$PKG_CONFIG"],
 PKG_INSTALLDIR
 
 # ---- options -----------------------------------------------------------------------------------
-AC_ARG_ENABLE([werror], [AS_HELP_STRING([--enable-werror], [warnings are errors])],
+AC_ARG_ENABLE([werror], [AS_HELP_STRING([--enable-werror], [treat warnings as errors])],
     [], [enable_werror=no])
 AC_ARG_ENABLE([asan],
     [AS_HELP_STRING([--enable-asan], [build with the address and undefined behaviour sanitizers])],
     [], [enable_asan=no])
 AC_ARG_ENABLE([tsan], [AS_HELP_STRING([--enable-tsan], [build with the thread sanitizer])],
     [], [enable_tsan=no])
-AC_ARG_WITH([sqlite], [AS_HELP_STRING([--without-sqlite], [leave the SQLite driver out])],
+AC_ARG_WITH([sqlite], [AS_HELP_STRING([--without-sqlite], [omit the SQLite driver])],
     [], [with_sqlite=yes])
 
-# ---- what the library is made of ---------------------------------------------------------------
+# ---- dependencies ------------------------------------------------------------------------------
 # Debian 12 calls the C library "msgpack", later releases "msgpack-c".
 PKG_CHECK_MODULES([MSGPACK], [msgpack-c], [JOBQ_REQUIRES_PRIVATE=msgpack-c],
     [PKG_CHECK_MODULES([MSGPACK], [msgpack >= 3], [JOBQ_REQUIRES_PRIVATE=msgpack],
@@ -43,18 +43,18 @@ JOBQ_DRIVERS="memory"
 
 AS_IF([test "x$with_sqlite" != xno],
     [PKG_CHECK_MODULES([SQLITE], [sqlite3 >= 3.35], [],
-        [AC_MSG_ERROR([SQLite 3.35 or later is missing (Debian: apt-get install libsqlite3-dev); --without-sqlite leaves it out])])
+        [AC_MSG_ERROR([SQLite 3.35 or later is missing (Debian: apt-get install libsqlite3-dev); --without-sqlite omits the driver])])
      JOBQ_DRIVERS="$JOBQ_DRIVERS sqlite"
      JOBQ_REQUIRES_PRIVATE="$JOBQ_REQUIRES_PRIVATE sqlite3"
      JOBQ_WITH_SQLITE=1],
     [JOBQ_WITH_SQLITE=0])
-# A bit for each driver that was switched off, which errors tell from one whose client library is missing.
+# One bit per driver disabled with --without-DRIVER. Error messages distinguish this from a missing library.
 JOBQ_LEFT_OUT=0
 AS_IF([test "x$with_sqlite" = xno], [JOBQ_LEFT_OUT="$JOBQ_LEFT_OUT|1"])
 AM_CONDITIONAL([WITH_SQLITE], [test "$JOBQ_WITH_SQLITE" = 1])
 
-# JOBQ_DRIVER(OPTION, NAME, PREFIX, MODULES, PACKAGES): a driver of which --with-OPTION makes a missing client library
-# an error, --without-OPTION leaves it out, and neither takes what is found. Sets JOBQ_WITH_PREFIX.
+# JOBQ_DRIVER(OPTION, NAME, PREFIX, MODULES, PACKAGES): declares an optional driver and sets JOBQ_WITH_PREFIX.
+# The driver is built if its client library is found. --with-OPTION requires it and --without-OPTION omits it.
 AC_DEFUN([JOBQ_DRIVER], [
     AC_ARG_WITH([$1], [AS_HELP_STRING([--with-$1], [the $2 driver (needs $5); default: when found])],
         [], [with_$1=auto])
@@ -62,8 +62,8 @@ AC_DEFUN([JOBQ_DRIVER], [
     AS_IF([test "x$with_$1" != xno],
         [PKG_CHECK_MODULES([$3], [$4], [JOBQ_WITH_$3=1],
             [AS_IF([test "x$with_$1" != xauto],
-                [AC_MSG_ERROR([the $2 driver needs $4 (Debian: apt-get install $5); --without-$1 leaves it out])])
-             AC_MSG_NOTICE([without the $2 driver: it needs $4 (Debian: apt-get install $5)])])])
+                [AC_MSG_ERROR([the $2 driver needs $4 (Debian: apt-get install $5); --without-$1 omits the driver])])
+             AC_MSG_NOTICE([omitting the $2 driver: it needs $4 (Debian: apt-get install $5)])])])
     AS_IF([test "$JOBQ_WITH_$3" = 1],
         [JOBQ_DRIVERS="$JOBQ_DRIVERS $2"
          JOBQ_REQUIRES_PRIVATE="$JOBQ_REQUIRES_PRIVATE m4_bpatsubst([$4], [ *>= *[0-9.]+])"],
@@ -93,7 +93,7 @@ AS_IF([test "x$enable_asan" = xyes],
 AS_IF([test "x$enable_tsan" = xyes], [JOBQ_SANITIZE="-fsanitize=thread"])
 AS_IF([test -n "$JOBQ_SANITIZE"],
     [JOBQ_CFLAGS="$JOBQ_CFLAGS $JOBQ_SANITIZE -fno-omit-frame-pointer"],
-    # A sanitizer and _FORTIFY_SOURCE do not go together.
+    # _FORTIFY_SOURCE conflicts with the sanitizers.
     [JOBQ_CPPFLAGS="-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2"
      AS_CASE([" $CFLAGS "], [*" -O0 "*], [JOBQ_CPPFLAGS=""])
      AX_APPEND_COMPILE_FLAGS([-fstack-protector-strong -fstack-clash-protection -fcf-protection],
