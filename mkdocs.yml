@@ -1,17 +1,44 @@
-# The documentation as a site: ./dev docs. The tree it is made of comes from tools/gen-site.
+# Configures the documentation site. Build it with ./dev docs, which first collects the pages with tools/gen-site.
 site_name: jobqueue
+site_description: Background jobs for PHP and Python, run by a native core
 docs_dir: build/site/src
 site_dir: build/site/html
 use_directory_urls: false
 strict: true
 theme:
-  name: mkdocs
-  highlightjs: false
+  name: material
+  font: false
+  icon:
+    logo: material/tray-full
+  features:
+    - navigation.tabs
+    - navigation.top
+    - content.tabs.link
+    - content.code.copy
+    - search.highlight
+    - search.suggest
+  palette:
+    - media: "(prefers-color-scheme: light)"
+      scheme: default
+      primary: indigo
+      toggle: {icon: material/weather-night, name: Switch to the dark theme}
+    - media: "(prefers-color-scheme: dark)"
+      scheme: slate
+      primary: indigo
+      toggle: {icon: material/weather-sunny, name: Switch to the light theme}
+plugins:
+  - search
 markdown_extensions:
   - tables
-  - fenced_code
   - toc:
       permalink: true
+  - pymdownx.highlight:
+      # Most PHP samples omit the opening tag.
+      extend_pygments_lang:
+        - {name: php, lang: php, options: {startinline: true}}
+  - pymdownx.superfences
+  - pymdownx.tabbed:
+      alternate_style: true
 nav:
   - Overview: index.md
   - Getting started:
