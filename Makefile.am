@@ -48,6 +48,12 @@ $(EMBEDDED_SQL): $(LIBRARY_SQL)
 embedded/%.sql.inc: $(srcdir)/libjobqueue/%.sql $(srcdir)/libjobqueue/embed-sql.sh
 	$(AM_V_GEN)$(SHELL) $(srcdir)/libjobqueue/embed-sql.sh embedded $*.sql
 
+# The Redis driver includes its Lua scripts as string literals.
+EMBEDDED_LUA = embedded/driver/redis/scripts.inc
+$(libjobqueue_core_la_OBJECTS): | $(EMBEDDED_LUA)
+$(EMBEDDED_LUA): $(LIBRARY_LUA) libjobqueue/embed-lua.sh
+	$(AM_V_GEN)$(SHELL) $(srcdir)/libjobqueue/embed-lua.sh embedded
+
 # The numbers are libtool's current:revision:age; current - age is the soname's number.
 lib_LTLIBRARIES = libjobqueue.la
 libjobqueue_la_SOURCES =
@@ -145,10 +151,10 @@ phpt/%.store:
 	@$(MKDIR_P) phpt && touch $@
 .PRECIOUS: phpt/%.store
 
-CLEANFILES = $(EXTRA_PROGRAMS) $(EMBEDDED_SQL)
+CLEANFILES = $(EXTRA_PROGRAMS) $(EMBEDDED_SQL) $(EMBEDDED_LUA)
 DISTCLEANFILES = .srcdir
 EXTRA_DIST = autogen.sh dev .ci README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md LICENSE composer.json mkdocs.yml sources.am \
-    libjobqueue/libjobqueue.sym libjobqueue/embed-sql.sh $(LIBRARY_SQL)
+    libjobqueue/libjobqueue.sym libjobqueue/embed-sql.sh $(LIBRARY_SQL) libjobqueue/embed-lua.sh $(LIBRARY_LUA)
 
 # Copies whole directories. EXTRA_DIST would also include the build directories of the same names.
 dist-hook:

@@ -160,6 +160,7 @@ if test "$PHP_JOBQUEUE" != "no"; then
     done
     jobqueue_embedded=$abs_builddir/PHP_EXT_BUILDDIR([jobqueue])/embedded
     $SHELL "$jobqueue_core/embed-sql.sh" "$jobqueue_embedded" || AC_MSG_ERROR([jobqueue: cannot embed the SQL files])
+    $SHELL "$jobqueue_core/embed-lua.sh" "$jobqueue_embedded" || AC_MSG_ERROR([jobqueue: cannot embed the Lua scripts])
     PHP_ADD_INCLUDE([$jobqueue_embedded])
     PHP_ADD_INCLUDE([$jobqueue_core])
     PHP_ADD_INCLUDE([$jobqueue_core/include])

@@ -164,7 +164,9 @@ class BuildExtension(build_ext):
             ext.define_macros.append((f"JOBQ_WITH_{driver.upper()}", str(int(taken))))
         embedded = Path(self.build_temp, "embedded")
         subprocess.run(["sh", CORE / "embed-sql.sh", embedded], check=True)
+        subprocess.run(["sh", CORE / "embed-lua.sh", embedded], check=True)
         ext.depends += sorted(str(path) for path in CORE.rglob("*.sql"))
+        ext.depends += sorted(str(path) for path in CORE.rglob("*.lua"))
         ext.include_dirs += [str(CORE), str(CORE / "include"), str(embedded)]
         ext.extra_compile_args += pkg_config("--cflags", *modules.split())
         ext.extra_link_args += [*pkg_config("--libs", *modules.split()), "-lm"]

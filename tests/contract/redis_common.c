@@ -588,7 +588,7 @@ void test_o1_effect_script(void **state)
     assert_true(v.type == JOBQ_PARAM_DOUBLE && v.real == 0.25);
     e.statement.text = TEXT("return redis.call('GET')");
     assert_code(jobq__store_execute_fenced(store, &e), JOBQ_EINVAL);
-    assert_error_contains("effect");
+    assert_error_contains("fenced statement");
     /* The effect is rejected for another worker, after a requeue and after redelivery. */
     e.statement.text = TEXT("return redis.call('INCR', " COUNTER ")");
     e.worker = TEXT("v");

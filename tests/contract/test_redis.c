@@ -717,7 +717,7 @@ static void test_b054_lost_records(void **state)
     push_job("a", "q");
     begin_worker("w", 10000);
     reserve_one("w", "q", "a");
-    redis_cli("del '{%s:q}:workers' '{%s:q}:w:w'", prefix, prefix);
+    redis_cli("del '{%s:q}:workers' '{%s:q}:worker:w'", prefix, prefix);
     maintain_all();
     pass_time(31000, 31000);
     assert_int_equal(maintain_all().handled, 1);
@@ -739,7 +739,7 @@ static void test_b054_deleted_indexes_are_rebuilt(void **state)
     push_job("a", "q");
     push_job("d", "q2");
     assert_int_equal(settle_op("w", reserve_one("w", "q2", "d"), JOBQ_OP_DEAD), 0);
-    redis_cli("del '{%s:q}:prios' '{%s:q}:delayed' '{%s:q2}:dead' '{%s:q2}:workers'", prefix,
+    redis_cli("del '{%s:q}:priorities' '{%s:q}:delayed' '{%s:q2}:dead' '{%s:q2}:workers'", prefix,
               prefix, prefix, prefix);
     redis_cli("hset '{%s:q}:jobs' foreign bytes", prefix);
     assert_int_equal(count_jobs("q").ready + count_jobs("q").delayed + count_jobs("q2").dead, 0);
@@ -1033,7 +1033,7 @@ static void test_n5_orphaned_successor(void **state)
 static void test_guarantees_leave_no_trace(void **state)
 {
     static const char *const parts[] = {"jobs",   "dead",   "delayed", "unique",    "rescued",
-                                        "detail", "cancel", "ids",     "successor", "expiry"};
+                                        "detail", "delivery", "ids",     "successor", "expiry"};
     jobq_settlement s;
 
     (void)state;
@@ -1068,7 +1068,7 @@ static void test_guarantees_leave_no_trace(void **state)
 static void test_traffic_leaves_no_trace(void **state)
 {
     static const char *const parts[] = {"jobs",   "dead",   "delayed", "unique",    "rescued",
-                                        "detail", "cancel", "ids",     "successor", "expiry"};
+                                        "detail", "delivery", "ids",     "successor", "expiry"};
     const char *seed = getenv("JOBQUEUE_TEST_SEED");
 
     (void)state;
@@ -1176,7 +1176,7 @@ static void test_commands_per_plain_job(void **state)
 
 static void test_other_layouts_are_rejected(void **state)
 {
-    static const char *const rows[][2] = {{"3", "pre-release"}, {"layout-2", "update the library"}};
+    static const char *const rows[][2] = {{"layout-1", "pre-release"}, {"schema-2", "update the library"}};
     jobq_push item = job_item("a", "q");
 
     (void)state;
@@ -1296,7 +1296,7 @@ static void test_n5_audit_finds_inconsistencies(void **state)
         {"c('XDEL', q .. 'p0', c('HGET', q .. 'ids', 'b'):sub(3))", "b 0"},
         /* a successor without a key holder; a reservation without a worker */
         {"c('HDEL', q .. 'unique', 'key')", "follower 0"},
-        {"c('DEL', q .. 'workers', q .. 'w:w')", "holder 4 nobody's"},
+        {"c('DEL', q .. 'workers', q .. 'worker:w')", "holder 4 nobody's"},
         /* delivered, but no longer pending for any worker */
         {"local e = c('XPENDING', q .. 'p0', 'workers', '-', '+', 10)[1] "
          "c('XACK', q .. 'p0', 'workers', e[1])",

@@ -3,7 +3,7 @@
 # shellcheck shell=bash
 
 c_files() {
-    find "$ROOT"/{libjobqueue,cli,tests,php-ext,python-ext,examples,tools} -name '*.[ch]' ! -name '*_arginfo.h' ! -path '*/driver/redis/scripts.c' | sort
+    find "$ROOT"/{libjobqueue,cli,tests,php-ext,python-ext,examples,tools} -name '*.[ch]' ! -name '*_arginfo.h' | sort
 }
 shell_files() {
     local file
@@ -60,6 +60,7 @@ lint() {
     LINT_FAILED=0
     mkdir -p "$BUILD/logs"
     sh "$ROOT/libjobqueue/embed-sql.sh" "$BUILD/embedded"
+    sh "$ROOT/libjobqueue/embed-lua.sh" "$BUILD/embedded"
     for tool in check-lists check-includes check-budgets; do lint_step "$tool" "$ROOT/tools/$tool"; done
     lint_step check-rules "$ROOT/tools/check-rules" --strict
     lint_step clang-format check_c_format

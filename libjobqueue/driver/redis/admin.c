@@ -78,7 +78,7 @@ static void add_retry_scripts(rds_store *store, const jobq_update_dead_params *m
                 order[count++] = routes->id_index[k];
                 queues[k].p = NULL;
             }
-        jobq__redis_begin_script(store, RDS_SCRIPT_RETRY_DEAD, &queue, 1, 2 + count);
+        jobq__redis_begin_script(store, RDS_SCRIPT_UPDATE_DEAD, &queue, 1, 2 + count);
         jobq__redis_add_int(&store->link, m->action == JOBQ_UPDATE_DEAD_DELETE);
         jobq__redis_add_int(&store->link, m->dry_run);
         for (; count > 0; count--, order++)

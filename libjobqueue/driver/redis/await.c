@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Waits for one job to finish. The client sets an expiring flag on the queue. While it is set,
- * scripts append finished jobs to the queue's :ended stream, which the client reads with a blocking
+ * scripts append finished jobs to the queue's :finished stream, which the client reads with a blocking
  * XREAD. Jobs are identified by their stream position or, if they have none, by id. If the wait
  * returns early, the XREAD stays outstanding for the next wait on that queue.
  */
@@ -73,7 +73,7 @@ static void write_key(rds_store *store, const awaited_job *a)
 {
     jobq__buf_reset(&store->scratch);
     jobq__redis_add_base(store, &store->scratch, a->queue);
-    jobq__buf_adds(&store->scratch, ":ended");
+    jobq__buf_adds(&store->scratch, ":finished");
 }
 
 /* Reconnects whenever the command connection has, because a former master receives no events. */

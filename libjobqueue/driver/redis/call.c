@@ -20,8 +20,8 @@
     "a "                                                                                           \
     "Cluster +cluster, the keys ~{PREFIX* and the channels &{PREFIX*)"
 
-/* The prefix that run.lua gives to errors in a user statement. */
-#define REFUSED "REFUSED"
+/* The prefix that includes/user_script.lua gives to errors in a user statement. */
+#define USER_SCRIPT_ERROR "USERSCRIPT"
 
 /* The first match wins. A pattern that contains a space may occur anywhere in the message. */
 static const struct {
@@ -39,7 +39,7 @@ static const struct {
     {"MISCONF", JOBQ_EIO, JOBQ__RETRYABLE, false}, /* the disk is full */
     {"NOREPLICAS", JOBQ_EIO, JOBQ__RETRYABLE, false},
     {"BUSY", JOBQ_EBUSY, JOBQ__RETRYABLE, false},
-    {REFUSED, JOBQ_EINVAL, 0, false}, /* invalid user statement */
+    {USER_SCRIPT_ERROR, JOBQ_EINVAL, 0, false}, /* invalid user statement */
     {"NOSCRIPT", JOBQ_EIO, JOBQ__RETRYABLE, false},
     {"NOAUTH", JOBQ_ECONF, JOBQ__FATAL, true},
     {"WRONGPASS", JOBQ_ECONF, JOBQ__FATAL, true},
@@ -102,9 +102,9 @@ int jobq__redis_reply_error(rds_store *store, const rds_value *value)
 
     while (!error_matches(text, error_map[i].pattern))
         i++;
-    if (error_matches(text, REFUSED) && n > (int)sizeof(REFUSED)) {
-        text += sizeof(REFUSED);
-        n -= (int)sizeof(REFUSED);
+    if (error_matches(text, USER_SCRIPT_ERROR) && n > (int)sizeof(USER_SCRIPT_ERROR)) {
+        text += sizeof(USER_SCRIPT_ERROR);
+        n -= (int)sizeof(USER_SCRIPT_ERROR);
     }
     if (error_map[i].reconnect)
         jobq__redis_disconnect(store);
@@ -144,7 +144,7 @@ void jobq__redis_begin_script(rds_store *store, rds_script_id id, const jobq_sli
 
     jobq__redis_begin_command(link, 3 + all + argc);
     jobq__redis_add_string(link, "EVALSHA");
-    jobq__redis_add_arg(link, jobq__redis_scripts[id].sha, 40);
+    jobq__redis_add_string(link, jobq__redis_script_hash(&store->script_hashes, id));
     jobq__redis_add_int(link, (int64_t)all);
     for (size_t i = 0; i < keys; i++) {
         jobq__buf_reset(&store->scratch);
@@ -219,16 +219,6 @@ static bool lacks_script(const rds_value *value)
     return value->type == RDS_ERROR && strncmp(value->p, "NOSCRIPT", 8) == 0;
 }
 
-static void add_script_loads(rds_link *link)
-{
-    for (size_t i = 0; i < RDS_SCRIPTS; i++) {
-        jobq__redis_begin_command(link, 3);
-        jobq__redis_add_string(link, "SCRIPT");
-        jobq__redis_add_string(link, "LOAD");
-        jobq__redis_add_arg(link, jobq__redis_scripts[i].text, jobq__redis_scripts[i].n);
-    }
-}
-
 /* Loads the scripts and resends the commands that failed with NOSCRIPT. If loading fails, its error
  * becomes their reply. */
 static int load_scripts_and_retry(rds_store *store, rds_value **values, size_t n)
@@ -244,7 +234,7 @@ static int load_scripts_and_retry(rds_store *store, rds_value **values, size_t n
         return jobq__error_nomem();
     memset(&link->out, 0, sizeof(link->out));
     jobq__redis_reset_pipeline(link);
-    add_script_loads(link);
+    jobq__redis_add_script_loads(link);
     for (size_t i = 0; i < n && rc == 0; i++)
         if (lacks_script(values[i])) {
             size_t end = i + 1 < n ? starts[i + 1] : sent.n;

@@ -400,25 +400,16 @@ static int find_servers(rds_store *store, pending_command *pending, size_t n)
     return rc;
 }
 
-static void add_scripts(node *to)
-{
-    for (size_t i = 0; i < RDS_SCRIPTS; i++) {
-        jobq__redis_begin_command(&to->link, 3);
-        jobq__redis_add_string(&to->link, "SCRIPT");
-        jobq__redis_add_string(&to->link, "LOAD");
-        jobq__redis_add_arg(&to->link, jobq__redis_scripts[i].text, jobq__redis_scripts[i].n);
-    }
-    to->replies += RDS_SCRIPTS;
-    to->needs_scripts = false;
-}
-
 static void pipeline_on_node(rds_store *store, pending_command *e)
 {
     const jobq_slice text = command_text(&store->link, e->command);
     node *to = e->sent_to;
 
-    if (to->needs_scripts)
-        add_scripts(to);
+    if (to->needs_scripts) {
+        jobq__redis_add_script_loads(&to->link);
+        to->replies += RDS_SCRIPTS;
+        to->needs_scripts = false;
+    }
     if (e->asked) {
         jobq__redis_begin_command(&to->link, 1);
         jobq__redis_add_string(&to->link, "ASKING");

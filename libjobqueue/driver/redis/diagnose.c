@@ -264,14 +264,15 @@ static int check_privileges(server_view *v)
     rds_value *value;
     int rc;
 
-    jobq__redis_begin_script(store, RDS_SCRIPT_PROBE, NULL, 0, 0);
+    jobq__redis_begin_script(store, RDS_SCRIPT_CHECK_PRIVILEGES, NULL, 0, 0);
     rc = jobq__redis_round_trip(store, &value, 1, RDS_READS);
     if (rc < 0)
         return rc;
     if (value->type == RDS_ERROR) {
         jobq__redis_reply_error(store, value);
-        return jobq__add_finding(v->e, PROBLEM, "rights", "doc/operations/redis.md says what it needs",
-                                 "%s", jobq_error_message(jobq_error_last()));
+        return jobq__add_finding(v->e, PROBLEM, "rights",
+                                 "doc/operations/redis.md says what it needs", "%s",
+                                 jobq_error_message(jobq_error_last()));
     }
     if (value->count == 0)
         return jobq__add_finding(v->e, OK, "rights", NULL, "the account may do what it has to");

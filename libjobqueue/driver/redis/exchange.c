@@ -339,7 +339,7 @@ static int record_lease(rds_reservation *r)
     if (!r->lease_started && worker->tracked == queues.count)
         return 0;
     for (size_t i = 0; r->lease_started && worker->until_ms > 0 && i < queues.count; i++) {
-        jobq__redis_begin_script(store, RDS_SCRIPT_REVIVE, &queues.names[i], 1, 2);
+        jobq__redis_begin_script(store, RDS_SCRIPT_RESTART_LEASE, &queues.names[i], 1, 2);
         jobq__redis_add_arg(&store->link, x->worker.p, x->worker.n);
         jobq__redis_add_int(&store->link, x->lease_ms);
     }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes and decodes stored jobs and lease tokens. scripts/lib.lua describes the job format.
+ * Encodes and decodes stored jobs and lease tokens. job.lua and metadata.lua in scripts/includes
+ * describe the formats.
  */
 #include <stdio.h>
 #include <string.h>

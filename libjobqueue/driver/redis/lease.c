@@ -111,7 +111,7 @@ static void add_worker_description(rds_store *store, const jobq_renewal *r)
     const jobq_slice texts[] = {r->host, r->queues, r->handlers};
     rds_link *link = &store->link;
 
-    jobq__redis_begin_script(store, RDS_SCRIPT_ENLIST, NULL, 0, r->host.p ? 8 : 3);
+    jobq__redis_begin_script(store, RDS_SCRIPT_REGISTER_WORKER, NULL, 0, r->host.p ? 8 : 3);
     jobq__redis_add_arg(link, r->worker.p, r->worker.n);
     jobq__redis_add_int(link, r->lease_ms);
     jobq__redis_add_int(link, (int64_t)r->running_count);
@@ -209,7 +209,7 @@ static void add_deregister_script(rds_store *store, const jobq_slice *queues, si
 {
     const worker_query *query = context;
 
-    jobq__redis_begin_script(store, RDS_SCRIPT_LEAVE, queues, n, 2);
+    jobq__redis_begin_script(store, RDS_SCRIPT_DEREGISTER, queues, n, 2);
     jobq__redis_add_arg(&store->link, query->worker.p, query->worker.n);
     jobq__redis_add_string(&store->link, query->dry_run ? "1" : "0");
 }
@@ -232,7 +232,7 @@ static int deregister(rds_store *store, jobq_slice worker)
     jobq__redis_add_string(&store->link, "ZREM");
     jobq__redis_add_prefix_key(store, ":workers");
     jobq__redis_add_arg(&store->link, worker.p, worker.n);
-    add_worker_command(store, "DEL", ":w:", worker);
+    add_worker_command(store, "DEL", ":worker:", worker);
     add_worker_command(store, "DEL", ":worker_queues:", worker);
     jobq__redis_end_idle(store);
     return jobq__redis_flush(store, NULL, RDS_READS);
@@ -297,7 +297,7 @@ static void add_list_reserved_script(rds_store *store, const jobq_slice *queues,
 {
     const worker_query *query = context;
 
-    jobq__redis_begin_script(store, RDS_SCRIPT_HELD, queues, n, 1);
+    jobq__redis_begin_script(store, RDS_SCRIPT_LIST_RESERVED, queues, n, 1);
     jobq__redis_add_arg(&store->link, query->worker.p, query->worker.n);
 }
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds and lists jobs without reserving them. scripts/show.lua defines the reply format. A cursor
- * is the position of the last job returned.
+ * Finds and lists jobs without reserving them. scripts/includes/job_info.lua defines the reply
+ * format. A cursor is the position of the last job returned.
  */
 #include <string.h>
 
@@ -185,7 +185,7 @@ static void add_dead_script(rds_store *store, const page_state *s, const jobq_sl
     const jobq_list_params *l = s->l;
     rds_link *link = &store->link;
 
-    jobq__redis_begin_script(store, RDS_SCRIPT_DEAD, queues, n, 6 + n);
+    jobq__redis_begin_script(store, RDS_SCRIPT_LIST_DEAD, queues, n, 6 + n);
     jobq__redis_add_arg(link, l->name.p ? l->name.p : "", l->name.n);
     jobq__redis_add_int(link, l->reason);
     jobq__redis_add_int(link, l->older_than_ms > 0 ? l->older_than_ms : 0);

@@ -5,7 +5,7 @@
  *
  *   :due           delayed jobs to promote, retained jobs to delete, leases that may have expired
  *   :queues        periodic inspection, which repairs a queue and deletes it if it is unused
- *   :served        queues that may have no workers any more
+ *   :active_queues        queues that may have no workers any more
  *   :route_checks  on a Cluster, routes whose job may be gone
  */
 #include <string.h>
@@ -37,7 +37,7 @@ static void add_due_script(rds_store *store, const jobq_slice *queues, size_t n,
 {
     const due_work *due = context;
 
-    jobq__redis_begin_script(store, RDS_SCRIPT_DUE, queues, n, 3);
+    jobq__redis_begin_script(store, RDS_SCRIPT_FIND_DUE_WORK, queues, n, 3);
     jobq__redis_add_int(&store->link, (int64_t)n);
     jobq__redis_add_string(&store->link, due->m->allow_rescue ? "1" : "0");
     jobq__redis_add_int(&store->link, store->started_at_ms);
@@ -195,7 +195,7 @@ static int maintain_queues(rds_store *store, const rds_names *queues, due_work *
 static int repair(rds_store *store, const rds_names *queues)
 {
     for (size_t i = 0; i < queues->count; i++) {
-        jobq__redis_begin_script(store, RDS_SCRIPT_SWEEP, &queues->names[i], 1, 1);
+        jobq__redis_begin_script(store, RDS_SCRIPT_REPAIR, &queues->names[i], 1, 1);
         jobq__redis_add_int(&store->link, SWEEP_LEASE_MS);
     }
     return jobq__redis_flush(store, NULL, RDS_READS);
@@ -235,7 +235,7 @@ typedef struct {
 
 static void check_queue(rds_store *store, jobq_slice queue)
 {
-    jobq__redis_begin_script(store, RDS_SCRIPT_REMOVE_UNUSED, &queue, 1, 0);
+    jobq__redis_begin_script(store, RDS_SCRIPT_DELETE_UNUSED_QUEUE, &queue, 1, 0);
 }
 
 static void check_workers(rds_store *store, jobq_slice queue)
@@ -263,7 +263,7 @@ static const struct {
 } schedules[SCHEDULES] = {
     [QUEUES] = {":queues", check_queue, HOUR_MS},
     [DUE] = {":due", NULL, 0},
-    [SERVED] = {":served", check_workers, MINUTE_MS},
+    [SERVED] = {":active_queues", check_workers, MINUTE_MS},
     [ROUTES] = {":route_checks", check_route, 6 * HOUR_MS},
 };
 

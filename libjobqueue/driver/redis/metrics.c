@@ -25,7 +25,9 @@ int jobq__redis_capacity(void *handle, jobq_capacity_params *l)
     }
     jobq__redis_begin_script(store, RDS_SCRIPT_CAPACITY, &l->queue, 1, 2);
     jobq__redis_add_int(&store->link, l->value);
-    jobq__redis_add_string(&store->link, l->read ? "r" : l->only_if_none ? "n" : "s");
+    jobq__redis_add_string(&store->link, l->read           ? "read"
+                                         : l->only_if_none ? "set_if_absent"
+                                                           : "set");
     rc = jobq__redis_round_trip(store, values, n, l->read ? RDS_READS : RDS_WRITES);
     for (size_t i = n; i-- > 0 && rc == 0;)
         if (values[i]->type == RDS_ERROR)
@@ -113,7 +115,7 @@ int jobq__redis_read_metrics(void *handle, jobq_read_metrics_params *m)
     m->records = NULL;
     if (rc < 0)
         return rc;
-    jobq__redis_begin_script(store, RDS_SCRIPT_METRICS, &m->queue, 1, 1);
+    jobq__redis_begin_script(store, RDS_SCRIPT_READ_METRICS, &m->queue, 1, 1);
     jobq__redis_add_int(&store->link, m->from_minute);
     rc = jobq__redis_call(store, &value, RDS_READS);
     if (rc < 0)

@@ -9,7 +9,7 @@
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
-/* Larger jobs go through push_checked.lua, which flags their queue. Same value as in lib.lua. */
+/* Larger jobs go through push_checked.lua, which flags their queue. Must match store_job.lua. */
 enum { LARGE_JOB = 16384 };
 
 /* A script stored nothing and the push must be sent in another way. */

@@ -15,6 +15,7 @@
 
 #include "driver/common.h"
 #include "driver/queue_tag.h"
+#include "driver/redis/scripts.h"
 
 enum {
     RDS_READY,
@@ -98,6 +99,9 @@ int jobq__redis_try_receive(rds_link *link, rds_value **value_out);
 /* Empties the pipeline. */
 void jobq__redis_reset_pipeline(rds_link *link);
 
+/* Pipelines SCRIPT LOAD for every script. */
+void jobq__redis_add_script_loads(rds_link *link);
+
 /* sentinel.c */
 int jobq__redis_check_sentinels(const jobq_driver_config *config);
 typedef struct rds_sentinels rds_sentinels;
@@ -123,59 +127,6 @@ ssize_t jobq__redis_tls_read(rds_tls *tls, void *p, size_t n, short *events_out)
 bool jobq__redis_tls_pending(rds_tls *tls);
 
 /* ---- the store (connect.c, call.c) ----------------------------------------------------------- */
-
-typedef enum {
-    RDS_SCRIPT_ADD_METRICS,
-    RDS_SCRIPT_AUDIT,
-    RDS_SCRIPT_CANCEL,
-    RDS_SCRIPT_CAPACITY,
-    RDS_SCRIPT_CLAIM_TASKS,
-    RDS_SCRIPT_CLEAR,
-    RDS_SCRIPT_CONTROL,
-    RDS_SCRIPT_COUNTS,
-    RDS_SCRIPT_DEAD,
-    RDS_SCRIPT_DUE,
-    RDS_SCRIPT_EFFECT,
-    RDS_SCRIPT_END_IDLE,
-    RDS_SCRIPT_ENLIST,
-    RDS_SCRIPT_ENLISTED,
-    RDS_SCRIPT_FIND,
-    RDS_SCRIPT_FINISH_TASKS,
-    RDS_SCRIPT_HAS_JOB,
-    RDS_SCRIPT_HELD,
-    RDS_SCRIPT_JOB_STATUS,
-    RDS_SCRIPT_LEAVE,
-    RDS_SCRIPT_LIST,
-    RDS_SCRIPT_METRICS,
-    RDS_SCRIPT_POLL,
-    RDS_SCRIPT_PROBE,
-    RDS_SCRIPT_PROMOTE,
-    RDS_SCRIPT_PUSH,
-    RDS_SCRIPT_PUSH_CHECKED,
-    RDS_SCRIPT_REGISTER,
-    RDS_SCRIPT_REMOVE_UNUSED,
-    RDS_SCRIPT_RENEW,
-    RDS_SCRIPT_RESCUE,
-    RDS_SCRIPT_RESERVE,
-    RDS_SCRIPT_RETRY_DEAD,
-    RDS_SCRIPT_REVIVE,
-    RDS_SCRIPT_ROUTE,
-    RDS_SCRIPT_SCHEDULE,
-    RDS_SCRIPT_SCHEMA,
-    RDS_SCRIPT_SET_RUNNING,
-    RDS_SCRIPT_SETTLE,
-    RDS_SCRIPT_SWEEP,
-    RDS_SCRIPT_TRACK_WORKER,
-    RDS_SCRIPT_WORKERS,
-    RDS_SCRIPTS
-} rds_script_id;
-
-typedef struct {
-    const char *name, *sha;
-    size_t n;
-    const char *text;
-} rds_script;
-extern const rds_script jobq__redis_scripts[RDS_SCRIPTS];
 
 /* The stream that the next reservation reads natively. */
 typedef struct {
@@ -224,6 +175,7 @@ typedef struct {
     bool tasks_overdue;       /* the last renewal found a maintenance schedule behind */
     rds_finished_reader ends; /* await.c */
     int64_t repaired_ms;      /* monotonic time of the last repair; 0 = never */
+    rds_script_hashes script_hashes;
     jobq__buf scratch;
     jobq__arena arena; /* reset at the start of each operation */
 } rds_store;
@@ -318,7 +270,7 @@ typedef struct {
 /* Finds the queues that may hold each id, normally one. The result is in the store's arena.
  * Commands that are already pipelined are sent in the same round trip. */
 int jobq__redis_route(rds_store *store, const jobq_slice *ids, size_t n, rds_routes *out);
-/* Pipelines register.lua. The caller then adds `count` entries; an entry's id may be absent. */
+/* Pipelines register_queues.lua. The caller then adds `count` entries; an entry's id may be absent. */
 void jobq__redis_begin_register(rds_store *store, size_t count);
 void jobq__redis_add_registration(rds_store *store, jobq_slice queue, jobq_slice id);
 /* Pipelines a command that makes a queue due for maintenance. */
@@ -378,7 +330,7 @@ int64_t jobq__redis_next_time(rds_walk *walk); /* converts a TIME reply to milli
 
 /* ---- jobs (job.c) ---------------------------------------------------------------------------- */
 
-/* Flags of the stored field j; scripts/lib.lua describes the format. */
+/* Flags of an encoded job; scripts/includes/job.lua describes the format. */
 enum { RDS_CUSTOM_ID = 1, RDS_UNIQUE = 2, RDS_HEADER = 4, RDS_BODY = 8 };
 /* Additional flags of a lease token: the job has the metadata field s, or was rescued. */
 enum { RDS_HAS_METADATA = 16, RDS_RESCUED = 32 };

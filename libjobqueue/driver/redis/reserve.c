@@ -106,10 +106,10 @@ int jobq__redis_read_reserved(rds_reservation *r, const rds_value *value)
     return rc;
 }
 
-/* Extracts the fields j and s. Without j, the first unknown field is used in its place. */
+/* Extracts the fields j (job) and m (metadata). Without j, the first unknown field is used in its place. */
 static void read_fields(const rds_value *fields, rds_stored *stored)
 {
-    static const char name[] = "js";
+    static const char name[] = "jm";
 
     for (size_t i = 0; i + 1 < fields->count; i += 2) {
         const rds_value *key = fields->item[i], *value = fields->item[i + 1];
@@ -175,7 +175,7 @@ static void add_requeue(rds_store *store, jobq_slice queue, const rds_token *t)
     jobq__buf_addf(&store->scratch, ":p%d", t->priority);
     jobq__redis_add_arg(link, store->scratch.p, store->scratch.n);
     jobq__redis_add_string(link, "workers");
-    jobq__redis_add_string(link, t->flags & RDS_RESCUED ? "taken" : "back");
+    jobq__redis_add_string(link, t->flags & RDS_RESCUED ? "rescued" : "requeued");
     jobq__redis_add_string(link, "0");
     snprintf(entry, sizeof(entry), "%llu-%llu", (unsigned long long)t->entry.ms,
              (unsigned long long)t->entry.seq);

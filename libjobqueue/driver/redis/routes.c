@@ -18,7 +18,7 @@ int jobq__redis_route(rds_store *store, const jobq_slice *ids, size_t n, rds_rou
     rds_walk walk;
     int rc;
 
-    jobq__redis_begin_script(store, RDS_SCRIPT_ROUTE, NULL, 0, n);
+    jobq__redis_begin_script(store, RDS_SCRIPT_FIND_QUEUES, NULL, 0, n);
     for (size_t i = 0; i < n; i++)
         jobq__redis_add_arg(&store->link, ids[i].p, ids[i].n);
     rc = jobq__redis_flush(store, &replies, RDS_READS);
@@ -48,7 +48,7 @@ int jobq__redis_route(rds_store *store, const jobq_slice *ids, size_t n, rds_rou
 
 void jobq__redis_begin_register(rds_store *store, size_t count)
 {
-    jobq__redis_begin_script(store, RDS_SCRIPT_REGISTER, NULL, 0, 2 * count);
+    jobq__redis_begin_script(store, RDS_SCRIPT_REGISTER_QUEUES, NULL, 0, 2 * count);
 }
 
 void jobq__redis_add_registration(rds_store *store, jobq_slice queue, jobq_slice id)
@@ -62,6 +62,6 @@ void jobq__redis_add_registration(rds_store *store, jobq_slice queue, jobq_slice
 
 void jobq__redis_schedule(rds_store *store, jobq_slice queue)
 {
-    jobq__redis_begin_script(store, RDS_SCRIPT_SCHEDULE, NULL, 0, 1);
+    jobq__redis_begin_script(store, RDS_SCRIPT_SCHEDULE_MAINTENANCE, NULL, 0, 1);
     jobq__redis_add_arg(&store->link, queue.p, queue.n);
 }

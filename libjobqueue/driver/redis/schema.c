@@ -10,7 +10,7 @@
 
 int64_t jobq__redis_read_version(const rds_value *value)
 {
-    static const char marker[] = "layout-";
+    static const char marker[] = "schema-";
 
     if (!value->p)
         return 0;

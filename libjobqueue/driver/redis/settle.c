@@ -92,7 +92,7 @@ static void add_changes(jobq__buf *out, const jobq_settlement *one, int64_t numb
 {
     const jobq_counters *c = &one->counters;
     const int64_t values[] = {number,    c->failures,   c->crashes, c->releases,
-                              c->stalls, c->exceptions, c->snoozes,   c->snoozed_since_ms};
+                              c->stalls, c->exceptions, c->snoozes, c->snoozed_since_ms};
 
     for (size_t i = 0; i < sizeof(values) / sizeof(values[0]); i++)
         add_i64(out, values[i]);

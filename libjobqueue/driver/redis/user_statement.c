@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Statements supplied by the application: push guards and fenced statements. Their source and
- * parameters are passed as script arguments, and scripts/run.lua executes them.
+ * parameters are passed as script arguments, and includes/user_script.lua executes them.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -72,7 +72,8 @@ static void add_fenced_script(rds_store *store, const jobq_fenced_params *e, con
     rds_link *link = &store->link;
     char entry[48], priority[2] = {(char)('0' + t->priority)};
 
-    jobq__redis_begin_script(store, RDS_SCRIPT_EFFECT, &e->queue, 1, 6 + e->statement.param_count);
+    jobq__redis_begin_script(store, RDS_SCRIPT_EXECUTE_FENCED, &e->queue, 1,
+                             5 + e->statement.param_count);
     jobq__buf_reset(&store->scratch);
     jobq__buf_addc(&store->scratch, 'w');
     jobq__buf_add(&store->scratch, e->worker.p, e->worker.n);
@@ -81,7 +82,7 @@ static void add_fenced_script(rds_store *store, const jobq_fenced_params *e, con
     snprintf(entry, sizeof(entry), "%" PRIu64 "-%" PRIu64, t->entry.ms, t->entry.seq);
     jobq__redis_add_string(link, entry);
     jobq__redis_add_int(link, t->count);
-    jobq__redis_add_string(link, store->cluster ? "1" : "0");
+
     jobq__redis_add_arg(link, e->statement.text.p, e->statement.text.n);
     jobq__redis_add_params(store, &e->statement);
     if (store->scratch.failed)
@@ -106,7 +107,7 @@ static int read_fenced_result(const rds_value *reply, jobq_fenced_params *e)
         text = jobq__redis_next_string(&walk);
         e->value = (jobq_param){.type = JOBQ_PARAM_DOUBLE, .real = jobq__str_to_double(text.p)};
         break;
-    case 't':
+    case 's':
         text = jobq__redis_next_string(&walk);
         e->value.type = JOBQ_PARAM_BYTES;
         e->value.bytes = jobq_batch_copy(e->out, text.p, text.n);

@@ -86,7 +86,8 @@ static int read_worker(rds_store *store, worker_list *list, const rds_value *val
 static void add_workers_script(rds_store *store, const jobq_slice *queues, size_t n, void *context)
 {
     (void)context;
-    jobq__redis_begin_script(store, n ? RDS_SCRIPT_WORKERS : RDS_SCRIPT_ENLISTED, queues, n, 0);
+    jobq__redis_begin_script(store, n ? RDS_SCRIPT_LIST_LEASES : RDS_SCRIPT_LIST_WORKERS, queues, n,
+                             0);
 }
 
 static int read_workers(rds_store *store, const jobq_slice *queues, size_t n,
@@ -133,7 +134,7 @@ static int read_queue_workers(rds_store *store, worker_list *list)
     static const rds_visitor visit = {
         .add_script = add_workers_script, .read = read_workers, .kind = RDS_READS};
     rds_names queues = {0};
-    int rc = jobq__redis_read_queue_set(store, ":served", &queues);
+    int rc = jobq__redis_read_queue_set(store, ":active_queues", &queues);
 
     if (rc < 0)
         return rc;

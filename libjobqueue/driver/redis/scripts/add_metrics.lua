@@ -1,14 +1,22 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Adds to one minute of a queue's metrics, which expire after 24 hours.
+--
 --   KEYS[1]    base key of the queue
 --   ARGV[1]    minutes since 1970
 --   ARGV[2..]  pairs: counter number, increment
+--
 -- Returns nothing.
-local key = KEYS[1] .. ':metrics:' .. ARGV[1]
-begin_writes(KEYS[1])
+
+--- @include "includes/base"
+
+local RETENTION_MINUTES = 24 * 60 + 1
+local queue, minute = KEYS[1], ARGV[1]
+local key = queue .. ':metrics:' .. minute
+
+allow_writes_at_maxmemory(queue)
 for i = 2, #ARGV, 2 do
     call('HINCRBY', key, ARGV[i], ARGV[i + 1])
 end
-call('PEXPIREAT', key, (ARGV[1] + 1441) * 60000)
-call('SET', KEYS[1] .. ':has_metrics', 1, 'PX', 1441 * 60000)
+call('PEXPIREAT', key, (minute + RETENTION_MINUTES) * MINUTE_MS)
+call('SET', queue .. ':has_metrics', 1, 'PX', RETENTION_MINUTES * MINUTE_MS)

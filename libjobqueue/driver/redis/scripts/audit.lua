@@ -1,181 +1,193 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Checks, one page at a time, that every job of a queue is in exactly one state.
+--
 --   KEYS[1]  base key of the queue
 --   ARGV[1]  approximate number of jobs to check
---   ARGV[2]  cursor "part.position", or '' to start. The parts are 9 to 0 (streams), r (:jobs), d (:delayed), o
---            (:expiry), x (:dead), i (:ids) and n (:successor).
--- Returns the next cursor ('' after the last page), five counts of consistent jobs by state, and a flat list with three
--- values per inconsistent job: id, bit set of its states, 1 if its worker has no record.
-local q, left, bytes = KEYS[1], tonumber(ARGV[1]), 0
-local MOST_BYTES, STEP = 16777216, 50
-local part, place = ARGV[2]:match('^(.)%.(.*)$')
-local seen, strays, workers = {0, 0, 0, 0, 0}, {}, {}
-local SETS = {[1] = ':delayed', [3] = ':expiry', [4] = ':dead'}
+--   ARGV[2]  cursor "section.position", or '' to start. Sections 9 to 0 are the streams; SCANS
+--            below defines the others.
+--
+-- Returns the next cursor ('' after the last page), five counts of consistent jobs by state, and a
+-- flat list with three values per inconsistent job: id, bit mask of its states, and 1 if its
+-- worker has no lease record.
 
-local function stray(id, states, ownerless)
-    for _, v in ipairs({id, states, ownerless and 1 or 0}) do
-        strays[#strays + 1] = v
+--- @include "includes/base"
+--- @include "includes/job"
+--- @include "includes/records"
+--- @include "includes/streams"
+
+local SECTIONS = '9876543210rdoxin' -- must match audit.c
+local MAX_BYTES, PAGE_SIZE = 16777216, 50
+local queue, remaining, bytes_read = KEYS[1], tonumber(ARGV[1]), 0
+local counts, orphans = {0, 0, 0, 0, 0}, {}
+local seen_ids, has_lease_record = {}, {}
+
+local function has_budget()
+    return remaining > 0 and bytes_read < MAX_BYTES
+end
+
+local function count_consistent(state)
+    counts[state + 1] = counts[state + 1] + 1
+end
+
+local function report(id, state_mask, ownerless)
+    append_all(orphans, {id, state_mask, ownerless and 1 or 0})
+end
+
+local function is_known_worker(worker)
+    if has_lease_record[worker] == nil then
+        has_lease_record[worker] = call('ZSCORE', queue .. ':workers', worker) ~= false
     end
+    return has_lease_record[worker]
 end
 
-local function has_record(worker)
-    if workers[worker] == nil then
-        workers[worker] = call('ZSCORE', q .. ':workers', worker) ~= false
-    end
-    return workers[worker]
+local function entry_state(consumer)
+    return worker_of(consumer) and STATE_RESERVED or STATE_READY
 end
 
--- Returns the state of a stream entry: 2 if a worker has reserved it, otherwise 0.
-local function state_of(consumer)
-    return consumer and consumer:sub(1, 1) == 'w' and 2 or 0
-end
-
-local function entry_state(stream, entry)
-    local one = try('XPENDING', stream, GROUP, entry, entry, 1)[1]
-    return state_of(one and one[2])
+-- Returns the state bit of the stream entry at a location, or 0 if there is none.
+local function state_bit_at(location)
+    local priority, entry_id = split_location(location)
+    local stream = queue .. ':p' .. priority
+    return read_entry(stream, entry_id) and 2 ^ entry_state(read_pending(stream, entry_id)) or 0
 end
 
 -- Returns a bit mask of the states whose sorted sets contain the job.
-local function states_at_rest(id, r)
-    local states, state = 0, #r >= 108 and r:byte(99) or 0
-    for which, set in pairs(SETS) do
-        local retained = which == 3 and state == 4 -- a dead job with limited retention is also in :expiry
-        if not retained and call('ZSCORE', q .. set, id) then
-            states = states + 2 ^ which
+local function indexed_states(id, record)
+    local mask = 0
+    for state, index in pairs(INDEX_OF_STATE) do
+        -- A dead job with limited retention is also in :expiry.
+        local is_retention = state == STATE_DONE and record.state == STATE_DEAD
+        if not is_retention and call('ZSCORE', queue .. index, id) then
+            mask = mask + 2 ^ state
         end
     end
-    return states
+    return mask
 end
 
-local function count(state)
-    seen[state + 1] = seen[state + 1] + 1
-end
+local function check_entry(priority, entry_id, fields, consumer, last_delivered)
+    local job = decode_entry(fields)
+    local id, state = identify(job, priority, entry_id), entry_state(consumer)
+    local state_bit, record = 2 ^ state, read_record(queue, id)
+    local location = call('HGET', queue .. ':ids', id)
+    local duplicate_bit = location and location ~= priority .. ':' .. entry_id and
+        state_bit_at(location) or 0
 
-local here = {} -- ids seen on this page
-
-local function look_at_entry(stream, p, entry, fields, consumer, last)
-    local j, _ = parts(fields)
-    local id, state = identity(j, p .. '-' .. entry), state_of(consumer)
-    local states, listed = 2 ^ state, call('HGET', q .. ':ids', id)
-    local r = call('HEXISTS', q .. ':jobs', id) == 1 and call('HGET', q .. ':jobs', id)
-    left, bytes = left - 1, bytes + #j
-    if r then
-        stray(id, states + states_at_rest(id, r), false)
-    elseif listed and listed ~= p .. ':' .. entry and
-        entry_at(q .. ':p' .. listed:sub(1, 1), listed:sub(3)) then
-        local other = 2 ^ entry_state(q .. ':p' .. listed:sub(1, 1), listed:sub(3))
-        stray(id, other == states and states or states + other, false)
-    elseif here[id] then
-        stray(id, states, false)
-    elseif state == 2 and not has_record(consumer:sub(2)) then
-        stray(id, states, true)
-    elseif not consumer and not before(last, entry) then
-        stray(id, 0, false)
+    remaining, bytes_read = remaining - 1, bytes_read + #job
+    if record then
+        report(id, state_bit + indexed_states(id, record))
+    elseif duplicate_bit > 0 then
+        report(id, duplicate_bit == state_bit and state_bit or state_bit + duplicate_bit)
+    elseif seen_ids[id] then
+        report(id, state_bit)
+    elseif state == STATE_RESERVED and not is_known_worker(worker_of(consumer)) then
+        report(id, state_bit, true)
+    elseif not consumer and not entry_precedes(last_delivered, entry_id) then
+        report(id, 0) -- already read but not pending, so it would never be delivered
     else
-        count(state)
+        count_consistent(state)
     end
-    here[id] = true
+    seen_ids[id] = true
 end
 
-local function look_at_stream(p)
-    local stream, from = q .. ':p' .. p, place == '' and '-' or '(' .. place
-    local last = last_delivered(stream)
-    while left > 0 and bytes < MOST_BYTES do
-        local page, held = try('XRANGE', stream, from, '+', 'COUNT', math.min(left, STEP)), {}
+-- Returns the position to continue from, or '' at the end of the stream.
+local function check_stream(priority, position)
+    local stream = queue .. ':p' .. priority
+    local last_delivered = last_delivered_id(stream) or '0-0'
+    while has_budget() do
+        local from = position == '' and '-' or '(' .. position
+        local page = try_call('XRANGE', stream, from, '+', 'COUNT', math.min(remaining, PAGE_SIZE))
         if #page == 0 then
             return ''
         end
-        local pending = try('XPENDING', stream, GROUP, page[1][1], page[#page][1], 10000)
-        for i = 1, #pending do
-            held[pending[i][1]] = pending[i][2]
+        position = page[#page][1]
+        local consumers = {}
+        for _, row in ipairs(try_call('XPENDING', stream, GROUP, page[1][1], position, 10000)) do
+            consumers[row[1]] = row[2]
         end
-        for i = 1, #page do
-            look_at_entry(stream, p, page[i][1], page[i][2], held[page[i][1]], last)
+        for _, entry in ipairs(page) do
+            check_entry(priority, entry[1], entry[2], consumers[entry[1]], last_delivered)
         end
-        place = page[#page][1]
-        from = '(' .. place
     end
-    return place
+    return position
 end
 
-local looks = {}
-
--- Whether the job is a successor that would never receive its unique key.
-local function is_stranded(id, r)
-    local _, _, _, _, follows, j = rest_parts(r)
-    local _, _, unique = identity(j, '')
-    return follows == 1 and call('HGET', q .. ':successor', unique or '') ~= id
-end
-
-function looks.r(id, r)
-    local states = states_at_rest(id, r)
-    local state = #r >= 108 and r:byte(99) or 9
-    bytes = bytes + #r
-    if state == 1 and is_stranded(id, r) then
-        stray(id, 0, false)
-    elseif states == 2 ^ state then
-        count(state)
+local function check_record(id, encoded)
+    local record = decode_record(encoded)
+    local mask = indexed_states(id, record)
+    bytes_read = bytes_read + #encoded
+    if record.state == STATE_DELAYED and record.time == IS_SUCCESSOR and
+        call('HGET', queue .. ':successor', unique_key_of(record.job) or '') ~= id then
+        report(id, 0) -- it would never receive its unique key
+    elseif mask == 2 ^ record.state and not record.is_corrupt then
+        count_consistent(record.state)
     else
-        stray(id, states, false)
+        report(id, mask)
     end
 end
 
--- Reports members of a sorted set that have no record. Such a job may be in a stream instead.
-local function look_at_member(state)
+-- Returns a check that reports members of a state's sorted set that have no record.
+local function member_check(state)
     return function(id)
-        if call('HEXISTS', q .. ':jobs', id) == 0 then
-            local at = call('HGET', q .. ':ids', id)
-            local j = at and entry_at(q .. ':p' .. at:sub(1, 1), at:sub(3))
-            stray(id, 2 ^ state + (j and 2 ^ entry_state(q .. ':p' .. at:sub(1, 1), at:sub(3)) or 0), false)
+        if call('HEXISTS', queue .. ':jobs', id) == 0 then
+            local location = call('HGET', queue .. ':ids', id)
+            report(id, 2 ^ state + (location and state_bit_at(location) or 0))
         end
     end
 end
-looks.d, looks.o, looks.x = look_at_member(1), look_at_member(3), look_at_member(4)
 
-function looks.i(id, at)
-    local there = id:find('^malformed%-')
-    if not there then
-        local j = entry_at(q .. ':p' .. at:sub(1, 1), at:sub(3))
-        there = j and identity(j, '') == id
-    end
-    if not there then
-        stray(id, 0, false)
+local function check_location(id, location)
+    if not id:find('^malformed%-') then
+        local priority, entry_id = split_location(location)
+        local job = read_entry(queue .. ':p' .. priority, entry_id)
+        if not job or identify(job, priority, entry_id) ~= id then
+            report(id, 0)
+        end
     end
 end
 
-function looks.n(key, id)
-    if call('HEXISTS', q .. ':unique', key) == 0 or call('HEXISTS', q .. ':jobs', id) == 0 then
-        stray(id, 0, false)
+local function check_successor(unique_key, id)
+    if call('HEXISTS', queue .. ':unique', unique_key) == 0 or
+        call('HEXISTS', queue .. ':jobs', id) == 0 then
+        report(id, 0)
     end
 end
 
-local function look_at_all(which, command, key)
-    place = place == '' and '0' or place
+local SCANS = {
+    r = {command = 'HSCAN', key = ':jobs', check = check_record},
+    d = {command = 'ZSCAN', key = ':delayed', check = member_check(STATE_DELAYED)},
+    o = {command = 'ZSCAN', key = ':expiry', check = member_check(STATE_DONE)},
+    x = {command = 'ZSCAN', key = ':dead', check = member_check(STATE_DEAD)},
+    i = {command = 'HSCAN', key = ':ids', check = check_location},
+    n = {command = 'HSCAN', key = ':successor', check = check_successor},
+}
+
+-- Returns the position to continue from, or '' at the end of the key.
+local function run_scan(scan, position)
+    local cursor, items = position == '' and '0' or position, nil
     repeat
-        local got = call(command, q .. key, place, 'COUNT', math.min(left, STEP))
-        for i = 1, #got[2], 2 do
-            looks[which](got[2][i], got[2][i + 1])
-            left = left - 1
+        local count = math.min(remaining, PAGE_SIZE)
+        cursor, items = unpack(call(scan.command, queue .. scan.key, cursor, 'COUNT', count))
+        for i = 1, #items, 2 do
+            scan.check(items[i], items[i + 1])
+            remaining = remaining - 1
         end
-        place = got[1]
-    until place == '0' or left <= 0 or bytes >= MOST_BYTES
-    return place == '0' and '' or place
+    until cursor == '0' or not has_budget()
+    return cursor == '0' and '' or cursor
 end
 
-local ORDER = '9876543210rdoxin'
-local SCANS = {r = {'HSCAN', ':jobs'}, d = {'ZSCAN', ':delayed'}, o = {'ZSCAN', ':expiry'}, x = {'ZSCAN', ':dead'},
-    i = {'HSCAN', ':ids'}, n = {'HSCAN', ':successor'}}
-part, place = part or '9', place or ''
-local at = ORDER:find(part, 1, true) or #ORDER + 1
-while at <= #ORDER and left > 0 and bytes < MOST_BYTES do
-    part = ORDER:sub(at, at)
-    if SCANS[part] then
-        place = look_at_all(part, unpack(SCANS[part]))
+local section, position = (ARGV[2] == '' and '9.' or ARGV[2]):match('^(.)%.(.*)$')
+while section ~= '' and has_budget() do
+    if SCANS[section] then
+        position = run_scan(SCANS[section], position)
     else
-        place = look_at_stream(part)
+        position = check_stream(section, position)
     end
-    at = place == '' and at + 1 or at
+    if position == '' then
+        section = SECTIONS:match(section .. '(.?)')
+    end
 end
-part = ORDER:sub(at, at)
-return {part == '' and '' or part .. '.' .. place, seen[1], seen[2], seen[3], seen[4], seen[5], strays}
+
+local reply = {section == '' and '' or section .. '.' .. position, unpack(counts)}
+reply[#reply + 1] = orphans
+return reply

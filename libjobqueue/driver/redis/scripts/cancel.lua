@@ -1,78 +1,86 @@
 -- SPDX-License-Identifier: MIT
 --
--- Cancels a job.
+-- Cancels a job. A waiting job becomes dead. For a reserved job the request is recorded.
+--
 --   KEYS[1]    base key of the queue
 --   ARGV[1]    job id
 --   ARGV[2]    1 soft, 2 hard
 --   ARGV[3]    reason code
 --   ARGV[4]    history entry, or ''
 --   ARGV[5]    retention of the dead job in milliseconds (0: unlimited)
---   ARGV[6..]  optional push item (lib.lua) of the failure-hook job
--- Returns 0 if the job was waiting and is now dead, 1 if it is reserved and the request was recorded, otherwise 2.
-local q, id, now = KEYS[1], ARGV[1], clock()
-local place = locate(q, id)
-if not place then
-    return 2
+--   ARGV[6..]  optional push item (includes/push_item.lua) of the failure-hook job
+--
+-- Returns CANCELLED, REQUESTED or NOT_FOUND.
+
+--- @include "includes/base"
+--- @include "includes/delete_job"
+--- @include "includes/detail"
+--- @include "includes/job"
+--- @include "includes/locate"
+--- @include "includes/metadata"
+--- @include "includes/notify"
+--- @include "includes/push_item"
+--- @include "includes/records"
+--- @include "includes/store_job"
+--- @include "includes/streams"
+
+local CANCELLED, REQUESTED, NOT_FOUND = 0, 1, 2
+local queue, id, request, reason = KEYS[1], ARGV[1], tonumber(ARGV[2]), tonumber(ARGV[3])
+local history_entry, retention_ms, failure_hook_arg = ARGV[4], tonumber(ARGV[5]), 6
+
+local location = locate(queue, id)
+if not location then
+    return NOT_FOUND
 end
 
-local function bury(unique, traced, p, j, deliveries, fence, enqueued, from, available, counters)
-    if ARGV[4] ~= '' then
-        traced = 1
-        add_history(q, id, ARGV[4])
+local function bury(priority, meta, job)
+    if history_entry ~= '' then
+        meta.has_detail = true
+        append_history(queue, id, history_entry)
     end
-    free_unique(q, unique, id)
-    local s = standing_pack(traced, deliveries, fence, enqueued, from, available, counters)
-    store_record(q, id, 4, now, rest_pack(s, p, 4, tonumber(ARGV[3]), now, j))
-    if ARGV[5] ~= '0' then
-        expire_job(q, id, now + ARGV[5])
+    release_unique_key(queue, unique_key_of(job), id)
+    store_dead(queue, id, priority, encode_meta(meta), job, reason, current_time(), retention_ms)
+    if has_waiters(queue) then
+        notify_finished(queue, location, id)
     end
-    if call('EXISTS', q .. ':awaited') == 1 then
-        call('XADD', q .. ':ended', 'MAXLEN', '~', 1000, '*', place, id)
-        call('PEXPIRE', q .. ':ended', 3600000)
+    if ARGV[failure_hook_arg] then
+        store_failure_hook(failure_hook_arg)
     end
-    if ARGV[6] then
-        store_follow(6)
-    end
-    return 0
+    return CANCELLED
 end
 
-if place == 'r' then
-    local r = call('HGET', q .. ':jobs', id)
-    if not r or r:byte(99) ~= 1 then
-        return 2
+if location == IN_RECORDS then
+    local record = read_record(queue, id)
+    if not record or record.is_corrupt or record.state ~= STATE_DELAYED then
+        return NOT_FOUND
     end
-    local s, p, _, _, _, j = rest_parts(r)
-    local _, _, unique = identity(j, id)
-    call('ZREM', q .. ':delayed', id)
-    return bury(unique, is_traced(s), p, j, standing(s, '', 0))
+    call('ZREM', queue .. ':delayed', id)
+    return bury(record.priority, decode_meta(record.meta), record.job)
 end
 
-local p, entry = place:match('^(%d):(.+)$')
-local stream, field = q .. ':p' .. p, place
-local j, s = entry_at(stream, entry)
-if not j then
-    return 2
+local priority, entry_id = split_location(location)
+local stream = queue .. ':p' .. priority
+local job, encoded_meta = read_entry(stream, entry_id)
+if not job then
+    return NOT_FOUND
 end
-local pending = try('XPENDING', stream, GROUP, entry, entry, 1)[1]
-local consumer, count = pending and pending[2] or '', pending and pending[4] or 0
-if consumer:sub(1, 1) == 'w' then
-    begin_writes(q)
-    call('HSET', q .. ':cancel', field, math.max(tonumber(ARGV[2]), wish(q, p, entry, s)))
-    return 1
+
+local consumer, delivery_count = read_pending(stream, entry_id)
+if worker_of(consumer) then
+    local strongest = math.max(request, cancel_request(queue, location, encoded_meta))
+    allow_writes_at_maxmemory(queue)
+    call('HSET', queue .. ':delivery', location, strongest)
+    return REQUESTED
 end
-local _, _, unique = identity(j, p .. '-' .. entry)
-local deliveries, fence, enqueued, from, available, counters = standing(s, entry, count)
-local mark, traced = call('HGET', q .. ':rescued', field), is_traced(s)
-call('XACK', stream, GROUP, entry)
-call('XDEL', stream, entry)
-call('HDEL', q .. ':rescued', field)
-local progress = call('HGET', q .. ':cancel', 'o' .. field)
+
+local meta = decode_meta(encoded_meta, entry_id, delivery_count)
+local rescue_counters = call('HGET', queue .. ':rescued', location)
+local progress = call('HGET', queue .. ':delivery', PROGRESS_FIELD .. location)
+delete_entry(queue, location)
 if progress then
-    call('HSET', q .. ':detail', 'o' .. id, progress)
+    call('HSET', queue .. ':detail', RESULT_FIELD .. id, progress)
 end
-call('HDEL', q .. ':cancel', field, 'o' .. field)
-if mark then
-    traced = 1
-    counters = counters:sub(1, 8) .. mark:sub(1, 8) .. counters:sub(17, 24) .. mark:sub(9) .. counters:sub(33)
+if rescue_counters then
+    merge_rescue_counters(meta, rescue_counters)
 end
-return bury(unique, traced, p, j, deliveries, fence, enqueued, from, available, counters)
+return bury(priority, meta, job)

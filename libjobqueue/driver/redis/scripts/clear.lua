@@ -1,111 +1,95 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Deletes ready and delayed jobs, at most 16 MiB per call.
+--
 --   KEYS[1]  base key of the queue
 --   ARGV[1]  maximum number of jobs
--- Returns the number deleted, and 1 if more may remain.
-local q, limit = KEYS[1], tonumber(ARGV[1])
-local MOST_BYTES, STEP = 16777216, 50
-local left, bytes, awaited = limit, 0, call('EXISTS', q .. ':awaited') == 1
+--
+-- Returns the number of jobs deleted, and 1 if more may remain.
 
-local function over()
-    return left <= 0 or bytes > MOST_BYTES
+--- @include "includes/base"
+--- @include "includes/delete_job"
+--- @include "includes/job"
+--- @include "includes/notify"
+--- @include "includes/records"
+--- @include "includes/streams"
+
+local MAX_BYTES, PAGE_SIZE = 16777216, 50
+local queue, limit = KEYS[1], tonumber(ARGV[1])
+local deleted, bytes_deleted, must_notify = 0, 0, has_waiters(queue)
+
+local function limit_reached()
+    return deleted >= limit or bytes_deleted > MAX_BYTES
 end
 
--- Notifies clients that are waiting for the job.
-local function tell_end(place, id)
-    if awaited then
-        call('XADD', q .. ':ended', 'MAXLEN', '~', 1000, '*', place, id)
-        call('PEXPIRE', q .. ':ended', 3600000)
-    end
-end
-
-local function forget_entry(stream, p, entry, j)
-    local id, _, unique = identity(j, p .. '-' .. entry)
-    call('XACK', stream, GROUP, entry)
-    call('XDEL', stream, entry)
-    forget_job(q, id, unique)
-    tell_end(p .. ':' .. entry, id)
-    call('HDEL', q .. ':rescued', p .. ':' .. entry)
-    call('HDEL', q .. ':cancel', p .. ':' .. entry, 'o' .. p .. ':' .. entry)
-    left, bytes = left - 1, bytes + #j
-end
-
-local function clear_given(stream, p, consumer)
-    while not over() do
-        local page = try('XPENDING', stream, GROUP, '-', '+', math.min(left, STEP), consumer)
-        for i = 1, #page do
-            if over() then
-                return
-            end
-            local j = entry_at(stream, page[i][1])
-            if j then
-                forget_entry(stream, p, page[i][1], j)
-            else
-                call('XACK', stream, GROUP, page[i][1])
-            end
-        end
+-- Passes the items from read_page(count) to delete_item() until a page is empty.
+local function delete_pages(read_page, delete_item)
+    while not limit_reached() do
+        local page = read_page(math.min(limit - deleted, PAGE_SIZE))
         if #page == 0 then
             return
         end
-    end
-end
-
-local function clear_new(stream, p)
-    local group = try('XINFO', 'GROUPS', stream)[1] or {}
-    for i = 1, #group, 2 do
-        if group[i] == 'last-delivered-id' then
-            while not over() do
-                local page = call('XRANGE', stream, '(' .. group[i + 1], '+', 'COUNT', math.min(left, STEP))
-                for k = 1, #page do
-                    if over() then
-                        return
-                    end
-                    forget_entry(stream, p, page[k][1], (parts(page[k][2])))
-                end
-                if #page == 0 then
-                    return
-                end
+        for _, item in ipairs(page) do
+            if not limit_reached() then
+                delete_item(item)
             end
         end
     end
 end
 
-local function clear_delayed()
-    while not over() do
-        local page = call('ZRANGE', q .. ':delayed', 0, math.min(left, STEP) - 1)
-        for i = 1, #page do
-            if over() then
-                return
-            end
-            local r = call('HGET', q .. ':jobs', page[i])
-            call('ZREM', q .. ':delayed', page[i])
-            call('HDEL', q .. ':jobs', page[i])
-            if r then -- a successor that has just become ready has no record
-                local _, _, _, _, _, j = rest_parts(r)
-                local _, _, unique = identity(j, '')
-                forget_job(q, page[i], unique)
-                tell_end('r', page[i])
-                left, bytes = left - 1, bytes + #r
-            end
+local function finish_deletion(location, id, job)
+    release_unique_key(queue, unique_key_of(job), id)
+    delete_job_data(queue, id)
+    if must_notify then
+        notify_finished(queue, location, id)
+    end
+    deleted, bytes_deleted = deleted + 1, bytes_deleted + #job
+end
+
+local function clear_stream(priority)
+    local stream = queue .. ':p' .. priority
+
+    -- `job` is nil for a pending entry that was deleted manually.
+    local function delete_ready(entry_id, job)
+        local location = priority .. ':' .. entry_id
+        delete_entry(queue, location)
+        if job then
+            finish_deletion(location, identify(job, priority, entry_id), job)
         end
-        if #page == 0 then
-            return
-        end
+    end
+
+    for _, consumer in ipairs({RESCUED, REQUEUED}) do
+        delete_pages(function(count) return pending_of(stream, consumer, count) end,
+            function(pending) delete_ready(pending[1], read_entry(stream, pending[1])) end)
+    end
+    local last_delivered = last_delivered_id(stream)
+    if last_delivered then
+        delete_pages(function(count) return entries_after(stream, last_delivered, count) end,
+            function(entry) delete_ready(entry[1], decode_entry(entry[2])) end)
+    end
+end
+
+local function read_delayed(count)
+    return call('ZRANGE', queue .. ':delayed', 0, count - 1)
+end
+
+local function delete_delayed(id)
+    local record = read_record(queue, id)
+    call('ZREM', queue .. ':delayed', id)
+    call('HDEL', queue .. ':jobs', id)
+    if record then -- a successor that has just become ready has no record
+        finish_deletion(IN_RECORDS, id, record.job)
     end
 end
 
 -- Deleting a job can make its successor ready in a stream that has already been cleared.
-begin_writes(q)
-local followed, before_it = call('EXISTS', q .. ':successor') == 1, nil
+allow_writes_at_maxmemory(queue)
+local has_successors = call('EXISTS', queue .. ':successor') == 1
 repeat
-    before_it = left
-    for _, p in ipairs(priorities(q)) do
-        local stream = q .. ':p' .. p
-        clear_given(stream, p, TAKEN)
-        clear_given(stream, p, BACK)
-        clear_new(stream, p)
+    local deleted_before = deleted
+    for _, priority in ipairs(priorities(queue)) do
+        clear_stream(priority)
     end
-    clear_delayed()
-until not followed or left == before_it or over()
-return {limit - left, over() and 1 or 0}
+    delete_pages(read_delayed, delete_delayed)
+until not has_successors or deleted == deleted_before or limit_reached()
+return {deleted, limit_reached() and 1 or 0}

@@ -1,33 +1,42 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Reads or changes pauses and the restart generation. Every change increments the control version.
+--
 --   KEYS[1]  base key of the prefix
---   ARGV[1]  0 read, 1 pause, 2 resume, 3 restart, 4 announce a cancel request
+--   ARGV[1]  0 read, 1 pause, 2 resume, 3 restart, 4 only increment the version
 --   ARGV[2]  queue name ('': all queues)
 --   ARGV[3]  length of a pause in milliseconds (0: until resumed)
--- Returns the time, the control version, the generation, and for each pause its queue and end time (0: none).
-local g, what, name, ttl, now = KEYS[1], ARGV[1], ARGV[2], tonumber(ARGV[3]), clock()
-if what ~= '0' then
-    begin_writes(g)
-    if what == '1' then
-        call('HSET', g .. ':pauses', name, ttl > 0 and now + ttl or 0)
-    elseif what == '2' then
-        call('HDEL', g .. ':pauses', name)
-    elseif what == '3' then
-        call('INCR', g .. ':generation')
+--
+-- Returns the time, the control version, the generation, and for each pause its queue and end time
+-- (0: none).
+
+--- @include "includes/base"
+
+local READ, PAUSE, RESUME, RESTART = '0', '1', '2', '3'
+local operation, name, pause_ms, now = ARGV[1], ARGV[2], tonumber(ARGV[3]), current_time()
+local pauses_key, control_key = PREFIX .. ':pauses', PREFIX .. ':control'
+
+if operation ~= READ then
+    allow_writes_at_maxmemory(PREFIX)
+    if operation == PAUSE then
+        call('HSET', pauses_key, name, pause_ms > 0 and now + pause_ms or 0)
+    elseif operation == RESUME then
+        call('HDEL', pauses_key, name)
+    elseif operation == RESTART then
+        call('INCR', PREFIX .. ':generation')
     end
-    call('INCR', g .. ':control')
-    redis.pcall('PUBLISH', g .. ':control', 'poll')
+    call('INCR', control_key)
+    redis.pcall('PUBLISH', control_key, 'poll')
 end
-local answer = {now, call('GET', g .. ':control') or 0, call('GET', g .. ':generation') or 0}
-local pauses = call('HGETALL', g .. ':pauses')
+
+local reply = {now, call('GET', control_key) or 0, call('GET', PREFIX .. ':generation') or 0}
+local pauses = call('HGETALL', pauses_key)
 for i = 1, #pauses, 2 do
-    local over = tonumber(pauses[i + 1])
-    if over == 0 or over > now then
-        answer[#answer + 1] = pauses[i]
-        answer[#answer + 1] = pauses[i + 1]
-    elseif what ~= '0' then
-        call('HDEL', g .. ':pauses', pauses[i])
+    local paused_queue, ends_at = pauses[i], pauses[i + 1]
+    if ends_at == '0' or tonumber(ends_at) > now then
+        append_all(reply, {paused_queue, ends_at})
+    elseif operation ~= READ then
+        call('HDEL', pauses_key, paused_queue)
     end
 end
-return answer
+return reply

@@ -1,13 +1,32 @@
 -- SPDX-License-Identifier: MIT
--- with show.lua
 --
 -- Reads one job.
+--
 --   KEYS[1]  base key of the queue
 --   ARGV[1]  queue name
 --   ARGV[2]  job id
--- Returns a list with one job info (show.lua), or an empty list.
-local place = locate(KEYS[1], ARGV[2])
-if place then
-    show_place(ARGV[1], KEYS[1], ARGV[2], place)
+--
+-- Returns a list with one job info (includes/job_info.lua), or an empty list.
+
+--- @include "includes/base"
+--- @include "includes/job_info"
+--- @include "includes/locate"
+--- @include "includes/records"
+--- @include "includes/streams"
+
+local queue, id = KEYS[1], ARGV[2]
+local source = {queue = queue, name = ARGV[1], now = current_time()}
+
+local location = locate(queue, id)
+if location == IN_RECORDS then
+    return {record_info(source, '', id, read_record(queue, id))}
+elseif location then
+    local priority, entry_id = split_location(location)
+    local stream = queue .. ':p' .. priority
+    local job, encoded_meta = read_entry(stream, entry_id)
+    if job then
+        local consumer, count = read_pending(stream, entry_id)
+        return {entry_info(source, '', priority, entry_id, consumer, count, job, encoded_meta)}
+    end
 end
-return shown
+return {}

@@ -1,27 +1,35 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reschedules or removes members claimed by claim_tasks.lua. A member whose score has changed was used again in the
--- meantime and is never removed.
---   KEYS[1]   base key of the prefix
---   ARGV[1]   schedule: ':queues', ':due', ':served' or ':route_checks'
---   ARGV[2]   the claim
---   ARGV[3..] pairs: member, next time (0: remove it)
+-- Reschedules or removes members claimed by claim_tasks.lua. A member whose score has changed was
+-- used again in the meantime, and is left unchanged.
+--
+--   KEYS[1]    base key of the prefix
+--   ARGV[1]    schedule: ':queues', ':due', ':active_queues' or ':route_checks'
+--   ARGV[2]    the claim
+--   ARGV[3..]  pairs: member, next time (0: remove it)
+--
 -- Returns nothing.
+
+--- @include "includes/base"
+--- @include "includes/routes"
+
 local schedule, claim = ARGV[1], tonumber(ARGV[2])
-local key, now = PREFIX .. schedule, clock()
-begin_writes(PREFIX)
+local key, now = PREFIX .. schedule, current_time()
+
+allow_writes_at_maxmemory(PREFIX)
 for i = 3, #ARGV, 2 do
-    local member, at = ARGV[i], ARGV[i + 1]
-    local unchanged = tonumber(call('ZSCORE', key, member) or 0) == claim
-    if unchanged and at ~= '0' then
-        call('ZADD', key, math.max(tonumber(at), now), member) -- unfinished work goes behind the other due members
-    elseif unchanged then
+    local member, next_time = ARGV[i], tonumber(ARGV[i + 1])
+    local is_unchanged = tonumber(call('ZSCORE', key, member) or 0) == claim
+    if is_unchanged and next_time ~= 0 then
+        -- Unfinished work is scheduled after the other members that are due.
+        call('ZADD', key, math.max(next_time, now), member)
+    elseif is_unchanged then
         call('ZREM', key, member)
         if schedule == ':queues' then
-            set_listed(PREFIX .. ':tags', queue_tag(member), member, false)
+            set_membership(PREFIX .. ':tags', queue_tag(member), member, false)
         elseif schedule == ':route_checks' then
             local name, id = member:match('^(.-)\n(.*)$')
-            set_listed(PREFIX .. ':routes', id or '', name, false)
+            set_membership(PREFIX .. ':routes', id or '', name, false)
         end
     end
 end

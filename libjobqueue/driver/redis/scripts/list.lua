@@ -1,172 +1,193 @@
 -- SPDX-License-Identifier: MIT
--- with show.lua
 --
 -- Lists a page of a queue's jobs in one state.
+--
 --   KEYS[1]  base key of the queue
 --   ARGV[1]  queue name
---   ARGV[2]  0 ready, 1 delayed, 2 reserved, 3 done
+--   ARGV[2]  state: 0 ready, 1 delayed, 2 reserved, 3 done
 --   ARGV[3]  page size
 --   ARGV[4]  1 to omit bodies and details
---   ARGV[5]  cursor "rank.section.KEY" of the previous job, or '' to start
--- Returns job infos (show.lua).
-local name, wanted, limit = ARGV[1], tonumber(ARGV[2]), tonumber(ARGV[3])
-keys_only = ARGV[4] == '1'
-local a, b, last = ARGV[5]:match('^(%d+)%.(%d+)%.(.*)$')
-a, b = tonumber(a or 0), tonumber(b or 0)
-local q = KEYS[1]
+--   ARGV[5]  cursor "rank.section.position" of the previous job, or '' to start
+--
+-- Returns a list of job infos (includes/job_info.lua).
 
-local function is_live(consumer)
-    return consumer:sub(1, 1) == 'w' and tonumber(call('ZSCORE', q .. ':workers', consumer:sub(2)) or 0) > now
+--- @include "includes/base"
+--- @include "includes/job"
+--- @include "includes/job_info"
+--- @include "includes/leases"
+--- @include "includes/records"
+--- @include "includes/sorted_sets"
+--- @include "includes/streams"
+
+-- Ready jobs are ordered by rank (9 minus the priority), and within a rank by these sections.
+-- Other states use only rank 0 and section 0.
+local SECTION_RETURNED, SECTION_NEW, SECTION_DUE = 0, 1, 2
+local SCAN_SIZE = 500
+local queue, state, limit, now = KEYS[1], tonumber(ARGV[2]), tonumber(ARGV[3]), current_time()
+local source = {queue = queue, name = ARGV[1], keys_only = ARGV[4] == '1', now = now}
+local after_rank, after_section, after_position = ARGV[5]:match('^(%d+)%.(%d+)%.(.*)$')
+local infos = {}
+
+local function make_cursor(rank, section, position)
+    return rank .. '.' .. section .. '.' .. position
 end
 
--- Lists the entries of a stream that are not reserved by a live worker.
-local function pending(rank, p, after)
-    local stream, from = q .. ':p' .. p, after and '(' .. after or '-'
-    while #shown < limit do
-        local page = try('XPENDING', stream, GROUP, from, '+', 500)
-        for i = 1, #page do
-            local entry, consumer = page[i][1], page[i][2]
-            local j, s
-            if #shown < limit and not is_live(consumer) then
-                j, s = entry_at(stream, entry)
+local function has_valid_lease(consumer)
+    local worker = worker_of(consumer)
+    return worker and lease_expiry(queue, worker) > now
+end
+
+-- Returns an iterator over the pending entries of a stream that are, or are not, reserved by a
+-- worker with a valid lease. `from` is the start of the range, as XPENDING expects it.
+local function pending_entries(priority, from, reserved)
+    local stream, page, index = queue .. ':p' .. priority, {}, 0
+    return function()
+        while true do
+            if index == #page then
+                page, index = try_call('XPENDING', stream, GROUP, from, '+', SCAN_SIZE), 0
+                if #page == 0 then
+                    return nil
+                end
+                from = '(' .. page[#page][1]
             end
-            if j then
-                show_entry(rank .. '.0.' .. entry, name, q, p, entry, page[i][4], consumer, j, s)
+            index = index + 1
+            local entry_id, consumer, _, count = unpack(page[index])
+            if (has_valid_lease(consumer) or false) == reserved then
+                local job, encoded_meta = read_entry(stream, entry_id)
+                if job then
+                    return {
+                        priority = priority, entry_id = entry_id, consumer = consumer,
+                        count = count, job = job, meta = encoded_meta,
+                        id = identify(job, priority, entry_id),
+                    }
+                end
             end
         end
-        if #page < 500 then
+    end
+end
+
+local function add_pending(cursor, entry)
+    infos[#infos + 1] = entry_info(source, cursor, entry.priority, entry.entry_id, entry.consumer,
+        entry.count, entry.job, entry.meta)
+end
+
+-- Lists jobs that were requeued or rescued, or whose lease has expired.
+local function list_returned(rank, priority, after)
+    local next_entry = pending_entries(priority, after and '(' .. after or '-', false)
+    while #infos < limit do
+        local entry = next_entry()
+        if not entry then
             return
         end
-        from = '(' .. page[#page][1]
+        add_pending(make_cursor(rank, SECTION_RETURNED, entry.entry_id), entry)
     end
 end
 
-local function undelivered(rank, p, after)
-    local stream, from = q .. ':p' .. p, after
-    local group = try('XINFO', 'GROUPS', stream)[1] or {}
-    for i = 1, #group, 2 do
-        if group[i] == 'last-delivered-id' then
-            local delivered = group[i + 1]
-            if not from or before(from, delivered) then
-                from = delivered
-            end
-        end
+local function list_new(rank, priority, after)
+    local stream = queue .. ':p' .. priority
+    local last_delivered = last_delivered_id(stream)
+    if last_delivered and (not after or entry_precedes(after, last_delivered)) then
+        after = last_delivered
     end
-    if not from or #shown >= limit then
+    if not after or #infos >= limit then
         return
     end
-    for _, e in ipairs(call('XRANGE', stream, '(' .. from, '+', 'COUNT', limit - #shown)) do
-        local j, s = parts(e[2])
-        show_entry(rank .. '.1.' .. e[1], name, q, p, e[1], 0, '', j, s)
+    for _, entry in ipairs(entries_after(stream, after, limit - #infos)) do
+        local cursor = make_cursor(rank, SECTION_NEW, entry[1])
+        infos[#infos + 1] =
+            entry_info(source, cursor, priority, entry[1], nil, 0, decode_entry(entry[2]))
     end
 end
 
--- Lists the records with a time in (from, to] that pass the filter `keep`. `after` is a "time.id" cursor.
-local function resting(set, rank, section, keep, from, to, after)
-    local key = q .. set
-    local at, id = (after or ''):match('^(%d+)%.(.*)$')
-    local place = math.max(from and call('ZCOUNT', key, '-inf', from) or 0, at and rank_of(key, at, id .. '\0') or 0)
-    local over = call('ZCOUNT', key, '-inf', to)
-    while #shown < limit and place < over do
-        local page = call('ZRANGE', key, place, math.min(place + 500, over) - 1, 'WITHSCORES')
+-- Lists the records of a state whose score is above `min_time` and at most `max_time`, optionally
+-- only those of one priority. `after` is a position of the form "time.id".
+local function list_records(record_state, min_time, max_time, after, rank, section, priority)
+    local key = queue .. INDEX_OF_STATE[record_state]
+    local after_time, after_id = (after or ''):match('^(%d+)%.(.*)$')
+    local first = math.max(min_time and call('ZCOUNT', key, '-inf', min_time) or 0,
+        after_time and count_before(key, after_time, after_id .. '\0') or 0)
+    local total = call('ZCOUNT', key, '-inf', max_time)
+    while #infos < limit and first < total do
+        local last = math.min(first + SCAN_SIZE, total) - 1
+        local page = call('ZRANGE', key, first, last, 'WITHSCORES')
         for i = 1, #page, 2 do
-            local r = #shown < limit and call('HGET', q .. ':jobs', page[i])
-            if r and keep(r) then
-                show_rest(rank .. '.' .. section .. '.' .. page[i + 1] .. '.' .. page[i], name, q, page[i], r)
+            local id, time = page[i], page[i + 1]
+            local record = #infos < limit and read_record(queue, id)
+            -- The state is checked because :expiry also contains dead jobs.
+            if record and not record.is_corrupt and record.state == record_state and
+                (not priority or record.priority == priority) then
+                local cursor = make_cursor(rank, section, time .. '.' .. id)
+                infos[#infos + 1] = record_info(source, cursor, id, record)
             end
         end
-        place = place + 500
+        first = first + SCAN_SIZE
     end
 end
 
-local function delayed(r)
-    return r:byte(99) == 1
+local function list_due(rank, priority, after)
+    list_records(STATE_DELAYED, nil, now, after, rank, SECTION_DUE, priority)
 end
 
-local function done(r) -- :expiry also contains dead jobs with limited retention
-    return r:byte(99) == 3
-end
-
--- Ranks 0 to 9 are priorities 9 to 0. Sections: 0 requeued or rescued, 1 new, 2 due but not yet promoted.
-local function ready()
-    for _, p in ipairs(priorities(q)) do
-        local rank = 9 - p
-        local from = last and a == rank and b or 0
-        local behind = last and a == rank and last or nil
-        if not last or rank >= a then
-            if from == 0 then
-                pending(rank, p, behind)
+local function list_ready()
+    local list_section = {
+        [SECTION_RETURNED] = list_returned, [SECTION_NEW] = list_new, [SECTION_DUE] = list_due,
+    }
+    local first_rank, first_section = tonumber(after_rank or 0), tonumber(after_section or 0)
+    for _, priority in ipairs(priorities(queue)) do
+        local rank = 9 - priority
+        for section = SECTION_RETURNED, SECTION_DUE do
+            if rank == first_rank and section == first_section then
+                list_section[section](rank, priority, after_position)
+            elseif rank > first_rank or (rank == first_rank and section > first_section) then
+                list_section[section](rank, priority, nil)
             end
-            if from <= 1 then
-                undelivered(rank, p, from == 1 and behind or nil)
-            end
-            resting(':delayed', rank, 2, function(r)
-                return r:byte(98) == p
-            end, nil, now, from == 2 and behind or nil)
         end
     end
 end
 
--- Lists reserved jobs of all priorities in push order. The cursor is "entry.id", as streams can share entry ids.
-local function reserved()
-    local last_entry, last_id = (last or ''):match('^(%d+%-%d+)%.(.*)$')
-    local heads = {}
+-- Merges the reserved jobs of all priorities in push order. A position is "entry id.job id",
+-- because different streams can contain the same entry id.
+local function list_reserved()
+    local after_entry_id, after_id = (after_position or ''):match('^(%d+%-%d+)%.(.*)$')
+    local streams = {}
 
-    -- Finds a stream's next entry after the cursor that is reserved by a live worker.
-    local function advance(head)
-        head.entry = nil
-        while not head.entry do
-            if not head.page[head.at] then
-                head.page, head.at = try('XPENDING', q .. ':p' .. head.p, GROUP, head.from, '+', 200), 1
-                if #head.page == 0 then
-                    return
-                end
-                head.from = '(' .. head.page[#head.page][1]
-            end
-            local one = head.page[head.at]
-            head.at = head.at + 1
-            head.j, head.s = nil, nil
-            if is_live(one[2]) then
-                head.j, head.s = entry_at(q .. ':p' .. head.p, one[1])
-            end
-            if head.j then
-                head.id = identity(head.j, head.p .. '-' .. one[1])
-                if one[1] ~= last_entry or head.id > last_id then
-                    head.entry, head.count, head.consumer = one[1], one[4], one[2]
-                end
-            end
-        end
+    local function advance(stream)
+        repeat
+            stream.head = stream.next_entry()
+        until not stream.head or stream.head.entry_id ~= after_entry_id or stream.head.id > after_id
     end
 
-    for _, p in ipairs(priorities(q)) do
-        local head = {p = p, page = {}, at = 1, from = last_entry or '-'}
-        advance(head)
-        heads[#heads + 1] = head
+    local function is_earlier(a, b)
+        return entry_precedes(a.entry_id, b.entry_id) or (a.entry_id == b.entry_id and a.id < b.id)
     end
-    while #shown < limit do
-        local best
-        for _, head in ipairs(heads) do
-            if head.entry and (not best or before(head.entry, best.entry) or
-                (head.entry == best.entry and head.id < best.id)) then
-                best = head
+
+    for i, priority in ipairs(priorities(queue)) do
+        streams[i] = {next_entry = pending_entries(priority, after_entry_id or '-', true)}
+        advance(streams[i])
+    end
+    while #infos < limit do
+        local earliest
+        for _, stream in ipairs(streams) do
+            if stream.head and (not earliest or is_earlier(stream.head, earliest.head)) then
+                earliest = stream
             end
         end
-        if not best then
+        if not earliest then
             return
         end
-        show_entry('0.0.' .. best.entry .. '.' .. best.id, name, q, best.p, best.entry, best.count, best.consumer,
-            best.j, best.s)
-        advance(best)
+        local entry = earliest.head
+        add_pending(make_cursor(0, 0, entry.entry_id .. '.' .. entry.id), entry)
+        advance(earliest)
     end
 end
 
-if wanted == 0 then
-    ready()
-elseif wanted == 1 then
-    resting(':delayed', 0, 0, delayed, now, '+inf', last)
-elseif wanted == 2 then
-    reserved()
+if state == STATE_READY then
+    list_ready()
+elseif state == STATE_DELAYED then
+    list_records(STATE_DELAYED, now, '+inf', after_position, 0, 0)
+elseif state == STATE_RESERVED then
+    list_reserved()
 else
-    resting(':expiry', 0, 0, done, nil, '+inf', last)
+    list_records(STATE_DONE, nil, '+inf', after_position, 0, 0)
 end
-return shown
+return infos

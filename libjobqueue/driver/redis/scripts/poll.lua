@@ -1,33 +1,41 @@
 -- SPDX-License-Identifier: MIT
 --
--- Checks queues for ready jobs and lists the caller as idle in each, so that a later push can wake it.
---   KEYS[1..n] base keys of the queues
---   ARGV[1]    n
---   ARGV[2]    the caller's wake-up channel
--- Returns the milliseconds until the caller should reserve: 0 for now, -1 if nothing is expected.
-local IDLE_MS = 10000 -- a waiting worker polls several times within this period
-local n, channel, now = tonumber(ARGV[1]), ARGV[2], clock()
-local earliest = math.huge
+-- Checks queues for ready jobs, and lists the caller as idle in each so that a later push can wake
+-- it.
+--
+--   KEYS[1..n]  base keys of the queues
+--   ARGV[1]     n
+--   ARGV[2]     the caller's wake-up channel
+--
+-- Returns the milliseconds until the caller should reserve: 0 for now, -1 if no job is expected.
+
+--- @include "includes/base"
+--- @include "includes/leases"
+--- @include "includes/streams"
+
+local IDLE_TTL_MS = 10000 -- a waiting worker polls several times within this period
+local queue_count, channel, now = tonumber(ARGV[1]), ARGV[2], current_time()
 
 -- Only one idle worker per queue sets a timer for the next delayed job.
-local function acquire_timer(q)
-    local owner = call('GET', q .. ':timer')
+local function acquire_timer(queue)
+    local owner = call('GET', queue .. ':timer')
     if owner and owner ~= channel and redis.pcall('PUBSUB', 'NUMSUB', owner)[2] == 1 then
         return false
     end
-    return call('SET', q .. ':timer', channel, 'PX', IDLE_MS)
+    return call('SET', queue .. ':timer', channel, 'PX', IDLE_TTL_MS)
 end
 
-for k = 1, n do
-    local q, due = KEYS[k], next_due(k, k)
-    if (due > 0 and due <= now) or has_ready_jobs(q) then
+local earliest = NEVER
+for i = 1, queue_count do
+    local queue, due_at = KEYS[i], next_due_time(i, i)
+    if (due_at > 0 and due_at <= now) or has_ready_jobs(queue) then
         return 0
     end
-    call('ZREMRANGEBYSCORE', q .. ':idle', '-inf', now - IDLE_MS)
-    call('ZADD', q .. ':idle', now, channel)
-    call('PEXPIRE', q .. ':idle', IDLE_MS)
-    if due > 0 and acquire_timer(q) then
-        earliest = math.min(earliest, due)
+    call('ZREMRANGEBYSCORE', queue .. ':idle', '-inf', now - IDLE_TTL_MS)
+    call('ZADD', queue .. ':idle', now, channel)
+    call('PEXPIRE', queue .. ':idle', IDLE_TTL_MS)
+    if due_at > 0 and acquire_timer(queue) then
+        earliest = math.min(earliest, due_at)
     end
 end
-return earliest < math.huge and earliest - now or -1
+return earliest < NEVER and earliest - now or -1

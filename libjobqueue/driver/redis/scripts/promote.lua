@@ -1,35 +1,45 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Makes due jobs ready in order of due time, and deletes jobs whose retention has ended.
+--
 --   KEYS[1]  base key of the queue
 --   ARGV[1]  maximum number of jobs
--- Returns the number of jobs handled.
-local q, limit = KEYS[1], tonumber(ARGV[1])
-local now = clock()
-local due = call('ZRANGEBYSCORE', q .. ':delayed', '-inf', now, 'LIMIT', 0, limit)
-local over = call('ZRANGEBYSCORE', q .. ':expiry', '-inf', now, 'LIMIT', 0, limit - #due)
-local rest = #due > 0 and call('HMGET', q .. ':jobs', unpack(due)) or {}
-local placed, ensured = {}, {}
-begin_writes(q)
+--
+-- Returns the number of jobs promoted or deleted.
+
+--- @include "includes/base"
+--- @include "includes/delete_job"
+--- @include "includes/records"
+--- @include "includes/store_job"
+
+local queue, limit, now = KEYS[1], tonumber(ARGV[1]), current_time()
+local due = call('ZRANGEBYSCORE', queue .. ':delayed', '-inf', now, 'LIMIT', 0, limit)
+local expired = call('ZRANGEBYSCORE', queue .. ':expiry', '-inf', now, 'LIMIT', 0, limit - #due)
+local records, ids_and_locations, has_stream = {}, {}, {}
+
+allow_writes_at_maxmemory(queue)
 if #due > 0 then
-    call('ZREMRANGEBYRANK', q .. ':delayed', 0, #due - 1)
-    call('HDEL', q .. ':jobs', unpack(due))
+    records = call('HMGET', queue .. ':jobs', unpack(due))
+    call('ZREMRANGEBYRANK', queue .. ':delayed', 0, #due - 1)
+    call('HDEL', queue .. ':jobs', unpack(due))
 end
-for i = 1, #due do
-    if rest[i] then
-        local s, p, _, _, _, j = rest_parts(rest[i])
-        if not ensured[p] then
-            ensure_stream(q, p)
-            ensured[p] = true
+for i, id in ipairs(due) do
+    local record = records[i] and decode_record(records[i])
+    if record then
+        if not has_stream[record.priority] then
+            ensure_stream(queue, record.priority)
+            has_stream[record.priority] = true
         end
-        placed[#placed + 1] = due[i]
-        placed[#placed + 1] = append(q, p, j, 's', s)
+        ids_and_locations[#ids_and_locations + 1] = id
+        ids_and_locations[#ids_and_locations + 1] =
+            append_entry(queue, record.priority, record.job, 'm', record.meta)
     end
 end
-if #placed > 0 then
-    call('HSET', q .. ':ids', unpack(placed))
+if #ids_and_locations > 0 then
+    call('HSET', queue .. ':ids', unpack(ids_and_locations))
 end
-for i = 1, #over do
-    collect(q, over[i])
+for _, id in ipairs(expired) do
+    delete_finished_record(queue, id)
+    delete_job_data(queue, id)
 end
-return #due + #over
+return #due + #expired

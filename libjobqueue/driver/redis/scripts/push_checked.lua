@@ -1,201 +1,232 @@
 -- SPDX-License-Identifier: MIT
--- with run.lua
 --
--- Stores a batch, checking for each job its id, guard, unique key and the capacity, in this order. All guards are
--- evaluated before anything is stored.
+-- Stores a batch of jobs, checking for each its id, guard, unique key and the capacity, in this
+-- order. All guards are evaluated before anything is stored.
+--
 --   KEYS[1]    base key of the first item's queue; on a Cluster all items are in that queue
 --   ARGV[1]    1 if the client has registered the queue (routes.c); ignored on a single server
 --   ARGV[2]    number of items
---   ARGV[3..]  the push items (lib.lua). If an item replaces the owner of its unique key, "r" and its maximum wait (0:
---              none) follow its priority.
---   then       for each guard: position of its item, Lua source, number of arguments, the arguments
--- Returns nil if the queue must be registered first. Otherwise returns three values for each item that was not simply
--- stored: position, result (1 key conflict, 2 replaced, 3 id exists, 4 queue full, 5 guard false) and the id of the
--- conflicting or replaced job.
-local registered, n = ARGV[1] == '1', tonumber(ARGV[2])
-local answer, verdicts, at = {}, {}, 3 + 7 * n
-if CLUSTER and not registered and call('EXISTS', KEYS[1] .. ':prios') == 0 then
+--   ARGV[3..]  the push items (includes/push_item.lua)
+--   then       for each guard: index of its item (from 0), Lua source, number of arguments, and
+--              the arguments
+--
+-- Returns nil if the queue must be registered first. Otherwise returns three values for each item
+-- whose result is not STORED: its index, the result, and the id of the conflicting or replaced job.
+
+--- @include "includes/base"
+--- @include "includes/delete_job"
+--- @include "includes/detail"
+--- @include "includes/job"
+--- @include "includes/locate"
+--- @include "includes/metadata"
+--- @include "includes/push_item"
+--- @include "includes/records"
+--- @include "includes/routes"
+--- @include "includes/store_job"
+--- @include "includes/streams"
+--- @include "includes/user_script"
+
+local STORED, CONFLICT, REPLACED, ID_EXISTS, QUEUE_FULL, GUARD_FALSE = 0, 1, 2, 3, 4, 5
+local is_registered, item_count, first_item_arg = ARGV[1] == '1', tonumber(ARGV[2]), 3
+
+if IS_CLUSTER and not is_registered and call('EXISTS', KEYS[1] .. ':priorities') == 0 then
     return nil
 end
 
--- On a Cluster the client has checked the other queues.
-local function id_exists(q, id)
-    if not CLUSTER then
-        for name in candidate_queues(id) do
-            if has_id(queue_key(name), id) then
+local function has_duplicate_id(item)
+    if not has_custom_id(item.job) then
+        return false
+    end
+    if not IS_CLUSTER then -- on a Cluster the client has checked the other queues
+        for name in candidate_queues(item.id) do
+            if is_id_in_use(queue_key(name), item.id) then
                 return true
             end
         end
     end
-    return has_id(q, id)
+    return is_id_in_use(item.queue, item.id)
 end
 
-local capacities, streams = {}, {}
-local function has_capacity(q, p)
-    if not streams[q .. p] then
-        ensure_stream(q, p)
-        streams[q .. p], capacities[q] = true, tonumber(call('GET', q .. ':capacity') or 0)
+-- Also creates the item's stream.
+local capacities, has_stream = {}, {}
+local function has_capacity(item)
+    local queue = item.queue
+    if not has_stream[queue .. item.priority] then
+        ensure_stream(queue, item.priority)
+        has_stream[queue .. item.priority] = true
+        capacities[queue] = tonumber(call('GET', queue .. ':capacity') or 0)
     end
-    return capacities[q] == 0 or queue_size(q) < capacities[q]
+    return capacities[queue] == 0 or queue_size(queue) < capacities[queue]
 end
 
-while ARGV[at] do
-    local i, count = tonumber(ARGV[at]), tonumber(ARGV[at + 2])
-    local q, _, id, _, _, _, j = unpack(ARGV, 3 + 7 * i, 9 + 7 * i)
-    if j:byte(2) % 2 == 1 and id_exists(q, id) then
-        verdicts[i] = 3 -- final even if the id expires meanwhile, because the guard has not run
-    else
-        local good, value = run('guard', ARGV[at + 1], q, {unpack(ARGV, at + 3, at + 2 + count)}, CLUSTER)
-        if not good then
-            return value
-        elseif not value or value == 0 then
-            verdicts[i] = 5
-        end
+-- Returns the job with another id, marked as custom so that it is checked for duplicates.
+local function with_id(job, id)
+    local format, flags, id_size, name_size, key_size, version, header_size =
+        struct.unpack(JOB_PREFIX, job)
+    flags = has_custom_id(job) and flags or flags + FLAG_CUSTOM_ID
+    return struct.pack(JOB_PREFIX, format, flags, #id, name_size, key_size, version, header_size) ..
+        id .. job:sub(JOB_PREFIX_SIZE + id_size + 1)
+end
+
+-- The header of a job that may be replaced starts with two MessagePack fields of fixed size (see
+-- doc/reference/payload.md): "i", the deduplication window, and "k", whether the job is tracked.
+-- Returns the position of the first field, or nil. The offsets below are relative to it.
+local WINDOW_OFFSET, TRACKED_OFFSET = 3, 13
+local function find_retention_flags(job)
+    local _, _, key_end, header_end = field_ends(job)
+    local start = key_end and key_end + 4
+    return start and start + TRACKED_OFFSET <= header_end and
+        job:sub(start, start + WINDOW_OFFSET - 1) == '\161i\211' and start
+end
+
+-- A replaced job keeps its deduplication window, and is tracked if either push requested that.
+local function inherit_retention_flags(old_job, job)
+    local old_start, start = find_retention_flags(old_job), find_retention_flags(job)
+    if not old_start or not start then
+        return job
     end
-    at = at + 3 + count
+    local tracked =
+        math.max(old_job:byte(old_start + TRACKED_OFFSET), job:byte(start + TRACKED_OFFSET))
+    return job:sub(1, start - 1) .. old_job:sub(old_start, old_start + TRACKED_OFFSET - 1) ..
+        string.char(tracked) .. job:sub(start + TRACKED_OFFSET + 1)
 end
 
--- Gives the new job the id of the job that it replaces.
-local function recast(j, id)
-    local _, flags, id_n, name_n, unique_n, version, header_n = struct.unpack('<BBBBI2I4I4', j)
-    return struct.pack('<BBBBI2I4I4', 1, flags - flags % 2 + 1, #id, name_n, unique_n, version, header_n) .. id ..
-        j:sub(15 + id_n)
-end
-
--- Returns the offset of the retention flags in a job's header, or nil if it has none.
-local function promises(j)
-    if #j >= 14 then
-        local _, _, id_n, name_n, unique_n, _, header_n = struct.unpack('<BBBBI2I4I4', j)
-        local from = 18 + id_n + name_n + unique_n
-        return header_n >= 17 and j:sub(from, from + 2) == '\161i\211' and from or nil
+-- If a replacing push has a deduplication window, its own id must stay in use for that long. It is
+-- stored as a done job whose body is the id of the replaced job.
+local function store_tombstone(item, replaced_id, enqueued_at, due_at)
+    local start = find_retention_flags(item.job)
+    local window_ms = start and struct.unpack('>i8', item.job, start + WINDOW_OFFSET) or 0
+    if window_ms <= 0 then
+        return
     end
+    local format, _, id_size, name_size, _, version = struct.unpack(JOB_PREFIX, item.job)
+    local job = struct.pack(JOB_PREFIX, format, FLAG_CUSTOM_ID + FLAG_BODY, id_size, name_size, 0,
+        version, 0) .. item.job:sub(JOB_PREFIX_SIZE + 1, JOB_PREFIX_SIZE + id_size + name_size)
+    local encoded_meta, expires_at = encode_meta(new_meta(enqueued_at, due_at)), due_at + window_ms
+    store_record(item.queue, item.id, encoded_meta, item.priority, STATE_DONE, 0, expires_at,
+        job .. replaced_id)
+    schedule_expiry(item.queue, item.id, expires_at)
+    add_route(item.queue, item.id)
 end
 
-local function carry_over(old, j)
-    local from, to = promises(old), promises(j)
-    if not from or not to then
-        return j
+-- Repeated replacement may postpone a job by at most max_wait after its first push.
+local function capped_due_time(item, now, enqueued_at)
+    local latest = item.max_wait > 0 and enqueued_at + item.max_wait or math.huge
+    return math.max(now, math.min(requested_due_time(item, now), latest))
+end
+
+local function add_successor(item, now)
+    if not has_capacity(item) then
+        return QUEUE_FULL
     end
-    local tracked = string.char(math.max(old:byte(from + 13), j:byte(to + 13)))
-    return j:sub(1, to - 1) .. old:sub(from, from + 12) .. tracked .. j:sub(to + 14)
+    local encoded_meta = encode_meta(new_meta(now, capped_due_time(item, now, now)))
+    store_successor(item.queue, item.id, item.priority, encoded_meta, item.job)
+    add_route(item.queue, item.id)
+    call('HSET', item.queue .. ':successor', item.unique_key, item.id)
+    return REPLACED, item.id
 end
 
--- If the replacing push j has a deduplication window, stores its id as an alias of the replaced job `of`.
-local function add_alias(q, p, id, j, of, enqueued, due)
-    local from = promises(j)
-    local remember = from and struct.unpack('>i8', j, from + 3) or 0
-    if remember > 0 then
-        local _, _, id_n, name_n, _, version = struct.unpack('<BBBBI2I4', j)
-        local alias = struct.pack('<BBBBI2I4I4', 1, 9, id_n, name_n, 0, version, 0) .. j:sub(15, 14 + id_n + name_n) .. of
-        local s = standing_pack(0, 0, 0, enqueued, enqueued, due, ZEROS)
-        store_record(q, id, 3, due + remember, rest_pack(s, p, 3, 0, due + remember, alias))
-        add_route(q, id)
-    end
-end
+-- Gives the waiting job with the item's unique key the item's payload and due time. If the key's
+-- owner is reserved, the item becomes its successor instead. Returns the result and the id of the
+-- job that will run, or nil if the owner has already finished.
+local function replace(item, owner)
+    local queue, now = item.queue, current_time()
+    local successor = call('HGET', queue .. ':successor', item.unique_key)
+    local successor_record = successor and read_record(queue, successor)
+    local id = successor_record and successor or owner
+    local location = successor_record and IN_RECORDS or locate(queue, owner)
+    local old_job, meta
 
-local function due_at(at_ms, delay, now, from, most)
-    local due = at_ms > 0 and at_ms or now + delay
-    return math.max(now, most > 0 and math.min(due, from + most) or due)
-end
-
--- Stores the job as a successor, which waits until the owner releases the unique key.
-local function follow(q, p, most, id, at_ms, delay, unique, j)
-    local now = clock()
-    if not has_capacity(q, p) then
-        return 4, ''
-    end
-    local s = standing_pack(0, 0, 0, now, now, due_at(at_ms, delay, now, now, most), ZEROS)
-    store_record(q, id, 1, FAR, rest_pack(s, p, 1, 0, 1, j))
-    add_route(q, id)
-    call('HSET', q .. ':successor', unique, id)
-    return 2, id
-end
-
--- Stores the waiting job again with the new payload and due time.
-local function replace(q, p, most, id, at_ms, delay, unique, j, holder)
-    local next_id, now = call('HGET', q .. ':successor', unique), clock()
-    local follower = next_id and call('HGET', q .. ':jobs', next_id)
-    local place = follower and 'r' or locate(q, holder)
-    local of, old_p, old, s, count = follower and next_id or holder, nil, nil, nil, 0
-    if place == 'r' then
-        local r = follower or call('HGET', q .. ':jobs', of)
-        local rest_s, rest_p, state, _, _, rest_j = rest_parts(r)
-        if state ~= 1 then
+    if location == IN_RECORDS then
+        local record = successor_record or read_record(queue, id)
+        if record.state ~= STATE_DELAYED then
             return nil
         end
-        s, old_p, old = rest_s, rest_p, rest_j
-    elseif place then
-        old_p, of = place:match('^(%d)'), holder
-        local stream, entry = q .. ':p' .. old_p, place:sub(3)
-        local pending = try('XPENDING', stream, GROUP, entry, entry, 1)[1]
-        if pending and pending[2]:sub(1, 1) == 'w' then
-            return follow(q, p, most, id, at_ms, delay, unique, j)
+        old_job, meta = record.job, decode_meta(record.meta)
+    elseif location then
+        local priority, entry_id = split_location(location)
+        local consumer, delivery_count = read_pending(queue .. ':p' .. priority, entry_id)
+        if not worker_of(consumer) then
+            local job, encoded_meta = read_entry(queue .. ':p' .. priority, entry_id)
+            old_job, meta = job, job and decode_meta(encoded_meta, entry_id, delivery_count)
         end
-        old, s = entry_at(stream, entry)
-        count = pending and pending[4] or 0
     end
-    if not old then -- the key's owner was deleted by hand
-        return follow(q, p, most, id, at_ms, delay, unique, j)
+    if not old_job then -- the owner is reserved, or was deleted manually
+        return add_successor(item, now)
     end
-    local entry = place ~= 'r' and place:sub(3)
-    local _, fence, enqueued = standing(s, entry or '', count)
-    local due = due_at(at_ms, delay, now, enqueued, most)
-    s = standing_pack(is_traced(s), 0, fence, enqueued, now, due, ZEROS)
-    call('HDEL', q .. ':detail', 'o' .. of)
-    add_alias(q, p, id, j, of, enqueued, due)
-    j = recast(carry_over(old, j), of)
-    if follower then
-        call('HSET', q .. ':jobs', of, rest_pack(s, p, 1, 0, 1, j))
-        return 2, of
+
+    local due_at = capped_due_time(item, now, meta.enqueued_at)
+    local job = with_id(inherit_retention_flags(old_job, item.job), id)
+    reset_attempts(meta, now, due_at)
+    call('HDEL', queue .. ':detail', RESULT_FIELD .. id)
+    store_tombstone(item, id, meta.enqueued_at, due_at)
+    if successor_record then
+        store_successor(queue, id, item.priority, encode_meta(meta), job)
+        return REPLACED, id
     end
-    if entry then
-        call('XACK', q .. ':p' .. old_p, GROUP, entry)
-        call('XDEL', q .. ':p' .. old_p, entry)
-        call('HDEL', q .. ':rescued', place)
-        call('HDEL', q .. ':cancel', place, 'o' .. place)
+    if location == IN_RECORDS then
+        call('ZREM', queue .. ':delayed', id)
     else
-        call('ZREM', q .. ':delayed', of)
+        delete_entry(queue, location)
     end
-    if due > now then
-        store_record(q, of, 1, due, rest_pack(s, p, 1, 0, 0, j))
+    if due_at > now then
+        store_delayed(queue, id, item.priority, encode_meta(meta), job, due_at)
     else
-        call('HDEL', q .. ':jobs', of)
-        line_up(q, p, of, j, s)
+        call('HDEL', queue .. ':jobs', id)
+        store_ready(queue, id, item.priority, encode_meta(meta), job)
     end
-    return 2, of
+    return REPLACED, id
 end
 
-local function store(q, p, id, at_ms, delay, unique, j)
-    if not has_capacity(q, p) then
-        return 4
+-- Returns the result and, for CONFLICT and REPLACED, a job id.
+local function push_item(item, guard_result)
+    if has_duplicate_id(item) then
+        return ID_EXISTS
+    elseif guard_result then
+        return guard_result
     end
-    store_item(q, p, id, at_ms, delay, unique, j)
-    return 0
+    local owner = item.unique_key and call('HGET', item.queue .. ':unique', item.unique_key)
+    if owner and not item.max_wait then
+        return CONFLICT, owner
+    elseif owner then
+        local result, id = replace(item, owner)
+        if result then
+            return result, id
+        end
+    end
+    if not has_capacity(item) then
+        return QUEUE_FULL
+    end
+    store_item(item)
+    return STORED
 end
 
-if n > 0 then -- start with an allocating command, so that the push fails at maxmemory
-    call('SETRANGE', KEYS[1] .. ':noop', 0, '')
-end
-for i = 0, n - 1 do
-    local q, p, id, at_ms, delay, unique, j = unpack(ARGV, 3 + 7 * i, 9 + 7 * i)
-    local most = tonumber(p:match('r(%d+)$'))
-    local result, holder = verdicts[i], ''
-    p, at_ms, delay = p:sub(1, 1), tonumber(at_ms), tonumber(delay)
-    if j:byte(2) % 2 == 1 and id_exists(q, id) then
-        result = 3
-    elseif not result then
-        holder = unique ~= '' and call('HGET', q .. ':unique', unique)
-        if holder and most then
-            result, holder = replace(q, p, most, id, at_ms, delay, unique, j, holder)
-        elseif holder then
-            result = 1
-        end
-        result = result or store(q, p, id, at_ms, delay, unique, j)
-    end
-    if result > 0 then
-        for _, v in ipairs({i, result, holder or ''}) do
-            answer[#answer + 1] = v
+local guard_results, arg = {}, first_item_arg + ITEM_ARGS * item_count
+while ARGV[arg] do
+    local index, source, arg_count = tonumber(ARGV[arg]), ARGV[arg + 1], tonumber(ARGV[arg + 2])
+    local item = read_item(first_item_arg + ITEM_ARGS * index)
+    if has_duplicate_id(item) then
+        -- This result is final even if the id expires meanwhile, because the guard has not run.
+        guard_results[index] = ID_EXISTS
+    else
+        local args = {unpack(ARGV, arg + 3, arg + 2 + arg_count)}
+        local ok, value = run_user_script('guard', source, item.queue, args)
+        if not ok then
+            return value
+        elseif not value or value == 0 then
+            guard_results[index] = GUARD_FALSE
         end
     end
+    arg = arg + 3 + arg_count
 end
-return answer
+
+fail_at_maxmemory(KEYS[1])
+local reply = {}
+for index = 0, item_count - 1 do
+    local item = read_item(first_item_arg + ITEM_ARGS * index)
+    local result, id = push_item(item, guard_results[index])
+    if result ~= STORED then
+        append_all(reply, {index, result, id or ''})
+    end
+end
+return reply

@@ -1,77 +1,91 @@
 -- SPDX-License-Identifier: MIT
 --
--- Requeues the jobs of an expired worker. Jobs in its running list are charged a crash, the others a stall.
+-- Makes the jobs of a worker with an expired lease ready again. Jobs in its running list are
+-- charged a crash, and the others a stall.
+--
 --   KEYS[1]  base key of the queue
 --   ARGV[1]  worker id
 --   ARGV[2]  maximum number of jobs
---   ARGV[3]  consecutive stalls that count as a crash (0: never)
+--   ARGV[3]  number of consecutive stalls that count as a crash (0: never)
 --   ARGV[4]  start time of the server
 --   ARGV[5]  history entry for a crash, or ''
+--
 -- Returns the number of jobs handled.
-local q, worker, limit, cap, lost = KEYS[1], ARGV[1], tonumber(ARGV[2]), tonumber(ARGV[3]), ARGV[5]
-local key, consumer, now = q .. ':w:' .. worker, 'w' .. worker, clock()
-if call('ZSCORE', q .. ':workers', worker) == false or lease_end(q, worker, tonumber(ARGV[4])) > now then
+
+--- @include "includes/base"
+--- @include "includes/detail"
+--- @include "includes/job"
+--- @include "includes/leases"
+--- @include "includes/metadata"
+--- @include "includes/notify"
+--- @include "includes/streams"
+
+local queue, worker, limit = KEYS[1], ARGV[1], tonumber(ARGV[2])
+local stalls_per_crash, server_started_at, history_entry = tonumber(ARGV[3]), ARGV[4], ARGV[5]
+local worker_key, consumer = queue .. ':worker:' .. worker, consumer_of(worker)
+
+if not call('ZSCORE', queue .. ':workers', worker) or
+    rescue_time(queue, worker, server_started_at) > current_time() then
     return 0
 end
-local running, streams, handled, more = {}, {}, 0, false
-for one in (call('HGET', key, 'running') or ''):gmatch('%S+') do
-    running[one] = true
-end
-begin_writes(q)
 
-local function judge(p, entry, count)
-    local stream, field = q .. ':p' .. p, p .. ':' .. entry
-    local j, s = entry_at(stream, entry)
-    handled = handled + 1
-    if not j then
-        call('XACK', stream, GROUP, entry)
+local is_running = {}
+for delivery in (call('HGET', worker_key, 'running') or ''):gmatch('%S+') do
+    is_running[delivery] = true
+end
+
+local function rescue_job(priority, entry_id, delivery_count)
+    local stream, location = queue .. ':p' .. priority, priority .. ':' .. entry_id
+    local job, encoded_meta = read_entry(stream, entry_id)
+    if not job then -- the entry was deleted manually
+        call('XACK', stream, GROUP, entry_id)
         return
     end
-    local crashes, stalls = 0, 0
-    local before = call('HGET', q .. ':rescued', field)
-    if before then
-        crashes, stalls = struct.unpack('<i8i8', before)
-    elseif s ~= '' then
-        local _, c, _, l = struct.unpack('<i8i8i8i8', s, 42)
-        crashes, stalls = c, l
+    local meta = decode_meta(encoded_meta, entry_id)
+    local rescue_counters = call('HGET', queue .. ':rescued', location)
+    if rescue_counters then
+        merge_rescue_counters(meta, rescue_counters)
     end
-    if running[p .. ':' .. entry .. ':' .. count] or (cap > 0 and stalls + 1 >= cap) then
+    local _, crashes, _, stalls = struct.unpack('<i8i8i8i8', meta.counters)
+    stalls = stalls + 1
+    if is_running[location .. ':' .. delivery_count] or
+        (stalls_per_crash > 0 and stalls >= stalls_per_crash) then
         crashes, stalls = crashes + 1, 0
-        if lost ~= '' then
-            add_history(q, (identity(j, p .. '-' .. entry)), lost)
+        if history_entry ~= '' then
+            append_history(queue, identify(job, priority, entry_id), history_entry)
         end
-    else
-        stalls = stalls + 1
     end
-    call('XCLAIM', stream, GROUP, TAKEN, 0, entry, 'JUSTID')
-    call('HSET', q .. ':rescued', field, struct.pack('<i8i8', crashes, stalls))
+    call('XCLAIM', stream, GROUP, RESCUED, 0, entry_id, 'JUSTID')
+    call('HSET', queue .. ':rescued', location, struct.pack('<i8i8', crashes, stalls))
 end
 
-for _, p in ipairs(priorities(q)) do
-    local stream = q .. ':p' .. p
-    local room = limit - handled
-    local pending = try('XPENDING', stream, GROUP, '-', '+', room + 1, consumer)
-    for k = 1, math.min(#pending, room) do
-        judge(p, pending[k][1], pending[k][4])
+allow_writes_at_maxmemory(queue)
+local streams, handled, has_more = {}, 0, false
+for _, priority in ipairs(priorities(queue)) do
+    local stream, remaining = queue .. ':p' .. priority, limit - handled
+    local pending = pending_of(stream, consumer, remaining + 1)
+    for i = 1, math.min(#pending, remaining) do
+        local entry_id, _, _, delivery_count = unpack(pending[i])
+        rescue_job(priority, entry_id, delivery_count)
+        handled = handled + 1
     end
-    more = more or #pending > room
-    if not pending.err then
-        streams[#streams + 1] = stream
-    end
+    has_more = has_more or #pending > remaining
+    streams[#streams + 1] = not pending.err and stream or nil
 end
+
 if handled > 0 then
-    wake(q, 'ready')
-    call('HSET', key, 'taken', 1)
+    wake_worker(queue, 'ready')
+    call('HSET', worker_key, 'rescued', 1)
 end
-if not more then
-    for i = 1, #streams do
-        call('XGROUP', 'DELCONSUMER', streams[i], GROUP, consumer)
+if not has_more then
+    for _, stream in ipairs(streams) do
+        call('XGROUP', 'DELCONSUMER', stream, GROUP, consumer)
     end
-    call('ZREM', q .. ':workers', worker)
-    if call('HEXISTS', key, 'taken') == 1 then
-        call('PEXPIRE', key, 3600000)
+    call('ZREM', queue .. ':workers', worker)
+    if call('HEXISTS', worker_key, 'rescued') == 1 then
+        call('PEXPIRE', worker_key, HOUR_MS) -- lets the worker's next renewal report the rescue
     else
-        call('DEL', key)
+        call('DEL', worker_key)
     end
 end
 return handled

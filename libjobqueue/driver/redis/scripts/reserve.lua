@@ -1,184 +1,213 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reserves the jobs that go before the native XREADGROUP, which follows in the same pipeline: requeued and rescued
--- jobs, and jobs in streams of higher precedence.
+-- Reserves jobs in order of queue and priority. The client may follow this script with a plain
+-- XREADGROUP on one stream (the "direct read", see exchange.c). The script then reserves only the
+-- jobs that must go first: those in earlier streams, and requeued and rescued jobs.
+--
 --   KEYS[1..n]  base keys of the queues, in order of precedence
 --   ARGV[1]     worker id
---   ARGV[2]     lease in milliseconds
---   ARGV[3]     length of the worker's lease in its other queues
---   ARGV[4]     end of that lease (0: none)
+--   ARGV[2]     length of a new lease in milliseconds
+--   ARGV[3]     length of the worker's current lease in its other queues
+--   ARGV[4]     expiry of that lease (0: none)
 --   ARGV[5]     maximum number of jobs
 --   ARGV[6]     maximum number of rescued jobs among them
 --   ARGV[7]     maximum body bytes (0: unlimited)
 --   ARGV[8]     start time of the server
---   ARGV[9]     position of the natively read queue (0: no native read)
---   ARGV[10]    priority that is read natively
+--   ARGV[9]     index in KEYS of the queue of the direct read (0: no direct read)
+--   ARGV[10]    priority of the direct read
 --   ARGV[11]    n
--- Returns the time; the next due time; flags (1 the lease covers the native read, 2 no ready job remains, 4 a lease was
--- started, 8 do not read natively next time); the priorities of each queue; and eight values per job: position of its
--- queue, priority, stream entry, delivery count, j, s, rescue counters, cancel request.
-local worker, over, want = ARGV[1], tonumber(ARGV[4]), tonumber(ARGV[5])
-local want_taken, want_bytes, start = tonumber(ARGV[6]), tonumber(ARGV[7]), tonumber(ARGV[8])
-local native, native_p, queues = tonumber(ARGV[9]), tonumber(ARGV[10]), tonumber(ARGV[11])
-local consumer, living, answer, jobs = 'w' .. worker, {}, {}, {}
-local left, room, now = want, want_bytes > 0 and want_bytes or math.huge, clock()
-local idle, cut, begun = {}, false, false
-local large, script_only = {}, false
+--
+-- Returns the time, the next due time, the sum of the flags below, the priorities in use in each
+-- queue, and eight values per job: index of its queue (from 0), priority, entry id, delivery
+-- count, encoded job, encoded metadata, rescue counters, cancel request.
 
-local function full()
-    return left <= 0 or room <= 0
+--- @include "includes/base"
+--- @include "includes/detail"
+--- @include "includes/job"
+--- @include "includes/leases"
+--- @include "includes/streams"
+
+local HAS_DIRECT_LEASE, EXHAUSTED, LEASE_STARTED, AVOID_DIRECT_READ = 1, 2, 4, 8 -- as in reserve.c
+local worker, new_lease_ms, current_lease_ms = ARGV[1], ARGV[2], ARGV[3]
+local current_expiry, jobs_left = tonumber(ARGV[4]), tonumber(ARGV[5])
+local rescued_left, max_bytes = tonumber(ARGV[6]), tonumber(ARGV[7])
+local server_started_at, direct_index = tonumber(ARGV[8]), tonumber(ARGV[9])
+local direct_priority, queue_count = tonumber(ARGV[10]), tonumber(ARGV[11])
+
+local consumer, now = consumer_of(worker), current_time()
+local bytes_left = max_bytes > 0 and max_bytes or math.huge
+local reply, lease_is_valid, has_large_jobs, empty_streams = {now, 0, 0}, {}, {}, {}
+local skipped_rescued, lease_started, avoid_direct_read = false, false, false
+
+local function is_full()
+    return jobs_left <= 0 or bytes_left <= 0
 end
 
-local function is_living(k)
-    if living[k] == nil then
-        living[k] = tonumber(call('ZSCORE', KEYS[k] .. ':workers', worker) or 0) > now
+local function has_lease(queue)
+    if lease_is_valid[queue] == nil then
+        lease_is_valid[queue] = lease_expiry(queue, worker) > now
     end
-    return living[k]
+    return lease_is_valid[queue]
 end
 
-local function keep_record(k)
-    if is_living(k) then
+-- A worker's lease expires at the same time in all its queues.
+local function ensure_lease(queue)
+    if has_lease(queue) then
         return
     end
-    local key = KEYS[k] .. ':w:' .. worker
-    begin_writes(KEYS[k])
-    call('ZADD', KEYS[k] .. ':workers', over > now and over or now + ARGV[2], worker)
-    call('HSETNX', key, 'started', now)
-    call('HSET', key, 'lease', over > now and ARGV[3] or ARGV[2])
-    call('PERSIST', key)
-    living[k] = true
-    begun = begun or over <= now
-end
-
-local function has_new(stream)
-    local pending = try('XPENDING', stream, GROUP)
-    return not pending.err and call('XLEN', stream) > pending[1]
-end
-
-local function body_size(j)
-    if #j < 14 or j:byte(1) ~= 1 then
-        return #j
+    allow_writes_at_maxmemory(queue)
+    if current_expiry > now then
+        store_lease(queue, worker, now, current_expiry, current_lease_ms)
+    else
+        store_lease(queue, worker, now, now + new_lease_ms, new_lease_ms)
+        lease_started = true
     end
-    local _, _, id_n, name_n, unique_n, _, header_n = struct.unpack('<BBBBI2I4I4', j)
-    return #j - 14 - id_n - name_n - unique_n - header_n
+    lease_is_valid[queue] = true
 end
 
-local function hand_out(k, p, entry, count, fields, mark, noted)
-    local j, s = parts(fields)
-    s = mark and told_standing(KEYS[k], p, entry, j, s) or s
-    for _, v in ipairs({k - 1, p, entry, count, j, s, mark or '', noted or ''}) do
-        jobs[#jobs + 1] = v
-    end
-    left, room = left - 1, room - body_size(j)
-    keep_record(k)
+local function deliver(index, priority, entry_id, count, job, encoded_meta, rescue_counters, cancel)
+    append_all(reply, {index - 1, priority, entry_id, count, job, encoded_meta,
+        rescue_counters or '', cancel or ''})
+    jobs_left, bytes_left = jobs_left - 1, bytes_left - body_size(job)
+    ensure_lease(KEYS[index])
 end
 
--- Reserves requeued and rescued entries in their original order.
-local function claim(k, p)
-    local stream = KEYS[k] .. ':p' .. p
-    local back = try('XPENDING', stream, GROUP, '-', '+', left, BACK)
-    if back.err then -- the stream has been deleted
-        begin_writes(KEYS[k])
-        try('XGROUP', 'CREATE', stream, GROUP, '0', 'MKSTREAM')
+local function redeliver(index, priority, pending)
+    local entry_id, previous_consumer, _, count = unpack(pending)
+    local queue, location = KEYS[index], priority .. ':' .. entry_id
+    local stream = queue .. ':p' .. priority
+    local entry = call('XCLAIM', stream, GROUP, consumer, 0, entry_id)[1]
+    if not entry then -- the entry was deleted manually
+        call('XACK', stream, GROUP, entry_id)
         return
     end
-    local taken = want_taken > 0 and call('XPENDING', stream, GROUP, '-', '+', math.min(left, want_taken), TAKEN)
-    taken = taken or {}
-    local b, t = 1, 1
-    while not full() and (back[b] or (taken[t] and want_taken > 0)) do
-        local one, marked = back[b], false
-        local other = want_taken > 0 and taken[t] or nil
-        if other and (not one or before(other[1], one[1])) then
-            one, marked, t = other, true, t + 1
-        else
-            b = b + 1
-        end
-        local claimed = call('XCLAIM', stream, GROUP, consumer, 0, one[1])[1]
-        if claimed then
-            script_only = true
-            local mark = marked and (call('HGET', KEYS[k] .. ':rescued', p .. ':' .. one[1]) or string.rep('\0', 16))
-            want_taken = want_taken - (marked and 1 or 0)
-            hand_out(k, p, one[1], one[4] + 1, claimed[2], mark or '',
-                call('HGET', KEYS[k] .. ':cancel', p .. ':' .. one[1]))
-        else
-            call('XACK', stream, GROUP, one[1])
-        end
+    local job, encoded_meta = decode_entry(entry[2])
+    local rescue_counters
+    if previous_consumer == RESCUED then
+        rescue_counters = call('HGET', queue .. ':rescued', location) or struct.pack('<i8i8', 0, 0)
+        rescued_left = rescued_left - 1
     end
-    cut = cut or (want_taken == 0 and not full() and #call('XPENDING', stream, GROUP, '-', '+', 1, TAKEN) > 0)
+    avoid_direct_read = true
+    deliver(index, priority, entry_id, count + 1, job,
+        redelivery_meta(queue, priority, entry_id, job, encoded_meta), rescue_counters,
+        call('HGET', queue .. ':delivery', location))
 end
 
-local function read(k, p)
-    local stream = KEYS[k] .. ':p' .. p
-    while not full() and call('XLEN', stream) > 0 do
-        local n = want_bytes == 1 and 1 or want_bytes > 0 and math.min(left, large[k] and 2 or 16) or left
-        local got = call('XREADGROUP', 'GROUP', GROUP, consumer, 'COUNT', n, 'STREAMS', stream, '>')
-        if not got then
-            idle[#idle + 1] = {k, stream}
+-- Reserves requeued and rescued jobs, merging both lists into their original order.
+local function reserve_returned(index, priority)
+    local stream = KEYS[index] .. ':p' .. priority
+    local requeued = pending_of(stream, REQUEUED, jobs_left)
+    if requeued.err then -- the stream was deleted manually
+        allow_writes_at_maxmemory(KEYS[index])
+        try_call('XGROUP', 'CREATE', stream, GROUP, '0', 'MKSTREAM')
+        return
+    end
+    local rescued = rescued_left > 0 and
+        pending_of(stream, RESCUED, math.min(jobs_left, rescued_left)) or {}
+    local next_requeued, next_rescued = 1, 1
+    while not is_full() and (requeued[next_requeued] or rescued[next_rescued]) do
+        local a, b = requeued[next_requeued], rescued[next_rescued]
+        if b and (not a or entry_precedes(b[1], a[1])) then
+            redeliver(index, priority, b)
+            next_rescued = next_rescued + 1
+        else
+            redeliver(index, priority, a)
+            next_requeued = next_requeued + 1
+        end
+    end
+    skipped_rescued = skipped_rescued or
+        (rescued_left == 0 and not is_full() and #pending_of(stream, RESCUED, 1) > 0)
+end
+
+-- XREADGROUP cannot limit bytes, so a byte limit is approached in small steps.
+local function read_size(index)
+    if max_bytes == 0 then
+        return jobs_left
+    end
+    return math.min(jobs_left, max_bytes == 1 and 1 or has_large_jobs[index] and 2 or 16)
+end
+
+local function reserve_new(index, priority)
+    local stream = KEYS[index] .. ':p' .. priority
+    while not is_full() and call('XLEN', stream) > 0 do
+        local count = read_size(index)
+        local result =
+            call('XREADGROUP', 'GROUP', GROUP, consumer, 'COUNT', count, 'STREAMS', stream, '>')
+        if not result then
+            empty_streams[#empty_streams + 1] = {queue = KEYS[index], stream = stream}
             return
         end
-        local entries, excess = got[1][2], {}
+        local entries, surplus = result[1][2], {}
         for i = 1, #entries do
-            if full() then
-                excess[#excess + 1] = entries[i][1]
+            local entry_id, fields = entries[i][1], entries[i][2]
+            if is_full() then
+                surplus[#surplus + 1] = entry_id
             else
-                hand_out(k, p, entries[i][1], 1, entries[i][2])
+                deliver(index, priority, entry_id, 1, decode_entry(fields))
             end
         end
-        if #excess > 0 then
-            excess[#excess + 1] = 'RETRYCOUNT'
-            excess[#excess + 1] = 0
-            excess[#excess + 1] = 'JUSTID'
-            call('XCLAIM', stream, GROUP, BACK, 0, unpack(excess))
+        if #surplus > 0 then -- requeue these without counting a delivery
+            append_all(surplus, {'RETRYCOUNT', 0, 'JUSTID'})
+            call('XCLAIM', stream, GROUP, REQUEUED, 0, unpack(surplus))
         end
-        if #entries < n then
+        if #entries < count then
             return
         end
     end
 end
 
-for k = 1, queues do
-    local state = call('MGET', KEYS[k] .. ':prios', KEYS[k] .. ':large')
-    answer[3 + k], large[k] = state[1] or '', state[2]
-    script_only = script_only or large[k]
-end
--- Start a lease for the native read only if it will return jobs.
-if native > 0 and (is_living(native) or has_new(KEYS[native] .. ':p' .. native_p)) then
-    keep_record(native)
-end
-
-local function serve()
-    for k = 1, queues do
-        for _, p in ipairs(priorities(KEYS[k])) do
-            if full() or (k == native and p < native_p) then
+local function reserve_until_direct_stream()
+    for index = 1, queue_count do
+        local is_direct = index == direct_index
+        for _, priority in ipairs(priorities(KEYS[index])) do
+            if is_full() or (is_direct and priority < direct_priority) then
                 return
             end
-            claim(k, p)
-            if k == native and p == native_p then
+            reserve_returned(index, priority)
+            if is_direct and priority == direct_priority then
                 return
             end
-            read(k, p)
+            reserve_new(index, priority)
         end
-        if k == native then
+        if is_direct then
             return
         end
-        if large[k] and not full() then -- every entry of the queue has been read
-            call('DEL', KEYS[k] .. ':large')
+        if has_large_jobs[index] and not is_full() then -- every entry of the queue has been read
+            call('DEL', KEYS[index] .. ':has_large_jobs')
         end
     end
 end
-serve()
 
--- Delete the consumer where the worker has neither a lease nor jobs, because nothing else would clean it up.
-for i = 1, #idle do
-    local stream = idle[i][2]
-    if not is_living(idle[i][1]) and #call('XPENDING', stream, GROUP, '-', '+', 1, consumer) == 0 then
-        call('XGROUP', 'DELCONSUMER', stream, GROUP, consumer)
+local function has_new_entries(stream)
+    local summary = try_call('XPENDING', stream, GROUP)
+    return not summary.err and call('XLEN', stream) > summary[1]
+end
+
+for index = 1, queue_count do
+    local queue = KEYS[index]
+    local in_use, large = unpack(call('MGET', queue .. ':priorities', queue .. ':has_large_jobs'))
+    reply[#reply + 1], has_large_jobs[index] = in_use or '', large
+    avoid_direct_read = avoid_direct_read or large
+end
+
+-- Start a lease for the direct read only if it will return jobs.
+local direct_queue = KEYS[direct_index]
+if direct_queue and not has_lease(direct_queue) and
+    has_new_entries(direct_queue .. ':p' .. direct_priority) then
+    ensure_lease(direct_queue)
+end
+
+reserve_until_direct_stream()
+
+-- XREADGROUP creates the consumer. Without a lease, nothing else would delete it again.
+for _, empty in ipairs(empty_streams) do
+    if not has_lease(empty.queue) and #pending_of(empty.stream, consumer, 1) == 0 then
+        call('XGROUP', 'DELCONSUMER', empty.stream, GROUP, consumer)
     end
 end
-answer[1], answer[2] = now, next_due(1, queues, start, worker)
-answer[3] = (native > 0 and is_living(native) and 1 or 0) + ((full() or cut) and 0 or 2) + (begun and 4 or 0) +
-    (script_only and 8 or 0)
-for i = 1, #jobs do
-    answer[#answer + 1] = jobs[i]
-end
-return answer
+
+reply[2] = next_due_time(1, queue_count, server_started_at, worker)
+reply[3] = (direct_queue and has_lease(direct_queue) and HAS_DIRECT_LEASE or 0) +
+    ((is_full() or skipped_rescued) and 0 or EXHAUSTED) + (lease_started and LEASE_STARTED or 0) +
+    (avoid_direct_read and AVOID_DIRECT_READ or 0)
+return reply

@@ -1,15 +1,22 @@
 -- SPDX-License-Identifier: MIT
 --
--- Replaces a worker's running list in one queue, unless its jobs there were rescued.
+-- Replaces a worker's list of running jobs in one queue, unless its jobs there were rescued.
+--
 --   KEYS[1]  base key of the queue
 --   ARGV[1]  worker id
---   ARGV[2]  running deliveries, each as "priority:entry:count "
+--   ARGV[2]  running jobs, each as "priority:entry id:delivery count" followed by a space
+--
 -- Returns 1 if the list was stored, otherwise 0.
-local key = KEYS[1] .. ':w:' .. ARGV[1]
-local lease, rescued = unpack(call('HMGET', key, 'lease', 'taken'))
-if not lease or rescued then
+
+--- @include "includes/base"
+
+local queue, worker, running = KEYS[1], ARGV[1], ARGV[2]
+local key = queue .. ':worker:' .. worker
+
+local lease_ms, was_rescued = unpack(call('HMGET', key, 'lease', 'rescued'))
+if not lease_ms or was_rescued then
     return 0
 end
-begin_writes(KEYS[1])
-call('HSET', key, 'running', ARGV[2])
+allow_writes_at_maxmemory(queue)
+call('HSET', key, 'running', running)
 return 1

@@ -1,263 +1,287 @@
 -- SPDX-License-Identifier: MIT
 --
--- Settles deliveries of one queue.
+-- Records the outcome of reserved jobs in one queue.
+--
 --   KEYS[1]    base key of the queue
---   ARGV[1]    consumer name
+--   ARGV[1]    the worker's consumer name
 --   ARGV[2]    1 to return the next due time
 --   ARGV[3]    number of streams
---   ARGV[4..]  for each stream: priority, lowest entry, highest entry, number of deliveries; then for each delivery:
---              entry, delivery count, operation
---   then       for each failure-hook job: position of its delivery, push item (lib.lua)
--- Returns the time, the next due time, and the positions of the deliveries whose lease is lost.
+--   ARGV[4..]  for each stream: priority, lowest and highest entry id, number of settlements; then
+--              for each settlement: entry id, delivery count, operation
+--   then       for each failure-hook job: index of its settlement (from 0), and its push item
+--              (includes/push_item.lua)
 --
--- An operation is a letter followed by its data. "Changes" are a number, seven counters, error, history and result.
---   D id       done; the job has only a stream entry and an index entry
---   F id       done; it may also have a route and details
---   E          done; it may also have a unique key or rescue counters
---   K changes  done and retained for `number` milliseconds; L is the same without the body
---   B changes  released with a delay of `number` milliseconds
---   X changes  dead; `number` is the reason + 256 * retention
---   G          requeued uncharged, with optional changes; T is the same for a rescued job
---   U          still reserved; frees the unique key
---   P bytes    still reserved; stores the progress
-local consumer, q = ARGV[1], KEYS[1]
-local answer, at, place = {0, 0}, 4, 0
-local gone, plans, traces, ids, routed, refused = {}, {}, {}, {}, {}, {}
-local noted, wishes, awaited, ends = call('EXISTS', q .. ':cancel', q .. ':awaited'), {}, false, {}
-if noted > 0 then
-    awaited = call('EXISTS', q .. ':awaited') == 1
-end
+-- Returns the time, the next due time, and the indexes of the settlements whose lease is lost.
+--
+-- An operation is one of the letters below, followed by its data. "Changes" are an 8-byte number,
+-- the seven counters, and up to three strings: error, history entry and result. Each string is
+-- preceded by its 4-byte length, which is -1 if it is absent. settle.c writes this format.
 
--- Maps the consumer's pending entries in an id range to their delivery counts.
-local function owned(stream, low, high, n)
-    local mine, from = {}, low
+--- @include "includes/base"
+--- @include "includes/delete_job"
+--- @include "includes/detail"
+--- @include "includes/job"
+--- @include "includes/leases"
+--- @include "includes/metadata"
+--- @include "includes/notify"
+--- @include "includes/push_item"
+--- @include "includes/records"
+--- @include "includes/routes"
+--- @include "includes/store_job"
+--- @include "includes/streams"
+
+local DELETE_PLAIN = 'D' -- id: done, and the job has only a stream entry and an index entry
+local DELETE_WITH_DETAIL = 'F' -- id: done, and it may also have a route and details
+local DELETE_WITH_KEY = 'E' -- done, and it may also have a unique key or rescue counters
+local RETAIN = 'K' -- changes: done, and retained for `number` milliseconds
+local RETAIN_TOMBSTONE = 'L' -- changes: the same, without the body
+local RETRY = 'B' -- changes: ready again after `number` milliseconds
+local BURY = 'X' -- changes: dead; `number` is the reason + 256 * the retention
+local REQUEUE = 'G' -- optional changes: ready again, without being charged an attempt
+local REQUEUE_RESCUED = 'T' -- optional changes: the same, for a job that had been rescued
+local RELEASE_KEY = 'U' -- still reserved, but no longer owns its unique key
+local PROGRESS = 'P' -- progress: still reserved
+local NUMBER_START, COUNTERS_START, STRINGS_START = 2, 10, 66 -- positions in an operation
+
+local queue, consumer, wants_next_due = KEYS[1], ARGV[1], ARGV[2] == '1'
+local stream_count, arg = tonumber(ARGV[3]), 4
+
+-- Few queues have cancel requests, progress or waiting clients, so one command checks for all.
+local has_delivery_data = call('EXISTS', queue .. ':delivery', queue .. ':has_waiters') > 0
+local must_notify = has_delivery_data and has_waiters(queue)
+
+-- Maps the worker's pending entries in an id range to their delivery counts.
+local function read_delivery_counts(stream, from, to, page_size)
+    local counts = {}
     while true do
-        local page = try('XPENDING', stream, GROUP, from, high, n + 100, consumer)
-        if page.err then
-            return mine
+        local page = try_call('XPENDING', stream, GROUP, from, to, page_size, consumer)
+        for i = 1, #page do
+            counts[page[i][1]] = page[i][4]
         end
-        for k = 1, #page do
-            mine[page[k][1]] = page[k][4]
-        end
-        if #page < n + 100 then
-            return mine
+        if #page < page_size then
+            return counts
         end
         from = '(' .. page[#page][1]
     end
 end
 
-for _ = 1, tonumber(ARGV[3]) do
-    local p, n = ARGV[at], tonumber(ARGV[at + 3])
-    local stream = q .. ':p' .. p
-    local mine, finished = owned(stream, ARGV[at + 1], ARGV[at + 2], n), {}
-    at = at + 4
-    for _ = 1, n do
-        local entry, op = ARGV[at], ARGV[at + 2]
-        local kind, ok = op:sub(1, 1), mine[entry] == tonumber(ARGV[at + 1])
-        if ok and kind == 'D' then
-            ids[#ids + 1] = op:sub(2)
-        elseif ok and kind == 'F' then
-            ids[#ids + 1] = op:sub(2)
-            routed[#routed + 1] = op:sub(2)
-            traces[#traces + 1] = 'e' .. op:sub(2)
-            traces[#traces + 1] = 'h' .. op:sub(2)
-            traces[#traces + 1] = 'o' .. op:sub(2)
-        elseif ok then
-            local plan = {kind, p, entry, op, mine[entry]}
-            if #op > 1 or kind == 'E' or kind == 'U' then
-                plan[6], plan[7] = entry_at(stream, entry)
-                ok = plan[6] ~= nil
+-- Step 1: validate the settlements and collect the writes, so that they can be batched.
+
+local reply, is_rejected, index = {current_time(), 0}, {}, 0
+local deletions, deleted_ids, routed_ids, stale_details, stale_delivery_data = {}, {}, {}, {}, {}
+local settlements, finished = {}, {}
+
+for _ = 1, stream_count do
+    local priority, count = ARGV[arg], tonumber(ARGV[arg + 3])
+    local stream, entry_ids = queue .. ':p' .. priority, {}
+    local delivery_counts = read_delivery_counts(stream, ARGV[arg + 1], ARGV[arg + 2], count + 100)
+    arg = arg + 4
+    for _ = 1, count do
+        local entry_id, delivery_count, data = ARGV[arg], tonumber(ARGV[arg + 1]), ARGV[arg + 2]
+        local op, id = data:sub(1, 1), nil
+        local is_valid = delivery_counts[entry_id] == delivery_count
+        if is_valid and (op == DELETE_PLAIN or op == DELETE_WITH_DETAIL) then
+            id = data:sub(2)
+            deleted_ids[#deleted_ids + 1] = id
+            if op == DELETE_WITH_DETAIL then
+                routed_ids[#routed_ids + 1] = id
+                append_all(stale_details, {detail_fields(id)})
             end
-            plans[#plans + 1] = ok and plan or nil
+        elseif is_valid then
+            local job, encoded_meta, unique_key
+            if data ~= REQUEUE and data ~= REQUEUE_RESCUED and data ~= PROGRESS then
+                job, encoded_meta = read_entry(stream, entry_id)
+                is_valid = job ~= nil
+            end
+            if job then
+                id, unique_key = identify(job, priority, entry_id)
+            end
+            settlements[#settlements + 1] = is_valid and {
+                op = op, data = data, priority = priority, entry_id = entry_id,
+                location = priority .. ':' .. entry_id, delivery_count = delivery_count,
+                job = job, meta = encoded_meta, id = id, unique_key = unique_key,
+            } or nil
         end
-        if not ok then
-            answer[#answer + 1] = place
-            refused[place] = true
-        elseif kind == 'P' then
-            noted = 1
-        elseif kind ~= 'U' then
-            mine[entry] = nil
-            if kind ~= 'G' and kind ~= 'T' then
-                finished[#finished + 1] = entry
-                if noted > 0 then
-                    wishes[#wishes + 1] = p .. ':' .. entry
-                    wishes[#wishes + 1] = 'o' .. p .. ':' .. entry
-                end
-                if awaited and kind ~= 'B' then
-                    local j = kind ~= 'D' and kind ~= 'F' and plans[#plans][6]
-                    ends[#ends + 1] = {p, entry, op, j}
+
+        if not is_valid then
+            reply[#reply + 1], is_rejected[index] = index, true
+        elseif op == PROGRESS then
+            has_delivery_data = true
+        elseif op ~= RELEASE_KEY then
+            delivery_counts[entry_id] = nil -- rejects a second settlement of the same delivery
+            if op ~= REQUEUE and op ~= REQUEUE_RESCUED then
+                entry_ids[#entry_ids + 1] = entry_id
+                if has_delivery_data then
+                    local location = priority .. ':' .. entry_id
+                    append_all(stale_delivery_data, {location, PROGRESS_FIELD .. location})
+                    finished[#finished + 1] = must_notify and op ~= RETRY and {location, id} or nil
                 end
             end
         end
-        at = at + 3
-        place = place + 1
+        arg, index = arg + 3, index + 1
     end
-    if #finished > 0 then
-        gone[#gone + 1] = {stream, finished}
-    end
+    deletions[#deletions + 1] = entry_ids[1] and {stream = stream, entry_ids = entry_ids}
 end
 
-local now = clock()
-answer[1] = now
-for i = 1, #gone do
-    call('XACK', gone[i][1], GROUP, unpack(gone[i][2]))
-    call('XDEL', gone[i][1], unpack(gone[i][2]))
+-- Step 2: delete the stream entries, and the completed jobs that have no successor.
+
+for _, deletion in ipairs(deletions) do
+    call('XACK', deletion.stream, GROUP, unpack(deletion.entry_ids))
+    call('XDEL', deletion.stream, unpack(deletion.entry_ids))
 end
-if #ids > 0 then
-    call('HDEL', q .. ':ids', unpack(ids))
+if #deleted_ids > 0 then
+    call('HDEL', queue .. ':ids', unpack(deleted_ids))
 end
-if #routed > 0 then
-    remove_routes(unpack(routed))
-    call('HDEL', q .. ':detail', unpack(traces))
+if #routed_ids > 0 then
+    remove_routes(unpack(routed_ids))
+    call('HDEL', queue .. ':detail', unpack(stale_details))
 end
 
--- Fast path for completed jobs that only need their unique key released.
-local left = {}
-for i = 1, #plans do
-    local kind, p, entry, _, _, j = unpack(plans[i])
-    local id, _, unique
-    if kind == 'E' then
-        id, _, unique = identity(j, p .. '-' .. entry)
-    end
-    if id and not (unique and call('HGET', q .. ':successor', unique)) then
-        if unique and call('HGET', q .. ':unique', unique) == id then
-            call('HDEL', q .. ':unique', unique)
+local remaining = {}
+for _, settlement in ipairs(settlements) do
+    local unique_key = settlement.unique_key
+    if settlement.op == DELETE_WITH_KEY and
+        not (unique_key and call('HGET', queue .. ':successor', unique_key)) then
+        if unique_key and call('HGET', queue .. ':unique', unique_key) == settlement.id then
+            call('HDEL', queue .. ':unique', unique_key)
         end
-        remove_routes(id)
-        call('HDEL', q .. ':ids', id)
-        call('HDEL', q .. ':detail', 'e' .. id, 'h' .. id, 'o' .. id)
-        call('HDEL', q .. ':rescued', p .. ':' .. entry)
+        delete_job_data(queue, settlement.id)
+        call('HDEL', queue .. ':rescued', settlement.location)
     else
-        left[#left + 1] = plans[i]
+        remaining[#remaining + 1] = settlement
     end
 end
-if #left == 0 and noted == 0 and at > #ARGV and ARGV[2] == '0' then
-    return answer
+
+-- Most calls end here, which saves defining the functions of the last step.
+if #remaining == 0 and not has_delivery_data and not ARGV[arg] and not wants_next_due then
+    return reply
 end
 
--- the rest of lib.lua
-local given_back, any_rescued = false, #left > 0 and call('EXISTS', q .. ':rescued') == 1
--- Completed jobs that are retained are written with one command per key.
-local kept_ids, kept_records, kept_expiry, first_expiry = {}, {}, {}, FAR
+-- Step 3: apply all other settlements.
 
-local function give_back(p, entry, to)
-    call('XCLAIM', q .. ':p' .. p, GROUP, to, 0, entry, 'JUSTID')
-    given_back = true
+local now, has_requeued = reply[1], false
+local has_rescued_jobs = #remaining > 0 and call('EXISTS', queue .. ':rescued') == 1
+local retained = {ids = {}, records = {}, expiries = {}, first_expiry = NEVER}
+
+-- Stores the error, history entry and result of an operation. Returns true if there were any.
+local function store_details(id, data)
+    local position, has_stored = STRINGS_START, false
+    for _, field in ipairs({ERROR_FIELD, HISTORY_FIELD, RESULT_FIELD}) do
+        local length = position <= #data and struct.unpack('<i4', data, position) or -1
+        if length >= 0 then
+            local value = data:sub(position + 4, position + 3 + length)
+            if field == HISTORY_FIELD then
+                append_history(queue, id, value)
+            else
+                call('HSET', queue .. ':detail', field .. id, value)
+            end
+            has_stored = true
+        end
+        position = position + 4 + math.max(length, 0)
+    end
+    return has_stored
 end
 
--- Stores the error, history and result at the end of `op`, and keeps the progress reported during the delivery.
-local function note_texts(id, op, place)
-    local traced, at_text = 0, 66
-    local progress = place and noted > 0 and call('HGET', q .. ':cancel', 'o' .. place)
+-- Stores the details of a job that leaves its stream, and returns its updated metadata.
+local function finish_delivery(settlement)
+    local location = settlement.location
+    local meta = decode_meta(settlement.meta, settlement.entry_id, settlement.delivery_count)
+    local rescue_counters = has_rescued_jobs and call('HGET', queue .. ':rescued', location)
+    if rescue_counters then
+        call('HDEL', queue .. ':rescued', location)
+        merge_rescue_counters(meta, rescue_counters)
+    end
+    local progress = has_delivery_data and
+        call('HGET', queue .. ':delivery', PROGRESS_FIELD .. location)
     if progress then
-        traced = 1
-        call('HSET', q .. ':detail', 'o' .. id, progress)
+        call('HSET', queue .. ':detail', RESULT_FIELD .. settlement.id, progress)
     end
-    for _, what in ipairs({'e', 'h', 'o'}) do
-        if at_text > #op then
-            break
-        end
-        local length = struct.unpack('<i4', op, at_text)
-        local text = length >= 0 and op:sub(at_text + 4, at_text + 3 + length)
-        at_text = at_text + 4 + math.max(length, 0)
-        if text then
-            traced = 1
-            if what == 'h' then
-                add_history(q, id, text)
-            else
-                call('HSET', q .. ':detail', what .. id, text)
-            end
-        end
+    if store_details(settlement.id, settlement.data) or progress then
+        meta.has_detail = true
     end
-    return traced
+    return meta
 end
 
-for i = 1, #left do
-    local kind, p, entry, op, count, j, s = unpack(left[i])
-    if kind == 'G' or kind == 'T' then
-        give_back(p, entry, kind == 'T' and TAKEN or BACK)
-        if j then
-            note_texts((identity(j, p .. '-' .. entry)), op)
-        end
-    elseif kind == 'U' then
-        local id, _, unique = identity(j, p .. '-' .. entry)
-        free_unique(q, unique, id)
-    elseif kind == 'P' then
-        call('DEL', q .. ':noop') -- allows the next write at maxmemory
-        call('HSET', q .. ':cancel', 'o' .. p .. ':' .. entry, op:sub(2))
+local function retain(settlement, meta, retention_ms)
+    local id, expires_at, count = settlement.id, now + retention_ms, #retained.ids + 1
+    local job = settlement.op == RETAIN and settlement.job or without_body(settlement.job)
+    local record =
+        encode_record(encode_meta(meta), settlement.priority, STATE_DONE, 0, expires_at, job)
+    release_unique_key(queue, settlement.unique_key, id)
+    retained.ids[count] = id
+    retained.records[2 * count - 1], retained.records[2 * count] = id, record
+    retained.expiries[2 * count - 1] = string.format('%d', expires_at)
+    retained.expiries[2 * count] = id
+    retained.first_expiry = math.min(retained.first_expiry, expires_at)
+end
+
+local function retry(settlement, meta, delay_ms)
+    -- A job with a cancel request skips the delay, so that a worker cancels it promptly.
+    local cancel = cancel_request(queue, settlement.location, settlement.meta)
+    meta.available_at = cancel > 0 and now or now + math.max(delay_ms, 0)
+    local store = meta.available_at > now and store_delayed or store_ready
+    store(queue, settlement.id, settlement.priority, encode_meta(meta, cancel), settlement.job,
+        meta.available_at)
+end
+
+local function bury(settlement, meta, reason, retention_ms)
+    release_unique_key(queue, settlement.unique_key, settlement.id)
+    store_dead(queue, settlement.id, settlement.priority, encode_meta(meta), settlement.job, reason,
+        now, retention_ms)
+end
+
+for _, settlement in ipairs(remaining) do
+    local op, data, id = settlement.op, settlement.data, settlement.id
+    if op == REQUEUE or op == REQUEUE_RESCUED then
+        call('XCLAIM', queue .. ':p' .. settlement.priority, GROUP,
+            op == REQUEUE and REQUEUED or RESCUED, 0, settlement.entry_id, 'JUSTID')
+        store_details(id, data)
+        has_requeued = true
+    elseif op == RELEASE_KEY then
+        release_unique_key(queue, settlement.unique_key, id)
+    elseif op == PROGRESS then
+        allow_writes_at_maxmemory(queue)
+        call('HSET', queue .. ':delivery', PROGRESS_FIELD .. settlement.location, data:sub(2))
+    elseif op == DELETE_WITH_KEY then
+        call('HDEL', queue .. ':rescued', settlement.location)
+        release_unique_key(queue, settlement.unique_key, id)
+        delete_job_data(queue, id)
     else
-        local id, flags, unique = identity(j, p .. '-' .. entry)
-        local deliveries, fence, enqueued, from, available, counters = standing(s, entry, count)
-        local traced, asked = is_traced(s), kind == 'B' and wish(q, p, entry, s) or 0
-        local mark = any_rescued and call('HGET', q .. ':rescued', p .. ':' .. entry)
-        if mark then
-            call('HDEL', q .. ':rescued', p .. ':' .. entry)
-            traced = 1
-            counters = counters:sub(1, 8) .. mark:sub(1, 8) .. counters:sub(17, 24) .. mark:sub(9) .. counters:sub(33)
+        local meta, number = finish_delivery(settlement), struct.unpack('<i8', data, NUMBER_START)
+        if op == RETRY or op == BURY then
+            meta.counters = data:sub(COUNTERS_START, STRINGS_START - 1)
         end
-        if kind == 'E' then
-            forget_job(q, id, unique)
-        elseif kind == 'K' or kind == 'L' then
-            local keep = now + struct.unpack('<i8', op, 2)
-            traced = math.max(traced, note_texts(id, op, p .. ':' .. entry))
-            if kind == 'L' and #j >= 14 and j:byte(1) == 1 then
-                local _, _, id_n, name_n, unique_n, _, header_n = struct.unpack('<BBBBI2I4I4', j)
-                j = '\1' .. string.char(flags % 8) .. j:sub(3, 14 + id_n + name_n + unique_n + header_n)
-            end
-            free_unique(q, unique, id)
-            s = standing_pack(traced, deliveries, fence, enqueued, from, available, counters)
-            local n = #kept_ids + 1
-            kept_ids[n], first_expiry = id, math.min(first_expiry, keep)
-            kept_records[2 * n - 1], kept_records[2 * n] = id, rest_pack(s, p, 3, 0, keep, j)
-            kept_expiry[2 * n - 1], kept_expiry[2 * n] = string.format('%d', keep), id
+        if op == RETRY then
+            retry(settlement, meta, number)
+        elseif op == BURY then
+            bury(settlement, meta, number % 256, math.floor(number / 256))
         else
-            local number = struct.unpack('<i8', op, 2)
-            traced = math.max(traced, note_texts(id, op, p .. ':' .. entry))
-            counters = op:sub(10, 65)
-            if kind == 'B' then
-                number = asked > 0 and 0 or number -- a job with a cancel request skips the delay
-                local due = now + math.max(number, 0)
-                s = standing_pack(traced + 2 * asked, deliveries, fence, enqueued, from, due, counters)
-                if number > 0 then
-                    store_record(q, id, 1, due, rest_pack(s, p, 1, 0, 0, j))
-                else
-                    line_up(q, p, id, j, s)
-                end
-            else
-                free_unique(q, unique, id)
-                s = standing_pack(traced, deliveries, fence, enqueued, from, available, counters)
-                store_record(q, id, 4, now, rest_pack(s, p, 4, number % 256, now, j))
-                if number >= 256 then
-                    expire_job(q, id, now + math.floor(number / 256))
-                end
-            end
+            retain(settlement, meta, number)
         end
     end
 end
-if #kept_ids > 0 then
-    call('HDEL', q .. ':ids', unpack(kept_ids))
-    call('HSET', q .. ':jobs', unpack(kept_records))
-    call('ZADD', q .. ':expiry', unpack(kept_expiry))
-    schedule_maintenance(q, first_expiry)
+
+if #retained.ids > 0 then
+    call('HDEL', queue .. ':ids', unpack(retained.ids))
+    call('HSET', queue .. ':jobs', unpack(retained.records))
+    call('ZADD', queue .. ':expiry', unpack(retained.expiries))
+    schedule_maintenance(queue, retained.first_expiry)
 end
-if #wishes > 0 then
-    call('HDEL', q .. ':cancel', unpack(wishes))
+if #stale_delivery_data > 0 then
+    call('HDEL', queue .. ':delivery', unpack(stale_delivery_data))
 end
-if given_back then
-    wake(q, 'ready')
+if has_requeued then
+    wake_worker(queue, 'ready')
 end
-for i = 1, #ends do -- notify waiting clients of each job's location and id ('' = unknown)
-    local p, entry, op, j = unpack(ends[i], 1, 4)
-    local id = j and identity(j, p .. '-' .. entry) or op:sub(2)
-    call('XADD', q .. ':ended', 'MAXLEN', '~', 1000, '*', p .. ':' .. entry, id)
-    call('PEXPIRE', q .. ':ended', 3600000)
+for _, location_and_id in ipairs(finished) do
+    notify_finished(queue, unpack(location_and_id))
 end
-for i = at, #ARGV, 8 do
-    if not refused[tonumber(ARGV[i])] then
-        store_follow(i + 1)
+for hook_arg = arg, #ARGV, 1 + ITEM_ARGS do
+    if not is_rejected[tonumber(ARGV[hook_arg])] then
+        store_failure_hook(hook_arg + 1)
     end
 end
-if ARGV[2] == '1' then
-    answer[2] = next_due(1, 1)
+if wants_next_due then
+    reply[2] = next_due_time(1, 1)
 end
-return answer
+return reply

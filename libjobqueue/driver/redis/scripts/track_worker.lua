@@ -1,21 +1,31 @@
 -- SPDX-License-Identifier: MIT
 --
--- Records the queues in which a worker may hold jobs, so that no operation has to search for them.
---   KEYS[1]   base key of the prefix
---   ARGV[1]   worker id
---   ARGV[2]   lease in milliseconds
---   ARGV[3..] queue names
+-- Records the queues in which a worker may have reserved jobs, so that no operation has to search
+-- for them.
+--
+--   KEYS[1]    base key of the prefix
+--   ARGV[1]    worker id
+--   ARGV[2]    milliseconds until the worker's lease expires
+--   ARGV[3..]  queue names
+--
 -- Returns 1 if a maintenance schedule is more than a minute behind, otherwise 0.
-local key, now = PREFIX .. ':worker_queues:' .. ARGV[1], clock()
-begin_writes(PREFIX)
+
+--- @include "includes/base"
+
+local worker, lease_ms, now = ARGV[1], tonumber(ARGV[2]), current_time()
+local key = PREFIX .. ':worker_queues:' .. worker
+
+allow_writes_at_maxmemory(PREFIX)
 for i = 3, #ARGV do
-    call('SADD', key, ARGV[i])
-    call('ZADD', PREFIX .. ':served', now + ARGV[2], ARGV[i])
-    call('ZADD', PREFIX .. ':due', 'LT', now + ARGV[2], ARGV[i])
+    local name = ARGV[i]
+    call('SADD', key, name)
+    call('ZADD', PREFIX .. ':active_queues', now + lease_ms, name)
+    call('ZADD', PREFIX .. ':due', 'LT', now + lease_ms, name)
 end
-call('PEXPIRE', key, ARGV[2] + 3600000)
+call('PEXPIRE', key, lease_ms + HOUR_MS)
+
 for _, schedule in ipairs({':due', ':queues', ':route_checks'}) do
-    if call('ZCOUNT', PREFIX .. schedule, '-inf', now - 60000) > 0 then
+    if call('ZCOUNT', PREFIX .. schedule, '-inf', now - MINUTE_MS) > 0 then
         return 1
     end
 end

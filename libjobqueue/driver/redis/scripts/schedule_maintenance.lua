@@ -1,8 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Makes a queue due for maintenance. On a Cluster the queue's own scripts cannot do this.
+--
 --   KEYS[1]  base key of the prefix
 --   ARGV[1]  queue name
+--
 -- Returns nothing.
-begin_writes(PREFIX)
-call('ZADD', PREFIX .. ':due', 'LT', clock(), ARGV[1])
+
+--- @include "includes/base"
+
+allow_writes_at_maxmemory(PREFIX)
+call('ZADD', PREFIX .. ':due', 'LT', current_time(), ARGV[1])

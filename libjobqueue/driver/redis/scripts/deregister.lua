@@ -1,0 +1,32 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Deletes a worker's lease in a queue, unless the worker has reserved jobs there.
+--
+--   KEYS[1]  base key of the queue
+--   ARGV[1]  worker id
+--   ARGV[2]  1 for a dry run
+--
+-- Returns 1 if the worker has reserved jobs, otherwise 0.
+
+--- @include "includes/base"
+--- @include "includes/streams"
+
+local queue, worker, dry_run = KEYS[1], ARGV[1], ARGV[2] == '1'
+local consumer, streams = consumer_of(worker), {}
+
+for _, priority in ipairs(priorities(queue)) do
+    local stream = queue .. ':p' .. priority
+    local pending = pending_of(stream, consumer, 1)
+    if pending[1] then
+        return 1
+    end
+    streams[#streams + 1] = not pending.err and stream or nil
+end
+if not dry_run then
+    for _, stream in ipairs(streams) do
+        call('XGROUP', 'DELCONSUMER', stream, GROUP, consumer)
+    end
+    call('ZREM', queue .. ':workers', worker)
+    call('DEL', queue .. ':worker:' .. worker)
+end
+return 0

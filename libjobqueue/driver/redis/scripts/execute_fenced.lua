@@ -1,0 +1,45 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Executes the application's script if the job is still reserved by the given delivery.
+--
+--   KEYS[1]    base key of the queue
+--   ARGV[1]    the worker's consumer name
+--   ARGV[2]    priority
+--   ARGV[3]    entry id
+--   ARGV[4]    delivery count
+--   ARGV[5]    Lua source
+--   ARGV[6..]  its arguments
+--
+-- Returns {1} if the lease is lost. Otherwise returns {0, type, value}, where the type is 'n'
+-- (nil), 'i' (integer), 'd' (other number) or 's' (string).
+
+--- @include "includes/streams"
+--- @include "includes/user_script"
+
+local queue, consumer, priority, entry_id = KEYS[1], ARGV[1], ARGV[2], ARGV[3]
+local delivery_count, source, args = tonumber(ARGV[4]), ARGV[5], {unpack(ARGV, 6)}
+local stream = queue .. ':p' .. priority
+
+local current_consumer, current_count = read_pending(stream, entry_id)
+if current_consumer ~= consumer or current_count ~= delivery_count or
+    not read_entry(stream, entry_id) then
+    return {1}
+end
+
+local ok, value = run_user_script('fenced statement', source, queue, args)
+if not ok then
+    return value
+end
+if type(value) == 'table' then
+    value = value.ok or value[1]
+end
+if type(value) == 'string' then
+    return {0, 's', value}
+elseif value == true then
+    return {0, 'i', 1}
+elseif type(value) ~= 'number' then
+    return {0, 'n', ''}
+elseif value == math.floor(value) and math.abs(value) < 2 ^ 53 - 1 then
+    return {0, 'i', value}
+end
+return {0, 'd', string.format('%.17g', value)}

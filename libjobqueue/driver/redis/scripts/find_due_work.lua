@@ -1,0 +1,40 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Finds the maintenance that some queues need. Does not write.
+--
+--   KEYS[1..n]  base keys of the queues
+--   ARGV[1]     n
+--   ARGV[2]     1 to include workers whose lease has expired
+--   ARGV[3]     start time of the server
+--
+-- Returns the time, the next due time (0: none), and three values per queue: 1 if jobs are due or
+-- have expired, the list of expired workers, and the queue's next due time including leases.
+
+--- @include "includes/base"
+--- @include "includes/leases"
+
+local MAX_WORKERS = 100
+local queue_count, may_rescue = tonumber(ARGV[1]), ARGV[2] == '1'
+local server_started_at, now = tonumber(ARGV[3]), current_time()
+
+local function expired_workers(queue)
+    local key, expired = queue .. ':workers', {}
+    for _, worker in ipairs(call('ZRANGEBYSCORE', key, '-inf', now, 'LIMIT', 0, MAX_WORKERS)) do
+        if rescue_time(queue, worker, server_started_at) <= now then
+            expired[#expired + 1] = worker
+        end
+    end
+    return expired
+end
+
+local reply = {now, next_due_time(1, queue_count, may_rescue and server_started_at)}
+for i = 1, queue_count do
+    local queue = KEYS[i]
+    local due = call('ZCOUNT', queue .. ':delayed', '-inf', now) +
+        call('ZCOUNT', queue .. ':expiry', '-inf', now)
+    append_all(reply, {
+        due > 0 and 1 or 0, may_rescue and expired_workers(queue) or {},
+        next_due_time(i, i, server_started_at),
+    })
+end
+return reply

@@ -1,0 +1,45 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Constants and helpers for all scripts. Times are milliseconds on the server's clock.
+--
+-- A variable named `queue` holds the base key of a queue, "{prefix:name}". The queue's keys are
+-- formed by appending a suffix; doc/operations/redis.md lists them.
+
+local call = redis.call
+
+-- Job states, as in jobq_record.state.
+local STATE_READY, STATE_DELAYED, STATE_RESERVED, STATE_DONE, STATE_DEAD = 0, 1, 2, 3, 4
+
+-- A time later than any other: the largest integer that a Lua number holds exactly.
+local NEVER = 9007199254740991
+local MINUTE_MS, HOUR_MS = 60000, 3600000
+
+-- The base key of the store-wide keys, "{prefix}".
+local PREFIX = KEYS[1]:match('^{[^:}]*') .. '}'
+
+-- On a Cluster a script may access only one slot, and the client appends a key that ends in "!".
+local IS_CLUSTER = KEYS[#KEYS]:sub(-1) == '!'
+
+local function current_time()
+    local time = call('TIME')
+    return time[1] * 1000 + math.floor(time[2] / 1000)
+end
+
+-- At maxmemory Redis rejects a script only at its first write, and only if that command can
+-- allocate memory. Deleting a dummy key first therefore allows all later writes. Workers rely on
+-- this to drain a full server.
+local function allow_writes_at_maxmemory(base_key)
+    call('DEL', base_key .. ':noop')
+end
+
+-- Executes a command that could allocate memory, so that a push fails before it changes anything.
+local function fail_at_maxmemory(base_key)
+    call('SETRANGE', base_key .. ':noop', 0, '')
+end
+
+local function append_all(list, values)
+    local length = #list
+    for i = 1, #values do
+        list[length + i] = values[i]
+    end
+end

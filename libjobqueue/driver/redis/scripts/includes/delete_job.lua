@@ -1,0 +1,63 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Deletes jobs and releases their unique keys.
+
+--- @include "includes/base"
+--- @include "includes/detail"
+--- @include "includes/metadata"
+--- @include "includes/records"
+--- @include "includes/routes"
+--- @include "includes/store_job"
+--- @include "includes/streams"
+
+-- Releases a unique key (which may be nil) if the job owns it or is waiting for it. A successor
+-- then becomes the owner, and is scheduled for its own due time.
+local function release_unique_key(queue, unique_key, id)
+    if not unique_key then
+        return
+    end
+    local successor = call('HGET', queue .. ':successor', unique_key)
+    local is_owner = call('HGET', queue .. ':unique', unique_key) == id
+    if is_owner then
+        call('HDEL', queue .. ':unique', unique_key)
+    end
+    if successor and (is_owner or successor == id) then
+        call('HDEL', queue .. ':successor', unique_key)
+    end
+    local record = is_owner and successor and read_record(queue, successor)
+    if not record then
+        return
+    end
+    local due_at = decode_meta(record.meta).available_at
+    call('HSET', queue .. ':unique', unique_key, successor)
+    if due_at > current_time() then
+        store_delayed(queue, successor, record.priority, record.meta, record.job, due_at)
+    else
+        call('ZREM', queue .. ':delayed', successor)
+        call('HDEL', queue .. ':jobs', successor)
+        store_ready(queue, successor, record.priority, record.meta, record.job)
+    end
+end
+
+-- Deletes a stream entry and the data that is stored under its location.
+local function delete_entry(queue, location)
+    local priority, entry_id = split_location(location)
+    call('XACK', queue .. ':p' .. priority, GROUP, entry_id)
+    call('XDEL', queue .. ':p' .. priority, entry_id)
+    call('HDEL', queue .. ':rescued', location)
+    call('HDEL', queue .. ':delivery', location, PROGRESS_FIELD .. location)
+end
+
+-- Deletes the record of a done or dead job.
+local function delete_finished_record(queue, id)
+    call('ZREM', queue .. ':expiry', id)
+    call('ZREM', queue .. ':dead', id)
+    call('HDEL', queue .. ':jobs', id)
+end
+
+-- Deletes what remains of a job after its entry or record: its route, index entry and details.
+local function delete_job_data(queue, id)
+    remove_routes(id)
+    call('HDEL', queue .. ':ids', id)
+    call('HDEL', queue .. ':detail', detail_fields(id))
+end

@@ -1,0 +1,77 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Builds the job descriptions that list.c decodes. A job info is a list:
+--
+--    1  cursor                        11  reason of death
+--    2  state                         12  time of death
+--    3  queue name                    13  the encoded job
+--    4  job id                        14  rescue counters
+--    5  priority                      15  last error
+--    6  entry id ('' for a record)    16  history
+--    7  delivery count                17  cancel request (1 soft, 2 hard)
+--    8  worker                        18  end of the retention (0: unlimited)
+--    9  expiry of its lease           19  progress or result
+--   10  encoded metadata
+--
+-- The parameter `source` has the fields `queue`, `name` (of the queue), `now` and `keys_only`,
+-- which omits the header, body and details.
+
+--- @include "includes/base"
+--- @include "includes/detail"
+--- @include "includes/job"
+--- @include "includes/leases"
+--- @include "includes/metadata"
+--- @include "includes/records"
+--- @include "includes/streams"
+
+local function visible_part(source, job)
+    local _, _, key_end = field_ends(job)
+    return source.keys_only and key_end and job:sub(1, key_end) or job
+end
+
+-- A one-byte prefix distinguishes an empty value from an absent one.
+local function optional(value)
+    return value and '=' .. value or ''
+end
+
+-- Returns the last error, the history and the result.
+local function read_details(source, id)
+    if not source.keys_only then
+        return unpack(call('HMGET', source.queue .. ':detail', detail_fields(id)))
+    end
+end
+
+-- Describes a stream entry. It counts as reserved only while its worker's lease is valid.
+local function entry_info(source, cursor, priority, entry_id, consumer, count, job, encoded_meta)
+    local queue, location = source.queue, priority .. ':' .. entry_id
+    local id = identify(job, priority, entry_id)
+    local last_error, history, result = read_details(source, id)
+    local progress = not source.keys_only and
+        call('HGET', queue .. ':delivery', PROGRESS_FIELD .. location)
+    local worker = worker_of(consumer)
+    local expires_at = worker and lease_expiry(queue, worker) or 0
+    local is_reserved = expires_at > source.now
+    return {
+        cursor, is_reserved and STATE_RESERVED or STATE_READY, source.name, id, priority, entry_id,
+        count, is_reserved and worker or '', expires_at, encoded_meta, 0, 0,
+        visible_part(source, job), call('HGET', queue .. ':rescued', location) or '',
+        optional(last_error), history or '', call('HGET', queue .. ':delivery', location) or '', 0,
+        optional(progress or result),
+    }
+end
+
+-- Describes a record. A delayed job counts as ready once it is due.
+local function record_info(source, cursor, id, record)
+    local last_error, history, result = read_details(source, id)
+    local state = record.state
+    local expires_at = state >= STATE_DONE and call('ZSCORE', source.queue .. ':expiry', id) or 0
+    if state == STATE_DELAYED and record.time ~= IS_SUCCESSOR and
+        decode_meta(record.meta).available_at <= source.now then
+        state = STATE_READY
+    end
+    return {
+        cursor, state, source.name, id, record.priority, '', 0, '', 0, record.meta, record.reason,
+        record.time, visible_part(source, record.job), '', optional(last_error), history or '', '',
+        expires_at, optional(result),
+    }
+end

@@ -1,0 +1,45 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Reads and writes the leases in a queue. The sorted set :workers holds their expiry times, and
+-- the hash :worker:ID holds a worker's lease length and running jobs.
+
+--- @include "includes/base"
+--- @include "includes/sorted_sets"
+
+-- Returns 0 if the worker has no lease.
+local function lease_expiry(queue, worker)
+    return tonumber(call('ZSCORE', queue .. ':workers', worker) or 0)
+end
+
+-- Returns when a worker's jobs may be rescued. After a server restart, every worker gets one lease
+-- period to reconnect.
+local function rescue_time(queue, worker, server_started_at)
+    local lease_ms = tonumber(call('HGET', queue .. ':worker:' .. worker, 'lease') or 0)
+    return math.max(lease_expiry(queue, worker), server_started_at + lease_ms)
+end
+
+-- Creates or extends a lease. Further arguments are fields and values for the worker's hash.
+local function store_lease(queue, worker, now, expires_at, lease_ms, ...)
+    local key = queue .. ':worker:' .. worker
+    call('ZADD', queue .. ':workers', expires_at, worker)
+    call('HSETNX', key, 'started', now)
+    call('HSET', key, 'lease', lease_ms, ...)
+    call('PERSIST', key)
+end
+
+-- Returns the earliest time at which a job in KEYS[first..last] becomes due or expires, or 0. If
+-- the server's start time is given, the leases of all workers except `own_worker` count too.
+local function next_due_time(first, last, server_started_at, own_worker)
+    local earliest = NEVER
+    for i = first, last do
+        local queue = KEYS[i]
+        earliest = math.min(earliest, lowest_score(queue .. ':delayed') or NEVER,
+            lowest_score(queue .. ':expiry') or NEVER)
+        local workers = server_started_at and call('ZRANGE', queue .. ':workers', 0, 1)
+        local other = workers and (workers[1] ~= own_worker and workers[1] or workers[2])
+        if other then
+            earliest = math.min(earliest, rescue_time(queue, other, server_started_at))
+        end
+    end
+    return earliest < NEVER and earliest or 0
+end

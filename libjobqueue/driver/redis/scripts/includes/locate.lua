@@ -1,0 +1,37 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Finds a job in a queue by its id.
+
+--- @include "includes/base"
+--- @include "includes/delete_job"
+--- @include "includes/records"
+--- @include "includes/streams"
+
+-- Returns the job's location: "priority:entry id", IN_RECORDS, or nil if it does not exist.
+local function locate(queue, id)
+    local location = call('HGET', queue .. ':ids', id) or
+        (call('HEXISTS', queue .. ':jobs', id) == 1 and IN_RECORDS)
+    if location then
+        return location
+    end
+    -- Entries written by other programs are not indexed, but their id contains their location.
+    local priority, entry_id = id:match('^malformed%-(%d)%-(%d+%-%d+)$')
+    return priority and read_entry(queue .. ':p' .. priority, entry_id) and
+        priority .. ':' .. entry_id
+end
+
+-- A job whose retention has ended is deleted here, so that its id can be reused without waiting
+-- for maintenance.
+local function is_id_in_use(queue, id)
+    if not locate(queue, id) then
+        return false
+    end
+    local expires_at = call('ZSCORE', queue .. ':expiry', id)
+    if not expires_at or tonumber(expires_at) > current_time() then
+        return true
+    end
+    fail_at_maxmemory(queue) -- otherwise the deletion would allow the push that follows
+    delete_finished_record(queue, id)
+    delete_job_data(queue, id)
+    return false
+end

@@ -1,0 +1,59 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Encodes and decodes the part of a job that changes between attempts. It consists of a flag byte
+-- (1 has details, 2 soft cancel, 4 hard cancel) and twelve 8-byte little-endian integers:
+--
+--   deliveries, fence, enqueue time, deadline base, available time, and the counters: failures,
+--   crashes, releases, stalls, exceptions, snoozes, start of the current snooze
+--
+-- A new ready job has no metadata (''), because its stream entry id contains the enqueue time.
+
+local META_PREFIX, META_PREFIX_SIZE, META_SIZE = '<Bi8i8i8i8i8', 41, 97
+local ZERO_COUNTERS = string.rep('\0', META_SIZE - META_PREFIX_SIZE)
+
+local function new_meta(enqueued_at, available_at)
+    return {
+        has_detail = false, deliveries = 0, fence = 0, enqueued_at = enqueued_at,
+        deadline_base = enqueued_at, available_at = available_at, counters = ZERO_COUNTERS,
+    }
+end
+
+-- For a job in a stream, pass its entry id and the number of deliveries that Redis has counted.
+local function decode_meta(encoded, entry_id, delivery_count)
+    local count = delivery_count or 0
+    if encoded == '' then
+        local enqueued_at = tonumber(entry_id:match('^%d+'))
+        local meta = new_meta(enqueued_at, enqueued_at)
+        meta.deliveries, meta.fence = count, count
+        return meta
+    end
+    local flags, deliveries, fence, enqueued_at, deadline_base, available_at =
+        struct.unpack(META_PREFIX, encoded)
+    return {
+        has_detail = flags % 2 == 1, deliveries = deliveries + count, fence = fence + count,
+        enqueued_at = enqueued_at, deadline_base = deadline_base, available_at = available_at,
+        counters = encoded:sub(META_PREFIX_SIZE + 1),
+    }
+end
+
+-- `cancel` is an optional cancel request to store with the job: 1 soft, 2 hard.
+local function encode_meta(meta, cancel)
+    local flags = (meta.has_detail and 1 or 0) + 2 * (cancel or 0)
+    return struct.pack(META_PREFIX, flags, meta.deliveries, meta.fence, meta.enqueued_at,
+        meta.deadline_base, meta.available_at) .. meta.counters
+end
+
+-- Gives a job a fresh set of attempts. The fence is kept, because it must never decrease.
+local function reset_attempts(meta, now, available_at)
+    meta.deliveries, meta.counters = 0, ZERO_COUNTERS
+    meta.deadline_base, meta.available_at = now, available_at
+end
+
+-- A rescued job keeps its stream entry, which cannot be changed. Its new crash and stall counts
+-- are stored in :rescued, and are merged into the metadata when the job leaves the stream.
+local function merge_rescue_counters(meta, rescue_counters)
+    local old = meta.counters
+    meta.counters = old:sub(1, 8) .. rescue_counters:sub(1, 8) .. old:sub(17, 24) ..
+        rescue_counters:sub(9) .. old:sub(33)
+    meta.has_detail = true
+end

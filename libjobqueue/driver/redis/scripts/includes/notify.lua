@@ -1,0 +1,35 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Wakes idle workers (wait.c) and clients that are waiting for a job to finish (wait_job.c).
+
+--- @include "includes/base"
+
+local has_no_idle_workers = {}
+
+-- Wakes the most recently idle worker of a queue, skipping those that have disconnected. The
+-- message is 'ready' (reserve now) or 'poll' (run poll.lua again).
+local function wake_worker(queue, message)
+    while not has_no_idle_workers[queue] do
+        local channel = call('ZPOPMAX', queue .. ':idle')[1]
+        if not channel then
+            has_no_idle_workers[queue] = true
+        elseif redis.pcall('PUBLISH', channel, message) ~= 0 then
+            return
+        end
+    end
+end
+
+-- Makes one idle worker set its timer to the queue's next due time.
+local function reset_timer(queue)
+    call('DEL', queue .. ':timer')
+    wake_worker(queue, 'poll')
+end
+
+local function has_waiters(queue)
+    return call('EXISTS', queue .. ':has_waiters') == 1
+end
+
+local function notify_finished(queue, location, id)
+    call('XADD', queue .. ':finished', 'MAXLEN', '~', 1000, '*', location, id)
+    call('PEXPIRE', queue .. ':finished', HOUR_MS)
+end

@@ -1,0 +1,46 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Encodes and decodes records: the delayed, done and dead jobs in the hash :jobs. A record
+-- consists of the metadata, priority (1 byte), state (1), reason (1), a time (8) and the job.
+--
+-- The time is when a dead job died or a done job expires. For a delayed job it is IS_SUCCESSOR if
+-- the job is waiting for a unique key, and otherwise 0.
+
+--- @include "includes/base"
+--- @include "includes/metadata"
+
+local RECORD_FIELDS, RECORD_PREFIX_SIZE = '<BBBi8', 108
+local IS_SUCCESSOR = 1
+
+-- The location of a job that is a record. Other jobs are at "priority:entry id" in a stream.
+local IN_RECORDS = 'r'
+
+-- The sorted set that indexes the records of each state.
+local INDEX_OF_STATE = {
+    [STATE_DELAYED] = ':delayed', [STATE_DONE] = ':expiry', [STATE_DEAD] = ':dead',
+}
+
+local function encode_record(encoded_meta, priority, state, reason, time, job)
+    return encoded_meta .. struct.pack(RECORD_FIELDS, priority, state, reason, time) .. job
+end
+
+-- A corrupt record is decoded as a delayed job that consists of the whole record. It is then
+-- delivered as a malformed job, and cannot abort a script.
+local function decode_record(encoded)
+    if #encoded < RECORD_PREFIX_SIZE or encoded:byte(META_SIZE + 1) > 9 then
+        return {
+            meta = encode_meta(new_meta(0, 0)), priority = 0, state = STATE_DELAYED, reason = 0,
+            time = 0, job = encoded, is_corrupt = true,
+        }
+    end
+    local priority, state, reason, time = struct.unpack(RECORD_FIELDS, encoded, META_SIZE + 1)
+    return {
+        meta = encoded:sub(1, META_SIZE), priority = priority, state = state, reason = reason,
+        time = time, job = encoded:sub(RECORD_PREFIX_SIZE + 1),
+    }
+end
+
+local function read_record(queue, id)
+    local encoded = call('HGET', queue .. ':jobs', id)
+    return encoded and decode_record(encoded)
+end

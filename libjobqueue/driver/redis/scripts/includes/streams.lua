@@ -1,0 +1,129 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Reads the streams :p0 to :p9, which hold a queue's ready and reserved jobs by priority. An entry
+-- has the field j (the job) and, unless the job is new, the field m (its metadata).
+--
+-- Each stream has one consumer group. A reserved job is a pending entry of the consumer "w" plus
+-- the worker id. Requeued and rescued jobs are ready, but stay pending for two special consumers
+-- so that they keep their position.
+
+--- @include "includes/base"
+--- @include "includes/metadata"
+
+local GROUP, REQUEUED, RESCUED = 'workers', 'requeued', 'rescued'
+
+-- Runs a command and returns the error if the stream or group is missing, or the group already
+-- exists. Any other error aborts the script, so that a missing privilege is not mistaken for an
+-- empty stream.
+local function try_call(...)
+    local reply = redis.pcall(...)
+    local err = reply.err
+    if err and not (err:find('NOGROUP') or err:find('BUSYGROUP') or err:find('no such key')) then
+        return call(...)
+    end
+    return reply
+end
+
+local function consumer_of(worker)
+    return 'w' .. worker
+end
+
+-- Returns the worker id, or nil if there is no consumer or it is not a worker.
+local function worker_of(consumer)
+    return consumer and consumer:match('^w(.*)')
+end
+
+-- Returns the priority and the entry id in a location, which has the form "priority:entry id".
+local function split_location(location)
+    return location:sub(1, 1), location:sub(3)
+end
+
+local function entry_precedes(a, b)
+    local a_ms, b_ms = tonumber(a:match('^%d+')), tonumber(b:match('^%d+'))
+    return a_ms < b_ms or (a_ms == b_ms and tonumber(a:match('%d+$')) < tonumber(b:match('%d+$')))
+end
+
+-- Returns the job and the encoded metadata in an entry's fields. An entry without a job, written
+-- by another program, is returned as a malformed job.
+local function decode_entry(fields)
+    local job, encoded_meta
+    for i = 1, #fields, 2 do
+        if fields[i] == 'j' then
+            job = fields[i + 1]
+        elseif fields[i] == 'm' and #fields[i + 1] == META_SIZE then
+            encoded_meta = fields[i + 1]
+        end
+    end
+    return job or table.concat(fields, '\n'), encoded_meta or ''
+end
+
+-- Returns the job and the encoded metadata of an entry, or nil if it does not exist.
+local function read_entry(stream, entry_id)
+    local entry = call('XRANGE', stream, entry_id, entry_id)[1]
+    if entry then
+        return decode_entry(entry[2])
+    end
+end
+
+-- Returns the consumer (nil if the entry is not pending) and the delivery count of an entry.
+local function read_pending(stream, entry_id)
+    local pending = try_call('XPENDING', stream, GROUP, entry_id, entry_id, 1)[1] or {}
+    return pending[2], pending[4] or 0
+end
+
+-- Returns up to `count` rows {entry id, consumer, idle time, delivery count}, oldest first.
+local function pending_of(stream, consumer, count)
+    return try_call('XPENDING', stream, GROUP, '-', '+', count, consumer)
+end
+
+-- Returns one row {consumer, number of pending entries} per consumer.
+local function pending_counts(stream)
+    return try_call('XPENDING', stream, GROUP)[4] or {}
+end
+
+-- Returns the id of the last entry that any worker has read, or nil if the group is missing.
+local function last_delivered_id(stream)
+    local group = try_call('XINFO', 'GROUPS', stream)[1] or {}
+    for i = 1, #group, 2 do
+        if group[i] == 'last-delivered-id' then
+            return group[i + 1]
+        end
+    end
+end
+
+-- Returns up to `count` entries {entry id, fields} that follow the given id.
+local function entries_after(stream, entry_id, count)
+    return call('XRANGE', stream, '(' .. entry_id, '+', 'COUNT', count)
+end
+
+-- Returns the priorities in use, highest first.
+local function priorities(queue)
+    local digits, list = call('GET', queue .. ':priorities') or '', {}
+    for priority = 9, 0, -1 do
+        if digits:find(priority, 1, true) then
+            list[#list + 1] = priority
+        end
+    end
+    return list
+end
+
+local function has_ready_jobs(queue)
+    for _, priority in ipairs(priorities(queue)) do
+        local stream = queue .. ':p' .. priority
+        if call('XLEN', stream) > 0 and
+            (entries_after(stream, last_delivered_id(stream) or '0-0', 1)[1] or
+                pending_of(stream, REQUEUED, 1)[1] or pending_of(stream, RESCUED, 1)[1]) then
+            return true
+        end
+    end
+    return false
+end
+
+-- Returns the number of jobs that count towards the queue's capacity.
+local function queue_size(queue)
+    local size = call('ZCARD', queue .. ':delayed') + call('ZCARD', queue .. ':dead')
+    for _, priority in ipairs(priorities(queue)) do
+        size = size + call('XLEN', queue .. ':p' .. priority)
+    end
+    return size
+end

@@ -1,0 +1,84 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Lists a page of the dead jobs of some queues, newest first.
+--
+--   KEYS[1..n]  base keys of the queues
+--   ARGV[1]     job name ('': any)
+--   ARGV[2]     reason code (0: any)
+--   ARGV[3]     minimum age in milliseconds
+--   ARGV[4]     page size
+--   ARGV[5]     1 to omit bodies and details
+--   ARGV[6]     cursor "time of death.id", or '' to start
+--   ARGV[7..]   the n queue names
+--
+-- Returns a list of job infos (includes/job_info.lua). If MAX_SCANNED jobs were read without
+-- filling the page, the last element is the cursor to continue from.
+
+--- @include "includes/base"
+--- @include "includes/job"
+--- @include "includes/job_info"
+--- @include "includes/records"
+--- @include "includes/sorted_sets"
+
+local MAX_SCANNED, SCAN_SIZE, FIRST_NAME_ARG = 2000, 100, 7
+local job_name, reason, min_age = ARGV[1], tonumber(ARGV[2]), tonumber(ARGV[3])
+local limit, keys_only, now = tonumber(ARGV[4]), ARGV[5] == '1', current_time()
+local after_time, after_id = ARGV[6]:match('^(%d+)%.(.*)$')
+local newest_allowed = min_age > 0 and now - min_age or NEVER
+local max_time = math.min(tonumber(after_time or now + 1000), newest_allowed)
+
+-- Sets source.id and source.died_at to the queue's next dead job. The id is nil after the last.
+local function advance(source)
+    if #source.page == 0 and source.unread > 0 then
+        local first, last = math.max(source.unread - SCAN_SIZE, 0), source.unread - 1
+        source.page = call('ZRANGE', source.queue .. ':dead', first, last, 'WITHSCORES')
+        source.unread = first
+    end
+    source.died_at = tonumber(table.remove(source.page) or 0)
+    source.id = table.remove(source.page)
+end
+
+local function is_newer(a, b)
+    return a.died_at > b.died_at or (a.died_at == b.died_at and sorts_after(a.id, b.id))
+end
+
+local function matches_filters(record)
+    local id_end, name_end = field_ends(record.job)
+    return (reason == 0 or record.reason == reason) and
+        (job_name == '' or (id_end and record.job:sub(id_end + 1, name_end) == job_name))
+end
+
+local sources = {}
+for i, name in ipairs({unpack(ARGV, FIRST_NAME_ARG)}) do
+    local key = KEYS[i] .. ':dead'
+    local unread = math.min(call('ZCOUNT', key, '-inf', max_time),
+        after_time and count_before(key, after_time, after_id) or math.huge)
+    if unread > 0 then
+        sources[#sources + 1] = {
+            queue = KEYS[i], name = name, now = now, keys_only = keys_only,
+            page = {}, unread = unread,
+        }
+        advance(sources[#sources])
+    end
+end
+
+local infos, cursor = {}, nil
+for _ = 1, MAX_SCANNED do
+    local newest
+    for _, source in ipairs(sources) do
+        if source.id and (not newest or is_newer(source, newest)) then
+            newest = source
+        end
+    end
+    if not newest or #infos >= limit then
+        return infos
+    end
+    cursor = newest.died_at .. '.' .. newest.id
+    local record = read_record(newest.queue, newest.id)
+    if record and matches_filters(record) then
+        infos[#infos + 1] = record_info(newest, cursor, newest.id, record)
+    end
+    advance(newest)
+end
+infos[#infos + 1] = cursor
+return infos

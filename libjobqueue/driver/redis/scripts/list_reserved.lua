@@ -1,0 +1,38 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Lists the jobs that a worker has reserved in a queue.
+--
+--   KEYS[1]  base key of the queue
+--   ARGV[1]  worker id
+--
+-- Returns nine values per job: priority, entry id, delivery count, job id, job flags, 1 if it has
+-- metadata, 1 if it was rescued, fence, cancel request (0 none, 1 soft, 2 hard).
+
+--- @include "includes/base"
+--- @include "includes/detail"
+--- @include "includes/job"
+--- @include "includes/metadata"
+--- @include "includes/streams"
+
+local MAX_PER_STREAM = 10000
+local queue, consumer, reply = KEYS[1], consumer_of(ARGV[1]), {}
+
+for _, priority in ipairs(priorities(queue)) do
+    local stream = queue .. ':p' .. priority
+    for _, pending in ipairs(pending_of(stream, consumer, MAX_PER_STREAM)) do
+        local entry_id, _, _, count = unpack(pending)
+        local job, encoded_meta = read_entry(stream, entry_id)
+        if job then
+            local location = priority .. ':' .. entry_id
+            encoded_meta = redelivery_meta(queue, priority, entry_id, job, encoded_meta)
+            append_all(reply, {
+                priority, entry_id, count, identify(job, priority, entry_id),
+                field_ends(job) and flags_of(job) or 0, encoded_meta == '' and 0 or 1,
+                call('HEXISTS', queue .. ':rescued', location),
+                decode_meta(encoded_meta, entry_id, count).fence,
+                cancel_request(queue, location, encoded_meta),
+            })
+        end
+    end
+end
+return reply

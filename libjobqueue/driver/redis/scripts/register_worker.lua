@@ -1,0 +1,27 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Stores a worker's description for monitoring. Its leases are stored per queue (renew.lua).
+--
+--   KEYS[1]     base key of the prefix
+--   ARGV[1]     worker id
+--   ARGV[2]     lease length in milliseconds
+--   ARGV[3]     number of running jobs
+--   ARGV[4..8]  optional: host, queues, handlers, pid, number of processes
+--
+-- Returns the time and the control version.
+
+--- @include "includes/base"
+
+local worker, lease_ms, running, host, queues, handlers, pid, processes = unpack(ARGV)
+local key, now = PREFIX .. ':worker:' .. worker, current_time()
+
+call('ZREMRANGEBYSCORE', PREFIX .. ':workers', '-inf', now)
+call('ZADD', PREFIX .. ':workers', now + lease_ms, worker)
+call('HSETNX', key, 'started', now)
+call('HSET', key, 'lease', lease_ms, 'running', running)
+if host then
+    call('HSET', key, 'host', host, 'queues', queues, 'handlers', handlers, 'pid', pid,
+        'processes', processes)
+end
+call('PEXPIRE', key, lease_ms + HOUR_MS)
+return {now, call('GET', PREFIX .. ':control') or 0}

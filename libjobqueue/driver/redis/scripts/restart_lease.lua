@@ -1,0 +1,20 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Restarts an expired lease, because the worker has just reserved a job in another queue.
+--
+--   KEYS[1]  base key of the queue
+--   ARGV[1]  worker id
+--   ARGV[2]  lease length in milliseconds
+--
+-- Returns nothing.
+
+--- @include "includes/base"
+
+local queue, worker, lease_ms, now = KEYS[1], ARGV[1], ARGV[2], current_time()
+
+local expires_at = call('ZSCORE', queue .. ':workers', worker)
+if expires_at and tonumber(expires_at) <= now then
+    allow_writes_at_maxmemory(queue)
+    call('ZADD', queue .. ':workers', now + lease_ms, worker)
+    call('HSET', queue .. ':worker:' .. worker, 'lease', lease_ms)
+end

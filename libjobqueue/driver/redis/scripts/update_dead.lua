@@ -1,0 +1,63 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Retries or deletes dead jobs.
+--
+--   KEYS[1]    base key of the queue
+--   ARGV[1]    0 retry, 1 delete
+--   ARGV[2]    1 for a dry run
+--   ARGV[3..]  job ids
+--
+-- Returns one result per id: OK, NOT_FOUND, KEY_IN_USE or EXPIRED (its retention has ended).
+
+--- @include "includes/base"
+--- @include "includes/delete_job"
+--- @include "includes/job"
+--- @include "includes/metadata"
+--- @include "includes/records"
+--- @include "includes/store_job"
+
+local OK, NOT_FOUND, KEY_IN_USE, EXPIRED = 0, 1, 2, 3
+local queue, is_retry, dry_run, now = KEYS[1], ARGV[1] == '0', ARGV[2] == '1', current_time()
+local acquired_keys = {} -- lets a dry run detect conflicts between the given jobs
+
+local function retry(id, record)
+    local unique_key = unique_key_of(record.job)
+    if tonumber(call('ZSCORE', queue .. ':expiry', id) or NEVER) <= now then
+        return EXPIRED
+    end
+    if unique_key then
+        if acquired_keys[unique_key] or call('HEXISTS', queue .. ':unique', unique_key) == 1 then
+            return KEY_IN_USE
+        end
+        acquired_keys[unique_key] = true
+    end
+    if not dry_run then
+        local meta = decode_meta(record.meta)
+        reset_attempts(meta, now, now)
+        delete_finished_record(queue, id)
+        store_ready(queue, id, record.priority, encode_meta(meta), record.job)
+        if unique_key then
+            call('HSET', queue .. ':unique', unique_key, id)
+        end
+    end
+    return OK
+end
+
+local function update(id)
+    local record = call('ZSCORE', queue .. ':dead', id) and read_record(queue, id)
+    if not record then
+        return NOT_FOUND
+    elseif is_retry then
+        return retry(id, record)
+    elseif not dry_run then
+        delete_finished_record(queue, id)
+        delete_job_data(queue, id)
+    end
+    return OK
+end
+
+local reply = {}
+for i = 3, #ARGV do
+    reply[#reply + 1] = update(ARGV[i])
+end
+return reply

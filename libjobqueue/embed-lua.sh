@@ -1,0 +1,90 @@
+#!/bin/sh
+# SPDX-License-Identifier: MIT
+# Usage: embed-lua.sh OUTPUT_DIRECTORY
+#
+# Converts the Lua scripts of the Redis driver to the rows of a C array, and writes them to
+# OUTPUT_DIRECTORY/driver/redis/scripts.inc. Comments and indentation are removed.
+#
+# Redis scripts cannot load modules, so shared code is copied into each script. A file names the
+# shared files that it uses:
+#
+#     --- @include "includes/streams"
+#
+# A shared file consists of top-level `local` definitions. Redis evaluates these again on every
+# call, so a script receives only the definitions that it uses, each just before the first
+# statement that needs it.
+set -eu
+mkdir -p "$1/driver/redis"
+output=$(cd "$1/driver/redis" && pwd)/scripts.inc
+cd "$(dirname "$0")/driver/redis/scripts"
+export LC_ALL=C
+
+awk '
+function fail(message) {
+    print "embed-lua.sh: " message | "cat >&2"
+    exit 1
+}
+
+# Stores the identifiers in a piece of Lua, without strings and field names, in the array `names`.
+function identifiers(code, names) {
+    gsub(/\047[^\047\n]*\047|"[^"\n]*"/, " ", code)
+    gsub(/[.:][A-Za-z_][A-Za-z0-9_]*/, " ", code)
+    return split(code, names, /[^A-Za-z0-9_]+/)
+}
+
+# Records the names that a `local` statement defines. Shared names must be unique.
+function define(statement, line,    names, count, i) {
+    sub(/^local (function )?/, "", line)
+    sub(/ *[=(].*/, "", line)
+    count = split(line, names, /, */)
+    for (i = 1; i <= count; i++)
+        if (names[i] in definition)
+            fail(FILENAME ": " names[i] " is already defined in " file_of[definition[names[i]]])
+        else if (FILENAME ~ /^includes/)
+            definition[names[i]] = statement
+}
+
+# Prints a statement as C string literals, after the shared definitions that it needs.
+function emit(statement, script,    names, count, i, needed, lines) {
+    emitted[statement] = script
+    count = identifiers(source[statement], names)
+    for (i = 1; i <= count; i++) {
+        if (!(names[i] in definition))
+            continue
+        needed = definition[names[i]]
+        if (!((file_of[statement], file_of[needed]) in includes))
+            fail(file_of[statement] " uses " names[i] " but does not include " file_of[needed])
+        if (emitted[needed] != script)
+            emit(needed, script)
+    }
+    count = split(source[statement], lines, "\n")
+    for (i = 1; i < count; i++) {
+        gsub(/[\\"?]/, "\\\\&", lines[i])
+        print "    \"" lines[i] "\\n\""
+    }
+}
+
+FNR == 1 { includes[FILENAME, FILENAME] = 1 }
+/^--- @include / { split($0, quoted, "\""); includes[FILENAME, quoted[2] ".lua"] = 1 }
+{ sub(/(^| +)--.*/, "") }
+$0 == "" { next }
+
+# An unindented line starts a top-level statement, unless it continues or closes a block.
+!/^( |end$|else$|elseif |until |[})])/ { file_of[++statements] = FILENAME }
+/^local / { define(statements, $0) }
+{ sub(/^ +/, ""); source[statements] = source[statements] $0 "\n" }
+
+END {
+    for (statement = 1; statement <= statements; statement++) {
+        script = file_of[statement]
+        if (script ~ /^includes/)
+            continue
+        if (script != file_of[statement - 1])
+            print "[RDS_SCRIPT_" toupper(substr(script, 1, length(script) - 4)) "] ="
+        emit(statement, script)
+        if (script != file_of[statement + 1])
+            print ","
+    }
+}
+' includes/*.lua [a-z]*.lua >"$output.tmp"
+mv "$output.tmp" "$output"
