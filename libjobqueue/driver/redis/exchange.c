@@ -7,7 +7,7 @@
  *
  * On a Cluster a script can access only one queue, so each further queue costs another round trip.
  */
-#include "driver/redis/reserve.h"
+#include "driver/redis/exchange.h"
 
 #include <string.h>
 

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "driver/redis/reserve.h"
+#include "driver/redis/exchange.h"
 #include "util/error.h"
 
 /* ---- the running list ------------------------------------------------------------------------ */

@@ -2,7 +2,7 @@
  *
  * Converts reserved stream entries to job records, and requeues any surplus.
  */
-#include "driver/redis/reserve.h"
+#include "driver/redis/exchange.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -2,7 +2,7 @@
  *
  * Groups settlements by stream and applies them with one script call per queue.
  */
-#include "driver/redis/reserve.h"
+#include "driver/redis/exchange.h"
 
 #include <string.h>
 

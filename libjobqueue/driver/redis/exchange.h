@@ -2,8 +2,8 @@
  *
  * The state of one exchange. exchange.c sends the commands, and reserve.c reads the replies.
  */
-#ifndef JOBQ_DRIVER_REDIS_RESERVE_H
-#define JOBQ_DRIVER_REDIS_RESERVE_H
+#ifndef JOBQ_DRIVER_REDIS_EXCHANGE_H
+#define JOBQ_DRIVER_REDIS_EXCHANGE_H
 
 #include "driver/redis/redis.h"
 
