@@ -8,7 +8,6 @@
 #include <string.h>
 
 #include "core/admin/prune.h"
-#include "core/job/failure_hook.h"
 #include "core/job/result.h"
 #include "util/alloc.h"
 #include "util/clock.h"
@@ -24,12 +23,12 @@ static jobq__reservation *reservation_of(const jobq_job *job)
 int jobq__reservation_renew(jobq_queue *queue, const char *id, int64_t lease_ms,
                             const jobq_lease_token *running)
 {
-    jobq_renewal r = {.worker = jobq__slice_text(id),
-                      .lease_ms = lease_ms,
-                      .running = running,
-                      .running_count = running != NULL};
+    jobq_renewal renewal = {.worker = jobq__slice_text(id),
+                            .lease_ms = lease_ms,
+                            .running = running,
+                            .running_count = running != NULL};
 
-    return jobq__queue_count_error(queue, jobq__store_renew(queue->store, &r));
+    return jobq__queue_count_error(queue, jobq__store_renew(queue->store, &renewal));
 }
 
 /* The handle's counter for each outcome. */
@@ -69,68 +68,45 @@ static void count_outcome(jobq__reservation *res, jobq_outcome outcome,
         queue->counters[JOBQ__COUNT_RETRIED]++;
 }
 
-/* Attaches the failure-hook job if the settlement makes the job dead. */
-static void add_failure_hook(jobq_job *job, jobq_settlement *s)
+void jobq__reservation_decide(jobq__reservation *res, jobq_outcome outcome, int64_t delay_ms,
+                              jobq__disposition *out)
 {
-    jobq__dead_job dead_job = {.id = s->id,
-                               .queue = job->queue,
-                               .name = job->name,
-                               .header = job->header_bytes,
-                               .version = job->version,
-                               .reason = s->reason,
-                               .died_at_ms = jobq__job_store_now(job),
-                               .class_name = job->job_error.class_name,
-                               .message = job->job_error.message};
+    const jobq_job *job = &res->job;
+    const jobq__attempt_end end = {
+        .outcome = outcome, .delay_ms = delay_ms, .cancelled = res->cancel != JOBQ_CANCEL_NONE};
 
-    if (s->op == JOBQ_OP_DEAD)
-        s->failure_hook = jobq__failure_hook_build(&job->arena, &dead_job);
+    jobq__retry_decide(&job->policy, &job->counters, &end, jobq__job_store_now(job),
+                       jobq__rng_unit(), out);
 }
 
-void jobq__reservation_add_history(jobq__reservation *res, const char *worker, jobq_outcome outcome,
-                                   jobq_settlement *s)
+void jobq__reservation_settlement(jobq__reservation *res, const char *worker, jobq_outcome outcome,
+                                  const jobq__disposition *disposition, jobq_settlement *out)
 {
     jobq_job *job = &res->job;
-    jobq__history_entry entry = {
-        .started_at_ms = job->delivered_at_ms,
-        .ended_at_ms = jobq__job_store_now(job),
-        .worker = jobq__slice_text(worker),
-        .outcome = jobq__slice_text(jobq_outcome_display_name(outcome)),
-        .class_name = job->job_error.class_name,
-        .message = job->job_error.message,
-    };
+    jobq__ended_delivery ended = {.token = job->token,
+                                  .id = jobq__slice_text(job->id),
+                                  .queue = job->queue,
+                                  .name = job->name,
+                                  .header = job->header_bytes,
+                                  .worker = jobq__slice_text(worker),
+                                  .version = job->version,
+                                  .outcome = outcome,
+                                  .started_at_ms = job->delivered_at_ms,
+                                  .started = res->worker[0] != '\0',
+                                  .failure_hook = true};
 
-    add_failure_hook(job, s);
-    if (jobq__history_is_recorded(outcome, s)) {
-        jobq__history_entry_write(&res->entry, &entry);
-        s->history = jobq__slice(res->entry.n ? res->entry.p : NULL, res->entry.n);
+    ended.ended_at_ms = ended.now_ms = jobq__job_store_now(job);
+    if (!jobq__job_error_is_empty(&job->job_error)) {
+        jobq__job_error_write(&res->error, &job->job_error);
+        ended.error = jobq__job_error_bytes(&res->error);
     }
-    if (outcome == JOBQ_OUTCOME_RELEASED ||
-        jobq__job_error_is_empty(&job->job_error)) /* keep the previously stored error */
-        return;
-    jobq__job_error_write(&res->error, &job->job_error);
-    s->error = jobq__job_error_bytes(&res->error);
-}
-
-void jobq__reservation_add_result(jobq__reservation *res, jobq_settlement *s)
-{
-    if (!res->job.has_progress_or_result || s->op != JOBQ_OP_DONE || s->keep_ms <= 0 ||
-        s->keep_tombstone)
-        return;
-    jobq__job_encode_result(&res->job, true, &res->outcome);
-    s->stored_result = jobq__slice(res->outcome.n ? res->outcome.p : NULL, res->outcome.n);
-}
-
-/* The store has rejected the result, for example because of its packet size limit. Settling again
- * with a result error keeps the completed job from running twice. */
-static int settle_without_result(jobq__reservation *res, jobq_exchange *x, jobq_settlement *s)
-{
-    const jobq__stored_result stored = {.error = jobq__slice_text(JOBQ__RESULT_REJECTED_TEXT)};
-
-    jobq__buf_reset(&res->outcome);
-    jobq__stored_result_write(&res->outcome, &stored);
-    s->stored_result = jobq__slice(res->outcome.n ? res->outcome.p : NULL, res->outcome.n);
-    s->result = 0;
-    return jobq__store_exchange(res->queue->store, x);
+    if (job->has_progress_or_result) {
+        jobq__job_encode_result(job, true, &res->result);
+        ended.result = jobq__slice(res->result.p, res->result.n);
+    }
+    jobq__settlement_build(&ended, disposition, &job->arena, &res->scratch, out);
+    if (outcome == JOBQ_OUTCOME_RELEASED) /* keep the previously stored error */
+        out->error = jobq__slice(NULL, 0);
 }
 
 int jobq__reservation_error(const jobq_job *job, int result)
@@ -189,44 +165,42 @@ static void release_worker_record(jobq__reservation *res)
     res->worker[0] = '\0';
 }
 
-/* A job completed in the caller's transaction counts as done, whichever outcome was passed. */
-static void override_as_done(jobq_outcome *outcome, jobq__disposition *disposition)
-{
-    *outcome = JOBQ_OUTCOME_DONE;
-    disposition->op = JOBQ_OP_DONE;
-}
-
 static int settle_reservation(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
 {
     jobq__reservation *res = reservation_of(job);
-    jobq__attempt_end end = {
-        .outcome = outcome, .delay_ms = delay_ms, .cancelled = res->cancel != JOBQ_CANCEL_NONE};
     jobq__disposition disposition;
-    jobq_settlement s;
-    jobq_exchange x = {.worker = jobq__slice_text(res->worker),
-                       .lease_ms = res->lease_ms,
-                       .settle = &s,
-                       .settle_count = 1};
+    jobq_settlement settlement;
+    jobq_exchange exchange = {.worker = jobq__slice_text(res->worker),
+                              .lease_ms = res->lease_ms,
+                              .settle = &settlement,
+                              .settle_count = 1};
     int rc;
 
-    jobq__retry_decide(&job->policy, &job->counters, &end, jobq__job_store_now(job),
-                       jobq__rng_unit(), &disposition);
-    jobq__job_settlement(job, &disposition, &s);
-    jobq__reservation_add_history(res, res->worker, outcome, &s);
-    jobq__reservation_add_result(res, &s);
-    x.out = &res->queue->batch;
-    rc = jobq__store_exchange(res->queue->store, &x);
-    if (rc == 0 && s.result == JOBQ_EINVAL && s.stored_result.p)
-        rc = settle_without_result(res, &x, &s);
-    rc = is_done_elsewhere(res, rc, s.result) ? 0 : map_settle_error(res, rc, s.result);
+    jobq__reservation_decide(res, outcome, delay_ms, &disposition);
+    jobq__reservation_settlement(res, res->worker, outcome, &disposition, &settlement);
+    exchange.out = &res->queue->batch;
+    rc = jobq__store_exchange(res->queue->store, &exchange);
+    if (rc == 0 && settlement.result == JOBQ_EINVAL && settlement.stored_result.p) {
+        /* The store has rejected the result, for example because of its packet size limit. Settling
+         * again without it keeps the completed job from running twice. */
+        settlement.stored_result =
+            jobq__result_error_encode(&res->result, JOBQ__RESULT_REJECTED_TEXT);
+        settlement.result = 0;
+        rc = jobq__store_exchange(res->queue->store, &exchange);
+    }
+    rc = is_done_elsewhere(res, rc, settlement.result)
+             ? 0
+             : map_settle_error(res, rc, settlement.result);
     jobq__queue_count_error(res->queue, rc);
     if (rc == 0) {
-        if (s.result == JOBQ_ELEASE)
-            override_as_done(&outcome, &disposition);
+        if (settlement.result == JOBQ_ELEASE) { /* completed in the caller's transaction */
+            outcome = JOBQ_OUTCOME_DONE;
+            disposition.op = JOBQ_OP_DONE;
+        }
         count_outcome(res, outcome, &disposition);
         release_worker_record(res);
-        if (s.failure_hook)
-            jobq__prune_expired_hooks(res->queue, job->queue, x.now_ms);
+        if (settlement.failure_hook)
+            jobq__prune_expired_hooks(res->queue, job->queue, exchange.now_ms);
     } else if (rc == JOBQ_ELEASE) {
         res->lost = true;
     }
@@ -292,63 +266,63 @@ static void free_reservation(jobq_job *job)
 
     jobq__job_release_memory(job);
     jobq__buf_free(&res->error);
-    jobq__buf_free(&res->entry);
-    jobq__buf_free(&res->outcome);
+    jobq__buf_free(&res->scratch);
+    jobq__buf_free(&res->result);
     jobq__free(res);
 }
 
 /* ---- progress and statements ----------------------------------------------------------------- */
 
-static int send_settlement(jobq__reservation *res, jobq_settlement *s)
+static int send_settlement(jobq__reservation *res, jobq_settlement *settlement)
 {
-    jobq_exchange x = {.worker = jobq__slice_text(res->worker),
-                       .lease_ms = res->lease_ms,
-                       .settle = s,
-                       .settle_count = 1,
-                       .out = &res->queue->batch};
-    const int rc = jobq__store_exchange(res->queue->store, &x);
+    jobq_exchange exchange = {.worker = jobq__slice_text(res->worker),
+                              .lease_ms = res->lease_ms,
+                              .settle = settlement,
+                              .settle_count = 1,
+                              .out = &res->queue->batch};
+    const int rc = jobq__store_exchange(res->queue->store, &exchange);
 
-    if (rc == 0 && s->result == JOBQ_ELEASE)
+    if (rc == 0 && settlement->result == JOBQ_ELEASE)
         res->lost = true;
-    return jobq__queue_count_error(res->queue,
-                                   rc < 0 ? rc : jobq__reservation_error(&res->job, s->result));
+    return jobq__queue_count_error(
+        res->queue, rc < 0 ? rc : jobq__reservation_error(&res->job, settlement->result));
 }
 
 static int store_progress(jobq_job *job)
 {
     jobq__reservation *res = reservation_of(job);
     const jobq__disposition disposition = {.op = JOBQ_OP_PROGRESS, .counters = job->counters};
-    jobq_settlement s;
+    jobq_settlement settlement;
 
     if (res->lost)
         return jobq__reservation_error(job, JOBQ_ELEASE);
-    jobq__job_encode_result(job, false, &res->outcome);
-    if (!res->outcome.n)
+    jobq__job_encode_result(job, false, &res->result);
+    if (!res->result.n)
         return jobq__error_nomem();
-    jobq__job_settlement(job, &disposition, &s);
-    s.stored_result = jobq__slice(res->outcome.p, res->outcome.n);
-    return send_settlement(res, &s);
+    jobq__job_settlement(job, &disposition, &settlement);
+    settlement.stored_result = jobq__slice(res->result.p, res->result.n);
+    return send_settlement(res, &settlement);
 }
 
-static int acquire_store(jobq_job *job, jobq__job_store_access *r, bool for_done)
+static int acquire_store(jobq_job *job, jobq__job_store_access *access, bool for_done)
 {
     jobq__reservation *res = reservation_of(job);
 
     (void)for_done;
     if (res->lost)
         return jobq__reservation_error(job, JOBQ_ELEASE);
-    r->store = res->queue->store;
-    r->worker = jobq__slice_text(res->worker);
+    access->store = res->queue->store;
+    access->worker = jobq__slice_text(res->worker);
     return 0;
 }
 
-static void release_store(jobq_job *job, jobq__job_store_access *r, bool for_done)
+static void release_store(jobq_job *job, jobq__job_store_access *access, bool for_done)
 {
     jobq__reservation *res = reservation_of(job);
 
-    jobq__queue_count_error(res->queue, r->result);
-    res->lost = res->lost || r->result == JOBQ_ELEASE;
-    res->done_elsewhere = res->done_elsewhere || (for_done && r->result == 0);
+    jobq__queue_count_error(res->queue, access->result);
+    res->lost = res->lost || access->result == JOBQ_ELEASE;
+    res->done_elsewhere = res->done_elsewhere || (for_done && access->result == 0);
 }
 
 static const jobq__job_ops reservation_ops = {

@@ -6,20 +6,21 @@
 #define JOBQ_CORE_CLIENT_RESERVATION_H
 
 #include "core/job/job.h"
+#include "core/job/settlement.h"
 #include "core/queue.h"
 
 /* `job` must be the first member, because a jobq_job pointer is cast to this type. */
 typedef struct {
     jobq_job job;
     jobq_queue *queue;
-    char worker[JOBQ__WORKER_ID_SIZE];
+    char worker[JOBQ__WORKER_ID_SIZE]; /* empty until the job is delivered to the caller */
     int64_t lease_ms, until_mono_ms;
     bool lost;
     uint8_t cancel;         /* pending cancel request (JOBQ_CANCEL_*) */
     int64_t polled_mono_ms; /* last check for a cancel request */
     bool reply_lost;        /* a settlement was sent, but its reply was lost */
     bool done_elsewhere;    /* the caller may have completed the job in its own transaction */
-    jobq__buf error, entry, outcome;
+    jobq__buf error, result, scratch; /* for building settlements */
 } jobq__reservation;
 
 /* Returns NULL if out of memory. Free the reservation by passing its job to jobq_job_free. */
@@ -27,12 +28,13 @@ jobq__reservation *jobq__reservation_new(jobq_queue *queue);
 /* Creates or renews a worker record. `running` (may be NULL) is the delivery to mark as running. */
 int jobq__reservation_renew(jobq_queue *queue, const char *worker, int64_t lease_ms,
                             const jobq_lease_token *running);
-/* Adds the error, the history entry and, for a dead job, the failure hook to the settlement. The
- * reservation owns their memory. */
-void jobq__reservation_add_history(jobq__reservation *reservation, const char *worker,
-                                   jobq_outcome outcome, jobq_settlement *s);
-/* Adds the progress and result to the settlement if the job is done and will be retained. */
-void jobq__reservation_add_result(jobq__reservation *reservation, jobq_settlement *s);
+/* Applies the retry policy. `delay_ms` is the delay that the caller requested, or -1. */
+void jobq__reservation_decide(jobq__reservation *reservation, jobq_outcome outcome,
+                              int64_t delay_ms, jobq__disposition *out);
+/* Builds the job's settlement. The reservation owns the memory that it points to. */
+void jobq__reservation_settlement(jobq__reservation *reservation, const char *worker,
+                                  jobq_outcome outcome, const jobq__disposition *disposition,
+                                  jobq_settlement *out);
 /* Sets the error message for a settlement's result code. Returns 0 or the negative code. */
 int jobq__reservation_error(const jobq_job *job, int result);
 

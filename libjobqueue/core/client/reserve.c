@@ -16,7 +16,6 @@
 #include "util/error.h"
 #include "util/fd.h"
 #include "util/fork_generation.h"
-#include "util/rng.h"
 
 enum {
     LEASE_MAX_MS = 86400000,
@@ -33,7 +32,7 @@ typedef struct {
     size_t count;
     jobq_slice *active; /* the requested queues that are not paused */
     size_t active_count;
-    int64_t lease_ms, next_due_ms, now_ms, control;
+    int64_t lease_ms, next_due_ms, now_ms, control_version;
     bool maintained, overdue; /* whether maintenance ran in this call, or else is overdue */
 } reserve_context;
 
@@ -41,12 +40,12 @@ typedef struct {
 static int ensure_idle_lease(jobq_queue *queue, int64_t lease_ms)
 {
     jobq__idle_lease *idle_lease = &queue->idle_lease;
-    int64_t stamp = jobq__fork_generation(), now = jobq__clock_mono_ms();
+    int64_t generation = jobq__fork_generation(), now = jobq__clock_mono_ms();
     int rc;
 
-    if (!idle_lease->id[0] || idle_lease->fork_generation != stamp) {
+    if (!idle_lease->id[0] || idle_lease->fork_generation != generation) {
         jobq__id_new_worker(idle_lease->id);
-        idle_lease->fork_generation = stamp;
+        idle_lease->fork_generation = generation;
     } else if (idle_lease->lease_ms == lease_ms && idle_lease->until_mono_ms - now > lease_ms / 2) {
         return 0;
     }
@@ -73,28 +72,27 @@ static void mark_lease_in_doubt(jobq_queue *queue)
 /* Requeues the jobs of a record that mark_lease_in_doubt has set aside. */
 static int requeue_in_doubt(jobq_queue *queue, int64_t lease_ms)
 {
-    jobq_settlement s[8];
-    jobq_exchange x = {
-        .worker = jobq__slice_text(queue->in_doubt_worker), .lease_ms = lease_ms, .settle = s};
+    jobq_settlement settlement[8];
+    jobq_exchange exchange = {.worker = jobq__slice_text(queue->in_doubt_worker),
+                              .lease_ms = lease_ms,
+                              .settle = settlement};
     int rc;
 
     if (!queue->in_doubt_worker[0])
         return 0;
     jobq__batch_reset(&queue->batch);
-    rc = jobq__store_list_reserved(queue->store, x.worker, &queue->batch);
+    rc = jobq__store_list_reserved(queue->store, exchange.worker, &queue->batch);
     for (const jobq_record *record = queue->batch.first;
-         rc == 0 && record && x.settle_count < sizeof(s) / sizeof(s[0]); record = record->next)
-        s[x.settle_count++] = (jobq_settlement){.token = record->token,
-                                                .id = record->id,
-                                                .queue = record->queue,
-                                                .op = JOBQ_OP_REQUEUE,
-                                                .counters = record->counters};
-    if (rc == 0 && x.settle_count)
-        rc = jobq__store_exchange(queue->store, &x);
+         rc == 0 && record && exchange.settle_count < sizeof(settlement) / sizeof(settlement[0]);
+         record = record->next)
+        settlement[exchange.settle_count++] = jobq__settlement_requeue(record);
+    if (rc == 0 && exchange.settle_count)
+        rc = jobq__store_exchange(queue->store, &exchange);
     if (rc < 0)
         return jobq__queue_count_error(queue, rc);
-    queue->counters[JOBQ__COUNT_REQUEUED] += (int64_t)x.settle_count;
-    jobq__store_deregister(queue->store, x.worker); /* best effort: the record expires anyway */
+    queue->counters[JOBQ__COUNT_REQUEUED] += (int64_t)exchange.settle_count;
+    jobq__store_deregister(queue->store,
+                           exchange.worker); /* best effort: the record expires anyway */
     queue->in_doubt_worker[0] = '\0';
     return 0;
 }
@@ -132,23 +130,24 @@ static int run_maintenance(reserve_context *ctx)
 {
     jobq_queue *queue = ctx->queue;
     int64_t now, store_now, wait = MAINTAIN_EVERY_MS;
-    jobq__crash_entry lost = {0};
-    jobq_maintenance m = {.limit = MAINTAIN_LIMIT,
-                          .stalls_per_crash = JOBQ__STALLS_PER_CRASH,
-                          .crash_entry_head = jobq__slice(lost.head, sizeof(lost.head))};
-    int rc = await_rescue(ctx, &store_now, &m.allow_rescue);
+    jobq__crash_entry crash_entry = {0};
+    jobq_maintenance params = {.limit = MAINTAIN_LIMIT,
+                               .stalls_per_crash = JOBQ__STALLS_PER_CRASH,
+                               .crash_entry_head =
+                                   jobq__slice(crash_entry.head, sizeof(crash_entry.head))};
+    int rc = await_rescue(ctx, &store_now, &params.allow_rescue);
 
     if (rc < 0)
         return rc;
     now = jobq__clock_mono_ms();
-    jobq__crash_entry_init(&lost, store_now);
-    m.crash_entry_tail = jobq__slice(lost.tail, lost.tail_n);
-    rc = jobq__queue_count_error(queue, jobq__store_maintain(queue->store, &m));
+    jobq__crash_entry_init(&crash_entry, store_now);
+    params.crash_entry_tail = jobq__slice(crash_entry.tail, crash_entry.tail_n);
+    rc = jobq__queue_count_error(queue, jobq__store_maintain(queue->store, &params));
     if (rc < 0)
         return rc;
-    if (m.next_due_ms && m.next_due_ms - m.now_ms < wait)
-        wait = m.next_due_ms > m.now_ms ? m.next_due_ms - m.now_ms : 0;
-    queue->maintain_at_mono_ms = m.more ? now : now + wait;
+    if (params.next_due_ms && params.next_due_ms - params.now_ms < wait)
+        wait = params.next_due_ms > params.now_ms ? params.next_due_ms - params.now_ms : 0;
+    queue->maintain_at_mono_ms = params.more ? now : now + wait;
     return 0;
 }
 
@@ -158,22 +157,22 @@ static int run_maintenance(reserve_context *ctx)
 static int fetch_job(reserve_context *ctx)
 {
     jobq_queue *queue = ctx->queue;
-    jobq_exchange x = {.worker = jobq__slice_text(queue->idle_lease.id),
-                       .lease_ms = ctx->lease_ms,
-                       .queues = ctx->active,
-                       .queue_count = ctx->active_count,
-                       .want = 1,
-                       .want_rescued = 1,
-                       .want_bytes = 1,
-                       .out = &queue->batch};
+    jobq_exchange exchange = {.worker = jobq__slice_text(queue->idle_lease.id),
+                              .lease_ms = ctx->lease_ms,
+                              .queues = ctx->active,
+                              .queue_count = ctx->active_count,
+                              .want = 1,
+                              .want_rescued = 1,
+                              .want_bytes = 1,
+                              .out = &queue->batch};
     int rc;
 
     jobq__batch_reset(&queue->batch);
-    rc = jobq__queue_count_error(queue, jobq__store_exchange(queue->store, &x));
-    ctx->next_due_ms = x.next_due_ms;
-    ctx->now_ms = x.now_ms;
-    ctx->control = x.control_version;
-    ctx->overdue = !ctx->maintained && jobq__exchange_is_overdue(&x);
+    rc = jobq__queue_count_error(queue, jobq__store_exchange(queue->store, &exchange));
+    ctx->next_due_ms = exchange.next_due_ms;
+    ctx->now_ms = exchange.now_ms;
+    ctx->control_version = exchange.control_version;
+    ctx->overdue = !ctx->maintained && jobq__exchange_is_overdue(&exchange);
     if (rc < 0) {
         if (jobq__queue_error_is_ambiguous(rc))
             mark_lease_in_doubt(queue);
@@ -184,8 +183,8 @@ static int fetch_job(reserve_context *ctx)
     ctx->res->cancel = queue->batch.first->cancel;
     if (queue->batch.first->fence == 1)
         jobq__metrics_count_push(&queue->metrics, queue->batch.first->queue,
-                                 queue->batch.first->enqueued_at_ms, x.now_ms);
-    rc = jobq__job_fill(&ctx->res->job, queue->batch.first, NULL, NULL, x.now_ms);
+                                 queue->batch.first->enqueued_at_ms, exchange.now_ms);
+    rc = jobq__job_fill(&ctx->res->job, queue->batch.first, NULL, NULL, exchange.now_ms);
     ctx->res->job.policy.max_crashes = queue->conf->s.max_crashes;
     ctx->res->job.policy.dead_retention_ms = queue->conf->s.dead_retention_ms;
     if (rc < 0)
@@ -210,73 +209,39 @@ static int mark_running(reserve_context *ctx)
     return rc;
 }
 
-static void copy_last_error(jobq_job *job)
+/* Returns true if the job may be delivered. Otherwise *rejection says how to settle it. */
+static bool may_deliver(jobq__reservation *res, jobq__start_rejection *rejection)
 {
-    const char *message = jobq_error_message(jobq_error_last());
-
-    jobq_job_set_error(job, NULL, 0, message, strlen(message), NULL, 0, NULL, 0);
-}
-
-/* Builds the disposition of a job that was cancelled before it started. */
-static void decide_cancelled(jobq_job *job, jobq__disposition *disposition, jobq_outcome *outcome)
-{
-    const jobq__attempt_end end = {
-        .outcome = JOBQ_OUTCOME_STOPPED, .delay_ms = -1, .cancelled = true};
-
-    *outcome = end.outcome;
-    jobq__retry_decide(&job->policy, &job->counters, &end, jobq__job_store_now(job), 0,
-                       disposition);
-    jobq_job_set_error(job, NULL, 0, JOBQ__CANCELLED_TEXT, strlen(JOBQ__CANCELLED_TEXT), NULL, 0,
-                       NULL, 0);
-}
-
-/* Returns true if the job may be delivered. Otherwise sets the disposition and outcome to settle it
- * with. */
-static bool may_deliver(jobq__reservation *res, jobq__disposition *disposition,
-                        jobq_outcome *outcome)
-{
-    jobq__attempt_end end = {.delay_ms = -1};
-    int reason = JOBQ__REASON_NONE, start;
     jobq_job *job = &res->job;
+    int decode_error = job->header_error;
 
-    *outcome = JOBQ_OUTCOME_UNSTARTED;
-    if (res->cancel) {
-        decide_cancelled(job, disposition, outcome);
-        return false;
-    }
-    if (job->header_error == JOBQ_EUNSUPPORTED)
-        *outcome = JOBQ_OUTCOME_UNSUPPORTED_VERSION;
-    else if (job->header_error ||
-             jobq_payload_check(job->header.format, job->body.p, job->body.n) == JOBQ_EPAYLOAD)
-        *outcome = JOBQ_OUTCOME_UNDECODABLE;
-    if (*outcome != JOBQ_OUTCOME_UNSTARTED) {
-        if (*outcome == JOBQ_OUTCOME_UNDECODABLE)
-            copy_last_error(job);
-        end.outcome = *outcome;
-        jobq__retry_decide(&job->policy, &job->counters, &end, jobq__job_store_now(job),
-                           jobq__rng_unit(), disposition);
-        return false;
-    }
-    start = jobq__retry_may_start(&job->policy, &job->counters, jobq__job_store_now(job), &reason);
-    jobq__retry_reject(&job->policy, &job->counters, start, reason, disposition);
-    if (start == JOBQ__START_DROP)
-        jobq_job_set_result_error(job, JOBQ__DROPPED_TEXT, strlen(JOBQ__DROPPED_TEXT));
-    if (reason == JOBQ__REASON_CRASHED)
-        jobq_job_set_error(job, NULL, 0, JOBQ__LOST_TEXT, strlen(JOBQ__LOST_TEXT), NULL, 0, NULL,
+    if (!decode_error &&
+        jobq_payload_check(job->header.format, job->body.p, job->body.n) == JOBQ_EPAYLOAD)
+        decode_error = JOBQ_EPAYLOAD;
+    if (jobq__start_check(&job->policy, &job->counters, jobq__job_store_now(job), res->cancel,
+                          decode_error, rejection))
+        return true;
+    if (rejection->error)
+        jobq_job_set_error(job, NULL, 0, rejection->error, strlen(rejection->error), NULL, 0, NULL,
                            0);
-    return start == JOBQ__START_RUN;
+    if (rejection->result_error)
+        jobq_job_set_result_error(job, rejection->result_error, strlen(rejection->result_error));
+    if (!rejection->decided)
+        jobq__reservation_decide(res, rejection->outcome, -1, &rejection->disposition);
+    return false;
 }
 
 /* Sends a settlement under the idle worker record. After an error, the job must not be delivered
  * and may still be reserved. */
-static int send_settlement(reserve_context *ctx, jobq_settlement *s)
+static int send_settlement(reserve_context *ctx, jobq_settlement *settlement)
 {
-    jobq_exchange x = {.worker = jobq__slice_text(ctx->queue->idle_lease.id),
-                       .lease_ms = ctx->lease_ms,
-                       .settle = s,
-                       .settle_count = 1,
-                       .out = &ctx->queue->batch};
-    int rc = jobq__queue_count_error(ctx->queue, jobq__store_exchange(ctx->queue->store, &x));
+    jobq_exchange exchange = {.worker = jobq__slice_text(ctx->queue->idle_lease.id),
+                              .lease_ms = ctx->lease_ms,
+                              .settle = settlement,
+                              .settle_count = 1,
+                              .out = &ctx->queue->batch};
+    int rc =
+        jobq__queue_count_error(ctx->queue, jobq__store_exchange(ctx->queue->store, &exchange));
 
     if (rc < 0)
         mark_lease_in_doubt(ctx->queue);
@@ -289,18 +254,18 @@ static int release_unique_key(reserve_context *ctx)
 {
     const jobq_job *job = &ctx->res->job;
     const jobq__disposition disposition = {.op = JOBQ_OP_FREE_KEY, .counters = job->counters};
-    jobq_settlement s;
+    jobq_settlement settlement;
     int rc;
 
     if (!jobq__retry_frees_key(&job->policy, &job->counters))
         return 1;
-    jobq__job_settlement(job, &disposition, &s);
-    rc = send_settlement(ctx, &s);
-    if (rc == 0 && s.result < 0 && s.result != JOBQ_ELEASE) {
-        rc = jobq__reservation_error(job, s.result);
+    jobq__job_settlement(job, &disposition, &settlement);
+    rc = send_settlement(ctx, &settlement);
+    if (rc == 0 && settlement.result < 0 && settlement.result != JOBQ_ELEASE) {
+        rc = jobq__reservation_error(job, settlement.result);
         mark_lease_in_doubt(ctx->queue);
     }
-    return rc < 0 ? rc : s.result == 0;
+    return rc < 0 ? rc : settlement.result == 0;
 }
 
 /* Settles a job without delivering it. A lost lease is not an error here. */
@@ -308,16 +273,12 @@ static int settle_undelivered(reserve_context *ctx, const jobq__disposition *dis
                               jobq_outcome outcome)
 {
     jobq__reservation *res = ctx->res;
-    jobq_settlement s;
+    jobq_settlement settlement;
     int rc;
 
-    jobq__job_settlement(&res->job, disposition, &s);
-    jobq__reservation_add_history(res, ctx->queue->idle_lease.id, outcome, &s);
-    jobq__reservation_add_result(res, &s);
-    if (disposition->reason == JOBQ__REASON_CANCELLED) /* a cancellation is not an error */
-        s.error = jobq__slice(NULL, 0);
-    rc = send_settlement(ctx, &s);
-    if (rc == 0 && s.result == 0 && disposition->op == JOBQ_OP_DEAD) {
+    jobq__reservation_settlement(res, ctx->queue->idle_lease.id, outcome, disposition, &settlement);
+    rc = send_settlement(ctx, &settlement);
+    if (rc == 0 && settlement.result == 0 && disposition->op == JOBQ_OP_DEAD) {
         ctx->queue->counters[JOBQ__COUNT_DEAD]++;
         jobq__prune_expired_hooks(ctx->queue, res->job.queue, ctx->now_ms);
     }
@@ -346,7 +307,7 @@ static void exclude_paused(reserve_context *ctx)
  * pause changes. If all queues are paused there is no exchange, so the pauses are polled. */
 static int choose_queues(reserve_context *ctx)
 {
-    int rc = jobq__pauses_refresh(ctx->queue, ctx->control);
+    int rc = jobq__pauses_refresh(ctx->queue, ctx->control_version);
 
     exclude_paused(ctx);
     if (rc == 0 && ctx->active_count == 0) {
@@ -356,26 +317,28 @@ static int choose_queues(reserve_context *ctx)
     return rc < 0 ? rc : ctx->active_count > 0;
 }
 
-/* The exchange that fetched the job may have reported a new pause. In that case, returns 1 and sets
- * a disposition that requeues the job. */
-static int is_paused_now(reserve_context *ctx, jobq__disposition *disposition)
+/* The exchange that fetched the job may have reported a new pause. Returns 1, 0 or an error code. */
+static int is_paused_now(reserve_context *ctx)
 {
-    const jobq_job *job = &ctx->res->job;
-    const int rc = jobq__pauses_refresh(ctx->queue, ctx->control);
+    const int rc = jobq__pauses_refresh(ctx->queue, ctx->control_version);
 
     if (rc < 0)
         mark_lease_in_doubt(ctx->queue);
-    if (rc < 0 || !jobq__pauses_apply_to(ctx->queue, job->queue))
-        return rc;
-    *disposition = (jobq__disposition){.op = JOBQ_OP_REQUEUE, .counters = job->counters};
-    return 1;
+    return rc < 0 ? rc : jobq__pauses_apply_to(ctx->queue, ctx->res->job.queue);
+}
+
+static int requeue_job(reserve_context *ctx)
+{
+    const jobq__disposition requeue = {.op = JOBQ_OP_REQUEUE, .counters = ctx->res->job.counters};
+
+    return settle_undelivered(ctx, &requeue, JOBQ_OUTCOME_UNSTARTED);
 }
 
 /* Returns true if the last exchange reported a change that may have resumed a skipped queue. */
 static bool may_have_resumed(const reserve_context *ctx)
 {
     return ctx->active_count > 0 && ctx->active_count < ctx->count &&
-           ctx->control != ctx->queue->pauses.control_version;
+           ctx->control_version != ctx->queue->pauses.control_version;
 }
 
 /* Fetches jobs until one can be delivered or none is ready. */
@@ -383,11 +346,10 @@ static int fetch_deliverable_job(reserve_context *ctx)
 {
     bool polled_again = false;
 
-    ctx->control = ctx->queue->pauses.control_version;
+    ctx->control_version = ctx->queue->pauses.control_version;
     for (;;) {
-        jobq__disposition disposition = {0};
-        jobq_outcome outcome = JOBQ_OUTCOME_UNSTARTED;
-        int rc = choose_queues(ctx), paused;
+        jobq__start_rejection rejection;
+        int rc = choose_queues(ctx);
 
         if (rc > 0 && (rc = ensure_idle_lease(ctx->queue, ctx->lease_ms)) == 0)
             rc = fetch_job(ctx);
@@ -398,16 +360,13 @@ static int fetch_deliverable_job(reserve_context *ctx)
         if (rc <= 0)
             return rc;
         if (ctx->overdue) /* the caller promotes the due jobs and tries again */
-            return settle_undelivered(
-                ctx,
-                &(jobq__disposition){.op = JOBQ_OP_REQUEUE, .counters = ctx->res->job.counters},
-                outcome);
-        paused = is_paused_now(ctx, &disposition);
-        if (paused < 0)
-            return paused;
-        rc = !paused && may_deliver(ctx->res, &disposition, &outcome)
-                 ? deliver_job(ctx)
-                 : settle_undelivered(ctx, &disposition, outcome);
+            return requeue_job(ctx);
+        if ((rc = is_paused_now(ctx)) != 0)
+            rc = rc < 0 ? rc : requeue_job(ctx);
+        else if (may_deliver(ctx->res, &rejection))
+            rc = deliver_job(ctx);
+        else
+            rc = settle_undelivered(ctx, &rejection.disposition, rejection.outcome);
         if (rc != 0)
             return rc;
     }

@@ -4,7 +4,6 @@
  * its result to the result ring.
  */
 #include <string.h>
-#include <unistd.h>
 
 #include "util/alloc.h"
 #include "util/clock.h"

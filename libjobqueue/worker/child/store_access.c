@@ -8,7 +8,6 @@
  */
 #include <dirent.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "util/error.h"
 #include "util/str.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * See connections.h.
+ * Detaches a child from the connections that it inherited. See connections.h.
  */
 #include "worker/common/connections.h"
 

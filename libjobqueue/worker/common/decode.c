@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * See decode.h.
+ * Decodes job and event messages from the scheduler.
  */
 #include "worker/common/decode.h"
 

@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * See handlers.h. Also implements the public functions that read or set the options of a handler.
+ * Looks up handlers, and reads or sets their options.
  */
 #include "worker/common/handlers.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "util/error.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * See sd_notify.h. Each notification is one datagram to a Unix socket, which is abstract if its
+ * Notifies systemd. Each notification is one datagram to a Unix socket, which is abstract if its
  * name starts with "@". Send errors are ignored.
  */
 #include "worker/common/sd_notify.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * See spawn.h. The memory file contains:
+ * Starts children by executing the command line again (see spawn.h). The memory file contains:
  *
  *     header (one page) | control block and slots | large bodies | large results
  */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * See stdio_guard.h.
+ * Restores standard output and standard error after a job has closed them.
  */
 #include "worker/common/stdio_guard.h"
 

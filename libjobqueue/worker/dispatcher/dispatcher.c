@@ -7,7 +7,6 @@
 #include "worker/dispatcher/dispatcher.h"
 
 #include <fcntl.h>
-#include <string.h>
 #include <sys/epoll.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -15,7 +14,16 @@
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "worker/common/readiness.h"
+#include "worker/dispatcher/results.h"
+#include "worker/scheduler/assign.h"
+#include "worker/scheduler/control.h"
+#include "worker/scheduler/demand.h"
+#include "worker/scheduler/event_queue.h"
+#include "worker/scheduler/heartbeat.h"
+#include "worker/scheduler/job_table.h"
+#include "worker/scheduler/outage.h"
 #include "worker/scheduler/scheduler.h"
+#include "worker/scheduler/write_ahead.h"
 
 enum {
     PARENT_MS = 200,         /* minimum interval between checks of the master */
@@ -27,6 +35,7 @@ enum {
 typedef struct {
     jobq__scheduler *scheduler;
     pid_t parent;
+    bool master_died;
     int64_t parent_seen_ms, orphaned_ms;
     uint32_t stop_seen, paused_seen;
     /* Readable on a wakeup or when the master dies. -1 if unsupported. */
@@ -104,8 +113,9 @@ static jobq__scheduler *begin(jobq_worker *worker, bool restarted, const int rel
         init_children(scheduler) < 0 || jobq__logger_new(worker, &scheduler->logger) < 0)
         _exit(1); /* out of memory; the master forks a new dispatcher */
     jobq__logger_relay(scheduler->logger, relay);
-    scheduler->control.silent = restarted;
-    scheduler->s.maintain_at_ms = scheduler->now_ms; /* promote due jobs before the first fetch */
+    scheduler->control->silent = restarted;
+    scheduler->input.maintain_at_ms =
+        scheduler->now_ms; /* promote due jobs before the first fetch */
     if (restarted)
         jobq__results_recover(scheduler);
     return scheduler;
@@ -137,7 +147,7 @@ static void check_master(dispatcher_state *dispatcher)
 {
     jobq__scheduler *scheduler = dispatcher->scheduler;
 
-    if (scheduler->master_died) {
+    if (dispatcher->master_died) {
         jobq__results_detect_deaths(scheduler);
         return;
     }
@@ -146,7 +156,7 @@ static void check_master(dispatcher_state *dispatcher)
     dispatcher->parent_seen_ms = scheduler->now_ms;
     if (getppid() == dispatcher->parent)
         return;
-    scheduler->master_died = true;
+    dispatcher->master_died = true;
     dispatcher->orphaned_ms = scheduler->now_ms;
     jobq__control_block_stop(scheduler->control_block, JOBQ__SHUTDOWN_HARD, JOBQ__STOP_SIGNAL, 0);
     jobq__logger_unrelay(scheduler->logger, dispatcher->relay);
@@ -156,7 +166,7 @@ static void check_master(dispatcher_state *dispatcher)
 
 static bool is_overdue(const dispatcher_state *dispatcher)
 {
-    return dispatcher->scheduler->master_died &&
+    return dispatcher->master_died &&
            dispatcher->scheduler->now_ms - dispatcher->orphaned_ms >= ORPHAN_MS;
 }
 
@@ -164,18 +174,19 @@ static bool is_overdue(const dispatcher_state *dispatcher)
 
 static bool is_serving(const jobq__scheduler *scheduler)
 {
-    const jobq__policy_input *s = &scheduler->s;
+    const jobq__policy_input *input = &scheduler->input;
 
-    return s->stop == JOBQ__SHUTDOWN_NONE && !s->restart && !s->paused && !s->all_paused;
+    return input->stop == JOBQ__SHUTDOWN_NONE && !input->restart && !input->paused &&
+           !input->all_paused;
 }
 
 /* Failure hooks still run while all queues are paused. */
 static bool is_assigning(const jobq__scheduler *scheduler)
 {
-    const jobq__policy_input *s = &scheduler->s;
+    const jobq__policy_input *input = &scheduler->input;
 
-    return is_serving(scheduler) ||
-           (s->stop == JOBQ__SHUTDOWN_NONE && !s->restart && !s->paused && s->hooks_open > 0);
+    return is_serving(scheduler) || (input->stop == JOBQ__SHUTDOWN_NONE && !input->restart &&
+                                     !input->paused && input->hooks_unfinished > 0);
 }
 
 static void refresh_state(dispatcher_state *dispatcher)
@@ -183,7 +194,7 @@ static void refresh_state(dispatcher_state *dispatcher)
     jobq__scheduler *scheduler = dispatcher->scheduler;
 
     scheduler->now_ms = jobq__clock_mono_ms();
-    jobq__scheduler_extend_watchdog(scheduler, jobq__scheduler_call_budget(scheduler));
+    jobq__scheduler_extend_watchdog(scheduler, 0);
     check_master(dispatcher);
     jobq__results_read(scheduler);
     jobq__results_handle_deaths(scheduler);
@@ -192,20 +203,21 @@ static void refresh_state(dispatcher_state *dispatcher)
     jobq__demand_refresh(scheduler);
     jobq__event_queue_deliver(scheduler); /* before jobs, which may crash the child */
     jobq__write_ahead_clear_requests(scheduler);
-    scheduler->s.poll_at_ms = 0;
-    if (is_assigning(scheduler) && !jobq__scheduler_is_backing_off(scheduler)) {
+    scheduler->input.poll_at_ms = 0;
+    if (is_assigning(scheduler) && !jobq__outage_is_backing_off(scheduler)) {
         jobq__assign_jobs(scheduler);
         jobq__demand_refresh(scheduler);
     }
     jobq__scheduler_update_input(scheduler);
-    if (scheduler->lists_unstarted_job ||
-        (scheduler->list_changed && scheduler->now_ms - scheduler->last_renew_ms >= 1000))
-        scheduler->s.renew_at_ms = scheduler->now_ms;
+    if (scheduler->jobs->running_list_is_stale ||
+        (scheduler->jobs->running_list_changed &&
+         scheduler->now_ms - scheduler->heartbeat->sent_ms >= 1000))
+        scheduler->input.renew_at_ms = scheduler->now_ms;
 }
 
 static void publish(const jobq__scheduler *scheduler)
 {
-    const bool connected = scheduler->renewed && scheduler->s.reserve_failures == 0,
+    const bool connected = jobq__scheduler_is_connected(scheduler),
                ready = is_serving(scheduler) && connected;
     const bool is_new = connected && !atomic_load(&scheduler->control_block->registered);
 
@@ -213,7 +225,7 @@ static void publish(const jobq__scheduler *scheduler)
         atomic_store(&scheduler->control_block->registered, 1);
     if ((jobq__ready_set(scheduler->worker, ready) && ready) || is_new)
         jobq__fd_wake(scheduler->worker->shared.master_wakeup[1]); /* the master notifies systemd */
-    atomic_store_explicit(&scheduler->control_block->assigned, (uint32_t)scheduler->assigned,
+    atomic_store_explicit(&scheduler->control_block->assigned, (uint32_t)scheduler->jobs->assigned,
                           memory_order_relaxed);
 }
 
@@ -221,33 +233,12 @@ static void publish(const jobq__scheduler *scheduler)
  * other rescued jobs from being lost along with it again. */
 static int64_t max_rescued_jobs(const jobq__scheduler *scheduler)
 {
-    int64_t count = scheduler->s.idle_children > 1 ? scheduler->s.idle_children : 1;
+    int64_t count = scheduler->input.idle_children > 1 ? scheduler->input.idle_children : 1;
 
-    for (const jobq__inflight *inflight = scheduler->held.first; inflight;
+    for (const jobq__inflight *inflight = scheduler->jobs->prefetched.first; inflight;
          inflight = inflight->next)
         count -= inflight->record && inflight->record->was_rescued;
     return count > 0 ? count : 0;
-}
-
-static void execute_actions(dispatcher_state *dispatcher, const jobq__actions *actions)
-{
-    jobq__scheduler *scheduler = dispatcher->scheduler;
-
-    if (actions->stop_reason) {
-        jobq__scheduler_apply_stop(scheduler, actions);
-        jobq__fd_wake(scheduler->worker->shared.master_wakeup[1]);
-    }
-    if (actions->requeue) {
-        jobq__assign_revoke_all(scheduler);
-        jobq__assign_requeue_held(scheduler);
-    }
-    jobq__scheduler_call(scheduler, actions, max_rescued_jobs(scheduler));
-    jobq__results_release(scheduler);
-    if (actions->give_up) {
-        jobq__scheduler_apply_stop(scheduler, actions);
-        jobq__scheduler_give_up(scheduler);
-        jobq__results_release(scheduler);
-    }
 }
 
 /* ---- waiting --------------------------------------------------------------------------------- */
@@ -289,11 +280,11 @@ static void sleep_until(dispatcher_state *dispatcher, const jobq__actions *actio
 {
     jobq__scheduler *scheduler = dispatcher->scheduler;
     int wakeup = scheduler->worker->shared.dispatcher_wakeup[0];
-    int fd = dispatcher->epoll_fd >= 0 && !scheduler->master_died ? dispatcher->epoll_fd : wakeup;
+    int fd = dispatcher->epoll_fd >= 0 && !dispatcher->master_died ? dispatcher->epoll_fd : wakeup;
     int64_t wait_ms =
         fd == wakeup && actions->wait_ms > PARENT_ASLEEP_MS ? PARENT_ASLEEP_MS : actions->wait_ms;
 
-    jobq__scheduler_extend_watchdog(scheduler, wait_ms + jobq__scheduler_call_budget(scheduler));
+    jobq__scheduler_extend_watchdog(scheduler, wait_ms);
     if (actions->wait_store)
         jobq__scheduler_wait_store(scheduler, wait_ms, fd);
     else
@@ -322,8 +313,12 @@ static bool run_round(dispatcher_state *dispatcher)
     dispatcher->stop_seen = atomic_load(&dispatcher->scheduler->control_block->stop);
     dispatcher->paused_seen = atomic_load(&dispatcher->scheduler->control_block->paused);
     refresh_state(dispatcher);
-    jobq__policy_decide_actions(&dispatcher->scheduler->s, &actions);
-    execute_actions(dispatcher, &actions);
+    jobq__policy_decide_actions(&dispatcher->scheduler->input, &actions);
+    if (actions.requeue)
+        jobq__assign_revoke_all(dispatcher->scheduler);
+    jobq__scheduler_execute(dispatcher->scheduler, &actions,
+                            max_rescued_jobs(dispatcher->scheduler));
+    jobq__results_release(dispatcher->scheduler);
     publish(dispatcher->scheduler);
     if (actions.finished || is_overdue(dispatcher))
         return true;
@@ -338,10 +333,7 @@ static void finish(jobq__scheduler *scheduler)
     jobq__control_block *control_block = scheduler->control_block;
 
     jobq__event_queue_deliver(scheduler);
-    if (scheduler->renewed && scheduler->s.reserve_failures == 0) {
-        jobq__scheduler_flush_metrics(scheduler);
-        jobq__store_deregister(scheduler->store, scheduler->id);
-    }
+    jobq__scheduler_deregister(scheduler, true);
     jobq__store_disconnect(scheduler->store);
     jobq__logger_free(scheduler->logger); /* flushes the log */
     jobq__ready_set(scheduler->worker, false);

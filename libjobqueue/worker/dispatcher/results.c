@@ -1,18 +1,24 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads results from the children and handles their deaths. A dead child's results are read first.
- * The crash is then attributed to the jobs that were running, and unstarted jobs are reassigned.
- * Ring space is freed only after the results in it are stored.
+ * Reads results from the children and handles their deaths. See results.h.
  */
+#include "worker/dispatcher/results.h"
+
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/wait.h>
-#include <unistd.h>
 
 #include "util/str.h"
 #include "worker/common/subprocess.h"
-#include "worker/scheduler/scheduler.h"
+#include "worker/scheduler/accept.h"
+#include "worker/scheduler/assign.h"
+#include "worker/scheduler/event_queue.h"
+#include "worker/scheduler/failure_hooks.h"
+#include "worker/scheduler/job_table.h"
+#include "worker/scheduler/progress.h"
+#include "worker/scheduler/reconcile.h"
+#include "worker/scheduler/resolve.h"
 
 /* ---- results --------------------------------------------------------------------------------- */
 
@@ -25,17 +31,30 @@ static int64_t clamp_end_time(const jobq__scheduler *scheduler, const jobq__infl
     return ended_mono_ms;
 }
 
-static void poll_progress(jobq__scheduler *scheduler, jobq__child_state *child)
+/* The result follows the error in the message's n trailing bytes, or is in the overflow buffer. If
+ * that buffer no longer belongs to this delivery, the result has already been stored. */
+static void locate_result(const jobq__scheduler *scheduler, jobq__inflight *inflight,
+                          const jobq__result_message *message, size_t n)
 {
-    if (atomic_load_explicit(&child->slot->progress_updates, memory_order_relaxed) !=
-        child->progress_updates)
-        jobq__inflight_progress_poll(scheduler, child);
+    const jobq__shared *shared = &scheduler->worker->shared;
+    const uint32_t i = inflight->delivery->slot;
+
+    if (message->result_n == 0)
+        return;
+    if (!message->result_in_overflow) {
+        if ((uint64_t)message->job_error_n + message->result_n <= n)
+            inflight->result_data =
+                jobq__slice((const char *)(message + 1) + message->job_error_n, message->result_n);
+    } else if (atomic_load(&scheduler->children[i].slot->large_result_owner) == message->delivery &&
+               message->result_n <= shared->result_buffer_size) {
+        inflight->result_data = jobq__slice(jobq__slot_result_buffer(shared, i), message->result_n);
+        inflight->result_in_overflow = true;
+    }
 }
 
 static void end_by_result(jobq__scheduler *scheduler, jobq__child_state *child,
                           jobq__inflight *inflight, const jobq__result_message *message, size_t n)
 {
-    const char *trailer = (const char *)(message + 1);
     bool ran = message->ran_us >= 0;
 
     child->last_stuck_ms = 0;
@@ -45,12 +64,10 @@ static void end_by_result(jobq__scheduler *scheduler, jobq__child_state *child,
     n -= sizeof(*message);
     if (message->job_error_n > 0 && message->job_error_n <= n)
         inflight->job_error = jobq__slice(message + 1, message->job_error_n);
-    if (message->result_n > 0 || message->has_done_statement)
-        jobq__inflight_read_result(scheduler, child, inflight, message,
-                                   trailer + message->job_error_n,
-                                   message->job_error_n <= n ? n - message->job_error_n : 0);
+    inflight->has_done_statement = message->has_done_statement;
+    locate_result(scheduler, inflight, message, n);
     if (ran && !inflight->delivery->hook) {
-        jobq__delivery_ran(scheduler, inflight);
+        jobq__jobs_count_run(scheduler, inflight);
         jobq__prefetch_record_job(&scheduler->prefetch, scheduler->now_ms, message->ran_us / 1000);
     }
     if (scheduler->settings->verbose && inflight->ran && !inflight->start_logged)
@@ -60,15 +77,15 @@ static void end_by_result(jobq__scheduler *scheduler, jobq__child_state *child,
     /* A retry must not meet the locks, transactions or subprocesses of this attempt. */
     inflight->awaits_exit = message->after_exit;
     if (!inflight->awaits_exit)
-        jobq__delivery_end(scheduler, inflight, inflight->outcome);
+        jobq__jobs_end(scheduler, inflight, inflight->outcome);
     inflight->counted_in_child = true;
     child->unsettled++;
     if (scheduler->settings->rest_ms > 0 && inflight->ran)
         child->rest_until_ms = inflight->ended_mono_ms + scheduler->settings->rest_ms;
 }
 
-/* Cells are reused as soon as a result is read, so two recovered jobs may map to the same cell
- * after a dispatcher restart. */
+/* Entries of by_number are reused as soon as a result is read, so two recovered jobs may map to the
+ * same entry after a dispatcher restart. */
 static jobq__inflight *find_inflight(const jobq__child_state *child, uint64_t number)
 {
     jobq__inflight *inflight = child->by_number[number % JOBQ__SLOT_CAPACITY];
@@ -90,12 +107,12 @@ static void read_one(jobq__scheduler *scheduler, jobq__child_state *child, const
     if (n < sizeof(*message))
         return;
     inflight = find_inflight(child, message->delivery);
-    poll_progress(scheduler, child); /* before the job ends */
+    jobq__progress_poll(scheduler, child); /* before the job ends */
     if (!inflight || inflight->awaits_exit)
         return;
     if (jobq__resolve_can_requeue(inflight, (jobq_outcome)message->outcome)) {
-        jobq__assign_undo(scheduler, child, inflight);
-        jobq__resolve_apply(scheduler, inflight->delivery, &child->slot->resolved_policy);
+        jobq__jobs_unassign(scheduler, inflight);
+        jobq__accept_resolved(scheduler, inflight->delivery, &child->slot->resolved_policy);
     } else {
         end_by_result(scheduler, child, inflight, message, n);
     }
@@ -109,7 +126,7 @@ static void read_child(jobq__scheduler *scheduler, jobq__child_state *child)
     while ((bytes = jobq__ring_peek(&child->slot->results, jobq__slot_base(child->slot),
                                     &child->cursor, &n)) != NULL)
         read_one(scheduler, child, bytes, n);
-    poll_progress(scheduler, child);
+    jobq__progress_poll(scheduler, child);
 }
 
 void jobq__results_read(jobq__scheduler *scheduler)
@@ -220,11 +237,11 @@ static void attribute_crash(jobq__scheduler *scheduler, jobq__child_state *child
     outcome = apply_recorded_outcome(scheduler, inflight, run, outcome, text);
     if (outcome != JOBQ_OUTCOME_STOPPED && outcome != JOBQ_OUTCOME_DONE &&
         outcome != JOBQ_OUTCOME_RELEASED)
-        jobq__delivery_set_error_message(inflight, text);
-    inflight->has_done_statement = jobq__inflight_has_done_statement(scheduler, inflight);
+        jobq__inflight_set_error_message(inflight, text);
+    inflight->has_done_statement = jobq__jobs_has_done_statement(scheduler, inflight);
     inflight->shared = shared && outcome == JOBQ_OUTCOME_CRASHED;
-    jobq__delivery_ran(scheduler, inflight);
-    jobq__delivery_end(scheduler, inflight, outcome);
+    jobq__jobs_count_run(scheduler, inflight);
+    jobq__jobs_end(scheduler, inflight, outcome);
     inflight->counted_in_child = true;
     child->unsettled++;
 }
@@ -232,17 +249,17 @@ static void attribute_crash(jobq__scheduler *scheduler, jobq__child_state *child
 /* Revokes the unstarted jobs and attributes the death to every job that was running. */
 static void end_jobs_of_dead_child(jobq__scheduler *scheduler, jobq__child_state *child)
 {
-    size_t began = 0;
+    size_t started = 0;
 
     jobq__assign_revoke_child(scheduler, child);
     for (const jobq__inflight *inflight = child->assigned.first; inflight;
          inflight = inflight->next)
-        began += !inflight->awaits_exit;
+        started += !inflight->awaits_exit;
     while (child->assigned.first) {
         if (child->assigned.first->awaits_exit)
-            jobq__delivery_end(scheduler, child->assigned.first, child->assigned.first->outcome);
+            jobq__jobs_end(scheduler, child->assigned.first, child->assigned.first->outcome);
         else
-            attribute_crash(scheduler, child, child->assigned.first, began > 1);
+            attribute_crash(scheduler, child, child->assigned.first, started > 1);
     }
 }
 
@@ -254,14 +271,13 @@ static bool is_drained(const jobq__child_state *child)
 static void free_child(jobq__scheduler *scheduler, jobq__child_state *child)
 {
     const jobq__shared *shared = &scheduler->worker->shared;
+    const size_t i = (size_t)(child - scheduler->children);
     jobq__slot *slot = child->slot;
 
-    if (scheduler->listener == child)
-        scheduler->listener = NULL;
-    jobq__slot_release_body(slot, shared->body_buffers + (size_t)(child - scheduler->children) *
-                                                             shared->body_buffer_size);
-    jobq__slot_release_result(slot, shared->result_buffers + (size_t)(child - scheduler->children) *
-                                                                 shared->result_buffer_size);
+    if (scheduler->events->listener == child)
+        scheduler->events->listener = NULL;
+    jobq__slot_release_body(slot, jobq__slot_body_buffer(shared, i));
+    jobq__slot_release_result(slot, jobq__slot_result_buffer(shared, i));
     memset(child, 0, sizeof(*child));
     child->slot = slot;
     jobq__slot_clear(slot);
@@ -312,12 +328,12 @@ static void restore_assignment(jobq__scheduler *scheduler, jobq__inflight *infli
     jobq__child_state *child = &scheduler->children[delivery->slot % scheduler->child_count];
 
     inflight->phase = JOBQ__INFLIGHT_ASSIGNED;
-    inflight->listed = true; /* assume that the job is running */
+    inflight->marked_running = true; /* assume that the job is running */
     if (atomic_load(&child->slot->states[delivery->number % JOBQ__SLOT_CAPACITY]) >> 2 ==
         delivery->number)
         child->by_number[delivery->number % JOBQ__SLOT_CAPACITY] = inflight;
     jobq__inflight_list_append(&child->assigned, inflight);
-    scheduler->assigned++;
+    scheduler->jobs->assigned++;
 }
 
 /* Rebuilds one job from the delivery table. Its body was lost with the previous dispatcher, so the
@@ -328,9 +344,9 @@ static void recover_job(jobq__scheduler *scheduler, jobq__inflight *inflight)
 
     if (state == JOBQ__DELIVERY_NONE)
         return;
-    jobq__inflight_list_remove(&scheduler->unused, inflight);
-    scheduler->hooks += inflight->delivery->hook;
-    scheduler->s.hooks_open += inflight->delivery->hook;
+    jobq__inflight_list_remove(&scheduler->jobs->unused, inflight);
+    scheduler->jobs->hooks += inflight->delivery->hook;
+    scheduler->input.hooks_unfinished += inflight->delivery->hook;
     inflight->delay_ms = inflight->ran_us = -1;
     inflight->maybe_settled = true; /* it may have been in the exchange that was interrupted */
     if (state == JOBQ__DELIVERY_ASSIGNED) {
@@ -338,18 +354,18 @@ static void recover_job(jobq__scheduler *scheduler, jobq__inflight *inflight)
         return;
     }
     inflight->phase = JOBQ__INFLIGHT_PREFETCHED;
-    jobq__inflight_list_append(&scheduler->held, inflight);
+    jobq__inflight_list_append(&scheduler->jobs->prefetched, inflight);
 }
 
 void jobq__results_recover(jobq__scheduler *scheduler)
 {
-    for (size_t i = 0; i < scheduler->inflight_count; i++)
-        recover_job(scheduler, &scheduler->inflights[i]);
+    for (size_t i = 0; i < scheduler->jobs->capacity; i++)
+        recover_job(scheduler, &scheduler->jobs->entries[i]);
     jobq__results_read(scheduler);
     jobq__assign_revoke_all(scheduler);
     for (size_t i = 0; i < scheduler->child_count; i++)
         jobq__assign_clear_stale(scheduler, &scheduler->children[i]);
-    jobq__assign_requeue_held(scheduler);
-    jobq__hooks_take_over(scheduler);
-    scheduler->needs_reconcile = true;
+    jobq__jobs_requeue_prefetched(scheduler);
+    jobq__hooks_recover(scheduler);
+    scheduler->reconcile->needed = true;
 }

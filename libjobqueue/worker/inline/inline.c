@@ -19,28 +19,35 @@
 #include "worker/common/hook_run.h"
 #include "worker/common/readiness.h"
 #include "worker/common/signals.h"
+#include "worker/scheduler/control.h"
+#include "worker/scheduler/event_queue.h"
+#include "worker/scheduler/exchange.h"
+#include "worker/scheduler/heartbeat.h"
+#include "worker/scheduler/job_table.h"
+#include "worker/scheduler/outage.h"
+#include "worker/scheduler/write_ahead.h"
 
 enum { EXIT_MEMORY = 12 };
 
 /* ---- the next job ---------------------------------------------------------------------------- */
 
 /* Returns JOBQ_STEP_JOB, JOBQ_STEP_HOOK, an error code, or 0 if the job cannot start now. */
-static int start_held(jobq_worker *worker, jobq_job **job_out)
+static int start_prefetched(jobq_worker *worker, jobq_job **job_out)
 {
     struct jobq__inline *state = worker->inline_state;
     jobq__scheduler *scheduler = state->scheduler;
-    jobq__inflight *inflight = scheduler->held.first;
+    jobq__inflight *inflight = scheduler->jobs->prefetched.first;
     const jobq_conf *conf = jobq__worker_handler_conf(worker, inflight->delivery->handler);
     int rc;
 
     if (jobq__write_ahead_is_unsafe(scheduler, inflight)) {
-        jobq__assign_requeue_held(scheduler);
+        jobq__jobs_requeue_prefetched(scheduler);
         return 0;
     }
-    if (!jobq__inflight_free_key(scheduler, inflight))
+    if (!jobq__exchange_free_key(scheduler, inflight))
         return 0;
-    rc = jobq__scheduler_renew(
-        scheduler, jobq__inline_lease(scheduler, &inflight->delivery->policy), &inflight, 1);
+    rc = jobq__heartbeat_send(scheduler, jobq__inline_lease(scheduler, &inflight->delivery->policy),
+                              inflight);
     if (rc != 0)
         return 0; /* the store is unavailable or the lease was lost */
     rc = jobq__job_fill(&worker->job, inflight->record, worker->run_conf, conf,
@@ -62,7 +69,7 @@ static int start_held(jobq_worker *worker, jobq_job **job_out)
 static int deliver(jobq_worker *worker, jobq_event **event_out)
 {
     struct jobq__inline *state = worker->inline_state;
-    const jobq__buf *bytes = &state->scheduler->events->bytes;
+    const jobq__buf *bytes = &state->scheduler->events->first->bytes;
     const int rc = bytes->failed ? 0
                                  : jobq__decode_event((const void *)bytes->p, &state->event_payload,
                                                       &state->event_job, &state->event);
@@ -79,7 +86,7 @@ static void check_memory(struct jobq__inline *state)
     jobq__scheduler *scheduler = state->scheduler;
     int64_t limit_mb = scheduler->settings->memory_mb, kb;
 
-    if (limit_mb == 0 || scheduler->ended.count == 0)
+    if (limit_mb == 0 || scheduler->jobs->ended.count == 0)
         return;
     kb = jobq__memory_check(&state->memory, limit_mb * 1024);
     if (kb <= limit_mb * 1024 ||
@@ -92,37 +99,22 @@ static void check_memory(struct jobq__inline *state)
 static void refresh_state(struct jobq__inline *state)
 {
     jobq__scheduler *scheduler = state->scheduler;
-    jobq__policy_input *s = &scheduler->s;
+    jobq__policy_input *input = &scheduler->input;
 
     jobq__inline_handle_signals(state);
     scheduler->now_ms = jobq__clock_mono_ms();
     check_memory(state);
     jobq__control_tick(scheduler);
     jobq__scheduler_update_input(scheduler);
-    s->vetoed = scheduler->worker->loop.vetoed;
-    s->demand = s->idle_children = !s->vetoed;
-    if (scheduler->renewed && s->reserve_failures == 0)
+    input->vetoed = scheduler->worker->loop.vetoed;
+    input->demand = input->idle_children = !input->vetoed;
+    if (jobq__scheduler_is_connected(scheduler))
         atomic_store(&scheduler->control_block->registered, 1);
-    jobq__ready_set(scheduler->worker, s->stop == JOBQ__SHUTDOWN_NONE && !s->paused &&
-                                           !s->all_paused && scheduler->renewed &&
-                                           s->reserve_failures == 0);
+    jobq__ready_set(scheduler->worker, input->stop == JOBQ__SHUTDOWN_NONE && !input->paused &&
+                                           !input->all_paused &&
+                                           jobq__scheduler_is_connected(scheduler));
     state->notify_at_ms =
         jobq__notify_tick(&state->notifier, scheduler->control_block, scheduler->now_ms);
-}
-
-static void execute_actions(struct jobq__inline *state, const jobq__actions *actions)
-{
-    jobq__scheduler *scheduler = state->scheduler;
-
-    if (actions->stop_reason)
-        jobq__scheduler_apply_stop(scheduler, actions);
-    if (actions->requeue)
-        jobq__assign_requeue_held(scheduler);
-    jobq__scheduler_call(scheduler, actions, 1);
-    if (actions->give_up) {
-        jobq__scheduler_apply_stop(scheduler, actions);
-        jobq__scheduler_give_up(scheduler);
-    }
 }
 
 /* Waits without touching the queue handle, so that other threads may use it. */
@@ -144,7 +136,7 @@ static void wait_for_threads(const struct jobq__inline *state, int64_t wait_ms)
     jobq__scheduler *scheduler = state->scheduler;
 
     jobq__scheduler_wait_store(scheduler, 0, -1);
-    if (scheduler->s.woken || scheduler->control.woken)
+    if (scheduler->input.woken || scheduler->control->woken)
         return;
     wait_unlocked(state, wait_ms);
     jobq__scheduler_wait_store(scheduler, 0, -1);
@@ -176,11 +168,11 @@ static bool run_round(struct jobq__inline *state)
     jobq__actions actions;
 
     refresh_state(state);
-    jobq__policy_decide_actions(&state->scheduler->s, &actions);
-    execute_actions(state, &actions);
+    jobq__policy_decide_actions(&state->scheduler->input, &actions);
+    jobq__scheduler_execute(state->scheduler, &actions, 1);
     if (actions.finished)
         return true;
-    if (state->scheduler->held.count == 0 && !state->scheduler->events)
+    if (state->scheduler->jobs->prefetched.count == 0 && !state->scheduler->events->first)
         wait_for_events(state, &actions);
     return false;
 }
@@ -189,24 +181,24 @@ static bool may_start(const struct jobq__inline *state)
 {
     const jobq__scheduler *scheduler = state->scheduler;
 
-    return scheduler->held.count > 0 &&
+    return scheduler->jobs->prefetched.count > 0 &&
            atomic_load(&scheduler->control_block->stop) == JOBQ__SHUTDOWN_NONE &&
-           !scheduler->s.restart && !atomic_load(&scheduler->control_block->paused) &&
-           !jobq__scheduler_is_backing_off(scheduler);
+           !scheduler->input.restart && !atomic_load(&scheduler->control_block->paused) &&
+           !jobq__outage_is_backing_off(scheduler);
 }
 
 /* Returns JOBQ_STEP_EVENT if a `looping` or `idle` event is due, otherwise 0. */
 static int next_loop_event(jobq_worker *worker, jobq_event **event_out)
 {
     struct jobq__inline *state = worker->inline_state;
-    const jobq__policy_input *s = &state->scheduler->s;
+    const jobq__policy_input *input = &state->scheduler->input;
     const int64_t now_ms = jobq__clock_mono_ms();
     int rc = may_start(state) ? jobq__loop_before_job(worker, &state->event, now_ms, event_out) : 0;
 
     if (rc == 0)
         rc = jobq__loop_on_timer(worker, &state->event, now_ms, event_out);
-    if (rc == 0 && state->scheduler->held.count == 0 && s->store_empty && !s->woken &&
-        s->stop == JOBQ__SHUTDOWN_NONE)
+    if (rc == 0 && state->scheduler->jobs->prefetched.count == 0 && input->store_empty &&
+        !input->woken && input->stop == JOBQ__SHUTDOWN_NONE)
         rc = jobq__loop_idle(worker, &state->event, event_out);
     return rc;
 }
@@ -220,13 +212,13 @@ int jobq__inline_next(jobq_worker *worker, jobq_job **job_out, jobq_event **even
         return jobq__error_set(JOBQ_EINVAL, "job %s is not settled yet", worker->job.id);
     jobq__hook_close(worker);
     for (;;) {
-        if (state->scheduler->events && (rc = deliver(worker, event_out)) != 0)
+        if (state->scheduler->events->first && (rc = deliver(worker, event_out)) != 0)
             return rc;
         if ((rc = next_loop_event(worker, event_out)) != 0)
             return rc;
         if (worker->loop.vetoed)
-            jobq__assign_requeue_held(state->scheduler);
-        if (may_start(state) && (rc = start_held(worker, job_out)) != 0)
+            jobq__jobs_requeue_prefetched(state->scheduler);
+        if (may_start(state) && (rc = start_prefetched(worker, job_out)) != 0)
             return rc;
         if (run_round(state))
             return JOBQ_STEP_STOP;
@@ -240,9 +232,9 @@ void jobq__inline_fatal(jobq_worker *worker, const char *text, size_t n)
 
     if (!state->current)
         return;
-    jobq__delivery_set_error(state->current, &job_error);
+    jobq__inflight_set_error(state->current, &job_error);
     jobq__inline_end_current(state, JOBQ_OUTCOME_CRASHED, -1);
-    jobq__scheduler_exchange(state->scheduler, 0, 0);
+    jobq__exchange_run(state->scheduler, 0, 0);
     jobq__logger_tick(state->scheduler->logger, state->scheduler->now_ms);
 }
 
@@ -271,9 +263,9 @@ static int create_scheduler(jobq_worker *worker, bool single_job)
                                  &state->scheduler);
 
     if (rc == 0)
-        state->scheduler->control.single_job = single_job;
+        state->scheduler->control->single_job = single_job;
     if (rc == 0 && !single_job) {
-        state->scheduler->s.maintain_at_ms =
+        state->scheduler->input.maintain_at_ms =
             state->scheduler->now_ms; /* promote before the first fetch */
         rc = jobq__logger_new(worker, &state->scheduler->logger);
     }
@@ -333,7 +325,7 @@ static void settle_remaining(struct jobq__inline *state)
     jobq__control_block_stop(state->scheduler->control_block, JOBQ__SHUTDOWN_DRAIN,
                              JOBQ__STOP_SIGNAL, 0);
     while (!run_round(state))
-        while (state->scheduler->events)
+        while (state->scheduler->events->first)
             jobq__event_queue_drop(state->scheduler);
 }
 
@@ -351,10 +343,10 @@ static int run_next_result(const jobq__scheduler *scheduler, int code)
 {
     if (scheduler->worker->interrupted)
         return jobq__inline_restart_error(scheduler->worker);
-    if (code == 0 || scheduler->s.reserve_failures == 0)
+    if (code == 0 || scheduler->input.reserve_failures == 0)
         return code;
-    jobq__error_restore(&scheduler->last_error);
-    return scheduler->last_error.code;
+    jobq__error_restore(&scheduler->outage->last_error);
+    return scheduler->outage->last_error.code;
 }
 
 int jobq__inline_finish(jobq_worker *worker)
@@ -365,13 +357,10 @@ int jobq__inline_finish(jobq_worker *worker)
     int code;
 
     settle_remaining(state);
-    if (scheduler->renewed && scheduler->s.reserve_failures == 0) {
-        /* run_next leaves metrics buffered in the handle, to avoid one write per job. */
-        if (!scheduler->control.single_job ||
-            jobq__metrics_flush_is_due(scheduler->tally, jobq__clock_mono_ms()))
-            jobq__scheduler_flush_metrics(scheduler);
-        jobq__store_deregister(scheduler->store, scheduler->id);
-    }
+    /* run_next leaves metrics buffered in the handle, to avoid one write per job. */
+    jobq__scheduler_deregister(
+        scheduler, !scheduler->control->single_job ||
+                       jobq__metrics_flush_is_due(scheduler->metrics, jobq__clock_mono_ms()));
     jobq__ready_set(scheduler->worker, false);
     atomic_store(&control_block->settled, 1);
     code = atomic_load(&control_block->exit_code);
@@ -380,7 +369,7 @@ int jobq__inline_finish(jobq_worker *worker)
     jobq__logger_tick(scheduler->logger, jobq__clock_mono_ms());
     jobq__logger_stopping(scheduler->logger, worker->stop_message,
                           atomic_load(&control_block->jobs_run), code);
-    if (scheduler->control.single_job)
+    if (scheduler->control->single_job)
         code = run_next_result(scheduler, code);
     jobq__stdio_guard_free(&worker->stdio);
     free_inline(worker);

@@ -8,9 +8,11 @@
 #include <pthread.h>
 #include <time.h>
 
+#include "worker/common/event.h"
 #include "worker/common/memory.h"
 #include "worker/common/sd_notify.h"
 #include "worker/inline/heartbeat_thread.h"
+#include "worker/scheduler/inflight.h"
 #include "worker/scheduler/scheduler.h"
 
 enum { JOBQ__INLINE_MAX_INFLIGHT = 4 };
@@ -50,7 +52,7 @@ void jobq__inline_stop(jobq_worker *worker); /* call after raising the shutdown 
 void jobq__inline_handle_signals(struct jobq__inline *state);
 /* A lease that outlasts the job's timeout. Without a timeout the heartbeat renews it. */
 int64_t jobq__inline_lease(const jobq__scheduler *scheduler, const jobq__policy *policy);
-/* Makes a held job the current one. worker->job must already be filled in. */
+/* Makes a prefetched job the current one. worker->job must already be filled in. */
 void jobq__inline_start_job(jobq_worker *worker, jobq__inflight *inflight);
 void jobq__inline_end_current(struct jobq__inline *state, jobq_outcome outcome, int64_t delay_ms);
 

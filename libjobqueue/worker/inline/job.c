@@ -14,6 +14,12 @@
 #include "worker/common/signals.h"
 #include "worker/common/subprocess.h"
 #include "worker/inline/inline.h"
+#include "worker/scheduler/accept.h"
+#include "worker/scheduler/control.h"
+#include "worker/scheduler/heartbeat.h"
+#include "worker/scheduler/job_table.h"
+#include "worker/scheduler/progress.h"
+#include "worker/scheduler/resolve.h"
 
 enum { REPEAT_MS = 500 };
 
@@ -126,7 +132,7 @@ int64_t jobq__inline_lease(const jobq__scheduler *scheduler, const jobq__policy 
 static void copy_job_error(jobq__inflight *inflight, const jobq_job *job)
 {
     if (!jobq__job_error_is_empty(&job->job_error))
-        jobq__delivery_set_error(inflight, &job->job_error);
+        jobq__inflight_set_error(inflight, &job->job_error);
 }
 
 /* Counts as a stop request, so that the worker does not wait forever for a store that the job's own
@@ -162,12 +168,10 @@ static void requeue_resolved(jobq__scheduler *scheduler, jobq__inflight *infligh
 {
     jobq__policy policy;
 
-    scheduler->assigned--;
-    inflight->phase = JOBQ__INFLIGHT_PREFETCHED;
-    jobq__inflight_list_prepend(&scheduler->held, inflight);
+    jobq__jobs_unassign(scheduler, inflight);
     jobq__policy_init(&policy, scheduler->worker->run_conf, scheduler->worker->resolved_conf, NULL,
                       0);
-    jobq__resolve_apply(scheduler, inflight->delivery, &policy);
+    jobq__accept_resolved(scheduler, inflight->delivery, &policy);
 }
 
 void jobq__inline_end_current(struct jobq__inline *state, jobq_outcome outcome, int64_t delay_ms)
@@ -188,12 +192,12 @@ void jobq__inline_end_current(struct jobq__inline *state, jobq_outcome outcome, 
     inflight->delay_ms = delay_ms;
     if (jobq__outcome_was_started(outcome)) {
         inflight->ran_us = jobq__clock_mono_us() - state->started_us;
-        jobq__delivery_ran(scheduler, inflight);
-        scheduler->s.rest_until_ms = scheduler->settings->rest_ms > 0 && inflight->ran
-                                         ? scheduler->now_ms + scheduler->settings->rest_ms
-                                         : 0;
+        jobq__jobs_count_run(scheduler, inflight);
+        scheduler->input.rest_until_ms = scheduler->settings->rest_ms > 0 && inflight->ran
+                                             ? scheduler->now_ms + scheduler->settings->rest_ms
+                                             : 0;
     }
-    jobq__delivery_end(scheduler, inflight, outcome);
+    jobq__jobs_end(scheduler, inflight, outcome);
 }
 
 static int check_current(const jobq_job *job)
@@ -209,19 +213,20 @@ static int check_current(const jobq_job *job)
 static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
 {
     jobq_worker *worker = job->owner;
+    struct jobq__inline *state = worker->inline_state;
     int rc = check_current(job);
 
     if (rc < 0)
         return rc;
     jobq__stdio_guard_restore(&worker->stdio);
     outcome = jobq__worker_adjust_outcome(worker, job, outcome);
-    copy_job_error(worker->inline_state->current, job);
+    copy_job_error(state->current, job);
     if (job->has_progress_or_result && outcome == JOBQ_OUTCOME_DONE && jobq_job_is_kept(job)) {
-        jobq__job_encode_result(job, true, &worker->inline_state->result_data);
-        jobq__inflight_copy_result(worker->inline_state->scheduler, worker->inline_state->current,
-                                   &worker->inline_state->result_data);
+        jobq__job_encode_result(job, true, &state->result_data);
+        jobq__inflight_set_result(state->current,
+                                  jobq__slice(state->result_data.p, state->result_data.n));
     }
-    jobq__inline_end_current(worker->inline_state, outcome, delay_ms);
+    jobq__inline_end_current(state, outcome, delay_ms);
     return 0;
 }
 
@@ -250,13 +255,13 @@ static int extend_job(jobq_job *job)
         return rc;
     inflight = worker->inline_state->current;
     if (!is_job_lost(job))
-        rc = jobq__scheduler_renew(
-            worker->inline_state->scheduler,
-            jobq__inline_lease(worker->inline_state->scheduler, &job->policy), &inflight, 1);
+        rc = jobq__heartbeat_send(worker->inline_state->scheduler,
+                                  jobq__inline_lease(worker->inline_state->scheduler, &job->policy),
+                                  inflight);
     if (is_job_lost(job))
         return lease_lost_error(job);
     if (rc == 0)
-        jobq__control_peek(worker->inline_state->scheduler);
+        jobq__control_poll_cancellations(worker->inline_state->scheduler);
     return rc;
 }
 
@@ -267,7 +272,7 @@ static bool is_job_cancelled(const jobq_job *job)
     const jobq__inflight *inflight = worker->inline_state ? worker->inline_state->current : NULL;
 
     if (inflight && !inflight->lost && inflight->cancel != JOBQ_CANCEL_HARD)
-        jobq__control_peek(worker->inline_state->scheduler);
+        jobq__control_poll_cancellations(worker->inline_state->scheduler);
     return inflight && inflight->cancel != JOBQ_CANCEL_NONE;
 }
 
@@ -283,9 +288,9 @@ static int report_progress(jobq_job *job)
         return lease_lost_error(job);
     jobq__job_encode_result(job, false, &state->result_data);
     if (state->result_data.n > 0)
-        jobq__inflight_progress_record(state->scheduler, state->current, state->result_data.p,
-                                       state->result_data.n);
-    rc = jobq__inflight_progress_flush(state->scheduler, state->current);
+        jobq__progress_record(state->scheduler, state->current, state->result_data.p,
+                              state->result_data.n);
+    rc = jobq__progress_flush(state->scheduler, state->current);
     jobq__error_clear();
     return rc == JOBQ_ELEASE ? lease_lost_error(job) : 0;
 }
@@ -409,9 +414,7 @@ void jobq__inline_start_job(jobq_worker *worker, jobq__inflight *inflight)
     struct jobq__inline *state = worker->inline_state;
     jobq__scheduler *scheduler = state->scheduler;
 
-    jobq__inflight_list_remove(&scheduler->held, inflight);
-    inflight->phase = JOBQ__INFLIGHT_ASSIGNED;
-    scheduler->assigned++;
+    jobq__jobs_assign(scheduler, inflight);
     state->current = inflight;
     state->tag = jobq__subprocess_tag(state->tag);
     state->started_us = jobq__clock_mono_us();

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * See capture.h. When an output is congested, the master stops reading the pipes that feed it. If
- * it stays stalled, their lines are dropped and counted.
+ * Forwards the output of the children and the dispatcher (see capture.h). When an output is
+ * congested, the master stops reading the pipes that feed it. If it stays stalled, their lines are
+ * dropped and counted.
  *
  * A job's output should precede the log line about its result. The dispatcher's output is therefore
  * deferred until everything that was in the children's pipes at that time is forwarded.

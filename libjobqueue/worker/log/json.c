@@ -2,7 +2,6 @@
  *
  * JSON log format, with one object per line. doc/operations/logging.md lists the fields.
  */
-#include <stdio.h>
 #include <string.h>
 #include <time.h>
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * See lines.h.
+ * Splits a byte stream into lines.
  */
 #include "worker/log/lines.h"
 

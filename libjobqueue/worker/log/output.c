@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * See output.h. O_NONBLOCK cannot be set, because the open file description is shared with other
- * processes. Instead the writer polls and then writes at most PIPE_BUF bytes.
+ * A non-blocking line writer. O_NONBLOCK cannot be set, because the open file description is shared
+ * with other processes. Instead the writer polls and then writes at most PIPE_BUF bytes.
  */
 #include "worker/log/output.h"
 

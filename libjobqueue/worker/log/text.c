@@ -2,7 +2,6 @@
  *
  * Human-readable log format.
  */
-#include <stdio.h>
 #include <string.h>
 #include <time.h>
 

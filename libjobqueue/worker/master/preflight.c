@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * See preflight.h. The checks pass if /proc is not mounted.
+ * Checks that the process can be forked safely. The checks pass if /proc is not mounted.
  */
 #include "worker/master/preflight.h"
 

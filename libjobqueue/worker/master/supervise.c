@@ -5,8 +5,6 @@
  */
 #include <errno.h>
 #include <signal.h>
-#include <stdio.h>
-#include <string.h>
 
 #include "util/str.h"
 #include "worker/common/signals.h"

@@ -1,22 +1,26 @@
 /* SPDX-License-Identifier: MIT
  *
- * Assigns reserved jobs to children in the order in which they were fetched, revokes jobs that are
- * waiting in the wrong child, and enforces the prefetch timeout (see prefetch.h).
+ * Assigns jobs to children, revokes them and enforces the prefetch timeout. See assign.h.
  */
-#include "worker/scheduler/scheduler.h"
+#include "worker/scheduler/assign.h"
+
+#include "worker/scheduler/demand.h"
+#include "worker/scheduler/encode.h"
+#include "worker/scheduler/job_table.h"
+#include "worker/scheduler/write_ahead.h"
 
 /* How long a child keeps draining for an exclusive job that has gone back to the store. */
 enum { DRAIN_MS = 1000 };
 
 static void wake_at(jobq__scheduler *scheduler, int64_t at_ms)
 {
-    if (scheduler->s.poll_at_ms == 0 || at_ms < scheduler->s.poll_at_ms)
-        scheduler->s.poll_at_ms = at_ms;
+    if (scheduler->input.poll_at_ms == 0 || at_ms < scheduler->input.poll_at_ms)
+        scheduler->input.poll_at_ms = at_ms;
 }
 
 /* ---- assigning ------------------------------------------------------------------------------- */
 
-/* Returns the next delivery number whose cell is free in this child. */
+/* Returns the next delivery number whose entry is free in this child. */
 static uint64_t next_number(jobq__scheduler *scheduler, const jobq__child_state *child)
 {
     uint64_t number;
@@ -44,11 +48,7 @@ static bool send_to_child(jobq__scheduler *scheduler, jobq__child_state *child,
         atomic_store(&delivery->state, JOBQ__DELIVERY_PREFETCHED);
         return false;
     }
-    jobq__inflight_list_remove(&scheduler->held, inflight);
-    inflight->phase = JOBQ__INFLIGHT_ASSIGNED;
-    child->by_number[delivery->number % JOBQ__SLOT_CAPACITY] = inflight;
-    jobq__inflight_list_append(&child->assigned, inflight);
-    scheduler->assigned++;
+    jobq__jobs_assign(scheduler, inflight);
     if (!child->needs_wakeup)
         jobq__slot_wake(child->slot);
     child->needs_wakeup = true;
@@ -76,14 +76,14 @@ static jobq__child_state *choose_child(jobq__scheduler *scheduler, const jobq__i
 static bool end_if_undeliverable(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     if (!inflight->record) {
-        jobq__delivery_end(scheduler, inflight, JOBQ_OUTCOME_UNSTARTED);
+        jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_UNSTARTED);
         return true;
     }
-    if (!jobq__message_is_big(inflight) ||
+    if (!jobq__message_is_large(inflight) ||
         inflight->record->body.n <= scheduler->worker->shared.body_buffer_size)
         return false;
-    jobq__delivery_set_error_message(inflight, "the body is larger than a worker can hand out");
-    jobq__delivery_end(scheduler, inflight, JOBQ_OUTCOME_FAILED);
+    jobq__inflight_set_error_message(inflight, "the body is larger than a worker can hand out");
+    jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_FAILED);
     return true;
 }
 
@@ -99,7 +99,7 @@ static bool assign(jobq__scheduler *scheduler, jobq__inflight *inflight)
                 child->planned_concurrency = inflight->delivery->concurrency;
             return true;
         }
-        inflight->has_slot = false;
+        inflight->has_free_slot = false;
         if (send_to_child(scheduler, child, inflight))
             return true;
         child->full = true;
@@ -128,30 +128,30 @@ static void drain_one_child(jobq__scheduler *scheduler)
         if (!best || child->assigned.count < best->assigned.count)
             best = child;
     }
-    scheduler->draining = best;
-    scheduler->draining_until_ms = scheduler->now_ms + DRAIN_MS;
+    scheduler->demand->draining = best;
+    scheduler->demand->draining_until_ms = scheduler->now_ms + DRAIN_MS;
 }
 
 /* Jobs start in order. The only exception is that async jobs continue in the other children while
  * one child drains for an exclusive job. */
-static void assign_held(jobq__scheduler *scheduler)
+static void assign_prefetched(jobq__scheduler *scheduler)
 {
     bool exclusive_waits = false;
     jobq__inflight *next;
 
-    for (jobq__inflight *inflight = scheduler->held.first; inflight; inflight = next) {
+    for (jobq__inflight *inflight = scheduler->jobs->prefetched.first; inflight; inflight = next) {
         const bool exclusive = inflight->delivery->concurrency <= 1;
 
         next = inflight->next;
         if (end_if_undeliverable(scheduler, inflight) || (exclusive && exclusive_waits))
             continue;
         if (jobq__write_ahead_is_unsafe(scheduler, inflight)) {
-            jobq__assign_requeue_held(scheduler);
+            jobq__jobs_requeue_prefetched(scheduler);
             return;
         }
         if (assign(scheduler, inflight)) {
             if (exclusive)
-                scheduler->draining = NULL;
+                scheduler->demand->draining = NULL;
             continue;
         }
         if (!exclusive || scheduler->worker->shared.concurrency <= 1)
@@ -163,30 +163,6 @@ static void assign_held(jobq__scheduler *scheduler)
 
 /* ---- revoking -------------------------------------------------------------------------------- */
 
-void jobq__assign_undo(jobq__scheduler *scheduler, jobq__child_state *child,
-                       jobq__inflight *inflight)
-{
-    jobq__delivery *delivery = inflight->delivery;
-
-    jobq__inflight_list_remove(&child->assigned, inflight);
-    if (child->by_number[delivery->number % JOBQ__SLOT_CAPACITY] == inflight)
-        child->by_number[delivery->number % JOBQ__SLOT_CAPACITY] = NULL;
-    scheduler->assigned--;
-    jobq__write_ahead_unlist(scheduler, inflight);
-    inflight->phase = JOBQ__INFLIGHT_PREFETCHED;
-    jobq__inflight_list_prepend(&scheduler->held, inflight);
-    atomic_store(&delivery->state, JOBQ__DELIVERY_PREFETCHED);
-}
-
-/* Does nothing if the child has already started the job. */
-static void revoke_job(jobq__scheduler *scheduler, jobq__child_state *child,
-                       jobq__inflight *inflight)
-{
-    if (jobq__slot_revoke(child->slot, inflight->delivery->number))
-        jobq__assign_undo(scheduler, child, inflight);
-}
-
-/* Undoes assignments that a dead dispatcher had already revoked or had not yet published. */
 void jobq__assign_clear_stale(jobq__scheduler *scheduler, jobq__child_state *child)
 {
     jobq__inflight *next;
@@ -197,7 +173,7 @@ void jobq__assign_clear_stale(jobq__scheduler *scheduler, jobq__child_state *chi
 
         next = inflight->next;
         if (value >> 2 != number || (value & 3) == JOBQ__REVOKED)
-            jobq__assign_undo(scheduler, child, inflight);
+            jobq__jobs_unassign(scheduler, inflight);
     }
 }
 
@@ -208,7 +184,7 @@ static void revoke_newest(jobq__scheduler *scheduler, jobq__child_state *child, 
     for (jobq__inflight *inflight = child->assigned.last; inflight && max > 0;
          inflight = prev, max--) {
         prev = inflight->prev;
-        revoke_job(scheduler, child, inflight);
+        jobq__jobs_revoke(scheduler, inflight);
     }
 }
 
@@ -222,36 +198,6 @@ void jobq__assign_revoke_all(jobq__scheduler *scheduler)
     for (size_t i = 0; i < scheduler->child_count; i++)
         if (scheduler->children[i].assigned.count > 0)
             jobq__assign_revoke_child(scheduler, &scheduler->children[i]);
-}
-
-void jobq__assign_requeue_held(jobq__scheduler *scheduler)
-{
-    while (scheduler->held.first)
-        jobq__delivery_end(scheduler, scheduler->held.first, JOBQ_OUTCOME_UNSTARTED);
-}
-
-static bool is_paused(const jobq__scheduler *scheduler, const jobq__inflight *inflight)
-{
-    const jobq__delivery *delivery = inflight->delivery;
-
-    return jobq__control_is_paused(scheduler, jobq__slice(delivery->queue, delivery->queue_n));
-}
-
-void jobq__assign_requeue_paused(jobq__scheduler *scheduler)
-{
-    jobq__inflight *inflight, *other;
-
-    for (size_t i = 0; i < scheduler->child_count; i++)
-        for (inflight = scheduler->children[i].assigned.last; inflight; inflight = other) {
-            other = inflight->prev;
-            if (is_paused(scheduler, inflight))
-                revoke_job(scheduler, &scheduler->children[i], inflight);
-        }
-    for (inflight = scheduler->held.first; inflight; inflight = other) {
-        other = inflight->next;
-        if (is_paused(scheduler, inflight))
-            jobq__delivery_end(scheduler, inflight, JOBQ_OUTCOME_UNSTARTED);
-    }
 }
 
 /* ---- balancing and the prefetch timeout ------------------------------------------------------ */
@@ -304,8 +250,8 @@ static prefetched_jobs measure_prefetched(const jobq__scheduler *scheduler)
     prefetched_jobs jobs = {0};
     const jobq__inflight *inflight;
 
-    for (inflight = scheduler->held.first; inflight; inflight = inflight->next)
-        if (!inflight->has_slot)
+    for (inflight = scheduler->jobs->prefetched.first; inflight; inflight = inflight->next)
+        if (!inflight->has_free_slot)
             add_prefetched(&jobs, inflight);
     for (size_t i = 0; i < scheduler->child_count; i++) {
         inflight = scheduler->children[i].assigned.last;
@@ -324,13 +270,14 @@ static void return_prefetched(jobq__scheduler *scheduler)
     for (size_t i = 0; i < scheduler->child_count; i++)
         revoke_newest(scheduler, &scheduler->children[i],
                       jobq__demand_queued(&scheduler->children[i]));
-    for (jobq__inflight *inflight = scheduler->held.first; inflight; inflight = next) {
+    for (jobq__inflight *inflight = scheduler->jobs->prefetched.first; inflight; inflight = next) {
         next = inflight->next;
-        if (!inflight->has_slot)
-            jobq__delivery_end(scheduler, inflight, JOBQ_OUTCOME_UNSTARTED);
+        if (!inflight->has_free_slot)
+            jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_UNSTARTED);
     }
-    scheduler->prefetched_bytes = 0;
-    scheduler->yield_until_ms = scheduler->now_ms + jobq__prefetch_window_ms(&scheduler->prefetch);
+    scheduler->demand->prefetched_bytes = 0;
+    scheduler->demand->yield_until_ms =
+        scheduler->now_ms + jobq__prefetch_window_ms(&scheduler->prefetch);
     jobq__prefetch_reset(&scheduler->prefetch);
 }
 
@@ -339,7 +286,7 @@ static void enforce_prefetch_timeout(jobq__scheduler *scheduler)
     const prefetched_jobs jobs = measure_prefetched(scheduler);
     const int64_t deadline_ms = jobs.oldest_ms + jobq__prefetch_timeout_ms(&scheduler->prefetch);
 
-    scheduler->prefetched_bytes = jobs.bytes;
+    scheduler->demand->prefetched_bytes = jobs.bytes;
     if (jobs.oldest_ms == 0)
         return;
     if (scheduler->now_ms >= deadline_ms)
@@ -351,14 +298,15 @@ static void enforce_prefetch_timeout(jobq__scheduler *scheduler)
 void jobq__assign_jobs(jobq__scheduler *scheduler)
 {
     revoke_from_blocked_children(scheduler);
-    if (scheduler->held.count == 0 && scheduler->s.idle_children > 0)
+    if (scheduler->jobs->prefetched.count == 0 && scheduler->input.idle_children > 0)
         steal(scheduler);
-    assign_held(scheduler);
+    assign_prefetched(scheduler);
     for (size_t i = 0; i < scheduler->child_count; i++)
         if (scheduler->children[i].needs_wakeup)
             jobq__slot_wake(scheduler->children[i].slot);
-    for (jobq__inflight *inflight = scheduler->held.first; inflight; inflight = inflight->next)
-        if (!inflight->has_slot)
-            jobq__write_ahead_unlist(scheduler, inflight);
+    for (jobq__inflight *inflight = scheduler->jobs->prefetched.first; inflight;
+         inflight = inflight->next)
+        if (!inflight->has_free_slot)
+            jobq__jobs_unmark_running(scheduler, inflight);
     enforce_prefetch_timeout(scheduler);
 }

@@ -1,51 +1,53 @@
 /* SPDX-License-Identifier: MIT
  *
- * Applies pause, restart and cancel requests. Each request changes the store's control version,
- * which comes back with every exchange and renewal. The worker reads the requests themselves only
- * when that version changes.
+ * Applies pause, restart and cancel requests. See control.h.
  */
+#include "worker/scheduler/control.h"
+
 #include <stdio.h>
-#include <string.h>
 
 #include "core/pauses.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
 #include "util/str.h"
-#include "worker/scheduler/scheduler.h"
+#include "worker/scheduler/event_queue.h"
+#include "worker/scheduler/job_table.h"
+#include "worker/scheduler/outage.h"
 
 enum {
-    POLL_MS = 500,  /* polling interval when no other call returns the version */
-    AGAIN_MS = 100, /* minimum interval between reads of changes */
-    PEEK_MS = 800   /* minimum polling interval inside an inline handler */
+    POLL_MS = 500,              /* polling interval when no other call returns the version */
+    MIN_READ_INTERVAL_MS = 100, /* minimum interval between reads of changes */
+    HANDLER_POLL_MS = 800       /* minimum polling interval inside an inline handler */
 };
 
 /* ---- setup ----------------------------------------------------------------------------------- */
 
 static void update_served_queues(jobq__scheduler *scheduler)
 {
-    jobq__control *control = &scheduler->control;
-    const bool served = !scheduler->s.all_paused;
+    jobq__control *control = scheduler->control;
+    const bool served = !scheduler->input.all_paused;
 
-    control->serve_count = 0;
+    control->served_count = 0;
     for (size_t i = 0; i < scheduler->worker->queue_count; i++)
         if (!control->paused[i])
-            control->serve[control->serve_count++] = scheduler->queues[i];
-    scheduler->s.all_paused = control->serve_count == 0 && scheduler->worker->queue_count > 0;
-    if (scheduler->s.all_paused && served)
-        scheduler->s.maintain_at_ms = scheduler->now_ms; /* no exchange will report the due time */
+            control->served_queues[control->served_count++] = scheduler->queues[i];
+    scheduler->input.all_paused = control->served_count == 0 && scheduler->worker->queue_count > 0;
+    if (scheduler->input.all_paused && served)
+        scheduler->input.maintain_at_ms =
+            scheduler->now_ms; /* no exchange will report the due time */
 }
 
-int jobq__control_new(jobq__scheduler *scheduler)
+int jobq__control_init(jobq__scheduler *scheduler)
 {
-    jobq__control *control = &scheduler->control;
+    jobq__control *control = scheduler->control;
     const size_t n = scheduler->worker->queue_count + 1;
 
     control->seen_version = control->pauses_version = control->cancels_version = -1;
     control->until_ms = jobq__zalloc(n * sizeof(*control->until_ms));
     control->paused = jobq__zalloc(n * sizeof(*control->paused));
-    control->serve = jobq__zalloc(n * sizeof(*control->serve));
-    if (!control->until_ms || !control->paused || !control->serve)
+    control->served_queues = jobq__zalloc(n * sizeof(*control->served_queues));
+    if (!control->until_ms || !control->paused || !control->served_queues)
         return jobq__error_nomem();
     for (size_t i = 0; i < n; i++)
         control->until_ms[i] = JOBQ__NOT_PAUSED;
@@ -55,28 +57,30 @@ int jobq__control_new(jobq__scheduler *scheduler)
 
 void jobq__control_free(jobq__scheduler *scheduler)
 {
-    jobq__batch_free(&scheduler->control.batch);
-    jobq__free(scheduler->control.until_ms);
-    jobq__free(scheduler->control.paused);
-    jobq__free(scheduler->control.serve);
+    jobq__batch_free(&scheduler->control->batch);
+    jobq__free(scheduler->control->until_ms);
+    jobq__free(scheduler->control->paused);
+    jobq__free(scheduler->control->served_queues);
 }
 
 /* ---- control version ------------------------------------------------------------------------- */
 
-void jobq__control_record_version(jobq__scheduler *scheduler, int64_t number)
+void jobq__control_record_version(jobq__scheduler *scheduler, int64_t version)
 {
-    scheduler->control.seen_version = number;
-    scheduler->control.seen_ms = scheduler->now_ms;
+    scheduler->control->seen_version = version;
+    scheduler->control->seen_ms = scheduler->now_ms;
 }
 
 /* Returns when to read the changes, or 0 if there are none. */
 static int64_t next_read_ms(const jobq__scheduler *scheduler)
 {
-    const jobq__control *control = &scheduler->control;
+    const jobq__control *control = scheduler->control;
 
     if (control->woken || control->pauses_version < 0)
         return 1;
-    return control->seen_version != control->pauses_version ? control->changed_ms + AGAIN_MS : 0;
+    return control->seen_version != control->pauses_version
+               ? control->changed_ms + MIN_READ_INTERVAL_MS
+               : 0;
 }
 
 bool jobq__control_is_due(const jobq__scheduler *scheduler)
@@ -88,25 +92,44 @@ bool jobq__control_is_due(const jobq__scheduler *scheduler)
 
 void jobq__control_update_input(jobq__scheduler *scheduler)
 {
-    scheduler->s.control_changed_at_ms = next_read_ms(scheduler);
-    scheduler->s.control_at_ms =
-        scheduler->control.seen_ms ? scheduler->control.seen_ms + POLL_MS : 0;
+    scheduler->input.control_changed_at_ms = next_read_ms(scheduler);
+    scheduler->input.control_at_ms =
+        scheduler->control->seen_ms ? scheduler->control->seen_ms + POLL_MS : 0;
 }
 
 /* ---- pauses ---------------------------------------------------------------------------------- */
 
-bool jobq__control_is_paused(const jobq__scheduler *scheduler, jobq_slice queue)
+static bool is_paused(const jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
+    const jobq_slice queue = jobq__slice(inflight->delivery->queue, inflight->delivery->queue_n);
+
     for (size_t i = 0; i < scheduler->worker->queue_count; i++)
-        if (scheduler->control.paused[i] && jobq__slice_equal(scheduler->queues[i], queue))
+        if (scheduler->control->paused[i] && jobq__slice_equal(scheduler->queues[i], queue))
             return true;
     return false;
+}
+
+static void requeue_paused_jobs(jobq__scheduler *scheduler)
+{
+    jobq__inflight *inflight, *other;
+
+    for (size_t i = 0; i < scheduler->child_count; i++)
+        for (inflight = scheduler->children[i].assigned.last; inflight; inflight = other) {
+            other = inflight->prev;
+            if (is_paused(scheduler, inflight))
+                jobq__jobs_revoke(scheduler, inflight);
+        }
+    for (inflight = scheduler->jobs->prefetched.first; inflight; inflight = other) {
+        other = inflight->next;
+        if (is_paused(scheduler, inflight))
+            jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_UNSTARTED);
+    }
 }
 
 static void record_pauses(jobq__scheduler *scheduler, const jobq_pause *pauses)
 {
     for (size_t i = 0; i < scheduler->worker->queue_count; i++)
-        scheduler->control.until_ms[i] =
+        scheduler->control->until_ms[i] =
             jobq__pause_until(pauses, scheduler->queues[i], scheduler->settings->force);
 }
 
@@ -121,27 +144,28 @@ static void report_pause(jobq__scheduler *scheduler, bool paused, jobq_slice que
 static bool update_paused_queues(jobq__scheduler *scheduler, bool paused)
 {
     const int64_t store_now_ms = jobq__scheduler_store_now(scheduler);
-    bool turned = false;
+    bool changed = false;
 
     for (size_t i = 0; i < scheduler->worker->queue_count; i++) {
-        if (jobq__pause_is_active(scheduler->control.until_ms[i], store_now_ms) != paused ||
-            scheduler->control.paused[i] == paused)
+        if (jobq__pause_is_active(scheduler->control->until_ms[i], store_now_ms) != paused ||
+            scheduler->control->paused[i] == paused)
             continue;
-        scheduler->control.paused[i] = paused;
-        turned = true;
-        if (!scheduler->control.silent)
+        scheduler->control->paused[i] = paused;
+        changed = true;
+        if (!scheduler->control->silent)
             report_pause(scheduler, paused, scheduler->queues[i]);
     }
-    return turned;
+    return changed;
 }
 
 /* Returns the monotonic time at which the next pause expires, or 0. */
-static int64_t next_end(const jobq__scheduler *scheduler)
+static int64_t next_pause_end_ms(const jobq__scheduler *scheduler)
 {
     int64_t next = 0;
 
     for (size_t i = 0; i < scheduler->worker->queue_count; i++) {
-        const int64_t until_ms = scheduler->control.paused[i] ? scheduler->control.until_ms[i] : 0;
+        const int64_t until_ms =
+            scheduler->control->paused[i] ? scheduler->control->until_ms[i] : 0;
 
         if (until_ms > 0 && (next == 0 || until_ms < next))
             next = until_ms;
@@ -154,19 +178,19 @@ static void apply_pauses(jobq__scheduler *scheduler)
     const bool ended = update_paused_queues(scheduler, false),
                begun = update_paused_queues(scheduler, true);
 
-    scheduler->control.silent = false;
-    scheduler->s.pause_end_ms = next_end(scheduler);
+    scheduler->control->silent = false;
+    scheduler->input.pause_end_ms = next_pause_end_ms(scheduler);
     if (!ended && !begun)
         return;
     update_served_queues(scheduler);
-    scheduler->s.woken = true; /* store_empty referred to a different set of queues */
+    scheduler->input.woken = true; /* store_empty referred to a different set of queues */
     if (begun)
-        jobq__assign_requeue_paused(scheduler);
+        requeue_paused_jobs(scheduler);
 }
 
 void jobq__control_tick(jobq__scheduler *scheduler)
 {
-    if (scheduler->s.pause_end_ms && scheduler->now_ms >= scheduler->s.pause_end_ms)
+    if (scheduler->input.pause_end_ms && scheduler->now_ms >= scheduler->input.pause_end_ms)
         apply_pauses(scheduler);
 }
 
@@ -178,7 +202,7 @@ static size_t list_queues(const jobq__scheduler *scheduler, jobq__buf *text, con
     size_t n = 0;
 
     for (size_t i = 0; i < scheduler->worker->queue_count; i++) {
-        if (scheduler->control.paused[i] != paused)
+        if (scheduler->control->paused[i] != paused)
             continue;
         jobq__buf_adds(text, n++ ? ", " : head);
         jobq__buf_add(text, scheduler->queues[i].p, scheduler->queues[i].n);
@@ -186,12 +210,12 @@ static size_t list_queues(const jobq__scheduler *scheduler, jobq__buf *text, con
     return n;
 }
 
-void jobq__control_stop_note(const jobq__scheduler *scheduler, char *out, size_t size)
+void jobq__control_describe_pauses(const jobq__scheduler *scheduler, char *out, size_t size)
 {
     jobq__buf text = {0};
     size_t n = list_queues(scheduler, &text, " (paused: ", true);
 
-    if (scheduler->s.vetoed)
+    if (scheduler->input.vetoed)
         n += list_queues(scheduler, &text, n ? "; vetoed: " : " (vetoed: ", false);
     if (n && !text.failed && text.n + 2 > size) {
         text.n = jobq__utf8_truncate(text.p, text.n, size - sizeof("...)"));
@@ -212,8 +236,8 @@ static void compare_generation(jobq__scheduler *scheduler, int64_t generation)
 
     if (ours < 0 || generation < ours)
         atomic_store(&scheduler->control_block->generation, generation);
-    else if (generation > ours && !scheduler->control.single_job)
-        scheduler->s.restart = true;
+    else if (generation > ours && !scheduler->control->single_job)
+        scheduler->input.restart = true;
 }
 
 /* ---- cancellation ---------------------------------------------------------------------------- */
@@ -228,7 +252,7 @@ static void cancel_assigned(jobq__scheduler *scheduler, jobq__inflight *inflight
     if (!slot)
         return; /* inline handlers read inflight->cancel */
     if (jobq__slot_revoke(slot, number)) {
-        jobq__delivery_end(scheduler, inflight, JOBQ_OUTCOME_STOPPED);
+        jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_STOPPED);
         return;
     }
     jobq__slot_mark(slot, number, JOBQ__MARK_CANCELLED);
@@ -238,94 +262,94 @@ static void cancel_assigned(jobq__scheduler *scheduler, jobq__inflight *inflight
     jobq__fd_wake(scheduler->worker->shared.master_wakeup[1]);
 }
 
-void jobq__control_cancel(jobq__scheduler *scheduler, jobq__inflight *inflight, uint8_t cancel)
+static void cancel_job(jobq__scheduler *scheduler, jobq__inflight *inflight, uint8_t cancel)
 {
     if (cancel <= inflight->cancel)
         return;
     inflight->cancel = cancel;
     if (inflight->phase == JOBQ__INFLIGHT_PREFETCHED)
-        jobq__delivery_end(scheduler, inflight, JOBQ_OUTCOME_STOPPED);
+        jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_STOPPED);
     else if (inflight->phase == JOBQ__INFLIGHT_ASSIGNED && !inflight->awaits_exit)
         cancel_assigned(scheduler, inflight);
 }
 
-void jobq__control_apply_cancellations(jobq__scheduler *scheduler, const jobq_batch *held)
+void jobq__control_apply_cancellations(jobq__scheduler *scheduler, const jobq_batch *reserved)
 {
-    for (const jobq_record *record = held->first; record; record = record->next) {
+    for (const jobq_record *record = reserved->first; record; record = record->next) {
         jobq__inflight *inflight =
-            record->cancel ? jobq__scheduler_find(scheduler, record->token) : NULL;
+            record->cancel ? jobq__jobs_find(scheduler, record->token) : NULL;
 
         if (inflight)
-            jobq__control_cancel(scheduler, inflight, record->cancel);
+            cancel_job(scheduler, inflight, record->cancel);
     }
 }
 
 static int read_cancellations(jobq__scheduler *scheduler)
 {
-    jobq__control *control = &scheduler->control;
-    const int64_t number = control->seen_version;
+    jobq__control *control = scheduler->control;
+    const int64_t version = control->seen_version;
     int rc = 0;
 
     jobq__batch_reset(&control->batch);
-    if (scheduler->assigned + scheduler->held.count + scheduler->ended.count > 0) {
-        jobq__scheduler_extend_watchdog(scheduler, jobq__scheduler_call_budget(scheduler));
+    if (jobq__jobs_count(scheduler) > 0) {
+        jobq__scheduler_extend_watchdog(scheduler, 0);
         rc = jobq__store_list_reserved(scheduler->store, scheduler->id, &control->batch);
     }
     if (rc < 0)
         return rc;
     jobq__control_apply_cancellations(scheduler, &control->batch);
-    control->cancels_version = number;
+    control->cancels_version = version;
     return 0;
 }
 
 /* ---- reading from the store ------------------------------------------------------------------ */
 
-static int read_control(jobq__scheduler *scheduler, jobq_control *c)
+static int read_control(jobq__scheduler *scheduler, jobq_control *params)
 {
-    *c = (jobq_control){.action = JOBQ_CONTROL_READ, .out = &scheduler->control.batch};
-    jobq__batch_reset(c->out);
-    jobq__scheduler_extend_watchdog(scheduler, jobq__scheduler_call_budget(scheduler));
-    return jobq__store_control(scheduler->store, c);
+    *params = (jobq_control){.action = JOBQ_CONTROL_READ, .out = &scheduler->control->batch};
+    jobq__batch_reset(params->out);
+    jobq__scheduler_extend_watchdog(scheduler, 0);
+    return jobq__store_control(scheduler->store, params);
 }
 
 int jobq__control_read(jobq__scheduler *scheduler)
 {
-    jobq__control *control = &scheduler->control;
-    jobq_control c;
-    int rc = read_control(scheduler, &c);
+    jobq__control *control = scheduler->control;
+    jobq_control params;
+    int rc = read_control(scheduler, &params);
 
     if (rc < 0)
-        return jobq__scheduler_fail(scheduler, rc);
-    if (c.now_ms)
-        jobq__scheduler_set_clock(scheduler, c.now_ms);
-    jobq__control_record_version(scheduler, c.control_version);
-    if (control->pauses_version >= 0 && control->pauses_version != c.control_version)
+        return jobq__outage_record_failure(scheduler, rc);
+    if (params.now_ms)
+        jobq__scheduler_set_clock(scheduler, params.now_ms);
+    jobq__control_record_version(scheduler, params.control_version);
+    if (control->pauses_version >= 0 && control->pauses_version != params.control_version)
         control->changed_ms = scheduler->now_ms;
-    control->pauses_version = c.control_version;
+    control->pauses_version = params.control_version;
     control->woken = false;
-    compare_generation(scheduler, c.generation);
-    record_pauses(scheduler, c.pauses);
+    compare_generation(scheduler, params.generation);
+    record_pauses(scheduler, params.pauses);
     apply_pauses(scheduler);
     rc = control->seen_version == control->cancels_version ? 0 : read_cancellations(scheduler);
-    return rc < 0 ? jobq__scheduler_fail(scheduler, rc) : 0;
+    return rc < 0 ? jobq__outage_record_failure(scheduler, rc) : 0;
 }
 
 /* Ignores store errors; the main loop handles outages. */
-void jobq__control_peek(jobq__scheduler *scheduler)
+void jobq__control_poll_cancellations(jobq__scheduler *scheduler)
 {
-    jobq__control *control = &scheduler->control;
-    jobq_control c;
+    jobq__control *control = scheduler->control;
+    jobq_control params;
 
     scheduler->now_ms = jobq__clock_mono_ms();
-    if (!scheduler->renewed || jobq__scheduler_is_backing_off(scheduler) ||
+    if (!scheduler->registered || jobq__outage_is_backing_off(scheduler) ||
         (control->seen_version == control->cancels_version &&
-         scheduler->now_ms - control->seen_ms < PEEK_MS))
+         scheduler->now_ms - control->seen_ms < HANDLER_POLL_MS))
         return;
-    if (scheduler->now_ms - control->seen_ms >= PEEK_MS) {
+    if (scheduler->now_ms - control->seen_ms >= HANDLER_POLL_MS) {
         control->seen_ms = scheduler->now_ms;
-        if (read_control(scheduler, &c) < 0)
+        if (read_control(scheduler, &params) < 0)
             return;
-        jobq__control_record_version(scheduler, c.control_version);
+        jobq__control_record_version(scheduler, params.control_version);
     }
     if (control->seen_version != control->cancels_version)
         read_cancellations(scheduler);

@@ -1,12 +1,16 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads the state of the children and computes how many jobs each of them, and the worker as a
- * whole, can accept.
+ * Computes how many jobs each child, and the whole worker, can accept.
  */
-#include "worker/scheduler/scheduler.h"
+#include "worker/scheduler/demand.h"
+
+#include "worker/scheduler/job_table.h"
+#include "worker/scheduler/write_ahead.h"
 
 /* A child that leaves a message unread for this long, with a free slot, counts as stuck. */
 enum { STUCK_MS = 100 };
+/* Jobs running longer than this are reported in the heartbeat. */
+enum { REPORT_RUNNING_MS = 1000 };
 
 size_t jobq__demand_concurrency(const jobq__child_state *child)
 {
@@ -35,7 +39,8 @@ bool jobq__demand_is_slow(const jobq__scheduler *scheduler, const jobq__child_st
 
 bool jobq__demand_is_draining(const jobq__scheduler *scheduler, const jobq__child_state *child)
 {
-    return scheduler->draining == child && scheduler->now_ms < scheduler->draining_until_ms &&
+    return scheduler->demand->draining == child &&
+           scheduler->now_ms < scheduler->demand->draining_until_ms &&
            jobq__demand_concurrency(child) > 1;
 }
 
@@ -51,7 +56,7 @@ static size_t max_queued(const jobq__scheduler *scheduler)
 {
     const int64_t shares = 2 * scheduler->settings->processes;
 
-    return (size_t)((scheduler->prefetch_count + shares - 1) / shares);
+    return (size_t)((scheduler->demand->prefetch_count + shares - 1) / shares);
 }
 
 bool jobq__demand_accepts(const jobq__scheduler *scheduler, const jobq__child_state *child,
@@ -81,10 +86,10 @@ static void track_running_job(jobq__scheduler *scheduler, jobq__inflight *inflig
 {
     if (inflight->delivery->policy.unresolved) /* only the resolver is running */
         return;
-    if (ran_ms >= JOBQ__RUNNING_MS && !inflight->listed)
-        inflight->listed = scheduler->list_changed = true;
-    if (ran_ms >= JOBQ__RUNNING_MS)
-        jobq__scheduler_detach_record(scheduler, inflight);
+    if (ran_ms >= REPORT_RUNNING_MS && !inflight->marked_running)
+        inflight->marked_running = scheduler->jobs->running_list_changed = true;
+    if (ran_ms >= REPORT_RUNNING_MS)
+        jobq__jobs_detach_record(scheduler, inflight);
     if (scheduler->settings->verbose && !inflight->start_logged && !inflight->delivery->hook) {
         inflight->start_logged = true;
         jobq__logger_processing(scheduler->logger, inflight->delivery);
@@ -180,11 +185,11 @@ static void set_standbys(jobq__scheduler *scheduler)
 
 static void record_rest(jobq__scheduler *scheduler, const jobq__child_state *child)
 {
-    jobq__policy_input *s = &scheduler->s;
+    jobq__policy_input *input = &scheduler->input;
 
     if (child->rest_until_ms > scheduler->now_ms &&
-        (s->rest_until_ms == 0 || child->rest_until_ms < s->rest_until_ms))
-        s->rest_until_ms = child->rest_until_ms;
+        (input->rest_until_ms == 0 || child->rest_until_ms < input->rest_until_ms))
+        input->rest_until_ms = child->rest_until_ms;
 }
 
 /* How many jobs to fetch for the child's free slots. The next jobs in the store may be exclusive,
@@ -201,27 +206,28 @@ static size_t slots_to_fill(const jobq__child_state *child)
 /* Sets `demand`, the number of jobs that the dispatcher should hold, and `idle_children`. */
 static void compute_demand(jobq__scheduler *scheduler)
 {
-    jobq__policy_input *s = &scheduler->s;
-    int64_t credit = scheduler->prefetch_count;
+    jobq__policy_input *input = &scheduler->input;
+    int64_t credit = scheduler->demand->prefetch_count;
     bool any_fast = false;
 
-    s->demand = s->idle_children = 0;
+    input->demand = input->idle_children = 0;
     for (size_t i = 0; i < scheduler->child_count; i++) {
         const jobq__child_state *child = &scheduler->children[i];
 
         credit -= (int64_t)jobq__demand_queued(child);
         if (!is_available(scheduler, child) ||
-            (child->assigned.count > 0 && scheduler->now_ms < scheduler->yield_until_ms))
+            (child->assigned.count > 0 && scheduler->now_ms < scheduler->demand->yield_until_ms))
             continue;
-        s->demand += (int64_t)slots_to_fill(child);
-        s->idle_children += slots_to_fill(child) > 0;
+        input->demand += (int64_t)slots_to_fill(child);
+        input->idle_children += slots_to_fill(child) > 0;
         any_fast |= !jobq__demand_is_slow(scheduler, child);
     }
     /* Recorded starts take one exchange each: fetch in batches instead of with every exchange. */
-    if (scheduler->pending_starts > 0 && (int64_t)scheduler->held.count > s->demand + credit / 2)
+    if (scheduler->write_ahead->pending > 0 &&
+        (int64_t)scheduler->jobs->prefetched.count > input->demand + credit / 2)
         return;
-    if (any_fast && credit > 0 && scheduler->prefetched_bytes < JOBQ__PREFETCH_BYTES)
-        s->demand += credit;
+    if (any_fast && credit > 0 && scheduler->demand->prefetched_bytes < JOBQ__PREFETCH_BYTES)
+        input->demand += credit;
 }
 
 /* Whether listeners have vetoed new jobs in every active child. */
@@ -238,16 +244,16 @@ static bool is_vetoed(const jobq__scheduler *scheduler)
 
 void jobq__demand_refresh(jobq__scheduler *scheduler)
 {
-    jobq__policy_input *s = &scheduler->s;
+    jobq__policy_input *input = &scheduler->input;
 
-    scheduler->prefetch_count = jobq__prefetch_count(&scheduler->prefetch, scheduler->now_ms,
-                                                     scheduler->settings->processes);
+    scheduler->demand->prefetch_count = jobq__prefetch_count(
+        &scheduler->prefetch, scheduler->now_ms, scheduler->settings->processes);
     for (size_t i = 0; i < scheduler->child_count; i++)
         refresh_child(scheduler, &scheduler->children[i]);
     set_standbys(scheduler);
     compute_demand(scheduler);
-    s->vetoed = is_vetoed(scheduler);
-    s->rest_until_ms = 0;
-    for (size_t i = 0; s->demand == 0 && i < scheduler->child_count; i++)
+    input->vetoed = is_vetoed(scheduler);
+    input->rest_until_ms = 0;
+    for (size_t i = 0; input->demand == 0 && i < scheduler->child_count; i++)
         record_rest(scheduler, &scheduler->children[i]);
 }

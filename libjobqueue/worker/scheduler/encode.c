@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes jobs for a child's ring (see ipc/shm.h). Large bodies go into the overflow buffer.
+ * Encodes jobs for a child's ring.
  */
-#include <string.h>
+#include "worker/scheduler/encode.h"
 
-#include "worker/scheduler/scheduler.h"
+#include <string.h>
 
 static char *put(char *p, const void *bytes, size_t n)
 {
@@ -50,7 +50,7 @@ char *jobq__message_put_strings(char *p, const jobq__job_message *message,
     return put(p, inflight->record ? inflight->record->header.p : NULL, message->header_n);
 }
 
-bool jobq__message_is_big(const jobq__inflight *inflight)
+bool jobq__message_is_large(const jobq__inflight *inflight)
 {
     return inflight->record->body.n > JOBQ__JOB_RING / 4;
 }
@@ -63,10 +63,9 @@ static bool overflow_is_free(const jobq__child_state *child)
 static void put_in_overflow(jobq__scheduler *scheduler, jobq__child_state *child,
                             const jobq_slice *body)
 {
-    const jobq__shared *shared = &scheduler->worker->shared;
     size_t i = (size_t)(child - scheduler->children);
 
-    memcpy(shared->body_buffers + i * shared->body_buffer_size, body->p, body->n);
+    memcpy(jobq__slot_body_buffer(&scheduler->worker->shared, i), body->p, body->n);
     atomic_store(&child->slot->overflow_used, (int64_t)body->n);
 }
 
@@ -76,27 +75,27 @@ static size_t size_of(const jobq__inflight *inflight)
     const jobq_record *record = inflight->record;
 
     return sizeof(jobq__job_message) + strlen(delivery->id) + delivery->queue_n + delivery->name_n +
-           record->header.n + (jobq__message_is_big(inflight) ? 0 : record->body.n);
+           record->header.n + (jobq__message_is_large(inflight) ? 0 : record->body.n);
 }
 
 bool jobq__message_write(jobq__scheduler *scheduler, jobq__child_state *child,
                          const jobq__inflight *inflight)
 {
     const jobq_record *record = inflight->record;
-    bool big = jobq__message_is_big(inflight);
+    bool large = jobq__message_is_large(inflight);
     const size_t n = size_of(inflight);
     jobq__job_message *message;
     char *p;
 
-    if (big && !overflow_is_free(child))
+    if (large && !overflow_is_free(child))
         return false;
     message = jobq__ring_reserve(&child->slot->jobs, jobq__slot_base(child->slot), n);
     if (!message)
         return false;
     jobq__message_fill(message, inflight);
-    message->body_in_overflow = big;
+    message->body_in_overflow = large;
     p = jobq__message_put_strings((char *)(message + 1), message, inflight);
-    if (big)
+    if (large)
         put_in_overflow(scheduler, child, &record->body);
     else
         put(p, record->body.p, record->body.n);

@@ -1,14 +1,18 @@
 /* SPDX-License-Identifier: MIT
  *
- * A bounded queue of events for listeners in the children. Events are delivered in order and at
- * most once.
+ * Queues events and delivers them to listeners in the children.
  */
+#include "worker/scheduler/event_queue.h"
+
 #include <string.h>
 
 #include "util/alloc.h"
-#include "worker/scheduler/scheduler.h"
+#include "worker/scheduler/encode.h"
+#include "worker/scheduler/job_table.h"
 
 enum { EVENTS_MAX = 256 };
+/* A child whose job has been running for this long receives no events. */
+enum { LONG_JOB_MS = 100 };
 
 static bool is_listened(const jobq_worker *worker, const char *event)
 {
@@ -23,16 +27,16 @@ static bool is_listened(const jobq_worker *worker, const char *event)
 static jobq__pending_event *append_event(jobq__scheduler *scheduler)
 {
     jobq__pending_event *pending =
-        scheduler->event_count < EVENTS_MAX ? jobq__zalloc(sizeof(*pending)) : NULL;
+        scheduler->events->count < EVENTS_MAX ? jobq__zalloc(sizeof(*pending)) : NULL;
 
     if (!pending)
         return NULL;
-    if (scheduler->last_event)
-        scheduler->last_event->next = pending;
+    if (scheduler->events->last)
+        scheduler->events->last->next = pending;
     else
-        scheduler->events = pending;
-    scheduler->last_event = pending;
-    scheduler->event_count++;
+        scheduler->events->first = pending;
+    scheduler->events->last = pending;
+    scheduler->events->count++;
     return pending;
 }
 
@@ -92,10 +96,10 @@ void jobq__event_queue_add(jobq__scheduler *scheduler, const char *event, jobq_s
 /* To preserve order, a child with unread events also receives the next ones. */
 static bool is_still_reading(const jobq__scheduler *scheduler)
 {
-    const jobq__child_state *child = scheduler->listener;
+    const jobq__child_state *child = scheduler->events->listener;
 
     return child && (child->open || child->stuck || child->vetoed) &&
-           (int64_t)(scheduler->listener_head - atomic_load(&child->slot->jobs.tail)) > 0;
+           (int64_t)(scheduler->events->listener_head - atomic_load(&child->slot->jobs.tail)) > 0;
 }
 
 /* Prefers the child with unread events, then the least loaded child without a long-running job. */
@@ -104,18 +108,18 @@ static jobq__child_state *choose_listener(jobq__scheduler *scheduler)
     jobq__child_state *best = NULL;
 
     if (is_still_reading(scheduler))
-        return scheduler->listener;
+        return scheduler->events->listener;
     for (size_t i = 0; i < scheduler->child_count; i++) {
         jobq__child_state *child = &scheduler->children[i];
 
-        if ((child->open || child->vetoed) && child->running_ms < JOBQ__LONG_MS &&
+        if ((child->open || child->vetoed) && child->running_ms < LONG_JOB_MS &&
             (!best || child->assigned.count < best->assigned.count))
             best = child;
     }
     return best;
 }
 
-static bool any_retired_its_child(const jobq__inflight_list *list)
+static bool any_awaits_exit(const jobq__inflight_list *list)
 {
     for (const jobq__inflight *inflight = list->first; inflight; inflight = inflight->next)
         if (inflight->awaits_exit)
@@ -129,19 +133,19 @@ bool jobq__event_queue_pending(const jobq__scheduler *scheduler)
         return false;
     for (size_t i = 0; i < scheduler->child_count; i++)
         if (scheduler->children[i].unsettled > 0 &&
-            any_retired_its_child(&scheduler->children[i].assigned))
+            any_awaits_exit(&scheduler->children[i].assigned))
             return true;
-    return scheduler->events || any_retired_its_child(&scheduler->ended);
+    return scheduler->events->first || any_awaits_exit(&scheduler->jobs->ended);
 }
 
 void jobq__event_queue_drop(jobq__scheduler *scheduler)
 {
-    jobq__pending_event *pending = scheduler->events;
+    jobq__pending_event *pending = scheduler->events->first;
 
-    scheduler->events = pending->next;
-    if (!scheduler->events)
-        scheduler->last_event = NULL;
-    scheduler->event_count--;
+    scheduler->events->first = pending->next;
+    if (!scheduler->events->first)
+        scheduler->events->last = NULL;
+    scheduler->events->count--;
     jobq__buf_free(&pending->bytes);
     jobq__free(pending);
 }
@@ -154,8 +158,8 @@ static bool send_event(jobq__scheduler *scheduler, jobq__child_state *child, con
         return false;
     memcpy(p, bytes->p, bytes->n);
     jobq__ring_publish(&child->slot->jobs, bytes->n);
-    scheduler->listener = child;
-    scheduler->listener_head = atomic_load(&child->slot->jobs.head);
+    scheduler->events->listener = child;
+    scheduler->events->listener_head = atomic_load(&child->slot->jobs.head);
     jobq__slot_wake(child->slot);
     return true;
 }
@@ -163,13 +167,13 @@ static bool send_event(jobq__scheduler *scheduler, jobq__child_state *child, con
 /* Events wait while the ring is full. An event that could not be encoded is dropped. */
 void jobq__event_queue_deliver(jobq__scheduler *scheduler)
 {
-    while (scheduler->events) {
+    while (scheduler->events->first) {
         jobq__child_state *child = choose_listener(scheduler);
 
         if (!child)
             return;
-        if (!scheduler->events->bytes.failed &&
-            !send_event(scheduler, child, &scheduler->events->bytes))
+        if (!scheduler->events->first->bytes.failed &&
+            !send_event(scheduler, child, &scheduler->events->first->bytes))
             return;
         jobq__event_queue_drop(scheduler);
     }

@@ -1,26 +1,23 @@
 /* SPDX-License-Identifier: MIT
  *
- * Schedules failure hooks. When a job dies, a hook job is inserted atomically into an internal
- * queue. It is reserved and run like other jobs, but is excluded from statistics and never becomes
- * a dead job. It is logged and discarded after three tries, or if no worker has a handler in time.
- *
- * The hook queues are polled after a job dies in this worker, after a wakeup that finds no job, at
- * each renewal, and when a hook's retry is due.
+ * Polls for failure-hook jobs, retries them and logs their failures. See failure_hooks.h.
  */
+#include "worker/scheduler/failure_hooks.h"
+
 #include <string.h>
 
 #include "core/job/failure_hook.h"
 #include "util/alloc.h"
 #include "util/error.h"
-#include "worker/scheduler/scheduler.h"
+#include "worker/scheduler/job_table.h"
 
 enum {
     TRIES = 3,
-    FIRST_MS = 1000,
-    SECOND_MS = 2000,
-    LATE_MS = 500,       /* time allowed for promoting a retry */
-    VERY_LATE_MS = 5000, /* stop waiting for the promotion after this long */
-    AGAIN_MS = 200
+    FIRST_RETRY_MS = 1000,
+    SECOND_RETRY_MS = 2000,
+    PROMOTION_MS = 500,      /* time allowed for promoting a retry */
+    PROMOTION_MAX_MS = 5000, /* stop waiting for the promotion after this long */
+    POLL_AGAIN_MS = 200
 };
 
 /* ---- the queues ------------------------------------------------------------------------------ */
@@ -35,26 +32,26 @@ static bool make_hook_queue_name(jobq_slice *hook_queues, jobq_slice queue)
     return true;
 }
 
-int jobq__hooks_new(jobq__scheduler *scheduler)
+int jobq__hooks_init(jobq__scheduler *scheduler)
 {
     const size_t n = scheduler->worker->queue_count;
 
-    scheduler->hook_queues = jobq__zalloc((n + 1) * sizeof(*scheduler->hook_queues));
-    scheduler->watched = jobq__zalloc(2 * (n + 1) * sizeof(*scheduler->watched));
-    if (!scheduler->hook_queues || !scheduler->watched)
+    scheduler->hooks->queues = jobq__zalloc((n + 1) * sizeof(*scheduler->hooks->queues));
+    scheduler->hooks->watched = jobq__zalloc(2 * (n + 1) * sizeof(*scheduler->hooks->watched));
+    if (!scheduler->hooks->queues || !scheduler->hooks->watched)
         return jobq__error_nomem();
     for (size_t i = 0; i < n; i++)
-        if (!make_hook_queue_name(&scheduler->hook_queues[i], scheduler->queues[i]))
+        if (!make_hook_queue_name(&scheduler->hooks->queues[i], scheduler->queues[i]))
             return jobq__error_nomem();
     return 0;
 }
 
 void jobq__hooks_free(jobq__scheduler *scheduler)
 {
-    for (size_t i = 0; scheduler->hook_queues && i < scheduler->worker->queue_count; i++)
-        jobq__free((void *)scheduler->hook_queues[i].p);
-    jobq__free(scheduler->hook_queues);
-    jobq__free(scheduler->watched);
+    for (size_t i = 0; scheduler->hooks->queues && i < scheduler->worker->queue_count; i++)
+        jobq__free((void *)scheduler->hooks->queues[i].p);
+    jobq__free(scheduler->hooks->queues);
+    jobq__free(scheduler->hooks->watched);
 }
 
 const jobq_slice *jobq__hooks_watch(jobq__scheduler *scheduler, const jobq_slice *served,
@@ -62,11 +59,11 @@ const jobq_slice *jobq__hooks_watch(jobq__scheduler *scheduler, const jobq_slice
 {
     const size_t n = scheduler->worker->queue_count;
 
-    memcpy(scheduler->watched, served, *count * sizeof(*served));
-    memcpy(scheduler->watched + *count, scheduler->hook_queues,
-           n * sizeof(*scheduler->hook_queues));
+    memcpy(scheduler->hooks->watched, served, *count * sizeof(*served));
+    memcpy(scheduler->hooks->watched + *count, scheduler->hooks->queues,
+           n * sizeof(*scheduler->hooks->queues));
     *count += n;
-    return scheduler->watched;
+    return scheduler->hooks->watched;
 }
 
 /* ---- inserting hooks ------------------------------------------------------------------------- */
@@ -77,31 +74,10 @@ static bool has_handler(const jobq__scheduler *scheduler, const jobq__delivery *
 }
 
 /* No hook is needed if this worker has the job's handler and runs no hooks. */
-static bool needs_hook(const jobq__scheduler *scheduler, const jobq__inflight *inflight)
+bool jobq__hooks_is_needed(const jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     return !inflight->delivery->hook && inflight->disposition.op == JOBQ_OP_DEAD &&
            (scheduler->worker->runs_hooks || !has_handler(scheduler, inflight->delivery));
-}
-
-const jobq_push *jobq__hooks_build_push(jobq__scheduler *scheduler, const jobq__inflight *inflight,
-                                        const jobq__job_error *job_error)
-{
-    const jobq__delivery *delivery = inflight->delivery;
-    jobq__dead_job death = {.id = jobq__slice_text(delivery->id),
-                            .queue = jobq__slice(delivery->queue, delivery->queue_n),
-                            .name = jobq__slice(delivery->name, delivery->name_n)};
-
-    if (!needs_hook(scheduler, inflight))
-        return NULL;
-    if (inflight->record)
-        death.header = inflight->record->header;
-    death.version = delivery->version;
-    death.reason = inflight->disposition.reason;
-    death.died_at_ms = jobq__scheduler_store_now(scheduler);
-    death.class_name = job_error->class_name;
-    if (scheduler->settings->errors != 1)
-        death.message = job_error->message;
-    return jobq__failure_hook_build(&scheduler->arena, &death);
 }
 
 static bool may_be_stored(const jobq__inflight *inflight)
@@ -109,93 +85,85 @@ static bool may_be_stored(const jobq__inflight *inflight)
     return inflight->status == 0 || inflight->status == JOBQ_EUNKNOWN;
 }
 
-void jobq__hooks_died(jobq__scheduler *scheduler, const jobq__inflight *inflight)
+void jobq__hooks_record_death(jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
-    if (may_be_stored(inflight) && needs_hook(scheduler, inflight))
-        scheduler->s.poll_hooks = scheduler->s.hooks_pending = true;
-}
-
-static bool is_snoozed(const jobq__inflight *inflight)
-{
-    return inflight->outcome == JOBQ_OUTCOME_UNKNOWN_NAME ||
-           inflight->outcome == JOBQ_OUTCOME_UNSUPPORTED_VERSION;
+    if (may_be_stored(inflight) && jobq__hooks_is_needed(scheduler, inflight))
+        scheduler->input.poll_hooks = scheduler->input.hooks_pending = true;
 }
 
 /* ---- running hooks --------------------------------------------------------------------------- */
 
-void jobq__hooks_limit(jobq__policy *policy)
+void jobq__hooks_set_policy(jobq__policy *policy)
 {
-    const jobq__policy hook = {.tries = TRIES,
-                               .tries_given = true,
-                               .unresolved = policy->unresolved,
-                               .timeout_ms = policy->timeout_ms,
-                               .timeout_grace_ms = policy->timeout_grace_ms,
-                               .unknown_handler_timeout_ms = policy->unknown_handler_timeout_ms,
-                               .backoff = {.count = 2, .list_ms = {FIRST_MS, SECOND_MS}}};
+    const jobq__policy hook = {
+        .tries = TRIES,
+        .tries_given = true,
+        .unresolved = policy->unresolved,
+        .timeout_ms = policy->timeout_ms,
+        .timeout_grace_ms = policy->timeout_grace_ms,
+        .unknown_handler_timeout_ms = policy->unknown_handler_timeout_ms,
+        .backoff = {.count = 2, .list_ms = {FIRST_RETRY_MS, SECOND_RETRY_MS}}};
 
     *policy = hook;
-}
-
-bool jobq__hooks_are_run(const jobq__scheduler *scheduler, const jobq__delivery *delivery)
-{
-    return !delivery->hook || scheduler->worker->runs_hooks;
 }
 
 /* ---- polling --------------------------------------------------------------------------------- */
 
 /* Tracks only the latest retry. Earlier ones are found when maintenance promotes them. */
-static void expect(jobq__scheduler *scheduler, int64_t delay_ms)
+static void expect_retry(jobq__scheduler *scheduler, int64_t delay_ms)
 {
-    const int64_t at_ms = scheduler->now_ms + delay_ms + LATE_MS;
+    const int64_t at_ms = scheduler->now_ms + delay_ms + PROMOTION_MS;
 
-    if (at_ms > scheduler->hooks_until_ms)
-        scheduler->hooks_until_ms = at_ms;
-    scheduler->hooks_late_ms = 0;
-    scheduler->hooks_delayed = true;
+    if (at_ms > scheduler->hooks->retry_due_ms)
+        scheduler->hooks->retry_due_ms = at_ms;
+    scheduler->hooks->give_up_ms = 0;
+    scheduler->hooks->retry_pending = true;
 }
 
 /* The previous dispatcher's timers are lost, so assume that a retry is pending. */
-void jobq__hooks_take_over(jobq__scheduler *scheduler)
+void jobq__hooks_recover(jobq__scheduler *scheduler)
 {
-    scheduler->s.poll_hooks = scheduler->s.hooks_pending = true;
-    expect(scheduler, SECOND_MS);
+    scheduler->input.poll_hooks = scheduler->input.hooks_pending = true;
+    expect_retry(scheduler, SECOND_RETRY_MS);
 }
 
 /* An expected retry was not found. Keep polling for a while if the store has jobs to promote. */
 static void handle_empty_poll(jobq__scheduler *scheduler, bool due)
 {
-    if (due && scheduler->hooks_late_ms == 0)
-        scheduler->hooks_late_ms = scheduler->now_ms + VERY_LATE_MS;
-    if (due && scheduler->now_ms < scheduler->hooks_late_ms)
-        scheduler->hooks_again_ms = scheduler->now_ms + AGAIN_MS;
+    if (due && scheduler->hooks->give_up_ms == 0)
+        scheduler->hooks->give_up_ms = scheduler->now_ms + PROMOTION_MAX_MS;
+    if (due && scheduler->now_ms < scheduler->hooks->give_up_ms)
+        scheduler->hooks->poll_again_ms = scheduler->now_ms + POLL_AGAIN_MS;
     else
-        scheduler->hooks_delayed = false;
+        scheduler->hooks->retry_pending = false;
 }
 
-void jobq__hooks_record_poll(jobq__scheduler *scheduler, const jobq_exchange *x, size_t got)
+void jobq__hooks_record_poll(jobq__scheduler *scheduler, const jobq_exchange *exchange,
+                             size_t fetched)
 {
-    const bool due = x->next_due_ms && x->next_due_ms <= x->now_ms;
+    const bool due = exchange->next_due_ms && exchange->next_due_ms <= exchange->now_ms;
 
-    scheduler->polled_hooks = true;
-    scheduler->s.poll_hooks = got >= x->want; /* there may be more */
-    if (x->skipped_locked)
-        scheduler->hooks_again_ms = scheduler->now_ms + AGAIN_MS;
-    else if (scheduler->hooks_delayed && scheduler->hooks_until_ms == 0)
+    scheduler->hooks->polled = true;
+    scheduler->input.poll_hooks = fetched >= exchange->want; /* there may be more */
+    if (exchange->skipped_locked)
+        scheduler->hooks->poll_again_ms = scheduler->now_ms + POLL_AGAIN_MS;
+    else if (scheduler->hooks->retry_pending && scheduler->hooks->retry_due_ms == 0)
         handle_empty_poll(scheduler, due);
 }
 
 static bool will_need_hook(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
-    if (inflight->delivery->hook || inflight->outcome == JOBQ_OUTCOME_DONE || is_snoozed(inflight))
+    if (inflight->delivery->hook || inflight->outcome == JOBQ_OUTCOME_DONE ||
+        jobq__inflight_is_snoozed(inflight))
         return false;
-    jobq__delivery_decide(scheduler, inflight);
-    return needs_hook(scheduler, inflight);
+    jobq__jobs_decide(scheduler, inflight);
+    return jobq__hooks_is_needed(scheduler, inflight);
 }
 
 /* Covers jobs that count as run but are not settled until their child exits. */
 static bool expects_hook_after_exit(jobq__scheduler *scheduler)
 {
-    for (size_t i = 0; scheduler->ran > 0 && i < scheduler->child_count; i++)
+    for (size_t i = 0; scheduler->jobs->ran > 0 && i < scheduler->child_count; i++)
         for (jobq__inflight *inflight = scheduler->children[i].assigned.first; inflight;
              inflight = inflight->next)
             if (inflight->awaits_exit && will_need_hook(scheduler, inflight))
@@ -206,11 +174,12 @@ static bool expects_hook_after_exit(jobq__scheduler *scheduler)
 /* Whether an unsettled job will insert a hook. Only `once` and max_jobs need to know. */
 static bool expects_hook(jobq__scheduler *scheduler)
 {
-    const jobq__policy_input *s = &scheduler->s;
+    const jobq__policy_input *input = &scheduler->input;
 
-    if ((!s->once && !s->max_jobs) || s->reserve_failures > 0)
+    if ((!input->once && !input->max_jobs) || input->reserve_failures > 0)
         return false;
-    for (jobq__inflight *inflight = scheduler->ended.first; inflight; inflight = inflight->next)
+    for (jobq__inflight *inflight = scheduler->jobs->ended.first; inflight;
+         inflight = inflight->next)
         if (will_need_hook(scheduler, inflight))
             return true;
     return expects_hook_after_exit(scheduler);
@@ -218,27 +187,27 @@ static bool expects_hook(jobq__scheduler *scheduler)
 
 static bool consume_timer(const jobq__scheduler *scheduler, int64_t *at_ms)
 {
-    const bool come = *at_ms && scheduler->now_ms >= *at_ms;
+    const bool due = *at_ms && scheduler->now_ms >= *at_ms;
 
-    if (come)
+    if (due)
         *at_ms = 0;
-    return come;
+    return due;
 }
 
 /* With no hook in flight and no poll scheduled, the hooks have run or other workers have them. */
 void jobq__hooks_update_input(jobq__scheduler *scheduler)
 {
-    jobq__policy_input *s = &scheduler->s;
+    jobq__policy_input *input = &scheduler->input;
 
-    s->hooks_coming = expects_hook(scheduler);
-    if (consume_timer(scheduler, &scheduler->hooks_again_ms))
-        s->poll_hooks = true;
-    if (consume_timer(scheduler, &scheduler->hooks_until_ms))
-        s->poll_hooks = true;
-    s->hooks_at_ms =
-        scheduler->hooks_again_ms ? scheduler->hooks_again_ms : scheduler->hooks_until_ms;
-    if (!s->poll_hooks && scheduler->hooks == 0 && s->hooks_at_ms == 0)
-        s->hooks_pending = false;
+    input->hooks_expected = expects_hook(scheduler);
+    if (consume_timer(scheduler, &scheduler->hooks->poll_again_ms))
+        input->poll_hooks = true;
+    if (consume_timer(scheduler, &scheduler->hooks->retry_due_ms))
+        input->poll_hooks = true;
+    input->hooks_at_ms = scheduler->hooks->poll_again_ms ? scheduler->hooks->poll_again_ms
+                                                         : scheduler->hooks->retry_due_ms;
+    if (!input->poll_hooks && scheduler->jobs->hooks == 0 && input->hooks_at_ms == 0)
+        input->hooks_pending = false;
 }
 
 void jobq__hooks_adjust_disposition(jobq__inflight *inflight)
@@ -266,13 +235,11 @@ static const char *dead_id(jobq__scheduler *scheduler, const jobq__inflight *inf
 /* Returns the hook's recorded error, or the name of its outcome if it has none. */
 static jobq__job_error hook_error(jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
-    jobq__job_error job_error;
+    jobq__job_error error = jobq__inflight_error(inflight, &scheduler->arena);
 
-    if (inflight->job_error.n > 0 &&
-        jobq__job_error_read(inflight->job_error, &scheduler->arena, &job_error))
-        return job_error;
-    return (jobq__job_error){.message =
-                                 jobq__slice_text(jobq_outcome_display_name(inflight->outcome))};
+    if (jobq__job_error_is_empty(&error))
+        error.message = jobq__slice_text(jobq_outcome_display_name(inflight->outcome));
+    return error;
 }
 
 static void log_abandoned(jobq__scheduler *scheduler, const jobq__inflight *inflight)
@@ -307,9 +274,9 @@ static void log_retry(jobq__scheduler *scheduler, const jobq__inflight *inflight
 
 static void record_retry(jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
-    if (is_snoozed(inflight)) /* this worker cannot run it */
+    if (jobq__inflight_is_snoozed(inflight)) /* this worker cannot run it */
         return;
-    expect(scheduler, inflight->disposition.delay_ms);
+    expect_retry(scheduler, inflight->disposition.delay_ms);
     if (inflight->status == 0 && inflight->outcome != JOBQ_OUTCOME_RELEASED)
         log_retry(scheduler, inflight);
 }
@@ -318,7 +285,7 @@ static void record_retry(jobq__scheduler *scheduler, const jobq__inflight *infli
 void jobq__hooks_complete(jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     if (!may_be_stored(inflight) || inflight->disposition.op == JOBQ_OP_REQUEUE)
-        scheduler->s.poll_hooks = true;
+        scheduler->input.poll_hooks = true;
     else if (inflight->disposition.op == JOBQ_OP_RETRY)
         record_retry(scheduler, inflight);
     else if (inflight->status == 0 && inflight->disposition.reason != JOBQ__REASON_NONE)

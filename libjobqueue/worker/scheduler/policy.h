@@ -26,7 +26,7 @@ typedef struct {
     int64_t jobs_run, jobs_assigned; /* jobs_assigned includes unstarted jobs in children */
     int64_t unsettled;               /* ended jobs that the store has not confirmed */
     int64_t results;                 /* `unsettled` without the unstarted jobs */
-    int64_t held;                    /* reserved, in no child */
+    int64_t prefetched;              /* reserved, but not sent to a child */
     int64_t demand;                  /* jobs that the children could accept now */
     int64_t idle_children;
     bool store_empty;            /* the last fetch exhausted the queues */
@@ -44,13 +44,13 @@ typedef struct {
     bool rescue_deferred; /* another worker's lease is in its grace period (core/rescue.h) */
     bool awaits_rescue;   /* that worker may hold jobs of our queues */
     /* failure hooks, which do not count towards job limits */
-    bool poll_hooks;        /* the hook queues may contain jobs */
-    bool hooks_pending;     /* this worker inserted a hook that may not have run yet */
-    bool hooks_coming;      /* an unsettled job will insert a hook */
-    bool fetched_hooks;     /* the last exchange fetched from the hook queues */
-    int64_t hooks_open;     /* hooks included in jobs_assigned and held */
-    int64_t hooks_at_ms;    /* when to poll for a retried hook, or 0 */
-    int64_t pending_starts; /* jobs that start as soon as their write-ahead is stored */
+    bool poll_hooks;          /* the hook queues may contain jobs */
+    bool hooks_pending;       /* this worker inserted a hook that may not have run yet */
+    bool hooks_expected;      /* an unsettled job will insert a hook */
+    bool fetched_hooks;       /* the last exchange fetched from the hook queues */
+    int64_t hooks_unfinished; /* hooks included in jobs_assigned and prefetched */
+    int64_t hooks_at_ms;      /* when to poll for a retried hook, or 0 */
+    int64_t pending_starts;   /* jobs that start as soon as their write-ahead is stored */
     /* When to write progress and metrics; 0 = nothing to write. */
     int64_t progress_at_ms, metrics_at_ms;
     int64_t poll_at_ms; /* an additional time to check the children, or 0 */
@@ -72,7 +72,7 @@ typedef struct {
     int64_t wait_ms; /* maximum wait; 0 = do not wait */
 } jobq__actions;
 
-void jobq__policy_decide_actions(const jobq__policy_input *s, jobq__actions *out);
+void jobq__policy_decide_actions(const jobq__policy_input *input, jobq__actions *out);
 /* Delay after the given number of consecutive store failures: 1 s after the first, then 2 s. `unit`
  * (random, 0 to 1) takes off up to half, so that workers do not reconnect at the same moment. */
 int64_t jobq__outage_backoff_ms(int64_t failures, double unit);

@@ -1,19 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Compares the in-flight jobs with the store's reservations after a call whose effect is unknown.
- * Reservations that never arrived are requeued. Jobs that are no longer reserved are treated as
- * lost, or as having an unknown outcome if their settlement may have been executed.
+ * Compares the in-flight jobs with the store's reservations after a lost reply. See reconcile.h.
  */
-#include "worker/scheduler/scheduler.h"
+#include "worker/scheduler/reconcile.h"
 
-jobq__inflight *jobq__scheduler_find(jobq__scheduler *scheduler, jobq_lease_token token)
-{
-    for (size_t i = 0; i < scheduler->inflight_count; i++)
-        if (scheduler->inflights[i].phase != JOBQ__INFLIGHT_FREE &&
-            jobq__token_equal(scheduler->inflights[i].delivery->token, token))
-            return &scheduler->inflights[i];
-    return NULL;
-}
+#include "core/job/settlement.h"
+#include "worker/scheduler/control.h"
+#include "worker/scheduler/job_table.h"
+#include "worker/scheduler/outage.h"
+#include "worker/scheduler/settlement.h"
 
 static bool contains(const jobq_batch *batch, jobq_lease_token token)
 {
@@ -26,79 +21,85 @@ static bool contains(const jobq_batch *batch, jobq_lease_token token)
 /* Requeues reservations that never arrived. Returns 1 if more may remain, 0, or an error code. */
 static int requeue_orphans(jobq__scheduler *scheduler)
 {
-    jobq_exchange x = {.worker = scheduler->id,
-                       .lease_ms = scheduler->settings->lease_ms,
-                       .settle = scheduler->settlements};
+    jobq_exchange exchange = {.worker = scheduler->id,
+                              .lease_ms = scheduler->settings->lease_ms,
+                              .settle = scheduler->settlements->items};
     int rc;
 
     for (const jobq_record *record = scheduler->scratch.first;
-         record && x.settle_count < scheduler->settle_max; record = record->next) {
-        if (jobq__scheduler_find(scheduler, record->token))
+         record && exchange.settle_count < scheduler->settlements->max; record = record->next) {
+        if (jobq__jobs_find(scheduler, record->token))
             continue;
-        scheduler->settlements[x.settle_count++] = (jobq_settlement){.token = record->token,
-                                                                     .id = record->id,
-                                                                     .queue = record->queue,
-                                                                     .op = JOBQ_OP_REQUEUE,
-                                                                     .counters = record->counters};
+        scheduler->settlements->items[exchange.settle_count++] = jobq__settlement_requeue(record);
     }
-    if (x.settle_count == 0)
+    if (exchange.settle_count == 0)
         return 0;
-    jobq__scheduler_extend_watchdog(scheduler, jobq__scheduler_call_budget(scheduler));
-    rc = jobq__store_exchange(scheduler->store, &x);
+    jobq__scheduler_extend_watchdog(scheduler, 0);
+    rc = jobq__store_exchange(scheduler->store, &exchange);
     if (rc < 0)
-        return jobq__scheduler_fail(scheduler, rc);
-    scheduler->s.woken = scheduler->s.poll_hooks = true;
-    jobq__scheduler_count(scheduler, JOBQ__COUNT_REQUEUED, (int64_t)x.settle_count);
-    return x.settle_count == scheduler->settle_max;
+        return jobq__outage_record_failure(scheduler, rc);
+    scheduler->input.woken = scheduler->input.poll_hooks = true;
+    jobq__scheduler_count(scheduler, JOBQ__COUNT_REQUEUED, (int64_t)exchange.settle_count);
+    return exchange.settle_count == scheduler->settlements->max;
 }
 
-static void forget_missing(jobq__scheduler *scheduler)
+static void drop_missing(jobq__scheduler *scheduler)
 {
-    for (size_t i = 0; i < scheduler->inflight_count; i++) {
-        jobq__inflight *inflight = &scheduler->inflights[i];
+    for (size_t i = 0; i < scheduler->jobs->capacity; i++) {
+        jobq__inflight *inflight = &scheduler->jobs->entries[i];
 
         if (inflight->phase == JOBQ__INFLIGHT_FREE || inflight->lost ||
             contains(&scheduler->scratch, inflight->delivery->token))
             continue;
         if (inflight->phase != JOBQ__INFLIGHT_ENDED) {
-            if (!jobq__inflight_has_done_statement(scheduler,
-                                                   inflight)) /* may be done rather than lost */
-                jobq__scheduler_lose(scheduler, inflight);
+            /* The application may have completed the job itself. */
+            if (!jobq__jobs_has_done_statement(scheduler, inflight))
+                jobq__jobs_lose_lease(scheduler, inflight);
         } else if (inflight->maybe_settled) {
             jobq__arena_reset(&scheduler->arena);
             inflight->status = JOBQ_EUNKNOWN;
-            jobq__delivery_complete(scheduler, inflight);
+            jobq__settlement_complete(scheduler, inflight);
         }
     }
 }
 
-void jobq__scheduler_reconcile(jobq__scheduler *scheduler)
+void jobq__reconcile_run(jobq__scheduler *scheduler)
 {
     int rc;
 
     jobq__batch_reset(&scheduler->scratch);
-    jobq__scheduler_extend_watchdog(scheduler, jobq__scheduler_call_budget(scheduler));
+    jobq__scheduler_extend_watchdog(scheduler, 0);
     rc = jobq__store_list_reserved(scheduler->store, scheduler->id, &scheduler->scratch);
     if (rc < 0) {
-        jobq__scheduler_fail(scheduler, rc);
+        jobq__outage_record_failure(scheduler, rc);
         return;
     }
     rc = requeue_orphans(scheduler);
     if (rc < 0)
         return;
-    forget_missing(scheduler);
+    drop_missing(scheduler);
     jobq__control_apply_cancellations(scheduler, &scheduler->scratch);
-    scheduler->needs_reconcile = rc > 0;
-    scheduler->count_mismatches = 0;
+    scheduler->reconcile->needed = rc > 0;
+    scheduler->reconcile->count_mismatches = 0;
 }
 
-void jobq__scheduler_give_up(jobq__scheduler *scheduler)
+/* Reconciles if the store's job count differs from the local one in two consecutive renewals. */
+void jobq__reconcile_compare_counts(jobq__scheduler *scheduler, int64_t reserved)
 {
-    jobq__arena_reset(&scheduler->arena);
-    while (scheduler->ended.first) {
-        jobq__inflight *inflight = scheduler->ended.first;
+    const size_t local = jobq__jobs_count(scheduler);
 
-        inflight->status = inflight->maybe_settled ? JOBQ_EUNKNOWN : JOBQ_ECONNECT;
-        jobq__delivery_complete(scheduler, inflight);
-    }
+    scheduler->reconcile->count_mismatches =
+        reserved == (int64_t)local ? 0 : scheduler->reconcile->count_mismatches + 1;
+    if (scheduler->reconcile->count_mismatches >= 2)
+        scheduler->reconcile->needed = true;
+}
+
+/* The store may execute an exchange after it has timed out here, and after the reconciliation that
+ * followed. The jobs it reserved must be found before the queues are considered empty. */
+void jobq__reconcile_request_if_idle(jobq__scheduler *scheduler)
+{
+    if (!scheduler->reconcile->when_idle || jobq__jobs_count(scheduler) > 0)
+        return;
+    scheduler->reconcile->when_idle = false;
+    scheduler->reconcile->needed = scheduler->input.woken = true;
 }

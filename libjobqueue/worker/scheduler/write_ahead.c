@@ -1,15 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Writes that must reach the store before a job starts.
- *
- * If a whole worker dies, the store charges a crash to the jobs in the worker's running list and
- * returns the others uncharged. A final attempt must therefore be in that list before it starts, or
- * it could run twice. It must not be listed earlier than necessary, or it could be marked dead
- * without having run. The scheduler requests the write only when a concurrency slot is free, and
- * the next exchange stores it together with the result of that slot's previous job. At most one
- * job per slot is then in doubt. Keys that are unique until the start are freed in the same step.
+ * Records the start of a final attempt in the store before the job runs. See write_ahead.h.
  */
-#include "worker/scheduler/scheduler.h"
+#include "worker/scheduler/write_ahead.h"
+
+#include "worker/scheduler/job_table.h"
+#include "worker/scheduler/outage.h"
 
 uint8_t jobq__write_ahead_needs(const jobq__scheduler *scheduler, const jobq__delivery *delivery,
                                 bool rescued)
@@ -32,49 +28,44 @@ static bool records_start(const jobq__inflight *inflight)
 bool jobq__write_ahead_is_unsafe(const jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     return records_start(inflight) &&
-           inflight->delivery->delivered_mono_ms <= scheduler->last_failure_ms;
+           inflight->delivery->delivered_mono_ms <= scheduler->outage->last_failure_ms;
 }
 
 bool jobq__write_ahead_request(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
-    inflight->has_slot = true;
+    inflight->has_free_slot = true;
     inflight->key_wanted =
         inflight->delivery->write_ahead & JOBQ__WRITE_AHEAD_KEY && !inflight->key_freed;
-    if (!inflight->key_wanted && (inflight->listed || !records_start(inflight)))
+    if (!inflight->key_wanted && (inflight->marked_running || !records_start(inflight)))
         return false;
-    scheduler->pending_starts++;
+    scheduler->write_ahead->pending++;
     return true;
 }
 
 void jobq__write_ahead_clear_requests(jobq__scheduler *scheduler)
 {
-    for (jobq__inflight *inflight = scheduler->held.first; inflight; inflight = inflight->next)
-        inflight->has_slot = inflight->key_wanted = false;
-    scheduler->pending_starts = 0;
-}
-
-void jobq__write_ahead_unlist(jobq__scheduler *scheduler, jobq__inflight *inflight)
-{
-    scheduler->lists_unstarted_job |= inflight->listed;
-    inflight->listed = false;
+    for (jobq__inflight *inflight = scheduler->jobs->prefetched.first; inflight;
+         inflight = inflight->next)
+        inflight->has_free_slot = inflight->key_wanted = false;
+    scheduler->write_ahead->pending = 0;
 }
 
 /* ---- the running list ------------------------------------------------------------------------ */
 
-static size_t add_listed(jobq__scheduler *scheduler, const jobq__inflight_list *inflights, size_t n)
+static size_t add_marked(jobq__scheduler *scheduler, const jobq__inflight_list *inflights, size_t n)
 {
     for (const jobq__inflight *inflight = inflights->first; inflight; inflight = inflight->next)
-        if (inflight->listed && !inflight->lost)
-            scheduler->running[n++] = inflight->delivery->token;
+        if (inflight->marked_running && !inflight->lost)
+            scheduler->write_ahead->running[n++] = inflight->delivery->token;
     return n;
 }
 
 static size_t list_unfinished(jobq__scheduler *scheduler)
 {
-    size_t n = add_listed(scheduler, &scheduler->held, 0);
+    size_t n = add_marked(scheduler, &scheduler->jobs->prefetched, 0);
 
     for (size_t i = 0; i < scheduler->child_count; i++)
-        n = add_listed(scheduler, &scheduler->children[i].assigned, n);
+        n = add_marked(scheduler, &scheduler->children[i].assigned, n);
     return n;
 }
 
@@ -83,45 +74,46 @@ size_t jobq__write_ahead_list_running(jobq__scheduler *scheduler)
     size_t n = list_unfinished(scheduler);
 
     /* A finished attempt stays listed until its result is stored. */
-    for (const jobq__inflight *inflight = scheduler->ended.first; inflight;
+    for (const jobq__inflight *inflight = scheduler->jobs->ended.first; inflight;
          inflight = inflight->next)
-        if (inflight->listed && !inflight->lost && records_start(inflight) &&
+        if (inflight->marked_running && !inflight->lost && records_start(inflight) &&
             jobq__outcome_was_started(inflight->outcome))
-            scheduler->running[n++] = inflight->delivery->token;
+            scheduler->write_ahead->running[n++] = inflight->delivery->token;
     return n;
 }
 
 static bool is_requested(const jobq__inflight *inflight)
 {
-    return inflight->has_slot && records_start(inflight) && !inflight->listed;
+    return inflight->has_free_slot && records_start(inflight) && !inflight->marked_running;
 }
 
-void jobq__write_ahead_attach(jobq__scheduler *scheduler, jobq_exchange *x)
+void jobq__write_ahead_attach(jobq__scheduler *scheduler, jobq_exchange *exchange)
 {
-    size_t listed, n;
+    size_t marked, n;
 
-    if (scheduler->pending_starts == 0)
+    if (scheduler->write_ahead->pending == 0)
         return;
-    listed = n = list_unfinished(scheduler);
-    for (const jobq__inflight *inflight = scheduler->held.first; inflight;
+    marked = n = list_unfinished(scheduler);
+    for (const jobq__inflight *inflight = scheduler->jobs->prefetched.first; inflight;
          inflight = inflight->next)
         if (is_requested(inflight))
-            scheduler->running[n++] = inflight->delivery->token;
-    x->running = scheduler->running;
-    x->running_count = n > listed ? n : 0;
+            scheduler->write_ahead->running[n++] = inflight->delivery->token;
+    exchange->running = scheduler->write_ahead->running;
+    exchange->running_count = n > marked ? n : 0;
 }
 
-void jobq__write_ahead_complete(jobq__scheduler *scheduler, const jobq_exchange *x)
+void jobq__write_ahead_complete(jobq__scheduler *scheduler, const jobq_exchange *exchange)
 {
-    if (x->running_count == 0)
+    if (exchange->running_count == 0)
         return;
-    if (!x->running_stored) {
+    if (!exchange->running_stored) {
         /* The lease was lost or the exchange failed. The next renewal reports a lost lease, and
          * corrects the list if it was stored after all. */
-        scheduler->lists_unstarted_job = true;
-        jobq__assign_requeue_held(scheduler);
+        scheduler->jobs->running_list_is_stale = true;
+        jobq__jobs_requeue_prefetched(scheduler);
         return;
     }
-    for (jobq__inflight *inflight = scheduler->held.first; inflight; inflight = inflight->next)
-        inflight->listed |= is_requested(inflight);
+    for (jobq__inflight *inflight = scheduler->jobs->prefetched.first; inflight;
+         inflight = inflight->next)
+        inflight->marked_running |= is_requested(inflight);
 }

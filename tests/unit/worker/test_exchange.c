@@ -14,7 +14,15 @@
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
+#include "worker/scheduler/exchange.h"
+#include "worker/scheduler/heartbeat.h"
+#include "worker/scheduler/job_table.h"
+#include "worker/scheduler/maintenance.h"
+#include "worker/scheduler/outage.h"
+#include "worker/scheduler/reconcile.h"
 #include "worker/scheduler/scheduler.h"
+#include "worker/scheduler/settlement.h"
+#include "worker/scheduler/write_ahead.h"
 #include "worker/worker.h"
 
 enum { DELIVERIES = 16, LEASE_MS = 30000 };
@@ -43,7 +51,7 @@ static int set_up(void **state)
     strcpy(f->worker->shared.control_block->worker_id, jobq_worker_id(f->worker));
     f->deliveries = jobq__zalloc(DELIVERIES * sizeof(*f->deliveries));
     assert_ok(jobq__scheduler_new(f->worker, f->deliveries, DELIVERIES, &f->scheduler));
-    assert_ok(jobq__scheduler_renew(f->scheduler, LEASE_MS, NULL, 0));
+    assert_ok(jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL));
     *state = f;
     return 0;
 }
@@ -86,12 +94,12 @@ static int64_t get_counter(const fixture *f, int which)
 }
 
 /* Completes the first n held jobs. */
-static void finish_held(fixture *f, int n)
+static void finish_prefetched(fixture *f, int n)
 {
     for (; n > 0; n--) {
-        assert_non_null(f->scheduler->held.first);
-        jobq__delivery_ran(f->scheduler, f->scheduler->held.first);
-        jobq__delivery_end(f->scheduler, f->scheduler->held.first, JOBQ_OUTCOME_DONE);
+        assert_non_null(f->scheduler->jobs->prefetched.first);
+        jobq__jobs_count_run(f->scheduler, f->scheduler->jobs->prefetched.first);
+        jobq__jobs_end(f->scheduler, f->scheduler->jobs->prefetched.first, JOBQ_OUTCOME_DONE);
     }
 }
 
@@ -100,8 +108,8 @@ static void pass_backoff(fixture *f)
 {
     jobq__clock_shift(40000, 40000);
     f->scheduler->now_ms = jobq__clock_mono_ms();
-    f->scheduler->s.renew_at_ms = f->scheduler->now_ms;
-    assert_ok(jobq__scheduler_renew(f->scheduler, LEASE_MS, NULL, 0));
+    f->scheduler->input.renew_at_ms = f->scheduler->now_ms;
+    assert_ok(jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL));
 }
 
 /* Makes the store calls of one loop iteration. */
@@ -110,21 +118,21 @@ static void call_store(fixture *f, int64_t want)
     jobq__actions step = {.exchange = true, .want = want};
 
     f->scheduler->now_ms = jobq__clock_mono_ms();
-    jobq__scheduler_call(f->scheduler, &step, want);
+    jobq__scheduler_execute(f->scheduler, &step, want);
 }
 
 static void push_and_fetch(fixture *f, int n)
 {
     push(f, n);
-    assert_ok(jobq__scheduler_exchange(f->scheduler, n, 0));
-    assert_int_equal(f->scheduler->held.count, n);
+    assert_ok(jobq__exchange_run(f->scheduler, n, 0));
+    assert_int_equal(f->scheduler->jobs->prefetched.count, n);
 }
 
 static void assert_job_counts(fixture *f, size_t held, size_t ended, int64_t ready,
                               int64_t reserved)
 {
-    assert_int_equal(f->scheduler->held.count, held);
-    assert_int_equal(f->scheduler->ended.count, ended);
+    assert_int_equal(f->scheduler->jobs->prefetched.count, held);
+    assert_int_equal(f->scheduler->jobs->ended.count, ended);
     assert_int_equal(stat_of(f, JOBQ_STAT_READY), ready);
     assert_int_equal(stat_of(f, JOBQ_STAT_RESERVED), reserved);
 }
@@ -148,7 +156,7 @@ static void test_k2_fetch_executed_after_reconciliation(void **state)
     call_store(f, 0);
     assert_ok(jobq__store_exchange(f->queue->store, &late));
     call_store(f, 2);
-    assert_true(f->scheduler->s.woken);
+    assert_true(f->scheduler->input.woken);
     call_store(f, 2);
     assert_job_counts(f, 2, 0, 0, 2);
 }
@@ -161,10 +169,10 @@ static void test_k2_reconciles_after_lost_reply(void **state)
 
     push_and_fetch(f, 2);
     push(f, 3);
-    finish_held(f, 2);
+    finish_prefetched(f, 2);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__scheduler_exchange(f->scheduler, 2, 0), JOBQ_EUNKNOWN);
-    assert_true(f->scheduler->needs_reconcile);
+    assert_int_equal(jobq__exchange_run(f->scheduler, 2, 0), JOBQ_EUNKNOWN);
+    assert_true(f->scheduler->reconcile->needed);
     assert_job_counts(f, 0, 2, 1, 2);
     call_store(f, 0); /* still backing off */
     assert_int_equal(scripted_count(SCRIPTED_HELD), 0);
@@ -172,7 +180,7 @@ static void test_k2_reconciles_after_lost_reply(void **state)
     call_store(f, 0);
     assert_int_equal(scripted_count(SCRIPTED_HELD), 1);
     assert_job_counts(f, 0, 0, 3, 0);
-    assert_false(f->scheduler->needs_reconcile);
+    assert_false(f->scheduler->reconcile->needed);
     assert_int_equal(get_counter(f, JOBQ__COUNT_DONE), 0);
     assert_int_equal(get_counter(f, JOBQ__COUNT_LEASE_REJECTED), 0);
     assert_int_equal(get_counter(f, JOBQ__COUNT_RESULTS_LOST), 0);
@@ -187,11 +195,11 @@ static void test_k2_lost_fetch_keeps_attempts_and_order(void **state)
 
     push(f, 3);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__scheduler_exchange(f->scheduler, 2, 0), JOBQ_EUNKNOWN);
+    assert_int_equal(jobq__exchange_run(f->scheduler, 2, 0), JOBQ_EUNKNOWN);
     pass_backoff(f);
     call_store(f, 3);
     assert_job_counts(f, 3, 0, 0, 3);
-    for (const jobq__inflight *t = f->scheduler->held.first; t; t = t->next) {
+    for (const jobq__inflight *t = f->scheduler->jobs->prefetched.first; t; t = t->next) {
         assert_int_equal(t->delivery->counters.failures + t->delivery->counters.crashes +
                              t->delivery->counters.stalls + t->delivery->counters.releases,
                          0);
@@ -207,9 +215,9 @@ static void test_k2_resends_unapplied_settlements(void **state)
 
     for (int code = 0; code < 2; code++) {
         push_and_fetch(f, 2);
-        finish_held(f, 2);
+        finish_prefetched(f, 2);
         scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_BEFORE, code ? JOBQ_EIO : JOBQ_EUNKNOWN);
-        assert_true(jobq__scheduler_exchange(f->scheduler, 0, 0) < 0);
+        assert_true(jobq__exchange_run(f->scheduler, 0, 0) < 0);
         assert_job_counts(f, 0, 2, 0, 2);
         pass_backoff(f);
         call_store(f, 0);
@@ -224,9 +232,9 @@ static void test_k2_completes_partially_applied_batch(void **state)
     fixture *f = *state;
 
     push_and_fetch(f, 4);
-    finish_held(f, 4);
+    finish_prefetched(f, 4);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_HALFWAY, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__scheduler_exchange(f->scheduler, 0, 0), JOBQ_EUNKNOWN);
+    assert_int_equal(jobq__exchange_run(f->scheduler, 0, 0), JOBQ_EUNKNOWN);
     assert_job_counts(f, 0, 4, 0, 3);
     pass_backoff(f);
     call_store(f, 0);
@@ -245,12 +253,12 @@ static void test_k2_late_settlement_is_not_a_lost_lease(void **state)
     jobq_exchange x = {.worker = f->scheduler->id, .lease_ms = LEASE_MS, .settle = &late};
 
     push_and_fetch(f, 1);
-    finish_held(f, 1);
-    jobq__delivery_settlement(f->scheduler, f->scheduler->ended.first, &late);
+    finish_prefetched(f, 1);
+    jobq__settlement_prepare(f->scheduler, f->scheduler->jobs->ended.first, &late);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_BEFORE, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__scheduler_exchange(f->scheduler, 0, 0), JOBQ_EUNKNOWN);
+    assert_int_equal(jobq__exchange_run(f->scheduler, 0, 0), JOBQ_EUNKNOWN);
     pass_backoff(f);
-    jobq__scheduler_reconcile(f->scheduler);
+    jobq__reconcile_run(f->scheduler);
     assert_job_counts(f, 0, 1, 0, 1);
     x.settle_count = 1;
     assert_ok(jobq__store_exchange(f->queue->store, &x)); /* now it arrives */
@@ -267,7 +275,7 @@ static void test_k2_timeout(void **state)
 
     push(f, 2);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_ETIMEOUT);
-    assert_int_equal(jobq__scheduler_exchange(f->scheduler, 2, 0), JOBQ_ETIMEOUT);
+    assert_int_equal(jobq__exchange_run(f->scheduler, 2, 0), JOBQ_ETIMEOUT);
     assert_job_counts(f, 0, 0, 0, 2);
     pass_backoff(f);
     call_store(f, 0);
@@ -281,7 +289,7 @@ static void test_k2_retries_failed_reconciliation(void **state)
 
     push(f, 2);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__scheduler_exchange(f->scheduler, 2, 0), JOBQ_EUNKNOWN);
+    assert_int_equal(jobq__exchange_run(f->scheduler, 2, 0), JOBQ_EUNKNOWN);
     scripted_fail(SCRIPTED_HELD, 1, SCRIPTED_BEFORE, JOBQ_ECONNECT);
     pass_backoff(f);
     call_store(f, 0);
@@ -289,11 +297,11 @@ static void test_k2_retries_failed_reconciliation(void **state)
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
     pass_backoff(f);
     call_store(f, 0); /* requeues the jobs, but the reply is lost */
-    assert_true(f->scheduler->needs_reconcile);
+    assert_true(f->scheduler->reconcile->needed);
     pass_backoff(f);
     call_store(f, 0);
     assert_job_counts(f, 0, 0, 2, 0);
-    assert_false(f->scheduler->needs_reconcile);
+    assert_false(f->scheduler->reconcile->needed);
 }
 
 /* Reconciliation finds more jobs than one call can requeue. */
@@ -303,14 +311,14 @@ static void test_k2_reconciles_in_batches(void **state)
 
     push(f, 5);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__scheduler_exchange(f->scheduler, 5, 0), JOBQ_EUNKNOWN);
-    f->scheduler->settle_max = 2;
+    assert_int_equal(jobq__exchange_run(f->scheduler, 5, 0), JOBQ_EUNKNOWN);
+    f->scheduler->settlements->max = 2;
     pass_backoff(f);
     for (int i = 0; i < 3; i++) {
-        assert_true(f->scheduler->needs_reconcile);
+        assert_true(f->scheduler->reconcile->needed);
         call_store(f, 0);
     }
-    assert_false(f->scheduler->needs_reconcile);
+    assert_false(f->scheduler->reconcile->needed);
     assert_job_counts(f, 0, 0, 5, 0);
 }
 
@@ -321,9 +329,9 @@ static void test_k2_keeps_held_jobs(void **state)
 
     push_and_fetch(f, 3);
     push(f, 1);
-    finish_held(f, 1);
+    finish_prefetched(f, 1);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__scheduler_exchange(f->scheduler, 1, 0), JOBQ_EUNKNOWN);
+    assert_int_equal(jobq__exchange_run(f->scheduler, 1, 0), JOBQ_EUNKNOWN);
     pass_backoff(f);
     call_store(f, 0);
     assert_job_counts(f, 2, 0, 1, 2);
@@ -338,12 +346,12 @@ static void test_d6_settled_before(void **state)
 
     push_and_fetch(f, 2);
     push(f, 1);
-    finish_held(f, 2);
+    finish_prefetched(f, 2);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_SETTLED, JOBQ_ECONNECT);
-    assert_int_equal(jobq__scheduler_exchange(f->scheduler, 1, 0), JOBQ_ECONNECT);
+    assert_int_equal(jobq__exchange_run(f->scheduler, 1, 0), JOBQ_ECONNECT);
     assert_job_counts(f, 0, 0, 1, 0);
     assert_int_equal(get_counter(f, JOBQ__COUNT_DONE), 2);
-    assert_false(f->scheduler->needs_reconcile);
+    assert_false(f->scheduler->reconcile->needed);
 }
 
 /* Rule C3: a batch is rejected, and the store becomes busy during the individual retries. Completed
@@ -353,10 +361,10 @@ static void test_c3_refused_then_busy(void **state)
     fixture *f = *state;
 
     push_and_fetch(f, 4);
-    finish_held(f, 4);
+    finish_prefetched(f, 4);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_REFUSED, 0);
     scripted_then(SCRIPTED_EXCHANGE, 3, SCRIPTED_BEFORE, JOBQ_EBUSY);
-    assert_int_equal(jobq__scheduler_exchange(f->scheduler, 0, 0), JOBQ_EBUSY);
+    assert_int_equal(jobq__exchange_run(f->scheduler, 0, 0), JOBQ_EBUSY);
     assert_job_counts(f, 0, 2, 0, 2);
     assert_int_equal(get_counter(f, JOBQ__COUNT_DONE), 2);
     pass_backoff(f);
@@ -373,18 +381,18 @@ static void test_c5_failure_suspends_rescue(void **state)
 {
     fixture *f = *state;
 
-    jobq__scheduler_maintain(f->scheduler);
+    jobq__maintenance_run(f->scheduler);
     assert_true(scripted_took_back());
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_BEFORE, JOBQ_ECONNECT);
-    assert_int_equal(jobq__scheduler_exchange(f->scheduler, 1, 0), JOBQ_ECONNECT);
+    assert_int_equal(jobq__exchange_run(f->scheduler, 1, 0), JOBQ_ECONNECT);
     jobq__clock_shift(LEASE_MS - 1000, LEASE_MS - 1000);
     f->scheduler->now_ms = jobq__clock_mono_ms();
-    assert_ok(jobq__scheduler_renew(f->scheduler, LEASE_MS, NULL, 0));
-    jobq__scheduler_maintain(f->scheduler);
+    assert_ok(jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL));
+    jobq__maintenance_run(f->scheduler);
     assert_false(scripted_took_back());
     jobq__clock_shift(2000, 2000);
     f->scheduler->now_ms = jobq__clock_mono_ms();
-    jobq__scheduler_maintain(f->scheduler);
+    jobq__maintenance_run(f->scheduler);
     assert_true(scripted_took_back());
 }
 
@@ -394,11 +402,11 @@ static void test_k1_retry_delay(void **state)
     jobq__scheduler *scheduler = ((fixture *)*state)->scheduler;
 
     jobq__clock_shift(5000, 5000);
-    jobq__scheduler_fail(scheduler, jobq__error_set(JOBQ_ETIMEOUT, "timed out"));
-    assert_in_range(scheduler->s.retry_at_ms - scheduler->now_ms, 1, 50);
-    scheduler->s.lease_ms = 900;
-    jobq__scheduler_fail(scheduler, jobq__error_set(JOBQ_ECONNECT, "refused"));
-    assert_in_range(scheduler->s.retry_at_ms - scheduler->now_ms, 1, 300);
+    jobq__outage_record_failure(scheduler, jobq__error_set(JOBQ_ETIMEOUT, "timed out"));
+    assert_in_range(scheduler->input.retry_at_ms - scheduler->now_ms, 1, 50);
+    scheduler->input.lease_ms = 900;
+    jobq__outage_record_failure(scheduler, jobq__error_set(JOBQ_ECONNECT, "refused"));
+    assert_in_range(scheduler->input.retry_at_ms - scheduler->now_ms, 1, 300);
 }
 
 /* Rule C5: a failure of any call suspends rescues. */
@@ -410,29 +418,29 @@ static void test_c5_any_failed_call_suspends_rescue(void **state)
         scripted_fail(which, 1, SCRIPTED_BEFORE, JOBQ_EIO);
         switch (which) {
         case SCRIPTED_EXCHANGE:
-            jobq__scheduler_exchange(f->scheduler, 1, 0);
+            jobq__exchange_run(f->scheduler, 1, 0);
             break;
         case SCRIPTED_RENEW:
-            jobq__scheduler_renew(f->scheduler, LEASE_MS, NULL, 0);
+            jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL);
             break;
         case SCRIPTED_HELD:
-            jobq__scheduler_reconcile(f->scheduler);
+            jobq__reconcile_run(f->scheduler);
             break;
         case SCRIPTED_WAIT:
             jobq__scheduler_wait_store(f->scheduler, 0, -1);
             break;
         default:
-            jobq__scheduler_maintain(f->scheduler);
+            jobq__maintenance_run(f->scheduler);
         }
-        assert_int_equal(f->scheduler->s.reserve_failures, 1);
-        jobq__scheduler_maintain(f->scheduler);
+        assert_int_equal(f->scheduler->input.reserve_failures, 1);
+        jobq__maintenance_run(f->scheduler);
         assert_false(scripted_took_back());
-        assert_ok(jobq__scheduler_exchange(f->scheduler, 1, 0));
-        assert_int_equal(f->scheduler->s.reserve_failures, 0);
+        assert_ok(jobq__exchange_run(f->scheduler, 1, 0));
+        assert_int_equal(f->scheduler->input.reserve_failures, 0);
         jobq__clock_shift(LEASE_MS + 1, LEASE_MS + 1);
         f->scheduler->now_ms = jobq__clock_mono_ms();
-        assert_ok(jobq__scheduler_renew(f->scheduler, LEASE_MS, NULL, 0));
-        jobq__scheduler_maintain(f->scheduler);
+        assert_ok(jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL));
+        jobq__maintenance_run(f->scheduler);
         assert_true(scripted_took_back());
     }
 }
@@ -443,12 +451,12 @@ static void test_c5_renewed_late(void **state)
     fixture *f = *state;
 
     push_and_fetch(f, 3);
-    finish_held(f, 1);
+    finish_prefetched(f, 1);
     scripted_away(JOBQ_ECONNECT);
-    assert_int_equal(jobq__scheduler_exchange(f->scheduler, 0, 0), JOBQ_ECONNECT);
+    assert_int_equal(jobq__exchange_run(f->scheduler, 0, 0), JOBQ_ECONNECT);
     jobq__clock_shift(3 * LEASE_MS, 3 * LEASE_MS);
     f->scheduler->now_ms = jobq__clock_mono_ms();
-    assert_int_equal(jobq__scheduler_renew(f->scheduler, LEASE_MS, NULL, 0), JOBQ_ECONNECT);
+    assert_int_equal(jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL), JOBQ_ECONNECT);
     scripted_away(0);
     pass_backoff(f);
     call_store(f, 0);
@@ -465,14 +473,14 @@ static void test_c5_drops_jobs_rescued_by_a_peer(void **state)
     jobq__crash_entry lost = {0};
 
     push_and_fetch(f, 3);
-    finish_held(f, 1);
+    finish_prefetched(f, 1);
     jobq__clock_shift(2 * LEASE_MS, 2 * LEASE_MS);
     jobq__crash_entry_init(&lost, jobq__clock_wall_ms());
     m.crash_entry_head = jobq__slice(lost.head, sizeof(lost.head));
     m.crash_entry_tail = jobq__slice(lost.tail, lost.tail_n);
     assert_ok(jobq__store_maintain(f->queue->store, &m));
     f->scheduler->now_ms = jobq__clock_mono_ms();
-    assert_int_equal(jobq__scheduler_renew(f->scheduler, LEASE_MS, NULL, 0), JOBQ_ELEASE);
+    assert_int_equal(jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL), JOBQ_ELEASE);
     assert_job_counts(f, 0, 1, 3, 0);
     call_store(f, 0);
     assert_job_counts(f, 0, 0, 3, 0);
@@ -487,10 +495,10 @@ static void test_k2_lost_renewal_reply_is_harmless(void **state)
 
     push_and_fetch(f, 2);
     scripted_fail(SCRIPTED_RENEW, 1, SCRIPTED_AFTER, JOBQ_ETIMEOUT);
-    assert_int_equal(jobq__scheduler_renew(f->scheduler, LEASE_MS, NULL, 0), JOBQ_ETIMEOUT);
+    assert_int_equal(jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL), JOBQ_ETIMEOUT);
     pass_backoff(f);
-    assert_int_equal(f->scheduler->s.reserve_failures, 0);
-    finish_held(f, 2);
+    assert_int_equal(f->scheduler->input.reserve_failures, 0);
+    finish_prefetched(f, 2);
     call_store(f, 0);
     assert_job_counts(f, 0, 0, 0, 0);
     assert_int_equal(get_counter(f, JOBQ__COUNT_DONE), 2);
@@ -513,10 +521,10 @@ static void test_k2_counts_differ(void **state)
     assert_ok(jobq__store_exchange(f->queue->store, &x)); /* bypasses the scheduler */
     jobq__batch_free(&lost);
     assert_job_counts(f, 0, 0, 0, 1);
-    assert_ok(jobq__scheduler_renew(f->scheduler, LEASE_MS, NULL, 0));
+    assert_ok(jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL));
     call_store(f, 0);
     assert_int_equal(scripted_count(SCRIPTED_HELD), 0);
-    assert_ok(jobq__scheduler_renew(f->scheduler, LEASE_MS, NULL, 0));
+    assert_ok(jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL));
     call_store(f, 0);
     assert_int_equal(scripted_count(SCRIPTED_HELD), 1);
     assert_job_counts(f, 0, 0, 1, 0);
@@ -531,7 +539,7 @@ static void test_c9_interrupted_wait(void **state)
 
     scripted_fail(SCRIPTED_WAIT, 1, SCRIPTED_BEFORE, JOBQ_EINTR);
     jobq__scheduler_wait_store(f->scheduler, 0, -1);
-    assert_int_equal(f->scheduler->s.reserve_failures, 0);
+    assert_int_equal(f->scheduler->input.reserve_failures, 0);
     assert_int_equal(get_counter(f, JOBQ__COUNT_STORE_FAILURES), 0);
 }
 
@@ -543,12 +551,12 @@ static void test_k1_backoff(void **state)
 
     scripted_away(JOBQ_ECONNECT);
     for (int i = 1; i <= 40; i++) {
-        jobq__scheduler_exchange(f->scheduler, 1, 0);
-        assert_in_range(f->scheduler->s.retry_at_ms - f->scheduler->now_ms, 500, 2000);
-        assert_true(jobq__scheduler_is_backing_off(f->scheduler));
+        jobq__exchange_run(f->scheduler, 1, 0);
+        assert_in_range(f->scheduler->input.retry_at_ms - f->scheduler->now_ms, 500, 2000);
+        assert_true(jobq__outage_is_backing_off(f->scheduler));
     }
     jobq__scheduler_update_input(f->scheduler);
-    jobq__policy_decide_actions(&f->scheduler->s, &step);
+    jobq__policy_decide_actions(&f->scheduler->input, &step);
     assert_int_equal(step.stop_reason, JOBQ__STOP_NONE);
     assert_int_equal(get_counter(f, JOBQ__COUNT_STORE_FAILURES), 40);
 }
@@ -560,13 +568,13 @@ static void test_k1_given_up(void **state)
     fixture *f = *state;
 
     push_and_fetch(f, 3);
-    finish_held(f, 1);
+    finish_prefetched(f, 1);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__scheduler_exchange(f->scheduler, 0, 0), JOBQ_EUNKNOWN);
-    finish_held(f, 2);
+    assert_int_equal(jobq__exchange_run(f->scheduler, 0, 0), JOBQ_EUNKNOWN);
+    finish_prefetched(f, 2);
     scripted_away(JOBQ_ECONNECT);
-    jobq__scheduler_give_up(f->scheduler);
-    assert_int_equal(f->scheduler->ended.count, 0);
+    jobq__settlement_abandon_all(f->scheduler);
+    assert_int_equal(f->scheduler->jobs->ended.count, 0);
     assert_int_equal(get_counter(f, JOBQ__COUNT_RESULTS_LOST), 2);
 }
 
@@ -595,9 +603,9 @@ static jobq__inflight *take_keyed(fixture *f)
     assert_ok(jobq_conf_set(options, "unique_scope", "until_started", 13));
     assert_ok(jobq_queue_push(f->queue, m));
     jobq_message_free(m);
-    assert_ok(jobq__scheduler_exchange(f->scheduler, 1, 0));
-    assert_non_null(f->scheduler->held.first);
-    return f->scheduler->held.first;
+    assert_ok(jobq__exchange_run(f->scheduler, 1, 0));
+    assert_non_null(f->scheduler->jobs->prefetched.first);
+    return f->scheduler->jobs->prefetched.first;
 }
 
 /* Rule B6: freeing the unique key is retried after an outage or a lost reply. The job does not
@@ -609,16 +617,16 @@ static void test_b6_key_in_an_outage(void **state)
 
     for (int moment = SCRIPTED_BEFORE; moment <= SCRIPTED_AFTER; moment++) {
         scripted_fail(SCRIPTED_EXCHANGE, 1, (scripted_moment)moment, JOBQ_EUNKNOWN);
-        assert_false(jobq__inflight_free_key(f->scheduler, inflight));
+        assert_false(jobq__exchange_free_key(f->scheduler, inflight));
         assert_int_equal(inflight->phase, JOBQ__INFLIGHT_PREFETCHED);
         assert_false(inflight->maybe_settled); /* no outcome was sent */
         pass_backoff(f);
     }
-    assert_true(jobq__inflight_free_key(f->scheduler, inflight));
-    assert_int_equal(f->scheduler->pending_starts, 0);
-    assert_true(jobq__inflight_free_key(f->scheduler, inflight)); /* no store call */
+    assert_true(jobq__exchange_free_key(f->scheduler, inflight));
+    assert_int_equal(f->scheduler->write_ahead->pending, 0);
+    assert_true(jobq__exchange_free_key(f->scheduler, inflight)); /* no store call */
     assert_int_equal(scripted_count(SCRIPTED_EXCHANGE), 4);
-    finish_held(f, 1);
+    finish_prefetched(f, 1);
     call_store(f, 0);
     assert_job_counts(f, 0, 0, 0, 0);
 }
@@ -631,7 +639,7 @@ static void test_b6_key_refused(void **state)
     jobq__inflight *inflight = take_keyed(f);
 
     lose_lease();
-    assert_false(jobq__inflight_free_key(f->scheduler, inflight));
+    assert_false(jobq__exchange_free_key(f->scheduler, inflight));
     assert_job_counts(f, 0, 0, 1, 0);
     assert_int_equal(get_counter(f, JOBQ__COUNT_LEASE_REJECTED), 1);
     assert_int_equal(get_counter(f, JOBQ__COUNT_REQUEUED), 0);
@@ -659,19 +667,19 @@ static void test_o1_refusals(void **state)
 
         assert_ok(jobq_queue_clear(f->queue, "default", 7, NULL, NULL));
         push_and_fetch(f, 1);
-        inflight = f->scheduler->held.first;
+        inflight = f->scheduler->jobs->prefetched.first;
         inflight->has_done_statement = cases[i].has_statement;
         lose_lease(); /* makes the store reject the settlement */
         inflight->lost = cases[i].lost;
-        jobq__delivery_end(f->scheduler, inflight, cases[i].outcome);
+        jobq__jobs_end(f->scheduler, inflight, cases[i].outcome);
         call_store(f, 0);
-        assert_int_equal(f->scheduler->ended.count, 0);
+        assert_int_equal(f->scheduler->jobs->ended.count, 0);
         done += cases[i].done;
         rejected += cases[i].rejected;
         assert_int_equal(get_counter(f, JOBQ__COUNT_DONE), done);
         assert_int_equal(get_counter(f, JOBQ__COUNT_LEASE_REJECTED), rejected);
-        f->scheduler->s.renew_at_ms = f->scheduler->now_ms;
-        jobq__scheduler_renew(f->scheduler, LEASE_MS, NULL, 0);
+        f->scheduler->input.renew_at_ms = f->scheduler->now_ms;
+        jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL);
     }
     assert_int_equal(get_counter(f, JOBQ__COUNT_FAILED) + get_counter(f, JOBQ__COUNT_CRASHED), 0);
 }
@@ -684,18 +692,18 @@ static void test_n1_metrics_are_stored_once(void **state)
     size_t count;
 
     push_and_fetch(f, 3);
-    finish_held(f, 3);
+    finish_prefetched(f, 3);
     call_store(f, 0);
-    assert_true(jobq__metrics_next_flush(f->scheduler->tally, f->scheduler->now_ms) > 0);
+    assert_true(jobq__metrics_next_flush(f->scheduler->metrics, f->scheduler->now_ms) > 0);
     scripted_fail(SCRIPTED_BOOK, 1, SCRIPTED_BEFORE, JOBQ_ECONNECT);
-    assert_int_equal(jobq__metrics_buffer_flush(f->scheduler->tally, f->scheduler->store),
+    assert_int_equal(jobq__metrics_buffer_flush(f->scheduler->metrics, f->scheduler->store),
                      JOBQ_ECONNECT);
     scripted_fail(SCRIPTED_BOOK, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__metrics_buffer_flush(f->scheduler->tally, f->scheduler->store),
+    assert_int_equal(jobq__metrics_buffer_flush(f->scheduler->metrics, f->scheduler->store),
                      JOBQ_EUNKNOWN);
-    assert_ok(jobq__metrics_buffer_flush(f->scheduler->tally, f->scheduler->store));
+    assert_ok(jobq__metrics_buffer_flush(f->scheduler->metrics, f->scheduler->store));
     assert_int_equal(scripted_count(SCRIPTED_BOOK), 2);
-    assert_int_equal(jobq__metrics_next_flush(f->scheduler->tally, f->scheduler->now_ms), 0);
+    assert_int_equal(jobq__metrics_next_flush(f->scheduler->metrics, f->scheduler->now_ms), 0);
     assert_ok(jobq_queue_metrics(f->queue, "default", 7, 5, &list, &count));
     assert_int_equal(count, 1);
     assert_int_equal(list[0].counts[JOBQ_METRIC_PUSHED], 3);

@@ -38,7 +38,7 @@ typedef struct {
 CHANGE(nothing, (void)s)
 CHANGE(woken, s->woken = true)
 CHANGE(more_there, s->store_empty = false)
-CHANGE(prefetch, s->store_empty = false; s->demand = 200; s->held = 50)
+CHANGE(prefetch, s->store_empty = false; s->demand = 200; s->prefetched = 50)
 CHANGE(full, s->store_empty = false; s->demand = 0; s->idle_children = 0; s->jobs_assigned = 2)
 CHANGE(prefetch_demand_only, s->demand = 5; s->idle_children = 0; s->jobs_assigned = 2)
 CHANGE(results, s->unsettled = 3; s->jobs_assigned = 1)
@@ -54,7 +54,7 @@ CHANGE(once_ran, s->once = true; s->jobs_run = 1)
 CHANGE(once_none, s->once = true)
 CHANGE(max_near, s->max_jobs = 10; s->jobs_run = 7; s->jobs_assigned = 2; s->store_empty = false;
        s->demand = 100)
-CHANGE(max_held, s->max_jobs = 10; s->jobs_run = 7; s->jobs_assigned = 2; s->held = 1;
+CHANGE(max_held, s->max_jobs = 10; s->jobs_run = 7; s->jobs_assigned = 2; s->prefetched = 1;
        s->store_empty = false; s->demand = 100)
 CHANGE(max_reached, s->max_jobs = 10; s->jobs_run = 10)
 CHANGE(time_up, s->max_time_ms = 9000)
@@ -79,8 +79,8 @@ CHANGE(empty_for, s->stop_when_empty_for_ms = 3000; s->empty_since_ms = NOW - 30
 CHANGE(term_idle, s->stop = JOBQ__SHUTDOWN_DRAIN)
 CHANGE(term_running, s->stop = JOBQ__SHUTDOWN_DRAIN; s->jobs_assigned = 2;
        s->demand = s->idle_children = 0; s->store_empty = false)
-CHANGE(term_held, s->stop = JOBQ__SHUTDOWN_DRAIN; s->held = 4)
-CHANGE(held_alone, s->held = 3; s->demand = s->idle_children = 0)
+CHANGE(term_held, s->stop = JOBQ__SHUTDOWN_DRAIN; s->prefetched = 4)
+CHANGE(held_alone, s->prefetched = 3; s->demand = s->idle_children = 0)
 CHANGE(term_results, s->stop = JOBQ__SHUTDOWN_DRAIN; s->unsettled = 4)
 CHANGE(term_twice, s->stop = JOBQ__SHUTDOWN_HARD; s->jobs_assigned = 1)
 CHANGE(term_no_maintenance, s->stop = JOBQ__SHUTDOWN_DRAIN; s->jobs_assigned = 1;
@@ -88,7 +88,7 @@ CHANGE(term_no_maintenance, s->stop = JOBQ__SHUTDOWN_DRAIN; s->jobs_assigned = 1
 CHANGE(term_limits, s->stop = JOBQ__SHUTDOWN_DRAIN; s->jobs_assigned = 1; s->max_time_ms = 1;
        s->stop_when_empty = true)
 CHANGE(paused_idle, s->paused = true; s->store_empty = false)
-CHANGE(paused_held, s->paused = true; s->held = 3; s->jobs_assigned = 1)
+CHANGE(paused_held, s->paused = true; s->prefetched = 3; s->jobs_assigned = 1)
 CHANGE(paused_empty, s->paused = true; s->stop_when_empty = true)
 
 CHANGE(all_paused, s->all_paused = true; s->store_empty = false; s->control_at_ms = NOW + 300)
@@ -152,11 +152,11 @@ CHANGE(hooks_paused, s->paused = s->poll_hooks = true)
 CHANGE(hooks_all_paused, s->all_paused = s->poll_hooks = true)
 CHANGE(hooks_pending_once, s->once = s->hooks_pending = s->poll_hooks = true; s->jobs_run = 1)
 CHANGE(hooks_pending_running, s->max_jobs = s->jobs_run = 3; s->hooks_pending = true;
-       s->jobs_assigned = s->hooks_open = 1; s->idle_children = s->demand = 1)
-CHANGE(hooks_coming, s->max_jobs = s->jobs_run = 3; s->hooks_coming = true; s->unsettled = 1)
+       s->jobs_assigned = s->hooks_unfinished = 1; s->idle_children = s->demand = 1)
+CHANGE(hooks_expected, s->max_jobs = s->jobs_run = 3; s->hooks_expected = true; s->unsettled = 1)
 CHANGE(hooks_pending_empty, s->stop_when_empty = s->hooks_pending = true; s->hooks_at_ms = NOW + 70)
 CHANGE(hooks_beside_the_last, s->max_jobs = 3; s->jobs_run = 2;
-       s->jobs_assigned = s->hooks_open = 1; s->idle_children = s->demand = 1;
+       s->jobs_assigned = s->hooks_unfinished = 1; s->idle_children = s->demand = 1;
        s->store_empty = false)
 CHANGE(hooks_pending_in_outage, s->once = s->hooks_pending = true; s->jobs_run = 1;
        s->reserve_failures = 1; s->retry_at_ms = NOW + 700)
@@ -164,8 +164,8 @@ CHANGE(vetoed, s->vetoed = true; s->demand = s->idle_children = 0; s->store_empt
 CHANGE(vetoed_empty, s->vetoed = s->stop_when_empty = true; s->demand = s->idle_children = 0;
        s->store_empty = false)
 
-CHANGE(keys, s->pending_starts = 1; s->held = 1; s->demand = s->idle_children = 1)
-CHANGE(keys_in_outage, s->pending_starts = 1; s->held = 1; s->reserve_failures = 1;
+CHANGE(keys, s->pending_starts = 1; s->prefetched = 1; s->demand = s->idle_children = 1)
+CHANGE(keys_in_outage, s->pending_starts = 1; s->prefetched = 1; s->reserve_failures = 1;
        s->retry_at_ms = NOW + 30)
 CHANGE(progress_due, s->progress_at_ms = NOW - 5; s->jobs_assigned = 2;
        s->demand = s->idle_children = 0)
@@ -209,7 +209,7 @@ static const step_case cases[] = {
      hooks_pending_once,
      {.exchange = true, .hooks = true, .want = 2}},
     {"rule F6: max_jobs too, without another job", hooks_pending_running, {.wait_ms = 50}},
-    {"rule F6: ... also before the death is stored", hooks_coming, {.exchange = true}},
+    {"rule F6: ... also before the death is stored", hooks_expected, {.exchange = true}},
     {"rule F6: stop_when_empty waits for one that was put back",
      hooks_pending_empty,
      {.wait_store = true, .wait_ms = 70}},
@@ -334,21 +334,21 @@ static const step_case cases[] = {
      {.give_up = true, .exit_code = 1}},
 };
 
-#define SAME(field)                                                                         \
-    if (got.field != c->want.field) {                                                       \
-        print_error("%s: " #field " is %lld, wanted %lld\n", c->name, (long long)got.field, \
-                    (long long)c->want.field);                                              \
-        bad++;                                                                              \
+#define SAME(field)                                                                             \
+    if (fetched.field != c->want.field) {                                                       \
+        print_error("%s: " #field " is %lld, wanted %lld\n", c->name, (long long)fetched.field, \
+                    (long long)c->want.field);                                                  \
+        bad++;                                                                                  \
     }
 
 static int count_mismatches(const step_case *c)
 {
     jobq__policy_input s = quiet;
-    jobq__actions got;
+    jobq__actions fetched;
     int bad = 0;
 
     c->change(&s);
-    jobq__policy_decide_actions(&s, &got);
+    jobq__policy_decide_actions(&s, &fetched);
     SAME(renew)
     SAME(control)
     SAME(maintain)

@@ -13,7 +13,13 @@
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "worker/common/handlers.h"
+#include "worker/scheduler/assign.h"
+#include "worker/scheduler/demand.h"
+#include "worker/scheduler/exchange.h"
+#include "worker/scheduler/heartbeat.h"
+#include "worker/scheduler/job_table.h"
 #include "worker/scheduler/scheduler.h"
+#include "worker/scheduler/write_ahead.h"
 #include "worker/worker.h"
 
 enum { LEASE_MS = 30000, CHILDREN = 2, BIG = 200 * 1024 };
@@ -69,7 +75,7 @@ static void open_scheduler(fixture *f, const char *concurrency)
     assert_ok(jobq__scheduler_new(f->worker, f->worker->shared.deliveries,
                                   f->worker->shared.delivery_count, &f->scheduler));
     create_children(f);
-    assert_ok(jobq__scheduler_renew(f->scheduler, LEASE_MS, NULL, 0));
+    assert_ok(jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL));
 }
 
 static int set_up(void **state)
@@ -114,10 +120,10 @@ static void push(fixture *f, const char *name, int n, size_t bytes, const char *
 
 static void take(fixture *f, int n)
 {
-    const size_t before = f->scheduler->held.count;
+    const size_t before = f->scheduler->jobs->prefetched.count;
 
-    assert_ok(jobq__scheduler_exchange(f->scheduler, n, n));
-    assert_int_equal(f->scheduler->held.count, before + (size_t)n);
+    assert_ok(jobq__exchange_run(f->scheduler, n, n));
+    assert_int_equal(f->scheduler->jobs->prefetched.count, before + (size_t)n);
 }
 
 /* The assignment step of the dispatcher's loop. */
@@ -130,8 +136,8 @@ static void assign(fixture *f)
     jobq__write_ahead_clear_requests(scheduler);
     jobq__assign_jobs(scheduler);
     jobq__demand_refresh(scheduler);
-    if (scheduler->lists_unstarted_job)
-        assert_ok(jobq__scheduler_renew(scheduler, LEASE_MS, NULL, 0));
+    if (scheduler->jobs->running_list_is_stale)
+        assert_ok(jobq__heartbeat_send(scheduler, LEASE_MS, NULL));
 }
 
 static void record_short_jobs(fixture *f, int count)
@@ -171,13 +177,13 @@ static void end(fixture *f, jobq__inflight *inflight)
 
     atomic_store(&slot->run.number, 0);
     jobq__slot_end(slot, inflight->delivery->number);
-    jobq__delivery_ran(f->scheduler, inflight);
-    jobq__delivery_end(f->scheduler, inflight, JOBQ_OUTCOME_DONE);
+    jobq__jobs_count_run(f->scheduler, inflight);
+    jobq__jobs_end(f->scheduler, inflight, JOBQ_OUTCOME_DONE);
 }
 
 static void settle(fixture *f)
 {
-    assert_ok(jobq__scheduler_exchange(f->scheduler, 0, 0));
+    assert_ok(jobq__exchange_run(f->scheduler, 0, 0));
 }
 
 /* ---- crash accounting ------------------------------------------------------------------------ */
@@ -198,7 +204,7 @@ static rescue_counts simulate_host_failure(fixture *f)
                        .want = 1000,
                        .want_rescued = 1000};
     jobq__crash_entry lost = {0};
-    jobq_batch got = {0};
+    jobq_batch fetched = {0};
     rescue_counts sum = {0};
 
     advance_clock(2 * LEASE_MS);
@@ -207,11 +213,11 @@ static rescue_counts simulate_host_failure(fixture *f)
     m.crash_entry_tail = jobq__slice(lost.tail, lost.tail_n);
     assert_ok(jobq__store_maintain(f->queue->store, &m));
     assert_ok(jobq__store_renew(f->queue->store, &r));
-    x.out = &got;
+    x.out = &fetched;
     assert_ok(jobq__store_exchange(f->queue->store, &x));
-    for (const jobq_record *record = got.first; record; record = record->next)
+    for (const jobq_record *record = fetched.first; record; record = record->next)
         ++*(record->counters.crashes > 0 ? &sum.crashed : &sum.others);
-    jobq__batch_free(&got);
+    jobq__batch_free(&fetched);
     return sum;
 }
 
@@ -231,7 +237,7 @@ static void start_final_attempts(fixture *f, int count)
     push(f, "last", count, 0, NULL);
     take(f, count);
     assign(f);
-    assert_int_equal(f->scheduler->assigned, 0);
+    assert_int_equal(f->scheduler->jobs->assigned, 0);
     settle(f);
     assign(f);
 }
@@ -241,7 +247,7 @@ static void test_c5_lists_one_job_per_slot(void **state)
     fixture *f = *state;
 
     start_final_attempts(f, 20);
-    assert_int_equal(f->scheduler->assigned, CHILDREN);
+    assert_int_equal(f->scheduler->jobs->assigned, CHILDREN);
     assert_rescue_counts(f, CHILDREN, 18);
 }
 
@@ -258,7 +264,7 @@ static void test_c5_one_exchange_settles_and_starts(void **state)
     assign(f);
     settle(f);
     assign(f);
-    assert_int_equal(f->scheduler->assigned, CHILDREN);
+    assert_int_equal(f->scheduler->jobs->assigned, CHILDREN);
     assert_int_equal(scripted_count(SCRIPTED_EXCHANGE), exchanges + 1);
     assert_int_equal(scripted_count(SCRIPTED_RENEW), renewals);
     assert_rescue_counts(f, CHILDREN, 16);
@@ -271,7 +277,7 @@ static void test_c5_finished_job_stays_listed_until_settled(void **state)
     start_final_attempts(f, 20);
     end(f, begin(f, 0));
     assign(f);
-    assert_ok(jobq__scheduler_renew(f->scheduler, LEASE_MS, NULL, 0));
+    assert_ok(jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL));
     assert_rescue_counts(f, CHILDREN, 18);
 }
 
@@ -294,9 +300,9 @@ static void test_c5_no_start_after_a_lost_reply(void **state)
     take(f, 2);
     assign(f);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__scheduler_exchange(f->scheduler, 0, 0), JOBQ_EUNKNOWN);
+    assert_int_equal(jobq__exchange_run(f->scheduler, 0, 0), JOBQ_EUNKNOWN);
     assign(f);
-    assert_int_equal(f->scheduler->assigned, 0);
+    assert_int_equal(f->scheduler->jobs->assigned, 0);
     assert_rescue_counts(f, 0, 2);
 }
 
@@ -309,8 +315,8 @@ static void test_c5_no_start_after_a_rescue(void **state)
     assign(f);
     assert_rescue_counts(f, 0, 2);
     settle(f);
-    assert_int_equal(f->scheduler->held.count, 0);
-    assert_int_equal(f->scheduler->assigned, 0);
+    assert_int_equal(f->scheduler->jobs->prefetched.count, 0);
+    assert_int_equal(f->scheduler->jobs->assigned, 0);
 }
 
 static void test_c5_record_starts_covers_every_attempt(void **state)
@@ -338,7 +344,7 @@ static void test_c5_lists_one_job_per_async_slot(void **state)
     assign(f);
     settle(f);
     assign(f);
-    assert_int_equal(f->scheduler->assigned, 8);
+    assert_int_equal(f->scheduler->jobs->assigned, 8);
     assert_rescue_counts(f, 8, 12);
 }
 
@@ -351,10 +357,10 @@ static void test_b6_key_is_freed_only_for_a_free_slot(void **state)
     push(f, "plain", 1, 0, "k");
     take(f, 3);
     assign(f);
-    assert_int_equal(f->scheduler->pending_starts, 0);
+    assert_int_equal(f->scheduler->write_ahead->pending, 0);
     end(f, begin(f, 0));
     assign(f);
-    assert_int_equal(f->scheduler->pending_starts, 1);
+    assert_int_equal(f->scheduler->write_ahead->pending, 1);
     assert_int_equal(assigned_count(f, 0), 0);
     settle(f);
     assign(f);
@@ -374,7 +380,7 @@ static void test_c1_nothing_overtakes_a_final_attempt(void **state)
     push(f, "plain", 5, 0, NULL);
     take(f, 8);
     assign(f);
-    assert_int_equal(f->scheduler->assigned, 2);
+    assert_int_equal(f->scheduler->jobs->assigned, 2);
     end(f, begin(f, 0));
     assign(f);
     settle(f);
@@ -408,13 +414,13 @@ static void test_c13_allowance_follows_recent_jobs(void **state)
 
     jobq__prefetch_record_job(&f->scheduler->prefetch, jobq__clock_mono_ms(), 200);
     assign(f);
-    assert_int_equal(f->scheduler->s.demand, CHILDREN);
+    assert_int_equal(f->scheduler->input.demand, CHILDREN);
     record_short_jobs(f, 20);
     assign(f);
-    assert_int_equal(f->scheduler->s.demand, CHILDREN + 20);
+    assert_int_equal(f->scheduler->input.demand, CHILDREN + 20);
     advance_clock(100);
     assign(f);
-    assert_int_equal(f->scheduler->s.demand, CHILDREN);
+    assert_int_equal(f->scheduler->input.demand, CHILDREN);
 }
 
 static void test_c13_timeout_returns_all_unstarted_jobs(void **state)
@@ -430,11 +436,11 @@ static void test_c13_timeout_returns_all_unstarted_jobs(void **state)
     advance_clock(119);
     take(f, 10);
     assign(f);
-    assert_int_equal(f->scheduler->ended.count, 0);
+    assert_int_equal(f->scheduler->jobs->ended.count, 0);
     advance_clock(1);
     assign(f);
-    assert_int_equal(f->scheduler->ended.count, 28);
-    assert_int_equal(f->scheduler->s.demand, 0);
+    assert_int_equal(f->scheduler->jobs->ended.count, 28);
+    assert_int_equal(f->scheduler->input.demand, 0);
 }
 
 static void test_c13_large_payloads_stop_prefetching(void **state)
@@ -443,9 +449,11 @@ static void test_c13_large_payloads_stop_prefetching(void **state)
 
     record_short_jobs(f, 400);
     push(f, "plain", 60, BIG, NULL);
-    for (assign(f); f->scheduler->s.demand > (int64_t)f->scheduler->held.count; assign(f)) {
-        assert_ok(jobq__scheduler_exchange(f->scheduler, f->scheduler->s.demand, 0));
-        assert_in_range(f->scheduler->held.count * BIG, 1, 2 * JOBQ__PREFETCH_BYTES + BIG);
+    for (assign(f); f->scheduler->input.demand > (int64_t)f->scheduler->jobs->prefetched.count;
+         assign(f)) {
+        assert_ok(jobq__exchange_run(f->scheduler, f->scheduler->input.demand, 0));
+        assert_in_range(f->scheduler->jobs->prefetched.count * BIG, 1,
+                        2 * JOBQ__PREFETCH_BYTES + BIG);
     }
 }
 
@@ -483,15 +491,15 @@ static void test_g3_waits_once_for_jobs_prefetched_by_a_peer(void **state)
     assert_ok(jobq__store_renew(f->queue->store, &peer));
     assert_ok(jobq__store_exchange(f->queue->store, &fetch));
     jobq__batch_free(&batch);
-    f->scheduler->s.stop_when_empty = true;
-    assert_ok(jobq__scheduler_exchange(f->scheduler, 1, 1));
-    assert_int_equal(f->scheduler->s.confirm_empty_at_ms, f->scheduler->now_ms + 240);
+    f->scheduler->input.stop_when_empty = true;
+    assert_ok(jobq__exchange_run(f->scheduler, 1, 1));
+    assert_int_equal(f->scheduler->input.confirm_empty_at_ms, f->scheduler->now_ms + 240);
     advance_clock(240);
     assign(f);
     jobq__scheduler_update_input(f->scheduler);
-    assert_true(f->scheduler->s.woken);
-    assert_ok(jobq__scheduler_exchange(f->scheduler, 1, 1));
-    assert_int_equal(f->scheduler->s.confirm_empty_at_ms, 0);
+    assert_true(f->scheduler->input.woken);
+    assert_ok(jobq__exchange_run(f->scheduler, 1, 1));
+    assert_int_equal(f->scheduler->input.confirm_empty_at_ms, 0);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)

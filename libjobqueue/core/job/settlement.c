@@ -1,0 +1,139 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Decides whether a fetched job may start, and builds the settlement that ends a delivery.
+ */
+#include "core/job/settlement.h"
+
+#include "core/job/failure_hook.h"
+#include "core/job/result.h"
+#include "driver/driver.h"
+#include "util/error.h"
+
+bool jobq__start_check(const jobq__policy *policy, const jobq_counters *counters, int64_t now_ms,
+                       bool cancelled, int decode_error, jobq__start_rejection *out)
+{
+    int reason = JOBQ__REASON_NONE;
+    const int how = jobq__retry_may_start(policy, counters, now_ms, &reason);
+
+    if (!cancelled && decode_error == 0 && how == JOBQ__START_RUN)
+        return true;
+    *out = (jobq__start_rejection){.outcome = JOBQ_OUTCOME_UNSTARTED};
+    if (cancelled) {
+        out->outcome = JOBQ_OUTCOME_STOPPED;
+    } else if (decode_error == JOBQ_EUNSUPPORTED) {
+        out->outcome = JOBQ_OUTCOME_UNSUPPORTED_VERSION;
+    } else if (decode_error != 0) {
+        out->outcome = JOBQ_OUTCOME_UNDECODABLE;
+        out->error = jobq_error_message(jobq_error_last());
+    } else {
+        jobq__retry_reject(policy, counters, how, reason, &out->disposition);
+        out->decided = true;
+        out->error = reason == JOBQ__REASON_CRASHED ? JOBQ__LOST_TEXT : NULL;
+        out->result_error = how == JOBQ__START_DROP ? JOBQ__DROPPED_TEXT : NULL;
+    }
+    return false;
+}
+
+static jobq_slice copy_to_arena(jobq__arena *arena, const jobq__buf *buf)
+{
+    const void *p = buf->failed ? NULL : jobq__arena_copy(arena, buf->p, buf->n);
+
+    return jobq__slice(p, p ? buf->n : 0);
+}
+
+static const jobq_push *build_failure_hook(const jobq__ended_delivery *ended, int reason,
+                                           const jobq__job_error *error, jobq__arena *arena)
+{
+    const jobq__dead_job dead = {.id = ended->id,
+                                 .queue = ended->queue,
+                                 .name = ended->name,
+                                 .header = ended->header,
+                                 .version = ended->version,
+                                 .reason = reason,
+                                 .died_at_ms = ended->now_ms,
+                                 .class_name = error->class_name,
+                                 .message = error->message};
+
+    return jobq__failure_hook_build(arena, &dead);
+}
+
+static void encode_history(const jobq__ended_delivery *ended, int reason,
+                           const jobq__job_error *error, jobq__buf *out)
+{
+    jobq__history_entry entry = {.started_at_ms = ended->started_at_ms,
+                                 .ended_at_ms = ended->ended_at_ms,
+                                 .worker = ended->worker,
+                                 .class_name = error->class_name,
+                                 .message = error->message,
+                                 .shared = ended->shared};
+
+    entry.outcome = jobq__slice_text(jobq_outcome_display_name(ended->outcome));
+    if (reason == JOBQ__REASON_CANCELLED && !ended->started)
+        entry.message = jobq__slice_text(JOBQ__CANCELLED_TEXT);
+    jobq__history_entry_write(out, &entry);
+}
+
+static jobq_slice select_result(const jobq__ended_delivery *ended,
+                                const jobq__disposition *disposition)
+{
+    jobq_slice result = {0};
+
+    if (disposition->op == JOBQ_OP_DEAD)
+        result = ended->progress;
+    else if (disposition->op == JOBQ_OP_DONE && disposition->keep_ms > 0 &&
+             !disposition->keep_tombstone)
+        result = ended->result;
+    return result.n > 0 ? result : jobq__slice(NULL, 0);
+}
+
+void jobq__settlement_build(const jobq__ended_delivery *ended, const jobq__disposition *disposition,
+                            jobq__arena *arena, jobq__buf *scratch, jobq_settlement *out)
+{
+    jobq__job_error error = {0};
+
+    *out = (jobq_settlement){.token = ended->token,
+                             .id = ended->id,
+                             .queue = ended->queue,
+                             .op = disposition->op,
+                             .reason = disposition->reason,
+                             .delay_ms = disposition->delay_ms,
+                             .keep_ms = disposition->keep_ms,
+                             .keep_tombstone = disposition->keep_tombstone,
+                             .counters = disposition->counters,
+                             .stored_result = select_result(ended, disposition)};
+    if (ended->error.n > 0)
+        jobq__job_error_read(ended->error, arena, &error);
+    if (ended->class_only)
+        error = (jobq__job_error){.class_name = error.class_name};
+    if (ended->failure_hook && out->op == JOBQ_OP_DEAD)
+        out->failure_hook = build_failure_hook(ended, out->reason, &error, arena);
+    if (jobq__history_is_recorded(ended->outcome, out)) {
+        encode_history(ended, out->reason, &error, scratch);
+        out->history = copy_to_arena(arena, scratch);
+    } else if (out->op != JOBQ_OP_DEAD) {
+        return;
+    }
+    if (ended->error.n > 0 && ended->class_only) {
+        jobq__job_error_write(scratch, &error);
+        out->error = copy_to_arena(arena, scratch);
+    } else if (ended->error.n > 0) {
+        out->error = ended->error;
+    }
+}
+
+jobq_settlement jobq__settlement_requeue(const jobq_record *record)
+{
+    return (jobq_settlement){.token = record->token,
+                             .id = record->id,
+                             .queue = record->queue,
+                             .op = JOBQ_OP_REQUEUE,
+                             .counters = record->counters};
+}
+
+jobq_slice jobq__result_error_encode(jobq__buf *out, const char *message)
+{
+    const jobq__stored_result result = {.error = jobq__slice_text(message)};
+
+    jobq__stored_result_write(out, &result);
+    return jobq__slice(out->n ? out->p : NULL, out->n);
+}

@@ -1,0 +1,50 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The start check and the settlement builder, which pool workers, inline workers and manual
+ * reservations share. The retry policy itself is in retry.c.
+ */
+#ifndef JOBQ_CORE_JOB_SETTLEMENT_H
+#define JOBQ_CORE_JOB_SETTLEMENT_H
+
+#include "core/job/job_error.h"
+#include "core/job/retry.h"
+
+/* Why a fetched job must be settled without being started. */
+typedef struct {
+    jobq_outcome outcome;
+    bool decided; /* `disposition` is set; otherwise pass `outcome` to jobq__retry_decide */
+    jobq__disposition disposition;
+    const char *error; /* the job's error message, or NULL */
+    const char
+        *result_error; /* tells clients that wait for the result why there is none, or NULL */
+} jobq__start_rejection;
+
+/* Returns true if the job may start, and otherwise fills *out. `now_ms` is on the store's clock.
+ * `decode_error` is 0 or the code from decoding the job, which must be this thread's last error. */
+bool jobq__start_check(const jobq__policy *policy, const jobq_counters *counters, int64_t now_ms,
+                       bool cancelled, int decode_error, jobq__start_rejection *out);
+
+/* A delivery that has ended. Times are on the store's clock. */
+typedef struct {
+    jobq_lease_token token;
+    jobq_slice id, queue, name, header, worker;
+    int32_t version;
+    jobq_outcome outcome;
+    int64_t started_at_ms, ended_at_ms, now_ms;
+    jobq_slice error, result, progress; /* encoded; each may be empty */
+    bool started;                       /* the job was passed to the application */
+    bool shared;                        /* other jobs were running in the process that crashed */
+    bool failure_hook;                  /* insert a failure-hook job if this job becomes dead */
+    bool class_only; /* store the error's class, but not its message or stack trace */
+} jobq__ended_delivery;
+
+/* Builds the settlement with its result, error, history entry and failure hook. It points into
+ * `ended` and `arena`; `scratch` is overwritten. Details are omitted if memory runs out. */
+void jobq__settlement_build(const jobq__ended_delivery *ended, const jobq__disposition *disposition,
+                            jobq__arena *arena, jobq__buf *scratch, jobq_settlement *out);
+/* Returns a settlement that requeues a reserved job without charging an attempt. */
+jobq_settlement jobq__settlement_requeue(const jobq_record *record);
+/* Encodes `message` as the reason why a job has no result. The slice points into `out`. */
+jobq_slice jobq__result_error_encode(jobq__buf *out, const char *message);
+
+#endif

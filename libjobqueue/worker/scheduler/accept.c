@@ -1,0 +1,198 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Turns fetched records into in-flight jobs, and ends those that must not start.
+ */
+#include "worker/scheduler/accept.h"
+
+#include <string.h>
+
+#include "core/job/settlement.h"
+#include "worker/common/handlers.h"
+#include "worker/scheduler/failure_hooks.h"
+#include "worker/scheduler/job_table.h"
+#include "worker/scheduler/resolve.h"
+#include "worker/scheduler/write_ahead.h"
+
+/* Copies a string, truncated to fit, and returns its length. */
+static uint16_t copy_string(char *out, size_t size, jobq_slice string)
+{
+    const size_t n = string.n < size ? string.n : size - 1;
+
+    memcpy(out, string.p, n);
+    out[n] = '\0';
+    return (uint16_t)n;
+}
+
+static void fill_delivery(jobq__scheduler *scheduler, jobq__delivery *delivery,
+                          const jobq_record *record)
+{
+    copy_string(delivery->id, sizeof(delivery->id), record->id);
+    delivery->queue_n = copy_string(delivery->queue, sizeof(delivery->queue), record->queue);
+    delivery->name_n = copy_string(delivery->name, sizeof(delivery->name), record->name);
+    delivery->token = record->token;
+    delivery->counters = record->counters;
+    delivery->fence = record->fence;
+    delivery->enqueued_at_ms = record->enqueued_at_ms;
+    delivery->deadline_base_ms = record->deadline_base_ms;
+    delivery->version = record->version;
+    delivery->hook = jobq__queue_is_internal(record->queue);
+    delivery->priority = record->priority;
+    delivery->delivered_at_ms = jobq__scheduler_store_now(scheduler);
+    delivery->delivered_mono_ms = scheduler->now_ms;
+    delivery->number = 0;
+    delivery->slot = 0;
+}
+
+static jobq_slice name_of(const jobq__delivery *delivery)
+{
+    return jobq__slice(delivery->name, delivery->name_n);
+}
+
+static jobq_outcome missing_handler_outcome(const jobq__scheduler *scheduler,
+                                            const jobq__delivery *delivery)
+{
+    const jobq_worker *worker = scheduler->worker;
+
+    for (size_t i = 0; i < worker->handler_count; i++)
+        if (jobq__slice_equal(jobq__slice(worker->handlers[i].name, worker->handlers[i].name_n),
+                              name_of(delivery)))
+            return JOBQ_OUTCOME_UNSUPPORTED_VERSION;
+    return JOBQ_OUTCOME_UNKNOWN_NAME;
+}
+
+/* A job written by a newer library is snoozed without a time limit, until a newer worker takes
+ * it. */
+static void snooze_newer_format(jobq__scheduler *scheduler, jobq__inflight *inflight)
+{
+    jobq__delivery *delivery = inflight->delivery;
+
+    delivery->policy.unknown_handler_timeout_ms = -1;
+    if (jobq__scheduler_should_log(scheduler, "newer", name_of(delivery)))
+        jobq__logger_error(scheduler->logger,
+                           "job %s (\"%s\") was written by a newer version of the library; it "
+                           "waits for a newer worker",
+                           delivery->id, delivery->name);
+    jobq__inflight_set_error_message(inflight,
+                                     "the job was written by a newer version of the library");
+}
+
+static void reject_job(jobq__scheduler *scheduler, jobq__inflight *inflight,
+                       const jobq__start_rejection *rejection)
+{
+    inflight->decided = rejection->decided;
+    inflight->disposition = rejection->disposition;
+    if (rejection->error)
+        jobq__inflight_set_error_message(inflight, rejection->error);
+    if (rejection->result_error)
+        jobq__inflight_set_result(
+            inflight, jobq__result_error_encode(&scheduler->buf, rejection->result_error));
+    if (rejection->outcome == JOBQ_OUTCOME_UNSUPPORTED_VERSION)
+        snooze_newer_format(scheduler, inflight);
+    jobq__jobs_end(scheduler, inflight, rejection->outcome);
+}
+
+/* The resolver's handler may allow more attempts than the worker does. The worker's crash limit
+ * still applies to a rescued job, because the resolver itself may be what kills the worker. */
+static bool awaits_handler_limits(const jobq__inflight *inflight, int reason)
+{
+    const jobq__policy *policy = &inflight->delivery->policy;
+    const bool crash_loop = inflight->record->was_rescued && policy->max_crashes > 0 &&
+                            inflight->delivery->counters.crashes >= policy->max_crashes;
+
+    return policy->unresolved && reason != JOBQ__REASON_EXPIRED && !crash_loop;
+}
+
+/* Ends the job if it must not be passed to a handler. */
+static void decide_start(jobq__scheduler *scheduler, jobq__inflight *inflight, int header_error)
+{
+    const jobq__delivery *delivery = inflight->delivery;
+    jobq__start_rejection rejection;
+
+    if (!jobq__start_check(&delivery->policy, &delivery->counters, delivery->delivered_at_ms,
+                           inflight->cancel, header_error, &rejection) &&
+        !(rejection.decided && awaits_handler_limits(inflight, rejection.disposition.reason)))
+        reject_job(scheduler, inflight, &rejection);
+    else if (delivery->handler < 0 && !scheduler->worker->has_resolver)
+        jobq__jobs_end(scheduler, inflight, missing_handler_outcome(scheduler, delivery));
+    else if (delivery->hook && !scheduler->worker->runs_hooks)
+        jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_DONE);
+}
+
+static void count_received(jobq__scheduler *scheduler, const jobq__delivery *delivery)
+{
+    if (delivery->hook)
+        return;
+    jobq__scheduler_count(scheduler, JOBQ__COUNT_RECEIVED, 1);
+    atomic_store_explicit(&scheduler->control_block->counters[JOBQ__COUNT_LAST_AGE],
+                          delivery->delivered_at_ms - delivery->enqueued_at_ms,
+                          memory_order_relaxed);
+    if (delivery->fence == 1) /* count only the first delivery */
+        jobq__metrics_count_push(scheduler->metrics,
+                                 jobq__slice(delivery->queue, delivery->queue_n),
+                                 delivery->enqueued_at_ms, delivery->delivered_at_ms);
+}
+
+/* Combines the handler's policy with the job's own options. */
+static void apply_policy(jobq__scheduler *scheduler, jobq__inflight *inflight,
+                         const jobq__policy *policy)
+{
+    const jobq_record *record = inflight->record;
+    jobq__delivery *delivery = inflight->delivery;
+    jobq__header header = {0};
+    const int header_error =
+        jobq__envelope_read(record->header, &inflight->fetch->batch.arena, &header);
+
+    delivery->policy = *policy;
+    jobq__policy_apply_header(&delivery->policy, header_error ? NULL : &header,
+                              record->deadline_base_ms);
+    if (delivery->hook)
+        jobq__hooks_set_policy(&delivery->policy);
+    delivery->write_ahead =
+        policy->unresolved ? 0 : jobq__write_ahead_needs(scheduler, delivery, record->was_rescued);
+    decide_start(scheduler, inflight, header_error);
+}
+
+jobq__inflight *jobq__accept_job(jobq__scheduler *scheduler, const jobq_record *record,
+                                 jobq__fetch_batch *fetch)
+{
+    jobq__inflight *inflight = jobq__jobs_allocate(scheduler);
+    jobq__delivery *delivery;
+    const jobq_conf *conf;
+    const jobq__policy *resolved;
+    jobq__policy policy;
+
+    if (!inflight)
+        return NULL;
+    delivery = inflight->delivery;
+    inflight->record = record;
+    inflight->fetch = fetch;
+    fetch->jobs++;
+    inflight->cancel = record->cancel;
+    fill_delivery(scheduler, delivery, record);
+    delivery->handler =
+        jobq__worker_match_handler(scheduler->worker, record->queue, record->name, record->version);
+    conf = jobq__worker_handler_conf(scheduler->worker, delivery->handler);
+    delivery->concurrency = delivery->hook ? 1 : jobq__handler_concurrency(conf);
+    resolved = conf ? NULL : jobq__resolve_lookup(scheduler, delivery->name);
+    jobq__policy_init(&policy, scheduler->worker->run_conf, conf, NULL, 0);
+    policy.unresolved =
+        !conf && scheduler->worker->has_resolver && scheduler->worker->expects_resolved_options;
+    jobq__jobs_add(scheduler, inflight);
+    count_received(scheduler, delivery);
+    apply_policy(scheduler, inflight, resolved ? resolved : &policy);
+    return inflight;
+}
+
+void jobq__accept_resolved(jobq__scheduler *scheduler, const jobq__delivery *delivery,
+                           const jobq__policy *policy)
+{
+    jobq__inflight *next;
+
+    jobq__resolve_insert(scheduler, delivery, policy);
+    for (jobq__inflight *inflight = scheduler->jobs->prefetched.first; inflight; inflight = next) {
+        next = inflight->next;
+        if (inflight->record && inflight->delivery->policy.unresolved &&
+            strcmp(inflight->delivery->name, delivery->name) == 0)
+            apply_policy(scheduler, inflight, policy);
+    }
+}

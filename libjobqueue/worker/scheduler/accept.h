@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Turns fetched records into in-flight jobs, and ends those that must not start.
+ */
+#ifndef JOBQ_WORKER_SCHEDULER_ACCEPT_H
+#define JOBQ_WORKER_SCHEDULER_ACCEPT_H
+
+#include "worker/scheduler/inflight.h"
+#include "worker/scheduler/state.h"
+
+/* Returns NULL if no entry is free, which the fetch size normally prevents. */
+jobq__inflight *jobq__accept_job(jobq__scheduler *scheduler, const jobq_record *record,
+                                 jobq__fetch_batch *fetch);
+/* Caches the policy that the resolver reported (see resolve.h), and applies it to the prefetched
+ * jobs with the same name. */
+void jobq__accept_resolved(jobq__scheduler *scheduler, const jobq__delivery *delivery,
+                           const jobq__policy *policy);
+
+#endif

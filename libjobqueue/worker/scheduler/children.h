@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The dispatcher's view of one child process.
+ */
+#ifndef JOBQ_WORKER_SCHEDULER_CHILDREN_H
+#define JOBQ_WORKER_SCHEDULER_CHILDREN_H
+
+#include "worker/scheduler/inflight.h"
+
+typedef struct jobq__child_state {
+    jobq__slot *slot;
+    jobq__inflight_list assigned;                   /* in assignment order */
+    jobq__inflight *by_number[JOBQ__SLOT_CAPACITY]; /* by number % JOBQ__SLOT_CAPACITY */
+    uint64_t cursor;                                /* read position in the result ring */
+    uint32_t progress_updates;                      /* last value seen of the slot's counter */
+    size_t unsettled;                               /* results read but not yet stored */
+    int64_t rest_until_ms;
+    /* How long all concurrency slots have been busy; 0 if one is free. */
+    int64_t running_ms;
+    uint64_t unread_from;    /* the child's read position in the job ring */
+    int64_t unread_since_ms; /* when the child last made progress there */
+    int64_t last_stuck_ms;   /* how long the child was last stuck; 0 once it has finished a job */
+    bool stuck;              /* is not starting its next job, so it receives no more */
+    bool vetoed;             /* a `looping` listener has vetoed new jobs */
+    bool open;               /* may be assigned jobs */
+    bool standby;            /* waits for the child that it replaces to exit */
+    /* Slots kept in this round for jobs that await a write-ahead, and their concurrency. */
+    size_t planned, planned_concurrency;
+    bool full;         /* its ring or overflow buffer filled up in this round */
+    bool needs_wakeup; /* was sent a job in this round */
+} jobq__child_state;
+
+#endif

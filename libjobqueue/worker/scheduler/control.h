@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Applies pause, restart and cancel requests. Each request changes the store's control version,
+ * which comes back with every exchange and renewal. The worker reads the requests themselves only
+ * when that version changes.
+ */
+#ifndef JOBQ_WORKER_SCHEDULER_CONTROL_H
+#define JOBQ_WORKER_SCHEDULER_CONTROL_H
+
+#include "worker/scheduler/state.h"
+
+typedef struct jobq__control {
+    /* Control versions: the latest seen, and those at which pauses and cancellations were last
+     * read. -1 = none yet. */
+    int64_t seen_version, pauses_version, cancels_version;
+    int64_t seen_ms, changed_ms; /* when a version was last received, and last changed */
+    bool woken;                  /* a wait on the store reported a change */
+    bool silent;                 /* the previous dispatcher already logged the current pauses */
+    bool single_job;             /* run_next, which ignores restart requests */
+    /* Per queue: the end of its pause on the store's clock; 0 = until resumed. */
+    int64_t *until_ms;
+    bool *paused;
+    jobq_slice *served_queues; /* unpaused queues, in priority order */
+    size_t served_count;
+    jobq_batch batch;
+} jobq__control;
+
+int jobq__control_init(jobq__scheduler *scheduler);
+void jobq__control_free(jobq__scheduler *scheduler);
+void jobq__control_record_version(jobq__scheduler *scheduler, int64_t version);
+bool jobq__control_is_due(const jobq__scheduler *scheduler);
+void jobq__control_update_input(jobq__scheduler *scheduler);
+void jobq__control_tick(jobq__scheduler *scheduler); /* ends expired pauses */
+int jobq__control_read(jobq__scheduler *scheduler);  /* reads and applies requests */
+/* Inline: polls for cancellation while a handler runs. Rate-limited. */
+void jobq__control_poll_cancellations(jobq__scheduler *scheduler);
+/* Ends cancelled jobs that have not started, and notifies the handlers of running ones. */
+void jobq__control_apply_cancellations(jobq__scheduler *scheduler, const jobq_batch *reserved);
+/* Formats the paused and vetoed queues as a suffix for the stop message. */
+void jobq__control_describe_pauses(const jobq__scheduler *scheduler, char *out, size_t size);
+
+#endif

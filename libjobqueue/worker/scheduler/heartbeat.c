@@ -1,0 +1,118 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Registers the worker and renews its lease. See heartbeat.h.
+ */
+#include "worker/scheduler/heartbeat.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "util/str.h"
+#include "worker/common/handlers.h"
+#include "worker/scheduler/control.h"
+#include "worker/scheduler/job_table.h"
+#include "worker/scheduler/outage.h"
+#include "worker/scheduler/reconcile.h"
+#include "worker/scheduler/write_ahead.h"
+
+enum { HOST_MAX = 64 };
+
+/* Prepares the strings for the worker's record. The host is stored as "host (name)", with the name
+ * truncated to fit the column. */
+void jobq__heartbeat_init(jobq__scheduler *scheduler)
+{
+    const char *name = scheduler->settings->name;
+    char host[HOST_MAX + 1] = "";
+
+    if (gethostname(host, HOST_MAX) != 0)
+        memcpy(host, "localhost", sizeof("localhost"));
+    snprintf(scheduler->heartbeat->host, sizeof(scheduler->heartbeat->host),
+             name ? "%s (%.*s)" : "%s", host,
+             name ? (int)jobq__utf8_truncate(name, strlen(name),
+                                             sizeof(scheduler->heartbeat->host) - HOST_MAX - 4)
+                  : 0,
+             name);
+    jobq__worker_list_handlers(scheduler->worker, &scheduler->heartbeat->handlers);
+    jobq__worker_list_queues(scheduler->worker, &scheduler->heartbeat->queues);
+}
+
+void jobq__heartbeat_free(jobq__scheduler *scheduler)
+{
+    jobq__buf_free(&scheduler->heartbeat->handlers);
+    jobq__buf_free(&scheduler->heartbeat->queues);
+}
+
+static jobq_slice slice_of(const jobq__buf *buf)
+{
+    return jobq__slice(buf->p ? buf->p : "", buf->n);
+}
+
+/* The worker's lease expired and its jobs were rescued, so all of its tokens are invalid. */
+static void lose_all(jobq__scheduler *scheduler)
+{
+    jobq__logger_error(scheduler->logger,
+                       "the lease of worker %s ran out; the jobs it held go to others",
+                       scheduler->control_block->worker_id);
+    for (size_t i = 0; i < scheduler->jobs->capacity; i++)
+        if (scheduler->jobs->entries[i].phase != JOBQ__INFLIGHT_FREE)
+            jobq__jobs_lose_lease(scheduler, &scheduler->jobs->entries[i]);
+}
+
+static int fail_renewal(jobq__scheduler *scheduler, int rc)
+{
+    const bool only = scheduler->input.reserve_failures == 0 || scheduler->outage->renewals_only;
+
+    jobq__outage_record_failure(scheduler, rc);
+    scheduler->outage->renewals_only = only;
+    scheduler->input.renewable = false;
+    return rc;
+}
+
+/* A successful renewal does not end an outage in which other calls have failed. */
+static void succeed_renewal(jobq__scheduler *scheduler, int64_t store_ms)
+{
+    if (scheduler->input.reserve_failures == 0 || scheduler->outage->renewals_only) {
+        jobq__outage_record_success(scheduler, store_ms);
+        return;
+    }
+    jobq__scheduler_set_clock(scheduler, store_ms);
+    scheduler->input.renewable = true;
+}
+
+int jobq__heartbeat_send(jobq__scheduler *scheduler, int64_t lease_ms,
+                         const jobq__inflight *current)
+{
+    jobq_renewal renewal = {
+        .worker = scheduler->id, .lease_ms = lease_ms, .running = scheduler->write_ahead->running};
+    bool first = !scheduler->registered;
+    int rc;
+
+    renewal.running_count = jobq__write_ahead_list_running(scheduler);
+    if (current && renewal.running_count < scheduler->jobs->capacity)
+        scheduler->write_ahead->running[renewal.running_count++] = current->delivery->token;
+    renewal.host = jobq__slice_text(scheduler->heartbeat->host);
+    renewal.queues = slice_of(&scheduler->heartbeat->queues);
+    renewal.handlers = slice_of(&scheduler->heartbeat->handlers);
+    renewal.pid = scheduler->children ? scheduler->worker->master_pid : getpid();
+    renewal.processes = scheduler->settings->processes;
+    jobq__scheduler_extend_watchdog(scheduler, 0);
+    rc = jobq__store_renew(scheduler->store, &renewal);
+    if (rc < 0 && rc != JOBQ_ELEASE)
+        return fail_renewal(scheduler, rc);
+    succeed_renewal(scheduler, renewal.now_ms);
+    if (rc == 0)
+        jobq__control_record_version(scheduler, renewal.control_version);
+    scheduler->registered = true;
+    scheduler->jobs->running_list_changed = scheduler->jobs->running_list_is_stale = false;
+    scheduler->heartbeat->sent_ms = scheduler->now_ms;
+    if (!current)
+        scheduler->input.renew_at_ms =
+            scheduler->now_ms +
+            (scheduler->input.lease_ms / 3 > 0 ? scheduler->input.lease_ms / 3 : 1);
+    if (rc == JOBQ_ELEASE && !first)
+        lose_all(scheduler);
+    else if (rc == 0)
+        jobq__reconcile_compare_counts(scheduler, renewal.reserved);
+    return rc;
+}

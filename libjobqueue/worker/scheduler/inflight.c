@@ -1,0 +1,72 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Lists of in-flight jobs, and the error and result of one job. See inflight.h.
+ */
+#include "worker/scheduler/inflight.h"
+
+#include "util/alloc.h"
+
+void jobq__inflight_list_append(jobq__inflight_list *list, jobq__inflight *inflight)
+{
+    inflight->next = NULL;
+    inflight->prev = list->last;
+    *(list->last ? &list->last->next : &list->first) = inflight;
+    list->last = inflight;
+    list->count++;
+}
+
+void jobq__inflight_list_prepend(jobq__inflight_list *list, jobq__inflight *inflight)
+{
+    inflight->prev = NULL;
+    inflight->next = list->first;
+    *(list->first ? &list->first->prev : &list->last) = inflight;
+    list->first = inflight;
+    list->count++;
+}
+
+void jobq__inflight_list_remove(jobq__inflight_list *list, jobq__inflight *inflight)
+{
+    *(inflight->prev ? &inflight->prev->next : &list->first) = inflight->next;
+    *(inflight->next ? &inflight->next->prev : &list->last) = inflight->prev;
+    inflight->next = inflight->prev = NULL;
+    list->count--;
+}
+
+void jobq__inflight_set_error(jobq__inflight *inflight, const jobq__job_error *job_error)
+{
+    jobq__buf buf = {0};
+
+    jobq__job_error_write(&buf, job_error);
+    jobq__free(inflight->own_job_error);
+    inflight->own_job_error = buf.p;
+    inflight->job_error = jobq__slice(buf.p, buf.p ? buf.n : 0);
+}
+
+void jobq__inflight_set_error_message(jobq__inflight *inflight, const char *message)
+{
+    const jobq__job_error job_error = {.message = jobq__slice_text(message)};
+
+    jobq__inflight_set_error(inflight, &job_error);
+}
+
+void jobq__inflight_set_result(jobq__inflight *inflight, jobq_slice encoded)
+{
+    jobq__free(inflight->own_result);
+    inflight->own_result = encoded.n ? jobq__memdup(encoded.p, encoded.n) : NULL;
+    inflight->result_data = jobq__slice(inflight->own_result, inflight->own_result ? encoded.n : 0);
+}
+
+jobq__job_error jobq__inflight_error(const jobq__inflight *inflight, jobq__arena *arena)
+{
+    jobq__job_error job_error = {0};
+
+    if (inflight->job_error.n > 0)
+        jobq__job_error_read(inflight->job_error, arena, &job_error);
+    return job_error;
+}
+
+bool jobq__inflight_is_snoozed(const jobq__inflight *inflight)
+{
+    return inflight->outcome == JOBQ_OUTCOME_UNKNOWN_NAME ||
+           inflight->outcome == JOBQ_OUTCOME_UNSUPPORTED_VERSION;
+}

@@ -1,0 +1,85 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * A job that this worker has reserved. It passes through these phases:
+ *
+ *   fetch --> PREFETCHED --assign--> ASSIGNED --result or crash--> ENDED --settled--> FREE
+ *
+ * A prefetched job is reserved but has not been sent to a child. Revoking an unstarted job returns
+ * it to PREFETCHED. A job that is requeued, expired or snoozed goes from there directly to ENDED.
+ */
+#ifndef JOBQ_WORKER_SCHEDULER_INFLIGHT_H
+#define JOBQ_WORKER_SCHEDULER_INFLIGHT_H
+
+#include "core/job/job_error.h"
+#include "worker/ipc/shm.h"
+
+/* The records of one fetch. Reference-counted, because jobs point into it for their bodies. */
+typedef struct jobq__fetch_batch {
+    struct jobq__fetch_batch *next;
+    jobq_batch batch;
+    size_t jobs;
+} jobq__fetch_batch;
+
+enum {
+    JOBQ__INFLIGHT_FREE,
+    JOBQ__INFLIGHT_PREFETCHED,
+    JOBQ__INFLIGHT_ASSIGNED,
+    JOBQ__INFLIGHT_ENDED
+};
+
+typedef struct jobq__inflight {
+    struct jobq__inflight *next, *prev;
+    jobq__delivery *delivery;
+    /* NULL if the job was inherited from a previous dispatcher. */
+    const jobq_record *record;
+    jobq__fetch_batch *fetch;
+    /* outcome of the attempt */
+    jobq_outcome outcome;
+    int64_t delay_ms, ran_us, ended_mono_ms;
+    jobq_slice job_error; /* encoded; points into a result ring or own_job_error */
+    char *own_job_error;
+    jobq_slice result_data; /* encoded; points into shared memory or own_result */
+    char *own_result;
+    bool result_in_overflow;
+    /* The latest progress report. The buffer is reused between jobs. */
+    jobq__buf progress;
+    bool progress_dirty, progress_unsaved; /* unsaved: still dirty when the job ended */
+    jobq__disposition disposition;
+    int status; /* result code of the settlement */
+    uint8_t phase;
+    bool decided;        /* `disposition` is final */
+    bool maybe_settled;  /* sent in an exchange that may have been executed */
+    bool shared;         /* other jobs were running in the crashed child */
+    bool awaits_exit;    /* finished, but settled only after its child exits */
+    uint8_t cancel;      /* JOBQ_CANCEL_* */
+    bool omit_details;   /* the store rejected the error or result; settle without them */
+    bool lost;           /* its lease is lost */
+    bool marked_running; /* in the worker's running list (see write_ahead.h) */
+    bool start_logged;
+    bool ran;                /* its handler ran: counts for max_jobs */
+    bool counted_in_child;   /* included in the child's `unsettled` */
+    bool has_done_statement; /* the application may complete the job in its own transaction */
+    bool has_free_slot; /* a concurrency slot is kept for the job until its write-ahead is stored */
+    bool key_wanted;    /* the next exchange must free the unique key */
+    bool key_freed;
+} jobq__inflight;
+
+typedef struct {
+    jobq__inflight *first, *last;
+    size_t count;
+} jobq__inflight_list;
+
+void jobq__inflight_list_append(jobq__inflight_list *list, jobq__inflight *inflight);
+void jobq__inflight_list_prepend(jobq__inflight_list *list, jobq__inflight *inflight);
+void jobq__inflight_list_remove(jobq__inflight_list *list, jobq__inflight *inflight);
+
+/* These functions copy their argument. They store nothing if memory runs out. */
+void jobq__inflight_set_error(jobq__inflight *inflight, const jobq__job_error *job_error);
+void jobq__inflight_set_error_message(jobq__inflight *inflight, const char *message);
+void jobq__inflight_set_result(jobq__inflight *inflight, jobq_slice encoded);
+/* Decodes the job's error into the arena. The result is empty if there is no error. */
+jobq__job_error jobq__inflight_error(const jobq__inflight *inflight, jobq__arena *arena);
+/* Whether the job ended because this worker has no handler for it. */
+bool jobq__inflight_is_snoozed(const jobq__inflight *inflight);
+
+#endif

@@ -1,0 +1,319 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Allocates in-flight jobs and moves them between their phases.
+ */
+#include "worker/scheduler/job_table.h"
+
+#include <string.h>
+
+#include "util/alloc.h"
+#include "util/error.h"
+#include "util/rng.h"
+#include "worker/scheduler/peers.h"
+
+int jobq__jobs_init(jobq__scheduler *scheduler, jobq__delivery *deliveries, size_t n)
+{
+    jobq__job_table *jobs = scheduler->jobs;
+
+    if (!(jobs->entries = jobq__zalloc(n * sizeof(*jobs->entries))))
+        return jobq__error_nomem();
+    jobs->capacity = n;
+    for (size_t i = 0; i < n; i++) {
+        jobs->entries[i].delivery = &deliveries[i];
+        jobq__inflight_list_append(&jobs->unused, &jobs->entries[i]);
+    }
+    return 0;
+}
+
+void jobq__jobs_free(jobq__scheduler *scheduler)
+{
+    jobq__job_table *jobs = scheduler->jobs;
+    jobq__fetch_batch *fetch;
+
+    for (size_t i = 0; i < jobs->capacity; i++) {
+        if (jobs->entries[i].phase != JOBQ__INFLIGHT_FREE)
+            jobq__jobs_drop(scheduler, &jobs->entries[i]);
+        jobq__buf_free(&jobs->entries[i].progress);
+    }
+    while ((fetch = jobs->free_batches) != NULL) {
+        jobs->free_batches = fetch->next;
+        jobq__batch_free(&fetch->batch);
+        jobq__free(fetch);
+    }
+    jobq__free(jobs->entries);
+}
+
+size_t jobq__jobs_count(const jobq__scheduler *scheduler)
+{
+    return scheduler->jobs->capacity - scheduler->jobs->unused.count;
+}
+
+jobq__inflight *jobq__jobs_find(jobq__scheduler *scheduler, jobq_lease_token token)
+{
+    for (size_t i = 0; i < scheduler->jobs->capacity; i++)
+        if (scheduler->jobs->entries[i].phase != JOBQ__INFLIGHT_FREE &&
+            jobq__token_equal(scheduler->jobs->entries[i].delivery->token, token))
+            return &scheduler->jobs->entries[i];
+    return NULL;
+}
+
+/* Returns NULL in inline mode. */
+static jobq__child_state *child_of(const jobq__scheduler *scheduler, const jobq__inflight *inflight)
+{
+    return scheduler->children ? &scheduler->children[inflight->delivery->slot] : NULL;
+}
+
+/* ---- phases ---------------------------------------------------------------------------------- */
+
+jobq__inflight *jobq__jobs_allocate(jobq__scheduler *scheduler)
+{
+    jobq__inflight *inflight = scheduler->jobs->unused.first;
+    jobq__delivery *delivery;
+    jobq__buf progress;
+
+    if (!inflight)
+        return NULL;
+    jobq__inflight_list_remove(&scheduler->jobs->unused, inflight);
+    delivery = inflight->delivery;
+    progress = inflight->progress;
+    memset(inflight, 0, sizeof(*inflight));
+    inflight->delivery = delivery;
+    inflight->progress = progress;
+    jobq__buf_reset(&inflight->progress);
+    inflight->delay_ms = inflight->ran_us = -1;
+    return inflight;
+}
+
+void jobq__jobs_add(jobq__scheduler *scheduler, jobq__inflight *inflight)
+{
+    inflight->phase = JOBQ__INFLIGHT_PREFETCHED;
+    scheduler->jobs->hooks += inflight->delivery->hook;
+    scheduler->input.hooks_unfinished += inflight->delivery->hook;
+    if (inflight->delivery->hook) /* hooks are rare and run first */
+        jobq__inflight_list_prepend(&scheduler->jobs->prefetched, inflight);
+    else
+        jobq__inflight_list_append(&scheduler->jobs->prefetched, inflight);
+    atomic_store(&inflight->delivery->state, JOBQ__DELIVERY_PREFETCHED);
+}
+
+void jobq__jobs_assign(jobq__scheduler *scheduler, jobq__inflight *inflight)
+{
+    jobq__child_state *child = child_of(scheduler, inflight);
+
+    jobq__inflight_list_remove(&scheduler->jobs->prefetched, inflight);
+    inflight->phase = JOBQ__INFLIGHT_ASSIGNED;
+    scheduler->jobs->assigned++;
+    if (!child)
+        return;
+    child->by_number[inflight->delivery->number % JOBQ__SLOT_CAPACITY] = inflight;
+    jobq__inflight_list_append(&child->assigned, inflight);
+}
+
+static void remove_from_child(jobq__scheduler *scheduler, jobq__inflight *inflight)
+{
+    jobq__child_state *child = child_of(scheduler, inflight);
+
+    scheduler->jobs->assigned--;
+    if (!child)
+        return;
+    jobq__inflight_list_remove(&child->assigned, inflight);
+    if (child->by_number[inflight->delivery->number % JOBQ__SLOT_CAPACITY] == inflight)
+        child->by_number[inflight->delivery->number % JOBQ__SLOT_CAPACITY] = NULL;
+}
+
+void jobq__jobs_unassign(jobq__scheduler *scheduler, jobq__inflight *inflight)
+{
+    remove_from_child(scheduler, inflight);
+    jobq__jobs_unmark_running(scheduler, inflight);
+    inflight->phase = JOBQ__INFLIGHT_PREFETCHED;
+    jobq__inflight_list_prepend(&scheduler->jobs->prefetched, inflight);
+    atomic_store(&inflight->delivery->state, JOBQ__DELIVERY_PREFETCHED);
+}
+
+void jobq__jobs_revoke(jobq__scheduler *scheduler, jobq__inflight *inflight)
+{
+    if (jobq__slot_revoke(child_of(scheduler, inflight)->slot, inflight->delivery->number))
+        jobq__jobs_unassign(scheduler, inflight);
+}
+
+/* Removes the job from the list for its phase. */
+static void unlink_inflight(jobq__scheduler *scheduler, jobq__inflight *inflight)
+{
+    if (inflight->phase == JOBQ__INFLIGHT_PREFETCHED)
+        jobq__inflight_list_remove(&scheduler->jobs->prefetched, inflight);
+    else if (inflight->phase == JOBQ__INFLIGHT_ASSIGNED)
+        remove_from_child(scheduler, inflight);
+    else if (inflight->phase == JOBQ__INFLIGHT_ENDED)
+        jobq__inflight_list_remove(&scheduler->jobs->ended, inflight);
+    if (inflight->progress_dirty) {
+        inflight->progress_dirty = false;
+        inflight->progress_unsaved = true;
+        scheduler->jobs->progress_dirty_count--;
+    }
+    if (inflight->delivery->hook && (inflight->phase == JOBQ__INFLIGHT_PREFETCHED ||
+                                     inflight->phase == JOBQ__INFLIGHT_ASSIGNED))
+        scheduler->input.hooks_unfinished--;
+    if (inflight->phase == JOBQ__INFLIGHT_ENDED && inflight->counted_in_child)
+        scheduler->children[inflight->delivery->slot].unsettled--;
+}
+
+void jobq__jobs_end(jobq__scheduler *scheduler, jobq__inflight *inflight, jobq_outcome outcome)
+{
+    unlink_inflight(scheduler, inflight);
+    inflight->phase = JOBQ__INFLIGHT_ENDED;
+    inflight->outcome = outcome;
+    if (inflight->ended_mono_ms == 0)
+        inflight->ended_mono_ms = scheduler->now_ms;
+    jobq__inflight_list_append(&scheduler->jobs->ended, inflight);
+}
+
+void jobq__jobs_requeue_prefetched(jobq__scheduler *scheduler)
+{
+    while (scheduler->jobs->prefetched.first)
+        jobq__jobs_end(scheduler, scheduler->jobs->prefetched.first, JOBQ_OUTCOME_UNSTARTED);
+}
+
+void jobq__jobs_lose_lease(jobq__scheduler *scheduler, jobq__inflight *inflight)
+{
+    jobq__child_state *child = child_of(scheduler, inflight);
+
+    inflight->lost = true;
+    scheduler->input.poll_hooks |= inflight->delivery->hook; /* it may be ready again */
+    if (inflight->phase == JOBQ__INFLIGHT_PREFETCHED) {
+        jobq__jobs_drop(scheduler, inflight);
+    } else if (inflight->phase == JOBQ__INFLIGHT_ASSIGNED && child) {
+        if (jobq__slot_revoke(child->slot, inflight->delivery->number))
+            jobq__jobs_drop(scheduler, inflight);
+        else
+            jobq__slot_mark(child->slot, inflight->delivery->number, JOBQ__MARK_LOST);
+    }
+}
+
+/* Call before freeing the delivery. Otherwise a dispatcher crash could leave the overflow buffer
+ * occupied forever. */
+static void release_result_buffer(const jobq__scheduler *scheduler, const jobq__inflight *inflight)
+{
+    jobq__slot *slot = child_of(scheduler, inflight)->slot;
+
+    jobq__slot_release_result(
+        slot, jobq__slot_result_buffer(&scheduler->worker->shared, inflight->delivery->slot));
+    jobq__slot_wake(slot); /* the child may be waiting for the buffer */
+}
+
+void jobq__jobs_drop(jobq__scheduler *scheduler, jobq__inflight *inflight)
+{
+    unlink_inflight(scheduler, inflight);
+    scheduler->jobs->hooks -= inflight->delivery->hook;
+    if (inflight->marked_running)
+        scheduler->jobs->running_list_changed = true;
+    if (inflight->ran) {
+        scheduler->jobs->ran--;
+        atomic_fetch_add_explicit(&scheduler->control_block->jobs_run, 1, memory_order_relaxed);
+    }
+    if (inflight->fetch && --inflight->fetch->jobs == 0)
+        jobq__jobs_release_batch(scheduler, inflight->fetch);
+    if (inflight->result_in_overflow)
+        release_result_buffer(scheduler, inflight);
+    jobq__free(inflight->own_result);
+    jobq__free(inflight->own_job_error);
+    inflight->own_result = inflight->own_job_error = NULL;
+    inflight->phase = JOBQ__INFLIGHT_FREE;
+    atomic_store(&inflight->delivery->state, JOBQ__DELIVERY_NONE);
+    jobq__inflight_list_prepend(&scheduler->jobs->unused, inflight);
+}
+
+/* ---- state of one job ------------------------------------------------------------------------ */
+
+/* The shared counter is incremented only when the entry is freed. A replacement dispatcher reads
+ * unsettled results again and would otherwise count them twice. */
+void jobq__jobs_count_run(jobq__scheduler *scheduler, jobq__inflight *inflight)
+{
+    if (inflight->delivery->hook)
+        return;
+    inflight->ran = true;
+    scheduler->jobs->ran++;
+}
+
+void jobq__jobs_decide(jobq__scheduler *scheduler, jobq__inflight *inflight)
+{
+    const jobq__delivery *delivery = inflight->delivery;
+    jobq__attempt_end end = {.outcome = inflight->outcome,
+                             .delay_ms = inflight->delay_ms,
+                             .cancelled = inflight->cancel != JOBQ_CANCEL_NONE};
+
+    if (inflight->decided)
+        return;
+    if (jobq__inflight_is_snoozed(inflight))
+        end.handler_exists_elsewhere = jobq__peers_have_handler(scheduler, delivery);
+    jobq__retry_decide(
+        &delivery->policy, &delivery->counters, &end, jobq__scheduler_store_now(scheduler),
+        inflight->outcome == JOBQ_OUTCOME_DONE ? 0 : jobq__rng_unit(), &inflight->disposition);
+    inflight->decided = true;
+}
+
+void jobq__jobs_unmark_running(jobq__scheduler *scheduler, jobq__inflight *inflight)
+{
+    scheduler->jobs->running_list_is_stale |= inflight->marked_running;
+    inflight->marked_running = false;
+}
+
+bool jobq__jobs_has_done_statement(const jobq__scheduler *scheduler, const jobq__inflight *inflight)
+{
+    const jobq__slot *slot =
+        scheduler->children ? scheduler->children[inflight->delivery->slot].slot : NULL;
+    const uint32_t used = slot ? atomic_load_explicit(&slot->used, memory_order_acquire) : 0;
+
+    for (uint32_t i = 0; i < used && i < scheduler->worker->shared.concurrency; i++)
+        if (atomic_load(&jobq__slot_run(slot, i)->has_done_statement) == inflight->delivery->number)
+            return true;
+    return inflight->has_done_statement;
+}
+
+/* ---- fetch batches --------------------------------------------------------------------------- */
+
+jobq__fetch_batch *jobq__jobs_acquire_batch(jobq__scheduler *scheduler)
+{
+    jobq__fetch_batch *fetch = scheduler->jobs->free_batches;
+
+    if (fetch)
+        scheduler->jobs->free_batches = fetch->next;
+    else
+        fetch = jobq__zalloc(sizeof(*fetch));
+    if (fetch)
+        fetch->next = NULL;
+    return fetch;
+}
+
+void jobq__jobs_release_batch(jobq__scheduler *scheduler, jobq__fetch_batch *fetch)
+{
+    jobq__batch_reset(&fetch->batch);
+    fetch->jobs = 0;
+    fetch->next = scheduler->jobs->free_batches;
+    scheduler->jobs->free_batches = fetch;
+}
+
+void jobq__jobs_detach_record(jobq__scheduler *scheduler, jobq__inflight *inflight)
+{
+    const jobq_record *record = inflight->record;
+    jobq__fetch_batch *own =
+        record && inflight->fetch->batch.count > 1 ? jobq__jobs_acquire_batch(scheduler) : NULL;
+    jobq_record *copy;
+
+    if (!own)
+        return;
+    /* After the start, only the header and the body are read from the record. */
+    copy = jobq_batch_add(&own->batch);
+    if (copy) {
+        copy->header = jobq_batch_copy(&own->batch, record->header.p, record->header.n);
+        copy->body = jobq_batch_copy(&own->batch, record->body.p, record->body.n);
+    }
+    if (!copy || !copy->header.p || !copy->body.p) {
+        jobq__jobs_release_batch(scheduler, own);
+        return;
+    }
+    if (--inflight->fetch->jobs == 0)
+        jobq__jobs_release_batch(scheduler, inflight->fetch);
+    own->jobs = 1;
+    inflight->fetch = own;
+    inflight->record = copy;
+}

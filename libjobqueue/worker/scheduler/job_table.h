@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The table of in-flight jobs, and the transitions between the phases that inflight.h describes.
+ */
+#ifndef JOBQ_WORKER_SCHEDULER_JOB_TABLE_H
+#define JOBQ_WORKER_SCHEDULER_JOB_TABLE_H
+
+#include "worker/scheduler/children.h"
+#include "worker/scheduler/state.h"
+
+typedef struct jobq__job_table {
+    jobq__inflight *entries;
+    size_t capacity;
+    jobq__inflight_list unused, prefetched, ended; /* each child lists its assigned jobs */
+    size_t assigned;                               /* jobs in phase ASSIGNED */
+    int64_t ran;                                   /* jobs that ran and are not settled yet */
+    int64_t hooks;                                 /* failure-hook jobs, in any phase */
+    size_t progress_dirty_count;                   /* running jobs with unwritten progress */
+    jobq__fetch_batch *free_batches;
+    bool running_list_changed; /* since the last heartbeat */
+    /* The stored running list contains an unstarted job. Renew now, or a worker crash would be
+     * charged to it. */
+    bool running_list_is_stale;
+} jobq__job_table;
+
+int jobq__jobs_init(jobq__scheduler *scheduler, jobq__delivery *deliveries, size_t n);
+void jobq__jobs_free(jobq__scheduler *scheduler);
+size_t jobq__jobs_count(const jobq__scheduler *scheduler); /* in any phase but FREE */
+jobq__inflight *jobq__jobs_find(jobq__scheduler *scheduler,
+                                jobq_lease_token token); /* NULL if there is none */
+
+/* Returns a cleared entry, or NULL if all entries are in use. */
+jobq__inflight *jobq__jobs_allocate(jobq__scheduler *scheduler);
+/* Makes a new entry PREFETCHED, once its delivery has been filled in. */
+void jobq__jobs_add(jobq__scheduler *scheduler, jobq__inflight *inflight);
+/* Moves a job from PREFETCHED to ASSIGNED. In a pool, its delivery must name the child. */
+void jobq__jobs_assign(jobq__scheduler *scheduler, jobq__inflight *inflight);
+/* Moves an assigned job that will not start to the front of the prefetched jobs. */
+void jobq__jobs_unassign(jobq__scheduler *scheduler, jobq__inflight *inflight);
+/* Likewise, but does nothing if the child has already started the job. */
+void jobq__jobs_revoke(jobq__scheduler *scheduler, jobq__inflight *inflight);
+void jobq__jobs_end(jobq__scheduler *scheduler, jobq__inflight *inflight, jobq_outcome outcome);
+void jobq__jobs_requeue_prefetched(jobq__scheduler *scheduler);
+/* Drops an unstarted job whose lease is lost, or notifies the handler of a running one. */
+void jobq__jobs_lose_lease(jobq__scheduler *scheduler, jobq__inflight *inflight);
+/* Frees the entry, in any phase. */
+void jobq__jobs_drop(jobq__scheduler *scheduler, jobq__inflight *inflight);
+
+/* Counts the job towards max_jobs. */
+void jobq__jobs_count_run(jobq__scheduler *scheduler, jobq__inflight *inflight);
+/* Applies the retry policy to an ended job, once. */
+void jobq__jobs_decide(jobq__scheduler *scheduler, jobq__inflight *inflight);
+/* Removes a job that will not start after all from the running list. */
+void jobq__jobs_unmark_running(jobq__scheduler *scheduler, jobq__inflight *inflight);
+/* Whether the application may complete the job in its own transaction. */
+bool jobq__jobs_has_done_statement(const jobq__scheduler *scheduler,
+                                   const jobq__inflight *inflight);
+
+jobq__fetch_batch *jobq__jobs_acquire_batch(jobq__scheduler *scheduler);
+void jobq__jobs_release_batch(jobq__scheduler *scheduler, jobq__fetch_batch *fetch);
+/* Copies the job out of its fetch batch, so that a long job does not keep the batch in memory. */
+void jobq__jobs_detach_record(jobq__scheduler *scheduler, jobq__inflight *inflight);
+
+#endif

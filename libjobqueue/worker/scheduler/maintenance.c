@@ -1,0 +1,88 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Schedules and runs the promotion of due jobs and the rescue of lost ones.
+ */
+#include "worker/scheduler/maintenance.h"
+
+#include "worker/scheduler/failure_hooks.h"
+#include "worker/scheduler/outage.h"
+
+enum { MAINTAIN_LIMIT = 1000, MAINTAIN_AGAIN_MS = 200 /* after a run that did nothing */ };
+
+/* Schedules maintenance. It runs at least once per lease, because another worker may start and die
+ * while this one sleeps. */
+static void schedule(jobq__scheduler *scheduler, int64_t next_due_ms)
+{
+    int64_t latest = scheduler->now_ms + scheduler->input.lease_ms;
+    int64_t at = next_due_ms
+                     ? scheduler->now_ms + (next_due_ms - jobq__scheduler_store_now(scheduler))
+                     : latest;
+
+    if (at < scheduler->maintenance->not_before_ms)
+        at = scheduler->maintenance->not_before_ms;
+    scheduler->input.maintain_at_ms = at > latest ? latest : at < 1 ? 1 : at;
+}
+
+/* An exchange may report only on the queues it was asked for, and knows nothing of a deferred
+ * rescue. In those cases it cannot postpone maintenance. */
+void jobq__maintenance_reschedule(jobq__scheduler *scheduler, const jobq_exchange *exchange)
+{
+    const int64_t before_ms = scheduler->input.maintain_at_ms;
+
+    schedule(scheduler, exchange->next_due_ms);
+    if ((scheduler->input.fetched_hooks || exchange->queue_count == 0 ||
+         scheduler->input.rescue_deferred) &&
+        before_ms && before_ms < scheduler->input.maintain_at_ms)
+        scheduler->input.maintain_at_ms = before_ms;
+}
+
+/* Reading the clock first confirms that the store responds. A frozen server would otherwise receive
+ * the request to rescue jobs, and execute it on resuming, when every lease has expired. */
+static int check_rescue(jobq__scheduler *scheduler, bool *allowed)
+{
+    jobq__rescue_decision decision;
+    int64_t store_ms;
+    int rc;
+
+    jobq__scheduler_extend_watchdog(scheduler, 0);
+    rc = jobq__store_now(scheduler->store, &store_ms);
+    if (rc < 0)
+        return rc;
+    jobq__outage_record_contact(scheduler, store_ms);
+    rc = jobq__rescue_check(&scheduler->worker->queue->rescue, scheduler->store, store_ms,
+                            scheduler->queues, scheduler->worker->queue_count, &decision);
+    scheduler->input.rescue_deferred = decision.deferred;
+    scheduler->input.awaits_rescue = decision.wait_ms > 0;
+    *allowed = decision.allowed;
+    return rc;
+}
+
+size_t jobq__maintenance_run(jobq__scheduler *scheduler)
+{
+    jobq__crash_entry crash_entry = {0};
+    jobq_maintenance params = {.limit = MAINTAIN_LIMIT, .stalls_per_crash = JOBQ__STALLS_PER_CRASH};
+    int rc = check_rescue(scheduler, &params.allow_rescue);
+
+    jobq__crash_entry_init(&crash_entry, jobq__scheduler_store_now(scheduler));
+    params.crash_entry_head = jobq__slice(crash_entry.head, sizeof(crash_entry.head));
+    params.crash_entry_tail = jobq__slice(crash_entry.tail, crash_entry.tail_n);
+    jobq__scheduler_extend_watchdog(scheduler, 0);
+    rc = rc ? rc : jobq__store_maintain(scheduler->store, &params);
+    if (rc < 0) {
+        jobq__outage_record_failure(scheduler, rc);
+        return 0;
+    }
+    jobq__scheduler_set_clock(scheduler, params.now_ms);
+    if (params.handled > 0) {
+        scheduler->input.woken = true;
+        scheduler->input.poll_hooks |=
+            scheduler->hooks->retry_pending; /* a hook may have been promoted */
+    }
+    scheduler->maintenance->not_before_ms =
+        params.handled > 0 ? 0 : scheduler->now_ms + MAINTAIN_AGAIN_MS;
+    schedule(scheduler, params.more ? params.now_ms : params.next_due_ms);
+    if (scheduler->input.rescue_deferred &&
+        scheduler->input.maintain_at_ms > scheduler->now_ms + JOBQ__RESCUE_POLL_MS)
+        scheduler->input.maintain_at_ms = scheduler->now_ms + JOBQ__RESCUE_POLL_MS;
+    return params.handled;
+}

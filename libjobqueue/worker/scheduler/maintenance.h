@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Schedules and runs the store's maintenance, which promotes due jobs and rescues the jobs of dead
+ * workers.
+ */
+#ifndef JOBQ_WORKER_SCHEDULER_MAINTENANCE_H
+#define JOBQ_WORKER_SCHEDULER_MAINTENANCE_H
+
+#include "worker/scheduler/state.h"
+
+typedef struct jobq__maintenance {
+    int64_t not_before_ms; /* limits the rate of runs that do nothing */
+} jobq__maintenance;
+
+size_t jobq__maintenance_run(jobq__scheduler *scheduler); /* returns the number of jobs handled */
+/* Schedules the next run from the due time that an exchange reported. */
+void jobq__maintenance_reschedule(jobq__scheduler *scheduler, const jobq_exchange *exchange);
+
+#endif

@@ -1,0 +1,128 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Logs and counts failed store calls, and computes the backoff.
+ */
+#include "worker/scheduler/outage.h"
+
+#include "util/clock.h"
+#include "util/error.h"
+#include "util/rng.h"
+#include "worker/scheduler/event_queue.h"
+
+enum { MIN_RETRY_MS = 50, MIN_CONTACT_GAP_MS = 1000, MAX_CONTACT_GAP_MS = 15000 };
+
+/* A permanent error before the first successful call is a configuration error: exit with 2. Later
+ * the same errors (authentication, missing database) also occur during a failover and are retried.
+ */
+static void detect_configuration_error(jobq__scheduler *scheduler)
+{
+    if (scheduler->outage->ever_connected || !jobq_error_is_fatal(jobq_error_last()))
+        return;
+    scheduler->outage->exit_code = 2;
+    scheduler->input.max_reserve_failures = scheduler->input.reserve_failures;
+}
+
+static void emit_store_error(jobq__scheduler *scheduler)
+{
+    const jobq__policy_input *input = &scheduler->input;
+    const jobq__event_field data[] = {
+        {.key = "message", .text = jobq_error_message(jobq_error_last())},
+        {.key = "failures", .number = (double)input->reserve_failures},
+        {.key = "retry", .number = (double)(input->retry_at_ms - scheduler->now_ms) / 1000}};
+
+    if (input->reserve_failures == 1)
+        scheduler->outage->since_ms = scheduler->now_ms;
+    jobq__event_queue_add(scheduler, "store.error", jobq__slice(NULL, 0), data, 3);
+}
+
+/* Logs each distinct error once a minute, and every outage that outlasts one retry. */
+static void log_failure(jobq__scheduler *scheduler)
+{
+    const char *message = jobq_error_message(jobq_error_last());
+
+    if (jobq__scheduler_should_log(scheduler, "store", jobq__slice_text(message)) ||
+        (scheduler->input.reserve_failures > 1 && !scheduler->outage->logged) ||
+        scheduler->outage->exit_code == 2) {
+        jobq__logger_error(scheduler->logger, "could not reserve a job: %s", message);
+        scheduler->outage->logged = true;
+    }
+}
+
+static void report_recovery(jobq__scheduler *scheduler)
+{
+    const jobq__event_field data[] = {
+        {.key = "failures", .number = (double)scheduler->input.reserve_failures},
+        {.key = "downtime",
+         .number = (double)(scheduler->now_ms - scheduler->outage->since_ms) / 1000}};
+
+    if (scheduler->input.reserve_failures > 0)
+        jobq__event_queue_add(scheduler, "store.recovered", jobq__slice(NULL, 0), data, 2);
+    if (scheduler->outage->logged)
+        jobq__logger_info(scheduler->logger, "The store is available again after %.1f s",
+                          data[1].number);
+    scheduler->outage->logged = false;
+}
+
+/* The time spent in the failed call counts towards the backoff. The cap lets a worker with a short
+ * lease renew it within the grace period that other workers allow after an outage. */
+static int64_t retry_delay_ms(const jobq__policy_input *input, int64_t call_ms)
+{
+    int64_t delay_ms = jobq__outage_backoff_ms(input->reserve_failures, jobq__rng_unit());
+
+    if (delay_ms > input->lease_ms / 3)
+        delay_ms = input->lease_ms / 3;
+    return delay_ms - call_ms > MIN_RETRY_MS ? delay_ms - call_ms : MIN_RETRY_MS;
+}
+
+int jobq__outage_record_failure(jobq__scheduler *scheduler, int rc)
+{
+    const int64_t call_started_ms = scheduler->now_ms;
+    jobq__policy_input *input = &scheduler->input;
+
+    scheduler->now_ms = jobq__clock_mono_ms();
+    input->reserve_failures++;
+    input->retry_at_ms =
+        scheduler->now_ms + retry_delay_ms(input, scheduler->now_ms - call_started_ms);
+    jobq__rescue_record_failure(&scheduler->worker->queue->rescue, input->lease_ms);
+    input->rescue_deferred = input->awaits_rescue = false;
+    scheduler->outage->last_failure_ms = scheduler->now_ms;
+    scheduler->outage->renewals_only = false;
+    input->woken = true; /* store_empty is no longer reliable */
+    jobq__error_save(&scheduler->outage->last_error);
+    detect_configuration_error(scheduler);
+    jobq__scheduler_count(scheduler, JOBQ__COUNT_STORE_FAILURES, 1);
+    emit_store_error(scheduler);
+    log_failure(scheduler);
+    return rc;
+}
+
+/* A worker renews three times per lease, so half a lease without contact is an interruption. The
+ * upper bound protects workers with the default lease from a worker with a much longer one. */
+void jobq__outage_record_contact(jobq__scheduler *scheduler, int64_t store_ms)
+{
+    int64_t max_gap_ms = scheduler->input.lease_ms / 2;
+
+    if (max_gap_ms < MIN_CONTACT_GAP_MS)
+        max_gap_ms = MIN_CONTACT_GAP_MS;
+    if (max_gap_ms > MAX_CONTACT_GAP_MS)
+        max_gap_ms = MAX_CONTACT_GAP_MS;
+    jobq__scheduler_set_clock(scheduler, store_ms);
+    jobq__rescue_record_contact(&scheduler->worker->queue->rescue, max_gap_ms);
+}
+
+void jobq__outage_record_success(jobq__scheduler *scheduler, int64_t store_ms)
+{
+    jobq__outage_record_contact(scheduler, store_ms);
+    report_recovery(scheduler);
+    scheduler->input.reserve_failures = 0;
+    scheduler->input.renewable = false;
+    scheduler->outage->ever_connected = true;
+    scheduler->outage->exit_code = 1;
+    scheduler->input.max_reserve_failures = scheduler->settings->max_reserve_failures;
+}
+
+bool jobq__outage_is_backing_off(const jobq__scheduler *scheduler)
+{
+    return scheduler->input.reserve_failures > 0 &&
+           scheduler->now_ms < scheduler->input.retry_at_ms;
+}

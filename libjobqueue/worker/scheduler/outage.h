@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Tracks store outages. A failed call is logged, counted and retried after a backoff.
+ */
+#ifndef JOBQ_WORKER_SCHEDULER_OUTAGE_H
+#define JOBQ_WORKER_SCHEDULER_OUTAGE_H
+
+#include "util/error.h"
+#include "worker/scheduler/state.h"
+
+typedef struct jobq__outage {
+    int64_t since_ms, last_failure_ms;
+    bool renewals_only; /* only renewals failed, so a successful one ends the outage */
+    bool ever_connected;
+    bool logged;   /* the current outage has been logged */
+    int exit_code; /* if the worker gives up: 1, or 2 for a configuration error */
+    struct jobq_error last_error;
+} jobq__outage;
+
+/* Records a failed store call and returns rc. */
+int jobq__outage_record_failure(jobq__scheduler *scheduler, int rc);
+/* Records a successful call that ends an outage. `store_ms` is the time in its reply. */
+void jobq__outage_record_success(jobq__scheduler *scheduler, int64_t store_ms);
+/* Records a successful call without ending an outage. */
+void jobq__outage_record_contact(jobq__scheduler *scheduler, int64_t store_ms);
+bool jobq__outage_is_backing_off(const jobq__scheduler *scheduler);
+
+#endif

@@ -1,0 +1,69 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Reads the records of the other live workers.
+ */
+#include "worker/scheduler/peers.h"
+
+#include "core/job/failure_hook.h"
+
+enum { PEERS_CACHE_MS = 1000 };
+
+static void refresh_peers(jobq__scheduler *scheduler)
+{
+    if (scheduler->peers->read_at_ms &&
+        scheduler->now_ms - scheduler->peers->read_at_ms < PEERS_CACHE_MS)
+        return;
+    jobq__batch_reset(&scheduler->peers->records);
+    jobq__scheduler_extend_watchdog(scheduler, 0);
+    if (jobq__store_workers(scheduler->store, &scheduler->peers->records) < 0)
+        jobq__batch_reset(&scheduler->peers->records);
+    scheduler->peers->read_at_ms = scheduler->now_ms;
+}
+
+bool jobq__peers_have_handler(jobq__scheduler *scheduler, const jobq__delivery *delivery)
+{
+    const jobq_slice queue =
+        jobq__failure_hook_source_queue(jobq__slice(delivery->queue, delivery->queue_n));
+    bool found = false;
+
+    refresh_peers(scheduler);
+    jobq__buf_reset(&scheduler->buf);
+    jobq__buf_addf(&scheduler->buf, "%s@%d", delivery->name, (int)delivery->version);
+    for (const jobq_worker_record *peer = scheduler->peers->records.first_worker; peer && !found;
+         peer = peer->next)
+        found = jobq__lines_contain(peer->queues, queue.p, queue.n) &&
+                jobq__lines_contain(peer->handlers, scheduler->buf.p, scheduler->buf.n);
+    return found;
+}
+
+/* Whether another worker on one of our queues may hold jobs that it has not started. */
+static bool peer_may_return_jobs(jobq__scheduler *scheduler)
+{
+    scheduler->peers->read_at_ms = 0;
+    refresh_peers(scheduler);
+    for (const jobq_worker_record *peer = scheduler->peers->records.first_worker; peer;
+         peer = peer->next)
+        for (size_t i = 0; peer->reserved > peer->running && i < scheduler->worker->queue_count;
+             i++)
+            if (jobq__lines_contain(peer->queues, scheduler->queues[i].p, scheduler->queues[i].n))
+                return true;
+    return false;
+}
+
+/* The queues may look empty only because another worker has prefetched the remaining jobs. Before
+ * stop_when_empty ends this worker, it waits once for that worker's prefetch timeout. */
+void jobq__peers_record_fetch(jobq__scheduler *scheduler, size_t fetched, bool idle)
+{
+    jobq__policy_input *input = &scheduler->input;
+
+    if (fetched > 0) {
+        scheduler->peers->checked = false;
+        input->confirm_empty_at_ms = 0;
+    }
+    if (!input->stop_when_empty || input->once || scheduler->peers->checked || !idle)
+        return;
+    scheduler->peers->checked = true;
+    if (peer_may_return_jobs(scheduler))
+        input->confirm_empty_at_ms =
+            scheduler->now_ms + 2 * jobq__prefetch_timeout_ms(&scheduler->prefetch);
+}

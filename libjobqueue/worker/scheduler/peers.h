@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Queries about the other live workers, answered from their records in the store.
+ */
+#ifndef JOBQ_WORKER_SCHEDULER_PEERS_H
+#define JOBQ_WORKER_SCHEDULER_PEERS_H
+
+#include "worker/scheduler/state.h"
+
+typedef struct jobq__peers {
+    jobq_batch records; /* cached for a second */
+    int64_t read_at_ms;
+    bool checked; /* for prefetched jobs, since this worker last fetched a job */
+} jobq__peers;
+
+/* Whether another worker on the job's queue has a handler for it. */
+bool jobq__peers_have_handler(jobq__scheduler *scheduler, const jobq__delivery *delivery);
+/* Call after each fetch. `idle` means that this worker has no job in flight. */
+void jobq__peers_record_fetch(jobq__scheduler *scheduler, size_t fetched, bool idle);
+
+#endif

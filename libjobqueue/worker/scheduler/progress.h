@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Interim settlements, which update a job without ending it: progress reports, and the release of a
+ * key that is unique until the start. Jobs that use neither cost only a check of the child's
+ * progress counter.
+ */
+#ifndef JOBQ_WORKER_SCHEDULER_PROGRESS_H
+#define JOBQ_WORKER_SCHEDULER_PROGRESS_H
+
+#include "worker/scheduler/children.h"
+#include "worker/scheduler/state.h"
+
+typedef struct jobq__progress {
+    int64_t stored_ms; /* when progress was last written to the store */
+} jobq__progress;
+
+/* Reads the new progress reports of the child's jobs. */
+void jobq__progress_poll(jobq__scheduler *scheduler, jobq__child_state *child);
+void jobq__progress_record(jobq__scheduler *scheduler, jobq__inflight *inflight, const void *p,
+                           size_t n);
+/* Inline: stores progress, at most once a second. Returns 0 or JOBQ_ELEASE; ignores other
+ * errors. */
+int jobq__progress_flush(jobq__scheduler *scheduler, jobq__inflight *inflight);
+/* Appends interim settlements (progress, key release) after the first n. Returns the new count. */
+size_t jobq__progress_add_settlements(jobq__scheduler *scheduler, size_t n);
+bool jobq__settlement_is_interim(const jobq_settlement *settlement);
+void jobq__progress_complete(jobq__scheduler *scheduler, jobq__inflight *inflight,
+                             const jobq_settlement *settlement);
+void jobq__progress_update_input(jobq__scheduler *scheduler);
+
+#endif

@@ -1,0 +1,135 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Reports settled jobs in the counters, the metrics, the log and events.
+ */
+#include "worker/scheduler/report.h"
+
+#include "worker/scheduler/event_queue.h"
+
+/* The counter that each outcome increments; -1 = none. */
+static const int counter_of[JOBQ_OUTCOMES] = {
+    [JOBQ_OUTCOME_DONE] = JOBQ__COUNT_DONE,
+    [JOBQ_OUTCOME_FAILED] = JOBQ__COUNT_FAILED,
+    [JOBQ_OUTCOME_EXITED] = JOBQ__COUNT_FAILED,
+    [JOBQ_OUTCOME_TIMED_OUT] = JOBQ__COUNT_TIMED_OUT,
+    [JOBQ_OUTCOME_CRASHED] = JOBQ__COUNT_CRASHED,
+    [JOBQ_OUTCOME_LEASE_LOST] = -1,
+    [JOBQ_OUTCOME_RELEASED] = JOBQ__COUNT_RELEASED,
+    [JOBQ_OUTCOME_CLEANUP_FAILED] = JOBQ__COUNT_CLEANUP_FAILED,
+    [JOBQ_OUTCOME_STOPPED] = -1, /* the master counts drain timeouts */
+    [JOBQ_OUTCOME_FAILED_BY_HANDLER] = JOBQ__COUNT_FAILED,
+    [JOBQ_OUTCOME_NOT_RETRYABLE] = JOBQ__COUNT_FAILED,
+    [JOBQ_OUTCOME_UNDECODABLE] = JOBQ__COUNT_FAILED,
+    [JOBQ_OUTCOME_UNKNOWN_NAME] = -1,
+    [JOBQ_OUTCOME_UNSUPPORTED_VERSION] = -1,
+    [JOBQ_OUTCOME_UNSTARTED] = -1,
+};
+
+static bool is_failure(jobq_outcome outcome)
+{
+    return outcome <= JOBQ_OUTCOME_CRASHED ? outcome != JOBQ_OUTCOME_DONE
+                                           : outcome == JOBQ_OUTCOME_CLEANUP_FAILED;
+}
+
+static void count_outcome(jobq__scheduler *scheduler, const jobq__inflight *inflight)
+{
+    const jobq__delivery *delivery = inflight->delivery;
+    int counter = counter_of[inflight->outcome];
+
+    jobq__metrics_count_outcome(scheduler->metrics, jobq__slice(delivery->queue, delivery->queue_n),
+                                jobq__scheduler_store_now(scheduler), inflight->outcome,
+                                &inflight->disposition, inflight->ran_us);
+    if (counter >= 0)
+        jobq__scheduler_count(scheduler, counter, 1);
+    if (inflight->disposition.op == JOBQ_OP_DEAD)
+        jobq__scheduler_count(scheduler, JOBQ__COUNT_DEAD, 1);
+    else if (inflight->disposition.op == JOBQ_OP_REQUEUE)
+        jobq__scheduler_count(scheduler, JOBQ__COUNT_REQUEUED, 1);
+    else if (inflight->disposition.op == JOBQ_OP_RETRY && is_failure(inflight->outcome))
+        jobq__scheduler_count(scheduler, JOBQ__COUNT_RETRIED, 1);
+}
+
+static void emit_events(jobq__scheduler *scheduler, const jobq__inflight *inflight,
+                        int64_t duration_ms, const jobq__job_error *job_error)
+{
+    if (inflight->status != 0) {
+        jobq__event_queue_add_for_job(scheduler, "job.lease_lost", inflight, duration_ms,
+                                      job_error);
+        return;
+    }
+    if (inflight->outcome == JOBQ_OUTCOME_TIMED_OUT)
+        jobq__event_queue_add_for_job(scheduler, "job.timed_out", inflight, duration_ms, job_error);
+    else if (inflight->outcome == JOBQ_OUTCOME_CRASHED)
+        jobq__event_queue_add_for_job(scheduler, "job.crashed", inflight, duration_ms, job_error);
+    if (inflight->disposition.op == JOBQ_OP_RETRY && is_failure(inflight->outcome))
+        jobq__event_queue_add_for_job(scheduler, "job.retrying", inflight, duration_ms, job_error);
+}
+
+static void log_snoozed(jobq__scheduler *scheduler, const jobq__inflight *inflight)
+{
+    const jobq__delivery *delivery = inflight->delivery;
+    bool version = inflight->outcome == JOBQ_OUTCOME_UNSUPPORTED_VERSION;
+
+    if (inflight->disposition.op != JOBQ_OP_RETRY || inflight->job_error.n > 0 ||
+        !jobq__scheduler_should_log(scheduler, version ? "version" : "unknown",
+                                    jobq__slice_text(delivery->name)))
+        return;
+    jobq__logger_error(
+        scheduler->logger,
+        "no handler here for \"%s\" version %d on queue \"%s\" (job %s); postponed for %lld s",
+        delivery->name, (int)delivery->version, delivery->queue, delivery->id,
+        (long long)((inflight->disposition.delay_ms + 999) / 1000));
+}
+
+static void report_outcome(jobq__scheduler *scheduler, const jobq__inflight *inflight)
+{
+    int64_t duration_ms = inflight->ran_us < 0 ? -1 : inflight->ran_us / 1000;
+    bool snoozed = jobq__inflight_is_snoozed(inflight);
+    jobq__job_error job_error = jobq__inflight_error(inflight, &scheduler->arena);
+
+    if (snoozed && inflight->status == 0)
+        log_snoozed(scheduler, inflight);
+    if (!snoozed || inflight->disposition.op == JOBQ_OP_DEAD)
+        jobq__logger_ended(scheduler->logger, inflight->delivery, inflight->outcome,
+                           &inflight->disposition, duration_ms,
+                           inflight->job_error.n > 0 ? &job_error : NULL, inflight->status);
+    emit_events(scheduler, inflight, duration_ms, &job_error);
+}
+
+/* Jobs that never started are reported only if they died. */
+static bool is_silent(const jobq__inflight *inflight)
+{
+    return inflight->outcome == JOBQ_OUTCOME_UNSTARTED && inflight->disposition.op != JOBQ_OP_DEAD;
+}
+
+static void count_settlement(jobq__scheduler *scheduler, const jobq__inflight *inflight)
+{
+    if (inflight->status == 0)
+        count_outcome(scheduler, inflight);
+    else if (is_silent(inflight) || inflight->status == JOBQ_EUNKNOWN)
+        return;
+    else if (inflight->status == JOBQ_ELEASE)
+        jobq__scheduler_count(scheduler, JOBQ__COUNT_LEASE_REJECTED, 1);
+    else
+        jobq__scheduler_count(scheduler, JOBQ__COUNT_RESULTS_LOST, 1);
+}
+
+void jobq__report_settlement(jobq__scheduler *scheduler, const jobq__inflight *inflight)
+{
+    count_settlement(scheduler, inflight);
+    if (!is_silent(inflight))
+        report_outcome(scheduler, inflight);
+}
+
+/* Errors are not logged during an outage, which has already been reported. */
+void jobq__report_flush_metrics(jobq__scheduler *scheduler)
+{
+    jobq__scheduler_extend_watchdog(scheduler, 0);
+    if (jobq__metrics_buffer_flush(scheduler->metrics, scheduler->store) == 0)
+        return;
+    if (scheduler->input.reserve_failures == 0 &&
+        jobq__scheduler_should_log(scheduler, "metrics", jobq__slice("", 0)))
+        jobq__logger_error(scheduler->logger,
+                           "could not store what happened in the last minutes: %s",
+                           jobq_error_message(jobq_error_last()));
+}

@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Reports settled jobs in the counters, the metrics, the log and events.
+ */
+#ifndef JOBQ_WORKER_SCHEDULER_REPORT_H
+#define JOBQ_WORKER_SCHEDULER_REPORT_H
+
+#include "worker/scheduler/inflight.h"
+#include "worker/scheduler/state.h"
+
+void jobq__report_settlement(jobq__scheduler *scheduler, const jobq__inflight *inflight);
+void jobq__report_flush_metrics(jobq__scheduler *scheduler);
+
+#endif

@@ -1,0 +1,152 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Builds the settlements of ended jobs and handles the store's replies.
+ */
+#include "worker/scheduler/settlement.h"
+
+#include "core/job/result.h"
+#include "core/job/settlement.h"
+#include "util/alloc.h"
+#include "util/error.h"
+#include "worker/scheduler/failure_hooks.h"
+#include "worker/scheduler/job_table.h"
+#include "worker/scheduler/report.h"
+
+int jobq__settlements_init(jobq__scheduler *scheduler, size_t capacity)
+{
+    jobq__settlements *settlements = scheduler->settlements;
+    const size_t max = jobq__store_driver(scheduler->store)->max_batch;
+
+    settlements->items = jobq__zalloc(capacity * sizeof(*settlements->items));
+    settlements->jobs = jobq__zalloc(capacity * sizeof(jobq__inflight *));
+    /* A larger exchange would be split into several calls, making a partial failure ambiguous. */
+    settlements->max = max > 0 && max < capacity ? max : capacity;
+    return settlements->items && settlements->jobs ? 0 : jobq__error_nomem();
+}
+
+void jobq__settlements_free(jobq__scheduler *scheduler)
+{
+    jobq__free(scheduler->settlements->items);
+    jobq__free(scheduler->settlements->jobs);
+}
+
+/* A dead job needs an error message even if no handler ran. */
+static void set_missing_handler_error(jobq__inflight *inflight)
+{
+    if (inflight->job_error.n > 0 || inflight->disposition.op != JOBQ_OP_DEAD)
+        return;
+    if (inflight->outcome == JOBQ_OUTCOME_UNKNOWN_NAME)
+        jobq__inflight_set_error_message(inflight, "no handler of that name was found in time");
+    else if (inflight->outcome == JOBQ_OUTCOME_UNSUPPORTED_VERSION)
+        jobq__inflight_set_error_message(inflight, "no handler of that version was found in time");
+}
+
+static jobq__ended_delivery describe(const jobq__scheduler *scheduler,
+                                     const jobq__inflight *inflight)
+{
+    const jobq__delivery *delivery = inflight->delivery;
+    const int64_t ended_at_ms =
+        delivery->delivered_at_ms + (inflight->ended_mono_ms - delivery->delivered_mono_ms);
+
+    return (jobq__ended_delivery){
+        .token = delivery->token,
+        .id = jobq__slice_text(delivery->id),
+        .queue = jobq__slice(delivery->queue, delivery->queue_n),
+        .name = jobq__slice(delivery->name, delivery->name_n),
+        .header = inflight->record ? inflight->record->header : jobq__slice(NULL, 0),
+        .worker = scheduler->id,
+        .version = delivery->version,
+        .outcome = inflight->outcome,
+        .started_at_ms = inflight->ran_us < 0 ? ended_at_ms : ended_at_ms - inflight->ran_us / 1000,
+        .ended_at_ms = ended_at_ms,
+        .now_ms = jobq__scheduler_store_now(scheduler),
+        .error = inflight->job_error,
+        .result = inflight->result_data,
+        .progress = jobq__slice(inflight->progress.p,
+                                inflight->progress_unsaved ? inflight->progress.n : 0),
+        .started = inflight->ran_us >= 0,
+        .shared = inflight->shared,
+        .failure_hook = jobq__hooks_is_needed(scheduler, inflight),
+        .class_only = scheduler->settings->errors == 1};
+}
+
+void jobq__settlement_prepare(jobq__scheduler *scheduler, jobq__inflight *inflight,
+                              jobq_settlement *out)
+{
+    jobq__ended_delivery ended;
+
+    jobq__jobs_decide(scheduler, inflight);
+    jobq__hooks_adjust_disposition(inflight);
+    set_missing_handler_error(inflight);
+    ended = describe(scheduler, inflight);
+    jobq__settlement_build(&ended, &inflight->disposition, &scheduler->arena, &scheduler->buf, out);
+    if (inflight->omit_details || (inflight->delivery->hook && out->op == JOBQ_OP_DONE))
+        out->history = out->error = jobq__slice(NULL, 0);
+}
+
+/* If the store rejected a value, the settlement is retried once without the error and result. */
+static bool retry_without_details(jobq__scheduler *scheduler, jobq__inflight *inflight)
+{
+    if (inflight->status != JOBQ_EINVAL || inflight->omit_details)
+        return false;
+    inflight->omit_details = true;
+    inflight->progress_unsaved = false;
+    if (inflight->result_data.n > 0)
+        jobq__inflight_set_result(
+            inflight, jobq__result_error_encode(&scheduler->buf, JOBQ__RESULT_REJECTED_TEXT));
+    return true;
+}
+
+/* Whether the settlement was rejected because the application had already completed the job.
+ * After a real lease loss the done statement fails, so the handler would not have succeeded. */
+static bool is_done_by_statement(const jobq__inflight *inflight)
+{
+    return inflight->has_done_statement && inflight->status == JOBQ_ELEASE &&
+           (inflight->outcome == JOBQ_OUTCOME_DONE ||
+            (!inflight->lost && !inflight->maybe_settled));
+}
+
+/* The application completed the job in its own transaction, which overrides the handler's
+ * outcome. */
+static void mark_done(jobq__scheduler *scheduler, jobq__inflight *inflight)
+{
+    if (inflight->outcome != JOBQ_OUTCOME_DONE)
+        jobq__logger_error(scheduler->logger,
+                           "job %s (\"%s\") was ended as done by its own statement; that its "
+                           "attempt ended as %s changes nothing",
+                           inflight->delivery->id, inflight->delivery->name,
+                           jobq_outcome_display_name(inflight->outcome));
+    inflight->status = 0;
+    inflight->outcome = JOBQ_OUTCOME_DONE;
+    inflight->job_error = jobq__slice(NULL, 0);
+    inflight->disposition =
+        (jobq__disposition){.op = JOBQ_OP_DONE, .counters = inflight->delivery->counters};
+}
+
+void jobq__settlement_complete(jobq__scheduler *scheduler, jobq__inflight *inflight)
+{
+    if (retry_without_details(scheduler, inflight))
+        return;
+    if (is_done_by_statement(inflight))
+        mark_done(scheduler, inflight);
+    if (inflight->status == JOBQ_ELEASE && inflight->maybe_settled)
+        inflight->status = JOBQ_EUNKNOWN;
+    if (inflight->delivery->hook) {
+        jobq__hooks_complete(scheduler, inflight);
+    } else {
+        jobq__report_settlement(scheduler, inflight);
+        jobq__hooks_record_death(scheduler, inflight);
+    }
+    jobq__jobs_drop(scheduler, inflight);
+}
+
+void jobq__settlement_abandon_all(jobq__scheduler *scheduler)
+{
+    jobq__arena_reset(&scheduler->arena);
+    while (scheduler->jobs->ended.first) {
+        jobq__inflight *inflight = scheduler->jobs->ended.first;
+
+        inflight->status = inflight->maybe_settled ? JOBQ_EUNKNOWN : JOBQ_ECONNECT;
+        jobq__settlement_complete(scheduler, inflight);
+    }
+}

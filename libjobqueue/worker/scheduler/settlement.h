@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Builds the settlements of ended jobs, using core/job/settlement.h, and handles the store's
+ * replies.
+ */
+#ifndef JOBQ_WORKER_SCHEDULER_SETTLEMENT_H
+#define JOBQ_WORKER_SCHEDULER_SETTLEMENT_H
+
+#include "worker/scheduler/inflight.h"
+#include "worker/scheduler/state.h"
+
+/* The settlements of the current exchange. */
+typedef struct jobq__settlements {
+    jobq_settlement *items;
+    jobq__inflight **jobs; /* the job of each item */
+    size_t max;            /* per exchange */
+} jobq__settlements;
+
+int jobq__settlements_init(jobq__scheduler *scheduler, size_t capacity);
+void jobq__settlements_free(jobq__scheduler *scheduler);
+/* The strings in `out` are valid until the exchange is complete. */
+void jobq__settlement_prepare(jobq__scheduler *scheduler, jobq__inflight *inflight,
+                              jobq_settlement *out);
+/* Handles the job's `status`. Frees the entry unless the settlement must be repeated. */
+void jobq__settlement_complete(jobq__scheduler *scheduler, jobq__inflight *inflight);
+/* Reports all unsettled results as lost and discards them. */
+void jobq__settlement_abandon_all(jobq__scheduler *scheduler);
+
+#endif
