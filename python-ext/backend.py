@@ -1,41 +1,43 @@
 # SPDX-License-Identifier: MIT
-"""What pip calls to build: setuptools' own backend, but for the words when something it stands on
-is missing. Runs on any Python 3, since it has to say which one is needed."""
+"""The build backend for pip: setuptools, with clearer errors when a prerequisite is missing.
+
+This file must run on any Python 3, so that it can report a version that is too old.
+"""
 import sys
 
 
-def problem():
+def missing_prerequisite():
     if sys.version_info < (3, 11):
-        return "it needs Python 3.11 or later, and this is %d.%d" % sys.version_info[:2]
+        return "Python 3.11 or later is required, found %d.%d" % sys.version_info[:2]
     try:
         import setuptools
     except ImportError:
-        return "setuptools is missing" + HELP
+        return "setuptools is missing" + INSTALL_HINT
     if int(setuptools.__version__.split(".")[0]) < 61:
-        return "it needs setuptools 61 or later, and this is " + setuptools.__version__ + HELP
+        return "setuptools 61 or later is required, found " + setuptools.__version__ + INSTALL_HINT
     try:
-        from setuptools.command import bdist_wheel  # noqa: F401 (setuptools 70 brings its own)
+        from setuptools.command import bdist_wheel  # noqa: F401 (setuptools 70 includes it)
     except ImportError:
         try:
             import wheel  # noqa: F401
         except ImportError:
-            return "the package wheel is missing" + HELP
+            return "the wheel package is missing" + INSTALL_HINT
     return None
 
 
-HELP = (
-    " (Debian: apt-get install python3-setuptools python3-wheel, and a virtual environment made"
+INSTALL_HINT = (
+    " (Debian: apt-get install python3-setuptools python3-wheel, and a virtual environment created"
     " with --system-site-packages; elsewhere: pip install setuptools wheel)"
 )
 
 
-def refuse(*_arguments, **_options):
-    raise SystemExit("jobqueue: " + problem())
+def fail(*_arguments, **_options):
+    raise SystemExit("jobqueue: " + missing_prerequisite())
 
 
-if problem() is None:
+if missing_prerequisite() is None:
     from setuptools.build_meta import *  # noqa: F401, F403
 else:
-    build_wheel = build_sdist = build_editable = refuse
-    get_requires_for_build_wheel = get_requires_for_build_sdist = refuse
-    prepare_metadata_for_build_wheel = refuse
+    build_wheel = build_sdist = build_editable = fail
+    get_requires_for_build_wheel = get_requires_for_build_sdist = fail
+    prepare_metadata_for_build_wheel = fail

@@ -1,11 +1,9 @@
 # SPDX-License-Identifier: MIT
 """Builds the extension module.
 
-The core is compiled in: from ./libjobqueue in a source distribution, from ../libjobqueue in the
-repository. JOBQUEUE_SYSTEM=1 links an installed libjobqueue instead (pkg-config), JOBQUEUE_INCDIR
-and JOBQUEUE_LIBDIR one that lies elsewhere, say in a build tree. A driver whose client library is
-missing is left out; JOBQUEUE_WITH="redis pgsql" makes that an error, JOBQUEUE_WITHOUT leaves
-drivers out.
+By default the C library is compiled into the module: from ./libjobqueue in a source distribution,
+or from ../libjobqueue in the repository. A driver whose client library is missing is left out.
+README.md lists the environment variables that change this.
 """
 import os
 import re
@@ -23,8 +21,8 @@ from setuptools.command.build_ext import build_ext
 from setuptools.command.sdist import sdist
 
 HERE = Path(__file__).resolve().parent
-CORE = next((p for p in (HERE / "libjobqueue", HERE.parent / "libjobqueue") if p.is_dir()), None)
-# driver: what pkg-config calls its client libraries, and the Debian packages that bring them
+LIBRARY = next((p for p in (HERE / "libjobqueue", HERE.parent / "libjobqueue") if p.is_dir()), None)
+# driver -> (pkg-config modules of its client libraries, Debian packages that provide them)
 DRIVERS = {
     "redis": ("hiredis >= 0.14 openssl >= 1.1.1", "libhiredis-dev libssl-dev"),
     "pgsql": ("libpq >= 14", "libpq-dev"),
@@ -32,8 +30,8 @@ DRIVERS = {
 }
 
 
-def fail(text: str) -> NoReturn:
-    raise SystemExit(f"jobqueue: {text}")
+def fail(message: str) -> NoReturn:
+    raise SystemExit(f"jobqueue: {message}")
 
 
 def pkg_config(*arguments: str) -> list[str]:
@@ -48,7 +46,7 @@ def exists(modules: str) -> bool:
 
 def version() -> str:
     for header in (
-        CORE and CORE / "include/jobqueue/version.h",
+        LIBRARY and LIBRARY / "include/jobqueue/version.h",
         Path(os.environ.get("JOBQUEUE_INCDIR", "/usr/include")) / "jobqueue/version.h",
     ):
         if header and header.is_file():
@@ -56,15 +54,15 @@ def version() -> str:
             if found:
                 return found[1]
     fail(
-        "neither the core's sources nor an installed libjobqueue are here "
+        "found neither the libjobqueue sources nor an installed libjobqueue "
         "(Debian: apt-get install libjobqueue-dev)"
     )
 
 
-def missing(needs: str) -> str:
-    """What of it pkg-config does not have, with the version that is there instead."""
-    lacking = []
-    for module in re.findall(r"\S+(?: *>= *\S+)?", needs):
+def missing(requirements: str) -> str:
+    """Describes the modules that pkg-config cannot find, and any older version that it found."""
+    absent = []
+    for module in re.findall(r"\S+(?: *>= *\S+)?", requirements):
         if not exists(module):
             found = subprocess.run(
                 ["pkg-config", "--modversion", module.split()[0]],
@@ -72,14 +70,16 @@ def missing(needs: str) -> str:
                 capture_output=True,
                 text=True,
             ).stdout.strip()
-            lacking.append(module + (f" (here is {found})" if found else ""))
-    return " and ".join(lacking)
+            absent.append(module + (f" (found {found})" if found else ""))
+    return " and ".join(absent)
 
 
 def check_tools(compiler: list[str]) -> None:
-    """Tells what a build needs before distutils says less about it, in the middle of the build."""
+    """Reports missing build tools early, and more clearly than distutils would."""
     if not shutil.which(compiler[0]):
-        fail(f"no C compiler is here: {compiler[0]} (Debian: apt-get install build-essential)")
+        fail(
+            f"the C compiler {compiler[0]} was not found (Debian: apt-get install build-essential)"
+        )
     try:
         with tempfile.NamedTemporaryFile() as program:
             subprocess.run(
@@ -89,7 +89,7 @@ def check_tools(compiler: list[str]) -> None:
                 check=True,
             )
     except subprocess.CalledProcessError:
-        fail(f"{compiler[0]} makes no program (Debian: apt-get install build-essential)")
+        fail(f"{compiler[0]} cannot build a program (Debian: apt-get install build-essential)")
     include = sysconfig.get_path("include")
     if not Path(include, "Python.h").is_file():
         fail(f"Python.h is not in {include} (Debian: apt-get install python3-dev)")
@@ -101,7 +101,7 @@ def check_tools(compiler: list[str]) -> None:
 
 
 class BuildExtension(build_ext):
-    """Adds the core, and compiles as many files at once as there are processors."""
+    """Bundles or links the C library, and compiles the files in parallel."""
 
     def build_extension(self, ext: Extension) -> None:
         check_tools(shlex.split(os.environ.get("CC", "")) or self.compiler.compiler_so)
@@ -112,7 +112,7 @@ class BuildExtension(build_ext):
         elif os.environ.get("JOBQUEUE_SYSTEM"):
             if not exists("libjobqueue"):
                 fail(
-                    "JOBQUEUE_SYSTEM is set, and pkg-config knows no libjobqueue "
+                    "JOBQUEUE_SYSTEM is set, but pkg-config cannot find libjobqueue "
                     "(Debian: apt-get install libjobqueue-dev)"
                 )
             ext.extra_compile_args += pkg_config("--cflags", "libjobqueue")
@@ -130,71 +130,80 @@ class BuildExtension(build_ext):
         super().build_extension(ext)
 
     def bundle(self, ext: Extension) -> None:
-        if CORE is None:
-            fail("the core's sources are not here; set JOBQUEUE_SYSTEM=1")
+        if LIBRARY is None:
+            fail("the libjobqueue sources are missing; set JOBQUEUE_SYSTEM=1 to link the library")
         msgpack = "msgpack-c" if exists("msgpack-c") else "msgpack >= 3"
-        lacking = {"libmsgpack-dev": missing(msgpack), "libsqlite3-dev": missing("sqlite3 >= 3.35")}
-        lacking = {package: what for package, what in lacking.items() if what}
-        if lacking:
+        absent = {"libmsgpack-dev": missing(msgpack), "libsqlite3-dev": missing("sqlite3 >= 3.35")}
+        absent = {package: modules for package, modules in absent.items() if modules}
+        if absent:
             fail(
-                f"it needs {' and '.join(lacking.values())} "
-                f"(Debian: apt-get install {' '.join(lacking)})"
+                f"the build requires {' and '.join(absent.values())} "
+                f"(Debian: apt-get install {' '.join(absent)})"
             )
         modules = msgpack.split()[0]
-        wanted = os.environ.get("JOBQUEUE_WITH", "").split()
-        unwanted = os.environ.get("JOBQUEUE_WITHOUT", "").split()
-        odd = [name for name in [*wanted, *unwanted] if name not in DRIVERS]
-        if odd:
-            fail(f"JOBQUEUE_WITH, _WITHOUT: no driver {odd[0]} (allowed: {', '.join(DRIVERS)})")
-        left_out = []
+        required = os.environ.get("JOBQUEUE_WITH", "").split()
+        excluded = os.environ.get("JOBQUEUE_WITHOUT", "").split()
+        unknown = [name for name in [*required, *excluded] if name not in DRIVERS]
+        if unknown:
+            fail(
+                f"JOBQUEUE_WITH, JOBQUEUE_WITHOUT: unknown driver {unknown[0]} "
+                f"(allowed: {', '.join(DRIVERS)})"
+            )
+        omitted = []
         modules += " sqlite3"
         ext.define_macros += [("_GNU_SOURCE", None), ("JOBQ_WITH_SQLITE", "1")]
-        for driver, (needs, packages) in DRIVERS.items():
-            taken = driver not in unwanted and exists(needs)
-            if driver in wanted and not taken:
-                fail(f"the driver {driver} needs {needs} (Debian: apt-get install {packages})")
-            if taken:
-                modules += " " + re.sub(r" *>= *[0-9.]+", "", needs)
-            else:
-                left_out.append(driver)
-                print(
-                    f"jobqueue: without the driver {driver}, which needs {needs} "
+        for driver, (requirements, packages) in DRIVERS.items():
+            enabled = driver not in excluded and exists(requirements)
+            if driver in required and not enabled:
+                fail(
+                    f"the {driver} driver requires {requirements} "
                     f"(Debian: apt-get install {packages})"
                 )
-            ext.define_macros.append((f"JOBQ_WITH_{driver.upper()}", str(int(taken))))
+            if enabled:
+                modules += " " + re.sub(r" *>= *[0-9.]+", "", requirements)
+            else:
+                omitted.append(driver)
+                print(
+                    f"jobqueue: omitting the {driver} driver, which requires {requirements} "
+                    f"(Debian: apt-get install {packages})"
+                )
+            ext.define_macros.append((f"JOBQ_WITH_{driver.upper()}", str(int(enabled))))
         embedded = Path(self.build_temp, "embedded")
-        subprocess.run(["sh", CORE / "embed-sql.sh", embedded], check=True)
-        subprocess.run(["sh", CORE / "embed-lua.sh", embedded], check=True)
-        ext.depends += sorted(str(path) for path in CORE.rglob("*.sql"))
-        ext.depends += sorted(str(path) for path in CORE.rglob("*.lua"))
-        ext.include_dirs += [str(CORE), str(CORE / "include"), str(embedded)]
+        subprocess.run(["sh", LIBRARY / "embed-sql.sh", embedded], check=True)
+        subprocess.run(["sh", LIBRARY / "embed-lua.sh", embedded], check=True)
+        ext.depends += sorted(str(path) for path in LIBRARY.rglob("*.sql"))
+        ext.depends += sorted(str(path) for path in LIBRARY.rglob("*.lua"))
+        ext.include_dirs += [str(LIBRARY), str(LIBRARY / "include"), str(embedded)]
         ext.extra_compile_args += pkg_config("--cflags", *modules.split())
         ext.extra_link_args += [*pkg_config("--libs", *modules.split()), "-lm"]
         ext.sources += sorted(
             os.path.relpath(path, HERE) if HERE in path.parents else str(path)
-            for path in CORE.rglob("*.c")
-            if not any(f"driver/{driver}/" in str(path) for driver in left_out)
+            for path in LIBRARY.rglob("*.c")
+            if not any(f"driver/{driver}/" in str(path) for driver in omitted)
         )
 
 
 class SourceDistribution(sdist):
-    """Carries the core's sources along."""
+    """Adds the C library, the license and the test vectors to the source distribution."""
 
     def make_release_tree(self, base_dir, files):
         super().make_release_tree(base_dir, files)
         target = Path(base_dir) / "libjobqueue"
-        if CORE is not None and not target.exists():
+        if LIBRARY is not None and not target.exists():
             shutil.copytree(
-                CORE,
+                LIBRARY,
                 target,
                 ignore=shutil.ignore_patterns("*.o", "*.lo", ".libs", ".deps", ".dirstamp"),
             )
-        for name, place in (("LICENSE", "."), ("tests/interop/vectors", "tests/interop/vectors")):
+        for name, destination in (
+            ("LICENSE", "."),
+            ("tests/interop/vectors", "tests/interop/vectors"),
+        ):
             source = HERE.parent / name
             if source.is_dir():
-                shutil.copytree(source, Path(base_dir) / place, dirs_exist_ok=True)
+                shutil.copytree(source, Path(base_dir) / destination, dirs_exist_ok=True)
             elif source.is_file():
-                shutil.copy(source, Path(base_dir) / place)
+                shutil.copy(source, Path(base_dir) / destination)
 
 
 setup(

@@ -363,7 +363,7 @@ def test_inline_one_at_a_time(queue: Queue) -> None:
 
 def test_what_is_refused(queue: Queue) -> None:
     worker = Worker(queue)
-    with pytest.raises(ValueError, match="no async def"):
+    with pytest.raises(ValueError, match="must be an async function"):
         worker.handle("a", never, async_concurrency=2)
     with pytest.raises(ValueError, match="async_concurrency"):
         worker.handle("a", never, async_concurrency=0)
@@ -376,5 +376,5 @@ def test_what_is_refused(queue: Queue) -> None:
         return call_next()
 
     worker.register(later).middleware(around)
-    with pytest.raises(TypeError, match="plain middleware"):
+    with pytest.raises(TypeError, match="requires async middleware"):
         worker.run()

@@ -84,7 +84,7 @@ def test_work_runs_the_applications_worker(folder: Path, dsn: str) -> None:
         (["work", "--app=shop.nothing:worker"], "no module"),
         (["work", "--app=shop.jobs:nothing"], "nothing"),
         (["work", "--app=shop.jobs:other"], "Worker"),
-        (["work", "--app=shop.fixed:worker", "--dsn=memory:"], "connection of its own"),
+        (["work", "--app=shop.fixed:worker", "--dsn=memory:"], "differs from the one"),
         (["work", "--app=shop.jobs:worker", "--nonsense"], "nonsense"),
     ],
 )

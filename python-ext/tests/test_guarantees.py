@@ -150,7 +150,7 @@ def test_capacity_holds_against_many(dsn: str) -> None:
     ("n", "error"), [(-1, ValueError), ("5", TypeError), (2**70, ValueError), (True, TypeError)]
 )
 def test_bad_capacities(n: Any, error: type[Exception]) -> None:
-    with pytest.raises(error, match="n(: a whole number| must be)"):
+    with pytest.raises(error, match="n(: expected an integer| must be)"):
         Queue("memory:").set_capacity("a", n)
 
 
@@ -224,17 +224,17 @@ def test_guards(queue: Queue) -> None:
 @pytest.mark.parametrize(
     ("guard", "error", "word"),
     [
-        ([], TypeError, "guard: a statement is a text"),
-        (7, TypeError, "guard: a statement is a text"),
-        (["SELECT 1", "ab"], TypeError, "guard: a statement's parameters"),
-        (["SELECT ?", [{}]], TypeError, "guard: parameter 1: .* dict given"),
+        ([], TypeError, "guard: expected a string or \\[string, parameters"),
+        (7, TypeError, "guard: expected a string or \\[string, parameters"),
+        (["SELECT 1", "ab"], TypeError, "guard: expected a list or tuple of parameters"),
+        (["SELECT ?", [{}]], TypeError, "guard: parameter 1: .* got dict"),
         (
             ["SELECT ?, ?", [1, 2**63]],
             ValueError,
-            "guard: parameter 2: an integer beyond 64 bits",
+            "guard: parameter 2: the integer does not fit in 64 bits",
         ),
-        (["SELECT ?", ["\ud800"]], ValueError, "guard: parameter 1: a lone surrogate"),
-        ([b"SELECT 1"], TypeError, "guard: a statement's text"),
+        (["SELECT ?", ["\ud800"]], ValueError, "guard: parameter 1: .* a lone surrogate"),
+        ([b"SELECT 1"], TypeError, "guard: expected a string, got bytes"),
     ],
 )
 def test_bad_guards(guard: Any, error: type[Exception], word: str, folder: Path) -> None:
@@ -295,7 +295,9 @@ def test_results_and_progress(program: Program) -> None:
     wanted = {"text": "é", "bytes": b"\xff", "list": [1, 2.5, None], "big": 2**64 - 1}
     assert queue.wait(ids["value"], 30) == wanted
     assert queue.wait(ids["nothing"], 30) is None
-    with pytest.raises(PayloadError, match="result.user.1: a value of type object") as caught:
+    with pytest.raises(
+        PayloadError, match="result.user.1: cannot serialize a value of type object"
+    ) as caught:
         queue.wait(ids["odd"], 30)
     assert caught.value.path == "result"
     with pytest.raises(PayloadError, match="result"):
@@ -459,7 +461,7 @@ def test_a_result_that_cannot_be_is_told_to_who_gives_it(queue: Queue) -> None:
     id = queue.push("a", track=True)
     job = queue.reserve()
     assert job is not None
-    with pytest.raises(PayloadError, match="result.x: a naive datetime"):
+    with pytest.raises(PayloadError, match="result.x: cannot serialize a naive datetime"):
         job.done({"x": datetime.now()})
     job.done([True])
     assert queue.wait(id, 0) == [True]
@@ -634,7 +636,7 @@ def test_bad_effects(queue: Queue) -> None:
     queue.push("a")
     job = queue.reserve()
     assert job is not None
-    with pytest.raises(TypeError, match="effect: parameter 2"):
+    with pytest.raises(TypeError, match="execute_fenced: parameter 2"):
         job.execute_fenced(["SELECT 1", [1, []]])
     with pytest.raises((QueueError, ValueError)):
         job.execute_fenced("nonsense")

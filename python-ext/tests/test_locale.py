@@ -50,8 +50,8 @@ def test_numbers_follow_no_locale(folder: Path) -> None:
     assert ended.returncode == 0, ended.stderr
     for said in (
         "retrying in 1.5 s: ",
-        "JobTimeout: the job is over its time limit of 0.25 s",
-        "\nthe job is over its time limit of 0.25 s\n",
+        "JobTimeout: the job exceeded its timeout of 0.25 s",
+        "\nthe job exceeded its timeout of 0.25 s\n",
         "did not finish within 0.25 s",
         "round trips took 0.",
     ):

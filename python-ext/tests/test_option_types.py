@@ -36,7 +36,7 @@ TIME = "a number, a string or a time"
     ],
 )
 def test_of_push(queue: Queue, option: str, value: Any, expected: str, given: str) -> None:
-    text = f"{option}: {expected} is expected, {given} given"
+    text = f"{option}: expected {expected}, got {given}"
     options: dict[str, Any] = {option: value}
     with pytest.raises(TypeError) as caught:
         queue.push("never", None, **options)
@@ -71,7 +71,7 @@ def test_of_push(queue: Queue, option: str, value: Any, expected: str, given: st
 def test_of_workers(queue: Queue, option: str, value: Any, expected: str, given: str) -> None:
     with pytest.raises(TypeError) as caught:
         Worker(queue, **{option: value})
-    assert str(caught.value) == f"{option}: {expected} is expected, {given} given"
+    assert str(caught.value) == f"{option}: expected {expected}, got {given}"
 
 
 @pytest.mark.parametrize(
@@ -85,7 +85,7 @@ def test_of_workers(queue: Queue, option: str, value: Any, expected: str, given:
 def test_of_connections(option: str, value: Any, expected: str, given: str) -> None:
     with pytest.raises(TypeError) as caught:
         Queue("sqlite:never.db", **{option: value})
-    assert str(caught.value) == f"{option}: {expected} is expected, {given} given"
+    assert str(caught.value) == f"{option}: expected {expected}, got {given}"
 
 
 def test_what_they_take(queue: Queue) -> None:
@@ -107,11 +107,11 @@ def test_flags_of_methods(queue: Queue) -> None:
         ("audit", lambda: queue.doctor(audit="no")),  # type: ignore[arg-type]
     ]
     for name, call in calls:
-        with pytest.raises(TypeError, match=f"{name}: True or False is expected, (str|int) given"):
+        with pytest.raises(TypeError, match=f"{name}: expected True or False, got (str|int)"):
             call()
 
 
-WORD, WHOLE = "a string", "a whole number"
+WORD, WHOLE = "a string", "an integer"
 WORDS = "a string or an iterable of strings"
 
 
@@ -148,7 +148,7 @@ WORDS = "a string or an iterable of strings"
 def test_of_arguments(queue: Queue, call: Any, argument: str, expected: str) -> None:
     with pytest.raises(TypeError) as caught:
         call(queue)
-    assert str(caught.value) == f"{argument}: {expected} is expected, int given"
+    assert str(caught.value) == f"{argument}: expected {expected}, got int"
 
 
 @pytest.mark.parametrize(
@@ -165,11 +165,11 @@ def test_of_arguments(queue: Queue, call: Any, argument: str, expected: str) -> 
 def test_of_whole_numbers(queue: Queue, call: Any, argument: str) -> None:
     with pytest.raises(TypeError) as caught:
         call(queue)
-    assert str(caught.value) == f"{argument}: {WHOLE} is expected, str given"
+    assert str(caught.value) == f"{argument}: expected {WHOLE}, got str"
 
 
 def test_no_internal_name_is_shown() -> None:
-    with pytest.raises(TypeError, match="^queue: a jobqueue.Queue is expected, str given$"):
+    with pytest.raises(TypeError, match="^queue: expected a jobqueue.Queue, got str$"):
         Worker("sqlite:x.db")  # type: ignore[arg-type]
 
 

@@ -190,7 +190,7 @@ class Holder:
         ([Custom()], "payload.0", "Custom"),
         ({"user": {"callback": lambda: 1}}, "payload.user.callback", "function"),
         ([generator()], "payload.0", "generator"),
-        (deep(65), "payload" + ".0" * 64, "64 containers"),
+        (deep(65), "payload" + ".0" * 64, "64 nested containers"),
         ({True: 1}, "payload.True", "bool"),
         ({1.5: 1}, "payload.1.5", "float"),
         ({1: "a", "1": "b"}, "payload.1", "same digits"),

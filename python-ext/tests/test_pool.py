@@ -456,7 +456,7 @@ def test_a_second_stop_raises_job_stop(program: Program) -> None:
     process.send_signal(signal.SIGINT)
     ended = program.end(process)
     assert ended.code == 13, ended.err
-    assert len(ended.ledger()) == 3 and "stops" in ended.ledger()[2]
+    assert len(ended.ledger()) == 3 and "is stopping" in ended.ledger()[2]
     for name in ("plain", "later"):
         job = next(j for j in ended.queue.jobs("default", "ready") if j.name == name)
         assert (job.failures, job.crashes) == (0, 0) and job.attempt == 1

@@ -81,9 +81,9 @@ def test_at_is_a_moment_with_a_zone(queue: Queue) -> None:
         ({"delay": -1}, ValueError, "delay"),
         ({"delay": float("nan")}, ValueError, "delay"),
         ({"priority": 10}, ValueError, "priority"),
-        ({"priority": "5"}, TypeError, "priority: a number is expected, str given"),
-        ({"delay": "3"}, TypeError, "delay: a number is expected, str given"),
-        ({"tries": True}, TypeError, "tries: a number is expected, bool given"),
+        ({"priority": "5"}, TypeError, "priority: expected a number, got str"),
+        ({"delay": "3"}, TypeError, "delay: expected a number, got str"),
+        ({"tries": True}, TypeError, "tries: expected a number, got bool"),
         ({"processes": "2"}, ValueError, "processes"),
         ({"queue": "a,b"}, ValueError, "queue"),
         ({"tries": object()}, TypeError, "tries"),
@@ -165,10 +165,10 @@ def test_push_many_refuses_what_is_no_job(queue: Queue) -> None:
     for jobs, kind in given:
         with pytest.raises(TypeError) as caught:
             queue.push_many(jobs)
-        text = "a job to push: a tuple (name, payload, {option: value}) is expected"
-        assert str(caught.value) == f"{text}, {kind} given"
+        text = "push_many(): expected a tuple (name, payload, {option: value})"
+        assert str(caught.value) == f"{text}, got {kind}"
     assert queue.stats("default").ready == 0
-    with pytest.raises(TypeError, match="dict given"):
+    with pytest.raises(TypeError, match="got dict"):
         queue.push_many([("before", 1), *wrong])
     assert queue.stats("default").ready == 1
 
@@ -241,7 +241,7 @@ def test_reserve_and_its_ends(queue: Queue) -> None:
     assert job.age() >= 0 and job.remaining() is None or isinstance(job.remaining(), float)
     job.extend()
     job.release()
-    with pytest.raises(RuntimeError, match="decided"):
+    with pytest.raises(RuntimeError, match="outcome is already set"):
         job.done()
     again = queue.reserve()
     assert (

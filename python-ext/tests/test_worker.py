@@ -71,7 +71,7 @@ def test_the_error_is_kept(queue: Queue) -> None:
     trace = str(info.last_error["trace"])
     assert "LookupError: no row" in trace and "in fails" in trace and "direct cause" in trace
     assert "hunter2-in-a-variable" not in trace.replace('secret = "hunter2-in-a-variable"', "")
-    assert "attempt.py" not in trace
+    assert "_attempt.py" not in trace
 
 
 def test_passwords_stay_out_of_traces(queue: Queue) -> None:
@@ -187,7 +187,7 @@ def test_release_fail_delete(queue: Queue) -> None:
     failed = run_one(queue, decides, "fail")
     assert failed is not None and failed.reason == "failed_by_handler"
     assert run_one(queue, decides, "delete") is None
-    assert len(said) == 3 and all("decided already" in text for text in said)
+    assert len(said) == 3 and all("outcome is already set" in text for text in said)
 
 
 def test_cleanups(queue: Queue) -> None:
@@ -280,7 +280,7 @@ def test_callables_of_every_kind(queue: Queue, handler: Callable[..., Any], want
 def test_a_task_without_its_name_is_refused() -> None:
     """Other libraries allow a bare @task. Here the name is required, because it identifies the
     job."""
-    with pytest.raises(TypeError, match="needs the job's name"):
+    with pytest.raises(TypeError, match="requires a job name"):
         task(print)  # type: ignore[arg-type]
 
 
@@ -474,7 +474,7 @@ def test_tasks_that_cannot_be(queue: Queue) -> None:
         task("a")(lambda x, /: x)
     with pytest.raises(ValueError, match="unique"):
         task("a", unique="zz")(lambda x: x)
-    with pytest.raises(TypeError, match="prefetch: a number"):
+    with pytest.raises(TypeError, match="prefetch: expected a number"):
         Worker(queue, prefetch="5")
     assert Worker(queue, prefetch="auto")
 
@@ -484,7 +484,7 @@ def test_tasks_that_cannot_be(queue: Queue) -> None:
     [
         ({"nonsense": 3}, ValueError, "nonsense"),
         ({"tires": 3}, ValueError, "tries"),
-        ({"tries": "3"}, TypeError, "tries: a number"),
+        ({"tries": "3"}, TypeError, "tries: expected a number"),
         ({"timeout": -1}, ValueError, "timeout"),
         ({"processes": 2}, ValueError, "processes"),
         ({"queue": "a,b"}, ValueError, "queue"),
@@ -507,7 +507,7 @@ def test_tasks_are_judged_where_they_are_written(
 def test_names_and_options_of_tasks_are_judged() -> None:
     with pytest.raises(ValueError, match="name"):
         task("")(lambda: None)
-    with pytest.raises(TypeError, match="delay: a number"):
+    with pytest.raises(TypeError, match="delay: expected a number"):
         task("a")(lambda: None).using(delay="10")
     with pytest.raises(ValueError, match="dealy"):
         task("a")(lambda: None).using(dealy=10)

@@ -5,13 +5,11 @@
  */
 #include "core.h"
 
-#include <stdarg.h>
-
 /* Codes that are not listed become a plain QueueError. */
 static const struct {
     int code;
-    core_import which;
-    const char *subject; /* the attribute that receives jobq_error_subject() */
+    core_import class;
+    const char *attribute; /* the attribute that receives jobq_error_subject() */
 } error_classes[] = {
     {JOBQ_ECONNECT, CORE_STORE_ERROR, NULL},     {JOBQ_EIO, CORE_STORE_ERROR, NULL},
     {JOBQ_ETIMEOUT, CORE_STORE_ERROR, NULL},     {JOBQ_EBUSY, CORE_STORE_ERROR, NULL},
@@ -23,10 +21,10 @@ static const struct {
     {JOBQ_EDEAD, CORE_JOB_DEAD, "id"},           {JOBQ_EPENDING, CORE_WAIT_TIMEOUT, "id"},
 };
 
-static PyObject *class_of(core_state *state, const jobq_error *err, const char **subject_out)
+static PyObject *class_of(core_state *state, const jobq_error *err, const char **attribute_out)
 {
     const int code = jobq_error_code(err);
-    *subject_out = NULL;
+    *attribute_out = NULL;
     if (code == JOBQ_EINVAL) { /* includes errors found by the store, such as invalid guard SQL */
         return PyExc_ValueError;
     }
@@ -39,63 +37,49 @@ static PyObject *class_of(core_state *state, const jobq_error *err, const char *
     }
     for (size_t i = 0; i < sizeof(error_classes) / sizeof(error_classes[0]); i++) {
         if (error_classes[i].code == code) {
-            *subject_out = error_classes[i].subject;
-            return core_get(state, error_classes[i].which);
+            *attribute_out = error_classes[i].attribute;
+            return core_get(state, error_classes[i].class);
         }
     }
     return core_get(state, CORE_QUEUE_ERROR);
 }
 
-/* Steals the value. */
-static bool set_attribute(PyObject *object, const char *name, PyObject *value)
-{
-    const bool done = value && PyObject_SetAttrString(object, name, value) == 0;
-    Py_XDECREF(value);
-    return done;
-}
-
-static PyObject *decode_lossy(const char *text)
-{
-    return PyUnicode_DecodeUTF8(text, (Py_ssize_t)strlen(text), "replace");
-}
-
 /* Steals the message. */
 static PyObject *make_exception(PyObject *class, PyObject *message)
 {
-    PyObject *exception = message ? PyObject_CallFunctionObjArgs(class, message, NULL) : NULL;
-    Py_XDECREF(message);
-    return exception;
+    return message ? PyObject_CallFunction(class, "N", message) : NULL;
 }
 
-static bool set_error_attributes(PyObject *exception, const jobq_error *err, const char *subject)
+static bool set_error_attributes(PyObject *exception, const jobq_error *err, const char *attribute)
 {
-    const char *about = jobq_error_subject(err);
+    const char *subject = jobq_error_subject(err);
     const int code = jobq_error_code(err);
-    if (subject && strcmp(subject, "path") == 0 && !*about) {
-        about = "payload";
+    if (attribute && strcmp(attribute, "path") == 0 && !*subject) {
+        subject = "payload";
     }
-    return set_attribute(exception, "error_code", PyUnicode_FromString(jobq_error_name(code))) &&
-           set_attribute(exception, "_retryable", PyBool_FromLong(jobq_error_is_retryable(err))) &&
-           (!subject || set_attribute(exception, subject, decode_lossy(about))) &&
+    return core_attribute_set(exception, "error_code",
+                              PyUnicode_FromString(jobq_error_name(code))) &&
+           core_attribute_set(exception, "_retryable",
+                              PyBool_FromLong(jobq_error_is_retryable(err))) &&
+           (!attribute || core_attribute_set(exception, attribute, core_str_or_none(subject))) &&
            (code != JOBQ_EFULL ||
-            set_attribute(exception, "capacity", PyLong_FromLongLong(jobq_error_native(err))));
+            core_attribute_set(exception, "capacity", PyLong_FromLongLong(jobq_error_native(err))));
 }
 
 PyObject *core_error_make(core_state *state, const jobq_error *err)
 {
-    const char *subject;
+    const char *attribute;
     err = err ? err : jobq_error_last();
-    PyObject *class = class_of(state, err, &subject);
-    PyObject *exception = make_exception(class, decode_lossy(jobq_error_message(err)));
-    const bool plain = class == PyExc_ValueError || class == PyExc_MemoryError;
-    if (exception && !plain && !set_error_attributes(exception, err, subject)) {
+    PyObject *class = class_of(state, err, &attribute);
+    PyObject *exception = make_exception(class, core_str_or_none(jobq_error_message(err)));
+    const bool builtin = class == PyExc_ValueError || class == PyExc_MemoryError;
+    if (exception && !builtin && !set_error_attributes(exception, err, attribute)) {
         Py_CLEAR(exception);
     }
     return exception;
 }
 
-/* Steals the exception. */
-static PyObject *raise_exception(PyObject *exception)
+PyObject *core_raise(PyObject *exception)
 {
     if (exception) {
         PyErr_SetObject((PyObject *)Py_TYPE(exception), exception);
@@ -109,103 +93,96 @@ PyObject *core_raise_last(core_state *state)
 {
     PyObject *exception = core_error_make(state, NULL);
     if (exception && PyErr_CheckSignals() < 0) {
-        Py_DECREF(exception);
-        return NULL;
+        Py_CLEAR(exception);
     }
-    return raise_exception(exception);
+    return core_raise(exception);
 }
 
-#define RAISE(class)                 \
-    va_list args;                    \
-    va_start(args, fmt);             \
-    PyErr_FormatV(class, fmt, args); \
-    va_end(args);                    \
-    return NULL
-
-PyObject *core_raise_usage(const char *fmt, ...)
+bool core_check(core_state *state, int64_t rc)
 {
-    RAISE(PyExc_ValueError);
+    if (PyErr_Occurred()) {
+        return false;
+    }
+    if (rc < 0) {
+        core_raise_last(state);
+    }
+    return rc >= 0;
 }
 
-PyObject *core_raise_type(const char *fmt, ...)
+PyObject *core_none_or_raise(core_state *state, int64_t rc)
 {
-    RAISE(PyExc_TypeError);
+    return core_check(state, rc) ? Py_NewRef(Py_None) : NULL;
 }
 
-PyObject *core_raise_logic(const char *fmt, ...)
-{
-    RAISE(PyExc_RuntimeError);
-}
+/* ---- errors that the binding detects itself -------------------------------------------------- */
 
-/* Borrows the message. */
-static PyObject *make_with_code(core_state *state, core_import which, const char *error_code,
+/* Steals the message. */
+static PyObject *make_with_code(core_state *state, core_import class, const char *error_code,
                                 PyObject *message)
 {
-    Py_XINCREF(message);
-    PyObject *exception = make_exception(core_get(state, which), message);
-    if (exception && !set_attribute(exception, "error_code", PyUnicode_FromString(error_code))) {
+    PyObject *exception = make_exception(core_get(state, class), message);
+    if (exception &&
+        !core_attribute_set(exception, "error_code", PyUnicode_FromString(error_code))) {
         Py_CLEAR(exception);
     }
     return exception;
 }
 
-static PyObject *raise_about(core_state *state, core_import which, int code, const char *attribute,
-                             PyObject *about, PyObject *message)
+/* Steals the exception and the value. */
+static PyObject *raise_with_attribute(PyObject *exception, const char *name, PyObject *value)
 {
-    PyObject *exception = make_with_code(state, which, jobq_error_name(code), message);
-    if (exception && PyObject_SetAttrString(exception, attribute, about) < 0) {
+    if (!exception) {
+        Py_XDECREF(value);
+    } else if (!core_attribute_set(exception, name, value)) {
         Py_CLEAR(exception);
     }
-    return raise_exception(exception);
+    return core_raise(exception);
 }
 
 PyObject *core_raise_payload(core_state *state, PyObject *path, PyObject *message)
 {
-    return raise_about(state, CORE_PAYLOAD_ERROR, JOBQ_EPAYLOAD, "path", path, message);
+    return raise_with_attribute(
+        make_with_code(state, CORE_PAYLOAD_ERROR, jobq_error_name(JOBQ_EPAYLOAD), message), "path",
+        path);
 }
 
 PyObject *core_raise_not_found(core_state *state, PyObject *ids, PyObject *message)
 {
-    return raise_about(state, CORE_NOT_FOUND, JOBQ_ENOTFOUND, "ids", ids, message);
+    return raise_with_attribute(
+        make_with_code(state, CORE_NOT_FOUND, jobq_error_name(JOBQ_ENOTFOUND), message), "ids",
+        ids);
 }
 
-static PyObject *raise_text(core_state *state, core_import which, const char *error_code,
-                            const char *text)
+static PyObject *raise_message(core_state *state, core_import class, const char *error_code,
+                               const char *message)
 {
-    PyObject *message = PyUnicode_FromString(text);
-    PyObject *exception = make_with_code(state, which, error_code, message);
-    Py_XDECREF(message);
-    return raise_exception(exception);
+    return core_raise(make_with_code(state, class, error_code, PyUnicode_FromString(message)));
 }
 
 PyObject *core_raise_interrupt(core_state *state, int kind, jobq_job *job)
 {
-    char text[128];
-    const bool timed_out = kind == JOBQ_INTERRUPT_TIMEOUT;
-    if (timed_out) { /* snprintf() would use the locale's decimal separator */
-        const double limit = (double)jobq_job_get(job, JOBQ_JOB_TIMEOUT_MS) / 1000.0;
-        char *number = PyOS_double_to_string(limit, 'g', 6, 0, NULL);
-        if (!number) {
-            return NULL;
-        }
-        snprintf(text, sizeof(text), "the job is over its time limit of %s s", number);
-        PyMem_Free(number);
-    } else {
-        snprintf(text, sizeof(text), "the worker stops and cannot wait for the job");
+    if (kind != JOBQ_INTERRUPT_TIMEOUT) {
+        return raise_message(state, CORE_JOB_STOP, "stopped",
+                             "the worker is stopping and cannot wait for the job");
     }
-    return raise_text(state, timed_out ? CORE_JOB_TIMEOUT : CORE_JOB_STOP,
-                      timed_out ? "timed_out" : "stopped", text);
+    const double timeout = (double)jobq_job_get(job, JOBQ_JOB_TIMEOUT_MS) / 1000.0;
+    /* snprintf() would use the locale's decimal separator. */
+    char *seconds = PyOS_double_to_string(timeout, 'g', 6, 0, NULL);
+    PyObject *message =
+        seconds ? PyUnicode_FromFormat("the job exceeded its timeout of %s s", seconds) : NULL;
+    PyMem_Free(seconds);
+    return core_raise(make_with_code(state, CORE_JOB_TIMEOUT, "timed_out", message));
 }
 
 PyObject *core_raise_lease_lost(core_state *state)
 {
-    return raise_text(state, CORE_LEASE_LOST, jobq_error_name(JOBQ_ELEASE),
-                      "the lease of the job is lost: its result will be refused");
+    return raise_message(state, CORE_LEASE_LOST, jobq_error_name(JOBQ_ELEASE),
+                         "the job's lease was lost, so its outcome cannot be stored");
 }
 
 PyObject *core_raise_cancelled(core_state *state)
 {
-    return raise_text(state, CORE_JOB_STOP, "cancelled", "the job was cancelled");
+    return raise_message(state, CORE_JOB_STOP, "cancelled", "the job was cancelled");
 }
 
 PyObject *core_exception_take(void)
@@ -218,14 +195,5 @@ PyObject *core_exception_take(void)
     }
     Py_XDECREF(type);
     Py_XDECREF(trace);
-    return value;
-}
-
-PyObject *core_error_take(void)
-{
-    if (!PyErr_ExceptionMatches(PyExc_Exception) || PyErr_ExceptionMatches(PyExc_MemoryError)) {
-        return NULL;
-    }
-    PyObject *error = core_exception_take();
-    return error ? error : PyErr_NoMemory();
+    return value ? value : PyErr_NoMemory();
 }

@@ -2,9 +2,11 @@
  *
  * The module's state, imports, functions and constants.
  */
-#include "core.h"
+#include "classes/worker.h"
+#include "codec/codec.h"
 
 #include <dlfcn.h>
+#include <pthread.h>
 
 static struct PyModuleDef definition;
 
@@ -29,11 +31,10 @@ static const struct {
     [CORE_STATE] = {"jobqueue.records", "State"},
     [CORE_JOB_INFO] = {"jobqueue.records", "JobInfo"},
     [CORE_STATS] = {"jobqueue.records", "Stats"},
-    [CORE_RECORD_FAULT] = {"jobqueue._reporting", "record"},
-    [CORE_LEAVE_FORK] = {"jobqueue._reporting", "leave_fork"},
+    [CORE_DESCRIBE_ERROR] = {"jobqueue._reporting", "describe_error"},
+    [CORE_EXIT_FORK] = {"jobqueue._process", "exit_fork"},
     [CORE_DATETIME] = {"datetime", "datetime"},
     [CORE_TIMEDELTA] = {"datetime", "timedelta"},
-    [CORE_UTC] = {"jobqueue.records", "UTC"},
     [CORE_EPOCH] = {"jobqueue.records", "EPOCH"},
     [CORE_ENUM] = {"enum", "Enum"},
     /* avoids the Enum conversion in signal.getsignal */
@@ -68,31 +69,39 @@ core_state *core_state_of_type(PyTypeObject *type)
         }
         PyErr_Clear();
     }
-    core_raise_logic("jobqueue: a type of another module");
+    PyErr_Format(PyExc_RuntimeError, "the type does not derive from a jobqueue._core type");
     return NULL;
+}
+
+/* ---- fork detection -------------------------------------------------------------------------- */
+
+/* Detecting forks with getpid() would cost six system calls per job. */
+static uint64_t fork_generation;
+
+static void increment_fork_generation(void)
+{
+    fork_generation++;
+}
+
+static void count_forks(void)
+{
+    static bool registered;
+    if (!registered) {
+        registered = true;
+        pthread_atfork(NULL, NULL, increment_fork_generation);
+    }
+}
+
+uint64_t core_fork_generation(void)
+{
+    return fork_generation;
 }
 
 /* ---- functions ------------------------------------------------------------------------------- */
 
 static PyObject *encode(PyObject *module, PyObject *value)
 {
-    core_state *state = core_state_of(module);
-    const void *p;
-    size_t n;
-    PyObject *bytes = NULL;
-    jobq_writer *w = jobq_writer_new((size_t)64 << 20);
-    if (!w) {
-        return core_raise_last(state);
-    }
-    if (core_encode(state, w, value, "payload")) {
-        if (jobq_writer_finish(w, &p, &n) < 0) {
-            core_raise_last(state);
-        } else {
-            bytes = PyBytes_FromStringAndSize(p, (Py_ssize_t)n);
-        }
-    }
-    jobq_writer_free(w);
-    return bytes;
+    return core_encode_bytes(core_state_of(module), value, "payload");
 }
 
 static PyObject *decode(PyObject *module, PyObject *bytes)
@@ -105,95 +114,64 @@ static PyObject *decode(PyObject *module, PyObject *bytes)
     return core_decode(core_state_of(module), JOBQ_FORMAT_MSGPACK, p, (size_t)n, NULL);
 }
 
-static PyObject *events(PyObject *module, PyObject *unused)
+static PyObject *list_names(const char *(*name_at)(size_t))
 {
-    (void)module;
-    (void)unused;
     PyObject *list = PyList_New(0);
-    for (size_t i = 0; list && jobq_event_list(i); i++) {
-        PyObject *name = PyUnicode_FromString(jobq_event_list(i));
-        if (!name || PyList_Append(list, name) < 0) {
-            Py_CLEAR(list);
-        }
-        Py_XDECREF(name);
+    for (size_t i = 0; list && name_at(i); i++) {
+        core_list_add(&list, PyUnicode_FromString(name_at(i)));
     }
     return list;
 }
 
-static PyObject *drivers(PyObject *module, PyObject *unused)
+static PyObject *events(PyObject *Py_UNUSED(module), PyObject *Py_UNUSED(args))
 {
-    (void)module;
-    (void)unused;
-    PyObject *list = PyList_New(0);
-    for (size_t i = 0; list && jobq_driver_name(i); i++) {
-        PyObject *name = PyUnicode_FromString(jobq_driver_name(i));
-        if (!name || PyList_Append(list, name) < 0) {
-            Py_CLEAR(list);
-        }
-        Py_XDECREF(name);
-    }
-    return list;
+    return list_names(jobq_event_list);
 }
 
-static PyObject *event_nearest(PyObject *module, PyObject *name)
+static PyObject *drivers(PyObject *Py_UNUSED(module), PyObject *Py_UNUSED(args))
 {
-    (void)module;
-    const char *text = core_text(name, "event");
-    return text ? core_text_or_none(jobq_event_nearest(text)) : NULL;
+    return list_names(jobq_driver_name);
 }
 
-static PyObject *outcome_word(PyObject *module, PyObject *outcome)
+/* Returns the event whose name is most similar to a misspelled one, or None. */
+static PyObject *suggest_event(PyObject *Py_UNUSED(module), PyObject *value)
 {
-    (void)module;
+    const char *name = core_read_cstring(value, "event");
+    return name ? core_str_or_none(jobq_event_nearest(name)) : NULL;
+}
+
+static PyObject *outcome_name(PyObject *Py_UNUSED(module), PyObject *outcome)
+{
     const long value = PyLong_AsLong(outcome);
     return PyErr_Occurred() ? NULL
                             : PyUnicode_FromString(jobq_outcome_display_name((jobq_outcome)value));
 }
 
-/* Marks a worker as running in this process. Returns False if one is already running. */
-static PyObject *claim(PyObject *module, PyObject *unused)
-{
-    core_state *state = core_state_of(module);
-    (void)unused;
-    const bool got = !state->running;
-    state->running = true;
-    return PyBool_FromLong(got);
-}
-
-static PyObject *unclaim(PyObject *module, PyObject *unused)
-{
-    (void)unused;
-    core_state_of(module)->running = false;
-    Py_RETURN_NONE;
-}
-
 static PyMethodDef functions[] = {
-    {"encode", encode, METH_O, "encode(value, /)\n--\n\nA payload's bytes."},
-    {"decode", decode, METH_O, "decode(body, /)\n--\n\nThe value of a payload's bytes."},
-    {"events", events, METH_NOARGS, "events()\n--\n\nThe names of all events."},
-    {"drivers", drivers, METH_NOARGS, "drivers()\n--\n\nThe stores that are built in."},
-    {"event_nearest", event_nearest, METH_O, NULL},
-    {"refuse_type", core_reject_argument, METH_VARARGS, NULL},
-    {"outcome_word", outcome_word, METH_O, NULL},
-    {"judge", core_validate_task, METH_VARARGS, NULL},
-    {"claim", claim, METH_NOARGS, NULL},
-    {"unclaim", unclaim, METH_NOARGS, NULL},
+    {"encode", encode, METH_O, "encode(value, /)\n--\n\nSerializes a payload to bytes."},
+    {"decode", decode, METH_O, "decode(body, /)\n--\n\nDeserializes a payload from bytes."},
+    {"events", events, METH_NOARGS, "events()\n--\n\nReturns the names of all events."},
+    {"drivers", drivers, METH_NOARGS,
+     "drivers()\n--\n\nReturns the names of the built-in drivers."},
+    {"suggest_event", suggest_event, METH_O, NULL},
+    {"outcome_name", outcome_name, METH_O, NULL},
+    {"validate_task", core_validate_task, METH_VARARGS, NULL},
     {"interrupt", core_interrupt, METH_VARARGS, NULL},
     {"interrupt_handler", core_interrupt_handler, METH_NOARGS, NULL},
     {"console", core_console, METH_VARARGS, NULL},
     {"console_reloads", core_console_reloads, METH_NOARGS, NULL},
-    {"console_loaded", core_console_loaded, METH_O, NULL},
+    {"console_watch_file", core_console_watch_file, METH_O, NULL},
     {NULL, NULL, 0, NULL},
 };
 
 /* ---- the module ------------------------------------------------------------------------------ */
 
-#define ENDING(name, word) {#name, name},
+#define OUTCOME(name, label) {#name, name},
 static const struct {
     const char *name;
     int value;
 } constants[] = {
-    JOBQ_OUTCOME_LIST(ENDING){"ROLE_MASTER", JOBQ_ROLE_MASTER},
+    JOBQ_OUTCOME_LIST(OUTCOME){"ROLE_MASTER", JOBQ_ROLE_MASTER},
     {"ROLE_CHILD", JOBQ_ROLE_CHILD},
     {"ROLE_INLINE", JOBQ_ROLE_INLINE},
     {"STEP_STOP", JOBQ_STEP_STOP},
@@ -225,26 +203,26 @@ static int add_constants(PyObject *module)
  * functions. */
 static bool library_is_old(void)
 {
-    Dl_info where = {0};
+    Dl_info library = {0};
     if (jobq_version_number() >= JOBQ_VERSION_NUMBER) {
         return false;
     }
-    dladdr((void *)(uintptr_t)jobq_version, &where);
+    dladdr((void *)(uintptr_t)jobq_version, &library);
     PyErr_Format(PyExc_ImportError,
-                 "jobqueue: this is the package of %s, and the libjobqueue that was loaded is "
-                 "older: %s (%s); remove that one, or install libjobqueue %s there",
-                 JOBQ_VERSION, jobq_version(), where.dli_fname ? where.dli_fname : "?",
+                 "jobqueue: the package has version %s, but the libjobqueue that was loaded is "
+                 "older: %s (%s); remove that library or upgrade it to %s",
+                 JOBQ_VERSION, jobq_version(), library.dli_fname ? library.dli_fname : "?",
                  JOBQ_VERSION);
     return true;
 }
 
-static int execute(PyObject *module)
+static int module_exec(PyObject *module)
 {
     core_state *state = core_state_of(module);
     if (library_is_old()) {
         return -1;
     }
-    core_fork_startup();
+    count_forks();
     if (import_all(state) < 0 || !(state->queue_type = core_queue_type(module)) ||
         !(state->worker_type = core_worker_type(module)) ||
         !(state->job_type = core_job_type(module)) ||
@@ -256,7 +234,7 @@ static int execute(PyObject *module)
     return add_constants(module);
 }
 
-static int traverse(PyObject *module, visitproc visit, void *arg)
+static int module_traverse(PyObject *module, visitproc visit, void *arg)
 {
     core_state *state = core_state_of(module);
     for (size_t i = 0; i < CORE_IMPORTS; i++) {
@@ -269,7 +247,7 @@ static int traverse(PyObject *module, visitproc visit, void *arg)
     return 0;
 }
 
-static int clear(PyObject *module)
+static int module_clear(PyObject *module)
 {
     core_state *state = core_state_of(module);
     for (size_t i = 0; i < CORE_IMPORTS; i++) {
@@ -282,10 +260,10 @@ static int clear(PyObject *module)
     return 0;
 }
 
-static void release(void *module)
+static void module_free(void *module)
 {
     core_state *state = core_state_of(module);
-    clear(module);
+    module_clear(module);
     if (state->reader) { /* do not call the library if its version check failed */
         jobq_reader_free(state->reader);
         state->reader = NULL;
@@ -293,26 +271,27 @@ static void release(void *module)
 }
 
 static PyModuleDef_Slot slots[] = {
-    {Py_mod_exec, execute},
+    {Py_mod_exec, module_exec},
     {0, NULL},
 };
 
 static struct PyModuleDef definition = {
     PyModuleDef_HEAD_INIT,
     .m_name = "jobqueue._core",
-    .m_doc = "The job queue's core; use it through the package jobqueue.",
+    .m_doc = "The native part of the jobqueue package. Not a public API.",
     .m_size = sizeof(core_state),
     .m_methods = functions,
     .m_slots = slots,
-    .m_traverse = traverse,
-    .m_clear = clear,
-    .m_free = release,
+    .m_traverse = module_traverse,
+    .m_clear = module_clear,
+    .m_free = module_free,
 };
 
 PyMODINIT_FUNC PyInit__core(void);
 PyMODINIT_FUNC PyInit__core(void)
 {
-    /* Mask before the application loads. An older library is rejected later in the import. */
+    /* Hide passwords in the process title before the application loads. An older library is
+     * rejected later in the import. */
     if (jobq_version_number() >= JOBQ_VERSION_NUMBER && jobq_worker_is_spawned()) {
         jobq_mask_process_title();
     }

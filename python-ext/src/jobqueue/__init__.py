@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Background jobs over SQLite, Redis, PostgreSQL and MariaDB, with a native worker.
+"""Background jobs on SQLite, Redis, PostgreSQL, MariaDB or MySQL, with a native worker.
 
     from jobqueue import Queue, Worker, Job, task
 

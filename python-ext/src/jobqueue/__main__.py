@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""python -m jobqueue"""
+"""The entry point of `python -m jobqueue`."""
 import sys
 
 from .console import main

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Checks that the body of an application callback really runs.
+"""Validates application callbacks, in particular that calling one really runs its body.
 
 Calling a generator function or a coroutine function returns an object without running any code.
 Such functions are rejected at registration where possible. Wrappers and resolvers can hide them,
@@ -13,7 +13,9 @@ from contextlib import AsyncContextDecorator, ContextDecorator
 from types import AsyncGeneratorType, GeneratorType
 from typing import Any
 
-# The last two are what @contextmanager and @asynccontextmanager make of a generator.
+from . import _core
+
+# The last two are the wrappers that @contextmanager and @asynccontextmanager return.
 _GENERATORS = (GeneratorType, AsyncGeneratorType, ContextDecorator, AsyncContextDecorator)
 
 
@@ -24,7 +26,28 @@ def is_async(function: Any) -> bool:
     )
 
 
-def refuse_generator(function: Callable[..., Any], role: str) -> None:
+def is_awaitable(value: Any) -> bool:
+    """inspect.isawaitable() with a fast path for None, the usual result of a callback."""
+    return value is not None and inspect.isawaitable(value)
+
+
+def check_listener(event: str, listener: Any, owner: str) -> None:
+    """Validates the arguments of on(). `owner` is "Queue" or "Worker"."""
+    owners = {name: "Queue" if name == "job.pushed" else "Worker" for name in _core.events()}
+    if event not in owners:
+        allowed = [name for name in owners if owners[name] == owner]
+        similar = _core.suggest_event(event)
+        if similar in allowed:
+            raise ValueError(f'unknown event "{event}", did you mean "{similar}"?')
+        raise ValueError(f'unknown event "{event}"; a {owner} has {", ".join(allowed)}')
+    if owners[event] != owner:
+        raise ValueError(f'"{event}" is an event of a {owners[event]}, not of a {owner}')
+    if not callable(listener):
+        raise TypeError("on(): the listener must be callable")
+    reject_generator(listener, f"a listener of {event}")
+
+
+def reject_generator(function: Callable[..., Any], role: str) -> None:
     """Raises TypeError for a generator function. `role` names the callback in the message."""
     for candidate in (function, getattr(function, "__call__", None)):
         if inspect.isgeneratorfunction(candidate) or inspect.isasyncgenfunction(candidate):
@@ -68,7 +91,7 @@ def synchronous(function: Callable[[Any], Any], role: str) -> Callable[[Any], No
     returns a generator or coroutine.
     """
     message = f"{role} cannot be async because it is never awaited; use a plain function"
-    refuse_generator(function, role)
+    reject_generator(function, role)
     if is_async(function):
         raise TypeError(message)
 

@@ -6,14 +6,14 @@ import re
 try:
     from . import _core  # noqa: F401
 except ImportError as error:
-    lacking = re.match(r"(lib[\w+-]+?)\.so\.([\d.]+): cannot open shared object file", str(error))
-    if not lacking:
+    missing = re.match(r"(lib[\w+-]+?)\.so\.([\d.]+): cannot open shared object file", str(error))
+    if not missing:
         raise
-    name, version = lacking.groups()
-    # Debian names the packages of libraries after name and soname.
+    name, version = missing.groups()
+    # Debian names a library package after the library and its soname version.
     package = f"{name}-{version}" if name[-1].isdigit() else name + version
     raise ImportError(
-        f"jobqueue: {lacking[0]}; this build wants the client libraries of the machine that made it "
-        f"(Debian: apt-get install {package.replace('_', '-')}, where the release has it; else "
-        "build the source distribution here)"
+        f"jobqueue: {missing[0]}; install the client libraries that this wheel was built with "
+        f"(Debian: apt-get install {package.replace('_', '-')}), or install jobqueue from the "
+        "source distribution"
     ) from None

@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: MIT
 """Implements async_concurrency: a child runs several jobs at once as asyncio tasks.
 
-    poll -> JOB of a concurrent handler: start a task (Companion)
-         -> any other JOB, or HOOK: arrives only when no task is left; run it outside the loop
-         -> WAIT: sleep until the worker's descriptor is readable or a task ends
+The child polls the library for its next step:
+
+    job of a concurrent handler   start a task (ConcurrentAttempt)
+    any other job, failure hook   arrives only when no task is left; run it outside the event loop
+    nothing to do                 sleep until the worker's descriptor is readable or a task ends
 
 An exception raised from a signal handler could hit the wrong job. The event loop therefore handles
 SIGURG and cancels the task of the job that timed out.
@@ -11,169 +13,97 @@ SIGURG and cancels the task of the job that timed out.
 from __future__ import annotations
 
 import asyncio
-import os
 import signal
-from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
-from . import _core, _process
-from ._attempt import Attempt, Call, Hook, _is_awaitable, firing
-from ._callbacks import await_result, check_result
-from ._reporting import flush_output, leave_fork, report
-from .records import Event
+from . import _core
+from ._attempt import Attempt
+from ._reload import watch_loaded_modules
+from ._reporting import log_exception
 
 if TYPE_CHECKING:
     from .worker import Worker
 
-_LOOK = 1.0  # poll interval in seconds, to detect a dead parent without a wakeup
-_LOOK_DEAF = 0.02  # poll interval after a handler has closed the wakeup descriptor
+_POLL_SECONDS = 1.0  # detects a dead parent, which sends no wakeup
+_FALLBACK_POLL_SECONDS = 0.02  # after a handler has closed the wakeup descriptor
 
 
-class Companion(Attempt):
+class ConcurrentAttempt(Attempt):
     """An attempt that runs concurrently with others."""
 
-    instead: BaseException | None = None  # why its task was cancelled
+    interrupt_error: BaseException | None = None  # why its task was cancelled
     task: asyncio.Task[None] | None = None
 
-    async def run_beside(self) -> None:
-        if self._check() and self._find():
-            await self._handle()
-            self._seal()
-            self._let_cancel_pass()
-            listeners, event = self._end_event()
+    async def arun(self) -> None:
+        """The async equivalent of run()."""
+        if self._can_run() and self._find_handler():
+            await self._arun_handler()
+            self._freeze_outcome()
+            self._uncancel()
+            listeners, event = self._outcome_event()
             if event is not None:
-                self._heard(await self._fire(listeners, event))
-            while (cleanup := self.job._next_defer()) is not None:
-                done, error = await self._call(cleanup)
-                if not done:
-                    self._conclude_cleanup(error)
+                self._handle_listener_exit(await self.runner.afire(listeners, event))
+            while (cleanup := self.job._pop_cleanup()) is not None:
+                ok, error = await self.runner.acall(cleanup)
+                if not ok:
+                    self._handle_cleanup_error(error)
         self.runner.allow_reuse(self.job)
-        self.over = True
+        self.finished = True
         self.error = self.handler = None
-        flush_output()
         self._settle()
 
-    def look(self) -> None:
+    def cancel_if_interrupted(self) -> None:
         """Cancels the task if the job has timed out or must stop."""
-        if self.over or self.task is None:
+        if self.finished or self.task is None:
             return
-        error = self.core.interrupted_job(self.job)
+        error = self.core.poll_interrupt(self.job)
         if error is not None:
-            self.instead = error
+            self.interrupt_error = error
             self.task.cancel()
 
-    def _let_cancel_pass(self) -> None:
+    def _uncancel(self) -> None:
         """Clears the cancellation, so listeners and cleanups can use timeouts and task groups."""
-        if self.task is not None:
-            while self.task.cancelling():
-                self.task.uncancel()
+        while self.task is not None and self.task.cancelling():
+            self.task.uncancel()
 
-    async def _handle(self) -> None:
+    async def _arun_handler(self) -> None:
         listeners = self.worker._listeners.get("job.processing", ())
         if listeners:
-            error = await self._fire(listeners, self._event("job.processing"), True)
+            error = await self.runner.afire(listeners, self._event("job.processing"), strict=True)
             if error is not None:
-                self._conclude(False, error)
+                self._handle_result(False, error)
                 return
-        done, value = await self._call(self._chain, 0, self.job.payload)
-        try:
-            if done and self.continuations:
-                done, value = self._check_awaited(value)
-            if self._conclude(done, value) and not self._take_decision():
-                self._keep(value)
-        finally:
-            del value  # avoids a reference cycle through the exception's traceback
-
-    async def _call(self, function: Call, *args: Any) -> tuple[bool, Any]:
-        """(True, result) or (False, exception)."""
-        return await call(self.worker, function, *args)
-
-    async def _fire(
-        self, listeners: Sequence[Call], event: Event, strict: bool = False
-    ) -> BaseException | None:
-        return await fire(self.worker, listeners, event, strict)
+        self._finish_handler(*await self.runner.acall(self._call_middleware, 0, self.job.payload))
 
     def _interrupt(self) -> tuple[int, BaseException | None]:
-        return self.job._interrupt, self.instead
+        return self.job._interrupt, self.interrupt_error
 
-    def _not_retried(self) -> list[str]:
-        return self.core.dont_retry(self.job)
-
-    def _retire(self, text: str) -> None:
-        """Omits the message, because a crash would attach it to every running job."""
+    def _retire(self, reason: str) -> None:
+        """Omits the reason, because a crash would attach it to every running job."""
         self.core.retire("")
 
-    def _settle(self) -> None:
-        try:
-            self.core.settle_job(self.job, self.ending, self.delay_ms)
-        except Exception as error:
-            report(f"settling job {self.job.id}", error)
-        _process.reopen_standard_streams()
 
-
-async def call(worker: Worker, function: Call, *args: Any) -> tuple[bool, Any]:
-    """The async equivalent of Runner.call."""
-    process = os.getpid()
-    pair: tuple[bool, Any] = worker._core.call(function, args)
-    try:
-        if pair[0] and _is_awaitable(pair[1]):
-            pair = (True, await await_result(pair[1]))
-        elif pair[0]:
-            check_result(pair[1])
-    except BaseException as error:  # must not affect the other jobs
-        pair = (False, error)
-    try:
-        if os.getpid() != process:  # a process forked by the application has returned
-            leave_fork(None if pair[0] else pair[1])
-        return pair
-    finally:
-        del pair
-
-
-async def fire(
-    worker: Worker,
-    listeners: Sequence[Call],
-    event: Event,
-    strict: bool = False,
-    vetoes: Sequence[Call] | None = None,
-) -> BaseException | None:
-    """The async equivalent of Runner.fire."""
-    steps = firing(listeners, event, strict, vetoes)
-    try:
-        listener = next(steps)
-        while True:
-            listener = steps.send(await call(worker, listener, event))
-    except StopIteration as end:
-        answer: BaseException | None = end.value
-        return answer
-
-
-class Together:
+class ConcurrentLoop:
     """The main loop of a child that runs jobs concurrently."""
 
     def __init__(self, worker: Worker) -> None:
         self.worker = worker
         self.core = worker._core
-        self.running: set[Companion] = set()
+        self.running: set[ConcurrentAttempt] = set()
         self._waiter: asyncio.Future[None] | None = None
-        self._catcher: Any = None
+        self._signal_handler: Any = None  # the SIGURG handler that the event loop installed
 
     def run(self) -> None:
-        while True:
-            step = self._until_alone()
-            if step[0] == _core.STEP_STOP:
-                return
-            kind = Attempt if step[0] == _core.STEP_JOB else Hook
-            attempt = kind(self.worker, *step[1:])
-            del step
-            self.worker._run_one(attempt)
-            del attempt
+        while (attempt := self._run_event_loop()) is not None:
+            attempt.run()
+            watch_loaded_modules()
+            del attempt  # do not keep the payload alive after the job
 
-    def _until_alone(self) -> tuple[Any, ...]:
-        """Runs the event loop until a step must be handled outside it, and returns that step."""
-        loop = self.worker._runner._own_loop()
-        self._catch(loop)
-        task = loop.create_task(self._take())
+    def _run_event_loop(self) -> Attempt | None:
+        """Returns the next attempt that must run outside the loop, or None to stop the child."""
+        loop = self.worker._runner.event_loop()
+        self._install_signal_handler(loop)
+        task = loop.create_task(self._process_steps())
         try:
             while True:
                 try:
@@ -181,73 +111,70 @@ class Together:
                 except (SystemExit, KeyboardInterrupt) as error:  # from a background task
                     if task.done():
                         raise
-                    report("a background task", error)
+                    log_exception("a background task", error)
                     self.core.retire("")
         finally:
             if not loop.is_closed():
                 loop.remove_signal_handler(signal.SIGURG)
 
-    def _catch(self, loop: asyncio.AbstractEventLoop) -> None:
-        loop.add_signal_handler(signal.SIGURG, self._look)
-        self._catcher = _core.interrupt_handler()
+    def _install_signal_handler(self, loop: asyncio.AbstractEventLoop) -> None:
+        loop.add_signal_handler(signal.SIGURG, self._cancel_interrupted_jobs)
+        self._signal_handler = _core.interrupt_handler()
 
-    def _look(self) -> None:
+    def _cancel_interrupted_jobs(self) -> None:
         for attempt in list(self.running):
-            attempt.look()
+            attempt.cancel_if_interrupted()
 
-    async def _take(self) -> tuple[Any, ...]:
+    async def _process_steps(self) -> Attempt | None:
+        worker = self.worker
         while True:
             step = self.core.poll()
             if step[0] == _core.STEP_STOP:
-                return await self._end(step)
+                while self.running:
+                    await asyncio.wait([a.task for a in self.running if a.task is not None])
+                return None
             if step[0] == _core.STEP_EVENT:
-                await self._deliver(*step[1:])
+                worker._retire_on_exit(await worker._runner.afire(*worker._step_event(*step[1:])))
             elif step[0] == _core.STEP_WAIT:
-                await self._news()
-            elif step[0] == _core.STEP_JOB and self._is_companion(step[2]):
-                self.core.let_go()
-                self._begin(Companion(self.worker, *step[1:]))
+                await self._wait_for_wakeup()
+            elif step[0] == _core.STEP_JOB and self._is_concurrent(step[2]):
+                self.core.mark_concurrent()
+                self._start(ConcurrentAttempt(worker, *step[1:]))
                 del step  # do not keep the payload alive after the job
                 await asyncio.sleep(0)
             else:
-                return step
+                return worker._step_attempt(*step)
 
-    async def _end(self, step: tuple[Any, ...]) -> tuple[Any, ...]:
-        """Waits for the running jobs before the child stops."""
-        while self.running:
-            await asyncio.wait([one.task for one in self.running if one.task is not None])
-        return step
+    def _is_concurrent(self, handler_index: int) -> bool:
+        return handler_index >= 0 and self.worker._handlers[handler_index].concurrent
 
-    def _is_companion(self, index: int) -> bool:
-        return index >= 0 and self.worker._handlers[index].together
-
-    def _begin(self, attempt: Companion) -> None:
+    def _start(self, attempt: ConcurrentAttempt) -> None:
         loop = asyncio.get_running_loop()
-        if _core.interrupt_handler() is not self._catcher:  # a handler replaced it
-            self._catch(loop)
+        if _core.interrupt_handler() is not self._signal_handler:  # a job replaced it
+            self._install_signal_handler(loop)
         if not self.running:
-            attempt._go_back(self.worker._folder)
-        attempt.task = loop.create_task(attempt.run_beside())
+            self.worker._restore_directory()
+        attempt.task = loop.create_task(attempt.arun())
         self.running.add(attempt)
-        attempt.task.add_done_callback(lambda task: self._ended(attempt, task))
+        attempt.task.add_done_callback(lambda task: self._on_task_done(attempt, task))
 
-    def _ended(self, attempt: Companion, task: asyncio.Task[None]) -> None:
+    def _on_task_done(self, attempt: ConcurrentAttempt, task: asyncio.Task[None]) -> None:
         self.running.discard(attempt)
         attempt.task = None
-        if not task.cancelled() and task.exception() is not None:
-            report("the worker itself", task.exception())  # type: ignore[arg-type]
-        self.worker._note_loaded()
+        if not task.cancelled() and (error := task.exception()) is not None:
+            log_exception("the worker loop", error)
+        watch_loaded_modules()
         self._wake()
 
     def _wake(self) -> None:
         if self._waiter is not None and not self._waiter.done():
             self._waiter.set_result(None)
 
-    async def _news(self) -> None:
+    async def _wait_for_wakeup(self) -> None:
         loop = asyncio.get_running_loop()
         fd = self.core.fd()
         self._waiter = loop.create_future()
-        timer = loop.call_later(_LOOK if fd >= 0 else _LOOK_DEAF, self._wake)
+        timer = loop.call_later(_POLL_SECONDS if fd >= 0 else _FALLBACK_POLL_SECONDS, self._wake)
         if fd >= 0:
             loop.add_reader(fd, self._wake)
         try:
@@ -257,12 +184,3 @@ class Together:
             timer.cancel()
             if fd >= 0:
                 loop.remove_reader(fd)
-
-    async def _deliver(self, name: str, job: Any, queue: str | None, data: dict[str, Any]) -> None:
-        """Passes an event from the library to its listeners."""
-        event = Event(name, job, queue, self.worker.queue.connection, data)
-        vetoes = [self.core.veto] if name == "looping" else None
-        listeners = self.worker._listeners.get(name, ())
-        error = await fire(self.worker, listeners, event, vetoes=vetoes)
-        if isinstance(error, SystemExit):
-            self.core.retire("a listener called sys.exit()")

@@ -11,14 +11,15 @@ import io
 import logging
 import os
 import queue
+import signal
 import sys
 import threading
 import weakref
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
-from typing import Any
+from typing import Any, NoReturn
 
-from ._reporting import flush_output, report
+from ._reporting import log_exception
 
 # Clients that do not reconnect: (module, connection class, test for an open connection).
 _DATABASE_CLIENTS: list[tuple[str, str, Callable[[Any], Any]]] = [
@@ -38,6 +39,8 @@ _TRANSACTION_TESTS: list[tuple[str, str, Callable[[Any], Any]]] = [
 ]
 _IN_TRANS = 1  # SERVER_STATUS_IN_TRANS in the MySQL protocol
 _FILE_TYPES = (io.TextIOWrapper, io.BufferedWriter)
+# A child ignores these signals because they are meant for the master.
+_MASTER_SIGNALS = ("SIGTERM", "SIGINT", "SIGQUIT", "SIGHUP", "SIGUSR1", "SIGUSR2", "SIGCONT")
 
 # Collected once in the master. A search in each child would copy every shared memory page.
 _files: weakref.WeakSet[Any] = weakref.WeakSet()
@@ -46,13 +49,14 @@ _executors: weakref.WeakSet[Any] = weakref.WeakSet()
 
 
 def _loaded(module: str, name: str) -> Any:
+    """Returns module.name, or None if the application has not imported the module."""
     return getattr(sys.modules.get(module), name, None)
 
 
-def _instances(kind: Any) -> list[Any]:
-    """Live instances of `kind`, which may be None. In a child, inherited ones are excluded."""
+def _instances(cls: Any) -> list[Any]:
+    """Live instances of `cls`, which may be None. In a child, inherited ones are excluded."""
     # isinstance() would evaluate lazy proxies through their __class__ attribute.
-    return [item for item in gc.get_objects() if issubclass(type(item), kind)] if kind else []
+    return [item for item in gc.get_objects() if issubclass(type(item), cls)] if cls else []
 
 
 def _log_handlers() -> list[Any]:
@@ -62,10 +66,10 @@ def _log_handlers() -> list[Any]:
 
 
 def _multiprocessing_log_queues() -> set[Any]:
-    """Each has a thread that sends the records of a QueueHandler to another process."""
-    kind = _loaded("multiprocessing.queues", "Queue") or ()
+    """The multiprocessing queues that QueueHandlers write to. Each has a sender thread."""
+    cls = _loaded("multiprocessing.queues", "Queue") or ()
     queues = (getattr(handler, "queue", None) for handler in _log_handlers())
-    return {records for records in queues if isinstance(records, kind)}
+    return {records for records in queues if isinstance(records, cls)}
 
 
 def _sentry_client() -> Any:
@@ -76,11 +80,27 @@ def _sentry_client() -> Any:
 
 
 @contextmanager
-def _reporting(operation: str) -> Iterator[None]:
+def _logging_errors(operation: str) -> Iterator[None]:
     try:
         yield
     except Exception as error:
-        report(operation, error)
+        log_exception(operation, error)
+
+
+def exit_status(error: SystemExit) -> int:
+    """Returns the exit status that the interpreter would use."""
+    if error.code is None:
+        return 0
+    return error.code if isinstance(error.code, int) else 1
+
+
+def flush_output() -> None:
+    """Flushes stdout and stderr, ignoring errors such as a broken pipe."""
+    for stream in (sys.stdout, sys.stderr):
+        try:
+            stream.flush()
+        except Exception:  # closed, replaced, or full
+            pass
 
 
 # ---- in the master ---------------------------------------------------------------------------
@@ -88,7 +108,7 @@ def _reporting(operation: str) -> Iterator[None]:
 
 def prepare_pool() -> str:
     """Called before the first fork. Returns a database client that is still connected, or ""."""
-    with _reporting("closing Django's database connections"):
+    with _logging_errors("closing Django's database connections"):
         _close_django_connections()
     _files.update(_instances(_FILE_TYPES))
     _log_listeners.update(_instances(_loaded("logging.handlers", "QueueListener")))
@@ -118,8 +138,8 @@ def _close_django_connections() -> None:
 # ---- at the start of a forked child ----------------------------------------------------------
 
 
-def disown_inherited(finish: Callable[[], Any]) -> None:
-    """Leaves the master's exit handlers and buffered records to the master.
+def reset_after_fork(finish: Callable[[], Any]) -> None:
+    """Drops the exit handlers, buffered output and threads inherited from the master.
 
     `finish` ends the process.
     """
@@ -130,18 +150,18 @@ def disown_inherited(finish: Callable[[], Any]) -> None:
         finalizer.atexit = False
     finalize._registered_with_atexit = False
 
-    _files.update(filter(_writer_of, (getattr(one, "stream", None) for one in _log_handlers())))
+    _files.update(filter(_writer_of, (getattr(h, "stream", None) for h in _log_handlers())))
     for file in list(_files):
         with suppress(OSError, ValueError):
             _discard_buffer(file)
     for stream in (sys.__stdout__, sys.__stderr__):
         with suppress(OSError, ValueError):
             _refresh_seekable(stream)
-    with _reporting("resetting log handlers after the fork"):
+    with _logging_errors("resetting log handlers after the fork"):
         _reset_logging()
-    with _reporting("resetting Sentry after the fork"):
+    with _logging_errors("resetting Sentry after the fork"):
         _reset_sentry()
-    with _reporting("resetting executors after the fork"):
+    with _logging_errors("resetting executors after the fork"):
         _reset_executors()
     if seed := _loaded("numpy.random", "seed"):
         seed()
@@ -228,6 +248,39 @@ def _reset_sentry() -> None:
         sender.__init__(client.options["transport_queue_size"])
 
 
+def enable_line_buffering() -> None:
+    """Keeps complete lines of output from being lost if the process is killed."""
+    for stream in (sys.stdout, sys.stderr):
+        reconfigure = getattr(stream, "reconfigure", None)
+        if reconfigure is not None:
+            reconfigure(line_buffering=True)
+
+
+# ---- in a process that a handler has forked ------------------------------------------------
+
+
+def restore_signals() -> None:
+    """Undoes the child's signal setup, so that multiprocessing can terminate the new process."""
+    signal.signal(signal.SIGURG, signal.SIG_DFL)
+    for number in (getattr(signal, name) for name in _MASTER_SIGNALS):
+        handler = signal.getsignal(number)
+        if handler is not None:
+            signal.signal(number, handler)
+
+
+def exit_fork(error: BaseException | None) -> NoReturn:
+    """Ends the process when it returns from the handler, so that it cannot act as a worker."""
+    status = 0
+    if isinstance(error, SystemExit):
+        status = exit_status(error)
+    elif error is not None:
+        status = 1
+        with suppress(BaseException):
+            sys.excepthook(type(error), error, error.__traceback__)
+    flush_output()
+    os._exit(status & 255)
+
+
 # ---- after a job -----------------------------------------------------------------------------
 
 
@@ -289,12 +342,12 @@ def _flush_files() -> None:
 
 def _flush_logs() -> None:
     for handler in _log_handlers():
-        with _reporting("flushing a log handler"), suppress(OSError, ValueError):
+        with _logging_errors("flushing a log handler"), suppress(OSError, ValueError):
             if getattr(handler, "flushOnClose", True):
                 handler.flush()
     _files.update(_instances(_FILE_TYPES))
     _flush_files()
-    with _reporting("flushing Sentry"):
+    with _logging_errors("flushing Sentry"):
         if client := _sentry_client():
             client.flush()
 
@@ -302,11 +355,11 @@ def _flush_logs() -> None:
 def _flush_and_finish(finish: Callable[[], Any]) -> None:
     try:
         for listener in _log_listeners:
-            with _reporting("stopping a QueueListener"):
+            with _logging_errors("stopping a QueueListener"):
                 if listener._thread:
                     listener.stop()
         _flush_logs()
-        with _reporting("closing log handlers"):
+        with _logging_errors("closing log handlers"):
             logging.shutdown()
             for records in _multiprocessing_log_queues():
                 records.close()

@@ -1,96 +1,61 @@
 # SPDX-License-Identifier: MIT
-"""The command line: `python -m jobqueue COMMAND`, the same as the program jobqueue."""
+"""The command line: `python -m jobqueue COMMAND` offers the commands of the jobqueue program."""
 from __future__ import annotations
 
 import importlib
+import operator
 import os
 import platform
 import signal
 import sys
-import traceback
 from typing import Any
 
 from . import _core
+from ._reload import watch_loaded_modules, watch_traceback
 from .queue import Queue
 from .worker import Worker
 
-_told = 0  # size of sys.modules when the files were last reported for --reload
 
-
-def _usage(text: str) -> int:
+def _usage_error(message: str) -> int:
     """Prints a usage error to stderr and returns its exit code."""
-    print(f"error: {text}", file=sys.stderr)
+    print(f"error: {message}", file=sys.stderr)
     return 2
 
 
-def _find(module: Any, path: str) -> Any:
-    for part in path.split("."):
-        module = getattr(module, part)
-    return module
-
-
 def _load(source: str | None) -> Worker | int:
-    """The Worker at MODULE:ATTR, or an exit code."""
+    """Imports the Worker at MODULE:ATTR. Returns an exit code after a usage error."""
     if not source:
-        return _usage("work needs --app=MODULE:ATTR, where a jobqueue.Worker is")
+        return _usage_error("work: use --app=MODULE:ATTR to name the jobqueue.Worker to run")
     name, colon, attribute = source.partition(":")
     if not name or not colon or not attribute:
-        return _usage(f'--app: MODULE:ATTR is expected, "{source}" given')
+        return _usage_error(f'--app: expected MODULE:ATTR, got "{source}"')
     if "" not in sys.path and "." not in sys.path:
         sys.path.insert(0, "")
     try:
-        found = _find(importlib.import_module(name), attribute)
+        module = importlib.import_module(name)
     except ModuleNotFoundError as error:
         if error.name is None or not (name + ".").startswith(error.name + "."):
             raise
-        return _usage(f'--app: there is no module "{name}"')
-    except AttributeError:
-        if name in sys.modules and not _has(sys.modules[name], attribute):
-            return _usage(f'--app: the module "{name}" has no "{attribute}"')
-        raise
-    if not isinstance(found, Worker):
-        return _usage(f'--app: "{source}" is not a jobqueue.Worker')
-    return found
-
-
-def _has(module: Any, path: str) -> bool:
+        return _usage_error(f'--app: no module named "{name}"')
     try:
-        _find(module, path)
+        worker = operator.attrgetter(attribute)(module)
     except AttributeError:
-        return False
-    return True
+        return _usage_error(f'--app: the module "{name}" has no attribute "{attribute}"')
+    if not isinstance(worker, Worker):
+        return _usage_error(f'--app: "{source}" is not a jobqueue.Worker')
+    return worker
 
 
-def tell_loaded() -> None:
-    """Reports the loaded source files, so that `work --reload` can watch them."""
-    global _told
-    if not _core.console_reloads() or len(sys.modules) == _told:
-        return
-    _told = len(sys.modules)
-    for module in list(sys.modules.values()):
-        path = getattr(module, "__file__", None)
-        if isinstance(path, str) and path.endswith(".py"):
-            _core.console_loaded(os.path.abspath(path))
+class _SelectedStore:
+    """The store that the command line or the environment selects.
 
-
-def _tell_error(error: BaseException) -> None:
-    """Reports the files in a traceback, because a failed import is missing from sys.modules."""
-    if isinstance(error, SyntaxError) and error.filename:
-        _core.console_loaded(os.path.abspath(error.filename))
-    for frame, _ in traceback.walk_tb(error.__traceback__):
-        if os.path.isfile(frame.f_code.co_filename):
-            _core.console_loaded(os.path.abspath(frame.f_code.co_filename))
-
-
-class _Before:
-    """Reads the restart generation before loading the application, so no restart is missed.
-
+    Its restart generation is read before the application is loaded, so that no restart is missed.
     The schema is not created here, and connection errors are left for the worker to handle.
     """
 
     def __init__(self, dsn: str | None) -> None:
-        self.named = dsn is not None
-        self.shown: str | None = None
+        self.explicit = dsn is not None
+        self.masked_dsn: str | None = None
         self.generation = -1
         try:
             queue = Queue(dsn, migrate=False)
@@ -98,43 +63,43 @@ class _Before:
             if dsn is not None:
                 raise
         else:
-            self.shown = queue.dsn
+            self.masked_dsn = queue.dsn
             self.generation = queue._generation()
         if dsn is not None:  # becomes the default for Queue() in the application
             os.environ["JOBQUEUE_DSN"] = dsn
 
-    def compare(self, worker: Worker) -> int:
-        """Returns 0, or an exit code if the application and command line name different stores."""
-        if self.shown == worker.queue.dsn:
+    def apply_to(self, worker: Worker) -> int:
+        """Passes the generation to the worker. Returns an exit code if it uses another store."""
+        if self.masked_dsn == worker.queue.dsn:
             if self.generation >= 0:
                 worker._core.set_generation(self.generation)
-        elif self.named:
-            return _usage(
-                "work CONNECTION: the worker of --app has a connection of its own, "
-                + worker.queue.dsn
+        elif self.explicit:
+            return _usage_error(
+                "work: the connection on the command line differs from the one that the "
+                f"application's worker uses ({worker.queue.dsn})"
             )
         return 0
 
 
-def _work(source: str | None, dsn: str | None, queues: list[str], over: Any) -> int:
+def _work(source: str | None, dsn: str | None, queues: list[str], overrides: Any) -> int:
     try:
-        before = _Before(dsn)
+        store = _SelectedStore(dsn)
     except ValueError as error:
-        return _usage(str(error))
+        return _usage_error(str(error))
     try:
-        found = _load(source)
+        worker = _load(source)
     except BaseException as error:
-        _tell_error(error)
+        watch_traceback(error)
         raise
     finally:
-        tell_loaded()
-    if isinstance(found, int) or (code := before.compare(found)):
-        return found if isinstance(found, int) else code
-    return found._run(queues, over, found._output)
+        watch_loaded_modules()
+    if isinstance(worker, int):
+        return worker
+    return store.apply_to(worker) or worker._run(queues, overrides, worker._output)
 
 
 def run(argv: list[str] | None = None, worker: Worker | None = None) -> int:
-    """Runs one command and returns its exit code. argv[0] is the program name.
+    """Runs one command and returns its exit code. argv defaults to sys.argv.
 
     If `worker` is given, the `work` command runs it. To give an application its own command line,
     call sys.exit(jobqueue.console.run(sys.argv, worker)).
@@ -142,21 +107,21 @@ def run(argv: list[str] | None = None, worker: Worker | None = None) -> int:
     if argv is None:
         argv = list(sys.argv)
 
-    def work(source: str | None, dsn: str | None, queues: list[str], over: Any) -> int:
-        _heed_signals()
+    def work(source: str | None, dsn: str | None, queues: list[str], overrides: Any) -> int:
+        _restore_python_signals()
         if worker is None:
-            return _work(source, dsn, queues, over)
+            return _work(source, dsn, queues, overrides)
         if dsn is not None:
             os.environ["JOBQUEUE_DSN"] = dsn  # for queues that handlers create
             worker.queue.close()  # drops spare connections to the previous store
-        tell_loaded()
-        return worker._run(queues, over, worker._output)
+        watch_loaded_modules()
+        return worker._run(queues, overrides, worker._output)
 
     runtime = f"python {platform.python_version()}"
     return _core.console(argv, worker._core if worker is not None else None, work, runtime)
 
 
-def _heed_signals() -> None:
+def _restore_python_signals() -> None:
     """Restores Python's usual SIGPIPE and SIGINT handling, which job handlers expect."""
     if signal.getsignal(signal.SIGPIPE) == signal.SIG_DFL:
         signal.signal(signal.SIGPIPE, signal.SIG_IGN)

@@ -20,7 +20,7 @@ class QueueError(Exception):
 
 
 class StoreError(QueueError):
-    """The store could not be reached, failed, or did not answer in time."""
+    """The store could not be reached, failed, or did not respond in time."""
 
 
 class OutcomeUnknown(QueueError):
@@ -47,7 +47,10 @@ class GuardFailed(QueueError):
 
 
 class JobDead(QueueError):
-    """Raised by Queue.wait() if the job failed permanently or was cancelled."""
+    """Raised by Queue.wait() if the job failed permanently or was cancelled.
+
+    `reason` is the same as JobInfo.reason, and `info` is the dead job.
+    """
 
     id: str = ""
     reason: str | None = None
@@ -55,7 +58,7 @@ class JobDead(QueueError):
 
 
 class WaitTimeout(QueueError, TimeoutError):
-    """Raised by Queue.wait(): the job has not ended within the time given."""
+    """Raised by Queue.wait() if the job has not finished within the timeout."""
 
     id: str = ""
 
@@ -68,7 +71,7 @@ class PayloadError(QueueError):
     """A payload cannot be encoded or decoded. `path` locates the offending value."""
 
     path: str = ""
-    misfit: bool = False  # the payload does not match the task's signature
+    _argument_mismatch: bool = False  # the payload does not match the task's signature
 
 
 class NotFound(QueueError):
@@ -82,13 +85,17 @@ class JobTimeout(QueueError):
 
 
 class JobStop(QueueError):
-    """Raised in a handler when the worker stops and cannot wait for it any longer."""
+    """Raised in a handler when the worker stops and cannot wait for it, or after a cancellation.
+
+    error_code is "stopped" or "cancelled". A stopped job is requeued without using a try.
+    """
 
 
 class RecordedError(QueueError):
     """The last stored error of a dead job. It is passed to the failure hook and is never raised.
 
     class_name is None if there was no exception because the process crashed or was killed.
+    location is "file:line", and recorded_trace is the formatted traceback.
     """
 
     error_code = "recorded"
@@ -98,14 +105,17 @@ class RecordedError(QueueError):
 
 
 class RetryAfter(QueueError):
-    """Raise this in a handler to fail the attempt and retry after `seconds`."""
+    """Raise this in a handler to fail the attempt and retry after `seconds`.
+
+    The delay replaces the backoff. Unlike Job.release(), this uses a try.
+    """
 
     def __init__(self, seconds: float, message: str = "") -> None:
         if isinstance(seconds, bool) or not isinstance(seconds, (int, float)):
             raise TypeError("RetryAfter: seconds must be a number")
         if not 0 <= seconds < 1e9:
             raise ValueError("RetryAfter: seconds must be 0 or more")
-        super().__init__(message or f"to be tried again after {seconds:g} s")
+        super().__init__(message or f"retry after {seconds:g} s")
         self.seconds = seconds
 
     def __reduce__(self) -> tuple[type[RetryAfter], tuple[float, str]]:

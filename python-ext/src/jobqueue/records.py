@@ -10,8 +10,7 @@ from typing import TYPE_CHECKING, Any
 if TYPE_CHECKING:
     from ._core import Job
 
-UTC = timezone.utc
-EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
+EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)  # the extension converts times relative to this
 
 
 class State(StrEnum):
@@ -26,7 +25,7 @@ class State(StrEnum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class JobInfo:
-    """A read-only snapshot of a stored job."""
+    """A read-only snapshot of a stored job. Times are in UTC. See Job for the counters."""
 
     id: str
     name: str
@@ -41,22 +40,22 @@ class JobInfo:
     stalls: int
     priority: int
     payload: Any
-    payload_error: str | None
+    payload_error: str | None  # why the payload could not be decoded
     context: dict[str, str]
-    options: dict[str, Any]
+    options: dict[str, Any]  # the options that were stored with the job, such as tries
     enqueued_at: datetime
-    available_at: datetime | None
-    reserved_until: datetime | None
-    reserved_by: str | None
+    available_at: datetime | None  # when a waiting job may run
+    reserved_until: datetime | None  # when the lease expires
+    reserved_by: str | None  # the worker's id
     died_at: datetime | None
-    reason: str | None
-    last_error: dict[str, str | None] | None
-    history: list[dict[str, Any]]
+    reason: str | None  # why the job is dead, such as "attempts_exhausted"
+    last_error: dict[str, str | None] | None  # class, message, location, trace
+    history: list[dict[str, Any]]  # per attempt: started, ended, worker, outcome, class, message
     progress: dict[str, Any] | None = None  # {"percent": 40.0, "note": "page 4"}
     result: Any = None
     result_error: str | None = None  # why the result could not be stored or decoded
-    kept_until: datetime | None = None
-    unique: str | None = None
+    kept_until: datetime | None = None  # when the retention of a done or dead job ends
+    unique: str | None = None  # the unique key
     # Set by Queue.jobs() and dead(). Pass it as `after`, on any handle, to get the following jobs.
     cursor: str | None = field(default=None, compare=False)
 
@@ -88,12 +87,16 @@ class Stats:
 
     def as_dict(self) -> dict[str, Any]:
         """Returns the fields as a JSON-serializable dict."""
-        return {**asdict(self), "per_minute": [_json_minute(one) for one in self.per_minute]}
+        return {**asdict(self), "per_minute": [_json_minute(m) for m in self.per_minute]}
 
 
 @dataclass(frozen=True, slots=True)
 class Event:
-    """The argument passed to listeners."""
+    """The argument passed to listeners.
+
+    `job` and `queue` are None for events that do not concern a job or a queue. The keys of `data`
+    depend on the event; see doc/reference/behaviour.md.
+    """
 
     name: str
     job: Job | None = None

@@ -7,11 +7,12 @@ import functools
 import inspect
 import typing
 from collections.abc import Callable
+from inspect import Parameter
 from typing import Any, Concatenate, Generic, ParamSpec, TypeVar, overload
 
 from . import _core
 from ._core import Job
-from ._callbacks import is_async, refuse_generator
+from ._callbacks import is_async, reject_generator
 from .errors import PayloadError
 from .queue import Message, Queue, Value
 
@@ -19,7 +20,7 @@ P = ParamSpec("P")
 R = TypeVar("R")
 
 # These options are fixed when a job is pushed. All others are read when it runs.
-_AT_PUSH = (
+_PUSH_OPTIONS = (
     "queue",
     "delay",
     "priority",
@@ -31,7 +32,6 @@ _AT_PUSH = (
     "on_duplicate",
     "max_wait",
 )
-_Kind = inspect.Parameter
 _default: Queue | None = None
 
 
@@ -42,16 +42,16 @@ def set_default(queue: Queue | None) -> None:
 
 
 def default() -> Queue:
-    """The Queue that delay() pushes to."""
+    """Returns the Queue that delay() pushes to."""
     global _default
     if _default is None:
         _default = Queue()
     return _default
 
 
-def _wants_job(function: Callable[..., Any], first: inspect.Parameter) -> bool:
+def _wants_job(function: Callable[..., Any], first: Parameter) -> bool:
     """Returns whether `first` is annotated as Job. Unresolvable annotations are matched by name."""
-    if first.kind not in (_Kind.POSITIONAL_ONLY, _Kind.POSITIONAL_OR_KEYWORD):
+    if first.kind not in (Parameter.POSITIONAL_ONLY, Parameter.POSITIONAL_OR_KEYWORD):
         return False
     annotation = first.annotation
     if isinstance(annotation, str):
@@ -62,30 +62,38 @@ def _wants_job(function: Callable[..., Any], first: inspect.Parameter) -> bool:
     return annotation is Job
 
 
+def as_handler(handler: Any) -> Callable[..., Any]:
+    """Returns the function to call as handler(job, payload) for a Task or a plain handler."""
+    if not callable(handler):
+        raise TypeError("a handler must be callable as handler(job, payload)")
+    function: Callable[..., Any] = handler.run if isinstance(handler, Task) else handler
+    return function
+
+
 def split_options(
     name: str, function: Any, options: dict[str, Any]
 ) -> tuple[Callable[..., Any] | None, bool, dict[str, Any]]:
     """Returns the failure hook, whether jobs run concurrently, and the options for the library."""
-    known = dict(options)
-    failed = known.pop("failed", None)
+    options = dict(options)
+    failed = options.pop("failed", None)
     if failed is not None and not callable(failed):
         raise TypeError("failed must be callable as failed(info, error)")
     if failed is not None:
-        refuse_generator(failed, f'the failure hook of "{name}"')
-    if "maps" in known:
-        raise ValueError('unknown option "maps": PHP alone has two kinds of maps')
-    together = type(known.get("async_concurrency")) is int and known["async_concurrency"] != 1
-    if together and not is_async(function):
-        raise ValueError(f'async_concurrency: the handler of "{name}" is no async def')
-    return failed, together, known
+        reject_generator(failed, f'the failure hook of "{name}"')
+    if "maps" in options:
+        raise ValueError('unknown option "maps": it applies only to PHP handlers')
+    concurrent = type(options.get("async_concurrency")) is int and options["async_concurrency"] != 1
+    if concurrent and not is_async(function):
+        raise ValueError(f'async_concurrency: the handler of "{name}" must be an async function')
+    return failed, concurrent, options
 
 
-def misfit(text: str, path: str = "payload") -> PayloadError:
+def _mismatch(message: str, path: str = "payload") -> PayloadError:
     """Builds the error for an argument mismatch, which makes the job dead as undecodable."""
-    error = PayloadError(f"{path}: {text}")
+    error = PayloadError(f"{path}: {message}")
     error.error_code = "payload"
     error.path = path
-    error.misfit = True
+    error._argument_mismatch = True
     return error
 
 
@@ -101,17 +109,21 @@ class Task(Generic[P, R]):
         options: dict[str, Any] | None = None,
     ) -> None:
         if not callable(function):
-            raise TypeError("@task stands over a function")
-        refuse_generator(function, f'the task "{name}"')
+            raise TypeError("@task must decorate a function")
+        reject_generator(function, f'the task "{name}"')
         self.function = function
         self.name = name
         self.version = version
         self.unique = unique
-        given = options or {}
-        self.push_options = {key: given[key] for key in _AT_PUSH if given.get(key) is not None}
-        self.options = {key: value for key, value in given.items() if key not in _AT_PUSH}
-        handler = split_options(name, function, self.options)[2]
-        _core.judge(name, {**self.push_options, "version": version, "unique": unique}, handler)
+        options = options or {}
+        self.push_options = {
+            key: options[key] for key in _PUSH_OPTIONS if options.get(key) is not None
+        }
+        self.options = {key: value for key, value in options.items() if key not in _PUSH_OPTIONS}
+        handler_options = split_options(name, function, self.options)[2]
+        _core.validate_task(
+            name, {**self.push_options, "version": version, "unique": unique}, handler_options
+        )
         self._read_signature()
         functools.update_wrapper(self, function)
 
@@ -121,22 +133,25 @@ class Task(Generic[P, R]):
         if self.wants_job:
             parameters = parameters[1:]
         named = [
-            p for p in parameters if p.kind in (_Kind.POSITIONAL_OR_KEYWORD, _Kind.KEYWORD_ONLY)
+            p
+            for p in parameters
+            if p.kind in (Parameter.POSITIONAL_OR_KEYWORD, Parameter.KEYWORD_ONLY)
         ]
-        if any(p.kind is _Kind.POSITIONAL_ONLY for p in parameters):
+        if any(p.kind is Parameter.POSITIONAL_ONLY for p in parameters):
             raise TypeError(
-                f'the task "{self.name}" has a positional-only parameter, but arguments '
-                "come by name"
+                f'the task "{self.name}" has a positional-only parameter, but task arguments '
+                "are passed by name"
             )
-        self._open = any(p.kind is _Kind.VAR_KEYWORD for p in parameters)
-        self._known = frozenset(p.name for p in named)
-        self._required = frozenset(p.name for p in named if p.default is _Kind.empty)
+        self._accepts_any_name = any(p.kind is Parameter.VAR_KEYWORD for p in parameters)
+        self._names = frozenset(p.name for p in named)
+        self._required = frozenset(p.name for p in named if p.default is Parameter.empty)
         self._signature = inspect.Signature(parameters)
-        if self.unique is not None and not self._open and self.unique not in self._known:
-            raise ValueError(
-                f'the task "{self.name}" has no parameter "{self.unique}" to make a '
-                "unique key of"
-            )
+        if (
+            self.unique is not None
+            and not self._accepts_any_name
+            and self.unique not in self._names
+        ):
+            raise ValueError(f'unique: the task "{self.name}" has no parameter "{self.unique}"')
 
     def __call__(self, *args: Any, **kwargs: Any) -> R:
         return self.function(*args, **kwargs)
@@ -154,22 +169,23 @@ class Task(Generic[P, R]):
         payload: dict[str, Any] = {}
         for name, value in bound.arguments.items():
             kind = self._signature.parameters[name].kind
-            if kind is _Kind.VAR_KEYWORD:
+            if kind is Parameter.VAR_KEYWORD:
                 payload.update(value)
-            elif kind is not _Kind.VAR_POSITIONAL:
+            elif kind is not Parameter.VAR_POSITIONAL:
                 payload[name] = value
             elif value:
-                raise TypeError(f'the task "{self.name}" takes its arguments by name')
+                raise TypeError(f'the task "{self.name}" cannot be pushed with values for *args')
         return payload
 
-    def _key(self, payload: dict[str, Any]) -> str:
+    def _unique_key(self, payload: dict[str, Any]) -> str:
+        """Returns the unique key, "TASK:VALUE". The PHP extension uses the same format."""
         value = payload.get(self.unique or "")
-        if value is None and self.unique in self._known:
+        if value is None and self.unique in self._names:
             value = self._signature.parameters[self.unique].default
         if isinstance(value, bool) or not isinstance(value, (str, int)):
             raise ValueError(
-                f'the task "{self.name}": unique: the parameter "{self.unique}" must '
-                "hold a string or an int"
+                f'unique: the argument "{self.unique}" of the task "{self.name}" must be '
+                "a string or an integer"
             )
         return f"{self.name}:{value}"
 
@@ -180,7 +196,7 @@ class Task(Generic[P, R]):
         if self.version != 1:
             options.setdefault("version", self.version)
         if self.unique is not None and "unique" not in options:
-            options["unique"] = self._key(payload)
+            options["unique"] = self._unique_key(payload)
         return (self.name, payload, options)
 
     def push(self, queue: Queue, /, *args: P.args, **kwargs: P.kwargs) -> str:
@@ -209,11 +225,13 @@ class Task(Generic[P, R]):
         return await self.apush(default(), *args, **kwargs)
 
     def using(self, **options: Any) -> Task[P, R]:
-        """The same task with other push options: using(queue="mail", delay=10).push(...)."""
+        """Returns a copy with other push options: using(queue="mail", delay=10).push(...)."""
         other = copy.copy(self)
         other.push_options = {**self.push_options, **options}
-        plain = {key: value for key, value in options.items() if key not in ("context", "guard")}
-        _core.judge(self.name, plain, {})
+        validated = {
+            key: value for key, value in options.items() if key not in ("context", "guard")
+        }
+        _core.validate_task(self.name, validated, {})
         return other
 
     # ---- running -----------------------------------------------------------------------------
@@ -223,15 +241,15 @@ class Task(Generic[P, R]):
         if payload is None:
             payload = {}
         if not isinstance(payload, dict):
-            raise misfit(f'the task "{self.name}" takes a map of its arguments')
+            raise _mismatch(f'the task "{self.name}" requires a map of argument names to values')
         names = payload.keys()
         for name in self._required - names:
-            raise misfit(f'the task "{self.name}" needs it', f"payload.{name}")
-        if not self._open and not names <= self._known:
-            odd = min(str(name) for name in names - self._known)
-            raise misfit(f'the task "{self.name}" has no such parameter', f"payload.{odd}")
-        if self._open and not all(isinstance(name, str) for name in names):
-            raise misfit(f'the task "{self.name}" takes its arguments by name')
+            raise _mismatch(f'the task "{self.name}" requires this argument', f"payload.{name}")
+        if not self._accepts_any_name and not names <= self._names:
+            unknown = min(str(name) for name in names - self._names)
+            raise _mismatch(f'the task "{self.name}" has no such parameter', f"payload.{unknown}")
+        if self._accepts_any_name and not all(isinstance(name, str) for name in names):
+            raise _mismatch(f'the task "{self.name}" requires argument names to be strings')
         return self.function(job, **payload) if self.wants_job else self.function(**payload)
 
 
@@ -252,10 +270,13 @@ def task(name: str, *, version: int = 1, unique: str | None = None, **options: A
     job is pushed: queue, delay, priority, expires, on_expire, retry_until, track, version, unique,
     unique_scope, on_duplicate and max_wait. Handler options, such as tries, timeout and backoff,
     are read when it runs.
-    """
 
+    If the function's first parameter is annotated as Job, it receives the running job. The other
+    arguments form the payload. An invalid name or option raises ValueError or TypeError when the
+    function is decorated.
+    """
     if callable(name):
-        raise TypeError('@task needs the job\'s name: @task("invoice.send")')
+        raise TypeError('@task requires a job name, for example @task("invoice.send")')
 
     def decorate(function: Callable[..., Any], /) -> Task[Any, Any]:
         return Task(function, name, version, unique, options)

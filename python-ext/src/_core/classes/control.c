@@ -2,22 +2,11 @@
  *
  * Queue.pause(), resume(), restart_workers(), cancel(), clear() and prune().
  */
-#include "core.h"
-
-static PyObject *none_or_raise(core_queue *self, int64_t rc)
-{
-    if (PyErr_Occurred() || rc < 0) {
-        return PyErr_Occurred() ? NULL : core_raise_last(self->state);
-    }
-    Py_RETURN_NONE;
-}
+#include "classes/queue.h"
 
 static PyObject *count_or_raise(core_queue *self, int64_t rc)
 {
-    if (PyErr_Occurred() || rc < 0) {
-        return PyErr_Occurred() ? NULL : core_raise_last(self->state);
-    }
-    return PyLong_FromLongLong(rc);
+    return core_check(self->state, rc) ? PyLong_FromLongLong(rc) : NULL;
 }
 
 PyObject *core_queue_pause(core_queue *self, PyObject *args, PyObject *kwargs)
@@ -29,11 +18,11 @@ PyObject *core_queue_pause(core_queue *self, PyObject *args, PyObject *kwargs)
     int rc = 0;
     if (!PyArg_ParseTupleAndKeywords(args, kwargs, "|O&O:pause", keys, core_str_arg_read, &name,
                                      &ttl) ||
-        (ttl && !core_seconds(ttl, "ttl", &ttl_ms))) {
+        (ttl && !core_read_duration(ttl, "ttl", &ttl_ms))) {
         return NULL;
     }
     CORE_CALL(self, rc, jobq_queue_pause(self->queue, name.p, name.n, ttl_ms));
-    return none_or_raise(self, rc);
+    return core_none_or_raise(self->state, rc);
 }
 
 PyObject *core_queue_resume(core_queue *self, PyObject *args, PyObject *kwargs)
@@ -45,22 +34,20 @@ PyObject *core_queue_resume(core_queue *self, PyObject *args, PyObject *kwargs)
         return NULL;
     }
     CORE_CALL(self, rc, jobq_queue_resume(self->queue, name.p, name.n));
-    return none_or_raise(self, rc);
+    return core_none_or_raise(self->state, rc);
 }
 
-PyObject *core_queue_restart_workers(core_queue *self, PyObject *unused)
+PyObject *core_queue_restart_workers(core_queue *self, PyObject *Py_UNUSED(args))
 {
     int rc = 0;
-    (void)unused;
     CORE_CALL(self, rc, jobq_queue_restart_workers(self->queue));
-    return none_or_raise(self, rc);
+    return core_none_or_raise(self->state, rc);
 }
 
 /* Returns the restart generation for the console, or -1 if the store is unavailable. */
-PyObject *core_queue_generation(core_queue *self, PyObject *unused)
+PyObject *core_queue_generation(core_queue *self, PyObject *Py_UNUSED(args))
 {
     int64_t generation = -1;
-    (void)unused;
     CORE_CALL(self, generation, jobq_queue_generation(self->queue));
     return PyErr_Occurred() ? NULL : PyLong_FromLongLong(generation < 0 ? -1 : generation);
 }
@@ -69,19 +56,17 @@ PyObject *core_queue_cancel(core_queue *self, PyObject *args, PyObject *kwargs)
 {
     static char *keys[] = {"id", "hard", NULL};
     core_str_arg id = {.name = "id"};
-    core_flag hard = {"hard", false};
+    core_bool_arg hard = {"hard", false};
     int rc = 0;
     if (!PyArg_ParseTupleAndKeywords(args, kwargs, "O&|O&:cancel", keys, core_str_arg_read, &id,
-                                     core_flag_read, &hard)) {
+                                     core_bool_arg_read, &hard)) {
         return NULL;
     }
     CORE_CALL(self, rc, jobq_queue_cancel(self->queue, id.p, id.n, hard.value));
     if (!PyErr_Occurred() && rc == JOBQ_ENOTFOUND) {
         Py_RETURN_FALSE;
     }
-    PyObject *done = none_or_raise(self, rc);
-    Py_XDECREF(done);
-    return done ? Py_NewRef(Py_True) : NULL;
+    return core_check(self->state, rc) ? Py_NewRef(Py_True) : NULL;
 }
 
 PyObject *core_queue_clear(core_queue *self, PyObject *args, PyObject *kwargs)
@@ -100,13 +85,14 @@ PyObject *core_queue_clear(core_queue *self, PyObject *args, PyObject *kwargs)
 PyObject *core_queue_prune(core_queue *self, PyObject *args, PyObject *kwargs)
 {
     static char *keys[] = {"dry_run", "older_than", NULL};
-    core_flag dry_run = {"dry_run", false};
+    core_bool_arg dry_run = {"dry_run", false};
     PyObject *older_than = Py_None;
     jobq_filter filter = {.size = sizeof(filter)};
     int64_t pruned = 0;
-    if (!PyArg_ParseTupleAndKeywords(args, kwargs, "|O&O:prune", keys, core_flag_read, &dry_run,
+    if (!PyArg_ParseTupleAndKeywords(args, kwargs, "|O&O:prune", keys, core_bool_arg_read, &dry_run,
                                      &older_than) ||
-        (older_than != Py_None && !core_seconds(older_than, "older_than", &filter.older_than_ms))) {
+        (older_than != Py_None &&
+         !core_read_duration(older_than, "older_than", &filter.older_than_ms))) {
         return NULL;
     }
     CORE_CALL(self, pruned,

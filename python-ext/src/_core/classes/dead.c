@@ -2,46 +2,37 @@
  *
  * Queue methods that list jobs (jobs, dead) and retry or delete dead jobs (retry, forget, flush).
  */
-#include "core.h"
+#include "classes/job.h"
 
-/* ---- lists ----------------------------------------------------------------------------------- */
-
-/* Selects the jobs to list. */
+/* The arguments that select dead jobs. */
 typedef struct {
-    core_queue *queue;
-    const char *name; /* queue name, or NULL to list dead jobs by `filter` */
-    size_t name_n;
-    jobq_state state;
-    jobq_filter filter;
-} list_query;
+    core_str_arg queue, name, reason;
+    PyObject *older_than;
+} filter_args;
 
-static jobq_list *fetch(const list_query *s, size_t limit, const char *after)
+static filter_args default_filter_args(void)
 {
-    jobq_list *list = NULL;
-    jobq_queue *handle = s->queue->queue;
-    int rc = 0;
-    if (s->name) {
-        CORE_CALL(s->queue, rc,
-                  jobq_queue_jobs(handle, s->name, s->name_n, s->state, limit, after, &list));
-    } else {
-        CORE_CALL(s->queue, rc, jobq_queue_dead(handle, &s->filter, limit, after, &list));
-    }
-    if (!PyErr_Occurred() && rc < 0) {
-        core_raise_last(s->queue->state);
-    }
-    return PyErr_Occurred() ? NULL : list;
+    return (filter_args){{"queue", true}, {"name", true}, {"reason", true}, Py_None};
 }
 
-static PyObject *make_page(const list_query *s, size_t limit, const char *cursor)
+static bool read_filter(const filter_args *args, jobq_filter *filter)
 {
-    jobq_list *list = fetch(s, limit, cursor);
-    PyObject *page = list ? PyList_New(0) : NULL;
+    *filter = (jobq_filter){.size = sizeof(*filter),
+                            .queue = args->queue.p,
+                            .name = args->name.p,
+                            .reason = args->reason.p};
+    return args->older_than == Py_None ||
+           core_read_duration(args->older_than, "older_than", &filter->older_than_ms);
+}
+
+/* ---- listing --------------------------------------------------------------------------------- */
+
+/* Converts the result of a library call to a list of JobInfos, and frees it. */
+static PyObject *make_page(core_queue *self, int rc, jobq_list *list)
+{
+    PyObject *page = core_check(self->state, rc) ? PyList_New(0) : NULL;
     for (size_t i = 0; page && i < jobq_list_count(list); i++) {
-        PyObject *info = core_info_make(s->queue->state, jobq_list_get(list, i));
-        if (!info || PyList_Append(page, info) < 0) {
-            Py_CLEAR(page);
-        }
-        Py_XDECREF(info);
+        core_list_add(&page, core_info_make(self->state, jobq_list_get(list, i)));
     }
     jobq_list_free(list);
     return page;
@@ -50,227 +41,145 @@ static PyObject *make_page(const list_query *s, size_t limit, const char *cursor
 PyObject *core_queue_jobs(core_queue *self, PyObject *args, PyObject *kwargs)
 {
     static char *keys[] = {"queue", "state", "limit", "after", NULL};
-    core_str_arg queue = {.name = "queue"}, state = {.name = "state"};
+    core_str_arg queue = {.name = "queue"}, state_name = {.name = "state"};
     core_str_arg after = {.name = "after", .optional = true};
     core_int_arg limit = {"limit", 50};
-    list_query s = {.queue = self};
-    if (!core_queue_check_initialized(self) ||
-        !PyArg_ParseTupleAndKeywords(args, kwargs, "O&O&|O&O&:jobs", keys, core_str_arg_read,
-                                     &queue, core_str_arg_read, &state, core_int_arg_read, &limit,
-                                     core_str_arg_read, &after)) {
+    jobq_state state;
+    jobq_list *list = NULL;
+    int rc = 0;
+    if (!PyArg_ParseTupleAndKeywords(args, kwargs, "O&O&|O&O&:jobs", keys, core_str_arg_read,
+                                     &queue, core_str_arg_read, &state_name, core_int_arg_read,
+                                     &limit, core_str_arg_read, &after) ||
+        !core_check(self->state, jobq_state_parse(state_name.p, &state))) {
         return NULL;
     }
-    s.name = queue.p;
-    s.name_n = queue.n;
-    if (jobq_state_parse(state.p, &s.state) < 0) {
-        return core_raise_last(self->state);
-    }
-    return make_page(&s, (size_t)limit.value, after.p);
-}
-
-/* ---- filters --------------------------------------------------------------------------------- */
-
-static bool read_age(PyObject *older_than, jobq_filter *filter)
-{
-    filter->size = sizeof(*filter);
-    return older_than == Py_None || core_seconds(older_than, "older_than", &filter->older_than_ms);
-}
-
-typedef struct {
-    core_str_arg queue, name, reason;
-} filter_args;
-
-#define FILTER_ARGS_INIT                                                         \
-    {                                                                            \
-        {.name = "queue", .optional = true}, {.name = "name", .optional = true}, \
-            {.name = "reason", .optional = true},                                \
-    }
-
-static void copy_filter_args(const filter_args *fields, jobq_filter *filter)
-{
-    filter->queue = fields->queue.p;
-    filter->name = fields->name.p;
-    filter->reason = fields->reason.p;
-}
-
-static bool read_filter(const filter_args *fields, PyObject *older_than, jobq_filter *filter)
-{
-    copy_filter_args(fields, filter);
-    return read_age(older_than, filter);
+    CORE_CALL(
+        self, rc,
+        jobq_queue_jobs(self->queue, queue.p, queue.n, state, (size_t)limit.value, after.p, &list));
+    return make_page(self, rc, list);
 }
 
 PyObject *core_queue_dead(core_queue *self, PyObject *args, PyObject *kwargs)
 {
     static char *keys[] = {"queue", "name", "reason", "older_than", "limit", "after", NULL};
-    filter_args fields = FILTER_ARGS_INIT;
+    filter_args fields = default_filter_args();
     core_str_arg after = {.name = "after", .optional = true};
-    PyObject *older_than = Py_None;
     core_int_arg limit = {"limit", 50};
-    list_query s = {.queue = self};
-    if (!core_queue_check_initialized(self) ||
-        !PyArg_ParseTupleAndKeywords(args, kwargs, "|O&O&O&OO&O&:dead", keys, core_str_arg_read,
+    jobq_filter filter;
+    jobq_list *list = NULL;
+    int rc = 0;
+    if (!PyArg_ParseTupleAndKeywords(args, kwargs, "|O&O&O&OO&O&:dead", keys, core_str_arg_read,
                                      &fields.queue, core_str_arg_read, &fields.name,
-                                     core_str_arg_read, &fields.reason, &older_than,
+                                     core_str_arg_read, &fields.reason, &fields.older_than,
                                      core_int_arg_read, &limit, core_str_arg_read, &after) ||
-        !read_filter(&fields, older_than, &s.filter)) {
+        !read_filter(&fields, &filter)) {
         return NULL;
     }
-    return make_page(&s, (size_t)limit.value, after.p);
+    CORE_CALL(self, rc, jobq_queue_dead(self->queue, &filter, (size_t)limit.value, after.p, &list));
+    return make_page(self, rc, list);
 }
 
-/* ---- retry, forget --------------------------------------------------------------------------- */
-
-typedef struct {
-    core_queue *queue;
-    int action;
-    jobq_filter filter;
-    PyObject *older_than;
-    core_names ids;
-    int *results;
-    core_flag all, dry_run;
-    bool by_ids, flush; /* flush selects all dead jobs by default */
-} dead_request;
-
-static PyObject *list_failed_ids(const dead_request *request)
-{
-    PyObject *list = PyList_New(0);
-    for (size_t i = 0; list && i < request->ids.count; i++) {
-        if (request->results[i] < 0 &&
-            PyList_Append(list, PyList_GetItem(request->ids.list, (Py_ssize_t)i)) < 0) {
-            Py_CLEAR(list);
-        }
-    }
-    return list;
-}
+/* ---- retrying and deleting ------------------------------------------------------------------- */
 
 /* Raises if some ids could not be processed. The others have already been processed. */
-static void raise_partial_error(const dead_request *request)
+static void raise_partial_error(core_queue *self, const core_names *ids, const int *results)
 {
-    int64_t why = 0;
-    CORE_CALL(request->queue, why,
-              jobq_queue_partial_error(request->queue->queue, request->ids.names,
-                                       request->ids.count, request->results));
-    if (PyErr_Occurred() || why == 0) {
+    int64_t code = 0;
+    CORE_CALL(self, code, jobq_queue_partial_error(self->queue, ids->names, ids->count, results));
+    if (PyErr_Occurred() || code == 0) {
         return;
     }
-    if (why == JOBQ_EEXISTS) {
-        core_raise_last(request->queue->state);
+    if (code == JOBQ_EEXISTS) {
+        core_raise_last(self->state);
         return;
     }
-    PyObject *message = PyUnicode_FromString(jobq_error_message(jobq_error_last()));
-    PyObject *list = message ? list_failed_ids(request) : NULL;
-    if (list) {
-        core_raise_not_found(request->queue->state, list, message);
+    PyObject *message = core_str_or_none(jobq_error_message(jobq_error_last()));
+    PyObject *failed = message ? PyList_New(0) : NULL;
+    for (size_t i = 0; failed && i < ids->count; i++) {
+        if (results[i] < 0) {
+            core_list_add(&failed, Py_NewRef(PyList_GetItem(ids->list, (Py_ssize_t)i)));
+        }
     }
-    Py_XDECREF(list);
-    Py_XDECREF(message);
+    core_raise_not_found(self->state, failed, message);
 }
 
-static PyObject *apply_to_ids(dead_request *request)
+static PyObject *apply_to_ids(core_queue *self, int action, const core_names *ids, bool dry_run)
 {
-    int64_t done = 0;
-    request->results = PyMem_Calloc(request->ids.count, sizeof(*request->results));
-    if (!request->results) {
+    int64_t count = 0;
+    int *results = PyMem_Calloc(ids->count, sizeof(*results));
+    if (!results) {
         return PyErr_NoMemory();
     }
-    CORE_CALL(request->queue, done,
-              jobq_queue_resolve_dead_ids(request->queue->queue, request->action,
-                                          request->ids.names, request->ids.count,
-                                          request->dry_run.value, request->results));
-    if (!PyErr_Occurred() && done < 0) {
-        core_raise_last(request->queue->state);
-    } else if (!PyErr_Occurred()) {
-        raise_partial_error(request);
+    CORE_CALL(
+        self, count,
+        jobq_queue_resolve_dead_ids(self->queue, action, ids->names, ids->count, dry_run, results));
+    if (core_check(self->state, count)) {
+        raise_partial_error(self, ids, results);
     }
-    PyMem_Free(request->results);
-    return PyErr_Occurred() ? NULL : PyLong_FromLongLong(done);
+    PyMem_Free(results);
+    return PyErr_Occurred() ? NULL : PyLong_FromLongLong(count);
 }
 
-static bool has_filter(const dead_request *request)
+static PyObject *apply_to_filter(core_queue *self, int action, const filter_args *fields,
+                                 bool dry_run)
 {
-    return request->filter.queue || request->filter.name || request->filter.reason ||
-           request->older_than != Py_None;
-}
-
-static PyObject *apply_to_filter(dead_request *request)
-{
-    int64_t done = 0;
-    if (!read_age(request->older_than, &request->filter)) {
+    int64_t count = 0;
+    jobq_filter filter;
+    if (!read_filter(fields, &filter)) {
         return NULL;
     }
-    CORE_CALL(request->queue, done,
-              jobq_queue_resolve_dead(request->queue->queue, request->action, &request->filter,
-                                      request->dry_run.value, NULL, NULL, NULL));
-    if (!PyErr_Occurred() && done < 0) {
-        core_raise_last(request->queue->state);
-    }
-    return PyErr_Occurred() ? NULL : PyLong_FromLongLong(done);
+    CORE_CALL(self, count,
+              jobq_queue_resolve_dead(self->queue, action, &filter, dry_run, NULL, NULL, NULL));
+    return core_check(self->state, count) ? PyLong_FromLongLong(count) : NULL;
 }
 
-/* Accepts one id, an iterable of ids, or None to select by filter. */
-static bool read_ids(dead_request *request, PyObject *ids)
+/* Reads one id, an iterable of ids, or None. A single id is not split at commas. */
+static bool read_ids(core_names *ids, PyObject *value)
 {
-    PyObject *list = NULL;
-    request->by_ids = ids && ids != Py_None;
-    if (!request->by_ids) {
-        return true;
-    }
-    if (PyUnicode_Check(ids)) {
-        list = PyList_New(0);
-        if (!list || PyList_Append(list, ids) < 0) {
-            Py_XDECREF(list);
-            return false;
-        }
-        ids = list;
-    }
-    const bool done = core_names_read(&request->ids, ids, "ids");
+    PyObject *list = PyUnicode_Check(value) ? Py_BuildValue("[O]", value) : Py_NewRef(value);
+    const bool ok = list && core_names_read(ids, list, "ids");
     Py_XDECREF(list);
-    return done;
+    return ok;
 }
 
-static PyObject *apply_dead_action(dead_request *request, PyObject *args, PyObject *kwargs)
+/* `action` is a JOBQ_DEAD_* constant. */
+static PyObject *apply_action(core_queue *self, int action, bool all_by_default, PyObject *args,
+                              PyObject *kwargs)
 {
     static char *keys[] = {"ids", "queue", "name", "reason", "older_than", "all", "dry_run", NULL};
-    filter_args fields = FILTER_ARGS_INIT;
-    PyObject *ids = NULL, *done = NULL;
-    request->older_than = Py_None;
-    request->all.name = "all";
-    request->dry_run.name = "dry_run";
-    if (!core_queue_check_initialized(request->queue) ||
-        !PyArg_ParseTupleAndKeywords(args, kwargs, "|O$O&O&O&OO&O&", keys, &ids, core_str_arg_read,
-                                     &fields.queue, core_str_arg_read, &fields.name,
-                                     core_str_arg_read, &fields.reason, &request->older_than,
-                                     core_flag_read, &request->all, core_flag_read,
-                                     &request->dry_run) ||
-        !read_ids(request, ids)) {
+    filter_args fields = default_filter_args();
+    core_bool_arg all = {"all", false}, dry_run = {"dry_run", false};
+    PyObject *id_list = Py_None, *count = NULL;
+    core_names ids;
+    if (!PyArg_ParseTupleAndKeywords(
+            args, kwargs, "|O$O&O&O&OO&O&", keys, &id_list, core_str_arg_read, &fields.queue,
+            core_str_arg_read, &fields.name, core_str_arg_read, &fields.reason, &fields.older_than,
+            core_bool_arg_read, &all, core_bool_arg_read, &dry_run) ||
+        !read_ids(&ids, id_list)) {
         return NULL;
     }
-    copy_filter_args(&fields, &request->filter);
-    const bool filtered =
-        request->all.value || has_filter(request) || (request->flush && !request->by_ids);
-    if (jobq_selection_check(request->by_ids, request->ids.count, filtered) < 0) {
-        core_raise_last(request->queue->state);
-    } else {
-        done = request->by_ids ? apply_to_ids(request) : apply_to_filter(request);
+    const bool by_ids = id_list != Py_None;
+    const bool by_filter = all.value || fields.queue.p || fields.name.p || fields.reason.p ||
+                           fields.older_than != Py_None || (all_by_default && !by_ids);
+    if (core_check(self->state, jobq_selection_check(by_ids, ids.count, by_filter))) {
+        count = by_ids ? apply_to_ids(self, action, &ids, dry_run.value)
+                       : apply_to_filter(self, action, &fields, dry_run.value);
     }
-    core_names_free(&request->ids);
-    return done;
+    core_names_free(&ids);
+    return count;
 }
 
 PyObject *core_queue_retry(core_queue *self, PyObject *args, PyObject *kwargs)
 {
-    dead_request request = {.queue = self, .action = JOBQ_DEAD_RETRY};
-    return apply_dead_action(&request, args, kwargs);
+    return apply_action(self, JOBQ_DEAD_RETRY, false, args, kwargs);
 }
 
 PyObject *core_queue_forget(core_queue *self, PyObject *args, PyObject *kwargs)
 {
-    dead_request request = {.queue = self, .action = JOBQ_DEAD_FORGET};
-    return apply_dead_action(&request, args, kwargs);
+    return apply_action(self, JOBQ_DEAD_FORGET, false, args, kwargs);
 }
 
 PyObject *core_queue_flush(core_queue *self, PyObject *args, PyObject *kwargs)
 {
-    dead_request request = {.queue = self, .action = JOBQ_DEAD_FORGET, .flush = true};
-    return apply_dead_action(&request, args, kwargs);
+    return apply_action(self, JOBQ_DEAD_FORGET, true, args, kwargs);
 }

@@ -1,23 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Queue.counters(), find() and wait().
+ * Queue.find(), and the native part of Queue.wait().
  */
-#include "core.h"
+#include "classes/job.h"
+#include "codec/codec.h"
 
 #include <time.h>
-
-/* ---- inspecting ------------------------------------------------------------------------------ */
-
-static int64_t counter(const void *queue, size_t i, const char **name)
-{
-    return jobq_queue_counter(queue, i, name);
-}
-
-PyObject *core_queue_counters(core_queue *self, PyObject *unused)
-{
-    (void)unused;
-    return core_queue_check_initialized(self) ? core_counters(counter, self->queue) : NULL;
-}
 
 PyObject *core_queue_find(core_queue *self, PyObject *args, PyObject *kwargs)
 {
@@ -29,35 +17,31 @@ PyObject *core_queue_find(core_queue *self, PyObject *args, PyObject *kwargs)
         return NULL;
     }
     CORE_CALL(self, rc, jobq_queue_find(self->queue, id.p, id.n, &info));
-    if (PyErr_Occurred() || (rc < 0 && rc != JOBQ_ENOTFOUND)) {
-        return PyErr_Occurred() ? NULL : core_raise_last(self->state);
-    }
     if (rc == JOBQ_ENOTFOUND) {
         Py_RETURN_NONE;
     }
-    PyObject *made = core_info_make(self->state, info);
+    PyObject *result = core_check(self->state, rc) ? core_info_make(self->state, info) : NULL;
     jobq_info_free(info);
-    return made;
+    return result;
 }
-
-/* ---- waiting --------------------------------------------------------------------------------- */
 
 static int64_t now_ms(void)
 {
-    struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
 }
 
 /* A signal whose handler raises nothing does not end the wait. */
 static int wait_through_signals(core_queue *self, const char *id, size_t n, int64_t timeout_ms,
                                 jobq_info **info_out)
 {
-    const int64_t end = now_ms() + timeout_ms;
+    const int64_t deadline = now_ms() + timeout_ms;
     for (;;) {
-        const int64_t left = end - now_ms();
+        const int64_t remaining = deadline - now_ms();
         int rc = 0;
-        CORE_CALL(self, rc, jobq_queue_wait(self->queue, id, n, left > 0 ? left : 0, info_out));
+        CORE_CALL(self, rc,
+                  jobq_queue_wait(self->queue, id, n, remaining > 0 ? remaining : 0, info_out));
         if (PyErr_Occurred() || rc != JOBQ_EINTR || PyErr_CheckSignals() < 0) {
             return rc;
         }
@@ -65,32 +49,16 @@ static int wait_through_signals(core_queue *self, const char *id, size_t n, int6
 }
 
 /* Raises JobDead with the job's JobInfo and reason attached. */
-static PyObject *raise_dead(core_queue *self, const jobq_info *info)
+static void raise_dead(core_queue *self, const jobq_info *info)
 {
     PyObject *exception = core_error_make(self->state, NULL);
-    PyObject *made = exception && info ? core_info_make(self->state, info) : NULL;
-    PyObject *reason =
-        made ? core_text_or_none(jobq_info_text(info, JOBQ_INFO_REASON, NULL)) : NULL;
-    if (exception && (!info || (reason && PyObject_SetAttrString(exception, "info", made) == 0 &&
-                                PyObject_SetAttrString(exception, "reason", reason) == 0))) {
-        PyErr_SetObject((PyObject *)Py_TYPE(exception), exception);
+    if (exception && info &&
+        !(core_attribute_set(exception, "info", core_info_make(self->state, info)) &&
+          core_attribute_set(exception, "reason",
+                             core_str_or_none(jobq_info_text(info, JOBQ_INFO_REASON, NULL))))) {
+        Py_CLEAR(exception);
     }
-    Py_XDECREF(exception);
-    Py_XDECREF(made);
-    Py_XDECREF(reason);
-    return NULL;
-}
-
-static PyObject *raise_unknown(core_queue *self, PyObject *id)
-{
-    PyObject *exception = core_error_make(self->state, NULL);
-    PyObject *ids = exception ? Py_BuildValue("[O]", id) : NULL;
-    if (ids && PyObject_SetAttrString(exception, "ids", ids) == 0) {
-        PyErr_SetObject((PyObject *)Py_TYPE(exception), exception);
-    }
-    Py_XDECREF(ids);
-    Py_XDECREF(exception);
-    return NULL;
+    core_raise(exception);
 }
 
 /* Returns the result. Raises PayloadError if it could not be stored or decoded. */
@@ -106,38 +74,29 @@ static PyObject *result_of(core_queue *self, const jobq_info *info)
     if (!result_error) {
         Py_RETURN_NONE;
     }
-    PyObject *message = core_text_or_none(result_error), *path = PyUnicode_FromString("result");
-    if (message && path) {
-        core_raise_payload(self->state, path, message);
-    }
-    Py_XDECREF(message);
-    Py_XDECREF(path);
-    return NULL;
+    return core_raise_payload(self->state, PyUnicode_FromString("result"),
+                              core_str_or_none(result_error));
 }
 
-PyObject *core_queue_wait(core_queue *self, PyObject *args, PyObject *kwargs)
+/* _wait(id, timeout) */
+PyObject *core_queue_wait(core_queue *self, PyObject *args)
 {
-    static char *keys[] = {"id", "timeout", NULL};
-    PyObject *id, *timeout, *result = NULL;
+    core_str_arg id = {.name = "id"};
+    PyObject *timeout, *result = NULL;
     int64_t timeout_ms;
     jobq_info *info = NULL;
-    Py_ssize_t n;
-    if (!PyArg_ParseTupleAndKeywords(args, kwargs, "OO:wait", keys, &id, &timeout) ||
-        !core_seconds(timeout, "timeout", &timeout_ms) || !core_text(id, "id")) {
+    if (!PyArg_ParseTuple(args, "O&O:wait", core_str_arg_read, &id, &timeout) ||
+        !core_read_duration(timeout, "timeout", &timeout_ms)) {
         return NULL;
     }
-    const char *text = PyUnicode_AsUTF8AndSize(id, &n);
-    const int rc = wait_through_signals(self, text, (size_t)n, timeout_ms, &info);
-    if (PyErr_Occurred()) {
-        /* Propagate the exception. */
-    } else if (rc >= 0) {
-        result = result_of(self, info);
-    } else if (rc == JOBQ_EDEAD) {
+    const int rc = wait_through_signals(self, id.p, id.n, timeout_ms, &info);
+    if (rc == JOBQ_EDEAD) {
         raise_dead(self, info);
     } else if (rc == JOBQ_ENOTFOUND) {
-        raise_unknown(self, id);
-    } else {
-        core_raise_last(self->state);
+        PyObject *message = core_str_or_none(jobq_error_message(jobq_error_last()));
+        core_raise_not_found(self->state, Py_BuildValue("[s]", id.p), message);
+    } else if (core_check(self->state, rc)) {
+        result = result_of(self, info);
     }
     jobq_info_free(info);
     return result;

@@ -2,7 +2,8 @@
  *
  * Builds JobInfo snapshots. The class is defined in jobqueue/records.py.
  */
-#include "core.h"
+#include "classes/job.h"
+#include "codec/codec.h"
 
 static const struct {
     const char *field;
@@ -34,59 +35,13 @@ static const struct {
     {"kept_until", JOBQ_INFO_KEPT_UNTIL_MS, true},
 };
 
-/* ---- shared helpers -------------------------------------------------------------------------- */
-
-PyObject *core_text_or_none(const char *text)
-{
-    if (!text) {
-        Py_RETURN_NONE;
-    }
-    return PyUnicode_DecodeUTF8(text, (Py_ssize_t)strlen(text), "replace");
-}
-
-bool core_add(PyObject *dict, const char *key, PyObject *value)
-{
-    const bool done = dict && value && PyDict_SetItemString(dict, key, value) == 0;
-    Py_XDECREF(value);
-    return done;
-}
-
-bool core_add_text(PyObject *dict, const char *key, const char *text)
-{
-    return core_add(dict, key, core_text_or_none(text));
-}
-
-PyObject *core_counters(core_counter next, const void *of)
-{
-    PyObject *dict = PyDict_New();
-    for (size_t i = 0; dict; i++) {
-        const char *name = NULL;
-        const int64_t value = next(of, i, &name);
-        if (!name) {
-            break;
-        }
-        if (!core_add(dict, name, PyLong_FromLongLong(value))) {
-            Py_CLEAR(dict);
-        }
-    }
-    return dict;
-}
-
-PyObject *core_state_make(core_state *state, jobq_state value)
-{
-    return PyObject_CallFunction(core_get(state, CORE_STATE), "s", jobq_state_name(value));
-}
-
-/* ---- fields ---------------------------------------------------------------------------------- */
-
 static bool add_texts(PyObject *fields, const jobq_info *info)
 {
     for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
         size_t n = 0;
         const char *text = jobq_info_text(info, texts[i].which, &n);
-        PyObject *value = text ? PyUnicode_DecodeUTF8(text, (Py_ssize_t)n, "replace")
-                               : core_text_or_none(texts[i].always ? "" : NULL);
-        if (!core_add(fields, texts[i].field, value)) {
+        PyObject *value = text ? core_str(text, n) : core_str_or_none(texts[i].always ? "" : NULL);
+        if (!core_dict_set(fields, texts[i].field, value)) {
             return false;
         }
     }
@@ -103,7 +58,7 @@ static bool add_numbers(core_state *state, PyObject *fields, const jobq_info *in
             Py_DECREF(value);
             value = core_time_make(state, 0, 0);
         }
-        if (!core_add(fields, numbers[i].field, value)) {
+        if (!core_dict_set(fields, numbers[i].field, value)) {
             return false;
         }
     }
@@ -114,9 +69,9 @@ static bool add_numbers(core_state *state, PyObject *fields, const jobq_info *in
 static PyObject *decode(core_state *state, int format, const void *body, size_t n,
                         PyObject **error_out)
 {
-    bool problem = false;
-    PyObject *value = core_decode(state, format, body, n, &problem);
-    if (!value && problem) {
+    bool invalid = false;
+    PyObject *value = core_decode(state, format, body, n, &invalid);
+    if (!value && invalid) {
         PyObject *exception = core_exception_take();
         *error_out = exception ? PyObject_Str(exception) : NULL;
         Py_XDECREF(exception);
@@ -132,8 +87,8 @@ static bool add_either(PyObject *fields, const char *key, PyObject *value, const
     if (!value && !error) {
         return false;
     }
-    const bool done = core_add(fields, key, value ? value : Py_NewRef(Py_None));
-    return core_add(fields, error_key, error ? error : Py_NewRef(Py_None)) && done;
+    const bool ok = core_dict_set(fields, key, value ? value : Py_NewRef(Py_None));
+    return core_dict_set(fields, error_key, error ? error : Py_NewRef(Py_None)) && ok;
 }
 
 /* Listing never fails on a bad body: the payload is None and the error says why. */
@@ -145,7 +100,7 @@ static bool add_payload(core_state *state, PyObject *fields, const jobq_info *in
     PyObject *payload = NULL, *error = NULL;
     if (jobq_info_check(info) < 0) {
         const char *text = jobq_error_message(jobq_error_last());
-        error = core_text_or_none(*text ? text : "the payload cannot be read");
+        error = core_str_or_none(*text ? text : "the payload cannot be read");
     } else {
         payload = decode(state, format, body, n, &error);
     }
@@ -158,7 +113,7 @@ static bool add_result(core_state *state, PyObject *fields, const jobq_info *inf
     int format;
     const char *result_error = NULL;
     const void *body = jobq_info_result(info, &n, &format, &result_error);
-    PyObject *error = result_error ? core_text_or_none(result_error) : NULL;
+    PyObject *error = result_error ? core_str_or_none(result_error) : NULL;
     PyObject *result =
         body ? decode(state, format, body, n, &error) : (result_error ? NULL : Py_NewRef(Py_None));
     return add_either(fields, "result", result, "result_error", error);
@@ -169,35 +124,18 @@ static bool add_progress(PyObject *fields, const jobq_info *info)
     double percent;
     const char *note = NULL;
     if (!jobq_info_progress(info, &percent, &note)) {
-        return core_add_text(fields, "progress", NULL);
+        return core_dict_set(fields, "progress", core_str_or_none(NULL));
     }
     PyObject *progress = PyDict_New();
-    if (!progress || !core_add(progress, "percent", PyFloat_FromDouble(percent)) ||
-        !core_add_text(progress, "note", note)) {
+    if (!progress || !core_dict_set(progress, "percent", PyFloat_FromDouble(percent)) ||
+        !core_dict_set(progress, "note", core_str_or_none(note))) {
         Py_CLEAR(progress);
     }
-    return core_add(fields, "progress", progress);
+    return core_dict_set(fields, "progress", progress);
 }
 
-PyObject *core_context(core_pair next, const void *of)
-{
-    const char *key, *value;
-    size_t key_n, value_n;
-    PyObject *context = PyDict_New();
-    for (size_t i = 0; context && next(of, i, &key, &key_n, &value, &value_n); i++) {
-        PyObject *k = PyUnicode_DecodeUTF8(key, (Py_ssize_t)key_n, "replace");
-        PyObject *v = PyUnicode_DecodeUTF8(value, (Py_ssize_t)value_n, "replace");
-        if (!k || !v || PyDict_SetItem(context, k, v) < 0) {
-            Py_CLEAR(context);
-        }
-        Py_XDECREF(k);
-        Py_XDECREF(v);
-    }
-    return context;
-}
-
-static bool pair(const void *info, size_t i, const char **key, size_t *key_n, const char **value,
-                 size_t *value_n)
+static bool context_entry(const void *info, size_t i, const char **key, size_t *key_n,
+                          const char **value, size_t *value_n)
 {
     return jobq_info_context(info, i, key, key_n, value, value_n);
 }
@@ -221,7 +159,7 @@ static PyObject *option_value(const char *name, const char *value)
         }
         PyErr_Clear();
     }
-    return core_text_or_none(value);
+    return core_str_or_none(value);
 }
 
 static bool add_options(PyObject *fields, const jobq_info *info)
@@ -229,26 +167,27 @@ static bool add_options(PyObject *fields, const jobq_info *info)
     const char *name, *value;
     PyObject *options = PyDict_New();
     for (size_t i = 0; options && jobq_info_option(info, i, &name, &value); i++) {
-        if (!core_add(options, name, option_value(name, value))) {
+        if (!core_dict_set(options, name, option_value(name, value))) {
             Py_CLEAR(options);
         }
     }
-    return core_add(fields, "options", options);
+    return core_dict_set(fields, "options", options);
 }
 
 static bool add_last_error(PyObject *fields, const jobq_info *info)
 {
     const char *class_name, *message, *where, *trace;
     if (!jobq_info_error(info, &class_name, &message, &where, &trace)) {
-        return core_add_text(fields, "last_error", NULL);
+        return core_dict_set(fields, "last_error", core_str_or_none(NULL));
     }
     PyObject *error = PyDict_New();
-    if (!error || !core_add_text(error, "class", class_name) ||
-        !core_add_text(error, "message", message) || !core_add_text(error, "location", where) ||
-        !core_add_text(error, "trace", trace)) {
+    if (!error || !core_dict_set(error, "class", core_str_or_none(class_name)) ||
+        !core_dict_set(error, "message", core_str_or_none(message)) ||
+        !core_dict_set(error, "location", core_str_or_none(where)) ||
+        !core_dict_set(error, "trace", core_str_or_none(trace))) {
         Py_CLEAR(error);
     }
-    return core_add(fields, "last_error", error);
+    return core_dict_set(fields, "last_error", error);
 }
 
 static bool add_history(core_state *state, PyObject *fields, const jobq_info *info)
@@ -260,26 +199,33 @@ static bool add_history(core_state *state, PyObject *fields, const jobq_info *in
                                                     &class_name, &message);
          i++) {
         PyObject *one = PyDict_New();
-        if (!one || !core_add(one, "started", core_time_from_ms(state, started)) ||
-            !core_add(one, "ended", core_time_from_ms(state, ended)) ||
-            !core_add_text(one, "worker", worker) || !core_add_text(one, "outcome", outcome) ||
-            !core_add_text(one, "class", class_name) || !core_add_text(one, "message", message) ||
-            (jobq_info_attempt_shared(info, i) && !core_add(one, "shared", PyBool_FromLong(1))) ||
+        if (!one || !core_dict_set(one, "started", core_time_from_ms(state, started)) ||
+            !core_dict_set(one, "ended", core_time_from_ms(state, ended)) ||
+            !core_dict_set(one, "worker", core_str_or_none(worker)) ||
+            !core_dict_set(one, "outcome", core_str_or_none(outcome)) ||
+            !core_dict_set(one, "class", core_str_or_none(class_name)) ||
+            !core_dict_set(one, "message", core_str_or_none(message)) ||
+            (jobq_info_attempt_shared(info, i) &&
+             !core_dict_set(one, "shared", PyBool_FromLong(1))) ||
             PyList_Append(history, one) < 0) {
             Py_CLEAR(history);
         }
         Py_XDECREF(one);
     }
-    return core_add(fields, "history", history);
+    return core_dict_set(fields, "history", history);
 }
 
 PyObject *core_info_make(core_state *state, const jobq_info *info)
 {
     PyObject *fields = PyDict_New(), *none = PyTuple_New(0), *made = NULL;
     const jobq_state value = (jobq_state)jobq_info_number(info, JOBQ_INFO_STATE);
-    if (fields && none && core_add(fields, "state", core_state_make(state, value)) &&
+    if (fields && none &&
+        core_dict_set(
+            fields, "state",
+            PyObject_CallFunction(core_get(state, CORE_STATE), "s", jobq_state_name(value))) &&
         add_texts(fields, info) && add_numbers(state, fields, info) &&
-        add_payload(state, fields, info) && core_add(fields, "context", core_context(pair, info)) &&
+        add_payload(state, fields, info) &&
+        core_dict_set(fields, "context", core_context_make(context_entry, info)) &&
         add_options(fields, info) && add_last_error(fields, info) &&
         add_history(state, fields, info) && add_progress(fields, info) &&
         add_result(state, fields, info)) {

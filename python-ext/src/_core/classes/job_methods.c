@@ -1,84 +1,133 @@
 /* SPDX-License-Identifier: MIT
  *
- * Job methods that set the outcome. In a handler, release(), fail() and delete() only record it.
- * After Queue.reserve() they settle the job immediately.
+ * The methods of Job and their docstrings.
  */
-#include "core.h"
+#include "classes/worker.h"
+#include "codec/codec.h"
 
-core_job *core_job_check_attached(core_job *self)
+/* Locks the handle if `lock` is set, then checks that the job has not ended. */
+static bool begin_call(core_job *self, bool lock)
 {
-    if (!self->job) {
-        core_raise_logic("the job has ended");
-        return NULL;
-    }
-    return self;
-}
-
-bool core_job_enter(core_job *self, bool locked)
-{
-    if (locked && !core_queue_lock(self->queue)) {
+    if (lock && !core_queue_lock(self->queue)) {
         return false;
     }
     if (core_job_check_attached(self)) { /* it may have ended while we waited for the handle */
         return true;
     }
-    if (locked) {
+    if (lock) {
         core_queue_unlock(self->queue);
     }
     return false;
 }
 
-/* Raises and returns false unless the job's outcome can still be set. */
-static bool require_undecided(core_job *self, const char *method)
+/* CORE_CALL for a job. Locks the handle only if `always_lock` or job->needs_lock is set. Raises if
+ * the job has ended. */
+#define JOB_CALL(job, always_lock, result, call)                               \
+    do {                                                                       \
+        const bool locked_ = (always_lock) || (job)->needs_lock;               \
+        if (begin_call(job, locked_)) {                                        \
+            Py_BEGIN_ALLOW_THREADS result = (call);                            \
+            Py_END_ALLOW_THREADS if (locked_) core_queue_unlock((job)->queue); \
+        }                                                                      \
+    } while (0)
+
+/* Raises and returns false if the job has ended or is the read-only job of an event. */
+static bool require_writable(core_job *self, const char *method)
 {
     if (!core_job_check_attached(self)) {
         return false;
     }
-    if (self->kind == CORE_EVENT) {
-        core_raise_logic("%s(): a job of an event cannot be settled", method);
+    if (self->kind == CORE_JOB_EVENT) {
+        PyErr_Format(PyExc_RuntimeError, "%s(): the job of an event is read-only", method);
+    }
+    return self->kind != CORE_JOB_EVENT;
+}
+
+/* ---- results --------------------------------------------------------------------------------- */
+
+/* Sets the job's result. Does nothing if the job is not retained after completion. */
+static bool set_result(core_job *self, PyObject *value)
+{
+    if (value == Py_None || !jobq_job_is_kept(self->job)) {
+        return true;
+    }
+    PyObject *bytes = core_encode_bytes(self->state, value, "result");
+    const bool ok =
+        bytes && core_check(self->state, jobq_job_set_result(self->job, JOBQ_FORMAT_MSGPACK,
+                                                             PyBytes_AsString(bytes),
+                                                             (size_t)PyBytes_Size(bytes)));
+    Py_XDECREF(bytes);
+    return ok;
+}
+
+/* Records a handler's return value. Returns None, or the exception if the value cannot be stored.
+ * The job is still done in that case, and readers of the result get the error. */
+static PyObject *job_set_result(core_job *self, PyObject *value)
+{
+    if (!core_job_check_attached(self)) {
+        return NULL;
+    }
+    if (set_result(self, value)) {
+        Py_RETURN_NONE;
+    }
+    PyObject *error = core_exception_take();
+    if (error) {
+        PyObject *bytes = core_str_bytes(error);
+        PyErr_Clear();
+        jobq_job_set_result_error(self->job, bytes ? PyBytes_AsString(bytes) : "",
+                                  bytes ? (size_t)PyBytes_Size(bytes) : 0);
+        Py_XDECREF(bytes);
+    }
+    return error;
+}
+
+/* ---- outcomes -------------------------------------------------------------------------------- */
+
+/* Raises and returns false unless the job's outcome can still be set. */
+static bool require_no_outcome(core_job *self, const char *method)
+{
+    if (!require_writable(self, method)) {
         return false;
     }
-    if (self->lost) {
+    if (self->lease_lost) {
         core_raise_lease_lost(self->state);
         return false;
     }
-    if (self->decided) {
-        core_raise_logic("%s(): the job's end is decided already (%s)", method,
-                         jobq_outcome_name(self->decision));
+    if (self->has_outcome) {
+        PyErr_Format(PyExc_RuntimeError, "%s(): the job's outcome is already set (%s)", method,
+                     jobq_outcome_name(self->outcome));
         return false;
     }
     return true;
 }
 
+/* Settles a job from Queue.reserve() immediately. In a handler, only records the outcome. */
 static PyObject *set_outcome(core_job *self, jobq_outcome outcome, int64_t delay_ms)
 {
     int rc = 0;
-    if (self->kind == CORE_RESERVED) {
-        rc = JOBQ_ENOMEM;
-        CORE_JOB_CALL(self, true, rc, jobq_job_settle(self->job, outcome, delay_ms));
+    if (self->kind == CORE_JOB_RESERVED) {
+        JOB_CALL(self, true, rc, jobq_job_settle(self->job, outcome, delay_ms));
     } else {
         jobq_job_record_outcome(self->job, outcome, delay_ms);
     }
-    if (PyErr_Occurred()) {
+    self->lease_lost = rc < 0 && jobq_error_code(jobq_error_last()) == JOBQ_ELEASE;
+    if (!core_check(self->state, rc)) {
         return NULL;
     }
-    if (rc < 0) {
-        self->lost = jobq_error_code(jobq_error_last()) == JOBQ_ELEASE;
-        return core_raise_last(self->state);
-    }
-    self->decided = true;
-    self->decision = outcome;
+    self->has_outcome = true;
+    self->outcome = outcome;
     self->delay_ms = delay_ms;
     Py_RETURN_NONE;
 }
 
-PyObject *core_job_release(core_job *self, PyObject *args, PyObject *kwargs)
+static PyObject *job_release(core_job *self, PyObject *args, PyObject *kwargs)
 {
-    static char *names[] = {"delay", NULL};
+    static char *keys[] = {"delay", NULL};
     PyObject *delay = NULL;
     int64_t ms = 0;
-    if (!PyArg_ParseTupleAndKeywords(args, kwargs, "|O:release", names, &delay) ||
-        (delay && !core_seconds(delay, "delay", &ms)) || !require_undecided(self, "release")) {
+    if (!PyArg_ParseTupleAndKeywords(args, kwargs, "|O:release", keys, &delay) ||
+        (delay && !core_read_duration(delay, "delay", &ms)) ||
+        !require_no_outcome(self, "release")) {
         return NULL;
     }
     return set_outcome(self, JOBQ_OUTCOME_RELEASED, ms);
@@ -87,36 +136,32 @@ PyObject *core_job_release(core_job *self, PyObject *args, PyObject *kwargs)
 /* Records an exception or a plain message as the job's error. */
 static bool record_error(core_job *self, PyObject *error)
 {
-    const char *part[4] = {NULL, NULL, NULL, NULL};
-    Py_ssize_t n[4] = {0, 0, 0, 0};
-    PyObject *record;
-    if (PyUnicode_Check(error)) {
-        record = Py_BuildValue("(sOss)", "", error, "", "");
-    } else {
-        record =
-            PyObject_CallFunctionObjArgs(core_get(self->state, CORE_RECORD_FAULT), error, NULL);
-    }
-    if (!record) {
+    enum { CLASS, MESSAGE, LOCATION, TRACE, PARTS };
+    const char *p[PARTS];
+    size_t n[PARTS];
+    PyObject *parts =
+        PyUnicode_Check(error)
+            ? Py_BuildValue("(sOss)", "", error, "", "")
+            : PyObject_CallFunctionObjArgs(core_get(self->state, CORE_DESCRIBE_ERROR), error, NULL);
+    if (!parts) {
         return false;
     }
-    for (Py_ssize_t i = 0; i < 4; i++) {
-        PyObject *text = PyTuple_GetItem(record, i);
-        PyObject *bytes =
-            text ? PyUnicode_AsEncodedString(text, "utf-8", "backslashreplace") : NULL;
-        if (!bytes || PyTuple_SetItem(record, i, bytes) < 0) {
-            Py_DECREF(record);
+    for (Py_ssize_t i = 0; i < PARTS; i++) {
+        PyObject *bytes = core_str_bytes(PyTuple_GetItem(parts, i));
+        if (!bytes || PyTuple_SetItem(parts, i, bytes) < 0) { /* the tuple keeps the bytes alive */
+            Py_DECREF(parts);
             return false;
         }
-        part[i] = PyBytes_AsString(bytes);
-        n[i] = PyBytes_Size(bytes);
+        n[i] = (size_t)PyBytes_Size(bytes);
+        p[i] = n[i] || i == MESSAGE ? PyBytes_AsString(bytes) : NULL;
     }
-    jobq_job_set_error(self->job, n[0] ? part[0] : NULL, (size_t)n[0], part[1], (size_t)n[1],
-                       n[2] ? part[2] : NULL, (size_t)n[2], n[3] ? part[3] : NULL, (size_t)n[3]);
-    Py_DECREF(record);
+    jobq_job_set_error(self->job, p[CLASS], n[CLASS], p[MESSAGE], n[MESSAGE], p[LOCATION],
+                       n[LOCATION], p[TRACE], n[TRACE]);
+    Py_DECREF(parts);
     return true;
 }
 
-PyObject *core_job_set_error(core_job *self, PyObject *error)
+static PyObject *job_set_error(core_job *self, PyObject *error)
 {
     if (!core_job_check_attached(self) || !record_error(self, error)) {
         return NULL;
@@ -124,69 +169,64 @@ PyObject *core_job_set_error(core_job *self, PyObject *error)
     Py_RETURN_NONE;
 }
 
-static bool is_error(PyObject *value)
+static PyObject *job_fail(core_job *self, PyObject *args, PyObject *kwargs)
 {
-    return PyExceptionInstance_Check(value);
-}
-
-PyObject *core_job_fail(core_job *self, PyObject *args, PyObject *kwargs)
-{
-    static char *names[] = {"reason", NULL};
+    static char *keys[] = {"reason", NULL};
     PyObject *reason;
-    if (!PyArg_ParseTupleAndKeywords(args, kwargs, "O:fail", names, &reason)) {
+    if (!PyArg_ParseTupleAndKeywords(args, kwargs, "O:fail", keys, &reason)) {
         return NULL;
     }
-    if (!PyUnicode_Check(reason) && !is_error(reason)) {
-        return core_raise_type("fail(): reason must be a string or an exception");
+    if (!PyUnicode_Check(reason) && !PyExceptionInstance_Check(reason)) {
+        return PyErr_Format(PyExc_TypeError, "fail(): reason must be a string or an exception");
     }
-    if (!require_undecided(self, "fail") || !record_error(self, reason)) {
+    if (!require_no_outcome(self, "fail") || !record_error(self, reason)) {
         return NULL;
     }
     return set_outcome(self, JOBQ_OUTCOME_FAILED_BY_HANDLER, -1);
 }
 
-PyObject *core_job_delete(core_job *self, PyObject *unused)
+static PyObject *job_delete(core_job *self, PyObject *Py_UNUSED(args))
 {
-    (void)unused;
-    return require_undecided(self, "delete") ? set_outcome(self, JOBQ_OUTCOME_DONE, -1) : NULL;
+    return require_no_outcome(self, "delete") ? set_outcome(self, JOBQ_OUTCOME_DONE, -1) : NULL;
 }
 
 static bool require_reserved(core_job *self, const char *method)
 {
-    if (!require_undecided(self, method)) {
+    if (!require_no_outcome(self, method)) {
         return false;
     }
-    if (self->kind != CORE_RESERVED) {
-        core_raise_logic("%s() is for jobs of Queue.reserve(); a handler returns, raises, or calls "
-                         "release(), fail() or delete()",
-                         method);
+    if (self->kind != CORE_JOB_RESERVED) {
+        PyErr_Format(PyExc_RuntimeError,
+                     "%s() is only available for jobs from Queue.reserve(); in a handler, return, "
+                     "raise, or call release(), fail() or delete()",
+                     method);
         return false;
     }
     return true;
 }
 
-PyObject *core_job_done(core_job *self, PyObject *args, PyObject *kwargs)
+static PyObject *job_done(core_job *self, PyObject *args, PyObject *kwargs)
 {
-    static char *names[] = {"result", NULL};
+    static char *keys[] = {"result", NULL};
     PyObject *result = Py_None;
-    if (!PyArg_ParseTupleAndKeywords(args, kwargs, "|O:done", names, &result) ||
-        !require_reserved(self, "done") || !core_job_keep_result(self, result)) {
+    if (!PyArg_ParseTupleAndKeywords(args, kwargs, "|O:done", keys, &result) ||
+        !require_reserved(self, "done") || !set_result(self, result)) {
         return NULL;
     }
     return set_outcome(self, JOBQ_OUTCOME_DONE, -1);
 }
 
-PyObject *core_job_retry(core_job *self, PyObject *args, PyObject *kwargs)
+static PyObject *job_retry(core_job *self, PyObject *args, PyObject *kwargs)
 {
-    static char *names[] = {"delay", "error", NULL};
+    static char *keys[] = {"delay", "error", NULL};
     PyObject *delay = Py_None, *error = Py_None;
     int64_t ms = -1;
-    if (!PyArg_ParseTupleAndKeywords(args, kwargs, "|OO:retry", names, &delay, &error) ||
-        (delay != Py_None && !core_seconds(delay, "delay", &ms))) {
+    if (!PyArg_ParseTupleAndKeywords(args, kwargs, "|OO:retry", keys, &delay, &error) ||
+        (delay != Py_None && !core_read_duration(delay, "delay", &ms))) {
         return NULL;
     }
-    if (error != Py_None && !is_error(error)) {
-        return core_raise_type("retry(): error must be an exception or None");
+    if (error != Py_None && !PyExceptionInstance_Check(error)) {
+        return PyErr_Format(PyExc_TypeError, "retry(): error must be an exception or None");
     }
     if (!require_reserved(self, "retry") || (error != Py_None && !record_error(self, error))) {
         return NULL;
@@ -196,155 +236,297 @@ PyObject *core_job_retry(core_job *self, PyObject *args, PyObject *kwargs)
 
 /* ---- progress and statements ----------------------------------------------------------------- */
 
-/* Returns NULL after raising if the job has ended or is the read-only job of an event. */
-static core_job *require_active(core_job *self, const char *method)
+/* Also fails for a job from Queue.reserve() that has been settled. */
+static bool require_active(core_job *self, const char *method)
 {
-    if (!core_job_check_attached(self)) {
-        return NULL;
+    if (!require_writable(self, method)) {
+        return false;
     }
-    if (self->kind == CORE_EVENT) {
-        core_raise_logic("%s(): the job of an event is only to be looked at", method);
-        return NULL;
+    if (self->kind == CORE_JOB_RESERVED && self->has_outcome) {
+        PyErr_Format(PyExc_RuntimeError, "%s(): the job has ended", method);
+        return false;
     }
-    if (self->kind == CORE_RESERVED && self->decided) {
-        core_raise_logic("%s(): the job has ended", method);
-        return NULL;
-    }
-    return self;
+    return true;
 }
 
-static PyObject *none_or_raise(core_job *self, int rc)
+static PyObject *job_progress(core_job *self, PyObject *args, PyObject *kwargs)
 {
-    if (PyErr_Occurred() || rc < 0) {
-        return PyErr_Occurred() ? NULL : core_raise_last(self->state);
-    }
-    Py_RETURN_NONE;
-}
-
-PyObject *core_job_progress(core_job *self, PyObject *args, PyObject *kwargs)
-{
-    static char *names[] = {"percent", "note", NULL};
+    static char *keys[] = {"percent", "note", NULL};
     PyObject *percent;
-    PyObject *text = Py_None;
+    PyObject *note_object = Py_None;
     const char *note = NULL;
     Py_ssize_t n = 0;
     int rc = 0;
-    if (!PyArg_ParseTupleAndKeywords(args, kwargs, "O|O:progress", names, &percent, &text)) {
+    if (!PyArg_ParseTupleAndKeywords(args, kwargs, "O|O:progress", keys, &percent, &note_object)) {
         return NULL;
     }
-    if (text != Py_None && !PyUnicode_Check(text)) {
-        return core_raise_type("progress(): note must be a string or None");
+    if (note_object != Py_None && !PyUnicode_Check(note_object)) {
+        return PyErr_Format(PyExc_TypeError, "progress(): note must be a string or None");
     }
-    if (text != Py_None && !(note = PyUnicode_AsUTF8AndSize(text, &n))) {
+    if (note_object != Py_None && !(note = PyUnicode_AsUTF8AndSize(note_object, &n))) {
         return NULL;
     }
     if (PyBool_Check(percent) || (!PyLong_Check(percent) && !PyFloat_Check(percent))) {
-        return core_raise_type("progress(): percent must be a number from 0 to 100");
+        return PyErr_Format(PyExc_TypeError, "progress(): percent must be a number from 0 to 100");
     }
     const double value = PyFloat_AsDouble(percent);
     if (PyErr_Occurred() || !require_active(self, "progress")) {
         return NULL;
     }
-    CORE_JOB_CALL(self, false, rc, jobq_job_progress(self->job, value, note, (size_t)n));
-    return none_or_raise(self, rc);
+    JOB_CALL(self, false, rc, jobq_job_progress(self->job, value, note, (size_t)n));
+    return core_none_or_raise(self->state, rc);
 }
 
-PyObject *core_job_execute_fenced(core_job *self, PyObject *value)
+static PyObject *job_execute_fenced(core_job *self, PyObject *value)
 {
     core_statement statement;
-    jobq_param found = {.type = JOBQ_PARAM_NULL};
+    jobq_param result = {.type = JOBQ_PARAM_NULL};
     int rc = 0;
-    if (!require_active(self, "execute_fenced") || !core_statement_read(&statement, value, "execute_fenced")) {
+    if (!require_active(self, "execute_fenced") ||
+        !core_statement_read(&statement, value, "execute_fenced")) {
         return NULL;
     }
     self->used_store = true;
-    CORE_JOB_CALL(self, true, rc, jobq_job_execute_fenced(self->job, &statement.statement, &found));
+    JOB_CALL(self, true, rc, jobq_job_execute_fenced(self->job, &statement.statement, &result));
     core_statement_free(&statement);
-    PyObject *none = none_or_raise(self, rc);
-    Py_XDECREF(none);
-    return none ? core_param_make(&found) : NULL;
+    return core_check(self->state, rc) ? core_param_make(&result) : NULL;
 }
 
-PyObject *core_job_done_statement(core_job *self, PyObject *args, PyObject *kwargs)
+static PyObject *job_done_statement(core_job *self, PyObject *args, PyObject *kwargs)
 {
-    static char *names[] = {"paramstyle", "result", NULL};
+    static char *keys[] = {"paramstyle", "result", NULL};
     PyObject *style = NULL, *result = Py_None;
     const jobq_statement *statement = NULL;
     int rc = 0;
-    if (!PyArg_ParseTupleAndKeywords(args, kwargs, "|OO:done_statement", names, &style, &result) ||
+    if (!PyArg_ParseTupleAndKeywords(args, kwargs, "|OO:done_statement", keys, &style, &result) ||
         !require_active(self, "done_statement")) {
         return NULL;
     }
     const int placeholders = core_paramstyle(style, jobq_queue_driver(self->queue->queue));
-    if (placeholders < 0 || !core_job_keep_result(self, result)) {
+    if (placeholders < 0 || !set_result(self, result)) {
         return NULL;
     }
     self->used_store = true;
-    CORE_JOB_CALL(self, true, rc, jobq_job_done_statement(self->job, placeholders, &statement));
-    PyObject *none = none_or_raise(self, rc);
-    Py_XDECREF(none);
-    return none ? core_statement_make(statement) : NULL;
+    JOB_CALL(self, true, rc, jobq_job_done_statement(self->job, placeholders, &statement));
+    return core_check(self->state, rc) ? core_statement_make(statement) : NULL;
 }
 
-PyObject *core_job_fingerprint(core_job *self, PyObject *unused)
-{
-    (void)unused;
-    if (!core_job_check_attached(self)) {
-        return NULL;
-    }
-    const char *text = jobq_job_fingerprint(self->job);
-    return text ? PyUnicode_FromString(text) : core_raise_last(self->state);
-}
-
-/* ---- results --------------------------------------------------------------------------------- */
-
-bool core_job_keep_result(core_job *self, PyObject *value)
-{
-    const void *p;
-    size_t n;
-    if (value == Py_None || !jobq_job_is_kept(self->job)) {
-        return true;
-    }
-    jobq_writer *w = jobq_writer_new((size_t)64 << 20);
-    if (!w) {
-        core_raise_last(self->state);
-        return false;
-    }
-    bool good = core_encode(self->state, w, value, "result");
-    if (good && (jobq_writer_finish(w, &p, &n) < 0 ||
-                 jobq_job_set_result(self->job, JOBQ_FORMAT_MSGPACK, p, n) < 0)) {
-        core_raise_last(self->state);
-        good = false;
-    }
-    jobq_writer_free(w);
-    return good;
-}
-
-static void record_result_error(core_job *self, PyObject *error)
-{
-    PyObject *text = PyObject_Str(error);
-    PyObject *bytes = text ? PyUnicode_AsEncodedString(text, "utf-8", "backslashreplace") : NULL;
-    PyErr_Clear();
-    jobq_job_set_result_error(self->job, bytes ? PyBytes_AsString(bytes) : "",
-                              bytes ? (size_t)PyBytes_Size(bytes) : 0);
-    Py_XDECREF(text);
-    Py_XDECREF(bytes);
-}
-
-/* Records a handler's return value. Returns None, or the exception if the value cannot be stored.
- * The job is still done in that case, and readers of the result get the error. */
-PyObject *core_job_take_result(core_job *self, PyObject *value)
+static PyObject *job_fingerprint(core_job *self, PyObject *Py_UNUSED(args))
 {
     if (!core_job_check_attached(self)) {
         return NULL;
     }
-    if (core_job_keep_result(self, value)) {
+    const char *digest = jobq_job_fingerprint(self->job);
+    return digest ? PyUnicode_FromString(digest) : core_raise_last(self->state);
+}
+
+/* ---- cleanups, leases and cancellation ------------------------------------------------------- */
+
+static PyObject *job_defer(core_job *self, PyObject *callable)
+{
+    if (!core_job_check_attached(self)) {
+        return NULL;
+    }
+    if (self->kind != CORE_JOB_HANDLER) {
+        return PyErr_Format(PyExc_RuntimeError, "defer() is only available in a handler");
+    }
+    if (!PyCallable_Check(callable)) {
+        return PyErr_Format(PyExc_TypeError, "defer(): cleanup must be callable");
+    }
+    if ((!self->cleanups && !(self->cleanups = PyList_New(0))) ||
+        PyList_Append(self->cleanups, callable) < 0) {
+        return NULL;
+    }
+    return Py_NewRef(callable);
+}
+
+static PyObject *job_extend(core_job *self, PyObject *Py_UNUSED(args))
+{
+    int rc = 0;
+    JOB_CALL(self, false, rc, jobq_job_extend(self->job));
+    return core_none_or_raise(self->state, rc);
+}
+
+/* Returns 1, 0, or -1 after raising. Outside a pool this may query the store. */
+static int poll_cancelled(core_job *self)
+{
+    bool cancelled = false;
+    JOB_CALL(self, false, cancelled, jobq_job_is_cancelled(self->job));
+    return PyErr_Occurred() ? -1 : cancelled;
+}
+
+static PyObject *job_is_cancelled(core_job *self, PyObject *Py_UNUSED(args))
+{
+    const int cancelled = poll_cancelled(self);
+    return cancelled < 0 ? NULL : PyBool_FromLong(cancelled);
+}
+
+static PyObject *job_is_stopping(core_job *self, PyObject *Py_UNUSED(args))
+{
+    return core_job_check_attached(self) ? PyBool_FromLong(jobq_job_is_stopping(self->job)) : NULL;
+}
+
+static PyObject *job_checkpoint(core_job *self, PyObject *Py_UNUSED(args))
+{
+    const int cancelled = poll_cancelled(self);
+    if (cancelled) {
+        return cancelled < 0                 ? NULL
+               : jobq_job_is_lost(self->job) ? core_raise_lease_lost(self->state)
+                                             : core_raise_cancelled(self->state);
+    }
+    const int kind = self->concurrent ? jobq_job_interrupted(self->job) : JOBQ_INTERRUPT_NONE;
+    if (kind != JOBQ_INTERRUPT_NONE) {
+        self->interrupt = kind;
+        return core_raise_interrupt(self->state, kind, self->job);
+    }
+    if (self->state->job == self->job && self->state->protected_depth &&
+        !core_interrupt_deliver(self->state)) {
+        return NULL;
+    }
+    Py_RETURN_NONE;
+}
+
+static PyObject *job_age(core_job *self, PyObject *Py_UNUSED(args))
+{
+    return core_job_check_attached(self)
+               ? PyFloat_FromDouble((double)jobq_job_get(self->job, JOBQ_JOB_AGE_MS) / 1000.0)
+               : NULL;
+}
+
+static PyObject *job_remaining(core_job *self, PyObject *Py_UNUSED(args))
+{
+    if (!core_job_check_attached(self)) {
+        return NULL;
+    }
+    const int64_t ms = jobq_job_get(self->job, JOBQ_JOB_REMAINING_MS);
+    if (ms < 0) {
         Py_RETURN_NONE;
     }
-    PyObject *error = core_exception_take();
-    if (!error) {
-        return PyErr_NoMemory();
-    }
-    record_result_error(self, error);
-    return error;
+    return PyFloat_FromDouble((double)ms / 1000.0);
 }
+
+/* ---- private methods for jobqueue/_attempt.py ------------------------------------------------ */
+
+/* Returns the outcome to record instead of `value` if the handler swallowed an interrupt. */
+static PyObject *job_resolve_outcome(core_job *self, PyObject *value)
+{
+    const long outcome = PyLong_AsLong(value);
+    if (PyErr_Occurred() || !core_job_check_attached(self)) {
+        return NULL;
+    }
+    return PyLong_FromLong(jobq_job_resolve_outcome(self->job, (jobq_outcome)outcome));
+}
+
+/* Declares that the job stopped cleanly after its interrupt, so the child can be reused. */
+static PyObject *job_set_cooperative(core_job *self, PyObject *Py_UNUSED(args))
+{
+    jobq_job_set_cooperative(self->job);
+    Py_RETURN_NONE;
+}
+
+/* Makes the outcome final. A later release(), fail() or delete() from a listener or cleanup then
+ * raises instead of being silently ignored. */
+static PyObject *job_freeze_outcome(core_job *self, PyObject *outcome)
+{
+    const long value = PyLong_AsLong(outcome);
+    if (PyErr_Occurred()) {
+        return NULL;
+    }
+    self->has_outcome = true;
+    self->outcome = (jobq_outcome)value;
+    Py_RETURN_NONE;
+}
+
+/* Removes and returns the most recently deferred cleanup, or None. */
+static PyObject *job_pop_cleanup(core_job *self, PyObject *Py_UNUSED(args))
+{
+    const Py_ssize_t n = self->cleanups ? PyList_Size(self->cleanups) : 0;
+    if (n == 0) {
+        Py_RETURN_NONE;
+    }
+    PyObject *last = Py_NewRef(PyList_GetItem(self->cleanups, n - 1));
+    if (PyList_SetSlice(self->cleanups, n - 1, n, NULL) < 0) {
+        Py_CLEAR(last);
+    }
+    return last;
+}
+
+/* ---- the method table ------------------------------------------------------------------------ */
+
+PyMethodDef core_job_methods[] = {
+    {"release", METHOD(job_release), KEYWORDS,
+     "release($self, /, delay=0)\n--\n\n"
+     "Returns the job to the queue after `delay` (seconds or a timedelta) without using a try.\n\n"
+     "In a handler, release(), fail() and delete() take effect when the handler ends. For a\n"
+     "job from Queue.reserve() they take effect at once and can raise LeaseLost. A second\n"
+     "call to any of them raises RuntimeError."},
+    {"fail", METHOD(job_fail), KEYWORDS,
+     "fail($self, /, reason)\n--\n\n"
+     "Marks the job as dead without retrying it. reason is a string or an exception."},
+    {"delete", METHOD(job_delete), METH_NOARGS,
+     "delete($self, /)\n--\n\n"
+     "Marks the job as done, even if the handler raises afterwards."},
+    {"done", METHOD(job_done), KEYWORDS,
+     "done($self, /, result=None)\n--\n\n"
+     "Completes a job obtained from Queue.reserve().\n\n"
+     "The result is stored if track or keep_done is set. If it cannot be serialized,\n"
+     "PayloadError is raised and the job stays reserved. Raises LeaseLost if this attempt no\n"
+     "longer owns the job."},
+    {"retry", METHOD(job_retry), KEYWORDS,
+     "retry($self, /, delay=None, error=None)\n--\n\n"
+     "Records a failed attempt of a job obtained from Queue.reserve(). If the job has tries\n"
+     "left, it is retried after `delay` seconds, which defaults to the backoff. `error` is\n"
+     "the exception to record. Raises LeaseLost if this attempt no longer owns the job."},
+    {"defer", METHOD(job_defer), METH_O,
+     "defer($self, cleanup, /)\n--\n\n"
+     "Runs cleanup() after the handler returns or raises. Cleanups run in reverse order and\n"
+     "may be async. One that raises fails the attempt. Returns `cleanup`."},
+    {"extend", METHOD(job_extend), METH_NOARGS,
+     "extend($self, /)\n--\n\n"
+     "Renews the lease of a job that runs inline or came from Queue.reserve(). In a pool it\n"
+     "only checks the lease. Raises LeaseLost if the lease was lost."},
+    {"is_cancelled", METHOD(job_is_cancelled), METH_NOARGS,
+     "is_cancelled($self, /)\n--\n\n"
+     "Returns whether the job was cancelled or its lease was lost."},
+    {"is_stopping", METHOD(job_is_stopping), METH_NOARGS,
+     "is_stopping($self, /)\n--\n\n"
+     "Returns whether the worker was asked to stop."},
+    {"checkpoint", METHOD(job_checkpoint), METH_NOARGS,
+     "checkpoint($self, /)\n--\n\n"
+     "Raises LeaseLost if the lease was lost, JobTimeout after the timeout, and JobStop if the\n"
+     "job was cancelled or the worker cannot wait for it. Call it regularly in long loops."},
+    {"age", METHOD(job_age), METH_NOARGS,
+     "age($self, /)\n--\n\n"
+     "Returns the seconds since the job was first pushed, by the store's clock."},
+    {"remaining", METHOD(job_remaining), METH_NOARGS,
+     "remaining($self, /)\n--\n\n"
+     "Returns the seconds until the timeout, or None if the job has no timeout."},
+    {"progress", METHOD(job_progress), KEYWORDS,
+     "progress($self, /, percent, note=None)\n--\n\n"
+     "Reports progress (0 to 100) and a note of up to 1024 bytes, which Queue.find()\n"
+     "returns. A worker stores the latest value about once a second. For a job from\n"
+     "Queue.reserve(), this can raise LeaseLost."},
+    {"execute_fenced", METHOD(job_execute_fenced), METH_O,
+     "execute_fenced($self, statement, /)\n--\n\n"
+     "Executes [SQL or script, parameters] atomically with a check that this attempt still\n"
+     "owns the job. If it does not, raises LeaseLost and executes nothing.\n\n"
+     "Returns the first column of the first row, or else the number of rows changed.\n"
+     "Parameters can be None, bool, int, float, str or bytes."},
+    {"done_statement", METHOD(job_done_statement), KEYWORDS,
+     "done_statement($self, /, paramstyle=None, result=None)\n--\n\n"
+     "Returns the (SQL, parameters) that complete this job inside your own transaction\n"
+     "(PostgreSQL, MariaDB, SQLite). The statement fails if the lease was lost. After the\n"
+     "commit, return from the handler as usual.\n\n"
+     "See Queue.push_statement() for paramstyle. `result` is stored if track or keep_done is\n"
+     "set; the handler's return value is ignored."},
+    {"fingerprint", METHOD(job_fingerprint), METH_NOARGS,
+     "fingerprint($self, /)\n--\n\n"
+     "Returns the hexadecimal SHA-256 of the name, version and payload, without the id."},
+    {"_set_result", METHOD(job_set_result), METH_O, NULL},
+    {"_set_error", METHOD(job_set_error), METH_O, NULL},
+    {"_resolve_outcome", METHOD(job_resolve_outcome), METH_O, NULL},
+    {"_set_cooperative", METHOD(job_set_cooperative), METH_NOARGS, NULL},
+    {"_freeze_outcome", METHOD(job_freeze_outcome), METH_O, NULL},
+    {"_pop_cleanup", METHOD(job_pop_cleanup), METH_NOARGS, NULL},
+    {NULL, NULL, 0, NULL},
+};

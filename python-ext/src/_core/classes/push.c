@@ -3,59 +3,61 @@
  * Queue.push(), push_statement() and the chunks of push_many(). A message is filled while holding
  * the GIL (message.c) and sent without it. Each Queue caches one message for reuse.
  */
-#include "core.h"
+#include "classes/queue.h"
+#include "codec/codec.h"
 
 static jobq_message *acquire_message(core_queue *self)
 {
-    jobq_message *m = self->message;
+    jobq_message *message = self->message;
     self->message = NULL;
-    if (m) {
-        jobq_message_reset(m);
-    } else if (!(m = jobq_message_new())) {
+    if (message) {
+        jobq_message_reset(message);
+    } else if (!(message = jobq_message_new())) {
         core_raise_last(self->state);
     }
-    return m;
+    return message;
 }
 
-static void release_message(core_queue *self, jobq_message *m)
+static void release_message(core_queue *self, jobq_message *message)
 {
     if (self->message) {
-        jobq_message_free(m);
+        jobq_message_free(message);
     } else {
-        self->message = m;
+        self->message = message;
     }
 }
 
-static bool fire_pushed(core_queue *self, const jobq_message *m, PyObject *name)
+static bool fire_pushed(core_queue *self, const jobq_message *message, PyObject *name)
 {
-    PyObject *unused = PyObject_CallFunction(self->on_pushed, "sOs", jobq_message_id(m), name,
-                                             jobq_message_queue(m, self->queue));
+    PyObject *unused = PyObject_CallFunction(self->on_pushed, "sOs", jobq_message_id(message), name,
+                                             jobq_message_queue(message, self->queue));
     Py_XDECREF(unused);
     return unused != NULL;
 }
 
 /* ---- single push ----------------------------------------------------------------------------- */
 
-/* Reads `name` and `payload`, which may be positional or keyword arguments. */
-static bool read_arguments(PyObject *args, PyObject *options, PyObject **name, PyObject **payload)
+/* Sets *value from a keyword argument, unless it was also passed by position. */
+static bool read_keyword(PyObject *kwargs, const char *key, PyObject **value)
 {
-    if (!PyArg_ParseTuple(args, "|OO:push", name, payload)) {
+    PyObject *found = kwargs ? PyDict_GetItemString(kwargs, key) : NULL;
+    if (found && *value) {
+        PyErr_Format(PyExc_TypeError, "push() got multiple values for argument '%s'", key);
         return false;
     }
-    PyObject *kwargs = options ? PyDict_GetItemString(options, "name") : NULL;
-    if (kwargs && *name) {
-        core_raise_type("push() got multiple values for argument 'name'");
+    *value = found ? found : *value;
+    return true;
+}
+
+/* Reads `name` and `payload`, which may be positional or keyword arguments. */
+static bool read_arguments(PyObject *args, PyObject *kwargs, PyObject **name, PyObject **payload)
+{
+    if (!PyArg_ParseTuple(args, "|OO:push", name, payload) || !read_keyword(kwargs, "name", name) ||
+        !read_keyword(kwargs, "payload", payload)) {
         return false;
     }
-    *name = *name ? *name : kwargs;
-    kwargs = options ? PyDict_GetItemString(options, "payload") : NULL;
-    if (kwargs && *payload) {
-        core_raise_type("push() got multiple values for argument 'payload'");
-        return false;
-    }
-    *payload = *payload ? *payload : kwargs;
     if (!*name) {
-        core_raise_type("push() missing the argument 'name'");
+        PyErr_SetString(PyExc_TypeError, "push() missing required argument 'name'");
     }
     return *name != NULL;
 }
@@ -63,23 +65,21 @@ static bool read_arguments(PyObject *args, PyObject *options, PyObject **name, P
 PyObject *core_queue_push(core_queue *self, PyObject *args, PyObject *options)
 {
     PyObject *name = NULL, *payload = NULL, *id = NULL;
-    jobq_message *m;
+    jobq_message *message;
     int rc = 0;
     if (!read_arguments(args, options, &name, &payload) || !core_queue_check_initialized(self) ||
-        !(m = acquire_message(self))) {
+        !(message = acquire_message(self))) {
         return NULL;
     }
-    if (core_message_fill(self->state, m, name, payload, options, true)) {
-        CORE_CALL(self, rc, jobq_queue_push(self->queue, m));
-        if (PyErr_Occurred()) {
-            rc = -1;
-        } else if (rc < 0) {
-            core_raise_last(self->state);
-        } else if (rc > 0 || !self->on_pushed || fire_pushed(self, m, name)) {
-            id = PyUnicode_FromString(jobq_message_id(m));
+    if (core_message_fill(self->state, message, name, payload, options, true)) {
+        CORE_CALL(self, rc, jobq_queue_push(self->queue, message));
+        /* A positive result means that the job already existed, which is not an event. */
+        if (core_check(self->state, rc) &&
+            (rc > 0 || !self->on_pushed || fire_pushed(self, message, name))) {
+            id = PyUnicode_FromString(jobq_message_id(message));
         }
     }
-    release_message(self, m);
+    release_message(self, message);
     return id;
 }
 
@@ -87,197 +87,185 @@ PyObject *core_queue_push(core_queue *self, PyObject *args, PyObject *options)
 
 /* Copies the options without "paramstyle", which is returned in *style_out as a borrowed
  * reference. */
-static bool take_style(PyObject *options, PyObject **copy_out, PyObject **style_out)
+static bool split_paramstyle(PyObject *options, PyObject **copy_out, PyObject **style_out)
 {
     *style_out = options ? PyDict_GetItemString(options, "paramstyle") : NULL;
     *copy_out = options ? PyDict_Copy(options) : PyDict_New();
     return *copy_out && (!*style_out || PyDict_DelItemString(*copy_out, "paramstyle") == 0);
 }
 
-static PyObject *make_statement(core_queue *self, jobq_message *m, int placeholders)
+static PyObject *make_statement(core_queue *self, jobq_message *message, int placeholders)
 {
     const jobq_statement *statement = NULL;
     int rc = 0;
-    CORE_CALL(self, rc, jobq_queue_push_statement(self->queue, m, placeholders, &statement));
-    if (PyErr_Occurred() || rc < 0) {
-        return PyErr_Occurred() ? NULL : core_raise_last(self->state);
-    }
-    return core_statement_make(statement);
+    CORE_CALL(self, rc, jobq_queue_push_statement(self->queue, message, placeholders, &statement));
+    return core_check(self->state, rc) ? core_statement_make(statement) : NULL;
 }
 
 PyObject *core_queue_push_statement(core_queue *self, PyObject *args, PyObject *options)
 {
-    PyObject *name = NULL, *payload = NULL, *style, *plain = NULL, *made = NULL;
-    jobq_message *m = NULL;
+    PyObject *name = NULL, *payload = NULL, *style, *push_options = NULL, *result = NULL;
+    jobq_message *message = NULL;
     if (!read_arguments(args, options, &name, &payload) || !core_queue_check_initialized(self)) {
         return NULL;
     }
-    if (take_style(options, &plain, &style)) {
+    if (split_paramstyle(options, &push_options, &style)) {
         const int placeholders = core_paramstyle(style, jobq_queue_driver(self->queue));
-        m = placeholders < 0 ? NULL : acquire_message(self);
-        if (m && core_message_fill(self->state, m, name, payload, plain, true)) {
-            made = make_statement(self, m, placeholders);
+        message = placeholders < 0 ? NULL : acquire_message(self);
+        if (message && core_message_fill(self->state, message, name, payload, push_options, true)) {
+            result = make_statement(self, message, placeholders);
         }
     }
-    if (m) {
-        release_message(self, m);
+    if (message) {
+        release_message(self, message);
     }
-    Py_XDECREF(plain);
-    return made;
+    Py_XDECREF(push_options);
+    return result;
 }
 
-/* ---- a chunk --------------------------------------------------------------------------------- */
+/* ---- push_many() ----------------------------------------------------------------------------- */
 
 /* One item is (name,), (name, payload) or (name, payload, {option: value}). */
 typedef struct {
     jobq_message *message; /* NULL if the item was rejected with `error` */
     PyObject *error;
-} entry;
+} chunk_entry;
 
 typedef struct {
     core_queue *queue;
     PyObject *items; /* a list */
-    entry *entries;
-    jobq_message **sent; /* messages of the valid entries, starting at `first` */
-    Py_ssize_t first, count, n;
-    size_t bytes;
-} chunk;
+    chunk_entry *entries;
+    jobq_message **sent;            /* messages of the valid entries, starting at `first` */
+    Py_ssize_t first, count, total; /* entries first..count-1 are filled but not yet sent */
+    size_t bytes;                   /* their payload size */
+} push_chunk;
 
-static bool fill_item(core_queue *self, jobq_message *m, PyObject *item)
+static bool fill_item(core_queue *self, jobq_message *message, PyObject *item)
 {
     PyObject *name, *payload = NULL, *options = NULL;
-    if (!PyTuple_Check(item)) {
-        core_raise_type("a job to push is a tuple (name, payload, {option: value})");
+    if (!PyArg_ParseTuple(item,
+                          "O|OO!;push_many(): expected a tuple (name, payload, {option: value})",
+                          &name, &payload, &PyDict_Type, &options)) {
         return false;
     }
-    if (!PyArg_ParseTuple(item, "O|OO!;a job to push is (name, payload, {option: value})", &name,
-                          &payload, &PyDict_Type, &options)) {
-        return false;
-    }
-    return core_message_fill(self->state, m, name, payload, options, false);
+    return core_message_fill(self->state, message, name, payload, options, false);
 }
 
-static bool add_item(chunk *c, PyObject *item)
+static bool add_item(push_chunk *chunk, PyObject *item)
 {
     const void *body;
     size_t n = 0;
-    entry *e = &c->entries[c->count];
-    jobq_message *m = acquire_message(c->queue);
-    if (!m) {
+    chunk_entry *entry = &chunk->entries[chunk->count];
+    jobq_message *message = acquire_message(chunk->queue);
+    if (!message) {
         return false;
     }
-    if (!fill_item(c->queue, m, item)) {
-        release_message(c->queue, m);
-        e->error = core_error_take();
-        c->count++;
-        return e->error != NULL;
+    if (!fill_item(chunk->queue, message, item)) {
+        release_message(chunk->queue, message);
+        /* KeyboardInterrupt and MemoryError abort the whole call. */
+        if (PyErr_ExceptionMatches(PyExc_Exception) && !PyErr_ExceptionMatches(PyExc_MemoryError)) {
+            entry->error = core_exception_take();
+        }
+        chunk->count++;
+        return entry->error != NULL;
     }
-    if (jobq_writer_finish(jobq_message_payload(m), &body, &n) < 0) {
+    if (jobq_writer_finish(jobq_message_payload(message), &body, &n) < 0) {
         n = 1; /* no payload was written; nil takes one byte */
     }
-    e->message = m;
-    c->bytes += n;
-    c->count++;
+    entry->message = message;
+    chunk->bytes += n;
+    chunk->count++;
     return true;
 }
 
 /* Pushes the entries added since `first`. Raises only if the whole batch fails. */
-static bool send(chunk *c)
+static bool send_pending(push_chunk *chunk)
 {
     size_t n = 0;
     int rc = 0;
-    for (Py_ssize_t i = c->first; i < c->count; i++) {
-        if (c->entries[i].message) {
-            c->sent[n++] = c->entries[i].message;
+    for (Py_ssize_t i = chunk->first; i < chunk->count; i++) {
+        if (chunk->entries[i].message) {
+            chunk->sent[n++] = chunk->entries[i].message;
         }
     }
-    c->first = c->count;
-    c->bytes = 0;
+    chunk->first = chunk->count;
+    chunk->bytes = 0;
     if (n == 0) {
         return true;
     }
-    CORE_CALL(c->queue, rc, jobq_queue_push_many(c->queue->queue, c->sent, n));
-    if (PyErr_Occurred()) {
-        return false;
-    }
-    if (rc == JOBQ_EINVAL && n == 1 && jobq_message_result(c->sent[0]) == rc) {
+    CORE_CALL(chunk->queue, rc, jobq_queue_push_many(chunk->queue->queue, chunk->sent, n));
+    if (rc == JOBQ_EINVAL && n == 1 && jobq_message_result(chunk->sent[0]) == rc) {
         return true; /* report the error as the item's result, as in a larger chunk */
     }
-    if (rc < 0) {
-        core_raise_last(c->queue->state);
-    }
-    return rc >= 0;
+    return core_check(chunk->queue->state, rc);
 }
 
-static bool push_items(chunk *c)
+static bool push_items(push_chunk *chunk)
 {
-    for (Py_ssize_t i = 0; i < c->n; i++) {
-        if (!add_item(c, PyList_GetItem(c->items, i)) ||
-            (c->bytes >= JOBQ_PUSH_CHUNK_BYTES && !send(c))) {
+    for (Py_ssize_t i = 0; i < chunk->total; i++) {
+        if (!add_item(chunk, PyList_GetItem(chunk->items, i)) ||
+            (chunk->bytes >= JOBQ_PUSH_CHUNK_BYTES && !send_pending(chunk))) {
             return false;
         }
     }
-    return send(c);
+    return send_pending(chunk);
 }
 
-static PyObject *result_of(chunk *c, entry *e)
+static PyObject *result_of(push_chunk *chunk, chunk_entry *entry)
 {
-    if (!e->message) {
-        return Py_NewRef(e->error);
+    if (!entry->message) {
+        return Py_NewRef(entry->error);
     }
-    if (jobq_message_result(e->message) >= 0) {
-        return PyUnicode_FromString(jobq_message_id(e->message));
+    if (jobq_message_result(entry->message) >= 0) {
+        return PyUnicode_FromString(jobq_message_id(entry->message));
     }
-    return core_error_make(c->queue->state, jobq_message_error(e->message));
+    return core_error_make(chunk->queue->state, jobq_message_error(entry->message));
 }
 
-static PyObject *results_of(chunk *c)
+static PyObject *results_of(push_chunk *chunk)
 {
     PyObject *results = PyList_New(0);
-    for (Py_ssize_t i = 0; results && i < c->n; i++) {
-        entry *e = &c->entries[i];
-        PyObject *result = result_of(c, e);
-        bool good = result && PyList_Append(results, result) == 0;
-        Py_XDECREF(result);
-        if (good && c->queue->on_pushed && e->message && jobq_message_result(e->message) == 0) {
-            PyObject *name = PyTuple_GetItem(PyList_GetItem(c->items, i), 0);
-            good = name && fire_pushed(c->queue, e->message, name);
-        }
-        if (!good) {
-            Py_CLEAR(results);
+    for (Py_ssize_t i = 0; results && i < chunk->total; i++) {
+        chunk_entry *entry = &chunk->entries[i];
+        core_list_add(&results, result_of(chunk, entry));
+        if (results && chunk->queue->on_pushed && entry->message &&
+            jobq_message_result(entry->message) == 0) {
+            PyObject *name = PyTuple_GetItem(PyList_GetItem(chunk->items, i), 0);
+            if (!name || !fire_pushed(chunk->queue, entry->message, name)) {
+                Py_CLEAR(results);
+            }
         }
     }
     return results;
 }
 
-static void free_chunk(chunk *c)
+static void free_chunk(push_chunk *chunk)
 {
-    for (Py_ssize_t i = 0; c->entries && i < c->n; i++) {
-        if (c->entries[i].message) {
-            release_message(c->queue, c->entries[i].message);
+    for (Py_ssize_t i = 0; chunk->entries && i < chunk->total; i++) {
+        if (chunk->entries[i].message) {
+            release_message(chunk->queue, chunk->entries[i].message);
         }
-        Py_XDECREF(c->entries[i].error);
+        Py_XDECREF(chunk->entries[i].error);
     }
-    PyMem_Free(c->entries);
-    PyMem_Free(c->sent);
+    PyMem_Free(chunk->entries);
+    PyMem_Free(chunk->sent);
 }
 
-/* [item] -> [id or the exception that push() raises] */
+/* _push_chunk(list of tuples): returns each job's id, or the exception that push() raises. */
 PyObject *core_queue_push_chunk(core_queue *self, PyObject *items)
 {
-    chunk c = {.queue = self, .items = items};
-    if (!core_queue_check_initialized(self) || !PyList_Check(items)) {
-        return PyErr_Occurred() ? NULL : core_raise_type("a list of jobs is expected");
+    push_chunk chunk = {.queue = self, .items = items};
+    if (!core_queue_check_initialized(self) || (chunk.total = PyList_Size(items)) < 0) {
+        return NULL;
     }
-    c.n = PyList_Size(items);
-    c.entries = PyMem_Calloc((size_t)c.n + 1, sizeof(*c.entries));
-    c.sent = PyMem_Calloc((size_t)c.n + 1, sizeof(jobq_message *));
+    chunk.entries = PyMem_Calloc((size_t)chunk.total + 1, sizeof(*chunk.entries));
+    chunk.sent = PyMem_Calloc((size_t)chunk.total + 1, sizeof(jobq_message *));
     PyObject *results = NULL;
-    if (!c.entries || !c.sent) {
+    if (!chunk.entries || !chunk.sent) {
         PyErr_NoMemory();
-    } else if (push_items(&c)) {
-        results = results_of(&c);
+    } else if (push_items(&chunk)) {
+        results = results_of(&chunk);
     }
-    free_chunk(&c);
+    free_chunk(&chunk);
     return results;
 }

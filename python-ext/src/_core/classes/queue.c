@@ -1,18 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * The Queue type and its lock. Its methods are in look.c, stats.c, push.c, dead.c, health.c and
- * control.c. jobqueue/queue.py adds listeners and asyncio support.
+ * The Queue type and its lock. Most methods are in the other files of this directory.
+ * jobqueue/queue.py adds listeners and asyncio support.
  */
-#include "core.h"
-
-#include "queue_doc.h"
+#include "classes/queue.h"
+#include "classes/queue_doc.h"
 
 /* ---- locking --------------------------------------------------------------------------------- */
 
 bool core_queue_check_initialized(core_queue *self)
 {
     if (!self->queue) {
-        core_raise_logic("the Queue's constructor was not called");
+        PyErr_Format(PyExc_RuntimeError, "Queue.__init__() was not called");
         return false;
     }
     return true;
@@ -25,7 +24,7 @@ static bool renew_lock(core_queue *self)
     self->generation = core_fork_generation();
     self->owner = 0;
     self->depth = 0;
-    self->sleeper = NULL;
+    self->idle_worker = NULL;
     if (!self->lock) {
         PyErr_NoMemory();
     }
@@ -63,16 +62,16 @@ void core_queue_unlock(core_queue *self)
         --self->depth > 0) {
         return;
     }
-    if (self->sleeper) {
-        jobq_worker_wake(self->sleeper);
+    if (self->idle_worker) {
+        jobq_worker_wake(self->idle_worker);
     }
     self->owner = 0;
     PyThread_release_lock(self->lock);
 }
 
-void core_queue_unlock_idle(core_queue *self, jobq_worker *sleeper)
+void core_queue_unlock_idle(core_queue *self, jobq_worker *idle_worker)
 {
-    self->sleeper = sleeper;
+    self->idle_worker = idle_worker;
     self->owner = 0;
     PyThread_release_lock(self->lock);
 }
@@ -81,7 +80,7 @@ void core_queue_relock(core_queue *self)
 {
     PyThread_acquire_lock(self->lock, WAIT_LOCK);
     set_lock_owner(self);
-    self->sleeper = NULL;
+    self->idle_worker = NULL;
 }
 
 /* Skips a Queue that another thread is using, which may be waiting for a job indefinitely. A child
@@ -99,10 +98,9 @@ void core_queues_disconnect(core_state *state)
 
 /* ---- the object ------------------------------------------------------------------------------ */
 
-static PyObject *queue_new(PyTypeObject *type, PyObject *args, PyObject *kwargs)
+static PyObject *queue_new(PyTypeObject *type, PyObject *Py_UNUSED(args),
+                           PyObject *Py_UNUSED(kwargs))
 {
-    (void)args;
-    (void)kwargs;
     allocfunc alloc = (allocfunc)PyType_GetSlot(type, Py_tp_alloc);
     core_queue *self = (core_queue *)alloc(type, 0);
     if (!self) {
@@ -124,25 +122,18 @@ static PyObject *queue_new(PyTypeObject *type, PyObject *args, PyObject *kwargs)
 
 static int queue_init(core_queue *self, PyObject *args, PyObject *kwargs)
 {
-    PyObject *dsn = Py_None;
-    const char *text = NULL;
+    core_str_arg dsn = {.name = "dsn", .optional = true};
     if (self->queue) {
-        core_raise_logic("the Queue is constructed already");
+        PyErr_Format(PyExc_RuntimeError, "Queue.__init__() was already called");
         return -1;
     }
-    if (!PyArg_ParseTuple(args, "|O:Queue", &dsn) ||
-        (dsn != Py_None && !(text = core_text(dsn, "dsn")))) {
+    if (!PyArg_ParseTuple(args, "|O&:Queue", core_str_arg_read, &dsn)) {
         return -1;
     }
-    jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_CONNECTION, JOBQ_STYLE_SNAKE);
-    if (!conf) {
-        core_raise_last(self->state);
-    } else if (core_conf_all(self->state, conf, kwargs) &&
-               jobq_queue_new(text, conf, &self->queue) < 0) {
-        core_raise_last(self->state);
-    }
+    jobq_conf *conf = core_conf_make(self->state, JOBQ_SCOPE_CONNECTION, kwargs);
+    const bool ok = conf && core_check(self->state, jobq_queue_new(dsn.p, conf, &self->queue));
     jobq_conf_free(conf);
-    return PyErr_Occurred() ? -1 : 0;
+    return ok ? 0 : -1;
 }
 
 static int queue_traverse(core_queue *self, visitproc visit, void *arg)
@@ -177,51 +168,39 @@ static void queue_dealloc(core_queue *self)
     if (self->lock) {
         PyThread_free_lock(self->lock);
     }
-    freefunc release = (freefunc)PyType_GetSlot(type, Py_tp_free);
-    release(self);
+    freefunc free_object = (freefunc)PyType_GetSlot(type, Py_tp_free);
+    free_object(self);
     Py_DECREF(type);
 }
 
 static PyObject *queue_repr(core_queue *self)
 {
     return PyUnicode_FromFormat("<Queue %s>",
-                                self->queue ? jobq_queue_dsn(self->queue) : "not constructed");
+                                self->queue ? jobq_queue_dsn(self->queue) : "uninitialized");
 }
 
 /* ---- other methods --------------------------------------------------------------------------- */
 
-static PyObject *queue_migrate(core_queue *self, PyObject *unused)
+static PyObject *queue_migrate(core_queue *self, PyObject *Py_UNUSED(args))
 {
     int rc = 0;
-    (void)unused;
     CORE_CALL(self, rc, jobq_queue_migrate(self->queue));
-    if (PyErr_Occurred() || rc < 0) {
-        return PyErr_Occurred() ? NULL : core_raise_last(self->state);
-    }
-    Py_RETURN_NONE;
+    return core_none_or_raise(self->state, rc);
 }
 
-static PyObject *queue_ping(core_queue *self, PyObject *unused)
+static PyObject *queue_ping(core_queue *self, PyObject *Py_UNUSED(args))
 {
     int64_t microseconds = 0;
-    (void)unused;
     CORE_CALL(self, microseconds, jobq_queue_ping(self->queue));
-    if (PyErr_Occurred() || microseconds < 0) {
-        return PyErr_Occurred() ? NULL : core_raise_last(self->state);
-    }
-    return PyFloat_FromDouble((double)microseconds / 1e6);
+    return core_check(self->state, microseconds) ? PyFloat_FromDouble((double)microseconds / 1e6)
+                                                 : NULL;
 }
 
-static PyObject *queue_close(core_queue *self, PyObject *unused)
+static PyObject *queue_close(core_queue *self, PyObject *Py_UNUSED(args))
 {
     int rc = 0;
-    (void)unused;
     CORE_CALL(self, rc, (jobq_queue_disconnect(self->queue), 0));
-    (void)rc;
-    if (PyErr_Occurred()) {
-        return NULL;
-    }
-    Py_RETURN_NONE;
+    return core_none_or_raise(self->state, rc);
 }
 
 core_queue *core_queue_clone(core_queue *self)
@@ -238,85 +217,88 @@ core_queue *core_queue_clone(core_queue *self)
 }
 
 /* Gives wait() a separate handle, so that it does not block other threads. */
-static PyObject *queue_clone(core_queue *self, PyObject *unused)
+static PyObject *queue_clone(core_queue *self, PyObject *Py_UNUSED(args))
 {
-    (void)unused;
     return (PyObject *)core_queue_clone(self);
 }
 
 static PyObject *queue_on_pushed(core_queue *self, PyObject *callable)
 {
-    PyObject *before = self->on_pushed;
-    self->on_pushed = callable == Py_None ? NULL : Py_NewRef(callable);
-    Py_XDECREF(before);
+    core_replace(&self->on_pushed, callable);
     Py_RETURN_NONE;
+}
+
+static int64_t counter_entry(const void *queue, size_t i, const char **name)
+{
+    return jobq_queue_counter(queue, i, name);
+}
+
+static PyObject *queue_counters(core_queue *self, PyObject *Py_UNUSED(args))
+{
+    return core_queue_check_initialized(self) ? core_counters_make(counter_entry, self->queue)
+                                              : NULL;
 }
 
 /* ---- the type -------------------------------------------------------------------------------- */
 
-static PyObject *queue_dsn(core_queue *self, void *unused)
+static PyObject *get_string(core_queue *self, const char *(*get)(const jobq_queue *))
 {
-    (void)unused;
-    return core_queue_check_initialized(self) ? PyUnicode_FromString(jobq_queue_dsn(self->queue))
-                                              : NULL;
+    return core_queue_check_initialized(self) ? PyUnicode_FromString(get(self->queue)) : NULL;
 }
 
-static PyObject *queue_connection(core_queue *self, void *unused)
+static PyObject *queue_dsn(core_queue *self, void *Py_UNUSED(closure))
 {
-    (void)unused;
-    return core_queue_check_initialized(self)
-               ? PyUnicode_FromString(jobq_queue_connection(self->queue))
-               : NULL;
+    return get_string(self, jobq_queue_dsn);
 }
 
-static PyObject *queue_driver(core_queue *self, void *unused)
+static PyObject *queue_connection(core_queue *self, void *Py_UNUSED(closure))
 {
-    (void)unused;
-    return core_queue_check_initialized(self) ? PyUnicode_FromString(jobq_queue_driver(self->queue))
-                                              : NULL;
+    return get_string(self, jobq_queue_connection);
+}
+
+static PyObject *queue_driver(core_queue *self, void *Py_UNUSED(closure))
+{
+    return get_string(self, jobq_queue_driver);
 }
 
 static PyGetSetDef getters[] = {
-    {"dsn", (getter)queue_dsn, NULL, "the DSN with its password masked", NULL},
-    {"connection", (getter)queue_connection, NULL, "the connection's name, or \"default\"", NULL},
-    {"driver", (getter)queue_driver, NULL, "\"sqlite\", \"redis\", ...", NULL},
+    {"dsn", (getter)queue_dsn, NULL, "The DSN, with its password masked.", NULL},
+    {"connection", (getter)queue_connection, NULL, "The connection's name, or 'default'.", NULL},
+    {"driver", (getter)queue_driver, NULL, "The driver's name, such as 'sqlite' or 'redis'.", NULL},
     {NULL, NULL, NULL, NULL, NULL},
 };
 
-#define F(function) ((PyCFunction)(void (*)(void))(function))
-#define NAMED METH_VARARGS | METH_KEYWORDS
 static PyMethodDef methods[] = {
-    {"push", F(core_queue_push), NAMED, DOC_PUSH},
-    {"push_statement", F(core_queue_push_statement), NAMED, DOC_PUSH_STATEMENT},
-    {"_push_chunk", F(core_queue_push_chunk), METH_O, NULL},
-    {"_on_pushed", F(queue_on_pushed), METH_O, NULL},
-    {"reserve", F(core_queue_reserve), NAMED, DOC_RESERVE},
-    {"stats", F(core_queue_stats), NAMED, DOC_STATS},
-    {"all_stats", F(core_queue_all_stats), NAMED, DOC_ALL_STATS},
-    {"set_capacity", F(core_queue_set_capacity), NAMED, DOC_CAPACITY},
-    {"queues", F(core_queue_queues), METH_NOARGS, DOC_QUEUES},
-    {"counters", F(core_queue_counters), METH_NOARGS, DOC_COUNTERS},
-    {"find", F(core_queue_find), NAMED, DOC_FIND},
-    {"_wait", F(core_queue_wait), NAMED, NULL},
-    {"_twin", F(queue_clone), METH_NOARGS, NULL},
-    {"jobs", F(core_queue_jobs), NAMED, DOC_JOBS},
-    {"dead", F(core_queue_dead), NAMED, DOC_DEAD},
-    {"retry", F(core_queue_retry), NAMED, DOC_RETRY},
-    {"forget", F(core_queue_forget), NAMED, DOC_FORGET},
-    {"flush", F(core_queue_flush), NAMED, DOC_FLUSH},
-    {"prune", F(core_queue_prune), NAMED, DOC_PRUNE},
-    {"pause", F(core_queue_pause), NAMED, DOC_PAUSE},
-    {"resume", F(core_queue_resume), NAMED, DOC_RESUME},
-    {"restart_workers", F(core_queue_restart_workers), METH_NOARGS, DOC_RESTART_WORKERS},
-    {"cancel", F(core_queue_cancel), NAMED, DOC_CANCEL},
-    {"clear", F(core_queue_clear), NAMED, DOC_CLEAR},
-    {"_generation", F(core_queue_generation), METH_NOARGS, NULL},
-    {"workers", F(core_queue_workers), METH_NOARGS, DOC_WORKERS},
-    {"doctor", F(core_queue_doctor), NAMED, DOC_DOCTOR},
-    {"migrate", F(queue_migrate), METH_NOARGS, DOC_MIGRATE},
-    {"ping", F(queue_ping), METH_NOARGS, DOC_PING},
-    {"close", F(queue_close), METH_NOARGS,
-     "close($self, /)\n--\n\nCloses the connection; the next call opens it again."},
+    {"push", METHOD(core_queue_push), KEYWORDS, DOC_PUSH},
+    {"push_statement", METHOD(core_queue_push_statement), KEYWORDS, DOC_PUSH_STATEMENT},
+    {"_push_chunk", METHOD(core_queue_push_chunk), METH_O, NULL},
+    {"_on_pushed", METHOD(queue_on_pushed), METH_O, NULL},
+    {"reserve", METHOD(core_queue_reserve), KEYWORDS, DOC_RESERVE},
+    {"stats", METHOD(core_queue_stats), KEYWORDS, DOC_STATS},
+    {"all_stats", METHOD(core_queue_all_stats), KEYWORDS, DOC_ALL_STATS},
+    {"set_capacity", METHOD(core_queue_set_capacity), KEYWORDS, DOC_SET_CAPACITY},
+    {"queues", METHOD(core_queue_queues), METH_NOARGS, DOC_QUEUES},
+    {"counters", METHOD(queue_counters), METH_NOARGS, DOC_COUNTERS},
+    {"find", METHOD(core_queue_find), KEYWORDS, DOC_FIND},
+    {"_wait", METHOD(core_queue_wait), METH_VARARGS, NULL},
+    {"_clone", METHOD(queue_clone), METH_NOARGS, NULL},
+    {"jobs", METHOD(core_queue_jobs), KEYWORDS, DOC_JOBS},
+    {"dead", METHOD(core_queue_dead), KEYWORDS, DOC_DEAD},
+    {"retry", METHOD(core_queue_retry), KEYWORDS, DOC_RETRY},
+    {"forget", METHOD(core_queue_forget), KEYWORDS, DOC_FORGET},
+    {"flush", METHOD(core_queue_flush), KEYWORDS, DOC_FLUSH},
+    {"prune", METHOD(core_queue_prune), KEYWORDS, DOC_PRUNE},
+    {"pause", METHOD(core_queue_pause), KEYWORDS, DOC_PAUSE},
+    {"resume", METHOD(core_queue_resume), KEYWORDS, DOC_RESUME},
+    {"restart_workers", METHOD(core_queue_restart_workers), METH_NOARGS, DOC_RESTART_WORKERS},
+    {"cancel", METHOD(core_queue_cancel), KEYWORDS, DOC_CANCEL},
+    {"clear", METHOD(core_queue_clear), KEYWORDS, DOC_CLEAR},
+    {"_generation", METHOD(core_queue_generation), METH_NOARGS, NULL},
+    {"workers", METHOD(core_queue_workers), METH_NOARGS, DOC_WORKERS},
+    {"doctor", METHOD(core_queue_doctor), KEYWORDS, DOC_DOCTOR},
+    {"migrate", METHOD(queue_migrate), METH_NOARGS, DOC_MIGRATE},
+    {"ping", METHOD(queue_ping), METH_NOARGS, DOC_PING},
+    {"close", METHOD(queue_close), METH_NOARGS, DOC_CLOSE},
     {NULL, NULL, 0, NULL},
 };
 

@@ -37,19 +37,19 @@
     "max_wait ('replace'), or raises DuplicateJob ('error'). With idempotent, pushing an\n"    \
     "existing id is not an error. guard is a condition, [SQL or script, parameters], that\n"   \
     "the store checks atomically with the push.\n\n"                                           \
-    "Raises PayloadError, QueueFull, GuardFailed, DuplicateJob or StoreError, and\n"          \
+    "Raises PayloadError, QueueFull, GuardFailed, DuplicateJob or StoreError, and\n"           \
     "ValueError or TypeError for an invalid option; the job is then not stored.\n"             \
     "OutcomeUnknown means that the reply was lost and the job may have been stored."
 
-#define DOC_PUSH_STATEMENT                                                                     \
-    "push_statement($self, /, name, payload=None, *, paramstyle=None, **options)\n--\n\n"      \
-    "Returns the (SQL, parameters) that push a job inside your own transaction (PostgreSQL,\n" \
-    "MariaDB, SQLite). Takes the same options as push().\n\n"                                  \
-    "The statement returns one row (id, result) and does not fail for a rejected job.\n"       \
-    "result is 'stored', 'conflict' (the job with that id has the key), 'replaced', 'full' or\n"   \
-    "'duplicate'.\n\n"                                                                         \
-    "paramstyle is 'qmark' (?), 'format' (%s) or 'numeric' ($1). The default is 'qmark' for\n" \
-    "SQLite and 'format' otherwise. Call migrate() first, because the statement cannot\n"      \
+#define DOC_PUSH_STATEMENT                                                                       \
+    "push_statement($self, /, name, payload=None, *, paramstyle=None, **options)\n--\n\n"        \
+    "Returns the (SQL, parameters) that push a job inside your own transaction (PostgreSQL,\n"   \
+    "MariaDB, SQLite). Takes the same options as push().\n\n"                                    \
+    "The statement returns one row (id, result) and does not fail for a rejected job.\n"         \
+    "result is 'stored', 'conflict' (the job with that id has the key), 'replaced', 'full' or\n" \
+    "'duplicate'.\n\n"                                                                           \
+    "paramstyle is 'qmark' (?), 'format' (%s) or 'numeric' ($1). The default is 'qmark' for\n"   \
+    "SQLite and 'format' otherwise. Call migrate() first, because the statement cannot\n"        \
     "create the tables. Listeners of job.pushed are not called."
 
 #define DOC_RESERVE                                                                            \
@@ -67,12 +67,12 @@
 #define DOC_ALL_STATS                        \
     "all_stats($self, /, minutes=0)\n--\n\n" \
     "Returns the Stats of every queue, keyed by name. See stats()."
-#define DOC_CAPACITY                                                                           \
-    "set_capacity($self, /, queue, n)\n--\n\n"                                                     \
+#define DOC_SET_CAPACITY                                                                       \
+    "set_capacity($self, /, queue, n)\n--\n\n"                                                 \
     "Limits the queue to n waiting, running and dead jobs in total; 0 removes the limit. A\n"  \
     "push beyond the limit raises QueueFull. Existing jobs are not removed. stats() reports\n" \
     "the limit."
-#define DOC_QUEUES "queues($self, /)\n--\n\nNames of the store's queues, sorted."
+#define DOC_QUEUES "queues($self, /)\n--\n\nReturns the sorted names of the store's queues."
 #define DOC_COUNTERS             \
     "counters($self, /)\n--\n\n" \
     "Returns this object's local counters as a dict, without accessing the store."
@@ -93,14 +93,14 @@
     "Requeues dead jobs, resets their counters and returns their number.\n\n" BY_IDS_OR_FILTER
 #define DOC_FORGET                                                                \
     "forget($self, /, ids=None, *, " FILTER ", all=False, dry_run=False)\n--\n\n" \
-    "Deletes dead jobs and returns how many.\n\n" BY_IDS_OR_FILTER
+    "Deletes dead jobs and returns their number.\n\n" BY_IDS_OR_FILTER
 #define DOC_FLUSH                                                                \
     "flush($self, /, ids=None, *, " FILTER ", all=False, dry_run=False)\n--\n\n" \
     "Like forget(), but deletes all dead jobs if no ids or filters are given.\n\n" BY_IDS_OR_FILTER
 #define DOC_PRUNE                                                                              \
     "prune($self, /, dry_run=False, older_than=None)\n--\n\n"                                  \
     "Deletes finished jobs whose retention has expired, and dead jobs older than older_than\n" \
-    "seconds. Returns the number of dead jobs deleted."
+    "seconds. Returns the number of dead jobs deleted. dry_run only counts them."
 #define DOC_PAUSE                                                                           \
     "pause($self, /, queue=None, ttl=0)\n--\n\n"                                            \
     "Stops workers from reserving jobs of the queue, or of all queues if it is None. The\n" \
@@ -120,21 +120,23 @@
     "Job.is_cancelled() starts to return True; hard=True also interrupts it, in the same\n" \
     "way as a timeout."
 #define DOC_CLEAR \
-    "clear($self, /, queue)\n--\n\nRemoves every waiting job of a queue; returns how many."
-#define DOC_WORKERS                                                                          \
-    "workers($self, /)\n--\n\n"                                                              \
-    "The live workers of the store, a dict each: id, host, pid, queues, names, processes,\n" \
-    "running, held, started_at, lease_expires_at (datetimes), lease (seconds)."
-#define DOC_DOCTOR                                                                         \
-    "doctor($self, /, audit=False)\n--\n\n"                                                \
-    "Checks the store's configuration, the connection and the workers.\n\n"                \
+    "clear($self, /, queue)\n--\n\nDeletes every waiting job of a queue and returns their number."
+#define DOC_WORKERS                                                                               \
+    "workers($self, /)\n--\n\n"                                                                   \
+    "Returns a dict for each live worker, with the keys id, host, pid, name, queues, handlers,\n" \
+    "processes, running and reserved (numbers of jobs), started_at and lease_expires_at\n"        \
+    "(datetimes), and lease (seconds)."
+#define DOC_DOCTOR                                                                            \
+    "doctor($self, /, audit=False)\n--\n\n"                                                   \
+    "Checks the store's configuration, the connection and the workers.\n\n"                   \
     "Returns a dict per finding with severity ('ok', 'note' or 'problem'), check (a stable\n" \
-    "name), text and advice (or None). An unusable store is reported as a finding.\n"      \
-    "audit=True also verifies that every job is in exactly one state; workers can keep\n"  \
+    "name), text and advice (or None). An unusable store is reported as a finding.\n"         \
+    "audit=True also verifies that every job is in exactly one state; workers can keep\n"     \
     "running."
 #define DOC_MIGRATE             \
     "migrate($self, /)\n--\n\n" \
     "Creates or updates the schema. Does nothing if it is up to date."
+#define DOC_CLOSE "close($self, /)\n--\n\nCloses the connection; the next call opens it again."
 #define DOC_PING             \
     "ping($self, /)\n--\n\n" \
     "Returns the round-trip time to the store in seconds."

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Queue.reserve(), which takes one job without a Worker.
+ * Queue.reserve(), which reserves a single job without a Worker.
  */
-#include "core.h"
+#include "classes/job.h"
+#include "codec/codec.h"
 
 /* Marks an undecodable job as dead with its payload intact. The caller then reserves the next
  * job. */
@@ -10,11 +11,8 @@ static bool bury(core_queue *self, jobq_job *job)
 {
     int rc = 0;
     PyObject *exception = core_exception_take();
-    PyObject *message = exception ? PyObject_Str(exception) : NULL;
-    PyObject *bytes =
-        message ? PyUnicode_AsEncodedString(message, "utf-8", "backslashreplace") : NULL;
+    PyObject *bytes = exception ? core_str_bytes(exception) : NULL;
     Py_XDECREF(exception);
-    Py_XDECREF(message);
     if (bytes) {
         static const char name[] = "jobqueue.PayloadError";
         jobq_job_set_error(job, name, sizeof(name) - 1, PyBytes_AsString(bytes),
@@ -31,27 +29,25 @@ static PyObject *reserve(core_queue *self, const core_names *names, int64_t leas
 {
     for (;;) {
         jobq_job *job = NULL;
-        size_t n;
-        int format, rc = 0;
-        bool problem = false;
+        int rc = 0;
+        bool invalid = false;
         CORE_CALL(self, rc,
                   jobq_queue_reserve(self->queue, names->names, names->count, lease_ms, &job));
-        if (PyErr_Occurred() || rc < 0) {
-            return PyErr_Occurred() ? NULL : core_raise_last(self->state);
+        if (!core_check(self->state, rc)) {
+            return NULL;
         }
         if (rc == 0) {
             Py_RETURN_NONE;
         }
-        const void *body = jobq_job_body(job, &n, &format);
-        PyObject *payload = core_decode(self->state, format, body, n, &problem);
+        PyObject *payload = core_decode_payload(self->state, job, &invalid);
         if (payload) {
-            PyObject *made = core_job_make(self, job, CORE_RESERVED, payload);
-            if (!made) {
+            PyObject *object = core_job_make(self, job, CORE_JOB_RESERVED, payload);
+            if (!object) {
                 jobq_job_free(job);
             }
-            return made;
+            return object;
         }
-        if (!problem) { /* the job may be valid; it is rescued when its lease expires */
+        if (!invalid) { /* the job may be valid; it is rescued when its lease expires */
             jobq_job_free(job);
             return NULL;
         }
@@ -68,7 +64,7 @@ PyObject *core_queue_reserve(core_queue *self, PyObject *args, PyObject *kwargs)
     int64_t lease_ms = 30000;
     core_names names;
     if (!PyArg_ParseTupleAndKeywords(args, kwargs, "|OO:reserve", keys, &list, &lease) ||
-        (lease && !core_seconds(lease, "lease", &lease_ms)) ||
+        (lease && !core_read_duration(lease, "lease", &lease_ms)) ||
         !core_names_read(&names, list, "queues")) {
         return NULL;
     }

@@ -2,14 +2,15 @@
  *
  * Queue.stats(), all_stats(), queues() and set_capacity().
  */
-#include "core.h"
+#include "classes/queue.h"
+#include "codec/codec.h"
 
 #include <limits.h>
 
 /* ---- per-minute metrics ---------------------------------------------------------------------- */
 
 /* Lists the non-empty histogram buckets as {"up_to": seconds or None, "count": n}. */
-static PyObject *make_runs(const jobq_metrics *minute)
+static PyObject *make_histogram(const jobq_metrics *minute)
 {
     PyObject *runs = PyList_New(0);
     for (int i = 0; runs && i < JOBQ_RUN_BUCKETS; i++) {
@@ -19,32 +20,29 @@ static PyObject *make_runs(const jobq_metrics *minute)
         PyObject *up_to = i == JOBQ_RUN_BUCKETS - 1
                               ? Py_NewRef(Py_None)
                               : PyFloat_FromDouble((double)((int64_t)1 << i) / 1000.0);
-        PyObject *one =
+        PyObject *item =
             up_to ? Py_BuildValue("{sNsL}", "up_to", up_to, "count", (long long)minute->runs[i])
                   : NULL;
-        if (!one || PyList_Append(runs, one) < 0) {
-            Py_CLEAR(runs);
-        }
-        Py_XDECREF(one);
+        core_list_add(&runs, item);
     }
     return runs;
 }
 
 static PyObject *make_minute(core_state *state, const jobq_metrics *minute)
 {
-    PyObject *one = PyDict_New();
-    bool good = one && core_add(one, "at", core_time_from_ms(state, minute->at_ms));
-    for (int i = 0; good && i < JOBQ_METRICS; i++) {
-        good = core_add(one, jobq_metric_name((jobq_metric)i),
-                        PyLong_FromLongLong(minute->counts[i]));
+    PyObject *item = PyDict_New();
+    bool ok = item && core_dict_set(item, "at", core_time_from_ms(state, minute->at_ms));
+    for (int i = 0; ok && i < JOBQ_METRICS; i++) {
+        ok = core_dict_set(item, jobq_metric_name((jobq_metric)i),
+                           PyLong_FromLongLong(minute->counts[i]));
     }
-    if (!good || !core_add(one, "runs", make_runs(minute))) {
-        Py_CLEAR(one);
+    if (!ok || !core_dict_set(item, "runs", make_histogram(minute))) {
+        Py_CLEAR(item);
     }
-    return one;
+    return item;
 }
 
-static PyObject *make_minutes(core_queue *self, const char *name, size_t n, int minutes)
+static PyObject *read_metrics(core_queue *self, const char *name, size_t n, int minutes)
 {
     jobq_metrics *list = NULL;
     size_t count = 0;
@@ -52,19 +50,15 @@ static PyObject *make_minutes(core_queue *self, const char *name, size_t n, int 
     if (minutes > 0) {
         CORE_CALL(self, rc, jobq_queue_metrics(self->queue, name, n, minutes, &list, &count));
     }
-    if (PyErr_Occurred() || rc < 0) {
-        return PyErr_Occurred() ? NULL : core_raise_last(self->state);
+    if (!core_check(self->state, rc)) {
+        return NULL;
     }
-    PyObject *made = PyList_New(0);
-    for (size_t i = 0; made && i < count; i++) {
-        PyObject *one = make_minute(self->state, &list[i]);
-        if (!one || PyList_Append(made, one) < 0) {
-            Py_CLEAR(made);
-        }
-        Py_XDECREF(one);
+    PyObject *result = PyList_New(0);
+    for (size_t i = 0; result && i < count; i++) {
+        core_list_add(&result, make_minute(self->state, &list[i]));
     }
     jobq_metrics_free(list);
-    return made;
+    return result;
 }
 
 /* ---- counts ---------------------------------------------------------------------------------- */
@@ -74,15 +68,15 @@ static PyObject *make_age(int64_t ms)
     return ms < 0 ? Py_NewRef(Py_None) : PyFloat_FromDouble((double)ms / 1000.0);
 }
 
-static PyObject *make_stats(core_queue *self, const char *name, size_t n, int minutes)
+static PyObject *read_stats(core_queue *self, const char *name, size_t n, int minutes)
 {
     int64_t v[JOBQ_STATS];
     int rc = 0;
     CORE_CALL(self, rc, jobq_queue_stats(self->queue, name, n, v));
-    if (PyErr_Occurred() || rc < 0) {
-        return PyErr_Occurred() ? NULL : core_raise_last(self->state);
+    if (!core_check(self->state, rc)) {
+        return NULL;
     }
-    PyObject *per_minute = make_minutes(self, name, n, minutes);
+    PyObject *per_minute = read_metrics(self, name, n, minutes);
     PyObject *age = per_minute ? make_age(v[JOBQ_STAT_OLDEST_READY_AGE_MS]) : NULL;
     if (!age) {
         Py_XDECREF(per_minute);
@@ -100,7 +94,7 @@ static bool check_minutes(long long minutes)
 {
     enum { DAY = 1440 };
     if (minutes < 0 || minutes > DAY) {
-        core_raise_usage("minutes must be between 0 and %d, %lld given", DAY, minutes);
+        PyErr_Format(PyExc_ValueError, "minutes must be between 0 and %d, got %lld", DAY, minutes);
         return false;
     }
     return true;
@@ -116,34 +110,34 @@ PyObject *core_queue_stats(core_queue *self, PyObject *args, PyObject *kwargs)
         !check_minutes(minutes.value)) {
         return NULL;
     }
-    return make_stats(self, name.p, name.n, (int)minutes.value);
+    return read_stats(self, name.p, name.n, (int)minutes.value);
 }
 
-/* A list of names, or name -> Stats. */
+/* Returns the list of queue names or, if `stats` is set, a dict of their Stats. */
 static PyObject *list_queues(core_queue *self, bool stats, int minutes)
 {
     char **names = NULL;
     size_t count = 0;
     int rc = 0;
     CORE_CALL(self, rc, jobq_queue_names(self->queue, &names, &count));
-    if (PyErr_Occurred() || rc < 0) {
-        return PyErr_Occurred() ? NULL : core_raise_last(self->state);
+    if (!core_check(self->state, rc)) {
+        return NULL;
     }
-    PyObject *all = stats ? PyDict_New() : PyList_New(0);
-    for (size_t i = 0; all && i < count; i++) {
+    PyObject *result = stats ? PyDict_New() : PyList_New(0);
+    for (size_t i = 0; result && i < count; i++) {
         PyObject *name = PyUnicode_FromString(names[i]);
         PyObject *value =
-            name && stats ? make_stats(self, names[i], strlen(names[i]), minutes) : NULL;
-        const bool done = name && (!stats ? PyList_Append(all, name) == 0
-                                          : value && PyDict_SetItem(all, name, value) == 0);
+            name && stats ? read_stats(self, names[i], strlen(names[i]), minutes) : NULL;
+        const bool ok = name && (!stats ? PyList_Append(result, name) == 0
+                                        : value && PyDict_SetItem(result, name, value) == 0);
         Py_XDECREF(name);
         Py_XDECREF(value);
-        if (!done) {
-            Py_CLEAR(all);
+        if (!ok) {
+            Py_CLEAR(result);
         }
     }
     jobq_names_free(names, count);
-    return all;
+    return result;
 }
 
 PyObject *core_queue_all_stats(core_queue *self, PyObject *args, PyObject *kwargs)
@@ -158,9 +152,8 @@ PyObject *core_queue_all_stats(core_queue *self, PyObject *args, PyObject *kwarg
     return list_queues(self, true, (int)minutes.value);
 }
 
-PyObject *core_queue_queues(core_queue *self, PyObject *unused)
+PyObject *core_queue_queues(core_queue *self, PyObject *Py_UNUSED(args))
 {
-    (void)unused;
     return list_queues(self, false, 0);
 }
 
@@ -172,16 +165,13 @@ PyObject *core_queue_set_capacity(core_queue *self, PyObject *args, PyObject *kw
     core_str_arg name = {.name = "queue"};
     core_int_arg n = {"n", 0};
     int rc = 0;
-    if (!PyArg_ParseTupleAndKeywords(args, kwargs, "O&O&:set_capacity", keys, core_str_arg_read, &name,
-                                     core_int_arg_read, &n)) {
+    if (!PyArg_ParseTupleAndKeywords(args, kwargs, "O&O&:set_capacity", keys, core_str_arg_read,
+                                     &name, core_int_arg_read, &n)) {
         return NULL;
     }
     if (n.value < 0 || n.value == LLONG_MAX) {
-        return core_raise_usage("set_capacity(): n must be 0 (no limit) or more");
+        return PyErr_Format(PyExc_ValueError, "set_capacity(): n must be 0 (no limit) or more");
     }
     CORE_CALL(self, rc, jobq_queue_set_capacity(self->queue, name.p, name.n, n.value));
-    if (PyErr_Occurred() || rc < 0) {
-        return PyErr_Occurred() ? NULL : core_raise_last(self->state);
-    }
-    Py_RETURN_NONE;
+    return core_none_or_raise(self->state, rc);
 }

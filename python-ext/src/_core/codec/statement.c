@@ -1,107 +1,52 @@
 /* SPDX-License-Identifier: MIT
  *
  * Converts statements between Python and the library. The application supplies statements for
- * guards and effect(). The library supplies statements for the application's own transactions.
+ * guards and execute_fenced(). The library supplies statements for the application's own
+ * transactions.
  */
-#include "core.h"
+#include "codec/codec.h"
 
 /* ---- from Python ----------------------------------------------------------------------------- */
 
-static bool reject_parameter(const char *what, Py_ssize_t i, const char *why, PyObject *value)
-{
-    PyObject *type = PyType_GetName(Py_TYPE(value));
-    if (type) {
-        core_raise_type("%s: parameter %zd: %s, %U given", what, i + 1, why, type);
-        Py_DECREF(type);
-    }
-    return false;
-}
-
-static bool read_int(jobq_param *param, PyObject *value, const char *what, Py_ssize_t i)
+/* Strings and bytes are borrowed from `value`. `name` identifies the parameter in errors. */
+static bool read_param(jobq_param *param, PyObject *value, const char *name)
 {
     int overflow = 0;
-    param->type = JOBQ_PARAM_INT;
-    param->integer = PyLong_AsLongLongAndOverflow(value, &overflow);
+    if (value == Py_None) {
+        param->type = JOBQ_PARAM_NULL;
+    } else if (PyLong_Check(value)) { /* includes bool */
+        param->type = JOBQ_PARAM_INT;
+        param->integer = PyLong_AsLongLongAndOverflow(value, &overflow);
+    } else if (PyFloat_Check(value)) {
+        param->type = JOBQ_PARAM_DOUBLE;
+        param->real = PyFloat_AsDouble(value);
+    } else if (PyUnicode_Check(value)) {
+        param->type = JOBQ_PARAM_TEXT;
+        param->bytes.p = core_read_utf8(value, name, &param->bytes.n);
+    } else if (PyBytes_Check(value)) {
+        param->type = JOBQ_PARAM_BYTES;
+        param->bytes = (jobq_slice){PyBytes_AsString(value), (size_t)PyBytes_Size(value)};
+    } else {
+        return core_reject_type(name, value, "None, bool, int, float, str or bytes");
+    }
     if (overflow) {
-        core_raise_usage("%s: parameter %zd: an integer beyond 64 bits", what, i + 1);
-        return false;
+        PyErr_Format(PyExc_ValueError, "%s: the integer does not fit in 64 bits", name);
     }
     return !PyErr_Occurred();
 }
 
-static bool read_str(jobq_param *param, PyObject *value, const char *what, Py_ssize_t i)
+/* Reads the SQL, or the script on Redis. */
+static bool read_source(core_statement *out, PyObject *source, const char *name)
 {
-    Py_ssize_t n;
-    param->type = JOBQ_PARAM_TEXT;
-    param->bytes.p = PyUnicode_AsUTF8AndSize(value, &n);
-    if (!param->bytes.p) {
-        PyErr_Clear();
-        core_raise_usage("%s: parameter %zd: a lone surrogate cannot be used here", what, i + 1);
-        return false;
-    }
-    param->bytes.n = (size_t)n;
-    return true;
+    out->source = Py_NewRef(source);
+    out->statement.text.p = core_read_utf8(source, name, &out->statement.text.n);
+    return out->statement.text.p != NULL;
 }
 
-static bool read_bytes(jobq_param *param, PyObject *value)
-{
-    char *p;
-    Py_ssize_t n;
-    param->type = JOBQ_PARAM_BYTES;
-    if (PyBytes_AsStringAndSize(value, &p, &n) < 0) {
-        return false;
-    }
-    param->bytes = (jobq_slice){p, (size_t)n};
-    return true;
-}
-
-/* Strings and bytes are borrowed from `value`. */
-static bool read_param(jobq_param *param, PyObject *value, const char *what, Py_ssize_t i)
-{
-    if (value == Py_None) {
-        param->type = JOBQ_PARAM_NULL;
-        return true;
-    }
-    if (PyLong_Check(value)) { /* includes bool */
-        return read_int(param, value, what, i);
-    }
-    if (PyFloat_Check(value)) {
-        param->type = JOBQ_PARAM_DOUBLE;
-        param->real = PyFloat_AsDouble(value);
-        return true;
-    }
-    if (PyUnicode_Check(value)) {
-        return read_str(param, value, what, i);
-    }
-    if (PyBytes_Check(value)) {
-        return read_bytes(param, value);
-    }
-    return reject_parameter(what, i, "None, bool, int, float, str or bytes is expected", value);
-}
-
-static bool read_text(core_statement *out, PyObject *text, const char *what)
-{
-    Py_ssize_t n;
-    if (!PyUnicode_Check(text)) {
-        core_raise_type("%s: a statement's text must be a string", what);
-        return false;
-    }
-    const char *p = PyUnicode_AsUTF8AndSize(text, &n);
-    if (!p) {
-        PyErr_Clear();
-        core_raise_usage("%s: a lone surrogate cannot be used here", what);
-        return false;
-    }
-    out->statement.text = (jobq_slice){p, (size_t)n};
-    out->text = Py_NewRef(text);
-    return true;
-}
-
-static bool read_params(core_statement *out, PyObject *params, const char *what)
+static bool read_params(core_statement *out, PyObject *params, const char *name)
 {
     if (!PyList_Check(params) && !PyTuple_Check(params)) {
-        core_raise_type("%s: a statement's parameters must be a list or a tuple", what);
-        return false;
+        return core_reject_type(name, params, "a list or tuple of parameters");
     }
     out->values = PySequence_Tuple(params);
     const Py_ssize_t n = out->values ? PyTuple_Size(out->values) : -1;
@@ -110,7 +55,9 @@ static bool read_params(core_statement *out, PyObject *params, const char *what)
         return n < 0 ? false : (PyErr_NoMemory(), false);
     }
     for (Py_ssize_t i = 0; i < n; i++) {
-        if (!read_param(&out->params[i], PyTuple_GetItem(out->values, i), what, i)) {
+        char label[64];
+        snprintf(label, sizeof(label), "%s: parameter %zd", name, i + 1);
+        if (!read_param(&out->params[i], PyTuple_GetItem(out->values, i), label)) {
             return false;
         }
     }
@@ -119,26 +66,25 @@ static bool read_params(core_statement *out, PyObject *params, const char *what)
     return true;
 }
 
-static bool read_pair(core_statement *out, PyObject *pair, const char *what)
+static bool read_pair(core_statement *out, PyObject *pair, const char *name)
 {
     const Py_ssize_t n = PyTuple_Check(pair) || PyList_Check(pair) ? PySequence_Size(pair) : 0;
     if (n < 1 || n > 2) {
-        core_raise_type("%s: a statement is a text, or [text, parameters]", what);
-        return false;
+        return core_reject_type(name, pair, "a string or [string, parameters]");
     }
-    PyObject *text = PySequence_GetItem(pair, 0);
+    PyObject *source = PySequence_GetItem(pair, 0);
     PyObject *params = n == 2 ? PySequence_GetItem(pair, 1) : NULL;
-    const bool done =
-        text && read_text(out, text, what) && (!params || read_params(out, params, what));
-    Py_XDECREF(text);
+    const bool ok =
+        source && read_source(out, source, name) && (!params || read_params(out, params, name));
+    Py_XDECREF(source);
     Py_XDECREF(params);
-    return done;
+    return ok;
 }
 
-bool core_statement_read(core_statement *out, PyObject *value, const char *what)
+bool core_statement_read(core_statement *out, PyObject *value, const char *name)
 {
     memset(out, 0, sizeof(*out));
-    if (PyUnicode_Check(value) ? read_text(out, value, what) : read_pair(out, value, what)) {
+    if (PyUnicode_Check(value) ? read_source(out, value, name) : read_pair(out, value, name)) {
         return true;
     }
     core_statement_free(out);
@@ -148,7 +94,7 @@ bool core_statement_read(core_statement *out, PyObject *value, const char *what)
 void core_statement_free(core_statement *statement)
 {
     PyMem_Free(statement->params);
-    Py_XDECREF(statement->text);
+    Py_XDECREF(statement->source);
     Py_XDECREF(statement->values);
     memset(statement, 0, sizeof(*statement));
 }
@@ -176,8 +122,8 @@ PyObject *core_statement_make(const jobq_statement *statement)
 {
     PyObject *params = PyTuple_New((Py_ssize_t)statement->param_count);
     for (size_t i = 0; params && i < statement->param_count; i++) {
-        PyObject *one = core_param_make(&statement->params[i]);
-        if (!one || PyTuple_SetItem(params, (Py_ssize_t)i, one) < 0) {
+        PyObject *value = core_param_make(&statement->params[i]);
+        if (!value || PyTuple_SetItem(params, (Py_ssize_t)i, value) < 0) {
             Py_CLEAR(params);
         }
     }
@@ -189,7 +135,7 @@ PyObject *core_statement_make(const jobq_statement *statement)
 int core_paramstyle(PyObject *style, const char *driver)
 {
     static const struct {
-        const char *word;
+        const char *name;
         int placeholders;
     } styles[] = {{"qmark", JOBQ_PLACEHOLDER_QUESTION},
                   {"format", JOBQ_PLACEHOLDER_FORMAT},
@@ -198,14 +144,14 @@ int core_paramstyle(PyObject *style, const char *driver)
         return strcmp(driver, "sqlite") == 0 ? JOBQ_PLACEHOLDER_QUESTION : JOBQ_PLACEHOLDER_FORMAT;
     }
     if (!PyUnicode_Check(style)) {
-        core_raise_type("paramstyle must be a string or None");
+        PyErr_Format(PyExc_TypeError, "paramstyle must be a string or None");
         return -1;
     }
     for (size_t i = 0; i < sizeof(styles) / sizeof(styles[0]); i++) {
-        if (PyUnicode_CompareWithASCIIString(style, styles[i].word) == 0) {
+        if (PyUnicode_CompareWithASCIIString(style, styles[i].name) == 0) {
             return styles[i].placeholders;
         }
     }
-    core_raise_usage("paramstyle must be qmark (?), format (%%s) or numeric ($1)");
+    PyErr_Format(PyExc_ValueError, "paramstyle must be qmark (?), format (%%s) or numeric ($1)");
     return -1;
 }

@@ -3,7 +3,7 @@
  * Decodes a payload to Python values directly from the reader's tokens, and converts datetimes in
  * both directions.
  */
-#include "core.h"
+#include "codec/codec.h"
 
 /* ---- times ----------------------------------------------------------------------------------- */
 
@@ -12,9 +12,9 @@ bool core_is_datetime(core_state *state, PyObject *value)
     return PyObject_IsInstance(value, core_get(state, CORE_DATETIME)) == 1;
 }
 
-static bool read_number(PyObject *of, const char *name, long long *out)
+static bool read_int_attribute(PyObject *object, const char *name, long long *out)
 {
-    PyObject *value = PyObject_GetAttrString(of, name);
+    PyObject *value = PyObject_GetAttrString(object, name);
     *out = value ? PyLong_AsLongLong(value) : -1;
     Py_XDECREF(value);
     return !PyErr_Occurred();
@@ -31,29 +31,29 @@ bool core_time_read(core_state *state, PyObject *value, int64_t *seconds_out,
     const bool naive = offset == Py_None;
     Py_DECREF(offset);
     if (naive) {
-        PyErr_SetString(PyExc_ValueError, "a naive datetime");
+        PyErr_SetString(PyExc_ValueError, "the datetime has no time zone");
         return false;
     }
-    PyObject *since = PyNumber_Subtract(value, core_get(state, CORE_EPOCH));
-    const bool done = since && read_number(since, "days", &days) &&
-                      read_number(since, "seconds", &seconds) &&
-                      read_number(since, "microseconds", &microseconds);
-    Py_XDECREF(since);
-    if (done) {
+    PyObject *since_epoch = PyNumber_Subtract(value, core_get(state, CORE_EPOCH));
+    const bool ok = since_epoch && read_int_attribute(since_epoch, "days", &days) &&
+                    read_int_attribute(since_epoch, "seconds", &seconds) &&
+                    read_int_attribute(since_epoch, "microseconds", &microseconds);
+    Py_XDECREF(since_epoch);
+    if (ok) {
         *seconds_out = days * 86400 + seconds;
         *microseconds_out = (uint32_t)microseconds;
     }
-    return done;
+    return ok;
 }
 
 PyObject *core_time_make(core_state *state, int64_t seconds, uint32_t microseconds)
 {
     const int64_t days = seconds / 86400 - (seconds % 86400 < 0);
-    PyObject *since =
+    PyObject *since_epoch =
         PyObject_CallFunction(core_get(state, CORE_TIMEDELTA), "LLI", (long long)days,
                               (long long)(seconds - days * 86400), (unsigned)microseconds);
-    PyObject *time = since ? PyNumber_Add(core_get(state, CORE_EPOCH), since) : NULL;
-    Py_XDECREF(since);
+    PyObject *time = since_epoch ? PyNumber_Add(core_get(state, CORE_EPOCH), since_epoch) : NULL;
+    Py_XDECREF(since_epoch);
     return time;
 }
 
@@ -71,7 +71,7 @@ PyObject *core_time_from_ms(core_state *state, int64_t ms)
 typedef struct {
     core_state *state;
     jobq_reader *reader;
-    bool problem; /* the failure was an invalid payload, not a lack of memory */
+    bool invalid; /* the failure was an invalid payload, not a lack of memory */
 } decoder;
 
 static PyObject *read_value(decoder *d, const jobq_token *token);
@@ -82,7 +82,7 @@ static bool next_token(decoder *d, jobq_token *token)
     if (rc > 0) {
         return true;
     }
-    d->problem = rc != JOBQ_ENOMEM;
+    d->invalid = rc != JOBQ_ENOMEM;
     core_raise_last(d->state);
     return false;
 }
@@ -92,11 +92,7 @@ static PyObject *read_list(decoder *d, size_t count)
     jobq_token token;
     PyObject *list = PyList_New(0); /* not preallocated, because `count` is untrusted */
     for (size_t i = 0; list && i < count; i++) {
-        PyObject *item = next_token(d, &token) ? read_value(d, &token) : NULL;
-        if (!item || PyList_Append(list, item) < 0) {
-            Py_CLEAR(list);
-        }
-        Py_XDECREF(item);
+        core_list_add(&list, next_token(d, &token) ? read_value(d, &token) : NULL);
     }
     return list;
 }
@@ -123,15 +119,11 @@ static PyObject *read_time(decoder *d, int64_t seconds, uint32_t nanoseconds)
     PyObject *time = core_time_make(d->state, seconds, nanoseconds / 1000);
     if (!time && PyErr_ExceptionMatches(PyExc_OverflowError)) {
         PyErr_Clear();
-        PyObject *path = PyUnicode_FromString("payload");
-        PyObject *message = PyUnicode_FromString(
-            "payload: a timestamp outside of the years 1 to 9999, which are all a datetime holds");
-        if (path && message) {
-            core_raise_payload(d->state, path, message);
-        }
-        Py_XDECREF(path);
-        Py_XDECREF(message);
-        d->problem = true;
+        core_raise_payload(
+            d->state, PyUnicode_FromString("payload"),
+            PyUnicode_FromString(
+                "payload: the timestamp is outside the range of datetime (years 1 to 9999)"));
+        d->invalid = true;
     }
     return time;
 }
@@ -162,10 +154,10 @@ static PyObject *read_value(decoder *d, const jobq_token *token)
     case JOBQ_MAP:
         return read_map(d, token->as.count);
     }
-    return PyErr_Format(PyExc_SystemError, "jobqueue: a token of unknown kind");
+    return PyErr_Format(PyExc_SystemError, "jobqueue: unknown payload token");
 }
 
-PyObject *core_decode(core_state *state, int format, const void *p, size_t n, bool *problem_out)
+PyObject *core_decode(core_state *state, int format, const void *p, size_t n, bool *invalid_out)
 {
     jobq_token token;
     decoder d = {state, state->reader, false};
@@ -177,7 +169,7 @@ PyObject *core_decode(core_state *state, int format, const void *p, size_t n, bo
     PyObject *value = next_token(&d, &token) ? read_value(&d, &token) : NULL;
     if (value && jobq_reader_next(d.reader, &token) != 0) { /* trailing data */
         Py_CLEAR(value);
-        d.problem = true;
+        d.invalid = true;
         core_raise_last(state);
     }
     if (state->reader) {
@@ -185,8 +177,16 @@ PyObject *core_decode(core_state *state, int format, const void *p, size_t n, bo
     } else {
         state->reader = d.reader;
     }
-    if (problem_out) {
-        *problem_out = !value && d.problem;
+    if (invalid_out) {
+        *invalid_out = !value && d.invalid;
     }
     return value;
+}
+
+PyObject *core_decode_payload(core_state *state, jobq_job *job, bool *invalid_out)
+{
+    size_t n;
+    int format;
+    const void *body = jobq_job_body(job, &n, &format);
+    return core_decode(state, format, body, n, invalid_out);
 }

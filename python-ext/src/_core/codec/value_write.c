@@ -6,32 +6,32 @@
  * Reading an Enum value or a dataclass field can run application code, so the encoder holds a
  * strong reference to each value that it writes.
  */
-#include "core.h"
+#include "codec/codec.h"
 
 /* The path to the current value: a linked list on the stack, formatted only for errors. */
-typedef struct path {
-    const struct path *up;
+typedef struct value_path {
+    const struct value_path *parent;
     PyObject *container; /* the enclosing value, for cycle detection */
     PyObject *key;       /* NULL if `index` applies */
     Py_ssize_t index;
     unsigned depth; /* nesting depth */
-} path;
+} value_path;
 
 typedef struct {
     core_state *state;
-    jobq_writer *w;
+    jobq_writer *writer;
     const char *root; /* first component of error paths */
-} writer;
+} encoder;
 
-static bool write_value(writer *to, PyObject *value, const path *at);
+static bool write_value(encoder *enc, PyObject *value, const value_path *path);
 
 /* ---- errors ---------------------------------------------------------------------------------- */
 
-/* Truncates a key and replaces control characters and lone surrogates. Steals `text`. */
-static PyObject *sanitize_key(PyObject *text)
+/* Truncates a key and replaces control characters and lone surrogates. Steals `string`. */
+static PyObject *sanitize_key(PyObject *string)
 {
-    PyObject *bytes = text ? PyUnicode_AsEncodedString(text, "utf-8", "replace") : NULL;
-    Py_XDECREF(text);
+    PyObject *bytes = string ? PyUnicode_AsEncodedString(string, "utf-8", "replace") : NULL;
+    Py_XDECREF(string);
     Py_ssize_t n;
     char *p;
     if (!bytes || PyBytes_AsStringAndSize(bytes, &p, &n) < 0) {
@@ -47,190 +47,189 @@ static PyObject *sanitize_key(PyObject *text)
     return PyUnicode_DecodeUTF8(sanitized, used, "ignore");
 }
 
-static PyObject *path_text(const writer *to, const path *at)
+static PyObject *format_path(const encoder *enc, const value_path *path)
 {
-    if (!at->up) {
-        return PyUnicode_FromString(to->root);
+    if (!path->parent) {
+        return PyUnicode_FromString(enc->root);
     }
-    PyObject *before = path_text(to, at->up);
-    PyObject *own = !at->key ? PyUnicode_FromFormat("%zd", at->index)
-                             : sanitize_key(PyUnicode_Check(at->key) ? Py_NewRef(at->key)
-                                                                     : PyObject_Repr(at->key));
-    PyObject *text = before && own ? PyUnicode_FromFormat("%U.%U", before, own) : NULL;
-    Py_XDECREF(before);
-    Py_XDECREF(own);
-    return text;
+    PyObject *prefix = format_path(enc, path->parent);
+    PyObject *component = !path->key
+                              ? PyUnicode_FromFormat("%zd", path->index)
+                              : sanitize_key(PyUnicode_Check(path->key) ? Py_NewRef(path->key)
+                                                                        : PyObject_Repr(path->key));
+    PyObject *string =
+        prefix && component ? PyUnicode_FromFormat("%U.%U", prefix, component) : NULL;
+    Py_XDECREF(prefix);
+    Py_XDECREF(component);
+    return string;
 }
 
-/* Steals the reference to `what`. */
-static bool reject_with_message(writer *to, const path *at, PyObject *what)
+/* Steals the reference to `reason`. */
+static bool reject_with_message(encoder *enc, const value_path *path, PyObject *reason)
 {
-    PyObject *where = path_text(to, at);
-    PyObject *message = where && what ? PyUnicode_FromFormat("%U: %U", where, what) : NULL;
-    if (message) {
-        core_raise_payload(to->state, where, message);
-    }
-    Py_XDECREF(where);
-    Py_XDECREF(message);
-    Py_XDECREF(what);
+    PyObject *location = reason ? format_path(enc, path) : NULL;
+    core_raise_payload(enc->state, location,
+                       location ? PyUnicode_FromFormat("%U: %U", location, reason) : NULL);
+    Py_XDECREF(reason);
     return false;
 }
 
-static bool reject_value(writer *to, const path *at, const char *what)
+static bool reject_value(encoder *enc, const value_path *path, const char *reason)
 {
-    return reject_with_message(to, at, PyUnicode_FromString(what));
+    return reject_with_message(enc, path, PyUnicode_FromString(reason));
 }
 
-static bool reject_type(writer *to, const path *at, const char *fmt, PyObject *value)
+static bool reject_type(encoder *enc, const value_path *path, const char *fmt, PyObject *value)
 {
     PyObject *name = PyType_GetQualName(Py_TYPE(value));
-    PyObject *what = name ? PyUnicode_FromFormat(fmt, name) : NULL;
+    PyObject *reason = name ? PyUnicode_FromFormat(fmt, name) : NULL;
     Py_XDECREF(name);
-    return reject_with_message(to, at, what);
+    return reject_with_message(enc, path, reason);
 }
 
-static inline bool check(writer *to, int rc, const path *at)
+static inline bool check(encoder *enc, int rc, const value_path *path)
 {
     static const char prefix[] = "payload: "; /* already part of the path */
     if (rc >= 0) {
         return true;
     }
-    const char *text = jobq_error_message(jobq_error_last());
-    return reject_value(to, at,
-                        text + (strncmp(text, prefix, sizeof(prefix) - 1) == 0) * strlen(prefix));
+    const char *string = jobq_error_message(jobq_error_last());
+    return reject_value(
+        enc, path, string + (strncmp(string, prefix, sizeof(prefix) - 1) == 0) * strlen(prefix));
 }
 
 /* ---- scalars --------------------------------------------------------------------------------- */
 
-static bool write_str(writer *to, PyObject *value, const path *at)
+static bool write_str(encoder *enc, PyObject *value, const value_path *path)
 {
     Py_ssize_t n;
     const char *p = PyUnicode_AsUTF8AndSize(value, &n);
     if (!p) {
         PyErr_Clear();
-        return reject_value(to, at, "a string with a lone surrogate cannot be queued");
+        return reject_value(enc, path, "cannot serialize a string that contains a lone surrogate");
     }
-    return check(to, jobq_writer_str(to->w, p, (size_t)n), at);
+    return check(enc, jobq_writer_str(enc->writer, p, (size_t)n), path);
 }
 
-static bool write_bytes(writer *to, PyObject *value, const path *at)
+static bool write_bytes(encoder *enc, PyObject *value, const value_path *path)
 {
     char *p;
     Py_ssize_t n;
     return PyBytes_AsStringAndSize(value, &p, &n) == 0 &&
-           check(to, jobq_writer_bytes(to->w, p, (size_t)n), at);
+           check(enc, jobq_writer_bytes(enc->writer, p, (size_t)n), path);
 }
 
 /* The message omits the value, because repr() of a huge integer is slow or raises. */
-static bool reject_int(writer *to, const path *at, bool negative)
+static bool reject_int(encoder *enc, const value_path *path, bool negative)
 {
-    return reject_value(to, at,
-                        negative ? "an integer below -2^63 cannot be queued"
-                                 : "an integer above 2^64-1 cannot be queued");
+    return reject_value(enc, path,
+                        negative ? "cannot serialize an integer below -2^63"
+                                 : "cannot serialize an integer above 2^64-1");
 }
 
-static bool write_int(writer *to, PyObject *value, const path *at)
+static bool write_int(encoder *enc, PyObject *value, const value_path *path)
 {
     int overflow = 0;
     const long long number = PyLong_AsLongLongAndOverflow(value, &overflow);
     if (!overflow) {
-        return !PyErr_Occurred() && check(to, jobq_writer_int(to->w, number), at);
+        return !PyErr_Occurred() && check(enc, jobq_writer_int(enc->writer, number), path);
     }
     if (overflow < 0) {
-        return reject_int(to, at, true);
+        return reject_int(enc, path, true);
     }
     const unsigned long long large = PyLong_AsUnsignedLongLong(value);
     if (PyErr_Occurred()) {
         PyErr_Clear();
-        return reject_int(to, at, false);
+        return reject_int(enc, path, false);
     }
-    return check(to, jobq_writer_uint(to->w, large), at);
+    return check(enc, jobq_writer_uint(enc->writer, large), path);
 }
 
-static bool write_float(writer *to, PyObject *value, const path *at)
+static bool write_float(encoder *enc, PyObject *value, const value_path *path)
 {
     const double number = PyFloat_AsDouble(value);
-    return !PyErr_Occurred() && check(to, jobq_writer_double(to->w, number), at);
+    return !PyErr_Occurred() && check(enc, jobq_writer_double(enc->writer, number), path);
 }
 
-static bool write_time(writer *to, PyObject *value, const path *at)
+static bool write_time(encoder *enc, PyObject *value, const value_path *path)
 {
     int64_t seconds;
     uint32_t microseconds;
-    if (!core_time_read(to->state, value, &seconds, &microseconds)) {
+    if (!core_time_read(enc->state, value, &seconds, &microseconds)) {
         if (!PyErr_ExceptionMatches(PyExc_ValueError)) {
             return false;
         }
         PyErr_Clear();
-        return reject_value(to, at, "a naive datetime cannot be queued: give it a time zone");
+        return reject_value(enc, path, "cannot serialize a naive datetime; add a time zone");
     }
-    return check(to, jobq_writer_time(to->w, seconds, microseconds * 1000), at);
+    return check(enc, jobq_writer_time(enc->writer, seconds, microseconds * 1000), path);
 }
 
-static bool write_enum(writer *to, PyObject *value, const path *at)
+static bool write_enum(encoder *enc, PyObject *value, const value_path *path)
 {
     PyObject *inner = PyObject_GetAttrString(value, "value");
-    const bool done = inner && write_value(to, inner, at);
+    const bool ok = inner && write_value(enc, inner, path);
     Py_XDECREF(inner);
-    return done;
+    return ok;
 }
 
-static bool is_enum(const writer *to, PyObject *value)
+static bool is_enum(const encoder *enc, PyObject *value)
 {
-    return PyObject_IsInstance(value, core_get(to->state, CORE_ENUM)) == 1;
+    return PyObject_IsInstance(value, core_get(enc->state, CORE_ENUM)) == 1;
 }
 
 /* ---- containers ------------------------------------------------------------------------------ */
 
-static bool may_enter(writer *to, PyObject *container, const path *at)
+static bool check_nesting(encoder *enc, PyObject *container, const value_path *path)
 {
-    if (at->depth >= JOBQ_MAX_DEPTH) {
-        return reject_value(to, at, "more than 64 containers inside one another cannot be queued");
+    if (path->depth >= JOBQ_MAX_DEPTH) {
+        return reject_value(enc, path, "cannot serialize more than 64 nested containers");
     }
-    for (const path *up = at; up->up; up = up->up) {
-        if (up->container == container) {
-            return reject_value(to, at, "a value that contains itself cannot be queued");
+    for (const value_path *outer = path; outer->parent; outer = outer->parent) {
+        if (outer->container == container) {
+            return reject_value(enc, path, "cannot serialize a value that contains itself");
         }
     }
     return true;
 }
 
-static bool write_sequence(writer *to, PyObject *value, const path *at)
+static bool write_sequence(encoder *enc, PyObject *value, const value_path *path)
 {
     const Py_ssize_t n = PySequence_Size(value);
-    path inner = {at, value, NULL, 0, at->depth + 1};
-    if (n < 0 || !may_enter(to, value, at) || !check(to, jobq_writer_list(to->w, (size_t)n), at)) {
+    value_path inner = {path, value, NULL, 0, path->depth + 1};
+    if (n < 0 || !check_nesting(enc, value, path) ||
+        !check(enc, jobq_writer_list(enc->writer, (size_t)n), path)) {
         return false;
     }
     for (; inner.index < n; inner.index++) {
         PyObject *item = PySequence_GetItem(value, inner.index);
-        const bool done = item && write_value(to, item, &inner);
+        const bool ok = item && write_value(enc, item, &inner);
         Py_XDECREF(item);
-        if (!done) {
+        if (!ok) {
             return false;
         }
     }
     return true;
 }
 
-static bool write_key(writer *to, PyObject *key, const path *at)
+static bool write_key(encoder *enc, PyObject *key, const value_path *path)
 {
     if (PyUnicode_CheckExact(key)) {
-        return write_str(to, key, at);
+        return write_str(enc, key, path);
     }
-    if (is_enum(to, key)) {
+    if (is_enum(enc, key)) {
         PyObject *inner = PyObject_GetAttrString(key, "value");
-        const bool done = inner && !is_enum(to, inner) && write_key(to, inner, at);
+        const bool ok = inner && !is_enum(enc, inner) && write_key(enc, inner, path);
         Py_XDECREF(inner);
-        return done;
+        return ok;
     }
     if (PyUnicode_Check(key)) {
-        return write_str(to, key, at);
+        return write_str(enc, key, path);
     }
     if (PyLong_Check(key) && !PyBool_Check(key)) {
-        return write_int(to, key, at);
+        return write_int(enc, key, path);
     }
-    return reject_type(to, at, "a key of type %U cannot be queued: keys are strings or integers",
+    return reject_type(enc, path, "cannot serialize a key of type %U; use strings or integers",
                        key);
 }
 
@@ -238,44 +237,45 @@ static bool write_key(writer *to, PyObject *key, const path *at)
 static bool has_colliding_key(PyObject *map, PyObject *key)
 {
     PyObject *digits = PyLong_Check(key) ? PyObject_Str(key) : NULL;
-    const int has = digits ? PyDict_Contains(map, digits) : 0;
+    const int found = digits ? PyDict_Contains(map, digits) : 0;
     Py_XDECREF(digits);
     PyErr_Clear();
-    return has == 1;
+    return found == 1;
 }
 
-static bool write_pair(writer *to, PyObject *map, PyObject *key, PyObject *value, const path *at)
+static bool write_pair(encoder *enc, PyObject *map, PyObject *key, PyObject *value,
+                       const value_path *path)
 {
-    const path inner = {at, map, key, 0, at->depth + 1};
+    const value_path inner = {path, map, key, 0, path->depth + 1};
     Py_INCREF(key);
     Py_INCREF(value);
-    const bool done = !PyUnicode_CheckExact(key) && has_colliding_key(map, key)
-                          ? reject_value(to, &inner,
-                                         "an integer key and a string key of the same digits "
-                                         "cannot be queued")
-                          : write_key(to, key, &inner) && write_value(to, value, &inner);
+    const bool ok =
+        !PyUnicode_CheckExact(key) && has_colliding_key(map, key)
+            ? reject_value(enc, &inner,
+                           "cannot serialize an integer key and a string key with the same digits")
+            : write_key(enc, key, &inner) && write_value(enc, value, &inner);
     Py_DECREF(key);
     Py_DECREF(value);
-    return done;
+    return ok;
 }
 
-static bool write_dict(writer *to, PyObject *value, const path *at)
+static bool write_dict(encoder *enc, PyObject *value, const value_path *path)
 {
     const Py_ssize_t n = PyDict_Size(value);
     Py_ssize_t position = 0, written = 0;
     PyObject *key, *item;
-    if (n < 0 || !may_enter(to, value, at) || !check(to, jobq_writer_map(to->w, (size_t)n), at)) {
+    if (n < 0 || !check_nesting(enc, value, path) ||
+        !check(enc, jobq_writer_map(enc->writer, (size_t)n), path)) {
         return false;
     }
     while (written < n && PyDict_Next(value, &position, &key, &item)) {
-        if (!write_pair(to, value, key, item, at)) {
+        if (!write_pair(enc, value, key, item, path)) {
             return false;
         }
         written++;
     }
     if (written < n || PyDict_Size(value) != n) {
-        return reject_value(to, at,
-                            "a dict that changes while it is being queued cannot be queued");
+        return reject_value(enc, path, "the dict changed during serialization");
     }
     return true;
 }
@@ -284,106 +284,124 @@ static bool write_dict(writer *to, PyObject *value, const path *at)
 static int is_field(PyObject *field)
 {
     PyObject *kind = field ? PyObject_GetAttrString(field, "_field_type") : NULL;
-    PyObject *called = kind ? PyObject_GetAttrString(kind, "name") : NULL;
-    const int real = !called ? -1 : PyUnicode_CompareWithASCIIString(called, "_FIELD") == 0;
-    Py_XDECREF(called);
+    PyObject *kind_name = kind ? PyObject_GetAttrString(kind, "name") : NULL;
+    const int is_stored =
+        !kind_name ? -1 : PyUnicode_CompareWithASCIIString(kind_name, "_FIELD") == 0;
+    Py_XDECREF(kind_name);
     Py_XDECREF(kind);
-    return real;
+    return is_stored;
 }
 
 /* Copies a dataclass's fields to `map` in declaration order. */
-static bool gather_fields(PyObject *value, PyObject *fields, PyObject *map)
+static bool collect_fields(PyObject *value, PyObject *fields, PyObject *map)
 {
-    Py_ssize_t at = 0;
+    Py_ssize_t position = 0;
     PyObject *name, *field;
-    while (PyDict_Next(fields, &at, &name, &field)) {
-        const int real = is_field(field);
-        PyObject *item = real > 0 ? PyObject_GetAttr(value, name) : NULL;
-        const bool done = real == 0 || (item && PyDict_SetItem(map, name, item) == 0);
+    while (PyDict_Next(fields, &position, &name, &field)) {
+        const int is_stored = is_field(field);
+        PyObject *item = is_stored > 0 ? PyObject_GetAttr(value, name) : NULL;
+        const bool ok = is_stored == 0 || (item && PyDict_SetItem(map, name, item) == 0);
         Py_XDECREF(item);
-        if (!done) {
+        if (!ok) {
             return false;
         }
     }
     return true;
 }
 
-static bool write_fields(writer *to, PyObject *value, PyObject *fields, const path *at)
+static bool write_fields(encoder *enc, PyObject *value, PyObject *fields, const value_path *path)
 {
-    const path inner = {at->up, value, at->key, at->index, at->depth};
+    const value_path inner = {path->parent, value, path->key, path->index, path->depth};
     PyObject *map = PyDict_New();
-    const bool done = map && gather_fields(value, fields, map) && write_dict(to, map, &inner);
+    const bool ok = map && collect_fields(value, fields, map) && write_dict(enc, map, &inner);
     Py_XDECREF(map);
-    return done;
+    return ok;
 }
 
 /* ---- any value ------------------------------------------------------------------------------- */
 
-static bool write_other(writer *to, PyObject *value, const path *at)
+static bool write_other(encoder *enc, PyObject *value, const value_path *path)
 {
     if (PyTuple_Check(value) || PyList_Check(value)) {
-        return write_sequence(to, value, at);
+        return write_sequence(enc, value, path);
     }
-    if (core_is_datetime(to->state, value)) {
-        return write_time(to, value, at);
+    if (core_is_datetime(enc->state, value)) {
+        return write_time(enc, value, path);
     }
     PyObject *fields = PyType_Check(value) ? NULL
                                            : PyObject_GetAttrString((PyObject *)Py_TYPE(value),
                                                                     "__dataclass_fields__");
     if (fields) {
-        const bool done =
-            PyDict_Check(fields) && may_enter(to, value, at) && write_fields(to, value, fields, at);
+        const bool ok = PyDict_Check(fields) && check_nesting(enc, value, path) &&
+                        write_fields(enc, value, fields, path);
         Py_DECREF(fields);
-        return done;
+        return ok;
     }
     PyErr_Clear();
-    return reject_type(to, at, "a value of type %U cannot be queued", value);
+    return reject_type(enc, path, "cannot serialize a value of type %U", value);
 }
 
-static bool write_value(writer *to, PyObject *value, const path *at)
+static bool write_value(encoder *enc, PyObject *value, const value_path *path)
 {
     if (value == Py_None) {
-        return check(to, jobq_writer_nil(to->w), at);
+        return check(enc, jobq_writer_nil(enc->writer), path);
     }
     if (PyUnicode_CheckExact(value)) {
-        return write_str(to, value, at);
+        return write_str(enc, value, path);
     }
     if (PyBool_Check(value)) {
-        return check(to, jobq_writer_bool(to->w, value == Py_True), at);
+        return check(enc, jobq_writer_bool(enc->writer, value == Py_True), path);
     }
     if (PyLong_CheckExact(value)) {
-        return write_int(to, value, at);
+        return write_int(enc, value, path);
     }
     if (PyFloat_CheckExact(value)) {
-        return write_float(to, value, at);
+        return write_float(enc, value, path);
     }
     if (PyDict_CheckExact(value)) {
-        return write_dict(to, value, at);
+        return write_dict(enc, value, path);
     }
     if (PyList_CheckExact(value)) {
-        return write_sequence(to, value, at);
+        return write_sequence(enc, value, path);
     }
-    if (is_enum(to, value)) {
-        return write_enum(to, value, at);
+    if (is_enum(enc, value)) {
+        return write_enum(enc, value, path);
     }
     if (PyUnicode_Check(value)) {
-        return write_str(to, value, at);
+        return write_str(enc, value, path);
     }
     if (PyLong_Check(value)) {
-        return write_int(to, value, at);
+        return write_int(enc, value, path);
     }
     if (PyFloat_Check(value)) {
-        return write_float(to, value, at);
+        return write_float(enc, value, path);
     }
     if (PyBytes_Check(value)) {
-        return write_bytes(to, value, at);
+        return write_bytes(enc, value, path);
     }
-    return PyDict_Check(value) ? write_dict(to, value, at) : write_other(to, value, at);
+    return PyDict_Check(value) ? write_dict(enc, value, path) : write_other(enc, value, path);
 }
 
-bool core_encode(core_state *state, jobq_writer *w, PyObject *value, const char *root)
+bool core_encode(core_state *state, jobq_writer *writer, PyObject *value, const char *root)
 {
-    writer to = {state, w, root};
-    const path top = {NULL, NULL, NULL, 0, 0};
-    return write_value(&to, value, &top);
+    encoder enc = {state, writer, root};
+    const value_path top = {NULL, NULL, NULL, 0, 0};
+    return write_value(&enc, value, &top);
+}
+
+PyObject *core_encode_bytes(core_state *state, PyObject *value, const char *root)
+{
+    const void *p;
+    size_t n;
+    PyObject *bytes = NULL;
+    jobq_writer *writer = jobq_writer_new((size_t)64 << 20);
+    if (!writer) {
+        return core_raise_last(state);
+    }
+    if (core_encode(state, writer, value, root) &&
+        core_check(state, jobq_writer_finish(writer, &p, &n))) {
+        bytes = PyBytes_FromStringAndSize(p, (Py_ssize_t)n);
+    }
+    jobq_writer_free(writer);
+    return bytes;
 }

@@ -4,123 +4,125 @@
  *
  * The library's signal handler marks SIGURG as pending in the interpreter. The interpreter then
  * calls core_interrupt() between two bytecodes or from an interrupted blocking call. That function
- * raises only inside core_protected_call(), so it cannot hit the worker loop or a different job.
+ * raises only inside core_worker_call(), so it cannot hit the worker loop or a different job.
  */
-#include "core.h"
+#include "classes/worker.h"
 
-#include <pthread.h>
 #include <signal.h>
 #include <unistd.h>
-
-/* Incremented in each forked child. Detecting forks with getpid() would cost six system calls per
- * job. */
-static uint64_t generation;
-
-static void count_fork(void)
-{
-    generation++;
-}
-
-void core_fork_startup(void)
-{
-    static bool done;
-    if (!done) {
-        done = true;
-        pthread_atfork(NULL, NULL, count_fork);
-    }
-}
-
-uint64_t core_fork_generation(void)
-{
-    return generation;
-}
 
 /* Returns JOBQ_INTERRUPT_*, or -1 after raising. In inline mode this may query the store. */
 static int poll_interrupt(core_state *state)
 {
-    core_queue *handle = state->handle;
-    if (!state->job || (handle && !core_queue_lock(handle))) {
+    core_queue *queue = state->job_queue;
+    if (!state->job || (queue && !core_queue_lock(queue))) {
         return state->job ? -1 : JOBQ_INTERRUPT_NONE;
     }
     const int kind = jobq_job_interrupted(state->job);
-    if (handle) {
-        core_queue_unlock(handle);
+    if (queue) {
+        core_queue_unlock(queue);
     }
     return kind;
 }
 
-int core_interrupt_take(core_state *state)
+bool core_interrupt_deliver(core_state *state)
 {
     const int kind = poll_interrupt(state);
     if (kind <= JOBQ_INTERRUPT_NONE) {
-        return kind < 0 ? -1 : 0;
+        return kind == JOBQ_INTERRUPT_NONE;
     }
     state->interrupt = kind;
-    if (state->cancel) {
-        PyObject *unused = PyObject_CallFunctionObjArgs(state->cancel, NULL);
-        Py_XDECREF(unused);
-        return unused ? 0 : -1;
-    }
-    core_raise_interrupt(state, kind, state->job);
-    return -1;
+    PyObject *result = state->cancel ? PyObject_CallNoArgs(state->cancel)
+                                     : core_raise_interrupt(state, kind, state->job);
+    Py_XDECREF(result);
+    return result != NULL;
 }
 
 /* The Python signal handler for SIGURG: (number, frame) -> None. */
-PyObject *core_interrupt(PyObject *module, PyObject *args)
+PyObject *core_interrupt(PyObject *module, PyObject *Py_UNUSED(args))
 {
     core_state *state = core_state_of(module);
-    (void)args;
-    if (state->armed && core_interrupt_take(state) < 0) {
+    if (state->protected_depth && !core_interrupt_deliver(state)) {
         return NULL;
     }
     Py_RETURN_NONE;
 }
 
 /* Returns the current SIGURG handler. The worker checks it before each job. */
-PyObject *core_interrupt_handler(PyObject *module, PyObject *unused)
+PyObject *core_interrupt_handler(PyObject *module, PyObject *Py_UNUSED(args))
 {
-    (void)unused;
     return PyObject_CallFunction(core_get(core_state_of(module), CORE_GETSIGNAL), "i", SIGURG);
 }
 
 /* Exits a process that the application forked, so that it cannot continue as a worker. */
 static PyObject *exit_forked_process(core_state *state, PyObject *exception)
 {
-    PyObject *unused = PyObject_CallFunctionObjArgs(core_get(state, CORE_LEAVE_FORK),
+    PyObject *unused = PyObject_CallFunctionObjArgs(core_get(state, CORE_EXIT_FORK),
                                                     exception ? exception : Py_None, NULL);
     Py_XDECREF(unused);
     _exit(1);
 }
 
-/* call(function, args, kwargs) -> (True, result) or (False, exception) */
-PyObject *core_protected_call(core_worker *self, PyObject *args)
+/* call(function, args) -> (True, result) or (False, exception) */
+PyObject *core_worker_call(core_worker *self, PyObject *args)
 {
     core_state *state = self->state;
-    PyObject *function, *positional, *kwargs = NULL, *result = NULL;
-    if (!PyArg_ParseTuple(args, "OO!|O:call", &function, &PyTuple_Type, &positional, &kwargs)) {
+    PyObject *function, *positional, *result = NULL;
+    if (!PyArg_ParseTuple(args, "OO!:call", &function, &PyTuple_Type, &positional)) {
         return NULL;
     }
-    const uint64_t start_generation = generation;
-    state->armed++;
-    if (core_interrupt_take(state) == 0) {
-        result = PyObject_Call(function, positional, kwargs == Py_None ? NULL : kwargs);
+    const uint64_t generation = core_fork_generation();
+    state->protected_depth++;
+    if (core_interrupt_deliver(state)) {
+        result = PyObject_Call(function, positional, NULL);
     }
-    state->armed--;
+    state->protected_depth--;
     PyObject *exception = result ? NULL : core_exception_take();
-    if (generation != start_generation) {
+    if (core_fork_generation() != generation) {
         exit_forked_process(state, exception);
     }
     if (result) {
         return Py_BuildValue("(ON)", Py_True, result);
     }
-    return exception ? Py_BuildValue("(ON)", Py_False, exception) : PyErr_NoMemory();
+    return Py_BuildValue("(ON)", Py_False, exception);
 }
 
 /* Sets a callable that an interrupt calls instead of raising. None removes it. */
-PyObject *core_set_cancel_callback(core_worker *self, PyObject *callable)
+PyObject *core_worker_set_cancel_callback(core_worker *self, PyObject *callable)
 {
-    PyObject *before = self->state->cancel;
-    self->state->cancel = callable == Py_None ? NULL : Py_NewRef(callable);
-    Py_XDECREF(before);
+    core_replace(&self->state->cancel, callable);
     Py_RETURN_NONE;
+}
+
+static PyObject *interrupt_exception(core_state *state, int kind, jobq_job *job)
+{
+    if (!job || kind == JOBQ_INTERRUPT_NONE) {
+        Py_RETURN_NONE;
+    }
+    core_raise_interrupt(state, kind, job);
+    return core_exception_take();
+}
+
+/* Returns the JOBQ_INTERRUPT_* that the current job has received, or 0, and its exception. */
+PyObject *core_worker_received_interrupt(core_worker *self, PyObject *Py_UNUSED(args))
+{
+    core_state *state = self->state;
+    return Py_BuildValue("(iN)", state->interrupt,
+                         interrupt_exception(state, state->interrupt, state->job));
+}
+
+/* poll_interrupt(job): returns the exception for a concurrent job's pending interrupt, once, and
+ * otherwise None. */
+PyObject *core_worker_poll_interrupt(core_worker *self, PyObject *args)
+{
+    core_job *job;
+    if (!PyArg_ParseTuple(args, "O!:poll_interrupt", self->state->job_type, &job) ||
+        !core_job_check_attached(job)) {
+        return NULL;
+    }
+    const int kind = jobq_job_interrupted(job->job);
+    if (kind != JOBQ_INTERRUPT_NONE) {
+        job->interrupt = kind;
+    }
+    return interrupt_exception(self->state, kind, job->job);
 }

@@ -3,35 +3,26 @@
  * Runs the library's command line and forwards its `work` command to jobqueue/console.py, which
  * loads the application.
  */
-#include "core.h"
+#include "classes/worker.h"
 
 #include <jobqueue/console.h>
 
 typedef struct {
-    PyObject *work;    /* work(source, dsn, queues, over) -> exit code */
+    core_state *state;
+    PyObject *work;    /* work(source, dsn, queues, overrides) -> exit code */
     core_queue *queue; /* the Queue of a worker that the application passed in, or NULL */
     PyThreadState *saved_thread;
 } console_call;
-
-static PyObject *queue_list(const char *const *queues, size_t count)
-{
-    PyObject *list = PyList_New(0);
-    for (size_t i = 0; list && i < count; i++) {
-        PyObject *name = core_text_or_none(queues[i]);
-        if (!name || PyList_Append(list, name) < 0) {
-            Py_CLEAR(list);
-        }
-        Py_XDECREF(name);
-    }
-    return list;
-}
 
 /* Requires the GIL. Returns the exit code, or -1 after raising. */
 static int call_work(const console_call *call, const char *source, const char *dsn,
                      const char *const *queues, size_t count, const jobq_conf *overrides)
 {
     int code = -1;
-    PyObject *list = queue_list(queues, count);
+    PyObject *list = PyList_New(0);
+    for (size_t i = 0; list && i < count; i++) {
+        core_list_add(&list, core_str_or_none(queues[i]));
+    }
     PyObject *capsule = PyCapsule_New((void *)overrides, CORE_CONF_CAPSULE, NULL);
     PyObject *result = list && capsule
                            ? PyObject_CallFunction(call->work, "zzOO", source, dsn, list, capsule)
@@ -54,10 +45,8 @@ static int work(void *payload, const char *source, const char *dsn, const char *
     if (dsn && call->queue) { /* the library has only switched the worker's private handle */
         CORE_CALL(call->queue, rc, jobq_queue_select(call->queue->queue, dsn));
     }
-    if (rc < 0) {
-        core_raise_last(call->queue->state);
-    }
-    const int code = PyErr_Occurred() ? -1 : call_work(call, source, dsn, queues, count, overrides);
+    const int code =
+        core_check(call->state, rc) ? call_work(call, source, dsn, queues, count, overrides) : -1;
     call->saved_thread = PyEval_SaveThread();
     return code < 0 ? JOBQ_ECALLBACK : code;
 }
@@ -68,7 +57,7 @@ static char **read_argv(PyObject *list, int *argc_out)
     const Py_ssize_t n = PyList_Size(list);
     char **argv = PyMem_Calloc((size_t)n + 1, sizeof(*argv));
     for (Py_ssize_t i = 0; argv && i < n; i++) {
-        argv[i] = (char *)core_text(PyList_GetItem(list, i), "argv");
+        argv[i] = (char *)core_read_cstring(PyList_GetItem(list, i), "argv");
         if (!argv[i]) {
             PyMem_Free(argv);
             return NULL;
@@ -78,32 +67,32 @@ static char **read_argv(PyObject *list, int *argc_out)
     return argv;
 }
 
-static bool set_ready(core_state *state, PyObject *worker, jobq_console *console)
+static bool set_worker(core_state *state, PyObject *worker, jobq_console *console)
 {
     if (worker == Py_None) {
         console->source_option = "app";
-        console->source_help = "MODULE:ATTR: where a jobqueue.Worker is, like shop.jobs:worker";
+        console->source_help =
+            "MODULE:ATTR: the jobqueue.Worker to run, for example shop.jobs:worker";
         return true;
     }
     if (PyObject_IsInstance(worker, (PyObject *)state->worker_type) != 1) {
-        core_raise_type("worker: a Worker is expected");
-        return false;
+        return core_reject_type("worker", worker, "a jobqueue.Worker");
     }
     console->ready_worker = ((core_worker *)worker)->worker;
     return true;
 }
 
-/* console([argument], Worker's core or None, work, runtime) -> exit code */
+/* console(argv, native Worker or None, work callback, runtime description) -> exit code */
 PyObject *core_console(PyObject *module, PyObject *args)
 {
     core_state *state = core_state_of(module);
     PyObject *list, *worker;
-    console_call call = {0};
+    console_call call = {.state = state};
     jobq_console console = {.size = sizeof(console), .payload = &call, .work = work};
     int argc = 0, code;
     if (!PyArg_ParseTuple(args, "O!OOs:console", &PyList_Type, &list, &worker, &call.work,
                           &console.runtime) ||
-        !set_ready(state, worker, &console)) {
+        !set_worker(state, worker, &console)) {
         return NULL;
     }
     call.queue = worker == Py_None ? NULL : ((core_worker *)worker)->app_queue;
@@ -121,21 +110,18 @@ PyObject *core_console(PyObject *module, PyObject *args)
 }
 
 /* Returns whether the process runs under `work --reload` and should report its source files. */
-PyObject *core_console_reloads(PyObject *module, PyObject *unused)
+PyObject *core_console_reloads(PyObject *Py_UNUSED(module), PyObject *Py_UNUSED(args))
 {
-    (void)module;
-    (void)unused;
     return PyBool_FromLong(jobq_console_reloads());
 }
 
-PyObject *core_console_loaded(PyObject *module, PyObject *path)
+PyObject *core_console_watch_file(PyObject *Py_UNUSED(module), PyObject *path)
 {
     Py_ssize_t n;
-    (void)module;
-    const char *text = PyUnicode_AsUTF8AndSize(path, &n);
-    if (!text) {
+    const char *p = PyUnicode_AsUTF8AndSize(path, &n);
+    if (!p) {
         return NULL;
     }
-    jobq_console_loaded(text, (size_t)n);
+    jobq_console_loaded(p, (size_t)n);
     Py_RETURN_NONE;
 }

@@ -1,0 +1,160 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Validates and converts the arguments of methods, with error messages that name the argument.
+ */
+#include "core.h"
+
+#include <limits.h>
+
+bool core_reject_type(const char *name, PyObject *value, const char *expected)
+{
+    PyObject *type = PyType_GetName(Py_TYPE(value));
+    if (type) {
+        PyErr_Format(PyExc_TypeError, "%s: expected %s, got %U", name, expected, type);
+        Py_DECREF(type);
+    }
+    return false;
+}
+
+const char *core_read_utf8(PyObject *value, const char *name, size_t *n_out)
+{
+    Py_ssize_t n = 0;
+    if (!PyUnicode_Check(value)) {
+        core_reject_type(name, value, "a string");
+        return NULL;
+    }
+    const char *p = PyUnicode_AsUTF8AndSize(value, &n);
+    if (!p) {
+        PyErr_Format(PyExc_ValueError, "%s: the string contains a lone surrogate", name);
+    }
+    *n_out = (size_t)n;
+    return p;
+}
+
+const char *core_read_cstring(PyObject *value, const char *name)
+{
+    size_t n;
+    const char *p = core_read_utf8(value, name, &n);
+    if (p && strlen(p) != n) {
+        PyErr_Format(PyExc_ValueError, "%s: the string contains a NUL byte", name);
+        return NULL;
+    }
+    return p;
+}
+
+bool core_read_duration(PyObject *value, const char *name, int64_t *ms_out)
+{
+    const bool is_number = !PyBool_Check(value) && (PyLong_Check(value) || PyFloat_Check(value));
+    PyObject *number =
+        is_number ? Py_NewRef(value) : PyObject_CallMethod(value, "total_seconds", NULL);
+    const double seconds = number ? PyFloat_AsDouble(number) : -1;
+    PyErr_Clear();
+    if (!number) {
+        return core_reject_type(name, value, "a number of seconds");
+    }
+    Py_DECREF(number);
+    if (!(seconds >= 0) || seconds > 1e12) {
+        PyErr_Format(PyExc_ValueError, "%s must be a number of seconds, 0 or more", name);
+        return false;
+    }
+    *ms_out = (int64_t)(seconds * 1000.0 + 0.5);
+    if (*ms_out == 0 && seconds > 0) {
+        *ms_out = 1; /* zero would mean "off" or "forever" */
+    }
+    return true;
+}
+
+int core_bool_arg_read(PyObject *value, void *arg)
+{
+    core_bool_arg *out = arg;
+    out->value = value == Py_True;
+    return PyBool_Check(value) || core_reject_type(out->name, value, "True or False");
+}
+
+int core_str_arg_read(PyObject *value, void *arg)
+{
+    core_str_arg *out = arg;
+    if (out->optional && value == Py_None) {
+        return 1;
+    }
+    out->p = core_read_cstring(value, out->name);
+    out->n = out->p ? strlen(out->p) : 0;
+    return out->p != NULL;
+}
+
+int core_int_arg_read(PyObject *value, void *arg)
+{
+    core_int_arg *out = arg;
+    int overflow = 0;
+    if (PyBool_Check(value) || !PyIndex_Check(value)) {
+        return core_reject_type(out->name, value, "an integer");
+    }
+    out->value = PyLong_AsLongLongAndOverflow(value, &overflow);
+    if (overflow) { /* saturate; callers check the range */
+        out->value = overflow > 0 ? LLONG_MAX : LLONG_MIN;
+    }
+    return !PyErr_Occurred();
+}
+
+/* ---- lists of queue names or job ids --------------------------------------------------------- */
+
+/* Splits "high, default" at the commas and trims spaces. */
+static PyObject *split_names(PyObject *string)
+{
+    PyObject *comma = PyUnicode_FromString(",");
+    PyObject *parts = comma ? PyUnicode_Split(string, comma, -1) : NULL;
+    Py_XDECREF(comma);
+    for (Py_ssize_t i = 0; parts && i < PyList_Size(parts); i++) {
+        PyObject *trimmed = PyObject_CallMethod(PyList_GetItem(parts, i), "strip", "s", " ");
+        if (!trimmed || PyList_SetItem(parts, i, trimmed) < 0) {
+            Py_CLEAR(parts);
+        }
+    }
+    return parts;
+}
+
+static bool read_names(core_names *names, const char *name)
+{
+    const Py_ssize_t n = PyList_Size(names->list);
+    names->names = PyMem_Calloc((size_t)n + 1, sizeof(char *));
+    if (!names->names) {
+        PyErr_NoMemory();
+        return false;
+    }
+    for (Py_ssize_t i = 0; i < n; i++) {
+        const char *item = core_read_cstring(PyList_GetItem(names->list, i), name);
+        if (!item) {
+            return false;
+        }
+        if (!*item) {
+            PyErr_Format(PyExc_ValueError, "%s: the list contains an empty string", name);
+            return false;
+        }
+        names->names[names->count++] = item;
+    }
+    return true;
+}
+
+bool core_names_read(core_names *names, PyObject *value, const char *name)
+{
+    memset(names, 0, sizeof(*names));
+    if (!value || value == Py_None) {
+        names->list = PyList_New(0);
+    } else if (PyType_GetSlot(Py_TYPE(value), Py_tp_iter) || PySequence_Check(value)) {
+        names->list = PyUnicode_Check(value) ? split_names(value) : PySequence_List(value);
+    } else {
+        return core_reject_type(name, value, "a string or an iterable of strings");
+    }
+    if (names->list && read_names(names, name)) {
+        return true;
+    }
+    core_names_free(names);
+    return false;
+}
+
+void core_names_free(core_names *names)
+{
+    PyMem_Free(names->names);
+    Py_XDECREF(names->list);
+    memset(names, 0, sizeof(*names));
+}

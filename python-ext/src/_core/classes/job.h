@@ -1,0 +1,50 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * jobqueue.Job, a reserved job, and jobqueue.JobInfo, a snapshot of a stored job.
+ */
+#ifndef JOBQUEUE_PYTHON_JOB_H
+#define JOBQUEUE_PYTHON_JOB_H
+
+#include "classes/queue.h"
+
+typedef enum {
+    CORE_JOB_HANDLER,  /* passed to a handler; the worker settles it after the handler ends */
+    CORE_JOB_RESERVED, /* returned by Queue.reserve(); its methods settle it immediately */
+    CORE_JOB_EVENT     /* passed to a listener; read-only */
+} core_job_kind;
+
+enum { CORE_JOB_COUNTERS = 8 };
+
+typedef struct {
+    PyObject_HEAD core_state *state;
+    PyObject *module; /* keeps `state` alive */
+    jobq_job *job;    /* NULL once it has ended */
+    core_job_kind kind;
+    bool has_outcome; /* `outcome` and `delay_ms` are final */
+    bool lease_lost;  /* only for CORE_JOB_RESERVED */
+    bool needs_lock;  /* its calls access the store (from Queue.reserve(), or run inline) */
+    bool used_store;  /* its handler used the queue's handle; see core_worker_settle() */
+    bool concurrent;  /* see core_worker_mark_concurrent() */
+    int interrupt;    /* the JOBQ_INTERRUPT_* that a concurrent job received */
+    jobq_outcome outcome;
+    int64_t delay_ms, enqueued_at_ms;
+    int64_t counters[CORE_JOB_COUNTERS]; /* copied, so that they stay readable after the end */
+    PyObject *id, *name, *queue_name, *payload, *context;
+    PyObject *cleanups; /* list of callables from defer(), or NULL */
+    core_queue *queue;  /* the Queue that the job belongs to */
+} core_job;
+
+PyTypeObject *core_job_type(PyObject *module);
+/* Creates a Job and steals `payload`. The object owns `job` only if `kind` is CORE_JOB_RESERVED. */
+PyObject *core_job_make(core_queue *queue, jobq_job *job, core_job_kind kind, PyObject *payload);
+/* Invalidates the object after its job has ended. User code may still hold a reference. */
+void core_job_detach(core_job *job);
+/* Raises RuntimeError and returns false if the job has ended. */
+bool core_job_check_attached(core_job *self);
+/* The methods of Job, with their docstrings. */
+extern PyMethodDef core_job_methods[];
+
+/* Creates a JobInfo. */
+PyObject *core_info_make(core_state *state, const jobq_info *info);
+
+#endif

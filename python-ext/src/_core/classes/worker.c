@@ -1,0 +1,324 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The native type behind jobqueue/worker.py: handler registration, control and status. The step API
+ * is in worker/run.c.
+ */
+#include "classes/worker.h"
+
+/* ---- the object ------------------------------------------------------------------------------ */
+
+/* Creates the library's worker on a private handle. */
+static bool create_worker(core_worker *self, core_queue *queue, const jobq_conf *conf)
+{
+    int rc = -1;
+    const bool can_clone = strcmp(jobq_queue_driver(queue->queue), "memory") != 0;
+    self->app_queue = (core_queue *)Py_NewRef((PyObject *)queue);
+    self->queue = can_clone ? core_queue_clone(queue) : (core_queue *)Py_NewRef((PyObject *)queue);
+    if (!self->queue) {
+        return false;
+    }
+    CORE_CALL(self->queue, rc, jobq_worker_new(self->queue->queue, conf, &self->worker));
+    if (!core_check(self->state, rc)) {
+        return false;
+    }
+    jobq_worker_set_failure_hooks(self->worker, true);
+    return core_worker_install_hooks(self);
+}
+
+/* Worker(queue, {option: value}) */
+static PyObject *worker_new(PyTypeObject *type, PyObject *args, PyObject *Py_UNUSED(kwargs))
+{
+    core_state *state = PyType_GetModuleState(type);
+    PyObject *queue, *options;
+    if (!PyArg_ParseTuple(args, "OO!:Worker", &queue, &PyDict_Type, &options)) {
+        return NULL;
+    }
+    if (!PyObject_TypeCheck(queue, state->queue_type)) {
+        core_reject_type("queue", queue, "a jobqueue.Queue");
+        return NULL;
+    }
+    if (!core_queue_check_initialized((core_queue *)queue)) {
+        return NULL;
+    }
+    jobq_conf *conf = core_conf_make(state, JOBQ_SCOPE_WORKER, options);
+    core_worker *self = conf ? (core_worker *)PyType_GenericAlloc(type, 0) : NULL;
+    if (self) {
+        self->state = state;
+        self->module = Py_NewRef(PyType_GetModule(type));
+        if (!create_worker(self, (core_queue *)queue, conf)) {
+            Py_CLEAR(self);
+        }
+    }
+    jobq_conf_free(conf);
+    return (PyObject *)self;
+}
+
+static int worker_traverse(core_worker *self, visitproc visit, void *arg)
+{
+    Py_VISIT(Py_TYPE((PyObject *)self));
+    Py_VISIT(self->module);
+    Py_VISIT((PyObject *)self->queue);
+    Py_VISIT((PyObject *)self->app_queue);
+    Py_VISIT(self->output);
+    Py_VISIT(self->job);
+    return 0;
+}
+
+static int worker_clear(core_worker *self)
+{
+    Py_CLEAR(self->job);
+    return 0;
+}
+
+/* The library may still call the output callable while the worker is freed. */
+static void worker_dealloc(core_worker *self)
+{
+    PyTypeObject *type = Py_TYPE((PyObject *)self);
+    PyObject_GC_UnTrack(self);
+    if (self->worker) { /* also ends an unfinished inline run */
+        int rc = 0;
+        CORE_CALL(self->queue, rc, (jobq_worker_free(self->worker), 0));
+        (void)rc;
+    }
+    worker_clear(self);
+    Py_XDECREF(self->output);
+    Py_XDECREF((PyObject *)self->queue);
+    Py_XDECREF((PyObject *)self->app_queue);
+    Py_XDECREF(self->module);
+    PyObject_GC_Del(self);
+    Py_DECREF(type);
+}
+
+/* ---- handlers -------------------------------------------------------------------------------- */
+
+/* handle(name, version, {option: value}): handlers are numbered from 0 in the order given */
+static PyObject *worker_handle(core_worker *self, PyObject *args)
+{
+    core_str_arg name = {.name = "name"};
+    core_int_arg version = {"version", 1};
+    PyObject *options;
+    if (!PyArg_ParseTuple(args, "O&O&O!:handle", core_str_arg_read, &name, core_int_arg_read,
+                          &version, &PyDict_Type, &options)) {
+        return NULL;
+    }
+    if (version.value < 1 || version.value > INT32_MAX) {
+        return PyErr_Format(PyExc_ValueError, "version must be between 1 and 2147483647, got %lld",
+                            version.value);
+    }
+    jobq_conf *conf = core_conf_make(self->state, JOBQ_SCOPE_HANDLER, options);
+    const int rc =
+        conf ? jobq_worker_handle(self->worker, name.p, name.n, (int)version.value, conf) : -1;
+    PyObject *result = core_none_or_raise(self->state, rc);
+    jobq_conf_free(conf);
+    return result;
+}
+
+static PyObject *worker_enable_resolver(core_worker *self, PyObject *Py_UNUSED(args))
+{
+    jobq_worker_set_resolver(self->worker, true);
+    jobq_worker_expect_resolved_options(self->worker);
+    Py_RETURN_NONE;
+}
+
+/* set_resolved_options({option: value}) -> whether the current job may run now */
+static PyObject *worker_set_resolved_options(core_worker *self, PyObject *options)
+{
+    jobq_conf *conf = core_conf_make(self->state, JOBQ_SCOPE_HANDLER, options);
+    const int rc =
+        conf ? jobq_worker_set_resolved_options(self->worker, self->state->job, conf) : -1;
+    const bool ok = core_check(self->state, rc);
+    jobq_conf_free(conf);
+    return ok ? PyBool_FromLong(rc == 0) : NULL;
+}
+
+/* Sets the restart generation that was read before the application was loaded. */
+static PyObject *worker_set_generation(core_worker *self, PyObject *generation)
+{
+    const long long value = PyLong_AsLongLong(generation);
+    if (PyErr_Occurred()) {
+        return NULL;
+    }
+    jobq_worker_set_generation(self->worker, value);
+    Py_RETURN_NONE;
+}
+
+/* Subscribes to an event, so that the library delivers it as a step. */
+static PyObject *worker_listen(core_worker *self, PyObject *event)
+{
+    const char *name = core_read_cstring(event, "event");
+    return name ? core_none_or_raise(self->state, jobq_worker_listen(self->worker, name)) : NULL;
+}
+
+/* dont_retry(job) -> the names of the exception classes that the job is not retried for */
+static PyObject *worker_dont_retry(core_worker *self, PyObject *args)
+{
+    const char *name;
+    core_job *job;
+    if (!PyArg_ParseTuple(args, "O!:dont_retry", self->state->job_type, &job) ||
+        !core_job_check_attached(job)) {
+        return NULL;
+    }
+    PyObject *names = PyList_New(0);
+    for (size_t i = 0; names && (name = jobq_worker_dont_retry(self->worker, job->job, i)); i++) {
+        core_list_add(&names, core_str_or_none(name));
+    }
+    return names;
+}
+
+/* ---- control and status ---------------------------------------------------------------------- */
+
+/* Keeps this child from running another job. If it dies, `reason` is added to the job's error. */
+static PyObject *worker_retire(core_worker *self, PyObject *reason)
+{
+    Py_ssize_t n;
+    const char *p = PyUnicode_Check(reason) ? PyUnicode_AsUTF8AndSize(reason, &n) : NULL;
+    if (!p) {
+        PyErr_Clear();
+        n = 0;
+    }
+    jobq_worker_retire(self->worker, p, (size_t)n);
+    Py_RETURN_NONE;
+}
+
+/* Reports that a failed job left a database transaction open, so the child must be replaced. */
+static PyObject *worker_abandon_transaction(core_worker *self, PyObject *Py_UNUSED(args))
+{
+    jobq_worker_abandon_transaction(self->worker);
+    Py_RETURN_NONE;
+}
+
+/* Keeps this process from starting a job until the next `looping` event. */
+static PyObject *worker_veto(core_worker *self, PyObject *Py_UNUSED(args))
+{
+    jobq_worker_veto(self->worker);
+    Py_RETURN_NONE;
+}
+
+static PyObject *worker_stop(core_worker *self, PyObject *Py_UNUSED(args))
+{
+    if (self->starting) {
+        self->stop_requested = true;
+    } else if (!self->finishing) { /* cannot change while the GIL is held */
+        jobq_worker_stop(self->worker);
+    }
+    Py_RETURN_NONE;
+}
+
+static PyObject *worker_ready(core_worker *self, PyObject *Py_UNUSED(args))
+{
+    return PyBool_FromLong(!self->starting && jobq_worker_ready(self->worker));
+}
+
+static PyObject *worker_id(core_worker *self, PyObject *Py_UNUSED(args))
+{
+    return core_str_or_none(jobq_worker_id(self->worker));
+}
+
+/* Includes the counters of the application's Queue, where its pushes are counted. */
+static int64_t counter_entry(const void *source, size_t i, const char **name)
+{
+    const core_worker *self = source;
+    const int64_t from_worker = self->starting ? jobq_queue_counter(self->queue->queue, i, name)
+                                               : jobq_worker_counter(self->worker, i, name);
+    const int64_t from_queue =
+        self->app_queue == self->queue ? 0 : jobq_queue_counter(self->app_queue->queue, i, NULL);
+    const size_t n = *name ? strlen(*name) : 0;
+    if (n > 3 && strcmp(*name + n - 3, "_ms") == 0) { /* durations are not summed */
+        return from_worker ? from_worker : from_queue;
+    }
+    return from_worker + from_queue;
+}
+
+static PyObject *worker_statistics(core_worker *self, PyObject *Py_UNUSED(args))
+{
+    return core_counters_make(counter_entry, self);
+}
+
+/* Returns (stop reason, number of jobs run) after a run has ended. */
+static PyObject *worker_stop_summary(core_worker *self, PyObject *Py_UNUSED(args))
+{
+    const char *reason = jobq_worker_stop_reason(self->worker);
+    return Py_BuildValue("(sL)", reason ? reason : "",
+                         (long long)jobq_worker_jobs_run(self->worker));
+}
+
+/* Returns whether a job was interrupted in this process, which therefore cannot be reused. */
+static PyObject *worker_needs_restart(core_worker *self, PyObject *Py_UNUSED(args))
+{
+    return PyBool_FromLong(jobq_worker_is_interrupted(self->worker));
+}
+
+/* Announces that this child is about to exit. Returns whether a job was interrupted in it. */
+static PyObject *worker_begin_exit(core_worker *self, PyObject *Py_UNUSED(args))
+{
+    return PyBool_FromLong(jobq_worker_begin_exit(self->worker));
+}
+
+/* Returns whether this process is a child of a worker with preload=False. */
+static PyObject *worker_is_spawned(core_worker *Py_UNUSED(self), PyObject *Py_UNUSED(args))
+{
+    return PyBool_FromLong(jobq_worker_is_spawned());
+}
+
+/* Returns a descriptor that becomes readable when poll() should be called, or -1. */
+static PyObject *worker_fd(core_worker *self, PyObject *Py_UNUSED(args))
+{
+    return PyLong_FromLong(jobq_worker_fd(self->worker));
+}
+
+/* ---- the type -------------------------------------------------------------------------------- */
+
+static PyMethodDef methods[] = {
+    {"handle", METHOD(worker_handle), METH_VARARGS, NULL},
+    {"set_resolved_options", METHOD(worker_set_resolved_options), METH_O, NULL},
+    {"enable_resolver", METHOD(worker_enable_resolver), METH_NOARGS, NULL},
+    {"set_generation", METHOD(worker_set_generation), METH_O, NULL},
+    {"listen", METHOD(worker_listen), METH_O, NULL},
+    {"dont_retry", METHOD(worker_dont_retry), METH_VARARGS, NULL},
+    {"start", METHOD(core_worker_start), METH_VARARGS, NULL},
+    {"next", METHOD(core_worker_next), METH_NOARGS, NULL},
+    {"poll", METHOD(core_worker_poll), METH_NOARGS, NULL},
+    {"fd", METHOD(worker_fd), METH_NOARGS, NULL},
+    {"mark_concurrent", METHOD(core_worker_mark_concurrent), METH_NOARGS, NULL},
+    {"poll_interrupt", METHOD(core_worker_poll_interrupt), METH_VARARGS, NULL},
+    {"call", METHOD(core_worker_call), METH_VARARGS, NULL},
+    {"set_cancel_callback", METHOD(core_worker_set_cancel_callback), METH_O, NULL},
+    {"settle", METHOD(core_worker_settle), METH_VARARGS, NULL},
+    {"begin_exit", METHOD(worker_begin_exit), METH_NOARGS, NULL},
+    {"is_spawned", METHOD(worker_is_spawned), METH_NOARGS, NULL},
+    {"finish", METHOD(core_worker_finish), METH_NOARGS, NULL},
+    {"set_output", METHOD(core_worker_set_output), METH_O, NULL},
+    {"abandon_transaction", METHOD(worker_abandon_transaction), METH_NOARGS, NULL},
+    {"retire", METHOD(worker_retire), METH_O, NULL},
+    {"veto", METHOD(worker_veto), METH_NOARGS, NULL},
+    {"received_interrupt", METHOD(core_worker_received_interrupt), METH_NOARGS, NULL},
+    {"needs_restart", METHOD(worker_needs_restart), METH_NOARGS, NULL},
+    {"stop_summary", METHOD(worker_stop_summary), METH_NOARGS, NULL},
+    {"stop", METHOD(worker_stop), METH_NOARGS, NULL},
+    {"ready", METHOD(worker_ready), METH_NOARGS, NULL},
+    {"id", METHOD(worker_id), METH_NOARGS, NULL},
+    {"statistics", METHOD(worker_statistics), METH_NOARGS, NULL},
+    {NULL, NULL, 0, NULL},
+};
+
+static PyType_Slot slots[] = {
+    {Py_tp_doc, "The native part of jobqueue.Worker; not for direct use."},
+    {Py_tp_new, worker_new},
+    {Py_tp_traverse, worker_traverse},
+    {Py_tp_clear, worker_clear},
+    {Py_tp_dealloc, worker_dealloc},
+    {Py_tp_methods, methods},
+    {0, NULL},
+};
+
+static PyType_Spec spec = {
+    .name = "jobqueue._core.Worker",
+    .basicsize = sizeof(core_worker),
+    .flags = Py_TPFLAGS_DEFAULT | Py_TPFLAGS_HAVE_GC,
+    .slots = slots,
+};
+
+PyTypeObject *core_worker_type(PyObject *module)
+{
+    return (PyTypeObject *)PyType_FromModuleAndSpec(module, &spec, NULL);
+}

@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The native part of jobqueue.Worker. jobqueue/worker.py drives it one step at a time.
+ */
+#ifndef JOBQUEUE_PYTHON_WORKER_H
+#define JOBQUEUE_PYTHON_WORKER_H
+
+#include "classes/job.h"
+
+typedef struct {
+    PyObject_HEAD core_state *state;
+    PyObject *module; /* keeps `state` alive */
+    jobq_worker *worker;
+    /* A private clone of the application's Queue, so that other threads cannot interfere with the
+     * worker. A memory store cannot be cloned, so its Queue is shared. */
+    core_queue *queue;
+    core_queue *app_queue;       /* the Queue passed to the constructor */
+    PyThreadState *saved_thread; /* set while the master runs without the GIL */
+    PyObject *output;            /* callable that receives each log line, or NULL */
+    PyObject *job;               /* the Job of the last step, or NULL */
+    bool in_pool;                /* this process is a child in a pool */
+    bool starting;               /* the worker is initializing and must not be accessed */
+    bool stop_requested;         /* stop() was called while `starting` */
+    bool finishing;              /* the state that stop() uses is being freed */
+} core_worker;
+
+PyTypeObject *core_worker_type(PyObject *module);
+
+/* worker/run.c */
+bool core_worker_install_hooks(core_worker *self);
+PyObject *core_worker_set_output(core_worker *self, PyObject *value);
+PyObject *core_worker_start(core_worker *self, PyObject *args);
+PyObject *core_worker_next(core_worker *self, PyObject *unused);
+PyObject *core_worker_poll(core_worker *self, PyObject *unused);
+PyObject *core_worker_mark_concurrent(core_worker *self, PyObject *unused);
+PyObject *core_worker_settle(core_worker *self, PyObject *args);
+PyObject *core_worker_finish(core_worker *self, PyObject *unused);
+
+/* worker/interrupt.c */
+/* Delivers a pending interrupt. Returns false after raising JobTimeout or JobStop. */
+bool core_interrupt_deliver(core_state *state);
+PyObject *core_interrupt(PyObject *module, PyObject *args);
+PyObject *core_interrupt_handler(PyObject *module, PyObject *unused);
+PyObject *core_worker_call(core_worker *self, PyObject *args);
+PyObject *core_worker_set_cancel_callback(core_worker *self, PyObject *callable);
+PyObject *core_worker_received_interrupt(core_worker *self, PyObject *unused);
+PyObject *core_worker_poll_interrupt(core_worker *self, PyObject *args);
+
+/* console.c */
+PyObject *core_console(PyObject *module, PyObject *args);
+PyObject *core_console_reloads(PyObject *module, PyObject *unused);
+PyObject *core_console_watch_file(PyObject *module, PyObject *path);
+/* Name of the capsule that passes command-line options to Worker.start(). */
+#define CORE_CONF_CAPSULE "jobqueue.conf"
+
+#endif

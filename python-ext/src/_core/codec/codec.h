@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Converts payloads, times and SQL statements between Python and the library.
+ */
+#ifndef JOBQUEUE_PYTHON_CODEC_H
+#define JOBQUEUE_PYTHON_CODEC_H
+
+#include "core.h"
+
+/* Serializes a value. Raises PayloadError with the path, from `root`, of an unsupported value. */
+bool core_encode(core_state *state, jobq_writer *writer, PyObject *value, const char *root);
+/* The same, into a bytes object. */
+PyObject *core_encode_bytes(core_state *state, PyObject *value, const char *root);
+/* On failure, the optional *invalid_out is true if the payload itself is invalid. */
+PyObject *core_decode(core_state *state, int format, const void *p, size_t n, bool *invalid_out);
+PyObject *core_decode_payload(core_state *state, jobq_job *job, bool *invalid_out);
+
+bool core_is_datetime(core_state *state, PyObject *value);
+/* Reads a datetime as Unix time. Raises ValueError if it has no time zone. */
+bool core_time_read(core_state *state, PyObject *value, int64_t *seconds_out,
+                    uint32_t *microseconds_out);
+/* Create a datetime in UTC from Unix time. core_time_from_ms() returns None for 0. */
+PyObject *core_time_make(core_state *state, int64_t seconds, uint32_t microseconds);
+PyObject *core_time_from_ms(core_state *state, int64_t ms);
+
+/* A statement from the application. Its strings are borrowed from `source` and `values`. */
+typedef struct {
+    jobq_statement statement;
+    jobq_param *params;
+    PyObject *source, *values;
+} core_statement;
+/* Reads "SQL" or [SQL or script, parameters]. There is nothing to free after a failure. */
+bool core_statement_read(core_statement *out, PyObject *value, const char *name);
+void core_statement_free(core_statement *statement);
+PyObject *core_param_make(const jobq_param *param);
+/* Returns the tuple (SQL, parameters). */
+PyObject *core_statement_make(const jobq_statement *statement);
+/* Returns JOBQ_PLACEHOLDER_*, or -1 after raising. */
+int core_paramstyle(PyObject *style, const char *driver);
+
+#endif

@@ -1,0 +1,200 @@
+# SPDX-License-Identifier: MIT
+"""Calls application code, synchronous or async, in a way that a timeout can interrupt."""
+from __future__ import annotations
+
+import asyncio
+import contextvars
+import os
+import selectors
+import warnings
+import weakref
+from collections.abc import Awaitable, Callable, Generator, Sequence
+from contextlib import suppress
+from typing import Any
+
+from . import _core
+from ._callbacks import await_result, check_result, generator_error, is_awaitable
+from ._core import Job
+from ._process import exit_fork
+from ._reporting import log_exception
+from .records import Event
+
+Callback = Callable[..., Any]
+
+
+def is_loop_running() -> bool:
+    try:
+        asyncio.get_running_loop()
+    except RuntimeError:
+        return False
+    return True
+
+
+def _close_quietly(loop: asyncio.AbstractEventLoop, pid: int) -> None:
+    """Closes the loop when its Worker is garbage collected or the program exits."""
+    if pid != os.getpid() or loop.is_closed() or loop.is_running():
+        return
+    with warnings.catch_warnings(), suppress(RuntimeError):  # there may be no current loop
+        warnings.simplefilter("ignore")
+        if asyncio.get_event_loop() is loop:
+            asyncio.set_event_loop(None)
+    with suppress(OSError, RuntimeError):  # a handler may have closed its descriptors
+        loop.close()
+
+
+class _EventLoop(asyncio.SelectorEventLoop):
+    """Notices when a task is cancelled while it waits for a thread, which then keeps running."""
+
+    abandoned_thread = False
+
+    def run_in_executor(self, executor: Any, func: Callback, *args: Any) -> asyncio.Future[Any]:
+        future = super().run_in_executor(executor, func, *args)
+        future.add_done_callback(self._executor_call_done)
+        return future
+
+    def _executor_call_done(self, future: asyncio.Future[Any]) -> None:
+        self.abandoned_thread |= future.cancelled()
+
+
+class Runner:
+    """Calls application code, and runs coroutines on a private event loop."""
+
+    def __init__(self, core: _core.Worker) -> None:
+        self._core = core
+        self.cancelled = False  # the current job was interrupted by cancelling its task
+        self._loop: _EventLoop | None = None
+        self._selector: selectors.EpollSelector | None = None
+
+    def call(self, function: Callback, *args: Any) -> tuple[bool, Any]:
+        """Returns (True, result) or (False, exception), after awaiting an async function."""
+        pair = self._core.call(function, args)
+        try:
+            return self.complete(pair[1]) if pair[0] else pair
+        finally:
+            del pair  # avoids a reference cycle through the exception's traceback
+
+    def complete(self, result: Any, context: contextvars.Context | None = None) -> tuple[bool, Any]:
+        """Awaits a callback's result if it is awaitable. A generator counts as a failure."""
+        if is_awaitable(result):
+            return self.wait(result, context)
+        error = generator_error(result)
+        return (True, result) if error is None else (False, error)
+
+    def wait(
+        self, value: Awaitable[Any], context: contextvars.Context | None = None
+    ) -> tuple[bool, Any]:
+        """Runs an awaitable. An interrupt cancels its task; raising would break the loop."""
+        loop = self.event_loop()
+        task = loop.create_task(await_result(value), context=context)
+        self._core.set_cancel_callback(lambda: self._cancel(task))
+        try:
+            return self._core.call(loop.run_until_complete, (task,))
+        finally:
+            self._core.set_cancel_callback(None)
+
+    def _cancel(self, task: asyncio.Task[Any]) -> None:
+        self.cancelled = True
+        task.get_loop().call_soon_threadsafe(task.cancel)
+
+    def allow_reuse(self, job: Job) -> None:
+        """Cancelling a task leaves the process usable, unless a thread is still working for it."""
+        if self._loop is not None and not self._loop.abandoned_thread:
+            job._set_cooperative()
+
+    def event_loop(self) -> asyncio.AbstractEventLoop:
+        """Returns the private loop, which is replaced if a handler has broken it."""
+        if self._loop is None or self._loop.is_closed() or not self._is_selector_intact():
+            self._selector = selectors.EpollSelector()
+            self._loop = _EventLoop(self._selector)
+            asyncio.set_event_loop(self._loop)
+            weakref.finalize(self, _close_quietly, self._loop, os.getpid())
+        return self._loop
+
+    def _is_selector_intact(self) -> bool:
+        """Checks that no handler has closed or replaced the loop's epoll descriptor."""
+        if self._selector is None:
+            return False
+        try:
+            return "[eventpoll]" in os.readlink(f"/proc/self/fd/{self._selector.fileno()}")
+        except OSError:
+            return False
+
+    def close(self) -> None:
+        """Cancels the remaining tasks and closes the loop."""
+        loop, self._loop = self._loop, None
+        if loop is None or loop.is_closed():
+            return
+        asyncio.set_event_loop(None)
+        tasks = asyncio.all_tasks(loop)
+        for task in tasks:
+            task.cancel()
+        with suppress(OSError, RuntimeError):  # a handler may have closed its descriptors
+            if tasks:
+                loop.run_until_complete(asyncio.wait(tasks, timeout=1))
+            loop.run_until_complete(loop.shutdown_asyncgens())
+            loop.close()
+
+    def fire(
+        self, listeners: Sequence[Callback], event: Event, strict: bool = False
+    ) -> BaseException | None:
+        """Calls the listeners in order.
+
+        SystemExit, or any exception if `strict` is set, skips the remaining listeners and is
+        returned. Other exceptions are logged. A `looping` listener that returns False keeps jobs
+        from starting.
+        """
+        steps = self._each_listener(listeners, event, strict)
+        try:
+            listener = next(steps)
+            while True:
+                listener = steps.send(self.call(listener, event))
+        except StopIteration as end:
+            error: BaseException | None = end.value
+            return error
+
+    async def acall(self, function: Callback, *args: Any) -> tuple[bool, Any]:
+        """call() for code that already runs on the event loop."""
+        pid = os.getpid()
+        pair: tuple[bool, Any] = self._core.call(function, args)
+        try:
+            if pair[0] and is_awaitable(pair[1]):
+                pair = (True, await await_result(pair[1]))
+            elif pair[0]:
+                check_result(pair[1])
+        except BaseException as error:  # must not affect the other jobs
+            pair = (False, error)
+        try:
+            if os.getpid() != pid:  # a process forked by the application has returned
+                exit_fork(None if pair[0] else pair[1])
+            return pair
+        finally:
+            del pair
+
+    async def afire(
+        self, listeners: Sequence[Callback], event: Event, strict: bool = False
+    ) -> BaseException | None:
+        """fire() for code that already runs on the event loop."""
+        steps = self._each_listener(listeners, event, strict)
+        try:
+            listener = next(steps)
+            while True:
+                listener = steps.send(await self.acall(listener, event))
+        except StopIteration as end:
+            error: BaseException | None = end.value
+            return error
+
+    def _each_listener(
+        self, listeners: Sequence[Callback], event: Event, strict: bool
+    ) -> Generator[Callback, tuple[bool, Any], BaseException | None]:
+        """Yields each listener to fire() or afire(), which calls it and sends back the result."""
+        for listener in list(listeners):
+            ok, value = yield listener
+            if ok:
+                if value is False and event.name == "looping":
+                    self._core.veto()
+            elif strict or isinstance(value, SystemExit):
+                error: BaseException = value
+                return error
+            else:
+                log_exception(f"a listener of {event.name}", value)
+        return None
