@@ -77,7 +77,7 @@ static jobq_outcome outcome_of_return(jobq_job *job, int rc)
         return (jobq_outcome)rc;
     if (rc < 0)
         return record_failure(job, rc);
-    jobq__error_set(JOBQ_EINVAL, "the handler returned %d, which is no ending", rc);
+    jobq__error_set(JOBQ_EINVAL, "the handler returned %d, which is not a jobq_outcome", rc);
     return record_failure(job, JOBQ_EINVAL);
 }
 

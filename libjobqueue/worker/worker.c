@@ -32,8 +32,7 @@ static jobq_conf *copy_conf(const jobq_conf *conf, int scope)
 static int check_scope(const jobq_conf *conf, int scope, const char *operation)
 {
     if (conf && conf->scope != scope)
-        return jobq__error_set(JOBQ_EINVAL, "%s: these options were made for something else",
-                               operation);
+        return jobq__error_set(JOBQ_EINVAL, "%s: the options have the wrong scope", operation);
     return 0;
 }
 
@@ -67,7 +66,7 @@ int jobq_worker_new(jobq_queue *queue, const jobq_conf *conf, jobq_worker **work
 
     jobq__error_clear();
     if (!queue)
-        return jobq__error_set(JOBQ_EINVAL, "a worker needs a queue");
+        return jobq__error_set(JOBQ_EINVAL, "queue must not be NULL");
     if ((rc = check_scope(conf, JOBQ_SCOPE_WORKER, "worker")) < 0)
         return rc;
     worker = jobq__zalloc(sizeof(*worker));
@@ -128,7 +127,7 @@ static int check_not_started(const jobq_worker *worker, const char *operation)
 {
     return worker->role < 0
                ? 0
-               : jobq__error_set(JOBQ_EINVAL, "%s must come before the worker's start", operation);
+               : jobq__error_set(JOBQ_EINVAL, "%s must be set before the worker starts", operation);
 }
 
 static int check_handler(const jobq_worker *worker, const char *name, size_t n, int version,
@@ -140,11 +139,12 @@ static int check_handler(const jobq_worker *worker, const char *name, size_t n, 
         (rc = check_scope(conf, JOBQ_SCOPE_HANDLER, "handler")) < 0)
         return rc;
     if (version < 1)
-        return jobq__error_set(JOBQ_EINVAL, "version %d of handler \"%.*s\": 1 or more", version,
-                               (int)n, name);
+        return jobq__error_set(JOBQ_EINVAL,
+                               "invalid version %d for handler \"%.*s\": must be at least 1",
+                               version, (int)n, name);
     if (jobq__worker_find_handler(worker, jobq__slice(name, n), version) >= 0)
         return jobq__error_set(JOBQ_EINVAL,
-                               "a handler for \"%.*s\" version %d is registered already", (int)n,
+                               "a handler for \"%.*s\" version %d is already registered", (int)n,
                                name, version);
     return 0;
 }
@@ -209,7 +209,7 @@ int jobq_worker_set_hooks(jobq_worker *worker, const jobq_worker_hooks *hooks)
     if ((rc = check_not_started(worker, "hooks")) < 0)
         return rc;
     if (hooks->size != sizeof(*hooks))
-        return jobq__error_set(JOBQ_EINVAL, "hooks of %zu bytes: this library knows %zu",
+        return jobq__error_set(JOBQ_EINVAL, "hooks->size is %zu, but this library expects %zu",
                                hooks->size, sizeof(*hooks));
     worker->hooks = *hooks;
     return 0;
@@ -276,7 +276,7 @@ static int choose_mode(jobq_worker *worker)
     if (s->processes && jobq__conf_is_set(worker->run_conf, processes))
         return jobq__error_set_subject(
             JOBQ_EINVAL, "processes", 9,
-            "%s must be 0 with \"%s\", whose jobs live in this process only",
+            "%s must be 0 with \"%s\", because that store exists only in this process",
             jobq__conf_format_name(worker->run_conf, "processes", option, sizeof(option)),
             jobq_queue_dsn(worker->queue));
     s->processes = 0;
@@ -310,7 +310,7 @@ int jobq__worker_prepare(jobq_worker *worker, const char *const *queues, size_t 
     int rc;
 
     if (worker->role == JOBQ_ROLE_CHILD || worker->inline_state)
-        return jobq__error_set(JOBQ_EINVAL, "this worker is running already");
+        return jobq__error_set(JOBQ_EINVAL, "the worker is already running");
     if (worker->interrupted)
         return jobq__inline_restart_error(worker);
     if ((rc = check_scope(overrides, JOBQ_SCOPE_WORKER, "run")) < 0 ||
@@ -359,10 +359,9 @@ static int next_step(jobq_worker *worker, bool wait, jobq_job **job_out, jobq_ev
     if (worker->role == JOBQ_ROLE_CHILD)
         return jobq__child_next(worker, wait, job_out, event_out);
     if (worker->role != JOBQ_ROLE_INLINE || !worker->inline_state)
-        return jobq__error_set(JOBQ_EINVAL, "the worker was not started");
+        return jobq__error_set(JOBQ_EINVAL, "the worker has not been started");
     if (jobq__worker_is_forked(worker))
-        return jobq__error_set(JOBQ_EFORKED,
-                               "this process was forked by a handler: the worker is its parent's");
+        return jobq__error_set(JOBQ_EFORKED, "a process forked by a handler cannot use the worker");
     return jobq__inline_next(worker, job_out, event_out);
 }
 
@@ -389,7 +388,7 @@ int jobq_worker_finish(jobq_worker *worker)
     if (worker->role == JOBQ_ROLE_CHILD)
         jobq__child_finish(worker);
     if (worker->role != JOBQ_ROLE_INLINE || !worker->inline_state)
-        return jobq__error_set(JOBQ_EINVAL, "the worker was not started");
+        return jobq__error_set(JOBQ_EINVAL, "the worker has not been started");
     if (jobq__worker_is_forked(worker))
         _exit(0); /* forked by a handler; the worker belongs to the parent */
     code = jobq__inline_finish(worker);

@@ -43,19 +43,19 @@ var_dump(array_count_values($states));
 unlink($file);
 ?>
 --EXPECTF--
-error: no handler here for "%s" version 1 on queue "default" (job job-%d); postponed for 10 s
-error: no handler here for "%s" version 1 on queue "default" (job job-%d); postponed for 10 s
-error: no handler here for "%s" version 1 on queue "default" (job job-%d); postponed for 10 s
-error: no handler here for "%s" version 1 on queue "default" (job job-%d); postponed for 10 s
-error: no handler here for "%s" version 1 on queue "default" (job job-%d); postponed for 10 s
-error: no handler here for "%s" version 1 on queue "default" (job job-%d); postponed for 10 s
-error: no handler here for "%s" version 1 on queue "default" (job job-%d); postponed for 10 s
-error: no handler here for "%s" version 1 on queue "default" (job job-%d); postponed for 10 s
-error: no handler here for "%s" version 1 on queue "default" (job job-%d); postponed for 10 s
-error: no handler here for "%s" version 1 on queue "default" (job job-%d); postponed for 10 s
-error: no handler here for "%s" version 1 on queue "default" (job job-%d); postponed for 10 s
-error: no handler here for "%s" version 1 on queue "default" (job job-%d); postponed for 10 s
-error: no handler here for "%s" version 1 on queue "default" (job job-%d); postponed for 10 s
+error: this worker has no handler for "%s" version 1 on queue "default" (job job-%d); postponed for 10 s
+error: this worker has no handler for "%s" version 1 on queue "default" (job job-%d); postponed for 10 s
+error: this worker has no handler for "%s" version 1 on queue "default" (job job-%d); postponed for 10 s
+error: this worker has no handler for "%s" version 1 on queue "default" (job job-%d); postponed for 10 s
+error: this worker has no handler for "%s" version 1 on queue "default" (job job-%d); postponed for 10 s
+error: this worker has no handler for "%s" version 1 on queue "default" (job job-%d); postponed for 10 s
+error: this worker has no handler for "%s" version 1 on queue "default" (job job-%d); postponed for 10 s
+error: this worker has no handler for "%s" version 1 on queue "default" (job job-%d); postponed for 10 s
+error: this worker has no handler for "%s" version 1 on queue "default" (job job-%d); postponed for 10 s
+error: this worker has no handler for "%s" version 1 on queue "default" (job job-%d); postponed for 10 s
+error: this worker has no handler for "%s" version 1 on queue "default" (job job-%d); postponed for 10 s
+error: this worker has no handler for "%s" version 1 on queue "default" (job job-%d); postponed for 10 s
+error: this worker has no handler for "%s" version 1 on queue "default" (job job-%d); postponed for 10 s
 0
 array
 string

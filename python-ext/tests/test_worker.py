@@ -317,7 +317,7 @@ def test_arguments_that_fit_no_call_name_the_task(queue: Queue) -> None:
 def test_a_name_that_is_registered_twice_is_quoted(queue: Queue) -> None:
     """Rule G6."""
     worker = Worker(queue, processes=0).handle("a", never)
-    with pytest.raises(ValueError, match='^a handler for "a" version 1 is registered already$'):
+    with pytest.raises(ValueError, match='^a handler for "a" version 1 is already registered$'):
         worker.handle("a", never)
 
 

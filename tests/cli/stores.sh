@@ -202,7 +202,7 @@ everything() { # everything DRIVER DSN
     run failed --queue="$q"
     expect "$driver: failed: nothing matches" 1 is ''
     work ./fail --tries=1 --queue="$q"
-    expect "$driver: work" 0 out 'for good' out 'Ran 2 jobs'
+    expect "$driver: work" 0 out 'permanently' out 'Ran 2 jobs'
     run failed --queue="$q" --json
     expect "$driver: failed" 0 out "\"id\":\"a$q\"" out "\"id\":\"u$q\"" out '"reason":"attempts_exhausted"'
     run failed --queue="$q" --name=a --limit=1

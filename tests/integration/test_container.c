@@ -162,7 +162,7 @@ static void test_b056_buried(void **state)
     assert_string_equal(pool_job(p, id), "dead 0 3 3");
     assert_int_equal(pool_ledger(p, "begin crash"), 3);
     assert_int_equal(pool_ledger(p, "end note"), 20);
-    assert_true(pool_output_contains(p, "for good (crashed): killed by signal 9"));
+    assert_true(pool_output_contains(p, "permanently (crashed): killed by signal 9"));
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, pool_set_up, pool_tear_down)

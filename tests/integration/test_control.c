@@ -539,7 +539,7 @@ static void test_l3_cancel_survives_outage(void **state)
     cancel_job(p, id, false);
     usleep(1500000);
     server_stop(s->server);
-    wait_until(pool_output_contains(p, "error: could not reserve a job"), 40);
+    wait_until(pool_output_contains(p, "error: store call failed"), 40);
     usleep(5000000);
     server_restart(s->server);
     wait_until(is_cancelled(p, id), 60);

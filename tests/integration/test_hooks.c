@@ -187,7 +187,7 @@ static void test_hook_that_fails(void **state)
 
     snprintf(
         line, sizeof(line),
-        "error: the failed hook of job %s (\"fail\") is given up after 3 tries: Trouble: it went wrong",
+        "error: the failure hook of job %s (\"fail\") was discarded after 3 tries: Trouble: it went wrong",
         id);
     assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1"), 0);
     assert_int_equal(hooks_of(p, "attempts_exhausted", id), 3);
@@ -205,7 +205,7 @@ static void test_hook_that_crashes(void **state)
 
     assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1"), 0);
     assert_int_equal(hooks_of(p, "attempts_exhausted", id), 3);
-    assert_true(pool_output_contains(p, "is given up after 3 tries: killed by signal 11"));
+    assert_true(pool_output_contains(p, "was discarded after 3 tries: killed by signal 11"));
     assert_false(pool_output_contains(p, "Crashed:"));
 }
 
@@ -217,7 +217,7 @@ static void test_hook_over_its_limit(void **state)
     pool_push(p, "fail", POOL_HOOK_HANGS, "tries=1 timeout=0.3");
     assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1 timeout_grace=0.5"), 0);
     assert_int_equal(pool_ledger(p, "hook "), 3);
-    assert_true(pool_output_contains(p, "is given up after 3 tries: "));
+    assert_true(pool_output_contains(p, "was discarded after 3 tries: "));
 }
 
 /* The worker waits for all tries of a hook that is killed each time. */
@@ -228,7 +228,7 @@ static void test_hook_that_is_killed(void **state)
     pool_push(p, "fail", POOL_HOOK_IS_DEAF, "tries=1 timeout=0.8"); /* allow time to start */
     assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1 timeout_grace=0.2"), 0);
     assert_int_equal(pool_ledger(p, "hook "), 3);
-    assert_true(pool_output_contains(p, "is given up after 3 tries: over its time limit of 0.8 s"));
+    assert_true(pool_output_contains(p, "was discarded after 3 tries: the job exceeded its timeout of 0.8 s"));
 }
 
 /* The worker waits for all pending hook retries, not only the earliest. */
@@ -406,7 +406,7 @@ static void test_unknown_name(void **state)
     assert_int_equal(assert_ok(jobq_queue_reserve(p->queue, NULL, 0, 30000, &job)), 1);
     assert_ok(jobq_job_fail(job));
     jobq_job_free(job);
-    snprintf(line, sizeof(line), "the failed hook of job %s (\"stranger\") is given up: no worker",
+    snprintf(line, sizeof(line), "the failure hook of job %s (\"stranger\") was discarded: no worker",
              id);
     assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1 unknown_handler_timeout=0"), 0);
     assert_true(pool_output_contains(p, line));

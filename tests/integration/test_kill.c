@@ -118,7 +118,7 @@ static void test_dispatcher_hangs(void **state)
     pool_signal(p, SIGTERM);
     assert_int_equal(pool_wait(p, 20), 0);
     assert_int_equal(pool_ledger(p, "begin nap"), 20);
-    assert_true(pool_output_contains(p, "the dispatcher hangs"));
+    assert_true(pool_output_contains(p, "the dispatcher is not responding"));
 }
 
 /* Rule H3: all processes exit with the master, and the jobs are rescued when the lease expires. */

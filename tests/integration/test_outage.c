@@ -35,7 +35,7 @@ static void test_results_survive_an_outage(void **state)
     db = lock_store(p);
     pool_write(p, "said go");
     wait_until(pool_ledger(p, "end waits") == 2, 10);
-    wait_until(pool_output_contains(p, "error: could not reserve a job: "), 30);
+    wait_until(pool_output_contains(p, "error: store call failed: "), 30);
     unlock_store(db);
     assert_int_equal(pool_wait(p, 60), 0);
     assert_true(pool_output_contains(p, "The store is available again"));
@@ -64,7 +64,7 @@ static void test_heartbeats_do_not_reset_failures(void **state)
     wait_until(pool_ledger(p, "end nap") >= 4, 10);
     break_store(p);
     assert_int_equal(pool_wait(p, 60), 1);
-    assert_true(pool_output_contains(p, "Stopping: the queue has been unreadable 3 times running"));
+    assert_true(pool_output_contains(p, "Stopping: 3 consecutive store failures"));
 }
 
 /* Rule K1: the worker exits with 1 after max_reserve_failures and logs the lost results. Their jobs
@@ -80,7 +80,7 @@ static void test_exits_after_max_failures(void **state)
     db = lock_store(p);
     pool_write(p, "said go");
     assert_int_equal(pool_wait(p, 60), 1);
-    assert_true(pool_output_contains(p, "Stopping: the queue has been unreadable 1 time running"));
+    assert_true(pool_output_contains(p, "Stopping: 1 consecutive store failure"));
     assert_true(pool_output_contains(p, "Result lost: waits"));
     unlock_store(db);
     assert_int_equal(pool_stat(p, JOBQ_STAT_RESERVED) + pool_stat(p, JOBQ_STAT_READY), 1);
@@ -100,7 +100,7 @@ static void test_sigterm_during_outage(void **state)
     wait_until(pool_ledger(p, "begin waits") == 1, 10);
     db = lock_store(p);
     pool_write(p, "said go");
-    wait_until(pool_output_contains(p, "error: could not reserve a job: "), 30);
+    wait_until(pool_output_contains(p, "error: store call failed: "), 30);
     pool_signal(p, SIGTERM);
     unlock_store(db);
     assert_int_equal(pool_wait(p, 20), 0);

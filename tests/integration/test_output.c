@@ -508,10 +508,10 @@ static void check_fields(const char *line)
         const char *event, *fields;
     } rows[] = {
         {"starting", "time worker queues processes"},
-        {"processed", "time worker id name queue attempt tries outcome took"},
-        {"crashed", "time worker id name queue attempt tries outcome took message"},
+        {"processed", "time worker id name queue attempt tries outcome duration"},
+        {"crashed", "time worker id name queue attempt tries outcome duration message"},
         {"failed", "time worker id name queue attempt tries outcome"},
-        {"released", "time worker id name queue attempt tries outcome took delay"},
+        {"released", "time worker id name queue attempt tries outcome duration delay"},
         {"output", "time worker child text"},
         {"stopping", "time worker reason jobs code"},
     };

@@ -65,7 +65,7 @@ static void test_max_time(void **state)
 
     assert_int_equal(pool_run(p, "processes=2 max_time=1"), 0);
     assert_true(jobq__clock_mono_ms() - start_ms >= 1000);
-    assert_true(pool_output_contains(p, "Stopping: been going for 1s"));
+    assert_true(pool_output_contains(p, "Stopping: max_time reached after 1 s"));
 }
 
 /* Rule G7: each child is replaced after three jobs. */
@@ -225,8 +225,8 @@ static void test_no_child_survives(void **state)
     p->start_mode = "exit";
     pool_push(p, "note", 0, NULL);
     assert_int_equal(pool_run(p, "processes=2"), 1);
-    assert_true(pool_output_contains(p, "Stopping: no child survives its start"));
-    assert_true(pool_output_contains(p, "error: no child survives its start: exit status 7"));
+    assert_true(pool_output_contains(p, "Stopping: children keep failing at startup"));
+    assert_true(pool_output_contains(p, "error: children keep failing at startup: exit status 7"));
     assert_int_equal(pool_stat(p, JOBQ_STAT_READY), 1);
     assert_true(pool_is_all_gone(p));
 }
@@ -239,7 +239,7 @@ static void test_retired_at_start(void **state)
     p->start_mode = "retire";
     pool_push(p, "note", 0, NULL);
     assert_int_equal(pool_run(p, "processes=2"), 1);
-    assert_true(pool_output_contains(p, "error: no child survives its start: a listener gave up"));
+    assert_true(pool_output_contains(p, "error: children keep failing at startup: a listener gave up"));
     assert_int_equal(pool_stat(p, JOBQ_STAT_READY), 1);
 }
 
@@ -275,7 +275,7 @@ static void test_memory_at_start(void **state)
 
     p->start_mode = "fat";
     assert_int_equal(pool_run(p, "memory=10"), 1);
-    assert_true(pool_output_contains(p, "MB of private memory before its first job; memory allows 10"));
+    assert_true(pool_output_contains(p, "MB of private memory before its first job; the memory limit is 10 MB"));
 }
 
 /* Case B083, rule G5: when a handler stops the worker, running jobs finish and no more start. */
@@ -325,7 +325,7 @@ static void test_output_descriptor(void **state)
     pool_push(p, "note", 0, NULL);
     wait_until(pool_ledger(p, "[") == 1, 20); /* "[time] Processed: ..." */
     wait_until(pool_kill(pool_dispatcher(p)), 10);
-    wait_until(pool_output_contains(p, "another takes over"), 20); /* errors stay on stderr */
+    wait_until(pool_output_contains(p, "; restarting it"), 20); /* errors stay on stderr */
     pool_push(p, "note", 0, NULL);
     assert_int_equal(pool_wait(p, 20), 0);
     assert_int_equal(pool_ledger(p, "["), 2);

@@ -281,7 +281,7 @@ static void test_a7_undecodable(void **state)
                             round == 1 ? "dead undecodable 0 0 0: failed"
                                        : "dead undecodable 0 0 0: failed failed");
         assert_int_equal(pool_ledger(p, "begin"), 1);
-        assert_true(pool_output_contains(p, "Failed: note broken for good (undecodable): "));
+        assert_true(pool_output_contains(p, "Failed: note broken permanently (undecodable): "));
         assert_ok(jobq_queue_find(p->queue, "broken", 6, &info));
         body = jobq_info_body(info, &n, NULL);
         assert_int_equal(n, 2);
@@ -343,9 +343,9 @@ static void test_f3_unknown_is_postponed(void **state)
     assert_string_equal(found, "queue \"default\" has 3 jobs for which no live worker has a handler; "
                                "the first is \"nobody\" version 1");
     output = pool_output(p);
-    line = strstr(output, "error: no handler here for \"nobody\" version 1");
+    line = strstr(output, "error: this worker has no handler for \"nobody\" version 1");
     assert_non_null(line);
-    assert_null(strstr(line + 10, "no handler here for \"nobody\""));
+    assert_null(strstr(line + 10, "this worker has no handler for \"nobody\""));
     free(output);
 }
 
@@ -368,7 +368,7 @@ static void test_f3_live_worker(void **state)
     wait_until(pool_stat(old, JOBQ_STAT_BACKLOG) == 0, 20);
     assert_int_equal(pool_stat(old, JOBQ_STAT_DEAD), 0);
     assert_int_equal(pool_ledger(old, "begin"), 0);
-    assert_true(pool_output_contains(old, "no handler here for \"note\" version 1"));
+    assert_true(pool_output_contains(old, "this worker has no handler for \"note\" version 1"));
     assert_true(pool_output_contains(old, "postponed for 1 s"));
     pool_signal(old, SIGTERM);
     pool_signal(&upgraded, SIGTERM);

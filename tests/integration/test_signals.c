@@ -173,12 +173,12 @@ static void test_h2_status_lists_children(void **state)
     pool_push(p, "deaf", 5000, "timeout=30");
     pool_start(p, "processes=3 prefetch=6");
     wait_until(pool_ledger(p, "begin deaf") == 2, 20);
-    snprintf(line, sizeof(line), "child %d: runs deaf ", (int)pool_runner(p, "begin deaf"));
+    snprintf(line, sizeof(line), "child %d: running deaf ", (int)pool_runner(p, "begin deaf"));
     /* the third child may still be starting */
     wait_until(
         (pool_signal(p, SIGUSR1), pool_output_contains(p, ": idle; 0 jobs so far") && pool_output_contains(p, line)), 10);
-    assert_true(pool_output_contains(p, " s, no limit; 0 jobs before"));
-    assert_true(pool_output_contains(p, " s, limit 30.0 s; 0 jobs before"));
+    assert_true(pool_output_contains(p, " s, no timeout; 0 jobs so far"));
+    assert_true(pool_output_contains(p, " s, timeout 30.0 s; 0 jobs so far"));
     assert_true(pool_output_contains(p, ": ready, 2 jobs in children, 0 jobs run"));
     pool_push(p, "deaf", 5000, NULL);
     wait_until(pool_ledger(p, "begin deaf") == 3, 20);

@@ -109,7 +109,7 @@ static void test_d6_results_survive(void **state)
     server_stop(s->server);
     pool_write(p, "said go");
     wait_until(pool_ledger(p, "end waits") == 2, 20);
-    wait_until(pool_output_contains(p, "error: could not reserve a job: "), 30);
+    wait_until(pool_output_contains(p, "error: store call failed: "), 30);
     server_restart(s->server);
     assert_int_equal(pool_wait(p, 60), 0);
     assert_int_equal(pool_ledger(p, "begin waits"), 2);
@@ -170,7 +170,7 @@ static void test_d6_large_results_survive(void **state)
     server_stop(s->server);
     pool_write(p, "said go");
     wait_until(pool_ledger(p, "end leaves_result") == 3, 20);
-    wait_until(pool_output_contains(p, "error: could not reserve a job: "), 30);
+    wait_until(pool_output_contains(p, "error: store call failed: "), 30);
     server_restart(s->server);
     check_result(p, "first", 300000);
     check_result(p, "second", 900000);
@@ -192,8 +192,8 @@ static void test_k1_exits_after_max_failures(void **state)
     server_stop(s->server);
     pool_write(p, "said go");
     assert_int_equal(pool_wait(p, 60), 1);
-    assert_true(count_log_lines(p, "error: could not reserve a job: ") >= 1);
-    assert_true(pool_output_contains(p, "Stopping: the queue has been unreadable 2 times running"));
+    assert_true(count_log_lines(p, "error: store call failed: ") >= 1);
+    assert_true(pool_output_contains(p, "Stopping: 2 consecutive store failures"));
     /* The outcome is unknown if the connection broke during the exchange. */
     assert_true(pool_output_contains(p, "Result lost: waits") || pool_output_contains(p, "Outcome unknown: waits"));
     server_restart(s->server);
@@ -239,7 +239,7 @@ static void test_h2_term_in_an_outage(void **state)
     wait_until(count_log_lines(p, "Processed: note") == 1, 20);
     wait_until_idle(s); /* an interrupted exchange would leave reservations in doubt */
     proxy_refuse(s->proxy);
-    wait_until(pool_output_contains(p, "error: could not reserve a job: "), 30);
+    wait_until(pool_output_contains(p, "error: store call failed: "), 30);
     refused_ms = ms_to_end(p);
     proxy_pass(s->proxy);
     pool_start(p, "processes=1 max_reserve_failures=0");
@@ -306,7 +306,7 @@ static void test_k2_frozen(void **state)
     wait_for_progress(&s->pool, 30);
     server_freeze(s->server);
     pool_write(&s->pool, "said go");
-    wait_until(pool_output_contains(&s->pool, "error: could not reserve a job: "), 20);
+    wait_until(pool_output_contains(&s->pool, "error: store call failed: "), 20);
     server_thaw(s->server);
     assert_int_equal(pool_wait(&s->pool, 60), 0);
     check_ledger(&s->pool, "nap", LOAD);
@@ -342,7 +342,7 @@ static void test_k2_replies_dropped(void **state)
     start_load(&s->pool);
     wait_for_progress(&s->pool, 30);
     proxy_swallow(s->proxy, TO_CLIENT);
-    wait_until(pool_output_contains(&s->pool, "error: could not reserve a job: "), 20);
+    wait_until(pool_output_contains(&s->pool, "error: store call failed: "), 20);
     proxy_pass(s->proxy);
     proxy_drop(s->proxy);
     assert_int_equal(pool_wait(&s->pool, 60), 0);

@@ -113,11 +113,11 @@ int jobq__reservation_error(const jobq_job *job, int result)
 {
     if (result == JOBQ_ELEASE)
         return jobq__error_set_subject(JOBQ_ELEASE, job->id, strlen(job->id),
-                                       "the lease of job \"%s\" is lost; nothing was changed",
+                                       "the lease of job \"%s\" was lost; nothing was changed",
                                        job->id);
     if (result < 0)
         return jobq__error_set_subject(result, job->id, strlen(job->id),
-                                       "the store refused to settle job \"%s\"", job->id);
+                                       "the store rejected the settlement of job \"%s\"", job->id);
     return 0;
 }
 
@@ -132,7 +132,7 @@ static int map_settle_error(jobq__reservation *res, int rc, int result)
         res->lost = true;
         return jobq__error_set_subject(JOBQ_EUNKNOWN, job->id, strlen(job->id),
                                        "the result of job \"%s\" may or may not have been stored: "
-                                       "its lease is over",
+                                       "its lease has ended",
                                        job->id);
     }
     if (rc == 0)

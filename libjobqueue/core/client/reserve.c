@@ -399,7 +399,7 @@ static int check_lease(int64_t lease_ms)
     if (lease_ms >= min_ms && lease_ms <= LEASE_MAX_MS)
         return 0;
     return jobq__error_set_subject(JOBQ_EINVAL, "lease", 5,
-                                   "lease must be seconds from 1 to 86400, got %lld ms",
+                                   "lease must be between 1 and 86400 seconds, got %lld ms",
                                    (long long)lease_ms);
 }
 
@@ -432,7 +432,7 @@ int jobq_queue_reserve(jobq_queue *queue, const char *const *queues, size_t coun
     jobq__error_clear();
     if (!queue || !job_out || (count && !queues) || count > QUEUES_MAX)
         return jobq__error_set(
-            JOBQ_EINVAL, "a queue handle, at most %d names and a place for the job are needed",
+            JOBQ_EINVAL, "queue, queues and job_out must not be NULL, and count must be at most %d",
             QUEUES_MAX);
     rc = check_lease(lease_ms);
     rc = rc < 0 ? rc : init_queue_list(&ctx, queues, count);

@@ -171,7 +171,7 @@ static bool complete_startup(jobq_worker *worker)
     if (mb > 0) {
         int n = snprintf(
             text, sizeof(text),
-            "the child has %lld MB of private memory before its first job; memory allows %lld",
+            "the child has %lld MB of private memory before its first job; the memory limit is %lld MB",
             (long long)mb, (long long)worker->run_conf->s.memory_mb);
 
         jobq__child_retire(worker, text, (size_t)n);
@@ -334,10 +334,10 @@ static int end_step(jobq_worker *worker)
     struct jobq__child *child = worker->child;
 
     if (jobq__worker_is_forked(worker))
-        return jobq__error_set(
-            JOBQ_EFORKED, "this process was forked by a handler and is no child of the worker");
+        return jobq__error_set(JOBQ_EFORKED, "a process forked by a handler cannot use the worker");
     if (child->running && child->exclusive)
-        return jobq__error_set(JOBQ_EINVAL, "job %s is not settled yet", worker->job.id);
+        return jobq__error_set(JOBQ_EINVAL, "job %s must be settled before the next step",
+                               worker->job.id);
     jobq__hook_close(worker);
     if (child->has_message && child->message_is_event)
         skip_message(worker); /* an event has no result to wake the dispatcher */

@@ -22,7 +22,8 @@ enum { PAYLOAD_RETAINED_MAX = 65536 };
 static int check_process(const jobq_job *job)
 {
     if (jobq__worker_is_forked(job->owner))
-        return jobq__error_set(JOBQ_EFORKED, "job %s belongs to the process that took it", job->id);
+        return jobq__error_set(JOBQ_EFORKED,
+                               "job %s cannot be used in a process forked by its handler", job->id);
     return 0;
 }
 
@@ -156,7 +157,7 @@ static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
     if (check_process(job) < 0)
         return JOBQ_EFORKED;
     if (!number)
-        return jobq__error_set(JOBQ_EINVAL, "job %s is settled already", job->id);
+        return jobq__error_set(JOBQ_EINVAL, "job %s is already settled", job->id);
     atomic_store(&run_of(job)->number, 0);
     if (attempt_of(job)->uses_connection)
         jobq__child_release_connection(worker, attempt_of(job));
@@ -213,7 +214,7 @@ static int extend_job(jobq_job *job)
         return JOBQ_EFORKED;
     if (is_job_lost(job))
         return jobq__error_set_subject(JOBQ_ELEASE, job->id, strlen(job->id),
-                                       "the lease of job %s is lost", job->id);
+                                       "the lease of job %s was lost", job->id);
     return 0;
 }
 
@@ -300,7 +301,7 @@ void jobq__child_release_message(struct jobq__child *child)
 
 static int fail_memory(jobq_worker *worker)
 {
-    static const char text[] = "out of memory while taking a job";
+    static const char text[] = "out of memory while receiving a job";
 
     jobq__child_retire(worker, text, sizeof(text) - 1);
     return jobq__error_nomem();

@@ -174,8 +174,8 @@ int jobq__child_acquire_store(jobq_job *job, jobq__job_store_access *access)
         abandon(worker);
     if (connection->broken)
         return jobq__error_set(JOBQ_EIO,
-                               "job %s: the store's file was closed behind the library's back; its "
-                               "process is replaced after this job",
+                               "job %s: the application closed the store's file descriptor; the "
+                               "child process will be replaced after this job",
                                job->id);
     access->store = worker->queue->store;
     access->worker = jobq__slice_text(worker->shared.control_block->worker_id);

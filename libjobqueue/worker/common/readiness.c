@@ -75,7 +75,7 @@ int jobq__ready_begin(jobq_worker *worker)
         return jobq__error_nomem();
     if (check_file(worker->ready_file) < 0)
         return jobq__error_set_subject(
-            JOBQ_EINVAL, "ready_file", 10, "%s \"%s\" could not be made: %s",
+            JOBQ_EINVAL, "ready_file", 10, "cannot create %s \"%s\": %s",
             jobq__conf_format_name(worker->run_conf, "ready_file", option, sizeof(option)), path,
             strerror(errno));
     return 0;

@@ -118,8 +118,7 @@ int jobq__signals_install(bool pool)
     if (installed.mode)
         return jobq__error_set(JOBQ_EINVAL, "another worker is running in this process");
     if (jobq__fd_pipe(installed.pipe) != 0)
-        return jobq__error_set(JOBQ_EIO, "a pipe for signals could not be made: %s",
-                               strerror(errno));
+        return jobq__error_set(JOBQ_EIO, "cannot create the signal pipe: %s", strerror(errno));
     installed.mode = pool ? POOL : INLINE;
     atomic_store(&woken, false);
     installed.owner = getpid();

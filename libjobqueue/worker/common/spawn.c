@@ -165,7 +165,7 @@ int jobq__spawn_attach(jobq_worker *worker)
 
     if (!read_variable(fields) ||
         pread(fields[FIELD_MEMORY_FD], &header, sizeof(header), 0) != (ssize_t)sizeof(header))
-        return jobq__error_set(JOBQ_EIO, "the child cannot join its worker: it has joined already, "
+        return jobq__error_set(JOBQ_EIO, "the child cannot join its worker: it has already joined, "
                                          "or the application has closed inherited descriptors");
     if (header.version != JOBQ_VERSION_NUMBER)
         return jobq__error_set(JOBQ_EUNSUPPORTED,

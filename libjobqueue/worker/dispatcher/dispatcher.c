@@ -161,7 +161,7 @@ static void check_master(dispatcher_state *dispatcher)
     jobq__control_block_stop(scheduler->control_block, JOBQ__SHUTDOWN_HARD, JOBQ__STOP_SIGNAL, 0);
     jobq__logger_unrelay(scheduler->logger, dispatcher->relay);
     jobq__logger_error(scheduler->logger,
-                       "the worker's main process died; settling what is finished");
+                       "the worker's main process died; settling finished jobs and exiting");
 }
 
 static bool is_overdue(const dispatcher_state *dispatcher)

@@ -180,7 +180,7 @@ static void describe_death(const jobq__slot *slot, char *out, size_t size)
     else if (WIFEXITED(status))
         snprintf(out, size, "the handler called exit(%d)", WEXITSTATUS(status));
     else
-        snprintf(out, size, "the process died in the middle of the job");
+        snprintf(out, size, "the child process died while running the job");
 }
 
 /* If the child was killed for one job's timeout, its other jobs count as stopped. */
@@ -230,7 +230,7 @@ static void attribute_crash(jobq__scheduler *scheduler, jobq__child_state *child
         since > 0 && since <= scheduler->now_ms ? (scheduler->now_ms - since) * 1000 : 0;
     if (outcome == JOBQ_OUTCOME_TIMED_OUT)
         jobq__format(text, sizeof(text),
-                     "over its time limit of %.6g s; it did not stop and was killed",
+                     "the job exceeded its timeout of %.6g s, did not stop and was killed",
                      (double)inflight->delivery->policy.timeout_ms / 1000);
     else
         describe_death(slot, text, sizeof(text));

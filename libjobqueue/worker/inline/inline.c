@@ -209,7 +209,8 @@ int jobq__inline_next(jobq_worker *worker, jobq_job **job_out, jobq_event **even
     int rc;
 
     if (state->current)
-        return jobq__error_set(JOBQ_EINVAL, "job %s is not settled yet", worker->job.id);
+        return jobq__error_set(JOBQ_EINVAL, "job %s must be settled before the next step",
+                               worker->job.id);
     jobq__hook_close(worker);
     for (;;) {
         if (state->scheduler->events->first && (rc = deliver(worker, event_out)) != 0)

@@ -81,7 +81,7 @@ static void log_status(const struct jobq__inline *state)
     const long long ran = (long long)atomic_load(&scheduler->control_block->jobs_run);
 
     if (delivery)
-        jobq__logger_info(scheduler->logger, "runs %s %s for %.1f s; %lld job%s before",
+        jobq__logger_info(scheduler->logger, "running %s %s for %.1f s; %lld job%s so far",
                           delivery->name, delivery->id,
                           (double)(jobq__clock_mono_us() - state->started_us) / 1e6, ran,
                           jobq__plural(ran));
@@ -206,7 +206,7 @@ static int check_current(const jobq_job *job)
 
     if (!worker->inline_state || !worker->inline_state->current)
         return jobq__error_set_subject(JOBQ_EINVAL, job->id, strlen(job->id),
-                                       "job %s is settled already", job->id);
+                                       "job %s is already settled", job->id);
     return 0;
 }
 
@@ -233,7 +233,7 @@ static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
 static int lease_lost_error(const jobq_job *job)
 {
     return jobq__error_set_subject(JOBQ_ELEASE, job->id, strlen(job->id),
-                                   "the lease of job %s is lost", job->id);
+                                   "the lease of job %s was lost", job->id);
 }
 
 static bool is_job_lost(const jobq_job *job)
@@ -404,7 +404,7 @@ static void start_heartbeat(struct jobq__inline *state, const jobq__delivery *de
                                                     delivery->token, scheduler->settings->lease_ms);
     if (!state->heartbeat)
         jobq__logger_error(scheduler->logger,
-                           "could not start a thread to renew the lease of job %s; it may run "
+                           "cannot start a thread to renew the lease of job %s; it may run "
                            "twice unless its handler calls extend()",
                            delivery->id);
 }

@@ -22,15 +22,15 @@ enum {
     X(SIGNAL, "asked to shut down")                                            \
     X(RESTART, "restart requested")                                            \
     X(MAX_JOBS, "ran %lld job%s")                                              \
-    X(MAX_TIME, "been going for %llds")                                        \
-    X(MEMORY, "using %lldMB")                                                  \
+    X(MAX_TIME, "max_time reached after %lld s")                               \
+    X(MEMORY, "memory limit exceeded (%lld MB in use)")                        \
     X(EMPTY, "Nothing left to do")                                             \
     X(ONCE, "ran one job")                                                     \
-    X(STORE_FAILURES, "the queue has been unreadable %lld time%s running")     \
-    X(BAD_CONFIGURATION, "the store cannot be used")                           \
+    X(STORE_FAILURES, "%lld consecutive store failure%s")                      \
+    X(BAD_CONFIGURATION, "the store is misconfigured")                         \
     X(INTERRUPTED, "a job was interrupted, so this process must be restarted") \
     X(EXITED, "a handler called exit")                                         \
-    X(NO_CHILD, "no child survives its start")
+    X(NO_CHILD, "children keep failing at startup")
 #define JOBQ__STOP_ENUM(name, format) JOBQ__STOP_##name,
 enum { JOBQ__STOP_LIST(JOBQ__STOP_ENUM) JOBQ__STOPS };
 

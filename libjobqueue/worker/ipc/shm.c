@@ -35,8 +35,8 @@ static void *map(size_t n, const char *purpose)
         mmap(NULL, n, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
 
     if (p == MAP_FAILED) {
-        jobq__error_set(JOBQ_ENOMEM, "shared memory for %s (%zu bytes) could not be mapped: %s",
-                        purpose, n, strerror(errno));
+        jobq__error_set(JOBQ_ENOMEM, "cannot map shared memory for %s (%zu bytes): %s", purpose, n,
+                        strerror(errno));
         return NULL;
     }
     return p;
@@ -45,7 +45,7 @@ static void *map(size_t n, const char *purpose)
 static int open_wakeup(int fds[2], jobq__fd_identity *identity)
 {
     if (jobq__fd_pipe(fds) != 0 || !jobq__fd_identify(fds[1], identity))
-        return jobq__error_set(JOBQ_EIO, "a pipe could not be made: %s", strerror(errno));
+        return jobq__error_set(JOBQ_EIO, "cannot create a wakeup pipe: %s", strerror(errno));
     return 0;
 }
 
@@ -58,7 +58,7 @@ static int open_slot_wakeups(jobq__shared *shared, uint32_t slots)
         shared->slot_wakeups[i][0] = shared->slot_wakeups[i][1] = -1;
     for (uint32_t i = 0; i < slots; i++)
         if (jobq__fd_pipe(shared->slot_wakeups[i]) != 0)
-            return jobq__error_set(JOBQ_EIO, "a pipe could not be made: %s", strerror(errno));
+            return jobq__error_set(JOBQ_EIO, "cannot create a wakeup pipe: %s", strerror(errno));
     return 0;
 }
 
@@ -79,7 +79,7 @@ static int map_pool(jobq__shared *shared, uint32_t processes, uint32_t concurren
         !(shared->result_buffers = map(shared->result_buffer_size * slots, "large results")))
         return JOBQ_ENOMEM;
     if (!(shared->deliveries =
-              map(round_to_pages(shared->delivery_count * sizeof(jobq__delivery)), "hand-outs")))
+              map(round_to_pages(shared->delivery_count * sizeof(jobq__delivery)), "deliveries")))
         return JOBQ_ENOMEM;
     return concurrency > 1 ? open_slot_wakeups(shared, slots) : 0;
 }

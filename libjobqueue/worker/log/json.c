@@ -150,7 +150,7 @@ static void format_end(jobq__logger *logger, const jobq__log_attempt *attempt)
 
 static void format_info(jobq__logger *logger, const char *text)
 {
-    begin(logger, &logger->line, "note");
+    begin(logger, &logger->line, "info");
     add_field_text(&logger->line, "message", text);
     end(logger);
 }

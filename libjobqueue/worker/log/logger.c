@@ -174,7 +174,7 @@ static const label outcomes[JOBQ_OUTCOMES] = {
     [JOBQ_OUTCOME_LEASE_LOST] = {"Lease lost", "lease_lost", true},
     [JOBQ_OUTCOME_RELEASED] = {"Released", "released", false},
     [JOBQ_OUTCOME_CLEANUP_FAILED] = {"Failed", "failed", true},
-    [JOBQ_OUTCOME_STOPPED] = {"Given back", "given_back", true},
+    [JOBQ_OUTCOME_STOPPED] = {"Requeued", "requeued", true},
     [JOBQ_OUTCOME_FAILED_BY_HANDLER] = {"Failed", "failed", true},
     [JOBQ_OUTCOME_NOT_RETRYABLE] = {"Failed", "failed", true},
     [JOBQ_OUTCOME_UNDECODABLE] = {"Failed", "failed", true},
@@ -395,9 +395,9 @@ void jobq__logger_info(jobq__logger *logger, const char *fmt, ...)
 void jobq__logger_draining(jobq__logger *logger, uint32_t running)
 {
     if (running > 0)
-        jobq__logger_info(logger,
-                          "Waiting for %u running job%s; a second Ctrl-C or SIGTERM stops at once",
-                          running, running == 1 ? "" : "s");
+        jobq__logger_info(
+            logger, "Waiting for %u running job%s; a second Ctrl-C or SIGTERM stops immediately",
+            running, running == 1 ? "" : "s");
 }
 
 void jobq__logger_paused(jobq__logger *logger, bool paused, jobq_slice queue)

@@ -64,8 +64,7 @@ int jobq__output_open(jobq__output *out, const char *path)
     int fd = open_file(path);
 
     if (fd < 0)
-        return jobq__error_set(JOBQ_EINVAL, "output \"%s\" could not be opened: %s", path,
-                               strerror(errno));
+        return jobq__error_set(JOBQ_EINVAL, "cannot open output \"%s\": %s", path, strerror(errno));
     jobq__output_init(out, fd);
     out->path = path;
     return 0;

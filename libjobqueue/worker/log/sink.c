@@ -77,7 +77,7 @@ int jobq_worker_set_output_line(jobq_worker *worker, jobq_line_function line, vo
     rc = check_idle(worker);
     if (rc == 0 && !line)
         rc = jobq__error_set_subject(JOBQ_EINVAL, "output", 6,
-                                     "output: a function for the lines is needed");
+                                     "output: the line callback must not be NULL");
     if (rc < 0) {
         if (destroy)
             destroy(payload);

@@ -102,7 +102,8 @@ void jobq__capture_open(jobq__capture *capture, jobq__pipes *pipes)
     *pipes = (jobq__pipes){{-1, -1, -1, -1}};
     if (!capture->warned)
         jobq__logger_error(capture->logger,
-                           "no pipes for what children print (%s): it goes out as it comes",
+                           "cannot create pipes for the children's output (%s); their lines "
+                           "may be interleaved",
                            strerror(saved_errno));
     capture->warned = true;
 }

@@ -72,11 +72,11 @@ static void begin_line(jobq__logger *logger, const char *verb, const jobq__deliv
 /* Describes a settlement that the store did not confirm. */
 static void add_status(jobq__buf *line, jobq_outcome outcome, int status)
 {
-    const char *problem = status == JOBQ_ELEASE ? "was refused: the job is somebody else's by now"
+    const char *problem = status == JOBQ_ELEASE ? "was rejected: the worker no longer owns the job"
                           : status == JOBQ_EUNKNOWN ? "may or may not have been stored"
                                                     : "could not be stored";
 
-    jobq__buf_addf(line, " its result (%s) %s", jobq_outcome_name(outcome), problem);
+    jobq__buf_addf(line, " result (%s) %s", jobq_outcome_name(outcome), problem);
 }
 
 void jobq__text_error(jobq__buf *line, const jobq__job_error *job_error)
@@ -127,12 +127,12 @@ static void add_outcome(jobq__buf *line, const jobq__log_attempt *end)
         add_seconds(line, end->duration_ms);
         jobq__text_error(line, end->job_error);
     } else if (disposition->op == JOBQ_OP_DEAD) {
-        jobq__buf_addf(line, " for good (%s)", jobq__reason_name(disposition->reason));
+        jobq__buf_addf(line, " permanently (%s)", jobq__reason_name(disposition->reason));
         jobq__text_error(line, end->job_error);
     } else if (disposition->op == JOBQ_OP_REQUEUE) {
-        jobq__buf_adds(line, " uncounted: it was stopped");
+        jobq__buf_adds(line, " was stopped; the attempt does not count");
     } else if (end->outcome == JOBQ_OUTCOME_RELEASED) {
-        jobq__buf_adds(line, " back in ");
+        jobq__buf_adds(line, " retrying in ");
         add_seconds(line, disposition->delay_ms);
     } else {
         add_attempt(line, end->delivery);

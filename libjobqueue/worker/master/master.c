@@ -110,7 +110,7 @@ static int fork_dispatcher(jobq__master *master)
     saved = errno;
     jobq__capture_register(master->capture, &pipes, pid, JOBQ__CAPTURE_DISPATCHER);
     if (pid < 0)
-        return jobq__error_set(JOBQ_EIO, "the dispatcher could not be forked: %s", strerror(saved));
+        return jobq__error_set(JOBQ_EIO, "cannot fork the dispatcher: %s", strerror(saved));
     master->dispatcher = pid;
     return 0;
 }

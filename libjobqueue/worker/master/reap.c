@@ -61,12 +61,11 @@ void jobq__master_record_failed_start(jobq__master *master)
 {
     back_off(master);
     if (master->failed_starts == 0)
-        jobq__logger_error(master->logger, "a child did not survive its start: %s",
-                           master->last_death);
+        jobq__logger_error(master->logger, "a child failed at startup: %s", master->last_death);
     if (++master->failed_starts < DEATHS_ALLOWED || has_started_child(master) ||
         atomic_load(&master->control_block->stop) != JOBQ__SHUTDOWN_NONE)
         return;
-    jobq__logger_error(master->logger, "no child survives its start: %s", master->last_death);
+    jobq__logger_error(master->logger, "children keep failing at startup: %s", master->last_death);
     jobq__control_block_set_exit_code(master->control_block, 1);
     jobq__master_stop(master, JOBQ__SHUTDOWN_DRAIN, JOBQ__STOP_NO_CHILD);
 }
@@ -104,7 +103,7 @@ static void record_early_exit(jobq__master *master)
     master->fork_at_ms = master->now_ms + wait_ms;
     if ((master->early_exits & n) == 0)
         jobq__logger_error(master->logger,
-                           "a child died before its first job: %s; the next one in %.2g s",
+                           "a child died before its first job: %s; starting another in %.2g s",
                            master->last_death, (double)wait_ms / 1000);
 }
 
@@ -161,7 +160,7 @@ static void record_successful_start(jobq__master *master, uint32_t i)
 /* Stops without a dispatcher. Other workers rescue the reserved jobs when the lease expires. */
 static void give_up(jobq__master *master, const char *how)
 {
-    jobq__logger_error(master->logger, "the dispatcher does not survive its start: %s", how);
+    jobq__logger_error(master->logger, "the dispatcher keeps failing at startup: %s", how);
     jobq__control_block_set_exit_code(master->control_block, 1);
     jobq__master_stop(master, JOBQ__SHUTDOWN_HARD, JOBQ__STOP_NONE);
     atomic_store(&master->control_block->settled, 1);
@@ -181,7 +180,7 @@ static void replace_dispatcher(jobq__master *master, int status)
         return;
     }
     if (!master->dispatcher_killed)
-        jobq__logger_error(master->logger, "the dispatcher died (%s): another takes over", how);
+        jobq__logger_error(master->logger, "the dispatcher died (%s); restarting it", how);
     master->dispatcher_at_ms =
         master->now_ms + (exited_early ? BACKOFF_FIRST_MS << master->dispatcher_failures : 0);
 }
@@ -209,7 +208,7 @@ void jobq__master_check_dispatcher(jobq__master *master)
         master->now_ms <= atomic_load(&master->control_block->watchdog_deadline_ms))
         return;
     if (!atomic_load(&master->control_block->settled))
-        jobq__logger_error(master->logger, "the dispatcher hangs: another takes over");
+        jobq__logger_error(master->logger, "the dispatcher is not responding; restarting it");
     master->dispatcher_killed = true;
     kill(master->dispatcher, SIGKILL);
 }

@@ -63,14 +63,14 @@ static bool log_run(const jobq__master *master, uint32_t i, const jobq__run *run
     const uint64_t number = atomic_load(&run->number);
     const jobq__delivery *delivery = number ? find_delivery(master, i, number) : NULL;
     const long long ran = (long long)atomic_load(&jobq__master_slot(master, i)->jobs_run);
-    char limit[48] = "no limit";
+    char limit[48] = "no timeout";
 
     if (delivery && delivery->policy.timeout_ms)
-        jobq__format(limit, sizeof(limit), "limit %.1f s",
+        jobq__format(limit, sizeof(limit), "timeout %.1f s",
                      (double)delivery->policy.timeout_ms / 1000);
     if (delivery)
         jobq__logger_info(
-            master->logger, "child %d: runs %.*s %s for %.1f s, %s; %lld job%s before",
+            master->logger, "child %d: running %.*s %s for %.1f s, %s; %lld job%s so far",
             (int)master->children[i].pid, (int)delivery->name_n, delivery->name, delivery->id,
             (double)(master->now_ms - atomic_load(&run->started_ms)) / 1000, limit, ran,
             jobq__plural(ran));
@@ -89,8 +89,8 @@ static void log_child(const jobq__master *master, uint32_t i)
     if (!runs)
         jobq__logger_info(master->logger, "child %d: %s; %lld job%s so far", pid,
                           !atomic_load(&slot->started)      ? "starting"
-                          : atomic_load(&slot->retiring)    ? "leaving"
-                          : atomic_load(&slot->recycle_due) ? "idle, to be replaced"
+                          : atomic_load(&slot->retiring)    ? "exiting"
+                          : atomic_load(&slot->recycle_due) ? "idle, due for recycling"
                                                             : "idle",
                           ran, jobq__plural(ran));
 }
@@ -104,8 +104,8 @@ static const char *describe_readiness(const jobq__control_block *control_block)
     if (atomic_load(&control_block->paused))
         return "paused by USR2";
     return atomic_load(&control_block->registered)
-               ? "not ready: its queues are paused or the store does not answer"
-               : "not ready: it has not reached the store";
+               ? "not ready: its queues are paused or the store is unavailable"
+               : "not ready: not connected to the store yet";
 }
 
 static void log_status(const jobq__master *master)

@@ -69,8 +69,8 @@ static void snooze_newer_format(jobq__scheduler *scheduler, jobq__inflight *infl
     delivery->policy.unknown_handler_timeout_ms = -1;
     if (jobq__scheduler_should_log(scheduler, "newer", name_of(delivery)))
         jobq__logger_error(scheduler->logger,
-                           "job %s (\"%s\") was written by a newer version of the library; it "
-                           "waits for a newer worker",
+                           "job %s (\"%s\") was written by a newer version of the library; leaving "
+                           "it for a newer worker",
                            delivery->id, delivery->name);
     jobq__inflight_set_error_message(inflight,
                                      "the job was written by a newer version of the library");

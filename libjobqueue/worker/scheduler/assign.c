@@ -82,7 +82,8 @@ static bool end_if_undeliverable(jobq__scheduler *scheduler, jobq__inflight *inf
     if (!jobq__message_is_large(inflight) ||
         inflight->record->body.n <= scheduler->worker->shared.body_buffer_size)
         return false;
-    jobq__inflight_set_error_message(inflight, "the body is larger than a worker can hand out");
+    jobq__inflight_set_error_message(inflight,
+                                     "the payload is too large to pass to a child process");
     jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_FAILED);
     return true;
 }

@@ -229,7 +229,7 @@ static const char *dead_id(jobq__scheduler *scheduler, const jobq__inflight *inf
     if (inflight->record &&
         jobq__failure_hook_read(inflight->record->body, &scheduler->arena, &death))
         return death.id.p;
-    return "of an unknown id";
+    return "(unknown id)";
 }
 
 /* Returns the hook's recorded error, or the name of its outcome if it has none. */
@@ -250,12 +250,12 @@ static void log_abandoned(jobq__scheduler *scheduler, const jobq__inflight *infl
     if (inflight->disposition.reason == JOBQ__REASON_UNKNOWN_NAME ||
         inflight->disposition.reason == JOBQ__REASON_UNSUPPORTED_VERSION)
         jobq__logger_error(scheduler->logger,
-                           "the failed hook of job %s (\"%s\") is given up: no worker of its "
-                           "queue knows the name in version %d",
+                           "the failure hook of job %s (\"%s\") was discarded: no worker on "
+                           "its queue has a handler for version %d",
                            dead_id(scheduler, inflight), delivery->name, (int)delivery->version);
     else
         jobq__logger_exception(scheduler->logger, &error,
-                               "the failed hook of job %s (\"%s\") is given up after %d tries",
+                               "the failure hook of job %s (\"%s\") was discarded after %d tries",
                                dead_id(scheduler, inflight), delivery->name, TRIES);
 }
 
@@ -266,7 +266,7 @@ static void log_retry(jobq__scheduler *scheduler, const jobq__inflight *inflight
 
     jobq__logger_exception(
         scheduler->logger, &error,
-        "the failed hook of job %s (\"%s\") failed, attempt %lld/%d, retrying in %lld s",
+        "the failure hook of job %s (\"%s\") failed, attempt %lld/%d, retrying in %lld s",
         dead_id(scheduler, inflight), delivery->name,
         (long long)(delivery->counters.failures + delivery->counters.crashes + 1), TRIES,
         (long long)((inflight->disposition.delay_ms + 999) / 1000));

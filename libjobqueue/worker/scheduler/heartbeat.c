@@ -52,7 +52,7 @@ static jobq_slice slice_of(const jobq__buf *buf)
 static void lose_all(jobq__scheduler *scheduler)
 {
     jobq__logger_error(scheduler->logger,
-                       "the lease of worker %s ran out; the jobs it held go to others",
+                       "the lease of worker %s expired; other workers will run its jobs",
                        scheduler->control_block->worker_id);
     for (size_t i = 0; i < scheduler->jobs->capacity; i++)
         if (scheduler->jobs->entries[i].phase != JOBQ__INFLIGHT_FREE)

@@ -43,7 +43,7 @@ static void log_failure(jobq__scheduler *scheduler)
     if (jobq__scheduler_should_log(scheduler, "store", jobq__slice_text(message)) ||
         (scheduler->input.reserve_failures > 1 && !scheduler->outage->logged) ||
         scheduler->outage->exit_code == 2) {
-        jobq__logger_error(scheduler->logger, "could not reserve a job: %s", message);
+        jobq__logger_error(scheduler->logger, "store call failed: %s", message);
         scheduler->outage->logged = true;
     }
 }

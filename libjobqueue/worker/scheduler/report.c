@@ -74,11 +74,11 @@ static void log_snoozed(jobq__scheduler *scheduler, const jobq__inflight *inflig
         !jobq__scheduler_should_log(scheduler, version ? "version" : "unknown",
                                     jobq__slice_text(delivery->name)))
         return;
-    jobq__logger_error(
-        scheduler->logger,
-        "no handler here for \"%s\" version %d on queue \"%s\" (job %s); postponed for %lld s",
-        delivery->name, (int)delivery->version, delivery->queue, delivery->id,
-        (long long)((inflight->disposition.delay_ms + 999) / 1000));
+    jobq__logger_error(scheduler->logger,
+                       "this worker has no handler for \"%s\" version %d on queue \"%s\" (job %s); "
+                       "postponed for %lld s",
+                       delivery->name, (int)delivery->version, delivery->queue, delivery->id,
+                       (long long)((inflight->disposition.delay_ms + 999) / 1000));
 }
 
 static void report_outcome(jobq__scheduler *scheduler, const jobq__inflight *inflight)
@@ -129,7 +129,6 @@ void jobq__report_flush_metrics(jobq__scheduler *scheduler)
         return;
     if (scheduler->input.reserve_failures == 0 &&
         jobq__scheduler_should_log(scheduler, "metrics", jobq__slice("", 0)))
-        jobq__logger_error(scheduler->logger,
-                           "could not store what happened in the last minutes: %s",
+        jobq__logger_error(scheduler->logger, "cannot write queue metrics: %s",
                            jobq_error_message(jobq_error_last()));
 }

@@ -36,9 +36,12 @@ static void set_missing_handler_error(jobq__inflight *inflight)
     if (inflight->job_error.n > 0 || inflight->disposition.op != JOBQ_OP_DEAD)
         return;
     if (inflight->outcome == JOBQ_OUTCOME_UNKNOWN_NAME)
-        jobq__inflight_set_error_message(inflight, "no handler of that name was found in time");
+        jobq__inflight_set_error_message(
+            inflight, "no worker had a handler for this job name within unknown_handler_timeout");
     else if (inflight->outcome == JOBQ_OUTCOME_UNSUPPORTED_VERSION)
-        jobq__inflight_set_error_message(inflight, "no handler of that version was found in time");
+        jobq__inflight_set_error_message(
+            inflight,
+            "no worker had a handler for this job version within unknown_handler_timeout");
 }
 
 static jobq__ended_delivery describe(const jobq__scheduler *scheduler,
@@ -112,8 +115,8 @@ static void mark_done(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     if (inflight->outcome != JOBQ_OUTCOME_DONE)
         jobq__logger_error(scheduler->logger,
-                           "job %s (\"%s\") was ended as done by its own statement; that its "
-                           "attempt ended as %s changes nothing",
+                           "job %s (\"%s\") was already completed in the application's "
+                           "transaction; ignoring outcome %s",
                            inflight->delivery->id, inflight->delivery->name,
                            jobq_outcome_display_name(inflight->outcome));
     inflight->status = 0;

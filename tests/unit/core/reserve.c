@@ -413,7 +413,7 @@ static void refuses_arguments(void **state)
     jobq_job *job = NULL;
 
     assert_code(jobq_queue_reserve(queue, names, 1, 999, &job), JOBQ_EINVAL);
-    assert_error_contains("lease must be seconds from 1 to 86400");
+    assert_error_contains("lease must be between 1 and 86400 seconds");
     assert_code(jobq_queue_reserve(queue, names, 1, 0, &job), JOBQ_EINVAL);
     assert_code(jobq_queue_reserve(queue, names, 2, 1000, &job), JOBQ_EINVAL);
     assert_code(jobq_queue_reserve(queue, names, 1, 1000, NULL), JOBQ_EINVAL);

@@ -56,7 +56,7 @@ static void test_handlers(void **state)
     assert_ok(jobq_worker_handle(f->worker, "a", 1, 2, NULL));
     assert_ok(jobq_worker_handle(f->worker, "ab", 2, 1, NULL));
     assert_code(jobq_worker_handle(f->worker, "a", 1, 2, NULL), JOBQ_EINVAL);
-    assert_error_contains("a handler for \"a\" version 2 is registered already");
+    assert_error_contains("a handler for \"a\" version 2 is already registered");
     assert_code(jobq_worker_handle(f->worker, "b", 1, 0, NULL), JOBQ_EINVAL);
     assert_code(jobq_worker_handle(f->worker, "", 0, 1, NULL), JOBQ_EINVAL);
     assert_code(jobq_worker_handle(f->worker, "b", 1, 1, wrong), JOBQ_EINVAL);
@@ -201,10 +201,10 @@ static void test_stop_texts(void **state)
                 {JOBQ__STOP_RESTART, 0, "restart requested"},
                 {JOBQ__STOP_MAX_JOBS, 12, "ran 12 jobs"},
                 {JOBQ__STOP_MAX_JOBS, 1, "ran 1 job"},
-                {JOBQ__STOP_STORE_FAILURES, 1, "the queue has been unreadable 1 time running"},
-                {JOBQ__STOP_MAX_TIME, 55, "been going for 55s"},
+                {JOBQ__STOP_STORE_FAILURES, 1, "1 consecutive store failure"},
+                {JOBQ__STOP_MAX_TIME, 55, "max_time reached after 55 s"},
                 {JOBQ__STOP_EMPTY, 0, "Nothing left to do"},
-                {JOBQ__STOP_STORE_FAILURES, 5, "the queue has been unreadable 5 times running"},
+                {JOBQ__STOP_STORE_FAILURES, 5, "5 consecutive store failures"},
                 {JOBQ__STOP_NONE, 0, ""},
                 {4711, 0, ""}};
     static jobq__control_block control_block;
