@@ -34,7 +34,7 @@ static const char *parse_word(const char **text, char *out)
     }
     *out = '\0';
     *text = p;
-    return quote ? "has a quote that is not closed" : NULL;
+    return quote ? "has an unterminated quote" : NULL;
 }
 
 void words_free(char **words)
@@ -49,18 +49,18 @@ char **words_split(const char *text, const char **problem_out)
     size_t max_words = strlen(text) / 2 + 2, count = 0;
     char **words = calloc(max_words, sizeof(*words));
 
-    *problem_out = words ? NULL : "cannot be kept: out of memory";
+    *problem_out = words ? NULL : "cannot be parsed:  out of memory";
     while (!*problem_out) {
         text += strspn(text, whitespace);
         if (!*text)
             break;
         words[count] = malloc(strlen(text) + 1);
         *problem_out =
-            words[count] ? parse_word(&text, words[count]) : "cannot be kept: out of memory";
+            words[count] ? parse_word(&text, words[count]) : "cannot be parsed:  out of memory";
         count++;
     }
     if (!*problem_out && (count == 0 || !*words[0]))
-        *problem_out = "names no program";
+        *problem_out = "does not name a program";
     if (!*problem_out)
         return words;
     words_free(words);

@@ -92,9 +92,10 @@ static const jobq__command commands[] = {
         .run = jobq__cmd_wait,
     },
     {
-        .name = "failed",
+        .name = "dead",
+.aliases = "failed",
         .arguments = "",
-        .summary = "list dead jobs, newest first",
+        .summary = "list dead (permanently failed) jobs, newest first",
         .options = JOBQ__OPTS_FILTER | JOBQ__OPTS_PAGE,
         .store = JOBQ__IF_MISSING_EMPTY,
         .exits = "0 success, 1 no job matched the filter",
@@ -330,7 +331,7 @@ static const char *next_command(void *payload, size_t i)
 {
     const size_t count = sizeof(commands) / sizeof(commands[0]);
     static const char *const aliases[] = {"install", "status", "continue", "prune-failed",
-                                          "listen"};
+                                          "listen", "failed"};
     const size_t others = sizeof(aliases) / sizeof(aliases[0]);
 
     (void)payload;
@@ -370,14 +371,14 @@ static int handle_missing_store(jobq__cli *cli)
         return 0;
     if (cli->command->store == JOBQ__IF_MISSING_WARN) {
         if (cli->queue->conf->s.migrate) /* otherwise the driver reports an error */
-            jobq__cli_notice(cli, "there was no store at %s: this makes it", dsn);
+            jobq__cli_notice(cli, "creating a new store at %s", dsn);
         cli->missing = false;
         return 0;
     }
     if (cli->command->store == JOBQ__IF_MISSING_FAIL)
         return jobq__cli_usage(cli, "there is no store at %s", dsn);
     if (!reported)
-        jobq__cli_notice(cli, "there is no store at %s: the first push makes it, or \"%s migrate\"",
+        jobq__cli_notice(cli, "there is no store at %s; create it with \"%s migrate\" or by pushing a job",
                          dsn, cli->program);
     cli->display_dsn = jobq__cli_format(cli, "%s", dsn);
     if (cli->owns_queue)
@@ -410,11 +411,11 @@ static int check_arguments(const jobq__cli *cli)
     if (cli->binding.ready_worker && cli->parsed.dsn)
         return jobq__cli_usage(
             cli,
-            "--dsn cannot be given here: the program has made its worker with its own connection");
+            "--dsn cannot be used because the application has already created its worker");
     if (n < (size_t)c->min_args)
         return jobq__cli_usage(cli, "%s needs %s", c->name, c->arguments);
     if (c->max_args >= 0 && n > (size_t)c->max_args)
-        return jobq__cli_usage(cli, "%s takes no \"%s\"; usage: %s %s%s%s", c->name,
+        return jobq__cli_usage(cli, "%s: unexpected argument \"%s\"; usage: %s %s%s%s", c->name,
                                cli->parsed.args.items[c->max_args], cli->program, c->name,
                                *c->arguments ? " " : "", c->arguments);
     return 0;
@@ -427,7 +428,7 @@ static int run_command(jobq__cli *cli)
     if (cli->parsed.help)
         return jobq__cmd_help(cli);
     if (!cli->command)
-        return jobq__cli_usage(cli, "no command given; \"%s help\" lists them", cli->program);
+        return jobq__cli_usage(cli, "no command given; run \"%s help\" for a list", cli->program);
     code = check_arguments(cli);
     return code ? code : cli->command->run(cli);
 }

@@ -36,7 +36,7 @@ static int set_flag(jobq__cli *cli, const struct jobq__cli_option *row, const ch
 static int set_text(jobq__cli *cli, const struct jobq__cli_option *row, const char *value)
 {
     if (*value == '\0')
-        return jobq__cli_usage(cli, "option --%s may not be empty",
+        return jobq__cli_usage(cli, "option --%s must not be empty",
                                *row->name ? row->name : cli->binding.source_option);
     *(const char **)field(cli, row) = value;
     return 0;
@@ -48,7 +48,7 @@ static int set_limit(jobq__cli *cli, const struct jobq__cli_option *row, const c
 
     if (!jobq__str_int(value, strlen(value), &n) || n < 1 || n > 1000)
         return jobq__cli_usage(cli,
-                               "option \"--%s\" must be a whole number from 1 to 1000, got \"%s\"",
+                               "option \"--%s\" must be an integer from 1 to 1000, got \"%s\"",
                                row->name, value);
     *(int64_t *)field(cli, row) = n;
     return 0;
@@ -100,7 +100,7 @@ static int set_minutes(jobq__cli *cli, const struct jobq__cli_option *row, const
 
     if (!jobq__str_int(value, strlen(value), &n) || n < 1 || n > 1440)
         return jobq__cli_usage(cli,
-                               "option \"--%s\" must be a whole number from 1 to 1440, got \"%s\"",
+                               "option \"--%s\" must be an integer from 1 to 1440, got \"%s\"",
                                row->name, value);
     *(int64_t *)field(cli, row) = n;
     return 0;
@@ -157,7 +157,7 @@ static int add_list(jobq__cli *cli, const struct jobq__cli_option *row, const ch
         char *item = jobq__arena_copy(&cli->arena, p, n);
 
         if (n == 0)
-            return jobq__cli_usage(cli, "option --%s: \"%s\" has an empty name in it", row->name,
+            return jobq__cli_usage(cli, "option --%s: \"%s\" contains an empty name", row->name,
                                    value);
         code = item ? add_string(cli, row, item) : jobq__cli_usage(cli, "out of memory");
         p += n;
@@ -179,7 +179,7 @@ static const struct jobq__cli_option rows[] = {
      AT(after), set_text},
     {"queue", "QUEUE", "only jobs in this queue", JOBQ__OPTS_FILTER, AT(queue), set_text},
     {"name", "NAME", "only jobs with this name", JOBQ__OPTS_FILTER, AT(name), set_text},
-    {"reason", "REASON", "only jobs with this failure reason, as shown by \"failed\"",
+    {"reason", "REASON", "only jobs with this failure reason, as shown by \"dead\"",
      JOBQ__OPTS_FILTER, AT(reason), set_text},
     {"older-than", "SECONDS", "only jobs that have been dead for at least this long",
      JOBQ__OPTS_FILTER, AT(older_than_ms), set_seconds},

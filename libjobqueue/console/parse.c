@@ -50,7 +50,7 @@ static const char *list_valid_uses(const jobq__cli *cli, const char *name, jobq_
                            view.conf_name);
     for (i = 0; out->n == 0 && jobq__option_in_scope(JOBQ_SCOPE_HANDLER, i, &view); i++)
         if (strcmp(view.name, name) == 0)
-            jobq__buf_adds(out, "the program, where it registers a handler");
+            jobq__buf_adds(out, "handlers (set it when registering the handler)");
     return jobq__buf_text(out);
 }
 
@@ -59,13 +59,13 @@ static int reject_source(jobq__cli *cli, const char *name)
 {
     static const struct {
         const char *name, *owner;
-    } sources[] = {{"exec", "the program jobqueue"},
-                   {"bootstrap", "PHP's JobQueue\\Console::run($argv) without a worker"},
+    } sources[] = {{"exec", "the jobqueue program"},
+                   {"bootstrap", "PHP's JobQueue\\Console::run($argv), when called without a worker"},
                    {"app", "python -m jobqueue"}};
 
     for (size_t i = 0; i < sizeof(sources) / sizeof(sources[0]); i++)
         if (strcmp(name, sources[i].name) == 0)
-            return jobq__cli_usage(cli, "%s has no option --%s here: it belongs to %s",
+            return jobq__cli_usage(cli, "\"%s\" does not accept --%s in this program; it is an option of %s",
                                    cli->command ? cli->command->name : "work", name,
                                    sources[i].owner);
     return 0;
@@ -79,17 +79,17 @@ static int reject_option(jobq__cli *cli, const char *name)
 
     jobq__buf_free(&where);
     if (*text && cli->command)
-        return jobq__cli_usage(cli, "\"%s\" has no option --%s: it belongs to %s",
+        return jobq__cli_usage(cli, "\"%s\" does not accept --%s; it is an option of %s",
                                cli->command->name, name, text);
     if (*text)
-        return jobq__cli_usage(cli, "option --%s stands behind its command: it belongs to %s", name,
+        return jobq__cli_usage(cli, "option --%s must come after the command; it is an option of %s", name,
                                text);
     if (reject_source(cli, name))
         return JOBQ__EXIT_USAGE;
     if (nearest)
         return jobq__cli_usage(cli, "unknown option --%s, did you mean --%s?", name, nearest);
     if (cli->command)
-        return jobq__cli_usage(cli, "unknown option --%s; \"%s help %s\" lists them", name,
+        return jobq__cli_usage(cli, "unknown option --%s; see \"%s help %s\"", name,
                                cli->program, cli->command->name);
     return jobq__cli_usage(cli, "unknown option --%s; see \"%s help\"", name, cli->program);
 }
@@ -162,7 +162,7 @@ static int parse_command(jobq__cli *cli, const char *arg)
         if (nearest)
             return jobq__cli_usage(cli, "unknown command \"%s\", did you mean \"%s\"?", arg,
                                    nearest);
-        return jobq__cli_usage(cli, "unknown command \"%s\"; \"%s help\" lists them", arg,
+        return jobq__cli_usage(cli, "unknown command \"%s\"; run \"%s help\" for a list", arg,
                                cli->program);
     }
     if (cli->command->scope && !(cli->conf = jobq_conf_new(cli->command->scope, JOBQ_STYLE_KEBAB)))
@@ -193,7 +193,7 @@ static int parse_option(jobq__cli *cli, const char *text, const char *next, bool
         return parse_long_option(cli, text + 2, next, took_next_out);
     if (strcmp(text, "-h") == 0)
         return parse_long_option(cli, "help", next, took_next_out);
-    return jobq__cli_usage(cli, "unknown option %s: options are spelled out (--name=VALUE)", text);
+    return jobq__cli_usage(cli, "unknown option %s; only long options (--name=VALUE) are supported", text);
 }
 
 int jobq__options_parse(jobq__cli *cli, int argc, char *const *argv)

@@ -204,7 +204,7 @@ cron_job() (
     [ -z "$output" ]
     seq 101 | sed 's/.*/{"name":"mail.send","queue":"high"}/' | ./jobqueue push - --quiet
     run cron_job monitor
-    output_matches 'high: backlog 101 .* of at most 100: OVER'
+    output_matches 'high: backlog 101 .*, max 100: OVER'
 }
 
 # ---- containers ----

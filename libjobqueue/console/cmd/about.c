@@ -48,7 +48,7 @@ static void print_config_json(void)
             if (row.scopes & scopes[k].scope)
                 jobq__json_string(&j, NULL, scopes[k].name);
         jobq__json_close(&j, ']');
-        jobq__json_string(&j, "meaning", row.description);
+        jobq__json_string(&j, "description", row.description);
         jobq__json_close(&j, '}');
     }
     jobq__json_close(&j, ']');
@@ -78,8 +78,8 @@ static void print_config(jobq__cli *cli)
                strcmp(row.range, row.type) ? "; " : "",
                strcmp(row.range, row.type) ? row.range : "");
     }
-    puts("\nconnection: in the DSN (?name=value); worker and push: as --name with dashes; handler: "
-         "where the program registers it");
+    puts("\nSet connection options in the DSN (?read_timeout=5), worker and push options on the "
+"command line (--max-time=60), and handler options when registering the handler.");
 }
 
 int jobq__cmd_config(jobq__cli *cli)
@@ -146,7 +146,7 @@ static void print_options(const jobq__cli *cli, const jobq__command *command, bo
         if (o.global != global)
             continue;
         if (!any)
-            puts(global ? "\nOptions of every command:" : "\nOptions:");
+            puts(global ? "\nGlobal options:" : "\nOptions:");
         any = true;
         print_option(&o);
     }
@@ -195,7 +195,7 @@ int jobq__cmd_help(jobq__cli *cli)
     if (!cli->parsed.help || (c && c->run == jobq__cmd_help))
         c = name ? jobq__command_find(name) : NULL;
     if (name && !c)
-        return jobq__cli_usage(cli, "unknown command \"%s\"; \"%s help\" lists them", name,
+        return jobq__cli_usage(cli, "unknown command \"%s\"; run \"%s help\" for a list", name,
                                cli->program);
     if (c)
         print_command(cli, c);

@@ -24,7 +24,7 @@ static int split_queue_names(jobq__cli *cli, jobq__arg_list *out)
             const char *name = jobq__arena_copy(&cli->arena, p, n);
 
             if (n == 0)
-                return jobq__cli_usage(cli, "%s: \"%s\" has an empty name in it",
+                return jobq__cli_usage(cli, "%s: \"%s\" contains an empty name",
                                        cli->command->name, args->items[i]);
             if (!name || !jobq__arg_list_add(cli, out, name))
                 return jobq__cli_usage(cli, "out of memory");
@@ -106,7 +106,7 @@ static int warn_if_globally_paused(jobq__cli *cli, const char *queue)
     if (paused < 0)
         return jobq__cli_fail(cli);
     if (paused)
-        jobq__cli_notice(cli, "%s is still paused with all queues: \"%s resume --all\" ends that",
+        jobq__cli_notice(cli, "%s is still paused by the global pause; run \"%s resume --all\"",
                          queue_label(cli, queue), cli->program);
     return 0;
 }
@@ -168,8 +168,7 @@ int jobq__cmd_restart(jobq__cli *cli)
         jobq__json_close(&j, '}');
     }
     if (jobq__cli_prints_text(cli))
-        puts("asked: workers that run now finish their jobs and end, to be started anew by "
-             "whoever watches over them");
+        puts("restart requested: workers will finish their jobs and exit, and their process " "manager must start them again");
     return JOBQ__EXIT_OK;
 }
 
@@ -196,8 +195,8 @@ static int cancel_one(jobq__cli *cli, const char *id, cancel_totals *totals)
     if (jobq__cli_prints_text(cli))
         printf("%s: %s\n", label,
                rc == JOBQ_CANCELLED ? "cancelled"
-               : cli->parsed.hard   ? "is being stopped"
-                                    : "runs, and has been told");
+               : cli->parsed.hard   ? "running, interruption requested"
+                                    : "running, cancellation requested");
     return 0;
 }
 
@@ -216,7 +215,7 @@ int jobq__cmd_cancel(jobq__cli *cli)
         jobq__json_begin(&j, stdout);
         jobq__json_open(&j, NULL, '{');
         jobq__json_int(&j, "cancelled", totals.cancelled);
-        jobq__json_int(&j, "asked", totals.requested);
+        jobq__json_int(&j, "requested", totals.requested);
         jobq__json_int(&j, "unknown", totals.unknown);
         jobq__json_close(&j, '}');
     }
@@ -266,7 +265,7 @@ static int clear_one(jobq__cli *cli, const char *queue, int64_t *cleared)
     if (code)
         return code;
     if (!cli->parsed.force && waiting && !confirm_clear(label, waiting)) {
-        jobq__cli_notice(cli, "%s is left as it is", label);
+        jobq__cli_notice(cli, "%s was not cleared", label);
         return JOBQ__EXIT_FAILED;
     }
     jobq__progress_begin(&progress, cli, "clearing", waiting);
@@ -288,8 +287,7 @@ int jobq__cmd_clear(jobq__cli *cli)
     int code = split_queue_names(cli, &queues);
 
     if (code == 0 && !cli->parsed.force && (isatty(STDIN_FILENO) != 1 || !cli->terminal.err))
-        code = jobq__cli_usage(cli, "clear removes jobs for good: without a terminal to ask on, it "
-                                    "needs --force");
+        code = jobq__cli_usage(cli, "clear deletes jobs permanently and needs --force when not run from a terminal");
     if (code == 0)
         code = open_for_queues(cli, &queues);
     for (size_t i = 0; i < queues.count && code == 0; i++)

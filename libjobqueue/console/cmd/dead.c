@@ -104,13 +104,13 @@ static int apply_to_ids(jobq__cli *cli, const dead_action *action, dead_totals *
 static const char *skip_reason(const jobq__cli *cli, const dead_totals *totals)
 {
     if (!cli->parsed.args.count)
-        return "unique key held, or retention over";
-    return totals->expired == 0                 ? "unique key held"
-           : totals->expired == totals->skipped ? "retention over"
-                                                : "unique key held, retention over";
+        return "unique key in use, or retention expired";
+    return totals->expired == 0                 ? "unique key in use"
+           : totals->expired == totals->skipped ? "retention expired"
+                                                : "unique key in use, retention expired";
 }
 
-/* "3 retried, 1 skipped (unique key held), 1 unknown" */
+/* "3 retried, 1 skipped (unique key in use), 1 unknown" */
 static void print_totals(jobq__cli *cli, const dead_action *action, const dead_totals *totals)
 {
     bool dry = cli->parsed.dry_run;
@@ -195,8 +195,7 @@ int jobq__cmd_prune(jobq__cli *cli)
     int code;
 
     if (g->older_than_ms < 0)
-        return jobq__cli_usage(cli, "prune needs --older-than=SECONDS (or --hours=N): how long ago "
-                                    "a job must have died");
+        return jobq__cli_usage(cli, "prune needs --older-than=SECONDS or --hours=N");
     code = jobq__cli_open(cli);
     if (code)
         return code;

@@ -58,7 +58,7 @@ static int run_checks(report *r, bool json)
 
     if (problems < 0 || !r->cli->parsed.audit)
         return problems;
-    jobq__progress_begin(&r->progress, r->cli, "jobs looked at:", 0);
+    jobq__progress_begin(&r->progress, r->cli, "jobs checked:", 0);
     inconsistent = jobq_queue_audit(r->cli->queue, print, show_progress, r);
     jobq__progress_end(&r->progress);
     return inconsistent < 0 ? (int)inconsistent : problems + (inconsistent > 0);

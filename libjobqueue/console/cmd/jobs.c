@@ -28,7 +28,7 @@ static const char *format_last_error(jobq__cli *cli, const jobq_info *info)
     const char *class_name, *message;
 
     if (jobq_info_number(info, JOBQ_INFO_SNOOZED))
-        return "put aside: no handler for it so far";
+        return "snoozed: no matching handler yet";
     if (!jobq_info_error(info, &class_name, &message, NULL, NULL))
         return "";
     if (!message || !*message)
@@ -103,7 +103,7 @@ static void print_page(jobq__cli *cli, const jobq_list *list,
         return;
     print(cli, list);
     if (next)
-        jobq__cli_notice(cli, "more follow: --after=%s", next);
+        jobq__cli_notice(cli, "for the next page, use --after=%s", next);
 }
 
 int jobq__cmd_jobs(jobq__cli *cli)

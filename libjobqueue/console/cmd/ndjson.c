@@ -27,7 +27,7 @@ typedef struct {
 
 static int malformed(const char *what)
 {
-    return jobq__error_set(JOBQ_EPAYLOAD, "not a JSON object of a job: %s", what);
+    return jobq__error_set(JOBQ_EPAYLOAD, "invalid job object: %s", what);
 }
 
 /* ---- scanning -------------------------------------------------------------------------------- */
@@ -117,7 +117,7 @@ static int read_string(jobq_reader *r, const jobq_token *text, jobq_token *out)
     if (rc < 0)
         return rc;
     if (out->kind != JOBQ_STR)
-        return malformed("a string is expected");
+        return malformed("expected a string");
     rc = jobq_reader_next(r, &more);
     return rc < 0 ? rc : 0;
 }
@@ -128,7 +128,7 @@ static int read_name(line_parser *l, const jobq_token *text)
     int rc = read_string(l->reader, text, &name);
 
     if (l->has_name)
-        return malformed("\"name\" twice");
+        return malformed("duplicate \"name\"");
     l->has_name = true;
     return rc < 0 ? jobq__error_set(JOBQ_EPAYLOAD, "\"name\" must be a string")
                   : jobq_message_set_name(l->m, name.as.text.p, name.as.text.n);
@@ -137,7 +137,7 @@ static int read_name(line_parser *l, const jobq_token *text)
 static int read_payload(line_parser *l, const jobq_token *text)
 {
     if (l->has_payload)
-        return malformed(l->raw ? "\"payload\" beside \"raw\"" : "\"payload\" twice");
+        return malformed(l->raw ? "\"payload\" cannot be combined with \"raw\"" : "duplicate \"payload\"");
     l->has_payload = true;
     return jobq_payload_from_json(jobq_message_payload(l->m), text->as.text.p, text->as.text.n);
 }
@@ -149,7 +149,7 @@ static int read_raw(line_parser *l, const jobq_token *text)
     int rc;
 
     if (l->has_payload)
-        return malformed(l->raw ? "\"raw\" twice" : "\"raw\" beside \"payload\"");
+        return malformed(l->raw ? "duplicate \"raw\"" : "\"raw\" cannot be combined with \"payload\"");
     l->has_payload = true;
     jobq_reader_open(l->reader, JOBQ_FORMAT_JSON, text->as.text.p, text->as.text.n);
     rc = jobq_reader_next(l->reader, &token);
@@ -188,7 +188,7 @@ static int read_context(line_parser *l, const jobq_token *text)
     int rc;
 
     if (l->has_context)
-        return malformed("\"context\" twice");
+        return malformed("duplicate \"context\"");
     l->has_context = true;
     jobq_reader_open(l->reader, JOBQ_FORMAT_JSON, text->as.text.p, text->as.text.n);
     rc = jobq_reader_next(l->reader, &token);
@@ -212,7 +212,7 @@ static int read_context(line_parser *l, const jobq_token *text)
 static int read_guard(line_parser *l, const jobq_token *text)
 {
     if (l->has_guard)
-        return malformed("\"guard\" twice");
+        return malformed("duplicate \"guard\"");
     l->has_guard = true;
     return text_equals(text, "null")
                ? 0
@@ -227,13 +227,13 @@ static int read_list(jobq_conf *conf, const char *name, const jobq_token *text)
     int rc = 0;
 
     if (consume_char(&c, ']'))
-        return malformed("an option is an empty list");
+        return malformed("an option must not be an empty list");
     do {
         if (!skip_value(&c, &element))
-            return malformed("a list does not end");
+            return malformed("unterminated list");
         rc = jobq_conf_add(conf, name, element.as.text.p, element.as.text.n);
     } while (rc == 0 && consume_char(&c, ','));
-    return rc < 0 || consume_char(&c, ']') ? rc : malformed("a list of an option holds numbers");
+    return rc < 0 || consume_char(&c, ']') ? rc : malformed("a list option must contain only numbers");
 }
 
 static bool is_text_option(const char *name)
@@ -305,13 +305,13 @@ static int parse_member(line_parser *l, cursor *c)
 
     skip_space(c);
     if (c->p >= c->end || *c->p != '"' || !skip_value(c, &text))
-        return malformed("a member's name in quotes is expected");
+        return malformed("expected a quoted key");
     rc = read_string(l->reader, &text, &key);
     if (rc < 0)
         return rc;
     jobq__str_one_line(name, sizeof(name), key.as.text.p, key.as.text.n);
     if (!consume_char(c, ':') || !skip_value(c, &text))
-        return jobq__error_set(JOBQ_EPAYLOAD, "not a JSON object of a job: \"%s\" has no value",
+        return jobq__error_set(JOBQ_EPAYLOAD, "invalid job object: \"%s\" has no value",
                                name);
     return read_member(l, name, &text);
 }
@@ -321,21 +321,21 @@ static int read_object(line_parser *l, cursor *c)
     int rc;
 
     if (!consume_char(c, '{'))
-        return malformed("it does not begin with {");
+        return malformed("expected '{'");
     do {
         rc = parse_member(l, c);
     } while (rc == 0 && consume_char(c, ','));
     if (rc < 0)
         return rc;
     if (!consume_char(c, '}'))
-        return malformed("it does not end with }");
+        return malformed("expected ',' or '}'");
     skip_space(c);
     if (c->p != c->end)
-        return malformed("something follows the }");
+        return malformed("unexpected data after '}'");
     if (!l->has_name)
         return jobq__error_set(JOBQ_EPAYLOAD, "\"name\" is missing");
     if (l->has_format && !l->raw)
-        return malformed("\"format\" without \"raw\"");
+        return malformed("\"format\" requires \"raw\"");
     return l->raw ? jobq_message_set_body(l->m, l->format, l->raw, l->raw_n) : 0;
 }
 

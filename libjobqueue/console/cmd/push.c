@@ -70,10 +70,10 @@ static int build_message(jobq__cli *cli, jobq_message *m)
 static const char *explain_result(const jobq__cli *cli, int result)
 {
     if (result == 2)
-        return "it takes the place of what waits under the same unique key";
+        return "replaced the waiting job that has the same unique key";
     return jobq__conf_is_set(cli->conf, idempotent)
-               ? "not stored: a job with this id, or its unique key, is there already"
-               : "not stored: this job with the same unique key is waiting or running";
+               ? "not stored: a job with this id or unique key already exists"
+               : "not stored: a job with the same unique key is waiting or running";
 }
 
 static void print_result(jobq__cli *cli, const jobq_message *m, int result)
@@ -104,7 +104,7 @@ static int report_push_error(jobq__cli *cli, const jobq_message *m)
     int code = jobq__cli_fail(cli);
 
     if (unknown)
-        jobq__cli_notice(cli, "whether it was stored shows: %s show %s", cli->program,
+        jobq__cli_notice(cli, "to check whether the job was stored, run \"%s show %s\"", cli->program,
                          jobq_message_id(m));
     return code;
 }
@@ -119,10 +119,10 @@ int jobq__cmd_push(jobq__cli *cli)
     if (cli->parsed.args.count == 0 || strcmp(cli->parsed.args.items[0], "-") == 0)
         return jobq__cmd_push_stdin(cli);
     if (cli->parsed.guard_params.count && !cli->parsed.guard)
-        return jobq__cli_usage(cli, "--guard-param without --guard");
+        return jobq__cli_usage(cli, "--guard-param requires --guard");
     if (cli->parsed.raw && cli->parsed.args.count > 1)
         return jobq__cli_usage(
-            cli, "push --raw reads the payload from standard input, it takes no \"%s\"",
+            cli, "push --raw reads the payload from standard input; unexpected argument \"%s\"",
             cli->parsed.args.items[1]);
     code = jobq__cli_open(cli);
     if (code)

@@ -234,20 +234,19 @@ static int print_summary(push_run *run)
         jobq__json_int(&run->json, "pushed", run->pushed);
         jobq__json_int(&run->json, "replaced", run->replaced);
         jobq__json_int(&run->json, "conflict", run->duplicates);
-        jobq__json_int(&run->json, "refused", run->rejected);
+        jobq__json_int(&run->json, "rejected", run->rejected);
         jobq__json_close(&run->json, '}');
     }
     if (run->duplicates && jobq__cli_prints_text(cli))
         jobq__cli_notice(
             cli,
-            "%lld not stored: a job with the same unique key is waiting or running, or "
-            "an idempotent one with its id is there",
+            "%lld not stored: duplicate unique key or idempotent id",
             (long long)run->duplicates);
     if (run->replaced && jobq__cli_prints_text(cli))
-        jobq__cli_notice(cli, "%lld took the place of what waits under the same unique key",
+        jobq__cli_notice(cli, "%lld replaced a waiting job that has the same unique key",
                          (long long)run->replaced);
     if (run->rejected || run->code)
-        jobq__cli_error(cli, "%lld pushed, %lld refused", (long long)run->pushed,
+        jobq__cli_error(cli, "%lld pushed, %lld rejected", (long long)run->pushed,
                         (long long)run->rejected);
     return run->code ? run->code : run->rejected ? JOBQ__EXIT_FAILED : JOBQ__EXIT_OK;
 }
@@ -257,15 +256,15 @@ static int validate_and_open(jobq__cli *cli)
     const char *called = cli->parsed.args.count ? "push -" : "push --raw without NAME";
 
     if (cli->parsed.args.count > 1)
-        return jobq__cli_usage(cli, "push - takes no payload: each line has its own");
+        return jobq__cli_usage(cli, "push - does not accept a payload argument; each line has its own");
     if (cli->parsed.raw && cli->parsed.args.count)
-        return jobq__cli_usage(cli, "push - takes no --raw: it is for one job");
+        return jobq__cli_usage(cli, "push - does not accept --raw; use \"raw\" in each line");
     if (cli->parsed.guard || cli->parsed.guard_params.count)
         return jobq__cli_usage(
-            cli, "%s takes no --guard: each line may have \"guard\": [\"SELECT ...\", [...]]",
+            cli, "%s does not accept --guard; in each line, use \"guard\": [\"SELECT ...\", [...]]",
             called);
     if (cli->parsed.contexts.count)
-        return jobq__cli_usage(cli, "%s takes no --context: each line may have \"context\": {...}",
+        return jobq__cli_usage(cli, "%s does not accept --context; in each line, use \"context\": {...}",
                                called);
     return jobq__cli_open(cli);
 }

@@ -153,7 +153,7 @@ static void print_watch_header(jobq__cli *cli)
     int64_t now = jobq__clock_wall_ms();
 
     if (cli->terminal.out)
-        fputs(jobq__cli_format(cli, "\033[H\033[J%s  %s  every %.10g s, Ctrl-C ends it\n\n",
+        fputs(jobq__cli_format(cli, "\033[H\033[J%s  %s  every %.10g s, press Ctrl-C to quit\n\n",
                                jobq__cli_time(cli, now), jobq__cli_sanitize(cli, dsn, strlen(dsn)),
                                (double)cli->parsed.watch_ms / 1000),
               stdout);

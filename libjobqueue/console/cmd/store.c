@@ -57,12 +57,11 @@ static int check_source(const jobq__cli *cli)
         return 0;
     jobq__option_at(&cli->binding, cli->command, 0, &source);
     if (ready)
-        return jobq__cli_usage(cli, "--%s cannot be given here: the program has made its worker",
+        return jobq__cli_usage(cli, "--%s cannot be used because the application has already created its worker",
                                source.name);
     return jobq__cli_usage(cli, "work needs --%s=%s%s", source.name, source.placeholder,
                            strcmp(source.name, "exec") ? ""
-                                                       : "; handlers in PHP: php artisan work, in "
-                                                         "Python: python -m jobqueue work --app");
+                                                       : "; for PHP handlers use \"php artisan work\", for Python handlers \"python -m jobqueue work --app\"");
 }
 
 int jobq__cmd_work(jobq__cli *cli)
@@ -82,7 +81,7 @@ int jobq__cmd_work(jobq__cli *cli)
     if (code)
         return code;
     if (g->daemon)
-        jobq__cli_notice(cli, "--daemon changes nothing: the worker goes on until it is stopped");
+        jobq__cli_notice(cli, "--daemon is ignored: a worker always runs until it is stopped");
     if (g->reload && !jobq__reload_is_child())
         return jobq__reload_run(cli);
     cli->conf->check_queue_names = g->queues.count > 0;

@@ -149,7 +149,7 @@ static bool draw_workers(top *t, size_t lines)
         set_error_status(t);
         return false;
     }
-    jobq__table_begin(&table, t->cli, ">PROCESSES", ">RUNNING", ">HELD", "STARTED", "WORKER",
+    jobq__table_begin(&table, t->cli, ">PROCESSES", ">RUNNING", ">RESERVED", "STARTED", "WORKER",
                       (char *)NULL);
     for (size_t i = 0; i < jobq_workers_count(w) && i < lines; i++) {
         const char *id = jobq_workers_text(w, i, JOBQ_WORKERS_ID);
@@ -194,7 +194,7 @@ static void draw(top *t)
     t->height = measure_height();
     printf("\033[H\033[J%s  %s\n", jobq__cli_time(t->cli, jobq__clock_wall_ms()),
            jobq__cli_sanitize(t->cli, t->cli->display_dsn, strlen(t->cli->display_dsn)));
-    puts("up, down: choose   p: pause or resume   a: all queues   r: retry its dead   q: quit\n");
+    puts("up, down: select   p: pause or resume   a: all queues   r: retry dead jobs   q: quit\n");
     draw_all(t);
     printf("\033[%d;1H%s", t->height, t->message);
     fflush(stdout);
@@ -233,7 +233,7 @@ static void retry_dead(top *t, const char *queue)
     if (done < 0)
         set_error_status(t);
     else
-        set_status(t, "%s: %lld retried, %lld skipped (unique key held, or retention over)", queue,
+        set_status(t, "%s: %lld retried, %lld skipped (unique key in use, or retention expired)", queue,
                    (long long)done, (long long)skipped);
 }
 
@@ -362,9 +362,9 @@ int jobq__cmd_top(jobq__cli *cli)
     int code;
 
     if (cli->parsed.json || cli->parsed.quiet)
-        return jobq__cli_usage(cli, "top is for people: \"stats --watch\" has --json");
+        return jobq__cli_usage(cli, "top does not accept --json or --quiet; use \"stats --watch\" instead");
     if (!cli->terminal.out || isatty(STDIN_FILENO) != 1)
-        return jobq__cli_usage(cli, "top needs a terminal: elsewhere use \"stats --watch\"");
+        return jobq__cli_usage(cli, "top needs a terminal; use \"stats --watch\" instead");
     code = jobq__cli_open(cli);
     if (code)
         return code;

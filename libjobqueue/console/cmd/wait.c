@@ -16,7 +16,7 @@ static bool print_result(jobq__cli *cli, const jobq_info *info)
     char *text = jobq__job_result(cli, info, &n, &problem);
 
     if (problem) {
-        jobq__cli_error(cli, "the job is done, but its result cannot be shown: %s", problem);
+        jobq__cli_error(cli, "the job is done, but its result is unavailable: %s", problem);
         return false;
     }
     if (!cli->parsed.quiet) {

@@ -84,8 +84,8 @@ static void print_workers(jobq__cli *cli, const jobq_workers *w, const jobq__pau
         JOBQ_WORKERS_PROCESSES, JOBQ_WORKERS_RUNNING, JOBQ_WORKERS_RESERVED};
     jobq__table t;
 
-    jobq__table_begin(&t, cli, "ID", "HOST", ">PID", ">PROCESSES", ">RUNNING", ">HELD", "STARTED",
-                      "QUEUES", "NAMES", (char *)NULL);
+    jobq__table_begin(&t, cli, "ID", "HOST", ">PID", ">PROCESSES", ">RUNNING", ">RESERVED", "STARTED",
+                      "QUEUES", "HANDLERS", (char *)NULL);
     for (size_t i = 0; i < jobq_workers_count(w); i++) {
         jobq__table_add(&t, format_field(cli, w, i, JOBQ_WORKERS_ID));
         jobq__table_add(&t, format_host(cli, w, i));
@@ -141,14 +141,13 @@ static int parse_check(jobq__cli *cli, const char *arg, size_t n, queue_check *o
     out->queue = text;
     out->max = -1;
     if (!colon && cli->parsed.max_age_ms < 0)
-        return jobq__cli_usage(cli, "monitor: \"%s\" says no limit: %s:MAX, or --max-age", text,
+        return jobq__cli_usage(cli, "monitor: \"%s\" has no threshold; use %s:MAX or --max-age", text,
                                *text ? text : "QUEUE");
     if (!colon)
         return 0;
     if (!jobq__str_int(colon + 1, strlen(colon + 1), &out->max) || out->max < 0)
         return jobq__cli_usage(cli,
-                               "monitor: \"%s\": behind the last colon of QUEUE:MAX stands a "
-                               "number of jobs from 0 on",
+                               "monitor: expected QUEUE:MAX with a non-negative integer MAX, got \"%s\"",
                                text);
     *colon = '\0';
     return 0;
@@ -238,8 +237,8 @@ static void print_monitor_json(const jobq__cli *cli, const queue_check *list, si
     jobq__json_close(&j, '}');
 }
 
-/* "mail: backlog 12 (3 ready, 4 delayed, 5 reserved) of at most 10: OVER; oldest ready 45 s of at
- * most 30 s: OVER" */
+/* "mail: backlog 12 (3 ready, 4 delayed, 5 reserved), max 10: OVER; oldest ready 45 s,
+ * max 30 s: OVER" */
 static void print_check(jobq__cli *cli, const queue_check *w)
 {
     const int64_t *v = w->values, age = v[JOBQ_STAT_OLDEST_READY_AGE_MS];
@@ -251,13 +250,13 @@ static void print_check(jobq__cli *cli, const queue_check *w)
            (long long)v[JOBQ_STAT_READY], (long long)v[JOBQ_STAT_DELAYED],
            (long long)v[JOBQ_STAT_RESERVED]);
     if (w->max >= 0)
-        printf(" of at most %lld: %s", (long long)w->max, w->over_max ? "OVER" : "ok");
+        printf(", max %lld: %s", (long long)w->max, w->over_max ? "OVER" : "ok");
     printf("; oldest ready %s", age < 0 ? "none" : jobq__cli_duration(cli, age));
     if (cli->parsed.max_age_ms >= 0)
-        printf(" of at most %s: %s", jobq__cli_duration(cli, cli->parsed.max_age_ms),
+        printf(", max %s: %s", jobq__cli_duration(cli, cli->parsed.max_age_ms),
                w->over_age ? "OVER" : "ok");
     if (v[JOBQ_STAT_CAPACITY])
-        printf("; %lld of a capacity of %lld",
+        printf("; capacity %lld of %lld used",
                (long long)(v[JOBQ_STAT_BACKLOG] + v[JOBQ_STAT_DEAD]),
                (long long)v[JOBQ_STAT_CAPACITY]);
     printf("%s%s\n", v[JOBQ_STAT_PAUSED] ? "; paused" : "",

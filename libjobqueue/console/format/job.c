@@ -60,7 +60,7 @@ static const struct {
                 {"failures", "failure", JOBQ_INFO_FAILURES},
                 {"crashes", "crash", JOBQ_INFO_CRASHES},
                 {"releases", "release", JOBQ_INFO_RELEASES},
-                {"stalls", "loss", JOBQ_INFO_STALLS}};
+                {"stalls", "stall", JOBQ_INFO_STALLS}};
 enum { COUNTERS = sizeof(counters) / sizeof(counters[0]) };
 
 /* Writes a payload or result together with its error member, and frees `text`. */
@@ -146,7 +146,7 @@ void jobq__job_json(jobq__cli *cli, jobq__json *j, const char *key, const jobq_i
     jobq_info_fields(info, JOBQ__JSON_FIELDS(j));
     put_payload(cli, j, info);
     jobq__job_context_json(j, info);
-    jobq__json_bool(j, "put_aside", jobq_info_number(info, JOBQ_INFO_SNOOZED) != 0);
+    jobq__json_bool(j, "snoozed", jobq_info_number(info, JOBQ_INFO_SNOOZED) != 0);
     jobq__json_string(j, "cancel", cancel_name(info));
     put_result(cli, j, info);
     jobq__json_close(j, '}');
@@ -171,10 +171,10 @@ static void print_state(jobq__cli *cli, const jobq_info *info)
     if (*by)
         text = jobq__cli_format(cli, "%s by %s", text, by);
     if (jobq_info_number(info, JOBQ_INFO_SNOOZED))
-        text = jobq__cli_format(cli, "%s, put aside: no handler for that name and version so far",
+        text = jobq__cli_format(cli, "%s, snoozed: waiting for a worker with a matching handler",
                                 text);
     if (cancel_name(info))
-        text = jobq__cli_format(cli, "%s, told to end (%s)", text, cancel_name(info));
+        text = jobq__cli_format(cli, "%s, cancellation requested (%s)", text, cancel_name(info));
     print_field("state", text);
 }
 
@@ -218,7 +218,7 @@ static void print_payload(jobq__cli *cli, const jobq_info *info)
     if (text)
         jobq__json_print_safe(stdout, text, n);
     else
-        printf("cannot be read: %s", problem);
+        printf("cannot be decoded:  %s", problem);
     putchar('\n');
     jobq_text_free(text);
 }
@@ -246,7 +246,7 @@ static void print_result(jobq__cli *cli, const jobq_info *info)
     if (text)
         jobq__json_print_safe(stdout, text, n);
     else
-        printf("cannot be shown: %s", jobq__cli_sanitize(cli, problem, strlen(problem)));
+        printf("unavailable:  %s", jobq__cli_sanitize(cli, problem, strlen(problem)));
     putchar('\n');
     jobq_text_free(text);
 }
@@ -303,14 +303,14 @@ static void print_history(jobq__cli *cli, const jobq_info *info)
          i++) {
         if (i == 0) {
             puts("history");
-            jobq__table_begin(&t, cli, "STARTED", ">TOOK", "OUTCOME", "WORKER", "ERROR",
+            jobq__table_begin(&t, cli, "STARTED", ">DURATION", "OUTCOME", "WORKER", "ERROR",
                               (char *)NULL);
         }
         jobq__table_add(&t, jobq__cli_time(cli, started));
         jobq__table_add(&t, started && ended >= started ? jobq__cli_duration(cli, ended - started)
                                                         : "");
         jobq__table_add(&t, jobq_info_attempt_shared(info, i)
-                                ? "crashed, shared"
+                                ? "crashed (shared process)"
                                 : jobq__cli_sanitize(cli, outcome, outcome ? strlen(outcome) : 0));
         jobq__table_add(&t, jobq__cli_sanitize(cli, worker, worker ? strlen(worker) : 0));
         jobq__table_add(&t, format_error(cli, class_name, message));

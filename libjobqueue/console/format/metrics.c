@@ -43,7 +43,7 @@ static const char *format_quantile(jobq__cli *cli, const jobq_metrics *m, double
 void jobq__cli_metrics_titles(jobq__cli *cli, jobq__table *t)
 {
     jobq__table_begin(t, cli, "QUEUE", ">PUSHED", ">DONE", ">FAILED", ">RETRIED", ">CRASHED",
-                      ">RELEASED", ">TIMED OUT", ">HALF RAN", ">95 % RAN", (char *)NULL);
+                      ">RELEASED", ">TIMED OUT", ">P50 TIME", ">P95 TIME", (char *)NULL);
 }
 
 void jobq__cli_metrics_row(jobq__cli *cli, jobq__table *t, const char *queue,

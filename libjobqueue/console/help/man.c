@@ -97,7 +97,7 @@ static const char *const tail[] = {
     ".Pp",
     "List dead jobs and retry them:",
     ".Bd -literal -offset indent",
-    "jobqueue failed --queue=mail",
+    "jobqueue dead --queue=mail",
     "jobqueue retry --queue=mail --older-than=3600",
     ".Ed",
     ".Pp",
@@ -214,7 +214,7 @@ void jobq__man_print(jobq__cli *cli)
     print_lines(head);
     for (size_t i = 0; (c = jobq__command_at(i)) != NULL; i++)
         print_command(cli, c);
-    puts(".Ss Options of every command");
+    puts(".Ss Global options");
     print_options(cli, NULL, true);
     print_lines(tail);
 }

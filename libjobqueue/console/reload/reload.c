@@ -60,7 +60,7 @@ static int open_channel(int fds_out[2])
 
 static int report_spawn_error(const reloader *r)
 {
-    jobq__cli_error(r->cli, "--reload: could not start this command again: %s", strerror(errno));
+    jobq__cli_error(r->cli, "--reload: cannot start the worker: %s", strerror(errno));
     return JOBQ__EXIT_FAILED;
 }
 
@@ -150,8 +150,7 @@ static int handle_child_exit(reloader *r, int status)
     if (r->restarting)
         return start_child(r) ? JOBQ__EXIT_FAILED : -1;
     jobq__cli_notice(r->cli,
-                     "the worker could not go on (exit %d): it is started again when a file "
-                     "changes",
+                     "the worker exited with code %d; waiting for a file change to restart it",
                      code);
     return -1;
 }
@@ -222,8 +221,8 @@ static int poll_changes(reloader *r)
     if (jobq__watch_list_poll(&r->files, &path)) {
         if (!r->changed && !r->restarting && !r->exiting)
             jobq__cli_notice(r->cli, "%s has changed: %s", path,
-                             r->child ? "the worker finishes its jobs and starts anew"
-                                      : "the worker starts anew");
+                             r->child ? "restarting the worker after its running jobs finish"
+                                      : "restarting the worker");
         r->changed = true;
         return -1;
     }
