@@ -11,7 +11,7 @@
 typedef struct {
     const char *line;
     int code;
-    const char *error_text; /* part of the message */
+    const char *message; /* expected substring of the error message */
 } line_case;
 
 static const line_case cases[] = {
@@ -24,21 +24,21 @@ static const line_case cases[] = {
      0, NULL},
     {"{\"name\":\"a\",\"delay\":null,\"queue\":null}", 0, NULL},
     {"{\"name\":\"a\",\"context\":{\"k\":\"v\",\"\\u00e9\":\"\"}}", 0, NULL},
-    {"", JOBQ_EPAYLOAD, "does not begin with {"},
-    {"[]", JOBQ_EPAYLOAD, "does not begin with {"},
-    {"{", JOBQ_EPAYLOAD, "name in quotes"},
-    {"{}", JOBQ_EPAYLOAD, "name in quotes"},
+    {"", JOBQ_EPAYLOAD, "expected '{'"},
+    {"[]", JOBQ_EPAYLOAD, "expected '{'"},
+    {"{", JOBQ_EPAYLOAD, "expected a quoted key"},
+    {"{}", JOBQ_EPAYLOAD, "expected a quoted key"},
     {"{\"payload\":1}", JOBQ_EPAYLOAD, "\"name\" is missing"},
     {"{\"name\"}", JOBQ_EPAYLOAD, "\"name\" has no value"},
     {"{\"name\":}", JOBQ_EPAYLOAD, "has no value"},
     {"{\"name\":7}", JOBQ_EPAYLOAD, "must be a string"},
     {"{\"name\":\"\"}", JOBQ_EINVAL, "name"},
     {"{\"name\":\"a\\nb\"}", JOBQ_EINVAL, "name"},
-    {"{\"name\":\"a\",\"name\":\"b\"}", JOBQ_EPAYLOAD, "\"name\" twice"},
-    {"{\"name\":\"a\",\"payload\":1,\"payload\":2}", JOBQ_EPAYLOAD, "\"payload\" twice"},
-    {"{\"name\":\"a\"}{", JOBQ_EPAYLOAD, "something follows"},
-    {"{\"name\":\"a\" \"b\":1}", JOBQ_EPAYLOAD, "does not end with }"},
-    {"{\"name\":\"a\",}", JOBQ_EPAYLOAD, "name in quotes"},
+    {"{\"name\":\"a\",\"name\":\"b\"}", JOBQ_EPAYLOAD, "duplicate \"name\""},
+    {"{\"name\":\"a\",\"payload\":1,\"payload\":2}", JOBQ_EPAYLOAD, "duplicate \"payload\""},
+    {"{\"name\":\"a\"}{", JOBQ_EPAYLOAD, "unexpected data"},
+    {"{\"name\":\"a\" \"b\":1}", JOBQ_EPAYLOAD, "expected ',' or '}'"},
+    {"{\"name\":\"a\",}", JOBQ_EPAYLOAD, "expected a quoted key"},
     {"{\"name\":\"a\",\"payload\":[1}}", JOBQ_EPAYLOAD, NULL},
     {"{\"name\":\"a\",\"payload\":{\"x\":1,\"x\":2}}", JOBQ_EPAYLOAD, NULL},
     {"{\"name\":\"a\",\"payload\":nul}", JOBQ_EPAYLOAD, NULL},
@@ -64,7 +64,7 @@ static const line_case cases[] = {
     {"{\"name\":\"a\",\"guard\":[x]}", JOBQ_EPAYLOAD, "payload is malformed at byte 1"},
     {"{\"name\":\"a\",\"guard\":[\"S\" 1]}", JOBQ_EPAYLOAD, "payload is malformed"},
     {"{\"name\":\"a\",\"guard\":\"\"}", JOBQ_EINVAL, "guard"},
-    {"{\"name\":\"a\",\"guard\":\"S\",\"guard\":\"S\"}", JOBQ_EPAYLOAD, "\"guard\" twice"},
+    {"{\"name\":\"a\",\"guard\":\"S\",\"guard\":\"S\"}", JOBQ_EPAYLOAD, "duplicate \"guard\""},
     {"{\"name\":\"a\",\"delay\":-1}", JOBQ_EINVAL, "delay"},
     {"{\"name\":\"a\",\"delay\":\"soon\"}", JOBQ_EINVAL, "delay"},
     {"{\"name\":\"a\",\"delay\":true}", JOBQ_EINVAL, "delay"},
@@ -76,11 +76,11 @@ static const line_case cases[] = {
     {"{\"format\":\"json\",\"raw\":{\"$bytes\":\"MQ==\"},\"name\":\"a\"}", 0, NULL},
     {"{\"name\":\"a\",\"raw\":\"AQ==\"}", JOBQ_EPAYLOAD, "\"raw\" must be"},
     {"{\"name\":\"a\",\"raw\":{\"$bytes\":\"?\"}}", JOBQ_EPAYLOAD, "\"raw\" must be"},
-    {"{\"name\":\"a\",\"raw\":{\"$bytes\":\"\"},\"payload\":1}", JOBQ_EPAYLOAD, "beside"},
-    {"{\"name\":\"a\",\"payload\":1,\"raw\":{\"$bytes\":\"\"}}", JOBQ_EPAYLOAD, "beside"},
+    {"{\"name\":\"a\",\"raw\":{\"$bytes\":\"\"},\"payload\":1}", JOBQ_EPAYLOAD, "cannot be combined"},
+    {"{\"name\":\"a\",\"payload\":1,\"raw\":{\"$bytes\":\"\"}}", JOBQ_EPAYLOAD, "cannot be combined"},
     {"{\"name\":\"a\",\"raw\":{\"$bytes\":\"\"},\"raw\":{\"$bytes\":\"\"}}", JOBQ_EPAYLOAD,
-     "\"raw\" twice"},
-    {"{\"name\":\"a\",\"format\":\"json\"}", JOBQ_EPAYLOAD, "without \"raw\""},
+     "duplicate \"raw\""},
+    {"{\"name\":\"a\",\"format\":\"json\"}", JOBQ_EPAYLOAD, "requires \"raw\""},
     {"{\"name\":\"a\",\"raw\":{\"$bytes\":\"AQ==\"},\"format\":\"xml\"}", JOBQ_EPAYLOAD,
      "\"format\" must be"},
     {"{\"name\":\"a\",\"context\":[]}", JOBQ_EPAYLOAD, "object of strings"},
@@ -88,7 +88,7 @@ static const line_case cases[] = {
     {"{\"name\":\"a\",\"context\":{\"k\":{}}}", JOBQ_EPAYLOAD, "object of strings"},
 };
 
-static void accepts_and_refuses(void **state)
+static void test_valid_and_invalid_lines(void **state)
 {
     (void)state;
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
@@ -102,14 +102,14 @@ static void accepts_and_refuses(void **state)
             assert_ok(rc);
         else
             assert_code(rc, c->code);
-        if (c->error_text)
-            assert_error_contains(c->error_text);
+        if (c->message)
+            assert_error_contains(c->message);
         jobq_message_free(m);
     }
 }
 
 /* A truncated line is rejected without reading past its end (rule A6). */
-static void refuses_every_prefix(void **state)
+static void test_truncated_line_is_rejected(void **state)
 {
     static const char line[] = "{\"name\":\"a\",\"payload\":[{\"k\":\"\\\"v\"},true],\"backoff\":["
                                "1,2],\"context\":{\"k\":\"v\"}}";
@@ -127,7 +127,7 @@ static void refuses_every_prefix(void **state)
 }
 
 /* A NUL byte is invalid JSON and does not terminate the line. */
-static void refuses_nul(void **state)
+static void test_nul_byte_is_rejected(void **state)
 {
     static const char line[] = "{\"name\":\"a\",\"payload\":\0"
                                "1}";
@@ -138,44 +138,44 @@ static void refuses_nul(void **state)
     jobq_message_free(m);
 }
 
-static void expect_pushed_to(jobq_queue *queue, const char *line, const jobq_conf *base,
-                             const char *wanted)
+static void expect_pushed_to(jobq_queue *queue, const char *line, const jobq_conf *defaults,
+                             const char *expected_queue)
 {
     jobq_message *m = jobq_message_new();
     jobq_job *job;
     size_t n;
 
-    assert_ok(jobq__ndjson_parse(line, strlen(line), base, m));
+    assert_ok(jobq__ndjson_parse(line, strlen(line), defaults, m));
     assert_int_equal(jobq_queue_push(queue, m), 0);
     assert_int_equal(jobq_queue_reserve(queue, (const char *const[]){"x", "y"}, 2, 30000, &job), 1);
-    assert_string_equal(jobq_job_queue(job, &n), wanted);
+    assert_string_equal(jobq_job_queue(job, &n), expected_queue);
     assert_ok(jobq_job_done(job));
     jobq_job_free(job);
     jobq_message_free(m);
 }
 
-static void line_options_override_defaults(void **state)
+static void test_line_options_override_defaults(void **state)
 {
-    jobq_conf *base = jobq_conf_new(JOBQ_SCOPE_PUSH, JOBQ_STYLE_KEBAB);
+    jobq_conf *defaults = jobq_conf_new(JOBQ_SCOPE_PUSH, JOBQ_STYLE_KEBAB);
     jobq_queue *queue;
 
     (void)state;
-    assert_ok(jobq_conf_set(base, "queue", "x", 1));
+    assert_ok(jobq_conf_set(defaults, "queue", "x", 1));
     assert_ok(jobq_queue_new("memory:", NULL, &queue));
-    expect_pushed_to(queue, "{\"name\":\"a\"}", base, "x");
-    expect_pushed_to(queue, "{\"name\":\"a\",\"queue\":\"y\"}", base, "y");
+    expect_pushed_to(queue, "{\"name\":\"a\"}", defaults, "x");
+    expect_pushed_to(queue, "{\"name\":\"a\",\"queue\":\"y\"}", defaults, "y");
     jobq_queue_free(queue);
-    jobq_conf_free(base);
+    jobq_conf_free(defaults);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(accepts_and_refuses),
-        cmocka_unit_test(refuses_every_prefix),
-        cmocka_unit_test(refuses_nul),
-        cmocka_unit_test(line_options_override_defaults),
+        cmocka_unit_test(test_valid_and_invalid_lines),
+        cmocka_unit_test(test_truncated_line_is_rejected),
+        cmocka_unit_test(test_nul_byte_is_rejected),
+        cmocka_unit_test(test_line_options_override_defaults),
     };
 
-    return cmocka_run_group_tests_name("console: lines of push - (rule A4)", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("cli: input lines of push -", tests, NULL, NULL);
 }

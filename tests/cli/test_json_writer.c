@@ -11,16 +11,16 @@
 #include "console/console.h"
 
 typedef struct {
-    const char *text;
+    const char *input;
     size_t n;
-    const char *wanted;
-} text_case;
-#define CASE(text, wanted)             \
+    const char *expected;
+} escape_case;
+#define CASE(input, expected)             \
     {                                  \
-        text, sizeof(text) - 1, wanted \
+        input, sizeof(input) - 1, expected \
     }
 
-static const text_case strings[] = {
+static const escape_case strings[] = {
     CASE("plain", "\"plain\""),
     CASE("a\"b\\c", "\"a\\\"b\\\\c\""),
     CASE("a\0b", "\"a\\u0000b\""),
@@ -32,13 +32,13 @@ static const text_case strings[] = {
     CASE("\xff\xc3", "\"\\ufffd\\ufffd\""),
 };
 
-static const text_case raws[] = {
+static const escape_case encoded_values[] = {
     CASE("{\"a\":[1,\"x\"]}", "{\"a\":[1,\"x\"]}"),
     CASE("[1,\n2]", "[1, 2]"),
     CASE("\"\x7f\xc2\x9b\xc3\xa9\"", "\"\\u007f\\u009b\xc3\xa9\""),
 };
 
-static void check(const text_case *c, bool raw)
+static void assert_written_as_expected(const escape_case *c, bool raw)
 {
     char *out = NULL;
     size_t n;
@@ -48,29 +48,29 @@ static void check(const text_case *c, bool raw)
     assert_non_null(f);
     jobq__json_begin(&j, f);
     if (raw)
-        jobq__json_raw(&j, NULL, c->text, c->n);
+        jobq__json_raw(&j, NULL, c->input, c->n);
     else
-        jobq__json_text(&j, NULL, c->text, c->n);
+        jobq__json_text(&j, NULL, c->input, c->n);
     fclose(f);
-    assert_string_equal(out, c->wanted);
+    assert_string_equal(out, c->expected);
     free(out);
 }
 
-static void strings_are_escaped(void **state)
+static void test_strings_are_escaped(void **state)
 {
     (void)state;
     for (size_t i = 0; i < sizeof(strings) / sizeof(strings[0]); i++)
-        check(&strings[i], false);
+        assert_written_as_expected(&strings[i], false);
 }
 
-static void raw_json_is_sanitized(void **state)
+static void test_encoded_json_is_sanitized(void **state)
 {
     (void)state;
-    for (size_t i = 0; i < sizeof(raws) / sizeof(raws[0]); i++)
-        check(&raws[i], true);
+    for (size_t i = 0; i < sizeof(encoded_values) / sizeof(encoded_values[0]); i++)
+        assert_written_as_expected(&encoded_values[i], true);
 }
 
-static void documents_nest(void **state)
+static void test_nested_document(void **state)
 {
     char *out = NULL;
     size_t n;
@@ -100,10 +100,10 @@ static void documents_nest(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(strings_are_escaped),
-        cmocka_unit_test(raw_json_is_sanitized),
-        cmocka_unit_test(documents_nest),
+        cmocka_unit_test(test_strings_are_escaped),
+        cmocka_unit_test(test_encoded_json_is_sanitized),
+        cmocka_unit_test(test_nested_document),
     };
 
-    return cmocka_run_group_tests_name("console: JSON (rule G4)", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("cli: JSON writer", tests, NULL, NULL);
 }

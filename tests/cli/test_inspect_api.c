@@ -11,7 +11,7 @@
 
 #include "util/alloc.h"
 
-static jobq_queue *open_memory(const char *dsn)
+static jobq_queue *open_queue(const char *dsn)
 {
     jobq_queue *queue = NULL;
 
@@ -20,7 +20,7 @@ static jobq_queue *open_memory(const char *dsn)
 }
 
 /* Reserves a job so that the store has a worker. */
-static jobq_job *take_job(jobq_queue *queue)
+static jobq_job *reserve_job(jobq_queue *queue)
 {
     jobq_message *m = jobq_message_new();
     jobq_job *job = NULL;
@@ -35,8 +35,8 @@ static jobq_job *take_job(jobq_queue *queue)
 
 static void test_n4_manual_reservation_listed_as_worker(void **state)
 {
-    jobq_queue *queue = open_memory("memory:");
-    jobq_job *job = take_job(queue);
+    jobq_queue *queue = open_queue("memory:");
+    jobq_job *job = reserve_job(queue);
     jobq_workers *w;
 
     (void)state;
@@ -56,8 +56,8 @@ static void test_n4_manual_reservation_listed_as_worker(void **state)
 
 static void test_workers_out_of_memory(void **state)
 {
-    jobq_queue *queue = open_memory("memory:");
-    jobq_job *job = take_job(queue);
+    jobq_queue *queue = open_queue("memory:");
+    jobq_job *job = reserve_job(queue);
     jobq_workers *w = NULL;
     int rc = JOBQ_ENOMEM;
 
@@ -77,26 +77,26 @@ static void test_workers_out_of_memory(void **state)
 typedef struct {
     const char *check;
     jobq_finding_severity severity;
-    size_t count, seen;
-} wanted;
+    size_t matches;
+} finding_counter;
 
 static void count_matching_finding(void *payload, const jobq_finding *f)
 {
-    wanted *w = payload;
+    finding_counter *w = payload;
 
-    w->count++;
+    
     assert_true(f->check && f->text && *f->text);
     assert_true((f->severity == JOBQ_FINDING_OK) == (f->advice == NULL));
     if (strcmp(f->check, w->check) == 0 && f->severity == w->severity)
-        w->seen++;
+        w->matches++;
 }
 
-static void test_n5_findings(void **state)
+static void test_n5_doctor_findings(void **state)
 {
     static const struct {
         const char *dsn, *check;
         jobq_finding_severity severity;
-        int rc; /* problems, or an error */
+        int rc; /* number of problems, or an error code */
     } cases[] = {{"memory:", "connection", JOBQ_FINDING_OK, 0},
                  {"memory:", "clock", JOBQ_FINDING_OK, 0},
                  {"memory:", "schema", JOBQ_FINDING_OK, 0},
@@ -104,16 +104,16 @@ static void test_n5_findings(void **state)
                  {"memory:", "library", JOBQ_FINDING_OK, 0},
                  {"memory:", "lease", JOBQ_FINDING_OK, 0},
                  {"memory:?read_timeout=16", "lease", JOBQ_FINDING_NOTE, 0},
-                 {"sqlite:no/such/folder/x.db", "connection", JOBQ_FINDING_PROBLEM, JOBQ_ECONNECT}};
+                 {"sqlite:no/such/x.db", "connection", JOBQ_FINDING_PROBLEM, JOBQ_ECONNECT}};
 
     (void)state;
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        jobq_queue *queue = open_memory(cases[i].dsn);
-        wanted w = {.check = cases[i].check, .severity = cases[i].severity};
+        jobq_queue *queue = open_queue(cases[i].dsn);
+        finding_counter w = {.check = cases[i].check, .severity = cases[i].severity};
         int rc = jobq_queue_doctor(queue, count_matching_finding, &w);
 
-        if (rc != cases[i].rc || w.seen != 1)
-            fail_msg("%s: %s: %d, seen %zu times", cases[i].dsn, cases[i].check, rc, w.seen);
+        if (rc != cases[i].rc || w.matches != 1)
+            fail_msg("%s: %s: %d, %zu matching findings", cases[i].dsn, cases[i].check, rc, w.matches);
         assert_int_equal(jobq_error_code(jobq_error_last()), rc);
         jobq_queue_free(queue);
     }
@@ -124,7 +124,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_n4_manual_reservation_listed_as_worker),
         cmocka_unit_test(test_workers_out_of_memory),
-        cmocka_unit_test(test_n5_findings),
+        cmocka_unit_test(test_n5_doctor_findings),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

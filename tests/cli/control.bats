@@ -1,0 +1,147 @@
+# SPDX-License-Identifier: MIT
+#
+# Controlling queues and workers: the pause, resume, restart, cancel and clear commands.
+
+load helpers
+
+@test "the control commands validate their arguments" {
+    assert_usage_error 'pause needs QUEUE... or --all' pause
+    assert_usage_error 'resume needs QUEUE... or --all' queue:continue
+    assert_usage_error 'not both' pause mail --all
+    assert_usage_error 'empty name' pause mail,
+    assert_usage_error 'queue must be' pause $'a\001'
+    assert_usage_error 'unexpected argument "mail"' restart mail
+    assert_usage_error 'cancel needs ID...' cancel
+    assert_usage_error 'clear needs QUEUE...' clear
+    assert_usage_error 'needs --force' clear mail
+}
+
+@test "pause accepts one or several queues and a duration (rule L1)" {
+    run_jobqueue 0 pause mail
+    assert_stdout 'mail: paused'
+    run_jobqueue 0 queue:pause high,low --ttl=300
+    assert_stdout_contains 'high: paused for 5 min' 'low: paused for 5 min'
+    run_jobqueue 0 pause a:b --ttl=0 --json
+    assert_stdout '{"queues":["a:b"],"all":false,"paused":true,"ttl":null}'
+}
+
+@test "stats shows which queues are paused, and until when" {
+    jobqueue pause mail
+    jobqueue pause high --ttl=300
+    run_jobqueue 0 stats mail high other
+    assert_stdout_contains ' yes' ' until 20' ' no'
+    assert_stats mail '"paused":true,"paused_until":null,'
+    assert_stats high '"paused":true,"paused_until":"20'
+    assert_stats other '"paused":false,"paused_until":null,'
+}
+
+@test "a paused queue accepts jobs, and monitor and doctor report the pause" {
+    jobqueue pause mail
+    run_jobqueue 0 push a --queue=mail --id=a
+    assert_stdout a
+    run_jobqueue 0 monitor mail:5 --json
+    assert_stdout_contains '"paused":true'
+    run_jobqueue 0 monitor mail:5
+    assert_stdout_contains '; paused'
+    run_jobqueue 0 doctor
+    assert_stdout_contains 'note     paused' 'queue "mail" is paused, 1 job waits in it' 'jobqueue resume'
+}
+
+@test "the global pause is independent of the pauses of individual queues (rule L1)" {
+    push a --queue=mail
+    jobqueue pause mail high
+    run_jobqueue 0 pause --all
+    assert_stdout 'all queues: paused'
+    run_jobqueue 0 resume mail
+    assert_stdout 'mail: resumed'
+    assert_stderr_contains 'mail is still paused by the global pause'
+    assert_stats mail '"paused":true'
+    run_jobqueue 0 queue:resume --all --json
+    assert_stdout '{"queues":[],"all":true,"paused":false}'
+    assert_stats mail '"ready":1,"delayed":0,"reserved":0,"dead":0,"backlog":1' '"paused":false'
+    assert_stats high '"paused":true'
+}
+
+@test "resuming a queue that is not paused succeeds" {
+    jobqueue pause mail
+    run_jobqueue 0 resume mail other --quiet
+    assert_silent
+}
+
+@test "a pause expires after --ttl, even if that is less than a millisecond" {
+    for ttl in 0.05 0.0001; do
+        jobqueue pause mail --ttl="$ttl"
+        wait_until jobqueue_prints '"paused":false' stats mail --json
+    done
+}
+
+@test "restart increments the generation (rule L2)" {
+    run_jobqueue 0 restart --json
+    assert_stdout '{"generation":1}'
+    run_jobqueue 0 queue:restart
+    assert_stdout_contains 'finish their jobs'
+    run_jobqueue 0 restart --quiet
+    assert_silent
+}
+
+@test "cancel marks waiting jobs dead and reports other ids (rule L3)" {
+    push a --id=a
+    push b --id=b --delay=60 --unique=k
+    run_jobqueue 1 cancel a nothing b
+    assert_stdout_contains 'a: cancelled' 'b: cancelled'
+    assert_stderr_contains 'no waiting or running job with id "nothing"'
+    run_jobqueue 0 dead --reason=cancelled --json
+    assert_stdout_contains '"id":"a"' '"id":"b"' '"reason":"cancelled"'
+    run_jobqueue 1 cancel a --json
+    assert_stdout '{"cancelled":0,"requested":0,"unknown":1}'
+    assert_error 1 'no waiting or running job with id "???"' cancel '???'
+}
+
+@test "cancel notifies a running job, which can still complete (rule L3)" {
+    write_blocking_script handler
+    push a --id=a
+    start_jobqueue work --exec=./handler --max-jobs=1
+    wait_until test -e started
+    run_jobqueue 0 cancel a --json
+    assert_stdout '{"cancelled":0,"requested":1,"unknown":0}'
+    run_jobqueue 0 cancel a
+    assert_stdout 'a: running, cancellation requested'
+    run_jobqueue 0 show a
+    assert_stdout_contains 'cancellation requested (soft)' ' (1 delivery, 0 failures, 0 crashes,'
+    assert_job a '"cancel":"soft"'
+    touch proceed
+    wait_for_exit 0
+    assert_error 1 'no job has the id' show a
+}
+
+@test "clear asks for confirmation on a terminal and shows progress" {
+    push_many 700 '{"name":"a","queue":"many"}'
+    push_many 700 '{"name":"a","queue":"many","delay":60}'
+    for reply in n ''; do
+        run_on_terminal 1 'clear many' <<<"$reply"
+        assert_stdout_contains 'Remove 1400 waiting jobs from many? [y/N]' 'many was not cleared'
+        assert_stats many '"backlog":1400'
+    done
+    run_on_terminal 0 'queue:clear many' <<<y
+    assert_stdout_contains 'many: 1400 removed'
+    grep -q 'clearing \[#*\.*\] [0-9]* of 1400' stdout.txt
+}
+
+@test "clear does not ask for confirmation if the queue is empty" {
+    run_on_terminal 0 'clear empty' <<<y
+    assert_stdout_contains 'empty: 0 removed'
+    refute_stdout_contains 'y/N'
+}
+
+@test "clear --force deletes ready and delayed jobs and keeps dead ones" {
+    push a --id=dead --queue=mail --tries=1
+    run_worker false --queue=mail
+    push a --queue=other
+    push a --queue=other --delay=60
+    run_jobqueue 0 clear mail unused,other --force --json
+    assert_stdout '{"cleared":2}'
+    assert_stats other '"backlog":0'
+    run_jobqueue 0 clear mail --force
+    assert_stdout 'mail: 0 removed'
+    assert_job dead '"state":"dead"'
+}

@@ -1,0 +1,168 @@
+# SPDX-License-Identifier: MIT
+#
+# Listing, retrying and deleting dead jobs: the dead, retry, forget, flush and prune commands.
+
+load helpers
+
+# Creates four dead jobs: d1 and d3 in the queue q1, d2 in q0, and u1, with a unique key, in the
+# default queue. The name of each job is job-ID.
+create_dead_jobs() {
+    push job-d1 --id=d1 --queue=q1
+    push job-d2 --id=d2 --queue=q0
+    push job-d3 --id=d3 --queue=q1
+    push job-u1 --id=u1 --unique=key
+    run_worker false --tries=1 --queue=q0,q1,default
+}
+
+@test "the selection of jobs is validated" {
+    assert_usage_error 'not both' retry a --queue=b
+    assert_usage_error 'give ids, a filter' forget
+    assert_usage_error 'unexpected argument "a"' flush a
+    assert_usage_error '"flush" does not accept --force' flush --force
+    assert_usage_error 'needs --older-than' prune --queue=a
+    assert_usage_error 'unexpected argument "a"' queue:prune-failed a
+}
+
+@test "on an empty store, only an unfiltered listing succeeds (rule F4)" {
+    run_jobqueue 0 dead
+    assert_stdout ''
+    assert_stderr_contains 'no dead jobs'
+    run_jobqueue 1 dead --name=x
+    run_jobqueue 1 retry --all
+    assert_stdout '0 retried'
+    run_jobqueue 1 flush
+    assert_stdout '0 forgotten'
+}
+
+@test "dead and its alias failed list dead jobs" {
+    create_dead_jobs
+    for command in dead failed; do
+        run_jobqueue 0 "$command"
+        assert_stdout_contains 'attempts_exhausted' 'd1' 'u1'
+    done
+    run_jobqueue 0 dead --json --limit=2
+    assert_stdout_contains '{"jobs":[{' '"next":"'
+}
+
+@test "dead filters by queue, name, reason and age" {
+    create_dead_jobs
+    run_jobqueue 0 dead --queue=q0
+    assert_stdout_contains 'd2'
+    refute_stdout_contains 'd1'
+    run_jobqueue 0 dead --name=job-d3
+    assert_stdout_contains 'd3'
+    refute_stdout_contains 'd1'
+    run_jobqueue 1 dead --reason=crashed
+    assert_stdout ''
+    run_jobqueue 1 dead --older-than=3600
+}
+
+@test "retry --dry-run changes nothing" {
+    create_dead_jobs
+    run_jobqueue 0 retry d1 --dry-run
+    assert_stdout '1 would be retried'
+    assert_job d1 '"state":"dead"'
+}
+
+@test "retry resets the counters and reports skipped and unknown ids (rule F4)" {
+    create_dead_jobs
+    push other --unique=key
+    run_jobqueue 1 retry d1 u1 nothing
+    assert_stdout '1 retried, 1 skipped (unique key in use), 1 unknown'
+    assert_stderr_contains '"nothing"' '"u1"'
+    assert_job d1 '"state":"ready"' '"failures":0' '"attempt":1'
+    run_jobqueue 1 retry d1
+    assert_stdout '0 retried, 1 unknown'
+    run_jobqueue 1 retry all --json
+    assert_stdout '{"retried":2,"skipped":1,"unknown":0,"dry_run":false}'
+}
+
+@test "retry names the job that owns the unique key (rule B6)" {
+    push a --id=u1 --unique=key --tries=1
+    run_worker false
+    push a --id=u2 --unique=key --delay=60
+    run_jobqueue 1 retry u1
+    assert_stdout '0 retried, 1 skipped (unique key in use)'
+    assert_stderr_contains 'job "u1" skipped: its unique key is held by job "u2"'
+    run_jobqueue 1 retry all
+    assert_stdout '0 retried, 1 skipped (unique key in use, or retention expired)'
+}
+
+@test "retry handles several pages, shows progress and can be repeated (rule F4)" {
+    push_many 1200 '{"name":"a"}'
+    run_worker false --tries=1 --output=quiet
+    run_jobqueue 0 retry --all --dry-run
+    assert_stdout '1200 would be retried'
+    assert_stderr ''
+    run_on_terminal 0 'retry --all' </dev/null
+    grep -q 'retrying \[#*\.*\] [0-9]* of 1200' stdout.txt
+    assert_stdout_contains '1200 retried'
+    run_jobqueue 1 retry --all
+    assert_stdout '0 retried'
+}
+
+@test "forget counts a repeated id once (rule F4)" {
+    create_dead_jobs
+    run_jobqueue 1 forget nothing nothing
+    assert_stdout '0 forgotten, 1 unknown'
+    run_jobqueue 0 forget d2 d2 --dry-run
+    assert_stdout '1 would be forgotten'
+}
+
+@test "forget deletes matching jobs, or all of them" {
+    create_dead_jobs
+    run_jobqueue 0 forget --queue=q0
+    assert_stdout '1 forgotten'
+    run_jobqueue 1 show d2
+    run_jobqueue 0 queue:forget --all --quiet
+    assert_silent
+    run_jobqueue 0 dead
+    assert_stdout ''
+}
+
+@test "flush deletes matching dead jobs and keeps waiting ones (rule F4)" {
+    create_dead_jobs
+    push a --queue=other --id=waiting
+    run_jobqueue 0 flush --queue=q1 --name=job-d1 --dry-run
+    assert_stdout '1 would be forgotten'
+    run_jobqueue 1 flush --older-than=3600 --json
+    assert_stdout '{"forgotten":0,"skipped":0,"unknown":0,"dry_run":false}'
+    run_jobqueue 0 queue:flush --queue=q1 --name=job-d1
+    assert_stdout '1 forgotten'
+    run_jobqueue 0 flush --reason=attempts_exhausted --quiet
+    assert_silent
+    run_jobqueue 0 dead
+    assert_stdout ''
+    assert_job waiting '"state":"ready"'
+}
+
+@test "prune deletes dead jobs by age and queue" {
+    push a --tries=1
+    run_worker false
+    run_jobqueue 1 prune --older-than=3600
+    assert_stdout '0 pruned'
+    run_jobqueue 1 prune --older-than=0 --queue=other
+    assert_stdout '0 pruned'
+    run_jobqueue 0 prune --older-than=0 --dry-run --json
+    assert_stdout '{"pruned":1,"skipped":0,"unknown":0,"dry_run":true}'
+    run_jobqueue 0 queue:prune-failed --hours=0
+    assert_stdout '1 pruned'
+}
+
+# is_pruned ID: runs prune and returns whether the job is gone.
+is_pruned() {
+    jobqueue prune --older-than=3600
+    ! jobqueue show "$1"
+}
+
+@test "prune deletes a completed job only after its retention has expired" {
+    push a --id=expired
+    run_worker true --keep-done=0.05
+    wait_until is_pruned expired
+    assert_error 1 'no job has the id' show expired
+
+    push a --id=retained
+    run_worker true --keep-done=3600
+    run_jobqueue 1 prune --older-than=0
+    assert_job retained '"state":"done"'
+}

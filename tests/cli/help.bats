@@ -1,0 +1,61 @@
+# SPDX-License-Identifier: MIT
+#
+# The help, version and config commands, and the manual page.
+
+load helpers
+
+@test "help lists the commands and the global options" {
+    for argument in help --help; do
+        run_jobqueue 0 "$argument"
+        assert_stdout_contains '  retry ' '--no-color'
+    done
+}
+
+@test "help shows the options of one command" {
+    run_jobqueue 0 help queue:work
+    assert_stdout_contains '--exec=PROGRAM' '--max-time=SECONDS' 'default 128'
+    refute_stdout_contains '--priority'
+    run_jobqueue 0 push --help
+    assert_stdout_contains '--priority=N'
+    refute_stdout_contains '--max-time'
+    assert_usage_error 'unknown command "nothing"' help nothing
+}
+
+@test "help explains that --stop-when-empty does not wait for retries (rule G3)" {
+    run_jobqueue 0 help work
+    assert_stdout_contains 'without waiting for delayed jobs or retries' 'above the longest backoff'
+}
+
+@test "version lists the drivers" {
+    run_jobqueue 0 version
+    assert_stdout_contains 'jobqueue 0.' 'sqlite' 'memory'
+    run_jobqueue 0 --version
+    assert_stdout_contains 'jobqueue 0.'
+    run_jobqueue 0 version --json
+    assert_stdout_contains '{"version":"0.' '"runtime":null}'
+}
+
+@test "config lists options with their scopes and defaults" {
+    run_jobqueue 0 config
+    assert_stdout_contains 'max_time (worker)' 'default 60' 'queue (connection, push)'
+    run_jobqueue 0 config --json
+    assert_stdout_contains '{"options":[{"name":"queue"' '"scopes":["worker","handler","push"]'
+}
+
+@test "the manual page passes mandoc's lint" {
+    require_command mandoc
+    jobqueue help --man >jobqueue.1
+    capture 0 mandoc -T lint jobqueue.1
+    assert_silent
+}
+
+@test "the migration guide only mentions options that exist" {
+    for command in $(command_names); do jobqueue help "$command"; done |
+        grep -oE '^  --[a-z-]+' | tr -d ' ' | sort -u >existing
+    # The second column of each table has jobqueue's equivalent of another queue's feature.
+    awk -F'|' '/^\|/ { print $3 }' "$SOURCE_DIR/doc/getting-started/coming-from.md" |
+        grep -oE -e '--[a-z][a-z-]+' | sort -u >mentioned
+    [ -s mentioned ]
+    capture 0 comm -23 mentioned existing
+    assert_stdout ''
+}

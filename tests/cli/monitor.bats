@@ -1,0 +1,49 @@
+# SPDX-License-Identifier: MIT
+#
+# The monitor command, which checks queues against thresholds.
+
+load helpers
+
+# Gives the queue "a:b" one ready and one delayed job.
+fill_queue() {
+    push a --queue=a:b
+    push b --queue=a:b --delay=60
+}
+
+@test "monitor validates its arguments" {
+    assert_usage_error 'needs QUEUE:MAX' monitor
+    assert_usage_error 'has no threshold; use mail:MAX' monitor mail
+    for argument in mail: mail:x mail:-1 mail:1.5 a:b 'mail:1,'; do
+        assert_usage_error 'error: monitor: ' monitor "$argument"
+    done
+    assert_usage_error 'queue' monitor $'a\001:1'
+}
+
+@test "monitor exits with 3 if the backlog exceeds the number after the last colon (rule J1)" {
+    fill_queue
+    run_jobqueue 0 monitor a:b:2
+    assert_stdout_contains 'a:b: backlog 2 (1 ready, 1 delayed, 0 reserved), max 2: ok'
+    run_jobqueue 3 queue:monitor a:b:1
+    assert_stdout_contains 'max 1: OVER'
+    run_jobqueue 3 monitor a:b:1 --quiet
+    assert_silent
+}
+
+@test "monitor --json reports each queue" {
+    fill_queue
+    run_jobqueue 3 monitor unused:0,a:b:1 other:5 --json
+    assert_stdout_contains '{"queues":[{"queue":"unused","backlog":0,' '"max":1,' \
+        '"over_max":true,"over_age":false' '],"over":1}'
+}
+
+@test "monitor --max-age checks the oldest ready job" {
+    fill_queue
+    run_jobqueue 0 monitor unused --max-age=0
+    assert_stdout_contains 'oldest ready none, max 0 ms: ok'
+    run_jobqueue 0 monitor a:b:9 --max-age=3600
+    assert_stdout_contains 'max 60 min: ok'
+    refute_stdout_contains OVER
+    wait_until jobqueue_prints OVER monitor a:b:9 --max-age=0.01
+    run_jobqueue 3 monitor a:b:9 --max-age=0.01
+    assert_stdout_contains 'max 9: ok' 'max 10 ms: OVER'
+}

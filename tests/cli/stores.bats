@@ -1,0 +1,207 @@
+# SPDX-License-Identifier: MIT
+#
+# Checks that the commands behave the same on every store. See use_store in helpers.bash.
+
+load helpers
+
+check_setup() {
+    use_store "$1"
+    for command in migrate queue:install; do
+        run_jobqueue 0 "$command"
+        assert_stdout_contains 'up to date'
+    done
+    run_jobqueue 0 ping --json
+    assert_stdout_contains "\"driver\":\"$DRIVER\"" '"milliseconds":'
+    run_jobqueue 0 config --json
+    assert_stdout_contains '{"options":['
+    # Test servers do not sync to disk, so a durability problem is expected (rule N5).
+    run_jobqueue '[03]' doctor
+    output=$(grep -v '^problem  durability' stdout.txt)
+    assert_stdout_contains 'connection' 'clock' 'schema' 'lease'
+    refute_stdout_contains 'problem '
+}
+
+@test "sqlite: migrate, ping, config and doctor succeed" { check_setup sqlite; }
+@test "redis: migrate, ping, config and doctor succeed" { check_setup redis; }
+@test "postgresql: migrate, ping, config and doctor succeed" { check_setup postgresql; }
+@test "mysql: migrate, ping, config and doctor succeed" { check_setup mysql; }
+
+PAYLOAD='{"x":[1,"ü",{"$bytes":"AAE="}]}'
+
+# Pushes the ready jobs a-$QUEUE and unique-$QUEUE, and the delayed job delayed-$QUEUE.
+push_sample_jobs() {
+    run_jobqueue 0 push a "$PAYLOAD" --queue="$QUEUE" --id="a-$QUEUE" --priority=3 --context=k=v --tries=1
+    assert_stdout "a-$QUEUE"
+    push b --queue="$QUEUE" --id="unique-$QUEUE" --unique=k
+    push c --queue="$QUEUE" --id="delayed-$QUEUE" --delay=3600
+}
+
+check_inspection() {
+    use_store "$1"
+    push_sample_jobs
+    assert_error 1 "a-$QUEUE" push a --queue="$QUEUE" --id="a-$QUEUE" # rule B5
+    run_jobqueue 0 push b --queue="$QUEUE" --unique=k                 # rule B6
+    assert_stdout "unique-$QUEUE"
+
+    assert_stats "$QUEUE" '"ready":2,"delayed":1,"reserved":0,"dead":0,"backlog":3,'
+    run_jobqueue 0 stats
+    assert_stdout_contains "$QUEUE"
+    run_jobqueue 0 jobs "$QUEUE"
+    assert_stdout_contains "a-$QUEUE" "unique-$QUEUE"
+    refute_stdout_contains "delayed-$QUEUE"
+    run_jobqueue 0 jobs "$QUEUE" --state=delayed --json
+    assert_stdout_contains "\"id\":\"delayed-$QUEUE\""
+    assert_job "a-$QUEUE" "\"payload\":$PAYLOAD" '"context":{"k":"v"}' '"tries":1' '"priority":3'
+    run_jobqueue 0 monitor "$QUEUE:3" --max-age=3600
+    assert_stdout_contains "$QUEUE: backlog 3 (2 ready, 1 delayed, 0 reserved), max 3: ok"
+    run_jobqueue 3 monitor "$QUEUE:2"
+    assert_stdout_contains 'max 2: OVER'
+    run_jobqueue 1 dead --queue="$QUEUE"
+    assert_stdout ''
+
+    printf '{"name":"n%s"}\n' 1 2 3 >input
+    run_jobqueue 0 push - --queue="$QUEUE" <input
+    [ "$(wc -l <stdout.txt)" = 3 ]
+    assert_stats "$QUEUE" '"ready":5,'
+}
+
+@test "sqlite: pushed jobs are counted, listed and shown (rules N1, J1)" { check_inspection sqlite; }
+@test "redis: pushed jobs are counted, listed and shown (rules N1, J1)" { check_inspection redis; }
+@test "postgresql: pushed jobs are counted, listed and shown (rules N1, J1)" { check_inspection postgresql; }
+@test "mysql: pushed jobs are counted, listed and shown (rules N1, J1)" { check_inspection mysql; }
+
+check_dead_jobs() {
+    use_store "$1"
+    push_sample_jobs
+    run_worker false --tries=1 --queue="$QUEUE"
+    assert_stdout_contains 'permanently' 'Ran 2 jobs'
+    run_jobqueue 0 dead --queue="$QUEUE" --json
+    assert_stdout_contains "\"id\":\"a-$QUEUE\"" "\"id\":\"unique-$QUEUE\"" '"reason":"attempts_exhausted"'
+    run_jobqueue 0 dead --queue="$QUEUE" --name=a --limit=1
+    assert_stdout_contains "a-$QUEUE"
+    refute_stdout_contains "unique-$QUEUE"
+    run_jobqueue 1 dead --queue="$QUEUE" --older-than=3600
+    assert_stdout ''
+
+    run_jobqueue 1 retry --queue="$QUEUE" --reason=crashed
+    assert_stdout '0 retried'
+    run_jobqueue 0 retry --queue="$QUEUE" --name=a --dry-run
+    assert_stdout '1 would be retried'
+    run_jobqueue 1 retry "a-$QUEUE" "nothing-$QUEUE"
+    assert_stdout '1 retried, 1 unknown'
+    assert_stderr_contains "nothing-$QUEUE"
+
+    # The retried job runs, and its export recreates it exactly (rule A5).
+    jobqueue show "a-$QUEUE" --raw --json >job.json
+    write_script handler <<<'echo "received $JOBQUEUE_NAME $(cat)"'
+    run_worker ./handler --queue="$QUEUE"
+    assert_stdout_contains "received a $PAYLOAD"
+    run_jobqueue 0 push --raw --json --id="copy-$QUEUE" <job.json
+    assert_stdout_contains "\"id\":\"copy-$QUEUE\",\"stored\":true,\"replaced\":false"
+    jobqueue show "copy-$QUEUE" --raw --json | cmp - job.json
+
+    push b --queue="$QUEUE" --unique=k --id="owner-$QUEUE" --delay=3600 # rule B6
+    run_jobqueue 1 retry "unique-$QUEUE"
+    assert_stderr_contains "held by job \"owner-$QUEUE\""
+
+    run_jobqueue 0 flush --queue="$QUEUE" --dry-run
+    assert_stdout '1 would be forgotten'
+    run_jobqueue 0 queue:flush --queue="$QUEUE"
+    assert_stdout '1 forgotten'
+    run_jobqueue 1 forget "unique-$QUEUE"
+    assert_stdout '0 forgotten, 1 unknown'
+    assert_stats "$QUEUE" '"ready":1,"delayed":2,"reserved":0,"dead":0'
+}
+
+@test "sqlite: dead jobs are listed, retried and deleted (rule F4)" { check_dead_jobs sqlite; }
+@test "redis: dead jobs are listed, retried and deleted (rule F4)" { check_dead_jobs redis; }
+@test "postgresql: dead jobs are listed, retried and deleted (rule F4)" { check_dead_jobs postgresql; }
+@test "mysql: dead jobs are listed, retried and deleted (rule F4)" { check_dead_jobs mysql; }
+
+check_control() {
+    use_store "$1"
+    run_jobqueue 0 pause "$QUEUE" "$QUEUE:x"
+    assert_stdout_contains "$QUEUE: paused"
+    jobqueue resume "$QUEUE:x"
+    assert_stats "$QUEUE" '"paused":true,"paused_until":null'
+    assert_stats "$QUEUE:x" '"ready":0' '"paused":false'
+    jobqueue resume "$QUEUE"
+    jobqueue pause "$QUEUE" --ttl=0.05
+    wait_until jobqueue_prints '"paused":false' stats "$QUEUE" --json
+
+    push_sample_jobs
+    run_jobqueue 1 cancel "delayed-$QUEUE" "nothing-$QUEUE"
+    assert_stdout "delayed-$QUEUE: cancelled"
+    assert_stderr_contains "nothing-$QUEUE"
+    run_jobqueue 0 dead --queue="$QUEUE" --reason=cancelled --json
+    assert_stdout_contains "\"id\":\"delayed-$QUEUE\"" '"reason":"cancelled"'
+
+    push a --queue="$QUEUE-2" --delay=3600
+    run_jobqueue 0 clear "$QUEUE" "$QUEUE-2" --force --json
+    assert_stdout '{"cleared":3}'
+    assert_stats "$QUEUE" '"ready":0,"delayed":0,"reserved":0,"dead":1'
+    assert_stats "$QUEUE-2" '"backlog":0'
+
+    run_jobqueue 1 prune --queue="$QUEUE" --older-than=3600
+    assert_stdout '0 pruned'
+    run_jobqueue 0 prune --queue="$QUEUE" --older-than=0 --reason=cancelled
+    assert_stdout '1 pruned'
+}
+
+@test "sqlite: pause, cancel, clear and prune update the store (rules L1, L3, F4)" { check_control sqlite; }
+@test "redis: pause, cancel, clear and prune update the store (rules L1, L3, F4)" { check_control redis; }
+@test "postgresql: pause, cancel, clear and prune update the store (rules L1, L3, F4)" { check_control postgresql; }
+@test "mysql: pause, cancel, clear and prune update the store (rules L1, L3, F4)" { check_control mysql; }
+
+check_worker_list() {
+    use_store "$1"
+    write_blocking_script handler
+    push a --queue="$QUEUE"
+    start_jobqueue work --exec=./handler --queue="$QUEUE,$QUEUE-2" --processes=2 --max-jobs=1 --tries=1
+    wait_until test -e started
+    run_jobqueue 0 workers --json
+    assert_stdout_contains "\"pid\":$PID," "\"queues\":[\"$QUEUE\",\"$QUEUE-2\"]" '"processes":2' '"lease":30'
+    run_jobqueue 0 workers
+    assert_stdout_contains "$QUEUE, $QUEUE-2" 'PROCESSES'
+    run_jobqueue 0 jobs "$QUEUE" --state=reserved
+    assert_stdout_contains ":$PID:"
+    touch proceed
+    wait_for_exit 0
+    run_jobqueue 0 workers --json
+    refute_stdout_contains "\"pid\":$PID,"
+}
+
+@test "sqlite: a worker is listed until it exits (rule N4)" { check_worker_list sqlite; }
+@test "redis: a worker is listed until it exits (rule N4)" { check_worker_list redis; }
+@test "postgresql: a worker is listed until it exits (rule N4)" { check_worker_list postgresql; }
+@test "mysql: a worker is listed until it exits (rule N4)" { check_worker_list mysql; }
+
+check_worker_control() {
+    use_store "$1"
+    write_blocking_script handler
+    jobqueue pause "$QUEUE"
+    push a --queue="$QUEUE" --id="a-$QUEUE"
+    start_jobqueue work --exec=./handler --queue="$QUEUE" --timeout-grace=1
+    wait_for_log 'watching'
+    wait_until jobqueue_prints "\"paused\":[\"$QUEUE\"]" workers --json
+    run_jobqueue 0 workers
+    assert_stdout_contains "$QUEUE (paused)"
+    [ ! -e started ]
+    jobqueue resume "$QUEUE"
+    wait_until test -e started
+
+    run_jobqueue 0 cancel "a-$QUEUE" --hard
+    assert_stdout "a-$QUEUE: running, interruption requested"
+    wait_until jobqueue_prints '"state":"dead"' show "a-$QUEUE" --json
+    assert_job "a-$QUEUE" '"reason":"cancelled"'
+
+    jobqueue restart
+    wait_for_exit 0
+    assert_stdout_contains 'Stopping: restart requested'
+    jobqueue forget "a-$QUEUE"
+}
+
+@test "sqlite: a worker reacts to pause, resume, cancel --hard and restart (rules L1-L3)" { check_worker_control sqlite; }
+@test "redis: a worker reacts to pause, resume, cancel --hard and restart (rules L1-L3)" { check_worker_control redis; }
+@test "postgresql: a worker reacts to pause, resume, cancel --hard and restart (rules L1-L3)" { check_worker_control postgresql; }
+@test "mysql: a worker reacts to pause, resume, cancel --hard and restart (rules L1-L3)" { check_worker_control mysql; }
