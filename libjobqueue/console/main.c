@@ -93,7 +93,7 @@ static const jobq__command commands[] = {
     },
     {
         .name = "dead",
-.aliases = "failed",
+        .aliases = "failed",
         .arguments = "",
         .summary = "list dead (permanently failed) jobs, newest first",
         .options = JOBQ__OPTS_FILTER | JOBQ__OPTS_PAGE,
@@ -330,8 +330,8 @@ const jobq__command *jobq__command_find(const char *name)
 static const char *next_command(void *payload, size_t i)
 {
     const size_t count = sizeof(commands) / sizeof(commands[0]);
-    static const char *const aliases[] = {"install", "status", "continue", "prune-failed",
-                                          "listen", "failed"};
+    static const char *const aliases[] = {"install",      "status", "continue",
+                                          "prune-failed", "listen", "failed"};
     const size_t others = sizeof(aliases) / sizeof(aliases[0]);
 
     (void)payload;
@@ -378,8 +378,9 @@ static int handle_missing_store(jobq__cli *cli)
     if (cli->command->store == JOBQ__IF_MISSING_FAIL)
         return jobq__cli_usage(cli, "there is no store at %s", dsn);
     if (!reported)
-        jobq__cli_notice(cli, "there is no store at %s; create it with \"%s migrate\" or by pushing a job",
-                         dsn, cli->program);
+        jobq__cli_notice(
+            cli, "there is no store at %s; create it with \"%s migrate\" or by pushing a job", dsn,
+            cli->program);
     cli->display_dsn = jobq__cli_format(cli, "%s", dsn);
     if (cli->owns_queue)
         jobq_queue_free(cli->queue);
@@ -410,8 +411,7 @@ static int check_arguments(const jobq__cli *cli)
 
     if (cli->binding.ready_worker && cli->parsed.dsn)
         return jobq__cli_usage(
-            cli,
-            "--dsn cannot be used because the application has already created its worker");
+            cli, "--dsn cannot be used because the application has already created its worker");
     if (n < (size_t)c->min_args)
         return jobq__cli_usage(cli, "%s needs %s", c->name, c->arguments);
     if (c->max_args >= 0 && n > (size_t)c->max_args)

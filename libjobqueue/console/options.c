@@ -47,8 +47,7 @@ static int set_limit(jobq__cli *cli, const struct jobq__cli_option *row, const c
     int64_t n;
 
     if (!jobq__str_int(value, strlen(value), &n) || n < 1 || n > 1000)
-        return jobq__cli_usage(cli,
-                               "option \"--%s\" must be an integer from 1 to 1000, got \"%s\"",
+        return jobq__cli_usage(cli, "option \"--%s\" must be an integer from 1 to 1000, got \"%s\"",
                                row->name, value);
     *(int64_t *)field(cli, row) = n;
     return 0;
@@ -99,8 +98,7 @@ static int set_minutes(jobq__cli *cli, const struct jobq__cli_option *row, const
     int64_t n;
 
     if (!jobq__str_int(value, strlen(value), &n) || n < 1 || n > 1440)
-        return jobq__cli_usage(cli,
-                               "option \"--%s\" must be an integer from 1 to 1440, got \"%s\"",
+        return jobq__cli_usage(cli, "option \"--%s\" must be an integer from 1 to 1440, got \"%s\"",
                                row->name, value);
     *(int64_t *)field(cli, row) = n;
     return 0;

@@ -59,15 +59,16 @@ static int reject_source(jobq__cli *cli, const char *name)
 {
     static const struct {
         const char *name, *owner;
-    } sources[] = {{"exec", "the jobqueue program"},
-                   {"bootstrap", "PHP's JobQueue\\Console::run($argv), when called without a worker"},
-                   {"app", "python -m jobqueue"}};
+    } sources[] = {
+        {"exec", "the jobqueue program"},
+        {"bootstrap", "PHP's JobQueue\\Console::run($argv), when called without a worker"},
+        {"app", "python -m jobqueue"}};
 
     for (size_t i = 0; i < sizeof(sources) / sizeof(sources[0]); i++)
         if (strcmp(name, sources[i].name) == 0)
-            return jobq__cli_usage(cli, "\"%s\" does not accept --%s in this program; it is an option of %s",
-                                   cli->command ? cli->command->name : "work", name,
-                                   sources[i].owner);
+            return jobq__cli_usage(
+                cli, "\"%s\" does not accept --%s in this program; it is an option of %s",
+                cli->command ? cli->command->name : "work", name, sources[i].owner);
     return 0;
 }
 
@@ -82,15 +83,15 @@ static int reject_option(jobq__cli *cli, const char *name)
         return jobq__cli_usage(cli, "\"%s\" does not accept --%s; it is an option of %s",
                                cli->command->name, name, text);
     if (*text)
-        return jobq__cli_usage(cli, "option --%s must come after the command; it is an option of %s", name,
-                               text);
+        return jobq__cli_usage(
+            cli, "option --%s must come after the command; it is an option of %s", name, text);
     if (reject_source(cli, name))
         return JOBQ__EXIT_USAGE;
     if (nearest)
         return jobq__cli_usage(cli, "unknown option --%s, did you mean --%s?", name, nearest);
     if (cli->command)
-        return jobq__cli_usage(cli, "unknown option --%s; see \"%s help %s\"", name,
-                               cli->program, cli->command->name);
+        return jobq__cli_usage(cli, "unknown option --%s; see \"%s help %s\"", name, cli->program,
+                               cli->command->name);
     return jobq__cli_usage(cli, "unknown option --%s; see \"%s help\"", name, cli->program);
 }
 
@@ -193,7 +194,8 @@ static int parse_option(jobq__cli *cli, const char *text, const char *next, bool
         return parse_long_option(cli, text + 2, next, took_next_out);
     if (strcmp(text, "-h") == 0)
         return parse_long_option(cli, "help", next, took_next_out);
-    return jobq__cli_usage(cli, "unknown option %s; only long options (--name=VALUE) are supported", text);
+    return jobq__cli_usage(cli, "unknown option %s; only long options (--name=VALUE) are supported",
+                           text);
 }
 
 int jobq__options_parse(jobq__cli *cli, int argc, char *const *argv)

@@ -51,7 +51,7 @@ check_sql_login_errors() {
 @test "a malformed DSN or an unknown scheme is rejected" {
     assert_dsn_error 2 'unknown store "nosuch"' nosuch:x
     assert_dsn_error 2 'did you mean "redis"' redsi://h
-    assert_dsn_error 2 'dsn' ://
+    assert_dsn_error 2 'DSN' ://
     assert_dsn_error 2 'port' "redis://u:$PASSWORD@127.0.0.1:99999"
 }
 
@@ -68,9 +68,9 @@ check_sql_login_errors() {
 @test "sqlite: an unusable path is rejected" {
     mkdir directory.db
     echo 'this is a text file, despite its extension' >text.db
-    assert_dsn_error 2 'names no file' sqlite:
+    assert_dsn_error 2 'has no file name' sqlite:
     assert_dsn_error 2 'memory:' sqlite::memory:
-    assert_dsn_error 2 'names a host' "sqlite://u:$PASSWORD@h/x.db"
+    assert_dsn_error 2 'must not contain a host' "sqlite://u:$PASSWORD@h/x.db"
     assert_dsn_error 2 'does not exist' sqlite:no/such/x.db
     assert_dsn_error 2 'does not exist' "sqlite:$TEST_DIR/no/such/x.db"
     assert_dsn_error 2 'directory.db' "sqlite:$TEST_DIR/directory.db"

@@ -30,9 +30,9 @@ load helpers
     jobqueue pause high --ttl=300
     run_jobqueue 0 stats mail high other
     assert_stdout_contains ' yes' ' until 20' ' no'
-    assert_stats mail '"paused":true,"paused_until":null,'
-    assert_stats high '"paused":true,"paused_until":"20'
-    assert_stats other '"paused":false,"paused_until":null,'
+    assert_stats mail '"paused":true' '"paused_until":null'
+    assert_stats high '"paused":true' '"paused_until":"20'
+    assert_stats other '"paused":false' '"paused_until":null'
 }
 
 @test "a paused queue accepts jobs, and monitor and doctor report the pause" {
@@ -44,7 +44,7 @@ load helpers
     run_jobqueue 0 monitor mail:5
     assert_stdout_contains '; paused'
     run_jobqueue 0 doctor
-    assert_stdout_contains 'note     paused' 'queue "mail" is paused, 1 job waits in it' 'jobqueue resume'
+    assert_stdout_contains 'note     paused' 'queue "mail" is paused with 1 waiting job' 'jobqueue resume'
 }
 
 @test "the global pause is independent of the pauses of individual queues (rule L1)" {
@@ -128,7 +128,7 @@ load helpers
 }
 
 @test "clear does not ask for confirmation if the queue is empty" {
-    run_on_terminal 0 'clear empty' <<<y
+    run_on_terminal 0 'clear empty' </dev/null
     assert_stdout_contains 'empty: 0 removed'
     refute_stdout_contains 'y/N'
 }

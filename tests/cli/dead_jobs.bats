@@ -16,7 +16,7 @@ create_dead_jobs() {
 
 @test "the selection of jobs is validated" {
     assert_usage_error 'not both' retry a --queue=b
-    assert_usage_error 'give ids, a filter' forget
+    assert_usage_error 'specify ids, a filter' forget
     assert_usage_error 'unexpected argument "a"' flush a
     assert_usage_error '"flush" does not accept --force' flush --force
     assert_usage_error 'needs --older-than' prune --queue=a
@@ -83,14 +83,14 @@ create_dead_jobs() {
     push a --id=u2 --unique=key --delay=60
     run_jobqueue 1 retry u1
     assert_stdout '0 retried, 1 skipped (unique key in use)'
-    assert_stderr_contains 'job "u1" skipped: its unique key is held by job "u2"'
+    assert_stderr_contains 'job "u1" skipped: its unique key is in use by job "u2"'
     run_jobqueue 1 retry all
     assert_stdout '0 retried, 1 skipped (unique key in use, or retention expired)'
 }
 
 @test "retry handles several pages, shows progress and can be repeated (rule F4)" {
-    push_many 1200 '{"name":"a"}'
-    run_worker false --tries=1 --output=quiet
+    seq 1200 | sed 's/.*/{"name":"a","id":"&"}/' | push -
+    jobqueue cancel --quiet {1..1200}
     run_jobqueue 0 retry --all --dry-run
     assert_stdout '1200 would be retried'
     assert_stderr ''

@@ -40,7 +40,7 @@ assert_healthy() {
 
 @test "a read timeout that is long compared with the lease is a note" {
     run_jobqueue 0 doctor --dsn="$JOBQUEUE_DSN?read_timeout=20"
-    assert_stdout_contains 'note     lease' 'lower read_timeout'
+    assert_stdout_contains 'note     lease' 'decrease read_timeout'
 }
 
 @test "old ready jobs without a worker are a problem (rule J1)" {
@@ -48,7 +48,7 @@ assert_healthy() {
     push a --queue=mail
     sqlite3 store.db 'UPDATE jobqueue_ready SET available_at = available_at - 120000;
         UPDATE jobqueue_job SET available_at = available_at - 120000'
-    assert_problem workers 'queue "mail" has 1 ready job,'
+    assert_problem workers 'queue "mail" has 1 ready job'
     assert_stdout_contains 'no live worker'
 }
 

@@ -24,8 +24,8 @@ check_capacity() {
     assert_stdout_contains 'CAPACITY'
     run_jobqueue 0 stats "$QUEUE-2"
     refute_stdout_contains 'CAPACITY'
-    assert_stats "$QUEUE" '"capacity":2}'
-    assert_stats "$QUEUE-2" '"capacity":null}'
+    assert_stats "$QUEUE" '"capacity":2,'
+    assert_stats "$QUEUE-2" '"capacity":null,'
     run_jobqueue 0 monitor "$QUEUE:9"
     assert_stdout_contains '; capacity 2 of 2 used'
     run_jobqueue 0 monitor "$QUEUE:9" --json
@@ -100,7 +100,7 @@ check_guards() {
     esac
     run_jobqueue 0 push a --queue="$QUEUE" --guard="$guard" --guard-param=3
     assert_error 1 'guard of job' push a --queue="$QUEUE" --guard="$guard" --guard-param=1
-    assert_stderr_contains 'was not true'
+    assert_stderr_contains 'was false'
     assert_usage_error 'guard' push a --queue="$QUEUE" --guard='SELECT no_such_column'
 
     printf '{"name":"a","guard":["%s",[%s]]}\n' "$guard" 3 "$guard" 1 >input
@@ -119,7 +119,7 @@ check_wait() {
     use_store "$1"
     local id=tracked-$QUEUE
     push a '{"n":1}' --queue="$QUEUE" --track --id="$id"
-    assert_error 1 "job \"$id\" had not ended after 0.1 s" wait "$id" --timeout=0.1
+    assert_error 1 "job \"$id\" did not finish within 0.1 s" wait "$id" --timeout=0.1
     start_jobqueue wait "$id" --timeout=50
     run_worker true --queue="$QUEUE"
     wait_for_exit 0
@@ -194,7 +194,7 @@ check_audit() {
     # Test servers do not sync to disk, so doctor may exit with 3 for that reason.
     for _ in 1 2 3; do
         run_jobqueue '[03]' doctor --audit
-        assert_stdout_contains "queue \"$QUEUE\": " 'each in one state'
+        assert_stdout_contains "queue \"$QUEUE\": " 'all consistent'
         refute_stdout_contains 'problem  audit'
     done
     wait "$producer"

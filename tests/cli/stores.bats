@@ -102,7 +102,7 @@ check_dead_jobs() {
 
     push b --queue="$QUEUE" --unique=k --id="owner-$QUEUE" --delay=3600 # rule B6
     run_jobqueue 1 retry "unique-$QUEUE"
-    assert_stderr_contains "held by job \"owner-$QUEUE\""
+    assert_stderr_contains "in use by job \"owner-$QUEUE\""
 
     run_jobqueue 0 flush --queue="$QUEUE" --dry-run
     assert_stdout '1 would be forgotten'
@@ -123,7 +123,7 @@ check_control() {
     run_jobqueue 0 pause "$QUEUE" "$QUEUE:x"
     assert_stdout_contains "$QUEUE: paused"
     jobqueue resume "$QUEUE:x"
-    assert_stats "$QUEUE" '"paused":true,"paused_until":null'
+    assert_stats "$QUEUE" '"paused":true' '"paused_until":null'
     assert_stats "$QUEUE:x" '"ready":0' '"paused":false'
     jobqueue resume "$QUEUE"
     jobqueue pause "$QUEUE" --ttl=0.05

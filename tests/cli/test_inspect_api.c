@@ -84,7 +84,6 @@ static void count_matching_finding(void *payload, const jobq_finding *f)
 {
     finding_counter *w = payload;
 
-    
     assert_true(f->check && f->text && *f->text);
     assert_true((f->severity == JOBQ_FINDING_OK) == (f->advice == NULL));
     if (strcmp(f->check, w->check) == 0 && f->severity == w->severity)
@@ -113,7 +112,8 @@ static void test_n5_doctor_findings(void **state)
         int rc = jobq_queue_doctor(queue, count_matching_finding, &w);
 
         if (rc != cases[i].rc || w.matches != 1)
-            fail_msg("%s: %s: %d, %zu matching findings", cases[i].dsn, cases[i].check, rc, w.matches);
+            fail_msg("%s: %s: %d, %zu matching findings", cases[i].dsn, cases[i].check, rc,
+                     w.matches);
         assert_int_equal(jobq_error_code(jobq_error_last()), rc);
         jobq_queue_free(queue);
     }

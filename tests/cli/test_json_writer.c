@@ -15,8 +15,8 @@ typedef struct {
     size_t n;
     const char *expected;
 } escape_case;
-#define CASE(input, expected)             \
-    {                                  \
+#define CASE(input, expected)              \
+    {                                      \
         input, sizeof(input) - 1, expected \
     }
 

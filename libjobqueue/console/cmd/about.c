@@ -79,7 +79,7 @@ static void print_config(jobq__cli *cli)
                strcmp(row.range, row.type) ? row.range : "");
     }
     puts("\nSet connection options in the DSN (?read_timeout=5), worker and push options on the "
-"command line (--max-time=60), and handler options when registering the handler.");
+         "command line (--max-time=60), and handler options when registering the handler.");
 }
 
 int jobq__cmd_config(jobq__cli *cli)

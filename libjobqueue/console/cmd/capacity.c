@@ -34,9 +34,8 @@ static int parse_capacity(const jobq__cli *cli, const char *arg, int64_t *out)
 {
     if (jobq__str_int(arg, strlen(arg), out) && *out >= 0 && *out <= CAPACITY_MAX)
         return 0;
-    return jobq__cli_usage(cli,
-                           "capacity must be an integer from 0 (no limit) to 1000000000000, got \"%s\"",
-                           arg);
+    return jobq__cli_usage(
+        cli, "capacity must be an integer from 0 (no limit) to 1000000000000, got \"%s\"", arg);
 }
 
 /* Reading the capacity must not create a missing store. */

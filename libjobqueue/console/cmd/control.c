@@ -24,8 +24,8 @@ static int split_queue_names(jobq__cli *cli, jobq__arg_list *out)
             const char *name = jobq__arena_copy(&cli->arena, p, n);
 
             if (n == 0)
-                return jobq__cli_usage(cli, "%s: \"%s\" contains an empty name",
-                                       cli->command->name, args->items[i]);
+                return jobq__cli_usage(cli, "%s: \"%s\" contains an empty name", cli->command->name,
+                                       args->items[i]);
             if (!name || !jobq__arg_list_add(cli, out, name))
                 return jobq__cli_usage(cli, "out of memory");
             p += n;
@@ -168,7 +168,8 @@ int jobq__cmd_restart(jobq__cli *cli)
         jobq__json_close(&j, '}');
     }
     if (jobq__cli_prints_text(cli))
-        puts("restart requested: workers will finish their jobs and exit, and their process " "manager must start them again");
+        puts("restart requested: workers will finish their jobs and exit, and their process "
+             "manager must start them again");
     return JOBQ__EXIT_OK;
 }
 
@@ -287,7 +288,8 @@ int jobq__cmd_clear(jobq__cli *cli)
     int code = split_queue_names(cli, &queues);
 
     if (code == 0 && !cli->parsed.force && (isatty(STDIN_FILENO) != 1 || !cli->terminal.err))
-        code = jobq__cli_usage(cli, "clear deletes jobs permanently and needs --force when not run from a terminal");
+        code = jobq__cli_usage(
+            cli, "clear deletes jobs permanently and needs --force when not run from a terminal");
     if (code == 0)
         code = open_for_queues(cli, &queues);
     for (size_t i = 0; i < queues.count && code == 0; i++)

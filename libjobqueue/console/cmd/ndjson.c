@@ -137,7 +137,8 @@ static int read_name(line_parser *l, const jobq_token *text)
 static int read_payload(line_parser *l, const jobq_token *text)
 {
     if (l->has_payload)
-        return malformed(l->raw ? "\"payload\" cannot be combined with \"raw\"" : "duplicate \"payload\"");
+        return malformed(l->raw ? "\"payload\" cannot be combined with \"raw\""
+                                : "duplicate \"payload\"");
     l->has_payload = true;
     return jobq_payload_from_json(jobq_message_payload(l->m), text->as.text.p, text->as.text.n);
 }
@@ -149,7 +150,8 @@ static int read_raw(line_parser *l, const jobq_token *text)
     int rc;
 
     if (l->has_payload)
-        return malformed(l->raw ? "duplicate \"raw\"" : "\"raw\" cannot be combined with \"payload\"");
+        return malformed(l->raw ? "duplicate \"raw\""
+                                : "\"raw\" cannot be combined with \"payload\"");
     l->has_payload = true;
     jobq_reader_open(l->reader, JOBQ_FORMAT_JSON, text->as.text.p, text->as.text.n);
     rc = jobq_reader_next(l->reader, &token);
@@ -233,7 +235,8 @@ static int read_list(jobq_conf *conf, const char *name, const jobq_token *text)
             return malformed("unterminated list");
         rc = jobq_conf_add(conf, name, element.as.text.p, element.as.text.n);
     } while (rc == 0 && consume_char(&c, ','));
-    return rc < 0 || consume_char(&c, ']') ? rc : malformed("a list option must contain only numbers");
+    return rc < 0 || consume_char(&c, ']') ? rc
+                                           : malformed("a list option must contain only numbers");
 }
 
 static bool is_text_option(const char *name)
@@ -311,8 +314,7 @@ static int parse_member(line_parser *l, cursor *c)
         return rc;
     jobq__str_one_line(name, sizeof(name), key.as.text.p, key.as.text.n);
     if (!consume_char(c, ':') || !skip_value(c, &text))
-        return jobq__error_set(JOBQ_EPAYLOAD, "invalid job object: \"%s\" has no value",
-                               name);
+        return jobq__error_set(JOBQ_EPAYLOAD, "invalid job object: \"%s\" has no value", name);
     return read_member(l, name, &text);
 }
 

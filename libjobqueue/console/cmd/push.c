@@ -104,8 +104,8 @@ static int report_push_error(jobq__cli *cli, const jobq_message *m)
     int code = jobq__cli_fail(cli);
 
     if (unknown)
-        jobq__cli_notice(cli, "to check whether the job was stored, run \"%s show %s\"", cli->program,
-                         jobq_message_id(m));
+        jobq__cli_notice(cli, "to check whether the job was stored, run \"%s show %s\"",
+                         cli->program, jobq_message_id(m));
     return code;
 }
 

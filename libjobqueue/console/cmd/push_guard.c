@@ -93,7 +93,8 @@ typedef struct {
 
 static int malformed(void)
 {
-    return jobq__error_set(JOBQ_EPAYLOAD, "\"guard\" must be a statement, or a list of a statement " "and its parameters: [\"SELECT ?\", [1]]");
+    return jobq__error_set(JOBQ_EPAYLOAD, "\"guard\" must be a statement, or a list of a statement "
+                                          "and its parameters: [\"SELECT ?\", [1]]");
 }
 
 static int read_text(guard_parser *g, const jobq_token *token)

@@ -238,10 +238,8 @@ static int print_summary(push_run *run)
         jobq__json_close(&run->json, '}');
     }
     if (run->duplicates && jobq__cli_prints_text(cli))
-        jobq__cli_notice(
-            cli,
-            "%lld not stored: duplicate unique key or idempotent id",
-            (long long)run->duplicates);
+        jobq__cli_notice(cli, "%lld not stored: duplicate unique key or idempotent id",
+                         (long long)run->duplicates);
     if (run->replaced && jobq__cli_prints_text(cli))
         jobq__cli_notice(cli, "%lld replaced a waiting job that has the same unique key",
                          (long long)run->replaced);
@@ -256,7 +254,8 @@ static int validate_and_open(jobq__cli *cli)
     const char *called = cli->parsed.args.count ? "push -" : "push --raw without NAME";
 
     if (cli->parsed.args.count > 1)
-        return jobq__cli_usage(cli, "push - does not accept a payload argument; each line has its own");
+        return jobq__cli_usage(cli,
+                               "push - does not accept a payload argument; each line has its own");
     if (cli->parsed.raw && cli->parsed.args.count)
         return jobq__cli_usage(cli, "push - does not accept --raw; use \"raw\" in each line");
     if (cli->parsed.guard || cli->parsed.guard_params.count)
@@ -264,8 +263,8 @@ static int validate_and_open(jobq__cli *cli)
             cli, "%s does not accept --guard; in each line, use \"guard\": [\"SELECT ...\", [...]]",
             called);
     if (cli->parsed.contexts.count)
-        return jobq__cli_usage(cli, "%s does not accept --context; in each line, use \"context\": {...}",
-                               called);
+        return jobq__cli_usage(
+            cli, "%s does not accept --context; in each line, use \"context\": {...}", called);
     return jobq__cli_open(cli);
 }
 

@@ -57,11 +57,14 @@ static int check_source(const jobq__cli *cli)
         return 0;
     jobq__option_at(&cli->binding, cli->command, 0, &source);
     if (ready)
-        return jobq__cli_usage(cli, "--%s cannot be used because the application has already created its worker",
-                               source.name);
-    return jobq__cli_usage(cli, "work needs --%s=%s%s", source.name, source.placeholder,
-                           strcmp(source.name, "exec") ? ""
-                                                       : "; for PHP handlers use \"php artisan work\", for Python handlers \"python -m jobqueue work --app\"");
+        return jobq__cli_usage(
+            cli, "--%s cannot be used because the application has already created its worker",
+            source.name);
+    return jobq__cli_usage(
+        cli, "work needs --%s=%s%s", source.name, source.placeholder,
+        strcmp(source.name, "exec")
+            ? ""
+            : "; for PHP handlers use \"php artisan work\", for Python handlers \"python -m jobqueue work --app\"");
 }
 
 int jobq__cmd_work(jobq__cli *cli)

@@ -233,8 +233,8 @@ static void retry_dead(top *t, const char *queue)
     if (done < 0)
         set_error_status(t);
     else
-        set_status(t, "%s: %lld retried, %lld skipped (unique key in use, or retention expired)", queue,
-                   (long long)done, (long long)skipped);
+        set_status(t, "%s: %lld retried, %lld skipped (unique key in use, or retention expired)",
+                   queue, (long long)done, (long long)skipped);
 }
 
 static void handle_confirmation(top *t, char key)
@@ -362,7 +362,8 @@ int jobq__cmd_top(jobq__cli *cli)
     int code;
 
     if (cli->parsed.json || cli->parsed.quiet)
-        return jobq__cli_usage(cli, "top does not accept --json or --quiet; use \"stats --watch\" instead");
+        return jobq__cli_usage(
+            cli, "top does not accept --json or --quiet; use \"stats --watch\" instead");
     if (!cli->terminal.out || isatty(STDIN_FILENO) != 1)
         return jobq__cli_usage(cli, "top needs a terminal; use \"stats --watch\" instead");
     code = jobq__cli_open(cli);

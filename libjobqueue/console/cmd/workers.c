@@ -84,8 +84,8 @@ static void print_workers(jobq__cli *cli, const jobq_workers *w, const jobq__pau
         JOBQ_WORKERS_PROCESSES, JOBQ_WORKERS_RUNNING, JOBQ_WORKERS_RESERVED};
     jobq__table t;
 
-    jobq__table_begin(&t, cli, "ID", "HOST", ">PID", ">PROCESSES", ">RUNNING", ">RESERVED", "STARTED",
-                      "QUEUES", "HANDLERS", (char *)NULL);
+    jobq__table_begin(&t, cli, "ID", "HOST", ">PID", ">PROCESSES", ">RUNNING", ">RESERVED",
+                      "STARTED", "QUEUES", "HANDLERS", (char *)NULL);
     for (size_t i = 0; i < jobq_workers_count(w); i++) {
         jobq__table_add(&t, format_field(cli, w, i, JOBQ_WORKERS_ID));
         jobq__table_add(&t, format_host(cli, w, i));
@@ -141,14 +141,13 @@ static int parse_check(jobq__cli *cli, const char *arg, size_t n, queue_check *o
     out->queue = text;
     out->max = -1;
     if (!colon && cli->parsed.max_age_ms < 0)
-        return jobq__cli_usage(cli, "monitor: \"%s\" has no threshold; use %s:MAX or --max-age", text,
-                               *text ? text : "QUEUE");
+        return jobq__cli_usage(cli, "monitor: \"%s\" has no threshold; use %s:MAX or --max-age",
+                               text, *text ? text : "QUEUE");
     if (!colon)
         return 0;
     if (!jobq__str_int(colon + 1, strlen(colon + 1), &out->max) || out->max < 0)
-        return jobq__cli_usage(cli,
-                               "monitor: expected QUEUE:MAX with a non-negative integer MAX, got \"%s\"",
-                               text);
+        return jobq__cli_usage(
+            cli, "monitor: expected QUEUE:MAX with a non-negative integer MAX, got \"%s\"", text);
     *colon = '\0';
     return 0;
 }

@@ -67,7 +67,7 @@ static const char *const bash_tail[] = {
     "    esac",
     "    [[ ${#COMPREPLY[@]} != 1 || ${COMPREPLY[0]} != *= ]] || compopt -o nospace",
     "    # Readline only replaces the part after the last '=' or ':'.",
-"    word=${current%\"${current##*[=:]}\"}",
+    "    word=${current%\"${current##*[=:]}\"}",
     "    for i in \"${!COMPREPLY[@]}\"; do COMPREPLY[i]=${COMPREPLY[i]#\"$word\"}; done",
     "}",
     "",

@@ -149,9 +149,8 @@ static int handle_child_exit(reloader *r, int status)
     r->first = false;
     if (r->restarting)
         return start_child(r) ? JOBQ__EXIT_FAILED : -1;
-    jobq__cli_notice(r->cli,
-                     "the worker exited with code %d; waiting for a file change to restart it",
-                     code);
+    jobq__cli_notice(
+        r->cli, "the worker exited with code %d; waiting for a file change to restart it", code);
     return -1;
 }
 
